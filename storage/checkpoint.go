@@ -118,6 +118,7 @@ func (l *loading) record(packed []byte, keep func(t int64) bool) {
 		if err != nil {
 			l.db.metrics.undecodable.Inc()
 		}
+		l.db.spill()
 		l.buffers <- b
 		return nil
 	})

@@ -40,7 +40,7 @@ func (d *disk) open(t *testing.T) *randomly {
 	return &randomly{
 		disk: d, forgets: strings.Contains(t.Name(), "random"),
 		running: run(t, d.fs, Options{
-			Retention: century, WALSegmentBytes: 16 << 10, CheckpointBytes: 64 << 10,
+			Retention: century, WALSegmentBytes: 16 << 10, CheckpointBytes: 64 << 10, ClosedBytes: 1 << d.r.IntN(26),
 			Events: Events{Background: func(what string, err error) { t.Errorf("%s: %v", what, err) }},
 		}),
 	}

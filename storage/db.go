@@ -29,7 +29,7 @@ const (
 	lockFile     = "LOCK"
 	storeDir     = "store"     // Pebble
 	walDir       = "wal"       // segments and checkpoints
-	buildDir     = "build"     // tables to be ingested by Pebble; emptied at start
+	buildDir     = "build"     // tables to be ingested by Pebble, and spilled chunks; emptied at start
 	snapshotsDir = "snapshots" // see Snapshot
 )
 
@@ -61,6 +61,8 @@ type DB struct {
 	deletes tombstones
 
 	full atomic.Bool // the disk is nearly full; writes are rejected
+	// spillFailed is the time of the last failed spill, in Unix nanoseconds.
+	spillFailed atomic.Int64
 	// keptFrom is the time before which retention has dropped parts.
 	keptFrom atomic.Int64
 	closed   atomic.Bool
@@ -255,6 +257,7 @@ func (db *DB) openHead() error {
 		OutOfOrderWindow: milliseconds(db.opts.OutOfOrderWindow),
 		SlotMillis:       db.opts.Slot.Milliseconds(),
 		MaxExemplars:     db.opts.MaxExemplars,
+		Spill:            head.SpillOptions{FS: db.opts.FS, Dir: db.path(buildDir), Bytes: db.opts.ClosedBytes},
 		Changes:          db.changes,
 		Registerer:       db.opts.Registerer,
 	})
@@ -289,13 +292,14 @@ func milliseconds(d time.Duration) int64 {
 	return d.Milliseconds()
 }
 
-// Run does all background work (commit, flush, checkpoint, retention, checks of the disk) until ctx ends. It returns when
+// Run does all background work (commit, spill, flush, checkpoint, retention, checks of the disk) until ctx ends. It returns when
 // all of it has stopped and everything appended is on disk.
 func (db *DB) Run(ctx context.Context) error {
 	db.putOffFirstFlush(time.Now())
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return db.wal.Run(ctx) })
 	g.Go(func() error { db.head.Shrink(ctx); return nil })
+	g.Go(func() error { return db.keepSpilling(ctx) })
 	g.Go(func() error { return db.every(ctx, spaceInterval, db.checkSpace) })
 	g.Go(func() error { return db.every(ctx, maintainInterval, func() { db.Maintain(ctx, time.Now()) }) })
 	return g.Wait()
@@ -357,6 +361,9 @@ func (db *DB) release() error {
 	var errs []error
 	if db.wal != nil {
 		errs = append(errs, db.wal.Close())
+	}
+	if db.head != nil {
+		db.head.Close()
 	}
 	if db.store != nil {
 		db.disk.GiveUp()

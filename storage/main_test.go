@@ -53,6 +53,7 @@ func start(db *DB) *running {
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = db.wal.Run(ctx) })
 	wg.Go(func() { _ = db.every(ctx, spaceInterval, db.checkSpace) })
+	wg.Go(func() { _ = db.keepSpilling(ctx) })
 	return &running{DB: db, stop: sync.OnceFunc(func() {
 		cancel()
 		wg.Wait()

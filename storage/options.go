@@ -47,6 +47,9 @@ type Options struct {
 	// LateBytes is the size of chunks for slots already flushed that triggers another flush, so that a backfill does not
 	// fill the memory; default 96 MiB.
 	LateBytes int64
+	// ClosedBytes is the memory for closed chunks of the head. Beyond it they wait for their flush in files, which costs
+	// another write of them. Default 32 MiB: an hour of 100,000 series.
+	ClosedBytes int64
 	// SealAfter is the time between the end of a day (UTC) and sealing it, which merges its parts into one. At least Grace;
 	// default 3 h.
 	SealAfter time.Duration
@@ -79,7 +82,7 @@ type Events struct {
 	Sealed func(SealInfo)
 	// Folded is called for each day that was folded into windows.
 	Folded func(SealInfo)
-	// Background is called with the error of a flush, checkpoint, seal or drop, which will be retried.
+	// Background is called with the error of a flush, checkpoint, spill, seal or drop, which will be retried.
 	Background func(what string, err error)
 	// Full is called when writes begin to be rejected because the disk is nearly full, and when they are accepted again.
 	Full func(full bool, free uint64)
@@ -142,6 +145,7 @@ func (o *Options) EnsureDefaults() {
 	setDefault(&o.Slot, 2*time.Hour)
 	setDefault(&o.Grace, 10*time.Minute)
 	setDefault(&o.LateBytes, 96<<20)
+	setDefault(&o.ClosedBytes, 32<<20)
 	setDefault(&o.SealAfter, 3*time.Hour)
 	setDefault(&o.CheckpointBytes, 64<<20)
 	setDefault(&o.ReserveBytes, 256<<20)

@@ -165,6 +165,7 @@ func (u *unpacking) complete() {
 			u.db.metrics.undecodable.Inc()
 		}
 		u.free <- p
+		u.db.spill()
 	}
 }
 
@@ -174,5 +175,6 @@ func (u *unpacking) close() (lost int, from uint64) {
 	close(u.work)
 	close(u.ordered)
 	u.running.Wait()
+	u.db.spill()
 	return u.lost, u.lostFrom
 }

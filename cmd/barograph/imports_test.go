@@ -350,6 +350,7 @@ var edges = []struct{ from, to, why string }{
 	{"storage/head", "storage/changes", "what is put in is told"},
 	{"storage/head", "storage/chunk", "the head holds chunks"},
 	{"storage/head", "storage/cardinality", "counts what series have"},
+	{"storage/head", "storage/fields", "reads spilled chunks"},
 	{"storage/head", "storage/frame", "takes frames"},
 	{"storage/head", "storage/index", "has an index"},
 	{"storage/head", "storage/series", "of series"},

@@ -233,6 +233,15 @@ func Finish(c Chunk) Chunk {
 	return c
 }
 
+// Snapshot is Finish for a chunk that is read once: it is Open.Snapshot for a Raw chunk.
+func Snapshot(c Chunk, dst []byte) (Chunk, []byte) {
+	if c.Enc != Raw {
+		return c, dst
+	}
+	o := fromRaw(c)
+	return o.Snapshot(dst)
+}
+
 // fromRaw returns the Open of a Raw chunk, without what appending needs.
 func fromRaw(c Chunk) Open {
 	return Open{

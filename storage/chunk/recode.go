@@ -19,12 +19,18 @@ type encoder struct {
 var encoders = sync.Pool{New: func() any { return &encoder{} }}
 
 // plain reports whether the chunk has floats without start timestamps.
-func (c Chunk) plain() bool { return c.Enc == XOR || c.Enc == Decimal }
+func (c Chunk) plain() bool { return c.Enc == XOR || c.Enc == Decimal || c.Enc == Raw }
 
 // Recode appends chunks with the same samples to dst. It joins runs of floats without start timestamps to chunks of up to
 // MaxDecimalSamples in the smallest encoding, and likewise runs of histograms of one kind. Other chunks are kept. The input
 // must be sorted by time and must not overlap, as returned by Compact.
 func Recode(dst, chunks []Chunk) ([]Chunk, error) {
+	dst, _, err := RecodeInto(dst, nil, chunks)
+	return dst, err
+}
+
+// RecodeInto is Recode, but appends the data of new chunks of floats to a buffer, which it returns.
+func RecodeInto(dst []Chunk, data []byte, chunks []Chunk) ([]Chunk, []byte, error) {
 	e := encoders.Get().(*encoder)
 	defer encoders.Put(e)
 	for len(chunks) > 0 {
@@ -39,14 +45,14 @@ func Recode(dst, chunks []Chunk) ([]Chunk, error) {
 		case !chunks[0].plain() || n == 1 && chunks[0].Enc == Decimal:
 			dst = append(dst, chunks[:n]...)
 		default:
-			dst, err = e.recode(dst, chunks[:n])
+			dst, data, err = e.recode(dst, data, chunks[:n])
 		}
 		if err != nil {
-			return dst, err
+			return dst, data, err
 		}
 		chunks = chunks[n:]
 	}
-	return dst, nil
+	return dst, data, nil
 }
 
 // alike returns the number of leading chunks that may be joined.
@@ -63,15 +69,15 @@ func alike(chunks []Chunk) int {
 	return n
 }
 
-func (e *encoder) recode(dst, chunks []Chunk) ([]Chunk, error) {
+func (e *encoder) recode(dst []Chunk, data []byte, chunks []Chunk) ([]Chunk, []byte, error) {
 	ts, vs := e.ts[:0], e.vs[:0]
 	for _, c := range chunks {
 		if n := len(ts); n > 0 && c.MinT <= ts[n-1] {
-			return dst, corruptf("chunk begins at %d, before the end of another at %d", c.MinT, ts[n-1])
+			return dst, data, corruptf("chunk begins at %d, before the end of another at %d", c.MinT, ts[n-1])
 		}
 		var err error
 		if ts, vs, err = Decode(ts, vs, c); err != nil {
-			return dst, err
+			return dst, data, err
 		}
 	}
 	if cap(ts) <= 4*MaxDecimalSamples { // Larger slices are rare, and are not kept.
@@ -81,11 +87,13 @@ func (e *encoder) recode(dst, chunks []Chunk) ([]Chunk, error) {
 		n := min(len(ts), MaxDecimalSamples)
 		var c Chunk
 		c, e.buf = e.encode(e.buf[:0], ts[:n], vs[:n])
-		c.Data = append(make([]byte, 0, len(c.Data)), c.Data...)
+		from := len(data)
+		data = append(data, c.Data...)
+		c.Data = data[from:len(data):len(data)]
 		dst = append(dst, c)
 		ts, vs = ts[n:], vs[n:]
 	}
-	return dst, nil
+	return dst, data, nil
 }
 
 // Shrink returns a full chunk in a smaller encoding, or c itself if there is none.

@@ -89,6 +89,7 @@ func (b *batch) finish() []frame.Rejected {
 		b.tell(h.opts.Changes)
 	}
 	h.metrics.add(&b.tally)
+	h.spiller.took(b.tally.stored)
 	rejected := b.rejected
 	slices.SortFunc(rejected, func(x, y frame.Rejected) int { return cmp.Compare(x.Index, y.Index) })
 	b.tally, b.rejected, b.head, b.frame, b.keep, b.here = tally{}, nil, nil, nil, nil, nil

@@ -33,12 +33,15 @@ func (h *Head) checkpoint(emit func(record []byte) error, fromLine bool) error {
 	if err := w.whole(recordGeneration, head); err != nil {
 		return err
 	}
-	g, page := gather{head: h}, make([]entry, 0, pageSeries)
+	g, page := h.newGather(everything), make([]entry, 0, pageSeries)
 	for number, p := range *h.pages.Load() {
 		if p == nil {
 			continue
 		}
-		page = g.entries(page[:0], p, uint32(number)*pageSeries, fromLine)
+		var err error
+		if page, err = g.entries(page[:0], p, uint32(number)*pageSeries, fromLine); err != nil {
+			return err
+		}
 		for _, s := range page {
 			if err := w.series(s); err != nil {
 				return err
@@ -62,11 +65,17 @@ type entry struct {
 
 // entries appends copies of the series of a page or, with fromLine, only what the log lacks from the line on. Late samples
 // become a closed chunk. The labels and chunks are valid until the next call.
-func (g *gather) entries(out []entry, p *page, first uint32, fromLine bool) []entry {
-	g.arena = g.arena[:0]
-	labels := g.head.index.Read()
+func (g *gather) entries(out []entry, p *page, first uint32, fromLine bool) ([]entry, error) {
+	g.reuse()
+	ids := wholePage[:]
+	if fromLine {
+		ids = p.notBehind(make([]uint32, 0, pageSeries))
+	}
+	labels, err := g.lock(p, ids)
+	if err != nil {
+		return out, err
+	}
 	defer labels.Close()
-	p.mu.Lock()
 	defer p.mu.Unlock()
 	for j := range uint32(pageSeries) {
 		gen := p.mu.cells[j].gen
@@ -85,7 +94,7 @@ func (g *gather) entries(out []entry, p *page, first uint32, fromLine bool) []en
 		e.labels = g.arena[from:len(g.arena):len(g.arena)]
 		out = append(out, e)
 	}
-	return out
+	return out, nil
 }
 
 // entry copies a series, except for its labels.
@@ -95,6 +104,9 @@ func (g *gather) entry(p *page, ref series.Ref) entry {
 	e.open, g.arena = p.snapshot(j, g.arena)
 	for at := range p.closed(j) {
 		e.closed = append(e.closed, at.chunk())
+	}
+	for _, c := range g.spilled(j) {
+		e.closed = append(e.closed, chunk.Finish(c))
 	}
 	if late := p.mu.state[j].late(); len(late) > 0 {
 		e.closed = g.appendLate(e.closed, late)

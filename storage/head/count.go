@@ -33,24 +33,38 @@ func (h *Head) Count(shards *series.ShardSet, ranking int, take func(int64) erro
 // within returns the series of the shards and the number of their closed chunks.
 func (h *Head) within(shards *series.ShardSet, take func(int64) error) (*roaring.Bitmap, int64, error) {
 	only, chunks := roaring.New(), int64(0)
+	sel := everything
+	sel.Shards = shards
+	g := h.newGather(sel)
 	var ids []uint32
 	for number, p := range *h.pages.Load() {
+		if p == nil {
+			continue
+		}
 		const idBytes = 2 // in a bitmap that is not very sparse
 		if err := take(idBytes * pageSeries); err != nil {
 			return nil, 0, err
 		}
+		g.reuse()
+		labels, err := g.lock(p, wholePage[:])
+		if err != nil {
+			return nil, 0, err
+		}
 		ids = ids[:0]
-		p.mu.Lock()
 		for j := range uint32(pageSeries) {
-			if p.mu.cells[j].gen == 0 || !shards.Has(p.mu.state[j].fp) {
+			if !g.exists(p, j) {
 				continue
 			}
 			ids = append(ids, uint32(number*pageSeries)+j)
 			for range p.closed(j) {
 				chunks++
 			}
+			for range g.spilled(j) {
+				chunks++
+			}
 		}
 		p.mu.Unlock()
+		labels.Close()
 		only.AddMany(ids)
 	}
 	return only, chunks, nil

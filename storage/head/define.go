@@ -85,8 +85,7 @@ func (h *Head) makeRoomLocked(d frame.SeriesDef, fp series.Fingerprint, settle f
 	}
 	if known[0] != 0 {
 		settle()
-		h.renameLocked(known[0], d)
-		return false, nil
+		return false, h.renameLocked(known[0], d)
 	}
 	return true, nil
 }
@@ -115,17 +114,21 @@ func (h *Head) evictLocked(ref series.Ref) error {
 	if err != nil {
 		return err
 	}
-	h.renameLocked(ref, frame.SeriesDef{Ref: series.MakeRef(n, 1), Labels: ls})
-	return nil
+	return h.renameLocked(ref, frame.SeriesDef{Ref: series.MakeRef(n, 1), Labels: ls})
 }
 
-// renameLocked gives a series another reference. Nothing else may run in the head.
-func (h *Head) renameLocked(ref series.Ref, d frame.SeriesDef) {
+// renameLocked gives a series another reference. Nothing but Spill may run in the head.
+func (h *Head) renameLocked(ref series.Ref, d frame.SeriesDef) error {
 	var (
 		old state
 		was chunk.Open
 	)
 	p, j := h.page(ref.Index()), ref.Index()%pageSeries
+	h.spiller.mu.Lock()
+	defer h.spiller.mu.Unlock()
+	if err := h.unspillLocked(p, j); err != nil {
+		return err
+	}
 	h.directory.mu.Lock()
 	p.mu.Lock()
 	old, was = p.mu.state[j], p.mu.cells[j].open
@@ -147,4 +150,5 @@ func (h *Head) renameLocked(ref series.Ref, d frame.SeriesDef) {
 	p.mu.cells[j].open = was
 	p.setGate(j)
 	p.mu.Unlock()
+	return nil
 }

@@ -1,9 +1,8 @@
 package head
 
 import (
+	"fmt"
 	"math"
-
-	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/frame"
@@ -13,9 +12,13 @@ import (
 // Flush has the samples being flushed. They stay in the head until Done.
 type Flush struct{ head *Head }
 
-// StartFlush selects all samples before a time, including late ones: open chunks with such samples are closed, and chunks
-// that extend beyond the time are split. It waits for the end of a flush in progress. Call Done or Abort afterwards.
+// StartFlush selects all samples of the slots before a time, including late ones, and closes their open chunks. The time is
+// the start of a slot, or math.MaxInt64 for all slots. It waits for the end of a flush in progress. Call Done or Abort
+// afterwards.
 func (h *Head) StartFlush(before int64) *Flush {
+	if before != math.MaxInt64 && floorSlot(before, h.opts.SlotMillis) != before {
+		panic(fmt.Sprintf("head: flush before %d, which is within a slot", before))
+	}
 	h.flushing.Lock()
 	b := h.newBatch(&frame.Frame{})
 	b.aside = true
@@ -26,11 +29,19 @@ func (h *Head) StartFlush(before int64) *Flush {
 		}
 		p.mu.Lock()
 		for j := range uint32(pageSeries) {
-			if p.mu.cells[j].gen != 0 && !p.empty(j) {
+			if p.mu.cells[j].gen != 0 {
 				b.setAside(p, j, before)
 			}
 		}
+		for _, s := range p.mu.sheets {
+			if s.span.Mint < before {
+				s.flushing = true
+				b.countSheet(s, -1)
+			}
+		}
 		p.mu.Unlock()
+		h.spiller.took(b.tally.stored)
+		b.tally.stored = 0
 	}
 	return &Flush{head: h}
 }
@@ -38,14 +49,14 @@ func (h *Head) StartFlush(before int64) *Flush {
 func (b *batch) setAside(p *page, j uint32, before int64) {
 	st := &p.mu.state[j]
 	if first, _, ok := p.openRange(j); ok && first < before {
-		b.closeOpen(p, j)
+		b.closeOpen(p, j, true)
 	}
 	late, n := st.late(), 0
 	for n < len(late) && late[n].T < before {
 		n++
 	}
 	if n > 0 {
-		b.spill(p, j, n)
+		b.encodeLate(p, j, n)
 	}
 	if st.side != nil && len(st.side.late) == 0 {
 		st.side.late = nil
@@ -54,13 +65,7 @@ func (b *batch) setAside(p *page, j uint32, before int64) {
 		}
 	}
 	for c := range p.closed(j) {
-		if c.minT() < before && c.maxT() >= before {
-			b.splitAll(p, j, before)
-			break
-		}
-	}
-	for c := range p.closed(j) {
-		if c.maxT() < before {
+		if c.minT() < before {
 			c.setFlushing(true)
 			b.count(c.stored(), -1)
 		}
@@ -69,66 +74,42 @@ func (b *batch) setAside(p *page, j uint32, before int64) {
 
 // count adds a closed chunk to the figures of its slot, or subtracts it.
 func (b *batch) count(c chunk.Chunk, sign int64) {
-	f := b.figure(floorSlot(c.MinT, b.head.opts.SlotMillis))
-	f.samples += sign * int64(c.Samples)
-	f.bytes += sign * int64(len(c.Data))
-	if sign > 0 {
-		f.minT = min(f.minT, c.MinT)
-	}
+	b.countSamples(c.MinT, sign*int64(c.Samples), sign*int64(len(c.Data)))
 }
 
-// splitAll splits the closed chunks of a series at a time.
-func (b *batch) splitAll(p *page, j uint32, before int64) {
-	for _, c := range p.takeClosed(j) {
-		parts := []chunk.Chunk{c.stored()}
-		if c.minT() < before && c.maxT() >= before {
-			parts[0] = c.chunk()
-			b.figure(floorSlot(c.minT(), b.head.opts.SlotMillis)).bytes += int64(len(parts[0].Data) - c.size())
-			parts = b.split(parts[0], before)
-		}
-		for _, part := range parts {
-			p.addClosed(j, part)
-		}
-	}
+// countSheet is count for all chunks of a sheet.
+func (b *batch) countSheet(s *sheet, sign int64) {
+	b.countSamples(s.span.Mint, sign*s.samples, sign*s.bytes)
 }
 
-// split returns chunks with the samples before a time and with those from it on. A chunk that can't be read is returned
-// whole, so that the flush reports it.
-func (b *batch) split(c chunk.Chunk, before int64) []chunk.Chunk {
-	var early, rest chunk.Builder
-	b.one[0] = c
-	b.it.Reset(b.one[:])
-	for b.it.Next() != chunkenc.ValNone {
-		to := &early
-		if b.it.AtT() >= before {
-			to = &rest
-		}
-		if err := to.Append(b.it.Sample()); err != nil {
-			return []chunk.Chunk{c}
-		}
+func (b *batch) countSamples(mint, samples, bytes int64) {
+	f := b.figure(floorSlot(mint, b.head.opts.SlotMillis))
+	f.samples += samples
+	f.bytes += bytes
+	if samples > 0 {
+		f.minT = min(f.minT, mint)
 	}
-	if b.it.Err() != nil {
-		return []chunk.Chunk{c}
-	}
-	parts := rest.Close(early.Close(nil))
-	b.count(c, -1)
-	for _, part := range parts {
-		b.count(part, 1)
-	}
-	b.tally.closed += int64(len(parts)) - 1
-	return parts
 }
 
 // Series calls fn for each series of the shards, nil meaning all, with samples to be flushed. Chunks are sorted by start,
-// and each is within one slot. fn may keep them. Series returns the first error of fn.
+// each is within one slot, and they may be of encoding Raw. The series is valid during the call. Series stops at the first
+// error.
 func (f *Flush) Series(shards *series.ShardSet, fn func(chunk.Series) error) error {
-	g := gather{head: f.head, sel: series.Selector{Mint: math.MinInt64, Maxt: math.MaxInt64, Shards: shards}}
+	sel := everything
+	sel.Shards = shards
+	g := f.head.newGather(sel)
+	g.onlyFlushing = true
+	var chunks []chunk.Chunk
 	for number, p := range *f.head.pages.Load() {
 		if p == nil {
 			continue
 		}
 		g.found = g.found[:0]
-		g.flushed(p, uint32(number)*pageSeries)
+		g.reuse()
+		var err error
+		if chunks, err = g.flushed(chunks[:0], p, uint32(number)*pageSeries); err != nil {
+			return err
+		}
 		for _, s := range g.found {
 			if err := fn(s); err != nil {
 				return err
@@ -138,34 +119,40 @@ func (f *Flush) Series(shards *series.ShardSet, fn func(chunk.Series) error) err
 	return nil
 }
 
-// flushed collects the samples to be flushed of a page; first is the page's first index.
-func (g *gather) flushed(p *page, first uint32) {
-	labels := g.head.index.Read()
+// flushed collects the series to be flushed of a page, and appends their chunks; first is the page's first index.
+func (g *gather) flushed(chunks []chunk.Chunk, p *page, first uint32) ([]chunk.Chunk, error) {
+	labels, err := g.lock(p, wholePage[:])
+	if err != nil {
+		return chunks, err
+	}
 	defer labels.Close()
-	p.mu.Lock()
 	defer p.mu.Unlock()
 	for j := range uint32(pageSeries) {
-		st := &p.mu.state[j]
-		if st.closed == 0 || !g.sel.Shards.Has(st.fp) {
+		fp := p.mu.state[j].fp
+		if !g.sel.Shards.Has(fp) {
 			continue
 		}
-		var chunks []chunk.Chunk
+		n := len(chunks)
 		for c := range p.closed(j) {
 			if c.flushing() {
-				chunks = append(chunks, c.chunk())
+				chunks = append(chunks, c.stored())
 			}
 		}
-		if len(chunks) == 0 {
+		for _, c := range g.spilled(j) {
+			chunks = append(chunks, c)
+		}
+		if len(chunks) == n {
 			continue
 		}
-		sortByMinT(chunks)
+		sortByMinT(chunks[n:])
 		g.room(512)
 		from := len(g.arena)
 		g.arena = labels.AppendLabels(g.arena, first+j)
 		g.found = append(g.found, chunk.Series{
-			Fingerprint: st.fp, Labels: g.arena[from:len(g.arena):len(g.arena)], Chunks: chunks,
+			Fingerprint: fp, Labels: g.arena[from:len(g.arena):len(g.arena)], Chunks: chunks[n:len(chunks):len(chunks)],
 		})
 	}
+	return chunks, nil
 }
 
 // Done drops the flushed samples.
@@ -174,29 +161,31 @@ func (f *Flush) Done() { f.end((*batch).dropAside) }
 // Abort leaves the samples to a later flush.
 func (f *Flush) Abort() { f.end((*batch).putBack) }
 
-func (f *Flush) end(each func(*batch, *page)) {
-	b := f.head.newBatch(&frame.Frame{})
-	for _, p := range *f.head.pages.Load() {
-		if p != nil {
-			p.mu.Lock()
-			each(b, p)
-			p.mu.Unlock()
-		}
-	}
+func (f *Flush) end(each func(*batch, *page) []*spillFile) {
+	h := f.head
+	b := h.newBatch(&frame.Frame{})
+	h.eachPage(func(p *page) []*spillFile { return each(b, p) })
 	b.finish()
-	f.head.flushing.Unlock()
+	h.spiller.endFile() // It may have nothing else.
+	h.flushing.Unlock()
 }
 
-func (b *batch) dropAside(p *page) {
+func (b *batch) dropAside(p *page) []*spillFile {
 	p.keepClosed(func(c closed) bool {
 		if c.flushing() {
 			b.tally.closed--
 		}
 		return !c.flushing()
 	})
+	return p.dropSheets(nil, func(s *sheet) bool {
+		if s.flushing {
+			b.tally.closed -= s.chunks
+		}
+		return s.flushing
+	})
 }
 
-func (b *batch) putBack(p *page) {
+func (b *batch) putBack(p *page) []*spillFile {
 	for j := range uint32(pageSeries) {
 		for c := range p.closed(j) {
 			if c.flushing() {
@@ -205,4 +194,11 @@ func (b *batch) putBack(p *page) {
 			}
 		}
 	}
+	for _, s := range p.mu.sheets {
+		if s.flushing {
+			s.flushing = false
+			b.countSheet(s, 1)
+		}
+	}
+	return nil
 }

@@ -39,7 +39,7 @@ func FuzzLoadCheckpoint(f *testing.F) {
 		require.NoError(t, h.LoadCheckpoint(record, nil))
 		require.NoError(t, h.Checkpoint(func([]byte) error { return nil }))
 		h.StartFlush(2000).Done()
-		h.StartFlush(1 << 62).Done()
+		h.StartFlush(1 << 62 / slot * slot).Done()
 		h.GC()
 		h.GC()
 	})

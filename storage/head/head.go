@@ -32,6 +32,7 @@ type Head struct {
 	generation atomic.Uint32
 
 	slots     slots
+	spiller   spiller
 	maxTime   atomic.Int64
 	exemplars exemplars
 	metadata  metadata
@@ -51,6 +52,8 @@ func New(opts Options) *Head {
 	h.generation.Store(1)
 	h.maxTime.Store(noTime)
 	h.slots.init(opts.SlotMillis)
+	h.spiller.room.Store(opts.Spill.Bytes)
+	h.spiller.due = make(chan struct{}, 1)
 	h.exemplars.init(opts.MaxExemplars)
 	h.metadata.init(opts.MaxMetadata)
 	h.metrics = newMetrics(opts.Registerer, h)

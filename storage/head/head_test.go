@@ -233,12 +233,9 @@ func TestRandomAgainstModel(t *testing.T) {
 	}
 }
 
-// flushSome flushes samples before a random time to a model, or starts a flush and aborts it.
+// flushSome flushes the slots before a random time to a model, or starts a flush and aborts it.
 func flushSome(t *testing.T, h *head.Head, src *source, want, flushed model) {
-	before := src.now[src.rng.IntN(len(src.now))] - src.rng.Int64N(slot)
-	if src.rng.IntN(2) == 0 {
-		before = before / slot * slot
-	}
+	before := (src.now[src.rng.IntN(len(src.now))] - src.rng.Int64N(slot)) / slot * slot
 	f := h.StartFlush(before)
 	require.Empty(t, h.Append(src.frame(100, want)))
 	taken := model{}

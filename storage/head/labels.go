@@ -8,6 +8,7 @@ import (
 )
 
 // LabelNames returns the sorted label names of the series that Select would return, except those in known, which is sorted.
+// It reads no file, so a spilled chunk counts for the time range of its sheet, which is within its slot.
 func (h *Head) LabelNames(sel series.Selector, known []string) ([]string, error) {
 	search, err := h.labelSearch(sel, known)
 	if err != nil {

@@ -79,7 +79,7 @@ func (b *batch) late(p *page, j uint32, s series.Sample) frame.Reason {
 	b.tally.count(s)
 	b.tally.late++
 	if len(sd.late) >= maxLate {
-		b.spill(p, j, len(sd.late))
+		b.encodeLate(p, j, len(sd.late))
 	}
 	return 0
 }
@@ -152,8 +152,8 @@ func (b *batch) searchChunk(c chunk.Chunk, late []series.Sample) {
 	}
 }
 
-// spill encodes the first n late samples of a series as closed chunks, without duplicates.
-func (b *batch) spill(p *page, j uint32, n int) {
+// encodeLate encodes the first n late samples of a series as closed chunks, without duplicates.
+func (b *batch) encodeLate(p *page, j uint32, n int) {
 	st := &p.mu.state[j]
 	sd := st.side
 	late := sd.late[:n]

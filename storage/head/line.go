@@ -35,7 +35,19 @@ func (p *page) nothingFrom(j uint32, t int64) bool {
 			return false
 		}
 	}
-	return true
+	return !p.spilled(j, t, math.MaxInt64)
+}
+
+// notBehind appends the series whose samples a checkpoint from the line has.
+func (p *page) notBehind(dst []uint32) []uint32 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for j, behind := range p.mu.behind {
+		if !behind {
+			dst = append(dst, uint32(j))
+		}
+	}
+	return dst
 }
 
 // CheckpointFromLine is Checkpoint after the flush of everything before the line, for a log that is kept from the line on.
@@ -54,6 +66,11 @@ func (p *page) entryAtLine(ref series.Ref) entry {
 	}
 	for c := range p.closed(j) {
 		oldest = min(oldest, c.minT())
+	}
+	for _, s := range p.mu.sheets {
+		if s.members.has(j) {
+			oldest = min(oldest, s.span.Mint)
+		}
 	}
 	e := entry{ref: ref, lastT: p.lastT(j)}
 	if e.lastT >= oldest {

@@ -192,6 +192,7 @@ func (b *batch) restoreClosed(p *page, j uint32, c chunk.Chunk) error {
 	}
 	p.addClosed(j, c)
 	b.tally.closed++
+	b.tally.stored += int64(len(c.Data)) + tailBytes
 	b.count(c, 1)
 	return nil
 }

@@ -14,6 +14,7 @@ type tally struct {
 	floats, histograms, late, duplicates, conflicts int64
 
 	closed   int64 // chunks
+	stored   int64 // bytes of memory that they took
 	rejected [frame.BadSample + 1]int64
 
 	exemplars, exemplarDuplicates int64
@@ -36,7 +37,10 @@ type metrics struct {
 	exemplarsEvicted              prometheus.Counter
 	metadataEvicted               prometheus.Counter
 
-	closed atomic.Int64 // chunks in memory
+	spillErrors prometheus.Counter
+
+	closed  atomic.Int64 // chunks
+	spilled atomic.Int64 // bytes of files
 }
 
 func newMetrics(reg prometheus.Registerer, h *Head) *metrics {
@@ -65,6 +69,9 @@ func newMetrics(reg prometheus.Registerer, h *Head) *metrics {
 
 	gauge("series", "Series in the head.", func() float64 { return float64(h.Active()) })
 	gauge("chunks", "Closed chunks in the head.", func() float64 { return float64(m.closed.Load()) })
+	gauge("spilled_bytes", "Size of the files with closed chunks that are not kept in memory until their flush.",
+		func() float64 { return float64(m.spilled.Load()) })
+	m.spillErrors = counter("spilled_read_errors_total", "Reads of these files that failed. A restart restores the chunks from the log.")
 	gauge("max_time_seconds", "Newest timestamp ever appended; 0 before the first.", func() float64 {
 		t, _ := h.MaxTime()
 		return max(float64(t)/1000, 0)

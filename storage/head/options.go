@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/storage/changes"
@@ -22,10 +23,21 @@ type Options struct {
 	// MaxMetadata is the number of metric families with metadata; beyond it the least recently updated is dropped. Default:
 	// 50,000.
 	MaxMetadata int
+	// Spill says where closed chunks go that don't fit into memory.
+	Spill SpillOptions
 	// Changes records the times of appended samples, once they can be selected; may be nil.
 	Changes *changes.Log
 	// Registerer takes the metrics; may be nil.
 	Registerer prometheus.Registerer
+}
+
+// SpillOptions are those of Head.Spill.
+type SpillOptions struct {
+	// FS and Dir are the place of the files. Without an FS all chunks stay in memory.
+	FS  vfs.FS
+	Dir string
+	// Bytes is the memory for closed chunks.
+	Bytes int64
 }
 
 // EnsureDefaults sets what was left at zero.

@@ -1,6 +1,7 @@
 package head
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -21,7 +22,8 @@ type page struct {
 		// behind: all samples of the series are before the line, or arrived after it was drawn.
 		behind [pageSeries]bool
 		slabs  slabs
-		large  bool // There are full chunks that Shrink has not seen.
+		sheets []*sheet // spilled chunks, in the order of their numbers
+		large  bool     // There are full chunks that Shrink has not seen.
 	}
 }
 
@@ -105,7 +107,8 @@ func (p *page) snapshot(j uint32, dst []byte) (chunk.Chunk, []byte) {
 // empty reports whether the series has no samples at all.
 func (p *page) empty(j uint32) bool {
 	st := &p.mu.state[j]
-	return p.mu.cells[j].open.Len() == 0 && st.closed == 0 && st.builder() == nil && len(st.late()) == 0
+	return p.mu.cells[j].open.Len() == 0 && st.closed == 0 && st.builder() == nil && len(st.late()) == 0 &&
+		!p.spilled(j, math.MinInt64, math.MaxInt64)
 }
 
 // setGate opens or closes the fast path, depending on the state of the series.

@@ -1,8 +1,6 @@
 package head
 
 import (
-	"math"
-
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -57,17 +55,17 @@ func (p *Poller) Poll(shards *series.ShardSet, mint, maxt int64, known func(seri
 	for len(p.pages) < len(pages) {
 		p.pages = append(p.pages, polledPage{tails: &[pageSeries]chunk.Tail{}})
 	}
-	g := gather{head: p.head, sel: series.Selector{Mint: mint, Maxt: maxt, Shards: shards}, generation: math.MaxUint32}
+	g := p.head.newGather(series.Selector{Mint: mint, Maxt: maxt, Shards: shards})
 	var chunks []chunk.Chunk
-	var open []byte // the bytes of open chunks
 	for number, at := range pages {
 		if at == nil {
 			continue
 		}
-		p.found, p.labels, p.times, p.values, chunks, g.arena = p.found[:0], p.labels[:0], p.times[:0], p.values[:0], chunks[:0], open[:0]
-		chunks = p.page(&g, uint32(number), at, chunks, known)
-		if cap(g.arena) > cap(open) {
-			open = g.arena
+		p.found, p.labels, p.times, p.values = p.found[:0], p.labels[:0], p.times[:0], p.values[:0]
+		g.reuse()
+		var err error
+		if chunks, err = p.page(g, uint32(number), at, chunks[:0], known); err != nil {
+			return err
 		}
 		for _, s := range p.found {
 			if err := visit(s.ref, s.Series, p.times[s.from:s.to], p.values[s.from:s.to]); err != nil {
@@ -79,14 +77,16 @@ func (p *Poller) Poll(shards *series.ShardSet, mint, maxt int64, known func(seri
 }
 
 // page finds the series of a page.
-func (p *Poller) page(g *gather, number uint32, at *page, chunks []chunk.Chunk, known func(series.Ref) bool) []chunk.Chunk {
+func (p *Poller) page(g *gather, number uint32, at *page, chunks []chunk.Chunk, known func(series.Ref) bool) ([]chunk.Chunk, error) {
 	mint, maxt := g.sel.Mint, g.sel.Maxt
-	labels := p.head.index.Read()
+	labels, err := g.lock(at, wholePage[:])
+	if err != nil {
+		return chunks, err
+	}
 	defer labels.Close()
-	at.mu.Lock()
 	defer at.mu.Unlock()
 	before := &p.pages[number]
-	onlyOpen := before.closed.renew(at) < mint
+	onlyOpen := before.closed.renew(at) < mint && len(g.loaded) == 0
 	for j := range uint32(pageSeries) {
 		cell, st := &at.mu.cells[j], &at.mu.state[j]
 		if cell.gen == 0 || !g.sel.Shards.Has(st.fp) {
@@ -114,7 +114,7 @@ func (p *Poller) page(g *gather, number uint32, at *page, chunks []chunk.Chunk, 
 		}
 		p.found = append(p.found, s)
 	}
-	return chunks
+	return chunks, nil
 }
 
 // renew returns the time of the newest sample in the page's closed chunks, or of a later one that was dropped.

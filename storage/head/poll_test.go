@@ -1,30 +1,32 @@
 package head_test
 
 import (
+	"math"
 	"slices"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/chunk"
-	"github.com/barograph-db/barograph/storage/head"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
 // TestPoll compares what a Poller visits, while samples of all kinds come and are flushed, with what Select returns.
 func TestPoll(t *testing.T) {
-	h := head.New(options())
+	h := spilling(vfs.NewMem(), 10_000)
 	src := newSource(t, h, 1, 270)
 	p, labels := h.NewPoller(), map[series.Ref]series.Labels{}
 	seen, odd := 0, &series.ShardSet{Bits: 1}
 	odd.Add(1)
 	for step := range 50 {
 		require.Empty(t, h.Append(src.frame(1+src.rng.IntN(300), model{})))
+		require.NoError(t, h.Spill())
 		if step%5 == 3 {
 			flushSome(t, h, src, model{}, model{})
 		}
 		if step == 30 { // All series are removed, and their references are used again.
-			h.StartFlush(1 << 40).Done()
+			h.StartFlush(math.MaxInt64).Done()
 			h.GC()
 			require.NotZero(t, h.GC())
 			src.refs = mustRefs(t, h, src.sets...)

@@ -65,9 +65,10 @@ func plain(s series.Sample) bool { return s.H == nil && s.FH == nil && s.ST == 0
 // inOrder appends a sample to the open chunk, or to a new one if necessary.
 func (b *batch) inOrder(p *page, j uint32, s series.Sample) frame.Reason {
 	a, st := &p.mu.cells[j].open, &p.mu.state[j]
-	if _, last, ok := p.openRange(j); ok && last < b.start || a.Len() >= chunk.MaxSamples ||
-		a.Len() > 0 && !plain(s) {
-		b.closeOpen(p, j)
+	if _, last, ok := p.openRange(j); ok && last < b.start {
+		b.closeOpen(p, j, true)
+	} else if a.Len() >= chunk.MaxSamples || a.Len() > 0 && !plain(s) {
+		b.closeOpen(p, j, false)
 	}
 	if builder := st.builder(); plain(s) && builder == nil {
 		a.Append(s.T, s.V)
@@ -109,15 +110,15 @@ func (b *batch) pushTaken(p *page, j uint32) {
 	}
 }
 
-// closeOpen closes the open chunk of either kind.
-func (b *batch) closeOpen(p *page, j uint32) {
+// closeOpen closes the open chunk of either kind. The last one of a slot is not encoded: its flush will soon do that.
+func (b *batch) closeOpen(p *page, j uint32, last bool) {
 	a, st := &p.mu.cells[j].open, &p.mu.state[j]
 	if a.Len() > 0 {
 		var c chunk.Chunk
 		st.lastT = a.LastT()
-		if b.hasty && a.Len() >= chunk.MaxSamples {
+		if last || b.hasty && a.Len() >= chunk.MaxSamples {
 			c, b.bytes = a.Raw(b.bytes[:0])
-			p.mu.large = true
+			p.mu.large = p.mu.large || !last
 			a.Reset()
 		} else {
 			c, b.bytes = a.Close(b.bytes[:0])
@@ -149,4 +150,5 @@ func (b *batch) push(p *page, j uint32, c chunk.Chunk) {
 	p.addClosed(j, c)
 	b.figure(floorSlot(c.MinT, b.head.opts.SlotMillis)).bytes += int64(len(c.Data))
 	b.tally.closed++
+	b.tally.stored += int64(len(c.Data)) + tailBytes
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/prometheus/tsdb/tsdbutil"
 	"github.com/stretchr/testify/require"
 
@@ -300,13 +301,15 @@ func TestCheckpointRecordsAreBounded(t *testing.T) {
 	for _, r := range recs {
 		require.LessOrEqual(t, len(r), head.MaxRecordBytes)
 	}
-	require.Equal(t, selected(t, h, everything()), selected(t, reload(t, h, rng), everything()))
+	again := reload(t, h, rng)
+	require.Equal(t, h.Stats(), again.Stats())
+	require.Equal(t, samples(t, selected(t, h, everything())[0].Chunks), samples(t, selected(t, again, everything())[0].Chunks))
 }
 
-// Concurrent appends, selections, flushes, GC and creation of series: a selection includes all samples appended before it,
-// and no flush loses any.
+// Concurrent appends, selections, spills, flushes, GC and creation of series: a selection includes all samples appended before
+// it, and no flush loses any.
 func TestConcurrent(t *testing.T) {
-	h := head.New(options())
+	h := spilling(vfs.NewMem(), 0)
 	const writers, rounds = 3, 150
 	want := make([]model, writers)
 	flushed := model{}
@@ -326,6 +329,9 @@ func TestConcurrent(t *testing.T) {
 				default:
 					selected(t, h, everything())
 					if err := h.Checkpoint(func([]byte) error { return nil }); err != nil {
+						t.Error(err)
+					}
+					if err := h.Spill(); err != nil {
 						t.Error(err)
 					}
 					h.Stats()
@@ -372,7 +378,7 @@ func write(t *testing.T, h *head.Head, w, rounds int, want model) {
 
 func flushUntil(t *testing.T, h *head.Head, done chan struct{}, into model) {
 	for before := int64(0); ; before += 100 {
-		f := h.StartFlush(before)
+		f := h.StartFlush(before / slot * slot)
 		err := f.Series(nil, func(s chunk.Series) error { into.addSeries(t, s); return nil })
 		if err != nil {
 			t.Error(err)

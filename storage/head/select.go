@@ -2,6 +2,7 @@ package head
 
 import (
 	"cmp"
+	"math"
 	"math/bits"
 	"slices"
 
@@ -11,7 +12,7 @@ import (
 )
 
 // Select returns the matching series that have samples in the time range, sorted by series.Compare, with their chunks that
-// overlap it. Samples being flushed are included. The result is a snapshot: closed chunks are shared, open ones copied.
+// overlap it. Samples being flushed are included. The result is a snapshot: closed chunks are shared, open and spilled ones copied.
 //
 // Series are read page by page, under the page's lock: the first pass measures their size and calls Take, the second copies
 // them.
@@ -21,7 +22,8 @@ func (h *Head) Select(sel series.Selector) ([]chunk.Series, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := gather{head: h, sel: sel, generation: generation}
+	g := h.newGather(sel)
+	g.generation = generation
 	buf := make([]uint32, min(4*pageSeries, ids.GetCardinality()))
 	var ahead []uint32
 	for it := ids.ManyIterator(); ; {
@@ -85,7 +87,20 @@ type gather struct {
 	arena      []byte // for labels and open chunks
 	untaken    int    // bytes of arenas that Take was not called for yet
 	builder    chunk.Builder
+
+	// Spilled chunks of the current page: see lock.
+	onlyFlushing bool
+	reads        []sheetRead
+	loaded       []ownedChunk
+	buffer       []byte
 }
+
+func (h *Head) newGather(sel series.Selector) *gather {
+	return &gather{head: h, sel: sel, generation: math.MaxUint32}
+}
+
+// everything selects all samples.
+var everything = series.Selector{Mint: math.MinInt64, Maxt: math.MaxInt64}
 
 // seriesBytes is the memory of a selected series besides labels and chunks: the struct, twice because of sorting.
 const seriesBytes = 2 * 56
@@ -103,14 +118,19 @@ func (g *gather) page(p *page, ids []uint32) error {
 	if err := g.take(size); err != nil {
 		return err
 	}
-	slab := make([]chunk.Chunk, 0, chunks)
-	labels := g.head.index.Read()
+	labels, err := g.lock(p, ids)
+	if err != nil {
+		return err
+	}
 	defer labels.Close()
-	p.mu.Lock()
 	defer p.mu.Unlock()
+	var slab []chunk.Chunk
+	if !g.sel.SkipChunks {
+		slab = make([]chunk.Chunk, 0, chunks+len(g.loaded))
+	}
 	for _, id := range ids {
 		j := id % pageSeries
-		if !g.wanted(p, j) {
+		if !g.exists(p, j) || !g.hasSamples(p, j) {
 			continue
 		}
 		s := chunk.Series{Fingerprint: p.mu.state[j].fp}
@@ -142,7 +162,7 @@ func (g *gather) take(bytes int64) error {
 
 // takeArena calls Take for the growth of the arena.
 func (g *gather) takeArena() error {
-	if g.untaken == 0 {
+	if g.untaken == 0 || g.sel.Take == nil {
 		return nil
 	}
 	n := g.untaken
@@ -150,17 +170,26 @@ func (g *gather) takeArena() error {
 	return g.take(int64(n))
 }
 
-// wanted reports whether the series exists and has samples in the time range.
-func (g *gather) wanted(p *page, j uint32) bool {
-	st := &p.mu.state[j]
-	if gen := p.mu.cells[j].gen; gen == 0 || gen > g.generation || !g.sel.Shards.Has(st.fp) {
-		return false
-	}
-	return p.overlaps(j, g.sel.Mint, g.sel.Maxt)
+// exists reports whether there is a series, and of the selected shards.
+func (g *gather) exists(p *page, j uint32) bool {
+	gen := p.mu.cells[j].gen
+	return gen != 0 && gen <= g.generation && g.sel.Shards.Has(p.mu.state[j].fp)
 }
 
-// overlaps reports whether the series may have samples in the time range, judging by its chunks.
+// hasSamples reports whether a chunk of the series overlaps the time range. It must be called after lock.
+func (g *gather) hasSamples(p *page, j uint32) bool {
+	for range g.spilled(j) {
+		return true
+	}
+	return g.surely(p, j)
+}
+
+// overlaps reports whether the series may have samples in the time range, judging by its chunks and sheets.
 func (p *page) overlaps(j uint32, mint, maxt int64) bool {
+	return p.overlapsInMemory(j, mint, maxt) || p.spilled(j, mint, maxt)
+}
+
+func (p *page) overlapsInMemory(j uint32, mint, maxt int64) bool {
 	if from, to, ok := p.openRange(j); ok && from <= maxt && to >= mint {
 		return true
 	}
@@ -173,13 +202,13 @@ func (p *page) overlaps(j uint32, mint, maxt int64) bool {
 	return len(late) > 0 && late[0].T <= maxt && late[len(late)-1].T >= mint
 }
 
-// measure returns the size of these series when copied.
+// measure returns the size of these series when copied, without spilled chunks.
 func (g *gather) measure(p *page, ids []uint32) (size int64, chunks int, some bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, id := range ids {
 		j := id % pageSeries
-		if !g.wanted(p, j) {
+		if !g.exists(p, j) || !p.overlaps(j, g.sel.Mint, g.sel.Maxt) {
 			continue
 		}
 		some = true
@@ -227,18 +256,26 @@ func (g *gather) appendChunks(dst []chunk.Chunk, p *page, j uint32) []chunk.Chun
 	}
 	for c := range p.closed(j) {
 		if c.overlaps(mint, maxt) {
-			if g.sel.Raw {
-				dst = append(dst, c.stored())
-			} else {
-				dst = append(dst, c.chunk())
-			}
+			dst = append(dst, g.finished(c.stored()))
 		}
+	}
+	for _, c := range g.spilled(j) {
+		dst = append(dst, g.finished(c))
 	}
 	if late := st.late(); len(late) > 0 && late[0].T <= maxt && late[len(late)-1].T >= mint {
 		dst = g.appendLate(dst, late)
 	}
 	sortByMinT(dst[from:])
 	return dst
+}
+
+// finished returns a closed chunk in an encoding that the reader accepts.
+func (g *gather) finished(c chunk.Chunk) chunk.Chunk {
+	if !g.sel.Raw && c.Enc == chunk.Raw {
+		g.room(2 * len(c.Data))
+		c, g.arena = chunk.Snapshot(c, g.arena)
+	}
+	return c
 }
 
 // sortByMinT sorts chunks in the order of a series' list, which is nearly always the newest first.
@@ -266,6 +303,14 @@ func (g *gather) appendLate(dst []chunk.Chunk, late []series.Sample) []chunk.Chu
 
 // arenaBytes is the size of the buffers for labels and open chunks.
 const arenaBytes = 32 << 10
+
+// reuse empties the arena, and makes it large enough for as much as it had since the last call.
+func (g *gather) reuse() {
+	if g.arena = g.arena[:0]; g.untaken > 0 {
+		g.arena = make([]byte, 0, 2*g.untaken+cap(g.arena))
+	}
+	g.untaken = 0
+}
 
 // room ensures that the arena can take n more bytes without moving.
 func (g *gather) room(n int) {

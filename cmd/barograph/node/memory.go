@@ -63,5 +63,6 @@ func (m memory) pairs(s *dedup.Settings) { setDefault(&s.KeepBytes, m.share(32, 
 
 func (m memory) storage(o *storage.Options) {
 	o.CacheBytes = m.share(16, 64<<20)
+	o.ClosedBytes = m.share(16, 32<<20)
 	o.LateBytes = m.share(8, 96<<20)
 }

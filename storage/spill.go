@@ -1,0 +1,33 @@
+package storage
+
+import (
+	"context"
+	"time"
+)
+
+// spillPause is the time after a failed spill in which no other is tried.
+const spillPause = 5 * time.Second
+
+// spill moves closed chunks of the head to files if they take too much memory. They stay in memory while the disk is nearly
+// full, since its reserve is for flushes.
+func (db *DB) spill() {
+	if db.full.Load() || !db.head.SpillIsDue() || time.Since(time.Unix(0, db.spillFailed.Load())).Abs() < spillPause {
+		return
+	}
+	if err := db.head.Spill(); err != nil {
+		db.spillFailed.Store(time.Now().UnixNano())
+		db.background("spill", err)
+	}
+}
+
+// keepSpilling spills whenever that is due, until ctx ends.
+func (db *DB) keepSpilling(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-db.head.SpillDue():
+			db.spill()
+		}
+	}
+}
