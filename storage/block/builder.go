@@ -19,7 +19,7 @@ import (
 
 // Builder writes a part: it collects series, sorts them, and writes chunk rows and index as sorted tables for Pebble to
 // ingest. Until Spill or Finish it keeps the label bytes and chunks, plus about 100 bytes for each series and 16 for each
-// chunk. Of spilled series it keeps some 15 bytes each, and their symbols and postings. So a part may be much larger than
+// chunk. Of spilled series it keeps some 15 bytes each, and their symbols. So a part may be much larger than
 // the memory.
 //
 // A Builder is not safe for concurrent use.
@@ -140,9 +140,7 @@ func (b *Builder) spill() error {
 		if err := b.writeRow(e, ordinal); err != nil {
 			return err
 		}
-		if err := b.index.add(e.labels); err != nil {
-			return err
-		}
+		b.index.add(e.labels)
 	}
 	clear(b.entries)
 	b.entries = b.entries[:0]

@@ -207,19 +207,19 @@ func TestPostingsRoundTrip(t *testing.T) {
 	}
 }
 
-// TestCollectorPostings compares the postings built from runs with simple ones.
+// TestCollectorPostings compares the postings built from rows, in more than one pass, with simple ones.
 func TestCollectorPostings(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	c := newCollector()
 	want := map[[2]string]*roaring.Bitmap{}
 	var all []series.Labels
-	for ordinal := range uint32(5_000) {
+	for ordinal := range uint32(leastOrdinals * 6 / 10) {
 		ls := series.FromStrings("a", string(rune('a'+ordinal/100%20)), "b", string(rune('a'+r.IntN(20))))
 		if r.IntN(3) == 0 {
 			ls = series.FromStrings("0", "x", "a", "z")
 		}
 		all = append(all, ls)
-		require.NoError(t, c.add(ls))
+		c.add(ls)
 		for name, value := range ls.All() {
 			key := [2]string{string(name), string(value)}
 			if want[key] == nil {
@@ -231,19 +231,16 @@ func TestCollectorPostings(t *testing.T) {
 	symbols, pairs := c.rank()
 	require.True(t, slices.IsSorted(symbols))
 	require.Len(t, pairs, len(want))
-	got := roaring.New()
-	var (
-		scratch []uint32
-		last    [2]string
-	)
-	for _, p := range pairs {
-		scratch = c.postings(got, p, scratch)
+	var last [2]string
+	require.NoError(t, c.postings(pairs, func(p pair, ordinals []uint32) error {
 		key := [2]string{symbols[c.numbers[p.name]], symbols[c.numbers[p.value]]}
-		require.True(t, want[key].Equals(got), "%v", key)
+		require.True(t, slices.Equal(want[key].ToArray(), ordinals), "%v", key)
 		require.Negative(t, slices.Compare(last[:], key[:]))
+		delete(want, key)
 		last = key
-	}
-	c.cutRows()
+		return nil
+	}))
+	require.Empty(t, want)
 	rows := slices.Concat(c.rows...)
 	for _, ls := range all {
 		var names, values []uint32

@@ -4,27 +4,20 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
-	"fmt"
 	"math"
 	"slices"
 
-	"github.com/RoaringBitmap/roaring/v2"
-
+	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// collector builds the index of a part from series that come in ordinal order. It keeps nothing that it is given, only some
-// 15 bytes for each series.
-//
-// Postings are kept as runs of consecutive ordinals, all in one list, each linked to the next run of its label: a label that
-// changes with each series costs 12 bytes a series, a constant one nothing. Bitmaps are built one at a time when they are
-// written.
+// collector builds the index of a part from series that come in ordinal order. It keeps nothing that it is given, only a byte
+// or two for each label of each series. Postings are made of these rows when they are written.
 type collector struct {
 	symbols map[string]uint32 // numbered in order of arrival until rank renumbers them
 	texts   []string          // of the symbols
 	pairs   map[uint64]uint32 // name<<32|value to the number of the label
 	labels  []pair
-	runs    runs
 	total   uint64 // number of labels over all series
 
 	rows   [][]byte // label rows by block: for each row the number of labels, then theirs
@@ -37,38 +30,17 @@ type collector struct {
 	numbers []uint32 // maps arrival numbers to the symbols' final numbers
 }
 
-// lastLabel is a label of the current series, with its numbers unless pair is noRun.
+// lastLabel is a label of the current series, with its numbers unless pair is noPair.
 type lastLabel struct {
 	name, value       string
 	nameRef, valueRef uint32
 	pair              uint32
 }
 
-// pair is a label with its postings, a linked list of runs from first to last.
-type pair struct{ name, value, first, last uint32 }
+// pair is a label, with the number of series that have it.
+type pair struct{ name, value, series uint32 }
 
-// run is the ordinals in [from, to). next is the following run, or noRun.
-type run struct{ from, to, next uint32 }
-
-const noRun = math.MaxUint32
-
-// runs is a list that grows without being copied.
-type runs struct {
-	blocks [][]run
-	n      uint32
-}
-
-const runsPerBlock = 1 << 12
-
-func (rs *runs) at(n uint32) *run { return &rs.blocks[n/runsPerBlock][n%runsPerBlock] }
-
-func (rs *runs) add(r run) {
-	if rs.n%runsPerBlock == 0 {
-		rs.blocks = append(rs.blocks, make([]run, runsPerBlock))
-	}
-	*rs.at(rs.n) = r
-	rs.n++
-}
+const noPair = math.MaxUint32
 
 func newCollector() *collector {
 	return &collector{symbols: map[string]uint32{}, pairs: map[uint64]uint32{}}
@@ -80,15 +52,15 @@ func (c *collector) look(ls series.Labels) {
 	i := 0
 	for name, value := range ls.All() {
 		if i == len(c.last) {
-			c.last = append(c.last, lastLabel{pair: noRun})
+			c.last = append(c.last, lastLabel{pair: noPair})
 		}
 		p := &c.last[i]
 		i++
 		sameName := p.name == string(name)
-		if sameName && p.value == string(value) && p.pair != noRun {
+		if sameName && p.value == string(value) && p.pair != noPair {
 			continue
 		}
-		if !sameName || p.pair == noRun {
+		if !sameName || p.pair == noPair {
 			p.nameRef = c.symbol(name)
 			p.name = c.texts[p.nameRef]
 		}
@@ -100,31 +72,14 @@ func (c *collector) look(ls series.Labels) {
 }
 
 // add adds the next series.
-func (c *collector) add(ls series.Labels) error {
+func (c *collector) add(ls series.Labels) {
 	c.look(ls)
 	c.total += uint64(len(c.last))
-	ordinal := c.series
 	c.keepRow()
 	c.series++
 	for i := range c.last {
-		p := &c.labels[c.last[i].pair]
-		if p.last != noRun && c.runs.at(p.last).to == ordinal {
-			c.runs.at(p.last).to++
-			continue
-		}
-		if c.runs.n == noRun {
-			return fmt.Errorf("series %s: too many postings", ls)
-		}
-		at := c.runs.n
-		c.runs.add(run{ordinal, ordinal + 1, noRun})
-		if p.last == noRun {
-			p.first = at
-		} else {
-			c.runs.at(p.last).next = at
-		}
-		p.last = at
+		c.labels[c.last[i].pair].series++
 	}
-	return nil
 }
 
 // keepRow adds the current labels to the rows.
@@ -161,12 +116,14 @@ func (c *collector) pair(name, value uint32) uint32 {
 	}
 	n := uint32(len(c.labels))
 	c.pairs[key] = n
-	c.labels = append(c.labels, pair{name, value, noRun, noRun})
+	c.labels = append(c.labels, pair{name: name, value: value})
 	return n
 }
 
-// rank numbers the symbols in sorted order, and sorts the labels by name and value.
-func (c *collector) rank() (symbols []string, pairs []pair) {
+// rank numbers the symbols in sorted order, and returns the numbers of the labels, sorted by name and value. No series may be
+// added afterwards.
+func (c *collector) rank() (symbols []string, pairs []uint32) {
+	c.cutRows()
 	order := make([]uint32, len(c.texts))
 	for i := range order {
 		order[i] = uint32(i)
@@ -178,8 +135,12 @@ func (c *collector) rank() (symbols []string, pairs []pair) {
 		c.numbers[arrival] = uint32(n)
 		symbols[n] = c.texts[arrival]
 	}
-	pairs = slices.Clone(c.labels)
-	slices.SortFunc(pairs, func(a, b pair) int {
+	pairs = make([]uint32, len(c.labels))
+	for i := range pairs {
+		pairs[i] = uint32(i)
+	}
+	slices.SortFunc(pairs, func(x, y uint32) int {
+		a, b := c.labels[x], c.labels[y]
 		if a.name != b.name {
 			return cmp.Compare(c.numbers[a.name], c.numbers[b.name])
 		}
@@ -203,23 +164,44 @@ func (c *collector) takeRow(rows []byte) (names, values []uint32, rest []byte) {
 	return c.names, c.values, rows
 }
 
-// postings adds the ordinals of p to b.
-func (c *collector) postings(b *roaring.Bitmap, p pair, scratch []uint32) []uint32 {
-	b.Clear()
-	scratch = scratch[:0]
-	for r, at := (*run)(nil), p.first; at != noRun; at = r.next {
-		r = c.runs.at(at)
-		if r.to-r.from > 16 {
-			b.AddMany(scratch)
-			scratch = scratch[:0]
-			b.AddRange(uint64(r.from), uint64(r.to))
-			continue
+// leastOrdinals is the number of ordinals that a pass over the rows may collect in any case.
+const leastOrdinals = 1 << 18
+
+// postings calls fn with each of the labels and its ordinals, which are valid during the call. It collects those of as many
+// labels at once as fit into four bytes for each series, or for a sixteenth of their labels if that is more.
+func (c *collector) postings(pairs []uint32, fn func(p pair, ordinals []uint32) error) error {
+	ordinals := make([]uint32, min(c.total, max(leastOrdinals, uint64(c.series), min(c.total/16, noPair-1))))
+	next := make([]uint32, len(c.labels)) // where the next ordinal of each label goes, plus one; zero in other passes
+	for len(pairs) > 0 {
+		n := 0
+		for used := 0; n < len(pairs) && used+int(c.labels[pairs[n]].series) <= len(ordinals); n++ {
+			next[pairs[n]] = uint32(used) + 1
+			used += int(c.labels[pairs[n]].series)
 		}
-		for o := r.from; o < r.to; o++ {
-			scratch = append(scratch, o)
+		c.scatter(ordinals, next)
+		for _, number := range pairs[:n] {
+			p, end := c.labels[number], next[number]-1
+			if err := fn(p, ordinals[end-p.series:end]); err != nil {
+				return err
+			}
+			next[number] = 0
+		}
+		pairs = pairs[n:]
+	}
+	return nil
+}
+
+// scatter is a pass of postings.
+func (c *collector) scatter(ordinals, next []uint32) {
+	ordinal := uint32(0)
+	for _, rows := range c.rows {
+		for r := (fields.Reader{Rest: rows}); len(r.Rest) > 0; ordinal++ {
+			for range r.Uvarint() {
+				if at := &next[r.Uvarint()]; *at != 0 {
+					ordinals[*at-1] = ordinal
+					*at++
+				}
+			}
 		}
 	}
-	b.AddMany(scratch)
-	b.RunOptimize()
-	return scratch
 }

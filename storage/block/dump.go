@@ -3,6 +3,7 @@ package block
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"strings"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -67,7 +68,7 @@ func (row *IndexRow) describe(k keys.IndexKey, value []byte, content bool) {
 	case keys.Postings:
 		row.Name = fmt.Sprintf("%s=%q", k.Name, k.Value)
 		var b *roaring.Bitmap
-		if b, row.Err = decodePostings(value, noRun); row.Err == nil {
+		if b, row.Err = decodePostings(value, math.MaxUint32); row.Err == nil {
 			lines = []string{runsOf(b)}
 		}
 	case keys.Times:

@@ -34,6 +34,7 @@ type timesWriter struct {
 	columns [][]byte
 	bytes   int
 
+	sorted  []uint64
 	scratch []byte
 	row     []uint32
 }
@@ -58,7 +59,8 @@ func (w *timesWriter) survey(entries []entry) error {
 			w.hashes = append(w.hashes, hash)
 		}
 	}
-	sorted := slices.Clone(w.hashes)
+	w.sorted = append(w.sorted[:0], w.hashes...)
+	sorted := w.sorted
 	slices.Sort(sorted)
 	clear(w.common)
 	for i, h := range sorted {

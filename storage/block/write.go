@@ -67,7 +67,6 @@ func (w *indexWriter) writeSymbols(symbols []string) error {
 
 func (w *indexWriter) writeLabels() error {
 	var enc rowEncoder
-	w.cutRows()
 	for n, rows := range w.rows {
 		enc.reset()
 		for len(rows) > 0 {
@@ -82,20 +81,18 @@ func (w *indexWriter) writeLabels() error {
 	return nil
 }
 
-func (w *indexWriter) writePostings(symbols []string, pairs []pair) error {
+func (w *indexWriter) writePostings(symbols []string, pairs []uint32) error {
 	bitmap := roaring.New()
-	var ordinals []uint32
-	for _, p := range pairs {
-		ordinals = w.postings(bitmap, p, ordinals)
+	return w.postings(pairs, func(p pair, ordinals []uint32) error {
+		bitmap.Clear()
+		bitmap.AddMany(ordinals)
+		bitmap.RunOptimize()
 		w.buf.Reset()
 		if err := appendPostings(&w.buf, bitmap); err != nil {
 			return err
 		}
 		name, value := symbols[w.numbers[p.name]], symbols[w.numbers[p.value]]
 		w.key = keys.AppendPosting(w.key[:0], w.header.Part, name, value)
-		if err := w.tables.set(w.key, w.buf.Bytes()); err != nil {
-			return err
-		}
-	}
-	return nil
+		return w.tables.set(w.key, w.buf.Bytes())
+	})
 }
