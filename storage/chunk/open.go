@@ -1,7 +1,6 @@
 package chunk
 
 import (
-	"encoding/binary"
 	"math"
 	"math/bits"
 
@@ -55,8 +54,11 @@ func (o *Open) Len() int { return int(o.n) }
 // MinT returns the first timestamp; undefined without samples.
 func (o *Open) MinT() int64 { return o.t - int64(o.span) }
 
-// LastT returns the last timestamp; undefined without samples.
+// LastT returns the last timestamp. It stays when o is emptied.
 func (o *Open) LastT() int64 { return o.t }
+
+// SetLastT sets what LastT returns until the next sample. o must be empty.
+func (o *Open) SetLastT(t int64) { o.t = t }
 
 // LastV returns the last value; undefined without samples.
 func (o *Open) LastV() float64 { return math.Float64frombits(o.last) }
@@ -80,7 +82,55 @@ func (o *Open) Append(t int64, v float64) {
 	o.append(t, v)
 }
 
+// append is put for the common samples, whose bits it writes at once. It leaves the others to put.
 func (o *Open) append(t int64, v float64) {
+	var (
+		x           uint64 // The bits before the value.
+		n           uint
+		after, now  = uint32(t - o.t), math.Float64bits(v)
+		mode        = o.mode
+		step, drift = o.step, o.drift
+	)
+	if drift > 0 {
+		rest := int64(after) - int64(step)
+		u, k := uint64(rest<<1^rest>>63), uint(drift/4)
+		q := uint(min(u>>k, restZeros))
+		if x, n = (u&(1<<k-1)<<1|1)<<q, q+1+k; q == restZeros {
+			o.appendAny(t, v)
+			return
+		}
+		step, drift = afterRest(step, drift, u, rest)
+	} else if o.n < 2 || after != step || mode.Quiet() {
+		o.appendAny(t, v)
+		return
+	}
+	if busy := mode.Busy(); !busy && now == o.last {
+		n, mode = n+1, mode.Same()
+	} else {
+		if !busy {
+			x, n = x|1<<(n&63), n+1
+		}
+		code, size, next := mode.Code(o.last, v)
+		if size == 0 || n+size > 64 {
+			o.appendAny(t, v)
+			return
+		}
+		x, n, mode = x|code<<(n&63), n+size, next
+	}
+	o.t, o.last, o.mode, o.step, o.drift = t, now, mode, step, drift
+	o.span += after
+	o.n++
+	if used := uint(o.used); used+n < 64 {
+		o.word, o.used = o.word|x<<(used&63), uint8(used+n)
+		return
+	}
+	var w delta.Writer
+	o.open(&w)
+	w.Put(x, n)
+	o.keep(&w)
+}
+
+func (o *Open) appendAny(t int64, v float64) {
 	var w delta.Writer
 	o.open(&w)
 	o.put(&w, t, v)
@@ -176,26 +226,22 @@ func afterRest(step uint32, drift uint8, u uint64, rest int64) (uint32, uint8) {
 // AppendRun appends samples as Append would, as long as their timestamps ascend and are before end, and returns the number
 // appended. The caller must ensure that they fit into the chunk.
 func (o *Open) AppendRun(ts []int64, vs []float64, end int64) (n int) {
-	var w delta.Writer
-	o.open(&w)
 	vs = vs[:len(ts)]
 	for n < len(ts) && ts[n] < end && (o.n == 0 || ts[n] > o.t) {
-		if still := o.still(ts[n:], vs[n:], end); still > 0 {
-			n += still
-			continue
+		if o.drift == 0 && o.mode.Quiet() {
+			if still := o.still(ts[n:], vs[n:], end); still > 0 {
+				n += still
+				continue
+			}
 		}
-		o.put(&w, ts[n], vs[n])
+		o.append(ts[n], vs[n])
 		n++
 	}
-	o.keep(&w)
 	return n
 }
 
-// still appends samples as long as nothing needs to be written for them.
+// still appends samples of a quiet series without drift as long as nothing needs to be written for them.
 func (o *Open) still(ts []int64, vs []float64, end int64) (n int) {
-	if o.drift > 0 || !o.mode.Quiet() {
-		return 0
-	}
 	t, step := o.t, int64(o.step)
 	for n < len(ts) && ts[n]-t == step && ts[n] < end && math.Float64bits(vs[n]) == o.last {
 		t += step
@@ -206,175 +252,6 @@ func (o *Open) still(ts []int64, vs []float64, end int64) (n int) {
 	o.n += uint8(n)
 	o.run += uint8(n)
 	return n
-}
-
-// Raw appends a copy of the bits to dst, and returns a chunk of encoding Raw that refers to it, and dst. That takes next to no
-// time. Decode, Iterator and Finish can read the chunk, in this process.
-func (o *Open) Raw(dst []byte) (Chunk, []byte) {
-	start := len(dst)
-	dst = binary.LittleEndian.AppendUint64(dst, o.last)
-	dst = binary.LittleEndian.AppendUint32(dst, o.step)
-	dst = binary.LittleEndian.AppendUint32(dst, uint32(o.mode))
-	dst = append(dst, o.run)
-	dst = binary.LittleEndian.AppendUint64(append(dst, o.words...), o.word)
-	return Chunk{Enc: Raw, Samples: int(o.n), MinT: o.MinT(), MaxT: o.t, Data: dst[start:len(dst):len(dst)]}, dst
-}
-
-// rawHeader is the size of what is before the bits of a Raw chunk.
-const rawHeader = 17
-
-// Finish returns a Raw chunk in the smallest encoding, and other chunks as they are.
-func Finish(c Chunk) Chunk {
-	if c.Enc != Raw {
-		return c
-	}
-	o := fromRaw(c)
-	c, _ = o.Close(nil)
-	return c
-}
-
-// Snapshot is Finish for a chunk that is read once: it is Open.Snapshot for a Raw chunk.
-func Snapshot(c Chunk, dst []byte) (Chunk, []byte) {
-	if c.Enc != Raw {
-		return c, dst
-	}
-	o := fromRaw(c)
-	return o.Snapshot(dst)
-}
-
-// fromRaw returns the Open of a Raw chunk, without what appending needs.
-func fromRaw(c Chunk) Open {
-	return Open{
-		last: binary.LittleEndian.Uint64(c.Data), step: binary.LittleEndian.Uint32(c.Data[8:]),
-		mode: delta.Mode(binary.LittleEndian.Uint32(c.Data[12:])), run: c.Data[16],
-		words: c.Data[rawHeader : len(c.Data)-8], word: binary.LittleEndian.Uint64(c.Data[len(c.Data)-8:]),
-		n: uint8(c.Samples), t: c.MaxT, span: uint32(c.MaxT - c.MinT),
-	}
-}
-
-func decodeRaw(ts []int64, vs []float64, c Chunk) ([]int64, []float64) {
-	e := encoders.Get().(*encoder)
-	defer encoders.Put(e)
-	o := fromRaw(c)
-	ts, vs, e.buf = o.decode(ts, vs, e.buf)
-	return ts, vs
-}
-
-// decode appends the samples to the columns. padded is scratch space, which is returned.
-func (o *Open) decode(ts []int64, vs []float64, padded []byte) ([]int64, []float64, []byte) {
-	padded = binary.LittleEndian.AppendUint64(append(padded[:0], o.words...), o.word)
-	padded = append(padded, make([]byte, delta.Padding)...)
-	from := len(ts)
-	ts, vs = grown(ts, int(o.n)), grown(vs, int(o.n))
-	d := openDecoder{r: delta.NewReader(padded), ts: ts[from:], vs: vs[len(vs)-int(o.n):]}
-	d.t = o.MinT()
-	d.all(int(o.n) - int(o.run))
-	d.repeat(int(o.run))
-	return ts, vs, padded
-}
-
-// openDecoder reads an Open chunk.
-type openDecoder struct {
-	r     delta.Reader
-	ts    []int64 // The samples that were not read yet.
-	vs    []float64
-	t     int64
-	last  uint64
-	mode  delta.Mode
-	step  uint32
-	drift uint8
-}
-
-func (d *openDecoder) all(n int) {
-	end := len(d.ts) - n
-	if n == 0 {
-		return
-	}
-	d.last, d.mode, _ = d.mode.Take(&d.r, 0)
-	d.add(0)
-	if n == 1 {
-		return
-	}
-	d.step = uint32(d.r.Bits(uint(d.r.Bits(stepBits)) + 1))
-	d.value()
-	d.add(int64(d.step))
-	for len(d.ts) > end {
-		d.steady()
-		if len(d.ts) > end {
-			d.next()
-		}
-	}
-}
-
-// steady reads the following samples as long as they come a step after the one before. A quiet series has none here.
-func (d *openDecoder) steady() {
-	if d.drift > 0 {
-		return
-	}
-	var n int
-	n, d.last, d.mode = d.mode.TakeRun(&d.r, d.last, d.vs)
-	fillLine(d.ts[:n], d.t+int64(d.step), int64(d.step))
-	d.t += int64(n) * int64(d.step)
-	d.ts, d.vs = d.ts[n:], d.vs[n:]
-}
-
-// add adds a sample with the last value.
-func (d *openDecoder) add(after int64) {
-	d.t += after
-	d.ts[0], d.vs[0] = d.t, math.Float64frombits(d.last)
-	d.ts, d.vs = d.ts[1:], d.vs[1:]
-}
-
-// repeat adds samples that came a step after the one before, with its value.
-func (d *openDecoder) repeat(n int) {
-	v := math.Float64frombits(d.last)
-	for i := range n {
-		d.t += int64(d.step)
-		d.ts[i], d.vs[i] = d.t, v
-	}
-	d.ts, d.vs = d.ts[n:], d.vs[n:]
-}
-
-// value reads a value whose timestamp was read.
-func (d *openDecoder) value() {
-	if !d.mode.Busy() && d.r.Bits(1) == 0 {
-		d.mode = d.mode.Same()
-		return
-	}
-	d.last, d.mode, _ = d.mode.Take(&d.r, d.last)
-}
-
-func (d *openDecoder) next() {
-	if d.drift == 0 {
-		if d.mode.Quiet() {
-			d.repeat(int(d.r.Bits(runBits)))
-		} else if !d.mode.Busy() && d.r.Bits(1) == 0 {
-			d.mode = d.mode.Same()
-			d.add(int64(d.step))
-			return
-		}
-		var ok bool
-		if d.last, d.mode, ok = d.mode.Take(&d.r, d.last); ok {
-			d.add(int64(d.step))
-			return
-		}
-	}
-	k := uint(d.drift / 4)
-	q := uint(0)
-	for q < restZeros && d.r.Bits(1) == 0 {
-		q++
-	}
-	u := uint64(q) << k
-	if q == restZeros {
-		u = d.r.Bits(restBits)
-	} else {
-		u |= d.r.Bits(k)
-	}
-	rest := int64(u>>1) ^ -int64(u&1)
-	after := int64(d.step) + rest
-	d.step, d.drift = afterRest(d.step, d.drift, u, rest)
-	d.value()
-	d.add(after)
 }
 
 // Snapshot appends the data of a chunk with the samples to dst, and returns the chunk that refers to it, and dst. One dst may
@@ -424,7 +301,10 @@ func (o *Open) Close(dst []byte) (c Chunk, _ []byte) {
 }
 
 // Reset empties o, and keeps its memory.
-func (o *Open) Reset() { *o = Open{words: o.words[:0]} }
+func (o *Open) Reset() { *o = Open{words: o.words[:0], t: o.t} }
+
+// Free empties o, and gives up its memory.
+func (o *Open) Free() { *o = Open{t: o.t} }
 
 // Resume makes an empty o continue c.
 func (o *Open) Resume(c Chunk) error {

@@ -1,6 +1,9 @@
 package delta
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math/bits"
+)
 
 // Writer writes bits into words of 64 bits, from the lowest on.
 type Writer struct {
@@ -11,7 +14,7 @@ type Writer struct {
 
 // Put writes the lowest n bits of x. All higher bits must be 0.
 func (w *Writer) Put(x uint64, n uint) {
-	w.Word |= x << w.Used
+	w.Word |= x << (w.Used & 63)
 	if w.Used += n; w.Used >= 64 {
 		w.next(x, n)
 	}
@@ -78,12 +81,23 @@ func (r *Reader) peek() uint64 {
 
 // Bits reads n bits.
 func (r *Reader) Bits(n uint) uint64 {
-	x := r.peek()
 	if n > 57 {
-		low := x & (1<<32 - 1)
-		r.at += 32
-		return r.Bits(n-32)<<32 | low
+		low := r.Few(32)
+		return r.Few(n-32)<<32 | low
 	}
+	return r.Few(n)
+}
+
+// Few is Bits for at most 57.
+func (r *Reader) Few(n uint) uint64 {
+	x := r.peek()
 	r.at += n
-	return x & (1<<n - 1)
+	return x & (1<<(n&63) - 1)
+}
+
+// Zeros reads zeros up to a limit of at most 56, and the one after them if there are fewer. It returns their number.
+func (r *Reader) Zeros(limit uint) uint {
+	n := uint(bits.TrailingZeros64(r.peek() | 1<<(limit&63)))
+	r.at += min(n+1, limit)
+	return n
 }

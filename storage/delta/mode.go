@@ -93,17 +93,42 @@ func (m Mode) origin(last uint64) int64 {
 
 // fold returns u.
 func (m Mode) fold(d int64) uint64 {
-	if m>>signedAt&1 != 0 {
-		return uint64(d<<1 ^ d>>63)
-	}
-	return uint64(d)
+	signed := int64(m >> signedAt & 1) // Without a branch: neighbouring series differ in it.
+	return uint64(d<<signed ^ d>>63&-signed)
 }
 
 func (m Mode) unfold(u uint64) int64 {
-	if m>>signedAt&1 != 0 {
-		return int64(u>>1) ^ -int64(u&1)
+	signed := uint64(m >> signedAt & 1)
+	return int64(u>>signed) ^ -int64(u&signed)
+}
+
+// MaxCode is the largest number of bits that Code returns.
+const MaxCode = 63
+
+// Code returns the n bits that Put writes for a value, and the mode after it. That needs no Writer, and is quicker. n is 0 if the
+// value needs an escape or more than MaxCode bits: then only Put can write it.
+func (m Mode) Code(last uint64, v float64) (x uint64, n uint, next Mode) {
+	s, now := m.Scale(), math.Float64bits(v)
+	units, origin := int64(now), int64(last)
+	if s != Bits {
+		var ok bool
+		if units, ok = s.Units(v); !ok || math.Float64bits(s.decimal(units)) != now {
+			return 0, 0, m
+		}
+		origin, _ = s.Units(math.Float64frombits(last))
 	}
-	return int64(u)
+	shift, mean := m.shift(), m.mean()
+	// A negative difference without a sign is too large, and written by an escape.
+	u, k := m.fold(units>>shift-origin>>shift), width(mean)&63
+	q := uint(u >> k)
+	if q >= maxZeros || mean < leastMean || units&(1<<shift-1) != 0 || k > MaxCode-maxZeros {
+		return 0, 0, m
+	}
+	next = m.changed()
+	if now == last {
+		next = m.Same()
+	}
+	return (u&(1<<k-1)<<1 | 1) << (q & 63), q + 1 + k, next.after(u)
 }
 
 // Put writes a value, and returns the mode after it. last has the bits of the value before, 0 if there is none.
@@ -122,18 +147,13 @@ func (m Mode) Put(w *Writer, last uint64, v float64) Mode {
 	if !ok || mean < leastMean || n&(1<<shift-1) != 0 {
 		return next.putEscape(w, last, v)
 	}
-	// A negative difference without a sign is too large, and written by an escape.
 	u, k := m.fold(n>>shift-m.origin(last)>>shift), width(mean)
 	q := uint(u >> k)
 	if q >= maxZeros {
 		return next.putEscape(w, last, v)
 	}
-	if k <= 64-maxZeros {
-		w.Put((u&(1<<k-1)<<1|1)<<q, q+1+k)
-	} else {
-		w.Put(1<<q, q+1)
-		w.Put(u&(1<<k-1), k)
-	}
+	w.Put(1<<q, q+1)
+	w.Put(u&(1<<k-1), k)
 	return next.after(u)
 }
 
@@ -226,17 +246,26 @@ func (m Mode) Take(r *Reader, last uint64) (now uint64, next Mode, ok bool) {
 	if mean < leastMean || q >= maxZeros {
 		return m.takeEscape(r, last)
 	}
-	k := width(mean)
+	k := width(mean) & 63
 	r.at += q + 1
 	if k > 57-maxZeros {
 		x = r.Bits(k)
 	} else {
-		x = x >> (q + 1) & (1<<k - 1)
+		x = x >> ((q + 1) & 63) & (1<<k - 1)
 		r.at += k
 	}
 	u := uint64(q)<<k | x
-	now = m.value(u, last)
-	return now, m.counted(last, now).after(u), true
+	if s, shift := m.Scale(), m.shift(); s == Bits {
+		now = m.value(u, last)
+	} else { // The same without calls.
+		origin, _ := s.Units(math.Float64frombits(last))
+		now = math.Float64bits(s.decimal((origin>>shift + m.unfold(u)) << shift))
+	}
+	next = m.changed()
+	if now == last {
+		next = m.Same()
+	}
+	return now, next.after(u), true
 }
 
 // value returns the bits of the value that is u away from the last one.

@@ -26,7 +26,7 @@ func (m Mode) TakeRun(r *Reader, last uint64, vs []float64) (n int, _ uint64, ne
 			}
 			x >>= 1
 		}
-		q, k := uint(bits.TrailingZeros64(x)), width(m.mean())
+		q, k := uint(bits.TrailingZeros64(x)), width(m.mean())&63
 		if q >= maxZeros {
 			r.at = from
 			break
@@ -34,14 +34,18 @@ func (m Mode) TakeRun(r *Reader, last uint64, vs []float64) (n int, _ uint64, ne
 		if r.at += q + 1; k > 56-maxZeros {
 			x = r.Bits(k)
 		} else {
-			x = x >> (q + 1) & (1<<k - 1)
+			x = x >> ((q + 1) & 63) & (1<<k - 1)
 			r.at += k
 		}
 		u := uint64(q)<<k | x
 		units += m.unfold(u)
 		vs[n] = scale.Value(units << shift)
 		now := math.Float64bits(vs[n])
-		m, last = m.counted(last, now).after(u), now
+		next = m.changed()
+		if now == last {
+			next = m.Same()
+		}
+		m, last = next.after(u), now
 		n++
 	}
 	return n, last, m

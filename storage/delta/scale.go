@@ -40,23 +40,27 @@ var up, down = func() (up, down [32]float64) {
 // Units returns the approximate number of units in v; ok is false if it is too large. It is not for Bits.
 func (s Scale) Units(v float64) (n int64, ok bool) {
 	x := float64(v * up[s&scaleMask])
-	if !(x > -maxUnits && x < maxUnits) { // NaN fails both comparisons.
+	if !(math.Abs(x) < maxUnits) { // NaN fails the comparison.
 		return 0, false
 	}
 	return int64(math.Float64bits(float64(x+rounder))) - rounderBits, true
 }
 
-var rounderBits = int64(math.Float64bits(rounder))
+// rounderBits are the bits of rounder as a float.
+const rounderBits = 0x4338 << 48
 
 // Value returns the value of n units. The conversions prevent fused operations, whose rounding depends on the machine.
 func (s Scale) Value(n int64) float64 {
-	switch {
-	case s == 0:
-		return float64(n)
-	case s < Times:
-		return float64(float64(n) / down[s])
-	case s == Bits:
+	if s == Bits {
 		return math.Float64frombits(uint64(n))
+	}
+	return s.decimal(n)
+}
+
+// decimal is Value for scales other than Bits.
+func (s Scale) decimal(n int64) float64 {
+	if s-1 < Times-1 {
+		return float64(float64(n) / down[s])
 	}
 	return float64(float64(n) * down[s&scaleMask])
 }

@@ -50,7 +50,7 @@ func (c *columns) encodeDeltas(w *delta.Writer, f *Frame, base *bases[tracksPage
 			t.gen = g
 		}
 		gen = ref.Generation()
-		now := math.Float64bits(v)
+		now, flag := math.Float64bits(v), uint(0)
 		if m := t.mode; m.Quiet() {
 			if now == t.last {
 				run++
@@ -64,9 +64,16 @@ func (c *columns) encodeDeltas(w *delta.Writer, f *Frame, base *bases[tracksPage
 				t.mode = m.Same()
 				continue
 			}
-			w.Put(1, 1)
+			flag = 1
 		}
-		t.mode, t.last = t.mode.Put(w, t.last, v), now
+		if x, n, next := t.mode.Code(t.last, v); n > 0 {
+			w.Put(x<<flag|uint64(flag), n+flag)
+			t.mode = next
+		} else {
+			w.Put(uint64(flag), flag)
+			t.mode = t.mode.Put(w, t.last, v)
+		}
+		t.last = now
 		if page == &c.lone {
 			*t = track{}
 		}
@@ -120,7 +127,7 @@ func (c *columns) decodeDeltas(f *Frame, gens reader, base *bases[tracksPage]) (
 			}
 		} else if bits.Over() {
 			return d, false
-		} else if !m.Busy() && bits.Bits(1) == 0 {
+		} else if !m.Busy() && bits.Few(1) == 0 {
 			t.mode, changed = m.Same(), false
 		}
 		if changed {

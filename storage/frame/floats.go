@@ -34,6 +34,7 @@ const (
 // columns is reusable memory for encoding and decoding the float samples of a frame.
 type columns struct {
 	order, spare []uint32
+	ascending    []uint32 // 0, 1, ...
 
 	wide       []uint64 // gaps
 	gaps, high []byte
@@ -48,30 +49,55 @@ type columns struct {
 	none       basesPage
 
 	// Of version 3.
-	steps []byte // times
-	runs  []byte // unchanged samples of quiet series before each that changes
-	words []byte // values
+	steps []byte  // times
+	diffs []int64 // between them
+	runs  []byte  // unchanged samples of quiet series before each that changes
+	words []byte  // values
 	lone  tracksPage
+}
+
+// survey has what one pass over the samples in their order tells.
+type survey struct {
+	descents int    // of indexes
+	most     uint32 // the highest index
+	gapRuns  int    // runs of equal gaps
+	timeRuns int    // runs of equal timestamps
+}
+
+// survey looks at the samples, at least one.
+func (c *columns) survey(f *Frame) survey {
+	refs, times := f.Refs, f.Times[:len(f.Refs)]
+	last, lastT := refs[c.order[0]].Index(), times[c.order[0]]
+	s, before := survey{most: last, timeRuns: 1}, int64(math.MinInt64)
+	for _, i := range c.order[1:] {
+		n, t := refs[i].Index(), times[i]
+		gap := int64(n) - int64(last)
+		if gap != before {
+			s.gapRuns++
+		}
+		if t != lastT {
+			s.timeRuns++
+		}
+		s.descents -= int(gap >> 63)
+		last, lastT, before, s.most = n, t, gap, max(s.most, n)
+	}
+	return s
 }
 
 // sort fills order with the positions of the samples sorted by index, if they are unsorted: gaps are then small in any case.
 // The sort is stable.
-func (c *columns) sort(refs []series.Ref) (sorted bool) {
-	c.order = slices.Grow(c.order[:0], len(refs))[:len(refs)]
-	descents, last, most := 0, uint32(0), uint32(0)
-	for i, ref := range refs {
-		c.order[i] = uint32(i)
-		n := ref.Index()
-		if n < last {
-			descents++
-		}
-		last, most = n, max(most, n)
+func (c *columns) sort(f *Frame) survey {
+	refs := f.Refs
+	for len(c.ascending) < len(refs) {
+		c.ascending = append(c.ascending, uint32(len(c.ascending)))
 	}
-	if descents*16 <= len(refs) {
-		return descents == 0
+	c.order = append(c.order[:0], c.ascending[:len(refs)]...)
+	s := c.survey(f)
+	if s.descents*16 <= len(refs) {
+		return s
 	}
 	c.spare = slices.Grow(c.spare[:0], len(refs))[:len(refs)]
-	for shift := 0; shift < bits.Len32(most); shift += 8 {
+	for shift := 0; shift < bits.Len32(s.most); shift += 8 {
 		var at [256]uint32
 		for _, ref := range refs {
 			at[uint8(ref.Index()>>shift)]++
@@ -88,7 +114,7 @@ func (c *columns) sort(refs []series.Ref) (sorted bool) {
 		}
 		c.order, c.spare = c.spare, c.order
 	}
-	return true
+	return c.survey(f)
 }
 
 // appendShape appends the part of the float samples that needs no state.
@@ -99,19 +125,20 @@ func (c *columns) appendShape(b []byte, f *Frame, version byte) []byte {
 		return b
 	}
 	flags := byte(0)
-	sorted := c.sort(f.Refs)
+	s := c.sort(f)
+	sorted := s.descents == 0
 	if sorted {
 		flags |= flagSorted
 	}
 	if len(f.Starts) > 0 {
 		flags |= flagStarts
 	}
-	steps := version == versionDeltas && c.timeSteps(f.Refs, f.Times)
+	steps := version == versionDeltas && !c.fewRuns(s.timeRuns) && c.timeSteps(f.Refs, f.Times)
 	if steps {
 		flags |= flagTimeSteps
 	}
 	first := uint64(f.Refs[c.order[0]].Index())
-	if version == versionDeltas && c.gapRuns(f.Refs)*8 <= n {
+	if version == versionDeltas && s.gapRuns*8 <= n {
 		b = binary.AppendUvarint(append(b, flags|flagGapRuns), first)
 		b = c.appendGapRuns(b, f.Refs, sorted)
 	} else {
@@ -128,10 +155,10 @@ func (c *columns) appendShape(b []byte, f *Frame, version byte) []byte {
 	if steps {
 		b = append(b, c.steps...)
 	} else {
-		b = c.appendTimes(b, f.Times)
+		b = c.appendTimes(b, f.Times, s.timeRuns)
 	}
 	if len(f.Starts) > 0 {
-		b = c.appendTimes(b, f.Starts)
+		b = c.appendTimes(b, f.Starts, c.runsOf(f.Starts))
 	}
 	return b
 }
@@ -144,24 +171,12 @@ func gap(last, n uint32, sorted bool) uint64 {
 	return zigzag(int64(n) - int64(last))
 }
 
-// gapRuns returns the number of runs of equal gaps.
-func (c *columns) gapRuns(refs []series.Ref) (runs int) {
-	last, before := refs[c.order[0]].Index(), uint32(0)
-	for _, i := range c.order[1:] {
-		n := refs[i].Index()
-		if step := n - last; step != before || runs == 0 {
-			runs, before = runs+1, step
-		}
-		last = n
-	}
-	return runs
-}
-
 func (c *columns) appendGapRuns(b []byte, refs []series.Ref, sorted bool) []byte {
-	for at := 1; at < len(c.order); {
-		last := refs[c.order[at-1]].Index()
-		from, step := at, refs[c.order[at]].Index()-last
-		for at < len(c.order) && refs[c.order[at]].Index()-last == step {
+	order := c.order
+	for at := 1; at < len(order); {
+		last := refs[order[at-1]].Index()
+		from, step := at, refs[order[at]].Index()-last
+		for at < len(order) && refs[order[at]].Index()-last == step {
 			last += step
 			at++
 		}
@@ -213,25 +228,33 @@ func (c *columns) escape(column []byte, n uint64) []byte {
 func zigzag(d int64) uint64   { return uint64(d)<<1 ^ uint64(d>>63) }
 func unzigzag(u uint64) int64 { return int64(u>>1) ^ -int64(u&1) }
 
-// appendTimes appends a column of timestamps: as runs of equal ones or, if runs are short, as differences.
-func (c *columns) appendTimes(b []byte, times []int64) []byte {
-	runs, last := 0, times[c.order[0]]-1
+// runsOf returns the number of runs of equal timestamps.
+func (c *columns) runsOf(times []int64) (runs int) {
+	last := times[c.order[0]] - 1
 	for _, i := range c.order {
 		if times[i] != last {
 			runs, last = runs+1, times[i]
 		}
 	}
-	last = 0
-	if runs*4 <= len(c.order) || len(c.order) < 4 {
+	return runs
+}
+
+// fewRuns reports whether a column with that many runs of equal timestamps is best written as such.
+func (c *columns) fewRuns(runs int) bool { return runs*4 <= len(c.order) || len(c.order) < 4 }
+
+// appendTimes appends a column of timestamps: as runs of equal ones or, if runs are short, as differences.
+func (c *columns) appendTimes(b []byte, times []int64, runs int) []byte {
+	last := int64(0)
+	if c.fewRuns(runs) {
 		b = binary.AppendUvarint(b, uint64(runs))
-		for at := 0; at < len(c.order); {
-			t, n := times[c.order[at]], 1
-			for at+n < len(c.order) && times[c.order[at+n]] == t {
+		for rest := c.order; len(rest) > 0; {
+			t, n := times[rest[0]], 1
+			for n < len(rest) && times[rest[n]] == t {
 				n++
 			}
 			b = binary.AppendUvarint(b, uint64(n))
 			b = binary.AppendVarint(b, t-last)
-			last, at = t, at+n
+			last, rest = t, rest[n:]
 		}
 		return b
 	}

@@ -49,7 +49,7 @@ func (c *columns) shape(r *reader, f *Frame, version byte) {
 		c.references(r, f.Refs, first, flags&flagSorted != 0)
 	}
 	if flags&flagTimeSteps != 0 {
-		r.steps(f.Times)
+		c.readSteps(r, f.Times)
 	} else {
 		c.times(r, f.Times)
 	}

@@ -179,7 +179,8 @@ func (b *batch) runs(order []uint32) {
 // requirements for it.
 func (b *batch) run(p *page, order []uint32) {
 	refs, times, values, starts := b.frame.Refs, b.frame.Times, b.frame.Values, b.frame.Starts
-	for _, i := range order {
+	for at := 0; at < len(order); at++ {
+		i := order[at]
 		ref, t := refs[i], times[i]
 		if b.keep != nil && !b.keep(t) {
 			continue
@@ -189,6 +190,10 @@ func (b *batch) run(p *page, order []uint32) {
 		a := &c.open
 		if last := a.LastT(); c.gate.Load() == ref.Generation() && t > last && last >= b.start && t < b.end &&
 			uint(a.Len()-1) < chunk.MaxSamples-1 && (len(starts) == 0 || starts[i] == 0) {
+			if end := at + longRun - 1; end < len(order) && refs[order[end]] == ref && b.keep == nil && len(starts) == 0 {
+				at += b.series(a, order[at:]) - 1
+				continue
+			}
 			a.Append(t, values[i])
 			b.quick++
 			b.maxTime, b.minTime = max(b.maxTime, t), min(b.minTime, t)
@@ -202,6 +207,23 @@ func (b *batch) run(p *page, order []uint32) {
 			b.reject(int(i), reason)
 		}
 	}
+}
+
+// longRun is the number of samples of a series from which they are appended together.
+const longRun = 4
+
+// series appends the first sample, which can take the fast path, and those of its series that follow it in the frame and can
+// take it too. It returns their number.
+func (b *batch) series(a *chunk.Open, order []uint32) int {
+	f, first, n := b.frame, int(order[0]), 1
+	order = order[:min(len(order), chunk.MaxSamples-a.Len())]
+	for ref := f.Refs[first]; n < len(order) && int(order[n]) == first+n && f.Refs[first+n] == ref; {
+		n++
+	}
+	n = a.AppendRun(f.Times[first:first+n], f.Values[first:first+n], b.end)
+	b.quick += int64(n)
+	b.maxTime, b.minTime = max(b.maxTime, a.LastT()), min(b.minTime, f.Times[first])
+	return n
 }
 
 func (b *batch) histograms() {

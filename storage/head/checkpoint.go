@@ -12,6 +12,9 @@ import (
 // MaxRecordBytes limits the size of a checkpoint record, except for a single chunk or frame that is larger.
 const MaxRecordBytes = 1 << 20
 
+// recordBytes is the size at which a record ends. Larger ones would compress hardly better, and take more memory.
+const recordBytes = MaxRecordBytes / 4
+
 // The kinds of records.
 const (
 	recordVersion = 1
@@ -28,7 +31,7 @@ const (
 func (h *Head) Checkpoint(emit func(record []byte) error) error { return h.checkpoint(emit, false) }
 
 func (h *Head) checkpoint(emit func(record []byte) error, fromLine bool) error {
-	w := recordWriter{emit: emit}
+	w := recordWriter{emit: emit, record: make([]byte, 0, recordBytes)}
 	head := binary.AppendUvarint(nil, uint64(h.generation.Load()))
 	if err := w.whole(recordGeneration, head); err != nil {
 		return err
@@ -84,7 +87,7 @@ func (g *gather) entries(out []entry, p *page, first uint32, fromLine bool) ([]e
 		}
 		ref := series.MakeRef(first+j, gen)
 		var e entry
-		if fromLine && p.mu.behind[j] {
+		if fromLine && p.mu.behind.has(j) {
 			e = p.entryAtLine(ref)
 		} else {
 			e = g.entry(p, ref)
@@ -108,7 +111,7 @@ func (g *gather) entry(p *page, ref series.Ref) entry {
 	for _, c := range g.spilled(j) {
 		e.closed = append(e.closed, chunk.Finish(c))
 	}
-	if late := p.mu.state[j].late(); len(late) > 0 {
+	if late := p.late(j); len(late) > 0 {
 		e.closed = g.appendLate(e.closed, late)
 	}
 	sortByMinT(e.closed)
@@ -160,7 +163,7 @@ func (w *recordWriter) series(e entry) error {
 
 // entry writes an entry of about this size.
 func (w *recordWriter) entry(e entry, size int) error {
-	if len(w.record)+size > MaxRecordBytes {
+	if len(w.record)+size > recordBytes {
 		if err := w.flush(); err != nil {
 			return err
 		}

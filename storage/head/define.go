@@ -5,7 +5,6 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -119,10 +118,6 @@ func (h *Head) evictLocked(ref series.Ref) error {
 
 // renameLocked gives a series another reference. Nothing but Spill may run in the head.
 func (h *Head) renameLocked(ref series.Ref, d frame.SeriesDef) error {
-	var (
-		old state
-		was chunk.Open
-	)
 	p, j := h.page(ref.Index()), ref.Index()%pageSeries
 	h.spiller.mu.Lock()
 	defer h.spiller.mu.Unlock()
@@ -131,19 +126,18 @@ func (h *Head) renameLocked(ref series.Ref, d frame.SeriesDef) error {
 	}
 	h.directory.mu.Lock()
 	p.mu.Lock()
-	old, was = p.mu.state[j], p.mu.cells[j].open
+	fp, sd, was := p.mu.fps[j], p.side(j), p.mu.cells[j].open
 	chunks := p.takeClosed(j)
 	p.clear(j)
 	p.mu.Unlock()
-	h.directory.removeLocked(old.fp, ref.Index())
+	h.directory.removeLocked(fp, ref.Index())
 	h.directory.mu.Unlock()
 	h.index.Remove(roaring.BitmapOf(ref.Index()))
 
-	h.publishLocked([]frame.SeriesDef{d}, []series.Fingerprint{old.fp})
+	h.publishLocked([]frame.SeriesDef{d}, []series.Fingerprint{fp})
 	p, j = h.page(d.Ref.Index()), d.Ref.Index()%pageSeries
 	p.mu.Lock()
-	st := &p.mu.state[j]
-	st.lastT, st.side = old.lastT, old.side
+	p.setSide(j, sd)
 	for _, c := range chunks {
 		p.addClosed(j, c.stored())
 	}

@@ -47,21 +47,19 @@ func (h *Head) StartFlush(before int64) *Flush {
 }
 
 func (b *batch) setAside(p *page, j uint32, before int64) {
-	st := &p.mu.state[j]
 	if first, _, ok := p.openRange(j); ok && first < before {
 		b.closeOpen(p, j, true)
 	}
-	late, n := st.late(), 0
+	late, n := p.late(j), 0
 	for n < len(late) && late[n].T < before {
 		n++
 	}
 	if n > 0 {
 		b.encodeLate(p, j, n)
 	}
-	if st.side != nil && len(st.side.late) == 0 {
-		st.side.late = nil
-		if st.builder() == nil {
-			st.side = nil
+	if sd := p.side(j); sd != nil && len(sd.late) == 0 {
+		if sd.late = nil; p.builder(j) == nil {
+			p.setSide(j, nil)
 		}
 	}
 	for c := range p.closed(j) {
@@ -128,7 +126,7 @@ func (g *gather) flushed(chunks []chunk.Chunk, p *page, first uint32) ([]chunk.C
 	defer labels.Close()
 	defer p.mu.Unlock()
 	for j := range uint32(pageSeries) {
-		fp := p.mu.state[j].fp
+		fp := p.mu.fps[j]
 		if !g.sel.Shards.Has(fp) {
 			continue
 		}

@@ -21,10 +21,10 @@ func (h *Head) GC() int {
 		p.mu.Lock()
 		for j := range uint32(pageSeries) {
 			gen := p.mu.cells[j].gen
-			if empty := gen != 0 && p.empty(j); empty && p.mu.idle[j] {
+			if empty := gen != 0 && p.empty(j); empty && p.mu.idle.has(j) {
 				idle = append(idle, series.MakeRef(uint32(number)*pageSeries+j, gen))
 			} else {
-				p.mu.idle[j] = empty
+				p.mu.idle.set(j, empty)
 			}
 		}
 		p.mu.Unlock()

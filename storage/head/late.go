@@ -28,7 +28,7 @@ func (b *batch) late(p *page, j uint32, s series.Sample) frame.Reason {
 	if s.T < b.oldest {
 		return frame.TooOld
 	}
-	a, st := &p.mu.cells[j].open, &p.mu.state[j]
+	a := &p.mu.cells[j].open
 	if plain(s) && a.Len() > 0 && s.T == a.LastT() { // The usual case: a request was retried.
 		if math.Float64bits(s.V) == math.Float64bits(a.LastV()) {
 			b.tally.duplicates++
@@ -46,10 +46,10 @@ func (b *batch) late(p *page, j uint32, s series.Sample) frame.Reason {
 		}
 		b.chunks = b.builder.Close(b.chunks[:0])
 	}
-	if len(st.late()) == 0 && b.known(p, j, s) {
+	if len(p.late(j)) == 0 && b.known(p, j, s) {
 		return 0
 	}
-	sd := st.needSide()
+	sd := p.needSide(j)
 	at, found := slices.BinarySearchFunc(sd.late, s.T, func(x series.Sample, t int64) int {
 		switch {
 		case x.T < t:
@@ -154,8 +154,7 @@ func (b *batch) searchChunk(c chunk.Chunk, late []series.Sample) {
 
 // encodeLate encodes the first n late samples of a series as closed chunks, without duplicates.
 func (b *batch) encodeLate(p *page, j uint32, n int) {
-	st := &p.mu.state[j]
-	sd := st.side
+	sd := p.side(j)
 	late := sd.late[:n]
 	b.drop = slices.Grow(b.drop[:0], n)[:n]
 	clear(b.drop)

@@ -16,7 +16,7 @@ func (h *Head) DrawLine(before int64) {
 		}
 		p.mu.Lock()
 		for j := range uint32(pageSeries) {
-			p.mu.behind[j] = p.mu.cells[j].gen != 0 && p.nothingFrom(j, before)
+			p.mu.behind.set(j, p.mu.cells[j].gen != 0 && p.nothingFrom(j, before))
 		}
 		p.mu.Unlock()
 	}
@@ -27,7 +27,7 @@ func (p *page) nothingFrom(j uint32, t int64) bool {
 	if _, last, ok := p.openRange(j); ok && last >= t {
 		return false
 	}
-	if late := p.mu.state[j].late(); len(late) > 0 && late[len(late)-1].T >= t {
+	if late := p.late(j); len(late) > 0 && late[len(late)-1].T >= t {
 		return false
 	}
 	for c := range p.closed(j) {
@@ -42,9 +42,9 @@ func (p *page) nothingFrom(j uint32, t int64) bool {
 func (p *page) notBehind(dst []uint32) []uint32 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for j, behind := range p.mu.behind {
-		if !behind {
-			dst = append(dst, uint32(j))
+	for j := range uint32(pageSeries) {
+		if !p.mu.behind.has(j) {
+			dst = append(dst, j)
 		}
 	}
 	return dst

@@ -148,16 +148,15 @@ func cutEntry(chunks *[]chunk.Chunk, body []byte) (e entry, rest []byte, err err
 
 // restore adds the chunks of an entry to a series. Chunks from other entries are kept.
 func (b *batch) restore(p *page, j uint32, e entry) error {
-	st := &p.mu.state[j]
 	for _, c := range e.closed {
 		if err := b.restoreClosed(p, j, c); err != nil {
 			return err
 		}
 	}
-	st.lastT = max(st.lastT, e.lastT)
-	if st.lastT != noTime {
-		b.maxTime = max(b.maxTime, st.lastT)
+	if a := &p.mu.cells[j].open; a.Len() == 0 {
+		a.SetLastT(max(a.LastT(), e.lastT))
 	}
+	b.maxTime = max(b.maxTime, e.lastT)
 	if e.open.Samples == 0 || b.keep != nil && !b.keep(e.open.MaxT) {
 		return nil
 	}
@@ -168,8 +167,8 @@ func (b *batch) restore(p *page, j uint32, e entry) error {
 		if err := p.mu.cells[j].open.Resume(e.open); err != nil {
 			return err
 		}
-	} else if err := st.needBuilder().Resume(e.open); err != nil {
-		st.side.builder = nil
+	} else if err := p.needBuilder(j).Resume(e.open); err != nil {
+		p.side(j).builder = nil
 		return err
 	}
 	b.pushTaken(p, j)

@@ -12,37 +12,44 @@ import (
 const pageSeries = 256
 
 // page has the series of 256 neighbouring indexes. The memory that an append needs is contiguous and separate, so that
-// frames in order of arrival access memory sequentially.
+// frames in order of arrival access memory sequentially. Its size is just below one of the allocator's classes.
 type page struct {
 	mu struct {
 		sync.Mutex
 		cells [pageSeries]cell
-		state [pageSeries]state
-		idle  [pageSeries]bool // had no samples at the last GC
+		fps   [pageSeries]series.Fingerprint
+		// newest has the newest closed chunk of each series that is in memory; see page.closed.
+		newest [pageSeries]place
+		sides  *[pageSeries]*side // nil until a series needs one
+		idle   members            // had no samples at the last GC
 		// behind: all samples of the series are before the line, or arrived after it was drawn.
-		behind [pageSeries]bool
+		behind members
 		slabs  slabs
 		sheets []*sheet // spilled chunks, in the order of their numbers
 		large  bool     // There are full chunks that Shrink has not seen.
 	}
 }
 
-// cell has what the fast path needs. gen, and fp in state, are written while holding both the directory's and the page's
+// cell has what the fast path needs. gen and the fingerprint are written while holding both the directory's and the page's
 // lock, so either lock suffices to read them.
 type cell struct {
 	// gate equals gen if the next plain float of the series can be appended to open, and is zero otherwise. It is atomic
 	// because batch.warm reads it without the lock.
 	gate atomic.Uint32
 	gen  uint32 // zero if there is no series
+	// open has the time of the newest sample in order also while it is empty; noTime if there is none.
 	open chunk.Open
 }
 
-// state is the state of a series besides its open chunk.
-type state struct {
-	fp     series.Fingerprint
-	lastT  int64 // of the newest sample in order, unless open has a newer one; noTime if there is none
-	side   *side
-	closed place // the newest closed chunk; see page.closed
+// members is a set of the series of a page.
+type members [pageSeries / 64]uint64
+
+func (m *members) has(j uint32) bool { return m[j/64]>>(j%64)&1 != 0 }
+
+func (m *members) set(j uint32, in bool) {
+	if m[j/64] &^= 1 << (j % 64); in {
+		m[j/64] |= 1 << (j % 64)
+	}
 }
 
 // side has what only some series need. At most one of builder and the page's open chunk has samples.
@@ -52,34 +59,55 @@ type side struct {
 }
 
 // lastT returns the time of the newest sample in order.
-func (p *page) lastT(j uint32) int64 {
-	if a := &p.mu.cells[j].open; a.Len() > 0 {
-		return a.LastT()
-	}
-	return p.mu.state[j].lastT
-}
+func (p *page) lastT(j uint32) int64 { return p.mu.cells[j].open.LastT() }
 
-// builder returns the builder if it has an open chunk, otherwise nil.
-func (st *state) builder() *chunk.Builder {
-	if st.side == nil || st.side.builder == nil || st.side.builder.Len() == 0 {
+// side returns the side of a series, nil if it has none.
+func (p *page) side(j uint32) *side {
+	if p.mu.sides == nil {
 		return nil
 	}
-	return st.side.builder
+	return p.mu.sides[j]
 }
 
-// late returns the late samples that are not in a chunk yet.
-func (st *state) late() []series.Sample {
-	if st.side == nil {
-		return nil
+func (p *page) setSide(j uint32, sd *side) {
+	if p.mu.sides == nil {
+		if sd == nil {
+			return
+		}
+		p.mu.sides = new([pageSeries]*side)
 	}
-	return st.side.late
+	p.mu.sides[j] = sd
 }
 
-func (st *state) needSide() *side {
-	if st.side == nil {
-		st.side = &side{}
+func (p *page) needSide(j uint32) *side {
+	if p.side(j) == nil {
+		p.setSide(j, &side{})
 	}
-	return st.side
+	return p.side(j)
+}
+
+// builder returns the builder of a series if it has an open chunk, otherwise nil.
+func (p *page) builder(j uint32) *chunk.Builder {
+	if sd := p.side(j); sd != nil && sd.builder != nil && sd.builder.Len() > 0 {
+		return sd.builder
+	}
+	return nil
+}
+
+func (p *page) needBuilder(j uint32) *chunk.Builder {
+	sd := p.needSide(j)
+	if sd.builder == nil {
+		sd.builder = &chunk.Builder{}
+	}
+	return sd.builder
+}
+
+// late returns the late samples of a series that are not in a chunk yet.
+func (p *page) late(j uint32) []series.Sample {
+	if sd := p.side(j); sd != nil {
+		return sd.late
+	}
+	return nil
 }
 
 // openRange returns the time range of the open chunk of either kind.
@@ -87,7 +115,7 @@ func (p *page) openRange(j uint32) (mint, maxt int64, ok bool) {
 	if a := &p.mu.cells[j].open; a.Len() > 0 {
 		return a.MinT(), a.LastT(), true
 	}
-	if b := p.mu.state[j].builder(); b != nil {
+	if b := p.builder(j); b != nil {
 		return b.MinT(), b.LastT(), true
 	}
 	return 0, 0, false
@@ -98,7 +126,7 @@ func (p *page) snapshot(j uint32, dst []byte) (chunk.Chunk, []byte) {
 	if a := &p.mu.cells[j].open; a.Len() > 0 {
 		return a.Snapshot(dst)
 	}
-	if b := p.mu.state[j].builder(); b != nil {
+	if b := p.builder(j); b != nil {
 		return b.Open(dst)
 	}
 	return chunk.Chunk{}, dst
@@ -106,15 +134,14 @@ func (p *page) snapshot(j uint32, dst []byte) (chunk.Chunk, []byte) {
 
 // empty reports whether the series has no samples at all.
 func (p *page) empty(j uint32) bool {
-	st := &p.mu.state[j]
-	return p.mu.cells[j].open.Len() == 0 && st.closed == 0 && st.builder() == nil && len(st.late()) == 0 &&
+	return p.mu.cells[j].open.Len() == 0 && p.mu.newest[j] == 0 && p.builder(j) == nil && len(p.late(j)) == 0 &&
 		!p.spilled(j, math.MinInt64, math.MaxInt64)
 }
 
 // setGate opens or closes the fast path, depending on the state of the series.
 func (p *page) setGate(j uint32) {
 	c, gate := &p.mu.cells[j], uint32(0)
-	if p.mu.state[j].builder() == nil {
+	if p.builder(j) == nil {
 		gate = c.gen
 	}
 	if c.gate.Load() != gate {
@@ -124,8 +151,10 @@ func (p *page) setGate(j uint32) {
 
 // clear removes the series.
 func (p *page) clear(j uint32) {
-	p.mu.state[j] = state{}
-	p.mu.idle[j], p.mu.behind[j] = false, false
+	p.mu.fps[j], p.mu.newest[j] = 0, 0
+	p.setSide(j, nil)
+	p.mu.idle.set(j, false)
+	p.mu.behind.set(j, false)
 	p.mu.cells[j].gen, p.mu.cells[j].open = 0, chunk.Open{}
 	p.setGate(j)
 }

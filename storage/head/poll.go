@@ -88,12 +88,12 @@ func (p *Poller) page(g *gather, number uint32, at *page, chunks []chunk.Chunk, 
 	before := &p.pages[number]
 	onlyOpen := before.closed.renew(at) < mint && len(g.loaded) == 0
 	for j := range uint32(pageSeries) {
-		cell, st := &at.mu.cells[j], &at.mu.state[j]
-		if cell.gen == 0 || !g.sel.Shards.Has(st.fp) {
+		cell, fp := &at.mu.cells[j], at.mu.fps[j]
+		if cell.gen == 0 || !g.sel.Shards.Has(fp) {
 			continue
 		}
-		s := polled{ref: series.MakeRef(number*pageSeries+j, cell.gen), Series: chunk.Series{Fingerprint: st.fp}, from: len(p.times), to: len(p.times)}
-		if onlyOpen && st.side == nil {
+		s := polled{ref: series.MakeRef(number*pageSeries+j, cell.gen), Series: chunk.Series{Fingerprint: fp}, from: len(p.times), to: len(p.times)}
+		if onlyOpen && at.side(j) == nil {
 			if cell.open.Len() == 0 || cell.open.LastT() < mint || cell.open.MinT() > maxt {
 				continue
 			}

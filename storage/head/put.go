@@ -64,24 +64,24 @@ func plain(s series.Sample) bool { return s.H == nil && s.FH == nil && s.ST == 0
 
 // inOrder appends a sample to the open chunk, or to a new one if necessary.
 func (b *batch) inOrder(p *page, j uint32, s series.Sample) frame.Reason {
-	a, st := &p.mu.cells[j].open, &p.mu.state[j]
+	a := &p.mu.cells[j].open
 	if _, last, ok := p.openRange(j); ok && last < b.start {
 		b.closeOpen(p, j, true)
 	} else if a.Len() >= chunk.MaxSamples || a.Len() > 0 && !plain(s) {
 		b.closeOpen(p, j, false)
 	}
-	if builder := st.builder(); plain(s) && builder == nil {
+	if builder := p.builder(j); plain(s) && builder == nil {
 		a.Append(s.T, s.V)
 	} else {
 		if builder == nil {
-			builder = st.needBuilder()
+			builder = p.needBuilder(j)
 		}
 		if err := builder.Append(s); err != nil {
 			return frame.BadSample
 		}
+		a.SetLastT(s.T)
 		b.pushTaken(p, j)
 	}
-	st.lastT = s.T
 	b.minTime = min(b.minTime, s.T)
 	p.setGate(j)
 	b.here.samples++
@@ -90,21 +90,13 @@ func (b *batch) inOrder(p *page, j uint32, s series.Sample) frame.Reason {
 	return 0
 }
 
-func (st *state) needBuilder() *chunk.Builder {
-	sd := st.needSide()
-	if sd.builder == nil {
-		sd.builder = &chunk.Builder{}
-	}
-	return sd.builder
-}
-
 // pushTaken adds the chunks that the builder has closed.
 func (b *batch) pushTaken(p *page, j uint32) {
-	st := &p.mu.state[j]
-	if st.side == nil || st.side.builder == nil {
+	sd := p.side(j)
+	if sd == nil || sd.builder == nil {
 		return
 	}
-	b.chunks = st.side.builder.Take(b.chunks[:0])
+	b.chunks = sd.builder.Take(b.chunks[:0])
 	for _, c := range b.chunks {
 		b.push(p, j, c)
 	}
@@ -112,10 +104,9 @@ func (b *batch) pushTaken(p *page, j uint32) {
 
 // closeOpen closes the open chunk of either kind. The last one of a slot is not encoded: its flush will soon do that.
 func (b *batch) closeOpen(p *page, j uint32, last bool) {
-	a, st := &p.mu.cells[j].open, &p.mu.state[j]
+	a := &p.mu.cells[j].open
 	if a.Len() > 0 {
 		var c chunk.Chunk
-		st.lastT = a.LastT()
 		if last || b.hasty && a.Len() >= chunk.MaxSamples {
 			c, b.bytes = a.Raw(b.bytes[:0])
 			p.mu.large = p.mu.large || !last
@@ -124,11 +115,11 @@ func (b *batch) closeOpen(p *page, j uint32, last bool) {
 			c, b.bytes = a.Close(b.bytes[:0])
 		}
 		if b.aside { // The series may be gone.
-			*a = chunk.Open{}
+			a.Free()
 		}
 		b.push(p, j, c)
 	}
-	if builder := st.builder(); builder != nil {
+	if builder := p.builder(j); builder != nil {
 		b.chunks = builder.Close(b.chunks[:0])
 		for _, c := range b.chunks {
 			b.push(p, j, c)

@@ -51,7 +51,7 @@ func (h *Head) findLocked(labels index.Reader, ls series.Labels, fp series.Finge
 	n, ok := h.directory.findLocked(fp, func(n uint32) bool {
 		p, j := h.page(n), n%pageSeries
 		gen = p.mu.cells[j].gen
-		return p.mu.state[j].fp == fp && labels.Equal(n, ls)
+		return p.mu.fps[j] == fp && labels.Equal(n, ls)
 	})
 	if !ok {
 		return 0
@@ -182,7 +182,8 @@ func (h *Head) publishLocked(defs []frame.SeriesDef, prints []series.Fingerprint
 			fp := prints[i]
 			p, j := h.page(d.Ref.Index()), d.Ref.Index()%pageSeries
 			p.mu.Lock()
-			p.mu.state[j] = state{fp: fp, lastT: noTime}
+			p.mu.fps[j] = fp
+			p.mu.cells[j].open.SetLastT(noTime)
 			p.mu.cells[j].gen = d.Ref.Generation()
 			p.setGate(j)
 			p.mu.Unlock()
@@ -216,7 +217,7 @@ func (h *Head) forgetLocked(refs []series.Ref) (gone int) {
 		p, j := h.page(ref.Index()), ref.Index()%pageSeries
 		p.mu.Lock()
 		if p.mu.cells[j].gen == ref.Generation() && p.empty(j) {
-			h.directory.removeLocked(p.mu.state[j].fp, ref.Index())
+			h.directory.removeLocked(p.mu.fps[j], ref.Index())
 			p.clear(j)
 			ids.Add(ref.Index())
 		}

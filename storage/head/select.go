@@ -133,7 +133,7 @@ func (g *gather) page(p *page, ids []uint32) error {
 		if !g.exists(p, j) || !g.hasSamples(p, j) {
 			continue
 		}
-		s := chunk.Series{Fingerprint: p.mu.state[j].fp}
+		s := chunk.Series{Fingerprint: p.mu.fps[j]}
 		from := len(slab)
 		if !g.sel.SkipChunks {
 			slab = g.appendChunks(slab, p, j)
@@ -173,7 +173,7 @@ func (g *gather) takeArena() error {
 // exists reports whether there is a series, and of the selected shards.
 func (g *gather) exists(p *page, j uint32) bool {
 	gen := p.mu.cells[j].gen
-	return gen != 0 && gen <= g.generation && g.sel.Shards.Has(p.mu.state[j].fp)
+	return gen != 0 && gen <= g.generation && g.sel.Shards.Has(p.mu.fps[j])
 }
 
 // hasSamples reports whether a chunk of the series overlaps the time range. It must be called after lock.
@@ -198,7 +198,7 @@ func (p *page) overlapsInMemory(j uint32, mint, maxt int64) bool {
 			return true
 		}
 	}
-	late := p.mu.state[j].late()
+	late := p.late(j)
 	return len(late) > 0 && late[0].T <= maxt && late[len(late)-1].T >= mint
 }
 
@@ -216,7 +216,6 @@ func (g *gather) measure(p *page, ids []uint32) (size int64, chunks int, some bo
 		if g.sel.SkipChunks {
 			continue
 		}
-		st := &p.mu.state[j]
 		for c := range p.closed(j) {
 			if c.overlaps(g.sel.Mint, g.sel.Maxt) {
 				chunks++
@@ -227,11 +226,11 @@ func (g *gather) measure(p *page, ids []uint32) (size int64, chunks int, some bo
 			chunks++
 			size += chunkBytes
 		}
-		if builder := st.builder(); builder != nil {
+		if builder := p.builder(j); builder != nil {
 			chunks++
 			size += chunkBytes + int64(builder.Allocated())
 		}
-		if n := len(st.late()); n > 0 {
+		if n := len(p.late(j)); n > 0 {
 			chunks++
 			size += chunkBytes + int64(n)*lateBytes
 		}
@@ -242,7 +241,6 @@ func (g *gather) measure(p *page, ids []uint32) (size int64, chunks int, some bo
 // appendChunks appends the chunks of a series that overlap the time range, sorted by start.
 func (g *gather) appendChunks(dst []chunk.Chunk, p *page, j uint32) []chunk.Chunk {
 	mint, maxt := g.sel.Mint, g.sel.Maxt
-	st := &p.mu.state[j]
 	from := len(dst)
 	if first, last, ok := p.openRange(j); ok && first <= maxt && last >= mint {
 		g.room(p.mu.cells[j].open.Size())
@@ -262,7 +260,7 @@ func (g *gather) appendChunks(dst []chunk.Chunk, p *page, j uint32) []chunk.Chun
 	for _, c := range g.spilled(j) {
 		dst = append(dst, g.finished(c))
 	}
-	if late := st.late(); len(late) > 0 && late[0].T <= maxt && late[len(late)-1].T >= mint {
+	if late := p.late(j); len(late) > 0 && late[0].T <= maxt && late[len(late)-1].T >= mint {
 		dst = g.appendLate(dst, late)
 	}
 	sortByMinT(dst[from:])

@@ -44,13 +44,6 @@ const (
 
 func stripeOf(fp series.Fingerprint) int { return int(fp.Shard(StripeBits)) }
 
-// members is a set of the series of a page.
-type members [pageSeries / 64]uint64
-
-func (m *members) has(j uint32) bool { return m[j/64]>>(j%64)&1 != 0 }
-func (m *members) add(j uint32)      { m[j/64] |= 1 << (j % 64) }
-func (m *members) remove(j uint32)   { m[j/64] &^= 1 << (j % 64) }
-
 // ownedChunk is a chunk with the position of its series in the page.
 type ownedChunk struct {
 	j uint32
@@ -59,16 +52,16 @@ type ownedChunk struct {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// newSheet returns a sheet with copies of some chunks, which are sorted by stripe. stripe returns that of a series.
-func newSheet(chunks []ownedChunk, stripe func(j uint32) int) *sheet {
-	const headerBytes = 12 // usually more than enough
+// newSheet returns a sheet with copies of some chunks, which are sorted by stripe; stripe returns that of a series. It appends
+// the sheet's data to b, which it returns.
+func newSheet(b []byte, chunks []ownedChunk, stripe func(j uint32) int) (*sheet, []byte) {
 	s := &sheet{span: series.Span{Mint: chunks[0].MinT, Maxt: chunks[0].MaxT}}
 	for _, c := range chunks {
 		s.span.Mint, s.span.Maxt = min(s.span.Mint, c.MinT), max(s.span.Maxt, c.MaxT)
-		s.members.add(c.j)
+		s.members.set(c.j, true)
 		s.count(c.Chunk, 1)
 	}
-	b := make([]byte, 0, s.bytes+headerBytes*s.chunks+stripes*crc32.Size)
+	from := len(b)
 	for n := range stripes {
 		start, length := s.span.Mint, s.span.Maxt-s.span.Mint
 		for ; len(chunks) > 0 && stripe(chunks[0].j) == n; chunks = chunks[1:] {
@@ -78,13 +71,13 @@ func newSheet(chunks []ownedChunk, stripe func(j uint32) int) *sheet {
 			b = fields.AppendText(b, c.Data)
 			start, length = c.MinT, c.MaxT-c.MinT
 		}
-		if stripe := b[s.starts[n]:]; len(stripe) > 0 {
+		if stripe := b[from+int(s.starts[n]):]; len(stripe) > 0 {
 			b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(stripe, castagnoli))
 		}
-		s.starts[n+1] = uint32(len(b))
+		s.starts[n+1] = uint32(len(b) - from)
 	}
-	s.data = b
-	return s
+	s.data = b[from:]
+	return s, b
 }
 
 // count adds a chunk to the sums, or subtracts it.

@@ -3,6 +3,7 @@ package head
 import (
 	"encoding/binary"
 	"slices"
+	"sync"
 
 	"github.com/barograph-db/barograph/storage/chunk"
 )
@@ -19,6 +20,7 @@ type slabs struct {
 	list [][]byte
 	live int // bytes, including the trailers
 	dead int
+	lent bool // Readers may refer to them.
 }
 
 const (
@@ -39,7 +41,7 @@ func (s *slabs) put(before place, c chunk.Chunk) place {
 		if n == maxSlabs-1 {
 			panic("head: closed chunks of a page exceed 4 GiB")
 		}
-		s.list = append(s.list, make([]byte, 0, max(slabBytes, size)))
+		s.list = append(s.list, newSlab(size))
 	}
 	last := len(s.list) - 1
 	b := append(s.list[last], c.Data...)
@@ -52,6 +54,27 @@ func (s *slabs) put(before place, c chunk.Chunk) place {
 	s.list[last] = b
 	s.live += size
 	return place(last<<slabBits|(len(b)-1)%slabBytes) + 1
+}
+
+// spareSlabs has slabs that no reader has seen. All series close a chunk at about the same time, and without it that would
+// leave as much garbage as is spilled.
+var spareSlabs = sync.Pool{New: func() any { return new([slabBytes]byte) }}
+
+func newSlab(size int) []byte {
+	if size > slabBytes {
+		return make([]byte, 0, size)
+	}
+	return spareSlabs.Get().(*[slabBytes]byte)[:0]
+}
+
+// free empties s.
+func (s *slabs) free() {
+	for _, b := range s.list {
+		if !s.lent && cap(b) == slabBytes {
+			spareSlabs.Put((*[slabBytes]byte)(b[:slabBytes]))
+		}
+	}
+	*s = slabs{}
 }
 
 // closed is a closed chunk in its slab.
@@ -102,7 +125,7 @@ func (c closed) stored() chunk.Chunk {
 // closed yields the series' closed chunks, the newest first; chunks of late samples are in the order of arrival.
 func (p *page) closed(j uint32) func(yield func(closed) bool) {
 	return func(yield func(closed) bool) {
-		for at := p.mu.state[j].closed; at != 0; {
+		for at := p.mu.newest[j]; at != 0; {
 			c := p.mu.slabs.at(at)
 			if !yield(c) {
 				return
@@ -114,8 +137,7 @@ func (p *page) closed(j uint32) func(yield func(closed) bool) {
 
 // addClosed adds a copy of a chunk to the series.
 func (p *page) addClosed(j uint32, c chunk.Chunk) {
-	st := &p.mu.state[j]
-	st.closed = p.mu.slabs.put(st.closed, c)
+	p.mu.newest[j] = p.mu.slabs.put(p.mu.newest[j], c)
 }
 
 // takeClosed removes and returns all closed chunks of the series, the oldest first.
@@ -124,17 +146,16 @@ func (p *page) takeClosed(j uint32) (all []closed) {
 		all = append(all, c)
 		p.mu.slabs.kill(c)
 	}
-	p.mu.state[j].closed = 0
+	p.mu.newest[j] = 0
 	slices.Reverse(all)
 	return all
 }
 
 // dropNewest removes the series' newest closed chunk.
 func (p *page) dropNewest(j uint32) {
-	st := &p.mu.state[j]
-	c := p.mu.slabs.at(st.closed)
+	c := p.mu.slabs.at(p.mu.newest[j])
 	p.mu.slabs.kill(c)
-	st.closed = c.before()
+	p.mu.newest[j] = c.before()
 }
 
 func (s *slabs) kill(c closed) {
@@ -153,18 +174,18 @@ func (p *page) replaceClosed(by func(closed) (c chunk.Chunk, keep bool)) {
 	old := p.mu.slabs
 	p.mu.slabs = slabs{}
 	var all []closed
-	for j := range p.mu.state {
+	for j := range pageSeries {
 		all = all[:0]
-		for at := p.mu.state[j].closed; at != 0; {
+		for at := p.mu.newest[j]; at != 0; {
 			c := old.at(at)
 			all = append(all, c)
 			at = c.before()
 		}
-		p.mu.state[j].closed = 0
+		p.mu.newest[j] = 0
 		for _, c := range slices.Backward(all) {
 			if now, keep := by(c); keep {
 				p.addClosed(uint32(j), now)
-				p.mu.slabs.at(p.mu.state[j].closed).setFlushing(c.flushing())
+				p.mu.slabs.at(p.mu.newest[j]).setFlushing(c.flushing())
 			}
 		}
 	}

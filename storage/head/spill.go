@@ -28,8 +28,8 @@ type spiller struct {
 		files   int        // number of those created
 		sheets  uint64     // likewise
 		waiting []waitingSheet
-		bytes   int // of waiting
-		buffer  []byte
+		data    []byte // of waiting
+		buffer  []byte // a copy of it, which a write may modify
 		chunks  []ownedChunk
 	}
 }
@@ -38,7 +38,7 @@ type spiller struct {
 type waitingSheet struct {
 	page  *page
 	sheet *sheet
-	data  []byte
+	size  int
 }
 
 // took counts the memory of new closed chunks.
@@ -81,7 +81,7 @@ func (h *Head) Spill() error {
 				used -= h.cutSheetsLocked(p, min(leastSpilled, limit))
 			}
 			s.mu.next = s.mu.next%len(pages) + 1
-			if s.mu.bytes >= spillWriteBytes {
+			if len(s.mu.data) >= spillWriteBytes {
 				if err := h.writeSheetsLocked(); err != nil {
 					return err
 				}
@@ -117,7 +117,7 @@ func (h *Head) cutSheetsLocked(p *page, least int64) (freed int64) {
 	if freed = int64(p.mu.slabs.live + p.mu.slabs.dead); freed == 0 || freed < least {
 		return 0
 	}
-	stripe := func(j uint32) int { return stripeOf(p.mu.state[j].fp) }
+	stripe := func(j uint32) int { return stripeOf(p.mu.fps[j]) }
 	slot := func(c *ownedChunk) int64 { return floorSlot(c.MinT, h.opts.SlotMillis) }
 	for _, flushing := range [2]bool{false, true} {
 		all := s.mu.chunks[:0]
@@ -136,34 +136,33 @@ func (h *Head) cutSheetsLocked(p *page, least int64) (freed int64) {
 			for n < len(rest) && slot(&rest[n]) == slot(&rest[0]) {
 				n++
 			}
-			made := newSheet(rest[:n], stripe)
+			var made *sheet
+			made, s.mu.data = newSheet(s.mu.data, rest[:n], stripe)
 			s.mu.sheets++
 			made.number, made.flushing = s.mu.sheets, flushing
 			p.mu.sheets = append(p.mu.sheets, made)
-			s.mu.waiting, s.mu.bytes = append(s.mu.waiting, waitingSheet{p, made, made.data}), s.mu.bytes+len(made.data)
+			s.mu.waiting = append(s.mu.waiting, waitingSheet{p, made, len(made.data)})
 			rest = rest[n:]
 		}
 		clear(all)
 		s.mu.chunks = all
 	}
-	for j := range p.mu.state {
-		p.mu.state[j].closed = 0
-	}
-	p.mu.slabs = slabs{}
+	clear(p.mu.newest[:])
+	p.mu.slabs.free()
 	return freed
 }
 
 // byStripe returns the positions of the page's series, sorted by stripe.
 func (p *page) byStripe() (order [pageSeries]uint8) {
 	var at [stripes + 1]int
-	for j := range p.mu.state {
-		at[stripeOf(p.mu.state[j].fp)+1]++
+	for j := range pageSeries {
+		at[stripeOf(p.mu.fps[j])+1]++
 	}
 	for n := range stripes {
 		at[n+1] += at[n]
 	}
-	for j := range p.mu.state {
-		next := &at[stripeOf(p.mu.state[j].fp)]
+	for j := range pageSeries {
+		next := &at[stripeOf(p.mu.fps[j])]
 		order[*next] = uint8(j)
 		*next++
 	}
@@ -182,14 +181,9 @@ func (h *Head) writeSheetsLocked() (err error) {
 			return fmt.Errorf("create a file for closed chunks: %w", err)
 		}
 	}
-	file, buffer := s.mu.file, s.mu.buffer[:0]
-	for _, w := range s.mu.waiting {
-		buffer = append(buffer, w.data...)
-	}
-	if cap(buffer) <= 2*spillWriteBytes {
-		s.mu.buffer = buffer
-	}
-	offset, err := file.write(buffer)
+	file := s.mu.file
+	s.mu.buffer = append(s.mu.buffer[:0], s.mu.data...)
+	offset, err := file.write(s.mu.buffer)
 	if err != nil {
 		s.endFileLocked()
 		return fmt.Errorf("write closed chunks to %s: %w", file.path, err)
@@ -201,10 +195,13 @@ func (h *Head) writeSheetsLocked() (err error) {
 			w.sheet.data, w.sheet.file, w.sheet.offset = nil, file, offset
 		}
 		w.page.mu.Unlock()
-		offset += int64(len(w.data))
+		offset += int64(w.size)
 	}
 	clear(s.mu.waiting)
-	s.mu.waiting, s.mu.bytes = s.mu.waiting[:0], 0
+	s.mu.waiting, s.mu.data = s.mu.waiting[:0], s.mu.data[:0]
+	if cap(s.mu.data) > 4*spillWriteBytes {
+		s.mu.data, s.mu.buffer = nil, nil
+	}
 	if offset >= spillFileBytes {
 		s.endFileLocked()
 	}
@@ -281,7 +278,7 @@ func (h *Head) unspillLocked(p *page, j uint32) error {
 		s.count(c, -1)
 	}
 	for _, s := range p.mu.sheets {
-		s.members.remove(j)
+		s.members.set(j, false)
 	}
 	return nil
 }

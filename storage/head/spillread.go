@@ -15,7 +15,7 @@ type sheetRead struct {
 	sheet   *sheet
 	series  members
 	stripes uint32 // a bit for each that has one of the series
-	// The sheet's bytes: data, or else a file that the gather holds until it has read.
+	// The sheet's bytes: a copy of those that are not written yet, or else a file that the gather holds until it has read.
 	data   []byte
 	file   *spillFile
 	offset int64
@@ -48,6 +48,7 @@ func (g *gather) lock(p *page, ids []uint32) (index.Reader, error) {
 			seen = max(seen, s.number)
 		}
 		if from == len(g.reads) {
+			p.mu.slabs.lent = p.mu.slabs.lent || !g.sel.SkipChunks
 			return labels, nil
 		}
 		p.mu.Unlock() // More chunks may be spilled meanwhile, hence the loop.
@@ -75,8 +76,8 @@ func (g *gather) planRead(p *page, s *sheet, ids []uint32) {
 	)
 	for _, id := range ids {
 		j := id % pageSeries
-		if fp := p.mu.state[j].fp; g.sel.Shards.Has(fp) && s.members.has(j) && (!g.sel.SkipChunks || !g.surely(p, j)) {
-			needed.add(j)
+		if fp := p.mu.fps[j]; g.sel.Shards.Has(fp) && s.members.has(j) && (!g.sel.SkipChunks || !g.surely(p, j)) {
+			needed.set(j, true)
 			stripes |= 1 << stripeOf(fp)
 		}
 	}
@@ -86,7 +87,7 @@ func (g *gather) planRead(p *page, s *sheet, ids []uint32) {
 	if s.file != nil {
 		s.file.hold()
 	}
-	g.reads = append(g.reads, sheetRead{sheet: s, series: needed, stripes: stripes, data: s.data, file: s.file, offset: s.offset})
+	g.reads = append(g.reads, sheetRead{sheet: s, series: needed, stripes: stripes, data: slices.Clone(s.data), file: s.file, offset: s.offset})
 }
 
 // wholePage has all series of a page, for lock.
