@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sort"
 	"sync"
 	"time"
@@ -303,18 +304,18 @@ func (w *Writer) fillPlain(b *Batch, s *scratch) bool {
 	if len(b.Starts) > 0 && w.opts.StartTimestampZero || !s.within {
 		return false
 	}
-	refs := s.frame.Refs[:0]
-	for i := range b.Runs {
-		span, ref := b.Runs[i].Floats, s.refs[i]
-		if int(span.From) != len(refs) || ref == 0 && span.From != span.To {
+	refs, at := slices.Grow(s.frame.Refs[:0], len(b.Times))[:len(b.Times)], uint32(0)
+	s.frame.Refs = refs
+	for i, ref := range s.refs[:len(b.Runs)] {
+		span := b.Runs[i].Floats
+		if span.From != at || ref == 0 && span.From != span.To {
 			return false
 		}
-		for range span.Len() {
-			refs = append(refs, ref)
+		for ; at < span.To; at++ {
+			refs[at] = ref
 		}
 	}
-	s.frame.Refs = refs
-	if len(refs) != len(b.Times) {
+	if int(at) != len(b.Times) {
 		return false
 	}
 	s.frame.Times, s.frame.Values, s.frame.Starts = b.Times, b.Values, b.Starts

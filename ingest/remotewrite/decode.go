@@ -219,28 +219,37 @@ func (d *decoder) bytes(at rawLabels) []byte {
 // plainSample is the size of a plain sample: a field of type Sample with a value, and a timestamp between 1971 and 2109.
 const plainSample = 18
 
+// isPlain reports whether a field is a plain sample.
+func isPlain(f *[plainSample]byte) bool {
+	const head = 2<<3 | protobuf.BytesType | (plainSample-2)<<8 | (1<<3|protobuf.Fixed64Type)<<16
+	// The last bytes are the timestamp's tag, and six of which all but the last have their highest bit set.
+	const tail = 0x8080808080<<16 | (2<<3|protobuf.VarintType)<<8
+	return binary.LittleEndian.Uint32(f[:])&0xffffff == head && binary.LittleEndian.Uint64(f[10:])&0x808080808080ff00 == tail
+}
+
+// readPlain reads a plain sample.
+func readPlain(f *[plainSample]byte) (t int64, v float64) {
+	u := binary.LittleEndian.Uint64(f[10:]) >> 16
+	u = u&0x7f007f007f | u&0x7f007f007f00>>1 // three groups of 14 bits
+	return int64(u&0x3fff | u>>2&(0x3fff<<14) | u>>4&(0x3fff<<28)), math.Float64frombits(binary.LittleEndian.Uint64(f[3:]))
+}
+
 // plainSamples reads the plain samples at b[i:], which are fields of a TimeSeries of either version. It returns the position
 // of the first field that is none, or that needs more memory.
 func (d *decoder) plainSamples(b []byte, i int) int {
 	batch, spare := &d.batch, d.spare
+	times, values := batch.Times, batch.Values
 	for len(b)-i >= plainSample && spare >= floatBytes {
-		f := b[i : i+plainSample]
-		const head = 2<<3 | protobuf.BytesType | (plainSample-2)<<8 | (1<<3|protobuf.Fixed64Type)<<16
-		if binary.LittleEndian.Uint32(f)&0xffffff != head || f[11] != 2<<3|protobuf.VarintType {
+		f := (*[plainSample]byte)(b[i:])
+		if !isPlain(f) {
 			break
 		}
-		// The last six bytes are the timestamp. All but the last have their highest bit set.
-		t := binary.LittleEndian.Uint64(f[10:]) >> 16
-		if t&0x808080808080 != 0x8080808080 {
-			break
-		}
-		t = t&0x7f007f007f | t&0x7f007f007f00>>1 // three groups of 14 bits
-		t = t&0x3fff | t>>2&(0x3fff<<14) | t>>4&(0x3fff<<28)
-		batch.Times = append(batch.Times, int64(t))
-		batch.Values = append(batch.Values, math.Float64frombits(binary.LittleEndian.Uint64(f[3:])))
+		t, v := readPlain(f)
+		times, values = append(times, t), append(values, v)
 		i += plainSample
 		spare -= floatBytes
 	}
+	batch.Times, batch.Values = times, values
 	if d.spare = spare; len(batch.Starts) > 0 {
 		batch.Starts = append(batch.Starts, make([]int64, len(batch.Times)-len(batch.Starts))...)
 	}

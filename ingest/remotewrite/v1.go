@@ -19,6 +19,9 @@ var (
 func (d *decoder) request1() error {
 	body := d.body
 	for i := 0; i < len(body); {
+		if i = d.plainSeries(i); i == len(body) {
+			break
+		}
 		if body[i] == 1<<3|protobuf.BytesType { // nearly always
 			if n, from := protobuf.Uint32(body, i+1); from > 0 && int(n) <= len(body)-from {
 				i = from + int(n)
@@ -52,6 +55,60 @@ func (d *decoder) request1() error {
 		}
 	}
 	return nil
+}
+
+// plainSeries reads the series at body[i:] that have short labels and then one plain sample, as nearly all have that Prometheus
+// sends. It returns the position of the first field that is none, or that needs more memory.
+func (d *decoder) plainSeries(i int) int {
+	body, batch, hash := d.body, &d.batch, d.hash.v1
+	first, floats := len(batch.Runs), len(batch.Times)
+	room := min(cap(batch.Runs)-first, cap(d.raw)-first, cap(batch.Times)-floats, cap(batch.Values)-floats, int(d.spare/(runBytes+floatBytes)))
+	if room <= 0 || len(batch.Starts) > 0 {
+		return i
+	}
+	runs, raw := batch.Runs[first:first+room], d.raw[first:first+room]
+	times, values := batch.Times[floats:floats+room], batch.Values[floats:floats+room]
+	histograms, exemplars := uint32(len(batch.Histograms)), uint32(len(batch.Exemplars))
+	n := 0
+	for ; n < room && len(body)-i > plainSample && body[i] == 1<<3|protobuf.BytesType; n++ {
+		// The length has one byte or two.
+		long := int(body[i+1] >> 7)
+		high := int(body[i+2]) & -long
+		from := i + 2 + long
+		to := from + int(body[i+1]&0x7f) + high<<7
+		end := to - plainSample // of the labels
+		if high >= 0x80 || to > len(body) || end <= from {
+			break
+		}
+		sample := (*[plainSample]byte)(body[end:])
+		if !isPlain(sample) || !shortLabels(body[from:to], end-from) {
+			break
+		}
+		at := uint32(floats + n)
+		times[n], values[n] = readPlain(sample)
+		raw[n] = rawLabels{from: uint32(from), to: uint32(end)}
+		run := &runs[n]
+		run.Floats, run.Reason, run.Refused = ingest.Span{From: at, To: at + 1}, 0, false
+		run.Histograms, run.Exemplars = ingest.Span{From: histograms, To: histograms}, ingest.Span{From: exemplars, To: exemplars}
+		run.Key = hash.Sum(body[from:end])
+		i = to
+	}
+	batch.Runs, d.raw = batch.Runs[:first+n], d.raw[:first+n]
+	batch.Times, batch.Values = batch.Times[:floats+n], batch.Values[:floats+n]
+	d.spare -= int64(n) * (runBytes + floatBytes)
+	return i
+}
+
+// shortLabels reports whether the first n bytes of b are labels with a length of one byte. More bytes follow them. Within its
+// caller the loop would lack registers, and take twice as long.
+//
+//go:noinline
+func shortLabels(b []byte, n int) bool {
+	i := 0
+	for i < n && b[i] == 1<<3|protobuf.BytesType && b[i+1] < 0x80 {
+		i += 2 + int(b[i+1])
+	}
+	return i == n
 }
 
 // series1 reads the TimeSeries in body[from:to].

@@ -68,10 +68,13 @@ func (l *Log) Came(now, newest int64, times iter.Seq[[]int64]) {
 // note records the samples with timestamps earlier than before.
 func (l *Log) note(now, before int64, times []int64) {
 	s := &l.spans[0]
+	var noted [256]int64 // The series of a target have the same timestamps.
 	for _, t := range times {
-		if t >= before {
+		at := &noted[uint64(t)*0x9e3779b97f4a7c15>>56]
+		if t >= before || t == *at && t != 0 {
 			continue
 		}
+		*at = t
 		if t < s.start || t >= s.start+l.width {
 			start := t - t%l.width
 			s = &l.spans[uint64(start/l.width)%spans]
