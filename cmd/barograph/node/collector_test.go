@@ -9,8 +9,12 @@ import (
 
 func TestPercentFollowsTheHeap(t *testing.T) {
 	for live, want := range map[uint64]int{0: 400, 1 << 20: 400, 24 << 20: 100, 48 << 20: 50, 120 << 20: 20, 8 << 30: 20} {
-		require.Equal(t, want, percentFor(live), live)
+		require.Equal(t, want, percentFor(live, 1<<40), live)
 	}
+	for live, want := range map[uint64]int{0: 400, 10 << 20: 100, 50 << 20: 20, 8 << 30: 8} {
+		require.Equal(t, want, percentFor(live, 0), "%d bytes, and nothing is allocated", live)
+	}
+	require.Equal(t, 12, percentFor(1000<<20, 120<<20))
 }
 
 func TestCollectorTakesWhatIsSet(t *testing.T) {
