@@ -55,6 +55,9 @@ func (db *DB) append(ctx context.Context, f *frame.Frame) ([]frame.Rejected, err
 	if err != nil {
 		return nil, err
 	}
+	if db.head.SpillIsLate() {
+		db.spill()
+	}
 	return rejected, db.wal.Wait(ctx, pos)
 }
 

@@ -257,7 +257,7 @@ func (db *DB) openHead() error {
 		OutOfOrderWindow: milliseconds(db.opts.OutOfOrderWindow),
 		SlotMillis:       db.opts.Slot.Milliseconds(),
 		MaxExemplars:     db.opts.MaxExemplars,
-		Spill:            head.SpillOptions{FS: db.opts.FS, Dir: db.path(buildDir), Bytes: db.opts.ClosedBytes},
+		Spill:            head.SpillOptions{FS: db.opts.FS, Dir: db.path(buildDir), Bytes: db.opts.ClosedBytes, Paused: db.spillPaused},
 		Changes:          db.changes,
 		Registerer:       db.opts.Registerer,
 	})
@@ -298,7 +298,7 @@ func (db *DB) Run(ctx context.Context) error {
 	db.putOffFirstFlush(time.Now())
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return db.wal.Run(ctx) })
-	g.Go(func() error { db.head.Shrink(ctx); return nil })
+	g.Go(func() error { return db.every(ctx, shrinkInterval, func() { db.head.Shrink(ctx) }) })
 	g.Go(func() error { return db.keepSpilling(ctx) })
 	g.Go(func() error { return db.every(ctx, spaceInterval, db.checkSpace) })
 	g.Go(func() error { return db.every(ctx, maintainInterval, func() { db.Maintain(ctx, time.Now()) }) })
@@ -311,6 +311,10 @@ const (
 	spaceInterval    = 500 * time.Millisecond
 	maintainInterval = 5 * time.Second
 )
+
+// shrinkInterval is the longest time for which full chunks of a backlog stay unencoded in memory, and are slower to read. A large
+// import is flushed more often than that.
+const shrinkInterval = time.Minute
 
 func (db *DB) every(ctx context.Context, d time.Duration, f func()) error {
 	t := time.NewTicker(d)

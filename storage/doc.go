@@ -7,7 +7,8 @@
 //
 // # The life of a sample
 //
-// A sample is first in the log and the head. When its slot of two hours and a grace period for late samples have ended, a
+// A sample is first in the log and the head, which keeps older chunks in scratch files if they exceed Options.ClosedBytes.
+// When its slot of two hours and a grace period for late samples have ended, a
 // flush writes one part for each slot: sorted tables that Pebble ingests atomically and unchanged, so that a flush writes
 // each sample once. Later samples for such a slot wait in the head for the next flush, which writes another part for the
 // slot. Some hours after the end of a day (UTC) it is sealed: its parts are merged into one. Parts that come later still are

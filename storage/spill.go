@@ -8,10 +8,15 @@ import (
 // spillPause is the time after a failed spill in which no other is tried.
 const spillPause = 5 * time.Second
 
-// spill moves closed chunks of the head to files if they take too much memory. They stay in memory while the disk is nearly
-// full, since its reserve is for flushes.
+// spillPaused reports whether closed chunks must stay in memory: after a failure, and while the disk is nearly full, since its
+// reserve is for flushes.
+func (db *DB) spillPaused() bool {
+	return db.full.Load() || time.Since(time.Unix(0, db.spillFailed.Load())).Abs() < spillPause
+}
+
+// spill moves closed chunks of the head to files if they take too much memory.
 func (db *DB) spill() {
-	if db.full.Load() || !db.head.SpillIsDue() || time.Since(time.Unix(0, db.spillFailed.Load())).Abs() < spillPause {
+	if !db.head.SpillIsDue() {
 		return
 	}
 	if err := db.head.Spill(); err != nil {

@@ -59,6 +59,22 @@ func TestSpillAtStart(t *testing.T) {
 	require.Equal(t, want, readAll(t, db.DB))
 }
 
+// The disk's reserve is not used for spilling, not even by a flush.
+func TestNoSpillOnFullDisk(t *testing.T) {
+	disk := &meteredFS{FS: vfs.NewMem()}
+	disk.free.Store(1 << 30)
+	db := run(t, disk, Options{Retention: century, ClosedBytes: 1})
+	put(t, db.DB, row(define(t, db.DB, 50), longAgo, 1))
+	disk.free.Store(100 << 20)
+	require.Eventually(t, db.full.Load, time.Minute, time.Millisecond)
+	db.head.StartFlush(maxTime).Abort()
+	db.spill()
+	require.Empty(t, spillFiles(t, disk))
+
+	disk.free.Store(1 << 30)
+	require.Eventually(t, func() bool { db.spill(); return len(spillFiles(t, disk)) == 1 }, time.Minute, time.Millisecond)
+}
+
 // A failed spill is reported, not tried again at once, and does not fail writes.
 func TestSpillFails(t *testing.T) {
 	var failures atomic.Int64

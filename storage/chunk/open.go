@@ -3,6 +3,7 @@ package chunk
 import (
 	"math"
 	"math/bits"
+	"slices"
 
 	"github.com/barograph-db/barograph/storage/delta"
 )
@@ -124,10 +125,25 @@ func (o *Open) append(t int64, v float64) {
 		o.word, o.used = o.word|x<<(used&63), uint8(used+n)
 		return
 	}
+	if len(o.words) == cap(o.words) && o.n >= foresee {
+		o.reserve()
+	}
 	var w delta.Writer
 	o.open(&w)
 	w.Put(x, n)
 	o.keep(&w)
+}
+
+// foresee is the number of samples from which the size of the full chunk is estimated.
+const foresee = 16
+
+// reserve makes room for the full chunk, if it goes on as it began. Growing in steps would leave more garbage, and gaps in the
+// allocator's memory of each size.
+func (o *Open) reserve() {
+	have := len(o.words)
+	rest := max(have*(MaxSamples-int(o.n))/int(o.n), 8)
+	words := slices.Grow([]byte(nil), have+rest+rest/16)
+	o.words = append(words[:0:cap(words)&^7], o.words...)
 }
 
 func (o *Open) appendAny(t int64, v float64) {

@@ -62,6 +62,11 @@ func check(t *testing.T, vs []float64) {
 		if i > 0 && i%3 == 0 {
 			m.PutMark(&w)
 		}
+		if x, n, next := m.Code(last, v); n > 0 {
+			var one delta.Writer
+			require.Equal(t, next, m.Put(&one, last, v))
+			require.Equal(t, delta.Writer{Word: x, Used: n}, one, "Code is a quick Put")
+		}
 		m, last = m.Put(&w, last, v), math.Float64bits(v)
 		modes[i] = m
 	}

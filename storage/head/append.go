@@ -213,7 +213,8 @@ func (b *batch) run(p *page, order []uint32) {
 const longRun = 4
 
 // series appends the first sample, which can take the fast path, and those of its series that follow it in the frame and can
-// take it too. It returns their number.
+// take it too. It returns their number. Such frames come from a backlog or an import, whose chunks may be flushed before a query
+// reads them. So full ones are left for Shrink.
 func (b *batch) series(a *chunk.Open, order []uint32) int {
 	f, first, n := b.frame, int(order[0]), 1
 	order = order[:min(len(order), chunk.MaxSamples-a.Len())]
@@ -221,7 +222,7 @@ func (b *batch) series(a *chunk.Open, order []uint32) int {
 		n++
 	}
 	n = a.AppendRun(f.Times[first:first+n], f.Values[first:first+n], b.end)
-	b.quick += int64(n)
+	b.quick, b.hasty = b.quick+int64(n), true
 	b.maxTime, b.minTime = max(b.maxTime, a.LastT()), min(b.minTime, f.Times[first])
 	return n
 }

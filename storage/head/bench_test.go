@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
@@ -262,5 +263,36 @@ func BenchmarkSelect(b *testing.B) {
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*n), "ns/series")
 		})
+	}
+}
+
+// BenchmarkSpilled selects 90 minutes of one metric of each instance, and of all series of one instance, from memory and from
+// files.
+func BenchmarkSpilled(b *testing.B) {
+	h := head.New(head.Options{OutOfOrderWindow: -1, Spill: head.SpillOptions{FS: vfs.Default, Dir: b.TempDir()}})
+	defer h.Close()
+	l := newLoad(create(b, h, fleet(100_000)))
+	for range 360 {
+		l.scrape()
+		for i := range l.frames {
+			h.Append(&l.frames[i])
+		}
+	}
+	for _, from := range []string{"memory", "files"} {
+		if from == "files" {
+			require.NoError(b, h.Spill())
+		}
+		for _, m := range [][2]string{{"__name__", "node_metric_3_total"}, {"instance", "10.0.0.7:9100"}} {
+			b.Run(m[0]+"/"+from, func(b *testing.B) {
+				sel := series.Selector{Maxt: math.MaxInt64, Raw: true, Matchers: []*labels.Matcher{labels.MustNewMatcher(labels.MatchEqual, m[0], m[1])}}
+				found := 0
+				for b.Loop() {
+					all, err := h.Select(sel)
+					require.NoError(b, err)
+					found += len(all)
+				}
+				b.ReportMetric(float64(b.Elapsed())/float64(found), "ns/series")
+			})
+		}
 	}
 }

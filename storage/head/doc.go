@@ -6,35 +6,42 @@
 // earlier ones with the same index. The generation is a counter of the whole head that each GC increments; it is stored with
 // the series. Series are in pages of 256:
 //
-//	page   mutex | cell ×256, 72 bytes        | state ×256, 32 bytes           | slabs
-//	               gate, generation,            fingerprint, last time,          closed chunks
-//	               open: chunk.Open             newest closed chunk,
-//	                                            what only some series have
+//	page   mutex | cell ×256, 72 bytes | fingerprint ×256 | newest closed chunk ×256 | slabs         | sheets
+//	               gate, generation,                                                   closed chunks   spilled chunks
+//	               open: chunk.Open
 //
 // The common sample is a float without start timestamp, later than the last one of its series. It takes the fast path: it
 // reads the gate, which tells whether the reference is valid and the open chunk has plain floats, and appends to the open
 // chunk. It needs no lookup, and allocates nothing except for the chunk's growth; a series that stands still grows nothing.
 // A frame locks a page once per run of samples for it. Unsorted frames are first sorted by page if that makes runs;
-// otherwise cells are read ahead. Everything else takes the slow path: closing chunks, start timestamps and histograms
+// otherwise cells are read ahead. Several samples of a series are appended at once.
+// Everything else takes the slow path: closing chunks, start timestamps and histograms
 // (chunk.Builder), late samples.
 //
 // A chunk never extends over several slots. Slots are SlotMillis long and aligned to that length, and are flushed as a
 // whole.
+//
+// # Spilled chunks
+//
+// Closed chunks of two hours would be most of a series' memory. When they exceed Options.Spill.Bytes, Spill moves those of one
+// page after the other to files, as a sheet for each slot. Readers copy from there what they need, without holding a lock
+// (gather.lock). The files are no part of what is durable: they are never synced, the log and the checkpoint have the same
+// samples, and a start makes them anew. A file is removed when its last sheet is flushed. Every read verifies a checksum.
 //
 // # Late samples
 //
 // A sample that is not newer than the last one of its series goes to a sorted buffer of the series. Several at a time are
 // encoded as closed chunks, which may overlap others; readers merge them. Duplicates are dropped: at once if the sample
 // equals the last one or would be the first in the buffer, otherwise when the buffer is encoded. Only a limited number of
-// chunks is searched for them, so that a duplicate among many overlapping chunks may stay until the flush merges them. Among
-// different samples for one timestamp series.CompareValues chooses, at that time or when they are read.
+// chunks in memory is searched for them, so that a duplicate may stay until the flush merges the chunks. Among different
+// samples for one timestamp series.CompareValues chooses, at that time or when they are read.
 //
 // With an out-of-order window, a late sample must not be older than the window before the head's
 // newest sample, as in Prometheus. Samples that are in order within their series are always taken.
 //
 // # Flush and checkpoint
 //
-// StartFlush marks the chunks before a time. They stay in place, visible to Select, until Done drops them or Abort unmarks
+// StartFlush marks the chunks of some slots. They stay in place, visible to Select, until Done drops them or Abort unmarks
 // them. Samples that are appended meanwhile are left for the next flush. Only one flush runs at a time.
 //
 // Checkpoint writes the whole head as records, which LoadCheckpoint accepts in any order and concurrently. Everything logged
@@ -54,10 +61,11 @@
 // Rows are defined by package chunk; the second has one chunk or none. A series with many chunks has several entries, the
 // last one with the open chunk. A record is at most MaxRecordBytes long unless a single chunk or frame is longer.
 //
-// A replay does not encode full chunks, so that the node starts faster. Shrink does so afterwards.
+// A replay does not encode full chunks, so that the node starts faster, and neither does a backfill. Shrink does so afterwards.
+// The last chunk of a slot waits for its flush as it is.
 //
 // # Concurrency
 //
-// A Head is safe for concurrent use, but LoadCheckpoint and Replay must come before anything else. Locks are taken in this
-// order: creation, directory, index, page. Nothing blocks while holding a page's lock.
+// A Head is safe for concurrent use, but LoadCheckpoint and Replay must come before anything else except Spill. Locks are taken
+// in this order: flush, creation, spiller, directory, index, page. Nothing blocks while holding a page's lock.
 package head

@@ -23,6 +23,7 @@ func (h *Head) StartFlush(before int64) *Flush {
 	b := h.newBatch(&frame.Frame{})
 	b.aside = true
 	defer b.finish()
+	failed := false
 	for _, p := range *h.pages.Load() {
 		if p == nil {
 			continue
@@ -42,6 +43,9 @@ func (h *Head) StartFlush(before int64) *Flush {
 		p.mu.Unlock()
 		h.spiller.took(b.tally.stored)
 		b.tally.stored = 0
+		if h.SpillIsLate() && !failed {
+			failed = h.Spill() != nil // The next regular call reports it.
+		}
 	}
 	return &Flush{head: h}
 }

@@ -355,3 +355,45 @@ func TestSelect(t *testing.T) {
 }
 
 var errEnough = fmt.Errorf("enough")
+
+// Frames with many samples of each series give the chunks that single samples give, whatever interrupts the runs.
+func TestRunsOfOneSeries(t *testing.T) {
+	rng := rand.New(rand.NewPCG(3, 3))
+	runs, single := head.New(options()), head.New(options())
+	refs := mustRefs(t, runs, set(0), set(1), set(2))
+	require.Equal(t, refs, mustRefs(t, single, set(0), set(1), set(2)))
+	var now, value [3]int
+	for range 60 {
+		f := &frame.Frame{}
+		for range 4 {
+			i := rng.IntN(len(refs))
+			for range rng.IntN(200) {
+				now[i] += []int{2, 2, 2, 3}[rng.IntN(3+i%2)]
+				at := now[i]
+				if rng.IntN(150) == 0 {
+					at -= rng.IntN(9)
+				}
+				value[i] += rng.IntN(1 + 50*i)
+				f.Refs, f.Times, f.Values = append(f.Refs, refs[i]), append(f.Times, int64(at)), append(f.Values, float64(value[i]))
+				require.Empty(t, single.Append(floats(refs[i], at, value[i])))
+			}
+		}
+		require.Empty(t, runs.Append(f))
+	}
+	require.Equal(t, single.Stats(), runs.Stats())
+	requireSame(t, contents(t, single), contents(t, runs))
+	raw := func() (n int) {
+		for _, s := range selected(t, runs, series.Selector{Maxt: math.MaxInt64, Raw: true}) {
+			for _, c := range s.Chunks[:len(s.Chunks)-2] { // without the open one and late samples
+				if c.Enc == chunk.Raw && c.Samples == chunk.MaxSamples {
+					n++
+				}
+			}
+		}
+		return n
+	}
+	require.Greater(t, raw(), 100)
+	runs.Shrink(t.Context())
+	require.Zero(t, raw())
+	requireSame(t, contents(t, single), contents(t, runs))
+}

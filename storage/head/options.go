@@ -38,6 +38,8 @@ type SpillOptions struct {
 	Dir string
 	// Bytes is the memory for closed chunks.
 	Bytes int64
+	// Paused reports whether nothing may be written at the moment; may be nil.
+	Paused func() bool
 }
 
 // EnsureDefaults sets what was left at zero.

@@ -11,7 +11,7 @@ import (
 
 // Replay replays the frames of a log in order. The reader of the log fills a group of frames while workers append the
 // samples of the previous group. Each worker has pages of its own, so that the samples of a series stay in order. Replay is
-// not safe for concurrent use, and nothing else may run in the head.
+// not safe for concurrent use, and nothing but Spill may run in the head.
 //
 // A scrape of all series needs more memory than the caches hold, and so does the next one. So a group has several scrapes,
 // and all samples for a page are appended together.

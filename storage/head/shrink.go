@@ -7,8 +7,8 @@ import (
 	"github.com/barograph-db/barograph/storage/frame"
 )
 
-// Shrink encodes the full chunks that a replay left as they were, so that the start need not wait for it. It ends early
-// with ctx.
+// Shrink encodes the full chunks that were left as they were: by a replay, so that the start need not wait for it, and by
+// frames with many samples of each series. It ends early with ctx.
 func (h *Head) Shrink(ctx context.Context) {
 	b := h.newBatch(&frame.Frame{})
 	defer b.finish()

@@ -55,17 +55,25 @@ func (s *spiller) took(bytes int64) {
 func (h *Head) SpillDue() <-chan struct{} { return h.spiller.due }
 
 // SpillIsDue reports whether Spill has work.
-func (h *Head) SpillIsDue() bool { return h.opts.Spill.FS != nil && h.spiller.room.Load() < 0 }
+func (h *Head) SpillIsDue() bool {
+	o := &h.opts.Spill
+	return o.FS != nil && h.spiller.room.Load() < 0 && (o.Paused == nil || !o.Paused())
+}
+
+// SpillIsLate reports whether chunks are closed faster than they are spilled, so that writers should help.
+func (h *Head) SpillIsLate() bool {
+	return h.spiller.room.Load() < -h.opts.Spill.Bytes/4 && h.SpillIsDue()
+}
 
 // Spill moves closed chunks to files if they take more memory than Options.Spill allows, until they take half of that. After
 // an error all chunks are still there, and the next call tries again.
 func (h *Head) Spill() error {
 	s, limit := &h.spiller, h.opts.Spill.Bytes
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if !h.SpillIsDue() {
 		return nil
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if err := h.writeSheetsLocked(); err != nil {
 		return err
 	}

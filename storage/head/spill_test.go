@@ -135,6 +135,7 @@ func TestSpillBeginsAtTheLimit(t *testing.T) {
 
 	noisy(t, h, n, 250, 900, want)
 	require.Len(t, h.SpillDue(), 1)
+	require.True(t, h.SpillIsLate())
 	stats, closed := h.Stats(), h.BytesBefore(slot)
 	require.NoError(t, h.Spill())
 	require.False(t, h.SpillIsDue())

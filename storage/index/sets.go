@@ -39,7 +39,7 @@ func (s *sets) put(id uint32, set []byte) {
 	p.dead += int(at.to - at.from)
 	*at = span{uint32(len(p.text)), uint32(len(p.text) + len(set))}
 	p.text = append(p.text, set...)
-	if p.dead > len(p.text)/2 {
+	if full := id%setsPerPage == setsPerPage-1 && len(set) > 0; p.dead > len(p.text)/2 || full && cap(p.text) > len(p.text)*9/8 {
 		p.tidy()
 	}
 }
