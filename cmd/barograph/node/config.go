@@ -74,6 +74,8 @@ type StorageConfig struct {
 	// OutOfOrderWindow is how far a sample may lie behind the newest of its series; 0 is the whole
 	// retention.
 	OutOfOrderWindow Duration
+	// ChunkMemory is the memory for closed chunks that are not flushed yet; 0 is a sixteenth of the memory, at most 32 MiB.
+	ChunkMemory Bytes
 }
 
 // WebConfig is the part of Config for the HTTP server.
@@ -159,6 +161,8 @@ func (c *Config) Register(cmd *kingpin.CmdClause) {
 		Default("batch").EnumVar(&c.Storage.WALSync, "batch", "interval", "off")
 	cmd.Flag("storage.out-of-order-window", "How much older than the newest sample of its series a sample may be. Default: the whole retention.").
 		PlaceHolder("DURATION").SetValue(&c.Storage.OutOfOrderWindow)
+	cmd.Flag("storage.chunk-memory", "Memory for full chunks of the last two hours; the others wait in files until they are flushed. Default: 1/16 of the memory, at most 32MiB.").
+		PlaceHolder("SIZE").SetValue(&c.Storage.ChunkMemory)
 
 	cmd.Flag("web.listen-address", "Address of the HTTP server; may be repeated.").
 		Default(":11013").StringsVar(&c.Web.ListenAddresses)

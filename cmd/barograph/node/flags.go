@@ -20,6 +20,7 @@ func (n *Node) flags() map[string]string {
 		"node.name":              n.cfg.Name,
 		"storage.retention":      RetentionTimes{n.options.Retention.Time, n.options.Retention.Tiers}.String(),
 		"storage.retention-size": n.options.Retention.Size.String(),
+		"storage.chunk-memory":   Bytes(n.chunkMemory()).String(),
 		"web.external-url":       n.external.String(),
 		"web.route-prefix":       n.cfg.Web.RoutePrefix,
 		"query.cache-bytes":      units.Base2Bytes(max(queries.CacheBytes, 0)).Round(1).String(),

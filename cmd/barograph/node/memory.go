@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"math"
 	"runtime/debug"
 
@@ -63,6 +64,10 @@ func (m memory) pairs(s *dedup.Settings) { setDefault(&s.KeepBytes, m.share(32, 
 
 func (m memory) storage(o *storage.Options) {
 	o.CacheBytes = m.share(16, 64<<20)
-	o.ClosedBytes = m.share(16, 32<<20)
 	o.LateBytes = m.share(8, 96<<20)
+}
+
+// chunkMemory returns the memory for closed chunks of the head.
+func (n *Node) chunkMemory() int64 {
+	return cmp.Or(int64(n.cfg.Storage.ChunkMemory), n.memory.share(16, 32<<20))
 }

@@ -405,6 +405,7 @@ func (n *Node) storageOptions() storage.Options {
 		Tiers:            n.options.Retention.Tiers.options(),
 		MayFold:          n.mayFold,
 		OutOfOrderWindow: time.Duration(n.cfg.Storage.OutOfOrderWindow),
+		ClosedBytes:      n.chunkMemory(),
 	}
 	n.memory.storage(&o)
 	return o

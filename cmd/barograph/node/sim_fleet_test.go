@@ -94,7 +94,8 @@ func newFleet(t *testing.T, seed uint64, s shape) *fleet {
 		n := &simNode{name: fmt.Sprint("n", i), mem: vfs.NewCrashableMem()}
 		n.cfg = Config{ConfigFile: file, Name: n.name, Storage: StorageConfig{Path: filepath.Join(dir, n.name)}}
 		n.cfg.segment = simSegment
-		n.cfg.Web.EnableAdminAPI = true // Else none drains or is removed.
+		n.cfg.Storage.ChunkMemory = 1 << 10 // So chunks are spilled, too.
+		n.cfg.Web.EnableAdminAPI = true     // Else none drains or is removed.
 		n.cfg.Cluster = ClusterConfig{
 			Name: "sim", Join: join, BootstrapExpect: s.nodes, ReplicationFactor: s.factor,
 			AdvertiseHost: f.net.Host(n.name).IP().String(),
