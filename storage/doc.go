@@ -8,14 +8,14 @@
 // # The life of a sample
 //
 // A sample is first in the log and the head, which keeps older chunks in scratch files if they exceed Options.ClosedBytes.
-// When its slot of two hours and a grace period for late samples have ended, a
-// flush writes one part for each slot: sorted tables that Pebble ingests atomically and unchanged, so that a flush writes
-// each sample once. Later samples for such a slot wait in the head for the next flush, which writes another part for the
-// slot. Some hours after the end of a day (UTC) it is sealed: its parts are merged into one. Parts that come later still are
-// the day's overlay. The day is sealed again when the overlay is large or old enough. Samples imported from another node are
-// an overlay too. A part is dropped when its newest sample is older than the retention; if the total size exceeds its limit,
-// the oldest parts are dropped. With Options.Windows a day is folded instead: rewritten with windows of 5 minutes in place of
-// samples (chunk.Window), and dropped when it passes the retention of windows. Samples that come later still join them.
+// When its slot of two hours and a grace period for late samples have ended, a flush writes one part for each slot: sorted
+// tables that Pebble ingests atomically and unchanged, so that a flush writes each sample once. Later samples for such a slot
+// wait in the head for the next flush, which writes another part for the slot. Some hours after the end of a day (UTC) it is
+// sealed: its parts are merged into one. Parts that come later still are the day's overlay. The day is sealed again when the
+// overlay is large or old enough. Samples imported from another node are an overlay too. A part is dropped when its newest
+// sample is older than the retention; if the total size exceeds its limit, the oldest parts are dropped. With Options.Windows
+// a day is folded instead: rewritten with windows of 5 minutes in place of samples (chunk.Window), and dropped when it passes
+// the retention of windows. Samples that come later still join them.
 //
 // # Invariants
 //

@@ -106,7 +106,7 @@ func (g *gather) entry(p *page, ref series.Ref) entry {
 	e := entry{ref: ref, lastT: p.lastT(j)}
 	e.open, g.arena = p.snapshot(j, g.arena)
 	for at := range p.closed(j) {
-		e.closed = append(e.closed, at.chunk())
+		e.closed = append(e.closed, chunk.Finish(at.stored()))
 	}
 	for _, c := range g.spilled(j) {
 		e.closed = append(e.closed, chunk.Finish(c))

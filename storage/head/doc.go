@@ -12,11 +12,10 @@
 //
 // The common sample is a float without start timestamp, later than the last one of its series. It takes the fast path: it
 // reads the gate, which tells whether the reference is valid and the open chunk has plain floats, and appends to the open
-// chunk. It needs no lookup, and allocates nothing except for the chunk's growth; a series that stands still grows nothing.
-// A frame locks a page once per run of samples for it. Unsorted frames are first sorted by page if that makes runs;
-// otherwise cells are read ahead. Several samples of a series are appended at once.
-// Everything else takes the slow path: closing chunks, start timestamps and histograms
-// (chunk.Builder), late samples.
+// chunk. It needs no lookup, and allocates nothing except for the chunk's growth; a series that stands still grows nothing. A
+// frame locks a page once per run of samples for it. Unsorted frames are first sorted by page if that makes runs; otherwise
+// cells are read ahead. Several samples of a series are appended at once. Everything else takes the slow path: closing
+// chunks, start timestamps and histograms (chunk.Builder), late samples.
 //
 // A chunk never extends over several slots. Slots are SlotMillis long and aligned to that length, and are flushed as a
 // whole.

@@ -23,7 +23,7 @@ func (h *Head) StartFlush(before int64) *Flush {
 	b := h.newBatch(&frame.Frame{})
 	b.aside = true
 	defer b.finish()
-	failed := false
+	var failed error // The next regular call of Spill reports it.
 	for _, p := range *h.pages.Load() {
 		if p == nil {
 			continue
@@ -43,8 +43,8 @@ func (h *Head) StartFlush(before int64) *Flush {
 		p.mu.Unlock()
 		h.spiller.took(b.tally.stored)
 		b.tally.stored = 0
-		if h.SpillIsLate() && !failed {
-			failed = h.Spill() != nil // The next regular call reports it.
+		if h.SpillIsLate() && failed == nil {
+			failed = h.Spill()
 		}
 	}
 	return &Flush{head: h}

@@ -124,7 +124,7 @@ func (b *batch) search(p *page, j uint32, late []series.Sample, decoded int) {
 		}
 		left--
 		if c.overlaps(mint, maxt) {
-			one := c.chunk()
+			one := c.stored()
 			b.searchChunk(one, late)
 			decoded -= one.Samples
 		}

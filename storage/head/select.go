@@ -12,7 +12,8 @@ import (
 )
 
 // Select returns the matching series that have samples in the time range, sorted by series.Compare, with their chunks that
-// overlap it. Samples being flushed are included. The result is a snapshot: closed chunks are shared, open and spilled ones copied.
+// overlap it. Samples being flushed are included. The result is a snapshot: closed chunks are shared, open and spilled ones
+// copied.
 //
 // Series are read page by page, under the page's lock: the first pass measures their size and calls Take, the second copies
 // them.

@@ -110,9 +110,6 @@ func (c closed) setFlushing(flushing bool) {
 
 func (c closed) before() place { return place(binary.LittleEndian.Uint32(c.tail[20:])) }
 
-// chunk returns the chunk for readers.
-func (c closed) chunk() chunk.Chunk { return chunk.Finish(c.stored()) }
-
 // stored returns the chunk as it is, which refers to the slab.
 func (c closed) stored() chunk.Chunk {
 	end := len(c.bytes) - tailBytes

@@ -22,7 +22,7 @@ func TestSlabs(t *testing.T) {
 		switch r.IntN(40) {
 		case 0:
 			for _, c := range p.takeClosed(j) {
-				p.addClosed(j, c.chunk())
+				p.addClosed(j, c.stored())
 			}
 		case 1, 2:
 			if n := len(want[j]); n > 0 {
@@ -57,7 +57,7 @@ func TestSlabs(t *testing.T) {
 		var got []chunk.Chunk
 		for c := range p.closed(j) {
 			require.False(t, c.flushing())
-			got = append(got, c.chunk())
+			got = append(got, c.stored())
 		}
 		slices.Reverse(got)
 		require.Equal(t, len(want[j]), len(got))

@@ -194,8 +194,8 @@ func (g *gather) readError(r *sheetRead, at uint32, err error) error {
 	return fmt.Errorf("read closed chunks from %s: %w; if this persists, restart the node: its log has the same samples", where, err)
 }
 
-// spilled yields the chunks of a series that lock has read, the newest first, with their sheets. It leaves out those that
-// were flushed meanwhile.
+// spilled yields the chunks of a series that lock has read, in the order of page.closed, with their sheets. It leaves out
+// those that were flushed meanwhile.
 func (g *gather) spilled(j uint32) iter.Seq2[*sheet, chunk.Chunk] {
 	return func(yield func(*sheet, chunk.Chunk) bool) {
 		for i := len(g.reads) - 1; i >= 0; i-- {
