@@ -81,7 +81,7 @@ func (d *decoder) plainSeries(i int) int {
 			break
 		}
 		sample := (*[plainSample]byte)(body[end:])
-		if !isPlain(sample) || !shortLabels(body[from:to], end-from) {
+		if !isPlain(sample) || shortLabels(body[:to], from, end) != end {
 			break
 		}
 		at := uint32(floats + n)
@@ -99,16 +99,15 @@ func (d *decoder) plainSeries(i int) int {
 	return i
 }
 
-// shortLabels reports whether the first n bytes of b are labels with a length of one byte. More bytes follow them. Within its
-// caller the loop would lack registers, and take twice as long.
+// shortLabels skips the labels at b[i:] that have a length of one byte and begin before end, which is within b. It returns the
+// position after them. Inlined in plainSeries, the loop would lack registers.
 //
 //go:noinline
-func shortLabels(b []byte, n int) bool {
-	i := 0
-	for i < n && b[i] == 1<<3|protobuf.BytesType && b[i+1] < 0x80 {
+func shortLabels(b []byte, i, end int) int {
+	for i < end && b[i] == 1<<3|protobuf.BytesType && b[i+1] < 0x80 {
 		i += 2 + int(b[i+1])
 	}
-	return i == n
+	return i
 }
 
 // series1 reads the TimeSeries in body[from:to].
@@ -116,11 +115,7 @@ func (d *decoder) series1(from, to int) error {
 	b := d.body[:to]
 	run := d.begin()
 	var g gather
-	i := from
-	// Labels come first, and are short.
-	for i+1 < to && b[i] == 1<<3|protobuf.BytesType && b[i+1] < 0x80 {
-		i += 2 + int(b[i+1])
-	}
+	i := shortLabels(b, from, to-1) // Labels come first, and are short.
 	if i > to {
 		return protobuf.ErrTruncated
 	}

@@ -124,11 +124,7 @@ func (m Mode) Code(last uint64, v float64) (x uint64, n uint, next Mode) {
 	if q >= maxZeros || mean < leastMean || units&(1<<shift-1) != 0 || k > MaxCode-maxZeros {
 		return 0, 0, m
 	}
-	next = m.changed()
-	if now == last {
-		next = m.Same()
-	}
-	return (u&(1<<k-1)<<1 | 1) << (q & 63), q + 1 + k, next.after(u)
+	return (u&(1<<k-1)<<1 | 1) << (q & 63), q + 1 + k, m.rated(last, now).after(u)
 }
 
 // Put writes a value, and returns the mode after it. last has the bits of the value before, 0 if there is none.
@@ -261,11 +257,7 @@ func (m Mode) Take(r *Reader, last uint64) (now uint64, next Mode, ok bool) {
 		origin, _ := s.Units(math.Float64frombits(last))
 		now = math.Float64bits(s.decimal((origin>>shift + m.unfold(u)) << shift))
 	}
-	next = m.changed()
-	if now == last {
-		next = m.Same()
-	}
-	return now, next.after(u), true
+	return now, m.rated(last, now).after(u), true
 }
 
 // value returns the bits of the value that is u away from the last one.
@@ -277,13 +269,18 @@ func (m Mode) value(u, last uint64) uint64 {
 
 // counted adjusts the rate.
 func (m Mode) counted(last, now uint64) Mode {
-	switch {
-	case m>>rateAt == 0:
+	if m>>rateAt == 0 {
 		return m | firstRate<<rateAt
-	case now != last:
-		return m.changed()
 	}
-	return m.Same()
+	return m.rated(last, now)
+}
+
+// rated is counted for a value that is not the first.
+func (m Mode) rated(last, now uint64) Mode {
+	if now == last {
+		return m.Same()
+	}
+	return m.changed()
 }
 
 func (m Mode) takeEscape(r *Reader, last uint64) (now uint64, next Mode, ok bool) {

@@ -41,11 +41,7 @@ func (m Mode) TakeRun(r *Reader, last uint64, vs []float64) (n int, _ uint64, ne
 		units += m.unfold(u)
 		vs[n] = scale.Value(units << shift)
 		now := math.Float64bits(vs[n])
-		next = m.changed()
-		if now == last {
-			next = m.Same()
-		}
-		m, last = next.after(u), now
+		m, last = m.rated(last, now).after(u), now
 		n++
 	}
 	return n, last, m
