@@ -9,9 +9,10 @@ import (
 const spillPause = 5 * time.Second
 
 // spillPaused reports whether closed chunks must stay in memory: after a failure, and while the disk is nearly full, since its
-// reserve is for flushes.
+// reserve is for flushes. It asks the disk itself, since nothing else does during a start.
 func (db *DB) spillPaused() bool {
-	return db.full.Load() || time.Since(time.Unix(0, db.spillFailed.Load())).Abs() < spillPause
+	failed := time.Since(time.Unix(0, db.spillFailed.Load())).Abs() < spillPause
+	return failed || db.full.Load() || db.room(db.reserve()) != nil
 }
 
 // spill moves closed chunks of the head to files if they take too much memory.

@@ -75,6 +75,21 @@ func TestNoSpillOnFullDisk(t *testing.T) {
 	require.Eventually(t, func() bool { db.spill(); return len(spillFiles(t, disk)) == 1 }, time.Minute, time.Millisecond)
 }
 
+// A start does not spill into the reserve either.
+func TestNoSpillAtStartOnFullDisk(t *testing.T) {
+	disk := &meteredFS{FS: vfs.NewMem()}
+	disk.free.Store(1 << 30)
+	opts := Options{Retention: century, ClosedBytes: 16 << 10}
+	db := run(t, disk, opts)
+	want := overfull(t, db.DB)
+	db.stop()
+
+	disk.free.Store(100 << 20)
+	db = run(t, disk, opts)
+	require.Empty(t, spillFiles(t, disk))
+	require.Equal(t, want, readAll(t, db.DB))
+}
+
 // A failed spill is reported, not tried again at once, and does not fail writes.
 func TestSpillFails(t *testing.T) {
 	var failures atomic.Int64
