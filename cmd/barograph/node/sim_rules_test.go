@@ -13,9 +13,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/ruler/ledger"
 )
 
 // simRules run in each simulation. Each timestamp has one true outcome, whoever evaluates it and when:
@@ -193,20 +196,47 @@ func (m *simulation) blind(at int64) bool {
 // alwaysSince is the first timestamp at which alerts were evaluated: the first one, unless an outage began before any was, since
 // samples had not come for it or there was no quorum. After an outage alerts are not evaluated for the time before it.
 func (m *simulation) alwaysSince(times []int64) int64 {
-	since := times[0]
 	n := m.nodes[0]
 	view, _ := n.running().node.ruling.Load().ledger.View()
 	if len(view.Outages) == 0 {
-		return since
+		return times[0]
 	}
-	evaluated := slices.Sorted(maps.Keys(m.ruled(n, `ALERTS_FOR_STATE{alertname="Always"}`)))
-	for _, o := range view.Outages {
-		before := len(evaluated) > 0 && evaluated[0] < o.Begin
-		if i := slices.IndexFunc(times, func(at int64) bool { return at > o.End }); i >= 0 && !before {
+	return activeSince(times, m.ruled(n, `ALERTS_FOR_STATE{alertname="Always"}`), view.Outages)
+}
+
+// activeSince is alwaysSince, given the samples of ALERTS_FOR_STATE. An evaluation writes its samples before it is committed, so
+// only a second one proves that the first counts. After a single one the alert may continue, or begin anew.
+func activeSince(times []int64, active map[int64]float64, outages []ledger.Outage) int64 {
+	since, evaluated := times[0], slices.Sorted(maps.Keys(active))
+	for _, o := range outages {
+		from, _ := slices.BinarySearch(evaluated, since)
+		to, _ := slices.BinarySearch(evaluated, o.Begin)
+		committed := to-from > 1 || to-from == 1 && active[evaluated[len(evaluated)-1]] == float64(since/1000)
+		if i := slices.IndexFunc(times, func(at int64) bool { return at > o.End }); i >= 0 && !committed {
 			since = max(since, times[i])
 		}
 	}
 	return since
+}
+
+func TestActiveSince(t *testing.T) {
+	times := []int64{2000, 4000, 20_000, 22_000, 40_000}
+	one := []ledger.Outage{{Begin: 10_000, End: 19_000}}
+	two := []ledger.Outage{one[0], {Begin: 30_000, End: 39_000}}
+	for name, c := range map[string]struct {
+		active  map[int64]float64
+		outages []ledger.Outage
+		want    int64
+	}{
+		"not evaluated before":   {map[int64]float64{20_000: 20}, one, 20_000},
+		"committed":              {map[int64]float64{2000: 2, 20_000: 2}, one, 2000},
+		"not committed":          {map[int64]float64{2000: 2, 20_000: 20}, one, 20_000},
+		"committed and lost":     {map[int64]float64{2000: 2, 4000: 2, 20_000: 20}, one, 2000},
+		"twice not committed":    {map[int64]float64{2000: 2, 20_000: 20, 40_000: 40}, two, 40_000},
+		"lost at another outage": {map[int64]float64{2000: 2, 20_000: 20, 22_000: 20, 40_000: 40}, two, 20_000},
+	} {
+		require.Equal(t, c.want, activeSince(times, c.active, c.outages), name)
+	}
 }
 
 // ruledTimes are the timestamps that were evaluated, once these are on time.
