@@ -205,13 +205,14 @@ func (m *simulation) alwaysSince(times []int64) int64 {
 }
 
 // activeSince is alwaysSince, given the samples of ALERTS_FOR_STATE. An evaluation writes its samples before it is committed, so
-// only a second one proves that the first counts. After a single one the alert may continue, or begin anew.
+// only a second one proves that the first counts. After a single one the alert may continue, or begin anew. That one may have been
+// under way before the outage was known, and so have a timestamp within it.
 func activeSince(times []int64, active map[int64]float64, outages []ledger.Outage) int64 {
 	since, evaluated := times[0], slices.Sorted(maps.Keys(active))
 	for _, o := range outages {
 		from, _ := slices.BinarySearch(evaluated, since)
-		to, _ := slices.BinarySearch(evaluated, o.Begin)
-		committed := to-from > 1 || to-from == 1 && active[evaluated[len(evaluated)-1]] == float64(since/1000)
+		to, _ := slices.BinarySearch(evaluated, o.End+1)
+		committed := to-from > 1 && evaluated[from] < o.Begin || to-from == 1 && active[evaluated[len(evaluated)-1]] == float64(since/1000)
 		if i := slices.IndexFunc(times, func(at int64) bool { return at > o.End }); i >= 0 && !committed {
 			since = max(since, times[i])
 		}
@@ -222,6 +223,7 @@ func activeSince(times []int64, active map[int64]float64, outages []ledger.Outag
 func TestActiveSince(t *testing.T) {
 	times := []int64{2000, 4000, 20_000, 22_000, 40_000}
 	one := []ledger.Outage{{Begin: 10_000, End: 19_000}}
+	early := []ledger.Outage{{Begin: 1000, End: 19_000}}
 	two := []ledger.Outage{one[0], {Begin: 30_000, End: 39_000}}
 	for name, c := range map[string]struct {
 		active  map[int64]float64
@@ -232,6 +234,8 @@ func TestActiveSince(t *testing.T) {
 		"committed":              {map[int64]float64{2000: 2, 20_000: 2}, one, 2000},
 		"not committed":          {map[int64]float64{2000: 2, 20_000: 20}, one, 20_000},
 		"committed and lost":     {map[int64]float64{2000: 2, 4000: 2, 20_000: 20}, one, 2000},
+		"under way":              {map[int64]float64{2000: 2, 20_000: 2}, early, 2000},
+		"evaluated in an outage": {map[int64]float64{2000: 2, 4000: 2, 20_000: 2}, early, 20_000},
 		"twice not committed":    {map[int64]float64{2000: 2, 20_000: 20, 40_000: 40}, two, 40_000},
 		"lost at another outage": {map[int64]float64{2000: 2, 20_000: 20, 22_000: 20, 40_000: 40}, two, 20_000},
 	} {
