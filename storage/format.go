@@ -64,6 +64,10 @@ func (db *DB) upgradeLog() error {
 	if db.maintenance.upgraded || db.opts.MayFold != nil && !db.opts.MayFold() {
 		return nil
 	}
+	// On a full disk the mark would wait for space, and hold up the maintenance that frees some.
+	if later := db.maintenance.format&withDeltas == 0 && db.storeRoom() != nil; later {
+		return nil
+	}
 	if err := db.mark(withDeltas); err != nil {
 		return err
 	}
