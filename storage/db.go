@@ -61,6 +61,8 @@ type DB struct {
 	deletes tombstones
 
 	full atomic.Bool // the disk is nearly full; writes are rejected
+	// spilling is locked until the outcome of a spill is known, so that writers who wait for it don't repeat a failed one.
+	spilling sync.Mutex
 	// spillFailed is the time of the last failed spill, in Unix nanoseconds.
 	spillFailed atomic.Int64
 	// keptFrom is the time before which retention has dropped parts.

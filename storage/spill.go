@@ -20,6 +20,8 @@ func (db *DB) spill() {
 	if !db.head.SpillIsDue() {
 		return
 	}
+	db.spilling.Lock()
+	defer db.spilling.Unlock()
 	if err := db.head.Spill(); err != nil {
 		db.spillFailed.Store(time.Now().UnixNano())
 		db.background("spill", err)
