@@ -399,14 +399,15 @@ func (c *Cluster) Remove(ctx context.Context, node string, force bool) error {
 	})
 }
 
-// Filled records in the placement that this node's replicas of shards are complete. Shards of which the node receives
-// no copy any more are ignored. When it returns nil, this node knows that placement.
-func (c *Cluster) Filled(ctx context.Context, shards []series.Shard) error {
+// Filled records in the placement that this node's replicas of shards are complete, whose moves started in the epoch
+// since or before. It ignores shards whose move was cancelled, also if another has started: writes in between have
+// missed this node. When it returns nil, this node knows that placement.
+func (c *Cluster) Filled(ctx context.Context, since uint64, shards []series.Shard) error {
 	var epoch uint64
 	err := c.change(ctx, func(p *placement.Placement) (*placement.Placement, error) {
 		filling := slices.DeleteFunc(slices.Clone(shards), func(s series.Shard) bool {
 			_, r := p.Replicas(s)
-			return r == nil || r.Node != c.Self()
+			return r == nil || r.Node != c.Self() || r.Since > since
 		})
 		if len(filling) == 0 {
 			return p, nil

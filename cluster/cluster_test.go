@@ -650,10 +650,12 @@ func TestReplicasAreFilled(t *testing.T) {
 		for i := range shards {
 			shards[i] = series.Shard(i)
 		}
-		require.NoError(t, f.nodes[2].Filled(t.Context(), shards[:4]))
+		require.NoError(t, f.nodes[2].Filled(t.Context(), since-1, shards))
+		require.Equal(t, 16, f.nodes[2].Status().Moving, "the copy of an earlier move does not complete this one")
+		require.NoError(t, f.nodes[2].Filled(t.Context(), since, shards[:4]))
 		require.Equal(t, 12, f.nodes[2].Status().Moving, "the node itself knows at once")
-		require.NoError(t, f.nodes[2].Filled(t.Context(), shards), "complete replicas stay complete")
-		require.NoError(t, f.nodes[1].Filled(t.Context(), shards), "there is nothing to propose for other replicas")
+		require.NoError(t, f.nodes[2].Filled(t.Context(), since, shards), "complete replicas stay complete")
+		require.NoError(t, f.nodes[1].Filled(t.Context(), since, shards), "there is nothing to propose for other replicas")
 		f.eventually(20*time.Second, "all replicas are complete", func() bool { return f.nodes[1].Status().Moving == 0 && f.nodes[1].Status().Thin == 0 })
 
 		// A node's announcements stay valid after its death, and when it returns with its files.

@@ -38,6 +38,17 @@ func still(batch, all []replica) (left []replica) {
 	return left
 }
 
+// complete counts the shards of a batch of which the node has a complete replica.
+func complete(p *placement.Placement, self placement.NodeID, batch []replica) (n int) {
+	for _, r := range batch {
+		whole, _ := p.Replicas(r.Shard)
+		if slices.ContainsFunc(whole, func(w placement.Replica) bool { return w.Node == self }) {
+			n++
+		}
+	}
+	return n
+}
+
 // epoch returns the latest epoch in which a replica of the batch started.
 func epoch(batch []replica) (e uint64) {
 	for _, r := range batch {

@@ -35,7 +35,8 @@
 //
 // A copy that may lack a write is useless. It starts again if
 //
-//   - the epoch in which the replica started has changed, because the move was cancelled meanwhile;
+//   - the epoch in which the replica started has changed, because the move was cancelled meanwhile. A node that was
+//     away may only learn of that when it reports the copy as complete, so the report names the epoch;
 //   - another node reports that it has discarded samples that this node missed.
 //
 // # After a move

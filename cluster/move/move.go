@@ -180,13 +180,15 @@ func (f *fill) copy(ctx context.Context, batch []replica) error {
 	return f.save(f.state)
 }
 
-// end tells the cluster that the replicas are complete.
+// end tells the cluster that the replicas are complete. Moves that start again meanwhile are part of the next batch.
 func (f *fill) end(ctx context.Context, batch []replica) error {
-	if err := f.opts.Filled(ctx, shardsOf(batch)); err != nil {
+	if err := f.opts.Filled(ctx, epoch(batch), shardsOf(batch)); err != nil {
 		return err
 	}
-	f.metrics.shards.Add(float64(len(batch)))
-	f.opts.Logger.Info("Moved shards to this node", "shards", len(batch), "bytes", f.bytes, "samples", f.samples)
+	if n := complete(f.opts.Placement(), f.opts.Self, batch); n > 0 {
+		f.metrics.shards.Add(float64(n))
+		f.opts.Logger.Info("Moved shards to this node", "shards", n, "bytes", f.bytes, "samples", f.samples)
+	}
 	return nil
 }
 

@@ -37,7 +37,8 @@ type world struct {
 	known     uint64
 	gaps      []Gap
 	fail      error
-	bytes     int // of each day
+	overtaken bool // The moves start again before the next report is recorded.
+	bytes     int  // of each day
 	copied    []Stretch
 	filled    []series.Shard
 	reports   []Progress
@@ -79,8 +80,29 @@ func (w *world) copy(_ context.Context, s Stretch, take Take) error {
 	return nil
 }
 
-func (w *world) fill(_ context.Context, shards []series.Shard) (err error) {
+// moveAgain cancels all moves, and starts them again.
+func (w *world) moveAgain() {
+	p := *w.placement
+	p.Epoch += 2
+	p.Shards = slices.Clone(p.Shards)
+	for i, replicas := range p.Shards {
+		if r := replicas[len(replicas)-1]; r.Filling {
+			r.Since = p.Epoch
+			p.Shards[i] = append(slices.Clone(replicas[:len(replicas)-1]), r)
+		}
+	}
+	w.placement, w.known = &p, p.Epoch
+}
+
+func (w *world) fill(_ context.Context, since uint64, shards []series.Shard) (err error) {
 	w.change(func() {
+		if w.overtaken {
+			w.overtaken = false
+			w.moveAgain()
+		}
+		if epoch(filling(w.placement, id(2))) > since {
+			return
+		}
 		var next *placement.Placement
 		if next, err = w.placement.Filled(id(2), shards...); err == nil {
 			w.placement, w.known = next, next.Epoch
@@ -253,18 +275,7 @@ func TestBeginsAnew(t *testing.T) {
 			func(w *world) { w.gaps = []Gap{{From: 7, To: 9}} }, func(*world) {},
 		},
 		"it was given up and began again": {
-			func(w *world) {
-				p := *w.placement
-				p.Epoch += 2
-				p.Shards = slices.Clone(p.Shards)
-				for i, replicas := range p.Shards {
-					if r := replicas[len(replicas)-1]; r.Filling {
-						r.Since = p.Epoch
-						p.Shards[i] = append(slices.Clone(replicas[:len(replicas)-1]), r)
-					}
-				}
-				w.placement, w.known = &p, p.Epoch
-			}, func(*world) {},
+			(*world).moveAgain, func(*world) {},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -291,6 +302,22 @@ func TestBeginsAnew(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A move that starts again while its copy is reported as complete is copied again, and counted once.
+func TestOvertakenReport(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 2)
+		shards := w.shards()
+		w.overtaken = true
+		stop, reg := w.start()
+		w.wait("the first report", func() bool { return !w.overtaken })
+		before := len(w.copies())
+		w.wait("all replicas are complete", func() bool { return len(w.filled) == 2 })
+		stop()
+		w.covered(before, shards...)
+		require.InDelta(t, 2, testutil.ToFloat64(counterOf(t, reg, "barograph_move_shards_total")), 0)
+	})
 }
 
 // A cancelled copy ends.

@@ -31,8 +31,9 @@ type Options struct {
 	// Copy copies the samples of a stretch from other nodes, and returns when they are on disk. It calls take before
 	// each further piece.
 	Copy func(ctx context.Context, s Stretch, take Take) error
-	// Filled records in the placement that this node's replicas of the shards are complete.
-	Filled func(ctx context.Context, shards []series.Shard) error
+	// Filled records in the placement that this node's replicas of the shards are complete, except for those whose
+	// move was cancelled or started after the epoch. That may happen while it waits for the cluster.
+	Filled func(ctx context.Context, epoch uint64, shards []series.Shard) error
 	// Report is called when the progress has changed.
 	Report func(Progress)
 

@@ -1,0 +1,64 @@
+package node
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+)
+
+// TestCancelledMove has a node finish a copy whose move was cancelled while it was down. Writes miss it, and the same move
+// starts again while the node waits for a leader to record the old copy as complete. It must copy the shards again.
+func TestCancelledMove(t *testing.T) {
+	if *simScenario == "" {
+		t.Parallel()
+		apart(t, "TestCancelledMove", simLimit, "-sim.scenario=cancelled")
+		return
+	}
+	bubble.Test(t, func(t *testing.T) {
+		s := newScenario(t, 4, 3)
+		for i, n := range s.nodes {
+			n.cfg.Cluster.Zone = fmt.Sprint("z", i%2)
+			n.cfg.Cluster.BootstrapExpect, n.cfg.Cluster.OutboxSize = 3, 0
+		}
+		late := s.nodes[3]
+		s.nodes = s.nodes[:3]
+		s.run(func(m *simulation) { m.cancelMove(late) })
+	})
+}
+
+func (m *simulation) cancelMove(late *simNode) {
+	m.nodes = append(m.nodes, late)
+	first, second := []*simNode{m.nodes[0], m.nodes[2]}, []*simNode{m.nodes[1], late}
+	moving := func(n *simNode) int {
+		s, err := n.running().status()
+		require.NoError(m.t, err)
+		return s.Moving
+	}
+	m.start(late)
+	if !m.eventually(time.Minute, func() bool { return late.running().node.Ready() && moving(late) > 0 }) {
+		m.fail("no move starts")
+		return
+	}
+	m.busy(3 * time.Second)
+	before := moving(late)
+	m.kill(m.faults, 100, second...)
+	if !m.eventually(time.Minute, func() bool { return max(moving(first[0]), moving(first[1])) < before }) {
+		m.fail("no move is cancelled")
+		return
+	}
+	m.kill(m.faults, 100, first...)
+
+	// The second zone has everything, and still knows of the moves. It has no quorum of voters.
+	m.startAll(second)
+	time.Sleep(18 * time.Second)
+	m.startAll(first)
+	m.busy(5 * time.Second)
+	if m.settle("the return") {
+		time.Sleep(2 * seenAfter)
+		m.readAll("after the moves")
+	}
+}
