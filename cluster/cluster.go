@@ -385,9 +385,10 @@ func (c *Cluster) Drain(ctx context.Context, node string) error {
 }
 
 // Remove removes a node that will not come back. With force it does so even if the node has the only replica of some
-// shards.
+// shards. It warns if samples may be lost with the node.
 func (c *Cluster) Remove(ctx context.Context, node string, force bool) error {
-	return c.change(ctx, func(p *placement.Placement) (*placement.Placement, error) {
+	var shards int
+	err := c.change(ctx, func(p *placement.Placement) (*placement.Placement, error) {
 		n, err := findNode(p, node)
 		if err != nil {
 			return nil, err
@@ -395,8 +396,13 @@ func (c *Cluster) Remove(ctx context.Context, node string, force bool) error {
 		if c.Alive(n.ID) {
 			return nil, ErrAlive
 		}
+		shards = p.RelyOn(n.ID)
 		return p.Remove(n.ID, force)
 	})
+	if err == nil && shards > 0 {
+		c.opts.Logger.Warn("Removed a node that may have had the last copy of some samples", "node", node, "shards", shards)
+	}
+	return err
 }
 
 // Filled records in the placement that this node's replicas of shards are complete, whose moves started in the epoch

@@ -537,6 +537,28 @@ func TestOperatorsChanges(t *testing.T) {
 	})
 }
 
+// Samples may be on two of three replicas. Removing both before they are replaced is possible, with a warning.
+func TestRemovingTheLastCopy(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		var said logged
+		f.edit = func(o *cluster.Options) { o.BootstrapExpect, o.Logger = 5, said.logger() }
+		for i := 1; i <= 5; i++ {
+			f.start(i, 1, 2, 3, 4, 5)
+		}
+		f.eventually(time.Minute, "all nodes vote", func() bool {
+			return f.agreed(5) && !slices.ContainsFunc(f.nodes[1].Status().Nodes, func(n cluster.NodeStatus) bool { return !n.Voter })
+		})
+		require.NoError(t, f.nodes[1].PublishGaps([]placement.Gap{{Node: nodeID(1)}}))
+		f.kill(4)
+		f.kill(5)
+		for warnings, name := range []string{"n4", "n5"} {
+			f.eventually(time.Minute, name+" is removed", func() bool { return f.nodes[1].Remove(t.Context(), name, false) == nil })
+			require.Equal(t, warnings, said.count("the last copy of some samples"))
+		}
+	})
+}
+
 // A returning node waits for the latest placement, unless no other node answers.
 func TestWaitForThePlacement(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

@@ -90,6 +90,17 @@ func TestHeld(t *testing.T) {
 	require.Positive(t, short)
 }
 
+func TestRelyOn(t *testing.T) {
+	require.Equal(t, 4, found(t, 2, 1, fleet(1, 1)).RelyOn(id(0)))
+	p := found(t, 2, 3, fleet(3, 1))
+	require.Zero(t, p.RelyOn(id(1)))
+	p, err := p.Remove(id(0), false)
+	require.NoError(t, err)
+	require.Equal(t, 4, p.RelyOn(id(1)), "it may have acknowledged samples together with the removed node")
+	require.Zero(t, p.RelyOn(id(3)), "it has no replica")
+	require.Zero(t, p.Sound().RelyOn(id(1)))
+}
+
 // The fence excludes writers with a placement from before a replica started to fill, or from before the copy was
 // cancelled. It does not exclude those from before the replica was complete.
 func TestFence(t *testing.T) {

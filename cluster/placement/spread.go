@@ -52,6 +52,17 @@ func (p *Placement) Suffice(s series.Shard, some func(NodeID) bool) bool {
 		p.IsSpread(s) && !p.CanAcknowledge(s, func(id NodeID) bool { return !some(id) })
 }
 
+// RelyOn counts the shards with acknowledged samples that may be on this node alone. A shard with several replicas may
+// have such samples after another one was removed, until that is replaced or no replica lacks samples.
+func (p *Placement) RelyOn(id NodeID) (shards int) {
+	for s := range p.Shards {
+		if !p.Suffice(series.Shard(s), func(other NodeID) bool { return other != id }) {
+			shards++
+		}
+	}
+	return shards
+}
+
 // IsSpread reports whether every acknowledged sample of the shard is on complete replicas that could acknowledge it
 // with this placement. That may be false after a replica or its node has moved to another zone: samples that were in
 // two zones may then be in one.

@@ -238,7 +238,7 @@ func (m *simulation) remove() func() {
 	start := m.crash(100, gone)
 	return func() {
 		others := slices.DeleteFunc(slices.Clone(m.nodes), func(n *simNode) bool { return n == gone[0] || n.running() == nil })
-		if len(others) == 0 || gone[0].mu.process != nil || !m.forget(gone[0], others[0]) {
+		if len(others) == 0 || gone[0].mu.process != nil || m.needed(gone[0], others) || !m.forget(gone[0], others[0]) {
 			start()
 			return
 		}

@@ -3,7 +3,10 @@ package node
 import (
 	"context"
 	"net/http"
+	"slices"
 	"time"
+
+	"github.com/barograph-db/barograph/cluster/placement"
 )
 
 // removed has a node be removed while it is away, and come back by a slow network. By the placement that it knew it
@@ -27,6 +30,23 @@ func (m *simulation) removed() {
 		m.expect("the return", 2*someSeries, m.nodes...)
 	}
 	m.settle("the return")
+}
+
+// needed reports whether a node may have the last copy of acknowledged samples, by any placement that the others know. To
+// remove it would give these samples up.
+func (m *simulation) needed(n *simNode, others []*simNode) bool {
+	for _, other := range others {
+		r := other.running().node.troubles.member.Load()
+		if r == nil || r.cluster.Placement() == nil {
+			continue
+		}
+		p := r.cluster.Placement()
+		if slices.ContainsFunc(p.Nodes, func(o placement.Node) bool { return o.Name == n.name && p.RelyOn(o.ID) > 0 }) {
+			m.note("%s is not removed: it may have the last copy of samples in epoch %d", n.name, p.Epoch)
+			return true
+		}
+	}
+	return false
 }
 
 // forget has a node removed by another, and reports whether it was. Without a quorum of voters it takes no longer than
