@@ -255,7 +255,7 @@ func TestNoPipelines(t *testing.T) {
 	o := Options{ID: id(1), Listener: (&network{}).listen(addr(1))}
 	o.EnsureDefaults()
 	l := newLayer(&o, func(context.Context, raft.ServerID) (net.Conn, error) { return nil, errRefused })
-	tr := l.transport(o.config())
+	tr := l.transport(o.config(), nil)
 	_, err := tr.AppendEntriesPipeline(serverID(id(2)), "")
 	require.ErrorIs(t, err, raft.ErrPipelineReplicationNotSupported)
 	l.stop()

@@ -133,7 +133,7 @@ func (g *Group) start() (r *raft.Raft, err error) {
 	if state != opened {
 		return nil, errRunBefore
 	}
-	t := g.layer.transport(g.config)
+	t := g.layer.transport(g.config, g.store.term)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		s := halting{g.store}

@@ -106,7 +106,7 @@ func (s *store) load() error {
 	if err := s.dropCovered(); err != nil {
 		return err
 	}
-	term, err := s.GetUint64([]byte("CurrentTerm"))
+	term, err := s.term()
 	if err != nil && !errors.Is(err, errNotFound) {
 		return err
 	}
@@ -119,6 +119,9 @@ func (s *store) load() error {
 	}
 	return s.loadApplied()
 }
+
+// term returns Raft's current term.
+func (s *store) term() (uint64, error) { return s.GetUint64([]byte("CurrentTerm")) }
 
 // loadWrites checks that no write was lost.
 func (s *store) loadWrites() (err error) {

@@ -27,7 +27,7 @@ type layer struct {
 
 	ctx    context.Context // done when dials must stop
 	cancel context.CancelFunc
-	served sync.WaitGroup // accepted connections that Raft has not closed
+	served sync.WaitGroup // accepted connections that Raft has not closed, and the goroutine of the inbox
 	mu     struct {
 		sync.Mutex
 		stopped bool
@@ -181,12 +181,13 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// transport sends Raft's requests to other nodes.
+// transport sends Raft's requests to other nodes, and receives theirs.
 type transport struct {
 	*raft.NetworkTransport
 	pause   time.Duration // wait before each heartbeat
 	ended   <-chan struct{}
 	answers *answers
+	inbox   *inbox
 }
 
 // answers wakes heartbeats when their server has answered another request.
@@ -215,10 +216,10 @@ func (a *answers) answered(id raft.ServerID) {
 	}
 }
 
-func (l *layer) transport(c *raft.Config) transport {
+func (l *layer) transport(c *raft.Config, term func() (uint64, error)) transport {
 	answers := &answers{}
 	answers.mu.next = map[raft.ServerID]chan struct{}{}
-	return transport{pause: c.HeartbeatTimeout * 4 / 10, ended: l.ctx.Done(), answers: answers, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		ServerAddressProvider: l,
 		Logger:                c.Logger,
 		Stream:                l,
@@ -228,8 +229,18 @@ func (l *layer) transport(c *raft.Config) transport {
 		// with 16 at once; with pipelines it would be 1,000 and 13,000.
 		MaxRPCsInFlight: 1,
 		Timeout:         ioTimeout,
-	})}
+	})
+	in := &inbox{requests: make(chan raft.RPC), ended: l.ctx.Done(), term: term, patience: c.HeartbeatTimeout / 50}
+	network.SetHeartbeatHandler(in.heartbeat)
+	l.served.Go(func() { in.forward(network.Consumer()) })
+	return transport{NetworkTransport: network, pause: c.HeartbeatTimeout * 4 / 10, ended: l.ctx.Done(), answers: answers, inbox: in}
 }
+
+// Consumer implements raft.Transport.
+func (t transport) Consumer() <-chan raft.RPC { return t.inbox.requests }
+
+// SetHeartbeatHandler implements raft.Transport. Raft's handler is not used: see inbox.
+func (transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // AppendEntries implements raft.Transport. A heartbeat has no entries, and only asks whether the other node still
 // follows. All other requests ask that too, such as the frequent ones about the last commit. So a heartbeat first
