@@ -411,6 +411,9 @@ func (c *Cluster) Remove(ctx context.Context, node string, force bool) error {
 func (c *Cluster) Filled(ctx context.Context, since uint64, shards []series.Shard) error {
 	var epoch uint64
 	err := c.change(ctx, func(p *placement.Placement) (*placement.Placement, error) {
+		if p.Epoch < since { // This node has the later placement from CatchUp. The moves would look cancelled.
+			return nil, fmt.Errorf("this node has not received epoch %d from the Raft leader yet", since)
+		}
 		filling := slices.DeleteFunc(slices.Clone(shards), func(s series.Shard) bool {
 			_, r := p.Replicas(s)
 			return r == nil || r.Node != c.Self() || r.Since > since

@@ -672,6 +672,7 @@ func TestReplicasAreFilled(t *testing.T) {
 		for i := range shards {
 			shards[i] = series.Shard(i)
 		}
+		require.ErrorContains(t, f.nodes[2].Filled(t.Context(), since+1, shards), "has not received epoch")
 		require.NoError(t, f.nodes[2].Filled(t.Context(), since-1, shards))
 		require.Equal(t, 16, f.nodes[2].Status().Moving, "the copy of an earlier move does not complete this one")
 		require.NoError(t, f.nodes[2].Filled(t.Context(), since, shards[:4]))
