@@ -339,6 +339,22 @@ func missed(low tank, pauses []pause) bool {
 	return false
 }
 
+// seenBy returns the time before which an evaluation has seen a change of an alert. An outage skips the timestamps that were not
+// evaluated yet, which begin more than arrives before the pause. Alerts continue after the outage, and that has ended at least
+// arrives before the pause does.
+func seenBy(due time.Time, low tank, pauses []pause) time.Time {
+	var late time.Duration
+	for _, p := range pauses {
+		if !p.touches(low) {
+			continue
+		}
+		if late = p.length(); due.After(p.from.Add(-arrives - 2*ruleInterval)) {
+			late = max(late, p.until.Sub(due)-arrives)
+		}
+	}
+	return due.Add(ruleInterval + late)
+}
+
 // checkHeard compares notifications with the expected ones. held is the longest time for which the machine has delayed
 // processes.
 func checkHeard(t *testing.T, tanks []tank, heard []notification, pauses []pause, held time.Duration) {
@@ -371,16 +387,10 @@ func checkHeard(t *testing.T, tanks []tank, heard []notification, pauses []pause
 		if low.known.After(known) {
 			known = low.known
 		}
-		late := time.Duration(0) // delay because of an outage
-		for _, p := range pauses {
-			if p.touches(low) {
-				late = p.length()
-			}
-		}
 		for _, n := range all {
-			between(t, low.from.Add(lowFor), known.Add(lowFor+ruleInterval+late), n.StartsAt)
+			between(t, low.from.Add(lowFor), seenBy(known.Add(lowFor), low, pauses), n.StartsAt)
 			if n.Status == "resolved" {
-				between(t, low.until, low.until.Add(ruleInterval+late), n.EndsAt)
+				between(t, low.until, seenBy(low.until, low, pauses), n.EndsAt)
 			}
 		}
 		latest = max(latest, first.at.Sub(first.StartsAt), end.at.Sub(end.EndsAt))
