@@ -2,11 +2,13 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -54,7 +56,16 @@ func (m *simulation) cancelMove(late *simNode) {
 
 	// The second zone has everything, and still knows of the moves. It has no quorum of voters.
 	m.startAll(second)
-	time.Sleep(18 * time.Second)
+	copied := func(n cluster.NodeStatus) bool {
+		return n.Name == late.name && n.Copy != nil && n.Copy.DaysDone > 0 && n.Copy.DaysLeft == 0
+	}
+	if !m.eventually(time.Minute, func() bool {
+		s, err := late.running().status()
+		return err == nil && slices.ContainsFunc(s.Nodes, copied)
+	}) {
+		m.fail("the old copy is not finished")
+		return
+	}
 	m.startAll(first)
 	m.busy(5 * time.Second)
 	if m.settle("the return") {
