@@ -274,6 +274,9 @@ func (g *Group) Leader() (Server, bool) {
 		return Server{}, false
 	}
 	_, id := r.LeaderWithID()
+	if id == g.config.LocalID && r.State() != raft.Leader { // Heartbeats of earlier releases may have the ID of their receiver.
+		return Server{}, false
+	}
 	return g.server(id)
 }
 

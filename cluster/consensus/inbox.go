@@ -49,7 +49,7 @@ func (in *inbox) heartbeat(rpc raft.RPC) {
 	}
 	term, err := in.term()
 	if ask, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && err == nil && ask.Term == term {
-		rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: ask.ProtocolVersion}, Term: term, Success: true}, nil)
+		rpc.Respond(accepted(ask), nil)
 		return
 	}
 	in.pass(rpc, nil)

@@ -1,8 +1,6 @@
 package consensus
 
 import (
-	"context"
-	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -32,17 +30,9 @@ func TestHeartbeatsDuringAWrite(t *testing.T) {
 	follower := r.start(1)
 	defer r.stopAll()
 
-	host := r.net.listen(addr(2))
-	o := Options{ID: id(2), Listener: host}
-	o.EnsureDefaults()
-	l := newLayer(&o, func(ctx context.Context, _ raft.ServerID) (net.Conn, error) {
-		return host.dial(ctx, Server{Addr: addr(1)})
-	})
-	l.founding, l.meet = follower.layer.founding, func(founding) error { return nil }
-	leaders := l.transport(o.config(), nil)
-	defer func() { l.stop(); assert.NoError(t, leaders.Close()) }()
+	leaders, header, stop := r.pose(2, follower)
+	defer stop()
 	accepts := func(term uint64, entries ...*raft.Log) bool {
-		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(l.self), Addr: []byte(l.self)}
 		var answer raft.AppendEntriesResponse
 		assert.NoError(t, leaders.NetworkTransport.AppendEntries(serverID(id(1)), "",
 			&raft.AppendEntriesRequest{RPCHeader: header, Term: term, Entries: entries}, &answer))

@@ -252,7 +252,7 @@ func (t transport) AppendEntries(id raft.ServerID, at raft.ServerAddress, ask *r
 	if heartbeat {
 		select {
 		case <-t.answers.next(id):
-			*answer = raft.AppendEntriesResponse{RPCHeader: ask.RPCHeader, Term: ask.Term, Success: true}
+			*answer = *accepted(ask)
 			return nil
 		case <-time.After(t.pause):
 		case <-t.ended:
@@ -263,6 +263,12 @@ func (t transport) AppendEntries(id raft.ServerID, at raft.ServerAddress, ask *r
 		t.answers.answered(id)
 	}
 	return err
+}
+
+// accepted returns the answer to a heartbeat that changes nothing. It shares no memory with the request: Raft uses both again,
+// and decodes the next answer in place.
+func accepted(ask *raft.AppendEntriesRequest) *raft.AppendEntriesResponse {
+	return &raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: ask.ProtocolVersion}, Term: ask.Term, Success: true}
 }
 
 // By default, a Raft server rejects a candidate that is not a voter in its own configuration. But it may not know of
