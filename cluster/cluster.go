@@ -488,7 +488,7 @@ func (c *Cluster) Status() Status {
 		nodes[m.ID] = &NodeStatus{
 			Name: m.Name, Zone: m.Zone, Region: m.Region, Address: m.RPCAddr, Software: m.Software, Weight: m.Weight,
 			Health: m.State.String(), Since: m.Since, State: "outside", Started: m.Started.UTC(),
-			Protocol: m.Protocol, LowestProtocol: m.LowestProtocol, Incompatible: rpc.Spoken.Common(spoken(&m)) == 0,
+			Protocol: m.Protocol, LowestProtocol: m.LowestProtocol, Incompatible: required(a.placement).Common(spoken(&m)) == 0,
 		}
 	}
 	for _, f := range c.pool.Facts(regionFact) {

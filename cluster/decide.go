@@ -26,6 +26,10 @@ type member struct {
 	// brings is set if the node belongs to no cluster and has samples. If it were added to a cluster, queries would
 	// find its samples for some shards only, and it would delete those of all others.
 	brings bool
+	// forwards is set if the node supports forwardingProtocol.
+	forwards bool
+	// handedOff is the latest placement.Former.Since for which the node has no hints left.
+	handedOff uint64
 }
 
 // mayBeOf reports whether the node belongs to the cluster, or may be added to it.
@@ -101,6 +105,8 @@ type wanted struct {
 	moves int
 	// sound is set if no node lacks acknowledged samples.
 	sound bool
+	// forwarding is set if all nodes support forwardingProtocol.
+	forwarding bool
 }
 
 // question is what the answer of decide depends on.
@@ -169,6 +175,14 @@ func decide(now time.Time, p *placement.Placement, region placement.NodeID, memb
 				return s, true
 			}
 		}
+	}
+	if want.forwarding {
+		if s, ok := try(p.StartForwarding(), nil, "all nodes are upgraded: from now on only replicas coordinate writes"); ok {
+			return s, true
+		}
+	}
+	if s, ok := try(p.Release(handedOff(members)), nil, "former replicas have delivered their hints"); ok {
+		return s, true
 	}
 	if want.factor > 0 {
 		next, err := p.SetFactor(want.factor)

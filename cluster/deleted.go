@@ -18,9 +18,12 @@ func (c *Cluster) PublishDeleted(number uint64) error {
 }
 
 // Deleted returns up to which number each node has carried out deletions, and 0 if that is unknown.
-func (c *Cluster) Deleted() map[placement.NodeID]uint64 {
+func (c *Cluster) Deleted() map[placement.NodeID]uint64 { return c.numbers(deletedFact) }
+
+// numbers returns the number that each node has published under a key.
+func (c *Cluster) numbers(key string) map[placement.NodeID]uint64 {
 	all := map[placement.NodeID]uint64{}
-	for _, f := range c.pool.Facts(deletedFact) {
+	for _, f := range c.pool.Facts(key) {
 		if n, size := binary.Uvarint(f.Value); size > 0 && size == len(f.Value) {
 			all[f.Node] = n
 		}

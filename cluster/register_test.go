@@ -70,8 +70,8 @@ func TestRegisterReads(t *testing.T) {
 	require.NoError(t, r.Reads(command[:5]), "all nodes reject an invalid command alike")
 	for _, at := range []int{0, registerHeader} {
 		newer := slices.Clone(command)
-		newer[at]++
-		require.ErrorContains(t, r.Reads(newer), "unknown version 2, not 1")
+		newer[at] = 9
+		require.ErrorContains(t, r.Reads(newer), "unknown version 9")
 	}
 }
 

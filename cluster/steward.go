@@ -76,7 +76,7 @@ func (c *Cluster) act(ctx context.Context, list []gossip.Member) {
 		return
 	}
 	c.appoint(ctx, now, members)
-	want := wanted{factor: c.opts.Factor, hold: c.opts.Hold, moves: c.opts.Moves, sound: sound}
+	want := wanted{factor: c.opts.Factor, hold: c.opts.Hold, moves: c.opts.Moves, sound: sound, forwarding: c.AllSpeak(forwardingProtocol)}
 	q := newQuestion(time.Now(), now.placement, now.region, members, want)
 	if q.equal(c.steward.rest) {
 		return
@@ -141,13 +141,15 @@ func (c *Cluster) seen(list []gossip.Member, p *placement.Placement) []member {
 			words[f.Node] = w
 		}
 	}
+	handedOff := c.numbers(handedOffFact)
 	members := make([]member, len(list))
 	for i, m := range list {
 		members[i] = member{
 			Node: placement.Node{ID: m.ID, Name: m.Name, Zone: m.Zone, Weight: m.Weight},
 			addr: m.RPCAddr, data: m.Region, alive: m.State == gossip.Alive, since: m.Since,
+			forwards: m.Protocol >= forwardingProtocol, handedOff: handedOff[m.ID],
 		}
-		if v := spoken(&m); rpc.Spoken.Common(v) == 0 {
+		if v := spoken(&m); required(p).Common(v) == 0 {
 			members[i].foreign = v.String() + ", software " + m.Software
 		}
 		w, ok := words[m.ID]
@@ -188,7 +190,11 @@ func (c *Cluster) found(ctx context.Context, members []member) {
 		return
 	}
 	bits, _ := placement.BitsFor(c.opts.Shards) // Options.Validate has checked it.
-	first, err := placement.Found(bits, cmp.Or(c.opts.Factor, defaultFactor), with)
+	create := placement.FoundGrouped
+	if slices.ContainsFunc(members, func(m member) bool { return m.alive && m.foreign == "" && !m.forwards }) {
+		create = placement.Found
+	}
+	first, err := create(bits, cmp.Or(c.opts.Factor, defaultFactor), with)
 	if err == nil {
 		_, err = c.propose(ctx, agreed{newUUID(), first})
 	}
@@ -278,7 +284,7 @@ func (c *Cluster) warnOfStrangers(region placement.NodeID, members []member) {
 		case m.foreign != "" && m.alive && !known(m.ID):
 			c.opts.Logger.Error("A node supports no protocol version in common with this one. "+
 				"Upgrade the older one first to a release that supports both", "node", m.Name, "id", m.ID,
-				"speaks", m.foreign, "own", rpc.Spoken.String())
+				"speaks", m.foreign, "own", required(c.Placement()).String())
 		case region != placement.NodeID{} && m.region != region && m.region != placement.NodeID{} && !known(m.ID):
 			c.opts.Logger.Error("Not adding a node: it has the same --cluster.name, but belongs to another cluster that was bootstrapped separately. "+
 				"To add it, empty its data directory", "node", m.Name, "id", m.ID, "region", m.region, "own", region)

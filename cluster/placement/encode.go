@@ -4,20 +4,32 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"math/bits"
 	"slices"
 
 	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// version of the encoding; docs/formats/placement.md describes it.
-const version = 1
+// The versions of the encoding; docs/formats/placement.md describes them. A placement without Forwarding has the first
+// one, which nodes of earlier releases can read.
+const (
+	firstVersion      = 1
+	forwardingVersion = 2
+)
 
 // MaxEncoded is the maximum size of an encoded placement in bytes.
-const MaxEncoded = 64 + MaxNodes*(32+2*(maxName+4)) + (1<<MaxBits)*(18+3*(MaxFactor+2))
+const MaxEncoded = 64 + MaxNodes*(32+2*(maxName+4)) + (1<<MaxBits)*(18+3*(MaxFactor+2)) + maxFormerBytes
+
+// maxFormerBytes is enough for all nodes of a cluster with 4096 shards to be former replicas.
+const maxFormerBytes = MaxNodes * (16 + 4096/8)
 
 // Append appends the encoded placement.
 func (p *Placement) Append(dst []byte) []byte {
+	version := byte(firstVersion)
+	if p.Forwarding {
+		version = forwardingVersion
+	}
 	dst = append(dst, version)
 	dst = binary.AppendUvarint(dst, p.Epoch)
 	dst = binary.AppendUvarint(dst, p.Epoch-p.Fence)
@@ -61,6 +73,21 @@ func (p *Placement) Append(dst []byte) []byte {
 		dst = binary.AppendUvarint(dst, uint64(s))
 		dst = append(dst, p.Short[s])
 	}
+	if !p.Forwarding {
+		return dst
+	}
+	dst = append(dst, byte(p.Layout))
+	dst = binary.AppendUvarint(dst, p.Removed)
+	dst = binary.AppendUvarint(dst, uint64(len(p.Former)))
+	for _, f := range p.Former {
+		dst = binary.AppendUvarint(dst, places[f.Node])
+		dst = binary.AppendUvarint(dst, p.Epoch-f.Since)
+		bitmap := make([]byte, (len(p.Shards)+7)/8)
+		for _, s := range f.Shards {
+			bitmap[s/8] |= 1 << (s % 8)
+		}
+		dst = append(dst, bitmap...)
+	}
 	return dst
 }
 
@@ -71,8 +98,15 @@ func Decode(data []byte) (*Placement, error) {
 	if len(data) > MaxEncoded {
 		return nil, fmt.Errorf("decode placement: %d bytes, more than %d", len(data), MaxEncoded)
 	}
+	version := byte(forwardingVersion)
+	if len(data) > 0 && data[0] == firstVersion {
+		version = firstVersion
+	}
 	d.Version(version)
 	p := d.placement()
+	if version == forwardingVersion && d.Err() == nil {
+		d.forwarding(p)
+	}
 	err := d.End()
 	if err == nil {
 		err = p.Validate()
@@ -117,6 +151,20 @@ func (d *decoder) placement() *Placement {
 	}
 	d.short(p)
 	return p
+}
+
+// forwarding decodes the fields that exist only with Forwarding.
+func (d *decoder) forwarding(p *Placement) {
+	p.Forwarding, p.Layout, p.Removed = true, Layout(d.Byte()), d.Uvarint()
+	for n := d.UpTo(uint64(len(p.Nodes))); n > 0 && d.Err() == nil; n-- {
+		f := Former{Node: d.node(p.Nodes, d.UpTo(MaxNodes)), Since: p.Epoch - d.UpTo(p.Epoch)}
+		for i, b := range d.Bytes(uint64(len(p.Shards)+7) / 8) {
+			for ; b != 0; b &= b - 1 {
+				f.Shards = append(f.Shards, series.Shard(8*i+bits.TrailingZeros8(b)))
+			}
+		}
+		p.Former = append(p.Former, f)
+	}
 }
 
 // short decodes Placement.Short, sorted by shard.

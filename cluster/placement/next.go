@@ -58,6 +58,7 @@ func (p *Placement) Next(perNode int, down ...NodeID) *Placement {
 		held := next.Held(m.Shard)
 		next.setShard(m.Shard, next.wholeIDs(m.Shard, m.For), nil)
 		next.hold(m.Shard, held-1)
+		next.retire(m.Shard, m.For)
 		next.Fence, changed = next.Epoch, true
 	}
 	if !changed {

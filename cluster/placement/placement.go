@@ -35,7 +35,27 @@ type Placement struct {
 	// Spread says for which shards IsSpread is true; nil means none. Each node computes it: it is neither replicated
 	// with Raft nor encoded.
 	Spread []bool
+
+	// Forwarding is set once all nodes support it. From then on only complete replicas coordinate writes to a shard,
+	// and other nodes forward to them. The remaining fields are zero without it.
+	Forwarding bool
+	// Former has the nodes that have given up replicas and may still have hints for them, sorted by ID.
+	Former []Former
+	// Removed is the latest epoch in which a node was removed. Its hints will not be delivered.
+	Removed uint64
+	// Layout is how the target arranges replicas.
+	Layout Layout
 }
+
+// Layout is how replicas are arranged.
+type Layout uint8
+
+// The layouts.
+const (
+	Scattered Layout = iota // a node shares shards with as many others as possible
+	Grouped                 // a node shares shards with few others
+	Paused                  // regrouping has started, and was paused
+)
 
 // Replica is a replica of a shard.
 type Replica struct {
@@ -121,7 +141,7 @@ func (p *Placement) Validate() error {
 			return fmt.Errorf("shard %d lacks %d acknowledgements", s, n)
 		}
 	}
-	return nil
+	return p.validateForwarding()
 }
 
 // validateFrame validates everything except the replicas.
@@ -207,6 +227,7 @@ func (p *Placement) step() *Placement {
 	next.Nodes = slices.Clone(p.Nodes)
 	next.Shards = slices.Clone(p.Shards)
 	next.Short = maps.Clone(p.Short)
+	next.Former = slices.Clone(p.Former)
 	next.Spread = nil
 	return &next
 }

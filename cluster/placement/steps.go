@@ -17,7 +17,17 @@ var (
 // Found returns the first placement of a cluster. All replicas are complete: nothing was written yet, or there is only
 // one node, which has everything.
 func Found(bits uint8, factor int, nodes []Node) (*Placement, error) {
-	p := &Placement{Epoch: 1, Bits: bits, Factor: factor, Nodes: slices.Clone(nodes)}
+	return bootstrap(&Placement{Bits: bits, Factor: factor}, nodes)
+}
+
+// FoundGrouped is Found for nodes that all support forwarding and the grouped layout.
+func FoundGrouped(bits uint8, factor int, nodes []Node) (*Placement, error) {
+	return bootstrap(&Placement{Bits: bits, Factor: factor, Forwarding: true, Layout: Grouped}, nodes)
+}
+
+func bootstrap(p *Placement, nodes []Node) (*Placement, error) {
+	p.Epoch, p.Nodes = 1, slices.Clone(nodes)
+	bits := p.Bits
 	if bits > MaxBits {
 		return nil, fmt.Errorf("create a region: %d bits of shards, more than %d", bits, MaxBits)
 	}
@@ -120,6 +130,10 @@ func (p *Placement) Remove(id NodeID, force bool) (*Placement, error) {
 	next := p.step()
 	next.Fence = next.Epoch
 	next.Nodes = slices.Delete(next.Nodes, i, i+1)
+	if p.Forwarding {
+		next.Removed = next.Epoch
+		next.dropFormer(func(f Former) bool { return f.Node == id })
+	}
 	var bare []series.Shard
 	for s := range next.Shards {
 		s := series.Shard(s)
@@ -207,6 +221,8 @@ func (p *Placement) Filled(id NodeID, shards ...series.Shard) (*Placement, error
 		held := next.Held(s)
 		if (filling.For == NodeID{}) {
 			held++
+		} else {
+			next.retire(s, filling.For)
 		}
 		next.setShard(s, append(p.wholeIDs(s, filling.For), id), nil)
 		next.hold(s, held)

@@ -25,7 +25,11 @@ func (p *Placement) String() string {
 	slices.SortStableFunc(nodes, func(x, y Node) int { return strings.Compare(x.Name, y.Name) })
 	for _, n := range nodes {
 		all, filling := p.Holding(n.ID)
-		fmt.Fprintf(&b, "%s zone=%s weight=%d %s holds=%d filling=%d\n", n.label(), n.Zone, n.Weight, n.State, all, filling)
+		fmt.Fprintf(&b, "%s zone=%s weight=%d %s holds=%d filling=%d", n.label(), n.Zone, n.Weight, n.State, all, filling)
+		if f, ok := p.FormerOf(n.ID); ok {
+			fmt.Fprintf(&b, " former=%d", len(f.Shards))
+		}
+		b.WriteByte('\n')
 	}
 	for from := 0; from < len(p.Shards); {
 		text, to := p.line(series.Shard(from)), from+1

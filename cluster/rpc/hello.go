@@ -13,10 +13,11 @@ import (
 // Versions are the versions of the protocol that a node supports, from Lowest to Highest.
 type Versions struct{ Lowest, Highest uint8 }
 
-// Spoken are the versions that this program supports. The messages of versions 3 to 6 are those of version 2: 3 says
+// Spoken are the versions that this program supports. The messages of versions 3 to 7 are those of version 2: 3 says
 // that the node can read version 2 of the rules' ledger, 4 that it can read lists of pushed groups, 5 that it can read
-// the windows of folded days, and 6 that it can read how far the copy of a region is.
-var Spoken = Versions{2, 6}
+// the windows of folded days, 6 that it can read how far the copy of a region is, and 7 that it forwards writes to
+// replicas and can read version 2 of the placement.
+var Spoken = Versions{2, 7}
 
 // Common returns the highest version that both support, or 0.
 func (v Versions) Common(o Versions) uint8 {

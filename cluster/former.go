@@ -1,0 +1,52 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/rpc"
+)
+
+const (
+	// forwardingProtocol is the first protocol version in which nodes forward writes to replicas.
+	forwardingProtocol = 7
+
+	handedOffFact = "handedoff"
+)
+
+// required returns the protocol versions that a node needs to take part in a cluster with this placement, which may be nil.
+func required(p *placement.Placement) rpc.Versions {
+	if p != nil && p.Forwarding {
+		return rpc.Versions{Lowest: forwardingProtocol, Highest: rpc.Spoken.Highest}
+	}
+	return rpc.Spoken
+}
+
+// handedOff returns a function that looks up member.handedOff.
+func handedOff(members []member) func(placement.NodeID) uint64 {
+	return func(id placement.NodeID) uint64 {
+		if i := slices.IndexFunc(members, func(m member) bool { return m.ID == id }); i >= 0 {
+			return members[i].handedOff
+		}
+		return 0
+	}
+}
+
+// HandOff asks the leader to release this node from the replicas that it has given up, if their present holders no longer
+// depend on it. hasHints reports whether this node has buffered or dropped samples for another one.
+//
+// The node must follow the placement first (Follow). It then acknowledges no more writes to those shards, even after a
+// restart, and the hints of all earlier writes are in its outbox. HandOff must not be called concurrently.
+func (c *Cluster) HandOff(hasHints func(placement.NodeID) bool) error {
+	p := c.Placement()
+	if p == nil {
+		return nil
+	}
+	f, former := p.FormerOf(c.Self())
+	if !former || c.learned.followed.Load() < f.Since || c.numbers(handedOffFact)[c.Self()] >= f.Since ||
+		slices.ContainsFunc(p.Successors(c.Self()), hasHints) {
+		return nil
+	}
+	return c.pool.Publish(handedOffFact, binary.AppendUvarint(nil, f.Since))
+}
