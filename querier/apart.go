@@ -29,12 +29,12 @@ func (e *Engine) Over(c Cluster) *Engine {
 func (e *Engine) share() *Engine {
 	return &Engine{
 		opts: e.opts, promql: e.promql, parser: e.parser, view: e.view, fanout: e.fanout, local: e.local, memory: e.memory,
-		gate: e.gate, lookups: e.lookups, served: e.served, watch: e.watch, running: e.running, metrics: e.metrics,
+		gate: e.gate, lookups: e.lookups, served: e.served, merges: e.merges, watch: e.watch, running: e.running, metrics: e.metrics,
 		active: &activeFile{suspects: e.active.suspects}, // The slots of the file are for the queue of the first engine.
 	}
 }
 
 // Serve returns a server that answers from a node within the limits of this engine.
 func (e *Engine) Serve(n leaf.Node) *wire.Server {
-	return wire.NewServer(wire.ServerOptions{Node: n, Limits: serving{e}})
+	return wire.NewServer(wire.ServerOptions{Node: n, Limits: serving{e, e.served}})
 }

@@ -3,6 +3,7 @@ package querier
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier/cache"
 	"github.com/barograph-db/barograph/querier/fanout"
+	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -24,6 +26,8 @@ type cachedRange struct {
 	key    cache.Key
 	want   cache.Steps
 	entry  *cache.Entry // the cached entry; it has no steps if there was none
+	view   plan.View
+	read   *fanout.Origins // the nodes that computed steps were read from
 }
 
 // cacheable returns nil if the query can't use the cache.
@@ -88,7 +92,8 @@ func (a *cachedRange) open(ctx context.Context) bool {
 // run uses the cached steps that are still valid, and computes the others.
 func (a *cachedRange) run(ctx context.Context) (*Result, error) {
 	e := a.engine
-	now, changed, ok := e.moments(ctx, a.entry.Stamps)
+	a.view = e.view()
+	now, changed, ok := e.moments(ctx, a.view, a.entry.Stamps)
 	if !ok {
 		e.results.Count(cache.Unknown)
 		return a.compute(ctx, a.want)
@@ -97,6 +102,7 @@ func (a *cachedRange) run(ctx context.Context) (*Result, error) {
 		changed = []series.Span{series.Always()}
 	}
 	entry, gone := a.entry.Current(&a.key, changed, now)
+	ctx, a.read = fanout.Track(ctx)
 	missing := entry.Missing(a.want)
 	computed := int64(0)
 	for _, steps := range missing {
@@ -146,12 +152,40 @@ func result(steps cache.Steps, res *Result) cache.Computed {
 // keep adds computed steps to the cached ones and caches the result, unless something is missing in it. It returns all
 // steps.
 func (a *cachedRange) keep(ctx context.Context, entry *cache.Entry, computed []cache.Computed) *cache.Entry {
+	stamps, worthwhile := a.stamps(entry, computed)
 	entry = entry.With(&a.key, a.want, computed...)
+	entry.Stamps = stamps
 	counts := slices.ContainsFunc(computed, func(c cache.Computed) bool { return countsSteps(c.Notes) })
-	if !counts && !fanout.Incomplete(ctx) {
+	if worthwhile && !counts && !fanout.Incomplete(ctx) {
 		a.engine.results.Put(a.key, entry)
 	}
 	return entry
+}
+
+// stamps returns the stamps of an entry to which computed steps are added: each node that any of its steps were read
+// from, with a stamp from before they were read. If a node's stamp is unknown, the next query finds that everything has
+// changed, and gets one.
+//
+// A node that answers a hedge or a retry has to be checked like any other. So that a long-lived entry does not collect
+// all nodes that way, a refresh is not worth caching if it adds such a node. The next refresh computes its steps again.
+func (a *cachedRange) stamps(entry *cache.Entry, computed []cache.Computed) (_ cache.Stamps, worthwhile bool) {
+	checked := entry.Stamps.Nodes
+	nodes, standIn := a.read.Stamps()
+	added := false
+	for id := range nodes {
+		if stamp, ok := checked[id]; ok {
+			nodes[id] = stamp
+		} else {
+			added = true
+		}
+	}
+	if entry.Steps() > 0 || !a.view.Upgraded() {
+		maps.Copy(nodes, checked)
+	} else if stamp, ok := checked[a.view.Self.ID]; ok {
+		nodes[a.view.Self.ID] = stamp
+	}
+	refresh := !slices.ContainsFunc(computed, func(c cache.Computed) bool { return c.Steps == a.want })
+	return cache.Stamps{View: entry.Stamps.View, Nodes: nodes}, !refresh || !standIn || !added
 }
 
 // countsSteps reports whether an annotation mentions a number of steps. It would be wrong for a result that is combined

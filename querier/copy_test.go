@@ -61,7 +61,10 @@ func TestCopy(t *testing.T) {
 	require.Equal(t, want, got)
 
 	// A copy from one node has everything that the node has, even if it has gaps.
-	one, err := c.Engines[0].CopyFrom(t.Context(), plan.Node{ID: placement.NodeID{15: 2}}, shards, 1000, math.MaxInt64)
+	held := &series.ShardSet{Bits: 4}
+	held.Add(0)
+	held.Add(1)
+	one, err := c.Engines[0].CopyFrom(t.Context(), plan.Node{ID: placement.NodeID{15: 2}}, held, 1000, math.MaxInt64)
 	require.NoError(t, err)
 	for one.Next() {
 		it := chunk.NewIterator(one.At().Chunks)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier/eval"
 	"github.com/barograph-db/barograph/querier/explain"
+	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/plan"
 )
 
@@ -18,8 +19,8 @@ type way struct {
 
 	// read has the node for each shard. With Nodes they evaluate their part, and with Columns they send the series.
 	read plan.Plan
-	// rest has the shards of which no single node has everything. Their series are read from several nodes, and this
-	// node evaluates that part. Only with Nodes.
+	// rest has the shards of which no single node has everything, unless they are delegated to a replica. Their series
+	// are read from several nodes, and this node evaluates that part. Only with Nodes.
 	rest plan.Plan
 	// request is the request to the nodes. Only with Nodes.
 	request []byte
@@ -42,13 +43,13 @@ func decide(x *eval.Expr, p eval.Params, v plan.View, fetch bool) way {
 }
 
 // byNodes returns false if other nodes can't evaluate the expression, or if that has no advantage because this node has
-// all series or the partial results would not be smaller.
+// a replica of all series or the partial results would not be smaller.
 func byNodes(x *eval.Expr, p eval.Params, v plan.View) (way, bool) {
 	if v.Alone() || !x.Divisible() {
 		return way{}, false
 	}
-	read, rest := readBy(x.Selections(p), v).Split()
-	others := func(part plan.Part) bool { return part.Node != v.Self }
+	read, rest := readBy(x.Selections(p), v).Delegate(leaf.MaxSources)
+	others := func(part plan.Part) bool { return !part.Reads(v.Self) }
 	if !slices.ContainsFunc(read.Parts, others) {
 		return way{}, false
 	}

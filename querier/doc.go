@@ -19,7 +19,8 @@
 //
 // If possible, other nodes aggregate their own series: the request also goes through plan, fanout and leaf, and eval on
 // the other node computes its part. decide.go decides which nodes evaluate an expression, both for running queries and
-// for plans that are only shown (planned.go).
+// for plans that are only shown (planned.go). If gaps leave no single replica with all samples of a shard, one replica
+// reads the others, merges their series and computes that part (replica.go).
 //
 // # Limits
 //
@@ -35,7 +36,8 @@
 //   - The memory of the process. If it runs short, the query that holds most is cancelled.
 //   - The time, including the queue. The context is checked while series are selected, merged and read.
 //
-// Requests of other nodes (Engine.Server) have the same limits, but their own queue.
+// Requests of other nodes (Engine.Server) have the same limits, but their own queue. Requests to merge replicas have
+// another one, since they wait for requests in the first queue of other nodes, which never wait for any node.
 //
 // If a limit is exceeded, the error is a LimitError, with the limit and its configuration key.
 //

@@ -35,6 +35,7 @@ type Engine struct {
 	gate    *gate // for queries
 	lookups *gate // for all other requests that read
 	served  *gate // for requests of other nodes
+	merges  *gate // for requests of other nodes that read from further nodes
 	watch   *watch
 	running *running
 	active  *activeFile
@@ -68,8 +69,12 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 	e.gate = newGate(opts.MaxConcurrency, opts.MaxQueued, e.metrics)
 	e.lookups = newGate(opts.MaxConcurrency, opts.MaxQueued, e.metrics)
 	e.served = newGate(opts.MaxConcurrency, opts.MaxQueued, e.metrics)
+	e.merges = newGate(opts.MaxConcurrency, opts.MaxQueued, e.metrics)
 	if opts.Cluster.Placement != nil {
 		e.local = leaf.Holding(e.local, opts.Cluster.holds)
+	}
+	if opts.Cluster.View != nil {
+		e.local = replica{Node: e.local, engine: e}
 	}
 	e.fanout = fanout.New(fanout.Options{Reach: e.reach, CatchUp: opts.Cluster.CatchUp, Registerer: opts.Registerer})
 	e.promql = promql.NewEngine(promql.EngineOpts{

@@ -105,11 +105,11 @@ func TestGoldenExplanations(t *testing.T) {
 			c.Bury(1)
 			c.Bury(3)
 		}},
-		{name: "out-of-reach", nodes: 3, replicas: 2, exprs: few, change: func(c *queriertest.Cluster) { c.Kill(1) }},
+		{name: "out-of-reach", nodes: 3, replicas: 2, exprs: few, change: func(c *queriertest.Cluster) { c.Kill(2) }},
 		{name: "missing", nodes: 3, replicas: 1, exprs: few, change: func(c *queriertest.Cluster) { c.Kill(1) }},
 		{name: "dead", nodes: 3, replicas: 1, exprs: few, change: func(c *queriertest.Cluster) { c.Bury(2) }},
 		{name: "slow", nodes: 3, replicas: 2, exprs: few, change: func(c *queriertest.Cluster) {
-			c.Tap(1, func(int, []byte) error {
+			c.Tap(2, func(int, []byte) error {
 				time.Sleep(3 * time.Second)
 				return nil
 			})
@@ -211,7 +211,7 @@ func TestExplainCounts(t *testing.T) {
 // TestExplainWhatBroke explains a failure after the first series.
 func TestExplainWhatBroke(t *testing.T) {
 	c, _ := placed(t, 3, 2, false)
-	c.Tap(1, func(n int, _ []byte) error {
+	c.Tap(2, func(n int, _ []byte) error {
 		if n > 0 {
 			return fmt.Errorf("broken")
 		}
@@ -220,9 +220,9 @@ func TestExplainWhatBroke(t *testing.T) {
 	x := explained(context.Background(), t, c.Engines[0], "up", nil)
 	text := x.String()
 	require.Contains(t, text, "failed after")
-	require.Contains(t, text, "c, instead")
+	require.Contains(t, text, "b, instead")
 	for _, n := range x.Nodes {
-		require.Equal(t, n.Name == "b", n.Failed == 1, text)
+		require.Equal(t, n.Name == "c", n.Failed == 1, text)
 	}
 }
 

@@ -3,6 +3,7 @@ package querier
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,24 +34,41 @@ func (s *silence) lasts(now time.Time) bool { return now.UnixNano() < s.until.Lo
 
 var errNoChanges = errors.New("the node does not know which samples have changed")
 
-// moments asks all nodes that may be read for their present stamp, and which times have changed since the stamps
-// before. If another replica replaces one of them during the query, the samples that it lacks will be reported as
-// changes later. It returns false if a node does not answer.
-func (e *Engine) moments(ctx context.Context, before cache.Stamps) (now cache.Stamps, changed []series.Span, ok bool) {
+// checkedNodes returns the nodes that are asked for changes since the stamps of a cache entry: those that its samples
+// were read from, and this one, which costs no call.
+//
+// A node of an older release does not report that it has begun to miss writes, so only the other replicas would show
+// these changes. Until the cluster is upgraded, all nodes are asked.
+func checkedNodes(view plan.View, before cache.Stamps) []plan.Node {
+	nodes := view.Nodes()
+	if !view.Upgraded() {
+		return nodes
+	}
+	return slices.DeleteFunc(nodes, func(n plan.Node) bool {
+		_, read := before.Nodes[n.ID]
+		return !read && n.ID != view.Self.ID
+	})
+}
+
+// moments asks nodes for their present stamp, and which times have changed since the stamps before. It returns false if
+// a node does not answer.
+func (e *Engine) moments(ctx context.Context, view plan.View, before cache.Stamps) (now cache.Stamps, changed []series.Span, ok bool) {
 	if e.silence.lasts(time.Now()) {
 		return now, nil, false
 	}
-	view := e.view()
-	nodes := view.Nodes()
-	now = cache.Stamps{View: view.Stamp(), Nodes: make(map[placement.NodeID]changes.Stamp, len(nodes))}
-	if before.View != now.View {
+	if before.View != view.Stamp() {
 		before = cache.Stamps{} // Everything may have changed.
 	}
-	if len(nodes) == 0 {
-		return now, nil, false
+	nodes := checkedNodes(view, before)
+	now = cache.Stamps{View: view.Stamp(), Nodes: make(map[placement.NodeID]changes.Stamp, len(nodes))}
+	if len(nodes) < len(before.Nodes) { // The entry was read from a node that was alive only in another view.
+		changed = append(changed, series.Always())
+	}
+	if len(nodes) == 0 { // This node is not in the placement.
+		return now, changed, view.Upgraded()
 	}
 	answers := make([]moment, len(nodes))
-	waiting, cancel := context.WithTimeout(ctx, momentWait)
+	waiting, cancel := context.WithTimeout(leaf.At(ctx, leaf.Planned{Epoch: view.Epoch}), momentWait)
 	defer cancel()
 	var all sync.WaitGroup
 	for i, n := range nodes[1:] {

@@ -3,6 +3,7 @@ package querier
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/barograph-db/barograph/querier/eval"
@@ -16,7 +17,8 @@ import (
 )
 
 // pushdown is an expression that the nodes evaluate over their own series. They send partial results, which are merged
-// here. If no single node has all samples of a shard, this node reads its series and evaluates that part.
+// here. If no single node has all samples of a shard, one of its replicas merges them. Failing that, this node reads
+// the shard's series and evaluates that part.
 type pushdown struct {
 	*vectorizer
 	expr    *eval.Expr
@@ -62,7 +64,7 @@ func (d *pushdown) compute(ctx context.Context, sel series.Selector, whole, rest
 		}
 		traced.Settle(err != nil, why)
 	}()
-	partials, err := e.fanout.Partial(asking, whole, sel, d.ask)
+	partials, unmerged, err := e.fanout.Partial(asking, whole, sel, d.ask)
 	if err != nil {
 		return nil, e.storageError(err)
 	}
@@ -74,7 +76,7 @@ func (d *pushdown) compute(ctx context.Context, sel series.Selector, whole, rest
 		}
 		e.metrics.received.Add(float64(p.Received))
 	}
-	if len(rest.Parts) > 0 {
+	if rest.Parts = slices.Concat(rest.Parts, unmerged); len(rest.Parts) > 0 {
 		p, err := d.read(ctx, sel, rest)
 		if err != nil {
 			return nil, err

@@ -136,7 +136,7 @@ func TestCutPartials(t *testing.T) {
 		for at := range 4 {
 			c := threeNodes(t, 2, querier.Options{})
 			cut := 0
-			c.Tap(1, func(i int, _ []byte) error {
+			c.Tap(2, func(i int, _ []byte) error {
 				if i == at {
 					cut++
 					return how

@@ -17,13 +17,19 @@ import (
 )
 
 // Server returns the server for other nodes. It reads this node's own store, with the limits of this node. Its requests
-// have their own queue: otherwise nodes that ask each other could block each other.
+// have their own queue: otherwise nodes that ask each other could block each other. For the same reason, requests
+// to merge replicas have a third queue: they wait for other nodes' second one.
 func (e *Engine) Server() *wire.Server {
-	return wire.NewServer(wire.ServerOptions{Node: e.local, Limits: serving{e}, Registerer: e.opts.Registerer})
+	return wire.NewServer(wire.ServerOptions{
+		Node: e.local, Limits: serving{e, e.served}, MergeLimits: serving{e, e.merges}, Registerer: e.opts.Registerer,
+	})
 }
 
 // serving implements the limits for requests of other nodes.
-type serving struct{ engine *Engine }
+type serving struct {
+	engine *Engine
+	queue  *gate
+}
 
 // servedName describes the request of another node in errors about too many bytes.
 const servedName = "for another node"
@@ -33,14 +39,14 @@ func (s serving) Admit(ctx context.Context) (context.Context, *wire.Admission, e
 	e := s.engine
 	own := &job{began: time.Now(), account: e.memory.account(e.opts.MaxQueryBytes)}
 	ctx = e.running.enter(ctx, own)
-	slot, err := e.served.enter(ctx)
+	slot, err := s.queue.enter(ctx)
 	if err != nil {
 		e.running.leave(own)
 		return ctx, nil, e.explain(because(ctx, err))
 	}
 	own.turn.Store(true)
 	account := own.account
-	worked := sync.OnceFunc(func() { e.served.leave(slot) })
+	worked := sync.OnceFunc(func() { s.queue.leave(slot) })
 	return ctx, &wire.Admission{
 		Take:     func(n int64) error { return account.Take(n, servedName) },
 		Matchers: e.compiler(own),

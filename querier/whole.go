@@ -3,6 +3,7 @@ package querier
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -58,7 +59,7 @@ func (w whole) together(ctx context.Context, sel series.Selector, req leaf.Reque
 	req.Encoded = way.request
 	sel.Matchers, sel.Shards = way.read.Matchers, nil
 	within := leaf.Observe(explain.Within(ctx), nil)
-	partials, err := w.engine.fanout.Partial(within, way.read, sel, func(ctx context.Context, n leaf.Node, sel series.Selector) (*leaf.Partial, error) {
+	partials, unmerged, err := w.engine.fanout.Partial(within, way.read, sel, func(ctx context.Context, n leaf.Node, sel series.Selector) (*leaf.Partial, error) {
 		part, err := n.Partial(ctx, sel, req)
 		var own *Error
 		if errors.Is(err, eval.ErrFallback) || errors.Is(err, eval.ErrTooManySamples) || errors.As(err, &own) {
@@ -73,7 +74,7 @@ func (w whole) together(ctx context.Context, sel series.Selector, req leaf.Reque
 	for _, p := range partials {
 		parts = append(parts, p.Part)
 	}
-	if len(way.rest.Parts) > 0 {
+	if way.rest.Parts = slices.Concat(way.rest.Parts, unmerged); len(way.rest.Parts) > 0 {
 		rest, err := leaf.Over(ctx, func(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
 			p := way.rest
 			p.Matchers, p.Others = sel.Matchers, nil

@@ -3,7 +3,7 @@
 // entry knows at which state of the nodes' storages it was computed, and a step is dropped as soon as a sample that it
 // depends on has changed.
 //
-//	Key: text, step, phase, lookback ...         Stamps: the view of the nodes, and the state of each
+//	Key: text, step, phase, lookback ...         Stamps: the view of the nodes, and the state of each that was read
 //	  └─ Entry
 //	       ├─ segment  steps 0-1439     ──► block: a column for each series, notes
 //	       ├─ segment  steps 1440-1447  ──► block        (neighbours of similar length are joined)
@@ -12,15 +12,26 @@
 // Steps are numbered: step n of a key is at n*Step+Phase. An entry never changes. Each query derives a new one from it,
 // which replaces it:
 //
-//	Get ─► ask the nodes for their stamps, and for changes since the entry's stamps
+//	Get ─► ask the entry's nodes for their stamps, and for changes since the entry's stamps
 //	    ─► Current: the entry without the steps that depend on changed times
 //	    ─► Missing: the steps to compute now
 //	    ─► With: the entry with the computed steps  ─► Put
 //	           └► Matrix: all steps of the query
 //
-// The stamps are taken before anything is computed, so that the next query finds what changes meanwhile. Samples that
+// A node's stamp is taken before its samples are read, so that the next query finds what changes meanwhile. Samples that
 // arrive in order are changes of the newest times. So a step that was computed before all of its samples had arrived is
 // computed again, and the cache needs no guess of how late samples are.
+//
+// # Which nodes are checked
+//
+// An entry has a stamp for each node that any of its steps were read from, whether that node was planned, hedged another
+// or replaced it. Only these nodes are checked. Responses carry the stamp, so a query with nothing cached makes no
+// extra calls.
+//
+// That is enough because a node that was read either receives each later write or has a gap. The whole entry is dropped
+// when the view of the asking node changes, and also when a checked node's own gaps or placement change, which the
+// asking node may not know yet. Nodes of older releases don't report the latter, so all nodes are checked until the
+// cluster is upgraded.
 //
 // # Which samples a step depends on
 //

@@ -80,8 +80,18 @@ type Part struct {
 	Start  Time   `json:"start"`
 	End    Time   `json:"end"`
 	// Merged says that other nodes read the same shards and times, since each may lack samples.
-	Merged bool   `json:"merged,omitempty"`
-	Asks   []*Ask `json:"asks"`
+	Merged bool `json:"merged,omitempty"`
+	// Sources are set if the node merges the series of several replicas, and returns a partial result for them.
+	Sources []Source `json:"sources,omitempty"`
+	Asks    []*Ask   `json:"asks"`
+}
+
+// Source is what the node of a part reads from one replica.
+type Source struct {
+	Node   string `json:"node"`
+	Shards string `json:"shards"`
+	Start  Time   `json:"start"`
+	End    Time   `json:"end"`
 }
 
 // Missing is shards and times that the answer lacks.

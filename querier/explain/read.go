@@ -13,9 +13,13 @@ func newRead(p plan.Plan, what string, number int) *Read {
 // list adds the parts of the plan.
 func (r *Read) list(p plan.Plan) {
 	for _, part := range p.Ordered() {
+		var sources []Source
+		for _, s := range part.Sources {
+			sources = append(sources, Source{Node: s.Node.String(), Shards: plan.Shards(s.Shards), Start: Time(s.Mint), End: Time(s.Maxt)})
+		}
 		r.Parts = append(r.Parts, &Part{
 			Node: part.Node.String(), Shards: plan.Shards(part.Shards), Start: Time(part.Mint), End: Time(part.Maxt),
-			Merged: part.Merged, Asks: []*Ask{},
+			Merged: part.Merged, Sources: sources, Asks: []*Ask{},
 		})
 	}
 }

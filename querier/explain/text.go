@@ -100,6 +100,9 @@ func (r *Read) print(b *strings.Builder) {
 				merged = ", merged"
 			}
 			row("  "+line(p.Node), within(p.Shards, p.Start, p.End)+merged)
+			for _, s := range p.Sources {
+				row("    from "+line(s.Node), within(s.Shards, s.Start, s.End))
+			}
 			for _, k := range p.Asks {
 				k.print(row, p, within)
 			}

@@ -25,7 +25,7 @@ type Outcome[T any] struct {
 	Values []T
 	Err    error
 
-	try *try[T] // the attempt that answered; nil if everything is missing and that is allowed
+	try *try[T] // the attempt that answered; nil if everything is missing and that is allowed, or see delegated
 }
 
 // asking puts one question to the nodes of a plan.
@@ -95,6 +95,9 @@ func (a *asking[T]) discard(t *try[T], values []T) {
 
 // part asks for a part until it has an answer, or no node is left to ask.
 func (a *asking[T]) part(ctx context.Context, part plan.Part) Outcome[T] {
+	if len(part.Sources) > 0 {
+		return a.delegated(ctx, part)
+	}
 	r := &race[T]{asking: a, part: part, results: make(chan result[T], maxTries)}
 	defer r.stop()
 	timer := time.NewTimer(a.fanout.delays.of(a.method))
@@ -189,8 +192,7 @@ func (r *race[T]) settle(ctx context.Context, res result[T]) (o Outcome[T], done
 		if res.try.hedge {
 			r.fanout.metrics.hedges.WithLabelValues("won").Inc()
 		}
-		res.try.taken = true
-		res.try.attempt.Taken()
+		res.try.accept()
 		o.Values, o.try = res.values, res.try
 		return o, true
 	case res.final:
@@ -285,6 +287,9 @@ type try[T any] struct {
 	epoch  uint64 // of its plan
 	// attempt records it for explain.
 	attempt *explain.Attempt
+	// origins is nil unless the query's result may be cached.
+	origins *Origins
+	state   attemptState
 
 	mu struct {
 		sync.Mutex
@@ -295,8 +300,16 @@ type try[T any] struct {
 
 func (a *asking[T]) begin(ctx context.Context, p *plan.Plan, part plan.Part, kind explain.Kind) *try[T] {
 	t := &try[T]{hedge: kind == explain.Hedge, take: a.sel.Take, epoch: p.Epoch, attempt: explain.ReadOf(ctx).Attempt(part, kind)}
+	t.origins, t.state.standIn = originsOf(ctx), kind != explain.Planned
 	t.ctx, t.cancel = context.WithCancel(ctx)
 	return t
+}
+
+// accept records that the answers of the attempt are used.
+func (t *try[T]) accept() {
+	t.taken = true
+	t.attempt.Taken()
+	t.origins.accept(&t.state)
 }
 
 // end cancels the attempt. It takes no more bytes then: by now the account may belong to another query.
@@ -420,11 +433,12 @@ func (a *asking[T]) one(t *try[T], part plan.Part) (value T, err error) {
 		sel.Take = t.hold
 	}
 	begin := time.Now()
-	ctx := leaf.At(ask.Into(t.ctx), leaf.Planned{Epoch: t.epoch, Gaps: part.Gaps})
+	ctx := t.origins.request(ask.Into(t.ctx), &t.state, part)
+	ctx = leaf.At(ctx, leaf.Planned{Epoch: t.epoch, Gaps: part.Gaps, Sources: sourcesOf(part)})
 	if value, err = a.do(ctx, node, sel); err != nil {
 		return value, err
 	}
-	if part.Node != a.plan.Self {
+	if part.Node != a.plan.Self && len(part.Sources) == 0 {
 		a.fanout.delays.observe(a.method, time.Since(begin))
 	}
 	if a.mark != nil {

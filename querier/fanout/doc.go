@@ -17,6 +17,12 @@
 // replace the one that failed or does not respond, the question ends with ErrDivided, and the caller fetches series
 // instead.
 //
+// If the plan already knows that a shard needs several replicas, it delegates the part to one of them, which merges the
+// series and returns a partial result. Such a part gets one attempt. If that fails, or is slow although one of its
+// nodes is not needed, Partial returns the part's sources, and the caller fetches their series.
+//
+// For the result cache, Track records the nodes whose answers were used, with the stamps that came with them.
+//
 // Every part ends with one Outcome, and settle looks at all of them. A missing part fails the whole question: no client
 // may get an incomplete answer without knowing it. If partial answers are allowed (Allow), the context's Missing
 // collects the shards and times that the answer lacks. An error that the question itself causes, such as a limit,

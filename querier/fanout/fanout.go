@@ -68,14 +68,25 @@ func (f *Fanout) Select(ctx context.Context, p plan.Plan, sel series.Selector) (
 }
 
 // Partial runs a plan for the partial results of an aggregation; ask puts the question to a node. All parts of the plan
-// must be whole. The results are in the order of the parts.
+// must be whole or delegated. The results are in the order of the parts. unmerged has the sources of the delegated parts
+// without a result: the caller must read their series itself.
 func (f *Fanout) Partial(ctx context.Context, p plan.Plan, sel series.Selector,
 	ask func(context.Context, leaf.Node, series.Selector) (*leaf.Partial, error),
-) ([]*leaf.Partial, error) {
+) (results []*leaf.Partial, unmerged []plan.Part, err error) {
 	a := &asking[*leaf.Partial]{
 		fanout: f, plan: &p, sel: sel, method: forPartials, do: ask, drop: func(*leaf.Partial) {}, whole: true,
 	}
-	return a.values(ctx)
+	out, err := a.all(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, part := range p.Parts {
+		answered := func(o Outcome[*leaf.Partial]) bool { return o.Part.Shards == part.Shards }
+		if len(part.Sources) > 0 && !slices.ContainsFunc(out, answered) {
+			unmerged = append(unmerged, part.Sources...)
+		}
+	}
+	return valuesOf(out), unmerged, nil
 }
 
 // LabelNames runs the plan for label names; the result is sorted.
@@ -222,12 +233,17 @@ func lists[T any](ctx context.Context, f *Fanout, p *plan.Plan, sel series.Selec
 // values returns the values of all parts in their order, for questions whose answers need no node afterwards.
 func (a *asking[T]) values(ctx context.Context) ([]T, error) {
 	out, err := a.all(ctx)
+	return valuesOf(out), err
+}
+
+// valuesOf ends the attempts of the outcomes, and returns their values.
+func valuesOf[T any](out []Outcome[T]) []T {
 	var all []T
 	for _, o := range out {
 		o.try.end()
 		all = append(all, o.Values...)
 	}
-	return all, err
+	return all
 }
 
 // settle combines the outcomes: it returns those with an answer, or an error that says what is missing and why.
@@ -239,7 +255,7 @@ func settle[T any](ctx context.Context, out []Outcome[T]) ([]Outcome[T], error) 
 	for _, o := range out {
 		var lacks *MissingError
 		switch {
-		case o.Err == nil && o.try == nil: // Everything is missing, which is allowed.
+		case o.Err == nil && o.try == nil: // Everything is missing, which is allowed, or the caller merges the part.
 		case o.Err == nil:
 			answered = append(answered, o)
 		case !errors.As(o.Err, &lacks):

@@ -10,6 +10,8 @@ type metrics struct {
 	instead prometheus.Counter
 	missing prometheus.Counter
 	replans *prometheus.CounterVec
+
+	delegated *prometheus.CounterVec
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -24,6 +26,11 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "barograph_fanout_hedges_total",
 			Help: "Hedged requests to other nodes because one was slow, by result: sent, answered first (won), or not sent because too many were in " +
 				"progress (refused).",
+		}, []string{"result"}),
+		delegated: f.NewCounterVec(prometheus.CounterOpts{
+			Name: "barograph_fanout_delegated_parts_total",
+			Help: "Parts of queries that a replica was asked to merge with other replicas because of gaps, by result: merged, failed, or " +
+				"abandoned because it was slow (slow).",
 		}, []string{"result"}),
 		instead: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_fanout_replaced_parts_total",

@@ -38,12 +38,14 @@ func (c *cluster) partials(ctx context.Context, t testing.TB, p plan.Plan) ([]*l
 		return nil, nil
 	}))
 	sel := series.Selector{Matchers: all, Take: func(int64) error { return nil }}
-	return c.Partial(ctx, p, sel, func(ctx context.Context, n leaf.Node, sel series.Selector) (*leaf.Partial, error) {
+	parts, unmerged, err := c.Partial(ctx, p, sel, func(ctx context.Context, n leaf.Node, sel series.Selector) (*leaf.Partial, error) {
 		return n.Partial(ctx, sel, leaf.Request{Expr: x, Params: eval.Params{
 			Grid: eval.Grid{Start: 4000, Step: 1, Steps: 1}, Lookback: 300_000, Workers: 1, MaxSamples: 1e6,
 			Hold: func(chunk.Series) error { return nil },
 		}})
 	})
+	require.Empty(t, unmerged)
+	return parts, err
 }
 
 // requireAllCounted checks that each series is in one of the parts.

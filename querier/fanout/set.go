@@ -77,7 +77,7 @@ func (s *partSet) goOn(err error) {
 		res := s.attempt(s.begin(s.ctx, p, s.part, explain.Instead), parts)
 		switch {
 		case res.err == nil:
-			res.try.attempt.Taken()
+			res.try.accept()
 			s.open(res.try, res.values)
 			return
 		case res.final:

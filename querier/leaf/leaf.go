@@ -90,7 +90,7 @@ func (l *Leaf) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet
 func (l *Leaf) Partial(ctx context.Context, sel series.Selector, req Request) (*Partial, error) {
 	var read Reading
 	see := ObserverOf(ctx)
-	ctx = Observe(ctx, func(r Reading) { read.join(r) })
+	ctx = Observe(ctx, func(r Reading) { read.Join(r) })
 	sel.Raw = true
 	part, err := Over(ctx, l.Select, sel, req)
 	if err != nil {

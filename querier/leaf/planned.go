@@ -1,6 +1,11 @@
 package leaf
 
-import "context"
+import (
+	"context"
+
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/series"
+)
 
 // Planned is what a node should know of the plan that a request belongs to.
 type Planned struct {
@@ -10,7 +15,21 @@ type Planned struct {
 	// Gaps says that the plan knows that the node lacks samples. A node that lacks some without this rejects the
 	// request: see Failure.Lacks.
 	Gaps bool
+	// Sources are where the node reads the series for a partial result. Without any, it reads its own storage.
+	Sources []Source
 }
+
+// Source is some shards and times of one replica.
+type Source struct {
+	Node       placement.NodeID
+	Shards     *series.ShardSet
+	Mint, Maxt int64 // inclusive, in milliseconds
+	// Gaps is as in Planned.
+	Gaps bool
+}
+
+// MaxSources is the most sources of a request.
+const MaxSources = 64
 
 type plannedKey struct{}
 

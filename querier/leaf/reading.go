@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
 )
 
@@ -19,6 +20,8 @@ type Reading struct {
 	Received int64
 	// Whole says that the answer was read to its end.
 	Whole bool
+	// Stamp is what Changer.Changes of another node returned before that node read anything. It is zero if unknown.
+	Stamp changes.Stamp
 }
 
 func (r *Reading) add(s chunk.Series) {
@@ -29,8 +32,8 @@ func (r *Reading) add(s chunk.Series) {
 	}
 }
 
-// join adds what was read for the same answer.
-func (r *Reading) join(o Reading) {
+// Join adds what was read for the same answer.
+func (r *Reading) Join(o Reading) {
 	r.Whole = o.Whole && (r.Whole || *r == Reading{})
 	r.Series += o.Series
 	r.Samples += o.Samples

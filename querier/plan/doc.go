@@ -8,14 +8,24 @@
 //	  node b: shards 255 of 256 from 2026-01-02T03:30:00Z to 2026-01-02T04:00:00Z, merged
 //	  node c: shards 255 of 256 from 2026-01-02T03:30:00Z to 2026-01-02T04:00:00Z, merged
 //
-// A shard is read from one replica that is complete, alive and without a gap in the query's times. This node's own
-// replica comes first. Other shards are spread over the nodes by weight. A node that has just missed its heartbeats is
-// read only for samples that the others lack.
+// A shard is read from one replica that is complete, alive and without a gap in the query's times. Each node has its
+// own fixed order of preference: itself, then its zone, then the other zones (see rankNodes). So a plan needs about one
+// node for each replica set, and different nodes spread their queries over the replicas. A node that has just missed
+// its heartbeats is read only for samples that the others lack.
 //
 // # Gaps
 //
 // If every living replica has a gap somewhere, the times are cut at the gaps, and each stretch is read from a replica
-// without a gap in it. If all have gaps in a stretch, all of them are read there, and their samples are merged.
+// without a gap in it. If all have gaps in a stretch, all of them are read there, and their samples are merged. Such
+// stretches are widened to whole minutes, so that gaps that begin at almost the same time need no separate calls.
+//
+// A partial result needs all samples of a series on one node. Plan.Delegate assigns each shard that is read from
+// several replicas to one of them, and lists what it has to read:
+//
+//	node b: shards 255 of 256, merged there from
+//	  node b: shards 255 of 256 from 2026-01-02T03:00:00Z to 2026-01-02T03:29:59.999Z
+//	  node b: shards 255 of 256 from 2026-01-02T03:30:00Z to 2026-01-02T04:00:00Z, merged
+//	  node c: shards 255 of 256 from 2026-01-02T03:30:00Z to 2026-01-02T04:00:00Z, merged
 //
 // The merge may still lack samples. Every acknowledged sample is on a quorum of the complete replicas, or on fewer if a
 // replica was removed without a replacement (placement.Held). So the merge has them all if the unreachable replicas are

@@ -13,13 +13,16 @@ import (
 // the first to the last.
 const maxCuts = 8
 
+// alignMillis is the unit to which merged stretches are widened. Replicas notice a crash at slightly different times, and
+// each distinct time in a plan costs more calls.
+const alignMillis = 60_000
+
 // layer lays shards, one after the other, over nodes.
 type layer struct {
 	*layout
 	mint, maxt int64
 	out        []bool            // By node: it is unreachable or excluded.
 	gaps       [][]placement.Gap // By node: its gaps within the times.
-	load       []int             // By node: shards that it has been given.
 	all        []replica
 
 	parts   []Part
@@ -58,7 +61,7 @@ type stretch struct{ mint, maxt int64 }
 func (l *layout) lay(mint, maxt int64, shards *series.ShardSet, without []Node) ([]Part, []Missing) {
 	y := &layer{
 		layout: l, mint: mint, maxt: maxt,
-		out: make([]bool, len(l.alive)), gaps: make([][]placement.Gap, len(l.alive)), load: make([]int, len(l.alive)),
+		out: make([]bool, len(l.alive)), gaps: make([][]placement.Gap, len(l.alive)),
 		simple: make([]int, len(l.alive)),
 		byPart: map[partKey]int{}, byMiss: map[missKey]int{},
 	}
@@ -83,7 +86,33 @@ func (l *layout) lay(mint, maxt int64, shards *series.ShardSet, without []Node) 
 	return y.parts, y.missing
 }
 
+// preferred returns the shard's reachable replica with the best rank if it is neither silent nor has a gap, else -1.
+// That decides most shards, even while some nodes have gaps.
+func (y *layer) preferred(s series.Shard) int {
+	best := -1
+	for _, i := range y.whole[s] {
+		if !y.out[i] && (best < 0 || y.rank[i] < y.rank[best]) {
+			best = int(i)
+		}
+	}
+	if best < 0 || y.silent[best] {
+		return -1
+	}
+	first, _ := s.Fingerprints(y.placement.Bits)
+	for i := range y.gaps[best] {
+		if y.gaps[best][i].Shards.Has(first) {
+			return -1
+		}
+	}
+	return best
+}
+
 func (y *layer) shard(s series.Shard) {
+	times := stretch{y.mint, y.maxt}
+	if node := y.preferred(s); node >= 0 {
+		y.add(s, node, times, false, false)
+		return
+	}
 	all := y.all[:0]
 	for _, i := range y.whole[s] {
 		if !y.out[i] {
@@ -106,13 +135,12 @@ func (y *layer) shard(s series.Shard) {
 			all[i].gaps = y.gapsOf(r.node, s, func(g *placement.Gap) bool { return g.Kind != placement.Missed })
 		}
 	}
-	times := stretch{y.mint, y.maxt}
 	if node := y.pick(all, times, -1); node >= 0 {
 		y.add(s, node, times, false, false)
 		return
 	}
 	last := -1
-	for _, t := range y.cut(all) {
+	for _, t := range y.align(s, all, y.cut(all)) {
 		var node int
 		if node = y.pick(all, t, last); node >= 0 {
 			y.add(s, node, t, false, false)
@@ -245,6 +273,46 @@ func join(all []replica, cuts []stretch) []stretch {
 	return out
 }
 
+// align widens the stretches in which all replicas have gaps to whole minutes, and shortens their neighbours. It changes
+// nothing unless the replicas together have all samples at all times, so it never causes missing data.
+func (y *layer) align(s series.Shard, all []replica, cuts []stretch) []stretch {
+	if slices.ContainsFunc(all, func(r replica) bool { return len(r.forgot)+len(r.stale) > 0 }) ||
+		!y.suffice(s, all, stretch{y.mint, y.maxt}) {
+		return cuts
+	}
+	var out []stretch
+	for _, t := range cuts {
+		merged := y.pick(all, t, -1) < 0
+		if merged {
+			t = y.widen(t)
+			for len(out) > 0 && out[len(out)-1].mint >= t.mint {
+				out = out[:len(out)-1]
+			}
+		}
+		if len(out) > 0 {
+			switch before := &out[len(out)-1]; {
+			case before.maxt >= t.maxt:
+				continue
+			case merged:
+				before.maxt = t.mint - 1
+			default:
+				t.mint = before.maxt + 1
+			}
+		}
+		out = append(out, t)
+	}
+	return join(all, out)
+}
+
+// widen returns the whole minutes that contain a stretch, within the times of the plan.
+func (y *layer) widen(t stretch) stretch {
+	past := func(t int64) uint64 { return uint64((t%alignMillis + alignMillis) % alignMillis) }
+	// The distances to the ends of the plan are unsigned, since they may exceed an int64.
+	t.mint -= int64(min(past(t.mint), uint64(t.mint-y.mint)))
+	t.maxt += int64(min(alignMillis-1-past(t.maxt), uint64(y.maxt-t.maxt)))
+	return t
+}
+
 // has reports whether the replica has no gap in the stretch.
 func (r *replica) has(t stretch) bool { return free(r.gaps, t) }
 
@@ -253,30 +321,23 @@ func free(gaps []stretch, t stretch) bool {
 	return !slices.ContainsFunc(gaps, func(g stretch) bool { return g.mint <= t.maxt && t.mint <= g.maxt })
 }
 
-// pick returns the node that reads the stretch, or -1 if each replica has a gap there. It prefers this node, then the
-// node that read the stretch before, then the one with the least load for its weight.
+// pick returns the node that reads the stretch, or -1 if each replica has a gap there. It prefers the first of all
+// nodes, which is this one, then the node that read the stretch before, then the one with the best rank.
 func (y *layer) pick(all []replica, t stretch, last int) int {
 	best := -1
 	for _, r := range all {
 		switch {
 		case !r.has(t):
-		case r.node == y.self || best < 0:
-			best = r.node
-		case best == y.self || best == last:
-		case r.node == last || y.busy(r.node) < y.busy(best):
+		case y.rank[r.node] == 0:
+			return r.node
+		case best < 0 || r.node == last || best != last && y.rank[r.node] < y.rank[best]:
 			best = r.node
 		}
 	}
 	return best
 }
 
-// busy returns a node's load with one more shard, relative to its weight.
-func (y *layer) busy(node int) float64 {
-	return float64(y.load[node]+1) / float64(y.placement.Nodes[node].Weight)
-}
-
 func (y *layer) add(s series.Shard, node int, t stretch, merged, gaps bool) {
-	y.load[node]++
 	simple := !gaps && t.mint == y.mint && t.maxt == y.maxt
 	if simple && y.simple[node] > 0 {
 		y.parts[y.simple[node]-1].Shards.Add(s)
@@ -289,9 +350,8 @@ func (y *layer) add(s series.Shard, node int, t stretch, merged, gaps bool) {
 		if y.byPart[key] = i; simple {
 			y.simple[node] = i + 1
 		}
-		n := &y.placement.Nodes[node]
 		y.parts = append(y.parts, Part{
-			Node: Node{ID: n.ID, Name: n.Name, Zone: n.Zone}, Shards: &series.ShardSet{Bits: y.placement.Bits},
+			Node: y.node(node), Shards: &series.ShardSet{Bits: y.placement.Bits},
 			Mint: t.mint, Maxt: t.maxt, Merged: merged, Gaps: gaps,
 		})
 	}

@@ -57,6 +57,9 @@ type Part struct {
 	Merged bool
 	// Gaps says that the node is known to lack samples of the part.
 	Gaps bool
+	// Sources are set if the part is delegated: the node reads them, from itself and from other replicas, and returns a
+	// partial result for their merged series. Such a part is Merged, and has the times of the whole query.
+	Sources []Part
 }
 
 // Missing is some shards and times for which too few replicas can be read.

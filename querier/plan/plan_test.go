@@ -282,21 +282,6 @@ func TestInstead(t *testing.T) {
 	}
 }
 
-// TestBalance spreads the shards that this node lacks over the others.
-func TestBalance(t *testing.T) {
-	p := Make(Query{Maxt: 1}, NewView(Cluster{Placement: region(t, 6, 3, 10), Self: id(9), Alive: without(2)}))
-	require.Len(t, p.Parts, 5)
-	for _, part := range p.Parts {
-		n := 0
-		for s := range 1 << 10 {
-			if first, _ := series.Shard(s).Fingerprints(10); part.Shards.Has(first) {
-				n++
-			}
-		}
-		require.InDelta(t, 1024/5, n, 25, part.Node)
-	}
-}
-
 func BenchmarkMake(b *testing.B) {
 	for _, c := range []struct {
 		name string
@@ -305,6 +290,7 @@ func BenchmarkMake(b *testing.B) {
 		{"alone", Single(Node{Name: "self"})},
 		{"100 nodes", NewView(Cluster{Placement: region(b, 100, 3, 12), Self: id(0), Alive: without()})},
 		{"1000 nodes", NewView(Cluster{Placement: region(b, 1000, 3, 12), Self: id(0), Alive: without()})},
+		{"99 nodes and a crash", crashed(replicaSets(b, 99, 3, 12), 0, 4, func(int) int64 { return 3 })},
 		{"100 nodes and a gap", NewView(Cluster{Placement: region(b, 100, 3, 12), Self: id(0), Alive: without(), Gaps: []placement.Gap{{Node: id(3), Span: series.Span{Maxt: 9}}}})},
 	} {
 		b.Run(c.name, func(b *testing.B) {

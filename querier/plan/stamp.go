@@ -6,12 +6,23 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Stamp identifies what plans of the view look like: views with the same stamp read the same samples from the same
 // nodes.
 func (v View) Stamp() uint64 { return v.stamp }
+
+// OwnStamp identifies the shards and times for which this node has all samples: it changes with the placement and with
+// this node's gaps.
+func (v View) OwnStamp() uint64 { return v.own }
+
+func ownStampOf(epoch uint64, l *layout) uint64 {
+	sum := xxhash.Sum64(binary.LittleEndian.AppendUint64(nil, epoch))
+	if l.self >= 0 {
+		sum += hashGaps(l.gaps[l.self])
+	}
+	return sum
+}
 
 // stampOf returns a hash of everything that plans depend on. The epoch stands for the placement. The order of gaps does
 // not matter.
@@ -27,9 +38,16 @@ func stampOf(epoch uint64, l *layout) uint64 {
 	}
 	sum := xxhash.Sum64(b)
 	for _, gaps := range l.gaps {
-		for i := range gaps {
-			sum += xxhash.Sum64(appendGap(b[:0], &gaps[i]))
-		}
+		sum += hashGaps(gaps)
+	}
+	return sum
+}
+
+func hashGaps(gaps []placement.Gap) (sum uint64) {
+	var b []byte
+	for i := range gaps {
+		b = appendGap(b[:0], &gaps[i])
+		sum += xxhash.Sum64(b)
 	}
 	return sum
 }
@@ -43,10 +61,8 @@ func appendGap(dst []byte, g *placement.Gap) []byte {
 		return dst
 	}
 	dst = append(dst, g.Shards.Bits)
-	for s := range 1 << g.Shards.Bits {
-		if g.Shards.Contains(series.Shard(s)) {
-			dst = binary.AppendUvarint(dst, uint64(s))
-		}
+	for s := range g.Shards.All() {
+		dst = binary.AppendUvarint(dst, uint64(s))
 	}
 	return dst
 }

@@ -23,12 +23,20 @@ func (p Plan) String() string {
 		}
 		b.WriteString(more + "\n")
 	}
-	for _, part := range p.Ordered() {
-		more := ""
-		if part.Merged {
-			more = ", merged"
+	merged := func(part Part) string {
+		switch {
+		case len(part.Sources) > 0:
+			return ", merged there from"
+		case part.Merged:
+			return ", merged"
 		}
-		line(part.String(), part.Mint, part.Maxt, more)
+		return ""
+	}
+	for _, part := range p.Ordered() {
+		line(part.String(), part.Mint, part.Maxt, merged(part))
+		for _, s := range part.Sources {
+			line("  "+s.String(), s.Mint, s.Maxt, merged(s))
+		}
 	}
 	for _, m := range p.Missing {
 		line("missing: shards "+Shards(m.Shards), m.Mint, m.Maxt, ": "+m.Why)

@@ -15,6 +15,7 @@ type View struct {
 	// layout is nil if this is the only node.
 	layout *layout
 	stamp  uint64
+	own    uint64
 }
 
 // Single returns the view of a node without a cluster.
@@ -23,15 +24,19 @@ func Single(self Node) View { return View{Self: self} }
 // Alone reports whether this is the only node.
 func (v View) Alone() bool { return v.layout == nil }
 
+// Upgraded reports whether this is a cluster in which all nodes merge replicas for others, and report their gaps and
+// placement with their changes.
+func (v View) Upgraded() bool { return v.layout != nil && v.layout.placement.Forwarding }
+
 // Nodes returns the nodes that can be reached.
 func (v View) Nodes() []Node {
 	if v.layout == nil {
 		return []Node{v.Self}
 	}
 	var nodes []Node
-	for i, n := range v.layout.placement.Nodes {
-		if v.layout.alive[i] {
-			nodes = append(nodes, Node{ID: n.ID, Name: n.Name, Zone: n.Zone})
+	for i, alive := range v.layout.alive {
+		if alive {
+			nodes = append(nodes, v.layout.node(i))
 		}
 	}
 	return nodes
@@ -45,9 +50,9 @@ type Cluster struct {
 	// Alive says whether a node of the placement can be reached.
 	Alive func(placement.NodeID) bool
 	// Silent says whether a reachable node has sent no heartbeat for a moment; nil is none. It may be dead, which takes
-	// longer to find out. So it is read only for samples that the others lack. All others report a gap while they miss
-	// its heartbeats, since it may buffer samples for them: without this rule, the node that just died would be asked
-	// for everything.
+	// longer to find out. So it is read only for samples that the others lack. Its peers report a gap while they miss
+	// its heartbeats, since it may have hints for them: without this rule, the node that just died would be asked for
+	// all of its shards.
 	Silent func(placement.NodeID) bool
 	// Gaps are of any nodes, in any order.
 	Gaps []placement.Gap
@@ -58,7 +63,7 @@ type Cluster struct {
 // NewView returns the view of a node in a cluster.
 func NewView(c Cluster) View {
 	l := &layout{
-		placement: c.Placement, self: -1,
+		placement: c.Placement, self: -1, selfID: c.Self,
 		alive: make([]bool, len(c.Placement.Nodes)), silent: make([]bool, len(c.Placement.Nodes)),
 		gaps:  make([][]placement.Gap, len(c.Placement.Nodes)),
 		place: make(map[placement.NodeID]int, len(c.Placement.Nodes)),
@@ -73,7 +78,8 @@ func NewView(c Cluster) View {
 		}
 	}
 	if c.Last != nil && l.like(c.Last.layout) {
-		l.whole, l.parts, l.missing = c.Last.layout.whole, c.Last.layout.parts, c.Last.layout.missing
+		last := c.Last.layout
+		l.whole, l.rank, l.parts, l.missing = last.whole, last.rank, last.parts, last.missing
 	} else {
 		l.assign()
 	}
@@ -83,7 +89,7 @@ func NewView(c Cluster) View {
 			l.anyGap = l.anyGap.with(g.Mint, g.Maxt)
 		}
 	}
-	v.stamp = stampOf(v.Epoch, l)
+	v.stamp, v.own = stampOf(v.Epoch, l), ownStampOf(v.Epoch, l)
 	return v
 }
 
@@ -149,20 +155,27 @@ func (s span) overlaps(mint, maxt int64) bool { return s.some && s.mint <= maxt 
 type layout struct {
 	placement *placement.Placement
 	self      int // -1 if it is not in the placement
+	selfID    placement.NodeID
 	alive     []bool
 	silent    []bool
 	gaps      [][]placement.Gap
 	place     map[placement.NodeID]int
 	whole     [][]int32 // By shard: the nodes of its complete replicas.
+	rank      []int     // By node: its position in the order of preference.
 	anyGap    span
 	// parts and missing are the plan for times without gaps, which is nearly every query's.
 	parts   []Part
 	missing []Missing
 }
 
+func (l *layout) node(i int) Node {
+	n := &l.placement.Nodes[i]
+	return Node{ID: n.ID, Name: n.Name, Zone: n.Zone}
+}
+
 // like reports whether the other layout differs by gaps at most.
 func (l *layout) like(o *layout) bool {
-	return o != nil && o.placement == l.placement && o.self == l.self && slices.Equal(o.alive, l.alive) && slices.Equal(o.silent, l.silent)
+	return o != nil && o.placement == l.placement && o.selfID == l.selfID && slices.Equal(o.alive, l.alive) && slices.Equal(o.silent, l.silent)
 }
 
 // assign sets what depends on the placement and on the nodes that can be reached, but not on gaps.
@@ -174,6 +187,7 @@ func (l *layout) assign() {
 			l.whole[s] = append(l.whole[s], int32(l.place[r.Node]))
 		}
 	}
+	l.rank = l.rankNodes()
 	l.parts, l.missing = l.lay(math.MinInt64, math.MaxInt64, nil, nil)
 }
 

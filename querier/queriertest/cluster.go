@@ -1,7 +1,9 @@
 package queriertest
 
 import (
+	"context"
 	"errors"
+	"math"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -19,17 +21,22 @@ type Cluster struct {
 	Engines   []*querier.Engine
 	placement *placement.Placement
 	gaps      []placement.Gap
+	private   [][]placement.Gap // By node: gaps that are only in its view.
+	traffic   []Traffic
 	networks  []*Network
 	killed    []atomic.Bool
 	dead      []bool
 }
+
+// Traffic counts the calls that a node makes, and the bytes of the responses that it receives.
+type Traffic struct{ Calls, Bytes atomic.Int64 }
 
 const clusterBits = 4
 
 // NewCluster creates a node for each store. Each shard has the given number of replicas, and each store must have the
 // series of its replicas: see Holds. The engines have opts, except for the cluster.
 func NewCluster(tb testing.TB, stores []leaf.Store, replicas int, opts querier.Options) *Cluster {
-	p := &placement.Placement{Epoch: 1, Bits: clusterBits, Factor: replicas}
+	p := &placement.Placement{Epoch: 1, Bits: clusterBits, Factor: replicas, Forwarding: true}
 	for i := range stores {
 		p.Nodes = append(p.Nodes, NewNode(i))
 	}
@@ -54,6 +61,8 @@ func NewPlacedCluster(tb testing.TB, p *placement.Placement, stores []leaf.Store
 	c := &Cluster{
 		placement: p,
 		networks:  make([]*Network, len(stores)),
+		private:   make([][]placement.Gap, len(stores)),
+		traffic:   make([]Traffic, len(stores)),
 		killed:    make([]atomic.Bool, len(stores)),
 		dead:      make([]bool, len(stores)),
 	}
@@ -61,7 +70,10 @@ func NewPlacedCluster(tb testing.TB, p *placement.Placement, stores []leaf.Store
 		tb.Fatal(err)
 	}
 	for i, store := range stores {
-		opts.Cluster = querier.Cluster{Self: nodeID(i), View: func() plan.View { return c.view(i) }, Reach: c.reach}
+		opts.Cluster = querier.Cluster{
+			Self: nodeID(i), View: func() plan.View { return c.view(i) }, Placement: func() *placement.Placement { return p },
+			Reach: func(n plan.Node) (leaf.Node, error) { return c.reach(i, n) },
+		}
 		e, err := querier.New(store, opts)
 		if err != nil {
 			tb.Fatal(err)
@@ -80,19 +92,39 @@ func nodeID(i int) placement.NodeID { return placement.NodeID{15: byte(i + 1)} }
 // view returns a node's view. All nodes are alive in it except those of Bury.
 func (c *Cluster) view(of int) plan.View {
 	return plan.NewView(plan.Cluster{
-		Placement: c.placement, Self: nodeID(of), Alive: func(id placement.NodeID) bool { return !c.dead[place(id)] }, Gaps: c.gaps,
+		Placement: c.placement, Self: nodeID(of), Alive: func(id placement.NodeID) bool { return !c.dead[place(id)] },
+		Gaps: slices.Concat(c.gaps, c.private[of]),
 	})
 }
 
 var errKilled = errors.New("connection refused")
 
-func (c *Cluster) reach(n plan.Node) (leaf.Node, error) {
+func (c *Cluster) reach(from int, n plan.Node) (leaf.Node, error) {
 	i := place(n.ID)
 	if c.killed[i].Load() {
 		return nil, errKilled
 	}
-	return wire.NewRemote(c.networks[i].Open), nil
+	return wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
+		c.traffic[from].Calls.Add(1)
+		conn, err := c.networks[i].Open(ctx, method)
+		return countingConn{conn, &c.traffic[from].Bytes}, err
+	}), nil
 }
+
+type countingConn struct {
+	wire.ClientConn
+	bytes *atomic.Int64
+}
+
+// Recv receives a message of the response.
+func (c countingConn) Recv(dst []byte) ([]byte, error) {
+	msg, err := c.ClientConn.Recv(dst)
+	c.bytes.Add(int64(len(msg)))
+	return msg, err
+}
+
+// Traffic returns the counters of a node.
+func (c *Cluster) Traffic(node int) *Traffic { return &c.traffic[node] }
 
 // place returns the index of a node.
 func place(id placement.NodeID) int { return int(id[len(id)-1]) - 1 }
@@ -120,6 +152,29 @@ func (c *Cluster) Bury(node int) { c.dead[node] = true }
 // AddGap adds a gap of a node to the views of all nodes. No query may be running.
 func (c *Cluster) AddGap(node int, mint, maxt int64) {
 	c.gaps = append(c.gaps, placement.Gap{Node: nodeID(node), Span: series.Span{Mint: mint, Maxt: maxt}})
+}
+
+// AddPrivateGap adds a gap of a node to the view of only one node. No query may be running.
+func (c *Cluster) AddPrivateGap(viewer, node int, mint, maxt int64) {
+	c.private[viewer] = append(c.private[viewer], placement.Gap{Node: nodeID(node), Span: series.Span{Mint: mint, Maxt: maxt}})
+}
+
+// Crash kills and buries a node. Each of its peers gets an open gap in the shards that they share, from the time that
+// since returns for it. No query may be running.
+func (c *Cluster) Crash(node int, since func(peer int) int64) {
+	c.Kill(node)
+	c.Bury(node)
+	for peer := range c.Engines {
+		shared := &series.ShardSet{Bits: c.placement.Bits}
+		for i := range c.placement.Shards {
+			if s := series.Shard(i); c.placement.Holds(s, nodeID(node)) && c.placement.Holds(s, nodeID(peer)) {
+				shared.Add(s)
+			}
+		}
+		if peer != node && shared.Len() > 0 {
+			c.gaps = append(c.gaps, placement.Gap{Node: nodeID(peer), Shards: shared, Span: series.Span{Mint: since(peer), Maxt: math.MaxInt64}})
+		}
+	}
 }
 
 // AddLoss adds a time range in which a node has lost acknowledged samples. No query may be running.

@@ -38,7 +38,7 @@ func (s *Server) changes(ctx context.Context, body []byte, send *sender) (int, e
 		return 0, leaf.ErrUnchanging
 	}
 	var t told
-	if t.now, t.spans, err = node.Changes(ctx, req.since); err != nil {
+	if t.now, t.spans, err = node.Changes(leaf.At(ctx, req.by), req.since); err != nil {
 		return 0, err
 	}
 	return 1, sendList(send, []told{t}, tellings{})

@@ -34,6 +34,7 @@ type Handler func(ctx context.Context, c Conn) error
 const (
 	methodSelect    = "leaf.select"
 	methodPartial   = "leaf.partial"
+	methodMerge     = "leaf.merge"
 	methodNames     = "leaf.names"
 	methodValues    = "leaf.values"
 	methodExemplars = "leaf.exemplars"

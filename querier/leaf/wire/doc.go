@@ -17,6 +17,9 @@
 //
 // For a partial result, a node first computes everything within its own limits. Then it sends the groups in batches.
 //
+// A merge request is a request for a partial result that lists sources: replicas with shards and times. The node
+// selects their series, merges them and computes the result. It is sent only when all nodes support it.
+//
 // A node that can't answer sends a leaf.Failure: the kind of the error, which is passed on to the user, and whether
 // another replica may answer.
 //
@@ -32,8 +35,8 @@
 //	            2 request   version u8 (3) | uvarint epoch | gaps u8 | selector... as the method has it
 //	            3 batch     uvarint len(packed) or 0 | uvarint len(head) | head, packed by zstd or not | rows
 //	            4 end       uvarint number of items in all batches | uvarint of each figure: series read, samples
-//	                        and bytes of their chunks, µs in the queue, µs of work. A node of another version may
-//	                        leave some out, or have more
+//	                        and bytes of their chunks, µs in the queue, µs of work, and optionally the life and
+//	                        count of the node's stamp. A node of another version may leave some out, or have more
 //	            5 failure   kind u8 | flags u8: 1 ask another replica, 2 compute it yourself, 4 stale, 8 has a gap, 16 lost
 //	                                acknowledged samples in it
 //	                                | [uvarint epoch of the node's placement] if stale | [varint mint | varint maxt] of the gap | text
@@ -45,6 +48,7 @@
 //	select    = selector
 //	partial   = text expression | varint start | uvarint step | uvarint steps | uvarint lookback
 //	          | per step u8 | selector | uvarint n | matchers...   expression: see package eval; n more selectors
+//	merge     = uvarint n | (16 bytes node ID | gaps u8 | varint mint | varint maxt | shards)... | partial
 //	names     = selector
 //	values    = text name | selector
 //	exemplars = varint mint | varint maxt | flags u8: 2 shards | [shards] | uvarint sets | matchers...

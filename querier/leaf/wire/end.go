@@ -5,12 +5,16 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/querier/leaf"
+	"github.com/barograph-db/barograph/storage/changes"
 )
 
 func appendEnd(dst []byte, items int, r leaf.Reading) []byte {
 	dst = binary.AppendUvarint(dst, uint64(items))
 	for _, n := range []int64{r.Series, r.Samples, r.Bytes, r.Waited.Microseconds(), r.Worked.Microseconds()} {
 		dst = binary.AppendUvarint(dst, uint64(max(n, 0)))
+	}
+	if r.Stamp != (changes.Stamp{}) {
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Stamp.Life), r.Stamp.Count)
 	}
 	return dst
 }
@@ -32,6 +36,9 @@ func decodeEnd(body []byte, items int) (r leaf.Reading, err error) {
 	r = leaf.Reading{
 		Series: figures[0], Samples: figures[1], Bytes: figures[2], Whole: true,
 		Waited: time.Duration(figures[3]) * time.Microsecond, Worked: time.Duration(figures[4]) * time.Microsecond,
+	}
+	if len(d.Rest) > 0 {
+		r.Stamp = changes.Stamp{Life: d.Uvarint(), Count: d.Uvarint()}
 	}
 	return r, d.Err()
 }

@@ -69,6 +69,14 @@ func requests() map[string]*request {
 		methodCount: {
 			selector: series.Selector{Mint: 5, Maxt: 9, Shards: shards, Limit: 10}, sets: [][]Matcher{ms},
 		},
+		methodMerge: {
+			by: leaf.Planned{Epoch: 9, Sources: []leaf.Source{
+				{Node: [16]byte{1, 15: 2}, Shards: shards, Mint: -5, Maxt: 3},
+				{Node: [16]byte{15: 3}, Shards: shards, Mint: 4, Maxt: math.MaxInt64, Gaps: true},
+			}},
+			selector: series.Selector{Maxt: 9, Shards: shards}, sets: [][]Matcher{ms[:1]},
+			expr: []byte("expression"), grid: eval.Grid{Start: -5, Step: 15_000, Steps: 241}, lookback: 300_000,
+		},
 		methodPartial: {
 			selector: series.Selector{Maxt: 9, Shards: shards}, sets: [][]Matcher{ms[:1], nil, ms[1:]},
 			expr: []byte("expression"), grid: eval.Grid{Start: -5, Step: 15_000, Steps: 241}, lookback: 300_000, perStep: true,
@@ -157,9 +165,15 @@ func TestEnd(t *testing.T) {
 	got, err := decodeEnd(full, 300)
 	require.NoError(t, err)
 	require.Equal(t, someReading, got)
-	got, err = decodeEnd(append(full, 5, 0x80, 0x01), 300)
-	require.NoError(t, err)
-	require.Equal(t, someReading, got)
+	stamped := someReading
+	stamped.Stamp = changes.Stamp{Life: 1<<63 + 5, Count: 128}
+	longer := appendEnd(nil, 300, stamped)
+	require.Equal(t, full, longer[:len(full)], "older nodes ignore what follows the figures that they know")
+	for _, end := range [][]byte{longer, append(longer, 5, 0x80, 0x01)} {
+		got, err = decodeEnd(end, 300)
+		require.NoError(t, err)
+		require.Equal(t, stamped, got)
+	}
 	for n := 2; n < len(full); n++ {
 		if got, err = decodeEnd(full[:n], 300); err == nil { // The cut is after a number.
 			require.Zero(t, got)
@@ -171,6 +185,16 @@ func TestEnd(t *testing.T) {
 	require.ErrorContains(t, err, "cut short")
 	_, err = decodeEnd(append(full[:2:2], 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f), 300)
 	require.ErrorContains(t, err, "is too large")
+}
+
+func TestNumberOfSources(t *testing.T) {
+	r := requests()[methodMerge]
+	source := r.by.Sources[:1]
+	for n, valid := range map[int]bool{0: false, 1: true, leaf.MaxSources: true, leaf.MaxSources + 1: false} {
+		r.by.Sources = slices.Repeat(source, n)
+		_, err := decodeRequest(methodMerge, appendRequest(nil, methodMerge, r))
+		require.Equal(t, valid, err == nil, "%d sources: %v", n, err)
+	}
 }
 
 func FuzzEnd(f *testing.F) {

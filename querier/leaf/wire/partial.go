@@ -12,7 +12,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Partial has the node compute an aggregation over the series that match.
+// Partial has the node compute an aggregation over the series that match: its own, or those of the plan's sources.
 func (r *Remote) Partial(ctx context.Context, sel series.Selector, q leaf.Request) (*leaf.Partial, error) {
 	req := &request{
 		selector: sel,
@@ -21,7 +21,11 @@ func (r *Remote) Partial(ctx context.Context, sel series.Selector, q leaf.Reques
 	for _, s := range q.Expr.Selections(q.Params) {
 		req.sets = append(req.sets, toSend(s.Matchers))
 	}
-	a, err := r.ask(ctx, methodPartial, req, sel.Take)
+	method := methodPartial
+	if len(leaf.PlannedOf(ctx).Sources) > 0 {
+		method = methodMerge
+	}
+	a, err := r.ask(ctx, method, req, sel.Take)
 	if err != nil {
 		return nil, err
 	}

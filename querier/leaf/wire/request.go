@@ -46,16 +46,15 @@ const (
 const flagGaps = 1
 
 func appendRequest(dst []byte, method string, r *request) []byte {
-	planned := byte(0)
-	if r.by.Gaps {
-		planned = flagGaps
-	}
-	dst = append(binary.AppendUvarint(append(dst, version), r.by.Epoch), planned)
+	dst = appendGaps(binary.AppendUvarint(append(dst, version), r.by.Epoch), r.by.Gaps)
 	switch method {
 	case methodSelect, methodNames, methodCardinality, methodCount:
 		return appendSelector(dst, r)
 	case methodValues:
 		return appendSelector(fields.AppendText(dst, r.name), r)
+	case methodMerge:
+		dst = appendSources(dst, r.by.Sources)
+		fallthrough
 	case methodPartial:
 		dst = fields.AppendText(dst, r.expr)
 		dst = binary.AppendVarint(dst, r.grid.Start)
@@ -87,6 +86,22 @@ func appendRequest(dst []byte, method string, r *request) []byte {
 		for _, set := range r.sets {
 			dst = appendMatchers(dst, set)
 		}
+	}
+	return dst
+}
+
+func appendGaps(dst []byte, gaps bool) []byte {
+	if gaps {
+		return append(dst, flagGaps)
+	}
+	return append(dst, 0)
+}
+
+func appendSources(dst []byte, sources []leaf.Source) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(sources)))
+	for _, s := range sources {
+		dst = appendGaps(append(dst, s.Node[:]...), s.Gaps)
+		dst = appendShards(binary.AppendVarint(binary.AppendVarint(dst, s.Mint), s.Maxt), s.Shards)
 	}
 	return dst
 }
@@ -145,18 +160,16 @@ func decodeRequest(method string, b []byte) (*request, error) {
 	if v := d.Byte(); d.Err() == nil && v != version {
 		return nil, malformed("request has version %d, this node supports %d", v, version)
 	}
-	r := &request{by: leaf.Planned{Epoch: d.Uvarint()}}
-	planned := d.Byte()
-	if planned > flagGaps {
-		d.Failf("plan has flags %d", planned)
-	}
-	r.by.Gaps = planned == flagGaps
+	r := &request{by: leaf.Planned{Epoch: d.Uvarint(), Gaps: d.gaps()}}
 	switch method {
 	case methodSelect, methodNames, methodCardinality, methodCount:
 		d.selector(r)
 	case methodValues:
 		r.name = string(d.Text())
 		d.selector(r)
+	case methodMerge:
+		r.by.Sources = d.sources()
+		fallthrough
 	case methodPartial:
 		r.expr = d.Text()
 		d.grid(r)
@@ -180,6 +193,29 @@ func decodeRequest(method string, b []byte) (*request, error) {
 		}
 	}
 	return r, d.End()
+}
+
+func (d *decoder) gaps() bool {
+	flags := d.Byte()
+	if flags > flagGaps {
+		d.Failf("plan has flags %d", flags)
+	}
+	return flags == flagGaps
+}
+
+func (d *decoder) sources() []leaf.Source {
+	n := d.Uvarint()
+	if n == 0 || n > leaf.MaxSources {
+		d.Failf("%d sources, expected 1 to %d", n, leaf.MaxSources)
+		return nil
+	}
+	sources := make([]leaf.Source, n)
+	for i := range sources {
+		s := &sources[i]
+		copy(s.Node[:], d.Bytes(uint64(len(s.Node))))
+		s.Gaps, s.Mint, s.Maxt, s.Shards = d.gaps(), d.Varint(), d.Varint(), d.shards()
+	}
+	return sources
 }
 
 func (d *decoder) grid(r *request) {

@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/querier/eval"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/storage/cardinality"
+	"github.com/barograph-db/barograph/storage/changes"
 )
 
 // Limits are a node's limits for requests of other nodes.
@@ -38,8 +39,12 @@ type Admission struct {
 
 // ServerOptions of a Server; Node and Limits are needed.
 type ServerOptions struct {
-	Node       leaf.Node
-	Limits     Limits
+	Node   leaf.Node
+	Limits Limits
+	// MergeLimits apply to requests with sources (see leaf.Planned), which Node.Partial must then support. They need
+	// their own queue, since they wait for other nodes' Limits. If nil, the server has no handler for such requests.
+	MergeLimits Limits
+
 	Registerer prometheus.Registerer // May be nil.
 }
 
@@ -60,6 +65,7 @@ func (s *Server) Handlers() map[string]Handler {
 	for method, do := range map[string]do{
 		methodSelect:    (*call).selects,
 		methodPartial:   (*call).partial,
+		methodMerge:     (*call).partial,
 		methodNames:     (*call).names,
 		methodValues:    (*call).values,
 		methodExemplars: (*call).exemplars,
@@ -70,6 +76,9 @@ func (s *Server) Handlers() map[string]Handler {
 		methodCount:       (*call).cardinality,
 	} {
 		all[method] = func(ctx context.Context, c Conn) error { return s.serve(ctx, c, method, do) }
+	}
+	if s.opts.MergeLimits == nil {
+		delete(all, methodMerge)
 	}
 	return all
 }
@@ -99,10 +108,14 @@ func (s *Server) serve(ctx context.Context, c Conn, method string, do do) error 
 	out := &counted{Conn: c, bytes: s.metrics.sent}
 	send := &sender{conn: out}
 	var read leaf.Reading
+	var stamp changes.Stamp
 	ctx = leaf.Observe(ctx, func(r leaf.Reading) { read = r })
-	items, waited, err := s.answer(ctx, method, body, do, send)
+	items, waited, err := s.answer(ctx, method, body, func(c *call, ctx context.Context) (int, error) {
+		stamp = c.stamp(ctx, method)
+		return do(c, ctx)
+	}, send)
 	s.metrics.observe(method, err, begin)
-	read.Waited = waited
+	read.Waited, read.Stamp = waited, stamp
 	read.Worked += time.Since(begin) - waited - out.took
 	switch {
 	case send.broken != nil:
@@ -111,6 +124,20 @@ func (s *Server) serve(ctx context.Context, c Conn, method string, do do) error 
 		return send.send(kindFailure, appendFailure(nil, s.failure(err)))
 	}
 	return send.send(kindEnd, appendEnd(nil, items, read))
+}
+
+// stamp returns the node's stamp for a query that reads samples, so that caching its result needs no further request. It
+// returns zero for other requests.
+func (c *call) stamp(ctx context.Context, method string) changes.Stamp {
+	node, ok := c.node.(leaf.Changer)
+	if !ok || c.by.Epoch == 0 || method != methodSelect && method != methodPartial && method != methodMerge {
+		return changes.Stamp{}
+	}
+	now, _, err := node.Changes(ctx, changes.Stamp{})
+	if err != nil {
+		return changes.Stamp{}
+	}
+	return now
 }
 
 // failure converts an error for the other node.
@@ -126,6 +153,9 @@ func (s *Server) failure(err error) leaf.Failure {
 // requestFactor is about how much memory a byte of a request takes once it is decoded and compiled.
 const requestFactor = 16
 
+// sourceBytes is about the memory of a decoded source, nearly all of which is its set of shards.
+const sourceBytes = 8 << 10
+
 // answer waits in the queue, and sends the answer without its end.
 func (s *Server) answer(ctx context.Context, method string, body []byte, do do, send *sender) (items int, waited time.Duration, err error) {
 	if err := ctx.Err(); err != nil {
@@ -136,7 +166,11 @@ func (s *Server) answer(ctx context.Context, method string, body []byte, do do, 
 		return items, 0, err
 	}
 	begin := time.Now()
-	ctx, admission, err := s.opts.Limits.Admit(ctx)
+	limits := s.opts.Limits
+	if method == methodMerge {
+		limits = s.opts.MergeLimits
+	}
+	ctx, admission, err := limits.Admit(ctx)
 	if waited = time.Since(begin); err != nil {
 		return 0, waited, err
 	}
@@ -158,6 +192,9 @@ func (s *Server) admitted(method string, body []byte, send *sender, admission *A
 	}
 	req, err := decodeRequest(method, body)
 	if err != nil {
+		return nil, err
+	}
+	if err := admission.Take(sourceBytes * int64(len(req.by.Sources))); err != nil {
 		return nil, err
 	}
 	c := &call{request: req, sender: send, Admission: admission, node: s.opts.Node}

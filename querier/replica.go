@@ -1,0 +1,121 @@
+package querier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/barograph-db/barograph/querier/leaf"
+	"github.com/barograph-db/barograph/querier/merge"
+	"github.com/barograph-db/barograph/querier/plan"
+	"github.com/barograph-db/barograph/storage/changes"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// replica is this node as a member of a cluster. It adds to the node's own storage what depends on the other nodes.
+type replica struct {
+	leaf.Node
+	engine *Engine
+}
+
+// Changes returns the changes of the node's samples. For a query, which has an epoch, everything also counts as changed
+// once the node's gaps or its placement have changed: other replicas may then have samples that this one lacks, and the
+// result cache does not ask them.
+func (r replica) Changes(ctx context.Context, since changes.Stamp) (changes.Stamp, []series.Span, error) {
+	store, ok := r.Node.(leaf.Changer)
+	if !ok {
+		return changes.Stamp{}, nil, leaf.ErrUnchanging
+	}
+	own := uint64(0)
+	if leaf.PlannedOf(ctx).Epoch > 0 {
+		own = r.engine.view().OwnStamp()
+	}
+	since.Life ^= own
+	now, changed, err := store.Changes(ctx, since)
+	now.Life ^= own
+	return now, changed, err
+}
+
+// Partial evaluates an expression over the node's own series, or over the merged series of the plan's sources.
+//
+// It reads exactly these sources and does not plan for itself, since the node that asks may know of gaps that this one
+// does not. Each source rejects a stale plan as usual. If one fails, the request fails, and the node that asks reads
+// the series itself.
+func (r replica) Partial(ctx context.Context, sel series.Selector, req leaf.Request) (*leaf.Partial, error) {
+	by := leaf.PlannedOf(ctx)
+	if len(by.Sources) == 0 {
+		return r.Node.Partial(ctx, sel, req)
+	}
+	var mu sync.Mutex
+	var read leaf.Reading
+	reading := leaf.Observe(ctx, func(source leaf.Reading) {
+		mu.Lock()
+		defer mu.Unlock()
+		read.Join(source)
+	})
+	part, err := leaf.Over(reading, func(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
+		return r.selectSources(ctx, by, sel)
+	}, sel, req)
+	if err != nil {
+		var reported *leaf.Failure
+		if ctx.Err() == nil && KindOf(err) == Timeout && !errors.As(err, &reported) {
+			err = &Error{Kind: Unavailable, Err: err} // A connection has timed out, not the query.
+		}
+		return nil, err
+	}
+	if see := leaf.ObserverOf(ctx); see != nil {
+		read.Worked = part.Overlap
+		see(read)
+	}
+	return part, nil
+}
+
+// selectSources returns the merged series of all sources, within the times of the selector.
+func (r replica) selectSources(ctx context.Context, by leaf.Planned, sel series.Selector) (chunk.SeriesSet, error) {
+	sel.Days = false // Other nodes don't send windows of a day, and these can't be merged with shorter ones.
+	ctx, cancel := context.WithCancelCause(ctx)
+	sets := make([]chunk.SeriesSet, len(by.Sources))
+	var all sync.WaitGroup
+	for i, s := range by.Sources {
+		sel := sel
+		sel.Shards, sel.Mint, sel.Maxt = s.Shards, max(s.Mint, sel.Mint), min(s.Maxt, sel.Maxt)
+		if sel.Mint > sel.Maxt {
+			continue
+		}
+		all.Go(func() {
+			node, err := r.engine.reach(plan.Node{ID: s.Node})
+			if err == nil {
+				sets[i], err = node.Select(leaf.At(ctx, leaf.Planned{Epoch: by.Epoch, Gaps: s.Gaps}), sel)
+			}
+			if err != nil {
+				cancel(fmt.Errorf("read replica %s: %w", s.Node, err))
+			}
+		})
+	}
+	all.Wait()
+	var opened []chunk.SeriesSet
+	for _, set := range sets {
+		if set != nil {
+			opened = append(opened, set)
+		}
+	}
+	set := cancelingSet{SeriesSet: merge.Sets(opened), cancel: cancel}
+	if err := context.Cause(ctx); err != nil {
+		return nil, errors.Join(err, set.Close())
+	}
+	return set, nil
+}
+
+// cancelingSet cancels its context when it is closed.
+type cancelingSet struct {
+	chunk.SeriesSet
+	cancel context.CancelCauseFunc
+}
+
+// Close ends the life of all series.
+func (s cancelingSet) Close() error {
+	defer s.cancel(nil)
+	return s.SeriesSet.Close()
+}
