@@ -17,6 +17,7 @@ TAGS     ?=
 FUZZTIME ?= 30s
 DIFFTIME ?= 1h
 SIMTIME  ?= 1h
+SIM      ?= TestSimulation
 COUNT    ?= 10
 
 # Modules of their own: tests that need programs' libraries which no node links.
@@ -143,10 +144,10 @@ differential: go ## compare new random queries with promql, in each way for DIFF
 
 sim: go ## simulate a cluster under the faults of SEED, and print its history
 	@test -n "$(SEED)" || { echo 'say which: make sim SEED=1' >&2; exit 1; }
-	$(GO) test -race -tags invariants -count=1 -run '^TestSimulation$$' -v ./cmd/barograph/node/ -sim.seed=$(SEED)
+	$(GO) test -race -tags invariants -count=1 -run '^$(SIM)$$' -v ./cmd/barograph/node/ -sim.seed=$(SEED)
 
 sim-long: go ## simulate clusters under faults of new seeds, of each kind for SIMTIME (1h)
-	$(GO) test -race -tags invariants -timeout 0 -run '^Test(Simulat(ion|edCopy)|FaultsInTwoZones)$$' -v ./cmd/barograph/node/ -sim.time=$(SIMTIME)
+	$(GO) test -race -tags invariants -timeout 0 -run '^Test(Simulat(ion|edCopy)|FaultsInTwoZones|LargeCluster)$$' -v ./cmd/barograph/node/ -sim.time=$(SIMTIME)
 
 failover: go ## kill the process that evaluates rules every 20 s for 5 minutes
 	$(GO) test -race -tags invariants -count=1 -timeout 20m -run '^TestRulesOutliveProcesses$$' -v ./cmd/barograph/e2e/ -failover.kills=15 -failover.every=20s

@@ -91,7 +91,7 @@ func New(opts Options) (*Cluster, error) {
 	if c.pool, err = gossip.New(gossip.Options{
 		Cluster: opts.Name, Node: opts.Node.ID, Name: opts.Node.Name, Zone: opts.Node.Zone, Region: opts.Region,
 		Software: opts.Software, Weight: opts.Node.Weight,
-		Protocol: rpc.Spoken.Highest, LowestProtocol: rpc.Spoken.Lowest,
+		Protocol: opts.Protocol, LowestProtocol: rpc.Spoken.Lowest,
 		RPCAddr: net.JoinHostPort(opts.AdvertiseHost, strconv.Itoa(port)),
 		Listen:  opts.GossipAddress, Advertise: opts.AdvertiseHost, Join: opts.Join, Keys: keys,
 		Now: opts.Now, Network: opts.Network, Logger: opts.Logger, Registerer: opts.Registerer,

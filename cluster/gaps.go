@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // ToldGap is a gap that a node has published.
@@ -18,10 +20,15 @@ type ToldGap struct {
 const (
 	gapsFact    = "gaps"
 	gapsVersion = 2
-	// maxGaps is how many gaps a node may publish. Each has up to 37 bytes, and gossip allows 64 KiB.
+	// shardsVersion has gaps of some shards. These exist only once all nodes can read them.
+	shardsVersion = 3
+	// maxGaps is how many gaps a node may publish. Each has up to 37 bytes, only one has a set of shards, and gossip allows 64 KiB.
 	maxGaps = 1500
-	// gapForgot is a flag.
+	// The flags of a gap.
 	gapForgot = 1 << 0
+	gapShards = 1 << 1
+
+	silentFact = "silent"
 )
 
 // PublishGaps publishes which nodes lack samples that this node has acknowledged. It replaces the gaps that were
@@ -61,16 +68,30 @@ func (c *Cluster) Gaps() []ToldGap {
 }
 
 func appendGaps(b []byte, gaps []placement.Gap) []byte {
-	b = append(b, gapsVersion)
+	version := byte(gapsVersion)
+	if slices.ContainsFunc(gaps, func(g placement.Gap) bool { return g.Shards != nil }) {
+		version = shardsVersion
+	}
+	b = append(b, version)
 	for _, g := range gaps {
 		b = append(b, g.Node[:]...)
 		flags := byte(0)
 		if g.Kind == placement.LostAcknowledged {
 			flags = gapForgot
 		}
+		if g.Shards != nil {
+			flags |= gapShards
+		}
 		b = append(b, flags)
 		b = binary.AppendVarint(b, g.Mint)
 		b = binary.AppendUvarint(b, uint64(g.Maxt)-uint64(g.Mint))
+		if g.Shards != nil {
+			bitmap := make([]byte, (1<<g.Shards.Bits+7)/8)
+			for s := range g.Shards.All() {
+				bitmap[s/8] |= 1 << (s % 8)
+			}
+			b = append(append(b, g.Shards.Bits), bitmap...)
+		}
 	}
 	return b
 }
@@ -78,17 +99,22 @@ func appendGaps(b []byte, gaps []placement.Gap) []byte {
 var errGaps = errors.New("decode gaps: malformed")
 
 func decodeGaps(b []byte) ([]placement.Gap, error) {
-	if len(b) == 0 || b[0] != gapsVersion {
+	if len(b) == 0 || b[0] != gapsVersion && b[0] != shardsVersion {
 		return nil, errGaps
+	}
+	known := byte(gapForgot)
+	if b[0] == shardsVersion {
+		known |= gapShards
 	}
 	var gaps []placement.Gap
 	for b = b[1:]; len(b) > 0; {
 		var g placement.Gap
-		if len(b) <= len(g.Node) || len(gaps) == maxGaps || b[len(g.Node)] > gapForgot {
+		if len(b) <= len(g.Node) || len(gaps) == maxGaps || b[len(g.Node)]&^known != 0 {
 			return nil, errGaps
 		}
 		b = b[copy(g.Node[:], b):]
-		if b[0] == gapForgot {
+		flags := b[0]
+		if flags&gapForgot != 0 {
 			g.Kind = placement.LostAcknowledged
 		}
 		b = b[1:]
@@ -101,7 +127,47 @@ func decodeGaps(b []byte) ([]placement.Gap, error) {
 			return nil, errGaps
 		}
 		g.Mint, g.Maxt = from, int64(uint64(from)+width)
-		gaps, b = append(gaps, g), b[n+m:]
+		if b = b[n+m:]; flags&gapShards != 0 {
+			if g.Shards, b = decodeShards(b); g.Shards == nil {
+				return nil, errGaps
+			}
+		}
+		gaps = append(gaps, g)
 	}
 	return gaps, nil
+}
+
+// decodeShards decodes the set of shards at the start of b. It returns nil if the set is malformed.
+func decodeShards(b []byte) (_ *series.ShardSet, rest []byte) {
+	if len(b) == 0 || b[0] > placement.MaxBits || len(b[1:]) < (1<<b[0]+7)/8 {
+		return nil, nil
+	}
+	set, shards := &series.ShardSet{Bits: b[0]}, 1<<b[0]
+	for s := range shards {
+		if b[1+s/8]>>(s%8)&1 == 1 {
+			set.Add(series.Shard(s))
+		}
+	}
+	return set, b[1+(shards+7)/8:]
+}
+
+// PublishSilent publishes the peers whose heartbeats this node is missing.
+func (c *Cluster) PublishSilent(peers []placement.NodeID) error {
+	const maxSilent = 256
+	var value []byte
+	for _, id := range peers[:min(len(peers), maxSilent)] {
+		value = append(value, id[:]...)
+	}
+	return c.pool.Publish(silentFact, value)
+}
+
+// Silent returns what each node has published with PublishSilent.
+func (c *Cluster) Silent() map[placement.NodeID][]placement.NodeID {
+	reports := map[placement.NodeID][]placement.NodeID{}
+	for _, f := range c.pool.Facts(silentFact) {
+		for b := f.Value; len(b) >= len(f.Node); b = b[len(f.Node):] {
+			reports[f.Node] = append(reports[f.Node], placement.NodeID(b))
+		}
+	}
+	return reports
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/cluster/trust"
 )
 
@@ -27,6 +28,9 @@ type Options struct {
 	Region string
 	// Software is this program's version. Other nodes show it.
 	Software string
+	// Protocol is the highest protocol version that the node announces; by default that of this program. With a lower one the
+	// cluster behaves as during a rolling upgrade.
+	Protocol uint8
 
 	// Join has gossip addresses of some members: HOST:PORT or dns+NAME[:PORT]. Without it, and without BootstrapExpect,
 	// the node creates its own cluster.
@@ -91,6 +95,9 @@ func (o *Options) EnsureDefaults() {
 	set(&o.Region, "default")
 	set(&o.GossipAddress, ":11015")
 	set(&o.RPCAddress, ":11014")
+	if o.Protocol == 0 {
+		o.Protocol = rpc.Spoken.Highest
+	}
 	if o.Node.Weight == 0 {
 		o.Node.Weight = 1
 	}

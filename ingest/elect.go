@@ -109,7 +109,7 @@ func (s *scratch) admit(b *Batch, i int, v *ballot) bool {
 	before := run.counts()
 	if v.Refused != nil {
 		b.Runs[i].Refused = true
-		s.result.Rejections.Add(v.Refused.Reason, before, func() string { return v.Refused.particulars() + ": " + describeRun(b, i) })
+		s.result.Rejections.Add(v.Refused.Reason, before, func() string { return v.Refused.Particulars() + ": " + describeRun(b, i) })
 		run.drop()
 		return false
 	}

@@ -178,14 +178,14 @@ func Errorf(r Reason, format string, args ...any) *Error {
 // Error returns the ID, the message and the details.
 func (e *Error) Error() string {
 	s := e.Reason.ID() + ": " + e.Reason.Message()
-	if p := e.particulars(); p != "" {
+	if p := e.Particulars(); p != "" {
 		s += ": " + p
 	}
 	return s
 }
 
-// particulars returns the detail and the cause.
-func (e *Error) particulars() string {
+// Particulars returns the detail and the cause.
+func (e *Error) Particulars() string {
 	switch {
 	case e.Err == nil:
 		return e.Detail

@@ -3,7 +3,9 @@ package ingest
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
@@ -30,9 +32,7 @@ func (m *misses) reset() {
 }
 
 // place returns the index in sets of the label set at the end of m.text, beginning at from. It adds new sets.
-func (m *misses) place(from int) int {
-	set := series.Labels(m.text[from:len(m.text):len(m.text)])
-	fp := set.Fingerprint()
+func (m *misses) place(from int, set series.Labels, fp series.Fingerprint) int {
 	at, ok := m.index[fp]
 	for ; ok && at < len(m.sets); at++ { // One iteration, unless fingerprints collide.
 		if bytes.Equal(m.sets[at], set) {
@@ -100,7 +100,7 @@ func (w *Writer) hold(b *Batch, s *scratch, age uint32) {
 	}
 }
 
-// read checks the labels of run i and adds it to the misses.
+// read checks the labels of run i, and adds it to the misses or to the runs to forward.
 func (w *Writer) read(ctx context.Context, b *Batch, s *scratch, i int, lim LabelLimits) {
 	run, m := &b.Runs[i], &s.miss
 	if run.empty() && run.Reason == 0 { // Metadata alone creates no series.
@@ -121,27 +121,39 @@ func (w *Writer) read(ctx context.Context, b *Batch, s *scratch, i int, lim Labe
 		})
 		return
 	}
-	if len(s.origins) > 0 && s.origins[i] != 0 {
-		if v := s.votes.of(ctx, w.opts.Elector, s.origins[i]); v.Known && !s.admit(b, i, v) {
-			m.held = append(m.held, uint32(i))
-			return
-		}
-	}
 	from := len(m.text)
 	for _, p := range m.pairs { // They are sorted and have no duplicates: see checkLabels.
 		if len(p.Value) > 0 {
 			m.text = series.AppendPair(m.text, p.Name, p.Value)
 		}
 	}
-	m.runs = append(m.runs, uint32(i))
-	m.set = append(m.set, m.place(from))
+	set := series.Labels(m.text[from:len(m.text):len(m.text)])
+	fp := set.Fingerprint()
+	remote := s.isRemote != nil && s.isRemote(fp)
+	switch {
+	case len(s.origins) > 0 && s.origins[i] != 0 && !w.admits(ctx, b, s, i):
+		if m.text = m.text[:from]; !remote { // Series of other nodes are never cached.
+			m.held = append(m.held, uint32(i))
+		}
+	case remote:
+		s.remote.Runs = append(s.remote.Runs, RemoteRun{Run: uint32(i), Labels: set, Fingerprint: fp})
+	default:
+		m.runs = append(m.runs, uint32(i))
+		m.set = append(m.set, m.place(from, set, fp))
+	}
+}
+
+// admits applies the verdict for the origin of run i, and reports whether the run has samples left.
+func (w *Writer) admits(ctx context.Context, b *Batch, s *scratch, i int) bool {
+	v := s.votes.of(ctx, w.opts.Elector, s.origins[i])
+	return !v.Known || s.admit(b, i, v)
 }
 
 // readLabels gets the labels of run i from the decoder, and its origin from them.
 func (w *Writer) readLabels(b *Batch, s *scratch, i int, lim LabelLimits) (why Reason, detail string) {
 	m := &s.miss
 	var err error
-	if m.pairs, err = b.Source.AppendPairs(m.pairs[:0], i); err == nil && w.opts.Elector != nil {
+	if m.pairs, err = b.Source.AppendPairs(m.pairs[:0], i); err == nil && len(s.origins) > 0 {
 		m.pairs, s.origins[i], err = w.opts.Elector.Origin(m.pairs)
 	}
 	if err != nil {
@@ -211,14 +223,17 @@ var storeReasons = [...]Reason{
 	frame.BadSample: BadHistogram,
 }
 
-// send appends the frame once and counts the result. It returns the runs whose series the storage has removed; their samples
-// are not counted.
+// send appends the frame once and counts the result. It returns the runs that must be looked up again, because the storage has
+// removed their series or their shard may have moved. Their samples are not counted.
 func (w *Writer) send(ctx context.Context, b *Batch, s *scratch) (lost map[int]bool, err error) {
 	f := &s.frame
 	if f.Samples()+len(f.Exemplars)+len(f.Metadata) == 0 {
 		return nil, nil
 	}
 	rejected, err := w.append(ctx, f)
+	if s.moved = errors.Is(err, ErrNotCoordinator); s.moved {
+		return w.withdraw(s), nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -293,29 +308,38 @@ func (s *scratch) count(b *Batch, lost map[int]bool) {
 	}
 }
 
-// again looks up the lost runs again and writes them once more.
-func (w *Writer) again(ctx context.Context, b *Batch, s *scratch, lost map[int]bool, age uint32) error {
-	w.metrics.unknown.Add(float64(len(lost)))
+// again looks up the lost runs again and writes them once more. If shards move meanwhile, it makes up to that many attempts.
+func (w *Writer) again(ctx context.Context, b *Batch, s *scratch, lost map[int]bool, age uint32, attempts int) error {
 	which := make([]uint32, 0, len(lost))
 	for i := range lost {
 		which = append(which, uint32(i))
 	}
+	slices.Sort(which) // Several runs may belong to one series.
 	w.cache.forget(s.refs, b.Runs, which)
 	rest := s.kept(b, which)
-	sofar := s.result
-	s.begin(len(rest.Runs), w.opts.Elector != nil)
-	s.result, s.within = sofar, true
+	if s.moved {
+		rest.Metadata = slices.Clone(s.metadata)
+	} else {
+		w.metrics.unknown.Add(float64(len(lost)))
+	}
+	w.begin(&rest, s)
+	s.within = true
 	clear(s.refs)
 	if err := w.resolve(ctx, &rest, s, age); err != nil {
 		return err
 	}
-	w.fill(&rest, s)
-	still, err := w.send(ctx, &rest, s)
+	still, err := w.deliver(ctx, &rest, s)
+	switch {
+	case err != nil:
+	case s.moved && attempts > 1:
+		err = w.again(ctx, &rest, s, still, age, attempts-1)
+	case s.moved:
+		err = Errorf(StoreUnavailable, "the placement of shards changes too often")
+	case len(still) > 0:
+		err = Errorf(StoreUnavailable, "a series was removed twice while its samples were written")
+	}
 	for k, i := range which {
 		b.Runs[i].Refused = b.Runs[i].Refused || rest.Runs[k].Refused
-	}
-	if err == nil && len(still) > 0 {
-		return &Error{Reason: StoreUnavailable, Detail: "a series was removed twice while its samples were written"}
 	}
 	return err
 }

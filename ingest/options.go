@@ -25,6 +25,8 @@ type Options struct {
 	StartTimestampZero bool
 	// Elector chooses between senders of the same series; nil accepts all of them.
 	Elector Elector
+	// Forwarder writes the series that other nodes coordinate; nil if the Store takes all series.
+	Forwarder Forwarder
 	// Guard limits labels and new series; nil accepts all.
 	Guard Guard
 	// Registerer takes the metrics; may be nil.

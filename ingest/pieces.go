@@ -52,17 +52,17 @@ func pieces(f *frame.Frame) iter.Seq2[int, *frame.Frame] {
 				return
 			}
 		}
-		for from, to := range stretches(f.Histograms, histogramBytes) {
+		for from, to := range stretches(f.Histograms, HistogramBytes) {
 			if !yield(len(f.Refs)+from, &frame.Frame{Histograms: f.Histograms[from:to]}) {
 				return
 			}
 		}
-		for from, to := range stretches(f.Exemplars, exemplarBytes) {
+		for from, to := range stretches(f.Exemplars, ExemplarBytes) {
 			if !yield(f.Samples()+from, &frame.Frame{Exemplars: f.Exemplars[from:to]}) {
 				return
 			}
 		}
-		for from, to := range stretches(f.Metadata, metadataBytes) {
+		for from, to := range stretches(f.Metadata, MetadataBytes) {
 			if !yield(0, &frame.Frame{Metadata: f.Metadata[from:to]}) {
 				return
 			}
@@ -93,18 +93,19 @@ func stretches[T any](list []T, size func(*T) int) iter.Seq2[int, int] {
 // restBytes returns an upper limit for the encoded size of f without float samples.
 func restBytes(f *frame.Frame) (n int) {
 	for i := range f.Histograms {
-		n += histogramBytes(&f.Histograms[i])
+		n += HistogramBytes(&f.Histograms[i])
 	}
 	for i := range f.Exemplars {
-		n += exemplarBytes(&f.Exemplars[i])
+		n += ExemplarBytes(&f.Exemplars[i])
 	}
 	for i := range f.Metadata {
-		n += metadataBytes(&f.Metadata[i])
+		n += MetadataBytes(&f.Metadata[i])
 	}
 	return n
 }
 
-func histogramBytes(h *frame.Histogram) int {
+// HistogramBytes returns an upper limit for the encoded size of a histogram.
+func HistogramBytes(h *frame.Histogram) int {
 	count := func(positive, negative []histogram.Span, numbers ...int) int {
 		n := 2 * (len(positive) + len(negative))
 		for _, more := range numbers {
@@ -118,9 +119,11 @@ func histogramBytes(h *frame.Histogram) int {
 	return count(h.FH.PositiveSpans, h.FH.NegativeSpans, len(h.FH.PositiveBuckets), len(h.FH.NegativeBuckets), len(h.FH.CustomValues))
 }
 
-func exemplarBytes(e *frame.Exemplar) int { return 40 + len(e.Labels) }
+// ExemplarBytes returns an upper limit for the encoded size of an exemplar.
+func ExemplarBytes(e *frame.Exemplar) int { return 40 + len(e.Labels) }
 
-func metadataBytes(m *frame.Metadata) int {
+// MetadataBytes returns an upper limit for the encoded size of a metadata entry.
+func MetadataBytes(m *frame.Metadata) int {
 	return 40 + len(m.Metric) + len(m.Type) + len(m.Help) + len(m.Unit)
 }
 

@@ -37,3 +37,12 @@ func (s *starts) advance(ref series.Ref, start int64) bool {
 	s.mu.newest[ref] = start
 	return true
 }
+
+// forget forgets the start timestamps of some series, because their zeros were not written after all.
+func (s *starts) forget(refs []series.Ref) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, ref := range refs {
+		delete(s.mu.newest, ref)
+	}
+}

@@ -70,9 +70,10 @@ type scratch struct {
 	frame   frame.Frame
 	own     columns
 	miss    misses
-	result  Result
-	bounds  bounds
-	within  bool // all timestamps of float samples are valid
+	forwarding
+	result Result
+	bounds bounds
+	within bool // all timestamps of float samples are valid
 }
 
 // columns has the float samples of a frame that can't refer to those of the batch, and the origin of each element of the
@@ -166,10 +167,20 @@ func (w *Writer) judge(ctx context.Context, b *Batch, s *scratch, now time.Time)
 
 // Append implements Appender.
 func (w *Writer) Append(ctx context.Context, b *Batch) (Result, error) {
+	res, err := w.write(ctx, b, false)
+	if err == nil {
+		w.metrics.observe(&res)
+	}
+	return res, err
+}
+
+// write writes a batch that a client has sent to this node, or that another node has forwarded.
+func (w *Writer) write(ctx context.Context, b *Batch, forwarded bool) (Result, error) {
 	s := w.scratch.Get().(*scratch)
 	defer w.put(s)
 	now := w.opts.Now()
-	s.begin(len(b.Runs), w.opts.Elector != nil)
+	s.forwarded, s.result = forwarded, Result{}
+	w.begin(b, s)
 	w.judge(ctx, b, s, now)
 	s.votes.reset()
 	s.result.Rejections.Merge(b.Rejections)
@@ -194,22 +205,19 @@ func (w *Writer) Append(ctx context.Context, b *Batch) (Result, error) {
 		w.teach(b, s)
 	}
 	w.tell(ctx, s)
-	w.fill(b, s)
-	lost, err := w.send(ctx, b, s)
-	if err == nil && len(lost) > 0 {
+	lost, err := w.deliver(ctx, b, s)
+	if err == nil && (len(lost) > 0 || s.moved) {
 		for i := range lost {
 			if len(b.Refs) > 0 {
 				b.Refs[i] = 0
 			}
 		}
-		err = w.again(ctx, b, s, lost, age)
+		err = w.again(ctx, b, s, lost, age, maxMoves)
 	}
 	if err != nil {
 		return Result{}, AsError(err)
 	}
-	res := s.result
-	w.metrics.observe(&res)
-	return res, nil
+	return s.result, nil
 }
 
 // find sets the references of all known runs, and returns the number of unknown ones.
@@ -242,19 +250,22 @@ func (w *Writer) teach(b *Batch, s *scratch) {
 	}
 }
 
-func (s *scratch) begin(runs int, elect bool) {
+// begin prepares the scratch memory for a batch.
+func (w *Writer) begin(b *Batch, s *scratch) {
+	runs := len(b.Runs)
 	if cap(s.refs) < runs {
 		s.refs = make([]series.Ref, runs)
 	}
 	s.refs = s.refs[:runs]
-	if elect {
+	s.origins = s.origins[:0]
+	if w.opts.Elector != nil && !s.forwarded {
 		if cap(s.origins) < runs {
 			s.origins = make([]Origin, runs)
 		}
 		s.origins = s.origins[:runs]
 		clear(s.origins)
 	}
-	s.result = Result{}
+	w.route(b, s)
 }
 
 // Limits of the memory that is kept for reuse.
@@ -270,7 +281,8 @@ func (w *Writer) put(s *scratch) {
 	clear(s.frame.Exemplars)
 	s.frame = blank(&s.frame)
 	s.miss.reset()
-	if cap(s.refs) <= maxPooledRuns && cap(s.frame.Refs) <= maxPooledRuns && cap(s.own.floats) <= maxPooledRuns &&
+	s.forwarding.reset()
+	if cap(s.refs) <= maxPooledRuns && cap(s.remote.Metadata)+cap(s.localMetadata) <= maxPooledRuns && cap(s.frame.Refs) <= maxPooledRuns && cap(s.own.floats) <= maxPooledRuns &&
 		cap(s.frame.Histograms) <= maxPooledRuns && cap(s.miss.text) <= maxPooledText {
 		w.scratch.Put(s)
 	}
@@ -285,7 +297,7 @@ func blank(f *frame.Frame) frame.Frame {
 func (w *Writer) fill(b *Batch, s *scratch) {
 	f := &s.frame
 	*f = blank(f)
-	f.Metadata = b.Metadata
+	f.Metadata = s.metadata
 	s.own.plain = w.fillPlain(b, s)
 	if !s.own.plain {
 		w.fillFloats(b, s)
@@ -477,7 +489,7 @@ func formatTime(t int64) string {
 func describeRun(b *Batch, run int) string {
 	pairs, err := b.Source.AppendPairs(nil, run)
 	if err != nil {
-		return AsError(err).particulars()
+		return AsError(err).Particulars()
 	}
 	return Describe(pairs)
 }

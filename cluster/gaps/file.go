@@ -15,9 +15,10 @@ import (
 )
 
 const (
-	fileName    = "doubts.json"
-	fileVersion = 1
-	maxFile     = 1 << 20 // bytes
+	fileName = "doubts.json"
+	// The second version has an epoch. It is written only once all nodes can read it.
+	firstVersion, epochVersion = 1, 2
+	maxFile                    = 1 << 20 // bytes
 	// maxClockError is how far in the future the file may have been written. Beyond that the clock was wrong, and its times mean
 	// nothing.
 	maxClockError = time.Minute
@@ -27,6 +28,7 @@ const (
 type savedJSON struct {
 	Version int                 `json:"version"`
 	At      int64               `json:"at"`
+	Epoch   uint64              `json:"epoch,omitempty"`
 	Nodes   map[string]peerJSON `json:"nodes,omitempty"`
 	Lost    []spanJSON          `json:"lost,omitempty"`
 }
@@ -42,7 +44,10 @@ type spanJSON struct {
 }
 
 func (s saved) encode() []byte {
-	j := savedJSON{Version: fileVersion, At: s.at, Nodes: map[string]peerJSON{}}
+	j := savedJSON{Version: firstVersion, At: s.at, Epoch: s.epoch, Nodes: map[string]peerJSON{}}
+	if s.epoch > 0 {
+		j.Version = epochVersion
+	}
 	for id, p := range s.peers {
 		j.Nodes[id.String()] = peerJSON{p.confirmed, p.lost}
 	}
@@ -57,13 +62,13 @@ func decode(text []byte) (s saved, err error) {
 	if err := durable.Decode(text, &j); err != nil {
 		return s, fmt.Errorf("decode gaps: %w", err)
 	}
-	if j.Version != fileVersion {
+	if j.Version != firstVersion && j.Version != epochVersion {
 		return s, fmt.Errorf("decode gaps: unknown version %d", j.Version)
 	}
 	if len(j.Lost) > maxLost {
 		return s, errors.New("decode gaps: too many lost samples")
 	}
-	s.at, s.peers = j.At, make(map[placement.NodeID]peer, len(j.Nodes))
+	s.at, s.epoch, s.peers = j.At, j.Epoch, make(map[placement.NodeID]peer, len(j.Nodes))
 	for text, p := range j.Nodes {
 		id, err := placement.ParseNodeID(text)
 		if err != nil {
@@ -112,7 +117,7 @@ func (t *Tracker) Unsaved() bool {
 // Save writes the file. If that fails, a restart finds the same gaps or longer ones.
 func (t *Tracker) Save() {
 	t.mu.Lock()
-	s := saved{at: t.mu.at, peers: maps.Clone(t.mu.peers), lost: slices.Clone(t.mu.lost)}
+	s := saved{at: t.mu.at, epoch: t.mu.epoch, peers: maps.Clone(t.mu.peers), lost: slices.Clone(t.mu.lost)}
 	t.mu.unsaved = false
 	t.mu.Unlock()
 	if err := durable.Replace(t.opts.FS, t.path(), s.encode()); err != nil {

@@ -35,10 +35,11 @@ func (s seen) by(st *state) bool {
 	if !s.paused {
 		st.updated = start.Add(s.now - UpdateInterval)
 	}
+	p := &placement.Placement{Epoch: 9, Fence: 7, Nodes: s.nodes}
 	return st.update(observation{
 		now: start.Add(s.now), self: nodeA, heartbeats: s.heard, maxAhead: 10 * time.Minute,
-		placement: &placement.Placement{Epoch: 9, Fence: 7, Nodes: s.nodes},
-		fenced:    func() bool { return !s.open },
+		placement: p, writers: p.Writers(nodeA),
+		fenced: func() bool { return !s.open },
 	})
 }
 

@@ -43,6 +43,11 @@ type Heartbeat struct {
 	Behind bool
 	// Epoch is the epoch of the placement with which the other node writes.
 	Epoch uint64
+	// Goodbye is set if the other node has shut down cleanly with an empty outbox, and has not connected since. Such a
+	// heartbeat is returned after its connection has closed, too.
+	Goodbye bool
+	// Stopped lists the nodes whose last message to the other node was a goodbye.
+	Stopped []placement.NodeID
 }
 
 // EnsureDefaults replaces zero values.

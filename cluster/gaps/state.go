@@ -2,7 +2,6 @@ package gaps
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -26,19 +25,25 @@ type state struct {
 	saved
 	// confirmed is the time of each node's last confirmation to this process.
 	confirmed map[placement.NodeID]time.Time
-	silent    map[placement.NodeID]bool
+	// stopped has Heartbeat.Stopped of each node's last confirmation.
+	stopped map[placement.NodeID][]placement.NodeID
 	// updated is the time of the last update; resumed is when the process started, or continued after a pause.
 	updated, resumed time.Time
 	// since is where the gap without an end begins, and math.MaxInt64 if there is none.
 	since int64
+	// shards are the shards of that gap, in ascending order; nil means all.
+	shards []series.Shard
 	// unsaved is set if the file lacks something that must survive a restart.
 	unsaved bool
 }
 
 // saved is the part of the state that survives a restart.
 type saved struct {
-	// at is the time of the last update, in Unix ms. All nodes that are not in peers had confirmed then.
-	at    int64
+	// at is the time of the last update, in Unix ms.
+	at int64
+	// epoch is that of the placement at the last update, or 0 if it had no Forwarding.
+	epoch uint64
+	// peers are the nodes whose confirmations this node needs.
 	peers map[placement.NodeID]peer
 	// lost are closed gaps that repair has not taken over yet, sorted.
 	lost []series.Span
@@ -55,6 +60,7 @@ type observation struct {
 	now        time.Time
 	self       placement.NodeID
 	placement  *placement.Placement
+	writers    map[placement.NodeID][]series.Shard // see placement.Writers
 	heartbeats []Heartbeat
 	maxAhead   time.Duration
 	// fenced reports whether no write from before the fence of the placement can be acknowledged any more in this node's shards.
@@ -62,8 +68,14 @@ type observation struct {
 }
 
 func newState(s saved) state {
-	return state{saved: s, confirmed: map[placement.NodeID]time.Time{}, since: math.MaxInt64}
+	return state{
+		saved: s, since: math.MaxInt64,
+		confirmed: map[placement.NodeID]time.Time{}, stopped: map[placement.NodeID][]placement.NodeID{},
+	}
 }
+
+// unknownNode is the key in saved.peers for nodes that may have been removed in epochs that this node skipped.
+var unknownNode placement.NodeID
 
 // update reports whether the gaps have changed.
 func (s *state) update(o observation) (changed bool) {
@@ -74,17 +86,20 @@ func (s *state) update(o observation) (changed bool) {
 		s.resumed = o.now
 	}
 	s.updated = o.now
+	current := s.current(o)
 	s.hear(o)
+	s.vouch(o)
+	if s.missedRemoval(o, current) {
+		s.peers[unknownNode], s.unsaved = peer{confirmed: current}, true
+	}
 	since := int64(math.MaxInt64)
-	for i := range o.placement.Nodes {
-		n := &o.placement.Nodes[i]
-		if n.ID == o.self {
-			continue
-		}
+	var shards []series.Shard
+	for id, shared := range o.writers {
+		n, _ := o.placement.Node(id)
 		p, known := s.peers[n.ID]
 		switch {
-		case !known: // It has joined, or had confirmed when this node stopped.
-			p.confirmed = s.at
+		case !known:
+			p.confirmed = current
 		case p.lost && n.State != placement.Lost: // It is back.
 			p = peer{confirmed: o.now.UnixMilli()}
 			s.unsaved = true
@@ -98,16 +113,80 @@ func (s *state) update(o observation) (changed bool) {
 				s.lose(o, p)
 				changed = true
 			} else {
-				since = min(since, p.gap())
+				since, shards = min(since, p.gap()), append(shards, shared...)
 			}
 		}
 		s.peers[n.ID] = p
 	}
 	removed, left := s.remove(o)
-	since = min(since, left)
-	changed = changed || removed || since != s.since
-	s.at, s.since = o.now.UnixMilli(), since
+	if left < math.MaxInt64 { // The placement does not say which shards a removed node had.
+		since, shards = min(since, left), nil
+	}
+	slices.Sort(shards)
+	shards = slices.Compact(shards)
+	changed = changed || removed || since != s.since || !slices.Equal(shards, s.shards)
+	s.at, s.since, s.shards = o.now.UnixMilli(), since, shards
+	if o.placement.Forwarding {
+		s.epoch = o.placement.Epoch
+	}
 	return changed
+}
+
+// current returns the last time at which this node's placement was known to be current for its shards, in Unix ms. A node
+// that it did not know as a writer then can only have acknowledged writes to them afterwards.
+func (s *state) current(o observation) int64 {
+	at := s.at
+	if o.placement.Forwarding {
+		for _, p := range s.peers {
+			if !p.lost {
+				at = min(at, p.confirmed)
+			}
+		}
+	}
+	return at
+}
+
+// missedRemoval reports whether a node may have written to this node's shards, and been removed, in epochs that this node has
+// skipped while its placement was out of date.
+func (s *state) missedRemoval(o observation, current int64) bool {
+	p := o.placement
+	return len(s.peers) > 0 && p.Removed > s.epoch && p.Epoch > s.epoch+1 && current <= o.now.Add(-silentAfter).UnixMilli()
+}
+
+// vouch renews the confirmation of each node that has said goodbye, for as long as the other replicas of its shards say that
+// it has not come back. It can't acknowledge a write without one of them, or without this node.
+func (s *state) vouch(o observation) {
+	for _, h := range o.heartbeats {
+		if !h.Goodbye {
+			continue
+		}
+		if at := s.vouched(o, h.Node); at.After(s.confirmed[h.Node]) {
+			s.confirmed[h.Node] = at
+		}
+	}
+}
+
+// vouched returns the last time at which all those replicas said so, or the zero time if one of them does not.
+func (s *state) vouched(o observation, stopped placement.NodeID) (at time.Time) {
+	for _, shard := range o.writers[stopped] {
+		witnesses := 0
+		for _, r := range o.placement.Shards[shard] {
+			if r.Node == o.self || r.Node == stopped {
+				continue
+			}
+			confirmed, ok := s.confirmed[r.Node]
+			if !ok || !slices.Contains(s.stopped[r.Node], stopped) {
+				return time.Time{}
+			}
+			if witnesses++; at.IsZero() || confirmed.Before(at) {
+				at = confirmed
+			}
+		}
+		if witnesses == 0 {
+			return time.Time{}
+		}
+	}
+	return at
 }
 
 // hear takes in which nodes confirm that they have buffered nothing for this one and write with a placement that it knows.
@@ -119,7 +198,7 @@ func (s *state) hear(o observation) {
 		case h.Behind:
 			delete(s.confirmed, h.Node)
 		case h.Epoch >= o.placement.Fence && h.Epoch <= o.placement.Epoch && h.At.After(s.confirmed[h.Node]):
-			s.confirmed[h.Node] = h.At
+			s.confirmed[h.Node], s.stopped[h.Node] = h.At, h.Stopped
 		}
 	}
 }
@@ -129,15 +208,16 @@ func (s *state) confirms(id placement.NodeID) bool {
 	return s.updated.Sub(s.confirmed[id]) < silentAfter
 }
 
-// remove forgets nodes that were removed from the placement, once they can't acknowledge any more. left is where the gap
-// begins because of those that still can.
+// remove forgets nodes that no longer write to this node's shards. Former replicas have delivered their hints by then. Nodes
+// that were removed from the cluster may not have, and are forgotten once they can't acknowledge any more. left is where
+// the gap begins because of those that still can.
 func (s *state) remove(o observation) (removed bool, left int64) {
 	left = math.MaxInt64
 	for id, p := range s.peers {
-		if _, ok := o.placement.Node(id); ok {
+		if _, ok := o.writers[id]; ok {
 			continue
 		}
-		if !p.lost && !s.confirms(id) {
+		if _, released := o.placement.Node(id); !released && !p.lost && !s.confirms(id) {
 			if !o.fenced() {
 				left = min(left, p.gap())
 				continue
@@ -147,6 +227,7 @@ func (s *state) remove(o observation) (removed bool, left int64) {
 		}
 		delete(s.peers, id)
 		delete(s.confirmed, id)
+		delete(s.stopped, id)
 	}
 	return removed, left
 }
@@ -161,24 +242,6 @@ func (p peer) gap() int64 {
 func (s *state) lose(o observation, p peer) {
 	s.lost = joined(append(s.lost, series.Span{Mint: p.gap(), Maxt: o.now.Add(o.maxAhead).UnixMilli()}), maxLost)
 	s.unsaved = true
-}
-
-// listen takes in which nodes are silent, and reports whether that has changed.
-func (s *state) listen(o observation) (changed bool) {
-	silent := map[placement.NodeID]bool{}
-	for i := range o.placement.Nodes {
-		if id := o.placement.Nodes[i].ID; id != o.self {
-			silent[id] = true
-		}
-	}
-	for _, h := range o.heartbeats {
-		if o.now.Sub(h.At) < silentAfter {
-			delete(silent, h.Node)
-		}
-	}
-	changed = !maps.Equal(silent, s.silent)
-	s.silent = silent
-	return changed
 }
 
 // gaps returns the lost spans and the gap without an end.

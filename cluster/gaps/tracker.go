@@ -25,6 +25,9 @@ type Tracker struct {
 	mu      struct {
 		sync.Mutex
 		state
+		silence
+		// writers is placement.Writers of this node, as of the placement in silence.
+		writers map[placement.NodeID][]series.Shard
 	}
 }
 
@@ -53,10 +56,15 @@ func (t *Tracker) Update() (changed bool) {
 		return false
 	}
 	o := observation{
-		now: time.Now(), self: t.opts.Self, placement: p, heartbeats: t.opts.Heartbeats(), maxAhead: t.opts.MaxAhead,
+		now: time.Now(), self: t.opts.Self, heartbeats: t.opts.Heartbeats(), maxAhead: t.opts.MaxAhead,
 		fenced: func() bool { return t.opts.Fenced(p.Fence, held(p, t.opts.Self)) },
 	}
 	t.mu.Lock()
+	if t.mu.placement == nil || p.Epoch >= t.mu.placement.Epoch && p != t.mu.placement {
+		t.mu.placement, t.mu.writers, t.mu.heard = p, p.Writers(o.self), p.Peers(o.self)
+	}
+	p = t.mu.placement // A later caller may have taken the lock first.
+	o.placement, o.writers = p, t.mu.writers
 	if changed = t.mu.update(o); changed {
 		t.changes.Add(1)
 	}
@@ -105,14 +113,14 @@ func (t *Tracker) Gaps() []placement.Gap {
 	for _, s := range t.mu.gaps() {
 		all = append(all, placement.Gap{Node: t.opts.Self, Span: s})
 	}
+	if t.mu.shards != nil { // The open gap is the last one.
+		set := &series.ShardSet{Bits: t.mu.placement.Bits}
+		for _, s := range t.mu.shards {
+			set.Add(s)
+		}
+		all[len(all)-1].Shards = set
+	}
 	return all
-}
-
-// Silent reports whether the last heartbeat of another node is older than a second.
-func (t *Tracker) Silent(id placement.NodeID) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.mu.silent[id]
 }
 
 // LastRun returns when the previous process was last known to run, in Unix ms; math.MinInt64 if that is not known.

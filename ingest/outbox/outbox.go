@@ -272,6 +272,9 @@ func (o *Outbox) Waiting() []placement.NodeID {
 // Keeps reports whether there are frames to be delivered to a peer.
 func (o *Outbox) Keeps(peer placement.NodeID) bool { return o.queue(peer).waiting() }
 
+// HasGap reports whether a peer lacks samples that this node has acknowledged, whether they are still buffered or not.
+func (o *Outbox) HasGap(peer placement.NodeID) bool { return len(o.queue(peer).gaps()) > 0 }
+
 // Bytes returns the size of the frames to be delivered to a peer.
 func (o *Outbox) Bytes(peer placement.NodeID) int64 { return o.queue(peer).bytes() }
 

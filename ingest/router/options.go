@@ -48,7 +48,8 @@ type Options struct {
 	// Idle is the time after which an unused series is evicted; default 1 h, as for the cache of raw labels in the Writer.
 	// It is counted in whole minutes, and may take a quarter longer.
 	Idle time.Duration
-	// MaxSeries is the maximum number of series; default 16 Mi. Further ones get no reference until others are evicted.
+	// MaxSeries is the maximum number of series; by default as many as streams can address. Further ones get no reference
+	// until others are evicted.
 	MaxSeries int
 	// Registerer takes the metrics; may be nil.
 	Registerer prometheus.Registerer
@@ -66,7 +67,7 @@ func (o *Options) EnsureDefaults() {
 		o.Idle = time.Hour
 	}
 	if o.MaxSeries == 0 {
-		o.MaxSeries = 16 << 20
+		o.MaxSeries = maxSeries
 	}
 }
 

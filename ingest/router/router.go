@@ -9,6 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/gather"
 	"github.com/barograph-db/barograph/ingest/quorum"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
@@ -21,7 +22,9 @@ type Router struct {
 	opts    Options
 	table   *table
 	metrics *metrics
+	batcher *gather.Batcher
 	writes  sync.Pool // of *write
+	stopped atomic.Bool
 
 	routes  atomic.Pointer[routes]
 	placing sync.Mutex // held while routes are replaced
@@ -35,6 +38,7 @@ func New(opts Options) (*Router, error) {
 	}
 	r := &Router{opts: opts, table: newTable(opts.MaxSeries, uint32(opts.Idle/grain))}
 	r.metrics = newMetrics(opts.Registerer, r.table)
+	r.batcher = gather.NewBatcher(r.replicate, gather.Options{Registerer: opts.Registerer})
 	r.writes.New = func() any { return newWrite(r) }
 	return r, nil
 }
@@ -45,6 +49,10 @@ type routes struct {
 	shift uint8  // a fingerprint's shard is its bits above shift
 	self  int    // number of this node; negative if it is not in the placement
 	mine  []bool // by group: this node is a replica
+	// foreign says, by group, that this node must not coordinate writes. It is nil if the node coordinates all groups.
+	foreign []bool
+	// delay is how long a small frame may wait for others.
+	delay time.Duration
 	// out is set if the cluster has removed this node: other nodes do not wait for the frames that it has buffered for them.
 	out bool
 	// replaced is closed when there are newer routes.
@@ -59,8 +67,30 @@ func newRoutes(p *placement.Placement, self placement.NodeID) *routes {
 	for g := range r.mine {
 		r.mine[g] = r.self >= 0 && slices.Contains(t.Nodes(uint16(g)), uint16(r.self))
 	}
+	for s := range p.Shards {
+		if shard := series.Shard(s); !p.Coordinates(shard, self) {
+			if r.foreign == nil {
+				r.foreign = make([]bool, t.Groups())
+			}
+			r.foreign[t.Group(shard)] = true
+		}
+	}
+	if r.foreign != nil {
+		r.delay = batchDelay(p)
+	}
 	return r
 }
+
+// maxDelay is the longest time for which a frame waits for others.
+const maxDelay = 100 * time.Millisecond
+
+// batchDelay returns how long frames wait for others. It grows with the number of coordinators that share a request, and
+// reaches maxDelay when there are nine. All nodes have the same delay, so the batches of a shard's replicas share a sync.
+func batchDelay(p *placement.Placement) time.Duration {
+	return min(maxDelay, maxDelay*time.Duration(max(len(p.Nodes)-p.Factor, 0))/time.Duration(8*p.Factor))
+}
+
+func (r *routes) isForeign(group uint16) bool { return r.foreign[group] }
 
 func (r *routes) epoch() uint64 { return r.table.Placement().Epoch }
 
@@ -84,6 +114,18 @@ func (r *Router) SetPlacement(p *placement.Placement) {
 		close(now.replaced)
 	}
 }
+
+// Placement returns the current placement, nil if there is none.
+func (r *Router) Placement() *placement.Placement {
+	if now := r.routes.Load(); now != nil {
+		return now.table.Placement()
+	}
+	return nil
+}
+
+// Stop makes all writes fail that have not finished. Once it has returned, the hints of every write that is ever
+// acknowledged have been passed to Options.Missed.
+func (r *Router) Stop() { r.stopped.Store(true) }
 
 // Epoch returns the epoch of the current placement, 0 if there is none.
 func (r *Router) Epoch() uint64 {
@@ -150,12 +192,25 @@ func (r *Router) Find(dst []series.Ref, sets []series.Labels) []series.Ref {
 	return dst
 }
 
-// Active implements ingest.Store. It returns the number of series in the table or in this node's store, whichever is larger,
-// since both take memory.
-func (r *Router) Active() int { return max(r.table.len(), r.opts.Local.Active()) }
+// Active implements ingest.Store. It returns the number of series in this node's store. While the node coordinates shards that
+// it does not hold, the table may be larger, and counts instead.
+func (r *Router) Active() int {
+	if p := r.Placement(); p != nil && p.Forwarding {
+		return r.opts.Local.Active()
+	}
+	return max(r.table.len(), r.opts.Local.Active())
+}
 
-// Append implements ingest.Store.
+// Append implements ingest.Store. It returns ingest.ErrNotCoordinator if another node must write some of f.
 func (r *Router) Append(ctx context.Context, f *frame.Frame) ([]frame.Rejected, error) {
+	if routes := r.routes.Load(); routes != nil && routes.delay > 0 {
+		return r.batcher.Append(ctx, f, routes.delay)
+	}
+	return r.replicate(ctx, f)
+}
+
+// replicate writes a frame to its replicas.
+func (r *Router) replicate(ctx context.Context, f *frame.Frame) ([]frame.Rejected, error) {
 	routes := r.routes.Load()
 	if routes == nil {
 		return nil, ingest.Errorf(ingest.StoreUnavailable, "the placement of shards is not known yet")
@@ -187,10 +242,13 @@ func (r *Router) try(ctx context.Context, routes *routes, f *frame.Frame, now ui
 	defer w.release()
 	w.begin(routes, f, now)
 	w.split()
+	if routes.foreign != nil && slices.ContainsFunc(w.mu.state.Used(), routes.isForeign) {
+		return nil, nil, ingest.ErrNotCoordinator
+	}
 	w.send()
 	w.sendOwn(ctx)
 	if w.wait(ctx, true); w.fenced() {
-		if next := r.newer(ctx, w); next != nil {
+		if next := r.newer(ctx, routes, routes.table.Placement().Nodes[w.outBy()].ID); next != nil {
 			w.close()
 			return nil, next, nil
 		}
@@ -202,19 +260,32 @@ func (r *Router) try(ctx context.Context, routes *routes, f *frame.Frame, now ui
 	if next := r.routes.Load(); err == nil && next.shutsOut(routes.epoch()) {
 		return nil, next, nil
 	}
+	if err == nil && r.stopped.Load() {
+		return nil, nil, ingest.Errorf(ingest.StoreUnavailable, "the node is shutting down")
+	}
 	return rejected, nil, err
 }
 
-// newer returns the routes that replaced those of a write, fetching the placement from the node that knows it. It returns
-// nil on a timeout.
-func (r *Router) newer(ctx context.Context, w *write) *routes {
+// CatchUp fetches a newer placement from a node that knows an epoch, and reports whether writes use that epoch now.
+func (r *Router) CatchUp(ctx context.Context, from placement.NodeID, epoch uint64) bool {
+	for now := r.routes.Load(); now != nil; now = r.newer(ctx, now, from) {
+		if now.epoch() >= epoch {
+			return true
+		}
+	}
+	return false
+}
+
+// newer returns the routes that replaced old ones, fetching the placement from a node that knows it. It returns nil on a
+// timeout.
+func (r *Router) newer(ctx context.Context, old *routes, from placement.NodeID) *routes {
 	ctx, cancel := context.WithTimeout(ctx, r.opts.Patience)
 	defer cancel()
-	if r.opts.CatchUp != nil && r.routes.Load() == w.routes {
-		r.opts.CatchUp(ctx, w.routes.table.Placement().Nodes[w.outBy()].ID)
+	if r.opts.CatchUp != nil && r.routes.Load() == old {
+		r.opts.CatchUp(ctx, from)
 	}
 	select {
-	case <-w.routes.replaced:
+	case <-old.replaced:
 		return r.routes.Load()
 	case <-ctx.Done():
 		return nil

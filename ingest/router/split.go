@@ -3,6 +3,7 @@ package router
 import (
 	"slices"
 
+	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -25,7 +26,6 @@ type deal struct {
 	stale  int      // number of elements without a group
 	whole  bool     // all targets get the complete frame
 	columns
-	name []byte
 }
 
 // columns has the float samples of all targets, one target after the other.
@@ -88,8 +88,7 @@ func (w *write) assign() {
 		rest = append(rest, w.groupOf(f.Exemplars[i].Ref))
 	}
 	for i := range f.Metadata {
-		d.name = series.AppendPair(d.name[:0], "__name__", f.Metadata[i].Metric)
-		rest = append(rest, w.routes.group(series.Labels(d.name).Fingerprint()))
+		rest = append(rest, w.routes.group(ingest.MetadataFingerprint(&f.Metadata[i])))
 	}
 	for _, g := range rest {
 		if g == none {

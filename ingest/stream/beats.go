@@ -2,9 +2,11 @@ package stream
 
 import (
 	"cmp"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
@@ -18,6 +20,8 @@ const (
 	turn = 100 * time.Millisecond
 	// jitter is a random addition: without it two nodes that send at the same moment would do so again.
 	jitter = 20 * time.Millisecond
+	// maxStopped is the maximum number of goodbyes that are remembered. A node whose goodbye is ignored counts as crashed.
+	maxStopped = 256
 )
 
 // Beats exchanges heartbeats with other nodes. A heartbeat says that the node is alive, whether it has buffered frames for
@@ -40,9 +44,14 @@ const (
 type Beats struct {
 	epoch  func() uint64
 	behind func(placement.NodeID) bool
-	mu     struct {
+	// leaving is set by SayGoodbye.
+	leaving atomic.Bool
+	mu      struct {
 		sync.Mutex
 		pairs map[placement.NodeID]*pair
+		// goodbyes has the goodbye of each node that has not connected since.
+		goodbyes map[placement.NodeID]Heard
+		stopped  []placement.NodeID // the keys of goodbyes; replaced, never modified
 	}
 }
 
@@ -50,8 +59,26 @@ type Beats struct {
 // reports whether frames for a node are buffered in the outbox.
 func NewBeats(epoch func() uint64, behind func(placement.NodeID) bool) *Beats {
 	b := &Beats{epoch: epoch, behind: behind}
-	b.mu.pairs = map[placement.NodeID]*pair{}
+	b.mu.pairs, b.mu.goodbyes = map[placement.NodeID]*pair{}, map[placement.NodeID]Heard{}
 	return b
+}
+
+// SayGoodbye makes each Sender say goodbye when it ends. The node must not acknowledge writes any more, its outbox must be
+// empty, and all nodes must support protocol version 7.
+func (b *Beats) SayGoodbye() { b.leaving.Store(true) }
+
+// Forget drops the goodbye of a node that is no longer a peer.
+func (b *Beats) Forget(node placement.NodeID) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.forgetLocked(node)
+}
+
+func (b *Beats) forgetLocked(node placement.NodeID) {
+	if _, ok := b.mu.goodbyes[node]; ok {
+		delete(b.mu.goodbyes, node)
+		b.mu.stopped = slices.Collect(maps.Keys(b.mu.goodbyes))
+	}
 }
 
 // Heard is the last status received from a node.
@@ -64,18 +91,22 @@ type Heard struct {
 	Behind bool
 	// Epoch is the epoch of the placement with which the other node writes.
 	Epoch uint64
+	// Goodbye is set if the other node has shut down cleanly with an empty outbox, and has not connected since.
+	Goodbye bool
+	// Stopped lists the nodes whose last message to the other node was a goodbye. It is read-only.
+	Stopped []placement.NodeID
 }
 
-// Heard returns the status received over all open streams, sorted by node. If there are several for a node, those with
+// Heard returns the status received over all open streams, and the goodbyes, sorted by node. If there are several for a node, those with
 // Behind come last: a stream that waited for the store may just have delivered an old status.
 func (b *Beats) Heard() []Heard {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var list []Heard
+	list := slices.Collect(maps.Values(b.mu.goodbyes))
 	for node, p := range b.mu.pairs {
 		for l := range p.lines {
 			if !l.at.IsZero() {
-				list = append(list, Heard{Node: node, At: l.at, Behind: l.said.behind, Epoch: l.said.epoch})
+				list = append(list, Heard{Node: node, At: l.at, Behind: l.said.behind, Epoch: l.said.epoch, Stopped: l.said.stopped})
 			}
 		}
 	}
@@ -96,6 +127,8 @@ func btoi(b bool) int {
 type pair struct {
 	due   time.Time // when this node must send a heartbeat, unless it sends another message before
 	lines map[*line]struct{}
+	// incoming is the stream that the other node has opened last.
+	incoming *line
 }
 
 // line is this node's end of a stream, as far as heartbeats are concerned.
@@ -111,8 +144,9 @@ type line struct {
 
 // word is the status of a node.
 type word struct {
-	behind bool
-	epoch  uint64
+	behind, goodbye bool
+	epoch           uint64
+	stopped         []placement.NodeID
 }
 
 // join adds a stream. Call leave when it ends.
@@ -126,6 +160,10 @@ func (b *Beats) join(node placement.NodeID, idle func() bool) *line {
 	}
 	l := &line{Beats: b, node: node, pair: p, idle: idle, began: time.Now()}
 	p.lines[l] = struct{}{}
+	if idle == nil { // The node is back, and may be about to write.
+		p.incoming = l
+		b.forgetLocked(node)
+	}
 	return l
 }
 
@@ -169,6 +207,7 @@ func (l *line) word(later time.Duration) word {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.pair.due = time.Now().Add(beatEvery + later + rand.N(jitter))
+	w.stopped = l.mu.stopped
 	return w
 }
 
@@ -198,4 +237,9 @@ func (l *line) hearAsOf(at time.Time, w word) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.at, l.said = at, w
+	// A goodbye on an older stream may be from the previous process.
+	if w.goodbye && l.pair.incoming == l && len(l.mu.goodbyes) < maxStopped {
+		l.mu.goodbyes[l.node] = Heard{Node: l.node, At: at, Epoch: w.epoch, Goodbye: true}
+		l.mu.stopped = slices.Collect(maps.Keys(l.mu.goodbyes))
+	}
 }

@@ -47,6 +47,9 @@
 // for the receiver. Nodes send this to each other every 450 ms: see Beats, which a node's Senders and its Receiver share.
 // Detecting dead connections is left to the transport.
 //
+// A node that shuts down cleanly with an empty outbox ends each stream with a goodbye. Until it connects again, its peers
+// list it as stopped in their own status, so that they can vouch for it to each other (see package cluster/gaps).
+//
 // # Epochs
 //
 // Each status has the epoch of the placement with which its node writes. A receiver that must not accept writes with such an
@@ -61,8 +64,9 @@
 //	             indexes it has room for
 //	frames     = kind 3 | word | n × (uvarint seq | length u32 | frame)
 //	             seq is 0 for a frame with definitions only, which is not answered
-//	word       = behind u8 | uvarint epoch
-//	             behind is 1 while frames for the other node are kept elsewhere (Heard.Behind)
+//	word       = flags u8 | uvarint epoch | [uvarint n | n × node 16 bytes]
+//	             flags: 1 frames for the other node are in the outbox (Heard.Behind), 2 goodbye, 4 the list of
+//	             stopped nodes follows. The last two are sent only once all nodes support protocol version 7
 //	frame      = uvarint length | rest | uvarint n × 2 + starts | times | [starts]
 //	             | n × head u8 | n × ([index u32] | [value f64]) | 8 zeros
 //	             with n = 0 it ends there

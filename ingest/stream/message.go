@@ -3,6 +3,7 @@ package stream
 import (
 	"encoding/binary"
 
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/frame"
 )
@@ -104,8 +105,23 @@ type numbered struct {
 
 // begin begins a message with a status.
 func begin(dst []byte, kind byte, w word) []byte {
-	return binary.AppendUvarint(append(dst, kind, byte(btoi(w.behind))), w.epoch)
+	flags := btoi(w.behind)*flagBehind | btoi(w.goodbye)*flagGoodbye | btoi(len(w.stopped) > 0)*flagStopped
+	dst = binary.AppendUvarint(append(dst, kind, byte(flags)), w.epoch)
+	if len(w.stopped) > 0 {
+		dst = binary.AppendUvarint(dst, uint64(len(w.stopped)))
+		for _, id := range w.stopped {
+			dst = append(dst, id[:]...)
+		}
+	}
+	return dst
 }
+
+// The flags of a status. Nodes before protocol version 7 know only the first one.
+const (
+	flagBehind = 1 << iota
+	flagGoodbye
+	flagStopped
+)
 
 // appendBeat appends a heartbeat or the answer to one.
 func appendBeat(dst []byte, kind byte, w word, asked uint64) []byte {
@@ -130,11 +146,21 @@ func readBeat(msg []byte, kind byte) (w word, asked uint64, err error) {
 
 // word reads the status at the beginning of a message.
 func (c *cutter) word() word {
-	behind := c.Byte()
-	if behind > 1 {
+	flags := c.Byte()
+	if flags&^(flagBehind|flagGoodbye|flagStopped) != 0 {
 		c.Invalid()
 	}
-	return word{behind: behind == 1, epoch: c.Uvarint()}
+	w := word{behind: flags&flagBehind != 0, goodbye: flags&flagGoodbye != 0, epoch: c.Uvarint()}
+	if flags&flagStopped != 0 {
+		w.stopped = make([]placement.NodeID, c.UpTo(maxStopped))
+		for i := range w.stopped {
+			copy(w.stopped[i][:], c.Bytes(uint64(len(w.stopped[i]))))
+		}
+		if len(w.stopped) == 0 {
+			c.Invalid()
+		}
+	}
+	return w
 }
 
 // appendFrame appends a frame: rest, which is empty or has everything except float samples as encoded by package frame, then

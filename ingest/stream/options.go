@@ -36,7 +36,7 @@ type Options struct {
 	Labels Labels
 	// Beats is shared with the node's Receiver; the default is for tests without heartbeats.
 	Beats *Beats
-	// MaxRefs is the limit for indexes of references; default 16 Mi. The peer may have a lower one.
+	// MaxRefs is the limit for indexes of references; by default the maximum. The peer may have a lower one.
 	MaxRefs int
 	// MaxFrames and MaxBytes limit what is pending at a peer; default 4096 frames and 64 MiB. If nothing is pending, a frame
 	// of any size is accepted.
@@ -55,7 +55,7 @@ type Options struct {
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
 	ensureBeats(&o.Beats)
-	setDefault(&o.MaxRefs, 16<<20)
+	setDefault(&o.MaxRefs, maxRefs)
 	setDefault(&o.MaxFrames, 4096)
 	setDefault(&o.MaxBytes, 64<<20)
 	setDefault(&o.Timeout, 10*time.Second)
@@ -86,7 +86,8 @@ func (o *Options) Validate() error {
 
 // ReceiverOptions are the options of a Receiver. The zero value works.
 type ReceiverOptions struct {
-	// MaxRefs is the limit for indexes of references in each stream; default 16 Mi.
+	// MaxRefs is the limit for indexes of references in each stream; by default the maximum. Memory follows the
+	// indexes that are used.
 	MaxRefs int
 	// MaxStreams is the maximum number of streams from each peer; default 16: one or two in use, and some broken ones that
 	// were not detected yet.
@@ -107,7 +108,7 @@ type ReceiverOptions struct {
 
 // EnsureDefaults replaces zero values.
 func (o *ReceiverOptions) EnsureDefaults() {
-	setDefault(&o.MaxRefs, 16<<20)
+	setDefault(&o.MaxRefs, maxRefs)
 	setDefault(&o.MaxStreams, 16)
 	setDefault(&o.InFlightBytes, 32<<20)
 	ensureBeats(&o.Beats)

@@ -50,7 +50,7 @@ func (o *outgoing) write(ctx, gctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return o.conn.CloseSend() // The peer answers the frames that it has, and closes too.
+			return o.close()
 		case <-gctx.Done():
 			return nil
 		case <-o.queue.wake:
@@ -64,6 +64,19 @@ func (o *outgoing) write(ctx, gctx context.Context) error {
 			beat.Reset(o.line.due())
 		}
 	}
+}
+
+// close ends the stream, with a goodbye if the node is leaving. The peer answers the frames that it has, and closes too.
+func (o *outgoing) close() error {
+	if o.line.leaving.Load() {
+		w := o.line.say()
+		w.goodbye = true
+		o.msg = appendBeat(o.msg, kindBeat, w, o.line.clock())
+		if err := o.flush(); err != nil {
+			return err
+		}
+	}
+	return o.conn.CloseSend()
 }
 
 // batch sends all waiting frames, in few messages.

@@ -192,7 +192,7 @@ func TestEndInOrder(t *testing.T) {
 		require.NoError(t, err)
 		refs, err := readWelcome(msg)
 		require.NoError(t, err)
-		require.EqualValues(t, 16<<20, refs)
+		require.EqualValues(t, maxRefs, refs)
 		msg, err = peer.Recv(nil)
 		require.NoError(t, err)
 		acks, err := readAcks(nil, msg)

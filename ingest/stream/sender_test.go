@@ -212,7 +212,7 @@ func TestLargeFrame(t *testing.T) {
 		for i := range 3000 {
 			f.Histograms = append(f.Histograms, frame.Histogram{Ref: series.MakeRef(uint32(i), 1), T: 2, H: randomHistogram(newRand(1))})
 		}
-		f.Exemplars = append(f.Exemplars, frame.Exemplar{Ref: series.MakeRef(1<<27, 1), T: 3})
+		f.Exemplars = append(f.Exemplars, frame.Exemplar{Ref: series.MakeRef(maxRefs, 1), T: 3})
 		f.Metadata = append(f.Metadata, frame.Metadata{Metric: "m"})
 		_, err := h.once(t, f)
 		require.ErrorIs(t, err, ErrTooLarge, "the index of the exemplar's series is too large")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,6 +26,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/dedup"
 	"github.com/barograph-db/barograph/ingest/follow"
 	"github.com/barograph-db/barograph/ingest/follow/source"
+	"github.com/barograph-db/barograph/ingest/forward"
 	"github.com/barograph-db/barograph/ingest/gather"
 	"github.com/barograph-db/barograph/ingest/outbox"
 	"github.com/barograph-db/barograph/ingest/router"
@@ -49,38 +51,44 @@ const (
 
 // member is the node's part in its cluster.
 type member struct {
-	node     *Node
-	db       *storage.DB
-	cluster  *cluster.Cluster
-	pairs    *dedup.Table // used by all nodes, including those that do not deduplicate HA pairs
-	rules    *ledger.State
-	pushed   *lists.State  // the series of pushed groups
-	copy     *follow.State // how far this cluster is as the copy of a region
-	erased   *source.Deletions
-	sharing  *sharing
-	outbox   *outbox.Outbox
-	room     int64 // maximum bytes in the outbox for each other node
-	router   *router.Router
-	beats    *stream.Beats
-	senders  *stream.Senders
-	receiver *stream.Receiver
-	mover    *move.Mover
-	repairer *repair.Repairer
-	throttle *throttle.Throttle // shared by mover and repairer
-	engine   *querier.Engine    // set by serve
-	lacking  *gaps.Tracker
-	dropper  move.Dropper
-	deleter  *deletions.Deleter
-	view     atomic.Pointer[plan.View]
-	seen     atomic.Uint64  // number of changes that view includes
-	seeing   sync.Mutex     // held while a view is created, so that an older view never replaces a newer one
-	running  sync.WaitGroup // senders, deliveries and questions to other nodes
-	asking   atomic.Bool    // set while a node is asked for a newer placement
+	node      *Node
+	db        *storage.DB
+	cluster   *cluster.Cluster
+	pairs     *dedup.Table // used by all nodes, including those that do not deduplicate HA pairs
+	rules     *ledger.State
+	pushed    *lists.State  // the series of pushed groups
+	copy      *follow.State // how far this cluster is as the copy of a region
+	erased    *source.Deletions
+	sharing   *sharing
+	outbox    *outbox.Outbox
+	room      int64 // maximum bytes in the outbox for each other node
+	router    *router.Router
+	forwarder *forward.Forwarder
+	writer    *ingest.Writer // set before run
+	placed    chan struct{}  // closed when the node has its place in the cluster
+	beats     *stream.Beats
+	senders   *stream.Senders
+	receiver  *stream.Receiver
+	mover     *move.Mover
+	repairer  *repair.Repairer
+	throttle  *throttle.Throttle // shared by mover and repairer
+	engine    *querier.Engine    // set by serve
+	lacking   *gaps.Tracker
+	dropper   move.Dropper
+	deleter   *deletions.Deleter
+	view      atomic.Pointer[plan.View]
+	seen      atomic.Uint64  // number of changes that view includes
+	seeing    sync.Mutex     // held while a view is created, so that an older view never replaces a newer one
+	running   sync.WaitGroup // senders, deliveries and questions to other nodes
+	asking    atomic.Bool    // set while a node is asked for a newer placement
 
 	mu struct {
 		sync.Mutex
 		peers map[placement.NodeID]*peer
 	}
+	peerEnded chan struct{} // receives when a peer was removed from the map
+	// silentPeers is what follow has published last; nil before the first time.
+	silentPeers *[]placement.NodeID
 }
 
 // openMember prepares the node's part in its cluster. It starts nothing.
@@ -92,10 +100,10 @@ func (n *Node) openMember(db *storage.DB) (_ *member, err error) {
 	c := n.cfg.Cluster
 	r := &member{node: n, db: db, throttle: throttle.New(int64(c.MoveRate)), pairs: dedup.NewTable(), rules: ledger.New(), pushed: lists.NewState(), copy: follow.NewState(), erased: &source.Deletions{}}
 	deleted := deletions.NewState()
-	r.mu.peers = map[placement.NodeID]*peer{}
+	r.mu.peers, r.peerEnded, r.placed = map[placement.NodeID]*peer{}, make(chan struct{}, 1), make(chan struct{})
 	if r.cluster, err = cluster.New(cluster.Options{
 		Name: c.Name, Node: placement.Node{ID: id, Name: n.cfg.Name, Zone: c.Zone, Weight: c.Weight},
-		Region: c.Region, Software: version.Version, Join: c.Join, BootstrapExpect: c.BootstrapExpect,
+		Region: c.Region, Software: version.Version, Protocol: n.cfg.protocol, Join: c.Join, BootstrapExpect: c.BootstrapExpect,
 		GossipAddress: c.GossipAddress, RPCAddress: c.RPCAddress, AdvertiseHost: c.AdvertiseHost,
 		Factor: c.ReplicationFactor, Hold: time.Duration(c.HoldTime),
 		States: map[string]consensus.State{
@@ -157,6 +165,9 @@ func (n *Node) openMember(db *storage.DB) (_ *member, err error) {
 	if err = r.newTracker(made); err != nil {
 		return nil, err
 	}
+	if err = r.openForwarding(); err != nil {
+		return nil, err
+	}
 	if err = r.newDeleter(deleted); err != nil {
 		return nil, err
 	}
@@ -190,9 +201,7 @@ func (r *member) beginOutbox(made bool) error {
 	}
 	var all []placement.NodeID // including this node, which may lack samples from a time when its disk was full
 	if p := r.cluster.Placement(); p != nil && !made {
-		for _, n := range p.Nodes {
-			all = append(all, n.ID)
-		}
+		all = append(p.Peers(r.cluster.Self()), r.cluster.Self())
 	}
 	latest := time.Now().Add(time.Duration(r.node.options.Limits.FutureTolerance))
 	return r.outbox.Begin(all, math.MinInt64, latest.UnixMilli())
@@ -267,6 +276,7 @@ func (r *member) run(ctx context.Context, ready func()) error {
 	run(ctx, r.tellVitals)
 	if err := r.cluster.Wait(ctx); err == nil {
 		r.deleter.CatchUp(ctx)
+		close(r.placed)
 		ready()
 		run(ctx, r.sharing.run)
 		run(ctx, r.deleter.Run)
@@ -313,6 +323,8 @@ func (r *member) follow(ctx context.Context) error {
 			case <-r.repairer.Wake():
 				r.publishGaps()
 				quiet = false
+			case <-r.peerEnded:
+				quiet = false
 			case <-tick.C:
 				quiet = !r.lacking.Update()
 				r.askNewer(ctx)
@@ -335,6 +347,9 @@ func (r *member) update(ctx context.Context) {
 	r.router.SetPlacement(p)
 	r.promise()
 	r.lacking.Update()
+	if p.Forwarding {
+		r.reportPeers()
+	}
 	r.see(p)
 	for _, id := range r.outbox.Waiting() {
 		if _, ok := p.Node(id); !ok {
@@ -345,15 +360,17 @@ func (r *member) update(ctx context.Context) {
 	}
 }
 
-// changes returns the number of changes to the gaps that this node has found itself.
-func (r *member) changes() uint64 { return r.outbox.Changes() + r.lacking.Changes() }
+// changes returns the number of changes to the gaps that this node knows without gossip.
+func (r *member) changes() uint64 {
+	return r.outbox.Changes() + r.lacking.Changes() + r.forwarder.Changes()
+}
 
 // see gives the planner a new view of the cluster, unless the planner has a view of a later placement.
 func (r *member) see(p *placement.Placement) {
 	r.seeing.Lock()
 	defer r.seeing.Unlock()
 	changes := r.changes()
-	gaps := append(r.gaps(), r.deleter.Gaps(p)...)
+	gaps := slices.Concat(r.gaps(), r.forwarder.Gaps(), r.deleter.Gaps(p))
 	for _, g := range r.cluster.Gaps() {
 		gaps = append(gaps, g.Gap)
 	}
@@ -424,6 +441,11 @@ func (r *member) publishGaps() {
 // gaps returns the gaps that this node has found itself: its own, and those of the nodes for which it buffers samples.
 func (r *member) gaps() []placement.Gap {
 	all := r.lacking.Gaps() // Read these first. If a gap then moves from the tracker to repair, it is in at least one of the two.
+	return slices.Concat(all, r.hintGaps(), r.repairGaps())
+}
+
+// hintGaps returns the gaps of the nodes for which this one has buffered or dropped samples.
+func (r *member) hintGaps() (all []placement.Gap) {
 	for _, g := range r.outbox.Gaps() {
 		to := g.To
 		if g.Open {
@@ -431,77 +453,7 @@ func (r *member) gaps() []placement.Gap {
 		}
 		all = append(all, placement.Gap{Node: g.Peer, Span: series.Span{Mint: g.From, Maxt: to}})
 	}
-	return append(all, r.repairGaps()...)
-}
-
-// peer is a node of the placement for which the outbox may buffer samples. It can be this node.
-type peer struct {
-	sender *stream.Sender // nil for this node
-	stop   context.CancelFunc
-}
-
-// meet creates senders for the nodes of the placement, and stops those of removed nodes.
-func (r *member) meet(ctx context.Context, p *placement.Placement) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, n := range p.Nodes {
-		if r.mu.peers[n.ID] != nil {
-			continue
-		}
-		own, stop := context.WithCancel(ctx)
-		other := &peer{stop: stop}
-		to := outbox.Destination{Ready: func() bool { return r.cluster.Alive(n.ID) && r.deleter.UpToDate(n.ID) }}
-		if n.ID == r.cluster.Self() {
-			to.Refs, to.Send = r.db.Refs, func(f *frame.Frame, done func([]frame.Rejected, error)) error {
-				done(r.db.Append(own, f))
-				return nil
-			}
-		} else {
-			other.sender = r.senders.New(n.ID, n.Name, r.opener(n.ID))
-			to.Refs, to.Send = r.router.Refs, other.sender.Send
-			r.running.Go(func() {
-				if err := other.sender.Run(own); err != nil {
-					r.node.logger.Error("The write stream to a node has ended", "node", n.Name, "err", err)
-				}
-			})
-		}
-		r.running.Go(func() { r.outbox.Run(own, n.ID, to) })
-		r.mu.peers[n.ID] = other
-	}
-	for id, other := range r.mu.peers {
-		if _, ok := p.Node(id); !ok {
-			other.stop()
-			delete(r.mu.peers, id)
-		}
-	}
-}
-
-// opener returns a function that opens streams of frames to a node.
-func (r *member) opener(id placement.NodeID) stream.Open {
-	return func(ctx context.Context) (stream.OutConn, error) {
-		to, ok := r.cluster.Peer(id)
-		if !ok {
-			return nil, errUnknownPeer
-		}
-		return r.cluster.RPC().Open(ctx, to, framesMethod)
-	}
-}
-
-var errUnknownPeer = errors.New("no address is known for the node: gossip has not reported it since this node started")
-
-// reach returns the sender to another node for the router.
-func (r *member) reach(id placement.NodeID) (router.Sender, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if p := r.mu.peers[id]; p != nil && p.sender != nil {
-		return p.sender, true
-	}
-	return nil, false
-}
-
-// missed buffers a frame for a node that could not write it.
-func (r *member) missed(id placement.NodeID, f *frame.Frame, labels func(series.Ref) series.Labels) error {
-	return r.outbox.Put(id, f, labels)
+	return all
 }
 
 // querier returns the options with which the querier reaches the other nodes.
@@ -528,6 +480,3 @@ func (r *member) querier() querier.Cluster {
 		},
 	}
 }
-
-// store returns the store of the write path.
-func (r *member) store() ingest.Store { return r.router }

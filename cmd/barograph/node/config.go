@@ -55,6 +55,8 @@ type Config struct {
 	segment int64            // bytes of a file of the log; 0 is the default of the storage
 	network cluster.Network  // nil is the machine's
 	clock   func() time.Time // what nodes tell each other, and newest samples are held against; nil is the machine's
+	// protocol is the highest protocol version that the node announces; 0 is that of this program.
+	protocol uint8
 	// dropHold is how long shards that have moved away stay on disk; default move.DropHold.
 	dropHold time.Duration
 	// opened is given the storage once it is open; nil ignores it.

@@ -53,11 +53,15 @@ func (m memory) queries(o *querier.Options) {
 	setDefault(&o.MaxMemory, int64(m)/5*4)
 }
 
+// seriesBytes is the memory for an active series, with its open chunk and its entry in the index.
+const seriesBytes = 450
+
+// cachedSeries returns the maximum size of the Writer's cache: all series that fit into the memory, and at least its default.
+func (m memory) cachedSeries() int { return max(int(m/seriesBytes), 8<<20) }
+
 func (m memory) writes(o *limit.Options) {
-	// seriesBytes is the memory for an active series, with its open chunk and its entry in the index.
-	const seriesBytes = 450
-	setDefault(&o.ActiveSeries, int(m.share(2*seriesBytes, 5_000_000)))
-	setDefault(&o.InFlightBytes, m.share(8, 512<<20)) // The limits of a single request are shares of this one.
+	setDefault(&o.ActiveSeries, int(m/(2*seriesBytes))) // If the memory is unknown, package limit has a default.
+	setDefault(&o.InFlightBytes, m.share(8, 512<<20))   // The limits of a single request are shares of this one.
 }
 
 func (m memory) pairs(s *dedup.Settings) { setDefault(&s.KeepBytes, m.share(32, 256<<20)) }

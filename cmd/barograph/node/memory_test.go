@@ -67,7 +67,13 @@ func TestShares(t *testing.T) {
 	memory(0).queries(&q)
 	memory(0).writes(&l)
 	require.Equal(t, querier.Options{CacheBytes: 256 * mib}, q)
+	l.EnsureDefaults()
 	require.Equal(t, 5_000_000, l.ActiveSeries)
+
+	l = limit.Options{}
+	large.writes(&l)
+	require.Greater(t, l.ActiveSeries, 70_000_000, "only the memory limits the series")
+	require.Greater(t, large.cachedSeries(), l.ActiveSeries)
 
 	own := ownMemory()
 	require.Positive(t, own)

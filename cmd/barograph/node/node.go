@@ -366,6 +366,7 @@ func (n *Node) join(ctx context.Context, fail context.CancelCauseFunc, others *m
 	case <-ctx.Done():
 	}
 	return func() error {
+		others.stopWriting()
 		end()
 		return <-done
 	}
@@ -437,9 +438,10 @@ type stack struct {
 func (n *Node) build(db *storage.DB, others *member) (*stack, error) {
 	s := &stack{db: db, active: db.Active, erase: db.Delete, writes: &gate{}}
 	var store ingest.Store = db
+	var forwarder ingest.Forwarder
 	now := time.Now
 	if others != nil {
-		store, now, s.erase = others.store(), others.cluster.Now, others.deleteSeries
+		store, forwarder, now, s.erase = others.router, others.forwarder, others.cluster.Now, others.deleteSeries
 	}
 	n.openClock(others, s)
 	future := time.Duration(n.options.Limits.FutureTolerance)
@@ -455,7 +457,9 @@ func (n *Node) build(db *storage.DB, others *member) (*stack, error) {
 		Now:                now,
 		Retention:          time.Duration(n.options.Retention.Time),
 		StartTimestampZero: n.feature("created-timestamp-zero-ingestion"),
+		CacheEntries:       n.memory.cachedSeries(),
 		Elector:            elector,
+		Forwarder:          forwarder,
 		Guard:              n.limits,
 		Registerer:         n.registry,
 	})
@@ -472,7 +476,7 @@ func (n *Node) build(db *storage.DB, others *member) (*stack, error) {
 	opts.ActiveQueries = filepath.Join(n.cfg.Storage.Path, "active-queries")
 	opts.Logger, opts.Registerer = n.logger, n.registry
 	if others != nil {
-		opts.Cluster = others.querier()
+		opts.Cluster, others.writer = others.querier(), writer
 	}
 	if s.engine, err = querier.New(db, opts); err != nil {
 		return nil, err

@@ -53,7 +53,7 @@ type Limits struct {
 	LabelValueBytes SizeLimit `yaml:"label_value_bytes,omitempty"`
 	// HistogramBuckets is the most buckets of a native histogram; default 10000.
 	HistogramBuckets int `yaml:"histogram_buckets,omitempty"`
-	// ActiveSeries is the most series in memory; default 5000000, or as many as fit half the memory.
+	// ActiveSeries is the most series in memory; by default as many as fit into half the memory.
 	ActiveSeries int `yaml:"active_series,omitempty"`
 	// NewSeriesPerSecond bounds the rate at which series are created; default 100000.
 	NewSeriesPerSecond int `yaml:"new_series_per_second,omitempty"`

@@ -75,10 +75,14 @@ func min64(a, b time.Time) time.Time {
 
 // kinds are the faults that may happen to these nodes.
 func (m *simulation) kinds() []fault {
-	if m.old == nil {
-		return faults
+	kinds := slices.Clip(faults)
+	if m.old != nil {
+		kinds = append(kinds, fault{12, (*simulation).fold})
 	}
-	return append(slices.Clip(faults), fault{12, (*simulation).fold})
+	if m.outdated != nil {
+		kinds = append(kinds, fault{12, (*simulation).upgrade})
+	}
+	return kinds
 }
 
 func pick(rng *rand.Rand, faults []fault) fault {

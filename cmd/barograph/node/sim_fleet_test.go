@@ -308,7 +308,7 @@ func (p *process) do(ctx context.Context, method, url string, body io.Reader) *h
 // none keeps anything for another. As many vote as are to: before, one that stops may take the quorum with it.
 func (f *fleet) settled() string {
 	var epoch uint64
-	wanted := len(f.nodes) - (len(f.nodes)+1)%2 // An odd number; there are never more than five nodes.
+	wanted := min(len(f.nodes)-(len(f.nodes)+1)%2, 5) // An odd number.
 	for _, n := range f.nodes {
 		p := n.running()
 		if p == nil || !p.node.Ready() {

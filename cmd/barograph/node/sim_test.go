@@ -98,18 +98,18 @@ func apart(t *testing.T, name string, limit time.Duration, flag string) {
 // simulation is one fleet, what was sent to it and what befell it.
 type simulation struct {
 	*fleet
-	seed    uint64
-	ledger  *books
-	faults  *rand.Rand
-	loss    float64 // of packets, while nothing else is wrong
-	first   int     // nodes that start first
-	drained bool    // a node hands over what it has
-	old     *oldDay // nil: there is none
+	seed     uint64
+	ledger   *books
+	faults   *rand.Rand
+	loss     float64  // of packets, while nothing else is wrong
+	first    int      // nodes that start first
+	drained  bool     // a node hands over what it has
+	old      *oldDay  // nil: there is none
+	outdated *simNode // the last node of a rolling upgrade; nil if there is none
 }
 
 func newSimulation(t *testing.T, seed uint64) *simulation {
-	rng := rand.New(rand.NewPCG(seed, 0))
-	shapes := []shape{
+	return newSimulationOf(t, seed, []shape{
 		{3, 3, false, 0},
 		{3, 3, true, 0},
 		{3, 2, false, 0},
@@ -120,7 +120,12 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 		{1, 3, false, 2},
 		{3, 1, false, 0},
 		{3, 1, false, 1},
-	}
+	})
+}
+
+// newSimulationOf returns a simulation with one of the shapes.
+func newSimulationOf(t *testing.T, seed uint64, shapes []shape) *simulation {
+	rng := rand.New(rand.NewPCG(seed, 0))
 	s := shapes[rng.IntN(len(shapes))]
 	m := &simulation{fleet: newFleet(t, seed, s), seed: seed, ledger: newBooks(), faults: rng, first: s.nodes}
 	if seed%5 == 0 { // As where a firewall lets TCP pass and nothing else.
@@ -211,6 +216,6 @@ func (m *simulation) report() {
 	defer m.mu.Unlock()
 	m.t.Logf("history of seed %d:\n%s", m.seed, strings.Join(m.mu.history, "\n"))
 	if m.mu.wrong > 0 {
-		m.t.Errorf("%d things went wrong; to try it again: make sim SEED=%d", m.mu.wrong, m.seed)
+		m.t.Errorf("%d things went wrong; to try it again: make sim SIM=%s SEED=%d", m.mu.wrong, m.t.Name(), m.seed)
 	}
 }

@@ -1,0 +1,60 @@
+package node
+
+import (
+	"context"
+	"slices"
+
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/forward"
+)
+
+// openForwarding creates both sides of forwarding. Forwarded writes wait until the node has its place in the cluster; it has
+// a Writer by then.
+func (r *member) openForwarding() (err error) {
+	c := r.cluster
+	server := forward.NewServer(forward.ServerOptions{
+		Placements: r.router, Gaps: r.hintGaps, Registerer: r.node.registry,
+		Coordinate: func(ctx context.Context, b *ingest.Batch) (ingest.Result, error) {
+			select {
+			case <-r.placed:
+				return r.writer.Coordinate(ctx, b)
+			case <-ctx.Done():
+				return ingest.Result{}, context.Cause(ctx)
+			}
+		},
+		Reserve: func(bytes int64) (func(), error) {
+			hold := r.node.limits.Hold()
+			return hold.Release, hold.Grow(bytes)
+		},
+	})
+	c.RPC().Handle(rpc.Method{Name: forward.Method, MaxMessage: forward.MaxMessage}, rpc.Unary(func(ctx context.Context, from rpc.Identity, req []byte) ([]byte, error) {
+		return server.Serve(ctx, from.Node, req)
+	}))
+	r.forwarder, err = forward.New(forward.Options{
+		Self: c.Self(), Placements: r.router, Registerer: r.node.registry,
+		Healthy: func(id placement.NodeID) bool { return c.Alive(id) && !r.lacking.Silent(id) },
+		Call: func(ctx context.Context, id placement.NodeID, req []byte) ([]byte, error) {
+			if id == c.Self() {
+				return server.Serve(ctx, id, req)
+			}
+			to, ok := c.Peer(id)
+			if !ok {
+				return nil, errUnknownPeer
+			}
+			return c.RPC().Call(ctx, to, forward.Method, req)
+		},
+	})
+	return err
+}
+
+// stopWriting ends this node's writes before it leaves the cluster. If no peer depends on its hints, its streams end with a
+// goodbye, and its absence opens no gap.
+func (r *member) stopWriting() {
+	r.forwarder.Close()
+	r.router.Stop()
+	if p := r.router.Placement(); p != nil && p.Forwarding && !slices.ContainsFunc(p.Peers(r.cluster.Self()), r.outbox.HasGap) {
+		r.beats.SayGoodbye()
+	}
+}

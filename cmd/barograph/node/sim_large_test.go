@@ -1,0 +1,64 @@
+package node
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+)
+
+// largeShapes are clusters in which most writes are forwarded.
+var largeShapes = []shape{
+	{nodes: 7, factor: 3},
+	{nodes: 7, factor: 3, late: 1},
+	{nodes: 7, factor: 2, late: 1},
+	{nodes: 8, factor: 3, late: 1},
+	{nodes: 9, factor: 3},
+	{nodes: 9, factor: 3, late: 2},
+	{nodes: 11, factor: 3, late: 1},
+	{nodes: 12, factor: 3},
+	{nodes: 10, factor: 5, late: 1},
+}
+
+// oldProtocol is the last protocol version in which every node coordinates every shard.
+const oldProtocol = 6
+
+// TestLargeCluster is TestSimulation with 7 to 12 nodes, in up to three zones. With every third seed, a rolling upgrade
+// ends during the faults, and the cluster switches to forwarding.
+func TestLargeCluster(t *testing.T) {
+	if *simSeed == 0 {
+		simulate(t, "TestLargeCluster", 2)
+		return
+	}
+	bubble.Test(t, func(t *testing.T) {
+		m := newSimulationOf(t, *simSeed, largeShapes)
+		zones := []int{0, 2, 3, 3}[m.faults.IntN(4)]
+		m.setZones(zones)
+		if m.seed%3 == 1 {
+			m.outdated = m.nodes[m.faults.IntN(m.first)]
+			m.outdated.cfg.protocol = oldProtocol
+		}
+		m.note("%d zones; one node is not upgraded yet: %t", zones, m.outdated != nil)
+		m.run()
+	})
+}
+
+// setZones assigns the nodes to zones in turn.
+func (f *fleet) setZones(zones int) {
+	for i, n := range f.nodes {
+		if zones > 0 {
+			n.cfg.Cluster.Zone = fmt.Sprint("z", i%zones)
+		}
+	}
+}
+
+// upgrade restarts the last outdated node with the current protocol.
+func (m *simulation) upgrade() func() {
+	if n := m.outdated; n.running() != nil {
+		m.note("FAULT: %s is upgraded", n.name)
+		m.stop(n)
+		n.cfg.protocol, m.outdated = 0, nil
+		m.start(n)
+	}
+	return nil
+}
