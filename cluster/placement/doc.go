@@ -14,6 +14,7 @@
 //	Found                 returns the first placement; all replicas are complete, since there is nothing to copy
 //	Join, Drain, Lose,
 //	Remove, SetFactor     change the nodes and the replication factor
+//	Regroup, Pause        change the layout
 //	Next                  starts moves towards the target, up to a limit per node
 //	Filled                finishes moves
 //
@@ -53,7 +54,36 @@
 // weight, with at most one replica of a shard per node. Shares are rounded so that the sum is right, in favour of nodes
 // that already have more.
 //
-// Then, starting from the present replicas:
+// The Layout decides which shards make up a node's share.
+//
+// # The grouped layout
+//
+// A replica set is the nodes that hold a shard. The grouped layout keeps the distinct sets few (Cidon et al., "Copysets",
+// 2013), so that few pairs of nodes stop writes and a node has few peers. There are at most as many sets as there are
+// nodes and zones together. With equal weights and one replica per zone, equal zones give disjoint groups. A node
+// beyond that takes a slice of every group, until there are enough such nodes for a new group:
+//
+//	zone a   a1 a1 a1 a1 a3 a3 a2 a2 a2 a2 a3 a3     a3 has joined; b3 and c3 will take the same shards
+//	zone b   b1 b1 b1 b1 b1 b1 b2 b2 b2 b2 b2 b2
+//	zone c   c1 c1 c1 c1 c1 c1 c2 c2 c2 c2 c2 c2
+//
+// That picture is not a special case, but the result of one greedy algorithm (grouped.go):
+//
+//  1. Take the present set of which the most replicas can stay. Replace its nodes that have left or have their share,
+//     preferably with nodes that are peers already.
+//  2. Give the new set as many shards as possible, so that a node or a zone reaches a limit. Repeat until all shares are met.
+//  3. Assign the shards to the new sets, those with the most nodes in common first.
+//
+// Replicas that are balanced, and have no more pairs of nodes than the result, stay where they are. So the algorithm
+// is idempotent. It might choose differently halfway through its own moves, so the target is computed only when the
+// active nodes or the replication factor change, and is stored in the placement.
+//
+// While lost replicas are being restored, Next starts no moves between active nodes: regrouping comes afterwards.
+//
+// # The scattered layout
+//
+// Clusters of earlier releases have this layout until Regroup. Its target needs the fewest moves, and is computed on
+// demand. Starting from the present replicas:
 //
 //  1. Replicas that must go are removed: on nodes that are draining or lost, and in zones with too many.
 //  2. Shards that lack replicas get them on the nodes that are furthest below their share.
@@ -63,4 +93,7 @@
 //
 // Ties are broken by a hash of shard and node (rendezvous hashing, Thaler and Ravishankar 1996). So the shards of a
 // node have their other replicas on many nodes, which all help when the node is lost.
+//
+// The layout Paused interrupts regrouping. Its target is stored. Pause computes it without step 3, so that only
+// restoring and draining continue. Later changes of the nodes use all three steps.
 package placement

@@ -19,7 +19,9 @@ const (
 )
 
 // MaxEncoded is the maximum size of an encoded placement in bytes.
-const MaxEncoded = 64 + MaxNodes*(32+2*(maxName+4)) + (1<<MaxBits)*(18+3*(MaxFactor+2)) + maxFormerBytes
+const MaxEncoded = 64 + MaxNodes*(32+2*(maxName+4)) + (1<<MaxBits)*(18+3*(MaxFactor+2)) + maxFormerBytes + maxTargetBytes
+
+const maxTargetBytes = (1 << MaxBits) * (4 + 2*MaxFactor)
 
 // maxFormerBytes is enough for all nodes of a cluster with 4096 shards to be former replicas.
 const maxFormerBytes = MaxNodes * (16 + 4096/8)
@@ -87,6 +89,29 @@ func (p *Placement) Append(dst []byte) []byte {
 			bitmap[s/8] |= 1 << (s % 8)
 		}
 		dst = append(dst, bitmap...)
+	}
+	if p.Layout == Scattered {
+		return dst
+	}
+	return p.appendTarget(dst, places)
+}
+
+// appendTarget appends the target of the shards whose complete replicas differ from it.
+func (p *Placement) appendTarget(dst []byte, places map[NodeID]uint64) []byte {
+	target := p.Target()
+	var differ []int
+	for s, ids := range target {
+		if !p.isOn(series.Shard(s), ids) {
+			differ = append(differ, s)
+		}
+	}
+	dst = binary.AppendUvarint(dst, uint64(len(differ)))
+	for _, s := range differ {
+		dst = binary.AppendUvarint(dst, uint64(s))
+		dst = binary.AppendUvarint(dst, uint64(len(target[s])))
+		for _, id := range target[s] {
+			dst = binary.AppendUvarint(dst, places[id])
+		}
 	}
 	return dst
 }
@@ -164,6 +189,27 @@ func (d *decoder) forwarding(p *Placement) {
 			}
 		}
 		p.Former = append(p.Former, f)
+	}
+	if p.Layout != Scattered && d.Err() == nil {
+		d.target(p)
+	}
+}
+
+// target decodes what appendTarget has appended.
+func (d *decoder) target(p *Placement) {
+	p.target = make([][]NodeID, len(p.Shards))
+	for s := range p.target {
+		p.target[s] = p.wholeIDs(series.Shard(s), NodeID{})
+	}
+	for n, last := d.UpTo(uint64(len(p.Shards))), -1; n > 0 && d.Err() == nil; n-- {
+		s := int(d.UpTo(uint64(len(p.Shards)) - 1))
+		if s <= last {
+			d.Failf("shards of the target out of order")
+		}
+		p.target[s], last = nil, s
+		for range d.UpTo(MaxFactor) {
+			p.target[s] = append(p.target[s], d.node(p.Nodes, d.UpTo(MaxNodes)))
+		}
 	}
 }
 

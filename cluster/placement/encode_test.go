@@ -61,6 +61,7 @@ func TestNodeID(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	f.Add(life(f).Append(nil))
+	f.Add(regrouping(f).Append(nil))
 	f.Add(found(f, 0, 1, fleet(1, 1)).Append(nil))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		p, err := Decode(data)

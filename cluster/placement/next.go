@@ -36,7 +36,8 @@ func (p *Placement) Left() []Move {
 // from it. Next also cancels moves that the target no longer needs, and removes superfluous replicas. If nothing
 // changes, it returns p itself.
 //
-// Next starts no move to a node that is down, and cancels one if writes would have to wait for that node.
+// Next starts no move to a node that is down, and cancels one if writes would have to wait for that node. While lost
+// replicas are being restored, a grouped placement starts no moves between active nodes.
 func (p *Placement) Next(perNode int, down ...NodeID) *Placement {
 	target := p.Target()
 	next := p.step()
@@ -47,6 +48,9 @@ func (p *Placement) Next(perNode int, down ...NodeID) *Placement {
 		count(m, 1)
 	}
 	moves, spare := next.plan(target)
+	if p.Layout == Grouped && next.restoring(moves, down) {
+		moves = slices.DeleteFunc(moves, next.optional)
+	}
 	for _, m := range moves {
 		if busy[m.To] < perNode && (m.For == NodeID{} || busy[m.For] < perNode) && !slices.Contains(down, m.To) {
 			count(m, 1)
@@ -65,6 +69,33 @@ func (p *Placement) Next(perNode int, down ...NodeID) *Placement {
 		return p
 	}
 	return next
+}
+
+// optional reports whether a move takes a replica from an active node, so that it neither restores a replica nor drains
+// a node.
+func (p *Placement) optional(m Move) bool {
+	n, replaces := p.Node(m.For)
+	return replaces && n.State == Active
+}
+
+// restoring reports whether a waiting move or one in progress restores a replica. It ignores moves that can't finish
+// because the receiver is down or too many replicas are lost, so that they do not hold up all others.
+func (p *Placement) restoring(waiting []Move, down []NodeID) bool {
+	return slices.ContainsFunc(slices.Concat(waiting, p.Moves()), func(m Move) bool {
+		n, replaces := p.Node(m.For)
+		return (!replaces || n.State == Lost) && !slices.Contains(down, m.To) && p.surviving(m.Shard) >= p.Enough(m.Shard)
+	})
+}
+
+// surviving counts the complete replicas of a shard on nodes that are not lost.
+func (p *Placement) surviving(s series.Shard) (count int) {
+	whole, _ := p.Replicas(s)
+	for _, r := range whole {
+		if n, _ := p.Node(r.Node); n.State != Lost {
+			count++
+		}
+	}
+	return count
 }
 
 // giveUp cancels moves that the target does not have, and moves to nodes that are down if writes wait for them.
@@ -95,24 +126,20 @@ func (p *Placement) plan(target [][]NodeID) (moves, spare []Move) {
 	alive := make([]int, len(p.Shards))
 	for s := range p.Shards {
 		shard := series.Shard(s)
-		whole, filling := p.Replicas(shard)
-		for _, r := range whole {
-			if n, _ := p.Node(r.Node); n.State != Lost {
-				alive[s]++
-			}
-		}
-		if filling != nil || len(target[s]) == 0 {
+		if p.filling(shard) != nil || len(target[s]) == 0 || p.isOn(shard, target[s]) {
 			continue
 		}
+		alive[s] = p.surviving(shard)
 		ids := p.wholeIDs(shard, NodeID{})
 		missing := without(target[s], ids)
 		leaving := without(ids, target[s])
 		switch {
 		case len(missing) > 0:
-			m := Move{Shard: shard, To: missing[0]}
-			if len(ids) >= len(target[s]) {
-				m.To, m.For = p.pair(missing, leaving)
+			if len(ids) < len(target[s]) {
+				leaving = nil
 			}
+			m := Move{Shard: shard}
+			m.To, m.For = p.pair(ids, missing, leaving)
 			moves = append(moves, m)
 		case len(leaving) > 0:
 			if id := p.dispensable(len(ids), leaving); id != (NodeID{}) {
@@ -129,19 +156,32 @@ func without(ids, others []NodeID) []NodeID {
 	return slices.DeleteFunc(slices.Clone(ids), func(id NodeID) bool { return slices.Contains(others, id) })
 }
 
-// pair chooses the node that receives a copy and the one whose replica it replaces: first replicas of lost nodes, then
-// of draining ones, and preferably within a zone.
-func (p *Placement) pair(missing, leaving []NodeID) (to, from NodeID) {
-	best := -1
+// pair chooses the node that receives a copy and the one whose replica it replaces, if any is leaving: first replicas
+// of lost nodes, then of draining ones. It prefers a move within a zone, and then one from the zone with the most of the
+// present replicas to the zone with the fewest, so that a shard stays spread over zones while several replicas move.
+func (p *Placement) pair(present, missing, leaving []NodeID) (to, from NodeID) {
+	inZone := map[string]int{}
+	for _, id := range present {
+		n, _ := p.Node(id)
+		inZone[n.Zone]++
+	}
+	if len(leaving) == 0 {
+		return slices.MinFunc(missing, func(a, b NodeID) int {
+			x, _ := p.Node(a)
+			y, _ := p.Node(b)
+			return cmp.Compare(inZone[x.Zone], inZone[y.Zone])
+		}), NodeID{}
+	}
+	var best []int
 	for _, id := range leaving {
 		old, _ := p.Node(id)
 		for _, candidate := range missing {
 			n, _ := p.Node(candidate)
-			rank := 2 * int(old.State)
+			rank := []int{int(old.State), inZone[old.Zone] - inZone[n.Zone]}
 			if n.Zone == old.Zone {
-				rank++
+				rank[1] = MaxFactor + 1
 			}
-			if rank > best {
+			if slices.Compare(rank, best) > 0 {
 				best, to, from = rank, candidate, id
 			}
 		}

@@ -45,17 +45,9 @@ type Placement struct {
 	Removed uint64
 	// Layout is how the target arranges replicas.
 	Layout Layout
+	// target is what Target returns. It is nil with the layout Scattered, whose target is computed on demand.
+	target [][]NodeID
 }
-
-// Layout is how replicas are arranged.
-type Layout uint8
-
-// The layouts.
-const (
-	Scattered Layout = iota // a node shares shards with as many others as possible
-	Grouped                 // a node shares shards with few others
-	Paused                  // regrouping has started, and was paused
-)
 
 // Replica is a replica of a shard.
 type Replica struct {
@@ -140,6 +132,9 @@ func (p *Placement) Validate() error {
 		if int(s) >= len(p.Shards) || n == 0 || int(n) >= p.Quorum(s) {
 			return fmt.Errorf("shard %d lacks %d acknowledgements", s, n)
 		}
+	}
+	if err := p.validateTarget(); err != nil {
+		return err
 	}
 	return p.validateForwarding()
 }

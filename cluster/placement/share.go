@@ -24,7 +24,7 @@ type due struct {
 // shares splits total by weight, within limits. The limits must allow it.
 //
 // Shares beyond a limit are set to the limit, and the rest is split among the others, until no limit is exceeded.
-// Rounding favours the largest fractions, and then those that hold more.
+// Rounding favours the largest fractions, and then those that hold the most beyond their share.
 func shares(total int, all []due) []int {
 	out := make([]int, len(all))
 	open := make([]int, len(all))
@@ -77,7 +77,7 @@ func round(total int, weights uint64, all []due, open, out []int) {
 	}
 	order := slices.Clone(open)
 	slices.SortStableFunc(order, func(a, b int) int {
-		return cmp.Or(cmp.Compare(remainder[b], remainder[a]), cmp.Compare(all[b].held, all[a].held))
+		return cmp.Or(cmp.Compare(remainder[b], remainder[a]), cmp.Compare(all[b].held-out[b], all[a].held-out[a]))
 	})
 	for _, i := range order {
 		if rest > 0 && out[i] < all[i].most {

@@ -36,8 +36,9 @@ func bootstrap(p *Placement, nodes []Node) (*Placement, error) {
 	if err := p.validateFrame(); err != nil {
 		return nil, fmt.Errorf("create a region: %w", err)
 	}
+	p.retarget()
 	for s, ids := range p.Target() {
-		p.setShard(series.Shard(s), ids, nil)
+		p.setShard(series.Shard(s), slices.Clone(ids), nil)
 	}
 	if err := p.Validate(); err != nil { // There is no active node.
 		return nil, fmt.Errorf("create a region: %w", err)
@@ -67,6 +68,7 @@ func (p *Placement) Join(n Node) (*Placement, error) {
 	} else {
 		next.Nodes = slices.Insert(next.Nodes, i, n)
 	}
+	next.retargetAfter(p)
 	return next, nil
 }
 
@@ -89,6 +91,7 @@ func (p *Placement) setState(id NodeID, s State) (*Placement, error) {
 	if next.Nodes[i].State = s; s == Lost {
 		next.Fence = next.Epoch
 	}
+	next.retargetAfter(p)
 	return next, nil
 }
 
@@ -114,6 +117,7 @@ func (p *Placement) SetFactor(factor int) (*Placement, error) {
 	}
 	next := p.step()
 	next.Factor = factor
+	next.retargetAfter(p)
 	return next, nil
 }
 
@@ -156,13 +160,14 @@ func (p *Placement) Remove(id NodeID, force bool) (*Placement, error) {
 		next.setShard(s, whole, filling)
 		next.hold(s, held)
 	}
+	next.retargetAfter(p)
 	if len(bare) > 0 {
 		if !force {
 			return nil, fmt.Errorf("remove %s: %w: %d shards, the first is %d", id, ErrLastReplica, len(bare), bare[0])
 		}
 		target := next.Target()
 		for _, s := range bare {
-			ids := target[s]
+			ids := slices.Clone(target[s])
 			if len(ids) == 0 { // There is no active node.
 				ids = []NodeID{next.Nodes[int(s)%len(next.Nodes)].ID}
 			}

@@ -9,15 +9,27 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Target returns the nodes that each shard should have in the end, sorted by ID. doc.go describes the algorithm.
-// Without an active node the lists are empty.
+// Target returns the nodes that each shard should have in the end, sorted by ID. doc.go describes the algorithms.
+// Without an active node the lists are empty. The caller must not change them.
 func (p *Placement) Target() [][]NodeID {
+	if p.target != nil {
+		return p.target
+	}
 	b := newBoard(p)
-	if b.replicas > 0 {
+	switch {
+	case b.replicas == 0:
+	case p.Layout == Grouped:
+		b.group()
+	default:
 		b.trim()
 		b.fill()
 		b.balance()
 	}
+	return b.target()
+}
+
+// target returns the replicas on the board.
+func (b *board) target() [][]NodeID {
 	out := make([][]NodeID, len(b.held))
 	for s, held := range b.held {
 		for _, n := range held {
@@ -32,6 +44,7 @@ func (p *Placement) Target() [][]NodeID {
 type board struct {
 	replicas int // per shard
 	ids      []NodeID
+	weights  []uint64
 	zoneOf   []int
 	zones    []zone
 	held     [][]int // by shard
@@ -45,7 +58,6 @@ func newBoard(p *Placement) *board {
 	b := &board{replicas: p.wanted(), held: make([][]int, len(p.Shards))}
 	places := map[NodeID]int{}
 	byName := map[string]int{}
-	var weights []uint64
 	for i := range p.Nodes {
 		n := &p.Nodes[i]
 		if n.State != Active {
@@ -60,7 +72,7 @@ func newBoard(p *Placement) *board {
 		places[n.ID] = len(b.ids)
 		b.zones[z].nodes = append(b.zones[z].nodes, len(b.ids))
 		b.zones[z].weight += uint64(n.Weight)
-		weights = append(weights, uint64(n.Weight))
+		b.weights = append(b.weights, uint64(n.Weight))
 		b.ids = append(b.ids, n.ID)
 		b.zoneOf = append(b.zoneOf, z)
 		b.seeds = append(b.seeds, xxhash.Sum64(n.ID[:]))
@@ -74,12 +86,17 @@ func newBoard(p *Placement) *board {
 			}
 		}
 	}
-	b.share(weights)
+	loads := make([]int, len(b.ids))
+	for n := range loads {
+		loads[n] = len(b.on[n])
+	}
+	b.share(loads)
 	return b
 }
 
-// share computes how many replicas each node should have.
-func (b *board) share(weights []uint64) {
+// share computes how many replicas each node should have. Of nodes with equal claims, those with the highest priority
+// have their shares rounded up.
+func (b *board) share(priority []int) {
 	bound(b.zones, b.replicas)
 	shards := len(b.held)
 	zones := make([]due, len(b.zones))
@@ -94,7 +111,7 @@ func (b *board) share(weights []uint64) {
 	for i, total := range shares(shards*b.replicas, zones) {
 		nodes := make([]due, len(b.zones[i].nodes))
 		for j, n := range b.zones[i].nodes {
-			nodes[j] = due{weight: weights[n], most: shards, held: len(b.on[n])}
+			nodes[j] = due{weight: b.weights[n], most: shards, held: priority[n]}
 		}
 		for j, quota := range shares(total, nodes) {
 			b.quota[b.zones[i].nodes[j]] = quota
