@@ -28,6 +28,7 @@ func TestGaps(t *testing.T) {
 func FuzzDecodeGaps(f *testing.F) {
 	f.Add(appendGaps(nil, []placement.Gap{{Node: node(1).ID, Span: series.Span{Mint: 1000, Maxt: 2000}}, {Node: node(2).ID, Span: series.Span{Mint: -5, Maxt: math.MaxInt64}}}))
 	f.Add([]byte{gapsVersion})
+	f.Add(appendGaps(nil, []placement.Gap{{Node: node(1).ID, Shards: &series.ShardSet{Bits: 8}}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		gaps, err := decodeGaps(b)
 		if err != nil {
@@ -40,4 +41,20 @@ func FuzzDecodeGaps(f *testing.F) {
 		require.NoError(t, err)
 		require.Equal(t, gaps, again)
 	})
+}
+
+func TestGapsOfSomeShards(t *testing.T) {
+	shards := &series.ShardSet{Bits: 4}
+	shards.Add(0)
+	shards.Add(9)
+	gaps := []placement.Gap{{Node: node(1).ID, Shards: shards, Span: series.Span{Mint: 1000, Maxt: 2000}}, {Node: node(2).ID}}
+	encoded := appendGaps(nil, gaps[:1])
+	require.Equal(t, "03"+"00000000000000000000000000000001"+"02"+"d00f"+"e807"+"04"+"0102", hex.EncodeToString(encoded))
+	for n := 2; n < len(encoded); n++ {
+		_, err := decodeGaps(encoded[:n])
+		require.Error(t, err, "%d bytes", n)
+	}
+	got, err := decodeGaps(appendGaps(nil, gaps))
+	require.NoError(t, err)
+	require.Equal(t, gaps, got)
 }

@@ -317,11 +317,17 @@ func TestGoldenFile(t *testing.T) {
 	decoded, err := decode(want)
 	require.NoError(t, err)
 	require.Equal(t, someSaved(), decoded)
+
+	withEpoch := someSaved()
+	withEpoch.epoch = 41
+	decoded, err = decode(golden.Fixture(t, "testdata/doubts.v2.json", withEpoch.encode()))
+	require.NoError(t, err)
+	require.Equal(t, withEpoch, decoded)
 }
 
 func FuzzDecode(f *testing.F) {
 	f.Add(someSaved().encode())
-	f.Add([]byte(`{"version":2}`))
+	f.Add([]byte(`{"version":3}`))
 	f.Add([]byte(`{"version":1,"nodes":{"x":{}}}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		s, err := decode(text)

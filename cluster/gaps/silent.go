@@ -34,8 +34,8 @@ func (s *silence) listen(o observation) (changed bool) {
 	return changed
 }
 
-// reportedSilent returns the live nodes that at least half of their live peers report as silent. A single report may come
-// from a node that is cut off itself.
+// reportedSilent returns the live nodes that most of their live peers report as silent. A single report may come from a
+// node that is cut off itself.
 func reportedSilent(p *placement.Placement, reports map[placement.NodeID][]placement.NodeID, alive func(placement.NodeID) bool) map[placement.NodeID]bool {
 	silent := map[placement.NodeID]bool{}
 	for _, report := range reports {
@@ -52,7 +52,7 @@ func reportedSilent(p *placement.Placement, reports map[placement.NodeID][]place
 					}
 				}
 			}
-			silent[id] = missing > 0 && 2*missing >= peers
+			silent[id] = 2*missing > peers
 		}
 	}
 	return silent

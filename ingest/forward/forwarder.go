@@ -74,7 +74,6 @@ func (f *Forwarder) currentRoutes() *routes {
 	if r == nil || r.placement != p {
 		r = newRoutes(p, f.opts.Self)
 		f.routes.Store(r)
-		f.suspects.retain(p)
 	}
 	return r
 }

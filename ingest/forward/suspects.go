@@ -8,8 +8,12 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 )
 
-// probeInterval is the pause between the end of one write to a suspect coordinator and the next probe.
-const probeInterval = time.Second
+const (
+	// probeInterval is the pause between the end of one write to a suspect coordinator and the next probe.
+	probeInterval = time.Second
+	// forgetAfter is how long a probe may be overdue before the suspicion ends without one.
+	forgetAfter = 30 * time.Second
+)
 
 // suspects are the coordinators whose last forwarded write failed or was late.
 type suspects struct {
@@ -35,19 +39,15 @@ func (s *suspects) clear(id placement.NodeID) {
 	delete(s.mu.nextProbe, id)
 }
 
-// retain forgets the nodes that have no complete replica in a placement, since no probe would ever clear them.
-func (s *suspects) retain(p *placement.Placement) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	maps.DeleteFunc(s.mu.nextProbe, func(id placement.NodeID, _ time.Time) bool {
-		all, filling := p.Holding(id)
-		return all == filling
-	})
+// expireLocked forgets the suspects that no write has wanted for a while, since no probe would ever clear them.
+func (s *suspects) expireLocked() {
+	maps.DeleteFunc(s.mu.nextProbe, func(_ placement.NodeID, due time.Time) bool { return time.Since(due) > forgetAfter })
 }
 
 func (s *suspects) has(id placement.NodeID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.expireLocked()
 	_, ok := s.mu.nextProbe[id]
 	return ok
 }
@@ -67,5 +67,6 @@ func (s *suspects) startProbe(id placement.NodeID) bool {
 func (s *suspects) count() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.expireLocked()
 	return float64(len(s.mu.nextProbe))
 }

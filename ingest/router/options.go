@@ -45,6 +45,9 @@ type Options struct {
 	// Patience is how long a write with a quorum waits for the remaining nodes before their frames are passed to Missed;
 	// default 1 s.
 	Patience time.Duration
+	// Unresponsive reports whether a node has stopped sending heartbeats. It is still sent its frames, but a write with a
+	// quorum does not wait for it. nil means never.
+	Unresponsive func(placement.NodeID) bool
 	// Idle is the time after which an unused series is evicted; default 1 h, as for the cache of raw labels in the Writer.
 	// It is counted in whole minutes, and may take a quarter longer.
 	Idle time.Duration
@@ -62,6 +65,9 @@ const maxSeries = 1 << 28
 func (o *Options) EnsureDefaults() {
 	if o.Patience == 0 {
 		o.Patience = time.Second
+	}
+	if o.Unresponsive == nil {
+		o.Unresponsive = func(placement.NodeID) bool { return false }
 	}
 	if o.Idle == 0 {
 		o.Idle = time.Hour

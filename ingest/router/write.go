@@ -34,6 +34,8 @@ type write struct {
 		sync.Mutex
 		state quorum.State // Prepared before others have the write.
 		left  int          // number of targets that have not answered
+		// unawaited is how many of those are unresponsive.
+		unawaited int
 		// out is set when a node rejects writes with this placement; by is that node.
 		out   bool
 		outBy uint16
@@ -53,6 +55,8 @@ type target struct {
 	histograms []frame.Histogram // memory of frame.Histograms
 	exemplars  []frame.Exemplar
 	metadata   []frame.Metadata
+
+	unresponsive bool
 
 	// Guarded by the write's lock until closed is set.
 	answered bool
@@ -96,7 +100,12 @@ func (w *write) target(node uint16) *target {
 // send sends the other nodes their parts.
 func (w *write) send() {
 	nodes := w.routes.table.Placement().Nodes
-	w.mu.left = len(w.targets)
+	w.mu.left, w.mu.unawaited = len(w.targets), 0
+	for _, t := range w.targets {
+		if t.unresponsive = int(t.node) != w.routes.self && w.router.opts.Unresponsive(nodes[t.node].ID); t.unresponsive {
+			w.mu.unawaited++
+		}
+	}
 	for _, t := range w.targets {
 		if int(t.node) == w.routes.self {
 			continue
@@ -151,7 +160,9 @@ func (w *write) answer(t *target, rejected []frame.Rejected, err error) {
 	if out {
 		w.mu.out, w.mu.outBy = true, t.node
 	}
-	w.mu.left--
+	if w.mu.left--; t.unresponsive {
+		w.mu.unawaited--
+	}
 	t.answered, t.rejected, t.err = true, rejected, err
 	answer := w.mu.state.Ack
 	if err != nil {
@@ -209,7 +220,8 @@ func (w *write) over(late, orOut bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	outcome := w.mu.state.Outcome()
-	return orOut && w.mu.out || outcome == quorum.Impossible || w.mu.left == 0 || late && outcome == quorum.Done
+	return orOut && w.mu.out || outcome == quorum.Impossible || w.mu.left == 0 ||
+		outcome == quorum.Done && (late || w.mu.left == w.mu.unawaited)
 }
 
 // finish closes the write and returns its result. The caller's frame is not used afterwards.

@@ -52,6 +52,8 @@ type Beats struct {
 		// goodbyes has the goodbye of each node that has not connected since.
 		goodbyes map[placement.NodeID]Heard
 		stopped  []placement.NodeID // the keys of goodbyes; replaced, never modified
+		// lastHeard is the time of each node's last status. It outlives the streams.
+		lastHeard map[placement.NodeID]time.Time
 	}
 }
 
@@ -60,6 +62,7 @@ type Beats struct {
 func NewBeats(epoch func() uint64, behind func(placement.NodeID) bool) *Beats {
 	b := &Beats{epoch: epoch, behind: behind}
 	b.mu.pairs, b.mu.goodbyes = map[placement.NodeID]*pair{}, map[placement.NodeID]Heard{}
+	b.mu.lastHeard = map[placement.NodeID]time.Time{}
 	return b
 }
 
@@ -67,14 +70,23 @@ func NewBeats(epoch func() uint64, behind func(placement.NodeID) bool) *Beats {
 // empty, and all nodes must support protocol version 7.
 func (b *Beats) SayGoodbye() { b.leaving.Store(true) }
 
-// Forget drops the goodbye of a node that is no longer a peer.
+// Unresponsive reports whether a node that used to send heartbeats has sent none for a second.
+func (b *Beats) Unresponsive(node placement.NodeID) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	at, ok := b.mu.lastHeard[node]
+	return ok && time.Since(at) > slowAfter
+}
+
+// Forget drops what is known of a node that is no longer a peer.
 func (b *Beats) Forget(node placement.NodeID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.forgetLocked(node)
+	delete(b.mu.lastHeard, node)
+	b.dropGoodbyeLocked(node)
 }
 
-func (b *Beats) forgetLocked(node placement.NodeID) {
+func (b *Beats) dropGoodbyeLocked(node placement.NodeID) {
 	if _, ok := b.mu.goodbyes[node]; ok {
 		delete(b.mu.goodbyes, node)
 		b.mu.stopped = slices.Collect(maps.Keys(b.mu.goodbyes))
@@ -162,7 +174,7 @@ func (b *Beats) join(node placement.NodeID, idle func() bool) *line {
 	p.lines[l] = struct{}{}
 	if idle == nil { // The node is back, and may be about to write.
 		p.incoming = l
-		b.forgetLocked(node)
+		b.dropGoodbyeLocked(node)
 	}
 	return l
 }
@@ -237,6 +249,9 @@ func (l *line) hearAsOf(at time.Time, w word) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.at, l.said = at, w
+	if at.After(l.mu.lastHeard[l.node]) {
+		l.mu.lastHeard[l.node] = at
+	}
 	// A goodbye on an older stream may be from the previous process.
 	if w.goodbye && l.pair.incoming == l && len(l.mu.goodbyes) < maxStopped {
 		l.mu.goodbyes[l.node] = Heard{Node: l.node, At: at, Epoch: w.epoch, Goodbye: true}

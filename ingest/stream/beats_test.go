@@ -164,3 +164,33 @@ func TestWords(t *testing.T) {
 		}
 	})
 }
+
+// A goodbye outlasts its stream, and is passed on to other nodes until the node connects again.
+func TestGoodbye(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		nodes := talkers(t)
+		stays, leaves := nodes[0], nodes[1]
+		third := stays.beats.join(placement.NodeID{9}, nil)
+		time.Sleep(time.Second)
+		leaves.epoch.Store(7)
+		leaves.beats.SayGoodbye()
+		leaves.stop()
+		goodbye := Heard{Node: testNode, At: time.Now(), Epoch: 7, Goodbye: true}
+		stays.stop()
+		time.Sleep(time.Minute)
+		require.Equal(t, []Heard{goodbye}, stays.beats.Heard())
+		require.Empty(t, leaves.beats.Heard(), "the other node has stopped without one")
+		require.True(t, stays.beats.Unresponsive(testNode))
+
+		status, _, err := readBeat(appendBeat(nil, kindBeat, third.say(), 0), kindBeat)
+		require.NoError(t, err)
+		require.Equal(t, []placement.NodeID{testNode}, status.stopped)
+
+		old := stays.beats.join(testNode, nil)
+		require.Empty(t, third.say().stopped, "a new stream ends the goodbye, before any frame")
+		stays.beats.join(testNode, nil)
+		old.hear(word{goodbye: true})
+		require.Empty(t, third.say().stopped, "a goodbye that is read late may be from the previous process")
+		require.False(t, stays.beats.Unresponsive(testNode))
+	})
+}

@@ -145,6 +145,7 @@ func (n *Node) openMember(db *storage.DB) (_ *member, err error) {
 	own := local{DB: db, frames: gather.New(db.Append, gather.Options{Registerer: n.registry})}
 	if r.router, err = router.New(router.Options{
 		Self: id, Local: own, Reach: r.reach, Missed: r.missed, Stale: isStale, CatchUp: r.catchUp, Registerer: n.registry,
+		Unresponsive: func(id placement.NodeID) bool { return r.beats.Unresponsive(id) },
 	}); err != nil {
 		return nil, err
 	}
