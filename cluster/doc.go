@@ -33,6 +33,8 @@
 //
 //	a living node is new, or has changed       Join
 //	a node was dead for the hold time          Lose
+//	all nodes support forwarding               StartForwarding
+//	former replicas have handed off hints      Release
 //	the replication factor has changed         SetFactor
 //	moves can start                            Next
 //

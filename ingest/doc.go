@@ -4,12 +4,17 @@
 //
 // # The path of a request
 //
-//	body ─► decoder ─► Batch ─► Appender... ─► Writer ─► frame.Frame ─► Store
+//	body ─► decoder ─► Batch ─► Appender... ─► Writer ─┬─► frame.Frame ─► Store
+//	                                                   └─► Remote ─► Forwarder ─► another node's Writer.Coordinate
 //
 // A decoder first reads the whole request. It does not parse labels: for each run of samples of one series it hashes the raw
 // label bytes in the body into a Key. Then the Writer looks up all keys in one loop. Its cache has them in the order in which
 // they came, in which they nearly always come again. A known key gives the series' reference at once. Only for an unknown
 // one does the Writer get the labels from the decoder, check and sort them, and call the Store.
+//
+// In a large cluster most series belong to other nodes. They are never cached, so the Writer reads and checks their labels
+// each time, and passes them to the Forwarder. If the Store refuses a frame because a shard has moved, the Writer drops the
+// cached references of the batch and routes it again.
 //
 // # Keys
 //

@@ -25,5 +25,10 @@
 //
 // The size of the current batch is limited; when it is full, Add waits until it is taken.
 //
+// # Before replication
+//
+// A Gatherer batches frames for one node's disk. A Batcher does the same on a coordinator, before the frames are sent to the
+// replicas, and waits longer: each of its batches costs a message and a sync on every replica.
+//
 // All methods are safe for concurrent use.
 package gather

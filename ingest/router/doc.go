@@ -7,6 +7,16 @@
 //	        routes: fingerprint → group → nodes                          │
 //	        quorum.State ◄──────────────── acks, failures ◄─ ─ ─ ─ ─ ─ ─ ┘
 //
+// # Coordinators
+//
+// A node coordinates writes only to the shards of which it is a complete replica (placement.Coordinates). The Writer forwards
+// other series (package forward), and a frame that has one all the same fails with ingest.ErrNotCoordinator before anything is
+// sent. So the table has only this node's series, and frames go only to its peers. Until all nodes of a cluster support
+// forwarding, each coordinates every shard.
+//
+// A coordinator gets a small part of many requests. It joins them into batches (gather.Batcher), for a time that grows with
+// the cluster up to 100 ms. A node that holds every shard does not wait.
+//
 // # The table
 //
 // The router has references of its own, which are independent of those in any node's storage. A reference is an index and a
@@ -44,8 +54,8 @@
 //
 // The parts for peers are sent first. Then the caller's goroutine calls the own node, without a copy, and always waits for
 // its answer. A failed node, including the own one with a full disk, is simply a replica that lacks a frame. The write is
-// done when there is a quorum and all other nodes have answered or Options.Patience has passed. It fails with
-// ingest.StoreUnavailable if a quorum becomes impossible or the context ends before.
+// done when there is a quorum and all other nodes have answered, are unresponsive, or Options.Patience has passed. It fails
+// with ingest.StoreUnavailable if a quorum becomes impossible or the context ends before.
 //
 // A sample is rejected if all whole replicas that have answered by then rejected it. The answer UnknownRef is no such
 // rejection: the node lacks the sample, which counts as a failure.
@@ -79,11 +89,16 @@
 //     disk; otherwise the write is repeated with the newer placement. Heartbeats have the epoch, which is read before
 //     checking whether frames are buffered for the receiver. So a node that gets a heartbeat with epoch E or later and
 //     without buffered frames has everything that was acknowledged with earlier epochs; a node without such a heartbeat
-//     reports a gap.
+//     reports a gap. It needs one from each node that may have coordinated the write: the present and former replicas.
 //   - E <= e < F: it is sent to n too, and needs a quorum both of the current replicas and of those with n instead of x. So
 //     (2) holds before and after F, whenever the write ends, and n has the samples or a gap, like any other replica.
 //   - F <= e: n is a normal replica, and x gets nothing any more. While x does not know F, heartbeats of nodes that do tell
 //     it that it may lack samples.
+//
+// x may still coordinate writes with an epoch below F, and may have hints for the other replicas. So F is a fence, and x
+// stays in the placement as a former replica, whose heartbeats the replicas need. Once x follows F, the check above keeps
+// it from acknowledging such a write, so its outbox has all the hints that matter. It is released when they are delivered.
+// Package cluster/gaps shows that (1) holds whichever epochs a replica has missed.
 //
 // When a move is cancelled, writes that waited for the filling node have more acknowledgements than they need. When a
 // replica is removed without a replacement, earlier writes are excluded as above, and the placement says that earlier
