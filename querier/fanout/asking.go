@@ -113,10 +113,13 @@ func (a *asking[T]) part(ctx context.Context, part plan.Part) Outcome[T] {
 			if r.hedge(ctx) {
 				return Outcome[T]{Part: part, Err: ErrDivided}
 			}
-			timer.Reset(a.fanout.opts.MaxHedge) // The other node may refuse, or be slow too.
+			timer.Reset(a.fanout.opts.MaxHedge) // The other node may be slow too.
 		case res := <-r.results:
 			if o, done := r.settle(ctx, res); done {
 				return o
+			}
+			if res.try.hedge && !r.ended {
+				timer.Reset(0) // The first node is still slow, and there may be other replicas.
 			}
 		}
 	}

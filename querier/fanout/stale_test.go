@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -175,5 +176,30 @@ func TestUnheardGaps(t *testing.T) {
 			require.NotEmpty(t, names)
 			require.Positive(t, c.count(t, "barograph_fanout_replans_total", "gap"))
 		}
+	})
+}
+
+// If a hedge is rejected because of a gap, the next one follows at once.
+func TestRejectedHedge(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, 3)
+		p := c.plan(ancient)
+		for i, n := range c.nodes {
+			if id(i) == p.Parts[0].Node.ID {
+				n.silence = time.Hour
+			}
+			n.refuse = func(by leaf.Planned, _ *series.ShardSet) error {
+				if by.Gaps {
+					return nil
+				}
+				return &leaf.Failure{Elsewhere: true, Lacks: &leaf.Lack{Maxt: math.MaxInt64}, Text: "it lacks samples"}
+			}
+		}
+		begin := time.Now()
+		names, err := c.LabelNames(context.Background(), p, series.Selector{Matchers: all})
+		require.NoError(t, err)
+		require.NotEmpty(t, names)
+		require.Equal(t, 500*time.Millisecond, time.Since(begin), "the default delay of one hedge")
+		synctest.Wait() // The cancelled request still has to end.
 	})
 }
