@@ -184,6 +184,9 @@ func decide(now time.Time, p *placement.Placement, region placement.NodeID, memb
 	if s, ok := try(p.Release(handedOff(members)), nil, "former replicas have delivered their hints"); ok {
 		return s, true
 	}
+	if s, ok := try(p.GroupIfFree(), nil, "the replicas are grouped already, and stay so from now on"); ok {
+		return s, true
+	}
 	if want.factor > 0 {
 		next, err := p.SetFactor(want.factor)
 		if s, ok := try(next, err, "the replication factor changes to %d", want.factor); ok {
@@ -201,5 +204,5 @@ func decide(now time.Time, p *placement.Placement, region placement.NodeID, memb
 			down = append(down, m.ID)
 		}
 	}
-	return try(p.Next(want.moves, down...), nil, "shard moves start or are cancelled")
+	return try(p.Next(want.moves*max(1, len(p.Shards)/defaultShards), down...), nil, "shard moves start or are cancelled")
 }

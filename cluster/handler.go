@@ -17,6 +17,9 @@ type manager interface {
 	Drain(ctx context.Context, node string) error
 	Remove(ctx context.Context, node string, force bool) error
 	Recover(ctx context.Context, confirmed bool) error
+	RegroupPlan() (RegroupPlan, error)
+	Regroup(ctx context.Context) error
+	PauseRegroup(ctx context.Context) error
 }
 
 // Errors for operators.
@@ -79,6 +82,15 @@ func routes(m manager, admin bool) []Route {
 		{"POST /api/v1/cluster/recover", change(func(ctx context.Context, r *http.Request) error {
 			return m.Recover(ctx, r.FormValue("confirm") == "true")
 		})},
+		{"GET /api/v1/cluster/regroup", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if plan, err := m.RegroupPlan(); err != nil {
+				answerError(w, err)
+			} else {
+				Answer(w, plan)
+			}
+		})},
+		{"POST /api/v1/cluster/regroup", change(func(ctx context.Context, _ *http.Request) error { return m.Regroup(ctx) })},
+		{"POST /api/v1/cluster/regroup/pause", change(func(ctx context.Context, _ *http.Request) error { return m.PauseRegroup(ctx) })},
 	}
 }
 
@@ -111,7 +123,8 @@ func answerError(w http.ResponseWriter, err error) {
 	case errors.Is(err, ErrUnknownNode):
 		status, kind = http.StatusNotFound, "not_found"
 	case errors.Is(err, ErrAmbiguous), errors.Is(err, ErrAlive), errors.Is(err, placement.ErrLastReplica),
-		errors.Is(err, ErrQuorum), errors.Is(err, ErrNotFurthest), errors.Is(err, ErrUnconfirmed):
+		errors.Is(err, ErrQuorum), errors.Is(err, ErrNotFurthest), errors.Is(err, ErrUnconfirmed),
+		errors.Is(err, placement.ErrNotUpgraded), errors.Is(err, placement.ErrNotRegrouping):
 		status, kind = http.StatusUnprocessableEntity, "execution"
 	}
 	answer(w, status, envelope{Status: "error", ErrorType: kind, Error: err.Error()})

@@ -43,6 +43,18 @@ func (m *fakeManager) Recover(_ context.Context, confirmed bool) error {
 	return m.err
 }
 
+func (m *fakeManager) RegroupPlan() (RegroupPlan, error) { return RegroupPlan{Replicas: 5}, m.err }
+
+func (m *fakeManager) Regroup(context.Context) error {
+	m.last = "regroup"
+	return m.err
+}
+
+func (m *fakeManager) PauseRegroup(context.Context) error {
+	m.last = "pause"
+	return m.err
+}
+
 func TestHandlers(t *testing.T) {
 	m := &fakeManager{}
 	mux := http.NewServeMux()
@@ -77,6 +89,13 @@ func TestHandlers(t *testing.T) {
 	ask("POST", "/api/v1/cluster/remove", url.Values{"node": {"b"}, "force": {"true"}})
 	require.Equal(t, "remove b by force", m.last)
 
+	require.Contains(t, ask("GET", "/api/v1/cluster/regroup", nil).Body.String(), `"replicas":5`)
+	require.Equal(t, "remove b by force", m.last, "the plan changes nothing")
+	ask("POST", "/api/v1/cluster/regroup", nil)
+	require.Equal(t, "regroup", m.last)
+	ask("POST", "/api/v1/cluster/regroup/pause", nil)
+	require.Equal(t, "pause", m.last)
+
 	m.last = ""
 	w = ask("POST", "/api/v1/cluster/drain", url.Values{"node": {"a"}}, "Sec-Fetch-Site", "cross-site")
 	require.Equal(t, http.StatusForbidden, w.Code)
@@ -90,6 +109,8 @@ func TestHandlers(t *testing.T) {
 		{ErrAmbiguous, 422},
 		{ErrAlive, 422},
 		{placement.ErrLastReplica, 422},
+		{placement.ErrNotUpgraded, 422},
+		{placement.ErrNotRegrouping, 422},
 		{ErrNoRegion, 503},
 		{errors.New("no leader"), 503},
 	} {
@@ -107,7 +128,9 @@ func TestHandlersWithoutAdmin(t *testing.T) {
 	for _, r := range routes(m, false) {
 		mux.Handle(r.Pattern, r.Handler)
 	}
-	for path, status := range map[string]int{"POST drain": 403, "POST remove": 403, "GET status": 200} {
+	for path, status := range map[string]int{
+		"POST drain": 403, "POST remove": 403, "POST regroup": 403, "POST regroup/pause": 403, "GET status": 200, "GET regroup": 200,
+	} {
 		method, action, _ := strings.Cut(path, " ")
 		w := httptest.NewRecorder()
 		mux.ServeHTTP(w, httptest.NewRequest(method, "/api/v1/cluster/"+action+"?node=a", nil))

@@ -55,8 +55,8 @@ type Options struct {
 	// Hold is how long a node must be dead before its replicas are replaced; default 5 minutes, so that a restart moves
 	// nothing. The value of the Raft leader counts.
 	Hold time.Duration
-	// Moves is how many moves a node may take part in at the same time; default 32. Moves that start together are
-	// copied together, and wait together until all nodes know them.
+	// Moves is how many moves a node may take part in at the same time; default 32. With more than 256 shards the limit
+	// grows in proportion. Moves that start together are copied together, and wait together until all nodes know them.
 	Moves int
 
 	// Copy returns how far the cluster is if it is the copy of a region; nil if it is none.
@@ -82,6 +82,8 @@ type Options struct {
 	Registerer prometheus.Registerer // nil drops it
 }
 
+const defaultShards = 256
+
 // Network connects nodes.
 type Network = gossip.Network
 
@@ -104,7 +106,7 @@ func (o *Options) EnsureDefaults() {
 	if o.BootstrapExpect == 0 && len(o.Join) == 0 {
 		o.BootstrapExpect = 1
 	}
-	for _, d := range []struct{ n, v *int }{{&o.Shards, new(256)}, {&o.Moves, new(32)}} {
+	for _, d := range []struct{ n, v *int }{{&o.Shards, new(defaultShards)}, {&o.Moves, new(32)}} {
 		if *d.n == 0 {
 			*d.n = *d.v
 		}

@@ -15,6 +15,7 @@ type outlook struct {
 
 	moving, left                 []placement.Move
 	thin, unwritable, unreadable int
+	regroupHelps                 bool
 	nodes                        map[placement.NodeID]Needs
 	zones                        []ZoneStatus // Empty if there is only one.
 }
@@ -34,7 +35,7 @@ func (c *Cluster) outlook(p *placement.Placement) *outlook {
 }
 
 func newOutlook(p *placement.Placement, alive []bool) *outlook {
-	o := &outlook{placement: p, alive: alive, moving: p.Moves(), left: p.Left()}
+	o := &outlook{placement: p, alive: alive, moving: p.Moves(), left: p.Left(), regroupHelps: regroupHelps(p)}
 	living := map[placement.NodeID]bool{}
 	for i := range p.Nodes {
 		living[p.Nodes[i].ID] = alive[i]
@@ -110,6 +111,7 @@ func (o *outlook) shards(s *Status) {
 	s.Epoch, s.Shards, s.ReplicationFactor = p.Epoch, len(p.Shards), p.Factor
 	s.Moving, s.Waiting = len(o.moving), len(o.left)
 	s.Thin, s.Unwritable, s.Unreadable = o.thin, o.unwritable, o.unreadable
+	s.Layout, s.RegroupRecommended = p.Layout.String(), o.regroupHelps
 	s.Zones = slices.Clone(o.zones)
 }
 

@@ -34,6 +34,10 @@ type Status struct {
 	Thin       int `json:"thin"`
 	Unwritable int `json:"unwritable"`
 	Unreadable int `json:"unreadable"`
+	// Layout is scattered, grouped, or paused while regrouping is. It is missing with older versions.
+	Layout string `json:"layout,omitempty"`
+	// RegroupRecommended is set if regrouping is possible, and would leave fewer pairs of nodes that share a shard.
+	RegroupRecommended bool `json:"regroupRecommended,omitempty"`
 	// Zones are the failure domains, if there are several.
 	Zones []ZoneStatus `json:"zones,omitempty"`
 	// Copy is nil unless the cluster is the copy of a region, or was it until it was promoted.

@@ -29,6 +29,8 @@ type Vitals struct {
 	Signs []Sign
 	// Retention says how long the node keeps samples, as --storage.retention does.
 	Retention string
+	// DataBytes is about how much its samples take.
+	DataBytes int64
 }
 
 // Disk is the disk with the data directory, in bytes.
@@ -130,7 +132,7 @@ func (v *Vitals) append(b []byte) []byte {
 		b = binary.AppendUvarint(b, uint64(max(s.Since.Unix(), 0)))
 		b = fields.AppendText(binary.AppendUvarint(b, uint64(max(s.Count, 0))), s.Text)
 	}
-	return fields.AppendText(b, v.Retention)
+	return binary.AppendUvarint(fields.AppendText(b, v.Retention), uint64(max(v.DataBytes, 0)))
 }
 
 // seconds rounds up, so that remaining time is never 0.
@@ -167,6 +169,9 @@ func decodeVitals(b []byte) (v Vitals, err error) {
 	if r.Err() == nil && len(r.Rest) > 0 { // Earlier releases end here.
 		v.Retention = text(maxSignText)
 	}
+	if r.Err() == nil && len(r.Rest) > 0 { // Or here.
+		v.DataBytes = size()
+	}
 	if err := r.Err(); err != nil { // Later versions may add fields.
 		return Vitals{}, err
 	}
@@ -180,6 +185,7 @@ func (v *Vitals) differ(told *Vitals) bool {
 		diskShare   = 200 // of the whole disk
 		memoryShare = 20  // of the limit
 		share       = 16  // of any other number, and of the free space of a nearly full disk
+		dataStep    = 64 << 10
 	)
 	other := func(now, then, atLeast int64) bool {
 		return (now == 0) != (then == 0) || max(now-then, then-now) > atLeast
@@ -187,6 +193,7 @@ func (v *Vitals) differ(told *Vitals) bool {
 	return v.Web != told.Web || v.Retention != told.Retention || v.Disk.Total != told.Disk.Total || v.Memory.Limit != told.Memory.Limit ||
 		other(v.Disk.Free, told.Disk.Free, min(v.Disk.Total/diskShare, told.Disk.Free/share)) ||
 		other(v.Memory.Used, told.Memory.Used, v.Memory.Limit/memoryShare) ||
+		other(v.DataBytes, told.DataBytes, max(told.DataBytes/share, dataStep)) ||
 		other(int64(v.MoveTime), int64(told.MoveTime), int64(told.MoveTime)/share) ||
 		v.Repair.Gaps != told.Repair.Gaps || other(int64(v.Repair.Days*100), int64(told.Repair.Days*100), int64(told.Repair.Days*100)/share) ||
 		other(v.Repair.SecondsLeft, told.Repair.SecondsLeft, told.Repair.SecondsLeft/share) ||
@@ -236,15 +243,27 @@ func (c *Cluster) ToFill() float64 {
 	return left
 }
 
-// addVitals adds the vitals that the nodes have published, and what others have buffered for them.
-func (c *Cluster) addVitals(nodes map[placement.NodeID]*NodeStatus) {
+// allVitals returns the vitals that the nodes have published.
+func (c *Cluster) allVitals() map[placement.NodeID]Vitals {
 	all := map[placement.NodeID]Vitals{}
 	for _, f := range c.pool.Facts(vitalsFact) {
 		if v, err := decodeVitals(f.Value); err != nil {
 			c.opts.Logger.Debug("A node tells of itself in a way that this one does not understand", "node", f.Node, "err", err)
-		} else if nodes[f.Node] != nil {
+		} else {
 			all[f.Node] = v
-			nodes[f.Node].SetVitals(v)
+		}
+	}
+	return all
+}
+
+// addVitals adds the vitals that the nodes have published, and what others have buffered for them.
+func (c *Cluster) addVitals(nodes map[placement.NodeID]*NodeStatus) {
+	all := c.allVitals()
+	for id, v := range all {
+		if n := nodes[id]; n != nil {
+			n.SetVitals(v)
+		} else {
+			delete(all, id)
 		}
 	}
 	for id, v := range all {

@@ -17,7 +17,7 @@ func someVitals() Vitals {
 		Repair:    Repair{Gaps: 2, Days: 1.5, SecondsLeft: 7},
 		Kept:      []Kept{{Node: node(3).ID, Bytes: 128, Time: time.Second}},
 		Signs:     []Sign{{ID: "full", Since: time.Unix(100, 0).UTC(), Count: 3, Text: "ä"}},
-		Retention: "30d",
+		Retention: "30d", DataBytes: 5,
 	}
 }
 
@@ -32,14 +32,19 @@ func TestVitals(t *testing.T) {
 	require.Equal(t, "01"+"0c"+hex.EncodeToString([]byte(v.Web))+"ac02"+"e807"+"0a"+"14"+"5a"+"02"+"9601"+"07"+
 		"01"+hexOf(3)+"8001"+"01"+
 		"01"+"04"+hex.EncodeToString([]byte("full"))+"64"+"03"+"02"+"c3a4"+
-		"03"+hex.EncodeToString([]byte("30d")), hex.EncodeToString(text))
+		"03"+hex.EncodeToString([]byte("30d"))+"05", hex.EncodeToString(text))
 	got, err := decodeVitals(append(text, "what later versions add"...))
 	require.NoError(t, err)
 	require.Equal(t, v, got)
-	const retention = 4 // bytes
+	const retention, data = 4, 1 // bytes
 	for i := range text {
 		earlier, err := decodeVitals(text[:i])
-		if i == len(text)-retention { // Earlier releases end here.
+		if i == len(text)-data {
+			require.NoError(t, err)
+			require.Zero(t, earlier.DataBytes)
+			continue
+		}
+		if i == len(text)-data-retention { // Earlier releases end here.
 			require.NoError(t, err)
 			require.Equal(t, v.Signs, earlier.Signs)
 			require.Empty(t, earlier.Retention)

@@ -41,7 +41,7 @@ func (e *Engine) Copy(ctx context.Context, shards *series.ShardSet, mint, maxt i
 		if err == nil {
 			var set chunk.SeriesSet
 			by := leaf.At(ctx, leaf.Planned{Epoch: p.Epoch, Gaps: part.Gaps})
-			if set, err = node.Select(by, series.Selector{Mint: part.Mint, Maxt: part.Maxt, Shards: part.Shards}); err == nil {
+			if set, err = node.Select(by, series.Selector{Mint: part.Mint, Maxt: part.Maxt, Shards: part.Shards.Intersect(shards)}); err == nil {
 				sets = append(sets, set)
 			}
 		}

@@ -16,6 +16,56 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
+// A standby region asks for 256 parts of the series, whatever the number of shards is.
+func TestCopyOtherShards(t *testing.T) {
+	mems := []*queriertest.Mem{{}, {}}
+	c := queriertest.NewCluster(t, []leaf.Store{mems[0], mems[1]}, 1, querier.Options{})
+	var all []series.Labels
+	for i := range 300 {
+		ls := series.FromStrings("__name__", "up", "i", fmt.Sprint(i))
+		all = append(all, ls)
+		for n, m := range mems {
+			if c.Holds(n, ls) {
+				require.NoError(t, m.Write(t.Context(), []queriertest.Sample{{Labels: ls, Sample: series.Sample{T: 1000, V: 1}}}))
+			}
+		}
+	}
+	for _, bits := range []uint8{2, 8} { // The cluster has 4.
+		shards := &series.ShardSet{Bits: bits}
+		for s := 1; s < 1<<bits; s += 2 {
+			shards.Add(series.Shard(s))
+		}
+		set, missing, err := c.Engines[0].Raw(t.Context(), shards, 0, math.MaxInt64)
+		require.NoError(t, err)
+		require.Nil(t, missing)
+		var got, want []string
+		for set.Next() {
+			got = append(got, set.At().Labels.String())
+		}
+		require.NoError(t, set.Err())
+		require.NoError(t, set.Close())
+		own := c.Engines[0].Own(shards, 0, math.MaxInt64)
+		require.Equal(t, bits == 8, own != nil, "the node has only every other one of the 16 shards")
+		for _, ls := range all {
+			if shards.Has(ls.Fingerprint()) {
+				want = append(want, ls.String())
+			}
+			if own != nil {
+				require.Equal(t, bits, own.Bits)
+				require.Equal(t, shards.Has(ls.Fingerprint()) && c.Holds(0, ls), own.Has(ls.Fingerprint()))
+			}
+		}
+		require.ElementsMatch(t, want, got)
+	}
+
+	c.Bury(1)
+	half := &series.ShardSet{Bits: 1}
+	half.Add(1)
+	_, missing, err := c.Engines[0].Raw(t.Context(), half, 0, math.MaxInt64)
+	require.NoError(t, err)
+	require.Equal(t, half, missing)
+}
+
 // A copy has each series of its shards once, from nodes that lack nothing, or it fails.
 func TestCopy(t *testing.T) {
 	mems := []*queriertest.Mem{{}, {}, {}}

@@ -98,7 +98,7 @@ func (e *Engine) Raw(ctx context.Context, shards *series.ShardSet, mint, maxt in
 	}
 	missing = &series.ShardSet{Bits: shards.Bits}
 	for _, m := range lacks.Missing {
-		for s := range m.Shards.All() {
+		for s := range m.Shards.Intersect(shards).Overlapping(shards.Bits).All() {
 			missing.Add(s)
 		}
 	}

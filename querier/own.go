@@ -15,7 +15,9 @@ func (e *Engine) Own(shards *series.ShardSet, mint, maxt int64) *series.ShardSet
 	parts, _ := p.Instead(plan.Part{Shards: shards, Mint: mint, Maxt: maxt}, nil)
 	for _, part := range parts {
 		if part.Node.ID == v.Self.ID && p.Whole(part) && !part.Gaps {
-			return part.Shards
+			if own := part.Shards.Within(shards.Bits).Intersect(shards); own.Len() > 0 {
+				return own
+			}
 		}
 	}
 	return nil

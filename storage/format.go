@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -19,15 +20,16 @@ const (
 	newestFormat = formatVersion + withWindows + withDeltas
 )
 
-// checkFormat rejects a directory with a newer format or another number of shards, and marks a new one.
+// checkFormat rejects a directory with a newer format or another number of shards, and marks a new one. It sets the
+// default of Options.ShardBits.
 func (db *DB) checkFormat() error {
-	want := []byte{formatVersion, db.opts.ShardBits}
+	want := []byte{formatVersion, cmp.Or(db.opts.ShardBits, DefaultShardBits)}
 	got, closer, err := db.store.Get(keys.Format())
 	if errors.Is(err, pebble.ErrNotFound) {
 		if err := db.store.Set(keys.Format(), want, pebble.Sync); err != nil {
 			return fmt.Errorf("mark data directory: %w", err)
 		}
-		db.created = true
+		db.created, db.opts.ShardBits = true, want[1]
 		return nil
 	}
 	if err != nil {
@@ -39,10 +41,12 @@ func (db *DB) checkFormat() error {
 		return fmt.Errorf("format mark of the data directory has %d bytes, want %d", len(got), len(want))
 	case got[0] < formatVersion || got[0] > newestFormat:
 		return fmt.Errorf("data directory has format %d; this version reads %d to %d", got[0], formatVersion, newestFormat)
-	case got[1] != db.opts.ShardBits:
+	case got[1] > maxShardBits:
+		return fmt.Errorf("format mark of the data directory has %d shard bits", got[1])
+	case db.opts.ShardBits != 0 && got[1] != db.opts.ShardBits:
 		return fmt.Errorf("data directory was made with %d shard bits, not %d", got[1], db.opts.ShardBits)
 	}
-	db.maintenance.format = got[0] - formatVersion
+	db.maintenance.format, db.opts.ShardBits = got[0]-formatVersion, got[1]
 	return nil
 }
 

@@ -64,7 +64,8 @@ type Options struct {
 	CacheBytes int64
 	// MaxExemplars is the number of exemplars kept; default 100,000. A negative value keeps none.
 	MaxExemplars int
-	// ShardBits: there are 1<<ShardBits shards; default 8. It can't be changed for an existing directory.
+	// ShardBits: there are 1<<ShardBits shards. The default is that of an existing directory, and 8 for a new one. Open
+	// rejects a directory with another number; see DB.SetShardBits.
 	ShardBits uint8
 }
 
@@ -151,7 +152,6 @@ func (o *Options) EnsureDefaults() {
 	setDefault(&o.ReserveBytes, 256<<20)
 	setDefault(&o.CacheBytes, 64<<20)
 	setDefault(&o.MaxExemplars, 100_000)
-	setDefault(&o.ShardBits, 8)
 }
 
 func setDefault[T comparable](p *T, v T) {
@@ -170,8 +170,8 @@ func (o *Options) Validate() error {
 		return fmt.Errorf("slot %s must be at least a minute and divide a day evenly", o.Slot)
 	case o.SealAfter < o.Grace:
 		return fmt.Errorf("days are sealed %s after their end, which is less than the grace of %s", o.SealAfter, o.Grace)
-	case o.ShardBits > 16:
-		return fmt.Errorf("shard bits %d are above 16", o.ShardBits)
+	case o.ShardBits > maxShardBits:
+		return fmt.Errorf("shard bits %d are above %d", o.ShardBits, maxShardBits)
 	}
 	last := Tier{Retention: o.Retention}
 	for _, t := range o.Tiers {

@@ -33,5 +33,15 @@ func (db *DB) Stats(limit int) Stats {
 	return s
 }
 
+// DataBytes returns about how much the samples take: the size of all parts, and an estimate for the head.
+func (db *DB) DataBytes() int64 {
+	const sampleBytes = 1 // A typical size in a chunk.
+	bytes := db.head.Stats().Samples * sampleBytes
+	for _, p := range db.parts.snapshot() {
+		bytes += p.Meta().Bytes
+	}
+	return bytes
+}
+
 // Active returns the number of series in the head.
 func (db *DB) Active() int { return db.head.Active() }

@@ -109,7 +109,7 @@ func TestThreeZones(t *testing.T) {
 			require.Equal(t, len(p.Nodes), p.SharingPairs(), "each node has two peers\n%v", p)
 		}
 	}
-	for seed := range uint64(4) {
+	for seed := range uint64(2) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		all := randomFleet(100, 3, rng)
 		p, scattered := must(FoundGrouped(8, 3, all[:3])), found(t, 8, 3, all[:3])

@@ -78,6 +78,7 @@ func clusterCommands(app *kingpin.Application) []command {
 		{clause: drain, run: c.drain},
 		{clause: remove, run: func(s streams) error { return c.change(s, "remove", "%s is removed\n") }},
 		{clause: recovery, run: c.recover},
+		newRegroupCommand(group, c),
 	}
 }
 
@@ -284,7 +285,11 @@ func (c *clusterClient) print(ctx context.Context, w io.Writer, s *cluster.Statu
 		printProblems(w, c.problems(ctx, s), time.Now())
 		return nil
 	}
-	return printStatus(w, s, c.problems(ctx, s), time.Now())
+	if err := printStatus(w, s, c.problems(ctx, s), time.Now()); err != nil {
+		return err
+	}
+	printRegroupAdvice(w, s, c.flags())
+	return nil
 }
 
 // problems returns the problems that the node reports. A node of an older version reports none: then they are derived

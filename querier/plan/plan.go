@@ -186,6 +186,9 @@ func (p *Plan) Instead(part Part, without []Node) ([]Part, []Missing) {
 	if p.layout == nil {
 		return nil, []Missing{{Shards: part.Shards, Mint: part.Mint, Maxt: part.Maxt, Why: "there is no other node"}}
 	}
+	if bits := p.layout.placement.Bits; part.Shards != nil && part.Shards.Bits > bits {
+		part.Shards = part.Shards.Overlapping(bits) // The result has shards of the placement, so it may have more series.
+	}
 	return p.layout.lay(part.Mint, part.Maxt, part.Shards, without)
 }
 

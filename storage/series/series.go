@@ -176,6 +176,28 @@ func (s *ShardSet) Within(to uint8) *ShardSet {
 	return out
 }
 
+// Overlapping returns the shards among 1<<to that have any series of the set. The set must not be nil.
+func (s *ShardSet) Overlapping(to uint8) *ShardSet {
+	out := &ShardSet{Bits: to}
+	for shard := range s.All() {
+		first, last := shard.Fingerprints(s.Bits)
+		for n := int(first.Shard(to)); n <= int(last.Shard(to)); n++ {
+			out.Add(Shard(n))
+		}
+	}
+	return out
+}
+
+// Intersect returns the series that are in both sets, with the larger of their numbers of bits. The sets must not be nil.
+func (s *ShardSet) Intersect(other *ShardSet) *ShardSet {
+	to := max(s.Bits, other.Bits)
+	out, with := s.Overlapping(to), other.Overlapping(to)
+	for i := range out.set {
+		out.set[i] &= with.set[i]
+	}
+	return out
+}
+
 // Without returns the shards that are not in seen, nil if there are none, and adds them to seen. Both sets must have the
 // same number of bits.
 func (s *ShardSet) Without(seen *ShardSet) *ShardSet {

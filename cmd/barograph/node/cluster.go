@@ -105,7 +105,7 @@ func (n *Node) openMember(db *storage.DB) (_ *member, err error) {
 		Name: c.Name, Node: placement.Node{ID: id, Name: n.cfg.Name, Zone: c.Zone, Weight: c.Weight},
 		Region: c.Region, Software: version.Version, Protocol: n.cfg.protocol, Join: c.Join, BootstrapExpect: c.BootstrapExpect,
 		GossipAddress: c.GossipAddress, RPCAddress: c.RPCAddress, AdvertiseHost: c.AdvertiseHost,
-		Factor: c.ReplicationFactor, Hold: time.Duration(c.HoldTime),
+		Shards: n.newClusterShards(db), Factor: c.ReplicationFactor, Hold: time.Duration(c.HoldTime),
 		States: map[string]consensus.State{
 			dedup.StateName: r.pairs, ledger.Name: r.rules, deletions.Name: deleted, lists.StateName: r.pushed,
 			follow.StateName: r.copy, source.DeletionsName: r.erased,
@@ -276,6 +276,7 @@ func (r *member) run(ctx context.Context, ready func()) error {
 	run(ctx, r.follow)
 	run(ctx, r.tellVitals)
 	if err := r.cluster.Wait(ctx); err == nil {
+		r.adoptShards()
 		r.deleter.CatchUp(ctx)
 		close(r.placed)
 		ready()

@@ -135,6 +135,9 @@ type ClusterConfig struct {
 	// ReplicationFactor is how many replicas each shard is to have, if there are as many nodes; 0 leaves it as it is, and
 	// is 3 for a new region.
 	ReplicationFactor int
+	// Shards is the number of shards of a new cluster and of its data directories; 0 is that of the data directory, which
+	// is 256 for a new one.
+	Shards int
 	// HoldTime is how long a dead node keeps its place; default 5m.
 	HoldTime Duration
 	// BootstrapExpect is how many nodes see each other before the region is founded.
@@ -172,7 +175,7 @@ func (c *Config) Register(cmd *kingpin.CmdClause) {
 		PlaceHolder("FILE").IsSetByUser(&c.given.webConfigFile).StringVar(&c.Web.ConfigFile)
 	cmd.Flag("web.enable-lifecycle", "Answer POST /-/reload and POST /-/quit.").
 		BoolVar(&c.Web.EnableLifecycle)
-	cmd.Flag("web.enable-admin-api", "Answer POST /api/v1/admin/..., and POST /api/v1/cluster/drain, remove, recover, promote and demote.").
+	cmd.Flag("web.enable-admin-api", "Answer POST /api/v1/admin/..., and POST /api/v1/cluster/drain, remove, recover, regroup, promote and demote.").
 		BoolVar(&c.Web.EnableAdminAPI)
 	cmd.Flag("web.route-prefix", "Path prefix of all URLs, in addition to / and /prometheus.").
 		PlaceHolder("PATH").StringVar(&c.Web.RoutePrefix)
@@ -200,6 +203,8 @@ func (c *Config) Register(cmd *kingpin.CmdClause) {
 		Default("1").Uint32Var(&c.Cluster.Weight)
 	cmd.Flag("cluster.replication-factor", "Number of replicas of each shard, if there are enough nodes; set the same on all nodes. Default: unchanged, and 3 in a new cluster.").
 		PlaceHolder("N").IntVar(&c.Cluster.ReplicationFactor)
+	cmd.Flag("cluster.shards", "Number of shards of a new cluster: a power of two, at most 4096. It can't be changed later, and nodes that join adopt it. Default: 256.").
+		PlaceHolder("N").IntVar(&c.Cluster.Shards)
 	cmd.Flag("cluster.hold-time", "How long a node may be down before other nodes take over its shards; set the same on all nodes.").
 		Default("5m").SetValue(&c.Cluster.HoldTime)
 	cmd.Flag("cluster.bootstrap-expect", "Number of nodes that must see each other before one of them bootstraps the cluster. Default: 1 without --cluster.join; else this node does not bootstrap one.").
@@ -289,6 +294,8 @@ func (c *Config) Validate() error {
 		return errors.New("--rules.max-concurrent-evals must not be negative")
 	case c.Query.MaxConcurrency < 0:
 		return errors.New("--query.max-concurrency must not be negative")
+	case !validShards(c.Cluster.Shards):
+		return fmt.Errorf("--cluster.shards=%d: must be a power of two, at most %d", c.Cluster.Shards, maxShards)
 	case c.Cluster.Name == "" && (len(c.Cluster.Join) > 0 || c.Cluster.BootstrapExpect > 0):
 		return errors.New("--cluster.join and --cluster.bootstrap-expect require --cluster.name")
 	case c.Cluster.Name == "" && c.Cluster.trust() != trust.Options{}:

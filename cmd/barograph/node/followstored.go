@@ -114,7 +114,8 @@ func (r *member) storeOld(ctx context.Context, of wire.Stretch, blocks [][]byte)
 	return nil
 }
 
-// partsOn returns the parts of which a node has replicas, also incomplete ones.
+// partsOn returns the parts of which a node has replicas, also incomplete ones. In a cluster with more shards than there
+// are parts, they include shards that the node does not hold. It drops these later, like shards that have moved away.
 func partsOn(p *placement.Placement, id placement.NodeID) wire.Parts {
 	held := &series.ShardSet{Bits: p.Bits}
 	for s := range p.Shards {
@@ -122,7 +123,7 @@ func partsOn(p *placement.Placement, id placement.NodeID) wire.Parts {
 			held.Add(series.Shard(s))
 		}
 	}
-	return wire.PartsOf(held)
+	return wire.PartsOf(held.Overlapping(wire.PartBits))
 }
 
 // sendOld gives blocks to another node, and waits until it has stored them.

@@ -210,6 +210,9 @@ func (n *Node) runStorage(ctx context.Context, srv *server) (err error) {
 		return fmt.Errorf("--storage.path=%s: %w", n.cfg.Storage.Path, err)
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
+	if err := n.applyShardsFlag(db); err != nil {
+		return err
+	}
 	if n.cfg.opened != nil {
 		n.cfg.opened(db)
 	}

@@ -1227,6 +1227,37 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/Done'}
         default: {$ref: '#/components/responses/Error'}
+  /api/v1/cluster/regroup:
+    get:
+      tags: [cluster]
+      operationId: regroupPlan
+      summary: Estimates what regrouping would copy, or still has to.
+      responses:
+        '200':
+          description: The plan.
+          content:
+            application/json:
+              schema:
+                allOf:
+                - $ref: '#/components/schemas/Success'
+                - properties:
+                    data: {$ref: '#/components/schemas/RegroupPlan'}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      tags: [cluster]
+      operationId: regroup
+      summary: Starts or resumes moving replicas so that each node shares shards with few others.
+      responses:
+        '200': {$ref: '#/components/responses/Done'}
+        default: {$ref: '#/components/responses/Error'}
+  /api/v1/cluster/regroup/pause:
+    post:
+      tags: [cluster]
+      operationId: pauseRegroup
+      summary: Pauses regrouping, and cancels its copies in progress.
+      responses:
+        '200': {$ref: '#/components/responses/Done'}
+        default: {$ref: '#/components/responses/Error'}
   /api/v1/cluster/promote:
     post:
       tags: [cluster]
@@ -1877,6 +1908,31 @@ components:
                   metadata: {type: integer}
                   first: {type: string, description: The first one that was rejected.}
 
+    RegroupPlan:
+      type: object
+      required: [layout, replicas, bytes, sharingPairs, groupedPairs, nodes]
+      properties:
+        layout: {enum: [scattered, grouped, paused]}
+        replicas: {type: integer, description: 'Replicas to copy, including those in progress.'}
+        bytes: {type: integer, description: An estimate of their size.}
+        sharingPairs: {type: integer, description: Pairs of nodes that share a shard now.}
+        groupedPairs: {type: integer, description: Pairs of nodes that share a shard after regrouping.}
+        nodes:
+          type: array
+          description: The nodes that receive replicas.
+          items:
+            type: object
+            required: [id, name, replicas, bytes]
+            properties:
+              id: {type: string}
+              name: {type: string}
+              replicas: {type: integer}
+              bytes: {type: integer}
+              disk:
+                type: object
+                properties:
+                  free: {type: integer}
+                  total: {type: integer}
     Cluster:
       type: object
       required: [cluster, region, regionId, self, leader, epoch, shards, replicationFactor, nodes, moving, waiting, thin, unwritable, unreadable]
@@ -1896,6 +1952,8 @@ components:
         thin: {type: integer, description: Shards that lack replicas.}
         unwritable: {type: integer}
         unreadable: {type: integer, description: Shards with so few living replicas that queries for their latest samples fail.}
+        layout: {enum: [scattered, grouped, paused], description: How replicas are arranged.}
+        regroupRecommended: {type: boolean, description: Regrouping would leave fewer pairs of nodes that share a shard.}
         copy:
           type: object
           description: How far the cluster is, if it is the copy of a region.

@@ -145,6 +145,9 @@ var requests = []request{
 	{method: "POST", path: "/api/v1/cluster/drain?node=nobody"},
 	{method: "POST", path: "/api/v1/cluster/remove?node=nobody&force=true"},
 	{method: "POST", path: "/api/v1/cluster/recover?confirm=true"},
+	{path: "/api/v1/cluster/regroup"},
+	{method: "POST", path: "/api/v1/cluster/regroup"},
+	{method: "POST", path: "/api/v1/cluster/regroup/pause"},
 	{method: "POST", path: "/api/v1/cluster/promote"},
 	{method: "POST", path: "/api/v1/cluster/demote"},
 

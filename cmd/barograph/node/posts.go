@@ -63,6 +63,9 @@ var posts = map[string]effect{
 	"POST /api/v1/cluster/remove":  changes,
 	"POST /api/v1/cluster/recover": changes,
 
+	"POST /api/v1/cluster/regroup":       changes,
+	"POST /api/v1/cluster/regroup/pause": changes,
+
 	"POST /-/reload": changes,
 	"PUT /-/reload":  changes,
 	"POST /-/quit":   changes,

@@ -76,6 +76,7 @@ func (r *member) tellVitals(ctx context.Context) error {
 // vitals returns the vitals of the node, with the remaining moves, repairs and deliveries.
 func (r *member) vitals(now time.Time, p *paces) cluster.Vitals {
 	v := r.node.vitals(now)
+	v.DataBytes = r.db.DataBytes()
 	v.MoveTime = p.moves.Takes(now, r.cluster.ToFill())
 	left := r.repairer.Left()
 	v.Repair = cluster.Repair{Gaps: left.Gaps, Days: left.Days, SecondsLeft: int64(p.repair.Takes(now, left.Days).Seconds())}
