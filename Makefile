@@ -39,7 +39,7 @@ ALONE    := TestWhatHasNoRoomIsToldSo|TestDecode[12]AgainstGogo|TestLargeRequest
 ALONE_IN := ingest ingest/remotewrite querier
 
 .DEFAULT_GOAL := help
-.PHONY: help go build run test quick check fmt lint page browser generate tidy golden fuzz bench differential sim sim-long failover outage years regions-test crash stress cover clean
+.PHONY: help go build run test quick check fmt lint page browser generate tidy golden fuzz bench differential sim sim-long failover upgrade outage years regions-test crash stress cover clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -151,6 +151,9 @@ sim-long: go ## simulate clusters under faults of new seeds, of each kind for SI
 
 failover: go ## kill the process that evaluates rules every 20 s for 5 minutes
 	$(GO) test -race -tags invariants -count=1 -timeout 20m -run '^TestRulesOutliveProcesses$$' -v ./cmd/barograph/e2e/ -failover.kills=15 -failover.every=20s
+
+upgrade: go ## upgrade 12 nodes of the last release under load, one at a time, and regroup them
+	$(GO) test -tags invariants -count=1 -timeout 40m -run '^TestUpgradeAndRegroup$$' -v ./cmd/barograph/e2e/ -upgrade.nodes=12 $(ARGS)
 
 outage: go ## stop all nodes for 11 minutes while a Prometheus goes on scraping
 	$(GO) test -tags invariants -count=1 -timeout 40m -run '^TestOutage' -v ./cmd/barograph/e2e/ -outage.time=11m

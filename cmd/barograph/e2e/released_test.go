@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -32,5 +33,26 @@ func TestReleasedData(t *testing.T) {
 			require.JSONEq(t, want, ask(t, addr, path), filepath.Base(name))
 		}
 		node.kill()
+	}
+}
+
+// TestReleasedCluster opens what four nodes of the last release without forwarding left when they were killed. The fourth was
+// killed first, so the others have hints for it. The cluster delivers them, switches to forwarding, and answers as before.
+func TestReleasedCluster(t *testing.T) {
+	beside(t)
+	r := planRegion(t, 4, "--storage.retention=100y")
+	out, err := exec.Command("tar", "-xzf", "testdata/released-"+beforeForwarding+".tar.gz", "-C", r.dir).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	text, err := os.ReadFile(filepath.Join(r.dir, "answer"))
+	require.NoError(t, err)
+	path, want, _ := strings.Cut(string(text), "\n")
+	r.start()
+	eventually(t, 2*time.Minute, "the hints are delivered", r.complete)
+	for _, n := range r.nodes {
+		eventually(t, time.Minute, n.name+" forwards", func() bool {
+			r.importText(n, seriesLines(`later{i="%d"} 1`))
+			return r.forwards(n)
+		})
+		require.JSONEq(t, want, ask(t, n.web, path), n.name)
 	}
 }
