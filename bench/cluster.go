@@ -11,8 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/barograph-db/barograph/cluster/loopback"
 )
 
@@ -226,35 +224,49 @@ func (c *config) measureCluster(ctx context.Context, sc *scenario, m *members, r
 type members struct {
 	plain  target
 	layout layout
+	zones  int // The nodes are assigned to this many zones in turn; 0 means no zones.
 	dir    string
 	join   []string // gossip addresses
 	nodes  []*server
 }
 
 // startCluster starts a cluster whose nodes have the target plain, plus the flags for a cluster.
-func startCluster(ctx context.Context, plain target, sh layout, dir string) (_ *members, err error) {
+func startCluster(ctx context.Context, plain target, sh layout, dir string) (*members, error) {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
 	m := &members{plain: plain, layout: sh, dir: dir}
-	all := slices.Repeat([]target{plain}, sh.nodes)
-	for i := range min(sh.nodes, sh.nodes*sh.factor) {
-		var gossip string
-		all[i], gossip = m.member(i + 1)
-		m.join = append(m.join, gossip)
-	}
-	nodes := make([]*server, len(all))
-	g, ctx := errgroup.WithContext(ctx) // No node is ready before all have started.
-	for i, t := range all {
-		g.Go(func() (err error) {
-			nodes[i], err = start(ctx, t, filepath.Join(dir, "n"+strconv.Itoa(i+1)))
-			return err
-		})
-	}
-	err = g.Wait()
-	m.nodes = slices.DeleteFunc(nodes, func(s *server) bool { return s == nil })
-	if err != nil {
+	if err := m.start(ctx); err != nil {
 		m.stop()
 		return nil, err
 	}
 	return m, nil
+}
+
+// maxJoin is the number of addresses that --cluster.join accepts.
+const maxJoin = 64
+
+// start starts all nodes and waits until they are ready. The caller must stop them, even after an error.
+func (m *members) start(ctx context.Context) error {
+	all := slices.Repeat([]target{m.plain}, m.layout.nodes)
+	for i := range min(m.layout.nodes, m.layout.nodes*m.layout.factor) {
+		var gossip string
+		if all[i], gossip = m.member(i + 1); len(m.join) < maxJoin {
+			m.join = append(m.join, gossip)
+		}
+	}
+	for i, t := range all {
+		s, err := launch(t, filepath.Join(m.dir, "n"+strconv.Itoa(i+1)))
+		if err != nil {
+			return err
+		}
+		m.nodes = append(m.nodes, s)
+	}
+	for _, s := range m.nodes { // One at a time, since polling all nodes would slow down their start.
+		if err := s.awaitReady(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (m *members) stop() {
@@ -271,6 +283,9 @@ func (m *members) member(number int) (t target, gossip string) {
 	rpc := loopback.At(host)
 	t.args = func(dir, addr string) ([]string, error) {
 		args, err := m.plain.args(dir, addr)
+		if m.zones > 0 {
+			args = append(args, "--cluster.zone="+zoneOf(number-1, m.zones))
+		}
 		return append(args, "--node.name=n"+strconv.Itoa(number), "--cluster.name=bench", "--cluster.advertise-host="+host,
 			"--cluster.gossip-address="+gossip, "--cluster.rpc-address="+rpc,
 			"--cluster.join="+strings.Join(m.join, ","), "--cluster.bootstrap-expect="+strconv.Itoa(m.layout.nodes),
@@ -278,6 +293,8 @@ func (m *members) member(number int) (t target, gossip string) {
 	}
 	return t, gossip
 }
+
+func zoneOf(node, zones int) string { return "zone" + strconv.Itoa(node%zones) }
 
 // cpuOf returns the total CPU time of the nodes so far.
 func cpuOf(nodes []*server) (cpu time.Duration, err error) {

@@ -28,6 +28,17 @@
 // With -clusters and -baseline, clusters of another barograph binary take part. Since all are loaded in turns, even small
 // differences in CPU time show.
 //
+// With -scale, bench measures how costs grow with the size of a cluster. It runs one cluster after another, each with
+// three replicas in three zones. For each node there are 10,000 series and two requests a second, which arrive at
+// random times and at random nodes, whether or not earlier ones have been answered:
+//
+//	start ──► warm-up ──► [load] ──► [idle] ──► [heap] ──► [queries] ──► kill a node ──► [queries]
+//
+// The heap is the live heap after garbage collection. It is divided by the series in the nodes' heads, with and without
+// the fixed heap of a node. The fixed heap is that of an empty node of the first cluster, so whatever an empty node
+// needs in addition in a larger cluster is charged to its series. The figures about placement are computed by package
+// placement as bench was built with it, and do not depend on -barograph.
+//
 // With -live, a million series arrive in real time, at a single node or a cluster:
 //
 //	scrapes, spread evenly over ten seconds ──► [series are created] ──► [measured] ──► check that all samples are stored

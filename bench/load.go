@@ -70,30 +70,46 @@ func load(ctx context.Context, to []*server, rec *recording, conns int) (*sent, 
 // push sends one request, and retries it while the server returns a temporary error.
 func push(ctx context.Context, s *server, body []byte) error {
 	for try := 0; ; try++ {
-		req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+s.addr+s.write, bytes.NewReader(body))
-		if err != nil {
-			return err
-		}
-		req.Header.Set("Content-Type", "application/x-protobuf")
-		req.Header.Set("Content-Encoding", "snappy")
-		req.Header.Set("X-Prometheus-Remote-Write-Version", "0.1.0")
-		resp, err := client.Do(req)
-		if err != nil {
-			return err
-		}
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
-		resp.Body.Close()
+		resp, err := s.remoteWrite(ctx, body)
 		switch {
-		case resp.StatusCode/100 == 2:
+		case err != nil:
+			return err
+		case resp.code/100 == 2:
 			return nil
-		case (resp.StatusCode/100 == 5 || resp.StatusCode == http.StatusTooManyRequests) && try < 600:
+		case resp.temporary() && try < 600:
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
 			case <-time.After(100 * time.Millisecond):
 			}
 		default:
-			return fmt.Errorf("status %d: %.300s", resp.StatusCode, text)
+			return fmt.Errorf("status %d: %.300s", resp.code, resp.text)
 		}
 	}
+}
+
+// writeResponse is the response to a remote write request.
+type writeResponse struct {
+	code int
+	text []byte
+}
+
+func (r writeResponse) temporary() bool { return r.code/100 == 5 || r.code == http.StatusTooManyRequests }
+
+// remoteWrite sends one request once.
+func (s *server) remoteWrite(ctx context.Context, body []byte) (writeResponse, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+s.addr+s.write, bytes.NewReader(body))
+	if err != nil {
+		return writeResponse{}, err
+	}
+	req.Header.Set("Content-Type", "application/x-protobuf")
+	req.Header.Set("Content-Encoding", "snappy")
+	req.Header.Set("X-Prometheus-Remote-Write-Version", "0.1.0")
+	resp, err := client.Do(req)
+	if err != nil {
+		return writeResponse{}, err
+	}
+	defer resp.Body.Close()
+	text, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
+	return writeResponse{resp.StatusCode, text}, nil
 }

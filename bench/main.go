@@ -39,6 +39,8 @@ func run() error {
 		ofLive              bool
 		live                liveRun
 		baseline            string
+		sizes               string
+		scale               scaleRun
 	)
 	flag.StringVar(&barograph, "barograph", "bin/barograph", "path of the barograph binary")
 	flag.StringVar(&targetList, "targets", "barograph,prometheus,victoria-metrics", "what to measure")
@@ -46,6 +48,10 @@ func run() error {
 	flag.StringVar(&clusters, "clusters", "", "measure clusters in place of peers, with the data of the first scenario: NODESxREPLICAS,...; with 0 replicas the nodes are of no cluster")
 	flag.StringVar(&baseline, "baseline", "", "path of another barograph binary, of which the same -clusters are measured in turns with those of -barograph")
 	flag.BoolVar(&c.spread, "measure", false, "of clusters, also measure queries with push-down and without, and how shards move to a node that joins")
+	flag.StringVar(&sizes, "scale", "", "measure how costs grow with the size of a cluster, in place of scenarios: NODES,...; ratios are relative to the first size")
+	flag.DurationVar(&scale.span, "scale-for", 30*time.Second, "time that the load is measured, after a warm-up of the same length")
+	flag.DurationVar(&scale.readyTimeout, "scale-ready-timeout", 2*time.Minute, "time after which a cluster is reported as not ready")
+	flag.StringVar(&scale.profiles, "scale-profiles", "", "directory for CPU profiles of one node of each cluster, under load and idle")
 	flag.BoolVar(&ofVariables, "variables", false, "measure what dashboards ask for their variables and with them, in place of scenarios, and also of -clusters")
 	flag.BoolVar(&ofLive, "live", false, "measure a million series that arrive in real time every ten seconds, in place of scenarios, and also on -clusters")
 	flag.DurationVar(&live.span, "live-for", 2*time.Minute, "time for which they are measured")
@@ -118,6 +124,9 @@ func run() error {
 	if err != nil {
 		return err
 	}
+	if sizes != "" {
+		targetList = "barograph"
+	}
 	if c.targets, err = targets(binary, strings.Split(targetList, ",")); err != nil {
 		return err
 	}
@@ -129,6 +138,12 @@ func run() error {
 			return err
 		}
 		c.baseline[0].name = "baseline"
+	}
+	if sizes != "" {
+		if scale.sizes, err = parseSizes(sizes); err != nil {
+			return err
+		}
+		return c.runScale(ctx, os.Stdout, scale)
 	}
 	if ofScrapes {
 		return c.runScrapes(ctx, os.Stdout, scrapes)

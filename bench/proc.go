@@ -30,6 +30,23 @@ type server struct {
 
 // start runs the target on its data directory and waits until it is ready.
 func start(ctx context.Context, t target, dir string) (*server, error) {
+	s, err := launch(t, dir)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	if err := s.awaitReady(ctx); err != nil {
+		s.kill()
+		return nil, err
+	}
+	return s, nil
+}
+
+const readyTimeout = 5 * time.Minute
+
+// launch runs the target on its data directory.
+func launch(t target, dir string) (*server, error) {
 	addr := loopback.Address()
 	log, err := os.OpenFile(dir+".log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -50,13 +67,14 @@ func start(ctx context.Context, t target, dir string) (*server, error) {
 		_ = s.cmd.Wait()
 		close(s.done)
 	}()
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
-	defer cancel()
-	if err := s.poll(ctx, t.ready, func(code int, _ []byte) bool { return code == http.StatusOK }); err != nil {
-		s.kill()
-		return nil, fmt.Errorf("%s did not become ready: %w (see %s)", t.name, err, log.Name())
-	}
 	return s, nil
+}
+
+func (s *server) awaitReady(ctx context.Context) error {
+	if err := s.poll(ctx, s.ready, func(code int, _ []byte) bool { return code == http.StatusOK }); err != nil {
+		return fmt.Errorf("%s did not become ready: %w (see %s)", s.name, err, s.log.Name())
+	}
+	return nil
 }
 
 // poll requests path until ok returns true.

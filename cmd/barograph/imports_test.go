@@ -25,6 +25,8 @@ var edges = []struct{ from, to, why string }{
 	{"*", "cmd/yamlfile", "and so is YAML, whose errors are explained"},
 
 	{"bench", "cluster/loopback", "servers under test have addresses of their own"},
+	{"bench", "cluster/placement", "placements are computed for more sizes than can be started"},
+	{"bench", "storage/series", "placements are made of shards"},
 
 	{"cmd/barograph", "cluster", "it prints what a node tells of its cluster"},
 	{"cmd/barograph", "cmd/barograph/node", "the command line starts nodes"},
