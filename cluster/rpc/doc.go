@@ -48,7 +48,8 @@
 //     as on its own node.
 //   - A stream ends when its context is done, and then the context of its handler is done too. Both have the same deadline.
 //
-// If a peer sends nothing, or reads nothing, for KeepAlive, it is considered dead, and its link and all streams end.
+// If a peer sends nothing, or reads nothing, for KeepAlive, it is considered dead, and its link and all streams end. A
+// link without streams is only checked after 20 s of silence, so that it costs next to nothing.
 // After a failed dial, calls to the peer return Unavailable at once until the next attempt is due. A node that shuts
 // down sends bye to the nodes that have dialled it: it answers the requests that have arrived, ends idle streams with
 // Unavailable, and accepts no new ones.

@@ -362,16 +362,14 @@ func (l *link) serve(s *stream) {
 // keep sends a ping to a silent peer. It ends the link if the peer sends nothing or reads nothing for too long, or if
 // the link was idle.
 func (l *link) keep() {
-	// Numbers of silent periods. The last frame may have arrived at the beginning of the first of the six periods. A
-	// ping after two of them gets its answer in time.
-	const asked, missed = 2, 5
 	period := max(l.t.opts.KeepAlive/(missed+1), time.Millisecond)
 	// All links look at the same moments, so that an idle node wakes up once for all of them.
 	first := true
 	ticker := time.NewTicker(period - time.Duration(time.Now().UnixNano())%period)
 	defer ticker.Stop()
-	var reads, rounds uint64
-	var silent, stalled int
+	var rounds uint64
+	var silent silence
+	var stalled int
 	var idle time.Duration
 	for {
 		select {
@@ -383,11 +381,10 @@ func (l *link) keep() {
 		case <-l.done:
 			return
 		}
-		if n := l.conn.reads.Load(); n != reads {
-			reads, silent = n, 0
-		} else {
-			silent++
-		}
+		l.mu.Lock()
+		streams, last := len(l.mu.streams), l.mu.last
+		l.mu.Unlock()
+		silent.observe(l.conn.reads.Load(), last, streams > 0)
 		writing, n := l.out.progress()
 		if n != rounds || !writing {
 			rounds, stalled = n, 0
@@ -395,20 +392,51 @@ func (l *link) keep() {
 			stalled++
 		}
 		idle += period
-		if !l.atRest() {
+		if streams > 0 {
 			idle = 0
 		}
 		switch {
-		case silent >= missed:
+		case silent.overdue >= missed:
 			l.fail(lostSilent, errorf(Unavailable, "%s: no heartbeat for %v", l.peer, l.t.opts.KeepAlive))
 		case stalled >= missed:
 			l.fail(lostStalled, errorf(Unavailable, "%s: it has read nothing for %v", l.peer, l.t.opts.KeepAlive))
 		case l.side == dialling && idle >= l.t.opts.Idle:
 			l.retire()
-		case silent >= asked:
+		case silent.overdue >= asked:
 			l.push(kindPing, 0, nil, writeLater)
 		}
 	}
+}
+
+// Numbers of keep-alive periods. The last frame may have arrived at the beginning of the first of the six periods of
+// KeepAlive. A ping after two of them gets its answer in time.
+const (
+	asked, missed = 2, 5
+	// unusedPeriods is how long a link without streams may be silent before a frame is expected: 20 s by default.
+	unusedPeriods = 40
+)
+
+// silence tracks for how long a link has been waiting for a frame. No request depends on a link without streams, and a
+// node has many of those, so they only get a ping now and then, to find peers that have vanished.
+type silence struct {
+	reads, last uint64 // at the previous call
+	periods     int    // since the last frame
+	expecting   bool
+	overdue     int // periods for which a frame has been expected
+}
+
+// observe is called once per period, with the number of reads so far, the number of the latest stream, and whether any
+// stream is open.
+func (s *silence) observe(reads, last uint64, inUse bool) {
+	if reads != s.reads {
+		*s = silence{reads: reads, last: last, expecting: inUse}
+		return
+	}
+	if s.periods++; s.expecting {
+		s.overdue++
+	}
+	// A stream that has come and gone since the last call got no answer either.
+	s.expecting = s.expecting || inUse || last != s.last || s.periods >= unusedPeriods
 }
 
 // credit gives the peer credit for more bytes on a stream.

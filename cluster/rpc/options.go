@@ -33,10 +33,10 @@ type Options struct {
 
 	// HandshakeTimeout is the time limit for a connection and its handshake, on either side; default 3 s.
 	HandshakeTimeout time.Duration
-	// KeepAlive is how long a peer may send nothing or read nothing before it is considered dead; default 3 s. Idle
-	// peers get a ping in time.
+	// KeepAlive is how long a peer may send nothing or read nothing before it is considered dead; default 3 s. A silent
+	// peer gets a ping in time. On a connection without streams, this time only begins after about seven times as long.
 	KeepAlive time.Duration
-	// Idle is how long an unused connection is kept; default 1 min. Each one costs 100 bytes a second.
+	// Idle is how long an unused connection is kept; default 1 min.
 	Idle time.Duration
 	// MaxBackoff is the longest pause after failed dials; default 5 s. The first pause is 100 ms.
 	MaxBackoff time.Duration
