@@ -31,7 +31,7 @@ func (g *Group) SetServers(ctx context.Context, want []Server) error {
 		if !g.Leading() {
 			return fmt.Errorf("set servers: %w", ErrNotLeader)
 		}
-		v := g.look(ctx)
+		v := g.look(ctx, want)
 		c := v.next(want)
 		switch c.kind {
 		case nothing:
@@ -54,8 +54,10 @@ func (g *Group) SetServers(ctx context.Context, want []Server) error {
 	}
 }
 
-// look asks all servers for their reach. A server that does not answer within HeartbeatTimeout counts as silent.
-func (g *Group) look(ctx context.Context) view {
+// look returns the view for the next change. If that change affects the voters, look asks the present and the wanted
+// voters for their progress, and those that do not answer within HeartbeatTimeout count as silent. Non-voters have no
+// effect on the quorum, so they are added and removed without asking anybody.
+func (g *Group) look(ctx context.Context, want []Server) view {
 	v := view{self: g.opts.ID, applied: map[placement.NodeID]uint64{}}
 	v.changed = g.fsm.elected.Load() // First, so that perform notices a change that happens meanwhile.
 	v.now = g.Servers()
@@ -63,9 +65,16 @@ func (g *Group) look(ctx context.Context) view {
 		v.committed = r.CommitIndex()
 		v.applied[v.self] = r.AppliedIndex()
 	}
+	if c := v.next(want); c.kind == nothing || c.kind == addNonvoter || c.kind == remove && !c.server.Voter {
+		return v
+	}
+	voters := slices.DeleteFunc(slices.Clone(v.now), func(s Server) bool {
+		wanted, _ := find(want, s.ID)
+		return !s.Voter && !wanted.Voter
+	})
 	ctx, cancel := context.WithTimeout(ctx, g.opts.HeartbeatTimeout)
 	defer cancel()
-	g.askAll(ctx, v.now, func(s Server, p reach) { v.applied[s.ID] = p.applied })
+	g.askAll(ctx, voters, func(s Server, p reach) { v.applied[s.ID] = p.applied })
 	return v
 }
 

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -136,6 +137,35 @@ func TestSetServersRefuses(t *testing.T) {
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.ErrorContains(t, err, "only 1 of 2 voters would answer")
 		require.NoError(t, leader.SetServers(context.Background(), servers(fmt.Sprintf("%d %d %d-", last, leader.n, silent))))
+	})
+}
+
+// The leader adds and removes non-voters without asking other servers, and asks only voters before a promotion.
+func TestChangesAskOnlyVoters(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := newRegion(t)
+		var asked [9]atomic.Int64
+		r.tune = func(o *Options) {
+			forward := o.Forward
+			o.Forward = func(ctx context.Context, to Server, request []byte) ([]byte, error) {
+				asked[to.ID[0]].Add(1)
+				return forward(ctx, to, request)
+			}
+		}
+		leader := r.found(1)
+		defer r.stopAll()
+		for n := 2; n <= 8; n++ {
+			r.start(n)
+		}
+		require.NoError(t, leader.SetServers(t.Context(), servers("1 2- 3- 4- 5- 6- 7- 8-")))
+		require.NoError(t, leader.SetServers(t.Context(), servers("1 2- 3- 4- 5- 6- 7-")))
+		for n := range asked {
+			require.Zero(t, asked[n].Load(), "requests to node %d", n)
+		}
+		require.NoError(t, leader.SetServers(t.Context(), servers("1 2 3 4- 5- 6- 7-")))
+		for n := 2; n <= 8; n++ {
+			require.Equal(t, n <= 3, asked[n].Load() > 0, "requests to node %d", n)
+		}
 	})
 }
 
