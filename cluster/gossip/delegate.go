@@ -1,6 +1,10 @@
 package gossip
 
-import "github.com/hashicorp/memberlist"
+import (
+	"time"
+
+	"github.com/hashicorp/memberlist"
+)
 
 // delegate has the callbacks for memberlist. Most are called under its lock, so they must not call memberlist.
 type delegate struct{ p *Pool }
@@ -20,8 +24,9 @@ func (d delegate) NodeMeta(int) []byte { return d.p.encodedMetadata() }
 // NotifyMsg receives facts in a packet.
 func (d delegate) NotifyMsg(b []byte) { d.p.takeFacts(b) }
 
-// GetBroadcasts returns facts for a packet.
+// GetBroadcasts returns facts for a packet. memberlist calls it at least every gossipInterval.
 func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
+	d.p.extension.tick(time.Now())
 	return d.p.queue.GetBroadcasts(overhead, limit)
 }
 

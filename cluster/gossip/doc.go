@@ -78,6 +78,23 @@
 // IP, UDP and TCP (go test -run TestIdleTraffic -v ./cluster/gossip). With another fact of 100 bytes each that changes
 // every 10 s, as it does while shards move, it is 2.7 KB/s.
 //
+// # Overload
+//
+// Nodes that are starved of CPU answer late. Each false suspicion and its refutation are then gossiped to all nodes, which
+// starves them more. memberlist's Lifeguard stretches the probes of a node that has trouble, but shortens them again with
+// each success, so many probes keep failing.
+//
+// memberlist's settings can't change while it runs. But before it suspects a node, it waits for a last ping over TCP, and
+// the transport extends the timeout of that (extension.go):
+//
+//	  40 ms for each member above 12, up to 2 s
+//	+ 3 × the longest recent delay, of this node's own gossip or of another node's answer
+//	+ 0.5 s for each recent false death of any member, except the first two
+//
+// The last two parts halve every 15 s, and the sum is at most 10 s. A small, healthy cluster has no extension. It never
+// delays the detection of a process that has crashed, since its host refuses the connection. Lifeguard's longer timeout
+// for unconfirmed suspicions stays off, because it would delay the detection of deaths in healthy clusters too.
+//
 // # Bytes
 //
 // memberlist defines its own messages. This package adds the following, which docs/formats/gossip.md describes too:
@@ -91,6 +108,6 @@
 // # Concurrency
 //
 // All methods of Pool may be called concurrently, also before Run and after it. Lock order: Pool.life, memberlist's
-// locks, the lock of the queue of facts, Pool.mu. While Pool.mu is held, only the logger is called. After Run has
+// locks, the lock of the queue of facts, Pool.mu, extension.mu. While Pool.mu is held, only the logger is called. After Run has
 // returned, probes of memberlist may wait for an answer for up to 2.4 s more; they share nothing with other code.
 package gossip

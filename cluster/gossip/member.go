@@ -109,6 +109,10 @@ func (p *Pool) setMember(n *memberlist.Node, gone bool) {
 // putMemberLocked stores a member.
 func (p *Pool) putMemberLocked(m Member) {
 	last, known := p.mu.members[m.ID]
+	if last.State == Dead && m.State == Alive && last.Started.Equal(m.Started) && time.Since(last.Since) < maxExtension {
+		p.extension.falseDeath(time.Now())
+		p.metrics.falseDeaths.Inc()
+	}
 	if known && last.State == m.State {
 		m.Since = last.Since
 	} else {
@@ -181,5 +185,6 @@ func (p *Pool) countLocked() {
 		p.metrics.members[s].Set(float64(n))
 	}
 	p.alive.Store(int64(count[Alive]))
+	p.extension.setMembers(count[Alive])
 	p.metrics.facts.Set(float64(p.mu.facts.bytes))
 }

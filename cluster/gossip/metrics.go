@@ -1,6 +1,8 @@
 package gossip
 
 import (
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
@@ -18,6 +20,7 @@ type metrics struct {
 	conflicts   prometheus.Counter
 
 	keyMismatches prometheus.Counter
+	falseDeaths   prometheus.Counter
 }
 
 // traffic counts messages and bytes by direction: received, sent. Streams have no messages.
@@ -56,10 +59,11 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "barograph_gossip_fact_bytes",
 			Help: "Size of the keys and values that all nodes have published by gossip.",
 		}),
-		refused:    counter("refused_facts_total", "Published keys and values that were rejected because they were malformed or too large."),
-		unresolved: counter("unresolved_addresses_total", "Failed DNS lookups of join addresses."),
-		strangers:  counter("refused_members_total", "Announcements of nodes that were rejected because they were malformed or there are too many nodes."),
-		conflicts:  counter("identity_conflicts_total", "Announcements of a node ID from a second address."),
+		refused:     counter("refused_facts_total", "Published keys and values that were rejected because they were malformed or too large."),
+		unresolved:  counter("unresolved_addresses_total", "Failed DNS lookups of join addresses."),
+		strangers:   counter("refused_members_total", "Announcements of nodes that were rejected because they were malformed or there are too many nodes."),
+		conflicts:   counter("identity_conflicts_total", "Announcements of a node ID from a second address."),
+		falseDeaths: counter("false_deaths_total", "Times a node was declared dead and refuted it within seconds. The usual causes are CPU starvation and packet loss."),
 		keyMismatches: counter("key_mismatches_total",
 			"Gossip packets and streams with another encryption key, or with a key on one side only."),
 		joins: [2]prometheus.Counter{joins.WithLabelValues("failed"), joins.WithLabelValues("done")},
@@ -73,4 +77,11 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		m.streamBytes.bytes[i] = bytes.WithLabelValues("streams", direction)
 	}
 	return m
+}
+
+func observeExtension(reg prometheus.Registerer, e *extension) {
+	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "barograph_gossip_probe_extension_seconds",
+		Help: "Extra time that this node waits for the answer to a probe. It grows with the number of nodes, recent delays and false deaths.",
+	}, func() float64 { return e.at(time.Now()).Seconds() })
 }

@@ -44,6 +44,8 @@ type Pool struct {
 	queue   memberlist.TransmitLimitedQueue
 	alive   atomic.Int64 // Number of living members. The queue reads it under its lock, where p.mu must not be locked.
 
+	extension extension
+
 	// life is held while memberlist leaves or shuts down, since it can't do both at the same time.
 	life struct {
 		sync.Mutex
@@ -109,13 +111,14 @@ func New(opts Options) (*Pool, error) {
 	p.mu.unmet = map[placement.NodeID]time.Time{}
 	p.mu.rivals = map[netip.AddrPort]rival{}
 	p.mu.bulky = map[factKey]Fact{}
+	observeExtension(opts.Registerer, &p.extension)
 	return p, nil
 }
 
 // Run takes part in gossip until ctx is done, or until another node with the same ID is found. It may only be called
 // once.
 func (p *Pool) Run(ctx context.Context) error {
-	t, err := newTransport(ctx, &p.opts, p.metrics)
+	t, err := newTransport(ctx, &p.opts, p.metrics, &p.extension)
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}

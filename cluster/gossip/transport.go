@@ -15,13 +15,14 @@ import (
 const dialTimeout = 2 * time.Second
 
 // transport carries memberlist's packets and streams over a Network. Unlike memberlist's own transport it works with
-// any Network, counts the traffic, and closes all streams at shutdown.
+// any Network, counts the traffic, extends the timeouts of the streams that it dials, and closes all streams at shutdown.
 type transport struct {
-	network  Network
-	metrics  *metrics
-	self     netip.AddrPort
-	listener net.Listener
-	packets  net.PacketConn
+	network   Network
+	metrics   *metrics
+	extension *extension
+	self      netip.AddrPort
+	listener  net.Listener
+	packets   net.PacketConn
 
 	ctx      context.Context // Done after Shutdown.
 	cancel   context.CancelFunc
@@ -41,9 +42,9 @@ type stream struct {
 	t *transport
 }
 
-func newTransport(ctx context.Context, o *Options, m *metrics) (*transport, error) {
+func newTransport(ctx context.Context, o *Options, m *metrics, e *extension) (*transport, error) {
 	t := &transport{
-		network: o.Network, metrics: m,
+		network: o.Network, metrics: m, extension: e,
 		packetCh: make(chan *memberlist.Packet), streamCh: make(chan net.Conn),
 	}
 	t.mu.streams = map[*stream]struct{}{}
@@ -164,13 +165,40 @@ func (t *transport) WriteToAddress(b []byte, addr memberlist.Address) (time.Time
 
 // DialTimeout implements memberlist.Transport.
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(t.ctx, min(timeout, dialTimeout))
+	begin := time.Now()
+	extra := t.extension.at(begin)
+	ctx, cancel := context.WithTimeout(t.ctx, min(max(timeout, 0), dialTimeout)+extra)
 	defer cancel()
 	c, err := t.network.Dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
-	return t.track(c), nil
+	late := max(-timeout, 0) // If this node was delayed, the probe's time may have been over before the dial.
+	return &dialled{Conn: t.track(c), extension: t.extension, extra: late + extra, begin: begin}, nil
+}
+
+// dialled is a stream that this node has dialled. memberlist uses it from one goroutine.
+type dialled struct {
+	net.Conn
+	extension *extension
+	extra     time.Duration // added to deadlines
+	begin     time.Time     // of the dial; zero once the other node has answered
+}
+
+func (d *dialled) SetDeadline(t time.Time) error {
+	if !t.IsZero() {
+		t = t.Add(d.extra)
+	}
+	return d.Conn.SetDeadline(t)
+}
+
+func (d *dialled) Read(p []byte) (int, error) {
+	n, err := d.Conn.Read(p)
+	if n > 0 && !d.begin.IsZero() {
+		d.extension.answered(time.Now(), time.Since(d.begin))
+		d.begin = time.Time{}
+	}
+	return n, err
 }
 
 // DialAddressTimeout implements memberlist.NodeAwareTransport.
