@@ -136,8 +136,6 @@ func (q question) equal(o question) bool {
 type step struct {
 	next *placement.Placement
 	why  string
-	// joins is the added node, if any.
-	joins placement.NodeID
 }
 
 // decide returns the next step for the present placement, and false if nothing has to change. It ignores nodes of other
@@ -165,7 +163,7 @@ func decide(now time.Time, p *placement.Placement, region placement.NodeID, memb
 			next, err := p.Join(m.Node)
 			if s, ok := try(next, err, "node %s has joined, is back, or has changed its name, zone or weight", m.Name); ok {
 				if !here {
-					s.joins = m.ID
+					s = joinOthers(s, region, members[i+1:])
 				}
 				return s, true
 			}
@@ -205,4 +203,25 @@ func decide(now time.Time, p *placement.Placement, region placement.NodeID, memb
 		}
 	}
 	return try(p.Next(want.moves*max(1, len(p.Shards)/defaultShards), down...), nil, "shard moves start or are cancelled")
+}
+
+// joinOthers extends a step that adds a node, so that it adds all other new members in the same epoch. That is safe
+// because a new node has no replicas yet, so adding it does not move the fence.
+func joinOthers(s step, region placement.NodeID, members []member) step {
+	epoch, others := s.next.Epoch, 0
+	for i := range members {
+		m := &members[i]
+		if _, here := s.next.Node(m.ID); here || !m.alive || !m.mayBeOf(region) {
+			continue
+		}
+		if next, err := s.next.Join(m.Node); err == nil {
+			next.Epoch = epoch
+			s.next = next
+			others++
+		}
+	}
+	if others > 0 {
+		s.why += fmt.Sprintf(", and %d more nodes have joined", others)
+	}
+	return s
 }

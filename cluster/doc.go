@@ -27,11 +27,12 @@
 //
 // # Decisions
 //
-// The Raft leader checks the members whenever something has changed, and every second. It proposes one step at a time:
-// the next placement. A proposal is only accepted if it directly follows the present placement. So two leaders, or a
-// leader and an operator, never undo each other's steps.
+// Every node checks the members whenever something has changed, and every second. Changes in gossip are coalesced for
+// 5 ms per member, up to 250 ms. The Raft leader then proposes one step at a time: the next placement. A proposal is
+// only accepted if it directly follows the present placement. So two leaders, or a leader and an operator, never undo
+// each other's steps.
 //
-//	a living node is new, or has changed       Join
+//	a living node is new, or has changed       Join, of all new nodes in one epoch
 //	a node was dead for the hold time          Lose
 //	all nodes support forwarding               StartForwarding
 //	former replicas have handed off hints      Release

@@ -5,7 +5,10 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/gossip"
@@ -24,34 +27,68 @@ type steward struct {
 	epoch     uint64
 	spread    string // saved list of the shards that are spread
 	regions   string // logged nodes with another --cluster.region
-	// rest is the last question for which decide had nothing to do. It looks at all shards to find that out.
+	// rest is the last question for which decide had nothing to do. It looks at all shards to find that out. Only the
+	// goroutine of lead uses it.
 	rest question
 }
 
 // changeTime is the time limit for a change, before the members are checked again.
 const changeTime = 10 * time.Second
 
-// look acts whenever something has changed, and every second, until ctx is done.
+// Both the number of gossip changes and the cost of reacting to one grow with the number of members. So changes are
+// coalesced for coalescePerMember times that number, up to maxCoalesce.
+const (
+	coalescePerMember = 5 * time.Millisecond
+	maxCoalesce       = 250 * time.Millisecond
+)
+
+// look acts whenever something has changed, and every second, until ctx is done. It acts on a new placement or leader at
+// once, and on gossip too unless it has only just acted.
 func (c *Cluster) look(ctx context.Context) error {
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
+	latest := make(chan observation, 1)
+	var leading sync.WaitGroup
+	defer leading.Wait()
+	leading.Go(func() { c.lead(ctx, latest) })
 	for {
-		c.act(ctx, c.refresh())
+		members := c.refresh()
+		o := c.act(members)
 		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		case <-c.pool.Wake():
-		case <-c.group.Wake():
-		case <-c.register.changed:
-		case <-c.learned.news:
+		case <-latest: // It is outdated.
+		default:
+		}
+		latest <- o
+		notBefore := time.Now().Add(min(coalescePerMember*time.Duration(len(members)-1), maxCoalesce))
+		var coalesced <-chan time.Time
+		for due := false; !due; {
+			due = true
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-c.pool.Wake():
+				if wait := time.Until(notBefore); wait > 0 {
+					coalesced, due = time.After(wait), false
+				}
+			case <-coalesced:
+			case <-tick.C:
+			case <-c.group.Wake():
+			case <-c.register.changed:
+			case <-c.learned.news:
+			}
 		}
 	}
 }
 
-func (c *Cluster) act(ctx context.Context, list []gossip.Member) {
-	ctx, cancel := context.WithTimeout(ctx, changeTime)
-	defer cancel()
+// observation is the state of the cluster on which the leader decides.
+type observation struct {
+	agreed  agreed
+	members []member
+	sound   bool
+}
+
+// act does what every node does after a change. It does not wait for other nodes.
+func (c *Cluster) act(list []gossip.Member) observation {
 	c.reconsider()
 	c.watchClock()
 	if _, led := c.Leader(); led {
@@ -65,16 +102,44 @@ func (c *Cluster) act(ctx context.Context, list []gossip.Member) {
 	c.warnOfSamples(now.placement, members)
 	c.warnOfRegions(members)
 	if now.placement == nil {
-		c.found(ctx, members)
-		return
+		return observation{agreed: now, members: members}
 	}
 	sound, settled := c.sound(time.Now(), now.placement)
 	if settled {
 		c.spread(now)
 	}
+	return observation{now, members, sound}
+}
+
+// lead changes the cluster according to the latest observation, until ctx is done. That can wait for other nodes for
+// seconds, so it has its own goroutine: the leader must notice deaths and follow placements like any other node.
+func (c *Cluster) lead(ctx context.Context, latest <-chan observation) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case o := <-latest:
+			if o.agreed.placement == c.register.get().placement { // Otherwise a newer observation follows.
+				c.reconcile(ctx, o)
+			}
+		}
+	}
+}
+
+// reconcile bootstraps the cluster if this node must. On the leader, it updates the Raft group and proposes the next
+// placement.
+func (c *Cluster) reconcile(ctx context.Context, o observation) {
+	ctx, cancel := context.WithTimeout(ctx, changeTime)
+	defer cancel()
+	now, members, sound := o.agreed, o.members, o.sound
+	if now.placement == nil {
+		c.found(ctx, members)
+		return
+	}
 	if !c.group.Leading() {
 		return
 	}
+	c.verifyNewcomers(ctx, now, members)
 	c.appoint(ctx, now, members)
 	want := wanted{factor: c.opts.Factor, hold: c.opts.Hold, moves: c.opts.Moves, sound: sound, forwarding: c.AllSpeak(forwardingProtocol)}
 	q := newQuestion(time.Now(), now.placement, now.region, members, want)
@@ -84,8 +149,6 @@ func (c *Cluster) act(ctx context.Context, list []gossip.Member) {
 	s, ok := decide(time.Now(), now.placement, now.region, members, want)
 	if !ok {
 		c.steward.rest = q
-	}
-	if !ok || s.joins != (placement.NodeID{}) && !c.mayTakeIn(ctx, s.joins, now.region) {
 		return
 	}
 	taken, err := c.propose(ctx, agreed{now.region, s.next})
@@ -176,18 +239,23 @@ const defaultFactor = 3
 // found creates the region if this node must.
 func (c *Cluster) found(ctx context.Context, members []member) {
 	with, ok := found(c.Self(), members, c.opts.BootstrapExpect)
-	if !ok || slices.ContainsFunc(with, func(n placement.Node) bool { return !c.mayTakeIn(ctx, n.ID, placement.NodeID{}) }) {
+	bootstrapped := len(c.group.Servers()) > 0
+	if !ok || bootstrapped && !c.group.Leading() {
 		return
 	}
-	if len(c.group.Servers()) == 0 {
+	ids := make([]placement.NodeID, len(with))
+	for i, n := range with {
+		ids[i] = n.ID
+	}
+	if len(c.unverified(ctx, ids, placement.NodeID{})) > 0 {
+		return
+	}
+	if !bootstrapped {
 		addr, _ := c.address(c.Self())
 		if err := c.group.Bootstrap([]consensus.Server{{ID: c.Self(), Addr: addr, Voter: true}}); err != nil {
 			c.opts.Logger.Error("Could not bootstrap the cluster; retrying", "err", err)
 		}
 		return // The region is created when this node is the leader.
-	}
-	if !c.group.Leading() {
-		return
 	}
 	bits, _ := placement.BitsFor(c.opts.Shards) // Options.Validate has checked it.
 	create := placement.FoundGrouped
@@ -211,7 +279,7 @@ func (c *Cluster) appoint(ctx context.Context, a agreed, members []member) {
 	var candidates []consensus.Candidate
 	for _, m := range members {
 		i := slices.IndexFunc(now, func(s consensus.Server) bool { return s.ID == m.ID })
-		if i < 0 && !(m.alive && m.mayBeOf(region) && c.mayTakeIn(ctx, m.ID, region)) {
+		if i < 0 && !(m.alive && m.mayBeOf(region)) {
 			continue
 		}
 		if _, placed := a.placement.Node(m.ID); !m.alive && !placed {
@@ -233,6 +301,50 @@ func (c *Cluster) appoint(ctx context.Context, a agreed, members []member) {
 	if err := c.group.SetServers(ctx, want); err != nil && ctx.Err() == nil {
 		c.opts.Logger.Warn("Could not change the members of the Raft group; retrying", "want", want, "err", err)
 	}
+}
+
+// verifyNewcomers asks the members that are to be added to the placement or to the Raft group for their cluster ID. Those
+// that do not confirm it are treated as if they had not published one, so they are skipped and hold up no others.
+func (c *Cluster) verifyNewcomers(ctx context.Context, a agreed, members []member) {
+	servers := c.group.Servers()
+	var newcomers []placement.NodeID
+	for i := range members {
+		m := &members[i]
+		_, placed := a.placement.Node(m.ID)
+		serves := slices.ContainsFunc(servers, func(s consensus.Server) bool { return s.ID == m.ID })
+		if m.alive && m.mayBeOf(a.region) && (!placed || !serves) {
+			newcomers = append(newcomers, m.ID)
+		}
+	}
+	failed := c.unverified(ctx, newcomers, a.region)
+	for i := range members {
+		if slices.Contains(failed, members[i].ID) {
+			members[i].told = false
+		}
+	}
+}
+
+// maxVerifying is how many nodes are asked for their cluster ID at the same time.
+const maxVerifying = 64
+
+// unverified calls mayTakeIn for the nodes concurrently, and returns those that must not be added.
+func (c *Cluster) unverified(ctx context.Context, ids []placement.NodeID, region placement.NodeID) (failed []placement.NodeID) {
+	verified := make([]bool, len(ids))
+	var g errgroup.Group
+	g.SetLimit(maxVerifying)
+	for i, id := range ids {
+		g.Go(func() error {
+			verified[i] = c.mayTakeIn(ctx, id, region)
+			return nil
+		})
+	}
+	_ = g.Wait() // No function fails.
+	for i, id := range ids {
+		if !verified[i] {
+			failed = append(failed, id)
+		}
+	}
+	return failed
 }
 
 // mayTakeIn asks a new node whether it belongs to another region or brings samples. What gossip knows may be from

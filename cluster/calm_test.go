@@ -1,0 +1,131 @@
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+)
+
+// formed returns a cluster of n nodes.
+func formed(t *testing.T, n int) *fleet {
+	t.Helper()
+	f := newFleet(t)
+	f.edit = func(o *cluster.Options) { o.BootstrapExpect = n }
+	for i := 1; i <= n; i++ {
+		f.start(i, 1)
+	}
+	f.eventually(time.Minute, "the cluster forms", func() bool { return f.agreed(n) })
+	f.edit = func(*cluster.Options) {}
+	return f
+}
+
+func TestGossipChangesAreCoalesced(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		n := formed(t, 11).nodes[1]
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		wakeUps := 0
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			for {
+				select {
+				case <-n.Changed():
+					wakeUps++
+				case <-ctx.Done():
+					return
+				}
+			}
+		})
+		for i := 0; ctx.Err() == nil; i++ {
+			require.NoError(t, n.Gossip().Publish("test", fmt.Append(nil, i)))
+			time.Sleep(time.Millisecond)
+		}
+		wg.Wait()
+		require.InDelta(t, 20, wakeUps, 10, "1,000 changes in a second, coalesced for 50 ms")
+	})
+}
+
+// While the leader waits for an answer, it still notices changes.
+func TestBusyLeaderStaysUpToDate(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := formed(t, 1)
+		f.edit = func(o *cluster.Options) { o.Network = deafRPC{o.Network} }
+		f.start(2, 1)
+		leader := f.nodes[1]
+		f.eventually(time.Minute, "node 2 is seen", func() bool { return leader.Alive(nodeID(2)) })
+		for i := range 20 {
+			changed, begin := leader.Changed(), time.Now()
+			require.NoError(t, leader.Gossip().Publish("test", fmt.Append(nil, i)))
+			<-changed
+			require.Less(t, time.Since(begin), 100*time.Millisecond)
+			time.Sleep(100 * time.Millisecond)
+		}
+	})
+}
+
+func TestNodesJoinInFewEpochs(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var log logged
+		f := newFleet(t)
+		f.edit = func(o *cluster.Options) { o.Logger = log.logger() }
+		f.start(1)
+		f.eventually(time.Minute, "the cluster forms", func() bool { return f.agreed(1) })
+		for i := 2; i <= 13; i++ {
+			f.start(i, 1)
+		}
+		f.eventually(time.Minute, "all nodes join", func() bool { return f.agreed(13) })
+		require.LessOrEqual(t, log.count("has joined"), 3)
+	})
+}
+
+// deafRPC is a network on which a node gossips, but never accepts a connection for RPC.
+type deafRPC struct{ cluster.Network }
+
+func (n deafRPC) Listen(ctx context.Context, addr string) (net.Listener, error) {
+	l, err := n.Network.Listen(ctx, addr)
+	if err != nil || !strings.HasSuffix(addr, ":11014") {
+		return l, err
+	}
+	return &deafListener{Listener: l, closed: make(chan struct{})}, nil
+}
+
+type deafListener struct {
+	net.Listener
+	closed chan struct{}
+	once   sync.Once
+}
+
+func (l *deafListener) Accept() (net.Conn, error) {
+	<-l.closed
+	return nil, net.ErrClosed
+}
+
+func (l *deafListener) Close() error {
+	l.once.Do(func() { close(l.closed) })
+	return l.Listener.Close()
+}
+
+func TestUnreachableNewcomerHoldsUpNoOthers(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := formed(t, 1)
+		f.edit = func(o *cluster.Options) {
+			if o.Node.ID == nodeID(2) {
+				o.Network = deafRPC{o.Network}
+			}
+		}
+		f.start(2, 1)
+		f.eventually(time.Minute, "node 2 is seen", func() bool { return f.nodes[1].Alive(nodeID(2)) })
+		f.start(3, 1)
+		f.eventually(time.Minute, "node 3 joins", func() bool { return f.state(1, 3) == "active" })
+		require.Equal(t, "outside", f.state(1, 2))
+	})
+}
