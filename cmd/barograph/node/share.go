@@ -23,6 +23,11 @@ const (
 	tellMethod = "share.Tell"
 	// tellTime is the timeout for the other nodes' answers.
 	tellTime = 2 * time.Second
+	// tellPausePerNode times the number of nodes is the minimum time between two changes that a node sends directly.
+	tellPausePerNode = 50 * time.Millisecond
+	// maxAlwaysTell is the largest cluster that sends changes directly even if it has no pushed groups. Without groups,
+	// the delay of gossip only means that a target is scraped twice for a little longer, which is harmless.
+	maxAlwaysTell = 12
 )
 
 // sharing is this node's part in work that the nodes divide: scraping targets, and keeping pushed groups. Each node
@@ -35,6 +40,7 @@ type sharing struct {
 	pushes  atomic.Pointer[pushForwarding] // nil until the node accepts pushes
 	scrapes atomic.Pointer[scrapeSharing]  // nil until the node scrapes targets
 	over    chan struct{}                  // closed when the other nodes have taken over
+	unsent  chan struct{}                  // signals that mu.unsent is set
 	// loopback has the names of the jobs for which the node has logged that it alone scrapes a localhost target.
 	loopback sync.Map
 	metrics  *shareMetrics
@@ -46,6 +52,7 @@ type sharing struct {
 		left      bool       // this node does no shared work any more
 		apart     time.Time  // start of the time in which nodes have disagreed on the keepers of groups; zero: they agree
 		told      map[placement.NodeID]told
+		unsent    *told // the latest change that has not been sent directly yet
 	}
 }
 
@@ -58,7 +65,7 @@ type told struct {
 
 // newSharing first replaces the published share.Word of an earlier process.
 func newSharing(r *member) (*sharing, error) {
-	s := &sharing{member: r, over: make(chan struct{}), metrics: newShareMetrics(r.node.registry, r.pushed)}
+	s := &sharing{member: r, over: make(chan struct{}), unsent: make(chan struct{}, 1), metrics: newShareMetrics(r.node.registry, r.pushed)}
 	s.targets.Store(share.New(r.cluster.Self()))
 	s.groups.Store(share.New(r.cluster.Self()))
 	s.mu.told = map[placement.NodeID]told{}
@@ -75,6 +82,7 @@ func (s *sharing) serve() {
 
 // run updates the shares of the work until ctx ends.
 func (s *sharing) run(ctx context.Context) error {
+	s.member.running.Go(func() { s.sendChanges(ctx) })
 	for {
 		changed := s.member.cluster.Changed() // closed at least once a second
 		s.update()
@@ -88,8 +96,45 @@ func (s *sharing) run(ctx context.Context) error {
 
 // update updates this node's shares. If the node's own work has changed, it informs the other nodes.
 func (s *sharing) update() {
-	if news := s.look(time.Now()); news != nil {
+	news := s.look(time.Now())
+	if news == nil {
+		return
+	}
+	s.mu.Lock()
+	if s.mu.unsent == nil || s.mu.unsent.version < news.version {
+		s.mu.unsent = news
+	}
+	s.mu.Unlock()
+	select {
+	case s.unsent <- struct{}{}:
+	default:
+	}
+}
+
+// sendChanges sends this node's changes to the other nodes until ctx ends. A change of one node changes the view of all
+// others, which send that to all in turn. So that n nodes that start together do not make n³ calls, each waits after a
+// change, and then sends only its latest one.
+func (s *sharing) sendChanges(ctx context.Context) {
+	for {
+		select {
+		case <-s.unsent:
+		case <-ctx.Done():
+			return
+		}
+		s.mu.Lock()
+		news := s.mu.unsent
+		s.mu.unsent = nil
+		s.mu.Unlock()
+		nodes := len(s.member.cluster.Placement().Nodes)
+		if groups, _, _ := s.member.pushed.Size(); news == nil || nodes > maxAlwaysTell && groups == 0 {
+			continue
+		}
 		s.member.running.Go(func() { s.tell(news) })
+		select {
+		case <-time.After(tellPausePerNode * time.Duration(nodes-1)):
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
