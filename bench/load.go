@@ -94,7 +94,9 @@ type writeResponse struct {
 	text []byte
 }
 
-func (r writeResponse) temporary() bool { return r.code/100 == 5 || r.code == http.StatusTooManyRequests }
+func (r writeResponse) temporary() bool {
+	return r.code/100 == 5 || r.code == http.StatusTooManyRequests
+}
 
 // remoteWrite sends one request once.
 func (s *server) remoteWrite(ctx context.Context, body []byte) (writeResponse, error) {
