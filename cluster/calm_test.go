@@ -72,6 +72,26 @@ func TestBusyLeaderStaysUpToDate(t *testing.T) {
 	})
 }
 
+// The initial nodes are in the Raft group before the first placement is proposed, so that all receive it together.
+func TestInitialNodesAreAddedFirst(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var log logged
+		f := newFleet(t)
+		f.edit = func(o *cluster.Options) { o.BootstrapExpect, o.Logger = 7, log.logger() }
+		for i := 1; i <= 7; i++ {
+			f.start(i, 1)
+		}
+		for founder := f.nodes[1]; ; {
+			changed := founder.Changed()
+			if founder.Placement() != nil {
+				break
+			}
+			<-changed
+		}
+		require.Equal(t, 6, log.count(`change="add `))
+	})
+}
+
 func TestNodesJoinInFewEpochs(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var log logged

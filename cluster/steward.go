@@ -257,6 +257,7 @@ func (c *Cluster) found(ctx context.Context, members []member) {
 		}
 		return // The region is created when this node is the leader.
 	}
+	c.addFounders(ctx, with)
 	bits, _ := placement.BitsFor(c.opts.Shards) // Options.Validate has checked it.
 	create := placement.FoundGrouped
 	if slices.ContainsFunc(members, func(m member) bool { return m.alive && m.foreign == "" && !m.forwards }) {
@@ -271,6 +272,24 @@ func (c *Cluster) found(ctx context.Context, members []member) {
 		return
 	}
 	c.opts.Logger.Info("Bootstrapped the cluster", "nodes", len(with), "shards", c.opts.Shards)
+}
+
+// addFounders adds the nodes of the first placement to the Raft group as non-voters, so that all receive that placement at
+// the same time. Otherwise the first ones would buffer writes and publish gaps for the rest, which slows down the leader
+// while it adds them. If it fails, appoint adds the remaining nodes later.
+func (c *Cluster) addFounders(ctx context.Context, founders []placement.Node) {
+	ctx, cancel := context.WithTimeout(ctx, changeTime/2)
+	defer cancel()
+	want := c.group.Servers()
+	for _, n := range founders {
+		addr, ok := c.address(n.ID)
+		if ok && !slices.ContainsFunc(want, func(s consensus.Server) bool { return s.ID == n.ID }) {
+			want = append(want, consensus.Server{ID: n.ID, Addr: addr})
+		}
+	}
+	if err := c.group.SetServers(ctx, want); err != nil && ctx.Err() == nil {
+		c.opts.Logger.Warn("Could not add all initial nodes to the Raft group; retrying later", "err", err)
+	}
 }
 
 // appoint adds and removes Raft servers and voters as needed. A removed node keeps its vote until another node has it.
