@@ -82,6 +82,9 @@ func (m *simulation) kinds() []fault {
 	if m.outdated != nil {
 		kinds = append(kinds, fault{12, (*simulation).upgrade})
 	}
+	if m.upgraded {
+		kinds = append(kinds, fault{10, (*simulation).regroup})
+	}
 	return kinds
 }
 

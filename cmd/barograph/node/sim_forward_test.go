@@ -35,6 +35,7 @@ var forwardingScenarios = map[string]struct {
 	"outage of one set":  {9, 3, nil, (*simulation).outageOfOneSet},
 	"pairs and metadata": {7, 3, (*simulation).enablePairs, (*simulation).pairsAndMetadata},
 	"failover":           {9, 3, nil, (*simulation).failover},
+	"cached results":     {9, 3, nil, (*simulation).cachedResults},
 }
 
 func TestForwarding(t *testing.T) {
@@ -438,4 +439,59 @@ func (m *simulation) failover() {
 		time.Sleep(seenAfter)
 		m.readAll("after the failover")
 	}
+}
+
+// cachedResults has other replicas answer for the preferred one, which then misses late samples. Cached steps must not hide
+// them.
+func (m *simulation) cachedResults() {
+	asker, preferred, writer := m.nodes[0], m.nodes[3], m.nodes[1] // The first two are in the same zone.
+	end := time.Now().Truncate(time.Minute)
+	want := 0
+	writeLate := func() {
+		var body strings.Builder
+		for i := range simSeries {
+			fmt.Fprintf(&body, "late{i=\"%d\"} 1 %d\n", i, end.UnixMilli()-int64(want))
+		}
+		require.True(m.t, m.send(writer, body.String()))
+		want += simSeries
+		time.Sleep(seenAfter)
+	}
+	check := func(when string, steps int) {
+		form := url.Values{
+			"query": {fmt.Sprintf("sum(count_over_time(late[%dm]))", steps)}, "step": {"60"},
+			"start": {fmt.Sprint(end.Unix() - 60*int64(steps))}, "end": {fmt.Sprint(end.Unix())},
+		}
+		for range 2 {
+			got := asker.running().do(context.Background(), http.MethodGet, "/api/v1/query_range?"+form.Encode(), nil).Body.String()
+			if !strings.Contains(got, fmt.Sprintf(`"%d"]`, want)) {
+				m.fail("%s, the query does not count %d samples: %s", when, want, got)
+			}
+		}
+	}
+	hits := func() int { return int(m.metric(asker, `barograph_result_cache_requests_total{result="hit"}`)) }
+	writeLate()
+	check("without faults", 2)
+	require.Equal(m.t, 1, hits())
+
+	m.net.Delay(preferred.name, asker.name, 1500*time.Millisecond, 1500*time.Millisecond)
+	check("with a slow replica", 3)
+	require.Positive(m.t, m.metric(asker, `barograph_fanout_hedges_total{result="won"}`))
+	m.clear()
+	preferred.full.Store(true)
+	writeLate()
+	check("after a write that the preferred replica missed", 2)
+	check("after a write that the preferred replica missed", 3)
+	preferred.full.Store(false)
+	m.settle("a full disk")
+
+	for _, n := range m.nodes[3:] { // Whichever replicas an entry was read from, one of them is away for a write.
+		check("before "+n.name+" freezes", 3)
+		m.pause(n)
+		writeLate()
+		check("while "+n.name+" is frozen", 3)
+		m.resume(n)
+		check("after "+n.name+" has resumed", 3)
+		m.settle("a frozen node")
+	}
+	require.Greater(m.t, hits(), 6)
 }

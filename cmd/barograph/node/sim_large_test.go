@@ -1,7 +1,9 @@
 package node
 
 import (
+	"context"
 	"fmt"
+	"net/http"
 	"testing"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -24,10 +26,10 @@ var largeShapes = []shape{
 const oldProtocol = 6
 
 // TestLargeCluster is TestSimulation with 7 to 12 nodes, in up to three zones. With every third seed, a rolling upgrade
-// ends during the faults, and the cluster switches to forwarding.
+// ends during the faults: the cluster switches to forwarding, and is regrouped.
 func TestLargeCluster(t *testing.T) {
 	if *simSeed == 0 {
-		simulate(t, "TestLargeCluster", 2)
+		simulate(t, "TestLargeCluster", 2, 3*simLimit) // It has three times as many nodes.
 		return
 	}
 	bubble.Test(t, func(t *testing.T) {
@@ -57,8 +59,23 @@ func (m *simulation) upgrade() func() {
 	if n := m.outdated; n.running() != nil {
 		m.note("FAULT: %s is upgraded", n.name)
 		m.stop(n)
-		n.cfg.protocol, m.outdated = 0, nil
+		n.cfg.protocol, m.outdated, m.upgraded = 0, nil, true
 		m.start(n)
 	}
 	return nil
+}
+
+// regroup starts regrouping, and sometimes pauses it later.
+func (m *simulation) regroup() func() {
+	post := func(path string) {
+		n := m.some(1)[0]
+		if p := n.running(); p != nil {
+			m.note("FAULT: POST %s to %s: %d", path, n.name, p.do(context.Background(), http.MethodPost, path, nil).Code)
+		}
+	}
+	post("/api/v1/cluster/regroup")
+	if m.faults.IntN(3) > 0 {
+		return nil
+	}
+	return func() { post("/api/v1/cluster/regroup/pause") }
 }

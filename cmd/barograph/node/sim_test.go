@@ -41,11 +41,11 @@ func TestSimulation(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) { newSimulation(t, *simSeed).run() })
 		return
 	}
-	simulate(t, "TestSimulation", simSeeds)
+	simulate(t, "TestSimulation", simSeeds, simLimit)
 }
 
 // simulate runs a test with the first seeds, or with new ones for the time of -sim.time, each in a process of its own.
-func simulate(t *testing.T, name string, seeds uint64) {
+func simulate(t *testing.T, name string, seeds uint64, limit time.Duration) {
 	if testing.Short() { // Before there are goroutines, which can't skip it.
 		t.Skip("a simulation takes long")
 	}
@@ -66,7 +66,7 @@ func simulate(t *testing.T, name string, seeds uint64) {
 				if seed > last || *simTime > 0 && (time.Now().After(end) || t.Failed()) {
 					return
 				}
-				apart(t, name, simLimit, fmt.Sprint("-sim.seed=", seed))
+				apart(t, name, limit, fmt.Sprint("-sim.seed=", seed))
 			}
 		})
 	}
@@ -106,6 +106,7 @@ type simulation struct {
 	drained  bool     // a node hands over what it has
 	old      *oldDay  // nil: there is none
 	outdated *simNode // the last node of a rolling upgrade; nil if there is none
+	upgraded bool     // the rolling upgrade has ended
 }
 
 func newSimulation(t *testing.T, seed uint64) *simulation {

@@ -19,5 +19,5 @@ func TestFaultsInTwoZones(t *testing.T) {
 		})
 		return
 	}
-	simulate(t, "TestFaultsInTwoZones", 4) // These have a cluster of each size and replication factor that the first eight have.
+	simulate(t, "TestFaultsInTwoZones", 4, simLimit) // These have a cluster of each size and replication factor that the first eight have.
 }
