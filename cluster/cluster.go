@@ -52,6 +52,11 @@ type Cluster struct {
 	lastOutlook atomic.Pointer[outlook]
 	catchUps    *prometheus.CounterVec
 
+	decoded struct {
+		sync.Mutex
+		byNode map[placement.NodeID]decodedGaps
+	}
+
 	mu struct {
 		sync.Mutex
 		changed chan struct{} // closed at the next change

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,6 +16,12 @@ import (
 type ToldGap struct {
 	placement.Gap
 	By placement.NodeID
+}
+
+// decodedGaps caches the gaps in one node's fact. An overloaded cluster has many, and reads them after each change.
+type decodedGaps struct {
+	fact []byte
+	gaps []placement.Gap
 }
 
 const (
@@ -45,10 +52,14 @@ func (c *Cluster) PublishGaps(gaps []placement.Gap) error {
 }
 
 // Gaps returns the published gaps, except those of lost nodes: samples that a lost node has buffered will not be
-// delivered, and the nodes that lack them publish that themselves.
+// delivered, and the nodes that lack them publish that themselves. Callers must not change the sets of shards.
 func (c *Cluster) Gaps() []ToldGap {
 	var all []ToldGap
 	p := c.Placement()
+	c.decoded.Lock()
+	defer c.decoded.Unlock()
+	before := c.decoded.byNode
+	c.decoded.byNode = make(map[placement.NodeID]decodedGaps, len(before))
 	for _, f := range c.pool.Facts(gapsFact) {
 		if len(f.Value) == 0 || p == nil {
 			continue
@@ -56,11 +67,16 @@ func (c *Cluster) Gaps() []ToldGap {
 		if n, ok := p.Node(f.Node); !ok || n.State == placement.Lost {
 			continue
 		}
-		gaps, err := decodeGaps(f.Value)
-		if err != nil {
-			c.opts.Logger.Error("Could not decode the gaps of another node; does it run a newer release?", "node", f.Node, "err", err)
+		d := before[f.Node]
+		if !bytes.Equal(d.fact, f.Value) {
+			gaps, err := decodeGaps(f.Value)
+			if err != nil {
+				c.opts.Logger.Error("Could not decode the gaps of another node; does it run a newer release?", "node", f.Node, "err", err)
+			}
+			d = decodedGaps{bytes.Clone(f.Value), gaps}
 		}
-		for _, g := range gaps {
+		c.decoded.byNode[f.Node] = d
+		for _, g := range d.gaps {
 			all = append(all, ToldGap{g, f.Node})
 		}
 	}

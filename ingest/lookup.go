@@ -136,6 +136,9 @@ func (w *Writer) read(ctx context.Context, b *Batch, s *scratch, i int, lim Labe
 			m.held = append(m.held, uint32(i))
 		}
 	case remote:
+		if len(s.remote.Runs) == 0 {
+			s.reserve(len(b.Runs)-i, len(set))
+		}
 		s.remote.Runs = append(s.remote.Runs, RemoteRun{Run: uint32(i), Labels: set, Fingerprint: fp})
 	default:
 		m.runs = append(m.runs, uint32(i))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/barograph-db/barograph/storage/frame"
@@ -68,6 +69,15 @@ func (f *forwarding) reset() {
 	*f = forwarding{
 		forwarded: f.forwarded, localMetadata: f.localMetadata[:0],
 		remote: Remote{Runs: f.remote.Runs[:0], Metadata: f.remote.Metadata[:0]},
+	}
+}
+
+// reserve makes room to forward a number of runs whose labels have about the given size. Growing step by step would leave
+// four times as much garbage, and the collections that it causes would empty the pools again.
+func (s *scratch) reserve(runs, labelBytes int) {
+	s.remote.Runs = slices.Grow(s.remote.Runs, runs)
+	if need := min(runs*labelBytes, maxPooledText/2); cap(s.miss.text)-len(s.miss.text) < need {
+		s.miss.text = slices.Grow(s.miss.text, need+need/2)
 	}
 }
 

@@ -343,7 +343,13 @@ func (s *stream) partLocked(dst []byte) (_ []byte, last bool) {
 	begin := s.mu.head + 4
 	s.mu.head = begin + int(word/2)
 	s.mu.owed += int(word/2) + partCost
-	return append(dst, s.mu.in[begin:s.mu.head]...), word%2 == 1
+	part := s.mu.in[begin:s.mu.head]
+	if cap(dst) == 0 && begin == 4 && s.mu.head == len(s.mu.in) && len(part) > cap(s.mu.in)/2 {
+		// The part fills the buffer, as in most unary calls. Hand the buffer over instead of copying it.
+		s.mu.in, s.mu.head = nil, 0
+		return part, word%2 == 1
+	}
+	return append(dst, part...), word%2 == 1
 }
 
 // receivedLocked returns the error for Recv if there are no more messages, and nil if there may be.

@@ -1,6 +1,8 @@
 package forward
 
 import (
+	"slices"
+
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/storage/frame"
 )
@@ -25,7 +27,7 @@ type item struct {
 
 // rounds splits r into lists of about roundBytes, and calls send for each until it fails. The lists share the memory of buf.
 func rounds(r *ingest.Remote, buf *[]item, send func([]item) error) error {
-	items, room := (*buf)[:0], roundBytes
+	items, room := slices.Grow((*buf)[:0], min(len(r.Runs), maxPooled)), roundBytes
 	defer func() { *buf = items }()
 	flush := func() error {
 		err := send(items)

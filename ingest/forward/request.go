@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/storage/fields"
@@ -14,6 +15,9 @@ import (
 // version of both messages; docs/formats/forward.md describes them.
 const version = 1
 
+// Minimum sizes of a run and of a float sample in a request, in bytes.
+const minRun, minFloat = 4, 9
+
 var errMessage = errors.New("decode a forwarded write")
 
 // appendRequest appends the request for some items of a batch. Runs must come before metadata.
@@ -23,6 +27,11 @@ func appendRequest(dst []byte, epoch uint64, b *ingest.Batch, items []*item) []b
 	for _, it := range items[runs:] {
 		rest.Metadata = append(rest.Metadata, *it.metadata)
 	}
+	size := runBytes
+	for _, it := range items[:runs] {
+		size += runBytes + len(it.Labels) + it.floats.Len()*minFloat
+	}
+	dst = slices.Grow(dst, size)
 	hasStarts := byte(min(len(b.Starts), 1))
 	dst = append(binary.AppendUvarint(append(dst, version), epoch), hasStarts)
 	dst = binary.AppendUvarint(dst, uint64(runs))
@@ -57,7 +66,6 @@ type request struct {
 
 // decode decodes a message, and reuses the memory of q.
 func (q *request) decode(msg []byte, hasher *ingest.Hasher) error {
-	const minRun, minFloat = 4, 9 // bytes
 	q.reset()
 	b := &q.batch
 	r := fields.Of(msg, errMessage)
@@ -66,7 +74,11 @@ func (q *request) decode(msg []byte, hasher *ingest.Hasher) error {
 	hasStarts := r.UpTo(1) == 1
 	var last int64
 	var histograms, exemplars uint64
-	for n := r.Count(minRun); n > 0 && r.Err() == nil; n-- {
+	n := r.Count(minRun)
+	room := min(n, maxPooled)
+	b.Runs, q.labels = slices.Grow(b.Runs, room), slices.Grow(q.labels, room)
+	b.Times, b.Values = slices.Grow(b.Times, room), slices.Grow(b.Values, room)
+	for ; n > 0 && r.Err() == nil; n-- {
 		labels := r.Text()
 		floats := r.Count(minFloat)
 		run := ingest.Run{Key: hasher.Sum(labels), Floats: ingest.Span{From: uint32(len(b.Times)), To: uint32(len(b.Times) + floats)}}

@@ -162,6 +162,10 @@ func (d *decoder) series1(from, to int) error {
 // pairs1 reads repeated Label fields of a TimeSeries or an Exemplar.
 func pairs1(dst []series.Pair, b []byte) ([]series.Pair, error) {
 	for i := 0; i < len(b); {
+		if p, size := shortLabel(b[i:]); size > 0 {
+			dst, i = append(dst, p), i+size
+			continue
+		}
 		f, end, err := protobuf.Next(b, i)
 		if err != nil {
 			return dst, badLabel(err)
@@ -174,6 +178,20 @@ func pairs1(dst []series.Pair, b []byte) ([]series.Pair, error) {
 		dst = append(dst, p)
 	}
 	return dst, nil
+}
+
+// shortLabel reads a Label field of less than 128 bytes that has a name and then a value, as nearly all do. The size is 0 for
+// any other field. A node reads the labels of every sample that it forwards, so this is a hot path.
+func shortLabel(b []byte) (p series.Pair, size int) {
+	const nameTag, valueTag = 1<<3 | protobuf.BytesType, 2<<3 | protobuf.BytesType
+	if len(b) < 6 || b[0] != nameTag || b[1] >= 0x80 || b[2] != nameTag {
+		return p, 0
+	}
+	size, at := 2+int(b[1]), 4+int(b[3])
+	if size > len(b) || at+2 > size || b[at] != valueTag || at+2+int(b[at+1]) != size {
+		return p, 0
+	}
+	return series.Pair{Name: b[4:at:at], Value: b[at+2 : size : size]}, size
 }
 
 func badLabel(err error) error { return &ingest.Error{Reason: ingest.BadMessage, Err: err} }
