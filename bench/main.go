@@ -50,7 +50,9 @@ func run() error {
 	flag.BoolVar(&c.spread, "measure", false, "of clusters, also measure queries with push-down and without, and how shards move to a node that joins")
 	flag.StringVar(&sizes, "scale", "", "measure how costs grow with the size of a cluster, in place of scenarios: NODES,...; ratios are relative to the first size")
 	flag.DurationVar(&scale.span, "scale-for", 30*time.Second, "time that the load is measured, after a warm-up of the same length")
+	flag.Float64Var(&scale.rate, "scale-rate", 2, "requests per second and node; lower it if the machine can't carry the largest cluster")
 	flag.DurationVar(&scale.readyTimeout, "scale-ready-timeout", 2*time.Minute, "time after which a cluster is reported as not ready")
+	flag.StringVar(&scale.victoria, "scale-victoria", "", "directory with the vmstorage and vminsert programs of VictoriaMetrics, to measure their cluster instead")
 	flag.StringVar(&scale.profiles, "scale-profiles", "", "directory for CPU profiles of one node of each cluster, under load and idle")
 	flag.BoolVar(&ofVariables, "variables", false, "measure what dashboards ask for their variables and with them, in place of scenarios, and also of -clusters")
 	flag.BoolVar(&ofLive, "live", false, "measure a million series that arrive in real time every ten seconds, in place of scenarios, and also on -clusters")
@@ -142,6 +144,9 @@ func run() error {
 	if sizes != "" {
 		if scale.sizes, err = parseSizes(sizes); err != nil {
 			return err
+		}
+		if !(scale.rate >= 0.01 && scale.rate <= 1000) {
+			return fmt.Errorf("invalid -scale-rate %g: must be between 0.01 and 1000", scale.rate)
 		}
 		return c.runScale(ctx, os.Stdout, scale)
 	}

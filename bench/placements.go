@@ -41,7 +41,7 @@ func resize(seed uint64, largest int) (*placementFigures, error) {
 		}
 	}
 	f := &placementFigures{fatalPairs: make([]float64, largest+1), fullest: make([]float64, largest+1)}
-	p, err := placement.Found(placementBits, scaleReplicas, nodes[:scaleZones])
+	p, err := placement.FoundGrouped(placementBits, scaleReplicas, nodes[:scaleZones])
 	if err != nil {
 		return nil, err
 	}

@@ -21,15 +21,16 @@ import (
 type scaleRun struct {
 	sizes        []int
 	span         time.Duration // of the warm-up, and of the measured load
+	rate         float64       // requests per second and node
 	readyTimeout time.Duration
 	profiles     string // directory for CPU profiles; empty for none
+	victoria     string // directory with vmstorage and vminsert; if set, these are measured instead of Barograph
 }
 
 const (
 	scaleZones, scaleReplicas = 3, 3
 
-	seriesPerNode   = 10_000
-	requestsPerNode = 2 // per second
+	seriesPerNode = 10_000
 	// scaleSeriesLimit is active_series at all sizes. 48 nodes hold ten times as many series.
 	scaleSeriesLimit = 48 * seriesPerNode / 10
 	// scaleIdleSpan is the interval at which nodes scrape themselves, so that each does so once while it is measured.
@@ -72,17 +73,24 @@ type scaleResult struct {
 
 // runScale measures one cluster size after another, and prints a table. A cluster that fails does not end the run.
 func (c *config) runScale(ctx context.Context, out io.Writer, r scaleRun) error {
+	measure := c.measureScale
+	if r.victoria != "" {
+		measure = c.measureVictoria
+	}
 	var results []*scaleResult
 	for _, nodes := range r.sizes {
 		res := &scaleResult{nodes: nodes}
-		if res.failure = c.measureScale(ctx, r, res); ctx.Err() != nil {
+		if res.failure = measure(ctx, r, res); ctx.Err() != nil {
 			return ctx.Err()
 		}
 		results = append(results, res)
 	}
-	fmt.Fprintf(out, "%d replicas in %d zones. For each node, %d series and %d requests of %d samples a second, for %s. active_series is %d.\n\n",
-		scaleReplicas, scaleZones, seriesPerNode, requestsPerNode, c.batch, r.span, scaleSeriesLimit)
+	fmt.Fprintf(out, "%d replicas in %d zones. For each node, %d series and %g requests of %d samples a second, for %s. active_series is %d.\n\n",
+		scaleReplicas, scaleZones, seriesPerNode, r.rate, c.batch, r.span, scaleSeriesLimit)
 	printScale(out, results)
+	if r.victoria != "" {
+		return nil
+	}
 	progress("compute placements")
 	figures, err := resize(c.seed, largestPlacement)
 	if err != nil {
@@ -117,23 +125,29 @@ func (c *config) measureScale(ctx context.Context, r scaleRun, res *scaleResult)
 	if res.emptyHeap, _, err = heapOf(ctx, m.nodes); err != nil {
 		return err
 	}
-	if err := c.loadScale(ctx, r, m, res); err != nil {
+	if err := c.loadScale(ctx, r, loaded{m.nodes, m.nodes, m.liftSeriesLimit}, res); err != nil {
 		return fmt.Errorf("load: %w", err)
 	}
-	progress("idle for %s", scaleIdleSpan)
-	cpu, wall, err := r.measureCPU(ctx, m.nodes, "idle", scaleIdleSpan, func() error {
-		pause(ctx, scaleIdleSpan)
-		return ctx.Err()
-	})
-	if err != nil {
+	if err := r.measureIdle(ctx, m.nodes, res); err != nil {
 		return err
 	}
-	res.idleCPU = cpu.Seconds() / wall.Seconds() / float64(res.nodes)
 	if res.heap, res.series, err = heapOf(ctx, m.nodes); err != nil {
 		return err
 	}
 	progress("query, kill a node, and query again")
 	return queryScale(ctx, m.nodes, res)
+}
+
+func (r *scaleRun) measureIdle(ctx context.Context, processes []*server, res *scaleResult) error {
+	progress("idle for %s", scaleIdleSpan)
+	cpu, wall, err := r.measureCPU(ctx, processes, "idle", scaleIdleSpan, func() error {
+		pause(ctx, scaleIdleSpan)
+		return ctx.Err()
+	})
+	if err == nil {
+		res.idleCPU = cpu.Seconds() / wall.Seconds() / float64(res.nodes)
+	}
+	return err
 }
 
 // scaleTarget returns Barograph with the configuration file in dir. The result cache stays on, since the calls that
@@ -177,34 +191,44 @@ func (m *members) kill() {
 	}
 }
 
-// loadScale warms the cluster up, and then measures it under the same load. If the warm-up reaches the series limit,
-// the limit is lifted, so that the other figures are still those of a cluster that stores all samples.
-func (c *config) loadScale(ctx context.Context, r scaleRun, m *members, res *scaleResult) error {
-	interval := time.Second / time.Duration(requestsPerNode*res.nodes)
-	round := time.Second * seriesPerNode / time.Duration(requestsPerNode*c.batch)
+// loaded is a cluster under load.
+type loaded struct {
+	all       []*server // the processes whose CPU time counts
+	receivers []*server // those that accept writes
+	// liftSeriesLimit is nil if there is no limit.
+	liftSeriesLimit func(context.Context) error
+}
+
+// loadScale warms the cluster up with one sample of each series, and then measures it under load. If the warm-up reaches
+// the series limit, the limit is lifted, so that the other figures are still those of a cluster that stores all samples.
+func (c *config) loadScale(ctx context.Context, r scaleRun, m loaded, res *scaleResult) error {
+	interval := time.Duration(float64(time.Second) / (r.rate * float64(res.nodes)))
+	round := interval * time.Duration(seriesPerNode*res.nodes) / time.Duration(c.batch)
+	rounds := 1 + max(1, int((r.span+round/2)/round))
 	rec, err := record(c.dir, plan{
-		series: seriesPerNode * res.nodes, perSeries: 1, interval: round.Milliseconds(), rounds: 2 * max(1, int(r.span/round)),
+		series: seriesPerNode * res.nodes, perSeries: 1, interval: round.Milliseconds(), rounds: rounds,
 		end: time.Now().UnixMilli(), batch: c.batch, conns: 1, seed: c.seed, live: true,
 	})
 	if err != nil {
 		return fmt.Errorf("encode requests: %w", err)
 	}
 	defer rec.file.Close()
-	progress("warm up for %s", r.span)
+	progress("create the series in %s", r.span)
 	rng := rand.New(rand.NewPCG(c.seed, uint64(res.nodes)))
-	warmUp, err := offer(ctx, m.nodes, rec.part(0, 1, 2), interval, rng)
+	first := rec.part(0, 1, rounds)
+	warmUp, err := offer(ctx, m.receivers, first, r.span/time.Duration(max(1, len(first.requests))), rng)
 	if err != nil {
 		return err
 	}
-	if res.limitLifted = warmUp.rejected > 0; res.limitLifted {
+	if res.limitLifted = warmUp.rejected > 0 && m.liftSeriesLimit != nil; res.limitLifted {
 		if err := m.liftSeriesLimit(ctx); err != nil {
 			return err
 		}
 	}
 	progress("load for %s", r.span)
 	var load *offered
-	res.loadCPU, res.loadWall, err = r.measureCPU(ctx, m.nodes, "load", r.span*3/4, func() (err error) {
-		load, err = offer(ctx, m.nodes, rec.part(1, 2, 2), interval, rng)
+	res.loadCPU, res.loadWall, err = r.measureCPU(ctx, m.all, "load", r.span*3/4, func() (err error) {
+		load, err = offer(ctx, m.receivers, rec.part(1, rounds, rounds), interval, rng)
 		return err
 	})
 	if err != nil {
