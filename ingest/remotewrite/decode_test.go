@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/prometheus/prometheus/model/histogram"
@@ -494,4 +495,30 @@ func readAll(d *decoder) {
 			_ = h.FH.Validate()
 		}
 	}
+}
+
+// Whatever the fast path accepts, the general decoder reads in the same way.
+func TestShortLabel(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	accepted := 0
+	for range 20_000 {
+		b, err := (&prompb.TimeSeries{Labels: []prompb.Label{{Name: strings.Repeat("n", rng.IntN(80)), Value: strings.Repeat("\x12", rng.IntN(80))}}}).Marshal()
+		require.NoError(t, err)
+		if rng.IntN(2) == 0 {
+			b[rng.IntN(len(b))] = byte(rng.IntN(256))
+		}
+		b = b[:len(b)-rng.IntN(4)/3]
+		got, size := shortLabel(b)
+		if size == 0 {
+			continue
+		}
+		accepted++
+		f, end, err := protobuf.Next(b, 0)
+		require.NoError(t, err)
+		want, err := label1(f.B)
+		require.NoError(t, err)
+		require.Equal(t, end, size)
+		require.Equal(t, want, got)
+	}
+	require.Greater(t, accepted, 5000)
 }
