@@ -42,7 +42,7 @@ type testNode struct {
 }
 
 type testCluster struct {
-	nodes   []*testNode
+	nodes []*testNode
 }
 
 // newTestCluster returns nodes in three zones, with three replicas of each shard.

@@ -82,85 +82,93 @@ func (n *testNode) mustWrite(t *testing.T, b *ingest.Batch) ingest.Result {
 
 // Nine nodes store and reject exactly what a node that holds all shards does.
 func TestSameAsWithoutForwarding(t *testing.T) {
-	whole, large := newTestCluster(t, 3), newTestCluster(t, 9)
-	for seed := range uint64(100) {
-		want, got := randomBatch(seed), randomBatch(seed)
-		require.Equal(t, summary(want, whole.nodes[0].mustWrite(t, want)), summary(got, large.nodes[seed%9].mustWrite(t, got)), "seed %d", seed)
-		require.Equal(t, whole.take(), large.take(), "seed %d", seed)
-	}
-	for _, n := range whole.nodes {
-		require.Zero(t, n.calls.Load(), "a node that holds every shard forwards nothing")
-	}
-	for _, n := range large.nodes {
-		require.Less(t, n.Active(), 75, "a node knows only the series of its own shards")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		whole, large := newTestCluster(t, 3), newTestCluster(t, 9)
+		for seed := range uint64(100) {
+			want, got := randomBatch(seed), randomBatch(seed)
+			require.Equal(t, summary(want, whole.nodes[0].mustWrite(t, want)), summary(got, large.nodes[seed%9].mustWrite(t, got)), "seed %d", seed)
+			require.Equal(t, whole.take(), large.take(), "seed %d", seed)
+		}
+		for _, n := range whole.nodes {
+			require.Zero(t, n.calls.Load(), "a node that holds every shard forwards nothing")
+		}
+		for _, n := range large.nodes {
+			require.Less(t, n.Active(), 75, "a node knows only the series of its own shards")
+		}
+	})
 }
 
 func TestOwnZoneComesFirst(t *testing.T) {
-	c := newTestCluster(t, 12)
-	c.nodes[1].mustWrite(t, plainBatch(500))
-	for i, n := range c.nodes {
-		want := 0
-		if i%3 == 1 && i != 1 {
-			want = 1
+	bubble.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 12)
+		c.nodes[1].mustWrite(t, plainBatch(500))
+		for i, n := range c.nodes {
+			want := 0
+			if i%3 == 1 && i != 1 {
+				want = 1
+			}
+			require.EqualValues(t, want, n.calls.Load(), "calls to node %d", i)
 		}
-		require.EqualValues(t, want, n.calls.Load(), "calls to node %d", i)
-	}
+	})
 }
 
 func TestRejectionsAreNotRetried(t *testing.T) {
-	c := newTestCluster(t, 6)
-	c.nodes[3].limit.Store(10)
-	b := plainBatch(100)
-	res := c.nodes[0].mustWrite(t, b)
-	stored := c.nodes[0].Active() + 10
-	require.Equal(t, stored, res.Written.Samples)
-	require.Len(t, res.Rejections, 1)
-	require.Equal(t, ingest.TooManySeries, res.Rejections[0].Reason)
-	require.Equal(t, 100-stored, res.Rejections[0].Counts.Samples)
-	require.Len(t, slices.DeleteFunc(b.Runs, func(r ingest.Run) bool { return r.Refused }), stored)
-	require.Len(t, c.take(), stored+100)
-	require.Zero(t, c.nodes[3].forwarder.suspects.count())
+	bubble.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 6)
+		c.nodes[3].limit.Store(10)
+		b := plainBatch(100)
+		res := c.nodes[0].mustWrite(t, b)
+		stored := c.nodes[0].Active() + 10
+		require.Equal(t, stored, res.Written.Samples)
+		require.Len(t, res.Rejections, 1)
+		require.Equal(t, ingest.TooManySeries, res.Rejections[0].Reason)
+		require.Equal(t, 100-stored, res.Rejections[0].Counts.Samples)
+		require.Len(t, slices.DeleteFunc(b.Runs, func(r ingest.Run) bool { return r.Refused }), stored)
+		require.Len(t, c.take(), stored+100)
+		require.Zero(t, c.nodes[3].forwarder.suspects.count())
+	})
 }
 
 func TestLargeBatchIsSentInRounds(t *testing.T) {
-	c := newTestCluster(t, 6)
-	b := &testBatch{}
-	for i := range 6 {
-		b.add(series.FromStrings("__name__", "m", "i", strings.Repeat(fmt.Sprint(i), 100)), func() {
-			for at := range int64(100_000) {
-				b.Times, b.Values = append(b.Times, at), append(b.Values, 1)
-			}
-			b.Exemplars = append(b.Exemplars, frame.Exemplar{T: 1})
-		})
-	}
-	var sent []item
-	var buf []item
-	r := &ingest.Remote{Batch: &b.Batch}
-	for i, set := range b.sets {
-		r.Runs = append(r.Runs, ingest.RemoteRun{Run: uint32(i), Labels: set})
-	}
-	require.NoError(t, rounds(r, &buf, func(round []item) error {
-		var items []*item
-		for i := range round {
-			items = append(items, &round[i])
+	bubble.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 6)
+		b := &testBatch{}
+		for i := range 6 {
+			b.add(series.FromStrings("__name__", "m", "i", strings.Repeat(fmt.Sprint(i), 100)), func() {
+				for at := range int64(100_000) {
+					b.Times, b.Values = append(b.Times, at), append(b.Values, 1)
+				}
+				b.Exemplars = append(b.Exemplars, frame.Exemplar{T: 1})
+			})
 		}
-		require.Less(t, len(appendRequest(nil, 1, &b.Batch, items)), roundBytes)
-		sent = append(sent, round...)
-		return nil
-	}))
-	require.Greater(t, len(sent), 2*len(b.Runs)-1, "each run is cut")
-	var floats, exemplars uint32
-	for _, it := range sent {
-		require.Equal(t, floats, it.floats.From, "in order, and each sample once")
-		floats, exemplars = it.floats.To, exemplars+uint32(it.exemplars.Len())
-	}
-	require.EqualValues(t, len(b.Times), floats)
-	require.EqualValues(t, len(b.Exemplars), exemplars)
+		var sent []item
+		var buf []item
+		r := &ingest.Remote{Batch: &b.Batch}
+		for i, set := range b.sets {
+			r.Runs = append(r.Runs, ingest.RemoteRun{Run: uint32(i), Labels: set})
+		}
+		require.NoError(t, rounds(r, &buf, func(round []item) error {
+			var items []*item
+			for i := range round {
+				items = append(items, &round[i])
+			}
+			require.Less(t, len(appendRequest(nil, 1, &b.Batch, items)), roundBytes)
+			sent = append(sent, round...)
+			return nil
+		}))
+		require.Greater(t, len(sent), 2*len(b.Runs)-1, "each run is cut")
+		var floats, exemplars uint32
+		for _, it := range sent {
+			require.Equal(t, floats, it.floats.From, "in order, and each sample once")
+			floats, exemplars = it.floats.To, exemplars+uint32(it.exemplars.Len())
+		}
+		require.EqualValues(t, len(b.Times), floats)
+		require.EqualValues(t, len(b.Exemplars), exemplars)
 
-	c.nodes[0].mustWrite(t, plainBatch(50_000))
-	require.Greater(t, c.nodes[3].calls.Load(), int64(1))
-	require.Len(t, c.take(), 100_000)
+		c.nodes[0].mustWrite(t, plainBatch(50_000))
+		require.Greater(t, c.nodes[3].calls.Load(), int64(1))
+		require.Len(t, c.take(), 100_000)
+	})
 }
 
 func TestFailover(t *testing.T) {
@@ -205,16 +213,18 @@ func TestFailover(t *testing.T) {
 }
 
 func TestSilentCoordinatorIsAvoided(t *testing.T) {
-	c := newTestCluster(t, 6)
-	c.nodes[3].silent.Store(true)
-	c.nodes[0].mustWrite(t, plainBatch(100))
-	require.Zero(t, c.nodes[3].calls.Load())
+	bubble.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 6)
+		c.nodes[3].silent.Store(true)
+		c.nodes[0].mustWrite(t, plainBatch(100))
+		require.Zero(t, c.nodes[3].calls.Load())
 
-	for _, n := range c.nodes {
-		n.silent.Store(true)
-	}
-	c.nodes[0].mustWrite(t, plainBatch(100))
-	require.EqualValues(t, 1, c.nodes[3].calls.Load(), "if no replica is healthy, it is tried anyway")
+		for _, n := range c.nodes {
+			n.silent.Store(true)
+		}
+		c.nodes[0].mustWrite(t, plainBatch(100))
+		require.EqualValues(t, 1, c.nodes[3].calls.Load(), "if no replica is healthy, it is tried anyway")
+	})
 }
 
 func TestAllCoordinatorsFail(t *testing.T) {
@@ -270,19 +280,21 @@ func TestShardsMove(t *testing.T) {
 		"the receiving node takes shards over": {3, []int{0, 3}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cluster := newTestCluster(t, 9)
-			receiver := cluster.nodes[0]
-			receiver.mustWrite(t, plainBatch(300))
-			want := cluster.take()
-			next := drained(t, receiver.Placement(), cluster.nodes[c.leaves].id)
-			for _, i := range c.know {
-				cluster.nodes[i].placement.Store(next)
-			}
-			res := receiver.mustWrite(t, plainBatch(300))
-			require.Equal(t, ingest.Result{Written: ingest.Counts{Samples: 300, Metadata: 300}}, res)
-			require.Empty(t, cluster.nodes[c.leaves].stored)
-			require.Equal(t, want, cluster.take())
-			require.Zero(t, testutil.ToFloat64(receiver.forwarder.metrics.failed))
+			bubble.Test(t, func(t *testing.T) {
+				cluster := newTestCluster(t, 9)
+				receiver := cluster.nodes[0]
+				receiver.mustWrite(t, plainBatch(300))
+				want := cluster.take()
+				next := drained(t, receiver.Placement(), cluster.nodes[c.leaves].id)
+				for _, i := range c.know {
+					cluster.nodes[i].placement.Store(next)
+				}
+				res := receiver.mustWrite(t, plainBatch(300))
+				require.Equal(t, ingest.Result{Written: ingest.Counts{Samples: 300, Metadata: 300}}, res)
+				require.Empty(t, cluster.nodes[c.leaves].stored)
+				require.Equal(t, want, cluster.take())
+				require.Zero(t, testutil.ToFloat64(receiver.forwarder.metrics.failed))
+			})
 		})
 	}
 }
