@@ -65,12 +65,13 @@ func scaleRows(fixedHeap float64) []scaleRow {
 }
 
 // cpuPerSample returns the CPU time of all nodes per stored sample in ns, without what they would have used when idle.
+// There is no figure if they were as busy after the load as during it.
 func (r *scaleResult) cpuPerSample() (float64, bool) {
 	if r.load == nil || r.load.samples == 0 || r.idleCPU == 0 {
 		return 0, false
 	}
 	idle := r.idleCPU * float64(r.nodes) * float64(r.loadWall)
-	return (float64(r.loadCPU) - idle) / float64(r.load.samples), true
+	return (float64(r.loadCPU) - idle) / float64(r.load.samples), float64(r.loadCPU) > idle
 }
 
 // printScale prints a column for each cluster.
