@@ -54,6 +54,7 @@ func (r *member) adoptShards() {
 	err := r.db.SetShardBits(max(p.Bits, storage.DefaultShardBits))
 	if bits := r.db.ShardBits(); err != nil && bits < p.Bits {
 		logger.Warn("The data directory has fewer shards than the cluster, so shards that move away may free no disk space. "+
-			"To fix that, stop the node, remove store/ and wal/, and start it", "directory", 1<<bits, "shards", len(p.Shards), "err", err)
+			"If other nodes have replicas of all its shards, stop the node, remove store/ and wal/, and start it to copy them again",
+			"directory", 1<<bits, "shards", len(p.Shards), "err", err)
 	}
 }
