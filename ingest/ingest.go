@@ -49,6 +49,9 @@ type Run struct {
 	Reason Reason
 	// Refused is set by the Writer if it has rejected a sample of the run.
 	Refused bool
+	// InOrderOnly makes the Writer drop a float sample of the run if its series has a newer sample. It is set for the stale
+	// markers of a source that has ended, since another source may continue the series. Such a drop is not a rejection.
+	InOrderOnly bool
 }
 
 // Span is a half-open range of a column.
