@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"sync"
-	"sync/atomic"
 	"syscall"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -87,7 +86,7 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		case l.limit.slots <- struct{}{}:
 			l.limit.open.Inc()
 			l.limit.connections.Inc()
-			return &limitedConn{Conn: c, limit: l.limit, push: l.push}, nil
+			return &limitedConn{Conn: c, limit: l.limit}, nil
 		default:
 			l.limit.refused.Inc()
 			c.Close()
@@ -100,23 +99,6 @@ type limitedConn struct {
 	net.Conn
 	limit *connLimit
 	once  sync.Once
-	// push takes over the connection if its client pushes again. pushes is the number of pushes since net/http serves it.
-	push   *pushConns
-	pushes int
-	taken  bool
-	// unwatched is set while a handler runs that goes on if its client leaves.
-	unwatched atomic.Bool
-}
-
-// Read reads from the connection.
-//
-// While a handler runs, net/http reads one more byte in another goroutine, to notice a client that leaves. For a short request it costs much to
-// park that goroutine and to wake it again. If unwatched is set, that read returns nothing and ends at once; the next request is still read in full.
-func (c *limitedConn) Read(p []byte) (int, error) {
-	if len(p) == 1 && c.unwatched.Load() {
-		return 0, nil
-	}
-	return c.Conn.Read(p)
 }
 
 // Close closes the connection.

@@ -117,6 +117,7 @@ func (p *pushing) routes() []route {
 	n := p.node
 	ok := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "OK") })
 	return []route{
+		{"GET /{$}", http.HandlerFunc(servePushIndex)},
 		{"GET /-/healthy", ok},
 		{"GET /-/ready", ok},
 		{"GET /metrics", p.port.named(p.gateway.Metrics)},
@@ -125,6 +126,24 @@ func (p *pushing) routes() []route {
 		{"PUT /-/quit", n.lifecycle(n.serveQuit)},
 		{"POST /-/quit", n.lifecycle(n.serveQuit)},
 	}
+}
+
+// servePushIndex answers GET / of the push port, where people and health checks expect the page of a Pushgateway.
+func servePushIndex(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	fmt.Fprint(w, `<!DOCTYPE html>
+<html lang="en">
+<title>Barograph push port</title>
+<h1>Barograph push port</h1>
+<p>This port accepts pushes as a Pushgateway does: PUT, POST or DELETE <code>/metrics/job/JOB/LABEL/VALUE</code>.
+Queries and the web UI are at <code>--web.listen-address</code>.</p>
+<ul>
+<li><a href="metrics">Pushed metrics</a></li>
+<li><a href="api/v1/metrics">Pushed groups, as JSON</a></li>
+<li><a href="api/v1/status">Status</a></li>
+</ul>
+</html>
+`)
 }
 
 // status answers as a Pushgateway does.

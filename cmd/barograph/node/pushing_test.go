@@ -62,6 +62,9 @@ func TestPushes(t *testing.T) {
 	require.Contains(t, text, `"start_time":`)
 	status, text = askPort(t, http.MethodGet, port+"/-/ready", "")
 	require.Equal(t, "200 OK", fmt.Sprint(status, " ", text))
+	status, text = askPort(t, http.MethodGet, port+"/", "")
+	require.Equal(t, 200, status)
+	require.Contains(t, text, `href="metrics"`)
 	status, _ = askPort(t, http.MethodGet, port+"/api/v1/query", "")
 	require.Equal(t, 404, status, "the push port must not answer queries")
 

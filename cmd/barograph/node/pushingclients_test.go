@@ -68,6 +68,40 @@ func TestPushClients(t *testing.T) {
 	require.Empty(t, resp.Header.Get("Keep-Alive"), "only clients that ask for keep-alive get the header")
 }
 
+// A request gets the same response whether or not pushes came before it on its connection.
+func TestPushFramingOnReusedConnections(t *testing.T) {
+	r := start(t, config(t, ""))
+	const line = "PUT /metrics/job/a HTTP/1.1\r\n"
+	for name, c := range map[string]struct {
+		request string
+		status  int
+	}{
+		"space before a colon": {line + "Host: x\r\nTransfer-Encoding : chunked\r\nContent-Length: 4\r\n\r\na 1\n", http.StatusBadRequest},
+		"invalid host":         {line + "Host: x y\r\nContent-Length: 4\r\n\r\na 1\n", http.StatusBadRequest},
+		"two lengths":          {line + "Host: x\r\nContent-Length: 4\r\nContent-Length: 5\r\n\r\na 1\n", http.StatusBadRequest},
+		"bare line feeds":      {"PUT /metrics/job/a HTTP/1.1\nHost: x\nContent-Length: 4\n\na 1\n", http.StatusOK},
+		"chunks":               {line + "Host: x\r\nTransfer-Encoding: chunked\r\n\r\n4\r\na 1\n\r\n0\r\n\r\n", http.StatusOK},
+	} {
+		for _, before := range []int{0, 3} {
+			conn := dial(t, r)
+			responses := bufio.NewReader(conn)
+			send := func(request string) int {
+				_, err := io.WriteString(conn, request)
+				require.NoError(t, err)
+				resp, err := http.ReadResponse(responses, nil)
+				require.NoError(t, err)
+				require.NoError(t, resp.Body.Close())
+				return resp.StatusCode
+			}
+			for range before {
+				require.Equal(t, http.StatusOK, send(flinkRequest("/metrics/job/a", "a 1\n")))
+			}
+			require.Equal(t, c.status, send(c.request), "%s, after %d pushes", name, before)
+			require.NoError(t, conn.Close())
+		}
+	}
+}
+
 // BenchmarkPushRequest measures the cost of a push without the gateway. 50 pushes arrive at once and are stored
 // together.
 func BenchmarkPushRequest(b *testing.B) {
