@@ -52,3 +52,6 @@ func DecodeWord(b []byte) (w Word, err error) {
 	}
 	return w, nil
 }
+
+// SameTargets reports whether two statuses of a node give it the same share of the targets.
+func (w Word) SameTargets(o Word) bool { return w.Targets == o.Targets && w.Jobs == o.Jobs }

@@ -222,3 +222,20 @@ func (s *sharing) serveJobs(calls *rpc.Transport) {
 		return json.Marshal(scrapes.jobs())
 	}))
 }
+
+// shareTargetsLocked updates this node's share of the targets. words includes this node's own, and is modified.
+func (s *sharing) shareTargetsLocked(nodes []share.Node, words map[placement.NodeID]share.Word, now time.Time) {
+	own, most := words[s.member.cluster.Self()], s.member.node.file.Load().Barograph.Scrape.Nodes
+	discover, scrape := share.Scrapers(nodes, most, func(id placement.NodeID) bool { return words[id].Targets })
+	// While a new configuration file is rolled out, only nodes with the same jobs share their targets. A target in both
+	// files is then scraped twice, with the same timestamps.
+	scrape = slices.DeleteFunc(slices.Clone(scrape), func(n share.Node) bool {
+		theirs := words[n.ID].Jobs
+		return theirs != 0 && own.Jobs != 0 && theirs != own.Jobs
+	})
+	s.targets.Store(s.targets.Load().With(scrape, now))
+	s.metrics.scrape.Set(float64(len(scrape)))
+	if scrapes := s.scrapes.Load(); scrapes != nil && !s.mu.left {
+		scrapes.follow(discover, words, now)
+	}
+}
