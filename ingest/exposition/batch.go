@@ -2,10 +2,12 @@ package exposition
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sort"
 
 	"github.com/prometheus/prometheus/model/histogram"
+	"github.com/prometheus/prometheus/model/value"
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/storage/frame"
@@ -19,6 +21,7 @@ type Batch struct {
 	// exemplars. Floats that were added by AddColumn have none here.
 	floats, histograms, exemplars []*Series
 	columns                       []placed // in the order in which they were added
+	ends                          []uint32 // positions of the stale markers that AddEnd has added
 	opened                        struct { // the column whose labels were read last
 		column *Column
 		sets   []series.Labels
@@ -39,6 +42,13 @@ type placed struct {
 
 // Add adds a sample. A stale marker is a sample with the value StaleNaN.
 func (b *Batch) Add(s *Series, t int64, v float64) { b.AddStart(s, t, 0, v) }
+
+// AddEnd adds a stale marker for a series whose source has ended. Another source may continue the series, so the marker
+// is dropped if the series has a newer sample when it is stored.
+func (b *Batch) AddEnd(s *Series, t int64) {
+	b.ends = append(b.ends, uint32(len(b.batch.Times)))
+	b.Add(s, t, math.Float64frombits(value.StaleNaN))
+}
 
 // AddStart adds a sample of a counter that started at start; 0: the start is unknown.
 func (b *Batch) AddStart(s *Series, t, start int64, v float64) {
@@ -145,7 +155,7 @@ func (b *Batch) Reset() {
 		*list = (*list)[:0]
 	}
 	clear(b.columns)
-	b.columns = b.columns[:0]
+	b.columns, b.ends = b.columns[:0], b.ends[:0]
 	b.opened.column, b.opened.sets = nil, nil
 }
 
@@ -158,6 +168,9 @@ func (b *Batch) Append(ctx context.Context, to ingest.Appender) (ingest.Result, 
 	b.given.runs, b.given.refs = slices.Grow(b.given.runs[:0], n), slices.Grow(b.given.refs[:0], n)
 	var r ingest.Run
 	b.addFloats(&r, given.RefsOf)
+	for _, i := range b.ends { // Each float sample has a run of its own.
+		b.given.runs[i].InOrderOnly = true
+	}
 	b.addRuns(b.histograms, &r, &r.Histograms, given.RefsOf)
 	b.addRuns(b.exemplars, &r, &r.Exemplars, given.RefsOf)
 	given.Runs, given.Refs = b.given.runs, b.given.refs
