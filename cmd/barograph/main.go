@@ -5,21 +5,26 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"slices"
+	"syscall"
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/common/version"
 )
 
 func main() {
-	nameVersion()
 	if len(os.Args) > 1 && os.Args[1] == "serve" {
+		// Until serve handles SIGHUP there is nothing to reload. An ignored signal stays ignored when slacken executes the
+		// program again, unlike a handled one.
+		signal.Ignore(syscall.SIGHUP)
 		slacken()
 	}
+	nameVersion()
 	os.Exit(run(os.Args[1:], streams{out: os.Stdout, err: os.Stderr}))
 }
 
-// streams are where a command writes.
+// streams are where a command writes. run wraps them in an escapingWriter.
 type streams struct{ out, err io.Writer }
 
 // command is a subcommand and its function.
@@ -35,7 +40,7 @@ var errSilent = errors.New("failed")
 func newApp(s streams) (*kingpin.Application, []command) {
 	app := kingpin.New("barograph", "A Prometheus-compatible time-series database.")
 	app.HelpFlag.Short('h')
-	app.UsageWriter(s.out).ErrorWriter(s.err)
+	app.UsageWriter(unescaped(s.out)).ErrorWriter(s.err) // kingpin needs the file to find the width of the terminal.
 	return app, slices.Concat([]command{
 		serveCommand(app),
 		checkConfigCommand(app),

@@ -10,6 +10,7 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/alecthomas/kingpin/v2"
+	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/prometheus/common/promslog"
 	"github.com/prometheus/common/promslog/flag"
 
@@ -43,28 +44,35 @@ func flagValues(clause *kingpin.CmdClause) map[string]string {
 // serve runs a node until the process receives SIGTERM or SIGINT. SIGHUP reloads the configuration. A second SIGTERM or
 // SIGINT ends the process at once.
 func serve(cfg node.Config) error {
+	// SIGHUP is handled until the process exits. One that arrives while a node starts is kept until the node can reload.
+	hup := make(chan os.Signal, 1)
+	signal.Notify(hup, syscall.SIGHUP)
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
+	defer stop()
+	context.AfterFunc(ctx, stop)
+
 	// The Go runtime does not manage all memory of a container, so its limit is lower.
 	if _, err := memlimit.Set(memlimit.WithRatio(0.9), memlimit.WithProvider(memlimit.FromCgroup)); err != nil {
 		cfg.Logger.Warn("Could not read the cgroup's memory limit", "err", err)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
-	defer stop()
-	context.AfterFunc(ctx, stop)
 	for {
-		if err := serveOnce(ctx, cfg); !errors.Is(err, node.ErrRestart) || ctx.Err() != nil {
+		if err := serveOnce(ctx, cfg, hup); !errors.Is(err, node.ErrRestart) || ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
 // serveOnce runs a node until ctx ends, or until it has to be started again.
-func serveOnce(ctx context.Context, cfg node.Config) error {
+func serveOnce(ctx context.Context, cfg node.Config, hup <-chan os.Signal) error {
 	n, err := node.New(cfg)
 	if err != nil {
 		return err
 	}
-	hup := make(chan os.Signal, 1)
-	signal.Notify(hup, syscall.SIGHUP)
+	// The port listens now. systemd must not wait for /-/ready: a node may wait for other nodes or replay its write-ahead
+	// log for longer than the start timeout.
+	if _, err := daemon.SdNotify(false, daemon.SdNotifyReady); err != nil {
+		cfg.Logger.Warn("Could not notify systemd that the node has started", "err", err)
+	}
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -78,7 +86,6 @@ func serveOnce(ctx context.Context, cfg node.Config) error {
 		}
 	})
 	err = n.Run(ctx)
-	signal.Stop(hup)
 	close(done)
 	wg.Wait()
 	return err
