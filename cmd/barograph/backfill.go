@@ -133,7 +133,7 @@ func (b *backfill) groups(ctx context.Context, s streams) (out []*pastGroup, err
 			past := &pastGroup{Group: g}
 			for i := range g.Rules {
 				if r := &g.Rules[i]; r.Kind == rules.Alerting {
-					fmt.Fprintf(s.err, "barograph: note: %s: skipping the alerting rule %s\n", path, r.Name)
+					fmt.Fprintf(s.err, "barograph: note: %s: skipping the alerting rule %s\n", path, escape(r.Name))
 				} else {
 					past.rules = append(past.rules, &pastRule{Rule: r})
 				}

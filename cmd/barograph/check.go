@@ -59,7 +59,7 @@ func checkConfig(s streams, path string, features []string) error {
 	}
 	fmt.Fprintf(s.out, "%s: the configuration is valid\n", path)
 	for _, w := range warnings {
-		fmt.Fprintf(s.out, "%s: warning: %s\n", path, w)
+		fmt.Fprintf(s.out, "%s: warning: %s\n", path, escape(w))
 	}
 	for _, key := range f.Unused() {
 		fmt.Fprintf(s.out, "%s: note: %s is accepted, but has no effect in this version\n", path, key)

@@ -42,7 +42,7 @@ func checkRuleFiles(s streams, paths, features []string) error {
 		}
 		fmt.Fprintf(s.out, "%s: %d rules found\n", path, n)
 		for _, r := range duplicates(groups) {
-			fmt.Fprintf(s.out, "%s: warning: there is more than one rule %s%s\n", path, r.Name, r.Labels)
+			fmt.Fprintf(s.out, "%s: warning: there is more than one rule %s%s\n", path, escape(r.Name), r.Labels)
 		}
 	}
 	return failed

@@ -36,7 +36,7 @@ func (c *clusterClient) status(ctx context.Context, st *cluster.Status) error {
 // printCopy prints what a copy follows, and how far it is.
 func printCopy(w io.Writer, s *cluster.Status, now time.Time) {
 	c := s.Copy
-	what, region := "cluster", clean.Replace(cmp.Or(c.Region, s.Region))
+	what, region := "cluster", escape(cmp.Or(c.Region, s.Region))
 	if s.Cluster == "" {
 		what = "node"
 	}
@@ -46,7 +46,7 @@ func printCopy(w io.Writer, s *cluster.Status, now time.Time) {
 	}
 	from := ""
 	if len(c.Follows) > 0 {
-		from = " (" + clean.Replace(strings.Join(c.Follows, ", ")) + ")"
+		from = " (" + escape(strings.Join(c.Follows, ", ")) + ")"
 	}
 	if c.Until.IsZero() {
 		fmt.Fprintf(w, "This %s is a copy of region %s%s, and has no samples of it yet. Its log says why if that lasts.\n", what, region, from)

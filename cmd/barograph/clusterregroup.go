@@ -94,7 +94,7 @@ func printRegroupPlan(w io.Writer, plan *cluster.RegroupPlan) error {
 				free += " (not enough)"
 			}
 		}
-		fmt.Fprintf(tw, "%s\t%d\t%s\t%s\n", clean.Replace(n.Name), n.Replicas, size(n.Bytes), free)
+		fmt.Fprintf(tw, "%s\t%d\t%s\t%s\n", escape(n.Name), n.Replicas, size(n.Bytes), free)
 	}
 	return tw.Flush()
 }

@@ -55,6 +55,7 @@ func newApp(s streams) (*kingpin.Application, []command) {
 // run parses the command line, runs its command and returns the exit code: 1 if the command fails, 2 if the command
 // line is wrong.
 func run(args []string, s streams) int {
+	s = streams{out: escapingWriter{s.out}, err: escapingWriter{s.err}}
 	if slices.Equal(args, []string{"--version"}) { // Other servers have this flag. A real flag would be accepted by every command.
 		args = []string{"version"}
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -28,9 +27,10 @@ func (p *progress) Read(b []byte) (int, error) {
 
 // show draws a bar on w until the returned function is called, if w is a terminal.
 func (p *progress) show(w io.Writer) (end func()) {
-	if f, ok := w.(*os.File); !ok || !isTerminal(f) {
+	if !isTerminal(w) {
 		return func() {}
 	}
+	w = unescaped(w)
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -89,10 +89,4 @@ func size10(n int64) string {
 		v /= 1000
 	}
 	return fmt.Sprintf("%.1f TB", v)
-}
-
-// isTerminal reports whether f is a character device, which is good enough to decide on a progress bar.
-func isTerminal(f *os.File) bool {
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0 && f.Name() != os.DevNull
 }

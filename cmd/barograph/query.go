@@ -108,10 +108,10 @@ func (q *question) ask(s streams, when v1.Range, send func(context.Context, v1.A
 	defer stop()
 	value, warnings, infos, err := send(ctx, v1.NewAPI(client))
 	for _, w := range warnings {
-		fmt.Fprintf(s.err, "barograph: warning: %s\n", w)
+		fmt.Fprintf(s.err, "barograph: warning: %s\n", escape(w))
 	}
 	for _, i := range infos {
-		fmt.Fprintf(s.err, "barograph: note: %s\n", i)
+		fmt.Fprintf(s.err, "barograph: note: %s\n", escape(i))
 	}
 	if err != nil {
 		text, ok := kept.text()

@@ -55,6 +55,6 @@ func (q *question) explainEmpty(ctx context.Context, s streams, client api.Clien
 		if len(r.Values) > 0 {
 			text += " Its values: " + strings.Join(r.Values, ", ") + "."
 		}
-		fmt.Fprintf(s.err, "barograph: note: %s\n", text)
+		fmt.Fprintf(s.err, "barograph: note: %s\n", escape(text))
 	}
 }

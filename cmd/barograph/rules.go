@@ -135,7 +135,7 @@ func (c *rulesClient) list(s streams) error {
 			if g.Interval != 0 {
 				interval = g.Interval.String()
 			}
-			fmt.Fprintf(w, "%s\t%s\t%d\t%s\n", clean.Replace(namespace), clean.Replace(g.Name), len(g.Rules), interval)
+			fmt.Fprintf(w, "%s\t%s\t%d\t%s\n", escape(namespace), escape(g.Name), len(g.Rules), interval)
 		}
 	}
 	return w.Flush()
@@ -150,8 +150,7 @@ func (c *rulesClient) get(s streams) error {
 	if !found {
 		return c.none()
 	}
-	_, err = s.out.Write(text)
-	return err
+	return writeData(s.out, text)
 }
 
 func (c *rulesClient) none() error {
@@ -187,7 +186,7 @@ func (c *rulesClient) load(s streams) error {
 		if err != nil {
 			return fmt.Errorf("group %q: %w (%d of %d groups are loaded)", t.Name, err, i, len(all))
 		}
-		fmt.Fprintf(s.out, "%s: group %s is loaded\n", from[t.Name], clean.Replace(t.Name))
+		fmt.Fprintf(s.out, "%s: group %s is loaded\n", from[t.Name], escape(t.Name))
 	}
 	return nil
 }

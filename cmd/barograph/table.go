@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
@@ -29,8 +30,11 @@ func printValue(w io.Writer, v model.Value, format string) error {
 		return err
 	}
 	if format == "csv" {
-		cw := csv.NewWriter(w)
-		return cw.WriteAll(rows)
+		var text bytes.Buffer
+		if err := csv.NewWriter(&text).WriteAll(rows); err != nil {
+			return err
+		}
+		return writeData(w, text.Bytes())
 	}
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for i, row := range rows {
@@ -40,7 +44,7 @@ func printValue(w io.Writer, v model.Value, format string) error {
 			}
 		}
 		for j := range row {
-			row[j] = clean.Replace(row[j])
+			row[j] = escape(row[j])
 		}
 		fmt.Fprintln(tw, strings.TrimRight(strings.Join(row, "\t"), "\t"))
 	}
@@ -60,8 +64,8 @@ func printJSON(w io.Writer, v any) error {
 	return enc.Encode(v)
 }
 
-// clean escapes characters in label values that would break the table's lines or control the terminal.
-var clean = strings.NewReplacer("\t", `\t`, "\n", `\n`, "\r", `\r`, "\x1b", `\x1b`)
+// clean is escape under the name that cluster.go uses.
+var clean = struct{ Replace func(string) string }{escape}
 
 // table returns a header and a row for each sample: labels, time and value.
 func table(v model.Value) ([][]string, error) {
