@@ -214,12 +214,18 @@ func (g *Gateway) room(one *group) error {
 }
 
 // push stores what was pushed at a time, and makes it part of its group.
-func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64) (ingest.Result, error) {
+func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64, saved *savedTimes) (ingest.Result, error) {
 	one, err := g.hold(ctx, key, true)
 	if err != nil {
 		return ingest.Result{}, err
 	}
 	defer g.release(one)
+	if saved.outdated(one) {
+		return ingest.Result{}, errPushedSince
+	}
+	if saved != nil {
+		one.open() // The fast path below knows only the current time.
+	}
 	if c := one.packed.read(b); c != nil {
 		defer alike.Put(c)
 		b.free()
@@ -246,7 +252,7 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64)
 	listed := g.ahead(ctx, one, same)
 	res, err := g.together.append(ctx, func(batch *exposition.Batch) {
 		s.fill(batch, samples, t)
-		one.stamp(batch, t, t)
+		one.stampPush(batch, t, saved)
 	})
 	list, putErr := listed()
 	if err != nil {
@@ -258,6 +264,7 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64)
 		return res, err
 	}
 	one.commit(s, samples, t, t+int64(every), same)
+	one.backdate(s, t, saved)
 	one.reading.last = s
 	if one.unlisted && putErr == nil && list != nil && bytes.Equal(list, one.listed()) {
 		one.unlisted = false

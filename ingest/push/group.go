@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/prometheus/prometheus/model/histogram"
-	"github.com/prometheus/prometheus/model/value"
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
@@ -317,8 +315,6 @@ func (g *group) repeated(t int64) {
 	g.newest = max(g.newest, t)
 }
 
-var stale = math.Float64frombits(value.StaleNaN)
-
 // ending adds the stale markers that are due.
 func (g *group) ending(b *exposition.Batch, now int64) {
 	if !g.closing {
@@ -326,7 +322,7 @@ func (g *group) ending(b *exposition.Batch, now int64) {
 	}
 	for _, m := range g.members {
 		if m.ends != 0 && m.ends <= now {
-			b.Add(m.series, m.ends, stale)
+			b.AddEnd(m.series, m.ends)
 		}
 	}
 }

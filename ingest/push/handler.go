@@ -33,12 +33,21 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		q.Done(http.StatusAccepted)
 		return
 	}
+	saved, err := parseSavedTimes(r.URL, now)
+	if err != nil {
+		q.Fail(&ingest.Error{Reason: ingest.BadPushPath, Err: err})
+		return
+	}
 	data, err := q.Body(encoding(r))
 	if err != nil {
 		q.Fail(err)
 		return
 	}
-	res, err := g.push(r.Context(), key, body{data: data, protobuf: isProtobuf(r), replaces: r.Method == http.MethodPut, free: q.Free}, now)
+	res, err := g.push(r.Context(), key, body{data: data, protobuf: isProtobuf(r), replaces: r.Method == http.MethodPut, free: q.Free}, now, saved)
+	if errors.Is(err, errPushedSince) {
+		q.Text(http.StatusConflict, err.Error())
+		return
+	}
 	if err != nil {
 		q.Fail(err)
 		return

@@ -3,6 +3,7 @@ package push
 import (
 	"context"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -49,8 +50,7 @@ func (g *Gateway) load(ctx context.Context, one *group) error {
 			one.restore(s, some.ends, kinds)
 		}
 	}
-	one.pushed = max(one.pushed, one.failed)
-	if one.pushed == 0 {
+	if one.pushed == 0 && one.failed == 0 { // Relabelling drops their series.
 		one.pushed = one.newest
 	}
 	return nil
@@ -100,9 +100,9 @@ func (g *group) restore(s Last, ends int64, kinds map[string]kind) {
 	}
 	switch m.family = g.familyOf(m.pushed); m.family {
 	case successes:
-		g.pushed = int64(s.V * 1000)
+		g.pushed = int64(math.Round(s.V * 1000))
 	case failures:
-		g.failed = int64(s.V * 1000)
+		g.failed = int64(math.Round(s.V * 1000))
 	}
 	g.members, g.closing = append(g.members, m), g.closing || ends != 0
 	g.newest = max(g.newest, s.T)

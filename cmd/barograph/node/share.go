@@ -156,25 +156,13 @@ func (s *sharing) look(now time.Time) (news *told) {
 	groups, alike := s.keepersLocked(words, nodes, now)
 	own.View = share.View(groups)
 	news = s.publishLocked(own)
-	most := s.member.node.file.Load().Barograph.Scrape.Nodes
-	discover, scrape := share.Scrapers(nodes, most, func(id placement.NodeID) bool { return words[id].Targets })
-	// While a new configuration file is rolled out, only nodes with the same jobs share their targets. A target in both
-	// files is then scraped twice, with the same timestamps.
-	scrape = slices.DeleteFunc(slices.Clone(scrape), func(n share.Node) bool {
-		theirs := words[n.ID].Jobs
-		return theirs != 0 && own.Jobs != 0 && theirs != own.Jobs
-	})
-	s.targets.Store(s.targets.Load().With(scrape, now))
 	kept := s.groups.Load().With(groups, now)
 	if !alike {
 		kept = kept.Doubted(now)
 	}
 	s.groups.Store(kept)
-	s.metrics.scrape.Set(float64(len(scrape)))
 	s.metrics.push.Set(float64(len(groups)))
-	if scrapes != nil && !s.mu.left {
-		scrapes.follow(discover, words, now)
-	}
+	s.shareTargetsLocked(nodes, words, now) // Last, since it modifies words.
 	return news
 }
 
@@ -212,7 +200,7 @@ func (s *sharing) publishLocked(own share.Word) (news *told) {
 	s.mu.published = own
 	// Send changes of the view directly, too. A node with an old view might store an old value of a group that is now
 	// pushed to another node.
-	if own.Targets == before.Targets && own.Groups == before.Groups && own.View == before.View {
+	if own.SameTargets(before) && own.Groups == before.Groups && own.View == before.View {
 		return nil
 	}
 	for _, f := range gossip.Facts(shareFact) {
