@@ -106,22 +106,49 @@ func (s *store) load() error {
 	if err := s.dropCovered(); err != nil {
 		return err
 	}
-	term, err := s.term()
+	snap := s.snapshots.newest.meta
+	if first := s.log.first; first > 1 && (snap == nil || snap.Index < first-1) {
+		return fmt.Errorf("%w: the entries before %d are missing", ErrDamaged, first)
+	}
+	if snap != nil {
+		lastTerm = max(lastTerm, snap.Term)
+	}
+	if err := s.loadApplied(); err != nil {
+		return err
+	}
+	return s.restoreTerm(lastTerm)
+}
+
+// The names under which Raft stores its term, and that of its last vote.
+const (
+	termKey     = "CurrentTerm"
+	voteTermKey = "LastVoteTerm"
+)
+
+// restoreTerm raises the current term to that of the last entry and of the last vote. In earlier releases a heartbeat of a
+// deposed leader could set it back. Raising a term is always safe: the witness has shown that no write is lost, so the node
+// still knows its vote.
+func (s *store) restoreTerm(lastTerm uint64) error {
+	voted, err := s.GetUint64([]byte(voteTermKey))
 	if err != nil && !errors.Is(err, errNotFound) {
 		return err
 	}
-	snap := s.snapshots.newest.meta
-	switch first := s.log.first; {
-	case term < lastTerm, snap != nil && term < snap.Term:
-		return fmt.Errorf("%w: term %d is older than the stored term", ErrDamaged, term)
-	case first > 1 && (snap == nil || snap.Index < first-1):
-		return fmt.Errorf("%w: the entries before %d are missing", ErrDamaged, first)
+	seen := max(lastTerm, voted)
+	term, err := s.term()
+	switch {
+	case errors.Is(err, errNotFound) && seen == 0:
+		return nil
+	case errors.Is(err, errNotFound):
+		return fmt.Errorf("%w: the current term is missing", ErrDamaged)
+	case err != nil || term >= seen:
+		return err
 	}
-	return s.loadApplied()
+	s.opts.Logger.Warn("The stored Raft term is older than the last entry or vote; raising it", "from", term, "to", seen)
+	return s.SetUint64([]byte(termKey), seen)
 }
 
 // term returns Raft's current term.
-func (s *store) term() (uint64, error) { return s.GetUint64([]byte("CurrentTerm")) }
+func (s *store) term() (uint64, error) { return s.GetUint64([]byte(termKey)) }
 
 // loadWrites checks that no write was lost.
 func (s *store) loadWrites() (err error) {

@@ -400,3 +400,32 @@ func TestStoreNonsense(t *testing.T) {
 		require.ErrorIs(t, err, ErrDamaged, what)
 	}
 }
+
+// Earlier releases could overwrite the term with that of a deposed leader.
+func TestTermThatWasSetBackIsRaised(t *testing.T) {
+	for name, c := range map[string]struct {
+		fill func(s *store)
+		want uint64
+	}{
+		"entry":    {func(s *store) { storeSome(t, s, 1, 45) }, 5},
+		"snapshot": {func(s *store) { require.NoError(t, takeSnapshot(t, s, 10, nil)) }, 3},
+		"vote":     {func(s *store) { require.NoError(t, s.SetUint64([]byte(voteTermKey), 7)) }, 7},
+		"nothing":  {func(s *store) { storeSome(t, s, 1, 5) }, 2},
+	} {
+		fs := newDisk()
+		s := openTestStore(t, fs)
+		c.fill(s)
+		require.NoError(t, s.Set([]byte("LastVoteCand"), []byte("a")))
+		require.NoError(t, s.SetUint64([]byte(termKey), 2))
+		for range 2 {
+			require.NoError(t, s.close())
+			s = openTestStore(t, fs)
+			term, err := s.term()
+			require.NoError(t, err)
+			require.Equal(t, c.want, term, name)
+			vote, err := s.Get([]byte("LastVoteCand"))
+			require.NoError(t, err)
+			require.Equal(t, "a", string(vote), name)
+		}
+	}
+}
