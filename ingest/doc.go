@@ -16,6 +16,16 @@
 // each time, and passes them to the Forwarder. If the Store refuses a frame because a shard has moved, the Writer drops the
 // cached references of the batch and routes it again.
 //
+// Labels that a request shares between series are expanded in pieces of at most 4 MiB, which are charged to the memory of
+// writes in progress. A request whose labels are too large in total is refused before its first piece is stored.
+//
+// # Late samples
+//
+// Late samples are accepted, with two exceptions where Prometheus relies on its storage to reject them: the stale markers of a
+// source that has ended (Run.InOrderOnly), and the zeros that the Writer adds at start timestamps. The coordinator drops them
+// if its own replica has a newer sample of the series, so replicas, hints and the WAL only ever see ordinary samples. During a
+// rolling upgrade from a release without forwarding, a node may coordinate series that it does not store, and then keeps them.
+//
 // # Keys
 //
 // A Key is a 128-bit hash with random secrets that are created when the process starts; 96 bits of it are stored and

@@ -11,24 +11,30 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// misses has the runs whose keys are unknown, and their distinct label sets.
+// misses has the runs of the current piece whose keys are unknown, and their distinct label sets.
 type misses struct {
-	runs  []uint32        // runs to be looked up
-	held  []uint32        // runs not to be looked up, since none of their samples is accepted
-	set   []int           // for each run to be looked up, the index of its label set
-	sets  []series.Labels // refer to text
-	text  []byte
+	arena
+	runs  []uint32                   // runs to be looked up
+	held  []uint32                   // runs not to be looked up, since none of their samples is accepted
+	set   []int                      // for each run to be looked up, the index of its label set
+	sets  []series.Labels            // refer to the arena
 	refs  []series.Ref               // reference of each label set
 	index map[series.Fingerprint]int // index of the first label set with that fingerprint
 	pairs []series.Pair
 }
 
 func (m *misses) reset() {
+	m.endPiece()
+	clear(m.pairs[:cap(m.pairs)])
+	m.pairs = m.pairs[:0]
+}
+
+// endPiece drops the runs and their labels.
+func (m *misses) endPiece() {
 	clear(m.sets)
 	clear(m.index)
-	clear(m.pairs[:cap(m.pairs)])
-	m.runs, m.held, m.set, m.sets, m.refs, m.pairs = m.runs[:0], m.held[:0], m.set[:0], m.sets[:0], m.refs[:0], m.pairs[:0]
-	m.text = m.text[:0]
+	m.runs, m.held, m.set, m.sets, m.refs = m.runs[:0], m.held[:0], m.set[:0], m.sets[:0], m.refs[:0]
+	m.arena.reset()
 }
 
 // place returns the index in sets of the label set at the end of m.text, beginning at from. It adds new sets.
@@ -48,7 +54,7 @@ func (m *misses) place(from int, set series.Labels, fp series.Fingerprint) int {
 }
 
 // resolve finds or creates the series of all runs without a reference. Runs of rejected series are counted and get no
-// reference.
+// reference. Runs of other nodes are left in s.remote, except those of earlier pieces, which are forwarded already.
 func (w *Writer) resolve(ctx context.Context, b *Batch, s *scratch, age uint32) error {
 	m := &s.miss
 	m.reset()
@@ -56,11 +62,33 @@ func (w *Writer) resolve(ctx context.Context, b *Batch, s *scratch, age uint32) 
 		m.index = make(map[series.Fingerprint]int)
 	}
 	lim := w.opts.Guard.LabelLimits()
+	expanded, checked := int64(0), false
 	for i := range b.Runs {
-		if s.refs[i] == 0 {
-			w.read(ctx, b, s, i, lim)
+		if run := &b.Runs[i]; s.refs[i] != 0 || run.empty() && run.Reason == 0 { // Metadata alone creates no series.
+			continue
 		}
+		valid := w.read(b, s, i, lim)
+		n := labelBytes(m.pairs)
+		if expanded += int64(n); !checked && expanded > labelPieceBytes/2 { // Before the first piece is stored.
+			checked = true
+			if err := checkExpansion(b, s, i, expanded, lim.BatchBytes); err != nil {
+				return err
+			}
+		}
+		if !valid {
+			continue
+		}
+		if err := w.makeRoom(ctx, b, s, n, age); err != nil {
+			return err
+		}
+		w.add(ctx, b, s, i)
 	}
+	return w.lookUp(ctx, b, s, age)
+}
+
+// lookUp gets the references of the local series of the current piece, and caches them.
+func (w *Writer) lookUp(ctx context.Context, b *Batch, s *scratch, age uint32) error {
+	m := &s.miss
 	w.hold(b, s, age)
 	w.metrics.misses.Add(float64(len(m.runs)))
 	if len(m.runs) == 0 {
@@ -100,12 +128,10 @@ func (w *Writer) hold(b *Batch, s *scratch, age uint32) {
 	}
 }
 
-// read checks the labels of run i, and adds it to the misses or to the runs to forward.
-func (w *Writer) read(ctx context.Context, b *Batch, s *scratch, i int, lim LabelLimits) {
-	run, m := &b.Runs[i], &s.miss
-	if run.empty() && run.Reason == 0 { // Metadata alone creates no series.
-		return
-	}
+// read reads the labels of run i into s.miss.pairs, and reports whether they are valid. Otherwise it rejects the run.
+func (w *Writer) read(b *Batch, s *scratch, i int, lim LabelLimits) bool {
+	run := &b.Runs[i]
+	s.miss.pairs = s.miss.pairs[:0]
 	why, detail := run.Reason, ""
 	if why == 0 {
 		why, detail = w.readLabels(b, s, i, lim)
@@ -119,14 +145,15 @@ func (w *Writer) read(ctx context.Context, b *Batch, s *scratch, i int, lim Labe
 			}
 			return detail + ": " + text
 		})
-		return
 	}
+	return why == 0
+}
+
+// add adds run i, whose labels were read last, to the misses or to the runs to forward.
+func (w *Writer) add(ctx context.Context, b *Batch, s *scratch, i int) {
+	m := &s.miss
 	from := len(m.text)
-	for _, p := range m.pairs { // They are sorted and have no duplicates: see checkLabels.
-		if len(p.Value) > 0 {
-			m.text = series.AppendPair(m.text, p.Name, p.Value)
-		}
-	}
+	m.text = appendLabels(m.text, m.pairs)
 	set := series.Labels(m.text[from:len(m.text):len(m.text)])
 	fp := set.Fingerprint()
 	remote := s.isRemote != nil && s.isRemote(fp)
@@ -136,8 +163,8 @@ func (w *Writer) read(ctx context.Context, b *Batch, s *scratch, i int, lim Labe
 			m.held = append(m.held, uint32(i))
 		}
 	case remote:
-		if len(s.remote.Runs) == 0 {
-			s.reserve(len(b.Runs)-i, len(set))
+		if len(s.remote.Runs) == 0 { // Growing step by step would leave four times as much garbage.
+			s.remote.Runs = slices.Grow(s.remote.Runs, min(len(b.Runs)-i, maxPooledRuns))
 		}
 		s.remote.Runs = append(s.remote.Runs, RemoteRun{Run: uint32(i), Labels: set, Fingerprint: fp})
 	default:
@@ -238,6 +265,9 @@ func (w *Writer) send(ctx context.Context, b *Batch, s *scratch) (lost map[int]b
 		return w.withdraw(s), nil
 	}
 	if err != nil {
+		if len(s.own.inOrder) > 0 {
+			w.starts.forget(s.refs)
+		}
 		return nil, err
 	}
 	for _, r := range rejected {
@@ -351,7 +381,7 @@ func (w *Writer) again(ctx context.Context, b *Batch, s *scratch, lost map[int]b
 func (s *scratch) kept(b *Batch, which []uint32) Batch {
 	rest := Batch{Source: subset{b.Source, which}}
 	for _, i := range which {
-		run, c := &b.Runs[i], Run{Key: b.Runs[i].Key}
+		run, c := &b.Runs[i], Run{Key: b.Runs[i].Key, InOrderOnly: b.Runs[i].InOrderOnly}
 		c.Floats.From, c.Histograms.From, c.Exemplars.From =
 			uint32(len(rest.Times)), uint32(len(rest.Histograms)), uint32(len(rest.Exemplars))
 		for j := run.Floats.From; j < run.Floats.To; j++ {

@@ -14,6 +14,8 @@ type metrics struct {
 	evictions prometheus.Counter
 	unknown   prometheus.Counter
 	entries   prometheus.Gauge
+
+	superseded prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -46,6 +48,10 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		unknown: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_ingest_lost_references_total",
 			Help: "Samples with a cached reference to a series that the storage had removed; the series is looked up again.",
+		}),
+		superseded: f.NewCounter(prometheus.CounterOpts{
+			Name: "barograph_ingest_superseded_samples_total",
+			Help: "Stale markers of ended targets and groups, and zeros at start timestamps, that were dropped because their series has a newer sample.",
 		}),
 		entries: f.NewGauge(prometheus.GaugeOpts{
 			Name: "barograph_ingest_cache_entries",

@@ -3,9 +3,12 @@ package ingest
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Options of a Writer. The zero value works.
@@ -22,7 +25,11 @@ type Options struct {
 	// CacheIdle is how long a series is cached without being used; default 1 h. It may take half an hour longer.
 	CacheIdle time.Duration
 	// StartTimestampZero writes a sample with value zero at each new start timestamp, instead of storing start timestamps.
+	// The zero is dropped if the series has a sample at that time or later.
 	StartTimestampZero bool
+	// Newest returns a timestamp after which this node's storage has no sample of a series, and keeps nothing of the labels.
+	// It decides about zeros and Run.InOrderOnly. If it is nil, only samples of the same batch count.
+	Newest func(series.Labels) int64
 	// Elector chooses between senders of the same series; nil accepts all of them.
 	Elector Elector
 	// Forwarder writes the series that other nodes coordinate; nil if the Store takes all series.
@@ -39,13 +46,19 @@ type Guard interface {
 	LabelLimits() LabelLimits
 	// NewSeries returns how many of n new series may be created, given the number of active ones, and the reason if not all.
 	NewSeries(active, n int) (admitted int, why Reason)
+	// Reserve charges bytes to the memory of writes in progress until release is called.
+	Reserve(bytes int64) (release func(), err error)
 	// Times is called before samples are rejected for their timestamps, since this node's clock may be wrong. The time is
 	// between the two results; zero values mean that only Options.Now is available.
 	Times(ctx context.Context) (earliest, latest time.Time)
 }
 
-// LabelLimits limit the labels of a series; zero means no limit.
-type LabelLimits struct{ Labels, NameBytes, ValueBytes int }
+// LabelLimits limit the labels of series that are not cached; zero means no limit.
+type LabelLimits struct {
+	Labels, NameBytes, ValueBytes int // of one series
+	// BatchBytes limits the labels of all series of a batch together, beyond an allowance for each series.
+	BatchBytes int64
+}
 
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
@@ -60,6 +73,9 @@ func (o *Options) EnsureDefaults() {
 	}
 	if o.CacheIdle == 0 {
 		o.CacheIdle = time.Hour
+	}
+	if o.Newest == nil {
+		o.Newest = func(series.Labels) int64 { return math.MinInt64 }
 	}
 	if o.Guard == nil {
 		o.Guard = admitAll{}
@@ -85,5 +101,6 @@ type admitAll struct{}
 
 func (admitAll) LabelLimits() LabelLimits         { return LabelLimits{} }
 func (admitAll) NewSeries(_, n int) (int, Reason) { return n, 0 }
+func (admitAll) Reserve(int64) (func(), error)    { return func() {}, nil }
 
 func (admitAll) Times(context.Context) (earliest, latest time.Time) { return time.Time{}, time.Time{} }

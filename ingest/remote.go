@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 
 	"github.com/barograph-db/barograph/storage/frame"
@@ -72,15 +71,6 @@ func (f *forwarding) reset() {
 	}
 }
 
-// reserve makes room to forward a number of runs whose labels have about the given size. Growing step by step would leave
-// four times as much garbage, and the collections that it causes would empty the pools again.
-func (s *scratch) reserve(runs, labelBytes int) {
-	s.remote.Runs = slices.Grow(s.remote.Runs, runs)
-	if need := min(runs*labelBytes, maxPooledText/2); cap(s.miss.text)-len(s.miss.text) < need {
-		s.miss.text = slices.Grow(s.miss.text, need+need/2)
-	}
-}
-
 // route finds out which shards are remote, and splits the metadata. Runs are split when their labels are read.
 func (w *Writer) route(b *Batch, s *scratch) {
 	s.forwarding.reset()
@@ -122,6 +112,22 @@ func (w *Writer) sendAndForward(ctx context.Context, b *Batch, s *scratch) (lost
 	s.result.Written.Add(res.Written)
 	s.result.Rejections.Merge(res.Rejections)
 	return lost, cmp.Or(err, remoteErr)
+}
+
+// forwardPiece forwards the remote runs that were read so far, so that the memory of their labels can be reused.
+func (w *Writer) forwardPiece(ctx context.Context, b *Batch, s *scratch) error {
+	switch {
+	case len(s.remote.Runs) == 0:
+		return nil
+	case s.forwarded:
+		return ErrNotCoordinator
+	}
+	res, err := w.opts.Forwarder.Forward(ctx, &Remote{Batch: b, Runs: s.remote.Runs})
+	s.result.Written.Add(res.Written)
+	s.result.Rejections.Merge(res.Rejections)
+	clear(s.remote.Runs)
+	s.remote.Runs = s.remote.Runs[:0]
+	return err
 }
 
 // withdraw returns all local runs, after the Store has refused their frame because a shard has moved.

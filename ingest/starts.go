@@ -6,8 +6,8 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// starts remembers the newest start timestamp of each series for which a zero was written. Evicting entries does no harm: a
-// zero is then written twice, which changes nothing.
+// starts remembers the newest start timestamp of each series for which a zero was written or dropped. Evicting entries does
+// no harm: the Writer then finds again that the series has newer samples.
 type starts struct {
 	most int
 

@@ -87,6 +87,7 @@ type columns struct {
 	floats     []origin // unless plain
 	histograms []origin
 	exemplars  []uint32 // runs of the exemplars
+	inOrder    []uint32 // runs with elements that must not be stored out of order
 }
 
 // An origin is the index of a run; it is negated for an added sample that must not be counted.
@@ -283,7 +284,7 @@ func (w *Writer) put(s *scratch) {
 	s.miss.reset()
 	s.forwarding.reset()
 	if cap(s.refs) <= maxPooledRuns && cap(s.remote.Metadata)+cap(s.localMetadata) <= maxPooledRuns && cap(s.frame.Refs) <= maxPooledRuns && cap(s.own.floats) <= maxPooledRuns &&
-		cap(s.frame.Histograms) <= maxPooledRuns && cap(s.miss.text) <= maxPooledText {
+		cap(s.frame.Histograms) <= maxPooledRuns && len(s.miss.blocks)*labelBlockBytes <= maxPooledText {
 		w.scratch.Put(s)
 	}
 }
@@ -298,12 +299,16 @@ func (w *Writer) fill(b *Batch, s *scratch) {
 	f := &s.frame
 	*f = blank(f)
 	f.Metadata = s.metadata
+	s.own.inOrder = s.own.inOrder[:0]
 	s.own.plain = w.fillPlain(b, s)
 	if !s.own.plain {
 		w.fillFloats(b, s)
 	}
 	if len(b.Histograms) > 0 {
 		w.fillHistograms(b, s)
+	}
+	if len(s.own.inOrder) > 0 {
+		w.dropSuperseded(b, s)
 	}
 	if len(b.Exemplars) > 0 {
 		fillExemplars(b, s)
@@ -320,7 +325,7 @@ func (w *Writer) fillPlain(b *Batch, s *scratch) bool {
 	s.frame.Refs = refs
 	for i, ref := range s.refs[:len(b.Runs)] {
 		span := b.Runs[i].Floats
-		if span.From != at || ref == 0 && span.From != span.To {
+		if span.From != at || ref == 0 && span.From != span.To || b.Runs[i].InOrderOnly {
 			return false
 		}
 		for ; at < span.To; at++ {
@@ -344,6 +349,9 @@ func (w *Writer) fillFloats(b *Batch, s *scratch) {
 		run, ref := &b.Runs[i], s.refs[i]
 		if ref == 0 { // It was rejected as a whole, and counted.
 			continue
+		}
+		if run.InOrderOnly {
+			o.inOrder = append(o.inOrder, uint32(i))
 		}
 		for j := run.Floats.From; j < run.Floats.To; j++ {
 			t := b.Times[j]
@@ -371,7 +379,11 @@ func (w *Writer) fillFloats(b *Batch, s *scratch) {
 
 // zeroAt reports whether to add a zero at the start timestamp st of run i.
 func (w *Writer) zeroAt(s *scratch, i int, st int64) bool {
-	return st != 0 && s.bounds.reason(st) == 0 && w.starts.advance(s.refs[i], st)
+	if st == 0 || s.bounds.reason(st) != 0 || !w.starts.advance(s.refs[i], st) {
+		return false
+	}
+	s.own.inOrder = append(s.own.inOrder, uint32(i))
+	return true
 }
 
 // fillHistograms adds the accepted histograms to the frame.

@@ -67,6 +67,7 @@ func (g guard) Times(context.Context) (earliest, latest time.Time) {
 }
 
 func (g guard) LabelLimits() ingest.LabelLimits { return g.lim }
+func (g guard) Reserve(int64) (func(), error)   { return func() {}, nil }
 func (g guard) NewSeries(_, n int) (int, ingest.Reason) {
 	return min(n, g.admit), ingest.TooManySeries
 }

@@ -14,7 +14,8 @@
 // chooses the shard: it never identifies a series.
 //
 // The receiving node checks labels and deduplicates HA pairs. The coordinator checks timestamps and histograms, and applies
-// the limits on series against its own head. Its rejections are final, and are merged into the result of the request.
+// the limits on series against its own head, which also decides about samples that must be in order. Its rejections are
+// final, and are merged into the result of the request.
 //
 // # Choosing a coordinator
 //

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -63,7 +64,7 @@ func newTestCluster(t testing.TB, size int) *testCluster {
 		})
 		require.NoError(t, err)
 		t.Cleanup(n.forwarder.Close)
-		n.writer, err = ingest.NewWriter(n, ingest.Options{Forwarder: n.forwarder, Guard: n})
+		n.writer, err = ingest.NewWriter(n, ingest.Options{Forwarder: n.forwarder, Guard: n, Newest: n.newest})
 		require.NoError(t, err)
 		n.server = NewServer(ServerOptions{Placements: n, Coordinate: n.writer.Coordinate, Reserve: n.reserve, Gaps: func() []placement.Gap {
 			n.mu.Lock()
@@ -121,6 +122,8 @@ func (n *testNode) CatchUp(_ context.Context, from placement.NodeID, epoch uint6
 
 func (n *testNode) LabelLimits() ingest.LabelLimits { return ingest.LabelLimits{} }
 
+func (n *testNode) Reserve(int64) (func(), error) { return func() {}, nil }
+
 func (n *testNode) Times(context.Context) (earliest, latest time.Time) { return }
 
 func (n *testNode) NewSeries(active, fresh int) (int, ingest.Reason) {
@@ -128,6 +131,14 @@ func (n *testNode) NewSeries(active, fresh int) (int, ingest.Reason) {
 		return min(fresh, max(limit-active, 0)), ingest.TooManySeries
 	}
 	return fresh, 0
+}
+
+// newest pretends that each series that the node coordinates has a sample in the middle of the times of randomBatch.
+func (n *testNode) newest(set series.Labels) int64 {
+	if p := n.Placement(); p.Coordinates(set.Fingerprint().Shard(p.Bits), n.id) {
+		return 5e5
+	}
+	return math.MinInt64
 }
 
 func (n *testNode) Active() int {

@@ -98,6 +98,41 @@ func TestSameAsWithoutForwarding(t *testing.T) {
 	})
 }
 
+func TestCoordinatorDropsSupersededSamples(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 9)
+		b := plainBatch(100)
+		b.Metadata = nil
+		for i := range b.Runs {
+			b.Runs[i].InOrderOnly = i%2 == 0
+			if i%4 == 0 {
+				b.Times[i] = 6e5
+			}
+		}
+		res := c.nodes[0].mustWrite(t, b)
+		require.Empty(t, res.Rejections)
+		require.Equal(t, 75, res.Written.Samples)
+		require.Len(t, c.take(), 75)
+	})
+}
+
+// The labels are larger than the Writer's pieces, so most series are forwarded before the last ones are read.
+func TestLongLabelsAreForwardedInPieces(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 6)
+		b, long := &testBatch{}, strings.Repeat("x", 8000)
+		for i := range 1200 {
+			b.add(series.FromStrings("__name__", "m", "i", fmt.Sprint(i), "long", long), func() {
+				b.Times, b.Values = append(b.Times, 1000), append(b.Values, 1)
+			})
+		}
+		require.Equal(t, 1200, c.nodes[0].mustWrite(t, &b.Batch).Written.Samples)
+		stored := c.take()
+		require.Len(t, stored, 1200)
+		require.Len(t, slices.Compact(stored), 1200)
+	})
+}
+
 func TestOwnZoneComesFirst(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 12)

@@ -22,6 +22,7 @@ const (
 type item struct {
 	ingest.RemoteRun
 	floats, histograms, exemplars ingest.Span
+	inOrderOnly                   bool
 	metadata                      *frame.Metadata // nil for a run
 }
 
@@ -37,7 +38,7 @@ func rounds(r *ingest.Remote, buf *[]item, send func([]item) error) error {
 	}
 	for _, remote := range r.Runs {
 		run := &r.Batch.Runs[remote.Run]
-		rest := item{RemoteRun: remote, floats: run.Floats, histograms: run.Histograms, exemplars: run.Exemplars}
+		rest := item{RemoteRun: remote, floats: run.Floats, histograms: run.Histograms, exemplars: run.Exemplars, inOrderOnly: run.InOrderOnly}
 		for !rest.empty() {
 			if items = append(items, rest.cut(r.Batch, &room)); room <= 0 {
 				if err := flush(); err != nil {

@@ -18,6 +18,12 @@ const version = 1
 // Minimum sizes of a run and of a float sample in a request, in bytes.
 const minRun, minFloat = 4, 9
 
+// Flags of a request.
+const (
+	withStarts  = 1 << iota // each float sample has a start timestamp
+	withInOrder             // each run has a byte for ingest.Run.InOrderOnly
+)
+
 var errMessage = errors.New("decode a forwarded write")
 
 // appendRequest appends the request for some items of a batch. Runs must come before metadata.
@@ -27,13 +33,18 @@ func appendRequest(dst []byte, epoch uint64, b *ingest.Batch, items []*item) []b
 	for _, it := range items[runs:] {
 		rest.Metadata = append(rest.Metadata, *it.metadata)
 	}
-	size := runBytes
+	size, flags := runBytes, byte(0)
+	if len(b.Starts) > 0 {
+		flags |= withStarts
+	}
 	for _, it := range items[:runs] {
+		if it.inOrderOnly {
+			flags |= withInOrder
+		}
 		size += runBytes + len(it.Labels) + it.floats.Len()*minFloat
 	}
 	dst = slices.Grow(dst, size)
-	hasStarts := byte(min(len(b.Starts), 1))
-	dst = append(binary.AppendUvarint(append(dst, version), epoch), hasStarts)
+	dst = append(binary.AppendUvarint(append(dst, version), epoch), flags)
 	dst = binary.AppendUvarint(dst, uint64(runs))
 	var last int64
 	for _, it := range items[:runs] {
@@ -41,10 +52,16 @@ func appendRequest(dst []byte, epoch uint64, b *ingest.Batch, items []*item) []b
 		dst = binary.AppendUvarint(dst, uint64(it.floats.Len()))
 		dst = binary.AppendUvarint(dst, uint64(it.histograms.Len()))
 		dst = binary.AppendUvarint(dst, uint64(it.exemplars.Len()))
+		switch {
+		case it.inOrderOnly:
+			dst = append(dst, 1)
+		case flags&withInOrder != 0:
+			dst = append(dst, 0)
+		}
 		for i := it.floats.From; i < it.floats.To; i++ {
 			dst = binary.AppendVarint(dst, b.Times[i]-last)
 			dst = binary.LittleEndian.AppendUint64(dst, math.Float64bits(b.Values[i]))
-			if last = b.Times[i]; hasStarts == 1 {
+			if last = b.Times[i]; flags&withStarts != 0 {
 				dst = binary.AppendVarint(dst, b.Starts[i])
 			}
 		}
@@ -71,7 +88,7 @@ func (q *request) decode(msg []byte, hasher *ingest.Hasher) error {
 	r := fields.Of(msg, errMessage)
 	r.Version(version)
 	q.epoch = r.Uvarint()
-	hasStarts := r.UpTo(1) == 1
+	flags := r.UpTo(withStarts | withInOrder)
 	var last int64
 	var histograms, exemplars uint64
 	n := r.Count(minRun)
@@ -83,10 +100,11 @@ func (q *request) decode(msg []byte, hasher *ingest.Hasher) error {
 		floats := r.Count(minFloat)
 		run := ingest.Run{Key: hasher.Sum(labels), Floats: ingest.Span{From: uint32(len(b.Times)), To: uint32(len(b.Times) + floats)}}
 		run.Histograms, run.Exemplars = nextSpan(&r, &histograms), nextSpan(&r, &exemplars)
+		run.InOrderOnly = flags&withInOrder != 0 && r.UpTo(1) == 1
 		for range floats {
 			last += r.Varint()
 			b.Times, b.Values = append(b.Times, last), append(b.Values, r.Float())
-			if hasStarts {
+			if flags&withStarts != 0 {
 				b.Starts = append(b.Starts, r.Varint())
 			}
 		}

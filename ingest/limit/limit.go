@@ -85,7 +85,25 @@ func (l *Limiter) Times(ctx context.Context) (earliest, latest time.Time) {
 // LabelLimits implements ingest.Guard.
 func (l *Limiter) LabelLimits() ingest.LabelLimits {
 	o := l.Options()
-	return ingest.LabelLimits{Labels: o.LabelsPerSeries, NameBytes: o.LabelNameBytes, ValueBytes: o.LabelValueBytes}
+	return ingest.LabelLimits{Labels: o.LabelsPerSeries, NameBytes: o.LabelNameBytes, ValueBytes: o.LabelValueBytes, BatchBytes: o.DecodedBytes}
+}
+
+// Reserve implements ingest.Guard. The Writer uses less memory if this fails, so a failure is not counted as a refusal.
+func (l *Limiter) Reserve(bytes int64) (release func(), err error) {
+	if err := l.take(bytes); err != nil {
+		return nil, err
+	}
+	return func() { l.inFlight.Add(-bytes) }, nil
+}
+
+// take adds n bytes to the memory of writes in progress, unless that exceeds the limit.
+func (l *Limiter) take(n int64) error {
+	limit := l.Options().InFlightBytes
+	if total := l.inFlight.Add(n); !atMost(total, limit) {
+		l.inFlight.Add(-n)
+		return ingest.Errorf(ingest.InFlightFull, "the limit is %d bytes", limit)
+	}
+	return nil
 }
 
 // NewSeries implements ingest.Guard.
@@ -149,10 +167,9 @@ func (h *Hold) Grow(n int64) error {
 		h.l.Refused(InFlight)
 		return ingest.Errorf(ingest.DecodedTooLarge, "it needs more memory than in_flight_bytes, which is %d", limit)
 	}
-	if total := h.l.inFlight.Add(n); !atMost(total, limit) {
-		h.l.inFlight.Add(-n)
+	if err := h.l.take(n); err != nil {
 		h.l.Refused(InFlight)
-		return ingest.Errorf(ingest.InFlightFull, "the limit is %d bytes", limit)
+		return err
 	}
 	h.n += n
 	return nil

@@ -32,7 +32,7 @@ func TestOptions(t *testing.T) {
 	l := newLimiter(t, Options{InFlightBytes: 1 << 20})
 	require.Equal(t, int64(256<<10), l.Options().BodyBytes, "unset limits follow from the set ones")
 	l = newLimiter(t, Options{LabelsPerSeries: -1})
-	require.Equal(t, ingest.LabelLimits{Labels: -1, NameBytes: 1024, ValueBytes: 8192}, l.LabelLimits())
+	require.Equal(t, ingest.LabelLimits{Labels: -1, NameBytes: 1024, ValueBytes: 8192, BatchBytes: 128 << 20}, l.LabelLimits())
 	require.Error(t, l.Set(Options{BodyBytes: -1}))
 	require.Equal(t, int64(32<<20), l.Options().BodyBytes)
 	require.NoError(t, l.Set(Options{BodyBytes: 5}))

@@ -10,8 +10,8 @@ import (
 type Options struct {
 	// BodyBytes is the maximum size of a request body as sent, compressed; default 32 MiB, or a quarter of InFlightBytes.
 	BodyBytes int64 `yaml:"body_bytes"`
-	// DecodedBytes is the maximum size of a request after decompression, and of its decoded columns; default 128 MiB, or
-	// half of InFlightBytes.
+	// DecodedBytes is the maximum size of a request after decompression, of its decoded columns, and of the expanded
+	// labels of its new series; default 128 MiB, or half of InFlightBytes.
 	DecodedBytes int64 `yaml:"decoded_bytes"`
 	// ImportBytes is the maximum size of an import after decompression. Imports are streamed, so this limits time, not
 	// memory. Default 16 GiB.

@@ -29,6 +29,19 @@ func (h *Head) Find(dst []series.Ref, sets []series.Labels) []series.Ref {
 	return dst
 }
 
+// Newest returns the timestamp of the newest sample of a series, even if that was flushed. ok is false if the head does not
+// have the series, or if the series has had no sample since it was created.
+func (h *Head) Newest(ls series.Labels) (t int64, ok bool) {
+	var refs [1]series.Ref
+	if h.find(refs[:], []series.Labels{ls}, []series.Fingerprint{ls.Fingerprint()}) > 0 {
+		return 0, false
+	}
+	p, j := h.page(refs[0].Index()), refs[0].Index()%pageSeries
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lastT(j), p.mu.cells[j].gen == refs[0].Generation() && p.lastT(j) != noTime
+}
+
 // find fills in the zero references of existing series, and returns how many are still missing.
 func (h *Head) find(refs []series.Ref, sets []series.Labels, fps []series.Fingerprint) (missing int) {
 	h.directory.mu.RLock()
