@@ -1,10 +1,12 @@
 package api_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -191,4 +193,32 @@ func TestEmptyAtOneTime(t *testing.T) {
 	at := fmt.Sprint(now.Unix())
 	form := url.Values{"query": {"sort(clamp_max(load, 5)) < 0"}, "start": {at}, "end": {at}}
 	require.Len(t, reasons(t, get(t, handler(t, e), "/api/v1/status/empty?"+form.Encode())), 1)
+}
+
+// withDeleted is a store whose index still has the labels of a deleted series, orders{env="test"}.
+type withDeleted struct{ *queriertest.Mem }
+
+func (s withDeleted) LabelValues(ctx context.Context, name string, sel series.Selector) ([]string, error) {
+	values, err := s.Mem.LabelValues(ctx, name, sel)
+	if v, ok := map[string]string{"__name__": "orders", "env": "test"}[name]; ok {
+		values = append(values, v)
+		slices.Sort(values)
+	}
+	return values, err
+}
+
+// After a deletion, the name or value that was asked for is not suggested as a similar one.
+func TestEmptyAfterDeletion(t *testing.T) {
+	mem := &queriertest.Mem{}
+	shop(t, time.Now().Truncate(time.Minute), []*queriertest.Mem{mem}, func(int, series.Labels) bool { return true })
+	e, err := querier.New(withDeleted{mem}, querier.Options{})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, e.Close()) })
+	why := func(expr string) empty.Reason {
+		return reasons(t, get(t, handler(t, e), "/api/v1/status/empty?query="+url.QueryEscape(expr)))[0]
+	}
+	r := why("orders")
+	require.Equal(t, "orders has no samples. They may have been deleted.", r.Text)
+	require.Empty(t, r.Nearest)
+	require.ElementsMatch(t, []string{"production", "staging"}, why(`http_limits{env="test"}`).Values)
 }

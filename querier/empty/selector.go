@@ -119,6 +119,10 @@ func (q *selection) metric([]*labels.Matcher) (bool, error) {
 	if len(names) == 0 {
 		q.Text = "There are no samples at all: nothing has been stored yet."
 	}
+	if slices.Contains(names, q.name.Value) { // The index keeps the names of deleted series for a while.
+		q.Text = fmt.Sprintf("%s has no samples. They may have been deleted.", q.name.Value)
+		return true, nil
+	}
 	q.Nearest = Nearest(q.name.Value, names, maxNearest, q.likely...)
 	for _, name := range q.Nearest {
 		q.Changes = append(q.Changes, q.places.rename(name))
@@ -176,7 +180,7 @@ func (q *selection) alone(m *labels.Matcher) error {
 	if err != nil {
 		return err
 	}
-	names = slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == model.MetricNameLabel })
+	names = slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == model.MetricNameLabel || n == m.Name })
 	q.Cause, q.Text = NoLabel, fmt.Sprintf("No series%s has the label %s.", q.of(), m.Name)
 	if len(names) > 0 {
 		q.Nearest = ranked(m.Name, names, maxNearest)
@@ -201,14 +205,15 @@ func (q *selection) alone(m *labels.Matcher) error {
 }
 
 // values returns the values of the matcher's label: of the series that the other matchers select, or if these select
-// none, of the whole metric.
+// none, of the whole metric. It leaves out the very value that the matcher asks for: the index keeps the labels of
+// deleted series for a while.
 func (q *selection) values(m *labels.Matcher) ([]string, error) {
 	others := q.with(slices.DeleteFunc(slices.Clone(q.others), func(o *labels.Matcher) bool { return o == m })...)
 	values, err := q.data.LabelValues(q.ctx, m.Name, q.mint, q.maxt, others)
 	if err == nil && len(values) == 0 && len(others) > len(q.with()) {
 		values, err = q.data.LabelValues(q.ctx, m.Name, q.mint, q.maxt, q.with())
 	}
-	return values, err
+	return slices.DeleteFunc(slices.Clone(values), func(v string) bool { return m.Type == labels.MatchEqual && v == m.Value }), err
 }
 
 // together finds the matchers without which the others select series, if each selects some alone.
