@@ -48,6 +48,9 @@ type Cluster struct {
 	ahead    atomic.Int64           // Nanoseconds by which this node's clock is ahead if it is wrong; otherwise 0.
 	recovers atomic.Bool            // the Raft group will be replaced at the next start
 	vitals   atomic.Pointer[Vitals] // last published
+	// isNew is set if the data directory had no placement at the start, and awaitsVoters while Wait then waits for the voters.
+	isNew        bool
+	awaitsVoters atomic.Bool
 	// lastOutlook caches the last outlook.
 	lastOutlook atomic.Pointer[outlook]
 	catchUps    *prometheus.CounterVec
@@ -130,6 +133,7 @@ func New(opts Options) (*Cluster, error) {
 	c.rpc.Handle(rpc.Method{Name: proposeMethod, MaxMessage: maxCommand + 1<<10}, rpc.Unary(c.forwarded))
 	c.rpc.Handle(rpc.Method{Name: regionMethod, MaxMessage: 1 << 10}, rpc.Unary(c.saysRegion))
 	c.rpc.Handle(rpc.Method{Name: placementMethod, MaxMessage: maxAgreed}, rpc.Unary(c.saysPlacement))
+	c.isNew = c.Placement() == nil
 	c.tell() // Before other nodes know this one.
 	return c, nil
 }
@@ -261,8 +265,15 @@ const tellEvery = 10 * time.Second
 
 // Wait returns when the node has its place in the present placement. The saved placement may be outdated: other nodes
 // may have replaced this node's replicas. So Wait first asks another node. If none answers, the node continues with the
-// saved placement.
+// saved placement. A new node also waits until the Raft group has its voters.
 func (c *Cluster) Wait(ctx context.Context) error {
+	if err := c.awaitPlace(ctx); err != nil || !c.isNew {
+		return err
+	}
+	return c.awaitVoters(ctx)
+}
+
+func (c *Cluster) awaitPlace(ctx context.Context) error {
 	patience := time.NewTimer(aloneAfter)
 	defer patience.Stop()
 	tell, told := time.NewTicker(tellEvery), ""
@@ -390,10 +401,10 @@ func (c *Cluster) Drain(ctx context.Context, node string) error {
 }
 
 // Remove removes a node that will not come back. With force it does so even if the node has the only replica of some
-// shards. It warns if samples may be lost with the node.
-func (c *Cluster) Remove(ctx context.Context, node string, force bool) error {
+// shards. It returns a warning if samples may be lost with the node.
+func (c *Cluster) Remove(ctx context.Context, node string, force bool) (warnings []string, err error) {
 	var shards int
-	err := c.change(ctx, func(p *placement.Placement) (*placement.Placement, error) {
+	err = c.change(ctx, func(p *placement.Placement) (*placement.Placement, error) {
 		n, err := findNode(p, node)
 		if err != nil {
 			return nil, err
@@ -406,8 +417,10 @@ func (c *Cluster) Remove(ctx context.Context, node string, force bool) error {
 	})
 	if err == nil && shards > 0 {
 		c.opts.Logger.Warn("Removed a node that may have had the last copy of some samples", "node", node, "shards", shards)
+		warnings = append(warnings, fmt.Sprintf("%s may have had the last copy of some samples in %d shards. "+
+			"If its data directory still exists, keep it and restore them with barograph import", node, shards))
 	}
-	return err
+	return warnings, err
 }
 
 // Filled records in the placement that this node's replicas of shards are complete, whose moves started in the epoch
@@ -518,6 +531,9 @@ func (c *Cluster) Status() Status {
 	}
 	c.addVitals(nodes)
 	for _, server := range c.group.Servers() {
+		if nodes[server.ID] == nil && server.Voter { // It was removed, but still counts for the quorum.
+			nodes[server.ID] = &NodeStatus{Name: server.ID.String(), Address: server.Addr, Health: "unknown", State: "outside"}
+		}
 		if n := nodes[server.ID]; n != nil {
 			n.Voter = server.Voter
 		}

@@ -50,6 +50,12 @@ type testNode struct {
 	ended  chan error
 }
 
+// remove is Remove without its warnings.
+func (n *testNode) remove(ctx context.Context, node string, force bool) error {
+	_, err := n.Remove(ctx, node, force)
+	return err
+}
+
 func newFleet(t *testing.T) *fleet {
 	f := &fleet{
 		t: t, net: simnet.New(1), disks: map[int]*vfs.MemFS{}, nodes: map[int]*testNode{},
@@ -385,7 +391,7 @@ func TestRecover(t *testing.T) {
 		require.Equal(t, region, f.nodes[3].Status().RegionID)
 		require.Greater(t, f.nodes[3].Placement().Epoch, epoch)
 		require.Len(t, f.nodes[3].Placement().Nodes, 3)
-		f.eventually(20*time.Second, "a lost one is removed", func() bool { return f.nodes[3].Remove(t.Context(), "n1", false) == nil })
+		f.eventually(20*time.Second, "a lost one is removed", func() bool { return f.nodes[3].remove(t.Context(), "n1", false) == nil })
 
 		f.start(1, 1, 2, 3)
 		f.start(2, 1, 2, 3)
@@ -529,10 +535,10 @@ func TestOperatorsChanges(t *testing.T) {
 		f.eventually(30*time.Second, "the region exists", func() bool { return f.agreed(3) })
 		require.ErrorIs(t, f.nodes[2].Drain(t.Context(), "nobody"), cluster.ErrUnknownNode)
 		require.NoError(t, f.nodes[2].Drain(t.Context(), "n3"), "any node accepts an operator's request")
-		require.ErrorIs(t, f.nodes[3].Remove(t.Context(), nodeID(1).String(), false), cluster.ErrAlive)
+		require.ErrorIs(t, f.nodes[3].remove(t.Context(), nodeID(1).String(), false), cluster.ErrAlive)
 		f.kill(3)
 		f.eventually(10*time.Second, "its death is noticed", func() bool { return !f.nodes[2].Alive(nodeID(3)) })
-		f.eventually(20*time.Second, "the node is removed", func() bool { return f.nodes[2].Remove(t.Context(), "n3", false) == nil })
+		f.eventually(20*time.Second, "the node is removed", func() bool { return f.nodes[2].remove(t.Context(), "n3", false) == nil })
 		f.eventually(10*time.Second, "all nodes know", func() bool { return f.agreed(2) })
 	})
 }
@@ -553,7 +559,7 @@ func TestRemovingTheLastCopy(t *testing.T) {
 		f.kill(4)
 		f.kill(5)
 		for warnings, name := range []string{"n4", "n5"} {
-			f.eventually(time.Minute, name+" is removed", func() bool { return f.nodes[1].Remove(t.Context(), name, false) == nil })
+			f.eventually(time.Minute, name+" is removed", func() bool { return f.nodes[1].remove(t.Context(), name, false) == nil })
 			require.Equal(t, warnings, said.count("the last copy of some samples"))
 		}
 	})
@@ -567,7 +573,7 @@ func TestWaitForThePlacement(t *testing.T) {
 		f.start(2, 1)
 		f.eventually(20*time.Second, "both nodes are added", func() bool { return f.agreed(2) })
 		f.kill(2)
-		f.eventually(20*time.Second, "one is removed", func() bool { return f.nodes[1].Remove(t.Context(), "n2", false) == nil })
+		f.eventually(20*time.Second, "one is removed", func() bool { return f.nodes[1].remove(t.Context(), "n2", false) == nil })
 		left := f.nodes[1].Placement()
 		require.NoError(t, f.nodes[1].Follow(left))
 		f.net.DelayAll(50*time.Millisecond, 100*time.Millisecond)
@@ -632,7 +638,7 @@ func TestARemovedNodesVote(t *testing.T) {
 		}
 		at := 1 + gone%4
 		f.kill(gone)
-		f.eventually(20*time.Second, "the node is removed", func() bool { return f.nodes[at].Remove(t.Context(), fmt.Sprint("n", gone), true) == nil })
+		f.eventually(20*time.Second, "the node is removed", func() bool { return f.nodes[at].remove(t.Context(), fmt.Sprint("n", gone), true) == nil })
 		f.eventually(20*time.Second, "another votes", func() bool {
 			names := voters(at)
 			return len(names) == 3 && !slices.Contains(names, fmt.Sprint("n", gone))

@@ -15,7 +15,7 @@ import (
 type manager interface {
 	Status() Status
 	Drain(ctx context.Context, node string) error
-	Remove(ctx context.Context, node string, force bool) error
+	Remove(ctx context.Context, node string, force bool) (warnings []string, err error)
 	Recover(ctx context.Context, confirmed bool) error
 	RegroupPlan() (RegroupPlan, error)
 	Regroup(ctx context.Context) error
@@ -47,17 +47,22 @@ func (c *Cluster) Routes(admin bool) []Route { return routes(c, admin) }
 // Change returns the handler of a request that changes something. It is rejected if it comes from a page of another site,
 // or if admin is not set.
 func Change(admin bool, do func(context.Context, *http.Request) error) http.Handler {
+	return changeWithWarnings(admin, func(ctx context.Context, r *http.Request) ([]string, error) { return nil, do(ctx, r) })
+}
+
+func changeWithWarnings(admin bool, do func(context.Context, *http.Request) (warnings []string, err error)) http.Handler {
 	if !admin {
 		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { answerError(w, errNoAdmin) })
 	}
 	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 		defer cancel()
-		if err := do(ctx, r); err != nil {
+		warnings, err := do(ctx, r)
+		if err != nil {
 			answerError(w, err)
 			return
 		}
-		answer(w, http.StatusOK, envelope{Status: "success"})
+		answer(w, http.StatusOK, envelope{Status: "success", Warnings: warnings})
 	}))
 }
 
@@ -76,7 +81,7 @@ func routes(m manager, admin bool) []Route {
 		{"POST /api/v1/cluster/drain", change(func(ctx context.Context, r *http.Request) error {
 			return m.Drain(ctx, r.FormValue("node"))
 		})},
-		{"POST /api/v1/cluster/remove", change(func(ctx context.Context, r *http.Request) error {
+		{"POST /api/v1/cluster/remove", changeWithWarnings(admin, func(ctx context.Context, r *http.Request) ([]string, error) {
 			return m.Remove(ctx, r.FormValue("node"), r.FormValue("force") == "true")
 		})},
 		{"POST /api/v1/cluster/recover", change(func(ctx context.Context, r *http.Request) error {
@@ -95,10 +100,11 @@ func routes(m manager, admin bool) []Route {
 }
 
 type envelope struct {
-	Status    string `json:"status"`
-	Data      any    `json:"data,omitempty"`
-	ErrorType string `json:"errorType,omitempty"`
-	Error     string `json:"error,omitempty"`
+	Status    string   `json:"status"`
+	Data      any      `json:"data,omitempty"`
+	ErrorType string   `json:"errorType,omitempty"`
+	Error     string   `json:"error,omitempty"`
+	Warnings  []string `json:"warnings,omitempty"`
 }
 
 // Answer sends data in the format of Prometheus' API.

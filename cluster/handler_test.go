@@ -27,12 +27,13 @@ func (m *fakeManager) Drain(_ context.Context, node string) error {
 	return m.err
 }
 
-func (m *fakeManager) Remove(_ context.Context, node string, force bool) error {
+func (m *fakeManager) Remove(_ context.Context, node string, force bool) (warnings []string, err error) {
 	m.last = "remove " + node
 	if force {
 		m.last += " by force"
+		warnings = []string{"samples are lost"}
 	}
-	return m.err
+	return warnings, m.err
 }
 
 func (m *fakeManager) Recover(_ context.Context, confirmed bool) error {
@@ -86,7 +87,8 @@ func TestHandlers(t *testing.T) {
 	require.Equal(t, 200, w.Code)
 	require.Equal(t, "drain a", m.last)
 	require.JSONEq(t, `{"status":"success"}`, w.Body.String())
-	ask("POST", "/api/v1/cluster/remove", url.Values{"node": {"b"}, "force": {"true"}})
+	w = ask("POST", "/api/v1/cluster/remove", url.Values{"node": {"b"}, "force": {"true"}})
+	require.JSONEq(t, `{"status":"success","warnings":["samples are lost"]}`, w.Body.String())
 	require.Equal(t, "remove b by force", m.last)
 
 	require.Contains(t, ask("GET", "/api/v1/cluster/regroup", nil).Body.String(), `"replicas":5`)

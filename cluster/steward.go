@@ -292,36 +292,6 @@ func (c *Cluster) addFounders(ctx context.Context, founders []placement.Node) {
 	}
 }
 
-// appoint adds and removes Raft servers and voters as needed. A removed node keeps its vote until another node has it.
-func (c *Cluster) appoint(ctx context.Context, a agreed, members []member) {
-	region, now := a.region, c.group.Servers()
-	var candidates []consensus.Candidate
-	for _, m := range members {
-		i := slices.IndexFunc(now, func(s consensus.Server) bool { return s.ID == m.ID })
-		if i < 0 && !(m.alive && m.mayBeOf(region)) {
-			continue
-		}
-		if _, placed := a.placement.Node(m.ID); !m.alive && !placed {
-			continue
-		}
-		candidate := consensus.Candidate{ID: m.ID, Addr: m.addr, Zone: m.Zone, Alive: m.alive}
-		if i >= 0 {
-			candidate.Addr = now[i].Addr
-		}
-		if !m.alive {
-			candidate.DeadFor = time.Since(m.since)
-		}
-		candidates = append(candidates, candidate)
-	}
-	want := consensus.Voters(now, candidates, maxVoters, c.opts.Hold)
-	if slices.Equal(now, want) {
-		return
-	}
-	if err := c.group.SetServers(ctx, want); err != nil && ctx.Err() == nil {
-		c.opts.Logger.Warn("Could not change the members of the Raft group; retrying", "want", want, "err", err)
-	}
-}
-
 // verifyNewcomers asks the members that are to be added to the placement or to the Raft group for their cluster ID. Those
 // that do not confirm it are treated as if they had not published one, so they are skipped and hold up no others.
 func (c *Cluster) verifyNewcomers(ctx context.Context, a agreed, members []member) {

@@ -19,8 +19,11 @@ type waiting struct {
 	unreached []gossip.Unreached
 }
 
-// Waits says what the node is waiting for before it has a place in its cluster. It is empty if the node has one.
+// Waits says what the node is waiting for before it can serve its cluster. It is empty if the node waits for nothing.
 func (c *Cluster) Waits() string {
+	if c.awaitsVoters.Load() {
+		return waitingForVoters
+	}
 	a := c.latest()
 	if a.placement != nil {
 		if _, placed := a.placement.Node(c.Self()); placed {
@@ -62,7 +65,8 @@ func (w waiting) String() string {
 	case len(founded) > 0 && own != nil && own.brings:
 		return "this node has samples from before it joined a cluster; to keep them it is not added: see its log"
 	case len(founded) > 0 && w.region == placement.NodeID{}:
-		return "waiting for the leader to add this node to the cluster; it sees " + seen
+		return "waiting for the leader to add this node to the cluster; it sees " + seen +
+			". If this takes more than a few seconds, run barograph cluster status against one of them"
 	case len(founded) > 0:
 		return "waiting to be added again: the cluster removed this node while it was down"
 	case expect == 0:

@@ -40,7 +40,7 @@ func (g *Group) SetServers(ctx context.Context, want []Server) error {
 			select {
 			case <-ctx.Done():
 				return fmt.Errorf("set servers: %s: %w", c, context.Cause(ctx))
-			case <-time.After(g.opts.HeartbeatTimeout / 2):
+			case <-time.After(g.opts.HeartbeatTimeout / 10): // New nodes are not ready before their promotion.
 			}
 		case resign:
 			return fmt.Errorf("set servers: %w", g.resign(ctx, want, &v))
