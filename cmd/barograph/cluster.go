@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
 	"os"
@@ -32,6 +33,8 @@ type clusterClient struct {
 	wait   bool
 	format string
 	every  time.Duration // between two requests for the status
+
+	warnings []string // of the last response
 }
 
 // patientFor is how long a node may stop responding while a command waits: it may be restarting.
@@ -105,6 +108,7 @@ func (c *clusterClient) do(ctx context.Context, method, path string, form url.Va
 	const most = 16 << 20
 	var answer struct {
 		Status, Error string
+		Warnings      []string
 		Data          json.RawMessage
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, most))
@@ -123,6 +127,7 @@ func (c *clusterClient) do(ctx context.Context, method, path string, form url.Va
 	if answer.Status != "success" {
 		return errors.New(answer.Error)
 	}
+	c.warnings = answer.Warnings
 	if data == nil {
 		return nil
 	}
@@ -150,6 +155,9 @@ func (c *clusterClient) change(s streams, action, done string) error {
 		return err
 	}
 	_, err := fmt.Fprintf(s.out, done, c.node)
+	for _, w := range c.warnings {
+		fmt.Fprintf(s.err, "warning: %s\n", escape(w))
+	}
 	return err
 }
 
@@ -239,7 +247,7 @@ func (c *clusterClient) showStatus(s streams) error {
 func (c *clusterClient) show(ctx context.Context, s streams) error {
 	return c.follow(ctx, func(st *cluster.Status, err error) (bool, error) {
 		if c.watch {
-			fmt.Fprint(s.out, "\x1b[H\x1b[2J")
+			fmt.Fprint(unescaped(s.out), "\x1b[H\x1b[2J")
 		}
 		if err != nil {
 			fmt.Fprintf(s.out, "%v\n\nRetrying until the node answers.\n", err)
@@ -315,7 +323,7 @@ func (c *clusterClient) problems(ctx context.Context, s *cluster.Status) []probl
 // printStatus prints a line about the cluster, a table of nodes, and the problems.
 func printStatus(w io.Writer, s *cluster.Status, wrong []problems.Problem, now time.Time) error {
 	fmt.Fprintf(w, "cluster %s, region %s, epoch %d: %d shards, replication factor %d\n\n",
-		clean.Replace(s.Cluster), clean.Replace(s.Region), s.Epoch, s.Shards, s.ReplicationFactor)
+		escape(s.Cluster), escape(s.Region), s.Epoch, s.Shards, s.ReplicationFactor)
 	if s.Copy != nil {
 		printCopy(w, s, now)
 		fmt.Fprintln(w)
@@ -336,12 +344,18 @@ func printStatus(w io.Writer, s *cluster.Status, wrong []problems.Problem, now t
 			name += " *"
 		}
 		health := n.Health
-		if n.Incompatible && health == "alive" {
+		switch {
+		case n.Incompatible && health == "alive":
 			health = "incompatible"
+		case n.State == "outside" && health != "alive" && health != "suspect": // It was removed, or never added.
+			health = "gone"
+			if !n.Voter {
+				raft = "-"
+			}
 		}
 		whole = whole && health != "incompatible" && len(n.Gaps) == 0 && !n.BringsSamples
-		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", clean.Replace(name), clean.Replace(n.Zone), n.Address,
-			health, since(n.Since, now), n.State, raft, n.Replicas, n.Filling, clean.Replace(n.Software), n.ID)
+		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", escape(name), escape(n.Zone), n.Address,
+			health, since(n.Since, now), n.State, raft, n.Replicas, n.Filling, escape(n.Software), n.ID)
 	}
 	if err := tw.Flush(); err != nil {
 		return err
@@ -370,9 +384,9 @@ func printProblems(w io.Writer, list []problems.Problem, now time.Time) {
 		if !p.Since.IsZero() {
 			head += ", for " + since(p.Since, now)
 		}
-		fmt.Fprintf(w, "\n%s: %s\n    %s\n", head, clean.Replace(p.Text), clean.Replace(p.Mend))
+		fmt.Fprintf(w, "\n%s: %s\n    %s\n", head, escape(p.Text), escape(p.Mend))
 		if p.Command != "" {
-			fmt.Fprintf(w, "    $ %s\n", clean.Replace(p.Command))
+			fmt.Fprintf(w, "    $ %s\n", escape(p.Command))
 		}
 	}
 }
@@ -393,20 +407,25 @@ func printMoves(w io.Writer, s *cluster.Status) error {
 		if i == 0 && s.Moving+s.Waiting > 0 {
 			fmt.Fprintln(w)
 		}
-		name := clean.Replace(n.Name)
+		name := escape(n.Name)
 		if n.Filling+n.Waiting > 0 {
 			share := filled(n)
-			fmt.Fprintf(tw, "%s\t%s\t%3.0f%%\tcopying %d shards, %d waiting", name, bar(share), 100*share, n.Filling, n.Waiting)
-			if c := n.Copy; c != nil {
-				fmt.Fprintf(tw, "; %d of %d days, %s copied", c.DaysDone, c.DaysDone+c.DaysLeft, units.Base2Bytes(c.Bytes).Round(1))
-			}
-			fmt.Fprintln(tw)
+			fmt.Fprintf(tw, "%s\t%s\t%3.0f%%\thas %d of %d shards; %d waiting, %d being copied%s\n",
+				name, bar(share), math.Floor(100*share), n.Replicas-n.Filling, n.Replicas+n.Waiting, n.Waiting, n.Filling, copyProgress(n.Copy))
 		}
 		if n.Leaving > 0 {
 			fmt.Fprintf(tw, "%s\t\t\t%d shards to move away\n", name, n.Leaving)
 		}
 	}
 	return tw.Flush()
+}
+
+// copyProgress describes the shards that a node is copying. It is empty until the node has reported some data.
+func copyProgress(c *cluster.Filling) string {
+	if c == nil || c.Bytes == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (%d of %d days; %s received)", c.DaysDone, c.DaysDone+c.DaysLeft, units.Base2Bytes(c.Bytes).Round(1))
 }
 
 // maxGapsShown is the most gaps of a node that are printed.
@@ -428,10 +447,10 @@ func printGaps(w io.Writer, s *cluster.Status) {
 				first = false
 			}
 			if i == maxGapsShown {
-				fmt.Fprintf(w, "%s may lack samples in %d more time ranges\n", clean.Replace(n.Name), len(n.Gaps)-i)
+				fmt.Fprintf(w, "%s may lack samples in %d more time ranges\n", escape(n.Name), len(n.Gaps)-i)
 				break
 			}
-			fmt.Fprintf(w, "%s may lack samples from %s to %s\n", clean.Replace(n.Name), text(g.From, "the beginning"), text(g.To, "now"))
+			fmt.Fprintf(w, "%s may lack samples from %s to %s\n", escape(n.Name), text(g.From, "the beginning"), text(g.To, "now"))
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -43,7 +44,7 @@ a         z1    10.0.0.1:11014  alive   1h0m0s  active  leader    170     0     
 b *       z2    10.0.0.2:11014  alive   1m0s    active  voter     171     2        0.2.0    id-b
 c\x1b[2J  z3    10.0.0.3:11014  dead    1m30s   active  follower  0       0        0.1.0    id-c
 
-b  [#############################.]   99%  copying 2 shards, 0 waiting
+b  [#############################.]   98%  has 169 of 171 shards; 0 waiting, 2 being copied
 
 2 shard moves are in progress, 0 are waiting
 
@@ -233,9 +234,31 @@ func TestPrintMoves(t *testing.T) {
 	require.NoError(t, printMoves(&out, s))
 	require.Equal(t, `
 n1                                          140 shards to move away
-n2  [##########....................]   33%  copying 40 shards, 60 waiting; 15 of 30 days, 3GiB copied
+n2  [##########....................]   33%  has 20 of 120 shards; 60 waiting, 40 being copied (15 of 30 days; 3GiB received)
 `, out.String())
+	out.Reset()
+	s.Nodes[1].Copy.Bytes = 0
+	require.NoError(t, printMoves(&out, s))
+	require.NotContains(t, out.String(), "0B")
 	out.Reset()
 	require.NoError(t, printMoves(&out, &cluster.Status{Nodes: s.Nodes[:0]}))
 	require.Empty(t, out.String())
+}
+
+func TestRemovedNodeIsNotShownAsDead(t *testing.T) {
+	var out bytes.Buffer
+	s := &cluster.Status{Cluster: "prod", Nodes: []cluster.NodeStatus{{ID: "id-1", Name: "n1", Health: "dead", State: "outside"}}}
+	require.NoError(t, printStatus(&out, s, nil, time.Now()))
+	require.Regexp(t, `n1 +gone +- +outside +- `, out.String())
+}
+
+func TestRemovePrintsWarnings(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"status":"success","warnings":["n3 may have had the last copy"]}`)
+	}))
+	defer node.Close()
+	code, out, errOut := do("cluster", "remove", "n3", "--url="+node.URL)
+	require.Equal(t, 0, code)
+	require.Equal(t, "n3 is removed\n", out)
+	require.Equal(t, "warning: n3 may have had the last copy\n", errOut)
 }

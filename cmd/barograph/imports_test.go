@@ -22,6 +22,7 @@ var edges = []struct{ from, to, why string }{
 	{"*", "cmd/discover", "targets and Alertmanagers are found alike"},
 	{"*", "cmd/discover/kinds", "by the kinds that the build has"},
 	{"*", "cmd/textfile", "people's files are read alike"},
+	{"*", "cmd/secretfile", "HTTP clients read password and token files alike"},
 	{"*", "cmd/yamlfile", "and so is YAML, whose errors are explained"},
 
 	{"bench", "cluster/loopback", "servers under test have addresses of their own"},

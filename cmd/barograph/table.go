@@ -64,9 +64,6 @@ func printJSON(w io.Writer, v any) error {
 	return enc.Encode(v)
 }
 
-// clean is escape under the name that cluster.go uses.
-var clean = struct{ Replace func(string) string }{escape}
-
 // table returns a header and a row for each sample: labels, time and value.
 func table(v model.Value) ([][]string, error) {
 	switch v := v.(type) {
