@@ -1,15 +1,38 @@
-# Alerts over Barograph itself. Nodes store their own metrics under the job barograph; a node that is down
-# is only seen by others, or by a Prometheus beside it.
+# Alerts on Barograph itself. Each node stores its own metrics under the job barograph, including the problems of the
+# whole cluster. docs/operating.md explains the IDs, and which failures need BarographWatchdog or an outside scraper.
 groups:
-  - name: barograph.alerts
+  - name: barograph.problems.alerts
+    interval: 10s
     rules:
+      - alert: BarographCriticalProblem
+        expr: max by (id, node) (barograph_problems{severity="critical"})
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: 'Critical problem {{ $labels.id }} on {{ or $labels.node "the cluster" }}'
+          description: The Problems page of any node, or barograph cluster status, says what to do.
+      - alert: BarographWarning
+        expr: max by (id, node) (barograph_problems{severity="warning"}) unless on (id, node) barograph_problems{severity="critical"}
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: 'Problem {{ $labels.id }} on {{ or $labels.node "the cluster" }}'
+          description: The Problems page of any node, or barograph cluster status, says what to do.
       - alert: BarographNodeDown
-        # Metrics that a node stores of itself just end when it dies.
-        expr: up{job="barograph"} == 0 or (up{job="barograph"} offset 10m unless up{job="barograph"})
+        # The other nodes report a node that is down. Only an outside scraper sets up to 0.
+        expr: max by (node) (barograph_problems{id=~"node-dead|node-stopped", severity!="info"}) or up{job="barograph"} == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} tells nothing any more'
+          summary: '{{ or $labels.node $labels.instance }} is down'
+      - alert: BarographWatchdog
+        # Route it to a dead man's switch: a service that pages you when this alert stops arriving.
+        expr: vector(1)
+        labels: {severity: none}
+        annotations:
+          summary: Barograph evaluates rules and delivers alerts. This alert always fires.
+  - name: barograph.alerts
+    rules:
       - alert: BarographNotReady
         expr: barograph_node_ready == 0
         for: 15m

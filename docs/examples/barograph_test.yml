@@ -4,7 +4,7 @@ tests:
   - name: a node by itself
     interval: 1m
     input_series:
-      - {series: 'up{job="barograph", instance="a"}', values: '1x10 stale'}
+      - {series: 'up{job="barograph", instance="a"}', values: '1x10 0x100'}
       - {series: 'up{job="barograph", instance="b"}', values: '1x100'}
       - {series: 'barograph_node_ready{instance="b"}', values: '0x100'}
       - {series: 'barograph_storage_full{instance="b"}', values: '0x10 1x100'}
@@ -21,7 +21,7 @@ tests:
         alertname: BarographNodeDown
         exp_alerts:
           - exp_labels: {job: barograph, instance: a, severity: critical}
-            exp_annotations: {summary: a tells nothing any more}
+            exp_annotations: {summary: a is down}
       - eval_time: 20m
         alertname: BarographNotReady
         exp_alerts: [{exp_labels: {instance: b, severity: warning}, exp_annotations: {summary: b has not been ready for 15 minutes}}]
@@ -57,6 +57,45 @@ tests:
         exp_alerts:
           - exp_labels: {instance: b, severity: warning}
             exp_annotations: {summary: 'b runs with an old configuration, since it could not load the new one'}
+  - name: problems
+    interval: 1m
+    input_series:
+      - {series: 'barograph_problems{instance="a", id="node-dead", node="c", severity="critical"}', values: '_x5 1x14 stale'}
+      - {series: 'barograph_problems{instance="b", id="node-dead", node="c", severity="critical"}', values: '_x5 1x15 stale'}
+      - {series: 'barograph_problems{instance="a", id="node-dead", node="c", severity="warning"}', values: '_x20 1x40'}
+      - {series: 'barograph_problems{instance="a", id="node-stopped", node="drained", severity="info"}', values: '1x60'}
+      - {series: 'barograph_problems{instance="a", id="voters-no-leader", severity="critical"}', values: '_x40 1x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: BarographCriticalProblem}
+      - eval_time: 7m
+        alertname: BarographCriticalProblem
+        exp_alerts:
+          - exp_labels: {id: node-dead, node: c, severity: critical}
+            exp_annotations:
+              summary: Critical problem node-dead on c
+              description: &advice The Problems page of any node, or barograph cluster status, says what to do.
+      - eval_time: 45m
+        alertname: BarographCriticalProblem
+        exp_alerts:
+          - exp_labels: {id: voters-no-leader, severity: critical}
+            exp_annotations: {summary: Critical problem voters-no-leader on the cluster, description: *advice}
+      - {eval_time: 20m, alertname: BarographWarning}
+      - eval_time: 60m
+        alertname: BarographWarning
+        exp_alerts:
+          - exp_labels: {id: node-dead, node: c, severity: warning}
+            exp_annotations: {summary: Problem node-dead on c, description: *advice}
+      - eval_time: 7m
+        alertname: BarographNodeDown
+        exp_alerts: &down [{exp_labels: {node: c, severity: critical}, exp_annotations: {summary: c is down}}]
+      - eval_time: 60m
+        alertname: BarographNodeDown
+        exp_alerts: *down
+      - eval_time: 0m
+        alertname: BarographWatchdog
+        exp_alerts:
+          - exp_labels: {severity: none}
+            exp_annotations: {summary: Barograph evaluates rules and delivers alerts. This alert always fires.}
   - name: a cluster
     interval: 1m
     input_series:

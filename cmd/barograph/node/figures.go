@@ -23,7 +23,7 @@ type figure struct{ name, labels string }
 var telling = map[string]bool{
 	"storage_full": false, "wal_full": false, "wal_failed": false, "outbox_full": false,
 	"storage_waiting": false, "outbox_waiting": false, "consensus_waiting": false,
-	"repair_last_pass_seconds": false, "trust_certificate_expiry_timestamp_seconds": false,
+	"repair_last_pass_seconds": false, "trust_certificate_expiry_timestamp_seconds": false, "regions_up": false,
 
 	"storage_corruptions_total": true, "block_corruptions_total": true, "wal_corruptions_total": true, "storage_background_failures_total": true,
 	"outbox_given_up_bytes_total": true, "limit_refused_total": true, "ingest_rejected_samples_total": true, "querier_limit_hits_total": true,
@@ -68,6 +68,17 @@ func labelValues(m *dto.Metric) string {
 // on reports whether any of the named gauges is not 0. They have no labels.
 func (f *figures) on(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return f.values[figure{name: name}] != 0 })
+}
+
+// off returns the sorted labels of the series of a gauge that are 0.
+func (f *figures) off(name string) (labels []string) {
+	for at, v := range f.values {
+		if at.name == name && v == 0 {
+			labels = append(labels, at.labels)
+		}
+	}
+	slices.Sort(labels)
+	return labels
 }
 
 // grew returns the sorted labels of the series of a counter that have risen since a time.

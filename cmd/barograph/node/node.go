@@ -113,7 +113,7 @@ func newNode(cfg Config, reg registry) (*Node, error) {
 		cfg: cfg, logger: cfg.Logger, registry: reg, started: time.Now().UTC(), memory: ownMemory(), notifier: notifier,
 		discovery: found, damages: make(chan storage.DamageInfo, maxDamages),
 	}
-	n.troubles.metrics, n.troubles.news = figures, make(chan struct{}, 1)
+	n.troubles.init(reg, figures)
 	file, alerting, err := n.loadFile()
 	if err != nil {
 		return nil, err
@@ -382,6 +382,7 @@ func (n *Node) setPhase(p phase) {
 		ready = 1
 	}
 	n.metrics.ready.Set(ready)
+	signal(n.troubles.phased)
 }
 
 func (n *Node) newServer() *server {
@@ -549,6 +550,11 @@ func (n *Node) selfScrapeLoop(ctx context.Context, s *selfScraper) {
 	for {
 		select {
 		case <-ctx.Done():
+			if n.troubles.gauge.Close() { // Mark the series of problems stale; the remaining nodes report those that last.
+				last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+				n.selfScrape(last, s)
+				cancel()
+			}
 			return
 		case <-time.After(time.Duration(n.file.Load().Barograph.SelfScrape.Interval)):
 			n.selfScrape(ctx, s)

@@ -20,7 +20,7 @@ import (
 	"github.com/barograph-db/barograph/querier/plan"
 )
 
-// troubles holds the latest list of problems and its inputs. Readers get it without waiting, even while the node starts or hangs.
+// troubles holds the latest list of problems and its inputs. Readers get it even while the node starts or hangs.
 type troubles struct {
 	metrics prometheus.Gatherer    // the metrics that figures reads
 	member  atomic.Pointer[member] // nil on a single node, and while the storage opens
@@ -29,17 +29,25 @@ type troubles struct {
 	signs   atomic.Pointer[[]cluster.Sign]
 	news    chan struct{} // receives a value when the set of signs changes
 	list    atomic.Pointer[[]problems.Problem]
-	asked   atomic.Bool // a client has read the list since the last check
+	gauge   *problems.Gauge
+	readers chan chan struct{} // a reader of the list sends a channel, which is closed when the list is up to date
+	phased  chan struct{}      // receives a value when the node's phase changes
+}
+
+func (t *troubles) init(reg prometheus.Registerer, metrics prometheus.Gatherer) {
+	t.metrics, t.gauge = metrics, problems.NewGauge(reg)
+	t.news, t.phased, t.readers = make(chan struct{}, 1), make(chan struct{}, 1), make(chan chan struct{})
 }
 
 const (
-	// problemsEvery is the interval between searches for problems while clients read the list, and for readingFor after. Else it is
-	// figuresEvery, which is also the interval at which the search reads the node's metrics.
-	problemsEvery = time.Second
-	figuresEvery  = 5 * time.Second
-	readingFor    = 20 * time.Second
-	// alertmanagersEvery is the interval between checks of Alertmanagers during that time. Otherwise only failed alerts show that one is unreachable.
+	// figuresEvery is the interval at which the node reads its metrics and searches for problems.
+	figuresEvery = 5 * time.Second
+	// refreshTimeout is how long a reader waits for a new list before it gets the last one.
+	refreshTimeout = 250 * time.Millisecond
+	// alertmanagersEvery is the interval between checks of Alertmanagers, for readingFor after a client has read the list.
+	// Otherwise only failed alerts show that one is unreachable.
 	alertmanagersEvery = 10 * time.Second
+	readingFor         = 20 * time.Second
 )
 
 // signs are the problems that only this node can detect, for other nodes.
@@ -54,7 +62,7 @@ func (n *Node) signs(time.Time) []cluster.Sign {
 type watch struct {
 	node    *Node
 	figures figures
-	read    time.Time // when the figures were read
+	fresh   bool // the figures have been read since the last tick
 	since   map[cluster.Sign]time.Time
 	steady  problems.Steady
 	rules   []problems.Rule
@@ -66,23 +74,17 @@ type watch struct {
 	checked       time.Time
 }
 
-// watchProblems searches for problems until ctx ends.
+// watchProblems searches for problems until ctx ends: at an interval, when the node's phase changes, and when a client reads the list.
 func (n *Node) watchProblems(ctx context.Context) {
 	w := watch{node: n, since: map[cluster.Sign]time.Time{}, checks: make(chan []string, 1)}
 	var checks sync.WaitGroup
 	defer checks.Wait()
-	tick := time.NewTicker(problemsEvery)
+	tick := time.NewTicker(figuresEvery)
 	defer tick.Stop()
-	var looked, asked time.Time
+	var asked time.Time
+	var reader chan struct{}
 	for {
 		now := time.Now()
-		if n.troubles.asked.Swap(false) {
-			asked = now
-		}
-		if now.Sub(looked).Abs() >= figuresEvery || now.Sub(asked).Abs() < readingFor {
-			looked = now
-			w.look(now)
-		}
 		if now.Sub(asked).Abs() >= readingFor {
 			w.alertmanagers = nil
 		} else if now.Sub(w.checked).Abs() >= alertmanagersEvery {
@@ -95,19 +97,51 @@ func (n *Node) watchProblems(ctx context.Context) {
 				}
 			})
 		}
+		w.look(now)
+		if reader != nil {
+			close(reader)
+			reader = nil
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case w.alertmanagers = <-w.checks:
+		case reader = <-n.troubles.readers:
+			asked = time.Now()
+		case <-n.troubles.phased:
 		case <-tick.C:
+			w.fresh = false
 		}
+	}
+}
+
+// refresh has the list brought up to date. It gives up after refreshTimeout, since the search may hang with the node's disk.
+func (t *troubles) refresh() {
+	timeout := time.NewTimer(refreshTimeout)
+	defer timeout.Stop()
+	done := make(chan struct{})
+	select {
+	case t.readers <- done:
+		select {
+		case <-done:
+		case <-timeout.C:
+		}
+	case <-timeout.C:
+	}
+}
+
+// signal sends on a channel with a buffer of one, unless a value is waiting there already.
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }
 
 func (w *watch) look(now time.Time) {
 	n := w.node
-	if now.Sub(w.read).Abs() >= figuresEvery {
-		w.read = now
+	if !w.fresh {
+		w.fresh = true
 		if err := w.figures.read(now, n.troubles.metrics); err != nil {
 			n.logger.Debug("Could not read all metrics of this node", "err", err)
 		}
@@ -117,13 +151,13 @@ func (w *watch) look(now time.Time) {
 	signs, before := w.dated(now, signsOf(now, w.condition())), n.signs(now)
 	n.troubles.signs.Store(&signs)
 	if !slices.EqualFunc(signs, before, func(a, b cluster.Sign) bool { return a.ID == b.ID }) { // Texts may contain numbers that change all the time.
-		select {
-		case n.troubles.news <- struct{}{}:
-		default:
-		}
+		signal(n.troubles.news)
 	}
 	list := w.steady.Look(now, problems.List(w.known(now, signs)))
 	n.troubles.list.Store(&list)
+	if n.Ready() { // The first self-scrape comes just before, and must not store what the node was waiting for.
+		n.troubles.gauge.Set(list)
+	}
 }
 
 // dated adds the time at which each sign first appeared. Its count may have changed since.
@@ -191,7 +225,10 @@ func (r *member) kept() (bytes map[string]int64, room int64) {
 // known collects the inputs of problems.List.
 func (w *watch) known(now time.Time, own []cluster.Sign) problems.Known {
 	n := w.node
-	k := problems.Known{Status: n.nodesStatus(), Alone: n.cfg.Cluster.Name == "", Admin: n.cfg.Web.EnableAdminAPI, Rules: w.rules}
+	k := problems.Known{Status: n.nodesStatus(), Alone: n.cfg.Cluster.Name == "", Admin: n.cfg.Web.EnableAdminAPI, Rules: w.rules, Now: now, Started: n.started}
+	if c := n.file.Load().follow; c != nil {
+		k.FollowInterval = time.Duration(c.every)
+	}
 	if n.cluster.Load() == nil {
 		k.Status.Waits = "" // It replays its write-ahead log, as at every start.
 	}
@@ -281,7 +318,7 @@ func (n *Node) failingTargets(f *figures) (targets int, failure string) {
 			return 0, ""
 		}
 		if targets++; failure == "" {
-			failure = t.Target.URL + ": " + t.LastError
+			failure = t.Target.String() + ": " + t.LastError
 		}
 	}
 	return targets, failure
@@ -289,7 +326,7 @@ func (n *Node) failingTargets(f *figures) (targets int, failure string) {
 
 // problems returns the list with commands for the URL of this node.
 func (n *Node) problems(url string) []problems.Problem {
-	n.troubles.asked.Store(true)
+	n.troubles.refresh()
 	list := []problems.Problem{}
 	if found := n.troubles.list.Load(); found != nil {
 		for _, p := range *found {

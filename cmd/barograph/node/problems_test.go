@@ -80,6 +80,31 @@ func TestProblemsAtTheStart(t *testing.T) {
 	require.NoError(t, <-done)
 }
 
+// A node that is ready is not reported as starting, however briefly it has been ready.
+func TestReadyNodeIsNotStarting(t *testing.T) {
+	r := start(t, config(t, ""))
+	_, text := r.do(http.MethodGet, "/api/v1/status/problems", "")
+	require.NotContains(t, text, "node-starting")
+}
+
+// A node stores its problems as a metric, and marks those series stale when it shuts down.
+func TestProblemsEndWithTheNode(t *testing.T) {
+	cfg := config(t, "barograph: {self_scrape: {interval: 1s}}")
+	r := start(t, cfg)
+	stored := func() bool {
+		_, text := r.do(http.MethodGet, "/api/v1/query?query=barograph_problems", "")
+		return strings.Contains(text, `"id":"config-refused"`)
+	}
+	require.NoError(t, os.WriteFile(cfg.ConfigFile, []byte("global: {scrape_interval: soon}"), 0o600))
+	require.Error(t, r.node.Reload())
+	r.problem("config-refused")
+	eventually(t, stored)
+	require.NoError(t, r.stop())
+	require.NoError(t, os.WriteFile(cfg.ConfigFile, nil, 0o600))
+	r = start(t, cfg)
+	require.False(t, stored())
+}
+
 // All metrics in telling exist, with the right type.
 func TestTellingMetrics(t *testing.T) {
 	text, err := os.ReadFile(docsDir + "/metrics.md")

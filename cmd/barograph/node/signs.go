@@ -102,6 +102,9 @@ func signsOf(now time.Time, c *condition) (signs []cluster.Sign) {
 			break
 		}
 	}
+	for _, region := range c.figures.off("regions_up") {
+		add("region-down", 0, region)
+	}
 	each("limit-reached", "limit_refused_total", recently)
 	signs = append(signs, refusals(now, c.figures)...)
 	each("queries-refused", "querier_limit_hits_total", recently)

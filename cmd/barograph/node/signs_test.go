@@ -45,6 +45,9 @@ func TestSigns(t *testing.T) {
 			c.figures.rose[figure{"notifications_errors_total", "http://a"}] = now.Add(-10 * time.Second)
 			c.figures.rose[figure{"notifications_sent_total", "http://a"}] = now
 		}, nil},
+		{"region", func(c *condition) {
+			c.figures.values[figure{"regions_up", "eu"}], c.figures.values[figure{"regions_up", "us"}] = 1, 0
+		}, []cluster.Sign{{ID: "region-down", Text: "us"}}},
 		{"limit", func(c *condition) {
 			c.figures.rose[figure{"limit_refused_total", "active_series"}] = now
 			c.figures.rose[figure{"ingest_rejected_samples_total", "too-many-series"}] = now

@@ -146,10 +146,10 @@ func (l *list) voters() {
 			"and nodes cannot be added or removed.",
 		Mend: "The voters elect a leader within seconds if they can reach each other. Check that the ports of --cluster.rpc-address are open between the nodes.",
 	}
-	if len(down) > voters/2 {
-		p.Text = fmt.Sprintf("%d of %d voters are down, so the Raft group has no quorum. ", len(down), voters) + strings.TrimPrefix(p.Text, noLeader)
+	if len(down) > 0 && voters-len(down) <= voters/2 {
+		p.Text = fmt.Sprintf("The Raft group has no quorum, with %d of its %d voters down. ", len(down), voters) + strings.TrimPrefix(p.Text, noLeader)
 		p.Mend = fmt.Sprintf("Start %s. Nothing else is needed. ", join(down, "or")) +
-			"If these machines are lost for good, this command explains the recovery without them:"
+			"If these machines or their disks are lost for good, this command explains the recovery without them:"
 		if !l.Admin {
 			p.Mend = strings.TrimSuffix(p.Mend, ":") + " (first restart this node with --web.enable-admin-api):"
 		}
@@ -238,7 +238,10 @@ func (l *list) isDown(n *cluster.NodeStatus, p Problem) {
 	failing := s.Unwritable > 0 || s.Unreadable > 0 || l.Unanswered != nil
 	switch {
 	case n.Replicas == 0:
-		p.ID, p.Severity = "node-stopped", Info
+		p.Severity = Warning
+		if n.State == "draining" && n.Health == "left" { // It was drained and then shut down, as it should be.
+			p.Severity = Info
+		}
 		p.Text += " It holds no shards."
 		p.Mend = "Start it again, or remove it:"
 	default:
@@ -254,6 +257,8 @@ func (l *list) isDown(n *cluster.NodeStatus, p Problem) {
 		}
 	} else if i := strings.Index(p.Mend, " If its machine"); i >= 0 {
 		p.Mend = p.Mend[:i]
+	} else {
+		p.Mend = "Start it again."
 	}
 	l.add(p)
 }

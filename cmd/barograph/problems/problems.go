@@ -60,6 +60,10 @@ type Known struct {
 	Admin bool
 	// Rules that fail.
 	Rules []Rule
+	// Now is the current time, and Started the start of this node. If Now is zero, the lag of a standby is not checked.
+	Now, Started time.Time
+	// FollowInterval is barograph.follow.every.
+	FollowInterval time.Duration
 }
 
 // Span is a time range. A zero time leaves that end open.
@@ -106,6 +110,8 @@ var kinds = []kind{
 	{"node-outside", Warning, later, 0},
 	{"node-region", Warning, 0, 0},
 	{"shards-thin", Warning, soon, 0},
+	{regionDown, Warning, soon, soon},
+	{"standby-lags", Warning, later, 0},
 	{"disk-low", Warning, 0, 0},
 	{"memory-low", Warning, later, later},
 	{"config-refused", Warning, 0, 0},
@@ -152,13 +158,17 @@ func List(k Known) []Problem {
 	l.versions()
 	l.retention()
 	l.rules()
+	l.regions()
+	l.standby()
 	for i := range k.Status.Nodes {
 		n := &k.Status.Nodes[i]
 		if n.Health != "alive" {
 			continue
 		}
 		for _, s := range n.Signs {
-			l.sign(n, s)
+			if s.ID != regionDown {
+				l.sign(n, s)
+			}
 		}
 		if m := n.Memory; m != nil && m.Limit > 0 && 100*m.Used/m.Limit >= lowMemory {
 			l.sign(n, Sign{ID: "memory-low", Count: 100 * m.Used / m.Limit})

@@ -62,8 +62,8 @@ func TestTwoDead(t *testing.T) {
 	list := text(List(k))
 	require.Equal(t, `critical | writes-fail |  | Writes get 503: all shards have too few live replicas. Senders retry their samples. | Start n2 or n3. If the problem remains, start the others, too. | `+`
 critical | queries-fail |  | Queries for samples since 2026-01-02 03:04:05 UTC get 503: the live nodes may lack some of these samples. | Start n2 or n3. If the problem remains, start the others, too. | `+`
-critical | voters-no-leader |  | 2 of 3 voters are down, so the Raft group has no quorum. Rules are not evaluated, firing alerts end in Alertmanager after four minutes or four intervals, `+
-		`and nodes cannot be added or removed. | Start n2 or n3. Nothing else is needed. If these machines are lost for good, this command explains the recovery without them: | `+
+critical | voters-no-leader |  | The Raft group has no quorum, with 2 of its 3 voters down. Rules are not evaluated, firing alerts end in Alertmanager after four minutes or four intervals, `+
+		`and nodes cannot be added or removed. | Start n2 or n3. Nothing else is needed. If these machines or their disks are lost for good, this command explains the recovery without them: | `+
 		`barograph cluster recover --url=http://n1:11013
 critical | node-dead | n2 | n2 is dead: it does not answer at n2:11014. | Start it again. If its process is running, it may still be replaying its write-ahead log, it may hang, or the network between the nodes may be down. | `+`
 critical | node-dead | n3 | n3 is dead: it does not answer at n3:11014. | Start it again. If its process is running, it may still be replaying its write-ahead log, it may hang, or the network between the nodes may be down. | `+`
@@ -88,6 +88,30 @@ func TestList(t *testing.T) {
 	}{
 		{"stopped", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health = "left" }, []string{"warning node-stopped n3"}, "Start it again. If its machine"},
 		{"drained", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health, n3.State, n3.Replicas = "left", "draining", 0 }, []string{"info node-stopped n3"}, "It holds no shards."},
+		{"dead and replaced", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health, n3.State, n3.Replicas = "dead", "lost", 0 }, []string{"warning node-dead n3"}, "It holds no shards."},
+		{"stopped and replaced", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health, n3.State, n3.Replicas = "left", "lost", 0 }, []string{"warning node-stopped n3"}, "cluster remove n3"},
+		{"one of two voters lost", func(k *Known, n2, n3 *cluster.NodeStatus) {
+			k.Status.Leader, n2.Voter, n3.Health, n3.State = "", false, "dead", "outside"
+		}, []string{"critical voters-no-leader "}, "barograph cluster recover"},
+		{"regions", func(k *Known, n2, n3 *cluster.NodeStatus) {
+			n2.Signs = []Sign{{ID: "region-down", Text: "us"}, {ID: "region-down", Text: "us (copy)"}}
+			n3.Signs = []Sign{{ID: "region-down", Text: "us"}}
+		}, []string{"warning region-down ", "warning region-down "}, "The region us does not respond to n2 and n3."},
+		{"standby", func(k *Known, _, _ *cluster.NodeStatus) {
+			k.Now, k.Status.Copy = now, &cluster.CopyStatus{Region: "eu", Until: now.Add(-6 * time.Minute)}
+		}, []string{"warning standby-lags "}, "no samples of the region eu newer than 2026-01-02 02:58:05 UTC"},
+		{"standby with a long interval", func(k *Known, _, _ *cluster.NodeStatus) {
+			k.Now, k.FollowInterval, k.Status.Copy = now, 5*time.Minute, &cluster.CopyStatus{Until: now.Add(-6 * time.Minute)}
+		}, nil, ""},
+		{"new standby", func(k *Known, _, _ *cluster.NodeStatus) {
+			k.Now, k.Started, k.Status.Copy = now, now.Add(-time.Minute), &cluster.CopyStatus{}
+		}, nil, ""},
+		{"empty standby", func(k *Known, _, _ *cluster.NodeStatus) {
+			k.Now, k.Started, k.Status.Copy = now, now.Add(-time.Hour), &cluster.CopyStatus{Region: "eu"}
+		}, []string{"warning standby-lags "}, "has not received any samples"},
+		{"promoted standby", func(k *Known, _, _ *cluster.NodeStatus) {
+			k.Now, k.Status.Copy = now, &cluster.CopyStatus{Promoted: now.Add(-time.Hour)}
+		}, nil, ""},
 		{"silent", func(k *Known, _, _ *cluster.NodeStatus) { k.Silent = []string{"id-3"} }, []string{"warning node-silent n3"}, "n3 is alive, but does not answer at n3:11014."},
 		{"silent since it starts", func(k *Known, _, n3 *cluster.NodeStatus) {
 			k.Silent, n3.Signs = []string{"id-3"}, []Sign{{ID: "node-starting"}}
