@@ -465,6 +465,7 @@ func (n *Node) build(db *storage.DB, others *member) (*stack, error) {
 		Elector:            elector,
 		Forwarder:          forwarder,
 		Guard:              n.limits,
+		Newest:             db.Newest,
 		Registerer:         n.registry,
 	})
 	if err != nil {
