@@ -14,12 +14,20 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// unlimited is the limit for attributes that need not become labels.
-const unlimited = math.MaxInt
+const (
+	// maxAttributes limits attributes that need not become labels, and all others if there is no limit for labels.
+	maxAttributes = 10_000
+	// maxConvertedBytes limits the values of a set of attributes that are not strings, as text.
+	maxConvertedBytes = 4 << 20
+)
+
+func (d *decoder) mostResourceAttributes() int { return max(d.mostLabels, maxAttributes) }
 
 // attributes appends the attributes in b, which are KeyValue messages in the field num, or in any field if it is 0. More
-// than most attributes are an error: every series of a request may have the same ones.
+// than most attributes are an error: every series of a request may have the same ones. Afterwards d.text has the values
+// that were converted.
 func (d *decoder) attributes(dst []series.Pair, b []byte, num, most int) ([]series.Pair, error) {
+	d.forgetText()
 	for i := 0; i < len(b); {
 		f, end, err := protobuf.Next(b, i)
 		if err == nil && (f.Num == num || num == anyField) {
@@ -30,6 +38,9 @@ func (d *decoder) attributes(dst []series.Pair, b []byte, num, most int) ([]seri
 		if len(dst) > most {
 			return dst, tooManyLabels(most)
 		}
+		if e, ok := errors.AsType[*ingest.Error](err); ok {
+			return dst, e
+		}
 		if err != nil {
 			return dst, &ingest.Error{Reason: ingest.BadMessage, Err: fmt.Errorf("attribute: %w", err)}
 		}
@@ -37,6 +48,9 @@ func (d *decoder) attributes(dst []series.Pair, b []byte, num, most int) ([]seri
 	}
 	return dst, nil
 }
+
+// forgetText begins a new set of converted values. The memory of earlier ones is freed once nothing refers to them.
+func (d *decoder) forgetText() { d.text = d.text[len(d.text):] }
 
 func tooManyLabels(most int) error {
 	return ingest.Errorf(ingest.TooManyLabels, "more than %d attributes", most)
@@ -83,10 +97,17 @@ func (d *decoder) value(b []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	from := len(d.text)
-	switch f.Num {
-	case stringValue:
+	if f.Num == stringValue {
 		return f.B, nil
+	}
+	from := len(d.text)
+	if len(f.B) > maxTree {
+		return nil, errTree
+	}
+	if from > maxConvertedBytes {
+		return nil, ingest.Errorf(ingest.LabelValueTooLong, "the attributes have more than %d bytes", maxConvertedBytes)
+	}
+	switch f.Num {
 	case boolValue:
 		d.text = strconv.AppendBool(d.text, f.V != 0)
 	case intValue:
@@ -96,8 +117,11 @@ func (d *decoder) value(b []byte) ([]byte, error) {
 	case bytesValue:
 		d.text = base64.StdEncoding.AppendEncode(d.text, f.B)
 	case arrayValue, mapValue:
-		if len(f.B) > maxTree {
-			return nil, errTree
+		if more := len(f.B) - d.widest; more > 0 { // Only one tree is in memory at a time.
+			d.widest += more
+			if err := d.use(treeGain * int64(more)); err != nil {
+				return nil, err
+			}
 		}
 		v, err := tree(f, maxDepth)
 		if err != nil {
@@ -162,9 +186,11 @@ func appendDouble(dst []byte, f float64) []byte {
 const (
 	maxDepth = 100
 	maxTree  = 1 << 20
+	// treeGain is about how many bytes of memory one byte of a list or map can take as Go values.
+	treeGain = 24
 )
 
-var errTree = errors.New("a list or map is too large, or nested too deep")
+var errTree = errors.New("a value is too large, or nested too deep")
 
 // tree converts the field of an AnyValue to a value for encoding/json.
 func tree(f protobuf.Field, depth int) (any, error) {

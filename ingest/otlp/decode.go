@@ -34,6 +34,11 @@ type decoder struct {
 	refused  int // how many of them the decoder rejected
 	warnings warnings
 
+	// The number of data points whose start time alternates, and the first of them with its first run.
+	overlapping      int
+	overlappingPoint int32
+	overlappingRun   int
+
 	buckets    int           // maximum number in a histogram
 	mostLabels int           // maximum number for a series
 	lookback   time.Duration // of queries, for target_info
@@ -70,6 +75,7 @@ type metric struct {
 	name, help, unit []byte
 	key              ingest.Key
 	family           string // set when first needed
+	err              error  // why there is no family
 }
 
 // part identifies one of the series of a data point.
@@ -103,6 +109,8 @@ const (
 	histogramBytes = int64(unsafe.Sizeof(frame.Histogram{})) + 256
 	exemplarBytes  = int64(unsafe.Sizeof(frame.Exemplar{}))
 	metadataBytes  = int64(unsafe.Sizeof(frame.Metadata{}))
+	quantileBytes  = int64(unsafe.Sizeof(quantile{}))
+	layerBytes     = int64(unsafe.Sizeof(layer{}))
 	memoryQuantum  = 256 << 10
 )
 
@@ -159,7 +167,7 @@ func (d *decoder) reset() {
 	d.scratch.reset()
 	d.translation, d.body, d.side, d.marks = nil, nil, d.side[:0], d.marks[:0]
 	d.resources, d.scopes, d.metrics, d.sources = d.resources[:0], d.scopes[:0], d.metrics[:0], d.sources[:0]
-	d.points, d.refused, d.warnings = 0, 0, nil
+	d.points, d.refused, d.warnings, d.overlapping = 0, 0, nil, 0
 	d.paid, d.spare = 0, 0
 }
 
@@ -377,21 +385,22 @@ type scratch struct {
 	exemplars []example
 	pairs     []series.Pair
 	layers    []layer
-	text      []byte
+	text      []byte // values that were converted to text; never overwritten
 	names     map[string]name
+	last      pointLabels
+	widest    int // length of the largest list or map so far
 }
 
 func (s *scratch) reset() {
 	clear(s.exemplars[:cap(s.exemplars)])
 	clear(s.pairs[:cap(s.pairs)])
 	clear(s.layers[:cap(s.layers)])
+	clear(s.last.layers[:cap(s.last.layers)])
+	s.last, s.widest = pointLabels{layers: s.last.layers[:0]}, 0
 	s.text = nil // Labels of the last request may refer to it.
-	if len(s.names) > maxPooled {
-		s.names = nil
-	}
 	clear(s.names)
 }
 
 func (s *scratch) size() int {
-	return max(cap(s.bounds), cap(s.counts), cap(s.exemplars), cap(s.layers))
+	return max(cap(s.bounds), cap(s.counts), cap(s.quantiles), cap(s.exemplars), cap(s.pairs), cap(s.layers))
 }

@@ -129,7 +129,7 @@ func TestManyAttributes(t *testing.T) {
 		attributes = append(attributes, fmt.Sprintf(`{"key": "k%d", "value": {"stringValue": "v"}}`, i))
 	}
 	many := `"attributes": [` + strings.Join(attributes, ",") + `]`
-	points := strings.TrimSuffix(strings.Repeat("{"+now()+"},", 20_000), ",")
+	points := strings.TrimSuffix(strings.Repeat("{"+now()+`, "asInt": 1},`, 20_000), ",")
 	w := n.post(`{"resourceMetrics": [{"resource": {` + many + `}, "scopeMetrics": [{"metrics": [{"name": "a", "gauge": {"dataPoints": [` + points + `]}}]}]}]}`)
 	require.Equal(t, 400, w.Code)
 	require.Contains(t, w.Body.String(), "err-barograph-too-many-labels")
@@ -140,7 +140,7 @@ func TestManyAttributes(t *testing.T) {
 	require.Contains(t, w.Body.String(), "err-barograph-too-many-labels")
 
 	d := newDecoder()
-	body := toProtobuf(t, requestOf(`{"name": "g", "gauge": {"dataPoints": [{`+now()+`, `+many+`}]}}`))
+	body := toProtobuf(t, requestOf(`{"name": "g", "gauge": {"dataPoints": [{`+now()+`, "asInt": 1, `+many+`}]}}`))
 	require.NoError(t, d.decode(newTranslation(s, false), []byte(body)))
 	_, err := d.AppendPairs(nil, 0)
 	require.ErrorContains(t, err, "more than 128 attributes")
@@ -151,7 +151,7 @@ func TestDeepAttributes(t *testing.T) {
 	n := newNode(t, limit.Options{})
 	deep := func(depth int) string {
 		value := strings.Repeat(`{"arrayValue": {"values": [`, depth) + `{}` + strings.Repeat(`]}}`, depth)
-		return `{"name": "a", "gauge": {"dataPoints": [{` + now() + `, "attributes": [{"key": "deep", "value": ` + value + `}]}]}}`
+		return `{"name": "a", "gauge": {"dataPoints": [{` + now() + `, "asInt": 1, "attributes": [{"key": "deep", "value": ` + value + `}]}]}}`
 	}
 	require.Equal(t, "{}", n.export(deep(maxDepth-1)).Body.String())
 	w := n.export(deep(maxDepth+1), gaugeOf("kept"))

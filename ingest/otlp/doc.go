@@ -18,9 +18,12 @@
 //	resource                  job, instance, and target_info with the other attributes
 //
 // The result is the same as that of Prometheus' storage/remote/otlptranslator; package reference, a module of its own,
-// compares both with random metrics. There are three differences: metrics that can't be translated are rejected, and the
-// rest of the request is stored; an exemplar belongs to the bucket of its value, regardless of the order; target_info does
-// not extend back to a data point without a timestamp.
+// compares both with random metrics. There are four differences: metrics that can't be translated are rejected, and the
+// rest of the request is stored; a data point without a value is rejected, not stored as 0; an exemplar belongs to the bucket of
+// its value, regardless of the order; target_info does not extend back to a data point without a timestamp.
+//
+// Data points are accepted out of order, so a sender gets no error if several processes write one series. The handler logs a
+// warning instead, when the start time of a series alternates (overlap.go).
 //
 // # Answers
 //

@@ -35,6 +35,7 @@ func (d *decoder) exemplar(b []byte) error {
 	valued, readable := false, true
 	var trace, span []byte
 	d.pairs = d.pairs[:0]
+	d.forgetText()
 	for i := 0; i < len(b); {
 		f, end, err := protobuf.Next(b, i)
 		if err != nil {
@@ -53,7 +54,8 @@ func (d *decoder) exemplar(b []byte) error {
 		case 5:
 			err, trace = f.Want(protobuf.BytesType), f.B
 		case 7:
-			if err = f.Want(protobuf.BytesType); err == nil {
+			// More attributes would be dropped in any case, since they make the exemplar too long.
+			if err = f.Want(protobuf.BytesType); err == nil && len(d.pairs) <= 2*exemplar.ExemplarMaxLabelSetLength {
 				var bad error
 				d.pairs, bad = d.attribute(d.pairs, f.B)
 				readable = readable && bad == nil

@@ -1,6 +1,7 @@
 package otlp
 
 import (
+	"log/slog"
 	"mime"
 	"net/http"
 	"reflect"
@@ -20,6 +21,8 @@ type Options struct {
 	Lookback time.Duration
 	// TypeAndUnitLabels adds the labels __type__ and __unit__.
 	TypeAndUnitLabels bool
+	// Logger takes warnings about senders; may be nil.
+	Logger *slog.Logger
 	// Registerer takes the metrics; may be nil.
 	Registerer prometheus.Registerer
 }
@@ -28,6 +31,9 @@ type Options struct {
 func (o *Options) EnsureDefaults() {
 	if o.Lookback <= 0 {
 		o.Lookback = 5 * time.Minute
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
 	}
 }
 
@@ -114,7 +120,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request, f format) (answer, e
 	}()
 	limits := h.in.Limits().Options()
 	if d.mostLabels = limits.LabelsPerSeries; d.mostLabels < 0 {
-		d.mostLabels = unlimited
+		d.mostLabels = maxAttributes
 	}
 	d.buckets, d.take, d.most, d.lookback = limits.HistogramBuckets, q.Take, limits.DecodedBytes, h.opts.Lookback
 	if f == jsonFormat {
@@ -131,6 +137,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request, f format) (answer, e
 		d.seen.Unmark(d.marks)
 		return answer{}, err
 	}
-	h.metrics.observe(d.warnings)
+	d.logOverlap(h.opts.Logger, time.Now())
+	h.metrics.observe(d)
 	return d.answer(&res), nil
 }

@@ -137,9 +137,9 @@ func TestRejectedDataPointsAreCounted(t *testing.T) {
 	w := n.export(
 		`{"name": "h", "histogram": {"aggregationTemporality": 2, "dataPoints": [`+histogram(old)+","+histogram(now())+","+histogram(old)+`]}}`,
 		`{"name": "e", "exponentialHistogram": {"aggregationTemporality": 2, "dataPoints": [{"scale": -5, `+now()+`}, {"count": 7, `+now()+`}]}}`,
-		`{"name": "...", "gauge": {"dataPoints": [{`+now()+`}]}}`,
+		`{"name": "...", "gauge": {"dataPoints": [{`+now()+`, "asInt": 1}]}}`,
 		`{"name": "u", "sum": {"dataPoints": [{`+now()+`}]}}`,
-		`{"name": "l", "gauge": {"dataPoints": [{`+now()+`, "attributes": [{"key": "---"}]}]}}`,
+		`{"name": "l", "gauge": {"dataPoints": [{`+now()+`, "asInt": 1, "attributes": [{"key": "---"}]}]}}`,
 	)
 	require.Equal(t, 200, w.Code)
 	require.Contains(t, w.Body.String(), `"rejectedDataPoints":"7"`)
@@ -208,7 +208,8 @@ func TestTargetInfoIsBounded(t *testing.T) {
 	info := func(first time.Time) int {
 		n.samples = map[string][]string{}
 		w := n.post(fmt.Sprintf(`{"resourceMetrics": [{"resource": {"attributes": [{"key": "service.name", "value": {"stringValue": "shop"}}, {"key": "host.name", "value": {"stringValue": "a"}}]},
-			"scopeMetrics": [{"metrics": [{"name": "a", "gauge": {"dataPoints": [{"timeUnixNano": "%d"}, {"timeUnixNano": "%d"}, {"timeUnixNano": "0"}]}}]}]}]}`, last.UnixNano(), first.UnixNano()))
+			"scopeMetrics": [{"metrics": [{"name": "a", "gauge": {"dataPoints": [
+				{"timeUnixNano": "%d", "asInt": 1}, {"timeUnixNano": "%d", "asInt": 1}, {"timeUnixNano": "0", "asInt": 1}]}}]}]}]}`, last.UnixNano(), first.UnixNano()))
 		require.Equal(t, 200, w.Code, w.Body)
 		return len(n.samples[`{__name__="target_info", host_name="a", job="shop"}`])
 	}

@@ -62,7 +62,7 @@ func (d *decoder) targetInfo(at int32) error {
 // It returns true for invalid resources, so that the error is reported with the series.
 func (d *decoder) describesTarget(r *resource) bool {
 	var err error
-	if d.pairs, err = d.attributes(d.pairs[:0], d.bytes(r.at), resourceAttributes, unlimited); err != nil {
+	if d.pairs, err = d.attributes(d.pairs[:0], d.bytes(r.at), resourceAttributes, d.mostResourceAttributes()); err != nil {
 		return true
 	}
 	more, identified := false, false

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"strconv"
 	"strings"
@@ -101,9 +100,12 @@ var temporalities = map[string]temporality{
 // maxNesting is the maximum nesting of objects: an element of a list or map in an attribute takes three levels.
 const maxNesting = 3*maxDepth + 10
 
+// maxKeyBytes is more than the name of any member takes, even if all its characters are escaped.
+const maxKeyBytes = 256
+
 // transcoder converts JSON to protobuf.
 type transcoder struct {
-	in   *json.Decoder
+	in   tokens
 	out  []byte
 	take func(int64) error
 	most int64
@@ -112,69 +114,63 @@ type transcoder struct {
 
 // fromJSON converts a request to protobuf of at most most bytes. take is called for its memory.
 func fromJSON(body []byte, most int64, take func(int64) error) ([]byte, error) {
-	t := &transcoder{in: json.NewDecoder(bytes.NewReader(body)), take: take, most: most}
-	t.in.UseNumber()
-	err := t.expect('{')
-	if err == nil {
-		err = t.object(request, maxNesting)
+	body = bytes.TrimPrefix(body, []byte("\ufeff"))
+	if !json.Valid(body) { // It also limits the nesting of members that are skipped.
+		return nil, syntaxError(body)
 	}
-	if err == nil {
-		if _, more := t.in.Token(); !errors.Is(more, io.EOF) {
-			err = errors.New("there is data after the object")
-		}
-	}
+	t := &transcoder{in: tokens{text: body}, take: take, most: most}
+	err := t.object(request, t.in.next(), maxNesting)
 	if e, ok := errors.AsType[*ingest.Error](err); ok {
 		return nil, e
 	}
 	if err != nil {
-		return nil, &ingest.Error{Reason: ingest.BadMessage, Err: fmt.Errorf("JSON at byte %d: %w", t.in.InputOffset(), err)}
+		return nil, badJSON(int64(t.in.at), err)
 	}
 	return t.out, nil
 }
 
-func (t *transcoder) expect(d json.Delim) error {
-	token, err := t.token()
-	if err == nil && token != d {
-		err = fmt.Errorf("got %v, want %v", token, d)
+// syntaxError says why a body is not valid JSON.
+func syntaxError(body []byte) error {
+	err, at := json.Unmarshal(body, new(struct{})), int64(0)
+	if e, ok := errors.AsType[*json.SyntaxError](err); ok {
+		at = e.Offset
 	}
-	return err
+	return badJSON(at, err)
 }
 
-func (t *transcoder) token() (json.Token, error) {
-	token, err := t.in.Token()
-	if errors.Is(err, io.EOF) {
-		err = io.ErrUnexpectedEOF
-	}
-	return token, err
+func badJSON(at int64, err error) error {
+	return &ingest.Error{Reason: ingest.BadMessage, Err: fmt.Errorf("JSON at byte %d: %w", at, err)}
 }
 
-// object converts the members of an object after its opening brace.
-func (t *transcoder) object(m *message, depth int) error {
+// object converts the members of an object, whose first token has been read.
+func (t *transcoder) object(m *message, first token, depth int) error {
+	if first[0] != '{' {
+		return fmt.Errorf("got %s, want an object", clip(first))
+	}
 	if depth == 0 {
 		return errTree
 	}
-	for {
-		key, err := t.token()
-		if err != nil || key == json.Delim('}') {
-			return err
-		}
-		name := key.(string) // The JSON decoder ensures that it is a string.
-		f, ok := (*m)[name]
+	for key := t.in.next(); key[0] != '}'; key = t.in.next() {
+		f, ok := m.find(key)
 		if !ok {
-			f, ok = (*m)[camel(name)]
-		}
-		if !ok {
-			err = t.skip()
-		} else {
-			err = t.member(f, depth)
-		}
-		if err != nil {
-			return err
-		}
-		if err := t.pay(); err != nil {
+			t.in.skip()
+		} else if err := t.member(f, depth); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+// find returns the member with a key.
+func (m message) find(key token) (f member, ok bool) {
+	if len(key) > maxKeyBytes {
+		return f, false
+	}
+	name, _ := key.scalar() // A short string is always valid.
+	if f, ok = m[string(name)]; !ok && bytes.IndexByte(name, '_') >= 0 {
+		f, ok = m[camel(string(name))]
+	}
+	return f, ok
 }
 
 // pay accounts for allocated memory.
@@ -201,76 +197,47 @@ func camel(name string) string {
 	return strings.Join(words, "")
 }
 
-// skip skips a value.
-func (t *transcoder) skip() error {
-	for depth := 0; ; {
-		token, err := t.token()
+// member converts a value, or each element of a list.
+func (t *transcoder) member(f member, depth int) error {
+	first := t.in.next()
+	if first[0] == 'n' { // null
+		return nil
+	}
+	if first[0] != '[' {
+		return t.value(f, first, depth)
+	}
+	for first = t.in.next(); first[0] != ']'; first = t.in.next() {
+		if err := t.value(f, first, depth); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// value converts one value, whose first token has been read, to a field.
+func (t *transcoder) value(f member, first token, depth int) error {
+	if f.value != object {
+		text, err := first.scalar()
 		if err != nil {
 			return err
 		}
-		switch token {
-		case json.Delim('{'), json.Delim('['):
-			depth++
-		case json.Delim('}'), json.Delim(']'):
-			depth--
+		if err := t.scalar(f, string(text)); err != nil {
+			return fmt.Errorf("%s is not a valid value here", clip(first))
 		}
-		if depth == 0 {
-			return nil
-		}
+		return t.pay()
 	}
-}
-
-// member converts a value, or each element of a list.
-func (t *transcoder) member(f member, depth int) error {
-	token, err := t.token()
-	if err != nil || token == nil {
+	// The length is filled in when it is known; the space for it always suffices.
+	t.out = append(protowire.AppendTag(t.out, f.num, protowire.BytesType), 0x80, 0x80, 0x80, 0x80, 0)
+	from := len(t.out)
+	if err := t.object(f.of, first, depth-1); err != nil {
 		return err
 	}
-	if token != json.Delim('[') {
-		return t.value(f, token, depth)
+	n := len(t.out) - from
+	for i := range 4 {
+		t.out[from-5+i] |= byte(n>>(7*i)) & 0x7f
 	}
-	for {
-		token, err := t.token()
-		if err != nil || token == json.Delim(']') {
-			return err
-		}
-		if err := t.value(f, token, depth); err != nil {
-			return err
-		}
-	}
-}
-
-// value converts one value to a field.
-func (t *transcoder) value(f member, token json.Token, depth int) error {
-	if f.value == object {
-		if token != json.Delim('{') {
-			return fmt.Errorf("got %v, want an object", token)
-		}
-		// The length is filled in when it is known; the space for it always suffices.
-		t.out = append(protowire.AppendTag(t.out, f.num, protowire.BytesType), 0x80, 0x80, 0x80, 0x80, 0)
-		from := len(t.out)
-		if err := t.object(f.of, depth-1); err != nil {
-			return err
-		}
-		n := len(t.out) - from
-		for i := range 4 {
-			t.out[from-5+i] |= byte(n>>(7*i)) & 0x7f
-		}
-		t.out[from-1] = byte(n >> 28)
-		return nil
-	}
-	var text string
-	switch v := token.(type) {
-	case string:
-		text = v
-	case json.Number:
-		text = v.String()
-	case bool:
-		text = strconv.FormatBool(v)
-	default:
-		return fmt.Errorf("got %v, want a single value", token)
-	}
-	return t.scalar(f, text)
+	t.out[from-1] = byte(n >> 28)
+	return t.pay()
 }
 
 func (t *transcoder) scalar(f member, text string) (err error) {
@@ -295,9 +262,9 @@ func (t *transcoder) scalar(f member, text string) (err error) {
 			u = uint64(when)
 			break
 		}
-		u, err = strconv.ParseUint(text, 10, 31)
+		u, err = strconv.ParseUint(plainInteger(text), 10, 31)
 	case varint:
-		if u, err = strconv.ParseUint(text, 10, 64); err != nil {
+		if u, err = strconv.ParseUint(plainInteger(text), 10, 64); err != nil {
 			u, err = integer(text, 64)
 		}
 	case sint32:
@@ -305,7 +272,7 @@ func (t *transcoder) scalar(f member, text string) (err error) {
 		u = protowire.EncodeZigZag(int64(u))
 	case fixed64:
 		wire = protowire.Fixed64Type
-		u, err = strconv.ParseUint(text, 10, 64)
+		u, err = strconv.ParseUint(plainInteger(text), 10, 64)
 	case sfixed64:
 		wire = protowire.Fixed64Type
 		u, err = integer(text, 64)
@@ -332,6 +299,35 @@ func (t *transcoder) scalar(f member, text string) (err error) {
 
 // integer parses an integer and returns it as a 64-bit protobuf value.
 func integer(text string, bits int) (uint64, error) {
-	v, err := strconv.ParseInt(text, 10, bits)
+	v, err := strconv.ParseInt(plainInteger(text), 10, bits)
 	return uint64(v), err
+}
+
+// plainInteger rewrites a whole number with a fraction or an exponent, such as 1.0 or 1.7e18, as digits. Protobuf's JSON format
+// allows both, and languages without an integer type write them. No precision is lost. Any other text is returned unchanged.
+func plainInteger(text string) string {
+	if !strings.ContainsAny(text, ".eE") {
+		return text
+	}
+	mantissa, exponent := text, "0"
+	if i := strings.IndexAny(text, "eE"); i >= 0 {
+		mantissa, exponent = text[:i], text[i+1:]
+	}
+	whole, fraction, _ := strings.Cut(mantissa, ".")
+	zeros, err := strconv.Atoi(exponent)
+	const maxDigits = 20
+	if err != nil || zeros > maxDigits+len(fraction) || zeros < -len(text) || strings.Trim(whole, "+-") == "" {
+		return text
+	}
+	digits := whole + fraction
+	for zeros -= len(fraction); zeros < 0; zeros++ {
+		if digits == "0" || digits == "-0" {
+			return "0"
+		}
+		var ok bool
+		if digits, ok = strings.CutSuffix(digits, "0"); !ok {
+			return text
+		}
+	}
+	return digits + strings.Repeat("0", zeros)
 }

@@ -54,6 +54,22 @@ type scopeLabels struct {
 	err    error
 }
 
+// pointLabels are the labels of a data point.
+type pointLabels struct {
+	known  bool
+	point  int32
+	layers []layer
+	err    error
+}
+
+const (
+	// maxNameBytes is the maximum length of a metric name, a unit or an attribute name. Translating a name takes many times its
+	// length.
+	maxNameBytes = 16 << 10
+	// maxNames is the size of the cache of label names.
+	maxNames = 4096
+)
+
 // The resource attributes that determine job and instance.
 const (
 	serviceName      = "service.name"
@@ -84,10 +100,11 @@ func (d *decoder) AppendPairs(dst []series.Pair, run int) ([]series.Pair, error)
 	if err != nil {
 		return dst, err
 	}
-	if err := d.attributeLayers(d.bytes(from.attributes), anyField, nil); err != nil {
-		return dst, badLabels(d.describeMetric(m), err)
+	own, err := d.pointLabels(m, from)
+	if err != nil {
+		return dst, err
 	}
-	d.layers = append(d.layers, r.promoted...)
+	d.layers = append(append(d.layers[:0], own...), r.promoted...)
 	d.identity(r)
 	if d.settings.PromoteScopeMetadata {
 		more, err := d.scopeLabels(s)
@@ -116,6 +133,23 @@ func (d *decoder) AppendPairs(dst []series.Pair, run int) ([]series.Pair, error)
 	d.layer(model.MetricNameLabel, family, nameRank)
 	return d.flatten(dst), nil
 }
+
+// pointLabels returns the labels from the attributes of a data point. They are computed once for all of its series, which are
+// adjacent.
+func (d *decoder) pointLabels(m *metric, of *source) ([]layer, error) {
+	l := &d.last
+	if !l.known || l.point != of.point {
+		l.known, l.point, l.err = true, of.point, nil
+		if err := d.attributeLayers(d.bytes(of.attributes), anyField, nil); err != nil {
+			l.err = badLabels(d.describeMetric(m), err)
+		}
+		l.layers = append(l.layers[:0], d.layers...)
+	}
+	return l.layers, l.err
+}
+
+// clip shortens a text from the request for an error, without copying all of it.
+func clip(b []byte) string { return ingest.Clip(string(b[:min(len(b), 1<<10)])) }
 
 func formatBound(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
 
@@ -195,7 +229,7 @@ func (d *decoder) join() {
 			joined[last] = l
 		default:
 			d.warn(collision, d.hash.Sum(l.Name), func() string {
-				return fmt.Sprintf("several attributes become the label %q; their values are joined with semicolons", ingest.Clip(string(l.Name)))
+				return fmt.Sprintf("several attributes become the label %q; their values are joined with semicolons", clip(l.Name))
 			})
 			v := joined[last].Value
 			if !own {
@@ -209,9 +243,12 @@ func (d *decoder) join() {
 
 // name returns the label name of an attribute. A request has few different ones, so they are cached.
 func (d *decoder) name(attribute []byte) ([]byte, error) {
+	if len(attribute) > maxNameBytes {
+		return nil, ingest.Errorf(ingest.LabelNameTooLong, "%d bytes in attribute %q", len(attribute), clip(attribute))
+	}
 	n, ok := d.names[string(attribute)]
 	if !ok {
-		if d.names == nil {
+		if d.names == nil || len(d.names) == maxNames {
 			d.names = map[string]name{}
 		}
 		var label string
@@ -229,7 +266,7 @@ func (d *decoder) resourceLabels(r *resource) (*resourceLabels, error) {
 	}
 	l := &resourceLabels{}
 	r.labels = l
-	pairs, err := d.attributes(nil, d.bytes(r.at), resourceAttributes, unlimited)
+	pairs, err := d.attributes(nil, d.bytes(r.at), resourceAttributes, d.mostResourceAttributes())
 	if err != nil {
 		l.err = err
 		return l, err
@@ -260,6 +297,9 @@ func (d *decoder) resourceLabels(r *resource) (*resourceLabels, error) {
 			l.err = tooManyLabels(d.mostLabels)
 			break
 		}
+	}
+	if err := d.use(int64(len(d.text)) + layerBytes*int64(cap(l.promoted))); err != nil {
+		l.err = err
 	}
 	return l, l.err
 }
@@ -296,10 +336,13 @@ func (d *decoder) readScope(s *scope) (layers []layer, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := d.use(int64(len(d.text)+len(b)) + layerBytes*int64(len(pairs)+3)); err != nil {
+		return nil, err
+	}
 	at := map[string]int{} // The last attribute with a name counts.
 	for _, p := range pairs {
 		if p.Name, err = d.name(slices.Concat([]byte("otel_scope_"), p.Name)); err != nil {
-			return nil, badLabels("scope "+ingest.Clip(string(name)), err)
+			return nil, badLabels("scope "+clip(name), err)
 		}
 		l := layer{p, scopeAttributeRank}
 		if i, ok := at[string(p.Name)]; ok {

@@ -48,7 +48,7 @@ func (d *decoder) metric(from, to int) error {
 	}
 	points, when, err := d.data(&m, data)
 	if err != nil {
-		return fmt.Errorf("metric %q: %w", ingest.Clip(string(m.name)), err)
+		return fmt.Errorf("metric %q: %w", clip(m.name), err)
 	}
 	name, unit := d.hash.Sum(m.name), d.hash.Sum(m.unit)
 	d.describe(&m, name, unit, points)
@@ -68,7 +68,7 @@ func (d *decoder) metric(from, to int) error {
 			d.points++
 		}
 		if err != nil {
-			return fmt.Errorf("metric %q: %w", ingest.Clip(string(m.name)), err)
+			return fmt.Errorf("metric %q: %w", clip(m.name), err)
 		}
 		i = end
 	}
@@ -130,19 +130,23 @@ func (d *decoder) describe(m *metric, name, unit ingest.Key, points int) {
 }
 
 // family returns the metric name without suffixes for single series.
-func (d *decoder) family(m *metric) (name string, err error) {
-	if m.family == "" {
-		m.family, err = d.translation.family(string(m.name), string(m.unit), m.kind)
+func (d *decoder) family(m *metric) (string, error) {
+	switch {
+	case m.family != "" || m.err != nil:
+	case max(len(m.name), len(m.unit)) > maxNameBytes:
+		m.err = ingest.Errorf(ingest.BadMetric, "the name or unit of metric %q has more than %d bytes", clip(m.name), maxNameBytes)
+	default:
+		m.family, m.err = d.translation.family(string(m.name), string(m.unit), m.kind)
 	}
-	return m.family, err
+	return m.family, m.err
 }
 
 // describeMetric names a metric and its job, for errors.
 func (d *decoder) describeMetric(m *metric) string {
-	s := fmt.Sprintf("metric %q", ingest.Clip(string(m.name)))
+	s := fmt.Sprintf("metric %q", clip(m.name))
 	r, err := d.resourceLabels(&d.resources[d.scopes[m.scope].resource])
 	if err == nil && len(r.job) > 0 {
-		s += fmt.Sprintf(" of job %q", ingest.Clip(string(r.job)))
+		s += fmt.Sprintf(" of job %q", clip(r.job))
 	}
 	return s
 }
@@ -201,10 +205,12 @@ type header struct{ start, time, flags uint64 }
 // pointOf returns the point for a data point message.
 func (d *decoder) pointOf(m *metric, h header, attributes place) point {
 	d.resources[d.scopes[m.scope].resource].saw(h.time)
-	return point{
+	p := point{
 		t: milliseconds(h.time), st: milliseconds(h.start), stale: h.flags&staleFlag != 0,
 		attributes: attributes, key: d.hash.Mix(m.key, d.hash.Sum(d.bytes(attributes)), ingest.Key{}),
 	}
+	d.watch(m, &p)
+	return p
 }
 
 // number reads the NumberDataPoint in body[from:to].
@@ -212,6 +218,7 @@ func (d *decoder) number(m *metric, from, to int) error {
 	var h header
 	var attributes place
 	var v float64
+	valued := false
 	r := d.begin()
 	b := d.body[:to]
 	for i := from; i < to; {
@@ -228,7 +235,7 @@ func (d *decoder) number(m *metric, from, to int) error {
 				i += 9
 				continue
 			case 4<<3 | protobuf.Fixed64Type:
-				v = math.Float64frombits(v64)
+				v, valued = math.Float64frombits(v64), true
 				i += 9
 				continue
 			}
@@ -248,13 +255,13 @@ func (d *decoder) number(m *metric, from, to int) error {
 		case 3:
 			err, h.time = f.Want(protobuf.Fixed64Type), f.V
 		case 4:
-			err, v = f.Want(protobuf.Fixed64Type), f.Float()
+			err, v, valued = f.Want(protobuf.Fixed64Type), f.Float(), true
 		case 5:
 			if err = f.Want(protobuf.BytesType); err == nil && m.kind != gauge { // Exemplars of gauges are not supported in Prometheus.
 				err = d.exemplar(f.B)
 			}
 		case 6:
-			err, v = f.Want(protobuf.Fixed64Type), float64(int64(f.V))
+			err, v, valued = f.Want(protobuf.Fixed64Type), float64(int64(f.V)), true
 		case 7:
 			err = f.Want(protobuf.BytesType)
 			d.gather(&attributes, i, end)
@@ -267,6 +274,14 @@ func (d *decoder) number(m *metric, from, to int) error {
 		i = end
 	}
 	p := d.pointOf(m, h, attributes)
+	if !valued && !p.stale {
+		d.refused++
+		d.exemplars = d.exemplars[:0]
+		d.batch.Rejections.Add(ingest.BadMetric, ingest.Counts{Samples: 1}, func() string {
+			return "a data point of " + d.describeMetric(m) + " has no value; set asDouble or asInt"
+		})
+		return nil
+	}
 	if err := d.sample(&p, v); err != nil {
 		return err
 	}
@@ -343,8 +358,11 @@ func (d *decoder) quantile(from, to int) error {
 		}
 		return err
 	})
+	if err != nil {
+		return err
+	}
 	d.quantiles = append(d.quantiles, q)
-	return err
+	return d.use(quantileBytes)
 }
 
 // warning is an irregularity that does not prevent a metric from being stored. It is a label value of a metric.
@@ -355,6 +373,7 @@ const (
 	collision    warning = "label_name_collision"
 	sumOfNothing warning = "histogram_zero_count_non_zero_sum"
 	infinite     warning = "histogram_plus_inf_bound"
+	overlap      warning = "start_time_alternates"
 )
 
 // warnings has the number of each warning, and the texts returned to the sender.

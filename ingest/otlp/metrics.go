@@ -12,14 +12,17 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		Name: "barograph_otlp_warnings_total",
 		Help: "Irregularities in metrics received by OTLP that were stored anyway.",
 	}, []string{"warning"})}
-	for _, w := range []warning{emptyMetric, collision, sumOfNothing, infinite} {
+	for _, w := range []warning{emptyMetric, collision, sumOfNothing, infinite, overlap} {
 		m.warnings.WithLabelValues(string(w))
 	}
 	return m
 }
 
-func (m *metrics) observe(ws warnings) {
-	for _, w := range ws {
+func (m *metrics) observe(d *decoder) {
+	if d.overlapping > 0 {
+		m.warnings.WithLabelValues(string(overlap)).Add(float64(d.overlapping))
+	}
+	for _, w := range d.warnings {
 		m.warnings.WithLabelValues(string(w.of)).Add(float64(w.count))
 	}
 }

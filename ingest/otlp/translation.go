@@ -28,6 +28,8 @@ type translation struct {
 	parts [numParts]ingest.Key
 	// seen has recently returned metadata and warnings.
 	seen ingest.Seen
+	// overlaps has the start times of series.
+	overlaps overlaps
 }
 
 func newTranslation(s Settings, typeUnit bool) *translation {

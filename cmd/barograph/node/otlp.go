@@ -11,6 +11,7 @@ func (n *Node) openOTLP(s *stack, _ *member) (door, error) {
 	h := otlp.New(s.arrivals.outside(s.appender), s.intake, otlp.Options{
 		Lookback:          time.Duration(n.options.Query.LookbackDelta),
 		TypeAndUnitLabels: n.feature("type-and-unit-labels"),
+		Logger:            n.logger,
 		Registerer:        n.registry,
 	})
 	n.follow(func(f *File) { h.Set(f.otlp) })

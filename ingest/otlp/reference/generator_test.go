@@ -159,7 +159,8 @@ func (g generator) number(p pmetric.NumberDataPoint) {
 	p.SetStartTimestamp(g.start())
 	p.SetFlags(g.flags())
 	switch g.IntN(5) {
-	case 0: // A data point without a value is a zero.
+	case 0: // Prometheus stores a data point without a value as a zero, and we reject it.
+		p.SetDoubleValue(0)
 	case 1, 2:
 		p.SetIntValue(g.Int64() - g.Int64())
 	default:

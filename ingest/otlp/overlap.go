@@ -1,0 +1,98 @@
+package otlp
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/common/model"
+
+	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// overlaps detects series that several processes write. Each process sends its own start time, so the start time of such a
+// series keeps going back, although the data points are newer than both. After a restart it only goes forward, and a late
+// data point of the old process is older than the new start time.
+//
+// The table has a fixed size. Of the series that map to one slot, the one with the highest hash is watched. The hashes change
+// with each period of ten minutes, so every series gets a turn. Concurrent requests may lose an update, which only delays the
+// warning. The zero value is ready.
+type overlaps struct {
+	slots  [1 << 14]watched
+	logged atomic.Int64 // time of the last warning, in Unix seconds
+}
+
+// watched is the state of one series.
+type watched struct {
+	owner     atomic.Uint64 // the period, followed by ownerBits of the series' hash
+	start     atomic.Int64  // the last start time
+	reversals atomic.Int64  // how often it went back
+}
+
+const (
+	ownerBits = 40
+	// minReversals is how often a start time must go back in a period. Once may be a clock that was set.
+	minReversals = 2
+	// overlapLogInterval is the minimum time between two warnings.
+	overlapLogInterval = time.Minute
+)
+
+// observe records a data point, and reports whether its start time has gone back repeatedly.
+func (o *overlaps) observe(p *point, period uint64) bool {
+	hash := (p.key.Hi ^ period*0x9e3779b97f4a7c15) * 0xff51afd7ed558ccd
+	w := &o.slots[(hash>>ownerBits)%uint64(len(o.slots))]
+	me := period<<ownerBits | hash&(1<<ownerBits-1)
+	if owner := w.owner.Load(); owner != me {
+		if owner < me || owner>>ownerBits != me>>ownerBits {
+			w.owner.Store(me)
+			w.start.Store(p.st)
+			w.reversals.Store(0)
+		}
+		return false
+	}
+	last := w.start.Load()
+	if p.st == last || p.t <= last {
+		return false
+	}
+	w.start.Store(p.st)
+	return p.st < last && w.reversals.Add(1) >= minReversals
+}
+
+// watch checks the start time of the current data point, before its runs are added.
+func (d *decoder) watch(m *metric, p *point) {
+	if p.st == 0 || m.kind == gauge || !d.overlaps.observe(p, d.period) {
+		return
+	}
+	if d.overlapping++; d.overlapping == 1 {
+		d.overlappingRun, d.overlappingPoint = len(d.batch.Runs), int32(d.points)
+	}
+}
+
+// logOverlap warns of the first series in the request whose start time alternates, unless there was a warning recently.
+func (d *decoder) logOverlap(logger *slog.Logger, now time.Time) {
+	if d.overlapping == 0 || d.overlappingRun == len(d.batch.Runs) || d.sources[d.overlappingRun].point != d.overlappingPoint {
+		return // There is none, or its data point was rejected.
+	}
+	last := d.overlaps.logged.Load()
+	if now.Sub(time.Unix(last, 0)).Abs() < overlapLogInterval {
+		return
+	}
+	pairs, err := d.AppendPairs(nil, d.overlappingRun)
+	if err != nil || !d.overlaps.logged.CompareAndSwap(last, now.Unix()) {
+		return
+	}
+	logger.Warn("The start time of an OTLP series alternates, so several processes probably write it and its rates are wrong. "+
+		"Give each process its own service.instance.id", "series", identityFirst(pairs))
+}
+
+// identityFirst formats the labels of a series. Name, job and instance come first, since a long list is cut off.
+func identityFirst(pairs []series.Pair) string {
+	order := func(p series.Pair) int {
+		return -slices.Index([]string{model.InstanceLabel, model.JobLabel, model.MetricNameLabel}, string(p.Name))
+	}
+	slices.SortStableFunc(pairs, func(a, b series.Pair) int { return order(a) - order(b) })
+	return strings.TrimPrefix(ingest.Describe(pairs), "series ")
+}

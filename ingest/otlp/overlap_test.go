@@ -1,0 +1,76 @@
+package otlp
+
+import (
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/limit"
+)
+
+func TestAlternatingStartTimesAreLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, limit.Options{})
+		var log strings.Builder
+		n.handler.opts.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		send := func(start, at time.Time) {
+			w := n.export(gaugeOf("up"), fmt.Sprintf(`{"name": "orders", "sum": {"aggregationTemporality": 2, "isMonotonic": true,
+				"dataPoints": [{"startTimeUnixNano": "%d", "timeUnixNano": "%d", "asInt": 1}]}}`, start.UnixNano(), at.UnixNano()))
+			require.Equal(t, "{}", w.Body.String())
+		}
+
+		// A process restarts several times, and the last request of each run arrives late.
+		start := time.Now()
+		for range 5 {
+			time.Sleep(10 * time.Second)
+			oldStart, oldEnd := start, time.Now()
+			time.Sleep(time.Second)
+			start = time.Now()
+			time.Sleep(time.Second)
+			send(start, time.Now())
+			send(oldStart, oldEnd)
+			send(start, time.Now())
+		}
+		require.Empty(t, log.String())
+
+		for range 8 {
+			time.Sleep(10 * time.Second)
+			send(start, time.Now())
+			send(start.Add(time.Second), time.Now())
+		}
+		require.Contains(t, log.String(), `series="{__name__=\"orders_total\", job=\"shop\"}"`)
+		require.Equal(t, 1, strings.Count(log.String(), "level=WARN"), "at most one warning a minute")
+		require.InDelta(t, 6, testutil.ToFloat64(n.handler.metrics.warnings.WithLabelValues(string(overlap))), 0)
+	})
+}
+
+// With more series than slots, shared ones are still found, and no others.
+func TestOverlapsAmongManySeries(t *testing.T) {
+	const all, shared = 100_000, 500
+	random := rand.New(rand.NewPCG(1, 2))
+	points := make([]point, all)
+	for i := range points {
+		points[i] = point{key: ingest.Key{Hi: random.Uint64()}, st: 10 + random.Int64N(1000), t: 2000}
+	}
+	o, found := new(overlaps), map[int]bool{}
+	for round := range int64(7) {
+		for i, p := range points {
+			if i >= all-shared {
+				p.st += round % 2
+			}
+			if o.observe(&p, 3_000_000) {
+				require.GreaterOrEqual(t, i, all-shared)
+				found[i] = true
+			}
+		}
+	}
+	require.Greater(t, len(found), shared/10)
+}
