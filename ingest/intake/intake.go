@@ -47,6 +47,8 @@ type Request struct {
 	// Buffers lent for the body, to be given back at the end.
 	lent   [2]*[]byte
 	closer func()
+	// streamed is set if the body is read in pieces, between which there is no deadline.
+	streamed bool
 }
 
 // Begin starts to serve a request of a protocol, the name of which labels metrics.
@@ -132,6 +134,9 @@ func (q *Request) start(status int) {
 		if q.w.Header().Get("Retry-After") == "" {
 			q.retryAfter(0)
 		}
+	}
+	if q.streamed { // The server reads the rest of the body before it answers.
+		_ = http.NewResponseController(q.w).SetReadDeadline(time.Now().Add(q.in.limits.Options().BodyTime)) // Not every ResponseWriter has deadlines.
 	}
 	q.status = status
 	q.w.WriteHeader(status)

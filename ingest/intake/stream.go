@@ -140,6 +140,7 @@ func (q *Request) unpack(r io.Reader, expected, most int64) ([]byte, error) {
 
 // Stream returns the body decompressed piece by piece. Its errors are ingest's.
 func (q *Request) Stream(enc Encoding) (io.Reader, error) {
+	q.streamed = true
 	o := q.in.limits.Options()
 	if q.r.ContentLength > o.ImportBytes && o.ImportBytes > 0 {
 		q.in.limits.Refused(limit.Import)

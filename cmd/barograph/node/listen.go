@@ -72,7 +72,6 @@ func newConnLimit(limit int, m *metrics) *connLimit {
 type limitedListener struct {
 	net.Listener
 	limit *connLimit
-	push  *pushConns
 }
 
 // Accept waits for a connection that has a slot.

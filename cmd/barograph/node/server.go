@@ -28,7 +28,6 @@ const (
 type server struct {
 	listeners []net.Listener
 	servers   []*http.Server
-	push      pushConns
 	webConfig string
 	drain     time.Duration
 	logger    *slog.Logger
@@ -40,23 +39,20 @@ func newServer(listeners []net.Listener, limit *connLimit, h http.Handler, w Web
 	s := &server{webConfig: webConfig, drain: time.Duration(w.DrainTimeout), logger: logger}
 	h = secure(h)
 	for _, l := range listeners {
-		s.listeners = append(s.listeners, &limitedListener{Listener: l, limit: limit, push: &s.push})
+		s.listeners = append(s.listeners, &limitedListener{Listener: l, limit: limit})
 		s.servers = append(s.servers, &http.Server{
 			Handler:           h,
 			ReadHeaderTimeout: time.Duration(w.HeaderTimeout),
 			IdleTimeout:       time.Duration(w.IdleTimeout),
 			MaxHeaderBytes:    maxURLBytes + maxHeaderBytes,
 			ErrorLog:          slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
-			ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-				return context.WithValue(ctx, connectionKey{}, c)
-			},
+			// Handlers that read a body set their own deadline. This one is for all other answers, including the toolkit's 401:
+			// the server reads the rest of a body before it sends them. It ends with the body.
+			ReadTimeout: time.Duration(w.HeaderTimeout + w.BodyTimeout),
 		})
 	}
 	return s
 }
-
-// connectionKey is the key of a request's connection in its context.
-type connectionKey struct{}
 
 // run serves until shutdown was called. A listener that fails is told at once; the others go on.
 func (s *server) run(failed func(error)) {
@@ -78,7 +74,6 @@ func (s *server) shutdown() {
 	ctx, cancel := context.WithTimeout(context.Background(), s.drain)
 	defer cancel()
 	var wg sync.WaitGroup
-	wg.Go(func() { s.push.stop(ctx) })
 	for i, srv := range s.servers {
 		wg.Go(func() {
 			if srv.Shutdown(ctx) != nil {

@@ -9,12 +9,15 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -106,6 +109,48 @@ func TestSlowClientsAreCutOff(t *testing.T) {
 		require.NoError(t, err)
 		_, err = io.Copy(io.Discard, c) // Read until the server closes the connection. At the deadline of dial, Copy returns an error.
 		require.NoError(t, err, name)
+	}
+}
+
+// A handler may answer without reading the body, which the server then reads.
+func TestStalledBodyOfRejectedRequest(t *testing.T) {
+	const hash = "$2b$04$ZLFHkfMEmnB/oTC6M6nqIOwb/8hi1OQRlvDeUDLeBvk1v1P2tYV4O" // the hash of "secret"
+	const password = "Authorization: Basic bWU6c2VjcmV0\r\n"
+	cfg := config(t, "barograph: {web: {header_timeout: 1s, body_timeout: 50ms}, limits: {body_time: 500ms}}")
+	cfg.Web.ConfigFile = filepath.Join(t.TempDir(), "web.yml")
+	require.NoError(t, os.WriteFile(cfg.Web.ConfigFile, []byte("basic_auth_users: {me: '"+hash+"'}\n"), 0o600))
+	pushPort := loopback.Address()
+	cfg.Push.ListenAddresses, cfg.given.pushAddress = []string{pushPort}, true
+	mainPort := start(t, cfg).node.Addresses()[0].String()
+
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	for _, c := range []struct {
+		address, target, header string
+		status                  int
+	}{
+		{mainPort, "POST /api/v1/write", "", 401},
+		{mainPort, "POST /nothing", password, 404},
+		{mainPort, "GET /-/healthy", password, 200},
+		{mainPort, "POST /otlp/v1/metrics", password + "Content-Type: text/html\r\n", 415},
+		{mainPort, "POST /api/v1/import/prometheus", password + "Content-Encoding: gzip\r\n", 400},
+		{pushPort, "PUT /metrics/job/a", "", 401},
+		{pushPort, "PUT /metrics/job/a/b", password, 400},
+		{pushPort, "DELETE /metrics/job/a", password, 202},
+	} {
+		for _, framing := range []string{"Content-Length: 100\r\n\r\n", "Transfer-Encoding: chunked\r\n\r\n10\r\n"} {
+			conn, err := net.Dial("tcp", c.address)
+			require.NoError(t, err)
+			require.NoError(t, conn.SetDeadline(time.Now().Add(patience)))
+			_, err = fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: x\r\n%s%s0123456789abcdef\r\n", c.target, c.header, framing)
+			require.NoError(t, err)
+			requests.Go(func() {
+				defer conn.Close()
+				answer, err := io.ReadAll(conn)
+				assert.NoError(t, err, "%+v: the server must close the connection", c)
+				assert.Contains(t, string(answer), fmt.Sprintf("HTTP/1.1 %d ", c.status), "%+v", c)
+			})
+		}
 	}
 }
 
