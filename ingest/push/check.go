@@ -3,6 +3,7 @@ package push
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -52,15 +53,24 @@ var errTimestamp = errors.New("pushed metrics must not have timestamps")
 
 // check reads a body as a Pushgateway does, by the same libraries, and refuses what it refuses. Other than there only the group
 // itself counts: others are its families that stay.
-
-func check(body []byte, protobuf bool, g groups.Group, others map[string]dto.MetricType, n names) (*findings, error) {
-	families, doubled, err := parse(body, protobuf, n)
+func check(b body, g groups.Group, others map[string]dto.MetricType, n names) (*findings, error) {
+	protobuf := b.protobuf
+	if !protobuf { // For protobuf it was accounted for before the reader ran.
+		if err := b.limits.takeForCheck(b.data, g); err != nil {
+			return nil, err
+		}
+	}
+	families, doubled, err := parse(b.data, protobuf, n)
 	if err != nil {
 		return nil, err
 	}
 	f := &findings{kinds: make(map[string]kind, len(families))}
 	if doubled {
 		f.body = encode(families)
+	}
+	var common []*dto.LabelPair
+	for name, value := range g.Labels {
+		common = append(common, &dto.LabelPair{Name: &name, Value: &value})
 	}
 	all := make([]*dto.MetricFamily, 0, len(families)+len(others))
 	for name, typ := range others {
@@ -73,16 +83,29 @@ func check(body []byte, protobuf bool, g groups.Group, others map[string]dto.Met
 		f.kinds[name] = kind{typ: family.GetType(), help: family.GetHelp()}
 		for _, m := range family.GetMetric() {
 			if m.TimestampMs != nil {
+				if !protobuf { // In "a.1 2" the parser finds the value .1 and a timestamp.
+					return nil, contradiction{cmp.Or(badName(b.data, 0), errTimestamp)}
+				}
 				return nil, contradiction{errTimestamp}
 			}
-			m.Label = within(m.GetLabel(), g)
-			if !protobuf { // Its parser adds them.
-				f.complete(name, family.GetType(), m)
+			m.Label = within(m.GetLabel(), common)
+			if protobuf { // Its parser adds what a metric lacks.
+				continue
+			}
+			from := len(f.added)
+			f.complete(name, family.GetType(), m)
+			for _, a := range f.added[from:] {
+				if err := b.limits.grow(seriesBytes + labelCopies*int64(a.labels.ByteSize())); err != nil {
+					return nil, err
+				}
 			}
 		}
 		all = append(all, family)
 	}
 	_, err = prometheus.Gatherers{prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return all, nil })}.Gather()
+	if many, ok := errors.AsType[prometheus.MultiError](err); ok && len(many) > 1 {
+		err = fmt.Errorf("%d errors, the first of which is: %w", len(many), many[0])
+	}
 	if err != nil {
 		return nil, contradiction{err}
 	}
@@ -94,6 +117,9 @@ func parse(body []byte, protobuf bool, n names) (families map[string]*dto.Metric
 	if !protobuf {
 		parser := expfmt.NewTextParser(n.scheme())
 		families, err = parser.TextToMetricFamilies(bytes.NewReader(body))
+		if e, ok := errors.AsType[expfmt.ParseError](err); ok {
+			err = cmp.Or(badName(body, e.Line), err)
+		}
 		if err != nil && len(body) > 0 && body[len(body)-1] != '\n' {
 			err = fmt.Errorf("%w; the last line must end with a line feed (with curl: --data-binary, not -d)", err)
 		}
@@ -103,7 +129,7 @@ func parse(body []byte, protobuf bool, n names) (families map[string]*dto.Metric
 	in := bufio.NewReader(bytes.NewReader(body))
 	for {
 		family := &dto.MetricFamily{}
-		err := protodelim.UnmarshalOptions{MaxSize: -1}.UnmarshalFrom(in, family)
+		err := protodelim.UnmarshalOptions{MaxSize: int64(len(body))}.UnmarshalFrom(in, family)
 		if errors.Is(err, io.EOF) {
 			return families, doubled, nil
 		}
@@ -124,28 +150,23 @@ func encode(families map[string]*dto.MetricFamily) []byte {
 	return b.Bytes()
 }
 
-// within puts the labels of a group over those of a metric, and an empty instance where there is none: so Prometheus adds none.
-func within(own []*dto.LabelPair, g groups.Group) []*dto.LabelPair {
-	pairs := make([]*dto.LabelPair, 0, len(own)+2)
-	taken := map[string]bool{}
-	add := func(name, value string) {
-		pairs, taken[name] = append(pairs, &dto.LabelPair{Name: &name, Value: &value}), true
-	}
-	for name, value := range g.Labels {
-		add(name, value)
-	}
-	ofGroup := maps.Clone(taken)
+// within puts the sorted labels of a group over those of a metric, and an empty instance where there is none: so Prometheus adds none.
+func within(own, common []*dto.LabelPair) []*dto.LabelPair {
+	byName := func(a, b *dto.LabelPair) int { return strings.Compare(a.GetName(), b.GetName()) }
+	pairs := append(make([]*dto.LabelPair, 0, len(common)+len(own)+1), common...)
 	for _, p := range own {
-		if !ofGroup[p.GetName()] {
-			add(p.GetName(), p.GetValue())
+		if _, replaced := slices.BinarySearchFunc(common, p, byName); !replaced {
+			pairs = append(pairs, p)
 		}
 	}
-	if !taken[model.InstanceLabel] {
-		add(model.InstanceLabel, "")
+	if !slices.ContainsFunc(pairs, func(p *dto.LabelPair) bool { return p.GetName() == model.InstanceLabel }) {
+		pairs = append(pairs, noInstance)
 	}
-	slices.SortFunc(pairs, func(a, b *dto.LabelPair) int { return strings.Compare(a.GetName(), b.GetName()) })
+	slices.SortFunc(pairs, byName)
 	return pairs
 }
+
+var noInstance = &dto.LabelPair{Name: new(model.InstanceLabel), Value: new("")}
 
 // complete notes what a Pushgateway adds to a metric.
 func (f *findings) complete(name string, typ dto.MetricType, m *dto.Metric) {

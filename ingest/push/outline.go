@@ -220,15 +220,15 @@ func nameEnd(s string, metric bool) int {
 // judge is check, but for the outline where there is one. read says that a reader took all of the body, and found no two samples of one series.
 func judge(b body, read bool, g groups.Group, others map[string]dto.MetricType, n names) (*findings, error) {
 	if read && !b.protobuf {
-		if f := outlineOf(b.data, g).findings(g, others, n); f != nil {
+		if f := outlineOf(b.data, g).findings(b.limits, g, others, n); f != nil {
 			return f, nil
 		}
 	}
-	return check(b.data, b.protobuf, g, others, n)
+	return check(b, g, others, n)
 }
 
 // findings has the libraries judge the rest. It returns nil if they have to judge all of the text.
-func (o *outline) findings(g groups.Group, others map[string]dto.MetricType, n names) *findings {
+func (o *outline) findings(l *limits, g groups.Group, others map[string]dto.MetricType, n names) *findings {
 	if o == nil {
 		return nil
 	}
@@ -242,7 +242,7 @@ func (o *outline) findings(g groups.Group, others map[string]dto.MetricType, n n
 	if len(o.rest)+len(stay) == 0 {
 		return &findings{kinds: o.kinds}
 	}
-	f, err := check(o.rest, false, g, stay, n)
+	f, err := check(body{data: o.rest, limits: l}, g, stay, n)
 	if err != nil { // It may say where in the text.
 		return nil
 	}

@@ -101,12 +101,12 @@ func TestOutlinesFindWhatAPushgatewayDoes(t *testing.T) {
 		if !read {
 			continue
 		}
-		found := outlineOf([]byte(text), key).findings(key, others, names{})
+		found := outlineOf([]byte(text), key).findings(nil, key, others, names{})
 		if found == nil {
 			continue
 		}
 		outlined++
-		want, err := check([]byte(text), false, key, others, names{})
+		want, err := check(body{data: []byte(text)}, key, others, names{})
 		require.NoError(t, err, "%s\n%v", text, others)
 		require.Equal(t, want.kinds, found.kinds, text)
 		require.Nil(t, found.body)

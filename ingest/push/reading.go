@@ -1,9 +1,8 @@
 package push
 
 import (
-	"bytes"
-	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
@@ -40,8 +39,9 @@ const (
 type body struct {
 	data     []byte
 	protobuf bool
-	replaces bool   // PUT, not POST
-	free     func() // is called once the data have been read
+	replaces bool    // PUT, not POST
+	free     func()  // is called once the data have been read
+	limits   *limits // nil: there are none
 }
 
 func (g *group) newReading(n names) (*reading, error) {
@@ -81,6 +81,9 @@ func (g *group) index() map[ingest.Key]*member {
 
 // read returns the samples of a push, and which members they are of. same says that the push before was alike.
 func (g *group) read(b body, n names) (s *shape, samples *exposition.Samples, same bool, err error) {
+	if err := b.limits.admit(b, g.key); err != nil {
+		return nil, nil, false, err
+	}
 	if g.reading == nil {
 		if g.reading, err = g.newReading(n); err != nil {
 			return nil, nil, false, err
@@ -116,6 +119,9 @@ func (g *group) read(b body, n names) (s *shape, samples *exposition.Samples, sa
 	}
 	if s, err = g.shape(samples, found, b.replaces); err != nil {
 		return nil, nil, false, contradiction{err}
+	}
+	if err := b.limits.fit(g, s); err != nil {
+		return nil, nil, false, err
 	}
 	if len(r.shapes) >= maxShapes {
 		clear(r.shapes)
@@ -184,16 +190,23 @@ func (g *group) shape(samples *exposition.Samples, found *findings, replaces boo
 			return nil, err
 		}
 	}
+	if len(found.added) == 0 {
+		return s, nil
+	}
+	places := make(map[ingest.Key]int, len(samples.Series))
+	for i, pushed := range samples.Series {
+		places[pushed.Key] = i
+	}
 	for _, a := range found.added {
-		if err := g.complete(s, samples, index, taken, a); err != nil {
+		if err := g.complete(s, places, index, taken, a); err != nil {
 			return nil, err
 		}
 	}
 	return s, nil
 }
 
-// complete adds a series to a shape that the text lacks.
-func (g *group) complete(s *shape, samples *exposition.Samples, index map[ingest.Key]*member, taken map[*member]bool, a added) error {
+// complete adds a series to a shape that the text lacks. places has the positions of the text's samples.
+func (g *group) complete(s *shape, places map[ingest.Key]int, index map[ingest.Key]*member, taken map[*member]bool, a added) error {
 	pushed, err := exposition.NewSeries(g.hasher, a.labels)
 	if err != nil {
 		return err
@@ -204,7 +217,9 @@ func (g *group) complete(s *shape, samples *exposition.Samples, index map[ingest
 		if err != nil {
 			return err
 		}
-		like = slices.IndexFunc(samples.Series, func(s *exposition.Series) bool { return s.Key == other.Key })
+		if at, ok := places[other.Key]; ok {
+			like = at
+		}
 	}
 	m, err := g.find(index, pushed)
 	if m == nil || taken[m] || err != nil {
@@ -215,13 +230,17 @@ func (g *group) complete(s *shape, samples *exposition.Samples, index map[ingest
 	return nil
 }
 
-// describe says what is wrong with a push, in one line.
+// describe says what is wrong with a push, in one short line. The middle of a long one is left out, where the labels are.
 func describe(err error) string {
-	text := bytes.TrimSpace([]byte(err.Error()))
-	if i := bytes.IndexByte(text, '\n'); i >= 0 {
-		return fmt.Sprintf("%s (and more)", text[:i])
+	const head, tail = 400, 200
+	text, _, more := strings.Cut(strings.TrimSpace(err.Error()), "\n")
+	if len(text) > head+tail {
+		text = strings.ToValidUTF8(text[:head]+" ... "+text[len(text)-tail:], "")
 	}
-	return string(text)
+	if more {
+		text += " (and more)"
+	}
+	return text
 }
 
 // names says which names of metrics and labels are taken.
