@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/common/version"
 
+	"github.com/barograph-db/barograph/cmd/secretfile"
 	"github.com/barograph-db/barograph/cmd/yamlfile"
 )
 
@@ -54,11 +55,11 @@ func (t *target) transport() (http.RoundTripper, error) {
 			return nil, fmt.Errorf("--http.config.file: %w", err)
 		}
 	}
-	rt, err := config.NewRoundTripperFromConfig(*cfg, "barograph", config.WithUserAgent(version.ComponentUserAgent("barograph")))
+	client, err := secretfile.NewClient(*cfg, "barograph", config.WithUserAgent(version.ComponentUserAgent("barograph")))
 	if err != nil {
 		return nil, fmt.Errorf("--http.config.file: %w", err)
 	}
-	return rt, nil
+	return client.Transport, nil
 }
 
 // saidBy adds the server's own text to an error of Prometheus' client, which omits it for most statuses.

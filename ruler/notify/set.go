@@ -8,6 +8,8 @@ import (
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
+
+	"github.com/barograph-db/barograph/cmd/secretfile"
 )
 
 // set is a SetConfig in use.
@@ -28,7 +30,7 @@ func newSet(c *SetConfig, old []*set, taken map[*search]bool, opts *Options) (*s
 	}
 	if s.client == nil {
 		var err error
-		s.client, err = config.NewClientFromConfig(c.HTTPClient, "alertmanager",
+		s.client, err = secretfile.NewClient(c.HTTPClient, "alertmanager",
 			config.WithUserAgent(opts.UserAgent), config.WithDialContextFunc(opts.Dial))
 		if err != nil {
 			return nil, err

@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/common/model"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/barograph-db/barograph/cmd/secretfile"
 	"github.com/barograph-db/barograph/cmd/yamlfile"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/querier/regions"
@@ -172,7 +173,7 @@ func (n *Node) regionClient(c promconfig.HTTPClientConfig, key string) *http.Cli
 	if n.cfg.network != nil {
 		opts = append(opts, promconfig.WithDialContextFunc(func(ctx context.Context, _, addr string) (net.Conn, error) { return n.cfg.network.Dial(ctx, addr) }))
 	}
-	client, err := promconfig.NewClientFromConfig(c, "region", opts...)
+	client, err := secretfile.NewClient(c, "region", opts...)
 	if err != nil {
 		return &http.Client{Transport: broken{fmt.Errorf("%w; correct %s and reload", err, key)}}
 	}
