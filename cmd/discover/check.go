@@ -3,7 +3,6 @@ package discover
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 
 	"github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/file"
@@ -15,7 +14,7 @@ import (
 
 // Check checks the targets that can be found without the network: static ones and those in files. It calls check for
 // each set of groups. A running node logs such errors, and keeps the targets that it found before. If no file matches a
-// name or pattern, this is a warning.
+// name or pattern, or a file is not UTF-8, this is a warning.
 func Check(configs discovery.Configs, check func([]*targetgroup.Group) error) (warnings []string, err error) {
 	var errs []error
 	for _, c := range configs {
@@ -24,12 +23,15 @@ func Check(configs discovery.Configs, check func([]*targetgroup.Group) error) (w
 			errs = append(errs, check(c))
 		case *file.SDConfig:
 			for _, pattern := range c.Files {
-				found, _ := filepath.Glob(pattern) // An invalid pattern matches nothing.
-				if len(found) == 0 {
-					warnings = append(warnings, fmt.Sprintf("file_sd_configs: %s: there is no such file", pattern))
+				found, err := match(pattern)
+				if err != nil && !errors.Is(err, errNoFile) {
+					errs = append(errs, yamlfile.In(pattern, err))
+				} else if len(found) == 0 {
+					warnings = append(warnings, fmt.Sprintf("file_sd_configs: %s: %s", pattern, errNoFile))
 				}
 				for _, path := range found {
-					errs = append(errs, yamlfile.In(path, checkFile(path, check)))
+					w, err := checkFile(path, check)
+					warnings, errs = append(warnings, w...), append(errs, yamlfile.In(path, err))
 				}
 			}
 		}
@@ -37,14 +39,24 @@ func Check(configs discovery.Configs, check func([]*targetgroup.Group) error) (w
 	return warnings, errors.Join(errs...)
 }
 
-func checkFile(path string, check func([]*targetgroup.Group) error) error {
+func checkFile(path string, check func([]*targetgroup.Group) error) (warnings []string, err error) {
 	text, err := textfile.Read(path, maxTargetFile)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	groups, err := parseTargets(path, text)
+	documents, err := parseTargets(path, text)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return check(groups)
+	if err := checkEncoding(path, text); err != nil {
+		warnings = append(warnings, err.Error())
+	}
+	var errs []error
+	for _, d := range documents {
+		if d.err == nil {
+			d.err = check(d.groups)
+		}
+		errs = append(errs, d.err)
+	}
+	return warnings, errors.Join(errs...)
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"reflect"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 	"k8s.io/klog/v2"
 
 	_ "github.com/barograph-db/barograph/cmd/discover/kinds" // needed to decode configurations
+	"github.com/barograph-db/barograph/cmd/secretfile"
 )
 
 // Options of a discovery.
@@ -57,7 +60,7 @@ func New(c discovery.Config, o Options) discovery.Discoverer {
 		o.Metrics = NewMetrics(nil)
 	}
 	if files, ok := c.(*file.SDConfig); ok {
-		return &targetFiles{patterns: files.Files, logger: o.Logger, failures: o.Metrics.fileErrors, known: map[string]*targetFile{}}
+		return &targetFiles{patterns: files.Files, logger: o.Logger, metrics: o.Metrics, known: map[string]*targetFile{}}
 	}
 	return &starter{c, o}
 }
@@ -95,7 +98,30 @@ func (s *starter) start(metrics discovery.DiscovererMetrics) (discovery.Discover
 	if s.options.Dial != nil {
 		client = append(client, config.WithDialContextFunc(s.options.Dial))
 	}
-	return s.config.NewDiscoverer(discovery.DiscovererOptions{
+	return s.withSecrets().NewDiscoverer(discovery.DiscovererOptions{
 		Logger: s.options.Logger, HTTPClientOptions: client, SetName: s.options.Set, Metrics: metrics,
 	})
+}
+
+// withSecrets returns the configuration with the contents of those files of passwords and tokens that the library would
+// misread. Each kind that uses HTTP has a field HTTPClientConfig.
+func (s *starter) withSecrets() discovery.Config {
+	v := reflect.ValueOf(s.config)
+	if v.Kind() != reflect.Pointer || v.Elem().Kind() != reflect.Struct {
+		return s.config
+	}
+	copied := reflect.New(v.Elem().Type())
+	copied.Elem().Set(v.Elem())
+	field := copied.Elem().FieldByName("HTTPClientConfig")
+	if !field.IsValid() || field.Type() != reflect.TypeFor[config.HTTPClientConfig]() {
+		return s.config
+	}
+	client, paths := secretfile.Inline(field.Interface().(config.HTTPClientConfig))
+	if len(paths) == 0 {
+		return s.config
+	}
+	s.options.Logger.Warn("A file with credentials for service discovery has a byte-order mark or is UTF-16, so changes to it "+
+		"need a restart; save it as plain UTF-8", "files", strings.Join(paths, ", "))
+	field.Set(reflect.ValueOf(client))
+	return copied.Interface().(discovery.Config)
 }

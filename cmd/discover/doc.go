@@ -2,6 +2,7 @@
 //
 //	Prometheus' discovery.Config ─► New ─► discovery.Discoverer ─► groups of targets
 //
-// New adds three things: a discovery that can't start is retried, files of targets may have any encoding, and metrics
-// have Barograph's names. The available kinds depend on the build: see package kinds.
+// New adds to them: a discovery that can't start is retried, files of targets and credentials may have any encoding, a
+// YAML file of targets may have several documents, and metrics have Barograph's names. Metrics.FileErrors lists the
+// target files that can't be read. The available kinds depend on the build: see package kinds.
 package discover

@@ -2,19 +2,16 @@ package discover
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
-	yamlv2 "go.yaml.in/yaml/v2"
 
 	"github.com/barograph-db/barograph/cmd/textfile"
 	"github.com/barograph-db/barograph/cmd/yamlfile"
@@ -28,23 +25,42 @@ const pollTargets = 2 * time.Second
 type targetFiles struct {
 	patterns []string
 	logger   *slog.Logger
-	failures prometheus.Counter
+	metrics  *Metrics
 	known    map[string]*targetFile // by path
+	failures []FileError            // of the last refresh
 }
 
 // targetFile is the last state of a file.
 type targetFile struct {
-	text   []byte
-	groups []*targetgroup.Group // of the last valid text
-	err    string               // of the last text
+	text      []byte                 // nil if it could not be read
+	documents [][]*targetgroup.Group // the last valid groups of each
+	err       error
+}
+
+// FileError says why a target file can't be read.
+type FileError struct {
+	// Path is that of the file, or the pattern if its directory can't be read.
+	Path string
+	// Reason is the first error in the file. It begins with the path, and the line if that is known.
+	Reason string
+	// Missing is set if the file does not exist, so it has no targets. Other files keep their previous targets.
+	Missing bool
+}
+
+func newFileError(path string, err error) FileError {
+	return FileError{Path: path, Reason: yamlfile.In(path, yamlfile.List(err)[0]).Error(), Missing: errors.Is(err, errNoFile)}
 }
 
 // Run implements discovery.Discoverer.
 func (d *targetFiles) Run(ctx context.Context, updates chan<- []*targetgroup.Group) {
+	defer d.metrics.setFileErrors(d, nil)
 	tick := time.NewTicker(pollTargets)
 	defer tick.Stop()
-	for {
-		if changed := d.refresh(); len(changed) > 0 {
+	for answered := false; ; {
+		// The first update is sent even if it is empty, as long as it is certain that there are no targets.
+		changed := d.refresh()
+		if len(changed) > 0 || !answered && !slices.ContainsFunc(d.failures, func(e FileError) bool { return !e.Missing }) {
+			answered = true
 			select {
 			case updates <- changed:
 			case <-ctx.Done():
@@ -62,9 +78,17 @@ func (d *targetFiles) Run(ctx context.Context, updates chan<- []*targetgroup.Gro
 // refresh returns the groups of files that have changed. Groups of removed files have no targets. A file that can't be
 // read keeps its groups.
 func (d *targetFiles) refresh() (changed []*targetgroup.Group) {
+	var failures []FileError
+	var unlisted []string // patterns whose files may still exist
 	there := map[string]bool{}
 	for _, pattern := range d.patterns {
-		found, _ := filepath.Glob(pattern) // An invalid pattern matches nothing.
+		found, err := match(pattern)
+		if err != nil {
+			failures = append(failures, newFileError(pattern, err))
+			if !errors.Is(err, errNoFile) {
+				unlisted = append(unlisted, pattern)
+			}
+		}
 		for _, path := range found {
 			if there[path] {
 				continue
@@ -75,38 +99,65 @@ func (d *targetFiles) refresh() (changed []*targetgroup.Group) {
 				f = &targetFile{}
 				d.known[path] = f
 			}
-			changed = append(changed, d.read(path, f)...)
+			if changed = append(changed, d.read(path, f)...); f.err != nil {
+				failures = append(failures, newFileError(path, f.err))
+			}
 		}
 	}
 	for path, f := range d.known {
-		if !there[path] {
-			changed = append(changed, without(f.groups, 0)...)
+		if !there[path] && !matchesAny(unlisted, path) {
+			changed = append(changed, f.update(nil)...)
 			delete(d.known, path)
 		}
 	}
+	d.report(failures)
 	return changed
 }
 
+func matchesAny(patterns []string, path string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		matches, _ := filepath.Match(filepath.Clean(pattern), filepath.Clean(path))
+		return matches
+	})
+}
+
+// read reads a file, and returns its groups if it has changed.
 func (d *targetFiles) read(path string, f *targetFile) (changed []*targetgroup.Group) {
 	text, err := textfile.Read(path, maxTargetFile)
-	if err == nil && f.text != nil && bytes.Equal(text, f.text) {
-		return nil
-	}
-	var groups []*targetgroup.Group
-	if err == nil {
-		f.text = append([]byte{}, text...)
-		groups, err = parseTargets(path, text)
-	}
 	if err != nil {
-		if f.err != err.Error() {
-			f.err = err.Error()
-			d.failures.Inc()
-			d.logger.Error("Could not read a target file; its previous targets stay in use", "err", yamlfile.In(path, err))
-		}
+		f.text, f.err = nil, err
 		return nil
 	}
-	changed = append(groups, without(f.groups, len(groups))...)
-	f.groups, f.err = groups, ""
+	if f.text != nil && bytes.Equal(text, f.text) {
+		return nil
+	}
+	f.text = append([]byte{}, text...)
+	documents, err := parseTargets(path, text)
+	if f.err = err; err != nil {
+		return nil
+	}
+	if err := checkEncoding(path, text); err != nil {
+		d.logger.Warn("A target file has the wrong encoding", "err", err)
+	}
+	return f.update(documents)
+}
+
+// update replaces the groups of a file, and returns the new and the removed ones. An invalid document keeps its groups.
+func (f *targetFile) update(documents []document) (changed []*targetgroup.Group) {
+	next := make([][]*targetgroup.Group, len(documents))
+	copy(next, f.documents)
+	for i, d := range documents {
+		if d.err != nil {
+			f.err = cmp.Or(f.err, d.err)
+			continue
+		}
+		changed = append(append(changed, d.groups...), without(next[i], len(d.groups))...)
+		next[i] = d.groups
+	}
+	for i := len(next); i < len(f.documents); i++ {
+		changed = append(changed, without(f.documents[i], 0)...)
+	}
+	f.documents = next
 	return changed
 }
 
@@ -118,32 +169,43 @@ func without(groups []*targetgroup.Group, from int) (gone []*targetgroup.Group) 
 	return gone
 }
 
-// maxTargetFile is the largest file of targets.
-const maxTargetFile = 16 << 20
+// report publishes the current failures, and logs and counts the new ones.
+func (d *targetFiles) report(failures []FileError) {
+	before := make(map[FileError]bool, len(d.failures))
+	for _, e := range d.failures {
+		before[e] = true
+	}
+	for _, e := range failures {
+		switch {
+		case before[e]:
+		case e.Missing:
+			d.logger.Warn("A target file does not exist; it is read when it appears", "file", e.Path)
+		default:
+			d.metrics.fileErrors.Inc()
+			d.logger.Error("Could not read a target file; its previous targets stay in use", "err", e.Reason)
+		}
+	}
+	d.failures = failures
+	d.metrics.setFileErrors(d, failures)
+}
 
-// parseTargets parses a list of groups. The file's name decides the format.
-func parseTargets(path string, text []byte) (groups []*targetgroup.Group, err error) {
-	if strings.EqualFold(filepath.Ext(path), ".json") {
-		err = json.Unmarshal(text, &groups)
-		var syntax *json.SyntaxError
-		if errors.As(err, &syntax) {
-			err = &yamlfile.Error{Line: 1 + bytes.Count(text[:syntax.Offset], []byte("\n")), Text: err.Error()}
-		}
-	} else if _, err = yamlfile.Parse(text); err == nil {
-		err = yamlv2.UnmarshalStrict(text, &groups)
+func (m *Metrics) setFileErrors(d *targetFiles, failures []FileError) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.mu.files[d] = failures; len(failures) == 0 {
+		delete(m.mu.files, d)
 	}
-	if err != nil {
-		return nil, yamlfile.Lines(err)
+}
+
+// FileErrors returns the target files that running discoveries can't read at the moment, sorted by path.
+func (m *Metrics) FileErrors() (all []FileError) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, failures := range m.mu.files {
+		all = append(all, failures...)
 	}
-	for i, g := range groups {
-		if g == nil {
-			return nil, fmt.Errorf("entry %d is empty", i+1)
-		}
-		g.Source = fmt.Sprintf("%s:%d", path, i)
-		if g.Labels == nil {
-			g.Labels = model.LabelSet{}
-		}
-		g.Labels[model.MetaLabelPrefix+"filepath"] = model.LabelValue(path)
-	}
-	return groups, nil
+	slices.SortFunc(all, func(a, b FileError) int {
+		return cmp.Or(strings.Compare(a.Path, b.Path), strings.Compare(a.Reason, b.Reason))
+	})
+	return slices.Compact(all)
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // Metrics are the libraries' metrics, for all running discoveries of the process. Their prefix is barograph_sd_ instead
-// of prometheus_sd_.
+// of prometheus_sd_. Metrics also has the current errors of target files: see FileErrors.
 type Metrics struct {
 	own        *prometheus.Registry
 	refresh    discovery.RefreshMetricsManager
@@ -19,6 +19,7 @@ type Metrics struct {
 	mu struct {
 		sync.Mutex
 		kinds map[string]*kindMetrics
+		files map[*targetFiles][]FileError
 	}
 }
 
@@ -36,7 +37,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	})}
 	m.refresh = discovery.NewRefreshMetrics(m.own)
 	must(m.refresh.Register())
-	m.mu.kinds = map[string]*kindMetrics{}
+	m.mu.kinds, m.mu.files = map[string]*kindMetrics{}, map[*targetFiles][]FileError{}
 	if reg != nil {
 		reg.MustRegister(m, m.fileErrors)
 	}

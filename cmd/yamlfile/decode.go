@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	yamlv2 "go.yaml.in/yaml/v2"
 	"go.yaml.in/yaml/v3"
 )
 
@@ -193,8 +194,9 @@ func (c *check) failed(n *yaml.Node, err error) {
 func Errors(err error) (all []*Error) {
 	for _, e := range List(err) {
 		var (
-			own   *Error
-			types *yaml.TypeError
+			own    *Error
+			types  *yaml.TypeError
+			strict *yamlv2.TypeError
 		)
 		texts := []string{e.Error()}
 		switch {
@@ -203,12 +205,17 @@ func Errors(err error) (all []*Error) {
 			continue
 		case errors.As(e, &types):
 			texts = types.Errors
+		case errors.As(e, &strict):
+			texts = strict.Errors
 		}
 		for _, text := range texts {
 			at := &Error{Text: strings.TrimPrefix(text, "yaml: ")}
 			if m := lineAndText.FindStringSubmatch(text); m != nil {
 				at.Line, _ = strconv.Atoi(m[1])
 				at.Text = m[2]
+			}
+			if strict != nil {
+				at.Text = plainStrict(at.Text)
 			}
 			all = append(all, at)
 		}

@@ -138,13 +138,19 @@ func inPlace(text string, n *yaml.Node, lines map[int]int) error {
 			e.Line = lines[line]
 		}
 	}
-	if m := unknownField.FindStringSubmatch(e.Text); m != nil {
-		e.Text = "unknown key " + strconv.Quote(m[1])
-	} else if m := setTwice.FindStringSubmatch(e.Text); m != nil {
-		e.Text = "key " + strconv.Quote(m[1]) + " is given twice"
-	}
-	e.Text = Plain(e.Text)
+	e.Text = plainStrict(e.Text)
 	return e
+}
+
+// plainStrict is like Plain, for errors of strict decoding with version 2 of the library.
+func plainStrict(text string) string {
+	if m := unknownField.FindStringSubmatch(text); m != nil {
+		return "unknown key " + strconv.Quote(m[1])
+	}
+	if m := setTwice.FindStringSubmatch(text); m != nil {
+		return "key " + strconv.Quote(m[1]) + " is given twice"
+	}
+	return Plain(text)
 }
 
 // narrowed finds the lines of errors without one: it decodes each key of a mapping separately, and each entry of the
