@@ -2,6 +2,7 @@ import './app/locale'
 import { render } from 'preact'
 import { useEffect } from 'preact/hooks'
 import './app/style.css'
+import { escapeRendered } from './app/escape'
 import { Head } from './app/head'
 import { first } from './cluster/told'
 import { followLinks, usePlace } from './app/place'
@@ -22,6 +23,7 @@ function App() {
   )
 }
 
+escapeRendered()
 followLinks((name) => pages.some((p) => p.names.includes(name)))
 // What is wrong stands on top, and all would jump if it came later: until then nothing is seen, but pages ask already. A node that is slow is not waited for.
 document.body.style.opacity = '0'

@@ -12,6 +12,7 @@ test('what is broken comes first', () => {
   const list = [node('gone', { health: 'left', state: 'outside' }), node('n10'), node('n2'), node('d', { state: 'draining' }), node('x', { health: 'dead' })]
   expect(ordered(list).map((n) => n.name)).toEqual(['x', 'd', 'n2', 'n10', 'gone'])
   expect(stateOf(node('a', { health: 'dead', state: 'lost' })).text).toBe('dead, replaced')
+  expect(stateOf(node('a', { health: 'dead', state: 'outside' }))).toMatchObject({ text: 'gone', kind: 'dim' })
   expect(stateOf(node('a', { health: 'left' })).text).toBe('stopped')
   expect(stateOf(node('a', { state: 'draining', replicas: 0 })).text).toBe('drained')
 })

@@ -59,7 +59,7 @@ export interface State {
 
 export function stateOf(n: Node): State {
   if (n.health !== 'alive' && n.health !== 'suspect') {
-    if (n.health === 'left' && n.state === 'outside') return { text: 'gone', kind: 'dim', rank: 5 }
+    if (n.state === 'outside') return { text: 'gone', kind: 'dim', rank: 5 }
     const word = n.health === 'left' ? 'stopped' : n.health === 'unknown' ? 'never seen' : 'dead'
     return { text: n.state === 'lost' ? word + ', replaced' : word, kind: 'bad', rank: 0 }
   }

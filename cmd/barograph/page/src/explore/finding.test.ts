@@ -23,6 +23,15 @@ test('each metric has an expression for its type', () => {
   expect(expressionOf({ name: 'http.requests', names: ['http.requests'], type: 'counter' })).toBe('rate({"http.requests"}[5m])')
 })
 
+test('a gauge and its namesake with _total keep their own types', () => {
+  const gauge = { type: 'gauge', help: 'In use.', unit: '' }
+  const counter = { type: 'counter', help: 'Ever used.', unit: '' }
+  const shown = (entries: (typeof gauge)[]) => metricsOf(['x', 'x_total', 'constructor'], { x: entries }, new Map()).map((m) => `${m.type} ${m.help}`.trim())
+  expect(shown([counter, gauge])).toEqual(['gauge In use.', 'counter Ever used.', ''])
+  expect(shown([counter])).toEqual(['', 'counter Ever used.', ''])
+  expect(shown([gauge])).toEqual(['gauge In use.', 'counter', ''])
+})
+
 test('metrics are found by several words, by their help, and with typos at the end', () => {
   const find = (text: string) => new Finder(metrics).find(text).map((m) => m.name)
   expect(find('mem node')).toEqual(['node_memory_free_bytes'])

@@ -34,12 +34,24 @@ export function metricsOf(names: string[], known: Record<string, Metadata[]>, se
     else families.set(key, [name])
   }
   return [...families].map(([name, names]) => {
-    const m = known[name]?.[0] ?? known[name.replace(/_(total|info|created)$/, '')]?.[0]
+    const m = metadataOf(name, known, all)
     const counts = names.map((n) => series.get(n)).filter((n) => n !== undefined)
     const type = m?.type && m.type !== 'unknown' ? m.type : names.includes(name + '_bucket') ? 'histogram' : name.endsWith('_total') ? 'counter' : ''
     const help = m?.help ?? ''
     return { name, names, type, help, unit: m?.unit || unitOf(name), series: counts.length ? counts.reduce((a, b) => a + b) : undefined, text: [name, ...names].join(' ').toLowerCase(), helpText: help.toLowerCase() }
   })
+}
+
+// The types of a family x that has series with each suffix.
+const typesWith: Record<string, string[]> = { _total: ['counter'], _info: ['info'], _created: ['counter', 'histogram', 'summary'] }
+
+/** metadataOf finds the entry that describes a name. A gauge x and a counter x_total may both be described under x. */
+function metadataOf(name: string, known: Record<string, Metadata[]>, names: Set<string>): Metadata | undefined {
+  const entries = (key: string) => (Object.hasOwn(known, key) ? known[key]! : [])
+  const ofNamesake = (m: Metadata) => (m.type === 'counter' && names.has(name + '_total')) || (m.type === 'info' && names.has(name + '_info'))
+  const own = entries(name).find((m) => !ofNamesake(m))
+  const [, family, suffix] = /^(.+)(_total|_info|_created)$/.exec(name) ?? []
+  return own ?? (family && suffix ? entries(family).find((m) => typesWith[suffix]!.includes(m.type)) : undefined)
 }
 
 const unitOf = (name: string) => /_(seconds|bytes|ratio|celsius|meters|volts|amperes|joules|grams|hertz)(?:_total)?$/.exec(name)?.[1] ?? ''

@@ -1,11 +1,12 @@
-import { acceptCompletion, autocompletion, closeBrackets, closeBracketsKeymap, closeCompletion, completionKeymap, completionStatus, moveCompletionSelection, selectedCompletion, startCompletion } from '@codemirror/autocomplete'
+import { acceptCompletion, autocompletion, closeBrackets, closeBracketsKeymap, closeCompletion, completionKeymap, type CompletionResult, completionStatus, moveCompletionSelection, selectedCompletion, startCompletion } from '@codemirror/autocomplete'
 import { defaultKeymap, history, historyKeymap, insertNewlineAndIndent } from '@codemirror/commands'
 import { bracketMatching, HighlightStyle, syntaxHighlighting, syntaxTree } from '@codemirror/language'
 import { type Diagnostic, forceLinting, linter } from '@codemirror/lint'
 import { EditorState, Prec, StateEffect } from '@codemirror/state'
-import { drawSelection, EditorView, keymap, placeholder } from '@codemirror/view'
+import { drawSelection, EditorView, highlightSpecialChars, keymap, placeholder } from '@codemirror/view'
 import { tags } from '@lezer/highlight'
 import { PromQLExtension } from '@prometheus-io/codemirror-promql'
+import { escape } from '../app/escape'
 import type { Field, Writing } from './editor'
 import { editorTheme } from './editortheme'
 import type { Fault } from './fault'
@@ -53,6 +54,15 @@ export function openEditor(root: ShadowRoot, writing: Writing, before: Field): F
 
 function extensions({ now, own, way }: Writing) {
   const promql = new PromQLExtension().setComplete({ remote: { url: '.' } }).activateLinter(false)
+  const complete = promql.getComplete()
+  promql.setComplete({
+    completeStrategy: {
+      promQL(context) {
+        const result = complete.promQL(context)
+        return result instanceof Promise ? result.then(escapeCompletions) : escapeCompletions(result)
+      },
+    },
+  })
   const syntax = promql.getLinter().promQL()
   const go = (by: number) => (editor: EditorView) => {
     const line = editor.state.doc.lineAt(editor.state.selection.main.head).number
@@ -100,6 +110,7 @@ function extensions({ now, own, way }: Writing) {
     keymap.of([...closeBracketsKeymap, ...defaultKeymap, ...historyKeymap, ...completionKeymap]),
     history(),
     drawSelection(),
+    highlightSpecialChars(),
     closeBrackets(),
     bracketMatching(),
     autocompletion({ selectOnOpen: false, interactionDelay: 0, icons: false }),
@@ -123,11 +134,22 @@ function extensions({ now, own, way }: Writing) {
   ]
 }
 
+/** escapeCompletions escapes what the list shows, since Preact does not render it. A completion still inserts the exact value. */
+function escapeCompletions(result: CompletionResult | null): CompletionResult | null {
+  if (!result) return null
+  const options = result.options.map((o) => {
+    const label = escape(o.label)
+    const info = typeof o.info === 'string' ? escape(o.info) : o.info
+    return { ...o, displayLabel: label === o.label ? o.displayLabel : label, info }
+  })
+  return { ...result, options }
+}
+
 /** refused marks the place that the node named, until the text is another. */
 function refused(editor: EditorView, fault: Fault | undefined): Diagnostic[] | undefined {
   const text = editor.state.doc.toString()
   if (!fault || fault.expr !== text.trim()) return undefined
   const from = Math.min(text.search(/\S|$/) + fault.at, Math.max(0, text.length - 1))
   const word = /^[\w:.]+|^./.exec(text.slice(from))
-  return [{ from, to: from + (word?.[0].length ?? 0), severity: 'error', message: fault.message }]
+  return [{ from, to: from + (word?.[0].length ?? 0), severity: 'error', message: escape(fault.message) }]
 }
