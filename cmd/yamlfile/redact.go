@@ -7,24 +7,11 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// redacted replaces a secret.
-const redacted = "<secret>"
+// Redacted replaces a secret.
+const Redacted = "<secret>"
 
 // Redact returns a copy of a YAML tree without its secrets. It expands aliases, so the caller must have limited these.
 func Redact(n *yaml.Node) *yaml.Node { return redact(n, false) }
-
-// RedactURLs returns a copy of a YAML tree without the user names and passwords in its URLs.
-func RedactURLs(n *yaml.Node) *yaml.Node {
-	c := *n
-	if c.Kind == yaml.ScalarNode {
-		c.Value = redactURL(c.Value)
-	}
-	c.Content = make([]*yaml.Node, len(n.Content))
-	for i, item := range n.Content {
-		c.Content[i] = RedactURLs(item)
-	}
-	return &c
-}
 
 // redact returns a copy of a YAML tree. It hides all values below a key that may have a secret, and the user names and
 // passwords of URLs. It expands aliases, so that no anchor still has a secret.
@@ -34,7 +21,7 @@ func redact(n *yaml.Node, hide bool) *yaml.Node {
 	switch n.Kind {
 	case yaml.ScalarNode:
 		if hide && n.Tag != "!!null" && n.Tag != "!!bool" {
-			c.Tag, c.Value, c.Style = "!!str", redacted, 0
+			c.Tag, c.Value, c.Style = "!!str", Redacted, 0
 		} else {
 			c.Value = redactURL(n.Value)
 		}
@@ -57,7 +44,7 @@ func redactURL(s string) string {
 	}
 	u, err := url.Parse(s)
 	if err != nil {
-		return redacted
+		return Redacted
 	}
 	if u.User == nil {
 		return s

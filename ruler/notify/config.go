@@ -24,6 +24,8 @@ type Config struct {
 	AlertRelabelConfigs []*relabel.Config
 	// Alertmanagers are sets of Alertmanagers with common settings.
 	Alertmanagers []*SetConfig
+	// Missing are the kinds of service discovery that this build lacks. Their sets still use their other kinds.
+	Missing []kinds.Missing
 }
 
 // SetConfig says how to find and reach a set of Alertmanagers.
@@ -187,6 +189,7 @@ func (c *Config) readSets(n *yaml.Node) error {
 			errs = append(errs, err)
 			continue
 		}
+		c.Missing = append(c.Missing, kinds.Strip(item)...)
 		s := &SetConfig{}
 		err := yamlfile.Strict(item, s)
 		if err == nil {
@@ -200,9 +203,9 @@ func (c *Config) readSets(n *yaml.Node) error {
 	return errors.Join(errs...)
 }
 
-// supported returns an error for keys of a set that Prometheus has and this build lacks.
+// supported returns an error for keys of a set that Prometheus has and Barograph lacks.
 func supported(set *yaml.Node) error {
-	errs := []error{kinds.Check(set)}
+	var errs []error
 	for i := 0; i < len(set.Content); i += 2 {
 		if key := set.Content[i]; key.Value == "sigv4" {
 			errs = append(errs, yamlfile.At(key, "sigv4 is not supported"))

@@ -48,7 +48,7 @@ type Config struct {
 	Flags map[string]string
 
 	// What was given on the command line, though it may be empty, as a variable that is not set.
-	given struct{ configFile, webConfigFile, pushAddress bool }
+	given struct{ configFile, webConfigFile, pushAddress, zeroRetention bool }
 
 	// What the node stands on; a simulation gives it others than the machine's.
 	disk    vfs.FS
@@ -159,7 +159,7 @@ func (c *Config) Register(cmd *kingpin.CmdClause) {
 
 	cmd.Flag("storage.path", "Data directory.").Default("./data").StringVar(&c.Storage.Path)
 	cmd.Flag("storage.retention", "Retention of samples, and of the windows of 5m, 15m or 1h that are kept after them: 30d,5m:1y. Default: barograph.retention, else 30d.").
-		PlaceHolder("DURATION[,WIDTH:DURATION]...").SetValue(&c.Storage.Retention)
+		PlaceHolder("DURATION[,WIDTH:DURATION]...").SetValue(retentionFlag{&c.Storage.Retention, &c.given.zeroRetention})
 	cmd.Flag("storage.retention-size", "Maximum size of the data on disk; the oldest is deleted beyond it. Default: barograph.retention.size, else no limit.").
 		PlaceHolder("SIZE").SetValue(&c.Storage.RetentionSize)
 	cmd.Flag("storage.wal-sync", "What an acknowledged write waits for: batch (on disk), interval (on disk within a second), off (with the operating system).").

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/barograph-db/barograph/cmd/discover/kinds"
 	"github.com/barograph-db/barograph/cmd/textfile"
 	"github.com/barograph-db/barograph/cmd/yamlfile"
 	"github.com/barograph-db/barograph/ingest/otlp"
@@ -49,8 +50,12 @@ type File struct {
 	noName bool
 	dir    string // that names of files are relative to
 
+	// zeroRetention is set if barograph.retention.time is given as 0.
+	zeroRetention bool
+
 	// What load has read.
-	jobs        []*job.Config
+	missing     []kinds.Missing // kinds of service discovery that the file uses and this build lacks
+	jobs        []*job.Config   // without those that use such a kind
 	otlp        otlp.Settings
 	ruleOptions rules.Options
 	rules       []rules.Source
@@ -147,8 +152,10 @@ func (f *File) parse(data []byte) (*yaml.Node, error) {
 	}
 	var names struct {
 		RuleFiles []yaml.Node `yaml:"rule_files"`
+		Barograph struct{ Retention struct{ Time *Duration } }
 	}
 	_ = doc.Decode(&names) // It was decoded before.
+	f.zeroRetention = names.Barograph.Retention.Time != nil && f.Barograph.Retention.Time == 0
 	f.RuleFiles = slices.DeleteFunc(f.RuleFiles, func(name string) bool { return name == "" })
 	f.noName = len(f.RuleFiles) < len(names.RuleFiles) // The library leaves out those that are null.
 	return doc, nil
@@ -310,18 +317,22 @@ func (f *File) rulePatterns() []string {
 }
 
 // CheckNamed looks at the files that the configuration names and that a node starts without, since they may come or
-// change while it runs. What is wrong with them is an error; that there is none yet for a pattern is a warning.
+// change while it runs. What is wrong with them is an error; that there is none yet for a pattern is a warning. A kind of
+// service discovery that this build lacks is an error too, although a node starts with it.
 func (f *File) CheckNamed() (warnings []string, err error) {
 	var errs []error
 	if f.noName {
 		errs = append(errs, errors.New("rule_files: an entry is empty"))
+	}
+	for _, m := range f.missing {
+		errs = append(errs, m.Err())
 	}
 	for _, name := range rules.Missing(f.rulePatterns()) {
 		errs = append(errs, fmt.Errorf("rule_files: %q does not exist", name))
 	}
 	warnings, err = f.alerting.CheckFiles()
 	errs = append(errs, err)
-	warnings = append(warnings, f.checkRegions()...)
+	warnings = slices.Concat(warnings, f.warnings(), f.checkRegions())
 	lookback := cmp.Or(time.Duration(f.Barograph.Query.LookbackDelta), 5*time.Minute)
 	for _, c := range f.jobs {
 		w, err := c.CheckFiles()

@@ -75,6 +75,7 @@ func (r fileReader) alerting(f *File, path string) (err error) {
 	if f.alerting, err = notify.Parse(f.Alerting.node, f.dir); err != nil {
 		return fileError(path, err)
 	}
+	f.missing = append(f.missing, f.alerting.Missing...)
 	return nil
 }
 
@@ -82,6 +83,10 @@ func (r fileReader) jobs(f *File, path string) (err error) {
 	if f.jobs, err = job.Parse(f.ScrapeConfigs.node, f.ScrapeConfigFiles, f.dir, r.jobDefaults(f)); err != nil {
 		return fileError(path, err)
 	}
+	for _, c := range f.jobs {
+		f.missing = append(f.missing, c.Missing()...)
+	}
+	f.jobs = slices.DeleteFunc(f.jobs, func(c *job.Config) bool { return len(c.Missing()) > 0 })
 	return nil
 }
 

@@ -55,6 +55,7 @@ func (n *Node) apply(f *File) {
 	if l := n.cfg.LogLevel; l != nil && f.Runtime.LogLevel != "" {
 		_ = l.Set(f.Runtime.LogLevel) // The level was validated when the file was loaded.
 	}
+	n.logWarnings(f)
 	for _, key := range f.Unused() {
 		n.logger.Warn("A configuration key has no effect in this version", "key", key)
 	}

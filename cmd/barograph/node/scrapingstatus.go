@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/barograph-db/barograph/ingest/scrape"
+	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage/frame"
 )
@@ -16,10 +17,10 @@ func (n *Node) targets(others *member) api.Targets {
 	return api.Targets{
 		Active: func(ctx context.Context, discovered bool) ([]api.Target, error) {
 			if others == nil {
-				return n.ownTargets(discovered), nil
+				return n.redactTargets(n.ownTargets(discovered)), nil
 			}
 			theirs, err := askNodes[api.Target](ctx, others, targetsMethod, targetsRequest{Undiscovered: !discovered})
-			return joinTargets(n.knownTargets(discovered), theirs), err
+			return n.redactTargets(joinTargets(n.knownTargets(discovered), theirs)), err
 		},
 		Metadata: func(ctx context.Context, q api.MetadataQuery) ([]api.TargetMetadata, error) {
 			found := n.ownMetadata(q)
@@ -34,7 +35,7 @@ func (n *Node) targets(others *member) api.Targets {
 			if s := n.scraper.Load(); s != nil {
 				dropped, _ := s.Dropped()
 				for _, t := range dropped {
-					targets = append(targets, api.DroppedTarget{DiscoveredLabels: t.Discovered(), ScrapePool: t.Config.JobName})
+					targets = append(targets, api.DroppedTarget{DiscoveredLabels: t.Config.RedactLabels(t.Discovered()), ScrapePool: t.Config.JobName})
 				}
 			}
 			return targets
@@ -59,6 +60,22 @@ func (n *Node) targets(others *member) api.Targets {
 			return "", nil, scrape.ErrNoPool
 		},
 	}
+}
+
+// redactTargets hides secret parameters. Nodes send each other whole URLs, which identify the targets, so this is done by
+// the node that answers the client.
+func (n *Node) redactTargets(targets []api.Target) []api.Target {
+	jobs := map[string]*job.Config{}
+	for _, c := range n.file.Load().jobs {
+		jobs[c.JobName] = c
+	}
+	for i := range targets {
+		t := &targets[i]
+		c := jobs[t.ScrapePool] // nil if only another node has the job
+		t.ScrapeURL, t.GlobalURL, t.LastError = c.Redact(t.ScrapeURL), c.Redact(t.GlobalURL), c.Redact(t.LastError)
+		t.DiscoveredLabels = c.RedactLabels(t.DiscoveredLabels)
+	}
+	return targets
 }
 
 // targetsRequest asks another node for its targets.

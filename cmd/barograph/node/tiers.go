@@ -155,3 +155,18 @@ func (r RetentionTimes) String() string {
 	}
 	return strings.Join(parts, ",")
 }
+
+// retentionFlag is --storage.retention. It notes whether the retention of raw samples is given as 0, which RetentionTimes
+// can't tell from a missing one.
+type retentionFlag struct {
+	*RetentionTimes
+	zero *bool
+}
+
+// Set reads the flag's value.
+func (f retentionFlag) Set(s string) error {
+	err := f.RetentionTimes.Set(s)
+	hasRaw := slices.ContainsFunc(split([]string{s}), func(part string) bool { return !strings.Contains(part, ":") })
+	*f.zero = hasRaw && f.Raw == 0
+	return err
+}

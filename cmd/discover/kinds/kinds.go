@@ -1,7 +1,6 @@
 package kinds
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
@@ -29,17 +28,40 @@ var optional = map[string][]string{
 	"zookeeper": {"nerve", "serverset"},
 }
 
-// Check returns an error for each key of a mapping that names a kind of Prometheus that this build lacks.
-func Check(n *yaml.Node) error {
-	var errs []error
+// Missing is a key for a kind of Prometheus that this build lacks.
+type Missing struct {
+	Key string // such as kubernetes_sd_configs
+	Tag string // the build tag that adds it
+	// Job is the job_name beside the key; empty for Alertmanagers.
+	Job string
+	// File and Line are where the key is. File is empty for the configuration file itself.
+	File string
+	Line int
+}
+
+// Err returns the error for checks of the configuration.
+func (m Missing) Err() error {
+	err := &yamlfile.Error{Line: m.Line, Text: m.Key + " is not in this build of Barograph; " +
+		"build it with -tags " + m.Tag + ", or with -tags all_sd for all kinds of discovery"}
+	if m.File != "" {
+		return yamlfile.In(m.File, err)
+	}
+	return err
+}
+
+// Strip removes the keys of kinds that this build lacks from a mapping, so that the rest can be decoded, and returns them.
+func Strip(n *yaml.Node) (missing []Missing) {
+	var rest []*yaml.Node
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key := n.Content[i]
 		if tag := missingTag(key.Value); tag != "" {
-			errs = append(errs, &yamlfile.Error{Line: key.Line, Text: key.Value + " is not in this build of Barograph; " +
-				"build it with -tags " + tag + ", or with -tags all_sd for all kinds of discovery"})
+			missing = append(missing, Missing{Key: key.Value, Tag: tag, Line: key.Line})
+		} else {
+			rest = append(rest, key, n.Content[i+1])
 		}
 	}
-	return errors.Join(errs...)
+	n.Content = rest
+	return missing
 }
 
 // missingTag returns the build tag that adds the kind of a key such as kubernetes_sd_configs. It is empty if the build

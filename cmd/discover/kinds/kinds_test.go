@@ -1,6 +1,7 @@
 package kinds
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -55,10 +56,15 @@ func TestEveryKindHasATag(t *testing.T) {
 	}
 }
 
-func TestCheck(t *testing.T) {
+func TestStrip(t *testing.T) {
 	var doc yaml.Node
 	require.NoError(t, yaml.Unmarshal([]byte("job_name: a\nkubernetes_sd_configs: []\nec2_sd_configs: []\nconsul_sd_configs: []\nx_sd_configs: []\n"), &doc))
-	err := Check(doc.Content[0])
+	var errs []error
+	for _, m := range Strip(doc.Content[0]) {
+		errs = append(errs, m.Err())
+	}
+	require.Len(t, doc.Content[0].Content, 2*(5-len(errs)))
+	err := fmt.Sprint(errs)
 	for kind, want := range map[string]string{
 		"kubernetes": "2: kubernetes_sd_configs is not in this build of Barograph; build it with -tags enable_kubernetes_sd, or with -tags all_sd for all kinds of discovery",
 		"ec2":        "3: ec2_sd_configs is not in this build of Barograph; build it with -tags enable_aws_sd, or with -tags all_sd for all kinds of discovery",
@@ -66,7 +72,7 @@ func TestCheck(t *testing.T) {
 		if slices.Contains(discovery.RegisteredConfigNames(), kind) {
 			require.NotContains(t, err, want)
 		} else {
-			require.ErrorContains(t, err, want)
+			require.Contains(t, err, want)
 		}
 	}
 	for _, kind := range []string{"static", "file", "http", "dns", "consul"} {

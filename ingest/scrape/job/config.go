@@ -11,6 +11,7 @@ import (
 	yamlv2 "go.yaml.in/yaml/v2"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/barograph-db/barograph/cmd/discover/kinds"
 	"github.com/barograph-db/barograph/cmd/yamlfile"
 )
 
@@ -72,8 +73,13 @@ type Config struct {
 	RelabelConfigs       []*relabel.Config `yaml:"relabel_configs,omitempty"`
 	MetricRelabelConfigs []*relabel.Config `yaml:"metric_relabel_configs,omitempty"`
 
-	node string // see Defaults.Node
+	node    string // see Defaults.Node
+	missing []kinds.Missing
 }
+
+// Missing returns the job's kinds of service discovery that this build lacks. Such a job must not be scraped, since it
+// would seem to work with a part of its targets.
+func (c *Config) Missing() []kinds.Missing { return c.missing }
 
 // UnmarshalYAML is called by the YAML library. Validation follows later, when inherited values are known.
 func (c *Config) UnmarshalYAML(unmarshal func(any) error) error {
@@ -104,11 +110,23 @@ func (c *Config) String() string {
 	if err := yaml.Unmarshal(text, &doc); err != nil || len(doc.Content) != 1 {
 		return ""
 	}
-	// Marshalling hides known secrets. A URL may have a password, too.
+	// Marshalling hides known secrets. URLs, headers and parameters may have others.
+	shown := yamlfile.Redact(doc.Content[0])
+	for i := 0; i+1 < len(shown.Content); i += 2 {
+		if shown.Content[i].Value != "params" {
+			continue
+		}
+		params, given := shown.Content[i+1].Content, doc.Content[0].Content[i+1].Content
+		for k := 0; k+1 < len(params); k += 2 {
+			if !c.secretParam(params[k].Value) {
+				params[k+1] = yamlfile.Redact(given[k+1])
+			}
+		}
+	}
 	var b strings.Builder
 	enc := yaml.NewEncoder(&b)
 	enc.SetIndent(2)
-	if err := enc.Encode(yamlfile.RedactURLs(doc.Content[0])); err != nil {
+	if err := enc.Encode(shown); err != nil {
 		return ""
 	}
 	return b.String()

@@ -9,6 +9,11 @@
 //
 // Keys, defaults, validation and labels are the same as in Prometheus.
 //
+// # Secrets
+//
+// Values in params may be tokens. They end up in a target's URL, its __param_ labels and the errors of its scrapes. Whatever
+// shows one of these must pass it through Config.Redact, RedactLabels or RedactError.
+//
 // # Scrape times
 //
 // A target is scraped at k times its interval plus an offset, which is a hash of its public labels: those of its series. So

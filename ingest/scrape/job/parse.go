@@ -18,7 +18,8 @@ const maxFileBytes = 16 << 20
 
 // Parse parses the section scrape_configs, which may be nil, and the files in scrape_config_files. File names are relative
 // to dir and, in those files, to their own directory. The error joins all errors: an *yamlfile.Error for the section, and
-// errors that begin with the path for files.
+// errors that begin with the path for files. A kind of service discovery that this build lacks is no error: see
+// Config.Missing.
 func Parse(section *yaml.Node, files []string, dir string, d Defaults) ([]*Config, error) {
 	d.ensure()
 	p := parser{defaults: &d, found: map[string]string{}}
@@ -74,12 +75,14 @@ func (p *parser) job(n *yaml.Node, path, dir string) (*Config, error) {
 	if n.Kind != yaml.MappingNode {
 		return nil, yamlfile.At(n, "each entry of scrape_configs must be a mapping (key: value)")
 	}
-	if err := kinds.Check(n); err != nil {
-		return nil, err
-	}
+	missing := kinds.Strip(n)
 	c := &Config{}
 	if err := yamlfile.Strict(n, c); err != nil {
 		return nil, err
+	}
+	for _, m := range missing {
+		m.Job, m.File = c.JobName, path
+		c.missing = append(c.missing, m)
 	}
 	c.setDirectory(dir)
 	c.inherit(p.defaults)

@@ -151,10 +151,10 @@ func TestNoSecretsAreShown(t *testing.T) {
 - job_name: a
   basic_auth: {username: u, password: hunter2}
   proxy_url: http://u:hunter2@proxy
-  http_headers: {X-A: {secrets: [hunter2]}}
+  http_headers: {X-A: {secrets: [hunter2], values: [hunter2]}}
   consul_sd_configs: [{server: 'localhost:1', token: hunter2}]
   http_sd_configs: [{url: 'http://u:hunter2@localhost/'}]
-  params: {module: [http_2xx]}
+  params: {module: [http_2xx], token: [hunter2], k: [hunter2]}
 `, Defaults{})
 	require.NotContains(t, c.String(), "hunter2")
 	require.Contains(t, c.String(), "job_name: a")

@@ -36,6 +36,7 @@ type Target struct {
 	// Public are the labels of its series: those that don't begin with __.
 	Public labels.Labels
 
+	// URL may have secrets. Show the result of String instead.
 	URL string
 	// UnixSocket is the path of a socket that is used instead of the URL's host; may be empty.
 	UnixSocket        string
@@ -269,6 +270,3 @@ func (t *Target) url() string {
 	}
 	return u.String()
 }
-
-// String returns the URL, for logs.
-func (t *Target) String() string { return t.URL }
