@@ -95,6 +95,18 @@ func TestTargetFileWithSeveralDocuments(t *testing.T) {
 	}
 }
 
+func TestJSONHints(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                         "1: unexpected end of JSON input; a file without targets is written as []",
+		"[\n{\"targets\": []},\n]": "3: invalid character ']' looking for beginning of value; JSON allows no comma after the last entry",
+		"// web\n[]":               "1: invalid character '/' looking for beginning of value; JSON allows no comments",
+		`[{"targets": ["http:/`:    "1: unexpected end of JSON input",
+	} {
+		_, err := parseTargets("a.json", []byte(text))
+		require.EqualError(t, err, want)
+	}
+}
+
 // JSON in Windows-1252 is loaded, with a warning.
 func TestTargetFileInWindows1252(t *testing.T) {
 	t.Chdir(t.TempDir())

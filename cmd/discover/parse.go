@@ -78,9 +78,24 @@ func parseJSON(text []byte) ([]document, error) {
 	d.err = json.Unmarshal(text, &d.groups)
 	var syntax *json.SyntaxError
 	if errors.As(d.err, &syntax) {
-		return nil, &yamlfile.Error{Line: 1 + bytes.Count(text[:syntax.Offset], []byte("\n")), Text: d.err.Error()}
+		return nil, &yamlfile.Error{Line: 1 + bytes.Count(text[:syntax.Offset], []byte("\n")), Text: d.err.Error() + jsonHint(text[:syntax.Offset])}
 	}
 	return []document{d}, nil
+}
+
+// jsonHint names a common cause of a syntax error, given the text up to and including the offending character.
+func jsonHint(text []byte) string {
+	if len(text) == 0 {
+		return "; a file without targets is written as []"
+	}
+	before := bytes.TrimSpace(text[:len(text)-1])
+	switch last := text[len(text)-1]; {
+	case (last == ']' || last == '}') && bytes.HasSuffix(before, []byte(",")):
+		return "; JSON allows no comma after the last entry"
+	case (last == '/' || last == '#') && bytes.Count(before, []byte(`"`))%2 == 0:
+		return "; JSON allows no comments"
+	}
+	return ""
 }
 
 // parseYAML returns the documents that are not empty.
