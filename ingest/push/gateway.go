@@ -194,14 +194,9 @@ func (g *Gateway) keep(ctx context.Context, one *group) error {
 	return nil
 }
 
-// room refuses a push that would make a group, or all of them, larger than they may be.
+// room refuses a push that would make the lists of all groups larger than they may be.
 func (g *Gateway) room(one *group) error {
-	s := g.settings.Load()
-	if err := one.fits(s.MaxSeries); err != nil {
-		g.metrics.refused[tooManySeries].Inc()
-		return &ingest.Error{Reason: ingest.PushGroupTooLarge, Err: err}
-	}
-	most := s.MaxBytes
+	most := g.settings.Load().MaxBytes
 	if o := g.opts.MaxBytes; o > 0 {
 		most = min(most, o)
 	}
@@ -235,6 +230,9 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 	s, samples, same, err := one.read(b, names{g.settings.Load().UTF8Names})
 	if err != nil {
 		one.rollback()
+		if limit, ok := errors.AsType[*ingest.Error](err); ok {
+			return ingest.Result{}, limit
+		}
 		if errors.As(err, new(contradiction)) {
 			g.fail(ctx, one, now)
 		}

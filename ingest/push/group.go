@@ -3,7 +3,6 @@ package push
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/prometheus/prometheus/model/histogram"
@@ -456,14 +455,4 @@ func (g *group) unload(list []byte) {
 	g.list, g.unlisted = list, false
 	g.members, g.families, g.reading, g.packed = nil, map[string]*family{}, nil, nil
 	g.kinds++
-}
-
-var errSeries = errors.New("too many series")
-
-// fits returns an error when the group has more series than it may.
-func (g *group) fits(most int) error {
-	if len(g.members) > most {
-		return fmt.Errorf("%w: %d, the limit is %d", errSeries, len(g.members), most)
-	}
-	return nil
 }
