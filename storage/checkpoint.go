@@ -92,14 +92,15 @@ func (db *DB) checkpoint(segment uint64, records func(emit func([]byte) error) e
 // loading loads the records of a checkpoint concurrently; each has series of its own.
 type loading struct {
 	db      *DB
+	head    *head.Head
 	group   errgroup.Group
 	buffers chan *buffers
 }
 
 type buffers struct{ packed, record []byte }
 
-func (db *DB) newLoading() *loading {
-	l := &loading{db: db, buffers: make(chan *buffers, runtime.GOMAXPROCS(0))}
+func (db *DB) newLoading(h *head.Head) *loading {
+	l := &loading{db: db, head: h, buffers: make(chan *buffers, runtime.GOMAXPROCS(0))}
 	for range cap(l.buffers) {
 		l.buffers <- &buffers{}
 	}
@@ -113,7 +114,7 @@ func (l *loading) record(packed []byte, keep func(t int64) bool) {
 	l.group.Go(func() (err error) {
 		b.record, err = UnpackCheckpoint(b.record[:0], b.packed)
 		if err == nil {
-			err = l.db.head.LoadCheckpoint(b.record, keep)
+			err = l.head.LoadCheckpoint(b.record, keep)
 		}
 		if err != nil {
 			l.db.metrics.undecodable.Inc()

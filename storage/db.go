@@ -259,9 +259,12 @@ func (db *DB) openHead() error {
 		OutOfOrderWindow: milliseconds(db.opts.OutOfOrderWindow),
 		SlotMillis:       db.opts.Slot.Milliseconds(),
 		MaxExemplars:     db.opts.MaxExemplars,
-		Spill:            head.SpillOptions{FS: db.opts.FS, Dir: db.path(buildDir), Bytes: db.opts.ClosedBytes, Paused: db.spillPaused},
-		Changes:          db.changes,
-		Registerer:       db.opts.Registerer,
+		Spill: head.SpillOptions{
+			FS: db.opts.FS, Dir: db.path(buildDir), Bytes: db.opts.ClosedBytes, Paused: db.spillPaused,
+			Reread: db.reread, Restored: db.opts.Events.Restored,
+		},
+		Changes:    db.changes,
+		Registerer: db.opts.Registerer,
 	})
 	marks := db.parts.marks()
 	w, err := wal.Open(db.opts.FS, db.path(walDir), wal.Options{

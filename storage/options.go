@@ -95,6 +95,8 @@ type Events struct {
 	Retained func(part string)
 	// Damaged is called for each read that finds a corrupt part.
 	Damaged func(DamageInfo)
+	// Restored is called when chunks of a damaged scratch file were restored from the log, with the error of the failed read.
+	Restored func(cause error)
 }
 
 // DamageInfo describes a corrupt part.

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/head"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
@@ -41,39 +42,26 @@ func (ms marks) keep(segment uint64) func(t int64) bool {
 	return func(t int64) bool { return t >= before }
 }
 
-// replay reads the log into the head: first the records of the checkpoint, concurrently, since each has series of its own,
-// then the frames in order.
+// recordFunc receives a record of the log.
+type recordFunc = func(segment uint64, kind wal.Kind, payload []byte) error
+
+// replay reads the log into the head.
 func (db *DB) replay(ms marks) (ReplayInfo, error) {
-	checkpoint := db.newLoading()
-	var frames *unpacking
 	first, last := db.wal.Segments()
-	now := uint64(0)
-	stats, err := db.wal.Replay(func(segment uint64, kind wal.Kind, payload []byte) error {
-		if segment > now && segment >= first {
-			now = segment
-			if f := db.opts.Events.Replaying; f != nil {
-				f(int(segment-first), int(last-first+1))
+	var stats wal.ReplayStats
+	info, err := db.load(db.head, ms, func(record recordFunc) (err error) {
+		now := uint64(0)
+		stats, err = db.wal.Replay(func(segment uint64, kind wal.Kind, payload []byte) error {
+			if segment > now && segment >= first {
+				now = segment
+				if f := db.opts.Events.Replaying; f != nil {
+					f(int(segment-first), int(last-first+1))
+				}
 			}
-		}
-		switch kind {
-		case wal.KindCheckpoint:
-			checkpoint.record(payload, ms.keep(segment))
-			return nil
-		case KindFrame:
-			if frames == nil {
-				checkpoint.wait()
-				frames = db.newUnpacking()
-			}
-			frames.record(segment, payload, ms.keep(segment))
-			return nil
-		}
-		return fmt.Errorf("record of unknown kind %d in segment %d: written by a newer version", kind, segment)
+			return record(segment, kind, payload)
+		})
+		return err
 	})
-	checkpoint.wait()
-	info := ReplayInfo{}
-	if frames != nil {
-		info.Lost, info.LostFrom = frames.close()
-	}
 	if err != nil {
 		return info, err
 	}
@@ -83,11 +71,49 @@ func (db *DB) replay(ms marks) (ReplayInfo, error) {
 	return info, nil
 }
 
+// reread reads the log into another head, while the DB is in use.
+func (db *DB) reread(into *head.Head) error {
+	segment, err := db.cut()
+	if err != nil {
+		return err
+	}
+	_, err = db.load(into, db.parts.marks(), func(record recordFunc) error { return db.wal.Reread(segment, record) })
+	return err
+}
+
+// load adds the records that read delivers to a head: first those of the checkpoint, concurrently, since each has series of
+// its own, then the frames in order. It returns what was lost.
+func (db *DB) load(h *head.Head, ms marks, read func(recordFunc) error) (info ReplayInfo, err error) {
+	checkpoint := db.newLoading(h)
+	var frames *unpacking
+	err = read(func(segment uint64, kind wal.Kind, payload []byte) error {
+		switch kind {
+		case wal.KindCheckpoint:
+			checkpoint.record(payload, ms.keep(segment))
+			return nil
+		case KindFrame:
+			if frames == nil {
+				checkpoint.wait()
+				frames = db.newUnpacking(h)
+			}
+			frames.record(segment, payload, ms.keep(segment))
+			return nil
+		}
+		return fmt.Errorf("record of unknown kind %d in segment %d: written by a newer version", kind, segment)
+	})
+	checkpoint.wait()
+	if frames != nil {
+		info.Lost, info.LostFrom = frames.close()
+	}
+	return info, err
+}
+
 // unpacking decodes the frames of a log and appends them to the head. The reader of the log copies each frame. Several
 // goroutines decode the self-contained part of frames, and one completes them in order and passes the samples to the head's
 // workers.
 type unpacking struct {
 	db            *DB
+	head          *head.Head
 	free          chan *packed
 	work, ordered chan *packed
 	running       sync.WaitGroup
@@ -110,11 +136,11 @@ type packed struct {
 // packedPerWorker limits the number of frames in progress.
 const packedPerWorker = 4
 
-func (db *DB) newUnpacking() *unpacking {
+func (db *DB) newUnpacking(h *head.Head) *unpacking {
 	workers := runtime.GOMAXPROCS(0)
 	n := packedPerWorker * workers
 	u := &unpacking{
-		db: db, free: make(chan *packed, n), work: make(chan *packed, n), ordered: make(chan *packed, n),
+		db: db, head: h, free: make(chan *packed, n), work: make(chan *packed, n), ordered: make(chan *packed, n),
 	}
 	for range n {
 		u.free <- &packed{done: make(chan struct{}, 1)}
@@ -143,7 +169,7 @@ func (u *unpacking) record(segment uint64, payload []byte, keep func(t int64) bo
 // complete completes the frames in order.
 func (u *unpacking) complete() {
 	decoder := frame.NewDecoder()
-	frames := u.db.head.NewReplay(runtime.GOMAXPROCS(0))
+	frames := u.head.NewReplay(runtime.GOMAXPROCS(0))
 	defer frames.Close()
 	for p := range u.ordered {
 		<-p.done

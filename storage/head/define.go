@@ -42,6 +42,9 @@ func (h *Head) define(defs []frame.SeriesDef, settle func()) error {
 			return fmt.Errorf("define series %#x: %w", uint64(d.Ref), err)
 		}
 		fp := d.Labels.Fingerprint()
+		if h.only != nil && !h.only[fp] {
+			continue
+		}
 		_, known := seen[fp]
 		if last := len(fresh) - 1; known || last >= 0 && d.Ref.Index() <= fresh[last].Ref.Index() {
 			publish() // The result for d may depend on a previous definition.

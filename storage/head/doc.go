@@ -26,6 +26,7 @@
 // page after the other to files, as a sheet for each slot. Readers copy from there what they need, without holding a lock
 // (gather.lock). The files are no part of what is durable: they are never synced, the log and the checkpoint have the same
 // samples, and a start makes them anew. A file is removed when its last sheet is flushed. Every read verifies a checksum.
+// If that fails, the reader restores the damaged sheets from the log before it continues (restore.go).
 //
 // # Late samples
 //
@@ -66,5 +67,5 @@
 // # Concurrency
 //
 // A Head is safe for concurrent use, but LoadCheckpoint and Replay must come before anything else except Spill. Locks are taken
-// in this order: flush, creation, spiller, directory, index, page. Nothing blocks while holding a page's lock.
+// in this order: flush, restorer, creation, spiller, directory, index, page. Nothing blocks while holding a page's lock.
 package head

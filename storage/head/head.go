@@ -33,11 +33,15 @@ type Head struct {
 
 	slots     slots
 	spiller   spiller
+	restorer  restorer
 	maxTime   atomic.Int64
 	exemplars exemplars
 	metadata  metadata
 
 	flushing sync.Mutex // held from StartFlush to the flush's end
+
+	// only, if not nil, has the series that a replay defines. The samples of others are skipped.
+	only map[series.Fingerprint]bool
 }
 
 // New returns an empty head. It panics on options that Validate rejects.

@@ -71,7 +71,7 @@ func newMetrics(reg prometheus.Registerer, h *Head) *metrics {
 	gauge("chunks", "Closed chunks in the head.", func() float64 { return float64(m.closed.Load()) })
 	gauge("spilled_bytes", "Size of the files with closed chunks that are not kept in memory until their flush.",
 		func() float64 { return float64(m.spilled.Load()) })
-	m.spillErrors = counter("spilled_read_errors_total", "Reads of these files that failed. A restart restores the chunks from the log.")
+	m.spillErrors = counter("spilled_read_errors_total", "Reads of these files that failed. The chunks are then restored from the write-ahead log.")
 	gauge("max_time_seconds", "Newest timestamp ever appended; 0 before the first.", func() float64 {
 		t, _ := h.MaxTime()
 		return max(float64(t)/1000, 0)

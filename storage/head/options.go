@@ -40,6 +40,11 @@ type SpillOptions struct {
 	Bytes int64
 	// Paused reports whether nothing may be written at the moment; may be nil.
 	Paused func() bool
+	// Reread replays the log into an empty head as a start would, so that the chunks of a damaged file can be restored. It is
+	// called without a lock that appends need. If it is nil, reads of such chunks fail.
+	Reread func(into *Head) error
+	// Restored is called after that, with the error of the read that found the damage; may be nil.
+	Restored func(cause error)
 }
 
 // EnsureDefaults sets what was left at zero.

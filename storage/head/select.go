@@ -91,6 +91,7 @@ type gather struct {
 
 	// Spilled chunks of the current page: see lock.
 	onlyFlushing bool
+	replaying    bool // the log can't be read again yet
 	reads        []sheetRead
 	loaded       []ownedChunk
 	buffer       []byte

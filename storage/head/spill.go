@@ -275,6 +275,7 @@ func (p *page) spilled(j uint32, mint, maxt int64) bool {
 // unspillLocked moves the chunks of a series from sheets back to memory. Nothing else may run in the head.
 func (h *Head) unspillLocked(p *page, j uint32) error {
 	g := h.newGather(everything)
+	g.replaying = true
 	labels, err := g.lock(p, []uint32{j})
 	if err != nil {
 		return err

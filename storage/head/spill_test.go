@@ -261,7 +261,6 @@ func TestDamagedSpillFile(t *testing.T) {
 		flip(at)
 		_, err := h.Select(everything())
 		require.ErrorContains(t, err, "00000001.chunks at offset", fmt.Sprint(at))
-		require.ErrorContains(t, err, "restart the node")
 		require.Error(t, h.Checkpoint(func([]byte) error { return nil }))
 		require.Len(t, selected(t, h, series.Selector{Mint: 240, Maxt: slot}), 20, "newer samples are still read")
 		flip(at)

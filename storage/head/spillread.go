@@ -33,8 +33,20 @@ const (
 var errChecksum = errors.New("checksum mismatch")
 
 // lock locks the index and a page for reading these series of it. First it reads their spilled chunks in the selected range,
-// without a lock. After an error nothing is locked.
+// without a lock, and restores them if their file is damaged. After an error nothing is locked.
 func (g *gather) lock(p *page, ids []uint32) (index.Reader, error) {
+	labels, err := g.tryLock(p, ids)
+	cause, ok := errors.AsType[*sheetError](err)
+	if !ok || g.replaying || g.head.opts.Spill.Reread == nil {
+		return labels, err
+	}
+	if err := g.head.restore(p, cause, g.onlyFlushing); err != nil {
+		return labels, fmt.Errorf("%w; %w; if this persists, restart the node", cause, err)
+	}
+	return g.tryLock(p, ids)
+}
+
+func (g *gather) tryLock(p *page, ids []uint32) (index.Reader, error) {
 	clear(g.loaded)
 	g.reads, g.loaded = g.reads[:0], g.loaded[:0]
 	for seen := uint64(0); ; {
@@ -191,7 +203,7 @@ func (g *gather) readError(r *sheetRead, at uint32, err error) error {
 	if r.file != nil {
 		where = fmt.Sprintf("%s at offset %d", r.file.path, r.offset+int64(at))
 	}
-	return fmt.Errorf("read closed chunks from %s: %w; if this persists, restart the node: its log has the same samples", where, err)
+	return &sheetError{sheet: r.sheet, where: where, err: err}
 }
 
 // spilled yields the chunks of a series that lock has read, in the order of page.closed, with their sheets. It leaves out

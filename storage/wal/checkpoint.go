@@ -29,8 +29,11 @@ func (w *WAL) Checkpoint(seg uint64, write func(emit func(record []byte) error) 
 	if err := w.writeCheckpoint(&info, write); err != nil {
 		return fmt.Errorf("write checkpoint %d: %w", seg, err)
 	}
+	w.removing.Lock()
 	info.SegmentsRemoved = w.forget(seg)
-	if err := removeLeftovers(w.dir, seg); err != nil {
+	err := removeLeftovers(w.dir, seg)
+	w.removing.Unlock()
+	if err != nil {
 		return err
 	}
 	info.Duration = time.Since(begin)
@@ -113,6 +116,7 @@ func (w *WAL) fillCheckpoint(path string, info *CheckpointInfo, write func(emit 
 func (w *WAL) forget(seg uint64) int {
 	w.mu.Lock()
 	before := len(w.mu.segments)
+	w.mu.checkpoint = seg
 	w.mu.segments = slices.DeleteFunc(w.mu.segments, func(s segment) bool { return s.number < seg })
 	removed := before - len(w.mu.segments)
 	w.mu.Unlock()

@@ -81,7 +81,7 @@
 //
 // Only the goroutine that has the turn (WAL.turn) may write: Run, Cut or Close. WAL.mu guards memory and is never held
 // during I/O. It may be locked while having the turn, not the other way round. WAL.checkpointing allows one checkpoint at a
-// time; checkpoints block nothing else.
+// time; checkpoints block nothing else. Reread reads the log while it is in use, and delays the removal of files.
 //
 // Preallocating segments was measured on ext4 and dropped: fdatasync after 20 KB took 0.25 ms with and without. (Overwriting
 // recycled files took 0.15 ms. Thanks to the salt the format would allow that.)

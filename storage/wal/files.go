@@ -117,13 +117,19 @@ func (d directory) inspectAll(suffix string, kind fileType) ([]file, error) {
 	}
 	files := make([]file, 0, len(numbers))
 	for _, n := range numbers {
-		f, err := inspect(d.fs, d.name(n, suffix))
+		f, err := d.inspect(n, suffix, kind)
 		if err != nil {
 			return nil, err
 		}
-		f.number = n
-		f.whole = f.whole && f.header.number == n && f.header.kind == kind
 		files = append(files, f)
 	}
 	return files, nil
+}
+
+// inspect reads the header of the file with a number and a suffix.
+func (d directory) inspect(n uint64, suffix string, kind fileType) (file, error) {
+	f, err := inspect(d.fs, d.name(n, suffix))
+	f.number = n
+	f.whole = f.whole && f.header.number == n && f.header.kind == kind
+	return f, err
 }

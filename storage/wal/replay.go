@@ -26,7 +26,7 @@ type ReplayStats struct {
 // interrupted and repeated.
 func (w *WAL) Replay(fn func(seg uint64, kind Kind, payload []byte) error) (ReplayStats, error) {
 	begin := time.Now()
-	r := replay{wal: w, fn: fn}
+	r := replay{dir: w.dir, found: w.found, fn: fn, report: w.damaged, reportTorn: w.torn}
 	for _, d := range w.found.damaged {
 		r.damaged(d)
 	}
@@ -48,12 +48,15 @@ func (w *WAL) Replay(fn func(seg uint64, kind Kind, payload []byte) error) (Repl
 	return r.stats, nil
 }
 
-// A replay is a call of Replay in progress.
+// A replay is a call of Replay or Reread in progress.
 type replay struct {
-	wal    *WAL
-	fn     func(seg uint64, kind Kind, payload []byte) error
-	stats  ReplayStats
-	window []byte
+	dir        directory
+	found      found
+	report     func(Damage)
+	reportTorn func(TornTail) // only the last segment can have a torn tail
+	fn         func(seg uint64, kind Kind, payload []byte) error
+	stats      ReplayStats
+	window     []byte
 }
 
 func (r *replay) deliver(seg uint64) func(record) error {
@@ -71,46 +74,46 @@ func (r *replay) deliver(seg uint64) func(record) error {
 
 // checkpoint delivers the records of the checkpoint. It returns the end of the log if there are no segments.
 func (r *replay) checkpoint() (link, error) {
-	base := r.wal.found.base
+	base := r.found.base
 	if base == nil {
 		return link{}, nil
 	}
 	r.stats.Checkpoint = base.number
 	r.stats.Bytes += base.size
-	d, err := readCheckpoint(r.wal.dir.fs, *base, r.deliver(base.number))
+	d, err := readCheckpoint(r.dir.fs, *base, r.deliver(base.number))
 	if err != nil {
 		return link{}, err
 	}
 	if d.Holes > 0 {
 		r.damaged(d)
 	}
-	if len(r.wal.found.segments) == 0 { // There is always one after the log was cut.
-		r.damaged(Damage{Path: r.wal.dir.segment(base.number)})
+	if len(r.found.segments) == 0 { // There is always one after the log was cut.
+		r.damaged(Damage{Path: r.dir.segment(base.number)})
 	}
 	return link{number: base.number}, nil
 }
 
 // missing reports the predecessor of segment i if it should exist but does not.
 func (r *replay) missing(i int) {
-	seg := r.wal.found.segments[i]
+	seg := r.found.segments[i]
 	if !seg.whole {
 		return
 	}
 	prev, known := seg.header.prev.number, uint64(0)
-	switch base := r.wal.found.base; {
+	switch base := r.found.base; {
 	case i > 0:
-		known = r.wal.found.segments[i-1].number
+		known = r.found.segments[i-1].number
 	case base != nil:
 		known = base.number - 1
 	}
 	if prev > known {
-		r.damaged(Damage{Path: r.wal.dir.segment(prev)})
+		r.damaged(Damage{Path: r.dir.segment(prev)})
 	}
 }
 
 // segment delivers the records of segment i and returns its end.
 func (r *replay) segment(i int) (link, error) {
-	seg := r.wal.found.segments[i]
+	seg := r.found.segments[i]
 	r.stats.Segments++
 	r.stats.Bytes += seg.size
 	end := link{number: seg.number, good: seg.size, end: seg.size}
@@ -118,13 +121,13 @@ func (r *replay) segment(i int) (link, error) {
 		r.damaged(Damage{Path: seg.path, Bytes: seg.size, Holes: 1})
 		return end, nil
 	}
-	last := i == len(r.wal.found.segments)-1
+	last := i == len(r.found.segments)-1
 	if !last {
-		if next := r.wal.found.segments[i+1]; next.whole && next.header.prev.number == seg.number {
+		if next := r.found.segments[i+1]; next.whole && next.header.prev.number == seg.number {
 			end = next.header.prev
 		}
 	}
-	s, err := scan(r.wal.dir.fs, seg, end.end, &r.window, r.deliver(seg.number))
+	s, err := scan(r.dir.fs, seg, end.end, &r.window, r.deliver(seg.number))
 	if err != nil {
 		return end, err
 	}
@@ -161,12 +164,16 @@ func (r *replay) damage(seg file, s scanned, holes []hole) {
 }
 
 func (r *replay) damaged(d Damage) {
-	n := max(d.Holes, 1)
-	r.stats.Damaged += n
+	r.stats.Damaged += max(d.Holes, 1)
 	r.stats.DamagedBytes += d.Bytes
-	r.wal.metrics.corruptions.Add(float64(n))
-	r.wal.metrics.lost.Add(float64(d.Bytes))
-	if f := r.wal.opts.Events.Damaged; f != nil {
+	r.report(d)
+}
+
+func (w *WAL) damaged(d Damage) {
+	w.reported = append(w.reported, d)
+	w.metrics.corruptions.Add(float64(max(d.Holes, 1)))
+	w.metrics.lost.Add(float64(d.Bytes))
+	if f := w.opts.Events.Damaged; f != nil {
 		f(d)
 	}
 }
@@ -177,8 +184,12 @@ func (r *replay) torn(seg uint64, holes []hole) {
 		t.Bytes += h.to - h.from
 	}
 	r.stats.TornBytes += t.Bytes
-	r.wal.metrics.truncated.Add(float64(t.Bytes))
-	if f := r.wal.opts.Events.TornTail; f != nil {
+	r.reportTorn(t)
+}
+
+func (w *WAL) torn(t TornTail) {
+	w.metrics.truncated.Add(float64(t.Bytes))
+	if f := w.opts.Events.TornTail; f != nil {
 		f(t)
 	}
 }

@@ -29,6 +29,8 @@ type WAL struct {
 
 	// checkpointing is the right to write and remove checkpoints.
 	checkpointing chan struct{}
+	// removing is held while a checkpoint removes files, and by Reread.
+	removing sync.Mutex
 
 	mu struct {
 		sync.Mutex
@@ -42,9 +44,12 @@ type WAL struct {
 		crowd    int       // how many of them were recently active at once
 		dirty    bool      // some written bytes are not synced
 		segments []segment // files that a replay would read, in order
+		// checkpoint is the number of the one that a replay would read first; 0 if there is none.
+		checkpoint uint64
 	}
 
-	found found // result of find, for Replay
+	found    found    // result of find, for Replay
+	reported []Damage // by Replay
 }
 
 // A segment is a file that a replay would read.
@@ -78,6 +83,9 @@ func Open(fs vfs.FS, dir string, opts Options) (*WAL, error) {
 	}
 	for _, f := range w.found.segments {
 		w.mu.segments = append(w.mu.segments, segment{f.number, f.size})
+	}
+	if base := w.found.base; base != nil {
+		w.mu.checkpoint = base.number
 	}
 	w.metrics = newMetrics(opts.Registerer)
 	w.log = log{

@@ -51,6 +51,9 @@ func (n *Node) storageEvents() storage.Events {
 			l.Info("Sealed a day", "day", s.Day, "parts", s.Parts, "series", s.Series, "samples", s.Samples,
 				"bytes_before", s.BytesIn, "bytes_after", s.BytesOut, "duration", s.Duration)
 		},
+		Restored: func(cause error) {
+			l.Warn("Restored the chunks of a damaged scratch file from the write-ahead log; check the disk", "err", cause)
+		},
 		Background: func(what string, err error) {
 			l.Error("Background work of the storage failed; retrying", "what", what, "err", err)
 		},
