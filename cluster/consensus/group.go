@@ -280,6 +280,15 @@ func (g *Group) Leader() (Server, bool) {
 	return g.server(id)
 }
 
+// Applied returns the index of the last log entry that this node has passed to its states.
+func (g *Group) Applied() uint64 {
+	r := g.raft.Load()
+	if r == nil {
+		return 0
+	}
+	return r.AppliedIndex()
+}
+
 // server returns the server with this ID and its present address.
 func (g *Group) server(id raft.ServerID) (Server, bool) {
 	node, err := placement.ParseNodeID(string(id))
