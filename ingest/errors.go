@@ -55,6 +55,7 @@ const (
 	BadPush
 	TooManyPushGroups
 	PushGroupTooLarge
+	LabelMemoryFull
 	numReasons
 )
 
@@ -125,6 +126,8 @@ var reasons = [numReasons]struct {
 	BadPush:           {"bad-push", Permanent, http.StatusBadRequest, "the pushed metrics can't be parsed, or are inconsistent"},
 	TooManyPushGroups: {"too-many-push-groups", Permanent, http.StatusBadRequest, "the limit of pushed groups is reached; only known groups are accepted"},
 	PushGroupTooLarge: {"push-group-too-large", Permanent, http.StatusBadRequest, "the group would have more series than allowed"},
+
+	LabelMemoryFull: {"label-memory-full", Permanent, http.StatusBadRequest, "the memory for labels is used up; new series are accepted only if their labels have at most 1 KiB"},
 
 	ClockInDoubt: {"clock-in-doubt", Passing, http.StatusServiceUnavailable, "the clocks of the nodes differ, and by one of them the timestamp is out of range"},
 }

@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"context"
+	"slices"
 
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -21,6 +22,8 @@ const (
 	// usualLabelBytes is how much each series adds to LabelLimits.BatchBytes, so that a large scrape with ordinary labels is
 	// never refused.
 	usualLabelBytes = 512
+	// longLabelBytes is the size above which the labels of a new series must fit into Options.LabelRoom.
+	longLabelBytes = 1 << 10
 )
 
 // labelBytes returns about how large pairs are as series.Labels. It is never less for the labels of a valid series.
@@ -130,4 +133,24 @@ func checkExpansion(b *Batch, s *scratch, i int, bytes, limit int64) error {
 	}
 	return Errorf(DecodedTooLarge, "the labels of its series take more than decoded_bytes, which is %d, when each series has its own copy "+
 		"of shared labels; send fewer series at once, or shorter labels, for example in %s", limit, describeRun(b, i))
+}
+
+// refuseLong rejects the new label sets that are long and for which the Store has no memory, and returns the others. Without
+// this, a stream or a sequence of requests that are each within their limits could fill the memory.
+func (w *Writer) refuseLong(b *Batch, s *scratch, fresh []int) []int {
+	sets := s.miss.sets
+	if w.opts.LabelRoom == nil || !slices.ContainsFunc(fresh, func(at int) bool { return len(sets[at]) > longLabelBytes }) {
+		return fresh
+	}
+	var refused []int
+	room, kept := w.opts.LabelRoom(), fresh[:0]
+	for _, at := range fresh {
+		if n := int64(len(sets[at])); n <= longLabelBytes || n <= room {
+			room, kept = room-n, append(kept, at)
+		} else {
+			refused = append(refused, at)
+		}
+	}
+	s.refuseSets(b, refused, LabelMemoryFull)
+	return kept
 }

@@ -101,3 +101,16 @@ func TestOrdinaryLabelsAreNotLimited(t *testing.T) {
 	b := sharingBatch(10_000, 0, string(bytes.Repeat([]byte("m"), 400)))
 	require.Equal(t, 10_000, write(t, newWriter(t, newFakeStore(), ingest.Options{Guard: g}), b).Written.Samples)
 }
+
+func TestLongLabelsAreLimitedByTheMemoryOfTheStore(t *testing.T) {
+	s := newFakeStore()
+	w := newWriter(t, s, ingest.Options{LabelRoom: func() int64 { return 85_000 - 8_000*int64(s.Active()) }})
+	for range 2 {
+		res := write(t, w, sharingBatch(30, 1, "long"))
+		require.Equal(t, 10, res.Written.Samples, "known series are still accepted")
+		require.Len(t, res.Rejections, 1)
+		require.Equal(t, ingest.LabelMemoryFull, res.Rejections[0].Reason)
+		require.Equal(t, 20, res.Rejections[0].Counts.Samples)
+	}
+	require.Equal(t, 1, write(t, w, batch(0, pairs("__name__", "short"))).Written.Samples)
+}

@@ -203,7 +203,7 @@ func (w *Writer) refer(ctx context.Context, b *Batch, s *scratch) (err error) {
 			fresh = append(fresh, at)
 		}
 	}
-	if len(fresh) == 0 {
+	if fresh = w.refuseLong(b, s, fresh); len(fresh) == 0 {
 		return nil
 	}
 	admitted, why := w.opts.Guard.NewSeries(w.store.Active(), len(fresh))

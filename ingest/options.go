@@ -36,6 +36,9 @@ type Options struct {
 	Forwarder Forwarder
 	// Guard limits labels and new series; nil accepts all.
 	Guard Guard
+	// LabelRoom returns how many more bytes of labels the Store has memory for; nil means no limit. It limits only new series
+	// with long labels, since the Guard's limit on series allows for ordinary ones.
+	LabelRoom func() int64
 	// Registerer takes the metrics; may be nil.
 	Registerer prometheus.Registerer
 }

@@ -45,3 +45,10 @@ func (db *DB) DataBytes() int64 {
 
 // Active returns the number of series in the head.
 func (db *DB) Active() int { return db.head.Active() }
+
+// LabelBytes returns about how much memory the labels of the head's series need. The head stores each label once, but a flush
+// has the complete labels of one range of shards at a time.
+func (db *DB) LabelBytes() int64 {
+	stored, expanded := db.head.LabelBytes()
+	return stored + expanded>>flushBits(db.head.Active(), db.opts.ShardBits)
+}

@@ -153,6 +153,7 @@ func TestWriterAndDB(t *testing.T) {
 		if round == 5 { // Far in the future all series are idle.
 			sweepAll(g.table, epochOf(time.Now())+1000, epochOf(time.Now())+1014)
 			require.Zero(t, g.table.len())
+			require.Zero(t, g.LabelBytes())
 		}
 	}
 	got := selectAll(t, db)

@@ -201,6 +201,9 @@ func (r *Router) Active() int {
 	return max(r.table.len(), r.opts.Local.Active())
 }
 
+// LabelBytes returns the size of the labels in the table, which has a complete copy for each series.
+func (r *Router) LabelBytes() int64 { return r.table.bytes.Load() }
+
 // Append implements ingest.Store. It returns ingest.ErrNotCoordinator if another node must write some of f.
 func (r *Router) Append(ctx context.Context, f *frame.Frame) ([]frame.Rejected, error) {
 	if routes := r.routes.Load(); routes != nil && routes.delay > 0 {

@@ -77,6 +77,7 @@ func (t *table) forgetCell(index, oldest uint32) {
 		c.gen.Store(gen) // Readers that saw the zero look up the series again and get the same reference.
 		return
 	}
+	t.bytes.Add(-int64(len(p.labelsLocked(index % pageSeries))))
 	p.dropLocked(index % pageSeries)
 	s.removeLocked(fp, index)
 	t.sweep.mu.gone = append(t.sweep.mu.gone, index)

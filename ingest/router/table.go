@@ -18,6 +18,7 @@ type table struct {
 	// pages by number. A page is never moved or removed. The list is replaced only while holding free.
 	pages   atomic.Pointer[[]*page]
 	count   atomic.Int64
+	bytes   atomic.Int64 // of the labels of all series
 	stripes [numStripes]stripe
 
 	free struct {
@@ -120,6 +121,7 @@ func (t *table) create(fp series.Fingerprint, ls series.Labels, epoch uint32) se
 	p, c := t.cell(ref)
 	p.mu.Lock()
 	p.setLocked(ref.Index()%pageSeries, ls)
+	t.bytes.Add(int64(len(ls)))
 	c.fp.Store(uint64(fp))
 	c.local.Store(0)
 	c.used.Store(epoch)

@@ -102,6 +102,7 @@ func TestGenerations(t *testing.T) {
 	}
 	require.Equal(t, 500, sweepAll(table, begin+idle+1, begin+idle+15))
 	require.Equal(t, 500, table.len())
+	require.Greater(t, table.bytes.Load(), int64(500*len(label(0))-1))
 	for i, ref := range old {
 		if i%2 == 0 {
 			require.Equal(t, label(i), table.labels(ref))

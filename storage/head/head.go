@@ -76,6 +76,9 @@ func (h *Head) page(index uint32) *page {
 // Active is the number of series.
 func (h *Head) Active() int { return h.directory.len() }
 
+// LabelBytes returns the size of the labels of all series, and their size if each series had its own copy.
+func (h *Head) LabelBytes() (stored, expanded int64) { return h.index.LabelBytes() }
+
 // MaxTime is the newest timestamp ever appended; ok is false before the first.
 func (h *Head) MaxTime() (t int64, ok bool) {
 	t = h.maxTime.Load()

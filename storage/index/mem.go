@@ -20,6 +20,8 @@ type Mem struct {
 		names   []name
 		numbers map[string]uint32 // number of each name
 		sets    sets
+		// See LabelBytes.
+		storedBytes, expandedBytes int64
 	}
 }
 
@@ -74,6 +76,7 @@ func (m *Mem) Add(entries ...Entry) {
 				l.run = run{e.ID, e.ID + 1}
 			}
 			scratch = binary.AppendUvarint(scratch, uint64(l.pair))
+			m.mu.expandedBytes += int64(len(label) + len(value))
 		}
 		m.mu.sets.put(e.ID, scratch)
 		if !all.extend(e.ID) {
@@ -120,12 +123,14 @@ func (m *Mem) pairLocked(label, value []byte) uint32 {
 		number = uint32(len(m.mu.names))
 		m.mu.names = append(m.mu.names, name{text: string(label)})
 		m.mu.numbers[m.mu.names[number].text] = number
+		m.mu.storedBytes += int64(len(label))
 	}
 	hash := hashPair(number, value)
 	if n, ok := m.mu.pairs.find(number, value, hash); ok {
 		return n
 	}
 	n := m.mu.pairs.insert(number, value, hash)
+	m.mu.storedBytes += int64(len(value))
 	m.mu.names[number].pairs = append(m.mu.names[number].pairs, n)
 	return n
 }
@@ -144,6 +149,7 @@ func (m *Mem) Remove(ids *roaring.Bitmap) {
 		for n := range pairNumbers(m.mu.sets.get(id)) {
 			p := m.mu.pairs.at(n)
 			p.remove(id)
+			m.mu.expandedBytes -= int64(len(m.mu.names[p.name].text) + len(p.value))
 			if p.len() == 0 {
 				poorer[p.name] = true
 			}
@@ -155,6 +161,7 @@ func (m *Mem) Remove(ids *roaring.Bitmap) {
 		owner.pairs = slices.DeleteFunc(owner.pairs, func(n uint32) bool {
 			gone := m.mu.pairs.at(n).len() == 0
 			if gone {
+				m.mu.storedBytes -= int64(len(m.mu.pairs.at(n).value))
 				m.mu.pairs.remove(n)
 			}
 			return gone
@@ -162,6 +169,13 @@ func (m *Mem) Remove(ids *roaring.Bitmap) {
 		owner.ordered = nil
 		owner.removals++
 	}
+}
+
+// LabelBytes returns the size of the labels in the index, and their size if each series had its own copy.
+func (m *Mem) LabelBytes() (stored, expanded int64) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.mu.storedBytes, m.mu.expandedBytes
 }
 
 // pairNumbers yields the numbers in a set.

@@ -64,6 +64,18 @@ func (m memory) writes(o *limit.Options) {
 	setDefault(&o.InFlightBytes, m.share(8, 512<<20))   // The limits of a single request are shares of this one.
 }
 
+// labelRoom returns a function that says how much of the memory for labels is left. That is a third, out of the half for
+// series. others is nil on a single node.
+func (m memory) labelRoom(db *storage.DB, others *member) func() int64 {
+	return func() int64 {
+		room := m.share(3, noMost) - db.LabelBytes()
+		if others != nil {
+			room -= others.router.LabelBytes()
+		}
+		return room
+	}
+}
+
 func (m memory) pairs(s *dedup.Settings) { setDefault(&s.KeepBytes, m.share(32, 256<<20)) }
 
 func (m memory) storage(o *storage.Options) {
