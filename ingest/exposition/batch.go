@@ -131,12 +131,7 @@ func (b *Batch) Bytes() int {
 	c := &b.batch
 	n := 100 * (len(c.Times) + len(b.histograms) + len(b.exemplars))
 	for i := range c.Histograms {
-		n += 200
-		if h := c.Histograms[i].H; h != nil {
-			n += 8 * (len(h.PositiveSpans) + len(h.NegativeSpans) + len(h.PositiveBuckets) + len(h.NegativeBuckets) + len(h.CustomValues))
-		} else if h := c.Histograms[i].FH; h != nil {
-			n += 8 * (len(h.PositiveSpans) + len(h.NegativeSpans) + len(h.PositiveBuckets) + len(h.NegativeBuckets) + len(h.CustomValues))
-		}
+		n += histogramBytes(c.Histograms[i].H, c.Histograms[i].FH)
 	}
 	for i := range c.Exemplars {
 		n += 50 + len(c.Exemplars[i].Labels)

@@ -22,6 +22,9 @@ func (r *Reader) changed(f format, body []byte) (ok bool) {
 			return false
 		}
 	}
+	if !r.size.add(2 * len(body)) { // for this text and the last one
+		return false
+	}
 	r.known.need(r)
 	r.spare.begin(f)
 	r.spare.bytes = slices.Grow(r.spare.bytes, len(body))
@@ -116,6 +119,9 @@ func (c *cursor) comments() (b *block, ok bool) {
 	from := c.at
 	if c.at = commentsEnd(c.body, from); c.at == from {
 		return nil, true
+	}
+	if !c.r.size.fits(metadataBytes * bytes.Count(c.body[from:c.at], []byte("\n"))) {
+		return nil, false
 	}
 	if b = c.r.block(c.next.format, c.body[from:c.at]); b == nil {
 		return nil, false
@@ -226,6 +232,9 @@ func (c *cursor) value(from int, s *Series, b *block) bool {
 // then returns the error.
 func (r *Reader) note(l *line, s *Series, t int64) (take, ok bool) {
 	r.out.Exposed++
+	if !r.size.addSample(s) {
+		return false, false
+	}
 	if t != 0 {
 		l.flags |= timed
 	}

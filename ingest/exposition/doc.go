@@ -13,7 +13,8 @@
 // series in a Batch.
 //
 // The behaviour is that of Prometheus' scrape package. A syntax error, an exceeded limit or an invalid name rejects the
-// whole text. If a series occurs twice, the first sample counts.
+// whole text. If a series occurs twice, the first sample counts. A Reader estimates its memory while it reads, and
+// stops at a limit (SetLimit).
 //
 // A Reader and a Batch may be used by one goroutine each, except for Reader.Metadata. A Series never changes and may be
 // shared.

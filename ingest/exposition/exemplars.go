@@ -101,6 +101,7 @@ func (r *Reader) addExemplars(s *Series, t int64, native bool, next func(*exempl
 		if !e.HasTs {
 			e.Ts = t
 		}
+		r.size.now += exemplarBytes + len(own) // The next sample checks the limit.
 		x.last[s] = lastExemplars{hash, value, e.Ts}
 		r.out.Exemplars = append(r.out.Exemplars, Exemplar{Series: s, Time: e.Ts, Value: e.Value, Labels: own})
 	}

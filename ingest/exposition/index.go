@@ -54,6 +54,7 @@ func (r *Reader) spared() {
 		if all := r.families.pack(); all != nil {
 			r.all.Store(&all)
 		}
+		r.size.kept = r.steadyBytes()
 	}
 }
 
@@ -288,6 +289,7 @@ func metricEnd(b []byte) (end int) {
 // apply saves the metadata of a block.
 func (r *Reader) apply(b *block) {
 	b.read = r.read
+	r.size.now += metadataBytes * len(b.told) // The next sample checks the limit.
 	for i := range b.told {
 		r.families.tell(&b.told[i], r.read)
 	}

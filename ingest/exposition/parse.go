@@ -12,6 +12,9 @@ import (
 
 // parse reads a text with Prometheus' parsers, which support all formats and return the right errors.
 func (r *Reader) parse(body []byte, contentType string) error {
+	if r.size.err != nil {
+		return r.size.err
+	}
 	opts := r.rules.Parser
 	opts.FallbackContentType = fallback(&opts)
 	p, err := textparse.New(body[:len(body):len(body)], contentType, r.symbols, opts)
@@ -19,7 +22,7 @@ func (r *Reader) parse(body []byte, contentType string) error {
 		return fmt.Errorf("%w: %w", ErrContentType, err)
 	}
 	var limit error // Read the text to its end even so, to count its samples.
-	for {
+	for r.size.err == nil {
 		entry, err := p.Next()
 		if errors.Is(err, io.EOF) {
 			return limit
@@ -29,6 +32,7 @@ func (r *Reader) parse(body []byte, contentType string) error {
 		}
 		if t, ok := r.families.hear(entry, p); ok {
 			r.families.tell(&t, r.read)
+			r.size.add(metadataBytes + len(t.family.now.Metric) + len(t.text))
 			switch t.field {
 			case typeField:
 				r.kind = typeOf(t.text)
@@ -50,6 +54,7 @@ func (r *Reader) parse(body []byte, contentType string) error {
 			return err
 		}
 	}
+	return r.size.err
 }
 
 // sample reads the parser's current sample.
@@ -68,7 +73,7 @@ func (r *Reader) sample(p textparse.Parser, native bool) error {
 		name, at, v = p.Series()
 	}
 	s, err := r.find(name, p)
-	if s == nil || err != nil {
+	if r.size.addSample(s); s == nil || err != nil {
 		return err
 	}
 	r.out.Kept++
@@ -97,6 +102,7 @@ func (r *Reader) sample(p textparse.Parser, native bool) error {
 	if native {
 		r.out.Histograms = append(r.out.Histograms, Histogram{Series: s, Time: t, Start: start, H: h, FH: fh})
 		r.next.native = append(r.next.native, s)
+		r.size.add(histogramBytes(h, fh))
 	} else {
 		r.add(s, t, start, v)
 	}

@@ -77,11 +77,12 @@ func (r *Reader) changedProto(body []byte) bool {
 	next := &r.spare
 	next.begin(protoFormat)
 	ok := p.read(body, func() bool {
-		if !p.family.valid() { // Families of the last text need no check.
+		f := &p.family // Families of the last text need no check.
+		if !f.valid() || !r.size.add(2*metadataBytes+len(f.name)+len(f.help)+len(f.unit)) {
 			return false
 		}
 		next.keys = append(next.keys, p.headKey())
-		r.tellProto(&p.family)
+		r.tellProto(f)
 		return true
 	}, func() bool {
 		m := &p.metric
@@ -139,7 +140,7 @@ func (r *Reader) takeProto(i int, s *Series, t int64) bool {
 	if m.native {
 		if i--; i < 0 {
 			h, fh := m.histogram.make(r.proto.family.kind == protoGaugeHistogram)
-			if r.rules.reduce(h, fh) != nil {
+			if r.rules.reduce(h, fh) != nil || !r.size.add(histogramBytes(h, fh)) {
 				return false
 			}
 			o.Histograms = append(o.Histograms, Histogram{Series: s, Time: t, Start: start, H: h, FH: fh})

@@ -1,6 +1,7 @@
 package exposition
 
 import (
+	"maps"
 	"slices"
 	"sync/atomic"
 
@@ -35,6 +36,7 @@ type Reader struct {
 	// the last type and unit in the text
 	typeName, unit string
 
+	size      size
 	known     index
 	keep      int // number of unused Reads for which the index is kept
 	stamps    map[stamp]struct{}
@@ -103,7 +105,7 @@ func (r *Reader) Read(body []byte, contentType string) (*Samples, error) {
 	if f == promText && body[len(body)-1] != '\n' {
 		body = append(body[:len(body):len(body)], '\n')
 	}
-	if f != other {
+	if r.size.begin(f, body) && f != other {
 		if r.text.format == f && r.same(body) {
 			return &r.out, nil
 		}
@@ -127,6 +129,7 @@ func (r *Reader) Read(body []byte, contentType string) (*Samples, error) {
 // begin resets the state to read a text from its beginning.
 func (r *Reader) begin() {
 	r.read++
+	r.size.now = r.size.base
 	r.exemplars.undo()
 	r.out.reset()
 	r.slab = slab{}
@@ -144,6 +147,20 @@ func (r *Reader) fail() {
 	r.out.Exposed, r.out.Kept, r.out.Added, r.out.Duplicates = c.Exposed, c.Kept, c.Added, c.Duplicates
 	r.families.prune()
 	r.prune()
+	if r.size.err != nil || r.size.now > maxScratch {
+		r.freeScratch()
+	}
+}
+
+// freeScratch frees the memory that a large text with an error has left behind.
+func (r *Reader) freeScratch() {
+	o := &r.out
+	r.out = Samples{Exposed: o.Exposed, Kept: o.Kept, Added: o.Added, Duplicates: o.Duplicates}
+	r.known, r.spare, r.next.series, r.next.native = index{}, text{}, nil, nil
+	r.stamps, r.slab, r.set, r.proto = map[stamp]struct{}{}, slab{}, nil, nil
+	r.builder, r.scratch = labels.NewBuilder(labels.EmptyLabels()), labels.NewScratchBuilder(16)
+	r.exemplars = exemplars{last: maps.Collect(maps.All(r.exemplars.last)), builder: labels.NewScratchBuilder(4)}
+	r.families.seen, r.families.byName = nil, maps.Collect(maps.All(r.families.byName))
 }
 
 // leave handles an empty text. The Reader still remembers the series for when the source is back.
@@ -184,7 +201,7 @@ func (r *Reader) finish() {
 			s.good, s.lasting = r.read, s.timed
 		}
 	}
-	r.good = r.read
+	r.good, r.size.kept = r.read, r.size.now
 	r.out.Series, r.slab, r.set = r.series, slab{}, nil
 	r.counts = counts{r.out.Exposed, r.out.Kept, r.out.Duplicates}
 	if r.families.finish(&r.out) {

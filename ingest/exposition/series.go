@@ -50,6 +50,7 @@ type mark struct {
 	told    uint32 // last Read that returned the series as Gone
 	line    uint32 // line of the series in the last text
 	time    int64  // timestamp of its first sample in the Read read
+	newest  int64  // its newest timestamp; see Samples.DropOutOfOrder
 	timed   bool   // all samples in that Read had their own timestamps, so the series needs no stale marker
 	lasting bool   // value of timed in the Read good
 }
