@@ -1,7 +1,6 @@
 package scrape
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/prometheus/common/config"
 
+	"github.com/barograph-db/barograph/cmd/secretfile"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 )
 
@@ -41,14 +41,14 @@ func newHTTPClient(c *job.Config, dial func(context.Context, string, string) (ne
 	if dial != nil {
 		opts = append(opts, config.WithDialContextFunc(dial))
 	}
-	return config.NewClientFromConfig(c.HTTPClient, c.JobName, opts...)
+	return secretfile.NewClient(c.HTTPClient, c.JobName, opts...)
 }
 
 // of returns the client and the request for a target.
 func (c *client) of(t *job.Target) (*http.Client, *http.Request, error) {
 	req, err := http.NewRequest(http.MethodGet, t.URL, http.NoBody)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, c.config.RedactError(err)
 	}
 	header := c.headers[t.Timeout]
 	if header == nil {
@@ -112,29 +112,44 @@ func (c *client) close() {
 
 var errBodySize = errors.New("the response is larger than body_size_limit")
 
-// fetch sends a request to a target, and copies the response to body without decompressing it.
-func (s *Scraper) fetch(ctx context.Context, p *plan, body *bytes.Buffer) (header http.Header, err error) {
-	ctx, cancel := context.WithTimeout(ctx, p.target.Timeout)
-	defer cancel()
+// fetch sends a request to a target, and reads the response into buf without decompressing it. The time that it waits for
+// memory does not count toward the timeout, since that is not the target's fault.
+func (s *Scraper) fetch(ctx context.Context, v visit, buf *buffer) (body []byte, header http.Header, err error) {
+	p := v.plan
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	deadline := time.Now().Add(p.target.Timeout)
+	timeout := time.AfterFunc(p.target.Timeout, func() { cancel(context.DeadlineExceeded) })
+	defer timeout.Stop()
+	buf.pause = func() (resume func()) {
+		timeout.Stop()
+		left := time.Until(deadline)
+		return func() {
+			deadline = time.Now().Add(left)
+			timeout.Reset(left)
+		}
+	}
+	defer func() {
+		if errors.Is(err, context.Canceled) && ctx.Err() != nil { // Some transports don't return the cause.
+			err = context.Cause(ctx)
+		}
+	}()
 	resp, err := p.client.Do(p.request.WithContext(ctx))
 	if err != nil {
-		return nil, err
+		return nil, nil, p.target.Config.RedactError(err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
 		_, _ = io.CopyN(io.Discard, resp.Body, maxRest)
-		return nil, fmt.Errorf("server returned HTTP status %s", resp.Status)
+		return nil, nil, fmt.Errorf("server returned HTTP status %s", resp.Status)
 	}
 	if s.opts.Own(p.target, resp.Header) {
 		_, _ = io.CopyN(io.Discard, resp.Body, maxRest)
-		return nil, errOwn
+		return nil, nil, errOwn
 	}
-	var r io.Reader = resp.Body
-	if limit := int64(p.target.Config.BodySizeLimit); limit > 0 {
-		r = io.LimitReader(r, limit+maxRest) // A compressed response is hardly ever larger than the text.
-	}
-	_, err = body.ReadFrom(r)
-	return resp.Header, err
+	// A compressed response is hardly ever larger than the text.
+	body, err = buf.readFrom(ctx, resp.Body, v.receivedBytes, min(s.memory.bodyLimit(p.target)+maxRest, s.memory.maxBody))
+	return body, resp.Header, err
 }
 
 // maxRest is the maximum size of the rest of a response that is read and discarded, so that its connection can be reused.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/discover"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
+	"github.com/barograph-db/barograph/ingest/share"
 )
 
 // finder runs the service discoveries of all jobs. A discovery with the same configuration in several jobs runs only once,
@@ -26,7 +27,7 @@ type finder struct {
 	}
 }
 
-// search is a running discovery.
+// search is a running discovery. It is nil for one that this node leaves to others.
 type search struct {
 	config discovery.Config
 	stop   context.CancelFunc // nil for static targets
@@ -42,23 +43,32 @@ type found struct {
 	groups []*targetgroup.Group // in a stable order
 	// complete is set when each discovery has sent a result since it started.
 	complete bool
+	// states has the state of each discovery, except for static targets.
+	states []share.Discovery
+	// paused is set if the job has discoveries that this node leaves to others.
+	paused bool
 	// version changes when the groups may have changed.
 	version uint64
 }
 
-// set starts and stops discoveries so that exactly those of the given jobs run.
-func (f *finder) set(ctx context.Context, jobs []*job.Config) {
+// set starts and stops discoveries so that exactly those of the given jobs run for which discovers returns true.
+func (f *finder) set(ctx context.Context, jobs []*job.Config, discovers func(job string) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var all []*search
 	for _, searches := range f.mu.jobs {
 		all = append(all, searches...)
 	}
+	all = slices.DeleteFunc(all, func(s *search) bool { return s == nil })
 	needed := map[*search]bool{}
 	next := make(map[string][]*search, len(jobs))
 	for _, c := range jobs {
 		searches := make([]*search, 0, len(c.Discovery))
 		for _, d := range c.Discovery {
+			if _, static := d.(discovery.StaticConfig); !static && discovers != nil && !discovers(c.JobName) {
+				searches = append(searches, nil)
+				continue
+			}
 			s := same(all, d)
 			if s == nil {
 				s = f.begin(ctx, c.JobName, d)
@@ -118,12 +128,29 @@ func (s *search) found(groups []*targetgroup.Group) {
 	s.groups.Update(groups)
 }
 
+func (s *search) state() share.Discovery {
+	switch {
+	case len(s.groups) > 0:
+		return share.Found
+	case s.answered:
+		return share.Empty
+	}
+	return share.Silent
+}
+
 // of returns the discovered targets of a job.
 func (f *finder) of(name string) found {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	all := found{complete: true}
 	for _, s := range f.mu.jobs[name] {
+		if s == nil {
+			all.states, all.paused = append(all.states, share.Silent), true
+			continue
+		}
+		if s.stop != nil {
+			all.states = append(all.states, s.state())
+		}
 		all.groups = append(all.groups, s.groups.Sorted()...)
 		all.complete = all.complete && s.answered
 		all.version += s.updates

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/ingest/scrape/job"
+	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -83,16 +84,16 @@ func TestDiscovery(t *testing.T) {
 		a, b := newRegistry("a"), newRegistry("b")
 		w.Apply([]*job.Config{foundBy("j", a, b), foundBy("k", a)})
 		time.Sleep(time.Second)
-		require.False(t, w.Answered())
+		require.Equal(t, []share.Discovery{share.Silent, share.Silent}, w.Jobs()[0].Discoveries)
 		a.updates <- []*targetgroup.Group{group("1", "x:1"), nil, group("2", "y:1")}
 		time.Sleep(time.Second)
 		require.Equal(t, []string{"http://x:1/metrics", "http://y:1/metrics", "http://x:1/metrics", "http://y:1/metrics"}, w.urls())
-		require.False(t, w.Answered())
+		require.Equal(t, []share.Discovery{share.Found, share.Silent}, w.Jobs()[0].Discoveries)
 		b.updates <- []*targetgroup.Group{group("1", "z:1")}
 		a.updates <- []*targetgroup.Group{group("2")}
 		time.Sleep(time.Second)
 		require.Equal(t, []string{"http://x:1/metrics", "http://z:1/metrics", "http://x:1/metrics"}, w.urls())
-		require.True(t, w.Answered())
+		require.Equal(t, []share.Discovery{share.Found, share.Found}, w.Jobs()[0].Discoveries)
 		require.Equal(t, []int{1, 1}, []int{*a.runs, *b.runs})
 		w.stop()
 	})
@@ -112,6 +113,7 @@ func TestNewDiscovery(t *testing.T) {
 		b.updates <- []*targetgroup.Group{group("1", "x:1")}
 		time.Sleep(10 * time.Second)
 		require.Equal(t, "1@0 1@1 1@2 1@3", w.store.of("x", "x:1"))
+		time.Sleep(11 * time.Second)
 		require.Equal(t, "0@0 0@1 0@2 stale@3", w.store.of("up", "y:1"))
 		w.Apply([]*job.Config{foundBy("j", silent)})
 		time.Sleep(keepTime - time.Second)
@@ -134,6 +136,29 @@ func TestBrokenDiscovery(t *testing.T) {
 		time.Sleep(time.Second)
 		require.Len(t, w.Active(), 1)
 		require.Contains(t, w.logs.String(), "the file ca.pem does not exist")
+		w.stop()
+	})
+}
+
+// A node that leaves the discovery of a job to others drops its targets without ending their series.
+func TestDiscoverySubset(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, "[]")
+		a := newRegistry("a")
+		w.target("x:1", exposes(func() string { return "x 1\n" }))
+		w.Apply([]*job.Config{foundBy("j", a)})
+		a.updates <- []*targetgroup.Group{group("1", "x:1")}
+		time.Sleep(10 * time.Second)
+		w.Discover(func(string) bool { return false })
+		time.Sleep(time.Minute)
+		require.Empty(t, w.Active())
+		require.Equal(t, []share.Discovery{share.Silent}, w.Jobs()[0].Discoveries)
+		require.Equal(t, "1@0", w.store.of("x", "x:1"))
+
+		w.Discover(func(string) bool { return true })
+		a.updates <- []*targetgroup.Group{group("1")}
+		time.Sleep(time.Second)
+		require.Equal(t, []share.Discovery{share.Empty}, w.Jobs()[0].Discoveries)
 		w.stop()
 	})
 }

@@ -1,11 +1,9 @@
 package scrape
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"net/http"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,10 +26,12 @@ type loop struct {
 	// Guarded by Scraper.mu.
 	plan  *plan
 	due   time.Time
-	place int  // index in the schedule, while it is waiting
-	busy  bool // it is being scraped, and does not wait
-	gone  bool // the target is gone: its series end at the next time
-	over  bool // its series have ended
+	shift time.Duration // added to the target's times if another target has the same labels
+	place int           // index in the schedule, while it is waiting
+	busy  bool          // it is being scraped, and does not wait
+	gone  bool          // the target is gone: its series end at the next time
+	left  bool          // it is gone only because this node does not discover it any more, so its series go on
+	over  bool          // its series have ended
 
 	status atomic.Pointer[Status]
 	reader atomic.Pointer[exposition.Reader]
@@ -40,8 +40,17 @@ type loop struct {
 	rules    *exposition.Rules // of the reader
 	reporter *reporter
 	// described is the time when all metadata was last stored.
-	described time.Time
+	described  time.Time
+	scraped    time.Time // timestamp of this node's last scrape
+	warned     time.Time // last log message about samples that are out of order
+	overLimits overLimits
+	kept       int64 // see memory.keep
+	// Sizes of the last response, as received and decompressed.
+	receivedBytes, textBytes int
 }
+
+// next returns the first time of the loop after t.
+func (l *loop) next(t time.Time) time.Time { return l.plan.target.Next(t.Add(-l.shift)).Add(l.shift) }
 
 // describeEvery is the interval at which unchanged metadata is stored again, since the storage drops metadata that is not
 // repeated.
@@ -53,38 +62,11 @@ type visit struct {
 	plan *plan
 	at   time.Time // timestamp of the samples
 	last bool      // the target is gone
+	ends bool      // its series end, too
 }
 
-// buffers are reused for responses.
-var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
-
-// maxPooledBuffer is the size of the largest buffer that is reused.
-const maxPooledBuffer = 16 << 20
-
-func borrow() *bytes.Buffer { return buffers.Get().(*bytes.Buffer) }
-
-func giveBack(all ...*bytes.Buffer) {
-	for _, b := range all {
-		if b.Cap() <= maxPooledBuffer {
-			b.Reset()
-			buffers.Put(b)
-		}
-	}
-}
-
-// forget resets the loop without ending the series: another node continues them, or they end by themselves.
-func (l *loop) forget() {
-	l.reader.Store(nil)
-	l.status.Store(nil)
-	l.rules, l.reporter, l.described = nil, nil, time.Time{}
-}
-
-// scrape scrapes the target and stores the samples, or ends its series if it is gone. When ctx ends nothing is stored any
-// more.
+// scrape scrapes the target and stores the samples. When ctx ends nothing is stored any more.
 func (s *Scraper) scrape(ctx context.Context, v visit) {
-	if v.last && v.reporter == nil {
-		return // It has no series.
-	}
 	reader := v.reader.Load()
 	if reader == nil {
 		reader = exposition.NewReader(s.hasher, v.plan.rules)
@@ -101,23 +83,9 @@ func (s *Scraper) scrape(ctx context.Context, v visit) {
 		}
 		v.reporter = r
 	}
-	t := v.at.UnixMilli()
-	if v.last {
-		gone, _ := reader.Read(nil, "")
-		s.queue.add(func(b *exposition.Batch) {
-			end(b, gone, t)
-			v.reporter.add(b, t, nil, 0)
-		})
-		return
-	}
+	v.scraped = v.at
 	s.gather(ctx, v, reader)
-}
-
-// end adds stale markers for series that are gone.
-func end(b *exposition.Batch, s *exposition.Samples, t int64) {
-	for _, g := range s.Gone {
-		b.Add(g, t, stale)
-	}
+	s.memory.keep(v.loop, reader.Bytes())
 }
 
 // outcome is the result of a scrape.
@@ -142,6 +110,10 @@ func (s *Scraper) gather(ctx context.Context, v visit, reader *exposition.Reader
 		st.Health, st.LastError, up = Down, o.err.Error(), 0
 		s.failed(v, o.err)
 		o.samples, _ = reader.Read(nil, "") // This ends all its series.
+	} else {
+		v.overLimits.update(o.samples, s.opts.LabelLimits())
+		st.LastError = v.overLimits.message
+		s.dropOutOfOrder(v, o.samples)
 	}
 	values := report{
 		up, took.Seconds(), float64(o.exposed), float64(o.kept), float64(o.added),
@@ -153,7 +125,9 @@ func (s *Scraper) gather(ctx context.Context, v visit, reader *exposition.Reader
 	}
 	s.queue.add(func(b *exposition.Batch) {
 		b.AddAll(o.samples, v.at.UnixMilli())
-		end(b, o.samples, v.at.UnixMilli())
+		for _, gone := range o.samples.Gone {
+			b.Add(gone, v.at.UnixMilli(), stale)
+		}
 		if v.at.Sub(v.described) >= describeEvery {
 			if !v.described.IsZero() {
 				b.AddMetadata(reader.Metadata()...)
@@ -168,15 +142,35 @@ func (s *Scraper) gather(ctx context.Context, v visit, reader *exposition.Reader
 	s.metrics.duration.Observe(took.Seconds())
 }
 
+// dropOutOfOrder removes samples with older timestamps than the target has exposed before.
+func (s *Scraper) dropOutOfOrder(v visit, samples *exposition.Samples) {
+	dropped, example := samples.DropOutOfOrder(v.at.UnixMilli())
+	if dropped == 0 {
+		return
+	}
+	s.metrics.outOfOrder.Add(float64(dropped))
+	if time.Since(v.warned) >= tellEvery {
+		v.warned = time.Now()
+		s.opts.Logger.Warn("Dropping out-of-order samples: the target has exposed newer timestamps for their series. "+
+			"Check whether metric_relabel_configs drop a label that tells series apart",
+			"scrape_pool", v.plan.target.Config.JobName, "target", v.plan.target, "samples", dropped, "series", example.Labels.String())
+	}
+}
+
 // read fetches and parses the response of the target.
 func (s *Scraper) read(ctx context.Context, v visit, reader *exposition.Reader) (o outcome) {
 	o.samples = &exposition.Samples{}
 	if o.err = v.plan.err; o.err != nil {
 		return o
 	}
-	answer, text := borrow(), borrow()
-	defer giveBack(answer, text)
-	header, err := s.fetch(ctx, v.plan, answer)
+	defer func() {
+		if errors.Is(o.err, errFull) {
+			o.bytes, o.err = -1, s.memory.tooLarge(v.plan.target)
+		}
+	}()
+	answer := buffer{reservation: reservation{budget: &s.memory.received}}
+	defer answer.free()
+	received, header, err := s.fetch(ctx, v, &answer)
 	if errors.Is(err, errOwn) { // Its samples are already stored.
 		return o
 	}
@@ -189,14 +183,14 @@ func (s *Scraper) read(ctx context.Context, v visit, reader *exposition.Reader) 
 	case <-ctx.Done():
 		return o
 	}
-	body, err := s.unpack(header.Get("Content-Encoding"), answer, text, int64(v.plan.target.Config.BodySizeLimit))
-	if errors.Is(err, errBodySize) {
-		o.bytes = -1
-	}
+	text := buffer{reservation: reservation{budget: &s.memory.parsed}}
+	defer text.free()
+	body, err := s.unpack(ctx, v, header.Get("Content-Encoding"), received, &text)
 	if o.err = err; err != nil {
 		return o
 	}
-	o.bytes = len(body)
+	o.bytes, v.receivedBytes, v.textBytes = len(body), len(received), len(body)
+	reader.SetLimit(s.memory.readerLimit(ctx, v.loop, &text.reservation))
 	o.samples, o.err = reader.Read(body, header.Get("Content-Type"))
 	o.exposed, o.kept, o.added = o.samples.Exposed, o.samples.Kept, o.samples.Added
 	s.metrics.samples.Add(float64(o.kept))
@@ -215,6 +209,7 @@ func (s *Scraper) failed(v visit, err error) {
 		{exposition.ErrLabelLimit, limitLabels},
 		{exposition.ErrBucketLimit, limitBuckets},
 		{errTargetLimit, limitTargets},
+		{errMemory, limitMemory},
 	} {
 		if errors.Is(err, limit.err) {
 			s.metrics.exceeded.WithLabelValues(limit.key).Inc()

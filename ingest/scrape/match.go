@@ -36,20 +36,3 @@ func match(known, now []*job.Target) (from []int) {
 	take(func(_, _ *job.Target) bool { return true })
 	return from
 }
-
-// twins returns two targets with the same public labels, and the number of such duplicates.
-func twins(targets []*job.Target) (a, b *job.Target, count int) {
-	seen := make(map[labels.Labels]*job.Target, len(targets))
-	for _, t := range targets {
-		first, again := seen[t.Public]
-		if !again {
-			seen[t.Public] = t
-			continue
-		}
-		if count == 0 {
-			a, b = first, t
-		}
-		count++
-	}
-	return a, b, count
-}

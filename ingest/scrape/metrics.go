@@ -21,6 +21,7 @@ const (
 	limitLabels  = "label_limit"
 	limitBuckets = "native_histogram_bucket_limit"
 	limitTargets = "target_limit"
+	limitMemory  = "memory" // It has no key, and follows from the node's memory.
 )
 
 type metrics struct {
@@ -31,6 +32,7 @@ type metrics struct {
 	scrapes                      *prometheus.CounterVec // by result
 	exceeded                     *prometheus.CounterVec
 	samples, duplicates          prometheus.Counter
+	outOfOrder, memoryWaits      prometheus.Counter
 	duration, delay              prometheus.Histogram
 	skipped                      prometheus.Counter
 	waitingBytes, waitingSamples prometheus.Gauge
@@ -67,11 +69,13 @@ func newMetrics(reg prometheus.Registerer, o *Options) *metrics {
 			Name: "barograph_scrape_scrapes_total", Help: "Scrapes by result: up or down, as in the series up.",
 		}, []string{"result"}),
 		exceeded: f.NewCounterVec(prometheus.CounterOpts{
-			Name: "barograph_scrape_exceeded_limit_total", Help: "Scrapes that failed because of a limit, by the limit's configuration key.",
+			Name: "barograph_scrape_exceeded_limit_total", Help: "Scrapes that failed because of a limit, by the limit's configuration key, or memory.",
 		}, []string{"limit"}),
-		samples:    counter("samples_total", "Scraped samples after relabelling."),
-		duplicates: counter("samples_duplicate_total", "Samples dropped because the target exposed the same series twice."),
-		duration:   histogram("duration_seconds", "Duration of scrapes, from the request to the parsed samples.", []float64{.01, .1, 1, 10}),
+		samples:     counter("samples_total", "Scraped samples after relabelling."),
+		duplicates:  counter("samples_duplicate_total", "Samples dropped because the target exposed the same series twice."),
+		outOfOrder:  counter("samples_out_of_order_total", "Samples dropped because the target had exposed a newer timestamp for their series."),
+		memoryWaits: counter("memory_waits_total", "Times that a scrape waited for memory that other scrapes were using."),
+		duration:    histogram("duration_seconds", "Duration of scrapes, from the request to the parsed samples.", []float64{.01, .1, 1, 10}),
 		delay: histogram("delay_seconds", "Delay between the scheduled and the actual start of scrapes. It grows when the node is overloaded or "+
 			"targets take longer than their interval.",
 			[]float64{.01, .1, 1, 10}),
@@ -87,13 +91,21 @@ func newMetrics(reg prometheus.Registerer, o *Options) *metrics {
 	for _, reason := range []string{lostFull, lostRefused, lostStopped} {
 		m.lost.WithLabelValues(reason)
 	}
-	for _, limit := range []string{limitBody, limitSamples, limitLabels, limitBuckets, limitTargets} {
+	for _, limit := range []string{limitBody, limitSamples, limitLabels, limitBuckets, limitTargets, limitMemory} {
 		m.exceeded.WithLabelValues(limit)
 	}
 	for _, result := range []string{"up", "down"} {
 		m.scrapes.WithLabelValues(result)
 	}
 	return m
+}
+
+// observe exports the memory that targets keep.
+func (m *memory) observe(reg prometheus.Registerer) {
+	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "barograph_scrape_targets_memory_bytes",
+		Help: "Estimated memory for the series of this node's targets between scrapes. Large targets fail beyond half of the node's memory.",
+	}, func() float64 { return float64(m.kept.Load()) })
 }
 
 // forget removes the metrics of a job.

@@ -27,6 +27,8 @@ type Options struct {
 
 	// Mine reports before each scrape whether this node should scrape the target; nil means always. It must be fast.
 	Mine func(*job.Target) bool
+	// Changed is called when the configuration of Scraper.Jobs or the state of their discoveries has changed; may be nil.
+	Changed func()
 	// Own reports whether a response comes from the push port of this node or its cluster, whose samples are already stored;
 	// nil means never.
 	Own func(*job.Target, http.Header) bool
@@ -45,6 +47,11 @@ type Options struct {
 	OpenMetrics2 bool
 	Zstd         bool
 
+	// LabelLimits returns the limits by which the Appender rejects series, so that targets can show their losses; nil means
+	// that there are none.
+	LabelLimits func() ingest.LabelLimits
+	// MemoryBytes is the memory of the node, of which scrapes may use a part (see the package comment); default 16 GiB.
+	MemoryBytes int64
 	// BacklogBytes limits the memory of samples that can't be stored at the moment; default 64 MiB. Beyond it the oldest are
 	// dropped.
 	BacklogBytes int64
@@ -68,6 +75,15 @@ func (o *Options) EnsureDefaults() {
 	if o.Own == nil {
 		o.Own = func(*job.Target, http.Header) bool { return false }
 	}
+	if o.Changed == nil {
+		o.Changed = func() {}
+	}
+	if o.LabelLimits == nil {
+		o.LabelLimits = func() ingest.LabelLimits { return ingest.LabelLimits{} }
+	}
+	if o.MemoryBytes == 0 {
+		o.MemoryBytes = 16 << 30
+	}
 	if o.UserAgent == "" {
 		o.UserAgent = "Barograph"
 	}
@@ -87,7 +103,7 @@ func (o *Options) Validate() error {
 	switch {
 	case o.Appender == nil:
 		return errors.New("the appender is missing")
-	case o.BacklogBytes < 0, o.StopTime < 0:
+	case o.MemoryBytes < 0, o.BacklogBytes < 0, o.StopTime < 0:
 		return errors.New("a limit is negative")
 	}
 	return nil

@@ -1,12 +1,14 @@
 package scrape
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"reflect"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/prometheus/model/textparse"
 
 	"github.com/barograph-db/barograph/ingest/exposition"
@@ -16,6 +18,7 @@ import (
 // pool is the state of a job. Only Scraper.keep changes it, while holding Scraper.mu.
 type pool struct {
 	config *job.Config
+	sum    uint64    // hash of config, without secrets
 	since  time.Time // start of the current configuration
 
 	client  *client
@@ -29,7 +32,7 @@ type pool struct {
 
 	droppedCount int
 	complaint    string // last logged error about targets
-	twins        int    // last logged number of duplicates
+	warning      string // last logged warning about targets
 }
 
 // keepTime is how long targets of a discovery are kept that has not sent a result since it started.
@@ -40,9 +43,9 @@ var errTargetLimit = errors.New("target_limit is exceeded")
 // configure applies the jobs that were last passed to Apply.
 func (s *Scraper) configure(ctx context.Context) {
 	s.mu.Lock()
-	jobs, old := s.mu.jobs, s.mu.pools
+	jobs, discovers, old := s.mu.jobs, s.mu.discovers, s.mu.pools
 	s.mu.Unlock()
-	s.finder.set(ctx, jobs)
+	s.finder.set(ctx, jobs, discovers)
 
 	paths := map[string]bool{}
 	pools := make(map[string]*pool, len(jobs))
@@ -51,7 +54,7 @@ func (s *Scraper) configure(ctx context.Context) {
 		p := old[c.JobName]
 		switch {
 		case p == nil:
-			p = &pool{config: c, since: time.Now()}
+			p = new(pool).with(c)
 		case !reflect.DeepEqual(p.config, c):
 			p = p.with(c)
 		}
@@ -83,16 +86,17 @@ func (s *Scraper) configure(ctx context.Context) {
 func (p *pool) with(c *job.Config) *pool {
 	next := *p
 	next.config, next.since, next.current = c, time.Now(), false
+	next.sum = xxhash.Sum64String(c.String())
 	return &next
 }
 
-// sync updates the loops of a job to the discovered targets. It returns false if results are missing or something must be
+// sync updates the loops of a job to the discovered targets. complete is false if results are missing or something must be
 // retried.
-func (s *Scraper) sync(p *pool) (complete bool) {
+func (s *Scraper) sync(p *pool) (changed, complete bool) {
 	f := s.finder.of(p.config.JobName)
 	settled := f.complete || time.Since(p.since) >= keepTime
-	if p.current && f.version == p.found.version && settled == p.settled {
-		return f.complete
+	if p.current && f.version == p.found.version && f.paused == p.found.paused && settled == p.settled {
+		return false, f.complete
 	}
 	renew := !p.current
 	if renew {
@@ -115,7 +119,7 @@ func (s *Scraper) sync(p *pool) (complete bool) {
 		plans[i] = s.plan(p, t, before, len(active))
 	}
 	p.client.keep(active)
-	s.follow(p, plans, from, settled)
+	s.follow(p, plans, from, settled, f.paused)
 
 	s.mu.Lock()
 	p.found, p.settled, p.current = f, settled, p.err == nil
@@ -133,7 +137,7 @@ func (s *Scraper) sync(p *pool) (complete bool) {
 	s.metrics.targets.WithLabelValues(name).Set(float64(len(active)))
 	s.metrics.syncFailures.WithLabelValues(name).Add(float64(len(errs)))
 	s.metrics.syncs.Observe(time.Since(begun).Seconds())
-	return f.complete && p.err == nil
+	return true, f.complete && p.err == nil
 }
 
 // connect creates a new HTTP client for the job.
@@ -189,8 +193,9 @@ func (s *Scraper) rules(t *job.Target) *exposition.Rules {
 	}
 }
 
-// follow applies the plans to the loops of the job. If settled is set, targets without a plan are gone.
-func (s *Scraper) follow(p *pool, plans []*plan, from []int, settled bool) {
+// follow applies the plans to the loops of the job. If settled is set, targets without a plan are gone. If paused is set,
+// other nodes may still have them.
+func (s *Scraper) follow(p *pool, plans []*plan, from []int, settled, paused bool) {
 	now := s.opts.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -205,15 +210,17 @@ func (s *Scraper) follow(p *pool, plans []*plan, from []int, settled bool) {
 			s.mu.schedule.put(l, next.target.Next(now))
 		}
 		changed := l.plan.target.Interval != next.target.Interval
-		l.plan, l.gone = next, false
+		l.plan, l.gone, l.left = next, false, false
 		if changed && !l.busy {
-			s.mu.schedule.move(l, next.target.Next(now))
+			s.mu.schedule.move(l, l.next(now))
 		}
 		loops, goesOn[l] = append(loops, l), true
 	}
 	for _, l := range p.loops {
 		if !goesOn[l] && !l.over {
-			l.gone = l.gone || settled
+			if settled && !l.gone {
+				l.gone, l.left = true, paused
+			}
 			loops = append(loops, l)
 		}
 	}
@@ -221,7 +228,7 @@ func (s *Scraper) follow(p *pool, plans []*plan, from []int, settled bool) {
 	wake(s.sooner)
 }
 
-// complain logs errors of targets, once for as long as they are the same.
+// complain logs errors and warnings about targets, once for as long as they are the same.
 func (s *Scraper) complain(p *pool, active []*job.Target, errs []error) {
 	complaint := ""
 	if len(errs) > 0 {
@@ -231,10 +238,15 @@ func (s *Scraper) complain(p *pool, active []*job.Target, errs []error) {
 		s.opts.Logger.Error("Ignoring invalid targets", "scrape_pool", p.config.JobName, "targets", len(errs), "err", complaint)
 	}
 	p.complaint = complaint
-	a, b, count := twins(active)
-	if count > 0 && count != p.twins {
-		s.opts.Logger.Warn("Several targets have the same labels, so their samples are mixed in the same series; give them different labels",
-			"scrape_pool", p.config.JobName, "labels", a.Public.String(), "target", a, "other", b, "targets", count+1)
+
+	warning, suspect := "", 0
+	for _, t := range active {
+		if w := t.Warning(); w != "" {
+			warning, suspect = cmp.Or(warning, w), suspect+1
+		}
 	}
-	p.twins = count
+	if warning != p.warning && warning != "" {
+		s.opts.Logger.Warn("Some targets can never be scraped", "scrape_pool", p.config.JobName, "targets", suspect, "warning", warning)
+	}
+	p.warning = warning
 }

@@ -3,17 +3,16 @@ package scrape
 import (
 	"container/heap"
 	"time"
-
-	"github.com/barograph-db/barograph/ingest/scrape/job"
 )
 
-// current returns the timestamp for scraping t now, given when it was due: the start of the current interval. skipped is the
-// number of intervals missed since then.
-func current(t *job.Target, due, now time.Time) (at time.Time, skipped int) {
+// current returns the timestamp for scraping now: the start of the current interval. skipped is the
+// number of intervals missed since l was due.
+func (l *loop) current(now time.Time) (at time.Time, skipped int) {
+	t, due := l.plan.target, l.due
 	if now.Sub(due) < t.Interval {
 		return due, 0
 	}
-	at = t.Next(now).Add(-t.Interval)
+	at = l.next(now).Add(-t.Interval)
 	return at, int(at.Sub(due) / t.Interval)
 }
 
@@ -71,7 +70,7 @@ func (s *schedule) take(now time.Time) *loop {
 // reset reschedules all loops to their next time after now. It is called when the clock was set back.
 func (s *schedule) reset(now time.Time) {
 	for _, l := range *s {
-		l.due = l.plan.target.Next(now)
+		l.due = l.next(now)
 	}
 	heap.Init(s)
 }

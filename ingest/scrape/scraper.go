@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/discover"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
+	"github.com/barograph-db/barograph/ingest/share"
 )
 
 // Scraper scrapes the targets of all jobs.
@@ -19,6 +20,7 @@ type Scraper struct {
 	metrics *metrics
 	queue   *queue
 	finder  *finder
+	memory  *memory
 
 	// turns has a token for each processor. Responses are parsed only with a token, so that the node has time for other work
 	// when all targets respond at once.
@@ -28,11 +30,13 @@ type Scraper struct {
 
 	mu struct {
 		sync.Mutex
-		jobs     []*job.Config // in force
-		pools    map[string]*pool
-		failures failureLogs
-		schedule schedule
-		answered bool
+		jobs       []*job.Config // in force
+		pools      map[string]*pool
+		failures   failureLogs
+		schedule   schedule
+		duplicates Duplicates
+		discovers  func(job string) bool // nil: all jobs
+		described  []share.Job           // nil until the first jobs are in force
 	}
 }
 
@@ -46,6 +50,8 @@ func New(opts Options) (*Scraper, error) {
 		opts: opts, hasher: ingest.NewHasher(), metrics: newMetrics(opts.Registerer, &opts),
 		turns: make(chan struct{}, runtime.GOMAXPROCS(0)), applied: make(chan struct{}, 1), sooner: make(chan struct{}, 1),
 	}
+	s.memory = newMemory(opts.MemoryBytes, s.metrics.memoryWaits)
+	s.memory.observe(opts.Registerer)
 	s.queue = &queue{
 		appender: opts.Appender, limit: opts.BacklogBytes, logger: opts.Logger, metrics: s.metrics,
 		more: make(chan struct{}, 1), refused: map[ingest.Reason]time.Time{},
@@ -61,16 +67,17 @@ func New(opts Options) (*Scraper, error) {
 func (s *Scraper) Apply(jobs []*job.Config) {
 	s.mu.Lock()
 	s.mu.jobs = jobs
-	s.mu.answered = false
 	s.mu.Unlock()
 	wake(s.applied)
 }
 
-// Answered reports whether all discoveries of the current jobs have sent their first result.
-func (s *Scraper) Answered() bool {
+// Discover limits service discovery to the jobs for which f returns true. The others have only their static targets. Targets
+// that are dropped for this reason get no stale markers, since other nodes go on scraping them.
+func (s *Scraper) Discover(f func(job string) bool) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.mu.answered
+	s.mu.discovers = f
+	s.mu.Unlock()
+	wake(s.applied)
 }
 
 // Run scrapes until ctx ends. Running scrapes may then finish within a short time.
@@ -124,13 +131,19 @@ func (s *Scraper) serve(ctx, late context.Context) {
 		before = now
 		visits, wait := s.due(now)
 		for _, v := range visits {
-			if s.opts.Mine(v.plan.target) {
+			switch {
+			case v.last: // Even if the target is another node's by now: that node may never have scraped it.
+				live := s.forget(v.loop)
+				if s.again(v); v.ends && len(live) > 0 {
+					scrapes.Go(func() { s.end(ctx, v, live) })
+				}
+			case s.opts.Mine(v.plan.target):
 				scrapes.Go(func() {
 					s.scrape(late, v)
 					s.again(v)
 				})
-			} else {
-				v.forget()
+			default:
+				s.skip(v)
 				s.again(v)
 			}
 		}
@@ -151,11 +164,11 @@ func (s *Scraper) due(now time.Time) (visits []visit, wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for l := s.mu.schedule.take(now); l != nil; l = s.mu.schedule.take(now) {
-		at, skipped := current(l.plan.target, l.due, now)
+		at, skipped := l.current(now)
 		s.metrics.skipped.Add(float64(skipped))
 		s.metrics.delay.Observe(now.Sub(at).Seconds())
 		l.busy = true
-		visits = append(visits, visit{loop: l, plan: l.plan, at: at, last: l.gone})
+		visits = append(visits, visit{loop: l, plan: l.plan, at: at, last: l.gone, ends: l.gone && !l.left})
 	}
 	wait = longestWait
 	if len(s.mu.schedule) > 0 {
@@ -173,7 +186,7 @@ func (s *Scraper) again(v visit) {
 		v.over = true
 		return
 	}
-	s.mu.schedule.put(v.loop, v.loop.plan.target.Next(v.at))
+	s.mu.schedule.put(v.loop, v.next(v.at))
 	if v.place == 0 {
 		wake(s.sooner)
 	}
@@ -184,16 +197,18 @@ func (s *Scraper) keep(ctx context.Context) {
 	retry := time.NewTimer(retryAfter)
 	defer retry.Stop()
 	for {
+		configured := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.applied:
 			s.configure(ctx)
+			configured = true
 		case <-s.finder.changed:
 		case <-retry.C:
 		}
 		begun := time.Now()
-		if !s.syncAll() {
+		if !s.syncAll(configured) {
 			retry.Reset(retryAfter)
 		}
 		// Some discoveries send each change separately.
@@ -212,18 +227,18 @@ const (
 	retryAfter = 5 * time.Second
 )
 
-func (s *Scraper) syncAll() (complete bool) {
-	complete = true
+// syncAll updates the targets of all jobs. It returns false if results are missing or something must be retried.
+func (s *Scraper) syncAll(configured bool) (complete bool) {
+	complete, changed := true, configured
 	for _, p := range s.pools() {
-		complete = s.sync(p) && complete
+		synced, done := s.sync(p)
+		complete, changed = complete && done, changed || synced
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	select {
-	case <-s.applied: // The signal was for the previous jobs.
-		wake(s.applied)
-	default:
-		s.mu.answered = complete
+	if changed {
+		s.separate()
+		if s.describe() {
+			s.opts.Changed()
+		}
 	}
 	return complete
 }

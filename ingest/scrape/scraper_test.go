@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -77,7 +78,7 @@ func TestMarkers(t *testing.T) {
 		w.target("a:1", exposes(func() string { return *text.Load() }))
 		time.Sleep(10 * time.Second)
 		w.apply("[]")
-		time.Sleep(20 * time.Second)
+		time.Sleep(22 * time.Second)
 		require.Equal(t, "1@0 2@1 stale@2 2@4 stale@5", w.store.of("x", "a:1"))
 		require.Equal(t, "1@0 1@1 0@2 0@3 1@4 stale@5", w.store.of("up", "a:1"))
 		require.Empty(t, w.Active())
@@ -170,5 +171,41 @@ func TestFullBacklog(t *testing.T) {
 		kept := w.store.of("x", "a:1")
 		require.Contains(t, kept, "1@4")
 		require.NotContains(t, kept, "1@1")
+	})
+}
+
+// The end of a target leaves no hole in a series that another target continues.
+func TestSeriesMovesToAnotherTarget(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const pods = `[{job_name: j, scrape_interval: 10s, static_configs: [{targets: [%s]}],
+			metric_relabel_configs: [{source_labels: [__name__], regex: x, target_label: instance, replacement: both}]}]`
+		w := newWorld(t, fmt.Sprintf(pods, `"a:1", "b:1"`))
+		w.target("a:1", exposes(func() string { return "x 1\nown 1\n" }))
+		w.target("b:1", exposes(func() string { return "x 1\n" }))
+		time.Sleep(10 * time.Second)
+		w.apply(fmt.Sprintf(pods, `"b:1"`))
+		time.Sleep(30 * time.Second)
+		require.NotContains(t, w.store.of("x", "both"), "stale")
+		require.Equal(t, "1@0 stale@1", w.store.of("own", "a:1"))
+		require.Equal(t, "1@0 stale@1", w.store.of("up", "a:1"))
+		w.stop()
+	})
+}
+
+// Samples with an older timestamp than the target has exposed for their series are dropped, counted and logged once.
+func TestOutOfOrderTimestamps(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, withKeys("metric_relabel_configs: [{action: labeldrop, regex: id}]"))
+		n := int64(0)
+		w.target("a:1", exposes(func() string {
+			at := w.Active()[0].Target.Next(start).UnixMilli() + 10_000*n
+			n++
+			return fmt.Sprintf("c{id=\"new\"} %d %d\nc{id=\"old\"} 9000 %d\n", n, at, at-700)
+		}))
+		time.Sleep(31 * time.Second)
+		require.Equal(t, "1@0 2@1 3@2", w.store.of("c", "a:1"))
+		require.Equal(t, 3.0, testutil.ToFloat64(w.metrics.outOfOrder))
+		require.Equal(t, 1, strings.Count(w.logs.String(), "Dropping out-of-order samples"))
+		w.stop()
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/barograph-db/barograph/ingest/scrape/job"
+	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/storage/frame"
 )
 
@@ -36,7 +37,7 @@ type Status struct {
 	Mine bool
 
 	Health       Health
-	LastError    string
+	LastError    string    // why it is down, or which series were dropped although it is up
 	LastScrape   time.Time // timestamp of its samples
 	LastDuration time.Duration
 	LastSamples  int // number of exposed samples
@@ -134,32 +135,35 @@ func (s *Scraper) global(text string) string {
 	return u.String()
 }
 
-// Digest has what nodes that share targets must have in common, for one job.
-type Digest struct {
-	Job string `json:"job"`
-	// Targets is their number, and Sum the sum of their hashes. Targets on localhost don't count, since each node has its
-	// own.
-	Targets int    `json:"targets"`
-	Sum     uint64 `json:"sum"`
-}
-
-// Digest returns the digest of each job, sorted by name.
-func (s *Scraper) Digest() []Digest {
+// Jobs returns the jobs in force for comparison with other nodes, sorted by name; nil until the first ones are. The result
+// is read-only.
+func (s *Scraper) Jobs() []share.Job {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := make([]Digest, 0, len(s.mu.pools))
+	return s.mu.described
+}
+
+// describe updates Jobs, and reports whether more than their targets has changed.
+func (s *Scraper) describe() (changed bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := make([]share.Job, 0, len(s.mu.pools))
 	for _, name := range slices.Sorted(maps.Keys(s.mu.pools)) {
 		p := s.mu.pools[name]
-		d := Digest{Job: name}
+		j := share.Job{Name: name, Config: p.sum, Discoveries: p.found.states}
 		for _, l := range p.loops {
 			if !l.gone && !l.plan.target.Own {
-				d.Targets++
-				d.Sum += l.plan.target.Hash()
+				j.Targets++
+				j.Sum += l.plan.target.Hash()
 			}
 		}
-		all = append(all, d)
+		all = append(all, j)
 	}
-	return all
+	changed = s.mu.described == nil || !slices.EqualFunc(all, s.mu.described, func(a, b share.Job) bool {
+		return a.Name == b.Name && a.Config == b.Config && slices.Equal(a.Discoveries, b.Discoveries)
+	})
+	s.mu.described = all
+	return changed
 }
 
 // label returns a label set by discovery or relabelling; "" if it is missing.

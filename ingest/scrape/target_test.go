@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/ingest"
@@ -188,10 +190,52 @@ func TestMine(t *testing.T) {
 		others.Store(false)
 		time.Sleep(10 * time.Second)
 		others.Store(true)
-		time.Sleep(5 * time.Second)
+		time.Sleep(handoverTime + 10*time.Second)
+		require.Zero(t, w.memory.kept.Load())
 		w.apply("[]")
-		time.Sleep(20 * time.Second)
+		time.Sleep(30 * time.Second)
 		require.Equal(t, "1@0 1@2", w.store.of("x", "a:1"))
+		w.stop()
+	})
+}
+
+// A target that is removed soon after a handover gets stale markers from its old owner: the new one may never have scraped it.
+func TestRemovedAfterHandover(t *testing.T) {
+	for wait, want := range map[time.Duration]string{0: "1@0 stale@1", 20 * time.Second: "1@0 stale@3"} {
+		bubble.Test(t, func(t *testing.T) {
+			others := atomic.Bool{}
+			w := newWorld(t, oneJob, func(o *Options) { o.Mine = func(*job.Target) bool { return !others.Load() } })
+			w.target("a:1", exposes(func() string { return "x 1\n" }))
+			time.Sleep(10 * time.Second)
+			others.Store(true)
+			time.Sleep(wait)
+			w.apply("[]")
+			time.Sleep(30 * time.Second)
+			require.Equal(t, want, w.store.of("x", "a:1"))
+			require.Equal(t, want, w.store.of("up", "a:1"))
+			w.stop()
+		})
+	}
+}
+
+// Series beyond the node's label limits show in the target's error for as long as they are exposed, and the target stays up.
+func TestNodeLabelLimits(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var limits atomic.Pointer[ingest.LabelLimits]
+		limits.Store(&ingest.LabelLimits{Labels: 4, NameBytes: 10, ValueBytes: 20})
+		w := newWorld(t, oneJob, func(o *Options) { o.LabelLimits = func() ingest.LabelLimits { return *limits.Load() } })
+		w.target("a:1", exposes(func() string {
+			return `fine{a="1"} 1` + "\n" + `many{a="1",b="2"} 1` + "\n" + `value{a="123456789012345678901"} 1` + "\n" + `name{a2345678901="1"} 1` + "\n"
+		}))
+		for range 2 {
+			time.Sleep(10 * time.Second)
+			require.Equal(t, Up, w.Active()[0].Health)
+			require.Regexp(t, `^dropped 3 series .*too-many-labels.* 5 labels, the limit is 4: metric "many"$`, w.Active()[0].LastError)
+		}
+		limits.Store(&ingest.LabelLimits{Labels: 5})
+		time.Sleep(10 * time.Second)
+		require.Empty(t, w.Active()[0].LastError)
+		require.Equal(t, "1@0 1@1 1@2", w.store.of("up", "a:1"))
 		w.stop()
 	})
 }
@@ -212,18 +256,49 @@ func TestOwn(t *testing.T) {
 	})
 }
 
-// Two targets with the same labels are both scraped, and the log says so once.
-func TestTwins(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t, `[{job_name: j, scrape_interval: 10s, static_configs: [{targets: ["a:1", "b:1"], labels: {instance: i}}]}]`)
-		w.target("a:1", exposes(func() string { return "x 1\n" }))
-		w.target("b:1", exposes(func() string { return "y 1\n" }))
-		time.Sleep(10 * time.Second)
-		require.Equal(t, "1@0", w.store.of("x", "i"))
-		require.Equal(t, "1@0", w.store.of("y", "i"))
-		require.Equal(t, 1, strings.Count(w.logs.String(), "Several targets have the same labels"))
-		w.stop()
-	})
+// Targets with the same labels, in one job or in two, have different times, so that up shows the dead one. The log says so
+// once. When one is removed, the other has its usual times again, and no stale marker.
+func TestDuplicateTargets(t *testing.T) {
+	const alive = `{job_name: j, scrape_interval: 10s, static_configs: [{targets: ["a:1"%s], labels: {instance: i}}]}`
+	for _, jobs := range []string{
+		fmt.Sprintf(alive, `, "b:1"`),
+		fmt.Sprintf(alive, "") + `, {job_name: k, scrape_interval: 10s, static_configs: [{targets: ["b:1"], labels: {instance: i, job: j}}]}`,
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			w := newWorld(t, "["+jobs+"]")
+			w.target("a:1", exposes(func() string { return "x 1\n" }))
+			time.Sleep(20*time.Second + gatherTime)
+			up := w.store.of("up", "i")
+			require.Equal(t, []int{2, 2}, []int{strings.Count(up, "0@"), strings.Count(up, "1@")}, up)
+			d := w.Duplicates()
+			require.Equal(t, []any{2, "http://a:1/metrics", "http://b:1/metrics"}, []any{d.Targets, d.A.URL, d.B.URL})
+			require.Equal(t, 1, strings.Count(w.logs.String(), "Several targets have the same labels"))
+
+			w.apply("[" + fmt.Sprintf(alive, "") + "]")
+			time.Sleep(40 * time.Second)
+			require.Zero(t, w.Duplicates())
+			require.Contains(t, w.store.of("up", "i"), "1@3 1@4")
+			require.NotContains(t, w.store.of("up", "i"), "stale")
+			w.stop()
+		})
+	}
+}
+
+// Only targets with the same labels are shifted, each by another time, and in the same way whatever their order.
+func TestShifts(t *testing.T) {
+	var targets []*job.Target
+	for i := range 50 {
+		targets = append(targets, &job.Target{Config: &job.Config{}, URL: fmt.Sprint(i), Interval: 50 * time.Millisecond})
+	}
+	targets = append(targets, &job.Target{Public: labels.FromStrings("a", "b"), Interval: time.Second})
+	shifts, d := findDuplicates(targets)
+	require.Equal(t, 50, d.Targets)
+	require.Zero(t, shifts[50])
+	require.Len(t, slices.Compact(slices.Sorted(slices.Values(shifts[:50]))), 50)
+	slices.Reverse(targets)
+	reversed, _ := findDuplicates(targets)
+	slices.Reverse(reversed)
+	require.Equal(t, shifts, reversed)
 }
 
 // Permanently rejected samples are logged once, and temporarily rejected ones are retried.

@@ -2,6 +2,7 @@ package scrape
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -22,8 +23,9 @@ var (
 	}}
 )
 
-// unpack returns a decompressed response, using text as its buffer. A limit of 0 means none.
-func (s *Scraper) unpack(encoding string, answer, text *bytes.Buffer, limit int64) (_ []byte, err error) {
+// unpack returns a decompressed response, using text as its buffer, or errFull if it is too large.
+func (s *Scraper) unpack(ctx context.Context, v visit, encoding string, received []byte, text *buffer) (_ []byte, err error) {
+	answer, limit := bytes.NewReader(received), s.memory.bodyLimit(v.plan.target)
 	var r io.Reader
 	switch {
 	case encoding == "gzip":
@@ -51,19 +53,14 @@ func (s *Scraper) unpack(encoding string, answer, text *bytes.Buffer, limit int6
 	case encoding == "zstd":
 		return nil, errors.New("the response is compressed with zstd, which needs --enable-feature=zstd-scrape")
 	default:
-		if limit > 0 && int64(answer.Len()) >= limit {
-			return nil, errBodySize
+		if int64(len(received)) >= limit {
+			return nil, errFull
 		}
-		return answer.Bytes(), nil
+		return received, nil
 	}
-	if limit > 0 {
-		r = io.LimitReader(r, limit)
-	}
-	if _, err := text.ReadFrom(r); err != nil {
+	body, err := text.readFrom(ctx, r, v.textBytes, limit)
+	if err != nil {
 		return nil, fmt.Errorf("decompress the response: %w", err)
 	}
-	if limit > 0 && int64(text.Len()) >= limit {
-		return nil, errBodySize
-	}
-	return text.Bytes(), nil
+	return body, nil
 }

@@ -67,6 +67,9 @@ func (s *store) Append(_ context.Context, b *ingest.Batch) (r ingest.Result, err
 			if value.IsStaleNaN(b.Values[j]) {
 				v = "stale"
 			}
+			if run.InOrderOnly && slices.ContainsFunc(slices.Collect(maps.Keys(s.samples[name])), func(other int64) bool { return other > t }) {
+				continue
+			}
 			if v != "stale" || s.samples[name][t] == "" {
 				s.samples[name][t] = v
 			}

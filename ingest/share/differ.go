@@ -21,9 +21,12 @@ type Job struct {
 	Name string `json:"name"`
 	// Config is a hash of the job's configuration.
 	Config uint64 `json:"config"`
-	// Targets is the number of targets, and Sum the sum of the hashes of their public labels.
+	// Targets is the number of targets, and Sum the sum of the hashes of their public labels. Targets on localhost don't
+	// count, since each node has its own.
 	Targets int    `json:"targets"`
 	Sum     uint64 `json:"sum"`
+	// Discoveries has the state of each service discovery of the job, except for static targets.
+	Discoveries []Discovery `json:"-"`
 }
 
 // Digest returns the digests of jobs and of their targets, independent of their order.

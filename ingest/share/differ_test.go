@@ -2,6 +2,7 @@ package share
 
 import (
 	"encoding/hex"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +16,9 @@ func TestWord(t *testing.T) {
 		"0100" + "0000000000000000" + "0000000000000000" + "0000000000000000": {},
 		"0105" + "0100000000000000" + "0200000000000000" + "0300000000000000": {Targets: true, Discovers: true, Jobs: 1, Known: 2, View: 3},
 		"0102" + "00000000000000ff" + "0000000000000000" + "0000000000000000": {Groups: true, Jobs: 0xff << 56},
+
+		"0108" + strings.Repeat("00", 24) + "0000":          {Scrapes: true},
+		"0108" + strings.Repeat("00", 24) + "0500" + "8601": {Scrapes: true, Discoveries: "\x02\x01\x00\x02\x01"},
 	} {
 		b := w.Append(nil)
 		require.Equal(t, text, hex.EncodeToString(b))
@@ -32,8 +36,8 @@ func TestWord(t *testing.T) {
 }
 
 func TestCompare(t *testing.T) {
-	a := []Job{{"node", 1, 3, 7}, {"own", 1, 1, 1}, {"db", 1, 2, 5}, {"web", 1, 2, 5}, {"same", 9, 9, 9}}
-	b := []Job{{"same", 9, 9, 9}, {"web", 1, 2, 6}, {"db", 2, 2, 5}, {"node", 1, 4, 8}, {"new", 1, 1, 1}}
+	a := []Job{{"node", 1, 3, 7, nil}, {"own", 1, 1, 1, nil}, {"db", 1, 2, 5, nil}, {"web", 1, 2, 5, nil}, {"same", 9, 9, 9, nil}}
+	b := []Job{{"same", 9, 9, 9, nil}, {"web", 1, 2, 6, nil}, {"db", 2, 2, 5, nil}, {"node", 1, 4, 8, nil}, {"new", 1, 1, 1, nil}}
 	require.Equal(t, []string{
 		`job "db" is configured differently`,
 		`a has no job "new"`,

@@ -18,8 +18,8 @@
 //	                     ├── heard ──┐
 //	old owner  ──────────┴───────────┴── Keep ──┤ stops
 //
-// A node is ready when its service discovery has sent results, or after Patience. A node that shuts down announces it first,
-// and continues until the others know (see cmd/barograph/node). When a node dies, other nodes take over only after gossip
+// A node that shuts down announces it first, and continues until the others know (see cmd/barograph/node).
+// When a node dies, other nodes take over only after gossip
 // has detected it, which takes up to 4 s.
 //
 // Groups of pushed metrics are different: only the owner assigns timestamps, so that they never go back. Pushes are
@@ -27,12 +27,21 @@
 // others until each of them sees it (Keepers). Repeated samples wait until all nodes have agreed for Pause, and are then
 // stored with the timestamps at which they were due.
 //
+// # Readiness for a job
+//
+// A node must not take a share of targets that it does not know, so each job has its own set of nodes (Targets). Each node
+// publishes the state of all its service discoveries. If any node has found targets of a job, a node is ready for that job
+// when it has found some too, and has an answer from every discovery in which any node has. So a node that restarts while a
+// discovery is down leaves that job to the others, however long it takes, and scrapes its share of the other jobs. A
+// discovery that has found nothing on any node delays nobody. If no node is ready, each scrapes all the targets of the job
+// that it knows.
+//
 // # Limiting the nodes that scrape
 //
-// Service discovery may be expensive for others, such as the Kubernetes API. Scrapers selects the nodes that run it if their
+// Service discovery may be expensive for others, such as the Kubernetes API. Scrapers selects the nodes that run it for a job if their
 // number is limited: the first ones when sorted by the same hash. A node that is not ready yet does not replace another.
 //
 // # Concurrency
 //
-// Everything is pure. Shares are immutable and safe for concurrent use.
+// Everything is pure. Shares and Targets are immutable and safe for concurrent use.
 package share

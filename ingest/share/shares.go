@@ -12,8 +12,6 @@ const (
 	Keep = 5 * time.Second
 	// Pause is how long no samples are repeated after a change of the nodes.
 	Pause = 5 * time.Second
-	// Patience is how long a starting node waits for service discovery before it scrapes.
-	Patience = 30 * time.Second
 )
 
 // Shares is the distribution of work as seen by one node.

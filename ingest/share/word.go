@@ -7,7 +7,11 @@ import (
 
 // Word is the status that a node publishes by gossip while it takes part.
 type Word struct {
-	// Targets is set if the node can scrape: its service discovery has sent results, or Patience is over.
+	// Scrapes is set if the node can scrape the jobs for which it is ready according to Discoveries.
+	Scrapes bool
+	// Discoveries has a Discovery for each service discovery of the node's jobs, in the order of their names.
+	Discoveries string
+	// Targets is set if the node can scrape all jobs. Older nodes set and read only this, and not Scrapes.
 	Targets bool
 	// Groups is set if the node can keep groups of pushed metrics.
 	Groups bool
@@ -21,11 +25,15 @@ type Word struct {
 
 const wordVersion = 1
 
-// Append appends the encoded status to b: | version u8 = 1 | flags u8 | jobs u64 | known u64 | view u64 | fields of later
-// versions |, little endian.
+// maxDiscoveries keeps a status below 1 KiB, the most that nodes accept directly. Further discoveries count as Found, so no
+// node waits for them.
+const maxDiscoveries = 3600
+
+// Append appends the encoded status to b: | version u8 = 1 | flags u8 | jobs u64 | known u64 | view u64 |, little endian.
+// With Scrapes, | count u16 | 2 bits for each discovery, lowest bits first | follows. Later versions may add fields.
 func (w Word) Append(b []byte) []byte {
 	flags := byte(0)
-	for i, is := range []bool{w.Targets, w.Groups, w.Discovers} {
+	for i, is := range []bool{w.Targets, w.Groups, w.Discovers, w.Scrapes} {
 		if is {
 			flags |= 1 << i
 		}
@@ -33,6 +41,16 @@ func (w Word) Append(b []byte) []byte {
 	b = append(b, wordVersion, flags)
 	for _, digest := range []uint64{w.Jobs, w.Known, w.View} {
 		b = binary.LittleEndian.AppendUint64(b, digest)
+	}
+	if !w.Scrapes {
+		return b
+	}
+	b = binary.LittleEndian.AppendUint16(b, uint16(len(w.Discoveries)))
+	for i := range len(w.Discoveries) {
+		if i%4 == 0 {
+			b = append(b, 0)
+		}
+		b[len(b)-1] |= w.Discoveries[i] << (i % 4 * 2)
 	}
 	return b
 }
@@ -44,14 +62,31 @@ func DecodeWord(b []byte) (w Word, err error) {
 	if len(b) < 2+3*8 || b[0] != wordVersion {
 		return w, errWord
 	}
-	for i, is := range []*bool{&w.Targets, &w.Groups, &w.Discovers} {
+	for i, is := range []*bool{&w.Targets, &w.Groups, &w.Discovers, &w.Scrapes} {
 		*is = b[1]>>i&1 == 1
 	}
 	for i, digest := range []*uint64{&w.Jobs, &w.Known, &w.View} {
 		*digest = binary.LittleEndian.Uint64(b[2+8*i:])
 	}
+	if !w.Scrapes {
+		return w, nil
+	}
+	if b = b[2+3*8:]; len(b) < 2 {
+		return Word{}, errWord
+	}
+	n := int(binary.LittleEndian.Uint16(b))
+	if b = b[2:]; n > maxDiscoveries || 4*len(b) < n {
+		return Word{}, errWord
+	}
+	states := make([]byte, n)
+	for i := range states {
+		states[i] = b[i/4] >> (i % 4 * 2) & 3
+	}
+	w.Discoveries = string(states)
 	return w, nil
 }
 
 // SameTargets reports whether two statuses of a node give it the same share of the targets.
-func (w Word) SameTargets(o Word) bool { return w.Targets == o.Targets && w.Jobs == o.Jobs }
+func (w Word) SameTargets(o Word) bool {
+	return w.Scrapes == o.Scrapes && w.Targets == o.Targets && w.Jobs == o.Jobs && w.Discoveries == o.Discoveries
+}

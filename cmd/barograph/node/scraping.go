@@ -21,6 +21,8 @@ func (n *Node) openScraping(s *stack, others *member) (door, error) {
 		TypeAndUnitLabels: n.feature("type-and-unit-labels"),
 		OpenMetrics2:      n.feature("openmetrics2"),
 		Zstd:              n.feature("zstd-scrape"),
+		LabelLimits:       n.limits.LabelLimits,
+		MemoryBytes:       int64(n.memory),
 		Discovery:         n.discovery,
 		Logger:            n.logger,
 		Registerer:        n.registry,
@@ -31,18 +33,19 @@ func (n *Node) openScraping(s *stack, others *member) (door, error) {
 	if network := n.cfg.network; network != nil {
 		opts.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Dial(ctx, addr) }
 	}
+	var shared *scrapeSharing
 	if others != nil {
-		opts.Mine = others.sharing.mine
+		shared = newScrapeSharing(others.sharing)
+		opts.Mine, opts.Changed = shared.mine, others.sharing.update
 	}
 	scraper, err := scrape.New(opts)
 	if err != nil {
 		return door{}, err
 	}
-	apply := scraper.Apply
-	if others != nil {
-		apply = others.sharing.scrape(scraper)
+	if shared != nil {
+		shared.start(scraper)
 	}
-	n.follow(func(f *File) { apply(f.jobs) })
+	n.follow(func(f *File) { scraper.Apply(f.jobs) })
 	n.scraper.Store(scraper)
 	return door{run: func(ctx context.Context) error {
 		if others != nil { // The other nodes take over before this one stops.

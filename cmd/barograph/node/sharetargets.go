@@ -10,9 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
-	"github.com/prometheus/prometheus/discovery"
-
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/scrape"
@@ -34,126 +31,91 @@ const (
 type scrapeSharing struct {
 	sharing *sharing
 	scraper *scrape.Scraper
+	targets atomic.Pointer[share.Targets]
+	asking  atomic.Bool // a node is being asked for its differences
+	// loopback has the names of the jobs for which the node has logged that it alone scrapes a localhost target.
+	loopback sync.Map
 
 	// The following fields are guarded by sharing.mu.
-	since    time.Time // start of this node's discovery; zero: it does not discover
-	ready    bool      // this node accepts targets
-	lost     time.Time // time at which other nodes became responsible for discovery; zero: this node is responsible
-	digests  [2]uint64
-	compared time.Time
-	differ   share.Differences
-	warned   map[placement.NodeID]bool
-
-	changed atomic.Bool // the configuration file has changed since the digests were computed
-	asking  atomic.Bool // a node is being asked for its differences
-
-	mu struct { // locked after sharing.mu
-		sync.Mutex
-		jobs      []*job.Config // jobs of the configuration file
-		sums      []uint64      // hashes of the jobs without secrets
-		discovers bool
-	}
+	jobs      []share.Job     // as in this node's published status
+	discovers map[string]bool // jobs whose service discovery runs on this node
+	digests   [2]uint64
+	compared  time.Time
+	differ    share.Differences
+	warned    map[placement.NodeID]bool
 }
 
-// scrape starts to scrape this node's share of the targets. apply must be called with the jobs of each configuration.
-func (s *sharing) scrape(scraper *scrape.Scraper) (apply func([]*job.Config)) {
-	t := &scrapeSharing{sharing: s, scraper: scraper, warned: map[placement.NodeID]bool{}}
-	return func(jobs []*job.Config) {
-		sums := make([]uint64, len(jobs))
-		for i, c := range jobs {
-			sums[i] = xxhash.Sum64String(c.String())
-		}
-		t.mu.Lock()
-		t.mu.jobs, t.mu.sums = jobs, sums
-		t.applyLocked()
-		t.mu.Unlock()
-		t.changed.Store(true)
-		s.scrapes.CompareAndSwap(nil, t)
-		s.update()
-	}
+func newScrapeSharing(s *sharing) *scrapeSharing {
+	t := &scrapeSharing{sharing: s, warned: map[placement.NodeID]bool{}}
+	t.targets.Store(share.NewTargets(s.member.cluster.Self()))
+	return t
 }
 
-// applyLocked passes the jobs to the scraper. If this node does not discover, they have only static targets.
-func (t *scrapeSharing) applyLocked() {
-	jobs := t.mu.jobs
-	if !t.mu.discovers {
-		jobs = make([]*job.Config, len(jobs))
-		for i, c := range t.mu.jobs {
-			own := *c
-			own.Discovery = slices.DeleteFunc(slices.Clone(c.Discovery), func(d discovery.Config) bool {
-				_, static := d.(discovery.StaticConfig)
-				return !static
-			})
-			jobs[i] = &own
-		}
-	}
-	t.scraper.Apply(jobs)
-}
-
-func (t *scrapeSharing) discover(all bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.mu.discovers = all
-	t.applyLocked()
+// start has the scraper discover and scrape this node's share of the targets.
+func (t *scrapeSharing) start(scraper *scrape.Scraper) {
+	t.scraper = scraper
+	scraper.Discover(func(string) bool { return false })
+	t.sharing.scrapes.Store(t)
 }
 
 // mine reports whether this node scrapes a target: each node scrapes its own targets, and a share of the others.
-func (s *sharing) mine(t *job.Target) bool {
-	if t.Own {
+func (t *scrapeSharing) mine(target *job.Target) bool {
+	if target.Own {
 		return true
 	}
-	mine := s.targets.Load().Has(t.Hash(), time.Now())
-	if mine && t.Loopback {
-		if _, told := s.loopback.LoadOrStore(t.Config.JobName, true); !told {
-			s.member.node.logger.Warn("A localhost target sets the label instance, so its series would be the same on all nodes: only this node "+
-				"scrapes it. Remove the label to have each node scrape its own, with its name as instance", "job", t.Config.JobName, "target", t.URL)
+	name := target.Config.JobName
+	mine := t.targets.Load().Has(name, target.Hash(), time.Now())
+	if mine && target.Loopback {
+		if _, told := t.loopback.LoadOrStore(name, true); !told {
+			t.sharing.member.node.logger.Warn("A localhost target sets the label instance, so its series would be the same on all nodes: only this node "+
+				"scrapes it. Remove the label to have each node scrape its own, with its name as instance", "job", name, "target", target)
 		}
 	}
 	return mine
 }
 
-// jobs returns the digests of this node's jobs.
-func (t *scrapeSharing) jobs() []share.Job {
-	known := map[string]scrape.Digest{}
-	for _, d := range t.scraper.Digest() {
-		known[d.Job] = d
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	jobs := make([]share.Job, len(t.mu.jobs))
-	for i, c := range t.mu.jobs {
-		d := known[c.JobName]
-		jobs[i] = share.Job{Name: c.JobName, Config: t.mu.sums[i], Targets: d.Targets, Sum: d.Sum}
-	}
-	return jobs
-}
-
 // describe sets the fields of the share.Word about targets.
 func (t *scrapeSharing) describe(own *share.Word, now time.Time) {
-	if t.changed.Swap(false) || now.Sub(t.compared) >= compareEvery {
-		t.digests[0], t.digests[1] = share.Digest(t.jobs())
+	if t.jobs = t.scraper.Jobs(); t.jobs == nil {
+		return
 	}
-	t.ready = !t.since.IsZero() && (t.ready || t.scraper.Answered() || now.Sub(t.since) >= share.Patience)
-	own.Targets, own.Discovers, own.Jobs, own.Known = t.ready, t.ready, t.digests[0], t.digests[1]
+	// Targets may change all the time, so their digest is not published at once.
+	if jobs, known := share.Digest(t.jobs); jobs != t.digests[0] || now.Sub(t.compared) >= compareEvery {
+		t.digests = [2]uint64{jobs, known}
+	}
+	own.Describe(t.jobs)
+	own.Jobs, own.Known = t.digests[0], t.digests[1]
+	own.Discovers = !slices.ContainsFunc(t.jobs, func(j share.Job) bool { return !t.discovers[j.Name] })
 }
 
-// follow starts or stops this node's discovery, and compares the nodes' jobs and targets.
-func (t *scrapeSharing) follow(discover []share.Node, words map[placement.NodeID]share.Word, now time.Time) {
-	self := t.sharing.member.cluster.Self()
-	mine := slices.ContainsFunc(discover, func(n share.Node) bool { return n.ID == self })
-	switch {
-	case mine && t.since.IsZero():
-		t.since, t.lost = now, time.Time{}
-		t.discover(true)
-	case mine:
-		t.lost = time.Time{}
-	case t.since.IsZero():
-	case t.lost.IsZero():
-		t.lost = now
-	case now.Sub(t.lost) >= share.Keep:
-		t.since = time.Time{}
-		t.discover(false)
+// shareTargetsLocked updates this node's share of the targets, and starts or stops its service discoveries. A node that
+// shuts down keeps its share to the end. words includes this node's own, and is modified.
+func (s *sharing) shareTargetsLocked(nodes []share.Node, words map[placement.NodeID]share.Word, now time.Time) {
+	if !words[s.member.cluster.Self()].Scrapes {
+		return
 	}
+	t := s.scrapes.Load()
+	c := share.Cluster{Nodes: nodes, Words: words, MaxScrapers: s.member.node.file.Load().Barograph.Scrape.Nodes}
+	targets := t.targets.Load().With(t.jobs, c, now)
+	t.targets.Store(targets)
+	s.metrics.scrape.Set(float64(targets.Scrapers()))
+
+	discovers, all := make(map[string]bool, len(t.jobs)), true
+	for _, j := range t.jobs {
+		discovers[j.Name] = targets.Discovers(j.Name, now)
+		all = all && discovers[j.Name]
+	}
+	if !maps.Equal(discovers, t.discovers) {
+		t.discovers = discovers
+		// With all, a job that a reload adds or renames need not wait for the next update.
+		t.scraper.Discover(func(job string) bool { return all || discovers[job] })
+	}
+	t.compare(words, now)
+}
+
+// compare compares the jobs and targets of the nodes.
+func (t *scrapeSharing) compare(words map[placement.NodeID]share.Word, now time.Time) {
+	self := t.sharing.member.cluster.Self()
 	if now.Sub(t.compared) < compareEvery {
 		return
 	}
@@ -201,7 +163,7 @@ func (t *scrapeSharing) warn(id placement.NodeID) {
 		err = json.Unmarshal(answer, &theirs)
 	}
 	var why string
-	if words := share.Compare(r.node.cfg.Name, t.jobs(), name, theirs); err != nil {
+	if words := share.Compare(r.node.cfg.Name, t.scraper.Jobs(), name, theirs); err != nil {
 		why = "not known: " + err.Error()
 	} else if why = strings.Join(words[:min(len(words), 5)], "; "); why == "" {
 		return // The difference has disappeared meanwhile.
@@ -216,26 +178,9 @@ func (t *scrapeSharing) warn(id placement.NodeID) {
 func (s *sharing) serveJobs(calls *rpc.Transport) {
 	calls.Handle(rpc.Method{Name: jobsMethod, MaxMessage: maxJobs}, rpc.Unary(func(context.Context, rpc.Identity, []byte) ([]byte, error) {
 		scrapes := s.scrapes.Load()
-		if scrapes == nil {
+		if scrapes == nil || scrapes.scraper.Jobs() == nil {
 			return nil, &rpc.Error{Code: rpc.Unavailable, Text: "this node does not scrape yet"}
 		}
-		return json.Marshal(scrapes.jobs())
+		return json.Marshal(scrapes.scraper.Jobs())
 	}))
-}
-
-// shareTargetsLocked updates this node's share of the targets. words includes this node's own, and is modified.
-func (s *sharing) shareTargetsLocked(nodes []share.Node, words map[placement.NodeID]share.Word, now time.Time) {
-	own, most := words[s.member.cluster.Self()], s.member.node.file.Load().Barograph.Scrape.Nodes
-	discover, scrape := share.Scrapers(nodes, most, func(id placement.NodeID) bool { return words[id].Targets })
-	// While a new configuration file is rolled out, only nodes with the same jobs share their targets. A target in both
-	// files is then scraped twice, with the same timestamps.
-	scrape = slices.DeleteFunc(slices.Clone(scrape), func(n share.Node) bool {
-		theirs := words[n.ID].Jobs
-		return theirs != 0 && own.Jobs != 0 && theirs != own.Jobs
-	})
-	s.targets.Store(s.targets.Load().With(scrape, now))
-	s.metrics.scrape.Set(float64(len(scrape)))
-	if scrapes := s.scrapes.Load(); scrapes != nil && !s.mu.left {
-		scrapes.follow(discover, words, now)
-	}
 }
