@@ -33,6 +33,18 @@
 // Series are stored as a Prometheus would store them that scrapes the push port. If the configuration has such a job, its target's labels and its
 // relabelling apply (view). GET /metrics of the push port shows what was pushed, under the timestamps under which it is stored: who
 // scrapes it and writes the same labels here changes nothing.
+// PortTarget finds that job, and saves its target with the lists so that it applies on all nodes and after restarts.
+//
+// # A series in several groups
+//
+// Only the group that pushed such a series last repeats it, and it ends with its last group (overlap.go). A node knows
+// this only of its own groups.
+//
+// # In a cluster
+//
+// Any node may accept a push or a DELETE while owners change, so what a node has in memory may be outdated. Run repeats and
+// ends nothing before Options.Confirm has confirmed the node's groups. If another node may have changed them, they are
+// reloaded from storage, as after a restart.
 //
 // # After a restart
 //
@@ -43,5 +55,5 @@
 //
 // Gateway.mu guards which groups there are, due.mu when they are looked at; both are held for moments. group.turn is held while samples of
 // the group are stored, so that these come in the order of their timestamps; Run holds it of many groups at one time, and takes
-// none that is held. Order: group.turn, then Gateway.mu or due.mu.
+// none that is held. Order: group.turn, then Gateway.mu, then due.mu or overlaps.mu.
 package push

@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Gateway takes pushes and stores them again.
@@ -26,13 +27,14 @@ type Gateway struct {
 	view     atomic.Pointer[view]
 	together together
 	due      due
+	overlaps overlaps
 
 	mu struct {
 		sync.RWMutex
 		groups map[groups.Group]*group
 	}
 	kinds kinds
-	// epoch counts how often the nodes did not agree on whose groups are.
+	// epoch advances whenever another node may have changed groups. A group of an earlier epoch is reloaded from storage.
 	epoch atomic.Uint64
 	plain bool // No group is packed: it changes nothing but what they cost.
 }
@@ -44,6 +46,7 @@ func New(opts Options, s Settings) (*Gateway, error) {
 	}
 	g := &Gateway{opts: opts, hasher: ingest.NewHasher(), together: together{appender: opts.Appender}}
 	g.mu.groups = map[groups.Group]*group{}
+	g.overlaps.single, g.overlaps.shared = map[series.Fingerprint]*group{}, map[series.Fingerprint]*overlap{}
 	g.due.woken = make(chan struct{}, 1)
 	g.metrics = newMetrics(opts.Registerer, g)
 	g.view.Store(newView(nil))
@@ -57,17 +60,25 @@ func New(opts Options, s Settings) (*Gateway, error) {
 // adopt takes over the groups of which there are lists and that are this node's. Their series are looked for when they are needed.
 func (g *Gateway) adopt() {
 	for key, list := range g.opts.Lists.All() {
-		if mine, agreed := g.mine(key.Hash()); !mine || !agreed {
-			continue
+		if mine, agreed := g.mine(key.Hash()); mine && agreed && key != targetKey {
+			g.adoptGroup(key, list)
 		}
-		g.mu.Lock()
-		if g.mu.groups[key] == nil {
-			one := g.newGroup(key, list)
-			g.mu.groups[key] = one
-			g.wake(one, g.every().after(one.hash, g.now()))
-		}
-		g.mu.Unlock()
 	}
+}
+
+// adoptGroup adds a group unless it is known, even beyond the limit on groups.
+func (g *Gateway) adoptGroup(key groups.Group, list []byte) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.mu.groups[key] != nil {
+		return
+	}
+	one := g.newGroup(key, list)
+	if l, err := groups.DecodeList(list); err == nil { // load reports a damaged list.
+		g.overlaps.set(one, l.Stay)
+	}
+	g.mu.groups[key] = one
+	g.wake(one, g.every().after(one.hash, g.now()))
 }
 
 // newGroup makes one that nobody knows yet.
@@ -131,16 +142,22 @@ func (g *Gateway) hold(ctx context.Context, key groups.Group, make bool) (*group
 
 // ready brings a held group up to what storage and the configuration have.
 func (g *Gateway) ready(ctx context.Context, one *group) error {
-	if epoch := g.epoch.Load(); one.epoch != epoch {
+	if epoch := g.epoch.Load(); one.epoch != epoch && !one.justPushed(g.now()) {
 		one.unload(g.opts.Lists.Get(one.key))
 		one.epoch = epoch
 	}
+	view := g.view.Load()
+	changes := one.list != nil || one.empty() || one.view != view
 	if err := g.load(ctx, one); err != nil {
 		return err
 	}
-	if err := one.see(g.view.Load(), one.time(g.now(), int64(g.every()))); err != nil {
+	if err := one.see(view, one.time(g.now(), int64(g.every()))); err != nil {
 		g.opts.Logger.Warn("Pushed series can't be stored as the job that scrapes them has it", "group", one.key, "err", err)
 	}
+	if changes {
+		g.overlaps.update(one)
+	}
+	g.overlaps.mark(one)
 	return nil
 }
 
@@ -169,10 +186,18 @@ func (g *Gateway) find(key groups.Group, make bool) (*group, error) {
 // release gives a group back, and forgets it if nothing is left of it.
 func (g *Gateway) release(one *group) {
 	defer one.turn.end()
-	if !one.empty() {
+	if one.empty() {
+		g.drop(one)
+	}
+}
+
+// drop removes a held group from the gateway.
+func (g *Gateway) drop(one *group) {
+	if one.gone { // A newer group may have its key.
 		return
 	}
 	one.gone = true
+	g.overlaps.set(one, nil)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.mu.groups, one.key)
@@ -247,6 +272,11 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 	}
 	every := g.every()
 	t := one.time(now, int64(every))
+	// Other groups stop repeating its series before it is stored, since their repeats would get later timestamps.
+	if !same {
+		g.overlaps.update(one)
+	}
+	unclaim := g.overlaps.claim(one, s, t)
 	listed := g.ahead(ctx, one, same)
 	res, err := g.together.append(ctx, func(batch *exposition.Batch) {
 		s.fill(batch, samples, t)
@@ -254,7 +284,9 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 	})
 	list, putErr := listed()
 	if err != nil {
+		unclaim()
 		one.rollback()
+		g.overlaps.update(one)
 		one.unlisted = one.unlisted || list != nil // With series that are not stored.
 		if g.keep(ctx, one) != nil {
 			g.wake(one, t+retryAfter)
@@ -264,6 +296,10 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 	one.commit(s, samples, t, t+int64(every), same)
 	one.backdate(s, t, saved)
 	one.reading.last = s
+	if !same { // Series may have ended, or be back.
+		g.overlaps.update(one)
+		g.overlaps.claim(one, s, t)
+	}
 	if one.unlisted && putErr == nil && list != nil && bytes.Equal(list, one.listed()) {
 		one.unlisted = false
 	}
@@ -274,6 +310,7 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 	if !same {
 		g.wake(one, one.next(t, every))
 	}
+	one.acked = g.now()
 	one.taken(s, same)
 	return res, nil
 }
@@ -285,7 +322,7 @@ func (g *Gateway) pushAlike(ctx context.Context, one *group, c *columns, now int
 	res, err := g.together.append(ctx, func(batch *exposition.Batch) { batch.AddColumn(p.column, c.stored, t) })
 	if err == nil {
 		copy(p.values, c.stored)
-		p.stored, one.pushed, one.newest = t, t, t
+		p.stored, one.pushed, one.newest, one.acked = t, t, t, g.now()
 	}
 	return res, err
 }
@@ -327,22 +364,37 @@ func (g *Gateway) fail(ctx context.Context, one *group, now int64) {
 	g.wake(one, one.next(t, g.every()))
 }
 
-// delete ends a group now.
-func (g *Gateway) delete(ctx context.Context, key groups.Group, now int64) error {
-	one, err := g.hold(ctx, key, false)
-	if one == nil || err != nil {
-		return err
+// delete ends a group now. This node may not have adopted the group yet, or may not be its owner.
+func (g *Gateway) delete(ctx context.Context, key groups.Group, now int64) (err error) {
+	var one *group
+	for one == nil { // Run may drop it again before it is held.
+		list := g.opts.Lists.Get(key)
+		expected := list != nil || g.opts.Mine != nil
+		if expected {
+			g.adoptGroup(key, list)
+		}
+		if one, err = g.hold(ctx, key, false); err != nil || one == nil && !expected {
+			return err
+		}
 	}
 	defer g.release(one)
-	return g.end(ctx, one, one.time(now, int64(g.every())))
+	if !one.empty() {
+		return g.end(ctx, one, one.time(now, int64(g.every())))
+	}
+	// This node's copy of the lists may be behind. Without a list, no node repeats the group.
+	if err := g.opts.Lists.Put(ctx, key, nil); err != nil {
+		return fmt.Errorf("remove the list of the series of %s: %w", key, err)
+	}
+	return nil
 }
 
 // end stores stale markers for all series of a group. What can't be stored now is tried again, unless it is pushed until then.
 func (g *Gateway) end(ctx context.Context, one *group, t int64) error {
 	one.end(t)
+	g.overlaps.update(one)
 	batch := batches.Get().(*exposition.Batch)
 	defer put(batch)
-	one.ending(batch, t)
+	one.ending(batch, t, &g.overlaps)
 	if _, err := batch.Append(ctx, g.opts.Appender); err != nil {
 		g.wake(one, t+retryAfter)
 		return err

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"github.com/prometheus/prometheus/model/histogram"
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Series that every group has, as in a Pushgateway.
@@ -28,11 +30,17 @@ type group struct {
 	hash   uint64
 	hasher *ingest.Hasher
 
+	holds       []series.Fingerprint // its series as Gateway.overlaps knows them, sorted; guarded by the lock there
+	overlapping atomic.Int32         // how many of them other groups have too
+
 	turn turn
 	gone bool // it was taken out of the gateway: look there anew
 	// list is set as long as the group's series were not looked for in storage.
 	list  []byte
 	epoch uint64 // see Gateway.epoch
+
+	// storedView is set while the series have new labels under which they are not stored yet. It is the view before.
+	storedView *view
 
 	view     *view
 	members  []*member // in the order in which they came
@@ -43,6 +51,8 @@ type group struct {
 	pushed   int64 // when the last push was taken
 	failed   int64 // when one was refused last; 0: never
 	newest   int64 // timestamp
+	acked    int64 // when this node last finished storing a push
+	marked   bool  // some members may be superseded
 	unlisted bool  // the list on disk is another than that of the members
 	closing  bool  // some members may have an end
 
@@ -106,6 +116,8 @@ type member struct {
 	from   int32  // see packed
 	shared bool   // it was left out by one push and pushed by another: on disk it never counts as one that ends
 	found  bool   // in storage, so that pushed is a guess
+	// superseded is set if another group has a newer push of the series, and repeats it.
+	superseded bool
 }
 
 // native is the value of a native histogram: one of the two.
@@ -261,7 +273,7 @@ func (g *group) again(b *exposition.Batch, t int64) {
 		return
 	}
 	for _, m := range g.members {
-		if m.ends == 0 {
+		if m.ends == 0 && !m.superseded {
 			m.add(b, t)
 		}
 	}
@@ -307,20 +319,20 @@ func (g *group) repeated(t int64) {
 		g.packed.stored = t
 	}
 	for _, m := range g.members {
-		if m.ends == 0 {
+		if m.ends == 0 && !m.superseded {
 			m.stored = t
 		}
 	}
-	g.newest = max(g.newest, t)
+	g.newest, g.storedView = max(g.newest, t), nil
 }
 
-// ending adds the stale markers that are due.
-func (g *group) ending(b *exposition.Batch, now int64) {
+// ending adds the stale markers that are due, except for series that other groups continue.
+func (g *group) ending(b *exposition.Batch, now int64, others *overlaps) {
 	if !g.closing {
 		return
 	}
 	for _, m := range g.members {
-		if m.ends != 0 && m.ends <= now {
+		if m.ends != 0 && m.ends <= now && !others.continues(m) {
 			b.AddEnd(m.series, m.ends)
 		}
 	}
@@ -371,6 +383,9 @@ func (g *group) see(v *view, t int64) error {
 		return nil
 	}
 	g.open()
+	if g.storedView == nil {
+		g.storedView = g.view
+	}
 	g.view, g.reading, g.closing = v, nil, true
 	before := g.members
 	g.members = nil
@@ -450,8 +465,17 @@ func (g *group) due(now int64, every schedule) func(yield func(t int64) bool) {
 	}
 }
 
+// visibleAfter is how long it may take until queries return an acknowledged sample, in milliseconds.
+const visibleAfter = 1000
+
+// justPushed reports whether a query might miss the last push, so that the group can't be reloaded yet.
+func (g *group) justPushed(now int64) bool { return g.acked <= now && now-g.acked < visibleAfter }
+
 // unload forgets what the group has, to be read from storage by a list. Where there is none it is new.
 func (g *group) unload(list []byte) {
+	if g.storedView != nil {
+		g.view, g.storedView = g.storedView, nil
+	}
 	g.list, g.unlisted = list, false
 	g.members, g.families, g.reading, g.packed = nil, map[string]*family{}, nil, nil
 	g.kinds++

@@ -17,6 +17,8 @@ type metrics struct {
 	repeats  prometheus.Counter
 	failures prometheus.Counter
 	expired  prometheus.Counter
+
+	unconfirmed prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer, g *Gateway) *metrics {
@@ -34,6 +36,10 @@ func newMetrics(reg prometheus.Registerer, g *Gateway) *metrics {
 		failures: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_push_repeat_failures_total",
 			Help: "Failures to store pushed series again; retried after a second.",
+		}),
+		unconfirmed: f.NewCounter(prometheus.CounterOpts{
+			Name: "barograph_push_postponed_repeats_total",
+			Help: "Times that repeats of idle groups were postponed because the other nodes had not confirmed that this node owns them.",
 		}),
 		expired: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_push_expired_groups_total",
@@ -55,5 +61,9 @@ func newMetrics(reg prometheus.Registerer, g *Gateway) *metrics {
 		Name: "barograph_push_list_bytes",
 		Help: "Size of the series lists of all pushed groups; limited by barograph.push.max_bytes.",
 	}, func() float64 { return float64(g.opts.Lists.Bytes()) })
+	f.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "barograph_push_overlapping_series",
+		Help: "Series that are in more than one of the node's pushed groups. Only the newest push of each is stored again.",
+	}, func() float64 { return float64(g.overlaps.count()) })
 	return m
 }

@@ -34,6 +34,9 @@ type Options struct {
 	// on that. While they don't, nothing is stored again, and then read from storage anew, since others may have taken pushes. It is
 	// asked often, by any goroutine. Nil: all groups are.
 	Mine func(hash uint64) (mine, agreed bool)
+	// Confirm is called before groups are repeated or ended. It reports whether they were still this node's at the time of
+	// the call, and whether another node may have changed them since the last call. Nil: nobody else changes them.
+	Confirm func(context.Context) (ok, reload bool)
 	// Others returns what Part does on the other nodes. Nil: there are none.
 	Others func(ctx context.Context, api bool) ([][]byte, error)
 	// MaxBytes bounds what lists take beside Settings.MaxBytes; 0 is none.

@@ -81,9 +81,10 @@ func (g *group) taken(s *shape, same bool) {
 	}
 }
 
-// pack has the group take little memory, unless some of its series have an end, another timestamp or a native histogram.
+// pack has the group take little memory, unless some of its series have an end, another timestamp or a native histogram, or are
+// in other groups too.
 func (g *group) pack() bool {
-	if len(g.members) == 0 || g.plain {
+	if len(g.members) == 0 || g.plain || g.overlapping.Load() > 0 {
 		return false
 	}
 	p := &packed{values: make([]float64, len(g.members)), stored: g.members[0].stored}

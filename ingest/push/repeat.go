@@ -71,6 +71,13 @@ func (d *due) take(now int64) *group {
 	return nil
 }
 
+// pending reports whether a group may be due.
+func (d *due) pending(now int64) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.queue) > 0 && d.queue[0].at <= now
+}
+
 func (d *due) empty() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -107,8 +114,26 @@ func (g *Gateway) Run(ctx context.Context) error {
 			return nil
 		case <-time.After(look):
 		}
-		g.repeat(ctx, g.now())
+		// The time is read first: whatever another node accepts after the confirmation has a later timestamp.
+		if now := g.now(); g.due.pending(now) && g.confirm(ctx) {
+			g.repeat(ctx, now)
+		}
 	}
+}
+
+// confirm reports whether this node may repeat its groups.
+func (g *Gateway) confirm(ctx context.Context) bool {
+	if g.opts.Confirm == nil {
+		return true
+	}
+	ok, reload := g.opts.Confirm(ctx)
+	if reload {
+		g.epoch.Add(1)
+	}
+	if !ok {
+		g.metrics.unconfirmed.Inc()
+	}
+	return ok
 }
 
 // watch looks for groups that have become this node's.
@@ -179,7 +204,6 @@ func (g *Gateway) repeat(ctx context.Context, now int64) {
 // add adds what is due of a group to a round, which holds it from then on.
 func (g *Gateway) add(ctx context.Context, r *round, one *group, now int64) {
 	every := g.every()
-	seen := one.view
 	if err := g.ready(ctx, one); err != nil {
 		g.opts.Logger.Warn("The series of a pushed group can't be found at the moment; it is tried again", "group", one.key, "err", err)
 		g.wake(one, now+retryAfter)
@@ -187,11 +211,18 @@ func (g *Gateway) add(ctx context.Context, r *round, one *group, now int64) {
 		return
 	}
 	what := repeated{group: one, ends: now}
-	if ttl := g.settings.Load().ttl(one.key.Job()); ttl > 0 && now-max(one.pushed, one.failed) >= ttl {
+	if one.epoch != g.epoch.Load() { // Its values may be outdated, and it could not be reloaded yet.
+		g.wake(one, now+retryAfter)
+		if one.storedView != nil { // Its old series must not end before the new ones are stored.
+			one.turn.end()
+			return
+		}
+	} else if ttl := g.settings.Load().ttl(one.key.Job()); ttl > 0 && now-max(one.pushed, one.failed) >= ttl {
 		one.end(one.time(now, int64(every)))
+		g.overlaps.update(one)
 		what.ends = max(now, one.newest)
 		g.metrics.expired.Inc()
-	} else if one.view != seen { // Series with new labels take the place of others.
+	} else if one.storedView != nil { // Series with new labels take the place of others.
 		what.t = one.time(now, int64(every))
 		one.again(r.batch, what.t)
 	} else {
@@ -203,7 +234,7 @@ func (g *Gateway) add(ctx context.Context, r *round, one *group, now int64) {
 			one.reading = nil
 		}
 	}
-	one.ending(r.batch, what.ends)
+	one.ending(r.batch, what.ends, &g.overlaps)
 	r.groups = append(r.groups, what)
 }
 
@@ -251,8 +282,5 @@ func (g *Gateway) forget(ctx context.Context, one *group) {
 		return // The node stops.
 	}
 	defer one.turn.end()
-	one.gone = true
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	delete(g.mu.groups, one.key)
+	g.drop(one)
 }

@@ -32,6 +32,7 @@ type pushing struct {
 	file    *groups.File
 	server  *server // nil: there is no such port
 	port    *pushPort
+	target  *push.PortTarget
 }
 
 // openPushing takes pushes, as a Pushgateway does.
@@ -51,18 +52,21 @@ func (n *Node) openPushing(s *stack, others *member) (door, error) {
 	}
 	if others != nil {
 		opts.Lists, opts.MaxBytes = newAgreedLists(others), lists.MaxBytes
-		opts.Mine, opts.Others = others.sharing.keeps, others.sharing.parts
+		opts.Mine, opts.Confirm, opts.Others = others.sharing.keeps, others.sharing.fence.Confirm, others.sharing.parts
 	}
 	if p.gateway, err = push.New(opts, n.file.Load().Barograph.Push.settings()); err != nil {
 		return door{}, err
 	}
+	p.target = push.NewPortTarget(push.PortTargetOptions{Lists: opts.Lists, Targets: n.jobTargets, See: p.gateway.See, Logger: n.logger})
+	// Other nodes forward pushes from the next step on, which is before the ports are open.
+	p.target.SetJobs(n.file.Load().jobs, nil)
 	s.pushing = p
-	var handler http.Handler = p.gateway
+	handler := detached(p.gateway)
 	if others != nil {
-		handler = others.sharing.take(pushForwarding{p.gateway, p.gateway.Part}, s.intake, func(r *http.Request) (uint64, bool) {
+		handler = others.sharing.take(pushForwarding{own: p.gateway, part: p.gateway.Part, hash: func(r *http.Request) (uint64, bool) {
 			g, err := groups.Parse(r.URL.Path, n.file.Load().Barograph.Push.UTF8Names)
 			return g.Hash(), err == nil
-		})
+		}}, s.intake)
 	}
 	take := forPushers(time.Duration(n.options.Web.IdleTimeout), s.writes.guard(n.acknowledged(handler)))
 	routes := []route{{"PUT /metrics/{group...}", take}, {"POST /metrics/{group...}", take}, {"DELETE /metrics/{group...}", take}}
@@ -74,7 +78,7 @@ func (n *Node) openPushing(s *stack, others *member) (door, error) {
 	}
 	n.follow(func(f *File) {
 		_ = p.gateway.Set(f.Barograph.Push.settings()) // They were checked when the file was loaded.
-		p.gateway.See(p.port.follow(f.jobs))
+		p.target.SetJobs(f.jobs, p.port.static(f.jobs))
 	})
 	return door{routes: routes, run: p.run}, nil
 }
@@ -162,8 +166,22 @@ func (p *pushing) own(t *job.Target, answer http.Header) bool {
 	if !p.port.knows(answer) {
 		return false
 	}
-	p.gateway.See(p.port.scrapes(p.node.file.Load().jobs, t))
+	p.target.Scraped(t)
 	return true
+}
+
+// jobTargets returns the targets of a job that this node knows, and whether it scrapes any of them.
+func (n *Node) jobTargets(name string) (known []*job.Target, scrapes bool) {
+	scraper := n.scraper.Load()
+	if scraper == nil {
+		return nil, false
+	}
+	for _, s := range scraper.Targets() {
+		if s.Target.Config.JobName == name {
+			known, scrapes = append(known, s.Target), scrapes || s.Mine
+		}
+	}
+	return known, scrapes
 }
 
 // run serves the port and stores groups again that nobody pushes.
@@ -187,10 +205,11 @@ func (p *pushing) run(ctx context.Context) (err error) {
 			<-done
 		}()
 	}
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { p.target.Run(ctx) })
 	if p.others != nil {
-		var moving sync.WaitGroup
-		defer moving.Wait()
-		moving.Go(func() { p.handOver(ctx) })
+		background.Go(func() { p.handOver(ctx) })
 	}
 	if err := p.gateway.Run(ctx); err != nil {
 		return err

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// forPushers adapts a handler to push clients: it lets them keep their connections, and stores a push even if its client
-// does not wait for the response. idle is the server's idle timeout.
+// forPushers lets push clients keep their connections. idle is the server's idle timeout.
 func forPushers(idle time.Duration, next http.Handler) http.Handler {
 	// The client should close the connection first. If the server does so while a push is on its way, the client can't tell whether it was stored.
 	seconds := int((idle - idle/10).Seconds())
@@ -20,6 +19,13 @@ func forPushers(idle time.Duration, next http.Handler) http.Handler {
 			header := w.Header()
 			header["Connection"], header["Keep-Alive"] = keepAlive, timeout
 		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// detached stores a push even if its client does not wait for the response.
+func detached(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		next.ServeHTTP(w, r.WithContext(context.WithoutCancel(r.Context())))
 	})
 }

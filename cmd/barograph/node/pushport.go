@@ -33,8 +33,7 @@ type pushPort struct {
 
 	mu struct {
 		sync.Mutex
-		ports  []string
-		target *job.Target // the one that says how pushes are stored
+		ports []string
 	}
 }
 
@@ -148,36 +147,12 @@ func (p *pushPort) here(host string) bool {
 	})
 }
 
-// follow returns the target that says how pushes are stored by a new configuration. One that was found by its answer counts as long as
-// its job is there, until it is scraped again.
-func (p *pushPort) follow(jobs []*job.Config) *job.Target {
+// static returns the first static target that is an open push port of this node, or nil.
+func (p *pushPort) static(jobs []*job.Config) *job.Target {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	if t := p.find(jobs, p.mu.ports); t != nil {
-		p.mu.target = t
-	} else if old := p.mu.target; old != nil && place(jobs, old) == len(jobs) {
-		p.mu.target = nil
-	}
-	return p.mu.target
-}
-
-// scrapes is told that a target is a push port. Of several the one whose job comes first counts.
-func (p *pushPort) scrapes(jobs []*job.Config, t *job.Target) *job.Target {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	old := p.mu.target
-	if old == nil || place(jobs, t) < place(jobs, old) || place(jobs, t) == place(jobs, old) && t.Config != old.Config {
-		p.mu.target = t
-	}
-	return p.mu.target
-}
-
-// place is that of a target's job in the file, beyond its end if it is gone.
-func place(jobs []*job.Config, t *job.Target) int {
-	if i := slices.IndexFunc(jobs, func(c *job.Config) bool { return c.JobName == t.Config.JobName }); i >= 0 {
-		return i
-	}
-	return len(jobs)
+	ports := p.mu.ports
+	p.mu.Unlock()
+	return p.find(jobs, ports)
 }
 
 // named has answers say from whom they are.

@@ -37,6 +37,8 @@ type sharing struct {
 	member  *member
 	targets atomic.Pointer[share.Shares]
 	groups  atomic.Pointer[share.Shares]
+	fence   *share.Fence
+	pauses  share.Pauses
 	pushes  atomic.Pointer[pushForwarding] // nil until the node accepts pushes
 	scrapes atomic.Pointer[scrapeSharing]  // nil until the node scrapes targets
 	over    chan struct{}                  // closed when the other nodes have taken over
@@ -68,6 +70,7 @@ func newSharing(r *member) (*sharing, error) {
 	s := &sharing{member: r, over: make(chan struct{}), unsent: make(chan struct{}, 1), metrics: newShareMetrics(r.node.registry, r.pushed)}
 	s.targets.Store(share.New(r.cluster.Self()))
 	s.groups.Store(share.New(r.cluster.Self()))
+	s.fence = s.newFence()
 	s.mu.told = map[placement.NodeID]told{}
 	return s, r.cluster.Gossip().Publish(shareFact, share.Word{}.Append(nil))
 }
@@ -77,12 +80,14 @@ func (s *sharing) serve() {
 	calls := s.member.cluster.RPC()
 	calls.Handle(rpc.Method{Name: tellMethod, MaxMessage: 1 << 10}, rpc.Unary(s.hear))
 	s.servePushes(calls)
+	s.serveReports(calls)
 	s.serveJobs(calls)
 }
 
 // run updates the shares of the work until ctx ends.
 func (s *sharing) run(ctx context.Context) error {
 	s.member.running.Go(func() { s.sendChanges(ctx) })
+	s.member.running.Go(func() { s.pauses.Run(ctx) })
 	for {
 		changed := s.member.cluster.Changed() // closed at least once a second
 		s.update()
@@ -157,6 +162,9 @@ func (s *sharing) look(now time.Time) (news *told) {
 	own.View = share.View(groups)
 	news = s.publishLocked(own)
 	kept := s.groups.Load().With(groups, now)
+	if kept != s.groups.Load() {
+		s.fence.Invalidate()
+	}
 	if !alike {
 		kept = kept.Doubted(now)
 	}

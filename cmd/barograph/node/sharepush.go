@@ -38,11 +38,17 @@ const (
 	ownerTime = 8 * time.Second
 	// ownerPause is the pause between two attempts.
 	ownerPause = 200 * time.Millisecond
+	// latePush is the delay after which the sender of a push may have given up, and sent a newer one to another node.
+	latePush = time.Second
+	// cancelTimeout is how long a late push waits for its cancellation, which follows it on the same connection.
+	cancelTimeout = 250 * time.Millisecond
 )
 
 // pushForwarding handles forwarded requests of other nodes. It is nil until the node accepts pushes.
 type pushForwarding struct {
 	own  http.Handler // handles pushes to groups of this node
+	// hash returns the hash of a request's group. If it returns false, own responds with the error.
+	hash func(*http.Request) (uint64, bool)
 	part func(ctx context.Context, api bool) ([]byte, error)
 }
 
@@ -52,6 +58,8 @@ type pushHead struct {
 	URL    string      `json:"url"`
 	Header http.Header `json:"header"`
 	Length int64       `json:"length"`
+	// Sent is the time of sending in Unix milliseconds. Older releases omit it.
+	Sent int64 `json:"sent,omitempty"`
 }
 
 // pushAnswer is an answer without its body.
@@ -86,6 +94,9 @@ func newAgreedLists(r *member) agreedLists {
 // Put implements groups.Lists.
 func (l agreedLists) Put(ctx context.Context, g groups.Group, list []byte) error {
 	err := l.lists.Put(ctx, string(g), list)
+	if len(list) == 0 && errors.Is(err, lists.ErrOlder) {
+		return nil // There are no lists.
+	}
 	if errors.Is(err, lists.ErrFull) {
 		err = fmt.Errorf("%w: %w", groups.ErrFull, err)
 	}
@@ -110,13 +121,6 @@ func (l agreedLists) All() iter.Seq2[groups.Group, []byte] {
 			}
 		}
 	}
-}
-
-// keeps reports whether this node keeps the group with this hash, and whether all nodes agree on the owners.
-func (s *sharing) keeps(hash uint64) (mine, agreed bool) {
-	groups := s.groups.Load()
-	owner, ok := groups.Owner(hash)
-	return ok && owner == s.member.cluster.Self(), groups.Agreed(time.Now())
 }
 
 // parts asks the other nodes for their groups.
@@ -160,27 +164,42 @@ func (s *sharing) part(ctx context.Context, node placement.NodeID, api bool) ([]
 }
 
 // take starts to accept pushes. own handles those for groups of this node, and others are forwarded to the owners of
-// their groups. hash returns the hash of a request's group. If it returns false, own answers with the error.
-func (s *sharing) take(own pushForwarding, in *intake.Intake, hash func(*http.Request) (uint64, bool)) http.Handler {
+// their groups.
+func (s *sharing) take(own pushForwarding, in *intake.Intake) http.Handler {
 	s.pushes.Store(&own)
 	s.mu.Lock()
 	s.mu.takes = true
 	s.mu.Unlock()
 	s.update()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		key, ok := hash(r)
-		if owner, known := s.groups.Load().Owner(key); !ok || !known || owner == s.member.cluster.Self() {
+		key, ok := own.hash(r)
+		late := s.pauses.Within(latePush, time.Now()) // It may have waited in a socket.
+		if owner, known := s.groups.Load().Owner(key); !ok {
 			own.own.ServeHTTP(w, r)
-			return
+		} else if !known || owner == s.member.cluster.Self() && !late {
+			s.accept(w, r, key)
+		} else {
+			s.forward(w, r, in, key, late)
 		}
-		s.forward(w, r, own.own, in, key)
 	})
+}
+
+// accept stores a push on this node, even if its client leaves meanwhile.
+func (s *sharing) accept(w http.ResponseWriter, r *http.Request, key uint64) {
+	notifyOwner := func() {
+		if !s.owns(key) {
+			s.fence.Invalidate()
+		}
+	}
+	notifyOwner()
+	defer notifyOwner()
+	detached(s.pushes.Load().own).ServeHTTP(w, r)
 }
 
 // forward sends a push to the owner of its group, and returns the owner's answer. While the owner is unreachable it
 // retries, with a new owner once there is one. If a push is stored twice, the second time has the same values and a
-// later timestamp.
-func (s *sharing) forward(w http.ResponseWriter, r *http.Request, own http.Handler, in *intake.Intake, key uint64) {
+// later timestamp. A push that is late is dropped if its client has given up.
+func (s *sharing) forward(w http.ResponseWriter, r *http.Request, in *intake.Intake, key uint64, late bool) {
 	q := in.Begin("push_forwarded", w, r)
 	defer q.End()
 	var body []byte
@@ -191,7 +210,11 @@ func (s *sharing) forward(w http.ResponseWriter, r *http.Request, own http.Handl
 			return
 		}
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), ownerTime)
+	if late && !pauseFor(r.Context(), cancelTimeout) {
+		q.Fail(&ingest.Error{Reason: ingest.StoreUnavailable, Err: errLatePush})
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), ownerTime)
 	defer cancel()
 	var a pushAnswer
 	var text []byte
@@ -201,7 +224,7 @@ func (s *sharing) forward(w http.ResponseWriter, r *http.Request, own http.Handl
 			again := r.Clone(r.Context())
 			again.Body, again.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 			kept := newKeptAnswer()
-			own.ServeHTTP(kept, again)
+			s.accept(kept, again, key)
 			a, text = kept.pushAnswer, kept.body.Bytes()
 			break
 		}
@@ -209,7 +232,7 @@ func (s *sharing) forward(w http.ResponseWriter, r *http.Request, own http.Handl
 		if a, text, err = s.send(ctx, owner, r, body); err == nil {
 			break
 		}
-		if code := rpc.CodeOf(err); code != rpc.Unavailable && code != rpc.Deadline || !pauseFor(ctx, ownerPause) {
+		if code := rpc.CodeOf(err); code != rpc.Unavailable && code != rpc.Deadline && code != rpc.Canceled || !pauseFor(ctx, ownerPause) {
 			q.Fail(&ingest.Error{Reason: ingest.StoreUnavailable, Err: fmt.Errorf("%w: %w", errOwner, err)})
 			return
 		}
@@ -224,7 +247,10 @@ func (s *sharing) forward(w http.ResponseWriter, r *http.Request, own http.Handl
 	q.Answer(a.Status, a.Header.Get("Content-Type"), text)
 }
 
-var errOwner = errors.New("can't reach the node that owns this group of pushed metrics")
+var (
+	errOwner    = errors.New("can't reach the node that owns this group of pushed metrics")
+	errLatePush = errors.New("the push was delayed, and its sender has given up")
+)
 
 func pauseFor(ctx context.Context, d time.Duration) bool {
 	select {
@@ -235,7 +261,22 @@ func pauseFor(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// send sends a push to another node.
+// whileAlive returns a context that ends when gossip declares a node dead.
+func (s *sharing) whileAlive(ctx context.Context, node placement.NodeID) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	watch := time.AfterFunc(ownerPause, func() { // Most pushes are done by then.
+		defer cancel()
+		for s.member.cluster.Alive(node) {
+			if !pauseFor(ctx, ownerPause) {
+				return
+			}
+		}
+	})
+	return ctx, func() { watch.Stop(); cancel() }
+}
+
+// send sends a push to another node. It cancels the push if that node is declared dead: should it only be frozen, it must
+// not store the push after newer ones.
 func (s *sharing) send(ctx context.Context, to placement.NodeID, r *http.Request, body []byte) (a pushAnswer, text []byte, err error) {
 	peer, ok := s.member.cluster.Peer(to)
 	if !ok {
@@ -247,10 +288,12 @@ func (s *sharing) send(ctx context.Context, to placement.NodeID, r *http.Request
 			header[name] = values
 		}
 	}
-	head, err := json.Marshal(pushHead{r.Method, r.URL.RequestURI(), header, int64(len(body))})
+	head, err := json.Marshal(pushHead{r.Method, r.URL.RequestURI(), header, int64(len(body)), time.Now().UnixMilli()})
 	if err != nil {
 		return a, nil, err
 	}
+	ctx, cancel := s.whileAlive(ctx, to)
+	defer cancel()
 	stream, err := s.member.cluster.RPC().Open(ctx, peer, pushMethod)
 	if err != nil {
 		return a, nil, err
@@ -299,13 +342,19 @@ func (s *sharing) servePushes(calls *rpc.Transport) {
 		if err != nil {
 			return &rpc.Error{Code: rpc.Invalid, Text: err.Error()}
 		}
+		// A wrong clock only causes a needless wait.
+		late := s.pauses.Within(latePush, time.Now()) || head.Sent != 0 && time.Since(time.UnixMilli(head.Sent)) >= latePush
+		if late && !pauseFor(ctx, cancelTimeout) {
+			return &rpc.Error{Code: rpc.Unavailable, Text: errLatePush.Error()}
+		}
 		r, err := http.NewRequestWithContext(ctx, head.Method, "/", &messages{stream: stream})
 		if err != nil {
 			return &rpc.Error{Code: rpc.Invalid, Text: err.Error()}
 		}
 		r.URL, r.RequestURI, r.Header, r.ContentLength = u, head.URL, head.Header, head.Length
 		answer := newKeptAnswer()
-		own.own.ServeHTTP(answer, r)
+		key, _ := own.hash(r)
+		s.accept(answer, r, key)
 		if data, err = json.Marshal(answer.pushAnswer); err != nil {
 			return err
 		}

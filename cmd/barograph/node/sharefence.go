@@ -1,0 +1,71 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/ingest/share"
+)
+
+// reportMethod asks a node for its share.Report.
+const reportMethod = "push.Report"
+
+func (s *sharing) newFence() *share.Fence {
+	c := s.member.cluster
+	return share.NewFence(share.FenceOptions{
+		Self: c.Self(), Applied: c.Applied, Ask: s.askReport, Majority: s.inMajority,
+		Keepers: func() []share.Node { return s.groups.Load().Nodes() },
+	})
+}
+
+func (s *sharing) serveReports(calls *rpc.Transport) {
+	calls.Handle(rpc.Method{Name: reportMethod, MaxMessage: 1 << 10}, rpc.Unary(func(context.Context, rpc.Identity, []byte) ([]byte, error) {
+		return s.fence.Report().Append(nil), nil
+	}))
+}
+
+func (s *sharing) askReport(ctx context.Context, node placement.NodeID) (share.Report, error) {
+	to, ok := s.member.cluster.Peer(node)
+	if !ok {
+		return share.Report{}, errUnknownPeer
+	}
+	response, err := s.member.cluster.RPC().Call(ctx, to, reportMethod, nil)
+	switch {
+	case rpc.CodeOf(err) == rpc.NotFound:
+		return share.Report{}, share.ErrNoReports
+	case err != nil:
+		return share.Report{}, err
+	}
+	return share.DecodeReport(response)
+}
+
+// inMajority reports whether this node has a Raft leader, or sees most nodes. Writes don't need a quorum of voters, so
+// repeats should not either.
+func (s *sharing) inMajority() bool {
+	c := s.member.cluster
+	if _, ok := c.Leader(); ok {
+		return true
+	}
+	nodes, alive := c.Placement().Nodes, 0
+	for _, n := range nodes {
+		if c.Alive(n.ID) {
+			alive++
+		}
+	}
+	return alive > len(nodes)/2
+}
+
+// owns reports whether this node is the owner of the group with this hash.
+func (s *sharing) owns(hash uint64) bool {
+	owner, ok := s.groups.Load().Owner(hash)
+	return ok && owner == s.member.cluster.Self()
+}
+
+// keeps reports whether this node keeps the group with this hash, and whether all nodes agree on the owners. After a pause
+// of the process they may not: nodes of older releases say so only by gossip.
+func (s *sharing) keeps(hash uint64) (mine, agreed bool) {
+	now := time.Now()
+	return s.owns(hash), s.groups.Load().Agreed(now) && !s.pauses.Within(share.Pause, now)
+}

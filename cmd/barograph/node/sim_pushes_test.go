@@ -1,0 +1,212 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+)
+
+const (
+	pushSimSeeds    = 2
+	pushSimGroups   = 12 // of each kind
+	pushSimInterval = 2 * time.Second
+)
+
+// TestPushesUnderFaults pushes and deletes groups while an owner is frozen, while nodes restart, and then under random
+// faults. No value is stored after a newer one was acknowledged, no group is stored after its deletion was acknowledged,
+// and all series have the labels of the job that scrapes the push port. Nodes recognize that target only by its response.
+func TestPushesUnderFaults(t *testing.T) {
+	if *simSeed != 0 {
+		bubble.Test(t, func(t *testing.T) { newPushSimulation(t, *simSeed).run() })
+		return
+	}
+	t.Parallel()
+	simulate(t, "TestPushesUnderFaults", pushSimSeeds, simLimit)
+}
+
+type pushSimulation struct {
+	*shared
+
+	acks    sync.Mutex
+	values  map[string][]simSample // by group: the acknowledged values, with the time of the acknowledgement
+	deleted map[string]int64       // by group: when its deletion was acknowledged
+}
+
+func newPushSimulation(t *testing.T, seed uint64) *pushSimulation {
+	f := newFleet(t, seed, shape{nodes: 3, factor: 3, late: 1})
+	m := &pushSimulation{
+		shared: &shared{simulation: &simulation{fleet: f, seed: seed, ledger: newBooks(), faults: rand.New(rand.NewPCG(seed, 0)), first: 3}},
+		values: map[string][]simSample{}, deleted: map[string]int64{},
+	}
+	for _, n := range f.nodes {
+		n.cfg.Push.ListenAddresses = []string{":" + usualPushPort}
+	}
+	port := net.JoinHostPort(f.net.Host(f.nodes[0].name).IP().String(), usualPushPort)
+	require.NoError(t, os.WriteFile(f.nodes[0].cfg.ConfigFile, fmt.Appendf(nil, `
+global: {scrape_interval: 5s}
+scrape_configs:
+- job_name: gateway
+  honor_labels: true
+  static_configs: [{targets: ['%s'], labels: {env: prod}}]
+  metric_relabel_configs: [{source_labels: [__name__], regex: noise, action: drop}]
+barograph: {self_scrape: {enabled: false}, push: {interval: %s}}
+`, port, pushSimInterval), 0o600))
+	return m
+}
+
+func (m *pushSimulation) run() {
+	defer func() {
+		m.end()
+		m.report()
+	}()
+	all := m.nodes
+	m.nodes = all[:m.first]
+	m.startAll(m.nodes)
+	if !m.settle("the first start") {
+		return
+	}
+	time.Sleep(15 * time.Second) // A node scrapes the push port.
+	if !m.freezeOwner() || !m.deleteDuringRestart() {
+		return
+	}
+	m.nodes = all
+	ctx, stop := context.WithCancel(context.Background())
+	var clients sync.WaitGroup
+	for i := range uint64(pushSimGroups) {
+		clients.Go(func() { m.pushCounter(ctx, fmt.Sprint("counter", i), rand.New(rand.NewPCG(m.seed, 100+i))) })
+		clients.Go(func() { m.runJobs(ctx, fmt.Sprint("job", i), rand.New(rand.NewPCG(m.seed, 200+i))) })
+	}
+	m.disturb()
+	stop() // Later pushes would hide old values that have come back.
+	m.heal()
+	clients.Wait()
+	if m.settle("the faults") {
+		time.Sleep(10 * time.Second)
+		m.note("%d groups were pushed and %d deleted", len(m.values), len(m.deleted))
+		for _, n := range m.nodes {
+			m.verifyGroups(n)
+		}
+	}
+}
+
+// freezeOwner pushes twice to each group while a node is frozen. The first push is forwarded to that node, if it is the owner.
+func (m *pushSimulation) freezeOwner() bool {
+	frozen := m.some(2)
+	for v := range 3 {
+		if v == 1 {
+			m.note("FAULT: %s stands still", frozen[0].name)
+			m.pause(frozen[0])
+		}
+		m.eachGroup("frozen", func(group string) { m.put(frozen[1], group, v) })
+	}
+	time.Sleep(2 * pushSimInterval)
+	m.resume(frozen[0])
+	return m.settle("a freeze")
+}
+
+// deleteDuringRestart deletes groups as soon as they have new owners.
+func (m *pushSimulation) deleteDuringRestart() bool {
+	nodes := m.some(2)
+	m.eachGroup("ending", func(group string) { m.put(nodes[1], group, 1) })
+	m.note("FAULT: %s is restarted", nodes[0].name)
+	m.stop(nodes[0])
+	m.eachGroup("ending", func(group string) {
+		if !m.delete(nodes[1], group) {
+			m.fail("%s does not delete %s", nodes[1].name, group)
+		}
+	})
+	m.start(nodes[0])
+	return m.settle("a restart")
+}
+
+func (m *pushSimulation) eachGroup(prefix string, do func(group string)) {
+	var clients sync.WaitGroup
+	for i := range pushSimGroups {
+		clients.Go(func() { do(fmt.Sprint(prefix, i)) })
+	}
+	clients.Wait()
+}
+
+// pushCounter pushes rising values to random nodes, with pauses that are often long enough for repeats.
+func (m *pushSimulation) pushCounter(ctx context.Context, group string, rng *rand.Rand) {
+	for v := 1; ctx.Err() == nil; v++ {
+		m.put(m.nodes[rng.IntN(len(m.nodes))], group, v)
+		pause(ctx, time.Duration(rng.Int64N(int64(5*pushSimInterval))))
+	}
+}
+
+// runJobs runs one short job after another. Each pushes a group of its own, and deletes it.
+func (m *pushSimulation) runJobs(ctx context.Context, prefix string, rng *rand.Rand) {
+	for i := 0; ctx.Err() == nil; i++ {
+		group := fmt.Sprint(prefix, "-", i)
+		pushed := m.put(m.nodes[rng.IntN(len(m.nodes))], group, 1)
+		pause(ctx, time.Duration(rng.Int64N(int64(5*pushSimInterval))))
+		for pushed && !m.delete(m.nodes[rng.IntN(len(m.nodes))], group) {
+			time.Sleep(time.Second)
+		}
+	}
+}
+
+func (m *pushSimulation) put(n *simNode, group string, v int) bool {
+	if !m.push(n, "sim/g/"+group, fmt.Sprint("sim_pushed ", v, "\nnoise 1\n")) {
+		return false
+	}
+	m.acks.Lock()
+	defer m.acks.Unlock()
+	m.values[group] = append(m.values[group], simSample{time.Now().UnixMilli(), float64(v)})
+	return true
+}
+
+func (m *pushSimulation) delete(n *simNode, group string) bool {
+	p := n.running()
+	if p == nil {
+		return false
+	}
+	if w := p.do(context.Background(), http.MethodDelete, "/metrics/job/sim/g/"+group, nil); w.Code != http.StatusAccepted || !n.runs(p) {
+		return false
+	}
+	m.acks.Lock()
+	defer m.acks.Unlock()
+	m.deleted[group] = time.Now().UnixMilli()
+	return true
+}
+
+func (m *pushSimulation) verifyGroups(n *simNode) {
+	for group := range m.series(n, `{__name__=~"noise|sim_pushed", env=""}`, "g") {
+		m.fail("%s: %s was stored without the label of the scrape job", n.name, group)
+	}
+	for group := range m.series(n, "noise", "g") {
+		m.fail("%s: %s has a metric that the scrape job drops", n.name, group)
+	}
+	stored := m.series(n, `sim_pushed{env="prod"}`, "g")
+	for group, acked := range m.values {
+		samples := stored[group]
+		if len(samples) == 0 {
+			m.fail("%s: %s has no samples", n.name, group)
+			continue
+		}
+		for _, s := range samples {
+			for _, a := range acked {
+				if s.t > a.t && s.v < a.v {
+					m.fail("%s: %s has %v at %.3f, but %v was acknowledged at %.3f", n.name, group, s.v, m.since(s.t), a.v, m.since(a.t))
+				}
+			}
+		}
+		last := samples[len(samples)-1].t
+		if at, deleted := m.deleted[group]; deleted && last > at {
+			m.fail("%s: %s was deleted at %.3f, and has a sample at %.3f", n.name, group, m.since(at), m.since(last))
+		} else if !deleted && time.Since(time.UnixMilli(last)) > 3*pushSimInterval {
+			m.fail("%s: %s is not repeated after %.3f", n.name, group, m.since(last))
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package push
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/ingest/push/groups"
+)
+
+// ownership is what a gateway is told about its groups in a cluster.
+type ownership struct{ lost, unconfirmed, reload atomic.Bool }
+
+// join restarts the gateway as part of a cluster.
+func (w *world) join(o *ownership) {
+	w.options.Mine = func(uint64) (bool, bool) { return !o.lost.Load(), true }
+	w.options.Confirm = func(context.Context) (bool, bool) { return !o.unconfirmed.Load(), o.reload.Swap(false) }
+	w.restart()
+}
+
+// A node that still believes that it owns a group repeats nothing until that is confirmed, and then the newest values.
+func TestRepeatsWaitForConfirmation(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+		var o ownership
+		w.join(&o)
+		require.Equal(t, 200, w.push("PUT", backup, "a 1\n"))
+		o.unconfirmed.Store(true)
+		w.after(30 * time.Second)
+		w.mu.Lock()
+		w.samples[`{__name__="a", instance="db1", job="backup"}`][w.begin.UnixMilli()+5000] = 2 // Another node accepted a push.
+		w.mu.Unlock()
+		o.reload.Store(true)
+		o.unconfirmed.Store(false)
+		w.after(3 * time.Second)
+		require.Equal(t, `{__name__="a", instance="db1", job="backup"} 0:1 5:2 22.137:2 32.137:2`, w.show(`"a"`))
+	})
+}
+
+// A group is not reloaded while queries may miss its last push.
+func TestReloadWaitsForTheLastPush(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+		var o ownership
+		w.join(&o)
+		require.Equal(t, 200, w.push("PUT", backup, "a 1\n"))
+		w.after(2 * time.Second)
+		require.Equal(t, 200, w.push("PUT", backup, "a 2\n"))
+		o.reload.Store(true)
+		w.mu.Lock()
+		samples := w.samples[`{__name__="a", instance="db1", job="backup"}`]
+		delete(samples, w.begin.UnixMilli()+2000)
+		w.mu.Unlock()
+		w.after(900 * time.Millisecond)
+		w.mu.Lock()
+		samples[w.begin.UnixMilli()+2000] = 2
+		w.mu.Unlock()
+		w.after(10 * time.Second)
+		require.Equal(t, `{__name__="a", instance="db1", job="backup"} 0:1 2:2 12.137:2`, w.show(`"a"`))
+	})
+}
+
+// A DELETE ends a group that the node has not adopted, even if the node is at its limit on groups.
+func TestDeleteBeforeAdoption(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second, MaxGroups: 1}, func(w *world) {
+		require.Equal(t, 200, w.push("PUT", backup, "a 1\n"))
+		var o ownership
+		o.lost.Store(true)
+		w.join(&o)
+		require.Equal(t, 200, w.push("PUT", "/metrics/job/other", "b 1\n"))
+		w.after(time.Second)
+		require.Equal(t, 202, w.push("DELETE", backup, ""))
+		o.lost.Store(false)
+		w.after(time.Minute)
+		require.Equal(t, `{__name__="a", instance="db1", job="backup"} 0:1 1:x`, w.show(`"a"`))
+		require.Len(t, w.lists(), 1)
+	})
+}
+
+// laggingLists are those of a node that has not received any list yet.
+type laggingLists struct{ groups.Lists }
+
+func (laggingLists) Get(groups.Group) []byte { return nil }
+
+func TestDeleteOnANodeThatLags(t *testing.T) {
+	inWorld(t, Settings{}, func(w *world) {
+		require.Equal(t, 200, w.push("PUT", backup, "a 1\n"))
+		opts := w.options
+		opts.Lists, opts.Mine = laggingLists{opts.Lists}, func(uint64) (bool, bool) { return true, false }
+		lagging, err := New(opts, Settings{})
+		require.NoError(t, err)
+		key, err := groups.Parse(backup, false)
+		require.NoError(t, err)
+		require.NoError(t, lagging.delete(w.t.Context(), key, lagging.now()))
+		require.Empty(t, w.lists())
+		require.Empty(t, lagging.mu.groups)
+	})
+}
+
+// A group that is reloaded between a change of the scrape job and its next repeat still gets the new labels.
+func TestNewLabelsSurviveAReload(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+		var o ownership
+		w.join(&o)
+		require.Equal(t, 200, w.push("PUT", backup, "a 1\n"))
+		w.after(time.Second)
+		w.See(target(t, "[{job_name: gateway, honor_labels: true, static_configs: [{targets: ['gateway:9091'], labels: {env: prod}}]}]"))
+		_, err := w.Part(w.t.Context(), false) // This applies the new labels in memory.
+		require.NoError(t, err)
+		o.reload.Store(true)
+		w.after(2 * time.Second)
+		require.Equal(t, `{__name__="a", env="prod", instance="db1", job="backup"} 2.2:1`+"\n"+
+			`{__name__="a", instance="db1", job="backup"} 0:1 2.2:x`, w.show(`"a"`))
+	})
+}

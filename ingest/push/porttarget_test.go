@@ -1,0 +1,171 @@
+package push
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/scrape/job"
+)
+
+// portNode is the PortTarget of one node. All nodes of a test share the lists of its world.
+type portNode struct {
+	*PortTarget
+	stop func()
+
+	mu    sync.Mutex
+	known []*job.Target
+	seen  *job.Target
+}
+
+func (w *world) portNode(jobs ...*job.Config) *portNode {
+	n := &portNode{}
+	n.PortTarget = NewPortTarget(PortTargetOptions{
+		Lists: w.file, Logger: slog.New(slog.DiscardHandler),
+		Targets: func(name string) ([]*job.Target, bool) {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			known := slices.DeleteFunc(slices.Clone(n.known), func(t *job.Target) bool { return t.Config.JobName != name })
+			return known, len(known) > 0
+		},
+		See: func(t *job.Target) {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			n.seen = t
+		},
+	})
+	n.SetJobs(jobs, nil)
+	ctx, cancel := context.WithCancel(w.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { n.Run(ctx) })
+	n.stop = func() { cancel(); running.Wait() }
+	w.t.Cleanup(n.stop)
+	return n
+}
+
+func (n *portNode) discover(targets ...*job.Target) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.known = targets
+}
+
+// env returns the label env of the target that the node applies to pushes.
+func (n *portNode) env() string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.seen == nil {
+		return "none"
+	}
+	return n.seen.Public.Get("env")
+}
+
+func gatewayTarget(t *testing.T, jobName, env string) *job.Target {
+	return target(t, fmt.Sprintf("[{job_name: %s, honor_labels: true, always_scrape_classic_histograms: true, "+
+		"static_configs: [{targets: ['gateway:9091'], labels: {env: %s}}]}]", jobName, env))
+}
+
+func TestPortTargetIsSharedAndSaved(t *testing.T) {
+	inWorld(t, Settings{}, func(w *world) {
+		prod := gatewayTarget(t, "gateway", "prod")
+		scraper, other := w.portNode(prod.Config), w.portNode(prod.Config)
+		require.Equal(t, "none", other.env())
+		scraper.Scraped(prod)
+		w.after(2 * targetInterval)
+		require.Equal(t, "prod prod", scraper.env()+" "+other.env())
+		scraper.stop()
+		other.stop()
+
+		w.restart()
+		restarted := w.portNode(prod.Config)
+		restarted.stop()
+		require.True(t, newView(prod).same(newView(restarted.seen)), "the target applies before it is discovered or scraped")
+		require.Empty(t, w.Gateway.mu.groups, "the saved target is not a group")
+
+		restarted.SetJobs(nil, nil)
+		require.Equal(t, "none", restarted.env())
+	})
+}
+
+func TestPortTargetAmongSeveral(t *testing.T) {
+	inWorld(t, Settings{}, func(w *world) {
+		first, a, b := gatewayTarget(t, "first", "first"), gatewayTarget(t, "gateway", "a"), gatewayTarget(t, "gateway", "b")
+		n := w.portNode(first.Config, a.Config)
+		scrape := func(t *job.Target) string {
+			n.Scraped(t)
+			w.after(2 * targetInterval)
+			return n.env()
+		}
+		n.discover(a, b)
+		require.Equal(t, "a", scrape(a))
+		require.Equal(t, "a", scrape(b), "the saved target stays while it is discovered")
+		n.discover(b)
+		require.Equal(t, "b", scrape(b))
+		n.discover(a)
+		require.Equal(t, "a", scrape(a))
+		require.Equal(t, "first", scrape(first))
+		require.Equal(t, "first", scrape(a))
+		n.SetJobs([]*job.Config{first.Config, a.Config}, gatewayTarget(t, "first", "static"))
+		require.Equal(t, "static", n.env())
+	})
+}
+
+// While a configuration is rolled out, nodes scrape the port under different labels, or in different jobs.
+func TestPortTargetDuringARollout(t *testing.T) {
+	for name, want := range map[string]string{"gateway": "after after", "renamed": "before after"} {
+		inWorld(t, Settings{}, func(w *world) {
+			before, after := gatewayTarget(t, "gateway", "before"), gatewayTarget(t, name, "after")
+			old, reloaded := w.portNode(before.Config), w.portNode(after.Config)
+			old.discover(before)
+			reloaded.discover(after)
+			old.Scraped(before)
+			w.after(2 * targetInterval)
+			for range 10 {
+				reloaded.Scraped(after)
+				w.after(5 * time.Second)
+				old.Scraped(before)
+				w.after(5 * time.Second)
+				require.Equal(t, want, old.env()+" "+reloaded.env())
+			}
+		})
+	}
+}
+
+func TestPortTargetExpires(t *testing.T) {
+	inWorld(t, Settings{}, func(w *world) {
+		prod := gatewayTarget(t, "gateway", "prod")
+		n := w.portNode(prod.Config)
+		n.Scraped(prod)
+		w.after(2 * targetExpiry)
+		require.Equal(t, "prod", n.env(), "service discovery may be down")
+		n.discover(gatewayTarget(t, "gateway", "elsewhere"))
+		w.after(targetExpiry / 2)
+		require.Equal(t, "prod", n.env())
+		w.after(targetExpiry)
+		require.Equal(t, "none", n.env())
+		require.Empty(t, w.lists())
+	})
+}
+
+// Older releases take the saved target for a group without series. They must neither fail nor delete it.
+func TestSavedTargetReadsAsAnEmptyGroup(t *testing.T) {
+	require.Equal(t, groups.Of(map[string]string{"__target__": ""}), targetKey)
+	inWorld(t, Settings{}, func(w *world) {
+		encoded := encodeTarget(gatewayTarget(t, "gateway", "prod"))
+		list, err := groups.DecodeList(encoded)
+		require.NoError(t, err)
+		require.Equal(t, `{__always_scrape_classic_histograms__="true", __convert_classic_histograms_to_nhcb__="false", __job_name__="gateway", `+
+			`__scrape_native_histograms__="false", env="prod", instance="gateway:9091", job="gateway"}`, list.Common.String())
+		require.NoError(t, w.file.Put(w.t.Context(), targetKey, encoded))
+		w.adoptGroup(targetKey, encoded)
+		w.after(5 * time.Minute)
+		require.Equal(t, encoded, w.file.Get(targetKey))
+		require.Empty(t, w.show())
+	})
+}
