@@ -466,6 +466,7 @@ func (n *Node) build(db *storage.DB, others *member) (*stack, error) {
 		Forwarder:          forwarder,
 		Guard:              n.limits,
 		Newest:             db.Newest,
+		LabelRoom:          n.memory.labelRoom(db, others),
 		Registerer:         n.registry,
 	})
 	if err != nil {

@@ -182,6 +182,7 @@ func (w *watch) condition() *condition {
 	c := &condition{
 		phase: phase(n.phase.Load()), started: n.started, dir: whole(n.cfg.Storage.Path), figures: &w.figures,
 		process: os.Getpid(), configFile: whole(n.cfg.ConfigFile), targets: w.targets, failure: w.failure, alertmanagers: w.alertmanagers,
+		notBuilt: n.file.Load().missing, targetFiles: n.discovery.FileErrors(),
 	}
 	if c.phase == starting {
 		c.waits = strings.TrimPrefix(n.waits(), ": ")

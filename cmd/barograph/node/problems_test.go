@@ -80,6 +80,24 @@ func TestProblemsAtTheStart(t *testing.T) {
 	require.NoError(t, <-done)
 }
 
+// A node reports a region that does not respond, and a target file that it cannot read.
+func TestProblemsOfRegionsAndTargetFiles(t *testing.T) {
+	t.Parallel()
+	cfg := config(t, `
+scrape_configs: [{job_name: a, file_sd_configs: [{files: [t.json]}]}]
+barograph: {regions: [{name: us, urls: ['http://127.0.0.1:1']}]}
+`)
+	put(t, cfg, "t.json", `[{"targets": [`)
+	r := start(t, cfg)
+	require.Contains(t, r.problem("target-file-unreadable").Text, "t.json")
+	require.Contains(t, r.problem("region-down").Text, "The region us does not respond to test.")
+	put(t, cfg, "t.json", `[]`)
+	eventually(t, func() bool {
+		_, text := r.do(http.MethodGet, "/api/v1/status/problems", "")
+		return !strings.Contains(text, "target-file-unreadable")
+	})
+}
+
 // A node that is ready is not reported as starting, however briefly it has been ready.
 func TestReadyNodeIsNotStarting(t *testing.T) {
 	r := start(t, config(t, ""))

@@ -10,6 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/discover"
+	"github.com/barograph-db/barograph/cmd/discover/kinds"
 	"github.com/barograph-db/barograph/ingest"
 	room "github.com/barograph-db/barograph/storage/diskfull"
 )
@@ -29,6 +31,9 @@ type condition struct {
 	// targets is the number of targets if none of them can be scraped, else 0. failure is the first error.
 	targets int
 	failure string
+	// notBuilt are the kinds of service discovery that the configuration uses and this build lacks.
+	notBuilt    []kinds.Missing
+	targetFiles []discover.FileError
 	// alertmanagers that do not answer, by their URLs.
 	alertmanagers []string
 	// kept is the number of bytes buffered for each unavailable node, by name. room is the limit for each.
@@ -80,6 +85,7 @@ func signsOf(now time.Time, c *condition) (signs []cluster.Sign) {
 	if c.differs != "" {
 		add("config-differs", 0, c.differs)
 	}
+	signs = append(signs, discoverySigns(c)...)
 	if c.targets > 0 {
 		add("scrapes-fail", int64(c.targets), c.failure)
 	}
@@ -125,6 +131,22 @@ func signsOf(now time.Time, c *condition) (signs []cluster.Sign) {
 	pass := c.figures.values[figure{name: "repair_last_pass_seconds"}]
 	if pass > longestPass.Seconds() && (!math.IsInf(pass, 1) || now.Sub(c.started) > longestPass) {
 		add("repair-late", 0, "")
+	}
+	return signs
+}
+
+// discoverySigns returns a sign for each kind of service discovery that the build lacks, and one for all target files that cannot be read.
+func discoverySigns(c *condition) (signs []cluster.Sign) {
+	byKey := map[string]int{}
+	for _, m := range c.notBuilt {
+		if _, ok := byKey[m.Key]; !ok {
+			byKey[m.Key] = len(signs)
+			signs = append(signs, cluster.Sign{ID: "discovery-not-built", Text: m.Key + "\n" + m.Tag + "\n" + m.Job})
+		}
+		signs[byKey[m.Key]].Count++
+	}
+	if len(c.targetFiles) > 0 {
+		signs = append(signs, cluster.Sign{ID: "target-file-unreadable", Count: int64(len(c.targetFiles)), Text: c.targetFiles[0].Reason})
 	}
 	return signs
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/discover/kinds"
 )
 
 func TestSigns(t *testing.T) {
@@ -36,6 +37,9 @@ func TestSigns(t *testing.T) {
 		}, []cluster.Sign{{ID: "disk-waiting", Text: "/data"}}},
 		{"configuration", func(c *condition) { c.configFile, c.refused = "/etc/b.yml", "/etc/b.yml:3: odd" }, []cluster.Sign{{ID: "config-refused", Text: "/etc/b.yml\nb.yml:3: odd", Count: 7}}},
 		{"targets", func(c *condition) { c.targets, c.failure = 2, "no route" }, []cluster.Sign{{ID: "scrapes-fail", Text: "no route", Count: 2}}},
+		{"discovery", func(c *condition) {
+			c.notBuilt = []kinds.Missing{{Key: "k", Tag: "t", Job: "a"}, {Key: "l", Tag: "u"}, {Key: "k", Tag: "t", Job: "b"}}
+		}, []cluster.Sign{{ID: "discovery-not-built", Text: "k\nt\na", Count: 2}, {ID: "discovery-not-built", Text: "l\nu\n", Count: 1}}},
 		{"silent alertmanager", func(c *condition) {
 			c.alertmanagers = []string{"http://a", "http://b"}
 			c.figures.rose[figure{"notifications_errors_total", "http://a"}] = now

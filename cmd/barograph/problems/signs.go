@@ -85,6 +85,25 @@ var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{
 			Mend: "Check the network and DNS of the node's machine. The Targets page shows the error of each target.",
 		}
 	},
+	"discovery-not-built": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the key, the build tag and a job, in three lines; Count: uses of the key
+		key, rest, _ := strings.Cut(s.Text, "\n")
+		tag, job, _ := strings.Cut(rest, "\n")
+		lost := fmt.Sprintf("does not scrape the job %q", job)
+		if job == "" {
+			lost = "does not discover some Alertmanagers"
+		}
+		return Problem{
+			about: key, Text: fmt.Sprintf("%s %s, because its build of Barograph lacks %s.%s", n.Name, lost, key, others(s.Count, "This also affects %d more of the configuration's entries.")),
+			Mend: fmt.Sprintf("Install a released package, or build Barograph with -tags %s or -tags all_sd.", tag),
+		}
+	},
+	"target-file-unreadable": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the error of the first file; Count: files
+		return Problem{
+			Text: fmt.Sprintf("%s cannot read a target file: %s. Targets that it has read from the file before stay in use until a restart.%s",
+				n.Name, s.Text, others(s.Count, "This also affects %d more of its target files.")),
+			Mend: "Correct or create the file, or remove it from file_sd_configs. The node reads it again within 2 seconds.",
+		}
+	},
 	"alertmanager-fails": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: its URL
 		return Problem{
 			Text:    fmt.Sprintf("%s cannot send alerts to the Alertmanager at %s. Rejected alerts are dropped; others are retried until they expire.", n.Name, s.Text),
@@ -189,6 +208,14 @@ func (l *list) sign(n *cluster.NodeStatus, s Sign) {
 	}
 	p.ID, p.Node, p.Since = s.ID, n.Name, s.Since
 	l.add(p)
+}
+
+// others formats a sentence about the remaining cases of a problem, with a leading space, unless there is only one.
+func others(count int64, format string) string {
+	if count <= 1 {
+		return ""
+	}
+	return " " + fmt.Sprintf(format, count-1)
 }
 
 // size formats a number of bytes.
