@@ -5,19 +5,16 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"slices"
-	"syscall"
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/common/version"
+
+	_ "github.com/barograph-db/barograph/cmd/barograph/hangup" // ignores SIGHUP until serve handles it
 )
 
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == "serve" {
-		// Until serve handles SIGHUP there is nothing to reload. An ignored signal stays ignored when slacken executes the
-		// program again, unlike a handled one.
-		signal.Ignore(syscall.SIGHUP)
 		slacken()
 	}
 	nameVersion()
