@@ -16,6 +16,8 @@ import (
 
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/histogram"
+	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/series"
@@ -25,6 +27,7 @@ import (
 type line struct {
 	family string
 	suffix string // of the name, for what a native histogram has in text
+	bound  string // the label le, if the suffix is _bucket
 	labels series.Labels
 	value  float64
 	t      int64
@@ -39,8 +42,9 @@ type exposed struct {
 // add takes over what a group has, but for what a push has left out, unless that comes and goes: then several processes share the
 // group. It is held.
 func (x *exposed) add(g *group) {
+	var classic map[string]bool // see classicHistograms
 	for _, m := range g.members {
-		if m.ends != 0 && !m.shared {
+		if !m.shown() {
 			continue
 		}
 		name, k := m.family.name(), m.family.kind()
@@ -55,20 +59,69 @@ func (x *exposed) add(g *group) {
 			x.lines = append(x.lines, l)
 			continue
 		}
-		var sum, count float64
-		if h := m.native.h; h != nil {
-			sum, count = h.Sum, float64(h.Count)
-		} else {
-			sum, count = m.native.fh.Sum, m.native.fh.Count
+		if classic == nil {
+			classic = classicHistograms(g)
 		}
-		for _, part := range []struct {
-			suffix string
-			value  float64
-		}{{"_bucket", count}, {"_sum", sum}, {"_count", count}} {
-			l.suffix, l.value = part.suffix, part.value
-			x.lines = append(x.lines, l)
+		if !classic[metricKey(name, m.pushed.Labels)] {
+			x.addNative(l, m.native.float())
 		}
 	}
+}
+
+// addNative adds a native histogram as a classic one. The text format can't express exponential buckets, so these are left
+// out, as in a Pushgateway.
+func (x *exposed) addNative(l line, h *histogram.FloatHistogram) {
+	add := func(suffix, bound string, value float64) {
+		l.suffix, l.bound, l.value = suffix, bound, value
+		x.lines = append(x.lines, l)
+	}
+	if h.UsesCustomBuckets() { // It was pushed as a classic histogram, and the scrape job has converted it.
+		counts := make([]float64, len(h.CustomValues)+1)
+		for it := h.PositiveBucketIterator(); it.Next(); {
+			counts[it.At().Index] = it.At().Count
+		}
+		var total float64
+		for i, bound := range h.CustomValues {
+			total += counts[i]
+			add("_bucket", labels.FormatOpenMetricsFloat(bound), total)
+		}
+	}
+	add("_bucket", "+Inf", h.Count)
+	add("_sum", "", h.Sum)
+	add("_count", "", h.Count)
+}
+
+// shown reports whether a series is exposed.
+func (m *member) shown() bool { return m.ends == 0 || m.shared }
+
+// float returns the histogram with float counts.
+func (n *native) float() *histogram.FloatHistogram {
+	if n.h != nil {
+		return n.h.ToFloat(nil)
+	}
+	return n.fh
+}
+
+// classicHistograms returns the metricKeys of a group's classic histograms. A client may push a histogram in both forms.
+func classicHistograms(g *group) map[string]bool {
+	keys := map[string]bool{}
+	for _, m := range g.members {
+		if name := m.family.name(); m.shown() && string(m.pushed.Labels.Get(model.MetricNameLabel)) == name+"_count" {
+			keys[metricKey(name, m.pushed.Labels)] = true
+		}
+	}
+	return keys
+}
+
+// metricKey identifies the metric that a series belongs to by its family and its other labels.
+func metricKey(family string, ls series.Labels) string {
+	key := series.AppendPair(nil, model.MetricNameLabel, family)
+	for name, value := range ls.All() {
+		if string(name) != model.MetricNameLabel {
+			key = series.AppendPair(key, name, value)
+		}
+	}
+	return string(key)
 }
 
 // mixed is the type of a family that groups do not agree upon. It is shown without one, each of its series by its own name.
@@ -164,7 +217,7 @@ func (l *line) append(b []byte, times bool) []byte {
 		label(model.InstanceLabel, "")
 	}
 	if l.suffix == "_bucket" {
-		label(model.BucketLabel, "+Inf")
+		label(model.BucketLabel, l.bound)
 	}
 	b = append(b, "} "...)
 	b = appendValue(b, l.value)

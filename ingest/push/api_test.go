@@ -1,0 +1,73 @@
+package push
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/prometheus/model/histogram"
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// The API shows the buckets of native histograms, and /metrics has each series once if a histogram has both forms.
+func TestNativeHistogramsAreShown(t *testing.T) {
+	inWorld(t, Settings{}, func(w *world) {
+		registry := prometheus.NewRegistry()
+		for name, classic := range map[string][]float64{"native": nil, "both": {1}} {
+			h := prometheus.NewHistogramVec(prometheus.HistogramOpts{
+				Name: name, Buckets: classic, NativeHistogramBucketFactor: 2, NativeHistogramZeroThreshold: 0.25,
+			}, []string{"l"})
+			for _, v := range []float64{-3, -1, 0, 3, 3, 100} {
+				h.WithLabelValues("v").Observe(v)
+			}
+			registry.MustRegister(h)
+		}
+		families, err := registry.Gather()
+		require.NoError(t, err)
+		var body bytes.Buffer
+		for _, f := range families {
+			require.NoError(t, expfmt.NewEncoder(&body, expfmt.NewFormat(expfmt.TypeProtoDelim)).Encode(f))
+		}
+		require.Equal(t, 200, w.push("PUT", "/metrics/job/j", body.String(), "Content-Type", protobufType))
+
+		text, err := w.Part(t.Context(), true)
+		require.NoError(t, err)
+		var groups []struct {
+			Native, Both struct{ Metrics json.RawMessage }
+		}
+		require.NoError(t, json.Unmarshal(text, &groups))
+		const native = `"labels": {"instance": "", "job": "j", "l": "v"}, "count": "6", "sum": "102", "schema": 0, "zero_threshold": "0.25",
+			"buckets": [[1, "-4", "-2", "1"], [1, "-1", "-0.5", "1"], [3, "-0.25", "0.25", "1"], [0, "2", "4", "2"], [0, "64", "128", "1"]]`
+		require.JSONEq(t, `[{`+native+`}]`, string(groups[0].Native.Metrics))
+		require.JSONEq(t, `[{`+native+`, "classic_buckets": {"1": "3", "+Inf": "6"}}]`, string(groups[0].Both.Metrics))
+
+		text, err = w.Part(t.Context(), false)
+		require.NoError(t, err)
+		for _, part := range []string{"both_count{", "both_sum{", "native_count{", "native_bucket{"} {
+			require.Equal(t, 1, strings.Count(string(text), part), "%s in\n%s", part, text)
+		}
+	})
+}
+
+// A classic histogram that the scrape job stores with custom buckets is shown as it was pushed.
+func TestCustomBucketsAreShown(t *testing.T) {
+	x := exposed{}
+	x.addNative(line{family: "h", labels: series.AppendPair(nil, "__name__", "h")}, &histogram.FloatHistogram{
+		Schema: histogram.CustomBucketsSchema, CustomValues: []float64{1, 2.5, 5}, Count: 6, Sum: 9,
+		PositiveSpans: []histogram.Span{{Offset: 0, Length: 1}, {Offset: 1, Length: 2}}, PositiveBuckets: []float64{1, 2, 3},
+	})
+	var text strings.Builder
+	require.NoError(t, x.write(&text, false))
+	require.Equal(t, `h_bucket{instance="",le="1.0"} 1
+h_bucket{instance="",le="2.5"} 1
+h_bucket{instance="",le="5.0"} 3
+h_bucket{instance="",le="+Inf"} 6
+h_sum{instance=""} 9
+h_count{instance=""} 6
+`, text.String())
+}
