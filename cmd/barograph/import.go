@@ -122,6 +122,9 @@ func importFile(s streams, t *target, u upload) error {
 	p := &progress{r: file, total: size, start: time.Now()}
 	body := bufio.NewReaderSize(p, groupsHead)
 	if start, _ := body.Peek(groupsHead); isGroups(start) && u.format == "auto" {
+		if len(u.labels) > 0 {
+			return errors.New("--label does not work with the groups of a Pushgateway")
+		}
 		text, err := io.ReadAll(io.LimitReader(body, maxGroupsFile+1))
 		if err != nil {
 			return fmt.Errorf("import: %w", err)

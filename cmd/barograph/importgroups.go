@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"os"
 	"os/signal"
 	"regexp"
@@ -18,10 +20,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/push"
 	dto "github.com/prometheus/client_model/go"
-	"google.golang.org/protobuf/proto"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/cmd/textfile"
 )
@@ -42,19 +43,39 @@ func isGroups(head []byte) bool {
 	return groupsStart.Match(text)
 }
 
-// pushedFamily is a metric in a Pushgateway's response, where all numbers are strings.
+// pushedFamily is a metric family in a Pushgateway's response.
 type pushedFamily struct {
-	Type    string `json:"type"`
-	Help    string `json:"help"`
-	Metrics []struct {
-		Labels    map[string]string `json:"labels"`
-		Value     string            `json:"value"`
-		Count     string            `json:"count"`
-		Sum       string            `json:"sum"`
-		Buckets   map[string]string `json:"buckets"`
-		Quantiles map[string]string `json:"quantiles"`
-	} `json:"metrics"`
+	Type    string         `json:"type"`
+	Help    string         `json:"help"`
+	Metrics []pushedMetric `json:"metrics"`
 }
+
+// pushedMetric is a metric of a pushedFamily. Its values are strings.
+type pushedMetric struct {
+	Labels    map[string]string `json:"labels"`
+	Value     string            `json:"value"`
+	Count     string            `json:"count"`
+	Sum       string            `json:"sum"`
+	Quantiles map[string]string `json:"quantiles"`
+	Buckets   json.RawMessage   `json:"buckets"` // an object for a classic histogram, an array for a native one
+
+	// Only Barograph adds these to a native histogram.
+	Schema         *int32            `json:"schema"`
+	ZeroThreshold  string            `json:"zero_threshold"`
+	ClassicBuckets map[string]string `json:"classic_buckets"`
+}
+
+// savedGroup is a group of a Pushgateway's response.
+type savedGroup struct {
+	labels   map[string]string
+	families []*dto.MetricFamily // without the group's labels
+	// times has push_time_seconds and push_failure_time_seconds. Barograph takes them from the URL of the push; a
+	// Pushgateway ignores them.
+	times url.Values
+}
+
+// errPushedSince says that the server has a newer push of a group, and keeps it.
+var errPushedSince = errors.New("the server has a newer push")
 
 // importGroups pushes the groups of a Pushgateway to the server. It reports groups that fail, and continues with the
 // others.
@@ -80,99 +101,163 @@ func importGroups(s streams, t *target, text []byte) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	client := &http.Client{Transport: rt, Timeout: time.Minute}
-	pushed, failed := 0, 0
-	for _, g := range answer.Data {
-		labels, families, err := groupOf(g)
+	pushed, newer, failed := 0, 0, 0
+	for _, members := range answer.Data {
+		g, err := groupOf(members)
 		if err == nil {
-			p := push.New(base.String(), labels["job"]).Client(client).Gatherer(families)
-			for _, name := range slices.Sorted(maps.Keys(labels)) {
-				if name != "job" {
-					p.Grouping(name, labels[name])
-				}
-			}
-			err = p.PushContext(ctx)
+			err = g.push(ctx, client, base)
 		}
-		if ctx.Err() != nil {
+		switch {
+		case ctx.Err() != nil:
 			return errors.New("import: interrupted; it is safe to run the import again")
-		}
-		if err == nil {
+		case err == nil:
 			pushed++
-			continue
+		case errors.Is(err, errPushedSince):
+			newer++
+		default:
+			failed++
+			fmt.Fprintf(s.err, "barograph: group %v: %v\n", g.labels, err)
 		}
-		failed++
-		fmt.Fprintf(s.err, "barograph: group %v: %v\n", labels, err)
 	}
 	fmt.Fprintf(s.out, "pushed %d groups\n", pushed)
+	if newer > 0 {
+		fmt.Fprintf(s.out, "skipped %d groups that have a newer push on the server\n", newer)
+	}
 	if failed > 0 {
 		return fmt.Errorf("import: %d groups were not pushed", failed)
 	}
 	return nil
 }
 
-// groupOf returns the labels of a group, and its metrics without these.
-func groupOf(g map[string]json.RawMessage) (labels map[string]string, all prometheus.Gatherer, err error) {
-	if err := json.Unmarshal(g["labels"], &labels); err != nil || labels["job"] == "" {
-		return labels, nil, errors.New("the job label is missing")
+// push replaces the group on a server.
+func (g savedGroup) push(ctx context.Context, client *http.Client, base *url.URL) error {
+	format := expfmt.NewFormat(expfmt.TypeProtoDelim)
+	var body bytes.Buffer
+	encoder := expfmt.NewEncoder(&body, format.WithEscapingScheme(model.NoEscaping))
+	for _, f := range g.families {
+		if err := encoder.Encode(f); err != nil {
+			return err
+		}
 	}
-	var families []*dto.MetricFamily
-	for _, name := range slices.Sorted(maps.Keys(g)) {
-		switch name {
-		case "labels", "last_push_successful", "push_time_seconds", "push_failure_time_seconds":
-			continue // The server creates these itself.
-		}
-		var f pushedFamily
-		if err := json.Unmarshal(g[name], &f); err != nil {
-			return labels, nil, fmt.Errorf("%s: %w", name, err)
-		}
-		family, err := f.family(name, labels)
-		if err != nil {
-			return labels, nil, fmt.Errorf("%s: %w", name, err)
-		}
-		families = append(families, family)
+	addr := base.JoinPath(g.path()...)
+	query := addr.Query()
+	maps.Copy(query, g.times)
+	addr.RawQuery = query.Encode()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPut, addr.String(), &body)
+	if err != nil {
+		return err
 	}
-	return labels, prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return families, nil }), nil
+	req.Header.Set("Content-Type", string(format))
+	resp, err := client.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	reply, _ := io.ReadAll(io.LimitReader(resp.Body, maxReply)) // The status is enough.
+	switch resp.StatusCode {
+	case http.StatusOK, http.StatusAccepted:
+		return nil
+	case http.StatusConflict:
+		return errPushedSince
+	}
+	return fmt.Errorf("the server answered %s: %s", resp.Status, bytes.TrimSpace(reply))
 }
 
+// path returns the segments of the group's URL. All values are in base64, the only encoding that keeps any value intact:
+// servers and proxies treat ".", "/", "+" and the empty string specially.
+func (g savedGroup) path() []string {
+	segments := []string{"metrics"}
+	add := func(name string) {
+		value := cmp.Or(base64.RawURLEncoding.EncodeToString([]byte(g.labels[name])), "=")
+		if !model.LegacyValidation.IsValidLabelName(name) {
+			name = model.EscapeName(name, model.ValueEncodingEscaping)
+		}
+		segments = append(segments, name+"@base64", value)
+	}
+	add(model.JobLabel)
+	for _, name := range slices.Sorted(maps.Keys(g.labels)) {
+		if name != model.JobLabel {
+			add(name)
+		}
+	}
+	return segments
+}
+
+// groupOf decodes the members of a group's JSON object.
+func groupOf(members map[string]json.RawMessage) (savedGroup, error) {
+	g := savedGroup{times: url.Values{}}
+	if err := json.Unmarshal(members["labels"], &g.labels); err != nil || g.labels[model.JobLabel] == "" {
+		return g, errors.New("the job label is missing")
+	}
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		if name == "labels" || name == "last_push_successful" {
+			continue
+		}
+		var f pushedFamily
+		if err := json.Unmarshal(members[name], &f); err != nil {
+			return g, fmt.Errorf("%s: %w", name, err)
+		}
+		if name == "push_time_seconds" || name == "push_failure_time_seconds" {
+			for _, m := range f.Metrics { // There is one.
+				g.times.Set(name, m.Value)
+			}
+			continue
+		}
+		family, err := f.family(name, g.labels)
+		if err != nil {
+			return g, fmt.Errorf("%s: %w", name, err)
+		}
+		g.families = append(g.families, family)
+	}
+	return g, nil
+}
+
+// family converts the metrics, and removes the labels of their group.
 func (f *pushedFamily) family(name string, group map[string]string) (*dto.MetricFamily, error) {
 	kind, ok := dto.MetricType_value[strings.ToUpper(f.Type)]
 	if !ok {
 		return nil, fmt.Errorf("unknown type %q", f.Type)
 	}
 	out := &dto.MetricFamily{Name: &name, Help: &f.Help, Type: dto.MetricType(kind).Enum()}
-	var bad error
-	number := func(text string) *float64 {
-		v, err := strconv.ParseFloat(text, 64)
-		bad = errors.Join(bad, err)
-		return &v
-	}
+	var p numberParser
 	for _, m := range f.Metrics {
 		one := &dto.Metric{}
 		for _, l := range slices.Sorted(maps.Keys(m.Labels)) {
 			if _, ok := group[l]; !ok && m.Labels[l] != "" {
-				one.Label = append(one.Label, &dto.LabelPair{Name: proto.String(l), Value: proto.String(m.Labels[l])})
+				one.Label = append(one.Label, &dto.LabelPair{Name: new(l), Value: new(m.Labels[l])})
 			}
 		}
 		switch dto.MetricType(kind) {
 		case dto.MetricType_COUNTER:
-			one.Counter = &dto.Counter{Value: number(m.Value)}
+			one.Counter = &dto.Counter{Value: new(p.parse(m.Value))}
 		case dto.MetricType_GAUGE:
-			one.Gauge = &dto.Gauge{Value: number(m.Value)}
+			one.Gauge = &dto.Gauge{Value: new(p.parse(m.Value))}
 		case dto.MetricType_UNTYPED:
-			one.Untyped = &dto.Untyped{Value: number(m.Value)}
+			one.Untyped = &dto.Untyped{Value: new(p.parse(m.Value))}
 		case dto.MetricType_SUMMARY:
-			one.Summary = &dto.Summary{SampleCount: proto.Uint64(uint64(*number(m.Count))), SampleSum: number(m.Sum)}
+			one.Summary = &dto.Summary{SampleCount: new(uint64(p.parse(m.Count))), SampleSum: new(p.parse(m.Sum))}
 			for q, v := range m.Quantiles {
-				one.Summary.Quantile = append(one.Summary.Quantile, &dto.Quantile{Quantile: number(q), Value: number(v)})
+				one.Summary.Quantile = append(one.Summary.Quantile, &dto.Quantile{Quantile: new(p.parse(q)), Value: new(p.parse(v))})
 			}
 			slices.SortFunc(one.Summary.Quantile, func(a, b *dto.Quantile) int { return cmp.Compare(a.GetQuantile(), b.GetQuantile()) })
 		case dto.MetricType_HISTOGRAM, dto.MetricType_GAUGE_HISTOGRAM:
-			one.Histogram = &dto.Histogram{SampleCount: proto.Uint64(uint64(*number(m.Count))), SampleSum: number(m.Sum)}
-			for le, n := range m.Buckets {
-				one.Histogram.Bucket = append(one.Histogram.Bucket, &dto.Bucket{UpperBound: number(le), CumulativeCount: proto.Uint64(uint64(*number(n)))})
+			var err error
+			if one.Histogram, err = m.histogram(); err != nil {
+				return nil, err
 			}
-			slices.SortFunc(one.Histogram.Bucket, func(a, b *dto.Bucket) int { return cmp.Compare(a.GetUpperBound(), b.GetUpperBound()) })
 		}
 		out.Metric = append(out.Metric, one)
 	}
-	return out, bad
+	return out, p.err
+}
+
+// numberParser parses numbers, and keeps the first error.
+type numberParser struct{ err error }
+
+func (p *numberParser) parse(text string) float64 {
+	v, err := strconv.ParseFloat(text, 64)
+	if p.err == nil && err != nil {
+		p.err = fmt.Errorf("%q is not a number", text)
+	}
+	return v
 }

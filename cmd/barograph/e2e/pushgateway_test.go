@@ -199,13 +199,7 @@ func TestImportFromAPushgateway(t *testing.T) {
 	out, err := exec.Command(binary, "import", "--url=http://"+web, groups).CombinedOutput()
 	require.NoError(t, err, string(out))
 	require.Contains(t, string(out), "pushed 7 groups")
-	want := exposed(t, theirs)
-	for name := range want {
-		if strings.HasPrefix(name, "push_failure_") {
-			want[name] = "0" // Pushes that failed there did not fail here.
-		}
-	}
-	require.Equal(t, want, exposed(t, ours))
+	require.Equal(t, exposed(t, theirs), exposed(t, ours))
 }
 
 func get(t *testing.T, url string) []byte {
