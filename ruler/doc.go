@@ -28,6 +28,10 @@
 // name, labels and expression are: its alerts continue there (heirs.go), and a new group continues after the last timestamp.
 // The series of a removed rule are marked stale by the leader two intervals after their last sample (left.go).
 //
+// # Alerts of a former Prometheus
+//
+// A pending alert of a new group takes an earlier start from imported samples of ALERTS_FOR_STATE (resume.go).
+//
 // # No duplicate and no false alerts
 //
 // A change of an alert's state is committed by Raft before it is acted on. Each assignment of a group has a lease number,

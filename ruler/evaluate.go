@@ -35,6 +35,7 @@ type evaluation struct {
 	counts *groupMetrics
 	expand *alert.Expander
 	at     int64
+	since  int64 // time after which the group's timestamps begin
 	scope  scope
 	before memory
 	// continues is set if another cluster has evaluated the group before.
@@ -337,6 +338,9 @@ func (e *evaluation) alerting(ctx context.Context, res *result, vector promql.Ve
 	step := alert.Rule{For: r.For, KeepFiringFor: r.KeepFiringFor, Limit: e.group.Limit, Hold: e.scope.hold, HoldBefore: e.scope.holdBefore, Away: e.scope.away}
 	if res.alerts, err = alert.Step(step, e.at, found, before); err != nil {
 		return nil, err
+	}
+	if err := e.resume(ctx, r, step, vector, found, res.alerts); err != nil { // The next evaluation tries again.
+		e.opts.Logger.Debug("Could not look for an earlier start of pending alerts", "group", e.group.Key.String(), "rule", r.Name, "err", err)
 	}
 	res.samples = e.told(r, res.alerts)
 	res.series = seriesOf(res.samples)

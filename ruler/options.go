@@ -57,6 +57,9 @@ type Options struct {
 	// Query evaluates an expression at a time in Unix milliseconds. It must return an error if the result would be
 	// incomplete.
 	Query func(ctx context.Context, expr string, at int64) (promql.Vector, error)
+	// Last returns the last sample from mint to maxt of each series that has these labels, even if it is a stale marker. If
+	// it is nil, alerts do not continue from imported samples.
+	Last func(ctx context.Context, with labels.Labels, mint, maxt int64) ([]Sample, error)
 	// Append writes samples. It returns an error if any of them is rejected.
 	Append func(ctx context.Context, samples []Sample) error
 	// Ledger is the state that Propose changes.

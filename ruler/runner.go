@@ -178,7 +178,7 @@ func (u *runner) next(now int64) int64 {
 
 func (u *runner) evaluation(at int64) *evaluation {
 	return &evaluation{
-		Ruler: u.Ruler, group: u.group, counts: u.metrics.group(u.group.Key), expand: u.expand, at: at, before: u.memory,
+		Ruler: u.Ruler, group: u.group, counts: u.metrics.group(u.group.Key), expand: u.expand, at: at, since: u.since, before: u.memory,
 		scope: u.scope(at, time.Now().Before(u.hold)), continues: u.opts.Takeover.concerns(u.at, u.since),
 		out: ledger.Evaluated{Namespace: u.group.Key.Namespace, Name: u.group.Key.Name, Lease: u.lease, Edit: u.edit},
 	}

@@ -48,13 +48,16 @@ func importDir(s streams, t *target, dir string) error {
 	return err
 }
 
-// importPrometheus sends the samples of a Prometheus data directory.
+// importPrometheus sends the samples of a Prometheus data directory. The state of its alerts is sent first.
 func importPrometheus(s streams, t *target, data *promdata.Dir) error {
 	i, err := newStoreImport(t)
 	if err != nil {
 		return err
 	}
 	err = i.run(s, data.Samples(), func(ctx context.Context) error {
+		if err := sendAlertStates(ctx, i.node, data); err != nil {
+			return err
+		}
 		err := data.Read(ctx, func(ls labels.Labels, samples iter.Seq[series.Sample]) error {
 			return i.add(ctx, func() []uint32 { return i.symbols.SymbolizeLabels(asScraped(ls), nil) }, samples)
 		})

@@ -44,6 +44,10 @@ type Alert struct {
 	KeepFiringSince int64 // first evaluation that did not find it, while keep_firing_for holds it
 	LastSentAt      int64
 	ValidUntil      int64 // EndsAt of the last message to Alertmanager
+
+	// Gap is how many milliseconds since ActiveAt do not count toward `for`, since no server evaluated the rule. See
+	// Rule.Resume.
+	Gap int64
 }
 
 // Same reports whether two alerts differ only in their values.

@@ -39,6 +39,13 @@ func Samples(name string, rule labels.Labels, alerts []*Alert) []Sample {
 	return out
 }
 
+// ForLabels returns the labels of the series ALERTS_FOR_STATE of an alert of a rule.
+func ForLabels(name string, rule, alert labels.Labels) labels.Labels {
+	b := labels.NewBuilder(labels.EmptyLabels())
+	exposes(b, name, rule, alert)
+	return b.Set(model.MetricNameLabel, ForSeriesName).Labels()
+}
+
 // exposes sets the labels of the series that expose an alert of a rule, without their names.
 func exposes(b *labels.Builder, name string, rule, of labels.Labels) {
 	b.Reset(rule)

@@ -150,13 +150,22 @@ func (r *Rule) absent(at int64, before *Alert) *Alert {
 
 // settle makes a pending alert fire when its `for` has passed, and a firing one pending again if `for` was made longer.
 func (r *Rule) settle(at int64, a *Alert) {
-	over := r.lasts(a.ActiveAt, at, r.For)
+	over := r.lasts(a.ActiveAt+a.Gap, at, r.For)
 	switch {
 	case a.State == Pending && over:
 		a.State, a.FiredAt = Firing, at
 	case a.State == Firing && !over:
 		a.State, a.FiredAt, a.LastSentAt, a.KeepFiringSince = Pending, 0, 0, 0
 	}
+}
+
+// Resume returns a pending alert as it is at the evaluation at, given that it was also active during an earlier time on
+// another server. The time between the two does not count toward `for`.
+func (r *Rule) Resume(a *Alert, earlier Span, at int64) *Alert {
+	next := *a
+	next.ActiveAt, next.Gap = earlier.From, a.ActiveAt-earlier.To
+	r.settle(at, &next)
+	return &next
 }
 
 // Sending has the settings for sending alerts.

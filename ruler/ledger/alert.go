@@ -41,13 +41,14 @@ type Alert struct {
 	KeepFiringSince int64       `json:"keepFiringSince,omitempty"`
 	LastSentAt      int64       `json:"lastSentAt,omitempty"`
 	ValidUntil      int64       `json:"validUntil,omitempty"`
+	Gap             int64       `json:"gap,omitempty"`
 }
 
 func encodeAlert(a *alert.Alert) Alert {
 	return Alert{
 		Labels: labelSet(a.Labels), Annotations: labelSet(a.Annotations), State: a.State, Value: number(a.Value),
 		ActiveAt: a.ActiveAt, FiredAt: a.FiredAt, ResolvedAt: a.ResolvedAt,
-		KeepFiringSince: a.KeepFiringSince, LastSentAt: a.LastSentAt, ValidUntil: a.ValidUntil,
+		KeepFiringSince: a.KeepFiringSince, LastSentAt: a.LastSentAt, ValidUntil: a.ValidUntil, Gap: a.Gap,
 	}
 }
 
@@ -55,7 +56,7 @@ func (a *Alert) decode() *alert.Alert {
 	return &alert.Alert{
 		Labels: a.Labels.labels(), Annotations: a.Annotations.labels(), State: a.State, Value: float64(a.Value),
 		ActiveAt: a.ActiveAt, FiredAt: a.FiredAt, ResolvedAt: a.ResolvedAt,
-		KeepFiringSince: a.KeepFiringSince, LastSentAt: a.LastSentAt, ValidUntil: a.ValidUntil,
+		KeepFiringSince: a.KeepFiringSince, LastSentAt: a.LastSentAt, ValidUntil: a.ValidUntil, Gap: a.Gap,
 	}
 }
 

@@ -67,8 +67,9 @@ type Rule struct {
 	For           time.Duration
 	KeepFiringFor time.Duration
 
-	text  string // returned by Query
-	reads reads
+	text       string // returned by Query
+	unfiltered string // returned by Unfiltered
+	reads      reads
 }
 
 // Query returns the expression as Prometheus prints it, or the original text if it can't be parsed.

@@ -122,6 +122,9 @@ func build(namespace string, raw rulefmt.RuleGroup, o Options) (*Group, error) {
 		}
 		g.Rules[i].Expr, g.Rules[i].text = expr, expr.String()
 		g.Rules[i].reads = readsOf(&g.Rules[i])
+		if g.Rules[i].For > 0 {
+			g.Rules[i].unfiltered = unfiltered(expr)
+		}
 	}
 	identify(g.Rules)
 	return g, nil

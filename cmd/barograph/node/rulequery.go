@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/prometheus/promql"
 
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/storage/frame"
@@ -41,6 +42,17 @@ func ruleQuery(engine *querier.Engine) func(context.Context, string, int64) (pro
 			return promql.Vector{{T: v.T, F: v.V, Metric: labels.EmptyLabels()}}, nil
 		}
 		return nil, errors.New("rule result is not a vector or scalar")
+	}
+}
+
+// ruleLast returns the function with which the ruler reads the last samples of series.
+func ruleLast(engine *querier.Engine) func(context.Context, labels.Labels, int64, int64) ([]ruler.Sample, error) {
+	read := lastSamples(engine)
+	return func(ctx context.Context, with labels.Labels, mint, maxt int64) (samples []ruler.Sample, err error) {
+		err = read(querier.AskedBy(ctx, querier.Asker{Rule: true}), mint, maxt, series.FromLabels(nil, with), func(s push.Last) {
+			samples = append(samples, ruler.Sample{Labels: s.Labels.Copy(), At: s.T, Value: s.V})
+		})
+		return samples, err
 	}
 }
 

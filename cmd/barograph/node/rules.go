@@ -38,7 +38,7 @@ func (n *Node) openRules(others *member, s *stack) (_ *ruling, err error) {
 	}
 	c := n.cfg.Rules
 	opts := ruler.Options{
-		Self: id.String(), Query: ruleQuery(s.engine), Append: newRuleAppender(s.appender).append, Notify: n.notify,
+		Self: id.String(), Query: ruleQuery(s.engine), Last: ruleLast(s.engine), Append: newRuleAppender(s.appender).append, Notify: n.notify,
 		ExternalURL: n.external, Resend: time.Duration(c.ResendDelay), CatchUp: time.Duration(c.CatchUp),
 		Grace: time.Duration(c.Grace), Concurrency: c.MaxConcurrentEvals, Timeout: time.Duration(n.options.Query.Timeout),
 		Takeover: ruler.Takeover{At: n.role.Promoted, Until: n.role.Until}, Log: s.arrivals.Log, Logger: n.logger, Registerer: n.registry,

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"iter"
 	"path/filepath"
+	"slices"
 	"time"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 	"github.com/prometheus/prometheus/tsdb/chunks"
@@ -37,7 +39,10 @@ const lateBlock = "from-out-of-order"
 // span is how much time of a block is read at once, for all series, before the next.
 const span = 2 * time.Hour
 
-func (b block) read(ctx context.Context, each Each) (err error) {
+func (b block) read(ctx context.Context, sel selection, each Each) (err error) {
+	if b.MaxTime <= sel.from {
+		return nil
+	}
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("%s: %w", b.path, err)
@@ -57,22 +62,26 @@ func (b block) read(ctx context.Context, each Each) (err error) {
 	if err != nil {
 		return err
 	}
-	for from := b.MinTime; from < b.MaxTime; from += span.Milliseconds() {
+	name, value := index.AllPostingsKey()
+	values := []string{value}
+	if sel.metrics != nil {
+		name, values = model.MetricNameLabel, slices.Sorted(slices.Values(sel.metrics))
+	}
+	for from := max(b.MinTime, sel.from); from < b.MaxTime; from += span.Milliseconds() {
 		to := min(b.MaxTime, from+span.Milliseconds()) - 1
-		if err := readSpan(ctx, ir, cr, deleted, from, to, each); err != nil {
+		all, err := ir.Postings(ctx, name, values...)
+		if err != nil {
+			return err
+		}
+		if err := readSpan(ctx, ir, cr, deleted, all, from, to, each); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// readSpan reads samples from one time to another, both inclusive.
-func readSpan(ctx context.Context, ir *index.Reader, cr *chunks.Reader, deleted tombstones.Reader, from, to int64, each Each) error {
-	name, value := index.AllPostingsKey()
-	all, err := ir.Postings(ctx, name, value)
-	if err != nil {
-		return err
-	}
+// readSpan reads the samples of some series from one time to another, both inclusive.
+func readSpan(ctx context.Context, ir *index.Reader, cr *chunks.Reader, deleted tombstones.Reader, all index.Postings, from, to int64, each Each) error {
 	var (
 		builder labels.ScratchBuilder
 		metas   []chunks.Meta

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io/fs"
 	"iter"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/oklog/ulid/v2"
 	"github.com/prometheus/prometheus/model/labels"
@@ -86,10 +88,30 @@ func (d *Dir) Samples() (n int64) {
 // Read passes all samples to each, roughly in order of time. It skips corrupt data, and returns an error about it at
 // the end.
 func (d *Dir) Read(ctx context.Context, each Each) error {
+	return d.read(ctx, selection{from: math.MinInt64}, each)
+}
+
+// ReadRecent is like Read, but passes only some metrics, and of the blocks only the given time before the end of the
+// newest. It passes all their samples that are in no block yet.
+func (d *Dir) ReadRecent(ctx context.Context, recent time.Duration, metrics []string, each Each) error {
+	var end int64
+	for _, b := range d.blocks {
+		end = max(end, b.MaxTime)
+	}
+	return d.read(ctx, selection{metrics: metrics, from: end - recent.Milliseconds()}, each)
+}
+
+// selection is the part of a directory that is read.
+type selection struct {
+	metrics []string // nil for all
+	from    int64    // earlier samples of blocks are skipped
+}
+
+func (d *Dir) read(ctx context.Context, sel selection, each Each) error {
 	var damaged []error
 	var blocksEnd int64 // Blocks have the log's samples up to here, except deleted ones.
 	for _, b := range d.blocks {
-		err := b.read(ctx, each)
+		err := b.read(ctx, sel, each)
 		var stopped stoppedError
 		if errors.As(err, &stopped) {
 			return stopped.error
@@ -99,7 +121,7 @@ func (d *Dir) Read(ctx context.Context, each Each) error {
 			blocksEnd = max(blocksEnd, b.MaxTime)
 		}
 	}
-	err := readLogs(ctx, d.path, blocksEnd, each)
+	err := readLogs(ctx, d.path, blocksEnd, sel.metrics, each)
 	var stopped stoppedError
 	if errors.As(err, &stopped) {
 		return stopped.error

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/tsdb/chunks"
@@ -25,7 +26,8 @@ type head struct {
 	decoder record.Decoder
 	labels  map[chunks.HeadSeriesRef]labels.Labels
 	deleted map[storage.SeriesRef]tombstones.Intervals
-	from    int64 // earlier samples are in blocks
+	from    int64    // earlier samples are in blocks
+	metrics []string // the ones to read; nil for all
 	held    map[chunks.HeadSeriesRef][]series.Sample
 	count   int
 }
@@ -39,8 +41,9 @@ func newHead(from int64, each Each) *head {
 }
 
 // readLogs passes the samples to each that are not in a block yet.
-func readLogs(ctx context.Context, dir string, blocksEnd int64, each Each) error {
+func readLogs(ctx context.Context, dir string, blocksEnd int64, metrics []string, each Each) error {
 	h := newHead(blocksEnd, each)
+	h.metrics = metrics
 	inOrder, late := filepath.Join(dir, "wal"), filepath.Join(dir, "wbl")
 	// The log has deletions after the samples, so they are read first.
 	if err := readSegments(ctx, inOrder, h.deletions); errors.As(err, new(stoppedError)) {
@@ -72,7 +75,9 @@ func (h *head) record(rec []byte) error {
 	case record.Series:
 		all, err := h.decoder.Series(rec, nil)
 		for _, s := range all {
-			h.labels[s.Ref] = s.Labels
+			if h.metrics == nil || slices.Contains(h.metrics, s.Labels.Get(model.MetricNameLabel)) {
+				h.labels[s.Ref] = s.Labels
+			}
 		}
 		return err
 	case record.Samples, record.SamplesV2:
