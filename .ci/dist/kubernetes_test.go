@@ -57,6 +57,17 @@ current-context: test
 	out, err = kubectl("apply", "--validate=strict", "--warnings-as-errors", "-f", "../../docs/examples/kubernetes/")
 	require.NoError(t, err, out)
 
+	// The pods may do what discovery needs, and no more.
+	can := func(verb, resource string) bool {
+		_, err := kubectl("auth", "can-i", verb, resource, "--all-namespaces", "--as=system:serviceaccount:default:barograph")
+		return err == nil
+	}
+	for _, resource := range []string{"endpoints", "endpointslices", "ingresses", "jobs", "namespaces", "nodes", "pods", "replicasets", "services"} {
+		require.True(t, can("list", resource) && can("watch", resource), resource)
+	}
+	require.False(t, can("get", "secrets"))
+	require.False(t, can("delete", "pods"))
+
 	// Without a machine no pod is ever ready, so one by one there would be a single one.
 	eventually(t, time.Minute, "three pods are there at once", func() bool {
 		out, err = kubectl("get", "pods", "-l", "app.kubernetes.io/name=barograph", "-o", "json")

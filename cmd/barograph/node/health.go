@@ -21,7 +21,8 @@ func healthy(w http.ResponseWriter, _ *http.Request) {
 }
 
 // ready answers 200 while the node accepts writes and queries. With whole=true the node must also have complete
-// replicas, so that another node may be stopped.
+// replicas, so that another node may be stopped. caught_up=true is the same for startup probes, except that it does not
+// wait for a node that is down.
 func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 	switch phase(n.phase.Load()) {
 	case starting:
@@ -33,6 +34,12 @@ func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 		if lacks != "" && r.FormValue("whole") == "true" {
 			unavailable(w, "starting", lacks)
 			return
+		}
+		if c := n.cluster.Load(); c != nil && r.FormValue("caught_up") == "true" {
+			if why := c.CatchingUp(); why != "" {
+				unavailable(w, "starting", "Barograph is catching up: "+why+".")
+				return
+			}
 		}
 		fmt.Fprintln(w, "Barograph is ready.")
 		if lacks != "" {

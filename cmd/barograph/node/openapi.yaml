@@ -1298,6 +1298,7 @@ paths:
       summary: Answers 200 while the node accepts writes and queries.
       parameters:
       - $ref: '#/components/parameters/whole'
+      - $ref: '#/components/parameters/caughtUp'
       responses:
         '200': {$ref: '#/components/responses/Plain'}
         default: {$ref: '#/components/responses/TextError'}
@@ -1308,6 +1309,7 @@ paths:
       summary: The same as `/-/ready`.
       parameters:
       - $ref: '#/components/parameters/whole'
+      - $ref: '#/components/parameters/caughtUp'
       responses:
         '200': {$ref: '#/components/responses/Plain'}
         default: {$ref: '#/components/responses/TextError'}
@@ -1402,6 +1404,7 @@ components:
     matches: {name: 'match[]', in: query, required: true, schema: {$ref: '#/components/schemas/Selectors'}}
     scrapePool: {name: scrapePool, in: query, required: true, schema: {type: string}}
     whole: {name: whole, in: query, description: 'With `true`, the status is 503 until the node has all its shards and samples.', schema: {const: true}}
+    caughtUp: {name: caught_up, in: query, description: 'Like `whole`, but does not wait for a node that is down. For startup probes.', schema: {const: true}}
     namespace: {name: namespace, in: path, required: true, schema: {type: string, minLength: 1, maxLength: 256}}
 
   requestBodies:

@@ -154,6 +154,7 @@ var requests = []request{
 	{path: "/-/healthy"},
 	{path: "/health"},
 	{path: "/-/ready?whole=true"},
+	{path: "/-/ready?caught_up=true"},
 	{path: "/ready"},
 	{path: "/metrics"},
 	{method: "POST", path: "/-/reload"},

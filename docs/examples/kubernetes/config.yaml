@@ -11,7 +11,7 @@ data:
     #   alertmanagers:
     #     - static_configs:
     #         - targets: [alertmanager:9093]
-    # scrape_configs: # kubernetes_sd_configs also needs a ServiceAccount that may list what it looks for.
+    # scrape_configs: # rbac.yaml has the permissions for kubernetes_sd_configs.
     #   - job_name: node
     #     static_configs:
     #       - targets: [node-exporter:9100]

@@ -6,7 +6,6 @@ spec:
   replicas: 3
   serviceName: barograph-nodes
   podManagementPolicy: Parallel # A first node alone never gets ready.
-  minReadySeconds: 60 # Time to fetch what a pod has missed, before the next one is replaced.
   selector:
     matchLabels:
       app.kubernetes.io/name: barograph
@@ -16,7 +15,7 @@ spec:
         app.kubernetes.io/name: barograph
     spec:
       terminationGracePeriodSeconds: 60
-      automountServiceAccountToken: false # kubernetes_sd_configs needs it.
+      serviceAccountName: barograph # See rbac.yaml.
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -63,12 +62,21 @@ spec:
             - name: gossip-udp
               containerPort: 11015
               protocol: UDP
+          # A rolling update replaces the next pod once this one is ready, and a pod is not ready before this probe has
+          # passed. It waits until the node has received all that it missed, but not for a pod that is down.
+          startupProbe:
+            httpGet:
+              path: /-/ready?caught_up=true
+              port: http
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 17280 # 24 hours: an empty volume may take hours to fill. Copying continues after a restart.
           readinessProbe:
             httpGet:
               path: /-/ready
               port: http
             periodSeconds: 5
-          livenessProbe: # Reading the log after a crash does not fail it.
+          livenessProbe:
             httpGet:
               path: /-/healthy
               port: http

@@ -1,0 +1,51 @@
+# Permissions for kubernetes_sd_configs. If the configuration has none, you can delete this file. Then replace
+# serviceAccountName in statefulset.yaml with `automountServiceAccountToken: false`.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: barograph
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: barograph
+rules:
+  # The roles of kubernetes_sd_configs.
+  - apiGroups: [""]
+    resources: [endpoints, nodes, pods, services]
+    verbs: [get, list, watch]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [get, list, watch]
+  - apiGroups: [networking.k8s.io]
+    resources: [ingresses]
+    verbs: [get, list, watch]
+  # Only for attach_metadata.
+  - apiGroups: [""]
+    resources: [namespaces]
+    verbs: [get, list, watch]
+  - apiGroups: [apps]
+    resources: [replicasets]
+    verbs: [get, list, watch]
+  - apiGroups: [batch]
+    resources: [jobs]
+    verbs: [get, list, watch]
+  # Only to scrape kubelets and the API server.
+  - apiGroups: [""]
+    resources: [nodes/metrics]
+    verbs: [get]
+  - nonResourceURLs: [/metrics]
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: barograph
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: barograph
+subjects:
+  - kind: ServiceAccount
+    name: barograph
+    namespace: default # Change this if you apply the files to another namespace.
