@@ -20,10 +20,12 @@ groups:
           summary: 'The job {{ $labels.job_name }} does not run'
       - alert: FlinkPushesMissing
         # A process that pushes its metrics and is killed leaves its last ones behind, the uptime among them.
-        expr: time() - push_time_seconds{job=~"flink.*"} > 2 * 60
+        # If the job that scrapes the push port lacks `honor_labels: true`, the pushed job is in exported_job.
+        expr: |
+          time() - (push_time_seconds{job=~"flink.*", exported_job=""} or push_time_seconds{exported_job=~"flink.*"}) > 2 * 60
         labels: {severity: critical}
         annotations:
-          summary: 'The group {{ $labels.job }} was pushed {{ $value | humanizeDuration }} ago'
+          summary: 'The group {{ or $labels.exported_job $labels.job }} was pushed {{ $value | humanizeDuration }} ago'
       - alert: FlinkTaskManagersMissing
         expr: flink_jobmanager_numRegisteredTaskManagers < max_over_time(flink_jobmanager_numRegisteredTaskManagers[1h])
         for: 10m

@@ -37,6 +37,19 @@ tests:
         exp_alerts:
           - exp_labels: {job: flink, severity: critical}
             exp_annotations: {summary: The group flink was pushed 3m 0s ago}
+  - name: pushes without honor_labels
+    interval: 1m
+    input_series:
+      - {series: 'push_time_seconds{job="pushgateway", exported_job="flink"}', values: '0+60x5 300x10'}
+      - {series: 'push_time_seconds{job="pushgateway", exported_job="flinkabc"}', values: '0+60x15'}
+      - {series: 'push_time_seconds{job="flink-gateway", exported_job="backup"}', values: '0x15'}
+    alert_rule_test:
+      - {eval_time: 7m, alertname: FlinkPushesMissing}
+      - eval_time: 8m
+        alertname: FlinkPushesMissing
+        exp_alerts:
+          - exp_labels: {job: pushgateway, exported_job: flink, severity: critical}
+            exp_annotations: {summary: The group flink was pushed 3m 0s ago}
   - name: checkpoints and restarts
     interval: 1m
     input_series:

@@ -123,8 +123,23 @@ func flinkReads(t *testing.T, a promv1.API) {
 	})
 }
 
+// documentedSettings returns the reporter's settings in the manual, except those that startFlink makes itself.
+func documentedSettings(t *testing.T) (settings []string) {
+	t.Helper()
+	text, err := os.ReadFile("../../../docs/moving-from-a-pushgateway.md")
+	require.NoError(t, err)
+	for line := range strings.Lines(string(text)) {
+		s, ok := strings.CutPrefix(strings.TrimSpace(line), "metrics.reporter.pushgateway.")
+		if ok && !strings.HasPrefix(s, "factory.class:") && !strings.HasPrefix(s, "hostUrl:") {
+			settings = append(settings, s)
+		}
+	}
+	return settings
+}
+
 // The two processes of a Flink job share a name, and so a group. A Pushgateway only has the last push of the two, but a
-// node has both. When the processes are killed, their last values continue until the group's TTL ends.
+// node has both. A process that stops ends only its own series. When the last one is killed, its values continue until the
+// group's TTL ends.
 func TestFlink(t *testing.T) {
 	beside(t)
 	dir := t.TempDir()
@@ -132,8 +147,7 @@ func TestFlink(t *testing.T) {
 	require.NoError(t, os.WriteFile(config, []byte(`barograph: {push: {interval: 2s, ttl: [{job: "fl.*", ttl: 10s}]}}`), 0o644))
 	web, pushes := loopback.Address(), loopback.Address()
 	barograph(t, filepath.Join(dir, "data"), web, "--config.file="+config, "--push.listen-address="+pushes)
-	// Flink 2.1 rejects false without quotes.
-	f := startFlink(t, "http://"+pushes, "jobName: flink", `randomJobNameSuffix: "false"`, "groupingKey: team=data;zone=a")
+	f := startFlink(t, "http://"+pushes, append(documentedSettings(t), "groupingKey: team=data;zone=a")...)
 	a := newAPI(t, web)
 	flinkReads(t, a)
 
@@ -156,8 +170,14 @@ func TestFlink(t *testing.T) {
 		require.EqualValues(t, 2, p.Value)
 	}
 
+	stopping := time.Now()
+	f.taskManager.terminate()
+	eventually(t, time.Minute, "the series of the TaskManager end", func() bool { return len(now(t, a, `flink_taskmanager_Status_JVM_CPU_Load`)) == 0 })
+	v, _, _, err := a.QueryRange(t.Context(), `absent(flink_jobmanager_numRunningJobs)`, promv1.Range{Start: stopping, End: time.Now(), Step: 10 * time.Millisecond})
+	require.NoError(t, err)
+	require.Empty(t, v, "the TaskManager has deleted the series of the JobManager")
+
 	f.jobManager.kill()
-	f.taskManager.kill()
 	killed := time.Now()
 	eventually(t, time.Minute, "the series of the group end", func() bool { return len(now(t, a, `{job="flink"}`)) == 0 })
 	require.Greater(t, time.Since(killed), 8*time.Second, "the group ended before its TTL")

@@ -1,10 +1,12 @@
 package e2e
 
 import (
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -74,16 +76,36 @@ func (p *page) other(url, program string, args ...string) *process {
 	return launchCommand(p.t, url, filepath.Join(p.dir, filepath.Base(program)+".log"), cmd)
 }
 
-// The commands in docs/moving-from-prometheus.md work as typed, there and back.
+// done checks that only the commands for packages are left. They need root and systemd.
+func (p *page) done() {
+	p.t.Helper()
+	for _, text := range p.left {
+		require.Contains(p.t, text, "sudo ")
+	}
+}
+
+// The commands in docs/moving-from-prometheus.md work as typed, there and back, together with those of
+// docs/moving-from-a-pushgateway.md.
 func TestMovingFromPrometheus(t *testing.T) {
 	t.Parallel() // It needs no turn, since it waits nearly all the time.
-	prometheus, exporter := installed(t, "prometheus"), installed(t, "prometheus-node-exporter")
+	prometheus, exporter, pushgateway := installed(t, "prometheus"), installed(t, "prometheus-node-exporter"), installed(t, "prometheus-pushgateway")
+	installed(t, "curl")
 	if !ownLocalhost(t) {
 		return
 	}
-	p := openPage(t, "moving-from-prometheus.md")
+	p, g := openPage(t, "moving-from-prometheus.md"), openPage(t, "moving-from-a-pushgateway.md")
+	g.dir = p.dir
 	require.NoError(t, os.CopyFS(p.dir, os.DirFS("testdata/article")))
+	config, err := os.ReadFile(filepath.Join(p.dir, "prometheus.yml"))
+	require.NoError(t, err)
+	changed := strings.NewReplacer("15s", "1s", "global:", "global:\n  external_labels: {site: a}").Replace(string(config))
+	require.NoError(t, os.WriteFile(filepath.Join(p.dir, "prometheus.yml"), []byte(changed), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(p.dir, "rules/backup.yml"),
+		[]byte("groups: [{name: backup, rules: [{alert: Overdue, expr: time() - push_time_seconds > 1, for: 1h}]}]"), 0o644))
 	p.other("http://localhost:9100/", exporter)
+	gateway := p.other("http://localhost:9091/-/ready", pushgateway, "--persistence.file=")
+	backup := push.New("localhost:9091", "backup").Gatherer(gathered(family("backup_bytes", dto.MetricType_GAUGE, gauge(5e9))))
+	require.NoError(t, backup.Push())
 	args := []string{"--config.file=prometheus.yml", "--storage.tsdb.path=data"} // These are the defaults, except in Debian's package.
 	old := p.other("http://localhost:9090/-/ready", prometheus, args...)
 	server := newAPI(t, "localhost:9090") // the server that has this port at the time
@@ -91,26 +113,46 @@ func TestMovingFromPrometheus(t *testing.T) {
 		v := now(t, server, `timestamp(node_load1)`)
 		return len(v) == 1 && float64(v[0].Value) > float64(begin.UnixMilli())/1000
 	}
+	const overdue = `ALERTS_FOR_STATE{alertname="Overdue"}`
 	before := time.Now()
-	eventually(t, time.Minute, "Prometheus scrapes", func() bool { return since(before) })
+	eventually(t, time.Minute, "Prometheus scrapes and alerts", func() bool { return since(before) && len(now(t, server, overdue)) == 1 })
+	activeAt, pushedAt := now(t, server, overdue)[0].Value, now(t, server, `push_time_seconds`)[0].Value
 
 	require.Contains(t, p.run("barograph check config"), "valid")
+	g.run("curl")
+	gateway.terminate()
 	old.terminate()
+	g.next("barograph serve") // The other page starts the node.
 	node := p.serve("barograph serve", "http://localhost:9090/-/ready")
 	moved := time.Now()
+	require.Equal(t, "pushed 1 groups\n", g.run("barograph import"))
 	require.Contains(t, p.run("barograph import"), "sent ")
+	require.Contains(t, g.run("curl"), "backup_bytes")
 	eventually(t, time.Minute, "the node scrapes", func() bool { return since(moved) })
+	require.InDelta(t, float64(pushedAt), float64(now(t, server, `push_time_seconds`)[0].Value), 0.001)
+	eventually(t, time.Minute, "the alert has its start from Prometheus", func() bool {
+		alerts, err := server.Alerts(t.Context())
+		return err == nil && slices.ContainsFunc(alerts.Alerts, func(a promv1.Alert) bool {
+			return a.Labels["alertname"] == "Overdue" && a.ActiveAt.Unix() == int64(activeAt)
+		})
+	})
 	all := graph(t, server, before)
 	require.Greater(t, len(all), 1, "there are scrapes of both servers")
 
-	p.run("cat >>prometheus.yml")
+	g.run("curl")
 	node.terminate()
+	p.run("cat >archive.yml")
 	p.serve("barograph serve", "http://localhost:11013/-/ready")
+	p.run("cat >>prometheus.yml")
+	p.other("http://localhost:9091/-/ready", pushgateway, "--persistence.file=")
+	require.Equal(t, "pushed 1 groups\n", g.run("barograph import"))
 	p.other("http://localhost:9090/-/ready", prometheus, args...)
 	back := time.Now()
 	eventually(t, time.Minute, "Prometheus scrapes again", func() bool { return since(back) })
 	require.Subset(t, graph(t, server, before), all)
-	require.Empty(t, p.left)
+	require.Empty(t, now(t, newAPI(t, "localhost:11013"), `backup_bytes`), "the node still repeats the group")
+	p.done()
+	g.done()
 }
 
 // graph returns all samples of node_load1 since a time.
@@ -136,19 +178,25 @@ func TestMovingFromAPushgateway(t *testing.T) {
 	old := p.other("http://"+port+"/-/ready", pushgateway, "--persistence.file=")
 	require.NoError(t, push.New(port, "backup").Grouping("instance", "db-1").
 		Gatherer(gathered(family("backup_bytes", dto.MetricType_GAUGE, gauge(5e9, "disk", "a")))).Push())
+	odd, err := http.NewRequest(http.MethodPut, "http://"+port+"/metrics/job/Nightly%20backup/dir@base64/Lg/sum/a+b", strings.NewReader("files 3\n"))
+	require.NoError(t, err)
+	resp, err := client.Do(odd)
+	require.NoError(t, err)
+	require.NoError(t, resp.Body.Close())
 	had := exposed(t, port)
+	require.Contains(t, had, `files{dir=".", job="Nightly backup", sum="a+b"}`)
 
 	p.run("curl")
 	old.terminate()
 	node := p.serve("barograph serve", "http://localhost:11013/-/ready")
-	require.Equal(t, "pushed 1 groups\n", p.run("barograph import"))
+	require.Equal(t, "pushed 2 groups\n", p.run("barograph import"))
 	require.Equal(t, had, exposed(t, port))
 	require.Regexp(t, `(?s)backup_bytes.*db-1.*backup`, p.run("curl"))
 
 	p.run("curl")
 	node.terminate()
 	p.other("http://"+port+"/-/ready", pushgateway, "--persistence.file=")
-	require.Equal(t, "pushed 1 groups\n", p.run("barograph import"))
+	require.Equal(t, "pushed 2 groups\n", p.run("barograph import"))
 	require.Equal(t, had, exposed(t, port))
-	require.Empty(t, p.left)
+	p.done()
 }
