@@ -30,6 +30,7 @@ var refusals = map[ingest.Reason]struct {
 
 	ingest.TooManyNewSeriesForLong: {400, "more series come than there is room for, all the time"},
 	ingest.TooManySeries:           {400, "room comes when series end, hours later, or never"},
+	ingest.LabelMemoryFull:         {400, "room comes when series with long labels end, hours later, or never"},
 	ingest.TooManyPairs:            {400, "room comes when a pair was not heard for a day"},
 	ingest.TooManyExemplars:        {400, "the request has as many each time"},
 
