@@ -39,6 +39,9 @@ type check struct {
 	errs   []error
 }
 
+// maxErrors is the number of errors after which a check ends. Each may quote a long line.
+const maxErrors = 100
+
 // visit is a node with its type. Aliases may lead to the same one many times, or form a cycle.
 type visit struct {
 	n   *yaml.Node
@@ -66,6 +69,9 @@ var (
 
 // value checks a node; path has the keys above it.
 func (c *check) value(n *yaml.Node, typ reflect.Type, path string) {
+	if len(c.errs) >= maxErrors {
+		return
+	}
 	for n.Kind == yaml.AliasNode && n.Alias != nil {
 		n = n.Alias
 	}

@@ -205,3 +205,11 @@ func FuzzParse(f *testing.F) {
 		require.NotEmpty(t, at.Text)
 	})
 }
+
+func TestErrorsAreLimited(t *testing.T) {
+	f, err := yamlfile.Parse([]byte("[" + strings.Repeat("x, ", 1000) + "]"))
+	require.NoError(t, err)
+	errs := yamlfile.List(f.Decode(f.Documents[0], new([]int)))
+	require.NotEmpty(t, errs)
+	require.LessOrEqual(t, len(errs), 100)
+}
