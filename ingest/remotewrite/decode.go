@@ -132,7 +132,7 @@ const maxPooled = 1 << 16
 // small reports whether the decoder is worth keeping.
 func (d *decoder) small() bool {
 	b := &d.batch
-	return max(cap(b.Runs), cap(b.Times), cap(b.Histograms), cap(b.Exemplars), cap(b.Metadata), cap(d.symbols), cap(d.side)/16) <= maxPooled
+	return max(cap(b.Runs), cap(b.Times), cap(b.Histograms), cap(b.Exemplars), cap(b.Metadata), cap(d.symbols), cap(d.refused), cap(d.side)/16) <= maxPooled
 }
 
 // begin adds a run that begins at the end of the columns. It is valid until the next call.
@@ -171,6 +171,12 @@ func (d *decoder) refuse() {
 	clear(d.refused)
 	d.refused = d.refused[:0]
 }
+
+// maxPairs is the number of labels at which decoding a series or an exemplar stops, whatever the configured limit. A label may take
+// two bytes in a request, but takes 48 in memory.
+const maxPairs = 1 << 15
+
+var errPairs = ingest.Errorf(ingest.TooManyLabels, "more than %d labels", maxPairs)
 
 // AppendPairs implements ingest.Labeler.
 func (d *decoder) AppendPairs(dst []series.Pair, run int) ([]series.Pair, error) {

@@ -16,6 +16,10 @@ func (d *decoder) exemplar(e frame.Exemplar) error {
 	why := ingest.Reason(0)
 	runes := 0
 	for _, p := range d.pairs {
+		if runes > exemplar.ExemplarMaxLabelSetLength || len(p.Name)+len(p.Value) > utf8.UTFMax*exemplar.ExemplarMaxLabelSetLength {
+			why = ingest.ExemplarTooLong // In 2.0 many exemplars may refer to one long symbol, so it is not read.
+			break
+		}
 		size += len(p.Name) + len(p.Value) + 4
 		if len(p.Name) == 0 || !utf8.Valid(p.Name) || !utf8.Valid(p.Value) {
 			why = ingest.BadExemplar

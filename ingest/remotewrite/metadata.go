@@ -83,10 +83,13 @@ func (d *decoder) metadata(name uint32, m *metadata2) (ingest.Reason, error) {
 		return 0, nil
 	}
 	d.marks = append(d.marks, slot)
+	if err := d.use(metadataBytes + int64(len(d.text(name))+len(d.text(m.help))+len(d.text(m.unit)))); err != nil {
+		return 0, err
+	}
 	t := typeName(m.kind)
 	md := frame.Metadata{Metric: family(string(d.text(name)), t), Type: t, Help: string(d.text(m.help)), Unit: string(d.text(m.unit))}
 	d.batch.Metadata = append(d.batch.Metadata, md)
-	return 0, d.use(metadataBytes + int64(len(md.Metric)+len(md.Help)+len(md.Unit)))
+	return 0, nil
 }
 
 // family returns the metric name without the suffix that its type adds to some series.

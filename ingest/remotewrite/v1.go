@@ -162,6 +162,9 @@ func (d *decoder) series1(from, to int) error {
 // pairs1 reads repeated Label fields of a TimeSeries or an Exemplar.
 func pairs1(dst []series.Pair, b []byte) ([]series.Pair, error) {
 	for i := 0; i < len(b); {
+		if len(dst) >= maxPairs {
+			return dst, errPairs
+		}
 		if p, size := shortLabel(b[i:]); size > 0 {
 			dst, i = append(dst, p), i+size
 			continue
@@ -227,7 +230,7 @@ func (d *decoder) exemplar1(b []byte) error {
 		i = end
 		switch f.Num {
 		case 1:
-			if err = f.Want(protobuf.BytesType); err == nil {
+			if err = f.Want(protobuf.BytesType); err == nil && len(d.pairs) < maxPairs { // It is too long by then.
 				var p series.Pair
 				p, err = label1(f.B)
 				d.pairs = append(d.pairs, p)

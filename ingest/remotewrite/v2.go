@@ -213,6 +213,9 @@ func (d *decoder) key2(b []byte) (key ingest.Key, name uint32, why ingest.Reason
 // pairs2 reads packed references.
 func (d *decoder) pairs2(dst []series.Pair, b []byte) ([]series.Pair, error) {
 	for i := 0; i < len(b); {
+		if len(dst) >= maxPairs {
+			return dst, errPairs
+		}
 		n, end, err := d.ref(b, i)
 		if err != nil {
 			return dst, err
@@ -267,8 +270,8 @@ func (d *decoder) exemplar2(from, to int) error {
 	d.pairs, err = d.pairs2(d.pairs[:0], refs)
 	d.side = d.side[:mark]
 	if err != nil {
-		d.refused = append(d.refused, seriesRejection{ingest.BadSymbol, ingest.Counts{Exemplars: 1}, "exemplar"})
-		return nil
+		d.refused = append(d.refused, seriesRejection{ingest.AsError(err).Reason, ingest.Counts{Exemplars: 1}, "exemplar"})
+		return d.use(exemplarBytes)
 	}
 	return d.exemplar(e)
 }
