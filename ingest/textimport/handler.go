@@ -108,7 +108,12 @@ func (h *Handler) run(q *intake.Request, w http.ResponseWriter, r *http.Request,
 	if im.openMetrics, im.unsaid, err = isOpenMetrics(r.Header.Get("Content-Type")); err != nil {
 		return err
 	}
-	if err := im.extraLabels(r.URL.Query()["extra_label"]); err != nil {
+	limits, extra := h.in.Limits().Options(), r.URL.Query()["extra_label"]
+	if limits.LabelsPerSeries > 0 && len(extra) > limits.LabelsPerSeries {
+		return ingest.Errorf(ingest.TooManyLabels, "%d extra_label parameters, the limit is %d", len(extra), limits.LabelsPerSeries)
+	}
+	im.long.limit = limits.InFlightBytes
+	if err := im.extraLabels(extra); err != nil {
 		return err
 	}
 	enc, err := q.Encoding(intake.Identity, intake.Gzip, intake.Zstd, intake.Snappy)

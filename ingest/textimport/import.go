@@ -38,6 +38,7 @@ type importer struct {
 	now         int64
 	extra       []series.Pair
 	extraKey    ingest.Key
+	long        longLabels
 
 	batch  ingest.Batch
 	source []sourceLine // for each run
@@ -162,7 +163,10 @@ func (im *importer) flush(ctx context.Context) error {
 	im.batch.Reset()
 	clear(im.source)
 	im.source = im.source[:0]
-	return err
+	if err != nil {
+		return err
+	}
+	return im.long.err()
 }
 
 func (im *importer) refuse(why ingest.Reason, c ingest.Counts, err error) {
@@ -353,7 +357,7 @@ func (im *importer) AppendPairs(dst []series.Pair, run int) ([]series.Pair, erro
 	for _, e := range im.extra {
 		dst = append(drop(dst, start, e.Name), e)
 	}
-	return dst, nil
+	return dst, im.long.add(im.hash, dst[start:])
 }
 
 // drop removes the label from dst[start:].
