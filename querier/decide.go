@@ -42,10 +42,14 @@ func decide(x *eval.Expr, p eval.Params, v plan.View, fetch bool) way {
 	return byColumns(x, p, v)
 }
 
+// maxPushedSelectors is the size of the largest expression that is sent to other nodes as a whole. The decision visits all of an
+// expression and is repeated for each operand, so it would take minutes for a long chain of operations.
+const maxPushedSelectors = 32
+
 // byNodes returns false if other nodes can't evaluate the expression, or if that has no advantage because this node has
 // a replica of all series or the partial results would not be smaller.
 func byNodes(x *eval.Expr, p eval.Params, v plan.View) (way, bool) {
-	if v.Alone() || !x.Divisible() {
+	if v.Alone() || x.Selectors() > maxPushedSelectors || !x.Divisible() {
 		return way{}, false
 	}
 	read, rest := readBy(x.Selections(p), v).Delegate(leaf.MaxSources)

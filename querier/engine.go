@@ -245,6 +245,10 @@ func (e *Engine) begin(opts QueryOptions, build builder) (*query, error) {
 		q.Close()
 		return nil, err
 	}
+	if err := q.admitExplanation(opts); err != nil {
+		q.Close()
+		return nil, err
+	}
 	return q, nil
 }
 

@@ -82,7 +82,9 @@ func (q *query) evaluate(ctx context.Context) *promql.Result {
 	}
 	if s, ok := q.Statement().(*parser.EvalStmt); ok && q.source != nil {
 		grid, _ := gridOf(s)
-		weigh(s.Expr, grid.Steps, q.source.selectors)
+		if err := q.source.account.Take(weigh(s.Expr, grid.Steps, q.source.selectors), "the labels that it creates"); err != nil {
+			return &promql.Result{Err: err}
+		}
 	}
 	return q.Query.Exec(ctx)
 }

@@ -41,8 +41,12 @@ func (e *Engine) scan(text string) (int64, error) {
 		}
 	}
 	err := s.run()
-	return regexes.bytes(len(text), listed), err
+	return regexes.bytes(len(text), listed) + s.operations*operationBytes, err
 }
+
+// operationBytes is the memory for an operator and its operand, in the syntax tree and for the evaluation. Both may be a single
+// character.
+const operationBytes = 1500
 
 type scanner struct {
 	text     string
@@ -52,6 +56,8 @@ type scanner struct {
 	open     []level // open brackets
 	cur      level   // the expression in the innermost one
 	regex    bool    // the last token was =~ or !~
+	// operations is the number of operators so far.
+	operations int64
 	// regexes is called with the position of each regular expression, including its quotes.
 	regexes func(from, to int) error
 	// past is called after each token. Optional.
@@ -148,6 +154,7 @@ func (s *scanner) operator() {
 	}
 	if s.cur.bracket != '{' {
 		s.cur.ops++
+		s.operations++
 	}
 	s.pos += n
 }
@@ -163,6 +170,7 @@ func (s *scanner) word() {
 	case "and", "or", "unless", "atan2":
 		if s.cur.bracket != '{' {
 			s.cur.ops++
+			s.operations++
 		}
 	}
 	s.pos += max(n, 1)

@@ -2,8 +2,10 @@ package querier
 
 import (
 	"math"
+	"slices"
 	"strings"
 
+	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql/parser"
 )
 
@@ -37,16 +39,52 @@ const (
 // newWeight returns the weight of a selector without operators or functions.
 func newWeight() *weight { return &weight{bytes: seriesBytes, labels: 2} }
 
-// weigh sets the weight of each selector of the expression. steps is how many steps are evaluated.
-func weigh(root parser.Expr, steps int, to selectors) {
-	all := weigher{to}.visit(root)
+// weigh sets the weight of each selector of the expression. steps is how many steps are evaluated. It returns the memory for
+// the labels of the series that functions such as vector create, which may grow like those of any other.
+func weigh(root parser.Expr, steps int, to selectors) int64 {
+	created := map[*weight]int{}
+	all := weigher{to, created}.visit(root)
 	all.each(func(weight *weight) { weight.steps = int64(steps) })
 	if _, ok := unwrap(root).(*parser.MatrixSelector); ok {
 		all.each(func(weight *weight) { weight.raw = true })
 	}
+	n := 0.0
+	for w, labelBytes := range created {
+		n += w.bytes + w.labels*float64(labelBytes)
+	}
+	if !(n < math.MaxInt64/4) { // Also if it is NaN.
+		return math.MaxInt64 / 4
+	}
+	return int64(n)
 }
 
-type weigher struct{ selectors }
+type weigher struct {
+	selectors
+	created map[*weight]int // the series that functions create, with the length of their labels
+}
+
+// creates reports whether a function may return a series without reading one, and the length of its labels.
+func creates(n *parser.Call) (labelBytes int, ok bool) {
+	labelBytes = 32 // count_values may add a number.
+	if !strings.HasPrefix(n.Func.Name, "absent") {
+		reads := func(arg parser.Expr) bool {
+			return arg.Type() == parser.ValueTypeVector || arg.Type() == parser.ValueTypeMatrix
+		}
+		return labelBytes, n.Type() == parser.ValueTypeVector && !slices.ContainsFunc(n.Args, reads)
+	}
+	arg := unwrap(n.Args[0])
+	if m, ok := arg.(*parser.MatrixSelector); ok {
+		arg = m.VectorSelector
+	}
+	if s, ok := arg.(*parser.VectorSelector); ok {
+		for _, m := range s.LabelMatchers {
+			if m.Type == labels.MatchEqual {
+				labelBytes += len(m.Name) + len(m.Value)
+			}
+		}
+	}
+	return labelBytes, true
+}
 
 // branch has information about a part of the expression.
 type branch struct {
@@ -99,6 +137,10 @@ func (w weigher) visit(node parser.Node) branch {
 		}
 	case *parser.Call:
 		w.call(n, &all)
+		if labelBytes, ok := creates(n); ok {
+			leaf := newWeight()
+			all.below, w.created[leaf] = append(all.below, leaf), labelBytes
+		}
 	case *parser.BinaryExpr:
 		join := n.LHS.Type() == parser.ValueTypeVector && n.RHS.Type() == parser.ValueTypeVector
 		all.each(func(weight *weight) { weight.operate(join) })
@@ -197,7 +239,7 @@ func (w weigher) call(n *parser.Call, b *branch) {
 
 // of returns the memory for the next series, given the length of its labels, its points, all steps, and the bytes per
 // point.
-func (w *weight) of(labels int, points, steps, pointBytes int64) int64 {
+func (w *weight) of(labelBytes int, points, steps, pointBytes int64) int64 {
 	if w.operated {
 		const reserved = 5000 // promql allocates space for at most so many points.
 		points += max(points, min(max(steps, w.steps), reserved))
@@ -205,6 +247,6 @@ func (w *weight) of(labels int, points, steps, pointBytes int64) int64 {
 	w.seen++
 	// Each series may start a group, which may allocate space for all series.
 	const heapBytes = 2 * 56
-	n := w.bytes + w.labels*float64(labels) + float64(points*pointBytes) + heapBytes*min(w.heap, w.seen)
+	n := w.bytes + w.labels*float64(labelBytes) + float64(points*pointBytes) + heapBytes*min(w.heap, w.seen)
 	return int64(min(n, math.MaxInt64/4))
 }

@@ -2,6 +2,8 @@ package api
 
 import (
 	"github.com/prometheus/prometheus/promql/parser"
+
+	"github.com/barograph-db/barograph/querier"
 )
 
 func (a *API) formatQuery(r request) (answer, error) {
@@ -9,7 +11,11 @@ func (a *API) formatQuery(r request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return answer{data: expr.Pretty(0)}, nil
+	text, err := querier.Format(querier.AccountOf(r.Context()), expr)
+	if err != nil {
+		return answer{}, queryError(err)
+	}
+	return answer{data: text}, nil
 }
 
 func (a *API) parseQuery(r request) (answer, error) {

@@ -52,6 +52,9 @@ func decodeRead(account *querier.Account, compressed []byte, limits readLimits) 
 	if err := checkSelectors(plain, limits.selectors); err != nil {
 		return nil, fail(badData, err)
 	}
+	if err := takeLists(account, plain); err != nil {
+		return nil, err
+	}
 	req := &prompb.ReadRequest{}
 	if err := req.Unmarshal(plain); err != nil {
 		return nil, fail(badData, err)
@@ -59,10 +62,12 @@ func decodeRead(account *querier.Account, compressed []byte, limits readLimits) 
 	return req, nil
 }
 
-// The field numbers of prometheus.ReadRequest and prometheus.Query.
+// The field numbers of prometheus.ReadRequest, prometheus.Query and prometheus.ReadHints.
 const (
 	fieldQueries  = 1
 	fieldMatchers = 3
+	fieldHints    = 4
+	fieldGrouping = 5
 )
 
 // checkSelectors rejects a request with more queries and matchers than limit. An empty message takes two bytes in the
@@ -81,6 +86,26 @@ func checkSelectors(request []byte, limit int) error {
 		}
 		return eachMessage(query, fieldMatchers, func([]byte) error { return count() })
 	})
+}
+
+// takeLists accounts for the lists in a valid request whose elements take many times their encoded size: the accepted response
+// types, which are all that is not a query, and the grouping labels of hints.
+func takeLists(account *querier.Account, request []byte) error {
+	const typeBytes, labelBytes = 2 * 4, 2 * 16 // Lists grow by copying.
+	n := typeBytes * len(request)
+	err := eachMessage(request, fieldQueries, func(query []byte) error {
+		n -= typeBytes * len(query)
+		return eachMessage(query, fieldHints, func(hints []byte) error {
+			return eachMessage(hints, fieldGrouping, func([]byte) error {
+				n += labelBytes
+				return nil
+			})
+		})
+	})
+	if err != nil {
+		return fail(badData, err)
+	}
+	return account.Take(int64(n), "the request's body")
 }
 
 // eachMessage calls fn for each length-delimited field of that number in b.

@@ -17,6 +17,9 @@ type relabelStep struct {
 	Keep   bool            `json:"keep"`
 }
 
+// maxTargetLabels is far more than service discovery finds. Rules such as labelmap take quadratic time.
+const maxTargetLabels = 5000
+
 func (a *API) relabelSteps(r request) (answer, error) {
 	text := r.value("labels")
 	if text == "" && r.value("scrapePool") != "" {
@@ -29,6 +32,9 @@ func (a *API) relabelSteps(r request) (answer, error) {
 	var ls labels.Labels
 	if err := json.Unmarshal([]byte(text), &ls); err != nil {
 		return answer{}, failf(badData, "error parsing labels: %w", err)
+	}
+	if ls.Len() > maxTargetLabels {
+		return answer{}, failf(badData, "%d labels, at most %d are accepted", ls.Len(), maxTargetLabels)
 	}
 	b, keep := labels.NewBuilder(ls), true
 	steps := make([]relabelStep, len(rules))

@@ -125,6 +125,8 @@ func (a *API) statusTSDB(r request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
+	const copies = 4 // the names, and the response while it grows
+	nameBytes := 0
 	for _, ranking := range []*[]Ranked{
 		&stats.SeriesCountByMetricName, &stats.LabelValueCountByLabelName,
 		&stats.MemoryInBytesByLabelName, &stats.SeriesCountByLabelValuePair,
@@ -132,6 +134,12 @@ func (a *API) statusTSDB(r request) (answer, error) {
 		if *ranking == nil {
 			*ranking = []Ranked{}
 		}
+		for _, one := range *ranking {
+			nameBytes += len(one.Name)
+		}
+	}
+	if err := querier.AccountOf(r.Context()).Take(copies*int64(nameBytes), "the rankings"); err != nil {
+		return answer{}, err
 	}
 	return answer{data: stats}, nil
 }

@@ -20,6 +20,18 @@ type join struct {
 	matching  *parser.VectorMatching
 	do        func(l, r float64) float64 // Absent drops the value
 	keepsName bool
+	selectors int // on both sides
+}
+
+// Selectors returns the number of selectors in the expression.
+func (x *Expr) Selectors() int {
+	switch {
+	case x.subquery != nil:
+		return x.subquery.inner.Selectors()
+	case x.join != nil:
+		return x.join.selectors
+	}
+	return 1
 }
 
 // joined is the function of joins.
@@ -45,7 +57,7 @@ func matchJoin(n *parser.BinaryExpr, mode Mode, once bool) *Expr {
 			return nil
 		}
 		side.paired = true
-		j.sides = append(j.sides, side)
+		j.sides, j.selectors = append(j.sides, side), j.selectors+side.Selectors()
 	}
 	return &Expr{mode: mode, function: joined, join: j}
 }

@@ -26,6 +26,7 @@ const (
 
 	maxQuestion = 8 << 20 // bytes; larger than the matchers of the longest query
 	maxFrame    = 1 << 20 // bytes; larger than any message of package wire
+	maxMessages = 1 << 16 // in a question; far more than the longest one is split into
 	maxName     = 1 << 10 // bytes of a region's name or a label
 )
 
@@ -78,7 +79,9 @@ func decodeQuestion(b []byte) (*question, error) {
 		d.Failf("label of %d bytes", len(q.label))
 	}
 	for d.Err() == nil && len(d.Rest) > 0 {
-		q.messages = append(q.messages, d.Text())
+		if q.messages = append(q.messages, d.Text()); len(q.messages) > maxMessages {
+			d.Failf("more than %d messages", maxMessages)
+		}
 	}
 	return q, d.Err()
 }
