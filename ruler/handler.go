@@ -75,6 +75,7 @@ func refuse(w http.ResponseWriter, err error) {
 	var (
 		invalid *InvalidError
 		large   *http.MaxBytesError
+		busy    *Passing
 	)
 	switch {
 	case errors.As(err, &large):
@@ -85,6 +86,7 @@ func refuse(w http.ResponseWriter, err error) {
 		status = http.StatusNotFound
 	case errors.Is(err, ErrFromFile):
 		status = http.StatusConflict
+	case errors.As(err, &busy): // Nothing was proposed.
 	default:
 		err = fmt.Errorf("the change is not confirmed, but may still take effect: %w", err)
 	}

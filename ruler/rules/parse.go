@@ -28,12 +28,17 @@ type Options struct {
 	MaxRules int
 	// MaxTemplate limits the template of a label or annotation, in bytes; default 64 KiB.
 	MaxTemplate int
+	// Account limits the resources of Single; by default there are no limits.
+	Account Account
 }
 
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
 	if o.Parser == nil {
 		o.Parser = parser.NewParser(parser.Options{})
+	}
+	if o.Account == nil {
+		o.Account = unlimited{}
 	}
 	if o.Names == model.UnsetValidation {
 		o.Names = model.UTF8Validation
@@ -72,16 +77,6 @@ func File(data []byte, o Options) ([]Text, error) {
 		}
 	}
 	return texts, nil
-}
-
-// Single parses a group without a file around it, as in requests to the rule API.
-func Single(data []byte, o Options) (Text, error) {
-	o.EnsureDefaults()
-	g, err := readSingle(data, o)
-	if err != nil {
-		return Text{}, err
-	}
-	return textOf(g.RuleGroup)
 }
 
 // Parse parses a text returned by File or Single.

@@ -69,23 +69,35 @@ func readFile(data []byte, o Options) ([]group, error) {
 
 // readSingle returns a group without a file around it.
 func readSingle(data []byte, o Options) (group, error) {
+	file, doc, err := openSingle(data, o)
+	if err != nil {
+		return group{}, err
+	}
+	g, err := decodeSingle(file, doc)
+	if err != nil {
+		return group{}, err
+	}
+	return g, g.check(o)
+}
+
+func openSingle(data []byte, o Options) (*yamlfile.File, *yaml.Node, error) {
 	file, err := open(data, o)
 	if err != nil {
-		return group{}, err
+		return nil, nil, err
 	}
 	doc, err := file.Single()
-	if err != nil {
-		return group{}, err
+	if err == nil && doc == nil {
+		err = errors.New("the text is empty; it must have a rule group")
 	}
-	if doc == nil {
-		return group{}, errors.New("the text is empty; it must have a rule group")
-	}
+	return file, doc, err
+}
+
+func decodeSingle(file *yamlfile.File, doc *yaml.Node) (group, error) {
 	var parsed rulefmt.RuleGroup
 	if err := file.Decode(doc, &parsed); err != nil {
 		return group{}, err
 	}
-	g := located(parsed, doc)
-	return g, g.check(o)
+	return located(parsed, doc), nil
 }
 
 func open(data []byte, o Options) (*yamlfile.File, error) {
@@ -103,7 +115,10 @@ func located(g rulefmt.RuleGroup, at *yaml.Node) group {
 	return group{RuleGroup: g, at: at, rules: nodes.Rules}
 }
 
-// check returns all errors in a group.
+// maxInvalidRules is the number of invalid rules after which the rest of a group is not checked.
+const maxInvalidRules = 100
+
+// check returns the errors in a group.
 func (g *group) check(o Options) error {
 	var errs []error
 	add := func(at *yaml.Node, format string, args ...any) { errs = append(errs, yamlfile.At(at, format, args...)) }
@@ -111,23 +126,26 @@ func (g *group) check(o Options) error {
 	case g.Name == "":
 		add(g.at, "the group has no name")
 	case g.Interval < 0:
-		add(g.at, "group %q: the interval %s is negative", g.Name, g.Interval)
+		add(g.at, "group %.200q: the interval %s is negative", g.Name, g.Interval)
 	case g.Limit < 0:
-		add(g.at, "group %q: the limit %d is negative", g.Name, g.Limit)
+		add(g.at, "group %.200q: the limit %d is negative", g.Name, g.Limit)
 	case len(g.Rules) > o.MaxRules:
-		add(g.at, "group %q: %d rules; the limit is %d", g.Name, len(g.Rules), o.MaxRules)
+		add(g.at, "group %.200q: %d rules; the limit is %d", g.Name, len(g.Rules), o.MaxRules)
 	}
 	for name, value := range g.Labels {
 		if !o.Names.IsValidLabelName(name) || name == model.MetricNameLabel {
-			add(g.at, "group %q: invalid label name: %s", g.Name, name)
+			add(g.at, "group %.200q: invalid label name: %s", g.Name, name)
 		}
 		if !model.LabelValue(value).IsValid() {
-			add(g.at, "group %q: invalid label value: %s", g.Name, value)
+			add(g.at, "group %.200q: invalid label value: %s", g.Name, value)
 		}
 	}
 	errs = append(errs, g.checkTemplates(g.at, "", g.Labels, o))
-	for i := range g.Rules {
-		errs = append(errs, g.checkRule(i, o))
+	for i, invalid := 0, 0; i < len(g.Rules) && invalid < maxInvalidRules; i++ {
+		if err := g.checkRule(i, o); err != nil {
+			errs = append(errs, err)
+			invalid++
+		}
 	}
 	return errors.Join(errs...)
 }
@@ -136,7 +154,7 @@ func (g *group) check(o Options) error {
 func (g *group) checkTemplates(at *yaml.Node, rule string, templates map[string]string, o Options) error {
 	for name, t := range templates {
 		if len(t) > o.MaxTemplate {
-			return yamlfile.At(at, "group %q%s: the template of %q has %d bytes; the limit is %d", g.Name, rule, name, len(t), o.MaxTemplate)
+			return yamlfile.At(at, "group %.200q%s: the template of %q has %d bytes; the limit is %d", g.Name, rule, name, len(t), o.MaxTemplate)
 		}
 	}
 	return nil
@@ -156,6 +174,9 @@ func (g *group) checkRule(i int, o Options) error {
 	)
 	_ = at.Decode(&node) // It was decoded before.
 	errs := []error{g.checkTemplates(at, rule, r.Labels, o), g.checkTemplates(at, rule, r.Annotations, o)}
+	if err := errors.Join(errs...); err != nil {
+		return err // Validate would parse the templates, recursively.
+	}
 	for _, wrong := range r.Validate(node, o.Names, o.Parser) {
 		e := &yamlfile.Error{Line: at.Line, Column: at.Column, Text: wrong.Error()}
 		if m := position.FindStringSubmatch(e.Text); m != nil {
@@ -174,7 +195,7 @@ func (g *group) checkRule(i int, o Options) error {
 			e.Line += 1 + strings.Count(syntax[0].Query[:syntax[0].PositionRange.Start], "\n") // The text begins on the line after the |.
 			e.Column = 0
 		}
-		e.Text = fmt.Sprintf("group %q%s, %q: %s", g.Name, rule, r.Alert+r.Record, e.Text)
+		e.Text = fmt.Sprintf("group %.200q%s, %.200q: %s", g.Name, rule, r.Alert+r.Record, e.Text)
 		errs = append(errs, e)
 	}
 	return errors.Join(errs...)
