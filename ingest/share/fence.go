@@ -69,7 +69,7 @@ type FenceOptions struct {
 	Ask func(context.Context, placement.NodeID) (Report, error)
 	// Applied returns the index of the last Raft entry that this node has applied.
 	Applied func() uint64
-	// Majority reports whether this node is on the side of a partition that continues.
+	// Majority reports whether gossip shows this node on the larger side of any partition.
 	Majority func() bool
 }
 

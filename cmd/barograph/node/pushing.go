@@ -63,10 +63,10 @@ func (n *Node) openPushing(s *stack, others *member) (door, error) {
 	s.pushing = p
 	handler := detached(p.gateway)
 	if others != nil {
-		handler = others.sharing.take(pushForwarding{own: p.gateway, part: p.gateway.Part, hash: func(r *http.Request) (uint64, bool) {
+		handler = others.sharing.take(pushForwarding{own: p.gateway, part: p.gateway.Part, intake: s.intake, hash: func(r *http.Request) (uint64, bool) {
 			g, err := groups.Parse(r.URL.Path, n.file.Load().Barograph.Push.UTF8Names)
 			return g.Hash(), err == nil
-		}}, s.intake)
+		}})
 	}
 	take := forPushers(time.Duration(n.options.Web.IdleTimeout), s.writes.guard(n.acknowledged(handler)))
 	routes := []route{{"PUT /metrics/{group...}", take}, {"POST /metrics/{group...}", take}, {"DELETE /metrics/{group...}", take}}

@@ -35,7 +35,6 @@ const (
 // nodes may do the same work until all know the change.
 type sharing struct {
 	member  *member
-	targets atomic.Pointer[share.Shares]
 	groups  atomic.Pointer[share.Shares]
 	fence   *share.Fence
 	pauses  share.Pauses
@@ -43,9 +42,10 @@ type sharing struct {
 	scrapes atomic.Pointer[scrapeSharing]  // nil until the node scrapes targets
 	over    chan struct{}                  // closed when the other nodes have taken over
 	unsent  chan struct{}                  // signals that mu.unsent is set
-	// loopback has the names of the jobs for which the node has logged that it alone scrapes a localhost target.
-	loopback sync.Map
-	metrics  *shareMetrics
+	metrics *shareMetrics
+	// majority is set while this node sees most of the cluster. Otherwise the others may have replaced it, and don't ask it
+	// before they repeat its groups.
+	majority atomic.Bool
 
 	mu struct {
 		sync.Mutex
@@ -68,7 +68,6 @@ type told struct {
 // newSharing first replaces the published share.Word of an earlier process.
 func newSharing(r *member) (*sharing, error) {
 	s := &sharing{member: r, over: make(chan struct{}), unsent: make(chan struct{}, 1), metrics: newShareMetrics(r.node.registry, r.pushed)}
-	s.targets.Store(share.New(r.cluster.Self()))
 	s.groups.Store(share.New(r.cluster.Self()))
 	s.fence = s.newFence()
 	s.mu.told = map[placement.NodeID]told{}
@@ -169,6 +168,7 @@ func (s *sharing) look(now time.Time) (news *told) {
 		kept = kept.Doubted(now)
 	}
 	s.groups.Store(kept)
+	s.majority.Store(s.member.cluster.SeesMajority())
 	s.metrics.push.Set(float64(len(groups)))
 	s.shareTargetsLocked(nodes, words, now) // Last, since it modifies words.
 	return news

@@ -15,7 +15,7 @@ const reportMethod = "push.Report"
 func (s *sharing) newFence() *share.Fence {
 	c := s.member.cluster
 	return share.NewFence(share.FenceOptions{
-		Self: c.Self(), Applied: c.Applied, Ask: s.askReport, Majority: s.inMajority,
+		Self: c.Self(), Applied: c.Applied, Ask: s.askReport, Majority: s.majority.Load,
 		Keepers: func() []share.Node { return s.groups.Load().Nodes() },
 	})
 }
@@ -39,22 +39,6 @@ func (s *sharing) askReport(ctx context.Context, node placement.NodeID) (share.R
 		return share.Report{}, err
 	}
 	return share.DecodeReport(response)
-}
-
-// inMajority reports whether this node has a Raft leader, or sees most nodes. Writes don't need a quorum of voters, so
-// repeats should not either.
-func (s *sharing) inMajority() bool {
-	c := s.member.cluster
-	if _, ok := c.Leader(); ok {
-		return true
-	}
-	nodes, alive := c.Placement().Nodes, 0
-	for _, n := range nodes {
-		if c.Alive(n.ID) {
-			alive++
-		}
-	}
-	return alive > len(nodes)/2
 }
 
 // owns reports whether this node is the owner of the group with this hash.

@@ -46,10 +46,11 @@ const (
 
 // pushForwarding handles forwarded requests of other nodes. It is nil until the node accepts pushes.
 type pushForwarding struct {
-	own  http.Handler // handles pushes to groups of this node
+	own http.Handler // handles pushes to groups of this node
 	// hash returns the hash of a request's group. If it returns false, own responds with the error.
-	hash func(*http.Request) (uint64, bool)
-	part func(ctx context.Context, api bool) ([]byte, error)
+	hash   func(*http.Request) (uint64, bool)
+	part   func(ctx context.Context, api bool) ([]byte, error)
+	intake *intake.Intake
 }
 
 // pushHead is a request without its body. Later versions may add fields.
@@ -165,7 +166,7 @@ func (s *sharing) part(ctx context.Context, node placement.NodeID, api bool) ([]
 
 // take starts to accept pushes. own handles those for groups of this node, and others are forwarded to the owners of
 // their groups.
-func (s *sharing) take(own pushForwarding, in *intake.Intake) http.Handler {
+func (s *sharing) take(own pushForwarding) http.Handler {
 	s.pushes.Store(&own)
 	s.mu.Lock()
 	s.mu.takes = true
@@ -179,13 +180,20 @@ func (s *sharing) take(own pushForwarding, in *intake.Intake) http.Handler {
 		} else if !known || owner == s.member.cluster.Self() && !late {
 			s.accept(w, r, key)
 		} else {
-			s.forward(w, r, in, key, late)
+			s.forward(w, r, key, late)
 		}
 	})
 }
 
 // accept stores a push on this node, even if its client leaves meanwhile.
 func (s *sharing) accept(w http.ResponseWriter, r *http.Request, key uint64) {
+	own := s.pushes.Load()
+	if !s.majority.Load() {
+		q := own.intake.Begin("push", w, r)
+		defer q.End()
+		q.Fail(&ingest.Error{Reason: ingest.StoreUnavailable, Err: errMinority})
+		return
+	}
 	notifyOwner := func() {
 		if !s.owns(key) {
 			s.fence.Invalidate()
@@ -193,14 +201,14 @@ func (s *sharing) accept(w http.ResponseWriter, r *http.Request, key uint64) {
 	}
 	notifyOwner()
 	defer notifyOwner()
-	detached(s.pushes.Load().own).ServeHTTP(w, r)
+	detached(own.own).ServeHTTP(w, r)
 }
 
 // forward sends a push to the owner of its group, and returns the owner's answer. While the owner is unreachable it
 // retries, with a new owner once there is one. If a push is stored twice, the second time has the same values and a
 // later timestamp. A push that is late is dropped if its client has given up.
-func (s *sharing) forward(w http.ResponseWriter, r *http.Request, in *intake.Intake, key uint64, late bool) {
-	q := in.Begin("push_forwarded", w, r)
+func (s *sharing) forward(w http.ResponseWriter, r *http.Request, key uint64, late bool) {
+	q := s.pushes.Load().intake.Begin("push_forwarded", w, r)
 	defer q.End()
 	var body []byte
 	if r.Method != http.MethodDelete {
@@ -249,6 +257,7 @@ func (s *sharing) forward(w http.ResponseWriter, r *http.Request, in *intake.Int
 
 var (
 	errOwner    = errors.New("can't reach the node that owns this group of pushed metrics")
+	errMinority = errors.New("this node can't reach most other nodes, which may have taken over its groups of pushed metrics")
 	errLatePush = errors.New("the push was delayed, and its sender has given up")
 )
 
