@@ -223,7 +223,10 @@ type simSample struct {
 
 // series reads all series of a selector, by a label, up to a second ago: what is newer may arrive between two reads.
 func (m *shared) series(n *simNode, selector, label string) map[string][]simSample {
-	end := time.Now().Add(-time.Second)
+	return m.seriesUntil(n, selector, label, time.Now().Add(-time.Second))
+}
+
+func (m *shared) seriesUntil(n *simNode, selector, label string, end time.Time) map[string][]simSample {
 	q := fmt.Sprintf("%s[%dms]", selector, end.Sub(m.began).Milliseconds())
 	w := n.running().do(context.Background(), http.MethodGet, fmt.Sprintf("/api/v1/query?time=%.3f&query=%s", float64(end.UnixMilli())/1000, url.QueryEscape(q)), nil)
 	var a struct {
@@ -273,7 +276,8 @@ func (m *shared) verifyTimes(n *simNode, name string, list []simSample, from tim
 func (m *shared) since(t int64) float64 { return float64(t-m.began.UnixMilli()) / 1000 }
 
 func (m *shared) verifyScraped(n *simNode, from time.Time) {
-	counters, up := m.series(n, `sim_ms_total{job="sim"}`, "instance"), m.series(n, `up{job="sim"}`, "instance")
+	end := time.Now().Add(-time.Second) // The same for both queries, since their samples are compared.
+	counters, up := m.seriesUntil(n, `sim_ms_total{job="sim"}`, "instance", end), m.seriesUntil(n, `up{job="sim"}`, "instance", end)
 	if len(counters) != simTargets || len(up) != simTargets {
 		m.fail("%s: %d and %d targets have series, not %d", n.name, len(counters), len(up), simTargets)
 	}
