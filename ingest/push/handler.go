@@ -43,7 +43,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		q.Fail(err)
 		return
 	}
-	res, err := g.push(r.Context(), key, body{data: data, protobuf: isProtobuf(r), replaces: r.Method == http.MethodPut, free: q.Free}, now, saved)
+	res, err := g.receive(r.Context(), q, key, body{data: data, protobuf: isProtobuf(r), replaces: r.Method == http.MethodPut, free: q.Free}, now, saved)
 	if errors.Is(err, errPushedSince) {
 		q.Text(http.StatusConflict, err.Error())
 		return
