@@ -112,6 +112,7 @@ func (r *Reader) Read(body []byte, contentType string) (*Samples, error) {
 		r.begin()
 		if r.changed(f, body) {
 			r.finish()
+			r.dropPaddedText()
 			return &r.out, nil
 		}
 	}

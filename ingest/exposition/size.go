@@ -108,6 +108,16 @@ func (r *Reader) steadyBytes() int {
 	return n
 }
 
+// dropPaddedText forgets a large text that has few samples, such as one of mostly comments. It would take memory from other
+// sources, and save little work.
+func (r *Reader) dropPaddedText() {
+	const maxBytesPerSample = 2 << 10
+	if r.size.reserve != nil && len(r.text.bytes) > maxScratch+maxBytesPerSample*len(r.text.lines) {
+		r.text, r.spare, r.known = text{}, text{}, index{}
+		r.size.kept = r.steadyBytes()
+	}
+}
+
 // longestLine returns the length of the longest line, or 0 if all are shorter than sizeStep. It skips most of the text.
 func longestLine(b []byte) (longest int) {
 	for len(b) > sizeStep {

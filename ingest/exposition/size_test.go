@@ -77,3 +77,17 @@ func TestSizeLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestPaddedTextIsNotKept(t *testing.T) {
+	r := NewReader(ingest.NewHasher(), &Rules{})
+	r.SetLimit(func(int) error { return nil })
+	body := []byte(strings.Repeat("# "+strings.Repeat("x", 1000)+"\n", 2000) + "a 1\n")
+	for i := range 3 {
+		s, err := r.Read(body, "text/plain")
+		require.NoError(t, err)
+		require.Equal(t, []float64{1}, s.Values)
+		require.Equal(t, i > 0, s.Same)
+		require.Less(t, r.Bytes(), 1000)
+		require.Zero(t, cap(r.text.bytes)+cap(r.spare.bytes))
+	}
+}

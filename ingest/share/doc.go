@@ -25,7 +25,8 @@
 // Groups of pushed metrics are different: only the owner assigns timestamps, so that they never go back. Pushes are
 // forwarded to the node that Owner returns. So each node publishes which nodes it sees, and a new node leaves groups to the
 // others until each of them sees it (Keepers). Repeated samples wait until all nodes have agreed for Pause, and are then
-// stored with the timestamps at which they were due.
+// stored with the timestamps at which they were due. Gossip may be late, so before each round of repeats a node also asks
+// the others directly (Fence).
 //
 // # Readiness for a job
 //
@@ -43,5 +44,5 @@
 //
 // # Concurrency
 //
-// Everything is pure. Shares and Targets are immutable and safe for concurrent use.
+// Everything but Fence and Pauses is pure. Shares and Targets are immutable and safe for concurrent use.
 package share
