@@ -147,7 +147,7 @@ sim: go ## simulate a cluster under the faults of SEED, and print its history
 	$(GO) test -race -tags invariants -count=1 -run '^$(SIM)$$' -v ./cmd/barograph/node/ -sim.seed=$(SEED)
 
 sim-long: go ## simulate clusters under faults of new seeds, of each kind for SIMTIME (1h)
-	$(GO) test -race -tags invariants -timeout 0 -run '^Test(Simulat(ion|edCopy)|FaultsInTwoZones|LargeCluster)$$' -v ./cmd/barograph/node/ -sim.time=$(SIMTIME)
+	$(GO) test -race -tags invariants -timeout 0 -run '^Test(Simulat(ion|edCopy)|FaultsInTwoZones|LargeCluster|(Targets|Pushes)UnderFaults)$$' -v ./cmd/barograph/node/ -sim.time=$(SIMTIME)
 
 failover: go ## kill the process that evaluates rules every 20 s for 5 minutes
 	$(GO) test -race -tags invariants -count=1 -timeout 20m -run '^TestRulesOutliveProcesses$$' -v ./cmd/barograph/e2e/ -failover.kills=15 -failover.every=20s

@@ -30,6 +30,7 @@ var edges = []struct{ from, to, why string }{
 	{"bench", "storage/series", "placements are made of shards"},
 
 	{"cmd/barograph", "cluster", "it prints what a node tells of its cluster"},
+	{"cmd/barograph", "cmd/barograph/hangup", "SIGHUP must not kill a node that is starting"},
 	{"cmd/barograph", "cmd/barograph/node", "the command line starts nodes"},
 	{"cmd/barograph", "cmd/barograph/overlay", "what it imports may be read-only"},
 	{"cmd/barograph", "cmd/barograph/problems", "and what is wrong with it"},
@@ -221,6 +222,7 @@ var edges = []struct{ from, to, why string }{
 	{"ingest/scrape", "storage/frame", "metadata are a frame's"},
 	{"ingest/scrape", "storage/series", "of series"},
 	{"ingest/scrape/job", "storage/series", "targets have labels as series do"},
+	{"ingest/scrape", "ingest/share", "nodes compare their jobs and the state of their discoveries"},
 	{"ingest/share", "cluster/placement", "whose owners are nodes"},
 	{"ingest/share/lists", "storage/fields", "in a format"},
 	{"ingest/stream", "cluster/placement", "streams come from nodes"},

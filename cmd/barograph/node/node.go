@@ -309,6 +309,10 @@ func (n *Node) runStorage(ctx context.Context, srv *server) (err error) {
 		return err
 	}
 
+	if stack.pushing != nil {
+		n.troubles.gateway.Store(stack.pushing.gateway)
+	}
+
 	// The node's own metrics first, so that whoever sees it ready finds an answer.
 	var scraping sync.WaitGroup
 	for _, d := range doors {

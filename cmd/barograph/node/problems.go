@@ -15,6 +15,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
+	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/scrape"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/querier/plan"
@@ -22,10 +23,11 @@ import (
 
 // troubles holds the latest list of problems and its inputs. Readers get it even while the node starts or hangs.
 type troubles struct {
-	metrics prometheus.Gatherer    // the metrics that figures reads
-	member  atomic.Pointer[member] // nil on a single node, and while the storage opens
-	refused atomic.Pointer[string] // the error of the last reload of the configuration; nil if it succeeded
-	differs atomic.Pointer[string] // the name of a node with other scrape jobs, a line feed and the difference; nil if there is none
+	metrics prometheus.Gatherer          // the metrics that figures reads
+	gateway atomic.Pointer[push.Gateway] // nil before the node takes pushes
+	member  atomic.Pointer[member]       // nil on a single node, and while the storage opens
+	refused atomic.Pointer[string]       // the error of the last reload of the configuration; nil if it succeeded
+	differs atomic.Pointer[string]       // the name of a node with other scrape jobs, a line feed and the difference; nil if there is none
 	signs   atomic.Pointer[[]cluster.Sign]
 	news    chan struct{} // receives a value when the set of signs changes
 	list    atomic.Pointer[[]problems.Problem]
@@ -60,14 +62,16 @@ func (n *Node) signs(time.Time) []cluster.Sign {
 
 // watch is the state of the loop that searches for problems.
 type watch struct {
-	node    *Node
-	figures figures
-	fresh   bool // the figures have been read since the last tick
-	since   map[cluster.Sign]time.Time
-	steady  problems.Steady
-	rules   []problems.Rule
-	targets int
-	failure string
+	node     *Node
+	figures  figures
+	fresh    bool // the figures have been read since the last tick
+	since    map[cluster.Sign]time.Time
+	steady   problems.Steady
+	rules    []problems.Rule
+	targets  int
+	failure  string
+	overlaps int // see condition
+	overlap  string
 	// alertmanagers that do not answer. A finished check sends them to checks.
 	alertmanagers []string
 	checks        chan []string
@@ -147,6 +151,9 @@ func (w *watch) look(now time.Time) {
 		}
 		w.rules = n.failingRules()
 		w.targets, w.failure = n.failingTargets(&w.figures)
+		if g := n.troubles.gateway.Load(); g != nil {
+			w.overlaps, w.overlap = g.Overlaps()
+		}
 	}
 	signs, before := w.dated(now, signsOf(now, w.condition())), n.signs(now)
 	n.troubles.signs.Store(&signs)
@@ -182,7 +189,10 @@ func (w *watch) condition() *condition {
 	c := &condition{
 		phase: phase(n.phase.Load()), started: n.started, dir: whole(n.cfg.Storage.Path), figures: &w.figures,
 		process: os.Getpid(), configFile: whole(n.cfg.ConfigFile), targets: w.targets, failure: w.failure, alertmanagers: w.alertmanagers,
-		notBuilt: n.file.Load().missing, targetFiles: n.discovery.FileErrors(),
+		notBuilt: n.file.Load().missing, targetFiles: n.discovery.FileErrors(), overlaps: w.overlaps, overlap: w.overlap,
+	}
+	if s := n.scraper.Load(); s != nil {
+		c.duplicates = s.Duplicates()
 	}
 	if c.phase == starting {
 		c.waits = strings.TrimPrefix(n.waits(), ": ")

@@ -80,15 +80,21 @@ func TestProblemsAtTheStart(t *testing.T) {
 	require.NoError(t, <-done)
 }
 
-// A node reports a region that does not respond, and a target file that it cannot read.
-func TestProblemsOfRegionsAndTargetFiles(t *testing.T) {
+// A node reports a region that does not respond, a target file that it cannot read, and series with two sources.
+func TestProblemsOfRegionsTargetsAndPushes(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, `
-scrape_configs: [{job_name: a, file_sd_configs: [{files: [t.json]}]}]
+scrape_configs:
+  - {job_name: a, file_sd_configs: [{files: [t.json]}]}
+  - {job_name: b, static_configs: [{targets: ['127.0.0.1:1', '127.0.0.1:2'], labels: {instance: same}}]}
 barograph: {regions: [{name: us, urls: ['http://127.0.0.1:1']}]}
 `)
 	put(t, cfg, "t.json", `[{"targets": [`)
 	r := start(t, cfg)
+	r.do(http.MethodPut, "/metrics/job/backup", "files{disk=\"a\"} 1\n")
+	r.do(http.MethodPut, "/metrics/job/backup/disk/a", "files 2\n")
+	require.Contains(t, r.problem("push-overlap").Text, `disk="a"`)
+	require.Contains(t, r.problem("duplicate-targets").Text, `instance="same"`)
 	require.Contains(t, r.problem("target-file-unreadable").Text, "t.json")
 	require.Contains(t, r.problem("region-down").Text, "The region us does not respond to test.")
 	put(t, cfg, "t.json", `[]`)

@@ -43,7 +43,7 @@ func (n *Node) earlyRoutes() []route {
 		{"GET /debug/pprof/cmdline", f(pprof.Cmdline)},
 		{"GET /debug/pprof/profile", f(pprof.Profile)},
 		{"GET /debug/pprof/symbol", f(pprof.Symbol)},
-		{"POST /debug/pprof/symbol", f(pprof.Symbol)},
+		{"POST /debug/pprof/symbol", http.MaxBytesHandler(f(pprof.Symbol), maxURLBytes)},
 		{"GET /debug/pprof/trace", f(pprof.Trace)},
 		{"GET " + page.Files, n.page},
 	}

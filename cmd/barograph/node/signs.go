@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"math"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/discover"
 	"github.com/barograph-db/barograph/cmd/discover/kinds"
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/scrape"
 	room "github.com/barograph-db/barograph/storage/diskfull"
 )
 
@@ -34,6 +36,10 @@ type condition struct {
 	// notBuilt are the kinds of service discovery that the configuration uses and this build lacks.
 	notBuilt    []kinds.Missing
 	targetFiles []discover.FileError
+	duplicates  scrape.Duplicates
+	// overlaps is the number of pushed series that are in several groups, and overlap an example.
+	overlaps int
+	overlap  string
 	// alertmanagers that do not answer, by their URLs.
 	alertmanagers []string
 	// kept is the number of bytes buffered for each unavailable node, by name. room is the limit for each.
@@ -86,6 +92,12 @@ func signsOf(now time.Time, c *condition) (signs []cluster.Sign) {
 		add("config-differs", 0, c.differs)
 	}
 	signs = append(signs, discoverySigns(c)...)
+	if d := c.duplicates; d.Targets > 0 {
+		add("duplicate-targets", int64(d.Targets), fmt.Sprintf("%s and %s, with %s", d.A, d.B, d.A.Public))
+	}
+	if c.overlaps > 0 {
+		add("push-overlap", int64(c.overlaps), c.overlap)
+	}
 	if c.targets > 0 {
 		add("scrapes-fail", int64(c.targets), c.failure)
 	}

@@ -118,6 +118,8 @@ var kinds = []kind{
 	{"config-refused", Warning, 0, 0},
 	{"config-differs", Warning, 0, 0},
 	{"target-file-unreadable", Warning, 5 * time.Second, 0},
+	{"duplicate-targets", Warning, 0, 0},
+	{"push-overlap", Warning, 0, 0},
 	{"retention-differs", Warning, later, 0},
 	{"limit-reached", Warning, 0, 0},
 	{"samples-refused", Warning, later, later},

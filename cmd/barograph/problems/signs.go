@@ -104,6 +104,18 @@ var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{
 			Mend: "Correct or create the file, or remove it from file_sd_configs. The node reads it again within 2 seconds.",
 		}
 	},
+	"duplicate-targets": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: an example; Count: targets
+		return Problem{
+			Text: fmt.Sprintf("%s has %d targets with the same labels as another target, so their samples are mixed in the same series. For example: %s.", n.Name, s.Count, s.Text),
+			Mend: "Give the targets different labels, or drop one in relabel_configs.",
+		}
+	},
+	"push-overlap": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: an example; Count: series
+		return Problem{
+			Text: fmt.Sprintf("%s has pushed series that are in several groups (%d), and repeats only the newest push of each. For example: %s.", n.Name, s.Count, s.Text),
+			Mend: "Delete the outdated group, or give the series different labels.",
+		}
+	},
 	"alertmanager-fails": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: its URL
 		return Problem{
 			Text:    fmt.Sprintf("%s cannot send alerts to the Alertmanager at %s. Rejected alerts are dropped; others are retried until they expire.", n.Name, s.Text),
