@@ -210,6 +210,7 @@ var edges = []struct{ from, to, why string }{
 	{"ingest/push", "ingest/intake", "in bodies"},
 	{"ingest/push", "ingest/limit", "within limits"},
 	{"ingest/push", "ingest/scrape/job", "with the labels of the job that scrapes the push port"},
+	{"ingest/push", "ingest/protobuf", "it counts the series of a protobuf push before decoding it"},
 	{"ingest/push", "ingest/push/groups", "whose series are listed"},
 	{"ingest/push", "storage/frame", "histograms and exemplars are a frame's"},
 	{"ingest/push", "storage/series", "of series"},
