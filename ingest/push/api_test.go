@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
@@ -70,4 +71,22 @@ h_bucket{instance="",le="+Inf"} 6
 h_sum{instance=""} 9
 h_count{instance=""} 6
 `, text.String())
+}
+
+// A series that two groups have appears once in /metrics, and in both groups in the API.
+func TestSeriesOfTwoGroupsIsShownOnce(t *testing.T) {
+	inWorld(t, Settings{}, func(w *world) {
+		require.Equal(t, 200, w.push("PUT", "/metrics/job/backup", "files{disk=\"a\"} 100\n"))
+		w.after(time.Second)
+		require.Equal(t, 200, w.push("PUT", "/metrics/job/backup/disk/a", "files 105\n"))
+		w.after(time.Second)
+		text, err := w.Part(t.Context(), false)
+		require.NoError(t, err)
+		require.Equal(t, 1, strings.Count(string(text), "files{"), string(text))
+		require.Contains(t, string(text), `files{disk="a",instance="",job="backup"} 105 `)
+		text, err = w.Part(t.Context(), true)
+		require.NoError(t, err)
+		require.Contains(t, string(text), `"value":"100"`)
+		require.Contains(t, string(text), `"value":"105"`)
+	})
 }

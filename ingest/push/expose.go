@@ -37,6 +37,8 @@ type line struct {
 type exposed struct {
 	lines    []line
 	families map[string]kind
+	// newestOnly leaves out the series of which another group has a newer push, so that each appears once.
+	newestOnly bool
 }
 
 // add takes over what a group has, but for what a push has left out, unless that comes and goes: then several processes share the
@@ -44,7 +46,7 @@ type exposed struct {
 func (x *exposed) add(g *group) {
 	var classic map[string]bool // see classicHistograms
 	for _, m := range g.members {
-		if !m.shown() {
+		if !m.shown() || x.newestOnly && m.superseded {
 			continue
 		}
 		name, k := m.family.name(), m.family.kind()
@@ -290,7 +292,7 @@ func (g *Gateway) Part(ctx context.Context, api bool) ([]byte, error) {
 	if api {
 		return g.described(ctx)
 	}
-	x := exposed{families: map[string]kind{}}
+	x := exposed{families: map[string]kind{}, newestOnly: true}
 	if err := g.all(ctx, x.add); err != nil {
 		return nil, err
 	}
