@@ -66,7 +66,16 @@ func (r *Ruler) SetGroup(ctx context.Context, namespace string, text []byte) err
 	if err := checkNamespace(namespace); err != nil {
 		return err
 	}
-	group, err := rules.Single(text, r.settings.Load().Rules)
+	opts := r.settings.Load().Rules
+	if r.opts.Account != nil {
+		var release func()
+		opts.Account, release = r.opts.Account(ctx)
+		defer release()
+	}
+	group, err := rules.Single(text, opts)
+	if _, ok := errors.AsType[*Passing](err); ok {
+		return err
+	}
 	if err != nil {
 		return &InvalidError{err}
 	}

@@ -62,6 +62,9 @@ type Options struct {
 	Last func(ctx context.Context, with labels.Labels, mint, maxt int64) ([]Sample, error)
 	// Append writes samples. It returns an error if any of them is rejected.
 	Append func(ctx context.Context, samples []Sample) error
+	// Account opens an account for the upload of a group, until release is called. Its temporary errors are of type Passing.
+	// By default there are no limits.
+	Account func(ctx context.Context) (_ rules.Account, release func())
 	// Ledger is the state that Propose changes.
 	Ledger *ledger.State
 	// Propose applies a command to the ledgers of all nodes through Raft, and returns its result. After an error the command

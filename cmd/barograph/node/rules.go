@@ -42,6 +42,7 @@ func (n *Node) openRules(others *member, s *stack) (_ *ruling, err error) {
 		ExternalURL: n.external, Resend: time.Duration(c.ResendDelay), CatchUp: time.Duration(c.CatchUp),
 		Grace: time.Duration(c.Grace), Concurrency: c.MaxConcurrentEvals, Timeout: time.Duration(n.options.Query.Timeout),
 		Takeover: ruler.Takeover{At: n.role.Promoted, Until: n.role.Until}, Log: s.arrivals.Log, Logger: n.logger, Registerer: n.registry,
+		Account: ruleAccounts(s.engine),
 	}
 	var own *alone
 	if others != nil {
