@@ -51,12 +51,12 @@ func TestSeriesThatAreRefused(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
-	inWorld(t, Settings{MaxGroups: 2, MaxSeries: 5}, func(w *world) {
-		require.Equal(t, 200, w.push("PUT", "/metrics/job/1", "a 1\nb 1\nc 1\n"), "five series with the two times of pushes")
+	inWorld(t, Settings{MaxGroups: 2, MaxSeries: 3}, func(w *world) {
+		require.Equal(t, 200, w.push("PUT", "/metrics/job/1", "a 1\nb 1\nc 1\n"), "the times of pushes don't count")
 		code, answer := w.ask("POST", "/metrics/job/1", "d 1\n")
 		require.Equal(t, 400, code)
 		require.Contains(t, answer, "err-barograph-push-group-too-large")
-		require.Contains(t, answer, "the limit is 5")
+		require.Contains(t, answer, "the limit is 3")
 		require.Equal(t, 200, w.push("POST", "/metrics/job/1", "c 2\n"))
 		require.Equal(t, 200, w.push("PUT", "/metrics/job/2", "a 1\n"))
 		code, answer = w.ask("PUT", "/metrics/job/3", "a 1\n")
