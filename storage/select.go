@@ -88,14 +88,17 @@ func (db *DB) selectPart(
 	}
 	if m := p.Meta(); sel.Days && p.days != nil && len(overlapping(stones, m.MinT, m.MaxT)) == 0 {
 		run, err := p.days.Select(db.store, sel)
-		if err == nil {
+		if err != nil {
+			db.background("read windows of a day", err) // The part itself has the same.
+		} else if !sel.Counters || !lacksDrops(run) {
+			setWidths(run, m)
 			return run, nil
 		}
-		db.background("read windows of a day", err) // The part itself has the same.
 	}
-	run, err := p.Select(db.store, sel)
+	run, err := db.selectWindows(p.Part, sel)
 	if m := p.Meta(); err == nil {
 		run, err = hideDeleted(run, m.Part.Seq, overlapping(stones, m.MinT, m.MaxT))
+		setWidths(run, m)
 	}
 	if err != nil {
 		return nil, db.readError("select from", p, err)

@@ -37,10 +37,13 @@ const MaxSamples = 120
 
 // Chunk is a run of encoded samples of one series. Data is read-only.
 type Chunk struct {
-	Enc        Encoding
-	Samples    int
-	MinT, MaxT int64 // inclusive, milliseconds
-	Data       []byte
+	Enc Encoding
+	// WindowMinutes is the width of the windows of a Thinned chunk, 0 if it is unknown. It is not stored with the chunk:
+	// DB.Select takes it from the tier of the part.
+	WindowMinutes uint16
+	Samples       int
+	MinT, MaxT    int64 // inclusive, milliseconds
+	Data          []byte
 	// Times are the timestamps if Data lacks them; nil in a self-contained chunk.
 	Times *Times
 }

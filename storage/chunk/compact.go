@@ -132,7 +132,7 @@ func Without(chunks []Chunk, gone []Interval) ([]Chunk, error) {
 		before, after := int64(0), int64(0)
 		if c.Enc == Windows { // A window reaches beyond its samples.
 			width := c.Width()
-			before, after = c.MinT-windowStart(windowEnd(c.MinT, width), width)-1, windowEnd(c.MaxT, width)-c.MaxT
+			before, after = c.MinT-windowStart(WindowEnd(c.MinT, width), width)-1, WindowEnd(c.MaxT, width)-c.MaxT
 		}
 		return slices.ContainsFunc(gone, func(g Interval) bool {
 			return g.MinT <= c.MaxT+after && c.MinT-before <= g.MaxT

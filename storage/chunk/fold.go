@@ -290,7 +290,7 @@ func (f *folder) takeMarks() {
 func (f *folder) settleMarks(width int64) {
 	kept, next := f.marks[:0], 0
 	for i, t := range f.marks {
-		end := windowEnd(t, width)
+		end := WindowEnd(t, width)
 		for next < len(f.in.ts) && f.in.ts[next] < t {
 			next++
 		}
@@ -309,7 +309,7 @@ func (f *folder) place(width int64) {
 	for i, t := range f.in.ts {
 		if t > end {
 			f.from = append(f.from, int32(i))
-			end = windowEnd(t, width)
+			end = WindowEnd(t, width)
 		}
 	}
 	f.from = append(f.from, int32(len(f.in.ts)))

@@ -3,6 +3,8 @@ package chunk
 import (
 	"math"
 	"math/bits"
+
+	"github.com/prometheus/prometheus/tsdb/chunkenc"
 )
 
 // Picks select positions of a column: one bit each, lowest first, with one more word than needed. An empty Picks selects
@@ -41,6 +43,19 @@ func Timestamps(dst []int64, c Chunk) ([]int64, error) {
 	}
 	dst, _, err := c.appendTimes(dst)
 	return dst, err
+}
+
+// AllTimestamps is Timestamps for a chunk of any encoding. It reads the values only if they are interleaved with the timestamps.
+func AllTimestamps(dst []int64, c Chunk) ([]int64, error) {
+	if c.HasTimes() && c.Samples > 0 && c.Samples <= MaxDecimalSamples {
+		dst, _, err := c.appendTimes(dst)
+		return dst, err
+	}
+	it := NewIterator([]Chunk{c})
+	for it.Next() != chunkenc.ValNone {
+		dst = append(dst, it.AtT())
+	}
+	return dst, it.Err()
 }
 
 // Values decodes the selected values of a Decimal chunk. vs is as long as the chunk; at is the position of its first value

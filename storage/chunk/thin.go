@@ -22,7 +22,7 @@ func thin(dst, chunks []Chunk, width int64) ([]Chunk, error) {
 	it := NewIterator(chunks)
 	for it.Next() != chunkenc.ValNone {
 		s := it.Sample()
-		next := windowEnd(s.T, width)
+		next := WindowEnd(s.T, width)
 		kept := next != end || s.Stale() || isReset(before, s)
 		if holds && kept {
 			if err := b.Append(before); err != nil {

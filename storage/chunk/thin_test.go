@@ -60,7 +60,7 @@ func TestThin(t *testing.T) {
 			for _, c := range folded {
 				require.Equal(t, Thinned, c.Enc)
 			}
-			for from := windowEnd(all[0].T, fiveMinutes); from < all[len(all)-1].T; from += fiveMinutes {
+			for from := WindowEnd(all[0].T, fiveMinutes); from < all[len(all)-1].T; from += fiveMinutes {
 				for _, width := range []int64{fiveMinutes, 4 * fiveMinutes} {
 					within := func(s []series.Sample) []series.Sample {
 						return slices.DeleteFunc(slices.Clone(s), func(s series.Sample) bool { return s.T <= from || s.T > from+width })

@@ -26,7 +26,7 @@ func (f *folded) widen(wide *folded, width int64) bool {
 		first, to := w.next()
 		if f.held[first] > until {
 			end()
-			until = windowEnd(f.held[first], width)
+			until = WindowEnd(f.held[first], width)
 			wide.held = append(wide.held, f.held[first])
 			wide.add(f.first[i], f.last[i], f.least[i], f.most[i], f.sums[i], f.counts[i], f.changes[i], f.resets[i])
 		} else {

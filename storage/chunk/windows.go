@@ -82,8 +82,8 @@ const maxWindows = 1024
 
 const dayMillis = 24 * 60 * minuteMillis
 
-// windowEnd returns the last millisecond of the window that has t.
-func windowEnd(t, width int64) int64 {
+// WindowEnd returns the last millisecond of the window that has t.
+func WindowEnd(t, width int64) int64 {
 	end := t - t%width
 	if end < t {
 		end += width
@@ -164,7 +164,7 @@ func together(chunks []Chunk) (n int, width int64, folds bool) {
 		end, joined := reach, folds || c.folded()
 		wider := max(width, c.Width())
 		if joined {
-			end = windowEnd(reach, wider)
+			end = WindowEnd(reach, wider)
 		}
 		if n > 0 && c.MinT > end {
 			break
@@ -200,11 +200,11 @@ func Lacking(theirs, ours []Chunk, mint, maxt int64) ([]Chunk, error) {
 			return nil, err
 		}
 		for _, w := range ws { // A window may lie in two chunks. A stale marker is there if its window is.
-			counts[windowEnd(w.LastT, width)] += max(w.Count, 1)
+			counts[WindowEnd(w.LastT, width)] += max(w.Count, 1)
 		}
 	}
 	more = slices.DeleteFunc(more, func(w Window) bool {
-		return w.LastT < mint || w.FirstT > maxt || max(w.Count, 1) <= counts[windowEnd(w.LastT, width)]
+		return w.LastT < mint || w.FirstT > maxt || max(w.Count, 1) <= counts[WindowEnd(w.LastT, width)]
 	})
 	return encodeWindows(nil, more, width), nil
 }
@@ -231,7 +231,7 @@ func joinWindows(ws []Window, width int64) []Window {
 	}
 	joined := ws[:0] // Never more than were read.
 	for from := 0; from < len(ws); {
-		end := windowEnd(ws[from].FirstT, width)
+		end := WindowEnd(ws[from].FirstT, width)
 		var whole Window
 		mark, own := int64(math.MinInt64), false // own: nobody else has its drops.
 		for ; from < len(ws) && ws[from].FirstT <= end; from++ {
@@ -280,7 +280,7 @@ func (w *Window) join(next *Window, own bool) {
 // withoutWindows returns the windows that no interval touches.
 func withoutWindows(ws []Window, width int64, gone []Interval) []Window {
 	return slices.DeleteFunc(ws, func(w Window) bool {
-		end := windowEnd(w.LastT, width)
+		end := WindowEnd(w.LastT, width)
 		return slices.ContainsFunc(gone, func(g Interval) bool { return g.MinT <= end && g.MaxT > windowStart(end, width) })
 	})
 }

@@ -169,7 +169,7 @@ func (s *spans) endOf(t int64) int64 {
 		s.end = next
 		return next
 	}
-	s.end, s.midnight = windowEnd(t, s.width), t-t%dayMillis+dayMillis
+	s.end, s.midnight = WindowEnd(t, s.width), t-t%dayMillis+dayMillis
 	return s.end
 }
 
@@ -183,7 +183,7 @@ func (f *folded) locate() {
 			if next := end + f.width; t > end && t <= next && next < midnight {
 				end = next
 			} else {
-				end, midnight = windowEnd(t, f.width), t-t%dayMillis+dayMillis
+				end, midnight = WindowEnd(t, f.width), t-t%dayMillis+dayMillis
 			}
 			places[n] = int32(at << 1)
 			if at++; at < len(f.held) && f.held[at] <= end {
@@ -223,6 +223,19 @@ func (c Chunk) Width() int64 {
 		return 0
 	}
 	return int64(width) * minuteMillis
+}
+
+// LacksDrops reports whether c has windows with counter resets, but not the values before them.
+func (c Chunk) LacksDrops() bool {
+	if c.Enc != Windows {
+		return false
+	}
+	_, _, b, err := c.split()
+	if err != nil {
+		return false
+	}
+	_, ok := cutUvarint(&b)
+	return ok && len(b) > 0 && b[0]&(withResets|withDrops) == withResets
 }
 
 // need is which columns of windows a reader needs. Each has those before it, too.

@@ -19,7 +19,7 @@ const fiveMinutes = 5 * minuteMillis
 func naive(ts []int64, vs []float64, width int64) []Window {
 	var ws []Window
 	for i := 0; i < len(ts); {
-		end := windowEnd(ts[i], width)
+		end := WindowEnd(ts[i], width)
 		var w Window
 		mark, before := int64(0), 0.0
 		for ; i < len(ts) && ts[i] <= end; i++ {
@@ -340,7 +340,7 @@ func TestWithoutWindows(t *testing.T) {
 	folded, err := Fold(nil, encoded(ts, vs), fiveMinutes)
 	require.NoError(t, err)
 	all := windowsOf(t, folded)
-	border := windowEnd(all[100].LastT, fiveMinutes)
+	border := WindowEnd(all[100].LastT, fiveMinutes)
 	for _, c := range []struct {
 		gone     Interval
 		from, to int
@@ -441,7 +441,7 @@ func TestAppendEnds(t *testing.T) {
 				for at := ts[0] - r.Int64N(dayMillis/2); at < ts[0]+dayMillis; {
 					end := at + 1 + r.Int64N(1+r.Int64N(dayMillis/2))
 					if r.IntN(2) == 0 {
-						end = windowEnd(end, fiveMinutes)
+						end = WindowEnd(end, fiveMinutes)
 					}
 					stretches = append(stretches, Stretch{at, end})
 					if at = end; r.IntN(3) == 0 {

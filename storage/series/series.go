@@ -105,6 +105,8 @@ type Selector struct {
 	Shards *ShardSet
 	// Days allows windows of a day (UTC) in place of others: the caller looks at whole days only.
 	Days bool
+	// Counters limits Days to parts whose windows of a day have the values before all counter resets of the selected series.
+	Counters bool
 	// Raw allows chunk.Raw, which is quick to return and to read, but only by this process.
 	Raw bool
 	// SkipChunks returns only labels.
