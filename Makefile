@@ -31,11 +31,11 @@ NORACE   := querier/queriertest
 
 # Tests of these packages call them from a single goroutine, where the race detector finds nothing. Tests of others run their code with it.
 SINGLE   := cluster/placement cmd/barograph/overlay cmd/barograph/promdata cmd/textfile ingest/exposition ingest/otlp ingest/quorum \
-            ingest/share ingest/textimport querier/cache querier/merge querier/partial querier/plan ruler/alert/peer ruler/ledger \
+            ingest/share ingest/textimport querier/cache querier/estimate querier/merge querier/partial querier/plan ruler/alert/peer ruler/ledger \
             storage/cardinality storage/chunk storage/frame storage/series storage/storagetest/golden
 
 # Slow tests of other packages that do the same, or measure memory or CPU time.
-ALONE    := TestWhatHasNoRoomIsToldSo|TestDecode[12]AgainstGogo|TestLargeRequestsAreWrittenInPieces|TestListsOfValues|TestWeights|TestRefusedQueries
+ALONE    := TestWhatHasNoRoomIsToldSo|TestDecode[12]AgainstGogo|TestLargeRequestsAreWrittenInPieces|TestListsOfValues|TestWeights|TestRefusedQueries|TestDownsampledProperties
 ALONE_IN := ingest ingest/remotewrite querier
 
 .DEFAULT_GOAL := help
@@ -140,7 +140,7 @@ bench: build ## measure beside Debian's prometheus and victoria-metrics
 	$(GO) run ./bench $(ARGS)
 
 differential: go ## compare new random queries with promql, in each way for DIFFTIME (1h)
-	$(GO) test -tags invariants -timeout 0 -run 'Differential|TestCached(InCluster)?$$' -v ./querier/ -differential.seed=0 -differential.time=$(DIFFTIME)
+	$(GO) test -tags invariants -timeout 0 -run 'Differential|TestDownsampledProperties|TestCached(InCluster)?$$' -v ./querier/ -differential.seed=0 -differential.time=$(DIFFTIME)
 
 sim: go ## simulate a cluster under the faults of SEED, and print its history
 	@test -n "$(SEED)" || { echo 'say which: make sim SEED=1' >&2; exit 1; }

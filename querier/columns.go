@@ -220,7 +220,7 @@ func (v *vectorizer) read(ctx context.Context, x *eval.Expr, p eval.Params, read
 		return v.source.account.count(1, e.opts.MaxSeries, name)
 	}
 	sel := series.Selector{
-		Matchers: ms, Mint: readers.Mint, Maxt: readers.Maxt, Days: x.Days(p.Grid), Take: read.take,
+		Matchers: ms, Mint: readers.Mint, Maxt: readers.Maxt, Days: x.Days(p.Grid), Counters: x.Counters(), Take: read.take,
 		// Of equal chunks of several nodes one is dropped, but not if one is raw.
 		Raw: !slices.ContainsFunc(readers.Parts, func(p plan.Part) bool { return p.Merged }),
 	}

@@ -9,7 +9,8 @@
 //	promql.Engine                    parses
 //	  │  eval                        evaluates the parts that it supports, over columns and on all cores
 //	  ▼
-//	promql.Engine                    evaluates the rest, if any; reads series through Queryable
+//	promql.Engine                    evaluates the rest, if any; reads series through Queryable, with estimates
+//	  │                              of the samples that downsampling has dropped (downsampled.go)
 //	  │
 //	  ▼
 //	plan ─► fanout ─► leaf           choose a node for each shard; ask the nodes; read this node's part

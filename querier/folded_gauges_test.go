@@ -2,6 +2,7 @@ package querier_test
 
 import (
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -44,7 +45,7 @@ func TestFoldedGaugeHistograms(t *testing.T) {
 			require.Empty(t, difference(want.Value, got.Value), expr)
 			continue
 		}
-		require.Contains(t, notes(got, expr)[0]+notes(got, expr)[len(notes(got, expr))-1], "can't be computed for all series", expr)
+		require.Contains(t, strings.Join(notes(got, expr), "\n"), "cannot be computed from them for all series", expr)
 		for _, s := range matrix(got.Value) {
 			require.NotEmpty(t, len(s.Floats)+len(s.Histograms))
 			for _, p := range s.Histograms {

@@ -87,6 +87,11 @@ func chunksOf(t *testing.T, samples []series.Sample, upTo int64) (raw, folded []
 	before, after := old.Close(nil), rest.Close(nil)
 	windows, err := chunk.Fold(nil, before, fiveMinutes)
 	require.NoError(t, err)
+	for i := range windows {
+		if windows[i].Enc == chunk.Thinned {
+			windows[i].WindowMinutes = 5 // as the storage sets it
+		}
+	}
 	return append(before, after...), append(windows, after...)
 }
 
@@ -218,7 +223,7 @@ func TestFoldedEstimates(t *testing.T) {
 			compare(in("min_over_time"), func(raw, folded float64) bool { return folded <= raw })
 			r := compare(in("count_over_time"), func(raw, folded float64) bool { return math.Abs(raw-folded) <= 3 })
 			if said := notes(r, in("count_over_time")); len(said) > 0 {
-				require.Contains(t, said[0], "PromQL info: old samples are kept as windows of 5m")
+				require.Contains(t, said[0], "PromQL info: old samples are downsampled to windows of 5m")
 				estimated++
 			}
 		}
@@ -241,7 +246,7 @@ func TestFoldedUnknown(t *testing.T) {
 	}
 	said := notes(folded, expr)
 	require.Len(t, said, 1)
-	require.Contains(t, said[0], "PromQL warning: old samples are kept as windows, from which stddev_over_time can't be computed")
+	require.Contains(t, said[0], "PromQL warning: old samples are downsampled, and stddev_over_time cannot be computed")
 }
 
 // Selectors return the samples that are kept: the first and the last one of each window.
@@ -272,7 +277,7 @@ func TestFoldedSamples(t *testing.T) {
 	require.True(t, nearly(raw.Value, folded.Value), "at the end of a window its last sample is the current one")
 }
 
-// A query that only Prometheus' engine can run fails if it needs all samples of a folded day.
+// A query that only Prometheus' engine can run gets an info if it needs the dropped samples, and a warning if they cannot be estimated.
 func TestFoldedForTheEngine(t *testing.T) {
 	store := &fixedStore{}
 	old, folded := chunksOf(t, randomSamples(rand.New(rand.NewPCG(5, 5)), "gauge"), foldedTo)
@@ -281,17 +286,19 @@ func TestFoldedForTheEngine(t *testing.T) {
 	store.series = []chunk.Series{{Labels: ls, Fingerprint: ls.Fingerprint(), Chunks: folded}}
 	e, err := querier.New(store, querier.Options{Plain: true})
 	require.NoError(t, err)
-	for expr, fails := range map[string]bool{
-		"delta(gauge[10m])": true, "sum(avg_over_time(gauge[10m]))": true, "gauge": false, "absent_over_time(gauge[10m])": false, "gauge[10m]": false,
+	for expr, note := range map[string]string{
+		"delta(gauge[10m])": "values of delta are estimates", "sum(avg_over_time(gauge[10m]))": "values of avg_over_time are estimates",
+		"deriv(gauge[10m])": "values are missing", "gauge[10m]": "only the first and the last sample", "gauge": "", "absent_over_time(gauge[10m])": "",
 	} {
 		r, err := e.Instant(context.Background(), expr, time.UnixMilli(foldedTo), querier.QueryOptions{})
-		if !fails {
-			require.NoError(t, err)
-			r.Close()
-			continue
+		require.NoError(t, err)
+		if said := notes(r, expr); note == "" {
+			require.Empty(t, said, expr)
+		} else {
+			require.Len(t, said, 1, expr)
+			require.Contains(t, said[0], note)
 		}
-		require.ErrorContains(t, err, "old samples of {__name__=\"gauge\"} are kept as windows, from which ")
-		require.Equal(t, querier.Execution, querier.KindOf(err))
+		r.Close()
 	}
 }
 
@@ -360,7 +367,7 @@ func TestFoldedHistograms(t *testing.T) {
 			require.Empty(t, difference(raw.Value, folded.Value), "seed %d: %s", seed, expr)
 		}
 		_, folds := ask("sum_over_time(native[10m])")
-		require.Contains(t, notes(folds, "")[0], "from which sum_over_time can't be computed")
+		require.Contains(t, notes(folds, "")[0], "sum_over_time cannot be computed")
 		for _, p := range matrix(folds.Value)[0].Histograms {
 			require.Greater(t, p.T, int64(foldedTo))
 		}

@@ -85,6 +85,7 @@ func (q *query) evaluate(ctx context.Context) *promql.Result {
 		if err := q.source.account.Take(weigh(s.Expr, grid.Steps, q.source.selectors), "the labels that it creates"); err != nil {
 			return &promql.Result{Err: err}
 		}
+		noteReadings(s, q.engine.subqueryStep(), q.source.selectors)
 	}
 	return q.Query.Exec(ctx)
 }

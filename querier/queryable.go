@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -75,13 +74,15 @@ func (q *querier) Select(ctx context.Context, sorted bool, hints *promstorage.Se
 			return q.account.Take(w.of(len(s.Labels), steps, steps, pointBytes), "an intermediate result")
 		})
 	}
-	return &lazySet{open: func() promstorage.SeriesSet {
+	lazy := &lazySet{}
+	lazy.open = func() promstorage.SeriesSet {
 		set, opts, err := q.read(ctx, sorted, hints, ms)
 		if err != nil {
 			return promstorage.ErrSeriesSet(err)
 		}
-		return merge.NewSeriesSet(ctx, set, opts)
-	}}
+		return merge.NewSeriesSet(ctx, q.estimated(ctx, set, hints, ms, &lazy.notes), opts)
+	}
+	return lazy
 }
 
 // Select is querier.Select for chunks.
@@ -90,7 +91,7 @@ func (q *chunkQuerier) Select(ctx context.Context, sorted bool, hints *promstora
 	if err != nil {
 		return promstorage.ErrChunkSeriesSet(err)
 	}
-	return merge.NewChunkSeriesSet(set, opts)
+	return merge.NewChunkSeriesSet(q.estimated(ctx, set, hints, ms, nil), opts)
 }
 
 // read plans and performs a selection.
@@ -132,9 +133,6 @@ func (q *labelQuerier) hold(s chunk.Series, hints *promstorage.SelectHints, ms [
 	}
 	bytes, samples, size := 0, 0, int64(pointBytes)
 	for _, c := range s.Chunks {
-		if (c.Enc == chunk.Windows || c.Enc == chunk.Thinned) && !q.owner && needsSamples(hints) {
-			return &Error{Kind: Execution, Err: fmt.Errorf("old samples of %s are kept as windows, from which %s can't be computed in this expression", selector, hints.Func)}
-		}
 		bytes += len(c.Data)
 		samples += c.Samples
 		if !c.Enc.Float() {
@@ -151,19 +149,6 @@ func (q *labelQuerier) hold(s chunk.Series, hints *promstorage.SelectHints, ms [
 		n = int64(samples)
 	}
 	return q.account.Take(w.of(len(s.Labels), n, steps, size), selector)
-}
-
-// needsSamples reports whether Prometheus' engine needs all samples of a range. It knows nothing of windows and reads them as
-// the first and the last sample of each; package eval, which knows them, has left the selector to it.
-func needsSamples(hints *promstorage.SelectHints) bool {
-	if hints.Range == 0 {
-		return false
-	}
-	switch hints.Func {
-	case "", "absent_over_time", "present_over_time", "first_over_time", "last_over_time":
-		return false
-	}
-	return true
 }
 
 // weight returns the weight of the selector with these matchers.
@@ -264,8 +249,9 @@ func selectorText(ms []*labels.Matcher) string {
 // lazySet opens a set when its first series is needed. So a query reads one selector after the other, and none that its
 // evaluation does not use.
 type lazySet struct {
-	open func() promstorage.SeriesSet
-	set  promstorage.SeriesSet
+	open  func() promstorage.SeriesSet
+	set   promstorage.SeriesSet
+	notes annotations.Annotations // about downsampled data
 }
 
 func (s *lazySet) Next() bool {
@@ -284,9 +270,4 @@ func (s *lazySet) Err() error {
 	return s.set.Err()
 }
 
-func (s *lazySet) Warnings() annotations.Annotations {
-	if s.set == nil {
-		return nil
-	}
-	return s.set.Warnings()
-}
+func (s *lazySet) Warnings() annotations.Annotations { return s.notes }

@@ -18,6 +18,8 @@ type known struct {
 	selected *selected
 	// weight is the memory that promql will need per series.
 	weight *weight
+	// reading is at which times promql evaluates the selector.
+	reading *reading
 }
 
 // of returns what is known about a selector, and allows changes.

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/util/annotations"
 
+	"github.com/barograph-db/barograph/querier/estimate"
 	"github.com/barograph-db/barograph/querier/partial"
 )
 
@@ -39,10 +40,29 @@ type cell struct {
 type note struct {
 	Steps
 	notes annotations.Annotations
+	// latestStart is the last step at which a query may begin to get the notes about downsampled data: see estimatesBefore.
+	latestStart int64
 }
 
 // maxNotes is the most notes of a block; further ones are joined with the last.
 const maxNotes = 16
+
+// estimatesBefore reports whether the block has a note about downsampled data that may concern only steps before first.
+// Such notes come from the oldest steps, but it is not known from which. So a query that begins later is computed again,
+// unless it has only slid a little, as a dashboard does with each refresh.
+func (b *block) estimatesBefore(first int64) bool {
+	for _, n := range b.notes {
+		if first <= n.latestStart || first > n.Last {
+			continue
+		}
+		for _, err := range n.notes {
+			if estimate.IsNote(err) {
+				return true
+			}
+		}
+	}
+	return false
+}
 
 // newBlock copies what was computed.
 func newBlock(k *Key, c Computed) *block {
@@ -71,7 +91,7 @@ func newBlock(k *Key, c Computed) *block {
 		b.series = append(b.series, col)
 	}
 	if len(c.Notes) > 0 {
-		b.notes = []note{{c.Steps, maps.Clone(c.Notes)}}
+		b.notes = []note{{c.Steps, maps.Clone(c.Notes), c.First + c.Len()/100}}
 	}
 	b.weigh()
 	return b
@@ -197,7 +217,7 @@ func (b *block) note(n note) {
 		if same && p.Last+1 == n.First || last+1 >= maxNotes {
 			all := maps.Clone(p.notes)
 			all.Merge(n.notes)
-			*p = note{Steps{p.First, n.Last}, all}
+			*p = note{Steps{p.First, n.Last}, all, p.latestStart}
 			return
 		}
 	}

@@ -123,7 +123,7 @@ func (e *Entry) Missing(want Steps) []Steps {
 	next := want.First
 	for _, s := range e.segments {
 		have := s.both(want)
-		if have.Len() == 0 {
+		if have.Len() == 0 || s.block.estimatesBefore(want.First) {
 			continue
 		}
 		if have.First > next {

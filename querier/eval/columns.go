@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
+	"github.com/barograph-db/barograph/querier/estimate"
 	"github.com/barograph-db/barograph/querier/partial"
 	"github.com/barograph-db/barograph/storage/chunk"
 )
@@ -54,7 +55,13 @@ type want struct {
 }
 
 // skips reports whether the chunk is outside of the times.
-func (w *want) skips(c *chunk.Chunk) bool { return c.MaxT < w.mint || c.MinT > w.maxt }
+func (w *want) skips(c *chunk.Chunk) bool {
+	if c.Enc == chunk.Thinned {
+		mint, maxt := estimate.Extent(c)
+		return maxt < w.mint || mint > w.maxt
+	}
+	return c.MaxT < w.mint || c.MinT > w.maxt
+}
 
 // reads reports whether the chunk's samples can be read into columns: plain floats, without start timestamps that
 // matter.

@@ -109,15 +109,15 @@ func (x *Expr) condenses(g Grid) bool {
 type Selection struct {
 	Matchers   []*labels.Matcher
 	Mint, Maxt int64
-	// Days: windows of a day are enough, as in a series.Selector.
-	Days bool
+	// Days and Counters are as in a series.Selector.
+	Days, Counters bool
 }
 
 // Selections returns the selections of the expression, in the order of the query.
 func (x *Expr) Selections(p Params) []Selection {
 	exprs, inner := x.Inner(p)
 	if exprs == nil {
-		s := Selection{Matchers: x.Matchers(), Days: x.Days(p.Grid)}
+		s := Selection{Matchers: x.Matchers(), Days: x.Days(p.Grid), Counters: x.Counters()}
 		s.Mint, s.Maxt = x.Times(p.Grid, p.Lookback)
 		return []Selection{s}
 	}

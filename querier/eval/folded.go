@@ -4,15 +4,15 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"time"
 
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/util/annotations"
 
+	"github.com/barograph-db/barograph/querier/estimate"
 	"github.com/barograph-db/barograph/querier/partial"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Of old days only windows are kept: see chunk.Window. A step sees those in its range as one window, which is exact if the
@@ -28,8 +28,16 @@ type folded struct {
 	view    view
 	parts   []chunk.Stretch // see stretches
 
-	estimated bool // some value was computed from a part of a window
-	unknown   bool // some value needs what windows don't have
+	// guesses has the times of the windows whose counter resets are estimated, in order.
+	guesses []series.Span
+
+	filler        *estimate.Filler
+	filled, taken int64 // bytes that it has added to this series, and to the largest one
+
+	// cut is the width of windows inside which a range begins or ends, and guessed that of windows from which a value
+	// was estimated for another reason. They are 0 if there were none.
+	cut, guessed int64
+	unknown      bool // some value needs what windows don't have
 }
 
 // forWindows returns the mode for parts of a query that don't aggregate. With delayed name removal these are left to the engine, which
@@ -56,6 +64,9 @@ func (x *Expr) Days(g Grid) bool {
 		x.window >= dayMillis && x.window%dayMillis <= longestInterval
 }
 
+// Counters reports whether the expression needs the values before counter resets.
+func (x *Expr) Counters() bool { return x.selector != nil && x.function.counter }
+
 // stretches returns the parts of all ranges, such that each range consists of whole parts. The ranges end at ends, and are equally long.
 func stretches(ends []int64, window int64) []chunk.Stretch {
 	parts := make([]chunk.Stretch, 0, 2*len(ends))
@@ -80,19 +91,21 @@ func stretches(ends []int64, window int64) []chunk.Stretch {
 }
 
 // load reads the windows, and leaves chunks with samples in f.samples. If only the ends of ranges matter, it joins the windows between
-// the borders of all ranges.
-func (f *folded) load(chunks []chunk.Chunk, ends bool) (err error) {
+// the borders of all ranges. With drops, it estimates the values before counter resets where they are missing.
+func (f *folded) load(chunks []chunk.Chunk, ends, drops bool) (err error) {
 	if chunks, err = chunk.Settle(chunks); err != nil {
 		return err
 	}
-	f.windows, f.samples = f.windows[:0], f.samples[:0]
-	newest, closest := chunk.Chunk{}, math.Inf(1)
+	f.windows, f.samples, f.guesses, f.width = f.windows[:0], f.samples[:0], f.guesses[:0], 0
+	ends = ends && (!drops || !slices.ContainsFunc(chunks, chunk.Chunk.LacksDrops))
+	closest := math.Inf(1)
 	for _, c := range chunks {
 		if c.Enc != chunk.Windows {
 			f.samples = append(f.samples, c)
 			continue
 		}
-		if newest = c; ends {
+		from, width := len(f.windows), c.Width()
+		if f.width = max(f.width, width); ends {
 			spacing := 0.0
 			f.windows, spacing, err = chunk.AppendEnds(f.windows, c, f.parts)
 			closest = min(closest, spacing)
@@ -102,8 +115,10 @@ func (f *folded) load(chunks []chunk.Chunk, ends bool) (err error) {
 		if err != nil {
 			return err
 		}
+		if own := f.windows[from:]; drops && !ends {
+			estimate.Drops(own, width, func(i int) { f.guesses = append(f.guesses, series.Span{Mint: own[i].FirstT, Maxt: own[i].LastT}) })
+		}
 	}
-	f.width = newest.Width()
 	if f.spacing = min(float64(f.width), closest); ends {
 		return nil
 	}
@@ -135,7 +150,7 @@ func (e *evaluator) evalFolded(s *input) (partial.Values, error) {
 	if ends && f.parts == nil {
 		f.parts = stretches(w.ends, w.window)
 	}
-	if err := f.load(s.chunks, ends); err != nil {
+	if err := f.load(s.chunks, ends, x.function.falls && x.function.sees != seesAll); err != nil {
 		return partial.Values{}, err
 	}
 	if err := w.load(f.samples, &e.want); err != nil {
@@ -158,18 +173,14 @@ func (e *evaluator) evalFolded(s *input) (partial.Values, error) {
 	})
 }
 
-// currentOfFolded gives the last sample of each step. Of a window the first and the last sample are known, so that a step may
-// have to look back for as long as a window is wide.
+// currentOfFolded gives the last sample of each step, or an estimate of it.
 func (e *evaluator) currentOfFolded(s *input) (partial.Values, error) {
 	x, w := e.expr, e.work
-	lookback := w.window
-	defer func() { w.window = lookback }()
-	for _, c := range s.chunks {
-		w.window = max(w.window, c.Width())
+	chunks, err := e.fill(s.chunks)
+	if err != nil {
+		return partial.Values{}, err
 	}
-	want := e.want
-	want.mint -= w.window - lookback
-	if err := w.join(s.chunks, &want); err != nil {
+	if err := w.join(chunks, &e.want); err != nil {
 		return partial.Values{}, err
 	}
 	if err := w.eval(x, e.floats); err != nil {
@@ -181,24 +192,67 @@ func (e *evaluator) currentOfFolded(s *input) (partial.Values, error) {
 	return partial.Values{Floats: e.floats}, e.count(s, w, e.floats)
 }
 
-// blankThinned removes the values of steps whose range has histograms of folded days, if the function needs all of them. Of gauges
-// it also needs them to find each fall.
-func (e *evaluator) blankThinned(s *input, values partial.Values) {
-	f := e.expr.function
-	if f.current || f.thinned && !f.falls {
-		return
+// use returns how the expression reads series.
+func (e *evaluator) use() estimate.Use {
+	w := e.work
+	u := estimate.Use{Need: estimate.Ends, Start: w.ends[0], Step: w.step, End: w.ends[len(w.ends)-1], Range: w.window}
+	if e.expr.function.current {
+		u.Need = estimate.Latest
 	}
+	return u
+}
+
+// fill adds estimates of the dropped samples that the steps need. The memory of the largest series is taken once.
+func (e *evaluator) fill(chunks []chunk.Chunk) ([]chunk.Chunk, error) {
+	f := &e.folded
+	if f.filler == nil {
+		f.filler = &estimate.Filler{Use: e.use(), Take: func(n int64) error {
+			if f.filled += n; f.filled <= f.taken {
+				return nil
+			}
+			n, f.taken = f.filled-f.taken, f.filled
+			return e.params.Take(n)
+		}}
+	}
+	f.filled = 0
+	chunks, width, err := f.filler.Fill(chunks)
+	if e.expr.function.current {
+		f.cut = max(f.cut, width)
+	} else {
+		f.guessed = max(f.guessed, width)
+	}
+	return chunks, err
+}
+
+// checkThinned marks the steps whose range has downsampled histograms. It removes their values if the function needs all
+// histograms, or all falls of a gauge.
+func (e *evaluator) checkThinned(s *input, values partial.Values) {
+	f, use := e.expr.function, e.use()
 	for i := range s.chunks {
 		c := &s.chunks[i]
-		if c.Enc != chunk.Thinned || f.thinned && !e.mixed.hasGauge(c.MinT, c.MaxT) {
+		mint, maxt := estimate.Extent(c)
+		if f.current || c.Enc != chunk.Thinned || !use.Touches(mint, maxt) {
+			continue
+		}
+		if f.thinned && (!f.falls || !e.mixed.hasGauge(mint, maxt)) {
+			// The first histogram after a stale marker may have been dropped.
+			marked := func(t int64) bool {
+				return mint <= t && t <= maxt && use.Touches(t, chunk.WindowEnd(t, estimate.Width(*c)))
+			}
+			if f.sees == seesLastTwo || slices.ContainsFunc(e.mixed.markers, marked) {
+				e.folded.guessed = max(e.folded.guessed, estimate.Width(*c))
+			}
 			continue
 		}
 		for i, end := range e.work.ends {
-			if c.MinT <= end && c.MaxT > end-e.work.window {
+			if mint <= end && maxt > end-e.work.window {
 				values.Floats[i], values.Histograms[i] = partial.Absent, nil
 				e.folded.unknown = true
 			}
 		}
+	}
+	if present(values.Floats) == 0 && !slices.ContainsFunc(values.Histograms, func(h *histogram.FloatHistogram) bool { return h != nil }) {
+		s.points = 0
 	}
 }
 
@@ -218,8 +272,8 @@ func (m *mixed) hasGauge(mint, maxt int64) bool {
 
 // eval computes the steps that see windows, and returns how many windows they see together.
 func (f *folded) eval(x *Expr, w *work, out []float64) (seen int64) {
-	v, first := &f.view, 0
-	v.counter, v.ends, v.spacing, v.estimated, v.unknown = x.function.counter, x.function.sees == seesEnds, f.spacing, false, false
+	v, first, guesses := &f.view, 0, f.guesses
+	v.counter, v.ends, v.spacing, v.inside, v.guessed = x.function.counter, x.function.sees == seesEnds, f.spacing, false, false
 	for i, end := range w.ends {
 		begin := end - w.window
 		for first < len(f.windows) && f.windows[first].LastT <= begin {
@@ -241,6 +295,10 @@ func (f *folded) eval(x *Expr, w *work, out []float64) (seen int64) {
 			f.unknown = true
 			continue
 		}
+		for len(guesses) > 0 && guesses[0].Maxt <= begin {
+			guesses = guesses[1:]
+		}
+		v.guessed = v.guessed || len(guesses) > 0 && guesses[0].Mint <= end
 		v.reset(begin, end)
 		v.see(f.windows[first:last], w, i)
 		out[i] = partial.Absent
@@ -248,250 +306,27 @@ func (f *folded) eval(x *Expr, w *work, out []float64) (seen int64) {
 			out[i] = x.function.windows(v, x.seconds)
 		}
 	}
-	f.estimated, f.unknown = f.estimated || v.estimated, f.unknown || v.unknown
+	if v.inside {
+		f.cut = max(f.cut, f.width)
+	}
+	if v.guessed {
+		f.guessed = max(f.guessed, f.width)
+	}
 	return seen
 }
 
 // annotate says what is not exact.
 func (f *folded) annotate(x *Expr, to *annotations.Annotations) {
-	if f.estimated {
-		width := model.Duration(time.Duration(f.width) * time.Millisecond).String()
-		to.Add(x.annotation(Note{Info: true, Text: annotations.PromQLInfo.Error() +
-			": old samples are kept as windows of " + width + ", and the range does not begin and end with these: its values there are estimates"}))
+	add := func(err error) { to.Add(x.annotation(noteOf(err.Error(), err, 0))) }
+	switch {
+	case f.cut > 0 && x.function.current:
+		add(estimate.SelectorInfo(f.cut))
+	case f.guessed > 0:
+		add(estimate.FunctionInfo(f.guessed, x.call.Func.Name))
+	case f.cut > 0:
+		add(estimate.RangeInfo(f.cut))
 	}
 	if f.unknown {
-		to.Add(x.annotation(Note{Text: annotations.PromQLWarning.Error() +
-			": old samples are kept as windows, from which " + x.call.Func.Name + " can't be computed for all series: values are missing there"}))
+		add(estimate.Warning(x.call.Func.Name))
 	}
-}
-
-// view is what one step sees of a series.
-type view struct {
-	begin, end int64 // without begin, with end
-	counter    bool  // Resets don't count as a fall.
-	ends       bool  // Only the first and the last value count, and resets.
-	spacing    float64
-	parts      []*chunk.Window // in made, or those of the series
-	made       []chunk.Window
-	count      int64
-	x          extrapolation // of the last step, since the next one mostly has the same timing
-	estimated  bool
-	unknown    bool
-}
-
-func (v *view) reset(begin, end int64) {
-	v.begin, v.end, v.parts, v.made, v.count = begin, end, v.parts[:0], v.made[:0], 0
-}
-
-// see collects what lies in the range: of windows what the range has of them, and samples.
-func (v *view) see(windows []chunk.Window, w *work, step int) {
-	lo, hi := int(w.lo[step]), int(w.hi[step])
-	for i := range windows {
-		one, from := &windows[i], lo
-		for lo < hi && w.at(lo) < one.FirstT {
-			lo++
-		}
-		v.addSamples(w, from, lo)
-		if one.FirstT > v.begin && one.LastT <= v.end {
-			v.add(one)
-		} else if part, ok := v.cut(one); ok {
-			v.make(part)
-		}
-	}
-	v.addSamples(w, lo, hi)
-}
-
-// addSamples adds samples as the window that they make.
-func (v *view) addSamples(w *work, from, to int) {
-	if from >= to {
-		return
-	}
-	one := chunk.Window{}
-	if values := w.values[from:to]; v.ends {
-		one = endsOf(values)
-	} else {
-		one = chunk.WindowOf(nil, values)
-	}
-	one.FirstT, one.LastT = w.at(from), w.at(to-1)
-	v.make(one)
-}
-
-// endsOf is chunk.WindowOf without the sum and the extremes.
-func endsOf(values []float64) chunk.Window {
-	w := chunk.Window{First: values[0], Last: values[0], Count: int32(len(values))}
-	for _, x := range values[1:] {
-		if x < w.Last {
-			w.Resets++
-			w.Drops = append(w.Drops, w.Last)
-		}
-		w.Last = x
-	}
-	return w
-}
-
-func (v *view) add(w *chunk.Window) {
-	v.parts = append(v.parts, w)
-	v.count += int64(w.Count)
-}
-
-// make adds a window that the series does not have. Earlier ones stay where they are if there is no room for it.
-func (v *view) make(w chunk.Window) {
-	v.made = append(v.made, w)
-	v.add(&v.made[len(v.made)-1])
-}
-
-// cut returns what the range has of a window that is not wholly in it.
-func (v *view) cut(w *chunk.Window) (chunk.Window, bool) {
-	if w.Count == 1 {
-		return chunk.Window{}, false
-	}
-	late, early := w.FirstT <= v.begin, w.LastT > v.end
-	switch { // Of a regular series one sample is known to be alone in the range, as with Grafana's $__rate_interval.
-	case late && !early && float64(w.LastT)-v.spacing <= float64(v.begin):
-		return sampleWindow(w.LastT, w.Last), true
-	case early && !late && float64(w.FirstT)+v.spacing > float64(v.end):
-		return sampleWindow(w.FirstT, w.First), true
-	}
-	gaps, span := float64(w.Count-1), float64(w.LastT-w.FirstT)
-	from, to := 0.0, gaps // The first and the last sample in the range, by number.
-	if late {
-		from = min(math.Floor(float64(v.begin-w.FirstT)/span*gaps)+1, gaps)
-	}
-	if early {
-		to = math.Floor(float64(v.end-w.FirstT) / span * gaps)
-	}
-	if from > to {
-		return chunk.Window{}, false
-	}
-	v.estimated = true
-	rise := w.Last - w.First
-	if v.counter {
-		for _, d := range w.Drops {
-			rise += d
-		}
-	}
-	share := (to - from + 1) / (gaps + 1)
-	part := chunk.Window{
-		FirstT: w.FirstT + int64(from/gaps*span), LastT: w.FirstT + int64(to/gaps*span), First: w.First, Last: w.Last,
-		Least: w.Least, Most: w.Most, Sum: w.Sum * share, Count: int32(to-from) + 1,
-		Changes: int32(math.Round(float64(w.Changes) * share)),
-	}
-	switch {
-	case !v.counter:
-		part.Resets = int32(math.Round(float64(w.Resets) * share))
-	case !w.HasDrops():
-		part.Resets = 1 // Whose value is not known here either.
-	}
-	if from > 0 {
-		part.First = w.Last - rise*(gaps-from)/gaps
-	}
-	if to < gaps {
-		part.Last = part.First + rise*(to-from)/gaps
-	}
-	return part, true
-}
-
-func sampleWindow(t int64, v float64) chunk.Window {
-	return chunk.Window{FirstT: t, LastT: t, First: v, Last: v, Least: v, Most: v, Sum: v, Count: 1}
-}
-
-func (v *view) first() *chunk.Window { return v.parts[0] }
-func (v *view) last() *chunk.Window  { return v.parts[len(v.parts)-1] }
-
-// extrapolated is as that of samples.
-func (v *view) extrapolated(seconds float64) float64 {
-	if v.count < 2 {
-		return partial.Absent
-	}
-	first, last := v.first(), v.last()
-	diff := last.Last - first.First
-	if v.counter {
-		before := first.First
-		for _, w := range v.parts {
-			if w.First < before {
-				diff += before
-			}
-			if !w.HasDrops() {
-				v.unknown = true
-				return partial.Absent
-			}
-			for _, d := range w.Drops {
-				diff += d
-			}
-			before = w.Last
-		}
-	}
-	x := &v.x
-	if t := (timing{first.FirstT - v.begin, last.LastT - first.FirstT, v.end - last.LastT, int(v.count) - 1}); t != x.timing {
-		x.timing, x.seconds = t, seconds
-		x.extend(seconds)
-	}
-	factor := x.factor
-	if from := first.First; v.counter && diff > 0 && from >= 0 && (from < diff || x.short()) {
-		factor = x.clamped(from, diff)
-	}
-	return diff * factor
-}
-
-// lastTwo is irate and idelta. Where the last two samples are not known it takes the mean of the last window.
-func (v *view) lastTwo(perSecond bool) float64 {
-	last := v.last()
-	if v.count < 2 {
-		return partial.Absent
-	}
-	gaps := float64(last.Count - 1)
-	rise, span := last.Last-last.First, float64(last.LastT-last.FirstT)/1000
-	if last.Count == 1 {
-		before := v.parts[len(v.parts)-2]
-		gaps, span = 1, float64(last.LastT-before.LastT)/1000
-		if rise = last.First - before.Last; perSecond && rise < 0 {
-			rise = last.First
-		}
-	} else if perSecond {
-		if !last.HasDrops() {
-			v.unknown = true
-			return partial.Absent
-		}
-		for _, d := range last.Drops {
-			rise += d
-		}
-	}
-	v.estimated = v.estimated || gaps > 1
-	if perSecond {
-		return rise / span
-	}
-	return rise / gaps
-}
-
-// events counts what happens from one sample to the next: in windows, and between them.
-func (v *view) events(in func(w *chunk.Window) int32, between func(before, v float64) bool) float64 {
-	n := in(v.first())
-	for i := range v.parts[1:] {
-		if n += in(v.parts[i+1]); between(v.parts[i].Last, v.parts[i+1].First) {
-			n++
-		}
-	}
-	return float64(n)
-}
-
-func (v *view) sum() float64 {
-	var sum, comp float64
-	for i := range v.parts {
-		sum, comp = chunk.Kahan(v.parts[i].Sum, sum, comp)
-	}
-	if !math.IsInf(sum, 0) {
-		sum += comp
-	}
-	return sum
-}
-
-// extreme is the least value, or the greatest with a sign of -1. NaN counts if there is nothing else.
-func (v *view) extreme(of func(w *chunk.Window) float64, sign float64) float64 {
-	best := of(v.first())
-	for i := range v.parts[1:] {
-		if one := of(v.parts[i+1]); one*sign < best*sign || math.IsNaN(best) {
-			best = one
-		}
-	}
-	return best
 }

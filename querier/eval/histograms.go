@@ -67,6 +67,7 @@ type mixed struct {
 	builder    labels.ScratchBuilder
 	floats     []promql.FPoint
 	histograms []promql.HPoint
+	markers    []int64 // times of the stale markers that were read
 	out        []*histogram.FloatHistogram
 	annos      annotations.Annotations
 	held       int64 // size of the largest series
@@ -98,13 +99,13 @@ func newMixed(x *Expr, g Grid, lookback int64, w want) *mixed {
 }
 
 // eval computes the values of a series; histograms stay valid until the next.
-func (m *mixed) eval(s *input, out []float64, take func(int64) error) (partial.Values, error) {
+func (m *mixed) eval(s *input, chunks []chunk.Chunk, out []float64, take func(int64) error) (partial.Values, error) {
 	clear(m.out)
 	for i := range out {
 		out[i] = partial.Absent
 	}
 	m.tally = tally{}
-	m.chunks.Reset(s.chunks)
+	m.chunks.Reset(chunks)
 	m.chunks.from = m.want.mint
 	var it chunkenc.Iterator = &m.chunks
 	if m.expr.selector.SkipHistogramBuckets {
@@ -179,7 +180,7 @@ func (c *since) Next() chunkenc.ValueType {
 
 // read reads all samples within the times, without stale markers.
 func (m *mixed) read(it chunkenc.Iterator, take func(int64) error) error {
-	m.floats, m.histograms = m.floats[:0], m.histograms[:0]
+	m.floats, m.histograms, m.markers = m.floats[:0], m.histograms[:0], m.markers[:0]
 	bytes := int64(0)
 	for typ := it.Next(); typ != chunkenc.ValNone && it.AtT() <= m.want.maxt; typ = it.Next() {
 		if typ == chunkenc.ValFloat {
@@ -190,6 +191,7 @@ func (m *mixed) read(it chunkenc.Iterator, take func(int64) error) error {
 		}
 		t, h := it.AtFloatHistogram(m.next())
 		if value.IsStaleNaN(h.Sum) {
+			m.markers = append(m.markers, t)
 			continue
 		}
 		m.histograms = append(m.histograms, promql.HPoint{T: t, H: h})

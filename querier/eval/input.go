@@ -3,6 +3,7 @@ package eval
 import (
 	"slices"
 
+	"github.com/barograph-db/barograph/querier/estimate"
 	"github.com/barograph-db/barograph/querier/partial"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -71,7 +72,7 @@ func (x *Expr) gather(set chunk.SeriesSet, p *Params) (*inputs, error) {
 		}
 		if slices.ContainsFunc(s.Chunks, func(c chunk.Chunk) bool { return c.Enc == chunk.Thinned }) {
 			var err error
-			if s.Chunks, err = chunk.Settle(s.Chunks); err != nil {
+			if s.Chunks, err = estimate.Settle(s.Chunks); err != nil {
 				return nil, err
 			}
 		}

@@ -56,6 +56,8 @@ func (x *Expr) annotation(n Note) *annotation {
 	}
 	if x.arg != nil {
 		a.at = x.arg.PositionRange()
+	} else if x.selector != nil {
+		a.at = x.selector.PositionRange()
 	}
 	return a
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/prometheus/util/annotations"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/barograph-db/barograph/querier/estimate"
 	"github.com/barograph-db/barograph/querier/partial"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -295,10 +296,19 @@ func (e *evaluator) evalMixed(s *input) (partial.Values, error) {
 	if e.mixed == nil {
 		e.mixed = newMixed(e.expr, e.params.Grid, e.params.Lookback, e.want)
 	}
-	values, err := e.mixed.eval(s, e.floats, e.params.Take)
+	chunks, thinned := s.chunks, slices.ContainsFunc(s.chunks, estimate.Downsampled)
+	if f := e.expr.function; thinned && (f.current || f.thinned) {
+		var err error
+		if chunks, err = e.fill(chunks); err != nil {
+			return partial.Values{}, err
+		}
+	}
+	values, err := e.mixed.eval(s, chunks, e.floats, e.params.Take)
 	if err == nil {
-		e.blankThinned(s, values)
 		s.points = int32(e.mixed.points)
+		if thinned {
+			e.checkThinned(s, values)
+		}
 		err = e.tally(e.mixed.tally)
 	}
 	return values, err

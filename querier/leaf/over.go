@@ -25,7 +25,7 @@ func Over(
 	p := req.Params
 	p.Take = sel.Take
 	part, err := req.Expr.Part(ctx, func(s eval.Selection) (chunk.SeriesSet, error) {
-		sel.Matchers, sel.Mint, sel.Maxt, sel.Days = s.Matchers, s.Mint, s.Maxt, s.Days
+		sel.Matchers, sel.Mint, sel.Maxt, sel.Days, sel.Counters = s.Matchers, s.Mint, s.Maxt, s.Days, s.Counters
 		set, err := read(ctx, sel)
 		if err != nil {
 			return nil, err

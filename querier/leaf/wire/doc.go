@@ -69,8 +69,9 @@
 // of one target share columns of timestamps (package chunk). A column is sent once in a stream, and later chunks refer
 // to its number.
 //
-//	select    = head: uvarint rows | uvarint chunks | uvarint columns | (text column)... | labels...
+//	select    = head: [uvarint 0 | text widths] | uvarint rows | uvarint chunks | uvarint columns | (text column)... | labels...
 //	            rows: (uvarint len(row)<<1 | more | row)...     more: the next row is of the same series
+//	widths    = uvarint minutes...   of the windows of each Thinned chunk; sent only once all nodes are upgraded
 //	labels    = text, the canonical labels of each series; a row that continues a series has none
 //	partial   = head: uvarint series | uvarint samples | uvarint new samples | uvarint values
 //	                | uvarint bytes of chunks | flags u8: 1 dropped labels, 2 they differ | text labels

@@ -2,6 +2,8 @@ package wire
 
 import (
 	"encoding/binary"
+	"errors"
+	"math"
 	"unsafe"
 
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -24,6 +26,9 @@ type rowsEncoder struct {
 	numbers                    map[*chunk.Times]uint32
 	scratch                    []uint32
 	row, head                  []byte
+	// widths has WindowMinutes of each Thinned chunk of the batch, if withWidths says that the client can read them.
+	widths     []byte
+	withWidths bool
 }
 
 // add adds a series. It calls flush whenever a batch is full.
@@ -75,6 +80,11 @@ func (e *rowsEncoder) addRow(chunks []chunk.Chunk, more bool) error {
 		length |= 1
 	}
 	e.rows = append(binary.AppendUvarint(e.rows, length), e.row...)
+	for i := range chunks {
+		if e.withWidths && chunks[i].Enc == chunk.Thinned {
+			e.widths = binary.AppendUvarint(e.widths, uint64(chunks[i].WindowMinutes))
+		}
+	}
 	e.numRows++
 	e.chunks += uint64(len(chunks))
 	return nil
@@ -119,12 +129,15 @@ func (e *rowsEncoder) send(s *sender) error {
 	if e.numRows == 0 {
 		return nil
 	}
-	e.head = binary.AppendUvarint(e.head[:0], e.numRows)
+	if e.head = e.head[:0]; len(e.widths) > 0 {
+		e.head = fields.AppendText(append(e.head, 0), e.widths)
+	}
+	e.head = binary.AppendUvarint(e.head, e.numRows)
 	e.head = binary.AppendUvarint(e.head, e.chunks)
 	e.head = binary.AppendUvarint(e.head, e.numColumn)
 	e.head = append(append(e.head, e.columns...), e.labels...)
 	err := s.sendBatch(e.head, e.rows)
-	e.labels, e.columns, e.rows = e.labels[:0], e.columns[:0], e.rows[:0]
+	e.labels, e.columns, e.rows, e.widths = e.labels[:0], e.columns[:0], e.rows[:0], e.widths[:0]
 	e.numRows, e.chunks, e.numColumn = 0, 0, 0
 	return err
 }
@@ -134,8 +147,9 @@ type rowsDecoder struct {
 	take    func(int64) error
 	columns []*chunk.Times
 	last    chunk.Series
-	more    bool // The last series has more rows.
-	series  int  // complete ones
+	more    bool    // The last series has more rows.
+	series  int     // complete ones
+	widths  decoder // of the remaining Thinned chunks of the batch; empty if they are unknown
 }
 
 const (
@@ -150,6 +164,10 @@ func (r *rowsDecoder) decode(body []byte) ([]chunk.Series, error) {
 		return nil, err
 	}
 	d, b := decode(head), decode(rows)
+	if r.widths = decode(nil); len(head) > 0 && head[0] == 0 {
+		d.Uvarint()
+		r.widths = decode(d.Text())
+	}
 	numRows, numChunks, numColumns := d.Uvarint(), d.Uvarint(), d.Count(1)
 	if most := uint64(len(rows)); numRows > most || numChunks > most {
 		return nil, malformed("%d rows and %d chunks in %d bytes", numRows, numChunks, most)
@@ -174,8 +192,8 @@ func (r *rowsDecoder) decode(body []byte) ([]chunk.Series, error) {
 			out = append(out, r.last)
 		}
 	}
-	if d.End() != nil || b.End() != nil {
-		return nil, malformed("%v, %v", d.End(), b.End())
+	if err := errors.Join(d.End(), b.End(), r.widths.End()); err != nil {
+		return nil, malformed("%v", err)
 	}
 	if uint64(len(chunks)) != numChunks {
 		return nil, malformed("%d chunks, not %d", len(chunks), numChunks)
@@ -233,6 +251,11 @@ func (r *rowsDecoder) decodeRow(b *decoder, chunks []chunk.Chunk) ([]chunk.Chunk
 		}
 	}
 	own := chunks[from:len(chunks):len(chunks)]
+	for i := range own {
+		if own[i].Enc == chunk.Thinned && len(r.widths.Rest) > 0 {
+			own[i].WindowMinutes = uint16(r.widths.UpTo(math.MaxUint16))
+		}
+	}
 	r.more = length&1 != 0
 	if len(r.last.Chunks) == 0 {
 		r.last.Chunks = own

@@ -44,6 +44,8 @@ type ServerOptions struct {
 	// MergeLimits apply to requests with sources (see leaf.Planned), which Node.Partial must then support. They need
 	// their own queue, since they wait for other nodes' Limits. If nil, the server has no handler for such requests.
 	MergeLimits Limits
+	// Upgraded reports whether all clients can read the widths of downsampled histograms. If it is nil, none can.
+	Upgraded func() bool
 
 	Registerer prometheus.Registerer // May be nil.
 }
@@ -89,6 +91,8 @@ type call struct {
 	*sender
 	*Admission
 	node leaf.Node
+	// widths is set if the client can read the widths of downsampled histograms.
+	widths bool
 	// sets are the matchers, compiled.
 	sets [][]*labels.Matcher
 }
@@ -197,7 +201,7 @@ func (s *Server) admitted(method string, body []byte, send *sender, admission *A
 	if err := admission.Take(sourceBytes * int64(len(req.by.Sources))); err != nil {
 		return nil, err
 	}
-	c := &call{request: req, sender: send, Admission: admission, node: s.opts.Node}
+	c := &call{request: req, sender: send, Admission: admission, node: s.opts.Node, widths: s.opts.Upgraded != nil && s.opts.Upgraded()}
 	for _, set := range req.sets {
 		ms, err := admission.Matchers(set)
 		if err != nil {
@@ -223,7 +227,7 @@ func (c *call) selects(ctx context.Context) (items int, err error) {
 		}
 	}()
 	c.Worked()
-	var rows rowsEncoder
+	rows := rowsEncoder{withWidths: c.widths}
 	flush := func() error { return rows.send(c.sender) }
 	for ; set.Next(); items++ {
 		if err := rows.add(set.At(), flush); err != nil {
