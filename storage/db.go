@@ -89,6 +89,7 @@ type DB struct {
 		format         byte              // what the data directory is marked to have, beyond formatVersion
 		upgraded       bool              // the log has frames of version 3 from now on
 		foldRetry      map[int64]int64   // time of the next attempt to fold a day that failed, by its start
+		raw            rawDays           // as of the last observation
 	}
 }
 
@@ -101,6 +102,7 @@ func Open(dir string, opts Options) (_ *DB, err error) {
 	}
 	db := &DB{opts: opts, dir: dir, metrics: newMetrics(opts.Registerer), encoder: frame.NewEncoder(), changes: changes.New()}
 	db.keptFrom.Store(math.MinInt64)
+	db.maintenance.foldRetry = map[int64]int64{}
 	defer func() {
 		if err != nil {
 			_ = db.release()

@@ -13,9 +13,10 @@
 // wait in the head for the next flush, which writes another part for the slot. Some hours after the end of a day (UTC) it is
 // sealed: its parts are merged into one. Parts that come later still are the day's overlay. The day is sealed again when the
 // overlay is large or old enough. Samples imported from another node are an overlay too. A part is dropped when its newest
-// sample is older than the retention; if the total size exceeds its limit, the oldest parts are dropped. With Options.Windows
+// sample is older than the retention; if the total size exceeds its limit, the oldest parts are dropped. With Options.Tiers
 // a day is folded instead: rewritten with windows of 5 minutes in place of samples (chunk.Window), and dropped when it passes
-// the retention of windows. Samples that come later still join them.
+// the retention of windows. Samples that are written for such a day later stay raw until no more arrive, and then join its
+// windows. Of two windows that overlap, the one with more samples is kept (SealInfo.Ignored).
 //
 // # Invariants
 //

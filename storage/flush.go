@@ -57,7 +57,7 @@ func floor(t, unit int64) int64 {
 	return t - r
 }
 
-// Maintain does the maintenance that is due: flush, checkpoint, retention, sealing a day, folding a day, freeing the space of
+// Maintain does the maintenance that is due: flush, checkpoint, retention, sealing a day, folding days, freeing the space of
 // dropped shards. Run calls it. Errors are reported by Options.Events, and retried at the next call.
 func (db *DB) Maintain(ctx context.Context, now time.Time) {
 	if db.beginMaintenance() != nil {
@@ -82,6 +82,7 @@ func (db *DB) Maintain(ctx context.Context, now time.Time) {
 	} else if n.checkpoint {
 		db.background("checkpoint", db.checkpointLocked())
 	}
+	db.observe(now)
 	db.background("retention", db.retainLocked(ctx, now))
 	if !flushed { // The day may lack samples, and would soon be sealed again.
 		return
@@ -89,7 +90,7 @@ func (db *DB) Maintain(ctx context.Context, now time.Time) {
 	if err := db.sealDue(ctx, now.UnixMilli()); ctx.Err() == nil {
 		db.background("seal", err)
 	}
-	if err := db.foldDue(ctx, now.UnixMilli()); ctx.Err() == nil {
+	if err := db.foldDue(ctx, now); ctx.Err() == nil {
 		db.background("fold", err)
 	}
 	if err := db.reclaim(ctx, now); ctx.Err() == nil {

@@ -2,7 +2,9 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -15,12 +17,15 @@ import (
 // A day whose samples have passed the retention is folded: rewritten with windows of some minutes in place of the samples in them.
 // The new part replaces those of the day as that of a seal does, so that a crash leaves the day as it was or folded. When all days
 // of a month (UTC) are folded they become one part. When a month passes the retention of its windows, it is folded to wider ones.
+// Samples that are written for such a day later stay raw until no more arrive (see rawDay), and then take the same way.
 
 const (
 	// foldAfter is how long after the end of the retention a day is folded, so that samples that were on their way are in it.
 	foldAfter = 24 * time.Hour
 	// foldRetry is the delay after a failed attempt to fold.
 	foldRetry = 10 * time.Minute
+	// foldBudget is how long one round of maintenance goes on folding, if many days are due.
+	foldBudget = time.Second
 	// foldedShare is the most that windows take of the size of raw samples, for an estimate of the space needed.
 	foldedShare = 2
 )
@@ -65,9 +70,11 @@ func (o *Options) longest() time.Duration {
 type folding struct {
 	tiers []Tier
 	now   int64 // ms
-	// before is the end of the newest day whose samples may be folded, and passed of the newest that has passed the retention.
+	// Days that end by passed are folded for their age, and those that end by before to free space.
 	before, passed int64
 	retry          map[int64]int64 // time of the next attempt after a failure, by the start of the day or month
+	raw            rawDays
+	onTrial        bool // the clock is not trusted yet
 }
 
 // fold is a stretch of time whose parts become one with windows.
@@ -87,38 +94,79 @@ func (f *folding) widthAt(end int64) int64 {
 	return f.tiers[len(f.tiers)-1].Width.Milliseconds()
 }
 
-// next returns what to fold next: the oldest day that was not folded yet, else the oldest month of which all days were, if it has
-// several parts or windows that are too narrow by now. Samples that come for a folded day wait for each other as those of a sealed
-// one do: see sealable.
+// waits reports whether the raw samples of a day must stay raw for now, however old they are.
+func (f *folding) waits(start int64) bool {
+	d := f.raw[start]
+	return d.arriving(f.now) || f.onTrial && d.guarded
+}
+
+// month is a month as seen by next.
+type month struct {
+	parts   int
+	width   int64 // of its widest windows
+	busy    bool  // it has raw samples, or has just received some
+	guarded bool  // one of its days is
+}
+
+// months describes the months that have samples, by their start.
+func (f *folding) months(parts []retained) map[int64]month {
+	months := map[int64]month{}
+	for _, p := range parts {
+		m := months[monthOf(p.start)]
+		m.parts, m.width, m.busy = m.parts+1, max(m.width, p.width), m.busy || p.width == 0
+		months[monthOf(p.start)] = m
+	}
+	for start, d := range f.raw {
+		m := months[monthOf(start)]
+		m.busy, m.guarded = true, m.guarded || d.guarded
+		months[monthOf(start)] = m
+	}
+	return months
+}
+
+// dayJob returns the job for a day of a month. The month will get the widest windows of its days, so a clock on trial only
+// decides the width for a month that had no samples.
+func (f *folding) dayJob(start int64, m month) foldJob {
+	width := f.widthAt(monthEnd(start))
+	if f.onTrial && (m.width > 0 || m.guarded) {
+		width = f.tiers[0].Width.Milliseconds()
+	}
+	return foldJob{start, start + dayMillis, max(width, m.width), true}
+}
+
+// next returns what to fold next: a day with raw samples, the oldest first, else the oldest month that has only windows, if it
+// has several parts or windows that are too narrow by now.
 func (f *folding) next(parts []retained) (job foldJob, ok bool) {
 	if len(f.tiers) == 0 {
 		return foldJob{}, false
 	}
-	type month struct {
-		parts int
-		width int64 // the widest
-		raw   bool
-	}
-	months, folded := map[int64]month{}, map[int64]bool{}
+	months, folded := f.months(parts), map[int64]bool{}
 	for _, p := range parts {
-		m := months[monthOf(p.start)]
-		m.parts, m.width, m.raw = m.parts+1, max(m.width, p.width), m.raw || p.width == 0
-		months[monthOf(p.start)] = m
 		if p.width > 0 {
 			folded[floor(p.start, dayMillis)] = true
 		}
 	}
+	aged := func(start int64) bool { return start+dayMillis <= f.passed && !f.waits(start) }
 	for _, p := range parts {
 		start := floor(p.start, dayMillis)
-		if end := start + dayMillis; p.width == 0 && !folded[start] && end <= f.before && f.retry[start] <= f.now {
-			return foldJob{start, end, f.widthAt(monthEnd(start)), true}, true // Its month will have one width.
+		forSpace := start+dayMillis <= f.before && !folded[start]
+		if p.width == 0 && (forSpace || aged(start)) && f.retry[start] <= f.now {
+			return f.dayJob(start, months[monthOf(start)]), true
 		}
+	}
+	for _, start := range slices.Sorted(maps.Keys(f.raw)) {
+		if f.raw[start].inHead && aged(start) && f.retry[start] <= f.now {
+			return f.dayJob(start, months[monthOf(start)]), true
+		}
+	}
+	if f.onTrial {
+		return foldJob{}, false
 	}
 	for _, p := range parts {
 		start := monthOf(p.start)
 		m, end := months[start], monthEnd(start)
 		width := max(m.width, f.widthAt(end))
-		if !m.raw && (m.parts > 1 || width > m.width) && end <= f.passed && f.retry[start] <= f.now {
+		if !m.busy && (m.parts > 1 || width > m.width) && end <= f.passed && f.retry[start] <= f.now {
 			return foldJob{start, end, width, false}, true
 		}
 	}
@@ -144,40 +192,98 @@ func (db *DB) Folding(now time.Time) series.Span {
 	return series.Span{Mint: due.Add(-12 * time.Hour).UnixMilli(), Maxt: due.Add(time.Hour).UnixMilli()}
 }
 
+// mayFold reports whether windows may be written.
+func (db *DB) mayFold() bool { return db.opts.MayFold == nil || db.opts.MayFold() }
+
 // folding returns what may be folded now. If the parts take too much space that is any sealed day.
 func (db *DB) folding(parts []retained, now int64) folding {
-	f := folding{tiers: db.opts.keeps(), now: now, before: math.MinInt64, passed: math.MinInt64, retry: db.maintenance.foldRetry}
-	if db.opts.MayFold != nil && !db.opts.MayFold() {
+	f := folding{
+		tiers: db.opts.keeps(), now: now, before: math.MinInt64, passed: math.MinInt64,
+		retry: db.maintenance.foldRetry, raw: db.maintenance.raw, onTrial: !db.maintenance.clock.passed(),
+	}
+	if !db.mayFold() {
 		return f
 	}
-	if db.maintenance.clock.passed() {
-		f.passed = now - (db.opts.Retention + foldAfter).Milliseconds()
-		f.before = f.passed
-	}
+	f.passed = now - (db.opts.Retention + foldAfter).Milliseconds()
 	if oversize(parts, db.opts.RetentionBytes) > 0 {
 		f.before = now - db.opts.SealAfter.Milliseconds()
 	}
 	return f
 }
 
-// foldDue folds one day or month, if one is due.
-func (db *DB) foldDue(ctx context.Context, now int64) error {
-	parts := retainedOf(db.parts.snapshot())
-	f := db.folding(parts, now)
-	job, ok := f.next(parts)
-	if !ok {
-		return nil
-	}
-	err := db.fold(ctx, job)
-	if err != nil && ctx.Err() == nil {
-		if db.maintenance.foldRetry == nil {
-			db.maintenance.foldRetry = map[int64]int64{}
+// foldDue folds days and months that are due, until foldBudget is used up or one fails.
+func (db *DB) foldDue(ctx context.Context, now time.Time) error {
+	for begin := time.Now(); ; {
+		parts := retainedOf(db.parts.snapshot())
+		f := db.folding(parts, now.UnixMilli())
+		job, ok := f.next(parts)
+		if !ok {
+			break
 		}
-		db.maintenance.foldRetry[job.start] = now + foldRetry.Milliseconds()
-	} else {
+		if err := db.flushAndFold(ctx, job, now); err != nil {
+			if ctx.Err() == nil {
+				db.maintenance.foldRetry[job.start] = now.Add(foldRetry).UnixMilli()
+			}
+			return err
+		}
 		delete(db.maintenance.foldRetry, job.start)
+		// Above the size limit, retention decides in each round how more space is freed.
+		if time.Since(begin) >= foldBudget || oversize(parts, db.opts.RetentionBytes) > 0 {
+			break
+		}
 	}
-	return err
+	return nil
+}
+
+// flushAndFold folds a day including its samples in the head, or a month.
+func (db *DB) flushAndFold(ctx context.Context, job foldJob, now time.Time) error {
+	if db.maintenance.raw[job.start].inHead {
+		if err := db.flushLocked(ctx, db.endedBefore(now)); err != nil {
+			return fmt.Errorf("flush before downsampling: %w", err)
+		}
+		db.observe(now)
+	}
+	if err := db.fold(ctx, job); err != nil {
+		return err
+	}
+	if d, ok := db.maintenance.raw[job.start]; ok {
+		db.maintenance.raw[job.start] = rawDay{last: d.last} // Further samples begin a new wait.
+	}
+	db.observe(now)
+	return nil
+}
+
+// Downsample folds all days and months that are due, including their samples in the head. It trusts the clock, and does not
+// wait for more samples. It returns ErrNoWindows while Options.MayFold forbids it.
+func (db *DB) Downsample(ctx context.Context) error {
+	if err := db.beginMaintenance(); err != nil {
+		return err
+	}
+	defer db.maintenance.Unlock()
+	if !db.mayFold() {
+		return ErrNoWindows
+	}
+	now := time.Now()
+	if f := db.folding(nil, now.UnixMilli()); len(f.tiers) > 0 && floor(db.head.OldestSample(), dayMillis) <= f.passed-dayMillis {
+		if err := db.flushLocked(ctx, db.endedBefore(now)); err != nil {
+			return fmt.Errorf("flush before downsampling: %w", err)
+		}
+	}
+	var errs []error // An error in one day must not stop the others.
+	failed := map[int64]int64{}
+	for ctx.Err() == nil {
+		parts := retainedOf(db.parts.snapshot())
+		f := db.folding(parts, now.UnixMilli())
+		f.retry, f.raw, f.onTrial = failed, nil, false
+		job, ok := f.next(parts)
+		if !ok {
+			return errors.Join(errs...)
+		}
+		if err := db.fold(ctx, job); err != nil {
+			errs, failed[job.start] = append(errs, err), math.MaxInt64
+		}
+	}
+	return ctx.Err()
 }
 
 // fold replaces the parts of a day or month by one with windows.
@@ -186,9 +292,13 @@ func (db *DB) fold(ctx context.Context, job foldJob) error {
 	info := SealInfo{Day: time.UnixMilli(job.start).UTC().Format(time.DateOnly)}
 	old := db.partsFrom(job.start, job.end)
 	width, need := int64(0), int64(storeMargin)
+	changed := series.Span{Mint: job.start, Maxt: job.end - 1}
 	for _, p := range old {
 		m := p.Meta()
 		info.BytesIn += m.Bytes
+		if widths[m.Part.Tier] != job.width { // The part of a whole month begins on its first day.
+			changed.Maxt = max(changed.Maxt, m.MaxT)
+		}
 		if width = max(width, widths[m.Part.Tier]); m.Part.Tier == keys.Raw {
 			need += m.Bytes / foldedShare
 		} else {
@@ -206,7 +316,7 @@ func (db *DB) fold(ctx context.Context, job foldJob) error {
 	}
 	var folded *part
 	if err == nil {
-		folded, err = db.rewrite(ctx, old, keys.Part{Tier: tier, Start: job.start})
+		folded, err = db.rewriteWith(ctx, old, keys.Part{Tier: tier, Start: job.start}, foldTo(job.width, &info.Ignored))
 	}
 	if err != nil {
 		return fmt.Errorf("fold %s: %w", info.Day, err)
@@ -218,7 +328,7 @@ func (db *DB) fold(ctx context.Context, job foldJob) error {
 		info.Series, info.Samples, info.BytesOut = m.Series, m.Samples, m.Bytes
 	}
 	if job.samples || job.width != width { // Else answers are what they were.
-		db.changes.Add(series.Span{Mint: job.start, Maxt: job.end - 1})
+		db.changes.Add(changed)
 	}
 	db.metrics.folded(info)
 	if f := db.opts.Events.Folded; f != nil {
@@ -227,15 +337,20 @@ func (db *DB) fold(ctx context.Context, job foldJob) error {
 	return db.dropGone(ctx)
 }
 
-// foldTo is condense for windows of a width.
-func foldTo(width int64) finisher {
+// foldTo is condense for windows of a width. It adds the number of samples that it leaves out to ignored.
+func foldTo(width int64, ignored *int64) finisher {
 	return func(chunks []chunk.Chunk) (out, days []chunk.Chunk, err error) {
-		if out, err = chunk.Compact(make([]chunk.Chunk, 0, len(chunks)), chunks); err != nil {
+		if chunks, err = chunk.Compact(make([]chunk.Chunk, 0, len(chunks)), chunks); err != nil {
 			return nil, nil, err
 		}
-		if out, days, err = chunk.FoldTwice(out, width, dayMillis); err != nil {
+		if out, days, err = chunk.FoldTwice(chunks, width, dayMillis); err != nil {
 			return nil, nil, err
 		}
+		n, err := ignoredSamples(chunks, out)
+		if err != nil {
+			return nil, nil, err
+		}
+		*ignored += n
 		out, err = chunk.Recode(make([]chunk.Chunk, 0, len(out)), out) // Few samples that were kept, from many days.
 		return out, days, err
 	}

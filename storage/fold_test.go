@@ -44,14 +44,14 @@ func TestNextFold(t *testing.T) {
 		retry map[int64]int64
 		want  foldJob // zero: none
 	}{
-		{"late samples of a folded day", []retained{day(0, m5), day(0, 0)}, first + 9*dayMillis, nil, foldJob{}},
+		{"late samples of a folded day", []retained{day(0, m5), day(0, 0)}, first + 9*dayMillis, nil, foldJob{first, first + dayMillis, m5, true}},
 		{"not yet", []retained{day(0, m5), day(1, 0)}, first + 2*dayMillis - 1, nil, foldJob{}},
 		{"a day", []retained{day(0, m5), day(1, 0), {start: first + dayMillis + testSlot}, day(2, 0)}, first + 9*dayMillis, nil, foldJob{first + dayMillis, first + 2*dayMillis, m5, true}},
 		{"the next while one waits", []retained{day(1, 0), day(2, 0)}, first + 9*dayMillis, map[int64]int64{first + dayMillis: math.MaxInt64}, foldJob{first + 2*dayMillis, first + 3*dayMillis, m5, true}},
 		{"a month that has not ended", month, end - 1, nil, foldJob{}},
 		{"a month", month, end, nil, foldJob{first, end, m5, false}},
 		{"a month with a day to be folded", append([]retained{day(30, 0)}, month...), end, nil, foldJob{first, end, m5, false}},
-		{"a month with late samples", append([]retained{day(3, 0)}, month...), end, nil, foldJob{}},
+		{"a month with late samples", append([]retained{day(3, 0)}, month...), end, nil, foldJob{first + 3*dayMillis, first + 4*dayMillis, m5, true}},
 		{"a month in one part", []retained{{start: first, width: m5}}, end + year - 40*dayMillis, nil, foldJob{}},
 		{"wider windows", []retained{{start: first, width: m5}}, end + year, nil, foldJob{first, end, h1, false}},
 		{"they are wide already", []retained{{start: first, width: h1}}, end + year, nil, foldJob{}},
@@ -62,7 +62,7 @@ func TestNextFold(t *testing.T) {
 			f := folding{
 				tiers:  []Tier{{5 * time.Minute, 365 * 24 * time.Hour}, {time.Hour, century}},
 				now:    c.now + (30*24*time.Hour + foldAfter).Milliseconds(),
-				before: c.now, passed: c.now, retry: c.retry,
+				before: math.MinInt64, passed: c.now, retry: c.retry,
 			}
 			got, ok := f.next(c.parts)
 			require.Equal(t, c.want != foldJob{}, ok)
@@ -105,7 +105,7 @@ func writeSeries(t *testing.T, db *DB, n int64, series int) {
 // maintain runs the maintenance that is due at a time. It makes the store trust its clock first.
 func (r *running) maintain(at int64) {
 	r.Maintain(context.Background(), time.UnixMilli(at).Add(-trial))
-	for range 5 { // Each call folds at most one day.
+	for range 5 { // A call may fold only one day.
 		r.Maintain(context.Background(), time.UnixMilli(at))
 	}
 }

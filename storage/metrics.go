@@ -23,6 +23,7 @@ type metrics struct {
 	folds       prometheus.Counter
 	foldTime    prometheus.Histogram
 	foldedBytes *prometheus.CounterVec
+	ignored     prometheus.Counter
 	failures    *prometheus.CounterVec
 
 	dropped, droppedBytes, rewrittenBytes prometheus.Counter
@@ -99,6 +100,10 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "barograph_storage_folded_bytes_total",
 			Help: "Size of the parts that folding read (in) and wrote (out).",
 		}, []string{"direction"}),
+		ignored: f.NewCounter(prometheus.CounterOpts{
+			Name: "barograph_storage_downsampling_ignored_samples_total",
+			Help: "Samples left out by downsampling because they overlap a window with at least as many samples, including resent ones.",
+		}),
 		dropped: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_storage_dropped_shards_total",
 			Help: "Shards dropped because other nodes hold them.",
@@ -127,6 +132,7 @@ func (m *metrics) sealed(i SealInfo) {
 
 func (m *metrics) folded(i SealInfo) {
 	m.folds.Inc()
+	m.ignored.Add(float64(i.Ignored))
 	m.foldTime.Observe(i.Duration.Seconds())
 	m.foldedBytes.WithLabelValues("in").Add(float64(i.BytesIn))
 	m.foldedBytes.WithLabelValues("out").Add(float64(i.BytesOut))

@@ -35,8 +35,8 @@ type Options struct {
 	// MayFold reports whether days may be folded and the log be written in less space, which releases up to 0.1 can't read; nil
 	// always allows it.
 	MayFold func() bool
-	// OutOfOrderWindow is how much older than the newest sample of its series a sample may be. Default, and negative: the
-	// retention.
+	// OutOfOrderWindow is how much older than the newest sample of its series a sample may be. Default, and negative: no
+	// limit.
 	OutOfOrderWindow time.Duration
 
 	// Slot is the time range of a flushed part, a divisor of a day; default 2 h.
@@ -136,6 +136,8 @@ type SealInfo struct {
 	Samples           int64
 	BytesIn, BytesOut int64
 	Duration          time.Duration
+	// Ignored is the number of samples that folding left out, because a window with more samples covers their time.
+	Ignored int64
 }
 
 // EnsureDefaults replaces zero values.

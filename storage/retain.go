@@ -85,7 +85,7 @@ func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
 	parts := db.parts.snapshot()
 	list := retainedOf(parts)
 	before := func(int64) int64 { return math.MinInt64 }
-	if c := &db.maintenance.clock; c.trusted(now, set(c.seen, now)) {
+	if db.maintenance.clock.passed() {
 		before = db.expiry(now)
 	}
 	excess := oversize(list, db.opts.RetentionBytes)

@@ -88,7 +88,9 @@ func (db *DB) days(now int64) []day {
 
 // sealDue seals one day, if one is due.
 func (db *DB) sealDue(ctx context.Context, now int64) error {
-	d, ok := sealable(db.days(now), now, db.opts.SealAfter.Milliseconds())
+	f := db.folding(nil, now)
+	days := slices.DeleteFunc(db.days(now), func(d day) bool { return d.width > 0 && f.waits(d.start) }) // Merging would fold them.
+	d, ok := sealable(days, now, db.opts.SealAfter.Milliseconds())
 	if !ok {
 		return nil
 	}
@@ -178,6 +180,14 @@ func (db *DB) partsFrom(start, end int64) (parts []*part) {
 // left. The new part names the old ones, so that after a crash either they or it count: see dropReplaced. The old parts are
 // still on disk when rewrite returns; dropGone deletes them.
 func (db *DB) rewrite(ctx context.Context, old []*part, as keys.Part) (*part, error) {
+	if as.Tier == keys.Raw {
+		return db.rewriteWith(ctx, old, as, condense)
+	}
+	return db.rewriteWith(ctx, old, as, foldTo(widths[as.Tier], new(int64)))
+}
+
+// rewriteWith is rewrite with a finisher, which must suit the tier of the new part.
+func (db *DB) rewriteWith(ctx context.Context, old []*part, as keys.Part, finish finisher) (*part, error) {
 	if err := db.settleLog(old); err != nil {
 		return nil, err
 	}
@@ -194,10 +204,9 @@ func (db *DB) rewrite(ctx context.Context, old []*part, as keys.Part) (*part, er
 		}
 	}
 	slices.SortFunc(m.Replaces, keys.Compare)
-	builders, finish := []*block.Builder{db.newBuilder(m)}, condense
+	builders := []*block.Builder{db.newBuilder(m)}
 	if as.Tier != keys.Raw {
 		builders = append(builders, db.newBuilder(block.Meta{Part: daysOf(as), ShardBits: m.ShardBits}))
-		finish = foldTo(widths[as.Tier])
 	}
 	any, err := db.merge(ctx, builders, old, mergeBits(chunkBytes, m.ShardBits), finish)
 	if err != nil || !any {

@@ -93,6 +93,9 @@ func (h *Head) OldestSample() int64 { return h.slots.oldest() }
 // being flushed.
 func (h *Head) BytesBefore(t int64) int64 { return h.slots.bytesBefore(t) }
 
+// SlotSamples returns the number of samples in each slot that has any, by its start, without samples being flushed.
+func (h *Head) SlotSamples() map[int64]int64 { return h.slots.counts() }
+
 // Stats has figures about the head.
 type Stats struct {
 	Series  int

@@ -70,6 +70,18 @@ func (s *slots) bytesBefore(t int64) int64 {
 	return max(n, 0)
 }
 
+func (s *slots) counts() map[int64]int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	counts := make(map[int64]int64, len(s.mu.figures))
+	for start, f := range s.mu.figures {
+		if f.samples > 0 {
+			counts[start] = f.samples
+		}
+	}
+	return counts
+}
+
 func (s *slots) samples() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,0 +1,66 @@
+package storage
+
+import (
+	"slices"
+
+	"github.com/prometheus/prometheus/model/value"
+
+	"github.com/barograph-db/barograph/storage/chunk"
+)
+
+// ignoredSamples returns how many float samples downsampling has left out of the windows of a series. A window does not know
+// the timestamps between its first and last sample, so of two windows that overlap only the one with more samples is kept.
+// in must be sorted by MinT.
+func ignoredSamples(in, out []chunk.Chunk) (int64, error) {
+	if !overlap(in) || !slices.ContainsFunc(in, isWindows) {
+		return 0, nil
+	}
+	before, err := floatSamples(in)
+	if err != nil {
+		return 0, err
+	}
+	after, err := floatSamples(out)
+	return max(before-after, 0), err
+}
+
+func isWindows(c chunk.Chunk) bool { return c.Enc == chunk.Windows }
+
+// overlap reports whether any of the chunks, which are sorted by MinT, overlap.
+func overlap(chunks []chunk.Chunk) bool {
+	for i := 1; i < len(chunks); i++ {
+		if chunks[i].MinT <= chunks[i-1].MaxT {
+			return true
+		}
+	}
+	return false
+}
+
+// floatSamples counts the samples that are in windows or could be, without stale markers.
+func floatSamples(chunks []chunk.Chunk) (n int64, err error) {
+	var (
+		windows []chunk.Window
+		times   []int64
+		values  []float64
+	)
+	for _, c := range chunks {
+		switch c.Enc {
+		case chunk.Windows:
+			if windows, err = chunk.AppendWindows(windows[:0], c); err != nil {
+				return 0, err
+			}
+			for i := range windows {
+				n += int64(windows[i].Count)
+			}
+		case chunk.XOR, chunk.Decimal, chunk.Raw:
+			if times, values, err = chunk.Decode(times[:0], values[:0], c); err != nil {
+				return 0, err
+			}
+			for _, v := range values {
+				if !value.IsStaleNaN(v) {
+					n++
+				}
+			}
+		}
+	}
+	return n, nil
+}

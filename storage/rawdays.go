@@ -1,0 +1,84 @@
+package storage
+
+import "time"
+
+// Samples may be written for days that have already passed the raw retention, for example by an import. Such a day is not
+// downsampled while its samples are still arriving, since a sample can't be added between the ends of an existing window.
+
+const (
+	// quietWait is how long a day must receive no samples before it is downsampled.
+	quietWait = 10 * time.Minute
+	// maxQuietWait is how long a day that keeps receiving samples waits at most.
+	maxQuietWait = 6 * time.Hour
+	// monthWait is how long a month must receive no samples before its parts are merged, which rewrites all of it.
+	monthWait = time.Hour
+)
+
+// rawDay tracks the raw samples of a day.
+type rawDay struct {
+	samples int64 // in the head and in raw parts
+	inHead  bool
+	// first and last are when the latest burst of samples began and ended, in ms.
+	first, last int64
+	// guarded says that the day had raw samples when the clock's trial began. A wrong clock may make such a day look old.
+	guarded bool
+}
+
+// arriving reports whether more samples are to be expected.
+func (d rawDay) arriving(now int64) bool {
+	return d.samples > 0 && now-d.last < quietWait.Milliseconds() && now-d.first < maxQuietWait.Milliseconds()
+}
+
+// rawDays has, by their start, the days that have raw samples or have received some within monthWait.
+type rawDays map[int64]rawDay
+
+// update returns the state after a count of the raw samples of each day, in whose memory it is built. A flush moves samples
+// and a seal drops duplicates, so a count only grows when samples arrive.
+func (old rawDays) update(counted rawDays, now int64, newTrial bool) rawDays {
+	for start, d := range counted {
+		was := old[start]
+		d.first, d.last, d.guarded = was.first, was.last, was.guarded && was.samples > 0
+		switch {
+		case newTrial:
+			d.first, d.last, d.guarded = now, now, true
+		case d.samples <= was.samples:
+		case was.samples == 0 || now-was.last >= quietWait.Milliseconds():
+			d.first, d.last = now, now
+		default:
+			d.last = now
+		}
+		counted[start] = d
+	}
+	for start, was := range old {
+		if _, ok := counted[start]; !ok && !newTrial && now-was.last < monthWait.Milliseconds() {
+			counted[start] = rawDay{last: was.last}
+		}
+	}
+	return counted
+}
+
+// countRaw counts the raw samples of each day that has any.
+func (db *DB) countRaw() rawDays {
+	days := rawDays{}
+	add := func(t, samples int64, inHead bool) {
+		start := floor(t, dayMillis)
+		days[start] = rawDay{samples: days[start].samples + samples, inHead: inHead}
+	}
+	for _, p := range db.parts.snapshot() {
+		if m := p.Meta(); widths[m.Part.Tier] == 0 {
+			add(m.Part.Start, m.Samples, false)
+		}
+	}
+	for start, samples := range db.head.SlotSamples() {
+		add(start, samples, true)
+	}
+	return days
+}
+
+// observe reads the clock, and notes which days have received samples since the last call.
+func (db *DB) observe(now time.Time) {
+	c := &db.maintenance.clock
+	since := c.since
+	c.trusted(now, set(c.seen, now))
+	db.maintenance.raw = db.maintenance.raw.update(db.countRaw(), now.UnixMilli(), !c.since.Equal(since))
+}
