@@ -95,7 +95,7 @@ var reasons = [numReasons]struct {
 	InFlightFull:       {"in-flight-full", Passing, http.StatusServiceUnavailable, "the memory for write requests in progress is used up"},
 	StoreUnavailable:   {"store-unavailable", Passing, http.StatusServiceUnavailable, "the storage can't accept samples at the moment"},
 	TooNew:             {"too-new", Permanent, http.StatusBadRequest, "the timestamp is too far in the future"},
-	TooOld:             {"too-old", Permanent, http.StatusBadRequest, "the timestamp is older than --storage.retention, or behind the newest sample of its series by more than --storage.out-of-order-window"},
+	TooOld:             {"too-old", Permanent, http.StatusBadRequest, "the timestamp is older than the longest retention in --storage.retention, or behind the newest sample of its series by more than --storage.out-of-order-window"},
 	NoMetricName:       {"no-metric-name", Permanent, http.StatusBadRequest, "the series has no metric name"},
 	EmptyLabelName:     {"empty-label-name", Permanent, http.StatusBadRequest, "a label has an empty name"},
 	DuplicateLabel:     {"duplicate-label", Permanent, http.StatusBadRequest, "a label is given twice"},

@@ -18,8 +18,10 @@ type Options struct {
 	MaxFuture time.Duration
 	// Now is the clock; default time.Now.
 	Now func() time.Time
-	// Retention is the maximum age of a sample: the retention of the storage. Zero means no limit.
+	// Retention is the maximum age of a sample: the longest retention of the storage. Zero means no limit.
 	Retention time.Duration
+	// OutOfOrderWindow is that of the storage, which enforces it. It is only used in error messages.
+	OutOfOrderWindow time.Duration
 	// CacheEntries is the maximum number of cached series; default 8 Mi, some 320 MiB when full.
 	CacheEntries int
 	// CacheIdle is how long a series is cached without being used; default 1 h. It may take half an hour longer.

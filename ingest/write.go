@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/histogram"
 
 	"github.com/barograph-db/barograph/storage/frame"
@@ -104,11 +105,15 @@ func (o origin) counts() bool { return o >= 0 }
 
 // bounds are the limits of valid timestamps, inclusive, and those beyond which samples are rejected permanently. They are
 // the same unless the time is uncertain.
-type bounds struct{ mint, maxt, oldest, newest int64 }
+type bounds struct {
+	mint, maxt, oldest, newest int64
+	retention, window          time.Duration // for messages
+}
 
 func (w *Writer) bounds(earliest, latest time.Time) bounds {
 	ahead := w.opts.MaxFuture.Milliseconds()
 	b := bounds{mint: math.MinInt64, oldest: math.MinInt64, maxt: earliest.UnixMilli() + ahead, newest: latest.UnixMilli() + ahead}
+	b.retention, b.window = w.opts.Retention, w.opts.OutOfOrderWindow
 	if w.opts.Retention > 0 {
 		kept := w.opts.Retention.Milliseconds()
 		b.mint, b.oldest = latest.UnixMilli()-kept, earliest.UnixMilli()-kept
@@ -127,6 +132,17 @@ func (b *bounds) reason(t int64) Reason {
 		return ClockInDoubt
 	}
 	return 0
+}
+
+// ageLimit names the limit by which a sample at t is too old.
+func (b *bounds) ageLimit(t int64, c Counts) string {
+	switch {
+	case t < b.oldest:
+		return fmt.Sprintf(" is older than the retention of %s", model.Duration(b.retention))
+	case b.window > 0 && c.Exemplars == 0:
+		return fmt.Sprintf(" is outside the out-of-order window of %s", model.Duration(b.window))
+	}
+	return ""
 }
 
 func (b *bounds) holdAll(times []int64) bool {
@@ -486,7 +502,11 @@ func fillExemplars(b *Batch, s *scratch) {
 func (s *scratch) refuse(b *Batch, why Reason, run int, c Counts, t int64) {
 	b.Runs[run].Refused = b.Runs[run].Refused || c.Exemplars == 0
 	s.result.Rejections.Add(why, c, func() string {
-		return fmt.Sprintf("timestamp %s of %s", formatTime(t), describeRun(b, run))
+		text := fmt.Sprintf("timestamp %s of %s", formatTime(t), describeRun(b, run))
+		if why == TooOld {
+			text += s.bounds.ageLimit(t, c)
+		}
+		return text
 	})
 }
 

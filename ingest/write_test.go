@@ -212,6 +212,19 @@ func TestHistograms(t *testing.T) {
 	require.Equal(t, now-1, s.hists[0].ST)
 }
 
+func TestTooOldNamesTheLimit(t *testing.T) {
+	const day = 24 * time.Hour
+	s := newFakeStore()
+	w := newWriter(t, s, ingest.Options{Retention: 730 * day, OutOfOrderWindow: time.Hour})
+	aged := func(age time.Duration) ingest.Result {
+		return write(t, w, batch(time.Now().Add(-age).UnixMilli(), pairs("__name__", "a")))
+	}
+	require.Empty(t, aged(729*day).Rejections)
+	require.Contains(t, aged(731 * day).Rejections[0].First, "is older than the retention of 2y")
+	s.reject = func(*frame.Frame) []frame.Rejected { return []frame.Rejected{{Index: 0, Reason: frame.TooOld}} }
+	require.Contains(t, aged(day).Rejections[0].First, "is outside the out-of-order window of 1h")
+}
+
 func TestStoreRejections(t *testing.T) {
 	s := newFakeStore()
 	w := newWriter(t, s, ingest.Options{})

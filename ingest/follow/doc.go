@@ -47,9 +47,9 @@
 // time, and each hour all metadata. They come after the region's own elections of HA pairs, so the copy has none.
 //
 // What is older than the retention of samples, in the region or in the copy, can't be written as a client would: the region
-// may have folded it into windows, and the copy's limits would reject it. So it is copied as it is stored, day by day, and
+// may have folded it into windows. So it is copied as it is stored, day by day, and
 // imported by each node that is to have it (Options.Import). That is all history when a copy begins, and later what was
-// still owed when the retention passed it.
+// still owed when the retention passed it, or is written to the region for such old days.
 //
 // What users delete in the region is deleted in the copy, before it reads what has changed.
 //

@@ -62,8 +62,9 @@ type Retention struct {
 
 // Learn returns the mark after an answer of the region to a question that was asked at some time.
 //
-// To fold a day changes it, too, and the copy folds its own. So changes before the region's retention of samples count only
-// at first. And where the copy may have folded what the region has not, a comparison would always find a difference.
+// Changes count as far back as the copy keeps anything, since samples may be written for days that are downsampled. To
+// downsample a day changes it too; if the copy has done the same, a comparison finds nothing to read. Times that only may have
+// changed count from Stored on, except at first: otherwise each restart of the region would have years compared.
 func (m Mark) Learn(c *wire.Changes, at time.Time, kept Retention) Mark {
 	oldest := at.Add(-kept.Longest).UnixMilli()
 	m.Stored = max(c.Oldest, at.Add(-kept.Samples).UnixMilli())
@@ -82,7 +83,7 @@ func (m Mark) Learn(c *wire.Changes, at time.Time, kept Retention) Mark {
 		m.Owed = edit(m.Owed, clip(s, m.Stored), func(o *Owed) { o.Doubtful = wire.AllParts() })
 	}
 	for _, s := range c.Changed {
-		m.Owed = edit(m.Owed, clip(s, c.Oldest), func(o *Owed) { o.Changed = wire.AllParts() })
+		m.Owed = edit(m.Owed, clip(s, oldest), func(o *Owed) { o.Changed = wire.AllParts() })
 	}
 	m.Stamp, m.At = c.Mark, at.UnixMilli()
 	if len(m.Owed) > 0 && m.Owed[0].Mint < oldest {

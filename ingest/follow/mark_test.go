@@ -122,6 +122,18 @@ func TestNearTimes(t *testing.T) {
 	}, m.Newest())
 }
 
+// Samples that are written for downsampled days are owed, but a restart of the region does not make those days doubtful.
+func TestChangesOfDownsampledDays(t *testing.T) {
+	const day = 24 * time.Hour
+	now := time.Unix(1e9, 0)
+	ago := func(d time.Duration) int64 { return now.Add(-d).UnixMilli() }
+	m := Mark{At: ago(time.Second)}.Learn(&wire.Changes{
+		Now: ago(0), Oldest: ago(30 * day), Doubtful: []series.Span{{Mint: math.MinInt64, Maxt: ago(40 * day)}},
+		Changed: []series.Span{{Mint: ago(400 * day), Maxt: ago(300 * day)}},
+	}, now, Retention{Samples: 30 * day, Longest: 365 * day})
+	require.Equal(t, []Owed{{Span: series.Span{Mint: ago(365 * day), Maxt: ago(300 * day)}, Changed: wire.AllParts()}}, m.Owed)
+}
+
 // TestManyTimes are joined, and what is too old is forgotten.
 func TestManyTimes(t *testing.T) {
 	now := time.Unix(1e9, 0)
