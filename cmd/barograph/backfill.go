@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
@@ -35,6 +38,8 @@ type backfill struct {
 	node     *rulesNode
 	progress *progress
 	samples  int64
+	stderr   io.Writer
+	printed  map[string]bool // the notes about annotations
 }
 
 func rulesBackfillCommand(parent *kingpin.CmdClause) command {
@@ -68,6 +73,7 @@ func (b *backfill) run(s streams) error {
 	if err != nil {
 		return err
 	}
+	b.stderr, b.printed = s.err, map[string]bool{}
 	b.progress = &progress{start: time.Now(), text: func(n int64) string { return fmt.Sprint(n, " evaluations") }}
 	for _, g := range groups {
 		b.progress.total += int64(len(g.rules)) * g.steps(from, to)
@@ -160,6 +166,33 @@ func (b *backfill) all(ctx context.Context, groups []*pastGroup, from, to int64)
 	return to, nil
 }
 
+// maxNotes is how many distinct annotations are printed. Some of them name label values, so there may be any number.
+const maxNotes = 1000
+
+// annotations prints each distinct info and warning of a rule once. It fails if the result lacks values, which would be
+// recorded as a gap.
+func (b *backfill) annotations(r *pastRule, result rangeResult) error {
+	for _, text := range result.warnings {
+		if strings.Contains(text, "values are missing") {
+			return fmt.Errorf("the result is incomplete: %s", escape(text))
+		}
+	}
+	for _, text := range slices.Concat(result.warnings, result.infos) {
+		note := fmt.Sprintf("rule %s: %s", escape(r.Name), escape(text))
+		if b.printed[note] || len(b.printed) > maxNotes {
+			continue
+		}
+		if b.printed[note] = true; len(b.printed) > maxNotes {
+			note = "further infos and warnings are not shown"
+		}
+		if isTerminal(b.stderr) {
+			fmt.Fprint(unescaped(b.stderr), "\r\x1b[K") // Erases the progress bar.
+		}
+		fmt.Fprintln(b.stderr, "barograph: note:", note)
+	}
+	return nil
+}
+
 // rule evaluates a rule over a window and writes the results.
 func (b *backfill) rule(ctx context.Context, g *pastGroup, r *pastRule, from, until int64) error {
 	steps := g.steps(from, until)
@@ -167,13 +200,16 @@ func (b *backfill) rule(ctx context.Context, g *pastGroup, r *pastRule, from, un
 		return nil
 	}
 	w := g.looks(from, until)
-	matrix, err := b.node.query(ctx, r.Expr.String(), v1.Range{
+	result, err := b.node.query(ctx, r.Expr.String(), v1.Range{
 		Start: time.UnixMilli(w.first), End: time.UnixMilli(w.last), Step: g.Interval,
 	})
 	if err != nil {
 		return err
 	}
-	all, err := r.series(w, matrix, g.Limit)
+	if err := b.annotations(r, result); err != nil {
+		return err
+	}
+	all, err := r.series(w, result.matrix, g.Limit)
 	if err != nil {
 		return err
 	}

@@ -162,6 +162,42 @@ func TestBackfillFails(t *testing.T) {
 	require.Contains(t, errOut, "barograph: backfill: group slower, rule x:later: query: execution: no more; continue with --start=1970-01-01T00:00:00Z\n")
 }
 
+// Each distinct annotation of a rule is printed once. A result that lacks values is not written.
+func TestBackfillAnnotations(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "past.yml")
+	require.NoError(t, os.WriteFile(path, []byte("groups: [{name: g, rules: [{record: r, expr: x}]}]"), 0o600))
+	var queries, writes atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		annotations := `"infos":["old samples are downsampled"]`
+		switch r.URL.Path {
+		case "/api/v1/write":
+			writes.Add(1)
+		case "/api/v1/query_range":
+			switch queries.Add(1) {
+			case 3:
+				annotations = `"warnings":["mixed types"],"infos":["old samples are downsampled","not a counter"]`
+			case 4:
+				annotations = `"warnings":["values are missing there"]`
+			}
+		}
+		fmt.Fprintf(w, `{"status":"success","data":{"resultType":"matrix","result":[{"metric":{},"values":[[1,"1"]]}]},%s}`, annotations)
+	}))
+	defer func() {
+		http.DefaultTransport.(*http.Transport).CloseIdleConnections()
+		server.CloseClientConnections()
+		server.Close()
+	}()
+	code, _, errOut := do("rules", "backfill", "--url="+server.URL, "--start=0", "--end=18000", "--step=1m", "--window=1h", path)
+	require.Equal(t, 1, code)
+	require.Equal(t, `barograph: note: rule r: old samples are downsampled
+barograph: note: rule r: mixed types
+barograph: note: rule r: not a counter
+barograph: backfill: group g, rule r: the result is incomplete: values are missing there; continue with --start=1970-01-01T03:00:00Z
+`, errOut)
+	require.EqualValues(t, 3, writes.Load())
+}
+
 func TestTryAgain(t *testing.T) {
 	var asked atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

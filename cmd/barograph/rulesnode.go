@@ -74,10 +74,16 @@ func (n *rulesNode) try(ctx context.Context, do func(context.Context) error) err
 	}
 }
 
+// rangeResult is the result of a range query, with its annotations.
+type rangeResult struct {
+	matrix          model.Matrix
+	warnings, infos []string
+}
+
 // query evaluates an expression at all times of a range.
-func (n *rulesNode) query(ctx context.Context, expr string, r v1.Range) (matrix model.Matrix, err error) {
+func (n *rulesNode) query(ctx context.Context, expr string, r v1.Range) (result rangeResult, err error) {
 	err = n.try(ctx, func(ctx context.Context) error {
-		v, _, _, err := n.api.QueryRange(ctx, expr, r)
+		v, warnings, infos, err := n.api.QueryRange(ctx, expr, r)
 		var refused *v1.Error
 		if errors.As(err, &refused) {
 			err = fmt.Errorf("query: %w", saidBy(err))
@@ -88,13 +94,14 @@ func (n *rulesNode) query(ctx context.Context, expr string, r v1.Range) (matrix 
 		if err != nil {
 			return err
 		}
-		var ok bool
-		if matrix, ok = v.(model.Matrix); !ok {
+		matrix, ok := v.(model.Matrix)
+		if !ok {
 			return lastingError{error: fmt.Errorf("query: the answer is a %s", v.Type())}
 		}
+		result = rangeResult{matrix: matrix, warnings: warnings, infos: infos}
 		return nil
 	})
-	return matrix, err
+	return result, err
 }
 
 // ruleDefaults returns the interval and the query offset for groups without their own.
