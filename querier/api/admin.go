@@ -10,6 +10,9 @@ import (
 // errNotHere is returned for a function that this node does not have.
 var errNotHere = errors.New("this node does not support the request")
 
+// ErrRefused is wrapped by a function of Admin that can't act in the current state of the cluster. It is answered with 503.
+var ErrRefused = errors.New("request refused")
+
 func (a *API) deleteSeries(r request) (answer, error) {
 	if a.opts.Admin.Delete == nil {
 		return answer{}, fail(notFound, errNotHere)
@@ -42,12 +45,17 @@ func (a *API) flush(r request) (answer, error) { return act(r, a.opts.Admin.Flus
 
 func (a *API) seal(r request) (answer, error) { return act(r, a.opts.Admin.Seal) }
 
+func (a *API) downsample(r request) (answer, error) { return act(r, a.opts.Admin.Downsample) }
+
 // act does f and answers with 204 when it is done.
 func act(r request, f func(context.Context) error) (answer, error) {
 	if f == nil {
 		return answer{}, fail(notFound, errNotHere)
 	}
-	if err := f(r.Context()); err != nil {
+	switch err := f(r.Context()); {
+	case errors.Is(err, ErrRefused):
+		return answer{}, fail(unavailable, err)
+	case err != nil:
 		return answer{}, fail(internal, err)
 	}
 	return answer{}, nil

@@ -4,6 +4,7 @@ import (
 	"compress/gzip"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -60,10 +61,17 @@ func TestAdmin(t *testing.T) {
 	require.Equal(t, 405, s.get(t, "/api/v1/admin/tsdb/clean_tombstones").StatusCode)
 }
 
+func TestDownsample(t *testing.T) {
+	for status, err := range map[int]error{204: nil, 503: fmt.Errorf("%w: an old node", api.ErrRefused), 500: errors.New("disk is full")} {
+		s := serve(t, fixture(t), func(o *api.Options) { o.Admin.Downsample = func(context.Context) error { return err } })
+		require.Equal(t, status, s.post(t, "POST", "/api/v1/admin/storage/downsample").StatusCode)
+	}
+}
+
 func TestAdminRefused(t *testing.T) {
 	off := serve(t, fixture(t), func(o *api.Options) { o.Admin.Enabled = false })
 	on := serve(t, fixture(t), nil)
-	for _, path := range []string{"tsdb/delete_series?match[]=up", "tsdb/clean_tombstones", "tsdb/snapshot", "storage/flush", "storage/seal"} {
+	for _, path := range []string{"tsdb/delete_series?match[]=up", "tsdb/clean_tombstones", "tsdb/snapshot", "storage/flush", "storage/seal", "storage/downsample"} {
 		resp := off.post(t, "POST", "/api/v1/admin/"+path)
 		require.Equal(t, 403, resp.StatusCode)
 		require.Equal(t, `{"status":"error","errorType":"unavailable","error":"admin APIs disabled"}`, resp.body)

@@ -106,6 +106,8 @@ type Admin struct {
 	Snapshot func(ctx context.Context, skipHead bool) (string, error)
 	Flush    func(ctx context.Context) error
 	Seal     func(ctx context.Context) error
+	// Downsample downsamples all days that are due.
+	Downsample func(ctx context.Context) error
 	// EndQuery cancels a query on any node, and reports whether it was found.
 	EndQuery func(ctx context.Context, id string) (bool, error)
 }

@@ -112,6 +112,7 @@ func TestRefused(t *testing.T) {
 		{"PUT /admin/tsdb/delete_series?match[]=up&match[]=(", 400, bad, `invalid parameter "match[]"`},
 		{"PUT /admin/tsdb/delete_series?match[]=up&start=2&end=1", 500, "internal", "nothing lies there"},
 		{"PUT /admin/tsdb/snapshot?skip_head=x", 400, bad, `invalid parameter "skip_head": unable to parse boolean`},
+		{"POST /admin/storage/downsample", 404, "not_found", "this node does not support the request"},
 		{"POST /admin/storage/seal", 404, "not_found", "this node does not support the request"},
 	}
 	s := serve(t, fixture(t), func(o *api.Options) { scraped(o); described(o) })

@@ -72,6 +72,7 @@ var endpoints = []endpoint{
 	{"snapshot", "/api/v1/admin/tsdb/snapshot", "PU", (*API).snapshot, admin},
 	{"flush", "/api/v1/admin/storage/flush", "P", (*API).flush, admin},
 	{"seal", "/api/v1/admin/storage/seal", "P", (*API).seal, admin},
+	{"downsample", "/api/v1/admin/storage/downsample", "P", (*API).downsample, admin},
 	{"end_query", "/api/v1/admin/queries/end", "P", (*API).endQuery, admin},
 }
 

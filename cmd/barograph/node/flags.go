@@ -34,7 +34,7 @@ func (n *Node) flags() map[string]string {
 		}
 	}
 	if _, ok := flags["storage.out-of-order-window"]; ok && n.cfg.Storage.OutOfOrderWindow == 0 {
-		flags["storage.out-of-order-window"] = n.options.Retention.Time.String()
+		flags["storage.out-of-order-window"] = Duration(n.options.Retention.longest()).String()
 	}
 	return flags
 }

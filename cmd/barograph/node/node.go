@@ -463,7 +463,8 @@ func (n *Node) build(db *storage.DB, others *member) (*stack, error) {
 	writer, err := ingest.NewWriter(store, ingest.Options{
 		MaxFuture:          future,
 		Now:                now,
-		Retention:          time.Duration(n.options.Retention.Time),
+		Retention:          n.options.Retention.longest(),
+		OutOfOrderWindow:   time.Duration(n.cfg.Storage.OutOfOrderWindow),
 		StartTimestampZero: n.feature("created-timestamp-zero-ingestion"),
 		CacheEntries:       n.memory.cachedSeries(),
 		Elector:            elector,

@@ -1153,6 +1153,14 @@ paths:
       responses:
         '204': {description: Done.}
         default: {$ref: '#/components/responses/Error'}
+  /api/v1/admin/storage/downsample:
+    post:
+      tags: [admin]
+      operationId: downsample
+      summary: Downsamples all days of this node that are due. Fails with 503 while any node can't read downsampled data.
+      responses:
+        '204': {description: Done.}
+        default: {$ref: '#/components/responses/Error'}
   /api/v1/admin/queries/end:
     post:
       tags: [admin]

@@ -137,6 +137,7 @@ var requests = []request{
 	{method: "PUT", path: "/api/v1/admin/tsdb/snapshot?skip_head=true"},
 	{method: "POST", path: "/api/v1/admin/storage/flush"},
 	{method: "POST", path: "/api/v1/admin/storage/seal"},
+	{method: "POST", path: "/api/v1/admin/storage/downsample"},
 	{method: "POST", path: "/api/v1/admin/queries/end?id=none"},
 	{path: "/api/v1/status/tsdb/blocks"},
 

@@ -55,6 +55,7 @@ var posts = map[string]effect{
 	"PUT /api/v1/admin/tsdb/snapshot":          changes,
 	"POST /api/v1/admin/storage/flush":         changes,
 	"POST /api/v1/admin/storage/seal":          changes,
+	"POST /api/v1/admin/storage/downsample":    changes,
 	"POST /api/v1/admin/queries/end":           changes,
 
 	"POST /api/v1/cluster/drain":   changes,

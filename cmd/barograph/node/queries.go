@@ -36,6 +36,7 @@ func (n *Node) apiOptions(engine *querier.Engine, db *storage.DB, others *member
 			Snapshot:        db.Snapshot,
 			Flush:           db.Flush,
 			Seal:            db.Seal,
+			Downsample:      downsample(db),
 			EndQuery:        endQuery(engine, others),
 		},
 		Status:         n.status(),

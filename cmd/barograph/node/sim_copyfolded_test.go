@@ -13,7 +13,7 @@ import (
 )
 
 // TestCopyOfFoldedDays has a cluster become the copy of a region that has folded an old day, and has another one that the copy folds
-// itself: its nodes answer for both as the region does.
+// itself: its nodes answer for both as the region does, and for a still older day that is written to the region afterwards.
 func TestCopyOfFoldedDays(t *testing.T) {
 	if *simScenario == "" {
 		t.Parallel()
@@ -71,4 +71,10 @@ func (c *copied) foldedDays() {
 	for i, day := range days {
 		c.copy.same(answers[i], day)
 	}
+
+	old, late := today.Add(-20*24*time.Hour), map[string]string{}
+	c.region.fillDay(old)
+	c.region.same(late, old)
+	time.Sleep(3 * time.Minute) // The copy asks for changes once a minute.
+	c.copy.same(late, old)
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/cmd/yamlfile"
+	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage"
 )
 
@@ -112,6 +114,17 @@ func (n *Node) mayFold() bool {
 	}
 	c := n.cluster.Load()
 	return c != nil && c.AllSpeak(windowsProtocol)
+}
+
+// downsample returns the admin API's function that downsamples all days that are due.
+func downsample(db *storage.DB) func(context.Context) error {
+	return func(ctx context.Context) error {
+		err := db.Downsample(ctx)
+		if errors.Is(err, storage.ErrNoWindows) {
+			return fmt.Errorf("%w: not all nodes are known to run a release that can read downsampled data; upgrade them, and try again", api.ErrRefused)
+		}
+		return err
+	}
 }
 
 // RetentionTimes is the value of --storage.retention: how long raw samples are kept and, after commas, windows: 30d,5m:1y.
