@@ -35,8 +35,8 @@ SINGLE   := cluster/placement cmd/barograph/overlay cmd/barograph/promdata cmd/t
             storage/cardinality storage/chunk storage/frame storage/series storage/storagetest/golden
 
 # Slow tests of other packages that do the same, or measure memory or CPU time.
-ALONE    := TestWhatHasNoRoomIsToldSo|TestDecode[12]AgainstGogo|TestLargeRequestsAreWrittenInPieces|TestListsOfValues|TestWeights|TestRefusedQueries|TestDownsampledProperties
-ALONE_IN := ingest ingest/remotewrite querier
+ALONE    := TestWhatHasNoRoomIsToldSo|TestDecode[12]AgainstGogo|TestLargeRequestsAreWrittenInPieces|TestListsOfValues|TestWeights|TestRefusedQueries|TestDownsampledProperties|TestExpansiveRequests
+ALONE_IN := cmd/barograph/node ingest ingest/remotewrite querier
 
 .DEFAULT_GOAL := help
 .PHONY: help go build run test quick check fmt lint page browser generate tidy golden fuzz bench differential sim sim-long failover upgrade outage years regions-test crash stress cover clean
