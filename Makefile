@@ -36,7 +36,10 @@ SINGLE   := cluster/placement cmd/barograph/overlay cmd/barograph/promdata cmd/t
 
 # Slow tests of other packages that do the same, or measure memory or CPU time.
 ALONE    := TestWhatHasNoRoomIsToldSo|TestDecode[12]AgainstGogo|TestLargeRequestsAreWrittenInPieces|TestListsOfValues|TestWeights|TestRefusedQueries|TestDownsampledProperties|TestExpansiveRequests
-ALONE_IN := cmd/barograph/node ingest ingest/remotewrite querier
+ALONE_IN := ingest ingest/remotewrite querier
+
+# The longest simulations take ten times as long under the race detector. The others run the same code with it, and so do `make sim` and `make sim-long`.
+LONG_SIMS := TestLargeCluster|TestManyShards|TestMovedShards|TestFaultsInTwoZones|TestSharedWork|TestDownsamplingOnThreeNodes
 
 .DEFAULT_GOAL := help
 .PHONY: help go build run test quick check fmt lint page browser generate tidy golden fuzz bench differential sim sim-long failover upgrade outage years regions-test crash stress cover clean
@@ -55,7 +58,7 @@ run: build ## build and start a node on :11013 with its data in ./data
 
 # `make check` vets.
 test: go ## run all tests, with the race detector and costly invariants
-	GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(GO) test -race -vet=off -tags invariants -timeout 30m $(if $(filter ./...,$(PACKAGES)),-skip '$(ALONE)' \
+	GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(GO) test -race -vet=off -tags invariants -timeout 30m $(if $(filter ./...,$(PACKAGES)),-skip '$(ALONE)|$(LONG_SIMS)' \
 		$$($(GO) list ./... | grep -v $(patsubst %,-e '/barograph/%$$',$(NORACE) $(SINGLE))),$(PACKAGES))
 	@if [ "$(PACKAGES)" = ./... ]; then $(MAKE) --no-print-directory test-single && \
 		$(MAKE) --no-print-directory -j 3 --output-sync $(addprefix test-in/,$(NORACE) $(MODULES)); fi
@@ -64,6 +67,7 @@ test: go ## run all tests, with the race detector and costly invariants
 test-single:
 	$(PURE) test -vet=off -timeout 30m $(addprefix ./,$(SINGLE))
 	$(PURE) test -vet=off -timeout 30m -run '$(ALONE)' $(addprefix ./,$(ALONE_IN))
+	$(PURE) test -vet=off -tags invariants -timeout 30m -run '$(LONG_SIMS)|$(ALONE)' ./cmd/barograph/node
 
 # These leave processors idle by themselves.
 test-in/%:

@@ -11,6 +11,8 @@ type nesting struct {
 	levels int64
 	// printed is about how many bytes are copied to print all subtrees. Printing one copies a node's text at each level.
 	printed int64
+	// plan is set for a plan, which has no subtrees with a set operator: only their operands are evaluated over columns.
+	plan bool
 }
 
 const (
@@ -24,8 +26,12 @@ const (
 
 func (n *nesting) visit(node parser.Node, level int64) {
 	size, leaf := int64(8), true // an operator or the name of a function
+	inner := level + 1
+	if b, ok := node.(*parser.BinaryExpr); ok && n.plan && b.Op.IsSetOperator() {
+		inner = 1
+	}
 	for child := range parser.ChildrenIter(node) {
-		n.visit(child, level+1)
+		n.visit(child, inner)
 		leaf = false
 	}
 	if leaf {
@@ -36,10 +42,9 @@ func (n *nesting) visit(node parser.Node, level int64) {
 	n.printed += size * level * level / 2
 }
 
-// takeSubtrees returns an error if an expression is too large for work on each of its subtrees. Otherwise it takes nodeBytes
+// take returns an error if an expression is too large for work on each of its subtrees. Otherwise it takes nodeBytes
 // for each node of each subtree.
-func takeSubtrees(account *Account, expr parser.Expr, nodeBytes int64, what string) error {
-	var n nesting
+func (n *nesting) take(account *Account, expr parser.Expr, nodeBytes int64, what string) error {
 	if n.visit(expr, 1); n.printed > maxPrinted {
 		return badData("the query is too long and too deeply nested for %s", what)
 	}
@@ -48,7 +53,7 @@ func takeSubtrees(account *Account, expr parser.Expr, nodeBytes int64, what stri
 
 // Format returns an expression with line breaks and indentation. The account holds the memory of the text.
 func Format(account *Account, expr parser.Expr) (string, error) {
-	if err := takeSubtrees(account, expr, indentBytes, "a formatted text"); err != nil {
+	if err := new(nesting).take(account, expr, indentBytes, "a formatted text"); err != nil {
 		return "", err
 	}
 	return expr.Pretty(0), nil
@@ -59,9 +64,9 @@ func (q *query) admitExplanation(opts QueryOptions) error {
 	stmt, ok := q.Statement().(*parser.EvalStmt)
 	switch {
 	case ok && opts.Plan:
-		return takeSubtrees(q.source.account, stmt.Expr, planNodeBytes, "a plan")
+		return (&nesting{plan: true}).take(q.source.account, stmt.Expr, planNodeBytes, "a plan")
 	case ok && opts.Explain:
-		return takeSubtrees(q.source.account, stmt.Expr, 0, "an explanation")
+		return new(nesting).take(q.source.account, stmt.Expr, 0, "an explanation")
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func TestNewest(t *testing.T) {
 	require.EqualValues(t, longAgo+20, db.Newest(first), "after a flush and a restart")
 	db.head.GC()
 	db.head.GC()
-	require.GreaterOrEqual(t, db.Newest(first), int64(longAgo+20), "after the series has left the head")
+	require.GreaterOrEqual(t, db.Newest(first), longAgo+20, "after the series has left the head")
 
 	now := time.Now().UnixMilli()
 	put(t, db.DB, row(define(t, db.DB, 1), now, 1))

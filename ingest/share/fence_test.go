@@ -5,12 +5,12 @@ import (
 	"errors"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 // fenced is the Fence of node 1 of three, whose surroundings the test sets between two confirmations.
@@ -29,7 +29,7 @@ type fenced struct {
 
 // withFence runs a test with a Fence that has confirmed its groups.
 func withFence(t *testing.T, test func(*fenced)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := &fenced{t: t, keepers: nodesOf(1, 1, 1), errs: map[placement.NodeID]error{}}
 		f.reports = map[placement.NodeID]Report{id(2): {View: View(f.keepers)}, id(3): {View: View(f.keepers)}}
 		f.Fence = NewFence(FenceOptions{

@@ -202,7 +202,7 @@ func (h *Head) chunksIn(log *Head, d damage) (chunks []ownedChunk, err error) {
 			}
 		}
 		if len(chunks) == before {
-			return nil, fmt.Errorf("%w: %s", errNotLogged, series.Labels(ls))
+			return nil, fmt.Errorf("%w: %s", errNotLogged, ls)
 		}
 	}
 	return chunks, nil

@@ -408,7 +408,8 @@ func (g generator) rangeQueries() []expansiveCase {
 		g.queries(steps, expression{"series from steps", `count_values("v", vector(time()))`}),
 		g.queries(steps+"&stats=all", expression{"series with all steps", series(20)}),
 		g.queries("start=0&end=1&step=1&explain=true", g.deepAndWide(2000)),
-		g.queries("start=0&end=1&step=1&explain=plan", g.deepAndWide(2000), selectorSum(6000), expression{"chain", strings.Repeat("a+", 700) + "a"}),
+		g.queries("start=0&end=1&step=1&explain=plan", g.deepAndWide(2000), selectorSum(6000), expression{"chain", strings.Repeat("a+", 700) + "a"},
+			expression{"sets", strings.Repeat("sum(a) or ", 900) + "a"}),
 	)
 }
 
