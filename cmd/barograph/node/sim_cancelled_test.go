@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -9,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/durable"
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -25,6 +28,9 @@ func TestCancelledMove(t *testing.T) {
 		for i, n := range s.nodes {
 			n.cfg.Cluster.Zone = fmt.Sprint("z", i%2)
 			n.cfg.Cluster.BootstrapExpect, n.cfg.Cluster.OutboxSize = 3, 0
+			// The order of the IDs decides which replicas move first. Only moves out of the first zone are cancelled.
+			id := placement.NodeID{15: byte(i + 1)}
+			require.NoError(t, durable.Replace(n.mem, filepath.Join(n.cfg.Storage.Path, "node-id"), []byte(id.String())))
 		}
 		late := s.nodes[3]
 		s.nodes = s.nodes[:3]
