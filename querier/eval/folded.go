@@ -104,8 +104,11 @@ func (f *folded) load(chunks []chunk.Chunk, ends, drops bool) (err error) {
 			f.samples = append(f.samples, c)
 			continue
 		}
-		from, width := len(f.windows), c.Width()
-		if f.width = max(f.width, width); ends {
+		from := len(f.windows)
+		if f.width == 0 { // The oldest windows are the widest.
+			f.width = c.Width()
+		}
+		if ends {
 			spacing := 0.0
 			f.windows, spacing, err = chunk.AppendEnds(f.windows, c, f.parts)
 			closest = min(closest, spacing)
@@ -116,7 +119,7 @@ func (f *folded) load(chunks []chunk.Chunk, ends, drops bool) (err error) {
 			return err
 		}
 		if own := f.windows[from:]; drops && !ends {
-			estimate.Drops(own, width, func(i int) { f.guesses = append(f.guesses, series.Span{Mint: own[i].FirstT, Maxt: own[i].LastT}) })
+			estimate.Drops(own, c.Width(), func(i int) { f.guesses = append(f.guesses, series.Span{Mint: own[i].FirstT, Maxt: own[i].LastT}) })
 		}
 	}
 	if f.spacing = min(float64(f.width), closest); ends {
@@ -273,7 +276,8 @@ func (m *mixed) hasGauge(mint, maxt int64) bool {
 // eval computes the steps that see windows, and returns how many windows they see together.
 func (f *folded) eval(x *Expr, w *work, out []float64) (seen int64) {
 	v, first, guesses := &f.view, 0, f.guesses
-	v.counter, v.ends, v.spacing, v.inside, v.guessed = x.function.counter, x.function.sees == seesEnds, f.spacing, false, false
+	v.counter, v.ends, v.inside, v.guessed = x.function.counter, x.function.sees == seesEnds, false, false
+	v.interval = int64(math.Round(f.spacing))
 	for i, end := range w.ends {
 		begin := end - w.window
 		for first < len(f.windows) && f.windows[first].LastT <= begin {

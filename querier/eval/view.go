@@ -11,10 +11,10 @@ import (
 
 // view is what one step sees of a series.
 type view struct {
-	begin, end int64 // without begin, with end
-	counter    bool  // Resets don't count as a fall.
-	ends       bool  // Only the first and the last value count, and resets.
-	spacing    float64
+	begin, end int64           // without begin, with end
+	counter    bool            // Resets don't count as a fall.
+	ends       bool            // Only the first and the last value count, and resets.
+	interval   int64           // the scrape interval: the least mean distance of samples in a window
 	parts      []*chunk.Window // in made, or those of the series
 	made       []chunk.Window
 	count      int64
@@ -146,12 +146,14 @@ func (v *view) cut(w *chunk.Window, previous, next int64) (chunk.Window, bool) {
 // milliseconds. That is the scrape interval if the window and the distance to the adjacent sample fit it, with a margin if
 // timestamps jitter. Otherwise nothing is known, and it is 1.
 func (v *view) clearance(w *chunk.Window, adjacent int64, hasAdjacent bool) int64 {
-	interval, span := int64(math.Round(v.spacing)), w.LastT-w.FirstT
-	if w.Count == 2 {
+	interval, span := v.interval, w.LastT-w.FirstT
+	switch {
+	case w.Count == 2:
 		return span
-	}
-	if interval <= 0 {
+	case interval <= 0:
 		return 1
+	case adjacent == interval && span == interval*int64(w.Count-1): // The usual case needs no division.
+		return interval
 	}
 	if span%interval == 0 && (!hasAdjacent || adjacent%interval == 0) {
 		return interval
