@@ -5,14 +5,14 @@ groups:
     interval: 10s
     rules:
       - alert: BarographCriticalProblem
-        expr: max by (id, node) (barograph_problems{severity="critical"})
+        expr: max by (id, node) (barograph_problems{severity="critical"}) > 0
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: 'Critical problem {{ $labels.id }} on {{ or $labels.node "the cluster" }}'
           description: The Problems page of any node, or barograph cluster status, says what to do.
       - alert: BarographWarning
-        expr: max by (id, node) (barograph_problems{severity="warning"}) unless on (id, node) barograph_problems{severity="critical"}
+        expr: max by (id, node) (barograph_problems{severity="warning"}) > 0 unless on (id, node) barograph_problems{severity="critical"}
         for: 30s
         labels: {severity: warning}
         annotations:
@@ -20,14 +20,14 @@ groups:
           description: The Problems page of any node, or barograph cluster status, says what to do.
       - alert: BarographNodeDown
         # The other nodes report a node that is down. Only an outside scraper sets up to 0.
-        expr: max by (node) (barograph_problems{id=~"node-dead|node-stopped", severity!="info"}) or up{job="barograph"} == 0
+        expr: max by (node) (barograph_problems{id=~"node-dead|node-stopped", severity!="info"}) > 0 or 1 - up{job="barograph"} > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: '{{ or $labels.node $labels.instance }} is down'
       - alert: BarographWatchdog
         # Route it to a dead man's switch: a service that pages you when this alert stops arriving.
-        expr: vector(1)
+        expr: vector(1) > 0
         labels: {severity: none}
         annotations:
           summary: Barograph evaluates rules and delivers alerts. This alert always fires.
