@@ -238,6 +238,10 @@ func (m *simulation) silentNode() {
 	m.mustWriteAll(others[0])
 	m.net.Partition(names([]*simNode{x}), names(peers))
 	time.Sleep(2 * time.Second)
+	// The peers have noticed by now. Gossip picks its receivers at random, so a node may only get their report with the next full exchange.
+	m.eventually(time.Minute, func() bool {
+		return !slices.ContainsFunc(others, func(n *simNode) bool { return !slices.Contains(n.member().silent(), x.id().String()) })
+	})
 	frames := m.metric(x, "barograph_router_frames_total{target=\"local\"}")
 	for _, n := range others {
 		if !slices.Contains(n.member().silent(), x.id().String()) {
