@@ -30,7 +30,7 @@ PAGE     := cmd/barograph/page
 NORACE   := querier/queriertest
 
 # Tests of these packages call them from a single goroutine, where the race detector finds nothing. Tests of others run their code with it.
-SINGLE   := cluster/placement cmd/barograph/overlay cmd/barograph/promdata cmd/textfile ingest/exposition ingest/otlp ingest/quorum \
+SINGLE   := cluster/placement cmd/barograph/overlay cmd/barograph/promdata storage/textfile ingest/exposition ingest/otlp ingest/quorum \
             ingest/share ingest/textimport querier/cache querier/estimate querier/merge querier/partial querier/plan ruler/alert/peer ruler/ledger \
             storage/cardinality storage/chunk storage/frame storage/series storage/storagetest/golden
 

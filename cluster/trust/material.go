@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/barograph-db/barograph/cmd/textfile"
+	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 // maxFile is the maximum size of a file in bytes.

@@ -8,7 +8,7 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 
 	"github.com/barograph-db/barograph/cmd/barograph/node"
-	"github.com/barograph-db/barograph/cmd/yamlfile"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 func checkConfigCommand(app *kingpin.Application) command {

@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/common/version"
 
-	"github.com/barograph-db/barograph/cmd/secretfile"
-	"github.com/barograph-db/barograph/cmd/yamlfile"
+	"github.com/barograph-db/barograph/storage/secretfile"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // target is the server that a command connects to.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
-	"github.com/barograph-db/barograph/cmd/textfile"
+	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 // maxReply is how much of the server's response to an import is read.

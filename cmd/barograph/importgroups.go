@@ -24,7 +24,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
-	"github.com/barograph-db/barograph/cmd/textfile"
+	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 // maxGroupsFile is the largest response of a Pushgateway that can be imported.

@@ -19,11 +19,11 @@ const modulePath = "github.com/barograph-db/barograph"
 // refused. Paths are below the module's; "storage" is the package storage alone, and "*" is any.
 var edges = []struct{ from, to, why string }{
 	{"*", "storage/fields", "all formats are made of fields"},
-	{"*", "cmd/discover", "targets and Alertmanagers are found alike"},
-	{"*", "cmd/discover/kinds", "by the kinds that the build has"},
-	{"*", "cmd/textfile", "people's files are read alike"},
-	{"*", "cmd/secretfile", "HTTP clients read password and token files alike"},
-	{"*", "cmd/yamlfile", "and so is YAML, whose errors are explained"},
+	{"*", "cluster/discover", "targets and Alertmanagers are found alike"},
+	{"*", "cluster/discover/kinds", "by the kinds that the build has"},
+	{"*", "storage/textfile", "people's files are read alike"},
+	{"*", "storage/secretfile", "HTTP clients read password and token files alike"},
+	{"*", "storage/yamlfile", "and so is YAML, whose errors are explained"},
 
 	{"bench", "cluster/loopback", "servers under test have addresses of their own"},
 	{"bench", "cluster/placement", "placements are computed for more sizes than can be started"},

@@ -6,8 +6,8 @@ import (
 	"io"
 	"unicode/utf8"
 
-	"github.com/barograph-db/barograph/cmd/textfile"
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 // maxLineBytes is the maximum length of a line, as for imports. No series that can be stored is longer.

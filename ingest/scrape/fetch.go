@@ -12,8 +12,8 @@ import (
 
 	"github.com/prometheus/common/config"
 
-	"github.com/barograph-db/barograph/cmd/secretfile"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
+	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
 // client scrapes the targets of one job.

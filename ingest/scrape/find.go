@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
-	"github.com/barograph-db/barograph/cmd/discover"
+	"github.com/barograph-db/barograph/cluster/discover"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/ingest/share"
 )

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barograph-db/barograph/cmd/discover"
+	"github.com/barograph-db/barograph/cluster/discover"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/ingest/share"

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barograph-db/barograph/cmd/textfile"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 // Handler serves imports.

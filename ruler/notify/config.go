@@ -13,9 +13,9 @@ import (
 	"github.com/prometheus/prometheus/model/relabel"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/cmd/discover"
-	"github.com/barograph-db/barograph/cmd/discover/kinds"
-	"github.com/barograph-db/barograph/cmd/yamlfile"
+	"github.com/barograph-db/barograph/cluster/discover"
+	"github.com/barograph-db/barograph/cluster/discover/kinds"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // Config is the section `alerting` of prometheus.yml.

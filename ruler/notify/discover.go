@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
-	"github.com/barograph-db/barograph/cmd/discover"
+	"github.com/barograph-db/barograph/cluster/discover"
 )
 
 // search is one running service discovery.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/barograph-db/barograph/cmd/discover"
+	"github.com/barograph-db/barograph/cluster/discover"
 )
 
 // Options of a Notifier.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/barograph-db/barograph/cmd/textfile"
-	"github.com/barograph-db/barograph/cmd/yamlfile"
+	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // maxFiles limits the number of files that patterns may match.

@@ -5,7 +5,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/cmd/yamlfile"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // Account limits the resources for parsing a group that a client has sent. A short text can be very expensive: aliases and the

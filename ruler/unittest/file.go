@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/cmd/textfile"
-	"github.com/barograph-db/barograph/cmd/yamlfile"
+	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // maxBytes limits the size of a test file.

@@ -17,13 +17,13 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/cmd/discover/kinds"
-	"github.com/barograph-db/barograph/cmd/textfile"
-	"github.com/barograph-db/barograph/cmd/yamlfile"
+	"github.com/barograph-db/barograph/cluster/discover/kinds"
 	"github.com/barograph-db/barograph/ingest/otlp"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/ruler/notify"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // maxFileBytes bounds a configuration file.

@@ -8,12 +8,12 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/barograph-db/barograph/cmd/yamlfile"
 	"github.com/barograph-db/barograph/ingest/otlp"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/ruler/notify"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // loadFile reads the configuration file and the files that it names. The returned function applies its Alertmanagers.

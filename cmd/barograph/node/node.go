@@ -19,9 +19,9 @@ import (
 	"github.com/prometheus/exporter-toolkit/web"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/discover"
 	"github.com/barograph-db/barograph/cluster/trust"
 	"github.com/barograph-db/barograph/cmd/barograph/page"
-	"github.com/barograph-db/barograph/cmd/discover"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/dedup"
 	"github.com/barograph-db/barograph/ingest/follow"

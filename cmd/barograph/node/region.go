@@ -18,10 +18,10 @@ import (
 	"github.com/prometheus/common/model"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/cmd/secretfile"
-	"github.com/barograph-db/barograph/cmd/yamlfile"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/querier/regions"
+	"github.com/barograph-db/barograph/storage/secretfile"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // defaultRegion is the name of a region without --cluster.region.

@@ -11,8 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cmd/discover"
-	"github.com/barograph-db/barograph/cmd/discover/kinds"
+	"github.com/barograph-db/barograph/cluster/discover"
+	"github.com/barograph-db/barograph/cluster/discover/kinds"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/scrape"
 	room "github.com/barograph-db/barograph/storage/diskfull"

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cmd/discover/kinds"
+	"github.com/barograph-db/barograph/cluster/discover/kinds"
 )
 
 func TestSigns(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/cmd/yamlfile"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // widths are those that windows may have, in ascending order.

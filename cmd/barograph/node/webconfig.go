@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/exporter-toolkit/web"
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/barograph-db/barograph/cmd/yamlfile"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // checkWebConfig finds errors that exporter-toolkit also finds, but adds the line or the user.

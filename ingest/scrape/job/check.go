@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
-	"github.com/barograph-db/barograph/cmd/discover"
+	"github.com/barograph-db/barograph/cluster/discover"
 )
 
 // CheckFiles checks the files that the job refers to and that a node does not need at start, since they may appear or change

@@ -11,8 +11,8 @@ import (
 	yamlv2 "go.yaml.in/yaml/v2"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/cmd/discover/kinds"
-	"github.com/barograph-db/barograph/cmd/yamlfile"
+	"github.com/barograph-db/barograph/cluster/discover/kinds"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // Config is an entry of scrape_configs, with inherited values filled in. It is immutable once Parse has returned it.

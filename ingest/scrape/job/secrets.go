@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/barograph-db/barograph/cmd/yamlfile"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // publicParams are the parameters with which common exporters and /federate select what to scrape. Users need them to

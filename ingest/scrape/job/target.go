@@ -16,8 +16,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
-	"github.com/barograph-db/barograph/cmd/yamlfile"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // Labels by which discovery and relabelling override settings of a target, in addition to those in package model.

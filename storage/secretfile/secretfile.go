@@ -12,7 +12,7 @@ import (
 
 	"github.com/prometheus/common/config"
 
-	"github.com/barograph-db/barograph/cmd/textfile"
+	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 // NewClient is like config.NewClientFromConfig. The configuration must have been validated.

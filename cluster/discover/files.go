@@ -13,8 +13,8 @@ import (
 
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
-	"github.com/barograph-db/barograph/cmd/textfile"
-	"github.com/barograph-db/barograph/cmd/yamlfile"
+	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // pollTargets is the polling interval for files of targets.

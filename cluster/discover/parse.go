@@ -16,7 +16,7 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 	yamlv2 "go.yaml.in/yaml/v2"
 
-	"github.com/barograph-db/barograph/cmd/yamlfile"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // maxTargetFile is the largest file of targets.

@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/prometheus/discovery/file"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 
-	"github.com/barograph-db/barograph/cmd/textfile"
-	"github.com/barograph-db/barograph/cmd/yamlfile"
+	"github.com/barograph-db/barograph/storage/textfile"
+	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 // Check checks the targets that can be found without the network: static ones and those in files. It calls check for

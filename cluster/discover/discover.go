@@ -15,8 +15,8 @@ import (
 	"github.com/prometheus/prometheus/discovery/targetgroup"
 	"k8s.io/klog/v2"
 
-	_ "github.com/barograph-db/barograph/cmd/discover/kinds" // needed to decode configurations
-	"github.com/barograph-db/barograph/cmd/secretfile"
+	_ "github.com/barograph-db/barograph/cluster/discover/kinds" // needed to decode configurations
+	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
 // Options of a discovery.
