@@ -1,0 +1,9 @@
+// Package testenv lets a test declare what it needs from its environment.
+//
+// A test that needs a program calls [Program] or [Missing]. It is skipped on a developer's machine that lacks the
+// program, but fails if CI=true, so that CI cannot pass by accident.
+//
+// A test that takes more than a few seconds calls [Slow], and `make quick` leaves it out. A test that gains nothing
+// from the race detector calls [NoRace], or is in a file with the build constraint !race. `make test` runs both kinds
+// in a second pass, without the detector.
+package testenv
