@@ -7,7 +7,7 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
-	"github.com/barograph-db/barograph/cmd/barograph/node"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -47,7 +47,7 @@ func checkConfig(s streams, path string, features []string) error {
 	case stdin:
 		path = "-" // File names in it are relative to the current directory.
 	}
-	f, err := node.CheckFile(path, features)
+	f, err := config.CheckFile(path, features)
 	if unread := (*fs.PathError)(nil); errors.As(err, &unread) && unread.Path == path {
 		return fmt.Errorf("%s: %w", path, unread.Err) // without the flag of serve, which the error names
 	} else if err != nil {

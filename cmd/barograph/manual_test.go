@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cmd/barograph/node"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 )
 
 // manual returns README, changelog and all pages below docs, by their path from the root of the repository.
@@ -170,7 +170,7 @@ func TestDocsOfNames(t *testing.T) {
 	metric := regexp.MustCompile(`\bbarograph_[a-z0-9_]+\b`)
 	flag := regexp.MustCompile(`--(?:cluster|node|push|query|rules|storage|web)\.[a-z0-9.-]*[a-z]`)
 	keys := map[string]bool{}
-	keysOf(reflect.TypeFor[node.File](), "", keys)
+	keysOf(reflect.TypeFor[config.File](), "", keys)
 	key := regexp.MustCompile("`(barograph\\.[a-z_]+(?:\\.[a-z_]+)?)`")
 	unknown := []string{}
 	for path, text := range pages {

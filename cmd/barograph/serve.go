@@ -27,7 +27,7 @@ func serveCommand(app *kingpin.Application) command {
 	return command{clause: clause, run: func(s streams) error {
 		log.Writer = s.err
 		cfg.Logger, cfg.LogLevel = promslog.New(log), log.Level
-		cfg.Flags = flagValues(clause)
+		cfg.Values = flagValues(clause)
 		return serve(*cfg)
 	}}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ruler/arrival"
 )
@@ -25,7 +26,7 @@ type arrivals struct {
 // history is the age from which on a batch counts as imported history.
 const history = time.Hour
 
-func newArrivals(c RulesConfig, reg prometheus.Registerer) *arrivals {
+func newArrivals(c config.RulesFlags, reg prometheus.Registerer) *arrivals {
 	grace := time.Duration(c.Grace)
 	return &arrivals{
 		Log: arrival.NewLog(time.Now().UnixMilli(), max(2*grace, grace+time.Minute), max(time.Duration(c.CatchUp), time.Hour)),

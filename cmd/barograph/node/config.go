@@ -1,274 +1,43 @@
 package node
 
 import (
-	"errors"
-	"fmt"
 	"log/slog"
-	"net/url"
-	"os"
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/alecthomas/kingpin/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/common/promslog"
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/move"
-	"github.com/barograph-db/barograph/cluster/trust"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage"
-	"github.com/barograph-db/barograph/storage/wal"
 )
 
-// Config is what the command line says. The zero value is a node on the default addresses and
-// ./data; what both it and the configuration file set, it decides.
+// Config is what a node is built from: its command line and its environment. The zero value is a node on the default
+// addresses with its data in ./data.
 type Config struct {
-	// ConfigFile is the path of the configuration file; empty is none.
-	ConfigFile string
-	// Name of the node; default the host's name.
-	Name string
+	config.Flags
 
-	Storage StorageConfig
-	Web     WebConfig
-	Push    PushConfig
-	Cluster ClusterConfig
-	Rules   RulesConfig
-	// Query holds what was given on the command line, else zero values.
-	Query Query
-	// Features are the names given to --enable-feature, each entry a comma-separated list.
-	Features []string
-
-	// Logger takes the log; nil drops it.
+	// Logger receives the log; nil discards it.
 	Logger *slog.Logger
-	// LogLevel is changed by runtime.log_level of the configuration file; nil leaves that key
-	// without effect.
+	// LogLevel is changed by runtime.log_level of the configuration file. If it is nil, that key has no effect.
 	LogLevel *promslog.Level
-	// Flags are shown by status/flags.
-	Flags map[string]string
 
-	// What was given on the command line, though it may be empty, as a variable that is not set.
-	given struct{ configFile, webConfigFile, pushAddress, zeroRetention bool }
-
-	// What the node stands on; a simulation gives it others than the machine's.
+	// The remaining fields are set only by tests and simulations.
 	disk    vfs.FS
-	segment int64            // bytes of a file of the log; 0 is the default of the storage
+	segment int64            // bytes of a WAL segment; 0 is the default of the storage
 	network cluster.Network  // nil is the machine's
-	clock   func() time.Time // what nodes tell each other, and newest samples are held against; nil is the machine's
+	clock   func() time.Time // the time that the node reports to others and checks samples against; nil is the machine's
 	// protocol is the highest protocol version that the node announces; 0 is that of this program.
 	protocol uint8
 	// dropHold is how long shards that have moved away stay on disk; default move.DropHold.
 	dropHold time.Duration
-	// opened is given the storage once it is open; nil ignores it.
+	// opened is called with the storage once it is open.
 	opened func(*storage.DB)
-}
-
-// StorageConfig is the part of Config that names and bounds the data directory.
-type StorageConfig struct {
-	// Path of the data directory; default ./data.
-	Path string
-	// Retention of raw samples and of windows; what is not set is left to the configuration file.
-	Retention RetentionTimes
-	// RetentionSize of the data on disk; 0 leaves it to the configuration file.
-	RetentionSize Bytes
-	// WALSync is batch, interval or off; default batch.
-	WALSync string
-	// OutOfOrderWindow is how far a sample may lie behind the newest of its series; 0 is the whole
-	// retention.
-	OutOfOrderWindow Duration
-	// ChunkMemory is the memory for closed chunks that are not flushed yet; 0 is a sixteenth of the memory, at most 32 MiB.
-	ChunkMemory Bytes
-}
-
-// WebConfig is the part of Config for the HTTP server.
-type WebConfig struct {
-	// ListenAddresses of the HTTP server; default :11013.
-	ListenAddresses []string
-	// ConfigFile is the exporter-toolkit's file with TLS and users; empty is neither.
-	ConfigFile string
-	// EnableLifecycle answers POST /-/reload and /-/quit.
-	EnableLifecycle bool
-	// EnableAdminAPI answers POST /api/v1/admin/..., and what changes the cluster.
-	EnableAdminAPI bool
-	// RoutePrefix is a path under which everything is served besides / and /prometheus; default that of
-	// ExternalURL.
-	RoutePrefix string
-	// ExternalURL is where the node is reached, for links in alerts and templates; default made of Name
-	// and the first port.
-	ExternalURL string
-}
-
-// PushConfig is the part of Config for what is pushed.
-type PushConfig struct {
-	// ListenAddresses take pushes as a Pushgateway does; empty is none. Default: port 9091 of each host in Web.ListenAddresses, if a job
-	// scrapes that port of this machine and it is free.
-	ListenAddresses []string
-}
-
-// RulesConfig is the part of Config for the evaluation of rules.
-type RulesConfig struct {
-	// ResendDelay is after what time Alertmanagers are told of an alert again; default 1m.
-	ResendDelay Duration
-	// MaxConcurrentEvals is how many groups are evaluated at once; default 16.
-	MaxConcurrentEvals int
-	// CatchUp bounds how late a timestamp is still evaluated; default 1h.
-	CatchUp Duration
-	// Grace is how long after an outage samples are waited for at most, and alerts that are not found are held; default 5m.
-	Grace Duration
-}
-
-// ClusterConfig is the part of Config for a node that is one of several.
-type ClusterConfig struct {
-	// Name of the cluster; empty is a node on its own. Clusters of different names never meet.
-	Name string
-	// Join are gossip addresses of any members; empty founds a region.
-	Join []string
-	// GossipAddress and RPCAddress to listen on; default :11015 and :11014.
-	GossipAddress, RPCAddress string
-	// AdvertiseHost is where others reach this node; default what it listens on, or else an address of
-	// the machine.
-	AdvertiseHost string
-	// Region and Zone the node is in; default "default" and none.
-	Region, Zone string
-	// Weight is the node's share of the shards relative to the others'; default 1.
-	Weight uint32
-	// ReplicationFactor is how many replicas each shard is to have, if there are as many nodes; 0 leaves it as it is, and
-	// is 3 for a new region.
-	ReplicationFactor int
-	// Shards is the number of shards of a new cluster and of its data directories; 0 is that of the data directory, which
-	// is 256 for a new one.
-	Shards int
-	// HoldTime is how long a dead node keeps its place; default 5m.
-	HoldTime Duration
-	// BootstrapExpect is how many nodes see each other before the region is founded.
-	BootstrapExpect int
-	// Certificates and keys by which nodes know each other; by default there are none.
-	TLSCertFile, TLSKeyFile, TLSCAFile, TLSServerName, GossipKeyFile string
-	// MoveRate is how many bytes a second are copied to this node; default 64MiB.
-	MoveRate Bytes
-	// OutboxSize is how many bytes are kept for each node that can't take them; default 8GiB.
-	OutboxSize Bytes
-}
-
-// Register defines the flags on a command; they are in the Config once the command line was parsed.
-func (c *Config) Register(cmd *kingpin.CmdClause) {
-	cmd.Flag("config.file", "Configuration file in the syntax of prometheus.yml; Barograph's own keys are under barograph:.").
-		PlaceHolder("FILE").IsSetByUser(&c.given.configFile).StringVar(&c.ConfigFile)
-	cmd.Flag("node.name", "Name of this node. Default: the host's name.").
-		PlaceHolder("NAME").StringVar(&c.Name)
-
-	cmd.Flag("storage.path", "Data directory.").Default("./data").StringVar(&c.Storage.Path)
-	cmd.Flag("storage.retention", "Retention of samples, and of the windows of 5m, 15m or 1h that are kept after them: 30d,5m:1y. Default: barograph.retention, else 30d.").
-		PlaceHolder("DURATION[,WIDTH:DURATION]...").SetValue(retentionFlag{&c.Storage.Retention, &c.given.zeroRetention})
-	cmd.Flag("storage.retention-size", "Maximum size of the data on disk; the oldest is deleted beyond it. Default: barograph.retention.size, else no limit.").
-		PlaceHolder("SIZE").SetValue(&c.Storage.RetentionSize)
-	cmd.Flag("storage.wal-sync", "What an acknowledged write waits for: batch (on disk), interval (on disk within a second), off (with the operating system).").
-		Default("batch").EnumVar(&c.Storage.WALSync, "batch", "interval", "off")
-	cmd.Flag("storage.out-of-order-window", "How much older than the newest sample of its series a sample may be. Default: the whole retention.").
-		PlaceHolder("DURATION").SetValue(&c.Storage.OutOfOrderWindow)
-	cmd.Flag("storage.chunk-memory", "Memory for full chunks of the last two hours; the others wait in files until they are flushed. Default: 1/16 of the memory, at most 32MiB.").
-		PlaceHolder("SIZE").SetValue(&c.Storage.ChunkMemory)
-
-	cmd.Flag("web.listen-address", "Address of the HTTP server; may be repeated.").
-		Default(":11013").StringsVar(&c.Web.ListenAddresses)
-	cmd.Flag("web.config.file", "File with TLS and users, in the exporter-toolkit's format.").
-		PlaceHolder("FILE").IsSetByUser(&c.given.webConfigFile).StringVar(&c.Web.ConfigFile)
-	cmd.Flag("web.enable-lifecycle", "Answer POST /-/reload and POST /-/quit.").
-		BoolVar(&c.Web.EnableLifecycle)
-	cmd.Flag("web.enable-admin-api", "Answer POST /api/v1/admin/..., and POST /api/v1/cluster/drain, remove, recover, regroup, promote and demote.").
-		BoolVar(&c.Web.EnableAdminAPI)
-	cmd.Flag("web.route-prefix", "Path prefix of all URLs, in addition to / and /prometheus.").
-		PlaceHolder("PATH").StringVar(&c.Web.RoutePrefix)
-	cmd.Flag("web.external-url", "External URL of the node, for links in alerts. Its path is the default of --web.route-prefix. Default: built from the node's name and port.").
-		PlaceHolder("URL").StringVar(&c.Web.ExternalURL)
-
-	cmd.Flag("push.listen-address", "Address that accepts pushes as a Pushgateway does; may be repeated, and empty means none. Default: port 9091 of each host in --web.listen-address, if a scrape job targets that port on this machine.").
-		PlaceHolder("ADDRESS").IsSetByUser(&c.given.pushAddress).StringsVar(&c.Push.ListenAddresses)
-
-	cmd.Flag("cluster.name", "Name of the node's cluster. Default: none, a single node.").
-		PlaceHolder("NAME").StringVar(&c.Cluster.Name)
-	cmd.Flag("cluster.join", "Gossip addresses of any members, HOST:PORT or dns+NAME[:PORT], separated by commas; may be repeated. Without one the node bootstraps a new cluster.").
-		PlaceHolder("ADDRESSES").StringsVar(&c.Cluster.Join)
-	cmd.Flag("cluster.gossip-address", "Address for gossip, by UDP and TCP.").
-		Default(":11015").StringVar(&c.Cluster.GossipAddress)
-	cmd.Flag("cluster.rpc-address", "Address for writes, queries and Raft traffic of other nodes.").
-		Default(":11014").StringVar(&c.Cluster.RPCAddress)
-	cmd.Flag("cluster.advertise-host", "Host at which other nodes reach this one. Default: that of the gossip address, else a private address of the machine.").
-		PlaceHolder("HOST").StringVar(&c.Cluster.AdvertiseHost)
-	cmd.Flag("cluster.region", "Data centre that the node is in.").
-		Default("default").StringVar(&c.Cluster.Region)
-	cmd.Flag("cluster.zone", "Failure domain within the region: replicas of a shard are spread over zones.").
-		PlaceHolder("NAME").StringVar(&c.Cluster.Zone)
-	cmd.Flag("cluster.weight", "Share of the shards that the node holds, relative to the other nodes.").
-		Default("1").Uint32Var(&c.Cluster.Weight)
-	cmd.Flag("cluster.replication-factor", "Number of replicas of each shard, if there are enough nodes; set the same on all nodes. Default: unchanged, and 3 in a new cluster.").
-		PlaceHolder("N").IntVar(&c.Cluster.ReplicationFactor)
-	cmd.Flag("cluster.shards", "Number of shards of a new cluster: a power of two, at most 4096. It can't be changed later, and nodes that join adopt it. Default: 256.").
-		PlaceHolder("N").IntVar(&c.Cluster.Shards)
-	cmd.Flag("cluster.hold-time", "How long a node may be down before other nodes take over its shards; set the same on all nodes.").
-		Default("5m").SetValue(&c.Cluster.HoldTime)
-	cmd.Flag("cluster.bootstrap-expect", "Number of nodes that must see each other before one of them bootstraps the cluster. Default: 1 without --cluster.join; else this node does not bootstrap one.").
-		PlaceHolder("N").IntVar(&c.Cluster.BootstrapExpect)
-	cmd.Flag("cluster.tls-cert-file", "Certificate that the node shows other nodes, in PEM. Default: none, traffic between nodes is not encrypted.").
-		PlaceHolder("FILE").StringVar(&c.Cluster.TLSCertFile)
-	cmd.Flag("cluster.tls-key-file", "Private key of that certificate, in PEM.").
-		PlaceHolder("FILE").StringVar(&c.Cluster.TLSKeyFile)
-	cmd.Flag("cluster.tls-ca-file", "CA certificates that sign the certificates of all nodes, in PEM.").
-		PlaceHolder("FILE").StringVar(&c.Cluster.TLSCAFile)
-	cmd.Flag("cluster.tls-server-name", "Name in the certificates of all nodes. Default: any name is accepted.").
-		PlaceHolder("NAME").StringVar(&c.Cluster.TLSServerName)
-	cmd.Flag("cluster.gossip-key-file", "File of gossip encryption keys in base64, one on each line: the first encrypts, all decrypt. Default: none, gossip is not encrypted.").
-		PlaceHolder("FILE").StringVar(&c.Cluster.GossipKeyFile)
-	cmd.Flag("cluster.move-rate", "Bytes per second copied to the node by moves of shards and by repair.").
-		Default("64MiB").SetValue(&c.Cluster.MoveRate)
-	cmd.Flag("cluster.outbox-size", "Disk space for samples buffered for each unavailable node; the oldest are dropped beyond it and left to repair.").
-		Default("8GiB").SetValue(&c.Cluster.OutboxSize)
-
-	cmd.Flag("query.timeout", "Timeout of queries. Default: barograph.query.timeout, else 2m.").
-		PlaceHolder("DURATION").SetValue(&c.Query.Timeout)
-	cmd.Flag("query.max-samples", "Maximum number of samples that a query may hold in memory. Default: barograph.query.max_samples, else as many as fit in its memory.").
-		PlaceHolder("N").IntVar(&c.Query.MaxSamples)
-	cmd.Flag("query.max-concurrency", "Maximum number of concurrent queries. Default: barograph.query.max_concurrency, else twice the cores.").
-		PlaceHolder("N").IntVar(&c.Query.MaxConcurrency)
-	cmd.Flag("query.lookback-delta", "How far back an instant selector looks for a sample. Default: barograph.query.lookback_delta, else 5m.").
-		PlaceHolder("DURATION").SetValue(&c.Query.LookbackDelta)
-	cmd.Flag("query.cache-bytes", "Memory of the result cache of range queries; 0 disables it. Default: barograph.query.cache_bytes, else 1/32 of the memory, at most 256MiB.").
-		PlaceHolder("SIZE").SetValue(&c.Query.CacheBytes)
-
-	cmd.Flag("rules.alert.resend-delay", "Minimum time before an alert is sent to Alertmanager again.").
-		Default("1m").SetValue(&c.Rules.ResendDelay)
-	cmd.Flag("rules.max-concurrent-evals", "Maximum number of rule groups that the node evaluates concurrently.").
-		Default("16").IntVar(&c.Rules.MaxConcurrentEvals)
-	cmd.Flag("rules.catch-up", "How far back missed evaluations of rule groups are made up for.").
-		Default("1h").SetValue(&c.Rules.CatchUp)
-	cmd.Flag("rules.alert.grace", "After an outage of all nodes: the longest that rules wait for late samples, and how long alerts without series are held.").
-		Default("5m").SetValue(&c.Rules.Grace)
-
-	cmd.Flag("enable-feature", "Comma-separated features, by Prometheus' names; may be repeated.").
-		PlaceHolder("LIST").StringsVar(&c.Features)
 }
 
 // EnsureDefaults replaces zero values.
 func (c *Config) EnsureDefaults() error {
-	if c.Name == "" {
-		name, err := os.Hostname()
-		if err != nil {
-			return fmt.Errorf("read the host name (set --node.name instead): %w", err)
-		}
-		c.Name = name
-	}
-	setDefault(&c.Storage.Path, "./data")
-	setDefault(&c.Storage.WALSync, "batch")
-	if len(c.Web.ListenAddresses) == 0 {
-		c.Web.ListenAddresses = []string{":11013"}
-	}
-	c.given.pushAddress = c.given.pushAddress || c.Push.ListenAddresses != nil
-	c.Push.ListenAddresses = slices.DeleteFunc(slices.Clone(c.Push.ListenAddresses), func(a string) bool { return a == "" })
-	c.Cluster.Join = split(c.Cluster.Join)
-	if u, err := url.Parse(c.Web.ExternalURL); err == nil {
-		setDefault(&c.Web.RoutePrefix, u.Path)
-	}
-	c.Web.RoutePrefix = "/" + strings.Trim(c.Web.RoutePrefix, "/")
 	if c.Logger == nil {
 		c.Logger = promslog.NewNopLogger()
 	}
@@ -278,78 +47,5 @@ func (c *Config) EnsureDefaults() error {
 	if c.disk == nil {
 		c.disk = vfs.Default
 	}
-	return nil
-}
-
-// Validate returns an error that names the flag it finds wrong.
-func (c *Config) Validate() error {
-	if _, err := wal.ParseMode(c.Storage.WALSync); err != nil {
-		return fmt.Errorf("--storage.wal-sync: %w", err)
-	}
-	if u, err := url.Parse(c.Web.ExternalURL); c.Web.ExternalURL != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
-		return fmt.Errorf("--web.external-url: %q is not a URL (like https://barograph.example.org)", c.Web.ExternalURL)
-	}
-	switch {
-	case c.Rules.MaxConcurrentEvals < 0:
-		return errors.New("--rules.max-concurrent-evals must not be negative")
-	case c.Query.MaxConcurrency < 0:
-		return errors.New("--query.max-concurrency must not be negative")
-	case !validShards(c.Cluster.Shards):
-		return fmt.Errorf("--cluster.shards=%d: must be a power of two, at most %d", c.Cluster.Shards, maxShards)
-	case c.Cluster.Name == "" && (len(c.Cluster.Join) > 0 || c.Cluster.BootstrapExpect > 0):
-		return errors.New("--cluster.join and --cluster.bootstrap-expect require --cluster.name")
-	case c.Cluster.Name == "" && c.Cluster.trust() != trust.Options{}:
-		return errors.New("--cluster.tls-... and --cluster.gossip-key-file require --cluster.name")
-	case (c.Cluster.TLSCertFile == "") != (c.Cluster.TLSKeyFile == "") || (c.Cluster.TLSCertFile == "") != (c.Cluster.TLSCAFile == ""):
-		return errors.New("set --cluster.tls-cert-file, --cluster.tls-key-file and --cluster.tls-ca-file together, or none of them")
-	case c.Cluster.TLSServerName != "" && c.Cluster.TLSCertFile == "":
-		return errors.New("--cluster.tls-server-name requires --cluster.tls-cert-file")
-	case strings.ContainsAny(c.Web.RoutePrefix, "?#{}"):
-		return fmt.Errorf("--web.route-prefix: %q is not a path", c.Web.RoutePrefix)
-	}
-	return checkWebConfig(c.Web.ConfigFile)
-}
-
-// trust is what nodes know each other by.
-func (c *ClusterConfig) trust() trust.Options {
-	return trust.Options{
-		CertFile: c.TLSCertFile, KeyFile: c.TLSKeyFile, CAFile: c.TLSCAFile,
-		ServerName: c.TLSServerName, GossipKeyFile: c.GossipKeyFile,
-	}
-}
-
-// override puts what the command line gives over what the file says.
-func (c *Config) override(b Barograph) Barograph {
-	over(&b.Retention.Time, c.Storage.Retention.Raw)
-	over(&b.Retention.Tiers, c.Storage.Retention.Tiers)
-	over(&b.Retention.Size, c.Storage.RetentionSize)
-	over(&b.Query.Timeout, c.Query.Timeout)
-	over(&b.Query.MaxSamples, c.Query.MaxSamples)
-	over(&b.Query.MaxConcurrency, c.Query.MaxConcurrency)
-	over(&b.Query.CacheBytes, c.Query.CacheBytes)
-	over(&b.Query.LookbackDelta, c.Query.LookbackDelta)
-	return b
-}
-
-func over[T comparable](p *T, v T) {
-	var zero T
-	if v != zero {
-		*p = v
-	}
-}
-
-// features are the names given to --enable-feature.
-func (c *Config) features() []string { return split(c.Features) }
-
-// split returns the entries of lists that are separated by commas.
-func split(lists []string) []string {
-	var entries []string
-	for _, list := range lists {
-		for entry := range strings.SplitSeq(list, ",") {
-			if entry = strings.TrimSpace(entry); entry != "" {
-				entries = append(entries, entry)
-			}
-		}
-	}
-	return entries
+	return c.Flags.EnsureDefaults()
 }

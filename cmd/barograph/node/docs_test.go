@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -62,7 +61,7 @@ var descPattern = regexp.MustCompile(`^Desc\{fqName: "([^"]*)", help: "((?:[^"\\
 
 func TestDocsOfMetrics(t *testing.T) {
 	reg := &recording{Registry: prometheus.NewRegistry()}
-	cfg := config(t, "barograph: {ha: {enabled: true}}")
+	cfg := testConfig(t, "barograph: {ha: {enabled: true}}")
 	cfg.Cluster = clusterOfOne("docs")
 	n, err := newNode(cfg, reg)
 	require.NoError(t, err)
@@ -121,67 +120,4 @@ runtime and the process. Made by `+"`make generate`"+`.
 | Metric | Type | Labels | |
 |---|---|---|---|
 `+strings.Join(lines, "\n")+"\n")
-}
-
-// docs/configuration.md names every key of the configuration file as `path.to.key`.
-func TestDocsOfKeys(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(docsDir, "configuration.md"))
-	require.NoError(t, err)
-	var keys func(prefix string, typ reflect.Type)
-	keys = func(prefix string, typ reflect.Type) {
-		for f := range typ.Fields() {
-			name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
-			if name == "" {
-				continue
-			}
-			path := prefix + name
-			if f.Type.Kind() == reflect.Struct && f.Type != reflect.TypeFor[Section]() {
-				keys(path+".", f.Type)
-				continue
-			}
-			require.Contains(t, string(text), "`"+path+"`", "docs/configuration.md lacks %s", path)
-		}
-	}
-	keys("", reflect.TypeFor[File]())
-}
-
-// The file has a key for every limit of the packages, with the key's name in error messages.
-func TestEveryLimitHasAKey(t *testing.T) {
-	yamlNames := func(typ reflect.Type) []string {
-		var names []string
-		for f := range typ.Fields() {
-			name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
-			names = append(names, name)
-		}
-		return names
-	}
-	ours := yamlNames(reflect.TypeFor[Limits]())
-	for _, name := range yamlNames(reflect.TypeOf(Limits{}.options())) {
-		require.Contains(t, ours, name)
-	}
-	// Each value in the file reaches the options of its package.
-	for _, c := range []struct{ file, opts reflect.Value }{
-		{reflect.New(reflect.TypeFor[Limits]()).Elem(), reflect.Value{}},
-		{reflect.New(reflect.TypeFor[Query]()).Elem(), reflect.Value{}},
-	} {
-		for i := range c.file.NumField() {
-			switch f := c.file.Field(i); {
-			case f.CanInt():
-				f.SetInt(7)
-			case f.Type() == reflect.TypeFor[Room]():
-				f.Set(reflect.ValueOf(Room{Bytes: 7, Given: true}))
-			}
-		}
-		switch v := c.file.Interface().(type) {
-		case Limits:
-			c.opts = reflect.ValueOf(v.options())
-		case Query:
-			c.opts = reflect.ValueOf(v.options())
-		}
-		for i := range c.opts.NumField() {
-			if f := c.opts.Field(i); f.CanInt() {
-				require.Equal(t, int64(7), f.Int(), "%s.%s", c.opts.Type(), c.opts.Type().Field(i).Name)
-			}
-		}
-	}
 }

@@ -43,11 +43,11 @@ const (
 // No request takes a node down. Each endpoint gets the requests that expand most in the node, and must answer them within a
 // bound on memory. A new endpoint needs an entry in expansiveRequests.
 func TestExpansiveRequests(t *testing.T) {
-	cfg := config(t, "scrape_configs: [{job_name: pool, relabel_configs: [{action: labelmap, regex: 'l(.*)'}]}]")
+	cfg := testConfig(t, "scrape_configs: [{job_name: pool, relabel_configs: [{action: labelmap, regex: 'l(.*)'}]}]")
 	cfg.Cluster = clusterOfOne("expansion")
 	cfg.Web.EnableAdminAPI = true
 	pushPort := loopback.Address()
-	cfg.Push.ListenAddresses, cfg.given.pushAddress = []string{pushPort}, true
+	cfg.Push.ListenAddresses = []string{pushPort}
 	unlimited := debug.SetMemoryLimit(expansionMemory) // The node reads it when it starts.
 	defer debug.SetMemoryLimit(unlimited)
 	r := start(t, cfg)

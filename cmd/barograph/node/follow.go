@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,12 +9,11 @@ import (
 	"slices"
 	"time"
 
-	promconfig "github.com/prometheus/common/config"
 	"github.com/prometheus/prometheus/model/labels"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/follow"
 	"github.com/barograph-db/barograph/ingest/follow/source"
 	"github.com/barograph-db/barograph/ingest/follow/wire"
@@ -24,86 +22,14 @@ import (
 	stamps "github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
-	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
-// followConfig is barograph.follow. docs/regions.md explains it.
-type followConfig struct {
-	URLs       []string                    `yaml:"urls"`
-	Every      string                      `yaml:"every"`
-	Rate       string                      `yaml:"rate"`
-	HTTPClient promconfig.HTTPClientConfig `yaml:",inline"`
-
-	every Duration
-	rate  Bytes
-}
-
 const (
-	followEvery           = "1m"
-	followRate            = "5MiB"
-	leastEvery, mostEvery = time.Second, time.Hour
 	// clocksApart is how far the clock of a region may be ahead of its copy's.
 	clocksApart = time.Hour
 	// followProtocol is the version of the protocol between nodes from which on a node can read how far a copy is.
 	followProtocol = 6
 )
-
-// UnmarshalYAML is called by the library that reads YAML.
-func (c *followConfig) UnmarshalYAML(unmarshal func(any) error) error {
-	type plain followConfig
-	*c = followConfig{Every: followEvery, Rate: followRate, HTTPClient: promconfig.DefaultHTTPClientConfig}
-	return unmarshal((*plain)(c))
-}
-
-func (c *followConfig) validate() error {
-	if len(c.URLs) == 0 {
-		return errors.New("there are no urls")
-	}
-	if err := checkURLs(c.URLs); err != nil {
-		return err
-	}
-	if err := c.every.Set(c.Every); err != nil {
-		return fmt.Errorf("every: %w", err)
-	}
-	if every := time.Duration(c.every); every < leastEvery || every > mostEvery {
-		return fmt.Errorf("every: %s is not between %s and %s", c.every, Duration(leastEvery), Duration(mostEvery))
-	}
-	if err := c.rate.Set(c.Rate); err != nil {
-		return fmt.Errorf("rate: %w", err)
-	}
-	if c.rate <= 0 {
-		return errors.New("rate: it must be more than 0")
-	}
-	return c.HTTPClient.Validate()
-}
-
-// readFollow reads barograph.follow.
-func (f *File) readFollow() error {
-	s := &f.Barograph.Follow
-	if s.IsZero() {
-		return nil
-	}
-	if err := s.wellFormed("barograph.follow", yaml.MappingNode); err != nil {
-		return err
-	}
-	n, err := yamlfile.Expand(s.node)
-	if err != nil {
-		return err
-	}
-	c := &followConfig{}
-	if err := yamlfile.Strict(n, c); err != nil {
-		return err
-	}
-	if err := c.validate(); err != nil {
-		return yamlfile.At(n, "barograph.follow: %s", err)
-	}
-	c.HTTPClient.SetDirectory(f.dir)
-	f.follow = c
-	return nil
-}
-
-// region is the name of this node's region.
-func (n *Node) region() string { return cmp.Or(n.cfg.Cluster.Region, defaultRegion) }
 
 // followable returns the route by which a copy of this region reads it.
 func (n *Node) followable(s *stack, others *member) route {
@@ -118,14 +44,14 @@ func (n *Node) followable(s *stack, others *member) route {
 	}
 	engine := s.engine
 	return route{pattern, bodyDeadline(time.Duration(n.options.Web.BodyTimeout), source.New(source.Options{
-		Region: n.region(),
+		Region: n.cfg.RegionName(),
 		Changed: func(ctx context.Context, before map[placement.NodeID]stamps.Stamp) (source.Changed, error) {
 			c, err := engine.ChangedSince(ctx, before)
 			return source.Changed(c), err
 		},
 		Store: source.Store{Read: engine.Raw, Active: s.active}, Poller: func() source.Poller { return &poller{s.db.NewPoller(), engine} },
 		Metadata: engine.Metadata, Deletions: func() *source.Deletions { return s.deletions(others) },
-		First: func(ctx context.Context) int64 { return firstSample(ctx, engine, n.options.Retention.longest()) },
+		First: func(ctx context.Context) int64 { return firstSample(ctx, engine, n.options.Retention.Longest()) },
 		Exemplars: func(ctx context.Context, mint, maxt int64) ([]frame.ExemplarSeries, error) {
 			return engine.Exemplars(ctx, mint, maxt, []*labels.Matcher{})
 		},
@@ -154,9 +80,9 @@ func (p *poller) Poll(shards *series.ShardSet, mint, maxt int64, known func(seri
 // openFollowing prepares the copying of a region.
 func (n *Node) openFollowing(s *stack, others *member) (door, error) {
 	opts := follow.Options{
-		Region: n.region(), Appender: s.appender, Delete: func(ctx context.Context, d *wire.Deletion) error { return s.erase(ctx, d.Mint, d.Maxt, d.Matchers...) },
+		Region: n.cfg.RegionName(), Appender: s.appender, Delete: func(ctx context.Context, d *wire.Deletion) error { return s.erase(ctx, d.Mint, d.Maxt, d.Matchers...) },
 		Store: source.Store{Read: s.engine.Raw, Active: s.active}, Logger: n.logger, Registerer: n.registry,
-		Retention: follow.Retention{Samples: time.Duration(n.options.Retention.Time), Longest: n.options.Retention.longest()},
+		Retention: follow.Retention{Samples: time.Duration(n.options.Retention.Time), Longest: n.options.Retention.Longest()},
 	}
 	opts.State, opts.Propose = s.copied(others)
 	opts.Leads, opts.Complete = func() bool { return true }, func() error { return nil }
@@ -167,10 +93,10 @@ func (n *Node) openFollowing(s *stack, others *member) (door, error) {
 		opts.Leads, opts.Complete, opts.Import = others.leads, others.complete, others.storeOld
 	}
 	f := follow.New(opts)
-	n.follow(func(file *File) {
-		if c := file.follow; c != nil { // Otherwise the node is a copy until its restart.
+	n.follow(func(file *config.File) {
+		if c := file.Follow(); c != nil { // Otherwise the node is a copy until its restart.
 			f.Set(follow.Settings{
-				URLs: c.URLs, Client: n.regionClient(c.HTTPClient, "barograph.follow"), Every: time.Duration(c.every), Rate: int64(c.rate),
+				URLs: c.URLs, Client: n.regionClient(c.HTTPClient, "barograph.follow"), Every: c.Interval(), Rate: c.BytesPerSecond(),
 			})
 		}
 	})
@@ -185,10 +111,10 @@ func (n *Node) copyStatus() *cluster.CopyStatus {
 	}
 	m := state.Mark()
 	if !n.copies {
-		return &cluster.CopyStatus{Region: n.region(), Promoted: time.UnixMilli(n.role.Promoted).UTC()}
+		return &cluster.CopyStatus{Region: n.cfg.RegionName(), Promoted: time.UnixMilli(n.role.Promoted).UTC()}
 	}
-	s := &cluster.CopyStatus{Region: n.region(), OwedSeconds: int64(m.Lacks().Seconds())}
-	if c := n.file.Load().follow; c != nil {
+	s := &cluster.CopyStatus{Region: n.cfg.RegionName(), OwedSeconds: int64(m.Lacks().Seconds())}
+	if c := n.file.Load().Follow(); c != nil {
 		for _, text := range c.URLs {
 			if u, err := url.Parse(text); err == nil {
 				s.Follows = append(s.Follows, u.Redacted())

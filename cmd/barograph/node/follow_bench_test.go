@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/follow"
 	"github.com/barograph-db/barograph/ingest/follow/source"
 	"github.com/barograph-db/barograph/ingest/follow/wire"
@@ -41,10 +42,10 @@ func startBench(b *testing.B, text string) *Node {
 	dir := b.TempDir()
 	file := filepath.Join(dir, "barograph.yml")
 	require.NoError(b, os.WriteFile(file, []byte(text), 0o600))
-	n, err := New(Config{
-		ConfigFile: file, Name: "test", Storage: StorageConfig{Path: filepath.Join(dir, "data")},
-		Web: WebConfig{ListenAddresses: []string{"127.0.0.1:0"}},
-	})
+	n, err := New(Config{Flags: config.Flags{
+		ConfigFile: file, Name: "test", Storage: config.StorageFlags{Path: filepath.Join(dir, "data")},
+		Web: config.WebFlags{ListenAddresses: []string{"127.0.0.1:0"}},
+	}})
 	require.NoError(b, err)
 	ctx, stop := context.WithCancel(context.Background())
 	done := make(chan error, 1)

@@ -23,7 +23,7 @@ func TestCopy(t *testing.T) {
 
 	follow := fmt.Sprintf("barograph: {follow: {urls: ['http://127.0.0.1:1', '%s/'], every: 1s}}", region.url)
 	bad := startRegion(t, "beijing", follow)
-	cfg := config(t, follow)
+	cfg := testConfig(t, follow)
 	cfg.Cluster.Region, cfg.Web.EnableAdminAPI = "shanghai", true
 	backup := start(t, cfg)
 	value := func(expr string) string {
@@ -62,25 +62,4 @@ func TestCopy(t *testing.T) {
 	require.Equal(t, http.StatusNoContent, resp.StatusCode, text)
 	require.Eventually(t, func() bool { return !strings.Contains(value("m{job=\"b\"}"), `"7"]`) }, patience, 10*time.Millisecond)
 	has("count_over_time(m{job=\"a\"}[4h])", `"3"]`)
-}
-
-func TestFollowInTheFile(t *testing.T) {
-	for text, want := range map[string]string{
-		"[]":                               "f.yml:1: barograph.follow must be a mapping",
-		"{every: 1m}":                      "f.yml:1: barograph.follow: there are no urls",
-		"{urls: ['sh-1:11013']}":           "a URL is not like https://HOST:11013",
-		"{urls: ['http://a'], x: 1}":       `unknown key "x"`,
-		"{urls: ['http://a'], every: 1}":   "every",
-		"{urls: ['http://a'], every: 2h}":  "every: 2h is not between 1s and 1h",
-		"{urls: ['http://a'], rate: 0}":    "rate: it must be more than 0",
-		"{urls: ['http://a'], rate: lots}": "rate",
-	} {
-		_, err := parseFile("f.yml", []byte("barograph: {follow: "+text+"}"))
-		require.ErrorContains(t, err, want, text)
-	}
-	f, err := parseFile("f.yml", []byte("barograph: {follow: {urls: ['http://u:hunter2@a'], rate: 1MiB, basic_auth: {username: u, password: hunter2}}}"))
-	require.NoError(t, err)
-	require.NotContains(t, f.String(), "hunter2")
-	require.Equal(t, Bytes(1<<20), f.follow.rate)
-	require.Equal(t, Duration(time.Minute), f.follow.every)
 }

@@ -49,7 +49,7 @@ func TestLinksInAlerts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for _, secure := range []bool{false, true} {
 				l := newLinks(t)
-				cfg := config(t, "rule_files: [r.yml]\nalerting: {alertmanagers: [{static_configs: [{targets: ['"+strings.TrimPrefix(l.URL, "http://")+"']}]}]}")
+				cfg := testConfig(t, "rule_files: [r.yml]\nalerting: {alertmanagers: [{static_configs: [{targets: ['"+strings.TrimPrefix(l.URL, "http://")+"']}]}]}")
 				dir := filepath.Dir(cfg.ConfigFile)
 				require.NoError(t, os.WriteFile(filepath.Join(dir, "r.yml"),
 					[]byte("groups: [{name: g, interval: 1s, query_offset: 8s, rules: [{alert: A, expr: 'vector(42) > 1'}]}]"), 0o600))

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
 )
@@ -94,7 +95,7 @@ func (m *named) run() (shared cluster.Names, files []string) {
 	defer m.report()
 	first := m.all[0]
 	region := first.cfg.Cluster
-	m.nodes, first.cfg.Cluster = m.all[:1], ClusterConfig{}
+	m.nodes, first.cfg.Cluster = m.all[:1], config.ClusterFlags{}
 	m.start(first)
 	m.within("starting by itself", func() bool { return first.running().node.Ready() })
 	m.use(first)

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/discover"
 	"github.com/barograph-db/barograph/cluster/trust"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/page"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/dedup"
@@ -38,11 +38,11 @@ import (
 // Node is one running process with one data directory.
 type Node struct {
 	cfg       Config
-	options   Barograph // in force since the start: the file's, the command line's over them
+	options   config.Barograph // in force since the start: the file's, the command line's over them
 	logger    *slog.Logger
 	registry  registry
 	metrics   *metrics
-	memory    memory
+	memory    config.Memory
 	discovery *discover.Metrics
 	follows   bool        // The configuration has barograph.follow, so the node belongs to a copy unless that was promoted.
 	role      follow.Role // if it follows
@@ -57,12 +57,12 @@ type Node struct {
 	// What a reload changes.
 	reload       sync.Mutex // one at a time
 	collector    collector
-	file         atomic.Pointer[File]
+	file         atomic.Pointer[config.File]
 	loaded       atomic.Pointer[time.Time]
 	reloadFailed atomic.Bool
 	ruling       atomic.Pointer[ruling] // nil before the storage is open
 	notifier     *notify.Notifier
-	followers    []func(*File)                   // are told of each file that is put in force, under reload
+	followers    []func(*config.File)            // are told of each file that is put in force, under reload
 	pairs        atomic.Pointer[dedup.Elections] // nil where none are looked for, and before the storage is open
 	cluster      atomic.Pointer[cluster.Cluster] // nil for a node by itself, and before the storage is open
 	scraper      atomic.Pointer[scrape.Scraper]  // nil before the storage is open
@@ -110,7 +110,7 @@ func newNode(cfg Config, reg registry) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg, logger: cfg.Logger, registry: reg, started: time.Now().UTC(), memory: ownMemory(), notifier: notifier,
+		cfg: cfg, logger: cfg.Logger, registry: reg, started: time.Now().UTC(), memory: config.ProcessMemory(), notifier: notifier,
 		discovery: found, damages: make(chan storage.DamageInfo, maxDamages),
 	}
 	n.troubles.init(reg, figures)
@@ -118,14 +118,14 @@ func newNode(cfg Config, reg registry) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.options, n.follows = cfg.override(file.Barograph), file.follow != nil
+	n.options, n.follows = cfg.Override(file.Barograph), file.Follow() != nil
 	if n.follows {
 		if n.role, err = follow.ReadRole(n.cfg.disk, n.rolePath()); err != nil {
 			return nil, err
 		}
 		n.copies = n.role.Promoted == 0
 	}
-	if err := n.options.validate(); err != nil {
+	if err := n.options.Validate(); err != nil {
 		return nil, err
 	}
 	if err := web.Validate(cfg.Web.ConfigFile); err != nil {
@@ -147,7 +147,7 @@ func newNode(cfg Config, reg registry) (*Node, error) {
 	}
 	n.external = n.externalURL()
 	n.quitting, n.quit = context.WithCancel(context.Background())
-	n.warnFeatures()
+	n.cfg.LogFeatures(n.logger)
 	alerting()
 	n.apply(file)
 	n.handler.Store(newMux(n.waitingRoutes()))
@@ -411,18 +411,18 @@ func (n *Node) storageOptions() storage.Options {
 		WALSegmentBytes:  n.cfg.segment,
 		Retention:        time.Duration(n.options.Retention.Time),
 		RetentionBytes:   int64(n.options.Retention.Size),
-		Tiers:            n.options.Retention.Tiers.options(),
+		Tiers:            n.options.Retention.Tiers.Options(),
 		MayFold:          n.mayFold,
 		OutOfOrderWindow: time.Duration(n.cfg.Storage.OutOfOrderWindow),
-		ClosedBytes:      n.chunkMemory(),
+		ClosedBytes:      n.cfg.ChunkMemory(n.memory),
 	}
-	n.memory.storage(&o)
+	n.memory.LimitStorage(&o)
 	return o
 }
 
-func (n *Node) limitOptions(f *File) limit.Options {
-	o := f.Barograph.Limits.options()
-	n.memory.writes(&o)
+func (n *Node) limitOptions(f *config.File) limit.Options {
+	o := f.Barograph.Limits.Options()
+	n.memory.LimitWrites(&o)
 	return o
 }
 
@@ -463,15 +463,15 @@ func (n *Node) build(db *storage.DB, others *member) (*stack, error) {
 	writer, err := ingest.NewWriter(store, ingest.Options{
 		MaxFuture:          future,
 		Now:                now,
-		Retention:          n.options.Retention.longest(),
+		Retention:          n.options.Retention.Longest(),
 		OutOfOrderWindow:   time.Duration(n.cfg.Storage.OutOfOrderWindow),
-		StartTimestampZero: n.feature("created-timestamp-zero-ingestion"),
-		CacheEntries:       n.memory.cachedSeries(),
+		StartTimestampZero: n.cfg.Feature("created-timestamp-zero-ingestion"),
+		CacheEntries:       n.memory.CachedSeries(),
 		Elector:            elector,
 		Forwarder:          forwarder,
 		Guard:              n.limits,
 		Newest:             db.Newest,
-		LabelRoom:          n.memory.labelRoom(db, others),
+		LabelRoom:          n.labelRoom(db, others),
 		Registerer:         n.registry,
 	})
 	if err != nil {
@@ -480,9 +480,9 @@ func (n *Node) build(db *storage.DB, others *member) (*stack, error) {
 	s.arrivals = newArrivals(n.cfg.Rules, n.registry)
 	s.appender = s.arrivals.over(n.limits.Over(writer))
 
-	opts := n.options.Query.options()
-	n.memory.queries(&opts)
-	opts.Features = n.cfg.features()
+	opts := n.options.Query.Options()
+	n.memory.LimitQueries(&opts)
+	opts.Features = n.cfg.EnabledFeatures()
 	opts.SubqueryStep = func() time.Duration { return time.Duration(n.file.Load().Global.EvaluationInterval) }
 	opts.ActiveQueries = filepath.Join(n.cfg.Storage.Path, "active-queries")
 	opts.Logger, opts.Registerer = n.logger, n.registry
@@ -506,30 +506,6 @@ func (n *Node) build(db *storage.DB, others *member) (*stack, error) {
 	return s, nil
 }
 
-// nodeFeatures are the features that the node itself acts upon; the rest are the querier's.
-var nodeFeatures = []string{
-	"created-timestamp-zero-ingestion", "extra-scrape-metrics", "openmetrics2", "st-storage", "type-and-unit-labels", "zstd-scrape",
-}
-
-func (n *Node) feature(name string) bool { return slices.Contains(n.cfg.features(), name) }
-
-// alwaysOn are features of Prometheus that need no switch here.
-var alwaysOn = []string{
-	"exemplar-storage", "native-histograms", "ooo-native-histograms", "metadata-wal-records",
-	"promql-duration-expr", "promql-extended-range-selectors", "remote-write-receiver",
-}
-
-func (n *Node) warnFeatures() {
-	for _, name := range n.cfg.features() {
-		switch {
-		case slices.Contains(alwaysOn, name):
-			n.logger.Info("This feature is always on", "feature", name)
-		case !slices.Contains(querier.Features(), name) && !slices.Contains(nodeFeatures, name):
-			n.logger.Warn("This feature has no effect in this version", "feature", name)
-		}
-	}
-}
-
 // externalURL is where the node is reached.
 func (n *Node) externalURL() *url.URL {
 	if text := n.cfg.Web.ExternalURL; text != "" {
@@ -537,7 +513,7 @@ func (n *Node) externalURL() *url.URL {
 		return u
 	}
 	u := &url.URL{Scheme: "http", Host: n.instance(), Path: n.cfg.Web.RoutePrefix}
-	if servesTLS(n.cfg.Web.ConfigFile) {
+	if n.cfg.Web.ServesTLS() {
 		u.Scheme = "https"
 	}
 	return u
@@ -578,5 +554,16 @@ func (n *Node) selfScrape(ctx context.Context, s *selfScraper) {
 	if err != nil {
 		n.metrics.selfScrapeFailures.Inc()
 		n.logger.Warn("Could not store this node's own metrics", "err", err)
+	}
+}
+
+// labelRoom returns a function that says how much of the memory for labels is left. others is nil on a single node.
+func (n *Node) labelRoom(db *storage.DB, others *member) func() int64 {
+	return func() int64 {
+		room := n.memory.LabelBytes() - db.LabelBytes()
+		if others != nil {
+			room -= others.router.LabelBytes()
+		}
+		return room
 	}
 }

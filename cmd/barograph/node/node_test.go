@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -36,26 +37,26 @@ type running struct {
 // patience is for what must come. A machine may stand still for seconds when its disk is busy.
 const patience = time.Minute
 
-// config is for a node on a free port, with its own directory, and with free space however full the disk of the tests is. The
+// testConfig is for a node on a free port, with its own directory, and with free space however full the disk of the tests is. The
 // configuration file holds text.
-func config(t *testing.T, text string) Config {
+func testConfig(t *testing.T, text string) Config {
 	t.Helper()
 	dir := t.TempDir()
 	path := filepath.Join(dir, "barograph.yml")
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-	return Config{
+	flags := config.Flags{
 		ConfigFile: path,
 		Name:       "test",
-		Storage:    StorageConfig{Path: filepath.Join(dir, "data")},
-		Web:        WebConfig{ListenAddresses: []string{"127.0.0.1:0"}},
-		disk:       simDisk{vfs.Default, new(atomic.Bool)},
+		Storage:    config.StorageFlags{Path: filepath.Join(dir, "data")},
+		Web:        config.WebFlags{ListenAddresses: []string{"127.0.0.1:0"}},
 	}
+	return Config{Flags: flags, disk: simDisk{vfs.Default, new(atomic.Bool)}}
 }
 
 // clusterOfOne is the configuration of a node that starts a cluster, or joins one.
-func clusterOfOne(name string) ClusterConfig {
+func clusterOfOne(name string) config.ClusterFlags {
 	host := loopback.Host()
-	return ClusterConfig{
+	return config.ClusterFlags{
 		Name: name, AdvertiseHost: host, GossipAddress: loopback.At(host), RPCAddress: loopback.At(host),
 		ReplicationFactor: 1,
 	}
@@ -115,7 +116,7 @@ func (r *running) status(method, path string) int {
 }
 
 func TestNodeAnswers(t *testing.T) {
-	r := start(t, config(t, ""))
+	r := start(t, testConfig(t, ""))
 	for _, path := range []string{
 		"/-/healthy", "/-/ready", "/health", "/ready", "/metrics", "/debug/pprof/", "/debug/pprof/heap", "/",
 		"/api/v1/status/config", "/api/v1/status/flags", "/api/v1/status/runtimeinfo", "/api/v1/status/buildinfo",
@@ -135,7 +136,7 @@ func TestNodeAnswers(t *testing.T) {
 
 // The first query finds the node's own metrics as soon as it is ready.
 func TestSelfScrapeAnswersAtOnce(t *testing.T) {
-	r := start(t, config(t, ""))
+	r := start(t, testConfig(t, ""))
 	_, text := r.do(http.MethodGet, "/api/v1/query?query=up", "")
 	port := r.node.Addresses()[0].(*net.TCPAddr).Port
 	require.Contains(t, text, fmt.Sprintf(`"metric":{"__name__":"up","instance":"test:%d","job":"barograph"}`, port))
@@ -145,14 +146,14 @@ func TestSelfScrapeAnswersAtOnce(t *testing.T) {
 }
 
 func TestSelfScrapeOff(t *testing.T) {
-	r := start(t, config(t, "barograph: {self_scrape: {enabled: false}}"))
+	r := start(t, testConfig(t, "barograph: {self_scrape: {enabled: false}}"))
 	_, text := r.do(http.MethodGet, "/api/v1/query?query=up", "")
 	require.Contains(t, text, `"result":[]`)
 }
 
 // What was written is there after a restart.
 func TestRestartKeepsSamples(t *testing.T) {
-	cfg := config(t, "barograph: {self_scrape: {enabled: false}}")
+	cfg := testConfig(t, "barograph: {self_scrape: {enabled: false}}")
 	r := start(t, cfg)
 	resp, text := r.do(http.MethodPost, "/api/v1/import/prometheus", "kept{a=\"b\"} 42\n")
 	require.Equal(t, http.StatusOK, resp.StatusCode, text)
@@ -164,7 +165,7 @@ func TestRestartKeepsSamples(t *testing.T) {
 }
 
 func TestHeadersOnAnswers(t *testing.T) {
-	r := start(t, config(t, ""))
+	r := start(t, testConfig(t, ""))
 	for _, path := range []string{"/", "/metrics", "/nothing", "/api/v1/query?query=1"} {
 		resp, _ := r.do(http.MethodGet, path, "")
 		require.Equal(t, "nosniff", resp.Header.Get("X-Content-Type-Options"), path)
@@ -176,13 +177,13 @@ func TestHeadersOnAnswers(t *testing.T) {
 }
 
 func TestAnswersSayWhatAnAcknowledgementMeans(t *testing.T) {
-	r := start(t, config(t, ""))
+	r := start(t, testConfig(t, ""))
 	resp, _ := r.do(http.MethodPost, "/api/v1/import/prometheus", "a 1\n")
 	require.Equal(t, "local; wal=batch", resp.Header.Get("X-Barograph-Ack"))
 }
 
 func TestNoOpenRedirect(t *testing.T) {
-	r := start(t, config(t, ""))
+	r := start(t, testConfig(t, ""))
 	for _, path := range []string{"//evil.example/x", "/prometheus//evil.example/x", "/%5cevil.example", "/prometheus/%2f%2fevil.example", "//evil.example/..", "/prometheus//"} {
 		resp, _ := r.do(http.MethodGet, path, "", "Host", "evil.example")
 		where := resp.Header.Get("Location")
@@ -196,13 +197,13 @@ func TestNoOpenRedirect(t *testing.T) {
 
 func TestLifecycleAndAdmin(t *testing.T) {
 	paths := []string{"/-/reload", "/api/v1/admin/tsdb/clean_tombstones", "/-/quit"}
-	r := start(t, config(t, ""))
+	r := start(t, testConfig(t, ""))
 	for _, path := range paths {
 		require.Equal(t, http.StatusForbidden, r.status(http.MethodPost, path), path)
 		require.Equal(t, http.StatusMethodNotAllowed, r.status(http.MethodGet, path), path)
 	}
 
-	cfg := config(t, "")
+	cfg := testConfig(t, "")
 	cfg.Web.EnableLifecycle, cfg.Web.EnableAdminAPI = true, true
 	r = start(t, cfg)
 	for _, path := range paths {
@@ -217,7 +218,7 @@ func TestLifecycleAndAdmin(t *testing.T) {
 }
 
 func TestReload(t *testing.T) {
-	cfg := config(t, "global: {external_labels: {dc: a}}")
+	cfg := testConfig(t, "global: {external_labels: {dc: a}}")
 	cfg.Web.EnableLifecycle = true
 	r := start(t, cfg)
 	shown := func() string {
@@ -261,7 +262,7 @@ func TestReload(t *testing.T) {
 
 // Before the storage is open, only what tells about the process answers.
 func TestStarting(t *testing.T) {
-	n, err := New(config(t, ""))
+	n, err := New(testConfig(t, ""))
 	require.NoError(t, err)
 	h := n.root()
 	for path, want := range map[string]int{
@@ -306,7 +307,7 @@ func TestNewErrors(t *testing.T) {
 		"web config":   {func(c *Config) { c.Web.ConfigFile = "/does/not/exist" }, "--web.config.file=/does/not/exist: "},
 		"config":       {func(c *Config) { c.ConfigFile = "/does/not/exist" }, "--config.file"},
 	} {
-		cfg := config(t, "")
+		cfg := testConfig(t, "")
 		tc.change(&cfg)
 		_, err := New(cfg)
 		require.ErrorContains(t, err, tc.want, name)
@@ -314,7 +315,7 @@ func TestNewErrors(t *testing.T) {
 }
 
 func TestDataDirectoryErrors(t *testing.T) {
-	cfg := config(t, "")
+	cfg := testConfig(t, "")
 	start(t, cfg)
 	n, err := New(cfg)
 	require.NoError(t, err)
@@ -322,7 +323,7 @@ func TestDataDirectoryErrors(t *testing.T) {
 	require.ErrorContains(t, err, "--storage.path="+cfg.Storage.Path)
 	require.ErrorContains(t, err, "in use by another process")
 
-	cfg = config(t, "")
+	cfg = testConfig(t, "")
 	require.NoError(t, os.WriteFile(cfg.Storage.Path, nil, 0o600))
 	n, err = New(cfg)
 	require.NoError(t, err)
@@ -330,7 +331,7 @@ func TestDataDirectoryErrors(t *testing.T) {
 }
 
 func TestRoutePrefix(t *testing.T) {
-	cfg := config(t, "")
+	cfg := testConfig(t, "")
 	cfg.Web.RoutePrefix = "metrics-db/"
 	r := start(t, cfg)
 	require.Equal(t, http.StatusOK, r.status(http.MethodGet, "/metrics-db/api/v1/query?query=1"))
@@ -339,13 +340,13 @@ func TestRoutePrefix(t *testing.T) {
 }
 
 func TestFlagsOverFile(t *testing.T) {
-	cfg := config(t, "barograph: {retention: {time: 10d, size: 1GiB}, query: {timeout: 1m, max_samples: 5}}")
-	cfg.Storage.Retention.Raw = Duration(5 * 24 * time.Hour)
+	cfg := testConfig(t, "barograph: {retention: {time: 10d, size: 1GiB}, query: {timeout: 1m, max_samples: 5}}")
+	cfg.Storage.Retention.Raw = config.Duration(5 * 24 * time.Hour)
 	cfg.Query.MaxSamples = 7
 	n, err := newNode(cfg, prometheus.NewRegistry())
 	require.NoError(t, err)
 	require.Equal(t, "5d or 1GiB", n.retention())
-	require.Equal(t, Query{Timeout: Duration(time.Minute), MaxSamples: 7}, n.options.Query)
+	require.Equal(t, config.Query{Timeout: config.Duration(time.Minute), MaxSamples: 7}, n.options.Query)
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	require.NoError(t, n.Run(ctx))

@@ -171,7 +171,7 @@ func isPage(route string) bool {
 
 // The description is valid and has exactly the node's routes. Requests and answers match it.
 func TestOpenAPI(t *testing.T) {
-	cfg := config(t, "rule_files: [r.yml]")
+	cfg := testConfig(t, "rule_files: [r.yml]")
 	put(t, cfg, "r.yml", "groups: [{name: f, interval: 1s, query_offset: 8s, rules: [{record: b, expr: '1'}, {alert: A, expr: 'vector(1)', labels: {a: b}, annotations: {c: d}}]}]")
 	cfg.Web.EnableLifecycle, cfg.Web.EnableAdminAPI = true, true
 	cfg.Cluster = clusterOfOne("described")

@@ -16,7 +16,7 @@ func exported(metric string) string {
 }
 
 func TestOTLP(t *testing.T) {
-	cfg := config(t, "otlp: {promote_resource_attributes: [host.name]}")
+	cfg := testConfig(t, "otlp: {promote_resource_attributes: [host.name]}")
 	cfg.Features = []string{"type-and-unit-labels"}
 	r := start(t, cfg)
 	for _, path := range []string{"/api/v1/otlp/v1/metrics", "/otlp/v1/metrics", "/prometheus/otlp/v1/metrics"} {

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/dedup"
 )
@@ -14,7 +15,7 @@ func (n *Node) openElections(others *member, s *stack) (ingest.Elector, error) {
 	if !ha.Enabled || n.copies { // The region has elected already.
 		return nil, nil
 	}
-	opts := ha.options()
+	opts := ha.Options()
 	opts.Logger, opts.Registerer = n.logger, n.registry
 	table := dedup.NewTable()
 	if others != nil {
@@ -40,8 +41,8 @@ func (n *Node) openElections(others *member, s *stack) (ingest.Elector, error) {
 	return e, nil
 }
 
-func (n *Node) pairSettings(f *File) dedup.Settings {
-	s := f.Barograph.HA.settings()
-	n.memory.pairs(&s)
+func (n *Node) pairSettings(f *config.File) dedup.Settings {
+	s := f.Barograph.HA.Settings()
+	n.memory.LimitHA(&s)
 	return s
 }

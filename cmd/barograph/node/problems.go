@@ -189,7 +189,7 @@ func (w *watch) condition() *condition {
 	c := &condition{
 		phase: phase(n.phase.Load()), started: n.started, dir: whole(n.cfg.Storage.Path), figures: &w.figures,
 		process: os.Getpid(), configFile: whole(n.cfg.ConfigFile), targets: w.targets, failure: w.failure, alertmanagers: w.alertmanagers,
-		notBuilt: n.file.Load().missing, targetFiles: n.discovery.FileErrors(), overlaps: w.overlaps, overlap: w.overlap,
+		notBuilt: n.file.Load().MissingDiscovery(), targetFiles: n.discovery.FileErrors(), overlaps: w.overlaps, overlap: w.overlap,
 	}
 	if s := n.scraper.Load(); s != nil {
 		c.duplicates = s.Duplicates()
@@ -237,8 +237,8 @@ func (r *member) kept() (bytes map[string]int64, room int64) {
 func (w *watch) known(now time.Time, own []cluster.Sign) problems.Known {
 	n := w.node
 	k := problems.Known{Status: n.nodesStatus(), Alone: n.cfg.Cluster.Name == "", Admin: n.cfg.Web.EnableAdminAPI, Rules: w.rules, Now: now, Started: n.started}
-	if c := n.file.Load().follow; c != nil {
-		k.FollowInterval = time.Duration(c.every)
+	if c := n.file.Load().Follow(); c != nil {
+		k.FollowInterval = c.Interval()
 	}
 	if n.cluster.Load() == nil {
 		k.Status.Waits = "" // It replays its write-ahead log, as at every start.

@@ -44,7 +44,7 @@ func (r *running) problem(id string) (found problems.Problem) {
 
 // A single node reports its problems, each with a fix. Notifications have the same text.
 func TestProblems(t *testing.T) {
-	cfg := config(t, "")
+	cfg := testConfig(t, "")
 	r := start(t, cfg)
 	r.problem("")
 	require.NoError(t, os.WriteFile(cfg.ConfigFile, []byte("global: {scrape_interval: soon}"), 0o600))
@@ -63,7 +63,7 @@ func TestProblems(t *testing.T) {
 
 // A node that cannot become ready names the reason.
 func TestProblemsAtTheStart(t *testing.T) {
-	cfg := config(t, "")
+	cfg := testConfig(t, "")
 	cfg.Cluster = clusterOfOne("waits")
 	cfg.Cluster.BootstrapExpect, cfg.Cluster.Join = 2, []string{"127.0.0.1:1"}
 	n, err := New(cfg)
@@ -83,7 +83,7 @@ func TestProblemsAtTheStart(t *testing.T) {
 // A node reports a region that does not respond, a target file that it cannot read, and series with two sources.
 func TestProblemsOfRegionsTargetsAndPushes(t *testing.T) {
 	t.Parallel()
-	cfg := config(t, `
+	cfg := testConfig(t, `
 scrape_configs:
   - {job_name: a, file_sd_configs: [{files: [t.json]}]}
   - {job_name: b, static_configs: [{targets: ['127.0.0.1:1', '127.0.0.1:2'], labels: {instance: same}}]}
@@ -106,14 +106,14 @@ barograph: {regions: [{name: us, urls: ['http://127.0.0.1:1']}]}
 
 // A node that is ready is not reported as starting, however briefly it has been ready.
 func TestReadyNodeIsNotStarting(t *testing.T) {
-	r := start(t, config(t, ""))
+	r := start(t, testConfig(t, ""))
 	_, text := r.do(http.MethodGet, "/api/v1/status/problems", "")
 	require.NotContains(t, text, "node-starting")
 }
 
 // A node stores its problems as a metric, and marks those series stale when it shuts down.
 func TestProblemsEndWithTheNode(t *testing.T) {
-	cfg := config(t, "barograph: {self_scrape: {interval: 1s}}")
+	cfg := testConfig(t, "barograph: {self_scrape: {interval: 1s}}")
 	r := start(t, cfg)
 	stored := func() bool {
 		_, text := r.do(http.MethodGet, "/api/v1/query?query=barograph_problems", "")
@@ -153,7 +153,7 @@ func TestProblemsOfSendersAndRules(t *testing.T) {
 	}))
 	defer alertmanager.Close()
 	address := strings.TrimPrefix(alertmanager.URL, "http://")
-	cfg := config(t, `
+	cfg := testConfig(t, `
 rule_files: [r.yml]
 alerting: {alertmanagers: [{static_configs: [{targets: ['`+address+`']}]}]}
 scrape_configs: [{job_name: gone, scrape_interval: 1s, static_configs: [{targets: ['127.0.0.1:1']}]}]
@@ -184,7 +184,7 @@ barograph: {limits: {active_series: 2000}}
 
 // A node reports an unreachable Alertmanager even when there is no alert to send.
 func TestProblemOfSilentAlertmanager(t *testing.T) {
-	r := start(t, config(t, "alerting: {alertmanagers: [{static_configs: [{targets: ['127.0.0.1:1']}]}]}"))
+	r := start(t, testConfig(t, "alerting: {alertmanagers: [{static_configs: [{targets: ['127.0.0.1:1']}]}]}"))
 	began := time.Now()
 	require.Contains(t, r.problem("alertmanager-fails").Text, "http://127.0.0.1:1/api/v2/alerts")
 	require.Less(t, time.Since(began), 15*time.Second)

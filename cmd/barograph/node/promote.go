@@ -31,7 +31,7 @@ func (n *Node) watchRole(ctx context.Context, s *follow.State) error {
 		if next, differs := n.role.Next(m); differs {
 			err := next.Save(n.cfg.disk, n.rolePath())
 			if err == nil {
-				n.logger.Info("The role of this cluster has changed; starting this node again", "region", n.region(), "copy", m.Promoted == 0)
+				n.logger.Info("The role of this cluster has changed; starting this node again", "region", n.cfg.RegionName(), "copy", m.Promoted == 0)
 				return ErrRestart
 			}
 			if !told {

@@ -24,7 +24,7 @@ func TestPromote(t *testing.T) {
 
 	rules := filepath.Join(t.TempDir(), "rules.yml")
 	require.NoError(t, os.WriteFile(rules, []byte("groups: [{name: g, interval: 1s, query_offset: 8s, rules: [{alert: Long, expr: m > 0, for: 59m}, {alert: New, expr: m > 0, for: 59m}]}]"), 0o600))
-	cfg := config(t, fmt.Sprintf("rule_files: [%s]\nbarograph: {%s, follow: {urls: ['%s'], every: 1s}}", rules, quiet, region.url))
+	cfg := testConfig(t, fmt.Sprintf("rule_files: [%s]\nbarograph: {%s, follow: {urls: ['%s'], every: 1s}}", rules, quiet, region.url))
 	cfg.Cluster.Region, cfg.Web.EnableAdminAPI = "shanghai", true
 
 	ctx, stop := context.WithCancel(t.Context())

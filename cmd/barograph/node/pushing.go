@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
@@ -54,12 +55,12 @@ func (n *Node) openPushing(s *stack, others *member) (door, error) {
 		opts.Lists, opts.MaxBytes = newAgreedLists(others), lists.MaxBytes
 		opts.Mine, opts.Confirm, opts.Others = others.sharing.keeps, others.sharing.fence.Confirm, others.sharing.parts
 	}
-	if p.gateway, err = push.New(opts, n.file.Load().Barograph.Push.settings()); err != nil {
+	if p.gateway, err = push.New(opts, n.file.Load().Barograph.Push.Settings()); err != nil {
 		return door{}, err
 	}
 	p.target = push.NewPortTarget(push.PortTargetOptions{Lists: opts.Lists, Targets: n.jobTargets, See: p.gateway.See, Logger: n.logger})
 	// Other nodes forward pushes from the next step on, which is before the ports are open.
-	p.target.SetJobs(n.file.Load().jobs, nil)
+	p.target.SetJobs(n.file.Load().Jobs(), nil)
 	s.pushing = p
 	handler := detached(p.gateway)
 	if others != nil {
@@ -76,9 +77,9 @@ func (n *Node) openPushing(s *stack, others *member) (door, error) {
 	if err := p.listen(routes); err != nil {
 		return door{}, err
 	}
-	n.follow(func(f *File) {
-		_ = p.gateway.Set(f.Barograph.Push.settings()) // They were checked when the file was loaded.
-		p.target.SetJobs(f.jobs, p.port.static(f.jobs))
+	n.follow(func(f *config.File) {
+		_ = p.gateway.Set(f.Barograph.Push.Settings()) // They were checked when the file was loaded.
+		p.target.SetJobs(f.Jobs(), p.port.static(f.Jobs()))
 	})
 	return door{routes: routes, run: p.run}, nil
 }
@@ -88,13 +89,13 @@ func (p *pushing) listen(routes []route) error {
 	n := p.node
 	var ls []net.Listener
 	addresses := n.cfg.Push.ListenAddresses
-	if !n.cfg.given.pushAddress {
-		addresses = p.port.wanted(n.file.Load().jobs, n.cfg.Web.ListenAddresses)
+	if !n.cfg.PushAddressGiven() {
+		addresses = p.port.wanted(n.file.Load().Jobs(), n.cfg.Web.ListenAddresses)
 	}
 	for _, address := range addresses {
 		l, err := listenAt(n.cfg.network, "--push.listen-address", []string{address})
 		switch {
-		case err != nil && !n.cfg.given.pushAddress && errors.Is(err, syscall.EADDRINUSE):
+		case err != nil && !n.cfg.PushAddressGiven() && errors.Is(err, syscall.EADDRINUSE):
 			n.logger.Warn("Another process uses the Pushgateway port; accepting pushes only at --web.listen-address. To use the port, stop that process and restart this node",
 				"address", address)
 		case err != nil:
@@ -153,7 +154,7 @@ Queries and the web UI are at <code>--web.listen-address</code>.</p>
 // status answers as a Pushgateway does.
 func (p *pushing) status(w http.ResponseWriter, _ *http.Request) {
 	push.Answer(w, map[string]any{
-		"flags": p.node.cfg.Flags, "start_time": p.node.started,
+		"flags": p.node.cfg.Values, "start_time": p.node.started,
 		"build_information": map[string]string{
 			"version": version.Version, "revision": version.Revision, "branch": version.Branch,
 			"buildUser": version.BuildUser, "buildDate": version.BuildDate, "goVersion": version.GoVersion,

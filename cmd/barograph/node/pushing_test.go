@@ -29,7 +29,7 @@ func askPort(t *testing.T, method, url, body string) (int, string) {
 }
 
 func TestPushes(t *testing.T) {
-	cfg := config(t, "barograph: {push: {interval: 1s, ttl: [{job: 'gone.*', ttl: 1s}]}}")
+	cfg := testConfig(t, "barograph: {push: {interval: 1s, ttl: [{job: 'gone.*', ttl: 1s}]}}")
 	cfg.Push.ListenAddresses = []string{loopback.Address()}
 	port := "http://" + cfg.Push.ListenAddresses[0]
 	r := start(t, cfg)
@@ -94,11 +94,11 @@ func TestPushPortByDefault(t *testing.T) {
 		{"localhost:9092", ":11013", ""},
 		{"10.99.99.99:9091", ":11013", ""},
 	} {
-		n, err := New(config(t, fmt.Sprintf(theirs, c.target)))
+		n, err := New(testConfig(t, fmt.Sprintf(theirs, c.target)))
 		require.NoError(t, err)
 		p := newPushPort(n, nil)
 		p.look = nil
-		require.Equal(t, c.want, strings.Join(p.wanted(n.file.Load().jobs, strings.Fields(c.web)), " "), c.target)
+		require.Equal(t, c.want, strings.Join(p.wanted(n.file.Load().Jobs(), strings.Fields(c.web)), " "), c.target)
 		require.NoError(t, n.listeners[0].Close())
 	}
 }
@@ -108,7 +108,7 @@ func TestPushPortInUse(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer taken.Close()
-	cfg := config(t, "")
+	cfg := testConfig(t, "")
 	cfg.Push.ListenAddresses = []string{taken.Addr().String()}
 	n, err := New(cfg)
 	require.NoError(t, err)
@@ -124,7 +124,7 @@ func TestPushesAsScraped(t *testing.T) {
 		true:  `{__name__="bytes", env="prod", job="backup"}`,
 		false: fmt.Sprintf(`{__name__="bytes", env="prod", exported_job="backup", instance="%s", job="pushed"}`, port),
 	} {
-		cfg := config(t, fmt.Sprintf(text, honor, port))
+		cfg := testConfig(t, fmt.Sprintf(text, honor, port))
 		cfg.Push.ListenAddresses = []string{port}
 		r := start(t, cfg)
 		status, answer := askPort(t, http.MethodPut, r.url+"/metrics/job/backup", "bytes 5\nunwanted 1\n")
@@ -146,7 +146,7 @@ func TestPushesAsScraped(t *testing.T) {
 
 // A single node that becomes part of a cluster keeps its pushed groups.
 func TestPushesOfANodeThatJoins(t *testing.T) {
-	cfg := config(t, "barograph: {push: {interval: 1s}}")
+	cfg := testConfig(t, "barograph: {push: {interval: 1s}}")
 	r := start(t, cfg)
 	status, answer := askPort(t, http.MethodPut, r.url+"/metrics/job/backup", "bytes 5\n")
 	require.Equal(t, 200, status, answer)

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/limit"
 )
@@ -27,7 +28,7 @@ func flinkRequest(path, body string) string {
 
 // Flink's reporter reuses a connection while the server's answers allow it.
 func TestPushClients(t *testing.T) {
-	r := start(t, config(t, "barograph: {web: {idle_timeout: 100s}}"))
+	r := start(t, testConfig(t, "barograph: {web: {idle_timeout: 100s}}"))
 	c := dial(t, r)
 	answers := bufio.NewReader(c)
 	answer := func() *http.Response {
@@ -70,7 +71,7 @@ func TestPushClients(t *testing.T) {
 
 // A request gets the same response whether or not pushes came before it on its connection.
 func TestPushFramingOnReusedConnections(t *testing.T) {
-	r := start(t, config(t, ""))
+	r := start(t, testConfig(t, ""))
 	const line = "PUT /metrics/job/a HTTP/1.1\r\n"
 	for name, c := range map[string]struct {
 		request string
@@ -124,7 +125,7 @@ func BenchmarkPushRequest(b *testing.B) {
 	}))
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(b, err)
-	web := Web{IdleTimeout: Duration(time.Minute), HeaderTimeout: Duration(time.Minute), DrainTimeout: Duration(time.Minute)}
+	web := config.Web{IdleTimeout: config.Duration(time.Minute), HeaderTimeout: config.Duration(time.Minute), DrainTimeout: config.Duration(time.Minute)}
 	s := newServer([]net.Listener{l}, newConnLimit(together, newMetrics(prometheus.NewRegistry())),
 		newMux([]route{{"PUT /metrics/{group...}", take}}), web, "", slog.New(slog.DiscardHandler))
 	done := make(chan struct{})

@@ -41,7 +41,7 @@ func (n *Node) apiOptions(engine *querier.Engine, db *storage.DB, others *member
 		},
 		Status:         n.status(),
 		Targets:        n.targets(others),
-		ExternalLabels: func() labels.Labels { return n.file.Load().externalLabels() },
+		ExternalLabels: func() labels.Labels { return n.file.Load().ExternalLabels() },
 		Rules:          n.ruleGroups,
 		Alertmanagers:  n.notifier.Alertmanagers,
 		Running:        n.running(engine, others),

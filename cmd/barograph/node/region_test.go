@@ -18,7 +18,7 @@ import (
 
 // startRegion runs a node that is a region.
 func startRegion(t *testing.T, name, text string, change ...func(*Config)) *running {
-	cfg := config(t, text)
+	cfg := testConfig(t, text)
 	cfg.Cluster.Region = name
 	for _, c := range change {
 		c(&cfg)
@@ -99,7 +99,7 @@ func TestRegionWithUsers(t *testing.T) {
 		return fmt.Sprintf("barograph: {%s, regions: [{name: shanghai, urls: ['%s'], tls_config: {ca_file: %s, server_name: sh}, basic_auth: {username: beijing, password_file: %s}}]}",
 			quiet, strings.Replace(sh.url, "http:", "https:", 1), ca, file)
 	}
-	cfg := config(t, entry("right"))
+	cfg := testConfig(t, entry("right"))
 	cfg.Cluster.Region = "beijing"
 	put(t, cfg, "right", "secret")
 	put(t, cfg, "wrong", "guess")
@@ -130,27 +130,4 @@ func TestRegionWithUsers(t *testing.T) {
 	require.NoError(t, bj.node.Reload())
 	_, text = bj.do(http.MethodGet, query, "")
 	require.NotContains(t, text, "warnings")
-}
-
-func TestRegionsInTheFile(t *testing.T) {
-	for text, want := range map[string]string{
-		"regions: {name: a}":                                "f.yml:1: barograph.regions must be a list",
-		"regions: [{name: a}]":                              `f.yml:1: barograph.regions: region "a" has no urls`,
-		"regions: [{urls: ['http://a']}]":                   "is not the --cluster.region of a region",
-		"regions: [{name: all, urls: ['http://a']}]":        "is not the --cluster.region of a region",
-		"regions: [{name: a, urls: ['sh-1:11013']}]":        "a URL is not like https://HOST:11013",
-		"regions: [{name: a, urls: ['http://a'], user: x}]": `unknown key "user"`,
-		"region_label: __name__":                            `barograph.region_label: "__name__" is not a valid label`,
-		"regions: [{name: a, urls: ['http://a'], basic_auth: {username: u}, authorization: {credentials: x}}]": "at most one of basic_auth",
-		"regions: [{name: a, urls: ['http://a']}, {name: a, urls: ['http://b']}]":                              `region "a" is given twice`,
-	} {
-		_, err := parseFile("f.yml", []byte("barograph: {"+text+"}"))
-		require.ErrorContains(t, err, want, text)
-	}
-	f, err := parseFile("f.yml", []byte("barograph: {regions: [{name: a, urls: ['http://u:hunter2@a'], basic_auth: {username: u, password: hunter2}}, {name: b, urls: ['http://b'], basic_auth: {username: u, password_file: none}}]}"))
-	require.NoError(t, err)
-	require.NotContains(t, f.String(), "hunter2")
-	warnings := f.checkRegions()
-	require.Len(t, warnings, 1)
-	require.Contains(t, warnings[0], `region "b": basic_auth.password_file`)
 }

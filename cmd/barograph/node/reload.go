@@ -3,13 +3,12 @@ package node
 import (
 	"fmt"
 	"net/http"
-	"reflect"
 	"strings"
 	"time"
 
 	"github.com/prometheus/common/version"
 
-	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 )
 
 // Reload reads the configuration file, certificates and keys again, and applies them. If any has an error, nothing
@@ -29,7 +28,7 @@ func (n *Node) Reload() error {
 		n.logger.Error("Could not reload the configuration; the previous one stays in force", "err", err)
 		return fmt.Errorf("reload configuration: %w", err)
 	}
-	if fixed := fixedChanges(n.file.Load(), f); len(fixed) > 0 {
+	if fixed := config.RestartRequired(n.file.Load(), f); len(fixed) > 0 {
 		n.logger.Warn("Changes of these keys need a restart", "keys", strings.Join(fixed, ", "))
 	}
 	alerting()
@@ -39,14 +38,14 @@ func (n *Node) Reload() error {
 }
 
 // apply applies a validated file.
-func (n *Node) apply(f *File) {
+func (n *Node) apply(f *config.File) {
 	n.file.Store(f)
 	_ = n.limits.Set(n.limitOptions(f)) // The limits were validated when the file was loaded.
 	if e := n.pairs.Load(); e != nil {
 		_ = e.Set(n.pairSettings(f))
 	}
 	if r := n.ruling.Load(); r != nil {
-		r.Apply(f.ruleSettings())
+		r.Apply(f.RuleSettings())
 	}
 	for _, follow := range n.followers {
 		follow(f)
@@ -55,19 +54,7 @@ func (n *Node) apply(f *File) {
 	if l := n.cfg.LogLevel; l != nil && f.Runtime.LogLevel != "" {
 		_ = l.Set(f.Runtime.LogLevel) // The level was validated when the file was loaded.
 	}
-	n.logWarnings(f)
-	for _, key := range f.Unused() {
-		n.logger.Warn("A configuration key has no effect in this version", "key", key)
-	}
-	if n.cfg.given.configFile && n.cfg.ConfigFile == "" {
-		n.logger.Warn("--config.file is empty: using the defaults")
-	}
-	if n.cfg.given.webConfigFile && n.cfg.Web.ConfigFile == "" {
-		n.logger.Warn("--web.config.file is empty: serving without TLS and passwords")
-	}
-	for _, name := range rules.Missing(f.rulePatterns()) {
-		n.logger.Warn("A rule file does not exist, so its rules are not evaluated. Create it and reload", "file", name)
-	}
+	n.cfg.LogWarnings(n.logger, f, n.options.Retention)
 	now := time.Now()
 	n.loaded.Store(&now)
 	n.reloadFailed.Store(false)
@@ -77,34 +64,11 @@ func (n *Node) apply(f *File) {
 }
 
 // follow calls f with the current file, and with the new file after each reload.
-func (n *Node) follow(f func(*File)) {
+func (n *Node) follow(f func(*config.File)) {
 	n.reload.Lock()
 	defer n.reload.Unlock()
 	f(n.file.Load())
 	n.followers = append(n.followers, f)
-}
-
-// fixedChanges returns the changed keys that need a restart.
-func fixedChanges(before, after *File) []string {
-	var keys []string
-	b, a := before.Barograph, after.Barograph
-	for _, c := range []struct {
-		key    string
-		differ bool
-	}{
-		{"barograph.ha", b.HA.fixed() != a.HA.fixed()},
-		{"barograph.follow, which makes a cluster a copy", b.Follow.IsZero() != a.Follow.IsZero()},
-		{"barograph.retention", b.Retention != a.Retention},
-		{"barograph.query", b.Query != a.Query},
-		{"barograph.web", b.Web != a.Web},
-		{"barograph.limits.future_tolerance", b.Limits.FutureTolerance != a.Limits.FutureTolerance},
-		{"barograph.self_scrape.enabled", !reflect.DeepEqual(b.SelfScrape.Enabled, a.SelfScrape.Enabled)},
-	} {
-		if c.differ {
-			keys = append(keys, c.key)
-		}
-	}
-	return keys
 }
 
 // lifecycle returns a handler that rejects requests unless the lifecycle API is enabled.
@@ -127,4 +91,14 @@ func (n *Node) serveReload(w http.ResponseWriter, _ *http.Request) {
 func (n *Node) serveQuit(w http.ResponseWriter, _ *http.Request) {
 	fmt.Fprintf(w, "Barograph %s stops. Goodbye.\n", version.Version)
 	n.quit()
+}
+
+// loadFile reads the configuration file and the files that it names. The returned function applies its Alertmanagers.
+// Until that function or apply is called, nothing changes.
+func (n *Node) loadFile() (f *config.File, alerting func(), err error) {
+	if f, err = n.cfg.Load(); err != nil {
+		return nil, nil, err
+	}
+	alerting, err = n.notifier.Prepare(f.Alertmanagers(), f.ExternalLabels())
+	return f, alerting, err
 }

@@ -13,7 +13,7 @@ import (
 
 // routePatterns are all routes of a node in a cluster.
 func routePatterns(t *testing.T) []string {
-	cfg := config(t, "")
+	cfg := testConfig(t, "")
 	cfg.Cluster = clusterOfOne("routes")
 	var patterns []string
 	for _, r := range start(t, cfg).node.handler.Load().routes {
@@ -39,7 +39,7 @@ func TestPostsAreKnown(t *testing.T) {
 
 // A dashboard's browser or proxy sends the Origin of its own page along. What it reads is answered, what may change something is not.
 func TestRequestsOfOtherPages(t *testing.T) {
-	cfg := config(t, "")
+	cfg := testConfig(t, "")
 	cfg.Web.EnableLifecycle, cfg.Web.EnableAdminAPI = true, true
 	r := start(t, cfg)
 	for name, header := range map[string][]string{
@@ -66,7 +66,7 @@ func TestRequestsOfOtherPages(t *testing.T) {
 
 // Label values are asked for by GET alone, with as long a URL as Prometheus takes.
 func TestLongURL(t *testing.T) {
-	r := start(t, config(t, ""))
+	r := start(t, testConfig(t, ""))
 	long := func(n int) string { return "/api/v1/status/buildinfo?x=" + strings.Repeat("0", n) }
 	require.Equal(t, http.StatusOK, r.status(http.MethodGet, long(1<<20-100)))
 	resp, err := r.client.Get(r.url + long(2<<20))
@@ -82,7 +82,7 @@ func TestLongURL(t *testing.T) {
 
 // What the web configuration file says of headers holds. A page that may be framed is not kept from it by our policy.
 func TestConfiguredHeaders(t *testing.T) {
-	cfg := config(t, "")
+	cfg := testConfig(t, "")
 	cfg.Web.ConfigFile = filepath.Join(t.TempDir(), "web.yml")
 	write := func(headers string) {
 		require.NoError(t, os.WriteFile(cfg.Web.ConfigFile, []byte("http_server_config: {headers: {"+headers+"}}"), 0o600))

@@ -62,14 +62,14 @@ func (n *Node) openRules(others *member, s *stack) (_ *ruling, err error) {
 		opts.Ledger, opts.Members, opts.Propose = own.ledger, own.members, own.propose
 	}
 	r.ledger = opts.Ledger
-	if r.Ruler, err = ruler.New(opts, n.file.Load().ruleSettings()); err != nil {
+	if r.Ruler, err = ruler.New(opts, n.file.Load().RuleSettings()); err != nil {
 		return nil, errors.Join(err, r.close())
 	}
 	for _, route := range r.Routes() {
 		s.routes = append(s.routes, n.ruleRoute(route))
 	}
 	n.ruling.Store(r)
-	r.Apply(n.file.Load().ruleSettings()) // The file may have been reloaded meanwhile.
+	r.Apply(n.file.Load().RuleSettings()) // The file may have been reloaded meanwhile.
 	return r, nil
 }
 
@@ -102,11 +102,6 @@ func (r *ruling) run(ctx context.Context) error {
 		}
 	}
 	return r.Run(ctx)
-}
-
-// ruleSettings returns the settings of the file for rules.
-func (f *File) ruleSettings() ruler.Settings {
-	return ruler.Settings{Rules: f.ruleOptions, Files: f.rules, ExternalLabels: f.externalLabels()}
 }
 
 // notify queues alerts for Alertmanager.

@@ -116,7 +116,7 @@ func eventually(t *testing.T, condition func() bool) {
 }
 
 func TestRulesRecord(t *testing.T) {
-	cfg := config(t, ruleConfig)
+	cfg := testConfig(t, ruleConfig)
 	put(t, cfg, "chain.rules", chainRules)
 	r := start(t, cfg)
 	eventually(t, func() bool { return len(r.values("now:gap[1m]")) >= 3 })
@@ -157,7 +157,7 @@ func alertmanager(t *testing.T) (addr string, received chan string) {
 // An alert fires, reaches Alertmanager, and keeps firing over a reload and a restart.
 func TestRulesAlert(t *testing.T) {
 	addr, received := alertmanager(t)
-	cfg := config(t, ruleConfig+"alerting: {alertmanagers: [{static_configs: [{targets: ['"+addr+"']}]}]}\n")
+	cfg := testConfig(t, ruleConfig+"alerting: {alertmanagers: [{static_configs: [{targets: ['"+addr+"']}]}]}\n")
 	cfg.Web.ExternalURL = "https://barograph.example.org/metrics/"
 	put(t, cfg, "alerts.rules", alertRules)
 	r := start(t, cfg)
@@ -223,7 +223,7 @@ func TestRulesAlert(t *testing.T) {
 // limit.
 func TestRulesAlertBeyondLimits(t *testing.T) {
 	addr, received := alertmanager(t)
-	cfg := config(t, `
+	cfg := testConfig(t, `
 global: {evaluation_interval: 1s}
 rule_files: ['*.rules']
 alerting: {alertmanagers: [{static_configs: [{targets: ['`+addr+`']}]}]}
@@ -241,7 +241,7 @@ barograph: {self_scrape: {enabled: false}, limits: {active_series: 1}}
 }
 
 func TestRuleAPI(t *testing.T) {
-	cfg := config(t, ruleConfig)
+	cfg := testConfig(t, ruleConfig)
 	put(t, cfg, "chain.rules", chainRules)
 	r := start(t, cfg)
 	ask := func(method, path, body string, status int) string {
@@ -290,7 +290,7 @@ func TestRuleAPI(t *testing.T) {
 
 // A single node that becomes part of a cluster keeps its rule groups and alerts.
 func TestRulesGoIntoCluster(t *testing.T) {
-	cfg := config(t, ruleConfig)
+	cfg := testConfig(t, ruleConfig)
 	put(t, cfg, "alerts.rules", alertRules)
 	r := start(t, cfg)
 	resp, text := r.do(http.MethodPost, "/config/v1/rules/team", "name: ours\nrules: [{record: ours, expr: '1'}]")

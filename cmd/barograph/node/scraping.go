@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/common/version"
 
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/scrape"
 )
 
@@ -17,10 +18,10 @@ func (n *Node) openScraping(s *stack, others *member) (door, error) {
 		Own:               s.pushing.own,
 		External:          n.external,
 		UserAgent:         "Barograph/" + version.Version,
-		StartTimes:        n.feature("st-storage") || n.feature("created-timestamp-zero-ingestion"),
-		TypeAndUnitLabels: n.feature("type-and-unit-labels"),
-		OpenMetrics2:      n.feature("openmetrics2"),
-		Zstd:              n.feature("zstd-scrape"),
+		StartTimes:        n.cfg.Feature("st-storage") || n.cfg.Feature("created-timestamp-zero-ingestion"),
+		TypeAndUnitLabels: n.cfg.Feature("type-and-unit-labels"),
+		OpenMetrics2:      n.cfg.Feature("openmetrics2"),
+		Zstd:              n.cfg.Feature("zstd-scrape"),
 		LabelLimits:       n.limits.LabelLimits,
 		MemoryBytes:       int64(n.memory),
 		Discovery:         n.discovery,
@@ -45,7 +46,7 @@ func (n *Node) openScraping(s *stack, others *member) (door, error) {
 	if shared != nil {
 		shared.start(scraper)
 	}
-	n.follow(func(f *File) { scraper.Apply(f.jobs) })
+	n.follow(func(f *config.File) { scraper.Apply(f.Jobs()) })
 	n.scraper.Store(scraper)
 	return door{run: func(ctx context.Context) error {
 		if others != nil { // The other nodes take over before this one stops.

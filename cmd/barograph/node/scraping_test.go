@@ -67,7 +67,7 @@ scrape_configs:
   static_configs: [{targets: ["%[1]s"]}]
   relabel_configs: [{action: drop, source_labels: [job], regex: dropped}]
 `
-	cfg := config(t, fmt.Sprintf(text, address, "node_memory_.*"))
+	cfg := testConfig(t, fmt.Sprintf(text, address, "node_memory_.*"))
 	r := start(t, cfg)
 	query := func(expr string) string {
 		_, text := r.do(http.MethodGet, "/api/v1/query?query="+expr, "")

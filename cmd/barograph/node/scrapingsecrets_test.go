@@ -25,7 +25,7 @@ func TestScrapeSecrets(t *testing.T) {
 		w.Header().Set("Content-Type", "text/plain")
 	}))
 	defer target.Close()
-	cfg := config(t, fmt.Sprintf(`
+	cfg := testConfig(t, fmt.Sprintf(`
 global: {scrape_failure_log_file: failures.log}
 scrape_configs:
 - job_name: a

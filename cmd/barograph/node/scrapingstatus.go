@@ -66,7 +66,7 @@ func (n *Node) targets(others *member) api.Targets {
 // the node that answers the client.
 func (n *Node) redactTargets(targets []api.Target) []api.Target {
 	jobs := map[string]*job.Config{}
-	for _, c := range n.file.Load().jobs {
+	for _, c := range n.file.Load().Jobs() {
 		jobs[c.JobName] = c
 	}
 	for i := range targets {

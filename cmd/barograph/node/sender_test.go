@@ -57,7 +57,7 @@ func TestSendersGoOnAtALimit(t *testing.T) {
 		"label length":  {"limits: {label_value_bytes: 10}", "", "much_too_long_%d", "err-barograph-label-value-too-long"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := &stubborn{running: start(t, config(t, "barograph: {self_scrape: {enabled: false}, "+c.limits+"}"))}
+			s := &stubborn{running: start(t, testConfig(t, "barograph: {self_scrape: {enabled: false}, "+c.limits+"}"))}
 			constant := []string{"constant", "other"}
 			if c.known != "" {
 				constant = []string{"constant", c.known}

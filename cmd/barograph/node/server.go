@@ -8,12 +8,12 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
 	"sync"
 	"time"
 
 	"github.com/prometheus/exporter-toolkit/web"
-	"go.yaml.in/yaml/v2"
+
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 )
 
 const (
@@ -35,7 +35,7 @@ type server struct {
 
 // newServer serves h on listeners. Each listener has a server of its own, since the
 // exporter-toolkit wraps a server's handler when it begins to serve.
-func newServer(listeners []net.Listener, limit *connLimit, h http.Handler, w Web, webConfig string, logger *slog.Logger) *server {
+func newServer(listeners []net.Listener, limit *connLimit, h http.Handler, w config.Web, webConfig string, logger *slog.Logger) *server {
 	s := &server{webConfig: webConfig, drain: time.Duration(w.DrainTimeout), logger: logger}
 	h = secure(h)
 	for _, l := range listeners {
@@ -132,14 +132,6 @@ func headerBytes(h http.Header) (n int) {
 		}
 	}
 	return n
-}
-
-// servesTLS reports whether the web configuration file turns TLS on. That is decided when the server starts: a later change of the
-// file renews certificates, but makes no http of https.
-func servesTLS(path string) bool {
-	text, err := os.ReadFile(path)
-	var c web.Config
-	return err == nil && yaml.Unmarshal(text, &c) == nil && c.TLSConfig.IsEnabled() // web.Validate says what is wrong with it.
 }
 
 // bodyDeadline bounds the time in which h may read a request's body.

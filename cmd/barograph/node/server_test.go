@@ -81,7 +81,7 @@ func get(t *testing.T, c net.Conn) int {
 }
 
 func TestConnectionLimit(t *testing.T) {
-	r := start(t, config(t, "barograph: {web: {max_connections: 2}}"))
+	r := start(t, testConfig(t, "barograph: {web: {max_connections: 2}}"))
 	a, b := dial(t, r), dial(t, r)
 	require.Equal(t, 200, get(t, a))
 	require.Equal(t, 200, get(t, b))
@@ -99,7 +99,7 @@ func TestMaxConnections(t *testing.T) {
 }
 
 func TestSlowClientsAreCutOff(t *testing.T) {
-	r := start(t, config(t, "barograph: {web: {header_timeout: 50ms, body_timeout: 50ms}}"))
+	r := start(t, testConfig(t, "barograph: {web: {header_timeout: 50ms, body_timeout: 50ms}}"))
 	for name, request := range map[string]string{
 		"header": "GET / HTTP/1.1\r\nHost: x\r\n",
 		"body":   "POST /api/v1/query HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: 100\r\n\r\nquery=",
@@ -116,11 +116,11 @@ func TestSlowClientsAreCutOff(t *testing.T) {
 func TestStalledBodyOfRejectedRequest(t *testing.T) {
 	const hash = "$2b$04$ZLFHkfMEmnB/oTC6M6nqIOwb/8hi1OQRlvDeUDLeBvk1v1P2tYV4O" // the hash of "secret"
 	const password = "Authorization: Basic bWU6c2VjcmV0\r\n"
-	cfg := config(t, "barograph: {web: {header_timeout: 1s, body_timeout: 50ms}, limits: {body_time: 500ms}}")
+	cfg := testConfig(t, "barograph: {web: {header_timeout: 1s, body_timeout: 50ms}, limits: {body_time: 500ms}}")
 	cfg.Web.ConfigFile = filepath.Join(t.TempDir(), "web.yml")
 	require.NoError(t, os.WriteFile(cfg.Web.ConfigFile, []byte("basic_auth_users: {me: '"+hash+"'}\n"), 0o600))
 	pushPort := loopback.Address()
-	cfg.Push.ListenAddresses, cfg.given.pushAddress = []string{pushPort}, true
+	cfg.Push.ListenAddresses = []string{pushPort}
 	mainPort := start(t, cfg).node.Addresses()[0].String()
 
 	var requests sync.WaitGroup
@@ -180,7 +180,7 @@ func (zeros) Read(p []byte) (int, error) { return len(p), nil }
 
 // With users in the web configuration file, every URL requires a password.
 func TestUsers(t *testing.T) {
-	cfg := config(t, "")
+	cfg := testConfig(t, "")
 	cfg.Web.ConfigFile = filepath.Join(t.TempDir(), "web.yml")
 	const hash = "$2b$04$ZLFHkfMEmnB/oTC6M6nqIOwb/8hi1OQRlvDeUDLeBvk1v1P2tYV4O" // the hash of "secret"
 	require.NoError(t, os.WriteFile(cfg.Web.ConfigFile, []byte("basic_auth_users: {me: '"+hash+"'}\n"), 0o600))

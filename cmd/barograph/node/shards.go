@@ -8,12 +8,6 @@ import (
 	"github.com/barograph-db/barograph/storage"
 )
 
-// maxShards is the limit of --cluster.shards.
-const maxShards = 4096
-
-// validShards reports whether n is a value of --cluster.shards. Zero means that the flag is not set.
-func validShards(n int) bool { return n >= 0 && n <= maxShards && n&(n-1) == 0 }
-
 // newClusterShards returns the number of shards of a cluster that this node bootstraps.
 func (n *Node) newClusterShards(db *storage.DB) int {
 	if shards := n.cfg.Cluster.Shards; shards > 0 {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -23,7 +24,7 @@ var simShards = flag.Bool("sim.shards", false, "run the simulation of a cluster 
 
 func TestShardsFlag(t *testing.T) {
 	for shards, valid := range map[int]bool{0: true, 1: true, 1024: true, 4096: true, -2: false, 300: false, 8192: false} {
-		cfg := Config{Cluster: ClusterConfig{Shards: shards}}
+		cfg := Config{Flags: config.Flags{Cluster: config.ClusterFlags{Shards: shards}}}
 		require.NoError(t, cfg.EnsureDefaults())
 		if valid {
 			require.NoError(t, cfg.Validate())
@@ -35,7 +36,9 @@ func TestShardsFlag(t *testing.T) {
 	db, err := storage.Open("data", storage.Options{FS: vfs.NewMem()})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, db.Close()) }()
-	with := func(shards int) *Node { return &Node{cfg: Config{Cluster: ClusterConfig{Shards: shards}}} }
+	with := func(shards int) *Node {
+		return &Node{cfg: Config{Flags: config.Flags{Cluster: config.ClusterFlags{Shards: shards}}}}
+	}
 	require.NoError(t, with(1024).applyShardsFlag(db))
 	require.NoError(t, with(64).applyShardsFlag(db))
 	require.Equal(t, 1024, with(0).newClusterShards(db))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -34,7 +35,7 @@ func TestStartupProbe(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := newScenario(t, 3, 3)
 		for _, n := range s.nodes {
-			n.cfg.Cluster.HoldTime = Duration(probeHold)
+			n.cfg.Cluster.HoldTime = config.Duration(probeHold)
 		}
 		s.run(func(m *simulation) { m.probeStarts(string(path[1])) })
 	})

@@ -26,6 +26,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/simnet"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 )
 
 // simSegment is the size of the log's files in a simulation: a file in memory is copied as a whole each time it is synced.
@@ -92,11 +93,11 @@ func newFleet(t *testing.T, seed uint64, s shape) *fleet {
 	}
 	for i := range s.nodes + s.late {
 		n := &simNode{name: fmt.Sprint("n", i), mem: vfs.NewCrashableMem()}
-		n.cfg = Config{ConfigFile: file, Name: n.name, Storage: StorageConfig{Path: filepath.Join(dir, n.name)}}
+		n.cfg = Config{Flags: config.Flags{ConfigFile: file, Name: n.name, Storage: config.StorageFlags{Path: filepath.Join(dir, n.name)}}}
 		n.cfg.segment = simSegment
 		n.cfg.Storage.ChunkMemory = 1 << 10 // So chunks are spilled, too.
 		n.cfg.Web.EnableAdminAPI = true     // Else none drains or is removed.
-		n.cfg.Cluster = ClusterConfig{
+		n.cfg.Cluster = config.ClusterFlags{
 			Name: "sim", Join: join, BootstrapExpect: s.nodes, ReplicationFactor: s.factor,
 			AdvertiseHost: f.net.Host(n.name).IP().String(),
 		}

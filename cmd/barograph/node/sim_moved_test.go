@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -89,7 +90,7 @@ func (m *moves) run() {
 // than are to have a shard.
 func (m *moves) outgrown(n *simNode) bool {
 	all, region := m.nodes, n.cfg.Cluster
-	m.nodes, n.cfg.Cluster = []*simNode{n}, ClusterConfig{}
+	m.nodes, n.cfg.Cluster = []*simNode{n}, config.ClusterFlags{}
 	m.start(n)
 	if !m.within("starting by itself", func() bool { return n.running().node.Ready() }) {
 		return false

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -34,7 +35,7 @@ func TestAlertsOnADeadNode(t *testing.T) {
 		s := newScenario(t, 4, 3)
 		require.NoError(t, os.WriteFile(s.nodes[0].cfg.ConfigFile, fmt.Appendf(nil, "rule_files: [%q]\nbarograph: {self_scrape: {interval: 30s}}", alerts), 0o600))
 		for _, n := range s.nodes {
-			n.cfg.Cluster.HoldTime, n.cfg.Cluster.OutboxSize, n.cfg.Storage.ChunkMemory, n.cfg.segment = Duration(2*time.Minute), 0, 0, 1<<20
+			n.cfg.Cluster.HoldTime, n.cfg.Cluster.OutboxSize, n.cfg.Storage.ChunkMemory, n.cfg.segment = config.Duration(2*time.Minute), 0, 0, 1<<20
 		}
 		s.run((*simulation).loseNode)
 	})

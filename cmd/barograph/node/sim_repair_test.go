@@ -23,6 +23,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/gaps"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -171,7 +172,7 @@ func (m *simulation) unheard() {
 func (m *simulation) hold() {
 	for _, n := range m.nodes {
 		m.stop(n)
-		n.cfg.Cluster.HoldTime = Duration(20 * time.Second)
+		n.cfg.Cluster.HoldTime = config.Duration(20 * time.Second)
 	}
 	m.startAll(m.nodes)
 	if !m.settle("the second start") {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -26,7 +27,7 @@ func TestZones(t *testing.T) {
 		s := newScenario(t, 5, 3)
 		for i, n := range s.nodes {
 			n.cfg.Cluster.Zone = []string{"a", "b"}[i%2]
-			n.cfg.Cluster.HoldTime = Duration(zoneHold)
+			n.cfg.Cluster.HoldTime = config.Duration(zoneHold)
 		}
 		s.run((*simulation).loseZone)
 	})

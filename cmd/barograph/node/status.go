@@ -19,8 +19,8 @@ import (
 func (n *Node) status() api.Status {
 	return api.Status{
 		Config:        func() string { return n.file.Load().String() },
-		Flags:         n.flags(),
-		ChangedFlags:  n.changedFlags(),
+		Flags:         n.cfg.Effective(n.options, n.memory, n.external.String()),
+		ChangedFlags:  n.cfg.Changed(),
 		Runtime:       n.runtimeInfo,
 		Build:         buildInfo(),
 		RulesHere:     n.rulesHere,
@@ -81,7 +81,7 @@ func gcPercent() string {
 
 // retention returns the retention in Prometheus' format.
 func (n *Node) retention() string {
-	s := RetentionTimes{n.options.Retention.Time, n.options.Retention.Tiers}.String()
+	s := n.options.Retention.Times().String()
 	if size := n.options.Retention.Size; size > 0 {
 		s += " or " + size.String()
 	}
@@ -92,7 +92,7 @@ func (n *Node) retention() string {
 func (n *Node) features() map[string]map[string]bool {
 	queries := map[string]bool{}
 	for _, name := range querier.Features() {
-		queries[name] = slices.Contains(n.cfg.features(), name)
+		queries[name] = slices.Contains(n.cfg.EnabledFeatures(), name)
 	}
 	return map[string]map[string]bool{"promql": queries}
 }

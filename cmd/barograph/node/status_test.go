@@ -19,7 +19,7 @@ func TestBuildInfo(t *testing.T) {
 		return text
 	}
 	const feature = `"features":{"ruler_config_api":"true"}`
-	cfg := config(t, "rule_files: [r.yml]")
+	cfg := testConfig(t, "rule_files: [r.yml]")
 	put(t, cfg, "r.yml", "groups: []")
 	r := start(t, cfg)
 	require.Contains(t, info(r), feature)

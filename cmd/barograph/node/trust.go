@@ -10,7 +10,7 @@ func (n *Node) openTrust() (err error) {
 	if n.cfg.Cluster.Name == "" {
 		return nil
 	}
-	o := n.cfg.Cluster.trust()
+	o := n.cfg.Cluster.Trust()
 	o.Logger, o.Registerer = n.logger, n.registry
 	if n.trust, err = trust.Open(o); err != nil {
 		return err

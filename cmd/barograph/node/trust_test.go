@@ -10,11 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/trust/trusttest"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 )
 
 // ofCluster returns the configuration of a node that creates a cluster, with certificates and gossip keys.
 func ofCluster(t *testing.T, ca *trusttest.CA) (Config, trusttest.Files) {
-	cfg := config(t, "")
+	cfg := testConfig(t, "")
 	cfg.Cluster.Name, cfg.Cluster.GossipAddress, cfg.Cluster.RPCAddress = "test", "127.0.0.1:0", "127.0.0.1:0"
 	f := trusttest.FilesIn(t.TempDir())
 	ca.Issue(f, "node")
@@ -33,7 +34,7 @@ func TestTrustErrors(t *testing.T) {
 	}{
 		"half":         {func(c *Config, _ trusttest.Files) { c.Cluster.TLSKeyFile = "" }, "set --cluster.tls-cert-file, --cluster.tls-key-file and --cluster.tls-ca-file together"},
 		"no authority": {func(c *Config, _ trusttest.Files) { c.Cluster.TLSCAFile = "" }, "together, or none of them"},
-		"only a name":  {func(c *Config, _ trusttest.Files) { c.Cluster = ClusterConfig{Name: "x", TLSServerName: "y"} }, "--cluster.tls-server-name requires"},
+		"only a name":  {func(c *Config, _ trusttest.Files) { c.Cluster = config.ClusterFlags{Name: "x", TLSServerName: "y"} }, "--cluster.tls-server-name requires"},
 		"no cluster":   {func(c *Config, _ trusttest.Files) { c.Cluster.Name = "" }, "require --cluster.name"},
 		"no file":      {func(c *Config, f trusttest.Files) { require.NoError(t, os.Remove(f.GossipKeys)) }, "gossip keys: open"},
 		"expired": {func(_ *Config, f trusttest.Files) {

@@ -19,7 +19,7 @@ const vitalsEvery = 5 * time.Second
 // vitals returns the state of this node that needs no cluster: address, memory, disk and signs.
 func (n *Node) vitals(now time.Time) cluster.Vitals {
 	v := cluster.Vitals{
-		Web: n.external.String(), Retention: RetentionTimes{n.options.Retention.Time, n.options.Retention.Tiers}.String(), Memory: cluster.Memory{Used: memoryInUse(), Limit: int64(n.memory)}, Signs: n.signs(now),
+		Web: n.external.String(), Retention: n.options.Retention.Times().String(), Memory: cluster.Memory{Used: memoryInUse(), Limit: int64(n.memory)}, Signs: n.signs(now),
 	}
 	if usage, err := n.cfg.disk.GetDiskUsage(n.cfg.Storage.Path); err == nil {
 		v.Disk = cluster.Disk{Free: int64(usage.AvailBytes), Total: int64(usage.TotalBytes)}

@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/node"
 )
 
@@ -37,11 +38,11 @@ func startNode(t *testing.T, dir, file string) *ours {
 	if testing.Verbose() {
 		logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	}
-	n, err := node.New(node.Config{
+	n, err := node.New(node.Config{Flags: config.Flags{
 		ConfigFile: file, Logger: logger,
-		Storage: node.StorageConfig{Path: filepath.Join(dir, "data")},
-		Web:     node.WebConfig{ListenAddresses: []string{"127.0.0.1:0"}},
-	})
+		Storage: config.StorageFlags{Path: filepath.Join(dir, "data")},
+		Web:     config.WebFlags{ListenAddresses: []string{"127.0.0.1:0"}},
+	}})
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup

@@ -1,7 +1,6 @@
-package node
+package config
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,7 +9,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
@@ -85,8 +83,8 @@ func (t Tiers) validate(raw Duration) error {
 	return nil
 }
 
-// options are the tiers as package storage has them.
-func (t Tiers) options() (tiers []storage.Tier) {
+// Options returns the tiers for package storage.
+func (t Tiers) Options() (tiers []storage.Tier) {
 	for i, tier := range t {
 		if tier.Given {
 			tiers = append(tiers, storage.Tier{Width: time.Duration(widths[i]), Retention: time.Duration(tier.Retention)})
@@ -95,36 +93,13 @@ func (t Tiers) options() (tiers []storage.Tier) {
 	return tiers
 }
 
-// longest is how long samples are kept in any form.
-func (r Retention) longest() time.Duration {
+// Longest returns how long samples are kept in any form.
+func (r Retention) Longest() time.Duration {
 	longest := r.Time
 	for _, tier := range r.Tiers {
 		longest = max(longest, tier.Retention)
 	}
 	return time.Duration(longest)
-}
-
-// windowsProtocol is the version of the protocol between nodes by which a node says that it reads windows.
-const windowsProtocol = 5
-
-// mayFold reports whether days may be folded: all nodes of a cluster must be able to read them.
-func (n *Node) mayFold() bool {
-	if n.cfg.Cluster.Name == "" {
-		return true
-	}
-	c := n.cluster.Load()
-	return c != nil && c.AllSpeak(windowsProtocol)
-}
-
-// downsample returns the admin API's function that downsamples all days that are due.
-func downsample(db *storage.DB) func(context.Context) error {
-	return func(ctx context.Context) error {
-		err := db.Downsample(ctx)
-		if errors.Is(err, storage.ErrNoWindows) {
-			return fmt.Errorf("%w: not all nodes are known to run a release that can read downsampled data; upgrade them, and try again", api.ErrRefused)
-		}
-		return err
-	}
 }
 
 // RetentionTimes is the value of --storage.retention: how long raw samples are kept and, after commas, windows: 30d,5m:1y.
@@ -183,3 +158,6 @@ func (f retentionFlag) Set(s string) error {
 	*f.zero = hasRaw && f.Raw == 0
 	return err
 }
+
+// Times returns the retention in the form of --storage.retention.
+func (r Retention) Times() RetentionTimes { return RetentionTimes{r.Time, r.Tiers} }

@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"errors"
@@ -69,8 +69,8 @@ type Limits struct {
 	FutureTolerance Duration `yaml:"future_tolerance,omitempty"`
 }
 
-// options are the limits in the words of the package that keeps to them.
-func (l Limits) options() limit.Options {
+// Options returns the limits for the package that enforces them.
+func (l Limits) Options() limit.Options {
 	return limit.Options{
 		BodyBytes: int64(l.BodyBytes), DecodedBytes: int64(l.DecodedBytes), ImportBytes: int64(l.ImportBytes),
 		InFlightBytes: int64(l.InFlightBytes), BodyTime: time.Duration(l.BodyTime),
@@ -108,16 +108,17 @@ func (h HA) fixed() HA {
 	return h
 }
 
-func (h HA) settings() dedup.Settings {
+// Settings returns what a reload may change.
+func (h HA) Settings() dedup.Settings {
 	return dedup.Settings{
 		Failover: time.Duration(h.Failover), Update: time.Duration(h.Update),
 		MaxClusters: h.MaxClusters, KeepBytes: int64(h.KeepBytes),
 	}
 }
 
-// options are those of the package, but for who agrees.
-func (h HA) options() dedup.Options {
-	return dedup.Options{ClusterLabel: h.ClusterLabel, ReplicaLabel: h.ReplicaLabel, Settings: h.settings()}
+// Options returns the options of package dedup, except for Propose.
+func (h HA) Options() dedup.Options {
+	return dedup.Options{ClusterLabel: h.ClusterLabel, ReplicaLabel: h.ReplicaLabel, Settings: h.Settings()}
 }
 
 // Retention says how long samples are kept.
@@ -159,7 +160,7 @@ type Query struct {
 	// CacheBytes is how much memory results of range queries may take that are kept for the next time
 	// they are asked for, 0 for none; default a thirty-second of the memory, at most 256MiB.
 	// --query.cache-bytes wins.
-	CacheBytes Room `yaml:"cache_bytes,omitempty"`
+	CacheBytes OptionalBytes `yaml:"cache_bytes,omitempty"`
 	// MaxLength of a query's text in bytes; default 1MiB.
 	MaxLength SizeLimit `yaml:"max_length,omitempty"`
 	// MaxDepth of an expression; default 1000.
@@ -176,8 +177,8 @@ type Query struct {
 	MaxSubqueryPoints int `yaml:"max_subquery_points,omitempty"`
 }
 
-// options are the limits in the words of the package that keeps to them.
-func (q Query) options() querier.Options {
+// Options returns the limits for the package that enforces them.
+func (q Query) Options() querier.Options {
 	return querier.Options{
 		Timeout: time.Duration(q.Timeout), LookbackDelta: time.Duration(q.LookbackDelta),
 		MaxConcurrency: q.MaxConcurrency, MaxQueued: q.MaxQueued, MaxSamples: q.MaxSamples, MaxSeries: q.MaxSeries,
@@ -227,7 +228,8 @@ type PushTTL struct {
 	TTL Duration `yaml:"ttl"`
 }
 
-func (p Push) settings() push.Settings {
+// Settings returns the settings for package push.
+func (p Push) Settings() push.Settings {
 	s := push.Settings{
 		Interval: time.Duration(p.Interval), UTF8Names: p.UTF8Names, MaxGroups: p.MaxGroups, MaxSeries: p.MaxSeries, MaxBytes: int(p.MaxBytes),
 	}
@@ -283,8 +285,9 @@ func (b *Barograph) ensureDefaults(scrapeInterval Duration) {
 	setDefault(&w.DrainTimeout, Duration(10*time.Second))
 }
 
-func (b *Barograph) validate() error {
-	limits, queries := b.Limits.options(), b.Query.options()
+// Validate returns an error for each invalid key.
+func (b *Barograph) Validate() error {
+	limits, queries := b.Limits.Options(), b.Query.Options()
 	limits.EnsureDefaults()
 	queries.EnsureDefaults()
 	var errs []error
@@ -294,12 +297,12 @@ func (b *Barograph) validate() error {
 	if err := queries.Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("barograph.%w", err))
 	}
-	pairs := b.HA.options()
+	pairs := b.HA.Options()
 	pairs.EnsureDefaults()
 	if err := pairs.Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("barograph.ha: %w", err))
 	}
-	pushes := b.Push.settings()
+	pushes := b.Push.Settings()
 	pushes.EnsureDefaults()
 	if err := pushes.Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("barograph.push.%w", err))

@@ -1,16 +1,13 @@
-package node
+package config
 
 import (
-	"bytes"
-	"context"
-	"log/slog"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
@@ -86,7 +83,7 @@ func TestExternalLabelsFromEnvironment(t *testing.T) {
 	t.Setenv("BAROGRAPH_TEST_DC", "ams")
 	f, err := parseFile("f.yml", []byte(`global: {external_labels: {dc: "${BAROGRAPH_TEST_DC}-1", price: "$$5"}}`))
 	require.NoError(t, err)
-	require.Equal(t, labels.FromStrings("dc", "ams-1", "price", "$5"), f.externalLabels())
+	require.Equal(t, labels.FromStrings("dc", "ams-1", "price", "$5"), f.ExternalLabels())
 }
 
 // A complete prometheus.yml loads; what has no effect is named, and no secret of it is shown.
@@ -168,47 +165,6 @@ func TestLoadFile(t *testing.T) {
 	require.ErrorContains(t, err, "the file has more than")
 }
 
-// A rule file that is missing keeps no node from starting: a deployment may bring it later. The log says so.
-func TestMissingRuleFileIsLogged(t *testing.T) {
-	cfg := config(t, "rule_files: [none.yml, 'later/*.yml', '']")
-	var log bytes.Buffer
-	cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
-	n, err := New(cfg)
-	require.NoError(t, err)
-	missing := filepath.Join(filepath.Dir(cfg.ConfigFile), "none.yml")
-	const said = "A rule file does not exist"
-	require.Equal(t, 1, strings.Count(log.String(), said), log.String())
-	require.Contains(t, log.String(), "file="+missing)
-	require.NoError(t, n.Reload())
-	require.Equal(t, 2, strings.Count(log.String(), said))
-	require.NoError(t, os.WriteFile(missing, []byte("groups: []"), 0o600))
-	require.NoError(t, n.Reload())
-	require.Equal(t, 2, strings.Count(log.String(), said))
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	require.NoError(t, n.Run(ctx))
-}
-
-// A variable that is not set leaves a flag without a value. As for Prometheus, that is no error for the web configuration.
-func TestFlagsWithoutAFileAreLogged(t *testing.T) {
-	var (
-		cfg Config
-		log bytes.Buffer
-	)
-	app := kingpin.New("barograph", "")
-	cfg.Register(app.Command("serve", ""))
-	_, err := app.Parse([]string{"serve", "--config.file=", "--web.config.file=", "--storage.path=" + t.TempDir(), "--web.listen-address=127.0.0.1:0"})
-	require.NoError(t, err)
-	cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
-	n, err := New(cfg)
-	require.NoError(t, err)
-	require.Contains(t, log.String(), "--config.file is empty")
-	require.Contains(t, log.String(), "--web.config.file is empty")
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	require.NoError(t, n.Run(ctx))
-}
-
 func FuzzParseFile(f *testing.F) {
 	text, err := os.ReadFile(filepath.Join("testdata", "prometheus.yml"))
 	require.NoError(f, err)
@@ -225,4 +181,67 @@ func FuzzParseFile(f *testing.F) {
 			t.Fatalf("what is shown does not load: %v\n%s", err, file)
 		}
 	})
+}
+
+// docs/configuration.md names every key of the configuration file as `path.to.key`.
+func TestDocsOfKeys(t *testing.T) {
+	text, err := os.ReadFile("../../../docs/configuration.md")
+	require.NoError(t, err)
+	var keys func(prefix string, typ reflect.Type)
+	keys = func(prefix string, typ reflect.Type) {
+		for f := range typ.Fields() {
+			name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
+			if name == "" {
+				continue
+			}
+			path := prefix + name
+			if f.Type.Kind() == reflect.Struct && f.Type != reflect.TypeFor[Section]() {
+				keys(path+".", f.Type)
+				continue
+			}
+			require.Contains(t, string(text), "`"+path+"`", "docs/configuration.md lacks %s", path)
+		}
+	}
+	keys("", reflect.TypeFor[File]())
+}
+
+// The file has a key for every limit of the packages, with the key's name in error messages.
+func TestEveryLimitHasAKey(t *testing.T) {
+	yamlNames := func(typ reflect.Type) []string {
+		var names []string
+		for f := range typ.Fields() {
+			name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
+			names = append(names, name)
+		}
+		return names
+	}
+	ours := yamlNames(reflect.TypeFor[Limits]())
+	for _, name := range yamlNames(reflect.TypeOf(Limits{}.Options())) {
+		require.Contains(t, ours, name)
+	}
+	// Each value in the file reaches the options of its package.
+	for _, c := range []struct{ file, opts reflect.Value }{
+		{reflect.New(reflect.TypeFor[Limits]()).Elem(), reflect.Value{}},
+		{reflect.New(reflect.TypeFor[Query]()).Elem(), reflect.Value{}},
+	} {
+		for i := range c.file.NumField() {
+			switch f := c.file.Field(i); {
+			case f.CanInt():
+				f.SetInt(7)
+			case f.Type() == reflect.TypeFor[OptionalBytes]():
+				f.Set(reflect.ValueOf(OptionalBytes{Bytes: 7, Given: true}))
+			}
+		}
+		switch v := c.file.Interface().(type) {
+		case Limits:
+			c.opts = reflect.ValueOf(v.Options())
+		case Query:
+			c.opts = reflect.ValueOf(v.Options())
+		}
+		for i := range c.opts.NumField() {
+			if f := c.opts.Field(i); f.CanInt() {
+				require.Equal(t, int64(7), f.Int(), "%s.%s", c.opts.Type(), c.opts.Type().Field(i).Name)
+			}
+		}
+	}
 }

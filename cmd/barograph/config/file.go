@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -60,8 +61,8 @@ type File struct {
 	ruleOptions rules.Options
 	rules       []rules.Source
 	alerting    *notify.Config
-	regions     []*regionConfig
-	follow      *followConfig // nil unless the node belongs to a copy
+	regions     []*Region
+	follow      *Follow // nil unless the node belongs to a copy
 }
 
 // Global are the settings that Prometheus keeps under global. Those that jobs inherit are explained at job.Config.
@@ -202,7 +203,7 @@ func (f *File) ensureDefaults() {
 }
 
 func (f *File) validate() error {
-	errs := []error{f.Global.validate(), f.Runtime.validate(), f.Barograph.validate(), f.readRegions(), f.readFollow()}
+	errs := []error{f.Global.validate(), f.Runtime.validate(), f.Barograph.Validate(), f.readRegions(), f.readFollow()}
 	for _, pattern := range f.ScrapeConfigFiles {
 		if err := job.CheckPattern(pattern); err != nil {
 			errs = append(errs, fmt.Errorf("scrape_config_files: %w", err))
@@ -248,8 +249,8 @@ func (r *Runtime) validate() error {
 	return nil
 }
 
-// externalLabels in the library's form.
-func (f *File) externalLabels() labels.Labels { return labels.FromMap(f.Global.ExternalLabels) }
+// ExternalLabels returns global.external_labels.
+func (f *File) ExternalLabels() labels.Labels { return labels.FromMap(f.Global.ExternalLabels) }
 
 // sections are the top-level keys kept as written, with the shape each must have.
 func (f *File) sections() []struct {
@@ -365,4 +366,27 @@ func (f *File) String() string {
 		return "" // Every type above marshals; there is no other error to a strings.Builder.
 	}
 	return b.String()
+}
+
+// RestartRequired returns the changed keys that need a restart.
+func RestartRequired(before, after *File) []string {
+	var keys []string
+	b, a := before.Barograph, after.Barograph
+	for _, c := range []struct {
+		key    string
+		differ bool
+	}{
+		{"barograph.ha", b.HA.fixed() != a.HA.fixed()},
+		{"barograph.follow, which makes a cluster a copy", b.Follow.IsZero() != a.Follow.IsZero()},
+		{"barograph.retention", b.Retention != a.Retention},
+		{"barograph.query", b.Query != a.Query},
+		{"barograph.web", b.Web != a.Web},
+		{"barograph.limits.future_tolerance", b.Limits.FutureTolerance != a.Limits.FutureTolerance},
+		{"barograph.self_scrape.enabled", !reflect.DeepEqual(b.SelfScrape.Enabled, a.SelfScrape.Enabled)},
+	} {
+		if c.differ {
+			keys = append(keys, c.key)
+		}
+	}
+	return keys
 }

@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"testing"
@@ -27,17 +27,17 @@ func TestNegativeLimits(t *testing.T) {
   query: {max_query_bytes: -1, max_bytes: -5, max_memory: -1, max_length: -1, max_regex_length: -1, max_samples: -1, max_series: -1}
 `))
 	require.NoError(t, err)
-	require.Equal(t, int64(-1), f.Barograph.Query.options().MaxBytes)
-	require.Equal(t, -1, f.Barograph.Limits.options().LabelNameBytes)
+	require.Equal(t, int64(-1), f.Barograph.Query.Options().MaxBytes)
+	require.Equal(t, -1, f.Barograph.Limits.Options().LabelNameBytes)
 	again, err := parseFile("f.yml", []byte(f.String()))
 	require.NoError(t, err)
 	require.Equal(t, f.Barograph, again.Barograph)
 
-	cfg := config(t, "")
+	var cfg Flags
 	require.NoError(t, cfg.EnsureDefaults())
 	cfg.Query.MaxSamples = -1
 	require.NoError(t, cfg.Validate())
-	require.Equal(t, -1, cfg.override(f.Barograph).Query.MaxSamples)
+	require.Equal(t, -1, cfg.Override(f.Barograph).Query.MaxSamples)
 	for _, text := range []string{"limits: {body_bytes: -1}", "limits: {histogram_buckets: -1}", "query: {max_queued: -1}", "query: {max_concurrency: -1}", "retention: {size: -1}"} {
 		_, err := parseFile("f.yml", []byte("barograph: {"+text+"}"))
 		require.Error(t, err, text)

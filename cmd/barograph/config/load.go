@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"fmt"
@@ -8,27 +8,15 @@ import (
 
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/cluster/discover/kinds"
 	"github.com/barograph-db/barograph/ingest/otlp"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/notify"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
-
-// loadFile reads the configuration file and the files that it names. The returned function applies its Alertmanagers.
-// Until that function or apply is called, nothing changes.
-func (n *Node) loadFile() (f *File, alerting func(), err error) {
-	reader := fileReader{features: n.cfg.features()}
-	if n.cfg.Cluster.Name != "" {
-		reader.node = n.cfg.Name
-	}
-	if f, err = reader.read(n.cfg.ConfigFile); err != nil {
-		return nil, nil, err
-	}
-	alerting, err = n.notifier.Prepare(f.alerting, f.externalLabels())
-	return f, alerting, err
-}
 
 // CheckFile reads a configuration file and the files that it names, as a node with these features does.
 func CheckFile(path string, features []string) (*File, error) {
@@ -65,7 +53,7 @@ func (r fileReader) rules(f *File) (err error) {
 	if f.rules, err = rules.Load(f.rulePatterns(), f.ruleOptions); err != nil {
 		return err
 	}
-	if err := f.ruleSettings().Validate(); err != nil {
+	if err := f.RuleSettings().Validate(); err != nil {
 		return fmt.Errorf("rule_files: %w", err)
 	}
 	return nil
@@ -133,4 +121,30 @@ func (g *Global) nameValidation() model.ValidationScheme {
 		return model.LegacyValidation
 	}
 	return model.UTF8Validation
+}
+
+// Load reads the configuration file and the files that it names.
+func (c *Flags) Load() (*File, error) {
+	reader := fileReader{features: c.EnabledFeatures()}
+	if c.Cluster.Name != "" {
+		reader.node = c.Name
+	}
+	return reader.read(c.ConfigFile)
+}
+
+// Jobs returns the scrape jobs, except those whose service discovery this build lacks.
+func (f *File) Jobs() []*job.Config { return f.jobs }
+
+// MissingDiscovery returns the kinds of service discovery that the file uses and this build lacks.
+func (f *File) MissingDiscovery() []kinds.Missing { return f.missing }
+
+// Alertmanagers returns the section alerting.
+func (f *File) Alertmanagers() *notify.Config { return f.alerting }
+
+// OTLPSettings returns the section otlp.
+func (f *File) OTLPSettings() otlp.Settings { return f.otlp }
+
+// RuleSettings returns the settings of the file for rules.
+func (f *File) RuleSettings() ruler.Settings {
+	return ruler.Settings{Rules: f.ruleOptions, Files: f.rules, ExternalLabels: f.ExternalLabels()}
 }

@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"os"
@@ -19,7 +19,7 @@ func TestWebConfigErrorsNameUserAndLine(t *testing.T) {
 		"basic_auth_users: {}\n---\nbasic_auth_users: {}": ":3: a second YAML document begins here",
 	} {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-		cfg := config(t, "")
+		var cfg Flags
 		cfg.Web.ConfigFile = path
 		require.NoError(t, cfg.EnsureDefaults())
 		err := cfg.Validate()

@@ -1,10 +1,11 @@
-package node
+package config
 
 import (
 	"fmt"
 	"os"
 
 	"github.com/prometheus/exporter-toolkit/web"
+	"go.yaml.in/yaml/v2"
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/barograph-db/barograph/storage/yamlfile"
@@ -44,4 +45,12 @@ func checkWebText(data []byte) error {
 		}
 	}
 	return nil
+}
+
+// ServesTLS reports whether the web configuration file turns TLS on. That is decided when the server starts: a later change of the
+// file renews certificates, but makes no http of https.
+func (w *WebFlags) ServesTLS() bool {
+	text, err := os.ReadFile(w.ConfigFile)
+	var c web.Config
+	return err == nil && yaml.Unmarshal(text, &c) == nil && c.TLSConfig.IsEnabled() // web.Validate says what is wrong with it.
 }

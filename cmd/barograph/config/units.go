@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"fmt"
@@ -84,29 +84,29 @@ func (l SizeLimit) MarshalYAML() (any, error) {
 	return Bytes(l).String(), nil
 }
 
-// Room is a size that distinguishes 0 from a missing value.
-type Room struct {
+// OptionalBytes is a size that distinguishes 0 from a missing value.
+type OptionalBytes struct {
 	Bytes
 	Given bool
 }
 
 // UnmarshalYAML reads a size.
-func (r *Room) UnmarshalYAML(n *yaml.Node) error {
+func (r *OptionalBytes) UnmarshalYAML(n *yaml.Node) error {
 	r.Given = true
 	return r.Bytes.UnmarshalYAML(n)
 }
 
 // Set parses the value of a flag.
-func (r *Room) Set(s string) error {
+func (r *OptionalBytes) Set(s string) error {
 	r.Given = true
 	return r.Bytes.Set(s)
 }
 
 // IsZero reports whether the value is missing.
-func (r Room) IsZero() bool { return !r.Given }
+func (r OptionalBytes) IsZero() bool { return !r.Given }
 
 // limit returns the size in the form of options: 0 is the default, and a negative size means that there is none.
-func (r Room) limit() int64 {
+func (r OptionalBytes) limit() int64 {
 	if r.Given && r.Bytes == 0 {
 		return -1
 	}

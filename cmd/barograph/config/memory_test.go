@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"math"
@@ -16,7 +16,7 @@ func TestARequestHasRoom(t *testing.T) {
 	const window, quantum = 8 << 20, 256 << 10 // the window of a stream decoder, and the step by which columns grow
 	for m := int64(256 << 20); m < 1<<42; m += 1<<20 + m/50 {
 		var o limit.Options
-		memory(m).writes(&o)
+		Memory(m).LimitWrites(&o)
 		l, err := limit.New(o, nil)
 		require.NoError(t, err)
 		body, decoded := l.Options().BodyBytes, l.Options().DecodedBytes
@@ -40,10 +40,10 @@ func TestShares(t *testing.T) {
 		l limit.Options
 		s storage.Options
 	)
-	small := memory(460 * mib)
-	small.queries(&q)
-	small.writes(&l)
-	small.storage(&s)
+	small := Memory(460 * mib)
+	small.LimitQueries(&q)
+	small.LimitWrites(&l)
+	small.LimitStorage(&s)
 	require.EqualValues(t, 115*mib, q.MaxBytes)
 	require.Equal(t, q.MaxBytes/2, q.MaxQueryBytes)
 	require.EqualValues(t, 368*mib, q.MaxMemory/mib*mib)
@@ -54,28 +54,28 @@ func TestShares(t *testing.T) {
 	const seriesBytes = 450
 	require.Less(t, q.MaxBytes+l.InFlightBytes+int64(l.ActiveSeries)*seriesBytes+2*s.CacheBytes, int64(small)+mib)
 
-	large := memory(64 << 30)
+	large := Memory(64 << 30)
 	q, l, s = querier.Options{MaxQueryBytes: 3, MaxBytes: -1, MaxMemory: -1}, limit.Options{ActiveSeries: 7, InFlightBytes: -1}, storage.Options{}
-	large.queries(&q)
-	large.writes(&l)
-	large.storage(&s)
+	large.LimitQueries(&q)
+	large.LimitWrites(&l)
+	large.LimitStorage(&s)
 	require.Equal(t, querier.Options{MaxQueryBytes: 3, MaxBytes: -1, MaxMemory: -1, CacheBytes: 256 * mib}, q)
 	require.Equal(t, limit.Options{ActiveSeries: 7, InFlightBytes: -1}, l)
 	require.EqualValues(t, 64*mib, s.CacheBytes)
 
 	q, l = querier.Options{}, limit.Options{}
-	memory(0).queries(&q)
-	memory(0).writes(&l)
+	Memory(0).LimitQueries(&q)
+	Memory(0).LimitWrites(&l)
 	require.Equal(t, querier.Options{CacheBytes: 256 * mib}, q)
 	l.EnsureDefaults()
 	require.Equal(t, 5_000_000, l.ActiveSeries)
 
 	l = limit.Options{}
-	large.writes(&l)
+	large.LimitWrites(&l)
 	require.Greater(t, l.ActiveSeries, 70_000_000, "only the memory limits the series")
-	require.Greater(t, large.cachedSeries(), l.ActiveSeries)
+	require.Greater(t, large.CachedSeries(), l.ActiveSeries)
 
-	own := ownMemory()
+	own := ProcessMemory()
 	require.Positive(t, own)
 	require.Less(t, int64(own), int64(math.MaxInt64))
 }

@@ -1,7 +1,6 @@
-package node
+package config
 
 import (
-	"net/url"
 	"testing"
 
 	"github.com/alecthomas/kingpin/v2"
@@ -10,22 +9,21 @@ import (
 
 // A node returns the current values of its flags, and knows the flags that were changed.
 func TestFlags(t *testing.T) {
-	cfg := Config{Flags: map[string]string{"log.level": "info"}}
+	cfg := Flags{Values: map[string]string{"log.level": "info"}}
 	app := kingpin.New("barograph", "")
 	clause := app.Command("serve", "")
 	cfg.Register(clause)
 	_, err := app.Parse([]string{"serve", "--node.name=n1", "--query.timeout=30s", "--cluster.hold-time=5m", "--cluster.zone=a", "--web.enable-admin-api"})
 	require.NoError(t, err)
 	for _, f := range clause.Model().Flags {
-		cfg.Flags[f.Name] = f.Value.String()
+		cfg.Values[f.Name] = f.Value.String()
 	}
-	require.Equal(t, "0s", cfg.Flags["query.lookback-delta"])
+	require.Equal(t, "0s", cfg.Values["query.lookback-delta"])
 	require.NoError(t, cfg.EnsureDefaults())
 	file := Barograph{Query: Query{MaxConcurrency: 7}}
 	file.ensureDefaults(0)
-	n := &Node{cfg: cfg, options: cfg.override(file), external: &url.URL{Scheme: "http", Host: "n1:11013"}, memory: 1 << 30}
 
-	flags := n.flags()
+	flags := cfg.Effective(cfg.Override(file), 1<<30, "http://n1:11013")
 	for name, want := range map[string]string{
 		"node.name": "n1", "query.timeout": "30s", "query.lookback-delta": "5m", "query.max-concurrency": "7", "query.cache-bytes": "32MiB", "storage.retention": "30d",
 		"storage.retention-size": "0B", "storage.out-of-order-window": "30d", "web.external-url": "http://n1:11013", "web.route-prefix": "/", "cluster.hold-time": "5m",
@@ -34,6 +32,6 @@ func TestFlags(t *testing.T) {
 		require.Equal(t, want, flags[name], name)
 	}
 	require.NotEqual(t, "0", flags["query.max-samples"])
-	require.Len(t, flags, len(cfg.Flags))
-	require.Equal(t, map[string]string{"node.name": "n1", "query.timeout": "30s", "cluster.zone": "a", "web.enable-admin-api": "true"}, n.changedFlags())
+	require.Len(t, flags, len(cfg.Values))
+	require.Equal(t, map[string]string{"node.name": "n1", "query.timeout": "30s", "cluster.zone": "a", "web.enable-admin-api": "true"}, cfg.Changed())
 }

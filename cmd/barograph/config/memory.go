@@ -1,0 +1,84 @@
+package config
+
+import (
+	"cmp"
+	"math"
+	"runtime/debug"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/barograph-db/barograph/ingest/dedup"
+	"github.com/barograph-db/barograph/ingest/limit"
+	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/storage"
+)
+
+// Memory is the number of bytes that the process should use at most; 0: unknown. Limits that are not set are shares of
+// it, so that they fit together: a quarter for queries, an eighth for writes in progress, half for series, and a little
+// for caches.
+type Memory int64
+
+// ProcessMemory returns GOMEMLIMIT, which is set from the control group's limit by default. Without either, it returns nine
+// tenths of the machine's memory.
+func ProcessMemory() Memory {
+	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
+		return Memory(limit)
+	}
+	total, err := memlimit.FromSystem()
+	if err != nil || total > math.MaxInt64 {
+		return 0
+	}
+	return Memory(total / 10 * 9)
+}
+
+// share returns one of so many parts of the memory, but no more than most.
+func (m Memory) share(parts, most int64) int64 {
+	if m == 0 {
+		return most
+	}
+	return min(int64(m)/parts, most)
+}
+
+const unlimited = 1 << 62
+
+// LimitQueries sets the memory limits of queries that are not set.
+func (m Memory) LimitQueries(o *querier.Options) {
+	setDefault(&o.CacheBytes, m.share(32, 256<<20)) // The cache has a size even if the memory is unknown.
+	if m == 0 {
+		return
+	}
+	setDefault(&o.MaxBytes, m.share(4, unlimited))
+	if o.MaxBytes > 0 {
+		setDefault(&o.MaxQueryBytes, o.MaxBytes/2)
+	}
+	setDefault(&o.MaxMemory, int64(m)/5*4)
+}
+
+// seriesBytes is the memory for an active series, with its open chunk and its entry in the index.
+const seriesBytes = 450
+
+// CachedSeries returns the maximum size of the Writer's cache: all series that fit into the memory, and at least its default.
+func (m Memory) CachedSeries() int { return max(int(m/seriesBytes), 8<<20) }
+
+// LimitWrites sets the limits of series and of writes in flight that are not set.
+func (m Memory) LimitWrites(o *limit.Options) {
+	setDefault(&o.ActiveSeries, int(m/(2*seriesBytes))) // If the memory is unknown, package limit has a default.
+	setDefault(&o.InFlightBytes, m.share(8, 512<<20))   // The limits of a single request are shares of this one.
+}
+
+// LimitHA sets the memory for requests of HA replicas that are not elected, if it is not set.
+func (m Memory) LimitHA(s *dedup.Settings) { setDefault(&s.KeepBytes, m.share(32, 256<<20)) }
+
+// LimitStorage sets the sizes of the storage's cache and of its buffer for late samples.
+func (m Memory) LimitStorage(o *storage.Options) {
+	o.CacheBytes = m.share(16, 64<<20)
+	o.LateBytes = m.share(8, 96<<20)
+}
+
+// LabelBytes returns the memory for the labels of active series: a third, out of the half for series.
+func (m Memory) LabelBytes() int64 { return m.share(3, unlimited) }
+
+// ChunkMemory returns the memory for closed chunks of the head.
+func (c *Flags) ChunkMemory(m Memory) int64 {
+	return cmp.Or(int64(c.Storage.ChunkMemory), m.share(16, 32<<20))
+}

@@ -1,0 +1,57 @@
+package config
+
+import (
+	"fmt"
+	"log/slog"
+
+	"github.com/barograph-db/barograph/ruler/rules"
+)
+
+// warnings returns the mistakes in the file that don't stop it from being loaded.
+func (f *File) warnings() (all []string) {
+	if f.zeroRetention {
+		all = append(all, zeroRetention("barograph.retention.time", f.Barograph.Retention.Time))
+	}
+	for _, c := range f.jobs {
+		if w := c.Warning(); w != "" {
+			all = append(all, fmt.Sprintf("job %q: %s", c.JobName, w))
+		}
+	}
+	return all
+}
+
+func zeroRetention(setting string, actual Duration) string {
+	return fmt.Sprintf("%s is 0, which does not mean forever: samples are kept for %s; set a long retention, such as 100y", setting, actual)
+}
+
+// LogWarnings logs the mistakes in a file that is being applied, and in the flags that override it.
+func (c *Flags) LogWarnings(logger *slog.Logger, f *File, inForce Retention) {
+	shown := *f
+	shown.zeroRetention = f.zeroRetention && c.Storage.Retention.Raw == 0
+	warnings := shown.warnings()
+	if c.given.zeroRetention {
+		warnings = append(warnings, zeroRetention("--storage.retention", inForce.Time))
+	}
+	for _, w := range warnings {
+		logger.Warn("A setting is probably a mistake", "warning", w)
+	}
+	for _, m := range f.missing {
+		if m.Job == "" {
+			logger.Error("This build lacks a kind of service discovery, so alerts are not sent to its Alertmanagers", "key", m.Key, "build_tag", m.Tag)
+		} else {
+			logger.Error("This build lacks a kind of service discovery, so its job is not scraped", "job", m.Job, "key", m.Key, "build_tag", m.Tag)
+		}
+	}
+	for _, key := range f.Unused() {
+		logger.Warn("A configuration key has no effect in this version", "key", key)
+	}
+	if c.given.configFile && c.ConfigFile == "" {
+		logger.Warn("--config.file is empty: using the defaults")
+	}
+	if c.given.webConfigFile && c.Web.ConfigFile == "" {
+		logger.Warn("--web.config.file is empty: serving without TLS and passwords")
+	}
+	for _, name := range rules.Missing(f.rulePatterns()) {
+		logger.Warn("A rule file does not exist, so its rules are not evaluated. Create it and reload", "file", name)
+	}
+}

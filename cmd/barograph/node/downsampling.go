@@ -1,0 +1,33 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/barograph-db/barograph/querier/api"
+	"github.com/barograph-db/barograph/storage"
+)
+
+// windowsProtocol is the version of the protocol between nodes by which a node says that it reads windows.
+const windowsProtocol = 5
+
+// mayFold reports whether days may be folded: all nodes of a cluster must be able to read them.
+func (n *Node) mayFold() bool {
+	if n.cfg.Cluster.Name == "" {
+		return true
+	}
+	c := n.cluster.Load()
+	return c != nil && c.AllSpeak(windowsProtocol)
+}
+
+// downsample returns the admin API's function that downsamples all days that are due.
+func downsample(db *storage.DB) func(context.Context) error {
+	return func(ctx context.Context) error {
+		err := db.Downsample(ctx)
+		if errors.Is(err, storage.ErrNoWindows) {
+			return fmt.Errorf("%w: not all nodes are known to run a release that can read downsampled data; upgrade them, and try again", api.ErrRefused)
+		}
+		return err
+	}
+}
