@@ -20,7 +20,7 @@ func TestCatchUp(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			f.start(i, 1, 2, 3)
 		}
-		f.eventually(30*time.Second, "the region exists", func() bool { return f.agreed(3) })
+		f.eventually(30*time.Second, "the cluster exists", func() bool { return f.agreed(3) })
 		leader := 1
 		for i, n := range f.nodes {
 			if n.Status().Leader == nodeID(i).String() {

@@ -22,12 +22,12 @@ import (
 )
 
 const (
-	raftDir       = "raft"
-	raftKind      = "raft"
-	proposeMethod = "cluster.propose"
-	regionMethod  = "cluster.region"
-	placementName = "placement" // name of the Raft state
-	regionFact    = "region"
+	raftDir         = "raft"
+	raftKind        = "raft"
+	proposeMethod   = "cluster.propose"
+	clusterIDMethod = "cluster.region"
+	placementName   = "placement" // name of the Raft state
+	clusterIDKey    = "region"
 	// maxVoters is the maximum number of Raft voters.
 	maxVoters = 5
 	// lookEvery is how often the members are checked if nothing has changed, since some decisions depend on time.
@@ -131,7 +131,7 @@ func New(opts Options) (*Cluster, error) {
 		return nil, errors.Join(err, c.group.Close())
 	}
 	c.rpc.Handle(rpc.Method{Name: proposeMethod, MaxMessage: maxCommand + 1<<10}, rpc.Unary(c.forwarded))
-	c.rpc.Handle(rpc.Method{Name: regionMethod, MaxMessage: 1 << 10}, rpc.Unary(c.saysRegion))
+	c.rpc.Handle(rpc.Method{Name: clusterIDMethod, MaxMessage: 1 << 10}, rpc.Unary(c.serveClusterID))
 	c.rpc.Handle(rpc.Method{Name: placementMethod, MaxMessage: maxAgreed}, rpc.Unary(c.saysPlacement))
 	c.isNew = c.Placement() == nil
 	c.tell() // Before other nodes know this one.
@@ -464,13 +464,13 @@ func (c *Cluster) change(ctx context.Context, step func(*placement.Placement) (*
 	for {
 		changed, now := c.Changed(), c.register.get()
 		if now.placement == nil {
-			return ErrNoRegion
+			return ErrNoCluster
 		}
 		next, err := step(now.placement)
 		if err != nil || next == now.placement {
 			return err
 		}
-		taken, err := c.propose(ctx, agreed{now.region, next})
+		taken, err := c.propose(ctx, agreed{now.clusterID, next})
 		if err != nil || taken {
 			return err
 		}
@@ -509,13 +509,13 @@ func (c *Cluster) Status() Status {
 			Protocol: m.Protocol, LowestProtocol: m.LowestProtocol, Incompatible: required(a.placement).Common(spoken(&m)) == 0,
 		}
 	}
-	for _, f := range c.pool.Facts(regionFact) {
+	for _, f := range c.pool.Facts(clusterIDKey) {
 		if w, ok := told(f.Value); ok && w.brings && nodes[f.Node] != nil {
 			nodes[f.Node].BringsSamples = true
 		}
 	}
 	if a.placement != nil {
-		s.RegionID = a.region.String()
+		s.ClusterID = a.clusterID.String()
 		for _, n := range a.placement.Nodes {
 			if nodes[n.ID] == nil {
 				nodes[n.ID] = &NodeStatus{Name: n.Name, Zone: n.Zone, Weight: n.Weight, Health: "unknown"}

@@ -236,7 +236,7 @@ func TestEndedAtOnce(t *testing.T) {
 	}
 }
 
-// Three nodes that expect each other create one region, and no shard has to move.
+// Three nodes that expect each other create one cluster, and no shard has to move.
 func TestThreeExpectEachOther(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t)
@@ -246,7 +246,7 @@ func TestThreeExpectEachOther(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		require.Nil(t, f.nodes[1].Placement(), "two nodes are not enough")
 		f.start(3, 1, 2, 3)
-		f.eventually(20*time.Second, "the region exists", func() bool { return f.agreed(3) })
+		f.eventually(20*time.Second, "the cluster exists", func() bool { return f.agreed(3) })
 		s := f.nodes[2].Status()
 		require.Zero(t, s.Moving+s.Waiting+s.Thin)
 		for _, n := range s.Nodes {
@@ -290,7 +290,7 @@ func TestUnheardOf(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			f.start(i, 1, 2, 3)
 		}
-		f.eventually(30*time.Second, "the region exists", func() bool { return f.agreed(3) })
+		f.eventually(30*time.Second, "the cluster exists", func() bool { return f.agreed(3) })
 		f.eventually(30*time.Second, "all three vote", func() bool { return f.voters(1) == 3 })
 		f.kill(1)
 		f.stop(2)
@@ -306,14 +306,14 @@ func TestUnheardOf(t *testing.T) {
 	})
 }
 
-// A region keeps its replication factor, whichever node leads, until a leader has another one configured.
+// A cluster keeps its replication factor, whichever node leads, until a leader has another one configured.
 func TestReplicationFactorStays(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t)
 		factor := 2
 		f.edit = func(o *cluster.Options) { o.Factor = factor }
 		f.start(1)
-		f.eventually(20*time.Second, "the region exists", func() bool { return f.agreed(1) })
+		f.eventually(20*time.Second, "the cluster exists", func() bool { return f.agreed(1) })
 		for _, tc := range []struct{ given, want int }{{0, 2}, {1, 1}, {0, 1}} {
 			f.stop(1)
 			factor = tc.given
@@ -333,7 +333,7 @@ func TestWithoutQuorum(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			f.start(i, 1, 2, 3)
 		}
-		f.eventually(30*time.Second, "the region exists", func() bool { return f.agreed(3) })
+		f.eventually(30*time.Second, "the cluster exists", func() bool { return f.agreed(3) })
 		f.kill(1)
 		f.kill(2)
 		time.Sleep(4 * time.Minute)
@@ -363,9 +363,9 @@ func TestRecover(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			f.start(i, 1, 2, 3)
 		}
-		f.eventually(30*time.Second, "the region exists", func() bool { return f.agreed(3) })
+		f.eventually(30*time.Second, "the cluster exists", func() bool { return f.agreed(3) })
 		f.eventually(30*time.Second, "all three vote", func() bool { return f.voters(3) == 3 })
-		region, epoch := f.nodes[3].Status().RegionID, f.nodes[3].Placement().Epoch
+		clusterID, epoch := f.nodes[3].Status().ClusterID, f.nodes[3].Placement().Epoch
 		require.ErrorIs(t, f.nodes[3].Recover(t.Context(), true), cluster.ErrQuorum)
 		f.kill(1)
 		f.kill(2)
@@ -388,7 +388,7 @@ func TestRecover(t *testing.T) {
 		f.stop(3)
 		f.start(3, 1, 2, 3)
 		f.eventually(20*time.Second, "it leads", func() bool { return f.nodes[3].Status().Leader == nodeID(3).String() })
-		require.Equal(t, region, f.nodes[3].Status().RegionID)
+		require.Equal(t, clusterID, f.nodes[3].Status().ClusterID)
 		require.Greater(t, f.nodes[3].Placement().Epoch, epoch)
 		require.Len(t, f.nodes[3].Placement().Nodes, 3)
 		f.eventually(20*time.Second, "a lost one is removed", func() bool { return f.nodes[3].remove(t.Context(), "n1", false) == nil })
@@ -399,30 +399,30 @@ func TestRecover(t *testing.T) {
 			require.ErrorIs(t, <-f.nodes[i].ended, consensus.ErrOutdated)
 			f.start(i, 1, 2, 3)
 		}
-		f.eventually(time.Minute, "all nodes are in one region", func() bool { return f.agreed(3) && f.voters(1) == 3 })
-		require.Equal(t, region, f.nodes[1].Status().RegionID)
+		f.eventually(time.Minute, "all nodes are in one cluster", func() bool { return f.agreed(3) && f.voters(1) == 3 })
+		require.Equal(t, clusterID, f.nodes[1].Status().ClusterID)
 	})
 }
 
-// Two regions with the same name, each created separately, do not mix.
-func TestRegionsDoNotMix(t *testing.T) {
+// Two clusters with the same name, each created separately, do not mix.
+func TestClustersDoNotMix(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t)
 		f.start(1)
-		f.eventually(20*time.Second, "the region exists", func() bool { return f.agreed(1) })
+		f.eventually(20*time.Second, "the cluster exists", func() bool { return f.agreed(1) })
 		f.start(2)
-		f.eventually(20*time.Second, "the other region exists", func() bool { return f.nodes[2].Placement() != nil })
+		f.eventually(20*time.Second, "the other cluster exists", func() bool { return f.nodes[2].Placement() != nil })
 		f.stop(2)
 		f.start(2, 1)
 		time.Sleep(time.Minute)
 		require.Len(t, f.nodes[1].Placement().Nodes, 1)
 		require.Len(t, f.nodes[2].Placement().Nodes, 1)
-		require.NotEqual(t, f.nodes[1].Status().RegionID, f.nodes[2].Status().RegionID)
+		require.NotEqual(t, f.nodes[1].Status().ClusterID, f.nodes[2].Status().ClusterID)
 	})
 }
 
-// One of three nodes has samples from before: it creates the region, and has all shards at first. Another node with
-// samples is not added, and two such nodes create no region.
+// One of three nodes has samples from before: it creates the cluster, and has all shards at first. Another node with
+// samples is not added, and two such nodes create no cluster.
 func TestNodesThatBringSamples(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t)
@@ -434,7 +434,7 @@ func TestNodesThatBringSamples(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			f.start(i, 1, 2, 3)
 		}
-		f.eventually(30*time.Second, "the region exists", func() bool { return f.agreed(3) })
+		f.eventually(30*time.Second, "the cluster exists", func() bool { return f.agreed(3) })
 		for s := range f.nodes[1].Placement().Shards {
 			whole, _ := f.nodes[1].Placement().Replicas(series.Shard(s))
 			require.Equal(t, []placement.Replica{{Node: nodeID(2)}}, whole)
@@ -449,7 +449,7 @@ func TestNodesThatBringSamples(t *testing.T) {
 		require.Equal(t, 4, said.count("samples from before they joined"), "each node logs this once")
 		require.Equal(t, "outside", f.state(1, 4))
 
-		// Once a node belongs to a region, its samples are the region's.
+		// Once a node belongs to a cluster, its samples are the cluster's.
 		f.stop(2)
 		f.start(2, 1)
 		f.eventually(20*time.Second, "the node is back", func() bool { return f.nodes[2].Placement() != nil })
@@ -499,7 +499,7 @@ func TestIncompatibleNode(t *testing.T) {
 		var said logged
 		f.edit = func(o *cluster.Options) { o.Logger = said.logger() }
 		n := f.start(1)
-		f.eventually(10*time.Second, "the region exists", func() bool { return f.agreed(1) })
+		f.eventually(10*time.Second, "the cluster exists", func() bool { return f.agreed(1) })
 		host := f.net.Host("host2")
 		pool, err := gossip.New(gossip.Options{
 			Cluster: "test", Node: nodeID(2), Name: "later", Software: "9.0.0", Protocol: 9, LowestProtocol: 8, RPCAddr: ":11014",
@@ -507,7 +507,7 @@ func TestIncompatibleNode(t *testing.T) {
 			Join: []string{f.net.Host("host1").IP().String() + ":11015"},
 		})
 		require.NoError(t, err)
-		require.NoError(t, pool.Publish("region", make([]byte, 17))) // The node belongs to no region yet.
+		require.NoError(t, pool.Publish("region", make([]byte, 17))) // The node belongs to no cluster yet.
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- pool.Run(ctx) }()
@@ -532,7 +532,7 @@ func TestOperatorsChanges(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			f.start(i, 1, 2, 3)
 		}
-		f.eventually(30*time.Second, "the region exists", func() bool { return f.agreed(3) })
+		f.eventually(30*time.Second, "the cluster exists", func() bool { return f.agreed(3) })
 		require.ErrorIs(t, f.nodes[2].Drain(t.Context(), "nobody"), cluster.ErrUnknownNode)
 		require.NoError(t, f.nodes[2].Drain(t.Context(), "n3"), "any node accepts an operator's request")
 		require.ErrorIs(t, f.nodes[3].remove(t.Context(), nodeID(1).String(), false), cluster.ErrAlive)
@@ -598,12 +598,12 @@ func TestARemovedNodeLeads(t *testing.T) {
 		leader := f.start(1)
 		f.start(2, 1)
 		f.eventually(20*time.Second, "both nodes are added", func() bool { return f.agreed(2) })
-		region, err := placement.ParseNodeID(leader.Status().RegionID)
+		clusterID, err := placement.ParseNodeID(leader.Status().ClusterID)
 		require.NoError(t, err)
 		f.eventually(20*time.Second, "the node is removed", func() bool {
 			without, err := leader.Placement().Remove(leader.Self(), true)
 			require.NoError(t, err)
-			answer, err := leader.Propose(t.Context(), "placement", without.Append(append([]byte{1}, region[:]...)))
+			answer, err := leader.Propose(t.Context(), "placement", without.Append(append([]byte{1}, clusterID[:]...)))
 			require.NoError(t, err)
 			return answer[0] == 0
 		})
@@ -620,7 +620,7 @@ func TestARemovedNodesVote(t *testing.T) {
 		for i := 1; i <= 4; i++ {
 			f.start(i, 1, 2, 3, 4)
 		}
-		f.eventually(30*time.Second, "the region exists", func() bool { return f.agreed(4) })
+		f.eventually(30*time.Second, "the cluster exists", func() bool { return f.agreed(4) })
 		voters := func(at int) (names []string) {
 			for _, n := range f.nodes[at].Status().Nodes {
 				if n.Voter {
@@ -652,7 +652,7 @@ func TestReplicasAreFilled(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t)
 		f.start(1)
-		f.eventually(20*time.Second, "the region exists", func() bool { return f.agreed(1) })
+		f.eventually(20*time.Second, "the cluster exists", func() bool { return f.agreed(1) })
 		f.start(2, 1)
 		f.eventually(20*time.Second, "moves begin", func() bool { return f.agreed(2) && f.nodes[2].Status().Moving == 16 })
 		since, all := f.nodes[2].Placement().Epoch, make([]series.Shard, 16)

@@ -12,17 +12,17 @@ import (
 // member is what this node knows about a node, which may be itself.
 type member struct {
 	placement.Node
-	addr  string // of its RPC; empty if unknown
-	data  string // the name of its data centre, --cluster.region
-	alive bool
+	addr   string // of its RPC; empty if unknown
+	region string // --cluster.region
+	alive  bool
 	// since is when alive has changed.
 	since time.Time
 	// told is set if the node has published its cluster ID. A node without it may still belong to a cluster.
 	told bool
 	// foreign has its protocol versions if this node supports none of them.
 	foreign string
-	// region is the published cluster ID; zero if the node belongs to none.
-	region placement.NodeID
+	// clusterID is the published cluster ID; zero if the node belongs to none.
+	clusterID placement.NodeID
 	// brings is set if the node belongs to no cluster and has samples. If it were added to a cluster, queries would
 	// find its samples for some shards only, and it would delete those of all others.
 	brings bool
@@ -33,15 +33,15 @@ type member struct {
 }
 
 // mayBeOf reports whether the node belongs to the cluster, or may be added to it.
-func (m *member) mayBeOf(region placement.NodeID) bool {
-	return m.told && m.foreign == "" && (m.region == region || m.region == placement.NodeID{} && !m.brings)
+func (m *member) mayBeOf(clusterID placement.NodeID) bool {
+	return m.told && m.foreign == "" && (m.clusterID == clusterID || m.clusterID == placement.NodeID{} && !m.brings)
 }
 
 // replaced reports whether a living node has the name and the address of a dead one. Then the data directory of the
 // dead one was lost or emptied, and it will not come back.
-func replaced(gone *member, region placement.NodeID, members []member) bool {
+func replaced(gone *member, clusterID placement.NodeID, members []member) bool {
 	return !gone.alive && gone.addr != "" && slices.ContainsFunc(members, func(m member) bool {
-		return m.alive && m.mayBeOf(region) && m.Name == gone.Name && m.addr == gone.addr
+		return m.alive && m.mayBeOf(clusterID) && m.Name == gone.Name && m.addr == gone.addr
 	})
 }
 
@@ -51,7 +51,7 @@ func replaced(gone *member, region placement.NodeID, members []member) bool {
 func found(self placement.NodeID, members []member, expect int) ([]placement.Node, bool) {
 	var with, brings []placement.Node
 	for _, m := range members {
-		if m.region != (placement.NodeID{}) {
+		if m.clusterID != (placement.NodeID{}) {
 			return nil, false // There is a cluster already, and its leader adds the others.
 		}
 		if m.alive && m.foreign == "" {
@@ -79,7 +79,7 @@ func found(self placement.NodeID, members []member, expect int) ([]placement.Nod
 func outside(p *placement.Placement, members []member) (names []string) {
 	founded := false
 	for _, m := range members {
-		founded = founded || m.region != placement.NodeID{}
+		founded = founded || m.clusterID != placement.NodeID{}
 		placed := false
 		if p != nil {
 			_, placed = p.Node(m.ID)
@@ -112,14 +112,14 @@ type wanted struct {
 // question is what the answer of decide depends on.
 type question struct {
 	placement *placement.Placement
-	region    placement.NodeID
+	clusterID placement.NodeID
 	members   []member
 	want      wanted
 	overdue   int // members that have been unreachable for the hold time
 }
 
-func newQuestion(now time.Time, p *placement.Placement, region placement.NodeID, members []member, want wanted) question {
-	q := question{placement: p, region: region, members: members, want: want}
+func newQuestion(now time.Time, p *placement.Placement, clusterID placement.NodeID, members []member, want wanted) question {
+	q := question{placement: p, clusterID: clusterID, members: members, want: want}
 	for i := range members {
 		if !members[i].alive && now.Sub(members[i].since) >= want.hold {
 			q.overdue++
@@ -129,7 +129,7 @@ func newQuestion(now time.Time, p *placement.Placement, region placement.NodeID,
 }
 
 func (q question) equal(o question) bool {
-	return q.placement == o.placement && q.region == o.region && q.want == o.want && q.overdue == o.overdue && slices.Equal(q.members, o.members)
+	return q.placement == o.placement && q.clusterID == o.clusterID && q.want == o.want && q.overdue == o.overdue && slices.Equal(q.members, o.members)
 }
 
 // step is the next placement, and the reason for it.
@@ -140,7 +140,7 @@ type step struct {
 
 // decide returns the next step for the present placement, and false if nothing has to change. It ignores nodes of other
 // clusters.
-func decide(now time.Time, p *placement.Placement, region placement.NodeID, members []member, want wanted) (step, bool) {
+func decide(now time.Time, p *placement.Placement, clusterID placement.NodeID, members []member, want wanted) (step, bool) {
 	try := func(next *placement.Placement, err error, format string, args ...any) (step, bool) {
 		if err != nil || next == p { // An impossible step is tried again when something changes.
 			return step{}, false
@@ -151,7 +151,7 @@ func decide(now time.Time, p *placement.Placement, region placement.NodeID, memb
 		m := &members[i]
 		known, here := p.Node(m.ID)
 		switch {
-		case here && replaced(m, region, members):
+		case here && replaced(m, clusterID, members):
 			next, err := p.Remove(m.ID, false)
 			if errors.Is(err, placement.ErrLastReplica) { // Its disk may still be found.
 				next, err = p.Lose(m.ID)
@@ -159,11 +159,11 @@ func decide(now time.Time, p *placement.Placement, region placement.NodeID, memb
 			if s, ok := try(next, err, "node %s has lost its data directory: a new node has its name and address", m.Name); ok {
 				return s, true
 			}
-		case m.alive && m.mayBeOf(region) && (!here || known.State != placement.Draining):
+		case m.alive && m.mayBeOf(clusterID) && (!here || known.State != placement.Draining):
 			next, err := p.Join(m.Node)
 			if s, ok := try(next, err, "node %s has joined, is back, or has changed its name, zone or weight", m.Name); ok {
 				if !here {
-					s = joinOthers(s, region, members[i+1:])
+					s = joinOthers(s, clusterID, members[i+1:])
 				}
 				return s, true
 			}
@@ -207,11 +207,11 @@ func decide(now time.Time, p *placement.Placement, region placement.NodeID, memb
 
 // joinOthers extends a step that adds a node, so that it adds all other new members in the same epoch. That is safe
 // because a new node has no replicas yet, so adding it does not move the fence.
-func joinOthers(s step, region placement.NodeID, members []member) step {
+func joinOthers(s step, clusterID placement.NodeID, members []member) step {
 	epoch, others := s.next.Epoch, 0
 	for i := range members {
 		m := &members[i]
-		if _, here := s.next.Node(m.ID); here || !m.alive || !m.mayBeOf(region) {
+		if _, here := s.next.Node(m.ID); here || !m.alive || !m.mayBeOf(clusterID) {
 			continue
 		}
 		if next, err := s.next.Join(m.Node); err == nil {

@@ -12,8 +12,8 @@ import (
 
 var (
 	epochOne = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	regionA  = placement.NodeID{0: 0xa}
-	regionB  = placement.NodeID{0: 0xb}
+	clusterA = placement.NodeID{0: 0xa}
+	clusterB = placement.NodeID{0: 0xb}
 )
 
 func node(i int) placement.Node {
@@ -41,18 +41,18 @@ func renamed(i int, name string) member {
 	return m
 }
 
-// bringing returns a node of no region that has samples.
+// bringing returns a node of no cluster that has samples.
 func bringing(i int) member {
 	m := alive(i)
 	m.brings = true
 	return m
 }
 
-// silent returns a node that has not announced its region yet.
+// silent returns a node that has not published its cluster ID yet.
 func silent(i int) member { return member{Node: node(i), alive: true, since: epochOne} }
 
-func of(region placement.NodeID, m member) member {
-	m.region = region
+func of(clusterID placement.NodeID, m member) member {
+	m.clusterID = clusterID
 	return m
 }
 
@@ -73,11 +73,11 @@ func TestFound(t *testing.T) {
 		{"not the second", 2, []member{alive(1), alive(2), alive(3)}, 3, 0},
 		{"more than enough", 1, []member{alive(1), alive(2), alive(3), alive(4)}, 3, 4},
 		{"one that has not told", 1, []member{alive(1), alive(2), silent(3)}, 3, 0},
-		{"there is a region", 1, []member{alive(1), alive(2), of(regionA, alive(3))}, 3, 0},
+		{"there is a cluster", 1, []member{alive(1), alive(2), of(clusterA, alive(3))}, 3, 0},
 		{"one brings samples", 2, []member{alive(1), bringing(2), alive(3)}, 3, 1},
 		{"another brings samples", 1, []member{alive(1), bringing(2), alive(3)}, 3, 0},
 		{"two bring samples", 1, []member{bringing(1), bringing(2), alive(3)}, 3, 0},
-		{"there was one", 1, []member{alive(1), of(regionA, dead(2, epochOne))}, 1, 0},
+		{"there was one", 1, []member{alive(1), of(clusterA, dead(2, epochOne))}, 1, 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			with, ok := found(node(tc.self).ID, tc.members, tc.expect)
@@ -90,13 +90,13 @@ func TestFound(t *testing.T) {
 }
 
 func TestOutside(t *testing.T) {
-	require.Empty(t, outside(nil, []member{alive(1), bringing(2)}), "the node with samples creates the region")
+	require.Empty(t, outside(nil, []member{alive(1), bringing(2)}), "the node with samples creates the cluster")
 	require.Equal(t, []string{"n2", "n3"}, outside(nil, []member{alive(1), bringing(3), bringing(2)}))
-	there := []member{of(regionA, alive(1)), bringing(2)}
+	there := []member{of(clusterA, alive(1)), bringing(2)}
 	require.Equal(t, []string{"n2"}, outside(nil, there))
 	p, err := placement.Found(1, 1, []placement.Node{node(2)})
 	require.NoError(t, err)
-	require.Empty(t, outside(p, there), "the node has created the region")
+	require.Empty(t, outside(p, there), "the node has created the cluster")
 }
 
 func TestDecide(t *testing.T) {
@@ -104,7 +104,7 @@ func TestDecide(t *testing.T) {
 	require.NoError(t, err)
 	now := epochOne.Add(time.Hour)
 	want := wanted{factor: 2, hold: 5 * time.Minute, moves: 1}
-	three := []member{of(regionA, alive(1)), of(regionA, alive(2)), of(regionA, alive(3))}
+	three := []member{of(clusterA, alive(1)), of(clusterA, alive(2)), of(clusterA, alive(3))}
 	with := func(i int, m member) []member {
 		list := append([]member(nil), three...)
 		list[i-1] = m
@@ -121,25 +121,25 @@ func TestDecide(t *testing.T) {
 		{"nothing to do", three, want, ""},
 		{"a node that is new", append(three[:3:3], alive(4)), want, "node n4 has joined, is back, or has changed its name, zone or weight"},
 		{"one that has not told", append(three[:3:3], silent(4)), want, ""},
-		{"one of another region", append(three[:3:3], of(regionB, alive(4))), want, ""},
+		{"one of another cluster", append(three[:3:3], of(clusterB, alive(4))), want, ""},
 		{"one that brings samples", append(three[:3:3], bringing(4)), want, ""},
-		{"one in another zone", with(2, member{Node: moved, alive: true, told: true, region: regionA}), want, "node n2 has joined, is back, or has changed its name, zone or weight"},
-		{"one away for a moment", with(2, of(regionA, dead(2, now.Add(-5*time.Minute+1)))), want, ""},
-		{"one away for long", with(2, of(regionA, dead(2, now.Add(-5*time.Minute)))), want, "node n2 was unreachable for 5m0s"},
+		{"one in another zone", with(2, member{Node: moved, alive: true, told: true, clusterID: clusterA}), want, "node n2 has joined, is back, or has changed its name, zone or weight"},
+		{"one away for a moment", with(2, of(clusterA, dead(2, now.Add(-5*time.Minute+1)))), want, ""},
+		{"one away for long", with(2, of(clusterA, dead(2, now.Add(-5*time.Minute)))), want, "node n2 was unreachable for 5m0s"},
 		{
-			"one whose address another has", append(with(2, at("a:1", of(regionA, dead(2, now)))), at("a:1", renamed(4, "n2"))), want,
+			"one whose address another has", append(with(2, at("a:1", of(clusterA, dead(2, now)))), at("a:1", renamed(4, "n2"))), want,
 			"node n2 has lost its data directory: a new node has its name and address",
 		},
 		{
-			"one whose name another has", append(with(2, at("a:1", of(regionA, dead(2, now)))), at("b:1", renamed(4, "n2"))), want,
+			"one whose name another has", append(with(2, at("a:1", of(clusterA, dead(2, now)))), at("b:1", renamed(4, "n2"))), want,
 			"node n2 has joined, is back, or has changed its name, zone or weight",
 		},
-		{"one whose address a stranger has", append(with(2, at("a:1", of(regionA, dead(2, now)))), of(regionB, at("a:1", renamed(4, "n2")))), want, ""},
+		{"one whose address a stranger has", append(with(2, at("a:1", of(clusterA, dead(2, now)))), of(clusterB, at("a:1", renamed(4, "n2")))), want, ""},
 		{"unknown and dead", append(three[:3:3], dead(4, epochOne)), want, ""},
 		{"another factor", three, wanted{factor: 3, hold: time.Minute, moves: 1}, "the replication factor changes to 3"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s, ok := decide(now, base, regionA, tc.members, tc.want)
+			s, ok := decide(now, base, clusterA, tc.members, tc.want)
 			require.Equal(t, tc.why != "", ok, s.why)
 			require.Equal(t, tc.why, s.why)
 			if ok {
@@ -155,22 +155,22 @@ func TestQuestionsChange(t *testing.T) {
 	require.NoError(t, err)
 	now, want := epochOne.Add(time.Hour), wanted{factor: 3, hold: 5 * time.Minute, moves: 1}
 	members := func(since time.Time) []member {
-		return []member{of(regionA, alive(1)), of(regionA, dead(2, since)), of(regionA, alive(3))}
+		return []member{of(clusterA, alive(1)), of(clusterA, dead(2, since)), of(clusterA, alive(3))}
 	}
-	rest := newQuestion(now, p, regionA, members(now), want)
-	_, ok := decide(now, p, regionA, members(now), want)
+	rest := newQuestion(now, p, clusterA, members(now), want)
+	_, ok := decide(now, p, clusterA, members(now), want)
 	require.False(t, ok)
-	require.True(t, rest.equal(newQuestion(now.Add(5*time.Minute-1), p, regionA, members(now), want)))
+	require.True(t, rest.equal(newQuestion(now.Add(5*time.Minute-1), p, clusterA, members(now), want)))
 
 	later := now.Add(5 * time.Minute)
-	require.False(t, rest.equal(newQuestion(later, p, regionA, members(now), want)), "the hold time has passed")
-	_, ok = decide(later, p, regionA, members(now), want)
+	require.False(t, rest.equal(newQuestion(later, p, clusterA, members(now), want)), "the hold time has passed")
+	_, ok = decide(later, p, clusterA, members(now), want)
 	require.True(t, ok)
-	require.False(t, rest.equal(newQuestion(now, p, regionA, members(now)[:2], want)))
-	require.False(t, rest.equal(newQuestion(now, p, regionA, members(now), wanted{factor: 3, hold: 5 * time.Minute, moves: 1, sound: true})))
+	require.False(t, rest.equal(newQuestion(now, p, clusterA, members(now)[:2], want)))
+	require.False(t, rest.equal(newQuestion(now, p, clusterA, members(now), wanted{factor: 3, hold: 5 * time.Minute, moves: 1, sound: true})))
 	next, err := p.Lose(node(2).ID)
 	require.NoError(t, err)
-	require.False(t, rest.equal(newQuestion(now, next, regionA, members(now), want)))
+	require.False(t, rest.equal(newQuestion(now, next, clusterA, members(now), want)))
 }
 
 // The placement settles step by step, and a returning node is active again.
@@ -180,7 +180,7 @@ func TestDecideComesToRest(t *testing.T) {
 	now, want := epochOne.Add(time.Hour), wanted{factor: 2, hold: 5 * time.Minute, moves: 1}
 	settle := func(members ...member) {
 		for range 200 {
-			s, ok := decide(now, p, regionA, members, want)
+			s, ok := decide(now, p, clusterA, members, want)
 			if !ok {
 				moves := p.Moves()
 				if len(moves) == 0 {

@@ -9,21 +9,21 @@
 //
 // # Creating a cluster
 //
-// In the code and on disk, a cluster is called a region. A node without --cluster.join creates its own region, with the
-// first placement. A node that joins waits until the leader adds it: the leader sees the node in gossip, adds it to the
-// Raft group (as a voter if one is needed), and gives it shards. With --cluster.bootstrap-expect=N, no region is
-// created before N nodes know each other. Then the one with the smallest ID creates it for all of them, so that no
-// shard has to move.
+// A node without --cluster.join bootstraps its own cluster, with the first placement. A node that joins waits until the
+// leader adds it: the leader sees the node in gossip, adds it to the Raft group (as a voter if one is needed), and gives
+// it shards. With --cluster.bootstrap-expect=N, no cluster is created before N nodes know each other. Then the one with
+// the smallest ID bootstraps it for all of them, so that no shard has to move.
 //
-//	start ── join ── N members, none of a region ── smallest ID? ── create the region
-//	             └─ a member of a region ────────── wait ────────── the leader adds the node
+//	start ── join ── N members, none of a cluster ── smallest ID? ── create the cluster
+//	             └─ a member of a cluster ────────── wait ────────── the leader adds the node
 //
-// A node may have samples from before it belonged to a region. If it is the only such node among the N, it creates the
-// region alone, and the others receive copies. Otherwise it is not added, and the log says what to do: queries would
+// A node may have samples from before it belonged to a cluster. If it is the only such node among the N, it creates the
+// cluster alone, and the others receive copies. Otherwise it is not added, and the log says what to do: queries would
 // find its samples for some shards only, and the others would be deleted.
 //
-// Each region has a random ID. If two regions were created with the same name, they never merge: nodes with another ID
-// are not added, and both sides log it.
+// Each cluster has a random cluster ID. If two clusters were created with the same name, they never merge: nodes with
+// another cluster ID are not added, and both sides log it. In files, gossip keys and RPC names, the cluster ID has the
+// name "region". Everywhere else, a region is the value of --cluster.region.
 //
 // # Decisions
 //

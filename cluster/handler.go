@@ -27,7 +27,7 @@ var (
 	ErrUnknownNode = placement.ErrUnknownNode
 	ErrAmbiguous   = errors.New("several nodes have that name: use the ID")
 	ErrAlive       = errors.New("the node is alive: drain it and stop it first")
-	ErrNoRegion    = errors.New("the cluster is not formed yet, or this node has not joined it")
+	ErrNoCluster   = errors.New("the cluster is not formed yet, or this node has not joined it")
 	errNoAdmin     = errors.New("the admin API of this node is disabled: start it with --web.enable-admin-api, or use a node that has it")
 )
 

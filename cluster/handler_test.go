@@ -113,7 +113,7 @@ func TestHandlers(t *testing.T) {
 		{placement.ErrLastReplica, 422},
 		{placement.ErrNotUpgraded, 422},
 		{placement.ErrNotRegrouping, 422},
-		{ErrNoRegion, 503},
+		{ErrNoCluster, 503},
 		{errors.New("no leader"), 503},
 	} {
 		m.err = tc.err

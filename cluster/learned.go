@@ -72,9 +72,9 @@ func (c *Cluster) learnt() agreed {
 	return agreed{}
 }
 
-// newer reports whether a is a later placement of the same region.
+// newer reports whether a is a later placement of the same cluster.
 func (a agreed) newer(now agreed) bool {
-	return now.placement == nil || a.region == now.region && a.placement.Epoch > now.placement.Epoch
+	return now.placement == nil || a.clusterID == now.clusterID && a.placement.Epoch > now.placement.Epoch
 }
 
 // learn stores a committed placement, and reports whether it is new.
@@ -158,7 +158,7 @@ func (c *Cluster) ask(ctx context.Context, node placement.NodeID) error {
 func (c *Cluster) saysPlacement(context.Context, rpc.Identity, []byte) ([]byte, error) {
 	a := c.latest()
 	if a.placement == nil {
-		return nil, &rpc.Error{Code: rpc.NotFound, Text: ErrNoRegion.Error()}
+		return nil, &rpc.Error{Code: rpc.NotFound, Text: ErrNoCluster.Error()}
 	}
 	return a.encode(), nil
 }
@@ -170,7 +170,7 @@ func (c *Cluster) Follow(p *placement.Placement) error {
 	if p.Epoch <= c.learned.followed.Load() {
 		return nil
 	}
-	if err := durable.Replace(c.opts.FS, c.placementPath(), agreed{c.latest().region, p}.encode()); err != nil {
+	if err := durable.Replace(c.opts.FS, c.placementPath(), agreed{c.latest().clusterID, p}.encode()); err != nil {
 		return fmt.Errorf("save the placement: %w", err)
 	}
 	c.learned.followed.Store(p.Epoch)
@@ -185,8 +185,8 @@ func (c *Cluster) Follow(p *placement.Placement) error {
 func (c *Cluster) follows() map[placement.NodeID]uint64 {
 	now := c.latest()
 	said := map[placement.NodeID]uint64{c.Self(): c.learned.followed.Load()}
-	for _, f := range c.pool.Facts(regionFact) {
-		if w, ok := told(f.Value); ok && w.region == now.region && f.Node != c.Self() {
+	for _, f := range c.pool.Facts(clusterIDKey) {
+		if w, ok := told(f.Value); ok && w.clusterID == now.clusterID && f.Node != c.Self() {
 			said[f.Node] = w.epoch
 		}
 	}
@@ -253,20 +253,20 @@ func fenced(p *placement.Placement, follows map[placement.NodeID]uint64, epoch u
 	return true
 }
 
-// brings reports whether the node belongs to no region and has samples.
+// brings reports whether the node belongs to no cluster and has samples.
 func (c *Cluster) brings() bool { return c.opts.HasSamples && c.latest().placement == nil }
 
-// tell publishes the region of the node, and the epoch that it follows.
+// tell publishes the cluster ID of the node, and the epoch that it follows.
 func (c *Cluster) tell() {
-	region := c.latest().region
-	fact := binary.AppendUvarint(region[:], c.learned.followed.Load())
+	clusterID := c.latest().clusterID
+	fact := binary.AppendUvarint(clusterID[:], c.learned.followed.Load())
 	if c.brings() {
 		fact = append(fact, bringsSamples)
 	}
 	if string(fact) == string(c.steward.published) {
 		return
 	}
-	if err := c.pool.Publish(regionFact, fact); err != nil {
+	if err := c.pool.Publish(clusterIDKey, fact); err != nil {
 		c.opts.Logger.Error("Could not publish the cluster ID by gossip", "err", err)
 		return
 	}
@@ -275,19 +275,19 @@ func (c *Cluster) tell() {
 
 // word is what a node publishes with tell.
 type word struct {
-	region placement.NodeID
-	epoch  uint64
-	brings bool
+	clusterID placement.NodeID
+	epoch     uint64
+	brings    bool
 }
 
 // bringsSamples is the last byte if the node brings samples.
 const bringsSamples = 1
 
 func told(fact []byte) (w word, ok bool) {
-	if len(fact) < len(w.region) {
+	if len(fact) < len(w.clusterID) {
 		return w, false
 	}
-	fact = fact[copy(w.region[:], fact):]
+	fact = fact[copy(w.clusterID[:], fact):]
 	epoch, n := binary.Uvarint(fact)
 	if n <= 0 {
 		return w, false

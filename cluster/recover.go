@@ -37,7 +37,7 @@ var (
 // another living node has newer state.
 func (c *Cluster) Recover(ctx context.Context, confirmed bool) error {
 	if c.latest().placement == nil {
-		return ErrNoRegion
+		return ErrNoCluster
 	}
 	voters, alive := 0, 0
 	var lost []string
@@ -112,9 +112,9 @@ func (c *Cluster) refound() error {
 	if err := c.group.Refound(self, func() error {
 		now := c.register.get()
 		if now.placement == nil {
-			return ErrNoRegion
+			return ErrNoCluster
 		}
-		c.register.set(agreed{now.region, now.placement.Refound()})
+		c.register.set(agreed{now.clusterID, now.placement.Refound()})
 		return nil
 	}); err != nil {
 		return err

@@ -9,8 +9,8 @@ import (
 // elsewhere returns the names of living nodes with another --cluster.region than this one, and that region.
 func elsewhere(own string, members []member) (names []string) {
 	for _, m := range members {
-		if m.alive && m.data != "" && m.data != own {
-			names = append(names, fmt.Sprintf("%s (%s)", m.Name, m.data))
+		if m.alive && m.region != "" && m.region != own {
+			names = append(names, fmt.Sprintf("%s (%s)", m.Name, m.region))
 		}
 	}
 	slices.Sort(names)

@@ -14,24 +14,24 @@ const (
 	registerHeader  = 1 + 16
 )
 
-// agreed is the ID of the region and its present placement.
+// agreed is the cluster ID and the current placement.
 type agreed struct {
-	region    placement.NodeID
-	placement *placement.Placement // nil before the region is created
+	clusterID placement.NodeID
+	placement *placement.Placement // nil before the cluster is created
 }
 
 func (a agreed) encode() []byte {
-	return a.placement.Append(append([]byte{registerVersion}, a.region[:]...))
+	return a.placement.Append(append([]byte{registerVersion}, a.clusterID[:]...))
 }
 
 func decodeAgreed(data []byte) (a agreed, err error) {
 	if len(data) < registerHeader {
-		return a, errors.New("decode placement of a region: too short")
+		return a, errors.New("decode cluster ID and placement: too short")
 	}
 	if data[0] != registerVersion {
-		return a, fmt.Errorf("decode placement of a region: %w %d, not %d", fields.ErrVersion, data[0], registerVersion)
+		return a, fmt.Errorf("decode cluster ID and placement: %w %d, not %d", fields.ErrVersion, data[0], registerVersion)
 	}
-	copy(a.region[:], data[1:registerHeader])
+	copy(a.clusterID[:], data[1:registerHeader])
 	a.placement, err = placement.Decode(data[registerHeader:])
 	return a, err
 }
@@ -41,7 +41,7 @@ func (a agreed) follows(now agreed) bool {
 	if now.placement == nil {
 		return a.placement.Epoch == 1
 	}
-	return a.region == now.region && a.placement.Epoch == now.placement.Epoch+1
+	return a.clusterID == now.clusterID && a.placement.Epoch == now.placement.Epoch+1
 }
 
 // The answers of register.Apply.

@@ -31,12 +31,12 @@ func TestRegisterTakesStepsInOrder(t *testing.T) {
 	first, second := twoSteps(t)
 	r := newRegister()
 	apply := func(a agreed) int { return int(r.Apply(a.encode())[0]) }
-	require.Equal(t, answerOutdated, apply(agreed{regionA, second}), "there is no region yet")
-	require.Equal(t, answerTaken, apply(agreed{regionA, first}))
-	require.Equal(t, answerOutdated, apply(agreed{regionB, first}), "the region exists already")
-	require.Equal(t, answerOutdated, apply(agreed{regionB, second}), "the placement of another region")
-	require.Equal(t, answerTaken, apply(agreed{regionA, second}))
-	require.Equal(t, answerOutdated, apply(agreed{regionA, second}), "twice")
+	require.Equal(t, answerOutdated, apply(agreed{clusterA, second}), "there is no cluster yet")
+	require.Equal(t, answerTaken, apply(agreed{clusterA, first}))
+	require.Equal(t, answerOutdated, apply(agreed{clusterB, first}), "the cluster exists already")
+	require.Equal(t, answerOutdated, apply(agreed{clusterB, second}), "the placement of another cluster")
+	require.Equal(t, answerTaken, apply(agreed{clusterA, second}))
+	require.Equal(t, answerOutdated, apply(agreed{clusterA, second}), "twice")
 	require.Equal(t, []byte{answerBad}, r.Apply([]byte{registerVersion, 1}))
 	require.Equal(t, second, r.get().placement)
 	<-r.changed
@@ -48,15 +48,15 @@ func TestRegisterRestores(t *testing.T) {
 	empty, err := r.Snapshot()
 	require.NoError(t, err)
 	require.Empty(t, empty)
-	r.Apply(agreed{regionA, first}.encode())
+	r.Apply(agreed{clusterA, first}.encode())
 	snapshot, err := r.Snapshot()
 	require.NoError(t, err)
 
 	other := newRegister()
 	require.NoError(t, other.Restore(snapshot))
-	require.Equal(t, agreed{regionA, first}, other.get())
+	require.Equal(t, agreed{clusterA, first}, other.get())
 	require.Error(t, other.Restore(snapshot[:len(snapshot)-1]))
-	require.Equal(t, agreed{regionA, first}, other.get(), "a truncated snapshot changes nothing")
+	require.Equal(t, agreed{clusterA, first}, other.get(), "a truncated snapshot changes nothing")
 	require.NoError(t, other.Restore(empty))
 	require.Equal(t, agreed{}, other.get())
 }
@@ -65,7 +65,7 @@ func TestRegisterRestores(t *testing.T) {
 func TestRegisterReads(t *testing.T) {
 	first, _ := twoSteps(t)
 	r := newRegister()
-	command := agreed{regionA, first}.encode()
+	command := agreed{clusterA, first}.encode()
 	require.NoError(t, r.Reads(command))
 	require.NoError(t, r.Reads(command[:5]), "all nodes reject an invalid command alike")
 	for _, at := range []int{0, registerHeader} {
@@ -94,8 +94,8 @@ func TestIdentityIsKept(t *testing.T) {
 
 func FuzzDecodeAgreed(f *testing.F) {
 	first, second := twoSteps(f)
-	f.Add(agreed{regionA, first}.encode())
-	f.Add(agreed{regionB, second}.encode())
+	f.Add(agreed{clusterA, first}.encode())
+	f.Add(agreed{clusterB, second}.encode())
 	f.Add([]byte{registerVersion})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		a, err := decodeAgreed(data)

@@ -41,7 +41,7 @@ type RegroupNode struct {
 func (c *Cluster) RegroupPlan() (RegroupPlan, error) {
 	p := c.Placement()
 	if p == nil {
-		return RegroupPlan{}, ErrNoRegion
+		return RegroupPlan{}, ErrNoCluster
 	}
 	plan, err := planRegroup(p, c.allVitals())
 	return plan, c.withOutdatedNodes(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 )
 
-// Each node computes itself which shards are spread (see placement.IsSpread). All are when the region is created, or
+// Each node computes itself which shards are spread (see placement.IsSpread). All are when the cluster is created, or
 // after no node has lacked samples for some time. The result is updated with each placement, and saved, so that a node
 // that restarts while a zone is unavailable still knows what the other replicas have.
 
@@ -22,15 +22,15 @@ const (
 
 // spreadJSON is the content of the file; see docs/formats/placement.md.
 type spreadJSON struct {
-	Version int    `json:"version"`
-	Region  string `json:"region"`
-	Epoch   uint64 `json:"epoch"`
+	Version   int    `json:"version"`
+	ClusterID string `json:"region"`
+	Epoch     uint64 `json:"epoch"`
 	// Shards has one bit per shard, beginning with the lowest bit of the first byte.
 	Shards []byte `json:"shards"`
 }
 
 func (a agreed) encodeSpread() []byte {
-	j := spreadJSON{Version: spreadVersion, Region: a.region.String(), Epoch: a.placement.Epoch}
+	j := spreadJSON{Version: spreadVersion, ClusterID: a.clusterID.String(), Epoch: a.placement.Epoch}
 	j.Shards = make([]byte, (len(a.placement.Shards)+7)/8)
 	for s, spread := range a.placement.Spread {
 		if spread {
@@ -49,7 +49,7 @@ func (a agreed) decodeSpread(text []byte) ([]bool, error) {
 	if j.Version != spreadVersion {
 		return nil, fmt.Errorf("unknown version %d", j.Version)
 	}
-	if j.Region != a.region.String() || j.Epoch != a.placement.Epoch {
+	if j.ClusterID != a.clusterID.String() || j.Epoch != a.placement.Epoch {
 		return nil, nil
 	}
 	if len(j.Shards) != (len(a.placement.Shards)+7)/8 {
@@ -81,7 +81,7 @@ func (c *Cluster) readSpread(a agreed) agreed {
 	}
 	known := *a.placement
 	known.Spread = spread
-	return agreed{a.region, &known}
+	return agreed{a.clusterID, &known}
 }
 
 // keepSpread saves the list if it has changed.
@@ -107,14 +107,14 @@ func (c *Cluster) inherit(a agreed) agreed {
 	var before *placement.Placement
 	for _, known := range []agreed{c.register.get(), c.learnt()} {
 		p := known.placement
-		if p == nil || known.region != a.region || p.Epoch > a.placement.Epoch {
+		if p == nil || known.clusterID != a.clusterID || p.Epoch > a.placement.Epoch {
 			continue
 		}
 		if before == nil || p.Epoch > before.Epoch || p.Epoch == before.Epoch && before.Spread == nil {
 			before = p
 		}
 	}
-	return agreed{a.region, a.placement.After(before)}
+	return agreed{a.clusterID, a.placement.After(before)}
 }
 
 // spread marks all shards as spread, because no replica lacks samples.
@@ -122,5 +122,5 @@ func (c *Cluster) spread(a agreed) {
 	if a.placement.Spread != nil && !slices.Contains(a.placement.Spread, false) {
 		return // Short shards remain short until the leader changes that.
 	}
-	c.register.replace(a, agreed{a.region, a.placement.WithSpread()})
+	c.register.replace(a, agreed{a.clusterID, a.placement.WithSpread()})
 }

@@ -16,21 +16,21 @@ func TestSpreadIsKept(t *testing.T) {
 	first, second := twoSteps(t)
 	second = second.WithSpread()
 	second.Spread[3] = false
-	text := agreed{regionA, second}.encodeSpread()
+	text := agreed{clusterA, second}.encodeSpread()
 	fs := vfs.NewMem()
 	require.NoError(t, fs.MkdirAll("data", 0o755))
 	c := &Cluster{opts: Options{Dir: "data", FS: fs, Logger: slog.New(slog.DiscardHandler)}}
 	bare := *second
 	bare.Spread = nil
-	require.Nil(t, c.readSpread(agreed{regionA, &bare}).placement.Spread, "there is no file")
+	require.Nil(t, c.readSpread(agreed{clusterA, &bare}).placement.Spread, "there is no file")
 	require.NoError(t, durable.Replace(fs, "data/spread.json", text))
-	require.Equal(t, second, c.readSpread(agreed{regionA, &bare}).placement)
+	require.Equal(t, second, c.readSpread(agreed{clusterA, &bare}).placement)
 	require.Nil(t, bare.Spread)
-	require.Nil(t, c.readSpread(agreed{regionB, &bare}).placement.Spread, "the file of another region")
-	require.Nil(t, c.readSpread(agreed{regionA, first}).placement.Spread, "the file of another epoch")
+	require.Nil(t, c.readSpread(agreed{clusterB, &bare}).placement.Spread, "the file of another cluster")
+	require.Nil(t, c.readSpread(agreed{clusterA, first}).placement.Spread, "the file of another epoch")
 	for _, damaged := range []string{"", "{}", `{"version":2}`, string(text[:len(text)-3])} {
 		require.NoError(t, durable.Replace(fs, "data/spread.json", []byte(damaged)))
-		require.Nil(t, c.readSpread(agreed{regionA, &bare}).placement.Spread, damaged)
+		require.Nil(t, c.readSpread(agreed{clusterA, &bare}).placement.Spread, damaged)
 	}
 }
 
@@ -40,15 +40,15 @@ func TestSpreadOutlivesReplay(t *testing.T) {
 	c := &Cluster{register: newRegister()}
 	c.register.inherit = c.inherit
 	c.learned.news = make(chan struct{}, 1)
-	require.True(t, c.learn(agreed{regionA, second.WithSpread()}))
-	c.register.set(agreed{regionA, first})
+	require.True(t, c.learn(agreed{clusterA, second.WithSpread()}))
+	c.register.set(agreed{clusterA, first})
 	require.Equal(t, second.WithSpread(), c.latest().placement)
-	c.register.set(agreed{regionA, second})
+	c.register.set(agreed{clusterA, second})
 	require.Equal(t, second.WithSpread(), c.register.get().placement)
 	third, err := second.Join(placement.Node{ID: node(4).ID, Weight: 1})
 	require.NoError(t, err)
-	c.register.set(agreed{regionA, third})
+	c.register.set(agreed{clusterA, third})
 	require.True(t, c.latest().placement.IsSpread(0))
-	c.register.set(agreed{regionB, third})
+	c.register.set(agreed{clusterB, third})
 	require.False(t, c.latest().placement.IsSpread(0))
 }

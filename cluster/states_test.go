@@ -37,7 +37,7 @@ func TestElectionsAgree(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			f.start(i, 1, 2, 3)
 		}
-		f.eventually(30*time.Second, "the region exists", func() bool { return f.agreed(3) })
+		f.eventually(30*time.Second, "the cluster exists", func() bool { return f.agreed(3) })
 		voters := func() (n int) {
 			for _, s := range f.nodes[2].Status().Nodes {
 				if s.Voter {
@@ -108,7 +108,7 @@ func TestElectionsAgree(t *testing.T) {
 		}
 		f.eventually(10*time.Second, "all tables are equal", alike)
 
-		// The elected replica falls silent, and so does the leader of the region. The other replica takes over.
+		// The elected replica falls silent, and so does the leader of the cluster. The other replica takes over.
 		leader := 1
 		for i := 1; i <= 3; i++ {
 			if nodeID(i).String() == f.nodes[2].Status().Leader {

@@ -13,8 +13,8 @@ import (
 type Status struct {
 	Cluster string `json:"cluster"`
 	Region  string `json:"region"`
-	// RegionID is empty before the cluster is created.
-	RegionID string `json:"regionId"`
+	// ClusterID is empty before the cluster is created.
+	ClusterID string `json:"regionId"`
 	// Waits says what the node is waiting for before it has a place in the cluster.
 	Waits string `json:"waits,omitempty"`
 	// Self is the ID of the node that has created this Status.

@@ -18,7 +18,7 @@ import (
 
 // steward has what look remembers from one call of act to the next.
 type steward struct {
-	published []byte                    // last value of regionFact
+	published []byte                    // last value of clusterIDKey
 	strangers map[placement.NodeID]bool // nodes that are not added and were logged
 	outside   string                    // names of those that bring samples
 	differs   bool                      // this node's clock differs from most others
@@ -98,7 +98,7 @@ func (c *Cluster) act(list []gossip.Member) observation {
 	members := c.seen(list, now.placement)
 	c.tell()
 	c.keepSpread()
-	c.warnOfStrangers(now.region, members)
+	c.warnOfStrangers(now.clusterID, members)
 	c.warnOfSamples(now.placement, members)
 	c.warnOfRegions(members)
 	if now.placement == nil {
@@ -142,16 +142,16 @@ func (c *Cluster) reconcile(ctx context.Context, o observation) {
 	c.verifyNewcomers(ctx, now, members)
 	c.appoint(ctx, now, members)
 	want := wanted{factor: c.opts.Factor, hold: c.opts.Hold, moves: c.opts.Moves, sound: sound, forwarding: c.AllSpeak(forwardingProtocol)}
-	q := newQuestion(time.Now(), now.placement, now.region, members, want)
+	q := newQuestion(time.Now(), now.placement, now.clusterID, members, want)
 	if q.equal(c.steward.rest) {
 		return
 	}
-	s, ok := decide(time.Now(), now.placement, now.region, members, want)
+	s, ok := decide(time.Now(), now.placement, now.clusterID, members, want)
 	if !ok {
 		c.steward.rest = q
 		return
 	}
-	taken, err := c.propose(ctx, agreed{now.region, s.next})
+	taken, err := c.propose(ctx, agreed{now.clusterID, s.next})
 	switch {
 	case err != nil && ctx.Err() == nil:
 		c.opts.Logger.Warn("Could not commit a new placement; retrying", "epoch", s.next.Epoch, "err", err)
@@ -199,7 +199,7 @@ func (c *Cluster) sound(now time.Time, p *placement.Placement) (sound, settled b
 // node started.
 func (c *Cluster) seen(list []gossip.Member, p *placement.Placement) []member {
 	words := map[placement.NodeID]word{}
-	for _, f := range c.pool.Facts(regionFact) {
+	for _, f := range c.pool.Facts(clusterIDKey) {
 		if w, ok := told(f.Value); ok {
 			words[f.Node] = w
 		}
@@ -209,14 +209,14 @@ func (c *Cluster) seen(list []gossip.Member, p *placement.Placement) []member {
 	for i, m := range list {
 		members[i] = member{
 			Node: placement.Node{ID: m.ID, Name: m.Name, Zone: m.Zone, Weight: m.Weight},
-			addr: m.RPCAddr, data: m.Region, alive: m.State == gossip.Alive, since: m.Since,
+			addr: m.RPCAddr, region: m.Region, alive: m.State == gossip.Alive, since: m.Since,
 			forwards: m.Protocol >= forwardingProtocol, handedOff: handedOff[m.ID],
 		}
 		if v := spoken(&m); required(p).Common(v) == 0 {
 			members[i].foreign = v.String() + ", software " + m.Software
 		}
 		w, ok := words[m.ID]
-		members[i].region, members[i].brings, members[i].told = w.region, w.brings, ok
+		members[i].clusterID, members[i].brings, members[i].told = w.clusterID, w.brings, ok
 	}
 	if p == nil {
 		return members
@@ -236,7 +236,7 @@ func (c *Cluster) seen(list []gossip.Member, p *placement.Placement) []member {
 
 const defaultFactor = 3
 
-// found creates the region if this node must.
+// found creates the cluster if this node must.
 func (c *Cluster) found(ctx context.Context, members []member) {
 	with, ok := found(c.Self(), members, c.opts.BootstrapExpect)
 	bootstrapped := len(c.group.Servers()) > 0
@@ -255,7 +255,7 @@ func (c *Cluster) found(ctx context.Context, members []member) {
 		if err := c.group.Bootstrap([]consensus.Server{{ID: c.Self(), Addr: addr, Voter: true}}); err != nil {
 			c.opts.Logger.Error("Could not bootstrap the cluster; retrying", "err", err)
 		}
-		return // The region is created when this node is the leader.
+		return // The cluster is created when this node is the leader.
 	}
 	c.addFounders(ctx, with)
 	bits, _ := placement.BitsFor(c.opts.Shards) // Options.Validate has checked it.
@@ -301,11 +301,11 @@ func (c *Cluster) verifyNewcomers(ctx context.Context, a agreed, members []membe
 		m := &members[i]
 		_, placed := a.placement.Node(m.ID)
 		serves := slices.ContainsFunc(servers, func(s consensus.Server) bool { return s.ID == m.ID })
-		if m.alive && m.mayBeOf(a.region) && (!placed || !serves) {
+		if m.alive && m.mayBeOf(a.clusterID) && (!placed || !serves) {
 			newcomers = append(newcomers, m.ID)
 		}
 	}
-	failed := c.unverified(ctx, newcomers, a.region)
+	failed := c.unverified(ctx, newcomers, a.clusterID)
 	for i := range members {
 		if slices.Contains(failed, members[i].ID) {
 			members[i].told = false
@@ -317,13 +317,13 @@ func (c *Cluster) verifyNewcomers(ctx context.Context, a agreed, members []membe
 const maxVerifying = 64
 
 // unverified calls mayTakeIn for the nodes concurrently, and returns those that must not be added.
-func (c *Cluster) unverified(ctx context.Context, ids []placement.NodeID, region placement.NodeID) (failed []placement.NodeID) {
+func (c *Cluster) unverified(ctx context.Context, ids []placement.NodeID, clusterID placement.NodeID) (failed []placement.NodeID) {
 	verified := make([]bool, len(ids))
 	var g errgroup.Group
 	g.SetLimit(maxVerifying)
 	for i, id := range ids {
 		g.Go(func() error {
-			verified[i] = c.mayTakeIn(ctx, id, region)
+			verified[i] = c.mayTakeIn(ctx, id, clusterID)
 			return nil
 		})
 	}
@@ -336,9 +336,9 @@ func (c *Cluster) unverified(ctx context.Context, ids []placement.NodeID, region
 	return failed
 }
 
-// mayTakeIn asks a new node whether it belongs to another region or brings samples. What gossip knows may be from
+// mayTakeIn asks a new node whether it belongs to another cluster or brings samples. What gossip knows may be from
 // before a restart. The leader may be such a node too: it was removed, and was elected before it lost its vote.
-func (c *Cluster) mayTakeIn(ctx context.Context, id, region placement.NodeID) bool {
+func (c *Cluster) mayTakeIn(ctx context.Context, id, clusterID placement.NodeID) bool {
 	if id == c.Self() {
 		return true
 	}
@@ -348,30 +348,30 @@ func (c *Cluster) mayTakeIn(ctx context.Context, id, region placement.NodeID) bo
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	answer, err := c.rpc.Call(ctx, to, regionMethod, nil)
-	if err != nil || len(answer) != len(region) {
+	answer, err := c.rpc.Call(ctx, to, clusterIDMethod, nil)
+	if err != nil || len(answer) != len(clusterID) {
 		c.opts.Logger.Warn("Could not get the cluster ID of a new node; retrying", "node", id, "err", err)
 		return false
 	}
 	own := placement.NodeID(answer)
-	return own == region || own == placement.NodeID{}
+	return own == clusterID || own == placement.NodeID{}
 }
 
 // askTime is the time limit for that question.
 const askTime = 2 * time.Second
 
-// saysRegion answers another node's mayTakeIn.
-func (c *Cluster) saysRegion(context.Context, rpc.Identity, []byte) ([]byte, error) {
+// serveClusterID answers another node's mayTakeIn.
+func (c *Cluster) serveClusterID(context.Context, rpc.Identity, []byte) ([]byte, error) {
 	if c.brings() {
 		return nil, &rpc.Error{Code: rpc.Invalid, Text: "it has samples from before it joined a cluster"}
 	}
-	region := c.latest().region
-	return region[:], nil
+	clusterID := c.latest().clusterID
+	return clusterID[:], nil
 }
 
-// warnOfStrangers logs each node once that can't be added because it belongs to another region with the same name, or
+// warnOfStrangers logs each node once that can't be added because it belongs to another cluster with the same name, or
 // has no protocol version in common with this node.
-func (c *Cluster) warnOfStrangers(region placement.NodeID, members []member) {
+func (c *Cluster) warnOfStrangers(clusterID placement.NodeID, members []member) {
 	known := func(id placement.NodeID) bool {
 		if c.steward.strangers == nil {
 			c.steward.strangers = map[placement.NodeID]bool{}
@@ -386,9 +386,9 @@ func (c *Cluster) warnOfStrangers(region placement.NodeID, members []member) {
 			c.opts.Logger.Error("A node supports no protocol version in common with this one. "+
 				"Upgrade the older one first to a release that supports both", "node", m.Name, "id", m.ID,
 				"speaks", m.foreign, "own", required(c.Placement()).String())
-		case region != placement.NodeID{} && m.region != region && m.region != placement.NodeID{} && !known(m.ID):
+		case clusterID != placement.NodeID{} && m.clusterID != clusterID && m.clusterID != placement.NodeID{} && !known(m.ID):
 			c.opts.Logger.Error("Not adding a node: it has the same --cluster.name, but belongs to another cluster that was bootstrapped separately. "+
-				"To add it, empty its data directory", "node", m.Name, "id", m.ID, "region", m.region, "own", region)
+				"To add it, empty its data directory", "node", m.Name, "id", m.ID, "cluster_id", m.clusterID, "own_cluster_id", clusterID)
 		}
 	}
 }
@@ -397,7 +397,7 @@ func (c *Cluster) warnOfStrangers(region placement.NodeID, members []member) {
 func (c *Cluster) warnOfSamples(p *placement.Placement, members []member) {
 	names := strings.Join(outside(p, members), ", ")
 	if names == "" && c.brings() && c.opts.BootstrapExpect == 0 {
-		names = c.opts.Node.Name // Other nodes should create the region, but they wait for this one.
+		names = c.opts.Node.Name // Other nodes should create the cluster, but they wait for this one.
 	}
 	if names != c.steward.outside && names != "" {
 		c.opts.Logger.Error("Not adding nodes that have samples from before they joined this cluster, so that none are lost. One such node can bootstrap "+

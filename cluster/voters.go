@@ -25,7 +25,7 @@ func (c *Cluster) wantedServers(now []consensus.Server, a agreed, members []memb
 	var candidates []consensus.Candidate
 	for _, m := range members {
 		i := slices.IndexFunc(now, func(s consensus.Server) bool { return s.ID == m.ID })
-		if i < 0 && !(m.alive && m.mayBeOf(a.region)) {
+		if i < 0 && !(m.alive && m.mayBeOf(a.clusterID)) {
 			continue
 		}
 		if _, placed := a.placement.Node(m.ID); !m.alive && !placed {

@@ -12,7 +12,7 @@ import (
 // waiting has what a node knows while it has no place in a cluster.
 type waiting struct {
 	self      placement.NodeID
-	region    placement.NodeID // its region; zero if none
+	clusterID placement.NodeID // zero if it belongs to no cluster
 	members   []member
 	expect    int      // --cluster.bootstrap-expect
 	join      []string // --cluster.join
@@ -31,7 +31,7 @@ func (c *Cluster) Waits() string {
 		}
 	}
 	return waiting{
-		self: c.Self(), region: a.region, members: c.seen(c.pool.Members(), nil),
+		self: c.Self(), clusterID: a.clusterID, members: c.seen(c.pool.Members(), nil),
 		expect: c.opts.BootstrapExpect, join: c.opts.Join, unreached: c.pool.Unreached(),
 	}.String()
 }
@@ -48,7 +48,7 @@ func (w waiting) String() string {
 		case !m.alive:
 		default:
 			others = append(others, m.Name)
-			if m.region != (placement.NodeID{}) {
+			if m.clusterID != (placement.NodeID{}) {
 				founded = append(founded, m.Name)
 			}
 		}
@@ -64,7 +64,7 @@ func (w waiting) String() string {
 			". They must be gossip addresses of other nodes (--cluster.gossip-address, port 11015 by default)"
 	case len(founded) > 0 && own != nil && own.brings:
 		return "this node has samples from before it joined a cluster; to keep them it is not added: see its log"
-	case len(founded) > 0 && w.region == placement.NodeID{}:
+	case len(founded) > 0 && w.clusterID == placement.NodeID{}:
 		return "waiting for the leader to add this node to the cluster; it sees " + seen +
 			". If this takes more than a few seconds, run barograph cluster status against one of them"
 	case len(founded) > 0:

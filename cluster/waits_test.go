@@ -27,9 +27,9 @@ func TestWaiting(t *testing.T) {
 		{waiting{join: join, expect: 3, members: []member{alive(2), alive(3)}}, "waiting to form the cluster with n2, n3"},
 		{waiting{join: join, members: []member{alive(2), dead(3, epochOne)}}, "waiting for a cluster to join: none of the nodes it sees is in one (n2). " +
 			"Start the initial nodes with --cluster.bootstrap-expect set to their number"},
-		{waiting{join: join, members: []member{of(regionA, alive(2))}}, "waiting for the leader to add this node to the cluster; it sees n2. If this takes more than a few seconds, run barograph cluster status against one of them"},
-		{waiting{join: join, region: regionA, members: []member{of(regionA, alive(2))}}, "waiting to be added again: the cluster removed this node while it was down"},
-		{waiting{join: join, members: []member{of(regionA, alive(2)), bringing(1)}}, "this node has samples from before it joined a cluster; " +
+		{waiting{join: join, members: []member{of(clusterA, alive(2))}}, "waiting for the leader to add this node to the cluster; it sees n2. If this takes more than a few seconds, run barograph cluster status against one of them"},
+		{waiting{join: join, clusterID: clusterA, members: []member{of(clusterA, alive(2))}}, "waiting to be added again: the cluster removed this node while it was down"},
+		{waiting{join: join, members: []member{of(clusterA, alive(2)), bringing(1)}}, "this node has samples from before it joined a cluster; " +
 			"to keep them it is not added: see its log"},
 	} {
 		tc.w.self = node(1).ID
@@ -45,7 +45,7 @@ func TestWaiting(t *testing.T) {
 
 func TestElsewhere(t *testing.T) {
 	at := func(region string, m member) member {
-		m.data = region
+		m.region = region
 		return m
 	}
 	members := []member{at("eu", alive(1)), at("us", alive(3)), at("us", alive(2)), at("us", dead(4, epochOne)), alive(5)}

@@ -29,7 +29,7 @@ func TestPowerLoss(t *testing.T) {
 	for seed := range uint64(5) {
 		bubble.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 3))
-			r := newRegion(t)
+			r := newTestCluster(t)
 			r.tune = func(o *Options) { o.SnapshotEntries, o.TrailingEntries, o.SnapshotInterval = 20, 5, time.Second }
 			r.found(3)
 			var acked []string
@@ -87,7 +87,7 @@ func TestDiskFails(t *testing.T) {
 	for _, op := range []errorfs.OpKind{errorfs.OpFileWrite, errorfs.OpFileSync, errorfs.OpFileWriteAt} {
 		for _, victim := range []string{"leader", "follower"} {
 			bubble.Test(t, func(t *testing.T) {
-				r := newRegion(t)
+				r := newTestCluster(t)
 				var failing [4]atomic.Bool
 				r.tune = func(o *Options) {
 					n := o.ID[0]
@@ -130,7 +130,7 @@ func TestDiskFails(t *testing.T) {
 func TestDiskIsFull(t *testing.T) {
 	for _, victim := range []string{"leader", "follower"} {
 		t.Run(victim, func(t *testing.T) {
-			r := newRegion(t)
+			r := newTestCluster(t)
 			var full [4]atomic.Bool
 			r.tune = func(o *Options) {
 				n := o.ID[0]
@@ -290,7 +290,7 @@ level=ERROR source=fault_test.go msg="peer is away" peer=x skipped=3
 // An idle group has little traffic.
 func TestIdleTraffic(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		leader := r.found(3)
 		defer r.stopAll()
 		time.Sleep(10 * time.Second)

@@ -13,7 +13,7 @@ import (
 
 func TestOneNode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		x := r.found(1)
 		defer r.stopAll()
 		result, err := x.Propose(context.Background(), "list", []byte("one"))
@@ -26,7 +26,7 @@ func TestOneNode(t *testing.T) {
 
 func TestThreeNodes(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		r.found(3)
 		defer r.stopAll()
 		all := commands(1, 30)
@@ -57,7 +57,7 @@ func TestThreeNodes(t *testing.T) {
 // catch-up is reported last.
 func TestElectedBetweenTwoLooks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		x := r.found(1)
 		defer r.stopAll()
 		x.catchUp(x.raft.Load().CurrentTerm() - 1)

@@ -15,7 +15,7 @@ import (
 // A node answers its leader's heartbeats while it writes entries. While it saves a new term, the heartbeat of a leader in
 // between does not set the term back.
 func TestHeartbeatsDuringAWrite(t *testing.T) {
-	r := newRegion(t)
+	r := newTestCluster(t)
 	var slow atomic.Pointer[func()] // called by the next write
 	r.tune = func(o *Options) {
 		o.FS = errorfs.Wrap(o.FS, errorfs.InjectorFunc(func(op errorfs.Op) error {

@@ -17,7 +17,7 @@ import (
 func TestRestart(t *testing.T) {
 	for _, inOrder := range []bool{true, false} {
 		bubble.Test(t, func(t *testing.T) {
-			r := newRegion(t)
+			r := newTestCluster(t)
 			r.tune = func(o *Options) { o.SnapshotEntries, o.TrailingEntries, o.SnapshotInterval = 20, 5, time.Second }
 			r.found(3)
 			all := commands(1, 50)
@@ -56,7 +56,7 @@ func TestRestart(t *testing.T) {
 
 func TestFarBehind(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		r.tune = func(o *Options) { o.SnapshotEntries, o.TrailingEntries, o.SnapshotInterval = 20, 5, time.Second }
 		r.found(3)
 		defer r.stopAll()
@@ -91,7 +91,7 @@ func TestFarBehind(t *testing.T) {
 
 func TestLostQuorum(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		r.found(3)
 		defer r.stopAll()
 		r.nodes[1].propose("before")
@@ -117,7 +117,7 @@ func TestLostQuorum(t *testing.T) {
 // A node that shuts down hands over its leadership first, so that there is a new leader at once.
 func TestHandOver(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		leader := r.found(3)
 		defer r.stopAll()
 		leader.stop()
@@ -137,7 +137,7 @@ func TestHandOver(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		r.tune = func(o *Options) { o.MaxCommandBytes, o.MaxProposals = 100, 2 }
 		leader := r.found(2)
 		defer r.stopAll()
@@ -187,7 +187,7 @@ func TestRefusals(t *testing.T) {
 
 func TestClosed(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		x := r.found(1)
 		r.stopAll()
 		_, err := x.Propose(context.Background(), "list", []byte("x"))
@@ -200,7 +200,7 @@ func TestClosed(t *testing.T) {
 
 func TestBootstrapRefuses(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		r.start(1)
 		defer r.stopAll()
 		me := Server{ID: id(1), Addr: addr(1), Voter: true}
@@ -224,7 +224,7 @@ func TestBootstrapRefuses(t *testing.T) {
 // A node that can't read a command leaves the group, since it would get another state than the others.
 func TestNewerCommand(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		r.tune = func(o *Options) { o.States["list"].(*list).newer = o.ID != id(3) }
 		r.found(3)
 		if r.leader().n == 3 {
@@ -248,7 +248,7 @@ func TestNewerCommand(t *testing.T) {
 // A node whose software lacks a state leaves the group, with an error that names the state.
 func TestUnknownState(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		r.tune = func(o *Options) {
 			if o.ID == id(3) {
 				delete(o.States, "other")
@@ -277,7 +277,7 @@ func TestUnknownState(t *testing.T) {
 // are a quorum of the old group, but commit nothing when they return, and follow.
 func TestRefound(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		r.tune = func(o *Options) { o.SnapshotEntries, o.TrailingEntries, o.SnapshotInterval = 20, 5, time.Second }
 		r.found(3)
 		all := commands(1, 50)
@@ -331,7 +331,7 @@ func TestRefound(t *testing.T) {
 
 func TestRefoundRefuses(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		x := r.start(1)
 		defer r.stopAll()
 		me := Server{ID: id(1), Addr: addr(1), Voter: true}

@@ -36,7 +36,7 @@ func (l *lines) take() string {
 // Creating a group and adding nodes causes no warnings. A missing node causes one, but no error on the others.
 func TestLevelsOfUsualEvents(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		var log lines
 		r.tune = func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) }
 		r.found(1)

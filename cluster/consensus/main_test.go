@@ -213,17 +213,17 @@ func newDisk() *vfs.MemFS {
 	return fs
 }
 
-type region struct {
+type testCluster struct {
 	t     testing.TB
 	net   network
 	tune  func(*Options)
 	nodes map[int]*node
 }
 
-func newRegion(t testing.TB) *region { return &region{t: t, nodes: map[int]*node{}} }
+func newTestCluster(t testing.TB) *testCluster { return &testCluster{t: t, nodes: map[int]*node{}} }
 
 // options returns the options of node n.
-func (r *region) options(n *node) Options {
+func (r *testCluster) options(n *node) Options {
 	o := Options{
 		ID: id(n.n), Dir: "/data/raft", FS: n.fs, States: map[string]State{"list": n.state, "other": n.other},
 		Listener: n.host, Dial: n.host.dial, Forward: n.host.send,
@@ -236,7 +236,7 @@ func (r *region) options(n *node) Options {
 }
 
 // start starts node n. The node keeps the disk of its last run.
-func (r *region) start(n int) *node {
+func (r *testCluster) start(n int) *node {
 	r.t.Helper()
 	x := &node{t: r.t, n: n, fs: newDisk(), state: &list{}, other: &list{}, done: make(chan error, 1)}
 	if old := r.nodes[n]; old != nil {
@@ -270,7 +270,7 @@ func (x *node) kill() {
 	x.stop()
 }
 
-func (r *region) stopAll() {
+func (r *testCluster) stopAll() {
 	for _, x := range r.nodes {
 		x.host.setDown(true)
 	}
@@ -295,7 +295,7 @@ func until(t testing.TB, what string, ok func() bool) {
 }
 
 // leader waits until one of these nodes knows that it leads, and has applied all entries.
-func (r *region) leader(among ...int) *node {
+func (r *testCluster) leader(among ...int) *node {
 	r.t.Helper()
 	if among == nil {
 		for n := range r.nodes {
@@ -316,7 +316,7 @@ func (r *region) leader(among ...int) *node {
 }
 
 // found starts nodes 1 to n as voters.
-func (r *region) found(n int) *node {
+func (r *testCluster) found(n int) *node {
 	r.t.Helper()
 	var servers []Server
 	for i := 1; i <= n; i++ {
@@ -337,7 +337,7 @@ func (x *node) propose(command string) {
 }
 
 // agree waits until the nodes have these commands.
-func (r *region) agree(want []string, among ...int) {
+func (r *testCluster) agree(want []string, among ...int) {
 	r.t.Helper()
 	for _, n := range among {
 		until(r.t, fmt.Sprintf("node %d to have %d entries", n, len(want)), func() bool {

@@ -43,7 +43,7 @@ func text(all []Server) string {
 }
 
 // set makes the current leader change the servers to those in text.
-func (r *region) set(text string) {
+func (r *testCluster) set(text string) {
 	r.t.Helper()
 	until(r.t, "the servers to be "+text, func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
@@ -64,7 +64,7 @@ func (r *region) set(text string) {
 
 func TestSetServers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		r.found(1)
 		defer r.stopAll()
 		all := commands(1, 200)
@@ -96,7 +96,7 @@ func TestSetServers(t *testing.T) {
 func TestFirstVotes(t *testing.T) {
 	for range 30 {
 		bubble.Test(t, func(t *testing.T) {
-			r := newRegion(t)
+			r := newTestCluster(t)
 			r.found(1)
 			defer r.stopAll()
 			r.start(2)
@@ -110,7 +110,7 @@ func TestFirstVotes(t *testing.T) {
 
 func TestSetServersRefuses(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		leader := r.found(3)
 		defer r.stopAll()
 		ctx := context.Background()
@@ -143,7 +143,7 @@ func TestSetServersRefuses(t *testing.T) {
 // The leader adds and removes non-voters without asking other servers, and asks only voters before a promotion.
 func TestChangesAskOnlyVoters(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		var asked [9]atomic.Int64
 		r.tune = func(o *Options) {
 			forward := o.Forward
@@ -172,7 +172,7 @@ func TestChangesAskOnlyVoters(t *testing.T) {
 // A node that returns at another address is found through gossip.
 func TestAddressChanges(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := newRegion(t)
+		r := newTestCluster(t)
 		moved := map[placement.NodeID]string{}
 		r.tune = func(o *Options) {
 			o.Address = func(n placement.NodeID) (string, bool) { at, ok := moved[n]; return at, ok }

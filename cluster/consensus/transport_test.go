@@ -14,7 +14,7 @@ import (
 )
 
 // pose returns a transport and a header with which a test can send requests to a node as node n, which does not run.
-func (r *region) pose(n int, to *node) (_ transport, _ raft.RPCHeader, stop func()) {
+func (r *testCluster) pose(n int, to *node) (_ transport, _ raft.RPCHeader, stop func()) {
 	host := r.net.listen(addr(n))
 	o := Options{ID: id(n), Listener: host}
 	o.EnsureDefaults()
@@ -29,7 +29,7 @@ func (r *region) pose(n int, to *node) (_ transport, _ raft.RPCHeader, stop func
 
 // Raft uses one request and one answer for all heartbeats to a node. They still name the leader after one was not sent.
 func TestHeartbeatsAfterASkippedOne(t *testing.T) {
-	r := newRegion(t)
+	r := newTestCluster(t)
 	follower := r.start(1)
 	defer r.stopAll()
 	leaders, header, stop := r.pose(2, follower)
@@ -52,7 +52,7 @@ func TestHeartbeatsAfterASkippedOne(t *testing.T) {
 
 // A leader of an earlier release may send heartbeats with the ID of their receiver.
 func TestFollowerIsNotItsOwnLeader(t *testing.T) {
-	r := newRegion(t)
+	r := newTestCluster(t)
 	r.tune = func(o *Options) {
 		o.HeartbeatTimeout = time.Hour // The follower does not forget its leader.
 		o.Address = func(n placement.NodeID) (string, bool) { return addr(int(n[0])), true }

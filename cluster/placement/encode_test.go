@@ -75,7 +75,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// BenchmarkJoin adds a node to a large region.
+// BenchmarkJoin adds a node to a large cluster.
 func BenchmarkJoin(b *testing.B) {
 	for _, c := range []struct {
 		name  string

@@ -29,19 +29,19 @@ func bootstrap(p *Placement, nodes []Node) (*Placement, error) {
 	p.Epoch, p.Nodes = 1, slices.Clone(nodes)
 	bits := p.Bits
 	if bits > MaxBits {
-		return nil, fmt.Errorf("create a region: %d bits of shards, more than %d", bits, MaxBits)
+		return nil, fmt.Errorf("create the first placement: %d bits of shards, more than %d", bits, MaxBits)
 	}
 	slices.SortFunc(p.Nodes, func(a, b Node) int { return a.ID.Compare(b.ID) })
 	p.Shards = make([][]Replica, 1<<bits)
 	if err := p.validateFrame(); err != nil {
-		return nil, fmt.Errorf("create a region: %w", err)
+		return nil, fmt.Errorf("create the first placement: %w", err)
 	}
 	p.retarget()
 	for s, ids := range p.Target() {
 		p.setShard(series.Shard(s), slices.Clone(ids), nil)
 	}
 	if err := p.Validate(); err != nil { // There is no active node.
-		return nil, fmt.Errorf("create a region: %w", err)
+		return nil, fmt.Errorf("create the first placement: %w", err)
 	}
 	return p, nil
 }

@@ -190,7 +190,7 @@ func (c *clusterClient) drain(s streams) error {
 	p := &progress{start: time.Now(), text: func(n int64) string { return fmt.Sprint(n, " shards") }}
 	endBar := func() {}
 	err := c.follow(ctx, func(st *cluster.Status, err error) (bool, error) {
-		if err != nil || st.RegionID == "" { // the node is starting
+		if err != nil || st.ClusterID == "" { // the node is starting
 			return false, nil
 		}
 		left, err := c.left(st)
@@ -330,7 +330,7 @@ func printStatus(w io.Writer, s *cluster.Status, wrong []problems.Problem, now t
 	}
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(tw, "NODE\tZONE\tADDRESS\tHEALTH\tFOR\tSTATE\tRAFT\tSHARDS\tCOPYING\tVERSION\tID")
-	whole := s.RegionID != "" && s.Waits == "" && s.Leader != "" && s.Moving+s.Waiting+s.Thin+s.Unwritable+s.Unreadable == 0
+	whole := s.ClusterID != "" && s.Waits == "" && s.Leader != "" && s.Moving+s.Waiting+s.Thin+s.Unwritable+s.Unreadable == 0
 	for _, n := range s.Nodes {
 		raft := "follower"
 		switch {

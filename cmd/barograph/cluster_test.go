@@ -21,7 +21,7 @@ import (
 
 func someStatus(now time.Time) cluster.Status {
 	return cluster.Status{
-		Cluster: "prod", Region: "eu", RegionID: "r", Self: "id-b", Leader: "id-a", Epoch: 42, Shards: 256, ReplicationFactor: 3,
+		Cluster: "prod", Region: "eu", ClusterID: "r", Self: "id-b", Leader: "id-a", Epoch: 42, Shards: 256, ReplicationFactor: 3,
 		Nodes: []cluster.NodeStatus{
 			{ID: "id-a", Name: "a", Zone: "z1", Address: "10.0.0.1:11014", Software: "0.2.0", Health: "alive", Since: now.Add(-time.Hour), State: "active", Voter: true, Replicas: 170},
 			{ID: "id-b", Name: "b", Zone: "z2", Address: "10.0.0.2:11014", Software: "0.2.0", Health: "alive", Since: now.Add(-time.Minute), State: "active", Voter: true, Replicas: 171, Filling: 2},
@@ -57,7 +57,7 @@ CRITICAL, for 1m30s: c\x1b is dead.
 		func(s *cluster.Status) { s.Nodes[1].Incompatible = true },
 		func(s *cluster.Status) { s.Nodes[1].BringsSamples = true },
 		func(s *cluster.Status) { s.Nodes[1].Gaps = make([]cluster.GapStatus, 1) },
-		func(s *cluster.Status) { s.RegionID, s.Waits = "", "waiting for c" },
+		func(s *cluster.Status) { s.ClusterID, s.Waits = "", "waiting for c" },
 		func(s *cluster.Status) { s.Leader = "" },
 		func(s *cluster.Status) { s.Thin = 1 },
 		func(s *cluster.Status) { s.Waiting = 1 },
@@ -166,7 +166,7 @@ func TestDrainWaits(t *testing.T) {
 	}
 	var out, errs bytes.Buffer
 	starting := with(0)
-	starting.RegionID = ""
+	starting.ClusterID = ""
 	c := statuses(t, with(10), cluster.Status{}, cluster.Status{}, starting, with(4), with(0))
 	require.NoError(t, c.drain(streams{out: &out, err: &errs}))
 	require.Contains(t, out.String(), "b has no shards any more")

@@ -21,7 +21,7 @@ func (l *list) look() {
 // self adds the condition that this node waits for, unless one of its signs names it already.
 func (l *list) self() {
 	s := &l.Status
-	if l.Alone || s.Waits == "" && s.RegionID != "" {
+	if l.Alone || s.Waits == "" && s.ClusterID != "" {
 		return
 	}
 	for i := range s.Nodes {
@@ -127,7 +127,7 @@ const noLeader = "The Raft group has no leader. "
 // voters adds that the Raft group has no leader, and the reason.
 func (l *list) voters() {
 	s := &l.Status
-	if l.Alone || s.RegionID == "" || s.Leader != "" {
+	if l.Alone || s.ClusterID == "" || s.Leader != "" {
 		return
 	}
 	var down []string
@@ -279,7 +279,7 @@ func (l *list) outside(n *cluster.NodeStatus) {
 			Text: n.Name + " has samples from before it joined this cluster. It is not added, so that none of them is lost.",
 			Mend: "Shut it down, move its data directory away and start it again. When it has joined, import the old directory with barograph import.",
 		})
-	case l.Status.RegionID != "" && !slices.ContainsFunc(n.Signs, isStarting) && n.ID != l.Status.Self:
+	case l.Status.ClusterID != "" && !slices.ContainsFunc(n.Signs, isStarting) && n.ID != l.Status.Self:
 		l.add(Problem{
 			ID: "node-outside", Node: n.Name,
 			Text: n.Name + " is running, but has not been added to the cluster.",

@@ -18,7 +18,7 @@ var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 // three returns a healthy cluster of three nodes, as n1 sees it.
 func three() Known {
 	k := Known{Admin: true, Status: cluster.Status{
-		Cluster: "prod", Region: "eu", RegionID: "r", Self: "id-1", Leader: "id-1", Epoch: 7, Shards: 256, ReplicationFactor: 3,
+		Cluster: "prod", Region: "eu", ClusterID: "r", Self: "id-1", Leader: "id-1", Epoch: 7, Shards: 256, ReplicationFactor: 3,
 	}}
 	for _, name := range []string{"n1", "n2", "n3"} {
 		k.Status.Nodes = append(k.Status.Nodes, cluster.NodeStatus{
