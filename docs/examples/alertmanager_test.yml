@@ -1,7 +1,7 @@
 rule_files: [alertmanager.alerts.yml]
 evaluation_interval: 1m
 tests:
-  - name: one of two is down and they differ
+  - name: one of two is down, and their configurations differ
     interval: 1m
     input_series:
       - {series: 'up{job="alertmanager", instance="a"}', values: '1x40'}
@@ -16,24 +16,24 @@ tests:
         alertname: AlertmanagerDown
         exp_alerts:
           - exp_labels: {job: alertmanager, instance: b, severity: critical}
-            exp_annotations: {summary: b does not answer}
+            exp_annotations: {summary: Alertmanager b is down}
       - {eval_time: 10m, alertname: AlertmanagerMembersMissing}
       - eval_time: 20m
         alertname: AlertmanagerMembersMissing
         exp_alerts:
           - exp_labels: {job: alertmanager, instance: a, severity: critical}
-            exp_annotations: {summary: a sees 1 Alertmanagers of its cluster only}
+            exp_annotations: {summary: Alertmanager a sees only 1 of the members of its cluster}
       - eval_time: 15m
         alertname: AlertmanagerConfigurationsDiffer
         exp_alerts:
           - exp_labels: {job: alertmanager, severity: critical}
-            exp_annotations: {summary: The Alertmanagers of alertmanager have 2 different configurations}
+            exp_annotations: {summary: The Alertmanagers in job alertmanager have 2 different configurations}
       - {eval_time: 9m, alertname: AlertmanagerConfigurationRefused}
       - eval_time: 20m
         alertname: AlertmanagerConfigurationRefused
         exp_alerts:
           - exp_labels: {job: alertmanager, instance: a, severity: critical}
-            exp_annotations: {summary: 'a runs with an old configuration, since it could not load the new one'}
+            exp_annotations: {summary: 'a failed to reload its configuration and is still using the previous one'}
   - name: notifications fail
     interval: 1m
     input_series:
@@ -47,10 +47,10 @@ tests:
         alertname: AlertmanagerNotificationsFail
         exp_alerts:
           - exp_labels: {job: alertmanager, integration: email, severity: critical}
-            exp_annotations: {summary: 50% of the notifications by email fail}
+            exp_annotations: {summary: 50% of email notifications are failing}
       - {eval_time: 5m, alertname: AlertmanagerRestartsOften}
       - eval_time: 12m
         alertname: AlertmanagerRestartsOften
         exp_alerts:
           - exp_labels: {job: alertmanager, instance: a, severity: critical}
-            exp_annotations: {summary: a is started again and again}
+            exp_annotations: {summary: Alertmanager a is restarting repeatedly}

@@ -1,5 +1,6 @@
 # Alerts on Barograph itself. Each node stores its own metrics under the job barograph, including the problems of the
-# whole cluster. docs/operating.md explains the IDs, and which failures need BarographWatchdog or an outside scraper.
+# whole cluster. docs/operating.md explains the problem IDs, and lists the failures that only BarographWatchdog or an
+# external scraper can detect.
 groups:
   - name: barograph.problems.alerts
     interval: 10s
@@ -10,27 +11,27 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'Critical problem {{ $labels.id }} on {{ or $labels.node "the cluster" }}'
-          description: The Problems page of any node, or barograph cluster status, says what to do.
+          description: For details and advice, open the Problems page on any node or run barograph cluster status.
       - alert: BarographWarning
         expr: max by (id, node) (barograph_problems{severity="warning"}) > 0 unless on (id, node) barograph_problems{severity="critical"}
         for: 30s
         labels: {severity: warning}
         annotations:
           summary: 'Problem {{ $labels.id }} on {{ or $labels.node "the cluster" }}'
-          description: The Problems page of any node, or barograph cluster status, says what to do.
+          description: For details and advice, open the Problems page on any node or run barograph cluster status.
       - alert: BarographNodeDown
-        # The other nodes report a node that is down. Only an outside scraper sets up to 0.
+        # A node that is down is reported by the other nodes. The up series is 0 only if an external scraper collects it.
         expr: max by (node) (barograph_problems{id=~"node-dead|node-stopped", severity!="info"}) > 0 or 1 - up{job="barograph"} > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: '{{ or $labels.node $labels.instance }} is down'
       - alert: BarographWatchdog
-        # Route it to a dead man's switch: a service that pages you when this alert stops arriving.
+        # Route this alert to a dead man's switch: a service that pages you when it stops arriving.
         expr: vector(1) > 0
         labels: {severity: none}
         annotations:
-          summary: Barograph evaluates rules and delivers alerts. This alert always fires.
+          summary: This alert always fires to show that Barograph is evaluating rules and delivering alerts.
   - name: barograph.alerts
     rules:
       - alert: BarographNotReady
@@ -43,46 +44,46 @@ groups:
         expr: barograph_storage_full == 1 or barograph_wal_full == 1
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} refuses writes, since its disk is full'
+          summary: '{{ $labels.instance }} is rejecting writes because its disk is full'
       - alert: BarographDiskFillsUp
         expr: predict_linear(barograph_storage_free_bytes[6h], 24 * 3600) < 0
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: 'The disk of {{ $labels.instance }} will be full within a day'
+          summary: 'The disk of {{ $labels.instance }} is predicted to fill up within a day'
       - alert: BarographLogFailed
         expr: barograph_wal_failed == 1
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} takes no writes until it is restarted, since a sync of its log failed'
+          summary: '{{ $labels.instance }} failed to sync its write-ahead log and rejects writes until it is restarted'
       - alert: BarographDamaged
         expr: increase(barograph_storage_corruptions_total[1h]) > 0 or increase(barograph_block_corruptions_total[1h]) > 0
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} reads what it can not have written'
+          summary: '{{ $labels.instance }} has found corrupt data on its disk'
       - alert: BarographBackgroundFails
         expr: increase(barograph_storage_background_failures_total[15m]) > 2
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.what }} fails on {{ $labels.instance }}'
+          summary: 'The background task {{ $labels.what }} keeps failing on {{ $labels.instance }}'
       - alert: BarographSamplesRejected
         expr: sum by (instance, reason) (rate(barograph_ingest_rejected_samples_total[5m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} refuses {{ $value | humanize }} samples a second: {{ $labels.reason }}'
+          summary: '{{ $labels.instance }} is rejecting {{ $value | humanize }} samples per second: {{ $labels.reason }}'
       - alert: BarographQueriesRefused
         expr: sum by (instance, limit) (rate(barograph_querier_limit_hits_total[5m])) > 0.1
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: 'Queries of {{ $labels.instance }} reach {{ $labels.limit }}'
+          summary: 'Queries on {{ $labels.instance }} are hitting the {{ $labels.limit }} limit'
       - alert: BarographConfigurationRefused
         expr: barograph_config_last_reload_successful == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} runs with an old configuration, since it could not load the new one'
+          summary: '{{ $labels.instance }} failed to reload its configuration and is still using the previous one'
   - name: barograph.cluster.alerts
     rules:
       - alert: BarographShardsUnreadable
@@ -90,37 +91,37 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $value }} shards have too few replicas that live: queries fail'
+          summary: 'Queries are failing because {{ $value }} shards have too few live replicas'
       - alert: BarographShardsUnwritable
         expr: max(barograph_cluster_unwritable_shards) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $value }} shards have too few replicas that live: writes fail'
+          summary: 'Writes are failing because {{ $value }} shards have too few live replicas'
       - alert: BarographShardsThin
         expr: max(barograph_cluster_thin_shards) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $value }} shards have been short of replicas for half an hour'
+          summary: '{{ $value }} shards have been under-replicated for 30 minutes'
       - alert: BarographNoLeader
         expr: sum(barograph_consensus_leading) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'Nobody leads: nothing can be agreed upon, rules stand still'
+          summary: 'The cluster has no Raft leader, so rules are not evaluated and membership cannot change'
       - alert: BarographGivenUp
         expr: increase(barograph_outbox_given_up_bytes_total[15m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} has given up keeping samples for a node that is away'
+          summary: '{{ $labels.instance }} has dropped hinted-handoff samples that it had buffered for an unavailable node'
       - alert: BarographCopyBehind
-        # The lag of a copy without samples is NaN, which differs from itself.
+        # The lag is NaN until a standby has received samples, and NaN is the only value that is not equal to itself.
         expr: barograph_follow_lag_seconds > 300 or barograph_follow_lag_seconds != barograph_follow_lag_seconds
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} belongs to the copy of a region that is more than 5 minutes behind it'
+          summary: 'The standby cluster of {{ $labels.instance }} is more than 5 minutes behind its region'
   - name: barograph.rules.alerts
     rules:
       - alert: BarographRulesFail
@@ -128,14 +129,14 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'Rules of {{ $labels.rule_group }} can not be evaluated'
+          summary: 'Rules in group {{ $labels.rule_group }} are failing to evaluate'
       - alert: BarographRulesSlow
         expr: sum by (rule_group) (increase(barograph_rule_group_iterations_missed_total[15m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: 'The group {{ $labels.rule_group }} passes over timestamps, since it takes longer than its interval'
+          summary: 'Rule group {{ $labels.rule_group }} is skipping evaluations because it takes longer than its interval'
       - alert: BarographNotificationsDropped
         expr: sum by (alertmanager) (increase(barograph_notifications_dropped_total[5m])) > 0
         labels: {severity: critical}
         annotations:
-          summary: 'Alerts for {{ $labels.alertmanager }} are lost'
+          summary: 'Alerts for {{ $labels.alertmanager }} are being dropped'

@@ -1,7 +1,7 @@
 rule_files: [barograph.alerts.yml]
 evaluation_interval: 1m
 tests:
-  - name: a node by itself
+  - name: a standalone node
     interval: 1m
     input_series:
       - {series: 'up{job="barograph", instance="a"}', values: '1x10 0x100'}
@@ -28,35 +28,35 @@ tests:
       - {eval_time: 9m, alertname: BarographDiskFull}
       - eval_time: 11m
         alertname: BarographDiskFull
-        exp_alerts: [{exp_labels: {instance: b, severity: critical}, exp_annotations: {summary: 'b refuses writes, since its disk is full'}}]
+        exp_alerts: [{exp_labels: {instance: b, severity: critical}, exp_annotations: {summary: 'b is rejecting writes because its disk is full'}}]
       - eval_time: 90m
         alertname: BarographDiskFillsUp
-        exp_alerts: [{exp_labels: {instance: b, severity: warning}, exp_annotations: {summary: The disk of b will be full within a day}}]
+        exp_alerts: [{exp_labels: {instance: b, severity: warning}, exp_annotations: {summary: The disk of b is predicted to fill up within a day}}]
       - {eval_time: 20m, alertname: BarographLogFailed}
       - eval_time: 21m
         alertname: BarographLogFailed
         exp_alerts:
           - exp_labels: {instance: b, severity: critical}
-            exp_annotations: {summary: 'b takes no writes until it is restarted, since a sync of its log failed'}
+            exp_annotations: {summary: 'b failed to sync its write-ahead log and rejects writes until it is restarted'}
       - eval_time: 32m
         alertname: BarographDamaged
-        exp_alerts: [{exp_labels: {instance: b, severity: critical}, exp_annotations: {summary: b reads what it can not have written}}]
+        exp_alerts: [{exp_labels: {instance: b, severity: critical}, exp_annotations: {summary: b has found corrupt data on its disk}}]
       - eval_time: 20m
         alertname: BarographBackgroundFails
-        exp_alerts: [{exp_labels: {instance: b, what: flush, severity: warning}, exp_annotations: {summary: flush fails on b}}]
+        exp_alerts: [{exp_labels: {instance: b, what: flush, severity: warning}, exp_annotations: {summary: The background task flush keeps failing on b}}]
       - eval_time: 30m
         alertname: BarographSamplesRejected
         exp_alerts:
           - exp_labels: {instance: b, reason: too-old, severity: warning}
-            exp_annotations: {summary: 'b refuses 1 samples a second: too-old'}
+            exp_annotations: {summary: 'b is rejecting 1 samples per second: too-old'}
       - eval_time: 30m
         alertname: BarographQueriesRefused
-        exp_alerts: [{exp_labels: {instance: b, limit: max_samples, severity: warning}, exp_annotations: {summary: Queries of b reach max_samples}}]
+        exp_alerts: [{exp_labels: {instance: b, limit: max_samples, severity: warning}, exp_annotations: {summary: Queries on b are hitting the max_samples limit}}]
       - eval_time: 5m
         alertname: BarographConfigurationRefused
         exp_alerts:
           - exp_labels: {instance: b, severity: warning}
-            exp_annotations: {summary: 'b runs with an old configuration, since it could not load the new one'}
+            exp_annotations: {summary: 'b failed to reload its configuration and is still using the previous one'}
   - name: problems
     interval: 1m
     input_series:
@@ -73,7 +73,7 @@ tests:
           - exp_labels: {id: node-dead, node: c, severity: critical}
             exp_annotations:
               summary: Critical problem node-dead on c
-              description: &advice The Problems page of any node, or barograph cluster status, says what to do.
+              description: &advice For details and advice, open the Problems page on any node or run barograph cluster status.
       - eval_time: 45m
         alertname: BarographCriticalProblem
         exp_alerts:
@@ -95,7 +95,7 @@ tests:
         alertname: BarographWatchdog
         exp_alerts:
           - exp_labels: {severity: none}
-            exp_annotations: {summary: Barograph evaluates rules and delivers alerts. This alert always fires.}
+            exp_annotations: {summary: This alert always fires to show that Barograph is evaluating rules and delivering alerts.}
   - name: a cluster
     interval: 1m
     input_series:
@@ -112,29 +112,29 @@ tests:
       - {eval_time: 5m, alertname: BarographShardsUnreadable}
       - eval_time: 8m
         alertname: BarographShardsUnreadable
-        exp_alerts: [{exp_labels: {severity: critical}, exp_annotations: {summary: '2 shards have too few replicas that live: queries fail'}}]
+        exp_alerts: [{exp_labels: {severity: critical}, exp_annotations: {summary: 'Queries are failing because 2 shards have too few live replicas'}}]
       - eval_time: 8m
         alertname: BarographShardsUnwritable
-        exp_alerts: [{exp_labels: {severity: critical}, exp_annotations: {summary: '7 shards have too few replicas that live: writes fail'}}]
+        exp_alerts: [{exp_labels: {severity: critical}, exp_annotations: {summary: 'Writes are failing because 7 shards have too few live replicas'}}]
       - {eval_time: 29m, alertname: BarographShardsThin}
       - eval_time: 30m
         alertname: BarographShardsThin
-        exp_alerts: [{exp_labels: {severity: warning}, exp_annotations: {summary: 9 shards have been short of replicas for half an hour}}]
+        exp_alerts: [{exp_labels: {severity: warning}, exp_annotations: {summary: 9 shards have been under-replicated for 30 minutes}}]
       - {eval_time: 10m, alertname: BarographNoLeader}
       - eval_time: 13m
         alertname: BarographNoLeader
-        exp_alerts: [{exp_labels: {severity: critical}, exp_annotations: {summary: 'Nobody leads: nothing can be agreed upon, rules stand still'}}]
+        exp_alerts: [{exp_labels: {severity: critical}, exp_annotations: {summary: 'The cluster has no Raft leader, so rules are not evaluated and membership cannot change'}}]
       - eval_time: 13m
         alertname: BarographGivenUp
-        exp_alerts: [{exp_labels: {instance: a, severity: warning}, exp_annotations: {summary: a has given up keeping samples for a node that is away}}]
+        exp_alerts: [{exp_labels: {instance: a, severity: warning}, exp_annotations: {summary: a has dropped hinted-handoff samples that it had buffered for an unavailable node}}]
       - {eval_time: 9m, alertname: BarographCopyBehind}
       - eval_time: 13m
         alertname: BarographCopyBehind
         exp_alerts:
           - exp_labels: {instance: a, severity: warning}
-            exp_annotations: {summary: 'a belongs to the copy of a region that is more than 5 minutes behind it'}
+            exp_annotations: {summary: 'The standby cluster of a is more than 5 minutes behind its region'}
           - exp_labels: {instance: c, severity: warning}
-            exp_annotations: {summary: 'c belongs to the copy of a region that is more than 5 minutes behind it'}
+            exp_annotations: {summary: 'The standby cluster of c is more than 5 minutes behind its region'}
   - name: rules
     interval: 1m
     input_series:
@@ -145,12 +145,12 @@ tests:
     alert_rule_test:
       - eval_time: 15m
         alertname: BarographRulesFail
-        exp_alerts: [{exp_labels: {rule_group: f;g, severity: critical}, exp_annotations: {summary: Rules of f;g can not be evaluated}}]
+        exp_alerts: [{exp_labels: {rule_group: f;g, severity: critical}, exp_annotations: {summary: Rules in group f;g are failing to evaluate}}]
       - eval_time: 15m
         alertname: BarographRulesSlow
         exp_alerts:
           - exp_labels: {rule_group: f;g, severity: warning}
-            exp_annotations: {summary: 'The group f;g passes over timestamps, since it takes longer than its interval'}
+            exp_annotations: {summary: 'Rule group f;g is skipping evaluations because it takes longer than its interval'}
       - eval_time: 15m
         alertname: BarographNotificationsDropped
-        exp_alerts: [{exp_labels: {alertmanager: 'http://am', severity: critical}, exp_annotations: {summary: 'Alerts for http://am are lost'}}]
+        exp_alerts: [{exp_labels: {alertmanager: 'http://am', severity: critical}, exp_annotations: {summary: 'Alerts for http://am are being dropped'}}]

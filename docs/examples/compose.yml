@@ -1,13 +1,13 @@
-# Three nodes, Alertmanager, and Grafana with its dashboards, to try them on one machine:
+# Runs a three-node cluster, Alertmanager, and Grafana with the dashboards, for trying Barograph on one machine:
 #
 #   docker compose -f compose.yml up -d
 #
 # Barograph is at http://localhost:11013, Alertmanager at http://localhost:9093, and Grafana at http://localhost:3000 (user
-# and password: admin). This needs Docker Compose 2.23.1 or newer, and the image barograph:0.1.0.
+# and password: admin). This needs Docker Compose 2.23.1 or newer, and the image barograph:0.3.0.
 name: barograph
 
 x-node: &node
-  image: barograph:0.1.0
+  image: barograph:0.3.0
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
@@ -67,7 +67,7 @@ volumes:
 configs:
   alertmanager.yml:
     content: |
-      # Alerts show on Alertmanager's page, and nobody is told.
+      # Alerts appear in the Alertmanager UI, but no notifications are sent.
       route: {receiver: page}
       receivers: [{name: page}]
   datasource.yml:

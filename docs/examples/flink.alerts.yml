@@ -1,5 +1,5 @@
-# Alerts over Flink jobs, with the names that Flink's Prometheus reporter gives its metrics. Times are
-# milliseconds; all that Flink counts the reporter tells as gauges.
+# Alerts for Flink jobs, using the metric names of Flink's Prometheus reporter. The reporter exposes times in
+# milliseconds, and exposes all of Flink's counters as gauges.
 groups:
   - name: flink.alerts
     rules:
@@ -8,40 +8,40 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: 'The JobManager {{ $labels.instance }} does not answer'
+          summary: 'JobManager {{ $labels.instance }} is down'
       - alert: FlinkJobDown
-        # A job that has ended, or can't come up, has no uptime; one that is gone has no series.
+        # A job that has ended or cannot start reports no positive uptime. A job that has been removed has no series at all.
         expr: |
           flink_jobmanager_job_uptime <= 0
             or (flink_jobmanager_job_uptime offset 10m > 0 unless on (job_name) flink_jobmanager_job_uptime)
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: 'The job {{ $labels.job_name }} does not run'
+          summary: 'Flink job {{ $labels.job_name }} is not running'
       - alert: FlinkPushesMissing
-        # A process that pushes its metrics and is killed leaves its last ones behind, the uptime among them.
-        # If the job that scrapes the push port lacks `honor_labels: true`, the pushed job is in exported_job.
+        # If a process that pushes its metrics is killed, its last values remain visible, including the uptime.
+        # If the job that scrapes the push port does not set `honor_labels: true`, the pushed job label is in exported_job.
         expr: |
           time() - (push_time_seconds{job=~"flink.*", exported_job=""} or push_time_seconds{exported_job=~"flink.*"}) > 2 * 60
         labels: {severity: critical}
         annotations:
-          summary: 'The group {{ or $labels.exported_job $labels.job }} was pushed {{ $value | humanizeDuration }} ago'
+          summary: 'Metrics for {{ or $labels.exported_job $labels.job }} were last pushed {{ $value | humanizeDuration }} ago'
       - alert: FlinkTaskManagersMissing
         expr: flink_jobmanager_numRegisteredTaskManagers < max_over_time(flink_jobmanager_numRegisteredTaskManagers[1h])
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} has {{ $value }} TaskManagers, which is fewer than within the last hour'
+          summary: '{{ $labels.instance }} has lost TaskManagers in the last hour, and has {{ $value }} left'
       - alert: FlinkJobRestarts
         expr: increase(flink_jobmanager_job_numRestarts[15m]) > 2
         labels: {severity: warning}
         annotations:
-          summary: 'The job {{ $labels.job_name }} was restarted {{ $value | printf "%.0f" }} times within 15 minutes'
+          summary: 'Flink job {{ $labels.job_name }} has restarted {{ $value | printf "%.0f" }} times in 15 minutes'
       - alert: FlinkCheckpointFailed
         expr: increase(flink_jobmanager_job_numberOfFailedCheckpoints[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: 'Checkpoints of {{ $labels.job_name }} fail'
+          summary: 'Checkpoints of Flink job {{ $labels.job_name }} are failing'
       - alert: FlinkNoCheckpoint
         expr: |
           increase(flink_jobmanager_job_numberOfCompletedCheckpoints[30m]) == 0
@@ -49,8 +49,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.job_name }} has completed no checkpoint for half an hour'
-          description: 'If it fails now, more than half an hour is read again.'
+          summary: 'Flink job {{ $labels.job_name }} has not completed a checkpoint for 30 minutes'
+          description: 'If the job fails now, it has to reprocess more than 30 minutes of input.'
       - alert: FlinkCheckpointsSlow
         expr: flink_jobmanager_job_lastCheckpointDuration > 10 * 60 * 1000
         for: 5m
@@ -64,10 +64,10 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.task_name }} of {{ $labels.job_name }} is held up by what comes after it'
+          summary: 'Task {{ $labels.task_name }} of Flink job {{ $labels.job_name }} is under back pressure from downstream tasks'
       - alert: FlinkHeapShort
         expr: flink_taskmanager_Status_JVM_Memory_Heap_Used / flink_taskmanager_Status_JVM_Memory_Heap_Max > 0.95
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: 'The TaskManager {{ $labels.tm_id }} has {{ $value | humanizePercentage }} of its heap in use'
+          summary: 'TaskManager {{ $labels.tm_id }} is using {{ $value | humanizePercentage }} of its heap'

@@ -16,14 +16,14 @@ tests:
         alertname: FlinkJobDown
         exp_alerts:
           - exp_labels: {job_id: "1", job_name: ends, severity: critical}
-            exp_annotations: {summary: The job ends does not run}
+            exp_annotations: {summary: Flink job ends is not running}
           - exp_labels: {job_id: "2", job_name: vanishes, severity: critical}
-            exp_annotations: {summary: The job vanishes does not run}
+            exp_annotations: {summary: Flink job vanishes is not running}
       - eval_time: 8m
         alertname: FlinkJobManagerDown
         exp_alerts:
           - exp_labels: {job: flink-jobmanager, instance: jm, severity: critical}
-            exp_annotations: {summary: The JobManager jm does not answer}
+            exp_annotations: {summary: JobManager jm is down}
   - name: pushes
     interval: 1m
     input_series:
@@ -36,7 +36,7 @@ tests:
         alertname: FlinkPushesMissing
         exp_alerts:
           - exp_labels: {job: flink, severity: critical}
-            exp_annotations: {summary: The group flink was pushed 3m 0s ago}
+            exp_annotations: {summary: Metrics for flink were last pushed 3m 0s ago}
   - name: pushes without honor_labels
     interval: 1m
     input_series:
@@ -49,7 +49,7 @@ tests:
         alertname: FlinkPushesMissing
         exp_alerts:
           - exp_labels: {job: pushgateway, exported_job: flink, severity: critical}
-            exp_annotations: {summary: The group flink was pushed 3m 0s ago}
+            exp_annotations: {summary: Metrics for flink were last pushed 3m 0s ago}
   - name: checkpoints and restarts
     interval: 1m
     input_series:
@@ -69,7 +69,7 @@ tests:
         alertname: FlinkCheckpointFailed
         exp_alerts:
           - exp_labels: {job_id: "1", job_name: stuck, severity: warning}
-            exp_annotations: {summary: Checkpoints of stuck fail}
+            exp_annotations: {summary: Checkpoints of Flink job stuck are failing}
       - {eval_time: 40m, alertname: FlinkCheckpointFailed}
       - {eval_time: 30m, alertname: FlinkNoCheckpoint}
       - eval_time: 40m
@@ -77,8 +77,8 @@ tests:
         exp_alerts:
           - exp_labels: {job_id: "1", job_name: stuck, severity: critical}
             exp_annotations:
-              summary: stuck has completed no checkpoint for half an hour
-              description: If it fails now, more than half an hour is read again.
+              summary: Flink job stuck has not completed a checkpoint for 30 minutes
+              description: If the job fails now, it has to reprocess more than 30 minutes of input.
       - eval_time: 10m
         alertname: FlinkCheckpointsSlow
         exp_alerts:
@@ -89,7 +89,7 @@ tests:
         alertname: FlinkJobRestarts
         exp_alerts:
           - exp_labels: {job_id: "1", job_name: stuck, severity: warning}
-            exp_annotations: {summary: The job stuck was restarted 4 times within 15 minutes}
+            exp_annotations: {summary: Flink job stuck has restarted 4 times in 15 minutes}
   - name: back-pressure and TaskManagers
     interval: 1m
     input_series:
@@ -108,14 +108,14 @@ tests:
         alertname: FlinkBackPressure
         exp_alerts:
           - exp_labels: {job_name: j, task_name: map, severity: warning}
-            exp_annotations: {summary: map of j is held up by what comes after it}
+            exp_annotations: {summary: Task map of Flink job j is under back pressure from downstream tasks}
       - eval_time: 20m
         alertname: FlinkTaskManagersMissing
         exp_alerts:
           - exp_labels: {instance: jm, severity: warning}
-            exp_annotations: {summary: 'jm has 2 TaskManagers, which is fewer than within the last hour'}
+            exp_annotations: {summary: 'jm has lost TaskManagers in the last hour, and has 2 left'}
       - eval_time: 20m
         alertname: FlinkHeapShort
         exp_alerts:
           - exp_labels: {tm_id: t1, severity: warning}
-            exp_annotations: {summary: The TaskManager t1 has 97% of its heap in use}
+            exp_annotations: {summary: TaskManager t1 is using 97% of its heap}

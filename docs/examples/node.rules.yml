@@ -1,4 +1,4 @@
-# Recording rules over what node_exporter tells. The alerts of node.alerts.yml build on them.
+# Recording rules for node_exporter metrics. The alerts in node.alerts.yml depend on them.
 groups:
   - name: node.rules
     interval: 30s

@@ -43,7 +43,7 @@ tests:
         alertname: NodeCPUBusy
         exp_alerts:
           - exp_labels: {job: node, instance: a, severity: warning}
-            exp_annotations: {summary: The processors of a have been 98% busy for half an hour}
+            exp_annotations: {summary: CPU usage on a has been high for 30 minutes and is now 98%}
       - {eval_time: 40m, alertname: NodeMemoryShort}
   - name: a node goes down and comes back
     interval: 1m
@@ -57,12 +57,12 @@ tests:
         alertname: NodeDown
         exp_alerts:
           - exp_labels: {job: node, instance: a, severity: critical}
-            exp_annotations: {summary: a does not answer, description: node_exporter on a has not answered for 5 minutes.}
+            exp_annotations: {summary: a is down, description: node_exporter on a has been unreachable for 5 minutes.}
       - {eval_time: 11m, alertname: NodeDown}
       - {eval_time: 10m, alertname: NodeRestarted}
       - eval_time: 12m
         alertname: NodeRestarted
-        exp_alerts: [{exp_labels: {job: node, instance: a, severity: info}, exp_annotations: {summary: a was restarted}}]
+        exp_alerts: [{exp_labels: {job: node, instance: a, severity: info}, exp_annotations: {summary: a has rebooted}}]
       - {eval_time: 29m, alertname: NodeRestarted}
   - name: disks
     interval: 1m
@@ -82,29 +82,29 @@ tests:
         alertname: NodeFilesystemNearlyFull
         exp_alerts:
           - exp_labels: {job: node, instance: a, device: sdb, mountpoint: /data, severity: critical}
-            exp_annotations: {summary: /data of a is 97% full}
+            exp_annotations: {summary: /data on a is 97% full}
       - eval_time: 60m
         alertname: NodeFilesystemFillsUp
         exp_alerts:
           - exp_labels: {job: node, instance: a, device: sda, mountpoint: /, severity: warning}
-            exp_annotations: {summary: / of a will be full within 4 hours}
+            exp_annotations: {summary: / on a is predicted to fill up within 4 hours}
       - eval_time: 20m
         alertname: NodeInodesShort
         exp_alerts:
           - exp_labels: {job: node, instance: a, device: sda, mountpoint: /, fstype: ext4, severity: warning}
-            exp_annotations: {summary: / of a has 1% of its inodes left}
+            exp_annotations: {summary: / on a has only 1% of its inodes left}
       - {eval_time: 89m, alertname: NodeFilesystemReadOnly}
       - eval_time: 96m
         alertname: NodeFilesystemReadOnly
         exp_alerts:
           - exp_labels: {job: node, instance: a, device: sda, mountpoint: /, fstype: ext4, severity: critical}
-            exp_annotations: {summary: / of a can only be read since less than an hour}
+            exp_annotations: {summary: / on a has become read-only within the last hour}
       - {eval_time: 5m, alertname: NodeRAIDDiskFailed}
       - eval_time: 12m
         alertname: NodeRAIDDiskFailed
         exp_alerts:
           - exp_labels: {job: node, instance: a, device: md0, state: failed, severity: critical}
-            exp_annotations: {summary: md0 of a has 1 failed disks}
+            exp_annotations: {summary: RAID array md0 on a has failed disks (1)}
   - name: clocks, network and units
     interval: 1m
     input_series:
@@ -120,18 +120,18 @@ tests:
     alert_rule_test:
       - eval_time: 10m
         alertname: NodeClockOff
-        exp_alerts: [{exp_labels: {job: node, instance: a, severity: warning}, exp_annotations: {summary: The clock of a is 100ms off}}]
+        exp_alerts: [{exp_labels: {job: node, instance: a, severity: warning}, exp_annotations: {summary: The clock on a is off by 100ms}}]
       - eval_time: 10m
         alertname: NodeClockNotSynchronised
-        exp_alerts: [{exp_labels: {job: node, instance: a, severity: warning}, exp_annotations: {summary: Nothing sets the clock of a}}]
+        exp_alerts: [{exp_labels: {job: node, instance: a, severity: warning}, exp_annotations: {summary: The clock on a is not synchronised}}]
       - eval_time: 15m
         alertname: NodeMemoryShort
-        exp_alerts: [{exp_labels: {job: node, instance: a, severity: warning}, exp_annotations: {summary: a has 99% of its memory in use}}]
+        exp_alerts: [{exp_labels: {job: node, instance: a, severity: warning}, exp_annotations: {summary: a is using 99% of its memory}}]
       - eval_time: 40m
         alertname: NodeNetworkErrors
         exp_alerts:
           - exp_labels: {job: node, instance: a, device: eth0, severity: warning}
-            exp_annotations: {summary: 5% of the packets of eth0 on a are errors}
+            exp_annotations: {summary: Interface eth0 on a has a packet error rate of 5%}
       - eval_time: 5m
         alertname: NodeUnitFailed
         exp_alerts:

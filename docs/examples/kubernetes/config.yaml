@@ -1,4 +1,4 @@
-# The pods read a change within a minute or two. `kubectl rollout restart statefulset barograph` applies it.
+# A change reaches the pods within a minute or two. To apply it, run `kubectl rollout restart statefulset barograph`.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -11,7 +11,7 @@ data:
     #   alertmanagers:
     #     - static_configs:
     #         - targets: [alertmanager:9093]
-    # scrape_configs: # rbac.yaml has the permissions for kubernetes_sd_configs.
+    # scrape_configs: # rbac.yaml grants the permissions for kubernetes_sd_configs.
     #   - job_name: node
     #     static_configs:
     #       - targets: [node-exporter:9100]

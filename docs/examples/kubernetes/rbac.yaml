@@ -1,4 +1,4 @@
-# Permissions for kubernetes_sd_configs. If the configuration has none, you can delete this file. Then replace
+# Permissions for kubernetes_sd_configs. If you do not use it, you can delete this file and replace
 # serviceAccountName in statefulset.yaml with `automountServiceAccountToken: false`.
 apiVersion: v1
 kind: ServiceAccount
@@ -10,7 +10,7 @@ kind: ClusterRole
 metadata:
   name: barograph
 rules:
-  # The roles of kubernetes_sd_configs.
+  # Needed by the roles of kubernetes_sd_configs.
   - apiGroups: [""]
     resources: [endpoints, nodes, pods, services]
     verbs: [get, list, watch]
@@ -20,7 +20,7 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [ingresses]
     verbs: [get, list, watch]
-  # Only for attach_metadata.
+  # Needed only for attach_metadata.
   - apiGroups: [""]
     resources: [namespaces]
     verbs: [get, list, watch]
@@ -30,7 +30,7 @@ rules:
   - apiGroups: [batch]
     resources: [jobs]
     verbs: [get, list, watch]
-  # Only to scrape kubelets and the API server.
+  # Needed only to scrape kubelets and the API server.
   - apiGroups: [""]
     resources: [nodes/metrics]
     verbs: [get]

@@ -1,4 +1,4 @@
-# For clients: Grafana, remote write, pushes.
+# The service for clients, such as Grafana, remote write and pushes.
 apiVersion: v1
 kind: Service
 metadata:
@@ -10,7 +10,7 @@ spec:
     - name: http
       port: 11013
 ---
-# For the nodes themselves. They must find each other before they are ready.
+# The headless service for traffic between nodes, which must be able to find each other before they are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -29,7 +29,7 @@ spec:
       port: 11015
       protocol: UDP
 ---
-# Machines are emptied one at a time.
+# Allows only one pod to be evicted at a time, for example while Kubernetes nodes are drained.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -5,7 +5,7 @@ metadata:
 spec:
   replicas: 3
   serviceName: barograph-nodes
-  podManagementPolicy: Parallel # A first node alone never gets ready.
+  podManagementPolicy: Parallel # The first pod cannot become ready until the others have started.
   selector:
     matchLabels:
       app.kubernetes.io/name: barograph
@@ -39,14 +39,14 @@ spec:
               app.kubernetes.io/name: barograph
       containers:
         - name: barograph
-          image: registry.example.org/barograph:0.1.0 # the registry that has the image
+          image: registry.example.org/barograph:0.3.0 # Replace this with your registry.
           args:
             - serve
             - --config.file=/etc/barograph/barograph.yml
             - --cluster.name=$(NAMESPACE)
             - --cluster.join=dns+barograph-nodes
-            - --cluster.bootstrap-expect=3 # Stays 3 with more replicas.
-            # - --web.enable-admin-api # for `barograph cluster drain`; every client of the service can use it
+            - --cluster.bootstrap-expect=3 # Leave this at 3 when you add replicas.
+            # - --web.enable-admin-api # Needed for `barograph cluster drain`, but open to every client of the service.
           env:
             - name: NAMESPACE
               valueFrom:
@@ -62,15 +62,15 @@ spec:
             - name: gossip-udp
               containerPort: 11015
               protocol: UDP
-          # A rolling update replaces the next pod once this one is ready, and a pod is not ready before this probe has
-          # passed. It waits until the node has received all that it missed, but not for a pod that is down.
+          # A rolling update moves on to the next pod once this one is ready, which requires this probe to pass. The probe
+          # waits until the node has caught up on the samples that it missed, but does not wait for a pod that is down.
           startupProbe:
             httpGet:
               path: /-/ready?caught_up=true
               port: http
             periodSeconds: 5
             timeoutSeconds: 5
-            failureThreshold: 17280 # 24 hours: an empty volume may take hours to fill. Copying continues after a restart.
+            failureThreshold: 17280 # 24 hours: an empty volume may take hours to fill. Copying resumes after a restart.
           readinessProbe:
             httpGet:
               path: /-/ready
@@ -83,10 +83,10 @@ spec:
             timeoutSeconds: 10
             failureThreshold: 12
           lifecycle:
-            preStop: # Clients are sent elsewhere before the node stops.
+            preStop: # Gives Kubernetes time to route clients to other pods before the node shuts down.
               sleep:
                 seconds: 5
-          resources: # The memory that a node may use follows from the limit.
+          resources: # The node derives its own memory limit from the container's.
             requests:
               cpu: 500m
               memory: 2Gi
