@@ -1,0 +1,98 @@
+package remote
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+)
+
+const (
+	contentType = "application/octet-stream"
+	// maxErrorBytes is how much of the body of an error response is shown.
+	maxErrorBytes = 512
+)
+
+// Endpoint is an API that every node of a region serves. Its requests must be safe to repeat.
+type Endpoint struct {
+	// Path is appended to the URL of a node.
+	Path string
+	// ConfigKey is the section of the configuration file that holds the credentials.
+	ConfigKey string
+	// Unsupported explains the statuses 404 and 405.
+	Unsupported string
+}
+
+// Request is a request to one node.
+type Request struct {
+	// URL is the base URL of the node.
+	URL  string
+	Body []byte
+	// Progress, if not nil, is called whenever a part of the body has been sent.
+	Progress func()
+}
+
+// Response is a response with status 200. The caller must close it.
+type Response struct {
+	io.ReadCloser
+	Header http.Header
+	url    *url.URL
+}
+
+// URL returns the URL of the request, with any password redacted.
+func (r *Response) URL() string { return r.url.Redacted() }
+
+// Post sends a request, and returns as soon as the header of the response has arrived. Any status but 200 is an error.
+func (e Endpoint) Post(ctx context.Context, client *http.Client, r Request) (*Response, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(r.URL, "/")+e.Path, bytes.NewReader(r.Body))
+	if err != nil {
+		return nil, err
+	}
+	if r.Progress != nil {
+		body := func() io.ReadCloser { return io.NopCloser(progressReader{bytes.NewReader(r.Body), r.Progress}) }
+		req.Body, req.GetBody = body(), func() (io.ReadCloser, error) { return body(), nil }
+	}
+	req.Header.Set("Content-Type", contentType)
+	// An idle connection may have been closed, for example by a restart of the node. With this key, which is not sent,
+	// net/http repeats the request on a new connection.
+	req.Header["Idempotency-Key"] = nil
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	if resp.StatusCode != http.StatusOK {
+		defer resp.Body.Close()
+		return nil, fmt.Errorf("%s answers %s: %s", req.URL.Redacted(), resp.Status, e.explain(resp))
+	}
+	return &Response{ReadCloser: resp.Body, Header: resp.Header, url: req.URL}, nil
+}
+
+// explain returns the reason for an error status.
+func (e Endpoint) explain(resp *http.Response) string {
+	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes)) // The status is reported even without it.
+	switch resp.StatusCode {
+	case http.StatusNotFound, http.StatusMethodNotAllowed:
+		return e.Unsupported
+	case http.StatusUnauthorized, http.StatusForbidden:
+		return "check the user and password in " + e.ConfigKey
+	}
+	return strings.ToValidUTF8(strings.TrimSpace(string(text)), "?")
+}
+
+// progressReader calls progress after each read that returned data.
+type progressReader struct {
+	io.Reader
+	progress func()
+}
+
+// Read implements io.Reader.
+func (r progressReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if n > 0 {
+		r.progress()
+	}
+	return n, err
+}

@@ -1,0 +1,23 @@
+package remote
+
+import (
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestHeartbeat(t *testing.T) {
+	for sendErr, want := range map[error]int{nil: 3, io.ErrClosedPipe: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			sent := 0
+			stop := Heartbeat(time.Second, func() error { sent++; return sendErr })
+			time.Sleep(3500 * time.Millisecond)
+			stop()
+			time.Sleep(time.Minute)
+			require.Equal(t, want, sent)
+		})
+	}
+}
