@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest/follow"
 	"github.com/barograph-db/barograph/ingest/follow/source"
 	"github.com/barograph-db/barograph/ingest/follow/wire"
@@ -43,7 +44,7 @@ func (n *Node) followable(s *stack, others *member) route {
 		})}
 	}
 	engine := s.engine
-	return route{pattern, bodyDeadline(time.Duration(n.options.Web.BodyTimeout), source.New(source.Options{
+	return route{pattern, n.limitBody(source.New(source.Options{
 		Region: n.cfg.RegionName(),
 		Changed: func(ctx context.Context, before map[placement.NodeID]stamps.Stamp) (source.Changed, error) {
 			c, err := engine.ChangedSince(ctx, before)
@@ -157,7 +158,7 @@ func (n *Node) allowed(routes []route) []route {
 }
 
 func refuseWrite(w http.ResponseWriter, _ *http.Request) {
-	unavailable(w, "copy", "This node belongs to the copy of a region, which stores only what the region has. Write to the region itself.")
+	server.Unavailable(w, "copy", "This node belongs to the copy of a region, which stores only what the region has. Write to the region itself.")
 }
 
 // eraser deletes the samples of matching series in a span of time.

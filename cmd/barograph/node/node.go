@@ -22,6 +22,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/trust"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/page"
+	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/dedup"
 	"github.com/barograph-db/barograph/ingest/follow"
@@ -142,7 +143,7 @@ func newNode(cfg Config, reg registry) (*Node, error) {
 	if err = n.openTrust(); err != nil {
 		return nil, err
 	}
-	if n.listeners, err = listen(cfg.network, cfg.Web.ListenAddresses); err != nil {
+	if n.listeners, err = server.Listen(cfg.network, "--web.listen-address", cfg.Web.ListenAddresses); err != nil {
 		return nil, err
 	}
 	n.external = n.externalURL()
@@ -176,9 +177,9 @@ func (n *Node) Run(ctx context.Context) error {
 
 	// HTTP comes first and goes before the storage: health and metrics are to be seen while the log
 	// is read, which may take seconds.
-	srv := n.newServer()
+	srv := n.newServer(n.listeners, n.root(), server.ConnectionLimit(n.options.Web.MaxConnections, n.logger))
 	var serving sync.WaitGroup
-	serving.Go(func() { srv.run(cancel) })
+	serving.Go(func() { srv.Run(cancel) })
 	n.logger.Info("Starting", "version", version.Info(), "build", version.BuildContext(), "node", n.cfg.Name, "data", n.cfg.Storage.Path)
 
 	adapting, stopAdapting := context.WithCancel(ctx)
@@ -191,7 +192,7 @@ func (n *Node) Run(ctx context.Context) error {
 
 	err := n.runStorage(ctx, srv)
 	stopAdapting()
-	srv.shutdown() // Again, for the case that the storage did not open.
+	srv.Shutdown() // Again, for the case that the storage did not open.
 	serving.Wait()
 	if err == nil {
 		err = context.Cause(ctx)
@@ -204,7 +205,7 @@ func (n *Node) Run(ctx context.Context) error {
 }
 
 // runStorage opens the storage, builds what stands on it, and serves until ctx ends.
-func (n *Node) runStorage(ctx context.Context, srv *server) (err error) {
+func (n *Node) runStorage(ctx context.Context, srv *server.Server) (err error) {
 	db, err := storage.Open(n.cfg.Storage.Path, n.storageOptions())
 	if err != nil {
 		return fmt.Errorf("--storage.path=%s: %w", n.cfg.Storage.Path, err)
@@ -340,12 +341,12 @@ func (n *Node) runStorage(ctx context.Context, srv *server) (err error) {
 	// should come back, and those let in are given time; then the listeners close.
 	n.logger.Info("Stopping")
 	n.setPhase(stopping)
-	if !stack.writes.close(time.Duration(n.options.Web.DrainTimeout)) {
+	if !stack.writes.Close(time.Duration(n.options.Web.DrainTimeout)) {
 		n.logger.Warn("Writes did not finish within the shutdown timeout; aborting them")
 	}
 	scraping.Wait()
 	evaluating.Wait()
-	srv.shutdown()
+	srv.Shutdown()
 	return nil
 }
 
@@ -389,18 +390,6 @@ func (n *Node) setPhase(p phase) {
 	signal(n.troubles.phased)
 }
 
-func (n *Node) newServer() *server {
-	limit := n.options.Web.MaxConnections
-	if files := openFiles(); files > 0 {
-		if most := maxConnections(limit, files); most < limit {
-			n.logger.Warn("The limit of open files is low, so fewer connections are allowed; raise it (ulimit -n, LimitNOFILE=)",
-				"files", files, "connections", most)
-			limit = most
-		}
-	}
-	return newServer(n.listeners, newConnLimit(limit, n.metrics), n.root(), n.options.Web, n.cfg.Web.ConfigFile, n.logger)
-}
-
 func (n *Node) storageOptions() storage.Options {
 	mode, _ := wal.ParseMode(n.cfg.Storage.WALSync) // Config.Validate has parsed it before.
 	o := storage.Options{
@@ -437,14 +426,14 @@ type stack struct {
 	engine   *querier.Engine
 	active   func() int // the number of series in the storage
 	erase    eraser     // deletes samples on all nodes
-	writes   *gate
+	writes   *server.Gate
 	routes   []route
 	parts    []func(context.Context) error // what runs as long as writes are taken
 }
 
 // build puts the write path and the query path together.
 func (n *Node) build(db *storage.DB, others *member) (*stack, error) {
-	s := &stack{db: db, active: db.Active, erase: db.Delete, writes: &gate{}}
+	s := &stack{db: db, active: db.Active, erase: db.Delete, writes: &server.Gate{}}
 	var store ingest.Store = db
 	var forwarder ingest.Forwarder
 	now := time.Now
@@ -566,4 +555,11 @@ func (n *Node) labelRoom(db *storage.DB, others *member) func() int64 {
 		}
 		return room
 	}
+}
+
+// newServer returns a server with the node's web configuration.
+func (n *Node) newServer(listeners []net.Listener, h http.Handler, maxConnections int) *server.Server {
+	opts := server.Options{Web: n.options.Web, WebConfigFile: n.cfg.Web.ConfigFile, Metrics: n.metrics.http, Logger: n.logger}
+	opts.Web.MaxConnections = maxConnections
+	return server.New(listeners, h, opts)
 }

@@ -16,6 +16,6 @@ func (n *Node) openOTLP(s *stack, _ *member) (door, error) {
 		Registerer:        n.registry,
 	})
 	n.follow(func(f *config.File) { h.Set(f.OTLPSettings()) })
-	metrics := s.writes.guard(n.acknowledged(h))
+	metrics := s.writes.Guard(n.acknowledged(h))
 	return door{routes: []route{{"POST /api/v1/otlp/v1/metrics", metrics}, {"POST /otlp/v1/metrics", metrics}}}, nil
 }

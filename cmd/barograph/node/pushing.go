@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
@@ -31,7 +32,7 @@ type pushing struct {
 	others  *member // nil for a node by itself
 	gateway *push.Gateway
 	file    *groups.File
-	server  *server // nil: there is no such port
+	server  *server.Server // nil: there is no such port
 	port    *pushPort
 	target  *push.PortTarget
 }
@@ -69,7 +70,7 @@ func (n *Node) openPushing(s *stack, others *member) (door, error) {
 			return g.Hash(), err == nil
 		}})
 	}
-	take := forPushers(time.Duration(n.options.Web.IdleTimeout), s.writes.guard(n.acknowledged(handler)))
+	take := forPushers(time.Duration(n.options.Web.IdleTimeout), s.writes.Guard(n.acknowledged(handler)))
 	routes := []route{{"PUT /metrics/{group...}", take}, {"POST /metrics/{group...}", take}, {"DELETE /metrics/{group...}", take}}
 	for _, method := range []string{http.MethodPut, http.MethodPost, http.MethodDelete} { // Or else they are led on to /metrics/, as if all were well.
 		routes = append(routes, route{method + " /metrics", take})
@@ -93,7 +94,7 @@ func (p *pushing) listen(routes []route) error {
 		addresses = p.port.wanted(n.file.Load().Jobs(), n.cfg.Web.ListenAddresses)
 	}
 	for _, address := range addresses {
-		l, err := listenAt(n.cfg.network, "--push.listen-address", []string{address})
+		l, err := server.Listen(n.cfg.network, "--push.listen-address", []string{address})
 		switch {
 		case err != nil && !n.cfg.PushAddressGiven() && errors.Is(err, syscall.EADDRINUSE):
 			n.logger.Warn("Another process uses the Pushgateway port; accepting pushes only at --web.listen-address. To use the port, stop that process and restart this node",
@@ -113,7 +114,7 @@ func (p *pushing) listen(routes []route) error {
 		return nil
 	}
 	m := newMux(append(slices.Clone(routes), p.routes()...))
-	p.server = newServer(ls, newConnLimit(n.options.Web.MaxConnections, n.metrics), n.prefixed(m), n.options.Web, n.cfg.Web.ConfigFile, n.logger)
+	p.server = n.newServer(ls, n.prefixed(m), n.options.Web.MaxConnections)
 	return nil
 }
 
@@ -199,10 +200,10 @@ func (p *pushing) run(ctx context.Context) (err error) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			p.server.run(cancel)
+			p.server.Run(cancel)
 		}()
 		defer func() {
-			p.server.shutdown()
+			p.server.Shutdown()
 			<-done
 		}()
 	}

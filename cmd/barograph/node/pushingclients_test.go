@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/limit"
 )
@@ -126,15 +126,16 @@ func BenchmarkPushRequest(b *testing.B) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(b, err)
 	web := config.Web{IdleTimeout: config.Duration(time.Minute), HeaderTimeout: config.Duration(time.Minute), DrainTimeout: config.Duration(time.Minute)}
-	s := newServer([]net.Listener{l}, newConnLimit(together, newMetrics(prometheus.NewRegistry())),
-		newMux([]route{{"PUT /metrics/{group...}", take}}), web, "", slog.New(slog.DiscardHandler))
+	web.MaxConnections = together
+	s := server.New([]net.Listener{l}, newMux([]route{{"PUT /metrics/{group...}", take}}),
+		server.Options{Web: web, Metrics: server.NewMetrics(nil), Logger: slog.New(slog.DiscardHandler)})
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		s.run(func(err error) { b.Error(err) })
+		s.Run(func(err error) { b.Error(err) })
 	}()
 	defer func() {
-		s.shutdown()
+		s.Shutdown()
 		<-done
 	}()
 	request, answer := []byte(flinkRequest("/metrics/job/flink", strings.Repeat("x", 25_000))), make([]byte, 1<<10)

@@ -29,7 +29,7 @@ func (n *Node) openRegions(s *stack) func(names string, incomplete bool) (api.Re
 	r := regions.New(opts)
 	n.follow(func(f *config.File) { r.Set(f.RegionLabel(), n.others(f)) })
 	s.parts = append(s.parts, r.Run)
-	s.routes = append(s.routes, route{"POST " + regions.Path, bodyDeadline(time.Duration(n.options.Web.BodyTimeout), r)})
+	s.routes = append(s.routes, route{"POST " + regions.Path, n.limitBody(r)})
 	return func(names string, incomplete bool) (api.Regions, error) {
 		q, err := r.Ask(names, incomplete)
 		if q == nil {

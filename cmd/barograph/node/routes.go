@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/barograph-db/barograph/cmd/barograph/page"
+	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/remotewrite"
@@ -43,7 +44,7 @@ func (n *Node) earlyRoutes() []route {
 		{"GET /debug/pprof/cmdline", f(pprof.Cmdline)},
 		{"GET /debug/pprof/profile", f(pprof.Profile)},
 		{"GET /debug/pprof/symbol", f(pprof.Symbol)},
-		{"POST /debug/pprof/symbol", http.MaxBytesHandler(f(pprof.Symbol), maxURLBytes)},
+		{"POST /debug/pprof/symbol", http.MaxBytesHandler(f(pprof.Symbol), server.MaxURLBytes)},
 		{"GET /debug/pprof/trace", f(pprof.Trace)},
 		{"GET " + page.Files, n.page},
 	}
@@ -54,13 +55,13 @@ func (n *Node) earlyRoutes() []route {
 }
 
 // writeRoutes are the ways in; the gate closes them all when the node stops.
-func (n *Node) writeRoutes(in *intake.Intake, a ingest.Appender, g *gate) []route {
+func (n *Node) writeRoutes(in *intake.Intake, a ingest.Appender, g *server.Gate) []route {
 	var write http.Handler = remotewrite.New(a, in)
 	if e := n.pairs.Load(); e != nil {
 		write = e.Keep(write)
 	}
-	remote := g.guard(n.acknowledged(write))
-	text := g.guard(n.acknowledged(textimport.New(a, in)))
+	remote := g.Guard(n.acknowledged(write))
+	text := g.Guard(n.acknowledged(textimport.New(a, in)))
 	return []route{
 		{"POST /api/v1/write", remote},
 		{"POST /api/v1/push", remote},
@@ -85,7 +86,7 @@ func (n *Node) acknowledged(next http.Handler) http.Handler {
 func (n *Node) queryRoutes(a *api.API) []route {
 	var routes []route
 	for _, r := range a.Routes() {
-		h := bodyDeadline(time.Duration(n.options.Web.BodyTimeout), r.Handler)
+		h := n.limitBody(r.Handler)
 		routes = append(routes, route{r.Method + " " + r.Path, h})
 	}
 	return routes
@@ -96,7 +97,7 @@ func (n *Node) queryRoutes(a *api.API) []route {
 func (n *Node) waitingRoutes() []route {
 	f := func(h http.HandlerFunc) http.Handler { return h }
 	return append(n.earlyRoutes(), route{"GET /api/v1/notifications", f(n.serveNotifications)}, route{"GET /api/v1/status/walreplay", f(n.serveReplay)}, route{"/", f(func(w http.ResponseWriter, _ *http.Request) {
-		unavailable(w, "starting", "Barograph is starting.")
+		server.Unavailable(w, "starting", "Barograph is starting.")
 	})})
 }
 
@@ -142,4 +143,9 @@ func (n *Node) prefixed(serve http.Handler) http.Handler {
 		}
 		serve.ServeHTTP(w, r)
 	})
+}
+
+// limitBody limits the time in which h may read the body of a request.
+func (n *Node) limitBody(h http.Handler) http.Handler {
+	return server.BodyDeadline(time.Duration(n.options.Web.BodyTimeout), h)
 }

@@ -75,7 +75,7 @@ func (n *Node) openRules(others *member, s *stack) (_ *ruling, err error) {
 
 // ruleRoute returns a route with a time limit for reading the body.
 func (n *Node) ruleRoute(r ruler.Route) route {
-	return route{r.Pattern, bodyDeadline(time.Duration(n.options.Web.BodyTimeout), r.Handler)}
+	return route{r.Pattern, n.limitBody(r.Handler)}
 }
 
 // close releases the resources of openRules. It must be called after run has returned.

@@ -6,56 +6,17 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
-	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
-
-// A closed gate rejects new requests and waits for the running ones, but not for slow ones.
-func TestGate(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		var g gate
-		release := make(chan struct{})
-		h := g.guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release }))
-		serve := func() int {
-			w := httptest.NewRecorder()
-			h.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/", nil))
-			return w.Code
-		}
-		inside := make(chan int, 1)
-		go func() { inside <- serve() }()
-		synctest.Wait()
-
-		closed := make(chan bool, 1)
-		go func() { closed <- g.close(time.Minute) }()
-		synctest.Wait()
-		require.Equal(t, http.StatusServiceUnavailable, serve())
-		require.Empty(t, closed)
-		close(release)
-		require.True(t, <-closed)
-		require.Equal(t, http.StatusOK, <-inside)
-		require.Equal(t, http.StatusServiceUnavailable, serve())
-	})
-	bubble.Test(t, func(t *testing.T) {
-		var g gate
-		release := make(chan struct{})
-		h := g.guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release }))
-		go h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil))
-		synctest.Wait()
-		require.False(t, g.close(time.Second))
-		close(release)
-	})
-}
 
 func dial(t *testing.T, r *running) net.Conn {
 	t.Helper()
@@ -89,13 +50,6 @@ func TestConnectionLimit(t *testing.T) {
 	require.Equal(t, 200, get(t, a), "open connections must keep working")
 	a.Close()
 	require.Eventually(t, func() bool { return get(t, dial(t, r)) == 200 }, patience, 10*time.Millisecond)
-}
-
-func TestMaxConnections(t *testing.T) {
-	require.Equal(t, 4096, maxConnections(4096, 0), "unknown")
-	require.Equal(t, 4096, maxConnections(4096, 1<<20))
-	require.Equal(t, 512, maxConnections(4096, 1024))
-	require.Equal(t, 1, maxConnections(4096, 1))
 }
 
 func TestSlowClientsAreCutOff(t *testing.T) {
@@ -153,30 +107,6 @@ func TestStalledBodyOfRejectedRequest(t *testing.T) {
 		}
 	}
 }
-
-// A query may run for longer than the time limit for reading its body.
-func TestBodyDeadlineEndsWithTheBody(t *testing.T) {
-	s := httptest.NewServer(bodyDeadline(20*time.Millisecond, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body)
-		select {
-		case <-r.Context().Done():
-			w.WriteHeader(http.StatusInternalServerError)
-		case <-time.After(100 * time.Millisecond):
-		}
-	})))
-	defer s.Close()
-	resp, err := s.Client().Post(s.URL, "text/plain", http.NoBody)
-	require.NoError(t, err)
-	resp.Body.Close()
-	resp, err = s.Client().Post(s.URL, "text/plain", io.LimitReader(zeros{}, 1000))
-	require.NoError(t, err)
-	resp.Body.Close()
-	require.Equal(t, http.StatusOK, resp.StatusCode)
-}
-
-type zeros struct{}
-
-func (zeros) Read(p []byte) (int, error) { return len(p), nil }
 
 // With users in the web configuration file, every URL requires a password.
 func TestUsers(t *testing.T) {

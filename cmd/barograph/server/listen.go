@@ -1,25 +1,19 @@
-package node
+package server
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"sync"
 	"syscall"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/barograph-db/barograph/cluster"
 )
 
-// listen takes the addresses of the HTTP server.
-func listen(network cluster.Network, addresses []string) ([]net.Listener, error) {
-	return listenAt(network, "--web.listen-address", addresses)
-}
-
-// listenAt takes all addresses that a flag gives, or none; a network of nil is the machine's.
-func listenAt(network cluster.Network, flag string, addresses []string) ([]net.Listener, error) {
+// Listen opens all addresses of a flag, or none. A nil network is the machine's.
+func Listen(network cluster.Network, flag string, addresses []string) ([]net.Listener, error) {
 	take := (&net.ListenConfig{}).Listen
 	if network != nil {
 		take = func(ctx context.Context, _, addr string) (net.Listener, error) { return network.Listen(ctx, addr) }
@@ -54,18 +48,13 @@ func (e inUse) Unwrap() error { return e.error }
 // a client that is turned away knows it immediately, while one left waiting in the kernel's queue
 // would not.
 type connLimit struct {
-	open, refused prometheus.Counter
-	connections   prometheus.Gauge
-
-	slots chan struct{} // Holds one token for each open connection.
+	metrics *Metrics
+	slots   chan struct{} // Holds one token for each open connection.
 }
 
-func newConnLimit(limit int, m *metrics) *connLimit {
-	m.connectionsMax.Set(float64(limit))
-	return &connLimit{
-		open: m.connectionsOpened, refused: m.connectionsRefused, connections: m.connections,
-		slots: make(chan struct{}, limit),
-	}
+func newConnLimit(limit int, m *Metrics) *connLimit {
+	m.limit.Set(float64(limit))
+	return &connLimit{metrics: m, slots: make(chan struct{}, limit)}
 }
 
 // limitedListener is a listener whose connections count.
@@ -83,11 +72,11 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		}
 		select {
 		case l.limit.slots <- struct{}{}:
-			l.limit.open.Inc()
-			l.limit.connections.Inc()
+			l.limit.metrics.opened.Inc()
+			l.limit.metrics.open.Inc()
 			return &limitedConn{Conn: c, limit: l.limit}, nil
 		default:
-			l.limit.refused.Inc()
+			l.limit.metrics.refused.Inc()
 			c.Close()
 		}
 	}
@@ -105,7 +94,7 @@ func (c *limitedConn) Close() error {
 	err := c.Conn.Close()
 	c.once.Do(func() {
 		<-c.limit.slots
-		c.limit.connections.Dec()
+		c.limit.metrics.open.Dec()
 	})
 	return err
 }
@@ -117,4 +106,15 @@ func maxConnections(configured int, files uint64) int {
 		return max(1, int(files/2))
 	}
 	return configured
+}
+
+// ConnectionLimit returns the configured limit of connections or, with a warning, a lower one that the limit of open files allows.
+func ConnectionLimit(configured int, logger *slog.Logger) int {
+	files := openFiles()
+	limit := maxConnections(configured, files)
+	if limit < configured {
+		logger.Warn("The limit of open files is low, so fewer connections are allowed; raise it (ulimit -n, LimitNOFILE=)",
+			"files", files, "connections", limit)
+	}
+	return limit
 }

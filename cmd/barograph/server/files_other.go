@@ -1,6 +1,6 @@
 //go:build !unix
 
-package node
+package server
 
 // openFiles is how many files the process may have open; 0 is not known.
 func openFiles() uint64 { return 0 }
