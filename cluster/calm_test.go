@@ -46,7 +46,7 @@ func TestGossipChangesAreCoalesced(t *testing.T) {
 			}
 		})
 		for i := 0; ctx.Err() == nil; i++ {
-			require.NoError(t, n.Gossip().Publish("test", fmt.Append(nil, i)))
+			require.NoError(t, n.Publish("test", fmt.Append(nil, i)))
 			time.Sleep(time.Millisecond)
 		}
 		wg.Wait()
@@ -64,7 +64,7 @@ func TestBusyLeaderStaysUpToDate(t *testing.T) {
 		f.eventually(time.Minute, "node 2 is seen", func() bool { return leader.Alive(nodeID(2)) })
 		for i := range 20 {
 			changed, begin := leader.Changed(), time.Now()
-			require.NoError(t, leader.Gossip().Publish("test", fmt.Append(nil, i)))
+			require.NoError(t, leader.Publish("test", fmt.Append(nil, i)))
 			<-changed
 			require.Less(t, time.Since(begin), 100*time.Millisecond)
 			time.Sleep(100 * time.Millisecond)

@@ -67,7 +67,7 @@ type Cluster struct {
 	}
 }
 
-// New loads the node's saved cluster state and creates its parts. It starts nothing. Methods of RPC must be registered
+// New loads the node's saved cluster state and creates its parts. It starts nothing. RPC methods must be registered
 // before Run.
 func New(opts Options) (*Cluster, error) {
 	opts.EnsureDefaults()
@@ -159,9 +159,6 @@ func spoken(m *gossip.Member) rpc.Versions {
 // maxCommand is the maximum size of a Raft command in bytes.
 const maxCommand = 8 << 20
 
-// RPC returns the Transport to call other nodes, and to register methods that they may call.
-func (c *Cluster) RPC() *rpc.Transport { return c.rpc }
-
 // ReloadKeys applies the present gossip keys of Options.Trust. Certificates are applied without a call.
 func (c *Cluster) ReloadKeys() error {
 	if c.opts.Trust == nil {
@@ -169,9 +166,6 @@ func (c *Cluster) ReloadKeys() error {
 	}
 	return c.pool.SetKeys(c.opts.Trust.GossipKeys())
 }
-
-// Gossip returns the Pool through which nodes publish values.
-func (c *Cluster) Gossip() *gossip.Pool { return c.pool }
 
 // Self returns this node's ID.
 func (c *Cluster) Self() placement.NodeID { return c.opts.Node.ID }
@@ -215,8 +209,8 @@ func (c *Cluster) Alive(id placement.NodeID) bool {
 	return ok && m.State == gossip.Alive
 }
 
-// Peer returns the address of a node.
-func (c *Cluster) Peer(id placement.NodeID) (rpc.Peer, bool) {
+// peer returns the address of a node.
+func (c *Cluster) peer(id placement.NodeID) (rpc.Peer, bool) {
 	m, ok := c.member(id)
 	return rpc.Peer{ID: id, Addr: m.RPCAddr}, ok
 }

@@ -139,7 +139,7 @@ func (c *Cluster) epoch() uint64 {
 func (c *Cluster) ask(ctx context.Context, node placement.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
 	defer cancel()
-	to, ok := c.Peer(node)
+	to, ok := c.peer(node)
 	if !ok {
 		return ErrUnknownNode
 	}

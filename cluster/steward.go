@@ -342,7 +342,7 @@ func (c *Cluster) mayTakeIn(ctx context.Context, id, clusterID placement.NodeID)
 	if id == c.Self() {
 		return true
 	}
-	to, ok := c.Peer(id)
+	to, ok := c.peer(id)
 	if !ok {
 		return false
 	}

@@ -118,7 +118,7 @@ type span struct {
 
 // serveArrivals registers the method for other nodes.
 func (r *member) serveArrivals(log *arrival.Log) {
-	r.cluster.RPC().Handle(rpc.Method{Name: arrivalsMethod, MaxMessage: 1 << 10}, rpc.Unary(func(_ context.Context, _ rpc.Identity, req []byte) ([]byte, error) {
+	r.cluster.Handle(rpc.Method{Name: arrivalsMethod, MaxMessage: 1 << 10}, rpc.Unary(func(_ context.Context, _ rpc.Identity, req []byte) ([]byte, error) {
 		var s span
 		if err := json.Unmarshal(req, &s); err != nil {
 			return nil, &rpc.Error{Code: rpc.Invalid, Text: err.Error()}
@@ -160,11 +160,7 @@ func (r *member) arrivals(ctx context.Context, from, to int64) (reports []arriva
 }
 
 func (r *member) askArrivals(ctx context.Context, id placement.NodeID, req []byte) (report arrival.Report, err error) {
-	to, ok := r.cluster.Peer(id)
-	if !ok {
-		return report, errUnknownPeer
-	}
-	answer, err := r.cluster.RPC().Call(ctx, to, arrivalsMethod, req)
+	answer, err := r.cluster.Call(ctx, id, arrivalsMethod, req)
 	if err != nil {
 		return report, err
 	}

@@ -58,15 +58,15 @@ func (c *clocks) Times(ctx context.Context) (earliest, latest time.Time) {
 
 // openClock sets the clock that limits the timestamps of samples: in a cluster the time of its nodes, on a single node
 // its own clock.
-func (n *Node) openClock(others *member, s *stack) {
-	if others != nil {
-		others.cluster.TellTime()
-		n.limits.SetClock(&clocks{now: others.cluster.Now, ask: others.cluster.Times})
+func (s *stack) openClock() {
+	if s.member != nil {
+		s.member.cluster.TellTime()
+		s.limits.SetClock(&clocks{now: s.member.cluster.Now, ask: s.member.cluster.Times})
 		return
 	}
 	own, started := &ownClock{}, time.Now()
 	own.look(started, 0)
-	s.parts = append(s.parts, func(ctx context.Context) error {
+	s.background = append(s.background, func(ctx context.Context) error {
 		tick := time.NewTicker(ownClockEvery)
 		defer tick.Stop()
 		for {
@@ -78,7 +78,7 @@ func (n *Node) openClock(others *member, s *stack) {
 			}
 		}
 	})
-	n.limits.SetClock(&clocks{now: time.Now, ask: func(context.Context) (earliest, latest time.Time) {
+	s.limits.SetClock(&clocks{now: time.Now, ask: func(context.Context) (earliest, latest time.Time) {
 		return own.times(time.Now(), time.Since(started))
 	}})
 }

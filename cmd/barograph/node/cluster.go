@@ -14,7 +14,6 @@ import (
 	"github.com/prometheus/common/version"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/deletions"
 	"github.com/barograph-db/barograph/cluster/gaps"
 	"github.com/barograph-db/barograph/cluster/move"
@@ -24,8 +23,6 @@ import (
 	"github.com/barograph-db/barograph/cluster/throttle"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/dedup"
-	"github.com/barograph-db/barograph/ingest/follow"
-	"github.com/barograph-db/barograph/ingest/follow/source"
 	"github.com/barograph-db/barograph/ingest/forward"
 	"github.com/barograph-db/barograph/ingest/gather"
 	"github.com/barograph-db/barograph/ingest/outbox"
@@ -36,7 +33,6 @@ import (
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/leaf/wire"
 	"github.com/barograph-db/barograph/querier/plan"
-	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
@@ -47,6 +43,8 @@ const (
 	outboxDir    = "outbox"
 	// outboxSegments is the minimum number of segments in an outbox, so that it discards only a small part at a time.
 	outboxSegments = 8
+	// rulesProtocol is the first version of the protocol whose nodes can read version 2 of the rule state.
+	rulesProtocol = 3
 )
 
 // member is the node's part in its cluster.
@@ -55,10 +53,7 @@ type member struct {
 	db        *storage.DB
 	cluster   *cluster.Cluster
 	pairs     *dedup.Table // used by all nodes, including those that do not deduplicate HA pairs
-	rules     *ledger.State
-	pushed    *lists.State  // the series of pushed groups
-	copy      *follow.State // how far this cluster is as the copy of a region
-	erased    *source.Deletions
+	pushed    *lists.State // the series of pushed groups
 	sharing   *sharing
 	outbox    *outbox.Outbox
 	room      int64 // maximum bytes in the outbox for each other node
@@ -91,25 +86,19 @@ type member struct {
 	silentPeers *[]placement.NodeID
 }
 
-// openMember prepares the node's part in its cluster. It starts nothing.
-func (n *Node) openMember(db *storage.DB) (_ *member, err error) {
-	id, made, err := cluster.Identity(n.cfg.disk, n.cfg.Storage.Path)
-	if err != nil {
-		return nil, err
-	}
+// openMember prepares the node's part in its cluster. It starts nothing. made is true if the node has just got its ID.
+func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common states) (_ *member, err error) {
 	c := n.cfg.Cluster
-	r := &member{node: n, db: db, throttle: throttle.New(int64(c.MoveRate)), pairs: dedup.NewTable(), rules: ledger.New(), pushed: lists.NewState(), copy: follow.NewState(), erased: &source.Deletions{}}
-	deleted := deletions.NewState()
+	r := &member{node: n, db: db, throttle: throttle.New(int64(c.MoveRate)), pairs: dedup.NewTable(), pushed: lists.NewState()}
+	deleted, all := deletions.NewState(), common.byName()
+	all[dedup.StateName], all[deletions.Name], all[lists.StateName] = r.pairs, deleted, r.pushed
 	r.mu.peers, r.peerEnded, r.placed = map[placement.NodeID]*peer{}, make(chan struct{}, 1), make(chan struct{})
 	if r.cluster, err = cluster.New(cluster.Options{
 		Name: c.Name, Node: placement.Node{ID: id, Name: n.cfg.Name, Zone: c.Zone, Weight: c.Weight},
 		Region: c.Region, Software: version.Version, Protocol: n.cfg.protocol, Join: c.Join, BootstrapExpect: c.BootstrapExpect,
 		GossipAddress: c.GossipAddress, RPCAddress: c.RPCAddress, AdvertiseHost: c.AdvertiseHost,
 		Shards: n.newClusterShards(db), Factor: c.ReplicationFactor, Hold: time.Duration(c.HoldTime),
-		States: map[string]consensus.State{
-			dedup.StateName: r.pairs, ledger.Name: r.rules, deletions.Name: deleted, lists.StateName: r.pushed,
-			follow.StateName: r.copy, source.DeletionsName: r.erased,
-		},
+		States:     all,
 		Copy:       n.copyStatus,
 		HasSamples: db.Active() > 0 || len(db.Stats(0).Parts) > 0,
 		Trust:      n.trust, Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Now: n.cfg.clock, Network: n.cfg.network,
@@ -117,7 +106,7 @@ func (n *Node) openMember(db *storage.DB) (_ *member, err error) {
 	}); err != nil {
 		return nil, fmt.Errorf("--cluster.name=%s: %w", c.Name, err)
 	}
-	r.rules.ReadByAll(r.rulesReadByAll)
+	common.rules.ReadByAll(func() bool { return r.cluster.AllSpeak(rulesProtocol) })
 	if r.sharing, err = newSharing(r); err != nil {
 		return nil, err
 	}
@@ -243,13 +232,13 @@ func codeOf(err error) stream.Code {
 	return stream.Unavailable
 }
 
-// serve registers the methods for other nodes.
-func (r *member) serve(engine *querier.Engine) {
+// serve gives the member its query engine, and registers the methods for other nodes.
+func (r *member) serve(engine *querier.Engine) error {
 	r.engine = engine
 	r.serveRepair()
 	r.sharing.serve()
 	r.serveRunning(engine)
-	calls := r.cluster.RPC()
+	calls := r.cluster
 	calls.Handle(rpc.Method{Name: framesMethod, MaxMessage: stream.MaxMessage}, func(ctx context.Context, from rpc.Identity, s rpc.Stream) error {
 		return r.receiver.Serve(ctx, from.Node, s)
 	})
@@ -258,10 +247,11 @@ func (r *member) serve(engine *querier.Engine) {
 			return handler(querier.AskedBy(ctx, querier.Asker{Node: from.Node}), s)
 		})
 	}
+	return r.newMover(engine)
 }
 
-// run takes part in the cluster until ctx ends. It calls ready when the node has its place in the placement.
-func (r *member) run(ctx context.Context, ready func()) error {
+// run takes part in the cluster until ctx ends. It closes placed when the node has its place in the placement.
+func (r *member) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var parts sync.WaitGroup
@@ -279,7 +269,6 @@ func (r *member) run(ctx context.Context, ready func()) error {
 		r.adoptShards()
 		r.deleter.CatchUp(ctx)
 		close(r.placed)
-		ready()
 		run(ctx, r.sharing.run)
 		run(ctx, r.deleter.Run)
 		run(ctx, r.mover.Run)
@@ -472,12 +461,8 @@ func (r *member) querier() querier.Cluster {
 		},
 		Placement: r.cluster.Placement,
 		Reach: func(n plan.Node) (leaf.Node, error) {
-			to, ok := r.cluster.Peer(n.ID)
-			if !ok {
-				return nil, errUnknownPeer
-			}
 			return wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
-				return r.cluster.RPC().Open(ctx, to, method)
+				return r.cluster.Open(ctx, n.ID, method)
 			}), nil
 		},
 	}

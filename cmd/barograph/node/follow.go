@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
@@ -26,37 +27,52 @@ import (
 )
 
 const (
-	// clocksApart is how far the clock of a region may be ahead of its copy's.
-	clocksApart = time.Hour
 	// followProtocol is the version of the protocol between nodes from which on a node can read how far a copy is.
 	followProtocol = 6
 )
 
+// openReplication builds both sides of the replication to a standby, and the routes that change the cluster's role.
+func (s *stack) openReplication(*scope) error {
+	s.routes = append(append(s.routes, s.followable()), s.roleRoutes()...)
+	if s.follows {
+		s.copied.Store(s.states.standby)
+		s.background = append(s.background, func(ctx context.Context) error { return s.watchRole(ctx, s.states.standby) })
+	}
+	return nil
+}
+
+func (s *stack) proposeCopy(ctx context.Context, command []byte) ([]byte, error) {
+	if s.states.standby.Mark().Number == 0 && !s.peers.AllSpeak(followProtocol) { // Else all have read one already.
+		return nil, errOlderNodes
+	}
+	return s.peers.Propose(ctx, follow.StateName, command)
+}
+
 // followable returns the route by which a copy of this region reads it.
-func (n *Node) followable(s *stack, others *member) route {
+func (s *stack) followable() route {
 	pattern := "POST " + source.Path
-	if n.copies {
-		if others != nil {
-			others.serveStored()
+	if s.isStandby {
+		if s.member != nil {
+			s.member.serveStored()
 		}
 		return route{pattern, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "this node belongs to a copy of the region, and a copy can't be followed", http.StatusConflict)
 		})}
 	}
 	engine := s.engine
-	return route{pattern, n.limitBody(source.New(source.Options{
-		Region: n.cfg.RegionName(),
+	return route{pattern, s.limitBody(source.New(source.Options{
+		Region: s.cfg.RegionName(),
 		Changed: func(ctx context.Context, before map[placement.NodeID]stamps.Stamp) (source.Changed, error) {
 			c, err := engine.ChangedSince(ctx, before)
 			return source.Changed(c), err
 		},
-		Store: source.Store{Read: engine.Raw, Active: s.active}, Poller: func() source.Poller { return &poller{s.db.NewPoller(), engine} },
-		Metadata: engine.Metadata, Deletions: func() *source.Deletions { return s.deletions(others) },
-		First: func(ctx context.Context) int64 { return firstSample(ctx, engine, n.options.Retention.Longest()) },
+		Store: source.Store{Read: engine.Raw, Active: s.db.Active}, Poller: func() source.Poller { return &poller{s.db.NewPoller(), engine} },
+		Metadata: engine.Metadata, Deletions: func() *source.Deletions { return s.states.deletions },
+		First: func(ctx context.Context) int64 { return firstSample(ctx, engine, s.options.Retention.Longest()) },
 		Exemplars: func(ctx context.Context, mint, maxt int64) ([]frame.ExemplarSeries, error) {
 			return engine.Exemplars(ctx, mint, maxt, []*labels.Matcher{})
 		},
-		Retention: time.Duration(n.options.Retention.Time), Logger: n.logger,
+		Retention: time.Duration(s.options.Retention.Time), Logger: s.logger,
 	}))}
 }
 
@@ -78,30 +94,31 @@ func (p *poller) Poll(shards *series.ShardSet, mint, maxt int64, known func(seri
 	return own, nil
 }
 
-// openFollowing prepares the copying of a region.
-func (n *Node) openFollowing(s *stack, others *member) (door, error) {
+// runStandby replicates the region.
+func (s *stack) runStandby(c *scope) error {
 	opts := follow.Options{
-		Region: n.cfg.RegionName(), Appender: s.appender, Delete: func(ctx context.Context, d *wire.Deletion) error { return s.erase(ctx, d.Mint, d.Maxt, d.Matchers...) },
-		Store: source.Store{Read: s.engine.Raw, Active: s.active}, Logger: n.logger, Registerer: n.registry,
-		Retention: follow.Retention{Samples: time.Duration(n.options.Retention.Time), Longest: n.options.Retention.Longest()},
+		Region: s.cfg.RegionName(), Appender: s.appender, Delete: func(ctx context.Context, d *wire.Deletion) error { return s.erase(ctx, d.Mint, d.Maxt, d.Matchers...) },
+		Store: source.Store{Read: s.engine.Raw, Active: s.db.Active}, Logger: s.logger, Registerer: s.registry,
+		Retention: follow.Retention{Samples: time.Duration(s.options.Retention.Time), Longest: s.options.Retention.Longest()},
 	}
-	opts.State, opts.Propose = s.copied(others)
-	opts.Leads, opts.Complete = func() bool { return true }, func() error { return nil }
+	opts.State, opts.Propose = s.states.standby, s.proposeCopy
+	opts.Leads, opts.Complete = func() bool { return peers.IsLeader(s.peers) }, func() error { return nil }
 	opts.Import = func(ctx context.Context, of wire.Stretch, blocks [][]byte) error {
 		return mend(ctx, s.db, of, wire.StoredIn(blocks))
 	}
-	if others != nil {
-		opts.Leads, opts.Complete, opts.Import = others.leads, others.complete, others.storeOld
+	if s.member != nil {
+		opts.Complete, opts.Import = s.member.complete, s.member.storeOld
 	}
 	f := follow.New(opts)
-	n.follow(func(file *config.File) {
+	s.follow(func(file *config.File) {
 		if c := file.Follow(); c != nil { // Otherwise the node is a copy until its restart.
 			f.Set(follow.Settings{
-				URLs: c.URLs, Client: n.regionClient(c.HTTPClient, "barograph.follow"), Every: c.Interval(), Rate: c.BytesPerSecond(),
+				URLs: c.URLs, Client: s.regionClient(c.HTTPClient, "barograph.follow"), Every: c.Interval(), Rate: c.BytesPerSecond(),
 			})
 		}
 	})
-	return door{run: f.Run}, nil
+	c.run(f.Run)
+	return nil
 }
 
 // copyStatus returns how far this cluster is as a copy, or when it was promoted; nil if it has no barograph.follow.
@@ -111,7 +128,7 @@ func (n *Node) copyStatus() *cluster.CopyStatus {
 		return nil
 	}
 	m := state.Mark()
-	if !n.copies {
+	if !n.isStandby {
 		return &cluster.CopyStatus{Region: n.cfg.RegionName(), Promoted: time.UnixMilli(n.role.Promoted).UTC()}
 	}
 	s := &cluster.CopyStatus{Region: n.cfg.RegionName(), OwedSeconds: int64(m.Lacks().Seconds())}
@@ -128,24 +145,11 @@ func (n *Node) copyStatus() *cluster.CopyStatus {
 	return s
 }
 
-// leads reports whether this node leads the Raft group.
-func (r *member) leads() bool {
-	leader, ok := r.cluster.Leader()
-	return ok && leader == r.cluster.Self()
-}
-
 var errOlderNodes = errors.New("some nodes of this cluster run a release that can't belong to a copy, or have not been seen since the start: upgrade or remove them")
-
-func (r *member) proposeCopy(ctx context.Context, command []byte) ([]byte, error) {
-	if r.copy.Mark().Number == 0 && !r.cluster.AllSpeak(followProtocol) { // Else all have read one already.
-		return nil, errOlderNodes
-	}
-	return r.cluster.Propose(ctx, follow.StateName, command)
-}
 
 // allowed replaces the routes that store something by refusals if the node belongs to a copy.
 func (n *Node) allowed(routes []route) []route {
-	if !n.copies {
+	if !n.isStandby {
 		return routes
 	}
 	routes = slices.DeleteFunc(routes, func(r route) bool { return posts[r.pattern] == stores })
@@ -164,35 +168,18 @@ func refuseWrite(w http.ResponseWriter, _ *http.Request) {
 // eraser deletes the samples of matching series in a span of time.
 type eraser func(ctx context.Context, mint, maxt int64, ms ...*labels.Matcher) error
 
-// deletions returns the list of deletions for copies.
-func (s *stack) deletions(others *member) *source.Deletions {
-	if others != nil {
-		return others.erased
+// deleteSeries deletes samples, and has the standbys of this region do the same.
+func (s *stack) deleteSeries(ctx context.Context, mint, maxt int64, ms ...*labels.Matcher) error {
+	if err := s.erase(ctx, mint, maxt, ms...); err != nil {
+		return err
 	}
-	return s.alone.erased
-}
-
-// recorded returns a function that deletes samples, and tells copies of this region to do the same.
-func (n *Node) recorded(s *stack, others *member) eraser {
-	return func(ctx context.Context, mint, maxt int64, ms ...*labels.Matcher) error {
-		if err := s.erase(ctx, mint, maxt, ms...); err != nil {
-			return err
-		}
-		now := time.Now()
-		if maxt = min(maxt, now.UnixMilli()); mint > maxt {
-			return nil
-		}
-		command := source.Record(now, wire.Deletion{Span: series.Span{Mint: mint, Maxt: maxt}, Matchers: ms})
-		var err error
-		switch {
-		case others == nil:
-			_, err = s.alone.group.Propose(ctx, source.DeletionsName, command)
-		case others.cluster.AllSpeak(followProtocol): // Older nodes can't read it.
-			_, err = others.cluster.Propose(ctx, source.DeletionsName, command)
-		}
-		if err != nil {
-			return fmt.Errorf("the samples are deleted here, but copies of this region may keep them; repeat the request: %w", err)
-		}
+	now := time.Now()
+	if maxt = min(maxt, now.UnixMilli()); mint > maxt || !s.peers.AllSpeak(followProtocol) {
 		return nil
 	}
+	command := source.Record(now, wire.Deletion{Span: series.Span{Mint: mint, Maxt: maxt}, Matchers: ms})
+	if _, err := s.peers.Propose(ctx, source.DeletionsName, command); err != nil {
+		return fmt.Errorf("the samples are deleted here, but copies of this region may keep them; repeat the request: %w", err)
+	}
+	return nil
 }

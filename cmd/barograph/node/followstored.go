@@ -54,7 +54,7 @@ func mend(ctx context.Context, db *storage.DB, of wire.Stretch, set *wire.Stored
 
 // serveStored registers the method for other nodes of a copy.
 func (r *member) serveStored() {
-	r.cluster.RPC().Handle(rpc.Method{Name: storedMethod, Class: rpc.Bulk, MaxMessage: wire.MaxBlock}, func(ctx context.Context, _ rpc.Identity, s rpc.Stream) error {
+	r.cluster.Handle(rpc.Method{Name: storedMethod, Class: rpc.Bulk, MaxMessage: wire.MaxBlock}, func(ctx context.Context, _ rpc.Identity, s rpc.Stream) error {
 		msg, err := s.Recv(nil)
 		if err != nil {
 			return err
@@ -128,11 +128,7 @@ func partsOn(p *placement.Placement, id placement.NodeID) wire.Parts {
 
 // sendOld gives blocks to another node, and waits until it has stored them.
 func (r *member) sendOld(ctx context.Context, to placement.NodeID, of wire.Stretch, blocks [][]byte) error {
-	peer, ok := r.cluster.Peer(to)
-	if !ok {
-		return errUnknownPeer
-	}
-	s, err := r.cluster.RPC().Open(ctx, peer, storedMethod)
+	s, err := r.cluster.Open(ctx, to, storedMethod)
 	if err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ func (r *member) openForwarding() (err error) {
 			return hold.Release, hold.Grow(bytes)
 		},
 	})
-	c.RPC().Handle(rpc.Method{Name: forward.Method, MaxMessage: forward.MaxMessage}, rpc.Unary(func(ctx context.Context, from rpc.Identity, req []byte) ([]byte, error) {
+	c.Handle(rpc.Method{Name: forward.Method, MaxMessage: forward.MaxMessage}, rpc.Unary(func(ctx context.Context, from rpc.Identity, req []byte) ([]byte, error) {
 		return server.Serve(ctx, from.Node, req)
 	}))
 	r.forwarder, err = forward.New(forward.Options{
@@ -39,11 +39,7 @@ func (r *member) openForwarding() (err error) {
 			if id == c.Self() {
 				return server.Serve(ctx, id, req)
 			}
-			to, ok := c.Peer(id)
-			if !ok {
-				return nil, errUnknownPeer
-			}
-			return c.RPC().Call(ctx, to, forward.Method, req)
+			return c.Call(ctx, id, forward.Method, req)
 		},
 	})
 	return err

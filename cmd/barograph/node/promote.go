@@ -50,14 +50,13 @@ func (n *Node) watchRole(ctx context.Context, s *follow.State) error {
 var errNoCopy = errors.New("this cluster does not follow a region: barograph.follow is not in its configuration, or was not at the start")
 
 // roleRoutes change the role of a cluster with barograph.follow.
-func (n *Node) roleRoutes(s *stack, others *member) []route {
+func (s *stack) roleRoutes() []route {
 	change := func(do func(*follow.State, context.Context, follow.Proposer) error) http.Handler {
-		return cluster.Change(n.cfg.Web.EnableAdminAPI, func(ctx context.Context, _ *http.Request) error {
-			if !n.follows {
+		return cluster.Change(s.cfg.Web.EnableAdminAPI, func(ctx context.Context, _ *http.Request) error {
+			if !s.follows {
 				return cluster.Refusal(errNoCopy)
 			}
-			state, propose := s.copied(others)
-			err := do(state, ctx, propose)
+			err := do(s.states.standby, ctx, s.proposeCopy)
 			if errors.Is(err, follow.ErrEmpty) {
 				return cluster.Refusal(err)
 			}
@@ -65,19 +64,9 @@ func (n *Node) roleRoutes(s *stack, others *member) []route {
 		})
 	}
 	return []route{
-		{"POST /api/v1/cluster/promote", change(func(s *follow.State, ctx context.Context, propose follow.Proposer) error {
-			return s.Promote(ctx, propose, time.Now())
+		{"POST /api/v1/cluster/promote", change(func(state *follow.State, ctx context.Context, propose follow.Proposer) error {
+			return state.Promote(ctx, propose, time.Now())
 		})},
 		{"POST /api/v1/cluster/demote", change((*follow.State).Demote)},
-	}
-}
-
-// copied returns the state that says how far the copy of a region is, and how to change it.
-func (s *stack) copied(others *member) (*follow.State, follow.Proposer) {
-	if others != nil {
-		return others.copy, others.proposeCopy
-	}
-	return s.alone.copy, func(ctx context.Context, command []byte) ([]byte, error) {
-		return s.alone.group.Propose(ctx, follow.StateName, command)
 	}
 }

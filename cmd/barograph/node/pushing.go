@@ -37,52 +37,55 @@ type pushing struct {
 	target  *push.PortTarget
 }
 
-// openPushing takes pushes, as a Pushgateway does.
-func (n *Node) openPushing(s *stack, others *member) (door, error) {
-	file, lost, err := groups.OpenFile(n.cfg.disk, n.cfg.Storage.Path)
+// runPushes takes pushes, as a Pushgateway does.
+func (s *stack) runPushes(c *scope) error {
+	file, lost, err := groups.OpenFile(s.cfg.disk, s.cfg.Storage.Path)
 	if err != nil {
-		return door{}, fmt.Errorf("read the list of pushed series: %w", err)
+		return fmt.Errorf("read the list of pushed series: %w", err)
 	}
 	if lost > 0 {
-		n.logger.Warn("The end of the file of pushed groups is corrupt; its newest groups are not stored again until they are pushed",
+		s.logger.Warn("The end of the file of pushed groups is corrupt; its newest groups are not stored again until they are pushed",
 			"file", groups.FileName, "bytes", lost)
 	}
-	p := &pushing{node: n, others: others, file: file, port: newPushPort(n, others)}
+	p := &pushing{node: s.Node, others: s.member, file: file, port: newPushPort(s.Node, s.member)}
 	opts := push.Options{
 		Appender: s.appender, Intake: s.intake, Lists: file,
-		Select: lastSamples(s.engine), Metadata: s.engine.Metadata, Logger: n.logger, Registerer: n.registry,
+		Select: lastSamples(s.engine), Metadata: s.engine.Metadata, Logger: s.logger, Registerer: s.registry,
 	}
-	if others != nil {
-		opts.Lists, opts.MaxBytes = newAgreedLists(others), lists.MaxBytes
-		opts.Mine, opts.Confirm, opts.Others = others.sharing.keeps, others.sharing.fence.Confirm, others.sharing.parts
+	if s.member != nil {
+		opts.Lists, opts.MaxBytes = newAgreedLists(s.member), lists.MaxBytes
+		opts.Mine, opts.Confirm, opts.Others = s.member.sharing.keeps, s.member.sharing.fence.Confirm, s.member.sharing.parts
 	}
-	if p.gateway, err = push.New(opts, n.file.Load().Barograph.Push.Settings()); err != nil {
-		return door{}, err
+	if p.gateway, err = push.New(opts, s.file.Load().Barograph.Push.Settings()); err != nil {
+		return err
 	}
-	p.target = push.NewPortTarget(push.PortTargetOptions{Lists: opts.Lists, Targets: n.jobTargets, See: p.gateway.See, Logger: n.logger})
+	p.target = push.NewPortTarget(push.PortTargetOptions{Lists: opts.Lists, Targets: s.jobTargets, See: p.gateway.See, Logger: s.logger})
 	// Other nodes forward pushes from the next step on, which is before the ports are open.
-	p.target.SetJobs(n.file.Load().Jobs(), nil)
+	p.target.SetJobs(s.file.Load().Jobs(), nil)
 	s.pushing = p
 	handler := detached(p.gateway)
-	if others != nil {
-		handler = others.sharing.take(pushForwarding{own: p.gateway, part: p.gateway.Part, intake: s.intake, hash: func(r *http.Request) (uint64, bool) {
-			g, err := groups.Parse(r.URL.Path, n.file.Load().Barograph.Push.UTF8Names)
+	if s.member != nil {
+		handler = s.member.sharing.take(pushForwarding{own: p.gateway, part: p.gateway.Part, intake: s.intake, hash: func(r *http.Request) (uint64, bool) {
+			g, err := groups.Parse(r.URL.Path, s.file.Load().Barograph.Push.UTF8Names)
 			return g.Hash(), err == nil
 		}})
 	}
-	take := forPushers(time.Duration(n.options.Web.IdleTimeout), s.writes.Guard(n.acknowledged(handler)))
+	take := forPushers(time.Duration(s.options.Web.IdleTimeout), s.writes.Guard(s.acknowledged(handler)))
 	routes := []route{{"PUT /metrics/{group...}", take}, {"POST /metrics/{group...}", take}, {"DELETE /metrics/{group...}", take}}
 	for _, method := range []string{http.MethodPut, http.MethodPost, http.MethodDelete} { // Or else they are led on to /metrics/, as if all were well.
 		routes = append(routes, route{method + " /metrics", take})
 	}
 	if err := p.listen(routes); err != nil {
-		return door{}, err
+		return err
 	}
-	n.follow(func(f *config.File) {
+	s.follow(func(f *config.File) {
 		_ = p.gateway.Set(f.Barograph.Push.Settings()) // They were checked when the file was loaded.
 		p.target.SetJobs(f.Jobs(), p.port.static(f.Jobs()))
 	})
-	return door{routes: routes, run: p.run}, nil
+	s.troubles.gateway.Store(p.gateway)
+	s.routes = append(s.routes, routes...)
+	c.run(p.run)
+	return nil
 }
 
 // listen takes the addresses of Pushgateways. By default one that another process has is left to it: it may be a Pushgateway.

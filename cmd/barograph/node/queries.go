@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -15,41 +16,68 @@ import (
 	"github.com/barograph-db/barograph/storage/index"
 )
 
-// apiOptions returns the options of the query API.
-func (n *Node) apiOptions(engine *querier.Engine, db *storage.DB, others *member) api.Options {
-	clean := db.CleanTombstones
-	var caveat func() error
-	if others != nil {
-		clean = others.cleanTombstones
-		caveat = others.caveat
+// openQueryPath builds the query engine and Prometheus' HTTP API.
+func (s *stack) openQueryPath(c *scope) (err error) {
+	opts := s.options.Query.Options()
+	s.memory.LimitQueries(&opts)
+	opts.Features = s.cfg.EnabledFeatures()
+	opts.SubqueryStep = func() time.Duration { return time.Duration(s.file.Load().Global.EvaluationInterval) }
+	opts.ActiveQueries = filepath.Join(s.cfg.Storage.Path, "active-queries")
+	opts.Logger, opts.Registerer = s.logger, s.registry
+	s.erase = s.db.Delete
+	if m := s.member; m != nil {
+		opts.Cluster, s.erase = m.querier(), m.deleteSeries
 	}
-	return api.Options{
+	if s.engine, err = querier.New(s.db, opts); err != nil {
+		return err
+	}
+	c.onStop(s.engine.Close)
+	queries, err := api.New(s.apiOptions())
+	if err != nil {
+		return err
+	}
+	for _, r := range queries.Routes() {
+		s.routes = append(s.routes, route{r.Method + " " + r.Path, s.limitBody(r.Handler)})
+	}
+	return nil
+}
+
+// apiOptions returns the options of the query API.
+func (s *stack) apiOptions() api.Options {
+	engine, db := s.engine, s.db
+	opts := api.Options{
 		Engine: engine,
 		Store: api.Store{
-			Stats:     tsdbStatsOf(engine, db, others != nil),
+			Stats:     func(_ context.Context, limit int) (api.TSDBStats, error) { return tsdbStats(db.Stats(limit)), nil },
 			Blocks:    func(context.Context) ([]api.Block, error) { return blocks(db.Stats(0).Parts), nil },
-			WALReplay: func() (api.WALReplay, error) { return n.walReplay(), nil },
+			WALReplay: func() (api.WALReplay, error) { return s.walReplay(), nil },
 		},
 		Admin: api.Admin{
-			Enabled:         n.cfg.Web.EnableAdminAPI,
-			CleanTombstones: clean,
+			Enabled:         s.cfg.Web.EnableAdminAPI,
+			Delete:          s.deleteSeries,
+			CleanTombstones: db.CleanTombstones,
 			Snapshot:        db.Snapshot,
 			Flush:           db.Flush,
 			Seal:            db.Seal,
 			Downsample:      downsample(db),
-			EndQuery:        endQuery(engine, others),
+			EndQuery:        endQuery(engine, s.member),
 		},
-		Status:         n.status(),
-		Targets:        n.targets(others),
-		ExternalLabels: func() labels.Labels { return n.file.Load().ExternalLabels() },
-		Rules:          n.ruleGroups,
-		Alertmanagers:  n.notifier.Alertmanagers,
-		Running:        n.running(engine, others),
-		Caveat:         caveat,
-		LookbackDelta:  time.Duration(n.options.Query.LookbackDelta),
-		Logger:         n.logger,
-		Registerer:     n.registry,
+		Status:         s.status(),
+		Targets:        s.targets(s.member),
+		ExternalLabels: func() labels.Labels { return s.file.Load().ExternalLabels() },
+		Rules:          s.ruleGroups,
+		Alertmanagers:  s.notifier.Alertmanagers,
+		Running:        s.running(engine, s.member),
+		Regions:        s.openRegions(),
+		LookbackDelta:  time.Duration(s.options.Query.LookbackDelta),
+		Logger:         s.logger,
+		Registerer:     s.registry,
 	}
+	if m := s.member; m != nil {
+		opts.Store.Stats, opts.Admin.CleanTombstones, opts.Caveat = s.clusterStats, m.cleanTombstones, m.caveat
+		s.serveTargets(m)
+	}
+	return opts
 }
 
 var errIsolated = errors.New("this node can't reach most voters: the answer may lack samples that they have stored since")
@@ -62,18 +90,13 @@ func (r *member) caveat() error {
 	return nil
 }
 
-// tsdbStatsOf returns a function for the statistics of this node's head, or of all heads in a cluster.
-func tsdbStatsOf(engine *querier.Engine, db *storage.DB, clustered bool) func(context.Context, int) (api.TSDBStats, error) {
-	if !clustered {
-		return func(_ context.Context, limit int) (api.TSDBStats, error) { return tsdbStats(db.Stats(limit)), nil }
+// clusterStats returns the statistics of the heads of all nodes.
+func (s *stack) clusterStats(ctx context.Context, limit int) (api.TSDBStats, error) {
+	c, err := s.engine.Cardinality(ctx, querier.Counted{Ranking: limit})
+	if err != nil {
+		return api.TSDBStats{}, err
 	}
-	return func(ctx context.Context, limit int) (api.TSDBStats, error) {
-		c, err := engine.Cardinality(ctx, querier.Counted{Ranking: limit})
-		if err != nil {
-			return api.TSDBStats{}, err
-		}
-		return api.RankedStats(c, limit), nil
-	}
+	return api.RankedStats(c, limit), nil
 }
 
 func tsdbStats(s storage.Stats) api.TSDBStats {

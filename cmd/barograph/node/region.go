@@ -18,18 +18,18 @@ import (
 )
 
 // openRegions answers other regions, and returns the function by which the API asks them.
-func (n *Node) openRegions(s *stack) func(names string, incomplete bool) (api.Regions, error) {
-	opts := regions.Options{Engine: s.engine.Apart(), Region: n.cfg.RegionName(), Logger: n.logger, Registerer: n.registry}
-	if n.role.Promoted != 0 {
-		opts.Promoted = time.UnixMilli(n.role.Promoted)
+func (s *stack) openRegions() func(names string, incomplete bool) (api.Regions, error) {
+	opts := regions.Options{Engine: s.engine.Apart(), Region: s.cfg.RegionName(), Logger: s.logger, Registerer: s.registry}
+	if s.role.Promoted != 0 {
+		opts.Promoted = time.UnixMilli(s.role.Promoted)
 	}
-	if n.copies {
-		opts.Until = func() time.Time { return time.UnixMilli(n.copied.Load().Mark().Until()) }
+	if s.isStandby {
+		opts.Until = func() time.Time { return time.UnixMilli(s.states.standby.Mark().Until()) }
 	}
 	r := regions.New(opts)
-	n.follow(func(f *config.File) { r.Set(f.RegionLabel(), n.others(f)) })
-	s.parts = append(s.parts, r.Run)
-	s.routes = append(s.routes, route{"POST " + regions.Path, n.limitBody(r)})
+	s.follow(func(f *config.File) { r.Set(f.RegionLabel(), s.regionsOf(f)) })
+	s.background = append(s.background, r.Run)
+	s.routes = append(s.routes, route{"POST " + regions.Path, s.limitBody(r)})
 	return func(names string, incomplete bool) (api.Regions, error) {
 		q, err := r.Ask(names, incomplete)
 		if q == nil {
@@ -39,8 +39,8 @@ func (n *Node) openRegions(s *stack) func(names string, incomplete bool) (api.Re
 	}
 }
 
-// others returns the configured regions with their clients.
-func (n *Node) others(f *config.File) []regions.Region {
+// regionsOf returns the configured regions with their clients.
+func (n *Node) regionsOf(f *config.File) []regions.Region {
 	var all []regions.Region
 	for _, c := range f.Regions() {
 		all = append(all, regions.Region{Name: c.Name, URLs: c.URLs, Copies: c.Copies, Client: n.regionClient(c.HTTPClient, "barograph.regions")})

@@ -34,13 +34,7 @@ func (r *member) newRepairer(made bool) (err error) {
 		Digests: func(ctx context.Context, q repair.Question) ([]series.Digest, error) {
 			return r.db.Digests(ctx, storage.DigestQuery{Shards: q.Shards, Mint: q.Mint, Maxt: q.Maxt, Slot: q.Slot})
 		},
-		Call: func(ctx context.Context, id placement.NodeID, method string, req []byte) ([]byte, error) {
-			to, ok := c.Peer(id)
-			if !ok {
-				return nil, errUnknownPeer
-			}
-			return c.RPC().Call(ctx, to, method, req)
-		},
+		Call: c.Call,
 		Lost: func(id placement.NodeID) (repair.Loss, bool) {
 			l, ok := r.outbox.Lost(id)
 			return repair.Loss(l), ok
@@ -121,7 +115,7 @@ func (r *member) serveRepair() {
 		repair.RepairedMethod: r.repairer.ServeRepaired,
 	} {
 		method := rpc.Method{Name: name, Class: rpc.Bulk, MaxMessage: repair.MaxMessage}
-		r.cluster.RPC().Handle(method, rpc.Unary(func(ctx context.Context, from rpc.Identity, req []byte) ([]byte, error) {
+		r.cluster.Handle(method, rpc.Unary(func(ctx context.Context, from rpc.Identity, req []byte) ([]byte, error) {
 			resp, err := serve(ctx, from.Node, req)
 			if errors.Is(err, repair.ErrNotWhole) {
 				return nil, &rpc.Error{Code: rpc.StaleEpoch, Text: err.Error()}

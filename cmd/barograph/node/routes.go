@@ -15,7 +15,6 @@ import (
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/remotewrite"
 	"github.com/barograph-db/barograph/ingest/textimport"
-	"github.com/barograph-db/barograph/querier/api"
 )
 
 // route is one URL, as a pattern of http.ServeMux.
@@ -80,16 +79,6 @@ func (n *Node) acknowledged(next http.Handler) http.Handler {
 		w.Header()["X-Barograph-Ack"] = mode
 		next.ServeHTTP(w, r)
 	})
-}
-
-// queryRoutes are Prometheus' HTTP API.
-func (n *Node) queryRoutes(a *api.API) []route {
-	var routes []route
-	for _, r := range a.Routes() {
-		h := n.limitBody(r.Handler)
-		routes = append(routes, route{r.Method + " " + r.Path, h})
-	}
-	return routes
 }
 
 // waitingRoutes are those of a node that is not ready yet, while the log is read and while it waits for its

@@ -311,7 +311,7 @@ func TestRulesGoIntoCluster(t *testing.T) {
 		eventually(t, func() bool {
 			return r.ruleGroups()[0].LastEvaluation.After(at) && r.ruleGroups()[1].LastEvaluation.After(at)
 		})
-		require.NoDirExists(t, filepath.Join(cfg.Storage.Path, aloneDir))
+		require.NoDirExists(t, filepath.Join(cfg.Storage.Path, standaloneDir))
 		require.NoError(t, r.stop())
 	}
 }

@@ -16,7 +16,7 @@ func (n *Node) ruleGroups() []api.RuleGroup {
 	if r == nil {
 		return nil
 	}
-	groups, names := r.Status(), r.names()
+	groups, names := r.Status(), r.nodeNames()
 	shown := make([]api.RuleGroup, len(groups))
 	for i := range groups {
 		g := &groups[i]
@@ -29,19 +29,6 @@ func (n *Node) ruleGroups() []api.RuleGroup {
 		}
 	}
 	return shown
-}
-
-// names returns the names of the cluster's nodes by their IDs.
-func (r *member) names() map[string]string {
-	p := r.cluster.Placement()
-	if p == nil {
-		return nil
-	}
-	names := make(map[string]string, len(p.Nodes))
-	for _, n := range p.Nodes {
-		names[n.ID.String()] = n.Name
-	}
-	return names
 }
 
 func shownRule(r *ruler.RuleStatus, began time.Time) api.Rule {

@@ -10,51 +10,52 @@ import (
 	"github.com/barograph-db/barograph/ingest/scrape"
 )
 
-// openScraping prepares the scraping of the configuration file's targets.
-func (n *Node) openScraping(s *stack, others *member) (door, error) {
+// runScraping scrapes the configuration file's targets.
+func (s *stack) runScraping(c *scope) error {
 	opts := scrape.Options{
 		Appender:          s.appender,
-		Now:               n.limits.Now,
+		Now:               s.limits.Now,
 		Own:               s.pushing.own,
-		External:          n.external,
+		External:          s.external,
 		UserAgent:         "Barograph/" + version.Version,
-		StartTimes:        n.cfg.Feature("st-storage") || n.cfg.Feature("created-timestamp-zero-ingestion"),
-		TypeAndUnitLabels: n.cfg.Feature("type-and-unit-labels"),
-		OpenMetrics2:      n.cfg.Feature("openmetrics2"),
-		Zstd:              n.cfg.Feature("zstd-scrape"),
-		LabelLimits:       n.limits.LabelLimits,
-		MemoryBytes:       int64(n.memory),
-		Discovery:         n.discovery,
-		Logger:            n.logger,
-		Registerer:        n.registry,
+		StartTimes:        s.cfg.Feature("st-storage") || s.cfg.Feature("created-timestamp-zero-ingestion"),
+		TypeAndUnitLabels: s.cfg.Feature("type-and-unit-labels"),
+		OpenMetrics2:      s.cfg.Feature("openmetrics2"),
+		Zstd:              s.cfg.Feature("zstd-scrape"),
+		LabelLimits:       s.limits.LabelLimits,
+		MemoryBytes:       int64(s.memory),
+		Discovery:         s.discovery,
+		Logger:            s.logger,
+		Registerer:        s.registry,
 	}
-	if _, port, err := net.SplitHostPort(n.listeners[0].Addr().String()); err == nil {
+	if _, port, err := net.SplitHostPort(s.listeners[0].Addr().String()); err == nil {
 		opts.ListenPort = port
 	}
-	if network := n.cfg.network; network != nil {
+	if network := s.cfg.network; network != nil {
 		opts.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Dial(ctx, addr) }
 	}
 	var shared *scrapeSharing
-	if others != nil {
-		shared = newScrapeSharing(others.sharing)
-		opts.Mine, opts.Changed = shared.mine, others.sharing.update
+	if s.member != nil {
+		shared = newScrapeSharing(s.member.sharing)
+		opts.Mine, opts.Changed = shared.mine, s.member.sharing.update
 	}
 	scraper, err := scrape.New(opts)
 	if err != nil {
-		return door{}, err
+		return err
 	}
 	if shared != nil {
 		shared.start(scraper)
 	}
-	n.follow(func(f *config.File) { scraper.Apply(f.Jobs()) })
-	n.scraper.Store(scraper)
-	return door{run: func(ctx context.Context) error {
-		if others != nil { // The other nodes take over before this one stops.
+	s.follow(func(f *config.File) { scraper.Apply(f.Jobs()) })
+	s.scraper.Store(scraper)
+	c.run(func(ctx context.Context) error {
+		if s.member != nil { // The other nodes take over before this one stops.
 			var end context.CancelFunc
-			ctx, end = others.sharing.until(ctx)
+			ctx, end = s.member.sharing.until(ctx)
 			defer end()
 		}
 		scraper.Run(ctx)
 		return nil
-	}}, nil
+	})
+	return nil
 }

@@ -39,7 +39,7 @@ func (n *Node) serveTargets(r *member) {
 
 // serveList registers a method that returns a list, split into several messages.
 func serveList[Q, T any](r *member, method string, answer func(Q) ([]T, error)) {
-	r.cluster.RPC().Handle(rpc.Method{Name: method, MaxMessage: targetsBytes}, func(_ context.Context, _ rpc.Identity, s rpc.Stream) error {
+	r.cluster.Handle(rpc.Method{Name: method, MaxMessage: targetsBytes}, func(_ context.Context, _ rpc.Identity, s rpc.Stream) error {
 		text, err := s.Recv(nil)
 		if err != nil {
 			return err
@@ -100,11 +100,7 @@ func askNodes[T any](ctx context.Context, r *member, method string, q any) (all 
 }
 
 func askNode[T any](ctx context.Context, r *member, id placement.NodeID, method string, q []byte) (all []T, err error) {
-	to, ok := r.cluster.Peer(id)
-	if !ok {
-		return nil, errUnknownPeer
-	}
-	s, err := r.cluster.RPC().Open(ctx, to, method)
+	s, err := r.cluster.Open(ctx, id, method)
 	if err != nil {
 		return nil, err
 	}

@@ -122,3 +122,49 @@ func (s *selfScraper) gather() (*exposition.Samples, error) {
 	got, readErr := s.reader.Read(s.text.Bytes(), string(expfmt.NewFormat(expfmt.TypeTextPlain)))
 	return got, errors.Join(err, readErr)
 }
+
+// selfScrapeLoop stores the node's own metrics once per interval until ctx ends.
+func (n *Node) selfScrapeLoop(ctx context.Context, s *selfScraper) {
+	for {
+		select {
+		case <-ctx.Done():
+			if n.troubles.gauge.Close() { // Mark the series of problems stale; the remaining nodes report those that last.
+				last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+				n.selfScrape(last, s)
+				cancel()
+			}
+			return
+		case <-time.After(time.Duration(n.file.Load().Barograph.SelfScrape.Interval)):
+			n.selfScrape(ctx, s)
+		}
+	}
+}
+
+func (n *Node) selfScrape(ctx context.Context, s *selfScraper) {
+	err := s.scrape(ctx, time.Now())
+	if ctx.Err() != nil {
+		return
+	}
+	n.metrics.selfScrapes.Inc()
+	if err != nil {
+		n.metrics.selfScrapeFailures.Inc()
+		n.logger.Warn("Could not store this node's own metrics", "err", err)
+	}
+}
+
+// runSelfScrape stores the node's own metrics once, and then at each interval.
+func (s *stack) runSelfScrape(c *scope) error {
+	if !*s.options.SelfScrape.Enabled {
+		return nil
+	}
+	self, err := newSelfScraper(s.registry, s.appender, s.instance())
+	if err != nil {
+		return err
+	}
+	s.selfScrape(c.ctx, self)
+	c.run(func(ctx context.Context) error {
+		s.selfScrapeLoop(ctx, self)
+		return nil
+	})
+	return nil
+}

@@ -71,12 +71,12 @@ func newSharing(r *member) (*sharing, error) {
 	s.groups.Store(share.New(r.cluster.Self()))
 	s.fence = s.newFence()
 	s.mu.told = map[placement.NodeID]told{}
-	return s, r.cluster.Gossip().Publish(shareFact, share.Word{}.Append(nil))
+	return s, r.cluster.Publish(shareFact, share.Word{}.Append(nil))
 }
 
 // serve registers the methods for other nodes.
 func (s *sharing) serve() {
-	calls := s.member.cluster.RPC()
+	calls := s.member.cluster
 	calls.Handle(rpc.Method{Name: tellMethod, MaxMessage: 1 << 10}, rpc.Unary(s.hear))
 	s.servePushes(calls)
 	s.serveReports(calls)
@@ -197,7 +197,7 @@ func (s *sharing) keepersLocked(words map[placement.NodeID]share.Word, nodes []s
 
 // publishLocked publishes a changed share.Word. It returns the change if more than the digests differ.
 func (s *sharing) publishLocked(own share.Word) (news *told) {
-	before, gossip := s.mu.published, s.member.cluster.Gossip()
+	before, gossip := s.mu.published, s.member.cluster
 	if own == before {
 		return nil
 	}
@@ -211,7 +211,7 @@ func (s *sharing) publishLocked(own share.Word) (news *told) {
 	if own.SameTargets(before) && own.Groups == before.Groups && own.View == before.View {
 		return nil
 	}
-	for _, f := range gossip.Facts(shareFact) {
+	for _, f := range gossip.Published(shareFact) {
 		if f.Node == s.member.cluster.Self() {
 			news = &told{f.Version, f.Value}
 		}
@@ -229,7 +229,7 @@ func (s *sharing) wordsLocked() (words map[placement.NodeID]share.Word, nodes []
 		return words, nil
 	}
 	newest := make(map[placement.NodeID]told, len(p.Nodes))
-	for _, f := range c.Gossip().Facts(shareFact) {
+	for _, f := range c.Published(shareFact) {
 		newest[f.Node] = told{f.Version, f.Value}
 	}
 	var drained []share.Node
@@ -292,9 +292,9 @@ func (s *sharing) tell(news *told) {
 	message := append(binary.AppendUvarint(nil, news.version), news.value...)
 	var asked sync.WaitGroup
 	for id := range words {
-		if to, ok := c.Peer(id); ok && id != c.Self() {
+		if id != c.Self() {
 			asked.Go(func() {
-				if _, err := c.RPC().Call(ctx, to, tellMethod, message); err != nil {
+				if _, err := c.Call(ctx, id, tellMethod, message); err != nil {
 					s.member.node.logger.Info("Could not notify a node directly of a change in shared work; it learns of it by gossip", "node", id, "err", err)
 				}
 			})

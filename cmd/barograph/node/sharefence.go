@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/share"
@@ -20,18 +21,14 @@ func (s *sharing) newFence() *share.Fence {
 	})
 }
 
-func (s *sharing) serveReports(calls *rpc.Transport) {
+func (s *sharing) serveReports(calls peers.Peers) {
 	calls.Handle(rpc.Method{Name: reportMethod, MaxMessage: 1 << 10}, rpc.Unary(func(context.Context, rpc.Identity, []byte) ([]byte, error) {
 		return s.fence.Report().Append(nil), nil
 	}))
 }
 
 func (s *sharing) askReport(ctx context.Context, node placement.NodeID) (share.Report, error) {
-	to, ok := s.member.cluster.Peer(node)
-	if !ok {
-		return share.Report{}, errUnknownPeer
-	}
-	response, err := s.member.cluster.RPC().Call(ctx, to, reportMethod, nil)
+	response, err := s.member.cluster.Call(ctx, node, reportMethod, nil)
 	switch {
 	case rpc.CodeOf(err) == rpc.NotFound:
 		return share.Report{}, share.ErrNoReports

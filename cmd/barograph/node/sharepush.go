@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest"
@@ -145,11 +146,7 @@ func (s *sharing) parts(ctx context.Context, api bool) ([][]byte, error) {
 }
 
 func (s *sharing) part(ctx context.Context, node placement.NodeID, api bool) ([]byte, error) {
-	to, ok := s.member.cluster.Peer(node)
-	if !ok {
-		return nil, errUnknownPeer
-	}
-	stream, err := s.member.cluster.RPC().Open(ctx, to, partMethod)
+	stream, err := s.member.cluster.Open(ctx, node, partMethod)
 	if err != nil {
 		return nil, err
 	}
@@ -287,10 +284,6 @@ func (s *sharing) whileAlive(ctx context.Context, node placement.NodeID) (contex
 // send sends a push to another node. It cancels the push if that node is declared dead: should it only be frozen, it must
 // not store the push after newer ones.
 func (s *sharing) send(ctx context.Context, to placement.NodeID, r *http.Request, body []byte) (a pushAnswer, text []byte, err error) {
-	peer, ok := s.member.cluster.Peer(to)
-	if !ok {
-		return a, nil, &rpc.Error{Code: rpc.Unavailable, Text: errUnknownPeer.Error()}
-	}
 	header := http.Header{} // Other headers are not forwarded, especially no passwords.
 	for _, name := range []string{"Content-Type", "Content-Encoding"} {
 		if values := r.Header.Values(name); len(values) > 0 {
@@ -303,7 +296,7 @@ func (s *sharing) send(ctx context.Context, to placement.NodeID, r *http.Request
 	}
 	ctx, cancel := s.whileAlive(ctx, to)
 	defer cancel()
-	stream, err := s.member.cluster.RPC().Open(ctx, peer, pushMethod)
+	stream, err := s.member.cluster.Open(ctx, to, pushMethod)
 	if err != nil {
 		return a, nil, err
 	}
@@ -333,7 +326,7 @@ func (s *sharing) send(ctx context.Context, to placement.NodeID, r *http.Request
 
 // servePushes handles forwarded pushes. They are never forwarded again: while nodes disagree on the owner of a group,
 // any of them can accept a push.
-func (s *sharing) servePushes(calls *rpc.Transport) {
+func (s *sharing) servePushes(calls peers.Peers) {
 	calls.Handle(rpc.Method{Name: pushMethod, Class: rpc.Bulk, MaxMessage: maxPushAnswer}, func(ctx context.Context, _ rpc.Identity, stream rpc.Stream) error {
 		own := s.pushes.Load()
 		if own == nil {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/scrape"
@@ -146,9 +147,8 @@ func (t *scrapeSharing) compare(words map[placement.NodeID]share.Word, now time.
 // warn logs the differences between a node's jobs and those of this node.
 func (t *scrapeSharing) warn(id placement.NodeID) {
 	r := t.sharing.member
-	to, ok := r.cluster.Peer(id)
 	p := r.cluster.Placement()
-	if !ok || p == nil {
+	if p == nil {
 		return
 	}
 	name := id.String()
@@ -158,7 +158,7 @@ func (t *scrapeSharing) warn(id placement.NodeID) {
 	ctx, cancel := context.WithTimeout(context.Background(), compareTime)
 	defer cancel()
 	var theirs []share.Job
-	answer, err := r.cluster.RPC().Call(ctx, to, jobsMethod, nil)
+	answer, err := r.cluster.Call(ctx, id, jobsMethod, nil)
 	if err == nil {
 		err = json.Unmarshal(answer, &theirs)
 	}
@@ -175,7 +175,7 @@ func (t *scrapeSharing) warn(id placement.NodeID) {
 }
 
 // serveJobs registers the method for other nodes.
-func (s *sharing) serveJobs(calls *rpc.Transport) {
+func (s *sharing) serveJobs(calls peers.Peers) {
 	calls.Handle(rpc.Method{Name: jobsMethod, MaxMessage: maxJobs}, rpc.Unary(func(context.Context, rpc.Identity, []byte) ([]byte, error) {
 		scrapes := s.scrapes.Load()
 		if scrapes == nil || scrapes.scraper.Jobs() == nil {

@@ -90,15 +90,9 @@ func (r *member) reportPeers() {
 // opener returns a function that opens streams of frames to a node.
 func (r *member) opener(id placement.NodeID) stream.Open {
 	return func(ctx context.Context) (stream.OutConn, error) {
-		to, ok := r.cluster.Peer(id)
-		if !ok {
-			return nil, errUnknownPeer
-		}
-		return r.cluster.RPC().Open(ctx, to, framesMethod)
+		return r.cluster.Open(ctx, id, framesMethod)
 	}
 }
-
-var errUnknownPeer = errors.New("no address is known for the node: gossip has not reported it since this node started")
 
 // reach returns the sender to another node for the router.
 func (r *member) reach(id placement.NodeID) (router.Sender, bool) {

@@ -1,0 +1,207 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cmd/barograph/server"
+	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/intake"
+	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/wal"
+)
+
+// stack is everything that a node builds on its storage. Each component fills in some fields for the later ones.
+type stack struct {
+	*Node
+	server *server.Server
+
+	db         *storage.DB
+	states     states
+	peers      peers.Peers       // member.cluster or standalone
+	member     *member           // nil on a standalone node
+	standalone *peers.Standalone // nil in a cluster
+
+	appender ingest.Appender
+	intake   *intake.Intake // reads the bodies of all write requests
+	arrivals *arrivals
+	writes   server.Gate
+	pushing  *pushing
+	engine   *querier.Engine
+	erase    eraser // deletes samples on all nodes
+
+	routes     []route
+	background []func(context.Context) error // runs until the last write has its response
+}
+
+// components returns the parts of a node in the order in which they start. That order makes one promise: a request that was
+// let in finds everything that it needs.
+func (s *stack) components() []component {
+	list := []component{
+		{name: "storage", start: s.openStorage},
+		{name: "peers", start: s.openPeers},
+		// These register their RPC methods, so they are built before the node joins its cluster.
+		{name: "write path", start: s.openWritePath},
+		{name: "query path", start: s.openQueryPath},
+		{name: "replication", start: s.openReplication},
+		{name: "rules", start: s.openRules},
+
+		{name: "cluster", start: s.join},
+		{name: "background work", start: s.runBackground},
+		// The server runs from the first moment. It stops after the last write, and before anything that requests use.
+		{name: "HTTP server", start: s.shutDownServerOnStop},
+	}
+	if s.isStandby { // Its region is its only source of samples.
+		list = append(list, component{name: "standby", start: s.runStandby, producer: true})
+	} else {
+		list = append(list,
+			component{name: "rule evaluation", start: s.runRules, producer: true},
+			component{name: "pushes", start: s.runPushes, producer: true},
+			// After pushes, since a scrape job may name the push port.
+			component{name: "scraping", start: s.runScraping, producer: true},
+			component{name: "OTLP", start: s.openOTLP},
+			// Before the API, so that a client that sees the node ready can query its metrics.
+			component{name: "self-scrape", start: s.runSelfScrape, producer: true},
+		)
+	}
+	return append(list, component{name: "API", start: s.serve})
+}
+
+func (s *stack) openStorage(c *scope) (err error) {
+	if s.db, err = storage.Open(s.cfg.Storage.Path, s.storageOptions()); err != nil {
+		return fmt.Errorf("--storage.path=%s: %w", s.cfg.Storage.Path, err)
+	}
+	c.onStop(s.db.Close)
+	if err := s.applyShardsFlag(s.db); err != nil {
+		return err
+	}
+	if s.cfg.opened != nil {
+		s.cfg.opened(s.db)
+	}
+	var failure error // It is reported even if it happens during the shutdown.
+	c.run(func(ctx context.Context) error {
+		failure = s.db.Run(ctx)
+		return failure
+	})
+	c.onStop(func() error { return failure })
+	return nil
+}
+
+func (n *Node) storageOptions() storage.Options {
+	mode, _ := wal.ParseMode(n.cfg.Storage.WALSync) // Config.Validate has parsed it before.
+	o := storage.Options{
+		FS:               n.cfg.disk,
+		Registerer:       n.registry,
+		Events:           n.storageEvents(),
+		WALSync:          mode,
+		WALSegmentBytes:  n.cfg.segment,
+		Retention:        time.Duration(n.options.Retention.Time),
+		RetentionBytes:   int64(n.options.Retention.Size),
+		Tiers:            n.options.Retention.Tiers.Options(),
+		MayFold:          n.mayFold,
+		OutOfOrderWindow: time.Duration(n.cfg.Storage.OutOfOrderWindow),
+		ClosedBytes:      n.cfg.ChunkMemory(n.memory),
+	}
+	n.memory.LimitStorage(&o)
+	return o
+}
+
+// openPeers restores the replicated states. It starts nothing.
+func (s *stack) openPeers(c *scope) error {
+	id, created, err := cluster.Identity(s.cfg.disk, s.cfg.Storage.Path)
+	if err != nil {
+		return err
+	}
+	s.states = newStates()
+	if s.cfg.Cluster.Name == "" {
+		if s.standalone, err = s.openStandalone(id, s.states, s.registry); err != nil {
+			return err
+		}
+		c.onStop(s.standalone.Close)
+		s.peers = s.standalone
+	} else {
+		if s.member, err = s.openMember(s.db, id, created, s.states); err != nil {
+			return err
+		}
+		s.peers = s.member.cluster
+		s.troubles.member.Store(s.member)
+	}
+	return s.db.ForgetRestored() // In a cluster, repair has been scheduled for what a snapshot lacks.
+}
+
+// join returns when the node has its place in its cluster.
+func (s *stack) join(c *scope) error {
+	m := s.member
+	if m == nil {
+		c.run(s.standalone.Run)
+		return nil
+	}
+	if err := m.serve(s.engine); err != nil {
+		return err
+	}
+	early := s.waitingRoutes()
+	for _, r := range m.cluster.Routes(s.cfg.Web.EnableAdminAPI) {
+		early = append(early, route{r.Pattern, r.Handler})
+		s.routes = append(s.routes, route{r.Pattern, r.Handler})
+	}
+	s.handler.Store(newMux(early))
+	running, leave := context.WithCancel(context.WithoutCancel(c.ctx))
+	done := make(chan error, 1)
+	go func() {
+		err := m.run(running)
+		if running.Err() == nil {
+			c.fail(errors.Join(err, errors.New("the cluster service of this node stopped")))
+		}
+		done <- err
+	}()
+	c.onStop(func() error {
+		m.stopWriting()
+		leave()
+		return <-done
+	})
+	select {
+	case <-m.placed:
+	case <-c.shutdown.Done():
+	}
+	if c.shutdown.Err() != nil {
+		return errInterrupted
+	}
+	return nil
+}
+
+func (s *stack) runBackground(c *scope) error {
+	for _, task := range s.background {
+		c.run(task)
+	}
+	return nil
+}
+
+func (s *stack) shutDownServerOnStop(c *scope) error {
+	c.onStop(func() error {
+		s.server.Shutdown()
+		return nil
+	})
+	return nil
+}
+
+// serve mounts all routes, and makes the node ready.
+func (s *stack) serve(c *scope) error {
+	s.handler.Store(newMux(s.allowed(append(s.earlyRoutes(), s.routes...))))
+	s.setPhase(serving)
+	s.logger.Info("Ready", "after", time.Since(s.started).Round(time.Millisecond))
+	// New writes are rejected while the connections are still open, so that senders know that they should retry.
+	c.onStop(func() error {
+		s.logger.Info("Stopping")
+		s.setPhase(stopping)
+		if !s.writes.Close(time.Duration(s.options.Web.DrainTimeout)) {
+			s.logger.Warn("Writes did not finish within the shutdown timeout; aborting them")
+		}
+		return nil
+	})
+	return nil
+}

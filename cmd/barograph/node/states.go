@@ -1,0 +1,76 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barograph-db/barograph/cluster/consensus"
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/ingest/follow"
+	"github.com/barograph-db/barograph/ingest/follow/source"
+	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/ruler/ledger"
+)
+
+// states are the replicated states that a standalone node has, too. Those of member exist only in a cluster.
+type states struct {
+	rules     *ledger.State
+	standby   *follow.State     // how far this cluster has replicated its region
+	deletions *source.Deletions // for the standbys of this cluster
+}
+
+func newStates() states {
+	return states{rules: ledger.New(), standby: follow.NewState(), deletions: &source.Deletions{}}
+}
+
+func (s states) byName() map[string]consensus.State {
+	return map[string]consensus.State{ledger.Name: s.rules, follow.StateName: s.standby, source.DeletionsName: s.deletions}
+}
+
+// standaloneDir is the directory with the states of a standalone node.
+const standaloneDir = "rules"
+
+func (n *Node) standalonePath() string { return n.cfg.disk.PathJoin(n.cfg.Storage.Path, standaloneDir) }
+
+// openStandalone restores the states of a standalone node.
+func (n *Node) openStandalone(id placement.NodeID, s states, reg prometheus.Registerer) (*peers.Standalone, error) {
+	standalone, err := peers.OpenStandalone(peers.StandaloneOptions{
+		ID: id, Name: n.cfg.Name, Dir: n.standalonePath(), FS: n.cfg.disk, States: s.byName(), MaxCommandBytes: ruler.MaxCommand,
+		Logger: n.logger, Registerer: reg,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("the node's rules and alerts in %s (without that folder, rule files begin anew and rules of the API are gone): %w",
+			n.standalonePath(), err)
+	}
+	return standalone, nil
+}
+
+// standaloneRules returns the rule state from when the node was standalone, or nil if there is none.
+func (n *Node) standaloneRules(id placement.NodeID) (*ledger.State, error) {
+	if _, err := n.cfg.disk.Stat(n.standalonePath()); errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	s := newStates()
+	standalone, err := n.openStandalone(id, s, nil)
+	if err != nil {
+		return nil, err
+	}
+	return s.rules, standalone.Close()
+}
+
+// removeStandalone deletes the states from when the node was standalone. It renames the directory first, so that a partly
+// deleted one is never opened.
+func (n *Node) removeStandalone() error {
+	fs, gone := n.cfg.disk, n.standalonePath()+".gone"
+	if err := fs.RemoveAll(gone); err != nil {
+		return err
+	}
+	if err := fs.Rename(n.standalonePath(), gone); err != nil {
+		return err
+	}
+	return fs.RemoveAll(gone)
+}

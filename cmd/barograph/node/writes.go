@@ -1,0 +1,110 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/dedup"
+	"github.com/barograph-db/barograph/ingest/intake"
+	"github.com/barograph-db/barograph/ingest/otlp"
+)
+
+// maxRegionClockSkew is how far the clock of a region may be ahead of its standby's.
+const maxRegionClockSkew = time.Hour
+
+// openWritePath builds the stack of appenders, and the routes for remote write and imports.
+func (s *stack) openWritePath(*scope) error {
+	opts := ingest.Options{
+		MaxFuture:          time.Duration(s.options.Limits.FutureTolerance),
+		Now:                time.Now,
+		Retention:          s.options.Retention.Longest(),
+		OutOfOrderWindow:   time.Duration(s.cfg.Storage.OutOfOrderWindow),
+		StartTimestampZero: s.cfg.Feature("created-timestamp-zero-ingestion"),
+		CacheEntries:       s.memory.CachedSeries(),
+		Guard:              s.limits,
+		Newest:             s.db.Newest,
+		LabelRoom:          func() int64 { return s.memory.LabelBytes() - s.db.LabelBytes() },
+		Registerer:         s.registry,
+	}
+	if s.isStandby {
+		opts.MaxFuture += maxRegionClockSkew
+	}
+	var store ingest.Store = s.db
+	if m := s.member; m != nil {
+		room := opts.LabelRoom
+		store, opts.Forwarder, opts.Now = m.router, m.forwarder, m.cluster.Now
+		opts.LabelRoom = func() int64 { return room() - m.router.LabelBytes() }
+	}
+	s.openClock()
+	var err error
+	if opts.Elector, err = s.openElections(); err != nil {
+		return err
+	}
+	writer, err := ingest.NewWriter(store, opts)
+	if err != nil {
+		return err
+	}
+	if s.member != nil {
+		s.member.writer = writer
+	}
+	s.arrivals = newArrivals(s.cfg.Rules, s.registry)
+	s.appender = s.arrivals.over(s.limits.Over(writer))
+	s.intake = intake.New(s.limits, s.registry)
+	s.routes = append(s.routes, s.writeRoutes(s.intake, s.arrivals.outside(s.appender), &s.writes)...)
+	return nil
+}
+
+// openElections creates the elections of HA pairs. In a cluster the nodes agree on the results, and a single node saves
+// them in a file. It returns nil if deduplication is disabled.
+func (s *stack) openElections() (ingest.Elector, error) {
+	ha := s.options.HA
+	if !ha.Enabled || s.isStandby { // The region has elected already.
+		return nil, nil
+	}
+	opts := ha.Options()
+	opts.Logger, opts.Registerer = s.logger, s.registry
+	table := dedup.NewTable()
+	if s.member != nil {
+		table = s.member.pairs
+		opts.Propose = func(ctx context.Context, command []byte) ([]byte, error) {
+			return s.peers.Propose(ctx, dedup.StateName, command)
+		}
+	} else {
+		file, err := dedup.OpenFile(s.cfg.Storage.Path, table, s.logger)
+		if err != nil {
+			return nil, err
+		}
+		opts.Propose = file.Propose
+		s.background = append(s.background, file.Run)
+	}
+	e, err := dedup.New(table, opts)
+	if err != nil {
+		return nil, err
+	}
+	s.background = append(s.background, e.Run)
+	s.pairs.Store(e)
+	_ = e.Set(s.pairSettings(s.file.Load())) // The file may have been reloaded meanwhile.
+	return e, nil
+}
+
+func (n *Node) pairSettings(f *config.File) dedup.Settings {
+	s := f.Barograph.HA.Settings()
+	n.memory.LimitHA(&s)
+	return s
+}
+
+// openOTLP opens the routes for metrics by OTLP over HTTP.
+func (s *stack) openOTLP(*scope) error {
+	h := otlp.New(s.arrivals.outside(s.appender), s.intake, otlp.Options{
+		Lookback:          time.Duration(s.options.Query.LookbackDelta),
+		TypeAndUnitLabels: s.cfg.Feature("type-and-unit-labels"),
+		Logger:            s.logger,
+		Registerer:        s.registry,
+	})
+	s.follow(func(f *config.File) { h.Set(f.OTLPSettings()) })
+	metrics := s.writes.Guard(s.acknowledged(h))
+	s.routes = append(s.routes, route{"POST /api/v1/otlp/v1/metrics", metrics}, route{"POST /otlp/v1/metrics", metrics})
+	return nil
+}
