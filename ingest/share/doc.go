@@ -18,9 +18,8 @@
 //	                     ├── heard ──┐
 //	old owner  ──────────┴───────────┴── Keep ──┤ stops
 //
-// A node that shuts down announces it first, and continues until the others know (see cmd/barograph/node).
-// When a node dies, other nodes take over only after gossip
-// has detected it, which takes up to 4 s.
+// A node that shuts down announces it first, and continues until the others know (Sharing.UntilHandover). When a node dies,
+// other nodes take over only after gossip has detected it, which takes up to 4 s.
 //
 // Groups of pushed metrics are different: only the owner assigns timestamps, so that they never go back. Pushes are
 // forwarded to the node that Owner returns. So each node publishes which nodes it sees, and a new node leaves groups to the
@@ -44,5 +43,6 @@
 //
 // # Concurrency
 //
-// Everything but Fence and Pauses is pure. Shares and Targets are immutable and safe for concurrent use.
+// Sharing connects these functions to the cluster, and is safe for concurrent use. Everything but Sharing, Fence and Pauses is
+// pure. Shares and Targets are immutable and safe for concurrent use.
 package share

@@ -7,10 +7,10 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 )
 
@@ -148,25 +148,14 @@ func (f *Fence) ask(ctx context.Context, keepers []Node) map[placement.NodeID]Re
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	reports := make(map[placement.NodeID]Report, len(keepers))
-	var mu sync.Mutex
-	var calls sync.WaitGroup
-	for _, n := range keepers {
-		if n.ID == f.opts.Self {
-			continue
+	for _, r := range peers.AskAll(ctx, OtherIDs(keepers, f.opts.Self), f.opts.Ask) {
+		switch {
+		case r.Err == nil:
+			reports[r.Node] = r.Value
+		case errors.Is(r.Err, ErrNoReports): // Its view is known from gossip only.
+			reports[r.Node] = Report{View: View(keepers)}
 		}
-		calls.Go(func() {
-			r, err := f.opts.Ask(ctx, n.ID)
-			if errors.Is(err, ErrNoReports) { // Its view is known from gossip only.
-				r, err = Report{View: View(keepers)}, nil
-			}
-			if err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				reports[n.ID] = r
-			}
-		})
 	}
-	calls.Wait()
 	reports[f.opts.Self] = f.Report()
 	return reports
 }
