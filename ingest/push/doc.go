@@ -42,6 +42,8 @@
 //
 // # In a cluster
 //
+// Cluster forwards each push to the owner of its group (package share), and has Raft replicate the lists of series.
+//
 // Any node may accept a push or a DELETE while owners change, so what a node has in memory may be outdated. Run repeats and
 // ends nothing before Options.Confirm has confirmed the node's groups. If another node may have changed them, they are
 // reloaded from storage, as after a restart.

@@ -26,7 +26,9 @@ import (
 	"github.com/barograph-db/barograph/ingest/forward"
 	"github.com/barograph-db/barograph/ingest/gather"
 	"github.com/barograph-db/barograph/ingest/outbox"
+	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/router"
+	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/ingest/share/lists"
 	"github.com/barograph-db/barograph/ingest/stream"
 	"github.com/barograph-db/barograph/querier"
@@ -53,8 +55,8 @@ type member struct {
 	db        *storage.DB
 	cluster   *cluster.Cluster
 	pairs     *dedup.Table // used by all nodes, including those that do not deduplicate HA pairs
-	pushed    *lists.State // the series of pushed groups
-	sharing   *sharing
+	sharing   *share.Sharing
+	pushes    *push.Cluster
 	outbox    *outbox.Outbox
 	room      int64 // maximum bytes in the outbox for each other node
 	router    *router.Router
@@ -89,9 +91,9 @@ type member struct {
 // openMember prepares the node's part in its cluster. It starts nothing. made is true if the node has just got its ID.
 func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common states) (_ *member, err error) {
 	c := n.cfg.Cluster
-	r := &member{node: n, db: db, throttle: throttle.New(int64(c.MoveRate)), pairs: dedup.NewTable(), pushed: lists.NewState()}
-	deleted, all := deletions.NewState(), common.byName()
-	all[dedup.StateName], all[deletions.Name], all[lists.StateName] = r.pairs, deleted, r.pushed
+	r := &member{node: n, db: db, throttle: throttle.New(int64(c.MoveRate)), pairs: dedup.NewTable()}
+	deleted, pushed, all := deletions.NewState(), lists.NewState(), common.byName()
+	all[dedup.StateName], all[deletions.Name], all[lists.StateName] = r.pairs, deleted, pushed
 	r.mu.peers, r.peerEnded, r.placed = map[placement.NodeID]*peer{}, make(chan struct{}, 1), make(chan struct{})
 	if r.cluster, err = cluster.New(cluster.Options{
 		Name: c.Name, Node: placement.Node{ID: id, Name: n.cfg.Name, Zone: c.Zone, Weight: c.Weight},
@@ -107,9 +109,13 @@ func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common
 		return nil, fmt.Errorf("--cluster.name=%s: %w", c.Name, err)
 	}
 	common.rules.ReadByAll(func() bool { return r.cluster.AllSpeak(rulesProtocol) })
-	if r.sharing, err = newSharing(r); err != nil {
+	if r.sharing, err = share.NewSharing(share.Options{
+		Peers: r.cluster, Lists: pushed, MaxScrapers: func() int { return n.file.Load().Barograph.Scrape.Nodes },
+		Logger: n.logger, Registerer: n.registry,
+	}); err != nil {
 		return nil, err
 	}
+	r.pushes = push.NewCluster(r.cluster, r.sharing, pushed)
 	if err = n.secure(r.cluster); err != nil {
 		return nil, err
 	}
@@ -236,7 +242,6 @@ func codeOf(err error) stream.Code {
 func (r *member) serve(engine *querier.Engine) error {
 	r.engine = engine
 	r.serveRepair()
-	r.sharing.serve()
 	r.serveRunning(engine)
 	calls := r.cluster
 	calls.Handle(rpc.Method{Name: framesMethod, MaxMessage: stream.MaxMessage}, func(ctx context.Context, from rpc.Identity, s rpc.Stream) error {
@@ -269,7 +274,7 @@ func (r *member) run(ctx context.Context) error {
 		r.adoptShards()
 		r.deleter.CatchUp(ctx)
 		close(r.placed)
-		run(ctx, r.sharing.run)
+		run(ctx, r.sharing.Run)
 		run(ctx, r.deleter.Run)
 		run(ctx, r.mover.Run)
 		run(ctx, r.dropMoved)

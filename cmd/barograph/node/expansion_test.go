@@ -24,6 +24,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/cmd/barograph/page"
+	"github.com/barograph-db/barograph/ingest/push"
 )
 
 var expansionSeed = flag.Uint64("expansion.seed", 1, "seed for the sizes, encodings and order of the requests in TestExpansiveRequests")
@@ -56,7 +57,7 @@ func TestExpansiveRequests(t *testing.T) {
 
 	random := rand.New(rand.NewPCG(*expansionSeed, 0))
 	table := expansiveRequests(generator{random, int(n.limits.Options().DecodedBytes)})
-	for _, route := range slices.Concat(n.handler.Load().routes, (&pushing{node: n}).routes()) {
+	for _, route := range slices.Concat(n.handler.Load().routes, n.pushPortRoutes(push.NewPort(push.PortOptions{}))) {
 		method, path, _ := strings.Cut(route.pattern, " ")
 		_, listed := table[path]
 		isPage := method == http.MethodGet && (path == page.Files || slices.Contains(page.Addresses, path))

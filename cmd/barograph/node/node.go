@@ -48,6 +48,8 @@ type Node struct {
 	external  *url.URL // where the node is reached
 	listeners []net.Listener
 	started   time.Time
+	// maxConnections is the limit of each HTTP server.
+	maxConnections int
 
 	// What a reload changes.
 	reload       sync.Mutex // one at a time
@@ -171,7 +173,8 @@ func (n *Node) Run(ctx context.Context) error {
 
 	// HTTP comes first and goes before the storage: health and metrics are to be seen while the log
 	// is read, which may take seconds.
-	srv := n.newServer(n.listeners, n.root(), server.ConnectionLimit(n.options.Web.MaxConnections, n.logger))
+	n.maxConnections = server.ConnectionLimit(n.options.Web.MaxConnections, n.logger)
+	srv := n.newServer(n.listeners, n.root())
 	var serving sync.WaitGroup
 	serving.Go(func() { srv.Run(cancel) })
 	n.logger.Info("Starting", "version", version.Info(), "build", version.BuildContext(), "node", n.cfg.Name, "data", n.cfg.Storage.Path)
@@ -231,8 +234,8 @@ func (n *Node) instance() string {
 }
 
 // newServer returns a server with the node's web configuration.
-func (n *Node) newServer(listeners []net.Listener, h http.Handler, maxConnections int) *server.Server {
+func (n *Node) newServer(listeners []net.Listener, h http.Handler) *server.Server {
 	opts := server.Options{Web: n.options.Web, WebConfigFile: n.cfg.Web.ConfigFile, Metrics: n.metrics.http, Logger: n.logger}
-	opts.Web.MaxConnections = maxConnections
+	opts.Web.MaxConnections = n.maxConnections
 	return server.New(listeners, h, opts)
 }

@@ -27,7 +27,6 @@ type troubles struct {
 	gateway atomic.Pointer[push.Gateway] // nil before the node takes pushes
 	member  atomic.Pointer[member]       // nil on a single node, and while the storage opens
 	refused atomic.Pointer[string]       // the error of the last reload of the configuration; nil if it succeeded
-	differs atomic.Pointer[string]       // the name of a node with other scrape jobs, a line feed and the difference; nil if there is none
 	signs   atomic.Pointer[[]cluster.Sign]
 	news    chan struct{} // receives a value when the set of signs changes
 	list    atomic.Pointer[[]problems.Problem]
@@ -203,11 +202,11 @@ func (w *watch) condition() *condition {
 	if why := n.troubles.refused.Load(); why != nil {
 		c.refused = *why
 	}
-	if what := n.troubles.differs.Load(); what != nil {
-		c.differs = *what
-	}
 	if r := n.troubles.member.Load(); r != nil {
 		c.kept, c.room = r.kept()
+		if d := r.sharing.Drift(); d != nil {
+			c.differs = d.Node + "\n" + d.Difference
+		}
 	}
 	return c
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/ingest/push"
 )
 
 // askPort sends a request to a port of this machine.
@@ -96,9 +97,8 @@ func TestPushPortByDefault(t *testing.T) {
 	} {
 		n, err := New(testConfig(t, fmt.Sprintf(theirs, c.target)))
 		require.NoError(t, err)
-		p := newPushPort(n, nil)
-		p.look = nil
-		require.Equal(t, c.want, strings.Join(p.wanted(n.file.Load().Jobs(), strings.Fields(c.web)), " "), c.target)
+		p := push.NewPort(push.PortOptions{NodeName: n.cfg.Name})
+		require.Equal(t, c.want, strings.Join(p.DefaultAddresses(n.file.Load().Jobs(), strings.Fields(c.web)), " "), c.target)
 		require.NoError(t, n.listeners[0].Close())
 	}
 }

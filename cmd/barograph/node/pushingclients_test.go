@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/limit"
+	"github.com/barograph-db/barograph/ingest/push"
 )
 
 // flinkRequest returns a push as Flink's reporter sends it.
@@ -110,7 +111,7 @@ func BenchmarkPushRequest(b *testing.B) {
 	limits, err := limit.New(limit.Options{}, nil)
 	require.NoError(b, err)
 	in, inside := intake.New(limits, nil), make(chan chan struct{}, together)
-	take := forPushers(time.Minute, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	take := push.KeepAlive(time.Minute, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		q := in.Begin("push", w, r)
 		defer q.End()
 		if _, err := q.Body(intake.Identity); err != nil {

@@ -15,7 +15,7 @@ func (s *stack) runScraping(c *scope) error {
 	opts := scrape.Options{
 		Appender:          s.appender,
 		Now:               s.limits.Now,
-		Own:               s.pushing.own,
+		Own:               s.pushPort.Recognize,
 		External:          s.external,
 		UserAgent:         "Barograph/" + version.Version,
 		StartTimes:        s.cfg.Feature("st-storage") || s.cfg.Feature("created-timestamp-zero-ingestion"),
@@ -34,28 +34,33 @@ func (s *stack) runScraping(c *scope) error {
 	if network := s.cfg.network; network != nil {
 		opts.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Dial(ctx, addr) }
 	}
-	var shared *scrapeSharing
-	if s.member != nil {
-		shared = newScrapeSharing(s.member.sharing)
-		opts.Mine, opts.Changed = shared.mine, s.member.sharing.update
+	m := s.member
+	if m != nil {
+		opts.Mine, opts.Changed = m.sharing.OwnsTarget, m.sharing.Update
 	}
 	scraper, err := scrape.New(opts)
 	if err != nil {
 		return err
 	}
-	if shared != nil {
-		shared.start(scraper)
+	if m != nil {
+		m.sharing.Scrape(scraper)
 	}
 	s.follow(func(f *config.File) { scraper.Apply(f.Jobs()) })
 	s.scraper.Store(scraper)
 	c.run(func(ctx context.Context) error {
-		if s.member != nil { // The other nodes take over before this one stops.
-			var end context.CancelFunc
-			ctx, end = s.member.sharing.until(ctx)
-			defer end()
-		}
+		ctx, end := s.untilHandover(ctx)
+		defer end()
 		scraper.Run(ctx)
 		return nil
 	})
 	return nil
+}
+
+// untilHandover returns a context for scraping or keeping pushed groups. In a cluster it outlives ctx until the other nodes have
+// taken over.
+func (s *stack) untilHandover(ctx context.Context) (context.Context, context.CancelFunc) {
+	if s.member == nil {
+		return context.WithCancel(ctx)
+	}
+	return s.member.sharing.UntilHandover(ctx)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -14,7 +15,7 @@ var simCalm = flag.Bool("sim.calm", false, "run the simulation of many nodes tha
 // not send each of those views to every node. A large cluster without pushed groups leaves that to gossip.
 func TestStartTakesFewCalls(t *testing.T) {
 	if *simCalm {
-		for nodes, maxPerPair := range map[int]float64{maxAlwaysTell: 3, maxAlwaysTell + 1: 0} {
+		for nodes, maxPerPair := range map[int]float64{share.MaxAlwaysNotify: 3, share.MaxAlwaysNotify + 1: 0} {
 			bubble.Test(t, func(t *testing.T) {
 				m := newScenario(t, nodes, 3)
 				defer m.report()
@@ -48,7 +49,7 @@ func (m *simulation) countViewsSent(maxPerPair float64) {
 				for _, l := range metric.GetLabel() {
 					labels[l.GetName()] = l.GetValue()
 				}
-				if labels["method"] == tellMethod && labels["side"] == "dial" {
+				if labels["method"] == "share.Tell" && labels["side"] == "dial" {
 					calls += metric.GetCounter().GetValue()
 				}
 			}

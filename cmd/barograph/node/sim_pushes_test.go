@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -49,9 +50,9 @@ func newPushSimulation(t *testing.T, seed uint64) *pushSimulation {
 		values: map[string][]simSample{}, deleted: map[string]int64{},
 	}
 	for _, n := range f.nodes {
-		n.cfg.Push.ListenAddresses = []string{":" + usualPushPort}
+		n.cfg.Push.ListenAddresses = []string{":" + push.DefaultPort}
 	}
-	port := net.JoinHostPort(f.net.Host(f.nodes[0].name).IP().String(), usualPushPort)
+	port := net.JoinHostPort(f.net.Host(f.nodes[0].name).IP().String(), push.DefaultPort)
 	require.NoError(t, os.WriteFile(f.nodes[0].cfg.ConfigFile, fmt.Appendf(nil, `
 global: {scrape_interval: 5s}
 scrape_configs:

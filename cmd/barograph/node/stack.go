@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
+	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/wal"
@@ -31,7 +32,7 @@ type stack struct {
 	intake   *intake.Intake // reads the bodies of all write requests
 	arrivals *arrivals
 	writes   server.Gate
-	pushing  *pushing
+	pushPort *push.Port
 	engine   *querier.Engine
 	erase    eraser // deletes samples on all nodes
 

@@ -1,4 +1,4 @@
-package node
+package push
 
 import (
 	"context"
@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// forPushers lets push clients keep their connections. idle is the server's idle timeout.
-func forPushers(idle time.Duration, next http.Handler) http.Handler {
+// KeepAlive lets push clients keep their connections. idle is the server's idle timeout.
+func KeepAlive(idle time.Duration, next http.Handler) http.Handler {
 	// The client should close the connection first. If the server does so while a push is on its way, the client can't tell whether it was stored.
 	seconds := int((idle - idle/10).Seconds())
 	keepAlive, timeout := []string{"keep-alive"}, []string{"timeout=" + strconv.Itoa(seconds)} // never written to
@@ -23,8 +23,8 @@ func forPushers(idle time.Duration, next http.Handler) http.Handler {
 	})
 }
 
-// detached stores a push even if its client does not wait for the response.
-func detached(next http.Handler) http.Handler {
+// Detached stores a push even if its client does not wait for the response.
+func Detached(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		next.ServeHTTP(w, r.WithContext(context.WithoutCancel(r.Context())))
 	})

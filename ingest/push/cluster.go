@@ -1,0 +1,131 @@
+package push
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/share"
+	"github.com/barograph-db/barograph/ingest/share/lists"
+	"github.com/barograph-db/barograph/storage/backoff"
+)
+
+const (
+	// groupsMethod asks a node for the metrics or the list of its groups.
+	groupsMethod = "push.Part"
+	// groupsTimeout is the timeout for all nodes together.
+	groupsTimeout = 10 * time.Second
+	// transferInterval is the time between two attempts to transfer a group to the cluster.
+	transferInterval = 10 * time.Second
+)
+
+var errNotAccepting = &rpc.Error{Code: rpc.Unavailable, Text: "this node takes no pushes yet"}
+
+// Cluster is the cluster half of a Gateway. It forwards each push to the owner of its group, replicates the lists of series,
+// and collects the groups of all nodes.
+type Cluster struct {
+	peers   peers.Peers
+	sharing *share.Sharing
+	lists   replicatedLists
+	gateway atomic.Pointer[Gateway] // nil until the node accepts pushes
+}
+
+// NewCluster registers the methods for other nodes. They fail until Accept is called.
+func NewCluster(p peers.Peers, sharing *share.Sharing, state *lists.State) *Cluster {
+	c := &Cluster{peers: p, sharing: sharing, lists: newReplicatedLists(p, state)}
+	p.Handle(rpc.Method{Name: forwardMethod, Class: rpc.Bulk, MaxMessage: maxResponseBytes}, c.serveForwarded)
+	p.Handle(rpc.Method{Name: groupsMethod, Class: rpc.Bulk}, c.serveGroups)
+	return c
+}
+
+// Configure sets the options with which a Gateway takes part in the cluster.
+func (c *Cluster) Configure(opts *Options) {
+	opts.Lists, opts.MaxBytes = c.lists, lists.MaxBytes
+	opts.Mine, opts.Confirm, opts.Others = c.sharing.OwnsGroup, c.sharing.Fence().Confirm, c.otherGroups
+}
+
+// Accept gives g this node's share of the groups, and returns the handler for the pushes of clients.
+func (c *Cluster) Accept(g *Gateway) http.Handler {
+	c.gateway.Store(g)
+	c.sharing.KeepGroups()
+	return http.HandlerFunc(c.route)
+}
+
+// Transfer moves the groups that the node had while it was standalone to the cluster. It retries until ctx ends.
+func (c *Cluster) Transfer(ctx context.Context, file *groups.File) {
+	for g, list := range file.All() {
+		for {
+			var err error
+			if c.lists.Get(g) == nil { // Otherwise the cluster has a newer list.
+				err = c.lists.Put(ctx, g, list)
+			}
+			if err == nil {
+				err = file.Put(ctx, g, nil)
+			}
+			if err == nil {
+				break
+			}
+			c.gateway.Load().opts.Logger.Warn("Could not transfer a pushed group of this node to the cluster; retrying", "group", g, "err", err)
+			if !backoff.Sleep(ctx, transferInterval) {
+				return
+			}
+		}
+	}
+}
+
+// otherGroups returns the result of Gateway.Part on each of the other keepers.
+func (c *Cluster) otherGroups(ctx context.Context, api bool) (parts [][]byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, groupsTimeout)
+	defer cancel()
+	for _, r := range peers.AskAll(ctx, share.OtherIDs(c.sharing.Keepers(), c.peers.Self()), func(ctx context.Context, id placement.NodeID) ([]byte, error) {
+		return c.fetchGroups(ctx, id, api)
+	}) {
+		if r.Value != nil {
+			parts = append(parts, r.Value)
+		}
+		if r.Err != nil {
+			err = errors.Join(err, fmt.Errorf("the pushed groups of node %s: %w", r.Node, r.Err))
+		}
+	}
+	return parts, err
+}
+
+func (c *Cluster) fetchGroups(ctx context.Context, from placement.NodeID, api bool) ([]byte, error) {
+	stream, err := c.peers.Open(ctx, from, groupsMethod)
+	if err != nil {
+		return nil, err
+	}
+	defer stream.Close()
+	format := byte(0)
+	if api {
+		format = 1
+	}
+	if err := errors.Join(stream.Send([]byte{format}), stream.CloseSend()); err != nil {
+		return nil, err
+	}
+	return io.ReadAll(&streamBody{stream: stream})
+}
+
+func (c *Cluster) serveGroups(ctx context.Context, _ rpc.Identity, stream rpc.Stream) error {
+	g := c.gateway.Load()
+	if g == nil {
+		return errNotAccepting
+	}
+	format, err := stream.Recv(nil)
+	if err != nil {
+		return err
+	}
+	text, err := g.Part(ctx, len(format) > 0 && format[0] == 1)
+	if err != nil {
+		return err
+	}
+	return sendBody(stream, text)
+}

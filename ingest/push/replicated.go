@@ -1,0 +1,67 @@
+package push
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/share/lists"
+)
+
+// listsProtocol is the first version of the protocol whose nodes can read the replicated lists.
+const listsProtocol = 4
+
+// replicatedLists are the lists of the series in pushed groups, as Raft replicates them.
+type replicatedLists struct {
+	state *lists.State
+	lists *lists.Lists
+}
+
+func newReplicatedLists(p peers.Peers, state *lists.State) replicatedLists {
+	return replicatedLists{state, lists.New(lists.Options{
+		ReadByAll: func() bool {
+			// AllSpeak is false if a node has been down since this one started. But if there are lists, all nodes can
+			// read them.
+			n, _, _ := state.Size()
+			return n > 0 || p.AllSpeak(listsProtocol)
+		},
+		Propose: func(ctx context.Context, command []byte) ([]byte, error) {
+			return p.Propose(ctx, lists.StateName, command)
+		},
+	})}
+}
+
+// Put implements groups.Lists.
+func (l replicatedLists) Put(ctx context.Context, g groups.Group, list []byte) error {
+	err := l.lists.Put(ctx, string(g), list)
+	if len(list) == 0 && errors.Is(err, lists.ErrOlder) {
+		return nil // There are no lists.
+	}
+	if errors.Is(err, lists.ErrFull) {
+		err = fmt.Errorf("%w: %w", groups.ErrFull, err)
+	}
+	return err
+}
+
+// Get implements groups.Lists.
+func (l replicatedLists) Get(g groups.Group) []byte { return l.state.Get(string(g)) }
+
+// Bytes implements groups.Lists.
+func (l replicatedLists) Bytes() int {
+	_, bytes, _ := l.state.Size()
+	return bytes
+}
+
+// All implements groups.Lists.
+func (l replicatedLists) All() iter.Seq2[groups.Group, []byte] {
+	return func(yield func(groups.Group, []byte) bool) {
+		for g, list := range l.state.All() {
+			if !yield(groups.Group(g), list) {
+				return
+			}
+		}
+	}
+}
