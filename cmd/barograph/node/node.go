@@ -39,7 +39,7 @@ type Node struct {
 	metrics   *metrics
 	memory    config.Memory
 	discovery *discover.Metrics
-	follows   bool        // The configuration has barograph.follow, so the node belongs to a copy unless that was promoted.
+	follows   bool        // The configuration has barograph.follow, so the node belongs to a standby unless that was promoted.
 	role      follow.Role // if it follows
 	isStandby bool        // The node belongs to a standby that has not been promoted.
 	limits    *limit.Limiter
@@ -63,7 +63,7 @@ type Node struct {
 	pairs        atomic.Pointer[dedup.Elections] // nil where none are looked for, and before the storage is open
 	cluster      atomic.Pointer[cluster.Cluster] // nil for a node by itself, and before the storage is open
 	scraper      atomic.Pointer[scrape.Scraper]  // nil before the storage is open
-	copied       atomic.Pointer[follow.State]    // how far this cluster is as a copy; nil if it does not follow, and before the storage is open
+	standby      atomic.Pointer[follow.State]    // nil without barograph.follow, and before the storage is open
 
 	phase       atomic.Int32
 	troubles    troubles

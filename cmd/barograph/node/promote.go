@@ -10,33 +10,33 @@ import (
 	"github.com/barograph-db/barograph/ingest/follow"
 )
 
-// ErrRestart is returned by Run if the node must be started again, with the same Config: its cluster was the copy of a
-// region and is the region now, or the other way round. Nearly all parts of a node depend on that.
+// ErrRestart is returned by Run if the node must be started again, with the same Config: its cluster was a standby
+// and has been promoted, or the other way round. Nearly all parts of a node depend on that.
 var ErrRestart = errors.New("the node has to be started again")
 
 const (
 	roleFile = "role.json"
-	// roleEvery is how often a node checks whether the role of its cluster has changed.
-	roleEvery = time.Second
+	// roleInterval is how often a node checks whether the role of its cluster has changed.
+	roleInterval = time.Second
 )
 
 func (n *Node) rolePath() string { return n.cfg.disk.PathJoin(n.cfg.Storage.Path, roleFile) }
 
 // watchRole ends with ErrRestart when the nodes have agreed on another role.
-func (n *Node) watchRole(ctx context.Context, s *follow.State) error {
-	tick := time.NewTicker(roleEvery)
+func (n *Node) watchRole(ctx context.Context) error {
+	tick := time.NewTicker(roleInterval)
 	defer tick.Stop()
-	for told := false; ; {
-		m := s.Mark()
+	for logged := false; ; {
+		m := n.standby.Load().Mark()
 		if next, differs := n.role.Next(m); differs {
 			err := next.Save(n.cfg.disk, n.rolePath())
 			if err == nil {
 				n.logger.Info("The role of this cluster has changed; starting this node again", "region", n.cfg.RegionName(), "copy", m.Promoted == 0)
 				return ErrRestart
 			}
-			if !told {
+			if !logged {
 				n.logger.Error("Could not save the new role of this cluster; retrying", "copy", m.Promoted == 0, "err", err)
-				told = true
+				logged = true
 			}
 		}
 		select {
@@ -47,16 +47,16 @@ func (n *Node) watchRole(ctx context.Context, s *follow.State) error {
 	}
 }
 
-var errNoCopy = errors.New("this cluster does not follow a region: barograph.follow is not in its configuration, or was not at the start")
+var errNotFollowing = errors.New("this cluster does not follow a region: barograph.follow is not in its configuration, or was not at the start")
 
 // roleRoutes change the role of a cluster with barograph.follow.
 func (s *stack) roleRoutes() []route {
-	change := func(do func(*follow.State, context.Context, follow.Proposer) error) http.Handler {
+	handler := func(change func(context.Context) error) http.Handler {
 		return cluster.Change(s.cfg.Web.EnableAdminAPI, func(ctx context.Context, _ *http.Request) error {
 			if !s.follows {
-				return cluster.Refusal(errNoCopy)
+				return cluster.Refusal(errNotFollowing)
 			}
-			err := do(s.states.standby, ctx, s.proposeCopy)
+			err := change(ctx)
 			if errors.Is(err, follow.ErrEmpty) {
 				return cluster.Refusal(err)
 			}
@@ -64,9 +64,7 @@ func (s *stack) roleRoutes() []route {
 		})
 	}
 	return []route{
-		{"POST /api/v1/cluster/promote", change(func(state *follow.State, ctx context.Context, propose follow.Proposer) error {
-			return state.Promote(ctx, propose, time.Now())
-		})},
-		{"POST /api/v1/cluster/demote", change((*follow.State).Demote)},
+		{"POST /api/v1/cluster/promote", handler(s.replication.Promote)},
+		{"POST /api/v1/cluster/demote", handler(s.replication.Demote)},
 	}
 }

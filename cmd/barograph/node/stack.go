@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/follow"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/querier"
@@ -28,13 +29,14 @@ type stack struct {
 	member     *member           // nil on a standalone node
 	standalone *peers.Standalone // nil in a cluster
 
-	appender ingest.Appender
-	intake   *intake.Intake // reads the bodies of all write requests
-	arrivals *arrivals
-	writes   server.Gate
-	pushPort *push.Port
-	engine   *querier.Engine
-	erase    eraser // deletes samples on all nodes
+	appender    ingest.Appender
+	intake      *intake.Intake // reads the bodies of all write requests
+	arrivals    *arrivals
+	writes      server.Gate
+	pushPort    *push.Port
+	engine      *querier.Engine
+	replication *follow.Cluster
+	erase       eraser // deletes samples on all nodes
 
 	routes     []route
 	background []func(context.Context) error // runs until the last write has its response

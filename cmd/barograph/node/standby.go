@@ -3,16 +3,16 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
@@ -26,37 +26,30 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-const (
-	// followProtocol is the version of the protocol between nodes from which on a node can read how far a copy is.
-	followProtocol = 6
-)
-
 // openReplication builds both sides of the replication to a standby, and the routes that change the cluster's role.
 func (s *stack) openReplication(*scope) error {
-	s.routes = append(append(s.routes, s.followable()), s.roleRoutes()...)
+	var local follow.Importer
+	if s.isStandby {
+		local = func(ctx context.Context, set *wire.Stored, sel series.Selector) error {
+			_, err := s.db.Mend(ctx, set, sel)
+			return err
+		}
+	}
+	s.replication = follow.NewCluster(s.peers, s.states.standby, local)
+	s.routes = append(append(s.routes, s.replicationRoute()), s.roleRoutes()...)
 	if s.follows {
-		s.copied.Store(s.states.standby)
-		s.background = append(s.background, func(ctx context.Context) error { return s.watchRole(ctx, s.states.standby) })
+		s.standby.Store(s.states.standby)
+		s.background = append(s.background, s.watchRole)
 	}
 	return nil
 }
 
-func (s *stack) proposeCopy(ctx context.Context, command []byte) ([]byte, error) {
-	if s.states.standby.Mark().Number == 0 && !s.peers.AllSpeak(followProtocol) { // Else all have read one already.
-		return nil, errOlderNodes
-	}
-	return s.peers.Propose(ctx, follow.StateName, command)
-}
-
-// followable returns the route by which a copy of this region reads it.
-func (s *stack) followable() route {
+// replicationRoute returns the route from which the standbys of this region read.
+func (s *stack) replicationRoute() route {
 	pattern := "POST " + source.Path
 	if s.isStandby {
-		if s.member != nil {
-			s.member.serveStored()
-		}
 		return route{pattern, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			http.Error(w, "this node belongs to a copy of the region, and a copy can't be followed", http.StatusConflict)
+			http.Error(w, "this node belongs to a standby of the region, and a standby can't be followed", http.StatusConflict)
 		})}
 	}
 	engine := s.engine
@@ -101,17 +94,10 @@ func (s *stack) runStandby(c *scope) error {
 		Store: source.Store{Read: s.engine.Raw, Active: s.db.Active}, Logger: s.logger, Registerer: s.registry,
 		Retention: follow.Retention{Samples: time.Duration(s.options.Retention.Time), Longest: s.options.Retention.Longest()},
 	}
-	opts.State, opts.Propose = s.states.standby, s.proposeCopy
-	opts.Leads, opts.Complete = func() bool { return peers.IsLeader(s.peers) }, func() error { return nil }
-	opts.Import = func(ctx context.Context, of wire.Stretch, blocks [][]byte) error {
-		return mend(ctx, s.db, of, wire.StoredIn(blocks))
-	}
-	if s.member != nil {
-		opts.Complete, opts.Import = s.member.complete, s.member.storeOld
-	}
+	s.replication.Configure(&opts)
 	f := follow.New(opts)
 	s.follow(func(file *config.File) {
-		if c := file.Follow(); c != nil { // Otherwise the node is a copy until its restart.
+		if c := file.Follow(); c != nil { // Otherwise the node is a standby until its restart.
 			f.Set(follow.Settings{
 				URLs: c.URLs, Client: s.regionClient(c.HTTPClient, "barograph.follow"), Every: c.Interval(), Rate: c.BytesPerSecond(),
 			})
@@ -121,9 +107,9 @@ func (s *stack) runStandby(c *scope) error {
 	return nil
 }
 
-// copyStatus returns how far this cluster is as a copy, or when it was promoted; nil if it has no barograph.follow.
+// copyStatus returns how far this cluster has replicated its region, or when it was promoted; nil if it has no barograph.follow.
 func (n *Node) copyStatus() *cluster.CopyStatus {
-	state := n.copied.Load()
+	state := n.standby.Load()
 	if state == nil {
 		return nil
 	}
@@ -145,9 +131,7 @@ func (n *Node) copyStatus() *cluster.CopyStatus {
 	return s
 }
 
-var errOlderNodes = errors.New("some nodes of this cluster run a release that can't belong to a copy, or have not been seen since the start: upgrade or remove them")
-
-// allowed replaces the routes that store something by refusals if the node belongs to a copy.
+// allowed replaces the routes that store something by refusals if the node belongs to a standby.
 func (n *Node) allowed(routes []route) []route {
 	if !n.isStandby {
 		return routes
@@ -162,7 +146,7 @@ func (n *Node) allowed(routes []route) []route {
 }
 
 func refuseWrite(w http.ResponseWriter, _ *http.Request) {
-	server.Unavailable(w, "copy", "This node belongs to the copy of a region, which stores only what the region has. Write to the region itself.")
+	server.Unavailable(w, "copy", "This node belongs to a standby, which stores only what its region has. Write to the region itself.")
 }
 
 // eraser deletes the samples of matching series in a span of time.
@@ -173,13 +157,26 @@ func (s *stack) deleteSeries(ctx context.Context, mint, maxt int64, ms ...*label
 	if err := s.erase(ctx, mint, maxt, ms...); err != nil {
 		return err
 	}
-	now := time.Now()
-	if maxt = min(maxt, now.UnixMilli()); mint > maxt || !s.peers.AllSpeak(followProtocol) {
-		return nil
+	return s.replication.RecordDeletion(ctx, wire.Deletion{Span: series.Span{Mint: mint, Maxt: maxt}, Matchers: ms})
+}
+
+// firstSample returns a time before which there are no samples, to the day.
+func firstSample(ctx context.Context, e *querier.Engine, longest time.Duration) int64 {
+	const day = 24 * time.Hour
+	now, whole := time.Now(), e.Whole()
+	var failed error
+	days := sort.Search(int(longest/day)+1, func(n int) bool { // How many days back is there nothing more?
+		set, err := whole.Select(ctx, series.Selector{Mint: math.MinInt64, Maxt: now.Add(-time.Duration(n) * day).UnixMilli(), SkipChunks: true, Limit: 1})
+		if err != nil {
+			failed = err
+			return true
+		}
+		some := set.Next()
+		failed = errors.Join(failed, set.Err(), set.Close())
+		return !some
+	})
+	if failed != nil {
+		return math.MinInt64 // All times may have samples.
 	}
-	command := source.Record(now, wire.Deletion{Span: series.Span{Mint: mint, Maxt: maxt}, Matchers: ms})
-	if _, err := s.peers.Propose(ctx, source.DeletionsName, command); err != nil {
-		return fmt.Errorf("the samples are deleted here, but copies of this region may keep them; repeat the request: %w", err)
-	}
-	return nil
+	return now.Add(-time.Duration(days) * day).UnixMilli()
 }

@@ -1,0 +1,183 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/ingest/follow/source"
+	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+const (
+	// importMethod takes a time range, and then blocks of its series.
+	importMethod = "follow.stored"
+	// standbyProtocol is the first version of the protocol whose nodes can read State and source.Deletions.
+	standbyProtocol = 6
+)
+
+var (
+	errOlderNodes       = errors.New("some nodes of this cluster run a release that can't belong to a standby, or have not been seen since the start: upgrade or remove them")
+	errPlacementChanged = errors.New("the placement has changed meanwhile")
+	errNotStandby       = &rpc.Error{Code: rpc.Unavailable, Text: "this node does not belong to a standby"}
+)
+
+// Importer stores those samples of a set that this node lacks, as far as the selector matches them.
+type Importer func(context.Context, *wire.Stored, series.Selector) error
+
+// Cluster is the cluster half of replication. On a standby it has the nodes agree on State, and distributes old samples to their
+// replicas. In a region it records deletions for the standbys.
+type Cluster struct {
+	peers peers.Peers
+	state *State
+	local Importer
+}
+
+// NewCluster registers the method for other nodes. local is nil unless this node belongs to a standby.
+func NewCluster(p peers.Peers, state *State, local Importer) *Cluster {
+	c := &Cluster{peers: p, state: state, local: local}
+	p.Handle(rpc.Method{Name: importMethod, Class: rpc.Bulk, MaxMessage: wire.MaxBlock}, c.serveImport)
+	return c
+}
+
+// Configure sets the options with which a Follower takes part in the cluster.
+func (c *Cluster) Configure(opts *Options) {
+	opts.State, opts.Propose, opts.Import, opts.Complete = c.state, c.propose, c.importBlocks, c.allAlive
+	opts.Leads = func() bool { return peers.IsLeader(c.peers) }
+}
+
+// Promote makes the standby the region itself.
+func (c *Cluster) Promote(ctx context.Context) error {
+	return c.state.Promote(ctx, c.propose, time.Now())
+}
+
+// Demote makes a promoted standby replicate its region again.
+func (c *Cluster) Demote(ctx context.Context) error { return c.state.Demote(ctx, c.propose) }
+
+func (c *Cluster) propose(ctx context.Context, command []byte) ([]byte, error) {
+	if c.state.Mark().Number == 0 && !c.peers.AllSpeak(standbyProtocol) { // After the first command, all nodes have read one.
+		return nil, errOlderNodes
+	}
+	return c.peers.Propose(ctx, StateName, command)
+}
+
+// RecordDeletion has the standbys of this region repeat a deletion that the region has carried out.
+func (c *Cluster) RecordDeletion(ctx context.Context, d wire.Deletion) error {
+	now := time.Now()
+	if d.Maxt = min(d.Maxt, now.UnixMilli()); d.Mint > d.Maxt || !c.peers.AllSpeak(standbyProtocol) {
+		return nil
+	}
+	if _, err := c.peers.Propose(ctx, source.DeletionsName, source.Record(now, d)); err != nil {
+		return fmt.Errorf("the samples are deleted here, but standbys of this region may keep them; repeat the request: %w", err)
+	}
+	return nil
+}
+
+// allAlive returns an error if some node of the placement is not alive.
+func (c *Cluster) allAlive() error {
+	p := c.peers.Placement()
+	if p == nil {
+		return errors.New("there is no placement yet")
+	}
+	for _, n := range p.Nodes {
+		if !c.peers.Alive(n.ID) {
+			return fmt.Errorf("%s is not alive", n.Name)
+		}
+	}
+	return nil
+}
+
+// importBlocks sends blocks to all nodes that have replicas of their shards. Each stores the samples that it lacks.
+func (c *Cluster) importBlocks(ctx context.Context, of wire.Stretch, blocks [][]byte) error {
+	p := c.peers.Placement()
+	var replicas []placement.NodeID
+	wanted := map[placement.NodeID]wire.Stretch{}
+	for _, n := range p.Nodes {
+		if own := partsOn(p, n.ID).And(of.Parts); !own.Empty() {
+			replicas, wanted[n.ID] = append(replicas, n.ID), wire.Stretch{Span: of.Span, Parts: own}
+		}
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	peers.AskAll(ctx, replicas, func(ctx context.Context, id placement.NodeID) (_ struct{}, err error) {
+		if id == c.peers.Self() {
+			err = c.importHere(ctx, wanted[id], wire.StoredIn(blocks))
+		} else if err = c.sendBlocks(ctx, id, wanted[id], blocks); err != nil {
+			err = fmt.Errorf("%s: %w", peers.Name(c.peers, id), err)
+		}
+		if err != nil {
+			fail(err) // The whole import is repeated.
+		}
+		return struct{}{}, err
+	})
+	if err := context.Cause(ctx); err != nil {
+		return err
+	}
+	if c.peers.Placement() != p {
+		return errPlacementChanged // A new replica may lack the samples.
+	}
+	return nil
+}
+
+func (c *Cluster) importHere(ctx context.Context, of wire.Stretch, set *wire.Stored) error {
+	if c.local == nil {
+		return errNotStandby
+	}
+	return c.local(ctx, set, series.Selector{Mint: of.Mint, Maxt: of.Maxt, Shards: of.Parts.Shards()})
+}
+
+// partsOn returns the parts of which a node has replicas, also incomplete ones. In a cluster with more shards than there
+// are parts, they include shards that the node does not hold. It drops these later, like shards that have moved away.
+func partsOn(p *placement.Placement, id placement.NodeID) wire.Parts {
+	held := &series.ShardSet{Bits: p.Bits}
+	for s := range p.Shards {
+		if p.Holds(series.Shard(s), id) {
+			held.Add(series.Shard(s))
+		}
+	}
+	return wire.PartsOf(held.Overlapping(wire.PartBits))
+}
+
+// sendBlocks sends blocks to another node, and waits until it has stored them.
+func (c *Cluster) sendBlocks(ctx context.Context, to placement.NodeID, of wire.Stretch, blocks [][]byte) error {
+	s, err := c.peers.Open(ctx, to, importMethod)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	err = s.Send(wire.AppendStretch(nil, of))
+	for i := 0; i < len(blocks) && err == nil; i++ {
+		err = s.Send(blocks[i])
+	}
+	if err == nil {
+		err = s.CloseSend()
+	}
+	if err != nil && !errors.Is(err, io.EOF) { // After io.EOF, Recv returns the handler's error.
+		return err
+	}
+	if _, err = s.Recv(nil); errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
+func (c *Cluster) serveImport(ctx context.Context, _ rpc.Identity, s rpc.Stream) error {
+	msg, err := s.Recv(nil)
+	if err != nil {
+		return err
+	}
+	of, err := wire.DecodeStretch(msg)
+	if err != nil {
+		return &rpc.Error{Code: rpc.Invalid, Text: err.Error()}
+	}
+	return c.importHere(ctx, of, wire.NewStored(func() (block []byte, err error) {
+		msg, err = s.Recv(msg[:0])
+		return msg, err
+	}))
+}
