@@ -1,5 +1,5 @@
 // Package arrival tracks when samples arrive from outside, by remote write or as text, since rules wait for them. Each node
-// has a Log. A Report is a snapshot of it, and Merge combines the reports of all nodes.
+// has a Log. A Report is a snapshot of it. Gather requests the reports of the other nodes, and Merge combines them.
 //
 //	batch ──► Log.Came: when, and of which times       every write ──► Log.Took: whether samples are taken
 //	             │                                                       │

@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/ruler/arrival"
 	"github.com/barograph-db/barograph/ruler/assign"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/notify"
@@ -33,6 +34,9 @@ func (s *stack) openRules(*scope) (err error) {
 		Propose: func(ctx context.Context, command []byte) ([]byte, error) {
 			return s.peers.Propose(ctx, ledger.Name, command)
 		},
+		Arrivals: func(ctx context.Context, from, to int64) ([]arrival.Report, bool) {
+			return arrival.Gather(ctx, s.peers, from, to)
+		},
 		Query: ruleQuery(s.engine), Last: ruleLast(s.engine), Account: ruleAccounts(s.engine),
 		Append: newRuleAppender(s.appender).append, Notify: s.notify, Log: s.arrivals.Log,
 		ExternalURL: s.external, Resend: time.Duration(c.ResendDelay), CatchUp: time.Duration(c.CatchUp),
@@ -43,9 +47,8 @@ func (s *stack) openRules(*scope) (err error) {
 		if r.former, err = s.standaloneRules(s.peers.Self()); err != nil {
 			return err
 		}
-		opts.Arrivals = s.member.arrivals
-		s.member.serveArrivals(s.arrivals.Log)
 	}
+	arrival.Serve(s.peers, s.arrivals.Log)
 	if r.Ruler, err = ruler.New(opts, s.file.Load().RuleSettings()); err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/ruler/arrival"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
@@ -352,7 +353,7 @@ func (m *simulation) outageOfOneSet() {
 	if m.metric(others[0], "barograph_coordinator_forwarded_samples_total") == 0 {
 		m.fail("%s has coordinated nothing", others[0].name)
 	}
-	reports, _ := m.nodes[0].member().arrivals(context.Background(), 0, 0)
+	reports, _ := arrival.Gather(context.Background(), m.nodes[0].member().cluster, 0, 0)
 	require.Len(m.t, reports, len(others))
 	for _, r := range reports {
 		if r.Able < began.UnixMilli() {
