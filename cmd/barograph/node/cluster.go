@@ -242,7 +242,6 @@ func codeOf(err error) stream.Code {
 func (r *member) serve(engine *querier.Engine) error {
 	r.engine = engine
 	r.serveRepair()
-	r.serveRunning(engine)
 	calls := r.cluster
 	calls.Handle(rpc.Method{Name: framesMethod, MaxMessage: stream.MaxMessage}, func(ctx context.Context, from rpc.Identity, s rpc.Stream) error {
 		return r.receiver.Serve(ctx, from.Node, s)

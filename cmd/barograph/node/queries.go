@@ -45,6 +45,7 @@ func (s *stack) openQueryPath(c *scope) (err error) {
 // apiOptions returns the options of the query API.
 func (s *stack) apiOptions() api.Options {
 	engine, db := s.engine, s.db
+	running := api.NewClusterQueries(s.peers, engine)
 	opts := api.Options{
 		Engine: engine,
 		Store: api.Store{
@@ -60,14 +61,14 @@ func (s *stack) apiOptions() api.Options {
 			Flush:           db.Flush,
 			Seal:            db.Seal,
 			Downsample:      downsample(db),
-			EndQuery:        endQuery(engine, s.member),
+			EndQuery:        running.End,
 		},
 		Status:         s.status(),
-		Targets:        s.targets(s.member),
+		Targets:        s.targets(s.peers),
 		ExternalLabels: func() labels.Labels { return s.file.Load().ExternalLabels() },
 		Rules:          s.ruleGroups,
 		Alertmanagers:  s.notifier.Alertmanagers,
-		Running:        s.running(engine, s.member),
+		Running:        running.Running,
 		Regions:        s.openRegions(),
 		LookbackDelta:  time.Duration(s.options.Query.LookbackDelta),
 		Logger:         s.logger,
@@ -75,7 +76,6 @@ func (s *stack) apiOptions() api.Options {
 	}
 	if m := s.member; m != nil {
 		opts.Store.Stats, opts.Admin.CleanTombstones, opts.Caveat = s.clusterStats, m.cleanTombstones, m.caveat
-		s.serveTargets(m)
 	}
 	return opts
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/ingest/scrape"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/querier/api"
@@ -13,23 +14,14 @@ import (
 )
 
 // targets returns the functions for the API's targets: those of this node and, by their reports, of the others.
-func (n *Node) targets(others *member) api.Targets {
+func (n *Node) targets(p peers.Peers) api.Targets {
+	all := api.NewClusterTargets(p, api.LocalTargets{Known: n.knownTargets, Metadata: n.ownMetadata})
 	return api.Targets{
 		Active: func(ctx context.Context, discovered bool) ([]api.Target, error) {
-			if others == nil {
-				return n.redactTargets(n.ownTargets(discovered)), nil
-			}
-			theirs, err := askNodes[api.Target](ctx, others, targetsMethod, targetsRequest{Undiscovered: !discovered})
-			return n.redactTargets(joinTargets(n.knownTargets(discovered), theirs)), err
+			targets, err := all.Active(ctx, discovered)
+			return n.redactTargets(targets), err
 		},
-		Metadata: func(ctx context.Context, q api.MetadataQuery) ([]api.TargetMetadata, error) {
-			found := n.ownMetadata(q)
-			if others == nil || q.Limit >= 0 && len(found) >= q.Limit {
-				return found, nil
-			}
-			theirs, err := askNodes[api.TargetMetadata](ctx, others, metadataMethod, newMetadataRequest(q))
-			return append(found, theirs...), err
-		},
+		Metadata: all.Metadata,
 		Dropped: func() []api.DroppedTarget {
 			var targets []api.DroppedTarget
 			if s := n.scraper.Load(); s != nil {
@@ -78,12 +70,6 @@ func (n *Node) redactTargets(targets []api.Target) []api.Target {
 	return targets
 }
 
-// targetsRequest asks another node for its targets.
-type targetsRequest struct {
-	// Undiscovered leaves out the discovered labels. Older nodes always send them.
-	Undiscovered bool `json:"undiscovered,omitempty"`
-}
-
 // knownTargets returns all discovered targets. Those that this node scrapes have its name.
 func (n *Node) knownTargets(discovered bool) []api.Target {
 	s := n.scraper.Load() // nil while the node starts
@@ -117,21 +103,6 @@ func (n *Node) knownTargets(discovered bool) []api.Target {
 	return targets
 }
 
-// ownTargets returns the targets that this node scrapes.
-func (n *Node) ownTargets(discovered bool) []api.Target {
-	known := n.knownTargets(discovered)
-	if n.cfg.Cluster.Name == "" {
-		return known
-	}
-	own := known[:0]
-	for _, t := range known {
-		if t.Node != "" {
-			own = append(own, t)
-		}
-	}
-	return own
-}
-
 // ownMetadata returns the metadata of this node's targets.
 func (n *Node) ownMetadata(q api.MetadataQuery) []api.TargetMetadata {
 	s := n.scraper.Load()
@@ -145,29 +116,4 @@ func (n *Node) ownMetadata(q api.MetadataQuery) []api.TargetMetadata {
 			}
 		}
 	})
-}
-
-// joinTargets adds the other nodes' targets to those that this node knows. While a target moves, two nodes list it, and
-// the latest scrape counts.
-func joinTargets(known, theirs []api.Target) []api.Target {
-	type key struct {
-		pool, url string
-		labels    labels.Labels
-	}
-	places := make(map[key]int, len(known))
-	for i, t := range known {
-		places[key{t.ScrapePool, t.ScrapeURL, t.Labels}] = i
-	}
-	for _, t := range theirs {
-		k := key{t.ScrapePool, t.ScrapeURL, t.Labels}
-		i, ok := places[k]
-		switch {
-		case !ok:
-			places[k] = len(known)
-			known = append(known, t)
-		case known[i].Node == "" || t.LastScrape.After(known[i].LastScrape):
-			known[i] = t
-		}
-	}
-	return known
 }

@@ -1,0 +1,126 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/cluster/peers"
+)
+
+const (
+	targetsMethod  = "scrape.Targets"
+	metadataMethod = "scrape.Metadata"
+	// targetsTimeout is the timeout for all nodes together.
+	targetsTimeout = 5 * time.Second
+)
+
+// LocalTargets are the scrape targets of this node.
+type LocalTargets struct {
+	// Known returns all targets that the node has discovered. In a cluster, those that it scrapes have its name as Node.
+	Known func(discovered bool) []Target
+	// Metadata returns the metadata of the targets that it scrapes.
+	Metadata func(MetadataQuery) []TargetMetadata
+}
+
+// ClusterTargets collects the targets of all nodes.
+type ClusterTargets struct {
+	peers peers.Peers
+	local LocalTargets
+}
+
+// NewClusterTargets registers the methods for other nodes.
+func NewClusterTargets(p peers.Peers, local LocalTargets) *ClusterTargets {
+	peers.HandleList(p, targetsMethod, func(r targetsRequest) ([]Target, error) {
+		return slices.DeleteFunc(local.Known(!r.Undiscovered), func(t Target) bool { return t.Node == "" }), nil
+	})
+	peers.HandleList(p, metadataMethod, func(r metadataRequest) ([]TargetMetadata, error) {
+		q, err := r.query()
+		return local.Metadata(q), err
+	})
+	return &ClusterTargets{p, local}
+}
+
+// Active is Targets.Active.
+func (c *ClusterTargets) Active(ctx context.Context, discovered bool) ([]Target, error) {
+	ctx, cancel := context.WithTimeout(ctx, targetsTimeout)
+	defer cancel()
+	remote, err := peers.GatherList[Target](ctx, c.peers, targetsMethod, targetsRequest{Undiscovered: !discovered})
+	if len(remote) == 0 {
+		return c.local.Known(discovered), err
+	}
+	return joinTargets(c.local.Known(discovered), remote), err
+}
+
+// Metadata is Targets.Metadata.
+func (c *ClusterTargets) Metadata(ctx context.Context, q MetadataQuery) ([]TargetMetadata, error) {
+	found := c.local.Metadata(q)
+	if q.Limit >= 0 && len(found) >= q.Limit {
+		return found, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, targetsTimeout)
+	defer cancel()
+	remote, err := peers.GatherList[TargetMetadata](ctx, c.peers, metadataMethod, newMetadataRequest(q))
+	return append(found, remote...), err
+}
+
+// metadataRequest is the encoding of a MetadataQuery.
+type metadataRequest struct {
+	Targets  []labels.Matcher `json:"targets"`
+	Metric   string           `json:"metric"`
+	Limit    int              `json:"limit"`
+	Distinct bool             `json:"distinct"`
+}
+
+func newMetadataRequest(q MetadataQuery) metadataRequest {
+	m := metadataRequest{Metric: q.Metric, Limit: q.Limit, Distinct: q.Distinct}
+	for _, t := range q.Targets {
+		m.Targets = append(m.Targets, labels.Matcher{Type: t.Type, Name: t.Name, Value: t.Value})
+	}
+	return m
+}
+
+func (m metadataRequest) query() (MetadataQuery, error) {
+	q := MetadataQuery{Metric: m.Metric, Limit: m.Limit, Distinct: m.Distinct}
+	for _, t := range m.Targets {
+		matcher, err := labels.NewMatcher(t.Type, t.Name, t.Value)
+		if err != nil {
+			return q, err
+		}
+		q.Targets = append(q.Targets, matcher)
+	}
+	return q, nil
+}
+
+// targetsRequest asks another node for its targets.
+type targetsRequest struct {
+	// Undiscovered leaves out the discovered labels. Older nodes always send them.
+	Undiscovered bool `json:"undiscovered,omitempty"`
+}
+
+// joinTargets adds the other nodes' targets to those that this node knows. While a target moves, two nodes list it, and
+// the latest scrape counts.
+func joinTargets(known, theirs []Target) []Target {
+	type key struct {
+		pool, url string
+		labels    labels.Labels
+	}
+	places := make(map[key]int, len(known))
+	for i, t := range known {
+		places[key{t.ScrapePool, t.ScrapeURL, t.Labels}] = i
+	}
+	for _, t := range theirs {
+		k := key{t.ScrapePool, t.ScrapeURL, t.Labels}
+		i, ok := places[k]
+		switch {
+		case !ok:
+			places[k] = len(known)
+			known = append(known, t)
+		case known[i].Node == "" || t.LastScrape.After(known[i].LastScrape):
+			known[i] = t
+		}
+	}
+	return known
+}
