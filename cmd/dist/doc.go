@@ -3,4 +3,9 @@
 //
 // The same commit gives the same bytes with the same version of Go, wherever it is built: all times are that of the
 // commit, files are sorted, and the environment does not reach the compiler.
+//
+// Dist is a module of its own, so that the packaging libraries stay out of Barograph's go.mod. The directory files holds
+// the systemd unit, the default configuration and the package scripts, and dashboards generates docs/grafana.
+//
+// Tests that need built packages, root or extra tools have the build tag dist, and run only in `make dist-test`.
 package main

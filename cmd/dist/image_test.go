@@ -1,3 +1,5 @@
+//go:build dist
+
 package main
 
 import (
@@ -22,6 +24,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // readImage returns the image of an archive.
@@ -78,7 +82,7 @@ func TestSizeOfImage(t *testing.T) {
 // A container is imitated: the image's files are read-only but for /data, the user is the image's, and there is nothing
 // else. The node stores samples, is killed, and starts again with them.
 func TestImageRuns(t *testing.T) {
-	bwrap := installed(t, "bwrap")
+	bwrap := testenv.Program(t, "bwrap")
 	if os.Getuid() != 0 {
 		t.Skip("only root can give the volume to the image's user")
 	}

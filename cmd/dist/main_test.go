@@ -1,3 +1,5 @@
+//go:build dist
+
 package main
 
 import (
@@ -16,31 +18,23 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // packages is the folder that `make dist` has written.
 var packages = flag.String("packages", "../../bin/dist", "folder with the packages to test")
 
-// cache returns a folder that .ci/dist/tools has filled, and skips the test if it is missing.
+// cache returns a directory that the script install-tools has filled.
 func cache(t *testing.T, name, file string) string {
 	t.Helper()
 	dir, err := os.UserCacheDir()
 	require.NoError(t, err)
 	dir = filepath.Join(dir, "barograph", name)
 	if _, err := os.Stat(filepath.Join(dir, file)); err != nil {
-		t.Skipf("%s is missing: .ci/dist/tools installs it", dir)
+		testenv.Missing(t, "%s is missing: cmd/dist/install-tools installs it", dir)
 	}
 	return dir
-}
-
-// installed returns the path of a program, and skips the test if it is missing.
-func installed(t *testing.T, program string) string {
-	t.Helper()
-	path, err := exec.LookPath(program)
-	if err != nil {
-		t.Skipf("%s is not installed", program)
-	}
-	return path
 }
 
 // built returns the path of a package, by a pattern of its name.

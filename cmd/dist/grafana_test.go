@@ -1,3 +1,5 @@
+//go:build dist
+
 package main
 
 import (
@@ -17,6 +19,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // asked is a query of a panel.
@@ -95,7 +99,7 @@ func ask(addr, regions, expr string) (series int, least, greatest float64, err e
 // Every query of the dashboards has values, on what a cluster, another region, its copy, node_exporter and Flink give. It also
 // has them if the data source asks all regions.
 func TestDashboardsHaveData(t *testing.T) {
-	exporter, java := installed(t, "prometheus-node-exporter"), installed(t, "java")
+	exporter, java := testenv.Program(t, "prometheus-node-exporter"), testenv.Program(t, "java")
 	flink := filepath.Join(cache(t, "flink", "pyflink/lib"), "pyflink")
 	found, err := filepath.Glob(filepath.Join(unpack(t, built(t, "*.linux-amd64.tar.gz")), "*", "barograph"))
 	require.NoError(t, err)

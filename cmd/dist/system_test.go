@@ -1,3 +1,5 @@
+//go:build dist
+
 package main
 
 import (
@@ -10,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // debian returns a new Debian system in a folder.
@@ -110,7 +114,7 @@ func TestDebianPackage(t *testing.T) {
 }
 
 func TestRPM(t *testing.T) {
-	installed(t, "rpm")
+	testenv.Program(t, "rpm")
 	dir, first := debian(t), built(t, "*.x86_64.rpm")
 	rpm := func(args ...string) string { // Its dependencies are unknown to a database that has no other package.
 		return command(t, "rpm", append([]string{"--root", dir, "--nodeps"}, args...)...)
@@ -123,7 +127,7 @@ func TestRPM(t *testing.T) {
 
 // systemd understands the unit, and rates its exposure as low.
 func TestUnit(t *testing.T) {
-	analyze := installed(t, "systemd-analyze")
+	analyze := testenv.Program(t, "systemd-analyze")
 	dir := t.TempDir()
 	unit := strings.ReplaceAll(string(ownFile("barograph.service")), "/usr/bin/barograph", "/bin/true")
 	path := filepath.Join(dir, "barograph.service")
@@ -135,7 +139,7 @@ func TestUnit(t *testing.T) {
 
 // The programs for arm64 run in an emulator.
 func TestArm64(t *testing.T) {
-	emulator := installed(t, "qemu-aarch64-static")
+	emulator := testenv.Program(t, "qemu-aarch64-static")
 	dir := unpack(t, built(t, "*.linux-arm64.tar.gz"))
 	found, err := filepath.Glob(filepath.Join(dir, "*", "barograph"))
 	require.NoError(t, err)
