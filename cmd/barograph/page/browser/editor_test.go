@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func editorInFirefox(t *testing.T, n *node) { useEditor(startFirefox(t), n) }
@@ -71,32 +73,20 @@ const (
 )
 
 func startFirefox(t *testing.T) *session {
-	driver, browser := find(t, "geckodriver"), find(t, "firefox-esr", "firefox")
+	driver, browser := testenv.Program(t, "geckodriver"), testenv.Program(t, "firefox-esr", "firefox")
 	return startSession(t, exec.Command(driver, "--log=fatal"), "--port=%s", "moz:firefoxOptions", map[string]any{"binary": browser, "args": []string{"-headless"}})
 }
 
 func startWebKit(t *testing.T) *session {
-	driver, display := find(t, "WebKitWebDriver"), find(t, "Xvfb")
+	driver, display := testenv.Program(t, "WebKitWebDriver"), testenv.Program(t, "Xvfb")
 	browsers, _ := filepath.Glob("/usr/lib/*/webkit2gtk-4.*/MiniBrowser")
 	if len(browsers) == 0 {
-		t.Skip("MiniBrowser of WebKitGTK is not installed")
+		testenv.Missing(t, "MiniBrowser of WebKitGTK is not installed")
 	}
 	cmd := exec.Command(driver)
 	// uPlot needs the browser's language, and C is none.
 	cmd.Env = append(os.Environ(), "LC_ALL=en_US.UTF-8", "DISPLAY="+startDisplay(t, display), "WEBKIT_DISABLE_COMPOSITING_MODE=1", "GDK_BACKEND=x11", "NO_AT_BRIDGE=1")
 	return startSession(t, cmd, "--port=%s", "webkitgtk:browserOptions", map[string]any{"binary": browsers[0], "args": []string{"--automation"}})
-}
-
-// find returns the path of the first program that is installed, or skips the test.
-func find(t *testing.T, names ...string) string {
-	t.Helper()
-	for _, name := range names {
-		if path, err := exec.LookPath(name); err == nil {
-			return path
-		}
-	}
-	t.Skipf("%s is not installed", strings.Join(names, " or "))
-	return ""
 }
 
 // startDisplay starts a virtual display, and returns its name.

@@ -3,6 +3,7 @@ module github.com/barograph-db/barograph/cmd/barograph/page/browser
 go 1.26.7
 
 require (
+	github.com/barograph-db/barograph v0.0.0
 	github.com/chromedp/cdproto v0.161.4
 	github.com/chromedp/chromedp v0.24.8
 	github.com/stretchr/testify v1.12.1
@@ -10,5 +11,7 @@ require (
 
 require (
 	github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
-	go.yaml.in/yaml/v3 v3.0.5 // indirect
+	go.yaml.in/yaml/v3 v3.0.6 // indirect
 )
+
+replace github.com/barograph-db/barograph => ../../../..

@@ -23,6 +23,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // client keeps no connections, since nodes are killed.
@@ -135,7 +137,7 @@ func startCluster(nodes []*node) {
 
 func prepare(t *testing.T, name, config string, args ...string) *node {
 	t.Helper()
-	find(t, programs...) // Without a browser there is nothing to test.
+	testenv.Program(t, programs...) // Without a browser there is nothing to test.
 	require.NoError(t, built(), "build barograph")
 	dir, addr := filepath.Join(t.TempDir(), name), freeAddr(t, newHost())
 	require.NoError(t, os.MkdirAll(dir, 0o755))

@@ -17,6 +17,8 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var screenshots = flag.String("screenshots", "", "write pictures of the pages into this `folder`")
@@ -90,7 +92,7 @@ const (
 // window's console.
 func newTab(t *testing.T, width int64) *tab {
 	t.Helper()
-	parent, err := chromium.start(find(t, programs...))
+	parent, err := chromium.start(testenv.Program(t, programs...))
 	require.NoError(t, err)
 	ctx, end := chromedp.NewContext(parent, chromedp.WithNewBrowserContext())
 	w := &tab{t: t, width: width, ctx: ctx, heard: make(chan struct{})}

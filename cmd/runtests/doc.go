@@ -1,0 +1,12 @@
+// Runtests runs every test of the repository exactly once and reports progress. `make test` and `make stress` use it.
+//
+//	go run ./cmd/runtests [-count n] [-shuffle on] [-timeout d] [packages]
+//
+// A test runs under the race detector unless it opts out, either by calling testenv.NoRace or by being in a file with
+// the build constraint !race. Those tests run in a second pass without the detector and without cgo. So do the tests of
+// nested modules, which drive separate processes or compare pure functions with other libraries. Nested modules are
+// included if no packages are named. Both passes enable Pebble's invariants.
+//
+// The passes overlap, so that processors stay busy while tests wait, and each starts with the packages that have the
+// most test code. The run fails if a test that was found in the sources reports no result.
+package main

@@ -1,0 +1,180 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A suite is the set of tests of one package that run in one pass.
+type suite struct {
+	module string // directory
+	pkg    string // import path
+	race   bool
+	tests  []string
+	size   int // bytes of test code in the package, as an estimate of its duration
+}
+
+// plan assigns each test in the packages of the module in root to a pass. Without patterns it covers all packages,
+// including those of nested modules. The largest packages come first.
+func plan(root string, patterns []string) ([]*suite, error) {
+	modules := []string{root}
+	if len(patterns) == 0 {
+		patterns = []string{"./..."}
+		nested, err := nestedModules(root)
+		if err != nil {
+			return nil, err
+		}
+		modules = append(modules, nested...)
+	}
+	var suites []*suite
+	for _, module := range modules {
+		raced := map[string][]string{}
+		for _, race := range []bool{true, false} {
+			if race && module != root {
+				continue
+			}
+			pkgs, err := listPackages(module, race, patterns)
+			if err != nil {
+				return nil, err
+			}
+			for _, p := range pkgs {
+				tests, size, err := p.tests()
+				if err != nil {
+					return nil, err
+				}
+				s := &suite{module: module, pkg: p.ImportPath, race: race, size: size}
+				for _, t := range tests {
+					if race && !t.noRace || !race && !slices.Contains(raced[s.pkg], t.name) {
+						s.tests = append(s.tests, t.name)
+					}
+				}
+				if race {
+					raced[s.pkg] = s.tests
+				}
+				if len(s.tests) > 0 {
+					suites = append(suites, s)
+				}
+			}
+		}
+	}
+	slices.SortStableFunc(suites, func(a, b *suite) int { return cmp.Compare(b.size, a.size) })
+	return suites, nil
+}
+
+// nestedModules returns the directories of the modules below root.
+func nestedModules(root string) ([]string, error) {
+	var dirs []string
+	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil || path == root:
+			return err
+		case d.IsDir() && (strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata" || d.Name() == "node_modules"):
+			return filepath.SkipDir
+		case d.Name() == "go.mod" && filepath.Dir(path) != root:
+			dirs = append(dirs, filepath.Dir(path))
+		}
+		return nil
+	})
+	return dirs, err
+}
+
+// goCommand returns a go command with the build settings of a pass.
+func goCommand(module string, race bool, verb string, args ...string) *exec.Cmd {
+	// With pebblegozstd, Pebble uses the same zstd as in releases even with cgo, and no test binary needs the C linker.
+	flags, cgo := []string{verb, "-tags=invariants,pebblegozstd"}, "CGO_ENABLED=0"
+	if race {
+		flags, cgo = append(flags, "-race"), "CGO_ENABLED=1"
+	}
+	cmd := exec.Command("go", append(flags, args...)...)
+	cmd.Dir, cmd.Stderr = module, os.Stderr
+	// By default, every process under the race detector sleeps for a second before it exits.
+	cmd.Env = append(os.Environ(), cgo, "BAROGRAPH_TEST_RACE=", strings.TrimSpace("GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE")))
+	return cmd
+}
+
+// listedPackage is a package as `go list` describes it.
+type listedPackage struct {
+	ImportPath, Dir           string
+	TestGoFiles, XTestGoFiles []string
+}
+
+func listPackages(module string, race bool, patterns []string) ([]listedPackage, error) {
+	args := append([]string{"-find", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles"}, patterns...)
+	if race { // A package whose files all have the constraint !race is no error. The second listing reports real ones.
+		args = append([]string{"-e"}, args...)
+	}
+	out, err := goCommand(module, race, "list", args...).Output()
+	if err != nil {
+		return nil, fmt.Errorf("list the packages in %s: %w", module, err)
+	}
+	var pkgs []listedPackage
+	for dec := json.NewDecoder(bytes.NewReader(out)); dec.More(); {
+		var p listedPackage
+		if err := dec.Decode(&p); err != nil {
+			return nil, fmt.Errorf("list the packages in %s: %w", module, err)
+		}
+		pkgs = append(pkgs, p)
+	}
+	return pkgs, nil
+}
+
+// A test is a function that `go test` runs.
+type test struct {
+	name   string
+	noRace bool // It calls testenv.NoRace.
+}
+
+var testName = regexp.MustCompile(`^(Test|Fuzz|Example)($|\P{Ll})`)
+
+// tests returns the tests of a package and the size of their files.
+func (p listedPackage) tests() (tests []test, size int, err error) {
+	for _, name := range slices.Concat(p.TestGoFiles, p.XTestGoFiles) {
+		positions := token.NewFileSet()
+		file, err := parser.ParseFile(positions, filepath.Join(p.Dir, name), nil, parser.SkipObjectResolution)
+		if err != nil {
+			return nil, 0, err
+		}
+		size += int(file.FileEnd - file.FileStart)
+		wellPlaced := map[ast.Node]bool{}
+		for _, decl := range file.Decls {
+			fn, ok := decl.(*ast.FuncDecl)
+			if !ok || fn.Recv != nil || !testName.MatchString(fn.Name.Name) || fn.Name.Name == "TestMain" {
+				continue
+			}
+			t := test{name: fn.Name.Name}
+			for _, stmt := range fn.Body.List {
+				if e, ok := stmt.(*ast.ExprStmt); ok && callsNoRace(e.X) {
+					t.noRace, wellPlaced[e.X] = true, true
+				}
+			}
+			tests = append(tests, t)
+		}
+		for n := range ast.Preorder(file) {
+			if callsNoRace(n) && !wellPlaced[n] { // It would skip something that the second pass does not run.
+				return nil, 0, fmt.Errorf("%s: testenv.NoRace must be a statement of the Test function itself", positions.Position(n.Pos()))
+			}
+		}
+	}
+	return tests, size, nil
+}
+
+func callsNoRace(n ast.Node) bool {
+	call, ok := n.(*ast.CallExpr)
+	if !ok {
+		return false
+	}
+	selector, ok := call.Fun.(*ast.SelectorExpr)
+	return ok && selector.Sel.Name == "NoRace"
+}

@@ -1,0 +1,152 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// An event is a line of `go test -json`.
+type event struct {
+	Action, Package, Test, Output string
+}
+
+// A report turns the events of concurrent go commands into readable output: a line for each package and each skipped
+// test, and the full output of what failed.
+type report struct {
+	suites []*suite
+	start  time.Time
+
+	mu struct {
+		sync.Mutex
+		out      io.Writer
+		running  map[*suite]*results
+		finished int            // suites
+		outcomes map[string]int // top-level tests by "pass", "fail" and "skip"
+		failures []string
+	}
+}
+
+// results holds what a running suite has reported.
+type results struct {
+	output map[string][]string // of unfinished tests, including subtests; "" is the package itself
+	ended  map[string]bool     // top-level tests
+}
+
+func newReport(suites []*suite, out io.Writer) *report {
+	r := &report{suites: suites, start: time.Now()}
+	r.mu.out, r.mu.running, r.mu.outcomes = out, map[*suite]*results{}, map[string]int{}
+	return r
+}
+
+// record handles an event of a suite. Events of the compiler have no suite.
+func (r *report) record(s *suite, e event) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s == nil {
+		fmt.Fprint(r.mu.out, e.Output)
+		return
+	}
+	res := r.mu.running[s]
+	if res == nil {
+		res = &results{output: map[string][]string{}, ended: map[string]bool{}}
+		r.mu.running[s] = res
+	}
+	switch e.Action {
+	case "output":
+		if !strings.HasPrefix(e.Output, "=== ") {
+			res.output[e.Test] = append(res.output[e.Test], e.Output)
+		}
+	case "pass", "fail", "skip":
+		if e.Test == "" {
+			r.endSuiteLocked(s, res, e.Action == "fail")
+		} else {
+			r.endTestLocked(s, res, e)
+		}
+	}
+}
+
+func (r *report) endTestLocked(s *suite, res *results, e event) {
+	output := res.output[e.Test]
+	delete(res.output, e.Test)
+	planned := slices.Contains(s.tests, e.Test) // Not a subtest, and not one that leaves itself to the other pass.
+	if planned {
+		res.ended[e.Test] = true
+		r.mu.outcomes[e.Action]++
+	}
+	switch {
+	case e.Action == "fail":
+		fmt.Fprint(r.mu.out, strings.Join(output, ""))
+		if planned {
+			r.mu.failures = append(r.mu.failures, s.pkg+" "+e.Test)
+		}
+	case e.Action == "skip" && planned && len(output) >= 2: // The reason precedes the line "--- SKIP".
+		fmt.Fprintf(r.mu.out, "skip\t%s %s: %s\n", path.Base(s.pkg), e.Test, strings.TrimSpace(output[len(output)-2]))
+	}
+}
+
+func (r *report) endSuiteLocked(s *suite, res *results, failed bool) {
+	delete(r.mu.running, s)
+	r.mu.finished++
+	if failed {
+		// A panic or a timeout leaves tests unfinished. The package's own output sorts first and is printed last.
+		for _, name := range slices.Backward(slices.Sorted(maps.Keys(res.output))) {
+			fmt.Fprint(r.mu.out, strings.Join(res.output[name], ""))
+		}
+		r.mu.failures = append(r.mu.failures, s.pkg)
+		return
+	}
+	if own := res.output[""]; len(own) > 0 {
+		pass := "\t(no race)"
+		if s.race {
+			pass = ""
+		}
+		fmt.Fprintf(r.mu.out, "%s%s\n", strings.TrimSpace(own[len(own)-1]), pass)
+	}
+	for _, name := range s.tests {
+		if !res.ended[name] && !strings.HasPrefix(name, "Example") { // An example without output is only compiled.
+			r.mu.outcomes["fail"]++
+			r.mu.failures = append(r.mu.failures, s.pkg+" "+name+" did not run")
+		}
+	}
+}
+
+func (r *report) commandFailed(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.failures = append(r.mu.failures, "go test: "+err.Error())
+}
+
+// progress prints how far the run is.
+func (r *report) progress() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var running []string
+	for _, s := range r.suites {
+		if res := r.mu.running[s]; res != nil {
+			running = append(running, fmt.Sprintf("%s (%d of %d tests)", path.Base(s.pkg), len(res.ended), len(s.tests)))
+		}
+	}
+	activity := "compiling"
+	if len(running) > 0 {
+		activity = "running " + strings.Join(running, ", ")
+	}
+	fmt.Fprintf(r.mu.out, "... %s: %d of %d suites done; %s\n", time.Since(r.start).Round(time.Second), r.mu.finished, len(r.suites), activity)
+}
+
+// summary prints the totals, and reports whether everything passed.
+func (r *report) summary() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	fmt.Fprintf(r.mu.out, "\n%d of %d suites ran in %s\n", r.mu.finished, len(r.suites), time.Since(r.start).Round(time.Second))
+	for _, failure := range r.mu.failures {
+		fmt.Fprintln(r.mu.out, "FAILED:", failure)
+	}
+	fmt.Fprintf(r.mu.out, "%d passed, %d failed, %d skipped\n", r.mu.outcomes["pass"], r.mu.outcomes["fail"], r.mu.outcomes["skip"])
+	return len(r.mu.failures) == 0 && r.mu.finished == len(r.suites)
+}
