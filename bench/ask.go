@@ -11,30 +11,30 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// question is a range query. Its steps never fall on a scrape, since Prometheus 2 includes a sample at the very
+// rangeQuery is a range query. Its steps never fall on a scrape, since Prometheus 2 includes a sample at the very
 // beginning of a range, and Prometheus 3 does not.
-type question struct {
+type rangeQuery struct {
 	query    string
 	from, to int64
 	step     time.Duration
 }
 
-func questions(sc *scenario, rec *recording) []question {
+func questions(sc *scenario, rec *recording) []rangeQuery {
 	to := awayFromScrapes(rec)
-	var qs []question
+	var qs []rangeQuery
 	for _, w := range sc.windows {
 		for _, q := range queries {
-			qs = append(qs, question{q, to - w.length.Milliseconds(), to, w.step})
+			qs = append(qs, rangeQuery{q, to - w.length.Milliseconds(), to, w.step})
 		}
 	}
 	return qs
 }
 
-func (q *question) String() string {
+func (q *rangeQuery) String() string {
 	return fmt.Sprintf("`%s` over %s", q.query, time.Duration(q.to-q.from)*time.Millisecond)
 }
 
-func (q *question) form() url.Values {
+func (q *rangeQuery) form() url.Values {
 	return url.Values{
 		"query": {q.query}, "start": {seconds(q.from)}, "end": {seconds(q.to)}, "step": {seconds(q.step.Milliseconds())},
 	}

@@ -142,11 +142,11 @@ func TestConfigurationOfARun(t *testing.T) {
 }
 
 func TestDiffer(t *testing.T) {
-	a := answer{"x": {1: 2, 2: 3}}
-	require.Empty(t, differ(a, answer{"x": {1: 2, 2: 3 + 1e-10}}))
-	require.NotEmpty(t, differ(a, answer{"x": {1: 2, 2: 3.1}}))
-	require.NotEmpty(t, differ(a, answer{"x": {1: 2}}))
-	require.NotEmpty(t, differ(a, answer{"y": {1: 2, 2: 3}}))
+	a := queryResult{"x": {1: 2, 2: 3}}
+	require.Empty(t, differ(a, queryResult{"x": {1: 2, 2: 3 + 1e-10}}))
+	require.NotEmpty(t, differ(a, queryResult{"x": {1: 2, 2: 3.1}}))
+	require.NotEmpty(t, differ(a, queryResult{"x": {1: 2}}))
+	require.NotEmpty(t, differ(a, queryResult{"y": {1: 2, 2: 3}}))
 }
 
 func TestLayouts(t *testing.T) {

@@ -34,7 +34,7 @@ type result struct {
 	missing         int64           // acknowledged samples that can't be read
 	queries         []time.Duration // CPU time of each query, the mean over its repeats
 	lookups         []timed         // of label values
-	answers         []answer
+	answers         []queryResult
 	perSecond       float64 // queries per second, of all clients
 	failures        []string
 

@@ -20,9 +20,9 @@ const (
 	movesUpTo = 48
 )
 
-// placementFigures describe the placements of a cluster that grows and shrinks. The slices are indexed by the number of
+// placementStats describe the placements of a cluster that grows and shrinks. The slices are indexed by the number of
 // nodes, and have the worse figure of the two directions.
-type placementFigures struct {
+type placementStats struct {
 	fatalPairs []float64 // share of all pairs of nodes whose loss stops writes to some shard
 	fullest    []float64 // replicas of the fullest node, divided by the mean
 	moved      int       // replicas moved while the cluster grows to movesUpTo nodes
@@ -31,7 +31,7 @@ type placementFigures struct {
 
 // resize grows a cluster from three nodes to the given size and shrinks it again, one node at a time. The sizes of the
 // zones never differ by more than one node.
-func resize(seed uint64, largest int) (*placementFigures, error) {
+func resize(seed uint64, largest int) (*placementStats, error) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	nodes := make([]placement.Node, largest)
 	for i := range nodes {
@@ -40,8 +40,8 @@ func resize(seed uint64, largest int) (*placementFigures, error) {
 			nodes[i].ID[k] = byte(rng.Uint32())
 		}
 	}
-	f := &placementFigures{fatalPairs: make([]float64, largest+1), fullest: make([]float64, largest+1)}
-	p, err := placement.FoundGrouped(placementBits, scaleReplicas, nodes[:scaleZones])
+	f := &placementStats{fatalPairs: make([]float64, largest+1), fullest: make([]float64, largest+1)}
+	p, err := placement.BootstrapGrouped(placementBits, scaleReplicas, nodes[:scaleZones])
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func finishMoves(p *placement.Placement) (_ *placement.Placement, moved int, err
 	return nil, 0, errors.New("the moves do not end")
 }
 
-func (f *placementFigures) observe(p *placement.Placement) {
+func (f *placementStats) observe(p *placement.Placement) {
 	fatal, held, total := map[[2]placement.NodeID]bool{}, map[placement.NodeID]int{}, 0
 	fullest := 0
 	for s := range p.Shards {
@@ -131,7 +131,7 @@ func (f *placementFigures) observe(p *placement.Placement) {
 	f.fullest[n] = max(f.fullest[n], float64(fullest*n)/float64(total))
 }
 
-func (f *placementFigures) print(out io.Writer) {
+func (f *placementStats) print(out io.Writer) {
 	fmt.Fprintf(out, "| placement of %d shards, the worse of growing and shrinking | |\n| --- | ---: |\n", 1<<placementBits)
 	for _, sizes := range [][2]int{{23, 26}, {47, 50}} {
 		fmt.Fprintf(out, "| pairs of nodes whose loss stops writes, %d to %d nodes | %.1f %% |\n",

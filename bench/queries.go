@@ -51,8 +51,8 @@ var queries = []string{
 	`delta(node_memory_AnonPages_bytes{cluster=~"dc(0|1)"}[15m])`,
 }
 
-// answer has the values of each series by time in milliseconds.
-type answer map[string]map[int64]float64
+// queryResult has the values of each series by time in milliseconds.
+type queryResult map[string]map[int64]float64
 
 type queryResponse struct {
 	Status string
@@ -72,7 +72,7 @@ const (
 )
 
 // askAt runs an instant query.
-func askAt(ctx context.Context, s *server, q string, t int64) (answer, error) {
+func askAt(ctx context.Context, s *server, q string, t int64) (queryResult, error) {
 	return s.query(ctx, instantPath, url.Values{"query": {q}, "time": {seconds(t)}})
 }
 
@@ -84,7 +84,7 @@ func (s *server) ask(ctx context.Context, path string, form url.Values) (code in
 	return do(ctx, http.MethodPost, "http://"+s.addr+path, form)
 }
 
-func (s *server) query(ctx context.Context, path string, form url.Values) (answer, error) {
+func (s *server) query(ctx context.Context, path string, form url.Values) (queryResult, error) {
 	code, body, err := s.ask(ctx, path, form)
 	if err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func (s *server) query(ctx context.Context, path string, form url.Values) (answe
 	if err := json.Unmarshal(body, &r); err != nil || r.Status != "success" {
 		return nil, fmt.Errorf("status %d: %.300s", code, body)
 	}
-	a := answer{}
+	a := queryResult{}
 	for _, res := range r.Data.Result {
 		points := map[int64]float64{}
 		if res.Value[0] != nil {
@@ -126,7 +126,7 @@ func key(metric map[string]string) string {
 }
 
 // differ describes the difference of two answers. It returns "" if they agree to 1e-9.
-func differ(a, b answer) string {
+func differ(a, b queryResult) string {
 	if len(a) != len(b) {
 		return fmt.Sprintf("%d series against %d", len(a), len(b))
 	}

@@ -30,7 +30,7 @@ func TestRuleFileIsRead(t *testing.T) {
 // The first of three groups has all its timestamps, the second lacks one, and the third has recorded nothing.
 func TestTimestampsAreHeldAgainstThoseDue(t *testing.T) {
 	run := ruleRun{groups: 3, interval: 30 * time.Second}
-	p := run.timestamps(answer{
+	p := run.timestamps(queryResult{
 		"a": {1_007_000: 1, 1_037_000: 1, 1_067_000: 1, 1_097_000: 1, 1_127_000: 1},
 		"b": {1_030_000: 1, 1_060_000: 1, 1_120_000: 1},
 	}, 1_000_000, 1_130_000)

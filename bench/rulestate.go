@@ -98,7 +98,7 @@ func (r *ruleRun) punctual(ctx context.Context, s *server, from, to int64) (*pun
 
 // timestamps compares the recorded samples with the timestamps at which each group was due. These are one interval
 // apart, so they follow from the first recorded sample.
-func (r *ruleRun) timestamps(recorded answer, from, to int64) *punctuality {
+func (r *ruleRun) timestamps(recorded queryResult, from, to int64) *punctuality {
 	p, interval := &punctuality{}, r.interval.Milliseconds()
 	for _, points := range recorded {
 		for at := range points {

@@ -21,7 +21,7 @@ func (c *Cluster) CatchingUp() string {
 	if lacks == "" || !c.hasDownNode() {
 		return lacks
 	}
-	if slices.ContainsFunc(c.Gaps(), func(g ToldGap) bool {
+	if slices.ContainsFunc(c.Gaps(), func(g PublishedGap) bool {
 		return g.Node == c.Self() && g.By != c.Self() && g.Maxt == math.MaxInt64 && c.Alive(g.By)
 	}) {
 		return "other nodes are still delivering the samples that they have buffered for this node"

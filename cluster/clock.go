@@ -66,15 +66,15 @@ func (c *Cluster) watchClock() {
 	all, agree := c.clocks()
 	ahead := all[c.Self()]
 	switch differs := ahead.Abs() > wrongClock; {
-	case differs && !c.steward.differs:
-		c.steward.differs = true
+	case differs && !c.reconciler.differs:
+		c.reconciler.differs = true
 		c.opts.Logger.Warn("This node's clock differs from those of other nodes; check NTP", "ahead_of_most", ahead, "most_agree", agree)
-	case !differs && c.steward.differs && ahead.Abs() < wrongClock/2:
-		c.steward.differs = false
+	case !differs && c.reconciler.differs && ahead.Abs() < wrongClock/2:
+		c.reconciler.differs = false
 		c.opts.Logger.Info("This node's clock agrees with those of other nodes again", "ahead_of_most", ahead)
 	}
 	switch {
-	case !c.steward.differs:
+	case !c.reconciler.differs:
 		c.ahead.Store(0)
 	case agree: // Otherwise the previous correction remains.
 		c.ahead.Store(int64(ahead))
@@ -86,13 +86,13 @@ func (c *Cluster) watchClock() {
 // which asks other nodes for the time.
 const (
 	timeMethod = "cluster.time"
-	// askedForTime is how many nodes are asked, and timeToTell is the time limit for their answers.
-	askedForTime = 4
-	timeToTell   = 500 * time.Millisecond
+	// askedForTime is how many nodes are asked, and timeRequestTimeout is the time limit for their answers.
+	askedForTime       = 4
+	timeRequestTimeout = 500 * time.Millisecond
 )
 
-// TellTime lets other nodes ask for the time by this node's clock. It must be called before Run.
-func (c *Cluster) TellTime() {
+// ServeTime lets other nodes ask for the time by this node's clock. It must be called before Run.
+func (c *Cluster) ServeTime() {
 	c.rpc.Handle(rpc.Method{Name: timeMethod, MaxMessage: 1 << 10}, rpc.Unary(func(context.Context, rpc.Identity, []byte) ([]byte, error) {
 		return binary.BigEndian.AppendUint64(nil, uint64(c.opts.Now().UnixMicro())), nil
 	}))
@@ -101,7 +101,7 @@ func (c *Cluster) TellTime() {
 // Times asks other living nodes for the time. The true time is between the results. They are equal if most nodes agree,
 // and far apart if no other node answers.
 func (c *Cluster) Times(ctx context.Context) (earliest, latest time.Time) {
-	ctx, cancel := context.WithTimeout(ctx, timeToTell)
+	ctx, cancel := context.WithTimeout(ctx, timeRequestTimeout)
 	defer cancel()
 	others := slices.DeleteFunc(c.pool.Members(), func(m gossip.Member) bool { return m.ID == c.Self() || m.State != gossip.Alive })
 	rand.Shuffle(len(others), func(i, k int) { others[i], others[k] = others[k], others[i] })

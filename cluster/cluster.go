@@ -30,24 +30,24 @@ const (
 	clusterIDKey    = "region"
 	// maxVoters is the maximum number of Raft voters.
 	maxVoters = 5
-	// lookEvery is how often the members are checked if nothing has changed, since some decisions depend on time.
-	lookEvery = time.Second
+	// reconcileInterval is how often the members are checked if nothing has changed, since some decisions depend on time.
+	reconcileInterval = time.Second
 )
 
 // Cluster is this node's membership in its cluster.
 type Cluster struct {
-	opts     Options
-	rpc      *rpc.Transport
-	pool     *gossip.Pool
-	group    *consensus.Group
-	register *register
-	learned  learned
-	steward  steward
-	started  time.Time
-	isolated atomic.Int64           // Unix ns from which Isolated is true, unless there is a leader before
-	ahead    atomic.Int64           // Nanoseconds by which this node's clock is ahead if it is wrong; otherwise 0.
-	recovers atomic.Bool            // the Raft group will be replaced at the next start
-	vitals   atomic.Pointer[Vitals] // last published
+	opts       Options
+	rpc        *rpc.Transport
+	pool       *gossip.Pool
+	group      *consensus.Group
+	register   *register
+	cache      placementCache
+	reconciler reconciler
+	started    time.Time
+	isolated   atomic.Int64               // Unix ns from which Isolated is true, unless there is a leader before
+	ahead      atomic.Int64               // Nanoseconds by which this node's clock is ahead if it is wrong; otherwise 0.
+	recovers   atomic.Bool                // the Raft group will be replaced at the next start
+	health     atomic.Pointer[NodeHealth] // last published
 	// isNew is set if the data directory had no placement at the start, and awaitsVoters while Wait then waits for the voters.
 	isNew        bool
 	awaitsVoters atomic.Bool
@@ -99,14 +99,14 @@ func New(opts Options) (*Cluster, error) {
 	if c.pool, err = gossip.New(gossip.Options{
 		Cluster: opts.Name, Node: opts.Node.ID, Name: opts.Node.Name, Zone: opts.Node.Zone, Region: opts.Region,
 		Software: opts.Software, Weight: opts.Node.Weight,
-		Protocol: opts.Protocol, LowestProtocol: rpc.Spoken.Lowest,
+		Protocol: opts.Protocol, LowestProtocol: rpc.Supported.Lowest,
 		RPCAddr: net.JoinHostPort(opts.AdvertiseHost, strconv.Itoa(port)),
 		Listen:  opts.GossipAddress, Advertise: opts.AdvertiseHost, Join: opts.Join, Keys: keys,
 		Now: opts.Now, Network: opts.Network, Logger: opts.Logger, Registerer: opts.Registerer,
 	}); err != nil {
 		return nil, err
 	}
-	if err = c.openLearned(); err != nil {
+	if err = c.openPlacementCache(); err != nil {
 		return nil, err
 	}
 	listener, dial := c.rpc.Raw(raftKind)
@@ -127,14 +127,14 @@ func New(opts Options) (*Cluster, error) {
 	}); err != nil {
 		return nil, err
 	}
-	if err = c.refound(); err != nil {
+	if err = c.rebootstrap(); err != nil {
 		return nil, errors.Join(err, c.group.Close())
 	}
 	c.rpc.Handle(rpc.Method{Name: proposeMethod, MaxMessage: maxCommand + 1<<10}, rpc.Unary(c.forwarded))
 	c.rpc.Handle(rpc.Method{Name: clusterIDMethod, MaxMessage: 1 << 10}, rpc.Unary(c.serveClusterID))
 	c.rpc.Handle(rpc.Method{Name: placementMethod, MaxMessage: maxAgreed}, rpc.Unary(c.saysPlacement))
 	c.isNew = c.Placement() == nil
-	c.tell() // Before other nodes know this one.
+	c.publishState() // Before other nodes know this one.
 	return c, nil
 }
 
@@ -151,8 +151,8 @@ func (c *Cluster) Propose(ctx context.Context, state string, command []byte) (re
 	return c.group.Propose(ctx, state, command)
 }
 
-// spoken returns the protocol versions that a member supports.
-func spoken(m *gossip.Member) rpc.Versions {
+// supportedVersions returns the protocol versions that a member supports.
+func supportedVersions(m *gossip.Member) rpc.Versions {
 	return rpc.Versions{Lowest: m.LowestProtocol, Highest: m.Protocol}
 }
 
@@ -309,7 +309,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	calls := c.start(ctx, cancel, c.rpc.Run)
 	votes := c.start(ctx, cancel, c.group.Run)
 	words := c.start(ctx, cancel, c.pool.Run)
-	looks := c.start(ctx, cancel, c.look)
+	looks := c.start(ctx, cancel, c.runReconciler)
 
 	<-ctx.Done()
 	cause := context.Cause(ctx)
@@ -492,19 +492,19 @@ func (c *Cluster) Status() Status {
 	if leader, ok := c.group.Leader(); ok {
 		s.Leader = leader.ID.String()
 	}
-	if c.opts.Copy != nil {
-		s.Copy = c.opts.Copy()
+	if c.opts.Standby != nil {
+		s.Standby = c.opts.Standby()
 	}
 	nodes := map[placement.NodeID]*NodeStatus{}
 	for _, m := range c.pool.Members() {
 		nodes[m.ID] = &NodeStatus{
 			Name: m.Name, Zone: m.Zone, Region: m.Region, Address: m.RPCAddr, Software: m.Software, Weight: m.Weight,
 			Health: m.State.String(), Since: m.Since, State: "outside", Started: m.Started.UTC(),
-			Protocol: m.Protocol, LowestProtocol: m.LowestProtocol, Incompatible: required(a.placement).Common(spoken(&m)) == 0,
+			Protocol: m.Protocol, LowestProtocol: m.LowestProtocol, Incompatible: required(a.placement).Common(supportedVersions(&m)) == 0,
 		}
 	}
-	for _, f := range c.pool.Facts(clusterIDKey) {
-		if w, ok := told(f.Value); ok && w.brings && nodes[f.Node] != nil {
+	for _, f := range c.pool.Entries(clusterIDKey) {
+		if w, ok := decodeNodeState(f.Value); ok && w.brings && nodes[f.Node] != nil {
 			nodes[f.Node].BringsSamples = true
 		}
 	}
@@ -523,7 +523,7 @@ func (c *Cluster) Status() Status {
 		c.addCopies(nodes)
 		addGaps(c.Gaps(), nodes)
 	}
-	c.addVitals(nodes)
+	c.addHealth(nodes)
 	for _, server := range c.group.Servers() {
 		if nodes[server.ID] == nil && server.Voter { // It was removed, but still counts for the quorum.
 			nodes[server.ID] = &NodeStatus{Name: server.ID.String(), Address: server.Addr, Health: "unknown", State: "outside"}

@@ -17,8 +17,8 @@ type member struct {
 	alive  bool
 	// since is when alive has changed.
 	since time.Time
-	// told is set if the node has published its cluster ID. A node without it may still belong to a cluster.
-	told bool
+	// published is set if the node has published its cluster ID. A node without it may still belong to a cluster.
+	published bool
 	// foreign has its protocol versions if this node supports none of them.
 	foreign string
 	// clusterID is the published cluster ID; zero if the node belongs to none.
@@ -34,7 +34,7 @@ type member struct {
 
 // mayBeOf reports whether the node belongs to the cluster, or may be added to it.
 func (m *member) mayBeOf(clusterID placement.NodeID) bool {
-	return m.told && m.foreign == "" && (m.clusterID == clusterID || m.clusterID == placement.NodeID{} && !m.brings)
+	return m.published && m.foreign == "" && (m.clusterID == clusterID || m.clusterID == placement.NodeID{} && !m.brings)
 }
 
 // replaced reports whether a living node has the name and the address of a dead one. Then the data directory of the
@@ -45,17 +45,17 @@ func replaced(gone *member, clusterID placement.NodeID, members []member) bool {
 	})
 }
 
-// found reports whether this node must create the cluster now, and with which nodes. That needs expect nodes; with 0,
+// bootstrapNodes reports whether this node must create the cluster now, and with which nodes. That needs expect nodes; with 0,
 // another node must do it. If one node has samples, it creates the cluster alone, so that the others receive copies. If
 // several have samples, none does.
-func found(self placement.NodeID, members []member, expect int) ([]placement.Node, bool) {
+func bootstrapNodes(self placement.NodeID, members []member, expect int) ([]placement.Node, bool) {
 	var with, brings []placement.Node
 	for _, m := range members {
 		if m.clusterID != (placement.NodeID{}) {
 			return nil, false // There is a cluster already, and its leader adds the others.
 		}
 		if m.alive && m.foreign == "" {
-			if !m.told {
+			if !m.published {
 				return nil, false
 			}
 			with = append(with, m.Node)
@@ -109,8 +109,8 @@ type wanted struct {
 	forwarding bool
 }
 
-// question is what the answer of decide depends on.
-type question struct {
+// decisionInput is what the answer of decide depends on.
+type decisionInput struct {
 	placement *placement.Placement
 	clusterID placement.NodeID
 	members   []member
@@ -118,8 +118,8 @@ type question struct {
 	overdue   int // members that have been unreachable for the hold time
 }
 
-func newQuestion(now time.Time, p *placement.Placement, clusterID placement.NodeID, members []member, want wanted) question {
-	q := question{placement: p, clusterID: clusterID, members: members, want: want}
+func newDecisionInput(now time.Time, p *placement.Placement, clusterID placement.NodeID, members []member, want wanted) decisionInput {
+	q := decisionInput{placement: p, clusterID: clusterID, members: members, want: want}
 	for i := range members {
 		if !members[i].alive && now.Sub(members[i].since) >= want.hold {
 			q.overdue++
@@ -128,7 +128,7 @@ func newQuestion(now time.Time, p *placement.Placement, clusterID placement.Node
 	return q
 }
 
-func (q question) equal(o question) bool {
+func (q decisionInput) equal(o decisionInput) bool {
 	return q.placement == o.placement && q.clusterID == o.clusterID && q.want == o.want && q.overdue == o.overdue && slices.Equal(q.members, o.members)
 }
 

@@ -20,7 +20,7 @@ func node(i int) placement.Node {
 	return placement.Node{ID: placement.NodeID{15: byte(i)}, Name: fmt.Sprint("n", i), Zone: fmt.Sprint("z", i%3), Weight: 1}
 }
 
-func alive(i int) member { return member{Node: node(i), alive: true, told: true, since: epochOne} }
+func alive(i int) member { return member{Node: node(i), alive: true, published: true, since: epochOne} }
 
 func foreign(i int) member {
 	m := alive(i)
@@ -28,7 +28,7 @@ func foreign(i int) member {
 	return m
 }
 
-func dead(i int, since time.Time) member { return member{Node: node(i), told: true, since: since} }
+func dead(i int, since time.Time) member { return member{Node: node(i), published: true, since: since} }
 
 func at(addr string, m member) member {
 	m.addr = addr
@@ -80,7 +80,7 @@ func TestFound(t *testing.T) {
 		{"there was one", 1, []member{alive(1), of(clusterA, dead(2, epochOne))}, 1, 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			with, ok := found(node(tc.self).ID, tc.members, tc.expect)
+			with, ok := bootstrapNodes(node(tc.self).ID, tc.members, tc.expect)
 			require.Equal(t, tc.with > 0, ok)
 			if ok {
 				require.Len(t, with, tc.with)
@@ -94,13 +94,13 @@ func TestOutside(t *testing.T) {
 	require.Equal(t, []string{"n2", "n3"}, outside(nil, []member{alive(1), bringing(3), bringing(2)}))
 	there := []member{of(clusterA, alive(1)), bringing(2)}
 	require.Equal(t, []string{"n2"}, outside(nil, there))
-	p, err := placement.Found(1, 1, []placement.Node{node(2)})
+	p, err := placement.Bootstrap(1, 1, []placement.Node{node(2)})
 	require.NoError(t, err)
 	require.Empty(t, outside(p, there), "the node has created the cluster")
 }
 
 func TestDecide(t *testing.T) {
-	base, err := placement.Found(4, 2, []placement.Node{node(1), node(2), node(3)})
+	base, err := placement.Bootstrap(4, 2, []placement.Node{node(1), node(2), node(3)})
 	require.NoError(t, err)
 	now := epochOne.Add(time.Hour)
 	want := wanted{factor: 2, hold: 5 * time.Minute, moves: 1}
@@ -123,7 +123,7 @@ func TestDecide(t *testing.T) {
 		{"one that has not told", append(three[:3:3], silent(4)), want, ""},
 		{"one of another cluster", append(three[:3:3], of(clusterB, alive(4))), want, ""},
 		{"one that brings samples", append(three[:3:3], bringing(4)), want, ""},
-		{"one in another zone", with(2, member{Node: moved, alive: true, told: true, clusterID: clusterA}), want, "node n2 has joined, is back, or has changed its name, zone or weight"},
+		{"one in another zone", with(2, member{Node: moved, alive: true, published: true, clusterID: clusterA}), want, "node n2 has joined, is back, or has changed its name, zone or weight"},
 		{"one away for a moment", with(2, of(clusterA, dead(2, now.Add(-5*time.Minute+1)))), want, ""},
 		{"one away for long", with(2, of(clusterA, dead(2, now.Add(-5*time.Minute)))), want, "node n2 was unreachable for 5m0s"},
 		{
@@ -151,31 +151,31 @@ func TestDecide(t *testing.T) {
 
 // A question for which there was nothing to do is another one as soon as there may be something.
 func TestQuestionsChange(t *testing.T) {
-	p, err := placement.Found(4, 3, []placement.Node{node(1), node(2), node(3)})
+	p, err := placement.Bootstrap(4, 3, []placement.Node{node(1), node(2), node(3)})
 	require.NoError(t, err)
 	now, want := epochOne.Add(time.Hour), wanted{factor: 3, hold: 5 * time.Minute, moves: 1}
 	members := func(since time.Time) []member {
 		return []member{of(clusterA, alive(1)), of(clusterA, dead(2, since)), of(clusterA, alive(3))}
 	}
-	rest := newQuestion(now, p, clusterA, members(now), want)
+	rest := newDecisionInput(now, p, clusterA, members(now), want)
 	_, ok := decide(now, p, clusterA, members(now), want)
 	require.False(t, ok)
-	require.True(t, rest.equal(newQuestion(now.Add(5*time.Minute-1), p, clusterA, members(now), want)))
+	require.True(t, rest.equal(newDecisionInput(now.Add(5*time.Minute-1), p, clusterA, members(now), want)))
 
 	later := now.Add(5 * time.Minute)
-	require.False(t, rest.equal(newQuestion(later, p, clusterA, members(now), want)), "the hold time has passed")
+	require.False(t, rest.equal(newDecisionInput(later, p, clusterA, members(now), want)), "the hold time has passed")
 	_, ok = decide(later, p, clusterA, members(now), want)
 	require.True(t, ok)
-	require.False(t, rest.equal(newQuestion(now, p, clusterA, members(now)[:2], want)))
-	require.False(t, rest.equal(newQuestion(now, p, clusterA, members(now), wanted{factor: 3, hold: 5 * time.Minute, moves: 1, sound: true})))
+	require.False(t, rest.equal(newDecisionInput(now, p, clusterA, members(now)[:2], want)))
+	require.False(t, rest.equal(newDecisionInput(now, p, clusterA, members(now), wanted{factor: 3, hold: 5 * time.Minute, moves: 1, sound: true})))
 	next, err := p.Lose(node(2).ID)
 	require.NoError(t, err)
-	require.False(t, rest.equal(newQuestion(now, next, clusterA, members(now), want)))
+	require.False(t, rest.equal(newDecisionInput(now, next, clusterA, members(now), want)))
 }
 
 // The placement settles step by step, and a returning node is active again.
 func TestDecideComesToRest(t *testing.T) {
-	p, err := placement.Found(4, 2, []placement.Node{node(1), node(2), node(3)})
+	p, err := placement.Bootstrap(4, 2, []placement.Node{node(1), node(2), node(3)})
 	require.NoError(t, err)
 	now, want := epochOne.Add(time.Hour), wanted{factor: 2, hold: 5 * time.Minute, moves: 1}
 	settle := func(members ...member) {

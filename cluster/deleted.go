@@ -6,7 +6,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 )
 
-const deletedFact = "deleted"
+const deletedKey = "deleted"
 
 // PublishDeleted publishes up to which number this node has carried out deletions.
 func (c *Cluster) PublishDeleted(number uint64) error {
@@ -14,16 +14,16 @@ func (c *Cluster) PublishDeleted(number uint64) error {
 	if number > 0 {
 		value = binary.AppendUvarint(nil, number)
 	}
-	return c.pool.Publish(deletedFact, value)
+	return c.pool.Publish(deletedKey, value)
 }
 
 // Deleted returns up to which number each node has carried out deletions, and 0 if that is unknown.
-func (c *Cluster) Deleted() map[placement.NodeID]uint64 { return c.numbers(deletedFact) }
+func (c *Cluster) Deleted() map[placement.NodeID]uint64 { return c.numbers(deletedKey) }
 
 // numbers returns the number that each node has published under a key.
 func (c *Cluster) numbers(key string) map[placement.NodeID]uint64 {
 	all := map[placement.NodeID]uint64{}
-	for _, f := range c.pool.Facts(key) {
+	for _, f := range c.pool.Entries(key) {
 		if n, size := binary.Uvarint(f.Value); size > 0 && size == len(f.Value) {
 			all[f.Node] = n
 		}

@@ -17,7 +17,7 @@ type Filling struct {
 }
 
 const (
-	fillingFact    = "filling"
+	fillingKey     = "filling"
 	fillingVersion = 1
 	maxDays        = 1 << 20
 )
@@ -28,7 +28,7 @@ func (c *Cluster) PublishFilling(f Filling) error {
 	if f.Shards > 0 {
 		value = f.append(nil)
 	}
-	return c.pool.Publish(fillingFact, value)
+	return c.pool.Publish(fillingKey, value)
 }
 
 func (f *Filling) append(b []byte) []byte {

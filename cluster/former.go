@@ -12,15 +12,15 @@ const (
 	// forwardingProtocol is the first protocol version in which nodes forward writes to replicas.
 	forwardingProtocol = 7
 
-	handedOffFact = "handedoff"
+	handedOffKey = "handedoff"
 )
 
 // required returns the protocol versions that a node needs to take part in a cluster with this placement, which may be nil.
 func required(p *placement.Placement) rpc.Versions {
 	if p != nil && p.Forwarding {
-		return rpc.Versions{Lowest: forwardingProtocol, Highest: rpc.Spoken.Highest}
+		return rpc.Versions{Lowest: forwardingProtocol, Highest: rpc.Supported.Highest}
 	}
-	return rpc.Spoken
+	return rpc.Supported
 }
 
 // handedOff returns a function that looks up member.handedOff.
@@ -44,9 +44,9 @@ func (c *Cluster) HandOff(hasHints func(placement.NodeID) bool) error {
 		return nil
 	}
 	f, former := p.FormerOf(c.Self())
-	if !former || c.learned.followed.Load() < f.Since || c.numbers(handedOffFact)[c.Self()] >= f.Since ||
+	if !former || c.cache.followed.Load() < f.Since || c.numbers(handedOffKey)[c.Self()] >= f.Since ||
 		slices.ContainsFunc(p.Successors(c.Self()), hasHints) {
 		return nil
 	}
-	return c.pool.Publish(handedOffFact, binary.AppendUvarint(nil, f.Since))
+	return c.pool.Publish(handedOffKey, binary.AppendUvarint(nil, f.Since))
 }

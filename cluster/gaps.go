@@ -12,20 +12,20 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// ToldGap is a gap that a node has published.
-type ToldGap struct {
+// PublishedGap is a gap that a node has published.
+type PublishedGap struct {
 	placement.Gap
 	By placement.NodeID
 }
 
 // decodedGaps caches the gaps in one node's fact. An overloaded cluster has many, and reads them after each change.
 type decodedGaps struct {
-	fact []byte
-	gaps []placement.Gap
+	value []byte
+	gaps  []placement.Gap
 }
 
 const (
-	gapsFact    = "gaps"
+	gapsKey     = "gaps"
 	gapsVersion = 2
 	// shardsVersion has gaps of some shards. These exist only once all nodes can read them.
 	shardsVersion = 3
@@ -35,7 +35,7 @@ const (
 	gapForgot = 1 << 0
 	gapShards = 1 << 1
 
-	silentFact = "silent"
+	silentKey = "silent"
 )
 
 // PublishGaps publishes which nodes lack samples that this node has acknowledged. It replaces the gaps that were
@@ -48,19 +48,19 @@ func (c *Cluster) PublishGaps(gaps []placement.Gap) error {
 	if len(gaps) > 0 {
 		value = appendGaps(nil, gaps)
 	}
-	return c.pool.Publish(gapsFact, value)
+	return c.pool.Publish(gapsKey, value)
 }
 
 // Gaps returns the published gaps, except those of lost nodes: samples that a lost node has buffered will not be
 // delivered, and the nodes that lack them publish that themselves. Callers must not change the sets of shards.
-func (c *Cluster) Gaps() []ToldGap {
-	var all []ToldGap
+func (c *Cluster) Gaps() []PublishedGap {
+	var all []PublishedGap
 	p := c.Placement()
 	c.decoded.Lock()
 	defer c.decoded.Unlock()
 	before := c.decoded.byNode
 	c.decoded.byNode = make(map[placement.NodeID]decodedGaps, len(before))
-	for _, f := range c.pool.Facts(gapsFact) {
+	for _, f := range c.pool.Entries(gapsKey) {
 		if len(f.Value) == 0 || p == nil {
 			continue
 		}
@@ -68,7 +68,7 @@ func (c *Cluster) Gaps() []ToldGap {
 			continue
 		}
 		d := before[f.Node]
-		if !bytes.Equal(d.fact, f.Value) {
+		if !bytes.Equal(d.value, f.Value) {
 			gaps, err := decodeGaps(f.Value)
 			if err != nil {
 				c.opts.Logger.Error("Could not decode the gaps of another node; does it run a newer release?", "node", f.Node, "err", err)
@@ -77,7 +77,7 @@ func (c *Cluster) Gaps() []ToldGap {
 		}
 		c.decoded.byNode[f.Node] = d
 		for _, g := range d.gaps {
-			all = append(all, ToldGap{g, f.Node})
+			all = append(all, PublishedGap{g, f.Node})
 		}
 	}
 	return all
@@ -174,13 +174,13 @@ func (c *Cluster) PublishSilent(peers []placement.NodeID) error {
 	for _, id := range peers[:min(len(peers), maxSilent)] {
 		value = append(value, id[:]...)
 	}
-	return c.pool.Publish(silentFact, value)
+	return c.pool.Publish(silentKey, value)
 }
 
 // Silent returns what each node has published with PublishSilent.
 func (c *Cluster) Silent() map[placement.NodeID][]placement.NodeID {
 	reports := map[placement.NodeID][]placement.NodeID{}
-	for _, f := range c.pool.Facts(silentFact) {
+	for _, f := range c.pool.Entries(silentKey) {
 		for b := f.Value; len(b) >= len(f.Node); b = b[len(f.Node):] {
 			reports[f.Node] = append(reports[f.Node], placement.NodeID(b))
 		}

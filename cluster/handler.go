@@ -52,14 +52,14 @@ func Change(admin bool, do func(context.Context, *http.Request) error) http.Hand
 
 func changeWithWarnings(admin bool, do func(context.Context, *http.Request) (warnings []string, err error)) http.Handler {
 	if !admin {
-		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { answerError(w, errNoAdmin) })
+		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { respondError(w, errNoAdmin) })
 	}
 	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 		defer cancel()
 		warnings, err := do(ctx, r)
 		if err != nil {
-			answerError(w, err)
+			respondError(w, err)
 			return
 		}
 		answer(w, http.StatusOK, envelope{Status: "success", Warnings: warnings})
@@ -76,7 +76,7 @@ func routes(m manager, admin bool) []Route {
 	change := func(do func(context.Context, *http.Request) error) http.Handler { return Change(admin, do) }
 	return []Route{
 		{"GET /api/v1/cluster/status", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			Answer(w, m.Status())
+			Respond(w, m.Status())
 		})},
 		{"POST /api/v1/cluster/drain", change(func(ctx context.Context, r *http.Request) error {
 			return m.Drain(ctx, r.FormValue("node"))
@@ -89,9 +89,9 @@ func routes(m manager, admin bool) []Route {
 		})},
 		{"GET /api/v1/cluster/regroup", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if plan, err := m.RegroupPlan(); err != nil {
-				answerError(w, err)
+				respondError(w, err)
 			} else {
-				Answer(w, plan)
+				Respond(w, plan)
 			}
 		})},
 		{"POST /api/v1/cluster/regroup", change(func(ctx context.Context, _ *http.Request) error { return m.Regroup(ctx) })},
@@ -107,8 +107,8 @@ type envelope struct {
 	Warnings  []string `json:"warnings,omitempty"`
 }
 
-// Answer sends data in the format of Prometheus' API.
-func Answer(w http.ResponseWriter, data any) {
+// Respond sends data in the format of Prometheus' API.
+func Respond(w http.ResponseWriter, data any) {
 	answer(w, http.StatusOK, envelope{Status: "success", Data: data})
 }
 
@@ -119,7 +119,7 @@ func answer(w http.ResponseWriter, status int, e envelope) {
 	_ = json.NewEncoder(w).Encode(e) // The client has disconnected.
 }
 
-func answerError(w http.ResponseWriter, err error) {
+func respondError(w http.ResponseWriter, err error) {
 	status, kind := http.StatusServiceUnavailable, "unavailable"
 	switch {
 	case errors.As(err, new(refusal)):

@@ -147,7 +147,7 @@ func TestHandlersWithoutAdmin(t *testing.T) {
 func TestFindNode(t *testing.T) {
 	twin := node(4)
 	twin.Name = "n3"
-	p, err := placement.Found(4, 2, []placement.Node{node(1), node(2), node(3), twin})
+	p, err := placement.Bootstrap(4, 2, []placement.Node{node(1), node(2), node(3), twin})
 	require.NoError(t, err)
 	n, err := findNode(p, "n1")
 	require.NoError(t, err)
@@ -165,7 +165,7 @@ func TestFindNode(t *testing.T) {
 }
 
 func TestStatusCounts(t *testing.T) {
-	p, err := placement.Found(4, 3, []placement.Node{node(1), node(2), node(3)})
+	p, err := placement.Bootstrap(4, 3, []placement.Node{node(1), node(2), node(3)})
 	require.NoError(t, err)
 	count := func(dead ...int) (s Status) {
 		newOutlook(p, without(p, dead)).shards(&s)

@@ -11,7 +11,7 @@ type Names struct {
 	Methods     []string // RPC methods that other nodes may call
 	Connections []string // kinds of connections with another protocol than RPC
 	States      []string // replicated with Raft
-	Facts       []string // published by this node
+	GossipKeys  []string // published by this node
 }
 
 // Names returns the present names. It has all methods after Run was called, and a fact after it was first published.
@@ -19,6 +19,6 @@ func (c *Cluster) Names() Names {
 	methods, connections := c.rpc.Names()
 	return Names{
 		Methods: methods, Connections: connections,
-		States: slices.Sorted(maps.Keys(c.states())), Facts: c.pool.Published(),
+		States: slices.Sorted(maps.Keys(c.states())), GossipKeys: c.pool.Published(),
 	}
 }

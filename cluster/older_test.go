@@ -19,8 +19,8 @@ func TestOlderNode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t)
 		n := f.start(1)
-		f.eventually(10*time.Second, "all nodes support the protocol", func() bool { return f.agreed(1) && n.AllSpeak(rpc.Spoken.Highest) })
-		require.False(t, n.AllSpeak(rpc.Spoken.Highest+1))
+		f.eventually(10*time.Second, "all nodes support the protocol", func() bool { return f.agreed(1) && n.AllSupport(rpc.Supported.Highest) })
+		require.False(t, n.AllSupport(rpc.Supported.Highest+1))
 		host := f.net.Host("host2")
 		pool, err := gossip.New(gossip.Options{
 			Cluster: "test", Node: nodeID(2), Name: "older", Software: "0.0.1", Protocol: 2, LowestProtocol: 2, RPCAddr: ":11014",
@@ -31,9 +31,9 @@ func TestOlderNode(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- pool.Run(ctx) }()
-		f.eventually(20*time.Second, "the older node is seen", func() bool { return !n.AllSpeak(3) })
-		require.True(t, n.AllSpeak(2))
-		require.NoError(t, n.PublishVitals(cluster.Vitals{Web: "http://n1", Disk: cluster.Disk{Free: 1, Total: 2}}))
+		f.eventually(20*time.Second, "the older node is seen", func() bool { return !n.AllSupport(3) })
+		require.True(t, n.AllSupport(2))
+		require.NoError(t, n.PublishHealth(cluster.NodeHealth{Web: "http://n1", Disk: cluster.Disk{Free: 1, Total: 2}}))
 		s := n.Status()
 		require.Equal(t, "http://n1", s.Nodes[0].Web)
 		older := s.Nodes[1]

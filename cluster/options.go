@@ -59,8 +59,8 @@ type Options struct {
 	// grows in proportion. Moves that start together are copied together, and wait together until all nodes know them.
 	Moves int
 
-	// Copy returns how far the cluster is if it is the copy of a region; nil if it is none.
-	Copy func() *CopyStatus
+	// Standby returns how far the cluster is if it is the copy of a region; nil if it is none.
+	Standby func() *StandbyStatus
 
 	// HasSamples is set if the data directory has samples. If it belongs to no cluster, no other node has them.
 	HasSamples bool
@@ -98,7 +98,7 @@ func (o *Options) EnsureDefaults() {
 	set(&o.GossipAddress, ":11015")
 	set(&o.RPCAddress, ":11014")
 	if o.Protocol == 0 {
-		o.Protocol = rpc.Spoken.Highest
+		o.Protocol = rpc.Supported.Highest
 	}
 	if o.Node.Weight == 0 {
 		o.Node.Weight = 1

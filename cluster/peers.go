@@ -36,4 +36,4 @@ func (c *Cluster) Open(ctx context.Context, to placement.NodeID, method string) 
 func (c *Cluster) Publish(key string, value []byte) error { return c.pool.Publish(key, value) }
 
 // Published returns the gossip state of all nodes under a key, sorted by node. The values must not be changed.
-func (c *Cluster) Published(key string) []gossip.Fact { return c.pool.Facts(key) }
+func (c *Cluster) Published(key string) []gossip.Entry { return c.pool.Entries(key) }

@@ -90,8 +90,8 @@ func (c *Cluster) name(id placement.NodeID) string {
 	return id.String()
 }
 
-// refound replaces the Raft group if Recover has requested it.
-func (c *Cluster) refound() error {
+// rebootstrap replaces the Raft group if Recover has requested it.
+func (c *Cluster) rebootstrap() error {
 	note, err := durable.Read(c.opts.FS, c.recoverPath(), maxRecover)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -109,12 +109,12 @@ func (c *Cluster) refound() error {
 		return c.forgetRecover()
 	}
 	self := consensus.Server{ID: c.Self(), Addr: addr, Voter: true}
-	if err := c.group.Refound(self, func() error {
+	if err := c.group.Rebootstrap(self, func() error {
 		now := c.register.get()
 		if now.placement == nil {
 			return ErrNoCluster
 		}
-		c.register.set(agreed{now.clusterID, now.placement.Refound()})
+		c.register.set(agreed{now.clusterID, now.placement.Rebootstrap()})
 		return nil
 	}); err != nil {
 		return err

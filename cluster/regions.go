@@ -21,10 +21,10 @@ func elsewhere(own string, members []member) (names []string) {
 // must be in one data centre, because each write would have to wait for the other one.
 func (c *Cluster) warnOfRegions(members []member) {
 	names := strings.Join(elsewhere(c.opts.Region, members), ", ")
-	if names != c.steward.regions && names != "" {
+	if names != c.reconciler.regions && names != "" {
 		c.opts.Logger.Warn("Nodes of this cluster have different --cluster.region values. They still share all shards, and writes wait for both. "+
 			"For an independent data centre set another --cluster.name; for failure domains within one use --cluster.zone",
 			"own", c.opts.Region, "nodes", names)
 	}
-	c.steward.regions = names
+	c.reconciler.regions = names
 }

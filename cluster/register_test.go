@@ -20,7 +20,7 @@ func testFS(t testing.TB) *vfs.MemFS {
 }
 
 func twoSteps(t testing.TB) (first, second *placement.Placement) {
-	first, err := placement.Found(4, 2, []placement.Node{node(1), node(2)})
+	first, err := placement.Bootstrap(4, 2, []placement.Node{node(1), node(2)})
 	require.NoError(t, err)
 	second, err = first.Join(node(3))
 	require.NoError(t, err)

@@ -43,7 +43,7 @@ func (c *Cluster) RegroupPlan() (RegroupPlan, error) {
 	if p == nil {
 		return RegroupPlan{}, ErrNoCluster
 	}
-	plan, err := planRegroup(p, c.allVitals())
+	plan, err := planRegroup(p, c.allHealth())
 	return plan, c.withOutdatedNodes(err)
 }
 
@@ -75,7 +75,7 @@ func (c *Cluster) withOutdatedNodes(err error) error {
 	return fmt.Errorf("%w: upgrade or remove %s", err, strings.Join(names, ", "))
 }
 
-func planRegroup(p *placement.Placement, vitals map[placement.NodeID]Vitals) (RegroupPlan, error) {
+func planRegroup(p *placement.Placement, vitals map[placement.NodeID]NodeHealth) (RegroupPlan, error) {
 	grouped, err := p.Regroup()
 	if err != nil {
 		return RegroupPlan{}, err
@@ -104,7 +104,7 @@ func planRegroup(p *placement.Placement, vitals map[placement.NodeID]Vitals) (Re
 
 // replicaBytes returns the mean size of a complete replica on the nodes that have published how much they store. Series
 // are hashed to shards, so all shards have about the same size.
-func replicaBytes(p *placement.Placement, vitals map[placement.NodeID]Vitals) int64 {
+func replicaBytes(p *placement.Placement, vitals map[placement.NodeID]NodeHealth) int64 {
 	held := map[placement.NodeID]int64{}
 	for s := range p.Shards {
 		whole, _ := p.Replicas(series.Shard(s))

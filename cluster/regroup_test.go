@@ -16,7 +16,7 @@ func scattered(t *testing.T, nodes int) *placement.Placement {
 	for i := range nodes {
 		all = append(all, placement.Node{ID: placement.NodeID{byte(i + 1)}, Name: fmt.Sprint("n", i), Zone: fmt.Sprint(i % 3), Weight: 1})
 	}
-	p, err := placement.Found(8, 3, all)
+	p, err := placement.Bootstrap(8, 3, all)
 	require.NoError(t, err)
 	return p
 }
@@ -27,7 +27,7 @@ func TestPlanRegroup(t *testing.T) {
 	require.ErrorIs(t, err, placement.ErrNotUpgraded)
 
 	// Each node has 128 replicas. Nodes that have published nothing do not lower the estimate.
-	plan, err := planRegroup(p.StartForwarding(), map[placement.NodeID]Vitals{
+	plan, err := planRegroup(p.StartForwarding(), map[placement.NodeID]NodeHealth{
 		{1}: {DataBytes: 128 * 900}, {2}: {DataBytes: 128 * 1100},
 	})
 	require.NoError(t, err)

@@ -87,15 +87,15 @@ func (c *Cluster) readSpread(a agreed) agreed {
 // keepSpread saves the list if it has changed.
 func (c *Cluster) keepSpread() {
 	a := c.latest()
-	if a.placement == nil || a.placement.Spread == nil || a.placement.Epoch > c.learned.followed.Load() {
+	if a.placement == nil || a.placement.Spread == nil || a.placement.Epoch > c.cache.followed.Load() {
 		return // The list is only valid for the saved placement.
 	}
-	if text := a.encodeSpread(); string(text) != c.steward.spread {
+	if text := a.encodeSpread(); string(text) != c.reconciler.spread {
 		if err := durable.Replace(c.opts.FS, c.spreadPath(), text); err != nil {
 			c.opts.Logger.Warn("Could not save the list of shards with all acknowledged samples in two zones; retrying", "err", err)
 			return
 		}
-		c.steward.spread = string(text)
+		c.reconciler.spread = string(text)
 	}
 }
 
@@ -105,7 +105,7 @@ func (c *Cluster) inherit(a agreed) agreed {
 		return a
 	}
 	var before *placement.Placement
-	for _, known := range []agreed{c.register.get(), c.learnt()} {
+	for _, known := range []agreed{c.register.get(), c.cached()} {
 		p := known.placement
 		if p == nil || known.clusterID != a.clusterID || p.Epoch > a.placement.Epoch {
 			continue

@@ -39,8 +39,8 @@ func TestSpreadOutlivesReplay(t *testing.T) {
 	first, second := twoSteps(t)
 	c := &Cluster{register: newRegister()}
 	c.register.inherit = c.inherit
-	c.learned.news = make(chan struct{}, 1)
-	require.True(t, c.learn(agreed{clusterA, second.WithSpread()}))
+	c.cache.changed = make(chan struct{}, 1)
+	require.True(t, c.cachePlacement(agreed{clusterA, second.WithSpread()}))
 	c.register.set(agreed{clusterA, first})
 	require.Equal(t, second.WithSpread(), c.latest().placement)
 	c.register.set(agreed{clusterA, second})

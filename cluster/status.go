@@ -40,19 +40,19 @@ type Status struct {
 	RegroupRecommended bool `json:"regroupRecommended,omitempty"`
 	// Zones are the failure domains, if there are several.
 	Zones []ZoneStatus `json:"zones,omitempty"`
-	// Copy is nil unless the cluster is the copy of a region, or was it until it was promoted.
-	Copy *CopyStatus `json:"copy,omitempty"`
+	// Standby is nil unless the cluster is the copy of a region, or was it until it was promoted.
+	Standby *StandbyStatus `json:"copy,omitempty"`
 }
 
-// CopyStatus says how far the copy of a region is.
-type CopyStatus struct {
+// StandbyStatus says how far the copy of a region is.
+type StandbyStatus struct {
 	// Region is the name of the region, and Follows has the URLs at which the copy reads it, without passwords.
 	Region  string   `json:"region"`
 	Follows []string `json:"follows,omitempty"`
 	// Until is the time up to which it has the newest samples; zero before it has any.
 	Until time.Time `json:"until,omitzero"`
-	// OwedSeconds is the length of the older times that it still has to read.
-	OwedSeconds int64 `json:"owedSeconds"`
+	// BacklogSeconds is the length of the older times that it still has to read.
+	BacklogSeconds int64 `json:"owedSeconds"`
 	// Promoted is when it became the region itself; zero while it is a copy.
 	Promoted time.Time `json:"promoted,omitzero"`
 }
@@ -116,8 +116,8 @@ type NodeStatus struct {
 	SecondsLeft int64   `json:"secondsLeft,omitempty"`
 	Repair      *Repair `json:"repair,omitempty"`
 	// Retention says how long the node keeps samples, as --storage.retention does.
-	Retention string `json:"retention,omitempty"`
-	Signs     []Sign `json:"-"` // Package problems explains them.
+	Retention  string            `json:"retention,omitempty"`
+	Conditions []HealthCondition `json:"-"` // Package problems explains them.
 }
 
 // Clock of a node that is alive.
@@ -135,9 +135,9 @@ type GapStatus struct {
 }
 
 // addGaps adds the gaps that nodes have published. It joins adjacent ones.
-func addGaps(gaps []ToldGap, nodes map[placement.NodeID]*NodeStatus) {
+func addGaps(gaps []PublishedGap, nodes map[placement.NodeID]*NodeStatus) {
 	gaps = slices.Clone(gaps)
-	slices.SortFunc(gaps, func(a, b ToldGap) int { return cmp.Or(a.Node.Compare(b.Node), cmp.Compare(a.Mint, b.Mint)) })
+	slices.SortFunc(gaps, func(a, b PublishedGap) int { return cmp.Or(a.Node.Compare(b.Node), cmp.Compare(a.Mint, b.Mint)) })
 	at := func(t, never int64) *time.Time {
 		if t == never {
 			return nil
@@ -159,7 +159,7 @@ func addGaps(gaps []ToldGap, nodes map[placement.NodeID]*NodeStatus) {
 
 // addCopies adds the progress of copies.
 func (c *Cluster) addCopies(nodes map[placement.NodeID]*NodeStatus) {
-	for _, f := range c.pool.Facts(fillingFact) {
+	for _, f := range c.pool.Entries(fillingKey) {
 		n := nodes[f.Node]
 		if n == nil || n.Filling == 0 || len(f.Value) == 0 {
 			continue

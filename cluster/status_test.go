@@ -14,10 +14,10 @@ import (
 
 func TestGapsOfStatus(t *testing.T) {
 	a, b := &NodeStatus{}, &NodeStatus{}
-	told := func(of int, mint, maxt int64) ToldGap {
-		return ToldGap{Gap: placement.Gap{Node: node(of).ID, Span: series.Span{Mint: mint, Maxt: maxt}}, By: node(2).ID}
+	told := func(of int, mint, maxt int64) PublishedGap {
+		return PublishedGap{Gap: placement.Gap{Node: node(of).ID, Span: series.Span{Mint: mint, Maxt: maxt}}, By: node(2).ID}
 	}
-	addGaps([]ToldGap{
+	addGaps([]PublishedGap{
 		told(2, math.MinInt64, 1000), told(1, 9000, math.MaxInt64), told(1, 1000, 3000), told(3, 1000, 3000), told(1, 2000, 4000),
 	}, map[placement.NodeID]*NodeStatus{node(1).ID: a, node(2).ID: b})
 	text, err := json.Marshal([][]GapStatus{a.Gaps, b.Gaps})
@@ -65,7 +65,7 @@ func TestNeeds(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p, err := placement.Found(4, 3, tc.nodes)
+			p, err := placement.Bootstrap(4, 3, tc.nodes)
 			require.NoError(t, err)
 			o := newOutlook(p, without(p, tc.dead))
 			needed := make([][]int, 2)

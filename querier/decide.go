@@ -49,7 +49,7 @@ const maxPushedSelectors = 32
 // byNodes returns false if other nodes can't evaluate the expression, or if that has no advantage because this node has
 // a replica of all series or the partial results would not be smaller.
 func byNodes(x *eval.Expr, p eval.Params, v plan.View) (way, bool) {
-	if v.Alone() || x.Selectors() > maxPushedSelectors || !x.Divisible() {
+	if v.Standalone() || x.Selectors() > maxPushedSelectors || !x.Divisible() {
 		return way{}, false
 	}
 	read, rest := readBy(x.Selections(p), v).Delegate(leaf.MaxSources)

@@ -231,14 +231,14 @@ func errorText(err error) string {
 	return text
 }
 
-// question is a random query.
-type question struct {
+// request is a random query.
+type request struct {
 	expr, times string
 	ask         func(*querier.Engine, querier.QueryOptions) (*querier.Result, error)
 }
 
-func (d *differential) question() question {
-	q := question{expr: d.expr(3)}
+func (d *differential) request() request {
+	q := request{expr: d.expr(3)}
 	switch d.rng.IntN(40) {
 	case 0:
 		q.expr = d.selector()
@@ -272,7 +272,7 @@ func (d *differential) question() question {
 }
 
 func (d *differential) compare() {
-	q := d.question()
+	q := d.request()
 	expr := q.expr
 	ask := func(e *querier.Engine) (*querier.Result, error) { return q.ask(e, querier.QueryOptions{}) }
 	want, wantErr := ask(d.plain)

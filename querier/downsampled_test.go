@@ -150,13 +150,13 @@ func newDownsampledPair(t *testing.T, seed uint64, width int64) *downsampledPair
 // steps are the steps of a query, in milliseconds. A single one is an instant query.
 type steps struct{ start, end, step int64 }
 
-// answer has the points of each series by time, and the notes about downsampling.
-type answer struct {
+// response has the points of each series by time, and the notes about downsampling.
+type response struct {
 	points map[string]map[int64]promql.Sample
 	notes  []string
 }
 
-func (p *downsampledPair) ask(e *querier.Engine, expr string, s steps) answer {
+func (p *downsampledPair) ask(e *querier.Engine, expr string, s steps) response {
 	p.t.Helper()
 	var r *querier.Result
 	var err error
@@ -168,7 +168,7 @@ func (p *downsampledPair) ask(e *querier.Engine, expr string, s steps) answer {
 	}
 	require.NoError(p.t, err, expr)
 	defer r.Close()
-	a := answer{points: map[string]map[int64]promql.Sample{}}
+	a := response{points: map[string]map[int64]promql.Sample{}}
 	for _, one := range matrix(r.Value) {
 		points := map[int64]promql.Sample{}
 		for _, f := range one.Floats {
@@ -188,9 +188,9 @@ func (p *downsampledPair) ask(e *querier.Engine, expr string, s steps) answer {
 }
 
 // differsFrom describes a difference from the raw answer at or after a time, or returns "".
-func (a answer) differsFrom(raw answer, from int64) string {
+func (a response) differsFrom(raw response, from int64) string {
 	near := func(x, y float64) bool { return close(x, y) || math.Abs(x-y) <= 1e-9*max(1, math.Abs(x)) }
-	for _, pair := range [][2]answer{{a, raw}, {raw, a}} {
+	for _, pair := range [][2]response{{a, raw}, {raw, a}} {
 		for name, points := range pair[0].points {
 			for t := range points {
 				want, inRaw := raw.points[name][t]
@@ -215,7 +215,7 @@ type probe struct {
 	reach int64 // how far before its step it reads
 	exact bool  // The manual calls it exact.
 	// sensible checks the estimates; it may be nil.
-	sensible func(raw, got answer) string
+	sensible func(raw, got response) string
 }
 
 // check runs a query with a cold cache, then a part of it and the part that lies in raw data with a warm one, on a single
@@ -233,7 +233,7 @@ func (p *downsampledPair) check(q probe) {
 	engines := []*querier.Engine{p.engines[0], p.engines[1+p.rng.IntN(3)]}
 	for _, s := range all {
 		raw := p.ask(p.raw, q.expr, s)
-		var answers []answer
+		var answers []response
 		for i, e := range engines {
 			got := p.ask(e, q.expr, s)
 			if answers = append(answers, got); got.differsFrom(answers[0], math.MinInt64) != "" {
@@ -390,8 +390,8 @@ func cachedSteps(t *testing.T, g prometheus.Gatherer) float64 {
 }
 
 // each returns the first complaint about a point of the raw answer, and complains if the other answer lacks one.
-func each(check func(t int64, want, got float64) string) func(raw, got answer) string {
-	return func(raw, got answer) string {
+func each(check func(t int64, want, got float64) string) func(raw, got response) string {
+	return func(raw, got response) string {
 		for name, points := range raw.points {
 			for t, want := range points {
 				point, ok := got.points[name][t]
@@ -438,7 +438,7 @@ func (p *downsampledPair) gaugeBounds() probe {
 		q.expr, length = "max_over_time(("+q.expr+" and steady_total)[1m:1m])", length+60_000
 	}
 	q.reach = length + lookbackMillis
-	q.sensible = func(_, got answer) string {
+	q.sensible = func(_, got response) string {
 		return each(func(t int64, _, v float64) string {
 			least, most := math.Inf(1), math.Inf(-1)
 			from, to := (t-length)/p.width*p.width, (t+p.width-1)/p.width*p.width

@@ -125,7 +125,7 @@ func downsampledSeries(t *testing.T, rng *rand.Rand, samples map[string][]series
 			n := slices.IndexFunc(append(samples[name], series.Sample{T: rawFrom}), func(s series.Sample) bool { return s.T >= rawFrom })
 			old, _ := chunksOf(t, samples[name][:n], math.MinInt64)
 			rest, _ := chunksOf(t, samples[name][n:], math.MinInt64)
-			windows, err := chunk.Fold(nil, old, width)
+			windows, err := chunk.Downsample(nil, old, width)
 			require.NoError(t, err)
 			chunks = nil
 			for _, c := range windows {

@@ -54,7 +54,7 @@ func placed(t testing.TB, nodes, replicas int, zones bool) (*queriertest.Cluster
 		}
 		list = append(list, n)
 	}
-	p, err := placement.Found(4, replicas, list)
+	p, err := placement.Bootstrap(4, replicas, list)
 	require.NoError(t, err)
 	c := queriertest.NewPlacedCluster(t, p, stores, querier.Options{})
 	fill(t, c, mems)

@@ -8,7 +8,7 @@ import (
 // Own returns those of some shards that Copy would read from this node alone; nil if there are none.
 func (e *Engine) Own(shards *series.ShardSet, mint, maxt int64) *series.ShardSet {
 	v := e.view()
-	if v.Alone() {
+	if v.Standalone() {
 		return shards
 	}
 	p := plan.Make(plan.Query{Mint: mint, Maxt: maxt}, v)

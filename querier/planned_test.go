@@ -99,7 +99,7 @@ func TestRunsBeginAsPlanned(t *testing.T) {
 	for seed := uint64(1); seed <= 6; seed++ {
 		d := newDifferential(t, seed, true)
 		for i := range 100 {
-			q, e := d.question(), d.columns[i%len(d.columns)]
+			q, e := d.request(), d.columns[i%len(d.columns)]
 			where := fmt.Sprintf("seed %d: %s %s", seed, q.expr, q.times)
 			planned, err := q.ask(e, querier.QueryOptions{Plan: true})
 			require.NoError(t, err, where)

@@ -47,7 +47,7 @@ func TestDifferentialOfRegions(t *testing.T) {
 
 // openRegions gives each region the series that have its name in the label, without that label. The first region asks. The
 // second one is a cluster.
-func (d *differential) openRegions(label string, names ...string) func(string, bool) (*regions.Question, error) {
+func (d *differential) openRegions(label string, names ...string) func(string, bool) (*regions.Request, error) {
 	var all []*regions.Regions
 	var others []regions.Region
 	for i, name := range names {

@@ -28,7 +28,7 @@ type whole struct{ engine *Engine }
 // plan returns the plan for a selector, and the context for asking the nodes.
 func (w whole) plan(ctx context.Context, sel *series.Selector) (context.Context, plan.Plan) {
 	v := w.engine.view()
-	if ctx = explain.Within(ctx); !v.Alone() {
+	if ctx = explain.Within(ctx); !v.Standalone() {
 		ctx = leaf.Observe(ctx, nil) // Several nodes would report their work.
 	}
 	sel.Shards = nil

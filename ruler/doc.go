@@ -25,8 +25,8 @@
 // # Moved rules
 //
 // A rule that moves to another group or file or to the rule API, or whose group is renamed, is still the same rule if its
-// name, labels and expression are: its alerts continue there (heirs.go), and a new group continues after the last timestamp.
-// The series of a removed rule are marked stale by the leader two intervals after their last sample (left.go).
+// name, labels and expression are: its alerts continue there (statetransfer.go), and a new group continues after the last timestamp.
+// The series of a removed rule are marked stale by the leader two intervals after their last sample (removed.go).
 //
 // # Alerts of a former Prometheus
 //

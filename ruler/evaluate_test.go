@@ -19,14 +19,14 @@ import (
 
 // solo returns a group with these rules, and the metrics of each write. Each expression finds one series, except for
 // "none".
-func solo(t *testing.T, refuse func([]ruler.Sample) error, lines ...string) (*ruler.Solo, *[]string) {
+func solo(t *testing.T, refuse func([]ruler.Sample) error, lines ...string) (*ruler.Standalone, *[]string) {
 	t.Helper()
 	g, err := rules.Parse("", rules.Text{Name: "g", YAML: "name: g\nrules:\n" + strings.Join(lines, "\n")}, rules.Options{
 		Parser: parser.NewParser(parser.Options{EnableExperimentalFunctions: true}), // For info().
 	})
 	require.NoError(t, err)
 	writes := &[]string{}
-	return ruler.NewSolo(g, labels.EmptyLabels(), ruler.Options{
+	return ruler.NewStandalone(g, labels.EmptyLabels(), ruler.Options{
 		Patience: time.Millisecond,
 		Query: func(_ context.Context, expr string, _ int64) (promql.Vector, error) {
 			if expr == "none" {
@@ -104,7 +104,7 @@ func TestWaitingSamplesAreBounded(t *testing.T) {
 		many[i].Metric = labels.FromStrings("i", fmt.Sprint(i))
 	}
 	var writes []int
-	s := ruler.NewSolo(g, labels.EmptyLabels(), ruler.Options{
+	s := ruler.NewStandalone(g, labels.EmptyLabels(), ruler.Options{
 		Query: func(context.Context, string, int64) (promql.Vector, error) { return many, nil },
 		Append: func(_ context.Context, samples []ruler.Sample) error {
 			writes = append(writes, len(samples))
@@ -126,7 +126,7 @@ rules:
 - {alert: B, expr: x, labels: {owner: '{{ query "owner" | first | label "instance" }}'}}
 `}, rules.Options{})
 	require.NoError(t, err)
-	s := ruler.NewSolo(g, labels.EmptyLabels(), ruler.Options{
+	s := ruler.NewStandalone(g, labels.EmptyLabels(), ruler.Options{
 		Patience: time.Millisecond,
 		Query: func(_ context.Context, expr string, _ int64) (promql.Vector, error) {
 			if expr == "owner" && missing {

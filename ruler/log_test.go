@@ -48,7 +48,7 @@ func TestLogOfAFailedRuleHasItsTime(t *testing.T) {
 	g, err := rules.Parse("", rules.Text{Name: "g", YAML: "{name: g, rules: [{record: r, expr: x}]}"}, rules.Options{})
 	require.NoError(t, err)
 	var log bytes.Buffer
-	s := ruler.NewSolo(g, labels.EmptyLabels(), ruler.Options{
+	s := ruler.NewStandalone(g, labels.EmptyLabels(), ruler.Options{
 		Logger: slog.New(slog.NewTextHandler(&log, nil)),
 		Query:  func(context.Context, string, int64) (promql.Vector, error) { return nil, errors.New("many-to-many") },
 		Append: func(context.Context, []ruler.Sample) error { return nil },

@@ -157,11 +157,11 @@ func TestMarkersOfFormerRules(t *testing.T) {
 		}
 		require.True(t, f.there(`{__name__="c:d"}`))
 		view, _ := f.nodes[1].ledger.View()
-		require.Len(t, view.Left, 1)
-		require.True(t, view.Left[0].Marked)
+		require.Len(t, view.Removed, 1)
+		require.True(t, view.Removed[0].Marked)
 		time.Sleep(time.Hour)
 		view, _ = f.nodes[1].ledger.View()
-		require.Empty(t, view.Left)
+		require.Empty(t, view.Removed)
 	})
 }
 

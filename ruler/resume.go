@@ -27,7 +27,7 @@ import (
 //   - Its last sample before the group's first evaluation is less than an hour old, and is not a stale marker.
 //   - It became pending within Grace of the first evaluation. That leaves time for the first scrapes.
 //   - The evaluations that did not find it had no data for it.
-//   - The samples are not those of a rule of this cluster: heirs.go decides about these.
+//   - The samples are not those of a rule of this cluster: statetransfer.go decides about these.
 //
 // The gap does not count toward `for`. The result is an ordinary change of an alert, which is committed to the ledger.
 
@@ -91,7 +91,7 @@ func (e *evaluation) resume(ctx context.Context, r *rules.Rule, step alert.Rule,
 // this group's first evaluation. The ledger keeps former groups for as long as resume looks back.
 func (e *evaluation) alertedBefore(r *rules.Rule) bool {
 	view, _ := e.opts.Ledger.View()
-	return slices.ContainsFunc(view.Left, func(l *ledger.Left) bool { return l.Since < e.since && len(l.Alerts[r.ID]) > 0 })
+	return slices.ContainsFunc(view.Removed, func(l *ledger.RemovedGroup) bool { return l.Since < e.since && len(l.Alerts[r.ID]) > 0 })
 }
 
 // uninterrupted returns the alerts whose condition was not false at any of the group's timestamps before they became

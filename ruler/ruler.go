@@ -122,7 +122,7 @@ func (r *Ruler) follow(ctx context.Context) {
 			if old != nil && old.lease == g.Lease && old.edit == g.Edit && old.settings == p.settings {
 				continue
 			}
-			all[g.Key] = r.start(ctx, &ended, g, p, old, r.heritage(g, p, places))
+			all[g.Key] = r.start(ctx, &ended, g, p, old, r.planStateTransfer(g, p, places))
 		}
 		r.tidy(view)
 		select {
@@ -135,7 +135,7 @@ func (r *Ruler) follow(ctx context.Context) {
 }
 
 // start evaluates a group as soon as its previous runner has stopped.
-func (r *Ruler) start(all context.Context, ended *sync.WaitGroup, g *ledger.Group, p *parsed, old *running, from *heritage) *running {
+func (r *Ruler) start(all context.Context, ended *sync.WaitGroup, g *ledger.Group, p *parsed, old *running, from *stateTransfer) *running {
 	ctx, stop := context.WithCancel(all)
 	u := &running{lease: g.Lease, edit: g.Edit, settings: p.settings, stop: stop, done: make(chan struct{})}
 	if old != nil {
@@ -149,7 +149,7 @@ func (r *Ruler) start(all context.Context, ended *sync.WaitGroup, g *ledger.Grou
 			u.last = old.last
 		}
 		if from != nil {
-			r.inherit(ctx, from)
+			r.transferState(ctx, from)
 		}
 		view, _ := r.opts.Ledger.View() // It has advanced since the previous runner was stopped.
 		g := view.Group(g.Key)
@@ -191,11 +191,11 @@ func (r *Ruler) parse(g *ledger.Group) *parsed {
 func (r *Ruler) tidy(view *ledger.View) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	there := make(map[text]bool, len(view.Groups)+len(view.Left))
+	there := make(map[text]bool, len(view.Groups)+len(view.Removed))
 	for _, g := range view.Groups {
 		there[text{g.Key, g.Edit}] = true
 	}
-	for _, l := range view.Left {
+	for _, l := range view.Removed {
 		there[text{l.Key, l.Edit}] = true
 	}
 	maps.DeleteFunc(r.parsed, func(t text, _ *parsed) bool { return !there[t] })

@@ -36,7 +36,7 @@ type building struct {
 }
 
 // build adds the flushed series to a builder for each slot.
-func (db *DB) build(f *head.Flush, m mark) (_ []*block.Builder, err error) {
+func (db *DB) build(f *head.Flush, m flushCursor) (_ []*block.Builder, err error) {
 	b := building{db: db, builders: map[int64]*block.Builder{}, meta: block.Meta{
 		Part:           keys.Part{Tier: keys.Raw, Seq: db.maintenance.nextSeq},
 		ShardBits:      db.opts.ShardBits,

@@ -50,10 +50,10 @@ type DB struct {
 	// changes records changes of what a selection returns.
 	changes *changes.Log
 	// encoder encodes frames for the log.
-	encoder *frame.Encoder
-	cache   *block.Cache
-	created bool // the store was created by this Open
-	aside   aside
+	encoder    *frame.Encoder
+	cache      *block.Cache
+	created    bool // the store was created by this Open
+	quarantine quarantine
 
 	// barrier makes writing a record and applying it to the head one step with respect to a cut of the log.
 	barrier sync.RWMutex
@@ -74,22 +74,22 @@ type DB struct {
 	// maintenance is locked by flushes, checkpoints, deletions and snapshots.
 	maintenance struct {
 		sync.Mutex
-		flushedBefore  int64             // slots that end at or before this time have been flushed
-		nextSeq        uint32            // of the next flush's parts
-		flushedAt      time.Time         // time of the last scheduled flush
-		lookedAt       time.Time         // time of the last check for idle series
-		clock          clock             // used for retention
-		lastCheckpoint int64             // its size in bytes
-		checkpointed   uint64            // segment of the last checkpoint: the log begins there
-		line           line              // zero if there is none
-		gone           []keys.Part       // removed from the list, but still on disk
-		waits          map[int64]dayWait // by the start of the day
-		dropped        dropped           // immutable; replaced as a whole
-		reclaimAt      time.Time         // time of the next check for space of dropped shards
-		format         byte              // what the data directory is marked to have, beyond formatVersion
-		upgraded       bool              // the log has frames of version 3 from now on
-		foldRetry      map[int64]int64   // time of the next attempt to fold a day that failed, by its start
-		raw            rawDays           // as of the last observation
+		flushedBefore   int64             // slots that end at or before this time have been flushed
+		nextSeq         uint32            // of the next flush's parts
+		flushedAt       time.Time         // time of the last scheduled flush
+		lookedAt        time.Time         // time of the last check for idle series
+		clock           clock             // used for retention
+		lastCheckpoint  int64             // its size in bytes
+		checkpointed    uint64            // segment of the last checkpoint: the log begins there
+		line            line              // zero if there is none
+		gone            []keys.Part       // removed from the list, but still on disk
+		waits           map[int64]dayWait // by the start of the day
+		dropped         dropped           // immutable; replaced as a whole
+		reclaimAt       time.Time         // time of the next check for space of dropped shards
+		format          byte              // what the data directory is marked to have, beyond formatVersion
+		upgraded        bool              // the log has frames of version 3 from now on
+		downsampleRetry map[int64]int64   // time of the next attempt to fold a day that failed, by its start
+		raw             rawDays           // as of the last observation
 	}
 }
 
@@ -102,7 +102,7 @@ func Open(dir string, opts Options) (_ *DB, err error) {
 	}
 	db := &DB{opts: opts, dir: dir, metrics: newMetrics(opts.Registerer), encoder: frame.NewEncoder(), changes: changes.New()}
 	db.keptFrom.Store(math.MinInt64)
-	db.maintenance.foldRetry = map[int64]int64{}
+	db.maintenance.downsampleRetry = map[int64]int64{}
 	defer func() {
 		if err != nil {
 			_ = db.release()
@@ -268,7 +268,7 @@ func (db *DB) openHead() error {
 		Changes:    db.changes,
 		Registerer: db.opts.Registerer,
 	})
-	marks := db.parts.marks()
+	marks := db.parts.flushCursors()
 	w, err := wal.Open(db.opts.FS, db.path(walDir), wal.Options{
 		Sync:         db.opts.WALSync,
 		SegmentBytes: db.opts.WALSegmentBytes,

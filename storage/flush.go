@@ -90,7 +90,7 @@ func (db *DB) Maintain(ctx context.Context, now time.Time) {
 	if err := db.sealDue(ctx, now.UnixMilli()); ctx.Err() == nil {
 		db.background("seal", err)
 	}
-	if err := db.foldDue(ctx, now); ctx.Err() == nil {
+	if err := db.downsampleDue(ctx, now); ctx.Err() == nil {
 		db.background("fold", err)
 	}
 	if err := db.reclaim(ctx, now); ctx.Err() == nil {
@@ -181,7 +181,7 @@ func (db *DB) flushLocked(ctx context.Context, before int64) (err error) {
 			f.Abort()
 		}
 	}()
-	builders, err := db.build(f, mark{before: before, segment: segment})
+	builders, err := db.build(f, flushCursor{before: before, segment: segment})
 	if err != nil {
 		return err
 	}

@@ -101,7 +101,7 @@ func TestFirstFlush(t *testing.T) {
 }
 
 func TestMarksKeep(t *testing.T) {
-	ms := marks{{before: 100, segment: 5}, {before: 200, segment: 7}, {before: 50, segment: 9}}
+	ms := flushCursors{{before: 100, segment: 5}, {before: 200, segment: 7}, {before: 50, segment: 9}}
 	require.Equal(t, uint64(10), ms.nextSegment())
 	require.Nil(t, ms.keep(9), "nothing of segment 9 was flushed")
 	for _, tc := range []struct {

@@ -65,7 +65,7 @@ func (db *DB) mark(with byte) error {
 
 // upgradeLog makes the log take less space, once all nodes have a release that can read it.
 func (db *DB) upgradeLog() error {
-	if db.maintenance.upgraded || !db.mayFold() {
+	if db.maintenance.upgraded || !db.mayDownsample() {
 		return nil
 	}
 	// On a full disk the mark would wait for space, and hold up the maintenance that frees some.

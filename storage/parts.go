@@ -88,11 +88,11 @@ func sorted(parts []*part) []*part {
 	return parts
 }
 
-// marks returns the marks of all parts.
-func (l *partList) marks() marks {
-	var ms marks
+// flushCursors returns the marks of all parts.
+func (l *partList) flushCursors() flushCursors {
+	var ms flushCursors
 	for _, p := range l.snapshot() {
-		ms = append(ms, mark{before: p.Meta().FlushedBefore, segment: p.Meta().FlushedSegment})
+		ms = append(ms, flushCursor{before: p.Meta().FlushedBefore, segment: p.Meta().FlushedSegment})
 	}
 	return ms
 }

@@ -11,16 +11,16 @@ import (
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
-// A mark says that samples before a time, in segments before a number, are in parts.
-type mark struct {
+// A flushCursor says that samples before a time, in segments before a number, are in parts.
+type flushCursor struct {
 	before  int64
 	segment uint64
 }
 
-type marks []mark
+type flushCursors []flushCursor
 
 // nextSegment is above the number of every segment that was ever flushed.
-func (ms marks) nextSegment() uint64 {
+func (ms flushCursors) nextSegment() uint64 {
 	n := uint64(0)
 	for _, m := range ms {
 		n = max(n, m.segment)
@@ -29,7 +29,7 @@ func (ms marks) nextSegment() uint64 {
 }
 
 // keep returns a filter for the timestamps of samples in a segment; nil keeps all.
-func (ms marks) keep(segment uint64) func(t int64) bool {
+func (ms flushCursors) keep(segment uint64) func(t int64) bool {
 	any, before := false, int64(0)
 	for _, m := range ms {
 		if segment < m.segment && (!any || m.before > before) {
@@ -46,7 +46,7 @@ func (ms marks) keep(segment uint64) func(t int64) bool {
 type recordFunc = func(segment uint64, kind wal.Kind, payload []byte) error
 
 // replay reads the log into the head.
-func (db *DB) replay(ms marks) (ReplayInfo, error) {
+func (db *DB) replay(ms flushCursors) (ReplayInfo, error) {
 	first, last := db.wal.Segments()
 	var stats wal.ReplayStats
 	info, err := db.load(db.head, ms, func(record recordFunc) (err error) {
@@ -77,13 +77,13 @@ func (db *DB) reread(into *head.Head) error {
 	if err != nil {
 		return err
 	}
-	_, err = db.load(into, db.parts.marks(), func(record recordFunc) error { return db.wal.Reread(segment, record) })
+	_, err = db.load(into, db.parts.flushCursors(), func(record recordFunc) error { return db.wal.Reread(segment, record) })
 	return err
 }
 
 // load adds the records that read delivers to a head: first those of the checkpoint, concurrently, since each has series of
 // its own, then the frames in order. It returns what was lost.
-func (db *DB) load(h *head.Head, ms marks, read func(recordFunc) error) (info ReplayInfo, err error) {
+func (db *DB) load(h *head.Head, ms flushCursors, read func(recordFunc) error) (info ReplayInfo, err error) {
 	checkpoint := db.newLoading(h)
 	var frames *unpacking
 	err = read(func(segment uint64, kind wal.Kind, payload []byte) error {

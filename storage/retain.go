@@ -89,7 +89,7 @@ func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
 		before = db.expiry(now)
 	}
 	excess := oversize(list, db.opts.RetentionBytes)
-	folding := db.folding(list, now.UnixMilli())
+	folding := db.downsamplePolicy(list, now.UnixMilli())
 	if job, ok := folding.next(list); ok && job.samples {
 		excess = 0 // Folding frees space and loses less.
 	}

@@ -88,7 +88,7 @@ func (db *DB) days(now int64) []day {
 
 // sealDue seals one day, if one is due.
 func (db *DB) sealDue(ctx context.Context, now int64) error {
-	f := db.folding(nil, now)
+	f := db.downsamplePolicy(nil, now)
 	days := slices.DeleteFunc(db.days(now), func(d day) bool { return d.width > 0 && f.waits(d.start) }) // Merging would fold them.
 	d, ok := sealable(days, now, db.opts.SealAfter.Milliseconds())
 	if !ok {
@@ -131,7 +131,7 @@ func (db *DB) Seal(ctx context.Context) error {
 // mergeDay merges the parts of a day: a day that was folded stays so.
 func (db *DB) mergeDay(ctx context.Context, d day) error {
 	if d.width > 0 {
-		return db.fold(ctx, foldJob{d.start, d.start + dayMillis, d.width, true})
+		return db.downsample(ctx, downsampleJob{d.start, d.start + dayMillis, d.width, true})
 	}
 	return db.sealDay(ctx, d.start)
 }
@@ -183,7 +183,7 @@ func (db *DB) rewrite(ctx context.Context, old []*part, as keys.Part) (*part, er
 	if as.Tier == keys.Raw {
 		return db.rewriteWith(ctx, old, as, condense)
 	}
-	return db.rewriteWith(ctx, old, as, foldTo(widths[as.Tier], new(int64)))
+	return db.rewriteWith(ctx, old, as, downsampleTo(widths[as.Tier], new(int64)))
 }
 
 // rewriteWith is rewrite with a finisher, which must suit the tier of the new part.

@@ -53,7 +53,7 @@
 // All methods may be called concurrently, and Run only once. Only one goroutine at a time calls the methods of a State:
 // first the one that calls Open, later Raft's. A State must not call the Group.
 //
-// Lock order: Group.founding, then Group.mu. Group.mu and layer.mu are only held briefly. store.writing is held while
+// Lock order: Group.bootstrapID, then Group.mu. Group.mu and layer.mu are only held briefly. store.writing is held while
 // the log is written, store.snapshots while a snapshot replaces the previous one, and store.use (shared) while Pebble
 // is used.
 package consensus

@@ -19,8 +19,8 @@ var (
 	ErrBusy = errors.New("too many Raft proposals in progress")
 	// ErrUnknownState is returned for a state that this node does not have.
 	ErrUnknownState = errors.New("unknown state")
-	// ErrFounded is returned by Bootstrap if the group exists already.
-	ErrFounded = errors.New("already founded")
+	// ErrBootstrapped is returned by Bootstrap if the group exists already.
+	ErrBootstrapped = errors.New("already founded")
 	// ErrNotLeader is returned by SetServers if another node is the leader, or becomes it meanwhile.
 	ErrNotLeader = errors.New("not the leader")
 	// ErrClosed is returned before Run, and after it has ended.

@@ -31,7 +31,7 @@ func TestPowerLoss(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 3))
 			r := newTestCluster(t)
 			r.tune = func(o *Options) { o.SnapshotEntries, o.TrailingEntries, o.SnapshotInterval = 20, 5, time.Second }
-			r.found(3)
+			r.bootstrap(3)
 			var acked []string
 			for round := range 4 {
 				r.leader()
@@ -98,7 +98,7 @@ func TestDiskFails(t *testing.T) {
 						return nil
 					}))
 				}
-				leader := r.found(3)
+				leader := r.bootstrap(3)
 				defer r.stopAll()
 				r.nodes[1].propose("before")
 				r.agree([]string{"before"}, 1, 2, 3)
@@ -144,7 +144,7 @@ func TestDiskIsFull(t *testing.T) {
 					return nil
 				}))
 			}
-			leader := r.found(3)
+			leader := r.bootstrap(3)
 			defer r.stopAll()
 			r.nodes[1].propose("before")
 			r.agree([]string{"before"}, 1, 2, 3)
@@ -291,7 +291,7 @@ level=ERROR source=fault_test.go msg="peer is away" peer=x skipped=3
 func TestIdleTraffic(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newTestCluster(t)
-		leader := r.found(3)
+		leader := r.bootstrap(3)
 		defer r.stopAll()
 		time.Sleep(10 * time.Second)
 		before := leader.host.bytes.Load()

@@ -34,8 +34,8 @@ type Group struct {
 	places   chan struct{}             // one for each proposal in progress
 	setting  chan struct{}             // held by SetServers
 
-	founding sync.Mutex // held by Bootstrap and Refound, and while Run starts Raft
-	meeting  sync.Mutex // held while foundings are compared
+	bootstrapID sync.Mutex // held by Bootstrap and Refound, and while Run starts Raft
+	meeting     sync.Mutex // held while foundings are compared
 
 	mu struct {
 		sync.Mutex
@@ -67,7 +67,7 @@ func Open(o Options) (*Group, error) {
 	g.mu.next = make(chan struct{})
 	g.layer = newLayer(&g.opts, g.dial)
 	g.layer.meet = g.meet
-	g.layer.founding = func() (founding, error) { return g.store.founding(foundingKey) }
+	g.layer.bootstrapID = func() (bootstrapID, error) { return g.store.bootstrapID(bootstrapIDKey) }
 	g.disk = diskfull.New(o.FS, g.stall)
 	g.opts.FS = g.disk
 	store, err := openStore(&g.opts, g.failure, g.metrics)
@@ -124,8 +124,8 @@ func (g *Group) Run(ctx context.Context) error {
 
 // start starts Raft in a goroutine of its own: that one ends if the store fails meanwhile (see halting).
 func (g *Group) start() (r *raft.Raft, err error) {
-	g.founding.Lock()
-	defer g.founding.Unlock()
+	g.bootstrapID.Lock()
+	defer g.bootstrapID.Unlock()
 	g.mu.Lock()
 	state := g.mu.state
 	g.mu.state = max(state, running)
@@ -226,8 +226,8 @@ func (g *Group) Bootstrap(servers []Server) error {
 	if s, ok := find(servers, g.opts.ID); !ok || !s.Voter {
 		return fmt.Errorf("create the Raft group: %s is not a voter", g.opts.ID)
 	}
-	g.founding.Lock()
-	defer g.founding.Unlock()
+	g.bootstrapID.Lock()
+	defer g.bootstrapID.Unlock()
 	g.mu.Lock()
 	state := g.mu.state
 	g.mu.Unlock()
@@ -240,7 +240,7 @@ func (g *Group) Bootstrap(servers []Server) error {
 	}
 	switch {
 	case errors.Is(err, raft.ErrCantBootstrap):
-		return ErrFounded
+		return ErrBootstrapped
 	case err != nil:
 		return fmt.Errorf("create the Raft group: %w", err)
 	}

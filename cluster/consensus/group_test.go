@@ -14,20 +14,20 @@ import (
 func TestOneNode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newTestCluster(t)
-		x := r.found(1)
+		x := r.bootstrap(1)
 		defer r.stopAll()
 		result, err := x.Propose(context.Background(), "list", []byte("one"))
 		require.NoError(t, err)
 		require.Equal(t, "1 one", string(result))
 		require.Equal(t, []string{"one"}, x.state.all())
-		require.ErrorIs(t, x.Bootstrap([]Server{{ID: id(1), Addr: addr(1), Voter: true}}), ErrFounded)
+		require.ErrorIs(t, x.Bootstrap([]Server{{ID: id(1), Addr: addr(1), Voter: true}}), ErrBootstrapped)
 	})
 }
 
 func TestThreeNodes(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newTestCluster(t)
-		r.found(3)
+		r.bootstrap(3)
 		defer r.stopAll()
 		all := commands(1, 30)
 		for i, c := range all {
@@ -58,7 +58,7 @@ func TestThreeNodes(t *testing.T) {
 func TestElectedBetweenTwoLooks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newTestCluster(t)
-		x := r.found(1)
+		x := r.bootstrap(1)
 		defer r.stopAll()
 		x.catchUp(x.raft.Load().CurrentTerm() - 1)
 		synctest.Wait()

@@ -19,7 +19,7 @@ func TestRestart(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			r := newTestCluster(t)
 			r.tune = func(o *Options) { o.SnapshotEntries, o.TrailingEntries, o.SnapshotInterval = 20, 5, time.Second }
-			r.found(3)
+			r.bootstrap(3)
 			all := commands(1, 50)
 			for _, c := range all {
 				r.nodes[1].propose(c)
@@ -58,7 +58,7 @@ func TestFarBehind(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newTestCluster(t)
 		r.tune = func(o *Options) { o.SnapshotEntries, o.TrailingEntries, o.SnapshotInterval = 20, 5, time.Second }
-		r.found(3)
+		r.bootstrap(3)
 		defer r.stopAll()
 		r.nodes[1].propose("first")
 		r.agree([]string{"first"}, 1, 2, 3)
@@ -92,7 +92,7 @@ func TestFarBehind(t *testing.T) {
 func TestLostQuorum(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newTestCluster(t)
-		r.found(3)
+		r.bootstrap(3)
 		defer r.stopAll()
 		r.nodes[1].propose("before")
 		r.agree([]string{"before"}, 1, 2, 3)
@@ -118,7 +118,7 @@ func TestLostQuorum(t *testing.T) {
 func TestHandOver(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newTestCluster(t)
-		leader := r.found(3)
+		leader := r.bootstrap(3)
 		defer r.stopAll()
 		leader.stop()
 		began := time.Now()
@@ -139,7 +139,7 @@ func TestRefusals(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newTestCluster(t)
 		r.tune = func(o *Options) { o.MaxCommandBytes, o.MaxProposals = 100, 2 }
-		leader := r.found(2)
+		leader := r.bootstrap(2)
 		defer r.stopAll()
 		follower := r.nodes[3-leader.n]
 		ctx := context.Background()
@@ -188,7 +188,7 @@ func TestRefusals(t *testing.T) {
 func TestClosed(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newTestCluster(t)
-		x := r.found(1)
+		x := r.bootstrap(1)
 		r.stopAll()
 		_, err := x.Propose(context.Background(), "list", []byte("x"))
 		require.ErrorIs(t, err, ErrClosed)
@@ -214,7 +214,7 @@ func TestBootstrapRefuses(t *testing.T) {
 		} {
 			err := r.nodes[1].Bootstrap(bad)
 			require.Error(t, err)
-			require.NotErrorIs(t, err, ErrFounded)
+			require.NotErrorIs(t, err, ErrBootstrapped)
 		}
 		until(t, "Raft to run", func() bool { return r.nodes[1].Bootstrap([]Server{me}) == nil })
 		r.leader()
@@ -226,7 +226,7 @@ func TestNewerCommand(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newTestCluster(t)
 		r.tune = func(o *Options) { o.States["list"].(*list).newer = o.ID != id(3) }
-		r.found(3)
+		r.bootstrap(3)
 		if r.leader().n == 3 {
 			r.nodes[3].kill()
 			r.leader(1, 2)
@@ -254,7 +254,7 @@ func TestUnknownState(t *testing.T) {
 				delete(o.States, "other")
 			}
 		}
-		r.found(3)
+		r.bootstrap(3)
 		if r.leader().n == 3 { // The leader must know the state.
 			r.nodes[3].kill()
 			r.leader(1, 2)
@@ -279,7 +279,7 @@ func TestRefound(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newTestCluster(t)
 		r.tune = func(o *Options) { o.SnapshotEntries, o.TrailingEntries, o.SnapshotInterval = 20, 5, time.Second }
-		r.found(3)
+		r.bootstrap(3)
 		all := commands(1, 50)
 		for _, c := range all {
 			r.nodes[1].propose(c)
@@ -297,7 +297,7 @@ func TestRefound(t *testing.T) {
 			x := &node{t: t, n: 1, fs: fs, state: &list{}, other: &list{}, host: r.net.listen(addr(1))}
 			g, err := Open(r.options(x))
 			require.NoError(t, err)
-			require.NoError(t, g.Refound(Server{ID: id(1), Addr: addr(1), Voter: true}, func() error {
+			require.NoError(t, g.Rebootstrap(Server{ID: id(1), Addr: addr(1), Voter: true}, func() error {
 				require.Equal(t, all, x.state.all())
 				return nil
 			}))
@@ -336,11 +336,11 @@ func TestRefoundRefuses(t *testing.T) {
 		defer r.stopAll()
 		me := Server{ID: id(1), Addr: addr(1), Voter: true}
 		until(t, "Raft to run", func() bool { return x.raft.Load() != nil })
-		require.ErrorIs(t, x.Refound(me, func() error { return nil }), ErrClosed)
+		require.ErrorIs(t, x.Rebootstrap(me, func() error { return nil }), ErrClosed)
 		empty := &node{t: t, n: 2, fs: newDisk(), state: &list{}, other: &list{}, host: r.net.listen(addr(2))}
 		g, err := Open(r.options(empty))
 		require.NoError(t, err)
-		require.ErrorContains(t, g.Refound(Server{ID: id(2), Addr: addr(2), Voter: true}, func() error { return nil }), "no committed Raft state")
+		require.ErrorContains(t, g.Rebootstrap(Server{ID: id(2), Addr: addr(2), Voter: true}, func() error { return nil }), "no committed Raft state")
 		require.NoError(t, g.Close())
 	})
 }

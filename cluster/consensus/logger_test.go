@@ -39,7 +39,7 @@ func TestLevelsOfUsualEvents(t *testing.T) {
 		r := newTestCluster(t)
 		var log lines
 		r.tune = func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) }
-		r.found(1)
+		r.bootstrap(1)
 		defer r.stopAll()
 		r.nodes[1].propose("first")
 		for n := 2; n <= 3; n++ {

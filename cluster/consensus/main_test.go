@@ -315,8 +315,8 @@ func (r *testCluster) leader(among ...int) *node {
 	return leader
 }
 
-// found starts nodes 1 to n as voters.
-func (r *testCluster) found(n int) *node {
+// bootstrap starts nodes 1 to n as voters.
+func (r *testCluster) bootstrap(n int) *node {
 	r.t.Helper()
 	var servers []Server
 	for i := 1; i <= n; i++ {

@@ -104,9 +104,9 @@ func (g *Group) apply(ctx context.Context, command []byte) ([]byte, error) {
 	if err := g.take(); err != nil {
 		return nil, err
 	}
-	done := make(chan answer, 1)
+	done := make(chan response, 1)
 	err := g.spawn(func(r *raft.Raft) {
-		a := answerOf(r.Apply(command, untilDeadline(ctx)))
+		a := responseOf(r.Apply(command, untilDeadline(ctx)))
 		<-g.places // First, so that the caller can propose again as soon as it has the answer.
 		done <- a
 	})
@@ -122,21 +122,21 @@ func (g *Group) apply(ctx context.Context, command []byte) ([]byte, error) {
 	}
 }
 
-type answer struct {
+type response struct {
 	data []byte
 	err  error
 }
 
-// answerOf waits for the result of a command.
-func answerOf(f raft.ApplyFuture) answer {
+// responseOf waits for the result of a command.
+func responseOf(f raft.ApplyFuture) response {
 	if err := f.Error(); err != nil {
-		return answer{err: outcome(err)}
+		return response{err: outcome(err)}
 	}
 	switch v := f.Response().(type) {
 	case result:
-		return answer{data: v}
+		return response{data: v}
 	default:
-		return answer{err: fmt.Errorf("%w: %v", ErrLost, v)}
+		return response{err: fmt.Errorf("%w: %v", ErrLost, v)}
 	}
 }
 

@@ -65,7 +65,7 @@ func (r *testCluster) set(text string) {
 func TestSetServers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newTestCluster(t)
-		r.found(1)
+		r.bootstrap(1)
 		defer r.stopAll()
 		all := commands(1, 200)
 		for _, c := range all {
@@ -97,7 +97,7 @@ func TestFirstVotes(t *testing.T) {
 	for range 30 {
 		bubble.Test(t, func(t *testing.T) {
 			r := newTestCluster(t)
-			r.found(1)
+			r.bootstrap(1)
 			defer r.stopAll()
 			r.start(2)
 			r.start(3)
@@ -111,7 +111,7 @@ func TestFirstVotes(t *testing.T) {
 func TestSetServersRefuses(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newTestCluster(t)
-		leader := r.found(3)
+		leader := r.bootstrap(3)
 		defer r.stopAll()
 		ctx := context.Background()
 		for _, bad := range []string{"", "1- 2-", "1 1", "1 2 2-"} {
@@ -152,7 +152,7 @@ func TestChangesAskOnlyVoters(t *testing.T) {
 				return forward(ctx, to, request)
 			}
 		}
-		leader := r.found(1)
+		leader := r.bootstrap(1)
 		defer r.stopAll()
 		for n := 2; n <= 8; n++ {
 			r.start(n)
@@ -177,7 +177,7 @@ func TestAddressChanges(t *testing.T) {
 		r.tune = func(o *Options) {
 			o.Address = func(n placement.NodeID) (string, bool) { at, ok := moved[n]; return at, ok }
 		}
-		leader := r.found(3)
+		leader := r.bootstrap(3)
 		defer r.stopAll()
 		n := 1 + leader.n%3
 		r.nodes[n].kill()

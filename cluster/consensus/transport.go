@@ -22,8 +22,8 @@ type layer struct {
 	dial  func(context.Context, raft.ServerID) (net.Conn, error)
 	limit int64 // maximum size of a message; see conn
 
-	founding func() (founding, error) // returns the founding of this node
-	meet     func(founding) error     // checks the founding of another node
+	bootstrapID func() (bootstrapID, error) // returns the founding of this node
+	meet        func(bootstrapID) error     // checks the founding of another node
 
 	ctx    context.Context // done when dials must stop
 	cancel context.CancelFunc
@@ -184,21 +184,21 @@ func (c *conn) Close() error {
 // transport sends Raft's requests to other nodes, and receives theirs.
 type transport struct {
 	*raft.NetworkTransport
-	pause   time.Duration // wait before each heartbeat
-	ended   <-chan struct{}
-	answers *answers
-	inbox   *inbox
+	pause     time.Duration // wait before each heartbeat
+	ended     <-chan struct{}
+	responses *responseNotifier
+	inbox     *inbox
 }
 
-// answers wakes heartbeats when their server has answered another request.
-type answers struct {
+// responseNotifier wakes heartbeats when their server has answered another request.
+type responseNotifier struct {
 	mu struct {
 		sync.Mutex
 		next map[raft.ServerID]chan struct{} // closed by the next answer
 	}
 }
 
-func (a *answers) next(id raft.ServerID) <-chan struct{} {
+func (a *responseNotifier) next(id raft.ServerID) <-chan struct{} {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.mu.next[id] == nil {
@@ -207,7 +207,7 @@ func (a *answers) next(id raft.ServerID) <-chan struct{} {
 	return a.mu.next[id]
 }
 
-func (a *answers) answered(id raft.ServerID) {
+func (a *responseNotifier) notify(id raft.ServerID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if c := a.mu.next[id]; c != nil {
@@ -217,7 +217,7 @@ func (a *answers) answered(id raft.ServerID) {
 }
 
 func (l *layer) transport(c *raft.Config, term func() (uint64, error)) transport {
-	answers := &answers{}
+	answers := &responseNotifier{}
 	answers.mu.next = map[raft.ServerID]chan struct{}{}
 	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		ServerAddressProvider: l,
@@ -233,7 +233,7 @@ func (l *layer) transport(c *raft.Config, term func() (uint64, error)) transport
 	in := &inbox{requests: make(chan raft.RPC), ended: l.ctx.Done(), term: term, patience: c.HeartbeatTimeout / 50}
 	network.SetHeartbeatHandler(in.heartbeat)
 	l.served.Go(func() { in.forward(network.Consumer()) })
-	return transport{NetworkTransport: network, pause: c.HeartbeatTimeout * 4 / 10, ended: l.ctx.Done(), answers: answers, inbox: in}
+	return transport{NetworkTransport: network, pause: c.HeartbeatTimeout * 4 / 10, ended: l.ctx.Done(), responses: answers, inbox: in}
 }
 
 // Consumer implements raft.Transport.
@@ -251,7 +251,7 @@ func (t transport) AppendEntries(id raft.ServerID, at raft.ServerAddress, ask *r
 	heartbeat := ask.PrevLogEntry == 0 && ask.LeaderCommitIndex == 0 && len(ask.Entries) == 0
 	if heartbeat {
 		select {
-		case <-t.answers.next(id):
+		case <-t.responses.next(id):
 			*answer = *accepted(ask)
 			return nil
 		case <-time.After(t.pause):
@@ -260,7 +260,7 @@ func (t transport) AppendEntries(id raft.ServerID, at raft.ServerAddress, ask *r
 	}
 	err := t.NetworkTransport.AppendEntries(id, at, ask, answer)
 	if !heartbeat && err == nil && answer.Success { // Only then has the other node accepted it as its leader's.
-		t.answers.answered(id)
+		t.responses.notify(id)
 	}
 	return err
 }

@@ -21,7 +21,7 @@ func (r *testCluster) pose(n int, to *node) (_ transport, _ raft.RPCHeader, stop
 	l := newLayer(&o, func(ctx context.Context, _ raft.ServerID) (net.Conn, error) {
 		return host.dial(ctx, Server{Addr: to.host.addr})
 	})
-	l.founding, l.meet = to.layer.founding, func(founding) error { return nil }
+	l.bootstrapID, l.meet = to.layer.bootstrapID, func(bootstrapID) error { return nil }
 	t := l.transport(o.config(), nil)
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(l.self), Addr: []byte(l.self)}
 	return t, header, func() { l.stop(); assert.NoError(r.t, t.Close()) }
@@ -39,7 +39,7 @@ func TestHeartbeatsAfterASkippedOne(t *testing.T) {
 	leaders.pause = time.Hour
 	skipped := make(chan error, 1)
 	go func() { skipped <- leaders.AppendEntries(to, "", ask, answer) }()
-	until(t, "another request has replaced the heartbeat", func() bool { leaders.answers.answered(to); return len(skipped) > 0 })
+	until(t, "another request has replaced the heartbeat", func() bool { leaders.responses.notify(to); return len(skipped) > 0 })
 	require.NoError(t, <-skipped)
 	require.True(t, answer.Success)
 

@@ -39,7 +39,7 @@ func newNodes(t *testing.T) *nodes {
 	for i, name := range []string{"a", "b", "c"} {
 		all = append(all, placement.Node{ID: node(i + 1), Name: name, Weight: 1})
 	}
-	p, err := placement.Found(2, 2, all)
+	p, err := placement.Bootstrap(2, 2, all)
 	require.NoError(t, err)
 	return &nodes{
 		t: t, state: NewState(), placement: p, changed: make(chan struct{}), dead: map[placement.NodeID]bool{},

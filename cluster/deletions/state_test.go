@@ -120,7 +120,7 @@ func TestBehind(t *testing.T) {
 	for i := range 3 {
 		nodes = append(nodes, placement.Node{ID: node(i + 1), Name: string(rune('a' + i)), Weight: 1})
 	}
-	p, err := placement.Found(4, 2, nodes)
+	p, err := placement.Bootstrap(4, 2, nodes)
 	require.NoError(t, err)
 	done := map[placement.NodeID]uint64{}
 	dead := map[placement.NodeID]bool{}

@@ -22,7 +22,7 @@ var (
 func (d delegate) NodeMeta(int) []byte { return d.p.encodedMetadata() }
 
 // NotifyMsg receives facts in a packet.
-func (d delegate) NotifyMsg(b []byte) { d.p.takeFacts(b) }
+func (d delegate) NotifyMsg(b []byte) { d.p.receiveEntries(b) }
 
 // GetBroadcasts returns facts for a packet. memberlist calls it at least every gossipInterval.
 func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
@@ -31,10 +31,10 @@ func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
 }
 
 // LocalState returns all facts.
-func (d delegate) LocalState(bool) []byte { return d.p.encodeFacts() }
+func (d delegate) LocalState(bool) []byte { return d.p.encodeEntries() }
 
 // MergeRemoteState receives all facts of another node.
-func (d delegate) MergeRemoteState(b []byte, _ bool) { d.p.takeFacts(b) }
+func (d delegate) MergeRemoteState(b []byte, _ bool) { d.p.receiveEntries(b) }
 
 // NotifyAlive returns an error for a node that can't be a member.
 func (d delegate) NotifyAlive(n *memberlist.Node) error { return d.p.admit(n) }

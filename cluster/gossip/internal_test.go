@@ -51,20 +51,20 @@ func TestGoldenMetadata(t *testing.T) {
 }
 
 func TestGoldenFacts(t *testing.T) {
-	list := []Fact{
+	list := []Entry{
 		{Node: node(1), Version: 1_767_225_600_000_000, Key: "placement", Value: []byte("bytes")},
 		{Node: node(2), Version: 7, Key: "gaps", Value: []byte{}},
 	}
-	b := []byte{factsVersion}
+	b := []byte{entriesVersion}
 	for i := range list {
-		b = appendFact(b, &list[i])
+		b = appendEntry(b, &list[i])
 	}
 	same(t, "facts.v1", b)
-	got, err := decodeFacts(b)
+	got, err := decodeEntries(b)
 	require.NoError(t, err)
 	require.Equal(t, list, got)
-	for _, bad := range [][]byte{nil, {2}, b[:len(b)-1], append(b, 0), encodeFact(&Fact{}), encodeFact(&Fact{Key: strings.Repeat("k", 65)})} {
-		_, err := decodeFacts(bad)
+	for _, bad := range [][]byte{nil, {2}, b[:len(b)-1], append(b, 0), encodeEntry(&Entry{}), encodeEntry(&Entry{Key: strings.Repeat("k", 65)})} {
+		_, err := decodeEntries(bad)
 		require.Error(t, err, "%x", bad)
 	}
 }
@@ -87,18 +87,18 @@ func FuzzMetadata(f *testing.F) {
 }
 
 func FuzzFacts(f *testing.F) {
-	f.Add(encodeFact(&Fact{Node: node(1), Version: 5, Key: "k", Value: []byte("v")}))
+	f.Add(encodeEntry(&Entry{Node: node(1), Version: 5, Key: "k", Value: []byte("v")}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		list, err := decodeFacts(b)
+		list, err := decodeEntries(b)
 		if err != nil {
 			return
 		}
-		again := []byte{factsVersion}
+		again := []byte{entriesVersion}
 		for i := range list {
-			again = appendFact(again, &list[i])
+			again = appendEntry(again, &list[i])
 		}
 		require.LessOrEqual(t, len(again), len(b))
-		got, err := decodeFacts(again)
+		got, err := decodeEntries(again)
 		require.NoError(t, err)
 		require.Equal(t, list, got)
 	})
@@ -106,11 +106,11 @@ func FuzzFacts(f *testing.F) {
 
 func TestFactsMerge(t *testing.T) {
 	self, other := node(1), node(2)
-	fs := newFacts(self)
+	fs := newEntryTable(self)
 	now := time.UnixMicro(1000)
-	merge := func(node placement.NodeID, key string, version uint64, value string) (told Fact, news bool) {
+	merge := func(node placement.NodeID, key string, version uint64, value string) (told Entry, news bool) {
 		t.Helper()
-		told, news, err := fs.merge(Fact{Node: node, Version: version, Key: key, Value: []byte(value)})
+		told, news, err := fs.merge(Entry{Node: node, Version: version, Key: key, Value: []byte(value)})
 		require.NoError(t, err)
 		return told, news
 	}
@@ -137,7 +137,7 @@ func TestFactsMerge(t *testing.T) {
 	require.Equal(t, "present", string(told.Value))
 	_, news = merge(self, "new", 7001, "present")
 	require.False(t, news)
-	_, _, err = fs.merge(Fact{Node: self, Version: 1<<64 - 1, Key: "new"})
+	_, _, err = fs.merge(Entry{Node: self, Version: 1<<64 - 1, Key: "new"})
 	require.Error(t, err)
 
 	_, err = fs.publish("k", nil, now)
@@ -149,30 +149,30 @@ func TestFactsMerge(t *testing.T) {
 }
 
 func TestFactsAreBounded(t *testing.T) {
-	fs := newFacts(node(1))
-	_, err := fs.publish("k", make([]byte, MaxFactBytes), time.Now())
+	fs := newEntryTable(node(1))
+	_, err := fs.publish("k", make([]byte, MaxEntryBytes), time.Now())
 	require.Error(t, err)
-	for i := range MaxFacts {
-		_, err := fs.publish(fmt.Sprint(i), make([]byte, MaxFactBytes/MaxFacts-2), time.Now())
+	for i := range MaxEntries {
+		_, err := fs.publish(fmt.Sprint(i), make([]byte, MaxEntryBytes/MaxEntries-2), time.Now())
 		require.NoError(t, err)
 	}
 	_, err = fs.publish("more", nil, time.Now())
-	require.ErrorIs(t, err, errTooManyFacts)
+	require.ErrorIs(t, err, errTooManyEntries)
 	_, err = fs.publish(leavingKey, []byte("1"), time.Now())
 	require.NoError(t, err, "a node can always announce that it leaves")
-	_, err = fs.publish("1", make([]byte, MaxFactBytes/2), time.Now())
-	require.ErrorIs(t, err, errTooManyFactBytes)
+	_, err = fs.publish("1", make([]byte, MaxEntryBytes/2), time.Now())
+	require.ErrorIs(t, err, errTooManyEntryBytes)
 
 	for i := range 200 { // More than fits one exchange.
-		_, _, err := fs.merge(Fact{Node: node(byte(i + 2)), Version: 1, Key: "k", Value: make([]byte, 60<<10)})
+		_, _, err := fs.merge(Entry{Node: node(byte(i + 2)), Version: 1, Key: "k", Value: make([]byte, 60<<10)})
 		require.NoError(t, err)
 	}
 	b := fs.encode(func(placement.NodeID) bool { return true })
 	require.InDelta(t, maxState, len(b), 64<<10)
 	require.LessOrEqual(t, len(b), maxState)
-	list, err := decodeFacts(b)
+	list, err := decodeEntries(b)
 	require.NoError(t, err)
-	for i := range MaxFacts {
+	for i := range MaxEntries {
 		require.Equal(t, node(1), list[i].Node, "the node's own facts come first")
 	}
 }
@@ -180,7 +180,7 @@ func TestFactsAreBounded(t *testing.T) {
 // The largest fact for packets fits one packet, next to the longest cluster name and encryption.
 func TestPacketFactFits(t *testing.T) {
 	const label, encryption, crc, compound, user = 2 + maxClusterName, 45, 5, 2 + 2, 1
-	require.LessOrEqual(t, maxPacketFact+label+encryption+crc+compound+user, memberlist.DefaultLANConfig().UDPBufferSize)
+	require.LessOrEqual(t, maxPacketEntry+label+encryption+crc+compound+user, memberlist.DefaultLANConfig().UDPBufferSize)
 }
 
 func TestTargets(t *testing.T) {

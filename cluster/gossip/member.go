@@ -122,7 +122,7 @@ func (p *Pool) putMemberLocked(m Member) {
 	p.mu.members[m.ID] = m
 	delete(p.mu.unmet, m.ID)
 	if m.State == Left {
-		p.mu.facts.leave(m.ID)
+		p.mu.entries.leave(m.ID)
 	}
 	p.countLocked()
 	p.notify()
@@ -135,7 +135,7 @@ const leavingKey = "gossip/leaving"
 func leavingValue(started time.Time) string { return strconv.FormatInt(started.UnixMilli(), 10) }
 
 func (p *Pool) hasLeftLocked(m Member) bool {
-	f, ok := p.mu.facts.get(m.ID, leavingKey)
+	f, ok := p.mu.entries.get(m.ID, leavingKey)
 	return ok && string(f.Value) == leavingValue(m.Started)
 }
 
@@ -162,7 +162,7 @@ func (p *Pool) forgetGone(now time.Time) {
 		gone := now.Sub(m.Since)
 		if m.State == Dead && gone > p.opts.ForgetDead || m.State == Left && gone > keepLeft {
 			delete(p.mu.members, id)
-			p.mu.facts.forget(id)
+			p.mu.entries.forget(id)
 			p.countLocked()
 			p.notify()
 		}
@@ -170,7 +170,7 @@ func (p *Pool) forgetGone(now time.Time) {
 	for id, since := range p.mu.unmet {
 		if now.Sub(since) > p.opts.ForgetDead {
 			delete(p.mu.unmet, id)
-			p.mu.facts.forget(id)
+			p.mu.entries.forget(id)
 		}
 	}
 }
@@ -186,5 +186,5 @@ func (p *Pool) countLocked() {
 	}
 	p.alive.Store(int64(count[Alive]))
 	p.extension.setMembers(count[Alive])
-	p.metrics.facts.Set(float64(p.mu.facts.bytes))
+	p.metrics.facts.Set(float64(p.mu.entries.bytes))
 }

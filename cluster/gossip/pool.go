@@ -57,11 +57,11 @@ type Pool struct {
 	mu struct {
 		sync.Mutex
 		members map[placement.NodeID]Member
-		facts   *facts
+		entries *entryTable
 		// unmet has the nodes that are only known from facts that others have sent, and since when.
 		unmet   map[placement.NodeID]time.Time
 		rivals  map[netip.AddrPort]rival
-		bulky   map[factKey]Fact // Facts to relay in streams.
+		bulky   map[entryKey]Entry // Facts to relay in streams.
 		clocks  map[placement.NodeID]time.Duration
 		self    netip.AddrPort
 		leaving bool
@@ -107,10 +107,10 @@ func New(opts Options) (*Pool, error) {
 	p.queue.NumNodes = func() int { return int(p.alive.Load()) }
 	p.mu.members = map[placement.NodeID]Member{}
 	p.mu.clocks = map[placement.NodeID]time.Duration{}
-	p.mu.facts = newFacts(opts.Node)
+	p.mu.entries = newEntryTable(opts.Node)
 	p.mu.unmet = map[placement.NodeID]time.Time{}
 	p.mu.rivals = map[netip.AddrPort]rival{}
-	p.mu.bulky = map[factKey]Fact{}
+	p.mu.bulky = map[entryKey]Entry{}
 	observeExtension(opts.Registerer, &p.extension)
 	return p, nil
 }

@@ -145,8 +145,8 @@ func (n *node) member(id placement.NodeID) gossip.Member {
 	return gossip.Member{State: 255}
 }
 
-func (n *node) facts(key string) (list []string) {
-	for _, f := range n.Facts(key) {
+func (n *node) entries(key string) (list []string) {
+	for _, f := range n.Entries(key) {
 		list = append(list, fmt.Sprintf("%d:%s", f.Node[15], f.Value))
 	}
 	return list
@@ -192,13 +192,13 @@ func TestLeave(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := fleetOf(t, 5)
 		require.NoError(t, f.nodes[1].Publish("k", []byte("v")))
-		f.nodes[4].await(t, time.Second, func() bool { return len(f.nodes[4].facts("k")) == 1 })
+		f.nodes[4].await(t, time.Second, func() bool { return len(f.nodes[4].entries("k")) == 1 })
 		require.NoError(t, f.nodes[1].Leave(t.Context()))
 		f.nodes[1].stop()
 		for i, n := range f.nodes {
 			if i != 1 {
 				n.await(t, time.Second, func() bool { return n.member(id(2)).State == gossip.Left })
-				require.Empty(t, n.facts("k"))
+				require.Empty(t, n.entries("k"))
 			}
 		}
 		n := f.start(2, "h2", "h3:11015") // The node may return.
@@ -308,7 +308,7 @@ func TestPartition(t *testing.T) {
 		require.Equal(t, 2, f.nodes[0].count(gossip.Dead))
 		f.net.HealAll()
 		for _, n := range f.nodes {
-			n.await(t, 30*time.Second, func() bool { return n.count(gossip.Alive) == 5 && len(n.facts("side")) == 1 })
+			n.await(t, 30*time.Second, func() bool { return n.count(gossip.Alive) == 5 && len(n.entries("side")) == 1 })
 		}
 	})
 }
@@ -353,13 +353,13 @@ func TestFacts(t *testing.T) {
 					want = append(want, fmt.Sprintf("%d:%s", i+1, value))
 				}
 				for _, n := range f.nodes {
-					n.await(t, 2*time.Minute, func() bool { return slices.Equal(want, n.facts("k")) })
+					n.await(t, 2*time.Minute, func() bool { return slices.Equal(want, n.entries("k")) })
 				}
 			}
 			t.Logf("three rounds of %d bytes took %v", size, time.Since(start))
 			require.NoError(t, f.nodes[0].Publish("k", nil))
 			last := f.nodes[4]
-			last.await(t, 2*time.Minute, func() bool { return len(last.facts("k")) == 4 })
+			last.await(t, 2*time.Minute, func() bool { return len(last.entries("k")) == 4 })
 		})
 	}
 }
@@ -372,13 +372,13 @@ func TestFactsAfterRestart(t *testing.T) {
 			require.NoError(t, f.nodes[1].Publish("a", []byte("old")))
 			require.NoError(t, f.nodes[1].Publish("b", []byte("old")))
 		}
-		f.nodes[0].await(t, 5*time.Second, func() bool { return len(f.nodes[0].facts("b")) == 1 })
+		f.nodes[0].await(t, 5*time.Second, func() bool { return len(f.nodes[0].entries("b")) == 1 })
 		f.net.Kill("h2")
 		again := f.start(2, "h2", "h1:11015")
 		require.NoError(t, again.Publish("a", []byte("new")))
 		for _, n := range []*node{f.nodes[0], f.nodes[2], again} {
 			n.await(t, 20*time.Second, func() bool {
-				return slices.Equal(n.facts("a"), []string{"2:new"}) && slices.Equal(n.facts("b"), []string{"2:old"})
+				return slices.Equal(n.entries("a"), []string{"2:new"}) && slices.Equal(n.entries("b"), []string{"2:old"})
 			})
 		}
 	})
@@ -391,23 +391,23 @@ func TestFactsOfTheDead(t *testing.T) {
 		f.edit = func(o *gossip.Options) { o.ForgetDead = 10 * time.Minute }
 		f.join(3)
 		require.NoError(t, f.nodes[1].Publish("a", []byte("x")))
-		f.nodes[0].await(t, 5*time.Second, func() bool { return len(f.nodes[0].facts("a")) == 1 })
+		f.nodes[0].await(t, 5*time.Second, func() bool { return len(f.nodes[0].entries("a")) == 1 })
 		f.net.Kill("h2")
 		time.Sleep(5 * time.Minute)
 		late := f.start(4, "h4", "h1:11015")
-		late.await(t, time.Minute, func() bool { return slices.Equal(late.facts("a"), []string{"2:x"}) })
+		late.await(t, time.Minute, func() bool { return slices.Equal(late.entries("a"), []string{"2:x"}) })
 		require.Len(t, late.Members(), 3)
 		f.net.Kill("h1")
 		f.net.Kill("h3")
 		last := f.start(5, "h5", "h4:11015")
 		time.Sleep(11 * time.Minute)
-		require.Empty(t, late.facts("a"))
-		require.Empty(t, last.facts("a"))
+		require.Empty(t, late.entries("a"))
+		require.Empty(t, last.entries("a"))
 
 		// If the dead node returns, it is a normal member.
 		again := f.start(2, "h2", "h4:11015")
 		require.NoError(t, again.Publish("a", []byte("y")))
-		late.await(t, time.Minute, func() bool { return slices.Equal(late.facts("a"), []string{"2:y"}) })
+		late.await(t, time.Minute, func() bool { return slices.Equal(late.entries("a"), []string{"2:y"}) })
 	})
 }
 
@@ -417,14 +417,14 @@ func TestForget(t *testing.T) {
 		f.edit = func(o *gossip.Options) { o.ForgetDead = 10 * time.Minute }
 		f.join(3)
 		require.NoError(t, f.nodes[1].Publish("a", []byte("x")))
-		f.nodes[0].await(t, 5*time.Second, func() bool { return len(f.nodes[0].facts("a")) == 1 })
+		f.nodes[0].await(t, 5*time.Second, func() bool { return len(f.nodes[0].entries("a")) == 1 })
 		f.net.Kill("h2")
 		time.Sleep(9 * time.Minute)
 		require.Equal(t, gossip.Dead, f.nodes[0].member(id(2)).State)
-		require.Len(t, f.nodes[0].facts("a"), 1)
+		require.Len(t, f.nodes[0].entries("a"), 1)
 		time.Sleep(2 * time.Minute)
 		require.Len(t, f.nodes[0].Members(), 2)
-		require.Empty(t, f.nodes[0].facts("a"))
+		require.Empty(t, f.nodes[0].entries("a"))
 	})
 }
 
@@ -462,7 +462,7 @@ func TestKeysRotate(t *testing.T) {
 			value := fmt.Sprint("1:round ", round)
 			require.NoError(t, f.nodes[0].Publish("k", []byte(value[2:])))
 			for _, n := range f.nodes {
-				n.await(t, 10*time.Second, func() bool { return slices.Contains(n.facts("k"), value) })
+				n.await(t, 10*time.Second, func() bool { return slices.Contains(n.entries("k"), value) })
 				require.Equal(t, 3, n.count(gossip.Alive))
 			}
 		}

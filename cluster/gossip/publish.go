@@ -22,13 +22,13 @@ func (p *Pool) Publish(key string, value []byte) error {
 
 func (p *Pool) publish(key string, value []byte) error {
 	p.mu.Lock()
-	f, err := p.mu.facts.publish(key, value, time.Now())
-	p.metrics.facts.Set(float64(p.mu.facts.bytes))
+	f, err := p.mu.entries.publish(key, value, time.Now())
+	p.metrics.facts.Set(float64(p.mu.entries.bytes))
 	p.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	p.tell(f)
+	p.broadcastEntry(f)
 	p.notify()
 	return nil
 }
@@ -37,33 +37,33 @@ func (p *Pool) publish(key string, value []byte) error {
 func (p *Pool) Published() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.Sorted(maps.Keys(p.mu.facts.own))
+	return slices.Sorted(maps.Keys(p.mu.entries.own))
 }
 
-// Facts returns the facts with this key of all members, including this node, sorted by node. The values must not be
+// Entries returns the facts with this key of all members, including this node, sorted by node. The values must not be
 // changed.
-func (p *Pool) Facts(key string) []Fact {
+func (p *Pool) Entries(key string) []Entry {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.mu.facts.list(key)
+	return p.mu.entries.list(key)
 }
 
-// takeFacts merges a message with facts, and passes new ones on.
-func (p *Pool) takeFacts(message []byte) {
-	list, err := decodeFacts(message)
+// receiveEntries merges a message with facts, and passes new ones on.
+func (p *Pool) receiveEntries(message []byte) {
+	list, err := decodeEntries(message)
 	if err != nil {
 		p.metrics.refused.Inc()
 		p.log.Debug("Rejected a gossip message", "err", err)
 		return
 	}
-	var news []Fact
+	var news []Entry
 	p.mu.Lock()
 	for _, f := range list {
 		m, known := p.mu.members[f.Node]
 		if known && m.State == Left && f.Node != p.opts.Node || !known && !p.hearOfLocked(&f, time.Now()) {
 			continue
 		}
-		tell, isNews, err := p.mu.facts.merge(f)
+		tell, isNews, err := p.mu.entries.merge(f)
 		if err != nil {
 			p.metrics.refused.Inc()
 			p.log.Debug("Rejected a published value", "node", f.Node.String(), "key", f.Key, "err", err)
@@ -75,10 +75,10 @@ func (p *Pool) takeFacts(message []byte) {
 			p.putMemberLocked(m)
 		}
 	}
-	p.metrics.facts.Set(float64(p.mu.facts.bytes))
+	p.metrics.facts.Set(float64(p.mu.entries.bytes))
 	p.mu.Unlock()
 	for _, f := range news {
-		p.tell(f)
+		p.broadcastEntry(f)
 	}
 	if len(news) > 0 {
 		p.notify()
@@ -90,13 +90,13 @@ const maxUnmet = 64
 
 // hearOfLocked reports whether to keep a fact of a node that is not a member. It may become one soon, or have died
 // before this node joined.
-func (p *Pool) hearOfLocked(f *Fact, now time.Time) bool {
+func (p *Pool) hearOfLocked(f *Entry, now time.Time) bool {
 	_, known := p.mu.unmet[f.Node]
 	switch {
 	case f.Node == p.opts.Node:
 	case f.Key == leavingKey:
 		delete(p.mu.unmet, f.Node)
-		p.mu.facts.forget(f.Node)
+		p.mu.entries.forget(f.Node)
 		return false
 	case !known && len(p.mu.unmet) >= maxUnmet:
 		return false
@@ -106,24 +106,24 @@ func (p *Pool) hearOfLocked(f *Fact, now time.Time) bool {
 	return true
 }
 
-// tell passes a fact on: in the next packets, or in streams to some members if it is too large for a packet. Exchanges
+// broadcastEntry passes a fact on: in the next packets, or in streams to some members if it is too large for a packet. Exchanges
 // of states have all facts anyway.
-func (p *Pool) tell(f Fact) {
-	if b := encodeFact(&f); len(b) <= maxPacketFact {
+func (p *Pool) broadcastEntry(f Entry) {
+	if b := encodeEntry(&f); len(b) <= maxPacketEntry {
 		p.queue.QueueBroadcast(broadcast{name: string(f.Node[:]) + f.Key, message: b})
 	} else {
 		p.enqueue(f)
 	}
 }
 
-// encodeFacts returns the facts of all members for an exchange of states. It leaves out nodes that are only known from
+// encodeEntries returns the facts of all members for an exchange of states. It leaves out nodes that are only known from
 // facts, or they would never be forgotten, and dead members that are forgotten soon, since the other node may have
 // forgotten them already.
-func (p *Pool) encodeFacts() []byte {
+func (p *Pool) encodeEntries() []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	return p.mu.facts.encode(func(id placement.NodeID) bool {
+	return p.mu.entries.encode(func(id placement.NodeID) bool {
 		_, unmet := p.mu.unmet[id]
 		m := p.mu.members[id]
 		fading := m.State == Dead && now.Sub(m.Since) > p.opts.ForgetDead-min(time.Minute, p.opts.ForgetDead/2)

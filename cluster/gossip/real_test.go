@@ -36,7 +36,7 @@ func TestRealNetwork(t *testing.T) {
 		n.await(t, time.Minute, func() bool { return n.count(gossip.Alive) == 2 })
 	}
 	require.NoError(t, a.Publish("k", []byte("v")))
-	b.await(t, time.Minute, func() bool { return len(b.facts("k")) == 1 })
+	b.await(t, time.Minute, func() bool { return len(b.entries("k")) == 1 })
 	require.Equal(t, "127.0.0.1:11014", b.member(id(1)).RPCAddr)
 
 	require.NoError(t, b.Leave(t.Context()))

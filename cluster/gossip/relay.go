@@ -14,15 +14,15 @@ const (
 	relayBytes = 1 << 20 // Maximum size of a message.
 )
 
-// factKey identifies a fact that is to be relayed.
-type factKey struct{ node, key string }
+// entryKey identifies a fact that is to be relayed.
+type entryKey struct{ node, key string }
 
 // enqueue queues a fact that is too large for a packet. A newer one with the same key replaces it, so the queue can't
 // grow beyond the limits of facts.
-func (p *Pool) enqueue(f Fact) {
+func (p *Pool) enqueue(f Entry) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.mu.bulky[factKey{string(f.Node[:]), f.Key}] = f
+	p.mu.bulky[entryKey{string(f.Node[:]), f.Key}] = f
 	p.signalBulky()
 }
 
@@ -37,13 +37,13 @@ func (p *Pool) signalBulky() {
 func (p *Pool) dequeue() []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	b := []byte{factsVersion}
+	b := []byte{entriesVersion}
 	for key, f := range p.mu.bulky {
 		if len(b) > 1 && len(b)+f.size() > relayBytes {
 			p.signalBulky() // The rest follows in the next message.
 			break
 		}
-		b = appendFact(b, &f)
+		b = appendEntry(b, &f)
 		delete(p.mu.bulky, key)
 	}
 	return b

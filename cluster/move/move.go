@@ -156,12 +156,12 @@ func (f *fill) settle(ctx context.Context, changed <-chan struct{}) bool {
 // copy copies the next stretch.
 func (f *fill) copy(ctx context.Context, batch []replica) error {
 	now := time.Now()
-	mint, maxt, ok := stretch(f.state.Before, oldest(now, f.opts.Retention), now.UnixMilli(), f.width)
+	mint, maxt, ok := nextTimeRange(f.state.Before, oldest(now, f.opts.Retention), now.UnixMilli(), f.width)
 	if !ok {
 		return nil
 	}
 	p := f.opts.Placement()
-	s := Stretch{Shards: &series.ShardSet{Bits: p.Bits}, Mint: mint, Maxt: maxt}
+	s := TimeRange{Shards: &series.ShardSet{Bits: p.Bits}, Mint: mint, Maxt: maxt}
 	for _, r := range batch {
 		s.Shards.Add(r.Shard)
 	}

@@ -39,14 +39,14 @@ type world struct {
 	fail      error
 	overtaken bool // The moves start again before the next report is recorded.
 	bytes     int  // of each day
-	copied    []Stretch
+	copied    []TimeRange
 	filled    []series.Shard
 	reports   []Progress
 }
 
 // newWorld returns a world with 8 shards on node 1. Node 2 copies n of them.
 func newWorld(t *testing.T, n int) *world {
-	p, err := placement.Found(3, 1, []placement.Node{{ID: id(1), Name: "one", Weight: 1}})
+	p, err := placement.Bootstrap(3, 1, []placement.Node{{ID: id(1), Name: "one", Weight: 1}})
 	require.NoError(t, err)
 	p, err = p.Join(placement.Node{ID: id(2), Name: "two", Weight: 1})
 	require.NoError(t, err)
@@ -64,7 +64,7 @@ func (w *world) change(f func()) {
 	w.changed = make(chan struct{})
 }
 
-func (w *world) copy(_ context.Context, s Stretch, take Take) error {
+func (w *world) copy(_ context.Context, s TimeRange, take Take) error {
 	w.mu.Lock()
 	fail, bytes := w.fail, w.bytes
 	w.mu.Unlock()
@@ -174,7 +174,7 @@ func (w *world) wait(what string, f func() bool) {
 	w.t.Fatal(what)
 }
 
-func (w *world) copies() []Stretch {
+func (w *world) copies() []TimeRange {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.copied)

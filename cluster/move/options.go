@@ -30,7 +30,7 @@ type Options struct {
 	Gaps func() []Gap
 	// Copy copies the samples of a stretch from other nodes, and returns when they are on disk. It calls take before
 	// each further piece.
-	Copy func(ctx context.Context, s Stretch, take Take) error
+	Copy func(ctx context.Context, s TimeRange, take Take) error
 	// Filled records in the placement that this node's replicas of the shards are complete, except for those whose
 	// move was cancelled or started after the epoch. That may happen while it waits for the cluster.
 	Filled func(ctx context.Context, epoch uint64, shards []series.Shard) error
@@ -63,8 +63,8 @@ type Gap struct {
 	To   int64 `json:"to"`
 }
 
-// Stretch is a time range of some shards that is copied at once. Mint and Maxt are inclusive, in milliseconds.
-type Stretch struct {
+// TimeRange is a time range of some shards that is copied at once. Mint and Maxt are inclusive, in milliseconds.
+type TimeRange struct {
 	Shards     *series.ShardSet
 	Mint, Maxt int64
 }

@@ -14,7 +14,7 @@
 //
 // The names of methods, states and gossip keys are part of the protocol between nodes, and docs/formats/rpc.md lists the
 // methods. A node of an older release answers rpc.NotFound for a method that it lacks. It can't skip a command for a state
-// that it does not know, so a feature checks AllSpeak before its first command.
+// that it does not know, so a feature checks AllSupport before its first command.
 //
 // # Concurrency
 //

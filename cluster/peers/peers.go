@@ -18,8 +18,8 @@ type Peers interface {
 	Alive(placement.NodeID) bool
 	// SeesMajority reports whether this node is on the larger side of any partition.
 	SeesMajority() bool
-	// AllSpeak reports whether all nodes, including those that are down, support a version of the protocol.
-	AllSpeak(version uint8) bool
+	// AllSupport reports whether all nodes, including those that are down, support a version of the protocol.
+	AllSupport(version uint8) bool
 	// Changed returns a channel that is closed when the members, their gossip state or the placement have changed.
 	Changed() <-chan struct{}
 
@@ -41,7 +41,7 @@ type Peers interface {
 	// Publish replaces this node's gossip state under a key.
 	Publish(key string, value []byte) error
 	// Published returns the gossip state of all nodes under a key, including that of this node.
-	Published(key string) []gossip.Fact
+	Published(key string) []gossip.Entry
 }
 
 // ErrNoAddress is the error of a request to a node whose address is unknown.

@@ -43,7 +43,7 @@ type Standalone struct {
 
 	mu struct {
 		sync.Mutex
-		published map[string]gossip.Fact
+		published map[string]gossip.Entry
 		changed   chan struct{}
 	}
 }
@@ -55,8 +55,8 @@ var errStandalone = errors.New("the node is not in a cluster")
 // OpenStandalone opens or creates the Raft group, and restores its states.
 func OpenStandalone(opts StandaloneOptions) (_ *Standalone, err error) {
 	s := &Standalone{id: opts.ID}
-	s.mu.published, s.mu.changed = map[string]gossip.Fact{}, make(chan struct{})
-	if s.placement, err = placement.Found(0, 1, []placement.Node{{ID: opts.ID, Weight: 1}}); err != nil {
+	s.mu.published, s.mu.changed = map[string]gossip.Entry{}, make(chan struct{})
+	if s.placement, err = placement.Bootstrap(0, 1, []placement.Node{{ID: opts.ID, Weight: 1}}); err != nil {
 		return nil, err
 	}
 	s.placement.Nodes[0].Name = opts.Name // The limit on its length is for clusters only.
@@ -74,7 +74,7 @@ func OpenStandalone(opts StandaloneOptions) (_ *Standalone, err error) {
 		return nil, err
 	}
 	err = s.group.Bootstrap([]consensus.Server{{ID: opts.ID, Addr: noAddr{}.String(), Voter: true}})
-	if err != nil && !errors.Is(err, consensus.ErrFounded) {
+	if err != nil && !errors.Is(err, consensus.ErrBootstrapped) {
 		return nil, errors.Join(err, s.group.Close())
 	}
 	return s, nil
@@ -98,8 +98,8 @@ func (s *Standalone) Alive(id placement.NodeID) bool { return id == s.id }
 // SeesMajority implements Peers.
 func (*Standalone) SeesMajority() bool { return true }
 
-// AllSpeak implements Peers.
-func (*Standalone) AllSpeak(uint8) bool { return true }
+// AllSupport implements Peers.
+func (*Standalone) AllSupport(uint8) bool { return true }
 
 // Changed implements Peers.
 func (s *Standalone) Changed() <-chan struct{} {
@@ -136,18 +136,18 @@ func (s *Standalone) Applied() uint64 { return s.group.Applied() }
 func (s *Standalone) Publish(key string, value []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.published[key] = gossip.Fact{Node: s.id, Version: s.mu.published[key].Version + 1, Key: key, Value: slices.Clone(value)}
+	s.mu.published[key] = gossip.Entry{Node: s.id, Version: s.mu.published[key].Version + 1, Key: key, Value: slices.Clone(value)}
 	close(s.mu.changed)
 	s.mu.changed = make(chan struct{})
 	return nil
 }
 
 // Published implements Peers.
-func (s *Standalone) Published(key string) []gossip.Fact {
+func (s *Standalone) Published(key string) []gossip.Entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if own := s.mu.published[key]; len(own.Value) > 0 {
-		return []gossip.Fact{own}
+		return []gossip.Entry{own}
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func TestFormerReplicas(t *testing.T) {
 		"lower factor": func(p *Placement) (*Placement, error) { return p.SetFactor(2) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			first, err := FoundGrouped(4, 3, fleet(9, 3))
+			first, err := BootstrapGrouped(4, 3, fleet(9, 3))
 			require.NoError(t, err)
 			p, err := change(first)
 			require.NoError(t, err)

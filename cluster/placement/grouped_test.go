@@ -112,7 +112,7 @@ func TestThreeZones(t *testing.T) {
 	for seed := range uint64(2) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		all := randomFleet(100, 3, rng)
-		p, scattered := must(FoundGrouped(8, 3, all[:3])), found(t, 8, 3, all[:3])
+		p, scattered := must(BootstrapGrouped(8, 3, all[:3])), found(t, 8, 3, all[:3])
 		moved, movedScattered := 0, 0
 		for _, n := range all[3:] {
 			var moves int
@@ -172,7 +172,7 @@ func TestGroupedInvariants(t *testing.T) {
 				rng := rand.New(rand.NewPCG(uint64(factor), 4))
 				all := shape(rng)
 				for _, size := range []int{1, 2, 3, 4, 5, 6, 7 + rng.IntN(10), 17 + rng.IntN(30), 47 + rng.IntN(100), 199} {
-					p := must(FoundGrouped(uint8(6+min(size/20, 3)), factor, all[:size]))
+					p := must(BootstrapGrouped(uint8(6+min(size/20, 3)), factor, all[:size]))
 					checkGrouped(t, p)
 					p = settleGrouped(t, must(p.Join(all[size])))
 					gone := all[rng.IntN(size+1)].ID

@@ -80,7 +80,7 @@ func TestPause(t *testing.T) {
 
 // After a loss, no replica moves between active nodes until all shards have three replicas again.
 func TestRestoreBeforeRegroup(t *testing.T) {
-	p, _ := settle(t, must(must(FoundGrouped(8, 3, fleet(12, 3))).Join(fleet(13, 3)[12])))
+	p, _ := settle(t, must(must(BootstrapGrouped(8, 3, fleet(12, 3))).Join(fleet(13, 3)[12])))
 	p = must(p.Lose(id(3)))
 	regrouped := 0
 	for p = p.Next(4); len(p.Moves()) > 0; p = p.Next(4) {
@@ -98,7 +98,7 @@ func TestRestoreBeforeRegroup(t *testing.T) {
 
 // Replicas that can't be restored do not hold up the moves of other shards.
 func TestUnrestorableShards(t *testing.T) {
-	p := must(must(FoundGrouped(6, 1, fleet(3, 1))).Lose(id(0)))
+	p := must(must(BootstrapGrouped(6, 1, fleet(3, 1))).Lose(id(0)))
 	for _, n := range fleet(6, 1)[3:] {
 		p = must(p.Join(n))
 	}
@@ -160,7 +160,7 @@ func BenchmarkRetarget(b *testing.B) {
 	nodes := fleet(200, 3)
 	scattered := found(b, 12, 3, nodes).StartForwarding()
 	for name, p := range map[string]*Placement{
-		"join":    must(must(FoundGrouped(12, 3, nodes[:199])).Join(nodes[199])),
+		"join":    must(must(BootstrapGrouped(12, 3, nodes[:199])).Join(nodes[199])),
 		"regroup": must(scattered.Regroup()),
 	} {
 		b.Run(name, func(b *testing.B) {

@@ -24,7 +24,7 @@ func fleet(nodes, zones int) []Node {
 
 func found(t testing.TB, bits uint8, factor int, nodes []Node) *Placement {
 	t.Helper()
-	p, err := Found(bits, factor, nodes)
+	p, err := Bootstrap(bits, factor, nodes)
 	require.NoError(t, err)
 	return p
 }

@@ -14,14 +14,14 @@ var (
 	ErrLastReplica = errors.New("the node has the only replica of a shard")
 )
 
-// Found returns the first placement of a cluster. All replicas are complete: nothing was written yet, or there is only
+// Bootstrap returns the first placement of a cluster. All replicas are complete: nothing was written yet, or there is only
 // one node, which has everything.
-func Found(bits uint8, factor int, nodes []Node) (*Placement, error) {
+func Bootstrap(bits uint8, factor int, nodes []Node) (*Placement, error) {
 	return bootstrap(&Placement{Bits: bits, Factor: factor}, nodes)
 }
 
-// FoundGrouped is Found for nodes that all support forwarding and the grouped layout.
-func FoundGrouped(bits uint8, factor int, nodes []Node) (*Placement, error) {
+// BootstrapGrouped is Found for nodes that all support forwarding and the grouped layout.
+func BootstrapGrouped(bits uint8, factor int, nodes []Node) (*Placement, error) {
 	return bootstrap(&Placement{Bits: bits, Factor: factor, Forwarding: true, Layout: Grouped}, nodes)
 }
 
@@ -95,14 +95,14 @@ func (p *Placement) setState(id NodeID, s State) (*Placement, error) {
 	return next, nil
 }
 
-// refoundEpochs is more than a cluster ever uses.
-const refoundEpochs = 1 << 32
+// rebootstrapEpochs is more than a cluster ever uses.
+const rebootstrapEpochs = 1 << 32
 
-// Refound returns the first placement after the Raft group was replaced. The lost voters may have decided on later
+// Rebootstrap returns the first placement after the Raft group was replaced. The lost voters may have decided on later
 // placements than p, so the epoch increases by so much that those are older. Writes with them are rejected.
-func (p *Placement) Refound() *Placement {
+func (p *Placement) Rebootstrap() *Placement {
 	next := p.step()
-	next.Epoch += refoundEpochs
+	next.Epoch += rebootstrapEpochs
 	next.Fence = next.Epoch
 	return next
 }

@@ -16,7 +16,7 @@ const askTimeout = 2 * time.Minute
 type comparison struct {
 	*Repairer
 	placement *placement.Placement
-	question  Question
+	request   DigestRequest
 	// look is set for a first look with wide slots: differences are not fetched yet.
 	look bool
 
@@ -32,7 +32,7 @@ type comparison struct {
 func (c *comparison) run(ctx context.Context) {
 	c.stale = true
 	for _, n := range c.placement.Nodes {
-		shards := shared(c.placement, list(c.question.Shards), n.ID)
+		shards := shared(c.placement, list(c.request.Shards), n.ID)
 		if n.ID == c.opts.Self || len(shards) == 0 || !c.opts.Alive(n.ID) {
 			continue
 		}
@@ -57,14 +57,14 @@ func some(digests []series.Digest) bool {
 // with compares with one node, and fetches what differs.
 func (c *comparison) with(ctx context.Context, n placement.Node, shards []series.Shard) (err error) {
 	if c.stale {
-		if c.here, err = c.digests(ctx, c.question); err != nil {
+		if c.here, err = c.digests(ctx, c.request); err != nil {
 			return err
 		}
 		c.stale, c.some = false, c.some || some(c.here)
 	}
-	q := c.question
+	q := c.request
 	q.Shards = setOf(c.placement.Bits, shards)
-	here := only(c.question, c.here, q)
+	here := only(c.request, c.here, q)
 	there, err := c.ask(ctx, n.ID, q)
 	if err != nil {
 		return err
@@ -105,7 +105,7 @@ func samples(digests []series.Digest) (n uint64) {
 }
 
 // fetchAll fetches the samples that a node has in some shards and this node lacks.
-func (c *comparison) fetchAll(ctx context.Context, from placement.NodeID, q Question, here, there []series.Digest) (fetched int64, err error) {
+func (c *comparison) fetchAll(ctx context.Context, from placement.NodeID, q DigestRequest, here, there []series.Digest) (fetched int64, err error) {
 	empty, mixed := differing(q, here, there)
 	whole := q
 	whole.Shards = setOf(q.Shards.Bits, empty)
@@ -129,9 +129,9 @@ func (c *comparison) fetchAll(ctx context.Context, from placement.NodeID, q Ques
 }
 
 // fetchParts compares parts of shards, and fetches those that differ.
-func (c *comparison) fetchParts(ctx context.Context, from placement.NodeID, q Question, here, there []series.Digest) (int64, error) {
+func (c *comparison) fetchParts(ctx context.Context, from placement.NodeID, q DigestRequest, here, there []series.Digest) (int64, error) {
 	parts := finer(q.Shards.Bits, list(q.Shards))
-	parts.Mint, parts.Maxt = stretchOf(q, here, there)
+	parts.Mint, parts.Maxt = timeRangeOf(q, here, there)
 	parts.Slot = q.Slot
 	ours, err := c.digests(ctx, parts)
 	if err != nil {
@@ -144,7 +144,7 @@ func (c *comparison) fetchParts(ctx context.Context, from placement.NodeID, q Qu
 	return c.fetch(ctx, from, fetches(parts, ours, theirs.digests, fetchSamples))
 }
 
-func (c *comparison) fetch(ctx context.Context, from placement.NodeID, stretches []Stretch) (fetched int64, err error) {
+func (c *comparison) fetch(ctx context.Context, from placement.NodeID, stretches []TimeRange) (fetched int64, err error) {
 	for _, s := range stretches {
 		n, err := c.opts.Fetch(ctx, from, s, func(bytes int) error {
 			c.metrics.bytes.Add(float64(bytes))
@@ -160,12 +160,12 @@ func (c *comparison) fetch(ctx context.Context, from placement.NodeID, stretches
 }
 
 // ask asks another node for its digests.
-func (r *Repairer) ask(ctx context.Context, node placement.NodeID, q Question) (answer, error) {
+func (r *Repairer) ask(ctx context.Context, node placement.NodeID, q DigestRequest) (digestResponse, error) {
 	b, err := r.call(ctx, node, DigestMethod, q.encode())
 	if err != nil {
-		return answer{}, err
+		return digestResponse{}, err
 	}
-	return decodeAnswer(b, len(list(q.Shards))*q.slots())
+	return decodeDigestResponse(b, len(list(q.Shards))*q.slots())
 }
 
 func (r *Repairer) call(ctx context.Context, node placement.NodeID, method string, req []byte) ([]byte, error) {
@@ -175,7 +175,7 @@ func (r *Repairer) call(ctx context.Context, node placement.NodeID, method strin
 }
 
 // digests computes digests of this node's samples, for itself or another node. It does so for one question at a time.
-func (r *Repairer) digests(ctx context.Context, q Question) ([]series.Digest, error) {
+func (r *Repairer) digests(ctx context.Context, q DigestRequest) ([]series.Digest, error) {
 	select {
 	case r.turn <- struct{}{}:
 		defer func() { <-r.turn }()

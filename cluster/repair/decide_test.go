@@ -119,7 +119,7 @@ func node(i int) placement.NodeID { return placement.NodeID{15: byte(i)} }
 
 // three returns a placement in which three nodes have all four shards.
 func three(t *testing.T) *placement.Placement {
-	p, err := placement.Found(2, 3, []placement.Node{
+	p, err := placement.Bootstrap(2, 3, []placement.Node{
 		{ID: node(1), Name: "one", Weight: 1}, {ID: node(2), Name: "two", Weight: 1}, {ID: node(3), Name: "three", Weight: 1},
 	})
 	require.NoError(t, err)
@@ -167,7 +167,7 @@ func TestEnough(t *testing.T) {
 }
 
 func TestFetches(t *testing.T) {
-	q := Question{Shards: setOf(3, []series.Shard{1, 4, 5}), Mint: 0, Maxt: 3999, Slot: 1000}
+	q := DigestRequest{Shards: setOf(3, []series.Shard{1, 4, 5}), Mint: 0, Maxt: 3999, Slot: 1000}
 	text := func(here, there map[[2]int]uint64, most uint64) (lines []string) {
 		cells := func(m map[[2]int]uint64) []series.Digest {
 			ds := make([]series.Digest, 3*4)
@@ -196,7 +196,7 @@ func TestFetches(t *testing.T) {
 func TestFetchesOfAnything(t *testing.T) {
 	rng := rand.New(rand.NewPCG(2, 2))
 	for range 300 {
-		q := Question{Shards: setOf(4, []series.Shard{0, 3, 7, 8, 15}), Mint: -500, Maxt: 5_000, Slot: 1000}
+		q := DigestRequest{Shards: setOf(4, []series.Shard{0, 3, 7, 8, 15}), Mint: -500, Maxt: 5_000, Slot: 1000}
 		n := 5 * q.slots()
 		here, there := make([]series.Digest, n), make([]series.Digest, n)
 		for i := range n {

@@ -86,7 +86,7 @@ func fills(p *placement.Placement, node placement.NodeID) bool {
 }
 
 // finer returns a question about the parts of some shards.
-func finer(bits uint8, shards []series.Shard) Question {
+func finer(bits uint8, shards []series.Shard) DigestRequest {
 	fine := min(bits+partBits, maxBits)
 	set := &series.ShardSet{Bits: fine}
 	for _, s := range shards {
@@ -94,12 +94,12 @@ func finer(bits uint8, shards []series.Shard) Question {
 			set.Add(series.Shard(int(s)<<(fine-bits) + n))
 		}
 	}
-	return Question{Shards: set}
+	return DigestRequest{Shards: set}
 }
 
 // fetches compares the answers of two nodes, and returns what to fetch: the slots of shards in which the other node has
 // samples and the digests differ. It joins consecutive slots if they have the same shards, up to most samples.
-func fetches(q Question, here, there []series.Digest, most uint64) (out []Stretch) {
+func fetches(q DigestRequest, here, there []series.Digest, most uint64) (out []TimeRange) {
 	shards, slots := list(q.Shards), q.slots()
 	var last []series.Shard
 	var sum uint64
@@ -116,7 +116,7 @@ func fetches(q Question, here, there []series.Digest, most uint64) (out []Stretc
 				out[len(out)-1].Maxt = maxt
 				sum += samples
 			} else {
-				out = append(out, Stretch{setOf(q.Shards.Bits, differ), mint, maxt})
+				out = append(out, TimeRange{setOf(q.Shards.Bits, differ), mint, maxt})
 				sum = samples
 			}
 			begun, last, differ, samples = true, differ, nil, 0
@@ -139,7 +139,7 @@ func fetches(q Question, here, there []series.Digest, most uint64) (out []Stretc
 
 // differing returns the shards in which the other node has different samples: empty are those in which this node has
 // none in the slots that differ, and mixed all others.
-func differing(q Question, here, there []series.Digest) (empty, mixed []series.Shard) {
+func differing(q DigestRequest, here, there []series.Digest) (empty, mixed []series.Shard) {
 	slots := q.slots()
 	for i, s := range list(q.Shards) {
 		differs, some := false, false
@@ -159,7 +159,7 @@ func differing(q Question, here, there []series.Digest) (empty, mixed []series.S
 }
 
 // only returns the digests of the shards that are in part, a question about the same time range.
-func only(q Question, digests []series.Digest, part Question) []series.Digest {
+func only(q DigestRequest, digests []series.Digest, part DigestRequest) []series.Digest {
 	slots := q.slots()
 	var out []series.Digest
 	for i, s := range list(q.Shards) {
@@ -170,8 +170,8 @@ func only(q Question, digests []series.Digest, part Question) []series.Digest {
 	return out
 }
 
-// stretchOf returns the time from the first slot that differs in any shard to the last one.
-func stretchOf(q Question, here, there []series.Digest) (mint, maxt int64) {
+// timeRangeOf returns the time from the first slot that differs in any shard to the last one.
+func timeRangeOf(q DigestRequest, here, there []series.Digest) (mint, maxt int64) {
 	slots := q.slots()
 	first, last := slots, -1
 	for i := range here {

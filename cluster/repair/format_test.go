@@ -27,15 +27,15 @@ func someState() *state {
 	}
 }
 
-func someQuestion() Question {
-	return Question{Shards: setOf(3, []series.Shard{0, 1, 6}), Mint: -1000, Maxt: 14_399_000, Slot: slotMillis}
+func someRequest() DigestRequest {
+	return DigestRequest{Shards: setOf(3, []series.Shard{0, 1, 6}), Mint: -1000, Maxt: 14_399_000, Slot: slotMillis}
 }
 
-func someAnswer() answer {
+func someResponse() digestResponse {
 	digests := make([]series.Digest, 6)
 	digests[1] = series.Digest{Sum: 0x0123456789abcdef, Samples: 300}
 	digests[5] = series.Digest{Sum: 1, Samples: 1}
-	return answer{forgot: true, digests: digests}
+	return digestResponse{forgot: true, digests: digests}
 }
 
 func someLoss() Loss { return Loss{From: -5, To: 1_700_000_000_000, Number: 0xfedcba9876543210} }
@@ -50,21 +50,21 @@ func TestGoldenFile(t *testing.T) {
 }
 
 func TestGoldenMessages(t *testing.T) {
-	q, a := someQuestion(), someAnswer()
+	q, a := someRequest(), someResponse()
 	got := strings.Join([]string{
 		"question " + hex.EncodeToString(q.encode()), "answer " + hex.EncodeToString(a.encode()),
 		"loss " + hex.EncodeToString(someLoss().encode()), "none " + hex.EncodeToString(noLoss()), "",
 	}, "\n")
 	require.Equal(t, golden.Fixture(t, "testdata/v1/messages.txt", got), got)
 
-	question, err := decodeQuestion(q.encode())
+	question, err := decodeDigestRequest(q.encode())
 	require.NoError(t, err)
 	require.Equal(t, q, question)
 	require.Equal(t, 3, question.slots(), "the last slot is shorter")
-	told, err := decodeAnswer(a.encode(), 6)
+	told, err := decodeDigestResponse(a.encode(), 6)
 	require.NoError(t, err)
 	require.Equal(t, a, told)
-	_, err = decodeAnswer(a.encode(), 7)
+	_, err = decodeDigestResponse(a.encode(), 7)
 	require.ErrorIs(t, err, errMessage)
 	l, some, err := decodeLoss(someLoss().encode())
 	require.NoError(t, err)
@@ -92,18 +92,18 @@ func TestLoad(t *testing.T) {
 }
 
 func TestMessagesAreBounded(t *testing.T) {
-	q := Question{Shards: setOf(16, []series.Shard{1}), Maxt: dayMillis, Slot: 1}
-	_, err := decodeQuestion(q.encode())
+	q := DigestRequest{Shards: setOf(16, []series.Shard{1}), Maxt: dayMillis, Slot: 1}
+	_, err := decodeDigestRequest(q.encode())
 	require.ErrorContains(t, err, "more than")
-	full := Question{Shards: &series.ShardSet{Bits: 16}, Maxt: 1, Slot: 1}
+	full := DigestRequest{Shards: &series.ShardSet{Bits: 16}, Maxt: 1, Slot: 1}
 	for n := range 1 << 16 {
 		full.Shards.Add(series.Shard(n))
 	}
 	b := full.encode()
 	require.Less(t, len(b), MaxMessage)
-	_, err = decodeQuestion(b)
+	_, err = decodeDigestRequest(b)
 	require.NoError(t, err)
-	a := answer{digests: make([]series.Digest, maxCells)}
+	a := digestResponse{digests: make([]series.Digest, maxCells)}
 	for i := range a.digests {
 		a.digests[i] = series.Digest{Sum: 1 << 63, Samples: 1 << 62}
 	}
@@ -111,28 +111,28 @@ func TestMessagesAreBounded(t *testing.T) {
 }
 
 func FuzzQuestion(f *testing.F) {
-	q := someQuestion()
+	q := someRequest()
 	f.Add(q.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
-		q, err := decodeQuestion(b)
+		q, err := decodeDigestRequest(b)
 		if err != nil {
 			return
 		}
-		again, err := decodeQuestion(q.encode())
+		again, err := decodeDigestRequest(q.encode())
 		require.NoError(t, err)
 		require.Equal(t, q, again)
 	})
 }
 
 func FuzzAnswer(f *testing.F) {
-	a := someAnswer()
+	a := someResponse()
 	f.Add(a.encode(), uint32(6))
 	f.Fuzz(func(t *testing.T, b []byte, cells uint32) {
-		a, err := decodeAnswer(b, int(cells%(maxCells+1)))
+		a, err := decodeDigestResponse(b, int(cells%(maxCells+1)))
 		if err != nil {
 			return
 		}
-		again, err := decodeAnswer(a.encode(), len(a.digests))
+		again, err := decodeDigestResponse(a.encode(), len(a.digests))
 		require.NoError(t, err)
 		require.Equal(t, a, again)
 	})

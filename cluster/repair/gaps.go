@@ -37,7 +37,7 @@ func (r *Repairer) due(p *placement.Placement) (tasks []task) {
 	for _, g := range r.Gaps() {
 		tasks = append(tasks, task{from: g.From, to: g.To, forgot: g.Forgot})
 	}
-	tellers := r.opts.Tellers()
+	tellers := r.opts.Reporters()
 	for _, n := range tellers {
 		if n == r.opts.Self || r.opts.Alive(n) {
 			tasks = append(tasks, task{teller: n})
@@ -82,7 +82,7 @@ func (r *Repairer) repairGap(ctx context.Context, t task) error {
 		if !ok {
 			return nil
 		}
-		if err := r.repairStretch(ctx, t); err != nil {
+		if err := r.repairTimeRange(ctx, t); err != nil {
 			return err
 		}
 		return r.close(ctx, g)
@@ -92,7 +92,7 @@ func (r *Repairer) repairGap(ctx context.Context, t task) error {
 		return err
 	}
 	t.from, t.to = l.From, l.To
-	if err := r.repairStretch(ctx, t); err != nil {
+	if err := r.repairTimeRange(ctx, t); err != nil {
 		return err
 	}
 	if err := r.repaired(ctx, t.teller, l); err != nil {
@@ -133,9 +133,9 @@ func (r *Repairer) closed(t task) {
 
 var errNotEnough = errors.New("too few of the other replicas could be compared")
 
-// repairStretch copies everything that other replicas have of a time range, and returns nil if that is certain to be
+// repairTimeRange copies everything that other replicas have of a time range, and returns nil if that is certain to be
 // complete. If too few replicas can be compared, it still copies what they have.
-func (r *Repairer) repairStretch(ctx context.Context, t task) error {
+func (r *Repairer) repairTimeRange(ctx context.Context, t task) error {
 	now := time.Now()
 	mint, maxt := reach(t.from, t.to, r.opts.KeptFrom(now), now)
 	defer r.take(t, mint, maxt)()
@@ -164,20 +164,20 @@ func (r *Repairer) repairStretch(ctx context.Context, t task) error {
 // errDifferent means that several days differ, and must be compared one by one.
 var errDifferent = errors.New("the replicas differ")
 
-// repairDays is repairStretch for up to one day, or for several days without samples. It reports whether any node has
+// repairDays is repairTimeRange for up to one day, or for several days without samples. It reports whether any node has
 // samples, and calls done with the finished share after each step.
 func (r *Repairer) repairDays(ctx context.Context, mint, maxt int64, forgot bool, done func(share float64)) (some bool, err error) {
 	p := r.opts.Placement()
 	all, m := own(p, r.opts.Self), met{}
 	for left := all; len(left) > 0; {
-		q := Question{Mint: mint, Maxt: maxt, Slot: slotMillis}
+		q := DigestRequest{Mint: mint, Maxt: maxt, Slot: slotMillis}
 		many := maxt-mint >= dayMillis
 		if many {
 			q.Slot = dayMillis
 		}
 		n := min(len(left), r.round.shards, max(1, maxCells/q.slots()))
 		q.Shards = setOf(p.Bits, left[:n])
-		c := comparison{Repairer: r, placement: p, question: q, look: many, met: m}
+		c := comparison{Repairer: r, placement: p, request: q, look: many, met: m}
 		begun := time.Now()
 		c.run(ctx)
 		if c.err != nil {

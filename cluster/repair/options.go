@@ -22,16 +22,16 @@ type Options struct {
 	Placement func() *placement.Placement
 	Changed   func() <-chan struct{}
 	Alive     func(placement.NodeID) bool
-	// Tellers returns the nodes that report that they have discarded samples for this one. This node may be one of
+	// Reporters returns the nodes that report that they have discarded samples for this one. This node may be one of
 	// them.
-	Tellers func() []placement.NodeID
+	Reporters func() []placement.NodeID
 	// KeptFrom returns the time before which this node has no samples because of its retention.
 	KeptFrom func(now time.Time) int64
-	// Folding are times such that of a day that ends in one, some replicas may have folded the samples and others not. It may be
+	// Downsampling are times such that of a day that ends in one, some replicas may have folded the samples and others not. It may be
 	// nil.
-	Folding func(now time.Time) series.Span
+	Downsampling func(now time.Time) series.Span
 	// Digests computes digests of this node's samples.
-	Digests func(context.Context, Question) ([]series.Digest, error)
+	Digests func(context.Context, DigestRequest) ([]series.Digest, error)
 	// Call sends a request to another node, or to this one, and returns the response.
 	Call func(ctx context.Context, to placement.NodeID, method string, req []byte) ([]byte, error)
 	// Lost returns which samples for another node this node has discarded, if any. Repaired is called when the other
@@ -40,7 +40,7 @@ type Options struct {
 	Repaired func(placement.NodeID, Loss) error
 	// Fetch copies the samples of a time range that another node has and this one lacks, and returns their number when
 	// they are on disk. It calls take before each further piece.
-	Fetch func(ctx context.Context, from placement.NodeID, s Stretch, take Take) (samples int64, err error)
+	Fetch func(ctx context.Context, from placement.NodeID, s TimeRange, take Take) (samples int64, err error)
 	// Closed is called when a gap with corrupt parts is repaired, before the gap is deleted from the file.
 	Closed func(context.Context, Gap) error
 
@@ -58,16 +58,16 @@ type Options struct {
 // Take counts bytes to copy, and waits until the rate limit allows them.
 type Take func(bytes int) error
 
-// Stretch is a time range of some shards that is copied at once. Mint and Maxt are inclusive, in milliseconds.
-type Stretch struct {
+// TimeRange is a time range of some shards that is copied at once. Mint and Maxt are inclusive, in milliseconds.
+type TimeRange struct {
 	Shards     *series.ShardSet
 	Mint, Maxt int64
 }
 
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
-	if o.Folding == nil {
-		o.Folding = func(time.Time) series.Span { return series.Span{Maxt: -1} }
+	if o.Downsampling == nil {
+		o.Downsampling = func(time.Time) series.Span { return series.Span{Maxt: -1} }
 	}
 	if o.Throttle == nil {
 		o.Throttle = throttle.New(0)
@@ -87,7 +87,7 @@ func (o *Options) Validate() error {
 		return errors.New("the node ID is missing")
 	case o.Dir == "":
 		return errors.New("the data directory is missing")
-	case o.Placement == nil || o.Changed == nil || o.Alive == nil || o.Tellers == nil || o.KeptFrom == nil:
+	case o.Placement == nil || o.Changed == nil || o.Alive == nil || o.Reporters == nil || o.KeptFrom == nil:
 		return errors.New("a function that reads the cluster's state is missing")
 	case o.Digests == nil || o.Call == nil || o.Lost == nil || o.Repaired == nil || o.Fetch == nil || o.Closed == nil:
 		return errors.New("a function that carries out repairs is missing")

@@ -151,7 +151,7 @@ func (r *Repairer) wait(ctx context.Context, changed <-chan struct{}, pause time
 func (r *Repairer) calendar(now time.Time) calendar {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return calendar{now: now.UnixMilli(), keptFrom: r.opts.KeptFrom(now), folding: r.opts.Folding(now), compared: r.mu.state.Compared}
+	return calendar{now: now.UnixMilli(), keptFrom: r.opts.KeptFrom(now), folding: r.opts.Downsampling(now), compared: r.mu.state.Compared}
 }
 
 // passed returns the value of the metric for the oldest comparison.

@@ -85,7 +85,7 @@ func (m *member) start() {
 		Placement: func() *placement.Placement { w.mu.Lock(); defer w.mu.Unlock(); return w.placement },
 		Changed:   func() <-chan struct{} { w.mu.Lock(); defer w.mu.Unlock(); return w.changed },
 		Alive:     func(n placement.NodeID) bool { w.mu.Lock(); defer w.mu.Unlock(); return !w.nodes[n].dead },
-		Tellers: func() (ids []placement.NodeID) {
+		Reporters: func() (ids []placement.NodeID) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			for id, n := range w.nodes {
@@ -149,7 +149,7 @@ func (m *member) start() {
 	}
 }
 
-func (m *member) digests(_ context.Context, q Question) ([]series.Digest, error) {
+func (m *member) digests(_ context.Context, q DigestRequest) ([]series.Digest, error) {
 	m.world.mu.Lock()
 	defer m.world.mu.Unlock()
 	place := map[series.Shard]int{}
@@ -167,7 +167,7 @@ func (m *member) digests(_ context.Context, q Question) ([]series.Digest, error)
 	return out, nil
 }
 
-func (m *member) fetch(_ context.Context, from placement.NodeID, s Stretch, take Take) (n int64, err error) {
+func (m *member) fetch(_ context.Context, from placement.NodeID, s TimeRange, take Take) (n int64, err error) {
 	m.world.mu.Lock()
 	defer m.world.mu.Unlock()
 	for o := range m.world.nodes[from].samples {
@@ -402,7 +402,7 @@ func TestAllForgot(t *testing.T) {
 func TestNotWhileFilling(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world, one *member) {
 		whole := w.placement
-		p, err := placement.Found(2, 2, []placement.Node{{ID: node(2), Name: "two", Weight: 1}, {ID: node(3), Name: "three", Weight: 1}})
+		p, err := placement.Bootstrap(2, 2, []placement.Node{{ID: node(2), Name: "two", Weight: 1}, {ID: node(3), Name: "three", Weight: 1}})
 		require.NoError(t, err)
 		p, err = p.Join(placement.Node{ID: node(1), Name: "one", Weight: 1})
 		require.NoError(t, err)
@@ -413,7 +413,7 @@ func TestNotWhileFilling(t *testing.T) {
 		require.NoError(t, one.Lacks(Gap{From: 0, To: time.Now().UnixMilli()}))
 		time.Sleep(time.Hour)
 		require.Len(t, one.Gaps(), 1)
-		q := Question{Shards: setOf(2, []series.Shard{0, 1, 2, 3}), Maxt: 1, Slot: 1}
+		q := DigestRequest{Shards: setOf(2, []series.Shard{0, 1, 2, 3}), Maxt: 1, Slot: 1}
 		_, err = one.Serve(t.Context(), q.encode())
 		require.ErrorIs(t, err, ErrNotWhole)
 		w.change(func() { w.placement = whole })

@@ -41,13 +41,13 @@ func (r *Repairer) step(ctx context.Context, p *placement.Placement) time.Durati
 	if len(d.left) == 0 && !r.begin(p) {
 		return lookEvery
 	}
-	q := Question{Mint: d.first * dayMillis, Maxt: d.end - 1, Slot: slotMillis}
+	q := DigestRequest{Mint: d.first * dayMillis, Maxt: d.end - 1, Slot: slotMillis}
 	if d.last > d.first {
 		q.Slot = dayMillis
 	}
 	n := min(len(d.left), d.shards, max(1, maxCells/q.slots()))
 	q.Shards = setOf(p.Bits, d.left[:n])
-	c := comparison{Repairer: r, placement: p, question: q, look: d.last > d.first, met: met{}}
+	c := comparison{Repairer: r, placement: p, request: q, look: d.last > d.first, met: met{}}
 	begun := time.Now()
 	c.run(ctx)
 	took := time.Since(begun)

@@ -13,7 +13,7 @@ var ErrNotWhole = errors.New("the node lacks a complete replica of some of these
 
 // Serve answers another node's question for digests.
 func (r *Repairer) Serve(ctx context.Context, req []byte) ([]byte, error) {
-	q, err := decodeQuestion(req)
+	q, err := decodeDigestRequest(req)
 	if err != nil {
 		return nil, err
 	}
@@ -21,7 +21,7 @@ func (r *Repairer) Serve(ctx context.Context, req []byte) ([]byte, error) {
 		return nil, ErrNotWhole
 	}
 	// Check this before the digests are computed: otherwise samples that are lost meanwhile might be missing in both.
-	a := answer{forgot: r.forgot(q.Mint, q.Maxt)}
+	a := digestResponse{forgot: r.forgot(q.Mint, q.Maxt)}
 	if a.digests, err = r.digests(ctx, q); err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // connect dials a peer and performs the handshake, within HandshakeTimeout.
-func (t *Transport) connect(ctx context.Context, to Peer, purpose byte, kind string) (*conn, *answer, *Error) {
+func (t *Transport) connect(ctx context.Context, to Peer, purpose byte, kind string) (*conn, *helloResponse, *Error) {
 	t.metrics.dials.Inc()
 	c, a, err := t.dial(ctx, to, purpose, kind)
 	if err == nil {
@@ -26,7 +26,7 @@ func (t *Transport) connect(ctx context.Context, to Peer, purpose byte, kind str
 	return nil, nil, errorf(Unavailable, "node %s: %v", to, err)
 }
 
-func (t *Transport) dial(ctx context.Context, to Peer, purpose byte, kind string) (*conn, *answer, error) {
+func (t *Transport) dial(ctx context.Context, to Peer, purpose byte, kind string) (*conn, *helloResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.opts.HandshakeTimeout)
 	defer cancel()
 	raw, err := t.opts.Network.Dial(ctx, to.Addr)
@@ -34,7 +34,7 @@ func (t *Transport) dial(ctx context.Context, to Peer, purpose byte, kind string
 		return nil, nil, err
 	}
 	c := t.newConn(raw)
-	var a *answer
+	var a *helloResponse
 	err = c.within(ctx, t.opts.HandshakeTimeout, func() (err error) {
 		if err = t.secureClient(ctx, c); err == nil {
 			a, err = t.sayHello(c, to, purpose, kind)
@@ -49,7 +49,7 @@ func (t *Transport) dial(ctx context.Context, to Peer, purpose byte, kind string
 }
 
 // sayHello performs the handshake for the side that dials.
-func (t *Transport) sayHello(c *conn, to Peer, purpose byte, kind string) (*answer, error) {
+func (t *Transport) sayHello(c *conn, to Peer, purpose byte, kind string) (*helloResponse, error) {
 	h := hello{
 		speaks: t.speaks, purpose: purpose, kind: kind,
 		to: to.ID, from: t.opts.Identity,
@@ -65,13 +65,13 @@ func (t *Transport) sayHello(c *conn, to Peer, purpose byte, kind string) (*answ
 	if err != nil { // With TLS 1.3, a client may only learn now that the server does not trust its certificate.
 		return nil, t.distrusted(dialling, err)
 	}
-	a, err := decodeAnswer(body, t.speaks)
+	a, err := decodeHelloResponse(body, t.speaks)
 	if err != nil {
 		return nil, err
 	}
 	why, words := a.refusal, a.words
 	if why == welcome {
-		why, words = judgeAnswer(&t.opts.Identity, to.ID, &a)
+		why, words = checkHelloResponse(&t.opts.Identity, to.ID, &a)
 	}
 	if why != welcome {
 		t.metrics.refused(dialling, why)

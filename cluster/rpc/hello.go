@@ -13,11 +13,11 @@ import (
 // Versions are the versions of the protocol that a node supports, from Lowest to Highest.
 type Versions struct{ Lowest, Highest uint8 }
 
-// Spoken are the versions that this program supports. The messages of versions 3 to 7 are those of version 2: 3 says
+// Supported are the versions that this program supports. The messages of versions 3 to 7 are those of version 2: 3 says
 // that the node can read version 2 of the rules' ledger, 4 that it can read lists of pushed groups, 5 that it can read
 // the windows of folded days, 6 that it can read how far the copy of a region is, and 7 that it forwards writes to
 // replicas and can read version 2 of the placement.
-var Spoken = Versions{2, 7}
+var Supported = Versions{2, 7}
 
 // Common returns the highest version that both support, or 0.
 func (v Versions) Common(o Versions) uint8 {
@@ -80,8 +80,8 @@ type hello struct {
 	window  uint32
 }
 
-// answer is the response: welcome, or a refusal with its reason.
-type answer struct {
+// helloResponse is the response: welcome, or a refusal with its reason.
+type helloResponse struct {
 	refusal refusal
 	words   string
 
@@ -120,8 +120,8 @@ func decodeHello(body []byte, own Versions) (h hello, err error) {
 	return h, nil
 }
 
-// appendAnswer appends an answer.
-func appendAnswer(dst []byte, a *answer) []byte {
+// appendHelloResponse appends an answer.
+func appendHelloResponse(dst []byte, a *helloResponse) []byte {
 	return appendPacket(dst, func(b []byte) []byte {
 		b = append(b, byte(a.refusal))
 		if a.refusal != welcome {
@@ -133,8 +133,8 @@ func appendAnswer(dst []byte, a *answer) []byte {
 	})
 }
 
-// decodeAnswer decodes the body of an answer.
-func decodeAnswer(body []byte, own Versions) (a answer, err error) {
+// decodeHelloResponse decodes the body of an answer.
+func decodeHelloResponse(body []byte, own Versions) (a helloResponse, err error) {
 	d := decoder{fields.Reader{Rest: body}}
 	a.refusal = refusal(d.Byte())
 	if d.Err() == nil && a.refusal != welcome {
@@ -148,7 +148,7 @@ func decodeAnswer(body []byte, own Versions) (a answer, err error) {
 	d.identity(&a.from)
 	a.window = d.window()
 	if d.Err() != nil {
-		return answer{}, fmt.Errorf("decode answer: %w", d.Err())
+		return helloResponse{}, fmt.Errorf("decode answer: %w", d.Err())
 	}
 	return a, nil
 }

@@ -31,18 +31,18 @@ func TestGoldenHandshake(t *testing.T) {
 	same(t, "hello.bin", appendHello(nil, h))
 	body, err := readPacket(bytes.NewReader(appendHello(nil, h)))
 	require.NoError(t, err)
-	got, err := decodeHello(append(body, "of a later version"...), Spoken)
+	got, err := decodeHello(append(body, "of a later version"...), Supported)
 	require.NoError(t, err)
 	require.Equal(t, *h, got)
 
-	for name, a := range map[string]*answer{
+	for name, a := range map[string]*helloResponse{
 		"welcome.bin": {version: 2, from: identity(2), window: 1 << 20},
 		"refusal.bin": {refusal: refusedCluster, words: `it is of cluster "a", and not of "b"`},
 	} {
-		same(t, name, appendAnswer(nil, a))
-		body, err := readPacket(bytes.NewReader(appendAnswer(nil, a)))
+		same(t, name, appendHelloResponse(nil, a))
+		body, err := readPacket(bytes.NewReader(appendHelloResponse(nil, a)))
 		require.NoError(t, err)
-		got, err := decodeAnswer(body, Spoken)
+		got, err := decodeHelloResponse(body, Supported)
 		require.NoError(t, err)
 		require.Equal(t, *a, got)
 	}
@@ -56,7 +56,7 @@ func TestHandshakeRefusesNonsense(t *testing.T) {
 	}
 	body := whole[len(magic)+2:]
 	for n := range body {
-		_, err := decodeHello(body[:n], Spoken)
+		_, err := decodeHello(body[:n], Supported)
 		require.Error(t, err, "%d bytes", n)
 	}
 	_, err := readPacket(bytes.NewReader([]byte("GET / HTTP/1.1\r\n\r\n")))
@@ -65,9 +65,9 @@ func TestHandshakeRefusesNonsense(t *testing.T) {
 	require.ErrorContains(t, err, "65535 bytes, more than")
 	h := someHello()
 	h.window = minWindow - 1
-	_, err = decodeHello(appendHello(nil, h)[len(magic)+2:], Spoken)
+	_, err = decodeHello(appendHello(nil, h)[len(magic)+2:], Supported)
 	require.ErrorContains(t, err, "window")
-	_, err = decodeAnswer(appendAnswer(nil, &answer{version: 9, window: minWindow})[len(magic)+2:], Spoken)
+	_, err = decodeHelloResponse(appendHelloResponse(nil, &helloResponse{version: 9, window: minWindow})[len(magic)+2:], Supported)
 	require.ErrorContains(t, err, "version 9")
 }
 
@@ -137,7 +137,7 @@ func TestRefusals(t *testing.T) {
 		require.NoError(t, err)
 		body, err := readPacket(conn)
 		require.NoError(t, err)
-		answer, err := decodeAnswer(body, Spoken)
+		answer, err := decodeHelloResponse(body, Supported)
 		require.NoError(t, err)
 		require.Equal(t, refusedVersion, answer.refusal)
 		require.Equal(t, "it speaks versions 2 to 7 of the protocol (software 1.0), and the caller versions 8 to 9: upgrade the older one first to a release that speaks both", answer.words)
@@ -203,11 +203,11 @@ func TestJudgeAnswer(t *testing.T) {
 		{identity(3), refusedOther},
 		{Identity{Cluster: "test", Node: id(2)}, refusedCluster},
 	} {
-		why, words := judgeAnswer(&self, id(2), &answer{from: c.from})
+		why, words := checkHelloResponse(&self, id(2), &helloResponse{from: c.from})
 		require.Equal(t, c.why, why)
 		require.Equal(t, why == welcome, words == "")
 	}
-	why, _ := judgeHello(&self, Spoken, &hello{speaks: Spoken, to: self.Node, from: Identity{Cluster: "prod", Node: placement.NodeID{}}})
+	why, _ := judgeHello(&self, Supported, &hello{speaks: Supported, to: self.Node, from: Identity{Cluster: "prod", Node: placement.NodeID{}}})
 	require.Equal(t, refusedOther, why)
 	require.Equal(t, "unknown", refusal(200).String())
 }
@@ -255,20 +255,20 @@ func TestOptions(t *testing.T) {
 
 func FuzzHandshake(f *testing.F) {
 	f.Add(appendHello(nil, someHello()))
-	f.Add(appendAnswer(nil, &answer{version: Spoken.Highest, from: identity(2), window: 1 << 20}))
-	f.Add(appendAnswer(nil, &answer{refusal: refusedSelf, words: "no"}))
+	f.Add(appendHelloResponse(nil, &helloResponse{version: Supported.Highest, from: identity(2), window: 1 << 20}))
+	f.Add(appendHelloResponse(nil, &helloResponse{refusal: refusedSelf, words: "no"}))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		body, err := readPacket(bytes.NewReader(data))
 		if err != nil {
 			return
 		}
-		if h, err := decodeHello(body, Spoken); err == nil && Spoken.Common(h.speaks) != 0 {
-			again, err := decodeHello(appendHello(nil, &h)[len(magic)+2:], Spoken)
+		if h, err := decodeHello(body, Supported); err == nil && Supported.Common(h.speaks) != 0 {
+			again, err := decodeHello(appendHello(nil, &h)[len(magic)+2:], Supported)
 			require.NoError(t, err)
 			require.Equal(t, h, again)
 		}
-		if a, err := decodeAnswer(body, Spoken); err == nil {
-			again, err := decodeAnswer(appendAnswer(nil, &a)[len(magic)+2:], Spoken)
+		if a, err := decodeHelloResponse(body, Supported); err == nil {
+			again, err := decodeHelloResponse(appendHelloResponse(nil, &a)[len(magic)+2:], Supported)
 			require.NoError(t, err)
 			require.Equal(t, a, again)
 		}

@@ -95,6 +95,6 @@ func (p *pipes) impostor(t *testing.T, addr string, f func(net.Conn)) {
 func welcomes(t *testing.T, c net.Conn, n byte) {
 	_, err := readPacket(c)
 	require.NoError(t, err)
-	_, err = c.Write(appendAnswer(nil, &answer{version: Spoken.Highest, from: identity(n), window: minWindow}))
+	_, err = c.Write(appendHelloResponse(nil, &helloResponse{version: Supported.Highest, from: identity(n), window: minWindow}))
 	require.NoError(t, err)
 }

@@ -58,8 +58,8 @@ func judgeHello(self *Identity, own Versions, h *hello) (refusal, string) {
 	return welcome, ""
 }
 
-// judgeAnswer is the caller's check of a node that has accepted it.
-func judgeAnswer(self *Identity, to placement.NodeID, a *answer) (refusal, string) {
+// checkHelloResponse is the caller's check of a node that has accepted it.
+func checkHelloResponse(self *Identity, to placement.NodeID, a *helloResponse) (refusal, string) {
 	switch {
 	case a.from.Cluster != self.Cluster:
 		return refusedCluster, fmt.Sprintf("it is of cluster %q, and not of %q", a.from.Cluster, self.Cluster)

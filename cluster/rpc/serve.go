@@ -99,11 +99,11 @@ func (t *Transport) answer(c *conn, h *hello, why refusal) error {
 		t.metrics.limits[limitPeerConns].Inc()
 		why, words = refusedLimit, fmt.Sprintf("it has %d connections of this node already", t.opts.MaxPeerConns)
 	}
-	a := answer{refusal: why, words: words, version: t.speaks.Common(h.speaks), from: t.opts.Identity, window: minWindow}
+	a := helloResponse{refusal: why, words: words, version: t.speaks.Common(h.speaks), from: t.opts.Identity, window: minWindow}
 	if h.purpose < byte(numClasses) {
 		a.window = windows[h.purpose]
 	}
-	if _, err := c.Write(appendAnswer(nil, &a)); err != nil {
+	if _, err := c.Write(appendHelloResponse(nil, &a)); err != nil {
 		t.metrics.failed[accepting].Inc()
 		return err
 	}

@@ -49,7 +49,7 @@ func New(opts Options) (*Transport, error) {
 		return nil, err
 	}
 	t := &Transport{
-		opts: opts, metrics: newMetrics(opts.Registerer), speaks: Spoken,
+		opts: opts, metrics: newMetrics(opts.Registerer), speaks: Supported,
 		methods: map[string]*method{}, kinds: map[string]*rawListener{},
 		listening: make(chan struct{}),
 	}

@@ -117,7 +117,7 @@ func (c *clusterClient) do(ctx context.Context, method, path string, form url.Va
 	}
 	if err := json.Unmarshal(body, &answer); err != nil {
 		if resp.StatusCode == http.StatusNotFound && lives(ctx, rt, base) {
-			return &aloneError{base.String()}
+			return &standaloneError{base.String()}
 		}
 		if resp.StatusCode == http.StatusUnauthorized {
 			return fmt.Errorf("%s requires authentication: set it in --http.config.file", base)
@@ -289,7 +289,7 @@ func (c *clusterClient) print(ctx context.Context, w io.Writer, s *cluster.Statu
 		return enc.Encode(s)
 	}
 	if s.Cluster == "" {
-		printCopy(w, s, time.Now())
+		printStandby(w, s, time.Now())
 		printProblems(w, c.problems(ctx, s), time.Now())
 		return nil
 	}
@@ -324,8 +324,8 @@ func (c *clusterClient) problems(ctx context.Context, s *cluster.Status) []probl
 func printStatus(w io.Writer, s *cluster.Status, wrong []problems.Problem, now time.Time) error {
 	fmt.Fprintf(w, "cluster %s, region %s, epoch %d: %d shards, replication factor %d\n\n",
 		escape(s.Cluster), escape(s.Region), s.Epoch, s.Shards, s.ReplicationFactor)
-	if s.Copy != nil {
-		printCopy(w, s, now)
+	if s.Standby != nil {
+		printStandby(w, s, now)
 		fmt.Fprintln(w)
 	}
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)

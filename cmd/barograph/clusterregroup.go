@@ -39,7 +39,7 @@ func (r *regroupCommand) run(s streams) error {
 	ctx := context.Background()
 	var plan cluster.RegroupPlan
 	if err := r.do(ctx, http.MethodGet, "cluster/regroup", nil, &plan); err != nil {
-		if errors.As(err, new(*aloneError)) && r.do(ctx, http.MethodGet, "cluster/status", nil, nil) == nil {
+		if errors.As(err, new(*standaloneError)) && r.do(ctx, http.MethodGet, "cluster/status", nil, nil) == nil {
 			return errors.New("regrouping requires that all nodes are upgraded, and this node is not")
 		}
 		return err

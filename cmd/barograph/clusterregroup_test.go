@@ -24,11 +24,11 @@ func TestRegroupCommand(t *testing.T) {
 		switch {
 		case r.Method == http.MethodPost:
 			posts = append(posts, r.URL.Path)
-			cluster.Answer(w, nil)
+			cluster.Respond(w, nil)
 		case r.URL.Path == "/api/v1/cluster/regroup" && upgraded:
-			cluster.Answer(w, plan)
+			cluster.Respond(w, plan)
 		case r.URL.Path == "/api/v1/cluster/status":
-			cluster.Answer(w, status)
+			cluster.Respond(w, status)
 		case r.URL.Path == "/-/healthy":
 			_, _ = w.Write([]byte("Barograph is healthy."))
 		default:

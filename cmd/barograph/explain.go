@@ -62,7 +62,7 @@ func (c *explainedClient) print(s streams, v model.Value, format string) error {
 		return errors.New("query: the server does not explain its answers")
 	}
 	if format == "json" {
-		return printJSON(s.out, answer{ResultType: v.Type().String(), Result: v, Explain: c.explanation})
+		return printJSON(s.out, queryResponse{ResultType: v.Type().String(), Result: v, Explain: c.explanation})
 	}
 	if err := printValue(s.out, v, format); err != nil {
 		return err

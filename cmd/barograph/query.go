@@ -16,8 +16,8 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// question has the parameters that all query commands share.
-type question struct {
+// queryParams has the parameters that all query commands share.
+type queryParams struct {
 	target  target
 	expr    string
 	format  string
@@ -26,7 +26,7 @@ type question struct {
 	timeout time.Duration
 }
 
-func (q *question) register(clause *kingpin.CmdClause) {
+func (q *queryParams) register(clause *kingpin.CmdClause) {
 	q.target.register(clause)
 	clause.Flag("format", "How to print the answer: table, json or csv.").Default("table").EnumVar(&q.format, "table", "json", "csv")
 	clause.Flag("explain", "Print how the query was run: the engine, the data that each node read, and the time taken.").BoolVar(&q.explain)
@@ -37,7 +37,7 @@ func (q *question) register(clause *kingpin.CmdClause) {
 
 func queryInstantCommand(app *kingpin.Application) command {
 	clause := queryCommand(app).Command("instant", "Evaluate an expression at one time.")
-	q, at := &question{}, ""
+	q, at := &queryParams{}, ""
 	clause.Flag("time", "Evaluation time: RFC 3339 or seconds since 1970. Default: now.").PlaceHolder("TIME").StringVar(&at)
 	q.register(clause)
 	return command{clause: clause, run: func(s streams) error {
@@ -53,7 +53,7 @@ func queryInstantCommand(app *kingpin.Application) command {
 
 func queryRangeCommand(app *kingpin.Application) command {
 	clause := queryCommand(app).Command("range", "Evaluate an expression over a time range.")
-	q := &question{}
+	q := &queryParams{}
 	var start, end, step string
 	clause.Flag("start", "First time: RFC 3339 or seconds since 1970. Default: an hour before the end.").PlaceHolder("TIME").StringVar(&start)
 	clause.Flag("end", "Last time. Default: now.").PlaceHolder("TIME").StringVar(&end)
@@ -80,7 +80,7 @@ func queryCommand(app *kingpin.Application) *kingpin.CmdClause {
 
 // ask sends the query and prints the result. Warnings, infos and the reasons for an empty result are written to the
 // standard error stream.
-func (q *question) ask(s streams, when v1.Range, send func(context.Context, v1.API) (model.Value, v1.Warnings, v1.Infos, error)) error {
+func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v1.API) (model.Value, v1.Warnings, v1.Infos, error)) error {
 	base, err := q.target.base()
 	if err != nil {
 		return err

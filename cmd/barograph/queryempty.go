@@ -25,7 +25,7 @@ func isEmpty(v model.Value) bool {
 }
 
 // explainEmpty prints why the result is empty. It prints nothing for other servers than Barograph, which can't tell.
-func (q *question) explainEmpty(ctx context.Context, s streams, client api.Client, when v1.Range) {
+func (q *queryParams) explainEmpty(ctx context.Context, s streams, client api.Client, when v1.Range) {
 	form := url.Values{"query": {q.expr}, "start": {when.Start.UTC().Format(time.RFC3339Nano)}, "end": {when.End.UTC().Format(time.RFC3339Nano)}}
 	if when.Step > 0 {
 		form.Set("step", fmt.Sprint(when.Step.Seconds()))

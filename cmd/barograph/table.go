@@ -19,7 +19,7 @@ import (
 // printValue prints a result as an aligned table, as CSV, or as the JSON that the server sent.
 func printValue(w io.Writer, v model.Value, format string) error {
 	if format == "json" {
-		return printJSON(w, answer{ResultType: v.Type().String(), Result: v})
+		return printJSON(w, queryResponse{ResultType: v.Type().String(), Result: v})
 	}
 	rows, err := table(v)
 	if err != nil {
@@ -51,8 +51,8 @@ func printValue(w io.Writer, v model.Value, format string) error {
 	return tw.Flush()
 }
 
-// answer is the data of a query's response.
-type answer struct {
+// queryResponse is the data of a query's response.
+type queryResponse struct {
 	ResultType string               `json:"resultType"`
 	Result     model.Value          `json:"result"`
 	Explain    *explain.Explanation `json:"explain,omitempty"`

@@ -59,7 +59,7 @@ func (d *dump) run() error {
 	case info.IsDir():
 		return d.dumpDirectory()
 	case ext == ".wal" || ext == ".checkpoint":
-		return d.dumpLog(d.path)
+		return d.dumpWAL(d.path)
 	case filepath.Base(d.path) == groups.FileName:
 		return d.dumpGroups(d.path)
 	}

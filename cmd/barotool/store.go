@@ -130,7 +130,7 @@ func (d *dump) dumpDirectory() error {
 		if !strings.HasSuffix(name, ".wal") && !strings.HasSuffix(name, ".checkpoint") {
 			continue
 		}
-		if err := d.weighLog(d.fs.PathJoin(dir, name)); err != nil {
+		if err := d.weighWAL(d.fs.PathJoin(dir, name)); err != nil {
 			return err
 		}
 	}

@@ -115,7 +115,7 @@ func BenchmarkKeep(b *testing.B) {
 				}
 				send := func(body []byte) {
 					r := httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(body))
-					h.ServeHTTP(&answer{header: http.Header{}}, r)
+					h.ServeHTTP(&discardedResponse{header: http.Header{}}, r)
 				}
 				send(body("a"))
 				request := body(replica)

@@ -217,7 +217,7 @@ func (e *Elections) serveAgain(ctx context.Context, k *kept, due []leftOut) bool
 		panic(err) // The request was valid before.
 	}
 	r.Header = k.header
-	w := &answer{header: http.Header{}}
+	w := &discardedResponse{header: http.Header{}}
 	e.again.ServeHTTP(w, r)
 	if w.status >= http.StatusInternalServerError { // After any other status everything that will ever be accepted is stored.
 		return false
@@ -239,12 +239,12 @@ func (e *Elections) judgeAgain(s sender, wanted []leftOut) ingest.Verdict {
 	return ingest.Verdict{Known: true, After: ingest.NoSamples}
 }
 
-// answer is an http.ResponseWriter that discards the body.
-type answer struct {
+// discardedResponse is an http.ResponseWriter that discards the body.
+type discardedResponse struct {
 	header http.Header
 	status int
 }
 
-func (a *answer) Header() http.Header         { return a.header }
-func (a *answer) WriteHeader(status int)      { a.status = status }
-func (a *answer) Write(b []byte) (int, error) { return len(b), nil }
+func (a *discardedResponse) Header() http.Header         { return a.header }
+func (a *discardedResponse) WriteHeader(status int)      { a.status = status }
+func (a *discardedResponse) Write(b []byte) (int, error) { return len(b), nil }

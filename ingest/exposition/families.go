@@ -29,8 +29,8 @@ type family struct {
 	gone  bool           // removed from byName
 }
 
-// told is one metadata field of a family.
-type told struct {
+// metadataField is one metadata field of a family.
+type metadataField struct {
 	family *family
 	field  field
 	text   string
@@ -86,11 +86,11 @@ func (f *families) begin(known []frame.Metadata) {
 }
 
 // hear returns the metadata field in a parser's entry; ok is false if the entry has none.
-func (f *families) hear(entry textparse.Entry, p textparse.Parser) (t told, ok bool) {
+func (f *families) hear(entry textparse.Entry, p textparse.Parser) (t metadataField, ok bool) {
 	switch entry {
 	case textparse.EntryType:
 		name, kind := p.Type()
-		return told{f.named(name), typeField, string(kind)}, true
+		return metadataField{f.named(name), typeField, string(kind)}, true
 	case textparse.EntryHelp:
 		name, text := p.Help()
 		return f.fact(name, helpField, text), true
@@ -98,12 +98,12 @@ func (f *families) hear(entry textparse.Entry, p textparse.Parser) (t told, ok b
 		name, text := p.Unit()
 		return f.fact(name, unitField, text), true
 	}
-	return told{}, false
+	return metadataField{}, false
 }
 
 // fact returns a metadata field. If the text has not changed, it reuses the old string.
-func (f *families) fact(name []byte, of field, text []byte) told {
-	t := told{family: f.named(name), field: of}
+func (f *families) fact(name []byte, of field, text []byte) metadataField {
+	t := metadataField{family: f.named(name), field: of}
 	if t.text = t.family.given.Help; of == unitField {
 		t.text = t.family.given.Unit
 	}
@@ -127,7 +127,7 @@ func (f *families) named(name []byte) *family {
 }
 
 // tell saves a metadata field of the current Read.
-func (f *families) tell(t *told, read uint32) {
+func (f *families) tell(t *metadataField, read uint32) {
 	if t.family.gone {
 		t.family = f.named([]byte(t.family.now.Metric))
 	}

@@ -29,7 +29,7 @@ type piece struct {
 
 // block is the text of consecutive comments.
 type block struct {
-	told []told
+	told []metadataField
 	kind metricType // last type in the comments
 	sets bool       // the comments have a type
 	read uint32
@@ -267,7 +267,7 @@ func (r *Reader) usual(b *block, text []byte) bool {
 		if !known {
 			return false
 		}
-		b.told = append(b.told, told{r.families.named(name), typeField, string(kind)})
+		b.told = append(b.told, metadataField{r.families.named(name), typeField, string(kind)})
 		b.kind, b.sets = typeOf(string(kind)), true
 	}
 	return true

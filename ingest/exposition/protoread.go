@@ -114,11 +114,11 @@ func (r *Reader) changedProto(body []byte) bool {
 }
 
 func (r *Reader) tellProto(f *protoFamily) {
-	facts := []told{r.families.fact(f.name, helpField, f.help)}
+	facts := []metadataField{r.families.fact(f.name, helpField, f.help)}
 	if len(f.unit) > 0 {
 		facts = append(facts, r.families.fact(f.name, unitField, f.unit))
 	}
-	facts = append(facts, told{r.families.named(f.name), typeField, string(protoTypes[f.kind])})
+	facts = append(facts, metadataField{r.families.named(f.name), typeField, string(protoTypes[f.kind])})
 	for i := range facts {
 		r.families.tell(&facts[i], r.read)
 	}

@@ -61,7 +61,7 @@ func (c *Cluster) Promote(ctx context.Context) error {
 func (c *Cluster) Demote(ctx context.Context) error { return c.state.Demote(ctx, c.propose) }
 
 func (c *Cluster) propose(ctx context.Context, command []byte) ([]byte, error) {
-	if c.state.Mark().Number == 0 && !c.peers.AllSpeak(standbyProtocol) { // After the first command, all nodes have read one.
+	if c.state.Cursor().Number == 0 && !c.peers.AllSupport(standbyProtocol) { // After the first command, all nodes have read one.
 		return nil, errOlderNodes
 	}
 	return c.peers.Propose(ctx, StateName, command)
@@ -70,7 +70,7 @@ func (c *Cluster) propose(ctx context.Context, command []byte) ([]byte, error) {
 // RecordDeletion has the standbys of this region repeat a deletion that the region has carried out.
 func (c *Cluster) RecordDeletion(ctx context.Context, d wire.Deletion) error {
 	now := time.Now()
-	if d.Maxt = min(d.Maxt, now.UnixMilli()); d.Mint > d.Maxt || !c.peers.AllSpeak(standbyProtocol) {
+	if d.Maxt = min(d.Maxt, now.UnixMilli()); d.Mint > d.Maxt || !c.peers.AllSupport(standbyProtocol) {
 		return nil
 	}
 	if _, err := c.peers.Propose(ctx, source.DeletionsName, source.Record(now, d)); err != nil {
@@ -94,13 +94,13 @@ func (c *Cluster) allAlive() error {
 }
 
 // importBlocks sends blocks to all nodes that have replicas of their shards. Each stores the samples that it lacks.
-func (c *Cluster) importBlocks(ctx context.Context, of wire.Stretch, blocks [][]byte) error {
+func (c *Cluster) importBlocks(ctx context.Context, of wire.TimeRange, blocks [][]byte) error {
 	p := c.peers.Placement()
 	var replicas []placement.NodeID
-	wanted := map[placement.NodeID]wire.Stretch{}
+	wanted := map[placement.NodeID]wire.TimeRange{}
 	for _, n := range p.Nodes {
 		if own := partsOn(p, n.ID).And(of.Parts); !own.Empty() {
-			replicas, wanted[n.ID] = append(replicas, n.ID), wire.Stretch{Span: of.Span, Parts: own}
+			replicas, wanted[n.ID] = append(replicas, n.ID), wire.TimeRange{Span: of.Span, Parts: own}
 		}
 	}
 	ctx, fail := context.WithCancelCause(ctx)
@@ -125,7 +125,7 @@ func (c *Cluster) importBlocks(ctx context.Context, of wire.Stretch, blocks [][]
 	return nil
 }
 
-func (c *Cluster) importHere(ctx context.Context, of wire.Stretch, set *wire.Stored) error {
+func (c *Cluster) importHere(ctx context.Context, of wire.TimeRange, set *wire.Stored) error {
 	if c.local == nil {
 		return errNotStandby
 	}
@@ -145,13 +145,13 @@ func partsOn(p *placement.Placement, id placement.NodeID) wire.Parts {
 }
 
 // sendBlocks sends blocks to another node, and waits until it has stored them.
-func (c *Cluster) sendBlocks(ctx context.Context, to placement.NodeID, of wire.Stretch, blocks [][]byte) error {
+func (c *Cluster) sendBlocks(ctx context.Context, to placement.NodeID, of wire.TimeRange, blocks [][]byte) error {
 	s, err := c.peers.Open(ctx, to, importMethod)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
-	err = s.Send(wire.AppendStretch(nil, of))
+	err = s.Send(wire.AppendTimeRange(nil, of))
 	for i := 0; i < len(blocks) && err == nil; i++ {
 		err = s.Send(blocks[i])
 	}
@@ -172,7 +172,7 @@ func (c *Cluster) serveImport(ctx context.Context, _ rpc.Identity, s rpc.Stream)
 	if err != nil {
 		return err
 	}
-	of, err := wire.DecodeStretch(msg)
+	of, err := wire.DecodeTimeRange(msg)
 	if err != nil {
 		return &rpc.Error{Code: rpc.Invalid, Text: err.Error()}
 	}

@@ -13,7 +13,7 @@ import (
 func TestPartsOn(t *testing.T) {
 	nodes := []placement.Node{{ID: placement.NodeID{1}, Weight: 1}, {ID: placement.NodeID{2}, Weight: 1}, {ID: placement.NodeID{3}, Weight: 1}}
 	for _, bits := range []uint8{4, 8, 10} {
-		p, err := placement.FoundGrouped(bits, 1, nodes)
+		p, err := placement.BootstrapGrouped(bits, 1, nodes)
 		require.NoError(t, err)
 		for _, n := range nodes {
 			parts := partsOn(p, n.ID)

@@ -26,7 +26,7 @@ type comparison struct {
 
 // compare returns those parts of older samples that the copy must read: it has nothing of them, or not the same as the
 // region.
-func (r *reading) compare(ctx context.Context, s wire.Stretch) (wire.Parts, error) {
+func (r *reading) compare(ctx context.Context, s wire.TimeRange) (wire.Parts, error) {
 	own, missing, err := r.opts.Store.Digests(ctx, s)
 	if err != nil {
 		return wire.Parts{}, fmt.Errorf("read what this copy has: %w", err)
@@ -38,25 +38,25 @@ func (r *reading) compare(ctx context.Context, s wire.Stretch) (wire.Parts, erro
 	number := slotStart(s.Mint, slot)
 	if last := r.compared[number]; time.Since(last.at) < compareEvery {
 		rest := some.Without(last.differ) // It stays owed.
-		r.todo = r.todo.Done(wire.Stretch{Span: s.Span, Parts: rest})
+		r.todo = r.todo.Done(wire.TimeRange{Span: s.Span, Parts: rest})
 		return s.Parts.Without(rest), nil
 	}
 	maps.DeleteFunc(r.compared, func(_ int64, last comparison) bool { return time.Since(last.at) >= compareEvery })
-	theirs, known, err := r.digests(ctx, wire.Stretch{Span: s.Span, Parts: some})
+	theirs, known, err := r.digests(ctx, wire.TimeRange{Span: s.Span, Parts: some})
 	if err != nil {
 		return wire.Parts{}, err
 	}
 	differ := own.Differ(theirs).With(missing).And(known)
 	r.compared[number] = comparison{time.Now(), differ}
-	r.todo = r.todo.Done(wire.Stretch{Span: s.Span, Parts: some.Without(differ)})
-	r.mark = r.mark.Done(wire.Stretch{Span: s.Span, Parts: known.Without(differ)})
+	r.todo = r.todo.Done(wire.TimeRange{Span: s.Span, Parts: some.Without(differ)})
+	r.cursor = r.cursor.Done(wire.TimeRange{Span: s.Span, Parts: known.Without(differ)})
 	return s.Parts.Without(some).With(differ), nil
 }
 
 // digests asks the region for digests, and returns the parts that it could read.
-func (r *reading) digests(ctx context.Context, of wire.Stretch) (*wire.Digests, wire.Parts, error) {
+func (r *reading) digests(ctx context.Context, of wire.TimeRange) (*wire.Digests, wire.Parts, error) {
 	begin := time.Now()
-	a, err := r.link.ask(ctx, &r.Settings, &wire.Question{Digest: &of}, r.received)
+	a, err := r.link.ask(ctx, &r.Settings, &wire.Request{Digest: &of}, r.received)
 	if err != nil {
 		return nil, wire.Parts{}, err
 	}

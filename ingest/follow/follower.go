@@ -32,7 +32,7 @@ type Follower struct {
 	told    bool      // It was logged that this node follows.
 	warned  map[ingest.Reason]time.Time
 	// proposed is the last mark that the nodes could not agree upon. It is as true as one that they have.
-	proposed Mark
+	proposed Cursor
 	compared map[int64]comparison // of older samples, by the start of their slot
 }
 
@@ -46,8 +46,8 @@ const (
 	leadEvery = time.Second
 	// retryAfter is the time after a failure before the region is asked again.
 	retryAfter = 5 * time.Second
-	// answerTime is how long an answer with older samples takes, at Settings.Rate.
-	answerTime = 5 * time.Second
+	// responseTimeout is how long an answer with older samples takes, at Settings.Rate.
+	responseTimeout = 5 * time.Second
 	// warnEvery is the time between two warnings about samples that the copy does not store for the same reason.
 	warnEvery = 10 * time.Minute
 )
@@ -74,7 +74,7 @@ func (f *Follower) Set(s Settings) {
 }
 
 // lag is how far a copy is behind its region, in seconds.
-func lag(m Mark, now time.Time) float64 {
+func lag(m Cursor, now time.Time) float64 {
 	if m.At == 0 {
 		return math.NaN()
 	}
@@ -85,7 +85,7 @@ func lag(m Mark, now time.Time) float64 {
 func (f *Follower) Run(ctx context.Context) error {
 	for {
 		wait := leadEvery
-		if s := f.settings.Load(); s != nil && f.opts.Leads() && f.opts.State.Mark().Promoted == 0 {
+		if s := f.settings.Load(); s != nil && f.opts.Leads() && f.opts.State.Cursor().Promoted == 0 {
 			begin := time.Now()
 			err := f.round(ctx, s, begin)
 			if ctx.Err() != nil {
@@ -131,17 +131,17 @@ func (f *Follower) report(err error) {
 
 // round asks for changes, and copies what is owed until the next round is due.
 func (f *Follower) round(ctx context.Context, s *settings, begin time.Time) error {
-	r := reading{Follower: f, settings: s, mark: f.opts.State.Mark()}
-	if f.proposed.Number == r.mark.Number+1 {
-		r.mark = f.proposed
-		r.mark.Number--
+	r := reading{Follower: f, settings: s, cursor: f.opts.State.Cursor()}
+	if f.proposed.Number == r.cursor.Number+1 {
+		r.cursor = f.proposed
+		r.cursor.Number--
 	}
-	changes, err := f.changes(ctx, s, r.mark.Stamp)
+	changes, err := f.changes(ctx, s, r.cursor.Stamp)
 	if err != nil {
 		return err
 	}
-	r.mark = r.mark.Learn(changes, begin, f.opts.Retention)
-	r.todo = r.mark
+	r.cursor = r.cursor.Learn(changes, begin, f.opts.Retention)
+	r.todo = r.cursor
 	err = r.newest(ctx)
 	// Also after an error: the mark says what is owed.
 	if agreed := r.agree(ctx); err != nil || agreed != nil {
@@ -156,7 +156,7 @@ func (f *Follower) round(ctx context.Context, s *settings, begin time.Time) erro
 
 // changes asks the region what has changed, and deletes what was deleted there.
 func (f *Follower) changes(ctx context.Context, s *settings, since []byte) (*wire.Changes, error) {
-	a, err := f.link.ask(ctx, &s.Settings, &wire.Question{Mark: since}, f.received)
+	a, err := f.link.ask(ctx, &s.Settings, &wire.Request{Cursor: since}, f.received)
 	if err != nil {
 		return nil, err
 	}
@@ -202,9 +202,9 @@ func (f *Follower) received(n int) error {
 type reading struct {
 	*Follower
 	*settings
-	mark Mark
+	cursor Cursor
 	// todo is the mark without what the region can't read at the moment.
-	todo Mark
+	todo Cursor
 }
 
 // newest copies the samples of the last minutes.
@@ -228,7 +228,7 @@ func (r *reading) older(ctx context.Context, until time.Time) (some bool, err er
 	}
 	for time.Now().Before(until) {
 		s, ok := r.todo.Older()
-		stored := s.Maxt < r.mark.Stored
+		stored := s.Maxt < r.cursor.Stored
 		if !ok || stored && r.opts.Complete() != nil {
 			return some, nil // Else what is read would have to be read again.
 		}
@@ -238,11 +238,11 @@ func (r *reading) older(ctx context.Context, until time.Time) (some bool, err er
 		if some = true; s.Parts.Empty() {
 			continue
 		}
-		read, most := r.read, uint64(float64(r.Rate)*answerTime.Seconds())
+		read, most := r.read, uint64(float64(r.Rate)*responseTimeout.Seconds())
 		if stored {
 			read, most = r.readStored, min(most, maxStored)
 		}
-		if err := read(ctx, []wire.Stretch{s}, most, limited); err != nil {
+		if err := read(ctx, []wire.TimeRange{s}, most, limited); err != nil {
 			return some, err
 		}
 		if c, ok := r.compared[slotStart(s.Mint, slot)]; ok {
@@ -254,14 +254,14 @@ func (r *reading) older(ctx context.Context, until time.Time) (some bool, err er
 }
 
 // read copies some stretches, or a part of them if they are larger than an answer may be.
-func (r *reading) read(ctx context.Context, stretches []wire.Stretch, most uint64, count func(int) error) (err error) {
+func (r *reading) read(ctx context.Context, stretches []wire.TimeRange, most uint64, count func(int) error) (err error) {
 	defer func() {
 		if err != nil { // The region may have sent more than was received.
 			r.begin()
 		}
 	}()
-	a, err := r.link.ask(ctx, &r.Settings, &wire.Question{
-		Session: r.session, Records: r.unpack.Records(), MaxBytes: most, Stretches: stretches,
+	a, err := r.link.ask(ctx, &r.Settings, &wire.Request{
+		Session: r.session, Records: r.unpack.Records(), MaxBytes: most, TimeRanges: stretches,
 	}, count)
 	if err != nil {
 		return err
@@ -283,11 +283,11 @@ func (r *reading) read(ctx context.Context, stretches []wire.Stretch, most uint6
 			if err := r.write(ctx, event.Record); err != nil {
 				return err
 			}
-		case event.Read != nil && event.Read.Stretch < len(stretches):
-			done := wire.Stretch{Span: stretches[event.Read.Stretch].Span, Parts: event.Read.Parts}
+		case event.Read != nil && event.Read.TimeRange < len(stretches):
+			done := wire.TimeRange{Span: stretches[event.Read.TimeRange].Span, Parts: event.Read.Parts}
 			r.todo, progress = r.todo.Done(done), true
 			if !event.Read.Missing {
-				r.mark = r.mark.Done(done)
+				r.cursor = r.cursor.Done(done)
 			}
 		}
 	}
@@ -325,6 +325,6 @@ func (f *Follower) write(ctx context.Context, record []byte) error {
 
 // agree has the nodes of the copy agree on the mark.
 func (r *reading) agree(ctx context.Context) error {
-	r.mark.Number++
-	return r.mark.agree(ctx, r.opts.Propose)
+	r.cursor.Number++
+	return r.cursor.agree(ctx, r.opts.Propose)
 }

@@ -29,21 +29,21 @@ func TestCut(t *testing.T) {
 			}
 		}
 		pass(10 * time.Minute)
-		require.Less(t, lag(w.state.Mark(), time.Now()), 90.0)
+		require.Less(t, lag(w.state.Cursor(), time.Now()), 90.0)
 		w.set(func() {
 			require.Positive(t, w.exemplars)
 			require.Equal(t, 1, w.metadata, "once a session")
 			w.cut = true
 		})
 		pass(time.Hour)
-		behind := lag(w.state.Mark(), time.Now())
+		behind := lag(w.state.Cursor(), time.Now())
 		require.Greater(t, behind, 3600.0-90)
 		require.Less(t, behind, (time.Hour+recent).Seconds()+90, "a late sample of the last minutes was being read when the link was cut")
 		w.set(func() { w.cut = false })
 		time.Sleep(5 * time.Minute)
 		require.Zero(t, w.lacks())
-		require.Less(t, lag(w.state.Mark(), time.Now()), 90.0)
-		require.Zero(t, w.state.Mark().Lacks())
+		require.Less(t, lag(w.state.Cursor(), time.Now()), 90.0)
+		require.Zero(t, w.state.Cursor().Lacks())
 	})
 }
 
@@ -63,7 +63,7 @@ func TestRestart(t *testing.T) {
 		w.put(series.FromStrings("__name__", "m", "i", "1"), at, 1e6) // It came just before the restart.
 		time.Sleep(10 * time.Minute)
 		require.Zero(t, w.lacks())
-		require.Zero(t, w.state.Mark().Lacks())
+		require.Zero(t, w.state.Cursor().Lacks())
 		require.Less(t, w.received()-before, before/5)
 	})
 }
@@ -90,7 +90,7 @@ func TestOldSamples(t *testing.T) {
 			t.Helper()
 			time.Sleep(15 * time.Minute)
 			require.Zero(t, w.lacks())
-			require.Zero(t, w.state.Mark().Lacks())
+			require.Zero(t, w.state.Cursor().Lacks())
 		}
 		w.start()
 		same()
@@ -144,7 +144,7 @@ func TestFaults(t *testing.T) {
 				w.set(func() { w.cut, w.breaks, w.refuses, w.mute, w.missing = false, 0, false, false, nil })
 				time.Sleep(15 * time.Minute)
 				require.Zero(t, w.lacks())
-				require.Zero(t, w.state.Mark().Lacks())
+				require.Zero(t, w.state.Cursor().Lacks())
 			})
 		})
 	}

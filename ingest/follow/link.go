@@ -29,21 +29,21 @@ type link struct {
 	first  int // the URL that has answered last
 }
 
-// answer is an answer of the region. It must be closed.
-type answer struct {
+// response is an answer of the region. It must be closed.
+type response struct {
 	*wire.Reader
 	body   io.ReadCloser
 	cancel context.CancelCauseFunc
 }
 
-func (a *answer) close() {
+func (a *response) close() {
 	_ = a.body.Close() // Nothing more is wanted of it.
 	a.cancel(nil)
 }
 
 // ask sends a question to one node after the other until one answers. count is called with the number of bytes whenever
 // some were received, and may wait.
-func (l *link) ask(ctx context.Context, s *Settings, q *wire.Question, count func(int) error) (*answer, error) {
+func (l *link) ask(ctx context.Context, s *Settings, q *wire.Request, count func(int) error) (*response, error) {
 	var errs []error
 	for i := range s.URLs {
 		at := (l.first + i) % len(s.URLs)
@@ -60,7 +60,7 @@ func (l *link) ask(ctx context.Context, s *Settings, q *wire.Question, count fun
 	return nil, errors.Join(errs...)
 }
 
-func (l *link) askNode(ctx context.Context, client *http.Client, url string, q *wire.Question, count func(int) error) (_ *answer, err error) {
+func (l *link) askNode(ctx context.Context, client *http.Client, url string, q *wire.Request, count func(int) error) (_ *response, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer func() {
 		if err != nil {
@@ -98,7 +98,7 @@ func (l *link) askNode(ctx context.Context, client *http.Client, url string, q *
 	case name != l.region:
 		return nil, fmt.Errorf("%s: its --cluster.region is %q, and that of this copy %q: a copy must have the name of its region", req.URL.Redacted(), name, l.region)
 	}
-	return &answer{r, body, cancel}, nil
+	return &response{r, body, cancel}, nil
 }
 
 // refusal explains a response with an error.

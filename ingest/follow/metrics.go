@@ -21,11 +21,11 @@ func newMetrics(reg prometheus.Registerer, s *State) *metrics {
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_follow_lag_seconds",
 		Help: "How far the newest samples of this copy are behind its region. NaN before it has any.",
-	}, func() float64 { return lag(s.Mark(), time.Now()) })
+	}, func() float64 { return lag(s.Cursor(), time.Now()) })
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_follow_owed_seconds",
 		Help: "Length of the times for which this copy still has to read samples of its region.",
-	}, func() float64 { return s.Mark().Lacks().Seconds() })
+	}, func() float64 { return s.Cursor().Lacks().Seconds() })
 	m := &metrics{
 		rounds: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_follow_rounds_total",

@@ -29,7 +29,7 @@ type Options struct {
 	// Store reads what the copy has.
 	Store source.Store
 	// Import stores the samples of some blocks as the region has stored them, on all nodes of the copy that are to have them.
-	Import func(ctx context.Context, of wire.Stretch, blocks [][]byte) error
+	Import func(ctx context.Context, of wire.TimeRange, blocks [][]byte) error
 	// Complete returns an error if Import can't reach all nodes at the moment.
 	Complete func() error
 	// Retention is how long the copy keeps samples.

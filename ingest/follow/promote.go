@@ -17,7 +17,7 @@ var ErrEmpty = errors.New("this copy has no samples of its region yet")
 var errOutdated = errors.New("another node of this copy has followed the region meanwhile")
 
 // agree has the nodes of the copy agree on the mark after the present one.
-func (m Mark) agree(ctx context.Context, propose Proposer) error {
+func (m Cursor) agree(ctx context.Context, propose Proposer) error {
 	result, err := propose(ctx, m.encode())
 	switch {
 	case err != nil:
@@ -32,7 +32,7 @@ func (m Mark) agree(ctx context.Context, propose Proposer) error {
 
 // Promote makes the copy the region itself. It does nothing if it is already.
 func (s *State) Promote(ctx context.Context, propose Proposer, at time.Time) error {
-	return s.change(ctx, propose, func(m Mark) (Mark, error) {
+	return s.change(ctx, propose, func(m Cursor) (Cursor, error) {
 		switch {
 		case m.Promoted != 0:
 			return m, nil
@@ -47,18 +47,18 @@ func (s *State) Promote(ctx context.Context, propose Proposer, at time.Time) err
 
 // Demote makes a promoted copy follow again. It compares all of its samples with those of the region, which may be another cluster now.
 func (s *State) Demote(ctx context.Context, propose Proposer) error {
-	return s.change(ctx, propose, func(m Mark) (Mark, error) {
+	return s.change(ctx, propose, func(m Cursor) (Cursor, error) {
 		if m.Promoted == 0 {
 			return m, nil
 		}
-		return Mark{Number: m.Number + 1}, nil
+		return Cursor{Number: m.Number + 1}, nil
 	})
 }
 
 // change repeats a change until no other mark is faster.
-func (s *State) change(ctx context.Context, propose Proposer, do func(Mark) (Mark, error)) error {
+func (s *State) change(ctx context.Context, propose Proposer, do func(Cursor) (Cursor, error)) error {
 	for {
-		before := s.Mark()
+		before := s.Cursor()
 		next, err := do(before)
 		if err != nil || next.Number == before.Number {
 			return err

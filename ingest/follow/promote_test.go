@@ -23,7 +23,7 @@ func TestPromote(t *testing.T) {
 		require.NoError(t, s.Demote(t.Context(), propose))
 		require.Zero(t, proposals, "it is a copy already")
 
-		followed := Mark{Number: 1, Stamp: []byte{1}, At: at.Add(-time.Minute).UnixMilli()}
+		followed := Cursor{Number: 1, Stamp: []byte{1}, At: at.Add(-time.Minute).UnixMilli()}
 		s.Apply(followed.encode())
 		// The node that follows is faster.
 		require.NoError(t, s.Promote(t.Context(), func(ctx context.Context, command []byte) ([]byte, error) {
@@ -35,16 +35,16 @@ func TestPromote(t *testing.T) {
 			return propose(ctx, command)
 		}, at))
 		require.Equal(t, 2, proposals)
-		m := s.Mark()
+		m := s.Cursor()
 		require.Equal(t, at.UnixMilli(), m.Promoted)
 		require.Equal(t, followed.At, m.Until(), "rules continue from then")
 		require.NoError(t, s.Promote(t.Context(), propose, at.Add(time.Second)))
-		require.Equal(t, m, s.Mark())
+		require.Equal(t, m, s.Cursor())
 
 		lost := errors.New("no leader")
 		require.ErrorIs(t, s.Demote(t.Context(), func(context.Context, []byte) ([]byte, error) { return nil, lost }), lost)
 		require.NoError(t, s.Demote(t.Context(), propose))
-		require.Equal(t, Mark{Number: m.Number + 1}, s.Mark(), "everything is compared again")
+		require.Equal(t, Cursor{Number: m.Number + 1}, s.Cursor(), "everything is compared again")
 	})
 }
 
@@ -54,7 +54,7 @@ func TestPromotedFollowsNoMore(t *testing.T) {
 		w := newWorld(t, 1)
 		w.write(time.Now())
 		time.Sleep(150 * time.Second) // between two rounds
-		m := w.state.Mark()
+		m := w.state.Cursor()
 		require.NotZero(t, m.At)
 		require.NoError(t, w.state.Promote(t.Context(), func(_ context.Context, command []byte) ([]byte, error) { return w.state.Apply(command), nil }, time.Now()))
 		received := w.received()

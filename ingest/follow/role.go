@@ -47,7 +47,7 @@ func ReadRole(fs vfs.FS, path string) (r Role, err error) {
 
 // Next returns the role after a mark, and whether it is another one. Shortly after the start the mark may be an old one, which
 // changes nothing.
-func (r Role) Next(m Mark) (next Role, differs bool) {
+func (r Role) Next(m Cursor) (next Role, differs bool) {
 	if m.Number <= r.Number || m.Promoted == r.Promoted {
 		return r, false
 	}

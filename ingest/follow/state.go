@@ -17,43 +17,43 @@ const stateVersion = 1
 
 // State has the mark that the nodes have agreed upon. It implements consensus.State.
 type State struct {
-	mu   sync.Mutex
-	mark Mark
+	mu     sync.Mutex
+	cursor Cursor
 }
 
 // NewState returns a State with an empty mark.
 func NewState() *State { return &State{} }
 
-// Mark returns the present mark. It is read-only.
-func (s *State) Mark() Mark {
+// Cursor returns the present mark. It is read-only.
+func (s *State) Cursor() Cursor {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.mark
+	return s.cursor
 }
 
 // command is a mark as it is proposed and kept: see docs/formats/follow.md.
 type command struct {
-	Version int    `json:"version"`
-	Number  uint64 `json:"number"`
-	Stamp   []byte `json:"stamp"`
-	At      int64  `json:"at"`
-	Owed    []owed `json:"owed,omitempty"`
-	Stored  int64  `json:"stored,omitempty"`
+	Version int             `json:"version"`
+	Number  uint64          `json:"number"`
+	Stamp   []byte          `json:"stamp"`
+	At      int64           `json:"at"`
+	Backlog []backlogRecord `json:"owed,omitempty"`
+	Stored  int64           `json:"stored,omitempty"`
 
 	Promoted int64 `json:"promoted,omitempty"`
 }
 
-type owed struct {
+type backlogRecord struct {
 	Mint     int64      `json:"mint"`
 	Maxt     int64      `json:"maxt"`
 	Changed  wire.Parts `json:"changed,omitzero"`
 	Doubtful wire.Parts `json:"doubtful,omitzero"`
 }
 
-func (m Mark) encode() []byte {
+func (m Cursor) encode() []byte {
 	c := command{Version: stateVersion, Number: m.Number, Stamp: m.Stamp, At: m.At, Stored: m.Stored, Promoted: m.Promoted}
-	for _, o := range m.Owed {
-		c.Owed = append(c.Owed, owed{o.Mint, o.Maxt, o.Changed, o.Doubtful})
+	for _, o := range m.Backlog {
+		c.Backlog = append(c.Backlog, backlogRecord{o.Mint, o.Maxt, o.Changed, o.Doubtful})
 	}
 	b, err := json.Marshal(c)
 	if err != nil {
@@ -62,7 +62,7 @@ func (m Mark) encode() []byte {
 	return b
 }
 
-func decodeCommand(b []byte) (m Mark, err error) {
+func decodeCommand(b []byte) (m Cursor, err error) {
 	var c command
 	if err := json.Unmarshal(b, &c); err != nil {
 		return m, fmt.Errorf("mark of a copy: %w", err)
@@ -70,9 +70,9 @@ func decodeCommand(b []byte) (m Mark, err error) {
 	if c.Version != stateVersion {
 		return m, fmt.Errorf("mark of a copy: %w %d", fields.ErrVersion, c.Version)
 	}
-	m = Mark{Number: c.Number, Stamp: c.Stamp, At: c.At, Stored: c.Stored, Promoted: c.Promoted}
-	for _, o := range c.Owed {
-		m.Owed = append(m.Owed, Owed{series.Span{Mint: o.Mint, Maxt: o.Maxt}, o.Changed, o.Doubtful})
+	m = Cursor{Number: c.Number, Stamp: c.Stamp, At: c.At, Stored: c.Stored, Promoted: c.Promoted}
+	for _, o := range c.Backlog {
+		m.Backlog = append(m.Backlog, BacklogRange{series.Span{Mint: o.Mint, Maxt: o.Maxt}, o.Changed, o.Doubtful})
 	}
 	return m, nil
 }
@@ -100,16 +100,16 @@ func (s *State) Apply(b []byte) []byte {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if next.Number != s.mark.Number+1 {
+	if next.Number != s.cursor.Number+1 {
 		return []byte(outdated)
 	}
-	s.mark = next
+	s.cursor = next
 	return []byte(accepted)
 }
 
 // Snapshot implements consensus.State.
 func (s *State) Snapshot() ([]byte, error) {
-	m := s.Mark()
+	m := s.Cursor()
 	if m.Number == 0 {
 		return nil, nil
 	}
@@ -118,7 +118,7 @@ func (s *State) Snapshot() ([]byte, error) {
 
 // Restore implements consensus.State.
 func (s *State) Restore(snapshot []byte) (err error) {
-	var m Mark
+	var m Cursor
 	if len(snapshot) > 0 {
 		if m, err = decodeCommand(snapshot); err != nil {
 			return err
@@ -126,6 +126,6 @@ func (s *State) Restore(snapshot []byte) (err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mark = m
+	s.cursor = m
 	return nil
 }

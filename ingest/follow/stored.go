@@ -14,13 +14,13 @@ import (
 const maxStored = 64 << 20
 
 // readStored copies a stretch as the region has stored it, or a part of it.
-func (r *reading) readStored(ctx context.Context, stretches []wire.Stretch, most uint64, count func(int) error) error {
-	a, err := r.link.ask(ctx, &r.Settings, &wire.Question{Stored: true, MaxBytes: most, Stretches: stretches}, count)
+func (r *reading) readStored(ctx context.Context, stretches []wire.TimeRange, most uint64, count func(int) error) error {
+	a, err := r.link.ask(ctx, &r.Settings, &wire.Request{Stored: true, MaxBytes: most, TimeRanges: stretches}, count)
 	if err != nil {
 		return err
 	}
 	defer a.close()
-	read := wire.Stretch{Span: stretches[0].Span}
+	read := wire.TimeRange{Span: stretches[0].Span}
 	var missing wire.Parts
 	var blocks [][]byte
 	for {
@@ -34,7 +34,7 @@ func (r *reading) readStored(ctx context.Context, stretches []wire.Stretch, most
 					return fmt.Errorf("store old samples of the region: %w", err)
 				}
 			}
-			r.mark = r.mark.Done(read)
+			r.cursor = r.cursor.Done(read)
 			read.Parts = read.Parts.With(missing)
 			r.todo = r.todo.Done(read)
 			return nil

@@ -182,7 +182,7 @@ func (w *world) start() {
 	f := New(Options{
 		Region: "shanghai", State: w.state, Leads: func() bool { return true }, Retention: Retention{Samples: w.kept, Longest: 6 * time.Hour},
 		Complete: func() error { return nil },
-		Import: func(ctx context.Context, of wire.Stretch, blocks [][]byte) error {
+		Import: func(ctx context.Context, of wire.TimeRange, blocks [][]byte) error {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			if w.refuses {
@@ -272,7 +272,7 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 		breaks = math.MaxInt
 	}
 	from, to := io.Pipe()
-	out := &response{to: to, left: breaks, bytes: &w.bytes, header: http.Header{}, begun: make(chan int, 1)}
+	out := &pipeWriter{to: to, left: breaks, bytes: &w.bytes, header: http.Header{}, begun: make(chan int, 1)}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -294,8 +294,8 @@ func (b body) Close() error {
 	return nil
 }
 
-// response is an answer that may break off.
-type response struct {
+// pipeWriter is an answer that may break off.
+type pipeWriter struct {
 	to     *io.PipeWriter
 	left   int
 	bytes  *atomic.Int64
@@ -304,11 +304,11 @@ type response struct {
 	once   sync.Once
 }
 
-func (r *response) Header() http.Header { return r.header }
+func (r *pipeWriter) Header() http.Header { return r.header }
 
-func (r *response) WriteHeader(status int) { r.once.Do(func() { r.begun <- status }) }
+func (r *pipeWriter) WriteHeader(status int) { r.once.Do(func() { r.begun <- status }) }
 
-func (r *response) Write(p []byte) (int, error) {
+func (r *pipeWriter) Write(p []byte) (int, error) {
 	r.WriteHeader(http.StatusOK)
 	r.bytes.Add(int64(len(p)))
 	if r.left -= len(p); r.left < 0 {

@@ -53,7 +53,7 @@ func newTestCluster(t testing.TB, size int) *testCluster {
 	for i := range size {
 		members = append(members, placement.Node{ID: placement.NodeID{byte(i + 1)}, Name: fmt.Sprint("n", i), Zone: fmt.Sprint("z", i%3), Weight: 1})
 	}
-	p, err := placement.FoundGrouped(6, 3, members)
+	p, err := placement.BootstrapGrouped(6, 3, members)
 	require.NoError(t, err)
 	for _, m := range members {
 		n := &testNode{cluster: c, id: m.ID, refs: map[string]series.Ref{}}

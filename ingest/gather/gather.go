@@ -107,13 +107,13 @@ func (g *Gatherer) Append(ctx context.Context, f *frame.Frame) ([]frame.Rejected
 	if n := len(f.Refs); n >= large || n < f.Samples() || len(f.Exemplars)+len(f.Metadata) > 0 {
 		return g.append(ctx, f)
 	}
-	type answer struct {
+	type response struct {
 		rejected []frame.Rejected
 		err      error
 	}
-	answered := make(chan answer, 1)
+	answered := make(chan response, 1)
 	if err := g.Add(ctx, f, len(f.Refs)*floatBytes, func(rejected []frame.Rejected, err error) func() {
-		answered <- answer{rejected, err}
+		answered <- response{rejected, err}
 		return nil
 	}); err != nil {
 		return nil, err

@@ -111,8 +111,8 @@ func (q *Request) JSON(status int, v any) {
 	_ = json.NewEncoder(q.w).Encode(v) // The sender may be gone.
 }
 
-// Answer answers with a body of any type.
-func (q *Request) Answer(status int, contentType string, body []byte) {
+// Respond answers with a body of any type.
+func (q *Request) Respond(status int, contentType string, body []byte) {
 	q.w.Header().Set("Content-Type", contentType)
 	q.start(status)
 	_, _ = q.w.Write(body) // The sender may be gone.

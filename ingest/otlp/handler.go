@@ -81,9 +81,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		e := ingest.AsError(err)
 		q.Refused(e)
-		a = answer{status: e.Reason.Status(), text: e.Error()}
+		a = response{status: e.Reason.Status(), text: e.Error()}
 	}
-	q.Answer(a.status, string(f), f.encode(a))
+	q.Respond(a.status, string(f), f.encode(a))
 }
 
 // format is the media type of a request and its response.
@@ -102,14 +102,14 @@ func formatOf(contentType string) (format, error) {
 	return "", ingest.Errorf(ingest.BadContentType, "got %q, want %s or %s", ingest.Clip(contentType), protobufFormat, jsonFormat)
 }
 
-func (h *Handler) store(q *intake.Request, r *http.Request, f format) (answer, error) {
+func (h *Handler) store(q *intake.Request, r *http.Request, f format) (response, error) {
 	enc, err := q.Encoding(intake.Identity, intake.Gzip, intake.Zstd, intake.Snappy)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	body, err := q.Body(enc)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	d := h.decoders.Get().(*decoder)
 	defer func() {
@@ -125,19 +125,19 @@ func (h *Handler) store(q *intake.Request, r *http.Request, f format) (answer, e
 	d.buckets, d.take, d.most, d.lookback = limits.HistogramBuckets, q.Take, limits.DecodedBytes, h.opts.Lookback
 	if f == jsonFormat {
 		if body, err = fromJSON(body, limits.DecodedBytes, q.Take); err != nil {
-			return answer{}, err
+			return response{}, err
 		}
 	}
 	if err := d.decode(h.translation.Load(), body); err != nil {
 		d.seen.Unmark(d.marks)
-		return answer{}, err
+		return response{}, err
 	}
 	res, err := h.next.Append(r.Context(), &d.batch)
 	if err != nil {
 		d.seen.Unmark(d.marks)
-		return answer{}, err
+		return response{}, err
 	}
 	d.logOverlap(h.opts.Logger, time.Now())
 	h.metrics.observe(d)
-	return d.answer(&res), nil
+	return d.response(&res), nil
 }

@@ -44,7 +44,7 @@ func (g *Gateway) API(w http.ResponseWriter, r *http.Request) {
 		}
 		all = append(all, some...)
 	}
-	Answer(w, all)
+	Respond(w, all)
 }
 
 // described is a list of the node's groups as JSON.
@@ -62,8 +62,8 @@ func (g *Gateway) described(ctx context.Context) ([]byte, error) {
 	return json.Marshal(list)
 }
 
-// Answer answers with data as the API of a Pushgateway does.
-func Answer(w http.ResponseWriter, data any) {
+// Respond answers with data as the API of a Pushgateway does.
+func Respond(w http.ResponseWriter, data any) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]any{"status": "success", "data": data}) // The client may be gone.
 }

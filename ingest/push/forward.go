@@ -139,7 +139,7 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, key uint64, la
 		q.Done(a.Status)
 		return
 	}
-	q.Answer(a.Status, a.Header.Get("Content-Type"), text)
+	q.Respond(a.Status, a.Header.Get("Content-Type"), text)
 }
 
 var (

@@ -25,7 +25,7 @@ type Gateway struct {
 	metrics  *metrics
 	settings atomic.Pointer[Settings]
 	view     atomic.Pointer[view]
-	together together
+	batcher  batcher
 	due      due
 	overlaps overlaps
 
@@ -44,7 +44,7 @@ func New(opts Options, s Settings) (*Gateway, error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
-	g := &Gateway{opts: opts, hasher: ingest.NewHasher(), together: together{appender: opts.Appender}}
+	g := &Gateway{opts: opts, hasher: ingest.NewHasher(), batcher: batcher{appender: opts.Appender}}
 	g.mu.groups = map[groups.Group]*group{}
 	g.overlaps.single, g.overlaps.shared = map[series.Fingerprint]*group{}, map[series.Fingerprint]*overlap{}
 	g.due.woken = make(chan struct{}, 1)
@@ -278,7 +278,7 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 	}
 	unclaim := g.overlaps.claim(one, s, t)
 	listed := g.ahead(ctx, one, same)
-	res, err := g.together.append(ctx, func(batch *exposition.Batch) {
+	res, err := g.batcher.append(ctx, func(batch *exposition.Batch) {
 		s.fill(batch, samples, t)
 		one.stampPush(batch, t, saved)
 	})
@@ -319,7 +319,7 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 func (g *Gateway) pushAlike(ctx context.Context, one *group, c *columns, now int64) (ingest.Result, error) {
 	t, p := one.time(now, int64(g.every())), one.packed
 	p.fill(c, t, one.failed)
-	res, err := g.together.append(ctx, func(batch *exposition.Batch) { batch.AddColumn(p.column, c.stored, t) })
+	res, err := g.batcher.append(ctx, func(batch *exposition.Batch) { batch.AddColumn(p.column, c.stored, t) })
 	if err == nil {
 		copy(p.values, c.stored)
 		p.stored, one.pushed, one.newest, one.acked = t, t, t, g.now()

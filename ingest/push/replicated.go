@@ -23,10 +23,10 @@ type replicatedLists struct {
 func newReplicatedLists(p peers.Peers, state *lists.State) replicatedLists {
 	return replicatedLists{state, lists.New(lists.Options{
 		ReadByAll: func() bool {
-			// AllSpeak is false if a node has been down since this one started. But if there are lists, all nodes can
+			// AllSupport is false if a node has been down since this one started. But if there are lists, all nodes can
 			// read them.
 			n, _, _ := state.Size()
-			return n > 0 || p.AllSpeak(listsProtocol)
+			return n > 0 || p.AllSupport(listsProtocol)
 		},
 		Propose: func(ctx context.Context, command []byte) ([]byte, error) {
 			return p.Propose(ctx, lists.StateName, command)

@@ -27,7 +27,7 @@ func fleet(nodes, zones int) []placement.Node {
 
 func found(t testing.TB, bits uint8, factor int, nodes []placement.Node) *placement.Placement {
 	t.Helper()
-	p, err := placement.Found(bits, factor, nodes)
+	p, err := placement.Bootstrap(bits, factor, nodes)
 	require.NoError(t, err)
 	return p
 }
@@ -136,7 +136,7 @@ func TestFlip(t *testing.T) {
 }
 
 // oracle tries all possible answers of the remaining nodes.
-func oracle(p *placement.Placement, shards []series.Shard, answers map[placement.NodeID]answer) Outcome {
+func oracle(p *placement.Placement, shards []series.Shard, answers map[placement.NodeID]response) Outcome {
 	var open []placement.NodeID
 	acks := map[placement.NodeID]bool{}
 	for _, n := range p.Nodes {
@@ -183,7 +183,7 @@ func TestAgainstOracle(t *testing.T) {
 				shards = append(shards, shard)
 				s.Use(table.Group(shard))
 			}
-			answers := map[placement.NodeID]answer{}
+			answers := map[placement.NodeID]response{}
 			require.Equal(t, oracle(p, shards, answers), s.Outcome())
 			for _, n := range rng.Perm(len(p.Nodes)) {
 				answer, answerer := acked, (*State).Ack

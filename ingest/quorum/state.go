@@ -27,24 +27,24 @@ func (o Outcome) String() string {
 	return fmt.Sprintf("outcome(%d)", uint8(o))
 }
 
-// answer of a node.
-type answer uint8
+// response of a node.
+type response uint8
 
 const (
-	waiting answer = iota
+	waiting response = iota
 	acked
 	failed
 )
 
-func (a answer) String() string { return [...]string{"wait", "ack", "fail"}[a] }
+func (a response) String() string { return [...]string{"wait", "ack", "fail"}[a] }
 
 // State tracks one write: its groups and the answers of the nodes.
 type State struct {
 	table      *Table
-	answers    []answer // by node number
-	used       []uint16 // groups of the write, in the order of Use
-	open       []bool   // by group: part of the write, and pending
-	touched    []bool   // by group: part of the write
+	responses  []response // by node number
+	used       []uint16   // groups of the write, in the order of Use
+	open       []bool     // by group: part of the write, and pending
+	touched    []bool     // by group: part of the write
 	pending    int
 	impossible int
 }
@@ -55,10 +55,10 @@ func (s *State) Begin(t *Table) {
 		s.open[g], s.touched[g] = false, false
 	}
 	s.used, s.pending, s.impossible = s.used[:0], 0, 0
-	clear(s.answers)
+	clear(s.responses)
 	if s.table != t {
 		s.table = t
-		s.answers = sized(s.answers, len(t.of))
+		s.responses = sized(s.responses, len(t.of))
 		s.open, s.touched = sized(s.open, len(t.groups)), sized(s.touched, len(t.groups))
 	}
 }
@@ -89,9 +89,9 @@ func (s *State) Ack(node uint16) Outcome { return s.answer(node, acked) }
 // Fail records that a node lacks samples of the write, or may lack them.
 func (s *State) Fail(node uint16) Outcome { return s.answer(node, failed) }
 
-func (s *State) answer(node uint16, a answer) Outcome {
-	if s.answers[node] == waiting {
-		s.answers[node] = a
+func (s *State) answer(node uint16, a response) Outcome {
+	if s.responses[node] == waiting {
+		s.responses[node] = a
 		for _, g := range s.table.of[node] {
 			if s.open[g] {
 				s.settle(g)
@@ -139,7 +139,7 @@ func (s *State) outcome(group uint16) Outcome {
 }
 
 // enough reports whether the nodes of the group that acknowledged or have the answer or are a quorum.
-func (s *State) enough(g *group, or answer) bool {
+func (s *State) enough(g *group, or response) bool {
 	for i := range g.needs {
 		if !s.has(&g.needs[i], or) {
 			return false
@@ -148,10 +148,10 @@ func (s *State) enough(g *group, or answer) bool {
 	return true
 }
 
-func (s *State) has(need *need, or answer) bool {
+func (s *State) has(need *need, or response) bool {
 	n, zone, several := 0, uint16(0), false
 	for _, m := range need.members {
-		if a := s.answers[m.node]; a == acked || a == or {
+		if a := s.responses[m.node]; a == acked || a == or {
 			several = several || n > 0 && m.zone != zone
 			zone = m.zone
 			n++
@@ -165,7 +165,7 @@ func (s *State) Acks(group uint16) int { return s.acks(&s.table.groups[group].ne
 
 func (s *State) acks(need *need) (n int) {
 	for _, m := range need.members {
-		if s.answers[m.node] == acked {
+		if s.responses[m.node] == acked {
 			n++
 		}
 	}
@@ -205,7 +205,7 @@ func (s *State) line(number uint16) string {
 		if i > 0 {
 			b.WriteString(", ")
 		}
-		fmt.Fprintf(&b, "%s %s", s.table.Name(n), s.answers[n])
+		fmt.Fprintf(&b, "%s %s", s.table.Name(n), s.responses[n])
 		if i >= g.whole {
 			b.WriteString(" (fills)")
 		}
@@ -228,7 +228,7 @@ func (s *State) line(number uint16) string {
 func (s *State) zones(need *need) int {
 	distinct := map[uint16]bool{}
 	for _, m := range need.members {
-		if s.answers[m.node] == acked {
+		if s.responses[m.node] == acked {
 			distinct[m.zone] = true
 		}
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 func TestOnlyReplicasCoordinate(t *testing.T) {
-	p, err := placement.FoundGrouped(4, 3, fleet(6, 3))
+	p, err := placement.BootstrapGrouped(4, 3, fleet(6, 3))
 	require.NoError(t, err)
 	g := newRegion(t, p, nil)
 	refs := g.refs(t, sets(100)...)

@@ -225,7 +225,7 @@ func fleet(nodes, zones int) []placement.Node {
 
 func found(t testing.TB, factor, nodes, zones int) *placement.Placement {
 	t.Helper()
-	p, err := placement.Found(6, factor, fleet(nodes, zones))
+	p, err := placement.Bootstrap(6, factor, fleet(nodes, zones))
 	require.NoError(t, err)
 	return p
 }

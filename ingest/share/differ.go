@@ -76,7 +76,7 @@ type Differences struct {
 }
 
 // Look compares the status of all nodes at a time, and returns those that have differed for too long.
-func (d *Differences) Look(now time.Time, own Word, others map[placement.NodeID]Word) (differ []placement.NodeID) {
+func (d *Differences) Look(now time.Time, own NodeState, others map[placement.NodeID]NodeState) (differ []placement.NodeID) {
 	if d.known == nil {
 		d.known, d.since = map[[2]uint64]time.Time{}, map[placement.NodeID]time.Time{}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 func TestWord(t *testing.T) {
-	for text, w := range map[string]Word{
+	for text, w := range map[string]NodeState{
 		"0100" + "0000000000000000" + "0000000000000000" + "0000000000000000": {},
 		"0105" + "0100000000000000" + "0200000000000000" + "0300000000000000": {Targets: true, Discovers: true, Jobs: 1, Known: 2, View: 3},
 		"0102" + "00000000000000ff" + "0000000000000000" + "0000000000000000": {Groups: true, Jobs: 0xff << 56},
@@ -22,15 +22,15 @@ func TestWord(t *testing.T) {
 	} {
 		b := w.Append(nil)
 		require.Equal(t, text, hex.EncodeToString(b))
-		got, err := DecodeWord(append(b, "of a later version"...))
+		got, err := DecodeNodeState(append(b, "of a later version"...))
 		require.NoError(t, err)
 		require.Equal(t, w, got)
 		for n := range b {
-			_, err := DecodeWord(b[:n])
+			_, err := DecodeNodeState(b[:n])
 			require.Error(t, err)
 		}
 		b[0]++
-		_, err = DecodeWord(b)
+		_, err = DecodeNodeState(b)
 		require.Error(t, err)
 	}
 }
@@ -63,10 +63,10 @@ func TestCompare(t *testing.T) {
 func TestDifferences(t *testing.T) {
 	var d Differences
 	start := time.UnixMilli(1e12)
-	at := func(minutes float64, own, other Word) []placement.NodeID {
-		return d.Look(start.Add(time.Duration(minutes*float64(time.Minute))), own, map[placement.NodeID]Word{id(2): other})
+	at := func(minutes float64, own, other NodeState) []placement.NodeID {
+		return d.Look(start.Add(time.Duration(minutes*float64(time.Minute))), own, map[placement.NodeID]NodeState{id(2): other})
 	}
-	word := func(known uint64) Word { return Word{Discovers: true, Jobs: 1, Known: known} }
+	word := func(known uint64) NodeState { return NodeState{Discovers: true, Jobs: 1, Known: known} }
 	for i := range uint64(40) { // The targets change every half minute, and the other node learns of it two minutes later.
 		require.Empty(t, at(float64(i)/2, word(i+4), word(i)))
 	}
@@ -77,7 +77,7 @@ func TestDifferences(t *testing.T) {
 	require.Empty(t, at(26, word(49), word(49)))
 
 	// A node without service discovery still has the jobs of the file.
-	none := Word{Jobs: 1}
+	none := NodeState{Jobs: 1}
 	for i := range 10 {
 		require.Empty(t, at(30+float64(i), word(50), none))
 	}

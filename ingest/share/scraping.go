@@ -89,7 +89,7 @@ func (s *Sharing) OwnsTarget(target *job.Target) bool {
 func (s *Sharing) Drift() *Drift { return s.scraping.drift.Load() }
 
 // describeJobsLocked sets the fields of this node's Word that are about targets.
-func (s *Sharing) describeJobsLocked(own *Word, now time.Time) {
+func (s *Sharing) describeJobsLocked(own *NodeState, now time.Time) {
 	t := &s.scraping
 	if t.scraper == nil {
 		return
@@ -108,12 +108,12 @@ func (s *Sharing) describeJobsLocked(own *Word, now time.Time) {
 
 // shareTargetsLocked updates this node's share of the targets, and starts or stops its service discoveries. A node that
 // shuts down keeps its share to the end. statuses includes this node's own, and is modified.
-func (s *Sharing) shareTargetsLocked(nodes []Node, statuses map[placement.NodeID]Word, now time.Time) {
+func (s *Sharing) shareTargetsLocked(nodes []Node, statuses map[placement.NodeID]NodeState, now time.Time) {
 	if !statuses[s.peers.Self()].Scrapes {
 		return
 	}
 	t := &s.scraping
-	targets := t.targets.Load().With(t.jobs, Cluster{Nodes: nodes, Words: statuses, MaxScrapers: s.opts.MaxScrapers()}, now)
+	targets := t.targets.Load().With(t.jobs, Cluster{Nodes: nodes, States: statuses, MaxScrapers: s.opts.MaxScrapers()}, now)
 	t.targets.Store(targets)
 	s.metrics.scrape.Set(float64(targets.Scrapers()))
 
@@ -131,7 +131,7 @@ func (s *Sharing) shareTargetsLocked(nodes []Node, statuses map[placement.NodeID
 }
 
 // compareLocked compares the digests of the nodes' jobs and targets.
-func (s *Sharing) compareLocked(statuses map[placement.NodeID]Word, now time.Time) {
+func (s *Sharing) compareLocked(statuses map[placement.NodeID]NodeState, now time.Time) {
 	t, self := &s.scraping, s.peers.Self()
 	if now.Sub(t.compared) < compareInterval {
 		return
@@ -139,7 +139,7 @@ func (s *Sharing) compareLocked(statuses map[placement.NodeID]Word, now time.Tim
 	t.compared = now
 	own := statuses[self]
 	// Nodes without jobs are starting or stopping.
-	maps.DeleteFunc(statuses, func(id placement.NodeID, other Word) bool { return id == self || other.Jobs == 0 })
+	maps.DeleteFunc(statuses, func(id placement.NodeID, other NodeState) bool { return id == self || other.Jobs == 0 })
 	differ := t.differ.Look(now, own, statuses)
 	s.metrics.differ.Set(float64(len(differ)))
 	if len(differ) == 0 {

@@ -48,7 +48,7 @@ type Sharing struct {
 
 	mu struct {
 		sync.Mutex
-		published    Word
+		published    NodeState
 		keepsGroups  bool      // this node accepts pushes
 		leaving      bool      // this node does no shared work any more
 		disagreement time.Time // since when the nodes disagree on the keepers of groups; zero if they agree
@@ -78,7 +78,7 @@ func NewSharing(opts Options) (*Sharing, error) {
 	p.Handle(rpc.Method{Name: notifyMethod, MaxMessage: 1 << 10}, rpc.Unary(s.receive))
 	p.Handle(rpc.Method{Name: reportMethod, MaxMessage: 1 << 10}, rpc.Unary(s.serveReport))
 	p.Handle(rpc.Method{Name: jobsMethod, MaxMessage: maxJobsBytes}, rpc.Unary(s.serveJobs))
-	return s, p.Publish(gossipKey, Word{}.Append(nil))
+	return s, p.Publish(gossipKey, NodeState{}.Append(nil))
 }
 
 // Run updates the shares of the work until ctx ends. The node must have a placement.
@@ -148,7 +148,7 @@ func (s *Sharing) sendChanges(ctx context.Context) {
 func (s *Sharing) reconcile(now time.Time) (change *notification) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var own Word
+	var own NodeState
 	if !s.mu.leaving {
 		own.Groups = s.mu.keepsGroups
 		s.describeJobsLocked(&own, now)
@@ -174,7 +174,7 @@ func (s *Sharing) reconcile(now time.Time) (change *notification) {
 
 // keepersLocked returns the nodes that keep groups, and whether all nodes agree on them. If they disagree for long, it
 // does not wait for them any more.
-func (s *Sharing) keepersLocked(statuses map[placement.NodeID]Word, nodes []Node, now time.Time) (keepers []Node, agreed bool) {
+func (s *Sharing) keepersLocked(statuses map[placement.NodeID]NodeState, nodes []Node, now time.Time) (keepers []Node, agreed bool) {
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !statuses[n.ID].Groups })
 	views := make(map[placement.NodeID]uint64, len(nodes))
 	for _, n := range nodes {
@@ -194,7 +194,7 @@ func (s *Sharing) keepersLocked(statuses map[placement.NodeID]Word, nodes []Node
 }
 
 // publishLocked publishes a changed Word. It returns the change if more than the digests differ.
-func (s *Sharing) publishLocked(own Word) (change *notification) {
+func (s *Sharing) publishLocked(own NodeState) (change *notification) {
 	before := s.mu.published
 	if own == before {
 		return nil
@@ -219,8 +219,8 @@ func (s *Sharing) publishLocked(own Word) (change *notification) {
 
 // statusesLocked returns the Word of each living node, and the nodes that do shared work: those that are not draining or, if
 // all are draining, all of them.
-func (s *Sharing) statusesLocked() (statuses map[placement.NodeID]Word, nodes []Node) {
-	statuses = map[placement.NodeID]Word{}
+func (s *Sharing) statusesLocked() (statuses map[placement.NodeID]NodeState, nodes []Node) {
+	statuses = map[placement.NodeID]NodeState{}
 	p := s.peers.Placement()
 	if p == nil {
 		return statuses, nil
@@ -235,7 +235,7 @@ func (s *Sharing) statusesLocked() (statuses map[placement.NodeID]Word, nodes []
 		if direct, ok := s.mu.received[n.ID]; ok && direct.version >= latest.version {
 			latest = direct
 		}
-		status, err := DecodeWord(latest.value)
+		status, err := DecodeNodeState(latest.value)
 		if err != nil || !s.peers.Alive(n.ID) {
 			continue
 		}

@@ -19,7 +19,7 @@ const (
 )
 
 // Describe sets the fields of a status about scraping, except for the digests. jobs must be sorted by name.
-func (w *Word) Describe(jobs []Job) {
+func (w *NodeState) Describe(jobs []Job) {
 	var all []byte
 	w.Scrapes, w.Targets = true, true
 	for _, j := range jobs {
@@ -31,7 +31,7 @@ func (w *Word) Describe(jobs []Job) {
 }
 
 // discovery returns the state of a node's discovery i.
-func (w Word) discovery(i int) Discovery {
+func (w NodeState) discovery(i int) Discovery {
 	if i >= len(w.Discoveries) { // Older nodes publish none, only that they know all targets.
 		return Found
 	}
@@ -40,8 +40,8 @@ func (w Word) discovery(i int) Discovery {
 
 // Cluster is what a node knows about the scraping of all nodes.
 type Cluster struct {
-	Nodes []Node
-	Words map[placement.NodeID]Word // including that of the node itself
+	Nodes  []Node
+	States map[placement.NodeID]NodeState // including that of the node itself
 	// MaxScrapers limits the number of nodes that discover and scrape each job; 0 means all.
 	MaxScrapers int
 }
@@ -65,32 +65,32 @@ func NewTargets(self placement.NodeID) *Targets { return &Targets{self: self} }
 
 // With returns the Targets from now on. jobs are those that the node's own status describes.
 func (t *Targets) With(jobs []Job, c Cluster, now time.Time) *Targets {
-	if was := t.cluster; c.MaxScrapers == was.MaxScrapers && slices.Equal(c.Nodes, was.Nodes) && maps.EqualFunc(c.Words, was.Words, Word.SameTargets) {
+	if was := t.cluster; c.MaxScrapers == was.MaxScrapers && slices.Equal(c.Nodes, was.Nodes) && maps.EqualFunc(c.States, was.States, NodeState.SameTargets) {
 		return t
 	}
-	own := c.Words[t.self]
-	nodes := slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return !c.Words[n.ID].Scrapes && !c.Words[n.ID].Targets })
+	own := c.States[t.self]
+	nodes := slices.DeleteFunc(slices.Clone(c.Nodes), func(n Node) bool { return !c.States[n.ID].Scrapes && !c.States[n.ID].Targets })
 	if c.MaxScrapers > 0 {
 		nodes = byRank(nodes)
 	}
 	// While a new configuration file is rolled out, only nodes with the same jobs share their targets. A target in both
 	// files is then scraped twice, with the same timestamps.
-	differs := func(n Node) bool { return c.Words[n.ID].Jobs != own.Jobs }
+	differs := func(n Node) bool { return c.States[n.ID].Jobs != own.Jobs }
 	isSelf := func(n Node) bool { return n.ID == t.self }
 	peers := slices.DeleteFunc(slices.Clone(nodes), differs)
 
 	next := &Targets{self: t.self, jobs: make(map[string]jobShares, len(jobs))}
-	next.cluster = Cluster{slices.Clone(c.Nodes), maps.Clone(c.Words), c.MaxScrapers}
+	next.cluster = Cluster{slices.Clone(c.Nodes), maps.Clone(c.States), c.MaxScrapers}
 	scrapers := map[placement.NodeID]bool{}
 	from := 0
 	for _, j := range jobs {
-		ready := readyFor(peers, c.Words, from, from+len(j.Discoveries))
+		ready := readyFor(peers, c.States, from, from+len(j.Discoveries))
 		from += len(j.Discoveries)
 		if len(ready) == 0 { // Each node knows targets that another does not, so each scrapes all of its own.
 			ready[t.self] = true
 		}
 		discover, scrape := Scrapers(nodes, c.MaxScrapers, func(id placement.NodeID) bool {
-			return ready[id] || c.Words[id].Jobs != own.Jobs && c.Words[id].Targets
+			return ready[id] || c.States[id].Jobs != own.Jobs && c.States[id].Targets
 		})
 		scrape = slices.DeleteFunc(scrape, differs)
 		for _, n := range scrape {
@@ -115,7 +115,7 @@ func (t *Targets) With(jobs []Job, c Cluster, now time.Time) *Targets {
 
 // readyFor returns the nodes that can take a share of the job whose discoveries have the indexes [from, to). If any node has
 // found targets, these are the nodes that have found some too, and have an answer from every discovery in which any has.
-func readyFor(nodes []Node, words map[placement.NodeID]Word, from, to int) map[placement.NodeID]bool {
+func readyFor(nodes []Node, words map[placement.NodeID]NodeState, from, to int) map[placement.NodeID]bool {
 	var needed []int
 	for i := from; i < to; i++ {
 		if slices.ContainsFunc(nodes, func(n Node) bool { return words[n.ID].discovery(i) == Found }) {

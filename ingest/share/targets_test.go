@@ -42,16 +42,16 @@ func TestTargets(t *testing.T) {
 		"one scraper":                    {nodes: []string{"S F", "F S", "S S"}, max: 1, want: []string{"-a-", "a--"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cluster := Cluster{Words: map[placement.NodeID]Word{}, MaxScrapers: c.max}
+			cluster := Cluster{States: map[placement.NodeID]NodeState{}, MaxScrapers: c.max}
 			for i, text := range c.nodes {
-				w := Word{Targets: true}
+				w := NodeState{Targets: true}
 				if text == "old" {
 					text = "F"
 				} else {
 					w.Describe(jobsOf(text))
 				}
 				w.Jobs, _ = Digest(jobsOf(text))
-				cluster.Nodes, cluster.Words[id(i+1)] = append(cluster.Nodes, Node{ID: id(i + 1)}), w
+				cluster.Nodes, cluster.States[id(i+1)] = append(cluster.Nodes, Node{ID: id(i + 1)}), w
 			}
 			now := time.Unix(0, 0)
 			for job, want := range c.want {
@@ -79,10 +79,10 @@ func TestTargets(t *testing.T) {
 func TestDiscovers(t *testing.T) {
 	nodes := byRank([]Node{{ID: id(1)}, {ID: id(2)}})
 	cluster := func(first, second string) Cluster {
-		var a, b Word
+		var a, b NodeState
 		a.Describe(jobsOf(first))
 		b.Describe(jobsOf(second))
-		return Cluster{Nodes: nodes, Words: map[placement.NodeID]Word{nodes[0].ID: a, nodes[1].ID: b}, MaxScrapers: 1}
+		return Cluster{Nodes: nodes, States: map[placement.NodeID]NodeState{nodes[0].ID: a, nodes[1].ID: b}, MaxScrapers: 1}
 	}
 	now, own := time.Unix(0, 0), "F S"
 	targets := NewTargets(nodes[1].ID).With(jobsOf(own), cluster("S F", own), now)
@@ -95,7 +95,7 @@ func TestDiscovers(t *testing.T) {
 
 // Older nodes count on a node only if all its discoveries have answered, and a status always fits into a direct message.
 func TestDescribe(t *testing.T) {
-	var w Word
+	var w NodeState
 	w.Describe(jobsOf("F ES"))
 	require.False(t, w.Targets)
 	w.Describe(jobsOf(strings.Repeat("FE ", maxDiscoveries)))

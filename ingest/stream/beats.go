@@ -50,7 +50,7 @@ type Beats struct {
 		sync.Mutex
 		pairs map[placement.NodeID]*pair
 		// goodbyes has the goodbye of each node that has not connected since.
-		goodbyes map[placement.NodeID]Heard
+		goodbyes map[placement.NodeID]ReceivedStatus
 		stopped  []placement.NodeID // the keys of goodbyes; replaced, never modified
 		// lastHeard is the time of each node's last status. It outlives the streams.
 		lastHeard map[placement.NodeID]time.Time
@@ -61,7 +61,7 @@ type Beats struct {
 // reports whether frames for a node are buffered in the outbox.
 func NewBeats(epoch func() uint64, behind func(placement.NodeID) bool) *Beats {
 	b := &Beats{epoch: epoch, behind: behind}
-	b.mu.pairs, b.mu.goodbyes = map[placement.NodeID]*pair{}, map[placement.NodeID]Heard{}
+	b.mu.pairs, b.mu.goodbyes = map[placement.NodeID]*pair{}, map[placement.NodeID]ReceivedStatus{}
 	b.mu.lastHeard = map[placement.NodeID]time.Time{}
 	return b
 }
@@ -93,8 +93,8 @@ func (b *Beats) dropGoodbyeLocked(node placement.NodeID) {
 	}
 }
 
-// Heard is the last status received from a node.
-type Heard struct {
+// ReceivedStatus is the last status received from a node.
+type ReceivedStatus struct {
 	Node placement.NodeID
 	// At is when it was received or, for an answer, when it was requested. Nothing is received from a stream that waits for
 	// the store.
@@ -109,20 +109,20 @@ type Heard struct {
 	Stopped []placement.NodeID
 }
 
-// Heard returns the status received over all open streams, and the goodbyes, sorted by node. If there are several for a node, those with
+// Received returns the status received over all open streams, and the goodbyes, sorted by node. If there are several for a node, those with
 // Behind come last: a stream that waited for the store may just have delivered an old status.
-func (b *Beats) Heard() []Heard {
+func (b *Beats) Received() []ReceivedStatus {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	list := slices.Collect(maps.Values(b.mu.goodbyes))
 	for node, p := range b.mu.pairs {
 		for l := range p.lines {
 			if !l.at.IsZero() {
-				list = append(list, Heard{Node: node, At: l.at, Behind: l.said.behind, Epoch: l.said.epoch, Stopped: l.said.stopped})
+				list = append(list, ReceivedStatus{Node: node, At: l.at, Behind: l.said.behind, Epoch: l.said.epoch, Stopped: l.said.stopped})
 			}
 		}
 	}
-	slices.SortFunc(list, func(a, b Heard) int {
+	slices.SortFunc(list, func(a, b ReceivedStatus) int {
 		return cmp.Or(a.Node.Compare(b.Node), cmp.Compare(btoi(a.Behind), btoi(b.Behind)), a.At.Compare(b.At))
 	})
 	return list
@@ -151,11 +151,11 @@ type line struct {
 	idle  func() bool // reports whether the sender has no frames in flight; nil at the receiver's end
 	began time.Time
 	at    time.Time // time of the last status
-	said  word
+	said  nodeStatus
 }
 
-// word is the status of a node.
-type word struct {
+// nodeStatus is the status of a node.
+type nodeStatus struct {
 	behind, goodbye bool
 	epoch           uint64
 	stopped         []placement.NodeID
@@ -189,14 +189,14 @@ func (l *line) leave() {
 }
 
 // say returns the status for the sender's next message.
-func (l *line) say() word { return l.word(turn) }
+func (l *line) say() nodeStatus { return l.status(turn) }
 
 // answer returns the answer to a heartbeat; ok is false if there must be none.
-func (l *line) answer() (w word, ok bool) {
+func (l *line) answer() (w nodeStatus, ok bool) {
 	if !l.settled() {
 		return w, false
 	}
-	return l.word(0), true
+	return l.status(0), true
 }
 
 // settled reports whether the sender is connected and all its frames have been answered.
@@ -211,10 +211,10 @@ func (l *line) settled() bool {
 	return false
 }
 
-// word returns the current status, and postpones the next heartbeat. The epoch is read first: frames that were acknowledged
+// status returns the current status, and postpones the next heartbeat. The epoch is read first: frames that were acknowledged
 // with an older placement and are buffered for the other node were buffered before.
-func (l *line) word(later time.Duration) word {
-	w := word{epoch: l.epoch()}
+func (l *line) status(later time.Duration) nodeStatus {
+	w := nodeStatus{epoch: l.epoch()}
 	w.behind = l.behind(l.node)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -234,10 +234,10 @@ func (l *line) due() time.Duration {
 func (l *line) clock() uint64 { return uint64(time.Since(l.began).Milliseconds()) }
 
 // hear records a status from the other node's sender.
-func (l *line) hear(w word) { l.hearAsOf(time.Now(), w) }
+func (l *line) hear(w nodeStatus) { l.hearAsOf(time.Now(), w) }
 
 // hearAnswer records the answer to a heartbeat with timestamp asked.
-func (l *line) hearAnswer(w word, asked uint64) error {
+func (l *line) hearAnswer(w nodeStatus, asked uint64) error {
 	if asked > l.clock() {
 		return protocolf("answer to a heartbeat that was not sent")
 	}
@@ -245,7 +245,7 @@ func (l *line) hearAnswer(w word, asked uint64) error {
 	return nil
 }
 
-func (l *line) hearAsOf(at time.Time, w word) {
+func (l *line) hearAsOf(at time.Time, w nodeStatus) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.at, l.said = at, w
@@ -254,7 +254,7 @@ func (l *line) hearAsOf(at time.Time, w word) {
 	}
 	// A goodbye on an older stream may be from the previous process.
 	if w.goodbye && l.pair.incoming == l && len(l.mu.goodbyes) < maxStopped {
-		l.mu.goodbyes[l.node] = Heard{Node: l.node, At: at, Epoch: w.epoch, Goodbye: true}
+		l.mu.goodbyes[l.node] = ReceivedStatus{Node: l.node, At: at, Epoch: w.epoch, Goodbye: true}
 		l.mu.stopped = slices.Collect(maps.Keys(l.mu.goodbyes))
 	}
 }

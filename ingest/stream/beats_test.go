@@ -57,7 +57,7 @@ func talkers(t *testing.T) (nodes [2]*talker) {
 // silence returns the time since the node last heard the other.
 func (n *talker) silence() time.Duration {
 	least := time.Hour
-	for _, h := range n.beats.Heard() {
+	for _, h := range n.beats.Received() {
 		least = min(least, time.Since(h.At))
 	}
 	return least
@@ -143,24 +143,24 @@ func TestWords(t *testing.T) {
 			nodes[0].behind.Store(keeps)
 			nodes[0].epoch.Store(uint64(i))
 			time.Sleep(2 * (beatEvery + jitter))
-			for _, h := range nodes[1].beats.Heard() {
-				require.Equal(t, Heard{Node: peerNode, At: h.At, Behind: keeps, Epoch: uint64(i)}, h)
+			for _, h := range nodes[1].beats.Received() {
+				require.Equal(t, ReceivedStatus{Node: peerNode, At: h.At, Behind: keeps, Epoch: uint64(i)}, h)
 			}
 			nodes[0].behind.Store(!keeps)
 			time.Sleep(beatEvery)
-			heard := nodes[1].beats.Heard()
+			heard := nodes[1].beats.Received()
 			require.Len(t, heard, 2)
 			require.False(t, heard[0].Behind)
 			require.True(t, heard[1].Behind)
 		}
-		for _, h := range nodes[0].beats.Heard() {
-			require.Equal(t, Heard{Node: testNode, At: h.At}, h)
+		for _, h := range nodes[0].beats.Received() {
+			require.Equal(t, ReceivedStatus{Node: testNode, At: h.At}, h)
 		}
 		for _, n := range nodes {
 			n.stop()
 		}
 		for _, n := range nodes {
-			require.Empty(t, n.beats.Heard())
+			require.Empty(t, n.beats.Received())
 		}
 	})
 }
@@ -175,11 +175,11 @@ func TestGoodbye(t *testing.T) {
 		leaves.epoch.Store(7)
 		leaves.beats.SayGoodbye()
 		leaves.stop()
-		goodbye := Heard{Node: testNode, At: time.Now(), Epoch: 7, Goodbye: true}
+		goodbye := ReceivedStatus{Node: testNode, At: time.Now(), Epoch: 7, Goodbye: true}
 		stays.stop()
 		time.Sleep(time.Minute)
-		require.Equal(t, []Heard{goodbye}, stays.beats.Heard())
-		require.Empty(t, leaves.beats.Heard(), "the other node has stopped without one")
+		require.Equal(t, []ReceivedStatus{goodbye}, stays.beats.Received())
+		require.Empty(t, leaves.beats.Received(), "the other node has stopped without one")
 		require.True(t, stays.beats.Unresponsive(testNode))
 
 		status, _, err := readBeat(appendBeat(nil, kindBeat, third.say(), 0), kindBeat)
@@ -189,7 +189,7 @@ func TestGoodbye(t *testing.T) {
 		old := stays.beats.join(testNode, nil)
 		require.Empty(t, third.say().stopped, "a new stream ends the goodbye, before any frame")
 		stays.beats.join(testNode, nil)
-		old.hear(word{goodbye: true})
+		old.hear(nodeStatus{goodbye: true})
 		require.Empty(t, third.say().stopped, "a goodbye that is read late may be from the previous process")
 		require.False(t, stays.beats.Unresponsive(testNode))
 	})

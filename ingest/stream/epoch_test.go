@@ -39,7 +39,7 @@ func TestEpochs(t *testing.T) {
 
 		once()
 		<-storing
-		require.Equal(t, uint64(7), h.receiver.opts.Beats.Heard()[0].Epoch)
+		require.Equal(t, uint64(7), h.receiver.opts.Beats.Received()[0].Epoch)
 		store2 <- struct{}{}
 		require.NoError(t, <-done)
 
@@ -55,7 +55,7 @@ func TestEpochs(t *testing.T) {
 		epoch.Store(9)
 		once()
 		<-storing
-		require.Equal(t, uint64(9), h.receiver.opts.Beats.Heard()[0].Epoch)
+		require.Equal(t, uint64(9), h.receiver.opts.Beats.Received()[0].Epoch)
 		store2 <- struct{}{}
 		require.NoError(t, <-done)
 		require.Len(t, h.connections(), 1)

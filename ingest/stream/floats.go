@@ -12,8 +12,8 @@ import (
 // has the distance of the index to the previous one, and whether the value equals the last one of the series on the stream;
 // another value is written unencoded.
 
-// told is what the peer knows of an index: the generation that was defined, 0 for none, and the bits of the last value.
-type told struct {
+// sentValue is what the peer knows of an index: the generation that was defined, 0 for none, and the bits of the last value.
+type sentValue struct {
 	value      uint64
 	generation uint32
 }
@@ -34,7 +34,7 @@ const (
 )
 
 // appendFloats appends the float samples of f. All their series must be defined.
-func appendFloats(dst []byte, f *frame.Frame, known *table[told]) []byte {
+func appendFloats(dst []byte, f *frame.Frame, known *table[sentValue]) []byte {
 	n := len(f.Refs)
 	if n == 0 {
 		return append(dst, 0)

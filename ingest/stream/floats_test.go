@@ -14,7 +14,7 @@ import (
 // Floats in any order and with any values and times are decoded exactly, with each frame relative to the previous one.
 func TestFloats(t *testing.T) {
 	r := newRand(1)
-	sent, received := table[told]{limit: 1 << 20}, table[entry]{limit: 1 << 20}
+	sent, received := table[sentValue]{limit: 1 << 20}, table[entry]{limit: 1 << 20}
 	var got frame.Frame
 	for range 200 {
 		f := &frame.Frame{}
@@ -51,7 +51,7 @@ func TestFloats(t *testing.T) {
 
 // Truncation is detected.
 func TestFloatsCutShort(t *testing.T) {
-	sent := table[told]{limit: 1 << 20}
+	sent := table[sentValue]{limit: 1 << 20}
 	f := goldenFrames()[1]
 	for _, ref := range f.Refs {
 		sent.need(ref.Index())

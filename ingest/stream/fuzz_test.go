@@ -66,7 +66,7 @@ func FuzzReceiver(f *testing.F) {
 			}
 		}
 		<-ended
-		require.Empty(t, r.opts.Beats.Heard())
+		require.Empty(t, r.opts.Beats.Received())
 	})
 }
 

@@ -15,11 +15,11 @@ import (
 // incoming is the receiver's end of a stream. Except for flight and answers it belongs to the receiving goroutine.
 type incoming struct {
 	*Receiver
-	conn    Conn
-	line    *line
-	table   table[entry]
-	flight  *flight
-	answers *answers
+	conn   Conn
+	line   *line
+	table  table[entry]
+	flight *flight
+	acks   *ackQueue
 
 	frame frame.Frame // the current one
 	sets  []series.Labels
@@ -39,14 +39,14 @@ func (r *Receiver) newIncoming(conn Conn, l *line) *incoming {
 	return &incoming{
 		Receiver: r, conn: conn, line: l,
 		table:  table[entry]{limit: uint32(r.opts.MaxRefs)},
-		flight: newFlight(r.opts.InFlightBytes), answers: newAnswers(conn, l),
+		flight: newFlight(r.opts.InFlightBytes), acks: newAckQueue(conn, l),
 	}
 }
 
 // serve serves the stream until it ends.
 func (in *incoming) serve(ctx context.Context) error {
 	quit, sent := make(chan struct{}), make(chan error, 1)
-	go func() { sent <- in.answers.run(quit) }()
+	go func() { sent <- in.acks.run(quit) }()
 	stop := context.AfterFunc(ctx, in.flight.abandon) // The disk may never answer.
 	err := in.receive(ctx)
 	in.flight.land()
@@ -78,10 +78,10 @@ func (in *incoming) receive(ctx context.Context) error {
 				return err
 			}
 			in.line.hear(w)
-			in.answers.beat(asked)
+			in.acks.beat(asked)
 			continue
 		}
-		var w word
+		var w nodeStatus
 		if frames, w, err = readFrames(frames[:0], msg); err != nil {
 			return err
 		}
@@ -90,7 +90,7 @@ func (in *incoming) receive(ctx context.Context) error {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			if err := in.answers.room(); err != nil {
+			if err := in.acks.room(); err != nil {
 				return err
 			}
 			if err := in.take(ctx, f, w.epoch); err != nil {
@@ -127,10 +127,10 @@ func (in *incoming) take(ctx context.Context, n numbered, epoch uint64) error {
 	}
 	in.metrics.inFlight.Inc()
 	done := func(rejected []frame.Rejected, err error) func() {
-		in.answers.add(in.answer(ctx, n, epoch, rejected, err))
+		in.acks.add(in.answer(ctx, n, epoch, rejected, err))
 		in.metrics.inFlight.Dec()
 		in.flight.finish(weight)
-		return in.answers.notify
+		return in.acks.notify
 	}
 	if refused != nil || in.opts.Stale(epoch) {
 		done(nil, refused)()

@@ -104,7 +104,7 @@ type numbered struct {
 }
 
 // begin begins a message with a status.
-func begin(dst []byte, kind byte, w word) []byte {
+func begin(dst []byte, kind byte, w nodeStatus) []byte {
 	flags := btoi(w.behind)*flagBehind | btoi(w.goodbye)*flagGoodbye | btoi(len(w.stopped) > 0)*flagStopped
 	dst = binary.AppendUvarint(append(dst, kind, byte(flags)), w.epoch)
 	if len(w.stopped) > 0 {
@@ -124,33 +124,33 @@ const (
 )
 
 // appendBeat appends a heartbeat or the answer to one.
-func appendBeat(dst []byte, kind byte, w word, asked uint64) []byte {
+func appendBeat(dst []byte, kind byte, w nodeStatus, asked uint64) []byte {
 	return binary.AppendUvarint(begin(dst, kind, w), asked)
 }
 
 // isBeat reports whether a message is a heartbeat or the answer to one.
 func isBeat(msg []byte) bool { return len(msg) > 0 && (msg[0] == kindBeat || msg[0] == kindAnswer) }
 
-func readBeat(msg []byte, kind byte) (w word, asked uint64, err error) {
+func readBeat(msg []byte, kind byte) (w nodeStatus, asked uint64, err error) {
 	b, err := open(msg, kind)
 	if err != nil {
 		return w, 0, err
 	}
 	c := cutter{fields.Of(b, errMessage)}
-	w, asked = c.word(), c.Uvarint()
+	w, asked = c.status(), c.Uvarint()
 	if c.Err() != nil || len(c.Rest) > 0 {
 		return w, 0, damaged("beat")
 	}
 	return w, asked, nil
 }
 
-// word reads the status at the beginning of a message.
-func (c *cutter) word() word {
+// status reads the status at the beginning of a message.
+func (c *cutter) status() nodeStatus {
 	flags := c.Byte()
 	if flags&^(flagBehind|flagGoodbye|flagStopped) != 0 {
 		c.Invalid()
 	}
-	w := word{behind: flags&flagBehind != 0, goodbye: flags&flagGoodbye != 0, epoch: c.Uvarint()}
+	w := nodeStatus{behind: flags&flagBehind != 0, goodbye: flags&flagGoodbye != 0, epoch: c.Uvarint()}
 	if flags&flagStopped != 0 {
 		w.stopped = make([]placement.NodeID, c.UpTo(maxStopped))
 		for i := range w.stopped {
@@ -165,7 +165,7 @@ func (c *cutter) word() word {
 
 // appendFrame appends a frame: rest, which is empty or has everything except float samples as encoded by package frame, then
 // the float samples.
-func appendFrame(dst []byte, seq uint64, rest []byte, f *frame.Frame, known *table[told]) []byte {
+func appendFrame(dst []byte, seq uint64, rest []byte, f *frame.Frame, known *table[sentValue]) []byte {
 	dst = binary.AppendUvarint(dst, seq)
 	begin := len(dst)
 	dst = append(dst, 0, 0, 0, 0) // the length
@@ -177,13 +177,13 @@ func appendFrame(dst []byte, seq uint64, rest []byte, f *frame.Frame, known *tab
 }
 
 // readFrames appends the frames of a message to dst. They refer to msg.
-func readFrames(dst []numbered, msg []byte) (frames []numbered, w word, err error) {
+func readFrames(dst []numbered, msg []byte) (frames []numbered, w nodeStatus, err error) {
 	b, err := open(msg, kindFrames)
 	if err != nil {
 		return dst, w, err
 	}
 	c := cutter{fields.Of(b, errMessage)}
-	w = c.word()
+	w = c.status()
 	for len(c.Rest) > 0 {
 		dst = append(dst, numbered{seq: c.Uvarint(), body: c.Bytes(uint64(c.Uint32()))})
 	}

@@ -32,8 +32,8 @@ func goldenFrames() []*frame.Frame {
 
 // goldenMessages returns a message of each kind.
 func goldenMessages() [][]byte {
-	frames := begin(nil, kindFrames, word{behind: true, epoch: 300})
-	known, defs := table[told]{limit: 1 << 20}, &frame.Frame{}
+	frames := begin(nil, kindFrames, nodeStatus{behind: true, epoch: 300})
+	known, defs := table[sentValue]{limit: 1 << 20}, &frame.Frame{}
 	for _, f := range goldenFrames() {
 		for _, ref := range f.Refs {
 			known.need(ref.Index())
@@ -52,7 +52,7 @@ func goldenMessages() [][]byte {
 	return [][]byte{
 		appendHello(nil), appendWelcome(nil, 1<<24),
 		frames, acks,
-		appendBeat(nil, kindBeat, word{epoch: 7}, 1000), appendBeat(nil, kindAnswer, word{behind: true}, 1000),
+		appendBeat(nil, kindBeat, nodeStatus{epoch: 7}, 1000), appendBeat(nil, kindAnswer, nodeStatus{behind: true}, 1000),
 	}
 }
 
@@ -82,7 +82,7 @@ func TestMessages(t *testing.T) {
 	require.EqualValues(t, 1<<24, refs)
 	frames, said, err := readFrames(nil, m[2])
 	require.NoError(t, err)
-	require.Equal(t, word{behind: true, epoch: 300}, said)
+	require.Equal(t, nodeStatus{behind: true, epoch: 300}, said)
 	require.Len(t, frames, 2)
 	require.EqualValues(t, 300, frames[1].seq)
 	known := table[entry]{limit: 1 << 20}
@@ -104,7 +104,7 @@ func TestMessages(t *testing.T) {
 	require.Equal(t, goldenAcks, acks)
 	said, asked, err := readBeat(m[5], kindAnswer)
 	require.NoError(t, err)
-	require.Equal(t, word{behind: true}, said)
+	require.Equal(t, nodeStatus{behind: true}, said)
 	require.EqualValues(t, 1000, asked)
 
 	for _, msg := range m { // Only one function can read each message.

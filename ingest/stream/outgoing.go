@@ -28,16 +28,16 @@ type outgoing struct {
 	line    *line
 	metrics *peerMetrics
 
-	known   table[told] // by the sender's index
-	msg     []byte      // the current message; empty if there is none
-	rest    []byte      // the current frame without float samples, encoded
+	known   table[sentValue] // by the sender's index
+	msg     []byte           // the current message; empty if there is none
+	rest    []byte           // the current frame without float samples, encoded
 	defs    []frame.SeriesDef
 	defined int      // size of the label bytes in defs
 	lost    []uint32 // positions of samples whose labels are unknown
 }
 
 func newOutgoing(s *Sender, conn OutConn, l *line, refs uint32) *outgoing {
-	return &outgoing{conn: conn, queue: s.queue, labels: s.opts.Labels, line: l, metrics: s.metrics, known: table[told]{limit: refs}}
+	return &outgoing{conn: conn, queue: s.queue, labels: s.opts.Labels, line: l, metrics: s.metrics, known: table[sentValue]{limit: refs}}
 }
 
 // write sends waiting frames, and heartbeats when they are due, until ctx ends.
@@ -218,7 +218,7 @@ func (o *outgoing) introduce(ref series.Ref) (ok bool, err error) {
 		return false, fmt.Errorf("%w: reference index %d, the limit is %d", ErrTooLarge, ref.Index(), o.known.limit)
 	}
 	first := e.generation == 0
-	*e = told{generation: ref.Generation()}
+	*e = sentValue{generation: ref.Generation()}
 	o.defs = append(o.defs, frame.SeriesDef{Ref: ref, Labels: labels})
 	if o.defined += len(labels); o.defined > maxDefinitions {
 		return first, o.sendDefinitions()

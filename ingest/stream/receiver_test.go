@@ -154,7 +154,7 @@ func TestUnreadAnswers(t *testing.T) {
 		}()
 		synctest.Wait()
 		p.sever()
-		require.Less(t, <-sent, 2*maxAnswers)
+		require.Less(t, <-sent, 2*maxQueuedAcks)
 		require.Error(t, <-ended)
 	})
 }
@@ -167,7 +167,7 @@ func TestLargeRest(t *testing.T) {
 	peer := end{p, 0}
 	require.NoError(t, peer.Send(appendHello(nil)))
 	rest := frame.AppendEncode(nil, &frame.Frame{Metadata: []frame.Metadata{{Help: strings.Repeat("x", maxRest)}}})
-	require.NoError(t, peer.Send(appendFrame(begin(nil, kindFrames, word{}), 1, rest, &frame.Frame{}, nil)))
+	require.NoError(t, peer.Send(appendFrame(begin(nil, kindFrames, nodeStatus{}), 1, rest, &frame.Frame{}, nil)))
 	require.ErrorIs(t, r.Serve(t.Context(), testNode, end{p, 1}), errProtocol)
 }
 

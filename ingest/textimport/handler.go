@@ -30,8 +30,8 @@ func New(next ingest.Appender, in *intake.Intake) *Handler {
 	return h
 }
 
-// answer is the JSON response to an import.
-type answer struct {
+// response is the JSON response to an import.
+type response struct {
 	Status    string `json:"status"`
 	ErrorType string `json:"errorType,omitempty"`
 	Error     string `json:"error,omitempty"`
@@ -66,7 +66,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	im := &importer{next: h.next, hash: h.hash, now: h.in.Limits().Now().UnixMilli()}
 	err := h.run(q, w, r, im)
-	a := answer{Status: "success", Data: data{
+	a := response{Status: "success", Data: data{
 		Lines: im.line, Samples: im.result.Written.Samples, Exemplars: im.result.Written.Exemplars,
 		Metadata: im.result.Written.Metadata, Rejected: []rejected{},
 	}}

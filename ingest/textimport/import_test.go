@@ -270,7 +270,7 @@ func TestExtraLabels(t *testing.T) {
 	}
 }
 
-func serve(t *testing.T, next ingest.Appender, o limit.Options, body []byte, url string, header ...string) (int, answer, http.Header) {
+func serve(t *testing.T, next ingest.Appender, o limit.Options, body []byte, url string, header ...string) (int, response, http.Header) {
 	t.Helper()
 	limits, err := limit.New(o, nil)
 	require.NoError(t, err)
@@ -280,7 +280,7 @@ func serve(t *testing.T, next ingest.Appender, o limit.Options, body []byte, url
 	}
 	w := httptest.NewRecorder()
 	New(next, intake.New(limits, nil)).ServeHTTP(w, r)
-	var a answer
+	var a response
 	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &a), w.Body.String())
 	return w.Code, a, w.Header()
 }

@@ -13,68 +13,68 @@ var errNotHere = errors.New("this node does not support the request")
 // ErrRefused is wrapped by a function of Admin that can't act in the current state of the cluster. It is answered with 503.
 var ErrRefused = errors.New("request refused")
 
-func (a *API) deleteSeries(r request) (answer, error) {
+func (a *API) deleteSeries(r request) (response, error) {
 	if a.opts.Admin.Delete == nil {
-		return answer{}, fail(notFound, errNotHere)
+		return response{}, fail(notFound, errNotHere)
 	}
 	if len(r.form["match[]"]) == 0 {
-		return answer{}, fail(badData, errors.New("no match[] parameter provided"))
+		return response{}, fail(badData, errors.New("no match[] parameter provided"))
 	}
 	mint, maxt, err := r.bounds()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	// All selectors are parsed before anything is deleted.
 	sets, err := a.selectors(r)
 	if err != nil {
-		return answer{}, badParam("match[]", err)
+		return response{}, badParam("match[]", err)
 	}
 	for _, ms := range sets {
 		if err := a.opts.Admin.Delete(r.Context(), mint, maxt, ms...); err != nil {
-			return answer{}, fail(internal, err)
+			return response{}, fail(internal, err)
 		}
 	}
-	return answer{}, nil
+	return response{}, nil
 }
 
-func (a *API) cleanTombstones(r request) (answer, error) {
+func (a *API) cleanTombstones(r request) (response, error) {
 	return act(r, a.opts.Admin.CleanTombstones)
 }
 
-func (a *API) flush(r request) (answer, error) { return act(r, a.opts.Admin.Flush) }
+func (a *API) flush(r request) (response, error) { return act(r, a.opts.Admin.Flush) }
 
-func (a *API) seal(r request) (answer, error) { return act(r, a.opts.Admin.Seal) }
+func (a *API) seal(r request) (response, error) { return act(r, a.opts.Admin.Seal) }
 
-func (a *API) downsample(r request) (answer, error) { return act(r, a.opts.Admin.Downsample) }
+func (a *API) downsample(r request) (response, error) { return act(r, a.opts.Admin.Downsample) }
 
 // act does f and answers with 204 when it is done.
-func act(r request, f func(context.Context) error) (answer, error) {
+func act(r request, f func(context.Context) error) (response, error) {
 	if f == nil {
-		return answer{}, fail(notFound, errNotHere)
+		return response{}, fail(notFound, errNotHere)
 	}
 	switch err := f(r.Context()); {
 	case errors.Is(err, ErrRefused):
-		return answer{}, fail(unavailable, err)
+		return response{}, fail(unavailable, err)
 	case err != nil:
-		return answer{}, fail(internal, err)
+		return response{}, fail(internal, err)
 	}
-	return answer{}, nil
+	return response{}, nil
 }
 
-func (a *API) snapshot(r request) (answer, error) {
+func (a *API) snapshot(r request) (response, error) {
 	if a.opts.Admin.Snapshot == nil {
-		return answer{}, fail(notFound, errNotHere)
+		return response{}, fail(notFound, errNotHere)
 	}
 	skipHead := false
 	if s := r.value("skip_head"); s != "" {
 		var err error
 		if skipHead, err = strconv.ParseBool(s); err != nil {
-			return answer{}, badParam("skip_head", fmt.Errorf("unable to parse boolean: %w", err))
+			return response{}, badParam("skip_head", fmt.Errorf("unable to parse boolean: %w", err))
 		}
 	}
 	name, err := a.opts.Admin.Snapshot(r.Context(), skipHead)
 	if err != nil {
-		return answer{}, failf(internal, "create snapshot: %w", err)
+		return response{}, failf(internal, "create snapshot: %w", err)
 	}
-	return answer{data: map[string]string{"name": name}}, nil
+	return response{data: map[string]string{"name": name}}, nil
 }

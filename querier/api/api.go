@@ -147,7 +147,7 @@ func (a *API) envelope(e endpoint) http.Handler {
 
 // handle calls the handler. With partial_response the answer may lack data that no node has, and has warnings that name
 // it.
-func (a *API) handle(e endpoint, r request) (answer, error) {
+func (a *API) handle(e endpoint, r request) (response, error) {
 	if e.flags&reads != 0 {
 		if ans, ok, err := a.handleRegions(e, r); ok {
 			return ans, err
@@ -156,7 +156,7 @@ func (a *API) handle(e endpoint, r request) (answer, error) {
 	partial, err := r.boolean("partial_response")
 	switch {
 	case err != nil:
-		return answer{}, err
+		return response{}, err
 	case !partial:
 		return a.inTurn(e, r)
 	}
@@ -170,20 +170,20 @@ func (a *API) handle(e endpoint, r request) (answer, error) {
 }
 
 // inTurn calls the handler, after waiting in the queue if the endpoint requires that.
-func (a *API) inTurn(e endpoint, r request) (answer, error) {
+func (a *API) inTurn(e endpoint, r request) (response, error) {
 	if e.flags&waits == 0 {
 		return e.handle(a, r)
 	}
 	ctx, done, err := a.opts.Engine.Turn(r.Context())
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	defer done()
 	r.Request = r.WithContext(ctx)
 	return e.handle(a, r)
 }
 
-func (a *API) respond(w http.ResponseWriter, r *http.Request, ans answer) {
+func (a *API) respond(w http.ResponseWriter, r *http.Request, ans response) {
 	b := newBody(w, r, http.StatusOK, jsonType)
 	if err := ans.write(b); err != nil {
 		b.discard()

@@ -4,8 +4,8 @@
 //
 //	edge (metrics, panics, body limit, readiness)
 //	  → parameters (request.go)
-//	    → a handler: query.go, labels.go, status.go, ... returns an answer or an error
-//	  → envelope (answer.go) → bytes (json.go) → gzip, socket (body.go)
+//	    → a handler: query.go, labels.go, status.go, ... returns a response or an error
+//	  → envelope (response.go) → bytes (json.go) → gzip, socket (body.go)
 //
 // Remote read (read.go) and federation (federate.go) have other formats than JSON, and write their own responses.
 //

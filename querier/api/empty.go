@@ -14,32 +14,32 @@ import (
 )
 
 // statusEmpty explains why a query returns nothing.
-func (a *API) statusEmpty(r request) (answer, error) {
+func (a *API) statusEmpty(r request) (response, error) {
 	end, err := r.time("end", time.Now())
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	start, err := r.time("start", end)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if end.Before(start) {
-		return answer{}, badParam("end", errors.New("end timestamp must not be before start time"))
+		return response{}, badParam("end", errors.New("end timestamp must not be before start time"))
 	}
 	step := end.Sub(start) / 250
 	if s := r.value("step"); s != "" {
 		if step, err = parseDuration(s); err != nil {
-			return answer{}, badParam("step", err)
+			return response{}, badParam("step", err)
 		}
 	}
 	opts, err := r.queryOptions()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	text := r.value("query")
 	expr, err := a.opts.Engine.ParseExpr(r.Context(), text)
 	if err != nil {
-		return answer{}, queryError(err)
+		return response{}, queryError(err)
 	}
 	ctx := r.Context()
 	if opts.Timeout > 0 {
@@ -68,12 +68,12 @@ func (a *API) statusEmpty(r request) (answer, error) {
 		Start: start.UnixMilli(), End: end.UnixMilli(), Step: step.Milliseconds(),
 	}, lookback.Milliseconds())
 	if err != nil {
-		return answer{}, queryError(err)
+		return response{}, queryError(err)
 	}
 	if reasons == nil {
 		reasons = []empty.Reason{}
 	}
-	ans := answer{data: map[string][]empty.Reason{"selectors": reasons}}
+	ans := response{data: map[string][]empty.Reason{"selectors": reasons}}
 	for _, m := range missing() {
 		ans.warnings.Add(m)
 	}

@@ -6,24 +6,24 @@ import (
 	"github.com/barograph-db/barograph/querier"
 )
 
-func (a *API) formatQuery(r request) (answer, error) {
+func (a *API) formatQuery(r request) (response, error) {
 	expr, err := a.parse(r)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	text, err := querier.Format(querier.AccountOf(r.Context()), expr)
 	if err != nil {
-		return answer{}, queryError(err)
+		return response{}, queryError(err)
 	}
-	return answer{data: text}, nil
+	return response{data: text}, nil
 }
 
-func (a *API) parseQuery(r request) (answer, error) {
+func (a *API) parseQuery(r request) (response, error) {
 	expr, err := a.parse(r)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return answer{data: tree(expr)}, nil
+	return response{data: tree(expr)}, nil
 }
 
 func (a *API) parse(r request) (parser.Expr, error) {

@@ -15,30 +15,30 @@ import (
 // checkEvery is after how many series the context is checked.
 const checkEvery = 128
 
-func (a *API) series(r request) (answer, error) {
+func (a *API) series(r request) (response, error) {
 	if len(r.form["match[]"]) == 0 {
-		return answer{}, fail(badData, errors.New("no match[] parameter provided"))
+		return response{}, fail(badData, errors.New("no match[] parameter provided"))
 	}
 	limit, err := r.limit()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	mint, maxt, err := r.bounds()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	sets, err := a.matchers(r)
 	if err != nil {
-		return answer{}, badParam("match[]", err)
+		return response{}, badParam("match[]", err)
 	}
 	q, err := a.opts.Engine.Queryable().Querier(mint, maxt)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	// "series" is not a function: it asks for labels without samples.
 	hints := &promstorage.SelectHints{Start: mint, End: maxt, Func: "series", Limit: oneMore(limit)}
 	set := selectUnion(r.Context(), q, hints, sets)
-	ans := answer{done: func() { _ = q.Close() }}
+	ans := response{done: func() { _ = q.Close() }}
 	found, cut, err := collectSeries(r.Context(), set, limit)
 	if err != nil {
 		return ans, err
@@ -80,19 +80,19 @@ func collectSeries(ctx context.Context, set promstorage.SeriesSet, limit int) (l
 	return found, false, set.Err()
 }
 
-func (a *API) labelNames(r request) (answer, error) {
+func (a *API) labelNames(r request) (response, error) {
 	return a.labelList(r, func(ctx context.Context, q promstorage.Querier, hints *promstorage.LabelHints, ms []*labels.Matcher) ([]string, annotations.Annotations, error) {
 		return q.LabelNames(ctx, hints, ms...)
 	})
 }
 
-func (a *API) labelValues(r request) (answer, error) {
+func (a *API) labelValues(r request) (response, error) {
 	name := r.PathValue("name")
 	if strings.HasPrefix(name, "U__") {
 		name = model.UnescapeName(name, model.ValueEncodingEscaping)
 	}
 	if !model.UTF8Validation.IsValidLabelName(name) {
-		return answer{}, failf(badData, "invalid label name: %q", name)
+		return response{}, failf(badData, "invalid label name: %q", name)
 	}
 	return a.labelList(r, func(ctx context.Context, q promstorage.Querier, hints *promstorage.LabelHints, ms []*labels.Matcher) ([]string, annotations.Annotations, error) {
 		return q.LabelValues(ctx, name, hints, ms...)
@@ -103,28 +103,28 @@ func (a *API) labelValues(r request) (answer, error) {
 type labelQuery func(context.Context, promstorage.Querier, *promstorage.LabelHints, []*labels.Matcher) ([]string, annotations.Annotations, error)
 
 // labelList responds with the results of ask, joined over all match[] parameters.
-func (a *API) labelList(r request, ask labelQuery) (answer, error) {
+func (a *API) labelList(r request, ask labelQuery) (response, error) {
 	limit, err := r.limit()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	mint, maxt, err := r.bounds()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	sets, err := a.matchers(r)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if len(sets) == 0 {
 		sets = [][]*labels.Matcher{nil}
 	}
 	q, err := a.opts.Engine.Queryable().Querier(mint, maxt)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	// The strings are valid until the querier is closed.
-	ans := answer{done: func() { _ = q.Close() }}
+	ans := response{done: func() { _ = q.Close() }}
 	found := stringList{}
 	for _, ms := range sets {
 		part, warnings, err := ask(r.Context(), q, &promstorage.LabelHints{Limit: oneMore(limit)}, ms)

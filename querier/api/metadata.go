@@ -21,21 +21,21 @@ func describe(m frame.Metadata) description {
 	return description{Type: cmp.Or(m.Type, "unknown"), Help: m.Help, Unit: m.Unit}
 }
 
-func (a *API) metadata(r request) (answer, error) {
+func (a *API) metadata(r request) (response, error) {
 	limit, err := r.number("limit", -1)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	perMetric, err := r.number("limit_per_metric", -1)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	stored, err := a.opts.Engine.Metadata(r.Context())
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	all := slices.Clone(stored)
-	var ans answer
+	var ans response
 	if a.opts.Targets.Metadata != nil { // The storage has one description of each metric, but targets may differ.
 		exposed, err := a.opts.Targets.Metadata(r.Context(), MetadataQuery{Metric: r.value("metric"), Limit: -1, Distinct: true})
 		if err != nil {
@@ -62,28 +62,28 @@ func (a *API) metadata(r request) (answer, error) {
 	return ans, nil
 }
 
-func (a *API) queryExemplars(r request) (answer, error) {
+func (a *API) queryExemplars(r request) (response, error) {
 	mint, maxt, err := r.bounds()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if maxt < mint {
-		return answer{}, failf(badData, "end timestamp must not be before start timestamp")
+		return response{}, failf(badData, "end timestamp must not be before start timestamp")
 	}
 	expr, err := a.opts.Engine.ParseExpr(r.Context(), r.value("query"))
 	if err != nil {
-		return answer{}, fail(badData, err)
+		return response{}, fail(badData, err)
 	}
 	selectors := parser.ExtractSelectors(expr)
 	if len(selectors) > a.opts.MaxSelectors {
-		return answer{}, failf(badData, "%d selectors in the query, at most %d are accepted", len(selectors), a.opts.MaxSelectors)
+		return response{}, failf(badData, "%d selectors in the query, at most %d are accepted", len(selectors), a.opts.MaxSelectors)
 	}
 	if len(selectors) == 0 {
-		return answer{}, nil // As Prometheus: 204.
+		return response{}, nil // As Prometheus: 204.
 	}
 	found, err := a.opts.Engine.Exemplars(r.Context(), mint, maxt, selectors...)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	b := labels.NewScratchBuilder(16)
 	data := make(exemplarList, len(found))
@@ -91,5 +91,5 @@ func (a *API) queryExemplars(r request) (answer, error) {
 		data[i] = exemplars{series: s.Labels.Labels(&b), list: s.Exemplars}
 	}
 	slices.SortFunc(data, func(x, y exemplars) int { return labels.Compare(x.series, y.series) })
-	return answer{data: data}, nil
+	return response{data: data}, nil
 }

@@ -12,28 +12,28 @@ import (
 	"github.com/barograph-db/barograph/querier"
 )
 
-func (a *API) query(r request) (answer, error) {
+func (a *API) query(r request) (response, error) {
 	limit, err := r.limit()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	t, err := r.time("time", time.Now())
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	return run(r, limit, func(text string, opts querier.QueryOptions) (*querier.Result, error) {
 		return a.opts.Engine.Instant(r.Context(), text, t, opts)
 	})
 }
 
-func (a *API) queryRange(r request) (answer, error) {
+func (a *API) queryRange(r request) (response, error) {
 	limit, err := r.limit()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	w, err := r.window()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	return run(r, limit, func(text string, opts querier.QueryOptions) (*querier.Result, error) {
 		return a.opts.Engine.Range(r.Context(), text, w, opts)
@@ -62,19 +62,19 @@ func (r request) window() (w querier.Window, err error) {
 }
 
 // run responds with the result of evaluate for the request's other parameters.
-func run(r request, limit int, evaluate func(text string, opts querier.QueryOptions) (*querier.Result, error)) (answer, error) {
+func run(r request, limit int, evaluate func(text string, opts querier.QueryOptions) (*querier.Result, error)) (response, error) {
 	opts, err := r.queryOptions()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	opts.Limit = limit
 	text := r.value("query")
 	result, err := evaluate(text, opts)
 	if err != nil {
-		return answer{}, queryError(err)
+		return response{}, queryError(err)
 	}
 	data := queryData{value: result.Value, explanation: result.Explanation, plan: result.Plan}
-	ans := answer{warnings: result.Warnings, query: text, done: result.Close}
+	ans := response{warnings: result.Warnings, query: text, done: result.Close}
 	if limit > 0 && result.Total > limit {
 		ans.warnings.Add(fmt.Errorf("%w: %d of %d series", errTruncated, limit, result.Total))
 	}

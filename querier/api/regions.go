@@ -49,16 +49,16 @@ func (a *API) over(names string, incomplete bool) (*API, Regions, error) {
 
 // handleRegions calls the handler for several regions. Unless the client rejects that, the answer may be incomplete. It
 // returns false if there are no other regions to ask.
-func (a *API) handleRegions(e endpoint, r request) (ans answer, ok bool, err error) {
+func (a *API) handleRegions(e endpoint, r request) (ans response, ok bool, err error) {
 	incomplete := true
 	if r.value("partial_response") != "" {
 		if incomplete, err = r.boolean("partial_response"); err != nil {
-			return answer{}, true, err
+			return response{}, true, err
 		}
 	}
 	b, regions, err := a.over(r.value("region"), incomplete)
 	if b == nil {
-		return answer{}, err != nil, err
+		return response{}, err != nil, err
 	}
 	outer := r.Request
 	for {

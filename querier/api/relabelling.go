@@ -20,21 +20,21 @@ type relabelStep struct {
 // maxTargetLabels is far more than service discovery finds. Rules such as labelmap take quadratic time.
 const maxTargetLabels = 5000
 
-func (a *API) relabelSteps(r request) (answer, error) {
+func (a *API) relabelSteps(r request) (response, error) {
 	text := r.value("labels")
 	if text == "" && r.value("scrapePool") != "" {
-		return answer{}, fail(badData, errors.New("no labels parameter provided"))
+		return response{}, fail(badData, errors.New("no labels parameter provided"))
 	}
 	_, rules, err := a.poolConfig(r)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	var ls labels.Labels
 	if err := json.Unmarshal([]byte(text), &ls); err != nil {
-		return answer{}, failf(badData, "error parsing labels: %w", err)
+		return response{}, failf(badData, "error parsing labels: %w", err)
 	}
 	if ls.Len() > maxTargetLabels {
-		return answer{}, failf(badData, "%d labels, at most %d are accepted", ls.Len(), maxTargetLabels)
+		return response{}, failf(badData, "%d labels, at most %d are accepted", ls.Len(), maxTargetLabels)
 	}
 	b, keep := labels.NewBuilder(ls), true
 	steps := make([]relabelStep, len(rules))
@@ -44,7 +44,7 @@ func (a *API) relabelSteps(r request) (answer, error) {
 			steps[i].Output, steps[i].Keep = b.Labels(), true
 		}
 	}
-	return answer{data: map[string][]relabelStep{"steps": steps}}, nil
+	return response{data: map[string][]relabelStep{"steps": steps}}, nil
 }
 
 // explain sets which rule dropped each target.

@@ -14,7 +14,7 @@ type endpoint struct {
 	name    string // label of the metrics
 	path    string
 	methods string // any of G(ET), P(OST), U for PUT
-	handle  func(*API, request) (answer, error)
+	handle  func(*API, request) (response, error)
 	flags   flag
 }
 

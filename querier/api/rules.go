@@ -75,7 +75,7 @@ func (a *API) ruleGroups() []RuleGroup {
 	return a.opts.Rules()
 }
 
-func (a *API) alerts(request) (answer, error) {
+func (a *API) alerts(request) (response, error) {
 	active := []Alert{}
 	for _, g := range a.ruleGroups() {
 		for _, rule := range g.Rules {
@@ -84,7 +84,7 @@ func (a *API) alerts(request) (answer, error) {
 			}
 		}
 	}
-	return answer{data: map[string][]Alert{"alerts": active}}, nil
+	return response{data: map[string][]Alert{"alerts": active}}, nil
 }
 
 // ruleFilter selects rules.
@@ -192,16 +192,16 @@ func (g *RuleGroup) token() string {
 	return hex.EncodeToString(sum[:])
 }
 
-func (a *API) rules(r request) (answer, error) {
+func (a *API) rules(r request) (response, error) {
 	f, err := a.ruleFilter(r)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	groups, next, err := f.page(a.ruleGroups())
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return answer{data: struct {
+	return response{data: struct {
 		Groups []RuleGroup `json:"groups"`
 		Next   string      `json:"groupNextToken,omitempty"`
 	}{groups, next}}, nil
@@ -212,12 +212,12 @@ type alertmanager struct {
 	URL string `json:"url"`
 }
 
-func (a *API) alertmanagers(request) (answer, error) {
+func (a *API) alertmanagers(request) (response, error) {
 	var active, dropped []string
 	if a.opts.Alertmanagers != nil {
 		active, dropped = a.opts.Alertmanagers()
 	}
-	return answer{data: map[string][]alertmanager{
+	return response{data: map[string][]alertmanager{
 		"activeAlertmanagers":  receivers(active),
 		"droppedAlertmanagers": receivers(dropped),
 	}}, nil

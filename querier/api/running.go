@@ -52,32 +52,32 @@ func client(r *http.Request) string {
 	return r.RemoteAddr
 }
 
-func (a *API) activeQueries(r request) (answer, error) {
+func (a *API) activeQueries(r request) (response, error) {
 	if a.opts.Running == nil {
-		return answer{}, fail(notFound, errNotHere)
+		return response{}, fail(notFound, errNotHere)
 	}
 	all, err := a.opts.Running(r.Context())
 	if all == nil {
 		all = []RunningQuery{}
 	}
-	ans := answer{data: all}
+	ans := response{data: all}
 	if err != nil {
 		ans.warnings.Add(err)
 	}
 	return ans, nil
 }
 
-func (a *API) endQuery(r request) (answer, error) {
+func (a *API) endQuery(r request) (response, error) {
 	id := r.value("id")
 	switch {
 	case a.opts.Admin.EndQuery == nil:
-		return answer{}, fail(notFound, errNotHere)
+		return response{}, fail(notFound, errNotHere)
 	case id == "":
-		return answer{}, fail(badData, errors.New("no id parameter provided; /api/v1/status/active_queries lists the queries with their ids"))
+		return response{}, fail(badData, errors.New("no id parameter provided; /api/v1/status/active_queries lists the queries with their ids"))
 	}
 	found, err := a.opts.Admin.EndQuery(r.Context(), id)
 	if !found && err == nil {
 		err = failf(notFound, "no running query has the id %q; it may have ended", id)
 	}
-	return answer{}, err
+	return response{}, err
 }

@@ -45,8 +45,8 @@ type BuildInfo struct {
 	GoVersion string `json:"goVersion"`
 }
 
-// buildAnswer is BuildInfo in the form that clients expect.
-type buildAnswer struct {
+// buildInfoResponse is BuildInfo in the form that clients expect.
+type buildInfoResponse struct {
 	Version string `json:"version"` // PrometheusVersion
 	BuildInfo
 	Features map[string]string `json:"features,omitempty"`
@@ -81,19 +81,19 @@ type configYAML struct {
 	YAML string `json:"yaml"`
 }
 
-func (a *API) statusConfig(request) (answer, error) {
+func (a *API) statusConfig(request) (response, error) {
 	var text string
 	if a.opts.Status.Config != nil {
 		text = a.opts.Status.Config()
 	}
-	return answer{data: configYAML{text}}, nil
+	return response{data: configYAML{text}}, nil
 }
 
-func (a *API) statusFlags(r request) (answer, error) {
+func (a *API) statusFlags(r request) (response, error) {
 	flags := a.opts.Status.Flags
 	changed, err := r.boolean("changed")
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if changed {
 		flags = a.opts.Status.ChangedFlags
@@ -101,28 +101,28 @@ func (a *API) statusFlags(r request) (answer, error) {
 	if flags == nil {
 		flags = map[string]string{}
 	}
-	return answer{data: flags}, nil
+	return response{data: flags}, nil
 }
 
-func (a *API) statusRuntime(request) (answer, error) {
+func (a *API) statusRuntime(request) (response, error) {
 	if a.opts.Status.Runtime == nil {
-		return answer{data: RuntimeInfo{ServerTime: time.Now().UTC()}}, nil
+		return response{data: RuntimeInfo{ServerTime: time.Now().UTC()}}, nil
 	}
 	info, err := a.opts.Status.Runtime()
 	if err != nil {
-		return answer{}, fail(internal, err)
+		return response{}, fail(internal, err)
 	}
-	return answer{data: info}, nil
+	return response{data: info}, nil
 }
 
 // statusBuild announces the rule API as Mimir does, but only if no rule comes from a file. Grafana treats a server with
 // features as Mimir, and shows every group that the rule API does not list as being deleted.
-func (a *API) statusBuild(request) (answer, error) {
-	build := buildAnswer{Version: PrometheusVersion, BuildInfo: a.opts.Status.Build}
+func (a *API) statusBuild(request) (response, error) {
+	build := buildInfoResponse{Version: PrometheusVersion, BuildInfo: a.opts.Status.Build}
 	if here := a.opts.Status.RulesHere; here != nil && here() {
 		build.Features = map[string]string{"ruler_config_api": "true"}
 	}
-	return answer{data: build}, nil
+	return response{data: build}, nil
 }
 
 // ownFeatures returns the features of the API itself, with the names that clients look for.
@@ -138,7 +138,7 @@ func (a *API) ownFeatures() map[string]bool {
 	}
 }
 
-func (a *API) features(request) (answer, error) {
+func (a *API) features(request) (response, error) {
 	all := map[string]map[string]bool{}
 	if a.opts.Status.Features != nil {
 		maps.Copy(all, a.opts.Status.Features())
@@ -151,9 +151,9 @@ func (a *API) features(request) (answer, error) {
 	enc := json.NewEncoder(&text)
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(all); err != nil {
-		return answer{}, fail(internal, err)
+		return response{}, fail(internal, err)
 	}
-	return answer{data: rawJSON(text.Bytes())}, nil
+	return response{data: rawJSON(text.Bytes())}, nil
 }
 
 // rawJSON is data that is JSON already.
@@ -161,35 +161,35 @@ type rawJSON []byte
 
 func (j rawJSON) encode(b *body) { b.buf = append(b.buf, bytes.TrimSpace(j)...) }
 
-func (a *API) notifications(request) (answer, error) {
+func (a *API) notifications(request) (response, error) {
 	list := []Notification{}
 	if a.opts.Status.Notifications != nil {
 		list = append(list, a.opts.Status.Notifications()...)
 	}
-	return answer{data: list}, nil
+	return response{data: list}, nil
 }
 
 // notificationsLive responds with 204, which keeps browsers from reconnecting. They read the list instead.
-func (a *API) notificationsLive(request) (answer, error) { return answer{}, nil }
+func (a *API) notificationsLive(request) (response, error) { return response{}, nil }
 
-func (a *API) selfMetrics(r request) (answer, error) {
+func (a *API) selfMetrics(r request) (response, error) {
 	var wanted *regexp.Regexp
 	if pattern := r.value("metric_name_pattern"); pattern != "" {
 		if len(pattern) > maxPattern {
-			return answer{}, failf(badData, "invalid metric_name_pattern: longer than %d bytes", maxPattern)
+			return response{}, failf(badData, "invalid metric_name_pattern: longer than %d bytes", maxPattern)
 		}
 		var err error
 		if wanted, err = regexp.Compile("^(?:" + pattern + ")$"); err != nil {
-			return answer{}, failf(badData, "invalid metric_name_pattern: %w", err)
+			return response{}, failf(badData, "invalid metric_name_pattern: %w", err)
 		}
 	}
 	families := []json.RawMessage{}
 	if a.opts.Status.Gatherer == nil {
-		return answer{data: families}, nil
+		return response{data: families}, nil
 	}
 	gathered, err := a.opts.Status.Gatherer.Gather()
 	if err != nil {
-		return answer{}, failf(internal, "error gathering self metrics: %w", err)
+		return response{}, failf(internal, "error gathering self metrics: %w", err)
 	}
 	for _, mf := range gathered {
 		if wanted != nil && !wanted.MatchString(mf.GetName()) {
@@ -197,11 +197,11 @@ func (a *API) selfMetrics(r request) (answer, error) {
 		}
 		text, err := protojson.Marshal(mf)
 		if err != nil {
-			return answer{}, failf(internal, "error marshaling metric family %q: %w", mf.GetName(), err)
+			return response{}, failf(internal, "error marshaling metric family %q: %w", mf.GetName(), err)
 		}
 		families = append(families, text)
 	}
-	return answer{data: families}, nil
+	return response{data: families}, nil
 }
 
 // maxPattern bounds a regular expression that does not go through the engine.

@@ -101,7 +101,7 @@ type DroppedTarget struct {
 	DroppedBy string `json:"droppedBy,omitempty"`
 }
 
-func (a *API) targets(r request) (answer, error) {
+func (a *API) targets(r request) (response, error) {
 	data := struct {
 		ActiveTargets       []Target        `json:"activeTargets"`
 		DroppedTargets      []DroppedTarget `json:"droppedTargets"`
@@ -113,11 +113,11 @@ func (a *API) targets(r request) (answer, error) {
 	if s := r.value("exclude_discovered_labels"); s != "" {
 		exclude, err := strconv.ParseBool(s)
 		if err != nil {
-			return answer{}, badParam("exclude_discovered_labels", err)
+			return response{}, badParam("exclude_discovered_labels", err)
 		}
 		discovered = !exclude
 	}
-	var ans answer
+	var ans response
 	if (all || state == "active") && src.Active != nil {
 		active, err := src.Active(r.Context(), discovered)
 		if err != nil {
@@ -158,22 +158,22 @@ type targetMetadata struct {
 	description
 }
 
-func (a *API) targetsMetadata(r request) (answer, error) {
+func (a *API) targetsMetadata(r request) (response, error) {
 	limit, err := r.number("limit", -1)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	var wanted []*labels.Matcher
 	if s := r.value("match_target"); s != "" {
 		if wanted, err = a.opts.Engine.ParseSelector(r.Context(), s); err != nil {
-			return answer{}, badParam("match_target", err)
+			return response{}, badParam("match_target", err)
 		}
 	}
 	found := []targetMetadata{}
 	if a.opts.Targets.Metadata == nil {
-		return answer{data: found}, nil
+		return response{data: found}, nil
 	}
-	var ans answer
+	var ans response
 	metric := r.value("metric")
 	all, err := a.opts.Targets.Metadata(r.Context(), MetadataQuery{Targets: wanted, Metric: metric, Limit: limit})
 	if err != nil {
@@ -199,13 +199,13 @@ func matches(ls labels.Labels, ms []*labels.Matcher) bool {
 	return true
 }
 
-func (a *API) scrapePools(request) (answer, error) {
+func (a *API) scrapePools(request) (response, error) {
 	pools := []string{}
 	if a.opts.Targets.Pools != nil {
 		pools = append(pools, a.opts.Targets.Pools()...)
 	}
 	slices.Sort(pools)
-	return answer{data: map[string][]string{"scrapePools": pools}}, nil
+	return response{data: map[string][]string{"scrapePools": pools}}, nil
 }
 
 // poolConfig returns the configuration of the request's scrape pool.
@@ -224,10 +224,10 @@ func (a *API) poolConfig(r request) (string, []*relabel.Config, error) {
 	return text, rules, nil
 }
 
-func (a *API) scrapePoolConfig(r request) (answer, error) {
+func (a *API) scrapePoolConfig(r request) (response, error) {
 	text, _, err := a.poolConfig(r)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return answer{data: configYAML{text}}, nil
+	return response{data: configYAML{text}}, nil
 }

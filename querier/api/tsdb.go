@@ -92,24 +92,24 @@ const (
 	maxRanked     = 50_000
 )
 
-func (a *API) statusTSDB(r request) (answer, error) {
+func (a *API) statusTSDB(r request) (response, error) {
 	limit := defaultRanked
 	if s := r.value("limit"); s != "" {
 		n, err := strconv.Atoi(s)
 		if err != nil || n < 1 {
-			return answer{}, failf(badData, "limit must be a positive number")
+			return response{}, failf(badData, "limit must be a positive number")
 		}
 		if n > maxRanked {
-			return answer{}, failf(badData, "limit must not exceed %d", maxRanked)
+			return response{}, failf(badData, "limit must not exceed %d", maxRanked)
 		}
 		limit = n
 	}
 	if a.opts.Store.Stats == nil {
-		return answer{}, fail(notFound, errNoStorage)
+		return response{}, fail(notFound, errNoStorage)
 	}
 	some, err := a.counted(r, limit)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	var stats TSDBStats
 	if some == nil {
@@ -123,7 +123,7 @@ func (a *API) statusTSDB(r request) (answer, error) {
 		}
 	}
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	const copies = 4 // the names, and the response while it grows
 	nameBytes := 0
@@ -139,9 +139,9 @@ func (a *API) statusTSDB(r request) (answer, error) {
 		}
 	}
 	if err := querier.AccountOf(r.Context()).Take(copies*int64(nameBytes), "the rankings"); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return answer{data: stats}, nil
+	return response{data: stats}, nil
 }
 
 // counted returns which series to count, or nil for all in memory.
@@ -169,27 +169,27 @@ func (a *API) counted(r request, limit int) (*querier.Counted, error) {
 	return &c, nil
 }
 
-func (a *API) statusBlocks(r request) (answer, error) {
+func (a *API) statusBlocks(r request) (response, error) {
 	blocks := []Block{}
 	if a.opts.Store.Blocks != nil {
 		found, err := a.opts.Store.Blocks(r.Context())
 		if err != nil {
-			return answer{}, failf(internal, "error getting block metadata: %w", err)
+			return response{}, failf(internal, "error getting block metadata: %w", err)
 		}
 		blocks = append(blocks, found...)
 	}
-	return answer{data: map[string][]Block{"blocks": blocks}}, nil
+	return response{data: map[string][]Block{"blocks": blocks}}, nil
 }
 
-func (a *API) statusWALReplay(request) (answer, error) {
+func (a *API) statusWALReplay(request) (response, error) {
 	var progress WALReplay
 	if a.opts.Store.WALReplay != nil {
 		var err error
 		if progress, err = a.opts.Store.WALReplay(); err != nil {
-			return answer{}, fail(internal, err)
+			return response{}, fail(internal, err)
 		}
 	}
-	return answer{data: progress}, nil
+	return response{data: progress}, nil
 }
 
 // errNoStorage is returned by a node without storage.

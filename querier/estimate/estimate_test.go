@@ -47,7 +47,7 @@ func downsample(t *testing.T, samples []series.Sample, width int64) []chunk.Chun
 	for _, s := range samples {
 		require.NoError(t, b.Append(s))
 	}
-	chunks, err := chunk.Fold(nil, b.Close(nil), width)
+	chunks, err := chunk.Downsample(nil, b.Close(nil), width)
 	require.NoError(t, err)
 	for i := range chunks {
 		require.True(t, Downsampled(chunks[i]))

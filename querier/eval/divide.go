@@ -41,7 +41,7 @@ type origin struct {
 // Divisible reports whether several nodes can compute the expression in parts.
 func (x *Expr) Divisible() bool {
 	_, ok := x.origin()
-	return ok && !x.mode.onlyFolded
+	return ok && !x.mode.onlyDownsampled
 }
 
 // origin returns the origin of the values before they are aggregated, or false if a value may come from several series.

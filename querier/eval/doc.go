@@ -31,7 +31,7 @@
 // Series with native histograms are read sample by sample, as the engine does, and passed to the engine's own
 // functions. Only their sums are computed here.
 //
-// Functions of downsampled floats are computed from their windows (folded.go). Instant selectors and downsampled
+// Functions of downsampled floats are computed from their windows (downsampled.go). Instant selectors and downsampled
 // histograms read the samples of package estimate. A result that may differ from that of raw samples gets an info.
 //
 // The rest is left to the engine. Some expressions are never matched: sets (and, or, unless), sorting, absent and

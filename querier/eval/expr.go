@@ -21,7 +21,7 @@ type Mode struct {
 	// SubqueryStep is the step of subqueries without their own.
 	SubqueryStep time.Duration
 
-	onlyFolded bool // see forWindows
+	onlyDownsampled bool // see forWindows
 }
 
 // Expr is an expression that this package can evaluate, often a part of a query.

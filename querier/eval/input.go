@@ -11,16 +11,16 @@ import (
 
 // input is a selected series.
 type input struct {
-	labels series.Labels
-	chunks []chunk.Chunk
-	origin series.Fingerprint // of the series that was read, which decides the order of results
-	sides  [2]int32           // for joins and subqueries: the numbers of the inner series
-	group  int32
-	points int32 // once evaluated: how many steps had a value before mappings
-	kept   bool  // Some values are left after mappings.
-	mixed  bool  // Some chunks have histograms.
-	folded bool  // Some have windows in place of samples.
-	floats bool  // Some of the steps have floats.
+	labels      series.Labels
+	chunks      []chunk.Chunk
+	origin      series.Fingerprint // of the series that was read, which decides the order of results
+	sides       [2]int32           // for joins and subqueries: the numbers of the inner series
+	group       int32
+	points      int32 // once evaluated: how many steps had a value before mappings
+	kept        bool  // Some values are left after mappings.
+	mixed       bool  // Some chunks have histograms.
+	downsampled bool  // Some have windows in place of samples.
+	floats      bool  // Some of the steps have floats.
 }
 
 // inputs are the series of a selection with their groups. Without an aggregation, each series is a group.
@@ -96,11 +96,11 @@ func (x *Expr) gather(set chunk.SeriesSet, p *Params) (*inputs, error) {
 			return nil, ErrFallback
 		}
 		in.most = max(in.most, samples)
-		in.list = append(in.list, input{labels: s.Labels, chunks: s.Chunks, origin: s.Fingerprint, group: i, mixed: mixed, folded: folded})
+		in.list = append(in.list, input{labels: s.Labels, chunks: s.Chunks, origin: s.Fingerprint, group: i, mixed: mixed, downsampled: folded})
 	}
 	in.groups, in.named = g.groups, g.seen && !g.ambiguous
 	in.dropped, in.differ = g.meta, g.ambiguous
-	if g.mixes(in.list) || x.mode.onlyFolded && !old {
+	if g.mixes(in.list) || x.mode.onlyDownsampled && !old {
 		return nil, ErrFallback
 	}
 	return in, set.Err()

@@ -251,19 +251,19 @@ func (r *run) piece(ctx context.Context, order []int32) (*piece, error) {
 	if e.mixed != nil {
 		out.annos = e.mixed.annos
 	}
-	e.folded.annotate(x, &out.annos)
+	e.downsampled.annotate(x, &out.annos)
 	return out, nil
 }
 
 // evaluator evaluates series one after the other.
 type evaluator struct {
 	*run
-	want   want
-	work   *work
-	steps  *Statistics
-	mixed  *mixed // set by the first series with histograms
-	folded folded
-	floats []float64
+	want        want
+	work        *work
+	steps       *Statistics
+	mixed       *mixed // set by the first series with histograms
+	downsampled downsampled
+	floats      []float64
 }
 
 // eval returns the values of a series. They stay valid until the next call.
@@ -277,8 +277,8 @@ func (e *evaluator) eval(s *input) (partial.Values, error) {
 		return partial.Values{}, ErrFallback
 	case s.mixed:
 		return e.evalMixed(s)
-	case s.folded:
-		return e.evalFolded(s)
+	case s.downsampled:
+		return e.evalDownsampled(s)
 	}
 	if err := e.work.load(s.chunks, &e.want); err != nil {
 		return partial.Values{}, err

@@ -18,7 +18,7 @@ type work struct {
 	offset    int64 // how long before its step a window ends
 	seconds   float64
 	numbers   [][]float64 // of each mapping
-	even      stretch
+	even      stepRange
 	seen      int64 // samples of all windows together
 	fresh     int64 // those that no earlier window has
 	widest    int32 // samples of the widest window
@@ -38,15 +38,15 @@ var works = sync.Pool{New: func() any { return new(work) }}
 // keepValues is the most samples, and steps, for which memory is kept for later queries.
 const keepValues = 64 << 10
 
-// stretch is a range of steps with equal windows: from one step to the next, both borders move by stride samples, and
+// stepRange is a range of steps with equal windows: from one step to the next, both borders move by stride samples, and
 // keep their distance to the samples next to them.
-type stretch struct{ from, to, stride int }
+type stepRange struct{ from, to, stride int }
 
 // newWork returns the work for an expression. The caller must release it.
 func newWork(x *Expr, g Grid, lookback int64) *work {
 	w := works.Get().(*work)
 	w.results = resized(w.results, g.Steps)
-	w.numbers, w.even = nil, stretch{}
+	w.numbers, w.even = nil, stepRange{}
 	w.step, w.window, w.offset, w.seconds = 0, 0, 0, 0
 	steps := 0
 	if x.join == nil {
@@ -84,7 +84,7 @@ func (w *work) release() {
 // place finds the window of each step: the samples within (end - window, end].
 func (w *work) place() {
 	w.seen, w.fresh, w.widest = 0, 0, 0
-	w.even = stretch{}
+	w.even = stepRange{}
 	if !w.placeEvenly() {
 		w.spell()
 		w.placeEach()
@@ -183,7 +183,7 @@ func (w *work) spread(lo, hi, stride int64) {
 	n, steps := int64(len(w.values)), int64(len(w.ends))
 	from := min(max(0, (-lo+stride-1)/stride), steps)
 	to := min(max(from, floorDiv(n-hi, stride)+1), steps)
-	w.even = stretch{from: int(from), to: int(to), stride: int(stride)}
+	w.even = stepRange{from: int(from), to: int(to), stride: int(stride)}
 	clamp := func(from, to int64) {
 		for i := from; i < to; i++ {
 			w.lo[i] = int32(min(max(lo+i*stride, 0), n))

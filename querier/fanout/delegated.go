@@ -11,8 +11,8 @@ import (
 // delegated asks a replica to merge the sources of a part. There is only one attempt. If it fails, or if it is slow and
 // the part could be read without one of its nodes, the outcome has neither a value nor an error. The caller then reads
 // the sources itself, with the usual retries and hedges.
-func (a *asking[T]) delegated(ctx context.Context, part plan.Part) Outcome[T] {
-	r := &race[T]{asking: a, part: part, results: make(chan result[T], 1)}
+func (a *fanoutCall[T]) delegated(ctx context.Context, part plan.Part) Outcome[T] {
+	r := &race[T]{fanoutCall: a, part: part, results: make(chan result[T], 1)}
 	defer r.stop()
 	slow := time.NewTimer(a.fanout.delays.of(a.method) + a.fanout.opts.MaxHedge)
 	defer slow.Stop()

@@ -48,10 +48,10 @@ func (f *Fanout) Select(ctx context.Context, p plan.Plan, sel series.Selector) (
 		}
 		return explain.Set(ctx, set), nil
 	}
-	if p.Alone() {
+	if p.Standalone() {
 		return alone(ctx, f, &p, sel, do)
 	}
-	a := &asking[chunk.SeriesSet]{
+	a := &fanoutCall[chunk.SeriesSet]{
 		fanout: f, plan: &p, sel: sel, method: forSeries, do: do,
 		mark: func(s chunk.SeriesSet, n plan.Node) chunk.SeriesSet { return nodeSet{s, n} },
 		drop: func(s chunk.SeriesSet) { _ = s.Close() }, // Another error is reported.
@@ -73,7 +73,7 @@ func (f *Fanout) Select(ctx context.Context, p plan.Plan, sel series.Selector) (
 func (f *Fanout) Partial(ctx context.Context, p plan.Plan, sel series.Selector,
 	ask func(context.Context, leaf.Node, series.Selector) (*leaf.Partial, error),
 ) (results []*leaf.Partial, unmerged []plan.Part, err error) {
-	a := &asking[*leaf.Partial]{
+	a := &fanoutCall[*leaf.Partial]{
 		fanout: f, plan: &p, sel: sel, method: forPartials, do: ask, drop: func(*leaf.Partial) {}, whole: true,
 	}
 	out, err := a.all(ctx)
@@ -128,11 +128,11 @@ func (f *Fanout) Cardinality(ctx context.Context, p plan.Plan, sel series.Select
 	}
 	var all []*cardinality.Counts
 	var err error
-	if p.Alone() {
+	if p.Standalone() {
 		all, err = alone(ctx, f, &p, sel, do)
 	} else {
 		p.Parts = plan.Once(p.Parts)
-		a := &asking[*cardinality.Counts]{
+		a := &fanoutCall[*cardinality.Counts]{
 			fanout: f, plan: &p, sel: sel, method: forCardinality, do: do, drop: func(*cardinality.Counts) {}, once: true,
 		}
 		all, err = a.values(ctx)
@@ -196,11 +196,11 @@ func (f *Fanout) Metadata(ctx context.Context, v plan.View) ([]frame.Metadata, e
 	return slices.Compact(all), nil
 }
 
-// question asks a node; the selector has the times and shards of a part.
-type question[T any] func(context.Context, leaf.Node, series.Selector) (T, error)
+// request asks a node; the selector has the times and shards of a part.
+type request[T any] func(context.Context, leaf.Node, series.Selector) (T, error)
 
 // alone asks the only node.
-func alone[T any](ctx context.Context, f *Fanout, p *plan.Plan, sel series.Selector, do question[T]) ([]T, error) {
+func alone[T any](ctx context.Context, f *Fanout, p *plan.Plan, sel series.Selector, do request[T]) ([]T, error) {
 	if len(p.Parts) == 0 {
 		return nil, nil
 	}
@@ -222,16 +222,16 @@ func alone[T any](ctx context.Context, f *Fanout, p *plan.Plan, sel series.Selec
 }
 
 // lists asks for lists, which are in memory once they have arrived.
-func lists[T any](ctx context.Context, f *Fanout, p *plan.Plan, sel series.Selector, m method, do question[[]T]) ([][]T, error) {
-	if p.Alone() {
+func lists[T any](ctx context.Context, f *Fanout, p *plan.Plan, sel series.Selector, m method, do request[[]T]) ([][]T, error) {
+	if p.Standalone() {
 		return alone(ctx, f, p, sel, do)
 	}
-	a := &asking[[]T]{fanout: f, plan: p, sel: sel, method: m, do: do, drop: func([]T) {}}
+	a := &fanoutCall[[]T]{fanout: f, plan: p, sel: sel, method: m, do: do, drop: func([]T) {}}
 	return a.values(ctx)
 }
 
 // values returns the values of all parts in their order, for questions whose answers need no node afterwards.
-func (a *asking[T]) values(ctx context.Context) ([]T, error) {
+func (a *fanoutCall[T]) values(ctx context.Context) ([]T, error) {
 	out, err := a.all(ctx)
 	return valuesOf(out), err
 }

@@ -14,7 +14,7 @@ import (
 // partSet returns the series of a part. If a node fails on the way, other nodes continue after the last series that was
 // returned.
 type partSet struct {
-	*asking[chunk.SeriesSet]
+	*fanoutCall[chunk.SeriesSet]
 	ctx    context.Context
 	part   plan.Part
 	cur    chunk.SeriesSet   // nil at the end
@@ -27,8 +27,8 @@ type partSet struct {
 	err    error
 }
 
-func newPartSet(ctx context.Context, a *asking[chunk.SeriesSet], o Outcome[chunk.SeriesSet]) chunk.SeriesSet {
-	s := &partSet{asking: a, ctx: ctx, part: o.Part, tries: 1}
+func newPartSet(ctx context.Context, a *fanoutCall[chunk.SeriesSet], o Outcome[chunk.SeriesSet]) chunk.SeriesSet {
+	s := &partSet{fanoutCall: a, ctx: ctx, part: o.Part, tries: 1}
 	s.open(o.try, o.Values)
 	return s
 }

@@ -59,14 +59,14 @@ func lackOf(err error, n plan.Node) *placement.Gap {
 }
 
 // latest returns the newest plan.
-func (a *asking[T]) latest() *plan.Plan {
+func (a *fanoutCall[T]) latest() *plan.Plan {
 	a.newest.turn <- struct{}{}
 	defer func() { <-a.newest.turn }()
 	return a.newest.plan
 }
 
 // faulty returns the nodes that are not asked again after an attempt.
-func (a *asking[T]) faulty(ctx context.Context, res result[T]) []plan.Node {
+func (a *fanoutCall[T]) faulty(ctx context.Context, res result[T]) []plan.Node {
 	failed := res.failed
 	for _, r := range res.stale {
 		if !a.catchUp(ctx, r) {
@@ -80,7 +80,7 @@ func (a *asking[T]) faulty(ctx context.Context, res result[T]) []plan.Node {
 }
 
 // learn adds a gap to the plan that this node had not heard of.
-func (a *asking[T]) learn(g placement.Gap) {
+func (a *fanoutCall[T]) learn(g placement.Gap) {
 	n := &a.newest
 	n.turn <- struct{}{}
 	defer func() { <-n.turn }()
@@ -91,7 +91,7 @@ func (a *asking[T]) learn(g placement.Gap) {
 
 // catchUp fetches the placement by which a node rejected the request, or a later one, and plans again. It reports
 // whether that worked. Other parts of the question wait for it, since their requests would be rejected as well.
-func (a *asking[T]) catchUp(ctx context.Context, r refusal) bool {
+func (a *fanoutCall[T]) catchUp(ctx context.Context, r refusal) bool {
 	n := &a.newest
 	n.turn <- struct{}{}
 	defer func() { <-n.turn }()

@@ -47,15 +47,15 @@ type missKey struct {
 // replica is a reachable replica with its gaps in the times, in order and without overlap.
 type replica struct {
 	node int
-	gaps []stretch
+	gaps []timeRange
 	// forgot are the gaps in which it may also lack samples that it acknowledged. There it does not count towards a
 	// quorum.
-	forgot []stretch
+	forgot []timeRange
 	// stale are the gaps in which it still has deleted samples.
-	stale []stretch
+	stale []timeRange
 }
 
-type stretch struct{ mint, maxt int64 }
+type timeRange struct{ mint, maxt int64 }
 
 // lay assigns shards to nodes for some times, without the excluded nodes. nil is all shards.
 func (l *layout) lay(mint, maxt int64, shards *series.ShardSet, without []Node) ([]Part, []Missing) {
@@ -108,7 +108,7 @@ func (y *layer) preferred(s series.Shard) int {
 }
 
 func (y *layer) shard(s series.Shard) {
-	times := stretch{y.mint, y.maxt}
+	times := timeRange{y.mint, y.maxt}
 	if node := y.preferred(s); node >= 0 {
 		y.add(s, node, times, false, false)
 		return
@@ -181,7 +181,7 @@ func (y *layer) heard(s series.Shard, all []replica) []replica {
 
 // suffice reports whether the replicas have all acknowledged samples of a stretch together. A replica that lost samples
 // there does not count.
-func (y *layer) suffice(s series.Shard, all []replica, t stretch) bool {
+func (y *layer) suffice(s series.Shard, all []replica, t timeRange) bool {
 	return y.placement.Suffice(s, func(id placement.NodeID) bool {
 		return slices.ContainsFunc(all, func(r replica) bool { return r.node == y.place[id] && free(r.forgot, t) })
 	})
@@ -189,7 +189,7 @@ func (y *layer) suffice(s series.Shard, all []replica, t stretch) bool {
 
 // current returns the replicas without deleted samples in a stretch. If these are not enough, it returns all: it takes
 // a moment until every node has heard which replicas have carried out a deletion.
-func (y *layer) current(s series.Shard, all []replica, t stretch) []replica {
+func (y *layer) current(s series.Shard, all []replica, t timeRange) []replica {
 	if some := fresh(all, t); y.suffice(s, some, t) {
 		return some
 	}
@@ -197,21 +197,21 @@ func (y *layer) current(s series.Shard, all []replica, t stretch) []replica {
 }
 
 // fresh returns the replicas that have no deleted samples in a stretch.
-func fresh(all []replica, t stretch) []replica {
+func fresh(all []replica, t timeRange) []replica {
 	return slices.DeleteFunc(slices.Clone(all), func(r replica) bool { return !free(r.stale, t) })
 }
 
 // gapsOf returns a replica's gaps of a kind within the times.
-func (y *layer) gapsOf(node int, s series.Shard, which func(*placement.Gap) bool) []stretch {
-	var gaps []stretch
+func (y *layer) gapsOf(node int, s series.Shard, which func(*placement.Gap) bool) []timeRange {
+	var gaps []timeRange
 	first, _ := s.Fingerprints(y.placement.Bits)
 	for i := range y.gaps[node] {
 		g := &y.gaps[node][i]
 		if g.Shards.Has(first) && which(g) {
-			gaps = append(gaps, stretch{max(g.Mint, y.mint), min(g.Maxt, y.maxt)})
+			gaps = append(gaps, timeRange{max(g.Mint, y.mint), min(g.Maxt, y.maxt)})
 		}
 	}
-	slices.SortFunc(gaps, func(a, b stretch) int { return cmp.Compare(a.mint, b.mint) })
+	slices.SortFunc(gaps, func(a, b timeRange) int { return cmp.Compare(a.mint, b.mint) })
 	joined := gaps[:0]
 	for _, g := range gaps {
 		if n := len(joined); n > 0 && g.mint <= joined[n-1].maxt {
@@ -221,17 +221,17 @@ func (y *layer) gapsOf(node int, s series.Shard, which func(*placement.Gap) bool
 		}
 	}
 	if n := len(joined); n > maxCuts {
-		joined = []stretch{{joined[0].mint, joined[n-1].maxt}}
+		joined = []timeRange{{joined[0].mint, joined[n-1].maxt}}
 	}
 	return joined
 }
 
 // cut divides the times so that within each stretch, a replica has a gap of a kind everywhere or nowhere. Neighbouring
 // stretches that are read from the same replicas are joined.
-func (y *layer) cut(all []replica) []stretch {
+func (y *layer) cut(all []replica) []timeRange {
 	begins := []int64{y.mint}
 	for _, r := range all {
-		for _, gaps := range [][]stretch{r.gaps, r.forgot, r.stale} {
+		for _, gaps := range [][]timeRange{r.gaps, r.forgot, r.stale} {
 			for _, g := range gaps {
 				begins = append(begins, g.mint)
 				if g.maxt < y.maxt {
@@ -242,9 +242,9 @@ func (y *layer) cut(all []replica) []stretch {
 	}
 	slices.Sort(begins)
 	begins = slices.Compact(begins)
-	out := make([]stretch, len(begins))
+	out := make([]timeRange, len(begins))
 	for i, b := range begins {
-		out[i] = stretch{b, y.maxt}
+		out[i] = timeRange{b, y.maxt}
 		if i > 0 {
 			out[i-1].maxt = b - 1
 		}
@@ -254,9 +254,9 @@ func (y *layer) cut(all []replica) []stretch {
 
 // join joins neighbouring stretches if a replica has no gap in either, or if all have gaps in both and the same
 // replicas can be merged.
-func join(all []replica, cuts []stretch) []stretch {
-	any := func(t stretch) bool { return slices.ContainsFunc(all, func(r replica) bool { return r.has(t) }) }
-	alike := func(a, b stretch) bool {
+func join(all []replica, cuts []timeRange) []timeRange {
+	any := func(t timeRange) bool { return slices.ContainsFunc(all, func(r replica) bool { return r.has(t) }) }
+	alike := func(a, b timeRange) bool {
 		return !slices.ContainsFunc(all, func(r replica) bool {
 			return free(r.stale, a) != free(r.stale, b) || free(r.forgot, a) != free(r.forgot, b)
 		})
@@ -264,7 +264,7 @@ func join(all []replica, cuts []stretch) []stretch {
 	out := cuts[:1]
 	for _, t := range cuts[1:] {
 		before := &out[len(out)-1]
-		if both := (stretch{before.mint, t.maxt}); any(both) || !any(*before) && !any(t) && alike(*before, t) {
+		if both := (timeRange{before.mint, t.maxt}); any(both) || !any(*before) && !any(t) && alike(*before, t) {
 			*before = both
 		} else {
 			out = append(out, t)
@@ -275,12 +275,12 @@ func join(all []replica, cuts []stretch) []stretch {
 
 // align widens the stretches in which all replicas have gaps to whole minutes, and shortens their neighbours. It changes
 // nothing unless the replicas together have all samples at all times, so it never causes missing data.
-func (y *layer) align(s series.Shard, all []replica, cuts []stretch) []stretch {
+func (y *layer) align(s series.Shard, all []replica, cuts []timeRange) []timeRange {
 	if slices.ContainsFunc(all, func(r replica) bool { return len(r.forgot)+len(r.stale) > 0 }) ||
-		!y.suffice(s, all, stretch{y.mint, y.maxt}) {
+		!y.suffice(s, all, timeRange{y.mint, y.maxt}) {
 		return cuts
 	}
-	var out []stretch
+	var out []timeRange
 	for _, t := range cuts {
 		merged := y.pick(all, t, -1) < 0
 		if merged {
@@ -305,7 +305,7 @@ func (y *layer) align(s series.Shard, all []replica, cuts []stretch) []stretch {
 }
 
 // widen returns the whole minutes that contain a stretch, within the times of the plan.
-func (y *layer) widen(t stretch) stretch {
+func (y *layer) widen(t timeRange) timeRange {
 	past := func(t int64) uint64 { return uint64((t%alignMillis + alignMillis) % alignMillis) }
 	// The distances to the ends of the plan are unsigned, since they may exceed an int64.
 	t.mint -= int64(min(past(t.mint), uint64(t.mint-y.mint)))
@@ -314,16 +314,16 @@ func (y *layer) widen(t stretch) stretch {
 }
 
 // has reports whether the replica has no gap in the stretch.
-func (r *replica) has(t stretch) bool { return free(r.gaps, t) }
+func (r *replica) has(t timeRange) bool { return free(r.gaps, t) }
 
 // free reports whether none of the gaps reaches into the stretch.
-func free(gaps []stretch, t stretch) bool {
-	return !slices.ContainsFunc(gaps, func(g stretch) bool { return g.mint <= t.maxt && t.mint <= g.maxt })
+func free(gaps []timeRange, t timeRange) bool {
+	return !slices.ContainsFunc(gaps, func(g timeRange) bool { return g.mint <= t.maxt && t.mint <= g.maxt })
 }
 
 // pick returns the node that reads the stretch, or -1 if each replica has a gap there. It prefers the first of all
 // nodes, which is this one, then the node that read the stretch before, then the one with the best rank.
-func (y *layer) pick(all []replica, t stretch, last int) int {
+func (y *layer) pick(all []replica, t timeRange, last int) int {
 	best := -1
 	for _, r := range all {
 		switch {
@@ -337,7 +337,7 @@ func (y *layer) pick(all []replica, t stretch, last int) int {
 	return best
 }
 
-func (y *layer) add(s series.Shard, node int, t stretch, merged, gaps bool) {
+func (y *layer) add(s series.Shard, node int, t timeRange, merged, gaps bool) {
 	simple := !gaps && t.mint == y.mint && t.maxt == y.maxt
 	if simple && y.simple[node] > 0 {
 		y.parts[y.simple[node]-1].Shards.Add(s)

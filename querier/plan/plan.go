@@ -95,8 +95,8 @@ func (p Plan) With(g placement.Gap) Plan {
 	return p
 }
 
-// Alone reports whether this is the only node.
-func (p *Plan) Alone() bool { return p.layout == nil }
+// Standalone reports whether this is the only node.
+func (p *Plan) Standalone() bool { return p.layout == nil }
 
 // Whole reports whether the part has all samples of its series, so that no other part has any of them.
 func (p *Plan) Whole(part Part) bool {

@@ -21,8 +21,8 @@ type View struct {
 // Single returns the view of a node without a cluster.
 func Single(self Node) View { return View{Self: self} }
 
-// Alone reports whether this is the only node.
-func (v View) Alone() bool { return v.layout == nil }
+// Standalone reports whether this is the only node.
+func (v View) Standalone() bool { return v.layout == nil }
 
 // Upgraded reports whether this is a cluster in which all nodes merge replicas for others, and report their gaps and
 // placement with their changes.

@@ -38,7 +38,7 @@ func (e *downError) Unwrap() error { return e.why }
 
 // exchange is a wire.ClientConn: one question to another region. The question is sent when its answer is first needed.
 type exchange struct {
-	question
+	wireRequest
 	to     *region
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -53,8 +53,8 @@ type exchange struct {
 }
 
 // exchange prepares a question. Its context ends with ctx.
-func (g *region) exchange(ctx context.Context, q question) *exchange {
-	x := &exchange{question: q, to: g, count: func(int) error { return nil }, warn: func(string) {}}
+func (g *region) exchange(ctx context.Context, q wireRequest) *exchange {
+	x := &exchange{wireRequest: q, to: g, count: func(int) error { return nil }, warn: func(string) {}}
 	x.ctx, x.cancel = context.WithCancelCause(ctx)
 	x.watch = time.AfterFunc(silence, func() {
 		if x.waits.Load() {
@@ -122,7 +122,7 @@ func (x *exchange) failed(err error) error {
 
 // begin sends the question, and reads the answer up to its first frame.
 func (x *exchange) begin() error {
-	body, err := x.to.post(x.ctx, x.question.append(nil), x.sign)
+	body, err := x.to.post(x.ctx, x.wireRequest.append(nil), x.sign)
 	if err != nil {
 		return err
 	}

@@ -22,9 +22,9 @@ import (
 
 // member is a region in a question. As a leaf.Node it returns nothing once its region is left out.
 type member struct {
-	question *Question
-	name     string
-	own      leaf.Node // of this region, else nil
+	request *Request
+	name    string
+	own     leaf.Node // of this region, else nil
 	// other is the other region, or its copy once the region does not respond; nil for this region.
 	other atomic.Pointer[region]
 
@@ -80,7 +80,7 @@ func ask[T any](ctx context.Context, m *member, ms []*labels.Matcher, do func(le
 
 // replaced reports whether the other cluster of a region, usually its copy, answers in its place from now on. A query has either of them, never half of each.
 func (m *member) replaced(lost *region, why error) bool {
-	q := m.question
+	q := m.request
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if m.other.Load() != lost { // Another part of the query was faster.
@@ -104,9 +104,9 @@ func (m *member) replaced(lost *region, why error) bool {
 // left reports whether the region is left out already, or from now on since it is known to be down. The error is not nil
 // if it must not be left out.
 func (m *member) left() (bool, error) {
-	m.question.mu.Lock()
+	m.request.mu.Lock()
 	lost := m.lost
-	m.question.mu.Unlock()
+	m.request.mu.Unlock()
 	if lost {
 		return true, nil
 	}
@@ -124,7 +124,7 @@ func (m *member) left() (bool, error) {
 
 // leave leaves the region out of the answer. It returns an error if that is not allowed, or if no region remains.
 func (m *member) leave(why error) error {
-	q := m.question
+	q := m.request
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	m.lost = true
@@ -142,7 +142,7 @@ func (m *member) leave(why error) error {
 
 // answered notes that something was read from the region, or from its copy.
 func (m *member) answered(by *region) {
-	q := m.question
+	q := m.request
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	m.used = true
@@ -151,9 +151,9 @@ func (m *member) answered(by *region) {
 
 // remote returns the other region, or its copy, as a node. The matchers are for errors.
 func (m *member) remote(other *region, ms []*labels.Matcher) leaf.Node {
-	q := m.question
+	q := m.request
 	return wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
-		x := other.exchange(ctx, question{method: method, label: q.label, incomplete: q.incomplete})
+		x := other.exchange(ctx, wireRequest{method: method, label: q.label, incomplete: q.incomplete})
 		x.warn = func(text string) { q.warn(fmt.Errorf("region %s: %s", m.name, text)) }
 		x.count = func(bytes int) error {
 			other.metrics.received.WithLabelValues(other.title).Add(float64(bytes))

@@ -24,7 +24,7 @@ const (
 const (
 	flagIncomplete = 1
 
-	maxQuestion = 8 << 20 // bytes; larger than the matchers of the longest query
+	maxRequest  = 8 << 20 // bytes; larger than the matchers of the longest query
 	maxFrame    = 1 << 20 // bytes; larger than any message of package wire
 	maxMessages = 1 << 16 // in a question; far more than the longest one is split into
 	maxName     = 1 << 10 // bytes of a region's name or a label
@@ -40,8 +40,8 @@ func (e *versionError) Error() string {
 	return fmt.Sprintf("messages between regions have version %d there, and this node supports version %d: upgrade the older region", e.theirs, version)
 }
 
-// question is what one region asks another.
-type question struct {
+// wireRequest is what one region asks another.
+type wireRequest struct {
 	// incomplete says that the answer may lack data that no node has, with a warning.
 	incomplete bool
 	// method of package wire.
@@ -52,7 +52,7 @@ type question struct {
 	messages [][]byte
 }
 
-func (q *question) append(dst []byte) []byte {
+func (q *wireRequest) append(dst []byte) []byte {
 	flags := byte(0)
 	if q.incomplete {
 		flags = flagIncomplete
@@ -65,7 +65,7 @@ func (q *question) append(dst []byte) []byte {
 	return dst
 }
 
-func decodeQuestion(b []byte) (*question, error) {
+func decodeRequest(b []byte) (*wireRequest, error) {
 	d := fields.Of(b, errMalformed)
 	if v := d.Byte(); d.Err() == nil && v != version {
 		return nil, &versionError{v}
@@ -74,7 +74,7 @@ func decodeQuestion(b []byte) (*question, error) {
 	if flags > flagIncomplete {
 		d.Failf("flags %d", flags)
 	}
-	q := &question{incomplete: flags == flagIncomplete, method: string(d.Text()), label: string(d.Text())}
+	q := &wireRequest{incomplete: flags == flagIncomplete, method: string(d.Text()), label: string(d.Text())}
 	if q.label == "" || len(q.label) > maxName {
 		d.Failf("label of %d bytes", len(q.label))
 	}

@@ -21,8 +21,8 @@ type Region struct {
 	Name string
 	// URLs of nodes, each of which answers for the whole region.
 	URLs []string
-	// Copies are URLs of nodes of a copy of the region, which is asked while the region does not respond.
-	Copies []string
+	// Standbys are URLs of nodes of a copy of the region, which is asked while the region does not respond.
+	Standbys []string
 	// Client for all of them. It should not use HTTP/2, whose requests share a connection: if that is dead, all wait.
 	Client *http.Client
 }
@@ -57,9 +57,9 @@ const (
 func newRegion(r Region, opts *Options, m *metrics) *region {
 	g := &region{Region: r, opts: opts, metrics: m, news: make(chan struct{}, 1), title: r.Name}
 	m.begin(g.title)
-	if len(r.Copies) > 0 {
+	if len(r.Standbys) > 0 {
 		g.copy = &region{
-			Region: Region{Name: r.Name, URLs: r.Copies, Client: r.Client}, opts: opts, metrics: m, news: make(chan struct{}, 1), title: r.Name + " (copy)",
+			Region: Region{Name: r.Name, URLs: r.Standbys, Client: r.Client}, opts: opts, metrics: m, news: make(chan struct{}, 1), title: r.Name + " (copy)",
 		}
 		m.begin(g.copy.title)
 	}
@@ -111,7 +111,7 @@ func (g *region) probe(ctx context.Context) {
 	asking, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
 	node := wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
-		return g.exchange(ctx, question{method: method, label: probeLabel, incomplete: true}), nil
+		return g.exchange(ctx, wireRequest{method: method, label: probeLabel, incomplete: true}), nil
 	})
 	now := time.Now().UnixMilli()
 	set, err := node.Select(asking, series.Selector{

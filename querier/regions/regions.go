@@ -100,16 +100,16 @@ func (r *Regions) Run(ctx context.Context) error {
 
 // Ask returns a question to regions: all, or names separated by commas. With incomplete, regions that don't respond are
 // left out, with a warning. It returns nil if no other regions are configured.
-func (r *Regions) Ask(names string, incomplete bool) (*Question, error) {
+func (r *Regions) Ask(names string, incomplete bool) (*Request, error) {
 	k := r.known.Load()
 	if len(k.others) == 0 {
 		return nil, nil
 	}
-	q := &Question{label: k.label, incomplete: incomplete}
-	own := &member{question: q, name: r.opts.Region, own: tagged{r.opts.Engine.Whole(), Tag{k.label, r.opts.Region}}}
+	q := &Request{label: k.label, incomplete: incomplete}
+	own := &member{request: q, name: r.opts.Region, own: tagged{r.opts.Engine.Whole(), Tag{k.label, r.opts.Region}}}
 	every := []*member{own}
 	for _, g := range k.others {
-		m := &member{question: q, name: g.Name}
+		m := &member{request: q, name: g.Name}
 		first, second := g.inOrder()
 		m.other.Store(first)
 		m.spare, m.contested = second, g.contested()

@@ -24,10 +24,10 @@ const (
 func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	ctx, account := r.opts.Engine.Account(req.Context())
 	defer account.Close()
-	body, err := io.ReadAll(accounted{http.MaxBytesReader(w, req.Body, maxQuestion), account})
-	var q *question
+	body, err := io.ReadAll(accounted{http.MaxBytesReader(w, req.Body, maxRequest), account})
+	var q *wireRequest
 	if err == nil {
-		q, err = decodeQuestion(body)
+		q, err = decodeRequest(body)
 	}
 	if err != nil {
 		status := http.StatusBadRequest

@@ -42,13 +42,13 @@ func TestTagSelects(t *testing.T) {
 
 // FuzzQuestion decodes what another region may send.
 func FuzzQuestion(f *testing.F) {
-	f.Add((&question{incomplete: true, method: "leaf.select", label: "region", messages: [][]byte{{2, 3}, nil}}).append(nil))
+	f.Add((&wireRequest{incomplete: true, method: "leaf.select", label: "region", messages: [][]byte{{2, 3}, nil}}).append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		q, err := decodeQuestion(b)
+		q, err := decodeRequest(b)
 		if err != nil {
 			return
 		}
-		again, err := decodeQuestion(q.append(nil))
+		again, err := decodeRequest(q.append(nil))
 		require.NoError(t, err)
 		require.Equal(t, q.append(nil), again.append(nil))
 	})

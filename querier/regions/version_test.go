@@ -39,7 +39,7 @@ func TestGoldenVersion1(t *testing.T) {
 					w.net.Kill("c")
 					w.serve("c", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 						body, _ := io.ReadAll(r.Body)
-						if q, err := decodeQuestion(body); err == nil && q.label != probeLabel {
+						if q, err := decodeRequest(body); err == nil && q.label != probeLabel {
 							_, _ = w.Write(answer(body))
 						} else {
 							_, _ = w.Write(forward(body))

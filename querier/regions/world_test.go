@@ -156,7 +156,7 @@ func (w *world) serve(host string, h http.Handler) {
 // now is when all samples are from.
 func now() time.Time { return time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) }
 
-func (w *world) ask(names string, incomplete bool) *Question {
+func (w *world) ask(names string, incomplete bool) *Request {
 	q, err := w.regions["a"].Ask(names, incomplete)
 	require.NoError(w.t, err)
 	return q
@@ -170,7 +170,7 @@ func (w *world) value(expr string) (float64, string, time.Duration) {
 	return v, fmt.Sprint(q.Warnings()), time.Since(begin)
 }
 
-func (w *world) evaluate(q *Question, expr string) (float64, error) {
+func (w *world) evaluate(q *Request, expr string) (float64, error) {
 	for {
 		res, err := q.Instant(context.Background(), expr, now(), querier.QueryOptions{})
 		again := q.Again()

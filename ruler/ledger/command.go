@@ -36,10 +36,10 @@ type Command struct {
 	Carry     *Record     `json:"carry,omitempty"`
 
 	// Since version 2.
-	Outage  *Outage  `json:"outage,omitempty"`
-	Alive   *Alive   `json:"alive,omitempty"`
-	Settle  *Settle  `json:"settle,omitempty"`
-	Inherit *Inherit `json:"inherit,omitempty"`
+	Outage        *Outage        `json:"outage,omitempty"`
+	Alive         *Alive         `json:"alive,omitempty"`
+	Settle        *Settle        `json:"settle,omitempty"`
+	StateTransfer *StateTransfer `json:"inherit,omitempty"`
 }
 
 // Files has the rule files of a node, with their digest.
@@ -118,7 +118,7 @@ func (c *Command) Encode() []byte {
 
 // needs returns the lowest version that can express the command.
 func (c *Command) needs() int {
-	if c.Outage != nil || c.Alive != nil || c.Settle != nil || c.Inherit != nil || c.Files != nil && c.Files.Keep {
+	if c.Outage != nil || c.Alive != nil || c.Settle != nil || c.StateTransfer != nil || c.Files != nil && c.Files.Keep {
 		return version
 	}
 	return firstVersion
@@ -136,7 +136,7 @@ func decodeCommand(data []byte) (*Command, error) {
 		return nil, fmt.Errorf("command has version %d, but needs version %d", c.Version, c.needs())
 	}
 	n := 0
-	for _, set := range []bool{c.Files != nil, c.Set != nil, c.Assign != nil, c.Evaluated != nil, c.Carry != nil, c.Outage != nil, c.Alive != nil, c.Settle != nil, c.Inherit != nil} {
+	for _, set := range []bool{c.Files != nil, c.Set != nil, c.Assign != nil, c.Evaluated != nil, c.Carry != nil, c.Outage != nil, c.Alive != nil, c.Settle != nil, c.StateTransfer != nil} {
 		if set {
 			n++
 		}

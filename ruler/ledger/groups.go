@@ -46,7 +46,7 @@ func (s *State) files(f *Files) error {
 	}
 	for _, g := range gone {
 		if !moved[g] {
-			s.leave(g)
+			s.keepRemoved(g)
 		}
 	}
 	s.digests[f.Node] = f.Digest
@@ -85,7 +85,7 @@ func (s *State) set(c *Set) error {
 			return ErrNotFound
 		}
 		for _, g := range gone {
-			s.leave(g)
+			s.keepRemoved(g)
 		}
 		return nil
 	}
@@ -134,7 +134,7 @@ func (s *State) edit(k rules.Key, from Origin, text string) {
 	next := Group{Key: k, Origin: from}
 	if old != nil {
 		next = *old
-		s.leave(old)
+		s.keepRemoved(old)
 	}
 	s.edits++
 	next.YAML, next.Edit = text, s.edits

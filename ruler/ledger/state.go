@@ -17,20 +17,20 @@ import (
 type State struct {
 	readByAll func() bool // see ReadByAll
 
-	mu       sync.Mutex
-	version  int // newest version committed
-	groups   map[rules.Key]*Group
-	lease    uint64
-	edits    uint64
-	digests  map[string]string
-	alive    Alive
-	outages  []Outage
-	left     []*Left // in the order in which they left
-	leftSize int
-	size     int
-	view     *View         // nil after a change
-	changed  chan struct{} // closed by the next change
-	reshaped chan struct{} // closed by the next change of groups, texts or owners
+	mu          sync.Mutex
+	version     int // newest version committed
+	groups      map[rules.Key]*Group
+	lease       uint64
+	edits       uint64
+	digests     map[string]string
+	alive       Alive
+	outages     []Outage
+	removed     []*RemovedGroup // in the order in which they left
+	removedSize int
+	size        int
+	view        *View         // nil after a change
+	changed     chan struct{} // closed by the next change
+	reshaped    chan struct{} // closed by the next change of groups, texts or owners
 }
 
 // New returns an empty ledger.
@@ -64,7 +64,7 @@ func (s *State) View() (*View, <-chan struct{}) {
 			Version: s.version,
 			Groups:  slices.SortedFunc(maps.Values(s.groups), func(a, b *Group) int { return a.Key.Compare(b.Key) }),
 			Lease:   s.lease, Digests: maps.Clone(s.digests), Alive: s.alive, Outages: s.outages,
-			Left: slices.Clone(s.left),
+			Removed: slices.Clone(s.removed),
 		}
 	}
 	return s.view, s.changed
@@ -104,8 +104,8 @@ func (s *State) Apply(command []byte) []byte {
 			err = s.live(*c.Alive)
 		case c.Settle != nil:
 			s.settle(c.Settle)
-		case c.Inherit != nil:
-			err = s.inherit(c.Inherit)
+		case c.StateTransfer != nil:
+			err = s.transferState(c.StateTransfer)
 		default:
 			r.Verdicts = make([]Verdict, len(c.Evaluated))
 			for i := range c.Evaluated {
@@ -258,9 +258,9 @@ type snapshot struct {
 	Groups  []Record          `json:"groups,omitempty"`
 
 	// Since version 2.
-	Alive   Alive        `json:"alive,omitzero"`
-	Outages []Outage     `json:"outages,omitempty"`
-	Left    []leftRecord `json:"left,omitempty"`
+	Alive   Alive           `json:"alive,omitzero"`
+	Outages []Outage        `json:"outages,omitempty"`
+	Removed []removedRecord `json:"left,omitempty"`
 }
 
 // Record is the encoded form of a Group.
@@ -316,8 +316,8 @@ func (s *State) Snapshot() ([]byte, error) {
 	for _, g := range view.Groups {
 		out.Groups = append(out.Groups, *g.Record())
 	}
-	for _, l := range view.Left {
-		out.Left = append(out.Left, leftRecord{Record: *l.Record(), Marked: l.Marked})
+	for _, l := range view.Removed {
+		out.Removed = append(out.Removed, removedRecord{Record: *l.Record(), Marked: l.Marked})
 	}
 	return encode(out), nil
 }
@@ -337,11 +337,11 @@ func (s *State) Restore(data []byte) error {
 	fresh.version, fresh.lease, fresh.edits = in.Version, in.Lease, in.Edits
 	if in.Version > firstVersion {
 		fresh.alive, fresh.outages = in.Alive, in.Outages
-		for _, r := range in.Left {
+		for _, r := range in.Removed {
 			g := r.group()
 			g.bytes = g.size()
-			fresh.leftSize += g.bytes
-			fresh.left = append(fresh.left, &Left{Group: g, Marked: r.Marked})
+			fresh.removedSize += g.bytes
+			fresh.removed = append(fresh.removed, &RemovedGroup{Group: g, Marked: r.Marked})
 		}
 	}
 	for node, digest := range in.Digests {
@@ -354,7 +354,7 @@ func (s *State) Restore(data []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.version, s.groups, s.lease, s.edits, s.digests, s.size = fresh.version, fresh.groups, fresh.lease, fresh.edits, fresh.digests, fresh.size
-	s.alive, s.outages, s.left, s.leftSize = fresh.alive, fresh.outages, fresh.left, fresh.leftSize
+	s.alive, s.outages, s.removed, s.removedSize = fresh.alive, fresh.outages, fresh.removed, fresh.removedSize
 	s.touch(true)
 	return nil
 }

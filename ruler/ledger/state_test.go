@@ -269,12 +269,12 @@ func randomCommand(rnd *rand.Rand, v *ledger.View) []byte {
 	case 11:
 		c.Settle = &ledger.Settle{Marked: []uint64{uint64(rnd.IntN(50))}, Forget: []uint64{uint64(rnd.IntN(50))}}
 	case 10:
-		c.Inherit = &ledger.Inherit{Namespace: "f", Name: name(), Since: int64(rnd.IntN(100)), Heirs: []ledger.Heir{{Rule: rules.ID(rnd.IntN(9)), Of: 7}}}
-		if g := v.Group(rules.Key{Namespace: "f", Name: c.Inherit.Name}); g != nil {
-			c.Inherit.Edit = g.Edit
+		c.StateTransfer = &ledger.StateTransfer{Namespace: "f", Name: name(), Since: int64(rnd.IntN(100)), Rules: []ledger.RuleTransfer{{Rule: rules.ID(rnd.IntN(9)), Of: 7}}}
+		if g := v.Group(rules.Key{Namespace: "f", Name: c.StateTransfer.Name}); g != nil {
+			c.StateTransfer.Edit = g.Edit
 		}
-		for _, l := range v.Left {
-			c.Inherit.Heirs[0].From = l.Edit
+		for _, l := range v.Removed {
+			c.StateTransfer.Rules[0].From = l.Edit
 		}
 	case 9:
 		c.Files = &ledger.Files{Node: name(), Digest: name(), Keep: true, Groups: []ledger.Source{text("f"), text("/f")}}
@@ -338,7 +338,7 @@ func TestGolden(t *testing.T) {
 		{Alive: &ledger.Alive{At: 5000}},
 		{Outage: &ledger.Outage{Begin: 5000, End: 60000}},
 		{Files: &ledger.Files{Node: "n1", Digest: "d1", Keep: true, Groups: []ledger.Source{source("rules/a.yml", "d")}}},
-		{Inherit: &ledger.Inherit{Namespace: "rules/a.yml", Name: "d", Edit: 4, Since: 5000, Heirs: []ledger.Heir{{Rule: 9, From: 1, Of: 7, Later: 500}}}},
+		{StateTransfer: &ledger.StateTransfer{Namespace: "rules/a.yml", Name: "d", Edit: 4, Since: 5000, Rules: []ledger.RuleTransfer{{Rule: 9, From: 1, Of: 7, Later: 500}}}},
 		{Settle: &ledger.Settle{Marked: []uint64{1}, Forget: []uint64{3}}},
 	} {
 		data := c.Encode()

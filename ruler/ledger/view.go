@@ -61,8 +61,8 @@ type View struct {
 	Alive Alive
 	// Outages are the most recent outages, in order.
 	Outages []Outage
-	// Left are the former versions of removed and changed groups, oldest first.
-	Left []*Left
+	// Removed are the former versions of removed and changed groups, oldest first.
+	Removed []*RemovedGroup
 }
 
 // Group returns the group with that key, nil if there is none.

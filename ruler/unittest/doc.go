@@ -1,7 +1,7 @@
 // Package unittest runs unit tests of rules. It supports the whole file format of promtool test rules, with the same
-// results. Groups are evaluated by ruler.Solo, with the same code that nodes run.
+// results. Groups are evaluated by ruler.Standalone, with the same code that nodes run.
 //
-//	test file ─Parse─► File ─┬─ rule_files ──► groups ─► ruler.Solo ──┐ Query, Append
+//	test file ─Parse─► File ─┬─ rule_files ──► groups ─► ruler.Standalone ──┐ Query, Append
 //	                         │                                        ▼
 //	                         └─ tests ─► input_series ─► load ─────► Store, one for each test
 //	                                   ├ alert_rule_test ──► the alerts that fire, after the evaluation before

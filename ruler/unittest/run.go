@@ -103,7 +103,7 @@ type running struct {
 	*Test
 	store  Store
 	input  *input
-	groups []*ruler.Solo
+	groups []*ruler.Standalone
 	start  int64 // Unix milliseconds
 	step   int64 // milliseconds between evaluations
 	equal  equality
@@ -152,7 +152,7 @@ func (r *running) prepare(f *File, paths []string, o rules.Options) (err error) 
 		return fmt.Errorf("external_url: %w", err)
 	}
 	for _, g := range groups {
-		r.groups = append(r.groups, ruler.NewSolo(g, r.ExternalLabels, ruler.Options{
+		r.groups = append(r.groups, ruler.NewStandalone(g, r.ExternalLabels, ruler.Options{
 			Query: r.store.Query, Append: r.store.Append, ExternalURL: external,
 		}))
 	}

@@ -35,7 +35,7 @@ type clockKey struct {
 const maxClocks = 512
 
 // clockOf returns the clock of chunks, or nil if their timestamps are not encoded apart from the values.
-func (f *folder) clockOf(chunks []Chunk, width int64) (*clock, error) {
+func (f *downsampler) clockOf(chunks []Chunk, width int64) (*clock, error) {
 	for i := range chunks {
 		if chunks[i].Enc != Decimal {
 			return nil, nil

@@ -53,7 +53,7 @@ func TestThin(t *testing.T) {
 			}
 			packed, err := Recode(nil, b.Close(nil))
 			require.NoError(t, err)
-			folded, err := Fold(nil, packed, fiveMinutes)
+			folded, err := Downsample(nil, packed, fiveMinutes)
 			require.NoError(t, err)
 			all, left := readSamples(t, packed), readSamples(t, folded)
 			require.Less(t, len(left), len(all)/2)
@@ -75,7 +75,7 @@ func TestThin(t *testing.T) {
 					}
 				}
 			}
-			again, err := Fold(nil, folded, fiveMinutes)
+			again, err := Downsample(nil, folded, fiveMinutes)
 			require.NoError(t, err)
 			require.Equal(t, folded, again)
 

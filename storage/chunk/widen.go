@@ -4,7 +4,7 @@ import "math"
 
 // widen fills wide with the windows of a larger width that these make up. It reports whether it can: windows with stale markers
 // and with values that are no decimal numbers have to be joined one by one.
-func (f *folded) widen(wide *folded, width int64) bool {
+func (f *windowColumns) widen(wide *windowColumns, width int64) bool {
 	if len(f.marks) > 0 || f.scale == bitsScale || !summableInts(f.sums, len(f.sums)) {
 		return false
 	}

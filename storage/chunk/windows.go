@@ -139,7 +139,7 @@ func Settle(chunks []Chunk) ([]Chunk, error) {
 		if from += n; n > 1 {
 			var err error
 			if group, err = Compact(nil, group); err == nil && folds {
-				group, err = Fold(make([]Chunk, 0, len(group)), group, width)
+				group, err = Downsample(make([]Chunk, 0, len(group)), group, width)
 			}
 			if err != nil {
 				return nil, err
@@ -214,13 +214,13 @@ func windowsOfSamples(c Chunk, width int64) ([]Window, error) {
 	if !c.plain() {
 		return nil, nil
 	}
-	f := folders.Get().(*folder)
-	defer folders.Put(f)
+	f := downsamplers.Get().(*downsampler)
+	defer downsamplers.Put(f)
 	f.in.reset()
 	if err := f.in.add(c); err != nil {
 		return nil, err
 	}
-	return windowsIn(nil, f.fold(nil, width))
+	return windowsIn(nil, f.downsample(nil, width))
 }
 
 // joinWindows returns the windows of a width that have all that is in ws, which may be of smaller widths. Of windows that overlap

@@ -1,22 +1,22 @@
 package chunk
 
-// Stretch is a range of time (Begin, End] in milliseconds.
-type Stretch struct{ Begin, End int64 }
+// TimeRange is a range of time (Begin, End] in milliseconds.
+type TimeRange struct{ Begin, End int64 }
 
 // AppendEnds is AppendWindows for functions that need the first and the last value, the number of samples and the resets of a range.
 // The windows have nothing else. Those within one of the stretches are joined to one, and those that touch none are left out. The
 // stretches are sorted and don't overlap. It also returns the least mean distance of the samples in a window, infinite if none has
 // several.
-func AppendEnds(dst []Window, c Chunk, stretches []Stretch) (_ []Window, spacing float64, err error) {
-	f := folders.Get().(*folder)
-	defer folders.Put(f)
+func AppendEnds(dst []Window, c Chunk, stretches []TimeRange) (_ []Window, spacing float64, err error) {
+	f := downsamplers.Get().(*downsampler)
+	defer downsamplers.Put(f)
 	if c.Enc != Windows {
 		return dst, 0, corruptf("encoding %v in place of windows", c.Enc)
 	}
 	if err := f.unfold(c, needEnds); err != nil {
 		return dst, 0, err
 	}
-	e := ends{folded: &f.folded, dst: dst}
+	e := ends{windowColumns: &f.windowColumns, dst: dst}
 	at := 0
 	for i := 0; i < len(f.places); {
 		first, last := f.bounds(i)
@@ -42,7 +42,7 @@ func AppendEnds(dst []Window, c Chunk, stretches []Stretch) (_ []Window, spacing
 
 // ends makes windows of folded ones.
 type ends struct {
-	*folded
+	*windowColumns
 	dst    []Window
 	drops  []float64 // of all windows made
 	passed int       // windows before the next one whose drops are looked for
@@ -71,7 +71,7 @@ func (e *ends) join(from, to int) {
 			between += int64(uint64(x-e.last[from+i]) >> 63)
 		}
 	}
-	if !e.dropped || len(e.folded.drops) > 0 {
+	if !e.dropped || len(e.windowColumns.drops) > 0 {
 		for _, n := range e.resets[from:to] {
 			own += n
 		}
@@ -96,7 +96,7 @@ func (e *ends) dropsOf(from, to int) []float64 {
 			}
 		}
 		for range e.resets[i] {
-			e.drops = append(e.drops, unscaled(e.folded.drops[e.read], e.scale))
+			e.drops = append(e.drops, unscaled(e.windowColumns.drops[e.read], e.scale))
 			e.read++
 		}
 	}
@@ -104,7 +104,7 @@ func (e *ends) dropsOf(from, to int) []float64 {
 }
 
 // upTo returns how many windows from one on end up to a time. The first one does.
-func (f *folded) upTo(from int, end int64) int {
+func (f *windowColumns) upTo(from int, end int64) int {
 	n, step, grows := 1, 1, true
 	for step > 0 {
 		fits := false

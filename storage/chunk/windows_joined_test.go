@@ -21,14 +21,14 @@ func one(int64) float64 { return 1 }
 
 // A sum that is no number stays so when windows are encoded again, though all that is shown of the samples are numbers.
 func TestJoinWindowsWithNaN(t *testing.T) {
-	folded, err := Fold(nil, hourOf(0, 15_000, func(i int64) float64 {
+	folded, err := Downsample(nil, hourOf(0, 15_000, func(i int64) float64 {
 		if i%20 == 7 {
 			return math.NaN()
 		}
 		return float64(i)
 	}), fiveMinutes)
 	require.NoError(t, err)
-	hour, err := Fold(nil, folded, 12*fiveMinutes)
+	hour, err := Downsample(nil, folded, 12*fiveMinutes)
 	require.NoError(t, err)
 	ws, err := windowsIn(nil, hour)
 	require.NoError(t, err)
@@ -39,12 +39,12 @@ func TestJoinWindowsWithNaN(t *testing.T) {
 
 // Late samples of an hour replace its windows of 5 minutes only if they are more than all of these have.
 func TestJoinWindowsOfTwoWidths(t *testing.T) {
-	narrow, err := Fold(nil, hourOf(0, 15_000, one), fiveMinutes)
+	narrow, err := Downsample(nil, hourOf(0, 15_000, one), fiveMinutes)
 	require.NoError(t, err)
-	late, err := Fold(nil, hourOf(7, 110_000, one), 12*fiveMinutes)
+	late, err := Downsample(nil, hourOf(7, 110_000, one), 12*fiveMinutes)
 	require.NoError(t, err)
 	for _, chunks := range [][]Chunk{append(narrow, late...), append(late, narrow...)} {
-		joined, err := Fold(nil, chunks, 12*fiveMinutes)
+		joined, err := Downsample(nil, chunks, 12*fiveMinutes)
 		require.NoError(t, err)
 		ws, err := windowsIn(nil, joined)
 		require.NoError(t, err)
@@ -55,9 +55,9 @@ func TestJoinWindowsOfTwoWidths(t *testing.T) {
 
 // Late samples change the windows that they lie in, and not the width of others.
 func TestSettleKeepsWidths(t *testing.T) {
-	wide, err := Fold(nil, hourOf(0, 15_000, one), 12*fiveMinutes)
+	wide, err := Downsample(nil, hourOf(0, 15_000, one), 12*fiveMinutes)
 	require.NoError(t, err)
-	narrow, err := Fold(nil, hourOf(24*60*minuteMillis, 15_000, one), fiveMinutes)
+	narrow, err := Downsample(nil, hourOf(24*60*minuteMillis, 15_000, one), fiveMinutes)
 	require.NoError(t, err)
 	late := hourOf(24*60*minuteMillis+20*minuteMillis, 1_000, one)
 	settled, err := Settle(append(append(wide, narrow...), late...))

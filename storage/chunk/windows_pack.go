@@ -25,7 +25,7 @@ const (
 )
 
 // appendWindows appends the data of a Windows chunk.
-func (e *encoder) appendWindows(dst []byte, f *folded) []byte {
+func (e *encoder) appendWindows(dst []byte, f *windowColumns) []byte {
 	at := len(dst)
 	dst, form := e.appendTimes(append(dst, 0), f.held)
 	dst[at] = form
@@ -101,7 +101,7 @@ func (e *encoder) appendWindows(dst []byte, f *folded) []byte {
 }
 
 // expected returns how many samples a window should have from its first to its last one, by their positions in held.
-func (f *folded) expected(first, last int) int64 {
+func (f *windowColumns) expected(first, last int) int64 {
 	if first == last {
 		return 1
 	}
@@ -112,14 +112,14 @@ func (f *folded) expected(first, last int) int64 {
 }
 
 // lower and upper return the smaller and the larger one of a window's first and last value.
-func (f *folded) lower(i int) int64 {
+func (f *windowColumns) lower(i int) int64 {
 	if f.scale == bitsScale {
 		return intOf(least(floatOf(f.first[i]), floatOf(f.last[i])))
 	}
 	return min(f.first[i], f.last[i])
 }
 
-func (f *folded) upper(i int) int64 {
+func (f *windowColumns) upper(i int) int64 {
 	if f.scale == bitsScale {
 		return intOf(most(floatOf(f.first[i]), floatOf(f.last[i])))
 	}
@@ -127,7 +127,7 @@ func (f *folded) upper(i int) int64 {
 }
 
 // level returns what the sum of a window is if its samples lie on a line.
-func (f *folded) level(i int) int64 {
+func (f *windowColumns) level(i int) int64 {
 	if f.scale == bitsScale {
 		return intOf(floatOf(f.last[i]) * float64(f.counts[i]))
 	}
@@ -174,7 +174,7 @@ func (s *spans) endOf(t int64) int64 {
 }
 
 // locate finds the windows with samples.
-func (f *folded) locate() {
+func (f *windowColumns) locate() {
 	f.places = f.places[:0]
 	if len(f.marks) == 0 { // Mostly. This is spans.next in one loop.
 		places, n, end, midnight := grown(f.places, len(f.held)), 0, int64(math.MinInt64), int64(math.MinInt64)
@@ -204,7 +204,7 @@ func (f *folded) locate() {
 }
 
 // bounds returns the positions of a window's first and last sample in held.
-func (f *folded) bounds(i int) (first, last int) {
+func (f *windowColumns) bounds(i int) (first, last int) {
 	p := int(f.places[i])
 	return p >> 1, p>>1 + p&1
 }
@@ -248,7 +248,7 @@ const (
 )
 
 // unfold reads the columns of c that are needed.
-func (f *folded) unfold(c Chunk, need need) error {
+func (f *windowColumns) unfold(c Chunk, need need) error {
 	f.reset(0)
 	n, span := c.Samples, c.MaxT-c.MinT
 	if n <= 0 || n > MaxDecimalSamples || span < int64(n-1) || n == 1 && span > 0 {
@@ -285,7 +285,7 @@ func (f *folded) unfold(c Chunk, need need) error {
 	return f.cutRest(b, flags, num, need)
 }
 
-func (f *folded) cutMarks(b []byte) ([]byte, error) {
+func (f *windowColumns) cutMarks(b []byte) ([]byte, error) {
 	marks, ok := cutUvarint(&b)
 	if !ok || marks == 0 || marks > uint64(len(f.held)) {
 		return b, corruptf("%d stale markers", marks)
@@ -303,7 +303,7 @@ func (f *folded) cutMarks(b []byte) ([]byte, error) {
 }
 
 // cutValues reads the first and last values.
-func (f *folded) cutValues(b []byte, n int) ([]byte, error) {
+func (f *windowColumns) cutValues(b []byte, n int) ([]byte, error) {
 	if len(b) == 0 || !validScale(b[0]) {
 		return b, corruptf("windows cut short")
 	}
@@ -331,7 +331,7 @@ func (f *folded) cutValues(b []byte, n int) ([]byte, error) {
 }
 
 // cutRest reads the other columns.
-func (f *folded) cutRest(b []byte, flags byte, n int, need need) error {
+func (f *windowColumns) cutRest(b []byte, flags byte, n int, need need) error {
 	spacing, ok := cutUvarint(&b)
 	if !ok || spacing > uint64(f.width) {
 		return corruptf("samples %d ms apart", spacing)
@@ -410,8 +410,8 @@ func (f *folded) cutRest(b []byte, flags byte, n int, need need) error {
 
 // AppendWindows appends the windows of a Windows chunk to dst, by time.
 func AppendWindows(dst []Window, c Chunk) ([]Window, error) {
-	f := folders.Get().(*folder)
-	defer folders.Put(f)
+	f := downsamplers.Get().(*downsampler)
+	defer downsamplers.Put(f)
 	if c.Enc != Windows {
 		return dst, corruptf("encoding %v in place of windows", c.Enc)
 	}
@@ -420,7 +420,7 @@ func AppendWindows(dst []Window, c Chunk) ([]Window, error) {
 	}
 	drops := make([]float64, len(f.drops))
 	unscale(drops, f.drops, f.scale)
-	num, marks := len(f.counts), f.folded.marks
+	num, marks := len(f.counts), f.windowColumns.marks
 	n := num + len(marks)
 	dst = slices.Grow(dst, n)[:len(dst)+n]
 	out := dst[len(dst)-n:]
@@ -459,14 +459,14 @@ func markWindow(t int64) Window { return Window{FirstT: t, LastT: t} }
 
 // decodeWindows appends the samples that a Windows chunk keeps: the first and the last of each window.
 func decodeWindows(ts []int64, vs []float64, c Chunk) ([]int64, []float64, error) {
-	f := folders.Get().(*folder)
-	defer folders.Put(f)
+	f := downsamplers.Get().(*downsampler)
+	defer downsamplers.Put(f)
 	if err := f.unfold(c, needValues); err != nil {
 		return ts, vs, err
 	}
 	vs = grown(vs, len(f.held))
 	out := vs[len(vs)-len(f.held):]
-	for _, i := range f.folded.marks {
+	for _, i := range f.windowColumns.marks {
 		out[i] = staleMark
 	}
 	for i := range f.first {

@@ -167,7 +167,7 @@ func TestFold(t *testing.T) {
 				for _, jitter := range []int64{0, 900} {
 					r := rand.New(rand.NewPCG(uint64(step), uint64(jitter)))
 					ts, vs := h.samples(r, step, jitter)
-					folded := (&folder{encoder: &encoder{}, in: samples{ts: slices.Clone(ts), vs: slices.Clone(vs)}}).fold(nil, fiveMinutes)
+					folded := (&downsampler{encoder: &encoder{}, in: samples{ts: slices.Clone(ts), vs: slices.Clone(vs)}}).downsample(nil, fiveMinutes)
 					want, got := naive(ts, vs, fiveMinutes), windowsOf(t, folded)
 					requireWindows(t, want, got)
 					for i := range got {
@@ -175,7 +175,7 @@ func TestFold(t *testing.T) {
 					}
 					requireHeld(t, want, folded)
 
-					again, err := Fold(nil, folded, fiveMinutes)
+					again, err := Downsample(nil, folded, fiveMinutes)
 					require.NoError(t, err)
 					requireWindows(t, want, windowsOf(t, again))
 				}
@@ -197,9 +197,9 @@ func TestFoldFurther(t *testing.T) {
 			}
 			for _, width := range []int64{15 * minuteMillis, hour, dayMillis} {
 				day := len(more)
-				fine := append((&folder{encoder: &encoder{}, in: samples{ts: slices.Clone(ts[:day]), vs: slices.Clone(vs[:day])}}).fold(nil, fiveMinutes),
-					(&folder{encoder: &encoder{}, in: samples{ts: slices.Clone(ts[day:]), vs: slices.Clone(vs[day:])}}).fold(nil, fiveMinutes)...)
-				folded, err := Fold(nil, fine, width)
+				fine := append((&downsampler{encoder: &encoder{}, in: samples{ts: slices.Clone(ts[:day]), vs: slices.Clone(vs[:day])}}).downsample(nil, fiveMinutes),
+					(&downsampler{encoder: &encoder{}, in: samples{ts: slices.Clone(ts[day:]), vs: slices.Clone(vs[day:])}}).downsample(nil, fiveMinutes)...)
+				folded, err := Downsample(nil, fine, width)
 				require.NoError(t, err)
 				var got []Window
 				for _, c := range folded {
@@ -221,15 +221,15 @@ func TestFoldTwice(t *testing.T) {
 			for _, jitter := range []int64{0, 5_000} {
 				ts, vs := h.samples(r, step, jitter)
 				chunks := encoded(ts, vs)
-				narrow, wide, err := FoldTwice(chunks, fiveMinutes, dayMillis)
+				narrow, wide, err := DownsampleTwice(chunks, fiveMinutes, dayMillis)
 				require.NoError(t, err)
 				if narrow[0].Enc == Windows {
 					requireWindows(t, naive(ts, vs, fiveMinutes), windowsOf(t, narrow))
-					other, err := Fold(nil, encodedBy(700, ts, vs), fiveMinutes)
+					other, err := Downsample(nil, encodedBy(700, ts, vs), fiveMinutes)
 					require.NoError(t, err)
 					require.Equal(t, narrow, other, "%s: the same, however samples lie in chunks", h.name)
 				}
-				want, err := Fold(nil, narrow, dayMillis)
+				want, err := Downsample(nil, narrow, dayMillis)
 				require.NoError(t, err)
 				require.Len(t, wide, len(want))
 				require.Equal(t, fmt.Sprint(readSamples(t, want)), fmt.Sprint(readSamples(t, wide)), h.name)
@@ -246,7 +246,7 @@ func TestFoldTwice(t *testing.T) {
 // What a folder remembers of other series with the same timestamps changes nothing.
 func TestFoldSeriesOfTargets(t *testing.T) {
 	r := rand.New(rand.NewPCG(4, 0))
-	reused := &folder{encoder: &encoder{}}
+	reused := &downsampler{encoder: &encoder{}}
 	regular, _ := habits[0].samples(r, 15_000, 0)
 	uneven, _ := habits[0].samples(r, 15_000, 900)
 	sparse, _ := habits[0].samples(r, 120_000, 0)
@@ -258,9 +258,9 @@ func TestFoldSeriesOfTargets(t *testing.T) {
 					vs[r.IntN(len(vs))] = []float64{1, 0.25, staleMark}[r.IntN(3)]
 				}
 				chunks := encoded(ts, vs)
-				narrow, wide, err := reused.foldTwice(chunks, fiveMinutes, dayMillis)
+				narrow, wide, err := reused.downsampleTwice(chunks, fiveMinutes, dayMillis)
 				require.NoError(t, err)
-				wantNarrow, wantWide, err := (&folder{encoder: &encoder{}}).foldTwice(chunks, fiveMinutes, dayMillis)
+				wantNarrow, wantWide, err := (&downsampler{encoder: &encoder{}}).downsampleTwice(chunks, fiveMinutes, dayMillis)
 				require.NoError(t, err)
 				require.Equal(t, wantNarrow, narrow)
 				require.Equal(t, wantWide, wide)
@@ -304,7 +304,7 @@ func TestFoldKeepsFewSamples(t *testing.T) {
 	h := habits[5]
 	ts, vs := h.samples(rand.New(rand.NewPCG(1, 1)), 5*60_000, 0)
 	chunks := encoded(ts, vs)
-	folded, err := Fold(nil, chunks, fiveMinutes)
+	folded, err := Downsample(nil, chunks, fiveMinutes)
 	require.NoError(t, err)
 	require.Equal(t, chunks, folded)
 }
@@ -315,10 +315,10 @@ func TestFoldLateSamples(t *testing.T) {
 	ts, vs := h.samples(rand.New(rand.NewPCG(1, 1)), 15_000, 0)
 	var early, late [2]int // The windows of an hour lack samples, and some come again.
 	early, late = [2]int{1000, 1240}, [2]int{1100, 1400}
-	folded, err := Fold(nil, encoded(slices.Delete(slices.Clone(ts), early[0], early[1]), slices.Delete(slices.Clone(vs), early[0], early[1])), fiveMinutes)
+	folded, err := Downsample(nil, encoded(slices.Delete(slices.Clone(ts), early[0], early[1]), slices.Delete(slices.Clone(vs), early[0], early[1])), fiveMinutes)
 	require.NoError(t, err)
 	both := append(folded, encoded(ts[late[0]:late[1]], vs[late[0]:late[1]])...)
-	joined, err := Fold(nil, both, fiveMinutes)
+	joined, err := Downsample(nil, both, fiveMinutes)
 	require.NoError(t, err)
 	lacking := append(slices.Clone(ts[:early[0]]), ts[late[0]:]...)
 	values := append(slices.Clone(vs[:early[0]]), vs[late[0]:]...)
@@ -337,7 +337,7 @@ func TestFoldLateSamples(t *testing.T) {
 func TestWithoutWindows(t *testing.T) {
 	h := habits[1]
 	ts, vs := h.samples(rand.New(rand.NewPCG(1, 1)), 15_000, 0)
-	folded, err := Fold(nil, encoded(ts, vs), fiveMinutes)
+	folded, err := Downsample(nil, encoded(ts, vs), fiveMinutes)
 	require.NoError(t, err)
 	all := windowsOf(t, folded)
 	border := WindowEnd(all[100].LastT, fiveMinutes)
@@ -366,7 +366,7 @@ func TestCorruptWindows(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	for _, h := range habits {
 		ts, vs := h.samples(r, 30_000, 20)
-		folded, err := Fold(nil, encoded(ts, vs), fiveMinutes)
+		folded, err := Downsample(nil, encoded(ts, vs), fiveMinutes)
 		require.NoError(t, err)
 		for range 2000 {
 			c := folded[0]
@@ -410,8 +410,8 @@ func TestGoldenWindows(t *testing.T) {
 			s.vs = append(s.vs, h.v(i, r))
 		}
 		all = append(all, s)
-		f := &folder{encoder: &encoder{}, in: samples{ts: slices.Clone(s.ts), vs: slices.Clone(s.vs)}}
-		for _, c := range f.fold(nil, fiveMinutes) {
+		f := &downsampler{encoder: &encoder{}, in: samples{ts: slices.Clone(s.ts), vs: slices.Clone(s.vs)}}
+		for _, c := range f.downsample(nil, fiveMinutes) {
 			fmt.Fprintf(&b, "%s: %s %d [%d, %d] %x\n", s.name, c.Enc, c.Samples, c.MinT, c.MaxT, c.Data)
 		}
 	}
@@ -433,17 +433,17 @@ func TestAppendEnds(t *testing.T) {
 		r := rand.New(rand.NewPCG(5, 0))
 		for _, jitter := range []int64{0, 5_000} {
 			ts, vs := h.samples(r, 15_000, jitter)
-			folded, err := Fold(nil, encoded(ts, vs), fiveMinutes)
+			folded, err := Downsample(nil, encoded(ts, vs), fiveMinutes)
 			require.NoError(t, err)
 			all := windowsOf(t, folded)
 			for range 8 {
-				var stretches []Stretch
+				var stretches []TimeRange
 				for at := ts[0] - r.Int64N(dayMillis/2); at < ts[0]+dayMillis; {
 					end := at + 1 + r.Int64N(1+r.Int64N(dayMillis/2))
 					if r.IntN(2) == 0 {
 						end = WindowEnd(end, fiveMinutes)
 					}
-					stretches = append(stretches, Stretch{at, end})
+					stretches = append(stretches, TimeRange{at, end})
 					if at = end; r.IntN(3) == 0 {
 						at += r.Int64N(dayMillis / 4)
 					}
@@ -451,8 +451,8 @@ func TestAppendEnds(t *testing.T) {
 				var want, got []Window
 				last := -1 // The stretch that the last window lies in.
 				for _, w := range all {
-					in := slices.IndexFunc(stretches, func(s Stretch) bool { return s.Begin < w.FirstT && w.LastT <= s.End })
-					touches := slices.ContainsFunc(stretches, func(s Stretch) bool { return s.Begin < w.LastT && w.FirstT <= s.End })
+					in := slices.IndexFunc(stretches, func(s TimeRange) bool { return s.Begin < w.FirstT && w.LastT <= s.End })
+					touches := slices.ContainsFunc(stretches, func(s TimeRange) bool { return s.Begin < w.LastT && w.FirstT <= s.End })
 					switch {
 					case w.Count == 0 || !touches:
 					case in >= 0 && in == last:
@@ -482,7 +482,7 @@ func TestAppendEnds(t *testing.T) {
 
 func BenchmarkAppendWindows(b *testing.B) {
 	ts, vs := habits[1].samples(rand.New(rand.NewPCG(1, 0)), 15_000, 0)
-	folded, err := Fold(nil, encoded(ts, vs), fiveMinutes)
+	folded, err := Downsample(nil, encoded(ts, vs), fiveMinutes)
 	require.NoError(b, err)
 	require.Len(b, folded, 1)
 	var ws []Window

@@ -42,9 +42,9 @@ type batch struct {
 
 	// The slot of the current sample. start > end before the first.
 	start, end int64
-	here       *figure
+	here       *slotStats
 	quick      int64 // samples in that slot that took the fast path and are not counted below yet
-	changes    map[int64]*figure
+	changes    map[int64]*slotStats
 
 	maxTime  int64
 	minTime  int64       // of samples that were newer than the last of their series
@@ -63,7 +63,7 @@ type batch struct {
 	builder      chunk.Builder
 }
 
-var batches = sync.Pool{New: func() any { return &batch{changes: map[int64]*figure{}} }}
+var batches = sync.Pool{New: func() any { return &batch{changes: map[int64]*slotStats{}} }}
 
 func (h *Head) newBatch(f *frame.Frame) *batch {
 	b := batches.Get().(*batch)

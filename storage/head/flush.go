@@ -85,7 +85,7 @@ func (b *batch) countSheet(s *sheet, sign int64) {
 }
 
 func (b *batch) countSamples(mint, samples, bytes int64) {
-	f := b.figure(floorSlot(mint, b.head.opts.SlotMillis))
+	f := b.slotStats(floorSlot(mint, b.head.opts.SlotMillis))
 	f.samples += samples
 	f.bytes += bytes
 	if samples > 0 {

@@ -168,7 +168,7 @@ func (b *batch) encodeLate(p *page, j uint32, n int) {
 				kept = append(kept, late[to])
 			}
 		}
-		f := b.figure(start)
+		f := b.slotStats(start)
 		f.samples -= int64(to - from - len(kept))
 		f.bytes -= int64(to-from) * lateBytes
 		b.encode(p, j, kept, start)
@@ -192,7 +192,7 @@ func (b *batch) encode(p *page, j uint32, samples []series.Sample, start int64) 
 			c.Samples+len(samples) <= chunk.MaxSamples &&
 			c.MinT >= start && c.MaxT < samples[0].T && b.builder.Resume(c) == nil {
 			p.dropNewest(j)
-			b.figure(start).bytes -= int64(len(c.Data))
+			b.slotStats(start).bytes -= int64(len(c.Data))
 			b.tally.closed--
 		}
 		break

@@ -176,7 +176,7 @@ func (b *batch) restore(p *page, j uint32, e entry) error {
 	if _, last, ok := p.openRange(j); !ok || last != e.open.MaxT {
 		return fmt.Errorf("open chunk ends at %d, not at %d", last, e.open.MaxT)
 	}
-	f := b.figure(floorSlot(e.open.MinT, b.head.opts.SlotMillis))
+	f := b.slotStats(floorSlot(e.open.MinT, b.head.opts.SlotMillis))
 	f.samples += int64(e.open.Samples)
 	f.minT = min(f.minT, e.open.MinT)
 	return nil

@@ -18,7 +18,7 @@ func (b *batch) enter(t int64) {
 	if b.end < b.start {
 		b.end = 1<<63 - 1
 	}
-	b.here = b.figure(b.start)
+	b.here = b.slotStats(b.start)
 }
 
 // settle counts the samples that took the fast path since enter.
@@ -30,11 +30,11 @@ func (b *batch) settle() {
 	}
 }
 
-// figure returns the pending change to a slot's figures.
-func (b *batch) figure(start int64) *figure {
+// slotStats returns the pending change to a slot's figures.
+func (b *batch) slotStats(start int64) *slotStats {
 	f := b.changes[start]
 	if f == nil {
-		f = newFigure()
+		f = newSlotStats()
 		b.changes[start] = f
 	}
 	return f
@@ -139,7 +139,7 @@ func (b *batch) push(p *page, j uint32, c chunk.Chunk) {
 		}
 	}
 	p.addClosed(j, c)
-	b.figure(floorSlot(c.MinT, b.head.opts.SlotMillis)).bytes += int64(len(c.Data))
+	b.slotStats(floorSlot(c.MinT, b.head.opts.SlotMillis)).bytes += int64(len(c.Data))
 	b.tally.closed++
 	b.tally.stored += int64(len(c.Data)) + tailBytes
 }

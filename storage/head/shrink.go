@@ -35,7 +35,7 @@ func (b *batch) shrink(p *page) {
 			return was, true
 		}
 		now := chunk.Shrink(was)
-		b.figure(floorSlot(was.MinT, b.head.opts.SlotMillis)).bytes += int64(len(now.Data) - len(was.Data))
+		b.slotStats(floorSlot(was.MinT, b.head.opts.SlotMillis)).bytes += int64(len(now.Data) - len(was.Data))
 		return now, true
 	})
 }

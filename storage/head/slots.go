@@ -10,40 +10,40 @@ type slots struct {
 	length int64
 	mu     struct {
 		sync.Mutex
-		figures map[int64]*figure // by start
+		stats map[int64]*slotStats // by start
 	}
 }
 
-// figure has the figures of one slot, or a change to them.
-type figure struct {
+// slotStats has the figures of one slot, or a change to them.
+type slotStats struct {
 	samples int64
 	bytes   int64 // of closed chunks and late samples
 	minT    int64
 }
 
-func newFigure() *figure { return &figure{minT: math.MaxInt64} }
+func newSlotStats() *slotStats { return &slotStats{minT: math.MaxInt64} }
 
 func (s *slots) init(length int64) {
 	s.length = length
-	s.mu.figures = map[int64]*figure{}
+	s.mu.stats = map[int64]*slotStats{}
 }
 
 // apply adds changes. A flush may subtract samples before the batch that appended them has added them: the figure is wrong
 // for that moment, and is kept until the sum is zero.
-func (s *slots) apply(changes map[int64]*figure) {
+func (s *slots) apply(changes map[int64]*slotStats) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for start, c := range changes {
-		f := s.mu.figures[start]
+		f := s.mu.stats[start]
 		if f == nil {
-			f = newFigure()
-			s.mu.figures[start] = f
+			f = newSlotStats()
+			s.mu.stats[start] = f
 		}
 		f.samples += c.samples
 		f.bytes += c.bytes
 		f.minT = min(f.minT, c.minT)
 		if f.samples == 0 {
-			delete(s.mu.figures, start)
+			delete(s.mu.stats, start)
 		}
 	}
 }
@@ -52,7 +52,7 @@ func (s *slots) oldest() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t := int64(math.MaxInt64)
-	for _, f := range s.mu.figures {
+	for _, f := range s.mu.stats {
 		t = min(t, f.minT)
 	}
 	return t
@@ -62,7 +62,7 @@ func (s *slots) bytesBefore(t int64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := int64(0)
-	for start, f := range s.mu.figures {
+	for start, f := range s.mu.stats {
 		if start < t && t-start >= s.length {
 			n += f.bytes
 		}
@@ -73,8 +73,8 @@ func (s *slots) bytesBefore(t int64) int64 {
 func (s *slots) counts() map[int64]int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	counts := make(map[int64]int64, len(s.mu.figures))
-	for start, f := range s.mu.figures {
+	counts := make(map[int64]int64, len(s.mu.stats))
+	for start, f := range s.mu.stats {
 		if f.samples > 0 {
 			counts[start] = f.samples
 		}
@@ -86,7 +86,7 @@ func (s *slots) samples() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := int64(0)
-	for _, f := range s.mu.figures {
+	for _, f := range s.mu.stats {
 		n += f.samples
 	}
 	return max(n, 0)

@@ -91,7 +91,7 @@ func summaries(t *testing.T, chunks []chunk.Chunk, width int64) map[int64]summar
 	require.NoError(t, err)
 	chunks, err = chunk.Compact(nil, chunks)
 	require.NoError(t, err)
-	chunks, err = chunk.Fold(nil, chunks, width)
+	chunks, err = chunk.Downsample(nil, chunks, width)
 	require.NoError(t, err)
 	out, kept := map[int64]summary{}, map[int64][]series.Sample{}
 	for _, c := range chunks {

@@ -191,12 +191,12 @@ func TestCopyAtAnotherSite(t *testing.T) {
 	config = follows(t, "["+strings.Join(urls, ", ")+"]", "rule_files: ['"+rules+"']")
 	backup := regionAt(bj, 3, "--cluster.region=shanghai", "--config.file="+config)
 	backup.start()
-	status := func() cluster.CopyStatus {
+	status := func() cluster.StandbyStatus {
 		s, err := backup.status(backup.nodes[0])
-		if err != nil || s.Copy == nil {
-			return cluster.CopyStatus{}
+		if err != nil || s.Standby == nil {
+			return cluster.StandbyStatus{}
 		}
-		return *s.Copy
+		return *s.Standby
 	}
 	eventually(t, 2*time.Minute, "the copy follows", func() bool { return time.Since(status().Until) < 90*time.Second })
 	var pending time.Time

@@ -81,10 +81,10 @@ func impatient(t *testing.T, trial time.Duration) (path string) {
 	dir, storage := t.TempDir(), filepath.Join("..", "..", "..", "storage")
 	replaced := map[string]string{}
 	for file, constant := range map[string][2]string{
-		"retain.go":  {"const trial = time.Hour\n", fmt.Sprintf("const trial = time.Duration(%d)\n", trial)},
-		"db.go":      {"maintainInterval = 5 * time.Second\n", "maintainInterval = time.Second / 2\n"},
-		"fold.go":    {"foldBudget = time.Second\n", "foldBudget = 0\n"},
-		"rawdays.go": {"quietWait = 10 * time.Minute\n", "quietWait = time.Second\n"},
+		"retain.go":     {"const trial = time.Hour\n", fmt.Sprintf("const trial = time.Duration(%d)\n", trial)},
+		"db.go":         {"maintainInterval = 5 * time.Second\n", "maintainInterval = time.Second / 2\n"},
+		"downsample.go": {"downsampleBudget = time.Second\n", "downsampleBudget = 0\n"},
+		"rawdays.go":    {"quietWait = 10 * time.Minute\n", "quietWait = time.Second\n"},
 	} {
 		from, err := filepath.Abs(filepath.Join(storage, file))
 		require.NoError(t, err)

@@ -60,7 +60,7 @@ func (c *clocks) Times(ctx context.Context) (earliest, latest time.Time) {
 // its own clock.
 func (s *stack) openClock() {
 	if s.member != nil {
-		s.member.cluster.TellTime()
+		s.member.cluster.ServeTime()
 		s.limits.SetClock(&clocks{now: s.member.cluster.Now, ask: s.member.cluster.Times})
 		return
 	}

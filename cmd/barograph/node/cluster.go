@@ -101,14 +101,14 @@ func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common
 		GossipAddress: c.GossipAddress, RPCAddress: c.RPCAddress, AdvertiseHost: c.AdvertiseHost,
 		Shards: n.newClusterShards(db), Factor: c.ReplicationFactor, Hold: time.Duration(c.HoldTime),
 		States:     all,
-		Copy:       n.copyStatus,
+		Standby:    n.standbyStatus,
 		HasSamples: db.Active() > 0 || len(db.Stats(0).Parts) > 0,
 		Trust:      n.trust, Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Now: n.cfg.clock, Network: n.cfg.network,
 		Logger: n.logger, Registerer: n.registry,
 	}); err != nil {
 		return nil, fmt.Errorf("--cluster.name=%s: %w", c.Name, err)
 	}
-	common.rules.ReadByAll(func() bool { return r.cluster.AllSpeak(rulesProtocol) })
+	common.rules.ReadByAll(func() bool { return r.cluster.AllSupport(rulesProtocol) })
 	if r.sharing, err = share.NewSharing(share.Options{
 		Peers: r.cluster, Lists: pushed, MaxScrapers: func() int { return n.file.Load().Barograph.Scrape.Nodes },
 		Logger: n.logger, Registerer: n.registry,
@@ -175,7 +175,7 @@ func (r *member) newTracker(made bool) (err error) {
 	r.lacking, err = gaps.New(gaps.Options{
 		Self: r.cluster.Self(), Placement: r.cluster.Placement, Fenced: r.cluster.Fenced,
 		Heartbeats: func() []gaps.Heartbeat {
-			heard := r.beats.Heard()
+			heard := r.beats.Received()
 			all := make([]gaps.Heartbeat, len(heard))
 			for i, h := range heard {
 				all[i] = gaps.Heartbeat(h)
@@ -399,7 +399,7 @@ func (r *member) askNewer(ctx context.Context) {
 		return
 	}
 	newer, ok := r.cluster.Ahead()
-	for _, h := range r.beats.Heard() {
+	for _, h := range r.beats.Received() {
 		if h.Epoch > p.Epoch && r.cluster.Alive(h.Node) {
 			newer, ok = h.Node, true
 		}

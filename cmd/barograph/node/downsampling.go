@@ -18,7 +18,7 @@ func (n *Node) mayFold() bool {
 		return true
 	}
 	c := n.cluster.Load()
-	return c != nil && c.AllSpeak(windowsProtocol)
+	return c != nil && c.AllSupport(windowsProtocol)
 }
 
 // downsample returns the admin API's function that downsamples all days that are due.

@@ -99,16 +99,16 @@ func (s *scraped) post(path string, bodies ...[]byte) (took time.Duration, answe
 func BenchmarkFollowed(b *testing.B) {
 	const before = 20 // minutes
 	s := newScraped(b, time.Now().Add(-2*time.Hour))
-	var mark follow.Mark
+	var mark follow.Cursor
 	records := uint64(0)
 	followed := func() (took time.Duration, size int) {
-		changes, answer := s.post(source.Path, (&wire.Question{Mark: mark.Stamp}).Append(nil))
+		changes, answer := s.post(source.Path, (&wire.Request{Cursor: mark.Stamp}).Append(nil))
 		r, _, err := wire.NewReader(bytes.NewReader(answer))
 		require.NoError(b, err)
 		event, err := r.Next()
 		require.NoError(b, err)
 		mark = mark.Learn(event.Changes, s.at, follow.Retention{Samples: 2 * time.Hour, Longest: 2 * time.Hour})
-		q := wire.Question{Session: 1, Records: records, MaxBytes: math.MaxInt64, Stretches: mark.Newest()}
+		q := wire.Request{Session: 1, Records: records, MaxBytes: math.MaxInt64, TimeRanges: mark.Newest()}
 		samples, sent := s.post(source.Path, q.Append(nil))
 		for r, _, err = wire.NewReader(bytes.NewReader(sent)); !errors.Is(err, io.EOF); event, err = r.Next() {
 			require.NoError(b, err)
@@ -116,7 +116,7 @@ func BenchmarkFollowed(b *testing.B) {
 				records++
 			}
 		}
-		mark.Owed = nil
+		mark.Backlog = nil
 		return changes + samples, len(answer) + len(sent)
 	}
 	for range before {
@@ -152,8 +152,8 @@ func BenchmarkCatchUp(b *testing.B) {
 		begin := time.Now()
 		n := startBench(b, fmt.Sprintf("barograph: {follow: {urls: ['http://%s'], rate: 1GiB}}", s.node.Addresses()[0]))
 		require.Eventually(b, func() bool {
-			c := n.copyStatus()
-			return c != nil && c.Until.After(begin) && c.OwedSeconds == 0
+			c := n.standbyStatus()
+			return c != nil && c.Until.After(begin) && c.BacklogSeconds == 0
 		}, 10*time.Minute, 10*time.Millisecond)
 	}
 	b.ReportMetric(float64(samples), "samples")

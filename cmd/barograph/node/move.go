@@ -19,7 +19,7 @@ func (r *member) newMover(engine *querier.Engine) (err error) {
 	c := r.cluster
 	r.mover, err = move.New(move.Options{
 		Self: c.Self(), Placement: c.Placement, Changed: c.Changed, Fenced: c.Fenced, Gaps: r.ownGaps, Filled: c.Filled,
-		Copy: func(ctx context.Context, s move.Stretch, take move.Take) error {
+		Copy: func(ctx context.Context, s move.TimeRange, take move.Take) error {
 			return r.deleter.Fetch(placement.NodeID{}, func() error {
 				set, err := engine.Copy(ctx, s.Shards, s.Mint, s.Maxt)
 				if err != nil {

@@ -38,7 +38,7 @@ func TestGoldenNames(t *testing.T) {
 			{"methods of RPC", names.Methods},
 			{"connections of other protocols", names.Connections},
 			{"states that nodes agree upon", names.States},
-			{"facts told by gossip", names.Facts},
+			{"facts told by gossip", names.GossipKeys},
 			{"files and folders in the data directory, but for Pebble's own; N is any number", files},
 		} {
 			require.NotEmpty(t, list.names, list.of)
@@ -135,10 +135,10 @@ func (m *named) run() (shared cluster.Names, files []string) {
 	var facts []string
 	for _, c := range members { // No node has all facts, and a node that leaves publishes one more.
 		shared = c.Names()
-		facts = append(facts, shared.Facts...)
+		facts = append(facts, shared.GossipKeys...)
 	}
 	slices.Sort(facts)
-	shared.Facts = slices.Compact(facts)
+	shared.GossipKeys = slices.Compact(facts)
 	m.Lock()
 	defer m.Unlock()
 	return shared, slices.Sorted(maps.Keys(m.files))

@@ -27,7 +27,7 @@ type troubles struct {
 	gateway atomic.Pointer[push.Gateway] // nil before the node takes pushes
 	member  atomic.Pointer[member]       // nil on a single node, and while the storage opens
 	refused atomic.Pointer[string]       // the error of the last reload of the configuration; nil if it succeeded
-	signs   atomic.Pointer[[]cluster.Sign]
+	signs   atomic.Pointer[[]cluster.HealthCondition]
 	news    chan struct{} // receives a value when the set of signs changes
 	list    atomic.Pointer[[]problems.Problem]
 	gauge   *problems.Gauge
@@ -52,7 +52,7 @@ const (
 )
 
 // signs are the problems that only this node can detect, for other nodes.
-func (n *Node) signs(time.Time) []cluster.Sign {
+func (n *Node) signs(time.Time) []cluster.HealthCondition {
 	if list := n.troubles.signs.Load(); list != nil {
 		return *list
 	}
@@ -64,7 +64,7 @@ type watch struct {
 	node     *Node
 	figures  figures
 	fresh    bool // the figures have been read since the last tick
-	since    map[cluster.Sign]time.Time
+	since    map[cluster.HealthCondition]time.Time
 	steady   problems.Steady
 	rules    []problems.Rule
 	targets  int
@@ -79,7 +79,7 @@ type watch struct {
 
 // watchProblems searches for problems until ctx ends: at an interval, when the node's phase changes, and when a client reads the list.
 func (n *Node) watchProblems(ctx context.Context) {
-	w := watch{node: n, since: map[cluster.Sign]time.Time{}, checks: make(chan []string, 1)}
+	w := watch{node: n, since: map[cluster.HealthCondition]time.Time{}, checks: make(chan []string, 1)}
 	var checks sync.WaitGroup
 	defer checks.Wait()
 	tick := time.NewTicker(figuresEvery)
@@ -156,7 +156,7 @@ func (w *watch) look(now time.Time) {
 	}
 	signs, before := w.dated(now, signsOf(now, w.condition())), n.signs(now)
 	n.troubles.signs.Store(&signs)
-	if !slices.EqualFunc(signs, before, func(a, b cluster.Sign) bool { return a.ID == b.ID }) { // Texts may contain numbers that change all the time.
+	if !slices.EqualFunc(signs, before, func(a, b cluster.HealthCondition) bool { return a.ID == b.ID }) { // Texts may contain numbers that change all the time.
 		signal(n.troubles.news)
 	}
 	list := w.steady.Look(now, problems.List(w.known(now, signs)))
@@ -167,12 +167,12 @@ func (w *watch) look(now time.Time) {
 }
 
 // dated adds the time at which each sign first appeared. Its count may have changed since.
-func (w *watch) dated(now time.Time, signs []cluster.Sign) []cluster.Sign {
+func (w *watch) dated(now time.Time, signs []cluster.HealthCondition) []cluster.HealthCondition {
 	before := w.since
-	w.since = make(map[cluster.Sign]time.Time, len(signs))
+	w.since = make(map[cluster.HealthCondition]time.Time, len(signs))
 	for i := range signs {
 		s := &signs[i]
-		key := cluster.Sign{ID: s.ID, Text: s.Text}
+		key := cluster.HealthCondition{ID: s.ID, Text: s.Text}
 		since, ok := before[key]
 		if !ok {
 			since = now.UTC().Truncate(time.Second)
@@ -233,7 +233,7 @@ func (r *member) kept() (bytes map[string]int64, room int64) {
 }
 
 // known collects the inputs of problems.List.
-func (w *watch) known(now time.Time, own []cluster.Sign) problems.Known {
+func (w *watch) known(now time.Time, own []cluster.HealthCondition) problems.Known {
 	n := w.node
 	k := problems.Known{Status: n.nodesStatus(), Alone: n.cfg.Cluster.Name == "", Admin: n.cfg.Web.EnableAdminAPI, Rules: w.rules, Now: now, Started: n.started}
 	if c := n.file.Load().Follow(); c != nil {
@@ -244,7 +244,7 @@ func (w *watch) known(now time.Time, own []cluster.Sign) problems.Known {
 	}
 	for i := range k.Status.Nodes {
 		if s := &k.Status.Nodes[i]; s.ID == k.Status.Self {
-			s.Signs = own // Gossip is a little behind.
+			s.Conditions = own // Gossip is a little behind.
 		}
 	}
 	if r := n.troubles.member.Load(); r != nil && phase(n.phase.Load()) == serving {
@@ -359,7 +359,7 @@ func (n *Node) askedAt(r *http.Request) string {
 
 // serveProblems also answers while the node starts.
 func (n *Node) serveProblems(w http.ResponseWriter, r *http.Request) {
-	cluster.Answer(w, struct {
+	cluster.Respond(w, struct {
 		Problems []problems.Problem `json:"problems"`
 	}{n.problems(n.askedAt(r))})
 }
@@ -375,5 +375,5 @@ func (n *Node) notifications() []api.Notification {
 
 // serveNotifications answers while the node starts and the API is not there yet.
 func (n *Node) serveNotifications(w http.ResponseWriter, _ *http.Request) {
-	cluster.Answer(w, n.notifications())
+	cluster.Respond(w, n.notifications())
 }

@@ -27,7 +27,7 @@ func (n *Node) watchRole(ctx context.Context) error {
 	tick := time.NewTicker(roleInterval)
 	defer tick.Stop()
 	for logged := false; ; {
-		m := n.standby.Load().Mark()
+		m := n.standby.Load().Cursor()
 		if next, differs := n.role.Next(m); differs {
 			err := next.Save(n.cfg.disk, n.rolePath())
 			if err == nil {

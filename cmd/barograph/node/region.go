@@ -24,7 +24,7 @@ func (s *stack) openRegions() func(names string, incomplete bool) (api.Regions, 
 		opts.Promoted = time.UnixMilli(s.role.Promoted)
 	}
 	if s.isStandby {
-		opts.Until = func() time.Time { return time.UnixMilli(s.states.standby.Mark().Until()) }
+		opts.Until = func() time.Time { return time.UnixMilli(s.states.standby.Cursor().Until()) }
 	}
 	r := regions.New(opts)
 	s.follow(func(f *config.File) { r.Set(f.RegionLabel(), s.regionsOf(f)) })
@@ -43,7 +43,7 @@ func (s *stack) openRegions() func(names string, incomplete bool) (api.Regions, 
 func (n *Node) regionsOf(f *config.File) []regions.Region {
 	var all []regions.Region
 	for _, c := range f.Regions() {
-		all = append(all, regions.Region{Name: c.Name, URLs: c.URLs, Copies: c.Copies, Client: n.regionClient(c.HTTPClient, "barograph.regions")})
+		all = append(all, regions.Region{Name: c.Name, URLs: c.URLs, Standbys: c.Copies, Client: n.regionClient(c.HTTPClient, "barograph.regions")})
 	}
 	return all
 }

@@ -29,9 +29,9 @@ const (
 func (r *member) newRepairer(made bool) (err error) {
 	c := r.cluster
 	if r.repairer, err = repair.New(repair.Options{
-		Self: c.Self(), Placement: c.Placement, Changed: c.Changed, Alive: c.Alive, Tellers: r.tellers,
-		KeptFrom: r.db.KeptFrom, Folding: r.db.Folding,
-		Digests: func(ctx context.Context, q repair.Question) ([]series.Digest, error) {
+		Self: c.Self(), Placement: c.Placement, Changed: c.Changed, Alive: c.Alive, Reporters: r.tellers,
+		KeptFrom: r.db.KeptFrom, Downsampling: r.db.Folding,
+		Digests: func(ctx context.Context, q repair.DigestRequest) ([]series.Digest, error) {
 			return r.db.Digests(ctx, storage.DigestQuery{Shards: q.Shards, Mint: q.Mint, Maxt: q.Maxt, Slot: q.Slot})
 		},
 		Call: c.Call,
@@ -140,7 +140,7 @@ func (r *member) tellers() (ids []placement.NodeID) {
 }
 
 // fetch copies samples that this node lacks from another node.
-func (r *member) fetch(ctx context.Context, from placement.NodeID, s repair.Stretch, take repair.Take) (samples int64, err error) {
+func (r *member) fetch(ctx context.Context, from placement.NodeID, s repair.TimeRange, take repair.Take) (samples int64, err error) {
 	err = r.deleter.Fetch(from, func() error {
 		set, err := r.engine.CopyFrom(ctx, plan.Node{ID: from}, s.Shards, s.Mint, s.Maxt)
 		if err != nil {

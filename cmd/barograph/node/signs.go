@@ -65,9 +65,9 @@ const (
 )
 
 // signsOf returns the signs of a condition. The caller adds their times.
-func signsOf(now time.Time, c *condition) (signs []cluster.Sign) {
+func signsOf(now time.Time, c *condition) (signs []cluster.HealthCondition) {
 	add := func(id string, count int64, text string) {
-		signs = append(signs, cluster.Sign{ID: id, Count: count, Text: text})
+		signs = append(signs, cluster.HealthCondition{ID: id, Count: count, Text: text})
 	}
 	each := func(id, counter string, within time.Duration) {
 		for _, labels := range c.figures.grew(counter, now.Add(-within)) {
@@ -148,32 +148,32 @@ func signsOf(now time.Time, c *condition) (signs []cluster.Sign) {
 }
 
 // discoverySigns returns a sign for each kind of service discovery that the build lacks, and one for all target files that cannot be read.
-func discoverySigns(c *condition) (signs []cluster.Sign) {
+func discoverySigns(c *condition) (signs []cluster.HealthCondition) {
 	byKey := map[string]int{}
 	for _, m := range c.notBuilt {
 		if _, ok := byKey[m.Key]; !ok {
 			byKey[m.Key] = len(signs)
-			signs = append(signs, cluster.Sign{ID: "discovery-not-built", Text: m.Key + "\n" + m.Tag + "\n" + m.Job})
+			signs = append(signs, cluster.HealthCondition{ID: "discovery-not-built", Text: m.Key + "\n" + m.Tag + "\n" + m.Job})
 		}
 		signs[byKey[m.Key]].Count++
 	}
 	if len(c.targetFiles) > 0 {
-		signs = append(signs, cluster.Sign{ID: "target-file-unreadable", Count: int64(len(c.targetFiles)), Text: c.targetFiles[0].Reason})
+		signs = append(signs, cluster.HealthCondition{ID: "target-file-unreadable", Count: int64(len(c.targetFiles)), Text: c.targetFiles[0].Reason})
 	}
 	return signs
 }
 
 // diskSigns returns the sign of a disk with too little free space.
-func diskSigns(c *condition) []cluster.Sign {
+func diskSigns(c *condition) []cluster.HealthCondition {
 	u := c.disk
 	reserve := room.Reserve(u, room.DefaultReserve)
 	switch {
 	case c.figures.on("storage_waiting", "outbox_waiting", "consensus_waiting"):
-		return []cluster.Sign{{ID: "disk-waiting", Text: c.dir}}
+		return []cluster.HealthCondition{{ID: "disk-waiting", Text: c.dir}}
 	case c.figures.on("storage_full", "wal_full", "outbox_full") || u.TotalBytes > 0 && room.Full(u, room.DefaultReserve, false):
-		return []cluster.Sign{{ID: "disk-full", Count: int64(reserve + reserve/4), Text: c.dir}}
+		return []cluster.HealthCondition{{ID: "disk-full", Count: int64(reserve + reserve/4), Text: c.dir}}
 	case u.TotalBytes > 0 && u.AvailBytes < max(2*reserve, u.TotalBytes/100*lowShare):
-		return []cluster.Sign{{ID: "disk-low", Count: int64(u.AvailBytes), Text: c.dir}}
+		return []cluster.HealthCondition{{ID: "disk-low", Count: int64(u.AvailBytes), Text: c.dir}}
 	}
 	return nil
 }
@@ -184,11 +184,11 @@ var byLimits = []ingest.Reason{
 }
 
 // refusals returns a sign for each recent error in samples that their senders have to fix.
-func refusals(now time.Time, f *figures) (signs []cluster.Sign) {
+func refusals(now time.Time, f *figures) (signs []cluster.HealthCondition) {
 	refused := f.grew("ingest_rejected_samples_total", now.Add(-recently))
 	for r := range ingest.Reasons {
 		if slices.Contains(refused, r.Name()) && !r.Passes() && !slices.Contains(byLimits, r) {
-			signs = append(signs, cluster.Sign{ID: "samples-refused", Text: r.ID() + "\n" + r.Message()})
+			signs = append(signs, cluster.HealthCondition{ID: "samples-refused", Text: r.ID() + "\n" + r.Message()})
 		}
 	}
 	return signs

@@ -19,58 +19,58 @@ func TestSigns(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		edit func(*condition)
-		want []cluster.Sign
+		want []cluster.HealthCondition
 	}{
 		{"well", func(*condition) {}, nil},
-		{"starts", func(c *condition) { c.phase, c.waits = starting, "waiting for n2" }, []cluster.Sign{{ID: "node-starting", Text: "waiting for n2"}}},
-		{"stops", func(c *condition) { c.phase = stopping }, []cluster.Sign{{ID: "node-stopping"}}},
-		{"log", func(c *condition) { c.figures.values[figure{name: "wal_failed"}] = 1 }, []cluster.Sign{{ID: "log-failed"}}},
-		{"low", func(c *condition) { c.disk.AvailBytes = 4 * gib }, []cluster.Sign{{ID: "disk-low", Text: "/data", Count: 4 * gib}}},
-		{"full", func(c *condition) { c.disk.AvailBytes = 200 << 20 }, []cluster.Sign{{ID: "disk-full", Text: "/data", Count: 320 << 20}}},
+		{"starts", func(c *condition) { c.phase, c.waits = starting, "waiting for n2" }, []cluster.HealthCondition{{ID: "node-starting", Text: "waiting for n2"}}},
+		{"stops", func(c *condition) { c.phase = stopping }, []cluster.HealthCondition{{ID: "node-stopping"}}},
+		{"log", func(c *condition) { c.figures.values[figure{name: "wal_failed"}] = 1 }, []cluster.HealthCondition{{ID: "log-failed"}}},
+		{"low", func(c *condition) { c.disk.AvailBytes = 4 * gib }, []cluster.HealthCondition{{ID: "disk-low", Text: "/data", Count: 4 * gib}}},
+		{"full", func(c *condition) { c.disk.AvailBytes = 200 << 20 }, []cluster.HealthCondition{{ID: "disk-full", Text: "/data", Count: 320 << 20}}},
 		{"still full", func(c *condition) {
 			c.disk.AvailBytes, c.figures.values[figure{name: "storage_full"}] = 300<<20, 1
-		}, []cluster.Sign{{ID: "disk-full", Text: "/data", Count: 320 << 20}}},
+		}, []cluster.HealthCondition{{ID: "disk-full", Text: "/data", Count: 320 << 20}}},
 		{"small and empty", func(c *condition) { c.disk = vfs.DiskUsage{TotalBytes: 200 << 20, AvailBytes: 190 << 20} }, nil},
 		{"not told", func(c *condition) { c.disk = vfs.DiskUsage{} }, nil},
 		{"brim", func(c *condition) {
 			c.disk.AvailBytes, c.figures.values[figure{name: "outbox_waiting"}] = 0, 1
-		}, []cluster.Sign{{ID: "disk-waiting", Text: "/data"}}},
-		{"configuration", func(c *condition) { c.configFile, c.refused = "/etc/b.yml", "/etc/b.yml:3: odd" }, []cluster.Sign{{ID: "config-refused", Text: "/etc/b.yml\nb.yml:3: odd", Count: 7}}},
-		{"targets", func(c *condition) { c.targets, c.failure = 2, "no route" }, []cluster.Sign{{ID: "scrapes-fail", Text: "no route", Count: 2}}},
+		}, []cluster.HealthCondition{{ID: "disk-waiting", Text: "/data"}}},
+		{"configuration", func(c *condition) { c.configFile, c.refused = "/etc/b.yml", "/etc/b.yml:3: odd" }, []cluster.HealthCondition{{ID: "config-refused", Text: "/etc/b.yml\nb.yml:3: odd", Count: 7}}},
+		{"targets", func(c *condition) { c.targets, c.failure = 2, "no route" }, []cluster.HealthCondition{{ID: "scrapes-fail", Text: "no route", Count: 2}}},
 		{"discovery", func(c *condition) {
 			c.notBuilt = []kinds.Missing{{Key: "k", Tag: "t", Job: "a"}, {Key: "l", Tag: "u"}, {Key: "k", Tag: "t", Job: "b"}}
-		}, []cluster.Sign{{ID: "discovery-not-built", Text: "k\nt\na", Count: 2}, {ID: "discovery-not-built", Text: "l\nu\n", Count: 1}}},
+		}, []cluster.HealthCondition{{ID: "discovery-not-built", Text: "k\nt\na", Count: 2}, {ID: "discovery-not-built", Text: "l\nu\n", Count: 1}}},
 		{"silent alertmanager", func(c *condition) {
 			c.alertmanagers = []string{"http://a", "http://b"}
 			c.figures.rose[figure{"notifications_errors_total", "http://a"}] = now
-		}, []cluster.Sign{{ID: "alertmanager-fails", Text: "http://a"}, {ID: "alertmanager-fails", Text: "http://b"}}},
-		{"alertmanager", func(c *condition) { c.figures.rose[figure{"notifications_errors_total", "http://a"}] = now }, []cluster.Sign{{ID: "alertmanager-fails", Text: "http://a"}}},
+		}, []cluster.HealthCondition{{ID: "alertmanager-fails", Text: "http://a"}, {ID: "alertmanager-fails", Text: "http://b"}}},
+		{"alertmanager", func(c *condition) { c.figures.rose[figure{"notifications_errors_total", "http://a"}] = now }, []cluster.HealthCondition{{ID: "alertmanager-fails", Text: "http://a"}}},
 		{"alertmanager is back", func(c *condition) {
 			c.figures.rose[figure{"notifications_errors_total", "http://a"}] = now.Add(-10 * time.Second)
 			c.figures.rose[figure{"notifications_sent_total", "http://a"}] = now
 		}, nil},
 		{"region", func(c *condition) {
 			c.figures.values[figure{"regions_up", "eu"}], c.figures.values[figure{"regions_up", "us"}] = 1, 0
-		}, []cluster.Sign{{ID: "region-down", Text: "us"}}},
+		}, []cluster.HealthCondition{{ID: "region-down", Text: "us"}}},
 		{"limit", func(c *condition) {
 			c.figures.rose[figure{"limit_refused_total", "active_series"}] = now
 			c.figures.rose[figure{"ingest_rejected_samples_total", "too-many-series"}] = now
-		}, []cluster.Sign{{ID: "limit-reached", Text: "active_series"}}},
+		}, []cluster.HealthCondition{{ID: "limit-reached", Text: "active_series"}}},
 		{"long ago", func(c *condition) {
 			c.figures.rose[figure{"limit_refused_total", "active_series"}] = now.Add(-recently)
 		}, nil},
-		{"samples", func(c *condition) { c.figures.rose[figure{"ingest_rejected_samples_total", "bad-line"}] = now }, []cluster.Sign{
+		{"samples", func(c *condition) { c.figures.rose[figure{"ingest_rejected_samples_total", "bad-line"}] = now }, []cluster.HealthCondition{
 			{ID: "samples-refused", Text: "err-barograph-bad-line\na line can't be parsed"},
 		}},
-		{"outbox", func(c *condition) { c.kept = map[string]int64{"n2": 80, "n3": 10} }, []cluster.Sign{{ID: "outbox-fills", Text: "n2", Count: 80}}},
+		{"outbox", func(c *condition) { c.kept = map[string]int64{"n2": 80, "n3": 10} }, []cluster.HealthCondition{{ID: "outbox-fills", Text: "n2", Count: 80}}},
 		{"certificate", func(c *condition) {
 			c.figures.values[figure{"trust_certificate_expiry_timestamp_seconds", "node"}] = 1e9 + 3600
 			c.figures.values[figure{"trust_certificate_expiry_timestamp_seconds", "authority"}] = 2e9
-		}, []cluster.Sign{{ID: "certificate-ends", Text: "node", Count: 1e9 + 3600}}},
+		}, []cluster.HealthCondition{{ID: "certificate-ends", Text: "node", Count: 1e9 + 3600}}},
 		{"first pass", func(c *condition) { c.figures.values[figure{name: "repair_last_pass_seconds"}] = math.Inf(1) }, nil},
 		{"no pass", func(c *condition) {
 			c.figures.values[figure{name: "repair_last_pass_seconds"}], c.started = math.Inf(1), now.Add(-9*24*time.Hour)
-		}, []cluster.Sign{{ID: "repair-late"}}},
+		}, []cluster.HealthCondition{{ID: "repair-late"}}},
 	} {
 		cond := &condition{
 			phase: serving, started: now.Add(-time.Hour), dir: "/data", disk: roomy, configFile: "b.yml", process: 7, room: 100,

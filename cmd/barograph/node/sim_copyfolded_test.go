@@ -64,7 +64,7 @@ func (c *copied) foldedDays() {
 	}
 	for range 10 {
 		time.Sleep(time.Minute)
-		if s := c.copy.nodes[0].running().node.copyStatus(); !s.Until.IsZero() && s.OwedSeconds == 0 {
+		if s := c.copy.nodes[0].running().node.standbyStatus(); !s.Until.IsZero() && s.BacklogSeconds == 0 {
 			break
 		}
 	}

@@ -107,17 +107,17 @@ func (s *stack) runStandby(c *scope) error {
 	return nil
 }
 
-// copyStatus returns how far this cluster has replicated its region, or when it was promoted; nil if it has no barograph.follow.
-func (n *Node) copyStatus() *cluster.CopyStatus {
+// standbyStatus returns how far this cluster has replicated its region, or when it was promoted; nil if it has no barograph.follow.
+func (n *Node) standbyStatus() *cluster.StandbyStatus {
 	state := n.standby.Load()
 	if state == nil {
 		return nil
 	}
-	m := state.Mark()
+	m := state.Cursor()
 	if !n.isStandby {
-		return &cluster.CopyStatus{Region: n.cfg.RegionName(), Promoted: time.UnixMilli(n.role.Promoted).UTC()}
+		return &cluster.StandbyStatus{Region: n.cfg.RegionName(), Promoted: time.UnixMilli(n.role.Promoted).UTC()}
 	}
-	s := &cluster.CopyStatus{Region: n.cfg.RegionName(), OwedSeconds: int64(m.Lacks().Seconds())}
+	s := &cluster.StandbyStatus{Region: n.cfg.RegionName(), BacklogSeconds: int64(m.Lacks().Seconds())}
 	if c := n.file.Load().Follow(); c != nil {
 		for _, text := range c.URLs {
 			if u, err := url.Parse(text); err == nil {

@@ -17,9 +17,9 @@ import (
 const vitalsEvery = 5 * time.Second
 
 // vitals returns the state of this node that needs no cluster: address, memory, disk and signs.
-func (n *Node) vitals(now time.Time) cluster.Vitals {
-	v := cluster.Vitals{
-		Web: n.external.String(), Retention: n.options.Retention.Times().String(), Memory: cluster.Memory{Used: memoryInUse(), Limit: int64(n.memory)}, Signs: n.signs(now),
+func (n *Node) vitals(now time.Time) cluster.NodeHealth {
+	v := cluster.NodeHealth{
+		Web: n.external.String(), Retention: n.options.Retention.Times().String(), Memory: cluster.Memory{Used: memoryInUse(), Limit: int64(n.memory)}, Conditions: n.signs(now),
 	}
 	if usage, err := n.cfg.disk.GetDiskUsage(n.cfg.Storage.Path); err == nil {
 		v.Disk = cluster.Disk{Free: int64(usage.AvailBytes), Total: int64(usage.TotalBytes)}
@@ -61,7 +61,7 @@ func (r *member) tellVitals(ctx context.Context) error {
 	tick := time.NewTicker(vitalsEvery)
 	defer tick.Stop()
 	for {
-		if err := r.cluster.PublishVitals(r.vitals(time.Now(), &p)); err != nil {
+		if err := r.cluster.PublishHealth(r.vitals(time.Now(), &p)); err != nil {
 			r.node.logger.Warn("Could not publish the state of this node to the cluster; retrying", "err", err)
 		}
 		select {
@@ -74,11 +74,11 @@ func (r *member) tellVitals(ctx context.Context) error {
 }
 
 // vitals returns the vitals of the node, with the remaining moves, repairs and deliveries.
-func (r *member) vitals(now time.Time, p *paces) cluster.Vitals {
+func (r *member) vitals(now time.Time, p *paces) cluster.NodeHealth {
 	v := r.node.vitals(now)
 	v.DataBytes = r.db.DataBytes()
 	v.MoveTime = p.moves.Takes(now, r.cluster.ToFill())
-	left := r.repairer.Left()
+	left := r.repairer.Backlog()
 	v.Repair = cluster.Repair{Gaps: left.Gaps, Days: left.Days, SecondsLeft: int64(p.repair.Takes(now, left.Days).Seconds())}
 	waiting := r.outbox.Waiting()
 	for _, id := range waiting {
@@ -86,7 +86,7 @@ func (r *member) vitals(now time.Time, p *paces) cluster.Vitals {
 			p.kept[id] = &cluster.Pace{}
 		}
 		bytes := r.outbox.Bytes(id)
-		v.Kept = append(v.Kept, cluster.Kept{Node: id, Bytes: bytes, Time: p.kept[id].Takes(now, float64(bytes))})
+		v.Hints = append(v.Hints, cluster.PendingHints{Node: id, Bytes: bytes, Time: p.kept[id].Takes(now, float64(bytes))})
 	}
 	if len(waiting) == 0 {
 		clear(p.kept)
@@ -102,15 +102,17 @@ func (n *Node) nodesStatus() cluster.Status {
 	own := cluster.NodeStatus{
 		ID: n.cfg.Name, Name: n.cfg.Name, Software: version.Version, Health: "alive", Since: n.started, Started: n.started, State: "active",
 	}
-	own.SetVitals(n.vitals(time.Now()))
-	s := cluster.Status{Cluster: n.cfg.Cluster.Name, Self: own.ID, Nodes: []cluster.NodeStatus{own}, Copy: n.copyStatus()}
+	own.SetHealth(n.vitals(time.Now()))
+	s := cluster.Status{Cluster: n.cfg.Cluster.Name, Self: own.ID, Nodes: []cluster.NodeStatus{own}, Standby: n.standbyStatus()}
 	if phase(n.phase.Load()) == starting {
 		s.Waits = "reading its log"
 	}
 	return s
 }
 
-func (n *Node) serveNodes(w http.ResponseWriter, _ *http.Request) { cluster.Answer(w, n.nodesStatus()) }
+func (n *Node) serveNodes(w http.ResponseWriter, _ *http.Request) {
+	cluster.Respond(w, n.nodesStatus())
+}
 
 func (n *Node) walReplay() api.WALReplay {
 	if r := n.replay.Load(); r != nil {
@@ -120,4 +122,4 @@ func (n *Node) walReplay() api.WALReplay {
 }
 
 // serveReplay answers while the node starts and the API is not there yet.
-func (n *Node) serveReplay(w http.ResponseWriter, _ *http.Request) { cluster.Answer(w, n.walReplay()) }
+func (n *Node) serveReplay(w http.ResponseWriter, _ *http.Request) { cluster.Respond(w, n.walReplay()) }

@@ -26,7 +26,7 @@ func (l *list) self() {
 	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if n.ID == s.Self && !slices.ContainsFunc(n.Signs, isStarting) {
+		if n.ID == s.Self && !slices.ContainsFunc(n.Conditions, isStarting) {
 			why := s.Waits
 			if why == "" {
 				why = "it has not joined a cluster yet"
@@ -178,7 +178,7 @@ func (l *list) nodes() {
 				ID: "node-dead", Since: n.Since, Text: fmt.Sprintf("%s is dead: it does not answer at %s.", n.Name, n.Address),
 				Mend: "Start it again. If its process is running, it may still be replaying its write-ahead log, it may hang, or the network between the nodes may be down.",
 			})
-		case slices.Contains(l.Silent, n.ID) && !slices.ContainsFunc(n.Signs, comesOrGoes):
+		case slices.Contains(l.Silent, n.ID) && !slices.ContainsFunc(n.Conditions, comesOrGoes):
 			l.add(Problem{
 				ID: "node-silent", Node: n.Name,
 				Text: fmt.Sprintf("%s is alive, but does not answer at %s. Writes may wait for it. Queries read other replicas.", n.Name, n.Address),
@@ -279,7 +279,7 @@ func (l *list) outside(n *cluster.NodeStatus) {
 			Text: n.Name + " has samples from before it joined this cluster. It is not added, so that none of them is lost.",
 			Mend: "Shut it down, move its data directory away and start it again. When it has joined, import the old directory with barograph import.",
 		})
-	case l.Status.ClusterID != "" && !slices.ContainsFunc(n.Signs, isStarting) && n.ID != l.Status.Self:
+	case l.Status.ClusterID != "" && !slices.ContainsFunc(n.Conditions, isStarting) && n.ID != l.Status.Self:
 		l.add(Problem{
 			ID: "node-outside", Node: n.Name,
 			Text: n.Name + " is running, but has not been added to the cluster.",

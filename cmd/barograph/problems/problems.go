@@ -169,7 +169,7 @@ func List(k Known) []Problem {
 		if n.Health != "alive" {
 			continue
 		}
-		for _, s := range n.Signs {
+		for _, s := range n.Conditions {
 			if s.ID != regionDown {
 				l.sign(n, s)
 			}

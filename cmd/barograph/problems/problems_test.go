@@ -94,27 +94,27 @@ func TestList(t *testing.T) {
 			k.Status.Leader, n2.Voter, n3.Health, n3.State = "", false, "dead", "outside"
 		}, []string{"critical voters-no-leader "}, "barograph cluster recover"},
 		{"regions", func(k *Known, n2, n3 *cluster.NodeStatus) {
-			n2.Signs = []Sign{{ID: "region-down", Text: "us"}, {ID: "region-down", Text: "us (copy)"}}
-			n3.Signs = []Sign{{ID: "region-down", Text: "us"}}
+			n2.Conditions = []Sign{{ID: "region-down", Text: "us"}, {ID: "region-down", Text: "us (copy)"}}
+			n3.Conditions = []Sign{{ID: "region-down", Text: "us"}}
 		}, []string{"warning region-down ", "warning region-down "}, "The region us does not respond to n2 and n3."},
 		{"standby", func(k *Known, _, _ *cluster.NodeStatus) {
-			k.Now, k.Status.Copy = now, &cluster.CopyStatus{Region: "eu", Until: now.Add(-6 * time.Minute)}
+			k.Now, k.Status.Standby = now, &cluster.StandbyStatus{Region: "eu", Until: now.Add(-6 * time.Minute)}
 		}, []string{"warning standby-lags "}, "no samples of the region eu newer than 2026-01-02 02:58:05 UTC"},
 		{"standby with a long interval", func(k *Known, _, _ *cluster.NodeStatus) {
-			k.Now, k.FollowInterval, k.Status.Copy = now, 5*time.Minute, &cluster.CopyStatus{Until: now.Add(-6 * time.Minute)}
+			k.Now, k.FollowInterval, k.Status.Standby = now, 5*time.Minute, &cluster.StandbyStatus{Until: now.Add(-6 * time.Minute)}
 		}, nil, ""},
 		{"new standby", func(k *Known, _, _ *cluster.NodeStatus) {
-			k.Now, k.Started, k.Status.Copy = now, now.Add(-time.Minute), &cluster.CopyStatus{}
+			k.Now, k.Started, k.Status.Standby = now, now.Add(-time.Minute), &cluster.StandbyStatus{}
 		}, nil, ""},
 		{"empty standby", func(k *Known, _, _ *cluster.NodeStatus) {
-			k.Now, k.Started, k.Status.Copy = now, now.Add(-time.Hour), &cluster.CopyStatus{Region: "eu"}
+			k.Now, k.Started, k.Status.Standby = now, now.Add(-time.Hour), &cluster.StandbyStatus{Region: "eu"}
 		}, []string{"warning standby-lags "}, "has not received any samples"},
 		{"promoted standby", func(k *Known, _, _ *cluster.NodeStatus) {
-			k.Now, k.Status.Copy = now, &cluster.CopyStatus{Promoted: now.Add(-time.Hour)}
+			k.Now, k.Status.Standby = now, &cluster.StandbyStatus{Promoted: now.Add(-time.Hour)}
 		}, nil, ""},
 		{"silent", func(k *Known, _, _ *cluster.NodeStatus) { k.Silent = []string{"id-3"} }, []string{"warning node-silent n3"}, "n3 is alive, but does not answer at n3:11014."},
 		{"silent since it starts", func(k *Known, _, n3 *cluster.NodeStatus) {
-			k.Silent, n3.Signs = []string{"id-3"}, []Sign{{ID: "node-starting"}}
+			k.Silent, n3.Conditions = []string{"id-3"}, []Sign{{ID: "node-starting"}}
 		}, []string{"info node-starting n3"}, "n3 is starting"},
 		{"never seen", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health = "unknown" }, []string{"critical node-dead n3"}, "has not been seen"},
 		{"removed", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health, n3.State = "dead", "outside" }, nil, ""},
@@ -138,7 +138,7 @@ func TestList(t *testing.T) {
 		{"samples", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.State, n2.BringsSamples = "outside", true }, []string{"warning node-outside n2"}, "barograph import"},
 		{"outside", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.State = "outside" }, []string{"warning node-outside n2"}, "has not been added"},
 		{"joins", func(_ *Known, n2, _ *cluster.NodeStatus) {
-			n2.State, n2.Signs = "outside", []Sign{{ID: "node-starting", Text: "waiting for the leader"}}
+			n2.State, n2.Conditions = "outside", []Sign{{ID: "node-starting", Text: "waiting for the leader"}}
 		}, []string{"warning node-starting n2"}, "n2 is not ready: waiting for the leader."},
 		{"thin", func(k *Known, _, _ *cluster.NodeStatus) { k.Status.Thin = 12 }, []string{"warning shards-thin "}, "12 of 256 shards have fewer than 3 replicas"},
 		{"gaps", func(_ *Known, n2, _ *cluster.NodeStatus) {
@@ -147,8 +147,10 @@ func TestList(t *testing.T) {
 		{"rules", func(k *Known, _, _ *cluster.NodeStatus) {
 			k.Rules = []Rule{{"r.yml", "g", "a", "no"}, {"r.yml", "g", "b", "no"}}
 		}, []string{"critical rules-fail "}, "2 rules fail. The first is a in the group g: no."},
-		{"new sign", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.Signs = []Sign{{ID: "too-hot", Text: "90 degrees"}} }, []string{"warning too-hot n2"}, "n2 reports too-hot. 90 degrees"},
-		{"sign of a dead node", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.Health, n2.Signs = "dead", []Sign{{ID: "disk-full"}} }, []string{"critical node-dead n2"}, ""},
+		{"new sign", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.Conditions = []Sign{{ID: "too-hot", Text: "90 degrees"}} }, []string{"warning too-hot n2"}, "n2 reports too-hot. 90 degrees"},
+		{"sign of a dead node", func(_ *Known, n2, _ *cluster.NodeStatus) {
+			n2.Health, n2.Conditions = "dead", []Sign{{ID: "disk-full"}}
+		}, []string{"critical node-dead n2"}, ""},
 	} {
 		k := three()
 		c.edit(&k, &k.Status.Nodes[1], &k.Status.Nodes[2])

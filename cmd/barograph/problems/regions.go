@@ -19,7 +19,7 @@ func (l *list) regions() {
 	nodes, since := map[string][]string{}, map[string]time.Time{}
 	for i := range l.Status.Nodes {
 		n := &l.Status.Nodes[i]
-		for _, s := range n.Signs {
+		for _, s := range n.Conditions {
 			if s.ID != regionDown || n.Health != "alive" {
 				continue
 			}
@@ -54,7 +54,7 @@ const (
 
 // standby adds that this cluster is a standby and has fallen behind its region.
 func (l *list) standby() {
-	c := l.Status.Copy
+	c := l.Status.Standby
 	if c == nil || !c.Promoted.IsZero() || l.Now.IsZero() {
 		return
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // Sign is a problem that a node reports about itself. The comments below say what Text and Count hold for each ID.
-type Sign = cluster.Sign
+type Sign = cluster.HealthCondition
 
 // signed turns signs into sentences, by the ID of the problem.
 var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{

@@ -64,10 +64,10 @@ type Source struct {
 }
 
 const (
-	// maxAnswers is how many answers are given at a time; more are refused.
-	maxAnswers = 2
-	// signEvery is how often the region shows that it works on an answer.
-	signEvery = time.Second
+	// maxResponses is how many answers are given at a time; more are refused.
+	maxResponses = 2
+	// keepAliveInterval is how often the region shows that it works on an answer.
+	keepAliveInterval = time.Second
 	// sendTimeout is how long a copy may take to receive one frame. A copy that stores history waits for its rate.
 	sendTimeout = 2 * time.Minute
 	// inTransit is how long a sample may take from its first replica to the others.
@@ -79,15 +79,15 @@ func New(opts Options) *Source {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Source{opts: opts, turns: make(chan struct{}, maxAnswers)}
+	return &Source{opts: opts, turns: make(chan struct{}, maxResponses)}
 }
 
 // ServeHTTP answers a question.
 func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, wire.MaxQuestion))
-	var q *wire.Question
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, wire.MaxRequest))
+	var q *wire.Request
 	if err == nil {
-		q, err = wire.DecodeQuestion(body)
+		q, err = wire.DecodeRequest(body)
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -97,7 +97,7 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case s.turns <- struct{}{}:
 		defer func() { <-s.turns }()
 	default:
-		http.Error(w, fmt.Sprintf("this node already answers %d questions of copies", maxAnswers), http.StatusTooManyRequests)
+		http.Error(w, fmt.Sprintf("this node already answers %d questions of copies", maxResponses), http.StatusTooManyRequests)
 		return
 	}
 	switch {
@@ -107,11 +107,11 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case q.Stored:
 		s.stored(r.Context(), s.begin(w), q)
 		return
-	case len(q.Stretches) > 0:
+	case len(q.TimeRanges) > 0:
 		s.samples(r.Context(), s.begin(w), q)
 		return
 	}
-	c, gone, err := s.changes(r.Context(), q.Mark)
+	c, gone, err := s.changes(r.Context(), q.Cursor)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
@@ -145,9 +145,9 @@ func (s *Source) begin(w http.ResponseWriter) *wire.Writer {
 
 // changes returns what has changed and what users have deleted since a mark.
 func (s *Source) changes(ctx context.Context, before []byte) (wire.Changes, []wire.Deletion, error) {
-	old, err := decodeMark(before)
+	old, err := decodeCursor(before)
 	if err != nil { // It is the first question, or of another release. Everything may have changed.
-		old = mark{}
+		old = cursor{}
 	}
 	now := time.Now()
 	found, err := s.opts.Changed(ctx, old.stamps)
@@ -156,8 +156,8 @@ func (s *Source) changes(ctx context.Context, before []byte) (wire.Changes, []wi
 	}
 	gone, last := s.deleted(old)
 	c := wire.Changes{
-		Mark: mark{at: now.UnixMilli(), stamps: found.Stamps, deleted: last}.encode(),
-		Now:  now.UnixMilli(), Oldest: now.Add(-s.opts.Retention).UnixMilli(),
+		Cursor: cursor{at: now.UnixMilli(), stamps: found.Stamps, deleted: last}.encode(),
+		Now:    now.UnixMilli(), Oldest: now.Add(-s.opts.Retention).UnixMilli(),
 		Changed: changes.Join(found.Spans),
 	}
 	switch {
@@ -170,7 +170,7 @@ func (s *Source) changes(ctx context.Context, before []byte) (wire.Changes, []wi
 }
 
 // deleted returns the deletions since a mark, and the number of the last one. A copy that begins has nothing to delete.
-func (s *Source) deleted(since mark) (gone []wire.Deletion, last uint64) {
+func (s *Source) deleted(since cursor) (gone []wire.Deletion, last uint64) {
 	gone, last, all := s.opts.Deletions().Since(since.deleted)
 	if since.at == 0 {
 		return nil, last
@@ -182,7 +182,7 @@ func (s *Source) deleted(since mark) (gone []wire.Deletion, last uint64) {
 }
 
 // samples sends the samples of the question's stretches.
-func (s *Source) samples(ctx context.Context, out *wire.Writer, q *wire.Question) {
+func (s *Source) samples(ctx context.Context, out *wire.Writer, q *wire.Request) {
 	x := s.sessions.take(q.Session, q.Records, time.Now())
 	if x == nil {
 		x = &session{packer: wire.NewPacker(), poller: s.opts.Poller(), began: time.Now()}
@@ -190,11 +190,11 @@ func (s *Source) samples(ctx context.Context, out *wire.Writer, q *wire.Question
 			return
 		}
 	}
-	a := &answer{Source: s, out: out, session: x, left: int64(min(q.MaxBytes, math.MaxInt64))}
+	a := &response{Source: s, out: out, session: x, left: int64(min(q.MaxBytes, math.MaxInt64))}
 	stop := showLife(out)
-	err := a.send(ctx, q.Stretches)
+	err := a.send(ctx, q.TimeRanges)
 	if err == nil {
-		err = a.describe(ctx, q.Stretches)
+		err = a.describe(ctx, q.TimeRanges)
 	}
 	stop()
 	if err == nil && out.End() == nil { // Otherwise the copy has gone, and begins a new session.
@@ -203,10 +203,10 @@ func (s *Source) samples(ctx context.Context, out *wire.Writer, q *wire.Question
 }
 
 // stored sends the series of the question's stretches with their chunks as they are stored.
-func (s *Source) stored(ctx context.Context, out *wire.Writer, q *wire.Question) {
-	a := &answer{Source: s, out: out, left: int64(min(q.MaxBytes, math.MaxInt64))}
+func (s *Source) stored(ctx context.Context, out *wire.Writer, q *wire.Request) {
+	a := &response{Source: s, out: out, left: int64(min(q.MaxBytes, math.MaxInt64))}
 	stop := showLife(out)
-	err := a.send(ctx, q.Stretches)
+	err := a.send(ctx, q.TimeRanges)
 	stop()
 	if err == nil {
 		_ = out.End() // The copy has gone.
@@ -214,7 +214,7 @@ func (s *Source) stored(ctx context.Context, out *wire.Writer, q *wire.Question)
 }
 
 // digests sends the digests of a stretch. Parts that can't be read are left out.
-func (s *Source) digests(ctx context.Context, out *wire.Writer, of wire.Stretch) {
+func (s *Source) digests(ctx context.Context, out *wire.Writer, of wire.TimeRange) {
 	stop := showLife(out)
 	d, missing, err := s.opts.Digests(ctx, of)
 	stop()
@@ -229,8 +229,8 @@ func (s *Source) digests(ctx context.Context, out *wire.Writer, of wire.Stretch)
 	}
 }
 
-// answer is an answer with samples.
-type answer struct {
+// response is an answer with samples.
+type response struct {
 	*Source
 	out     *wire.Writer
 	session *session    // nil for blocks
@@ -239,7 +239,7 @@ type answer struct {
 }
 
 // pack sends the samples of a set.
-func (a *answer) pack(set chunk.SeriesSet, within series.Span, send func([]byte) error) (err error) {
+func (a *response) pack(set chunk.SeriesSet, within series.Span, send func([]byte) error) (err error) {
 	if a.session == nil {
 		return a.blocks.Pack(set, within, send)
 	}
@@ -251,14 +251,14 @@ func (a *answer) pack(set chunk.SeriesSet, within series.Span, send func([]byte)
 func showLife(out *wire.Writer) (stop func()) {
 	ended, done := make(chan struct{}), sync.WaitGroup{}
 	done.Go(func() {
-		tick := time.NewTicker(signEvery)
+		tick := time.NewTicker(keepAliveInterval)
 		defer tick.Stop()
 		for {
 			select {
 			case <-ended:
 				return
 			case <-tick.C:
-				if out.Sign() != nil {
+				if out.KeepAlive() != nil {
 					return // The next write fails as well.
 				}
 			}
@@ -272,7 +272,7 @@ func showLife(out *wire.Writer) (stop func()) {
 
 // describe sends the exemplars of some stretches, and in the first answer of a session the metadata. What can't be read
 // is left out.
-func (a *answer) describe(ctx context.Context, stretches []wire.Stretch) error {
+func (a *response) describe(ctx context.Context, stretches []wire.TimeRange) error {
 	all := stretches[0].Span
 	for _, s := range stretches {
 		all = series.Span{Mint: min(all.Mint, s.Mint), Maxt: max(all.Maxt, s.Maxt)}
@@ -295,13 +295,13 @@ func (a *answer) describe(ctx context.Context, stretches []wire.Stretch) error {
 }
 
 // record sends a record.
-func (a *answer) record(record []byte) error {
+func (a *response) record(record []byte) error {
 	a.left -= int64(len(record))
 	return a.out.Record(record)
 }
 
 // send sends stretches until the answer is large enough.
-func (a *answer) send(ctx context.Context, stretches []wire.Stretch) error {
+func (a *response) send(ctx context.Context, stretches []wire.TimeRange) error {
 	for i, stretch := range stretches {
 		for piece := range a.opts.pieces(stretch) {
 			if a.left <= 0 {
@@ -316,7 +316,7 @@ func (a *answer) send(ctx context.Context, stretches []wire.Stretch) error {
 }
 
 // piece sends some parts of a stretch.
-func (a *answer) piece(ctx context.Context, number int, p wire.Stretch) error {
+func (a *response) piece(ctx context.Context, number int, p wire.TimeRange) error {
 	polled, err := a.poll(p)
 	if err == nil && !polled.Empty() {
 		err = a.out.Read(number, polled, false)
@@ -360,7 +360,7 @@ func (a *answer) piece(ctx context.Context, number int, p wire.Stretch) error {
 }
 
 // poll sends those parts that this node has in memory, and returns them. The others are to be read.
-func (a *answer) poll(p wire.Stretch) (polled wire.Parts, err error) {
+func (a *response) poll(p wire.TimeRange) (polled wire.Parts, err error) {
 	if a.session == nil {
 		return wire.Parts{}, nil
 	}

@@ -38,15 +38,15 @@ const (
 )
 
 // pieces divides the parts of a stretch, so that about pieceSamples samples are read at once.
-func (s Store) pieces(of wire.Stretch) iter.Seq[wire.Stretch] {
+func (s Store) pieces(of wire.TimeRange) iter.Seq[wire.TimeRange] {
 	perSeries := 1 + float64(of.Maxt-of.Mint)/float64(usualInterval.Milliseconds())
 	samples := perSeries * float64(max(s.Active(), 1))
 	most := max(1, int(min(1, pieceSamples/samples)*(1<<wire.PartBits)))
-	return func(yield func(wire.Stretch) bool) {
+	return func(yield func(wire.TimeRange) bool) {
 		for rest := of.Parts; !rest.Empty(); {
 			piece := rest.First(most)
 			rest = rest.Without(piece)
-			if !yield(wire.Stretch{Span: of.Span, Parts: piece}) {
+			if !yield(wire.TimeRange{Span: of.Span, Parts: piece}) {
 				return
 			}
 		}
@@ -54,7 +54,7 @@ func (s Store) pieces(of wire.Stretch) iter.Seq[wire.Stretch] {
 }
 
 // Digests returns the digests of a stretch, and those parts that can't be read, with the reason.
-func (s Store) Digests(ctx context.Context, of wire.Stretch) (d *wire.Digests, missing wire.Parts, err error) {
+func (s Store) Digests(ctx context.Context, of wire.TimeRange) (d *wire.Digests, missing wire.Parts, err error) {
 	d = &wire.Digests{}
 	for piece := range s.pieces(of) {
 		set, lacking, failed := s.Read(ctx, piece.Parts.Shards(), piece.Mint, piece.Maxt)

@@ -123,12 +123,12 @@ func StoredIn(blocks [][]byte) *Stored {
 	})
 }
 
-// AppendStretch appends an encoded stretch.
-func AppendStretch(dst []byte, s Stretch) []byte { return s.Parts.append(appendSpan(dst, s.Span)) }
+// AppendTimeRange appends an encoded stretch.
+func AppendTimeRange(dst []byte, s TimeRange) []byte { return s.Parts.append(appendSpan(dst, s.Span)) }
 
-// DecodeStretch decodes a stretch.
-func DecodeStretch(b []byte) (Stretch, error) {
+// DecodeTimeRange decodes a stretch.
+func DecodeTimeRange(b []byte) (TimeRange, error) {
 	d := decoder{fields.Of(b, errMalformed)}
-	s := Stretch{d.span(), d.parts()}
+	s := TimeRange{d.span(), d.parts()}
 	return s, d.End()
 }

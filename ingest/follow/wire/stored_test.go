@@ -12,28 +12,28 @@ import (
 	"github.com/barograph-db/barograph/storage/zstdpool"
 )
 
-// foldedSet is the set of a series with a day of windows, and another one without samples in some span.
-type foldedSet struct {
+// downsampledSet is the set of a series with a day of windows, and another one without samples in some span.
+type downsampledSet struct {
 	all []chunk.Series
 	at  int
 }
 
-func (s *foldedSet) Next() bool       { s.at++; return s.at <= len(s.all) }
-func (s *foldedSet) At() chunk.Series { return s.all[s.at-1] }
-func (s *foldedSet) Err() error       { return nil }
-func (s *foldedSet) Close() error     { return nil }
+func (s *downsampledSet) Next() bool       { s.at++; return s.at <= len(s.all) }
+func (s *downsampledSet) At() chunk.Series { return s.all[s.at-1] }
+func (s *downsampledSet) Err() error       { return nil }
+func (s *downsampledSet) Close() error     { return nil }
 
 func TestStoredSeries(t *testing.T) {
 	var b chunk.Builder
 	for i := range int64(2000) {
 		require.NoError(t, b.Append(series.Sample{T: i * 30_000, V: float64(i % 700)}))
 	}
-	windows, err := chunk.Fold(nil, b.Close(nil), 300_000)
+	windows, err := chunk.Downsample(nil, b.Close(nil), 300_000)
 	require.NoError(t, err)
 	require.Equal(t, chunk.Windows, windows[0].Enc)
 	labels := []series.Labels{series.FromStrings("__name__", "a"), series.FromStrings("__name__", "b")}
 	slices.SortFunc(labels, func(a, b series.Labels) int { return series.Compare(a.Fingerprint(), a, b.Fingerprint(), b) })
-	set := &foldedSet{all: []chunk.Series{
+	set := &downsampledSet{all: []chunk.Series{
 		{Fingerprint: labels[0].Fingerprint(), Labels: labels[0], Chunks: windows},
 		{Fingerprint: labels[1].Fingerprint(), Labels: labels[1], Chunks: []chunk.Chunk{{Enc: chunk.XOR, Samples: 1, MinT: -9, MaxT: -9, Data: []byte{0, 1}}}},
 	}}
@@ -72,19 +72,19 @@ func TestStoredSeries(t *testing.T) {
 }
 
 func TestQuestions(t *testing.T) {
-	stretches := []Stretch{{series.Span{Mint: -5, Maxt: 7}, AllParts()}, {series.Span{Mint: 8, Maxt: 8}, Parts{1, 2, 3, 4}}}
-	for _, q := range []Question{
-		{Mark: []byte("x")},
+	stretches := []TimeRange{{series.Span{Mint: -5, Maxt: 7}, AllParts()}, {series.Span{Mint: 8, Maxt: 8}, Parts{1, 2, 3, 4}}}
+	for _, q := range []Request{
+		{Cursor: []byte("x")},
 		{Digest: &stretches[1]},
-		{Session: 1 << 60, Records: 3, MaxBytes: 1 << 40, Stretches: stretches},
-		{Stored: true, MaxBytes: 9, Stretches: stretches},
+		{Session: 1 << 60, Records: 3, MaxBytes: 1 << 40, TimeRanges: stretches},
+		{Stored: true, MaxBytes: 9, TimeRanges: stretches},
 	} {
 		text := q.Append(nil)
-		got, err := DecodeQuestion(text)
+		got, err := DecodeRequest(text)
 		require.NoError(t, err)
 		require.Equal(t, q, *got)
 		for n := range text {
-			_, err := DecodeQuestion(text[:n])
+			_, err := DecodeRequest(text[:n])
 			require.Error(t, err)
 		}
 	}

@@ -9,15 +9,15 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// told is a node's answer about its changes.
-type told struct {
+// changesResponse is a node's answer about its changes.
+type changesResponse struct {
 	now   changes.Stamp
 	spans []series.Span
 }
 
 // Changes returns a stamp of the node's present state, and what has changed since the given one.
 func (r *Remote) Changes(ctx context.Context, since changes.Stamp) (changes.Stamp, []series.Span, error) {
-	all, err := ask(ctx, r, methodChanges, &request{since: since}, atMost(maxTold), tellings{})
+	all, err := ask(ctx, r, methodChanges, &request{since: since}, atMost(maxChangesResponse), tellings{})
 	switch {
 	case err != nil:
 		return changes.Stamp{}, nil, err
@@ -37,19 +37,19 @@ func (s *Server) changes(ctx context.Context, body []byte, send *sender) (int, e
 	if !ok {
 		return 0, leaf.ErrUnchanging
 	}
-	var t told
+	var t changesResponse
 	if t.now, t.spans, err = node.Changes(leaf.At(ctx, req.by), req.since); err != nil {
 		return 0, err
 	}
-	return 1, sendList(send, []told{t}, tellings{})
+	return 1, sendList(send, []changesResponse{t}, tellings{})
 }
 
-// maxTold is more than the most spans take.
-const maxTold = 64 << 10
+// maxChangesResponse is more than the most spans take.
+const maxChangesResponse = 64 << 10
 
 type tellings struct{}
 
-func (tellings) append(dst []byte, t told) []byte {
+func (tellings) append(dst []byte, t changesResponse) []byte {
 	dst = appendStamp(dst, t.now)
 	dst = binary.AppendUvarint(dst, uint64(len(t.spans)))
 	for _, s := range t.spans {
@@ -59,8 +59,8 @@ func (tellings) append(dst []byte, t told) []byte {
 	return dst
 }
 
-func (tellings) decode(d *decoder) told {
-	t := told{now: d.stamp()}
+func (tellings) decode(d *decoder) changesResponse {
+	t := changesResponse{now: d.stamp()}
 	n := d.Count(2)
 	if n > changes.MaxSpans {
 		d.Failf("%d spans", n)
@@ -72,7 +72,7 @@ func (tellings) decode(d *decoder) told {
 	return t
 }
 
-func (tellings) size(t told) int64 { return 64 + 16*int64(len(t.spans)) }
+func (tellings) size(t changesResponse) int64 { return 64 + 16*int64(len(t.spans)) }
 
 func appendStamp(dst []byte, s changes.Stamp) []byte {
 	return binary.AppendUvarint(binary.LittleEndian.AppendUint64(dst, s.Life), s.Count)

@@ -151,7 +151,7 @@ var (
 		{Labels: series.FromStrings("a", "b"), Exemplars: []frame.Exemplar{{T: -3, V: math.Inf(1), Labels: series.FromStrings("t", "1")}, {T: 5}}},
 		{Labels: series.FromStrings("c", "d")},
 	}
-	someChanges  = []told{{now: changes.Stamp{Life: 7, Count: 1 << 40}, spans: []series.Span{{Mint: -5, Maxt: 9}, {Mint: 1000, Maxt: math.MaxInt64}}}}
+	someChanges  = []changesResponse{{now: changes.Stamp{Life: 7, Count: 1 << 40}, spans: []series.Span{{Mint: -5, Maxt: 9}, {Mint: 1000, Maxt: math.MaxInt64}}}}
 	someMetadata = []frame.Metadata{{Metric: "m", Type: "counter", Help: "helps", Unit: "s"}, {}}
 )
 
@@ -371,7 +371,7 @@ func FuzzLists(f *testing.F) {
 		messages := [][]byte{a, b}
 		fuzzList(t, messages, func() codec[string] { return &sortedStrings{} })
 		fuzzList(t, messages, func() codec[frame.Metadata] { return metadata{} })
-		fuzzList(t, messages, func() codec[told] { return tellings{} })
+		fuzzList(t, messages, func() codec[changesResponse] { return tellings{} })
 		_, _ = read(messages, exemplars{}) // NaN is not equal to itself.
 		_, _ = read(messages, counts{})
 	})

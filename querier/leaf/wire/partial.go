@@ -38,7 +38,7 @@ func (r *Remote) Partial(ctx context.Context, sel series.Selector, q leaf.Reques
 }
 
 // partial reads an answer: its statistics, and then its groups.
-func (a *answer) partial(x *eval.Expr) (*eval.Part, error) {
+func (a *response) partial(x *eval.Expr) (*eval.Part, error) {
 	var part *eval.Part
 	var sets []*partial.Set
 	groups := 0
@@ -77,7 +77,7 @@ func (a *answer) partial(x *eval.Expr) (*eval.Part, error) {
 }
 
 // head returns the head of a batch that has no rows.
-func (a *answer) head(body []byte) ([]byte, error) {
+func (a *response) head(body []byte) ([]byte, error) {
 	head, rows, err := openBatch(body, a.take)
 	if err == nil && len(rows) > 0 {
 		err = malformed("rows in a partial result")

@@ -28,7 +28,7 @@ func (r *Remote) Select(ctx context.Context, sel series.Selector) (chunk.SeriesS
 	if err != nil {
 		return nil, err
 	}
-	set := &seriesSet{answer: a, rows: rowsDecoder{take: a.take}}
+	set := &seriesSet{response: a, rows: rowsDecoder{take: a.take}}
 	if set.fetch(); set.err != nil {
 		return nil, set.err
 	}
@@ -95,8 +95,8 @@ func atMost(bytes int64) func(int64) error {
 	}
 }
 
-// answer is a response that is being received.
-type answer struct {
+// response is a response that is being received.
+type response struct {
 	ctx  context.Context
 	conn ClientConn
 	take func(int64) error
@@ -106,7 +106,7 @@ type answer struct {
 	read leaf.Reading
 }
 
-func (r *Remote) ask(ctx context.Context, method string, req *request, take func(int64) error) (*answer, error) {
+func (r *Remote) ask(ctx context.Context, method string, req *request, take func(int64) error) (*response, error) {
 	if take == nil {
 		take = func(int64) error { return nil }
 	}
@@ -120,7 +120,7 @@ func (r *Remote) ask(ctx context.Context, method string, req *request, take func
 		conn.Close()
 		return nil, because(ctx, err)
 	}
-	a := &answer{ctx: ctx, conn: conn, take: take, see: leaf.ObserverOf(ctx)}
+	a := &response{ctx: ctx, conn: conn, take: take, see: leaf.ObserverOf(ctx)}
 	a.conn = received{conn, &a.read.Received}
 	return a, nil
 }
@@ -139,7 +139,7 @@ func (r received) Recv(dst []byte) ([]byte, error) {
 }
 
 // close ends the request, and reports the node's work.
-func (a *answer) close() {
+func (a *response) close() {
 	a.conn.Close()
 	if a.see != nil {
 		a.see(a.read)
@@ -156,7 +156,7 @@ func because(ctx context.Context, err error) error {
 }
 
 // next returns the next batch, or nil at the end. The end must count as many items as have arrived.
-func (a *answer) next(items func() int) ([]byte, error) {
+func (a *response) next(items func() int) ([]byte, error) {
 	kind, body, err := receive(a.conn, maxBody, a.take)
 	switch {
 	case err != nil:
@@ -202,7 +202,7 @@ func ask[T any](ctx context.Context, r *Remote, method string, req *request, tak
 
 // seriesSet returns the series of an answer as they arrive. Their memory stays valid.
 type seriesSet struct {
-	*answer
+	*response
 	rows   rowsDecoder
 	ready  []chunk.Series
 	at     int

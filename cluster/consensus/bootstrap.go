@@ -1,0 +1,244 @@
+package consensus
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/barograph-db/barograph/cluster/placement"
+)
+
+// When most voters are lost for good, no leader can be elected any more. Then one of the remaining nodes creates a new
+// Raft group from its own state, and is its only voter. Decisions that only the lost voters knew are lost. If these
+// come back, they may still be a quorum of the old group, and must not decide anything any more.
+//
+// So each group has a number, its founding, and nodes of different groups do not talk to each other. A node that meets
+// a newer group stops with ErrOutdated. After its restart it has no Raft state, as if it were new, and the new leader
+// sends it everything.
+
+// bootstrapID identifies a Raft group: the number of replacements so far (big endian), and 8 random bytes, since two nodes
+// may replace the group at the same time. The greater one is newer.
+type bootstrapID [16]byte
+
+func (f bootstrapID) next() bootstrapID {
+	n := binary.BigEndian.Uint64(f[:8]) + 1
+	binary.BigEndian.PutUint64(f[:8], n)
+	binary.BigEndian.PutUint64(f[8:], rand.Uint64())
+	return f
+}
+
+// The keys in Raft's stable store.
+var (
+	bootstrapIDKey = []byte("Founding") // the group of this store
+	outdatedKey    = []byte("Outdated") // a newer group that this node has met
+)
+
+func (s *store) bootstrapID(key []byte) (f bootstrapID, err error) {
+	v, err := s.Get(key)
+	switch {
+	case errors.Is(err, errNotFound):
+		return f, nil
+	case err == nil && len(v) != len(f):
+		err = fmt.Errorf("%w: founding of %d bytes", ErrDamaged, len(v))
+	}
+	copy(f[:], v)
+	return f, err
+}
+
+// beginAnew discards the Raft state if the node has met a newer group.
+func (s *store) beginAnew() error {
+	later, err := s.bootstrapID(outdatedKey)
+	if err != nil || later == (bootstrapID{}) {
+		return err
+	}
+	s.opts.Logger.Warn("The Raft group was replaced without this node; discarding its Raft state and fetching the new one")
+	b := s.db.NewBatch()
+	return errors.Join(
+		b.DeleteRange([]byte{appliedKey}, []byte{metaKey + 1}, nil),
+		b.Set(append([]byte{stableKey}, bootstrapIDKey...), later[:], nil),
+		s.commit(b))
+}
+
+// join makes an empty store part of the other node's group.
+func (s *store) join(f bootstrapID) (joined bool, err error) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	s.log.Lock()
+	last := s.log.last
+	s.log.Unlock()
+	if list, _ := s.List(); last > 0 || len(list) > 0 {
+		return false, nil
+	}
+	return true, s.Set(bootstrapIDKey, f[:])
+}
+
+// meet returns an error if another node belongs to another group.
+func (g *Group) meet(theirs bootstrapID) error {
+	g.meeting.Lock()
+	defer g.meeting.Unlock()
+	own, err := g.store.bootstrapID(bootstrapIDKey)
+	if err != nil || theirs == own {
+		return err
+	}
+	if bytes.Compare(theirs[:], own[:]) < 0 {
+		return errors.New("the other node belongs to a Raft group that was replaced")
+	}
+	if joined, err := g.store.join(theirs); joined || err != nil {
+		return err
+	}
+	if err := g.store.Set(outdatedKey, theirs[:]); err != nil {
+		return err
+	}
+	g.failure.fail(ErrOutdated)
+	return ErrOutdated
+}
+
+// greet exchanges the foundings on a new connection. The node that has dialled sends first.
+func (l *layer) greet(c net.Conn, dialled bool) error {
+	own, err := l.bootstrapID()
+	if err != nil {
+		return err
+	}
+	var theirs bootstrapID
+	tell := func() error { _, err := c.Write(own[:]); return err }
+	hear := func() error { _, err := io.ReadFull(c, theirs[:]); return err }
+	if !dialled {
+		tell, hear = hear, tell
+	}
+	if err := tell(); err != nil {
+		return err
+	}
+	if err := hear(); err != nil {
+		return err
+	}
+	return l.meet(theirs)
+}
+
+// Rebootstrap creates a new Raft group from the whole log of this node, and makes the node its only voter. The log may have
+// entries that were not committed yet when the others were lost; they are applied too. Then prepare may change the
+// states, before they are saved. Refound must be called before Run. If it was interrupted, it can be called again.
+func (g *Group) Rebootstrap(self Server, prepare func() error) error {
+	g.bootstrapID.Lock()
+	defer g.bootstrapID.Unlock()
+	g.mu.Lock()
+	state := g.mu.state
+	g.mu.Unlock()
+	if state != opened {
+		return ErrClosed
+	}
+	err := g.rebootstrap(self, prepare)
+	if err != nil {
+		return fmt.Errorf("replace the Raft group: %w", err)
+	}
+	return nil
+}
+
+func (g *Group) rebootstrap(self Server, prepare func() error) error {
+	if err := validServers([]Server{self}); err != nil {
+		return err
+	}
+	index, term, err := g.store.end()
+	if err == nil && index == 0 {
+		err = errors.New("this node has no committed Raft state")
+	}
+	if err == nil {
+		err = g.fsm.replay(index)
+	}
+	if err == nil {
+		err = prepare()
+	}
+	if err != nil {
+		return err
+	}
+	data, err := g.fsm.freeze()
+	if err != nil {
+		return err
+	}
+	was, err := g.store.bootstrapID(bootstrapIDKey)
+	if err != nil {
+		return err
+	}
+	now := was.next()
+	if err := g.store.Set(bootstrapIDKey, now[:]); err != nil {
+		return err
+	}
+	sink, err := g.store.Create(snapshotVersion, index, term, toRaft([]Server{self}), index, nil)
+	if err == nil {
+		_, err = sink.Write(data)
+	}
+	if err == nil {
+		err = sink.Close()
+	}
+	if err != nil {
+		return err
+	}
+	g.fsm.elected.Store(index)
+	g.fsm.seen = index
+	return g.store.DeleteRange(0, index) // It has configurations of the old group.
+}
+
+// end returns the last entry that the store has, in the log or in the snapshot.
+func (s *store) end() (index, term uint64, err error) {
+	if list, _ := s.List(); len(list) > 0 {
+		index, term = list[0].Index, list[0].Term
+	}
+	last, _ := s.LastIndex()
+	if last <= index {
+		return index, term, nil
+	}
+	var l raft.Log
+	err = s.GetLog(last, &l)
+	return last, l.Term, err
+}
+
+// Furthest returns the server with the longest log, among those that answer and this node. An entry that it lacks was
+// never committed, unless all nodes that have the entry are silent.
+func (g *Group) Furthest(ctx context.Context) (Server, error) {
+	r := g.raft.Load()
+	if r == nil {
+		return Server{}, ErrClosed
+	}
+	most, err := reachOf(r)
+	if err != nil {
+		return Server{}, err
+	}
+	best := Server{ID: g.opts.ID}
+	ctx, cancel := context.WithTimeout(ctx, g.opts.HeartbeatTimeout)
+	defer cancel()
+	g.askAll(ctx, g.Servers(), func(s Server, p reach) {
+		if p.term > most.term || p.term == most.term && p.last > most.last {
+			best, most = s, p
+		}
+	})
+	return best, nil
+}
+
+// askAll asks all other servers concurrently for their reach, and calls f for each answer, one at a time.
+func (g *Group) askAll(ctx context.Context, servers []Server, f func(Server, reach)) {
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	for _, s := range servers {
+		if s.ID == g.opts.ID || s.ID == (placement.NodeID{}) {
+			continue
+		}
+		wg.Go(func() {
+			if at, ok := g.opts.Address(s.ID); ok {
+				s.Addr = at
+			}
+			if p, err := g.askReach(ctx, s); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				f(s, p)
+			}
+		})
+	}
+	wg.Wait()
+}

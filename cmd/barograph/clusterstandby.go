@@ -1,0 +1,66 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster"
+)
+
+// standaloneError means that a node has no cluster.
+type standaloneError struct{ url string }
+
+// Error names the node, and the reason.
+func (e *standaloneError) Error() string {
+	return fmt.Sprintf("the node at %s is not in a cluster: it was started without --cluster.name", e.url)
+}
+
+// status requests the status of the cluster, or that of a single node which is the copy of a region.
+func (c *clusterClient) status(ctx context.Context, st *cluster.Status) error {
+	err := c.do(ctx, http.MethodGet, "cluster/status", nil, st)
+	if alone := (*standaloneError)(nil); !errors.As(err, &alone) {
+		return err
+	}
+	if c.do(ctx, http.MethodGet, "status/nodes", nil, st) == nil && st.Standby != nil {
+		return nil
+	}
+	return err
+}
+
+// printStandby prints what a copy follows, and how far it is.
+func printStandby(w io.Writer, s *cluster.Status, now time.Time) {
+	c := s.Standby
+	what, region := "cluster", escape(cmp.Or(c.Region, s.Region))
+	if s.Cluster == "" {
+		what = "node"
+	}
+	if !c.Promoted.IsZero() {
+		fmt.Fprintf(w, "This %s was the copy of region %s. It has been the region itself since %s.\n", what, region, c.Promoted.Format(time.RFC3339))
+		return
+	}
+	from := ""
+	if len(c.Follows) > 0 {
+		from = " (" + escape(strings.Join(c.Follows, ", ")) + ")"
+	}
+	if c.Until.IsZero() {
+		fmt.Fprintf(w, "This %s is a copy of region %s%s, and has no samples of it yet. Its log says why if that lasts.\n", what, region, from)
+		return
+	}
+	older := ""
+	if c.BacklogSeconds > 0 {
+		owed := time.Duration(c.BacklogSeconds) * time.Second
+		text := owed.String()
+		if owed >= 48*time.Hour {
+			text = fmt.Sprint(int(owed.Hours()/24), " days")
+		}
+		older = fmt.Sprintf(", and still has to read %s of older ones", text)
+	}
+	fmt.Fprintf(w, "This %s is a copy of region %s%s. It has its samples up to %s (%s ago)%s.\n",
+		what, region, from, c.Until.Format(time.RFC3339), since(c.Until, now), older)
+}

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster"
+)
+
+func TestStatusOfAStandby(t *testing.T) {
+	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	text := func(c cluster.StandbyStatus) string {
+		var b bytes.Buffer
+		require.NoError(t, printStatus(&b, &cluster.Status{Cluster: "x", Region: "shanghai", Standby: &c}, nil, now))
+		return b.String()
+	}
+	require.Contains(t, text(cluster.StandbyStatus{}), "This cluster is a copy of region shanghai, and has no samples of it yet.")
+	until := now.Add(-42 * time.Second)
+	require.Contains(t, text(cluster.StandbyStatus{Until: until}), "It has its samples up to 2026-01-02T03:03:23Z (42s ago).\n")
+	require.Contains(t, text(cluster.StandbyStatus{Until: until, BacklogSeconds: 5400}), "(42s ago), and still has to read 1h30m0s of older ones.\n")
+	require.Contains(t, text(cluster.StandbyStatus{Until: until, BacklogSeconds: 365 * 86400}), "read 365 days of older ones.\n")
+}
+
+// TestStatusOfASingleNodeStandby has a node without a cluster, which is a copy.
+func TestStatusOfASingleNodeStandby(t *testing.T) {
+	until := time.Now().UTC().Format(time.RFC3339)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/-/healthy":
+			_, _ = io.WriteString(w, "Barograph is healthy.")
+		case "/api/v1/status/nodes":
+			_, _ = io.WriteString(w, `{"status":"success","data":{"copy":{"region":"shanghai","follows":["http://sh-1:11013"],"until":"`+until+`","owedSeconds":0}}}`)
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	defer server.Close()
+	var out, errs bytes.Buffer
+	require.Zero(t, run([]string{"cluster", "status", "--url=" + server.URL}, streams{out: &out, err: &errs}), errs.String())
+	require.Contains(t, out.String(), "This node is a copy of region shanghai (http://sh-1:11013). It has its samples up to "+until)
+	require.NotContains(t, out.String(), "replication factor")
+}

@@ -1,0 +1,230 @@
+package follow
+
+import (
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+const (
+	// recent is how old samples may be that are read at once, and before all others.
+	recent = 10 * time.Minute
+	// near is the time between changes that are read together.
+	near = time.Minute
+	// ahead is how far in the future there may be samples.
+	ahead = time.Hour
+	// slot is the longest time of older samples that is read at once, and storedSlot that of what is copied as it is stored.
+	// Slots are aligned to it.
+	slot       = 2 * time.Hour
+	storedSlot = 24 * time.Hour
+	// settled is how long after its end a slot is compared in any case.
+	settled = time.Hour
+	// maxBacklog is how many times may be owed. If there are more, the oldest are joined, with the time between them.
+	maxBacklog = 64
+)
+
+// Cursor is how far a copy has come. It is a value: its methods return new ones.
+type Cursor struct {
+	// Number counts the marks of a copy.
+	Number uint64
+	// Stamp is what the region calls the moment of At.
+	Stamp []byte
+	// At is when the region was last asked for its changes, in ms. The copy has all of them but those in Owed. It is 0 before
+	// the first answer.
+	At int64
+	// Backlog has the times with samples that the copy may lack, in ascending order and without overlaps.
+	Backlog []BacklogRange
+	// Stored is the time before which the region or the copy may have folded samples, so that what is owed is copied as the
+	// region has stored it.
+	Stored int64
+	// Promoted is when the copy became the region itself, in ms; 0 while it is a copy.
+	Promoted int64
+}
+
+// BacklogRange is a time with samples that the copy may lack.
+type BacklogRange struct {
+	series.Span
+	// Changed are the parts in which samples have changed, and Doubtful those in which they may have.
+	Changed, Doubtful wire.Parts
+}
+
+// Parts returns all parts that are owed.
+func (o BacklogRange) Parts() wire.Parts { return o.Changed.With(o.Doubtful) }
+
+// Retention is how long a copy keeps samples.
+type Retention struct {
+	Samples time.Duration
+	// Longest is how long it keeps them in any form.
+	Longest time.Duration
+}
+
+// Learn returns the mark after an answer of the region to a question that was asked at some time.
+//
+// Changes count as far back as the copy keeps anything, since samples may be written for days that are downsampled. To
+// downsample a day changes it too; if the copy has done the same, a comparison finds nothing to read. Times that only may have
+// changed count from Stored on, except at first: otherwise each restart of the region would have years compared.
+func (m Cursor) Learn(c *wire.Changes, at time.Time, kept Retention) Cursor {
+	oldest := at.Add(-kept.Longest).UnixMilli()
+	m.Stored = max(c.Oldest, at.Add(-kept.Samples).UnixMilli())
+	newest := max(c.Now, at.UnixMilli()) + ahead.Milliseconds()
+	clip := func(s series.Span, from int64) series.Span {
+		if m.At == 0 {
+			from = oldest
+		}
+		return series.Span{Mint: max(s.Mint, from, oldest), Maxt: min(s.Maxt, newest)}
+	}
+	doubtful := c.Doubtful
+	if from, to := settledBefore(m.At), settledBefore(at.UnixMilli()); m.At != 0 && from < to {
+		doubtful = append(slices.Clip(doubtful), series.Span{Mint: from, Maxt: to - 1})
+	}
+	for _, s := range doubtful {
+		m.Backlog = edit(m.Backlog, clip(s, m.Stored), func(o *BacklogRange) { o.Doubtful = wire.AllParts() })
+	}
+	for _, s := range c.Changed {
+		m.Backlog = edit(m.Backlog, clip(s, oldest), func(o *BacklogRange) { o.Changed = wire.AllParts() })
+	}
+	m.Stamp, m.At = c.Cursor, at.UnixMilli()
+	if len(m.Backlog) > 0 && m.Backlog[0].Mint < oldest {
+		m.Backlog = edit(m.Backlog, series.Span{Mint: m.Backlog[0].Mint, Maxt: oldest - 1}, func(o *BacklogRange) { *o = BacklogRange{Span: o.Span} })
+	}
+	for len(m.Backlog) > maxBacklog {
+		first, second := m.Backlog[0], m.Backlog[1]
+		m.Backlog = slices.Clone(m.Backlog[1:])
+		m.Backlog[0] = BacklogRange{
+			Span:    series.Span{Mint: first.Mint, Maxt: second.Maxt},
+			Changed: first.Changed.With(second.Changed), Doubtful: first.Doubtful.With(second.Doubtful),
+		}
+	}
+	return m
+}
+
+// slotStart returns the beginning of the slot that a time lies in.
+func slotStart(t int64, slot time.Duration) int64 {
+	width := slot.Milliseconds()
+	return t - (t%width+width)%width
+}
+
+// settledBefore returns the end of the last slot that had settled at some time.
+func settledBefore(t int64) int64 { return slotStart(t-settled.Milliseconds(), slot) }
+
+// Done returns the mark after samples were stored.
+func (m Cursor) Done(s wire.TimeRange) Cursor {
+	m.Backlog = edit(m.Backlog, s.Span, func(o *BacklogRange) {
+		o.Changed, o.Doubtful = o.Changed.Without(s.Parts), o.Doubtful.Without(s.Parts)
+	})
+	return m
+}
+
+// Newest returns what is owed of the last minutes, the newest first. Times with little between them are read together: if
+// all series are scraped at once, there are changes every few seconds.
+func (m Cursor) Newest() (all []wire.TimeRange) {
+	from := m.At - recent.Milliseconds()
+	for _, o := range slices.Backward(m.Backlog) {
+		if o.Maxt < from {
+			break
+		}
+		if n := len(all); n > 0 && all[n-1].Mint-o.Maxt < near.Milliseconds() {
+			last := &all[n-1]
+			last.Mint, last.Parts = max(o.Mint, from), last.Parts.With(o.Parts())
+			continue
+		}
+		all = append(all, wire.TimeRange{Span: series.Span{Mint: max(o.Mint, from), Maxt: o.Maxt}, Parts: o.Parts()})
+	}
+	return all
+}
+
+// Older returns what is owed of the newest slot before that time, from the first to the last sample. It returns false if
+// nothing is.
+func (m Cursor) Older() (older wire.TimeRange, some bool) {
+	from := m.At - recent.Milliseconds()
+	for _, o := range slices.Backward(m.Backlog) {
+		if o.Mint >= from {
+			continue
+		}
+		if !some {
+			older.Maxt, some = min(o.Maxt, from-1), true
+		}
+		first := max(slotStart(older.Maxt, slot), m.Stored)
+		if older.Maxt < m.Stored {
+			first = slotStart(older.Maxt, storedSlot)
+		}
+		if o.Maxt < first {
+			break
+		}
+		older.Mint, older.Parts = max(o.Mint, first), older.Parts.With(o.Parts())
+	}
+	return older, some
+}
+
+// partsIn returns what is owed of a span.
+func (m Cursor) partsIn(s series.Span) (all wire.Parts) {
+	for _, o := range m.Backlog {
+		if o.Overlaps(s) {
+			all = all.With(o.Parts())
+		}
+	}
+	return all
+}
+
+// Until returns the time up to which the copy has the newest samples, in ms; 0 before it has any. Older ones may be owed.
+func (m Cursor) Until() int64 {
+	until := m.At
+	for _, s := range m.Newest() {
+		until = min(until, s.Mint)
+	}
+	return until
+}
+
+// Lacks returns how much time is owed, up to the last answer.
+func (m Cursor) Lacks() (all time.Duration) {
+	for _, o := range m.Backlog {
+		all += time.Duration(max(min(o.Maxt, m.At)-o.Mint, 0)) * time.Millisecond
+	}
+	return all
+}
+
+// edit changes what is owed of a span.
+func edit(all []BacklogRange, s series.Span, change func(*BacklogRange)) []BacklogRange {
+	if s.Mint > s.Maxt {
+		return all
+	}
+	var out []BacklogRange
+	add := func(o BacklogRange) {
+		if o.Parts().Empty() {
+			return
+		}
+		if n := len(out); n > 0 && out[n-1].Maxt+1 == o.Mint && out[n-1].Changed == o.Changed && out[n-1].Doubtful == o.Doubtful {
+			out[n-1].Maxt = o.Maxt
+			return
+		}
+		out = append(out, o)
+	}
+	within := func(o BacklogRange, mint, maxt int64, changes bool) {
+		if o.Span = (series.Span{Mint: mint, Maxt: maxt}); mint > maxt {
+			return
+		}
+		if changes {
+			change(&o)
+		}
+		add(o)
+	}
+	next := s.Mint // Everything of the span before it was changed.
+	for _, o := range all {
+		if o.Mint > s.Maxt {
+			within(BacklogRange{}, next, s.Maxt, true)
+			next = s.Maxt + 1
+		} else if o.Maxt >= s.Mint {
+			within(BacklogRange{}, next, o.Mint-1, true)
+			within(o, o.Mint, s.Mint-1, false)
+			within(o, max(o.Mint, s.Mint), min(o.Maxt, s.Maxt), true)
+			within(o, s.Maxt+1, o.Maxt, false)
+			next = min(o.Maxt, s.Maxt) + 1
+			continue
+		}
+		add(o)
+	}
+	within(BacklogRange{}, next, s.Maxt, true)
+	return out
+}

@@ -1,0 +1,47 @@
+package source
+
+import (
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/changes"
+	"github.com/barograph-db/barograph/storage/fields"
+)
+
+const cursorVersion = 1
+
+var errCursor = errors.New("unknown mark")
+
+// cursor is a moment in the life of a region.
+type cursor struct {
+	at     int64 // ms
+	stamps map[placement.NodeID]changes.Stamp
+	// deleted is the number of the last deletion.
+	deleted uint64
+}
+
+func (m cursor) encode() []byte {
+	b := binary.AppendUvarint(binary.AppendVarint([]byte{cursorVersion}, m.at), m.deleted)
+	b = binary.AppendUvarint(b, uint64(len(m.stamps)))
+	for _, id := range slices.SortedFunc(maps.Keys(m.stamps), placement.NodeID.Compare) {
+		s := m.stamps[id]
+		b = binary.LittleEndian.AppendUint64(append(b, id[:]...), s.Life)
+		b = binary.AppendUvarint(b, s.Count)
+	}
+	return b
+}
+
+func decodeCursor(b []byte) (m cursor, err error) {
+	d := fields.Of(b, errCursor)
+	d.Version(cursorVersion)
+	m.at, m.deleted, m.stamps = d.Varint(), d.Uvarint(), map[placement.NodeID]changes.Stamp{}
+	for range d.Count(25) {
+		var id placement.NodeID
+		copy(id[:], d.Bytes(uint64(len(id))))
+		m.stamps[id] = changes.Stamp{Life: d.Uint64(), Count: d.Uvarint()}
+	}
+	return m, d.End()
+}

@@ -1,0 +1,160 @@
+package push
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/exposition"
+)
+
+// batcher writes the samples of pushes that come at about the same time as one batch, so that they share a record of the log and a sync of the
+// disk. A push that comes while none is being written waits for nobody.
+type batcher struct {
+	appender ingest.Appender
+
+	mu struct {
+		sync.Mutex
+		writing int    // batches under way
+		open    *batch // pushes may join it; nil for none
+		// spare are batches for the next ones: one is written while the other is filled. A pool would lose them to the garbage collector.
+		spare []*exposition.Batch
+	}
+}
+
+// batch is one batch of several pushes.
+type batch struct {
+	batch  *exposition.Batch
+	pushes int // in it
+	// done is closed once it is written, or not; then the others say how it went.
+	done   chan struct{}
+	result ingest.Result
+	err    error
+}
+
+const (
+	// gatherTime is how long pushes wait for others while some are being written. While many come they wait on, that long up to gatherMost
+	// times: each batch costs a sync of the disk.
+	gatherTime = 10 * time.Millisecond
+	gatherMost = 5
+	// many pushes have come if these did within a gatherTime.
+	many = 4
+	// maxBatchSamples is after how many samples no more pushes join.
+	maxBatchSamples = 10_000
+	// writeTime is how long a batch of several pushes may take, whichever clients have gone meanwhile.
+	writeTime = 30 * time.Second
+)
+
+var batches = sync.Pool{New: func() any { return new(exposition.Batch) }}
+
+// append stores what fill adds to a batch, and says what was refused of it. fill may be called twice.
+func (w *batcher) append(ctx context.Context, fill func(*exposition.Batch)) (ingest.Result, error) {
+	j, first := w.join(fill)
+	if j == nil {
+		defer w.written()
+		return w.appendUnbatched(ctx, fill)
+	}
+	if first {
+		w.write(ctx, j)
+	}
+	<-j.done // Also for a client that has gone: the group's next samples must not overtake these.
+	if _, refused := j.result.Rejections.Worst(); refused || j.err != nil && !ingest.AsError(j.err).Reason.Passes() {
+		return w.appendUnbatched(ctx, fill) // Each push is told of its own samples. To store the others again changes nothing.
+	}
+	return ingest.Result{}, j.err
+}
+
+func (w *batcher) appendUnbatched(ctx context.Context, fill func(*exposition.Batch)) (ingest.Result, error) {
+	b := batches.Get().(*exposition.Batch)
+	defer put(b)
+	fill(b)
+	return b.Append(ctx, w.appender)
+}
+
+// put keeps the memory of a batch for later, unless it has grown beyond what is usual.
+func put(b *exposition.Batch) {
+	if b.Len() <= 2*maxBatchSamples {
+		b.Reset()
+		batches.Put(b)
+	}
+}
+
+// join returns the batch that a push has become part of, and whether it is the first there, who has to write it. It returns nil if the push is
+// to be written by itself.
+func (w *batcher) join(fill func(*exposition.Batch)) (j *batch, first bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.mu.open == nil {
+		if w.mu.writing == 0 {
+			w.mu.writing++
+			return nil, false
+		}
+		w.mu.open, first = &batch{batch: w.batchLocked(), done: make(chan struct{})}, true
+	}
+	j = w.mu.open
+	fill(j.batch)
+	j.pushes++
+	if j.batch.Len() >= maxBatchSamples {
+		w.mu.open = nil
+	}
+	return j, first
+}
+
+func (w *batcher) written() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.mu.writing--
+}
+
+// write waits for more pushes, and stores them all.
+func (w *batcher) write(ctx context.Context, j *batch) {
+	w.gather(j)
+	defer w.written()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTime)
+	defer cancel()
+	j.result, j.err = j.batch.Append(ctx, w.appender)
+	w.giveBack(j.batch)
+	close(j.done)
+}
+
+func (w *batcher) batchLocked() *exposition.Batch {
+	last := len(w.mu.spare) - 1
+	if last < 0 {
+		return new(exposition.Batch)
+	}
+	b := w.mu.spare[last]
+	w.mu.spare = w.mu.spare[:last]
+	return b
+}
+
+func (w *batcher) giveBack(b *exposition.Batch) {
+	if b.Len() > 2*maxBatchSamples {
+		return
+	}
+	b.Reset()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.mu.spare) < 2 {
+		w.mu.spare = append(w.mu.spare, b)
+	}
+}
+
+// gather returns when it is time to write a batch, which no push joins then.
+func (w *batcher) gather(j *batch) {
+	for waits, before := 1, 0; ; waits++ {
+		time.Sleep(gatherTime)
+		w.mu.Lock()
+		if w.mu.open == j && waits < gatherMost && j.pushes-before >= many {
+			before = j.pushes
+			w.mu.Unlock()
+			continue
+		}
+		if w.mu.open == j {
+			w.mu.open = nil
+		}
+		w.mu.writing++
+		w.mu.Unlock()
+		return
+	}
+}

@@ -1,0 +1,132 @@
+package regions
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/bits"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/querier/leaf"
+	"github.com/barograph-db/barograph/querier/plan"
+)
+
+// maxSeriesBytes is how much a question may receive from other regions.
+const maxSeriesBytes = 64 << 20
+
+// Request is a request to some regions. Its engine reads from these.
+type Request struct {
+	*querier.Engine
+	label      string
+	incomplete bool // Regions may be left out.
+	members    []*member
+	received   atomic.Int64
+
+	mu struct {
+		sync.Mutex
+		warnings []error
+		again    bool
+	}
+}
+
+// Warnings say which regions are not in the answer, and what the others lack.
+func (q *Request) Warnings() []error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.Clone(q.mu.warnings)
+}
+
+// Again reports whether the request must be answered anew: a region has failed after something was read from it, so the
+// answer would have it in some places only. The next answer leaves it out.
+func (q *Request) Again() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	again := q.mu.again
+	q.mu.again = false
+	q.received.Store(0)
+	for _, m := range q.members {
+		m.used = false
+	}
+	return again
+}
+
+func (q *Request) warn(err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.warnLocked(err)
+}
+
+func (q *Request) warnLocked(err error) {
+	const most = 100
+	if len(q.mu.warnings) < most && !slices.ContainsFunc(q.mu.warnings, func(known error) bool { return known.Error() == err.Error() }) {
+		q.mu.warnings = append(q.mu.warnings, err)
+	}
+}
+
+// Error is an error of one region.
+type Error struct {
+	Region string
+	Err    error
+}
+
+// Error begins with the region's name.
+func (e *Error) Error() string { return fmt.Sprintf("region %s: %s", e.Region, e.Err) }
+
+// Unwrap returns the error without the region.
+func (e *Error) Unwrap() error { return e.Err }
+
+// Explain returns an error of the engine as users should see it: without the plan, in which regions are nodes.
+func (q *Request) Explain(err error) error {
+	var of *Error
+	if !errors.As(err, &of) {
+		return err
+	}
+	return &querier.Error{Kind: querier.KindOf(err), Err: of}
+}
+
+// cluster makes each member a node that holds shards of its own. These only say that no two members have the same
+// series, and nothing about which ones.
+func (q *Request) cluster(self string) querier.Cluster {
+	p := &placement.Placement{Epoch: 1, Factor: 1, Bits: uint8(bits.Len(uint(len(q.members) - 1)))}
+	here := plan.Node{ID: nodeID(len(q.members)), Name: self}
+	for i, m := range q.members {
+		p.Nodes = append(p.Nodes, placement.Node{ID: nodeID(i), Name: m.name, Weight: 1})
+		if m.own != nil {
+			here.ID = nodeID(i)
+		}
+	}
+	for s := range 1 << p.Bits {
+		p.Shards = append(p.Shards, []placement.Replica{{Node: nodeID(s % len(q.members))}})
+	}
+	view := plan.NewView(plan.Cluster{Placement: p, Self: here.ID, Alive: func(placement.NodeID) bool { return true }})
+	view.Self = here
+	return querier.Cluster{
+		Self:  here.ID,
+		View:  func() plan.View { return view },
+		Reach: func(n plan.Node) (leaf.Node, error) { return q.members[number(n.ID)], nil },
+	}
+}
+
+// nodeID returns an ID for a member; IDs are in the order of the members.
+func nodeID(i int) (id placement.NodeID) {
+	binary.BigEndian.PutUint32(id[:], uint32(i+1))
+	return id
+}
+
+func number(id placement.NodeID) int { return int(binary.BigEndian.Uint32(id[:])) - 1 }
+
+// kindsPassed are the kinds of errors for which a region is left out. Others are the question's own fault.
+var kindsPassed = []querier.Kind{querier.Internal, querier.Timeout, querier.TooMany, querier.Unavailable}
+
+// leavesOut reports whether a region is left out after this error of it.
+func leavesOut(ctx context.Context, err error) bool {
+	var down *downError
+	var failure *leaf.Failure
+	return ctx.Err() == nil && (errors.As(err, &down) ||
+		errors.As(err, &failure) && !failure.Fallback && slices.Contains(kindsPassed, querier.Kind(failure.Kind)))
+}

@@ -1,0 +1,228 @@
+package ruler
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/ruler/alert"
+	"github.com/barograph-db/barograph/ruler/assign"
+	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/ruler/rules"
+)
+
+// The series of a removed rule end two intervals after their last sample, as in Prometheus, unless another group continues
+// them by then. The ledger has only the texts of groups, so the series are found in the storage: they have a sample at one
+// of the group's timestamps and none since. The leader looks for them, and retries until all stale markers are written.
+
+const (
+	// inHand is how long after its timestamp an evaluation may still be written that was running when its group left.
+	inHand = 18 * time.Second
+	// giveUpEnding is the age at which series are left to end by themselves.
+	giveUpEnding = 24 * time.Hour
+	// longestEnding is the longest time between retries.
+	longestEnding = time.Minute
+)
+
+// ending is the progress of ending the series of a former group.
+type ending struct {
+	remaining []output  // still to be checked
+	next      time.Time // time of the next attempt, after an error
+	wait      time.Duration
+}
+
+// endSeries marks series stale that no rule writes any more, while this node leads, until ctx ends.
+func (r *Ruler) endSeries(ctx context.Context) {
+	endings := map[uint64]*ending{}
+	tick := time.NewTicker(every)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		view, _ := r.opts.Ledger.View()
+		begins := view.Version < r.opts.Ledger.Writes() // All nodes have just been upgraded: former groups are kept from now on.
+		if len(view.Removed) == 0 && !begins || !r.leads() {
+			clear(endings)
+			continue
+		}
+		c := &ledger.Settle{}
+		reached := sync.OnceValue(func() map[output]int64 { return r.reached(view) })
+		for _, l := range view.Removed {
+			age := time.Since(time.UnixMilli(l.At)).Abs()
+			switch {
+			case l.Marked && age > inheritable, age > giveUpEnding:
+				c.Forget = append(c.Forget, l.Edit)
+				delete(endings, l.Edit)
+			case !l.Marked && r.end(ctx, view, l, endings, reached):
+				c.Marked = append(c.Marked, l.Edit)
+			}
+		}
+		if len(c.Marked)+len(c.Forget) == 0 && !begins {
+			continue
+		}
+		if _, err := r.change(ctx, &ledger.Command{Settle: c}); err != nil && ctx.Err() == nil {
+			r.opts.Logger.Warn("Could not record that the series of removed rules are stale; retrying", "err", err)
+		}
+	}
+}
+
+func (r *Ruler) leads() bool {
+	return slices.ContainsFunc(r.opts.Members(), func(m assign.Member) bool { return m.ID == r.opts.Self && m.Leading })
+}
+
+// output selects the series that a rule writes: those of a metric, or those of an alert.
+type output struct{ metric, alert string }
+
+func outputs(r *rules.Rule) []output {
+	if r.Kind == rules.Recording {
+		return []output{{metric: r.Name}}
+	}
+	return []output{{alert.SeriesName, r.Name}, {alert.ForSeriesName, r.Name}}
+}
+
+// String returns the selector of the series.
+func (w output) String() string {
+	s := "{" + labels.MustNewMatcher(labels.MatchEqual, model.MetricNameLabel, w.metric).String()
+	if w.alert != "" {
+		s += "," + labels.MustNewMatcher(labels.MatchEqual, labels.AlertName, w.alert).String()
+	}
+	return s + "}"
+}
+
+// reached returns, for each output, the timestamp that all groups writing it have passed.
+func (r *Ruler) reached(view *ledger.View) map[output]int64 {
+	all := map[output]int64{}
+	for _, g := range view.Groups {
+		p := r.parse(g)
+		if p.err != nil {
+			continue // It has no owner.
+		}
+		for i := range p.group.Rules {
+			for _, w := range outputs(&p.group.Rules[i]) {
+				at := g.At - p.group.QueryOffset.Milliseconds()
+				if before, ok := all[w]; ok {
+					at = min(at, before)
+				}
+				all[w] = at
+			}
+		}
+	}
+	return all
+}
+
+// end reports whether all series that ended with a group are marked stale.
+func (r *Ruler) end(ctx context.Context, view *ledger.View, l *ledger.RemovedGroup, endings map[uint64]*ending, reached func() map[output]int64) bool {
+	p := r.parse(l.Group)
+	if p.err != nil {
+		return true
+	}
+	e := endings[l.Edit]
+	if e == nil {
+		e = &ending{remaining: r.ended(view, l, p.group), wait: every}
+		endings[l.Edit] = e
+	}
+	if time.Now().Before(e.next) {
+		return false
+	}
+	var failed error
+	e.remaining = slices.DeleteFunc(e.remaining, func(w output) bool {
+		if failed != nil {
+			return false
+		}
+		var done bool
+		done, failed = r.markEnded(ctx, p.group, l.At, w, reached())
+		return done
+	})
+	if failed != nil && ctx.Err() == nil {
+		r.opts.Logger.Warn("Could not mark the series of removed rules stale; retrying", "group", l.Key.String(), "err", failed)
+		e.next, e.wait = time.Now().Add(e.wait), min(2*e.wait, longestEnding)
+	}
+	return len(e.remaining) == 0
+}
+
+// ended returns the outputs of rules that were removed from the group or have another expression now.
+func (r *Ruler) ended(view *ledger.View, l *ledger.RemovedGroup, read *rules.Group) []output {
+	there := map[rules.ID]string{}
+	if g := view.Group(l.Key); g != nil {
+		if p := r.parse(g); p.err == nil {
+			for i := range p.group.Rules {
+				there[p.group.Rules[i].ID] = p.group.Rules[i].Query()
+			}
+		}
+	}
+	all := map[output]bool{}
+	for i := range read.Rules {
+		if rule := &read.Rules[i]; there[rule.ID] != rule.Query() {
+			for _, w := range outputs(rule) {
+				all[w] = true
+			}
+		}
+	}
+	return slices.Collect(maps.Keys(all))
+}
+
+// markEnded marks the series stale that have a sample of the group, last evaluated at that time, and none since. It returns
+// false while more may still be written.
+func (r *Ruler) markEnded(ctx context.Context, g *rules.Group, at int64, what output, reached map[output]int64) (done bool, err error) {
+	interval, offset := g.Interval.Milliseconds(), g.QueryOffset.Milliseconds()
+	until := at - offset + 2*interval
+	early := func(until int64) bool {
+		by, ok := reached[what]
+		return ok && by < until || time.Since(time.UnixMilli(until+offset)) < inHand
+	}
+	if early(until) {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.opts.Timeout)
+	defer cancel()
+	found, err := r.opts.Query(ctx, fmt.Sprintf("timestamp(%s)", what), until)
+	if err != nil {
+		return false, err
+	}
+	last := map[int64][]labels.Labels{} // series by the timestamp of their last sample
+	for _, s := range found {
+		if t := int64(math.Round(s.F * 1000)); g.At(t+offset) == t+offset {
+			last[t] = append(last[t], s.Metric)
+			until = max(until, t+2*interval)
+		}
+	}
+	if early(until) { // The evaluation was written, but not committed.
+		return false, nil
+	}
+	var markers []Sample
+	for t, series := range last {
+		now := time.Now().UnixMilli()
+		newer, err := r.opts.Query(ctx, fmt.Sprintf("count_over_time(%s[%dms])", what, now-t-1), now)
+		if err != nil {
+			return false, err
+		}
+		goOn := make(map[uint64]bool, len(newer))
+		for _, s := range newer {
+			goOn[what.of(s.Metric).Hash()] = true
+		}
+		for _, ls := range series {
+			if ls = what.of(ls); !goOn[ls.Hash()] {
+				markers = append(markers, Sample{Labels: ls, At: t + 2*interval, Value: staleMarker})
+			}
+		}
+	}
+	if len(markers) > 0 {
+		err = r.opts.Append(ctx, markers)
+	}
+	return err == nil, err
+}
+
+// of returns the labels of a series from those that the function in the query leaves.
+func (w output) of(ls labels.Labels) labels.Labels {
+	return labels.NewBuilder(ls).Set(model.MetricNameLabel, w.metric).Labels()
+}

@@ -1,0 +1,61 @@
+package ruler
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/ruler/alert"
+	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/ruler/rules"
+)
+
+// Standalone evaluates one group without a cluster: nothing is replicated or sent, and alerts are only in memory. Unit tests of
+// rules use it, so that they run the same code as nodes. It is not safe for concurrent use.
+type Standalone struct {
+	ruler  *Ruler
+	group  *rules.Group
+	expand *alert.Expander
+	before memory
+}
+
+// NewStandalone returns a Solo that has evaluated nothing yet. Of the options it needs Query and Append, and ignores those that
+// concern other nodes.
+func NewStandalone(g *rules.Group, external labels.Labels, opts Options) *Standalone {
+	opts.EnsureDefaults()
+	opts.Templates.EnsureDefaults()
+	r := &Ruler{opts: opts, metrics: newMetrics(opts.Registerer), turns: make(chan struct{}, 1)}
+	return &Standalone{ruler: r, group: g, expand: r.expander(external)}
+}
+
+// RuleError says why a rule could not be evaluated.
+type RuleError struct {
+	Rule *rules.Rule
+	Text string
+}
+
+func (e *RuleError) Error() string { return fmt.Sprintf("rule %s: %s", e.Rule.Name, e.Text) }
+
+// Evaluate evaluates the group at a time in Unix milliseconds, which must be after the previous one. A rule with an error
+// keeps its state.
+func (s *Standalone) Evaluate(ctx context.Context, at int64) (failed []*RuleError) {
+	e := &evaluation{Ruler: s.ruler, group: s.group, counts: s.ruler.metrics.group(s.group.Key), expand: s.expand, at: at, before: s.before, out: ledger.Evaluated{}}
+	if e.enter(ctx) {
+		defer e.leave()
+	}
+	e.run(ctx)
+	s.before = e.after
+	for i, report := range e.out.Rules {
+		if report.Err != "" {
+			failed = append(failed, &RuleError{Rule: &s.group.Rules[i], Text: report.Err})
+		}
+	}
+	return failed
+}
+
+// Group returns the group.
+func (s *Standalone) Group() *rules.Group { return s.group }
+
+// Alerts returns the alerts of a rule after the last evaluation.
+func (s *Standalone) Alerts(id rules.ID) []*alert.Alert { return s.before.alerts[id] }

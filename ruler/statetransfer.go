@@ -1,0 +1,187 @@
+package ruler
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/ruler/rules"
+)
+
+const (
+	// inheritable is how long after its last evaluation a rule that was removed from all groups can come back and recover
+	// its alerts.
+	inheritable = time.Hour
+	// seamless is the longest pause of a rule between two groups after which the new group makes up for the timestamps
+	// between.
+	seamless = time.Minute
+)
+
+// identity has what makes rules of different groups the same rule.
+type identity struct {
+	kind                rules.Kind
+	name, labels, query string
+}
+
+func identityOf(r *rules.Rule) identity {
+	return identity{r.Kind, r.Name, r.Labels.String(), r.Query()}
+}
+
+// place is where a rule is evaluated now or was evaluated last.
+type place struct {
+	group   *ledger.Group
+	removed bool
+	rule    rules.ID
+}
+
+// places returns where each rule has been evaluated.
+func (r *Ruler) places(view *ledger.View) map[identity][]place {
+	all := map[identity][]place{}
+	add := func(g *ledger.Group, left bool) {
+		p := r.parse(g)
+		if p.err != nil || g.At == 0 {
+			return
+		}
+		known := reported(g)
+		for i := range p.group.Rules {
+			if rule := &p.group.Rules[i]; known[rule.ID] {
+				id := identityOf(rule)
+				all[id] = append(all[id], place{g, left, rule.ID})
+			}
+		}
+	}
+	for _, g := range view.Groups {
+		add(g, false)
+	}
+	for _, l := range view.Removed {
+		add(l.Group, true)
+	}
+	return all
+}
+
+// reported returns the rules that a group has evaluated or taken over from other groups.
+func reported(g *ledger.Group) map[rules.ID]bool {
+	known := make(map[rules.ID]bool, len(g.Rules))
+	for i := range g.Rules {
+		known[g.Rules[i].ID] = true
+	}
+	return known
+}
+
+// absence returns how long a rule was not evaluated although it could have been: outages are not counted, since each
+// evaluation handles them itself.
+func absence(outages []ledger.Outage, from, to int64) int64 {
+	length := to - from
+	for _, o := range outages {
+		length -= max(0, min(o.End, to)-max(o.Begin, from))
+	}
+	return length
+}
+
+// stateTransfer has, for each rule that is new in a group, the place where it was last evaluated, if any.
+type stateTransfer struct {
+	group *ledger.Group
+	read  *rules.Group
+	rules []ruleTransfer
+}
+
+type ruleTransfer struct {
+	rule rules.ID
+	from place
+}
+
+// planStateTransfer returns the heritage of a group, nil if there is none.
+func (r *Ruler) planStateTransfer(g *ledger.Group, p *parsed, places func() map[identity][]place) *stateTransfer {
+	if p.err != nil || r.opts.Ledger.Writes() < 2 {
+		return nil
+	}
+	h, known := &stateTransfer{group: g, read: p.group}, reported(g)
+	for i := range p.group.Rules {
+		rule := &p.group.Rules[i]
+		if known[rule.ID] {
+			continue
+		}
+		if all := places()[identityOf(rule)]; len(all) > 0 {
+			last := slices.MaxFunc(all, func(a, b place) int { return cmp.Compare(a.group.At, b.group.At) })
+			h.rules = append(h.rules, ruleTransfer{rule.ID, last})
+		}
+	}
+	if len(h.rules) == 0 {
+		return nil
+	}
+	return h
+}
+
+// command makes the rules continue with their alerts, unless they were in no group for too long. A new group continues after
+// the last timestamp of the previous one if that ended just now. It returns nil if there is nothing to take over.
+func (h *stateTransfer) command(outages []ledger.Outage, now int64) *ledger.StateTransfer {
+	g := h.group
+	c := &ledger.StateTransfer{Namespace: g.Key.Namespace, Name: g.Key.Name, Edit: g.Edit}
+	alerts, begun := false, g.Begun()
+	for _, one := range h.rules {
+		from := one.from.group
+		if absence(outages, from.At, now) >= inheritable.Milliseconds() {
+			continue
+		}
+		c.Rules = append(c.Rules, ledger.RuleTransfer{Rule: one.rule, From: from.Edit, Of: one.from.rule, Later: from.At})
+		alerts = alerts || len(from.Alerts[one.from.rule]) > 0
+		if g.At == 0 && one.from.removed && absence(outages, h.read.Next(from.At), now) < (h.read.Interval+seamless).Milliseconds() {
+			c.Since = max(c.Since, from.At)
+			begun = min(g.Begun(), c.Since)
+		}
+	}
+	if !alerts && c.Since == 0 {
+		return nil
+	}
+	before := h.read.Next(begun) - h.read.Interval.Milliseconds()
+	for i := range c.Rules { // Later holds the last evaluation of the rule up to here.
+		c.Rules[i].Later = max(0, absence(outages, c.Rules[i].Later, before))
+	}
+	return c
+}
+
+// transferState commits the heritage, and returns once this node has applied it, or ctx has ended.
+func (r *Ruler) transferState(ctx context.Context, h *stateTransfer) {
+	view, changed := r.opts.Ledger.View()
+	for r.knowsOutages() && !r.isTold(view, time.Now().UnixMilli()) { // An outage may just have ended.
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+		view, changed = r.opts.Ledger.View()
+	}
+	c := h.command(view.Outages, time.Now().UnixMilli())
+	if c == nil {
+		return
+	}
+	key := rules.Key{Namespace: c.Namespace, Name: c.Name}
+	for wait := firstBackoff; ; wait = min(2*wait, longestBackoff) {
+		_, err := r.change(ctx, &ledger.Command{StateTransfer: c})
+		var refused *ledger.RefusedError
+		if errors.As(err, &refused) {
+			r.opts.Logger.Warn("Could not carry over alerts from another rule group; the rules start without them", "group", key.String(), "err", err)
+			return
+		}
+		if err == nil {
+			break
+		}
+		if !sleep(ctx, wait) {
+			return
+		}
+	}
+	for {
+		view, changed := r.opts.Ledger.View()
+		if g := view.Group(key); g == nil || g.Edit != c.Edit || g.Has(c.Rules[0].Rule) {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}

@@ -1,0 +1,357 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/keys"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// A day whose samples have passed the retention is folded: rewritten with windows of some minutes in place of the samples in them.
+// The new part replaces those of the day as that of a seal does, so that a crash leaves the day as it was or folded. When all days
+// of a month (UTC) are folded they become one part. When a month passes the retention of its windows, it is folded to wider ones.
+// Samples that are written for such a day later stay raw until no more arrive (see rawDay), and then take the same way.
+
+const (
+	// downsampleAfter is how long after the end of the retention a day is folded, so that samples that were on their way are in it.
+	downsampleAfter = 24 * time.Hour
+	// downsampleRetry is the delay after a failed attempt to fold.
+	downsampleRetry = 10 * time.Minute
+	// downsampleBudget is how long one round of maintenance goes on folding, if many days are due.
+	downsampleBudget = time.Second
+	// downsampledShare is the most that windows take of the size of raw samples, for an estimate of the space needed.
+	downsampledShare = 2
+)
+
+// Tier is how long old samples are kept as windows of some width.
+type Tier struct {
+	// Width of the windows: 5 or 15 minutes, or an hour.
+	Width time.Duration
+	// Retention is the age at which they become those of the next tier, or are dropped. 0 deletes the windows that exist.
+	Retention time.Duration
+}
+
+// widths are those of windows, by their tier in keys, in milliseconds.
+var widths = map[keys.Tier]int64{
+	keys.M5: (5 * time.Minute).Milliseconds(), keys.M15: (15 * time.Minute).Milliseconds(), keys.H1: time.Hour.Milliseconds(),
+}
+
+func tierOf(width int64) (keys.Tier, bool) {
+	for tier, w := range widths {
+		if w == width {
+			return tier, true
+		}
+	}
+	return 0, false
+}
+
+// keeps returns the tiers that keep something.
+func (o *Options) keeps() []Tier {
+	return slices.DeleteFunc(slices.Clone(o.Tiers), func(t Tier) bool { return t.Retention == 0 })
+}
+
+// longest is how long samples are kept in any form.
+func (o *Options) longest() time.Duration {
+	longest := o.Retention
+	for _, t := range o.Tiers {
+		longest = max(longest, t.Retention)
+	}
+	return longest
+}
+
+// downsamplePolicy is what follows from options and the time for folds.
+type downsamplePolicy struct {
+	tiers []Tier
+	now   int64 // ms
+	// Days that end by passed are folded for their age, and those that end by before to free space.
+	before, passed int64
+	retry          map[int64]int64 // time of the next attempt after a failure, by the start of the day or month
+	raw            rawDays
+	onTrial        bool // the clock is not trusted yet
+}
+
+// fold is a stretch of time whose parts become one with windows.
+type downsampleJob struct {
+	start, end int64 // of whole days, in ms
+	width      int64
+	samples    bool // there are samples, not only windows
+}
+
+// widthAt returns the width of windows of which the last sample was made at a time.
+func (f *downsamplePolicy) widthAt(end int64) int64 {
+	for _, t := range f.tiers {
+		if f.now-end <= (t.Retention + downsampleAfter).Milliseconds() {
+			return t.Width.Milliseconds()
+		}
+	}
+	return f.tiers[len(f.tiers)-1].Width.Milliseconds()
+}
+
+// waits reports whether the raw samples of a day must stay raw for now, however old they are.
+func (f *downsamplePolicy) waits(start int64) bool {
+	d := f.raw[start]
+	return d.arriving(f.now) || f.onTrial && d.guarded
+}
+
+// month is a month as seen by next.
+type month struct {
+	parts   int
+	width   int64 // of its widest windows
+	busy    bool  // it has raw samples, or has just received some
+	guarded bool  // one of its days is
+}
+
+// months describes the months that have samples, by their start.
+func (f *downsamplePolicy) months(parts []retained) map[int64]month {
+	months := map[int64]month{}
+	for _, p := range parts {
+		m := months[monthOf(p.start)]
+		m.parts, m.width, m.busy = m.parts+1, max(m.width, p.width), m.busy || p.width == 0
+		months[monthOf(p.start)] = m
+	}
+	for start, d := range f.raw {
+		m := months[monthOf(start)]
+		m.busy, m.guarded = true, m.guarded || d.guarded
+		months[monthOf(start)] = m
+	}
+	return months
+}
+
+// dayJob returns the job for a day of a month. The month will get the widest windows of its days, so a clock on trial only
+// decides the width for a month that had no samples.
+func (f *downsamplePolicy) dayJob(start int64, m month) downsampleJob {
+	width := f.widthAt(monthEnd(start))
+	if f.onTrial && (m.width > 0 || m.guarded) {
+		width = f.tiers[0].Width.Milliseconds()
+	}
+	return downsampleJob{start, start + dayMillis, max(width, m.width), true}
+}
+
+// next returns what to fold next: a day with raw samples, the oldest first, else the oldest month that has only windows, if it
+// has several parts or windows that are too narrow by now.
+func (f *downsamplePolicy) next(parts []retained) (job downsampleJob, ok bool) {
+	if len(f.tiers) == 0 {
+		return downsampleJob{}, false
+	}
+	months, folded := f.months(parts), map[int64]bool{}
+	for _, p := range parts {
+		if p.width > 0 {
+			folded[floor(p.start, dayMillis)] = true
+		}
+	}
+	aged := func(start int64) bool { return start+dayMillis <= f.passed && !f.waits(start) }
+	for _, p := range parts {
+		start := floor(p.start, dayMillis)
+		forSpace := start+dayMillis <= f.before && !folded[start]
+		if p.width == 0 && (forSpace || aged(start)) && f.retry[start] <= f.now {
+			return f.dayJob(start, months[monthOf(start)]), true
+		}
+	}
+	for _, start := range slices.Sorted(maps.Keys(f.raw)) {
+		if f.raw[start].inHead && aged(start) && f.retry[start] <= f.now {
+			return f.dayJob(start, months[monthOf(start)]), true
+		}
+	}
+	if f.onTrial {
+		return downsampleJob{}, false
+	}
+	for _, p := range parts {
+		start := monthOf(p.start)
+		m, end := months[start], monthEnd(start)
+		width := max(m.width, f.widthAt(end))
+		if !m.busy && (m.parts > 1 || width > m.width) && end <= f.passed && f.retry[start] <= f.now {
+			return downsampleJob{start, end, width, false}, true
+		}
+	}
+	return downsampleJob{}, false
+}
+
+// monthOf returns the start of the month (UTC) that has t.
+func monthOf(t int64) int64 {
+	y, m, _ := time.UnixMilli(t).UTC().Date()
+	return time.Date(y, m, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
+}
+
+// monthEnd returns the end of the month (UTC) that has t.
+func monthEnd(t int64) int64 { return time.UnixMilli(monthOf(t)).UTC().AddDate(0, 1, 0).UnixMilli() }
+
+// Folding returns times such that of a day that ends in one, some replicas may have been folded and others not, if all have the
+// same options: clocks differ a little, and a node may have been away.
+func (db *DB) Folding(now time.Time) series.Span {
+	if len(db.opts.keeps()) == 0 {
+		return series.Span{Maxt: -1}
+	}
+	due := now.Add(-db.opts.Retention - downsampleAfter)
+	return series.Span{Mint: due.Add(-12 * time.Hour).UnixMilli(), Maxt: due.Add(time.Hour).UnixMilli()}
+}
+
+// mayDownsample reports whether windows may be written.
+func (db *DB) mayDownsample() bool { return db.opts.MayFold == nil || db.opts.MayFold() }
+
+// downsamplePolicy returns what may be folded now. If the parts take too much space that is any sealed day.
+func (db *DB) downsamplePolicy(parts []retained, now int64) downsamplePolicy {
+	f := downsamplePolicy{
+		tiers: db.opts.keeps(), now: now, before: math.MinInt64, passed: math.MinInt64,
+		retry: db.maintenance.downsampleRetry, raw: db.maintenance.raw, onTrial: !db.maintenance.clock.passed(),
+	}
+	if !db.mayDownsample() {
+		return f
+	}
+	f.passed = now - (db.opts.Retention + downsampleAfter).Milliseconds()
+	if oversize(parts, db.opts.RetentionBytes) > 0 {
+		f.before = now - db.opts.SealAfter.Milliseconds()
+	}
+	return f
+}
+
+// downsampleDue folds days and months that are due, until downsampleBudget is used up or one fails.
+func (db *DB) downsampleDue(ctx context.Context, now time.Time) error {
+	for begin := time.Now(); ; {
+		parts := retainedOf(db.parts.snapshot())
+		f := db.downsamplePolicy(parts, now.UnixMilli())
+		job, ok := f.next(parts)
+		if !ok {
+			break
+		}
+		if err := db.flushAndDownsample(ctx, job, now); err != nil {
+			if ctx.Err() == nil {
+				db.maintenance.downsampleRetry[job.start] = now.Add(downsampleRetry).UnixMilli()
+			}
+			return err
+		}
+		delete(db.maintenance.downsampleRetry, job.start)
+		// Above the size limit, retention decides in each round how more space is freed.
+		if time.Since(begin) >= downsampleBudget || oversize(parts, db.opts.RetentionBytes) > 0 {
+			break
+		}
+	}
+	return nil
+}
+
+// flushAndDownsample folds a day including its samples in the head, or a month.
+func (db *DB) flushAndDownsample(ctx context.Context, job downsampleJob, now time.Time) error {
+	if db.maintenance.raw[job.start].inHead {
+		if err := db.flushLocked(ctx, db.endedBefore(now)); err != nil {
+			return fmt.Errorf("flush before downsampling: %w", err)
+		}
+		db.observe(now)
+	}
+	if err := db.downsample(ctx, job); err != nil {
+		return err
+	}
+	if d, ok := db.maintenance.raw[job.start]; ok {
+		db.maintenance.raw[job.start] = rawDay{last: d.last} // Further samples begin a new wait.
+	}
+	db.observe(now)
+	return nil
+}
+
+// Downsample folds all days and months that are due, including their samples in the head. It trusts the clock, and does not
+// wait for more samples. It returns ErrNoWindows while Options.MayFold forbids it.
+func (db *DB) Downsample(ctx context.Context) error {
+	if err := db.beginMaintenance(); err != nil {
+		return err
+	}
+	defer db.maintenance.Unlock()
+	if !db.mayDownsample() {
+		return ErrNoWindows
+	}
+	now := time.Now()
+	if f := db.downsamplePolicy(nil, now.UnixMilli()); len(f.tiers) > 0 && floor(db.head.OldestSample(), dayMillis) <= f.passed-dayMillis {
+		if err := db.flushLocked(ctx, db.endedBefore(now)); err != nil {
+			return fmt.Errorf("flush before downsampling: %w", err)
+		}
+	}
+	var errs []error // An error in one day must not stop the others.
+	failed := map[int64]int64{}
+	for ctx.Err() == nil {
+		parts := retainedOf(db.parts.snapshot())
+		f := db.downsamplePolicy(parts, now.UnixMilli())
+		f.retry, f.raw, f.onTrial = failed, nil, false
+		job, ok := f.next(parts)
+		if !ok {
+			return errors.Join(errs...)
+		}
+		if err := db.downsample(ctx, job); err != nil {
+			errs, failed[job.start] = append(errs, err), math.MaxInt64
+		}
+	}
+	return ctx.Err()
+}
+
+// downsample replaces the parts of a day or month by one with windows.
+func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
+	begin := time.Now()
+	info := SealInfo{Day: time.UnixMilli(job.start).UTC().Format(time.DateOnly)}
+	old := db.partsFrom(job.start, job.end)
+	width, need := int64(0), int64(storeMargin)
+	changed := series.Span{Mint: job.start, Maxt: job.end - 1}
+	for _, p := range old {
+		m := p.Meta()
+		info.BytesIn += m.Bytes
+		if widths[m.Part.Tier] != job.width { // The part of a whole month begins on its first day.
+			changed.Maxt = max(changed.Maxt, m.MaxT)
+		}
+		if width = max(width, widths[m.Part.Tier]); m.Part.Tier == keys.Raw {
+			need += m.Bytes / downsampledShare
+		} else {
+			need += m.Bytes
+		}
+	}
+	tier, ok := tierOf(job.width)
+	if !ok {
+		return fmt.Errorf("fold %s: windows of %d ms are not known", info.Day, job.width)
+	}
+	// This frees space, so it may use the reserve.
+	err := db.room(need)
+	if err == nil {
+		err = db.mark(withWindows)
+	}
+	var folded *part
+	if err == nil {
+		folded, err = db.rewriteWith(ctx, old, keys.Part{Tier: tier, Start: job.start}, downsampleTo(job.width, &info.Ignored))
+	}
+	if err != nil {
+		return fmt.Errorf("fold %s: %w", info.Day, err)
+	}
+	delete(db.maintenance.waits, job.start)
+	info.Parts, info.Duration = len(old), time.Since(begin)
+	if folded != nil {
+		m := folded.Meta()
+		info.Series, info.Samples, info.BytesOut = m.Series, m.Samples, m.Bytes
+	}
+	if job.samples || job.width != width { // Else answers are what they were.
+		db.changes.Add(changed)
+	}
+	db.metrics.folded(info)
+	if f := db.opts.Events.Folded; f != nil {
+		f(info)
+	}
+	return db.dropGone(ctx)
+}
+
+// downsampleTo is condense for windows of a width. It adds the number of samples that it leaves out to ignored.
+func downsampleTo(width int64, ignored *int64) finisher {
+	return func(chunks []chunk.Chunk) (out, days []chunk.Chunk, err error) {
+		if chunks, err = chunk.Compact(make([]chunk.Chunk, 0, len(chunks)), chunks); err != nil {
+			return nil, nil, err
+		}
+		if out, days, err = chunk.DownsampleTwice(chunks, width, dayMillis); err != nil {
+			return nil, nil, err
+		}
+		n, err := ignoredSamples(chunks, out)
+		if err != nil {
+			return nil, nil, err
+		}
+		*ignored += n
+		out, err = chunk.Recode(make([]chunk.Chunk, 0, len(out)), out) // Few samples that were kept, from many days.
+		return out, days, err
+	}
+}

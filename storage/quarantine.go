@@ -1,0 +1,95 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/barograph-db/barograph/storage/block"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// A damaged part fails every read of its time range. If its samples can be fetched from elsewhere, the caller quarantines it
+// with SetAside: it is no longer read or sealed. It stays on disk, since it may have the last copy of some samples, until
+// the caller has replaced them and drops it. The quarantine does not survive a restart; the caller has to remember it.
+
+// quarantine has the parts that are quarantined.
+type quarantine struct {
+	mu    sync.Mutex
+	parts map[string]*part
+}
+
+// Created reports whether Open created a new store. The log may have existed before.
+func (db *DB) Created() bool { return db.created }
+
+// damaged reports a damaged part.
+func (db *DB) damaged(m block.Meta, err error) {
+	if f := db.opts.Events.Damaged; f != nil {
+		f(DamageInfo{Part: m.Part.String(), Mint: m.MinT, Maxt: m.MaxT, Err: err})
+	}
+}
+
+// unreadable quarantines the parts that List could not read. Whether they hold a slot or a day is unknown.
+func (db *DB) unreadable(err error) {
+	joined, ok := err.(interface{ Unwrap() []error })
+	if !ok {
+		return
+	}
+	for _, err := range joined.Unwrap() {
+		var bad *block.HeaderError
+		if !errors.As(err, &bad) || !errors.Is(err, block.ErrCorrupt) {
+			continue
+		}
+		start := floor(bad.Part.Start, dayMillis)
+		m := block.Meta{Part: bad.Part, MinT: start, MaxT: start + dayMillis - 1}
+		db.quarantinePart(db.newPart(m))
+		db.damaged(m, err)
+	}
+}
+
+func (db *DB) quarantinePart(p *part) {
+	db.quarantine.mu.Lock()
+	defer db.quarantine.mu.Unlock()
+	if db.quarantine.parts == nil {
+		db.quarantine.parts = map[string]*part{}
+	}
+	db.quarantine.parts[p.Meta().Part.String()] = p
+}
+
+// SetAside quarantines a part named by Events.Damaged. It is no error if the part no longer exists.
+func (db *DB) SetAside(name string) error {
+	if err := db.beginMaintenance(); err != nil {
+		return err
+	}
+	defer db.maintenance.Unlock()
+	for _, p := range db.parts.snapshot() {
+		if p.Meta().Part.String() == name {
+			db.quarantinePart(p)
+			db.parts.replace([]*part{p}, nil)
+			db.changes.Add(series.Span{Mint: p.Meta().MinT, Maxt: p.Meta().MaxT})
+		}
+	}
+	return nil
+}
+
+// DropAside deletes a quarantined part from disk.
+func (db *DB) DropAside(ctx context.Context, name string) error {
+	if err := db.beginMaintenance(); err != nil {
+		return err
+	}
+	defer db.maintenance.Unlock()
+	db.quarantine.mu.Lock()
+	p := db.quarantine.parts[name]
+	delete(db.quarantine.parts, name)
+	db.quarantine.mu.Unlock()
+	if p == nil {
+		return nil
+	}
+	if err := db.settleLog([]*part{p}); err != nil {
+		db.quarantinePart(p)
+		return fmt.Errorf("drop damaged part %s: %w", name, err)
+	}
+	db.supersede([]*part{p}, nil)
+	return db.dropGone(ctx)
+}
