@@ -10,7 +10,7 @@
 //
 // Costs are counted until all samples are in files as they stay for the next hours: after the load, each target is told to
 // flush. The hour of samples in the scenario "steady" ends ten minutes after an even hour (UTC), so that Barograph always has
-// them in two parts.
+// them in two parts. Queries begin when a server has finished compacting.
 //
 // The scenarios "restart" and "hours" need samples that Barograph has not flushed yet. Their time is compressed: hours of
 // scrapes get timestamps of the last minutes. Barograph's memory and log depend on the number of samples, and not on the
@@ -25,8 +25,9 @@
 // that they use when idle during others' turns. -measure adds the cost of queries with and without push-down, and the
 // cost of moving a share of the data to a new node.
 //
-// With -clusters and -baseline, clusters of another barograph binary take part. Since all are loaded in turns, even small
-// differences in CPU time show.
+// With -baseline, another barograph binary takes part. In the scenarios it gets a column of its own, and does not count
+// as a peer. With -clusters, its clusters are loaded in turns with the others, so that even small differences in CPU time
+// show.
 //
 // With -scale, bench measures how costs grow with the size of a cluster. It runs one cluster after another, each with
 // three replicas in three zones. For each node there are 10,000 series and two requests a second, which arrive at

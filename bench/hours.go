@@ -12,7 +12,7 @@ import (
 func (c *config) measureLong(ctx context.Context, s *scenario) (*outcome, error) {
 	o := &outcome{scenario: s}
 	plan := c.plan(s)
-	for _, t := range c.targets {
+	for _, t := range c.withBaseline() {
 		r, err := newRecorder(c.dir, plan)
 		if err != nil {
 			return nil, fmt.Errorf("encode requests: %w", err)

@@ -36,7 +36,7 @@ func (c *config) measureLabels(ctx context.Context, t target, rec *recording, r 
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if t.name == "barograph" { // The peers do not store their own metrics either.
+	if t.isBarograph() { // The peers do not store their own metrics either.
 		t = configured(t, "barograph: {self_scrape: {enabled: false}}\n")
 	}
 	s, err := start(ctx, t, dir)

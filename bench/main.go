@@ -43,10 +43,10 @@ func run() error {
 		scale               scaleRun
 	)
 	flag.StringVar(&barograph, "barograph", "bin/barograph", "path of the barograph binary")
-	flag.StringVar(&targetList, "targets", "barograph,prometheus,victoria-metrics", "what to measure")
+	flag.StringVar(&targetList, "targets", "barograph,prometheus,victoria-metrics", "servers to measure; prometheus and victoria-metrics are looked up in PATH")
 	flag.StringVar(&list, "scenarios", "steady,million,backfill,day,labels,restart", "what to do with them; there is also hours, which takes half an hour")
 	flag.StringVar(&clusters, "clusters", "", "measure clusters in place of peers, with the data of the first scenario: NODESxREPLICAS,...; with 0 replicas the nodes are of no cluster")
-	flag.StringVar(&baseline, "baseline", "", "path of another barograph binary, of which the same -clusters are measured in turns with those of -barograph")
+	flag.StringVar(&baseline, "baseline", "", "path of another barograph binary to compare with, in the scenarios and with -clusters")
 	flag.BoolVar(&c.spread, "measure", false, "of clusters, also measure queries with push-down and without, and how shards move to a node that joins")
 	flag.StringVar(&sizes, "scale", "", "measure how costs grow with the size of a cluster, in place of scenarios: NODES,...; ratios are relative to the first size")
 	flag.DurationVar(&scale.span, "scale-for", 30*time.Second, "time that the load is measured, after a warm-up of the same length")
@@ -139,7 +139,7 @@ func run() error {
 		if c.baseline, err = targets(baseline, []string{"barograph"}); err != nil {
 			return err
 		}
-		c.baseline[0].name = "baseline"
+		c.baseline[0].name = baselineName
 	}
 	if sizes != "" {
 		if scale.sizes, err = parseSizes(sizes); err != nil {

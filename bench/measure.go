@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
 type config struct {
 	targets  []target
-	baseline []target // another binary of Barograph for clusters, or none
+	baseline []target // another binary of Barograph, or none
 	interval time.Duration
 	batch    int
 	conns    int
@@ -50,6 +51,25 @@ type outcome struct {
 	results  []*result // one for each target
 }
 
+// peers returns the results that the first target competes with. The baseline is not among them.
+func (o *outcome) peers() []*result {
+	return slices.DeleteFunc(slices.Clone(o.results[1:]), func(r *result) bool { return r.target == baselineName })
+}
+
+// baseline returns the result of the baseline, or nil if there is none.
+func (o *outcome) baseline() *result {
+	if i := slices.IndexFunc(o.results, func(r *result) bool { return r.target == baselineName }); i >= 0 {
+		return o.results[i]
+	}
+	return nil
+}
+
+// withBaseline returns the targets of a scenario. The baseline runs right after the first, so that both find the machine in
+// a similar state.
+func (c *config) withBaseline() []target {
+	return slices.Concat(c.targets[:1], c.baseline, c.targets[1:])
+}
+
 // encode encodes the scenario's requests.
 func (c *config) encode(s *scenario) (*recording, error) {
 	p := c.plan(s)
@@ -83,7 +103,7 @@ func (c *config) measure(ctx context.Context, s *scenario) (*outcome, error) {
 	}
 	defer rec.file.Close()
 	o := &outcome{scenario: s, rec: rec}
-	for _, t := range c.targets {
+	for _, t := range c.withBaseline() {
 		progress("%s: load %s", s.name, t.name)
 		r := &result{target: t.name, version: version(ctx, t), series: rec.series}
 		if err := c.measureLoad(ctx, s, t, rec, r); err != nil {
@@ -155,6 +175,11 @@ func (c *config) measureLoad(ctx context.Context, sc *scenario, t target, rec *r
 	}
 	if r.missing, err = missing(ctx, []*server{s}, rec, rec.perSer); err != nil {
 		return fmt.Errorf("count samples: %w", err)
+	}
+	if len(sc.windows) > 0 { // Background compaction must not count as the cost of a query.
+		if err := s.quiet(ctx); err != nil {
+			return fmt.Errorf("wait for compaction: %w", err)
+		}
 	}
 	if c.repeat > 0 {
 		if err := c.askAll(ctx, s, sc, rec, r); err != nil {

@@ -73,15 +73,16 @@ func (r *result) queryMean() float64 {
 
 func (r *result) queryMillis(i int) float64 { return max(r.queries[i].Seconds()*1000, leastMillis) }
 
-// queryRatios returns for each query how many times as much CPU time the first target uses as the best of the others.
+// queryRatios returns for each query how many times as much CPU time the first target uses as the better peer.
 func (o *outcome) queryRatios() []float64 {
-	if len(o.results) < 2 {
+	peers := o.peers()
+	if len(peers) == 0 {
 		return nil
 	}
 	ratios := make([]float64, len(o.results[0].queries))
 	for i := range ratios {
 		best := math.Inf(1)
-		for _, r := range o.results[1:] {
+		for _, r := range peers {
 			best = min(best, r.queryMillis(i))
 		}
 		ratios[i] = o.results[0].queryMillis(i) / best
@@ -105,19 +106,25 @@ const leastMillis = 0.1
 type row struct {
 	line   line
 	values []float64 // one for each target
-	ratio  float64   // of the first target to the best of the others
+	ratio  float64   // of the first target to the better peer
+	change float64   // ratio of the first target to the baseline
 }
 
 // row returns false if the scenario has no measurement for the line.
 func (l line) row(o *outcome) (row, bool) {
-	r := row{line: l, ratio: math.NaN()}
+	r := row{line: l, ratio: math.NaN(), change: math.NaN()}
 	measured := false
-	best := math.NaN()
-	for i, res := range o.results {
+	for _, res := range o.results {
 		v := l.value(res)
 		measured = measured || v != 0
 		r.values = append(r.values, v)
-		if i > 0 && (math.IsNaN(best) || l.more && v > best || !l.more && v < best) {
+	}
+	if b := o.baseline(); b != nil && l.value(b) > 0 {
+		r.change = r.values[0] / l.value(b)
+	}
+	best := math.NaN()
+	for _, res := range o.peers() {
+		if v := l.value(res); math.IsNaN(best) || l.more && v > best || !l.more && v < best {
 			best = v
 		}
 	}
@@ -207,11 +214,18 @@ func (c *config) reportRun(out io.Writer, outcomes []*outcome, rows []row) {
 		head += " " + r.target + " " + r.version + " |"
 		rule += " ---: |"
 	}
+	if len(c.baseline) > 0 {
+		head += " ratio to the baseline |"
+		rule += " ---: |"
+	}
 	fmt.Fprintln(out, head+" ratio to the better | must be | is |\n"+rule+" ---: | ---: | --- |")
 	for _, r := range rows {
 		text := fmt.Sprintf("| %s | %s |", r.line.scenario, strings.TrimSuffix(r.line.what+", "+r.line.unit, ", "))
 		for _, v := range r.values {
 			text += " " + figure(v) + " |"
+		}
+		if len(c.baseline) > 0 {
+			text += " " + figure(r.change) + " |"
 		}
 		fmt.Fprintln(out, text, figure(r.ratio), "|", r.demand(), "|", r.verdict(), "|")
 	}
@@ -235,10 +249,10 @@ func (c *config) reportRun(out io.Writer, outcomes []*outcome, rows []row) {
 	fmt.Fprintln(out)
 }
 
-// reportQueries prints the queries that use more CPU time on the first target than on the best of the others.
+// reportQueries prints the queries that use more CPU time on the first target than on the better peer.
 func (o *outcome) reportQueries(out io.Writer) {
 	first := o.results[0]
-	if len(o.results) < 2 || len(first.queries) == 0 {
+	if len(o.peers()) == 0 || len(first.queries) == 0 {
 		return
 	}
 	worst, over, ratios := 0.0, 0, o.queryRatios()

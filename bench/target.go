@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -28,6 +27,11 @@ type target struct {
 	// seal writes all data in its final, smallest form, and returns the directory to measure.
 	seal func(ctx context.Context, s *server) (string, error)
 }
+
+// baselineName is the name of the target that runs another build of Barograph.
+const baselineName = "baseline"
+
+func (t target) isBarograph() bool { return t.name == "barograph" || t.name == baselineName }
 
 // client is used for one run.
 var client = &http.Client{Timeout: 10 * time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: 256}}
@@ -67,7 +71,10 @@ func targets(barograph string, names []string) ([]target, error) {
 			// Prometheus keeps the samples of its head in its log.
 			flush: func(context.Context, *server) error { return nil },
 			seal: func(ctx context.Context, s *server) (string, error) {
-				// Prometheus writes its head as a block only for a snapshot.
+				// Prometheus compacts in the background, and writes its head as a block only for a snapshot.
+				if err := s.quiet(ctx); err != nil {
+					return "", err
+				}
 				return filepath.Join(s.dir, "snapshots"), post(ctx, "http://"+s.addr+"/api/v1/admin/tsdb/snapshot")
 			},
 		},
@@ -80,13 +87,8 @@ func targets(barograph string, names []string) ([]target, error) {
 					"-search.latencyOffset=0s", "-search.maxUniqueTimeseries=10000000", "-search.maxQueryDuration=5m",
 				}, nil
 			},
-			flush: func(ctx context.Context, s *server) error {
-				return errors.Join(call(ctx, s, "/internal/force_flush"), s.idle(ctx))
-			},
-			seal: func(ctx context.Context, s *server) (string, error) {
-				return s.dir, errors.Join(
-					call(ctx, s, "/internal/force_flush"), call(ctx, s, "/internal/force_merge"), s.idle(ctx))
-			},
+			flush: flushVictoria,
+			seal:  func(ctx context.Context, s *server) (string, error) { return s.dir, mergeVictoria(ctx, s) },
 		},
 	}
 	var chosen []target

@@ -3,13 +3,14 @@ package main
 import (
 	"context"
 	"os/exec"
+	"regexp"
 	"strings"
 )
 
 // version returns the version that the binary prints, or else the version of its Debian package.
 func version(ctx context.Context, t target) string {
 	arg := "--version"
-	if t.name == "barograph" {
+	if t.isBarograph() {
 		arg = "version"
 	}
 	out, _ := exec.CommandContext(ctx, t.binary, arg).CombinedOutput()
@@ -20,12 +21,10 @@ func version(ctx context.Context, t target) string {
 	return firstVersion(string(out))
 }
 
+var versionNumber = regexp.MustCompile(`\d+\.\d+\.\d+`)
+
+// firstVersion returns the first version number in the first line of s.
 func firstVersion(s string) string {
 	line, _, _ := strings.Cut(s, "\n")
-	for _, word := range strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == ',' || r == '-' }) {
-		if v := strings.TrimPrefix(word, "v"); v != "" && v[0] >= '0' && v[0] <= '9' {
-			return v
-		}
-	}
-	return ""
+	return versionNumber.FindString(line)
 }

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"regexp"
+	"time"
+)
+
+// victoriaBusy matches the metrics that show data which is not in files yet, or a merge in progress. Version 1.79 writes
+// a flush straight to disk. Later versions keep it in in-memory parts for up to ten seconds.
+var victoriaBusy = regexp.MustCompile(
+	`(?m)^(vm_parts\{type="\w+/inmemory"\}|vm_active_merges\{type="[\w/]+"\}|vm_active_force_merges) [1-9]`)
+
+const victoriaTimeout = 5 * time.Minute
+
+// flushVictoria makes VictoriaMetrics flush its buffers, and waits until the data is in files.
+func flushVictoria(ctx context.Context, s *server) error {
+	if err := call(ctx, s, "/internal/force_flush"); err != nil {
+		return err
+	}
+	return awaitVictoria(ctx, s)
+}
+
+// mergeVictoria makes VictoriaMetrics merge all its parts. It flushes first, because VictoriaMetrics ignores the request
+// while other merges are running.
+func mergeVictoria(ctx context.Context, s *server) error {
+	if err := flushVictoria(ctx, s); err != nil {
+		return err
+	}
+	if err := call(ctx, s, "/internal/force_merge"); err != nil {
+		return err
+	}
+	return awaitVictoria(ctx, s)
+}
+
+// awaitVictoria waits until all data is in files and no merge is running. It rarely requests the metrics, because serving
+// them counts toward the server's CPU time.
+func awaitVictoria(ctx context.Context, s *server) error {
+	ctx, cancel := context.WithTimeout(ctx, victoriaTimeout)
+	defer cancel()
+	for {
+		if err := s.idle(ctx); err != nil {
+			return fmt.Errorf("wait for merges: %w", err)
+		}
+		code, body, err := get(ctx, "http://"+s.addr+"/metrics")
+		switch {
+		case err != nil:
+			return err
+		case code != http.StatusOK:
+			return fmt.Errorf("/metrics: status %d", code)
+		case !victoriaBusy.Match(body):
+			return nil
+		}
+	}
+}
