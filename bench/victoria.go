@@ -8,17 +8,26 @@ import (
 	"time"
 )
 
-// victoriaBusy matches the metrics that show data which is not in files yet, or a merge in progress. Version 1.79 writes
-// a flush straight to disk. Later versions keep it in in-memory parts for up to ten seconds.
+// victoriaBusy matches the metrics that show data which is not in files yet, or a merge in progress.
 var victoriaBusy = regexp.MustCompile(
 	`(?m)^(vm_parts\{type="\w+/inmemory"\}|vm_active_merges\{type="[\w/]+"\}|vm_active_force_merges) [1-9]`)
 
-const victoriaTimeout = 5 * time.Minute
+const (
+	// victoriaFlushInterval is the age from which VictoriaMetrics writes an in-memory part to disk. It checks for such
+	// parts at the same interval.
+	victoriaFlushInterval = 5 * time.Second
+	victoriaTimeout       = 5 * time.Minute
+)
 
 // flushVictoria makes VictoriaMetrics flush its buffers, and waits until the data is in files.
 func flushVictoria(ctx context.Context, s *server) error {
 	if err := call(ctx, s, "/internal/force_flush"); err != nil {
 		return err
+	}
+	// The flush only creates in-memory parts, for which version 1.79 has no metric. Together with the idle time that
+	// follows, this pause covers both intervals.
+	if !pause(ctx, victoriaFlushInterval+time.Second) {
+		return ctx.Err()
 	}
 	return awaitVictoria(ctx, s)
 }
