@@ -20,7 +20,7 @@ const (
 	movesUpTo = 48
 )
 
-// placementStats describe the placements of a cluster that grows and shrinks. The slices are indexed by the number of
+// placementStats describes the placements of a cluster that grows and shrinks. The slices are indexed by the number of
 // nodes, and have the worse figure of the two directions.
 type placementStats struct {
 	fatalPairs []float64 // share of all pairs of nodes whose loss stops writes to some shard

@@ -109,7 +109,7 @@ type wanted struct {
 	forwarding bool
 }
 
-// decisionInput is what the answer of decide depends on.
+// decisionInput is what the result of decide depends on.
 type decisionInput struct {
 	placement *placement.Placement
 	clusterID placement.NodeID

@@ -1,6 +1,6 @@
 // Package cluster connects a node with the others of its cluster: it knows the members, which node holds which shard,
 // and how to reach them. A Cluster combines the following packages. Its own decisions are made by pure functions
-// (found, decide).
+// (bootstrapNodes, decide).
 //
 //	gossip      members, and values that they publish        hints
 //	consensus   the placement, replicated with Raft          decisions

@@ -18,7 +18,7 @@ type PublishedGap struct {
 	By placement.NodeID
 }
 
-// decodedGaps caches the gaps in one node's fact. An overloaded cluster has many, and reads them after each change.
+// decodedGaps caches the gaps in one node's entry. An overloaded cluster has many, and reads them after each change.
 type decodedGaps struct {
 	value []byte
 	gaps  []placement.Gap

@@ -14,7 +14,7 @@ import (
 	"github.com/barograph-db/barograph/storage/fields"
 )
 
-// NodeHealth describe the health of a node for people. Zero values are unknown.
+// NodeHealth describes the health of a node for people. Zero values are unknown.
 type NodeHealth struct {
 	// Web is its address for browsers, with its route prefix.
 	Web    string
@@ -58,7 +58,7 @@ type Repair struct {
 	SecondsLeft int64 `json:"secondsLeft,omitempty"`
 }
 
-// PendingHints is what a node has buffered for another one.
+// PendingHints describes the writes that a node has buffered for another one (hinted handoff).
 type PendingHints struct {
 	Node  placement.NodeID
 	Bytes int64
@@ -86,7 +86,7 @@ const (
 	maxConditionText = 200 // bytes
 )
 
-var errHealth = errors.New("decode what a node tells of itself")
+var errHealth = errors.New("decode node health")
 
 // trim removes what exceeds the limits.
 func (v *NodeHealth) trim() {
@@ -113,7 +113,7 @@ func cut(s string, most int) string {
 	return strings.ToValidUTF8(s, "")
 }
 
-// append encodes the vitals; docs/formats/gossip.md describes the format.
+// append encodes the health; docs/formats/gossip.md describes the format.
 func (v *NodeHealth) append(b []byte) []byte {
 	b = fields.AppendText(append(b, healthVersion), v.Web)
 	for _, n := range []int64{
@@ -178,7 +178,7 @@ func decodeHealth(b []byte) (v NodeHealth, err error) {
 	return v, nil
 }
 
-// differ reports whether the vitals differ enough from the published ones to matter to people. Numbers always change a
+// differ reports whether the health differs enough from the published one to matter to people. Numbers always change a
 // little.
 func (v *NodeHealth) differ(told *NodeHealth) bool {
 	const (
@@ -205,14 +205,14 @@ func (v *NodeHealth) differ(told *NodeHealth) bool {
 		})
 }
 
-// PublishHealth publishes the vitals of this node if they have changed. It must not be called concurrently.
+// PublishHealth publishes the health of this node if it has changed. It must not be called concurrently.
 func (c *Cluster) PublishHealth(v NodeHealth) error {
 	v.trim()
 	if told := c.health.Load(); told != nil && !v.differ(told) {
 		return nil
 	}
 	if err := c.pool.Publish(healthKey, v.append(nil)); err != nil {
-		return fmt.Errorf("tell how this node is: %w", err)
+		return fmt.Errorf("publish node health: %w", err)
 	}
 	c.health.Store(&v)
 	return nil
@@ -243,12 +243,12 @@ func (c *Cluster) ToFill() float64 {
 	return left
 }
 
-// allHealth returns the vitals that the nodes have published.
+// allHealth returns the health that each node has published.
 func (c *Cluster) allHealth() map[placement.NodeID]NodeHealth {
 	all := map[placement.NodeID]NodeHealth{}
 	for _, f := range c.pool.Entries(healthKey) {
 		if v, err := decodeHealth(f.Value); err != nil {
-			c.opts.Logger.Debug("A node tells of itself in a way that this one does not understand", "node", f.Node, "err", err)
+			c.opts.Logger.Debug("Could not decode the health that a node has published", "node", f.Node, "err", err)
 		} else {
 			all[f.Node] = v
 		}
@@ -256,7 +256,7 @@ func (c *Cluster) allHealth() map[placement.NodeID]NodeHealth {
 	return all
 }
 
-// addHealth adds the vitals that the nodes have published, and what others have buffered for them.
+// addHealth adds the health that the nodes have published, and what others have buffered for them.
 func (c *Cluster) addHealth(nodes map[placement.NodeID]*NodeStatus) {
 	all := c.allHealth()
 	for id, v := range all {
@@ -282,7 +282,7 @@ func (c *Cluster) addHealth(nodes map[placement.NodeID]*NodeStatus) {
 	}
 }
 
-// SetHealth sets the fields that come from the node's vitals.
+// SetHealth sets the fields that come from the node's health.
 func (n *NodeStatus) SetHealth(v NodeHealth) {
 	n.Web, n.SecondsLeft, n.Repair, n.Conditions, n.Retention = v.Web, seconds(v.MoveTime), &v.Repair, v.Conditions, v.Retention
 	if v.Disk.Total > 0 {

@@ -6,7 +6,7 @@ import (
 )
 
 // Names has the names that all nodes of a cluster share, sorted by kind. Nodes of other versions identify methods,
-// states and facts only by these names.
+// states and entries only by these names.
 type Names struct {
 	Methods     []string // RPC methods that other nodes may call
 	Connections []string // kinds of connections with another protocol than RPC
@@ -14,7 +14,7 @@ type Names struct {
 	GossipKeys  []string // published by this node
 }
 
-// Names returns the present names. It has all methods after Run was called, and a fact after it was first published.
+// Names returns the present names. It has all methods after Run was called, and an entry after it was first published.
 func (c *Cluster) Names() Names {
 	methods, connections := c.rpc.Names()
 	return Names{

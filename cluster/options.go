@@ -59,7 +59,7 @@ type Options struct {
 	// grows in proportion. Moves that start together are copied together, and wait together until all nodes know them.
 	Moves int
 
-	// Standby returns how far the cluster is if it is the copy of a region; nil if it is none.
+	// Standby returns the replication progress if the cluster is the standby of a region, and nil otherwise.
 	Standby func() *StandbyStatus
 
 	// HasSamples is set if the data directory has samples. If it belongs to no cluster, no other node has them.

@@ -154,7 +154,7 @@ func (c *Cluster) ask(ctx context.Context, node placement.NodeID) error {
 	return err
 }
 
-// saysPlacement answers another node's ask.
+// saysPlacement answers another node's request for the placement (see ask).
 func (c *Cluster) saysPlacement(context.Context, rpc.Identity, []byte) ([]byte, error) {
 	a := c.latest()
 	if a.placement == nil {
@@ -273,7 +273,7 @@ func (c *Cluster) publishState() {
 	c.reconciler.published = fact
 }
 
-// nodeState is what a node publishes with tell.
+// nodeState is what a node publishes with publishState.
 type nodeState struct {
 	clusterID placement.NodeID
 	epoch     uint64

@@ -16,7 +16,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/rpc"
 )
 
-// reconciler has what look remembers from one call of act to the next.
+// reconciler has what runReconciler remembers from one call of act to the next.
 type reconciler struct {
 	published []byte                    // last value of clusterIDKey
 	strangers map[placement.NodeID]bool // nodes that are not added and were logged
@@ -27,7 +27,7 @@ type reconciler struct {
 	epoch     uint64
 	spread    string // saved list of the shards that are spread
 	regions   string // logged nodes with another --cluster.region
-	// rest is the last question for which decide had nothing to do. It looks at all shards to find that out. Only the
+	// rest is the last input for which decide had nothing to do. It looks at all shards to find that out. Only the
 	// goroutine of lead uses it.
 	rest decisionInput
 }
@@ -385,7 +385,7 @@ func (c *Cluster) warnOfStrangers(clusterID placement.NodeID, members []member) 
 		case m.foreign != "" && m.alive && !known(m.ID):
 			c.opts.Logger.Error("A node supports no protocol version in common with this one. "+
 				"Upgrade the older one first to a release that supports both", "node", m.Name, "id", m.ID,
-				"speaks", m.foreign, "own", required(c.Placement()).String())
+				"supports", m.foreign, "own", required(c.Placement()).String())
 		case clusterID != placement.NodeID{} && m.clusterID != clusterID && m.clusterID != placement.NodeID{} && !known(m.ID):
 			c.opts.Logger.Error("Not adding a node: it has the same --cluster.name, but belongs to another cluster that was bootstrapped separately. "+
 				"To add it, empty its data directory", "node", m.Name, "id", m.ID, "cluster_id", m.clusterID, "own_cluster_id", clusterID)

@@ -40,20 +40,20 @@ type Status struct {
 	RegroupRecommended bool `json:"regroupRecommended,omitempty"`
 	// Zones are the failure domains, if there are several.
 	Zones []ZoneStatus `json:"zones,omitempty"`
-	// Standby is nil unless the cluster is the copy of a region, or was it until it was promoted.
+	// Standby is nil unless the cluster is the standby of a region, or was it until it was promoted.
 	Standby *StandbyStatus `json:"copy,omitempty"`
 }
 
-// StandbyStatus says how far the copy of a region is.
+// StandbyStatus describes the replication progress of a standby cluster.
 type StandbyStatus struct {
-	// Region is the name of the region, and Follows has the URLs at which the copy reads it, without passwords.
+	// Region is the name of the region, and Follows has the URLs at which the standby reads it, without passwords.
 	Region  string   `json:"region"`
 	Follows []string `json:"follows,omitempty"`
 	// Until is the time up to which it has the newest samples; zero before it has any.
 	Until time.Time `json:"until,omitzero"`
-	// BacklogSeconds is the length of the older times that it still has to read.
+	// BacklogSeconds is the total length of the older time ranges that it still has to read.
 	BacklogSeconds int64 `json:"owedSeconds"`
-	// Promoted is when it became the region itself; zero while it is a copy.
+	// Promoted is when it became the region itself; zero while it is a standby.
 	Promoted time.Time `json:"promoted,omitzero"`
 }
 

@@ -20,7 +20,7 @@ type Standalone struct {
 	before memory
 }
 
-// NewStandalone returns a Solo that has evaluated nothing yet. Of the options it needs Query and Append, and ignores those that
+// NewStandalone returns a Standalone that has evaluated nothing yet. Of the options it needs Query and Append, and ignores those that
 // concern other nodes.
 func NewStandalone(g *rules.Group, external labels.Labels, opts Options) *Standalone {
 	opts.EnsureDefaults()

@@ -14,17 +14,17 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// A day whose samples have passed the retention is folded: rewritten with windows of some minutes in place of the samples in them.
-// The new part replaces those of the day as that of a seal does, so that a crash leaves the day as it was or folded. When all days
-// of a month (UTC) are folded they become one part. When a month passes the retention of its windows, it is folded to wider ones.
+// A day whose samples have passed the retention is downsampled: rewritten with windows of some minutes in place of the samples in them.
+// The new part replaces those of the day as that of a seal does, so that a crash leaves the day as it was or downsampled. When all days
+// of a month (UTC) are downsampled they become one part. When a month passes the retention of its windows, it is downsampled to wider ones.
 // Samples that are written for such a day later stay raw until no more arrive (see rawDay), and then take the same way.
 
 const (
-	// downsampleAfter is how long after the end of the retention a day is folded, so that samples that were on their way are in it.
+	// downsampleAfter is how long after the end of the retention a day is downsampled, so that samples that were on their way are in it.
 	downsampleAfter = 24 * time.Hour
-	// downsampleRetry is the delay after a failed attempt to fold.
+	// downsampleRetry is the delay after a failed attempt to downsample.
 	downsampleRetry = 10 * time.Minute
-	// downsampleBudget is how long one round of maintenance goes on folding, if many days are due.
+	// downsampleBudget is how long one round of maintenance goes on downsampling, if many days are due.
 	downsampleBudget = time.Second
 	// downsampledShare is the most that windows take of the size of raw samples, for an estimate of the space needed.
 	downsampledShare = 2
@@ -66,18 +66,18 @@ func (o *Options) longest() time.Duration {
 	return longest
 }
 
-// downsamplePolicy is what follows from options and the time for folds.
+// downsamplePolicy is what follows from options and the time for downsampling.
 type downsamplePolicy struct {
 	tiers []Tier
 	now   int64 // ms
-	// Days that end by passed are folded for their age, and those that end by before to free space.
+	// Days that end by passed are downsampled for their age, and those that end by before to free space.
 	before, passed int64
 	retry          map[int64]int64 // time of the next attempt after a failure, by the start of the day or month
 	raw            rawDays
 	onTrial        bool // the clock is not trusted yet
 }
 
-// fold is a stretch of time whose parts become one with windows.
+// downsampleJob is a time range whose parts become one with windows.
 type downsampleJob struct {
 	start, end int64 // of whole days, in ms
 	width      int64
@@ -134,7 +134,7 @@ func (f *downsamplePolicy) dayJob(start int64, m month) downsampleJob {
 	return downsampleJob{start, start + dayMillis, max(width, m.width), true}
 }
 
-// next returns what to fold next: a day with raw samples, the oldest first, else the oldest month that has only windows, if it
+// next returns what to downsample next: a day with raw samples, the oldest first, else the oldest month that has only windows, if it
 // has several parts or windows that are too narrow by now.
 func (f *downsamplePolicy) next(parts []retained) (job downsampleJob, ok bool) {
 	if len(f.tiers) == 0 {
@@ -182,7 +182,7 @@ func monthOf(t int64) int64 {
 // monthEnd returns the end of the month (UTC) that has t.
 func monthEnd(t int64) int64 { return time.UnixMilli(monthOf(t)).UTC().AddDate(0, 1, 0).UnixMilli() }
 
-// Folding returns times such that of a day that ends in one, some replicas may have been folded and others not, if all have the
+// Folding returns times such that of a day that ends in one, some replicas may have been downsampled and others not, if all have the
 // same options: clocks differ a little, and a node may have been away.
 func (db *DB) Folding(now time.Time) series.Span {
 	if len(db.opts.keeps()) == 0 {
@@ -195,7 +195,7 @@ func (db *DB) Folding(now time.Time) series.Span {
 // mayDownsample reports whether windows may be written.
 func (db *DB) mayDownsample() bool { return db.opts.MayFold == nil || db.opts.MayFold() }
 
-// downsamplePolicy returns what may be folded now. If the parts take too much space that is any sealed day.
+// downsamplePolicy returns what may be downsampled now. If the parts take too much space that is any sealed day.
 func (db *DB) downsamplePolicy(parts []retained, now int64) downsamplePolicy {
 	f := downsamplePolicy{
 		tiers: db.opts.keeps(), now: now, before: math.MinInt64, passed: math.MinInt64,
@@ -211,7 +211,7 @@ func (db *DB) downsamplePolicy(parts []retained, now int64) downsamplePolicy {
 	return f
 }
 
-// downsampleDue folds days and months that are due, until downsampleBudget is used up or one fails.
+// downsampleDue downsamples days and months that are due, until downsampleBudget is used up or one fails.
 func (db *DB) downsampleDue(ctx context.Context, now time.Time) error {
 	for begin := time.Now(); ; {
 		parts := retainedOf(db.parts.snapshot())
@@ -235,7 +235,7 @@ func (db *DB) downsampleDue(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// flushAndDownsample folds a day including its samples in the head, or a month.
+// flushAndDownsample downsamples a day including its samples in the head, or a month.
 func (db *DB) flushAndDownsample(ctx context.Context, job downsampleJob, now time.Time) error {
 	if db.maintenance.raw[job.start].inHead {
 		if err := db.flushLocked(ctx, db.endedBefore(now)); err != nil {
@@ -253,7 +253,7 @@ func (db *DB) flushAndDownsample(ctx context.Context, job downsampleJob, now tim
 	return nil
 }
 
-// Downsample folds all days and months that are due, including their samples in the head. It trusts the clock, and does not
+// Downsample downsamples all days and months that are due, including their samples in the head. It trusts the clock, and does not
 // wait for more samples. It returns ErrNoWindows while Options.MayFold forbids it.
 func (db *DB) Downsample(ctx context.Context) error {
 	if err := db.beginMaintenance(); err != nil {

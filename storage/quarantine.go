@@ -14,7 +14,7 @@ import (
 // with SetAside: it is no longer read or sealed. It stays on disk, since it may have the last copy of some samples, until
 // the caller has replaced them and drops it. The quarantine does not survive a restart; the caller has to remember it.
 
-// quarantine has the parts that are quarantined.
+// quarantine has the damaged parts that were taken out of use.
 type quarantine struct {
 	mu    sync.Mutex
 	parts map[string]*part

@@ -44,9 +44,9 @@
 // A voter compares only the logs when a candidate asks for its vote. It does not check whether the candidate is a
 // voter: it may not have heard of the promotion yet.
 //
-// When most voters are lost for good, Refound replaces the group by a new one, with one of the remaining nodes as its
+// When most voters are lost for good, Rebootstrap replaces the group by a new one, with one of the remaining nodes as its
 // only voter. The new group and nodes of the old one do not talk to each other until those have discarded their Raft
-// state: see founding.go.
+// state: see bootstrap.go.
 //
 // # Who may call what
 //

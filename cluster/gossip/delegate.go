@@ -21,19 +21,19 @@ var (
 // NodeMeta returns the metadata of this node.
 func (d delegate) NodeMeta(int) []byte { return d.p.encodedMetadata() }
 
-// NotifyMsg receives facts in a packet.
+// NotifyMsg receives entries in a packet.
 func (d delegate) NotifyMsg(b []byte) { d.p.receiveEntries(b) }
 
-// GetBroadcasts returns facts for a packet. memberlist calls it at least every gossipInterval.
+// GetBroadcasts returns entries for a packet. memberlist calls it at least every gossipInterval.
 func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	d.p.extension.tick(time.Now())
 	return d.p.queue.GetBroadcasts(overhead, limit)
 }
 
-// LocalState returns all facts.
+// LocalState returns all entries.
 func (d delegate) LocalState(bool) []byte { return d.p.encodeEntries() }
 
-// MergeRemoteState receives all facts of another node.
+// MergeRemoteState receives all entries of another node.
 func (d delegate) MergeRemoteState(b []byte, _ bool) { d.p.receiveEntries(b) }
 
 // NotifyAlive returns an error for a node that can't be a member.

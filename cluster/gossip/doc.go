@@ -1,14 +1,14 @@
 // Package gossip finds the nodes of the cluster, notices which are alive, and distributes small values that each node
 // publishes. It uses hashicorp/memberlist (SWIM with Lifeguard).
 //
-//	Publish ──> facts ──> packets ────────────┐
-//	              ^  └──> streams, if large ──┤         Members, Facts: what is known here
+//	Publish ──> entries ──> packets ──────────┐
+//	              ^  └──> streams, if large ──┤         Members, Entries: what is known here
 //	              └────── exchange of states <┴─ peers  Changed: something of it is new
 //	                      │
 //	                   members <── probes, rumours
 //	Join ──> round: who should be here and is not? ──> exchange of states
 //
-// Gossip is used for liveness and hints only. Decisions are made with Raft: a fact only has the number of the placement
+// Gossip is used for liveness and hints only. Decisions are made with Raft: an entry only has the number of the placement
 // that a node uses, and the placement itself is fetched by RPC.
 //
 // # Members
@@ -20,7 +20,7 @@
 //
 // A member is alive, dead or left. memberlist forgets dead nodes after half a minute. This package remembers them for a
 // day ([Options.ForgetDead]), and nodes that left for an hour. memberlist does not tell whether a node has left or
-// died, and its messages may arrive in any order. So a node that leaves publishes the fact "gossip/leaving", whose
+// died, and its messages may arrive in any order. So a node that leaves publishes the entry "gossip/leaving", whose
 // value identifies the present run of the node.
 //
 // # Joining
@@ -40,21 +40,23 @@
 // if they started at the same time, stops with [ErrSameIdentity]. Both nodes come to the same conclusion, and the other
 // one logs it.
 //
-// # Facts
+// # Entries
 //
-// A fact is a value that a node publishes under a key. Each node keeps the latest version of every fact, and passes new
+// The gossip state consists of entries, which the names of the metrics call facts.
+//
+// An entry is a value that a node publishes under a key. Each node keeps the latest version of every entry, and passes new
 // ones on: in packets if they fit (1 KiB), and otherwise in streams to 3 random members. Every 15 s it also exchanges
-// all facts with a random node, so that finally every node has every fact.
+// all entries with a random node, so that finally every node has every entry.
 //
 // The first version is the time in microseconds, and each later one is higher. So the versions of a restarted node are
 // higher than those that the others remember. If its clock went back, the node notices: when it receives a version of
-// its own fact that it did not publish, it publishes its own value with a higher version. Facts from before the restart
-// remain until the node publishes their keys again; to delete one, it publishes an empty value. The facts of a dead
+// its own entry that it did not publish, it publishes its own value with a higher version. Entries from before the restart
+// remain until the node publishes their keys again; to delete one, it publishes an empty value. The entries of a dead
 // node are kept as long as the member is, and those of a node that left are deleted at once. A node that joins later
-// receives the facts of dead nodes from the others, and keeps them as long, for up to 64 nodes. It does not pass these
+// receives the entries of dead nodes from the others, and keeps them as long, for up to 64 nodes. It does not pass these
 // on, or they would never be forgotten.
 //
-// A node may publish 32 facts, with 64 KiB of keys and values. An exchange has up to 8 MiB of facts: the node's own,
+// A node may publish 32 entries, with 64 KiB of keys and values. An exchange has up to 8 MiB of entries: the node's own,
 // and a random selection of the others if not all fit.
 //
 // # Noticing a death
@@ -74,8 +76,8 @@
 // half of that, an objection was lost on some node in one of ten minutes. With delays of 100±30 ms each way and 3 % of
 // the packets lost, no living node is considered dead (TestNoFalseDeaths).
 //
-// If each of 10 idle nodes publishes a fact of 1.3 KB and one of 100 bytes, each sends 1.4 KB/s, including headers of
-// IP, UDP and TCP (go test -run TestIdleTraffic -v ./cluster/gossip). With another fact of 100 bytes each that changes
+// If each of 10 idle nodes publishes an entry of 1.3 KB and one of 100 bytes, each sends 1.4 KB/s, including headers of
+// IP, UDP and TCP (go test -run TestIdleTraffic -v ./cluster/gossip). With another entry of 100 bytes each that changes
 // every 10 s, as it does while shards move, it is 2.7 KB/s.
 //
 // # Overload
@@ -101,13 +103,13 @@
 //
 //	metadata = | version u8 = 1 | protocol u8 | lowest u8 | uvarint weight | uvarint started, Unix ms |
 //	           | rpc address | name | zone | region | software | what later versions add |
-//	facts    = | version u8 = 1 | fact... |
-//	fact     = | node 16 bytes | uvarint version | text key | uvarint length | value |
+//	entries  = | version u8 = 1 | entry... |
+//	entry    = | node 16 bytes | uvarint version | text key | uvarint length | value |
 //	text     = | uvarint length | bytes |     and so are the five of the metadata
 //
 // # Concurrency
 //
 // All methods of Pool may be called concurrently, also before Run and after it. Lock order: Pool.life, memberlist's
-// locks, the lock of the queue of facts, Pool.mu, extension.mu. While Pool.mu is held, only the logger is called. After Run has
+// locks, the lock of the queue of entries, Pool.mu, extension.mu. While Pool.mu is held, only the logger is called. After Run has
 // returned, probes of memberlist may wait for an answer for up to 2.4 s more; they share nothing with other code.
 package gossip

@@ -7,7 +7,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 )
 
-// Limits of facts.
+// Limits of entries.
 const (
 	// MaxKey is the maximum size of a key in bytes.
 	MaxKey = 64
@@ -19,13 +19,13 @@ const (
 	// maxPacketEntry is the largest message that always fits into a packet with the cluster's name and the overhead of
 	// encryption: 1400 bytes less 2+64, 45, some for framing, and a reserve.
 	maxPacketEntry = 1024
-	// maxState is the maximum size of the facts in one exchange of states. memberlist allows 20 MiB in all.
+	// maxState is the maximum size of the entries in one exchange of states. memberlist allows 20 MiB in all.
 	maxState = 8 << 20
 )
 
 const entriesVersion = 1
 
-// Entry is a published value. A newer version replaces older ones with the same key.
+// Entry is a value that a node has published in the gossip state. A newer version replaces older ones with the same key.
 type Entry struct {
 	Node    placement.NodeID
 	Version uint64
@@ -46,7 +46,7 @@ func (f *Entry) check() error {
 	return nil
 }
 
-// appendEntry appends an encoded fact; see doc.go.
+// appendEntry appends an encoded entry; see doc.go.
 func appendEntry(b []byte, f *Entry) []byte {
 	b = append(b, f.Node[:]...)
 	b = binary.AppendUvarint(b, f.Version)
@@ -56,18 +56,18 @@ func appendEntry(b []byte, f *Entry) []byte {
 	return append(b, f.Value...)
 }
 
-// encodeEntry returns a message with one fact.
+// encodeEntry returns a message with one entry.
 func encodeEntry(f *Entry) []byte {
 	return appendEntry([]byte{entriesVersion}, f)
 }
 
-// decodeEntries decodes a message with any number of facts. Their values share memory with b.
+// decodeEntries decodes a message with any number of entries. Their values share memory with b.
 func decodeEntries(b []byte) ([]Entry, error) {
 	if len(b) == 0 {
 		return nil, errMalformed
 	}
 	if b[0] != entriesVersion {
-		return nil, fmt.Errorf("facts of version %d: can only read %d", b[0], entriesVersion)
+		return nil, fmt.Errorf("gossip entries of version %d: can only read %d", b[0], entriesVersion)
 	}
 	var facts []Entry
 	for b = b[1:]; len(b) > 0; {

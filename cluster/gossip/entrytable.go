@@ -12,7 +12,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 )
 
-// entryTable has the latest facts of each node. It has no lock; Pool.mu guards it.
+// entryTable has the latest entries of each node. It has no lock; Pool.mu guards it.
 type entryTable struct {
 	self   placement.NodeID
 	byNode map[placement.NodeID]*nodeEntries
@@ -26,7 +26,7 @@ type nodeEntries struct {
 }
 
 var (
-	errTooManyEntries    = fmt.Errorf("a node may publish up to %d facts", MaxEntries)
+	errTooManyEntries    = fmt.Errorf("a node may publish up to %d entries", MaxEntries)
 	errTooManyEntryBytes = fmt.Errorf("a node may publish up to %d bytes", MaxEntryBytes)
 )
 
@@ -34,7 +34,7 @@ func newEntryTable(self placement.NodeID) *entryTable {
 	return &entryTable{self: self, byNode: map[placement.NodeID]*nodeEntries{}, own: map[string]bool{}}
 }
 
-// publish returns the next version of one of this node's facts. The first version is the time in microseconds, so that
+// publish returns the next version of one of this node's entries. The first version is the time in microseconds, so that
 // it is higher than those from before a restart, even if no other node reports them.
 func (fs *entryTable) publish(key string, value []byte, now time.Time) (Entry, error) {
 	f := Entry{Node: fs.self, Key: key, Value: bytes.Clone(value)}
@@ -59,8 +59,8 @@ func (fs *entryTable) publish(key string, value []byte, now time.Time) (Entry, e
 	return f, nil
 }
 
-// merge adds a fact that another node has sent. It returns the fact to pass on, if any: the received one if it is new,
-// or a newer version of this node's own fact if the others have one from before its restart. A fact from before the
+// merge adds an entry that another node has sent. It returns the entry to pass on, if any: the received one if it is new,
+// or a newer version of this node's own entry if the others have one from before its restart. An entry from before the
 // restart that this process has not published yet remains.
 func (fs *entryTable) merge(f Entry) (tell Entry, news bool, err error) {
 	last, ok := fs.get(f.Node, f.Key)
@@ -91,7 +91,7 @@ func (fs *entryTable) get(node placement.NodeID, key string) (Entry, bool) {
 	return Entry{}, false
 }
 
-// put stores a fact within the limits of a node. The limits allow one more fact, the one that says that the node
+// put stores an entry within the limits of a node. The limits allow one more entry, the one that says that the node
 // leaves.
 func (fs *entryTable) put(f Entry) error {
 	n := fs.byNode[f.Node]
@@ -116,7 +116,7 @@ func (fs *entryTable) put(f Entry) error {
 	return nil
 }
 
-// forget deletes all facts of a node.
+// forget deletes all entries of a node.
 func (fs *entryTable) forget(node placement.NodeID) {
 	if n := fs.byNode[node]; n != nil {
 		fs.bytes -= n.bytes
@@ -124,7 +124,7 @@ func (fs *entryTable) forget(node placement.NodeID) {
 	}
 }
 
-// leave deletes the facts of a node that has left, except the one that says so.
+// leave deletes the entries of a node that has left, except the one that says so.
 func (fs *entryTable) leave(node placement.NodeID) {
 	f, ok := fs.get(node, leavingKey)
 	fs.forget(node)
@@ -134,7 +134,7 @@ func (fs *entryTable) leave(node placement.NodeID) {
 	}
 }
 
-// list returns the facts with a key, sorted by node, without deleted ones.
+// list returns the entries with a key, sorted by node, without deleted ones.
 func (fs *entryTable) list(key string) []Entry {
 	var list []Entry
 	for node := range fs.byNode {
@@ -146,7 +146,7 @@ func (fs *entryTable) list(key string) []Entry {
 	return list
 }
 
-// encode returns a message with all facts of some nodes: first this node's own, then those of the others in random
+// encode returns a message with all entries of some nodes: first this node's own, then those of the others in random
 // order, as many as fit. The others are sent in a later exchange.
 func (fs *entryTable) encode(of func(placement.NodeID) bool) []byte {
 	b := []byte{entriesVersion}

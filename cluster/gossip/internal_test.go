@@ -177,7 +177,7 @@ func TestFactsAreBounded(t *testing.T) {
 	}
 }
 
-// The largest fact for packets fits one packet, next to the longest cluster name and encryption.
+// The largest entry for packets fits one packet, next to the longest cluster name and encryption.
 func TestPacketFactFits(t *testing.T) {
 	const label, encryption, crc, compound, user = 2 + maxClusterName, 45, 5, 2 + 2, 1
 	require.LessOrEqual(t, maxPacketEntry+label+encryption+crc+compound+user, memberlist.DefaultLANConfig().UDPBufferSize)

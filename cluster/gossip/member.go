@@ -128,8 +128,8 @@ func (p *Pool) putMemberLocked(m Member) {
 	p.notify()
 }
 
-// leavingKey is the key of the fact that says that a node leaves. Its value identifies the run of the node that ends.
-// memberlist does not tell whether a node has left or died, and its messages and the facts may arrive in any order.
+// leavingKey is the key of the entry that says that a node leaves. Its value identifies the run of the node that ends.
+// memberlist does not tell whether a node has left or died, and its messages and the entries may arrive in any order.
 const leavingKey = "gossip/leaving"
 
 func leavingValue(started time.Time) string { return strconv.FormatInt(started.UnixMilli(), 10) }
@@ -154,7 +154,7 @@ func (p *Pool) admit(n *memberlist.Node) error {
 	return err
 }
 
-// forgetGone forgets members that have been gone for long, and their facts.
+// forgetGone forgets members that have been gone for long, and their entries.
 func (p *Pool) forgetGone(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

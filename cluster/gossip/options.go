@@ -47,7 +47,7 @@ type Options struct {
 	// decrypt. To replace a key, add the new one on all nodes, then put it first, then remove the old one. Without keys
 	// gossip is not encrypted.
 	Keys [][]byte
-	// ForgetDead is how long a dead member and its facts are remembered, and its address is tried; default 24 h, longer
+	// ForgetDead is how long a dead member and its entries are remembered, and its address is tried; default 24 h, longer
 	// than most network partitions.
 	ForgetDead time.Duration
 

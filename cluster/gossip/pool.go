@@ -40,7 +40,7 @@ type Pool struct {
 	keys    keyring
 	changed chan struct{}
 	rivals  chan struct{} // Signals that a rival was reported.
-	bulky   chan struct{} // Signals that there are facts to relay.
+	bulky   chan struct{} // Signals that there are entries to relay.
 	queue   memberlist.TransmitLimitedQueue
 	alive   atomic.Int64 // Number of living members. The queue reads it under its lock, where p.mu must not be locked.
 
@@ -58,10 +58,10 @@ type Pool struct {
 		sync.Mutex
 		members map[placement.NodeID]Member
 		entries *entryTable
-		// unmet has the nodes that are only known from facts that others have sent, and since when.
+		// unmet has the nodes that are only known from entries that others have sent, and since when.
 		unmet   map[placement.NodeID]time.Time
 		rivals  map[netip.AddrPort]rival
-		bulky   map[entryKey]Entry // Facts to relay in streams.
+		bulky   map[entryKey]Entry // Entries to relay in streams.
 		clocks  map[placement.NodeID]time.Duration
 		self    netip.AddrPort
 		leaving bool
@@ -214,7 +214,7 @@ func (p *Pool) Leave(ctx context.Context) error {
 	return nil
 }
 
-// Wake receives a value after members or facts have changed. Several changes may cause only one value.
+// Wake receives a value after members or entries have changed. Several changes may cause only one value.
 func (p *Pool) Wake() <-chan struct{} { return p.changed }
 
 func (p *Pool) notify() {

@@ -364,7 +364,7 @@ func TestFacts(t *testing.T) {
 	}
 }
 
-// The facts that a node publishes after a restart replace the old ones. The other old facts stay.
+// The entries that a node publishes after a restart replace the old ones. The other old entries stay.
 func TestFactsAfterRestart(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := fleetOf(t, 3)
@@ -384,7 +384,7 @@ func TestFactsAfterRestart(t *testing.T) {
 	})
 }
 
-// A node that joins after another one's death gets the dead node's facts as long as others remember it, and not later.
+// A node that joins after another one's death gets the dead node's entries as long as others remember it, and not later.
 func TestFactsOfTheDead(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1)
@@ -443,7 +443,7 @@ func TestKeys(t *testing.T) {
 	})
 }
 
-// The keys of running nodes are changed in three steps. No node counts as dead, and facts keep spreading.
+// The keys of running nodes are changed in three steps. No node counts as dead, and entries keep spreading.
 func TestKeysRotate(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1)
@@ -545,7 +545,7 @@ func (l *lines) String() string {
 	return l.text.String()
 }
 
-// Ten idle nodes have little traffic, with a placement among their facts.
+// Ten idle nodes have little traffic, with a placement among their entries.
 func TestIdleTraffic(t *testing.T) {
 	sizes := []int{10}
 	if *large {
@@ -557,7 +557,7 @@ func TestIdleTraffic(t *testing.T) {
 	}
 }
 
-// testIdleTraffic measures the traffic of idle nodes. With news each node has a small fact that changes every 10 s,
+// testIdleTraffic measures the traffic of idle nodes. With news each node has a small entry that changes every 10 s,
 // like its vitals while shards move.
 func testIdleTraffic(t *testing.T, nodes int, news bool) {
 	bubble.Test(t, func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 )
 
-// Publish publishes a value under a key, and replaces the previous one. An empty value deletes the fact, but the key
+// Publish publishes a value under a key, and replaces the previous one. An empty value deletes the entry, but the key
 // still counts towards the limit. The Pool copies the value.
 func (p *Pool) Publish(key string, value []byte) error {
 	if key == leavingKey {
@@ -40,7 +40,7 @@ func (p *Pool) Published() []string {
 	return slices.Sorted(maps.Keys(p.mu.entries.own))
 }
 
-// Entries returns the facts with this key of all members, including this node, sorted by node. The values must not be
+// Entries returns the entries with this key of all members, including this node, sorted by node. The values must not be
 // changed.
 func (p *Pool) Entries(key string) []Entry {
 	p.mu.Lock()
@@ -48,7 +48,7 @@ func (p *Pool) Entries(key string) []Entry {
 	return p.mu.entries.list(key)
 }
 
-// receiveEntries merges a message with facts, and passes new ones on.
+// receiveEntries merges a message with entries, and passes new ones on.
 func (p *Pool) receiveEntries(message []byte) {
 	list, err := decodeEntries(message)
 	if err != nil {
@@ -85,10 +85,10 @@ func (p *Pool) receiveEntries(message []byte) {
 	}
 }
 
-// maxUnmet is how many nodes may be known only from facts.
+// maxUnmet is how many nodes may be known only from entries.
 const maxUnmet = 64
 
-// hearOfLocked reports whether to keep a fact of a node that is not a member. It may become one soon, or have died
+// hearOfLocked reports whether to keep an entry of a node that is not a member. It may become one soon, or have died
 // before this node joined.
 func (p *Pool) hearOfLocked(f *Entry, now time.Time) bool {
 	_, known := p.mu.unmet[f.Node]
@@ -106,8 +106,8 @@ func (p *Pool) hearOfLocked(f *Entry, now time.Time) bool {
 	return true
 }
 
-// broadcastEntry passes a fact on: in the next packets, or in streams to some members if it is too large for a packet. Exchanges
-// of states have all facts anyway.
+// broadcastEntry passes an entry on: in the next packets, or in streams to some members if it is too large for a packet. Exchanges
+// of states have all entries anyway.
 func (p *Pool) broadcastEntry(f Entry) {
 	if b := encodeEntry(&f); len(b) <= maxPacketEntry {
 		p.queue.QueueBroadcast(broadcast{name: string(f.Node[:]) + f.Key, message: b})
@@ -116,8 +116,8 @@ func (p *Pool) broadcastEntry(f Entry) {
 	}
 }
 
-// encodeEntries returns the facts of all members for an exchange of states. It leaves out nodes that are only known from
-// facts, or they would never be forgotten, and dead members that are forgotten soon, since the other node may have
+// encodeEntries returns the entries of all members for an exchange of states. It leaves out nodes that are only known from
+// entries, or they would never be forgotten, and dead members that are forgotten soon, since the other node may have
 // forgotten them already.
 func (p *Pool) encodeEntries() []byte {
 	p.mu.Lock()
@@ -131,8 +131,8 @@ func (p *Pool) encodeEntries() []byte {
 	})
 }
 
-// broadcast is a fact in memberlist's queue. A newer one with the same name replaces it, so the queue can't grow beyond
-// the limits of facts.
+// broadcast is an entry in memberlist's queue. A newer one with the same name replaces it, so the queue can't grow beyond
+// the limits of entries.
 type broadcast struct {
 	name    string
 	message []byte

@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	relayTo    = 3       // Members to which a fact is sent at once. All but about 6 % of the nodes receive it that way.
+	relayTo    = 3       // Members to which an entry is sent at once. All but about 6 % of the nodes receive it that way.
 	relayBytes = 1 << 20 // Maximum size of a message.
 )
 
-// entryKey identifies a fact that is to be relayed.
+// entryKey identifies an entry that is to be relayed.
 type entryKey struct{ node, key string }
 
-// enqueue queues a fact that is too large for a packet. A newer one with the same key replaces it, so the queue can't
-// grow beyond the limits of facts.
+// enqueue queues an entry that is too large for a packet. A newer one with the same key replaces it, so the queue can't
+// grow beyond the limits of entries.
 func (p *Pool) enqueue(f Entry) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -33,7 +33,7 @@ func (p *Pool) signalBulky() {
 	}
 }
 
-// dequeue returns a message with some of the queued facts.
+// dequeue returns a message with some of the queued entries.
 func (p *Pool) dequeue() []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -49,7 +49,7 @@ func (p *Pool) dequeue() []byte {
 	return b
 }
 
-// relay sends large facts to some members in streams. Members to which a fact is new do the same, so that nearly all
+// relay sends large entries to some members in streams. Members to which an entry is new do the same, so that nearly all
 // have it after a few steps. The others receive it with an exchange of states.
 func (p *Pool) relay(ctx context.Context, list *memberlist.Memberlist) error {
 	for {

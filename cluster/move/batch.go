@@ -95,7 +95,7 @@ const (
 	over   step = iota // No replica of the batch receives a copy any more.
 	anew               // The copy may lack samples, and must start again.
 	waits              // Wait until more nodes know the placement, or until samples are delivered.
-	copies             // Copy the next stretch.
+	copies             // Copy the next time range.
 	ends               // Everything is copied, and the replicas are complete.
 )
 

@@ -11,15 +11,15 @@
 //
 // # Batches
 //
-// A batch is all the shards that this node is to get when it starts copying. They are copied together, one stretch of
+// A batch is all the shards that this node is to get when it starts copying. They are copied together, one time range of
 // time after the other, so that the samples of a day become one part on disk and not one per shard. Shards that are
 // added meanwhile are the next batch. The placement limits their number.
 //
 // # Stretches
 //
-// The latest samples are copied first, since the oldest ones may be deleted by retention before their turn. A stretch
+// The latest samples are copied first, since the oldest ones may be deleted by retention before their turn. A time range
 // is one day at first. It is doubled if it had few samples, so that empty years cost nothing. It is halved if it had
-// many or could not be copied, since the other node may not have enough memory. A failed stretch is copied again, which
+// many or could not be copied, since the other node may not have enough memory. A failed time range is copied again, which
 // does no harm.
 //
 // # No write misses the new replica

@@ -64,7 +64,7 @@ func (m *Mover) report(p Progress) {
 type fill struct {
 	*Mover
 	state *state
-	width int64         // of the next stretch
+	width int64         // of the next time range
 	wait  time.Duration // after the next failure
 	// settled is when copying may start; it is zero until enough nodes know the epoch.
 	settled        time.Time
@@ -153,7 +153,7 @@ func (f *fill) settle(ctx context.Context, changed <-chan struct{}) bool {
 	return left <= 0
 }
 
-// copy copies the next stretch.
+// copy copies the next time range.
 func (f *fill) copy(ctx context.Context, batch []replica) error {
 	now := time.Now()
 	mint, maxt, ok := nextTimeRange(f.state.Before, oldest(now, f.opts.Retention), now.UnixMilli(), f.width)

@@ -28,7 +28,7 @@ type Options struct {
 	// or have discarded. Gaps that only this node suspects do not matter here, as long as it still reports them when
 	// its replicas are complete.
 	Gaps func() []Gap
-	// Copy copies the samples of a stretch from other nodes, and returns when they are on disk. It calls take before
+	// Copy copies the samples of a time range from other nodes, and returns when they are on disk. It calls take before
 	// each further piece.
 	Copy func(ctx context.Context, s TimeRange, take Take) error
 	// Filled records in the placement that this node's replicas of the shards are complete, except for those whose
@@ -63,7 +63,7 @@ type Gap struct {
 	To   int64 `json:"to"`
 }
 
-// TimeRange is a time range of some shards that is copied at once. Mint and Maxt are inclusive, in milliseconds.
+// TimeRange is a range of time in some shards that is copied at once. Mint and Maxt are inclusive, in milliseconds.
 type TimeRange struct {
 	Shards     *series.ShardSet
 	Mint, Maxt int64

@@ -7,11 +7,11 @@ import (
 
 const (
 	day = int64(24 * time.Hour / time.Millisecond)
-	// minWidth and maxWidth limit the length of a stretch. Most chunks of a sealed day are longer than minWidth, and a
-	// chunk is copied with each stretch that it overlaps.
+	// minWidth and maxWidth limit the length of a time range. Most chunks of a sealed day are longer than minWidth, and a
+	// chunk is copied with each time range that it overlaps.
 	minWidth = day / 8
 	maxWidth = 64 * day
-	// littleBytes and muchBytes are sizes of a stretch: below the first the next one is longer, and above the second
+	// littleBytes and muchBytes are sizes of a time range: below the first the next one is longer, and above the second
 	// shorter, since it needs memory on the node that sends it.
 	littleBytes = 8 << 20
 	muchBytes   = 64 << 20
@@ -20,7 +20,7 @@ const (
 // everything is later than all samples.
 const everything = math.MaxInt64
 
-// nextTimeRange returns the first and the last millisecond of the next stretch, if samples from oldest to before are still to
+// nextTimeRange returns the first and the last millisecond of the next time range, if samples from oldest to before are still to
 // be copied. It returns false if none are.
 func nextTimeRange(before, oldest, now, width int64) (mint, maxt int64, ok bool) {
 	if before <= oldest {
@@ -38,7 +38,7 @@ func nextTimeRange(before, oldest, now, width int64) (mint, maxt int64, ok bool)
 	return max(mint, oldest), before - 1, true
 }
 
-// resize returns the length of the next stretch, depending on the size of the last one.
+// resize returns the length of the next time range, depending on the size of the last one.
 func resize(width, bytes int64, failed bool) int64 {
 	switch {
 	case failed || bytes > muchBytes:

@@ -11,7 +11,7 @@
 //
 // A placement changes in steps. Each step is a function that returns the next placement:
 //
-//	Found                 returns the first placement; all replicas are complete, since there is nothing to copy
+//	Bootstrap             returns the first placement; all replicas are complete, since there is nothing to copy
 //	Join, Drain, Lose,
 //	Remove, SetFactor     change the nodes and the replication factor
 //	Regroup, Pause        change the layout

@@ -20,7 +20,7 @@ func Bootstrap(bits uint8, factor int, nodes []Node) (*Placement, error) {
 	return bootstrap(&Placement{Bits: bits, Factor: factor}, nodes)
 }
 
-// BootstrapGrouped is Found for nodes that all support forwarding and the grouped layout.
+// BootstrapGrouped is Bootstrap for nodes that all support forwarding and the grouped layout.
 func BootstrapGrouped(bits uint8, factor int, nodes []Node) (*Placement, error) {
 	return bootstrap(&Placement{Bits: bits, Factor: factor, Forwarding: true, Layout: Grouped}, nodes)
 }

@@ -27,8 +27,8 @@ type Options struct {
 	Reporters func() []placement.NodeID
 	// KeptFrom returns the time before which this node has no samples because of its retention.
 	KeptFrom func(now time.Time) int64
-	// Downsampling are times such that of a day that ends in one, some replicas may have folded the samples and others not. It may be
-	// nil.
+	// Downsampling returns the time range in which a day may have been downsampled on some replicas but not on others. A day
+	// counts if it ends in that range. The function may be nil.
 	Downsampling func(now time.Time) series.Span
 	// Digests computes digests of this node's samples.
 	Digests func(context.Context, DigestRequest) ([]series.Digest, error)

@@ -21,7 +21,7 @@ const (
 
 const (
 	version = 1
-	// maxCells is how many digests an answer may have; each has at most 18 bytes.
+	// maxCells is how many digests a response may have; each has at most 18 bytes.
 	maxCells = 1 << 17
 	maxBits  = 16
 
@@ -104,7 +104,7 @@ func decodeDigestRequest(b []byte) (q DigestRequest, err error) {
 	return q, d.End()
 }
 
-// digestResponse has the digests for a question, sorted by shard and then by slot.
+// digestResponse has the digests for a request, sorted by shard and then by slot.
 type digestResponse struct {
 	// forgot is set if the node has lost samples of this time range.
 	forgot  bool
@@ -126,7 +126,7 @@ func (a *digestResponse) encode() []byte {
 	return b
 }
 
-// decodeDigestResponse decodes an answer, which must have as many digests as there are cells.
+// decodeDigestResponse decodes a response, which must have as many digests as there are cells.
 func decodeDigestResponse(b []byte, cells int) (a digestResponse, err error) {
 	d := open(b)
 	flags := d.Byte()

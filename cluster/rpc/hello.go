@@ -13,9 +13,9 @@ import (
 // Versions are the versions of the protocol that a node supports, from Lowest to Highest.
 type Versions struct{ Lowest, Highest uint8 }
 
-// Supported are the versions that this program supports. The messages of versions 3 to 7 are those of version 2: 3 says
+// Supported is the range of protocol versions of this program. The messages of versions 3 to 7 are those of version 2: 3 says
 // that the node can read version 2 of the rules' ledger, 4 that it can read lists of pushed groups, 5 that it can read
-// the windows of folded days, 6 that it can read how far the copy of a region is, and 7 that it forwards writes to
+// the windows of downsampled days, 6 that it can read the progress of a standby cluster, and 7 that it forwards writes to
 // replicas and can read version 2 of the placement.
 var Supported = Versions{2, 7}
 

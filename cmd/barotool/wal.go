@@ -13,7 +13,7 @@ import (
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
-// walFile describes a file of the log.
+// walFile describes a file of the WAL.
 type walFile struct {
 	File      string `json:"file"`
 	Kind      string `json:"kind"`
@@ -30,7 +30,7 @@ func (f walFile) String() string {
 	return s
 }
 
-// record describes a record of the log.
+// record describes a record of the WAL.
 type record struct {
 	Offset int64  `json:"offset"`
 	Bytes  int64  `json:"bytes"`
@@ -254,7 +254,7 @@ func valueOf(s series.Sample) string {
 
 func pointOf(s series.Sample) [2]any { return [2]any{s.T, valueOf(s)} }
 
-// walSize has the totals of a file of the log.
+// walSize has the totals of a file of the WAL.
 type walSize struct {
 	walFile
 	Records int   `json:"records"`
@@ -265,7 +265,7 @@ func (s walSize) String() string {
 	return fmt.Sprintf("%s, %d records, %d bytes", s.walFile, s.Records, s.Bytes)
 }
 
-// weighWAL prints the totals of a file of the log.
+// weighWAL prints the totals of a file of the WAL.
 func (d *dump) weighWAL(path string) error {
 	var size walSize
 	var bad []error

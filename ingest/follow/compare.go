@@ -24,7 +24,7 @@ type comparison struct {
 	differ wire.Parts // that have not been read since
 }
 
-// compare returns those parts of older samples that the copy must read: it has nothing of them, or not the same as the
+// compare returns those parts of older samples that the standby must read: it has nothing of them, or not the same as the
 // region.
 func (r *reading) compare(ctx context.Context, s wire.TimeRange) (wire.Parts, error) {
 	own, missing, err := r.opts.Store.Digests(ctx, s)

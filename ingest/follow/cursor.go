@@ -25,25 +25,25 @@ const (
 	maxBacklog = 64
 )
 
-// Cursor is how far a copy has come. It is a value: its methods return new ones.
+// Cursor records how far a standby has replicated. It is a value: its methods return new ones.
 type Cursor struct {
-	// Number counts the marks of a copy.
+	// Number counts the cursors of a standby.
 	Number uint64
 	// Stamp is what the region calls the moment of At.
 	Stamp []byte
-	// At is when the region was last asked for its changes, in ms. The copy has all of them but those in Owed. It is 0 before
+	// At is when the region was last asked for its changes, in ms. The standby has all of them but those in Owed. It is 0 before
 	// the first answer.
 	At int64
-	// Backlog has the times with samples that the copy may lack, in ascending order and without overlaps.
+	// Backlog has the times with samples that the standby may lack, in ascending order and without overlaps.
 	Backlog []BacklogRange
-	// Stored is the time before which the region or the copy may have folded samples, so that what is owed is copied as the
+	// Stored is the time before which the region or the standby may have downsampled samples, so that what is owed is copied as the
 	// region has stored it.
 	Stored int64
-	// Promoted is when the copy became the region itself, in ms; 0 while it is a copy.
+	// Promoted is when the standby became the region itself, in ms; 0 while it is a standby.
 	Promoted int64
 }
 
-// BacklogRange is a time with samples that the copy may lack.
+// BacklogRange is a time range with samples that the standby may lack.
 type BacklogRange struct {
 	series.Span
 	// Changed are the parts in which samples have changed, and Doubtful those in which they may have.
@@ -53,17 +53,17 @@ type BacklogRange struct {
 // Parts returns all parts that are owed.
 func (o BacklogRange) Parts() wire.Parts { return o.Changed.With(o.Doubtful) }
 
-// Retention is how long a copy keeps samples.
+// Retention is how long a standby keeps samples.
 type Retention struct {
 	Samples time.Duration
 	// Longest is how long it keeps them in any form.
 	Longest time.Duration
 }
 
-// Learn returns the mark after an answer of the region to a question that was asked at some time.
+// Learn returns the cursor after a response of the region to a request that was asked at some time.
 //
-// Changes count as far back as the copy keeps anything, since samples may be written for days that are downsampled. To
-// downsample a day changes it too; if the copy has done the same, a comparison finds nothing to read. Times that only may have
+// Changes count as far back as the standby keeps anything, since samples may be written for days that are downsampled. To
+// downsample a day changes it too; if the standby has done the same, a comparison finds nothing to read. Times that only may have
 // changed count from Stored on, except at first: otherwise each restart of the region would have years compared.
 func (m Cursor) Learn(c *wire.Changes, at time.Time, kept Retention) Cursor {
 	oldest := at.Add(-kept.Longest).UnixMilli()
@@ -109,7 +109,7 @@ func slotStart(t int64, slot time.Duration) int64 {
 // settledBefore returns the end of the last slot that had settled at some time.
 func settledBefore(t int64) int64 { return slotStart(t-settled.Milliseconds(), slot) }
 
-// Done returns the mark after samples were stored.
+// Done returns the cursor after samples were stored.
 func (m Cursor) Done(s wire.TimeRange) Cursor {
 	m.Backlog = edit(m.Backlog, s.Span, func(o *BacklogRange) {
 		o.Changed, o.Doubtful = o.Changed.Without(s.Parts), o.Doubtful.Without(s.Parts)
@@ -168,7 +168,7 @@ func (m Cursor) partsIn(s series.Span) (all wire.Parts) {
 	return all
 }
 
-// Until returns the time up to which the copy has the newest samples, in ms; 0 before it has any. Older ones may be owed.
+// Until returns the time up to which the standby has the newest samples, in ms; 0 before it has any. Older ones may be owed.
 func (m Cursor) Until() int64 {
 	until := m.At
 	for _, s := range m.Newest() {
@@ -177,7 +177,7 @@ func (m Cursor) Until() int64 {
 	return until
 }
 
-// Lacks returns how much time is owed, up to the last answer.
+// Lacks returns how much time is owed, up to the last response.
 func (m Cursor) Lacks() (all time.Duration) {
 	for _, o := range m.Backlog {
 		all += time.Duration(max(min(o.Maxt, m.At)-o.Mint, 0)) * time.Millisecond

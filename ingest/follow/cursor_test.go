@@ -65,7 +65,7 @@ func TestEdit(t *testing.T) {
 	}
 }
 
-// keeps is the retention of a copy that does not fold.
+// keeps is the retention of a standby that does not fold.
 func keeps(d time.Duration) Retention { return Retention{Samples: d, Longest: d} }
 
 func ms(d time.Duration) int64 { return d.Milliseconds() }

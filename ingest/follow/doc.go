@@ -1,35 +1,35 @@
-// Package follow makes a cluster the copy of a region: another cluster, at another site. The copy asks the region what
-// has changed, reads that, and writes it to itself as any client would. The region knows nothing of its copies.
+// Package follow makes a cluster the standby of a region: another cluster, at another site. The standby asks the region what
+// has changed, reads that, and writes it to itself as any client would. The region knows nothing of its standbys.
 //
-//	copy                                                        region (package source)
-//	Follower, on one node ── what has changed since this mark? ──► any node
-//	  │                   ◄── times, and the next mark ───────────
-//	  │ Mark.Learn: these times are owed
+//	standby                                                     region (package source)
+//	Follower, on one node ── what has changed since the cursor? ─► any node
+//	  │                   ◄── times, and the next cursor ─────────
+//	  │ Cursor.Learn: these times enter the backlog
 //	  │                   ── samples of these times, please ─────►
 //	  │                   ◄── records (package wire) ─────────────
-//	  ├─► Appender: a quorum of the copy's nodes has them
-//	  │ Mark.Done: they are owed no more
-//	  └─► Propose: the nodes agree upon the Mark
+//	  ├─► Appender: a quorum of the standby's nodes has them
+//	  │ Cursor.Done: they leave the backlog
+//	  └─► Propose: the nodes agree on the Cursor
 //
-// # The mark
+// # The cursor
 //
-// The Mark is all that a copy remembers. It says up to which moment the region was asked for its changes, and which times
-// before are still owed. The region's storage is the queue: if the link is cut, no disk fills, and afterwards the copy
-// asks for a longer time. A mark is proposed only after a quorum has stored what is no longer owed by it. So after any
-// crash the next node begins with a mark that promises too little, never too much, and samples that it reads again change
+// The Cursor is all that a standby remembers. It says up to which moment the region was asked for its changes, and which times
+// before are still in the backlog. The region's storage is the queue: if the link is cut, no disk fills, and afterwards the standby
+// asks for a longer time. A cursor is proposed only after a quorum has stored what has left its backlog. So after any
+// crash the next node begins with a cursor that promises too little, never too much, and samples that it reads again change
 // nothing.
 //
 // # Order
 //
 // The last ten minutes come first, and as fast as the link allows. Everything older follows within Settings.Rate, the
-// newest first, in pieces. Between two pieces the copy asks for new changes when it is time, so that a long history never
-// delays the newest samples. What the region can't read at the moment stays owed, and is asked for again at the next
+// newest first, in pieces. Between two pieces the standby asks for new changes when it is time, so that a long history never
+// delays the newest samples. What the region can't read at the moment stays in the backlog, and is asked for again at the next
 // round.
 //
 // # Comparisons
 //
 // Older times may be reported although nothing has changed there: a region that is a single node has forgotten its
-// changes after a restart, and a node that receives copies of shards has changes in all of its history. So the copy
+// changes after a restart, and a node that receives copies of shards has changes in all of its history. So the standby
 // compares digests first, one for each of 256 parts of the series and two hours, and reads only the parts that differ.
 // Where it has nothing it reads at once. A comparison costs the region as much as a query for all samples of the time, so
 // it has a tenth of the time for them, and no slot is compared more than once in 5 minutes.
@@ -38,24 +38,24 @@
 //
 // # Who follows
 //
-// The leader of the Raft group does. For a moment there may be two. Then both write the same samples, and only one mark is
+// The leader of the Raft group does. For a moment there may be two. Then both write the same samples, and only one cursor is
 // accepted: each has the number after the one that it follows from.
 //
 // # What is copied
 //
 // Samples of all kinds, with stale markers and start timestamps, as they are at that moment, the exemplars of the same
-// time, and each hour all metadata. They come after the region's own elections of HA pairs, so the copy has none.
+// time, and each hour all metadata. They come after the region's own elections of HA pairs, so the standby has none.
 //
-// What is older than the retention of samples, in the region or in the copy, can't be written as a client would: the region
-// may have folded it into windows. So it is copied as it is stored, day by day, and
-// imported by each node that is to have it (Options.Import). That is all history when a copy begins, and later what was
-// still owed when the retention passed it, or is written to the region for such old days.
+// What is older than the retention of samples, in the region or in the standby, can't be written as a client would: the region
+// may have downsampled it into windows. So it is copied as it is stored, day by day, and
+// imported by each node that is to have it (Options.Import). That is all history when a standby begins, and later what was
+// still in the backlog when the retention passed it, or is written to the region for such old days.
 //
-// What users delete in the region is deleted in the copy, before it reads what has changed.
+// What users delete in the region is deleted in the standby, before it reads what has changed.
 //
 // # Taking over
 //
-// State.Promote makes the copy the region itself. Most parts of a node depend on that, so each node keeps its Role in a
+// State.Promote makes the standby the region itself. Most parts of a node depend on that, so each node keeps its Role in a
 // file, and starts again when it changes.
 //
 // Follower.Run may be called once. All other methods may be called concurrently.

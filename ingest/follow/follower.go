@@ -31,7 +31,7 @@ type Follower struct {
 	failing time.Time // since when the region can't be followed; zero if it can
 	told    bool      // It was logged that this node follows.
 	warned  map[ingest.Reason]time.Time
-	// proposed is the last mark that the nodes could not agree upon. It is as true as one that they have.
+	// proposed is the last cursor that the nodes could not agree upon. It is as true as one that they have.
 	proposed Cursor
 	compared map[int64]comparison // of older samples, by the start of their slot
 }
@@ -46,9 +46,9 @@ const (
 	leadEvery = time.Second
 	// retryAfter is the time after a failure before the region is asked again.
 	retryAfter = 5 * time.Second
-	// responseTimeout is how long an answer with older samples takes, at Settings.Rate.
+	// responseTimeout is how long a response with older samples takes, at Settings.Rate.
 	responseTimeout = 5 * time.Second
-	// warnEvery is the time between two warnings about samples that the copy does not store for the same reason.
+	// warnEvery is the time between two warnings about samples that the standby does not store for the same reason.
 	warnEvery = 10 * time.Minute
 )
 
@@ -73,7 +73,7 @@ func (f *Follower) Set(s Settings) {
 	}
 }
 
-// lag is how far a copy is behind its region, in seconds.
+// lag is how far a standby is behind its region, in seconds.
 func lag(m Cursor, now time.Time) float64 {
 	if m.At == 0 {
 		return math.NaN()
@@ -143,7 +143,7 @@ func (f *Follower) round(ctx context.Context, s *settings, begin time.Time) erro
 	r.cursor = r.cursor.Learn(changes, begin, f.opts.Retention)
 	r.todo = r.cursor
 	err = r.newest(ctx)
-	// Also after an error: the mark says what is owed.
+	// Also after an error: the cursor has the backlog.
 	if agreed := r.agree(ctx); err != nil || agreed != nil {
 		return errors.Join(err, agreed)
 	}
@@ -203,7 +203,7 @@ type reading struct {
 	*Follower
 	*settings
 	cursor Cursor
-	// todo is the mark without what the region can't read at the moment.
+	// todo is the cursor without what the region can't read at the moment.
 	todo Cursor
 }
 
@@ -253,7 +253,7 @@ func (r *reading) older(ctx context.Context, until time.Time) (some bool, err er
 	return some, nil
 }
 
-// read copies some stretches, or a part of them if they are larger than an answer may be.
+// read copies some time ranges, or a part of them if they are larger than a response may be.
 func (r *reading) read(ctx context.Context, stretches []wire.TimeRange, most uint64, count func(int) error) (err error) {
 	defer func() {
 		if err != nil { // The region may have sent more than was received.
@@ -323,7 +323,7 @@ func (f *Follower) write(ctx context.Context, record []byte) error {
 	return nil
 }
 
-// agree has the nodes of the copy agree on the mark.
+// agree has the nodes of the standby agree on the cursor.
 func (r *reading) agree(ctx context.Context) error {
 	r.cursor.Number++
 	return r.cursor.agree(ctx, r.opts.Propose)

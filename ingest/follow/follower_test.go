@@ -47,7 +47,7 @@ func TestCut(t *testing.T) {
 	})
 }
 
-// TestRestart has the region forget its changes. The copy reads only what differs.
+// TestRestart has the region forget its changes. The standby reads only what differs.
 func TestRestart(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
@@ -68,7 +68,7 @@ func TestRestart(t *testing.T) {
 	})
 }
 
-// TestOldSamples has a copy begin that may fold samples after an hour. It gets what is older as it is stored.
+// TestOldSamples has a standby begin that may fold samples after an hour. It gets what is older as it is stored.
 func TestOldSamples(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
@@ -125,7 +125,7 @@ func TestFaults(t *testing.T) {
 					func() { // The region, which is a single node, restarts.
 						w.set(func() { w.log = changes.New() })
 					},
-					func() { // The copy has another leader.
+					func() { // The standby has another leader.
 						w.stop()
 						w.start()
 					},
@@ -150,7 +150,7 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// TestDeletions has users delete samples of the region, also while the copy is away, and write some of them again.
+// TestDeletions has users delete samples of the region, also while the standby is away, and write some of them again.
 func TestDeletions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// silence is how long the region may show no sign of life while its answer is awaited.
+	// silence is how long the region may show no sign of life while its response is awaited.
 	silence = 10 * time.Second
 	// maxExplanation is how many bytes of an error response are shown.
 	maxExplanation = 512
@@ -29,7 +29,7 @@ type link struct {
 	first  int // the URL that has answered last
 }
 
-// response is an answer of the region. It must be closed.
+// response is an open HTTP response from the region. It must be closed.
 type response struct {
 	*wire.Reader
 	body   io.ReadCloser
@@ -41,7 +41,7 @@ func (a *response) close() {
 	a.cancel(nil)
 }
 
-// ask sends a question to one node after the other until one answers. count is called with the number of bytes whenever
+// ask sends a request to one node after the other until one answers. count is called with the number of bytes whenever
 // some were received, and may wait.
 func (l *link) ask(ctx context.Context, s *Settings, q *wire.Request, count func(int) error) (*response, error) {
 	var errs []error

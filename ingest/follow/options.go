@@ -15,24 +15,24 @@ import (
 
 // Options of a Follower. All but Logger and Registerer are needed.
 type Options struct {
-	// Region is the name of the region, which its copy has, too.
+	// Region is the name of the region, which its standby has, too.
 	Region string
-	// State has the mark, and Propose a command for it.
+	// State has the cursor, and Propose a command for it.
 	State   *State
 	Propose Proposer
 	// Leads reports whether this node is the one that follows.
 	Leads func() bool
-	// Appender writes to the nodes of the copy.
+	// Appender writes to the nodes of the standby.
 	Appender ingest.Appender
-	// Delete deletes samples on all nodes of the copy.
+	// Delete deletes samples on all nodes of the standby.
 	Delete func(ctx context.Context, d *wire.Deletion) error
-	// Store reads what the copy has.
+	// Store reads what the standby has.
 	Store source.Store
-	// Import stores the samples of some blocks as the region has stored them, on all nodes of the copy that are to have them.
+	// Import stores the samples of some blocks as the region has stored them, on all nodes of the standby that are to have them.
 	Import func(ctx context.Context, of wire.TimeRange, blocks [][]byte) error
 	// Complete returns an error if Import can't reach all nodes at the moment.
 	Complete func() error
-	// Retention is how long the copy keeps samples.
+	// Retention is how long the standby keeps samples.
 	Retention Retention
 
 	Logger     *slog.Logger          // nil discards logs
@@ -45,7 +45,7 @@ type Settings struct {
 	URLs []string
 	// Client for all of them.
 	Client *http.Client
-	// Every is the time between two questions for changes.
+	// Every is the time between two requests for changes.
 	Every time.Duration
 	// Rate limits how many bytes a second of older samples are received.
 	Rate int64

@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// Proposer has the nodes of the copy agree on a command for State, and returns the result.
+// Proposer has the nodes of the standby agree on a command for State, and returns the result.
 type Proposer func(ctx context.Context, command []byte) (result []byte, err error)
 
-// ErrEmpty is returned by Promote if the copy has no samples yet.
+// ErrEmpty is returned by Promote if the standby has no samples yet.
 var ErrEmpty = errors.New("this copy has no samples of its region yet")
 
 // errOutdated is returned if another mark was agreed upon first.
 var errOutdated = errors.New("another node of this copy has followed the region meanwhile")
 
-// agree has the nodes of the copy agree on the mark after the present one.
+// agree has the nodes of the standby agree on the cursor after the present one.
 func (m Cursor) agree(ctx context.Context, propose Proposer) error {
 	result, err := propose(ctx, m.encode())
 	switch {
@@ -30,7 +30,7 @@ func (m Cursor) agree(ctx context.Context, propose Proposer) error {
 	return nil
 }
 
-// Promote makes the copy the region itself. It does nothing if it is already.
+// Promote makes the standby the region itself. It does nothing if it is already.
 func (s *State) Promote(ctx context.Context, propose Proposer, at time.Time) error {
 	return s.change(ctx, propose, func(m Cursor) (Cursor, error) {
 		switch {

@@ -11,13 +11,13 @@ import (
 	"github.com/barograph-db/barograph/storage/fields"
 )
 
-// Role says whether a node with settings to follow belongs to a copy. The nodes agree on that, but a node learns it only some time
+// Role says whether a node with settings to follow belongs to a standby. The nodes agree on that, but a node learns it only some time
 // after its start. So it begins as what it was last, which it keeps in a file.
 type Role struct {
 	Version int `json:"version"`
-	// Number is that of the mark that decided it.
+	// Number is that of the cursor that decided it.
 	Number uint64 `json:"number"`
-	// Promoted is when the copy became the region, in ms, or 0; and Until the time up to which it had the region's samples.
+	// Promoted is when the standby became the region, in ms, or 0; and Until the time up to which it had the region's samples.
 	Promoted int64 `json:"promoted,omitempty"`
 	Until    int64 `json:"until,omitempty"`
 }
@@ -27,7 +27,7 @@ const (
 	maxRole     = 1 << 10 // bytes
 )
 
-// ReadRole reads the role that a node had last: that of a copy, if there is no file.
+// ReadRole reads the role that a node had last: that of a standby, if there is no file.
 func ReadRole(fs vfs.FS, path string) (r Role, err error) {
 	text, err := durable.Read(fs, path, maxRole)
 	if errors.Is(err, os.ErrNotExist) {
@@ -45,7 +45,7 @@ func ReadRole(fs vfs.FS, path string) (r Role, err error) {
 	return r, nil
 }
 
-// Next returns the role after a mark, and whether it is another one. Shortly after the start the mark may be an old one, which
+// Next returns the role after a cursor, and whether it is another one. Shortly after the start the cursor may be an old one, which
 // changes nothing.
 func (r Role) Next(m Cursor) (next Role, differs bool) {
 	if m.Number <= r.Number || m.Promoted == r.Promoted {

@@ -15,7 +15,7 @@ const StateName = "follow"
 
 const stateVersion = 1
 
-// State has the mark that the nodes have agreed upon. It implements consensus.State.
+// State has the cursor that the nodes have agreed upon. It implements consensus.State.
 type State struct {
 	mu     sync.Mutex
 	cursor Cursor
@@ -24,14 +24,14 @@ type State struct {
 // NewState returns a State with an empty mark.
 func NewState() *State { return &State{} }
 
-// Cursor returns the present mark. It is read-only.
+// Cursor returns the present cursor. It is read-only.
 func (s *State) Cursor() Cursor {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.cursor
 }
 
-// command is a mark as it is proposed and kept: see docs/formats/follow.md.
+// command is a cursor as it is proposed and kept: see docs/formats/follow.md.
 type command struct {
 	Version int             `json:"version"`
 	Number  uint64          `json:"number"`
@@ -92,7 +92,7 @@ func (s *State) Reads(b []byte) error {
 	return nil
 }
 
-// Apply implements consensus.State: it accepts the mark that follows the present one.
+// Apply implements consensus.State: it accepts the cursor that follows the present one.
 func (s *State) Apply(b []byte) []byte {
 	next, err := decodeCommand(b)
 	if err != nil {

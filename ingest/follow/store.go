@@ -10,7 +10,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// store writes the records of a session to the copy.
+// store writes the records of a session to the standby.
 type store struct {
 	to     ingest.Appender
 	hasher *ingest.Hasher
@@ -31,7 +31,7 @@ func (s *store) begin() {
 }
 
 const (
-	// againAfter is the time before samples that the copy can't store at the moment are written again, and againFor for how
+	// againAfter is the time before samples that the standby can't store at the moment are written again, and againFor for how
 	// long. Then they stay owed.
 	againAfter = time.Second
 	againFor   = time.Minute
@@ -41,7 +41,7 @@ const (
 // series of a whole region that come at once.
 func passes(why ingest.Reason) bool { return why.Passes() || why == ingest.TooManyNewSeriesForLong }
 
-// write writes a frame, and returns what the copy does not store. labels are those of all series so far.
+// write writes a frame, and returns what the standby does not store. labels are those of all series so far.
 func (s *store) write(ctx context.Context, f *frame.Frame, labels []series.Labels) (ingest.Rejections, error) {
 	for _, ls := range labels[len(s.labels):] {
 		s.keys, s.refs = append(s.keys, s.hasher.Sum(ls)), append(s.refs, 0)

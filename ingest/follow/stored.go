@@ -10,10 +10,10 @@ import (
 	"github.com/barograph-db/barograph/ingest/follow/wire"
 )
 
-// maxStored is how many bytes of an answer are in memory until they are imported.
+// maxStored is how many bytes of a response are in memory until they are imported.
 const maxStored = 64 << 20
 
-// readStored copies a stretch as the region has stored it, or a part of it.
+// readStored copies a time range as the region has stored it, or a part of it.
 func (r *reading) readStored(ctx context.Context, stretches []wire.TimeRange, most uint64, count func(int) error) error {
 	a, err := r.link.ask(ctx, &r.Settings, &wire.Request{Stored: true, MaxBytes: most, TimeRanges: stretches}, count)
 	if err != nil {

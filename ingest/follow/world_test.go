@@ -27,7 +27,7 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest"
 )
 
-// world has a region and its copy in memory, and a link between them.
+// world has a region and its standby in memory, and a link between them.
 type world struct {
 	t      *testing.T
 	rng    *rand.Rand
@@ -43,11 +43,11 @@ type world struct {
 	cut                 bool               // The link is cut.
 	breaks              int                // Answers end after so many bytes, unless it is 0.
 	missing             *series.ShardSet   // can't be read in the region
-	refuses             bool               // The copy can't store anything.
-	exemplars, metadata int                // that the copy has received
-	kept                time.Duration      // for how long the copy keeps samples that were not folded
+	refuses             bool               // The standby can't store anything.
+	exemplars, metadata int                // that the standby has received
+	kept                time.Duration      // for how long the standby keeps samples that were not folded
 	stored              int                // samples that it has received as the region has stored them
-	mute                bool               // The nodes of the copy can't agree.
+	mute                bool               // The nodes of the standby can't agree.
 	life                context.CancelFunc // ends the follower
 	ended               chan error
 }
@@ -175,7 +175,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	return w
 }
 
-// start starts a follower, as the next leader of the copy does.
+// start starts a follower, as the next leader of the standby does.
 func (w *world) start() {
 	writer, err := ingest.NewWriter(&w.copy, ingest.Options{MaxFuture: time.Hour})
 	require.NoError(w.t, err)
@@ -294,7 +294,7 @@ func (b body) Close() error {
 	return nil
 }
 
-// pipeWriter is an answer that may break off.
+// pipeWriter is a response that may break off.
 type pipeWriter struct {
 	to     *io.PipeWriter
 	left   int
@@ -350,7 +350,7 @@ func (w *world) put(ls series.Labels, t int64, v float64) {
 	require.NoError(w.t, err)
 }
 
-// received returns how many bytes the copy has received.
+// received returns how many bytes the standby has received.
 func (w *world) received() int64 { return w.bytes.Load() }
 
 // samples returns all samples of a site.
@@ -371,7 +371,7 @@ func (w *world) samples(s *site) map[string]float64 {
 	return all
 }
 
-// lacks returns how many of the region's samples the copy lacks, or has with other values.
+// lacks returns how many of the region's samples the standby lacks, or has with other values.
 func (w *world) lacks() (n int) {
 	has := w.samples(&w.copy)
 	for key, v := range w.samples(&w.region) {

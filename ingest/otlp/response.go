@@ -11,7 +11,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 )
 
-// response is the response to a request: an ExportMetricsServiceResponse with status 200, otherwise a google.rpc.Status.
+// response is the result of a request: an ExportMetricsServiceResponse with status 200, otherwise a google.rpc.Status.
 type response struct {
 	status   int
 	rejected int    // number of data points

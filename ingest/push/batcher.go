@@ -23,7 +23,7 @@ type batcher struct {
 	}
 }
 
-// batch is one batch of several pushes.
+// batch has the samples of several pushes.
 type batch struct {
 	batch  *exposition.Batch
 	pushes int // in it

@@ -27,7 +27,7 @@ func (o Outcome) String() string {
 	return fmt.Sprintf("outcome(%d)", uint8(o))
 }
 
-// response of a node.
+// response is what a node has replied.
 type response uint8
 
 const (

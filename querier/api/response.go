@@ -38,7 +38,7 @@ type encoder interface{ encode(b *body) }
 // labels, so only warnings of queries add the numbers.
 var errTruncated = errors.New("results truncated due to limit")
 
-// write writes the answer in its envelope. If it returns an error, nothing was sent yet.
+// write writes the response in its envelope. If it returns an error, nothing was sent yet.
 func (a response) write(b *body) error {
 	b.buf = append(b.buf, `{"status":"success","data":`...)
 	if e, ok := a.data.(encoder); ok {

@@ -143,7 +143,7 @@ func (f *downsampled) load(chunks []chunk.Chunk, ends, drops bool) (err error) {
 	return nil
 }
 
-// evalDownsampled computes the values of a series of which some days are folded.
+// evalDownsampled computes the values of a series of which some days are downsampled.
 func (e *evaluator) evalDownsampled(s *input) (partial.Values, error) {
 	x, w := e.expr, e.work
 	if x.function.current {

@@ -28,7 +28,7 @@ type Outcome[T any] struct {
 	try *try[T] // the attempt that answered; nil if everything is missing and that is allowed, or see delegated
 }
 
-// fanoutCall puts one question to the nodes of a plan.
+// fanoutCall sends one request to the nodes of a plan.
 type fanoutCall[T any] struct {
 	fanout *Fanout
 	plan   *plan.Plan
@@ -93,7 +93,7 @@ func (a *fanoutCall[T]) discard(t *try[T], values []T) {
 	t.end()
 }
 
-// part asks for a part until it has an answer, or no node is left to ask.
+// part asks for a part until it has a response, or no node is left to ask.
 func (a *fanoutCall[T]) part(ctx context.Context, part plan.Part) Outcome[T] {
 	if len(part.Sources) > 0 {
 		return a.delegated(ctx, part)
@@ -257,7 +257,7 @@ func (a *fanoutCall[T]) others(part plan.Part, without []plan.Node) (*plan.Plan,
 // can't be computed then.
 var ErrDivided = errors.New("no other node has a complete replica")
 
-// divided reports whether the question needs complete replicas, and these parts have none.
+// divided reports whether the request needs complete replicas, and these parts have none.
 func (a *fanoutCall[T]) divided(parts []plan.Part) bool {
 	return a.whole && slices.ContainsFunc(parts, func(p plan.Part) bool { return !a.plan.Whole(p) })
 }
@@ -308,7 +308,7 @@ func (a *fanoutCall[T]) begin(ctx context.Context, p *plan.Plan, part plan.Part,
 	return t
 }
 
-// accept records that the answers of the attempt are used.
+// accept records that the responses of the attempt are used.
 func (t *try[T]) accept() {
 	t.taken = true
 	t.attempt.Taken()
@@ -350,7 +350,7 @@ func (t *try[T]) final(err error) bool {
 	return t.mu.refused != nil
 }
 
-// Final marks an error that the question itself causes, so that no other node is asked.
+// Final marks an error that the request itself causes, so that no other node is asked.
 func Final(err error) error { return &finalError{err} }
 
 type finalError struct{ err error }

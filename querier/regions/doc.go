@@ -3,7 +3,7 @@
 // query waits for a link.
 //
 //	region=all
-//	   │ Regions.Ask              checks the names; one Question for each request
+//	   │ Regions.Ask              checks the names; one Request for each API call
 //	   ▼
 //	querier.Engine.Over           evaluates as in a cluster: each region is a node with shards of its own
 //	   │
@@ -31,7 +31,7 @@
 // left out, and so it is from all later queries, at once, until a probe of Regions.Run gets an answer. The probe reads a
 // series, since a region that accepts connections may still be unable to answer.
 //
-// A query never has a region in one half only. If one fails after the query has read something from it, Question.Again
+// A query never has a region in one half only. If one fails after the query has read something from it, Request.Again
 // says so, and the request is answered anew without it.
 //
 // A region may have a copy (package follow of ingest), a cluster with the same samples and the same name. It answers in

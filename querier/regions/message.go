@@ -13,7 +13,7 @@ import (
 // version of the messages between regions: see the package documentation.
 const version = 1
 
-// The kinds of frames in an answer.
+// The kinds of frames in a response.
 const (
 	frameSign    = 0
 	frameMessage = 1
@@ -26,7 +26,7 @@ const (
 
 	maxRequest  = 8 << 20 // bytes; larger than the matchers of the longest query
 	maxFrame    = 1 << 20 // bytes; larger than any message of package wire
-	maxMessages = 1 << 16 // in a question; far more than the longest one is split into
+	maxMessages = 1 << 16 // in a request; far more than the longest one is split into
 	maxName     = 1 << 10 // bytes of a region's name or a label
 )
 
@@ -42,11 +42,11 @@ func (e *versionError) Error() string {
 
 // wireRequest is what one region asks another.
 type wireRequest struct {
-	// incomplete says that the answer may lack data that no node has, with a warning.
+	// incomplete says that the response may lack data that no node has, with a warning.
 	incomplete bool
 	// method of package wire.
 	method string
-	// label that names the region in the answer.
+	// label that names the region in the response.
 	label string
 	// messages of package wire, each in its own memory.
 	messages [][]byte
@@ -86,7 +86,7 @@ func decodeRequest(b []byte) (*wireRequest, error) {
 	return q, d.Err()
 }
 
-// frames reads an answer.
+// frames reads a response.
 type frames struct{ from *bufio.Reader }
 
 // open reads the beginning, and returns the name that the region has for itself.

@@ -21,7 +21,7 @@ type Region struct {
 	Name string
 	// URLs of nodes, each of which answers for the whole region.
 	URLs []string
-	// Standbys are URLs of nodes of a copy of the region, which is asked while the region does not respond.
+	// Standbys are URLs of nodes of a standby of the region, which is asked while the region does not respond.
 	Standbys []string
 	// Client for all of them. It should not use HTTP/2, whose requests share a connection: if that is dead, all wait.
 	Client *http.Client

@@ -16,7 +16,7 @@ import (
 	"github.com/barograph-db/barograph/querier/plan"
 )
 
-// maxSeriesBytes is how much a question may receive from other regions.
+// maxSeriesBytes is how much a request may receive from other regions.
 const maxSeriesBytes = 64 << 20
 
 // Request is a request to some regions. Its engine reads from these.
@@ -34,7 +34,7 @@ type Request struct {
 	}
 }
 
-// Warnings say which regions are not in the answer, and what the others lack.
+// Warnings say which regions are not in the response, and what the others lack.
 func (q *Request) Warnings() []error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -42,7 +42,7 @@ func (q *Request) Warnings() []error {
 }
 
 // Again reports whether the request must be answered anew: a region has failed after something was read from it, so the
-// answer would have it in some places only. The next answer leaves it out.
+// answer would have it in some places only. The next response leaves it out.
 func (q *Request) Again() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -120,7 +120,7 @@ func nodeID(i int) (id placement.NodeID) {
 
 func number(id placement.NodeID) int { return int(binary.BigEndian.Uint32(id[:])) - 1 }
 
-// kindsPassed are the kinds of errors for which a region is left out. Others are the question's own fault.
+// kindsPassed are the kinds of errors for which a region is left out. Others are the request's own fault.
 var kindsPassed = []querier.Kind{querier.Internal, querier.Timeout, querier.TooMany, querier.Unavailable}
 
 // leavesOut reports whether a region is left out after this error of it.

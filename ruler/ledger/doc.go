@@ -29,7 +29,7 @@
 // A group keeps its state while its text is the same, also if it moves to another file. If its text changes, it keeps its
 // timestamp, and the alerts of the rules that are still in it.
 //
-// Removed groups and former versions of changed ones are kept (Left): their rules may have moved to another group, or come
+// Removed groups and former versions of changed ones are kept (RemovedGroup): their rules may have moved to another group, or come
 // back, and then continue with their alerts. The oldest are dropped if current groups need the room.
 //
 // # Limits

@@ -17,7 +17,7 @@ type RemovedGroup struct {
 	Marked bool
 }
 
-// Settle updates groups that have left, by their Edits.
+// Settle updates removed groups, by their Edits.
 type Settle struct {
 	Marked []uint64 `json:"marked,omitempty"`
 	Forget []uint64 `json:"forget,omitempty"`
@@ -42,7 +42,7 @@ type RuleTransfer struct {
 	Later int64 `json:"later,omitempty"`
 }
 
-// removedRecord is the encoded form of a Left.
+// removedRecord is the encoded form of a RemovedGroup.
 type removedRecord struct {
 	Record
 	Marked bool `json:"marked,omitempty"`

@@ -61,7 +61,7 @@ type View struct {
 	Alive Alive
 	// Outages are the most recent outages, in order.
 	Outages []Outage
-	// Removed are the former versions of removed and changed groups, oldest first.
+	// Removed has the former versions of removed and changed groups, oldest first.
 	Removed []*RemovedGroup
 }
 

@@ -65,7 +65,7 @@
 //
 // # Windows
 //
-// When the samples of a day pass the retention, Fold replaces the floats in them by windows: see Window. A Windows chunk is
+// When the samples of a day pass the retention, Downsample replaces the floats in them by windows: see Window. A Windows chunk is
 // also a chunk of samples, since the first and the last sample of each window are kept as they were. So everything that reads
 // samples can read it, and package querier/eval reads the windows. Everything in it follows from the samples, however these
 // lie in chunks.

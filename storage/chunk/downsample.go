@@ -9,7 +9,7 @@ import (
 	"sync"
 )
 
-// windowColumns are windows in columns, as a Windows chunk has them. Values are integers of one scale.
+// windowColumns has windows in columns, as a Windows chunk has them. Values are integers of one scale.
 type windowColumns struct {
 	width int64
 	scale uint8
@@ -63,7 +63,7 @@ var downsamplers = sync.Pool{New: func() any { return &downsampler{encoder: &enc
 // leastSamples is the mean number of samples in a window from which on windows take less space.
 const leastSamples = 4
 
-// DownsampleTwice folds chunks to windows of a width as Fold does, and these to wider ones.
+// DownsampleTwice downsamples chunks to windows of a width as Downsample does, and these to wider ones.
 func DownsampleTwice(chunks []Chunk, width, wider int64) (narrow, wide []Chunk, err error) {
 	f := downsamplers.Get().(*downsampler)
 	defer downsamplers.Put(f)
@@ -84,7 +84,7 @@ func (f *downsampler) downsampleTwice(chunks []Chunk, width, wider int64) (narro
 // Downsample appends to dst chunks that keep a Window in place of the floats in it. Windows are width milliseconds wide, and narrower
 // ones are joined. Of native histograms it keeps the first and the last of each window, and both sides of a counter reset. It
 // keeps floats with start timestamps, and floats that are so few that windows would not be smaller. Chunks must be as Compact
-// returns them: chunks that were folded may overlap others, and are joined with them.
+// returns them: chunks that were downsampled may overlap others, and are joined with them.
 func Downsample(dst, chunks []Chunk, width int64) ([]Chunk, error) {
 	f := downsamplers.Get().(*downsampler)
 	defer downsamplers.Put(f)

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// slots has the figures of each slot in the head, without samples being flushed.
+// slots has the statistics of each slot in the head, without samples being flushed.
 type slots struct {
 	length int64
 	mu     struct {
@@ -14,7 +14,7 @@ type slots struct {
 	}
 }
 
-// slotStats has the figures of one slot, or a change to them.
+// slotStats has the statistics of one slot, or a change to them.
 type slotStats struct {
 	samples int64
 	bytes   int64 // of closed chunks and late samples

@@ -27,7 +27,7 @@ const (
 const (
 	day        = 24 * hour
 	fiveMinute = 300_000
-	// downsampleAfter is how long after the end of the retention a day is folded.
+	// downsampleAfter is how long after the end of the retention a day is downsampled.
 	downsampleAfter = day
 	// idle is how long the store is idle before the time given to Maintain.
 	idle = 16 * hour
@@ -63,13 +63,13 @@ func RunDownsampling(t *testing.T, open func(t *testing.T, dir string) Downsampl
 	}
 }
 
-// downsamplingSuite is a suite for a store that folds. The oracle has the samples that were not folded yet, and held those from which windows
+// downsamplingSuite is a suite for a store that downsamples. The oracle has the samples that were not downsampled yet, and held those from which windows
 // were made. Of windows that are told to join others, the one with more samples may count alone: see joins. Then the suite looks at
 // which of them the store has kept, and goes on from there.
 type downsamplingSuite struct {
 	*suite
 	now    int64
-	folded int64              // Days up to this time are folded.
+	folded int64              // Days up to this time are downsampled.
 	held   map[string]samples // By label bytes.
 	torn   map[string]samples // What is left of windows that a deletion has touched, if the store has kept their samples.
 }
@@ -250,7 +250,7 @@ func (s *downsamplingSuite) expire() {
 	}
 }
 
-// delete deletes samples. Of folded days it takes each window that it touches, if there are windows.
+// delete deletes samples. Of downsampled days it takes each window that it touches, if there are windows.
 func (s *downsamplingSuite) delete() {
 	mint := s.sometime()
 	maxt := mint + s.r.Int64N(1<<(10+s.r.IntN(20)))
@@ -387,7 +387,7 @@ func (s *downsamplingSuite) settle(name string, from, to int64, all []series.Sam
 	}
 }
 
-// windows returns the starts of the windows of folded days that lie in the range of a selection and have samples.
+// windows returns the starts of the windows of downsampled days that lie in the range of a selection and have samples.
 func (s *downsamplingSuite) windows(sel series.Selector, width int64, held, torn, late samples, got map[int64]summary) []int64 {
 	seen := map[int64]bool{}
 	see := func(t int64) {
@@ -411,8 +411,8 @@ func (s *downsamplingSuite) windows(sel series.Selector, width int64, held, torn
 	return all
 }
 
-// checkHistograms compares the histograms of folded days: of each window the first and the last one are kept, stale markers, and both
-// sides of a counter reset. Late samples may have been folded before they join the others.
+// checkHistograms compares the histograms of downsampled days: of each window the first and the last one are kept, stale markers, and both
+// sides of a counter reset. Late samples may have been downsampled before they join the others.
 func (s *downsamplingSuite) checkHistograms(x *testSeries, chunks []chunk.Chunk, sel series.Selector, after change) {
 	s.t.Helper()
 	maxt := min(sel.Maxt, s.folded-1)
@@ -446,7 +446,7 @@ func (s *downsamplingSuite) checkHistograms(x *testSeries, chunks []chunk.Chunk,
 	}
 }
 
-// wholeDays compares windows of a day. All samples of folded days are in windows.
+// wholeDays compares windows of a day. All samples of downsampled days are in windows.
 func (s *downsamplingSuite) wholeDays() {
 	set, err := s.store.Select(context.Background(), series.Selector{Mint: Base - day, Maxt: s.folded - 1, Days: true})
 	require.NoError(s.t, err)

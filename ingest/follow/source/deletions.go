@@ -16,13 +16,13 @@ const DeletionsName = "deleted"
 
 const (
 	deletionsVersion = 1
-	// keepDeletions is how long a copy may be away and still learn of all deletions.
+	// keepDeletions is how long a standby may be away and still learn of all deletions.
 	keepDeletions = 30 * 24 * time.Hour
 	// maxDeletions is how many are kept at most.
 	maxDeletions = 10_000
 )
 
-// Deletions are the last deletions of a region, for its copies. It implements consensus.State.
+// Deletions are the last deletions of a region, for its standbys. It implements consensus.State.
 type Deletions struct {
 	mu   sync.Mutex
 	list list

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// maxSessions is how many sessions are kept. A copy has one, and a region few copies.
+	// maxSessions is how many sessions are kept. A standby has one, and a region few copies.
 	maxSessions = 8
-	// sessionIdle is how long a session is kept for the next question.
+	// sessionIdle is how long a session is kept for the next request.
 	sessionIdle = 10 * time.Minute
 	// sessionLasts is how long a session is continued. The next one forgets series that are gone.
 	sessionLasts = time.Hour
@@ -27,13 +27,13 @@ type session struct {
 	described bool
 }
 
-// sessions are those that no answer uses at the moment.
+// sessions are those that no response uses at the moment.
 type sessions struct {
 	mu sync.Mutex
 	by map[uint64]*session
 }
 
-// take removes and returns a session if the copy has received all of its records, and nil otherwise.
+// take removes and returns a session if the standby has received all of its records, and nil otherwise.
 func (s *sessions) take(id, records uint64, now time.Time) *session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -45,7 +45,7 @@ func (s *sessions) take(id, records uint64, now time.Time) *session {
 	return x
 }
 
-// put keeps a session for the next question, and drops the one that was used least recently if there are too many.
+// put keeps a session for the next request, and drops the one that was used least recently if there are too many.
 func (s *sessions) put(id uint64, x *session) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -66,9 +66,9 @@ type Source struct {
 const (
 	// maxResponses is how many answers are given at a time; more are refused.
 	maxResponses = 2
-	// keepAliveInterval is how often the region shows that it works on an answer.
+	// keepAliveInterval is how often the region shows that it works on a response.
 	keepAliveInterval = time.Second
-	// sendTimeout is how long a copy may take to receive one frame. A copy that stores history waits for its rate.
+	// sendTimeout is how long a standby may take to receive one frame. A standby that stores history waits for its rate.
 	sendTimeout = 2 * time.Minute
 	// inTransit is how long a sample may take from its first replica to the others.
 	inTransit = 10 * time.Minute
@@ -82,7 +82,7 @@ func New(opts Options) *Source {
 	return &Source{opts: opts, turns: make(chan struct{}, maxResponses)}
 }
 
-// ServeHTTP answers a question.
+// ServeHTTP answers a request.
 func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, wire.MaxRequest))
 	var q *wire.Request
@@ -123,11 +123,11 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if out.Changes(c) == nil {
-		_ = out.End() // The copy has gone.
+		_ = out.End() // The standby has gone.
 	}
 }
 
-// begin begins an answer.
+// begin begins a response.
 func (s *Source) begin(w http.ResponseWriter) *wire.Writer {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("X-Accel-Buffering", "no") // A proxy such as nginx would hold back signs of life.
@@ -143,10 +143,10 @@ func (s *Source) begin(w http.ResponseWriter) *wire.Writer {
 	}, s.opts.Region)
 }
 
-// changes returns what has changed and what users have deleted since a mark.
+// changes returns what has changed and what users have deleted since a cursor.
 func (s *Source) changes(ctx context.Context, before []byte) (wire.Changes, []wire.Deletion, error) {
 	old, err := decodeCursor(before)
-	if err != nil { // It is the first question, or of another release. Everything may have changed.
+	if err != nil { // It is the first request, or of another release. Everything may have changed.
 		old = cursor{}
 	}
 	now := time.Now()
@@ -169,7 +169,7 @@ func (s *Source) changes(ctx context.Context, before []byte) (wire.Changes, []wi
 	return c, gone, nil
 }
 
-// deleted returns the deletions since a mark, and the number of the last one. A copy that begins has nothing to delete.
+// deleted returns the deletions since a cursor, and the number of the last one. A standby that begins has nothing to delete.
 func (s *Source) deleted(since cursor) (gone []wire.Deletion, last uint64) {
 	gone, last, all := s.opts.Deletions().Since(since.deleted)
 	if since.at == 0 {
@@ -181,7 +181,7 @@ func (s *Source) deleted(since cursor) (gone []wire.Deletion, last uint64) {
 	return gone, last
 }
 
-// samples sends the samples of the question's stretches.
+// samples sends the samples of the request's time ranges.
 func (s *Source) samples(ctx context.Context, out *wire.Writer, q *wire.Request) {
 	x := s.sessions.take(q.Session, q.Records, time.Now())
 	if x == nil {
@@ -197,23 +197,23 @@ func (s *Source) samples(ctx context.Context, out *wire.Writer, q *wire.Request)
 		err = a.describe(ctx, q.TimeRanges)
 	}
 	stop()
-	if err == nil && out.End() == nil { // Otherwise the copy has gone, and begins a new session.
+	if err == nil && out.End() == nil { // Otherwise the standby has gone, and begins a new session.
 		s.sessions.put(q.Session, x)
 	}
 }
 
-// stored sends the series of the question's stretches with their chunks as they are stored.
+// stored sends the series of the request's time ranges with their chunks as they are stored.
 func (s *Source) stored(ctx context.Context, out *wire.Writer, q *wire.Request) {
 	a := &response{Source: s, out: out, left: int64(min(q.MaxBytes, math.MaxInt64))}
 	stop := showLife(out)
 	err := a.send(ctx, q.TimeRanges)
 	stop()
 	if err == nil {
-		_ = out.End() // The copy has gone.
+		_ = out.End() // The standby has gone.
 	}
 }
 
-// digests sends the digests of a stretch. Parts that can't be read are left out.
+// digests sends the digests of a time range. Parts that can't be read are left out.
 func (s *Source) digests(ctx context.Context, out *wire.Writer, of wire.TimeRange) {
 	stop := showLife(out)
 	d, missing, err := s.opts.Digests(ctx, of)
@@ -225,11 +225,11 @@ func (s *Source) digests(ctx context.Context, out *wire.Writer, of wire.TimeRang
 		s.opts.Logger.Warn("Could not compare some samples with a copy of this region; it asks again", "err", err)
 	}
 	if out.Digests(d, of.Parts.Without(missing)) == nil {
-		_ = out.End() // The copy has gone.
+		_ = out.End() // The standby has gone.
 	}
 }
 
-// response is an answer with samples.
+// response writes the samples that a request has asked for.
 type response struct {
 	*Source
 	out     *wire.Writer
@@ -270,7 +270,7 @@ func showLife(out *wire.Writer) (stop func()) {
 	}
 }
 
-// describe sends the exemplars of some stretches, and in the first answer of a session the metadata. What can't be read
+// describe sends the exemplars of some time ranges, and in the first answer of a session the metadata. What can't be read
 // is left out.
 func (a *response) describe(ctx context.Context, stretches []wire.TimeRange) error {
 	all := stretches[0].Span
@@ -300,7 +300,7 @@ func (a *response) record(record []byte) error {
 	return a.out.Record(record)
 }
 
-// send sends stretches until the answer is large enough.
+// send sends time ranges until the response is large enough.
 func (a *response) send(ctx context.Context, stretches []wire.TimeRange) error {
 	for i, stretch := range stretches {
 		for piece := range a.opts.pieces(stretch) {
@@ -315,7 +315,7 @@ func (a *response) send(ctx context.Context, stretches []wire.TimeRange) error {
 	return nil
 }
 
-// piece sends some parts of a stretch.
+// piece sends some parts of a time range.
 func (a *response) piece(ctx context.Context, number int, p wire.TimeRange) error {
 	polled, err := a.poll(p)
 	if err == nil && !polled.Empty() {

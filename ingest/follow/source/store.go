@@ -11,7 +11,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Store reads samples from all nodes of a region, or of a copy.
+// Store reads samples from all nodes of a region, or of a standby.
 type Store struct {
 	// Read returns the samples of some shards, and those shards that can't be read.
 	Read func(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, *series.ShardSet, error)
@@ -37,7 +37,7 @@ const (
 	usualInterval = 15 * time.Second
 )
 
-// pieces divides the parts of a stretch, so that about pieceSamples samples are read at once.
+// pieces divides the parts of a time range, so that about pieceSamples samples are read at once.
 func (s Store) pieces(of wire.TimeRange) iter.Seq[wire.TimeRange] {
 	perSeries := 1 + float64(of.Maxt-of.Mint)/float64(usualInterval.Milliseconds())
 	samples := perSeries * float64(max(s.Active(), 1))
@@ -53,7 +53,7 @@ func (s Store) pieces(of wire.TimeRange) iter.Seq[wire.TimeRange] {
 	}
 }
 
-// Digests returns the digests of a stretch, and those parts that can't be read, with the reason.
+// Digests returns the digests of a time range, and those parts that can't be read, with the reason.
 func (s Store) Digests(ctx context.Context, of wire.TimeRange) (d *wire.Digests, missing wire.Parts, err error) {
 	d = &wire.Digests{}
 	for piece := range s.pieces(of) {

@@ -1,5 +1,5 @@
-// Package wire has the messages between a region and its copy: see package follow. The copy sends questions as bodies of
-// POST requests to any node of the region, and reads each answer as a stream.
+// Package wire has the messages between a region and its standby: see package follow. The standby sends requests as bodies of
+// POST requests to any node of the region, and reads each response as a stream.
 //
 //	question = version u8 (1) | kind u8 | body
 //	body     = 1 changes    text mark: what the last answer called the moment of its changes; empty at first
@@ -31,7 +31,7 @@
 //
 // Labels are sent once, in the record that first has samples of a series, and values as differences to the series' last
 // one. So records depend on each other: Packer and Unpacker have the state of the two ends. Both count the records of a
-// session. If the counts differ, since an answer was cut off or another node of the region answers, the session begins
+// session. If the counts differ, since a response was cut off or another node of the region answers, the session begins
 // anew. It does so every hour as well, which forgets series that are gone.
 //
 // Blocks belong to no session.

@@ -13,7 +13,7 @@ import (
 // version of all messages. The last release's must still be spoken.
 const version = 1
 
-// The kinds of questions.
+// The kinds of requests.
 const (
 	askChanges = 1
 	askSamples = 2
@@ -22,11 +22,11 @@ const (
 )
 
 const (
-	// MaxRequest is the maximum size of a question in bytes.
+	// MaxRequest is the maximum size of a request in bytes.
 	MaxRequest = 1 << 20
-	// maxCursor is the maximum size of a mark in bytes: that of the largest cluster is a quarter of it.
+	// maxCursor is the maximum size of a cursor in bytes: that of the largest cluster is a quarter of it.
 	maxCursor = 256 << 10
-	// MaxTimeRanges is the maximum number of stretches in a question.
+	// MaxTimeRanges is the maximum number of time ranges in a request.
 	MaxTimeRanges = 1024
 )
 
@@ -44,31 +44,31 @@ func (e *VersionError) Error() string {
 	return fmt.Sprintf("messages to copies have version %d there, and this node supports version %d: upgrade the older side", e.Theirs, version)
 }
 
-// TimeRange is the samples of some parts in a span of time.
+// TimeRange selects the samples of some parts in a range of time.
 type TimeRange struct {
 	series.Span
 	Parts Parts
 }
 
-// Request is what a copy asks its region: for a digest, for samples if there are stretches, or else for changes.
+// Request is what a standby asks its region: for a digest, for samples if there are time ranges, or else for changes.
 type Request struct {
 	// Cursor is what the region called the moment since which changes are wanted.
 	Cursor []byte
 
 	// Session is the number of the session, and Records how many records of it were received.
 	Session, Records uint64
-	// MaxBytes is the size after which the region reads nothing more for the answer.
+	// MaxBytes is the size after which the region reads nothing more for the response.
 	MaxBytes uint64
 	// TimeRanges are read in this order.
 	TimeRanges []TimeRange
 	// Stored asks for series with their chunks as they are stored, in blocks. They belong to no session.
 	Stored bool
 
-	// Digest is the stretch of which digests are wanted.
+	// Digest is the time range of which digests are wanted.
 	Digest *TimeRange
 }
 
-// Append appends the encoded question.
+// Append appends the encoded request.
 func (q *Request) Append(dst []byte) []byte {
 	if q.Digest != nil {
 		return AppendTimeRange(append(dst, version, askDigests), *q.Digest)
@@ -90,7 +90,7 @@ func (q *Request) Append(dst []byte) []byte {
 	return dst
 }
 
-// DecodeRequest decodes a question. Its mark refers to b.
+// DecodeRequest decodes a request. Its cursor refers to b.
 func DecodeRequest(b []byte) (*Request, error) {
 	d, q := decoder{fields.Of(b, errMalformed)}, &Request{}
 	if v := d.Byte(); d.Err() == nil && v != version {

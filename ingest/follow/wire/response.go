@@ -11,7 +11,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// The kinds of frames in an answer.
+// The kinds of frames in a response.
 const (
 	frameKeepAlive = 0
 	frameEnd       = 1
@@ -40,7 +40,7 @@ type Changes struct {
 	Changed, Doubtful []series.Span
 }
 
-// Writer writes an answer. Its methods may be called concurrently.
+// Writer writes a response. Its methods may be called concurrently.
 type Writer struct {
 	to    io.Writer
 	flush func() error
@@ -50,7 +50,7 @@ type Writer struct {
 	spoke bool // Something was written since the last call of Sign.
 }
 
-// NewWriter begins an answer of a region. flush is called after each write.
+// NewWriter begins a response of a region. flush is called after each write.
 func NewWriter(to io.Writer, flush func() error, region string) *Writer {
 	return &Writer{to: to, flush: flush, buf: fields.AppendText([]byte{version}, region)}
 }
@@ -66,7 +66,7 @@ func (w *Writer) write(build func(dst []byte) []byte) error {
 	return w.flush()
 }
 
-// KeepAlive shows that the region works on the answer, unless it has written something since the last call.
+// KeepAlive shows that the region works on the response, unless it has written something since the last call.
 func (w *Writer) KeepAlive() error {
 	if !w.mu.TryLock() { // Something is being written.
 		return nil
@@ -95,7 +95,7 @@ func (w *Writer) Changes(c Changes) error {
 	})
 }
 
-// Deleted writes a deletion. Those that the copy does not know come before the changes.
+// Deleted writes a deletion. Those that the standby does not know come before the changes.
 func (w *Writer) Deleted(d Deletion) error {
 	return w.write(func(dst []byte) []byte { return fields.AppendText(append(dst, frameDeleted), d.append(nil)) })
 }
@@ -110,7 +110,7 @@ func (w *Writer) Record(record []byte) error {
 	return w.write(func(dst []byte) []byte { return fields.AppendText(append(dst, frameRecord), record) })
 }
 
-// Read says that some parts of a stretch of the question were sent, or that they are missing.
+// Read says that some parts of a time range of the request were sent, or that they are missing.
 func (w *Writer) Read(stretch int, parts Parts, missing bool) error {
 	return w.write(func(dst []byte) []byte {
 		dst = parts.append(binary.AppendUvarint(append(dst, frameRead), uint64(stretch)))
@@ -134,12 +134,12 @@ func (w *Writer) Digests(d *Digests, parts Parts) error {
 	})
 }
 
-// End ends the answer.
+// End ends the response.
 func (w *Writer) End() error {
 	return w.write(func(dst []byte) []byte { return append(dst, frameEnd) })
 }
 
-// Event is a part of an answer. One of its fields is set.
+// Event is a part of a response. One of its fields is set.
 type Event struct {
 	Changes *Changes
 	Deleted *Deletion
@@ -153,15 +153,15 @@ type Event struct {
 	Parts   Parts
 }
 
-// Read says that parts of a stretch were sent.
+// Read says that parts of a time range were sent.
 type Read struct {
-	TimeRange int // its index in the question
+	TimeRange int // its index in the request
 	Parts     Parts
 	// Missing says that they could not be read, so nothing was sent.
 	Missing bool
 }
 
-// Reader reads an answer.
+// Reader reads a response.
 type Reader struct {
 	from *bufio.Reader
 	buf  []byte

@@ -123,10 +123,10 @@ func StoredIn(blocks [][]byte) *Stored {
 	})
 }
 
-// AppendTimeRange appends an encoded stretch.
+// AppendTimeRange appends an encoded time range.
 func AppendTimeRange(dst []byte, s TimeRange) []byte { return s.Parts.append(appendSpan(dst, s.Span)) }
 
-// DecodeTimeRange decodes a stretch.
+// DecodeTimeRange decodes a time range.
 func DecodeTimeRange(b []byte) (TimeRange, error) {
 	d := decoder{fields.Of(b, errMalformed)}
 	s := TimeRange{d.span(), d.parts()}

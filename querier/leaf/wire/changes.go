@@ -9,7 +9,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// changesResponse is a node's answer about its changes.
+// changesResponse is what a node reports about its changes.
 type changesResponse struct {
 	now   changes.Stamp
 	spans []series.Span

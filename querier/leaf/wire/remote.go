@@ -95,7 +95,7 @@ func atMost(bytes int64) func(int64) error {
 	}
 }
 
-// response is a response that is being received.
+// response is a stream of results that is being received.
 type response struct {
 	ctx  context.Context
 	conn ClientConn
