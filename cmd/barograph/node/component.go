@@ -46,11 +46,14 @@ func (s *scope) run(task func(context.Context) error) {
 // onStop registers a function that is called when the component stops, after its tasks have returned.
 func (s *scope) onStop(f func() error) { s.closers = append(s.closers, f) }
 
-func (s *scope) stop() (err error) {
+// stop stops the component, and returns err together with any new errors.
+func (s *scope) stop(err error) error {
 	s.cancel()
 	s.tasks.Wait()
 	for _, f := range slices.Backward(s.closers) {
-		err = errors.Join(err, f())
+		if closing := f(); closing != nil && !errors.Is(err, closing) {
+			err = errors.Join(err, closing)
+		}
 	}
 	return err
 }
@@ -82,9 +85,7 @@ func runComponents(ctx context.Context, logger *slog.Logger, components []compon
 	}
 	for i, s := range slices.Backward(started) {
 		logger.Debug("Stopping a component", "component", components[i].name)
-		if stopErr := s.stop(); stopErr != nil && !errors.Is(err, stopErr) {
-			err = errors.Join(err, stopErr)
-		}
+		err = s.stop(err)
 	}
 	return err
 }
