@@ -21,6 +21,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/repair"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/cluster/throttle"
+	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/dedup"
 	"github.com/barograph-db/barograph/ingest/forward"
@@ -116,9 +117,6 @@ func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common
 		return nil, err
 	}
 	r.pushes = push.NewCluster(r.cluster, r.sharing, pushed)
-	if err = n.secure(r.cluster); err != nil {
-		return nil, err
-	}
 	kept := outbox.Options{
 		Dir: filepath.Join(n.cfg.Storage.Path, outboxDir), FS: n.cfg.disk, MaxBytes: int64(c.OutboxSize),
 		Logger: n.logger, Registerer: n.registry,
@@ -167,7 +165,10 @@ func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common
 	if err = r.newDeleter(deleted); err != nil {
 		return nil, err
 	}
-	return r, r.newRepairer(made)
+	if err = r.newRepairer(made); err != nil {
+		return nil, err
+	}
+	return r, n.setMember(r)
 }
 
 // newTracker creates the tracker of this node's gaps. made is true if the node has just got its ID.
@@ -268,7 +269,7 @@ func (r *member) run(ctx context.Context) error {
 	}
 	run(ctx, r.cluster.Run)
 	run(ctx, r.follow)
-	run(ctx, r.tellVitals)
+	run(ctx, r.node.monitor.PublishHealth)
 	if err := r.cluster.Wait(ctx); err == nil {
 		r.adoptShards()
 		r.deleter.CatchUp(ctx)
@@ -469,5 +470,12 @@ func (r *member) querier() querier.Cluster {
 				return r.cluster.Open(ctx, n.ID, method)
 			}), nil
 		},
+	}
+}
+
+// watched returns the parts that the node's Monitor reads.
+func (r *member) watched() *problems.Member {
+	return &problems.Member{
+		Cluster: r.cluster, DB: r.db, Repairer: r.repairer, Sharing: r.sharing, Outbox: r.outbox, MaxHintBytes: r.room, Gaps: r.lacking, View: r.view.Load,
 	}
 }

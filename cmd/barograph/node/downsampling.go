@@ -17,7 +17,7 @@ func (n *Node) mayFold() bool {
 	if n.cfg.Cluster.Name == "" {
 		return true
 	}
-	c := n.cluster.Load()
+	c := n.cluster()
 	return c != nil && c.AllSupport(windowsProtocol)
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 )
 
@@ -15,10 +17,10 @@ func healthy(w http.ResponseWriter, _ *http.Request) {
 // replicas, so that another node may be stopped. caught_up=true is the same for startup probes, except that it does not
 // wait for a node that is down.
 func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
-	switch phase(n.phase.Load()) {
-	case starting:
+	switch n.monitor.Phase() {
+	case problems.Starting:
 		server.Unavailable(w, "starting", "Barograph is starting"+n.waits()+".")
-	case stopping:
+	case problems.Stopping:
 		server.Unavailable(w, "stopping", "Barograph is stopping.")
 	default:
 		lacks := n.lacks()
@@ -26,7 +28,7 @@ func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 			server.Unavailable(w, "starting", lacks)
 			return
 		}
-		if c := n.cluster.Load(); c != nil && r.FormValue("caught_up") == "true" {
+		if c := n.cluster(); c != nil && r.FormValue("caught_up") == "true" {
 			if why := c.CatchingUp(); why != "" {
 				server.Unavailable(w, "starting", "Barograph is catching up: "+why+".")
 				return
@@ -39,11 +41,32 @@ func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// phase is a phase of a node's life.
-type phase int32
+// waits returns the condition that a starting node waits for, as the end of a sentence. It returns "" if the node only
+// reads its own log.
+func (n *Node) waits() string {
+	if c := n.cluster(); c != nil {
+		if why := c.Waits(); why != "" {
+			return ": " + why
+		}
+	}
+	return ""
+}
 
-const (
-	starting phase = iota
-	serving
-	stopping
-)
+// lacks returns the reason why no other node should be stopped or replaced yet, or "" if this node's replicas are
+// complete.
+func (n *Node) lacks() string {
+	if c := n.cluster(); c != nil {
+		if why := c.Lacks(); why != "" {
+			return "Do not stop or replace another node yet: " + why + "."
+		}
+	}
+	return ""
+}
+
+// cluster returns the node's cluster. It is nil on a standalone node, and before the storage is open.
+func (n *Node) cluster() *cluster.Cluster {
+	if m := n.membership.Load(); m != nil {
+		return m.cluster
+	}
+	return nil
+}

@@ -116,7 +116,7 @@ func (m *named) run() (shared cluster.Names, files []string) {
 
 	var members []*cluster.Cluster
 	for _, n := range m.all {
-		members = append(members, n.running().node.cluster.Load())
+		members = append(members, n.running().node.cluster())
 	}
 	for _, n := range m.all[1:] {
 		m.stop(n)

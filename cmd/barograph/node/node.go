@@ -15,11 +15,11 @@ import (
 	"github.com/prometheus/common/version"
 	"github.com/prometheus/exporter-toolkit/web"
 
-	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/discover"
 	"github.com/barograph-db/barograph/cluster/trust"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/page"
+	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest/dedup"
 	"github.com/barograph-db/barograph/ingest/follow"
@@ -35,7 +35,9 @@ type Node struct {
 	cfg       Config
 	options   config.Barograph // in force since the start: the file's, the command line's over them
 	logger    *slog.Logger
-	registry  registry
+	registry  prometheus.Registerer
+	gatherer  prometheus.Gatherer
+	monitor   *problems.Monitor
 	metrics   *metrics
 	memory    config.Memory
 	discovery *discover.Metrics
@@ -61,12 +63,10 @@ type Node struct {
 	notifier     *notify.Notifier
 	followers    []func(*config.File)            // are told of each file that is put in force, under reload
 	pairs        atomic.Pointer[dedup.Elections] // nil where none are looked for, and before the storage is open
-	cluster      atomic.Pointer[cluster.Cluster] // nil for a node by itself, and before the storage is open
+	membership   atomic.Pointer[member]          // nil on a standalone node, and before the storage is open
 	scraper      atomic.Pointer[scrape.Scraper]  // nil before the storage is open
 	standby      atomic.Pointer[follow.State]    // nil without barograph.follow, and before the storage is open
 
-	phase       atomic.Int32
-	troubles    troubles
 	handler     atomic.Pointer[mux]
 	corruptions atomic.Int64
 	replay      atomic.Pointer[api.WALReplay] // how far reading the log has come; nil before it began
@@ -88,29 +88,27 @@ type registry interface {
 // Run has to follow, since it gives the addresses back.
 func New(cfg Config) (*Node, error) { return newNode(cfg, prometheus.NewRegistry()) }
 
-func newNode(cfg Config, reg registry) (*Node, error) {
+func newNode(cfg Config, all registry) (*Node, error) {
 	if err := cfg.EnsureDefaults(); err != nil {
 		return nil, err
 	}
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	figures := prometheus.NewRegistry()
-	reg = &tellingRegistry{reg, figures}
-	found := discover.NewMetrics(reg)
-	telling := notify.Options{UserAgent: "Barograph/" + version.Version, Discovery: found, Logger: cfg.Logger, Registerer: reg}
+	reg := problems.NewRegistry(all)
+	discovery := discover.NewMetrics(reg)
+	alerts := notify.Options{UserAgent: "Barograph/" + version.Version, Discovery: discovery, Logger: cfg.Logger, Registerer: reg}
 	if cfg.network != nil {
-		telling.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return cfg.network.Dial(ctx, addr) }
+		alerts.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return cfg.network.Dial(ctx, addr) }
 	}
-	notifier, err := notify.New(telling)
+	notifier, err := notify.New(alerts)
 	if err != nil {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg, logger: cfg.Logger, registry: reg, started: time.Now().UTC(), memory: config.ProcessMemory(), notifier: notifier,
-		discovery: found, damages: make(chan storage.DamageInfo, maxDamages),
+		cfg: cfg, logger: cfg.Logger, registry: reg, gatherer: all, started: time.Now().UTC(), memory: config.ProcessMemory(), notifier: notifier,
+		discovery: discovery, damages: make(chan storage.DamageInfo, maxDamages),
 	}
-	n.troubles.init(reg, figures)
 	file, alerting, err := n.loadFile()
 	if err != nil {
 		return nil, err
@@ -143,6 +141,10 @@ func newNode(cfg Config, reg registry) (*Node, error) {
 		return nil, err
 	}
 	n.external = n.externalURL()
+	n.monitor = problems.NewMonitor(problems.Options{
+		Flags: &n.cfg.Flags, FS: cfg.disk, Registry: reg, ExternalURL: n.external.String(), Retention: n.options.Retention.Times(), Memory: n.memory,
+		Started: n.started, File: n.file.Load, Standby: n.standbyStatus, TargetFileErrors: discovery.FileErrors, CheckAlertmanagers: notifier.Check, Logger: n.logger,
+	})
 	n.quitting, n.quit = context.WithCancel(context.Background())
 	n.cfg.LogFeatures(n.logger)
 	alerting()
@@ -161,7 +163,7 @@ func (n *Node) Addresses() []net.Addr {
 }
 
 // Ready reports whether the node takes writes and queries.
-func (n *Node) Ready() bool { return phase(n.phase.Load()) == serving }
+func (n *Node) Ready() bool { return n.monitor.Phase() == problems.Serving }
 
 // Run starts the parts, and stops them in the reverse order when ctx ends or one of them fails.
 // The order of stopping is the promise: a request that was let in finds all that it needs.
@@ -182,7 +184,7 @@ func (n *Node) Run(ctx context.Context) error {
 	adapting, stopAdapting := context.WithCancel(ctx)
 	defer stopAdapting()
 	serving.Go(func() { n.collector.run(adapting) })
-	serving.Go(func() { n.watchProblems(adapting) })
+	serving.Go(func() { n.monitor.Run(adapting) })
 	if n.trust != nil {
 		serving.Go(func() { n.trust.Run(adapting) })
 	}
@@ -195,14 +197,13 @@ func (n *Node) Run(ctx context.Context) error {
 	return err
 }
 
-func (n *Node) setPhase(p phase) {
-	n.phase.Store(int32(p))
+func (n *Node) setPhase(p problems.Phase) {
+	n.monitor.SetPhase(p)
 	ready := 0.0
-	if p == serving {
+	if p == problems.Serving {
 		ready = 1
 	}
 	n.metrics.ready.Set(ready)
-	signal(n.troubles.phased)
 }
 
 func (n *Node) limitOptions(f *config.File) limit.Options {

@@ -129,19 +129,6 @@ func TestProblemsEndWithTheNode(t *testing.T) {
 	require.False(t, stored())
 }
 
-// All metrics in telling exist, with the right type.
-func TestTellingMetrics(t *testing.T) {
-	text, err := os.ReadFile(docsDir + "/metrics.md")
-	require.NoError(t, err)
-	for name, counter := range telling {
-		kind := "gauge"
-		if counter {
-			kind = "counter"
-		}
-		require.Contains(t, string(text), "| `barograph_"+name+"` | "+kind+" |")
-	}
-}
-
 // A node reports failing scrapes, rules and alerts, and drops the problems once they are fixed.
 func TestProblemsOfSendersAndRules(t *testing.T) {
 	var refuses atomic.Bool

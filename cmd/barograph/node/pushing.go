@@ -66,7 +66,7 @@ func (s *stack) runPushes(c *scope) error {
 		_ = gateway.Set(f.Barograph.Push.Settings()) // They were validated when the file was loaded.
 		s.pushPort.SetJobs(f.Jobs())
 	})
-	s.troubles.gateway.Store(gateway)
+	s.monitor.WatchPushes(gateway)
 	s.routes = append(s.routes, routes...)
 
 	c.run(func(ctx context.Context) error {

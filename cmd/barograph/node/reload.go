@@ -23,8 +23,7 @@ func (n *Node) Reload() error {
 	if err != nil {
 		n.metrics.reloadSuccessful.Set(0)
 		n.reloadFailed.Store(true)
-		why := err.Error()
-		n.troubles.refused.Store(&why)
+		n.monitor.SetReloadError(err)
 		n.logger.Error("Could not reload the configuration; the previous one stays in force", "err", err)
 		return fmt.Errorf("reload configuration: %w", err)
 	}
@@ -58,7 +57,7 @@ func (n *Node) apply(f *config.File) {
 	now := time.Now()
 	n.loaded.Store(&now)
 	n.reloadFailed.Store(false)
-	n.troubles.refused.Store(nil)
+	n.monitor.SetReloadError(nil)
 	n.metrics.reloadSuccessful.Set(1)
 	n.metrics.reloadTime.Set(float64(now.UnixMilli()) / 1000)
 }

@@ -28,8 +28,8 @@ func (n *Node) earlyRoutes() []route {
 	f := func(h http.HandlerFunc) http.Handler { return h }
 	routes := []route{
 		{"GET /api/v1/openapi.yaml", f(n.serveOpenAPI)},
-		{"GET /api/v1/status/nodes", f(n.serveNodes)},
-		{"GET /api/v1/status/problems", f(n.serveProblems)},
+		{"GET /api/v1/status/nodes", f(n.monitor.ServeNodes)},
+		{"GET /api/v1/status/problems", f(n.monitor.ServeProblems)},
 		{"GET /-/healthy", f(healthy)},
 		{"GET /health", f(healthy)},
 		{"GET /-/ready", f(n.ready)},
@@ -38,7 +38,7 @@ func (n *Node) earlyRoutes() []route {
 		{"PUT /-/reload", n.lifecycle(n.serveReload)},
 		{"POST /-/quit", n.lifecycle(n.serveQuit)},
 		{"PUT /-/quit", n.lifecycle(n.serveQuit)},
-		{"GET /metrics", promhttp.HandlerFor(n.registry, promhttp.HandlerOpts{EnableOpenMetrics: true, MaxRequestsInFlight: 8})},
+		{"GET /metrics", promhttp.HandlerFor(n.gatherer, promhttp.HandlerOpts{EnableOpenMetrics: true, MaxRequestsInFlight: 8})},
 		{"GET /debug/pprof/", f(pprof.Index)},
 		{"GET /debug/pprof/cmdline", f(pprof.Cmdline)},
 		{"GET /debug/pprof/profile", f(pprof.Profile)},
@@ -85,7 +85,7 @@ func (n *Node) acknowledged(next http.Handler) http.Handler {
 // place in a cluster: all but the early ones are unavailable rather than not there.
 func (n *Node) waitingRoutes() []route {
 	f := func(h http.HandlerFunc) http.Handler { return h }
-	return append(n.earlyRoutes(), route{"GET /api/v1/notifications", f(n.serveNotifications)}, route{"GET /api/v1/status/walreplay", f(n.serveReplay)}, route{"/", f(func(w http.ResponseWriter, _ *http.Request) {
+	return append(n.earlyRoutes(), route{"GET /api/v1/notifications", f(n.monitor.ServeNotifications)}, route{"GET /api/v1/status/walreplay", f(n.serveReplay)}, route{"/", f(func(w http.ResponseWriter, _ *http.Request) {
 		server.Unavailable(w, "starting", "Barograph is starting.")
 	})})
 }

@@ -56,6 +56,7 @@ func (s *stack) openRules(*scope) (err error) {
 		s.routes = append(s.routes, route{api.Pattern, s.limitBody(api.Handler)})
 	}
 	s.ruling.Store(r)
+	s.monitor.WatchRules(r.Ruler, r.ledger)
 	r.Apply(s.file.Load().RuleSettings()) // The file may have been reloaded meanwhile.
 	return nil
 }

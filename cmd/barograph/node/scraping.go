@@ -47,6 +47,7 @@ func (s *stack) runScraping(c *scope) error {
 	}
 	s.follow(func(f *config.File) { scraper.Apply(f.Jobs()) })
 	s.scraper.Store(scraper)
+	s.monitor.WatchScrapes(scraper)
 	c.run(func(ctx context.Context) error {
 		ctx, end := s.untilHandover(ctx)
 		defer end()

@@ -128,7 +128,7 @@ func (n *Node) selfScrapeLoop(ctx context.Context, s *selfScraper) {
 	for {
 		select {
 		case <-ctx.Done():
-			if n.troubles.gauge.Close() { // Mark the series of problems stale; the remaining nodes report those that last.
+			if n.monitor.Gauge().Close() { // Mark the series of problems stale; the remaining nodes report those that last.
 				last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 				n.selfScrape(last, s)
 				cancel()
@@ -157,7 +157,7 @@ func (s *stack) runSelfScrape(c *scope) error {
 	if !*s.options.SelfScrape.Enabled {
 		return nil
 	}
-	self, err := newSelfScraper(s.registry, s.appender, s.instance())
+	self, err := newSelfScraper(s.gatherer, s.appender, s.instance())
 	if err != nil {
 		return err
 	}

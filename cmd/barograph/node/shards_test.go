@@ -74,7 +74,7 @@ func TestManyShards(t *testing.T) {
 			stop()
 			n.running().do(context.Background(), http.MethodPost, "/api/v1/admin/storage/flush", nil)
 		}
-		p := m.all[0].running().node.cluster.Load().Placement()
+		p := m.all[0].running().node.cluster().Placement()
 		if len(p.Shards) != 1024 {
 			m.fail("the cluster has %d shards", len(p.Shards))
 		}
@@ -86,7 +86,7 @@ func TestManyShards(t *testing.T) {
 			m.within("dropping on "+n.name, func() bool {
 				held, err := dbs[i].Load().Holdings(context.Background())
 				for s := range held.Shards.All() {
-					if !p.Holds(s, n.running().node.cluster.Load().Self()) {
+					if !p.Holds(s, n.running().node.cluster().Self()) {
 						return false
 					}
 				}

@@ -39,7 +39,7 @@ func (m *simulation) countViewsSent(maxPerPair float64) {
 	time.Sleep(5 * time.Second) // The last changes are sent after a pause.
 	calls := 0.0
 	for _, n := range m.nodes {
-		families, err := n.running().node.registry.Gather()
+		families, err := n.running().node.gatherer.Gather()
 		if err != nil {
 			m.fail("metrics of %s: %v", n.name, err)
 		}

@@ -57,8 +57,8 @@ func (m *simulation) probeStarts(path string) {
 		m.note("%s passes the startup probe after %s", n.name, time.Since(began))
 	}
 	hasHints := func(from, to *simNode) bool {
-		id := to.running().node.cluster.Load().Self()
-		for _, g := range from.running().node.cluster.Load().Gaps() {
+		id := to.running().node.cluster().Self()
+		for _, g := range from.running().node.cluster().Gaps() {
 			if g.Node == id && g.By != id {
 				return true
 			}

@@ -63,7 +63,7 @@ func TestForwarding(t *testing.T) {
 	}
 }
 
-func (n *simNode) member() *member { return n.running().node.troubles.member.Load() }
+func (n *simNode) member() *member { return n.running().node.membership.Load() }
 
 func (n *simNode) id() placement.NodeID { return n.member().cluster.Self() }
 
@@ -241,11 +241,11 @@ func (m *simulation) silentNode() {
 	time.Sleep(2 * time.Second)
 	// The peers have noticed by now. Gossip picks its receivers at random, so a node may only get their report with the next full exchange.
 	m.eventually(time.Minute, func() bool {
-		return !slices.ContainsFunc(others, func(n *simNode) bool { return !slices.Contains(n.member().silent(), x.id().String()) })
+		return !slices.ContainsFunc(others, func(n *simNode) bool { return !slices.Contains(n.member().watched().Silent(), x.id().String()) })
 	})
 	frames := m.metric(x, "barograph_router_frames_total{target=\"local\"}")
 	for _, n := range others {
-		if !slices.Contains(n.member().silent(), x.id().String()) {
+		if !slices.Contains(n.member().watched().Silent(), x.id().String()) {
 			m.fail("%s does not know that %s is silent", n.name, x.name)
 		}
 		for _, healthy := range others {

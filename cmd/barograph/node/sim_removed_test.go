@@ -36,7 +36,7 @@ func (m *simulation) removed() {
 // remove it would give these samples up.
 func (m *simulation) needed(n *simNode, others []*simNode) bool {
 	for _, other := range others {
-		r := other.running().node.troubles.member.Load()
+		r := other.running().node.membership.Load()
 		if r == nil || r.cluster.Placement() == nil {
 			continue
 		}

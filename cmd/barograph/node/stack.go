@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/follow"
@@ -132,7 +133,7 @@ func (s *stack) openPeers(c *scope) error {
 			return err
 		}
 		s.peers = s.member.cluster
-		s.troubles.member.Store(s.member)
+		s.monitor.WatchCluster(s.member.watched())
 	}
 	return s.db.ForgetRestored() // In a cluster, repair has been scheduled for what a snapshot lacks.
 }
@@ -195,12 +196,12 @@ func (s *stack) shutDownServerOnStop(c *scope) error {
 // serve mounts all routes, and makes the node ready.
 func (s *stack) serve(c *scope) error {
 	s.handler.Store(newMux(s.allowed(append(s.earlyRoutes(), s.routes...))))
-	s.setPhase(serving)
+	s.setPhase(problems.Serving)
 	s.logger.Info("Ready", "after", time.Since(s.started).Round(time.Millisecond))
 	// New writes are rejected while the connections are still open, so that senders know that they should retry.
 	c.onStop(func() error {
 		s.logger.Info("Stopping")
-		s.setPhase(stopping)
+		s.setPhase(problems.Stopping)
 		if !s.writes.Close(time.Duration(s.options.Web.DrainTimeout)) {
 			s.logger.Warn("Writes did not finish within the shutdown timeout; aborting them")
 		}

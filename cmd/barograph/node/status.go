@@ -1,6 +1,7 @@
 package node
 
 import (
+	"net/http"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/prometheus/common/version"
 
+	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/api"
 )
@@ -25,8 +27,8 @@ func (n *Node) status() api.Status {
 		Build:         buildInfo(),
 		RulesHere:     n.rulesHere,
 		Features:      n.features,
-		Notifications: n.notifications,
-		Gatherer:      n.registry,
+		Notifications: n.monitor.Notifications,
+		Gatherer:      n.gatherer,
 	}
 }
 
@@ -96,3 +98,13 @@ func (n *Node) features() map[string]map[string]bool {
 	}
 	return map[string]map[string]bool{"promql": queries}
 }
+
+func (n *Node) walReplay() api.WALReplay {
+	if r := n.replay.Load(); r != nil {
+		return *r
+	}
+	return api.WALReplay{}
+}
+
+// serveReplay answers while the node starts and the API is not there yet.
+func (n *Node) serveReplay(w http.ResponseWriter, _ *http.Request) { cluster.Respond(w, n.walReplay()) }

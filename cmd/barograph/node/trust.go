@@ -1,7 +1,6 @@
 package node
 
 import (
-	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/trust"
 )
 
@@ -22,12 +21,12 @@ func (n *Node) openTrust() (err error) {
 	return nil
 }
 
-// secure connects a cluster to later reloads of its keys, and loads the latest keys.
-func (n *Node) secure(c *cluster.Cluster) error {
+// setMember subjects the node's cluster to later reloads of its keys, and loads the latest keys.
+func (n *Node) setMember(m *member) error {
 	n.reload.Lock()
 	defer n.reload.Unlock()
-	n.cluster.Store(c)
-	return c.ReloadKeys()
+	n.membership.Store(m)
+	return m.cluster.ReloadKeys()
 }
 
 // reloadTrust reads the certificates and keys again. After an error the old ones stay in use.
@@ -38,7 +37,7 @@ func (n *Node) reloadTrust() error {
 	if err := n.trust.Reload(); err != nil {
 		return err
 	}
-	if c := n.cluster.Load(); c != nil {
+	if c := n.cluster(); c != nil {
 		return c.ReloadKeys()
 	}
 	return nil

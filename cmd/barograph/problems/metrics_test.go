@@ -1,6 +1,7 @@
-package node
+package problems
 
 import (
+	"os"
 	"testing"
 	"time"
 
@@ -8,9 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFigures(t *testing.T) {
-	all, reg := prometheus.NewRegistry(), prometheus.NewRegistry()
-	both := &tellingRegistry{all, reg}
+func TestMetricHistory(t *testing.T) {
+	all := prometheus.NewRegistry()
+	both := NewRegistry(all)
+	reg := both.watched
 	refused := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barograph_limit_refused_total"}, []string{"limit"})
 	full := prometheus.NewGauge(prometheus.GaugeOpts{Name: "barograph_storage_full"})
 	both.MustRegister(refused, full, prometheus.NewGauge(prometheus.GaugeOpts{Name: "barograph_head_series"}))
@@ -21,8 +23,8 @@ func TestFigures(t *testing.T) {
 	require.Len(t, families, 3)
 	families, err = reg.Gather()
 	require.NoError(t, err)
-	require.Len(t, families, 2, "barograph_head_series is not in telling, so figures must not gather it")
-	var f figures
+	require.Len(t, families, 2, "barograph_head_series is not watched, so it must not be gathered")
+	var f metricHistory
 	at := time.Unix(1e9, 0)
 	require.NoError(t, f.read(at, reg))
 	require.Equal(t, []string{"active_series"}, f.grew("limit_refused_total", at.Add(-time.Second)))
@@ -42,4 +44,22 @@ func TestFigures(t *testing.T) {
 	require.True(t, both.Unregister(full))
 	require.NoError(t, f.read(at.Add(3*time.Minute), reg))
 	require.False(t, f.on("storage_full"))
+}
+
+// All watched metrics exist, with the right type, and no others can be read. The page is generated from a node's registry.
+func TestWatchedMetricsExist(t *testing.T) {
+	text, err := os.ReadFile("../../../docs/metrics.md")
+	require.NoError(t, err)
+	for name, counter := range watchedMetrics {
+		kind := "gauge"
+		if counter {
+			kind = "counter"
+		}
+		require.Contains(t, string(text), "| `barograph_"+name+"` | "+kind+" |")
+	}
+	var h metricHistory
+	require.Panics(t, func() { h.on("no_such_metric") })
+	require.Panics(t, func() { h.off("no_such_metric") })
+	require.Panics(t, func() { h.grew("no_such_metric", time.Time{}) })
+	require.Panics(t, func() { h.lastIncrease("no_such_metric", "") })
 }

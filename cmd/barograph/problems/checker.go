@@ -1,0 +1,169 @@
+package problems
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/ingest/scrape"
+)
+
+// checker is the state of Monitor.Run.
+type checker struct {
+	*Monitor
+	since  map[cluster.HealthCondition]time.Time
+	steady Steady
+	// alertmanagers that did not respond to the last check.
+	alertmanagers []string
+
+	// The remaining fields are costly to compute, and are kept until the next tick.
+	fresh        bool
+	metrics      metricHistory
+	failingRules []Rule
+	targets      int // see nodeState
+	failure      string
+	overlaps     int
+	overlap      string
+}
+
+// check updates this node's conditions and the list.
+func (c *checker) check(now time.Time) {
+	if !c.fresh {
+		c.fresh = true
+		if err := c.metrics.read(now, c.opts.Registry.watched); err != nil {
+			c.opts.Logger.Debug("Could not read all metrics of this node", "err", err)
+		}
+		c.failingRules = c.rules.Load().failing()
+		c.targets, c.failure = c.failingTargets()
+		if g := c.gateway.Load(); g != nil {
+			c.overlaps, c.overlap = g.Overlaps()
+		}
+	}
+	own, before := c.dated(now, conditionsOf(now, c.nodeState())), c.ownConditions()
+	c.conditions.Store(&own)
+	if !slices.EqualFunc(own, before, func(a, b cluster.HealthCondition) bool { return a.ID == b.ID }) { // Texts may contain numbers that change all the time.
+		signal(c.conditionsChanged)
+	}
+	list := c.steady.Look(now, List(c.known(now, own)))
+	c.list.Store(&list)
+	if c.Phase() == Serving { // The first self-scrape comes just before, and must not store what the node was waiting for.
+		c.gauge.Set(list)
+	}
+}
+
+// dated adds the time at which each condition first appeared. Its count may have changed since.
+func (c *checker) dated(now time.Time, conditions []cluster.HealthCondition) []cluster.HealthCondition {
+	before := c.since
+	c.since = make(map[cluster.HealthCondition]time.Time, len(conditions))
+	for i := range conditions {
+		s := &conditions[i]
+		key := cluster.HealthCondition{ID: s.ID, Text: s.Text}
+		since, ok := before[key]
+		if !ok {
+			since = now.UTC().Truncate(time.Second)
+		}
+		c.since[key], s.Since = since, since
+	}
+	return conditions
+}
+
+// nodeState collects the inputs of conditionsOf.
+func (c *checker) nodeState() *nodeState {
+	o := &c.opts
+	s := &nodeState{
+		phase: c.Phase(), started: o.Started, dir: absolute(o.Flags.Storage.Path), metrics: &c.metrics,
+		process: os.Getpid(), configFile: absolute(o.Flags.ConfigFile), targets: c.targets, failure: c.failure, alertmanagers: c.alertmanagers,
+		notBuilt: o.File().MissingDiscovery(), targetFiles: o.TargetFileErrors(), overlaps: c.overlaps, overlap: c.overlap,
+	}
+	if scraper := c.scraper.Load(); scraper != nil {
+		s.duplicates = scraper.Duplicates()
+	}
+	if usage, err := o.FS.GetDiskUsage(s.dir); err == nil {
+		s.disk = usage
+	}
+	if why := c.reloadError.Load(); why != nil {
+		s.refused = *why
+	}
+	if m := c.member.Load(); m != nil {
+		s.hintBytes, s.maxHintBytes = m.hintBytes()
+		s.drift = m.Sharing.Drift()
+		if s.phase == Starting {
+			s.waits = m.Cluster.Waits()
+		}
+	}
+	return s
+}
+
+// absolute returns the absolute path, since users run commands in other directories than the node's.
+func absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil && path != "" {
+		return abs
+	}
+	return path
+}
+
+// known collects the inputs of List.
+func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
+	o, m := &c.opts, c.member.Load()
+	k := Known{Status: c.status(), Alone: o.Flags.Cluster.Name == "", Admin: o.Flags.Web.EnableAdminAPI, Rules: c.failingRules, Now: now, Started: o.Started}
+	if follow := o.File().Follow(); follow != nil {
+		k.FollowInterval = follow.Interval()
+	}
+	for i := range k.Status.Nodes {
+		if s := &k.Status.Nodes[i]; s.ID == k.Status.Self {
+			s.Conditions = own // Gossip is a little behind.
+		}
+	}
+	switch {
+	case m == nil:
+		k.Status.Waits = "" // It replays its write-ahead log, as at every start.
+	case c.Phase() == Serving:
+		k.Unanswered, k.Silent = m.unanswered(now), m.Silent()
+	}
+	return k
+}
+
+// failing returns the rules whose last evaluation failed, on any node. r may be nil.
+func (r *ruleState) failing() (failing []Rule) {
+	if r == nil {
+		return nil
+	}
+	some := false
+	view, _ := r.ledger.View()
+	for _, g := range view.Groups {
+		for i := range g.Rules {
+			some = some || g.Rules[i].Err != ""
+		}
+	}
+	if !some { // Status is slower: it reads all groups.
+		return nil
+	}
+	for _, g := range r.ruler.Status() {
+		for i := range g.Rules {
+			if rule := &g.Rules[i]; rule.Err != "" {
+				failing = append(failing, Rule{File: g.Namespace, Group: g.Name, Name: rule.Name, Err: rule.Err})
+			}
+		}
+	}
+	return failing
+}
+
+// failingTargets returns the number of targets and the first error if no target of this node can be scraped, else 0.
+func (c *checker) failingTargets() (targets int, failure string) {
+	down, up := c.metrics.lastIncrease("scrape_scrapes_total", "down"), c.metrics.lastIncrease("scrape_scrapes_total", "up")
+	s := c.scraper.Load()
+	if s == nil || !up.Before(down) {
+		return 0, ""
+	}
+	for _, t := range s.Active() {
+		if t.Health != scrape.Down {
+			return 0, ""
+		}
+		if targets++; failure == "" {
+			failure = t.Target.String() + ": " + t.LastError
+		}
+	}
+	return targets, failure
+}

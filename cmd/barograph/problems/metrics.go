@@ -1,0 +1,124 @@
+package problems
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+)
+
+// metricHistory has the values of the node's watched metrics, and the times at which the counters last increased.
+type metricHistory struct {
+	values    map[seriesKey]float64
+	increased map[seriesKey]time.Time
+}
+
+// seriesKey identifies a series by the name of its metric and the values of its labels.
+type seriesKey struct{ name, labels string }
+
+// watchedMetrics are the metrics from which problems are detected, without "barograph_". The value is true for counters.
+var watchedMetrics = map[string]bool{
+	"storage_full": false, "wal_full": false, "wal_failed": false, "outbox_full": false,
+	"storage_waiting": false, "outbox_waiting": false, "consensus_waiting": false,
+	"repair_last_pass_seconds": false, "trust_certificate_expiry_timestamp_seconds": false, "regions_up": false,
+
+	"storage_corruptions_total": true, "block_corruptions_total": true, "wal_corruptions_total": true, "storage_background_failures_total": true,
+	"outbox_given_up_bytes_total": true, "limit_refused_total": true, "ingest_rejected_samples_total": true, "querier_limit_hits_total": true,
+	"http_connections_refused_total": true, "rule_group_iterations_missed_total": true, "scrape_scrapes_total": true,
+	"notifications_errors_total": true, "notifications_sent_total": true, "notifications_unaddressed_total": true,
+}
+
+// read gathers the metrics again.
+func (h *metricHistory) read(now time.Time, g prometheus.Gatherer) error {
+	families, err := g.Gather()
+	before := h.values
+	h.values = make(map[seriesKey]float64, len(before))
+	if h.increased == nil {
+		h.increased = map[seriesKey]time.Time{}
+	}
+	for _, family := range families {
+		name := strings.TrimPrefix(family.GetName(), "barograph_")
+		counter, ok := watchedMetrics[name]
+		if !ok {
+			continue
+		}
+		for _, m := range family.GetMetric() {
+			at := seriesKey{name, labelValues(m)}
+			h.values[at] = m.GetGauge().GetValue() + m.GetCounter().GetValue()
+			if counter && h.values[at] > before[at] {
+				h.increased[at] = now
+			}
+		}
+	}
+	maps.DeleteFunc(h.increased, func(at seriesKey, _ time.Time) bool { _, there := h.values[at]; return !there })
+	return err
+}
+
+func labelValues(m *dto.Metric) string {
+	var values []string
+	for _, l := range m.GetLabel() {
+		values = append(values, l.GetValue())
+	}
+	return strings.Join(values, ",")
+}
+
+// on reports whether any of the named gauges is not 0. They have no labels.
+func (h *metricHistory) on(names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return h.value(name, "") != 0 })
+}
+
+// off returns the sorted labels of the series of a gauge that are 0.
+func (h *metricHistory) off(name string) (labels []string) {
+	for series, v := range h.series(name) {
+		if v == 0 {
+			labels = append(labels, series)
+		}
+	}
+	slices.Sort(labels)
+	return labels
+}
+
+// grew returns the sorted labels of the series of a counter that have increased since a time.
+func (h *metricHistory) grew(name string, since time.Time) (labels []string) {
+	mustWatch(name)
+	for at, when := range h.increased {
+		if at.name == name && when.After(since) {
+			labels = append(labels, at.labels)
+		}
+	}
+	slices.Sort(labels)
+	return labels
+}
+
+// value returns the value of a series, or 0.
+func (h *metricHistory) value(name, labels string) float64 {
+	return h.values[seriesKey{mustWatch(name), labels}]
+}
+
+// lastIncrease returns when a series of a counter last increased, or the zero time.
+func (h *metricHistory) lastIncrease(name, labels string) time.Time {
+	return h.increased[seriesKey{mustWatch(name), labels}]
+}
+
+// series returns the values of all series of a metric, by their labels.
+func (h *metricHistory) series(name string) map[string]float64 {
+	mustWatch(name)
+	all := map[string]float64{}
+	for key, v := range h.values {
+		if key.name == name {
+			all[key.labels] = v
+		}
+	}
+	return all
+}
+
+// mustWatch returns the name of a metric. It panics if the metric is not gathered, since it would always read as absent.
+func mustWatch(name string) string {
+	if _, ok := watchedMetrics[name]; !ok {
+		panic("problems: the metric " + name + " is not in watchedMetrics")
+	}
+	return name
+}

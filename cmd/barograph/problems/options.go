@@ -1,0 +1,69 @@
+package problems
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/discover"
+	"github.com/barograph-db/barograph/cluster/gaps"
+	"github.com/barograph-db/barograph/cluster/repair"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/ingest/outbox"
+	"github.com/barograph-db/barograph/ingest/share"
+	"github.com/barograph-db/barograph/querier/plan"
+	"github.com/barograph-db/barograph/storage"
+)
+
+// Options of a Monitor. All are required.
+type Options struct {
+	Flags *config.Flags
+	// FS has the data directory.
+	FS vfs.FS
+	// Registry has the node's metrics.
+	Registry *Registry
+	// ExternalURL is where the node is reached.
+	ExternalURL string
+	Retention   config.RetentionTimes
+	Memory      config.Memory
+	Started     time.Time
+
+	// File returns the configuration in force.
+	File func() *config.File
+	// Standby returns how far the cluster has replicated its region, or nil if it follows none.
+	Standby func() *cluster.StandbyStatus
+	// TargetFileErrors returns the files of targets that can't be read.
+	TargetFileErrors func() []discover.FileError
+	// CheckAlertmanagers returns the URLs of those that do not respond.
+	CheckAlertmanagers func(context.Context) []string
+
+	Logger *slog.Logger
+}
+
+// Member has the parts of a cluster node that a Monitor reads.
+type Member struct {
+	Cluster  *cluster.Cluster
+	DB       *storage.DB
+	Repairer *repair.Repairer
+	Sharing  *share.Sharing
+	Outbox   *outbox.Outbox
+	// MaxHintBytes is the limit of the outbox for each other node.
+	MaxHintBytes int64
+	// Gaps knows which nodes are silent.
+	Gaps *gaps.Tracker
+	// View returns the query planner's view of the cluster, or nil before there is one.
+	View func() *plan.View
+}
+
+// Phase is a phase of a node's life.
+type Phase int32
+
+// The phases, in their order.
+const (
+	Starting Phase = iota
+	Serving
+	Stopping
+)
