@@ -242,7 +242,7 @@ func codeOf(err error) stream.Code {
 // serve gives the member its query engine, and registers the methods for other nodes.
 func (r *member) serve(engine *querier.Engine) error {
 	r.engine = engine
-	r.serveRepair()
+	r.repairer.Register(r.cluster)
 	calls := r.cluster
 	calls.Handle(rpc.Method{Name: framesMethod, MaxMessage: stream.MaxMessage}, func(ctx context.Context, from rpc.Identity, s rpc.Stream) error {
 		return r.receiver.Serve(ctx, from.Node, s)

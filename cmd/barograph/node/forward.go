@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/forward"
 )
@@ -14,7 +13,7 @@ import (
 // a Writer by then.
 func (r *member) openForwarding() (err error) {
 	c := r.cluster
-	server := forward.NewServer(forward.ServerOptions{
+	coordinator := forward.NewServer(forward.ServerOptions{
 		Placements: r.router, Gaps: r.hintGaps, Registerer: r.node.registry,
 		Coordinate: func(ctx context.Context, b *ingest.Batch) (ingest.Result, error) {
 			select {
@@ -29,18 +28,10 @@ func (r *member) openForwarding() (err error) {
 			return hold.Release, hold.Grow(bytes)
 		},
 	})
-	c.Handle(rpc.Method{Name: forward.Method, MaxMessage: forward.MaxMessage}, rpc.Unary(func(ctx context.Context, from rpc.Identity, req []byte) ([]byte, error) {
-		return server.Serve(ctx, from.Node, req)
-	}))
 	r.forwarder, err = forward.New(forward.Options{
 		Self: c.Self(), Placements: r.router, Registerer: r.node.registry,
 		Healthy: func(id placement.NodeID) bool { return c.Alive(id) && !r.lacking.Silent(id) },
-		Call: func(ctx context.Context, id placement.NodeID, req []byte) ([]byte, error) {
-			if id == c.Self() {
-				return server.Serve(ctx, id, req)
-			}
-			return c.Call(ctx, id, forward.Method, req)
-		},
+		Call:    coordinator.Register(c),
 	})
 	return err
 }

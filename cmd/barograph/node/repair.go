@@ -10,7 +10,6 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/repair"
-	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/outbox"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage"
@@ -102,26 +101,6 @@ func (r *member) restored(now time.Time) error {
 func (r *member) lacks(g repair.Gap) {
 	if err := r.repairer.Lacks(g); err != nil {
 		r.node.logger.Error("Could not save a gap of this node; it would be forgotten at a restart", "err", err)
-	}
-}
-
-// serveRepair registers the methods for other nodes.
-func (r *member) serveRepair() {
-	for name, serve := range map[string]func(context.Context, placement.NodeID, []byte) ([]byte, error){
-		repair.DigestMethod: func(ctx context.Context, _ placement.NodeID, req []byte) ([]byte, error) {
-			return r.repairer.Serve(ctx, req)
-		},
-		repair.LostMethod:     r.repairer.ServeLost,
-		repair.RepairedMethod: r.repairer.ServeRepaired,
-	} {
-		method := rpc.Method{Name: name, Class: rpc.Bulk, MaxMessage: repair.MaxMessage}
-		r.cluster.Handle(method, rpc.Unary(func(ctx context.Context, from rpc.Identity, req []byte) ([]byte, error) {
-			resp, err := serve(ctx, from.Node, req)
-			if errors.Is(err, repair.ErrNotWhole) {
-				return nil, &rpc.Error{Code: rpc.StaleEpoch, Text: err.Error()}
-			}
-			return resp, err
-		}))
 	}
 }
 
