@@ -15,20 +15,20 @@ type clocks struct {
 
 	mu struct {
 		sync.Mutex
-		next *question // nil: no request waits for a question that has yet to be sent
+		next *timeRequest // nil: no write waits for a request that has yet to be sent
 	}
 }
 
 var _ limit.Clock = (*clocks)(nil)
 
-// question is a question to the other nodes, for whose answer several requests wait.
-type question struct {
+// timeRequest is a request to the other nodes, for whose response several writes wait.
+type timeRequest struct {
 	done             chan struct{}
 	earliest, latest time.Time
 }
 
-// questionEvery is the time that a question waits for more requests.
-const questionEvery = 10 * time.Millisecond
+// batchWindow is how long a timeRequest waits for more writes.
+const batchWindow = 10 * time.Millisecond
 
 // Now implements limit.Clock.
 func (c *clocks) Now() time.Time { return c.now() }
@@ -39,7 +39,7 @@ func (c *clocks) Times(ctx context.Context) (earliest, latest time.Time) {
 	c.mu.Lock()
 	q, first := c.mu.next, c.mu.next == nil
 	if first {
-		q = &question{done: make(chan struct{})}
+		q = &timeRequest{done: make(chan struct{})}
 		c.mu.next = q
 	}
 	c.mu.Unlock()
@@ -47,7 +47,7 @@ func (c *clocks) Times(ctx context.Context) (earliest, latest time.Time) {
 		<-q.done // This is soon, since the first request waits for a fixed time.
 		return q.earliest, q.latest
 	}
-	time.Sleep(questionEvery)
+	time.Sleep(batchWindow)
 	c.mu.Lock()
 	c.mu.next = nil
 	c.mu.Unlock()
@@ -65,16 +65,16 @@ func (s *stack) openClock() {
 		return
 	}
 	own, started := &ownClock{}, time.Now()
-	own.look(started, 0)
+	own.check(started, 0)
 	s.background = append(s.background, func(ctx context.Context) error {
-		tick := time.NewTicker(ownClockEvery)
+		tick := time.NewTicker(ownClockInterval)
 		defer tick.Stop()
 		for {
 			select {
 			case <-ctx.Done():
 				return nil
 			case <-tick.C:
-				own.look(time.Now(), time.Since(started))
+				own.check(time.Now(), time.Since(started))
 			}
 		}
 	})
@@ -96,17 +96,17 @@ type ownClock struct {
 }
 
 const (
-	// ownClockEvery is the interval at which the clock is checked for changes.
-	ownClockEvery = 15 * time.Second
+	// ownClockInterval is the interval at which the clock is checked for changes.
+	ownClockInterval = 15 * time.Second
 	// ownClockDoubt is the time after a change in which either time may be right.
 	ownClockDoubt = 5 * time.Minute
 	// ownClockStep is the smallest change that counts.
 	ownClockStep = time.Second
 )
 
-// look checks whether the clock was changed since the last call. wall is its time, and passed the time by the monotonic
+// check checks whether the clock was changed since the last call. wall is its time, and passed the time by the monotonic
 // clock.
-func (c *ownClock) look(wall time.Time, passed time.Duration) {
+func (c *ownClock) check(wall time.Time, passed time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	ahead := time.Duration(wall.UnixNano()) - passed
@@ -125,7 +125,7 @@ func (c *ownClock) look(wall time.Time, passed time.Duration) {
 
 // times returns the clock's time and, after a recent change, the time that it would have without the change.
 func (c *ownClock) times(wall time.Time, passed time.Duration) (earliest, latest time.Time) {
-	c.look(wall, passed)
+	c.check(wall, passed)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before := wall

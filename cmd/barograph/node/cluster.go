@@ -346,7 +346,7 @@ func (r *member) update(ctx context.Context) {
 	if p.Forwarding {
 		r.reportPeers()
 	}
-	r.see(p)
+	r.updateView(p)
 	for _, id := range r.outbox.Waiting() {
 		if _, ok := p.Node(id); !ok {
 			if err := r.outbox.Forget(id); err != nil {
@@ -361,8 +361,8 @@ func (r *member) changes() uint64 {
 	return r.outbox.Changes() + r.lacking.Changes() + r.forwarder.Changes()
 }
 
-// see gives the planner a new view of the cluster, unless the planner has a view of a later placement.
-func (r *member) see(p *placement.Placement) {
+// updateView gives the planner a new view of the cluster, unless the planner has a view of a later placement.
+func (r *member) updateView(p *placement.Placement) {
 	r.seeing.Lock()
 	defer r.seeing.Unlock()
 	changes := r.changes()
@@ -387,7 +387,7 @@ func (r *member) now() plan.View {
 	// missed an acknowledged write: a client that reads its own writes at once, such as a rule, must not read them
 	// there.
 	if r.lacking.Update() || seen == nil || p != nil && (p.Epoch > seen.Epoch || r.changes() != r.seen.Load()) {
-		r.see(p)
+		r.updateView(p)
 	}
 	return *r.view.Load()
 }
@@ -410,14 +410,14 @@ func (r *member) askNewer(ctx context.Context) {
 	}
 	r.running.Go(func() {
 		defer r.asking.Store(false)
-		ctx, cancel := context.WithTimeout(ctx, askTime)
+		ctx, cancel := context.WithTimeout(ctx, placementTimeout)
 		defer cancel()
 		r.catchUp(ctx, newer)
 	})
 }
 
-// askTime is the timeout for a node's answer about its placement.
-const askTime = 2 * time.Second
+// placementTimeout is the timeout for a node's answer about its placement.
+const placementTimeout = 2 * time.Second
 
 // promise tells the other nodes that this node now rejects writes that the current placement excludes.
 func (r *member) promise() {
@@ -461,7 +461,7 @@ func (r *member) querier() querier.Cluster {
 			if err := r.cluster.CatchUp(ctx, from.ID, epoch); err != nil {
 				return plan.View{}, err
 			}
-			r.see(r.cluster.Placement())
+			r.updateView(r.cluster.Placement())
 			return *r.view.Load(), nil
 		},
 		Placement: r.cluster.Placement,

@@ -18,7 +18,7 @@ func (r *member) newDeleter(list *deletions.State) (err error) {
 		Self: c.Self(), State: list, Propose: c.Propose, Placement: c.Placement, Changed: c.Changed, Alive: c.Alive, Leader: c.Leader,
 		Published: c.Deleted, Publish: c.PublishDeleted,
 		Done: r.db.Deleted, Delete: r.delete, Drop: r.dropUndeleted,
-		GapsChanged: func() { r.see(c.Placement()) },
+		GapsChanged: func() { r.updateView(c.Placement()) },
 		Logger:      r.node.logger,
 	})
 	return err

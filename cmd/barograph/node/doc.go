@@ -1,24 +1,31 @@
-// Package node builds one Barograph node from the other packages, and runs it. Only this package knows flags, the
-// configuration file and the environment, and only it imports all packages.
+// Package node builds one Barograph node from the other packages, and runs it. It only wires: a feature's logic, including its
+// cluster half, lives in the feature's package and reaches other nodes through package peers. What stays here are the adapters
+// between top-level folders, such as those from rules to queries and writes, and the restart after a change of role.
 //
 // # Life
 //
-// New reads the configuration and opens the listeners; it starts nothing. Run starts and stops the parts in a fixed
-// order (see Node.Run):
+// New reads the configuration and opens the listeners; it starts nothing. Run serves HTTP at once, and then starts the list of
+// components in stack.go, which it later stops in the reverse order:
 //
-//	New ── config file, registry, listeners
-//	Run ── HTTP up: health and metrics answer, the rest 503 while the WAL is replayed
-//	       storage opened, write and query stacks built, all routes mounted: ready
+//	New ── configuration file, registry, listeners
+//	Run ── HTTP: health and metrics respond, everything else gets 503
+//	       storage, peers, write path, query path, rules      built
+//	       cluster                                            joined
+//	       rule evaluation, pushes, scraping, or the standby  running
+//	       API                                                mounted: the node is ready
 //	       ...
-//	       context done: writes refused with 503, requests drained, storage closed
+//	       context done: writes get 503, requests drain, and the storage is closed last
+//
+// member is the part of the wiring that only a node in a cluster has: replication, repair and shard moves. Only its file
+// cluster.go may import package rpc.
 //
 // # Reload
 //
-// A configuration is an immutable File behind one atomic pointer. Reload first parses and validates the whole new file.
-// Then it swaps the pointer, and updates the parts that can change while they run. A file with an error changes
-// nothing. The log names changes that need a restart.
+// A configuration is an immutable config.File behind one atomic pointer. Reload first parses and validates the whole new file.
+// Then it swaps the pointer, and updates the parts that can change while they run. A file with an error changes nothing. The log
+// names changes that need a restart.
 //
-// # Who may call what
+// # Concurrency
 //
 // Call New, then Run once. Reload, Addresses and Ready may be called by any goroutine.
 package node

@@ -12,8 +12,8 @@ import (
 // windowsProtocol is the version of the protocol between nodes by which a node says that it reads windows.
 const windowsProtocol = 5
 
-// mayFold reports whether days may be folded: all nodes of a cluster must be able to read them.
-func (n *Node) mayFold() bool {
+// mayDownsample reports whether days may be downsampled: all nodes of a cluster must be able to read them.
+func (n *Node) mayDownsample() bool {
 	if n.cfg.Cluster.Name == "" {
 		return true
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
-// tornWords explain an incomplete record at the end of the log.
-const tornWords = "Cut an incomplete record from the end of the write-ahead log. This is normal after a crash or a power loss: the record was not acknowledged yet. " +
+// tornMessage explains an incomplete record at the end of the log.
+const tornMessage = "Cut an incomplete record from the end of the write-ahead log. This is normal after a crash or a power loss: the record was not acknowledged yet. " +
 	"If the disk has lost synced data, or the files were copied from a running node, acknowledged samples may be missing; " +
 	"in a cluster, repair compares the replicas and copies them"
 
@@ -17,8 +17,8 @@ func (n *Node) storageEvents() storage.Events {
 	return storage.Events{
 		WAL: wal.Events{
 			TornTail: func(t wal.TornTail) {
-				n.logTorn.Store(true)
-				l.Warn(tornWords, "segment", t.Segment, "offset", t.Offset, "bytes", t.Bytes)
+				n.walTorn.Store(true)
+				l.Warn(tornMessage, "segment", t.Segment, "offset", t.Offset, "bytes", t.Bytes)
 			},
 			Damaged: func(d wal.Damage) {
 				n.corruptions.Add(1)
@@ -39,7 +39,7 @@ func (n *Node) storageEvents() storage.Events {
 		Replaying: func(read, all int) { n.replay.Store(&api.WALReplay{Max: all, Current: read}) },
 		Replayed: func(r storage.ReplayInfo) {
 			n.replay.Store(&api.WALReplay{Max: r.Segments, Current: r.Segments})
-			n.logDamaged.Store(r.Damaged > 0 || r.Lost > 0)
+			n.walDamaged.Store(r.Damaged > 0 || r.Lost > 0)
 			l.Info("Replayed the write-ahead log", "series", r.Series, "segments", r.Segments, "records", r.Records,
 				"damaged", r.Damaged, "lost", r.Lost, "lost_from_segment", r.LostFrom, "duration", r.Duration)
 		},

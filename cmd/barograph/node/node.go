@@ -61,7 +61,7 @@ type Node struct {
 	reloadFailed atomic.Bool
 	ruling       atomic.Pointer[ruling] // nil before the storage is open
 	notifier     *notify.Notifier
-	followers    []func(*config.File)            // are told of each file that is put in force, under reload
+	onReload     []func(*config.File)            // are told of each file that is put in force, under reload
 	pairs        atomic.Pointer[dedup.Elections] // nil where none are looked for, and before the storage is open
 	membership   atomic.Pointer[member]          // nil on a standalone node, and before the storage is open
 	scraper      atomic.Pointer[scrape.Scraper]  // nil before the storage is open
@@ -70,8 +70,8 @@ type Node struct {
 	handler     atomic.Pointer[mux]
 	corruptions atomic.Int64
 	replay      atomic.Pointer[api.WALReplay] // how far reading the log has come; nil before it began
-	logDamaged  atomic.Bool                   // it was found to be so at the start
-	logTorn     atomic.Bool                   // its end was not whole then
+	walDamaged  atomic.Bool                   // it was found to be so at the start
+	walTorn     atomic.Bool                   // its end was not whole then
 	damages     chan storage.DamageInfo
 
 	quitting context.Context

@@ -1,9 +1,6 @@
 package node
 
 import (
-	"context"
-	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -11,10 +8,10 @@ import (
 
 	promconfig "github.com/prometheus/common/config"
 
+	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/querier/regions"
-	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
 // openRegions answers other regions, and returns the function by which the API asks them.
@@ -27,7 +24,7 @@ func (s *stack) openRegions() func(names string, incomplete bool) (api.Regions, 
 		opts.Until = func() time.Time { return time.UnixMilli(s.states.standby.Cursor().Until()) }
 	}
 	r := regions.New(opts)
-	s.follow(func(f *config.File) { r.Set(f.RegionLabel(), s.regionsOf(f)) })
+	s.watchConfig(func(f *config.File) { r.Set(f.RegionLabel(), s.regionsOf(f)) })
 	s.background = append(s.background, r.Run)
 	s.routes = append(s.routes, route{"POST " + regions.Path, s.limitBody(r)})
 	return func(names string, incomplete bool) (api.Regions, error) {
@@ -48,25 +45,14 @@ func (n *Node) regionsOf(f *config.File) []regions.Region {
 	return all
 }
 
-// regionClient returns a client for another region. If the configuration is wrong, which only shows now, its requests
-// fail and name the key.
+// regionClient returns an HTTP client for another region. key names its section of the configuration file.
 func (n *Node) regionClient(c promconfig.HTTPClientConfig, key string) *http.Client {
-	opts := []promconfig.HTTPClientOption{promconfig.WithHTTP2Disabled()}
+	var dial remote.DialFunc
 	if n.cfg.network != nil {
-		opts = append(opts, promconfig.WithDialContextFunc(func(ctx context.Context, _, addr string) (net.Conn, error) { return n.cfg.network.Dial(ctx, addr) }))
+		dial = n.cfg.network.Dial
 	}
-	client, err := secretfile.NewClient(c, "region", opts...)
-	if err != nil {
-		return &http.Client{Transport: broken{fmt.Errorf("%w; correct %s and reload", err, key)}}
-	}
-	return client
+	return remote.NewClient(c, key, dial)
 }
-
-// broken fails all requests.
-type broken struct{ why error }
-
-// RoundTrip returns the error.
-func (b broken) RoundTrip(*http.Request) (*http.Response, error) { return nil, b.why }
 
 // regional serves /region/NAMES/... as the same URL with the parameter region, for clients that can't add one. What
 // changes something has no such URL.

@@ -46,8 +46,8 @@ func (n *Node) apply(f *config.File) {
 	if r := n.ruling.Load(); r != nil {
 		r.Apply(f.RuleSettings())
 	}
-	for _, follow := range n.followers {
-		follow(f)
+	for _, apply := range n.onReload {
+		apply(f)
 	}
 	n.collector.set(f.Runtime.GoGC)
 	if l := n.cfg.LogLevel; l != nil && f.Runtime.LogLevel != "" {
@@ -62,12 +62,12 @@ func (n *Node) apply(f *config.File) {
 	n.metrics.reloadTime.Set(float64(now.UnixMilli()) / 1000)
 }
 
-// follow calls f with the current file, and with the new file after each reload.
-func (n *Node) follow(f func(*config.File)) {
+// watchConfig calls f with the current file, and with the new file after each reload.
+func (n *Node) watchConfig(f func(*config.File)) {
 	n.reload.Lock()
 	defer n.reload.Unlock()
 	f(n.file.Load())
-	n.followers = append(n.followers, f)
+	n.onReload = append(n.onReload, f)
 }
 
 // lifecycle returns a handler that rejects requests unless the lifecycle API is enabled.

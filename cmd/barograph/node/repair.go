@@ -19,8 +19,8 @@ import (
 const (
 	// maxDamages is the maximum number of reports from the storage that wait to be processed.
 	maxDamages = 64
-	// logReach is the time range of the samples that are in the log but not in parts yet, except for late samples.
-	logReach = 24 * time.Hour
+	// walReach is the time range of the samples that are in the log but not in parts yet, except for late samples.
+	walReach = 24 * time.Hour
 )
 
 // newRepairer creates the Repairer, which repairs the replicas of this node, and adds gaps for samples that the node
@@ -28,7 +28,7 @@ const (
 func (r *member) newRepairer(made bool) (err error) {
 	c := r.cluster
 	if r.repairer, err = repair.New(repair.Options{
-		Self: c.Self(), Placement: c.Placement, Changed: c.Changed, Alive: c.Alive, Reporters: r.tellers,
+		Self: c.Self(), Placement: c.Placement, Changed: c.Changed, Alive: c.Alive, Reporters: r.reporters,
 		KeptFrom: r.db.KeptFrom, Downsampling: r.db.Folding,
 		Digests: func(ctx context.Context, q repair.DigestRequest) ([]series.Digest, error) {
 			return r.db.Digests(ctx, storage.DigestQuery{Shards: q.Shards, Mint: q.Mint, Maxt: q.Maxt, Slot: q.Slot})
@@ -64,13 +64,13 @@ func (r *member) newRepairer(made bool) (err error) {
 		r.lacks(repair.Gap{From: math.MinInt64, To: now.UnixMilli(), Forgot: true})
 	}
 	switch logged := r.lacking.LastRun(); {
-	case r.node.logDamaged.Load():
-		r.lacks(repair.Gap{From: before(logged, logReach), To: now.UnixMilli(), Forgot: true})
-	case r.node.logTorn.Load() && !made:
+	case r.node.walDamaged.Load():
+		r.lacks(repair.Gap{From: before(logged, walReach), To: now.UnixMilli(), Forgot: true})
+	case r.node.walTorn.Load() && !made:
 		// This is normal after a crash, and happens on all nodes if they lose power together. So the samples that this
 		// node has acknowledged still count as stored. The node compares them with other replicas at once, and until
 		// then queries read other replicas, too.
-		r.lacks(repair.Gap{From: before(logged, logReach), To: now.UnixMilli()})
+		r.lacks(repair.Gap{From: before(logged, walReach), To: now.UnixMilli()})
 	}
 	return r.restored(now)
 }
@@ -85,7 +85,7 @@ func before(t int64, d time.Duration) int64 {
 func (r *member) restored(now time.Time) error {
 	made, err := r.db.Restored()
 	if err == nil && !made.IsZero() && r.cluster.Placement() != nil {
-		since := made.Add(-logReach).UnixMilli()
+		since := made.Add(-walReach).UnixMilli()
 		err = errors.Join(
 			r.repairer.Lacks(repair.Gap{From: since, To: now.UnixMilli(), Forgot: true}),
 			r.repairer.Lacks(repair.Gap{From: math.MinInt64, To: since - 1}),
@@ -104,8 +104,8 @@ func (r *member) lacks(g repair.Gap) {
 	}
 }
 
-// tellers returns the nodes that have discarded samples that they had buffered for this node.
-func (r *member) tellers() (ids []placement.NodeID) {
+// reporters returns the nodes that have discarded samples that they had buffered for this node.
+func (r *member) reporters() (ids []placement.NodeID) {
 	self := r.cluster.Self()
 	for _, g := range r.cluster.Gaps() {
 		if g.Node == self && g.By != self && g.Maxt != math.MaxInt64 && !slices.Contains(ids, g.By) {
@@ -170,7 +170,7 @@ func (r *member) damaged(d storage.DamageInfo) {
 		r.node.logger.Error("A part is corrupt; repair copies its samples from other nodes", "part", d.Part, "err", d.Err)
 		r.lacks(repair.Gap{From: d.Mint, To: d.Maxt, Forgot: true, Parts: []string{d.Part}})
 		r.publishGaps()
-		r.see(r.cluster.Placement())
+		r.updateView(r.cluster.Placement())
 	}
 	if err := r.db.SetAside(d.Part); err != nil {
 		r.node.logger.Error("Could not quarantine a corrupt part; queries still read it", "part", d.Part, "err", err)

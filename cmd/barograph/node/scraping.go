@@ -45,7 +45,7 @@ func (s *stack) runScraping(c *scope) error {
 	if m != nil {
 		m.sharing.Scrape(scraper)
 	}
-	s.follow(func(f *config.File) { scraper.Apply(f.Jobs()) })
+	s.watchConfig(func(f *config.File) { scraper.Apply(f.Jobs()) })
 	s.scraper.Store(scraper)
 	s.monitor.WatchScrapes(scraper)
 	c.run(func(ctx context.Context) error {

@@ -58,7 +58,7 @@ func (m *simulation) clockIsSet() {
 func TestOwnClock(t *testing.T) {
 	begun := time.Now().Round(0)
 	var c ownClock
-	c.look(begun, 0)
+	c.check(begun, 0)
 	for _, at := range []struct{ passed, set, earliest, latest time.Duration }{
 		{time.Hour, 0, 0, 0},
 		{2 * time.Hour, 10 * time.Millisecond, 10 * time.Millisecond, 10 * time.Millisecond}, // It is adjusted all the time.

@@ -107,7 +107,7 @@ func (n *Node) storageOptions() storage.Options {
 		Retention:        time.Duration(n.options.Retention.Time),
 		RetentionBytes:   int64(n.options.Retention.Size),
 		Tiers:            n.options.Retention.Tiers.Options(),
-		MayFold:          n.mayFold,
+		MayFold:          n.mayDownsample,
 		OutOfOrderWindow: time.Duration(n.cfg.Storage.OutOfOrderWindow),
 		ClosedBytes:      n.cfg.ChunkMemory(n.memory),
 	}

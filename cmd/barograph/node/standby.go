@@ -96,7 +96,7 @@ func (s *stack) runStandby(c *scope) error {
 	}
 	s.replication.Configure(&opts)
 	f := follow.New(opts)
-	s.follow(func(file *config.File) {
+	s.watchConfig(func(file *config.File) {
 		if c := file.Follow(); c != nil { // Otherwise the node is a standby until its restart.
 			f.Set(follow.Settings{
 				URLs: c.URLs, Client: s.regionClient(c.HTTPClient, "barograph.follow"), Every: c.Interval(), Rate: c.BytesPerSecond(),

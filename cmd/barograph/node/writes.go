@@ -103,7 +103,7 @@ func (s *stack) openOTLP(*scope) error {
 		Logger:            s.logger,
 		Registerer:        s.registry,
 	})
-	s.follow(func(f *config.File) { h.Set(f.OTLPSettings()) })
+	s.watchConfig(func(f *config.File) { h.Set(f.OTLPSettings()) })
 	metrics := s.writes.Guard(s.acknowledged(h))
 	s.routes = append(s.routes, route{"POST /api/v1/otlp/v1/metrics", metrics}, route{"POST /otlp/v1/metrics", metrics})
 	return nil

@@ -62,7 +62,7 @@ func (s *stack) runPushes(c *scope) error {
 	if err != nil {
 		return err
 	}
-	s.follow(func(f *config.File) {
+	s.watchConfig(func(f *config.File) {
 		_ = gateway.Set(f.Barograph.Push.Settings()) // They were validated when the file was loaded.
 		s.pushPort.SetJobs(f.Jobs())
 	})
