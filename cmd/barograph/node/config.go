@@ -34,6 +34,8 @@ type Config struct {
 	dropHold time.Duration
 	// opened is called with the storage once it is open.
 	opened func(*storage.DB)
+	// stopped is called when Run returns.
+	stopped func(*Node)
 }
 
 // EnsureDefaults replaces zero values.

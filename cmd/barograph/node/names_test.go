@@ -3,60 +3,51 @@ package node
 import (
 	"context"
 	"fmt"
-	"io/fs"
-	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
 )
 
+// rareFiles are in the data directory only in situations that other tests create. If TestMain reports a file that the golden
+// list lacks, add it here.
+var rareFiles = []string{
+	"role.json", "role.json.new",
+}
+
 // TestGoldenNames lists the names that nodes share with other versions: files on disk, which a later version opens, and
 // names in messages to nodes of another version. A change to the golden file can break both. Old names must be
 // understood for as long as any supported version uses them.
 func TestGoldenNames(t *testing.T) {
+	var names nameSet
+	bubble.Test(t, func(t *testing.T) { newNames(t, &names).run() })
+	names.add(fileNames, rareFiles...)
 	var b strings.Builder
-	bubble.Test(t, func(t *testing.T) {
-		m := newNames(t)
-		names, files := m.run()
-		for _, list := range []struct {
-			of    string
-			names []string
-		}{
-			{"methods of RPC", names.Methods},
-			{"connections of other protocols", names.Connections},
-			{"states that nodes agree upon", names.States},
-			{"facts told by gossip", names.GossipKeys},
-			{"files and folders in the data directory, but for Pebble's own; N is any number", files},
-		} {
-			require.NotEmpty(t, list.names, list.of)
-			fmt.Fprintf(&b, "# %s\n%s\n\n", list.of, strings.Join(list.names, "\n"))
-		}
-	})
-	golden.Equal(t, "testdata/names.txt", b.String())
+	for _, heading := range []string{methodNames, connectionNames, stateNames, gossipNames, fileNames} {
+		require.NotEmpty(t, names.list(heading), heading)
+		fmt.Fprintf(&b, "# %s\n%s\n\n", heading, strings.Join(names.list(heading), "\n"))
+	}
+	golden.Equal(t, namesFile, b.String())
+
+	require.NoError(t, names.unlisted(b.String()))
+	names.add(methodNames, "raft") // It is listed only as a connection.
+	names.addFile("/data", "/data/new/12.json")
+	require.ErrorContains(t, names.unlisted(b.String()), `"raft" (methods of RPC), "new/N.json" (files`)
 }
 
-// named are simulated nodes that record the names of their files.
-type named struct {
-	*moves
-	sync.Mutex
-	files map[string]bool
-}
+// named are simulated nodes that use most names.
+type named struct{ *moves }
 
-func newNames(t *testing.T) *named {
-	m := &named{moves: newMoves(t), files: map[string]bool{}}
+func newNames(t *testing.T, names *nameSet) *named {
+	m := &named{moves: newMoves(t)}
 	for name, text := range map[string]string{
 		"barograph.yml": "rule_files: ['*.rules']\nbarograph: {self_scrape: {enabled: false}, ha: {enabled: true, cluster_label: i}}",
 		"some.rules":    "groups: [{name: a, interval: 2s, rules: [{record: b, expr: 1}]}]",
@@ -64,34 +55,15 @@ func newNames(t *testing.T) *named {
 		require.NoError(t, os.WriteFile(filepath.Join(filepath.Dir(m.all[0].cfg.ConfigFile), name), []byte(text), 0o600))
 	}
 	for _, n := range m.all {
-		n.touched = func(path string) { m.made(n, path) }
+		n.names = names
 		n.cfg.Cluster.ReplicationFactor = 3 // One node may be down.
 	}
 	return m
 }
 
-var (
-	numbers   = regexp.MustCompile(`[0-9]+`)
-	snapshots = regexp.MustCompile(`^snapshots/[^/]+`)
-	ofPebble  = regexp.MustCompile(`/(LOCK|(MANIFEST|OPTIONS)-N|N\.(log|sst)|marker\..*|temporary\..*)$`)
-)
-
-func (m *named) made(n *simNode, path string) {
-	name, err := filepath.Rel(n.cfg.Storage.Path, path)
-	if err != nil || name == "." || strings.HasPrefix(name, "..") {
-		return
-	}
-	name = numbers.ReplaceAllString(snapshots.ReplaceAllString(name, "snapshots/TIME-RANDOM"), "N")
-	if !ofPebble.MatchString(name) {
-		m.Lock()
-		defer m.Unlock()
-		m.files[name] = true
-	}
-}
-
 // run starts a single node, then a region of it and two others, then adds a fourth node. It deletes samples, and
 // restarts a node that missed some. At the end it stops all nodes but one, and recovers the region from that node.
-func (m *named) run() (shared cluster.Names, files []string) {
+func (m *named) run() {
 	defer m.report()
 	first := m.all[0]
 	region := first.cfg.Cluster
@@ -114,10 +86,6 @@ func (m *named) run() (shared cluster.Names, files []string) {
 	m.start(m.all[3])
 	m.settle("the return")
 
-	var members []*cluster.Cluster
-	for _, n := range m.all {
-		members = append(members, n.running().node.cluster())
-	}
 	for _, n := range m.all[1:] {
 		m.stop(n)
 	}
@@ -126,22 +94,6 @@ func (m *named) run() (shared cluster.Names, files []string) {
 	})
 	m.stop(first)
 	m.end()
-	for _, n := range m.all { // Find the files that were written past the simulated disk.
-		require.NoError(m.t, filepath.WalkDir(n.cfg.Storage.Path, func(path string, _ fs.DirEntry, err error) error {
-			m.made(n, path)
-			return err
-		}))
-	}
-	var facts []string
-	for _, c := range members { // No node has all facts, and a node that leaves publishes one more.
-		shared = c.Names()
-		facts = append(facts, shared.GossipKeys...)
-	}
-	slices.Sort(facts)
-	shared.GossipKeys = slices.Compact(facts)
-	m.Lock()
-	defer m.Unlock()
-	return shared, slices.Sorted(maps.Keys(m.files))
 }
 
 // use sends samples to a node, also from an HA replica, and pushes a group. Then it writes a part and a snapshot.

@@ -194,6 +194,9 @@ func (n *Node) Run(ctx context.Context) error {
 	srv.Shutdown() // Again, for the case that the storage did not open.
 	serving.Wait()
 	n.logger.Info("Stopped")
+	if n.cfg.stopped != nil {
+		n.cfg.stopped(n)
+	}
 	return err
 }
 

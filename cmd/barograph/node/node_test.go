@@ -23,7 +23,15 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
+		if err := checkUsedNames(); err != nil {
+			fmt.Fprintln(os.Stderr, "FAIL:", err)
+			code = max(code, 1)
+		}
+		os.Exit(code)
+	}))
+}
 
 // running is a node under test.
 type running struct {
@@ -50,7 +58,9 @@ func testConfig(t *testing.T, text string) Config {
 		Storage:    config.StorageFlags{Path: filepath.Join(dir, "data")},
 		Web:        config.WebFlags{ListenAddresses: []string{"127.0.0.1:0"}},
 	}
-	return Config{Flags: flags, disk: simDisk{vfs.Default, new(atomic.Bool)}}
+	cfg := Config{Flags: flags, disk: simDisk{vfs.Default, new(atomic.Bool)}}
+	usedNames.record(&cfg)
+	return cfg
 }
 
 // clusterOfOne is the configuration of a node that starts a cluster, or joins one.

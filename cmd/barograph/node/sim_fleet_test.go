@@ -58,6 +58,7 @@ type simNode struct {
 	mute    atomic.Bool  // consensus can write down nothing
 	started bool         // a process ran on it
 	scarce  bool         // the disk has little room (scarceDisk)
+	names   *nameSet     // records the names that its processes use, unless it is nil
 	touched func(string) // hears of files and folders that processes make on the disk, unless it is nil
 
 	mu struct {
@@ -193,6 +194,10 @@ func (f *fleet) start(n *simNode) {
 				}
 			}
 		})
+	}
+	usedNames.record(&cfg)
+	if n.names != nil {
+		n.names.record(&cfg)
 	}
 	cfg.Logger = slog.New(slog.NewTextHandler(logLines{f, n.name}, nil))
 	made, err := New(cfg)
