@@ -4,9 +4,13 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"go/parser"
+	"go/token"
 	"io"
 	"os/exec"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -24,6 +28,7 @@ var edges = []struct{ from, to, why string }{
 	{"*", "storage/textfile", "people's files are read alike"},
 	{"*", "storage/secretfile", "HTTP clients read password and token files alike"},
 	{"*", "storage/yamlfile", "and so is YAML, whose errors are explained"},
+	{"*", "storage/backoff", "retries and sleeps work alike everywhere"},
 
 	{"bench", "cluster/loopback", "servers under test have addresses of their own"},
 	{"bench", "cluster/placement", "placements are computed for more sizes than can be started"},
@@ -43,6 +48,20 @@ var edges = []struct{ from, to, why string }{
 	{"cmd/barograph", "storage", "it imports data directories"},
 	{"cmd/barograph", "storage/chunk", "of chunks"},
 	{"cmd/barograph", "storage/series", "of series"},
+	{"cmd/barograph", "cmd/barograph/config", "it checks configuration files"},
+	{"cmd/barograph/config", "cluster/trust", "it parses and validates that package's settings"},
+	{"cmd/barograph/config", "ingest/dedup", "it parses and validates that package's settings"},
+	{"cmd/barograph/config", "ingest/limit", "it parses and validates that package's settings"},
+	{"cmd/barograph/config", "ingest/otlp", "it parses and validates that package's settings"},
+	{"cmd/barograph/config", "ingest/push", "it parses and validates that package's settings"},
+	{"cmd/barograph/config", "ingest/scrape/job", "it parses and validates that package's settings"},
+	{"cmd/barograph/config", "querier", "it parses and validates that package's settings"},
+	{"cmd/barograph/config", "querier/regions", "it parses and validates that package's settings"},
+	{"cmd/barograph/config", "ruler", "it parses and validates that package's settings"},
+	{"cmd/barograph/config", "ruler/notify", "it parses and validates that package's settings"},
+	{"cmd/barograph/config", "ruler/rules", "it parses and validates that package's settings"},
+	{"cmd/barograph/config", "storage", "it parses and validates that package's settings"},
+	{"cmd/barograph/config", "storage/wal", "it parses and validates that package's settings"},
 
 	{"cmd/barograph/node", "cmd/barograph/page", "the node serves its page"},
 	{"cmd/barograph/node", "cmd/barograph/problems", "and says what is wrong"},
@@ -95,11 +114,13 @@ var edges = []struct{ from, to, why string }{
 	{"cmd/barograph/node", "storage/changes", "a region knows what was changed"},
 	{"cmd/barograph/node", "storage/chunk", "what moves is accounted for"},
 	{"cmd/barograph/node", "storage/frame", "its own metrics are metadata too"},
-	{"cmd/barograph/node", "storage/head", "the head's figures are shown by the API"},
 	{"cmd/barograph/node", "storage/index", "the index's figures are shown by the API"},
-	{"cmd/barograph/node", "storage/diskfull", "a disk is full when stores say so"},
 	{"cmd/barograph/node", "storage/series", "its own metrics are series"},
 	{"cmd/barograph/node", "storage/wal", "a flag names a mode of the log; its events are logged"},
+	{"cmd/barograph/node", "cluster/peers", "it gives features their way to other nodes"},
+	{"cmd/barograph/node", "cluster/remote", "it builds the clients for other regions"},
+	{"cmd/barograph/node", "cmd/barograph/config", "it reads the settings of the node"},
+	{"cmd/barograph/node", "cmd/barograph/server", "it serves HTTP"},
 
 	{"cluster", "cluster/consensus", "a cluster agrees on its placement"},
 	{"cluster", "cluster/durable", "keeps a node's ID in a file"},
@@ -109,6 +130,7 @@ var edges = []struct{ from, to, why string }{
 	{"cluster", "cluster/trust", "that it trusts"},
 	{"cluster", "storage/diskfull", "what it has forgotten is gone from the disk"},
 	{"cluster", "storage/series", "shards are counted"},
+	{"cluster", "cluster/peers", "a cluster implements Peers"},
 	{"cluster/consensus", "cluster/placement", "a server is a node"},
 	{"cluster/consensus", "storage/diskfull", "its log waits when the disk is full"},
 	{"cluster/deletions", "cluster/placement", "who has carried one out is a node of a placement"},
@@ -122,14 +144,35 @@ var edges = []struct{ from, to, why string }{
 	{"cluster/move", "cluster/placement", "what is to be filled is in the placement"},
 	{"cluster/move", "cluster/throttle", "within the rate that is allowed"},
 	{"cluster/move", "storage/series", "by shards"},
+	{"cluster/peers", "cluster/consensus", "a standalone node is a Raft group of one"},
+	{"cluster/peers", "cluster/gossip", "nodes publish entries by gossip"},
+	{"cluster/peers", "cluster/placement", "nodes have IDs, and hold shards"},
+	{"cluster/peers", "cluster/rpc", "nodes call each other by RPC"},
 	{"cluster/placement", "storage/series", "a placement is of shards"},
 	{"cluster/repair", "cluster/durable", "keeps what it knows in a file"},
 	{"cluster/repair", "cluster/placement", "replicas are in the placement"},
 	{"cluster/repair", "cluster/throttle", "within the rate that is allowed"},
 	{"cluster/repair", "storage/series", "by shards, whose samples have digests"},
+	{"cluster/repair", "cluster/peers", "it reaches other nodes"},
+	{"cluster/repair", "cluster/rpc", "it declares RPC methods and reads their errors"},
 	{"cluster/rpc", "cluster/placement", "a peer has a node's ID"},
 
 	{"cmd/barograph/problems", "cluster", "most of what is wrong is in the status of the cluster"},
+	{"cmd/barograph/problems", "cluster/gaps", "problems are detected from its state"},
+	{"cmd/barograph/problems", "cluster/placement", "nodes have IDs, and hold shards"},
+	{"cmd/barograph/problems", "cluster/repair", "problems are detected from its state"},
+	{"cmd/barograph/problems", "cmd/barograph/config", "it reads the settings of the node"},
+	{"cmd/barograph/problems", "ingest", "problems are detected from its state"},
+	{"cmd/barograph/problems", "ingest/outbox", "problems are detected from its state"},
+	{"cmd/barograph/problems", "ingest/push", "problems are detected from its state"},
+	{"cmd/barograph/problems", "ingest/scrape", "problems are detected from its state"},
+	{"cmd/barograph/problems", "ingest/share", "problems are detected from its state"},
+	{"cmd/barograph/problems", "querier/api", "problems are detected from its state"},
+	{"cmd/barograph/problems", "querier/plan", "problems are detected from its state"},
+	{"cmd/barograph/problems", "ruler", "problems are detected from its state"},
+	{"cmd/barograph/problems", "ruler/ledger", "problems are detected from its state"},
+	{"cmd/barograph/problems", "storage", "problems are detected from its state"},
+	{"cmd/barograph/problems", "storage/diskfull", "problems are detected from its state"},
 
 	{"cmd/barograph/promdata", "storage/series", "samples of Prometheus are as ours"},
 
@@ -139,6 +182,8 @@ var edges = []struct{ from, to, why string }{
 	{"cmd/barograph/scratch", "storage/frame", "in frames"},
 	{"cmd/barograph/scratch", "storage/series", "of series"},
 	{"cmd/barograph/scratch", "storage/wal", "without syncs, since there is no disk"},
+	{"cmd/barograph/server", "cluster", "simulations listen on their own network"},
+	{"cmd/barograph/server", "cmd/barograph/config", "it reads the settings of the node"},
 
 	{"cmd/barotool", "ingest/push/groups", "lists of pushed series"},
 	{"cmd/barotool", "storage", "the kinds of the log's records"},
@@ -167,7 +212,6 @@ var edges = []struct{ from, to, why string }{
 	{"ingest/quorum", "storage/series", "and shards are of series"},
 	{"ingest/remotewrite", "ingest", "a way in makes batches"},
 	{"ingest/remotewrite", "ingest/intake", "of bodies"},
-	{"ingest/remotewrite", "ingest/limit", "within limits"},
 	{"ingest/remotewrite", "ingest/protobuf", "which are protobuf"},
 	{"ingest/remotewrite", "storage/frame", "histograms and exemplars are a frame's"},
 	{"ingest/remotewrite", "storage/series", "labels are pairs"},
@@ -182,12 +226,17 @@ var edges = []struct{ from, to, why string }{
 	{"ingest/follow", "ingest/follow/wire", "in messages"},
 	{"ingest/follow", "storage/frame", "of frames"},
 	{"ingest/follow", "storage/series", "of series"},
+	{"ingest/follow", "cluster/peers", "it reaches other nodes"},
+	{"ingest/follow", "cluster/placement", "nodes have IDs, and hold shards"},
+	{"ingest/follow", "cluster/remote", "a standby reaches its region over HTTP"},
+	{"ingest/follow", "cluster/rpc", "it declares RPC methods and reads their errors"},
 	{"ingest/follow/source", "cluster/placement", "changes are of nodes"},
 	{"ingest/follow/source", "ingest/follow/wire", "answers are messages"},
 	{"ingest/follow/source", "storage/changes", "of what was changed"},
 	{"ingest/follow/source", "storage/chunk", "and of chunks"},
 	{"ingest/follow/source", "storage/frame", "exemplars and metadata are a frame's"},
 	{"ingest/follow/source", "storage/series", "of series"},
+	{"ingest/follow/source", "cluster/remote", "responses are streamed with heartbeats"},
 	{"ingest/follow/wire", "storage/chunk", "samples are read from chunks"},
 	{"ingest/follow/wire", "storage/frame", "and sent in frames"},
 	{"ingest/follow/wire", "storage/series", "of series"},
@@ -196,36 +245,40 @@ var edges = []struct{ from, to, why string }{
 	{"ingest/forward", "ingest", "it forwards parts of batches"},
 	{"ingest/forward", "storage/frame", "whose histograms are encoded as in a frame"},
 	{"ingest/forward", "storage/series", "by the shards of their series"},
+	{"ingest/forward", "cluster/peers", "it reaches other nodes"},
+	{"ingest/forward", "cluster/rpc", "it declares RPC methods and reads their errors"},
 	{"ingest/gather", "storage/frame", "it puts frames together"},
 	{"ingest/otlp", "ingest", "a way in makes batches"},
 	{"ingest/otlp", "ingest/intake", "of bodies"},
-	{"ingest/otlp", "ingest/limit", "within limits"},
 	{"ingest/otlp", "ingest/protobuf", "which are protobuf"},
 	{"ingest/otlp", "storage/frame", "histograms and exemplars are a frame's"},
 	{"ingest/otlp", "storage/series", "labels are pairs"},
-	{"ingest/push", "cluster/durable", "keeps its groups in files"},
 	{"ingest/push", "cluster/placement", "whose owners are nodes"},
 	{"ingest/push", "ingest", "a way in makes batches"},
 	{"ingest/push", "ingest/exposition", "of what jobs expose"},
 	{"ingest/push", "ingest/intake", "in bodies"},
-	{"ingest/push", "ingest/limit", "within limits"},
 	{"ingest/push", "ingest/scrape/job", "with the labels of the job that scrapes the push port"},
 	{"ingest/push", "ingest/protobuf", "it counts the series of a protobuf push before decoding it"},
 	{"ingest/push", "ingest/push/groups", "whose series are listed"},
 	{"ingest/push", "storage/frame", "histograms and exemplars are a frame's"},
 	{"ingest/push", "storage/series", "of series"},
+	{"ingest/push", "cluster/peers", "it reaches other nodes"},
+	{"ingest/push", "cluster/rpc", "it declares RPC methods and reads their errors"},
+	{"ingest/push", "ingest/share", "each group has one owner"},
+	{"ingest/push", "ingest/share/lists", "the lists of series are replicated"},
 	{"ingest/push/groups", "cluster/durable", "lists are kept in a file"},
-	{"ingest/push/groups", "storage/fields", "in a format"},
 	{"ingest/push/groups", "storage/series", "of series"},
 	{"ingest/scrape", "ingest", "a way in makes batches"},
 	{"ingest/scrape", "ingest/exposition", "of what targets expose"},
 	{"ingest/scrape", "ingest/scrape/job", "as jobs say"},
 	{"ingest/scrape", "storage/frame", "metadata are a frame's"},
-	{"ingest/scrape", "storage/series", "of series"},
 	{"ingest/scrape/job", "storage/series", "targets have labels as series do"},
 	{"ingest/scrape", "ingest/share", "nodes compare their jobs and the state of their discoveries"},
 	{"ingest/share", "cluster/placement", "whose owners are nodes"},
-	{"ingest/share/lists", "storage/fields", "in a format"},
+	{"ingest/share", "cluster/peers", "it reaches other nodes"},
+	{"ingest/share", "cluster/rpc", "it declares RPC methods and reads their errors"},
+	{"ingest/share", "ingest/scrape/job", "targets are divided among the nodes"},
+	{"ingest/share", "ingest/share/lists", "a cluster with pushed groups spreads changes faster"},
 	{"ingest/stream", "cluster/placement", "streams come from nodes"},
 	{"ingest/stream", "storage/frame", "they carry frames"},
 	{"ingest/stream", "storage/series", "of series"},
@@ -237,7 +290,6 @@ var edges = []struct{ from, to, why string }{
 	{"ingest/router", "storage/series", "by the fingerprints of series"},
 	{"ingest/textimport", "ingest", "a way in makes batches"},
 	{"ingest/textimport", "ingest/intake", "of bodies"},
-	{"ingest/textimport", "ingest/limit", "within limits"},
 	{"ingest/textimport", "storage/frame", "histograms and exemplars are a frame's"},
 	{"ingest/textimport", "storage/series", "labels are pairs"},
 
@@ -260,9 +312,10 @@ var edges = []struct{ from, to, why string }{
 	{"querier/api", "querier/empty", "why there is no answer, too"},
 	{"querier/api", "querier/explain", "answers may be explained"},
 	{"querier/api", "storage/cardinality", "and shows it"},
-	{"querier/api", "storage/chunk", "remote read streams chunks as they lie"},
 	{"querier/api", "storage/frame", "exemplars and metadata are a frame's"},
 	{"querier/api", "storage/series", "federation reads series"},
+	{"querier/api", "cluster/peers", "it reaches other nodes"},
+	{"querier/api", "cluster/placement", "nodes have IDs, and hold shards"},
 	{"querier/cache", "cluster/placement", "what was changed is known by node"},
 	{"querier/cache", "querier/estimate", "notes about estimates concern the oldest steps"},
 	{"querier/cache", "querier/partial", "values are columns"},
@@ -329,6 +382,7 @@ var edges = []struct{ from, to, why string }{
 	{"querier/regions", "storage/chunk", "or chunks"},
 	{"querier/regions", "storage/frame", "or exemplars and metadata"},
 	{"querier/regions", "storage/series", "of series with one more label"},
+	{"querier/regions", "cluster/remote", "other regions are reached over HTTP"},
 
 	{"ruler", "ruler/alert", "rules come to alerts"},
 	{"ruler", "ruler/arrival", "and wait for samples"},
@@ -336,6 +390,9 @@ var edges = []struct{ from, to, why string }{
 	{"ruler", "ruler/ledger", "by agreement"},
 	{"ruler", "ruler/rules", "rules have been read"},
 	{"ruler/alert", "ruler/rules", "alerts are of rules"},
+	{"ruler/arrival", "cluster/peers", "it reaches other nodes"},
+	{"ruler/arrival", "cluster/placement", "nodes have IDs, and hold shards"},
+	{"ruler/arrival", "cluster/rpc", "it declares RPC methods and reads their errors"},
 	{"ruler/assign", "ruler/rules", "groups have keys"},
 	{"ruler/ledger", "ruler/alert", "alerts are agreed upon"},
 	{"ruler/ledger", "ruler/rules", "by rule"},
@@ -369,7 +426,6 @@ var edges = []struct{ from, to, why string }{
 	{"storage/head", "storage/changes", "what is put in is told"},
 	{"storage/head", "storage/chunk", "the head holds chunks"},
 	{"storage/head", "storage/cardinality", "counts what series have"},
-	{"storage/head", "storage/fields", "reads spilled chunks"},
 	{"storage/head", "storage/frame", "takes frames"},
 	{"storage/head", "storage/index", "has an index"},
 	{"storage/head", "storage/series", "of series"},
@@ -431,7 +487,7 @@ var allowedDespite = []string{
 }
 
 // testOnly are packages that only tests import, and that may import what tests may.
-var testOnly = []string{"cluster/simnet", "cluster/trust/trusttest", "querier/queriertest", "storage/storagetest"}
+var testOnly = []string{"cluster/simnet", "cluster/trust/trusttest", "querier/queriertest", "storage/storagetest", "storage/storagetest/testenv"}
 
 type listedPackage struct {
 	ImportPath, Name, Doc string
@@ -476,6 +532,53 @@ func TestImportEdges(t *testing.T) {
 			}
 		}
 	}
+}
+
+// layers has the top-level folders that the packages of each folder may import, besides their own.
+var layers = map[string][]string{
+	"storage": {},
+	"cluster": {"storage"},
+	"ingest":  {"storage", "cluster"},
+	"querier": {"storage", "cluster"},
+	"ruler":   {"storage", "cluster"},
+	"bench":   {"storage", "cluster"},
+	"cmd":     {"storage", "cluster", "ingest", "querier", "ruler"},
+}
+
+// No edge breaks the layers, so the list can't be extended to allow one that does.
+func TestImportLayers(t *testing.T) {
+	for _, p := range goList(t, "./...") {
+		from := strings.TrimPrefix(p.ImportPath, modulePath+"/")
+		folder, _, _ := strings.Cut(from, "/")
+		for _, imp := range p.Imports {
+			to, ours := strings.CutPrefix(imp, modulePath+"/")
+			other, _, _ := strings.Cut(to, "/")
+			switch {
+			case !ours || other == folder:
+			case !slices.Contains(layers[folder], other):
+				t.Errorf("%s imports %s: nothing in %s may import from %s", from, to, folder, other)
+			case folder != "cmd" && to == other:
+				t.Errorf("%s imports package %s: declare an interface, or use cluster/peers", from, to)
+			}
+		}
+	}
+}
+
+// Package node only wires. RPC methods belong to the packages of their features.
+func TestImportsOfNode(t *testing.T) {
+	files, err := filepath.Glob("node/*.go")
+	require.NoError(t, err)
+	var withRPC []string
+	for _, name := range files {
+		f, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ImportsOnly)
+		require.NoError(t, err)
+		for _, imp := range f.Imports {
+			if imp.Path.Value == strconv.Quote(modulePath+"/cluster/rpc") && !strings.HasSuffix(name, "_test.go") {
+				withRPC = append(withRPC, filepath.Base(name))
+			}
+		}
+	}
+	require.Equal(t, []string{"cluster.go"}, withRPC, "only the cluster wiring may import cluster/rpc")
 }
 
 func TestImportsOfOthers(t *testing.T) {

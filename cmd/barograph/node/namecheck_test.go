@@ -88,7 +88,7 @@ func (s *nameSet) record(cfg *Config) {
 			s.add(methodNames, names.Methods...)
 			s.add(connectionNames, names.Connections...)
 			s.add(stateNames, names.States...)
-			s.add(gossipNames, names.Facts...)
+			s.add(gossipNames, names.GossipKeys...)
 		}
 		// Some files are written past the disk of the configuration.
 		_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {

@@ -1,4 +1,4 @@
-// Package reference has only tests. They run the same jobs with Prometheus' scrape package and with a node, and compare the
+// Package scrapereference has only tests. They run the same jobs with Prometheus' scrape package and with a node, and compare the
 // stored samples. It is a module of its own, since a node does not link that package.
 //
 //	mocks ──► scrape.Manager ──► recorder ─┐
@@ -6,4 +6,4 @@
 //
 // A mock target distinguishes the two scrapers and counts their scrapes, so that the nth scrape of both gets the same
 // response.
-package reference
+package scrapereference

@@ -1,4 +1,4 @@
-module github.com/barograph-db/barograph/ingest/scrape/reference
+module github.com/barograph-db/barograph/cmd/barograph/scrapereference
 
 go 1.26.7
 
