@@ -1,26 +1,26 @@
 // Package wire has the messages between a region and its standby: see package follow. The standby sends requests as bodies of
 // POST requests to any node of the region, and reads each response as a stream.
 //
-//	question = version u8 (1) | kind u8 | body
-//	body     = 1 changes    text mark: what the last answer called the moment of its changes; empty at first
-//	         | 2 samples    u64 session | uvarint records | uvarint most bytes | uvarint n | stretch...
-//	         | 3 digests    stretch
-//	         | 4 stored     uvarint most bytes | uvarint n | stretch...
-//	stretch  = varint mint | uvarint maxt-mint | parts
+//	request  = version u8 (1) | kind u8 | body
+//	body     = 1 changes    text cursor: what the last response called the moment of its changes; empty at first
+//	         | 2 samples    u64 session | uvarint records | uvarint most bytes | uvarint n | range...
+//	         | 3 digests    range
+//	         | 4 stored     uvarint most bytes | uvarint n | range...
+//	range    = varint mint | uvarint maxt-mint | parts
 //	parts    = 32 bytes: a bit for each of 256 parts, the lowest first
 //
-//	answer   = version u8 (1) | text region | frame... | end
-//	frame    = 0                  sign of life
-//	         | 2 | text mark | varint now | varint oldest | spans (changed) | spans (doubtful)
+//	response = version u8 (1) | text region | frame... | end
+//	frame    = 0                  keep-alive
+//	         | 2 | text cursor | varint now | varint oldest | spans (changed) | spans (doubtful)
 //	         | 3                  the session begins anew
 //	         | 4 | text record    samples: a frame of a log, see package frame; or a block
-//	         | 5 | uvarint stretch | parts | missing u8: 1 they can't be read now
+//	         | 5 | uvarint range | parts | missing u8: 1 they can't be read now
 //	         | 6 | parts | digest of each of them, the lowest first
 //	         | 7 | text deletion  before the changes: what users have deleted
 //	block    = zstd of series... each is | text labels | text row of chunks, see package chunk |
 //	deletion = varint mint | uvarint maxt-mint | uvarint n | (type u8 | text name | text value)...
 //	digest   = uvarint number of samples | [u64 sum, if there are some]      see series.Digest; a window has its first and last sample
-//	end      = 1                  without it the answer was cut off
+//	end      = 1                  without it the response was cut off
 //	spans    = uvarint n | (varint mint | uvarint maxt-mint)...
 //	text     = uvarint length | bytes
 //
