@@ -33,8 +33,8 @@ func (l *list) clocks() {
 	for _, n := range wrong {
 		l.add(Problem{
 			ID: "clock-wrong", Node: n.Name,
-			Text:    fmt.Sprintf("The clock of %s is %s the clocks of most nodes. The node evaluates no rules.", n.Name, apart(clock(n)-clock(right[len(right)/2]))),
-			Mend:    "Synchronize the clock of its machine by NTP, there:",
+			Text:    fmt.Sprintf("The clock of %s is %s the clocks of most nodes. The node does not evaluate rules until this is fixed.", n.Name, apart(clock(n)-clock(right[len(right)/2]))),
+			Mend:    "Synchronize its clock with NTP. Run this on the node's machine:",
 			Command: setClock,
 		})
 	}
@@ -44,7 +44,7 @@ func (l *list) clocks() {
 			ID: "clocks-differ",
 			Text: fmt.Sprintf("The clock of %s is %s the clock of %s, and too few nodes agree to tell which is right. Writes get 503 if one of the two considers their samples too new or too old.",
 				last.Name, apart(by), first.Name),
-			Mend:    "Synchronize the clocks of both machines by NTP, on each:",
+			Mend:    "Synchronize both clocks with NTP. Run this on each machine:",
 			Command: setClock,
 		})
 	}

@@ -114,7 +114,7 @@ func (l *list) shards() {
 		l.add(Problem{
 			ID:   "shards-thin",
 			Text: fmt.Sprintf("%s have fewer than %d replicas. Writes and queries continue.", upper(l.some(s.Thin)), min(s.ReplicationFactor, len(s.Nodes))),
-			Mend: "Shut down no other node until the missing replicas have been copied. This happens automatically.",
+			Mend: "Do not shut down any node until the missing replicas have been copied. This happens automatically.",
 		})
 	}
 }
@@ -142,14 +142,14 @@ func (l *list) voters() {
 	}
 	p := Problem{
 		ID: "voters-no-leader",
-		Text: noLeader + "Rules are not evaluated, firing alerts end in Alertmanager after four minutes or four intervals, " +
+		Text: noLeader + "Rules are not evaluated, firing alerts expire in Alertmanager after four minutes or four evaluation intervals, " +
 			"and nodes cannot be added or removed.",
 		Mend: "The voters elect a leader within seconds if they can reach each other. Check that the ports of --cluster.rpc-address are open between the nodes.",
 	}
 	if len(down) > 0 && voters-len(down) <= voters/2 {
 		p.Text = fmt.Sprintf("The Raft group has no quorum, with %d of its %d voters down. ", len(down), voters) + strings.TrimPrefix(p.Text, noLeader)
 		p.Mend = fmt.Sprintf("Start %s. Nothing else is needed. ", join(down, "or")) +
-			"If these machines or their disks are lost for good, this command explains the recovery without them:"
+			"If these machines or their disks are permanently lost, this command explains how to recover without them:"
 		if !l.Admin {
 			p.Mend = strings.TrimSuffix(p.Mend, ":") + " (first restart this node with --web.enable-admin-api):"
 		}
@@ -176,7 +176,7 @@ func (l *list) nodes() {
 		case n.Health != "alive":
 			l.isDown(n, Problem{
 				ID: "node-dead", Since: n.Since, Text: fmt.Sprintf("%s is dead: it does not answer at %s.", n.Name, n.Address),
-				Mend: "Start it again. If its process is running, it may still be replaying its write-ahead log, it may hang, or the network between the nodes may be down.",
+				Mend: "Start it again. If its process is running, it may be hung or still replaying its write-ahead log, or the network between the nodes may be down.",
 			})
 		case slices.Contains(l.Silent, n.ID) && !slices.ContainsFunc(n.Conditions, comesOrGoes):
 			l.add(Problem{
@@ -188,8 +188,8 @@ func (l *list) nodes() {
 		if n.Region != "" && n.Region != s.Region && n.Health == "alive" {
 			l.add(Problem{
 				ID: "node-region", Node: n.Name,
-				Text: fmt.Sprintf("%s has --cluster.region=%s, other nodes have %s. Shards are replicated between them all the same, and writes wait for both.", n.Name, n.Region, s.Region),
-				Mend: "Set the same --cluster.region on all nodes. Use --cluster.zone for failure domains within a cluster, and another --cluster.name for an independent cluster.",
+				Text: fmt.Sprintf("%s has --cluster.region=%s, but other nodes have %s. Shards are still replicated between them, so writes wait for both regions.", n.Name, n.Region, s.Region),
+				Mend: "Set the same --cluster.region on all nodes. Use --cluster.zone for failure domains within a cluster, and a different --cluster.name for an independent cluster.",
 			})
 		}
 	}
@@ -201,7 +201,7 @@ func (l *list) nodes() {
 			l.add(Problem{
 				ID: "samples-missing", Node: n.Name,
 				Text: fmt.Sprintf("%s may lack %s. Queries for that time read other replicas.", n.Name, gapsOf(n)),
-				Mend: "Shut down no other node until it has fetched them from other replicas. This happens automatically.",
+				Mend: "Do not shut down any other node until it has fetched them from other replicas. This happens automatically.",
 			})
 		}
 	}
@@ -248,7 +248,7 @@ func (l *list) isDown(n *cluster.NodeStatus, p Problem) {
 		if !failing {
 			p.Text += " Writes and queries continue without it."
 		}
-		p.Mend += " If its machine is lost for good, remove the node, and other nodes receive copies of its shards:"
+		p.Mend += " If its machine is permanently lost, remove the node so that its shards are copied to other nodes:"
 	}
 	if s.Leader != "" {
 		p.Command = l.clusterCommand("remove", l.argument(n))
@@ -276,14 +276,14 @@ func (l *list) outside(n *cluster.NodeStatus) {
 	case n.BringsSamples:
 		l.add(Problem{
 			ID: "node-outside", Node: n.Name,
-			Text: n.Name + " has samples from before it joined this cluster. It is not added, so that none of them is lost.",
+			Text: n.Name + " has samples from before it joined this cluster. It was not added to the cluster, because those samples could be lost.",
 			Mend: "Shut it down, move its data directory away and start it again. When it has joined, import the old directory with barograph import.",
 		})
 	case l.Status.ClusterID != "" && !slices.ContainsFunc(n.Conditions, isStarting) && n.ID != l.Status.Self:
 		l.add(Problem{
 			ID: "node-outside", Node: n.Name,
 			Text: n.Name + " is running, but has not been added to the cluster.",
-			Mend: "Its log and its /-/ready name the reason.",
+			Mend: "See its log or its /-/ready endpoint for the reason.",
 		})
 	}
 }
@@ -291,7 +291,7 @@ func (l *list) outside(n *cluster.NodeStatus) {
 // versions adds that nodes run different versions.
 func (l *list) versions() {
 	if text := l.differ("run", "runs", func(n *cluster.NodeStatus) string { return n.Software }); text != "" {
-		l.add(Problem{ID: "versions-differ", Text: text + ".", Mend: "Upgrade all nodes to the same version, one after the other."})
+		l.add(Problem{ID: "versions-differ", Text: text + ".", Mend: "Upgrade all nodes to the same version, one at a time."})
 	}
 }
 
@@ -334,12 +334,12 @@ func (l *list) rules() {
 		return
 	}
 	r := l.Rules[0]
-	text := fmt.Sprintf("The rule %s in the group %s fails: %s", r.Name, r.Group, r.Err)
+	text := fmt.Sprintf("The rule %s in the group %s is failing: %s", r.Name, r.Group, r.Err)
 	if len(l.Rules) > 1 {
-		text = fmt.Sprintf("%d rules fail. The first is %s in the group %s: %s", len(l.Rules), r.Name, r.Group, r.Err)
+		text = fmt.Sprintf("%d rules are failing. The first is %s in the group %s: %s", len(l.Rules), r.Name, r.Group, r.Err)
 	}
 	l.add(Problem{
-		ID: "rules-fail", Text: text + ". Alerts stay as they were, and recorded series have a gap.",
-		Mend: "Correct the rule in " + r.File + ", unless the error comes from the cluster. The Rules page shows all rules that fail.",
+		ID: "rules-fail", Text: text + ". Alerts keep their last state, and recorded series have a gap.",
+		Mend: "Correct the rule in " + r.File + ", unless the error comes from the cluster. The Rules page shows all failing rules.",
 	})
 }

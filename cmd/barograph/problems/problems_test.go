@@ -49,7 +49,7 @@ func TestOneDead(t *testing.T) {
 	k.Status.Thin = 256
 	k.Status.Nodes[0].Gaps = []cluster.GapStatus{{From: &now}} // The dead node may have buffered samples for it.
 	require.Equal(t, `critical | node-dead | n3 | n3 is dead: it does not answer at n3:11014. Writes and queries continue without it. | `+
-		`Start it again. If its process is running, it may still be replaying its write-ahead log, it may hang, or the network between the nodes may be down. If its machine is lost for good, remove the node, and other nodes receive copies of its shards: | `+
+		`Start it again. If its process is running, it may be hung or still replaying its write-ahead log, or the network between the nodes may be down. If its machine is permanently lost, remove the node so that its shards are copied to other nodes: | `+
 		`barograph cluster remove n3 --url=http://n1:11013
 `, text(List(k)))
 }
@@ -62,11 +62,11 @@ func TestTwoDead(t *testing.T) {
 	list := text(List(k))
 	require.Equal(t, `critical | writes-fail |  | Writes get 503: all shards have too few live replicas. Senders retry their samples. | Start n2 or n3. If the problem remains, start the others, too. | `+`
 critical | queries-fail |  | Queries for samples since 2026-01-02 03:04:05 UTC get 503: the live nodes may lack some of these samples. | Start n2 or n3. If the problem remains, start the others, too. | `+`
-critical | voters-no-leader |  | The Raft group has no quorum, with 2 of its 3 voters down. Rules are not evaluated, firing alerts end in Alertmanager after four minutes or four intervals, `+
-		`and nodes cannot be added or removed. | Start n2 or n3. Nothing else is needed. If these machines or their disks are lost for good, this command explains the recovery without them: | `+
+critical | voters-no-leader |  | The Raft group has no quorum, with 2 of its 3 voters down. Rules are not evaluated, firing alerts expire in Alertmanager after four minutes or four evaluation intervals, `+
+		`and nodes cannot be added or removed. | Start n2 or n3. Nothing else is needed. If these machines or their disks are permanently lost, this command explains how to recover without them: | `+
 		`barograph cluster recover --url=http://n1:11013
-critical | node-dead | n2 | n2 is dead: it does not answer at n2:11014. | Start it again. If its process is running, it may still be replaying its write-ahead log, it may hang, or the network between the nodes may be down. | `+`
-critical | node-dead | n3 | n3 is dead: it does not answer at n3:11014. | Start it again. If its process is running, it may still be replaying its write-ahead log, it may hang, or the network between the nodes may be down. | `+`
+critical | node-dead | n2 | n2 is dead: it does not answer at n2:11014. | Start it again. If its process is running, it may be hung or still replaying its write-ahead log, or the network between the nodes may be down. | `+`
+critical | node-dead | n3 | n3 is dead: it does not answer at n3:11014. | Start it again. If its process is running, it may be hung or still replaying its write-ahead log, or the network between the nodes may be down. | `+`
 `, list)
 	require.NotContains(t, list, "continue without it")
 }

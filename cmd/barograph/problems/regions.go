@@ -37,7 +37,7 @@ func (l *list) regions() {
 		p := Problem{
 			ID: regionDown, about: region, Since: since[region],
 			Text: fmt.Sprintf("The region %s does not respond to %s. Global queries and rules read its standby if it has one; otherwise they fail or leave the region out.", region, to),
-			Mend: "Check its nodes, the link to it, and its URLs and credentials under barograph.regions. The log of each node named has the error.",
+			Mend: "Check its nodes, the link to it, and its URLs and credentials under barograph.regions. The logs of the affected nodes show the error.",
 		}
 		if name, ok := strings.CutSuffix(region, " (copy)"); ok {
 			p.Text = fmt.Sprintf("The standby of the region %s does not respond to %s. It cannot answer queries if the region fails.", name, to)
@@ -65,7 +65,7 @@ func (l *list) standby() {
 	if l.Now.Sub(until) > max(maxLag, maxLagIntervals*l.FollowInterval) {
 		l.add(Problem{
 			ID: "standby-lags", Text: text,
-			Mend: "Check the region's nodes, the link to them, and the URLs and credentials under barograph.follow. The log of the standby's leader has the error.",
+			Mend: "Check the region's nodes, the link to them, and the URLs and credentials under barograph.follow. The log of the standby's Raft leader shows the error.",
 		})
 	}
 }

@@ -27,7 +27,7 @@ var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{
 		return p
 	},
 	"node-stopping": func(_ *list, n *cluster.NodeStatus, _ Sign) Problem {
-		return Problem{Text: n.Name + " is shutting down. It rejects new writes.", Mend: "Start it again after its process has ended."}
+		return Problem{Text: n.Name + " is shutting down. It rejects new writes.", Mend: "Start it again after its process has exited."}
 	},
 	"log-failed": func(_ *list, n *cluster.NodeStatus, _ Sign) Problem {
 		return Problem{
@@ -55,12 +55,12 @@ var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{
 	"disk-waiting": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the directory
 		return Problem{
 			Text: fmt.Sprintf("The disk of %s has no free space at all: other files have used up the reserve, too. Writes to the disk wait until there is space. Queries continue.", n.Name),
-			Mend: "Delete other files from the disk, and do not restart the node before that. This shows the free space:", Command: "df -h " + Quote(s.Text),
+			Mend: "Delete other files from the disk, and do not restart the node until you have. This shows the free space:", Command: "df -h " + Quote(s.Text),
 		}
 	},
 	"memory-low": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Count: percent
 		return Problem{
-			Text: fmt.Sprintf("%s uses %d %% of its memory and cannot free it. First it rejects queries, then the operating system may kill it.", n.Name, s.Count),
+			Text: fmt.Sprintf("%s uses %d %% of its memory and cannot free it. It will start rejecting queries, and the operating system may kill it.", n.Name, s.Count),
 			Mend: "Add memory or nodes, or store fewer series: the Cardinality page shows the metrics and labels with the most series.",
 		}
 	},
@@ -112,7 +112,7 @@ var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{
 	},
 	"push-overlap": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: an example; Count: series
 		return Problem{
-			Text: fmt.Sprintf("%s has pushed series that are in several groups (%d), and repeats only the newest push of each. For example: %s.", n.Name, s.Count, s.Text),
+			Text: fmt.Sprintf("%s has pushed series that are in several groups (%d), and keeps storing only the newest push of each. For example: %s.", n.Name, s.Count, s.Text),
 			Mend: "Delete the outdated group, or give the series different labels.",
 		}
 	},
@@ -141,14 +141,14 @@ var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{
 		return p
 	},
 	"limit-reached": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the configuration key
-		p := Problem{about: s.Text, Text: fmt.Sprintf("%s rejects writes in whole or in part because they exceed barograph.limits.%s.", n.Name, s.Text), Mend: "Raise the limit in the configuration file, or send less."}
+		p := Problem{about: s.Text, Text: fmt.Sprintf("%s rejects writes in whole or in part because they exceed barograph.limits.%s.", n.Name, s.Text), Mend: "Raise the limit in the configuration file, or send less data."}
 		switch s.Text {
 		case "active_series":
 			p.Text = n.Name + " has reached barograph.limits.active_series. It rejects new series; existing series are not affected."
-			p.Mend = "Drop series that nobody needs: the Cardinality page shows the metrics and labels with the most series. Or raise the limit, which takes about 450 bytes of memory per series."
+			p.Mend = "Drop series that you do not need: the Cardinality page shows the metrics and labels with the most series. Or raise the limit, which takes about 450 bytes of memory per series."
 		case "new_series_per_second":
 			p.Text = n.Name + " receives more new series than barograph.limits.new_series_per_second allows. It rejects the excess; existing series are not affected."
-			p.Mend = "Find labels with ever new values on the Cardinality page and drop them, or raise the limit."
+			p.Mend = "Use the Cardinality page to find labels whose values keep changing, and drop them. Or raise the limit."
 		case "in_flight_bytes":
 			p.Text = n.Name + " is overloaded with writes and answers some of them with 503. Senders retry them."
 			p.Mend = "Add memory and raise barograph.limits.in_flight_bytes, or add nodes."
@@ -159,19 +159,19 @@ var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{
 		id, message, _ := strings.Cut(s.Text, "\n")
 		return Problem{
 			about: id, Text: fmt.Sprintf("%s rejects samples: %s.", n.Name, message),
-			Mend: fmt.Sprintf("The response in the senders' logs names the series. docs/errors.md explains %s.", id),
+			Mend: fmt.Sprintf("The senders log the error response, which names the series. docs/errors.md explains %s.", id),
 		}
 	},
 	"queries-refused": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the configuration key
 		return Problem{
 			about: s.Text, Text: fmt.Sprintf("%s rejects queries because they exceed barograph.query.%s.", n.Name, s.Text),
-			Mend: "Query fewer series or a shorter time range, or raise the limit if there is memory. The Running queries page shows the largest queries.",
+			Mend: "Query fewer series or a shorter time range, or raise the limit if the node has memory to spare. The Running queries page shows the largest queries.",
 		}
 	},
 	"connections-refused": func(_ *list, n *cluster.NodeStatus, _ Sign) Problem {
 		return Problem{
-			Text: n.Name + " has reached its limit of HTTP connections and closes new ones.",
-			Mend: "Raise barograph.web.max_connections, and LimitNOFILE= of the systemd service if the node's log says so.",
+			Text: n.Name + " has reached its HTTP connection limit and is closing new connections.",
+			Mend: "Raise barograph.web.max_connections. If the node's log mentions the limit on open files, also raise LimitNOFILE= in the systemd unit.",
 		}
 	},
 	"rules-slow": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the group
@@ -182,31 +182,31 @@ var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{
 	},
 	"outbox-fills": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the other node; Count: percent
 		return Problem{
-			about: s.Text, Text: fmt.Sprintf("%s buffers samples for %s, which is unavailable, and the buffer is %d %% full. When it is full, the oldest samples are dropped, and %[2]s fetches them from other replicas later.", n.Name, s.Text, s.Count),
+			about: s.Text, Text: fmt.Sprintf("%s is storing hints for %s, which is unavailable, and its outbox is %d %% full. When the outbox is full, the oldest hints are dropped, and %[2]s fetches those samples from other replicas later.", n.Name, s.Text, s.Count),
 			Mend: fmt.Sprintf("Start %s soon.", s.Text),
 		}
 	},
 	"outbox-given-up": func(_ *list, n *cluster.NodeStatus, _ Sign) Problem {
 		return Problem{
-			Text: n.Name + " has dropped the oldest samples that it buffered for an unavailable node because the buffer was full.",
-			Mend: "Start that node. Shut down no other node until it has fetched the samples from other replicas.",
+			Text: n.Name + " has dropped the oldest hints for an unavailable node because its outbox was full.",
+			Mend: "Start that node. Do not shut down any other node until it has fetched the missing samples from other replicas.",
 		}
 	},
 	"background-fails": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the task
 		return Problem{
-			about: s.Text, Text: fmt.Sprintf("A background task of %s fails and is retried: %s.", n.Name, s.Text),
+			about: s.Text, Text: fmt.Sprintf("A background task on %s is failing and will be retried: %s.", n.Name, s.Text),
 			Mend: "See the error in the node's log. The usual causes are a full disk and disk errors.",
 		}
 	},
 	"certificate-ends": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the certificate; Count: Unix seconds
 		return Problem{
-			about: s.Text, Text: fmt.Sprintf("A certificate of %s (%s) expires on %s. The nodes then reject each other's connections.", n.Name, s.Text, timeText(time.Unix(s.Count, 0))),
-			Mend: "Replace the certificate in its file, then reload the node (SIGHUP).",
+			about: s.Text, Text: fmt.Sprintf("A certificate of %s (%s) expires on %s. After that, the nodes will reject each other's connections.", n.Name, s.Text, timeText(time.Unix(s.Count, 0))),
+			Mend: "Replace the certificate file, then reload the node (SIGHUP).",
 		}
 	},
 	"repair-late": func(_ *list, n *cluster.NodeStatus, _ Sign) Problem {
 		return Problem{
-			Text: n.Name + " has not finished a comparison with the other replicas for more than eight days.",
+			Text: n.Name + " has not completed an anti-entropy repair for more than eight days.",
 			Mend: "See the error in the node's log.",
 		}
 	},
@@ -214,7 +214,7 @@ var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{
 
 // sign adds the problem that a node reports about itself.
 func (l *list) sign(n *cluster.NodeStatus, s Sign) {
-	p := Problem{Text: strings.TrimSpace(fmt.Sprintf("%s reports %s. %s", n.Name, s.ID, s.Text)), Mend: "The node runs another version of Barograph. Its own Problems page says more."}
+	p := Problem{Text: strings.TrimSpace(fmt.Sprintf("%s reports %s. %s", n.Name, s.ID, s.Text)), Mend: "The node runs a different version of Barograph. See its own Problems page for details."}
 	if sentence := signed[s.ID]; sentence != nil {
 		p = sentence(l, n, s)
 	}

@@ -57,7 +57,7 @@ func (s *Steady) Look(now time.Time, found []Problem) []Problem {
 		case t.seen.Sub(t.began) >= kindOf(k.id).wait && (here || !t.gone(now)):
 			p := t.last
 			if !here {
-				p.Text = "Resolved for now, but it keeps returning: " + p.Text
+				p.Text = "Resolved for now, but it keeps recurring: " + p.Text
 			}
 			list = append(list, p)
 		}
