@@ -43,15 +43,15 @@ type backfill struct {
 }
 
 func rulesBackfillCommand(parent *kingpin.CmdClause) command {
-	clause := parent.Command("backfill", "Evaluate recording rules over a past time range, and write the results.")
+	clause := parent.Command("backfill", "Evaluate recording rules over a past time range and store the results.")
 	b := &backfill{}
 	b.register(clause)
-	clause.Flag("start", "First time: RFC 3339 or seconds since 1970.").Required().PlaceHolder("TIME").StringVar(&b.start)
+	clause.Flag("start", "Start time, in RFC 3339 or as a Unix timestamp.").Required().PlaceHolder("TIME").StringVar(&b.start)
 	clause.Flag("end", "End time, exclusive. Default: now.").PlaceHolder("TIME").StringVar(&b.end)
-	clause.Flag("step", "Interval of all groups. Default: each group's own.").PlaceHolder("DURATION").StringVar(&b.step)
-	clause.Flag("namespace", "Namespace of the groups on the server: the path of the rule file there, or that of the rule API. "+
-		"It determines the times of the evaluations. Default: the file as given.").StringVar(&b.namespace)
-	clause.Flag("window", "Time range of each query.").Default("2h").DurationVar(&b.window)
+	clause.Flag("step", "Evaluation interval for all groups. Default: the interval of each group.").PlaceHolder("DURATION").StringVar(&b.step)
+	clause.Flag("namespace", "Namespace of the groups on the server: the path of their rule file, or their namespace in the rule API. "+
+		"It determines the evaluation timestamps. Default: the path given on the command line.").StringVar(&b.namespace)
+	clause.Flag("window", "Time range that each query to the server covers.").Default("2h").DurationVar(&b.window)
 	clause.Arg("file", "Rule files.").Required().StringsVar(&b.files)
 	return command{clause: clause, run: b.run}
 }

@@ -12,9 +12,9 @@ import (
 )
 
 func checkConfigCommand(app *kingpin.Application) command {
-	clause := checkCommand(app).Command("config", "Check configuration files, and list keys that have no effect.")
+	clause := checkCommand(app).Command("config", "Validate configuration files, and list the keys that have no effect.")
 	features := featureFlag(clause)
-	files := clause.Arg("file", "Configuration files; - is the standard input.").Required().Strings()
+	files := clause.Arg("file", "Configuration files to check. Use - for standard input.").Required().Strings()
 	return command{clause: clause, run: func(s streams) error { return checkConfigs(s, *files, *features) }}
 }
 
@@ -23,7 +23,7 @@ func checkCommand(app *kingpin.Application) *kingpin.CmdClause {
 	if c := app.GetCommand("check"); c != nil {
 		return c
 	}
-	return app.Command("check", "Check files.")
+	return app.Command("check", "Validate configuration files and rule files.")
 }
 
 // checkConfigs prints one line for each problem, and fails if there is any.

@@ -11,15 +11,15 @@ import (
 )
 
 func checkRulesCommand(app *kingpin.Application) command {
-	clause := checkCommand(app).Command("rules", "Check rule files.")
+	clause := checkCommand(app).Command("rules", "Validate rule files.")
 	features := featureFlag(clause)
-	files := clause.Arg("file", "Rule files; - is the standard input, which is read if none is given.").Strings()
+	files := clause.Arg("file", "Rule files to check. Use - for standard input. Default: standard input.").Strings()
 	return command{clause: clause, run: func(s streams) error { return checkRuleFiles(s, *files, *features) }}
 }
 
 // featureFlag defines the flag --enable-feature for commands that read rules as a node does.
 func featureFlag(clause *kingpin.CmdClause) *[]string {
-	return clause.Flag("enable-feature", "Comma-separated features that the nodes have, by Prometheus' names; may be repeated.").
+	return clause.Flag("enable-feature", "Comma-separated feature flags that are enabled on the nodes. Can be repeated.").
 		PlaceHolder("LIST").Strings()
 }
 

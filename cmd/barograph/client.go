@@ -26,8 +26,8 @@ type target struct {
 
 // register defines the flags that name the server.
 func (t *target) register(clause *kingpin.CmdClause) {
-	clause.Flag("url", "Address of the server.").Default("http://localhost:11013").StringVar(&t.url)
-	clause.Flag("http.config.file", "File with the HTTP client's settings (TLS, users, tokens), in Prometheus' format.").
+	clause.Flag("url", "URL of a Barograph node.").Default("http://localhost:11013").StringVar(&t.url)
+	clause.Flag("http.config.file", "HTTP client configuration file (TLS, basic authentication, tokens), in the Prometheus format.").
 		PlaceHolder("FILE").StringVar(&t.configFile)
 }
 

@@ -41,33 +41,33 @@ type clusterClient struct {
 const patientFor = 5 * time.Minute
 
 func clusterCommands(app *kingpin.Application) []command {
-	group := app.Command("cluster", "Show and change a cluster.")
+	group := app.Command("cluster", "Inspect and manage a cluster.")
 	c := &clusterClient{every: time.Second}
 
-	status := group.Command("status", "Show nodes, zones, shards and moves, as one node sees them.")
+	status := group.Command("status", "Show the nodes, zones, shards and problems of the cluster, as one node sees them.")
 	c.register(status)
 	status.Flag("watch", "Refresh every second until interrupted.").BoolVar(&c.watch)
-	status.Flag("format", "table or json.").Default("table").EnumVar(&c.format, "table", "json")
+	status.Flag("format", "Output format: table or json.").Default("table").EnumVar(&c.format, "table", "json")
 
-	drain := group.Command("drain", "Move all shards off a node and wait until it is empty; then it is safe to stop.")
+	drain := group.Command("drain", "Move all shards off a node, so that it can be stopped safely.")
 	c.register(drain)
-	drain.Flag("wait", "Wait and show the progress. With --no-wait the node drains in the background.").Default("true").BoolVar(&c.wait)
+	drain.Flag("wait", "Wait until the node is empty, and show the progress. With --no-wait, the node drains in the background.").Default("true").BoolVar(&c.wait)
 	drain.Arg("node", "Name or ID of the node.").Required().StringVar(&c.node)
 
-	remove := group.Command("remove", "Remove a dead node; other nodes take over its shards.")
+	remove := group.Command("remove", "Remove a dead node from the cluster. Other nodes take over its shards.")
 	c.register(remove)
 	remove.Arg("node", "Name or ID of the node.").Required().StringVar(&c.node)
-	remove.Flag("force", "Remove the node even if it has the only replica of some shards; their data is lost.").BoolVar(&c.force)
+	remove.Flag("force", "Remove the node even if it holds the only replica of some shards. Their data is lost.").BoolVar(&c.force)
 
-	recovery := group.Command("recover", "Replace the Raft group when a majority of its voters is lost for good. "+
-		"The contacted node starts the new group when it restarts.")
+	recovery := group.Command("recover", "Recover from the permanent loss of a majority of the Raft voters. "+
+		"The node at --url starts a new Raft group when it is restarted.")
 	c.register(recovery)
-	recovery.Flag("lost-for-good", "Confirm that the voters that don't answer are stopped and will not come back.").BoolVar(&c.gone)
+	recovery.Flag("lost-for-good", "Confirm that the unreachable voters are stopped and will never return.").BoolVar(&c.gone)
 
-	promote := group.Command("promote", "Make the copy of a region the region itself: it accepts writes and evaluates its rules.")
+	promote := group.Command("promote", "Fail over to a standby cluster, which then accepts writes and evaluates rules in place of its region.")
 	c.register(promote)
 
-	demote := group.Command("demote", "Make a promoted copy follow its region again.")
+	demote := group.Command("demote", "Turn a promoted cluster back into a standby that replicates its region.")
 	c.register(demote)
 
 	return []command{

@@ -23,12 +23,12 @@ type regroupCommand struct {
 
 func newRegroupCommand(group *kingpin.CmdClause, c *clusterClient) command {
 	r := &regroupCommand{clusterClient: c}
-	clause := group.Command("regroup", "Move replicas so that each node shares shards with few others. "+
-		"Without --start or --pause, only show how much data that copies.")
+	clause := group.Command("regroup", "Move replicas into replica groups, so that each node shares shards with only a few others. "+
+		"Without --start or --pause, only show how much data would be copied.")
 	c.register(clause)
-	clause.Flag("start", "Start regrouping, or resume it. It continues in the background.").BoolVar(&r.start)
-	clause.Flag("pause", "Pause regrouping, and cancel its copies in progress.").BoolVar(&r.pause)
-	clause.Flag("format", "table or json.").Default("table").EnumVar(&c.format, "table", "json")
+	clause.Flag("start", "Start or resume regrouping, which continues in the background.").BoolVar(&r.start)
+	clause.Flag("pause", "Pause regrouping and cancel the copies in progress.").BoolVar(&r.pause)
+	clause.Flag("format", "Output format: table or json.").Default("table").EnumVar(&c.format, "table", "json")
 	return command{clause: clause, run: r.run}
 }
 

@@ -24,12 +24,12 @@ func TestFishCompletion(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"barograph ser":                        "serve\tRun a node.",
-		"barograph cluster ":                   "drain\tMove all shards off a node and wait until it is empty; then it is safe to stop.",
-		"barograph query range --format=":      "--format=json\tHow to print the answer: table, json or csv.",
-		"barograph query range --format ":      "json\tHow to print the answer: table, json or csv.",
+		"barograph cluster ":                   "drain\tMove all shards off a node, so that it can be stopped safely.",
+		"barograph query range --format=":      "--format=json\tOutput format: table, json or csv.",
+		"barograph query range --format ":      "json\tOutput format: table, json or csv.",
 		"barograph check rules completion_tes": "completion_test.go",
 		"barograph serve --config.file=mai":    "--config.file=main.go\n",
-		"barograph cluster drain n1 --no":      "--no-wait\tWait and show the progress.",
+		"barograph cluster drain n1 --no":      "--no-wait\tWait until the node is empty, and show the progress.",
 		"barograph query instant --explai":     "--explain\t",
 	} {
 		cmd := exec.Command(fish, "--no-config", "-c", "source; complete -C'"+line+"'")

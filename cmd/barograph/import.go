@@ -23,7 +23,7 @@ import (
 const maxReply = 64 << 10
 
 func importCommand(app *kingpin.Application) command {
-	clause := app.Command("import", "Send a file in the Prometheus text format or OpenMetrics, or a data directory of Barograph or Prometheus, to a server.")
+	clause := app.Command("import", "Import samples from a file in the Prometheus text format or OpenMetrics, or from a Barograph or Prometheus data directory.")
 	var (
 		t      target
 		path   string
@@ -31,11 +31,11 @@ func importCommand(app *kingpin.Application) command {
 		extra  []string
 	)
 	t.register(clause)
-	clause.Flag("format", "Format of the file: auto (by its name, if that has .om or .openmetrics, or else by what is in it), text or openmetrics.").
+	clause.Flag("format", "Format of the file: auto, text or openmetrics. With auto, a name with .om or .openmetrics means OpenMetrics, and otherwise the content decides.").
 		Default("auto").EnumVar(&format, "auto", "text", "openmetrics")
-	clause.Flag("label", "Label to add to each series, as name=value; may be repeated.").PlaceHolder("NAME=VALUE").StringsVar(&extra)
-	clause.Arg("file", "File to send, which may be compressed by gzip or zstd. - is the standard input. Or the data directory of a node or a "+
-		"Prometheus that does not run, or a snapshot: all its samples are sent. Or the answer of a Pushgateway to GET /api/v1/metrics: its groups are pushed.").Required().StringVar(&path)
+	clause.Flag("label", "Label to add to every series. Can be repeated.").PlaceHolder("NAME=VALUE").StringsVar(&extra)
+	clause.Arg("file", "File to import, optionally compressed with gzip or zstd. Use - for standard input. It can also be a snapshot or the data directory of a "+
+		"stopped Barograph or Prometheus server, to import all of its samples, or a Pushgateway's response to GET /api/v1/metrics, to push its groups.").Required().StringVar(&path)
 	return command{clause: clause, run: func(s streams) error {
 		if info, err := os.Stat(path); err == nil && info.IsDir() {
 			if len(extra) > 0 {

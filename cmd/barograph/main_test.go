@@ -67,7 +67,7 @@ func TestCommandLine(t *testing.T) {
 		{[]string{"--version"}, 0, "barograph, version", ""},
 		{[]string{"--help"}, 0, "A Prometheus-compatible time-series database.", ""},
 		{[]string{"serve", "--help"}, 0, "--storage.path", ""},
-		{[]string{"check", "config", "--help"}, 0, "Configuration files; - is the standard input.", ""},
+		{[]string{"check", "config", "--help"}, 0, "Configuration files to check. Use - for standard input.", ""},
 		{nil, 0, "serve [<flags>]", ""},
 		{[]string{"query"}, 2, "", "barograph: must select a subcommand of 'query'"},
 		{[]string{"fly"}, 2, "", `barograph: expected command but got "fly"`},

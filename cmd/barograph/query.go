@@ -28,17 +28,17 @@ type queryParams struct {
 
 func (q *queryParams) register(clause *kingpin.CmdClause) {
 	q.target.register(clause)
-	clause.Flag("format", "How to print the answer: table, json or csv.").Default("table").EnumVar(&q.format, "table", "json", "csv")
-	clause.Flag("explain", "Print how the query was run: the engine, the data that each node read, and the time taken.").BoolVar(&q.explain)
-	clause.Flag("plan", "Print how the query would run, without running it: what evaluates each part, on which nodes, and the fallbacks.").BoolVar(&q.plan)
-	clause.Flag("timeout", "Timeout of the query.").Default("2m").DurationVar(&q.timeout)
+	clause.Flag("format", "Output format: table, json or csv.").Default("table").EnumVar(&q.format, "table", "json", "csv")
+	clause.Flag("explain", "Also show how the query was executed: the engine, the data that each node read, and the time taken.").BoolVar(&q.explain)
+	clause.Flag("plan", "Show the query plan instead of running the query: what would evaluate each part, on which nodes, and the fallbacks.").BoolVar(&q.plan)
+	clause.Flag("timeout", "Query timeout.").Default("2m").DurationVar(&q.timeout)
 	clause.Arg("expr", "PromQL expression.").Required().StringVar(&q.expr)
 }
 
 func queryInstantCommand(app *kingpin.Application) command {
-	clause := queryCommand(app).Command("instant", "Evaluate an expression at one time.")
+	clause := queryCommand(app).Command("instant", "Run an instant query.")
 	q, at := &queryParams{}, ""
-	clause.Flag("time", "Evaluation time: RFC 3339 or seconds since 1970. Default: now.").PlaceHolder("TIME").StringVar(&at)
+	clause.Flag("time", "Evaluation time, in RFC 3339 or as a Unix timestamp. Default: now.").PlaceHolder("TIME").StringVar(&at)
 	q.register(clause)
 	return command{clause: clause, run: func(s streams) error {
 		t, err := parseTime("time", at, time.Now())
@@ -52,12 +52,12 @@ func queryInstantCommand(app *kingpin.Application) command {
 }
 
 func queryRangeCommand(app *kingpin.Application) command {
-	clause := queryCommand(app).Command("range", "Evaluate an expression over a time range.")
+	clause := queryCommand(app).Command("range", "Run a range query.")
 	q := &queryParams{}
 	var start, end, step string
-	clause.Flag("start", "First time: RFC 3339 or seconds since 1970. Default: an hour before the end.").PlaceHolder("TIME").StringVar(&start)
-	clause.Flag("end", "Last time. Default: now.").PlaceHolder("TIME").StringVar(&end)
-	clause.Flag("step", "Time between two values, like 15s. Default: a 250th of the range.").PlaceHolder("DURATION").StringVar(&step)
+	clause.Flag("start", "Start time, in RFC 3339 or as a Unix timestamp. Default: one hour before the end.").PlaceHolder("TIME").StringVar(&start)
+	clause.Flag("end", "End time. Default: now.").PlaceHolder("TIME").StringVar(&end)
+	clause.Flag("step", "Query resolution step, such as 15s. Default: 1/250 of the range.").PlaceHolder("DURATION").StringVar(&step)
 	q.register(clause)
 	return command{clause: clause, run: func(s streams) error {
 		r, err := parseRange(start, end, step, time.Now())
@@ -75,7 +75,7 @@ func queryCommand(app *kingpin.Application) *kingpin.CmdClause {
 	if c := app.GetCommand("query"); c != nil {
 		return c
 	}
-	return app.Command("query", "Query a server.")
+	return app.Command("query", "Run PromQL queries against a node.")
 }
 
 // ask sends the query and prints the result. Warnings, infos and the reasons for an empty result are written to the

@@ -29,7 +29,7 @@ type rulesClient struct {
 }
 
 func rulesCommands(app *kingpin.Application) []command {
-	parent := app.Command("rules", "Test rules, and show or change the rules of a cluster.")
+	parent := app.Command("rules", "Test and backfill rules, and manage the rule groups of a cluster.")
 	c := &rulesClient{}
 	of := func(name, help string) *kingpin.CmdClause {
 		clause := parent.Command(name, help)
@@ -37,18 +37,18 @@ func rulesCommands(app *kingpin.Application) []command {
 		return clause
 	}
 
-	list := of("list", "Show the groups of the rule API.")
-	list.Arg("namespace", "Show the groups of this namespace only.").StringVar(&c.namespace)
+	list := of("list", "List the rule groups that were loaded through the rule API.")
+	list.Arg("namespace", "List only the groups in this namespace.").StringVar(&c.namespace)
 
-	get := of("get", "Print a group as YAML.")
+	get := of("get", "Print a rule group as YAML.")
 	get.Arg("namespace", "Namespace of the group.").Required().StringVar(&c.namespace)
 	get.Arg("group", "Name of the group.").Required().StringVar(&c.group)
 
-	load := of("load", "Load the groups of rule files into a namespace. Groups with the same names are replaced.")
-	load.Flag("namespace", "Namespace for the groups.").Required().StringVar(&c.namespace)
-	load.Arg("file", "Rule files; - is the standard input.").Required().StringsVar(&c.files)
+	load := of("load", "Load the groups from rule files into a namespace, replacing any groups with the same names.")
+	load.Flag("namespace", "Namespace to load the groups into.").Required().StringVar(&c.namespace)
+	load.Arg("file", "Rule files to load. Use - for standard input.").Required().StringsVar(&c.files)
 
-	remove := of("delete", "Delete a group, or all groups of a namespace.")
+	remove := of("delete", "Delete a rule group, or all groups in a namespace.")
 	remove.Arg("namespace", "Namespace of the group.").Required().StringVar(&c.namespace)
 	remove.Arg("group", "Name of the group. Default: all groups.").StringVar(&c.group)
 

@@ -18,8 +18,8 @@ import (
 )
 
 func rulesTestCommand(group *kingpin.CmdClause) command {
-	clause := group.Command("test", "Run unit tests of rules, in promtool's file format.")
-	only := clause.Flag("run", "Regular expression: run the tests whose names match; may be repeated.").PlaceHolder("REGEXP").Strings()
+	clause := group.Command("test", "Run unit tests for rules, written in promtool's format.")
+	only := clause.Flag("run", "Run only the tests whose names match this regular expression. Can be repeated.").PlaceHolder("REGEXP").Strings()
 	features := featureFlag(clause)
 	files := clause.Arg("file", "Test files.").Required().Strings()
 	return command{clause: clause, run: func(s streams) error { return testRules(s, *files, *only, *features) }}

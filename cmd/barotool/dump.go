@@ -36,14 +36,14 @@ type dump struct {
 
 func newDump(app *kingpin.Application) *dump {
 	d := &dump{fs: readOnly{vfs.Default}, frames: frame.NewDecoder()}
-	c := app.Command("dump", "Print the content of a data directory, a segment of the log, a checkpoint or the list of pushed groups. For a directory, that is a "+
-		"list of its parts and the files of its log, or one part. A node may be running on it; files that it deletes meanwhile cause errors.")
-	c.Arg("path", "Data directory, a .wal or .checkpoint file, or pushed-groups.").Required().StringVar(&d.path)
-	c.Flag("format", "text, or json with one object per line.").Default("text").EnumVar(&d.format, "text", "json")
-	c.Flag("part", "Print the rows of this part. The list of parts has the names.").PlaceHolder("PART").StringVar(&d.part)
-	c.Flag("series", "Print the matching series of a part, with their chunks.").PlaceHolder("SELECTOR").StringVar(&d.selector)
-	c.Flag("limit", "Maximum number of series to print; 0 prints all.").Default("100").IntVar(&d.limit)
-	c.Flag("samples", "Also print samples: those of a part's series, or of the records of a log.").BoolVar(&d.samples)
+	c := app.Command("dump", "Print the contents of a data directory, a write-ahead log (WAL) segment, a checkpoint or the list of pushed groups. For a directory, list its "+
+		"parts and WAL files, or print one part. The directory may be in use by a running node, but files that the node deletes in the meantime cause errors.")
+	c.Arg("path", "A data directory, a .wal or .checkpoint file, or the file pushed-groups.").Required().StringVar(&d.path)
+	c.Flag("format", "Output format: text, or json with one object per line.").Default("text").EnumVar(&d.format, "text", "json")
+	c.Flag("part", "Print the rows of this part. Dump the directory to see the names of its parts.").PlaceHolder("PART").StringVar(&d.part)
+	c.Flag("series", "Print the series of a part that match this selector, with their chunks.").PlaceHolder("SELECTOR").StringVar(&d.selector)
+	c.Flag("limit", "Maximum number of series to print. 0 means no limit.").Default("100").IntVar(&d.limit)
+	c.Flag("samples", "Also print the samples of a part's series, or of the WAL records.").BoolVar(&d.samples)
 	c.Flag("index", "Print the index of a part.").BoolVar(&d.index)
 	return d
 }

@@ -29,7 +29,7 @@ var errDamaged = errors.New("the data is corrupt")
 // run parses the command line, runs its command and returns the exit code: 1 if the command fails or finds corrupt
 // data, 2 if the command line is wrong.
 func run(args []string, stdout, stderr io.Writer) int {
-	app := kingpin.New("barotool", "Print the content of Barograph's files.")
+	app := kingpin.New("barotool", "Inspect Barograph's data files.")
 	app.HelpFlag.Short('h')
 	app.UsageWriter(stdout).ErrorWriter(stderr)
 	code := -1 // set when kingpin has finished the command itself, as with --help

@@ -205,7 +205,7 @@ func TestCommandLine(t *testing.T) {
 		code        int
 		out, errOut string
 	}{
-		{[]string{"--help"}, 0, "Print the content of Barograph's files.", ""},
+		{[]string{"--help"}, 0, "Inspect Barograph's data files.", ""},
 		{[]string{"--version"}, 0, "barotool, version", ""},
 		{[]string{"dump", "--help"}, 0, "--series", ""},
 		{[]string{"dump"}, 2, "", "required argument 'path' not provided"},

@@ -128,99 +128,99 @@ type ClusterFlags struct {
 
 // Register defines the flags on a command; they are in the Flags once the command line was parsed.
 func (c *Flags) Register(cmd *kingpin.CmdClause) {
-	cmd.Flag("config.file", "Configuration file in the syntax of prometheus.yml; Barograph's own keys are under barograph:.").
+	cmd.Flag("config.file", "Configuration file in the format of prometheus.yml. Barograph's own keys go in its barograph section.").
 		PlaceHolder("FILE").IsSetByUser(&c.given.configFile).StringVar(&c.ConfigFile)
-	cmd.Flag("node.name", "Name of this node. Default: the host's name.").
+	cmd.Flag("node.name", "Name of this node. Default: the hostname.").
 		PlaceHolder("NAME").StringVar(&c.Name)
 
 	cmd.Flag("storage.path", "Data directory.").Default("./data").StringVar(&c.Storage.Path)
-	cmd.Flag("storage.retention", "Retention of samples, and of the windows of 5m, 15m or 1h that are kept after them: 30d,5m:1y. Default: barograph.retention, else 30d.").
+	cmd.Flag("storage.retention", "How long to keep raw samples, optionally followed by downsampling tiers of 5m, 15m or 1h. For example, 30d,5m:1y keeps raw samples for 30 days and a 5-minute resolution for a year. Default: barograph.retention, or 30d.").
 		PlaceHolder("DURATION[,WIDTH:DURATION]...").SetValue(retentionFlag{&c.Storage.Retention, &c.given.zeroRetention})
-	cmd.Flag("storage.retention-size", "Maximum size of the data on disk; the oldest is deleted beyond it. Default: barograph.retention.size, else no limit.").
+	cmd.Flag("storage.retention-size", "Maximum size of the data on disk. The oldest data is deleted first. Default: barograph.retention.size, or no limit.").
 		PlaceHolder("SIZE").SetValue(&c.Storage.RetentionSize)
-	cmd.Flag("storage.wal-sync", "What an acknowledged write waits for: batch (on disk), interval (on disk within a second), off (with the operating system).").
+	cmd.Flag("storage.wal-sync", "When to sync the write-ahead log to disk: batch (before a write is acknowledged), interval (within a second after it) or off (left to the operating system).").
 		Default("batch").EnumVar(&c.Storage.WALSync, "batch", "interval", "off")
-	cmd.Flag("storage.out-of-order-window", "How much older than the newest sample of its series a sample may be. Default: the whole retention.").
+	cmd.Flag("storage.out-of-order-window", "How much older a sample may be than the newest sample of its series. Default: the longest retention.").
 		PlaceHolder("DURATION").SetValue(&c.Storage.OutOfOrderWindow)
-	cmd.Flag("storage.chunk-memory", "Memory for full chunks of the last two hours; the others wait in files until they are flushed. Default: 1/16 of the memory, at most 32MiB.").
+	cmd.Flag("storage.chunk-memory", "Memory for full chunks that have not been flushed yet. Chunks that do not fit are spilled to disk. Default: 1/16 of the memory limit, at most 32MiB.").
 		PlaceHolder("SIZE").SetValue(&c.Storage.ChunkMemory)
 
-	cmd.Flag("web.listen-address", "Address of the HTTP server; may be repeated.").
+	cmd.Flag("web.listen-address", "Address to listen on for the HTTP API and the web interface. Can be repeated.").
 		Default(":11013").StringsVar(&c.Web.ListenAddresses)
-	cmd.Flag("web.config.file", "File with TLS and users, in the exporter-toolkit's format.").
+	cmd.Flag("web.config.file", "File that configures TLS and basic authentication, in the exporter-toolkit format.").
 		PlaceHolder("FILE").IsSetByUser(&c.given.webConfigFile).StringVar(&c.Web.ConfigFile)
-	cmd.Flag("web.enable-lifecycle", "Answer POST /-/reload and POST /-/quit.").
+	cmd.Flag("web.enable-lifecycle", "Enable reload and shutdown over HTTP (POST /-/reload and POST /-/quit).").
 		BoolVar(&c.Web.EnableLifecycle)
-	cmd.Flag("web.enable-admin-api", "Answer POST /api/v1/admin/..., and POST /api/v1/cluster/drain, remove, recover, regroup, promote and demote.").
+	cmd.Flag("web.enable-admin-api", "Enable the admin API (/api/v1/admin/...), and the endpoints behind barograph cluster drain, remove, recover, regroup, promote and demote.").
 		BoolVar(&c.Web.EnableAdminAPI)
-	cmd.Flag("web.route-prefix", "Path prefix of all URLs, in addition to / and /prometheus.").
+	cmd.Flag("web.route-prefix", "Path prefix under which all endpoints are served, in addition to / and /prometheus. Default: the path of --web.external-url.").
 		PlaceHolder("PATH").StringVar(&c.Web.RoutePrefix)
-	cmd.Flag("web.external-url", "External URL of the node, for links in alerts. Its path is the default of --web.route-prefix. Default: built from the node's name and port.").
+	cmd.Flag("web.external-url", "URL at which users reach the node, for links in alerts. Default: derived from the node's name and port.").
 		PlaceHolder("URL").StringVar(&c.Web.ExternalURL)
 
-	cmd.Flag("push.listen-address", "Address that accepts pushes as a Pushgateway does; may be repeated, and empty means none. Default: port 9091 of each host in --web.listen-address, if a scrape job targets that port on this machine.").
+	cmd.Flag("push.listen-address", "Address of an additional, Pushgateway-compatible port. Can be repeated, and an empty value disables it. Default: port 9091 on each host in --web.listen-address, if a scrape job targets that port on this machine.").
 		PlaceHolder("ADDRESS").IsSetByUser(&c.given.pushAddress).StringsVar(&c.Push.ListenAddresses)
 
-	cmd.Flag("cluster.name", "Name of the node's cluster. Default: none, a single node.").
+	cmd.Flag("cluster.name", "Name of the cluster. Without it, the node is standalone.").
 		PlaceHolder("NAME").StringVar(&c.Cluster.Name)
-	cmd.Flag("cluster.join", "Gossip addresses of any members, HOST:PORT or dns+NAME[:PORT], separated by commas; may be repeated. Without one the node bootstraps a new cluster.").
+	cmd.Flag("cluster.join", "Comma-separated gossip addresses of any cluster members, as HOST:PORT or dns+NAME[:PORT]. Can be repeated. Without it, the node bootstraps a new cluster.").
 		PlaceHolder("ADDRESSES").StringsVar(&c.Cluster.Join)
-	cmd.Flag("cluster.gossip-address", "Address for gossip, by UDP and TCP.").
+	cmd.Flag("cluster.gossip-address", "Address to listen on for gossip, over UDP and TCP.").
 		Default(":11015").StringVar(&c.Cluster.GossipAddress)
-	cmd.Flag("cluster.rpc-address", "Address for writes, queries and Raft traffic of other nodes.").
+	cmd.Flag("cluster.rpc-address", "Address to listen on for writes, queries and Raft traffic from other nodes.").
 		Default(":11014").StringVar(&c.Cluster.RPCAddress)
-	cmd.Flag("cluster.advertise-host", "Host at which other nodes reach this one. Default: that of the gossip address, else a private address of the machine.").
+	cmd.Flag("cluster.advertise-host", "Host at which other nodes reach this one. Default: the host of the gossip address, or a private address of the machine.").
 		PlaceHolder("HOST").StringVar(&c.Cluster.AdvertiseHost)
-	cmd.Flag("cluster.region", "Data centre that the node is in.").
+	cmd.Flag("cluster.region", "Region (data centre) that the node runs in.").
 		Default("default").StringVar(&c.Cluster.Region)
-	cmd.Flag("cluster.zone", "Failure domain within the region: replicas of a shard are spread over zones.").
+	cmd.Flag("cluster.zone", "Failure domain within the region. The replicas of each shard are spread across zones.").
 		PlaceHolder("NAME").StringVar(&c.Cluster.Zone)
-	cmd.Flag("cluster.weight", "Share of the shards that the node holds, relative to the other nodes.").
+	cmd.Flag("cluster.weight", "The node's share of the shards, relative to the weights of the other nodes.").
 		Default("1").Uint32Var(&c.Cluster.Weight)
-	cmd.Flag("cluster.replication-factor", "Number of replicas of each shard, if there are enough nodes; set the same on all nodes. Default: unchanged, and 3 in a new cluster.").
+	cmd.Flag("cluster.replication-factor", "Number of replicas of each shard, provided that there are enough nodes. Use the same value on all nodes. Default: unchanged, or 3 in a new cluster.").
 		PlaceHolder("N").IntVar(&c.Cluster.ReplicationFactor)
-	cmd.Flag("cluster.shards", "Number of shards of a new cluster: a power of two, at most 4096. It can't be changed later, and nodes that join adopt it. Default: 256.").
+	cmd.Flag("cluster.shards", "Number of shards in a new cluster. It must be a power of two, at most 4096, and cannot be changed later. Nodes that join adopt the cluster's value. Default: 256.").
 		PlaceHolder("N").IntVar(&c.Cluster.Shards)
-	cmd.Flag("cluster.hold-time", "How long a node may be down before other nodes take over its shards; set the same on all nodes.").
+	cmd.Flag("cluster.hold-time", "How long a node may be down before other nodes take over its shards. Use the same value on all nodes.").
 		Default("5m").SetValue(&c.Cluster.HoldTime)
-	cmd.Flag("cluster.bootstrap-expect", "Number of nodes that must see each other before one of them bootstraps the cluster. Default: 1 without --cluster.join; else this node does not bootstrap one.").
+	cmd.Flag("cluster.bootstrap-expect", "Number of nodes that must discover each other before one of them bootstraps the cluster. Default: 1 without --cluster.join; with it, the node only joins an existing cluster.").
 		PlaceHolder("N").IntVar(&c.Cluster.BootstrapExpect)
-	cmd.Flag("cluster.tls-cert-file", "Certificate that the node shows other nodes, in PEM. Default: none, traffic between nodes is not encrypted.").
+	cmd.Flag("cluster.tls-cert-file", "PEM certificate that the node presents to other nodes. Without it, traffic between nodes is not encrypted.").
 		PlaceHolder("FILE").StringVar(&c.Cluster.TLSCertFile)
-	cmd.Flag("cluster.tls-key-file", "Private key of that certificate, in PEM.").
+	cmd.Flag("cluster.tls-key-file", "PEM private key for --cluster.tls-cert-file.").
 		PlaceHolder("FILE").StringVar(&c.Cluster.TLSKeyFile)
-	cmd.Flag("cluster.tls-ca-file", "CA certificates that sign the certificates of all nodes, in PEM.").
+	cmd.Flag("cluster.tls-ca-file", "PEM certificates of the CA that signs the certificates of all nodes.").
 		PlaceHolder("FILE").StringVar(&c.Cluster.TLSCAFile)
-	cmd.Flag("cluster.tls-server-name", "Name in the certificates of all nodes. Default: any name is accepted.").
+	cmd.Flag("cluster.tls-server-name", "Name that the certificates of all nodes must be issued for. Default: any name is accepted.").
 		PlaceHolder("NAME").StringVar(&c.Cluster.TLSServerName)
-	cmd.Flag("cluster.gossip-key-file", "File of gossip encryption keys in base64, one on each line: the first encrypts, all decrypt. Default: none, gossip is not encrypted.").
+	cmd.Flag("cluster.gossip-key-file", "File of base64-encoded gossip encryption keys, one per line. The first key encrypts, and all keys decrypt. Without it, gossip is not encrypted.").
 		PlaceHolder("FILE").StringVar(&c.Cluster.GossipKeyFile)
-	cmd.Flag("cluster.move-rate", "Bytes per second copied to the node by moves of shards and by repair.").
+	cmd.Flag("cluster.move-rate", "Maximum bytes per second that the node copies from other nodes, for shard moves and anti-entropy repair combined.").
 		Default("64MiB").SetValue(&c.Cluster.MoveRate)
-	cmd.Flag("cluster.outbox-size", "Disk space for samples buffered for each unavailable node; the oldest are dropped beyond it and left to repair.").
+	cmd.Flag("cluster.outbox-size", "Disk space for hinted handoff (the outbox), per unavailable node. When it is full, the oldest hints are dropped, and repair restores those samples later.").
 		Default("8GiB").SetValue(&c.Cluster.OutboxSize)
 
-	cmd.Flag("query.timeout", "Timeout of queries. Default: barograph.query.timeout, else 2m.").
+	cmd.Flag("query.timeout", "Maximum time that a query may take. Default: barograph.query.timeout, or 2m.").
 		PlaceHolder("DURATION").SetValue(&c.Query.Timeout)
-	cmd.Flag("query.max-samples", "Maximum number of samples that a query may hold in memory. Default: barograph.query.max_samples, else as many as fit in its memory.").
+	cmd.Flag("query.max-samples", "Maximum number of samples that a query may hold in memory. Default: barograph.query.max_samples, or as many as fit in the memory limit of a query.").
 		PlaceHolder("N").IntVar(&c.Query.MaxSamples)
-	cmd.Flag("query.max-concurrency", "Maximum number of concurrent queries. Default: barograph.query.max_concurrency, else twice the cores.").
+	cmd.Flag("query.max-concurrency", "Maximum number of concurrent queries. Default: barograph.query.max_concurrency, or twice the number of cores, between 4 and 20.").
 		PlaceHolder("N").IntVar(&c.Query.MaxConcurrency)
-	cmd.Flag("query.lookback-delta", "How far back an instant selector looks for a sample. Default: barograph.query.lookback_delta, else 5m.").
+	cmd.Flag("query.lookback-delta", "How far back an instant selector looks for a sample. Default: barograph.query.lookback_delta, or 5m.").
 		PlaceHolder("DURATION").SetValue(&c.Query.LookbackDelta)
-	cmd.Flag("query.cache-bytes", "Memory of the result cache of range queries; 0 disables it. Default: barograph.query.cache_bytes, else 1/32 of the memory, at most 256MiB.").
+	cmd.Flag("query.cache-bytes", "Size of the result cache for range queries. 0 disables it. Default: barograph.query.cache_bytes, or 1/32 of the memory limit, at most 256MiB.").
 		PlaceHolder("SIZE").SetValue(&c.Query.CacheBytes)
 
 	cmd.Flag("rules.alert.resend-delay", "Minimum time before an alert is sent to Alertmanager again.").
 		Default("1m").SetValue(&c.Rules.ResendDelay)
 	cmd.Flag("rules.max-concurrent-evals", "Maximum number of rule groups that the node evaluates concurrently.").
 		Default("16").IntVar(&c.Rules.MaxConcurrentEvals)
-	cmd.Flag("rules.catch-up", "How far back missed evaluations of rule groups are made up for.").
+	cmd.Flag("rules.catch-up", "How far back a rule group catches up on missed evaluations.").
 		Default("1h").SetValue(&c.Rules.CatchUp)
-	cmd.Flag("rules.alert.grace", "After an outage of all nodes: the longest that rules wait for late samples, and how long alerts without series are held.").
+	cmd.Flag("rules.alert.grace", "Grace period after an outage of all nodes. Rules wait at most this long for late samples, and alerts whose series are missing are kept for this long.").
 		Default("5m").SetValue(&c.Rules.Grace)
 
-	cmd.Flag("enable-feature", "Comma-separated features, by Prometheus' names; may be repeated.").
+	cmd.Flag("enable-feature", "Comma-separated feature flags to enable, with the same names as in Prometheus. Can be repeated.").
 		PlaceHolder("LIST").StringsVar(&c.Features)
 }
 
