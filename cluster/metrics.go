@@ -24,10 +24,10 @@ func newCollector(c *Cluster) *collector {
 		return gauge{prometheus.NewDesc("barograph_cluster_"+name, help, nil, nil), value}
 	}
 	return &collector{cluster: c, gauges: []gauge{
-		one("epoch", "Epoch of the placement in force; 0 if there is none.", func(s *Status) int { return int(s.Epoch) }),
+		one("epoch", "Epoch of the current placement; 0 if there is none.", func(s *Status) int { return int(s.Epoch) }),
 		one("moving_shards", "Shards with a replica that is being moved to another node.", func(s *Status) int { return s.Moving }),
-		one("waiting_shards", "Shards with a replica that waits for its move to begin.", func(s *Status) int { return s.Waiting }),
-		one("thin_shards", "Shards with fewer live replicas than the replication factor.", func(s *Status) int { return s.Thin }),
+		one("waiting_shards", "Shards with a replica whose move has not started yet.", func(s *Status) int { return s.Waiting }),
+		one("thin_shards", "Under-replicated shards: those with fewer live replicas than the replication factor.", func(s *Status) int { return s.Thin }),
 		one("unwritable_shards", "Shards with too few live replicas: writes to them fail.", func(s *Status) int { return s.Unwritable }),
 		one("unreadable_shards", "Shards with too few live replicas: queries of their newest samples fail.", func(s *Status) int { return s.Unreadable }),
 	}}
@@ -57,6 +57,6 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 func newCatchUps(reg prometheus.Registerer) *prometheus.CounterVec {
 	return promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 		Name: "barograph_cluster_catch_ups_total",
-		Help: "Times this node had to fetch a newer placement that another node already follows, by result: done in time, or failed.",
+		Help: "Times this node had to fetch a newer placement that another node was already using, by result: done in time, or failed.",
 	}, []string{"result"})
 }

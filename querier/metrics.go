@@ -37,7 +37,7 @@ func newMetrics(reg prometheus.Registerer, e *Engine) *metrics {
 	}, func() float64 { return float64(e.gate.queued.Load()) })
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_querier_running_lookups",
-		Help: "Requests for series, labels and other metadata being answered.",
+		Help: "Requests for series, labels and other metadata that are in progress.",
 	}, func() float64 { return float64(e.lookups.running()) })
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_querier_queued_lookups",
@@ -71,7 +71,7 @@ func newMetrics(reg prometheus.Registerer, e *Engine) *metrics {
 		}),
 		columnar: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_querier_columnar_parts_total",
-			Help: "Parts of queries suited for columnar evaluation, by result: computed that way, or left to Prometheus' engine because of what their series hold.",
+			Help: "Parts of queries eligible for columnar evaluation, by result: computed, or left to the Prometheus engine because of the data in their series.",
 		}, []string{"result"}),
 		pushed: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_querier_pushed_parts_total",

@@ -89,16 +89,16 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}, []string{"direction"}),
 		folds: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_storage_folds_total",
-			Help: "Days and months folded into windows, including repeated folds for late samples.",
+			Help: "Days and months downsampled, including repeated runs for late samples.",
 		}),
 		foldTime: f.NewHistogram(prometheus.HistogramOpts{
 			Name:    "barograph_storage_fold_seconds",
-			Help:    "Duration of folding a day or month.",
+			Help:    "Duration of downsampling a day or a month.",
 			Buckets: prometheus.ExponentialBuckets(0.01, 4, 10),
 		}),
 		foldedBytes: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_storage_folded_bytes_total",
-			Help: "Size of the parts that folding read (in) and wrote (out).",
+			Help: "Size of the parts that downsampling read (in) and wrote (out).",
 		}, []string{"direction"}),
 		ignored: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_storage_downsampling_ignored_samples_total",
@@ -118,7 +118,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}),
 		failures: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_storage_background_failures_total",
-			Help: "Flushes, checkpoints, seals, folds, drops and reclaims that failed; they are retried.",
+			Help: "Background tasks that failed and are retried: flushes, checkpoints, seals, downsampling (fold), drops and reclaims.",
 		}, []string{"what"}),
 	}
 }

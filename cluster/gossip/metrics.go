@@ -57,7 +57,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		streams: counter("streams_total", "Gossip streams (TCP) dialled or accepted."),
 		facts: f.NewGauge(prometheus.GaugeOpts{
 			Name: "barograph_gossip_fact_bytes",
-			Help: "Size of the keys and values that all nodes have published by gossip.",
+			Help: "Size of the gossip state: the keys and values that all nodes have published.",
 		}),
 		refused:     counter("refused_facts_total", "Published keys and values that were rejected because they were malformed or too large."),
 		unresolved:  counter("unresolved_addresses_total", "Failed DNS lookups of join addresses."),
@@ -82,6 +82,6 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 func observeExtension(reg prometheus.Registerer, e *extension) {
 	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_gossip_probe_extension_seconds",
-		Help: "Extra time that this node waits for the answer to a probe. It grows with the number of nodes, recent delays and false deaths.",
+		Help: "Extra time that this node waits for the response to a probe. It grows with the number of nodes, recent delays and false deaths.",
 	}, func() float64 { return e.at(time.Now()).Seconds() })
 }

@@ -26,6 +26,6 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		failures: counter("failures_total", "Copies of a time range, and placement changes after a copy, that failed; both are retried."),
 		anew:     counter("restarts_total", "Copies that started over because they may have missed a write."),
 		filling:  gauge("filling_shards", "Shards being copied to this node."),
-		left:     gauge("left_days", "Days of samples still to be copied for these shards."),
+		left:     gauge("left_days", "Days of samples still to be copied for the shards that are moving to this node."),
 	}
 }

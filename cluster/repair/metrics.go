@@ -19,17 +19,17 @@ func newMetrics(reg prometheus.Registerer, passed, gaps func() float64) *metrics
 	}
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_repair_last_pass_seconds",
-		Help: "All data of this node was compared with the other replicas within this time; infinite while some was never compared.",
+		Help: "Longest time since any data of this node was last compared with the other replicas; +Inf while some data has never been compared.",
 	}, passed)
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "barograph_repair_gaps",
-		Help: "Gaps of this node still to be repaired: known here, or reported by nodes that dropped samples buffered for it.",
+		Help: "Gaps of this node that are still to be repaired, including those reported by nodes that dropped hints for it.",
 	}, gaps)
 	return &metrics{
 		compared:  counter("compared_total", "Time slots of shards compared with another replica."),
 		differing: counter("differing_total", "Time slots of shards in which another replica had different samples."),
 		samples:   counter("samples_total", "Missing samples copied from other replicas."),
-		bytes:     counter("bytes_total", "Encoded bytes copied from other replicas by repair."),
+		bytes:     counter("bytes_total", "Encoded bytes copied from other replicas by anti-entropy repair."),
 		failures:  counter("failures_total", "Comparisons and copies that failed; they are retried."),
 		closed:    counter("closed_gaps_total", "Gaps of this node closed by repair."),
 		answered:  counter("answered_total", "Digests sent to other nodes, one for each shard and time slot."),

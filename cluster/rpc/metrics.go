@@ -46,13 +46,13 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	m := &metrics{
 		dials:     counter("dials_total", "Connection attempts to other nodes."),
 		dialFails: counter("dial_failures_total", "Failed connection attempts to other nodes."),
-		backoffs:  counter("backoff_rejections_total", "Requests failed at once because the last connection attempt to their peer had failed."),
+		backoffs:  counter("backoff_rejections_total", "Requests that failed immediately because the last connection attempt to their peer had failed."),
 		received:  counter("received_bytes_total", "Bytes received from other nodes."),
 		sent:      counter("sent_bytes_total", "Bytes sent to other nodes."),
 		panics:    counter("panics_total", "Panics in RPC handlers."),
 		running: f.NewGauge(prometheus.GaugeOpts{
 			Name: "barograph_rpc_running_requests",
-			Help: "Requests of other nodes being answered.",
+			Help: "Requests from other nodes that are in progress.",
 		}),
 		requests: counters("requests_total", "Finished requests, by this node's side, method and code.",
 			"side", "method", "code"),

@@ -15,11 +15,11 @@ func newMetrics(reg prometheus.Registerer, tls bool) *metrics {
 	f := promauto.With(reg)
 	expiry := f.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "barograph_trust_certificate_expiry_timestamp_seconds",
-		Help: "Expiry time of the certificate shown to other nodes, and the latest one of the authority's certificates; absent without TLS.",
+		Help: "Expiry time of the certificate presented to other nodes, and the latest expiry time of the CA certificates; absent without TLS.",
 	}, []string{"certificate"})
 	m := &metrics{keys: f.NewGauge(prometheus.GaugeOpts{
 		Name: "barograph_trust_gossip_keys",
-		Help: "Gossip encryption keys in force; 0 means that gossip is not encrypted.",
+		Help: "Gossip encryption keys in use; 0 means that gossip is not encrypted.",
 	})}
 	if tls {
 		m.own, m.authority = expiry.WithLabelValues("own"), expiry.WithLabelValues("authority")

@@ -124,7 +124,7 @@ func TestReload(t *testing.T) {
 	require.Equal(t, byte('b'), s.GossipKeys()[0][0])
 	require.Equal(t, int64(4_100_000_000), s.ClientTLS().Certificates[0].Leaf.NotAfter.Unix())
 	require.NoError(t, testutil.GatherAndCompare(reg, strings.NewReader(`
-# HELP barograph_trust_gossip_keys Gossip encryption keys in force; 0 means that gossip is not encrypted.
+# HELP barograph_trust_gossip_keys Gossip encryption keys in use; 0 means that gossip is not encrypted.
 # TYPE barograph_trust_gossip_keys gauge
 barograph_trust_gossip_keys 2
 `), "barograph_trust_gossip_keys"))

@@ -46,8 +46,8 @@ func NewBatcher(store Append, opts Options) *Batcher {
 	}
 	b := &Batcher{
 		append:  store,
-		frames:  counter("batched_frames_total", "Small writes that waited for others before they were replicated."),
-		batches: counter("batches_total", "Batches in which these writes were replicated."),
+		frames:  counter("batched_frames_total", "Small writes that were batched with others before they were replicated."),
+		batches: counter("batches_total", "Batches of small writes that were replicated."),
 		split:   counter("split_batches_total", "Batches that failed, and whose writes were retried one by one."),
 	}
 	b.spare.New = func() any { return new(batch) }

@@ -18,12 +18,12 @@ func newMetrics() *metrics {
 	}
 	return &metrics{
 		bytes: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "barograph_outbox_bytes", Help: "Bytes buffered on disk for nodes that were unavailable.",
+			Name: "barograph_outbox_bytes", Help: "Size of the hints (hinted handoff) that are stored on disk for nodes that were unavailable.",
 		}),
-		kept:      counter("samples_total", "Samples buffered for nodes that were unavailable."),
-		delivered: counter("delivered_samples_total", "Buffered samples that were delivered later."),
-		givenUp:   counter("given_up_bytes_total", "Buffered bytes dropped because the outbox of a peer or the disk was full; repair copies those samples."),
-		refused:   counter("refused_samples_total", "Samples that could not be buffered because of a full disk or a disk error."),
+		kept:      counter("samples_total", "Samples stored as hints for nodes that were unavailable."),
+		delivered: counter("delivered_samples_total", "Samples delivered by hinted handoff."),
+		givenUp:   counter("given_up_bytes_total", "Bytes of hints dropped because the outbox for a peer or the disk was full. Anti-entropy repair restores those samples."),
+		refused:   counter("refused_samples_total", "Samples that could not be stored as hints because of a full disk or a disk error."),
 		damaged:   counter("damaged_segments_total", "Corrupt outbox segments."),
 		waiting: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "barograph_outbox_waiting", Help: "1 while the outbox is paused because the disk is full.",
@@ -34,8 +34,8 @@ func newMetrics() *metrics {
 // register registers the metrics, including the number of peers and whether the disk is full.
 func (m *metrics) register(reg prometheus.Registerer, peers, full func() float64) {
 	reg.MustRegister(m.bytes, m.kept, m.delivered, m.givenUp, m.refused, m.damaged, m.waiting, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "barograph_outbox_peers", Help: "Nodes that lack samples which are buffered for them here or were dropped.",
+		Name: "barograph_outbox_peers", Help: "Nodes for which this node has undelivered or dropped hints.",
 	}, peers), prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "barograph_outbox_full", Help: "1 while the disk is nearly full: nothing is buffered for unavailable nodes, and writes that depend on it are rejected.",
+		Name: "barograph_outbox_full", Help: "1 while the disk is nearly full, so that no hints are stored and writes that need them are rejected.",
 	}, full))
 }

@@ -43,7 +43,7 @@ func newMetrics(reg prometheus.Registerer, g *Gateway) *metrics {
 		}),
 		expired: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_push_expired_groups_total",
-			Help: "Pushed groups that expired by barograph.push.ttl.",
+			Help: "Pushed groups that expired because of barograph.push.ttl.",
 		}),
 	}
 	for _, l := range []string{tooManyGroups, tooManySeries, tooManyBytes} {

@@ -29,11 +29,11 @@ func newMetrics(reg prometheus.Registerer, t *table) *metrics {
 	f := promauto.With(reg)
 	frames := f.NewCounterVec(prometheus.CounterOpts{
 		Name: "barograph_router_frames_total",
-		Help: "Frames sent to the own node (local) and to other nodes (remote).",
+		Help: "Frames sent to this node's storage (local) and to other nodes (remote).",
 	}, []string{"target"})
 	samples := f.NewCounterVec(prometheus.CounterOpts{
 		Name: "barograph_router_samples_total",
-		Help: "Samples and histograms in these frames, counted once for each replica.",
+		Help: "Samples and histograms in routed frames, counted once for each replica.",
 	}, []string{"target"})
 	failures := f.NewCounterVec(prometheus.CounterOpts{
 		Name: "barograph_router_failures_total",
@@ -56,7 +56,7 @@ func newMetrics(reg prometheus.Registerer, t *table) *metrics {
 		done: writes.WithLabelValues("done"), impossible: writes.WithLabelValues("impossible"), unkept: writes.WithLabelValues("unkept"), canceled: writes.WithLabelValues("canceled"),
 		wait: f.NewHistogram(prometheus.HistogramOpts{
 			Name:    "barograph_router_quorum_wait_seconds",
-			Help:    "Time that writes waited for other nodes after the own node had answered.",
+			Help:    "Time that writes waited for other nodes after the local write had finished.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 4, 9),
 		}),
 		again: f.NewCounter(prometheus.CounterOpts{
@@ -65,11 +65,11 @@ func newMetrics(reg prometheus.Registerer, t *table) *metrics {
 		}),
 		missed: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_router_missed_frames_total",
-			Help: "Acknowledged frames that one replica lacks; the outbox or repair delivers them.",
+			Help: "Acknowledged frames that one replica missed; hinted handoff or repair delivers them.",
 		}),
 		lost: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_router_lost_references_total",
-			Help: "Samples with a reference to a series that the own node's storage had removed; the series is looked up again.",
+			Help: "Samples with a reference to a series that the local storage had removed; the series is looked up again.",
 		}),
 		forgotten: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_router_forgotten_series_total",
@@ -77,7 +77,7 @@ func newMetrics(reg prometheus.Registerer, t *table) *metrics {
 		}),
 		refused: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_router_refused_total",
-			Help: "Requests rejected because the router's limit of series is reached.",
+			Help: "Requests rejected because the router had reached its series limit.",
 		}),
 	}
 }

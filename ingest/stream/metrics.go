@@ -57,9 +57,9 @@ func newSenderMetrics(reg prometheus.Registerer) *senderMetrics {
 		opens: counter("barograph_stream_opens_total",
 			"Attempts to open a write stream to a peer, by result.", "result"),
 		pending: gauge("barograph_stream_pending_frames",
-			"Frames that the peer has not answered."),
+			"Frames that the peer has not acknowledged yet."),
 		pendingSize: gauge("barograph_stream_pending_bytes",
-			"Memory of frames that the peer has not answered."),
+			"Memory used by frames that the peer has not acknowledged yet."),
 		up: gauge("barograph_stream_up",
 			"1 while the write stream to the peer is open."),
 	}
@@ -132,9 +132,9 @@ func newReceiverMetrics(reg prometheus.Registerer) *receiverMetrics {
 		samples: counter("barograph_stream_received_samples_total",
 			"Samples received from other nodes, including repeated ones."),
 		bytes: counter("barograph_stream_received_bytes_total",
-			"Bytes received on write streams of other nodes."),
+			"Bytes received on write streams from other nodes."),
 		definitions: counter("barograph_stream_received_series_total",
-			"Series defined on write streams of other nodes."),
+			"Series defined on write streams from other nodes."),
 		unknown: counter("barograph_stream_unknown_samples_total",
 			"Samples received for series that are undefined on the stream or removed from the storage; the sender repeats them with labels."),
 		waits: counter("barograph_stream_full_total",
@@ -142,14 +142,14 @@ func newReceiverMetrics(reg prometheus.Registerer) *receiverMetrics {
 		turnedAway: counter("barograph_stream_turned_away_total",
 			"Write streams rejected because their node had too many."),
 		broken: counter("barograph_stream_broken_total",
-			"Write streams of other nodes that broke."),
+			"Write streams from other nodes that broke."),
 		streams: f.NewGauge(prometheus.GaugeOpts{
 			Name: "barograph_stream_received_streams",
 			Help: "Open write streams from other nodes.",
 		}),
 		inFlight: f.NewGauge(prometheus.GaugeOpts{
 			Name: "barograph_stream_in_flight_frames",
-			Help: "Frames of other nodes being appended.",
+			Help: "Frames from other nodes that are being appended.",
 		}),
 	}
 }

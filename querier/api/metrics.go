@@ -27,7 +27,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}, []string{"handler", "code"}),
 		inFlight: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "barograph_http_requests_in_flight",
-			Help: "HTTP requests being answered.",
+			Help: "HTTP requests in progress.",
 		}, []string{"handler"}),
 		panics: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_http_panics_total",
@@ -40,7 +40,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}),
 		readBusy: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "barograph_http_remote_reads_running",
-			Help: "Remote-read requests being answered.",
+			Help: "Remote-read requests in progress.",
 		}),
 		dropped: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_http_aborted_answers_total",

@@ -29,7 +29,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}, []string{"result"}),
 		delegated: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_fanout_delegated_parts_total",
-			Help: "Parts of queries that a replica was asked to merge with other replicas because of gaps, by result: merged, failed, or " +
+			Help: "Parts of queries delegated to a replica to be merged with other replicas because of gaps, by result: merged, failed, or " +
 				"abandoned because it was slow (slow).",
 		}, []string{"result"}),
 		instead: f.NewCounter(prometheus.CounterOpts{

@@ -20,11 +20,11 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}, []string{"region", "result"}),
 		received: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_regions_received_bytes_total",
-			Help: "Bytes of answers received from other regions.",
+			Help: "Bytes of responses received from other regions.",
 		}, []string{"region"}),
 		up: f.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "barograph_regions_up",
-			Help: "Whether another region responds (1), or is left out of answers (0).",
+			Help: "1 if the other region responds, 0 if it is left out of query results.",
 		}, []string{"region"}),
 	}
 }

@@ -27,7 +27,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		Help: "Memory of cached index rows of parts.",
 	})
 	m.all = append(m.all, m.cacheBytes)
-	m.cacheHits = counter("index_cache_hits_total", "Lookups of index rows that the cache answered.")
+	m.cacheHits = counter("index_cache_hits_total", "Lookups of index rows that were served from the cache.")
 	m.cacheMisses = counter("index_cache_misses_total", "Lookups of index rows that had to read the disk.")
 	m.cacheEvicted = counter("index_cache_evicted_total", "Index rows evicted from the cache for lack of room.")
 	m.selects = counter("selects_total", "Selections of series from a part.")

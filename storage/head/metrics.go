@@ -69,9 +69,9 @@ func newMetrics(reg prometheus.Registerer, h *Head) *metrics {
 
 	gauge("series", "Series in the head.", func() float64 { return float64(h.Active()) })
 	gauge("chunks", "Closed chunks in the head.", func() float64 { return float64(m.closed.Load()) })
-	gauge("spilled_bytes", "Size of the files with closed chunks that are not kept in memory until their flush.",
+	gauge("spilled_bytes", "Size of the spill files, which hold the closed chunks that do not fit in memory until they are flushed.",
 		func() float64 { return float64(m.spilled.Load()) })
-	m.spillErrors = counter("spilled_read_errors_total", "Reads of these files that failed. The chunks are then restored from the write-ahead log.")
+	m.spillErrors = counter("spilled_read_errors_total", "Failed reads of spill files. The chunks are then restored from the write-ahead log.")
 	gauge("max_time_seconds", "Newest timestamp ever appended; 0 before the first.", func() float64 {
 		t, _ := h.MaxTime()
 		return max(float64(t)/1000, 0)

@@ -37,7 +37,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		records:     counter("appended_records_total", "Records written to WAL segments."),
 		syncs:       seconds("fsync_seconds", "Duration of WAL syncs.", 50e-6, 10, 12),
 		segments:    gauge("segments", "WAL segments that a replay would read."),
-		size:        gauge("size_bytes", "Size of these segments."),
+		size:        gauge("size_bytes", "Size of the WAL segments that a replay would read."),
 		buffered:    gauge("buffered_bytes", "Bytes of WAL records waiting for the disk."),
 		waiting:     gauge("waiting", "Calls waiting for a WAL record to be durable."),
 		blocked:     counter("blocked_appends_total", "Appends that had to wait because the WAL buffer was full."),

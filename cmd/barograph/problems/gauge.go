@@ -28,7 +28,7 @@ type gaugeLabels struct {
 func NewGauge(reg prometheus.Registerer) *Gauge {
 	return &Gauge{vec: promauto.With(reg).NewGaugeVec(prometheus.GaugeOpts{
 		Name: "barograph_problems",
-		Help: "Current problems of the cluster, as this node sees them. The label node is empty for a problem of the whole cluster.",
+		Help: "Current problems of the cluster, as this node sees them. The node label is empty for a cluster-wide problem.",
 	}, []string{"id", "node", "severity"})}
 }
 

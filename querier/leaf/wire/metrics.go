@@ -19,11 +19,11 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	return &metrics{
 		stale: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_wire_stale_requests_total",
-			Help: "Requests of other nodes rejected because this node does not hold the shards or lacks samples; the other node plans again.",
+			Help: "Requests from other nodes rejected because this node does not hold the shards or lacks samples; the other node replans its query.",
 		}),
 		requests: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_wire_requests_total",
-			Help: "Requests of other nodes for this node's data, by method and result.",
+			Help: "Requests from other nodes for this node's data, by method and result.",
 		}, []string{"method", "result"}),
 		duration: f.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "barograph_wire_request_duration_seconds",

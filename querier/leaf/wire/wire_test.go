@@ -621,7 +621,7 @@ func TestStale(t *testing.T) {
 	_, err := remote.Metadata(context.Background())
 	require.NoError(t, err, "metadata belongs to no shard")
 	require.NoError(t, testutil.GatherAndCompare(registry, strings.NewReader(`
-# HELP barograph_wire_stale_requests_total Requests of other nodes rejected because this node does not hold the shards or lacks samples; the other node plans again.
+# HELP barograph_wire_stale_requests_total Requests from other nodes rejected because this node does not hold the shards or lacks samples; the other node replans its query.
 # TYPE barograph_wire_stale_requests_total counter
 barograph_wire_stale_requests_total 8
 `), "barograph_wire_stale_requests_total"))
