@@ -20,7 +20,7 @@ import (
 // rareFiles are in the data directory only in situations that other tests create. If TestMain reports a file that the golden
 // list lacks, add it here.
 var rareFiles = []string{
-	"role.json", "role.json.new", "store/snapshot",
+	"build/Nd-N-N-N.sst", "build/Nh-N-N-N.sst", "build/Nm-N-N-N.sst", "role.json", "role.json.new", "snapshots", "store/snapshot",
 }
 
 // TestGoldenNames lists the names that nodes share with other versions: files on disk, which a later version opens, and
