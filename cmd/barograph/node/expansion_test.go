@@ -25,6 +25,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/cmd/barograph/page"
 	"github.com/barograph-db/barograph/ingest/push"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var expansionSeed = flag.Uint64("expansion.seed", 1, "seed for the sizes, encodings and order of the requests in TestExpansiveRequests")
@@ -44,6 +45,7 @@ const (
 // No request takes a node down. Each endpoint gets the requests that expand most in the node, and must answer them within a
 // bound on memory. A new endpoint needs an entry in expansiveRequests.
 func TestExpansiveRequests(t *testing.T) {
+	testenv.NoRace(t)
 	cfg := testConfig(t, "scrape_configs: [{job_name: pool, relabel_configs: [{action: labelmap, regex: 'l(.*)'}]}]")
 	cfg.Cluster = clusterOfOne("expansion")
 	cfg.Web.EnableAdminAPI = true

@@ -45,6 +45,7 @@ func (l *links) get() string {
 
 // The link in an alert opens the page with the alert's query, also with TLS and under a route prefix.
 func TestLinksInAlerts(t *testing.T) {
+	t.Parallel()
 	for name, prefix := range map[string]string{"plain": "", "prefix": "/barograph"} {
 		t.Run(name, func(t *testing.T) {
 			for _, secure := range []bool{false, true} {

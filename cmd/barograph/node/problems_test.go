@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // problem waits until a node reports the problem with an ID. With an empty ID it waits until the node reports none.
@@ -131,6 +132,8 @@ func TestProblemsEndWithTheNode(t *testing.T) {
 
 // A node reports failing scrapes, rules and alerts, and drops the problems once they are fixed.
 func TestProblemsOfSendersAndRules(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	var refuses atomic.Bool
 	refuses.Store(true)
 	alertmanager := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

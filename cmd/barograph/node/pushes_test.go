@@ -146,6 +146,7 @@ func TestPushesAsScraped(t *testing.T) {
 
 // A single node that becomes part of a cluster keeps its pushed groups.
 func TestPushesOfANodeThatJoins(t *testing.T) {
+	t.Parallel()
 	cfg := testConfig(t, "barograph: {push: {interval: 1s}}")
 	r := start(t, cfg)
 	status, answer := askPort(t, http.MethodPut, r.url+"/metrics/job/backup", "bytes 5\n")

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/querier/api"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const ruleConfig = `
@@ -116,6 +117,8 @@ func eventually(t *testing.T, condition func() bool) {
 }
 
 func TestRulesRecord(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	cfg := testConfig(t, ruleConfig)
 	put(t, cfg, "chain.rules", chainRules)
 	r := start(t, cfg)
@@ -156,6 +159,8 @@ func alertmanager(t *testing.T) (addr string, received chan string) {
 
 // An alert fires, reaches Alertmanager, and keeps firing over a reload and a restart.
 func TestRulesAlert(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	addr, received := alertmanager(t)
 	cfg := testConfig(t, ruleConfig+"alerting: {alertmanagers: [{static_configs: [{targets: ['"+addr+"']}]}]}\n")
 	cfg.Web.ExternalURL = "https://barograph.example.org/metrics/"
@@ -222,6 +227,8 @@ func TestRulesAlert(t *testing.T) {
 // When the limit of active series is reached, an alert still fires and reaches Alertmanager. Its rule reports the
 // limit.
 func TestRulesAlertBeyondLimits(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	addr, received := alertmanager(t)
 	cfg := testConfig(t, `
 global: {evaluation_interval: 1s}
@@ -241,6 +248,7 @@ barograph: {self_scrape: {enabled: false}, limits: {active_series: 1}}
 }
 
 func TestRuleAPI(t *testing.T) {
+	t.Parallel()
 	cfg := testConfig(t, ruleConfig)
 	put(t, cfg, "chain.rules", chainRules)
 	r := start(t, cfg)
@@ -290,6 +298,8 @@ func TestRuleAPI(t *testing.T) {
 
 // A single node that becomes part of a cluster keeps its rule groups and alerts.
 func TestRulesGoIntoCluster(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
 	cfg := testConfig(t, ruleConfig)
 	put(t, cfg, "alerts.rules", alertRules)
 	r := start(t, cfg)

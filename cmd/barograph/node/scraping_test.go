@@ -14,15 +14,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // exporter runs a node_exporter until the test ends, and returns its address.
 func exporter(t *testing.T) string {
 	t.Helper()
-	path, err := exec.LookPath("prometheus-node-exporter")
-	if err != nil {
-		t.Skip("node_exporter is not installed; on Debian, install the package prometheus-node-exporter")
-	}
+	path := testenv.Program(t, "prometheus-node-exporter")
 	address := loopback.Address()
 	ctx, stop := context.WithCancel(context.Background())
 	cmd := exec.CommandContext(ctx, path, "--web.listen-address="+address, "--log.level=error")

@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var simShards = flag.Bool("sim.shards", false, "run the simulation of a cluster with 1024 shards in this process, and print its history")
@@ -46,6 +47,7 @@ func TestShardsFlag(t *testing.T) {
 // In a cluster with 1024 shards, nodes that join with another number or none adopt it, and drop exactly the shards that
 // move away.
 func TestManyShards(t *testing.T) {
+	testenv.NoRace(t)
 	if !*simShards {
 		t.Parallel()
 		apart(t, "TestManyShards", 2*simLimit, "-sim.shards")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var simCalm = flag.Bool("sim.calm", false, "run the simulation of many nodes that start together in this process, and print its history")
@@ -14,6 +15,7 @@ var simCalm = flag.Bool("sim.calm", false, "run the simulation of many nodes tha
 // TestStartTakesFewCalls starts a cluster. Each node that becomes ready changes the view of all others, and they must
 // not send each of those views to every node. A large cluster without pushed groups leaves that to gossip.
 func TestStartTakesFewCalls(t *testing.T) {
+	testenv.NoRace(t)
 	if *simCalm {
 		for nodes, maxPerPair := range map[int]float64{share.MaxAlwaysNotify: 3, share.MaxAlwaysNotify + 1: 0} {
 			bubble.Test(t, func(t *testing.T) {

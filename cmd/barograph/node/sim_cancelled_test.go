@@ -13,11 +13,13 @@ import (
 	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestCancelledMove has a node finish a copy whose move was cancelled while it was down. Writes miss it, and the same move
 // starts again while the node waits for a leader to record the old copy as complete. It must copy the shards again.
 func TestCancelledMove(t *testing.T) {
+	testenv.NoRace(t)
 	if *simScenario == "" {
 		t.Parallel()
 		apart(t, "TestCancelledMove", simLimit, "-sim.scenario=cancelled")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var simProbe = flag.Bool("sim.probe", false, "run the simulation of the Kubernetes example's startup probe in this process, and print its history")
@@ -23,6 +24,7 @@ const probeHold = 2 * time.Minute
 // The startup probe of the Kubernetes example passes on a new cluster, holds a rolling update back until the replaced pod
 // has caught up, and lets two of three pods start without the third.
 func TestStartupProbe(t *testing.T) {
+	testenv.NoRace(t)
 	if !*simProbe {
 		t.Parallel()
 		apart(t, "TestStartupProbe", simLimit, "-sim.probe")

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var simCopy = flag.Uint64("sim.copy", 0, "run the simulation of a region and its copy with this seed in this process, and print its history")
@@ -22,6 +23,7 @@ var simCopy = flag.Uint64("sim.copy", 0, "run the simulation of a region and its
 // TestSimulatedCopy has a cluster follow another one while links are cut and nodes of both crash: in the end it has every
 // sample that the region has acknowledged.
 func TestSimulatedCopy(t *testing.T) {
+	testenv.NoRace(t)
 	if *simCopy != 0 {
 		bubble.Test(t, func(t *testing.T) { newCopied(t, *simCopy).run() })
 		return

@@ -10,11 +10,13 @@ import (
 
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestCopyOfFoldedDays has a cluster become the copy of a region that has folded an old day, and has another one that the copy folds
 // itself: its nodes answer for both as the region does, and for a still older day that is written to the region afterwards.
 func TestCopyOfFoldedDays(t *testing.T) {
+	testenv.NoRace(t)
 	if *simScenario == "" {
 		t.Parallel()
 		apart(t, "TestCopyOfFoldedDays", simLimit, "-sim.scenario=copyfolded")

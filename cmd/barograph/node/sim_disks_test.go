@@ -5,11 +5,13 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestTwoDisks has two of three nodes lose all they have, one soon after the other. The third one has everything, and
 // nobody has to step in: each comes back under its name and at its address, which says that what was there is lost.
 func TestTwoDisks(t *testing.T) {
+	testenv.NoRace(t)
 	if *simScenario == "" {
 		t.Parallel()
 		apart(t, "TestTwoDisks", simLimit, "-sim.scenario=disks")

@@ -16,11 +16,13 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestFoldedDays has the nodes of a cluster fold an old day. Then one more joins, one loses its disk, and one is away: each of them
 // answers as before the fold, all the time.
 func TestFoldedDays(t *testing.T) {
+	testenv.NoRace(t)
 	if *simScenario == "" {
 		t.Parallel()
 		apart(t, "TestFoldedDays", simLimit, "-sim.scenario=folded")

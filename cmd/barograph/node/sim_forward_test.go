@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/arrival"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // forwardingScenarios are the situations in which forwarding could lose a guarantee. All have three replicas.
@@ -40,6 +41,7 @@ var forwardingScenarios = map[string]struct {
 }
 
 func TestForwarding(t *testing.T) {
+	testenv.NoRace(t)
 	if *simScenario != "" {
 		c := forwardingScenarios[*simScenario]
 		bubble.Test(t, func(t *testing.T) {

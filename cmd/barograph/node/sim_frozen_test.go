@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // frozenMost is how long a query may take while a node is frozen and not known to be.
@@ -16,6 +17,7 @@ const frozenMost = 1200 * time.Millisecond
 // TestFrozenNode has a node stand still, which others notice after some seconds. Queries are answered by those that are left
 // meanwhile, also those that are computed where the series are.
 func TestFrozenNode(t *testing.T) {
+	testenv.NoRace(t)
 	if *simScenario == "" {
 		t.Parallel()
 		apart(t, "TestFrozenNode", simLimit, "-sim.scenario=frozen")

@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // inOrderSeries is enough series for each node to coordinate some and forward others.
@@ -24,6 +25,7 @@ const inOrderSeries = 20
 // TestSupersededSamples sends the stale markers of an ended source, and the zeros of a new process, through another node than
 // the newer samples of their series. One replica is down meanwhile and gets hints, and then all nodes replay their logs.
 func TestSupersededSamples(t *testing.T) {
+	testenv.NoRace(t)
 	if *simScenario == "" {
 		t.Parallel()
 		apart(t, "TestSupersededSamples", simLimit, "-sim.scenario=superseded")

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // largeShapes are clusters in which most writes are forwarded.
@@ -28,6 +29,7 @@ const oldProtocol = 6
 // TestLargeCluster is TestSimulation with 7 to 12 nodes, in up to three zones. With every third seed, a rolling upgrade
 // ends during the faults: the cluster switches to forwarding, and is regrouped.
 func TestLargeCluster(t *testing.T) {
+	testenv.NoRace(t)
 	if *simSeed == 0 {
 		simulate(t, "TestLargeCluster", 2, 3*simLimit) // It has three times as many nodes.
 		return

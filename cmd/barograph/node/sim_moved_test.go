@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var simMoved = flag.Bool("sim.moved", false, "run the simulation of shards that move in this process, and print its history")
@@ -26,6 +27,7 @@ const moveTime = 15 * time.Minute
 // again with what it had, while there are writes and queries: all that was acknowledged is read from every node, all
 // the time, and what has moved away is gone from the nodes that had it.
 func TestMovedShards(t *testing.T) {
+	testenv.NoRace(t)
 	if *simMoved {
 		bubble.Test(t, func(t *testing.T) { newMoves(t).run() })
 		return

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const (
@@ -26,6 +27,8 @@ groups:
 // All nodes are away for minutes, and senders bring afterwards what they have kept: no alert is false, none that fires is resolved, and
 // each timestamp has its true value.
 func TestOutageOfAllNodes(t *testing.T) {
+	testenv.NoRace(t)
+	testenv.Slow(t)
 	bubble.Test(t, func(t *testing.T) {
 		m := newScenario(t, 3, 3)
 		defer func() {

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var simPairs = flag.Uint64("sim.pairs", 0, "run the simulation of HA pairs of this seed in this process, and print its history")
@@ -28,6 +29,7 @@ const scrapeInterval = 15 * time.Second
 // when the other stops; in between a node loses power. Every node has each scrape of the one that was elected once, and no
 // gap where that changed.
 func TestPairs(t *testing.T) {
+	testenv.NoRace(t)
 	if *simPairs != 0 {
 		bubble.Test(t, func(t *testing.T) { newPairs(t, *simPairs).run() })
 		return

@@ -17,6 +17,7 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var simAlerts = flag.Bool("sim.alerts", false, "run the simulation of Barograph's alerts on itself in this process, and print its history")
@@ -24,6 +25,7 @@ var simAlerts = flag.Bool("sim.alerts", false, "run the simulation of Barograph'
 // TestAlertsOnADeadNode runs the shipped alerts on a cluster that loses a node. They fire within two minutes, once for
 // the whole cluster, and until the node is removed, although its replicas are replaced long before.
 func TestAlertsOnADeadNode(t *testing.T) {
+	testenv.NoRace(t)
 	if !*simAlerts {
 		t.Parallel()
 		apart(t, "TestAlertsOnADeadNode", simLimit, "-sim.alerts")

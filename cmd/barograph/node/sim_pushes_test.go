@@ -15,6 +15,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const (
@@ -27,6 +28,7 @@ const (
 // faults. No value is stored after a newer one was acknowledged, no group is stored after its deletion was acknowledged,
 // and all series have the labels of the job that scrapes the push port. Nodes recognize that target only by its response.
 func TestPushesUnderFaults(t *testing.T) {
+	testenv.NoRace(t)
 	if *simSeed != 0 {
 		bubble.Test(t, func(t *testing.T) { newPushSimulation(t, *simSeed).run() })
 		return

@@ -28,6 +28,7 @@ import (
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var simScenario = flag.String("sim.scenario", "", "run this scenario in this process, and print its history")
@@ -55,6 +56,7 @@ var scenarios = map[string]struct {
 // TestRepair has a node miss or lose samples of which it hears nothing any more by itself, or miss that some were
 // deleted or that it was removed: queries are not wrong meanwhile, and in the end it has what the others have.
 func TestRepair(t *testing.T) {
+	testenv.NoRace(t)
 	if *simScenario != "" {
 		s := scenarios[*simScenario]
 		bubble.Test(t, func(t *testing.T) { newScenario(t, s.nodes, s.factor).run(s.play) })

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var simShared = flag.Int("sim.shared", 0, "run this simulation of scraped targets and pushed groups in this process, and print its history")
@@ -37,6 +38,7 @@ const (
 // restarted, one after the other. Every timestamp is there once, but for one that a target may lack for the node that was killed; no counter
 // goes back, and groups that nobody pushes any more go on. In the second simulation two nodes scrape, and no packets arrive, but for TCP's.
 func TestSharedWork(t *testing.T) {
+	testenv.NoRace(t)
 	if *simShared != 0 {
 		bubble.Test(t, func(t *testing.T) { newShared(t, *simShared).run() })
 		return

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const (
@@ -29,6 +30,7 @@ const (
 // TestTargetsUnderFaults restarts nodes while service discovery is down, and then removes targets by a rolling reload, both
 // under random faults. All targets that some node knows are scraped, and the series of the removed ones end.
 func TestTargetsUnderFaults(t *testing.T) {
+	testenv.NoRace(t)
 	if *simSeed != 0 {
 		bubble.Test(t, func(t *testing.T) { newTargetSimulation(t, *simSeed).run() })
 		return

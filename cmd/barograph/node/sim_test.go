@@ -9,12 +9,14 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var (
@@ -37,6 +39,7 @@ const (
 // no query that is answered is wrong. Each seed has a process of its own, so that
 // several run at once.
 func TestSimulation(t *testing.T) {
+	testenv.NoRace(t)
 	if *simSeed != 0 {
 		bubble.Test(t, func(t *testing.T) { newSimulation(t, *simSeed).run() })
 		return
@@ -46,9 +49,7 @@ func TestSimulation(t *testing.T) {
 
 // simulate runs a test with the first seeds, or with new ones for the time of -sim.time, each in a process of its own.
 func simulate(t *testing.T, name string, seeds uint64, limit time.Duration) {
-	if testing.Short() { // Before there are goroutines, which can't skip it.
-		t.Skip("a simulation takes long")
-	}
+	testenv.Slow(t) // The goroutines below cannot skip the test.
 	next, last := uint64(1), seeds
 	end := time.Now().Add(*simTime)
 	if *simTime > 0 {
@@ -76,11 +77,15 @@ func simulate(t *testing.T, name string, seeds uint64, limit time.Duration) {
 // apart runs a test in a process of its own, with a flag, for so long at most. Such tests run beside each other: each keeps one processor busy.
 func apart(t *testing.T, name string, limit time.Duration, flag string) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("a simulation takes long")
-	}
+	testenv.Slow(t)
 	cmd := exec.Command(os.Args[0], "-test.run=^"+name+"$", "-test.v", fmt.Sprint("-test.timeout=", limit), flag)
+	// Nodes normally save memory by collecting garbage often, which takes a fifth of the CPU time of a simulation. The
+	// caller has already decided whether the test runs under the race detector.
+	cmd.Env = slices.Concat([]string{"GOGC=400"}, os.Environ(), []string{"BAROGRAPH_TEST_RACE=all"})
 	out, err := cmd.CombinedOutput()
+	if err == nil && !strings.Contains(string(out), "--- PASS: "+name+" ") {
+		err = fmt.Errorf("%s did not run", name)
+	}
 	if err != nil {
 		var wrong []string // comes first, since who shows long output may cut its middle
 		for line := range strings.Lines(string(out)) {

@@ -17,11 +17,13 @@ import (
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestDownsamplingOnThreeNodes follows old days through all tiers until they expire. Each node takes each step at another moment,
 // and one is down while a day is written. No answer changes.
 func TestDownsamplingOnThreeNodes(t *testing.T) {
+	testenv.NoRace(t)
 	if *simScenario == "" {
 		t.Parallel()
 		apart(t, "TestDownsamplingOnThreeNodes", simLimit, "-sim.scenario=tiers")

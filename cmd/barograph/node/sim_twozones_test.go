@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestFaultsInTwoZones is TestSimulation with all nodes in two zones, where fewer replicas than a quorum may have everything.
 func TestFaultsInTwoZones(t *testing.T) {
+	testenv.NoRace(t)
 	if *simSeed != 0 {
 		bubble.Test(t, func(t *testing.T) {
 			m := newSimulation(t, *simSeed)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // zoneHold is how long dead nodes keep their place in these simulations.
@@ -18,6 +19,7 @@ const zoneHold = time.Minute
 // TestZones has five nodes in two zones lose the smaller one: what was acknowledged is read all the time, since no write was
 // without the other zone, and writes are taken again once the hold time is over.
 func TestZones(t *testing.T) {
+	testenv.NoRace(t)
 	if *simScenario == "" {
 		t.Parallel()
 		apart(t, "TestZones", simLimit, "-sim.scenario=zones")

@@ -22,6 +22,7 @@ import (
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
@@ -134,10 +135,7 @@ type victoria struct {
 }
 
 func startVictoria(b *testing.B) *victoria {
-	path, err := exec.LookPath("victoria-metrics")
-	if err != nil {
-		b.Skip("victoria-metrics is not installed")
-	}
+	path := testenv.Program(b, "victoria-metrics")
 	v := &victoria{addr: loopback.Address()}
 	cmd := exec.Command(path, "-storageDataPath="+b.TempDir(), "-httpListenAddr="+v.addr, "-retentionPeriod=3y", "-search.latencyOffset=0s", "-loggerLevel=ERROR")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
