@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -17,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // webhook receives Alertmanager's notifications.
@@ -68,7 +71,7 @@ func (w *webhook) heard() []notification {
 // returns their addresses.
 func alertmanagers(t *testing.T, w *webhook, n int) []string {
 	t.Helper()
-	program := installed(t, "prometheus-alertmanager")
+	program := testenv.Program(t, "prometheus-alertmanager")
 	dir := t.TempDir()
 	config := filepath.Join(dir, "alertmanager.yml")
 	// The second Alertmanager of a pair waits for the peer timeout before it looks up whether the first one has sent a

@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -16,14 +18,16 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // Flink jobs, node_exporters, a Pushgateway and Prometheus run as in many places. The last two are stopped, and a node
 // starts with Prometheus' unchanged file. Everything continues.
 func TestPrometheusFileAsItIs(t *testing.T) {
-	t.Parallel() // It needs no turn, since it waits nearly all the time.
-	prometheus, pushgateway := installed(t, "prometheus"), installed(t, "prometheus-pushgateway")
-	exporter, alertmanager := installed(t, "prometheus-node-exporter"), installed(t, "prometheus-alertmanager")
+	t.Parallel()
+	prometheus, pushgateway := testenv.Program(t, "prometheus"), testenv.Program(t, "prometheus-pushgateway")
+	exporter, alertmanager := testenv.Program(t, "prometheus-node-exporter"), testenv.Program(t, "prometheus-alertmanager")
 	if !ownLocalhost(t) {
 		return
 	}

@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -300,7 +302,7 @@ func (l *regionLoad) ask(ctx context.Context) (answers int) {
 func nextVersion(t *testing.T) (path, version string) {
 	t.Helper()
 	path, version = filepath.Join(t.TempDir(), "barograph"), "99.0.0"
-	build := exec.Command("go", "build", "-o", path, "-ldflags=-X github.com/prometheus/common/version.Version="+version,
+	build := exec.Command("go", "build", "-o", path, "-ldflags=-s -w -X github.com/prometheus/common/version.Version="+version,
 		"github.com/barograph-db/barograph/cmd/barograph")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	out, err := build.CombinedOutput()
@@ -311,9 +313,6 @@ func nextVersion(t *testing.T) (path, version string) {
 // Three nodes continue under load when any one of them is killed. They also do when they are upgraded one after the
 // other, and one is downgraded. No acknowledged sample is lost, and no answer is ever wrong.
 func TestClusterUnderLoad(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes half a minute")
-	}
 	beside(t)
 	held := hitches(t)
 	later, version := nextVersion(t)

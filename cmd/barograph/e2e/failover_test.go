@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -117,9 +119,6 @@ func (p pause) length() time.Duration { return p.until.Sub(p.from) }
 // killed at once, while alerts are pending, fire and are resolved. Each timestamp is evaluated once. A real
 // Alertmanager sends a notification of each alert on time, and none is resolved too early.
 func TestRulesOutliveProcesses(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes most of a minute")
-	}
 	beside(t)
 	held := hitches(t)
 	w := newWebhook(t)

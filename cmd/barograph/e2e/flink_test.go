@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -15,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // flink is a real Flink with one job: a JobManager and a TaskManager, which push their metrics every second.
@@ -33,7 +36,7 @@ func flinkHome(t *testing.T) string {
 		home = filepath.Join(cache, "barograph", "flink", "pyflink")
 	}
 	if found, _ := filepath.Glob(filepath.Join(home, "plugins", "metrics-prometheus", "*.jar")); len(found) == 0 {
-		t.Skip("Flink is not installed: FLINK_HOME must name a folder with its lib and plugins")
+		testenv.Missing(t, "Flink is not installed: FLINK_HOME must name a folder with its lib and plugins")
 	}
 	return home
 }
@@ -41,7 +44,7 @@ func flinkHome(t *testing.T) string {
 // startFlink starts a job. Its reporter has these settings, and the URL to push to.
 func startFlink(t *testing.T, pushURL string, settings ...string) *flink {
 	t.Helper()
-	java, home := installed(t, "java"), flinkHome(t)
+	java, home := testenv.Program(t, "java"), flinkHome(t)
 	dir, host := t.TempDir(), loopback.Host()
 	lines := serveLines(t, host)
 	job, err := filepath.Abs("testdata/flink/Lines.java")

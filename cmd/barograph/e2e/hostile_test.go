@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -393,9 +395,6 @@ func (a *attack) run(addr string) reply {
 
 // Hostile queries do not take down a node with little memory, and do not prevent it from accepting writes.
 func TestHostileQueries(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes half a minute")
-	}
 	limit := limitMemory(t, hostileLimit)
 	t.Log("memory is limited by", limit.how)
 	dir, addr := t.TempDir(), loopback.Address()

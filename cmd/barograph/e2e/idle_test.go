@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -14,6 +16,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var (
@@ -41,7 +45,7 @@ func TestIdleTraffic(t *testing.T) {
 	if *idleTime == 0 {
 		t.Skip("takes minutes, and only runs with -idle.time=1m")
 	}
-	installed(t, "ss")
+	testenv.Program(t, "ss")
 	quiet := filepath.Join(t.TempDir(), "barograph.yml")
 	require.NoError(t, os.WriteFile(quiet, []byte("barograph: {self_scrape: {enabled: false}}"), 0o600))
 	r := planRegion(t, *idleNodes, "--config.file="+quiet)

@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -119,7 +121,8 @@ func checkAcked(t *testing.T, a promv1.API, s *sender, from, to int64) {
 	for _, series := range m {
 		have := map[int64]float64{}
 		for _, p := range series.Values {
-			require.NotContains(t, have, int64(p.Timestamp), "a sample is there twice")
+			_, twice := have[int64(p.Timestamp)] // NotContains would compare every key.
+			require.False(t, twice, "a sample is there twice")
 			have[int64(p.Timestamp)] = float64(p.Value)
 		}
 		var i int64

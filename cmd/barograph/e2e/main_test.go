@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -29,6 +31,10 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+	flag.Parse()
+	if testing.Short() { // Building the binary alone takes too long.
+		return
+	}
 	dir, err := os.MkdirTemp("", "barograph-e2e-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -37,14 +43,13 @@ func TestMain(m *testing.M) {
 	binary = os.Getenv(binaryEnv)
 	if binary == "" {
 		binary = filepath.Join(dir, "barograph")
-		build := exec.Command("go", "build", "-o", binary, "github.com/barograph-db/barograph/cmd/barograph")
+		build := exec.Command("go", "build", "-ldflags=-s -w", "-o", binary, "github.com/barograph-db/barograph/cmd/barograph")
 		build.Env, build.Stderr = append(os.Environ(), "CGO_ENABLED=0"), os.Stderr // As in releases.
 		if err := build.Run(); err != nil {
 			fmt.Fprintln(os.Stderr, "build barograph:", err)
 			os.Exit(1)
 		}
 	}
-	flag.Parse()
 	if err := flag.Set("test.parallel", "100"); err != nil { // Turns limit the number of concurrent tests.
 		panic(err)
 	}
@@ -62,18 +67,8 @@ func TestMain(m *testing.M) {
 
 var client = &http.Client{Timeout: time.Minute, Transport: &http.Transport{}}
 
-// installed returns the path of a program, and skips the test if it is missing.
-func installed(t *testing.T, program string) string {
-	t.Helper()
-	path, err := exec.LookPath(program)
-	if err != nil {
-		t.Skipf("%s is not installed", program)
-	}
-	return path
-}
-
-// turns are for tests that keep processors busy. There are more turns than processors, since all tests wait most of the
-// time.
+// turns limits how many tests run at once that use much CPU time or have tight deadlines. Starting them all together
+// starves their processes on a small machine. Tests that only wait call t.Parallel instead of taking a turn.
 var turns = make(chan struct{}, 3)
 
 // beside runs the test concurrently with others, once it has a turn.
@@ -160,18 +155,15 @@ func barograph(t *testing.T, dir, addr string, args ...string) *process {
 	return launch(t, "http://"+addr+"/-/ready", dir+".log", binary, args...)
 }
 
-// eventually waits for a condition, and fails the test if it does not come true in time.
+// eventually waits for a condition, and fails the test if it does not come true in time. It polls less often as the wait
+// gets longer, because most conditions send queries.
 func eventually(t *testing.T, within time.Duration, what string, condition func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for !condition() {
-		select {
-		case <-ctx.Done():
+	for begin := time.Now(); !condition(); {
+		if !wait(ctx, min(50*time.Millisecond+time.Since(begin)/100, 250*time.Millisecond)) {
 			t.Fatalf("%s: not within %s", what, within)
-		case <-tick.C:
 		}
 	}
 }

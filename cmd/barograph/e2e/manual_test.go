@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -11,12 +13,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // The commands in README.md work as typed, from `make run` on.
 func TestReadme(t *testing.T) {
-	t.Parallel() // It needs no turn, since it waits nearly all the time.
-	installed(t, "curl")
+	t.Parallel()
+	testenv.Program(t, "curl")
 	if !ownLocalhost(t) {
 		return
 	}
@@ -38,7 +42,7 @@ func TestReadme(t *testing.T) {
 // The commands in docs/cluster.md start a cluster on one machine, which survives the death of a node.
 func TestTryingACluster(t *testing.T) {
 	beside(t)
-	installed(t, "curl")
+	testenv.Program(t, "curl")
 	if !ownLocalhost(t) {
 		return
 	}

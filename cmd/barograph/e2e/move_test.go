@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -59,9 +61,6 @@ func (r *region) forget(n *regionNode) {
 // A fourth node joins three under load, and gets its share. Then one of the three is drained and removed, and another
 // one is lost. No acknowledged sample is lost, and no answer is ever wrong.
 func TestClusterGrowsAndShrinks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes some minutes")
-	}
 	beside(t)
 	held := hitches(t)
 	r := planRegion(t, 3, "--cluster.replication-factor=2")
@@ -87,8 +86,10 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 	load.nodes.Store(&nodes)
 	var seen string
 	eventually(t, 3*time.Minute, "the fourth node has its share of the replicas", func() bool {
-		if text := r.command(r.nodes[0], "status"); strings.Contains(text, "days") {
-			seen = text
+		if seen == "" { // Each command starts a process.
+			if text := r.command(r.nodes[0], "status"); strings.Contains(text, "days") {
+				seen = text
+			}
 		}
 		whole, moving := r.replicas(r.nodes[0], fourth.name)
 		return moving == 0 && whole == 64

@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -16,6 +18,8 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // page is a page of the manual. Its commands are run one after the other, in a folder of their own.
@@ -87,9 +91,9 @@ func (p *page) done() {
 // The commands in docs/moving-from-prometheus.md work as typed, there and back, together with those of
 // docs/moving-from-a-pushgateway.md.
 func TestMovingFromPrometheus(t *testing.T) {
-	t.Parallel() // It needs no turn, since it waits nearly all the time.
-	prometheus, exporter, pushgateway := installed(t, "prometheus"), installed(t, "prometheus-node-exporter"), installed(t, "prometheus-pushgateway")
-	installed(t, "curl")
+	t.Parallel()
+	prometheus, exporter, pushgateway := testenv.Program(t, "prometheus"), testenv.Program(t, "prometheus-node-exporter"), testenv.Program(t, "prometheus-pushgateway")
+	testenv.Program(t, "curl")
 	if !ownLocalhost(t) {
 		return
 	}
@@ -168,8 +172,8 @@ func graph(t *testing.T, a promv1.API, begin time.Time) []model.SamplePair {
 // The commands in docs/moving-from-a-pushgateway.md work as typed, there and back.
 func TestMovingFromAPushgateway(t *testing.T) {
 	t.Parallel()
-	pushgateway := installed(t, "prometheus-pushgateway")
-	installed(t, "curl")
+	pushgateway := testenv.Program(t, "prometheus-pushgateway")
+	testenv.Program(t, "curl")
 	if !ownLocalhost(t) {
 		return
 	}

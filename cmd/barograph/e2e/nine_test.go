@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -107,9 +109,6 @@ func otlpRequest() string {
 // On nine nodes two thirds of all samples are forwarded. Every source of samples works, and a standby region of nine nodes
 // receives them all.
 func TestNineNodes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a minute")
-	}
 	exporter := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4")
 		_, _ = io.WriteString(w, seriesLines(`scraped{i="%d"} 1`))

@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -12,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var outageTime = flag.Duration("outage.time", 44*time.Second, "how long all nodes are down in tests of outages; a quarter of an hour is more than Alertmanager remembers")
@@ -43,7 +46,7 @@ groups:
 // test has a Prometheus that sends to addr, and stops the nodes for a while. Samples from that time arrive late.
 // Nothing may be recorded or notified that was only true because of the delay.
 func (o outage) test(t *testing.T, w *webhook, addr string, stop, start func()) {
-	program := installed(t, "prometheus")
+	program := testenv.Program(t, "prometheus")
 	dir := t.TempDir()
 	target := loopback.Address()
 	config := filepath.Join(dir, "prometheus.yml")
@@ -112,10 +115,7 @@ scrape_configs: [{job_name: target, static_configs: [{targets: [%q]}]}]
 }
 
 func TestOutageOfOneNode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes minutes")
-	}
-	t.Parallel() // It needs no turn, since it waits nearly all the time.
+	t.Parallel()
 	o, w := planOutage(), newWebhook(t)
 	args := []string{"--config.file=" + ruleFiles(t, o.rules(), alertmanagers(t, w, 1)), fmt.Sprint("--query.lookback-delta=", o.lookback)}
 	dir, addr := filepath.Join(t.TempDir(), "data"), loopback.Address()
@@ -124,9 +124,6 @@ func TestOutageOfOneNode(t *testing.T) {
 }
 
 func TestOutageOfAllNodes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes minutes")
-	}
 	t.Parallel()
 	o, w := planOutage(), newWebhook(t)
 	r := planRegion(t, 3, "--config.file="+ruleFiles(t, o.rules(), alertmanagers(t, w, 1)), fmt.Sprint("--query.lookback-delta=", o.lookback))

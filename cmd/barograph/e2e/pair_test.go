@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -12,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // Two real Prometheus servers scrape the same target, and write as an HA pair. The elected one is restarted, and later
@@ -19,7 +22,7 @@ import (
 // is missing, in addition to samples that the first server had not sent yet.
 func TestPairOfPrometheus(t *testing.T) {
 	beside(t)
-	program := installed(t, "prometheus")
+	program := testenv.Program(t, "prometheus")
 	held := hitches(t)
 	dir := t.TempDir()
 	addr := loopback.Address()

@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -17,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // questions has queries like those of dashboards for node_exporter and for Prometheus itself.
@@ -90,9 +93,9 @@ var questions = []string{
 // Barograph. Both servers must give the same answers. Prometheus does not send samples from its first moments, so no
 // query looks that far back.
 func TestSameAnswersAsPrometheus(t *testing.T) {
-	t.Parallel() // It needs no turn, since it waits nearly all the time.
-	prometheus := installed(t, "prometheus")
-	exporter := installed(t, "prometheus-node-exporter")
+	t.Parallel()
+	prometheus := testenv.Program(t, "prometheus")
+	exporter := testenv.Program(t, "prometheus-node-exporter")
 	dir := t.TempDir()
 	addr, promAddr, nodeAddr := loopback.Address(), loopback.Address(), loopback.Address()
 	own := filepath.Join(dir, "barograph.yml")

@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -26,6 +28,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // family returns a metric family like that of a program, valid or not.
@@ -137,7 +140,7 @@ var pushes = []struct {
 // that the Pushgateway exposes.
 func TestPushAsToAPushgateway(t *testing.T) {
 	beside(t)
-	program := installed(t, "prometheus-pushgateway")
+	program := testenv.Program(t, "prometheus-pushgateway")
 	dir := t.TempDir()
 	web, ours, theirs := loopback.Address(), loopback.Address(), loopback.Address()
 	config := filepath.Join(dir, "barograph.yml")
@@ -186,7 +189,7 @@ func pushedSeries(t *testing.T, a promv1.API) map[string]string {
 // The groups of a Pushgateway are saved, and pushed to a node, which then exposes the same.
 func TestImportFromAPushgateway(t *testing.T) {
 	beside(t)
-	program := installed(t, "prometheus-pushgateway")
+	program := testenv.Program(t, "prometheus-pushgateway")
 	dir := t.TempDir()
 	web, ours, theirs := loopback.Address(), loopback.Address(), loopback.Address()
 	barograph(t, filepath.Join(dir, "data"), web, "--push.listen-address="+ours)

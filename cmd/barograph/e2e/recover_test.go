@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -13,9 +15,6 @@ import (
 // Two of three machines are lost for good. The third node continues alone with all acknowledged samples, a new node
 // takes over the replicas of the lost ones, and a lost node that returns after all follows.
 func TestQuorumIsLostForGood(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a minute")
-	}
 	beside(t)
 	r := newRegion(t, 3)
 	load := &regionLoad{t: t, first: time.Now().Add(-30 * time.Minute).UnixMilli()}

@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -16,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const (
@@ -28,7 +31,7 @@ const (
 // earlier builds the program as it was at a commit.
 func earlier(t *testing.T, commit string) (path string) {
 	t.Helper()
-	installed(t, "git")
+	testenv.Program(t, "git")
 	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
 	if err == nil {
 		err = exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run()

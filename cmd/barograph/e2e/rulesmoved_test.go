@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -33,7 +35,7 @@ groups:
 // Rules are renamed, and move between files and the API, with reloads and restarts. During all that their series exist,
 // and a real Alertmanager has a single alert, with one notification. Once the rules are gone the series end.
 func TestRulesMove(t *testing.T) {
-	beside(t)
+	t.Parallel()
 	w := newWebhook(t)
 	managers := alertmanagers(t, w, 1)
 	config := ruleFiles(t, movedRules("one"), managers)

@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -18,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // buildTime is enough to compile Prometheus once. Later builds use Go's cache.
@@ -40,7 +43,7 @@ var newPrometheus = sync.OnceValues(func() (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), buildTime)
 	defer cancel()
-	build := exec.CommandContext(ctx, "nice", "go", "build", "-tags", "remove_all_sd", "-o", "prometheus", module+"/cmd/prometheus")
+	build := exec.CommandContext(ctx, "nice", "go", "build", "-ldflags=-s -w", "-tags", "remove_all_sd", "-o", "prometheus", module+"/cmd/prometheus")
 	build.Dir, build.Env = dir, append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -mod=mod", "GOWORK=off", "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		if ctx.Err() != nil {
@@ -78,10 +81,7 @@ func (e *exporter) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 
 // At the limit of active series, known series of real senders continue without a gap, whatever the senders retry.
 func TestSendersAtTheLimitOfSeries(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds Prometheus")
-	}
-	t.Parallel() // It needs no turn, since it waits nearly all the time.
+	t.Parallel()
 	const (
 		first  = ""
 		second = "protobuf_message: io.prometheus.write.v2.Request"
@@ -101,7 +101,7 @@ func TestSendersAtTheLimitOfSeries(t *testing.T) {
 			t.Parallel()
 			program, err := s.program()
 			if err != nil {
-				t.Skip(err)
+				testenv.Missing(t, "%v", err)
 			}
 			senderAtLimit(t, program, s.protocol, s.args)
 		})

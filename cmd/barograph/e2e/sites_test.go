@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -15,6 +17,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // site is a data centre: a network namespace with addresses of its own, 10.83.N.1 and so on. Programs in it reach each other by
@@ -40,8 +44,8 @@ var sites sync.Map
 // newSite creates a site. It skips the test where that is not allowed.
 func newSite(t *testing.T, number int) *site {
 	t.Helper()
-	installed(t, "ip")
-	installed(t, "tc")
+	testenv.Program(t, "ip")
+	testenv.Program(t, "tc")
 	s := &site{t: t, name: fmt.Sprintf("barograph-e2e-%d-%d", os.Getpid(), number), number: number}
 	if out, err := exec.Command("ip", "netns", "add", s.name).CombinedOutput(); err != nil {
 		t.Skipf("network namespaces are not allowed here: %s", out)

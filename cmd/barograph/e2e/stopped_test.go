@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -13,9 +15,6 @@ import (
 // A process is suspended for a while, like during a migration of its machine, and the others continue without it. When
 // it continues, it answers requests from the time between, but not with its outdated state.
 func TestStoppedNode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes half a minute")
-	}
 	beside(t)
 	r := newRegion(t, 3)
 	load := &regionLoad{t: t, first: time.Now().Add(-30 * time.Minute).UnixMilli(), pause: 10 * time.Millisecond}

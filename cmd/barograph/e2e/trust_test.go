@@ -1,3 +1,5 @@
+//go:build !race
+
 package e2e
 
 import (
@@ -51,9 +53,6 @@ func (r *region) metric(n *regionNode, name string) float64 {
 // Three nodes use TLS, and gossip with a key. Both are changed while the nodes run, and no write or query fails. Nodes
 // without them stay out.
 func TestClusterOfTrust(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes half a minute")
-	}
 	beside(t)
 	r := planRegion(t, 3)
 	old, fresh := trusttest.NewCA(t, "old"), trusttest.NewCA(t, "fresh")
