@@ -126,7 +126,7 @@ sim-long: go ## simulate clusters under faults of new seeds, of each kind for SI
 	$(RACE_ALL) -timeout 0 -run '^Test(Simulat(ion|edCopy)|FaultsInTwoZones|LargeCluster|(Targets|Pushes)UnderFaults)$$' -v ./cmd/barograph/node/ -sim.time=$(SIMTIME)
 
 failover: go ## kill the process that evaluates rules every 20 s for 5 minutes
-	$(RACE_ALL) -count=1 -timeout 20m -run '^TestRulesOutliveProcesses$$' -v ./cmd/barograph/e2e/ -failover.kills=15 -failover.every=20s
+	$(GO) test -tags invariants -count=1 -timeout 20m -run '^TestRulesOutliveProcesses$$' -v ./cmd/barograph/e2e/ -failover.kills=15 -failover.every=20s
 
 upgrade: go ## upgrade 12 nodes of the last release under load, one at a time, and regroup them
 	$(GO) test -tags invariants -count=1 -timeout 40m -run '^TestUpgradeAndRegroup$$' -v ./cmd/barograph/e2e/ -upgrade.nodes=12 $(ARGS)

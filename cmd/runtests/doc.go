@@ -7,6 +7,6 @@
 // nested modules, which drive separate processes or compare pure functions with other libraries. Nested modules are
 // included if no packages are named. Both passes enable Pebble's invariants.
 //
-// The passes overlap, so that processors stay busy while tests wait, and each starts with the packages that have the
-// most test code. The run fails if a test that was found in the sources reports no result.
+// Each package of each pass is one go command. They share a queue, longest first, so that the passes overlap and
+// processors stay busy while tests wait. The run fails if a test that was found in the sources reports no result.
 package main

@@ -2,12 +2,12 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"os"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -41,37 +41,21 @@ func main() {
 // run runs the suites with additional flags for `go test`, and reports whether all of them passed.
 func run(suites []*suite, flags []string, out io.Writer) bool {
 	r := newReport(suites, out)
-	var raced []*suite
 	queue := make(chan *suite, len(suites))
 	for _, s := range suites {
-		if s.race {
-			raced = append(raced, s)
-		} else {
-			queue <- s
-		}
+		queue <- s
 	}
 	close(queue)
-
-	// One go command runs the whole race pass, with a package per processor. The second pass selects tests by name, so it
-	// needs a command per package. It starts with half as many workers, and gets the others when the race pass ends.
 	var workers sync.WaitGroup
-	addWorkers := func(n int) {
-		for range n {
-			workers.Go(func() {
-				for s := range queue {
-					goTest(r, []*suite{s}, append(slices.Clone(flags), "-run=^("+strings.Join(s.tests, "|")+")$"))
+	for range runtime.GOMAXPROCS(0) + 1 { // One more than there are processors, because some tests mostly wait.
+		workers.Go(func() {
+			for s := range queue {
+				if err := goTest(r, s, flags); err != nil {
+					r.commandFailed(s, err)
 				}
-			})
-		}
+			}
+		})
 	}
-	processors := runtime.GOMAXPROCS(0)
-	addWorkers((processors + 1) / 2)
-	workers.Go(func() {
-		if len(raced) > 0 {
-			goTest(r, raced, flags)
-		}
-		addWorkers(processors)
-	})
 	done := make(chan struct{})
 	go func() {
 		workers.Wait()
@@ -89,33 +73,24 @@ func run(suites []*suite, flags []string, out io.Writer) bool {
 	}
 }
 
-// goTest runs suites of the same module and pass in one go command.
-func goTest(r *report, suites []*suite, flags []string) {
-	args := append([]string{"-json", "-vet=off"}, flags...) // `make check` vets.
-	byPackage := map[string]*suite{}
-	for _, s := range suites {
-		args = append(args, s.pkg)
-		byPackage[s.pkg] = s
-	}
-	cmd := goCommand(suites[0].module, suites[0].race, "test", args...)
+// goTest runs one suite, and passes its events to the report.
+func goTest(r *report, s *suite, flags []string) error {
+	selection := "-run=^(" + strings.Join(s.tests, "|") + ")$"
+	cmd := goCommand(s.module, s.race, "test", append([]string{s.pkg, "-json", "-vet=off", selection}, flags...)...) // `make check` vets.
 	events, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
 	if err != nil {
-		r.commandFailed(err)
-		return
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return err
 	}
 	for dec := json.NewDecoder(events); dec.More(); {
 		var e event
 		if err := dec.Decode(&e); err != nil {
-			r.commandFailed(err)
 			_, _ = io.Copy(io.Discard, events) // Let the command finish.
-			break
+			return errors.Join(err, cmd.Wait())
 		}
-		r.record(byPackage[e.Package], e)
+		r.record(s, e)
 	}
-	if err := cmd.Wait(); err != nil {
-		r.commandFailed(err)
-	}
+	return cmd.Wait()
 }

@@ -41,7 +41,7 @@ func TestPlanHasEachTestOnce(t *testing.T) {
 		"mixed/norace_test.go": `func TestTagged(t *testing.T) {}`,
 		"whole/norace_test.go": `func TestRaced(t *testing.T) {}`,
 		"nested/go.mod":        "module nested\n",
-		"nested/a_test.go":     `func TestNested(t *testing.T) {}`,
+		"nested/a_test.go":     `func TestNested(t *testing.T) { testenv.Slow(t) }`,
 	})
 	describe := func(patterns ...string) (lines []string) {
 		suites, err := plan(root, patterns)
@@ -52,10 +52,10 @@ func TestPlanHasEachTestOnce(t *testing.T) {
 		return lines
 	}
 	require.Equal(t, []string{
+		"nested race=false [TestNested]",
 		"m/mixed race=false [TestMarked TestTagged]",
 		"m/mixed race=true [TestRaced FuzzRaced]",
 		"m/whole race=false [TestRaced]",
-		"nested race=false [TestNested]",
 	}, describe())
 	require.Equal(t, []string{"m/whole race=false [TestRaced]"}, describe("./whole"))
 }
@@ -83,8 +83,8 @@ func TestOutcomes(t *testing.T) {
 			false,
 			[]string{"wrong sum", "FAILED: m TestA\n", "\n0 passed, 1 failed, 0 skipped\n"},
 		},
-		"panic":         {`func TestA(t *testing.T) { go panic("out of order"); select {} }`, false, []string{"panic: out of order", "FAILED: m\n"}},
-		"compile error": {`func TestA(t *testing.T) { missing() }`, false, []string{"undefined: missing", "FAILED: m\n"}},
+		"panic":         {`func TestA(t *testing.T) { go panic("out of order"); select {} }`, false, []string{"panic: out of order", "FAILED: m: exit status 1\n"}},
+		"compile error": {`func TestA(t *testing.T) { missing() }`, false, []string{"undefined: missing", "FAILED: m: exit status 1\n"}},
 		"never run":     {`func TestMain(*testing.M) {}; func TestA(*testing.T) {}`, false, []string{"FAILED: m TestA did not run\n"}},
 	} {
 		t.Run(name, func(t *testing.T) {

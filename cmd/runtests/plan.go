@@ -23,11 +23,14 @@ type suite struct {
 	pkg    string // import path
 	race   bool
 	tests  []string
-	size   int // bytes of test code in the package, as an estimate of its duration
+	weight int // an estimate of the duration: bytes of test code in the package, plus slowWeight for each slow test
 }
 
+// slowWeight is the number of bytes of ordinary tests that take about as long as one slow test.
+const slowWeight = 50_000
+
 // plan assigns each test in the packages of the module in root to a pass. Without patterns it covers all packages,
-// including those of nested modules. The largest packages come first.
+// including those of nested modules. The suites that will probably take longest come first.
 func plan(root string, patterns []string) ([]*suite, error) {
 	modules := []string{root}
 	if len(patterns) == 0 {
@@ -54,10 +57,13 @@ func plan(root string, patterns []string) ([]*suite, error) {
 				if err != nil {
 					return nil, err
 				}
-				s := &suite{module: module, pkg: p.ImportPath, race: race, size: size}
+				s := &suite{module: module, pkg: p.ImportPath, race: race, weight: size}
 				for _, t := range tests {
 					if race && !t.noRace || !race && !slices.Contains(raced[s.pkg], t.name) {
 						s.tests = append(s.tests, t.name)
+						if t.slow {
+							s.weight += slowWeight
+						}
 					}
 				}
 				if race {
@@ -69,7 +75,7 @@ func plan(root string, patterns []string) ([]*suite, error) {
 			}
 		}
 	}
-	slices.SortStableFunc(suites, func(a, b *suite) int { return cmp.Compare(b.size, a.size) })
+	slices.SortStableFunc(suites, func(a, b *suite) int { return cmp.Compare(b.weight, a.weight) })
 	return suites, nil
 }
 
@@ -133,6 +139,7 @@ func listPackages(module string, race bool, patterns []string) ([]listedPackage,
 // A test is a function that `go test` runs.
 type test struct {
 	name   string
+	slow   bool // It calls testenv.Slow.
 	noRace bool // It calls testenv.NoRace.
 }
 
@@ -155,14 +162,16 @@ func (p listedPackage) tests() (tests []test, size int, err error) {
 			}
 			t := test{name: fn.Name.Name}
 			for _, stmt := range fn.Body.List {
-				if e, ok := stmt.(*ast.ExprStmt); ok && callsNoRace(e.X) {
-					t.noRace, wellPlaced[e.X] = true, true
+				if e, ok := stmt.(*ast.ExprStmt); ok {
+					t.slow = t.slow || calls(e.X, "Slow")
+					t.noRace = t.noRace || calls(e.X, "NoRace")
+					wellPlaced[e.X] = true
 				}
 			}
 			tests = append(tests, t)
 		}
 		for n := range ast.Preorder(file) {
-			if callsNoRace(n) && !wellPlaced[n] { // It would skip something that the second pass does not run.
+			if calls(n, "NoRace") && !wellPlaced[n] { // It would skip something that the second pass does not run.
 				return nil, 0, fmt.Errorf("%s: testenv.NoRace must be a statement of the Test function itself", positions.Position(n.Pos()))
 			}
 		}
@@ -170,11 +179,12 @@ func (p listedPackage) tests() (tests []test, size int, err error) {
 	return tests, size, nil
 }
 
-func callsNoRace(n ast.Node) bool {
+// calls reports whether n is a call of the named function of another package.
+func calls(n ast.Node, name string) bool {
 	call, ok := n.(*ast.CallExpr)
 	if !ok {
 		return false
 	}
 	selector, ok := call.Fun.(*ast.SelectorExpr)
-	return ok && selector.Sel.Name == "NoRace"
+	return ok && selector.Sel.Name == name
 }

@@ -13,7 +13,7 @@ import (
 
 // An event is a line of `go test -json`.
 type event struct {
-	Action, Package, Test, Output string
+	Action, Test, Output string
 }
 
 // A report turns the events of concurrent go commands into readable output: a line for each package and each skipped
@@ -44,11 +44,11 @@ func newReport(suites []*suite, out io.Writer) *report {
 	return r
 }
 
-// record handles an event of a suite. Events of the compiler have no suite.
+// record handles an event of a suite.
 func (r *report) record(s *suite, e event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s == nil {
+	if strings.HasPrefix(e.Action, "build-") {
 		fmt.Fprint(r.mu.out, e.Output)
 		return
 	}
@@ -74,7 +74,7 @@ func (r *report) record(s *suite, e event) {
 func (r *report) endTestLocked(s *suite, res *results, e event) {
 	output := res.output[e.Test]
 	delete(res.output, e.Test)
-	planned := slices.Contains(s.tests, e.Test) // Not a subtest, and not one that leaves itself to the other pass.
+	planned := slices.Contains(s.tests, e.Test) // It is not a subtest.
 	if planned {
 		res.ended[e.Test] = true
 		r.mu.outcomes[e.Action]++
@@ -98,7 +98,6 @@ func (r *report) endSuiteLocked(s *suite, res *results, failed bool) {
 		for _, name := range slices.Backward(slices.Sorted(maps.Keys(res.output))) {
 			fmt.Fprint(r.mu.out, strings.Join(res.output[name], ""))
 		}
-		r.mu.failures = append(r.mu.failures, s.pkg)
 		return
 	}
 	if own := res.output[""]; len(own) > 0 {
@@ -116,10 +115,10 @@ func (r *report) endSuiteLocked(s *suite, res *results, failed bool) {
 	}
 }
 
-func (r *report) commandFailed(err error) {
+func (r *report) commandFailed(s *suite, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.failures = append(r.mu.failures, "go test: "+err.Error())
+	r.mu.failures = append(r.mu.failures, s.pkg+": "+err.Error())
 }
 
 // progress prints how far the run is.
