@@ -112,7 +112,7 @@ fuzz: go ## fuzz each target for FUZZTIME (30s)
 		done; \
 	done
 
-bench: build ## measure beside Debian's prometheus and victoria-metrics
+bench: build ## compare with the prometheus and victoria-metrics on the PATH, or those named in ARGS
 	$(GO) run ./bench $(ARGS)
 
 differential: go ## compare new random queries with promql, in each way for DIFFTIME (1h)

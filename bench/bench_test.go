@@ -8,6 +8,8 @@ import (
 	"github.com/golang/snappy"
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func record2(t *testing.T, p plan) *recording {
@@ -21,6 +23,7 @@ func record2(t *testing.T, p plan) *recording {
 // Any receiver of remote write 1.0 must be able to decode the requests, with timestamps in order for each series and
 // connection.
 func TestRecordingIsRemoteWrite(t *testing.T) {
+	testenv.NoRace(t)
 	for _, perSeries := range []int{1, 7} {
 		p := plan{
 			series: 1200, rounds: 20, interval: 15_000, perSeries: perSeries, batch: 500, conns: 4,
@@ -76,6 +79,7 @@ func TestRecordingIsRemoteWrite(t *testing.T) {
 }
 
 func TestRecordingIsTheSameForTheSameSeed(t *testing.T) {
+	testenv.NoRace(t)
 	p := plan{series: 600, rounds: 5, interval: 15_000, perSeries: 1, batch: 500, conns: 2, end: 1e12, seed: 9}
 	a, b := record2(t, p), record2(t, p)
 	require.Equal(t, a.requests, b.requests)
@@ -89,6 +93,7 @@ func TestRecordingIsTheSameForTheSameSeed(t *testing.T) {
 }
 
 func TestRecordingInPartsIsTheSame(t *testing.T) {
+	testenv.NoRace(t)
 	p := plan{series: 600, rounds: 9, interval: 15_000, perSeries: 2, batch: 500, conns: 2, end: 1e12, seed: 9, churn: 3}
 	whole := record2(t, p)
 	parts, err := newRecorder(t.TempDir(), p)
@@ -150,6 +155,7 @@ func TestDiffer(t *testing.T) {
 }
 
 func TestLayouts(t *testing.T) {
+	testenv.NoRace(t)
 	got, err := layouts("1x0,3x1,5x3")
 	require.NoError(t, err)
 	require.Equal(t, []layout{{1, 0}, {3, 1}, {5, 3}}, got)

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // shapeNames has the names of shapes in reports.
@@ -91,6 +92,7 @@ func (s *source) surprise(before float64) float64 {
 // the shape of the series: bytes for each sample, the minimum, and the shape's share of all bytes. Timestamps are
 // regular and take nothing.
 func TestSealedBytes(t *testing.T) {
+	testenv.NoRace(t)
 	const samples, slot = 5760, 480
 	fleet := fleetColumns(samples)
 	ts := fleet.times

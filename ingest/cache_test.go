@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func randomKey(rng *rand.Rand) Key { return Key{rng.Uint64(), rng.Uint64()} }
@@ -62,6 +63,7 @@ func (c *cache) memory() (entries, index int) {
 
 // TestCacheAgainstMap compares with a map; an entry may be missing only if it could be evicted.
 func TestCacheAgainstMap(t *testing.T) {
+	testenv.NoRace(t)
 	rng := rand.New(rand.NewPCG(1, 1))
 	c := newCache(1<<20, 10)
 	want := map[Key]series.Ref{}
@@ -86,6 +88,7 @@ func TestCacheAgainstMap(t *testing.T) {
 // Senders in turns repeat their series in their own orders, which sometimes change. Series come and go, and references are
 // lost and renewed. A key that is in use is never missing.
 func TestCacheWithSendersInTurns(t *testing.T) {
+	testenv.NoRace(t)
 	rng := rand.New(rand.NewPCG(5, 5))
 	c := newCache(1<<20, 5)
 	want := map[Key]series.Ref{}
@@ -216,6 +219,7 @@ func TestCacheLetsGoOfWhatIsIdle(t *testing.T) {
 }
 
 func TestCacheAtItsBoundDropsTheLeastRecent(t *testing.T) {
+	testenv.NoRace(t)
 	rng := rand.New(rand.NewPCG(3, 3))
 	c := newCache(64*16, 1000)
 	var last []Key
@@ -233,6 +237,7 @@ func TestCacheAtItsBoundDropsTheLeastRecent(t *testing.T) {
 
 // If a sender has more series than there is room for, most of those that fit are found in each round.
 func TestCacheAtItsBoundIsStillOfUse(t *testing.T) {
+	testenv.NoRace(t)
 	rng := rand.New(rand.NewPCG(7, 7))
 	c := newCache(20*pageKeys, 1000)
 	keys := make([]Key, 25*pageKeys)
@@ -283,6 +288,7 @@ func TestStartsAreBounded(t *testing.T) {
 // TestHashHalvesDoNotCollide hashes inputs that differ little. Neither half of the keys may collide, and the first
 // bits, which choose the table, must be spread evenly.
 func TestHashHalvesDoNotCollide(t *testing.T) {
+	testenv.NoRace(t)
 	h := NewHasher()
 	hi, lo := map[uint64]bool{}, map[uint64]bool{}
 	tables := [numTables]int{}

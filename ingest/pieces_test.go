@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // logRecord is the maximum size of a record in the storage's log.
@@ -66,6 +67,8 @@ func (s *narrowStore) Append(_ context.Context, f *frame.Frame) (rejected []fram
 
 // A frame that exceeds a log record would be rejected with 503 at every retry.
 func TestLargeRequestsAreWrittenInPieces(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	s := &narrowStore{fakeStore: newFakeStore()}
 	w := newWriter(t, s, ingest.Options{})
 	now := time.Now().UnixMilli()

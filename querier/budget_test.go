@@ -10,11 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // promql would allocate many times the memory that these queries read, so this memory is charged before. Evaluated over
 // columns, some of them need no more than they read.
 func TestBlowUps(t *testing.T) {
+	testenv.NoRace(t)
 	store := &fakeStore{series: 2000, samples: 240}
 	plain := newTestEngine(t, store, Options{MaxQueryBytes: 64 << 20, Plain: true})
 	columns := newTestEngine(t, store, Options{MaxQueryBytes: 64 << 20})

@@ -30,6 +30,7 @@ import (
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
@@ -76,7 +77,10 @@ func write(t testing.TB, db *storage.DB, samples []sample) {
 
 // TestCached repeats random queries, like dashboards, while samples arrive in order, arrive late and are deleted. It
 // compares the answers with uncached ones.
-func TestCached(t *testing.T) { testCached(t, false) }
+func TestCached(t *testing.T) {
+	testenv.NoRace(t)
+	testCached(t, false)
+}
 
 // TestCachedInCluster is TestCached on three nodes, whose replicas may lack some samples.
 func TestCachedInCluster(t *testing.T) { testCached(t, true) }

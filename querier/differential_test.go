@@ -23,6 +23,7 @@ import (
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/queriertest"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var (
@@ -56,6 +57,7 @@ func dataSets(t *testing.T, long time.Duration, checkBounds func()) iter.Seq[uin
 // TestDifferential compares evaluation over columns with Prometheus' engine: random expressions over random data at
 // random times.
 func TestDifferential(t *testing.T) {
+	testenv.NoRace(t)
 	cases, ours, left := 0, 0, 0
 	checkBounds := func() {
 		require.Greater(t, ours, cases/4)

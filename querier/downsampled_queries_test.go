@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // fiveMinutes is the width of the windows. Samples up to foldedTo are folded. Both are in milliseconds.
@@ -136,6 +137,7 @@ func (h *halfDownsampled) close() {
 
 // Queries over whole windows give the same results as over all samples, also across the border between windows and samples.
 func TestFoldedDifferential(t *testing.T) {
+	testenv.NoRace(t)
 	queries := 0
 	for seed := range dataSets(t, *differentialTime/2, func() {}) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -194,6 +196,7 @@ func valuesOf(v parser.Value) map[string]map[int64]float64 {
 
 // Queries over parts of windows use each window that the range overlaps, so that no peak is lost.
 func TestFoldedEstimates(t *testing.T) {
+	testenv.NoRace(t)
 	estimated := 0
 	for seed := uint64(1); seed <= 12; seed++ {
 		h := newHalfDownsampled(t, seed)

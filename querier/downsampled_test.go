@@ -23,6 +23,7 @@ import (
 	"github.com/barograph-db/barograph/querier/queriertest"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // accuracy is what docs/downsampling.md promises of a function over whole windows.
@@ -344,6 +345,7 @@ func (p *downsampledPair) probe(f form, metric string, aligned, subquery bool) p
 //  2. What the manual calls exact has no info.
 //  3. Estimates are sensible.
 func TestDownsampledProperties(t *testing.T) {
+	testenv.NoRace(t)
 	forms := downsampledForms(t)
 	for seed := range dataSets(t, *differentialTime, func() {}) {
 		width := []int64{5, 15, 60, 5}[seed%4] * 60_000

@@ -13,6 +13,8 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/util/strutil"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // hostile has queries that would take down a process, or take most of its memory, if they were not rejected.
@@ -86,6 +88,7 @@ func cpuTime() time.Duration {
 }
 
 func TestRefusedQueries(t *testing.T) {
+	testenv.NoRace(t)
 	e := newTestEngine(t, &fakeStore{series: 10, samples: 100}, Options{})
 	for _, tc := range hostile {
 		t.Run(tc.name, func(t *testing.T) {
@@ -112,6 +115,7 @@ func TestRefusedQueries(t *testing.T) {
 
 // The largest queries that are allowed must be harmless, too.
 func TestLargestQueries(t *testing.T) {
+	testenv.NoRace(t)
 	e := newTestEngine(t, &fakeStore{series: 10, samples: 100}, Options{})
 	alternatives := make([]string, 1500)
 	for i := range alternatives {

@@ -7,11 +7,14 @@ import (
 
 	"github.com/prometheus/prometheus/promql"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // A limited answer is the beginning of the full one. It has the number of series in the full one, and holds no more
 // memory than it needs.
 func TestLimited(t *testing.T) {
+	testenv.NoRace(t)
 	window := Window{Start: unix(300), End: unix(1200), Step: 15 * time.Second}
 	for name, opts := range map[string]Options{"columns": {}, "promql": {Plain: true}, "cache": {CacheBytes: 64 << 20}} {
 		for _, histograms := range []bool{false, true} {

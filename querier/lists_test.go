@@ -11,6 +11,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // hosts returns the expression that Grafana writes for a variable with n values.
@@ -34,6 +36,7 @@ func memoryPanel(n int) string {
 
 // Dashboards query all values of a variable, and there may be thousands.
 func TestListsOfValues(t *testing.T) {
+	testenv.NoRace(t)
 	e := newTestEngine(t, &fakeStore{series: 10, samples: 100}, Options{})
 	for _, n := range []int{1000, 10_000, 100_000} {
 		t.Run(strconv.Itoa(n), func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/querier/queriertest"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func TestGoldenPlans(t *testing.T) {
@@ -95,6 +96,7 @@ func TestPlanReadsNothing(t *testing.T) {
 // TestRunsBeginAsPlanned compares the first reads of random queries with their plans, in clusters with and without
 // gaps.
 func TestRunsBeginAsPlanned(t *testing.T) {
+	testenv.NoRace(t)
 	by := map[string]int{}
 	for seed := uint64(1); seed <= 6; seed++ {
 		d := newDifferential(t, seed, true)

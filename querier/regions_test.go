@@ -16,11 +16,13 @@ import (
 	"github.com/barograph-db/barograph/querier/regions"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestDifferentialOfRegions compares three regions with one node that has all samples. The label g, which random expressions
 // use in all places, is the regions'.
 func TestDifferentialOfRegions(t *testing.T) {
+	testenv.NoRace(t)
 	computed, left := 0, 0
 	for seed := range dataSets(t, *differentialTime, func() { require.Greater(t, 10*computed, left) }) {
 		d := newDifferential(t, seed, false)

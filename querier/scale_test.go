@@ -23,6 +23,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // triples returns a placement of disjoint replica sets: nodes 0 to 2, 3 to 5, and so on. Node i is in zone i%3.
@@ -161,6 +162,7 @@ func (c *sharded) cached(result string) float64 {
 
 // TestTrafficOf24Nodes counts the calls of a query, and the bytes that the asking node receives, before and after a crash.
 func TestTrafficOf24Nodes(t *testing.T) {
+	testenv.NoRace(t)
 	const nodes, expr = 24, "sum by (job) (rate(m[5m]))"
 	queries := map[string]func(*querier.Engine) (*querier.Result, error){
 		"instant": func(e *querier.Engine) (*querier.Result, error) {
@@ -331,6 +333,7 @@ func TestDelegatedMerge(t *testing.T) {
 // TestDifferentialAfterCrash compares six nodes with one. A node has crashed, and the other two replicas of its shards
 // each lack some chunks in their gaps.
 func TestDifferentialAfterCrash(t *testing.T) {
+	testenv.NoRace(t)
 	merged := 0
 	for seed := range dataSets(t, *differentialTime/2, func() { require.Greater(t, merged, 5) }) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -20,11 +20,13 @@ import (
 	"github.com/barograph-db/barograph/querier/queriertest"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestSplitDifferential evaluates aggregations over series that are split between nodes. The merged parts must equal
 // the result over all series.
 func TestSplitDifferential(t *testing.T) {
+	testenv.NoRace(t)
 	s := &splitDifferential{}
 	checkBounds := func() {
 		require.Greater(t, s.simple.equal, 3*s.simple.refused)

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // heldAndUsed runs f. It returns the maximum number of bytes that queries held by their accounts, and by which the heap
@@ -48,9 +50,8 @@ const stopTheWorld = "gcstoptheworld=1"
 
 // A query holds no more memory than its account has. The test runs in a process of its own.
 func TestWeights(t *testing.T) {
-	if testing.Short() {
-		t.Skip("collects garbage all the time")
-	}
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	if os.Getenv("GODEBUG") != stopTheWorld {
 		cmd := exec.Command(os.Args[0], "-test.run=^TestWeights$", "-test.v")
 		cmd.Env = append(os.Environ(), "GODEBUG="+stopTheWorld)

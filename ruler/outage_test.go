@@ -15,6 +15,7 @@ import (
 
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // sender scrapes a target every 5 s, and buffers the samples that it can't deliver.
@@ -155,6 +156,7 @@ func TestNothingIsMadeUpWithoutSamples(t *testing.T) {
 // Nothing arrives from outside: all series come from own scrapes. After an outage there is no wait, no false alert because
 // the first scrapes are missing, and an alert whose cause is gone ends soon.
 func TestOutageWithoutSenders(t *testing.T) {
+	testenv.Slow(t)
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1, `
 - name: scraped

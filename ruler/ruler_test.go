@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const (
@@ -102,6 +103,7 @@ func TestFailovers(t *testing.T) {
 // All nodes are down for a while: `for` durations and firing alerts continue, nothing is resolved while samples are missing,
 // and alerts whose cause is gone are resolved after the grace period.
 func TestOutage(t *testing.T) {
+	testenv.Slow(t)
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3, alerting)
 		var gone atomic.Bool

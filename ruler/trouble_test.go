@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // toldOnTime fails the test unless an alert is sent by a time, and has not expired for the receiver since.
@@ -308,6 +309,7 @@ func (f *fleet) crowdedStatus() []ruler.RuleStatus {
 // There is no room for more alerts of a rule, which reports that. Firing alerts are still sent and resolved, and the other
 // rules and groups are evaluated normally.
 func TestNoRoomForAlerts(t *testing.T) {
+	testenv.NoRace(t)
 	bubble.Test(t, func(t *testing.T) {
 		f, many, few := crowd(t, 9000)
 		// The ledger is filled by a group that no node can parse, so it never changes.
@@ -352,6 +354,7 @@ func TestNoRoomForAlerts(t *testing.T) {
 
 // More alerts change than one command can have: the rest follows with the next evaluation.
 func TestManyAlertsAtOnce(t *testing.T) {
+	testenv.NoRace(t)
 	bubble.Test(t, func(t *testing.T) {
 		f, many, few := crowd(t, 100_000)
 		f.edit = func(o *ruler.Options) {

@@ -10,14 +10,24 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/barograph-db/barograph/storage/storagetest"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestConformance compares the DB with the oracle. When the suite flushes, a random kind of maintenance runs instead; when
 // it reopens the store, power is lost half of the time.
 func TestConformance(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
+	storagetest.Run(t, dbOpener())
+}
+
+func TestConcurrentConformance(t *testing.T) { storagetest.RunConcurrent(t, dbOpener()) }
+
+// dbOpener returns a function that opens DBs for the conformance suite.
+func dbOpener() func(*testing.T, string) storagetest.Store {
 	const seeds = 5
 	disks := map[string]*disk{}
-	storagetest.Run(t, func(t *testing.T, dir string) storagetest.Store {
+	return func(t *testing.T, dir string) storagetest.Store {
 		d := disks[dir]
 		if d == nil {
 			if !*thorough && len(disks) == seeds && strings.Contains(t.Name(), "random") {
@@ -27,7 +37,7 @@ func TestConformance(t *testing.T) {
 			disks[dir] = d
 		}
 		return d.open(t)
-	})
+	}
 }
 
 // disk has the files, which survive when a DB is closed or crashes.

@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // spot is the position of a sample.
@@ -233,6 +234,7 @@ func (s *stepper) check(c crashed, db *DB) {
 // Power is lost at every disk operation of two days' flush, seal, overlay, swap, clean-up and retention, while other samples
 // are written. Each time all acknowledged samples exist once, also after the store has sealed and reopened.
 func TestCrashAtEveryStep(t *testing.T) {
+	testenv.Slow(t)
 	ctx := context.Background()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)

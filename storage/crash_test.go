@@ -16,6 +16,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const (
@@ -51,6 +52,7 @@ func (l *ledger) expect(n int64, refs map[series.Ref]int) map[int]written {
 
 // Power is lost before every sync of a file. Everything acknowledged by then must exist exactly.
 func TestPowerLossAtEverySync(t *testing.T) {
+	testenv.Slow(t)
 	const (
 		nSeries = 20
 		nFrames = 60
@@ -141,6 +143,7 @@ func TestPowerLossAtEverySync(t *testing.T) {
 
 // Power is lost, and lost again while the log is replayed.
 func TestPowerLossDuringRecovery(t *testing.T) {
+	testenv.Slow(t)
 	mem := vfs.NewCrashableMem()
 	db := run(t, mem, Options{WALSegmentBytes: 2 << 10})
 	ls := []series.Labels{series.FromStrings("__name__", "m")}

@@ -13,6 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // filesOf returns the content of all files below a folder.
@@ -73,6 +75,8 @@ func corruptionsOf(t *testing.T, reg *prometheus.Registry) float64 {
 // the loss: nothing is missing without a counter or an error, no value is wrong, and at most one part's samples, or those of
 // the log, are affected. Only for the end of the log and of the manifest the extent can't be known.
 func TestDamagedFiles(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	ctx := context.Background()
 	mem := vfs.NewMem()
 	db := run(t, mem, Options{Retention: century, WALSegmentBytes: 32 << 10})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func bits(v float64) uint64 { return math.Float64bits(v) }
@@ -126,6 +127,8 @@ func TestTombstoneOutlivesParts(t *testing.T) {
 
 // Power is lost at each write of CleanTombstones. Deleted samples stay hidden, and the others exist.
 func TestPowerLossWhileCleaning(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	ctx := context.Background()
 	mem := vfs.NewCrashableMem()
 	var armed bool

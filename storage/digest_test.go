@@ -13,6 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func allShards(bits uint8) *series.ShardSet {
@@ -80,6 +81,8 @@ func inOrder(n int) []int {
 // The digest does not depend on where samples are: in the head, flushed, with late ones in further parts, sealed, written in
 // another order, or imported. With one changed bit it differs.
 func TestDigestsAreOfSamplesAlone(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	const n = 1440
 	opts := Options{Retention: century}
 	digest := func(db *DB) []series.Digest { return digests(t, db, dayStart, dayStart+dayMillis-1, 4) }

@@ -11,11 +11,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/barograph-db/barograph/storage/storagetest"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestConformanceOfWindows compares a DB that keeps old days as windows with the oracle. Power is lost half of the times that it is
 // reopened, and sometimes while days are folded.
 func TestConformanceOfWindows(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	const seeds = 2
 	disks := map[string]*disk{}
 	storagetest.RunDownsampling(t, func(t *testing.T, dir string) storagetest.Downsampling {

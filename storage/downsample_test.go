@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const (
@@ -223,6 +224,8 @@ func TestRetentionOfWindows(t *testing.T) {
 
 // Above its size limit the store folds the oldest days. It drops windows only when there are no more days to fold.
 func TestFoldForSpace(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	db := run(t, vfs.NewMem(), Options{Retention: century, Tiers: fiveMinutes(2 * century)})
 	writeSeries(t, db.DB, 4, 50)
 	size := func() (total int64) {
@@ -281,6 +284,8 @@ func TestFoldedDayChanges(t *testing.T) {
 
 // After a power loss at any step of folding, the day is either unchanged or folded.
 func TestFoldPowerLoss(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	disk := crashable{MemFS: vfs.NewCrashableMem(), linking: &sync.Mutex{}}
 	var mu sync.Mutex
 	var crashes []*vfs.MemFS
@@ -395,6 +400,8 @@ func TestFoldedReplicas(t *testing.T) {
 
 // When all days of a month are folded, they become one part. When this part passes the retention of its windows, it is folded to wider ones.
 func TestFoldMonth(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	first := monthOf(midnight + 31*dayMillis)
 	opts := Options{Retention: 24 * time.Hour, Tiers: []Tier{{5 * time.Minute, 100 * 24 * time.Hour}, {time.Hour, year}}}
 	db := run(t, vfs.NewMem(), opts)

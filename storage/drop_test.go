@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // someShards returns about half of the shards that have the first n series of define.
@@ -54,6 +55,7 @@ func maintain(db *DB, at int64) {
 
 // Dropped shards are gone at once and permanently, other shards are unchanged, later samples exist, and the space is freed.
 func TestDropShards(t *testing.T) {
+	testenv.NoRace(t)
 	for _, sealed := range []bool{false, true} {
 		t.Run(fmt.Sprint("sealed=", sealed), func(t *testing.T) {
 			ctx := t.Context()
@@ -245,6 +247,8 @@ func TestReadWhileDropping(t *testing.T) {
 // Power is lost before each disk operation that changes something while shards are dropped, their space is freed, and the
 // rest is sealed. Dropped shards exist completely or not at all, the others always.
 func TestPowerLossWhileDropping(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	ctx := t.Context()
 	mem := vfs.NewCrashableMem()
 	type crash struct {
@@ -329,6 +333,8 @@ func TestPowerLossWhileDropping(t *testing.T) {
 
 // Random drops, writes, flushes, seals and restarts are compared with a model.
 func TestDropsAgainstModel(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			ctx := t.Context()

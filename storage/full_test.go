@@ -18,6 +18,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // meteredFS is a disk that says it has free bytes left.
@@ -111,6 +112,7 @@ func (o *outage) MaybeError(op errorfs.Op) error {
 
 // The disk becomes full at each write in turn: to the log, a table, an ingestion, a checkpoint.
 func TestFullDiskAtEveryWrite(t *testing.T) {
+	testenv.Slow(t)
 	for n := int64(1); ; n++ {
 		o := &outage{err: syscall.ENOSPC, first: n, kinds: map[errorfs.OpKind]bool{
 			errorfs.OpCreate: true, errorfs.OpFileWrite: true, errorfs.OpLink: true,

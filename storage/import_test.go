@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // newDonor returns another node's storage with samples of the series, a quarter of an hour apart, and their positions.
@@ -103,9 +104,18 @@ func (s imports) Close() error { return errors.Join(s.donor.Close(), s.randomly.
 // Imported samples equal those of the other node: for every kind, in the head or in parts, sealed or not, and however often
 // they are imported.
 func TestConformanceOfImports(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
+	storagetest.Run(t, importsOpener())
+}
+
+func TestConcurrentImports(t *testing.T) { storagetest.RunConcurrent(t, importsOpener()) }
+
+// importsOpener returns a function that opens DBs filled by imports for the conformance suite.
+func importsOpener() func(*testing.T, string) storagetest.Store {
 	const seeds = 2
 	disks := map[string][2]*disk{}
-	storagetest.Run(t, func(t *testing.T, dir string) storagetest.Store {
+	return func(t *testing.T, dir string) storagetest.Store {
 		d, known := disks[dir]
 		if !known {
 			if !*thorough && len(disks) == seeds && strings.Contains(t.Name(), "random") {
@@ -117,7 +127,7 @@ func TestConformanceOfImports(t *testing.T) {
 			disks[dir] = d
 		}
 		return imports{d[0].open(t), d[1].open(t)}
-	})
+	}
 }
 
 // An imported day is one part regardless of the number of series, and each import has its own number.

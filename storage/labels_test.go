@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // Label names and values must belong to series with samples in the time range, even if these are still in memory: a
@@ -76,6 +77,7 @@ func TestLabelsDuringFlush(t *testing.T) {
 
 // A value must be gone with the last part that has it, also from lists that compete for the cache.
 func TestManyLabelValues(t *testing.T) {
+	testenv.NoRace(t)
 	const each, shared, day = 3_600, 400, 24 * 3_600_000
 	ctx := context.Background()
 	db := run(t, vfs.NewMem(), Options{Retention: 5 * 24 * time.Hour, CacheBytes: 400 << 10})

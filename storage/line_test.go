@@ -8,12 +8,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
 // TestLine checks that samples between the end of a slot and its flush, and during the flush, are kept by the log and
 // replayed once after a restart. The checkpoint has them only for series that were ahead.
 func TestLine(t *testing.T) {
+	testenv.NoRace(t)
 	ctx := context.Background()
 	mem := vfs.NewMem()
 	var last wal.CheckpointInfo

@@ -12,12 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
 // A bit is flipped in the middle of the log, which loses one record. Frames that depend on it are dropped and counted, the
 // others are correct, and everything after the next cut exists.
 func TestDamageInTheMiddleOfTheLog(t *testing.T) {
+	testenv.NoRace(t)
 	for seed := range uint64(10) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		mem := vfs.NewMem()

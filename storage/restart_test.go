@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // Power is lost after a flush was ingested and before its checkpoint exists: the log still has the flushed samples, which
@@ -160,6 +161,7 @@ func TestHeadIsTheSameAfterReopen(t *testing.T) {
 
 // Run flushes, applies retention and ends by itself, and afterwards no writes are accepted.
 func TestRun(t *testing.T) {
+	testenv.Slow(t)
 	bubble.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		flushed := make(chan FlushInfo, 100)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/keys"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // midnight is the start of longAgo's day.
@@ -177,6 +178,7 @@ func TestSealOfNothing(t *testing.T) {
 // However the shards are divided, the part has the same samples. Only the number of chunks with shared timestamps may
 // differ.
 func TestMergeByShards(t *testing.T) {
+	testenv.NoRace(t)
 	ctx := context.Background()
 	db := run(t, vfs.NewMem(), Options{Retention: century})
 	fillDays(t, db.DB, 1)
@@ -337,6 +339,8 @@ func TestRetentionOfSealedDays(t *testing.T) {
 // Power is lost before each disk operation that changes something while a day is sealed, sealed again and cleaned. All
 // samples exist once, and no deleted one reappears.
 func TestPowerLossWhileSealing(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	ctx := context.Background()
 	mem := vfs.NewCrashableMem()
 	type crash struct {

@@ -22,10 +22,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // All nodes lose power during proposals. Acknowledged commands survive.
 func TestPowerLoss(t *testing.T) {
+	testenv.Slow(t)
 	for seed := range uint64(5) {
 		bubble.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 3))

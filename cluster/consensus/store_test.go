@@ -15,6 +15,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func storeOptions(fs vfs.FS) *Options {
@@ -246,6 +248,7 @@ func TestOwner(t *testing.T) {
 
 // Everything stored before a power loss exists afterwards.
 func TestStoreCrash(t *testing.T) {
+	testenv.NoRace(t)
 	for seed := range uint64(8) {
 		rng := rand.New(rand.NewPCG(seed, 7))
 		fs := newDisk()
@@ -297,6 +300,7 @@ func TestStoreCrash(t *testing.T) {
 
 // Corruption causes an error, or nothing is lost.
 func TestStoreDamage(t *testing.T) {
+	testenv.NoRace(t)
 	build := func() vfs.FS {
 		fs := newDisk()
 		s := openTestStore(t, fs)

@@ -22,6 +22,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/simnet"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -547,6 +548,7 @@ func (l *lines) String() string {
 
 // Ten idle nodes have little traffic, with a placement among their entries.
 func TestIdleTraffic(t *testing.T) {
+	testenv.NoRace(t)
 	sizes := []int{10}
 	if *large {
 		sizes = append(sizes, 30, 100)

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // fish completes commands with their help, flags of the given command alone, choices, and names of files.
@@ -18,10 +20,7 @@ func TestFishCompletion(t *testing.T) {
 			require.Regexp(t, `-n '__barograph_words -m `+c.clause.FullCommand()+`' -l (no-)?`+f.Name+" ", script)
 		}
 	}
-	fish, err := exec.LookPath("fish")
-	if err != nil {
-		t.Skip("fish is not installed")
-	}
+	fish := testenv.Program(t, "fish")
 	for line, want := range map[string]string{
 		"barograph ser":                        "serve\tRun a node.",
 		"barograph cluster ":                   "drain\tMove all shards off a node, so that it can be stopped safely.",

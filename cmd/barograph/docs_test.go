@@ -6,10 +6,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // docs/configuration.md has every flag of serve.
 func TestDocsOfFlags(t *testing.T) {
+	testenv.NoRace(t)
 	text, err := os.ReadFile("../../docs/configuration.md")
 	require.NoError(t, err)
 	_, commands := newApp(streams{out: io.Discard, err: io.Discard})

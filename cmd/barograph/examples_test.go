@@ -11,12 +11,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const examples = "../../docs/examples/"
 
 // The rules in docs/examples are valid, and their tests pass, also with promtool.
 func TestExamples(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	files, err := filepath.Glob(examples + "*.yml")
 	require.NoError(t, err)
 	var tests, rest []string

@@ -48,7 +48,7 @@ func TestImportByContent(t *testing.T) {
 		require.Equal(t, map[int64]string{at.UnixMilli(): "5"}, p.seriesOf(t, metric, time.Now(), "1h"), c.name)
 
 		for _, name := range []string{"-", "/dev/stdin"} {
-			cmd := exec.Command(binary, "import", "--url="+p.url, name)
+			cmd := exec.Command(binary(t), "import", "--url="+p.url, name)
 			cmd.Stdin = bytes.NewBufferString(text) // a pipe
 			out, err := cmd.CombinedOutput()
 			require.NoError(t, err, "%s: %s", name, out)
@@ -58,7 +58,7 @@ func TestImportByContent(t *testing.T) {
 	f, err := os.Open(filepath.Join(dir, "dump.txt"))
 	require.NoError(t, err)
 	defer f.Close()
-	cmd := exec.Command(binary, "import", "--url="+p.url, "-")
+	cmd := exec.Command(binary(t), "import", "--url="+p.url, "-")
 	cmd.Stdin = f
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)

@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const modulePath = "github.com/barograph-db/barograph"
@@ -518,6 +520,7 @@ func goList(t *testing.T, args ...string) []listedPackage {
 }
 
 func TestImportEdges(t *testing.T) {
+	testenv.NoRace(t)
 	allowed := map[[2]string]bool{}
 	for _, e := range edges {
 		require.NotEmpty(t, e.why, "%s -> %s", e.from, e.to)
@@ -582,6 +585,8 @@ func TestImportsOfNode(t *testing.T) {
 }
 
 func TestImportsOfOthers(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	for _, p := range goList(t, "-deps", "./cmd/...") {
 		if slices.Contains(allowedDespite, p.ImportPath) {
 			continue
@@ -604,6 +609,7 @@ func TestImportsOfOthers(t *testing.T) {
 
 // Every package says in doc.go what it is for.
 func TestDocsOfPackages(t *testing.T) {
+	testenv.NoRace(t)
 	for _, p := range goList(t, "./...") {
 		if len(p.GoFiles) == 0 {
 			continue

@@ -21,6 +21,7 @@ import (
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // readOnly makes a folder and everything in it read-only, and returns its content.
@@ -48,6 +49,7 @@ func readOnly(t *testing.T, dir string) map[string]string {
 
 // All samples of a node are sent to another one, in several requests if necessary. Rejected samples are reported.
 func TestImportDataDirectory(t *testing.T) {
+	testenv.NoRace(t)
 	dir := t.TempDir()
 	from := serving(t, dir)
 	now := time.Now().UnixMilli()

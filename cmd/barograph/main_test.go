@@ -7,14 +7,29 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 )
 
-// binary is the program itself, built once, since signals, locks and exit codes need a process.
-var binary string
+// binaryDir holds the program during the tests.
+var binaryDir string
+
+var buildBinary = sync.OnceValues(func() ([]byte, error) {
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", filepath.Join(binaryDir, "barograph"), ".")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0") // As in releases.
+	return build.CombinedOutput()
+})
+
+// binary returns the path of the program, which the first call builds. Signals, locks and exit codes need a process.
+func binary(t *testing.T) string {
+	t.Helper()
+	out, err := buildBinary()
+	require.NoError(t, err, "build barograph: %s", out)
+	return filepath.Join(binaryDir, "barograph")
+}
 
 func TestMain(m *testing.M) { os.Exit(testMain(m)) }
 
@@ -25,13 +40,7 @@ func testMain(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
-	binary = filepath.Join(dir, "barograph")
-	build := exec.Command("go", "build", "-o", binary, ".")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0") // As in releases.
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build barograph: %v\n%s", err, out)
-		return 1
-	}
+	binaryDir = dir
 	code := m.Run()
 	if code == 0 {
 		if err := goleak.Find(); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // manual returns README, changelog and all pages below docs, by their path from the root of the repository.
@@ -53,6 +54,7 @@ func anchors(text string) map[string]bool {
 
 // Each link in the manual to another page or to a file has a target.
 func TestDocsOfLinks(t *testing.T) {
+	testenv.NoRace(t)
 	pages := manual(t)
 	links, dead := 0, []string{}
 	for path, text := range pages {
@@ -97,6 +99,7 @@ func source(t *testing.T) map[string]string {
 
 // Each page that a comment or a message names exists, and so does each message that a page quotes.
 func TestDocsAndCode(t *testing.T) {
+	testenv.NoRace(t)
 	named := regexp.MustCompile(`\bdocs/[a-z0-9/-]+(?:\.md|/\d{4})\b`)
 	found, missing, all := 0, []string{}, strings.Builder{}
 	for path, text := range source(t) {
@@ -124,6 +127,7 @@ func TestDocsAndCode(t *testing.T) {
 
 // Each package and file of the code that the manual names is there; those of a node may be named without their first folders.
 func TestDocsOfPaths(t *testing.T) {
+	testenv.NoRace(t)
 	named := regexp.MustCompile("`(?:cmd/barograph/)?((?:bench|cluster|cmd|ingest|node|querier|ruler|storage)/[a-z0-9_/]+(?:\\.go)?)`")
 	found, missing := 0, []string{}
 	for path, text := range manual(t) {
@@ -154,6 +158,7 @@ func keysOf(typ reflect.Type, prefix string, all map[string]bool) {
 
 // Metrics, flags and keys that the manual names are there, under that name.
 func TestDocsOfNames(t *testing.T) {
+	testenv.NoRace(t)
 	pages := manual(t)
 	metrics := pages["docs/metrics.md"]
 	_, commands := newApp(streams{out: io.Discard, err: io.Discard})
@@ -199,6 +204,7 @@ func TestDocsOfNames(t *testing.T) {
 // The manual has all names that nodes and disks share: those of messages and states on the pages about formats, and
 // those of files in the description of the data directory.
 func TestDocsOfSharedNames(t *testing.T) {
+	testenv.NoRace(t)
 	pages := manual(t)
 	formats := ""
 	for path, text := range pages {

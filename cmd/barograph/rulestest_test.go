@@ -8,22 +8,21 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
-// promtool runs Debian's promtool, and returns whether it succeeded, and its output. If it is not installed the test is
-// skipped.
+// promtool runs Debian's promtool, and returns whether it succeeded, and its output.
 func promtool(t *testing.T, args ...string) (content bool, said string) {
 	t.Helper()
-	path, err := exec.LookPath("promtool")
-	if err != nil {
-		t.Skip("no promtool is installed (Debian's package prometheus)")
-	}
+	path := testenv.Program(t, "promtool")
 	out, err := exec.Command(path, args...).CombinedOutput()
 	return err == nil, string(out)
 }
 
 // Each test file has the result that its name says, with our command and with promtool.
 func TestRulesTestVerdicts(t *testing.T) {
+	testenv.NoRace(t)
 	files, err := filepath.Glob("testdata/rules/*_test.yml")
 	require.NoError(t, err)
 	newer, err := filepath.Glob("testdata/rules/newer/*_test.yml") // Debian's promtool is too old for these.

@@ -26,7 +26,7 @@ func TestHangupDuringStartAndNotify(t *testing.T) {
 
 	addr, gossip := loopback.Address(), loopback.Address()
 	var log syncBuffer
-	cmd := exec.Command(binary, "serve", "--config.file=barograph.yml", "--storage.path="+filepath.Join(t.TempDir(), "data"),
+	cmd := exec.Command(binary(t), "serve", "--config.file=barograph.yml", "--storage.path="+filepath.Join(t.TempDir(), "data"),
 		"--web.listen-address="+addr, "--cluster.name=test", "--cluster.bootstrap-expect=3", "--cluster.join="+gossip,
 		"--cluster.gossip-address="+gossip, "--cluster.rpc-address="+loopback.Address())
 	cmd.Env, cmd.Stderr = append(os.Environ(), "NOTIFY_SOCKET="+systemd.LocalAddr().String()), &log

@@ -63,7 +63,7 @@ func serving(t *testing.T, dir string, args ...string) *process {
 		t: t, log: &syncBuffer{}, url: "http://" + addr, done: make(chan struct{}),
 		client: &http.Client{Transport: &http.Transport{}, Timeout: patience},
 	}
-	p.cmd = exec.Command(binary, append([]string{"serve", "--storage.path=" + dir, "--web.listen-address=" + addr}, args...)...)
+	p.cmd = exec.Command(binary(t), append([]string{"serve", "--storage.path=" + dir, "--web.listen-address=" + addr}, args...)...)
 	p.cmd.Stderr = p.log
 	require.NoError(t, p.cmd.Start())
 	go func() {
@@ -108,7 +108,7 @@ func (p *process) exit() int {
 // refused runs a node that can't start, and returns the last line of its output.
 func refused(t *testing.T, args ...string) string {
 	t.Helper()
-	cmd := exec.Command(binary, append([]string{"serve", "--log.level=error"}, args...)...)
+	cmd := exec.Command(binary(t), append([]string{"serve", "--log.level=error"}, args...)...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	require.Error(t, cmd.Run())
@@ -220,7 +220,7 @@ func TestRefusesToStart(t *testing.T) {
 func TestFewFiles(t *testing.T) {
 	addr := loopback.Address()
 	var log syncBuffer
-	cmd := exec.Command("sh", "-c", `ulimit -n 64; exec "$0" "$@"`, binary, "serve", "--storage.path="+t.TempDir(), "--web.listen-address="+addr)
+	cmd := exec.Command("sh", "-c", `ulimit -n 64; exec "$0" "$@"`, binary(t), "serve", "--storage.path="+t.TempDir(), "--web.listen-address="+addr)
 	cmd.Stderr = &log
 	require.NoError(t, cmd.Start())
 	defer func() {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // writer writes texts like those of client libraries, with a few unusual ones.
@@ -81,6 +82,7 @@ func (w writer) series(b *strings.Builder, name, kind string, i int) {
 
 // An outline gives the same result as the check of a Pushgateway.
 func TestOutlinesFindWhatAPushgatewayDoes(t *testing.T) {
+	testenv.NoRace(t)
 	w := writer{rand.New(rand.NewPCG(1, 2))}
 	h := ingest.NewHasher()
 	outlined, lacking := 0, 0

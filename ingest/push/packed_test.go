@@ -10,6 +10,8 @@ import (
 
 	dto "github.com/prometheus/client_model/go"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // jobs push metrics that change at times. Some of them share a group.
@@ -101,6 +103,7 @@ func (j *jobs) messages(n int) string {
 
 // Packed groups are answered, stored, exposed and ended like other groups.
 func TestPackedGroupsDoAsOthers(t *testing.T) {
+	testenv.NoRace(t)
 	for seed := range uint64(12) {
 		var logs [2][]string
 		packed := 0

@@ -27,14 +27,12 @@ import (
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // pushgateway starts Debian's Pushgateway, and returns its URL.
 func pushgateway(t *testing.T) string {
-	program, err := exec.LookPath("prometheus-pushgateway")
-	if err != nil {
-		t.Skip("Debian's package prometheus-pushgateway is not installed")
-	}
+	program := testenv.Program(t, "prometheus-pushgateway")
 	address := loopback.Address()
 	ctx, cancel := context.WithCancel(t.Context())
 	cmd := exec.CommandContext(ctx, program, "--web.listen-address="+address, "--web.enable-admin-api")

@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/protobuf"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func newDecoder() *decoder {
@@ -193,6 +194,7 @@ func either(float bool, t, st int64, i func() *histogram.Histogram, f func() *hi
 }
 
 func TestDecode1AgainstGogo(t *testing.T) {
+	testenv.NoRace(t)
 	r := rand.New(rand.NewPCG(1, 1))
 	d := newDecoder()
 	for range 3000 {
@@ -264,6 +266,7 @@ func want2(t testing.TB, q *writev2.Request) (out []flat) {
 }
 
 func TestDecode2AgainstGogo(t *testing.T) {
+	testenv.NoRace(t)
 	r := rand.New(rand.NewPCG(2, 2))
 	d := newDecoder()
 	for range 3000 {

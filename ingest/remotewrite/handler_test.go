@@ -29,6 +29,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // node is the write path with a store in memory.
@@ -496,6 +497,8 @@ func TestDroppedExemplarsAreNoSuccess(t *testing.T) {
 // On an idle node a request is either accepted or too large, since a retry would not help. A node with 256 MiB has 32 MiB
 // for requests in progress.
 func TestWhatHasNoRoomIsToldSo(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	for _, c := range []struct{ inFlight, from, to, by int64 }{
 		{1 << 20, 64 << 10, 1 << 20, 64 << 10}, {5 << 20, 256 << 10, 5 << 20, 512 << 10}, {32 << 20, 10 << 20, 15 << 20, 4 << 20},
 	} {

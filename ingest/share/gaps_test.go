@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const (
@@ -131,6 +132,7 @@ func (m *model) hear() {
 // No scrape is missing while nodes are added, drained and stopped, and at most one for each that dies. Once all nodes know
 // all changes, each target is scraped by one node.
 func TestNoGaps(t *testing.T) {
+	testenv.NoRace(t)
 	for seed := range uint64(60) {
 		m := &model{rng: rand.New(rand.NewPCG(seed, 1)), now: time.UnixMilli(0), most: int(seed % 4)}
 		for range 1 + m.rng.IntN(4) {

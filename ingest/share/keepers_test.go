@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // Nodes are added, and the others learn of them and of each other's views in any order. A node claims a pushed group only if
 // all others assign the group to it, so that no two nodes repeat it. Once all nodes know all views they agree.
 func TestKeepers(t *testing.T) {
+	testenv.NoRace(t)
 	for seed := range uint64(200) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		all := nodesOf(1, 1, 2, 1, 3)

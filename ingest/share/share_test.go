@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func id(n int) placement.NodeID {
@@ -55,6 +56,7 @@ func TestNoNodes(t *testing.T) {
 }
 
 func TestDistance(t *testing.T) {
+	testenv.NoRace(t)
 	const unit = 1 << fraction
 	for _, h := range []uint64{0, 1, 2, 3, 1 << 20, 1<<63 - 1, 1 << 63, 1<<63 + 1, math.MaxUint64 - 1, math.MaxUint64} {
 		want := 64 - math.Log2(float64(max(1, h)))
@@ -73,6 +75,8 @@ func TestDistance(t *testing.T) {
 // Each node has keys according to its weight. A new node takes keys and moves none between others, and likewise for a
 // removed node.
 func TestOwnersMoveLittle(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	const keys = 50_000
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 0))
@@ -103,6 +107,7 @@ func TestOwnersMoveLittle(t *testing.T) {
 }
 
 func TestScrapers(t *testing.T) {
+	testenv.NoRace(t)
 	nodes := nodesOf(1, 1, 1, 1, 1)
 	ready := map[placement.NodeID]bool{}
 	for _, n := range nodes {

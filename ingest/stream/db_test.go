@@ -15,14 +15,24 @@ import (
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestConformance compares a storage that is written through a stream with the oracle. The connection breaks from time to
 // time.
 func TestConformance(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
+	storagetest.Run(t, streamedOpener())
+}
+
+func TestConcurrentConformance(t *testing.T) { storagetest.RunConcurrent(t, streamedOpener()) }
+
+// streamedOpener returns a function that opens streamed DBs for the conformance suite.
+func streamedOpener() func(*testing.T, string) storagetest.Store {
 	disks := map[string]*vfs.MemFS{}
 	generation := uint32(0)
-	storagetest.Run(t, func(t *testing.T, dir string) storagetest.Store {
+	return func(t *testing.T, dir string) storagetest.Store {
 		if disks[dir] == nil {
 			if len(disks) >= 4 && strings.Contains(t.Name(), "random") {
 				t.Skip("the storage's own test has more seeds")
@@ -31,7 +41,7 @@ func TestConformance(t *testing.T) {
 		}
 		generation++
 		return openStreamed(t, disks[dir], generation)
-	})
+	}
 }
 
 // streamed is a DB that gets its samples over a stream. The references are the sender's.

@@ -1,3 +1,5 @@
+//go:build !race
+
 package textimport
 
 import (
@@ -29,6 +31,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // recorder is an ingest.Appender that notes each sample as a line of text.
@@ -343,6 +346,7 @@ func TestHandler(t *testing.T) {
 }
 
 func TestBombs(t *testing.T) {
+	testenv.Slow(t)
 	bomb := bytes.Repeat([]byte("a 1\n"), 1<<20)
 	gz, zs := new(bytes.Buffer), new(bytes.Buffer)
 	g := gzip.NewWriter(gz)

@@ -16,12 +16,14 @@ import (
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
 // The time of the last sample is exact to the second, however old the sample is, although the index of a part only has
 // days. Stale markers don't count as samples.
 func TestEmptyFindsTheLastSample(t *testing.T) {
+	testenv.NoRace(t)
 	db, err := storage.Open("data", storage.Options{FS: vfs.NewMem(), WALSync: wal.Off, Retention: 10 * 365 * 24 * time.Hour})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -12,6 +12,8 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/util/jsonutil"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // library returns the encoding of Prometheus' own functions.
@@ -39,6 +41,7 @@ func checkNumbers(t *testing.T, at int64, f float64) {
 
 // TestNumbers checks that numbers are encoded exactly as by Prometheus.
 func TestNumbers(t *testing.T) {
+	testenv.NoRace(t)
 	for _, f := range []float64{0, math.Copysign(0, -1), 1, -1, 1e15, -1e15, 1e15 - 1, 1e21, 1e-6, 9.99e-7, 0.1, math.MaxFloat64, 999999999.999999, 1e9, 0.000001, 123456.5, math.SmallestNonzeroFloat64, math.Inf(1), math.Inf(-1), math.NaN(), 1 << 63, -1 << 63} {
 		checkNumbers(t, 0, f)
 	}

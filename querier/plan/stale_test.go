@@ -1,3 +1,5 @@
+//go:build !race
+
 package plan
 
 import (
@@ -8,11 +10,13 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // Replicas that have not carried out a deletion are only read if the others together lack samples, silent ones
 // included.
 func TestDeletedIsReadLast(t *testing.T) {
+	testenv.Slow(t)
 	read, enough := 0, 0
 	for seed := range uint64(600) {
 		w := newWorld(t, seed)

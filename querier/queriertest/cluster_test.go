@@ -1,3 +1,5 @@
+//go:build !race
+
 package queriertest_test
 
 import (
@@ -11,11 +13,13 @@ import (
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/queriertest"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestScriptsInCluster queries three nodes in turn. If there are other replicas, one node is down in each query, so
 // that each node is queried while each other one is down.
 func TestScriptsInCluster(t *testing.T) {
+	testenv.Slow(t)
 	for replicas := 1; replicas <= 3; replicas++ {
 		t.Run(fmt.Sprintf("%d replicas", replicas), func(t *testing.T) {
 			runScripts(t, func(tb testing.TB) promstorage.Storage {

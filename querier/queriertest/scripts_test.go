@@ -1,3 +1,5 @@
+//go:build !race
+
 package queriertest_test
 
 import (
@@ -17,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
@@ -38,6 +41,7 @@ func runScripts(t *testing.T, newStorage func(testing.TB) promstorage.Storage) {
 }
 
 func TestScriptsInMemory(t *testing.T) {
+	testenv.Slow(t)
 	runScripts(t, func(tb testing.TB) promstorage.Storage {
 		store := &queriertest.Mem{}
 		return queriertest.NewStorage(tb, store, store.Write)
@@ -45,6 +49,7 @@ func TestScriptsInMemory(t *testing.T) {
 }
 
 func TestScriptsInHead(t *testing.T) {
+	testenv.Slow(t)
 	runScripts(t, func(tb testing.TB) promstorage.Storage {
 		db := openDB(tb)
 		return queriertest.NewStorage(tb, db, func(ctx context.Context, samples []queriertest.Sample) error {
@@ -55,6 +60,7 @@ func TestScriptsInHead(t *testing.T) {
 
 // TestScriptsInParts flushes after each load, so that all samples are read from parts.
 func TestScriptsInParts(t *testing.T) {
+	testenv.Slow(t)
 	runScripts(t, func(tb testing.TB) promstorage.Storage {
 		db := openDB(tb)
 		return queriertest.NewStorage(tb, db, func(ctx context.Context, samples []queriertest.Sample) error {

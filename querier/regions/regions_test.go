@@ -11,6 +11,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const nothing = "[]"
@@ -51,6 +52,7 @@ func TestHangingRegion(t *testing.T) {
 
 // TestOutageBeforeAQuery is known to the first query.
 func TestOutageBeforeAQuery(t *testing.T) {
+	testenv.Slow(t)
 	inWorld(t, querier.Options{}, func(w *world) {
 		time.Sleep(time.Second)
 		w.net.Kill("c")

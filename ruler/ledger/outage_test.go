@@ -1,3 +1,5 @@
+//go:build !race
+
 package ledger_test
 
 import (
@@ -7,9 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func TestOutages(t *testing.T) {
+	testenv.Slow(t)
 	s := ledger.New()
 	add := func(begin, end int64) {
 		t.Helper()
@@ -42,6 +46,7 @@ func TestOutages(t *testing.T) {
 
 // An outage can be extended, and merges with the next one if rules have not resumed in between.
 func TestOutageGoesOn(t *testing.T) {
+	testenv.Slow(t)
 	s := ledger.New()
 	say := func(o ledger.Outage) { must(t, s, ledger.Command{Outage: &o}) }
 	require.Nil(t, view(s).Waiting())

@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // webhook receives the notifications of Alertmanagers.
@@ -64,10 +65,7 @@ var client = &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{
 
 // alertmanagers starts n of Debian's Alertmanagers as one cluster, and returns their addresses.
 func alertmanagers(t *testing.T, n int, w *webhook) []string {
-	path, err := exec.LookPath("prometheus-alertmanager")
-	if err != nil {
-		t.Skip("prometheus-alertmanager is not installed")
-	}
+	path := testenv.Program(t, "prometheus-alertmanager")
 	dir := t.TempDir()
 	config := filepath.Join(dir, "alertmanager.yml")
 	// The second Alertmanager of a pair waits for the peer timeout, and then looks up whether the first one has sent a

@@ -9,6 +9,8 @@ import (
 	"github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/file"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func TestParse(t *testing.T) {
@@ -120,6 +122,7 @@ alerting:
 
 // Parsing of recursive and exponentially growing aliases ends.
 func TestParseBombs(t *testing.T) {
+	testenv.NoRace(t)
 	text := "alerting: &x {alertmanagers: [*x]}"
 	_, err := tryParse(text)
 	require.ErrorContains(t, err, "too deep")

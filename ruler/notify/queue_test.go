@@ -9,6 +9,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var noon = time.Unix(1_700_000_000, 0)
@@ -86,6 +88,7 @@ func TestQueue(t *testing.T) {
 // The queue always keeps its size limit and the order of each alert's changes. Unless entries were dropped, the last
 // delivered state of an alert is the last one sent.
 func TestQueueRandomly(t *testing.T) {
+	testenv.NoRace(t)
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		q := newQueue(1 + r.IntN(500))

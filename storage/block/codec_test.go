@@ -15,6 +15,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func testHeader() *header {
@@ -209,6 +210,7 @@ func TestPostingsRoundTrip(t *testing.T) {
 
 // TestCollectorPostings compares the postings built from rows, in more than one pass, with simple ones.
 func TestCollectorPostings(t *testing.T) {
+	testenv.NoRace(t)
 	r := rand.New(rand.NewPCG(5, 6))
 	c := newCollector()
 	want := map[[2]string]*roaring.Bitmap{}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func readFile(t *testing.T, fs vfs.FS, path string) []byte {
@@ -53,6 +54,7 @@ func tableFiles(t *testing.T, fs vfs.FS) []string {
 // TestDamagedTables flips bits in the tables of one of two parts. A read of it either fails with the marked error and is
 // counted, or is correct. The other part is not affected, and unreadable data is never dropped.
 func TestDamagedTables(t *testing.T) {
+	testenv.NoRace(t)
 	fs := vfs.NewMem()
 	db := openStoreToClose(t, fs)
 	whole, damaged := partAt(0, 1), partAt(0, 2)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // crashScript builds, ingests and drops parts. After each step a certain set of parts must exist; after a crash during a
@@ -87,6 +88,7 @@ func (c *crashScript) check(t *testing.T, fs vfs.FS, done int) {
 // TestCrash loses power before each disk operation that changes something, keeping all, none or some of the unsynced data:
 // each part exists completely or not at all, and completed ingests and drops are permanent.
 func TestCrash(t *testing.T) {
+	testenv.NoRace(t)
 	for at := 0; ; at++ {
 		var (
 			c       = newCrashScript()

@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // requireLike compares the answers of a part with those of a model.
@@ -46,6 +47,7 @@ func chunkRows(t *testing.T, db *pebble.DB, p keys.Part) (n int) {
 
 // Hidden shards are not returned by any read, and the others are unchanged: before and after tables are trimmed.
 func TestHideAndTrim(t *testing.T) {
+	testenv.NoRace(t)
 	for seed := range uint64(8) {
 		for _, large := range []int64{0, tableBytes} {
 			t.Run(fmt.Sprint(seed, " ", large), func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // naive is a simple model of a part.
@@ -195,6 +196,8 @@ func requireSelect(t *testing.T, p *Part, db pebble.Reader, m naive, sel series.
 
 // TestAgainstModel compares random parts, some for the same slot, with the model, before and after reopening the store.
 func TestAgainstModel(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	for seed := range uint64(5) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
@@ -248,6 +251,7 @@ func TestAgainstModel(t *testing.T) {
 
 // TestLargePart reads a part that has several blocks of each kind.
 func TestLargePart(t *testing.T) {
+	testenv.NoRace(t)
 	fs := vfs.NewMem()
 	db := openStore(t, fs)
 	m := naive(fleet(3, 5, t0, 10))

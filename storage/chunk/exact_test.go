@@ -1,3 +1,5 @@
+//go:build !race
+
 package chunk
 
 import (
@@ -19,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // requireExact encodes the samples in every encoding and scale, and requires exact results.
@@ -161,10 +164,7 @@ func TestExactFuzzCorpus(t *testing.T) {
 
 // TestExactNodeExporter takes the series of a real node_exporter.
 func TestExactNodeExporter(t *testing.T) {
-	path, err := exec.LookPath("prometheus-node-exporter")
-	if err != nil {
-		t.Skip("prometheus-node-exporter is not installed")
-	}
+	path := testenv.Program(t, "prometheus-node-exporter")
 	url := startExporter(t, path)
 	const scrapes = 60
 	ts, all := everyFifteen(scrapes), map[string][]float64{}

@@ -1,3 +1,5 @@
+//go:build !race
+
 package delta_test
 
 import (
@@ -10,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/delta"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // shapes are ways in which values go on.
@@ -90,6 +93,7 @@ func check(t *testing.T, vs []float64) {
 
 // TestRun writes values with a bit before each unless the series is busy, and reads them in runs.
 func TestRun(t *testing.T) {
+	testenv.Slow(t)
 	for name, next := range shapes {
 		r := rand.New(rand.NewPCG(5, 6))
 		runs := 0
@@ -167,6 +171,7 @@ func FuzzTake(f *testing.F) {
 
 // The limits are a little above the entropy of the steps: that of a counter is log2(300e), or 9.7 bits.
 func TestSize(t *testing.T) {
+	testenv.Slow(t)
 	for name, most := range map[string]float64{
 		"constant": 0.03, "counter": 10.3, "reset": 12, "hundredth": 7.4, "times": 8.7, "pages": 4.3, "float": 48, "single": 36, "bits": 84,
 	} {

@@ -14,6 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -189,6 +191,7 @@ func TestPebbleGoesOn(t *testing.T) {
 // Power is lost at random writes of Pebble, with some of the unsynced data on disk: the store opens, and has all
 // acknowledged data.
 func TestPowerLoss(t *testing.T) {
+	testenv.Slow(t)
 	rng := rand.New(rand.NewPCG(1, 1))
 	for seed := range 20 {
 		disk := vfs.NewCrashableMem()

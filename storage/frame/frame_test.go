@@ -1,3 +1,5 @@
+//go:build !race
+
 package frame_test
 
 import (
@@ -15,6 +17,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var oddValues = []float64{
@@ -238,6 +241,7 @@ func TestDamage(t *testing.T) {
 // TestBombs decodes frames that declare more elements than they have: no memory may be allocated for them. It compares
 // bytes, not the number of allocations: with the race detector sync.Pool drops items at random.
 func TestBombs(t *testing.T) {
+	testenv.Slow(t)
 	huge := binary.AppendUvarint(nil, 1<<40)
 	rest := func(sections ...byte) []byte { return append(append([]byte{2, 0, 0, 0, 0}, sections...), huge...) }
 	bombs := map[string][]byte{

@@ -1,3 +1,5 @@
+//go:build !race
+
 package frame_test
 
 import (
@@ -15,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // newEncoder returns an encoder for a version of frames.
@@ -271,6 +274,7 @@ func fleetFrames(inOrder bool) []*frame.Frame {
 }
 
 func TestSize(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		version int
 		inOrder bool

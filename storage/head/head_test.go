@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/head"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const slot = 1000 // ms; short, so that tests meet many
@@ -197,6 +198,8 @@ func (s *source) time(i int) int64 {
 }
 
 func TestRandomAgainstModel(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			h := head.New(options())

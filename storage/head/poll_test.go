@@ -10,10 +10,12 @@ import (
 
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestPoll compares what a Poller visits, while samples of all kinds come and are flushed, with what Select returns.
 func TestPoll(t *testing.T) {
+	testenv.NoRace(t)
 	h := spilling(vfs.NewMem(), 10_000)
 	src := newSource(t, h, 1, 270)
 	p, labels := h.NewPoller(), map[series.Ref]series.Labels{}

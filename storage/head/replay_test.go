@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/head"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func define(ref series.Ref, ls series.Labels) *frame.Frame {
@@ -288,6 +289,7 @@ func TestReplayInOrder(t *testing.T) {
 }
 
 func TestCheckpointRecordsAreBounded(t *testing.T) {
+	testenv.NoRace(t)
 	h := head.New(options())
 	ref := mustRefs(t, h, set(0))[0]
 	rng := rand.New(rand.NewPCG(1, 1))

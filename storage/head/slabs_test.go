@@ -9,10 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestSlabs changes the closed chunks of a page at random, and compares them with plain lists.
 func TestSlabs(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	r := rand.New(rand.NewPCG(1, 2))
 	p, want := &page{}, [8][]chunk.Chunk{}
 	var seen, copies [][]byte // the data that readers hold, and a copy from when they got it

@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/head"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // spilling returns a head with that much memory for closed chunks.
@@ -55,6 +56,7 @@ func noisy(t *testing.T, h *head.Head, n int, from, to int64, want model) {
 
 // A head that spills answers as one that does not, whatever is asked and whenever it is flushed.
 func TestSpillChangesNoAnswer(t *testing.T) {
+	testenv.NoRace(t)
 	for seed := range uint64(3) {
 		fs := vfs.NewMem()
 		plain, h := head.New(options()), spilling(fs, 1<<(6*seed))
@@ -125,6 +127,7 @@ func within(t *testing.T, h *head.Head, sel series.Selector) model {
 }
 
 func TestSpillBeginsAtTheLimit(t *testing.T) {
+	testenv.NoRace(t)
 	const n, limit = 600, 1 << 20
 	fs, want := vfs.NewMem(), model{}
 	h := spilling(fs, limit)
@@ -214,6 +217,7 @@ func TestReplayMovesSpilledChunks(t *testing.T) {
 }
 
 func TestFailedSpillLosesNothing(t *testing.T) {
+	testenv.NoRace(t)
 	for _, kind := range []errorfs.OpKind{errorfs.OpCreate, errorfs.OpFileWrite} {
 		var failing atomic.Bool
 		mem, broken, want := vfs.NewMem(), errors.New("broken"), model{}

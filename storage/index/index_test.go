@@ -15,6 +15,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/index"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func matcher(t testing.TB, s string) *labels.Matcher {
@@ -148,6 +149,8 @@ func (md model) list(t *testing.T, rng *rand.Rand) *labels.Matcher {
 }
 
 func TestAgainstModel(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	rng := rand.New(rand.NewPCG(1, 2))
 	m, md := index.NewMem(), model{}
 	next := uint32(0)

@@ -29,7 +29,7 @@ func Run(t *testing.T, open func(t *testing.T, dir string) Store) {
 	for seed := range seeds {
 		t.Run(fmt.Sprintf("random operations %d", seed), func(t *testing.T) { runRandom(t, seed, open) })
 	}
-	t.Run("concurrent appends", func(t *testing.T) { runConcurrent(t, open) })
+	t.Run("concurrent appends", func(t *testing.T) { RunConcurrent(t, open) })
 	t.Run("unknown reference", func(t *testing.T) { runUnknownRef(t, open) })
 }
 
@@ -252,9 +252,9 @@ func (s *suite) query() {
 	s.compare(sel)
 }
 
-// runConcurrent writes the same samples from several goroutines, each in another order and with conflicts: in the end all
-// stores must agree.
-func runConcurrent(t *testing.T, open func(t *testing.T, dir string) Store) {
+// RunConcurrent writes the same samples from several goroutines, each in another order and with conflicts: in the end all
+// stores must agree. It is part of [Run]. A package that calls Run without the race detector also calls this with it.
+func RunConcurrent(t *testing.T, open func(t *testing.T, dir string) Store) {
 	const writers, rounds = 4, 20
 	s := &suite{t: t, r: rand.New(rand.NewPCG(99, 0)), open: open, dir: t.TempDir(), oracle: NewOracle()}
 	s.store = open(t, s.dir)

@@ -12,6 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func list(tb testing.TB, fs vfs.FS) string {
@@ -85,6 +87,7 @@ func checkpointed(t *testing.T, percent int) (steps []before, n uint64) {
 }
 
 func TestPowerLossDuringCheckpoint(t *testing.T) {
+	testenv.Slow(t)
 	for _, percent := range []int{0, 50, 100} {
 		steps, n := checkpointed(t, percent)
 		require.Greater(t, len(steps), 8)

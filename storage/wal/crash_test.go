@@ -10,6 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // A state is a disk after a power loss, with the records acknowledged by then.
@@ -99,6 +101,7 @@ func check(tb testing.TB, h history, acked uint64, what string) {
 }
 
 func TestPowerLossAtEveryOperation(t *testing.T) {
+	testenv.Slow(t)
 	fs := vfs.NewCrashableMem()
 	c := &camera{fs: fs, rng: rand.New(rand.NewPCG(1, 2))}
 	opts := Options{SegmentBytes: 20 << 10}
@@ -137,6 +140,7 @@ func TestPowerLossAtEveryOperation(t *testing.T) {
 
 // TestPowerLossWhileOthersAppend cuts the power while several writers share batches.
 func TestPowerLossWhileOthersAppend(t *testing.T) {
+	testenv.Slow(t)
 	fs := vfs.NewCrashableMem()
 	const writers, each = 6, 25
 	var mu sync.Mutex

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // A fault fails operations that change the disk with err: number first and later ones, but not number last.
@@ -44,6 +45,7 @@ var writing = map[errorfs.OpKind]bool{errorfs.OpCreate: true, errorfs.OpFileWrit
 // TestDiskFullAtEveryWrite fills the disk at each write in turn, for a while: the log must accept records again by itself,
 // and have all records before an acknowledged one.
 func TestDiskFullAtEveryWrite(t *testing.T) {
+	testenv.Slow(t)
 	for _, errno := range []error{syscall.ENOSPC, syscall.EROFS, io.ErrShortWrite} {
 		for at := int64(1); ; at++ {
 			f := &fault{err: errno, first: at, last: at + 5, kinds: writing}
@@ -163,6 +165,7 @@ func TestCloseWhileFull(t *testing.T) {
 // TestFailureAtEveryOperation checks that after an error other than a full disk nothing is acknowledged, and earlier records
 // exist after a restart.
 func TestFailureAtEveryOperation(t *testing.T) {
+	testenv.Slow(t)
 	for at := int64(1); ; at++ {
 		f := &fault{err: syscall.EIO, first: at, last: at + 1} // A retry would succeed.
 		fs := vfs.NewCrashableMem()

@@ -1,3 +1,5 @@
+//go:build !race
+
 package promdata
 
 import (
@@ -24,6 +26,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const (
@@ -223,6 +226,7 @@ func TestOpenNothing(t *testing.T) {
 
 // If any byte of a block has changed, either everything is read, or the intact part and an error.
 func TestReadsDamagedBlocks(t *testing.T) {
+	testenv.Slow(t)
 	dir := t.TempDir()
 	want := fill(t, dir, nil)
 	d, err := Open(dir)

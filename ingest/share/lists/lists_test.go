@@ -19,6 +19,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func command(entries ...entry) []byte {
@@ -89,6 +90,7 @@ func TestState(t *testing.T) {
 
 // When the State is full groups can still shrink and be removed, and the rest of a command is applied.
 func TestFullState(t *testing.T) {
+	testenv.NoRace(t)
 	s := NewState()
 	half := make([]byte, MaxBytes/2-100)
 	require.Equal(t, []byte{version, 0, 0, 1, 0, 0}, s.Apply(command(

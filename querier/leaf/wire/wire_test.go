@@ -26,6 +26,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
@@ -99,8 +100,17 @@ func (a apart) LabelValues(ctx context.Context, name string, sel series.Selector
 
 // TestConformance compares a DB on another node with the oracle.
 func TestConformance(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
+	storagetest.Run(t, remoteOpener())
+}
+
+func TestConcurrentConformance(t *testing.T) { storagetest.RunConcurrent(t, remoteOpener()) }
+
+// remoteOpener returns a function that opens remote DBs for the conformance suite.
+func remoteOpener() func(*testing.T, string) storagetest.Store {
 	disks := map[string]vfs.FS{}
-	storagetest.Run(t, func(t *testing.T, dir string) storagetest.Store {
+	return func(t *testing.T, dir string) storagetest.Store {
 		if disks[dir] == nil {
 			if len(disks) > 4 && strings.Contains(t.Name(), "random") {
 				t.Skip("package storage tests more seeds")
@@ -110,7 +120,7 @@ func TestConformance(t *testing.T) {
 		db, stop := openDB(t, disks[dir])
 		remote, _ := serve(t, leaf.New(db))
 		return apart{db, remote, stop}
-	})
+	}
 }
 
 func openDB(t testing.TB, fs vfs.FS) (*storage.DB, func()) {

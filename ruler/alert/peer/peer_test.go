@@ -1,3 +1,5 @@
+//go:build !race
+
 // Package peer_test compares package alert with Prometheus' own code, which has many dependencies.
 package peer_test
 
