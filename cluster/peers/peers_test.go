@@ -116,7 +116,7 @@ func TestGatherList(t *testing.T) {
 	for n := range byte(5) {
 		nodes = append(nodes, placement.Node{ID: id(n + 1), Name: string('1' + rune(n)), Weight: 1})
 	}
-	p, err := placement.Found(4, 1, nodes)
+	p, err := placement.Bootstrap(4, 1, nodes)
 	require.NoError(t, err)
 	var all []*connected
 	addresses := map[placement.NodeID]string{}
