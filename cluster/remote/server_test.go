@@ -9,11 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestHeartbeat(t *testing.T) {
+func TestKeepAlive(t *testing.T) {
 	for sendErr, want := range map[error]int{nil: 3, io.ErrClosedPipe: 1} {
 		synctest.Test(t, func(t *testing.T) {
 			sent := 0
-			stop := Heartbeat(time.Second, func() error { sent++; return sendErr })
+			stop := KeepAlive(time.Second, func() error { sent++; return sendErr })
 			time.Sleep(3500 * time.Millisecond)
 			stop()
 			time.Sleep(time.Minute)

@@ -19,7 +19,7 @@ func TestWatchdog(t *testing.T) {
 		w.Start()
 		for range 5 {
 			time.Sleep(time.Second)
-			_, err := io.ReadAll(w.Reader(strings.NewReader("heartbeat")))
+			_, err := io.ReadAll(w.Reader(strings.NewReader("keep-alive")))
 			require.NoError(t, err)
 		}
 		w.Stop()

@@ -60,7 +60,7 @@ func (r *reading) digests(ctx context.Context, of wire.TimeRange) (*wire.Digests
 	if err != nil {
 		return nil, wire.Parts{}, err
 	}
-	defer a.close()
+	defer a.Close()
 	event, err := a.Next()
 	if err == nil && event.Digests == nil {
 		err = errors.New("the answer of the region has no digests")

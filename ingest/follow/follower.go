@@ -160,7 +160,7 @@ func (f *Follower) changes(ctx context.Context, s *settings, since []byte) (*wir
 	if err != nil {
 		return nil, err
 	}
-	defer a.close()
+	defer a.Close()
 	var changes *wire.Changes
 	var gone []*wire.Deletion
 	for {
@@ -266,7 +266,7 @@ func (r *reading) read(ctx context.Context, stretches []wire.TimeRange, most uin
 	if err != nil {
 		return err
 	}
-	defer a.close()
+	defer a.Close()
 	for progress := false; ; {
 		event, err := a.Next()
 		switch {

@@ -19,7 +19,7 @@ func (r *reading) readStored(ctx context.Context, stretches []wire.TimeRange, mo
 	if err != nil {
 		return err
 	}
-	defer a.close()
+	defer a.Close()
 	read := wire.TimeRange{Span: stretches[0].Span}
 	var missing wire.Parts
 	var blocks [][]byte

@@ -7,11 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"strings"
-	"sync/atomic"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/querier/leaf/wire"
 )
 
@@ -23,8 +21,9 @@ const (
 	nextAfter = 700 * time.Millisecond
 )
 
-// errSilent ends an exchange with a region that shows no sign of life.
-var errSilent = fmt.Errorf("no sign of life for %s", silence)
+var endpoint = remote.Endpoint{
+	Path: Path, ConfigKey: "barograph.regions", Unsupported: "its release can't be asked by other regions, or the URL is wrong",
+}
 
 // downError says why a region can't be asked.
 type downError struct {
@@ -39,14 +38,12 @@ func (e *downError) Unwrap() error { return e.why }
 // exchange is a wire.ClientConn: one question to another region. The question is sent when its answer is first needed.
 type exchange struct {
 	wireRequest
-	to     *region
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	watch  *time.Timer // ends the exchange after some silence
-	waits  atomic.Bool // Recv waits for the region.
-	answer frames
-	body   io.ReadCloser // nil before the answer began
-	ended  bool
+	to       *region
+	ctx      context.Context
+	watchdog *remote.Watchdog // runs while Recv waits for the region
+	answer   frames
+	body     io.ReadCloser // nil before the answer began
+	ended    bool
 
 	count func(bytes int) error // is told of each message
 	warn  func(text string)     // is told what the answer lacks
@@ -55,13 +52,7 @@ type exchange struct {
 // exchange prepares a question. Its context ends with ctx.
 func (g *region) exchange(ctx context.Context, q wireRequest) *exchange {
 	x := &exchange{wireRequest: q, to: g, count: func(int) error { return nil }, warn: func(string) {}}
-	x.ctx, x.cancel = context.WithCancelCause(ctx)
-	x.watch = time.AfterFunc(silence, func() {
-		if x.waits.Load() {
-			x.cancel(errSilent)
-		}
-	})
-	x.watch.Stop()
+	x.ctx, x.watchdog = remote.NewWatchdog(ctx, silence)
 	return x
 }
 
@@ -78,12 +69,8 @@ func (x *exchange) Recv(dst []byte) ([]byte, error) {
 	if x.ended {
 		return nil, io.EOF
 	}
-	x.watch.Reset(silence)
-	x.waits.Store(true)
-	defer func() { // If the answer is not read for a while, that is not the region's silence.
-		x.waits.Store(false)
-		x.watch.Stop()
-	}()
+	x.watchdog.Start()
+	defer x.watchdog.Stop()
 	if x.body == nil {
 		if err := x.begin(); err != nil {
 			return nil, x.failed(err)
@@ -110,8 +97,8 @@ func (x *exchange) Recv(dst []byte) ([]byte, error) {
 func (x *exchange) failed(err error) error {
 	var down *downError
 	switch {
-	case errors.Is(context.Cause(x.ctx), errSilent):
-		return &downError{why: errSilent}
+	case x.watchdog.Err() != nil:
+		return &downError{why: x.watchdog.Err()}
 	case x.ctx.Err() != nil:
 		return context.Cause(x.ctx)
 	case errors.As(err, &down):
@@ -122,12 +109,12 @@ func (x *exchange) failed(err error) error {
 
 // begin sends the question, and reads the answer up to its first frame.
 func (x *exchange) begin() error {
-	body, err := x.to.post(x.ctx, x.wireRequest.append(nil), x.sign)
+	body, err := x.to.post(x.ctx, x.wireRequest.append(nil), x.watchdog.Reset)
 	if err != nil {
 		return err
 	}
 	x.body = body
-	x.answer = frames{bufio.NewReaderSize(lively{body, x.sign}, 64<<10)}
+	x.answer = frames{bufio.NewReaderSize(x.watchdog.Reader(body), 64<<10)}
 	name, err := x.answer.open()
 	var other *versionError
 	switch {
@@ -141,137 +128,26 @@ func (x *exchange) begin() error {
 	return nil
 }
 
-func (x *exchange) sign() { x.watch.Reset(silence) }
-
 // Close ends the exchange.
 func (x *exchange) Close() {
-	x.watch.Stop()
-	x.cancel(nil)
+	x.watchdog.Close()
 	if x.body != nil {
 		_ = x.body.Close() // Nothing more is wanted of it.
 	}
 }
 
-// lively calls sign whenever something was read.
-type lively struct {
-	io.Reader
-	sign func()
-}
-
-// Read reads.
-func (l lively) Read(p []byte) (int, error) {
-	n, err := l.Reader.Read(p)
-	if n > 0 {
-		l.sign()
-	}
-	return n, err
-}
-
-// attempt is the answer of one of a region's nodes.
-type attempt struct {
-	number int
-	body   io.ReadCloser
-	err    error
-}
-
-// post sends a question to one of the region's nodes, and returns the body of its answer once that has begun. It starts
-// with the node that answered last. While none answers, the others are asked one by one as well.
-func (g *region) post(ctx context.Context, question []byte, sign func()) (io.ReadCloser, error) {
-	attempts := make(chan attempt, len(g.URLs))
-	cancels := make([]context.CancelFunc, 0, len(g.URLs))
-	first := int(g.first.Load())
-	running, won := 0, -1
-	launch := func() {
-		ctx, cancel := context.WithCancel(ctx)
-		n := len(cancels)
-		cancels = append(cancels, cancel)
-		running++
-		go func() {
-			body, err := g.postTo(ctx, g.URLs[(first+n)%len(g.URLs)], question, sign)
-			attempts <- attempt{n, body, err}
-		}()
-	}
-	defer func() {
-		for n, cancel := range cancels {
-			if n != won {
-				cancel()
-			}
+// post sends a request to the region's nodes, and returns the first response that begins. The caller must cancel ctx
+// when it is done with the response.
+func (g *region) post(ctx context.Context, body []byte, progress func()) (*remote.Response, error) {
+	resp, err := remote.Try(ctx, &g.failover, g.URLs, func(ctx context.Context, url string) (*remote.Response, error) {
+		resp, err := endpoint.Post(ctx, g.Client, remote.Request{URL: url, Body: body, Progress: progress})
+		if err == nil {
+			g.role.Store(parseRole(resp.Header.Get(roleHeader)))
 		}
-		go func() { // Each attempt was cancelled, and ends soon.
-			for range running {
-				if a := <-attempts; a.body != nil {
-					_ = a.body.Close()
-				}
-			}
-		}()
-	}()
-	launch()
-	next := time.NewTicker(nextAfter)
-	defer next.Stop()
-	var errs []string
-	for running > 0 {
-		select {
-		case <-next.C:
-		case a := <-attempts:
-			if running--; a.err == nil {
-				won = a.number
-				g.first.Store(uint32((first + won) % len(g.URLs)))
-				return closer{a.body, cancels[won]}, nil
-			}
-			errs = append(errs, a.err.Error())
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-		if len(cancels) < len(g.URLs) {
-			launch()
-		}
+		return resp, err
+	})
+	if errs, ok := errors.AsType[remote.Errors](err); ok {
+		return nil, &downError{why: errs}
 	}
-	return nil, &downError{why: errors.New(strings.Join(errs, "; "))}
-}
-
-// closer cancels a request when its answer is closed.
-type closer struct {
-	io.ReadCloser
-	cancel context.CancelFunc
-}
-
-// Close closes the answer.
-func (c closer) Close() error {
-	err := c.ReadCloser.Close()
-	c.cancel()
-	return err
-}
-
-// postTo sends a question to one node.
-func (g *region) postTo(ctx context.Context, url string, question []byte, sign func()) (io.ReadCloser, error) {
-	body := func() (io.ReadCloser, error) { return io.NopCloser(lively{bytes.NewReader(question), sign}), nil }
-	first, _ := body()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(url, "/")+Path, first)
-	if err != nil {
-		return nil, err
-	}
-	req.ContentLength = int64(len(question))
-	req.Header.Set("Content-Type", "application/octet-stream")
-	// A connection may have ended since its last request, as when the node was restarted. With these two, which are not sent, the
-	// client tries a new one.
-	req.GetBody, req.Header["Idempotency-Key"] = body, nil
-	resp, err := g.Client.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	if resp.StatusCode == http.StatusOK {
-		g.role.Store(parseRole(resp.Header.Get(roleHeader)))
-		return resp.Body, nil
-	}
-	defer resp.Body.Close()
-	const most = 512
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, most)) // It only explains the status.
-	why := strings.ToValidUTF8(strings.TrimSpace(string(text)), "?")
-	switch resp.StatusCode {
-	case http.StatusNotFound, http.StatusMethodNotAllowed:
-		why = "its release can't be asked by other regions, or the URL is wrong"
-	case http.StatusUnauthorized, http.StatusForbidden:
-		why = "check the user and password in barograph.regions"
-	}
-	return nil, fmt.Errorf("%s answers %s: %s", req.URL.Redacted(), resp.Status, why)
+	return resp, err
 }

@@ -56,7 +56,7 @@ func ask[T any](ctx context.Context, m *member, ms []*labels.Matcher, do func(le
 		if cut := (*downError)(nil); !errors.As(err, &cut) || !cut.cut || tries >= len(other.URLs) {
 			break
 		}
-		other.first.Add(1) // Another of its nodes may be well.
+		other.failover.Skip() // Another of its nodes may be well.
 	}
 	other.metrics.observe(other.title, err)
 	switch {

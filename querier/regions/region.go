@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/leaf/wire"
 	"github.com/barograph-db/barograph/storage/series"
@@ -30,14 +31,14 @@ type Region struct {
 // region is a Region and what is known about it.
 type region struct {
 	Region
-	opts    *Options
-	metrics *metrics
-	first   atomic.Uint32          // the URL to begin with
-	outage  atomic.Pointer[outage] // nil while the region can be asked
-	news    chan struct{}          // An outage has begun.
-	title   string                 // for logs and metrics
-	copy    *region                // nil if there is none
-	role    atomic.Pointer[role]   // nil before it has answered
+	opts     *Options
+	metrics  *metrics
+	failover remote.Failover
+	outage   atomic.Pointer[outage] // nil while the region can be asked
+	news     chan struct{}          // An outage has begun.
+	title    string                 // for logs and metrics
+	copy     *region                // nil if there is none
+	role     atomic.Pointer[role]   // nil before it has answered
 }
 
 // outage is a time in which the region can't be asked.
@@ -56,11 +57,13 @@ const (
 
 func newRegion(r Region, opts *Options, m *metrics) *region {
 	g := &region{Region: r, opts: opts, metrics: m, news: make(chan struct{}, 1), title: r.Name}
+	g.failover.HedgeInterval = nextAfter
 	m.begin(g.title)
 	if len(r.Standbys) > 0 {
 		g.copy = &region{
 			Region: Region{Name: r.Name, URLs: r.Standbys, Client: r.Client}, opts: opts, metrics: m, news: make(chan struct{}, 1), title: r.Name + " (copy)",
 		}
+		g.copy.failover.HedgeInterval = nextAfter
 		m.begin(g.copy.title)
 	}
 	return g

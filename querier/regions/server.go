@@ -1,7 +1,6 @@
 package regions
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage/fields"
 )
@@ -47,14 +47,13 @@ func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if q.incomplete {
 		ctx, missing = querier.AllowPartial(ctx)
 	}
-	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("X-Accel-Buffering", "no") // A proxy such as nginx would hold back signs of life.
+	remote.SetStreamHeaders(w.Header())
 	w.Header().Set(roleHeader, r.opts.role().String())
 	out := &reply{to: w, control: http.NewResponseController(w), asked: q.messages}
 	out.buf = fields.AppendText(append(out.buf, version), r.opts.Region)
-	rest := out.showLife()
+	stop := remote.KeepAlive(signEvery, out.sign)
 	err = handle(ctx, out)
-	rest()
+	stop()
 	if err != nil {
 		return // The stream is broken, so the other region has gone or will find the answer cut off.
 	}
@@ -124,34 +123,14 @@ func (r *reply) flush() error {
 	return r.control.Flush()
 }
 
-// showLife sends signs of life until rest is called.
-func (r *reply) showLife() (rest func()) {
-	ctx, stop := context.WithCancel(context.Background())
-	var done sync.WaitGroup
-	done.Go(func() {
-		tick := time.NewTicker(signEvery)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-				r.sign()
-			case <-ctx.Done():
-				return
-			}
-		}
-	})
-	return func() {
-		stop()
-		done.Wait()
-	}
-}
-
-func (r *reply) sign() {
+// sign sends a keep-alive, unless something was written since the last call.
+func (r *reply) sign() (err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.spoke {
 		r.buf = append(r.buf, frameSign)
-		_ = r.flush() // The handler learns it from its own next message, or by its context.
+		err = r.flush()
 	}
 	r.spoke = false
+	return err
 }

@@ -8,10 +8,10 @@ import (
 	"log/slog"
 	"math"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/ingest/follow/wire"
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -129,8 +129,7 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // begin begins a response.
 func (s *Source) begin(w http.ResponseWriter) *wire.Writer {
-	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("X-Accel-Buffering", "no") // A proxy such as nginx would hold back signs of life.
+	remote.SetStreamHeaders(w.Header())
 	control := http.NewResponseController(w)
 	extend := func() { _ = control.SetWriteDeadline(time.Now().Add(sendTimeout)) } // Not all connections have deadlines.
 	extend()
@@ -249,25 +248,7 @@ func (a *response) pack(set chunk.SeriesSet, within series.Span, send func([]byt
 
 // showLife writes signs of life until stop is called.
 func showLife(out *wire.Writer) (stop func()) {
-	ended, done := make(chan struct{}), sync.WaitGroup{}
-	done.Go(func() {
-		tick := time.NewTicker(keepAliveInterval)
-		defer tick.Stop()
-		for {
-			select {
-			case <-ended:
-				return
-			case <-tick.C:
-				if out.KeepAlive() != nil {
-					return // The next write fails as well.
-				}
-			}
-		}
-	})
-	return func() {
-		close(ended)
-		done.Wait()
-	}
+	return remote.KeepAlive(keepAliveInterval, out.KeepAlive)
 }
 
 // describe sends the exemplars of some time ranges, and in the first answer of a session the metadata. What can't be read
