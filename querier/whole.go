@@ -3,7 +3,6 @@ package querier
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -59,38 +58,15 @@ func (w whole) together(ctx context.Context, sel series.Selector, req leaf.Reque
 	req.Encoded = way.request
 	sel.Matchers, sel.Shards = way.read.Matchers, nil
 	within := leaf.Observe(explain.Within(ctx), nil)
-	partials, unmerged, err := w.engine.fanout.Partial(within, way.read, sel, func(ctx context.Context, n leaf.Node, sel series.Selector) (*leaf.Partial, error) {
-		part, err := n.Partial(ctx, sel, req)
-		var own *Error
-		if errors.Is(err, eval.ErrFallback) || errors.Is(err, eval.ErrTooManySamples) || errors.As(err, &own) {
-			err = fanout.Final(err)
-		}
-		return part, err
+	parts, err := w.engine.gather(within, gathering{
+		way: way, sel: sel,
+		request: func() leaf.Request { return req },
+		selectRest: func(p plan.Plan, sel series.Selector) ([]chunk.SeriesSet, error) {
+			return w.engine.fanout.Select(leaf.Observe(explain.Within(ctx), nil), p, sel)
+		},
 	})
 	if err != nil {
 		return nil, err
-	}
-	var parts []*eval.Part
-	for _, p := range partials {
-		parts = append(parts, p.Part)
-	}
-	if way.rest.Parts = slices.Concat(way.rest.Parts, unmerged); len(way.rest.Parts) > 0 {
-		rest, err := leaf.Over(ctx, func(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
-			p := way.rest
-			p.Matchers, p.Others = sel.Matchers, nil
-			sets, err := w.engine.fanout.Select(leaf.Observe(explain.Within(ctx), nil), p, sel)
-			if err != nil {
-				return nil, w.engine.storageError(err)
-			}
-			return merge.Sets(sets), nil
-		}, sel, req)
-		if err != nil {
-			return nil, err
-		}
-		parts = append(parts, rest.Part)
-	}
-	if len(parts) == 0 { // All shards are missing, which is allowed.
-		return nil, eval.ErrFallback
 	}
 	part, err := eval.Together(parts...)
 	if err != nil {

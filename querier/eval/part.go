@@ -61,35 +61,21 @@ func (g Grid) Validate() error {
 // Finish merges one or more parts and returns the result. The series of each part must come after those of the one
 // before. It returns ErrFallback if the parts don't determine the result. They may not be used afterwards.
 func (x *Expr) Finish(params Params, parts ...*Part) (*Result, error) {
-	res := &Result{Grid: params.Grid}
-	if params.PerStep {
-		res.steps = newStatistics(params.Grid.Steps)
-	}
-	sets, points := make([]*partial.Set, len(parts)), int64(0)
-	for i, p := range parts {
-		sets[i] = p.Set
-		res.Annotations.Merge(p.Annotations)
-		res.Read += p.Read
-		res.Samples += p.Samples
-		res.NewSamples += p.NewSamples
-		points += p.Points
-		if !params.PerStep {
-			continue
-		}
-		if len(p.Steps.Samples) != params.Grid.Steps {
-			return nil, ErrFallback
-		}
-		res.steps.add(p.Steps)
-	}
+	all, ok := sumStatistics(parts)
 	switch {
-	case points > int64(params.MaxSamples):
-		return nil, ErrTooManySamples
-	case mayBeTwins(parts):
+	case !ok || params.PerStep && len(all.Steps.Samples) != params.Grid.Steps:
 		return nil, ErrFallback
+	case all.Points > int64(params.MaxSamples):
+		return nil, ErrTooManySamples
 	}
-	set, ok := partial.Merge(sets...)
+	set, ok := mergeSets(parts)
 	if !ok || set.Op != x.operation() || set.Steps != params.Grid.Steps {
 		return nil, ErrFallback
+	}
+	res := &Result{Grid: params.Grid}
+	res.Annotations, res.Read, res.Samples, res.NewSamples = all.Annotations, all.Read, all.Samples, all.NewSamples
+	if params.PerStep {
+		res.steps = all.Steps
 	}
 	x.annotateParams(set.Params, &res.Annotations)
 	for _, group := range set.Groups {

@@ -1,6 +1,8 @@
 package eval
 
-import "github.com/barograph-db/barograph/querier/partial"
+import (
+	"github.com/barograph-db/barograph/querier/partial"
+)
 
 // By returns an expression that aggregates by labels, with other labels in place of its own.
 func (x *Expr) By(labels []string) *Expr {
@@ -17,9 +19,27 @@ func Together(parts ...*Part) (*Part, error) {
 	if len(parts) == 1 {
 		return parts[0], nil
 	}
-	all, sets := &Part{}, make([]*partial.Set, len(parts))
-	for i, p := range parts {
-		sets[i] = p.Set
+	all, ok := sumStatistics(parts)
+	if !ok {
+		return nil, ErrFallback
+	}
+	if all.Set, ok = mergeSets(parts); !ok {
+		return nil, ErrFallback
+	}
+	return &all, nil
+}
+
+// sumStatistics returns a part that has everything of the given parts except their sets. It returns false if they have
+// statistics for different numbers of steps.
+func sumStatistics(parts []*Part) (all Part, ok bool) {
+	if steps := len(parts[0].Steps.Samples); steps > 0 {
+		all.Steps = newStatistics(steps)
+	}
+	for _, p := range parts {
+		if len(p.Steps.Samples) != len(all.Steps.Samples) {
+			return Part{}, false
+		}
+		all.Steps.add(p.Steps)
 		all.Annotations.Merge(p.Annotations)
 		all.Read += p.Read
 		all.Samples += p.Samples
@@ -31,21 +51,18 @@ func Together(parts ...*Part) (*Part, error) {
 		if all.Dropped == nil {
 			all.Dropped = p.Dropped
 		}
-		switch {
-		case i == 0:
-			all.Steps = p.Steps
-		case len(all.Steps.Samples) != len(p.Steps.Samples):
-			return nil, ErrFallback
-		default:
-			all.Steps.add(p.Steps)
-		}
 	}
+	return all, true
+}
+
+// mergeSets merges the sets of the parts. It returns false if they don't determine the result.
+func mergeSets(parts []*Part) (*partial.Set, bool) {
 	if mayBeTwins(parts) {
-		return nil, ErrFallback
+		return nil, false
 	}
-	var ok bool
-	if all.Set, ok = partial.Merge(sets...); !ok {
-		return nil, ErrFallback
+	sets := make([]*partial.Set, len(parts))
+	for i, p := range parts {
+		sets[i] = p.Set
 	}
-	return all, nil
+	return partial.Merge(sets...)
 }
