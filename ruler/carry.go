@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // Carry adds the groups that this node had before it joined a cluster, with their state, to the cluster's ledger. It must be
@@ -12,7 +13,7 @@ import (
 // rejected, which is logged, or with ctx's error.
 func (r *Ruler) Carry(ctx context.Context, groups []*ledger.Group) error {
 	for _, g := range groups {
-		for wait := firstBackoff; ; wait = min(2*wait, longestBackoff) {
+		for failures := 1; ; failures++ {
 			_, err := r.change(ctx, &ledger.Command{Carry: g.Record()})
 			var refused *ledger.RefusedError
 			if errors.As(err, &refused) {
@@ -22,7 +23,7 @@ func (r *Ruler) Carry(ctx context.Context, groups []*ledger.Group) error {
 			if err == nil {
 				break
 			}
-			if !sleep(ctx, wait) {
+			if !backoff.Sleep(ctx, retryBackoff.Delay(failures)) {
 				return ctx.Err()
 			}
 		}

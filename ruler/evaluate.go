@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 var (
@@ -66,13 +67,11 @@ type result struct {
 	whole   bool                     // the rule has a result, even if parts of it failed
 }
 
-const (
-	// firstBackoff is the time before the first retry; it doubles each time.
-	firstBackoff   = 250 * time.Millisecond
-	longestBackoff = 5 * time.Second
-	// maxWaiting limits the samples that wait to be written; the samples of a single rule may exceed it.
-	maxWaiting = 5000
-)
+// retryBackoff is the delay before a failed query, write or proposal is retried.
+var retryBackoff = backoff.Policy{Initial: 250 * time.Millisecond, Max: 5 * time.Second}
+
+// maxWaiting limits the samples that wait to be written; the samples of a single rule may exceed it.
+const maxWaiting = 5000
 
 // run evaluates the rules in order.
 func (e *evaluation) run(ctx context.Context) {
@@ -155,13 +154,14 @@ func (e *evaluation) rule(ctx context.Context, r *rules.Rule) {
 
 // patiently retries temporary errors until a deadline. Between attempts other evaluations have the turn.
 func (e *evaluation) patiently(ctx context.Context, until time.Time, try func(context.Context) error) error {
-	for wait := firstBackoff; ; wait = min(2*wait, longestBackoff) {
+	for failures := 1; ; failures++ {
 		err := e.once(ctx, try)
+		wait := retryBackoff.Delay(failures)
 		if !passes(err) || time.Now().Add(wait).After(until) {
 			return err
 		}
 		e.leave()
-		if !sleep(ctx, wait) || !e.enter(ctx) {
+		if !backoff.Sleep(ctx, wait) || !e.enter(ctx) {
 			return err
 		}
 		e.metrics.retries.Inc()
@@ -385,16 +385,4 @@ func notices(r *rules.Rule, alerts []*alert.Alert) []Notice {
 		}
 	}
 	return out
-}
-
-// sleep waits, and reports whether ctx has not ended meanwhile.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // digest identifies a set of rule files.
@@ -38,7 +39,7 @@ const refusedFor = time.Minute
 func (r *Ruler) tellFiles(ctx context.Context) {
 	for {
 		wait := time.Duration(0) // 0 waits for a change
-		for backoff := firstBackoff; ; backoff = min(2*backoff, longestBackoff) {
+		for failures := 1; ; failures++ {
 			view, _ := r.opts.Ledger.View()
 			s := r.settings.Load()
 			if view.Digests[r.opts.Self] == s.digest {
@@ -57,7 +58,7 @@ func (r *Ruler) tellFiles(ctx context.Context) {
 				wait = refusedFor
 				break
 			}
-			if !sleep(ctx, backoff) {
+			if !backoff.Sleep(ctx, retryBackoff.Delay(failures)) {
 				return
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 const (
@@ -68,7 +69,7 @@ func (r *Ruler) agree(ctx context.Context) {
 			case <-ctx.Done():
 				return
 			}
-			if time.Since(batch[0].due) < behind && !sleep(ctx, company) {
+			if time.Since(batch[0].due) < behind && !backoff.Sleep(ctx, company) {
 				return
 			}
 		}

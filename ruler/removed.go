@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/assign"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // The series of a removed rule end two intervals after their last sample, as in Prometheus, unless another group continues
@@ -35,7 +36,7 @@ const (
 type ending struct {
 	remaining []output  // still to be checked
 	next      time.Time // time of the next attempt, after an error
-	wait      time.Duration
+	failures  int
 }
 
 // endSeries marks series stale that no rule writes any more, while this node leads, until ctx ends.
@@ -128,7 +129,7 @@ func (r *Ruler) end(ctx context.Context, view *ledger.View, l *ledger.RemovedGro
 	}
 	e := endings[l.Edit]
 	if e == nil {
-		e = &ending{remaining: r.ended(view, l, p.group), wait: every}
+		e = &ending{remaining: r.ended(view, l, p.group)}
 		endings[l.Edit] = e
 	}
 	if time.Now().Before(e.next) {
@@ -145,7 +146,8 @@ func (r *Ruler) end(ctx context.Context, view *ledger.View, l *ledger.RemovedGro
 	})
 	if failed != nil && ctx.Err() == nil {
 		r.opts.Logger.Warn("Could not mark the series of removed rules stale; retrying", "group", l.Key.String(), "err", failed)
-		e.next, e.wait = time.Now().Add(e.wait), min(2*e.wait, longestEnding)
+		e.failures++
+		e.next = time.Now().Add(backoff.Policy{Initial: every, Max: longestEnding}.Delay(e.failures))
 	}
 	return len(e.remaining) == 0
 }

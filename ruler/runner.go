@@ -8,6 +8,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // outage is how late an evaluation must be for samples of the time before to be considered missing, if the ledger does not
@@ -63,7 +64,7 @@ func (u *runner) run(ctx, all context.Context) {
 			u.goBack(now)
 		}
 		at := u.next(now)
-		if !sleep(ctx, time.Until(u.due(u.group, at))) {
+		if !backoff.Sleep(ctx, time.Until(u.due(u.group, at))) {
 			return
 		}
 		if time.Until(u.due(u.group, at)) > setBack { // The clock was just set back.
@@ -216,7 +217,7 @@ func (u *runner) evaluate(ctx context.Context, e *evaluation) {
 // if this runner does not own the group any more.
 func (u *runner) commit(ctx context.Context, e *evaluation) bool {
 	e.fit(ctx)
-	for wait := firstBackoff; ; wait = min(2*wait, longestBackoff) {
+	for failures := 1; ; failures++ {
 		verdict, err := u.propose(ctx, u.due(u.group, e.at), &e.out)
 		switch {
 		case err != nil: // It may have been committed: then the next verdict is Done, since no other node has the lease.
@@ -235,7 +236,7 @@ func (u *runner) commit(ctx context.Context, e *evaluation) bool {
 			u.opts.Logger.Info("Stopped evaluating a rule group: another node owns it, or it has changed", "group", u.group.Key.String(), "err", string(verdict))
 			return false
 		}
-		if !sleep(ctx, wait) {
+		if !backoff.Sleep(ctx, retryBackoff.Delay(failures)) {
 			return false
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 const (
@@ -159,7 +160,7 @@ func (r *Ruler) transferState(ctx context.Context, h *stateTransfer) {
 		return
 	}
 	key := rules.Key{Namespace: c.Namespace, Name: c.Name}
-	for wait := firstBackoff; ; wait = min(2*wait, longestBackoff) {
+	for failures := 1; ; failures++ {
 		_, err := r.change(ctx, &ledger.Command{StateTransfer: c})
 		var refused *ledger.RefusedError
 		if errors.As(err, &refused) {
@@ -169,7 +170,7 @@ func (r *Ruler) transferState(ctx context.Context, h *stateTransfer) {
 		if err == nil {
 			break
 		}
-		if !sleep(ctx, wait) {
+		if !backoff.Sleep(ctx, retryBackoff.Delay(failures)) {
 			return
 		}
 	}

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // SetServers changes the servers of the group to the wanted ones, one at a time, and returns when that is done or ctx
@@ -37,10 +37,8 @@ func (g *Group) SetServers(ctx context.Context, want []Server) error {
 		case nothing:
 			return nil
 		case wait:
-			select {
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, g.opts.HeartbeatTimeout/10) { // New nodes are not ready before their promotion.
 				return fmt.Errorf("set servers: %s: %w", c, context.Cause(ctx))
-			case <-time.After(g.opts.HeartbeatTimeout / 10): // New nodes are not ready before their promotion.
 			}
 		case resign:
 			return fmt.Errorf("set servers: %w", g.resign(ctx, want, &v))

@@ -16,6 +16,7 @@ import (
 	"k8s.io/klog/v2"
 
 	_ "github.com/barograph-db/barograph/cluster/discover/kinds" // needed to decode configurations
+	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/secretfile"
 )
 
@@ -33,11 +34,8 @@ type Options struct {
 	Metrics *Metrics
 }
 
-// After a failed start, the next attempt follows after firstDelay, which doubles up to longestDelay.
-const (
-	firstDelay   = time.Second
-	longestDelay = time.Minute
-)
+// startBackoff is the delay after a failed start.
+var startBackoff = backoff.Policy{Initial: time.Second, Max: time.Minute}
 
 // kubernetesLog sets the log of Kubernetes' client, which is global. Some errors, such as a forbidden list of pods,
 // appear only there.
@@ -75,16 +73,15 @@ type starter struct {
 func (s *starter) Run(ctx context.Context, updates chan<- []*targetgroup.Group) {
 	metrics, end := s.options.Metrics.use(s.config, s.options.Set)
 	defer end()
-	for delay := firstDelay; ; delay = min(2*delay, longestDelay) {
+	for failures := 1; ; failures++ {
 		d, err := s.start(metrics)
 		if err == nil {
 			d.Run(ctx, updates)
 			return
 		}
+		delay := startBackoff.Delay(failures)
 		s.options.Logger.Error("Could not start a service discovery; retrying", "err", err, "in", delay)
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, delay) {
 			return
 		}
 	}

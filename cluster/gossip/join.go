@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // Limits for joining.
@@ -52,7 +54,7 @@ func (p *Pool) keepJoining(ctx context.Context, list *memberlist.Memberlist) err
 func pause(alone bool, failures int, a float64) time.Duration {
 	d := joinTogether
 	if alone {
-		d = min(joinAlone<<min(max(failures-1, 0), 10), joinTogether)
+		d = backoff.Policy{Initial: joinAlone, Max: joinTogether}.Delay(failures)
 	}
 	return time.Duration(float64(d) * (0.8 + 0.4*a))
 }
@@ -64,11 +66,7 @@ func (p *Pool) wait(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-t.C:
 	case <-p.rivals:
-		t.Reset(afterRival)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-		}
+		return backoff.Sleep(ctx, afterRival)
 	case <-ctx.Done():
 	}
 	return ctx.Err() == nil

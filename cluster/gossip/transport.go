@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // dialTimeout is the time limit for a connection. A living host answers sooner, and joining waits for the slowest
@@ -104,10 +106,7 @@ func (t *transport) receive() {
 
 // pause waits after an error, so that a permanent one, such as too many open files, does not use all the CPU.
 func (t *transport) pause() {
-	select {
-	case <-time.After(50 * time.Millisecond):
-	case <-t.ctx.Done():
-	}
+	backoff.Sleep(t.ctx, 50*time.Millisecond)
 }
 
 // track returns a stream for a connection. After Shutdown it closes the connection.

@@ -4,17 +4,15 @@ import (
 	"context"
 	"time"
 
+	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-const (
-	// lookEvery is how often the Mover checks conditions that do not signal their changes.
-	lookEvery = time.Second
-	// firstWait and lastWait are the shortest and the longest pause after a failure. Each pause is twice as long as the
-	// previous one.
-	firstWait = time.Second
-	lastWait  = 30 * time.Second
-)
+// lookEvery is how often the Mover checks conditions that do not signal their changes.
+const lookEvery = time.Second
+
+// retryBackoff is the delay after a failure.
+var retryBackoff = backoff.Policy{Initial: time.Second, Max: 30 * time.Second}
 
 // Mover copies shards to this node.
 type Mover struct {
@@ -37,7 +35,7 @@ func (m *Mover) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		changed := m.opts.Changed()
 		if all := filling(m.opts.Placement(), m.opts.Self); len(all) > 0 {
-			f := &fill{Mover: m, width: day, wait: firstWait}
+			f := &fill{Mover: m, width: day}
 			f.begin(all)
 			f.run(ctx)
 			m.report(Progress{})
@@ -63,9 +61,9 @@ func (m *Mover) report(p Progress) {
 // fill copies one batch.
 type fill struct {
 	*Mover
-	state *state
-	width int64         // of the next time range
-	wait  time.Duration // after the next failure
+	state    *state
+	width    int64 // of the next time range
+	failures int   // in a row
 	// settled is when copying may start; it is zero until enough nodes know the epoch.
 	settled        time.Time
 	bytes, samples int64
@@ -195,7 +193,7 @@ func (f *fill) end(ctx context.Context, batch []replica) error {
 // after waits after a failure. The pause gets longer with each failure.
 func (f *fill) after(ctx context.Context, err error) {
 	if err == nil {
-		f.wait = firstWait
+		f.failures = 0
 		return
 	}
 	if ctx.Err() != nil {
@@ -203,8 +201,8 @@ func (f *fill) after(ctx context.Context, err error) {
 	}
 	f.metrics.failures.Inc()
 	f.opts.Logger.Warn("Shard move failed; retrying", "shards", len(f.state.Replicas), "before", f.state.Before, "err", err)
-	f.pause(ctx, nil, f.wait)
-	f.wait = min(2*f.wait, lastWait)
+	f.failures++
+	backoff.Sleep(ctx, retryBackoff.Delay(f.failures))
 }
 
 // pause waits for a change, for at most d.

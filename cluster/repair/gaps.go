@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -28,8 +29,8 @@ type task struct {
 
 // attempt has the times of the last attempt at a task.
 type attempt struct {
-	next time.Time
-	wait time.Duration
+	next  time.Time
+	count int // of attempts so far
 }
 
 // due returns the gaps to repair now, in order. It forgets attempts at gaps that no longer exist.
@@ -69,8 +70,9 @@ func (r *Repairer) repairGaps(ctx context.Context, p *placement.Placement) bool 
 		if ctx.Err() != nil {
 			return true
 		}
-		wait := min(max(firstWait, 2*r.tried[t].wait), lastWait)
-		r.tried[t] = attempt{time.Now().Add(max(wait, gapPause*time.Since(begun))), wait}
+		count := r.tried[t].count + 1
+		wait := backoff.Policy{Initial: firstWait, Max: lastWait}.Delay(count)
+		r.tried[t] = attempt{time.Now().Add(max(wait, gapPause*time.Since(begun))), count}
 	}
 	return len(tasks) > 0
 }

@@ -73,12 +73,12 @@ func TestNoAnswer(t *testing.T) {
 }
 
 func TestBackoff(t *testing.T) {
-	require.Equal(t, 100*time.Millisecond, backoff(1, 5*time.Second, 0))
-	require.Equal(t, 80*time.Millisecond, backoff(1, 5*time.Second, 1))
-	require.Equal(t, 400*time.Millisecond, backoff(3, 5*time.Second, 0))
-	require.Equal(t, 5*time.Second, backoff(7, 5*time.Second, 0))
-	require.Equal(t, 5*time.Second, backoff(1000, 5*time.Second, 0))
-	require.Equal(t, time.Millisecond, backoff(1, time.Millisecond, 0))
+	require.Equal(t, 100*time.Millisecond, dialBackoff(5*time.Second).DelayWith(1, 0))
+	require.Equal(t, 80*time.Millisecond, dialBackoff(5*time.Second).DelayWith(1, 1))
+	require.Equal(t, 400*time.Millisecond, dialBackoff(5*time.Second).DelayWith(3, 0))
+	require.Equal(t, 5*time.Second, dialBackoff(5*time.Second).DelayWith(7, 0))
+	require.Equal(t, 5*time.Second, dialBackoff(5*time.Second).DelayWith(1000, 0))
+	require.Equal(t, time.Millisecond, dialBackoff(time.Millisecond).DelayWith(1, 0))
 
 	bubble.Test(t, func(t *testing.T) {
 		p := newPipes()

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // Peer is another node.
@@ -178,17 +178,12 @@ func (p *pool) tried(to Peer, err *Error) {
 		return
 	}
 	peer.failures++
-	peer.until, peer.last = time.Now().Add(backoff(peer.failures, p.t.opts.MaxBackoff, rand.Float64())), err
+	peer.until, peer.last = time.Now().Add(dialBackoff(p.t.opts.MaxBackoff).Delay(peer.failures)), err
 }
 
-// backoff returns the pause after failed dials. It doubles each time up to the longest, and is up to a fifth shorter by
-// chance, so that many nodes do not dial at the same time.
-func backoff(failures int, longest time.Duration, chance float64) time.Duration {
-	pause := longest
-	if shift := failures - 1; shift < 16 {
-		pause = min(longest, firstBackoff<<shift)
-	}
-	return pause - time.Duration(chance*float64(pause)/5)
+// dialBackoff returns the policy for the delay after failed dials.
+func dialBackoff(longest time.Duration) backoff.Policy {
+	return backoff.Policy{Initial: firstBackoff, Max: longest, Jitter: 0.2}
 }
 
 // alive allows the next dial at once, because the peer itself has connected.

@@ -5,7 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"time"
+
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // accept accepts connections until ctx is done or the listener is closed.
@@ -23,10 +24,7 @@ func (t *Transport) accept(ctx context.Context, listener net.Listener) error {
 			return fmt.Errorf("accept connections of nodes: %w", err)
 		default: // There are too many open files, or the peer has already disconnected.
 			t.opts.Logger.Warn("Could not accept a connection; retrying", "err", err)
-			select {
-			case <-time.After(firstBackoff):
-			case <-ctx.Done():
-			}
+			backoff.Sleep(ctx, firstBackoff)
 			continue
 		}
 		c := t.newConn(raw)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // DefaultRate is the default of New, in bytes a second.
@@ -35,14 +37,10 @@ func (t *Throttle) Take(ctx context.Context, bytes int) error {
 	if ahead <= burst {
 		return ctx.Err()
 	}
-	timer := time.NewTimer(ahead)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, ahead) {
 		return context.Cause(ctx)
 	}
+	return nil
 }
 
 func (t *Throttle) reserve(now time.Time, bytes int) (ahead time.Duration) {

@@ -17,6 +17,8 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // rulesNode is the server that rules are evaluated against. It is read by range queries, and written to by remote
@@ -58,19 +60,16 @@ const trials = 5
 
 // try calls do until it succeeds, fails permanently, or has failed too often.
 func (n *rulesNode) try(ctx context.Context, do func(context.Context) error) error {
-	wait := n.wait
+	delays := backoff.Policy{Initial: n.wait, Max: n.wait << trials}
 	for trial := 1; ; trial++ {
 		err := do(ctx)
 		var lasting lastingError
 		if err == nil || errors.As(err, &lasting) || trial == trials {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, delays.Delay(trial)) {
 			return ctx.Err()
-		case <-time.After(wait):
 		}
-		wait *= 2
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/barograph-db/barograph/cluster/durable"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // FileName is the name of the file in the data directory.
@@ -107,10 +108,7 @@ func (f *File) Run(ctx context.Context) error {
 		case <-f.dirty:
 		case <-ctx.Done():
 		}
-		select {
-		case <-time.After(writeWithin):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, writeWithin)
 		f.mu.Lock()
 		if err := f.writeLocked(); err != nil {
 			f.logger.Warn("Could not save the elections of HA pairs; retrying at the next change", "file", f.path, "err", err)

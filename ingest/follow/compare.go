@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 const (
@@ -73,9 +74,7 @@ func (r *reading) digests(ctx context.Context, of wire.TimeRange) (*wire.Digests
 	if err != nil {
 		return nil, wire.Parts{}, err
 	}
-	select {
-	case <-time.After((compareShare - 1) * time.Since(begin)):
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, (compareShare-1)*time.Since(begin)) {
 		return nil, wire.Parts{}, context.Cause(ctx)
 	}
 	return event.Digests, event.Parts.And(of.Parts), nil

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // Proposer has the nodes of the standby agree on a command for State, and returns the result.
@@ -66,9 +68,7 @@ func (s *State) change(ctx context.Context, propose Proposer, do func(Cursor) (C
 		if err := next.agree(ctx, propose); !errors.Is(err, errOutdated) {
 			return err
 		}
-		select { // This node has yet to learn of the other mark.
-		case <-time.After(leadEvery / 10):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, leadEvery/10) { // This node has yet to learn of the other mark.
 			return ctx.Err()
 		}
 	}

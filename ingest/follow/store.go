@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -63,9 +64,7 @@ func (s *store) write(ctx context.Context, f *frame.Frame, labels []series.Label
 		if time.Now().After(end) {
 			return nil, err
 		}
-		select {
-		case <-time.After(againAfter):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, againAfter) {
 			return nil, context.Cause(ctx)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ingest/exposition"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // due has the times at which groups are looked at: when they are stored again if nobody pushes them, when some of their series end, and
@@ -109,10 +110,8 @@ func (g *Gateway) Run(ctx context.Context) error {
 			case <-g.due.woken:
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, look) {
 			return nil
-		case <-time.After(look):
 		}
 		// The time is read first: whatever another node accepts after the confirmation has a later timestamp.
 		if now := g.now(); g.due.pending(now) && g.confirm(ctx) {

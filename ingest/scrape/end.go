@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ingest/exposition"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // handoverTime is how long a node remembers the series of a target that another node has taken over. The target may be
@@ -39,12 +40,7 @@ func (s *Scraper) forget(l *loop) (live []*exposition.Series) {
 // waits until that target has been scraped once more, unless ctx ends.
 func (s *Scraper) end(ctx context.Context, v visit, live []*exposition.Series) {
 	interval := v.plan.target.Interval
-	timer := time.NewTimer(v.at.Add(interval + max(interval/10, time.Second)).Sub(s.opts.Now()))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
+	backoff.Sleep(ctx, v.at.Add(interval+max(interval/10, time.Second)).Sub(s.opts.Now()))
 	s.queue.add(func(b *exposition.Batch) {
 		for _, series := range live {
 			b.AddEnd(series, v.at.UnixMilli())

@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // queue writes scraped samples. It batches them for a moment, so that many scrapes share one record of the log and one sync.
@@ -116,7 +117,7 @@ func (q *queue) tellLocked() {
 func (q *queue) run(ctx context.Context) {
 	again := time.NewTicker(mostPause)
 	defer again.Stop()
-	pause := gatherTime
+	delays, attempt := backoff.Policy{Initial: gatherTime, Max: mostPause}, 1
 	for {
 		select {
 		case <-ctx.Done():
@@ -126,15 +127,13 @@ func (q *queue) run(ctx context.Context) {
 			continue
 		case <-q.more:
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, delays.Delay(attempt)) {
 			return
-		case <-time.After(pause):
 		}
 		if q.flush() {
-			pause = gatherTime
+			attempt = 1
 		} else {
-			pause = min(2*pause, mostPause)
+			attempt++
 			wake(q.more)
 		}
 	}

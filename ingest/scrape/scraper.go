@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/ingest/share"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // Scraper scrapes the targets of all jobs.
@@ -212,10 +213,8 @@ func (s *Scraper) keep(ctx context.Context) {
 			retry.Reset(retryAfter)
 		}
 		// Some discoveries send each change separately.
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, min(max(leastPause, 10*time.Since(begun)), mostPause)) {
 			return
-		case <-time.After(min(max(leastPause, 10*time.Since(begun)), mostPause)):
 		}
 	}
 }

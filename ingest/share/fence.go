@@ -12,6 +12,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 const (
@@ -120,9 +121,7 @@ func (f *Fence) Confirm(ctx context.Context) (ok, reload bool) {
 		return true, false // It has no groups.
 	}
 	interval := confirmIntervalPerNode * time.Duration(len(keepers)-1)
-	select {
-	case <-time.After(time.Until(f.asked.Add(interval))):
-	case <-ctx.Done():
+	if !backoff.Sleep(ctx, time.Until(f.asked.Add(interval))) {
 		return false, false
 	}
 	// A pause of the process between two attempts does not use up the patience.

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/frame"
 )
 
@@ -117,30 +117,13 @@ func (s *Sender) Run(ctx context.Context) error {
 		pause := birthPause
 		if !young {
 			s.queue.stop(down, ErrDown)
-			pause = backoff(attempt)
+			pause = backoff.Policy{Initial: minBackoff, Max: maxBackoff, Jitter: 0.5}.Delay(attempt)
 		}
-		if !sleep(ctx, pause) {
+		if !backoff.Sleep(ctx, pause) {
 			break
 		}
 	}
 	return nil
-}
-
-// backoff returns the delay before an attempt, counting from 1.
-func backoff(attempt int) time.Duration {
-	d := min(minBackoff<<min(attempt-1, 10), maxBackoff)
-	return d/2 + rand.N(d/2)
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
 }
 
 // stream opens a stream and serves it until it breaks or ctx ends.
@@ -246,7 +229,7 @@ func (o *outgoing) watch(ctx, gctx context.Context) error {
 		case <-gctx.Done():
 			return nil
 		case <-ctx.Done():
-			sleep(gctx, parting)
+			backoff.Sleep(gctx, parting)
 			return ctx.Err()
 		case now := <-tick.C:
 			o.queue.expire(now)

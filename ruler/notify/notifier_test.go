@@ -329,11 +329,11 @@ func TestManyAlertmanagers(t *testing.T) {
 }
 
 func TestBackoff(t *testing.T) {
-	require.Equal(t, firstDelay, backoff(1, 0))
-	require.Equal(t, 2*firstDelay, backoff(2, 0))
-	require.Equal(t, longestDelay, backoff(6, 0))
-	require.Equal(t, longestDelay, backoff(1<<40, 0))
-	require.Equal(t, longestDelay*3/4, backoff(100, 1))
+	require.Equal(t, firstDelay, retryBackoff.DelayWith(1, 0))
+	require.Equal(t, 2*firstDelay, retryBackoff.DelayWith(2, 0))
+	require.Equal(t, longestDelay, retryBackoff.DelayWith(6, 0))
+	require.Equal(t, longestDelay, retryBackoff.DelayWith(1<<40, 0))
+	require.Equal(t, longestDelay*3/4, retryBackoff.DelayWith(100, 1))
 }
 
 // Invalid settings change nothing; alerts without an Alertmanager are counted.

@@ -4,10 +4,11 @@ import (
 	"context"
 	"log/slog"
 	"math"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // sender sends the queued alerts to one Alertmanager.
@@ -83,7 +84,7 @@ func (s *sender) run(ctx context.Context) {
 			failures = 0
 		case failed:
 			failures++
-			pause(ctx, backoff(failures, rand.Float64()))
+			backoff.Sleep(ctx, retryBackoff.Delay(failures))
 		}
 	}
 	for hard.Err() == nil && s.deliver(hard) == done {
@@ -154,23 +155,8 @@ func (s *sender) take() (batch []*entry) {
 	return batch
 }
 
-// backoff returns the delay after a number of failures in a row. jitter is between 0 and 1.
-func backoff(failures int, jitter float64) time.Duration {
-	d := longestDelay
-	if n := failures - 1; n < 10 {
-		d = min(d, firstDelay<<n)
-	}
-	return time.Duration(float64(d) * (1 - jitter/4))
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-}
+// retryBackoff is the delay after failed requests.
+var retryBackoff = backoff.Policy{Initial: firstDelay, Max: longestDelay, Jitter: 0.25}
 
 // outlive returns a context that ends some time after ctx.
 func outlive(ctx context.Context, by time.Duration) (context.Context, func()) {

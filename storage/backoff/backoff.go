@@ -41,14 +41,3 @@ func (p Policy) DelayWith(failures int, random float64) time.Duration {
 	}
 	return d - time.Duration(random*p.Jitter*float64(d))
 }
-
-// Retry calls try until it returns true, and waits between the attempts. It returns false if ctx ends first. The first
-// attempt is made even if ctx has already ended.
-func (p Policy) Retry(ctx context.Context, try func() (done bool)) bool {
-	for failures := 1; !try(); failures++ {
-		if !Sleep(ctx, p.Delay(failures)) {
-			return false
-		}
-	}
-	return true
-}

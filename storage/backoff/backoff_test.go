@@ -46,23 +46,3 @@ func TestJitter(t *testing.T) {
 	}
 	require.Greater(t, len(seen), 1)
 }
-
-func TestRetry(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := Policy{Initial: time.Second, Max: 3 * time.Second}
-		start := time.Now()
-		var attempts []time.Duration
-		require.True(t, p.Retry(t.Context(), func() bool {
-			attempts = append(attempts, time.Since(start))
-			return len(attempts) == 4
-		}))
-		require.Equal(t, []time.Duration{0, time.Second, 3 * time.Second, 6 * time.Second}, attempts)
-
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
-		calls := 0
-		require.False(t, p.Retry(ctx, func() bool { calls++; return false }))
-		require.Equal(t, 1, calls)
-		require.True(t, p.Retry(ctx, func() bool { return true }))
-	})
-}

@@ -8,13 +8,12 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
-// The first and the longest pause between retries. Each pause is twice as long as the previous one.
-const (
-	firstPause   = time.Millisecond
-	longestPause = 250 * time.Millisecond
-)
+// retryBackoff is the delay between attempts on a full disk.
+var retryBackoff = backoff.Policy{Initial: time.Millisecond, Max: 250 * time.Millisecond}
 
 // FS is a file system on which writes don't fail for lack of space.
 type FS struct {
@@ -57,8 +56,8 @@ func (fs *FS) until(f func() error) error {
 	if fs.waiting.Add(1) == 1 {
 		fs.told(true, err)
 	}
-	for pause := firstPause; full(err) && !fs.givenUp.Load(); pause = min(2*pause, longestPause) {
-		time.Sleep(pause)
+	for failures := 1; full(err) && !fs.givenUp.Load(); failures++ {
+		time.Sleep(retryBackoff.Delay(failures))
 		err = f()
 	}
 	if fs.waiting.Add(-1) == 0 {
