@@ -120,7 +120,7 @@ func (s *estimatedSet) Next() bool {
 	if s.err != nil || !s.SeriesSet.Next() {
 		return false
 	}
-	if s.at = s.SeriesSet.At(); slices.ContainsFunc(s.at.Chunks, estimate.Downsampled) {
+	if s.at = s.SeriesSet.At(); slices.ContainsFunc(s.at.Chunks, chunk.Chunk.Downsampled) {
 		s.at.Chunks, s.err = s.prepare(s.at.Chunks)
 	}
 	return s.err == nil
@@ -149,7 +149,7 @@ func (s *estimatedSet) prepare(chunks []chunk.Chunk) (_ []chunk.Chunk, err error
 		}
 		return chunks, s.filler.Take(int64(bytes))
 	}
-	touched := func(c chunk.Chunk) bool { return estimate.Downsampled(c) && r.Touches(estimate.Extent(&c)) }
+	touched := func(c chunk.Chunk) bool { return c.Downsampled() && r.Touches(estimate.Extent(&c)) }
 	if r.ranged && r.function == "" {
 		if i := slices.IndexFunc(chunks, touched); i >= 0 {
 			s.notes.Add(estimate.SamplesInfo(estimate.Width(chunks[i])))

@@ -131,7 +131,7 @@ func downsampledSeries(t *testing.T, rng *rand.Rand, samples map[string][]series
 			for _, c := range windows {
 				chunks = append(chunks, cutThinned(t, rng, c, width)...)
 			}
-			require.True(t, slices.ContainsFunc(chunks, estimate.Downsampled), name)
+			require.True(t, slices.ContainsFunc(chunks, chunk.Chunk.Downsampled), name)
 			chunks = append(chunks, rest...)
 		}
 		ls := series.FromStrings("__name__", name, "job", "a", "instance", "b", "le", "+Inf")

@@ -12,7 +12,7 @@ import (
 // the timestamps between its first and last sample, so of two windows that overlap only the one with more samples is kept.
 // in must be sorted by MinT.
 func ignoredSamples(in, out []chunk.Chunk) (int64, error) {
-	if !overlap(in) || !slices.ContainsFunc(in, isWindows) {
+	if !chunk.AnyOverlap(in) || !slices.ContainsFunc(in, isWindows) {
 		return 0, nil
 	}
 	before, err := floatSamples(in)
@@ -24,16 +24,6 @@ func ignoredSamples(in, out []chunk.Chunk) (int64, error) {
 }
 
 func isWindows(c chunk.Chunk) bool { return c.Enc == chunk.Windows }
-
-// overlap reports whether any of the chunks, which are sorted by MinT, overlap.
-func overlap(chunks []chunk.Chunk) bool {
-	for i := 1; i < len(chunks); i++ {
-		if chunks[i].MinT <= chunks[i-1].MaxT {
-			return true
-		}
-	}
-	return false
-}
 
 // floatSamples counts the samples that are in windows or could be, without stale markers.
 func floatSamples(chunks []chunk.Chunk) (n int64, err error) {

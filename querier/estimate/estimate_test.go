@@ -52,7 +52,7 @@ func downsample(t *testing.T, samples []series.Sample, width int64) []chunk.Chun
 	chunks, err := chunk.Downsample(nil, b.Close(nil), width)
 	require.NoError(t, err)
 	for i := range chunks {
-		require.True(t, Downsampled(chunks[i]))
+		require.True(t, chunks[i].Downsampled())
 		if chunks[i].Enc == chunk.Thinned {
 			chunks[i].WindowMinutes = uint16(width / minuteMillis)
 		}

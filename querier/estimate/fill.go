@@ -27,7 +27,7 @@ type Filler struct {
 // Fill returns the chunks of a series together with the dropped samples that the Use needs. The new chunks overlap the
 // others. If a step may differ from that of raw samples, it also returns the width of the windows, and otherwise 0.
 func (f *Filler) Fill(chunks []chunk.Chunk) (filled []chunk.Chunk, inexact int64, err error) {
-	if !slices.ContainsFunc(chunks, Downsampled) {
+	if !slices.ContainsFunc(chunks, chunk.Chunk.Downsampled) {
 		return chunks, 0, nil
 	}
 	if chunks, err = Settle(chunks); err != nil {

@@ -14,7 +14,7 @@ import (
 // reset of a histogram. The result is like a series with a long scrape interval. With the first sample too, a client
 // would see pairs that are seconds apart across each border, and extrapolate their rate by seconds only.
 func Last(chunks []chunk.Chunk) (_ []chunk.Chunk, err error) {
-	if !slices.ContainsFunc(chunks, Downsampled) {
+	if !slices.ContainsFunc(chunks, chunk.Chunk.Downsampled) {
 		return chunks, nil
 	}
 	if chunks, err = Settle(chunks); err != nil {
@@ -22,7 +22,7 @@ func Last(chunks []chunk.Chunk) (_ []chunk.Chunk, err error) {
 	}
 	var out []chunk.Chunk
 	for len(chunks) > 0 {
-		n := slices.IndexFunc(chunks, func(c chunk.Chunk) bool { return !Downsampled(c) })
+		n := slices.IndexFunc(chunks, func(c chunk.Chunk) bool { return !c.Downsampled() })
 		switch n {
 		case 0:
 			out, chunks = append(out, chunks[0]), chunks[1:]

@@ -122,9 +122,6 @@ const (
 	widest = 60 * minuteMillis
 )
 
-// Downsampled reports whether a chunk lacks samples because of downsampling.
-func Downsampled(c chunk.Chunk) bool { return c.Enc == chunk.Windows || c.Enc == chunk.Thinned }
-
 // Width returns the width of the windows of a downsampled chunk in milliseconds, and 0 for other chunks.
 func Width(c chunk.Chunk) int64 {
 	if c.Enc == chunk.Thinned {

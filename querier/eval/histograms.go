@@ -26,19 +26,6 @@ func hasHistograms(c *chunk.Chunk) bool {
 	return false
 }
 
-// overlap reports whether chunks overlap. Only then do the counter-reset hints of histograms depend on how the series
-// is read: once, or step by step as the engine does.
-func overlap(chunks []chunk.Chunk) bool {
-	end := int64(math.MinInt64)
-	for _, c := range chunks {
-		if c.MinT <= end {
-			return true
-		}
-		end = c.MaxT
-	}
-	return false
-}
-
 // takesHistograms reports whether series with histograms can be evaluated here. The kernels are the engine's own
 // functions; mappings are for floats only. If the engine would skip buckets, the counter-reset hints depend on how it
 // reads, but rates don't use them.

@@ -88,11 +88,13 @@ func (x *Expr) gather(set chunk.SeriesSet, p *Params) (*inputs, error) {
 			default:
 				return nil, ErrFallback
 			}
-			old = old || c.Enc == chunk.Windows || c.Enc == chunk.Thinned
+			old = old || c.Downsampled()
 			samples += c.Samples
 			in.bytes += int64(len(c.Data))
 		}
-		if mixed && (folded || overlap(s.Chunks)) {
+		// If chunks overlap, the counter-reset hints of histograms depend on how the series is read: once, or step by step
+		// as the engine does.
+		if mixed && (folded || chunk.AnyOverlap(s.Chunks)) {
 			return nil, ErrFallback
 		}
 		in.most = max(in.most, samples)

@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/prometheus/util/annotations"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/barograph-db/barograph/querier/estimate"
 	"github.com/barograph-db/barograph/querier/partial"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -296,7 +295,7 @@ func (e *evaluator) evalMixed(s *input) (partial.Values, error) {
 	if e.mixed == nil {
 		e.mixed = newMixed(e.expr, e.params.Grid, e.params.Lookback, e.want)
 	}
-	chunks, thinned := s.chunks, slices.ContainsFunc(s.chunks, estimate.Downsampled)
+	chunks, thinned := s.chunks, slices.ContainsFunc(s.chunks, chunk.Chunk.Downsampled)
 	if f := e.expr.function; thinned && (f.current || f.thinned) {
 		var err error
 		if chunks, err = e.fill(chunks); err != nil {

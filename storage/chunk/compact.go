@@ -59,10 +59,10 @@ func AppendJoined(dst, a, b []Chunk) []Chunk {
 // other are kept as they are, and so is one of several identical chunks. The others are merged as Iterator does, and encoded
 // again. Chunks of folded days are for Fold to merge: Compact keeps them even if they overlap others.
 func Compact(dst, chunks []Chunk) ([]Chunk, error) {
-	if slices.ContainsFunc(chunks, Chunk.folded) {
+	if slices.ContainsFunc(chunks, Chunk.Downsampled) {
 		from, samples := len(dst), make([]Chunk, 0, len(chunks))
 		for _, c := range chunks {
-			if c.folded() {
+			if c.Downsampled() {
 				dst = append(dst, c)
 			} else {
 				samples = append(samples, c)
@@ -99,8 +99,18 @@ func Compact(dst, chunks []Chunk) ([]Chunk, error) {
 	return dst, nil
 }
 
-// folded reports whether the chunk is one that Fold writes.
-func (c Chunk) folded() bool { return c.Enc == Windows || c.Enc == Thinned }
+// Downsampled reports whether the chunk lacks samples because of downsampling.
+func (c Chunk) Downsampled() bool { return c.Enc == Windows || c.Enc == Thinned }
+
+// AnyOverlap reports whether any of the chunks, which are sorted by MinT, overlap.
+func AnyOverlap(chunks []Chunk) bool {
+	for i := 1; i < len(chunks); i++ {
+		if chunks[i].MinT <= chunks[i-1].MaxT {
+			return true
+		}
+	}
+	return false
+}
 
 // overlapping returns the length of the first group of chunks that overlap. Chunks are sorted by MinT.
 func overlapping(chunks []Chunk) int {

@@ -13,7 +13,7 @@ import (
 // thin appends chunks with some of the native histograms in the given ones: the first and the last of each window, and both
 // sides of a counter reset. So the increase over whole windows stays what it was.
 func thin(dst, chunks []Chunk, width int64) ([]Chunk, error) {
-	if len(chunks) == 0 || !tangled(chunks) && !slices.ContainsFunc(chunks, func(c Chunk) bool { return c.Enc != Thinned }) {
+	if len(chunks) == 0 || !AnyOverlap(chunks) && !slices.ContainsFunc(chunks, func(c Chunk) bool { return c.Enc != Thinned }) {
 		return append(dst, chunks...), nil
 	}
 	var b Builder
@@ -78,16 +78,6 @@ func appendThinned(dst, chunks []Chunk) ([]Chunk, error) {
 		chunks = chunks[n:]
 	}
 	return dst, nil
-}
-
-// tangled reports whether chunks overlap.
-func tangled(chunks []Chunk) bool {
-	for i, c := range chunks[1:] {
-		if c.MinT <= chunks[i].MaxT {
-			return true
-		}
-	}
-	return false
 }
 
 func count(chunks []Chunk) (samples int) {

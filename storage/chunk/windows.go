@@ -126,7 +126,7 @@ func windowsIn(dst []Window, chunks []Chunk) (_ []Window, err error) {
 // Settle returns chunks with the same content that do not overlap: samples that came for a folded day are joined with its
 // windows, as the next fold of the day will do. Chunks must be sorted by MinT.
 func Settle(chunks []Chunk) ([]Chunk, error) {
-	if !slices.ContainsFunc(chunks, Chunk.folded) {
+	if !slices.ContainsFunc(chunks, Chunk.Downsampled) {
 		return chunks, nil
 	}
 	var out []Chunk // nil: so far they are those of chunks.
@@ -161,7 +161,7 @@ func together(chunks []Chunk) (n int, width int64, folds bool) {
 	width = minuteMillis
 	for reach := chunks[0].MaxT; n < len(chunks); n++ {
 		c := &chunks[n]
-		end, joined := reach, folds || c.folded()
+		end, joined := reach, folds || c.Downsampled()
 		wider := max(width, c.Width())
 		if joined {
 			end = WindowEnd(reach, wider)

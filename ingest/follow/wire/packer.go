@@ -144,7 +144,7 @@ func (p *Packer) take(it item, chunks []chunk.Chunk) (err error) {
 		err = p.addColumns(chunks)
 	} else {
 		// Windows are what is left of samples after their retention, and not samples.
-		err = p.addSamples(slices.DeleteFunc(slices.Clone(chunks), folded))
+		err = p.addSamples(slices.DeleteFunc(slices.Clone(chunks), chunk.Chunk.Downsampled))
 	}
 	if err != nil {
 		return fmt.Errorf("chunks of series %016x: %w", uint64(it.fingerprint), err)
@@ -204,8 +204,6 @@ func (p *Packer) Exemplars(all []frame.ExemplarSeries, send func(record []byte) 
 	}
 	return p.flush(send)
 }
-
-func folded(c chunk.Chunk) bool { return c.Enc == chunk.Windows || c.Enc == chunk.Thinned }
 
 // columnar reports whether all samples are floats without start timestamps, and no two can have the same timestamp.
 func columnar(chunks []chunk.Chunk) bool {
