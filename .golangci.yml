@@ -63,9 +63,13 @@ linters:
       - path: ^storage/storagetest/bubble/
         linters: [forbidigo]
       # Folders of a run that is over.
-      - path: ^bench/
+      - path: ^(bench|cmd/dist)/
         text: os.RemoveAll
         linters: [errcheck]
+      # Older versions of Grafana cannot read the newer dashboard schema.
+      - path: ^cmd/dist/dashboards/
+        text: SA1019.*dashboardv2
+        linters: [staticcheck]
 
 formatters:
   enable:
