@@ -35,11 +35,11 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	m := &metrics{
 		hits: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_ingest_cache_hits_total",
-			Help: "Runs of samples whose series was found by the hash of its labels.",
+			Help: "Series in write requests that were found by the hash of their labels.",
 		}),
 		misses: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_ingest_cache_misses_total",
-			Help: "Runs of samples whose labels had to be parsed.",
+			Help: "Series in write requests whose labels had to be parsed.",
 		}),
 		evictions: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_ingest_cache_evictions_total",
@@ -51,7 +51,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}),
 		superseded: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_ingest_superseded_samples_total",
-			Help: "Stale markers of ended targets and groups, and zeros at start timestamps, that were dropped because their series has a newer sample.",
+			Help: "Generated samples (stale markers, and zeros at start timestamps) that were dropped because their series has a newer sample.",
 		}),
 		entries: f.NewGauge(prometheus.GaugeOpts{
 			Name: "barograph_ingest_cache_entries",

@@ -110,7 +110,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}),
 		droppedBytes: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_storage_dropped_bytes_total",
-			Help: "Disk space reclaimed from dropped shards, except in days that were sealed without them.",
+			Help: "Disk space reclaimed from dropped shards, not counting space that was freed when a day was sealed.",
 		}),
 		rewrittenBytes: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_storage_dropped_rewritten_bytes_total",

@@ -23,7 +23,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		bytes:    counter("bytes_total", "Encoded bytes of samples copied from other nodes for moved shards."),
 		samples:  counter("samples_total", "Samples copied from other nodes for moved shards."),
 		shards:   counter("shards_total", "Shards whose copy to this node was completed."),
-		failures: counter("failures_total", "Copies of a time range, and placement changes after a copy, that failed; both are retried."),
+		failures: counter("failures_total", "Failures to copy a time range of a shard, or to update the placement afterwards; both are retried."),
 		anew:     counter("restarts_total", "Copies that started over because they may have missed a write."),
 		filling:  gauge("filling_shards", "Shards being copied to this node."),
 		left:     gauge("left_days", "Days of samples still to be copied for the shards that are moving to this node."),

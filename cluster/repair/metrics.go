@@ -26,13 +26,13 @@ func newMetrics(reg prometheus.Registerer, passed, gaps func() float64) *metrics
 		Help: "Gaps of this node that are still to be repaired, including those reported by nodes that dropped hints for it.",
 	}, gaps)
 	return &metrics{
-		compared:  counter("compared_total", "Time slots of shards compared with another replica."),
-		differing: counter("differing_total", "Time slots of shards in which another replica had different samples."),
+		compared:  counter("compared_total", "Comparisons with another replica, each of one time range of one shard."),
+		differing: counter("differing_total", "Comparisons of a shard's time range in which another replica had different samples."),
 		samples:   counter("samples_total", "Missing samples copied from other replicas."),
 		bytes:     counter("bytes_total", "Encoded bytes copied from other replicas by anti-entropy repair."),
 		failures:  counter("failures_total", "Comparisons and copies that failed; they are retried."),
 		closed:    counter("closed_gaps_total", "Gaps of this node closed by repair."),
-		answered:  counter("answered_total", "Digests sent to other nodes, one for each shard and time slot."),
+		answered:  counter("answered_total", "Checksums (digests) sent to other nodes for repair, one for each shard and time range."),
 		digesting: counter("digest_seconds_total", "Time spent computing digests, for this node and for others."),
 	}
 }

@@ -44,11 +44,11 @@ func newMetrics(reg prometheus.Registerer, e *Elections) *metrics {
 		}),
 		without: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_dedup_unconfirmed_total",
-			Help: "Batches accepted from an elected replica after a silence although no quorum could confirm the election.",
+			Help: "Batches accepted from an elected replica that had been silent, without a quorum to confirm that it is still elected.",
 		}),
 		recycled: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_dedup_forgotten_origins_total",
-			Help: "Replicas of HA pairs evicted from the cache for lack of room; the labels of their series are read again.",
+			Help: "Replicas of HA pairs evicted because the cache was full; the labels of their series are parsed again.",
 		}),
 		again: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_dedup_kept_written_total",

@@ -33,7 +33,7 @@ func NewServer(opts ServerOptions) *Server {
 	s.requests.New = func() any { return new(request) }
 	s.samples = promauto.With(opts.Registerer).NewCounter(prometheus.CounterOpts{
 		Name: "barograph_coordinator_forwarded_samples_total",
-		Help: "Samples and histograms that other nodes forwarded to this one, and that it stored on a quorum.",
+		Help: "Samples and histograms that other nodes forwarded to this node, and that it stored on a quorum of replicas.",
 	})
 	return s
 }

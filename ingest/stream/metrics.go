@@ -51,7 +51,7 @@ func newSenderMetrics(reg prometheus.Registerer) *senderMetrics {
 		bytes: counter("barograph_stream_sent_bytes_total",
 			"Bytes sent to a peer."),
 		definitions: counter("barograph_stream_sent_series_total",
-			"Series defined to a peer: once for each stream, and again when the peer has removed one."),
+			"Label sets sent to a peer. Each is sent once per stream, and again if the peer has removed the series."),
 		again: counter("barograph_stream_repeated_frames_total",
 			"Frames sent again because a stream broke or the peer did not know a series."),
 		opens: counter("barograph_stream_opens_total",
@@ -140,7 +140,7 @@ func newReceiverMetrics(reg prometheus.Registerer) *receiverMetrics {
 		waits: counter("barograph_stream_full_total",
 			"Times reading a stream was paused because too many of its frames were being appended."),
 		turnedAway: counter("barograph_stream_turned_away_total",
-			"Write streams rejected because their node had too many."),
+			"Write streams rejected because the sending node had too many open."),
 		broken: counter("barograph_stream_broken_total",
 			"Write streams from other nodes that broke."),
 		streams: f.NewGauge(prometheus.GaugeOpts{

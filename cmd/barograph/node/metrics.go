@@ -39,7 +39,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		reloadTime:       gauge("config_last_reload_success_timestamp_seconds", "Time of the last successful configuration reload."),
 
 		selfScrapes: counter("node_self_scrapes_total", "Times the node stored its own metrics."),
-		givenUp:     gauge("node_given_up_shards", "Shards on disk that now belong to other nodes and are still to be deleted here."),
+		givenUp:     gauge("node_given_up_shards", "Shards that have moved to other nodes, but have not yet been deleted from this node's disk."),
 
 		selfScrapeFailures: counter("node_self_scrape_failures_total", "Times the node failed to store its own metrics."),
 	}
