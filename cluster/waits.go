@@ -97,7 +97,7 @@ func (c *Cluster) Lacks() string {
 		return fmt.Sprintf("%d of its %d shards are still being copied to this node", filling, held)
 	}
 	if slices.ContainsFunc(c.Gaps(), func(g PublishedGap) bool { return g.Node == c.Self() }) {
-		return "this node lacks samples, or has not heard yet that it has all"
+		return "this node is still catching up"
 	}
 	return ""
 }

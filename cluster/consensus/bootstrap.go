@@ -47,7 +47,7 @@ func (s *store) bootstrapID(key []byte) (f bootstrapID, err error) {
 	case errors.Is(err, errNotFound):
 		return f, nil
 	case err == nil && len(v) != len(f):
-		err = fmt.Errorf("%w: founding of %d bytes", ErrDamaged, len(v))
+		err = fmt.Errorf("%w: bootstrap ID of %d bytes", ErrDamaged, len(v))
 	}
 	copy(f[:], v)
 	return f, err

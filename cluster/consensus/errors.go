@@ -20,7 +20,7 @@ var (
 	// ErrUnknownState is returned for a state that this node does not have.
 	ErrUnknownState = errors.New("unknown state")
 	// ErrBootstrapped is returned by Bootstrap if the group exists already.
-	ErrBootstrapped = errors.New("already founded")
+	ErrBootstrapped = errors.New("already bootstrapped")
 	// ErrNotLeader is returned by SetServers if another node is the leader, or becomes it meanwhile.
 	ErrNotLeader = errors.New("not the leader")
 	// ErrClosed is returned before Run, and after it has ended.

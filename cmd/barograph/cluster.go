@@ -76,7 +76,7 @@ func clusterCommands(app *kingpin.Application) []command {
 			return c.act(s, "promote", "This cluster is the region now. Its nodes start again, and then accept writes and evaluate rules.")
 		}},
 		{clause: demote, run: func(s streams) error {
-			return c.act(s, "demote", "This cluster is a copy again. Its nodes start again, and then follow the region.")
+			return c.act(s, "demote", "This cluster is a standby again. Its nodes restart, and then follow the region.")
 		}},
 		{clause: drain, run: c.drain},
 		{clause: remove, run: func(s streams) error { return c.change(s, "remove", "%s is removed\n") }},

@@ -41,7 +41,7 @@ func printStandby(w io.Writer, s *cluster.Status, now time.Time) {
 		what = "node"
 	}
 	if !c.Promoted.IsZero() {
-		fmt.Fprintf(w, "This %s was the copy of region %s. It has been the region itself since %s.\n", what, region, c.Promoted.Format(time.RFC3339))
+		fmt.Fprintf(w, "This %s was a standby of region %s. It was promoted at %s.\n", what, region, c.Promoted.Format(time.RFC3339))
 		return
 	}
 	from := ""
@@ -49,7 +49,7 @@ func printStandby(w io.Writer, s *cluster.Status, now time.Time) {
 		from = " (" + escape(strings.Join(c.Follows, ", ")) + ")"
 	}
 	if c.Until.IsZero() {
-		fmt.Fprintf(w, "This %s is a copy of region %s%s, and has no samples of it yet. Its log says why if that lasts.\n", what, region, from)
+		fmt.Fprintf(w, "This %s is a standby of region %s%s, and has no samples of it yet. If this persists, see its log for the reason.\n", what, region, from)
 		return
 	}
 	older := ""
@@ -61,6 +61,6 @@ func printStandby(w io.Writer, s *cluster.Status, now time.Time) {
 		}
 		older = fmt.Sprintf(", and still has to read %s of older ones", text)
 	}
-	fmt.Fprintf(w, "This %s is a copy of region %s%s. It has its samples up to %s (%s ago)%s.\n",
+	fmt.Fprintf(w, "This %s is a standby of region %s%s. It has its samples up to %s (%s ago)%s.\n",
 		what, region, from, c.Until.Format(time.RFC3339), since(c.Until, now), older)
 }

@@ -20,7 +20,7 @@ func TestStatusOfAStandby(t *testing.T) {
 		require.NoError(t, printStatus(&b, &cluster.Status{Cluster: "x", Region: "shanghai", Standby: &c}, nil, now))
 		return b.String()
 	}
-	require.Contains(t, text(cluster.StandbyStatus{}), "This cluster is a copy of region shanghai, and has no samples of it yet.")
+	require.Contains(t, text(cluster.StandbyStatus{}), "This cluster is a standby of region shanghai, and has no samples of it yet.")
 	until := now.Add(-42 * time.Second)
 	require.Contains(t, text(cluster.StandbyStatus{Until: until}), "It has its samples up to 2026-01-02T03:03:23Z (42s ago).\n")
 	require.Contains(t, text(cluster.StandbyStatus{Until: until, BacklogSeconds: 5400}), "(42s ago), and still has to read 1h30m0s of older ones.\n")
@@ -43,6 +43,6 @@ func TestStatusOfASingleNodeStandby(t *testing.T) {
 	defer server.Close()
 	var out, errs bytes.Buffer
 	require.Zero(t, run([]string{"cluster", "status", "--url=" + server.URL}, streams{out: &out, err: &errs}), errs.String())
-	require.Contains(t, out.String(), "This node is a copy of region shanghai (http://sh-1:11013). It has its samples up to "+until)
+	require.Contains(t, out.String(), "This node is a standby of region shanghai (http://sh-1:11013). It has its samples up to "+until)
 	require.NotContains(t, out.String(), "replication factor")
 }

@@ -81,7 +81,7 @@ var edges = []struct{ from, to, why string }{
 	{"cmd/barograph/node", "ingest/dedup", "and who of an HA pair is stored"},
 	{"cmd/barograph/node", "ingest/intake", "and what its handlers have in common"},
 	{"cmd/barograph/node", "ingest/limit", "and its limits"},
-	{"cmd/barograph/node", "ingest/follow", "a cluster may be the copy of a region"},
+	{"cmd/barograph/node", "ingest/follow", "a cluster may be a standby"},
 	{"cmd/barograph/node", "ingest/follow/source", "and a region answers its copies"},
 	{"cmd/barograph/node", "ingest/follow/wire", "which learn of deletions"},
 	{"cmd/barograph/node", "ingest/forward", "writes go to a replica of their shard"},

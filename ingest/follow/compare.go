@@ -30,7 +30,7 @@ type comparison struct {
 func (r *reading) compare(ctx context.Context, s wire.TimeRange) (wire.Parts, error) {
 	own, missing, err := r.opts.Store.Digests(ctx, s)
 	if err != nil {
-		return wire.Parts{}, fmt.Errorf("read what this copy has: %w", err)
+		return wire.Parts{}, fmt.Errorf("read the samples of this standby: %w", err)
 	}
 	some := own.Some().With(missing).And(s.Parts)
 	if some.Empty() {

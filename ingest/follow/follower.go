@@ -115,7 +115,7 @@ func (f *Follower) report(err error) {
 		f.opts.Logger.Info("The region is followed again", "after", time.Since(f.failing).Round(time.Second))
 		f.failing = time.Time{}
 	case err == nil && !f.told:
-		f.opts.Logger.Info("This node copies the region to this cluster", "region", f.opts.Region)
+		f.opts.Logger.Info("This node replicates the region to this standby", "region", f.opts.Region)
 	case err != nil && f.failing.IsZero():
 		f.opts.Logger.Warn("Could not follow the region; retrying", "region", f.opts.Region, "err", err)
 		f.failing = time.Now()
@@ -316,7 +316,7 @@ func (f *Follower) write(ctx context.Context, record []byte) error {
 		// Those that are too old have passed the retention since they were asked for.
 		if last := f.warned[r.Reason]; r.Counts.Samples+r.Counts.Histograms > 0 && r.Reason != ingest.TooOld && time.Since(last) > warnEvery {
 			f.warned[r.Reason] = time.Now()
-			f.opts.Logger.Warn("This copy does not store some samples of its region", "reason", r.Reason, "samples", r.Counts.Samples, "first", r.First)
+			f.opts.Logger.Warn("This standby does not store some samples of its region", "reason", r.Reason, "samples", r.Counts.Samples, "first", r.First)
 		}
 	}
 	f.metrics.samples.Add(float64(n))

@@ -57,7 +57,7 @@ func (l *link) askNode(ctx context.Context, client *http.Client, req remote.Requ
 	body := &watched{resp, watchdog, count}
 	r, name, err := wire.NewReader(body)
 	if err == nil && name != l.region {
-		err = fmt.Errorf("its --cluster.region is %q, and that of this copy %q: a copy must have the name of its region", name, l.region)
+		err = fmt.Errorf("its --cluster.region is %q, and that of this standby is %q: a standby must have the name of its region", name, l.region)
 	}
 	if err != nil {
 		_ = body.Close()

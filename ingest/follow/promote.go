@@ -13,21 +13,21 @@ import (
 type Proposer func(ctx context.Context, command []byte) (result []byte, err error)
 
 // ErrEmpty is returned by Promote if the standby has no samples yet.
-var ErrEmpty = errors.New("this copy has no samples of its region yet")
+var ErrEmpty = errors.New("this standby has no samples of its region yet")
 
 // errOutdated is returned if another mark was agreed upon first.
-var errOutdated = errors.New("another node of this copy has followed the region meanwhile")
+var errOutdated = errors.New("another node of this standby has advanced the cursor meanwhile")
 
 // agree has the nodes of the standby agree on the cursor after the present one.
 func (m Cursor) agree(ctx context.Context, propose Proposer) error {
 	result, err := propose(ctx, m.encode())
 	switch {
 	case err != nil:
-		return fmt.Errorf("agree on how far the copy is: %w", err)
+		return fmt.Errorf("commit the standby's cursor: %w", err)
 	case string(result) == outdated:
 		return errOutdated
 	case string(result) != accepted:
-		return fmt.Errorf("agree on how far the copy is: %s", result)
+		return fmt.Errorf("commit the standby's cursor: %s", result)
 	}
 	return nil
 }

@@ -93,7 +93,7 @@ func (m *member) replaced(lost *region, why error) bool {
 	m.other.Store(next)
 	m.spare = nil
 	q.mu.again = q.mu.again || m.used
-	what := "its copy"
+	what := "its standby"
 	if next.copy != nil {
 		what = "the cluster that it had replaced"
 	}

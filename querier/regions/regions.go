@@ -131,7 +131,7 @@ func (r *Regions) Ask(names string, incomplete bool) (*Request, error) {
 	}
 	for _, m := range q.members {
 		if m.contested {
-			q.warn(fmt.Errorf("two clusters claim to be region %s, and the one that was promoted last is asked: make the other one its copy", m.name))
+			q.warn(fmt.Errorf("two clusters claim to be region %s, and the one that was promoted last is asked: make the other one its standby", m.name))
 		}
 	}
 	q.Engine = r.opts.Engine.Over(q.cluster(r.opts.Region))

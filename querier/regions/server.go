@@ -58,7 +58,7 @@ func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		return // The stream is broken, so the other region has gone or will find the answer cut off.
 	}
 	if r.opts.Until != nil {
-		out.buf = fields.AppendText(append(out.buf, frameWarning), "the answer is that of its copy, which has samples up to "+r.opts.Until().UTC().Format(time.RFC3339))
+		out.buf = fields.AppendText(append(out.buf, frameWarning), "the response comes from its standby, which has samples up to "+r.opts.Until().UTC().Format(time.RFC3339))
 	}
 	for _, m := range missing() {
 		out.buf = fields.AppendText(append(out.buf, frameWarning), m.Error())

@@ -19,8 +19,8 @@ func TestCopyInstead(t *testing.T) {
 			t.Helper()
 			v, warnings, took := w.value("count(up)")
 			require.Equal(t, 30.0, v)
-			require.Contains(t, warnings, "region c does not respond, and its copy is asked: no sign of life for 2s")
-			require.Contains(t, warnings, "region c: the answer is that of its copy, which has samples up to 2000-01-01T00:00:00Z")
+			require.Contains(t, warnings, "region c does not respond, and its standby is asked: no sign of life for 2s")
+			require.Contains(t, warnings, "region c: the response comes from its standby, which has samples up to 2000-01-01T00:00:00Z")
 			require.NotContains(t, warnings, "left out")
 			require.Less(t, took, 2500*time.Millisecond)
 		}
@@ -58,7 +58,7 @@ func TestCopyInHalfOfAQuery(t *testing.T) {
 		})
 		v, warnings, _ := w.value("sum(up) - sum(load)")
 		require.Zero(t, v)
-		require.Contains(t, warnings, "its copy is asked")
+		require.Contains(t, warnings, "its standby is asked")
 		require.GreaterOrEqual(t, asked, 4)
 	})
 }

@@ -377,7 +377,7 @@ func RestartRequired(before, after *File) []string {
 		differ bool
 	}{
 		{"barograph.ha", b.HA.fixed() != a.HA.fixed()},
-		{"barograph.follow, which makes a cluster a copy", b.Follow.IsZero() != a.Follow.IsZero()},
+		{"barograph.follow, which makes a cluster a standby", b.Follow.IsZero() != a.Follow.IsZero()},
 		{"barograph.retention", b.Retention != a.Retention},
 		{"barograph.query", b.Query != a.Query},
 		{"barograph.web", b.Web != a.Web},

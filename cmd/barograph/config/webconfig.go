@@ -40,7 +40,7 @@ func checkWebText(data []byte) error {
 		if _, err := bcrypt.Cost([]byte(hash)); err != nil {
 			return &yamlfile.Error{
 				Line: yamlfile.Find(doc, "basic_auth_users", user).Line,
-				Text: fmt.Sprintf("what stands for user %q is no bcrypt hash of a password (`htpasswd -nB %s` makes one)", user, user),
+				Text: fmt.Sprintf("the password of user %q is not a bcrypt hash (`htpasswd -nB %s` makes one)", user, user),
 			}
 		}
 	}

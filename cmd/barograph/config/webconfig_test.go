@@ -12,7 +12,7 @@ func TestWebConfigErrorsNameUserAndLine(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "web.yml")
 	for text, want := range map[string]string{
 		"": "", "tls_server_config: {min_version: TLS13}\nhttp_server_config: {http2: false}\nrate_limit: {interval: 1s, burst: 3}\n": "",
-		"basic_auth_users:\n  bob: $2y$10$ME3dyyEvYRiNhTOnO3IU0eCEbyJZ9KTcpd0wdTs9eoa7BUnXo4MWG\n  alice: alice123\n": `:3: what stands for user "alice" is no bcrypt hash`,
+		"basic_auth_users:\n  bob: $2y$10$ME3dyyEvYRiNhTOnO3IU0eCEbyJZ9KTcpd0wdTs9eoa7BUnXo4MWG\n  alice: alice123\n": `:3: the password of user "alice" is not a bcrypt hash`,
 		"basic_auth_users:\n  alice:alice123\n":           ":2: a space is missing after the colon",
 		"tls_server_config:\n  cert_fiel: a\n":            `:2: unknown key "cert_fiel" in tls_server_config`,
 		"tls_server_config:\n  min_version: TLS1\n":       ":2: ",

@@ -1974,7 +1974,7 @@ components:
             follows: {type: array, items: {type: string}, description: URLs at which it reads the region.}
             until: {type: string, format: date-time, description: It has the newest samples up to this time.}
             owedSeconds: {type: integer, description: Length of the older times that it still has to read.}
-            promoted: {type: string, format: date-time, description: It has been the region itself since this time.}
+            promoted: {type: string, format: date-time, description: It was promoted at this time.}
         zones:
           type: array
           description: Failure domains, if there are several.

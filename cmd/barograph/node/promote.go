@@ -31,11 +31,11 @@ func (n *Node) watchRole(ctx context.Context) error {
 		if next, differs := n.role.Next(m); differs {
 			err := next.Save(n.cfg.disk, n.rolePath())
 			if err == nil {
-				n.logger.Info("The role of this cluster has changed; starting this node again", "region", n.cfg.RegionName(), "copy", m.Promoted == 0)
+				n.logger.Info("The role of this cluster has changed; starting this node again", "region", n.cfg.RegionName(), "standby", m.Promoted == 0)
 				return ErrRestart
 			}
 			if !logged {
-				n.logger.Error("Could not save the new role of this cluster; retrying", "copy", m.Promoted == 0, "err", err)
+				n.logger.Error("Could not save the new role of this cluster; retrying", "standby", m.Promoted == 0, "err", err)
 				logged = true
 			}
 		}

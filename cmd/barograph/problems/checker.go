@@ -107,7 +107,7 @@ func absolute(path string) string {
 // known collects the inputs of List.
 func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 	o, m := &c.opts, c.member.Load()
-	k := Known{Status: c.status(), Alone: o.Flags.Cluster.Name == "", Admin: o.Flags.Web.EnableAdminAPI, Rules: c.failingRules, Now: now, Started: o.Started}
+	k := Known{Status: c.status(), Standalone: o.Flags.Cluster.Name == "", Admin: o.Flags.Web.EnableAdminAPI, Rules: c.failingRules, Now: now, Started: o.Started}
 	if follow := o.File().Follow(); follow != nil {
 		k.FollowInterval = follow.Interval()
 	}

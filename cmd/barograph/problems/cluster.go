@@ -18,10 +18,10 @@ func (l *list) look() {
 	}
 }
 
-// self adds the condition that this node waits for, unless one of its signs names it already.
+// self adds the condition that this node waits for, unless one of its conditions names it already.
 func (l *list) self() {
 	s := &l.Status
-	if l.Alone || s.Waits == "" && s.ClusterID != "" {
+	if l.Standalone || s.Waits == "" && s.ClusterID != "" {
 		return
 	}
 	for i := range s.Nodes {
@@ -31,14 +31,14 @@ func (l *list) self() {
 			if why == "" {
 				why = "it has not joined a cluster yet"
 			}
-			l.sign(n, Sign{ID: "node-starting", Text: why})
+			l.condition(n, Condition{ID: "node-starting", Text: why})
 		}
 	}
 }
 
-func isStarting(s Sign) bool { return s.ID == "node-starting" }
+func isStarting(s Condition) bool { return s.ID == "node-starting" }
 
-func comesOrGoes(s Sign) bool { return isStarting(s) || s.ID == "node-stopping" }
+func comesOrGoes(s Condition) bool { return isStarting(s) || s.ID == "node-stopping" }
 
 // names of nodes.
 func names(nodes []*cluster.NodeStatus) []string {
@@ -127,7 +127,7 @@ const noLeader = "The Raft group has no leader. "
 // voters adds that the Raft group has no leader, and the reason.
 func (l *list) voters() {
 	s := &l.Status
-	if l.Alone || s.ClusterID == "" || s.Leader != "" {
+	if l.Standalone || s.ClusterID == "" || s.Leader != "" {
 		return
 	}
 	var down []string
@@ -160,7 +160,7 @@ func (l *list) voters() {
 
 // nodes adds the nodes that are down, do not answer, are not in the cluster or may lack samples.
 func (l *list) nodes() {
-	if l.Alone {
+	if l.Standalone {
 		return
 	}
 	s := &l.Status

@@ -50,8 +50,8 @@ func (p Problem) At(url string) Problem {
 type Known struct {
 	// Status of the cluster. A single node is the only one in it.
 	Status cluster.Status
-	// Alone is true for a single node, which has no cluster.
-	Alone bool
+	// Standalone is true for a single node, which has no cluster.
+	Standalone bool
 	// Unanswered is the time range for which queries fail; nil if none do.
 	Unanswered *Span
 	// Silent are the IDs of nodes that are alive in gossip, but do not answer RPCs.
@@ -171,11 +171,11 @@ func List(k Known) []Problem {
 		}
 		for _, s := range n.Conditions {
 			if s.ID != regionDown {
-				l.sign(n, s)
+				l.condition(n, s)
 			}
 		}
 		if m := n.Memory; m != nil && m.Limit > 0 && 100*m.Used/m.Limit >= lowMemory {
-			l.sign(n, Sign{ID: "memory-low", Count: 100 * m.Used / m.Limit})
+			l.condition(n, Condition{ID: "memory-low", Count: 100 * m.Used / m.Limit})
 		}
 	}
 	sortList(l.found)

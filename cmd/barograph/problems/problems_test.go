@@ -40,7 +40,7 @@ func text(list []Problem) string {
 
 func TestAllIsWell(t *testing.T) {
 	require.Empty(t, List(three()))
-	require.Empty(t, List(Known{Alone: true, Status: cluster.Status{Nodes: []cluster.NodeStatus{{Name: "n1", Health: "alive", State: "active"}}}}))
+	require.Empty(t, List(Known{Standalone: true, Status: cluster.Status{Nodes: []cluster.NodeStatus{{Name: "n1", Health: "alive", State: "active"}}}}))
 }
 
 func TestOneDead(t *testing.T) {
@@ -94,8 +94,8 @@ func TestList(t *testing.T) {
 			k.Status.Leader, n2.Voter, n3.Health, n3.State = "", false, "dead", "outside"
 		}, []string{"critical voters-no-leader "}, "barograph cluster recover"},
 		{"regions", func(k *Known, n2, n3 *cluster.NodeStatus) {
-			n2.Conditions = []Sign{{ID: "region-down", Text: "us"}, {ID: "region-down", Text: "us (copy)"}}
-			n3.Conditions = []Sign{{ID: "region-down", Text: "us"}}
+			n2.Conditions = []Condition{{ID: "region-down", Text: "us"}, {ID: "region-down", Text: "us (copy)"}}
+			n3.Conditions = []Condition{{ID: "region-down", Text: "us"}}
 		}, []string{"warning region-down ", "warning region-down "}, "The region us does not respond to n2 and n3."},
 		{"standby", func(k *Known, _, _ *cluster.NodeStatus) {
 			k.Now, k.Status.Standby = now, &cluster.StandbyStatus{Region: "eu", Until: now.Add(-6 * time.Minute)}
@@ -114,7 +114,7 @@ func TestList(t *testing.T) {
 		}, nil, ""},
 		{"silent", func(k *Known, _, _ *cluster.NodeStatus) { k.Silent = []string{"id-3"} }, []string{"warning node-silent n3"}, "n3 is alive, but does not answer at n3:11014."},
 		{"silent since it starts", func(k *Known, _, n3 *cluster.NodeStatus) {
-			k.Silent, n3.Conditions = []string{"id-3"}, []Sign{{ID: "node-starting"}}
+			k.Silent, n3.Conditions = []string{"id-3"}, []Condition{{ID: "node-starting"}}
 		}, []string{"info node-starting n3"}, "n3 is starting"},
 		{"never seen", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health = "unknown" }, []string{"critical node-dead n3"}, "has not been seen"},
 		{"removed", func(_ *Known, _, n3 *cluster.NodeStatus) { n3.Health, n3.State = "dead", "outside" }, nil, ""},
@@ -138,7 +138,7 @@ func TestList(t *testing.T) {
 		{"samples", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.State, n2.BringsSamples = "outside", true }, []string{"warning node-outside n2"}, "barograph import"},
 		{"outside", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.State = "outside" }, []string{"warning node-outside n2"}, "has not been added"},
 		{"joins", func(_ *Known, n2, _ *cluster.NodeStatus) {
-			n2.State, n2.Conditions = "outside", []Sign{{ID: "node-starting", Text: "waiting for the leader"}}
+			n2.State, n2.Conditions = "outside", []Condition{{ID: "node-starting", Text: "waiting for the leader"}}
 		}, []string{"warning node-starting n2"}, "n2 is not ready: waiting for the leader."},
 		{"thin", func(k *Known, _, _ *cluster.NodeStatus) { k.Status.Thin = 12 }, []string{"warning shards-thin "}, "12 of 256 shards have fewer than 3 replicas"},
 		{"gaps", func(_ *Known, n2, _ *cluster.NodeStatus) {
@@ -147,9 +147,11 @@ func TestList(t *testing.T) {
 		{"rules", func(k *Known, _, _ *cluster.NodeStatus) {
 			k.Rules = []Rule{{"r.yml", "g", "a", "no"}, {"r.yml", "g", "b", "no"}}
 		}, []string{"critical rules-fail "}, "2 rules fail. The first is a in the group g: no."},
-		{"new sign", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.Conditions = []Sign{{ID: "too-hot", Text: "90 degrees"}} }, []string{"warning too-hot n2"}, "n2 reports too-hot. 90 degrees"},
-		{"sign of a dead node", func(_ *Known, n2, _ *cluster.NodeStatus) {
-			n2.Health, n2.Conditions = "dead", []Sign{{ID: "disk-full"}}
+		{"new condition", func(_ *Known, n2, _ *cluster.NodeStatus) {
+			n2.Conditions = []Condition{{ID: "too-hot", Text: "90 degrees"}}
+		}, []string{"warning too-hot n2"}, "n2 reports too-hot. 90 degrees"},
+		{"condition of a dead node", func(_ *Known, n2, _ *cluster.NodeStatus) {
+			n2.Health, n2.Conditions = "dead", []Condition{{ID: "disk-full"}}
 		}, []string{"critical node-dead n2"}, ""},
 	} {
 		k := three()
@@ -159,14 +161,14 @@ func TestList(t *testing.T) {
 	}
 }
 
-// Each sign has a sentence, also for a single node. The manual lists all kinds of problems, ordered by severity.
+// Each condition has a sentence, also for a single node. The manual lists all kinds of problems, ordered by severity.
 func TestKinds(t *testing.T) {
-	for id, sentence := range signed {
+	for id, sentence := range describers {
 		require.GreaterOrEqual(t, rank(id), 0, id)
 		for _, alone := range []bool{false, true} {
 			k := three()
-			k.Alone = alone
-			p := sentence(&list{Known: k}, &k.Status.Nodes[1], Sign{ID: id, Text: "a b\nc", Count: 7})
+			k.Standalone = alone
+			p := sentence(&list{Known: k}, &k.Status.Nodes[1], Condition{ID: id, Text: "a b\nc", Count: 7})
 			require.Regexp(t, `n2`, p.Text, id)
 			require.Regexp(t, `(?s)^[A-Z].*[.:]$`, p.Mend, id)
 			require.Equal(t, p.Command != "", strings.HasSuffix(p.Mend, ":"), id)

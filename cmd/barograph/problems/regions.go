@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// regionDown is the sign of a node that gets no response from another region. Its Text is the name of that region.
+// regionDown is the condition of a node that gets no response from another region. Its Text is the name of that region.
 const regionDown = "region-down"
 
 // maxNamed is the number of nodes that a sentence names before it only counts them.

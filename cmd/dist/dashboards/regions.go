@@ -3,13 +3,13 @@ package main
 // regionsBoard shows the links between regions, and their copies. Its data source may ask one region or all: then the label
 // region is that of the asking region, and exported_region the one that it asks.
 var regionsBoard = board{
-	uid: "barograph-regions", title: "Barograph / Regions", help: "Links between data centres, and the copies of regions.",
+	uid: "barograph-regions", title: "Barograph / Regions", help: "Links between data centres, and the standbys of regions.",
 	metric: "barograph_node_ready", instance: "instance",
 	rows: []row{
 		{"State", []panel{
 			{title: "Regions that do not respond", help: "Queries leave them out.", stat: true, unit: "short", bad: 1, queries: one(`sum(1 - min by (region, exported_region) (barograph_regions_up{SEL}))`, "")},
-			{title: "Samples missing at the end of a copy", help: "Usually up to the interval barograph.follow.every.", stat: true, unit: "s", bad: 300, queries: one(`max(barograph_follow_lag_seconds{SEL})`, "")},
-			{title: "Older times that a copy still reads", stat: true, unit: "s", queries: one(`max(barograph_follow_owed_seconds{SEL})`, "")},
+			{title: "Standby lag", help: "Usually up to the interval barograph.follow.every.", stat: true, unit: "s", bad: 300, queries: one(`max(barograph_follow_lag_seconds{SEL})`, "")},
+			{title: "Standby backlog", stat: true, unit: "s", queries: one(`max(barograph_follow_owed_seconds{SEL})`, "")},
 		}},
 		{"Links", []panel{
 			{title: "Responds", help: "0 while queries leave the region out.", unit: "short", max: 1, queries: one(`min by (region, exported_region) (barograph_regions_up{SEL})`, "{{region}} {{exported_region}}")},

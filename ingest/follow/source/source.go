@@ -175,7 +175,7 @@ func (s *Source) deleted(since cursor) (gone []wire.Deletion, last uint64) {
 		return nil, last
 	}
 	if !all {
-		s.opts.Logger.Warn("A copy of this region was away for so long that it keeps some samples that were deleted here", "since", time.UnixMilli(since.at).UTC())
+		s.opts.Logger.Warn("A standby of this region was away for so long that it keeps some samples that were deleted here", "since", time.UnixMilli(since.at).UTC())
 	}
 	return gone, last
 }
@@ -221,7 +221,7 @@ func (s *Source) digests(ctx context.Context, out *wire.Writer, of wire.TimeRang
 		return
 	}
 	if err != nil {
-		s.opts.Logger.Warn("Could not compare some samples with a copy of this region; it asks again", "err", err)
+		s.opts.Logger.Warn("Could not compare some samples with a standby of this region; it will retry", "err", err)
 	}
 	if out.Digests(d, of.Parts.Without(missing)) == nil {
 		_ = out.End() // The standby has gone.
@@ -325,7 +325,7 @@ func (a *response) piece(ctx context.Context, number int, p wire.TimeRange) erro
 		return ctx.Err()
 	}
 	if err != nil {
-		a.opts.Logger.Warn("Could not read samples for a copy of this region; it asks again", "err", err,
+		a.opts.Logger.Warn("Could not read samples for a standby of this region; it will retry", "err", err,
 			"from", time.UnixMilli(p.Mint).UTC(), "to", time.UnixMilli(p.Maxt).UTC())
 		missing = p.Parts
 	}

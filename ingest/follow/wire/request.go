@@ -30,7 +30,7 @@ const (
 	MaxTimeRanges = 1024
 )
 
-var errMalformed = errors.New("malformed message between a region and its copy")
+var errMalformed = errors.New("malformed message between a region and its standby")
 
 func malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: "+format, append([]any{errMalformed}, args...)...)

@@ -10,12 +10,12 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 )
 
-// Sign is a problem that a node reports about itself. The comments below say what Text and Count hold for each ID.
-type Sign = cluster.HealthCondition
+// Condition is a problem that a node reports about itself. The comments below say what Text and Count hold for each ID.
+type Condition = cluster.HealthCondition
 
-// signed turns signs into sentences, by the ID of the problem.
-var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{
-	"node-starting": func(l *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the condition that the node waits for
+// describers turns conditions into sentences, by the ID of the problem.
+var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Problem{
+	"node-starting": func(l *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the condition that the node waits for
 		why := s.Text
 		if n.ID == l.Status.Self && l.Status.Waits != "" {
 			why = l.Status.Waits
@@ -26,18 +26,18 @@ var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{
 		}
 		return p
 	},
-	"node-stopping": func(_ *list, n *cluster.NodeStatus, _ Sign) Problem {
+	"node-stopping": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 		return Problem{Text: n.Name + " is shutting down. It rejects new writes.", Mend: "Start it again after its process has exited."}
 	},
-	"log-failed": func(_ *list, n *cluster.NodeStatus, _ Sign) Problem {
+	"log-failed": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 		return Problem{
 			Text: fmt.Sprintf("%s rejects writes because a sync of its write-ahead log failed, and the state of the disk is uncertain. Queries continue.", n.Name),
 			Mend: "Repair or replace the disk, then restart the node. The kernel log shows disk errors:", Command: "dmesg --level=err,warn",
 		}
 	},
-	"disk-full": func(l *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the directory; Count: bytes of free space at which writes resume
+	"disk-full": func(l *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the directory; Count: bytes of free space at which writes resume
 		text := fmt.Sprintf("The disk of %s is full except for a reserve: writes get 503. Queries continue, and no acknowledged sample is lost.", n.Name)
-		if !l.Alone {
+		if !l.Standalone {
 			text = fmt.Sprintf("The disk of %[1]s is full except for a reserve. Writes sent to %[1]s get 503. Other nodes accept writes and buffer the samples of %[1]s. Queries continue.", n.Name)
 		}
 		return Problem{
@@ -45,26 +45,26 @@ var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{
 			Command: "df -h " + Quote(s.Text),
 		}
 	},
-	"disk-low": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the directory; Count: free bytes
+	"disk-low": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the directory; Count: free bytes
 		return Problem{
 			Text:    fmt.Sprintf("The disk of %s has only %s of free space. When it is full, writes are rejected.", n.Name, size(s.Count)),
 			Mend:    "Delete other files from the disk, enlarge it, or restart the nodes with a smaller --storage.retention-size or --storage.retention. This shows the size of each directory:",
 			Command: "du -xhd1 " + Quote(s.Text),
 		}
 	},
-	"disk-waiting": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the directory
+	"disk-waiting": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the directory
 		return Problem{
 			Text: fmt.Sprintf("The disk of %s has no free space at all: other files have used up the reserve, too. Writes to the disk wait until there is space. Queries continue.", n.Name),
 			Mend: "Delete other files from the disk, and do not restart the node until you have. This shows the free space:", Command: "df -h " + Quote(s.Text),
 		}
 	},
-	"memory-low": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Count: percent
+	"memory-low": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Count: percent
 		return Problem{
 			Text: fmt.Sprintf("%s uses %d %% of its memory and cannot free it. It will start rejecting queries, and the operating system may kill it.", n.Name, s.Count),
 			Mend: "Add memory or nodes, or store fewer series: the Cardinality page shows the metrics and labels with the most series.",
 		}
 	},
-	"config-refused": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the file, a line feed, the error; Count: the process
+	"config-refused": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the file, a line feed, the error; Count: the process
 		file, why, _ := strings.Cut(s.Text, "\n")
 		return Problem{
 			Text:    fmt.Sprintf("%s keeps its old configuration because the new one has an error: %s", n.Name, why),
@@ -72,20 +72,20 @@ var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{
 			Command: fmt.Sprintf("barograph check config %s && kill -HUP %d", Quote(file), s.Count),
 		}
 	},
-	"config-differs": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the other node, a line feed, the difference
+	"config-differs": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the other node, a line feed, the difference
 		other, why, _ := strings.Cut(s.Text, "\n")
 		return Problem{
 			Text: fmt.Sprintf("%s and %s have had different scrape jobs or targets for 5 minutes. Some targets may be scraped by no node, or by two: %s.", n.Name, other, why),
 			Mend: "Copy the same configuration file, and the files that it references, to all nodes. Then reload each node (SIGHUP).",
 		}
 	},
-	"scrapes-fail": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: an error; Count: targets
+	"scrapes-fail": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: an error; Count: targets
 		return Problem{
 			Text: fmt.Sprintf("%s cannot scrape any of its targets (%d): %s", n.Name, s.Count, s.Text),
 			Mend: "Check the network and DNS of the node's machine. The Targets page shows the error of each target.",
 		}
 	},
-	"discovery-not-built": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the key, the build tag and a job, in three lines; Count: uses of the key
+	"discovery-not-built": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the key, the build tag and a job, in three lines; Count: uses of the key
 		key, rest, _ := strings.Cut(s.Text, "\n")
 		tag, job, _ := strings.Cut(rest, "\n")
 		lost := fmt.Sprintf("does not scrape the job %q", job)
@@ -97,50 +97,50 @@ var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{
 			Mend: fmt.Sprintf("Install a released package, or build Barograph with -tags %s or -tags all_sd.", tag),
 		}
 	},
-	"target-file-unreadable": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the error of the first file; Count: files
+	"target-file-unreadable": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the error of the first file; Count: files
 		return Problem{
 			Text: fmt.Sprintf("%s cannot read a target file: %s. Targets that it has read from the file before stay in use until a restart.%s",
 				n.Name, s.Text, others(s.Count, "This also affects %d more of its target files.")),
 			Mend: "Correct or create the file, or remove it from file_sd_configs. The node reads it again within 2 seconds.",
 		}
 	},
-	"duplicate-targets": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: an example; Count: targets
+	"duplicate-targets": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: an example; Count: targets
 		return Problem{
 			Text: fmt.Sprintf("%s has %d targets with the same labels as another target, so their samples are mixed in the same series. For example: %s.", n.Name, s.Count, s.Text),
 			Mend: "Give the targets different labels, or drop one in relabel_configs.",
 		}
 	},
-	"push-overlap": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: an example; Count: series
+	"push-overlap": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: an example; Count: series
 		return Problem{
 			Text: fmt.Sprintf("%s has pushed series that are in several groups (%d), and keeps storing only the newest push of each. For example: %s.", n.Name, s.Count, s.Text),
 			Mend: "Delete the outdated group, or give the series different labels.",
 		}
 	},
-	"alertmanager-fails": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: its URL
+	"alertmanager-fails": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: its URL
 		return Problem{
 			Text:    fmt.Sprintf("%s cannot send alerts to the Alertmanager at %s. Rejected alerts are dropped; others are retried until they expire.", n.Name, s.Text),
 			Mend:    "Start the Alertmanager, or correct its address and credentials under alerting: in the configuration file. This sends it an empty list and shows the response:",
 			Command: "curl -i -H 'Content-Type: application/json' -d '[]' " + Quote(s.Text),
 		}
 	},
-	"alertmanager-none": func(_ *list, n *cluster.NodeStatus, _ Sign) Problem {
+	"alertmanager-none": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 		return Problem{
 			Text: n.Name + " has alerts to send, but service discovery finds no Alertmanager.",
 			Mend: "Correct the service discovery under alerting: in the configuration file. The Status page lists the Alertmanagers that it finds.",
 		}
 	},
-	"files-damaged": func(l *list, n *cluster.NodeStatus, _ Sign) Problem {
+	"files-damaged": func(l *list, n *cluster.NodeStatus, _ Condition) Problem {
 		p := Problem{
 			Text: n.Name + " has found corrupt files. Their samples are lost: queries for that time fail or miss samples.",
 			Mend: "Restore the samples from a backup. Replace the disk if the kernel log shows errors:", Command: "dmesg --level=err,warn",
 		}
-		if !l.Alone && l.Status.ReplicationFactor > 1 {
+		if !l.Standalone && l.Status.ReplicationFactor > 1 {
 			p.Text = n.Name + " has found corrupt files. It fetches their samples from other replicas."
 			p.Mend = "Replace the disk if the kernel log shows errors:"
 		}
 		return p
 	},
-	"limit-reached": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the configuration key
+	"limit-reached": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the configuration key
 		p := Problem{about: s.Text, Text: fmt.Sprintf("%s rejects writes in whole or in part because they exceed barograph.limits.%s.", n.Name, s.Text), Mend: "Raise the limit in the configuration file, or send less data."}
 		switch s.Text {
 		case "active_series":
@@ -155,56 +155,56 @@ var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{
 		}
 		return p
 	},
-	"samples-refused": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the ID of the error, a line feed, its message
+	"samples-refused": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the ID of the error, a line feed, its message
 		id, message, _ := strings.Cut(s.Text, "\n")
 		return Problem{
 			about: id, Text: fmt.Sprintf("%s rejects samples: %s.", n.Name, message),
 			Mend: fmt.Sprintf("The senders log the error response, which names the series. docs/errors.md explains %s.", id),
 		}
 	},
-	"queries-refused": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the configuration key
+	"queries-refused": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the configuration key
 		return Problem{
 			about: s.Text, Text: fmt.Sprintf("%s rejects queries because they exceed barograph.query.%s.", n.Name, s.Text),
 			Mend: "Query fewer series or a shorter time range, or raise the limit if the node has memory to spare. The Running queries page shows the largest queries.",
 		}
 	},
-	"connections-refused": func(_ *list, n *cluster.NodeStatus, _ Sign) Problem {
+	"connections-refused": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 		return Problem{
 			Text: n.Name + " has reached its HTTP connection limit and is closing new connections.",
 			Mend: "Raise barograph.web.max_connections. If the node's log mentions the limit on open files, also raise LimitNOFILE= in the systemd unit.",
 		}
 	},
-	"rules-slow": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the group
+	"rules-slow": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the group
 		return Problem{
 			about: s.Text, Text: fmt.Sprintf("The rule group %s takes longer than its interval, so %s skips evaluations.", s.Text, n.Name),
 			Mend: "Split the group, or lengthen its interval. The Rules page shows how long each rule takes.",
 		}
 	},
-	"outbox-fills": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the other node; Count: percent
+	"outbox-fills": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the other node; Count: percent
 		return Problem{
 			about: s.Text, Text: fmt.Sprintf("%s is storing hints for %s, which is unavailable, and its outbox is %d %% full. When the outbox is full, the oldest hints are dropped, and %[2]s fetches those samples from other replicas later.", n.Name, s.Text, s.Count),
 			Mend: fmt.Sprintf("Start %s soon.", s.Text),
 		}
 	},
-	"outbox-given-up": func(_ *list, n *cluster.NodeStatus, _ Sign) Problem {
+	"outbox-given-up": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 		return Problem{
 			Text: n.Name + " has dropped the oldest hints for an unavailable node because its outbox was full.",
 			Mend: "Start that node. Do not shut down any other node until it has fetched the missing samples from other replicas.",
 		}
 	},
-	"background-fails": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the task
+	"background-fails": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the task
 		return Problem{
 			about: s.Text, Text: fmt.Sprintf("A background task on %s is failing and will be retried: %s.", n.Name, s.Text),
 			Mend: "See the error in the node's log. The usual causes are a full disk and disk errors.",
 		}
 	},
-	"certificate-ends": func(_ *list, n *cluster.NodeStatus, s Sign) Problem { // Text: the certificate; Count: Unix seconds
+	"certificate-ends": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the certificate; Count: Unix seconds
 		return Problem{
 			about: s.Text, Text: fmt.Sprintf("A certificate of %s (%s) expires on %s. After that, the nodes will reject each other's connections.", n.Name, s.Text, timeText(time.Unix(s.Count, 0))),
 			Mend: "Replace the certificate file, then reload the node (SIGHUP).",
 		}
 	},
-	"repair-late": func(_ *list, n *cluster.NodeStatus, _ Sign) Problem {
+	"repair-late": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 		return Problem{
 			Text: n.Name + " has not completed an anti-entropy repair for more than eight days.",
 			Mend: "See the error in the node's log.",
@@ -212,10 +212,10 @@ var signed = map[string]func(l *list, n *cluster.NodeStatus, s Sign) Problem{
 	},
 }
 
-// sign adds the problem that a node reports about itself.
-func (l *list) sign(n *cluster.NodeStatus, s Sign) {
+// condition adds the problem that a node reports about itself.
+func (l *list) condition(n *cluster.NodeStatus, s Condition) {
 	p := Problem{Text: strings.TrimSpace(fmt.Sprintf("%s reports %s. %s", n.Name, s.ID, s.Text)), Mend: "The node runs a different version of Barograph. See its own Problems page for details."}
-	if sentence := signed[s.ID]; sentence != nil {
+	if sentence := describers[s.ID]; sentence != nil {
 		p = sentence(l, n, s)
 	}
 	p.ID, p.Node, p.Since = s.ID, n.Name, s.Since
