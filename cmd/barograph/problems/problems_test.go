@@ -146,7 +146,7 @@ func TestList(t *testing.T) {
 		}, []string{"info samples-missing n2"}, "n2 may lack samples until 2026-01-02 03:04:05 UTC"},
 		{"rules", func(k *Known, _, _ *cluster.NodeStatus) {
 			k.Rules = []Rule{{"r.yml", "g", "a", "no"}, {"r.yml", "g", "b", "no"}}
-		}, []string{"critical rules-fail "}, "2 rules fail. The first is a in the group g: no."},
+		}, []string{"critical rules-fail "}, "2 rules are failing. The first is a in the group g: no."},
 		{"new condition", func(_ *Known, n2, _ *cluster.NodeStatus) {
 			n2.Conditions = []Condition{{ID: "too-hot", Text: "90 degrees"}}
 		}, []string{"warning too-hot n2"}, "n2 reports too-hot. 90 degrees"},
