@@ -53,6 +53,7 @@ func (e *Engine) gather(ctx context.Context, g gathering) ([]*eval.Part, error) 
 		p, err := leaf.Over(ctx, func(_ context.Context, sel series.Selector) (chunk.SeriesSet, error) {
 			p := rest
 			p.Matchers, p.Others = sel.Matchers, nil
+			sel.Days, sel.Counters = false, false // Windows of a day can't be merged with the shorter ones of other replicas.
 			sets, err := g.selectRest(p, sel)
 			if err != nil {
 				return nil, e.storageError(err)

@@ -70,7 +70,6 @@ func (d *pushdown) compute(ctx context.Context, sel series.Selector, w way) (_ *
 			e.metrics.received.Add(float64(p.Received))
 		},
 		selectRest: func(p plan.Plan, sel series.Selector) ([]chunk.SeriesSet, error) {
-			sel.Days, sel.Counters = false, false // Windows of a day can't be merged with the shorter ones of other replicas.
 			ctx, traced := d.source.trace.Read(ctx, p, explain.Series)
 			sets, err := e.fanout.Select(ctx, p, sel)
 			traced.Settle(false, err)
