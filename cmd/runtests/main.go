@@ -76,7 +76,9 @@ func run(suites []*suite, flags []string, out io.Writer) bool {
 // goTest runs one suite, and passes its events to the report.
 func goTest(r *report, s *suite, flags []string) error {
 	selection := "-run=^(" + strings.Join(s.tests, "|") + ")$"
-	cmd := goCommand(s.module, s.race, "test", append([]string{s.pkg, "-json", "-vet=off", selection}, flags...)...) // `make check` vets.
+	// `make check` vets. Collecting garbage less often saves the linker a sixth of its CPU time; tests keep the default.
+	args := append([]string{s.pkg, "-json", "-vet=off", "-toolexec=env GOGC=400", selection}, flags...)
+	cmd := goCommand(s.module, s.race, "test", args...)
 	events, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
