@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 // node is the result of an attempt.
@@ -55,7 +57,7 @@ func TestTryInTurn(t *testing.T) {
 }
 
 func TestTryHedged(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := Failover{HedgeInterval: time.Second}
 		nodes := map[string]*node{"slow": {}, "down": {}, "good": {}, "spare": {}}
 		start := time.Now()
@@ -83,7 +85,7 @@ func TestTryHedged(t *testing.T) {
 
 func TestTryCancelled(t *testing.T) {
 	for _, interval := range []time.Duration{0, time.Minute} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			cause := errors.New("too late")
 			ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, cause)
 			defer cancel()

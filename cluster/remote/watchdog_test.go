@@ -5,14 +5,15 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 func TestWatchdog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ctx, w := NewWatchdog(t.Context(), 2*time.Second)
 		defer w.Close()
 		time.Sleep(time.Minute)
