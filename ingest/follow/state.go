@@ -65,10 +65,10 @@ func (m Cursor) encode() []byte {
 func decodeCommand(b []byte) (m Cursor, err error) {
 	var c command
 	if err := json.Unmarshal(b, &c); err != nil {
-		return m, fmt.Errorf("cursor of a standby: %w", err)
+		return m, fmt.Errorf("mark of a copy: %w", err)
 	}
 	if c.Version != stateVersion {
-		return m, fmt.Errorf("cursor of a standby: %w %d", fields.ErrVersion, c.Version)
+		return m, fmt.Errorf("mark of a copy: %w %d", fields.ErrVersion, c.Version)
 	}
 	m = Cursor{Number: c.Number, Stamp: c.Stamp, At: c.At, Stored: c.Stored, Promoted: c.Promoted}
 	for _, o := range c.Backlog {
@@ -87,7 +87,7 @@ const (
 func (s *State) Reads(b []byte) error {
 	var c command
 	if json.Unmarshal(b, &c) == nil && c.Version != stateVersion {
-		return fmt.Errorf("cursor of a standby: %w %d", fields.ErrVersion, c.Version)
+		return fmt.Errorf("mark of a copy: %w %d", fields.ErrVersion, c.Version)
 	}
 	return nil
 }

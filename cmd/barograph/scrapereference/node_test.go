@@ -38,10 +38,10 @@ func startNode(t *testing.T, dir, file string) *ours {
 	if testing.Verbose() {
 		logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 	}
-	n, err := node.New(node.Config{Flags: config.Flags{
-		ConfigFile: file, Logger: logger,
-		Storage: config.StorageFlags{Path: filepath.Join(dir, "data")},
-		Web:     config.WebFlags{ListenAddresses: []string{"127.0.0.1:0"}},
+	n, err := node.New(node.Config{Logger: logger, Flags: config.Flags{
+		ConfigFile: file,
+		Storage:    config.StorageFlags{Path: filepath.Join(dir, "data")},
+		Web:        config.WebFlags{ListenAddresses: []string{"127.0.0.1:0"}},
 	}})
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(context.Background())
