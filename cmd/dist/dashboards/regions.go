@@ -19,7 +19,7 @@ var regionsBoard = board{
 		{"Copies", []panel{
 			{title: "Behind the region", unit: "s", queries: one(`barograph_follow_lag_seconds{SEL}`, "{{instance}}")},
 			{title: "Received by copies", unit: "Bps", queries: one(`sum by (instance) (rate(barograph_follow_received_bytes_total{SEL}[$__rate_interval]))`, "{{instance}}")},
-			{title: "Samples copied", help: "A copy rejects samples because of its own limits.", unit: "cps", queries: []query{
+			{title: "Samples replicated", help: "A standby can reject samples because of its own limits.", unit: "cps", queries: []query{
 				{`sum by (instance) (rate(barograph_follow_samples_total{SEL}[$__rate_interval]))`, "{{instance}} stored"},
 				{`sum by (instance) (rate(barograph_follow_rejected_samples_total{SEL}[$__rate_interval]))`, "{{instance}} rejected"},
 			}},
