@@ -110,7 +110,7 @@ func (p *Port) DefaultAddresses(jobs []*job.Config, web []string) []string {
 			all = append(all, a)
 		}
 	}
-	if t.Loopback && !local { // What the job scrapes is there in any case.
+	if t.Loopback && !local { // Always listen on the job's target.
 		all = append(all, net.JoinHostPort("localhost", DefaultPort))
 	}
 	return all

@@ -35,7 +35,7 @@ type Flags struct {
 	// Values has the text of every flag by its name, for status/flags.
 	Values map[string]string
 
-	// What was given on the command line, though it may be empty, as a variable that is not set.
+	// given records the flags that were set, even to an empty value, as happens with an unset shell variable.
 	given struct{ configFile, webConfigFile, pushAddress, zeroRetention bool }
 }
 

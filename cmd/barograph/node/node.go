@@ -33,7 +33,7 @@ import (
 // Node is one running process with one data directory.
 type Node struct {
 	cfg       Config
-	options   config.Barograph // in force since the start: the file's, the command line's over them
+	options   config.Barograph // the settings at the start, with the flags applied
 	logger    *slog.Logger
 	registry  prometheus.Registerer
 	gatherer  prometheus.Gatherer
@@ -45,7 +45,7 @@ type Node struct {
 	role      follow.Role // if it follows
 	isStandby bool        // The node belongs to a standby that has not been promoted.
 	limits    *limit.Limiter
-	trust     *trust.Store // nil for a node by itself
+	trust     *trust.Store // nil on a standalone node
 	page      http.Handler
 	external  *url.URL // where the node is reached
 	listeners []net.Listener
@@ -54,24 +54,23 @@ type Node struct {
 	maxConnections int
 
 	// What a reload changes.
-	reload       sync.Mutex // one at a time
-	collector    collector
-	file         atomic.Pointer[config.File]
-	loaded       atomic.Pointer[time.Time]
-	reloadFailed atomic.Bool
-	ruling       atomic.Pointer[ruling] // nil before the storage is open
-	notifier     *notify.Notifier
-	onReload     []func(*config.File)            // are told of each file that is put in force, under reload
-	pairs        atomic.Pointer[dedup.Elections] // nil where none are looked for, and before the storage is open
-	membership   atomic.Pointer[member]          // nil on a standalone node, and before the storage is open
-	scraper      atomic.Pointer[scrape.Scraper]  // nil before the storage is open
-	standby      atomic.Pointer[follow.State]    // nil without barograph.follow, and before the storage is open
+	reload     sync.Mutex // one at a time
+	collector  collector
+	file       atomic.Pointer[config.File]
+	loaded     atomic.Pointer[time.Time]
+	ruling     atomic.Pointer[ruling] // nil before the storage is open
+	notifier   *notify.Notifier
+	onReload   []func(*config.File)            // called with each new file; guarded by reload
+	pairs      atomic.Pointer[dedup.Elections] // nil without HA deduplication, and before the storage is open
+	membership atomic.Pointer[member]          // nil on a standalone node, and before the storage is open
+	scraper    atomic.Pointer[scrape.Scraper]  // nil before the storage is open
+	standby    atomic.Pointer[follow.State]    // nil without barograph.follow, and before the storage is open
 
 	handler     atomic.Pointer[mux]
 	corruptions atomic.Int64
 	replay      atomic.Pointer[api.WALReplay] // how far reading the log has come; nil before it began
-	walDamaged  atomic.Bool                   // it was found to be so at the start
-	walTorn     atomic.Bool                   // its end was not whole then
+	walDamaged  atomic.Bool                   // the replay found corrupt records
+	walTorn     atomic.Bool                   // the replay found an incomplete last record
 	damages     chan storage.DamageInfo
 
 	quitting context.Context

@@ -22,7 +22,6 @@ func (n *Node) Reload() error {
 	}
 	if err != nil {
 		n.metrics.reloadSuccessful.Set(0)
-		n.reloadFailed.Store(true)
 		n.monitor.SetReloadError(err)
 		n.logger.Error("Could not reload the configuration; the previous one stays in force", "err", err)
 		return fmt.Errorf("reload configuration: %w", err)
@@ -56,7 +55,6 @@ func (n *Node) apply(f *config.File) {
 	n.cfg.LogWarnings(n.logger, f, n.options.Retention)
 	now := time.Now()
 	n.loaded.Store(&now)
-	n.reloadFailed.Store(false)
 	n.monitor.SetReloadError(nil)
 	n.metrics.reloadSuccessful.Set(1)
 	n.metrics.reloadTime.Set(float64(now.UnixMilli()) / 1000)

@@ -59,7 +59,7 @@ func (n *Node) runtimeInfo() (api.RuntimeInfo, error) {
 		CWD:                 cwd,
 		Hostname:            host,
 		ServerTime:          time.Now().UTC(),
-		ReloadConfigSuccess: !n.reloadFailed.Load(),
+		ReloadConfigSuccess: !n.monitor.ReloadFailed(),
 		LastConfigTime:      *n.loaded.Load(),
 		CorruptionCount:     n.corruptions.Load(),
 		GoroutineCount:      runtime.NumGoroutine(),

@@ -37,7 +37,7 @@ type Monitor struct {
 	gateway     atomic.Pointer[push.Gateway]
 	rules       atomic.Pointer[ruleState]
 
-	conditions atomic.Pointer[[]cluster.HealthCondition] // what only this node can detect, for the other nodes
+	conditions atomic.Pointer[[]cluster.HealthCondition] // detected by this node, and published to the others
 	list       atomic.Pointer[[]Problem]
 
 	conditionsChanged chan struct{}
@@ -75,6 +75,9 @@ func (m *Monitor) SetReloadError(err error) {
 	}
 	m.reloadError.Store(new(err.Error()))
 }
+
+// ReloadFailed reports whether the last reload of the configuration failed.
+func (m *Monitor) ReloadFailed() bool { return m.reloadError.Load() != nil }
 
 // WatchCluster adds the problems of the node's cluster.
 func (m *Monitor) WatchCluster(member *Member) { m.member.Store(member) }
