@@ -33,6 +33,8 @@ var posts = map[string]effect{
 	"POST /api/v1/push":              stores,
 	"POST /api/v1/receive":           stores,
 	"POST /api/v1/import/prometheus": stores,
+	"POST /api/v1/import/chunks":     stores,
+	"POST /api/v1/import/catalog":    stores,
 	"POST /api/v1/otlp/v1/metrics":   stores,
 	"POST /otlp/v1/metrics":          stores,
 
@@ -56,6 +58,7 @@ var posts = map[string]effect{
 	"POST /api/v1/admin/storage/flush":         changes,
 	"POST /api/v1/admin/storage/seal":          changes,
 	"POST /api/v1/admin/storage/downsample":    changes,
+	"POST /api/v1/admin/backup":                changes,
 	"POST /api/v1/admin/queries/end":           changes,
 
 	"POST /api/v1/cluster/drain":   changes,

@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/follow"
+	"github.com/barograph-db/barograph/ingest/follow/source"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/querier"
@@ -37,7 +38,8 @@ type stack struct {
 	pushPort    *push.Port
 	engine      *querier.Engine
 	replication *follow.Cluster
-	erase       eraser // deletes samples on all nodes
+	source      *source.Source // reports changes to standbys and backups; nil on a standby
+	erase       eraser         // deletes samples on all nodes
 
 	routes     []route
 	background []func(context.Context) error // runs until the last write has its response

@@ -53,7 +53,7 @@ func (s *stack) replicationRoute() route {
 		})}
 	}
 	engine := s.engine
-	return route{pattern, s.limitBody(source.New(source.Options{
+	s.source = source.New(source.Options{
 		Region: s.cfg.RegionName(),
 		Changed: func(ctx context.Context, before map[placement.NodeID]stamps.Stamp) (source.Changed, error) {
 			c, err := engine.ChangedSince(ctx, before)
@@ -66,7 +66,8 @@ func (s *stack) replicationRoute() route {
 			return engine.Exemplars(ctx, mint, maxt, []*labels.Matcher{})
 		},
 		Retention: time.Duration(s.options.Retention.Time), Logger: s.logger,
-	}))}
+	})
+	return route{pattern, s.limitBody(s.source)}
 }
 
 // poller polls the storage of this node for the shards that it would be read for.

@@ -44,18 +44,6 @@ type Options struct {
 	Logger *slog.Logger // nil discards logs
 }
 
-// Changed is what all nodes together know of changes.
-type Changed struct {
-	// Stamps are the new ones.
-	Stamps map[placement.NodeID]changes.Stamp
-	// Spans are the times with changes.
-	Spans []series.Span
-	// Complete says that there are no others but those of nodes that have kept their old stamps.
-	Complete bool
-	// Restarted says that a node no longer knows its changes.
-	Restarted bool
-}
-
 // Source answers copies. It is an http.Handler.
 type Source struct {
 	opts     Options
@@ -111,7 +99,7 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.samples(r.Context(), s.begin(w), q)
 		return
 	}
-	c, gone, err := s.changes(r.Context(), q.Cursor)
+	c, gone, err := s.Changes(r.Context(), q.Cursor)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
@@ -140,44 +128,6 @@ func (s *Source) begin(w http.ResponseWriter) *wire.Writer {
 		}
 		return nil
 	}, s.opts.Region)
-}
-
-// changes returns what has changed and what users have deleted since a cursor.
-func (s *Source) changes(ctx context.Context, before []byte) (wire.Changes, []wire.Deletion, error) {
-	old, err := decodeCursor(before)
-	if err != nil { // It is the first request, or of another release. Everything may have changed.
-		old = cursor{}
-	}
-	now := time.Now()
-	found, err := s.opts.Changed(ctx, old.stamps)
-	if err != nil {
-		return wire.Changes{}, nil, err
-	}
-	gone, last := s.deleted(old)
-	c := wire.Changes{
-		Cursor: cursor{at: now.UnixMilli(), stamps: found.Stamps, deleted: last}.encode(),
-		Now:    now.UnixMilli(), Oldest: now.Add(-s.opts.Retention).UnixMilli(),
-		Changed: changes.Join(found.Spans),
-	}
-	switch {
-	case !found.Complete:
-		c.Doubtful = []series.Span{{Mint: s.opts.First(ctx), Maxt: math.MaxInt64}}
-	case found.Restarted:
-		c.Doubtful = []series.Span{{Mint: old.at - inTransit.Milliseconds(), Maxt: math.MaxInt64}}
-	}
-	return c, gone, nil
-}
-
-// deleted returns the deletions since a cursor, and the number of the last one. A standby that begins has nothing to delete.
-func (s *Source) deleted(since cursor) (gone []wire.Deletion, last uint64) {
-	gone, last, all := s.opts.Deletions().Since(since.deleted)
-	if since.at == 0 {
-		return nil, last
-	}
-	if !all {
-		s.opts.Logger.Warn("A standby of this region was away for so long that it keeps some samples that were deleted here", "since", time.UnixMilli(since.at).UTC())
-	}
-	return gone, last
 }
 
 // samples sends the samples of the request's time ranges.

@@ -1,0 +1,62 @@
+package source
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/storage/changes"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// Changed is what all nodes together know of changes.
+type Changed struct {
+	// Stamps are the new ones.
+	Stamps map[placement.NodeID]changes.Stamp
+	// Spans are the times with changes.
+	Spans []series.Span
+	// Complete says that there are no others but those of nodes that have kept their old stamps.
+	Complete bool
+	// Restarted says that a node no longer knows its changes.
+	Restarted bool
+}
+
+// Changes returns what has changed and what users have deleted since a cursor.
+func (s *Source) Changes(ctx context.Context, before []byte) (wire.Changes, []wire.Deletion, error) {
+	old, err := decodeCursor(before)
+	if err != nil { // It is the first request, or of another release. Everything may have changed.
+		old = cursor{}
+	}
+	now := time.Now()
+	found, err := s.opts.Changed(ctx, old.stamps)
+	if err != nil {
+		return wire.Changes{}, nil, err
+	}
+	gone, last := s.deleted(old)
+	c := wire.Changes{
+		Cursor: cursor{at: now.UnixMilli(), stamps: found.Stamps, deleted: last}.encode(),
+		Now:    now.UnixMilli(), Oldest: now.Add(-s.opts.Retention).UnixMilli(),
+		Changed: changes.Join(found.Spans),
+	}
+	switch {
+	case !found.Complete:
+		c.Doubtful = []series.Span{{Mint: s.opts.First(ctx), Maxt: math.MaxInt64}}
+	case found.Restarted:
+		c.Doubtful = []series.Span{{Mint: old.at - inTransit.Milliseconds(), Maxt: math.MaxInt64}}
+	}
+	return c, gone, nil
+}
+
+// deleted returns the deletions since a cursor, and the number of the last one. A standby that begins has nothing to delete.
+func (s *Source) deleted(since cursor) (gone []wire.Deletion, last uint64) {
+	gone, last, all := s.opts.Deletions().Since(since.deleted)
+	if since.at == 0 {
+		return nil, last
+	}
+	if !all {
+		s.opts.Logger.Warn("A standby of this region was away for so long that it keeps some samples that were deleted here", "since", time.UnixMilli(since.at).UTC())
+	}
+	return gone, last
+}
