@@ -29,6 +29,8 @@ type Barograph struct {
 	Regions Section `yaml:"regions,omitempty"`
 	// Follow makes this cluster the copy of a region. Whether it is one is read at start; a reload changes the rest.
 	Follow Section `yaml:"follow,omitempty"`
+	// Backup makes the cluster back itself up continuously. Use File.Backup, which tells whether it is given.
+	Backup Backup `yaml:"backup,omitempty"`
 }
 
 // Limits are what writers are held to. Each refusal names its limit in an err-barograph-... id and

@@ -53,6 +53,8 @@ type File struct {
 
 	// zeroRetention is set if barograph.retention.time is given as 0.
 	zeroRetention bool
+	// hasBackup is set if barograph.backup is given, even without any keys.
+	hasBackup bool
 
 	// What load has read.
 	missing     []kinds.Missing // kinds of service discovery that the file uses and this build lacks
@@ -153,10 +155,14 @@ func (f *File) parse(data []byte) (*yaml.Node, error) {
 	}
 	var names struct {
 		RuleFiles []yaml.Node `yaml:"rule_files"`
-		Barograph struct{ Retention struct{ Time *Duration } }
+		Barograph struct {
+			Retention struct{ Time *Duration }
+			Backup    *struct{}
+		}
 	}
 	_ = doc.Decode(&names) // It was decoded before.
 	f.zeroRetention = names.Barograph.Retention.Time != nil && f.Barograph.Retention.Time == 0
+	f.hasBackup = names.Barograph.Backup != nil
 	f.RuleFiles = slices.DeleteFunc(f.RuleFiles, func(name string) bool { return name == "" })
 	f.noName = len(f.RuleFiles) < len(names.RuleFiles) // The library leaves out those that are null.
 	return doc, nil
@@ -203,7 +209,7 @@ func (f *File) ensureDefaults() {
 }
 
 func (f *File) validate() error {
-	errs := []error{f.Global.validate(), f.Runtime.validate(), f.Barograph.Validate(), f.readRegions(), f.readFollow()}
+	errs := []error{f.Global.validate(), f.Runtime.validate(), f.Barograph.Validate(), f.readRegions(), f.readFollow(), f.readBackup()}
 	for _, pattern := range f.ScrapeConfigFiles {
 		if err := job.CheckPattern(pattern); err != nil {
 			errs = append(errs, fmt.Errorf("scrape_config_files: %w", err))
@@ -333,7 +339,7 @@ func (f *File) CheckNamed() (warnings []string, err error) {
 	}
 	warnings, err = f.alerting.CheckFiles()
 	errs = append(errs, err)
-	warnings = slices.Concat(warnings, f.warnings(), f.checkRegions())
+	warnings = slices.Concat(warnings, f.warnings(), f.checkRegions(), f.checkBackup())
 	lookback := cmp.Or(time.Duration(f.Barograph.Query.LookbackDelta), 5*time.Minute)
 	for _, c := range f.jobs {
 		w, err := c.CheckFiles()

@@ -1,0 +1,94 @@
+package bucket
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// maxMessageRunes bounds the part of a server's message that an error quotes.
+const maxMessageRunes = 200
+
+// temporary reports whether another attempt may succeed.
+func (s *s3) temporary(err error) bool {
+	r, ok := errors.AsType[minio.ErrorResponse](err)
+	if !ok {
+		_, badCertificate := errors.AsType[*tls.CertificateVerificationError](err)
+		return !badCertificate && !notTLS(err) && !errors.Is(err, ErrTooLarge) && !errors.Is(err, errKeyFile)
+	}
+	switch r.Code {
+	case "RequestTimeout", "SlowDown", "BadDigest", "IncompleteBody", "OperationAborted":
+		return true
+	case "AuthorizationHeaderMalformed", "InvalidRegion":
+		return s.config.Region == "" && r.Region != "" // The library has switched to that region.
+	}
+	return r.StatusCode >= 500 && r.StatusCode != http.StatusNotImplemented ||
+		r.StatusCode == http.StatusRequestTimeout || r.StatusCode == http.StatusTooManyRequests
+}
+
+func notTLS(err error) bool {
+	_, ok := errors.AsType[tls.RecordHeaderError](err)
+	return ok || errors.Is(err, http.ErrSchemeMismatch)
+}
+
+// explain returns an error that names the likely cause of err, and what to check.
+func (s *s3) explain(err error) error {
+	if r, ok := errors.AsType[minio.ErrorResponse](err); ok {
+		if r.Code == minio.NoSuchKey {
+			return ErrNotFound
+		}
+		// The server chooses the text, so it is quoted.
+		return fmt.Errorf("%s (status %d, %.*q)", s.cause(r), r.StatusCode, maxMessageRunes, r.Code+": "+r.Message)
+	}
+	if u, ok := err.(*url.Error); ok { //nolint:errorlint // Only the outermost error repeats the key.
+		err = fmt.Errorf("request to %s: %w", s.config.Endpoint, u.Err)
+	}
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		return fmt.Errorf("%w; if the server has a private CA, set ca_file or AWS_CA_BUNDLE", err)
+	}
+	switch {
+	case notTLS(err):
+		return fmt.Errorf("%w; if the server does not use TLS, begin the endpoint with http://", err)
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return fmt.Errorf("the S3 server does not respond: %w", err)
+	}
+	return err
+}
+
+// cause interprets an error response. Servers disagree on the codes, so some causes are only found in the message.
+func (s *s3) cause(r minio.ErrorResponse) string {
+	says := func(text string) bool { return strings.Contains(strings.ToLower(r.Message), text) }
+	switch {
+	case r.Code == minio.NoSuchBucket:
+		return fmt.Sprintf("the bucket %q does not exist: create it, or check the URL, the endpoint and the bucket lookup", s.bucket)
+	case r.Code == "RequestTimeTooSkewed", says("date is too old"):
+		return "the clocks of this machine and the S3 server differ too much"
+	case r.Code == "InvalidAccessKeyId", says("no such key"):
+		return "the S3 server does not know the access key ID"
+	case r.Code == "SignatureDoesNotMatch", says("invalid signature"):
+		return "the secret access key is wrong, or a proxy has changed the request"
+	case r.Code == "ExpiredToken", r.Code == "InvalidToken":
+		return "the session token is invalid or has expired"
+	case r.Code == "AuthorizationHeaderMalformed", r.Code == "InvalidRegion", r.Code == "PermanentRedirect",
+		r.Code == "IllegalLocationConstraintException", r.StatusCode == http.StatusMovedPermanently:
+		if r.Region != "" {
+			return fmt.Sprintf("the bucket is in the region %.64q: correct the region, and the endpoint if it names one", r.Region)
+		}
+		return fmt.Sprintf("the region %q or the endpoint is wrong for this bucket", cmp.Or(s.config.Region, "us-east-1"))
+	case r.StatusCode == http.StatusForbidden && !s.config.hasKeys() && !s.config.IAMRole:
+		return "access is denied, and no credentials are set: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the equivalent configuration keys"
+	case r.StatusCode == http.StatusForbidden:
+		return "access is denied: check that the credentials have this permission on the bucket"
+	case r.StatusCode >= 500:
+		return "the S3 server has failed"
+	}
+	return "the S3 server rejected the request"
+}
