@@ -1,0 +1,62 @@
+package catalog
+
+import (
+	"cmp"
+
+	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// Catalog is the state of a cluster beside its samples.
+type Catalog struct {
+	RuleGroups   []RuleGroup
+	PushedGroups []PushedGroup
+	// PushTarget is the scrape target that was recognized as the push port, as package push saves it. Only standbys apply it.
+	PushTarget []byte
+	Metadata   []frame.Metadata
+	// Deletions are never applied to the target of an import.
+	Deletions []Deletion
+
+	// Time is when the backup or snapshot was taken, in Unix milliseconds. Alerts continue from their state at that time.
+	// It is zero in the catalog of a running cluster, so that an unchanged state has an unchanged encoding.
+	Time int64
+	// Snapshots are those whose samples have been imported. A node that was started on another snapshot of the same cluster
+	// stops reporting their shards as missing.
+	Snapshots []*Snapshot
+}
+
+// RuleGroup is a group that was stored through the rule API.
+type RuleGroup struct {
+	Namespace, Name string
+	// Definition is the group in YAML, as the rule API returns it.
+	Definition string
+}
+
+// PushedGroup is a group of pushed series.
+type PushedGroup struct {
+	Key groups.Group
+	// List is the encoded groups.List of its series. It is read-only.
+	List []byte
+}
+
+// Deletion is a request to delete samples that a cluster has carried out.
+type Deletion struct {
+	// Number counts the deletions of the cluster, from 1.
+	Number uint64
+	// At is the time of the request. Mint and Maxt are inclusive. All are Unix milliseconds.
+	At, Mint, Maxt int64
+	Matchers       []series.KeptMatcher
+}
+
+func compareRuleGroups(a, b RuleGroup) int {
+	return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+}
+
+func comparePushedGroups(a, b PushedGroup) int { return cmp.Compare(a.Key, b.Key) }
+
+func compareMetadata(a, b frame.Metadata) int {
+	return cmp.Or(cmp.Compare(a.Metric, b.Metric), cmp.Compare(a.Type, b.Type), cmp.Compare(a.Help, b.Help), cmp.Compare(a.Unit, b.Unit))
+}
+
+func compareDeletions(a, b Deletion) int { return cmp.Compare(a.Number, b.Number) }

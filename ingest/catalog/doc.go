@@ -1,0 +1,14 @@
+// Package catalog defines the state of a cluster beside its samples: the rule groups of the rule API, pushed groups, metadata
+// and recent deletions. Backups, snapshots and standbys all carry this one definition.
+//
+//	                  ┌─► backup, snapshot ── Send ──► Importer: adds what the target lacks
+//	node ── Catalog ──┤
+//	                  └─► standby (ingest/follow): mirrors the groups, and compares Digests to find those that changed
+//
+// A catalog holds nothing that changes with each sample, so an idle cluster always has the same one. The values of pushed
+// groups and the state of alerts are read from the samples instead. A catalog is therefore imported after its samples.
+//
+// A Snapshot describes a snapshot directory: its cluster, its node and the shards that it holds.
+//
+// docs/formats/catalog.md defines the encodings. An Importer and an Origin are safe for concurrent use.
+package catalog
