@@ -170,6 +170,9 @@ func (c *Cluster) ReloadKeys() error {
 // Self returns this node's ID.
 func (c *Cluster) Self() placement.NodeID { return c.opts.Node.ID }
 
+// ID returns the ID of the cluster. It is zero while there is no placement.
+func (c *Cluster) ID() placement.NodeID { return c.latest().clusterID }
+
 // Placement returns the latest placement that this node knows, or nil before there is one.
 func (c *Cluster) Placement() *placement.Placement { return c.latest().placement }
 

@@ -24,6 +24,8 @@ type Changed struct {
 	Complete bool
 	// Restarted says that a node no longer knows its changes.
 	Restarted bool
+	// Postponed says that some shard has too few replicas that responded, so that its changes may be reported later.
+	Postponed bool
 }
 
 // changedWait is how long a node may take to tell its changes.
@@ -69,6 +71,10 @@ func (e *Engine) ChangedSince(ctx context.Context, before map[placement.NodeID]c
 	if p == nil {
 		c.Complete = len(told) == len(nodes)
 		return c, nil
+	}
+	responded := func(id placement.NodeID) bool { _, ok := c.Stamps[id]; return ok }
+	for s := range p.Shards {
+		c.Postponed = c.Postponed || !p.Suffice(series.Shard(s), responded)
 	}
 	for id, stamp := range before {
 		if _, answered := c.Stamps[id]; !answered {

@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"encoding/json"
 	"slices"
 	"time"
 
@@ -41,6 +42,8 @@ type Cursor struct {
 	Stored int64
 	// Promoted is when the standby became the region itself, in ms; 0 while it is a standby.
 	Promoted int64
+	// Checkpoint is JSON that another reader of changes, such as the backup, commits together with its cursor.
+	Checkpoint json.RawMessage
 }
 
 // BacklogRange is a time range with samples that the standby may lack.
@@ -114,6 +117,12 @@ func (m Cursor) Done(s wire.TimeRange) Cursor {
 	m.Backlog = edit(m.Backlog, s.Span, func(o *BacklogRange) {
 		o.Changed, o.Doubtful = o.Changed.Without(s.Parts), o.Doubtful.Without(s.Parts)
 	})
+	return m
+}
+
+// Doubt returns the cursor with a time range that has to be compared.
+func (m Cursor) Doubt(s wire.TimeRange) Cursor {
+	m.Backlog = edit(m.Backlog, s.Span, func(o *BacklogRange) { o.Doubtful = o.Doubtful.With(s.Parts) })
 	return m
 }
 

@@ -16,18 +16,24 @@ type Proposer func(ctx context.Context, command []byte) (result []byte, err erro
 var ErrEmpty = errors.New("this standby has no samples of its region yet")
 
 // errOutdated is returned if another mark was agreed upon first.
-var errOutdated = errors.New("another node of this standby has advanced the cursor meanwhile")
+var errOutdated = errors.New("another node has advanced the cursor meanwhile")
 
-// agree has the nodes of the standby agree on the cursor after the present one.
+// Commit commits the cursor as the successor of the one with its number, and returns it with the next number.
+func (m Cursor) Commit(ctx context.Context, propose Proposer) (Cursor, error) {
+	m.Number++
+	return m, m.agree(ctx, propose)
+}
+
+// agree has the nodes agree on the cursor after the present one.
 func (m Cursor) agree(ctx context.Context, propose Proposer) error {
 	result, err := propose(ctx, m.encode())
 	switch {
 	case err != nil:
-		return fmt.Errorf("commit the standby's cursor: %w", err)
+		return fmt.Errorf("commit the cursor: %w", err)
 	case string(result) == outdated:
 		return errOutdated
 	case string(result) != accepted:
-		return fmt.Errorf("commit the standby's cursor: %s", result)
+		return fmt.Errorf("commit the cursor: %s", result)
 	}
 	return nil
 }

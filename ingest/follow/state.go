@@ -40,7 +40,8 @@ type command struct {
 	Backlog []backlogRecord `json:"owed,omitempty"`
 	Stored  int64           `json:"stored,omitempty"`
 
-	Promoted int64 `json:"promoted,omitempty"`
+	Promoted   int64           `json:"promoted,omitempty"`
+	Checkpoint json.RawMessage `json:"checkpoint,omitempty"`
 }
 
 type backlogRecord struct {
@@ -51,7 +52,7 @@ type backlogRecord struct {
 }
 
 func (m Cursor) encode() []byte {
-	c := command{Version: stateVersion, Number: m.Number, Stamp: m.Stamp, At: m.At, Stored: m.Stored, Promoted: m.Promoted}
+	c := command{Version: stateVersion, Number: m.Number, Stamp: m.Stamp, At: m.At, Stored: m.Stored, Promoted: m.Promoted, Checkpoint: m.Checkpoint}
 	for _, o := range m.Backlog {
 		c.Backlog = append(c.Backlog, backlogRecord{o.Mint, o.Maxt, o.Changed, o.Doubtful})
 	}
@@ -70,7 +71,7 @@ func decodeCommand(b []byte) (m Cursor, err error) {
 	if c.Version != stateVersion {
 		return m, fmt.Errorf("mark of a copy: %w %d", fields.ErrVersion, c.Version)
 	}
-	m = Cursor{Number: c.Number, Stamp: c.Stamp, At: c.At, Stored: c.Stored, Promoted: c.Promoted}
+	m = Cursor{Number: c.Number, Stamp: c.Stamp, At: c.At, Stored: c.Stored, Promoted: c.Promoted, Checkpoint: c.Checkpoint}
 	for _, o := range c.Backlog {
 		m.Backlog = append(m.Backlog, BacklogRange{series.Span{Mint: o.Mint, Maxt: o.Maxt}, o.Changed, o.Doubtful})
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/follow/source"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/push"
+	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/wal"
@@ -36,6 +37,7 @@ type stack struct {
 	arrivals    *arrivals
 	writes      server.Gate
 	pushPort    *push.Port
+	pushFile    *groups.File // the lists of pushed groups of a standalone node
 	engine      *querier.Engine
 	replication *follow.Cluster
 	source      *source.Source // reports changes to standbys and backups; nil on a standby
@@ -138,6 +140,14 @@ func (s *stack) openPeers(c *scope) error {
 		s.monitor.WatchCluster(s.member.watched())
 	}
 	return s.db.ForgetRestored() // In a cluster, repair has been scheduled for what a snapshot lacks.
+}
+
+// clusterID returns the ID of the cluster, which is that of the node if it is standalone. It is known once the node has joined.
+func (s *stack) clusterID() string {
+	if s.member == nil {
+		return s.peers.Self().String()
+	}
+	return s.member.cluster.ID().String()
 }
 
 // join returns when the node has its place in its cluster.

@@ -21,10 +21,31 @@ type Changed struct {
 	Complete bool
 	// Restarted says that a node no longer knows its changes.
 	Restarted bool
+	// Postponed says that some shard has too few replicas that responded, so that its changes may be reported later.
+	Postponed bool
 }
 
-// Changes returns what has changed and what users have deleted since a cursor.
+// Report is what has happened since a cursor.
+type Report struct {
+	wire.Changes
+	// Deletions are those since the cursor, and LastDeletion is the number of the last one so far.
+	Deletions    []wire.Deletion
+	LastDeletion uint64
+	// Postponed is set if changes of some shards may be missing, and come with a later report.
+	Postponed bool
+}
+
+// Changes is Report with the parts that a standby receives.
 func (s *Source) Changes(ctx context.Context, before []byte) (wire.Changes, []wire.Deletion, error) {
+	r, err := s.Report(ctx, before)
+	return r.Changes, r.Deletions, err
+}
+
+// First returns a time before which there are no samples, or math.MinInt64 if that is unknown.
+func (s *Source) First(ctx context.Context) int64 { return s.opts.First(ctx) }
+
+// Report returns what has changed and what users have deleted since a cursor.
+func (s *Source) Report(ctx context.Context, before []byte) (Report, error) {
 	old, err := decodeCursor(before)
 	if err != nil { // It is the first request, or of another release. Everything may have changed.
 		old = cursor{}
@@ -32,7 +53,7 @@ func (s *Source) Changes(ctx context.Context, before []byte) (wire.Changes, []wi
 	now := time.Now()
 	found, err := s.opts.Changed(ctx, old.stamps)
 	if err != nil {
-		return wire.Changes{}, nil, err
+		return Report{}, err
 	}
 	gone, last := s.deleted(old)
 	c := wire.Changes{
@@ -46,7 +67,7 @@ func (s *Source) Changes(ctx context.Context, before []byte) (wire.Changes, []wi
 	case found.Restarted:
 		c.Doubtful = []series.Span{{Mint: old.at - inTransit.Milliseconds(), Maxt: math.MaxInt64}}
 	}
-	return c, gone, nil
+	return Report{Changes: c, Deletions: gone, LastDeletion: last, Postponed: found.Postponed}, nil
 }
 
 // deleted returns the deletions since a cursor, and the number of the last one. A standby that begins has nothing to delete.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/follow/wire"
 	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/series"
@@ -68,6 +69,17 @@ func (s *Deletions) Since(number uint64) (recent []wire.Deletion, last uint64, a
 		}
 	}
 	return recent, s.list.Last, number >= first
+}
+
+// All returns the deletions that are still known, the oldest first.
+func (s *Deletions) All() []catalog.Deletion {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := make([]catalog.Deletion, len(s.list.Recent))
+	for i, d := range s.list.Recent {
+		all[i] = catalog.Deletion{Number: s.list.Last - uint64(len(all)-1-i), At: d.At, Mint: d.Mint, Maxt: d.Maxt, Matchers: d.Matchers}
+	}
+	return all
 }
 
 // Reads implements consensus.State.
