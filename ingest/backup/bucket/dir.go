@@ -23,8 +23,8 @@ const (
 	// maxTempAge is the age at which a temporary file is taken for the leftover of a crash. It allows for other writers
 	// that are slow, and for a file server whose clock is wrong.
 	maxTempAge = 24 * time.Hour
-	// maxCreateAttempts bounds how often Put creates a directory that Delete removes at the same time.
-	maxCreateAttempts = 10
+	// maxPutAttempts bounds how often Put creates a directory that Delete removes at the same time.
+	maxPutAttempts = 10
 )
 
 // dir is a Bucket in a directory, which the first Put creates.
@@ -48,15 +48,24 @@ func (d *dir) Put(ctx context.Context, key string, data []byte) error {
 	if err := errors.Join(ctx.Err(), checkKey(key)); err != nil {
 		return err
 	}
-	if err := d.put(key, data); err != nil {
+	err := d.put(key, data)
+	// These errors occur if a concurrent Delete removes a directory because it is empty.
+	for attempt := 1; attempt < maxPutAttempts && (absent(err) || errors.Is(err, fs.ErrExist)); attempt++ {
+		err = d.put(key, data)
+	}
+	if err != nil {
 		return fmt.Errorf("write %s: %w", d.path(key), err)
 	}
 	return nil
 }
 
 func (d *dir) put(key string, data []byte) error {
-	temp := d.fs.PathJoin(d.path(path.Dir(key)), tempPrefix+rand.Text())
-	f, err := d.create(temp)
+	parent := d.path(path.Dir(key))
+	if err := d.fs.MkdirAll(parent, 0o777); err != nil {
+		return err
+	}
+	temp := d.fs.PathJoin(parent, tempPrefix+rand.Text())
+	f, err := d.fs.Create(temp, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
 	}
@@ -74,20 +83,6 @@ func (d *dir) put(key string, data []byte) error {
 		return err
 	}
 	return d.syncParents(key)
-}
-
-// create creates a file and its directories.
-func (d *dir) create(name string) (f vfs.File, err error) {
-	for range maxCreateAttempts {
-		if err = d.fs.MkdirAll(d.fs.PathDir(name), 0o777); err == nil {
-			f, err = d.fs.Create(name, vfs.WriteCategoryUnspecified)
-		}
-		// MkdirAll reports ErrExist if others create and remove the directory while it runs.
-		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) {
-			break
-		}
-	}
-	return f, err
 }
 
 // syncParents syncs every directory above key. That includes those that existed before, because another writer may have

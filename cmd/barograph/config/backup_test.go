@@ -1,0 +1,63 @@
+package config
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/ingest/backup/bucket"
+)
+
+func TestBackupErrors(t *testing.T) {
+	for text, want := range map[string]string{
+		"{}":                                                "f.yml:2: barograph.backup.url is missing",
+		"{url: ''}":                                         "barograph.backup.url is missing",
+		"{url: backup}":                                     "f.yml:2: barograph.backup.url must be s3://",
+		"{url: /backup, evry: 1m}":                          `unknown key "evry"`,
+		"{url: /backup, every: 500ms}":                      "barograph.backup.every: 500ms is not between 1s and 1d",
+		"{url: /backup, every: 2d}":                         "barograph.backup.every: 2d is not between 1s and 1d",
+		"{url: /backup, keep: -1d}":                         "-1d",
+		"{url: /backup, region: eu}":                        "barograph.backup.url is a directory",
+		"{url: 's3://id:hunter2@backups'}":                  "barograph.backup.url must not contain credentials",
+		"{url: 's3://backups', bucket_lookup: x}":           `barograph.backup.bucket_lookup: "x" is not one of`,
+		"{url: 's3://backups', secret_access_key: hunter2}": "barograph.backup.access_key_id is missing",
+	} {
+		_, err := parseFile("f.yml", []byte("barograph:\n  backup: "+text))
+		require.ErrorContains(t, err, want, text)
+		require.NotContains(t, err.Error(), "hunter2")
+	}
+}
+
+func TestBackup(t *testing.T) {
+	for _, name := range []string{"AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_REGION", "AWS_DEFAULT_REGION"} {
+		t.Setenv(name, "")
+	}
+	parse := func(text string) *File {
+		f, err := parseFile("/etc/b/f.yml", []byte(text))
+		require.NoError(t, err)
+		return f
+	}
+	none := parse("barograph: {backup: }")
+	require.Nil(t, none.Backup())
+	require.NotContains(t, none.String(), "backup")
+
+	f := parse("barograph: {backup: {url: 'file:///mnt/backup'}}")
+	require.Equal(t, 5*time.Minute, f.Backup().Interval())
+	require.Equal(t, 30*24*time.Hour, f.Backup().Retention())
+	require.Empty(t, f.checkBackup())
+	require.Empty(t, RestartRequired(none, f))
+
+	f = parse("barograph: {backup: {url: 's3://backups/prod', every: 1s, keep: 1h, region: eu, ca_file: ca.pem, access_key_id: id, secret_access_key: hunter2}}")
+	require.Equal(t, time.Second, f.Backup().Interval())
+	require.Equal(t, time.Hour, f.Backup().Retention())
+	require.Contains(t, f.String(), "s3://backups/prod")
+	require.NotContains(t, f.String(), "hunter2")
+	require.Equal(t,
+		bucket.Config{URL: "s3://backups/prod", Endpoint: "env", Region: "eu", CAFile: "/etc/b/ca.pem", AccessKeyID: "id", SecretAccessKey: "hunter2"},
+		f.Backup().Bucket(func(string) string { return "env" }))
+	warnings := f.checkBackup()
+	require.Len(t, warnings, 2)
+	require.Contains(t, warnings[0], "no S3 endpoint is set")
+	require.Contains(t, warnings[1], "barograph.backup.ca_file")
+}
