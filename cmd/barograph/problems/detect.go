@@ -46,6 +46,8 @@ type nodeState struct {
 	// hintBytes is the number of bytes buffered for each unavailable node, by name. maxHintBytes is the limit for each.
 	hintBytes    map[string]int64
 	maxHintBytes int64
+	// backupError is the error of the last backup round; "" if there was none, or if the node does not know it.
+	backupError string
 }
 
 const (
@@ -145,7 +147,7 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 	if pass > longestPass.Seconds() && (!math.IsInf(pass, 1) || now.Sub(c.started) > longestPass) {
 		add("repair-late", 0, "")
 	}
-	return conditions
+	return append(conditions, backupConditions(now, c)...)
 }
 
 // discoveryConditions returns a condition for each kind of service discovery that the build lacks, and one for all target files that cannot be read.

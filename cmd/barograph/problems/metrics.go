@@ -10,10 +10,12 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// metricHistory has the values of the node's watched metrics, and the times at which the counters last increased.
+// metricHistory has the values of the node's watched metrics, and the times at which the counters last increased and
+// the gauges last decreased. The first value of a series counts as such a change, unless it is a counter at 0.
 type metricHistory struct {
 	values    map[seriesKey]float64
 	increased map[seriesKey]time.Time
+	decreased map[seriesKey]time.Time
 }
 
 // seriesKey identifies a series by the name of its metric and the values of its labels.
@@ -24,6 +26,7 @@ var watchedMetrics = map[string]bool{
 	"storage_full": false, "wal_full": false, "wal_failed": false, "outbox_full": false,
 	"storage_waiting": false, "outbox_waiting": false, "consensus_waiting": false,
 	"repair_last_pass_seconds": false, "trust_certificate_expiry_timestamp_seconds": false, "regions_up": false,
+	"backup_age_seconds": false, "backup_last_complete_timestamp_seconds": false, "backup_interval_seconds": false, "backup_backlog_seconds": false,
 
 	"storage_corruptions_total": true, "block_corruptions_total": true, "wal_corruptions_total": true, "storage_background_failures_total": true,
 	"outbox_given_up_bytes_total": true, "limit_refused_total": true, "ingest_rejected_samples_total": true, "querier_limit_hits_total": true,
@@ -37,7 +40,7 @@ func (h *metricHistory) read(now time.Time, g prometheus.Gatherer) error {
 	before := h.values
 	h.values = make(map[seriesKey]float64, len(before))
 	if h.increased == nil {
-		h.increased = map[seriesKey]time.Time{}
+		h.increased, h.decreased = map[seriesKey]time.Time{}, map[seriesKey]time.Time{}
 	}
 	for _, family := range families {
 		name := strings.TrimPrefix(family.GetName(), "barograph_")
@@ -51,9 +54,14 @@ func (h *metricHistory) read(now time.Time, g prometheus.Gatherer) error {
 			if counter && h.values[at] > before[at] {
 				h.increased[at] = now
 			}
+			if old, ok := before[at]; !counter && (!ok || h.values[at] < old) {
+				h.decreased[at] = now
+			}
 		}
 	}
-	maps.DeleteFunc(h.increased, func(at seriesKey, _ time.Time) bool { _, there := h.values[at]; return !there })
+	gone := func(at seriesKey, _ time.Time) bool { _, there := h.values[at]; return !there }
+	maps.DeleteFunc(h.increased, gone)
+	maps.DeleteFunc(h.decreased, gone)
 	return err
 }
 
@@ -101,6 +109,11 @@ func (h *metricHistory) value(name, labels string) float64 {
 // lastIncrease returns when a series of a counter last increased, or the zero time.
 func (h *metricHistory) lastIncrease(name, labels string) time.Time {
 	return h.increased[seriesKey{mustWatch(name), labels}]
+}
+
+// lastDecrease returns when a series of a gauge last decreased, or the zero time.
+func (h *metricHistory) lastDecrease(name, labels string) time.Time {
+	return h.decreased[seriesKey{mustWatch(name), labels}]
 }
 
 // series returns the values of all series of a metric, by their labels.

@@ -36,6 +36,7 @@ type Monitor struct {
 	scraper     atomic.Pointer[scrape.Scraper]
 	gateway     atomic.Pointer[push.Gateway]
 	rules       atomic.Pointer[ruleState]
+	backupError atomic.Pointer[func() string]
 
 	conditions atomic.Pointer[[]cluster.HealthCondition] // detected by this node, and published to the others
 	list       atomic.Pointer[[]Problem]
@@ -90,6 +91,10 @@ func (m *Monitor) WatchPushes(g *push.Gateway) { m.gateway.Store(g) }
 
 // WatchRules adds the problems of rules.
 func (m *Monitor) WatchRules(r *ruler.Ruler, l *ledger.State) { m.rules.Store(&ruleState{r, l}) }
+
+// WatchBackups lets the problem backup-late name its cause. The function returns the error of the last backup round, or ""
+// if it succeeded. It must not block.
+func (m *Monitor) WatchBackups(lastError func() string) { m.backupError.Store(&lastError) }
 
 // Gauge returns the metric that exports the list.
 func (m *Monitor) Gauge() *Gauge { return m.gauge }

@@ -113,6 +113,7 @@ var kinds = []kind{
 	{"shards-thin", Warning, soon, 0},
 	{regionDown, Warning, soon, soon},
 	{"standby-lags", Warning, later, 0},
+	{backupLate, Warning, later, 0},
 	{"disk-low", Warning, 0, 0},
 	{"memory-low", Warning, later, later},
 	{"config-refused", Warning, 0, 0},
@@ -164,13 +165,14 @@ func List(k Known) []Problem {
 	l.rules()
 	l.regions()
 	l.standby()
+	l.backups()
 	for i := range k.Status.Nodes {
 		n := &k.Status.Nodes[i]
 		if n.Health != "alive" {
 			continue
 		}
 		for _, s := range n.Conditions {
-			if s.ID != regionDown {
+			if s.ID != regionDown && s.ID != backupLate && s.ID != backupFirst { // These concern the whole cluster.
 				l.condition(n, s)
 			}
 		}

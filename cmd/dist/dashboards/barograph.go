@@ -78,6 +78,11 @@ var nodeBoard = board{
 				{`sum by (alertmanager) (rate(barograph_notifications_errors_total{SEL}[$__rate_interval]))`, "{{alertmanager}} failed"},
 			}},
 		}},
+		{"Backups", []panel{
+			{title: "Age of the last complete backup", help: "Usually up to the interval barograph.backup.every.", unit: "s", queries: one(`max(barograph_backup_age_seconds{SEL})`, "age")},
+			{title: "Backup backlog", help: "The time range of samples that is still to be copied.", unit: "s", queries: one(`max(barograph_backup_backlog_seconds{SEL})`, "backlog")},
+			{title: "Backup rounds per hour", unit: "short", queries: one(`sum by (result) (increase(barograph_backup_rounds_total{SEL}[1h]))`, "{{result}}")},
+		}},
 		{"Queries", []panel{
 			{title: "Queries", unit: "ops", queries: one(`sum by (kind, result) (rate(barograph_querier_queries_total{SEL}[$__rate_interval]))`, "{{kind}} {{result}}")},
 			{title: "Duration of queries", unit: "s", queries: []query{
