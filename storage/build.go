@@ -151,7 +151,7 @@ func (db *DB) newBuilder(m block.Meta) *block.Builder {
 	return block.NewBuilder(db.opts.FS, db.path(buildDir), db.store, m)
 }
 
-// ingest ingests the tables of all builders into Pebble in one step.
+// ingest ingests the tables of all builders into Pebble in one step. A builder of one-day windows must follow that of its part.
 func (db *DB) ingest(ctx context.Context, builders []*block.Builder) (FlushInfo, []*part, error) {
 	var (
 		info   FlushInfo
@@ -170,11 +170,15 @@ func (db *DB) ingest(ctx context.Context, builders []*block.Builder) (FlushInfo,
 			discard(builders[i+1:])
 			return info, nil, fmt.Errorf("write part %s: %w", meta.Part, err)
 		}
+		info.Bytes += meta.Bytes
+		if meta.Part.Tier == keys.D1 {
+			parts[len(parts)-1].days = block.Open(meta, db.cache)
+			continue
+		}
 		parts = append(parts, db.newPart(meta))
 		info.Parts++
 		info.Series += meta.Series
 		info.Samples += meta.Samples
-		info.Bytes += meta.Bytes
 	}
 	if len(parts) == 0 {
 		return info, nil, nil

@@ -67,7 +67,9 @@ type DB struct {
 	spillFailed atomic.Int64
 	// keptFrom is the time before which retention has dropped parts.
 	keptFrom atomic.Int64
-	closed   atomic.Bool
+	// mixedWidths says that any part may have downsampled histograms of any width: the format has withWidths.
+	mixedWidths atomic.Bool
+	closed      atomic.Bool
 	// reading is read-locked while parts are read, and locked by Close.
 	reading sync.RWMutex
 
@@ -90,6 +92,7 @@ type DB struct {
 		upgraded        bool              // the log has frames of version 3 from now on
 		downsampleRetry map[int64]int64   // time of the next attempt to fold a day that failed, by its start
 		raw             rawDays           // as of the last observation
+		imports         importBursts
 	}
 }
 
@@ -102,7 +105,7 @@ func Open(dir string, opts Options) (_ *DB, err error) {
 	}
 	db := &DB{opts: opts, dir: dir, metrics: newMetrics(opts.Registerer), encoder: frame.NewEncoder(), changes: changes.New()}
 	db.keptFrom.Store(math.MinInt64)
-	db.maintenance.downsampleRetry = map[int64]int64{}
+	db.maintenance.downsampleRetry, db.maintenance.imports = map[int64]int64{}, importBursts{}
 	defer func() {
 		if err != nil {
 			_ = db.release()

@@ -74,6 +74,7 @@ type downsamplePolicy struct {
 	before, passed int64
 	retry          map[int64]int64 // time of the next attempt after a failure, by the start of the day or month
 	raw            rawDays
+	imports        importBursts
 	onTrial        bool // the clock is not trusted yet
 }
 
@@ -102,10 +103,11 @@ func (f *downsamplePolicy) waits(start int64) bool {
 
 // month is a month as seen by next.
 type month struct {
-	parts   int
-	width   int64 // of its widest windows
-	busy    bool  // it has raw samples, or has just received some
-	guarded bool  // one of its days is
+	parts          int
+	bytes, largest int64 // of all parts, and of the largest one
+	width          int64 // of its widest windows
+	busy           bool  // it has raw samples, has just received some, or is being imported
+	guarded        bool  // one of its days is
 }
 
 // months describes the months that have samples, by their start.
@@ -114,12 +116,19 @@ func (f *downsamplePolicy) months(parts []retained) map[int64]month {
 	for _, p := range parts {
 		m := months[monthOf(p.start)]
 		m.parts, m.width, m.busy = m.parts+1, max(m.width, p.width), m.busy || p.width == 0
+		m.bytes, m.largest = m.bytes+p.bytes, max(m.largest, p.bytes)
 		months[monthOf(p.start)] = m
 	}
 	for start, d := range f.raw {
 		m := months[monthOf(start)]
 		m.busy, m.guarded = true, m.guarded || d.guarded
 		months[monthOf(start)] = m
+	}
+	for start := range f.imports {
+		if m := months[monthOf(start)]; f.imports.arriving(start, f.now) && !mergeDuringImport(m.parts, m.bytes, m.largest) {
+			m.busy = true
+			months[monthOf(start)] = m
+		}
 	}
 	return months
 }
@@ -199,7 +208,8 @@ func (db *DB) mayDownsample() bool { return db.opts.MayFold == nil || db.opts.Ma
 func (db *DB) downsamplePolicy(parts []retained, now int64) downsamplePolicy {
 	f := downsamplePolicy{
 		tiers: db.opts.keeps(), now: now, before: math.MinInt64, passed: math.MinInt64,
-		retry: db.maintenance.downsampleRetry, raw: db.maintenance.raw, onTrial: !db.maintenance.clock.passed(),
+		retry: db.maintenance.downsampleRetry, raw: db.maintenance.raw, imports: db.maintenance.imports,
+		onTrial: !db.maintenance.clock.passed(),
 	}
 	if !db.mayDownsample() {
 		return f
@@ -274,7 +284,7 @@ func (db *DB) Downsample(ctx context.Context) error {
 	for ctx.Err() == nil {
 		parts := retainedOf(db.parts.snapshot())
 		f := db.downsamplePolicy(parts, now.UnixMilli())
-		f.retry, f.raw, f.onTrial = failed, nil, false
+		f.retry, f.raw, f.imports, f.onTrial = failed, nil, nil, false
 		job, ok := f.next(parts)
 		if !ok {
 			return errors.Join(errs...)
@@ -322,6 +332,7 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 		return fmt.Errorf("fold %s: %w", info.Day, err)
 	}
 	delete(db.maintenance.waits, job.start)
+	db.maintenance.imports.merged(job.start, job.end)
 	info.Parts, info.Duration = len(old), time.Since(begin)
 	if folded != nil {
 		m := folded.Meta()
@@ -351,6 +362,8 @@ func downsampleTo(width int64, ignored *int64) finisher {
 			return nil, nil, err
 		}
 		*ignored += n
+		omitWidths(out, width)
+		omitWidths(days, width)
 		out, err = chunk.Recode(make([]chunk.Chunk, 0, len(out)), out) // Few samples that were kept, from many days.
 		return out, days, err
 	}

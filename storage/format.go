@@ -17,7 +17,8 @@ const (
 	// These are added when such data is first stored.
 	withWindows  = 1 // folded days
 	withDeltas   = 2 // frames of version 3 in the log
-	newestFormat = formatVersion + withWindows + withDeltas
+	withWidths   = 4 // downsampled histograms whose width is not that of their part's tier
+	newestFormat = formatVersion + withWindows + withDeltas + withWidths
 )
 
 // checkFormat rejects a directory with a newer format or another number of shards, and marks a new one. It sets the
@@ -47,6 +48,7 @@ func (db *DB) checkFormat() error {
 		return fmt.Errorf("data directory was made with %d shard bits, not %d", got[1], db.opts.ShardBits)
 	}
 	db.maintenance.format, db.opts.ShardBits = got[0]-formatVersion, got[1]
+	db.mixedWidths.Store(db.maintenance.format&withWidths != 0)
 	return nil
 }
 
@@ -60,6 +62,7 @@ func (db *DB) mark(with byte) error {
 		return fmt.Errorf("mark data directory: %w", err)
 	}
 	db.maintenance.format = format
+	db.mixedWidths.Store(format&withWidths != 0)
 	return nil
 }
 

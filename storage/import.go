@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"unsafe"
 
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -30,7 +31,7 @@ type ImportInfo struct {
 // on disk; after an error part of it may be. Import closes the set.
 func (db *DB) Import(ctx context.Context, set chunk.SeriesSet) (info ImportInfo, err error) {
 	defer func() { err = errors.Join(err, set.Close()) }()
-	in := importing{db: db, info: &info, days: map[int64][]chunk.Series{}}
+	in := db.newImporting(&info)
 	for set.Next() {
 		if err := ctx.Err(); err != nil {
 			return info, err
@@ -52,13 +53,21 @@ func (db *DB) Import(ctx context.Context, set chunk.SeriesSet) (info ImportInfo,
 
 // importing is the state of an import.
 type importing struct {
-	db    *DB
-	info  *ImportInfo
-	days  map[int64][]chunk.Series // by start
-	bytes int64
+	db     *DB
+	info   *ImportInfo
+	parts  map[keys.Part]*importedPart // without sequence numbers
+	bytes  int64
+	format byte // what the data directory must be marked with
 }
 
-// add adds a series, splitting its chunks by day.
+// importedPart has the series of a part that is yet to be written and, if it is downsampled, their one-day windows.
+type importedPart struct{ series, days []chunk.Series }
+
+func (db *DB) newImporting(info *ImportInfo) *importing {
+	return &importing{db: db, info: info, parts: map[keys.Part]*importedPart{}}
+}
+
+// add adds a series to the raw parts of the days on which its chunks begin.
 func (in *importing) add(s chunk.Series) error {
 	for chunks := s.Chunks; len(chunks) > 0; {
 		start := floor(chunks[0].MinT, dayMillis)
@@ -66,26 +75,57 @@ func (in *importing) add(s chunk.Series) error {
 		for n < len(chunks) && chunks[n].MinT < start+dayMillis {
 			n++
 		}
-		day, _, err := condense(chunks[:n])
-		if err != nil {
-			return fmt.Errorf("import chunks of %s: %w", s.Labels, err)
+		s.Chunks, chunks = chunks[:n], chunks[n:]
+		if err := in.addTo(keys.Part{Tier: keys.Raw, Start: start}, s, condense); err != nil {
+			return err
 		}
-		if len(day) > 0 {
-			in.days[start] = append(in.days[start], chunk.Series{Fingerprint: s.Fingerprint, Labels: s.Labels, Chunks: day})
-		}
-		for _, c := range day {
-			in.bytes += int64(len(c.Data))
-		}
-		in.bytes += int64(len(s.Labels))
-		chunks = chunks[n:]
 	}
 	return nil
+}
+
+// addTo adds a series to a part, with a finisher that suits its tier.
+func (in *importing) addTo(name keys.Part, s chunk.Series, finish finisher) (err error) {
+	days := s
+	if s.Chunks, days.Chunks, err = finish(s.Chunks); err != nil {
+		return fmt.Errorf("import chunks of %s: %w", s.Labels, err)
+	}
+	if len(s.Chunks) == 0 {
+		return nil
+	}
+	p := in.parts[name]
+	if p == nil {
+		p = &importedPart{}
+		in.parts[name] = p
+	}
+	p.series, in.bytes = append(p.series, s), in.bytes+memoryOf(s)
+	if name.Tier != keys.Raw {
+		p.days, in.bytes = append(p.days, days), in.bytes+memoryOf(days)
+		in.format |= withWindows
+	}
+	for _, c := range s.Chunks {
+		if c.Downsampled() {
+			in.format |= withWindows
+		}
+		if c.WindowMinutes != 0 {
+			in.format |= withWidths
+		}
+	}
+	return nil
+}
+
+// memoryOf returns the memory that a series takes.
+func memoryOf(s chunk.Series) int64 {
+	n := int(unsafe.Sizeof(s)) + len(s.Labels) + len(s.Chunks)*int(unsafe.Sizeof(chunk.Chunk{}))
+	for i := range s.Chunks {
+		n += len(s.Chunks[i].Data)
+	}
+	return int64(n)
 }
 
 // write writes the collected series as parts. Flushes, seals and deletions are excluded while a part gets its number and is
 // ingested, since deletions depend on the numbers.
 func (in *importing) write(ctx context.Context) error {
-	if len(in.days) == 0 {
+	if len(in.parts) == 0 {
 		return nil
 	}
 	db := in.db
@@ -97,29 +137,27 @@ func (in *importing) write(ctx context.Context) error {
 	if err := db.room(in.bytes + db.reserve()); err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
-	seq := db.maintenance.nextSeq
-	db.maintenance.nextSeq++
-	var builders []*block.Builder
-	for _, start := range slices.Sorted(maps.Keys(in.days)) {
-		// None of it is in the log, so the part has no mark.
-		b := db.newBuilder(block.Meta{Part: keys.Part{Tier: keys.Raw, Start: start, Seq: seq}, ShardBits: db.opts.ShardBits})
-		builders = append(builders, b)
-		for _, s := range in.days[start] {
-			if err := b.Add(s); err != nil {
-				discard(builders)
-				return fmt.Errorf("import: %w", err)
-			}
-		}
+	if err := db.mark(in.format); err != nil {
+		return fmt.Errorf("import: %w", err)
 	}
-	clear(in.days)
+	builders, err := in.build(db.maintenance.nextSeq)
+	db.maintenance.nextSeq++
+	clear(in.parts)
 	in.bytes = 0
+	if err != nil {
+		discard(builders)
+		return fmt.Errorf("import: %w", err)
+	}
 	written, parts, err := db.ingest(ctx, builders)
 	if err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
 	db.parts.add(parts...)
 	for _, p := range parts {
-		db.changes.Add(series.Span{Mint: p.Meta().MinT, Maxt: p.Meta().MaxT})
+		m := p.Meta()
+		changed := chunk.Interval{MinT: m.MinT, MaxT: m.MaxT}.Widen(widths[m.Part.Tier])
+		db.changes.Add(series.Span{Mint: changed.MinT, Maxt: changed.MaxT})
+		db.maintenance.imports.add(m.Part.Start)
 	}
 	in.info.Parts += written.Parts
 	in.info.Series += written.Series
@@ -127,4 +165,30 @@ func (in *importing) write(ctx context.Context) error {
 	in.info.Bytes += written.Bytes
 	db.metrics.imported.Add(float64(written.Samples))
 	return nil
+}
+
+// build returns the builders of the collected parts, also after an error.
+func (in *importing) build(seq uint32) (builders []*block.Builder, err error) {
+	add := func(name keys.Part, all []chunk.Series) error {
+		// None of it is in the log, so the part has no mark.
+		b := in.db.newBuilder(block.Meta{Part: name, ShardBits: in.db.opts.ShardBits})
+		builders = append(builders, b)
+		for _, s := range all {
+			if err := b.Add(s); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	for _, name := range slices.SortedFunc(maps.Keys(in.parts), keys.Compare) {
+		p := in.parts[name]
+		name.Seq = seq
+		if err = add(name, p.series); err == nil && name.Tier != keys.Raw {
+			err = add(daysOf(name), p.days)
+		}
+		if err != nil {
+			break
+		}
+	}
+	return builders, err
 }

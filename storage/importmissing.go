@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-
-	"github.com/prometheus/prometheus/tsdb/chunkenc"
+	"math"
 
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -21,7 +19,7 @@ func (db *DB) Mend(ctx context.Context, set chunk.SeriesSet, sel series.Selector
 	if err != nil {
 		return ImportInfo{}, errors.Join(fmt.Errorf("mend: %w", err), set.Close())
 	}
-	m := &missingSet{SeriesSet: set, own: own, sel: sel}
+	m := &missingSet{SeriesSet: set, own: own, sel: sel, compare: chunk.Comparison{Mint: sel.Mint, Maxt: sel.Maxt, MaxWidth: math.MaxInt64}}
 	m.more = own.Next()
 	info, err := db.Import(ctx, m)
 	return info, errors.Join(err, own.Close())
@@ -36,7 +34,7 @@ type missingSet struct {
 	left chunk.Series
 	err  error
 
-	theirs, ours chunk.Iterator
+	compare chunk.Comparison
 }
 
 func (m *missingSet) Next() bool {
@@ -45,7 +43,7 @@ func (m *missingSet) Next() bool {
 		if !m.sel.Shards.Has(s.Fingerprint) {
 			continue
 		}
-		chunks, err := m.missing(s)
+		chunks, err := m.compare.Missing(s.Chunks, m.ownChunks(s))
 		if err != nil {
 			m.err = fmt.Errorf("compare samples of %s: %w", s.Labels, err)
 			return false
@@ -74,115 +72,4 @@ func (m *missingSet) ownChunks(s chunk.Series) []chunk.Chunk {
 		}
 	}
 	return nil
-}
-
-// missing returns chunks with the samples of a series to be imported.
-func (m *missingSet) missing(s chunk.Series) ([]chunk.Chunk, error) {
-	own := m.ownChunks(s)
-	windows, err := m.windows(s.Chunks, own)
-	if err != nil {
-		return nil, err
-	}
-	samples, err := m.samples(slices.DeleteFunc(slices.Clone(s.Chunks), isWindows), own)
-	return chunk.JoinSorted(windows, samples), err
-}
-
-// windows returns chunks with the missing windows. Theirs are first widened to ours, or they could not be compared.
-func (m *missingSet) windows(theirs, ours []chunk.Chunk) (_ []chunk.Chunk, err error) {
-	if width, own := widest(theirs), widest(ours); 0 < width && width < own {
-		theirs = slices.DeleteFunc(slices.Clone(theirs), func(c chunk.Chunk) bool { return !isWindows(c) })
-		if theirs, err = chunk.Downsample(nil, theirs, own); err != nil {
-			return nil, err
-		}
-	}
-	return chunk.Lacking(theirs, ours, m.sel.Mint, m.sel.Maxt)
-}
-
-// widest returns the width of the widest windows in chunks, or 0 if there are none.
-func widest(chunks []chunk.Chunk) (width int64) {
-	for _, c := range chunks {
-		if isWindows(c) {
-			width = max(width, c.Width())
-		}
-	}
-	return width
-}
-
-// covered is the time range of a window of this node, with the number of samples that the other node has more in it.
-type covered struct {
-	mint, maxt int64
-	surplus    int32
-}
-
-// cover returns the ranges of our windows in order, if the other node has raw samples.
-func (m *missingSet) cover(theirs, ours []chunk.Chunk) (ranges []covered, err error) {
-	if len(theirs) == 0 || !slices.ContainsFunc(ours, isWindows) {
-		return nil, nil
-	}
-	if ours, err = chunk.Settle(ours); err != nil {
-		return nil, err
-	}
-	var windows []chunk.Window
-	for _, c := range ours {
-		if isWindows(c) {
-			if windows, err = chunk.AppendWindows(windows, c); err != nil {
-				return nil, err
-			}
-		}
-	}
-	m.theirs.Reset(theirs)
-	typ := m.theirs.Next()
-	for _, w := range windows {
-		if w.Count == 0 {
-			continue
-		}
-		r := covered{mint: w.FirstT, maxt: w.LastT, surplus: -w.Count}
-		for ; typ != chunkenc.ValNone && m.theirs.AtT() <= r.maxt; typ = m.theirs.Next() {
-			if typ == chunkenc.ValFloat && m.theirs.AtT() >= r.mint && !m.theirs.Sample().Stale() {
-				r.surplus++
-			}
-		}
-		ranges = append(ranges, r)
-	}
-	return ranges, m.theirs.Err()
-}
-
-// samples returns chunks with the missing samples, apart from those that belong to windows. The other node may still have raw
-// samples where this one has a window. If they are more than the window has, all are needed to replace it, and otherwise none.
-func (m *missingSet) samples(theirs, ours []chunk.Chunk) ([]chunk.Chunk, error) {
-	ranges, err := m.cover(theirs, ours)
-	if err != nil {
-		return nil, err
-	}
-	m.theirs.Reset(theirs)
-	m.ours.Reset(ours)
-	var b chunk.Builder
-	here := m.ours.Seek(m.sel.Mint)
-	for typ := m.theirs.Seek(m.sel.Mint); typ != chunkenc.ValNone; typ = m.theirs.Next() {
-		t := m.theirs.AtT()
-		if t > m.sel.Maxt {
-			break
-		}
-		if here != chunkenc.ValNone && m.ours.AtT() < t {
-			here = m.ours.Seek(t)
-		}
-		sample := m.theirs.Sample()
-		for len(ranges) > 0 && ranges[0].maxt < t {
-			ranges = ranges[1:]
-		}
-		if typ == chunkenc.ValFloat && len(ranges) > 0 && ranges[0].mint <= t {
-			if ranges[0].surplus <= 0 {
-				continue
-			}
-		} else if here != chunkenc.ValNone && m.ours.AtT() == t && series.CompareValues(sample, m.ours.Sample()) <= 0 {
-			continue
-		}
-		if err := b.Append(sample); err != nil {
-			return nil, err
-		}
-	}
-	if err := errors.Join(m.theirs.Err(), m.ours.Err()); err != nil {
-		return nil, err
-	}
-	return b.Close(nil), nil
 }

@@ -25,6 +25,9 @@ type part struct {
 
 func (db *DB) newPart(m block.Meta) *part { return &part{Part: block.Open(m, db.cache)} }
 
+// flushed reports whether the part has samples that came through the log, unlike an imported one.
+func (p *part) flushed() bool { return p.Meta().FlushedBefore != 0 || p.Meta().FlushedSegment != 0 }
+
 // hide hides shards, also in days.
 func (p *part) hide(shards *series.ShardSet) {
 	p.Hide(shards)

@@ -81,4 +81,5 @@ func (db *DB) observe(now time.Time) {
 	since := c.since
 	c.trusted(now, set(c.seen, now))
 	db.maintenance.raw = db.maintenance.raw.update(db.countRaw(), now.UnixMilli(), !c.since.Equal(since))
+	db.maintenance.imports.update(now.UnixMilli())
 }

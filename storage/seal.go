@@ -34,6 +34,7 @@ type day struct {
 	bytes, largest int64 // of all parts, and of the largest one
 	wait           dayWait
 	width          int64 // of its widest windows, in ms; 0 if it has none
+	importing      bool  // imports for it keep arriving
 }
 
 // dayWait is the state of a day with more than one part.
@@ -47,6 +48,9 @@ type dayWait struct {
 func sealable(days []day, now, after int64) (d day, ok bool) {
 	for _, d := range days {
 		if d.parts < 2 || now < d.start+dayMillis+after || now < d.wait.retry {
+			continue
+		}
+		if d.importing && !mergeDuringImport(d.parts, d.bytes, d.largest) {
 			continue
 		}
 		wait := fewWait
@@ -68,7 +72,7 @@ func (db *DB) days(now int64) []day {
 		m := p.Meta()
 		start := floor(m.Part.Start, dayMillis)
 		if n := len(days); n == 0 || days[n-1].start != start {
-			days = append(days, day{start: start})
+			days = append(days, day{start: start, importing: db.maintenance.imports.arriving(start, now)})
 		}
 		d := &days[len(days)-1]
 		d.width = max(d.width, widths[m.Part.Tier])
@@ -91,10 +95,28 @@ func (db *DB) sealDue(ctx context.Context, now int64) error {
 	f := db.downsamplePolicy(nil, now)
 	days := slices.DeleteFunc(db.days(now), func(d day) bool { return d.width > 0 && f.waits(d.start) }) // Merging would fold them.
 	d, ok := sealable(days, now, db.opts.SealAfter.Milliseconds())
-	if !ok {
-		return nil
+	if ok {
+		return db.retryLater(ctx, d.start, now, db.mergeDay(ctx, d))
 	}
-	start, err := d.start, db.mergeDay(ctx, d)
+	// A day that can't be sealed yet is the one that queries read most, so many imported parts are merged among themselves.
+	for _, d := range days {
+		if d.parts <= overlayParts || d.width > 0 || now < d.wait.retry || now >= d.start+dayMillis+db.opts.SealAfter.Milliseconds() {
+			continue
+		}
+		imported := slices.DeleteFunc(db.partsFrom(d.start, d.start+dayMillis), (*part).flushed)
+		bytes, largest := int64(0), int64(0)
+		for _, p := range imported {
+			bytes, largest = bytes+p.bytes(), max(largest, p.bytes())
+		}
+		if len(imported) > overlayParts && (!d.importing || mergeDuringImport(len(imported), bytes, largest)) {
+			return db.retryLater(ctx, d.start, now, db.sealParts(ctx, d.start, imported))
+		}
+	}
+	return nil
+}
+
+// retryLater returns the result of sealing a day, and delays the next attempt if that has failed.
+func (db *DB) retryLater(ctx context.Context, start, now int64, err error) error {
 	if err != nil && ctx.Err() == nil {
 		w := db.maintenance.waits[start]
 		w.retry = now + sealRetry.Milliseconds()
@@ -133,14 +155,13 @@ func (db *DB) mergeDay(ctx context.Context, d day) error {
 	if d.width > 0 {
 		return db.downsample(ctx, downsampleJob{d.start, d.start + dayMillis, d.width, true})
 	}
-	return db.sealDay(ctx, d.start)
+	return db.sealParts(ctx, d.start, db.partsFrom(d.start, d.start+dayMillis))
 }
 
-// sealDay merges all parts of a day into one.
-func (db *DB) sealDay(ctx context.Context, start int64) error {
+// sealParts merges raw parts of a day into one.
+func (db *DB) sealParts(ctx context.Context, start int64, old []*part) error {
 	begin := time.Now()
 	info := SealInfo{Day: time.UnixMilli(start).UTC().Format(time.DateOnly)}
-	old := db.partsFrom(start, start+dayMillis)
 	for _, p := range old {
 		info.BytesIn += p.Meta().Bytes
 	}
@@ -154,6 +175,7 @@ func (db *DB) sealDay(ctx context.Context, start int64) error {
 		return fmt.Errorf("seal %s: %w", info.Day, err)
 	}
 	delete(db.maintenance.waits, start)
+	db.maintenance.imports.merged(start, start+dayMillis)
 	info.Parts, info.Duration = len(old), time.Since(begin)
 	if sealed != nil {
 		m := sealed.Meta()
@@ -221,9 +243,7 @@ func (db *DB) rewriteWith(ctx context.Context, old []*part, as keys.Part, finish
 		if err != nil {
 			return nil, err
 		}
-		if successor = parts[0]; len(parts) > 1 {
-			successor.days = parts[1].Part
-		}
+		successor = parts[0]
 	}
 	db.supersede(old, successor)
 	return successor, nil

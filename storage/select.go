@@ -19,6 +19,15 @@ import (
 // Select returns the matching series with their chunks that overlap the time range, without deleted samples. Chunks are not
 // cut to the range. The whole result is in memory, encoded; sel.Take limits it.
 func (db *DB) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
+	found, err := db.selectSeries(ctx, sel, true)
+	if err != nil {
+		return nil, err
+	}
+	return &seriesSet{series: found}, nil
+}
+
+// selectSeries is Select. It reads only parts unless withHead is set.
+func (db *DB) selectSeries(ctx context.Context, sel series.Selector, withHead bool) ([]chunk.Series, error) {
 	if err := db.beginRead(); err != nil {
 		return nil, err
 	}
@@ -37,11 +46,13 @@ func (db *DB) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet,
 		sel.Limit = 0
 	}
 	// The head first: what it drops meanwhile is already in the parts.
-	run, err := db.head.Select(sel)
-	if err != nil {
-		return nil, fmt.Errorf("select from head: %w", err)
+	runs := make([][]chunk.Series, 1)
+	if withHead {
+		var err error
+		if runs[0], err = db.head.Select(sel); err != nil {
+			return nil, fmt.Errorf("select from head: %w", err)
+		}
 	}
-	runs := [][]chunk.Series{run}
 	read := map[*part]bool{} // successors that were read
 	parts, oldest := db.parts.overlapping(sel.Mint, sel.Maxt), db.head.OldestSample()
 	for i, p := range parts {
@@ -59,16 +70,16 @@ func (db *DB) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet,
 	if err := takeJoin(sel, runs); err != nil {
 		return nil, err
 	}
-	set := &seriesSet{series: joinRuns(runs)}
+	found := joinRuns(runs)
 	if labelsOnly {
-		for i := range set.series {
-			set.series[i].Chunks = nil
+		for i := range found {
+			found[i].Chunks = nil
 		}
 	}
-	if limit > 0 && len(set.series) > limit {
-		set.series = set.series[:limit]
+	if limit > 0 && len(found) > limit {
+		found = found[:limit]
 	}
-	return set, nil
+	return found, nil
 }
 
 // selectPart selects from a part or, if it is gone, from its successor, unless that was already read.

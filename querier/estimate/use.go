@@ -153,19 +153,11 @@ func ceil(t, width int64) int64 {
 	return end
 }
 
-// Settle is chunk.Settle, and keeps the width of histograms that it encodes again.
+// Settle is chunk.Settle, except that only samples that lie in a window are merged into it. The others keep their resolution.
 func Settle(chunks []chunk.Chunk) ([]chunk.Chunk, error) {
-	settled, err := chunk.Settle(chunks)
-	for i := range settled {
-		c := &settled[i]
-		if c.Enc != chunk.Thinned || c.WindowMinutes != 0 {
-			continue
-		}
-		for _, o := range chunks {
-			if o.WindowMinutes > c.WindowMinutes && o.MinT <= c.MaxT && o.MaxT >= c.MinT {
-				c.WindowMinutes = o.WindowMinutes
-			}
-		}
+	chunks, err := chunk.Separate(chunks)
+	if err != nil {
+		return nil, err
 	}
-	return settled, err
+	return chunk.Settle(chunks)
 }

@@ -93,7 +93,7 @@ func stretches(ends []int64, window int64) []chunk.TimeRange {
 // load reads the windows, and leaves chunks with samples in f.samples. If only the ends of ranges matter, it joins the windows between
 // the borders of all ranges. With drops, it estimates the values before counter resets where they are missing.
 func (f *downsampled) load(chunks []chunk.Chunk, ends, drops bool) (err error) {
-	if chunks, err = chunk.Settle(chunks); err != nil {
+	if chunks, err = estimate.Settle(chunks); err != nil {
 		return err
 	}
 	f.windows, f.samples, f.guesses, f.width = f.windows[:0], f.samples[:0], f.guesses[:0], 0

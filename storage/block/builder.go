@@ -224,7 +224,7 @@ func (b *Builder) writeRow(e *entry, ordinal uint32) error {
 	if err != nil {
 		return fmt.Errorf("series %s: %w", e.labels, err)
 	}
-	row, err := chunk.AppendRow(b.row[:0], e.chunks, columns)
+	row, err := chunk.AppendRowWithWidths(b.row[:0], e.chunks, columns)
 	if err != nil {
 		return fmt.Errorf("series %s: %w", e.labels, err)
 	}

@@ -58,7 +58,7 @@ func (s *selection) run() error {
 
 // search finds the matching series and sorts them.
 func (s *selection) search() error {
-	if err := s.match(); err != nil {
+	if err := s.match(); err != nil || len(s.picks) == 0 {
 		return err
 	}
 	if err := s.readLabels(); err != nil || len(s.picks) == 0 {
@@ -94,13 +94,19 @@ func (s *selection) match() error {
 	}
 	defer src.close()
 	s.header = src.header
+	var within *roaring.Bitmap
+	if s.sel.Shards != nil {
+		if within = s.header.within(s.sel.Shards); within.IsEmpty() {
+			return nil // An import leaves many parts with a few shards each.
+		}
+	}
 	guarded := index.Guard(src, func() error { return s.take(0) })
 	matching, err := index.Select(guarded, s.sel.Matchers)
 	if err != nil {
 		return fmt.Errorf("select from part %s: %w", s.part.meta.Part, err)
 	}
-	if s.sel.Shards != nil {
-		matching.And(s.header.within(s.sel.Shards))
+	if within != nil {
+		matching.And(within)
 	}
 	n := int(matching.GetCardinality())
 	if err := s.take(int64(n) * int64(unsafe.Sizeof(pick{}))); err != nil {

@@ -38,8 +38,8 @@ const MaxSamples = 120
 // Chunk is a run of encoded samples of one series. Data is read-only.
 type Chunk struct {
 	Enc Encoding
-	// WindowMinutes is the width of the windows of a Thinned chunk, 0 if it is unknown. It is not stored with the chunk:
-	// DB.Select takes it from the tier of the part.
+	// WindowMinutes is the width of the windows of a Thinned chunk, 0 if it is unknown. A part stores it only if its
+	// tier does not imply it; otherwise DB.Select fills it in.
 	WindowMinutes uint16
 	Samples       int
 	MinT, MaxT    int64 // inclusive, milliseconds

@@ -197,8 +197,5 @@ func appendWithout(dst []Chunk, c Chunk, gone []Interval) ([]Chunk, error) {
 	if it.Err() != nil {
 		return dst, it.Err()
 	}
-	if c.Enc == Thinned {
-		return appendThinned(dst, b.Close(nil))
-	}
-	return b.Close(dst), nil
+	return appendLike(dst, b.Close(nil), c)
 }

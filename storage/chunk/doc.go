@@ -106,7 +106,7 @@
 // A row in Pebble has the closed chunks of one series and slot, sorted by start.
 //
 //	row    = version u8 (2) | chunk...
-//	chunk  = head u8 | [encoding u8] | [place] | [uvarint len(data)] | data
+//	chunk  = head u8 | [encoding u8] | [uvarint width in minutes] | [place] | [uvarint len(data)] | data
 //	head   = bits 0-1, the place:
 //	           0 given    uvarint samples | varint mint | uvarint maxt-mint
 //	           1 follows  as many samples as the chunk before, in as long a time, one mean step after its end
@@ -114,6 +114,7 @@
 //	           3 next     the column expected: 0, then the one after the last that was named
 //	         bit 2: the encoding is not that of the chunk before, the first being taken to follow a Decimal
 //	         bit 3: the data goes to the row's end, without its len; so it does for the last chunk alone
+//	         bit 4: the width of the windows follows; only for a Thinned chunk in a part of another tier
 //
 // The first chunk's mint is absolute, the others' are relative to the mint before. Chunks of a row
 // may overlap in time (late samples): readers join them with NewIterator, which resolves doubled

@@ -63,7 +63,8 @@ var downsamplers = sync.Pool{New: func() any { return &downsampler{encoder: &enc
 // leastSamples is the mean number of samples in a window from which on windows take less space.
 const leastSamples = 4
 
-// DownsampleTwice downsamples chunks to windows of a width as Downsample does, and these to wider ones.
+// DownsampleTwice downsamples chunks to windows of a width as Downsample does, and these to wider ones. Windows that are
+// wider than width already keep their width, and so does what lies in them.
 func DownsampleTwice(chunks []Chunk, width, wider int64) (narrow, wide []Chunk, err error) {
 	f := downsamplers.Get().(*downsampler)
 	defer downsamplers.Put(f)
@@ -71,6 +72,12 @@ func DownsampleTwice(chunks []Chunk, width, wider int64) (narrow, wide []Chunk, 
 }
 
 func (f *downsampler) downsampleTwice(chunks []Chunk, width, wider int64) (narrow, wide []Chunk, err error) {
+	if Coarsest(chunks) > width {
+		if narrow, err = f.downsampleMixed(chunks, width); err == nil {
+			wide, err = f.downsampleChunks(nil, narrow, wider)
+		}
+		return narrow, wide, err
+	}
 	f.wider, f.wide = wider, nil
 	narrow, err = f.downsampleChunks(nil, chunks, width)
 	wide = f.wide

@@ -21,8 +21,9 @@ const (
 	timesColumn = 2 // A column, as the distance to the expected one.
 	timesNext   = 3 // The column after that of the last chunk with a column.
 
-	otherEncoding = 4 // The encoding differs from that of the previous chunk; the first is compared with Decimal.
-	toTheEnd      = 8 // The data extends to the end of the row.
+	otherEncoding = 4  // The encoding differs from that of the previous chunk; the first is compared with Decimal.
+	toTheEnd      = 8  // The data extends to the end of the row.
+	withWidth     = 16 // The width of a Thinned chunk's windows follows the encoding.
 )
 
 // NoColumn marks a chunk without a column.
@@ -33,8 +34,9 @@ type Lookup func(column uint32) (*Times, error)
 
 // rowState has what a chunk in a row can omit because the previous chunk implies it.
 type rowState struct {
-	last Chunk
-	next uint32 // The expected column.
+	last   Chunk
+	next   uint32 // The expected column.
+	widths bool   // Known widths are written.
 }
 
 func newRowState() rowState { return rowState{last: Chunk{Enc: Decimal}} }
@@ -54,12 +56,22 @@ func (s *rowState) follows() (minT, maxT int64, ok bool) {
 // AppendRow appends a row with the given chunks, sorted by MinT, to dst. columns may be nil; it has the column number of
 // each chunk whose timestamps are stored in a column and not in the row.
 func AppendRow(dst []byte, chunks []Chunk, columns []uint32) ([]byte, error) {
+	return appendRow(dst, chunks, columns, false)
+}
+
+// AppendRowWithWidths is AppendRow, but also writes Chunk.WindowMinutes where it is set. Releases up to 0.2 can't read such a row.
+func AppendRowWithWidths(dst []byte, chunks []Chunk, columns []uint32) ([]byte, error) {
+	return appendRow(dst, chunks, columns, true)
+}
+
+func appendRow(dst []byte, chunks []Chunk, columns []uint32, widths bool) ([]byte, error) {
 	if len(chunks) > MaxRowChunks {
 		return dst, fmt.Errorf("%w: %d chunks", ErrTooLarge, len(chunks))
 	}
 	start, err := len(dst), error(nil)
 	dst = append(dst, rowVersion)
 	state := newRowState()
+	state.widths = widths
 	for i, c := range chunks {
 		column := uint32(NoColumn)
 		if columns != nil {
@@ -84,6 +96,10 @@ func (s *rowState) append(dst []byte, c Chunk, column uint32, last bool) ([]byte
 	if c.Enc != s.last.Enc {
 		head |= otherEncoding
 		dst = append(dst, byte(c.Enc))
+	}
+	if s.widths && c.Enc == Thinned && c.WindowMinutes != 0 {
+		head |= withWidth
+		dst = binary.AppendUvarint(dst, uint64(c.WindowMinutes))
 	}
 	switch {
 	case shared && column == s.next:
@@ -158,8 +174,15 @@ func (s *rowState) cut(b *[]byte, columns Lookup) (Chunk, error) {
 	if head&otherEncoding != 0 && len(*b) > 0 {
 		c.Enc, *b = Encoding((*b)[0]), (*b)[1:]
 	}
-	if head >= 2*toTheEnd || !c.Enc.known() || head&otherEncoding != 0 && c.Enc == s.last.Enc {
+	if head >= 2*withWidth || !c.Enc.known() || head&otherEncoding != 0 && c.Enc == s.last.Enc {
 		return c, corruptf("unknown head byte %d with encoding %d", head, c.Enc)
+	}
+	if head&withWidth != 0 {
+		minutes, ok := cutUvarint(b)
+		if !ok || c.Enc != Thinned || minutes == 0 || minutes > maxWindowMinutes {
+			return c, corruptf("windows of %d minutes in encoding %d", minutes, c.Enc)
+		}
+		c.WindowMinutes = uint16(minutes)
 	}
 	if err := s.cutTimes(&c, b, head&timesNext, columns); err != nil {
 		return c, err

@@ -47,7 +47,11 @@ func thin(dst, chunks []Chunk, width int64) ([]Chunk, error) {
 			return dst, err
 		}
 	}
-	thinned, err := appendThinned(nil, b.Close(nil))
+	widest := Chunk{Enc: Thinned}
+	for _, c := range chunks {
+		widest.WindowMinutes = max(widest.WindowMinutes, c.WindowMinutes)
+	}
+	thinned, err := appendLike(nil, b.Close(nil), widest)
 	if err != nil {
 		return dst, err
 	}

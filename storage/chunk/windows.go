@@ -174,41 +174,6 @@ func together(chunks []Chunk) (n int, width int64, folds bool) {
 	return n, width, folds
 }
 
-// Lacking returns chunks with the windows in theirs that ours lack, or have fewer samples for, if they are in a time range.
-func Lacking(theirs, ours []Chunk, mint, maxt int64) ([]Chunk, error) {
-	more, err := windowsIn(nil, theirs)
-	if err != nil || len(more) == 0 {
-		return nil, err
-	}
-	i := slices.IndexFunc(theirs, func(c Chunk) bool { return c.Enc == Windows })
-	width := theirs[i].Width()
-	own, err := Settle(ours)
-	if err == nil {
-		own, err = Compact(nil, own)
-	}
-	if err != nil {
-		return nil, err
-	}
-	counts := map[int64]int32{}
-	for _, c := range own {
-		var ws []Window
-		if c.Enc == Windows {
-			if ws, err = AppendWindows(nil, c); err != nil {
-				return nil, err
-			}
-		} else if ws, err = windowsOfSamples(c, width); err != nil {
-			return nil, err
-		}
-		for _, w := range ws { // A window may lie in two chunks. A stale marker is there if its window is.
-			counts[WindowEnd(w.LastT, width)] += max(w.Count, 1)
-		}
-	}
-	more = slices.DeleteFunc(more, func(w Window) bool {
-		return w.LastT < mint || w.FirstT > maxt || max(w.Count, 1) <= counts[WindowEnd(w.LastT, width)]
-	})
-	return encodeWindows(nil, more, width), nil
-}
-
 // windowsOfSamples returns the windows of a chunk of floats, none for other samples.
 func windowsOfSamples(c Chunk, width int64) ([]Window, error) {
 	if !c.plain() {

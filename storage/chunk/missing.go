@@ -1,0 +1,367 @@
+package chunk
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+	"sort"
+
+	"github.com/prometheus/prometheus/tsdb/chunkenc"
+
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// Comparison finds what one copy of a series ("theirs") adds to another ("ours"). It is reused for its memory, and is not safe
+// for concurrent use.
+//
+// Raw samples are compared one by one. A window does not know the timestamps between its first and last sample, so what lies
+// between them is compared by number: if they have more samples there, all are needed to replace the window, and otherwise none.
+type Comparison struct {
+	// Mint and Maxt are the time range to compare, inclusive.
+	Mint, Maxt int64
+	// MaxWidth protects our resolution: windows that are wider are left out where we have anything finer.
+	MaxWidth int64
+	// Ignored counts the samples in such windows beyond those that we have.
+	Ignored int64
+
+	theirs, ours Iterator
+	extents      []Interval
+}
+
+// Missing returns chunks with the samples and windows of theirs that ours lack, and the samples that win over ours
+// (series.Resolve). All lists are sorted by MinT. Chunks that are missing as a whole are not encoded again.
+func (m *Comparison) Missing(theirs, ours []Chunk) (out []Chunk, err error) {
+	m.findExtents(ours, Coarsest(theirs))
+	type kind struct {
+		windows bool
+		width   int64
+	}
+	var kinds []kind
+	near := map[kind][]Chunk{}
+	for _, c := range theirs {
+		switch {
+		case c.MaxT < m.Mint || c.MinT > m.Maxt || contains(ours, c):
+		case c.MinT >= m.Mint && c.MaxT <= m.Maxt && !m.touches(c):
+			out = append(out, c)
+		default:
+			k := kind{c.Enc == Windows, c.Resolution()}
+			if near[k] == nil {
+				kinds = append(kinds, k)
+			}
+			near[k] = append(near[k], c)
+		}
+	}
+	for _, k := range kinds {
+		if k.windows {
+			out, err = m.appendWindows(out, near[k], ours, k.width)
+		} else {
+			out, err = m.appendSamples(out, near[k], ours, k.width)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	slices.SortStableFunc(out, byMinT)
+	return out, nil
+}
+
+// findExtents finds the disjoint time ranges in which windows of a width would meet our chunks.
+func (m *Comparison) findExtents(ours []Chunk, width int64) {
+	m.extents = m.extents[:0]
+	for _, c := range ours {
+		e := Interval{c.MinT, c.MaxT}.Widen(max(width, c.Resolution()))
+		for n := len(m.extents); n > 0 && m.extents[n-1].MaxT >= e.MinT; n-- {
+			e = Interval{min(e.MinT, m.extents[n-1].MinT), max(e.MaxT, m.extents[n-1].MaxT)}
+			m.extents = m.extents[:n-1]
+		}
+		m.extents = append(m.extents, e)
+	}
+}
+
+func (m *Comparison) touches(c Chunk) bool {
+	i := sort.Search(len(m.extents), func(i int) bool { return m.extents[i].MaxT >= c.MinT })
+	return i < len(m.extents) && m.extents[i].MinT <= c.MaxT
+}
+
+// contains reports whether one of the chunks is identical to c.
+func contains(chunks []Chunk, c Chunk) bool {
+	i, _ := slices.BinarySearchFunc(chunks, c, byMinT)
+	for ; i < len(chunks) && chunks[i].MinT == c.MinT; i++ {
+		if allSame([]Chunk{chunks[i], c}) {
+			return true
+		}
+	}
+	return false
+}
+
+// held describes the samples that we have in one window.
+type held struct {
+	width       int64
+	first, last int64 // of the samples, if there are any
+	count       int64
+	latest      int64 // of a sample or a stale marker
+}
+
+func (h *held) add(o held) {
+	switch {
+	case o.count == 0:
+	case h.count == 0:
+		h.first, h.last = o.first, o.last
+	default:
+		h.first, h.last = min(h.first, o.first), max(h.last, o.last)
+	}
+	h.count, h.latest = h.count+o.count, max(h.latest, o.latest)
+}
+
+func (h *held) window() Interval { return Interval{h.latest, h.latest}.Widen(h.width) }
+
+// heldWindows returns our windows in order. If width is not 0, raw floats count as windows of that width.
+func heldWindows(ours []Chunk, width int64) (all []held, err error) {
+	if ours, err = Separate(ours); err != nil {
+		return nil, err
+	}
+	if ours, err = Settle(ours); err != nil {
+		return nil, err
+	}
+	if ours, err = Compact(nil, ours); err != nil {
+		return nil, err
+	}
+	var ws []Window
+	for _, c := range ours {
+		if c.Enc == Windows {
+			ws, err = AppendWindows(ws[:0], c)
+		} else if ws = ws[:0]; width > 0 {
+			ws, err = windowsOfSamples(c, width)
+		}
+		if err != nil {
+			return nil, err
+		}
+		own := cmp.Or(c.Width(), width)
+		for i := range ws {
+			all = appendHeld(all, held{width: own, first: ws[i].FirstT, last: ws[i].LastT, count: int64(ws[i].Count), latest: ws[i].LastT})
+		}
+	}
+	return all, nil
+}
+
+// appendHeld appends h, or adds it to the last element if that is of the same window.
+func appendHeld(all []held, h held) []held {
+	if n := len(all); n > 0 && all[n-1].width == h.width && all[n-1].window() == h.window() {
+		all[n-1].add(h)
+		return all
+	}
+	return append(all, h)
+}
+
+// The positions of their samples relative to those that we have in the same window.
+const (
+	before = iota
+	inside
+	after
+)
+
+func (h *held) position(first, last int64) int {
+	switch {
+	case h.count == 0 || last < h.first:
+		return before
+	case first > h.last:
+		return after
+	}
+	return inside
+}
+
+// needs returns which of their samples are needed, given their number in each position. Those on both sides of ours would be
+// downsampled to a window that overlaps ours. So they are taken with those between them if that can replace our window, and
+// otherwise only one side is.
+func (h *held) needs(theirs [3]int64) [3]bool {
+	both := theirs[before] > 0 && theirs[after] > 0
+	all := theirs[inside] > h.count || both && theirs[inside] == h.count
+	return [3]bool{before: true, inside: all, after: all || !both}
+}
+
+// appendWindows appends the missing windows of chunks that have one width.
+func (m *Comparison) appendWindows(dst, theirs, ours []Chunk, width int64) ([]Chunk, error) {
+	ws, err := windowsIn(nil, theirs)
+	if err != nil {
+		return dst, err
+	}
+	own, err := heldWindows(ours, width)
+	if err != nil {
+		return dst, err
+	}
+	finer, err := m.protected(ours, width)
+	if err != nil {
+		return dst, err
+	}
+	var missing []Window
+	for ws = joinWindows(ws, width); len(ws) > 0; {
+		window, h := heldAt(own, ws[0].FirstT, width)
+		n, counts := 0, [3]int64{}
+		for ; n == 0 || n < len(ws) && ws[n].FirstT <= window.MaxT; n++ {
+			counts[h.position(ws[n].FirstT, ws[n].LastT)] += int64(ws[n].Count)
+		}
+		needs := h.needs(counts)
+		for _, w := range ws[:n] {
+			switch {
+			case w.LastT < m.Mint || w.FirstT > m.Maxt:
+			case w.Count == 0 && w.LastT <= h.latest, w.Count > 0 && !needs[h.position(w.FirstT, w.LastT)]:
+			case anyWithin(finer, Interval{w.FirstT, w.LastT}.Widen(width)):
+				m.Ignored += max(int64(w.Count)-h.count, 0)
+			default:
+				missing = append(missing, w)
+			}
+		}
+		ws = ws[n:]
+	}
+	return encodeWindows(dst, missing, width), nil
+}
+
+// heldAt returns the window that contains t, which is ours if that is wider than width, and what we have in it.
+func heldAt(own []held, t, width int64) (Interval, held) {
+	from := func(t int64) int { return sort.Search(len(own), func(i int) bool { return own[i].latest >= t }) }
+	next := from(t)
+	for _, h := range own[max(next-1, 0):min(next+1, len(own))] {
+		if w := h.window(); w.MinT <= t && t <= w.MaxT {
+			width = max(width, h.width)
+		}
+	}
+	window, sum := Interval{t, t}.Widen(width), held{width: width, latest: math.MinInt64}
+	for i := from(window.MinT); i < len(own) && own[i].latest <= window.MaxT; i++ {
+		sum.add(own[i])
+	}
+	return window, sum
+}
+
+// protected returns the sorted timestamps of what we have in a finer resolution than width, if MaxWidth protects it.
+func (m *Comparison) protected(ours []Chunk, width int64) (times []int64, err error) {
+	if width <= m.MaxWidth {
+		return nil, nil
+	}
+	for _, c := range ours {
+		if c.Resolution() < width {
+			if times, err = AllTimestamps(times, c); err != nil {
+				return nil, err
+			}
+		}
+	}
+	slices.Sort(times)
+	return times, nil
+}
+
+func anyWithin(times []int64, in Interval) bool {
+	i, _ := slices.BinarySearch(times, in.MinT)
+	return i < len(times) && times[i] <= in.MaxT
+}
+
+// verdict says which of their floats are needed in one of our windows.
+type verdict struct {
+	held
+	Interval
+	needed [3]bool
+}
+
+// judge returns a verdict for each of our windows, in order.
+func (m *Comparison) judge(theirs, ours []Chunk) ([]verdict, error) {
+	if !slices.ContainsFunc(ours, func(c Chunk) bool { return c.Enc == Windows }) {
+		return nil, nil
+	}
+	own, err := heldWindows(ours, 0)
+	if err != nil {
+		return nil, err
+	}
+	verdicts := make([]verdict, len(own))
+	it := &m.theirs
+	it.Reset(theirs)
+	typ := it.Next()
+	for i, h := range own {
+		window, counts := h.window(), [3]int64{}
+		for ; typ != chunkenc.ValNone && it.AtT() <= window.MaxT; typ = it.Next() {
+			if typ != chunkenc.ValFloat {
+				continue
+			}
+			if t, v := it.At(); t >= window.MinT && !isMark(v) {
+				counts[h.position(t, t)]++
+			}
+		}
+		verdicts[i] = verdict{h, window, h.needs(counts)}
+	}
+	return verdicts, it.Err()
+}
+
+// thinnedRanges returns the ranges from the first to the last histogram of each of our windows that is wider than width.
+// Downsampling drops the histograms in them.
+func thinnedRanges(ours []Chunk, width int64) (ranges []held, err error) {
+	var times []int64
+	for _, c := range ours {
+		if c.Enc != Thinned || c.Resolution() <= width {
+			continue
+		}
+		if times, err = AllTimestamps(times[:0], c); err != nil {
+			return nil, err
+		}
+		for _, t := range times {
+			ranges = append(ranges, held{width: c.Resolution(), first: t, last: t, count: 1, latest: t})
+		}
+	}
+	slices.SortFunc(ranges, func(a, b held) int { return cmp.Compare(a.first, b.first) })
+	joined := ranges[:0]
+	for _, h := range ranges {
+		joined = appendHeld(joined, h)
+	}
+	return joined, nil
+}
+
+// appendSamples appends the missing samples of chunks that are all raw, or all Thinned to one width.
+func (m *Comparison) appendSamples(dst, theirs, ours []Chunk, width int64) ([]Chunk, error) {
+	verdicts, err := m.judge(theirs, ours)
+	if err != nil {
+		return dst, err
+	}
+	thinned, err := thinnedRanges(ours, width)
+	if err != nil {
+		return dst, err
+	}
+	finer, err := m.protected(ours, width)
+	if err != nil {
+		return dst, err
+	}
+	m.theirs.Reset(theirs)
+	m.ours.Reset(ours)
+	var b Builder
+	here := m.ours.Seek(max(m.Mint, theirs[0].MinT))
+	for typ := m.theirs.Seek(m.Mint); typ != chunkenc.ValNone && m.theirs.AtT() <= m.Maxt; typ = m.theirs.Next() {
+		t := m.theirs.AtT()
+		for len(verdicts) > 0 && verdicts[0].MaxT < t {
+			verdicts = verdicts[1:]
+		}
+		for len(thinned) > 0 && thinned[0].last < t {
+			thinned = thinned[1:]
+		}
+		if here != chunkenc.ValNone && m.ours.AtT() < t {
+			here = m.ours.Seek(t)
+		}
+		s, replaces := m.theirs.Sample(), false
+		switch {
+		case typ == chunkenc.ValFloat && len(verdicts) > 0 && verdicts[0].MinT <= t:
+			v := &verdicts[0]
+			at := v.position(t, t)
+			if s.Stale() && t <= v.latest || !v.needed[at] {
+				continue
+			}
+			replaces = at == inside
+		case typ != chunkenc.ValFloat && len(thinned) > 0 && thinned[0].first <= t, anyWithin(finer, Interval{t, t}.Widen(width)):
+			continue
+		}
+		if !replaces && here != chunkenc.ValNone && m.ours.AtT() == t && series.CompareValues(s, m.ours.Sample()) <= 0 {
+			continue
+		}
+		if err := b.Append(s); err != nil {
+			return dst, err
+		}
+	}
+	if err := errors.Join(m.theirs.Err(), m.ours.Err()); err != nil {
+		return dst, err
+	}
+	return appendLike(dst, b.Close(nil), theirs[0])
+}
