@@ -22,7 +22,8 @@ type Catalog struct {
 	// It is zero in the catalog of a running cluster, so that an unchanged state has an unchanged encoding.
 	Time int64
 	// Snapshots are those whose samples have been imported. A node that was started on another snapshot of the same cluster
-	// stops reporting their shards as missing.
+	// stops reporting their shards as missing. If they lack shards, pushed groups that lack series are rejected, so that a
+	// later import can add them completely.
 	Snapshots []*Snapshot
 }
 

@@ -22,6 +22,8 @@ const (
 	MaxBytes = 256 << 20
 	// maxItems is the maximum number of records and matchers in a catalog. It bounds the memory to decode one.
 	maxItems = 2 << 20
+	// maxSnapshots is the maximum number of snapshots in a catalog.
+	maxSnapshots = 1024
 
 	version = 1
 )
@@ -68,7 +70,9 @@ func (c *Catalog) Encode() []byte {
 		record(kindDeletion, d.append(b))
 	}
 	for _, s := range c.Snapshots {
-		record(kindSnapshot, fields.AppendText(b, durable.Encode(s.versioned())))
+		if s != nil {
+			record(kindSnapshot, fields.AppendText(b, durable.Encode(s.versioned())))
+		}
 	}
 	return binary.LittleEndian.AppendUint32(out, crc32.Checksum(out, castagnoli))
 }
@@ -207,6 +211,10 @@ func (d *decoder) record(kind byte, r *fields.Reader) {
 		}
 		d.Deletions = append(d.Deletions, one)
 	case kindSnapshot:
+		if len(d.Snapshots) == maxSnapshots {
+			r.Failf("it has more than %d snapshots", maxSnapshots)
+			return
+		}
 		s, err := decodeSnapshot(r.Text())
 		if err != nil {
 			r.Failf("%w", err)

@@ -113,7 +113,7 @@ func (c *Catalog) batches() iter.Seq[*Catalog] {
 			}
 		}
 		for some := range split(c.PushedGroups, PushedGroup.size) {
-			if !yield(&Catalog{Time: c.Time, PushedGroups: some}) {
+			if !yield(&Catalog{Time: c.Time, PushedGroups: some, Snapshots: c.Snapshots}) {
 				return
 			}
 		}
@@ -122,10 +122,8 @@ func (c *Catalog) batches() iter.Seq[*Catalog] {
 				return
 			}
 		}
-		for some := range split(c.Snapshots, func(s *Snapshot) int { return 8 * len(s.Shards) }) {
-			if !yield(&Catalog{Snapshots: some}) {
-				return
-			}
+		if len(c.Snapshots) > 0 {
+			yield(&Catalog{Snapshots: c.Snapshots})
 		}
 	}
 }

@@ -1,0 +1,202 @@
+package catalog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/prometheus/common/model"
+
+	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/intake"
+	"github.com/barograph-db/barograph/storage/frame"
+)
+
+const (
+	// maxRequestItems is the maximum number of entries in a request.
+	maxRequestItems = 10_000
+	// A decoded request takes at most itemBytes for each entry, and decodedPerByte for each of its bytes. The shard numbers
+	// of snapshots grow the most.
+	itemBytes      = 256
+	decodedPerByte = 8
+	// maxReason and maxName limit the texts of a Rejection, in characters.
+	maxReason, maxName = 500, 300
+)
+
+// Outcome is the result for one entry of a catalog. The zero value means that it was added.
+type Outcome struct {
+	Skipped bool
+	// Rejected is the reason why the target does not accept the entry.
+	Rejected error
+}
+
+// ImporterOptions are the options of an Importer. All are required. An error of a function fails the whole import, which the
+// client then repeats.
+type ImporterOptions struct {
+	Cluster *Cluster
+	Intake  *intake.Intake
+	// Appender stores metadata, and Metadata returns all that the cluster has.
+	Appender ingest.Appender
+	Metadata func(context.Context) ([]frame.Metadata, error)
+	// AddRuleGroup adds a group unless its name is taken. at is Catalog.Time.
+	AddRuleGroup func(ctx context.Context, g RuleGroup, at int64) (Outcome, error)
+	// AddPushedGroups returns an outcome for each pushed group of the catalog.
+	AddPushedGroups func(context.Context, *Catalog) ([]Outcome, error)
+	Logger          *slog.Logger
+}
+
+// Importer adds the entries of catalogs that a cluster lacks. It never changes or deletes anything.
+type Importer struct {
+	opts ImporterOptions
+	turn chan struct{} // held during an import, so that the limits on groups hold
+}
+
+// NewImporter returns an Importer.
+func NewImporter(opts ImporterOptions) *Importer {
+	return &Importer{opts: opts, turn: make(chan struct{}, 1)}
+}
+
+// ServeHTTP imports the catalog in the body of a request.
+func (im *Importer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	q := im.opts.Intake.Begin("catalog", w, r)
+	defer q.End()
+	c, err := readRequest(q)
+	if err != nil {
+		q.Fail(err)
+		return
+	}
+	added, err := im.add(r.Context(), c)
+	if err != nil {
+		q.Fail(err)
+		return
+	}
+	im.opts.Cluster.announce(r.Context(), c.Snapshots)
+	q.JSON(http.StatusOK, added)
+}
+
+func readRequest(q *intake.Request) (*Catalog, error) {
+	encoding, err := q.Encoding(intake.Identity, intake.Gzip, intake.Zstd)
+	if err != nil {
+		return nil, err
+	}
+	body, err := q.Body(encoding)
+	if err != nil {
+		return nil, err
+	}
+	if err := q.Take(int64(decodedPerByte*len(body) + itemBytes*min(len(body)/2, maxRequestItems))); err != nil {
+		return nil, err
+	}
+	c, err := decode(body, maxRequestItems)
+	if err != nil {
+		return nil, &ingest.Error{Reason: ingest.BadMessage, Err: err}
+	}
+	q.Free()
+	return c, nil
+}
+
+func (im *Importer) add(ctx context.Context, c *Catalog) (added Added, err error) {
+	select {
+	case im.turn <- struct{}{}:
+		defer func() { <-im.turn }()
+	case <-ctx.Done():
+		return added, ctx.Err()
+	}
+	if len(c.PushedGroups)+len(c.RuleGroups) > 0 {
+		if err := im.opts.Cluster.Sync(ctx); err != nil {
+			return added, err
+		}
+	}
+	if err := im.addMetadata(ctx, c.Metadata, &added); err != nil {
+		return added, fmt.Errorf("add metadata: %w", err)
+	}
+	outcomes, err := im.opts.AddPushedGroups(ctx, c)
+	if err != nil {
+		return added, fmt.Errorf("add pushed groups: %w", err)
+	}
+	for i, o := range outcomes {
+		added.count(&added.PushedGroups, "pushed group", c.PushedGroups[i].Key.String, o)
+	}
+	for _, g := range c.RuleGroups {
+		name := func() string { return strconv.Quote(g.Namespace + "/" + g.Name) }
+		o, err := im.opts.AddRuleGroup(ctx, g, c.Time)
+		if err != nil {
+			return added, fmt.Errorf("add rule group %.*s: %w", maxName, name(), err)
+		}
+		added.count(&added.RuleGroups, "rule group", name, o)
+	}
+	if added.RuleGroups.Added+added.PushedGroups.Added > 0 {
+		im.opts.Logger.Info("Imported rule groups and pushed groups", "rule_groups", added.RuleGroups.Added, "pushed_groups", added.PushedGroups.Added)
+	}
+	return added, nil
+}
+
+func (a *Added) count(c *Counts, kind string, name func() string, o Outcome) {
+	switch {
+	case o.Rejected != nil:
+		if c.Rejected++; len(a.Rejections) < maxRejections {
+			a.Rejections = append(a.Rejections, Rejection{
+				Kind: kind, Name: fmt.Sprintf("%.*s", maxName, name()), Reason: fmt.Sprintf("%.*s", maxReason, o.Rejected),
+			})
+		}
+	case o.Skipped:
+		c.Skipped++
+	default:
+		c.Added++
+	}
+}
+
+var (
+	metricTypes = []model.MetricType{
+		"", model.MetricTypeCounter, model.MetricTypeGauge, model.MetricTypeHistogram, model.MetricTypeGaugeHistogram,
+		model.MetricTypeSummary, model.MetricTypeInfo, model.MetricTypeStateset, model.MetricTypeUnknown,
+	}
+	errMetadata = errors.New("the name of the metric is empty, or its type is unknown")
+)
+
+// addMetadata stores the metadata of the metrics that have none.
+func (im *Importer) addMetadata(ctx context.Context, all []frame.Metadata, added *Added) error {
+	if len(all) == 0 {
+		return nil
+	}
+	present, err := im.opts.Metadata(ctx)
+	if err != nil {
+		return err
+	}
+	known := make(map[string]bool, len(present))
+	for _, m := range present {
+		known[m.Metric] = true
+	}
+	var fresh []frame.Metadata
+	for _, m := range all {
+		name := func() string { return strconv.Quote(m.Metric) }
+		switch {
+		case m.Metric == "" || !slices.Contains(metricTypes, model.MetricType(m.Type)):
+			added.count(&added.Metadata, "metadata", name, Outcome{Rejected: errMetadata})
+		case known[m.Metric]:
+			added.Metadata.Skipped++
+		default:
+			known[m.Metric], fresh = true, append(fresh, m)
+		}
+	}
+	size := batchItems
+	if limit := im.opts.Intake.Limits().Options().MetadataPerRequest; limit > 0 {
+		size = min(size, limit)
+	}
+	for some := range slices.Chunk(fresh, size) {
+		res, err := im.opts.Appender.Append(ctx, &ingest.Batch{Metadata: some})
+		if err != nil {
+			return err
+		}
+		added.Metadata.Added += res.Written.Metadata
+		if rejected := len(some) - res.Written.Metadata; rejected > 0 {
+			name := func() string { return fmt.Sprintf("of %d metrics", rejected) }
+			added.count(&added.Metadata, "metadata", name, Outcome{Rejected: errors.New(res.Rejections.String())})
+			added.Metadata.Rejected += rejected - 1
+		}
+	}
+	return nil
+}
