@@ -83,6 +83,9 @@ func (c *checker) nodeState() *nodeState {
 	if usage, err := o.FS.GetDiskUsage(s.dir); err == nil {
 		s.disk = usage
 	}
+	if missing := c.missing.Load(); missing != nil {
+		s.missingShards = (*missing)()
+	}
 	if lastError := c.backupError.Load(); lastError != nil {
 		s.backupError = (*lastError)()
 	}

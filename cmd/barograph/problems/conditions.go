@@ -140,6 +140,14 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 		}
 		return p
 	},
+	"shards-missing": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the shards
+		return Problem{
+			Text: fmt.Sprintf("%s was started on a snapshot that lacks %s. Queries for the time before the snapshot miss their series.", n.Name, s.Text),
+			Mend: fmt.Sprintf("If the other snapshots are lost, or you have restored the samples in another way, delete snapshot.json in the data directory of %s. "+
+				"Otherwise import the snapshots of the other nodes:", n.Name),
+			Command: "barograph import --url=" + address + " DIRECTORY...",
+		}
+	},
 	"limit-reached": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the configuration key
 		p := Problem{about: s.Text, Text: fmt.Sprintf("%s rejects writes in whole or in part because they exceed barograph.limits.%s.", n.Name, s.Text), Mend: "Raise the limit in the configuration file, or send less data."}
 		switch s.Text {

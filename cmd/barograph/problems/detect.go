@@ -46,6 +46,8 @@ type nodeState struct {
 	// hintBytes is the number of bytes buffered for each unavailable node, by name. maxHintBytes is the limit for each.
 	hintBytes    map[string]int64
 	maxHintBytes int64
+	// missingShards names the shards that the snapshot lacked on which the node was started; "" if there are none.
+	missingShards string
 	// backupError is the error of the last backup round; "" if there was none, or if the node does not know it.
 	backupError string
 }
@@ -87,6 +89,9 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 		add("log-failed", 0, "")
 	}
 	conditions = append(conditions, diskConditions(c)...)
+	if c.missingShards != "" {
+		add("shards-missing", 0, c.missingShards)
+	}
 	if c.refused != "" {
 		why := strings.TrimPrefix(c.refused, filepath.Dir(c.configFile)+string(filepath.Separator)) // Gossip has little room.
 		add("config-refused", int64(c.process), c.configFile+"\n"+why)

@@ -36,6 +36,7 @@ type Monitor struct {
 	scraper     atomic.Pointer[scrape.Scraper]
 	gateway     atomic.Pointer[push.Gateway]
 	rules       atomic.Pointer[ruleState]
+	missing     atomic.Pointer[func() string]
 	backupError atomic.Pointer[func() string]
 
 	conditions atomic.Pointer[[]cluster.HealthCondition] // detected by this node, and published to the others
@@ -91,6 +92,10 @@ func (m *Monitor) WatchPushes(g *push.Gateway) { m.gateway.Store(g) }
 
 // WatchRules adds the problems of rules.
 func (m *Monitor) WatchRules(r *ruler.Ruler, l *ledger.State) { m.rules.Store(&ruleState{r, l}) }
+
+// WatchSnapshot adds the problem of a node that was started on an incomplete snapshot. The function names the shards that it
+// lacks, and returns "" if there are none.
+func (m *Monitor) WatchSnapshot(missing func() string) { m.missing.Store(&missing) }
 
 // WatchBackups lets the problem backup-late name its cause. The function returns the error of the last backup round, or ""
 // if it succeeded. It must not block.

@@ -104,6 +104,7 @@ var kinds = []kind{
 	{"scrapes-fail", Critical, soon, 0},
 	{"discovery-not-built", Critical, 0, 0},
 	{"files-damaged", Critical, 0, 0},
+	{"shards-missing", Critical, 0, 0},
 	{"clock-wrong", Critical, 0, soon},
 	{"clocks-differ", Warning, soon, soon},
 	{"node-silent", Warning, soon, soon},
