@@ -1,0 +1,80 @@
+package restore
+
+import (
+	"slices"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// filter decides which samples of one object are sent.
+type filter struct {
+	parts     *series.ShardSet
+	selectors [][]*labels.Matcher
+	span      series.Span
+	deletions []Deletion // those that the object does not reflect yet
+}
+
+func (p *Plan) filter(it item) *filter {
+	f := &filter{parts: it.segment.Parts.Shards(), selectors: p.selectors, span: p.span}
+	for _, d := range p.backup.Deletions {
+		// A deletion removes each window that it touches, and a window reaches beyond its samples, but not beyond its day.
+		if d.Number > it.segment.Deleted && d.Span.Overlaps(widened(it.Span())) {
+			f.deletions = append(f.deletions, d)
+		}
+	}
+	return f
+}
+
+// widened returns a span with a day more at both ends.
+func widened(s series.Span) series.Span {
+	const day = 24 * 60 * 60 * 1000
+	// min and max guard against overflow.
+	return series.Span{Mint: min(s.Mint, s.Mint-day), Maxt: max(s.Maxt, s.Maxt+day)}
+}
+
+// apply returns the chunks of a series that are sent.
+func (f *filter) apply(s chunk.Series) ([]chunk.Chunk, error) {
+	selects := func(ms []*labels.Matcher) bool { return matches(s.Labels, ms) }
+	if !f.parts.Has(s.Fingerprint) || len(f.selectors) > 0 && !slices.ContainsFunc(f.selectors, selects) {
+		return nil, nil
+	}
+	var deleted []chunk.Interval
+	for _, d := range f.deletions {
+		if selects(d.Matchers) {
+			deleted = append(deleted, chunk.Interval{MinT: d.Span.Mint, MaxT: d.Span.Maxt})
+		}
+	}
+	chunks, err := chunk.Clip(s.Chunks, f.span.Mint, f.span.Maxt)
+	if err != nil || len(deleted) == 0 {
+		return chunks, err
+	}
+	return without(chunks, deleted)
+}
+
+// without is like chunk.Without, but keeps the width of the windows of each Thinned chunk.
+func without(chunks []chunk.Chunk, deleted []chunk.Interval) (kept []chunk.Chunk, _ error) {
+	for i, c := range chunks {
+		rest, err := chunk.Without(chunks[i:i+1], deleted)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range rest {
+			r.WindowMinutes = c.WindowMinutes
+			kept = append(kept, r)
+		}
+	}
+	slices.SortStableFunc(kept, byMinT)
+	return kept, nil
+}
+
+func matches(ls series.Labels, ms []*labels.Matcher) bool {
+	for _, m := range ms {
+		if !m.Matches(string(ls.Get(m.Name))) {
+			return false
+		}
+	}
+	return true
+}

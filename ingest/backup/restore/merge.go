@@ -1,0 +1,78 @@
+package restore
+
+import (
+	"cmp"
+	"container/heap"
+	"slices"
+
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// batch has the remaining series of some objects, each in ascending order and not empty. It implements heap.Interface.
+type batch [][]chunk.Series
+
+func compareSeries(a, b *chunk.Series) int {
+	return series.Compare(a.Fingerprint, a.Labels, b.Fingerprint, b.Labels)
+}
+
+func byMinT(a, b chunk.Chunk) int { return cmp.Compare(a.MinT, b.MinT) }
+
+func (b *batch) Len() int           { return len(*b) }
+func (b *batch) Less(i, j int) bool { return compareSeries(&(*b)[i][0], &(*b)[j][0]) < 0 }
+func (b *batch) Swap(i, j int)      { (*b)[i], (*b)[j] = (*b)[j], (*b)[i] }
+func (b *batch) Push(x any)         { *b = append(*b, x.([]chunk.Series)) }
+
+func (b *batch) Pop() any {
+	last := len(*b) - 1
+	x := (*b)[last]
+	(*b)[last], *b = nil, (*b)[:last]
+	return x
+}
+
+// next removes the first series of the first object.
+func (b *batch) next() chunk.Series {
+	s := (*b)[0][0]
+	if rest := (*b)[0][1:]; len(rest) > 0 {
+		(*b)[0] = rest
+		heap.Fix(b, 0)
+	} else {
+		heap.Pop(b)
+	}
+	return s
+}
+
+// drain empties the batch. It calls send once for each series, in ascending order, with the number of samples that it had
+// before duplicates were removed. The chunks are only valid during the call.
+func (b *batch) drain(send func(s chunk.Series, samples int64) error) error {
+	var joined, compacted, recoded []chunk.Chunk
+	var data []byte
+	for heap.Init(b); b.Len() > 0; {
+		s := b.next()
+		joined = append(joined[:0], s.Chunks...)
+		for b.Len() > 0 && compareSeries(&s, &(*b)[0][0]) == 0 {
+			joined = append(joined, b.next().Chunks...)
+		}
+		if len(joined) > len(s.Chunks) {
+			slices.SortStableFunc(joined, byMinT)
+			var err error
+			if compacted, err = chunk.Compact(compacted[:0], joined); err == nil {
+				recoded, data, err = chunk.RecodeInto(recoded[:0], data[:0], compacted)
+			}
+			if s.Chunks = recoded; err != nil {
+				s.Chunks = joined // The target rejects and reports a chunk that cannot be decoded.
+			}
+		}
+		if err := send(s, countSamples(joined)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func countSamples(chunks []chunk.Chunk) (n int64) {
+	for _, c := range chunks {
+		n += int64(c.Samples)
+	}
+	return n
+}
