@@ -1,0 +1,117 @@
+package chunk
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/prometheus/prometheus/model/histogram"
+	"github.com/prometheus/prometheus/tsdb/chunkenc"
+
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// ErrTooManyBuckets is returned for a histogram beyond Verifier.MaxBuckets.
+var ErrTooManyBuckets = errors.New("too many buckets")
+
+// Verifier checks chunks from untrusted sources. It reuses its memory, and is not safe for concurrent use.
+type Verifier struct {
+	// MaxBuckets limits the buckets, spans and custom bounds of a histogram; zero means no limit. Empty buckets do not count,
+	// since a chunk adds those of its other histograms.
+	MaxBuckets int
+
+	cursor  cursor
+	windows []Window
+	h       histogram.FloatHistogram
+}
+
+// Verify decodes all of a chunk. It returns an error unless the timestamps ascend, the header matches the contents, the
+// windows are consistent, and a Builder would accept the histograms.
+func (v *Verifier) Verify(c Chunk) error {
+	if !c.Enc.known() || c.Samples <= 0 || c.MinT > c.MaxT || c.MaxT-c.MinT < 0 {
+		return corruptf("%d samples of encoding %d from %d to %d", c.Samples, c.Enc, c.MinT, c.MaxT)
+	}
+	if c.Enc == Windows {
+		return v.verifyWindows(c)
+	}
+	cur := &v.cursor
+	defer func() { cur.chunk = Chunk{} }()
+	if cur.open(c, math.MinInt64); cur.err != nil {
+		return cur.err
+	}
+	if c.Enc.Float() {
+		return verifyTimes(c, cur.times)
+	}
+	first := cur.t
+	for ; cur.typ != chunkenc.ValNone; cur.next() {
+		_, h := cur.others.AtFloatHistogram(&v.h)
+		if err := v.verifyHistogram(h); err != nil {
+			return err
+		}
+	}
+	if cur.err == nil && (cur.read != c.Samples || first != c.MinT) {
+		return corruptf("%d samples from %d on, but the header says %d from %d on", cur.read, first, c.Samples, c.MinT)
+	}
+	return cur.err
+}
+
+func verifyTimes(c Chunk, ts []int64) error {
+	if len(ts) != c.Samples || ts[0] != c.MinT || ts[len(ts)-1] != c.MaxT {
+		return corruptf("its %d samples are not the %d from %d to %d that the header says", len(ts), c.Samples, c.MinT, c.MaxT)
+	}
+	for i := 1; i < len(ts); i++ {
+		if ts[i] <= ts[i-1] {
+			return corruptf("time does not advance after %d samples", i)
+		}
+	}
+	return nil
+}
+
+func (v *Verifier) verifyHistogram(h *histogram.FloatHistogram) error {
+	if err := checkSample(series.Sample{FH: h}); err != nil {
+		return fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
+	buckets := len(h.PositiveBuckets) + len(h.NegativeBuckets)
+	if v.MaxBuckets > 0 && buckets > v.MaxBuckets {
+		buckets = nonZero(h.PositiveBuckets) + nonZero(h.NegativeBuckets)
+	}
+	if n := max(buckets, len(h.PositiveSpans)+len(h.NegativeSpans), len(h.CustomValues)); v.MaxBuckets > 0 && n > v.MaxBuckets {
+		return fmt.Errorf("%w: %d buckets, spans or bounds, the limit is %d", ErrTooManyBuckets, n, v.MaxBuckets)
+	}
+	return nil
+}
+
+func nonZero(counts []float64) (n int) {
+	for _, c := range counts {
+		if c != 0 {
+			n++
+		}
+	}
+	return n
+}
+
+func (v *Verifier) verifyWindows(c Chunk) (err error) {
+	if v.windows, err = AppendWindows(v.windows[:0], c); err != nil {
+		return err
+	}
+	ts, width := v.cursor.times[:0], c.Width()
+	end := int64(math.MinInt64) // of the last window with samples
+	for i := range v.windows {
+		w := &v.windows[i]
+		if ts = append(ts, w.FirstT); w.LastT != w.FirstT {
+			ts = append(ts, w.LastT)
+		}
+		if w.Count == 0 {
+			continue
+		}
+		if w.FirstT <= end {
+			return corruptf("two windows end at %d", end)
+		}
+		end = WindowEnd(w.FirstT, width)
+		if w.Least > w.First || w.Least > w.Last || w.Most < w.First || w.Most < w.Last || w.Count == 1 && Changed(w.First, w.Last) {
+			return corruptf("the window that ends at %d has values from %g to %g, but begins with %g and ends with %g", end, w.Least, w.Most, w.First, w.Last)
+		}
+	}
+	v.cursor.times = ts
+	return verifyTimes(c, ts)
+}
