@@ -20,7 +20,7 @@ const interval = time.Second
 // Deleter carries out deletions on this node.
 type Deleter struct {
 	opts Options
-	// fetching is locked for reading while samples are fetched from other nodes, and for writing during a deletion.
+	// fetching is locked for reading while samples are fetched from other nodes or imported, and for writing during a deletion.
 	fetching  sync.RWMutex
 	published uint64 // belongs to Run
 }
@@ -110,12 +110,51 @@ func (d *Deleter) Gaps(p *placement.Placement) []placement.Gap {
 
 var errBehind = errors.New("a node has not carried out a deletion yet")
 
+// Last returns the number of the last deletion that this node knows of: from the list, or because it or a living node has
+// carried it out.
+func (d *Deleter) Last() uint64 {
+	pending, forgotten, _ := d.opts.State.Pending()
+	last := max(forgotten+uint64(len(pending)), d.opts.Done())
+	for id, number := range d.opts.Published() {
+		if number > last && id != d.opts.Self && d.opts.Alive(id) {
+			last = number
+		}
+	}
+	return last
+}
+
+// IsBehind reports whether a node, which may be this one, has yet to carry out a deletion that this node knows of.
+func (d *Deleter) IsBehind(id placement.NodeID) bool { return d.done()(id) < d.Last() }
+
+// After waits until this node has carried out a deletion and all others that it knows of. Then it calls store with the number
+// of the last one, and carries out no further deletion until store returns. ctx limits only the wait.
+func (d *Deleter) After(ctx context.Context, number uint64, store func(last uint64) error) error {
+	for {
+		changed := d.opts.Changed()
+		if number = max(number, d.Last()); d.opts.Done() >= number {
+			break
+		}
+		select {
+		case <-changed: // This node publishes each deletion that it has carried out.
+		case <-ctx.Done():
+			return fmt.Errorf("the node has not carried out deletion %d yet: %w", number, context.Cause(ctx))
+		}
+	}
+	d.fetching.RLock()
+	defer d.fetching.RUnlock()
+	return store(d.opts.Done())
+}
+
 // Fetch calls fetch, which copies samples from another node, or from any if the ID is zero. It returns an error instead if such a
-// node is behind this one.
+// node is behind this one, since it still has deleted samples. It also does if this node is behind, since it would later delete
+// samples that were imported after the deletion.
 func (d *Deleter) Fetch(from placement.NodeID, fetch func() error) error {
 	d.fetching.RLock()
 	defer d.fetching.RUnlock()
 	own := d.opts.Done()
+	if own < d.Last() {
+		return errBehind
+	}
 	if from == (placement.NodeID{}) {
 		if len(d.behind(own)) > 0 {
 			return errBehind

@@ -19,8 +19,14 @@
 //	outbox           drops what it has buffered for that time range, which repair then copies, and delivers only to nodes with
 //	                 the same number: see UpToDate
 //
-// Nothing is fetched while a deletion is being carried out. Only samples that are on their way to a replica at that moment are
-// stored as if they had been written later.
+// Samples that were imported after a deletion must survive it on a node that carries it out late:
+//
+//	imports          wait until the node has carried out the deletion: see After
+//	repair, moves    fetch nothing while the node is behind: see Fetch
+//	gaps             stay open while the node is behind, even if it seems to have the samples: see IsBehind
+//
+// Nothing is fetched or imported while a deletion is being carried out. Only samples that are on their way to a replica at
+// that moment are stored as if they had been written later.
 //
 // A node that was declared lost does not learn of deletions that were removed from the list since. Its shards have been copied
 // to other nodes, so it drops all samples of the shards that it has no replica of any more: see CatchUp.

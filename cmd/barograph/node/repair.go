@@ -35,8 +35,9 @@ func (r *member) newRepairer(made bool) (err error) {
 		},
 		Call: c.Call,
 		Lost: func(id placement.NodeID) (repair.Loss, bool) {
+			// A node that is behind may seem to have restored samples, because it has not deleted them yet. It asks again later.
 			l, ok := r.outbox.Lost(id)
-			return repair.Loss(l), ok
+			return repair.Loss(l), ok && !r.deleter.IsBehind(id)
 		},
 		Repaired: func(id placement.NodeID, l repair.Loss) error { return r.outbox.Repaired(id, outbox.Loss(l)) },
 		Fetch:    r.fetch,
