@@ -69,11 +69,16 @@ func (c *Cluster) propose(ctx context.Context, command []byte) ([]byte, error) {
 
 // RecordDeletion has the standbys of this region repeat a deletion that the region has carried out.
 func (c *Cluster) RecordDeletion(ctx context.Context, d wire.Deletion) error {
-	now := time.Now()
-	if d.Maxt = min(d.Maxt, now.UnixMilli()); d.Mint > d.Maxt || !c.peers.AllSupport(standbyProtocol) {
+	return c.RecordDeletionAt(ctx, time.Now(), d)
+}
+
+// RecordDeletionAt has the standbys of this region repeat a deletion that the region has carried out. began is a time before
+// any sample was deleted.
+func (c *Cluster) RecordDeletionAt(ctx context.Context, began time.Time, d wire.Deletion) error {
+	if d.Maxt = min(d.Maxt, time.Now().UnixMilli()); d.Mint > d.Maxt || !c.peers.AllSupport(standbyProtocol) {
 		return nil
 	}
-	if _, err := c.peers.Propose(ctx, source.DeletionsName, source.Record(now, d)); err != nil {
+	if _, err := c.peers.Propose(ctx, source.DeletionsName, source.Record(began, d)); err != nil {
 		return fmt.Errorf("the samples are deleted here, but standbys of this region may keep them; repeat the request: %w", err)
 	}
 	return nil
