@@ -56,6 +56,7 @@ const (
 	TooManyPushGroups
 	PushGroupTooLarge
 	LabelMemoryFull
+	BadChunk
 	numReasons
 )
 
@@ -128,6 +129,8 @@ var reasons = [numReasons]struct {
 	PushGroupTooLarge: {"push-group-too-large", Permanent, http.StatusBadRequest, "the group would have more series than allowed"},
 
 	LabelMemoryFull: {"label-memory-full", Permanent, http.StatusBadRequest, "the memory for labels is used up; new series are accepted only if their labels have at most 1 KiB"},
+
+	BadChunk: {"bad-chunk", Permanent, http.StatusBadRequest, "the chunk is corrupt, or its header does not match its contents"},
 
 	ClockInDoubt: {"clock-in-doubt", Passing, http.StatusServiceUnavailable, "the clocks of the nodes differ, and by one of them the timestamp is out of range"},
 }

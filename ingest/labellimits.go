@@ -19,3 +19,7 @@ func (l LabelLimits) Check(set series.Labels) error {
 	}
 	return nil
 }
+
+// CheckPairs sorts pairs, and returns the reason for which the Writer would reject a new series with these labels, with
+// details. The reason is zero if they are valid.
+func (l LabelLimits) CheckPairs(pairs []series.Pair) (Reason, string) { return checkLabels(pairs, l) }

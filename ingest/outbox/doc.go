@@ -22,7 +22,7 @@
 //
 // A gap begins at the earliest buffered sample, and stays open until everything is delivered, since an unavailable peer also
 // misses current writes. Samples that are dropped, because the outbox is full or corrupt, are lost here: their time range
-// remains a gap with an end, until repair has closed it.
+// remains a gap with an end, until repair has closed it. So does that of an import that the peer has missed (Lose).
 //
 //	Put returns ─→ the frame is on disk, and so is the gap
 //	Deliver      ─→ oldest segment first; the last one gone, the gap closes

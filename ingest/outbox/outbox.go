@@ -133,6 +133,22 @@ func (o *Outbox) Begin(peers []placement.NodeID, mint, maxt int64) error {
 	return nil
 }
 
+// Lose records gaps for samples that were never buffered: the peers lack samples in a time range, in milliseconds, until it is
+// repaired. When it returns without an error, the gaps are on disk.
+func (o *Outbox) Lose(peers []placement.NodeID, mint, maxt int64) error {
+	err := o.room.check(o)
+	for i := 0; i < len(peers) && err == nil; i++ {
+		err = o.queue(peers[i]).lose(span{mint, maxt})
+	}
+	if err == nil {
+		err = o.db.LogData(nil, pebble.Sync)
+	}
+	if err != nil {
+		return fmt.Errorf("record a gap: %w", err)
+	}
+	return nil
+}
+
 // Close closes the outbox, which must not be used any more.
 func (o *Outbox) Close() error {
 	o.disk.GiveUp()

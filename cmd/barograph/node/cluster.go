@@ -77,6 +77,7 @@ type member struct {
 	view      atomic.Pointer[plan.View]
 	seen      atomic.Uint64  // number of changes that view includes
 	seeing    sync.Mutex     // held while a view is created, so that an older view never replaces a newer one
+	gossiping sync.Mutex     // held while gaps are published, so that older ones never replace newer ones
 	running   sync.WaitGroup // senders, deliveries and questions to other nodes
 	asking    atomic.Bool    // set while a node is asked for a newer placement
 
@@ -267,12 +268,14 @@ func (r *member) run(ctx context.Context) error {
 			}
 		})
 	}
+	r.publishGaps() // Other nodes must get the saved gaps with this node's first gossip state.
 	run(ctx, r.cluster.Run)
 	run(ctx, r.follow)
 	run(ctx, r.node.monitor.PublishHealth)
 	if err := r.cluster.Wait(ctx); err == nil {
 		r.adoptShards()
 		r.deleter.CatchUp(ctx)
+		r.updateView(r.cluster.Placement()) // The first query must know the gaps that other nodes have reported.
 		close(r.placed)
 		run(ctx, r.sharing.Run)
 		run(ctx, r.deleter.Run)
@@ -297,7 +300,6 @@ func (r *member) follow(ctx context.Context) error {
 	defer tick.Stop()
 	defer keep.Stop()
 	defer r.lacking.Save()
-	r.publishGaps() // gaps that the outbox has saved
 	published := uint64(0)
 	for {
 		changed := r.cluster.Changed()
@@ -347,10 +349,17 @@ func (r *member) update(ctx context.Context) {
 		r.reportPeers()
 	}
 	r.updateView(p)
-	for _, id := range r.outbox.Waiting() {
-		if _, ok := p.Node(id); !ok {
-			if err := r.outbox.Forget(id); err != nil {
-				r.node.logger.Error("Could not drop samples buffered for a removed node", "node", id, "err", err)
+	r.forgetRemoved()
+}
+
+// forgetRemoved drops the hints and losses of nodes that have left the placement.
+func (r *member) forgetRemoved() {
+	all := r.outbox.Gaps()
+	p := r.cluster.Placement() // It is at least as new as the placement for which a gap was recorded.
+	for _, g := range all {
+		if _, ok := p.Node(g.Peer); !ok {
+			if err := r.outbox.Forget(g.Peer); err != nil {
+				r.node.logger.Error("Could not drop samples buffered for a removed node", "node", g.Peer, "err", err)
 			}
 		}
 	}
@@ -429,9 +438,15 @@ func (r *member) promise() {
 }
 
 func (r *member) publishGaps() {
-	if err := r.cluster.PublishGaps(r.gaps()); err != nil {
+	if err := r.tryPublishGaps(); err != nil {
 		r.node.logger.Error("Could not publish this node's gaps to the cluster", "err", err)
 	}
+}
+
+func (r *member) tryPublishGaps() error {
+	r.gossiping.Lock()
+	defer r.gossiping.Unlock()
+	return r.cluster.PublishGaps(r.gaps())
 }
 
 // gaps returns the gaps that this node has found itself: its own, and those of the nodes for which it buffers samples.

@@ -1,0 +1,58 @@
+package node
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/ingest/bulk"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// openBulk builds the path of encoded chunks, from their route to the replicas.
+func (s *stack) openBulk() {
+	opts := bulk.ClusterOptions{
+		Peers: s.peers, Limits: s.limits, Logger: s.logger, Registerer: s.registry,
+		Store: func(ctx context.Context, all []chunk.Series) error {
+			_, err := s.db.Backfill(ctx, all)
+			return err
+		},
+	}
+	if s.member != nil {
+		opts.Member = bulkMember{s.member}
+	}
+	retention := s.options.Retention
+	h := bulk.NewHandler(bulk.NewCluster(opts), s.intake, bulk.HandlerOptions{
+		ClusterID: s.clusterID, Standby: s.isStandby, MaxFuture: time.Duration(s.options.Limits.FutureTolerance),
+		Retention: retention.Longest(), RawRetention: time.Duration(retention.Time),
+		RetentionText: config.RetentionTimes{Raw: retention.Time, Tiers: retention.Tiers}.String(), Registerer: s.registry,
+	})
+	s.routes = append(s.routes,
+		route{"GET " + bulk.Path, http.HandlerFunc(h.ServeTarget)},
+		route{"POST " + bulk.Path, s.writes.Guard(s.acknowledged(h))})
+}
+
+// bulkMember implements bulk.Member.
+type bulkMember struct{ *member }
+
+func (m bulkMember) Joined() <-chan struct{} { return m.placed }
+
+func (m bulkMember) CatchUp(ctx context.Context, from placement.NodeID, epoch uint64) error {
+	return m.cluster.CatchUp(ctx, from, epoch)
+}
+
+func (m bulkMember) RecordLoss(nodes []placement.NodeID, span series.Span) error {
+	if err := m.outbox.Lose(nodes, span.Mint, span.Maxt); err != nil {
+		return err
+	}
+	return m.tryPublishGaps()
+}
+
+func (m bulkMember) LastDeletion() uint64 { return m.deleter.Last() }
+
+func (m bulkMember) AfterDeletion(ctx context.Context, number uint64, f func(last uint64) error) error {
+	return m.deleter.After(ctx, number, f)
+}

@@ -1,0 +1,96 @@
+package bulk
+
+import "github.com/barograph-db/barograph/ingest"
+
+const (
+	// Path is the URL path of the endpoint.
+	Path = "/api/v1/import/chunks"
+	// ContentType is the media type of a request body, which is one bundle.
+	ContentType = "application/vnd.barograph.bundle"
+)
+
+// Target describes which samples a cluster accepts. Times are in milliseconds, and advance with its clock.
+type Target struct {
+	// ClusterID identifies the cluster, or the standalone node.
+	ClusterID string `json:"clusterId"`
+	// Oldest and Newest are the bounds of the accepted timestamps. Samples outside of them are rejected.
+	Oldest int64 `json:"oldest"`
+	Newest int64 `json:"newest"`
+	// OldestRaw is the time before which samples are downsampled. It equals Oldest if the cluster does not downsample.
+	OldestRaw int64 `json:"oldestRaw"`
+	// Retention is the retention in the syntax of --storage.retention.
+	Retention string `json:"retention"`
+	// MaxBodyBytes is the maximum size of a request body.
+	MaxBodyBytes int64 `json:"maxBodyBytes"`
+}
+
+// Result counts the samples of an import. A window counts with its first and its last sample.
+type Result struct {
+	// Samples is the number of accepted samples, including those that the cluster already had.
+	Samples int64 `json:"samples"`
+	// Rejected has at most one entry for each reason.
+	Rejected []Rejection `json:"rejected"`
+}
+
+// Rejection describes the samples that were rejected for one reason.
+type Rejection struct {
+	// ID is the error ID, and Message says what it means.
+	ID      string `json:"id"`
+	Message string `json:"message"`
+	// First describes the first series or chunk that was rejected.
+	First   string `json:"first"`
+	Samples int64  `json:"samples"`
+}
+
+// maxRejections limits the entries of a Result, whose IDs may come from a server.
+const maxRejections = 64
+
+// reject counts rejected samples. first is called only for the first rejection with that reason.
+func (r *Result) reject(why ingest.Reason, samples int64, first func() string) {
+	if known := r.rejection(why.ID()); known != nil {
+		known.Samples += samples
+		return
+	}
+	r.Rejected = append(r.Rejected, Rejection{ID: why.ID(), Message: why.Message(), First: ingest.Clip(first()), Samples: samples})
+}
+
+func (r *Result) rejection(id string) *Rejection {
+	for i := range r.Rejected {
+		if r.Rejected[i].ID == id {
+			return &r.Rejected[i]
+		}
+	}
+	return nil
+}
+
+// add adds the counts of another result.
+func (r *Result) add(o Result) {
+	r.Samples += o.Samples
+	for _, rej := range o.Rejected {
+		switch known := r.rejection(rej.ID); {
+		case known != nil:
+			known.Samples += rej.Samples
+		case len(r.Rejected) < maxRejections:
+			r.Rejected = append(r.Rejected, rej)
+		default:
+			r.Rejected[maxRejections-1].Samples += rej.Samples
+		}
+	}
+}
+
+// total returns the number of accepted and rejected samples.
+func (r *Result) total() int64 {
+	n := r.Samples
+	for _, rej := range r.Rejected {
+		n += rej.Samples
+	}
+	return n
+}
+
+// response is the envelope of the HTTP API. Data is missing if the request has failed as a whole.
+type response[T any] struct {
+	Status    string `json:"status"`
+	Data      *T     `json:"data,omitempty"`
+	ErrorType string `json:"errorType,omitempty"`
+	Error     string `json:"error,omitempty"`
+}

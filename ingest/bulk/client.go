@@ -1,0 +1,137 @@
+package bulk
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unicode"
+
+	"github.com/barograph-db/barograph/ingest"
+)
+
+// ErrUnsupported is returned if the server has no endpoint for chunks, or some nodes of its cluster run an older release.
+var ErrUnsupported = errors.New("the server does not accept chunks; all its nodes must run Barograph 0.3.0 or later")
+
+const (
+	// maxResponseBytes is how much of a response is read.
+	maxResponseBytes = 1 << 20
+	describeTimeout  = 30 * time.Second
+	// requestTimeout is longer than the server's own, whose error says more.
+	requestTimeout = importTimeout + 2*time.Minute
+)
+
+// Client calls the endpoint of one server. It is safe for concurrent use.
+type Client struct {
+	url     string
+	http    *http.Client
+	maxBody atomic.Int64 // from the last Target; 0 if unknown
+}
+
+// NewClient returns a Client for the server at base. c provides TLS and authentication.
+func NewClient(base *url.URL, c *http.Client) *Client {
+	return &Client{url: base.JoinPath(Path).String(), http: c}
+}
+
+// Describe asks the server which samples it accepts. It does not retry. Later Senders respect the body limit from the start.
+func (c *Client) Describe(ctx context.Context) (Target, error) {
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url, nil)
+	if err != nil {
+		return Target{}, err
+	}
+	t, err := call[Target](c.http, req)
+	if err != nil {
+		return Target{}, err
+	}
+	t.ClusterID, t.Retention = printable(t.ClusterID), printable(t.Retention)
+	c.maxBody.Store(t.MaxBodyBytes)
+	return t, nil
+}
+
+// post sends one bundle, once.
+func (c *Client) post(ctx context.Context, body []byte) (Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
+	if err != nil {
+		return Result{}, err
+	}
+	req.Header.Set("Content-Type", ContentType)
+	// Otherwise a server that rejects the request closes the connection during the upload, and its response is lost.
+	req.Header.Set("Expect", "100-continue")
+	r, err := call[Result](c.http, req)
+	for i := range r.Rejected {
+		rej := &r.Rejected[i]
+		rej.ID, rej.Message, rej.First = printable(rej.ID), printable(rej.Message), printable(rej.First)
+	}
+	return r, err
+}
+
+// call returns the data of a response. A response with status 400 has data if only a part of the request was rejected.
+func call[T any](c *http.Client, req *http.Request) (data T, _ error) {
+	resp, err := c.Do(req)
+	if err != nil {
+		return data, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+	if err != nil {
+		return data, fmt.Errorf("read the response: %w", err)
+	}
+	var r response[T]
+	if json.Unmarshal(body, &r) != nil {
+		r = response[T]{}
+	}
+	failure := &statusError{status: resp.StatusCode, text: r.Error}
+	switch status := resp.StatusCode; {
+	case resp.Request != nil && resp.Request.Method != req.Method:
+		failure.text = "the request was redirected to " + resp.Request.URL.Redacted() + " without its body"
+	case r.Data != nil && (status == http.StatusOK || status == http.StatusBadRequest):
+		return *r.Data, nil
+	case status == http.StatusNotImplemented && r.Error != "":
+		return data, fmt.Errorf("%w: %s", ErrUnsupported, printable(r.Error))
+	case status == http.StatusOK, status == http.StatusNotFound, status == http.StatusMethodNotAllowed, status == http.StatusNotImplemented:
+		return data, ErrUnsupported
+	case r.Error == "":
+		failure.text = string(body)
+	}
+	if seconds, err := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16); err == nil {
+		failure.retryAfter = time.Duration(seconds) * time.Second
+	}
+	return data, failure
+}
+
+// statusError is a response that rejects a whole request.
+type statusError struct {
+	status     int
+	text       string
+	retryAfter time.Duration
+}
+
+func (e *statusError) Error() string {
+	return fmt.Sprintf("the server responded with %d %s: %s", e.status, http.StatusText(e.status), printable(e.text))
+}
+
+// printable shortens a text from a server, and replaces the characters that a terminal would interpret.
+func printable(s string) string {
+	const maxBytes = 1 << 10
+	if len(s) > maxBytes {
+		s = ingest.Clip(s)
+	}
+	return strings.TrimSpace(strings.Map(func(r rune) rune {
+		if unicode.IsGraphic(r) {
+			return r
+		}
+		return ' '
+	}, s))
+}

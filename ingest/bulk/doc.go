@@ -1,0 +1,45 @@
+// Package bulk imports data that is already encoded: chunks and windows from Prometheus blocks, snapshots and backups. It has
+// the client, the HTTP endpoint and the cluster half. The data bypasses the WAL and the head.
+//
+//	Sender ── POST, one bundle ──> Handler ── validate ──> Cluster ──┬── this node: Store
+//	                                                                 ├── bulk.store ──> other replicas: Store
+//	                                                                 └── bulk.loss  ──> outboxes, if a replica has failed
+//
+// A replica stores only the samples that it lacks, so any request may be repeated.
+//
+// # Validation
+//
+// The Handler applies the limits of remote write to the body, the labels, the histograms and the timestamps, and decodes
+// every chunk. An invalid series or chunk costs only itself: the rest is stored, and the response is a 400 with counts.
+// Three limits do not apply, because they protect the head: the number of active series, the rate of new series, and the
+// out-of-order window.
+//
+// # Replication
+//
+// Any node coordinates. It sends each replica its series, including replicas that are still filling, and needs the same quorum
+// as a write (package quorum). There are no hints, since they would be as large as the import. Instead, if a replica has
+// failed, the replicas of its shards record a loss for it in their outboxes, and publish that as a gap. Queries then avoid the
+// node for that time range until it has repaired it. The import is acknowledged only when a quorum has recorded the loss,
+// so the gap is as durable as the samples.
+//
+// A replica checks the epoch of the import's placement after it has stored the samples, and after it has recorded a loss. So,
+// as for writes (see package router), the samples and gaps of every acknowledged import exist before a copy to a replica that
+// the import did not know can begin. A coordinator with an outdated placement fetches the newer one, and starts over.
+//
+// # Deletions
+//
+// Restored samples are often those that were deleted by mistake, and a replica must not apply that deletion to them later.
+// So an import names the last deletion that the coordinator knows of, and all replicas store it after exactly that one. A
+// replica that is behind waits. One that is ahead says so, and the coordinator starts over with the later deletion. A replica
+// that has missed both the deletion and the import may repair its gap only after it has carried out the deletion (see
+// package deletions).
+//
+// # Messages
+//
+//	bulk.store   order, then a bundle → reply
+//	bulk.loss    loss → reply
+//
+//	order = version u8 (1) | uvarint epoch | uvarint deletion
+//	loss  = version u8 (1) | uvarint epoch | varint mint | varint maxt | uvarint count | node 16 bytes...
+//	reply = order: zeros for success, or else the replica's newer epoch or later deletion
+package bulk

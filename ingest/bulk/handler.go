@@ -1,0 +1,208 @@
+package bulk
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"mime"
+	"net/http"
+	"time"
+
+	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/intake"
+	"github.com/barograph-db/barograph/ingest/limit"
+	"github.com/barograph-db/barograph/storage/bundle"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+const (
+	// maxRequests is the number of requests that a node works on at a time. Others wait for up to queueTimeout, without
+	// memory, and then get a 503.
+	maxRequests  = 2
+	queueTimeout = 10 * time.Second
+)
+
+const notUpgraded = "some nodes of this cluster run a release that can't import chunks, or have not been seen since the start; upgrade or remove them"
+
+// Handler serves the endpoint.
+type Handler struct {
+	cluster *Cluster
+	in      *intake.Intake
+	opts    HandlerOptions
+	metrics *handlerMetrics
+	slots   slots
+}
+
+// NewHandler returns a Handler that imports into a cluster.
+func NewHandler(c *Cluster, in *intake.Intake, opts HandlerOptions) *Handler {
+	return &Handler{cluster: c, in: in, opts: opts, metrics: newHandlerMetrics(opts.Registerer), slots: make(slots, maxRequests)}
+}
+
+// ServeTarget responds to a GET request with the Target.
+func (h *Handler) ServeTarget(w http.ResponseWriter, _ *http.Request) {
+	status, r := http.StatusOK, response[Target]{Status: "success"}
+	switch {
+	case h.opts.Standby:
+		status = http.StatusConflict
+		r = failure[Target](status, "this node belongs to a standby, which stores only what its region has; import into the region itself")
+	case !h.cluster.Supported():
+		status = http.StatusNotImplemented
+		r = failure[Target](status, notUpgraded)
+	default:
+		now := h.in.Limits().Now()
+		accepted := h.accepted(now, now)
+		r.Data = &Target{
+			ClusterID: h.opts.ClusterID(), Oldest: accepted.Mint, Newest: accepted.Maxt, OldestRaw: now.Add(-h.opts.RawRetention).UnixMilli(),
+			Retention: h.opts.RetentionText, MaxBodyBytes: min(h.in.Limits().Options().BodyBytes, bundle.MaxBytes),
+		}
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(r) // The client may be gone.
+}
+
+// ServeHTTP imports the bundle of a POST request.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	queued, cancel := context.WithTimeout(r.Context(), queueTimeout)
+	err := h.slots.acquire(queued) // The time for the body begins afterwards.
+	cancel()
+	if err == nil {
+		defer h.slots.release()
+	} else {
+		err = ingest.Errorf(ingest.InFlightFull, "this node is busy with %d other imports of chunks", maxRequests)
+	}
+	q := h.in.Begin("chunk_import", w, r)
+	defer q.End()
+	if !h.cluster.Supported() {
+		q.JSON(http.StatusNotImplemented, failure[Result](http.StatusNotImplemented, notUpgraded))
+		return
+	}
+	var result Result
+	if err == nil {
+		result, err = h.store(q, r)
+	}
+	if err != nil {
+		e := ingest.AsError(err)
+		q.Refused(e)
+		q.JSON(e.Reason.Status(), failure[Result](e.Reason.Status(), e.Error()))
+		return
+	}
+	h.metrics.observe(&result)
+	if len(result.Rejected) == 0 {
+		result.Rejected = []Rejection{}
+		q.JSON(http.StatusOK, response[Result]{Status: "success", Data: &result})
+		return
+	}
+	first := result.Rejected[0]
+	partial := failure[Result](http.StatusBadRequest, fmt.Sprintf("%s: %s: rejected %d samples; first: %s", first.ID, first.Message, first.Samples, first.First))
+	partial.Data = &result
+	q.JSON(http.StatusBadRequest, partial)
+}
+
+func failure[T any](status int, text string) response[T] {
+	r := response[T]{Status: "error", ErrorType: "bad_data", Error: text}
+	if status >= 500 || status == http.StatusConflict {
+		r.ErrorType = "unavailable"
+	}
+	return r
+}
+
+func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {
+	if err := checkContentType(r.Header.Get("Content-Type")); err != nil {
+		return Result{}, err
+	}
+	enc, err := q.Encoding(intake.Identity)
+	if err != nil {
+		return Result{}, err
+	}
+	body, err := q.Body(enc)
+	if err != nil {
+		return Result{}, err
+	}
+	all, err := h.decode(q, body)
+	if err != nil {
+		return Result{}, err
+	}
+	limits := h.in.Limits()
+	v := validator{labels: limits.LabelLimits(), retention: h.opts.RetentionText}
+	v.verifier.MaxBuckets = limits.Options().HistogramBuckets
+	if v.accepted, err = h.bounds(r.Context(), spanOf(all)); err != nil {
+		return Result{}, err
+	}
+	if all, err = v.filter(r.Context(), all); err != nil {
+		return Result{}, err
+	}
+	if len(v.result.Rejected) > 0 {
+		body = nil
+	}
+	return v.result, h.cluster.replicate(r.Context(), &payload{series: all, encoded: body, take: q.Take})
+}
+
+func checkContentType(header string) error {
+	media, _, err := mime.ParseMediaType(header)
+	if header == "" || err == nil && (media == ContentType || media == "application/octet-stream") {
+		return nil
+	}
+	return ingest.Errorf(ingest.BadContentType, "got %q, want %s", ingest.Clip(header), ContentType)
+}
+
+// decode decodes a bundle within the limits of a write request.
+func (h *Handler) decode(q *intake.Request, body []byte) ([]chunk.Series, error) {
+	limits, taken := h.in.Limits(), int64(0)
+	all, err := bundle.Decode(body, func(n int64) error {
+		most := limits.Options().DecodedBytes
+		if taken += n; taken > most {
+			limits.Refused(limit.Decoded)
+			return ingest.Errorf(ingest.DecodedTooLarge, "the limit is %d bytes", most)
+		}
+		return q.Take(n)
+	})
+	switch {
+	case errors.Is(err, bundle.ErrTooLarge):
+		return nil, &ingest.Error{Reason: ingest.DecodedTooLarge, Err: err}
+	case errors.Is(err, bundle.ErrMalformed):
+		return nil, &ingest.Error{Reason: ingest.BadMessage, Detail: ingest.Clip(err.Error())}
+	}
+	return all, err
+}
+
+// accepted returns the timestamps that are valid at any time from earliest to latest.
+func (h *Handler) accepted(earliest, latest time.Time) series.Span {
+	return series.Span{Mint: latest.Add(-h.opts.Retention).UnixMilli(), Maxt: earliest.Add(h.opts.MaxFuture).UnixMilli()}
+}
+
+// bounds returns the accepted timestamps for a request with samples in a span. Before this node's clock alone would reject
+// samples, it asks other nodes, and returns a temporary error if their clocks may accept them.
+func (h *Handler) bounds(ctx context.Context, span series.Span) (series.Span, error) {
+	now := h.in.Limits().Now()
+	sure := h.accepted(now, now)
+	if sure.Mint <= span.Mint && span.Maxt <= sure.Maxt {
+		return sure, nil
+	}
+	earliest, latest := h.in.Limits().Times(ctx)
+	if earliest.IsZero() {
+		return sure, nil
+	}
+	sure = h.accepted(earliest, latest)
+	possible := h.accepted(latest, earliest)
+	if possible != sure && (span.Overlaps(series.Span{Mint: possible.Mint, Maxt: sure.Mint - 1}) || span.Overlaps(series.Span{Mint: sure.Maxt + 1, Maxt: possible.Maxt})) {
+		return sure, &ingest.Error{Reason: ingest.ClockInDoubt}
+	}
+	return sure, nil
+}
+
+// slots limits concurrent work. Callers get their slots in the order of their arrival.
+type slots chan struct{}
+
+func (s slots) acquire(ctx context.Context) error {
+	select {
+	case s <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (s slots) release() { <-s }
