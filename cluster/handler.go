@@ -66,6 +66,19 @@ func changeWithWarnings(admin bool, do func(context.Context, *http.Request) (war
 	}))
 }
 
+// Task returns the handler of an operator's request that may take long, and has a result. It is rejected if admin is not set.
+func Task(admin bool, do func(context.Context) (any, error)) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !admin {
+			respondError(w, errNoAdmin)
+		} else if data, err := do(r.Context()); err != nil {
+			respondError(w, err)
+		} else {
+			Respond(w, data)
+		}
+	})
+}
+
 // refusal is an error that a repetition of the request would meet, too.
 type refusal struct{ error }
 

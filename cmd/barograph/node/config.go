@@ -28,6 +28,8 @@ type Config struct {
 	segment int64            // bytes of a WAL segment; 0 is the default of the storage
 	network cluster.Network  // nil is the machine's
 	clock   func() time.Time // the time that the node reports to others and checks samples against; nil is the machine's
+	// backupDisk has the directory of backups, which all nodes share; nil is the machine's.
+	backupDisk vfs.FS
 	// protocol is the highest protocol version that the node announces; 0 is that of this program.
 	protocol uint8
 	// dropHold is how long shards that have moved away stay on disk; default move.DropHold.

@@ -11,6 +11,8 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/backup"
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/follow"
 	"github.com/barograph-db/barograph/ingest/follow/source"
 	"github.com/barograph-db/barograph/ingest/intake"
@@ -41,6 +43,8 @@ type stack struct {
 	engine      *querier.Engine
 	replication *follow.Cluster
 	source      *source.Source // reports changes to standbys and backups; nil on a standby
+	catalogs    *catalog.Cluster
+	backup      *backup.Backup // nil on a standby
 	erase       eraser         // deletes samples on all nodes
 
 	routes     []route

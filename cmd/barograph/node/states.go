@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/ingest/backup"
 	"github.com/barograph-db/barograph/ingest/follow"
 	"github.com/barograph-db/barograph/ingest/follow/source"
 	"github.com/barograph-db/barograph/ruler"
@@ -20,15 +21,18 @@ import (
 type states struct {
 	rules     *ledger.State
 	standby   *follow.State     // how far this cluster has replicated its region
-	deletions *source.Deletions // for the standbys of this cluster
+	deletions *source.Deletions // for the standbys and backups of this cluster
+	backup    *follow.State     // how far this cluster is backed up
 }
 
 func newStates() states {
-	return states{rules: ledger.New(), standby: follow.NewState(), deletions: &source.Deletions{}}
+	return states{rules: ledger.New(), standby: follow.NewState(), deletions: &source.Deletions{}, backup: follow.NewState()}
 }
 
 func (s states) byName() map[string]consensus.State {
-	return map[string]consensus.State{ledger.Name: s.rules, follow.StateName: s.standby, source.DeletionsName: s.deletions}
+	return map[string]consensus.State{
+		ledger.Name: s.rules, follow.StateName: s.standby, source.DeletionsName: s.deletions, backup.StateName: s.backup,
+	}
 }
 
 // standaloneDir is the directory with the states of a standalone node.

@@ -28,9 +28,10 @@ type Changed struct {
 // Report is what has happened since a cursor.
 type Report struct {
 	wire.Changes
-	// Deletions are those since the cursor, and LastDeletion is the number of the last one so far.
-	Deletions    []wire.Deletion
-	LastDeletion uint64
+	// Deletions are those since the cursor.
+	Deletions []wire.Deletion
+	// Unknown is set if any time may have changed.
+	Unknown bool
 	// Postponed is set if changes of some shards may be missing, and come with a later report.
 	Postponed bool
 }
@@ -67,7 +68,7 @@ func (s *Source) Report(ctx context.Context, before []byte) (Report, error) {
 	case found.Restarted:
 		c.Doubtful = []series.Span{{Mint: old.at - inTransit.Milliseconds(), Maxt: math.MaxInt64}}
 	}
-	return Report{Changes: c, Deletions: gone, LastDeletion: last, Postponed: found.Postponed}, nil
+	return Report{Changes: c, Deletions: gone, Unknown: !found.Complete, Postponed: found.Postponed}, nil
 }
 
 // deleted returns the deletions since a cursor, and the number of the last one. A standby that begins has nothing to delete.

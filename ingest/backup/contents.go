@@ -1,0 +1,147 @@
+package backup
+
+import (
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/barograph-db/barograph/ingest/backup/archive"
+	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// contents has the segments of the next manifest, by the midnight of the day on which they begin. No segment crosses the
+// end of a month.
+type contents map[int64]*dayList
+
+// dayList has at least one segment.
+type dayList struct {
+	segments []archive.Segment
+	// written refers to the list in the bucket. It is zero if the segments have changed since.
+	written archive.Day
+}
+
+// overlapping yields the segments that share a time with a span.
+func (c contents) overlapping(s series.Span) iter.Seq[archive.Segment] {
+	return func(yield func(archive.Segment) bool) {
+		for start, l := range c {
+			if start > s.Maxt || start+31*day <= s.Mint {
+				continue
+			}
+			for _, seg := range l.segments {
+				if seg.Span().Overlaps(s) && !yield(seg) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// earliest returns a time before which there are no segments.
+func (c contents) earliest() int64 {
+	t := int64(math.MaxInt64)
+	for start := range c {
+		t = min(t, start)
+	}
+	return t
+}
+
+// period is calendar.period, but contains each segment that it overlaps. A segment is longer than its period if the
+// retention has grown, or if the clock was wrong.
+func (c contents) period(t int64, cal calendar) (p series.Span, settled bool) {
+	p, settled = cal.period(t)
+	for _, longer := range []series.Span{aligned(t, day), monthOf(t)} {
+		for seg := range c.overlapping(p) {
+			if !contains(p, seg.Span()) && contains(longer, p) {
+				p = longer
+				break
+			}
+		}
+	}
+	return p, settled
+}
+
+// consolidated reports whether a segment has a whole period, and can be compared with the cluster.
+func consolidated(seg archive.Segment, period series.Span) bool {
+	return seg.Digest != nil && seg.Span() == period
+}
+
+func (c contents) add(segments []archive.Segment) {
+	for _, seg := range segments {
+		start := aligned(seg.Mint, day).Mint
+		if c[start] == nil {
+			c[start] = &dayList{}
+		}
+		c[start].segments, c[start].written = append(c[start].segments, seg), archive.Day{}
+	}
+}
+
+// edit calls change with each segment that begins in a span; it reports whether it has changed the segment. Segments that
+// are left without partitions or objects are removed.
+func (c contents) edit(s series.Span, change func(*archive.Segment) bool) {
+	for start, l := range c {
+		if start > s.Maxt || start+day <= s.Mint {
+			continue
+		}
+		for i := range l.segments {
+			if seg := &l.segments[i]; s.Mint <= seg.Mint && seg.Mint <= s.Maxt && change(seg) {
+				l.written = archive.Day{}
+			}
+		}
+		l.segments = slices.DeleteFunc(l.segments, func(seg archive.Segment) bool { return seg.Parts.Empty() || len(seg.Objects) == 0 })
+		if len(l.segments) == 0 {
+			delete(c, start)
+		}
+	}
+}
+
+// apply records the result of a task.
+func (c contents) apply(t task, r result) {
+	if t.Replace {
+		c.edit(t.Span(), func(seg *archive.Segment) bool {
+			if r.Unchanged && consolidated(*seg, t.Span()) && seg.Parts == t.Parts {
+				before := seg.Deleted
+				seg.Deleted = t.Deleted
+				return before != t.Deleted
+			}
+			if seg.Parts.And(r.Done).Empty() {
+				return false
+			}
+			seg.Parts, seg.Digest = seg.Parts.Without(r.Done), nil
+			return true
+		})
+	}
+	c.add(r.Segments)
+}
+
+// forget removes objects that the bucket has lost, and returns the times that must be copied again.
+func (c contents) forget(lost map[string]bool) (times []series.Span) {
+	if len(lost) == 0 {
+		return nil
+	}
+	for _, l := range c {
+		if lost[l.written.List.Key] {
+			l.written = archive.Day{}
+		}
+	}
+	isLost := func(o archive.Object) bool { return lost[o.Key] }
+	c.edit(series.Always(), func(seg *archive.Segment) bool {
+		if !slices.ContainsFunc(seg.Objects, isLost) {
+			return false
+		}
+		seg.Objects, seg.Digest, times = slices.DeleteFunc(seg.Objects, isLost), nil, append(times, seg.Span())
+		return true
+	})
+	return times
+}
+
+// fragmented returns the settled periods and partitions that have to be consolidated.
+func (c contents) fragmented(cal calendar) map[series.Span]wire.Parts {
+	found := map[series.Span]wire.Parts{}
+	for seg := range c.overlapping(series.Always()) {
+		if p, settled := cal.period(seg.Mint); settled && (seg.Digest == nil || !contains(seg.Span(), p)) {
+			found[p] = found[p].With(seg.Parts)
+		}
+	}
+	return found
+}

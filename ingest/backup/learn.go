@@ -1,0 +1,108 @@
+package backup
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/ingest/backup/archive"
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/follow"
+	"github.com/barograph-db/barograph/ingest/follow/source"
+	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+const (
+	// recent is how long before the last round a time counts as changed even if it is only in doubt.
+	recent = 10 * minute
+	// forever is longer than any retention. The backup drops samples only when the cluster no longer has them.
+	forever = 200 * 365 * 24 * time.Hour
+)
+
+// news is what a round learns when it begins.
+type news struct {
+	source.Report
+	// moved is set if shards may have been copied between nodes since the last round.
+	moved bool
+	// lost has the times that the bucket has lost.
+	lost []series.Span
+	// first returns a time before which the cluster has no samples. It is costly.
+	first func() int64
+}
+
+// learn adds the news, and the periods that have to be consolidated, to the backlog.
+func (c contents) learn(cursor follow.Cursor, n news, cal calendar) follow.Cursor {
+	certain := int64(math.MinInt64) // Later times are copied at once.
+	if cursor.At != 0 {
+		certain = cursor.At - recent
+	}
+	changed, doubtful := n.Changed, n.Doubtful
+	if n.Unknown {
+		doubtful = []series.Span{series.Always()} // including the times that the cluster has dropped
+	}
+	if n.moved || len(n.Deletions) > 0 {
+		changed, doubtful = nil, slices.Concat(doubtful, changed)
+	}
+	earliest, asked := c.earliest(), false
+	clip := func(s series.Span, mint, maxt int64) series.Span {
+		if s.Mint < earliest && !asked {
+			earliest, asked = min(earliest, n.first()), true
+		}
+		return series.Span{Mint: max(s.Mint, mint, earliest), Maxt: min(s.Maxt, maxt)}
+	}
+	learned := wire.Changes{Cursor: n.Cursor, Now: cal.now, Oldest: math.MinInt64, Changed: slices.Clone(n.lost)}
+	for _, s := range changed {
+		learned.Changed = append(learned.Changed, clip(s, math.MinInt64, math.MaxInt64))
+	}
+	for _, s := range doubtful {
+		learned.Changed = append(learned.Changed, clip(s, certain, math.MaxInt64))
+		learned.Doubtful = append(learned.Doubtful, clip(s, math.MinInt64, certain))
+	}
+	cursor = cursor.Learn(&learned, time.UnixMilli(cal.now), follow.Retention{Samples: forever, Longest: forever})
+	for period, parts := range c.fragmented(cal) {
+		cursor = cursor.Doubt(wire.TimeRange{Span: period, Parts: parts})
+	}
+	return cursor
+}
+
+// uncopied returns the times that have changed, but have not been copied.
+func uncopied(cursor follow.Cursor) (all []archive.Range) {
+	for _, r := range cursor.Backlog {
+		switch n := len(all); {
+		case r.Changed.Empty():
+		case n > 0 && all[n-1].Maxt+1 == r.Mint:
+			all[n-1].Maxt = r.Maxt
+		default:
+			all = append(all, archive.Range(r.Span))
+		}
+	}
+	return all
+}
+
+// backlog returns the total length of the past times that have not been copied.
+func backlog(cursor follow.Cursor) (d time.Duration) {
+	for _, r := range uncopied(cursor) {
+		d += time.Duration(max(min(r.Maxt, cursor.At)-r.Mint, 0)) * time.Millisecond
+	}
+	return d
+}
+
+// deletions returns the deletions that a backup needs, of those in the last one and those that the cluster still knows:
+// the ones since oldest, which a restore can undo, and any that hide samples of a segment.
+func (c contents) deletions(saved, known []catalog.Deletion, oldest int64) []catalog.Deletion {
+	if len(known) > 0 {
+		saved = slices.DeleteFunc(slices.Clone(saved), func(d catalog.Deletion) bool { return d.Number >= known[0].Number })
+	}
+	return slices.DeleteFunc(slices.Concat(saved, known), func(d catalog.Deletion) bool {
+		if d.At > oldest {
+			return false
+		}
+		for seg := range c.overlapping(series.Span{Mint: d.Mint, Maxt: d.Maxt}) {
+			if seg.Deleted < d.Number {
+				return false
+			}
+		}
+		return true
+	})
+}

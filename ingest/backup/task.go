@@ -1,0 +1,146 @@
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/ingest/backup/archive"
+	"github.com/barograph-db/barograph/ingest/follow/wire"
+)
+
+const (
+	// taskMethod takes a task and returns its result, both in JSON.
+	taskMethod = "backup.task"
+	// maxResultBytes is enough for 20,000 objects.
+	maxResultBytes = 8 << 20
+	// taskTimeout bounds a task, which has at least one partition of a period to copy.
+	taskTimeout = time.Hour
+)
+
+// task asks a node to upload some partitions of a time range.
+type task struct {
+	archive.Range
+	Parts wire.Parts `json:"parts"`
+	// Replace is set if the range is a period. Its segments then get digests.
+	Replace bool `json:"replace,omitempty"`
+	// Have is the digest of what the backup has. Nothing is uploaded if the cluster has the same.
+	Have *archive.Digest `json:"have,omitempty"`
+	// Budget is the time after which the node begins no further segment.
+	Budget time.Duration `json:"budget"`
+
+	// Manifest is the key of the last manifest, which the node must be able to read.
+	Manifest string `json:"manifest"`
+	// Time is the leader's, and Deleted the number of the last deletion.
+	Time    int64  `json:"time"`
+	Deleted uint64 `json:"deleted"`
+}
+
+// result is the outcome of a task. Partitions that are neither done nor unreadable are left for another task.
+type result struct {
+	// Done are the partitions whose samples are all in Segments, or are Unchanged.
+	Done      wire.Parts        `json:"done"`
+	Segments  []archive.Segment `json:"segments,omitempty"`
+	Unchanged bool              `json:"unchanged,omitempty"`
+	// Unreadable are the partitions that can't be read at the moment, and Why is the cause.
+	Unreadable wire.Parts `json:"unreadable,omitzero"`
+	Why        string     `json:"why,omitempty"`
+}
+
+// ErrNotConfigured is returned by a node without settings.
+var ErrNotConfigured = errors.New("barograph.backup is not in the configuration of this node")
+
+var errNodeDown = errors.New("the node is down")
+
+// send has a node carry out a task.
+func (b *Backup) send(ctx context.Context, to placement.NodeID, t task) (r result, err error) {
+	ctx, cancel := context.WithTimeout(ctx, taskTimeout)
+	defer cancel()
+	if to == b.opts.Peers.Self() {
+		return b.work(ctx, t)
+	}
+	if err := call(ctx, b.opts.Peers, to, taskMethod, t, &r); err != nil {
+		return result{}, err
+	}
+	if r.Done.With(r.Unreadable).And(t.Parts).Empty() {
+		return result{}, errors.New("the node has copied nothing")
+	}
+	return r, nil
+}
+
+// call sends a request in JSON to another node. It gives up when that node is no longer alive.
+func call(ctx context.Context, p peers.Peers, to placement.NodeID, method string, request, response any) error {
+	body, err := json.Marshal(request)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	watched := make(chan struct{})
+	go func() {
+		defer close(watched)
+		for changed := p.Changed(); p.Alive(to); changed = p.Changed() {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+				return
+			}
+		}
+		cancel(errNodeDown)
+	}()
+	body, err = p.Call(ctx, to, method, body)
+	cancel(err)
+	<-watched
+	if err != nil {
+		return context.Cause(ctx)
+	}
+	return json.Unmarshal(body, response)
+}
+
+// serveJSON returns the handler for call.
+func serveJSON[Q, R any](serve func(context.Context, Q) (R, error)) rpc.Handler {
+	return rpc.Unary(func(ctx context.Context, _ rpc.Identity, body []byte) ([]byte, error) {
+		var request Q
+		if err := json.Unmarshal(body, &request); err != nil {
+			return nil, &rpc.Error{Code: rpc.Invalid, Text: err.Error()}
+		}
+		response, err := serve(ctx, request)
+		if err != nil {
+			return nil, &rpc.Error{Code: rpc.Unavailable, Text: err.Error()}
+		}
+		return json.Marshal(response)
+	})
+}
+
+// work carries out a task on this node. Tasks run one at a time, which bounds their memory.
+func (b *Backup) work(ctx context.Context, t task) (result, error) {
+	d := b.destination.Load()
+	if d == nil {
+		return result{}, ErrNotConfigured
+	}
+	if d.err != nil {
+		return result{}, d.err
+	}
+	select {
+	case b.working <- struct{}{}:
+		defer func() { <-b.working }()
+	case <-ctx.Done():
+		return result{}, context.Cause(ctx)
+	}
+	a := archive.New(d.bucket, b.opts.ClusterID())
+	if b.seen.destination != d || b.seen.manifest != t.Manifest {
+		e, _ := archive.ParseEntry(t.Manifest)
+		if _, err := a.Manifest(ctx, e); archive.IsLost(err) {
+			return result{}, fmt.Errorf("this node does not see the leader's backup in %s; all nodes need the same bucket or a shared directory: %w", d.Bucket, err)
+		} else if err != nil {
+			return result{}, err
+		}
+		b.seen.destination, b.seen.manifest = d, t.Manifest
+	}
+	c := copier{task: t, archive: a, read: b.opts.Store.Read, metrics: b.metrics, begun: time.Now()}
+	return c.run(ctx)
+}

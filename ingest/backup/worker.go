@@ -1,0 +1,233 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/ingest/backup/archive"
+	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/storage/bundle"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+const (
+	// pieceBytes is about how much is read at once. A piece has whole partitions, or a fraction of a large one.
+	pieceBytes = 8 << 20
+	// pieceBits is the number of bits of the smallest piece, and perPart how many of these a partition has.
+	pieceBits = 16
+	perPart   = 1 << (pieceBits - wire.PartBits)
+	// pieceGrowth is by how much a piece may be larger than the previous one.
+	pieceGrowth = 8
+	// segmentBytes is the size from which a segment ends with its current partition.
+	segmentBytes = 6 << 20
+)
+
+var errNoReplica = errors.New("no replica with all samples is available")
+
+// copier carries out a task.
+type copier struct {
+	task
+	archive *archive.Archive
+	read    func(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, *series.ShardSet, error)
+	metrics *metrics
+	begun   time.Time
+
+	result  result
+	writer  bundle.Writer
+	objects []archive.Object // of the current segment
+	digests wire.Digests
+}
+
+func (c *copier) run(ctx context.Context) (result, error) {
+	if c.Have != nil {
+		for range c.series(ctx) { // This computes the digests.
+		}
+		if !c.result.Unreadable.Empty() {
+			c.result.Unreadable = c.Parts
+			return c.result, ctx.Err()
+		}
+		if c.digest(c.Parts) == *c.Have {
+			return result{Done: c.Parts, Unchanged: true}, ctx.Err()
+		}
+		c.digests = wire.Digests{}
+	}
+	var current series.Shard
+	for s := range c.series(ctx) {
+		part := s.Fingerprint.Shard(wire.PartBits)
+		if part != current && (len(c.objects) > 0 || c.writer.Full() || c.writer.Bytes() >= segmentBytes) {
+			if err := c.endSegment(ctx, wire.AllParts().First(int(part))); err != nil || time.Since(c.begun) >= c.Budget {
+				return c.result, err
+			}
+		}
+		current = part
+		for i, piece := range bundle.Split(s) {
+			if i > 0 || c.writer.Full() {
+				if err := c.upload(ctx); err != nil {
+					return result{}, err
+				}
+			}
+			if err := c.writer.Add(piece); err != nil {
+				c.fail(onePart(part), err)
+			}
+		}
+	}
+	if err := ctx.Err(); err != nil {
+		return result{}, err
+	}
+	err := c.endSegment(ctx, c.Parts)
+	return c.result, err
+}
+
+func (c *copier) fail(parts wire.Parts, why error) {
+	c.result.Unreadable, c.result.Why = c.result.Unreadable.With(parts), why.Error()
+}
+
+// upload uploads the series that have been collected.
+func (c *copier) upload(ctx context.Context) error {
+	if c.writer.Len() == 0 {
+		return nil
+	}
+	o, err := c.archive.PutBundle(ctx, c.Time, aligned(c.Mint, day).Mint, &c.writer)
+	if err != nil {
+		return err
+	}
+	c.objects = append(c.objects, o)
+	c.metrics.uploaded.Add(float64(o.Size))
+	return nil
+}
+
+// endSegment ends the current segment. read are the partitions that have been read to their end.
+func (c *copier) endSegment(ctx context.Context, read wire.Parts) error {
+	if err := c.upload(ctx); err != nil {
+		return err
+	}
+	seg := archive.Segment{Range: c.Range, ReadAt: c.Time, Deleted: c.Deleted, Objects: c.objects}
+	seg.Parts = read.And(c.Parts).Without(c.result.Done).Without(c.result.Unreadable)
+	if c.Replace {
+		seg.Digest = new(c.digest(seg.Parts))
+	}
+	if len(seg.Objects) > 0 && !seg.Parts.Empty() {
+		c.result.Segments = append(c.result.Segments, seg)
+	}
+	c.result.Done, c.objects = c.result.Done.With(seg.Parts), nil
+	return nil
+}
+
+func (c *copier) digest(parts wire.Parts) archive.Digest {
+	var sum series.Digest
+	for part := range parts.Shards().All() {
+		sum.Add(c.digests[part])
+	}
+	return archive.Digest(sum)
+}
+
+// series yields the task's series in order, with their samples in its range. It adds them to the digests if the task needs
+// these, and records what can't be read. The size of each piece follows from that of the previous one.
+func (c *copier) series(ctx context.Context) iter.Seq[chunk.Series] {
+	return func(yield func(chunk.Series) bool) {
+		size := int64(perPart)
+		if c.Maxt-c.Mint >= slot {
+			size /= 16
+		}
+		for rest, offset := c.Parts, int64(0); !rest.Empty() && ctx.Err() == nil; {
+			parts := rest.First(1)
+			shards := &series.ShardSet{Bits: pieceBits}
+			if offset == 0 && size >= perPart {
+				parts = rest.First(int(size / perPart))
+				shards = parts.Shards()
+			} else {
+				for part := range parts.Shards().All() {
+					for end := min(offset+size, perPart); offset < end; offset++ {
+						shards.Add(part*perPart + series.Shard(offset))
+					}
+				}
+			}
+			if offset %= perPart; offset == 0 {
+				rest = rest.Without(parts)
+			}
+			bytes, more, err := c.piece(ctx, shards, yield)
+			if !more {
+				return
+			}
+			if err != nil {
+				c.fail(parts, err)
+				rest, offset = rest.Without(parts), 0
+				continue
+			}
+			had := int64(shards.Len()) << (pieceBits - shards.Bits)
+			size = max(1, min(had*pieceBytes/max(bytes, 1), size*pieceGrowth, 1<<pieceBits))
+		}
+	}
+}
+
+// piece yields the series of some shards, and returns about how much memory they took. more is false if yield has ended it.
+func (c *copier) piece(ctx context.Context, shards *series.ShardSet, yield func(chunk.Series) bool) (bytes int64, more bool, err error) {
+	set, missing, err := c.read(ctx, shards, c.Mint, c.Maxt)
+	if missing != nil {
+		c.fail(wire.PartsOf(missing.Overlapping(wire.PartBits)), errNoReplica)
+	}
+	if err != nil || set == nil {
+		return 0, true, err
+	}
+	defer func() { err = errors.Join(err, set.Close()) }()
+	const seriesOverhead, chunkOverhead = 64, 80
+	all := make([]chunk.Series, 0, chunk.Left(set))
+	for set.Next() {
+		s := set.At()
+		bytes += seriesOverhead + int64(len(s.Labels))
+		for _, one := range s.Chunks {
+			bytes += chunkOverhead + int64(len(one.Data))
+		}
+		if s.Chunks, err = chunk.Clip(s.Chunks, c.Mint, c.Maxt); err == nil && chunk.AnyOverlap(s.Chunks) {
+			s.Chunks, err = chunk.Compact(nil, s.Chunks)
+		}
+		if err != nil {
+			return 0, true, fmt.Errorf("chunks of %s: %w", s.Labels, err)
+		}
+		if len(s.Chunks) > 0 {
+			all = append(all, s)
+		}
+	}
+	if err = set.Err(); err == nil && c.Replace {
+		err = addDigests(&c.digests, all)
+	}
+	if err != nil {
+		return 0, true, err
+	}
+	c.metrics.read.Add(float64(countSamples(all)))
+	return bytes, !slices.ContainsFunc(all, func(s chunk.Series) bool { return !yield(s) }), nil
+}
+
+func countSamples(all []chunk.Series) (n int) {
+	for _, s := range all {
+		for _, c := range s.Chunks {
+			n += c.Samples
+		}
+	}
+	return n
+}
+
+// addDigests adds series to digests. These cover only the ends of a window, so the number of its samples is added: late
+// samples may have replaced it with a window that has the same ends.
+func addDigests(d *wire.Digests, all []chunk.Series) (err error) {
+	var windows []chunk.Window
+	for _, s := range all {
+		for _, c := range s.Chunks {
+			if c.Enc != chunk.Windows {
+				continue
+			}
+			if windows, err = chunk.AppendWindows(windows[:0], c); err != nil {
+				return fmt.Errorf("chunks of %s: %w", s.Labels, err)
+			}
+			for _, w := range windows {
+				d[s.Fingerprint.Shard(wire.PartBits)].Samples += uint64(w.Count)
+			}
+		}
+	}
+	return d.Add(chunk.SetOf(all), series.Always())
+}
