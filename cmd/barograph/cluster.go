@@ -33,6 +33,8 @@ type clusterClient struct {
 	wait   bool
 	format string
 	every  time.Duration // between two requests for the status
+	// noTimeout is set for a request that takes as long as the work that it starts.
+	noTimeout bool
 
 	warnings []string // of the last response
 }
@@ -100,7 +102,11 @@ func (c *clusterClient) do(ctx context.Context, method, path string, form url.Va
 		return err
 	}
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	resp, err := (&http.Client{Transport: rt, Timeout: time.Minute}).Do(req)
+	client := &http.Client{Transport: rt, Timeout: time.Minute}
+	if c.noTimeout {
+		client.Timeout = 0
+	}
+	resp, err := client.Do(req)
 	if err != nil {
 		return err
 	}
@@ -365,7 +371,7 @@ func printStatus(w io.Writer, s *cluster.Status, wrong []problems.Problem, now t
 	}
 	printGaps(w, s)
 	for i := range wrong { // The node checks for problems every few seconds, so they may be older than the status.
-		whole = whole && !slices.Contains([]string{"writes-fail", "queries-fail", "shards-thin"}, wrong[i].ID)
+		whole = whole && !slices.Contains([]string{"writes-fail", "queries-fail", "shards-missing", "shards-thin"}, wrong[i].ID)
 	}
 	switch {
 	case whole:

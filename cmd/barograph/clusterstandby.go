@@ -54,12 +54,7 @@ func printStandby(w io.Writer, s *cluster.Status, now time.Time) {
 	}
 	older := ""
 	if c.BacklogSeconds > 0 {
-		owed := time.Duration(c.BacklogSeconds) * time.Second
-		text := owed.String()
-		if owed >= 48*time.Hour {
-			text = fmt.Sprint(int(owed.Hours()/24), " days")
-		}
-		older = fmt.Sprintf(", and still has to read %s of older ones", text)
+		older = fmt.Sprintf(", and still has to read %s of older ones", backlogText(float64(c.BacklogSeconds)))
 	}
 	fmt.Fprintf(w, "This %s is a standby of region %s%s. It has its samples up to %s (%s ago)%s.\n",
 		what, region, from, c.Until.Format(time.RFC3339), since(c.Until, now), older)

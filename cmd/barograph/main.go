@@ -43,10 +43,11 @@ func newApp(s streams) (*kingpin.Application, []command) {
 		checkConfigCommand(app),
 		checkRulesCommand(app),
 		importCommand(app),
+		restoreCommand(app),
 		queryInstantCommand(app),
 		queryRangeCommand(app),
 		versionCommand(app),
-	}, clusterCommands(app), rulesCommands(app))
+	}, backupCommands(app), clusterCommands(app), rulesCommands(app))
 }
 
 // run parses the command line, runs its command and returns the exit code: 1 if the command fails, 2 if the command

@@ -1,0 +1,294 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+	"text/tabwriter"
+	"time"
+
+	"github.com/alecthomas/kingpin/v2"
+
+	"github.com/barograph-db/barograph/ingest/backup/restore"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+func backupCommands(app *kingpin.Application) []command {
+	group := app.Command("backup", "Trigger, list and verify backups.")
+	return []command{backupNowCommand(group), backupListCommand(group), backupCheckCommand(group)}
+}
+
+// interruptible returns a command's function whose context ends at SIGINT or SIGTERM. It then fails with the given message.
+func interruptible(run func(context.Context, streams) error, message string) func(streams) error {
+	return func(s streams) error {
+		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+		defer stop()
+		err := run(ctx, s)
+		if err != nil && ctx.Err() != nil {
+			return errors.New(message)
+		}
+		return err
+	}
+}
+
+// backupList is the command backup list.
+type backupList struct {
+	backupSource
+	all    bool
+	format string
+}
+
+func backupListCommand(group *kingpin.CmdClause) command {
+	clause, c := group.Command("list", "List the backups in a bucket, and the deletions that they can undo. No node needs to run."), &backupList{}
+	c.register(clause, "The default is all clusters.")
+	clause.Flag("all", fmt.Sprintf("List all backups and deletions, not only the newest %d. The JSON output always has all.", maxListed)).BoolVar(&c.all)
+	clause.Flag("format", "Output format: table or json.").Default("table").EnumVar(&c.format, "table", "json")
+	return command{clause: clause, run: interruptible(c.run, "interrupted")}
+}
+
+func (c *backupList) run(ctx context.Context, s streams) error {
+	store, err := c.open(ctx, s)
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	clusters, err := store.choose(c.cluster, "")
+	if err != nil {
+		return err
+	}
+	n := maxListed
+	if c.all || c.format == "json" {
+		n = math.MaxInt
+	}
+	var (
+		listed []clusterJSON
+		failed error
+	)
+	for i, cluster := range clusters {
+		history, err := cluster.History(ctx, n)
+		if err != nil {
+			return err
+		}
+		var deletions []restore.Deletion
+		if newest, err := cluster.Open(ctx, math.MaxInt64); err != nil {
+			failed = errSilent
+			fmt.Fprintf(s.err, "barograph: %s: %s\n", clusterText(cluster), escape(err.Error()))
+		} else {
+			deletions = newest.Deletions
+			printLosses(s.err, newest.Losses)
+		}
+		if c.format == "json" {
+			listed = append(listed, newClusterJSON(cluster, history, deletions))
+			continue
+		}
+		if i > 0 {
+			fmt.Fprintln(s.out)
+		}
+		if err := printHistory(s.out, cluster, history); err != nil {
+			return err
+		}
+		if len(deletions) > 0 {
+			fmt.Fprintln(s.out, "\nDeletions:")
+			printDeletions(s.out, deletions, n)
+		}
+	}
+	if c.format == "json" {
+		return errors.Join(printJSON(s.out, map[string]any{"clusters": listed}), failed)
+	}
+	return failed
+}
+
+func printLosses(w io.Writer, losses []restore.Loss) {
+	for _, l := range losses {
+		fmt.Fprintf(w, "warning: %s\n", lossText(l))
+	}
+}
+
+func printHistory(w io.Writer, c *restore.Cluster, history []restore.Summary) error {
+	fmt.Fprintf(w, "The %s has %s since %s.", clusterText(c), counted(len(c.Entries), "backup"), backupTime(c.Entries[0].Time))
+	if len(history) < len(c.Entries) {
+		fmt.Fprint(w, " These are the newest; --all lists all.")
+	}
+	fmt.Fprint(w, "\n\n")
+	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(tw, "TIME\tSTATE\tOLDEST SAMPLE\tNEWEST SAMPLE\tSAMPLES\tSIZE")
+	for _, h := range history {
+		state, oldest, newest := "incomplete", "-", "-"
+		switch {
+		case h.Err != nil:
+			fmt.Fprintf(tw, "%s\tunreadable\t-\t-\t-\t-\n", backupTime(h.Time))
+			continue
+		case h.Complete:
+			state = "complete"
+		}
+		if h.Samples > 0 {
+			oldest, newest = secondText(h.Span.Mint), secondText(h.Span.Maxt)
+		}
+		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%d\t%s\n", backupTime(h.Time), state, oldest, newest, h.Samples, size10(h.Bytes))
+	}
+	return tw.Flush()
+}
+
+// clusterJSON is a cluster in the JSON output of backup list. Its lists are in ascending order of time.
+type clusterJSON struct {
+	ID        string         `json:"id"`
+	Name      string         `json:"name"`
+	Region    string         `json:"region,omitempty"`
+	Backups   []backupJSON   `json:"backups"`
+	Deletions []deletionJSON `json:"deletions"`
+}
+
+type backupJSON struct {
+	Time       string `json:"time"`
+	Manifest   string `json:"manifest"`
+	Complete   bool   `json:"complete"`
+	CompleteAt string `json:"completeAt,omitempty"`
+	spanJSON
+	Samples int64      `json:"samples"`
+	Bytes   int64      `json:"bytes"`
+	Missing []spanJSON `json:"missing,omitempty"`
+	Error   string     `json:"error,omitempty"`
+}
+
+type deletionJSON struct {
+	Time  string `json:"time"`
+	Match string `json:"match"`
+	spanJSON
+	AsOf string `json:"asOf,omitempty"`
+}
+
+// spanJSON is a time range. An end without a limit is omitted.
+type spanJSON struct {
+	Start string `json:"start,omitempty"`
+	End   string `json:"end,omitempty"`
+}
+
+func newSpanJSON(s series.Span) (j spanJSON) {
+	start, end := bounds(s)
+	if start {
+		j.Start = backupTime(s.Mint)
+	}
+	if end {
+		j.End = backupTime(s.Maxt)
+	}
+	return j
+}
+
+func newClusterJSON(c *restore.Cluster, history []restore.Summary, deletions []restore.Deletion) clusterJSON {
+	optional := func(t int64) string {
+		if t == 0 {
+			return ""
+		}
+		return backupTime(t)
+	}
+	j := clusterJSON{ID: c.ID, Name: c.Name, Region: c.Region, Backups: []backupJSON{}, Deletions: []deletionJSON{}}
+	for _, h := range history {
+		b := backupJSON{
+			Time: backupTime(h.Time), Manifest: h.Key, Complete: h.Complete && h.Err == nil, CompleteAt: optional(h.CompleteAt),
+			Samples: h.Samples, Bytes: h.Bytes,
+		}
+		if h.Samples > 0 {
+			b.spanJSON = newSpanJSON(h.Span)
+		}
+		for _, r := range h.Missing {
+			b.Missing = append(b.Missing, newSpanJSON(r.Span()))
+		}
+		if h.Err != nil {
+			b.Error = h.Err.Error()
+		}
+		j.Backups = append(j.Backups, b)
+	}
+	for _, d := range deletions {
+		j.Deletions = append(j.Deletions, deletionJSON{backupTime(d.At), selectorText(d.Matchers), newSpanJSON(d.Span), optional(d.Before)})
+	}
+	return j
+}
+
+// backupCheck is the command backup check.
+type backupCheck struct {
+	backupSource
+	all bool
+}
+
+func backupCheckCommand(group *kingpin.CmdClause) command {
+	clause := group.Command("check", "Download and verify the newest backup, and check that the objects of all others exist. No node needs to run.")
+	c := &backupCheck{}
+	c.register(clause, "The default is all clusters.")
+	c.registerAsOf(clause)
+	clause.Flag("all", "Download and verify the objects of all backups.").BoolVar(&c.all)
+	return command{clause: clause, run: interruptible(c.run, "interrupted")}
+}
+
+func (c *backupCheck) run(ctx context.Context, s streams) error {
+	asOf, err := c.asOfTime()
+	if err != nil {
+		return err
+	}
+	store, err := c.open(ctx, s)
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	clusters, err := store.choose(c.cluster, "")
+	if err != nil {
+		return err
+	}
+	defer limitClientMemory()()
+	var failed error
+	for _, cluster := range clusters {
+		if err := c.check(ctx, s, cluster, asOf); ctx.Err() != nil {
+			return err
+		} else if err != nil {
+			failed = errSilent
+			fmt.Fprintf(s.err, "barograph: %s: %s\n", clusterText(cluster), escape(err.Error()))
+		}
+	}
+	return failed
+}
+
+func (c *backupCheck) check(ctx context.Context, s streams, cluster *restore.Cluster, asOf int64) error {
+	b, err := openBackup(ctx, cluster, asOf)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.out, "Checking the backup of %s from %s.\n", clusterText(cluster), backupTime(b.Manifest.Time))
+	everComplete := printIncomplete(s.err, b.Manifest)
+	check, err := b.NewCheck(ctx, c.all)
+	if err != nil {
+		return err
+	}
+	p := &progress{total: check.ReadBytes, start: time.Now()}
+	endBar := p.show(s.err)
+	found, err := check.Run(ctx, func(bytes int64) { p.sent.Add(bytes) })
+	endBar()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.out, "Read %s (%s), and looked for all %s of %s.\n", counted(check.Reads, "data object"), size10(check.ReadBytes),
+		counted(check.Objects, "object"), counted(check.Backups, "backup"))
+	needed := 0
+	for _, d := range found {
+		users := "The backup from " + backupTime(d.Backups[0]) + " needs it."
+		if n := len(d.Backups); n > 1 {
+			users = fmt.Sprintf("%s from %s to %s need it.", counted(n, "backup"), backupTime(d.Backups[0]), backupTime(d.Backups[n-1]))
+		}
+		fmt.Fprintf(s.err, "%s\n  %s\n", lossText(d.Loss), users)
+		if slices.Contains(d.Backups, b.Manifest.Time) {
+			needed++
+		}
+	}
+	switch {
+	case len(found) > 0:
+		return fmt.Errorf("found %s; the backup from %s needs %d of them", counted(len(found), "bad object"), backupTime(b.Manifest.Time), needed)
+	case !everComplete:
+		return errors.New("all objects are intact, but no backup was ever complete")
+	}
+	_, err = fmt.Fprintln(s.out, "No problems were found.")
+	return err
+}

@@ -1,0 +1,190 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/ingest/backup/archive"
+	"github.com/barograph-db/barograph/ingest/backup/bucket"
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/storage/bundle"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+const (
+	january1 = int64(1767225600_000) // of 2026
+	oneDay   = int64(86400_000)
+)
+
+// writtenBackups are two backups of a cluster, at noon and a minute later on January 2. Each has two samples of the series
+// "kept" and "deleted" on each of the first two days of the year. The second backup has a deletion of "deleted".
+type writtenBackups struct {
+	archive   *archive.Archive
+	dir       string
+	objects   []archive.Object
+	manifests []archive.Entry
+	newest    archive.Manifest
+}
+
+func writeBackups(t *testing.T, dir, id, name string) *writtenBackups {
+	t.Helper()
+	store, err := bucket.Open(bucket.Config{URL: dir})
+	require.NoError(t, err)
+	b, ctx, noon := &writtenBackups{archive: archive.New(store, id), dir: dir}, t.Context(), january1+oneDay*3/2
+	m := archive.Manifest{Name: name, Complete: true}
+	for _, day := range []int64{january1, january1 + oneDay} {
+		c, _ := chunk.EncodeFloats(nil, []int64{day, day + 60_000}, []float64{1, 2})
+		one, other := series.FromStrings("__name__", "kept"), series.FromStrings("__name__", "deleted")
+		if one.Fingerprint() > other.Fingerprint() {
+			one, other = other, one
+		}
+		var w bundle.Writer
+		for _, ls := range []series.Labels{one, other} {
+			require.NoError(t, w.Add(chunk.Series{Fingerprint: ls.Fingerprint(), Labels: ls, Chunks: []chunk.Chunk{c}}))
+		}
+		o, err := b.archive.PutBundle(ctx, noon, day, &w)
+		require.NoError(t, err)
+		d, err := b.archive.PutList(ctx, noon, day, []archive.Segment{{Range: o.Range, Parts: wire.AllParts(), Objects: []archive.Object{o}}})
+		require.NoError(t, err)
+		b.objects, m.Days = append(b.objects, o), append(m.Days, d)
+	}
+	cat := &catalog.Catalog{RuleGroups: []catalog.RuleGroup{{Namespace: "n", Name: "g", Definition: "name: g"}}}
+	for _, at := range []int64{noon, noon + 60_000} {
+		m.Time, m.CompleteAt = at, at
+		m.Catalog, err = b.archive.PutCatalog(ctx, at, cat, m.Catalog)
+		require.NoError(t, err)
+		b.put(t, m)
+		cat.Deletions = []catalog.Deletion{{
+			Number: 1, At: noon + 30_000, Mint: math.MinInt64, Maxt: noon,
+			Matchers: []series.KeptMatcher{{Type: labels.MatchEqual, Name: "__name__", Value: "deleted"}},
+		}}
+	}
+	return b
+}
+
+func (b *writtenBackups) put(t *testing.T, m archive.Manifest) {
+	t.Helper()
+	e, _, err := b.archive.PutManifest(t.Context(), &m)
+	require.NoError(t, err)
+	b.manifests, b.newest = append(b.manifests, e), m
+}
+
+// putIncomplete adds a backup that may lack the first minute of the year.
+func (b *writtenBackups) putIncomplete(t *testing.T, completeAt int64) {
+	t.Helper()
+	m := b.newest
+	m.Time, m.Complete, m.CompleteAt, m.Missing = m.Time+60_000, false, completeAt, []archive.Range{{Mint: january1, Maxt: january1 + 60_000}}
+	b.put(t, m)
+}
+
+func (b *writtenBackups) corrupt(t *testing.T, key string) {
+	t.Helper()
+	require.NoError(t, os.WriteFile(filepath.Join(b.dir, b.archive.Path(key)), []byte("x"), 0o600))
+}
+
+func TestBackupList(t *testing.T) {
+	dir := t.TempDir()
+	b := writeBackups(t, dir, "ab12", "prod\x1b[2J")
+	b.putIncomplete(t, b.newest.Time)
+	code, out, errOut := do("backup", "list", "--from="+dir)
+	require.Zero(t, code, errOut)
+	size := size10(b.objects[0].Size + b.objects[1].Size)
+	require.Equal(t, `The cluster prod\x1b[2J (ab12) has 3 backups since 2026-01-02T12:00:00.000Z.
+
+TIME                      STATE       OLDEST SAMPLE         NEWEST SAMPLE         SAMPLES  SIZE
+2026-01-02T12:00:00.000Z  complete    2026-01-01T00:00:00Z  2026-01-02T00:01:00Z  8        `+size+`
+2026-01-02T12:01:00.000Z  complete    2026-01-01T00:00:00Z  2026-01-02T00:01:00Z  8        `+size+`
+2026-01-02T12:02:00.000Z  incomplete  2026-01-01T00:00:00Z  2026-01-02T00:01:00Z  8        `+size+`
+
+Deletions:
+  2026-01-02T12:00:30.000Z  {__name__="deleted"}, samples until 2026-01-02T12:00:00Z
+    To undo it, restore with --as-of=2026-01-02T12:00:00.000Z --match='{__name__="deleted"}'
+`, out)
+
+	for range maxListed {
+		b.putIncomplete(t, 0)
+	}
+	_, out, _ = do("backup", "list", "--from=file://"+dir)
+	require.NotContains(t, out, " complete ")
+	_, out, _ = do("backup", "list", "--from=file://"+dir, "--all")
+	require.Contains(t, out, " complete ")
+
+	config := filepath.Join(dir, "barograph.yml")
+	require.NoError(t, os.WriteFile(config, []byte("barograph: {backup: {url: '"+dir+"'}}"), 0o600))
+	code, out, errOut = do("backup", "list", "--config.file="+config, "--format=json")
+	require.Zero(t, code, errOut)
+	var listed struct {
+		Clusters []struct{ Backups, Deletions []json.RawMessage }
+	}
+	require.NoError(t, json.Unmarshal([]byte(out), &listed))
+	require.Len(t, listed.Clusters[0].Backups, 3+maxListed)
+	require.JSONEq(t, fmt.Sprintf(`{"time": "2026-01-02T12:02:00.000Z", "manifest": %q, "complete": false, "completeAt": "2026-01-02T12:01:00.000Z",
+		"start": "2026-01-01T00:00:00.000Z", "end": "2026-01-02T00:01:00.000Z", "samples": 8, "bytes": %d,
+		"missing": [{"start": "2026-01-01T00:00:00.000Z", "end": "2026-01-01T00:01:00.000Z"}]}`, b.manifests[2].Key, b.objects[0].Size+b.objects[1].Size),
+		string(listed.Clusters[0].Backups[2]))
+	require.JSONEq(t, `{"time": "2026-01-02T12:00:30.000Z", "match": "{__name__=\"deleted\"}", "end": "2026-01-02T12:00:00.000Z",
+		"asOf": "2026-01-02T12:00:00.000Z"}`, string(listed.Clusters[0].Deletions[0]))
+}
+
+func TestBackupCheck(t *testing.T) {
+	dir := t.TempDir()
+	b, other := writeBackups(t, dir, "ab12", "prod"), writeBackups(t, dir, "cd34", "test")
+	code, out, errOut := do("backup", "check", "--from="+dir)
+	require.Zero(t, code, errOut)
+	require.Regexp(t, `(?s)prod.*Read 2 data objects.* all 8 objects of 2 backups.*No problems.*test.*No problems`, out)
+
+	b.corrupt(t, b.objects[0].Key)
+	code, out, errOut = do("backup", "check", "--from="+dir)
+	require.Equal(t, 1, code)
+	require.Regexp(t, `(?s)test.*No problems`, out)
+	require.Equal(t, "ab12/"+b.objects[0].Key+`: the object is corrupt: its SHA-256 checksum is wrong
+  It has 4 samples of 2 series from 2026-01-01T00:00:00Z to 2026-01-01T00:01:00Z.
+  2 backups from 2026-01-02T12:00:00.000Z to 2026-01-02T12:01:00.000Z need it.
+barograph: cluster prod (ab12): found 1 bad object; the backup from 2026-01-02T12:01:00.000Z needs 1 of them
+`, errOut)
+
+	other.putIncomplete(t, 0)
+	code, _, errOut = do("backup", "check", "--from="+dir, "--cluster=test")
+	require.Equal(t, 1, code)
+	require.Contains(t, errOut, "no backup was ever complete")
+}
+
+func TestBackupNow(t *testing.T) {
+	var responses []string
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodPost || r.URL.Path != "/api/v1/admin/backup" {
+			http.NotFound(w, r)
+			return
+		}
+		_, _ = io.WriteString(w, responses[0])
+		responses = responses[1:]
+	}))
+	defer server.Close()
+	responses = []string{
+		`{"status":"success","data":{"cluster":"ab12","time":"2026-01-02T12:00:00Z","complete":false,"uploadedBytes":1000,"backlogSeconds":259200}}`,
+		`{"status":"success","data":{"cluster":"ab12","time":"2026-01-02T12:01:00.5Z","complete":true,"uploadedBytes":500}}`,
+		`{"status":"error","errorType":"unavailable","error":"the bucket is gone"}`,
+	}
+	var out, errs bytes.Buffer
+	c := &clusterClient{target: target{url: server.URL}}
+	require.NoError(t, c.backUp(t.Context(), streams{out: &out, err: &errs}))
+	require.Equal(t, "Uploaded 1.0 kB so far; 3 days of samples are left.\n", errs.String())
+	require.Equal(t, "The backup of cluster ab12 from 2026-01-02T12:01:00.500Z is complete. It uploaded 1.5 kB.\n", out.String())
+
+	code, _, errOut := do("backup", "now", "--url="+server.URL)
+	require.Equal(t, 1, code)
+	require.Equal(t, "barograph: the bucket is gone\n", errOut)
+}

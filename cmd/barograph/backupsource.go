@@ -1,0 +1,277 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"text/tabwriter"
+	"time"
+
+	"github.com/alecthomas/kingpin/v2"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/problems"
+	"github.com/barograph-db/barograph/ingest/backup/archive"
+	"github.com/barograph-db/barograph/ingest/backup/bucket"
+	"github.com/barograph-db/barograph/ingest/backup/restore"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// maxListed is the number of backups, deletions or time ranges that are printed unless the user asks for all.
+const maxListed = 10
+
+// backupSource is the bucket that a command reads backups from.
+type backupSource struct {
+	flags      bucket.Config
+	configFile string
+	cluster    string
+	asOf       string
+}
+
+// register defines the flags that name the bucket and the cluster.
+func (b *backupSource) register(clause *kingpin.CmdClause, clusterDefault string) {
+	clause.Flag("from", "Location of the backups: s3://BUCKET/PREFIX, file:///PATH or a directory. S3 credentials come from "+
+		"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.").PlaceHolder("URL").StringVar(&b.flags.URL)
+	clause.Flag("endpoint", "URL of the S3 server. The default is AWS_ENDPOINT_URL.").PlaceHolder("URL").StringVar(&b.flags.Endpoint)
+	clause.Flag("region", "Region of the S3 bucket. The default is AWS_REGION.").StringVar(&b.flags.Region)
+	clause.Flag("bucket-lookup", "How requests name the S3 bucket: auto, path or dns.").PlaceHolder("auto").
+		EnumVar(&b.flags.BucketLookup, bucket.LookupAuto, bucket.LookupPath, bucket.LookupDNS)
+	clause.Flag("bucket-ca-file", "PEM certificates of the S3 server's private CA. The default is AWS_CA_BUNDLE.").PlaceHolder("FILE").StringVar(&b.flags.CAFile)
+	clause.Flag("iam-role", "Access S3 with the IAM role of this EC2 instance, ECS task or Kubernetes service account.").BoolVar(&b.flags.IAMRole)
+	clause.Flag("config.file", "Configuration file of a node, to take the location and the credentials from barograph.backup. Flags override it.").
+		PlaceHolder("FILE").StringVar(&b.configFile)
+	clause.Flag("cluster", "Cluster that wrote the backups: its name, its ID or the beginning of its ID. "+clusterDefault).StringVar(&b.cluster)
+}
+
+// registerAsOf defines the flag that selects a backup.
+func (b *backupSource) registerAsOf(clause *kingpin.CmdClause) {
+	clause.Flag("as-of", "Use the newest backup that is not after this time, in RFC 3339 or seconds since 1970.").PlaceHolder("TIME").StringVar(&b.asOf)
+}
+
+// config combines the flags, the configuration file and the environment, in this order of precedence.
+func (b *backupSource) config() (c bucket.Config, err error) {
+	if b.configFile != "" {
+		f, err := config.LoadFile(b.configFile)
+		if err != nil {
+			return c, err
+		}
+		if f.Backup() == nil {
+			return c, fmt.Errorf("--config.file: %s has no section barograph.backup", b.configFile)
+		}
+		c = f.Backup().Bucket(func(string) string { return "" })
+	}
+	c.URL, c.Endpoint = cmp.Or(b.flags.URL, c.URL), cmp.Or(b.flags.Endpoint, c.Endpoint)
+	c.Region, c.BucketLookup = cmp.Or(b.flags.Region, c.Region), cmp.Or(b.flags.BucketLookup, c.BucketLookup)
+	c.CAFile, c.IAMRole = cmp.Or(b.flags.CAFile, c.CAFile), b.flags.IAMRole || c.IAMRole
+	if c.URL == "" {
+		return c, errors.New("name the location of the backups with --from or --config.file")
+	}
+	if !strings.Contains(c.URL, ":/") {
+		c.URL, err = filepath.Abs(c.URL)
+	}
+	return c.WithEnv(os.Getenv), err
+}
+
+// backups are the clusters in an open bucket.
+type backups struct {
+	bucket.Bucket
+	location string
+	clusters []*restore.Cluster
+}
+
+// open opens the bucket, and lists its clusters. The caller closes it.
+func (b *backupSource) open(ctx context.Context, s streams) (*backups, error) {
+	c, err := b.config()
+	if err != nil {
+		return nil, err
+	}
+	store, err := bucket.Open(c)
+	if errors.Is(err, bucket.ErrNoEndpoint) {
+		return nil, errors.New("no S3 endpoint is set: set --endpoint or AWS_ENDPOINT_URL, for example to https://s3.eu-west-1.amazonaws.com")
+	} else if err != nil {
+		return nil, fmt.Errorf("the location of the backups: %w", err)
+	}
+	clusters, err := restore.NewSource(store, restore.Options{Retrying: warnOfRetries(s.err)}).Clusters(ctx)
+	if err != nil {
+		store.Close()
+		return nil, fmt.Errorf("%s: %w", c, err)
+	}
+	return &backups{store, c.String(), clusters}, nil
+}
+
+// warnOfRetries returns a function that prints an error that is being retried, at most once in 10 seconds.
+func warnOfRetries(w io.Writer) func(error) {
+	var (
+		mu   sync.Mutex
+		last time.Time
+	)
+	return func(err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if time.Since(last) >= 10*time.Second {
+			last = time.Now()
+			fmt.Fprintf(w, "warning: %s; retrying\n", escape(err.Error()))
+		}
+	}
+}
+
+// choose returns the clusters that the user means: see restore.Choose. There is at least one.
+func (b *backups) choose(name, target string) ([]*restore.Cluster, error) {
+	some := restore.Choose(b.clusters, name, target)
+	if len(some) == 0 {
+		return nil, fmt.Errorf("--cluster: %s has no backups of %q, only of these clusters:\n%s", b.location, name, clusterTable(b.clusters, target))
+	}
+	return some, nil
+}
+
+// clusterTable lists clusters, without a final line feed.
+func clusterTable(clusters []*restore.Cluster, target string) string {
+	var text strings.Builder
+	tw := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprint(tw, "  ID\tNAME\tNEWEST BACKUP")
+	for _, c := range clusters {
+		fmt.Fprintf(tw, "\n  %s\t%s\t%s", escape(c.ID), escape(cmp.Or(c.Name, "-")), backupTime(c.Newest()))
+		if c.ID == target {
+			fmt.Fprint(tw, "  (the target)")
+		}
+	}
+	_ = tw.Flush() // A strings.Builder does not fail.
+	return text.String()
+}
+
+// parseMillis parses the time in a flag, or returns unset if it is empty.
+func parseMillis(flag, s string, unset int64) (int64, error) {
+	if s == "" {
+		return unset, nil
+	}
+	t, err := parseTime(flag, s, time.Now())
+	return t.UnixMilli(), err
+}
+
+// asOfTime returns the value of --as-of.
+func (b *backupSource) asOfTime() (int64, error) { return parseMillis("as-of", b.asOf, math.MaxInt64) }
+
+// openBackup returns the backup of a cluster that --as-of selects.
+func openBackup(ctx context.Context, c *restore.Cluster, asOf int64) (*restore.Backup, error) {
+	b, err := c.Open(ctx, asOf)
+	if errors.Is(err, restore.ErrTooEarly) {
+		return nil, fmt.Errorf("--as-of: the oldest backup of %s is from %s", clusterText(c), backupTime(c.Entries[0].Time))
+	}
+	return b, err
+}
+
+func clusterText(c *restore.Cluster) string {
+	if c.Name == "" {
+		return "cluster " + escape(c.ID)
+	}
+	return fmt.Sprintf("cluster %s (%s)", escape(c.Name), escape(c.ID))
+}
+
+// backupTime prints the time of a backup exactly, so that --as-of selects that backup.
+func backupTime(t int64) string { return time.UnixMilli(t).UTC().Format("2006-01-02T15:04:05.000Z") }
+
+func secondText(t int64) string { return time.UnixMilli(t).UTC().Format(time.RFC3339) }
+
+// bounds reports which ends of a span are real times. The others stand for no limit.
+func bounds(s series.Span) (start, end bool) {
+	const year0, year10000 = -62167219200_000, 253402300800_000
+	return year0 <= s.Mint && s.Mint < year10000, year0 <= s.Maxt && s.Maxt < year10000
+}
+
+// spanText returns a phrase like "from A to B".
+func spanText(s series.Span) string {
+	switch start, end := bounds(s); {
+	case start && end:
+		return "from " + secondText(s.Mint) + " to " + secondText(s.Maxt)
+	case start:
+		return "since " + secondText(s.Mint)
+	case end:
+		return "until " + secondText(s.Maxt)
+	}
+	return "of all times"
+}
+
+// counted returns a number with its noun: "1 sample", "12,000 samples".
+func counted[N int | int64](n N, noun string) string {
+	digits := strconv.FormatInt(int64(n), 10)
+	for i := len(digits) - 3; i > 0 && n > 0; i -= 3 {
+		digits = digits[:i] + "," + digits[i:]
+	}
+	if n != 1 && !strings.HasSuffix(noun, "series") {
+		noun += "s"
+	}
+	return digits + " " + noun
+}
+
+func selectorText(matchers []*labels.Matcher) string {
+	texts := make([]string, len(matchers))
+	for i, m := range matchers {
+		texts[i] = m.String()
+	}
+	return "{" + strings.Join(texts, ",") + "}"
+}
+
+// printDeletions prints the newest n deletions, each with the flags of restore that bring its samples back.
+func printDeletions(w io.Writer, deletions []restore.Deletion, n int) {
+	if len(deletions) > n {
+		fmt.Fprintf(w, "  (%s: see barograph backup list --all)\n", counted(len(deletions)-n, "earlier deletion"))
+	}
+	for _, d := range deletions[max(0, len(deletions)-n):] {
+		selector := escape(selectorText(d.Matchers))
+		fmt.Fprintf(w, "  %s  %s, samples %s\n", backupTime(d.At), selector, spanText(d.Span))
+		if d.Before == 0 {
+			fmt.Fprintln(w, "    No backup from before this deletion is kept.")
+			continue
+		}
+		fmt.Fprintf(w, "    To undo it, restore with --as-of=%s --match=%s\n", backupTime(d.Before), problems.Quote(selector))
+	}
+}
+
+// printIncomplete says what an incomplete backup may lack. It returns false if the cluster has never completed a backup.
+func printIncomplete(w io.Writer, m *archive.Manifest) bool {
+	switch {
+	case m.Complete:
+		return true
+	case m.CompleteAt == 0:
+		fmt.Fprintln(w, "warning: this backup is incomplete, and there was no complete one before it.")
+	default:
+		fmt.Fprintf(w, "warning: this backup is incomplete. It has everything that was written before %s, but may lack later writes.\n", secondText(m.CompleteAt))
+	}
+	for i, r := range m.Missing {
+		if i == maxListed {
+			rest := series.Span{Mint: r.Mint, Maxt: m.Missing[len(m.Missing)-1].Maxt}
+			fmt.Fprintf(w, "  Samples may be missing in %s %s.\n", counted(len(m.Missing)-i, "further range"), spanText(rest))
+			break
+		}
+		fmt.Fprintf(w, "  Samples %s may be missing.\n", spanText(r.Span()))
+	}
+	return m.CompleteAt != 0
+}
+
+// lossText returns two lines: what is wrong with an object, and what it contains.
+func lossText(l restore.Loss) string {
+	contents := ""
+	switch l.Kind {
+	case restore.KindManifest:
+		contents = "It is the manifest of a backup."
+	case restore.KindCatalog:
+		contents = "It has the rule groups, pushed groups, metadata and deletions."
+	case restore.KindList:
+		contents = fmt.Sprintf("It lists the objects with %s %s.", counted(l.Samples, "sample"), spanText(l.Span))
+	case restore.KindData:
+		contents = fmt.Sprintf("It has %s of %s %s.", counted(l.Samples, "sample"), counted(l.Series, "series"), spanText(l.Span))
+	}
+	if l.Fallback != 0 {
+		contents += " The one from " + backupTime(l.Fallback) + " is used instead."
+	}
+	return escape(l.Err.Error()) + "\n  " + contents
+}

@@ -1,0 +1,257 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"net/url"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"github.com/alecthomas/kingpin/v2"
+	"github.com/prometheus/prometheus/promql/parser"
+
+	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/backup/restore"
+	"github.com/barograph-db/barograph/ingest/bulk"
+	"github.com/barograph-db/barograph/ingest/catalog"
+)
+
+// clientMemoryLimit is the soft limit of the commands that read backups. They hold at most half of it.
+const clientMemoryLimit = 400 << 20
+
+// limitClientMemory lowers the soft memory limit of the process until the returned function is called.
+func limitClientMemory() (undo func()) {
+	before := debug.SetMemoryLimit(-1)
+	debug.SetMemoryLimit(min(before, clientMemoryLimit))
+	return func() { debug.SetMemoryLimit(before) }
+}
+
+// restorer is the command restore.
+type restorer struct {
+	source      backupSource
+	target      target
+	start, end  string
+	match       []string
+	samplesOnly bool
+	dryRun      bool
+
+	// The connection to the target.
+	base *url.URL
+	http *http.Client
+	bulk *bulk.Client
+}
+
+func restoreCommand(app *kingpin.Application) command {
+	clause := app.Command("restore", "Restore a backup into a running node or cluster. A restore only adds data, so it is safe to repeat.")
+	c := &restorer{}
+	c.source.register(clause, "By default, the target's own backups are only used if there are no others.")
+	c.target.register(clause)
+	c.source.registerAsOf(clause)
+	clause.Flag("start", "Restore only the samples from this time on.").PlaceHolder("TIME").StringVar(&c.start)
+	clause.Flag("end", "Restore only the samples up to this time.").PlaceHolder("TIME").StringVar(&c.end)
+	clause.Flag("match", "Restore only the series that match this selector. Can be repeated.").PlaceHolder("SELECTOR").StringsVar(&c.match)
+	clause.Flag("samples-only", "Leave out rule groups and pushed groups, so that a drill sends no alerts. --start, --end and --match imply it.").
+		BoolVar(&c.samplesOnly)
+	clause.Flag("dry-run", "Print what would be restored, and send nothing.").BoolVar(&c.dryRun)
+	return command{clause: clause, run: interruptible(c.run, "interrupted; some samples may be restored already, and it is safe to run the command again")}
+}
+
+// selection parses the flags that select a part of the backup.
+func (c *restorer) selection() (s restore.Selection, err error) {
+	s.SamplesOnly = c.samplesOnly
+	if s.Span.Mint, err = parseMillis("start", c.start, math.MinInt64); err != nil {
+		return s, err
+	}
+	if s.Span.Maxt, err = parseMillis("end", c.end, math.MaxInt64); err != nil {
+		return s, err
+	}
+	if s.Span.Maxt < s.Span.Mint {
+		return s, errors.New("--end is before --start")
+	}
+	for _, text := range c.match {
+		matchers, err := parser.NewParser(parser.Options{}).ParseMetricSelector(text)
+		if err != nil {
+			return s, fmt.Errorf(`--match: %q is not a series selector (like up{job="node"}): %w`, text, err)
+		}
+		s.Selectors = append(s.Selectors, matchers)
+	}
+	return s, nil
+}
+
+// connect asks the target what it accepts.
+func (c *restorer) connect(ctx context.Context) (t bulk.Target, err error) {
+	if c.base, err = c.target.base(); err != nil {
+		return t, err
+	}
+	rt, err := c.target.transport()
+	if err != nil {
+		return t, err
+	}
+	c.http = &http.Client{Transport: rt}
+	c.bulk = bulk.NewClient(c.base, c.http)
+	if t, err = c.bulk.Describe(ctx); err != nil {
+		return t, fmt.Errorf("the target %s: %w", c.base.Redacted(), err)
+	}
+	return t, nil
+}
+
+// cluster returns the one cluster whose backup is restored.
+func (c *restorer) cluster(s streams, store *backups, target string) (*restore.Cluster, error) {
+	clusters, err := store.choose(c.source.cluster, target)
+	if err != nil {
+		return nil, err
+	}
+	if len(clusters) > 1 {
+		return nil, fmt.Errorf("%s has backups of several clusters; choose one with --cluster=ID:\n%s", store.location, clusterTable(store.clusters, target))
+	}
+	if c.source.cluster == "" && len(store.clusters) > 1 {
+		fmt.Fprintf(s.out, "Ignoring the target's own backups. To restore those instead, add --cluster=%s.\n", escape(target))
+	}
+	return clusters[0], nil
+}
+
+func (c *restorer) run(ctx context.Context, s streams) error {
+	selection, err := c.selection()
+	if err != nil {
+		return err
+	}
+	asOf, err := c.source.asOfTime()
+	if err != nil {
+		return err
+	}
+	store, err := c.source.open(ctx, s)
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	target, err := c.connect(ctx)
+	if c.http != nil {
+		defer c.http.CloseIdleConnections()
+	}
+	if err != nil {
+		return err
+	}
+	cluster, err := c.cluster(s, store, target.ClusterID)
+	if err != nil {
+		return err
+	}
+	backup, err := openBackup(ctx, cluster, asOf)
+	if err != nil {
+		return err
+	}
+	plan, err := backup.Plan(ctx, selection, target.Oldest)
+	if err != nil {
+		return err
+	}
+
+	var missing []error // why the restore is incomplete
+	fmt.Fprintf(s.out, "Backup:   %s, %s\nTarget:   %s\n", clusterText(cluster), backupTime(backup.Manifest.Time), c.base.Redacted())
+	printPlan(s.out, backup, plan, selection)
+	printRetention(s.err, plan, target)
+	if !printIncomplete(s.err, backup.Manifest) {
+		missing = append(missing, errors.New("the cluster never completed a backup"))
+	}
+	if printLosses(s.err, backup.Losses); len(backup.Losses) > 0 {
+		missing = append(missing, errors.New("a part of the newest backup cannot be read"))
+	}
+	if c.dryRun {
+		fmt.Fprintln(s.out, "This was a dry run, so nothing was sent.")
+		return incomplete("would be", missing)
+	}
+	for _, step := range []func(context.Context, streams, *restore.Plan) ([]error, error){c.sendSamples, c.sendCatalog} {
+		more, err := step(ctx, s, plan)
+		if err != nil {
+			return fmt.Errorf("%w\nThe restore is not finished. It is safe to run the command again", err)
+		}
+		missing = append(missing, more...)
+	}
+	return incomplete("is", missing)
+}
+
+// incomplete returns an error with the reasons, or nil if there are none.
+func incomplete(verb string, reasons []error) error {
+	if len(reasons) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the restore %s incomplete: %w", verb, errors.Join(reasons...))
+}
+
+func printPlan(w io.Writer, b *restore.Backup, p *restore.Plan, s restore.Selection) {
+	if p.Read.Samples == 0 {
+		fmt.Fprintln(w, "Samples:  none")
+	} else {
+		fmt.Fprintf(w, "Samples:  %s; reading %s in %s\n", spanText(p.Read.Span), counted(p.Read.Samples, "sample"), size10(p.Read.Bytes))
+	}
+	for _, matchers := range s.Selectors {
+		fmt.Fprintf(w, "Series:   %s\n", escape(selectorText(matchers)))
+	}
+	groups := counted(len(b.Catalog.RuleGroups), "rule group") + " and " + counted(len(b.Catalog.PushedGroups), "pushed group")
+	if !s.Groups() {
+		groups = "none; leaving out " + groups
+	}
+	fmt.Fprintf(w, "Groups:   %s\n", groups)
+	if len(p.Deletions) > 0 {
+		fmt.Fprintln(w, "Samples that were deleted before this backup are not restored:")
+		printDeletions(w, p.Deletions, maxListed)
+	}
+}
+
+// printRetention says what the target's retention does to the samples.
+func printRetention(w io.Writer, p *restore.Plan, t bulk.Target) {
+	if p.Dropped.Samples > 0 {
+		fmt.Fprintf(w, "warning: the target's retention (%s) drops about %s %s, so they are not restored. To keep them, raise --storage.retention on the target, and run this command again.\n",
+			escape(t.Retention), counted(p.Dropped.Samples, "sample"), spanText(p.Dropped.Span))
+	}
+	if p.Read.Samples > 0 && p.Read.Span.Mint < t.OldestRaw {
+		fmt.Fprintf(w, "note: the target's retention (%s) keeps the samples before %s only in downsampled form.\n", escape(t.Retention), secondText(t.OldestRaw))
+	}
+}
+
+// sendSamples restores the samples. It returns the reasons why some are missing, and an error if it could not continue.
+func (c *restorer) sendSamples(ctx context.Context, s streams, plan *restore.Plan) (missing []error, _ error) {
+	defer limitClientMemory()()
+	sender := c.bulk.NewSender(ctx, bulk.SenderOptions{Retrying: warnOfRetries(s.err)})
+	defer sender.Close()
+	p := &progress{total: plan.Read.Samples, start: time.Now(), text: func(n int64) string { return counted(n, "sample") }}
+	endBar := p.show(s.err)
+	losses, err := plan.Run(ctx, sender, func(samples int64) { p.sent.Add(samples) })
+	endBar()
+	if printLosses(s.err, losses); len(losses) > 0 {
+		missing = append(missing, fmt.Errorf("%s could not be read", counted(len(losses), "object")))
+	}
+	result := sender.Result()
+	for _, r := range result.Rejected {
+		fmt.Fprintf(s.err, "warning: the target rejected %s: %s: %s: %s\n", counted(r.Samples, "sample"), escape(r.ID), escape(r.Message), escape(r.First))
+	}
+	// The oldest samples may expire during a restore, which loses nothing that the target would have kept.
+	if slices.ContainsFunc(result.Rejected, func(r bulk.Rejection) bool { return r.ID != ingest.TooOld.ID() }) {
+		missing = append(missing, errors.New("the target rejected some samples"))
+	}
+	fmt.Fprintf(s.out, "Restored %s in %s.\n", counted(result.Samples, "sample"), time.Since(p.start).Round(time.Millisecond))
+	return missing, err
+}
+
+// sendCatalog restores metadata and groups. Its results are like those of sendSamples.
+func (c *restorer) sendCatalog(ctx context.Context, s streams, plan *restore.Plan) (missing []error, _ error) {
+	added, err := catalog.Send(ctx, c.http, c.base, plan.Catalog)
+	if err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(s.out, "Added %s, %s and %s.\n", counted(added.RuleGroups.Added, "rule group"), counted(added.PushedGroups.Added, "pushed group"),
+		counted(added.Metadata.Added, "metadata record"))
+	if n := added.RuleGroups.Skipped + added.PushedGroups.Skipped; n > 0 {
+		fmt.Fprintf(s.out, "Skipped %s that the target already has, or that had expired.\n", counted(n, "group"))
+	}
+	for _, r := range added.Rejections {
+		fmt.Fprintf(s.err, "warning: the target rejected the %s\n", escape(r.String()))
+	}
+	if n := added.Rejected(); n > 0 {
+		missing = append(missing, fmt.Errorf("the target rejected %d of the groups and metadata records", n))
+	}
+	return missing, nil
+}

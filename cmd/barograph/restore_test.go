@@ -1,0 +1,178 @@
+package main
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/ingest/bulk"
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/storage/bundle"
+)
+
+// restoreTarget is a server that records what a restore sends.
+type restoreTarget struct {
+	t    *testing.T
+	url  string
+	bulk bulk.Target
+
+	mu       sync.Mutex
+	reject   []bulk.Rejection
+	samples  map[string]int // by metric name
+	catalogs []*catalog.Catalog
+}
+
+func newRestoreTarget(t *testing.T) *restoreTarget {
+	r := &restoreTarget{t: t, bulk: bulk.Target{ClusterID: "ef56", Retention: "30d"}}
+	server := httptest.NewServer(r)
+	t.Cleanup(server.Close)
+	r.url = server.URL
+	return r
+}
+
+func (r *restoreTarget) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	body, err := io.ReadAll(req.Body)
+	assert.NoError(r.t, err)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var response any = map[string]any{"status": "success", "data": r.bulk}
+	switch {
+	case req.URL.Path == catalog.Path:
+		c, err := catalog.Decode(body)
+		assert.NoError(r.t, err)
+		assert.NotEmpty(r.t, r.samples, "the groups come after the samples")
+		r.catalogs, response = append(r.catalogs, c), catalog.Added{RuleGroups: catalog.Counts{Added: len(c.RuleGroups)}}
+	case req.Method == http.MethodPost:
+		all, err := bundle.Decode(body, nil)
+		assert.NoError(r.t, err)
+		result := bulk.Result{Rejected: r.reject}
+		for _, s := range all {
+			for _, c := range s.Chunks {
+				r.samples[string(s.Labels.Get("__name__"))] += c.Samples
+				result.Samples += int64(c.Samples)
+			}
+		}
+		response = map[string]any{"status": "success", "data": result}
+	}
+	assert.NoError(r.t, json.NewEncoder(w).Encode(response))
+}
+
+// restore runs the command, and returns all of its output.
+func (r *restoreTarget) restore(code int, dir string, args ...string) string {
+	r.t.Helper()
+	r.mu.Lock()
+	r.samples, r.catalogs = map[string]int{}, nil
+	r.mu.Unlock()
+	got, out, errOut := do(append([]string{"restore", "--from=" + dir, "--url=" + r.url}, args...)...)
+	require.Equal(r.t, code, got, out+errOut)
+	r.mu.Lock() // The caller reads what the handler has written.
+	defer r.mu.Unlock()
+	return out + errOut
+}
+
+func TestRestore(t *testing.T) {
+	dir, r := t.TempDir(), newRestoreTarget(t)
+	b := writeBackups(t, dir, "ab12", "prod")
+	plan := `Backup:   cluster prod (ab12), 2026-01-02T12:01:00.000Z
+Target:   ` + r.url + `
+Samples:  from 2026-01-01T00:00:00Z to 2026-01-02T00:01:00Z; reading 8 samples in ` + size10(b.objects[0].Size+b.objects[1].Size) + `
+Groups:   1 rule group and 0 pushed groups
+Samples that were deleted before this backup are not restored:
+  2026-01-02T12:00:30.000Z  {__name__="deleted"}, samples until 2026-01-02T12:00:00Z
+    To undo it, restore with --as-of=2026-01-02T12:00:00.000Z --match='{__name__="deleted"}'
+`
+	require.Equal(t, plan+"This was a dry run, so nothing was sent.\n", r.restore(0, dir, "--dry-run"))
+	require.Empty(t, r.samples)
+	require.Empty(t, r.catalogs)
+
+	out := r.restore(0, dir)
+	require.Contains(t, out, plan+"Restored 4 samples in ")
+	require.Contains(t, out, "Added 1 rule group, ")
+	require.Equal(t, map[string]int{"kept": 4}, r.samples)
+	require.Len(t, r.catalogs, 1)
+	require.Equal(t, b.newest.Time, r.catalogs[0].Time)
+
+	require.Contains(t, r.restore(0, dir, "--samples-only"), "none; leaving out 1 rule group")
+	require.Empty(t, r.catalogs)
+	r.restore(0, dir, "--as-of=2026-01-02T12:00:00.000Z", `--match={__name__="deleted"}`)
+	require.Equal(t, map[string]int{"deleted": 4}, r.samples)
+	require.Empty(t, r.catalogs)
+	r.restore(0, dir, "--start=2026-01-01T00:01:00Z", "--end=2026-01-02T00:00:00Z")
+	require.Equal(t, map[string]int{"kept": 2}, r.samples)
+
+	r.bulk.Oldest, r.bulk.OldestRaw = january1+oneDay, january1+2*oneDay
+	out = r.restore(0, dir)
+	require.Contains(t, out, "retention (30d) drops about 4 samples from 2026-01-01T00:00:00Z to 2026-01-01T00:01:00Z")
+	require.Contains(t, out, "before 2026-01-03T00:00:00Z only in downsampled form")
+	require.Equal(t, map[string]int{"kept": 2}, r.samples)
+}
+
+func TestRestoreSaysWhatIsMissing(t *testing.T) {
+	dir, r := t.TempDir(), newRestoreTarget(t)
+	b := writeBackups(t, dir, "ab12", "prod")
+	r.reject = []bulk.Rejection{{ID: "err-barograph-too-old", Samples: 1}}
+	r.restore(0, dir)
+	r.reject = []bulk.Rejection{{ID: "err-barograph-too-new", Samples: 1}}
+	require.Contains(t, r.restore(1, dir), "the target rejected 1 sample: err-barograph-too-new")
+	r.reject = nil
+
+	b.putIncomplete(t, b.newest.Time)
+	out := r.restore(0, dir)
+	require.Contains(t, out, "everything that was written before 2026-01-02T12:01:00Z")
+	require.Contains(t, out, "Samples from 2026-01-01T00:00:00Z to 2026-01-01T00:01:00Z may be missing.")
+	b.putIncomplete(t, 0)
+	require.Contains(t, r.restore(1, dir), "never completed a backup")
+	require.Equal(t, map[string]int{"kept": 4}, r.samples)
+
+	b.corrupt(t, b.manifests[3].Key)
+	require.Contains(t, r.restore(1, dir), "The one from 2026-01-02T12:02:00.000Z is used instead.")
+	require.Equal(t, map[string]int{"kept": 4}, r.samples)
+
+	b.corrupt(t, b.objects[1].Key)
+	out = r.restore(1, dir, "--as-of=2026-01-02T12:01:00Z")
+	require.Contains(t, out, b.objects[1].Key)
+	require.Contains(t, out, "4 samples of 2 series from 2026-01-02T00:00:00Z to 2026-01-02T00:01:00Z")
+	require.Equal(t, map[string]int{"kept": 2}, r.samples)
+	require.Len(t, r.catalogs, 1)
+}
+
+func TestRestoreChoosesACluster(t *testing.T) {
+	dir, r := t.TempDir(), newRestoreTarget(t)
+	require.Contains(t, r.restore(1, dir), "no backups were found")
+	writeBackups(t, dir, "ef56", "prod")
+	require.Contains(t, r.restore(0, dir), "Backup:   cluster prod (ef56)")
+	writeBackups(t, dir, "ab12", "prod")
+	require.Contains(t, r.restore(0, dir), "add --cluster=ef56.\nBackup:   cluster prod (ab12)")
+	writeBackups(t, dir, "cd34", "test")
+	require.Contains(t, r.restore(1, dir), `choose one with --cluster=ID:
+  ID    NAME  NEWEST BACKUP
+  ab12  prod  2026-01-02T12:01:00.000Z
+  cd34  test  2026-01-02T12:01:00.000Z
+  ef56  prod  2026-01-02T12:01:00.000Z  (the target)
+`)
+	require.Empty(t, r.samples)
+	require.Contains(t, r.restore(0, dir, "--cluster=ef"), "Backup:   cluster prod (ef56)")
+	require.Contains(t, r.restore(1, dir, "--cluster=stage"), `no backups of "stage"`)
+}
+
+func TestRestoreRejectsWrongFlags(t *testing.T) {
+	dir, r := t.TempDir(), newRestoreTarget(t)
+	writeBackups(t, dir, "ab12", "prod")
+	for flag, want := range map[string]string{
+		"--as-of=2026-01-02T11:00:00Z": "the oldest backup of cluster prod (ab12) is from 2026-01-02T12:00:00.000Z",
+		"--as-of=yesterday":            `--as-of: "yesterday" is neither`,
+		"--match=sum(up)":              `--match: "sum(up)" is not a series selector`,
+		"--config.file=" + dir + "/no": "no such file",
+	} {
+		require.Contains(t, r.restore(1, dir, flag), want)
+	}
+	require.Contains(t, r.restore(1, dir, "--start=2", "--end=1"), "--end is before --start")
+	require.Contains(t, r.restore(1, ""), "with --from or --config.file")
+	require.Contains(t, r.restore(1, "ftp://x/y"), "s3://BUCKET/PREFIX")
+}
