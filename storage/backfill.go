@@ -46,12 +46,7 @@ func (db *DB) Backfill(ctx context.Context, all []chunk.Series) (info ImportInfo
 	if err != nil {
 		return info, err
 	}
-	for _, s := range all {
-		if err := b.add(ctx, s); err != nil {
-			return info, fmt.Errorf("backfill: %w", err)
-		}
-	}
-	if err := b.store(ctx); err != nil {
+	if err := b.run(ctx, all); err != nil {
 		return info, fmt.Errorf("backfill: %w", err)
 	}
 	return info, nil
@@ -81,8 +76,9 @@ func (f *downsamplePolicy) periodOf(t int64, months map[int64]month) period {
 
 // backfill is a call of Backfill in progress.
 type backfill struct {
-	db  *DB
-	out *importing
+	db    *DB
+	out   *importing
+	limit int64 // compareBytes
 
 	// The state of the DB at the start.
 	policy downsamplePolicy
@@ -101,7 +97,7 @@ func (db *DB) newBackfill(info *ImportInfo, now time.Time) (*backfill, error) {
 	}
 	defer db.maintenance.Unlock()
 	b := &backfill{
-		db: db, out: db.newImporting(info), pending: map[period][]chunk.Series{},
+		db: db, out: db.newImporting(info), limit: compareBytes, pending: map[period][]chunk.Series{},
 		policy: db.downsamplePolicy(nil, now.UnixMilli()), oldest: db.head.OldestSample(),
 	}
 	if len(b.policy.tiers) > 0 {
@@ -109,6 +105,15 @@ func (db *DB) newBackfill(info *ImportInfo, now time.Time) (*backfill, error) {
 	}
 	b.policy.raw, b.policy.retry, b.policy.imports = maps.Clone(b.policy.raw), nil, nil // Maintenance modifies them.
 	return b, nil
+}
+
+func (b *backfill) run(ctx context.Context, all []chunk.Series) error {
+	for _, s := range all {
+		if err := b.add(ctx, s); err != nil {
+			return err
+		}
+	}
+	return b.store(ctx)
 }
 
 func (b *backfill) periodOf(t int64) period {
@@ -179,7 +184,7 @@ func (b *backfill) compare(ctx context.Context, p period, list []chunk.Series) e
 	for _, s := range list { // The pieces of overlapping chunks are out of order.
 		slices.SortStableFunc(s.Chunks, func(x, y chunk.Chunk) int { return cmp.Compare(x.MinT, y.MinT) })
 	}
-	for n, limit := len(list), int64(compareBytes); len(list) > 0; {
+	for n, limit := len(list), b.limit; len(list) > 0; {
 		n = min(n, len(list))
 		own, used, err := b.own(ctx, p, list[:n], limit)
 		if errors.Is(err, errTooMuch) {

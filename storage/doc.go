@@ -18,6 +18,12 @@
 // the retention of windows. Samples that are written for such a day later stay raw until no more arrive, and then join its
 // windows. Of two windows that overlap, the one with more samples is kept (SealInfo.Ignored).
 //
+// Import, Mend and Backfill write parts directly. Import stores a set as it is, and Mend only what is missing of it. Backfill is
+// for restores and imports of history. It also stores only what is missing, and downsamples days that are due on the way in, into
+// a part for each month. It never reduces the resolution of existing samples: windows for days that are not due lie in raw parts,
+// and windows that are wider than their part's tier keep their width without affecting other samples. While imports for a day
+// keep arriving, its parts are merged only when they have doubled its size.
+//
 // # Invariants
 //
 //   - An acknowledged sample is in the log or in a part at all times. The log is truncated only after a checkpoint, which

@@ -234,15 +234,17 @@ func heldAt(own []held, t, width int64) (Interval, held) {
 }
 
 // protected returns the sorted timestamps of what we have in a finer resolution than width, if MaxWidth protects it.
-func (m *Comparison) protected(ours []Chunk, width int64) (times []int64, err error) {
+func (m *Comparison) protected(ours []Chunk, width int64) ([]int64, error) {
 	if width <= m.MaxWidth {
 		return nil, nil
 	}
-	for _, c := range ours {
-		if c.Resolution() < width {
-			if times, err = AllTimestamps(times, c); err != nil {
-				return nil, err
-			}
+	return sortedTimes(slices.DeleteFunc(slices.Clone(ours), func(c Chunk) bool { return c.Resolution() >= width }))
+}
+
+func sortedTimes(chunks []Chunk) (times []int64, err error) {
+	for _, c := range chunks {
+		if times, err = AllTimestamps(times, c); err != nil {
+			return nil, err
 		}
 	}
 	slices.Sort(times)
@@ -289,27 +291,42 @@ func (m *Comparison) judge(theirs, ours []Chunk) ([]verdict, error) {
 	return verdicts, it.Err()
 }
 
-// thinnedRanges returns the ranges from the first to the last histogram of each of our windows that is wider than width.
-// Downsampling drops the histograms in them.
-func thinnedRanges(ours []Chunk, width int64) (ranges []held, err error) {
-	var times []int64
+// thinnedAway returns the sorted timestamps of their histograms that downsampling would drop, because they lie between the first
+// and the last one of our windows. Only windows that are at least as wide as theirs count.
+func thinnedAway(theirs, ours []Chunk, width int64) (dropped []int64, err error) {
+	ours = slices.DeleteFunc(slices.Clone(ours), func(c Chunk) bool { return c.Enc != Thinned || c.Resolution() < width })
+	theirs = slices.DeleteFunc(slices.Clone(theirs), func(c Chunk) bool { _, ok := c.kind(); return !ok })
+	if len(ours) == 0 || len(theirs) == 0 {
+		return nil, nil
+	}
+	var windows []held
 	for _, c := range ours {
-		if c.Enc != Thinned || c.Resolution() <= width {
-			continue
-		}
-		if times, err = AllTimestamps(times[:0], c); err != nil {
+		times, err := AllTimestamps(nil, c)
+		if err != nil {
 			return nil, err
 		}
 		for _, t := range times {
-			ranges = append(ranges, held{width: c.Resolution(), first: t, last: t, count: 1, latest: t})
+			windows = appendHeld(windows, held{width: c.Resolution(), first: t, last: t, count: 1, latest: t})
 		}
 	}
-	slices.SortFunc(ranges, func(a, b held) int { return cmp.Compare(a.first, b.first) })
-	joined := ranges[:0]
-	for _, h := range ranges {
+	slices.SortFunc(windows, func(a, b held) int { return cmp.Compare(a.first, b.first) })
+	joined := windows[:0] // Our chunks may overlap.
+	for _, h := range windows {
 		joined = appendHeld(joined, h)
 	}
-	return joined, nil
+	merged, err := thin(nil, JoinSorted(theirs, ours), Coarsest(ours))
+	if err != nil {
+		return nil, err
+	}
+	kept, err := sortedTimes(merged)
+	if err != nil {
+		return nil, err
+	}
+	dropped, err = sortedTimes(theirs)
+	return slices.DeleteFunc(dropped, func(t int64) bool {
+		i := sort.Search(len(joined), func(i int) bool { return joined[i].last >= t })
+		return i == len(joined) || joined[i].first > t || anyWithin(kept, Interval{t, t})
+	}), err
 }
 
 // appendSamples appends the missing samples of chunks that are all raw, or all Thinned to one width.
@@ -318,7 +335,7 @@ func (m *Comparison) appendSamples(dst, theirs, ours []Chunk, width int64) ([]Ch
 	if err != nil {
 		return dst, err
 	}
-	thinned, err := thinnedRanges(ours, width)
+	dropped, err := thinnedAway(theirs, ours, width)
 	if err != nil {
 		return dst, err
 	}
@@ -335,9 +352,6 @@ func (m *Comparison) appendSamples(dst, theirs, ours []Chunk, width int64) ([]Ch
 		for len(verdicts) > 0 && verdicts[0].MaxT < t {
 			verdicts = verdicts[1:]
 		}
-		for len(thinned) > 0 && thinned[0].last < t {
-			thinned = thinned[1:]
-		}
 		if here != chunkenc.ValNone && m.ours.AtT() < t {
 			here = m.ours.Seek(t)
 		}
@@ -350,7 +364,7 @@ func (m *Comparison) appendSamples(dst, theirs, ours []Chunk, width int64) ([]Ch
 				continue
 			}
 			replaces = at == inside
-		case typ != chunkenc.ValFloat && len(thinned) > 0 && thinned[0].first <= t, anyWithin(finer, Interval{t, t}.Widen(width)):
+		case anyWithin(dropped, Interval{t, t}), anyWithin(finer, Interval{t, t}.Widen(width)):
 			continue
 		}
 		if !replaces && here != chunkenc.ValNone && m.ours.AtT() == t && series.CompareValues(s, m.ours.Sample()) <= 0 {
