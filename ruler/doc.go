@@ -32,6 +32,11 @@
 //
 // A pending alert of a new group takes an earlier start from imported samples of ALERTS_FOR_STATE (resume.go).
 //
+// # Promotion and restore
+//
+// After a standby is promoted (Options.Takeover), and in a group that is restored from a backup (restore.go), the first
+// evaluation continues the alerts that ALERTS_FOR_STATE shows for the last moment of the other cluster.
+//
 // # No duplicate and no false alerts
 //
 // A change of an alert's state is committed by Raft before it is acted on. Each assignment of a group has a lease number,

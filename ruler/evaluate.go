@@ -39,8 +39,8 @@ type evaluation struct {
 	since  int64 // time after which the group's timestamps begin
 	scope  scope
 	before memory
-	// continues is set if another cluster has evaluated the group before.
-	continues bool
+	// continues is the time up to which another cluster has evaluated the group before; 0 if none has.
+	continues int64
 
 	waiting []result
 	waits   int             // number of these samples
@@ -330,7 +330,7 @@ func (e *evaluation) alerting(ctx context.Context, res *result, vector promql.Ve
 		return nil, lacking
 	}
 	before := e.before.alerts[r.ID]
-	if e.continues && r.For > 0 && len(found) > 0 {
+	if e.continues != 0 && r.For > 0 && len(found) > 0 {
 		if before, err = e.inherited(ctx, r, found); err != nil {
 			return nil, err
 		}
@@ -347,9 +347,9 @@ func (e *evaluation) alerting(ctx context.Context, res *result, vector promql.Ve
 	return lacking, nil
 }
 
-// inherited returns the alerts of a rule as the cluster had them from which this one has taken over.
+// inherited returns the alerts of a rule as the cluster had them from which this one has taken over, or was restored.
 func (e *evaluation) inherited(ctx context.Context, r *rules.Rule, found []alert.Found) ([]*alert.Alert, error) {
-	until := e.opts.Takeover.Until
+	until := e.continues
 	vector, err := e.opts.Query(ctx, alert.ForSeries(r.Name), until)
 	if err != nil {
 		return nil, err

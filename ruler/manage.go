@@ -63,21 +63,10 @@ func (r *Ruler) Managed(namespace string) []*ledger.Group {
 // SetGroup stores a rule group, or replaces the text of an existing one. It returns once the change is committed and applied
 // on this node.
 func (r *Ruler) SetGroup(ctx context.Context, namespace string, text []byte) error {
-	if err := checkNamespace(namespace); err != nil {
-		return err
-	}
-	opts := r.settings.Load().Rules
-	if r.opts.Account != nil {
-		var release func()
-		opts.Account, release = r.opts.Account(ctx)
-		defer release()
-	}
-	group, err := rules.Single(text, opts)
-	if _, ok := errors.AsType[*Passing](err); ok {
-		return err
-	}
+	group, release, err := r.validate(ctx, namespace, text)
+	defer release()
 	if err != nil {
-		return &InvalidError{err}
+		return err
 	}
 	key := rules.Key{Namespace: namespace, Name: group.Name}
 	if err := r.refuseFile(key); err != nil {
@@ -88,6 +77,23 @@ func (r *Ruler) SetGroup(ctx context.Context, namespace string, text []byte) err
 		return err
 	}
 	return r.await(ctx, func(v *ledger.View) bool { g := v.Group(key); return g != nil && g.YAML == group.YAML })
+}
+
+// validate parses a group that a client has sent. Its memory is accounted for until release is called, also after an error.
+func (r *Ruler) validate(ctx context.Context, namespace string, text []byte) (group rules.Text, release func(), err error) {
+	release = func() {}
+	if err := checkNamespace(namespace); err != nil {
+		return group, release, err
+	}
+	opts := r.settings.Load().Rules
+	if r.opts.Account != nil {
+		opts.Account, release = r.opts.Account(ctx)
+	}
+	group, err = rules.Single(text, opts)
+	if _, passing := errors.AsType[*Passing](err); err != nil && !passing {
+		err = &InvalidError{err}
+	}
+	return group, release, err
 }
 
 // RemoveGroup removes a group stored by SetGroup, or, without a name, a whole namespace.

@@ -26,6 +26,7 @@ type runner struct {
 
 	at     int64 // last committed timestamp, 0 for none
 	since  int64 // time after which timestamps begin
+	backup int64 // see ledger.Group.Restored
 	memory memory
 	hold   time.Time // alerts that are not found are kept until then
 	// slow is the total duration of the latest evaluations in a row that each took longer than the interval.
@@ -36,7 +37,7 @@ type runner struct {
 // node.
 func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 	u := &runner{
-		Ruler: r, group: p.group, lease: g.Lease, edit: g.Edit, at: g.At, since: g.Since,
+		Ruler: r, group: p.group, lease: g.Lease, edit: g.Edit, at: g.At, since: g.Since, backup: g.Restored,
 		expand: r.expander(p.settings.ExternalLabels),
 		memory: r.remember(g, before),
 	}
@@ -177,10 +178,21 @@ func (u *runner) next(now int64) int64 {
 	return u.afterOutages(next)
 }
 
+// continues returns the time at which another cluster had the alerts that the next evaluation continues, or 0.
+func (u *runner) continues() int64 {
+	switch {
+	case u.at == 0 && u.backup != 0:
+		return u.backup
+	case u.opts.Takeover.concerns(u.at, u.since):
+		return u.opts.Takeover.Until
+	}
+	return 0
+}
+
 func (u *runner) evaluation(at int64) *evaluation {
 	return &evaluation{
 		Ruler: u.Ruler, group: u.group, counts: u.metrics.group(u.group.Key), expand: u.expand, at: at, since: u.since, before: u.memory,
-		scope: u.scope(at, time.Now().Before(u.hold)), continues: u.opts.Takeover.concerns(u.at, u.since),
+		scope: u.scope(at, time.Now().Before(u.hold)), continues: u.continues(),
 		out: ledger.Evaluated{Namespace: u.group.Key.Namespace, Name: u.group.Key.Name, Lease: u.lease, Edit: u.edit},
 	}
 }

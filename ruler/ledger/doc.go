@@ -4,7 +4,7 @@
 //	files    a node's rule files        replaces all groups that came from files
 //	set      the rule API               puts one group in, or takes groups out
 //	assign   the leader                 gives groups to nodes, under the next lease number
-//	carry    a node that was by itself  brings a group along, with all that is known of it
+//	carry    a joining node, a restore  adds a group with its state, unless the name is taken
 //	evaluated the groups' owners        a timestamp is done: reports, and the alerts that changed
 //	alive    the leader                 samples could be taken until then
 //	outage   the leader                 no node could take samples for a while

@@ -215,6 +215,7 @@ func (s *State) evaluated(e *Evaluated) Verdict {
 		next.Since, next.Alerts = min(g.Since, e.At), alert.SetBack(g.Alerts, g.At, e.At)
 	}
 	next.At, next.Began, next.Seconds, next.Rules = e.At, e.Began, e.Seconds, e.Rules
+	next.Restored = 0
 	cost := min(max(e.Cost, 0), maxSeconds)
 	next.Cost = cost
 	if g.At != 0 {
@@ -277,6 +278,9 @@ type Record struct {
 	Cost    float64  `json:"cost,omitempty"`
 	Rules   []Report `json:"rules,omitempty"`
 	Alerts  []Change `json:"alerts,omitempty"`
+
+	// Restored needs no newer version. A node that ignores it only lets the `for` of the group's alerts begin again.
+	Restored int64 `json:"restored,omitempty"`
 }
 
 // Record returns the encoded form of the group.
@@ -284,6 +288,7 @@ func (g *Group) Record() *Record {
 	r := &Record{
 		Source: Source{Namespace: g.Key.Namespace, Name: g.Key.Name, YAML: g.YAML}, Origin: g.Origin, Edit: g.Edit,
 		Owner: g.Owner, Lease: g.Lease, Since: g.Since, At: g.At, Began: g.Began, Seconds: g.Seconds, Cost: g.Cost, Rules: g.Rules,
+		Restored: g.Restored,
 	}
 	for id, alerts := range g.Alerts {
 		c, _ := Changes(nil, alerts)
@@ -298,7 +303,7 @@ func (r *Record) group() *Group {
 	g := &Group{
 		Key: rules.Key{Namespace: r.Namespace, Name: r.Name}, Origin: r.Origin, YAML: r.YAML, Edit: r.Edit,
 		Owner: r.Owner, Lease: r.Lease, Since: r.Since, At: r.At, Began: r.Began, Seconds: r.Seconds, Cost: r.Cost, Rules: r.Rules,
-		Alerts: map[rules.ID][]*alert.Alert{},
+		Restored: r.Restored, Alerts: map[rules.ID][]*alert.Alert{},
 	}
 	for i := range r.Alerts {
 		g.Alerts[r.Alerts[i].Rule] = r.Alerts[i].with(nil)

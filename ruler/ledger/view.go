@@ -32,6 +32,9 @@ type Group struct {
 	// Since is when the group got its first owner, in Unix milliseconds. Its timestamps begin then, even if that owner never
 	// evaluated any.
 	Since int64
+	// Restored is the time of the backup from which the group was restored, in Unix milliseconds. Its first evaluation
+	// continues the alerts of that time, and resets it to 0.
+	Restored int64
 
 	// At is the last evaluated timestamp, in Unix milliseconds, 0 for none.
 	At      int64

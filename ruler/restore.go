@@ -1,0 +1,75 @@
+package ruler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/ruler/rules"
+)
+
+// RestoreGroup adds a group of the rule API from a backup, and reports false if its name is taken. It validates the group as
+// SetGroup does. The alerts of its first evaluation continue from the samples of ALERTS_FOR_STATE at the time of the backup,
+// which is in Unix milliseconds; 0 means now.
+func (r *Ruler) RestoreGroup(ctx context.Context, s ledger.Source, at int64) (added bool, err error) {
+	key := rules.Key{Namespace: s.Namespace, Name: s.Name}
+	if view, _ := r.opts.Ledger.View(); view.Group(key) != nil {
+		return false, nil
+	}
+	group, release, err := r.validate(ctx, s.Namespace, []byte(s.YAML))
+	defer release()
+	if err != nil {
+		return false, err
+	}
+	if group.Name != s.Name {
+		return false, &InvalidError{fmt.Errorf("its definition has the name %.200q", group.Name)}
+	}
+	if now := time.Now().UnixMilli(); at <= 0 || at > now {
+		at = now
+	}
+	s.YAML = group.YAML
+	_, err = r.change(ctx, &ledger.Command{Carry: &ledger.Record{Source: s, Origin: ledger.FromAPI, Restored: at}})
+	if refused, ok := errors.AsType[*ledger.RefusedError](err); ok {
+		return false, &InvalidError{refused}
+	}
+	if err != nil {
+		return false, err
+	}
+	return true, r.await(ctx, func(v *ledger.View) bool { return v.Group(key) != nil })
+}
+
+// MirrorGroups stores the groups that the rule API of a primary has, and with prune removes all others of this rule API. It
+// does not validate them again, since the limits of a standby must not cost it rules. If the ledger rejects a group, the
+// others are still stored.
+func (r *Ruler) MirrorGroups(ctx context.Context, all []ledger.Source, prune bool) error {
+	wanted := make(map[rules.Key]bool, len(all))
+	for _, s := range all {
+		wanted[rules.Key{Namespace: s.Namespace, Name: s.Name}] = true
+	}
+	for _, g := range r.Managed("") {
+		if wanted[g.Key] || !prune {
+			continue
+		}
+		if err := r.set(ctx, ledger.Source{Namespace: g.Key.Namespace, Name: g.Key.Name}); err != nil && !errors.Is(err, ErrNotFound) {
+			return fmt.Errorf("remove rule group %.200q: %w", g.Key, err)
+		}
+		r.opts.Logger.Info("Removed a rule group that the primary does not have", "group", g.Key.String())
+	}
+	view, _ := r.opts.Ledger.View()
+	var rejected error
+	for _, s := range all {
+		key := rules.Key{Namespace: s.Namespace, Name: s.Name}
+		if g := view.Group(key); s.Name == "" || s.YAML == "" || g != nil && g.Origin == ledger.FromAPI && g.YAML == s.YAML {
+			continue // Without a name or a text, the command would remove groups.
+		}
+		if err := r.set(ctx, s); err != nil {
+			rejected = fmt.Errorf("store rule group %.200q: %w", key, err)
+			if _, ok := errors.AsType[*InvalidError](err); !ok {
+				break
+			}
+		}
+	}
+	return rejected
+}
