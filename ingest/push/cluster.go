@@ -52,6 +52,9 @@ func (c *Cluster) Configure(opts *Options) {
 	opts.Mine, opts.Confirm, opts.Others = c.sharing.OwnsGroup, c.sharing.Fence().Confirm, c.otherGroups
 }
 
+// Lists returns the replicated lists of series.
+func (c *Cluster) Lists() groups.Lists { return c.lists }
+
 // Accept gives g this node's share of the groups, and returns the handler for the pushes of clients.
 func (c *Cluster) Accept(g *Gateway) http.Handler {
 	c.gateway.Store(g)

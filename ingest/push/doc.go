@@ -53,6 +53,11 @@
 // A list of each group's series is on disk (groups.Lists), written when the set changes, before the push that changes it is answered. Their values and
 // labels are read from storage (restore.go) when the group is next due or pushed.
 //
+// # In backups, snapshots and standbys
+//
+// A catalog has only the lists (catalog.go). A standby saves them, and after its promotion loads the groups as after a restart.
+// An import looks up the values at the time of the backup, which may be long ago, and stores them again under this view.
+//
 // # Who holds what
 //
 // Gateway.mu guards which groups there are, due.mu when they are looked at; both are held for moments. group.turn is held while samples of

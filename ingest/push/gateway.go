@@ -208,29 +208,44 @@ func (g *Gateway) keep(ctx context.Context, one *group) error {
 	if !one.unlisted {
 		return nil
 	}
-	err := g.opts.Lists.Put(ctx, one.key, one.listed())
-	if errors.Is(err, groups.ErrFull) {
-		return &ingest.Error{Reason: ingest.TooManyPushGroups, Err: err}
-	}
-	if err != nil {
-		return fmt.Errorf("keep the list of the series of %s: %w", one.key, err)
+	if err := g.put(ctx, one.key, one.listed()); err != nil {
+		return err
 	}
 	one.unlisted = false
 	return nil
 }
 
-// room refuses a push that would make the lists of all groups larger than they may be.
-func (g *Gateway) room(one *group) error {
-	most := g.settings.Load().MaxBytes
-	if o := g.opts.MaxBytes; o > 0 {
-		most = min(most, o)
+func (g *Gateway) put(ctx context.Context, key groups.Group, list []byte) error {
+	err := g.opts.Lists.Put(ctx, key, list)
+	if errors.Is(err, groups.ErrFull) {
+		return &ingest.Error{Reason: ingest.TooManyPushGroups, Err: err}
 	}
-	grows := one.listBytes() - len(g.opts.Lists.Get(one.key))
-	if total := g.opts.Lists.Bytes() + grows; grows > 0 && total > most {
-		g.metrics.refused[tooManyBytes].Inc()
-		return ingest.Errorf(ingest.TooManyPushGroups, "the lists of their series would take %d bytes, and barograph.push.max_bytes is %d", total, most)
+	if err != nil {
+		return fmt.Errorf("keep the list of the series of %s: %w", key, err)
 	}
 	return nil
+}
+
+// room refuses a push that would make the lists of all groups larger than they may be.
+func (g *Gateway) room(one *group) error {
+	grows := one.listBytes() - len(g.opts.Lists.Get(one.key))
+	if total := g.opts.Lists.Bytes() + grows; grows > 0 && total > g.maxBytes() {
+		return g.refuseBytes(total)
+	}
+	return nil
+}
+
+// maxBytes returns the limit on the size of all lists.
+func (g *Gateway) maxBytes() int {
+	if limit := g.opts.MaxBytes; limit > 0 {
+		return min(limit, g.settings.Load().MaxBytes)
+	}
+	return g.settings.Load().MaxBytes
+}
+
+func (g *Gateway) refuseBytes(total int) error {
+	g.metrics.refused[tooManyBytes].Inc()
+	return ingest.Errorf(ingest.TooManyPushGroups, "the lists of their series would take %d bytes, and barograph.push.max_bytes is %d", total, g.maxBytes())
 }
 
 // push stores what was pushed at a time, and makes it part of its group.

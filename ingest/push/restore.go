@@ -108,23 +108,27 @@ func (g *group) restore(s Last, ends int64, kinds map[string]kind) {
 	g.newest = max(g.newest, s.T)
 }
 
-// kinds are the types and descriptions of metrics that storage knows. They are asked for once, when groups are restored.
+// kinds are the types and descriptions of metrics that storage knows. They are read when groups are loaded.
 type kinds struct {
 	mu    sync.Mutex
 	known map[string]kind
+	read  time.Time
 }
+
+// kindsTTL is how long kinds are cached. An import may add metadata along with its groups.
+const kindsTTL = time.Minute
 
 func (k *kinds) get(ctx context.Context, o Options) map[string]kind {
 	k.mu.Lock()
-	known := k.known
+	known, fresh := k.known, time.Since(k.read) < kindsTTL
 	k.mu.Unlock()
-	if known != nil || o.Metadata == nil {
+	if fresh || o.Metadata == nil {
 		return known
 	}
 	all, err := o.Metadata(ctx)
 	if err != nil {
 		o.Logger.Debug("Pushed series are shown without their types until they are pushed again", "err", err)
-		return nil
+		return known
 	}
 	known = make(map[string]kind, len(all))
 	for _, m := range all {
@@ -132,7 +136,7 @@ func (k *kinds) get(ctx context.Context, o Options) map[string]kind {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.known = known
+	k.known, k.read = known, time.Now()
 	return known
 }
 
