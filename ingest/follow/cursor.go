@@ -42,6 +42,10 @@ type Cursor struct {
 	Stored int64
 	// Promoted is when the standby became the region itself, in ms; 0 while it is a standby.
 	Promoted int64
+	// Primary is the ID of the cluster whose groups the standby mirrors. Replaced is when that cluster took the place of
+	// another one, in ms; 0 if it was the first.
+	Primary  string
+	Replaced int64
 	// Checkpoint is JSON that another reader of changes, such as the backup, commits together with its cursor.
 	Checkpoint json.RawMessage
 }

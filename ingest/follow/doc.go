@@ -53,6 +53,13 @@
 //
 // What users delete in the region is deleted in the standby, before it reads what has changed.
 //
+// # Rule groups and pushed groups
+//
+// After the newest samples of each round, the standby sends the digests of its own groups (package catalog), and gets the
+// buckets that differ. It stores them where a primary has them, in Raft or in the files of a standalone node, but neither
+// evaluates nor repeats them until it is promoted. There is no cursor for this: whatever has failed still differs in the next
+// round. Groups that the primary lacks are removed, except for a day after another cluster has taken its place.
+//
 // # Taking over
 //
 // State.Promote makes the standby the region itself. Most parts of a node depend on that, so each node keeps its Role in a

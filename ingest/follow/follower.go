@@ -34,6 +34,10 @@ type Follower struct {
 	// proposed is the last cursor that the nodes could not agree upon. It is as true as one that they have.
 	proposed Cursor
 	compared map[int64]comparison // of older samples, by the start of their slot
+	// mirrorFails is set if the last attempt to replicate groups has failed. unsupported is when the primary last rejected it
+	// because of its release.
+	mirrorFails bool
+	unsupported time.Time
 }
 
 type settings struct {
@@ -147,6 +151,7 @@ func (f *Follower) round(ctx context.Context, s *settings, begin time.Time) erro
 	if agreed := r.agree(ctx); err != nil || agreed != nil {
 		return errors.Join(err, agreed)
 	}
+	r.mirrorGroups(ctx)
 	some, err := r.older(ctx, begin.Add(s.Every))
 	if some {
 		err = errors.Join(err, r.agree(ctx))

@@ -14,6 +14,8 @@ type metrics struct {
 	samples  prometheus.Counter
 	received prometheus.Counter
 	rejected *prometheus.CounterVec
+
+	mirrorFailures prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer, s *State) *metrics {
@@ -43,6 +45,10 @@ func newMetrics(reg prometheus.Registerer, s *State) *metrics {
 			Name: "barograph_follow_rejected_samples_total",
 			Help: "Samples from the region that this standby rejected, by reason.",
 		}, []string{"reason"}),
+		mirrorFailures: f.NewCounter(prometheus.CounterOpts{
+			Name: "barograph_follow_catalog_failures_total",
+			Help: "Failed attempts of this standby to replicate the rule groups and pushed groups of its region.",
+		}),
 	}
 	for r := range ingest.Reasons { // So rate sees the first ones, too.
 		m.rejected.WithLabelValues(r.Name())

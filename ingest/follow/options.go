@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/follow/source"
 	"github.com/barograph-db/barograph/ingest/follow/wire"
 )
@@ -32,6 +33,10 @@ type Options struct {
 	Import func(ctx context.Context, of wire.TimeRange, blocks [][]byte) error
 	// Complete returns an error if Import can't reach all nodes at the moment.
 	Complete func() error
+	// Groups returns a catalog with the rule groups and pushed groups of the standby.
+	Groups func() *catalog.Catalog
+	// Mirror stores the groups of a catalog on all nodes of the standby, and with prune removes all others.
+	Mirror func(ctx context.Context, c *catalog.Catalog, prune bool) error
 	// Retention is how long the standby keeps samples.
 	Retention Retention
 

@@ -42,6 +42,9 @@ type command struct {
 
 	Promoted   int64           `json:"promoted,omitempty"`
 	Checkpoint json.RawMessage `json:"checkpoint,omitempty"`
+
+	Primary  string `json:"primary,omitempty"`
+	Replaced int64  `json:"replaced,omitempty"`
 }
 
 type backlogRecord struct {
@@ -53,6 +56,7 @@ type backlogRecord struct {
 
 func (m Cursor) encode() []byte {
 	c := command{Version: stateVersion, Number: m.Number, Stamp: m.Stamp, At: m.At, Stored: m.Stored, Promoted: m.Promoted, Checkpoint: m.Checkpoint}
+	c.Primary, c.Replaced = m.Primary, m.Replaced
 	for _, o := range m.Backlog {
 		c.Backlog = append(c.Backlog, backlogRecord{o.Mint, o.Maxt, o.Changed, o.Doubtful})
 	}
@@ -72,6 +76,7 @@ func decodeCommand(b []byte) (m Cursor, err error) {
 		return m, fmt.Errorf("mark of a copy: %w %d", fields.ErrVersion, c.Version)
 	}
 	m = Cursor{Number: c.Number, Stamp: c.Stamp, At: c.At, Stored: c.Stored, Promoted: c.Promoted, Checkpoint: c.Checkpoint}
+	m.Primary, m.Replaced = c.Primary, c.Replaced
 	for _, o := range c.Backlog {
 		m.Backlog = append(m.Backlog, BacklogRange{series.Span{Mint: o.Mint, Maxt: o.Maxt}, o.Changed, o.Doubtful})
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/follow/source"
 	"github.com/barograph-db/barograph/ingest/follow/wire"
 	"github.com/barograph-db/barograph/storage/changes"
@@ -50,6 +51,11 @@ type world struct {
 	mute                bool               // The nodes of the standby can't agree.
 	life                context.CancelFunc // ends the follower
 	ended               chan error
+
+	groups, mirrored *catalog.Catalog // of the region and of the standby
+	clusterID        string           // of the region
+	groupsErr        error            // The region can't read its groups.
+	mirrors          int              // calls of Options.Mirror
 }
 
 // site is a store.
@@ -126,8 +132,17 @@ func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{
 		t: t, rng: rand.New(rand.NewPCG(seed, 1)), log: changes.New(), state: NewState(), kept: 6 * time.Hour,
 		region: site{storagetest.NewOracle(), map[string]series.Ref{}}, copy: site{storagetest.NewOracle(), map[string]series.Ref{}},
+		groups: &catalog.Catalog{}, mirrored: &catalog.Catalog{}, clusterID: "first",
 	}
 	w.source = source.New(source.Options{
+		Groups: func(context.Context) (c *catalog.Catalog, err error) {
+			w.set(func() { c, err = w.groups, w.groupsErr })
+			return c, err
+		},
+		ClusterID: func() (id string) {
+			w.set(func() { id = w.clusterID })
+			return id
+		},
 		Region: "shanghai", Retention: 6 * time.Hour, Deletions: func() *source.Deletions { return &w.erased },
 		Changed: func(_ context.Context, before map[placement.NodeID]changes.Stamp) (source.Changed, error) {
 			w.mu.Lock()
@@ -182,6 +197,11 @@ func (w *world) start() {
 	f := New(Options{
 		Region: "shanghai", State: w.state, Leads: func() bool { return true }, Retention: Retention{Samples: w.kept, Longest: 6 * time.Hour},
 		Complete: func() error { return nil },
+		Groups: func() (c *catalog.Catalog) {
+			w.set(func() { c = w.mirrored })
+			return c
+		},
+		Mirror: w.mirror,
 		Import: func(ctx context.Context, of wire.TimeRange, blocks [][]byte) error {
 			w.mu.Lock()
 			defer w.mu.Unlock()

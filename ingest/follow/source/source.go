@@ -12,6 +12,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/remote"
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/follow/wire"
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -38,6 +39,9 @@ type Options struct {
 	// Metadata returns the metadata of all metric families, and Exemplars all exemplars in some time.
 	Metadata  func(ctx context.Context) ([]frame.Metadata, error)
 	Exemplars func(ctx context.Context, mint, maxt int64) ([]frame.ExemplarSeries, error)
+	// Groups returns the catalog of the region with its rule groups and pushed groups, and ClusterID the region's ID.
+	Groups    func(ctx context.Context) (*catalog.Catalog, error)
+	ClusterID func() string
 	// Retention is how long raw samples are kept.
 	Retention time.Duration
 
@@ -89,6 +93,9 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	switch {
+	case q.Catalog != nil:
+		s.groups(r.Context(), w, q.Catalog)
+		return
 	case q.Digest != nil:
 		s.digests(r.Context(), s.begin(w), *q.Digest)
 		return
@@ -111,6 +118,19 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if out.Changes(c) == nil {
+		_ = out.End() // The standby has gone.
+	}
+}
+
+// groups sends the rule groups and pushed groups in the buckets that differ from those of a standby.
+func (s *Source) groups(ctx context.Context, w http.ResponseWriter, theirs *catalog.Digests) {
+	c, err := s.opts.Groups(ctx)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	out := s.begin(w)
+	if out.Catalog(wire.CatalogHeader{ClusterID: s.opts.ClusterID(), Differing: c.Digests().Differing(theirs)}, c) == nil {
 		_ = out.End() // The standby has gone.
 	}
 }

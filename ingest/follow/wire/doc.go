@@ -6,6 +6,7 @@
 //	         | 2 samples    u64 session | uvarint records | uvarint most bytes | uvarint n | range...
 //	         | 3 digests    range
 //	         | 4 stored     uvarint most bytes | uvarint n | range...
+//	         | 5 catalog    64 u64: the digests of the standby's groups, see catalog.Digests
 //	range    = varint mint | uvarint maxt-mint | parts
 //	parts    = 32 bytes: a bit for each of 256 parts, the lowest first
 //
@@ -17,6 +18,7 @@
 //	         | 5 | uvarint range | parts | missing u8: 1 they can't be read now
 //	         | 6 | parts | digest of each of them, the lowest first
 //	         | 7 | text deletion  before the changes: what users have deleted
+//	         | 8 | text cluster ID | u64 buckets that differ; if any do, records follow with the pieces of their catalog
 //	block    = zstd of series... each is | text labels | text row of chunks, see package chunk |
 //	deletion = varint mint | uvarint maxt-mint | uvarint n | (type u8 | text name | text value)...
 //	digest   = uvarint number of samples | [u64 sum, if there are some]      see series.Digest; a window has its first and last sample

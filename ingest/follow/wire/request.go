@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -19,6 +21,7 @@ const (
 	askSamples = 2
 	askDigests = 3
 	askStored  = 4
+	askCatalog = 5
 )
 
 const (
@@ -50,7 +53,7 @@ type TimeRange struct {
 	Parts Parts
 }
 
-// Request is what a standby asks its region: for a digest, for samples if there are time ranges, or else for changes.
+// Request is what a standby asks its region: for the catalog, for a digest, for samples if there are time ranges, or else for changes.
 type Request struct {
 	// Cursor is what the region called the moment since which changes are wanted.
 	Cursor []byte
@@ -66,10 +69,25 @@ type Request struct {
 
 	// Digest is the time range of which digests are wanted.
 	Digest *TimeRange
+
+	// Catalog has the digests of the standby's catalog, and asks for the buckets that differ.
+	Catalog *catalog.Digests
+}
+
+// RejectsCatalog reports whether an error is that of a region of release 0.2.0 that was asked for its catalog.
+func RejectsCatalog(err error) bool {
+	return strings.Contains(err.Error(), fmt.Sprintf("question of kind %d", askCatalog))
 }
 
 // Append appends the encoded request.
 func (q *Request) Append(dst []byte) []byte {
+	if q.Catalog != nil {
+		dst = append(dst, version, askCatalog)
+		for _, sum := range q.Catalog {
+			dst = binary.LittleEndian.AppendUint64(dst, sum)
+		}
+		return dst
+	}
 	if q.Digest != nil {
 		return AppendTimeRange(append(dst, version, askDigests), *q.Digest)
 	}
@@ -116,6 +134,11 @@ func DecodeRequest(b []byte) (*Request, error) {
 		}
 	case askDigests:
 		q.Digest = &TimeRange{d.span(), d.parts()}
+	case askCatalog:
+		q.Catalog = &catalog.Digests{}
+		for i := range q.Catalog {
+			q.Catalog[i] = d.Uint64()
+		}
 	default:
 		d.Failf("question of kind %d", kind)
 	}

@@ -21,6 +21,7 @@ const (
 	frameRead      = 5
 	frameDigests   = 6
 	frameDeleted   = 7
+	frameCatalog   = 8
 )
 
 const (
@@ -151,6 +152,8 @@ type Event struct {
 	// Digests are those of Parts.
 	Digests *Digests
 	Parts   Parts
+	// Catalog is followed by records with the pieces of the encoded catalog, unless no bucket differs.
+	Catalog *CatalogHeader
 }
 
 // Read says that parts of a time range were sent.
@@ -211,6 +214,8 @@ func (r *Reader) Next() (Event, error) {
 			return r.read()
 		case frameDigests:
 			return r.digests()
+		case frameCatalog:
+			return r.catalogHeader()
 		default:
 			return Event{}, malformed("frame of kind %d", kind)
 		}
