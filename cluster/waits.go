@@ -38,10 +38,13 @@ func (c *Cluster) Waits() string {
 
 func (w waiting) String() string {
 	var own *member
-	var others, founded []string
+	var others, founded, bringing []string
 	expect := w.expect
 	for i := range w.members {
 		m := &w.members[i]
+		if m.brings && (m.alive || m.ID == w.self) {
+			bringing = append(bringing, m.Name)
+		}
 		switch {
 		case m.ID == w.self:
 			own = m
@@ -63,12 +66,17 @@ func (w waiting) String() string {
 		return "waiting for another node: none answers at the addresses of --cluster.join" + w.tried() +
 			". They must be gossip addresses of other nodes (--cluster.gossip-address, port 11015 by default)"
 	case len(founded) > 0 && own != nil && own.brings:
-		return "this node has samples from before it joined a cluster; to keep them it is not added: see its log"
+		return "this node has samples from before it joined a cluster; to keep them it is not added. Move its data directory away, " +
+			"restart it, and then run barograph import with that directory"
 	case len(founded) > 0 && w.clusterID == placement.NodeID{}:
 		return "waiting for the leader to add this node to the cluster; it sees " + seen +
 			". If this takes more than a few seconds, run barograph cluster status against one of them"
 	case len(founded) > 0:
 		return "waiting to be added again: the cluster removed this node while it was down"
+	case len(bringing) > 1:
+		slices.Sort(bringing)
+		return "no cluster can form, because several nodes already have samples. Move their data directories away, " +
+			"restart them, and then run barograph import with all these directories. The nodes are " + strings.Join(bringing, ", ")
 	case expect == 0:
 		return "waiting for a cluster to join: none of the nodes it sees is in one (" + seen + "). " +
 			"Start the initial nodes with --cluster.bootstrap-expect set to their number"
