@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"slices"
@@ -18,7 +17,6 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest/push"
-	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage/series"
@@ -26,18 +24,9 @@ import (
 
 // runPushes accepts pushes as a Pushgateway does: on the main port, and on a port of their own.
 func (s *stack) runPushes(c *scope) error {
-	file, lost, err := groups.OpenFile(s.cfg.disk, s.cfg.Storage.Path)
-	if err != nil {
-		return fmt.Errorf("read the list of pushed series: %w", err)
-	}
-	c.onStop(file.Close)
-	if lost > 0 {
-		s.logger.Warn("The end of the file of pushed groups is corrupt; its newest groups are not stored again until they are pushed",
-			"file", groups.FileName, "bytes", lost)
-	}
 	opts := push.Options{
-		Appender: s.appender, Intake: s.intake, Lists: file,
-		Select: lastSamples(s.engine), Metadata: s.engine.Metadata, Logger: s.logger, Registerer: s.registry,
+		Appender: s.appender, Intake: s.intake, Lists: s.pushFile,
+		Select: lastSamples(s.engine), Temporary: querier.Passes, Metadata: s.engine.Metadata, Logger: s.logger, Registerer: s.registry,
 	}
 	var shared *push.Cluster
 	if s.member != nil {
@@ -78,11 +67,11 @@ func (s *stack) runPushes(c *scope) error {
 		tasks.Go(func() { port.Run(c.fail) })
 		tasks.Go(func() { target.Run(ctx) })
 		if shared != nil {
-			tasks.Go(func() { shared.Transfer(ctx, file) })
+			tasks.Go(func() { shared.Transfer(ctx, s.pushFile) })
 		}
 		return gateway.Run(ctx)
 	})
-	return nil
+	return s.serveCatalogImports(c, gateway)
 }
 
 // pushRoutes returns the routes of pushes, which are the same on both ports.

@@ -57,7 +57,7 @@ func (s *stack) apiOptions() api.Options {
 			Enabled:         s.cfg.Web.EnableAdminAPI,
 			Delete:          s.deleteSeries,
 			CleanTombstones: db.CleanTombstones,
-			Snapshot:        db.Snapshot,
+			Snapshot:        s.snapshot,
 			Flush:           db.Flush,
 			Seal:            db.Seal,
 			Downsample:      downsample(db),

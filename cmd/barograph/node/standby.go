@@ -65,6 +65,7 @@ func (s *stack) replicationRoute() route {
 		Exemplars: func(ctx context.Context, mint, maxt int64) ([]frame.ExemplarSeries, error) {
 			return engine.Exemplars(ctx, mint, maxt, []*labels.Matcher{})
 		},
+		Groups: s.readGroups, ClusterID: s.clusterID,
 		Retention: time.Duration(s.options.Retention.Time), Logger: s.logger,
 	})
 	return route{pattern, s.limitBody(s.source)}
@@ -93,6 +94,7 @@ func (s *stack) runStandby(c *scope) error {
 	opts := follow.Options{
 		Region: s.cfg.RegionName(), Appender: s.appender, Delete: func(ctx context.Context, d *wire.Deletion) error { return s.erase(ctx, d.Mint, d.Maxt, d.Matchers...) },
 		Store: source.Store{Read: s.engine.Raw, Active: s.db.Active}, Logger: s.logger, Registerer: s.registry,
+		Groups: s.knownGroups, Mirror: s.mirrorGroups,
 		Retention: follow.Retention{Samples: time.Duration(s.options.Retention.Time), Longest: s.options.Retention.Longest()},
 	}
 	s.replication.Configure(&opts)
@@ -155,10 +157,11 @@ type eraser func(ctx context.Context, mint, maxt int64, ms ...*labels.Matcher) e
 
 // deleteSeries deletes samples, and has the standbys of this region do the same.
 func (s *stack) deleteSeries(ctx context.Context, mint, maxt int64, ms ...*labels.Matcher) error {
+	began := time.Now() // A backup that is written during the deletion may already lack the samples.
 	if err := s.erase(ctx, mint, maxt, ms...); err != nil {
 		return err
 	}
-	return s.replication.RecordDeletion(ctx, wire.Deletion{Span: series.Span{Mint: mint, Maxt: maxt}, Matchers: ms})
+	return s.replication.RecordDeletionAt(ctx, began, wire.Deletion{Span: series.Span{Mint: mint, Maxt: maxt}, Matchers: ms})
 }
 
 // firstSample returns a time before which there are no samples, to the day.

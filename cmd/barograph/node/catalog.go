@@ -1,0 +1,104 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/push"
+	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/ruler/ledger"
+)
+
+// openCatalog prepares reading the cluster's state beside its samples, which a standby does too. It starts nothing.
+func (s *stack) openCatalog(c *scope) error {
+	file, lost, err := groups.OpenFile(s.cfg.disk, s.cfg.Storage.Path)
+	if err != nil {
+		return fmt.Errorf("read the list of pushed series: %w", err)
+	}
+	c.onStop(file.Close)
+	if lost > 0 {
+		s.logger.Warn("The end of the file of pushed groups is corrupt; its newest groups are not stored again until they are pushed",
+			"file", groups.FileName, "bytes", lost)
+	}
+	opts := catalog.ClusterOptions{Peers: s.peers, Origin: catalog.OpenOrigin(s.cfg.disk, s.cfg.Storage.Path, s.logger), Logger: s.logger}
+	if s.member != nil {
+		opts.Barrier = func(ctx context.Context) error {
+			_, err := s.peers.Propose(ctx, ledger.Name, new(ledger.Command).Encode()) // The ledger rejects an empty command.
+			return err
+		}
+	}
+	s.pushFile, s.catalogs = file, catalog.NewCluster(opts)
+	return nil
+}
+
+// readCatalog returns the current catalog of the whole cluster. It reads no samples.
+func (s *stack) readCatalog(ctx context.Context) (*catalog.Catalog, error) {
+	c, err := s.readGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if c.Metadata, err = s.engine.Metadata(ctx); err != nil {
+		return nil, fmt.Errorf("read the metadata of metrics: %w", err)
+	}
+	c.Deletions = s.states.deletions.All()
+	return c, c.Check()
+}
+
+// readGroups returns a catalog with the cluster's current rule groups and pushed groups.
+func (s *stack) readGroups(ctx context.Context) (*catalog.Catalog, error) {
+	if err := s.catalogs.Sync(ctx); err != nil {
+		return nil, err
+	}
+	return s.knownGroups(), nil
+}
+
+// knownGroups returns a catalog with the rule groups and pushed groups that this node knows.
+func (s *stack) knownGroups() *catalog.Catalog {
+	c := &catalog.Catalog{}
+	for _, g := range s.ruling.Load().Managed("") {
+		c.RuleGroups = append(c.RuleGroups, catalog.RuleGroup{Namespace: g.Key.Namespace, Name: g.Key.Name, Definition: g.YAML})
+	}
+	push.Export(s.pushLists(), c)
+	return c
+}
+
+func (s *stack) pushLists() groups.Lists {
+	if s.member != nil {
+		return s.member.pushes.Lists()
+	}
+	return s.pushFile
+}
+
+// mirrorGroups gives a standby the rule groups and pushed groups of its primary.
+func (s *stack) mirrorGroups(ctx context.Context, c *catalog.Catalog, prune bool) error {
+	sources := make([]ledger.Source, len(c.RuleGroups))
+	for i, g := range c.RuleGroups {
+		sources[i] = ruleSource(g)
+	}
+	return errors.Join(s.ruling.Load().MirrorGroups(ctx, sources, prune), push.Mirror(ctx, s.pushLists(), c, prune))
+}
+
+func ruleSource(g catalog.RuleGroup) ledger.Source {
+	return ledger.Source{Namespace: g.Namespace, Name: g.Name, YAML: g.Definition}
+}
+
+// serveCatalogImports adds the route that imports catalogs, and restores that of the snapshot on which the node was started.
+func (s *stack) serveCatalogImports(c *scope, gateway *push.Gateway) error {
+	importer := catalog.NewImporter(catalog.ImporterOptions{
+		Cluster: s.catalogs, Intake: s.intake, Appender: s.appender, Metadata: s.engine.Metadata,
+		AddRuleGroup: s.addRuleGroup, AddPushedGroups: gateway.Import, Logger: s.logger,
+	})
+	s.routes = append(s.routes, route{"POST " + catalog.Path, s.writes.Guard(importer)})
+	return s.restoreSnapshot(c, importer)
+}
+
+func (s *stack) addRuleGroup(ctx context.Context, g catalog.RuleGroup, at int64) (catalog.Outcome, error) {
+	added, err := s.ruling.Load().RestoreGroup(ctx, ruleSource(g), at)
+	if invalid, ok := errors.AsType[*ruler.InvalidError](err); ok {
+		return catalog.Outcome{Rejected: invalid}, nil
+	}
+	return catalog.Outcome{Skipped: !added}, err
+}

@@ -1,0 +1,81 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// snapshotsDir is the directory in which the storage creates snapshots.
+const snapshotsDir = "snapshots"
+
+// snapshot creates a snapshot of this node's storage, and adds its description and the catalog.
+func (s *stack) snapshot(ctx context.Context, skipHead bool) (string, error) {
+	c, err := s.readCatalog(ctx)
+	if err != nil { // A snapshot must be possible without a Raft quorum, too.
+		s.logger.Warn("The snapshot has only the rule groups, pushed groups and metadata that this node knows", "err", err)
+		c = s.knownGroups()
+		c.Metadata, c.Deletions = s.db.Metadata(ctx), s.states.deletions.All()
+		if err := c.Check(); err != nil {
+			return "", err
+		}
+	}
+	about := s.describeSnapshot()
+	name, err := s.db.Snapshot(ctx, skipHead)
+	if err != nil {
+		return "", err
+	}
+	p := s.peers.Placement() // A shard may have moved away meanwhile.
+	about.Shards = slices.DeleteFunc(about.Shards, func(shard int) bool { return !isComplete(p, shard, s.peers.Self()) })
+	fs := s.cfg.disk
+	dir := fs.PathJoin(s.cfg.Storage.Path, snapshotsDir, name)
+	if err := catalog.WriteSnapshot(fs, dir, about, c); err != nil {
+		return "", fmt.Errorf("write snapshot %s: %w", name, errors.Join(err, fs.RemoveAll(dir)))
+	}
+	return name, nil
+}
+
+func (s *stack) describeSnapshot() *catalog.Snapshot {
+	p, self := s.peers.Placement(), s.peers.Self()
+	about := &catalog.Snapshot{
+		ClusterID: s.clusterID(), ClusterName: s.cfg.Cluster.Name, NodeID: self.String(), NodeName: s.cfg.Name,
+		Time: time.Now().UTC(), ShardCount: len(p.Shards), Shards: catalog.Shards{},
+	}
+	for shard := range p.Shards {
+		if isComplete(p, shard, self) {
+			about.Shards = append(about.Shards, shard)
+		}
+	}
+	if m := s.member; m != nil {
+		about.CatchingUp = slices.ContainsFunc(m.cluster.Gaps(), func(g cluster.PublishedGap) bool { return g.Node == self })
+	}
+	return about
+}
+
+// isComplete reports whether a node has a complete replica of a shard.
+func isComplete(p *placement.Placement, shard int, id placement.NodeID) bool {
+	complete, _ := p.Replicas(series.Shard(shard))
+	return slices.ContainsFunc(complete, func(r placement.Replica) bool { return r.Node == id })
+}
+
+// restoreSnapshot finishes the start on a snapshot directory, if that is what the data directory is.
+func (s *stack) restoreSnapshot(c *scope, importer *catalog.Importer) error {
+	origin := s.catalogs.Origin()
+	// A promoted standby has everything from its primary, and a member of the snapshot's own cluster from the other nodes.
+	if s.follows || s.member != nil && origin.ClusterID() == s.clusterID() {
+		return origin.Discard()
+	}
+	s.monitor.WatchSnapshot(origin.Missing)
+	c.run(func(ctx context.Context) error {
+		origin.Restore(ctx, importer)
+		return nil
+	})
+	return nil
+}
