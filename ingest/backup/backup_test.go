@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"path"
 	"slices"
 	"testing"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const days = 24 * time.Hour
@@ -61,6 +63,8 @@ func TestContinuousBackup(t *testing.T) {
 
 // Whatever happens, the backup converges on the cluster, and no manifest names a missing object.
 func TestRandomEvents(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NoRace(t)
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inWorld(t, 3, func(w *world) {
@@ -213,6 +217,7 @@ func TestFailoverDuringFirstBackup(t *testing.T) {
 }
 
 func TestDeletionAndPruning(t *testing.T) {
+	testenv.NoRace(t)
 	inWorld(t, 1, func(w *world) {
 		w.settings.Interval = time.Hour
 		w.history(2*days, time.Hour)
@@ -265,7 +270,7 @@ func TestLostObjectsAreUploadedAgain(t *testing.T) {
 					w.startAll()
 					w.now(0)
 					if dir == "" || dir == "manifests" {
-						require.NoError(w.t, w.fs.RemoveAll("/backup/"+w.archive.Path(dir)))
+						require.NoError(w.t, w.fs.RemoveAll(path.Join("/backup", w.archive.Path(dir))))
 					} else {
 						require.NoError(w.t, w.bucket.Delete(w.t.Context(), w.archive.Path(w.keys(dir)[0])))
 					}
@@ -307,6 +312,7 @@ func TestOlderNodesAndNewDestination(t *testing.T) {
 
 // A task reads in pieces of bounded size, and cuts a large partition into several objects.
 func TestLargePartitions(t *testing.T) {
+	testenv.NoRace(t)
 	const perSeries, count = 1 << 20, 48
 	rng := rand.New(rand.NewPCG(1, 2))
 	ts, vs := make([]int64, chunk.MaxDecimalSamples), make([]float64, chunk.MaxDecimalSamples)

@@ -152,6 +152,7 @@ func (m *simulation) run() {
 	}()
 	alertmanager := m.addRules()
 	defer alertmanager.close()
+	backups := m.addBackup()
 	all := m.nodes
 	m.nodes = all[:m.first]
 	m.startAll(m.nodes)
@@ -183,6 +184,7 @@ func (m *simulation) run() {
 		time.Sleep(2 * seenAfter)
 		m.verify()
 		m.verifyRules(alertmanager)
+		m.verifyBackups(backups)
 		if m.old != nil {
 			m.verifyOldDay()
 		}

@@ -62,6 +62,7 @@ func (s *stack) components() []component {
 		{name: "query path", start: s.openQueryPath},
 		{name: "replication", start: s.openReplication},
 		{name: "rules", start: s.openRules},
+		{name: "backup", start: s.openBackup},
 
 		{name: "cluster", start: s.join},
 		{name: "background work", start: s.runBackground},
@@ -77,6 +78,8 @@ func (s *stack) components() []component {
 			// After pushes, since a scrape job may name the push port.
 			component{name: "scraping", start: s.runScraping, producer: true},
 			component{name: "OTLP", start: s.openOTLP},
+			// After rules and pushes, since a backup has their groups.
+			component{name: "backup rounds", start: s.runBackup, producer: true},
 			// Before the API, so that a client that sees the node ready can query its metrics.
 			component{name: "self-scrape", start: s.runSelfScrape, producer: true},
 		)

@@ -1,0 +1,62 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/ingest/backup"
+	"github.com/barograph-db/barograph/ingest/follow"
+	"github.com/barograph-db/barograph/ingest/follow/source"
+)
+
+var errStandbyBackup = errors.New("this cluster is a standby, which writes no backups until it is promoted")
+
+// openBackup prepares this node's part in the backup, and the route that requests one.
+func (s *stack) openBackup(*scope) error {
+	s.routes = append(s.routes, route{"POST /api/v1/admin/backup", cluster.Task(s.cfg.Web.EnableAdminAPI, s.backUpNow)})
+	if s.isStandby {
+		return nil
+	}
+	opts := backup.Options{
+		Peers: s.peers, State: s.states.backup, ClusterID: s.clusterID, Name: s.cfg.Name, Region: s.cfg.Cluster.Region,
+		Changes: s.source, Store: source.Store{Read: s.engine.Raw, Active: s.db.Active}, Deletions: s.states.deletions, Catalog: s.readCatalog,
+		Retention: follow.Retention{Samples: time.Duration(s.options.Retention.Time), Longest: s.options.Retention.Longest()},
+		Logger:    s.logger, Registerer: s.registry,
+	}
+	if s.member != nil {
+		opts.Name, opts.Now = s.cfg.Cluster.Name, s.member.cluster.Now
+	}
+	s.backup = backup.New(opts)
+	s.monitor.WatchBackups(s.backup.LastError)
+	s.watchConfig(func(f *config.File) { s.backup.Set(s.backupSettings(f.Backup())) })
+	return nil
+}
+
+func (n *Node) backupSettings(c *config.Backup) *backup.Settings {
+	if c == nil {
+		return nil
+	}
+	settings := &backup.Settings{Bucket: c.Bucket(os.Getenv), Interval: c.Interval(), Keep: c.Retention()}
+	settings.Bucket.FS = n.cfg.backupDisk
+	return settings
+}
+
+func (s *stack) runBackup(c *scope) error {
+	c.run(s.backup.Run)
+	return nil
+}
+
+func (s *stack) backUpNow(ctx context.Context) (any, error) {
+	if s.isStandby {
+		return nil, cluster.Refusal(errStandbyBackup)
+	}
+	summary, err := s.backup.Now(ctx)
+	if errors.Is(err, backup.ErrNotConfigured) {
+		err = cluster.Refusal(err)
+	}
+	return summary, err
+}

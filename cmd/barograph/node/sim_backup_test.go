@@ -1,0 +1,127 @@
+package node
+
+import (
+	"context"
+	"math"
+	"net/http"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/ingest/backup/bucket"
+	"github.com/barograph-db/barograph/ingest/backup/restore"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+const simBackupKey = "backup: {url: 'file:///backup', every: 7s}"
+
+// shareBackupDisk gives nodes a directory for backups, and returns a reader for it.
+func shareBackupDisk(t *testing.T, nodes ...*simNode) *restore.Source {
+	disk := vfs.NewMem()
+	require.NoError(t, disk.MkdirAll("/backup", 0o700))
+	for _, n := range nodes {
+		n.cfg.backupDisk = disk
+	}
+	b, err := bucket.Open(bucket.Config{URL: "/backup", FS: disk})
+	require.NoError(t, err)
+	return restore.NewSource(b, restore.Options{})
+}
+
+// addBackup adds backups to the configuration of all nodes.
+func (m *simulation) addBackup() *restore.Source {
+	file := m.nodes[0].cfg.ConfigFile
+	text, err := os.ReadFile(file)
+	require.NoError(m.t, err)
+	text = []byte(strings.Replace(string(text), "barograph: {", "barograph: {"+simBackupKey+", ", 1))
+	require.NoError(m.t, os.WriteFile(file, text, 0o600))
+	return shareBackupDisk(m.t, m.nodes...)
+}
+
+// collected is a restore.Sink that keeps the samples of the simulation's clients, and counts windows.
+type collected struct {
+	samples map[sampleKey]float64
+	raw     int // samples of other metrics
+	windows int
+}
+
+func (c *collected) Flush() error { return nil }
+
+func (c *collected) Add(s chunk.Series) error {
+	number := -1
+	for name, value := range s.Labels.All() {
+		if string(name) == "i" && strings.Contains(s.Labels.String(), `"sim"`) {
+			number, _ = strconv.Atoi(string(value))
+		}
+	}
+	for _, one := range s.Chunks {
+		if one.Enc == chunk.Windows {
+			ws, err := chunk.AppendWindows(nil, one)
+			if err != nil {
+				return err
+			}
+			c.windows += len(ws)
+			continue
+		}
+		if number < 0 {
+			c.raw += one.Samples
+			continue
+		}
+		ts, vs, err := chunk.Decode(nil, nil, one)
+		if err != nil {
+			return err
+		}
+		for i, t := range ts {
+			c.samples[sampleKey{number, t}] = vs[i]
+		}
+	}
+	return nil
+}
+
+// readBackup returns what a restore of a time range would send.
+func readBackup(t *testing.T, c *restore.Cluster, asOf int64, span series.Span) (*restore.Backup, *collected) {
+	b, err := c.Open(t.Context(), asOf)
+	require.NoError(t, err)
+	p, err := b.Plan(t.Context(), restore.Selection{Span: span}, math.MinInt64)
+	require.NoError(t, err)
+	got := &collected{samples: map[sampleKey]float64{}}
+	losses, err := p.Run(t.Context(), got, func(int64) {})
+	require.NoError(t, err)
+	require.Empty(t, append(losses, b.Losses...))
+	return b, got
+}
+
+func (m *simulation) backUpNow() {
+	w := m.nodes[len(m.nodes)-1].running().do(context.Background(), http.MethodPost, "/api/v1/admin/backup", nil)
+	if !strings.Contains(w.Body.String(), `"complete":true`) {
+		m.fail("the requested backup: %s", w.Body)
+	}
+}
+
+// verifyBackups checks that every backup, whatever happened while it was written, has all samples that were acknowledged
+// before the time up to which it claims to be complete.
+func (m *simulation) verifyBackups(source *restore.Source) {
+	m.backUpNow()
+	clusters, err := source.Clusters(m.t.Context())
+	if err != nil || len(clusters) != 1 {
+		m.fail("%d clusters have backups: %v", len(clusters), err)
+		return
+	}
+	complete := 0
+	for _, e := range clusters[0].Entries {
+		if !e.Complete {
+			continue
+		}
+		complete++
+		b, got := readBackup(m.t, clusters[0], e.Time, series.Always())
+		if wrong := m.ledger.compare(got.samples, math.MinInt64, math.MaxInt64, time.UnixMilli(b.Manifest.CompleteAt)); len(wrong) > 0 {
+			m.fail("the backup at %.3f:\n\t%s", time.UnixMilli(e.Time).Sub(m.began).Seconds(), strings.Join(head(wrong, 10), "\n\t"))
+		}
+	}
+	m.note("%d of %d backups are complete", complete, len(clusters[0].Entries))
+}
