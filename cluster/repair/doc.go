@@ -28,8 +28,8 @@
 // A gap is a time range for which a node is known to lack samples. Gaps are repaired first, and at once. There are two
 // kinds:
 //
-//	missed   Another node has discarded samples that it had buffered for this one, or a node that may have had some was lost.
-//	         This node still has all samples that it has acknowledged.
+//	missed   Another node has discarded samples that it had buffered for this one, a node that may have had some was lost, or
+//	         this node has missed an import. It still has all samples that it has acknowledged.
 //	forgot   A part or the log is corrupt, or the store was lost. This node has acknowledged samples, and no longer has them.
 //
 // Until a gap is closed, queries read other replicas for that time. The gap is closed when each shard was compared with

@@ -62,9 +62,13 @@ func (r *Repairer) due(p *placement.Placement) (tasks []task) {
 // repairGaps tries to repair the gaps that are due, and returns false if there are none.
 func (r *Repairer) repairGaps(ctx context.Context, p *placement.Placement) bool {
 	tasks := r.due(p)
-	for _, t := range tasks {
+	var reported reports
+	for i, t := range tasks {
+		if t.teller != (placement.NodeID{}) && reported.losses == nil { // This node's own gaps come first.
+			reported.losses = r.losses(ctx, tasks[i:])
+		}
 		begun := time.Now()
-		if err := r.repairGap(ctx, t); err != nil {
+		if err := r.repairGap(ctx, t, &reported); err != nil {
 			r.failed(ctx, "a gap", err)
 		}
 		if ctx.Err() != nil {
@@ -77,8 +81,28 @@ func (r *Repairer) repairGaps(ctx context.Context, p *placement.Placement) bool 
 	return len(tasks) > 0
 }
 
+// reports has the losses that other nodes have reported, and the time ranges that were repaired since. All replicas report
+// an import that this node has missed, and one comparison is enough for all of them.
+type reports struct {
+	losses   map[placement.NodeID]Loss
+	repaired []series.Span
+}
+
+// losses asks the nodes that have reported gaps for their losses.
+func (r *Repairer) losses(ctx context.Context, tasks []task) map[placement.NodeID]Loss {
+	losses := map[placement.NodeID]Loss{}
+	for _, t := range tasks {
+		if l, some, err := r.loss(ctx, t.teller); err != nil {
+			r.failed(ctx, "a gap", err)
+		} else if some {
+			losses[t.teller] = l
+		}
+	}
+	return losses
+}
+
 // repairGap repairs and closes a gap if possible. If the gap has changed meanwhile, it remains open.
-func (r *Repairer) repairGap(ctx context.Context, t task) error {
+func (r *Repairer) repairGap(ctx context.Context, t task, reported *reports) error {
 	if t.teller == (placement.NodeID{}) {
 		g, ok := r.gap(t)
 		if !ok {
@@ -89,13 +113,16 @@ func (r *Repairer) repairGap(ctx context.Context, t task) error {
 		}
 		return r.close(ctx, g)
 	}
-	l, some, err := r.loss(ctx, t.teller)
-	if err != nil || !some {
-		return err
+	l, some := reported.losses[t.teller]
+	if !some {
+		return nil
 	}
 	t.from, t.to = l.From, l.To
-	if err := r.repairTimeRange(ctx, t); err != nil {
-		return err
+	if !slices.ContainsFunc(reported.repaired, func(s series.Span) bool { return s.Mint <= l.From && l.To <= s.Maxt }) {
+		if err := r.repairTimeRange(ctx, t); err != nil {
+			return err
+		}
+		reported.repaired = append(reported.repaired, series.Span{Mint: l.From, Maxt: l.To})
 	}
 	if err := r.repaired(ctx, t.teller, l); err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/placement"
@@ -343,6 +344,29 @@ func TestMissed(t *testing.T) {
 		w.change(func() { three.lost[one.id] = Loss{From: now - hourMillis, To: now, Number: 3} })
 		require.NoError(t, one.repaired(t.Context(), three.id, l))
 		require.Contains(t, three.lost, one.id)
+	})
+}
+
+// A time range that several nodes report is compared once.
+func TestSameLossOfSeveralNodes(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world, one *member) {
+		defer w.startAll()()
+		one.stop()
+		defer one.start()
+		now := time.Now().UnixMilli()
+		comparisons := func(tellers ...int) float64 {
+			w.change(func() {
+				for _, i := range tellers {
+					w.nodes[node(i)].lost[one.id] = Loss{From: now - 30*hourMillis, To: now}
+				}
+			})
+			before := testutil.ToFloat64(one.metrics.compared)
+			clear(one.tried)
+			require.True(t, one.repairGaps(t.Context(), w.placement))
+			require.Empty(t, one.opts.Reporters())
+			return testutil.ToFloat64(one.metrics.compared) - before
+		}
+		require.Equal(t, comparisons(2), comparisons(2, 3))
 	})
 }
 
