@@ -187,6 +187,38 @@ func TestDeletionDuringAFetch(t *testing.T) {
 	require.Equal(t, []string{`"x"`}, n.by(1))
 }
 
+// A node that is behind takes no samples, which it would delete later.
+func TestNothingIsStoredBeforeADeletion(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		n := newNodes(t)
+		n.fail = errors.New("disk full")
+		a, stop := n.deleter(1)
+		defer stop()
+		stored := uint64(0)
+		after := func(number uint64) error {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			return a.After(ctx, number, func(last uint64) error { stored = last; return nil })
+		}
+		require.ErrorContains(t, after(1), "has not carried out deletion 1", "only the caller knows of it")
+
+		n.change(func() { n.published[node(2)] = 1 })
+		require.Equal(t, uint64(1), a.Last())
+		require.True(t, a.IsBehind(node(1)))
+		require.False(t, a.IsBehind(node(2)))
+		require.ErrorIs(t, a.Fetch(node(2), func() error { return nil }), errBehind)
+		require.ErrorContains(t, after(0), "has not carried out deletion 1", "gossip has reported it")
+
+		command, err := Add(some("x"))
+		require.NoError(t, err)
+		n.state.Apply(command)
+		time.AfterFunc(10*time.Second, func() { n.change(func() { n.fail = nil }) })
+		require.NoError(t, after(0))
+		require.Equal(t, uint64(1), stored)
+		require.NoError(t, a.Fetch(node(2), func() error { return nil }))
+	})
+}
+
 func TestDeletionIsTriedAgain(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := newNodes(t)

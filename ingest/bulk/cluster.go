@@ -73,11 +73,19 @@ func (c *Cluster) Supported() bool {
 	return p != nil && (p.Forwarding || c.peers.AllSupport(protocol))
 }
 
+// Import stores series from a trusted source, with the guarantees of a request to the endpoint. They must be sorted by
+// series.Compare, and should have no more than a few bundles' worth of data. All nodes must support it.
+func (c *Cluster) Import(ctx context.Context, all []chunk.Series) error {
+	return c.replicate(ctx, &payload{series: all, take: func(int64) error { return nil }, maxMemory: c.opts.Limits.Options().DecodedBytes / 2})
+}
+
 // payload is what one request imports.
 type payload struct {
 	series  []chunk.Series          // sorted and valid
 	encoded []byte                  // the series as one bundle, or nil
 	take    func(bytes int64) error // accounts for the bundles of the replicas
+	// maxMemory is the estimated memory at which a replica's bundle ends, or 0 if the series have been decoded within the limits.
+	maxMemory int64
 }
 
 // replicate returns nil when a quorum of each shard has the series, and all other replicas have a durable gap.
@@ -180,6 +188,7 @@ func (a *attempt) encode(shares [][]chunk.Series, p *payload) ([][][]byte, error
 		whole = [][]byte{p.encoded}
 	}
 	var w bundle.Writer
+	full := func(content int64) bool { return p.maxMemory > 0 && 4*content+8*w.Samples() >= p.maxMemory }
 	bundles := make([][][]byte, len(shares))
 	for node, share := range shares {
 		all := len(share) == len(p.series)
@@ -190,9 +199,9 @@ func (a *attempt) encode(shares [][]chunk.Series, p *payload) ([][][]byte, error
 			bundles[node] = whole
 			continue
 		}
-		if err := pack(&w, share, func(int64) bool { return false }, func(body []byte, _ []chunk.Series, _ int64) error {
-			bundles[node] = append(bundles[node], slices.Clone(body)) // Its capacity is that of the uncompressed content.
-			return p.take(int64(len(body)))
+		if err := pack(&w, share, full, func(body []byte, _ []chunk.Series, _ int64) error {
+			bundles[node] = append(bundles[node], body)
+			return p.take(int64(cap(body)))
 		}); err != nil {
 			return nil, err
 		}

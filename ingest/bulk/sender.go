@@ -218,6 +218,12 @@ func (s *Sender) post(body []byte) (Result, error) {
 	}
 }
 
+// Temporary reports whether a request that has failed with err may succeed when it is repeated.
+func Temporary(err error) bool {
+	_, ok := retryDelay(err, 1)
+	return ok
+}
+
 // retryDelay returns how long to wait before the next attempt, or false if it would fail in the same way.
 func retryDelay(err error, failures int) (time.Duration, bool) {
 	wait := retryBackoff.Delay(failures)

@@ -544,3 +544,27 @@ func FuzzGap(f *testing.F) {
 		require.Equal(t, g, again)
 	})
 }
+
+// A loss survives a power failure, and ends only by a repair that began after the last one.
+func TestLose(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	o := openTest(t, fs)
+	require.NoError(t, o.Lose([]placement.NodeID{peer(1), peer(2)}, 10, 20))
+	crashed := fs.CrashClone(vfs.CrashCloneCfg{})
+	require.NoError(t, o.Close())
+	o = openTest(t, crashed)
+	defer o.Close()
+	require.Equal(t, []Gap{{Peer: peer(1), From: 10, To: 20}, {Peer: peer(2), From: 10, To: 20}}, o.Gaps())
+
+	l, _ := o.Lost(peer(1))
+	require.NoError(t, o.Lose([]placement.NodeID{peer(1)}, 12, 13))
+	require.NoError(t, o.Repaired(peer(1), l))
+	require.True(t, o.HasGap(peer(1)))
+	l, _ = o.Lost(peer(1))
+	require.NoError(t, o.Repaired(peer(1), l))
+	require.NoError(t, o.Forget(peer(2)))
+	require.Empty(t, o.Gaps())
+
+	full, _ := openMetered(t, 0, 1<<40)
+	require.ErrorIs(t, full.Lose([]placement.NodeID{peer(1)}, 10, 20), ErrFull)
+}
