@@ -10,8 +10,10 @@ import (
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/follow/source"
 	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -37,6 +39,7 @@ type Cluster struct {
 	peers peers.Peers
 	state *State
 	local Importer
+	bulk  *bulk.Cluster // may be nil
 }
 
 // NewCluster registers the method for other nodes. local is nil unless this node belongs to a standby.
@@ -46,9 +49,15 @@ func NewCluster(p peers.Peers, state *State, local Importer) *Cluster {
 	return c
 }
 
+// ImportThrough makes a standby store old samples as an import does, which needs only a quorum of the replicas. Without it, and
+// while some nodes do not support it, all nodes must be alive. It must be called before a Follower runs.
+func (c *Cluster) ImportThrough(b *bulk.Cluster) { c.bulk = b }
+
+func (c *Cluster) usesBulk() bool { return c.bulk != nil && c.bulk.Supported() }
+
 // Configure sets the options with which a Follower takes part in the cluster.
 func (c *Cluster) Configure(opts *Options) {
-	opts.State, opts.Propose, opts.Import, opts.Complete = c.state, c.propose, c.importBlocks, c.allAlive
+	opts.State, opts.Propose, opts.Import, opts.Complete = c.state, c.propose, c.importBlocks, c.canImport
 	opts.Leads = func() bool { return peers.IsLeader(c.peers) }
 }
 
@@ -67,11 +76,6 @@ func (c *Cluster) propose(ctx context.Context, command []byte) ([]byte, error) {
 	return c.peers.Propose(ctx, StateName, command)
 }
 
-// RecordDeletion has the standbys of this region repeat a deletion that the region has carried out.
-func (c *Cluster) RecordDeletion(ctx context.Context, d wire.Deletion) error {
-	return c.RecordDeletionAt(ctx, time.Now(), d)
-}
-
 // RecordDeletionAt has the standbys of this region repeat a deletion that the region has carried out. began is a time before
 // any sample was deleted.
 func (c *Cluster) RecordDeletionAt(ctx context.Context, began time.Time, d wire.Deletion) error {
@@ -84,8 +88,11 @@ func (c *Cluster) RecordDeletionAt(ctx context.Context, began time.Time, d wire.
 	return nil
 }
 
-// allAlive returns an error if some node of the placement is not alive.
-func (c *Cluster) allAlive() error {
+// canImport returns an error if importBlocks needs a node that is not alive.
+func (c *Cluster) canImport() error {
+	if c.usesBulk() {
+		return nil
+	}
 	p := c.peers.Placement()
 	if p == nil {
 		return errors.New("there is no placement yet")
@@ -98,8 +105,16 @@ func (c *Cluster) allAlive() error {
 	return nil
 }
 
-// importBlocks sends blocks to all nodes that have replicas of their shards. Each stores the samples that it lacks.
+// importBlocks has the replicas store those samples of a time range that they lack.
 func (c *Cluster) importBlocks(ctx context.Context, of wire.TimeRange, blocks [][]byte) error {
+	if !c.usesBulk() {
+		return c.importEverywhere(ctx, of, blocks)
+	}
+	return inBatches(wire.StoredIn(blocks), of, func(batch []chunk.Series) error { return c.bulk.Import(ctx, batch) })
+}
+
+// importEverywhere sends blocks to all nodes that have replicas of their shards, and fails if one of them does.
+func (c *Cluster) importEverywhere(ctx context.Context, of wire.TimeRange, blocks [][]byte) error {
 	p := c.peers.Placement()
 	var replicas []placement.NodeID
 	wanted := map[placement.NodeID]wire.TimeRange{}

@@ -1,17 +1,25 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"unsafe"
 
 	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
-// maxStored is how many bytes of a response are in memory until they are imported.
-const maxStored = 64 << 20
+const (
+	// maxStored is how many bytes of a response are in memory until they are imported.
+	maxStored = 64 << 20
+	// storedBatch is how many bytes of them are decompressed at a time.
+	storedBatch = 16 << 20
+)
 
 // readStored copies a time range as the region has stored it, or a part of it.
 func (r *reading) readStored(ctx context.Context, stretches []wire.TimeRange, most uint64, count func(int) error) error {
@@ -48,4 +56,42 @@ func (r *reading) readStored(ctx context.Context, stretches []wire.TimeRange, mo
 			read.Parts = read.Parts.With(event.Read.Parts)
 		}
 	}
+}
+
+// inBatches calls store with sorted batches of what a set has of a time range, including the windows that reach into it.
+func inBatches(set chunk.SeriesSet, of wire.TimeRange, store func([]chunk.Series) error) error {
+	var batch []chunk.Series
+	shards, bytes := of.Parts.Shards(), 0
+	for set.Next() {
+		s := set.At()
+		if !shards.Has(s.Fingerprint) {
+			continue
+		}
+		if n := len(batch); n > 0 && (bytes >= storedBatch || series.Compare(batch[n-1].Fingerprint, batch[n-1].Labels, s.Fingerprint, s.Labels) >= 0) {
+			if err := store(batch); err != nil {
+				return err
+			}
+			batch, bytes = nil, 0
+		}
+		var kept []chunk.Chunk
+		for i, c := range s.Chunks {
+			mint := of.Mint
+			if width := c.Width(); width > 0 && mint > c.MinT {
+				mint -= width
+			}
+			clipped, err := chunk.Clip(s.Chunks[i:i+1], mint, of.Maxt)
+			if err != nil {
+				return fmt.Errorf("chunks of %s: %w", s.Labels, err)
+			}
+			kept, bytes = append(kept, clipped...), bytes+len(c.Data)+int(unsafe.Sizeof(c))
+		}
+		if bytes += len(s.Labels); len(kept) > 0 {
+			slices.SortStableFunc(kept, func(a, b chunk.Chunk) int { return cmp.Compare(a.MinT, b.MinT) })
+			batch = append(batch, chunk.Series{Fingerprint: s.Fingerprint, Labels: s.Labels, Chunks: kept})
+		}
+	}
+	if err := set.Err(); err != nil || len(batch) == 0 {
+		return err
+	}
+	return store(batch)
 }
