@@ -182,7 +182,7 @@ func (im *Importer) addMetadata(ctx context.Context, all []frame.Metadata, added
 			known[m.Metric], fresh = true, append(fresh, m)
 		}
 	}
-	size := batchItems
+	size := maxRequestItems
 	if limit := im.opts.Intake.Limits().Options().MetadataPerRequest; limit > 0 {
 		size = min(size, limit)
 	}

@@ -82,7 +82,7 @@ func (o *Origin) Restore(ctx context.Context, im *Importer) {
 			return
 		}
 	}
-	if err := errors.Join(o.remove(catalogFile), o.imported(nil)); err != nil {
+	if err := errors.Join(o.remove(FileName), o.imported(nil)); err != nil {
 		o.logger.Error("Could not delete the files of the snapshot in the data directory; the next start restores its groups again", "err", err)
 	}
 }
@@ -118,7 +118,7 @@ func (o *Origin) Discard() error {
 	o.writing.Lock()
 	defer o.writing.Unlock()
 	o.snapshot.Store(nil)
-	return errors.Join(o.remove(catalogFile), o.remove(SnapshotFile))
+	return errors.Join(o.remove(FileName), o.remove(SnapshotFile))
 }
 
 // imported records that the samples of other snapshots have been added.

@@ -20,9 +20,9 @@ import (
 const Path = "/api/v1/import/catalog"
 
 const (
-	// A request has at most batchItems entries and batchBytes bytes, unless a single entry is larger.
-	batchItems = 1000
-	batchBytes = 1 << 20
+	// A request has at most batchGroups groups, and at most batchBytes bytes unless a single entry is larger.
+	batchGroups = 1000
+	batchBytes  = 1 << 20
 	// maxAttempts is how often a request is sent if it fails for a temporary reason.
 	maxAttempts = 10
 	// requestTimeout is the timeout of one attempt.
@@ -107,17 +107,17 @@ func Send(ctx context.Context, c *http.Client, base *url.URL, cat *Catalog) (Add
 // a rule group may need pushed series.
 func (c *Catalog) batches() iter.Seq[*Catalog] {
 	return func(yield func(*Catalog) bool) {
-		for some := range split(c.Metadata, metadataSize) {
+		for some := range split(c.Metadata, maxRequestItems, metadataSize) {
 			if !yield(&Catalog{Metadata: some}) {
 				return
 			}
 		}
-		for some := range split(c.PushedGroups, PushedGroup.size) {
+		for some := range split(c.PushedGroups, batchGroups, PushedGroup.size) {
 			if !yield(&Catalog{Time: c.Time, PushedGroups: some, Snapshots: c.Snapshots}) {
 				return
 			}
 		}
-		for some := range split(c.RuleGroups, RuleGroup.size) {
+		for some := range split(c.RuleGroups, batchGroups, RuleGroup.size) {
 			if !yield(&Catalog{Time: c.Time, RuleGroups: some}) {
 				return
 			}
@@ -128,11 +128,11 @@ func (c *Catalog) batches() iter.Seq[*Catalog] {
 	}
 }
 
-func split[T any](all []T, size func(T) int) iter.Seq[[]T] {
+func split[T any](all []T, maxLen int, size func(T) int) iter.Seq[[]T] {
 	return func(yield func([]T) bool) {
 		for rest := all; len(rest) > 0; {
 			n := 1
-			for total := size(rest[0]); n < min(len(rest), batchItems); n++ {
+			for total := size(rest[0]); n < min(len(rest), maxLen); n++ {
 				if total += size(rest[n]); total > batchBytes {
 					break
 				}

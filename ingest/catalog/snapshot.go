@@ -19,7 +19,7 @@ import (
 // The files that a snapshot directory has beside its store.
 const (
 	SnapshotFile = "snapshot.json"
-	catalogFile  = "catalog"
+	FileName     = "catalog"
 )
 
 const (
@@ -104,7 +104,7 @@ func decodeSnapshot(text []byte) (*Snapshot, error) {
 func WriteSnapshot(fs vfs.FS, dir string, s *Snapshot, c *Catalog) error {
 	dated := *c
 	dated.Time = s.Time.UnixMilli()
-	if err := durable.Replace(fs, fs.PathJoin(dir, catalogFile), dated.Encode()); err != nil {
+	if err := durable.Replace(fs, fs.PathJoin(dir, FileName), dated.Encode()); err != nil {
 		return err
 	}
 	return s.save(fs, dir)
@@ -122,7 +122,7 @@ func ReadSnapshot(fs vfs.FS, dir string) (*Snapshot, error) {
 
 // ReadSnapshotCatalog returns the catalog of a snapshot directory, with its Time, or nil if there is none.
 func ReadSnapshotCatalog(fs vfs.FS, dir string) (*Catalog, error) {
-	return readFile(fs, fs.PathJoin(dir, catalogFile), MaxBytes, Decode)
+	return readFile(fs, fs.PathJoin(dir, FileName), MaxBytes, Decode)
 }
 
 func readFile[T any](fs vfs.FS, path string, limit int64, decode func([]byte) (*T, error)) (*T, error) {
