@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql/parser"
 
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/frame"
@@ -36,9 +37,9 @@ type dump struct {
 
 func newDump(app *kingpin.Application) *dump {
 	d := &dump{fs: readOnly{vfs.Default}, frames: frame.NewDecoder()}
-	c := app.Command("dump", "Print the contents of a data directory, a write-ahead log (WAL) segment, a checkpoint or the list of pushed groups. For a directory, list its "+
+	c := app.Command("dump", "Print the contents of a data directory, a write-ahead log (WAL) segment, a checkpoint, the list of pushed groups or the catalog of a snapshot. For a directory, list its "+
 		"parts and WAL files, or print one part. The directory may be in use by a running node, but files that the node deletes in the meantime cause errors.")
-	c.Arg("path", "A data directory, a .wal or .checkpoint file, or the file pushed-groups.").Required().StringVar(&d.path)
+	c.Arg("path", "A data directory, a .wal or .checkpoint file, or the file pushed-groups or catalog.").Required().StringVar(&d.path)
 	c.Flag("format", "Output format: text, or json with one object per line.").Default("text").EnumVar(&d.format, "text", "json")
 	c.Flag("part", "Print the rows of this part. Dump the directory to see the names of its parts.").PlaceHolder("PART").StringVar(&d.part)
 	c.Flag("series", "Print the series of a part that match this selector, with their chunks.").PlaceHolder("SELECTOR").StringVar(&d.selector)
@@ -62,8 +63,10 @@ func (d *dump) run() error {
 		return d.dumpWAL(d.path)
 	case filepath.Base(d.path) == groups.FileName:
 		return d.dumpGroups(d.path)
+	case filepath.Base(d.path) == catalog.FileName:
+		return d.dumpCatalog(d.path)
 	}
-	return fmt.Errorf("%s is not a directory, a .wal or .checkpoint file, or %s", d.path, groups.FileName)
+	return fmt.Errorf("%s is not a directory, a .wal or .checkpoint file, %s or %s", d.path, groups.FileName, catalog.FileName)
 }
 
 // print writes a line: the text, or a JSON object with its type.

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// catalogLine describes an entry of a catalog.
+type catalogLine struct {
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+	Text string `json:"text"`
+}
+
+func (l catalogLine) String() string { return fmt.Sprintf("%s %q: %q", l.Kind, l.Name, l.Text) }
+
+// dumpCatalog prints the catalog of a snapshot.
+func (d *dump) dumpCatalog(path string) error {
+	c, err := catalog.ReadSnapshotCatalog(d.fs, d.fs.PathDir(path))
+	if err != nil {
+		return d.printDamage(catalog.FileName, err)
+	}
+	if c == nil {
+		return fmt.Errorf("%s no longer exists", path)
+	}
+	lines := []catalogLine{{"time", "snapshot", time.UnixMilli(c.Time).UTC().Format(time.RFC3339)}}
+	for _, g := range c.RuleGroups {
+		lines = append(lines, catalogLine{"rule group", g.Namespace + "/" + g.Name, g.Definition})
+	}
+	for _, g := range c.PushedGroups {
+		l, err := groups.DecodeList(g.List)
+		if err != nil {
+			return d.printDamage(g.Key.String(), err)
+		}
+		lines = append(lines, catalogLine{"pushed group", g.Key.String(), fmt.Sprintf("%d series of %s", len(l.Stay), l.Common)})
+	}
+	for _, m := range c.Metadata {
+		lines = append(lines, catalogLine{"metadata", m.Metric, m.Type + ": " + m.Help})
+	}
+	for _, x := range c.Deletions {
+		matchers, err := series.RestoreMatchers(x.Matchers)
+		if err != nil {
+			return d.printDamage(fmt.Sprint("deletion ", x.Number), err)
+		}
+		lines = append(lines, catalogLine{"deletion", fmt.Sprint(x.Number), fmt.Sprintf("%v from %d to %d, at %d", matchers, x.Mint, x.Maxt, x.At)})
+	}
+	for _, l := range lines {
+		if err := d.print("entry", l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
