@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/storage/frame"
 )
 
 // openCatalog prepares reading the cluster's state beside its samples, which a standby does too. It starts nothing.
@@ -40,11 +41,22 @@ func (s *stack) readCatalog(ctx context.Context) (*catalog.Catalog, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.Metadata, err = s.engine.Metadata(ctx); err != nil {
+	metadata, err := s.engine.Metadata(ctx)
+	if err != nil {
 		return nil, fmt.Errorf("read the metadata of metrics: %w", err)
 	}
-	c.Deletions = s.states.deletions.All()
-	return c, c.Check()
+	return c, s.completeCatalog(c, metadata)
+}
+
+// completeCatalog adds metadata and deletions to a catalog with groups.
+func (s *stack) completeCatalog(c *catalog.Catalog, metadata []frame.Metadata) error {
+	c.Metadata, c.Deletions = metadata, s.states.deletions.All()
+	if err := c.Check(); err != nil { // Senders repeat their metadata, but nothing else would bring back the groups.
+		s.logger.Warn("Leaving the metadata of metrics out of a backup or snapshot", "err", err)
+		c.Metadata = nil
+		return c.Check()
+	}
+	return nil
 }
 
 // readGroups returns a catalog with the cluster's current rule groups and pushed groups.

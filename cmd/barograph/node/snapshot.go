@@ -22,8 +22,7 @@ func (s *stack) snapshot(ctx context.Context, skipHead bool) (string, error) {
 	if err != nil { // A snapshot must be possible without a Raft quorum, too.
 		s.logger.Warn("The snapshot has only the rule groups, pushed groups and metadata that this node knows", "err", err)
 		c = s.knownGroups()
-		c.Metadata, c.Deletions = s.db.Metadata(ctx), s.states.deletions.All()
-		if err := c.Check(); err != nil {
+		if err := s.completeCatalog(c, s.db.Metadata(ctx)); err != nil {
 			return "", err
 		}
 	}
