@@ -23,27 +23,42 @@ import (
 const maxReply = 64 << 10
 
 func importCommand(app *kingpin.Application) command {
-	clause := app.Command("import", "Import samples from a file in the Prometheus text format or OpenMetrics, or from a Barograph or Prometheus data directory.")
+	clause := app.Command("import", "Import samples from a file in the Prometheus text format or OpenMetrics, or from Barograph or Prometheus data directories.")
 	var (
 		t      target
-		path   string
+		paths  []string
 		format string
 		extra  []string
+		dirs   dirFlags
 	)
 	t.register(clause)
 	clause.Flag("format", "Format of the file: auto, text or openmetrics. With auto, a name with .om or .openmetrics means OpenMetrics, and otherwise the content decides.").
 		Default("auto").EnumVar(&format, "auto", "text", "openmetrics")
 	clause.Flag("label", "Label to add to every series. Can be repeated.").PlaceHolder("NAME=VALUE").StringsVar(&extra)
-	clause.Arg("file", "File to import, optionally compressed with gzip or zstd. Use - for standard input. It can also be a snapshot or the data directory of a "+
-		"stopped Barograph or Prometheus server, to import all of its samples, or a Pushgateway's response to GET /api/v1/metrics, to push its groups.").Required().StringVar(&path)
+	dirs.register(clause)
+	clause.Arg("file", "File to import, optionally compressed with gzip or zstd, or a Pushgateway's response to GET /api/v1/metrics, to push its groups. "+
+		"Use - for standard input. Instead of a file, give one or more directories: snapshots, Thanos blocks, or the data directories of stopped "+
+		"Barograph or Prometheus servers.").Required().StringsVar(&paths)
 	return command{clause: clause, run: func(s streams) error {
-		if info, err := os.Stat(path); err == nil && info.IsDir() {
-			if len(extra) > 0 {
-				return errors.New("--label works with files only")
+		for _, path := range paths {
+			switch info, err := os.Stat(path); {
+			case err == nil && info.IsDir():
+			case len(paths) == 1 && dirs.used() == "":
+				return importFile(s, &t, upload{path: path, format: format, labels: extra})
+			case err != nil:
+				return fmt.Errorf("import: %w", err)
+			case len(paths) > 1:
+				return fmt.Errorf("import: %s is not a directory; files are imported one at a time", path)
+			default:
+				return fmt.Errorf("--%s works only with data directories", dirs.used())
 			}
-			return importDir(s, &t, path)
 		}
-		return importFile(s, &t, upload{path: path, format: format, labels: extra})
+		opts, err := dirs.options(extra)
+		if err != nil {
+			return err
+		}
+		opts.Paths = paths
+		return importDirs(s, &t, opts)
 	}}
 }
 

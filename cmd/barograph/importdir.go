@@ -4,78 +4,163 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
+	"net/http"
 	"os"
-	"path/filepath"
-	"strconv"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
 
+	"github.com/alecthomas/kingpin/v2"
+	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/barograph-db/barograph/cmd/barograph/promdata"
-	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/cmd/barograph/dirimport"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// importDir sends the samples of a data directory, of a node or of a Prometheus. Both are called "data" by default, so
-// a node that replaces a Prometheus may run in the folder whose old data is imported.
-func importDir(s streams, t *target, dir string) error {
-	dir, err := filepath.Abs(dir)
-	if err != nil {
-		return fmt.Errorf("import: %w", err)
-	}
-	data, err := promdata.Open(dir)
-	if err != nil && !errors.Is(err, promdata.ErrNone) {
-		return fmt.Errorf("import: %w", err)
-	}
-	_, noStore := os.Stat(filepath.Join(dir, "store")) // opening it would create one
-	if data == nil && noStore != nil {
-		return fmt.Errorf("import: %s is not a data directory of Barograph or Prometheus: %w", dir, noStore)
-	}
-	if data != nil {
-		if err := importPrometheus(s, t, data); err != nil {
-			return err
-		}
-	}
-	if noStore != nil {
-		return nil
-	}
-	err = importStore(s, t, dir)
-	if data != nil && errors.Is(err, storage.ErrLocked) {
-		fmt.Fprintln(s.out, "Sent the data of Prometheus. A node is running on the same directory; its own data was not sent.")
-		return nil
-	}
-	return err
+// dirFlags are the flags of import that apply only to data directories.
+type dirFlags struct {
+	drop                    []string
+	start, end, resume      string
+	keepBounds, samplesOnly bool
 }
 
-// importPrometheus sends the samples of a Prometheus data directory. The state of its alerts is sent first.
-func importPrometheus(s streams, t *target, data *promdata.Dir) error {
-	i, err := newStoreImport(t)
-	if err != nil {
+func (f *dirFlags) register(clause *kingpin.CmdClause) {
+	clause.Flag("drop-label", "For directories: label to remove from every series. Series that become identical are merged. Can be repeated.").
+		PlaceHolder("NAME").StringsVar(&f.drop)
+	clause.Flag("keep-bounds", "For Prometheus directories: keep the values of le and quantile as they are, instead of spelling them as the server does.").
+		BoolVar(&f.keepBounds)
+	clause.Flag("start", "For directories: import only samples from this time on (RFC 3339 or Unix seconds).").PlaceHolder("TIME").StringVar(&f.start)
+	clause.Flag("end", "For directories: import only samples up to this time (RFC 3339 or Unix seconds).").PlaceHolder("TIME").StringVar(&f.end)
+	clause.Flag("resume", "For directories: continue an interrupted import, at the time that it printed.").PlaceHolder("TIME").StringVar(&f.resume)
+	clause.Flag("samples-only", "For snapshots: leave out rule groups and pushed groups.").BoolVar(&f.samplesOnly)
+}
+
+// used returns the name of a flag that is set, or "".
+func (f *dirFlags) used() string {
+	for _, flag := range []struct {
+		name string
+		set  bool
+	}{
+		{"drop-label", len(f.drop) > 0},
+		{"keep-bounds", f.keepBounds},
+		{"start", f.start != ""},
+		{"end", f.end != ""},
+		{"resume", f.resume != ""},
+		{"samples-only", f.samplesOnly},
+	} {
+		if flag.set {
+			return flag.name
+		}
+	}
+	return ""
+}
+
+// options validates the flags, including the values of --label.
+func (f *dirFlags) options(extra []string) (o dirimport.Options, _ error) {
+	o.DropLabels, o.KeepBounds, o.SamplesOnly = f.drop, f.keepBounds, f.samplesOnly
+	for _, name := range f.drop {
+		if name == model.MetricNameLabel {
+			return o, errors.New("--drop-label: the metric name cannot be dropped")
+		}
+		if name == "" || strings.ContainsAny(name, "=,") {
+			return o, fmt.Errorf("--drop-label: %q is not a label name; repeat the flag for each name", name)
+		}
+	}
+	added := map[string]string{}
+	for _, l := range extra {
+		name, value, _ := strings.Cut(l, "=")
+		switch {
+		case !model.UTF8Validation.IsValidLabelName(name) || value == "" || !model.LabelValue(value).IsValid():
+			return o, fmt.Errorf("--label: %q is not name=value", l)
+		case name == model.MetricNameLabel:
+			return o, errors.New("--label: the metric name cannot be replaced")
+		case added[name] != "":
+			return o, fmt.Errorf("--label: %q is given twice", name)
+		}
+		added[name] = value
+	}
+	o.Labels = labels.FromMap(added)
+
+	span, resume := series.Always(), int64(0)
+	for _, flag := range []struct {
+		name, text string
+		to         *int64
+	}{{"start", f.start, &span.Mint}, {"end", f.end, &span.Maxt}, {"resume", f.resume, &resume}} {
+		if flag.text != "" {
+			t, err := parseTime(flag.name, flag.text, time.Now())
+			if err != nil {
+				return o, err
+			}
+			*flag.to = t.UnixMilli()
+		}
+	}
+	if span.Mint > span.Maxt {
+		return o, errors.New("--start is after --end")
+	}
+	if span != series.Always() {
+		o.Span = &span
+	}
+	if f.resume != "" {
+		o.Resume = &resume
+	}
+	return o, nil
+}
+
+// importDirs sends the data directories of Barograph or Prometheus in opts.Paths.
+func importDirs(s streams, t *target, opts dirimport.Options) (err error) {
+	if opts.Server, err = importServer(t); err != nil {
 		return err
 	}
-	err = i.run(s, data.Samples(), func(ctx context.Context) error {
-		if err := sendAlertStates(ctx, i.node, data); err != nil {
-			return err
-		}
-		err := data.Read(ctx, func(ls labels.Labels, samples iter.Seq[series.Sample]) error {
-			return i.add(ctx, func() []uint32 { return i.symbols.SymbolizeLabels(asScraped(ls), nil) }, samples)
-		})
-		return errors.Join(i.write(ctx), err)
-	})
-	if err != nil {
+	opts.Out, opts.Err = s.out, aboveBar{s.err}
+	opts.Progress = func(total int64) (func(int64), func()) {
+		p := &progress{total: total, start: time.Now(), text: func(n int64) string { return fmt.Sprint(n, " samples") }}
+		return func(n int64) { p.sent.Add(n) }, p.show(s.err)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	defer limitClientMemory()()
+	if err := dirimport.Run(ctx, opts); err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
 	return nil
 }
 
-// asScraped writes bounds as Barograph's scrapes do: before 3.0, Prometheus stored le="1" for le="1.0".
-func asScraped(ls labels.Labels) labels.Labels {
-	b := labels.NewBuilder(ls)
-	for _, name := range []string{model.BucketLabel, model.QuantileLabel} {
-		if bound, err := strconv.ParseFloat(ls.Get(name), 64); err == nil {
-			b.Set(name, labels.FormatOpenMetricsFloat(bound))
-		}
+// importServer adapts the command line's client to package dirimport.
+func importServer(t *target) (dirimport.Server, error) {
+	node, err := newRulesNode(t)
+	if err != nil {
+		return dirimport.Server{}, err
 	}
-	return b.Labels()
+	base, err := t.base()
+	return dirimport.Server{
+		URL: base, Client: &http.Client{Transport: node.client.Transport},
+		Write: func(ctx context.Context, request dirimport.WriteRequest) error {
+			err := node.send(ctx, request)
+			if lasting, ok := errors.AsType[lastingError](err); ok && lasting.status == http.StatusBadRequest {
+				return dirimport.RefusedError{Err: err}
+			}
+			return err
+		},
+		LabelValues: func(ctx context.Context, name, selector string) (all []string, _ error) {
+			var values model.LabelValues
+			err := node.try(ctx, func(ctx context.Context) (err error) {
+				values, _, _, err = node.api.LabelValues(ctx, name, []string{selector}, time.Time{}, time.Time{})
+				if refused, ok := errors.AsType[*v1.Error](err); ok && (refused.Type == v1.ErrClient || refused.Type == v1.ErrBadData) &&
+					!strings.HasSuffix(refused.Msg, fmt.Sprint(http.StatusTooManyRequests)) {
+					return lastingError{error: saidBy(err)}
+				}
+				return saidBy(err)
+			})
+			if errors.As(err, new(lastingError)) {
+				return nil, dirimport.RefusedError{Err: err}
+			}
+			for _, v := range values {
+				all = append(all, string(v))
+			}
+			return all, err
+		},
+	}, err
 }

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -113,12 +115,20 @@ func TestImportDataDirectory(t *testing.T) {
 	require.Zero(t, code, errOut, "it may be sent again")
 	require.Equal(t, before, readOnly(t, dir), "the data directory is not changed")
 
-	requests := 0
-	refusing := answering(t, http.StatusBadRequest, "too old", func(*http.Request) { requests++ })
-	code, _, errOut = do("import", "--url="+refusing, dir)
+	var writes atomic.Int64
+	refusing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/api/v1/write" {
+			http.NotFound(w, r)
+			return
+		}
+		writes.Add(1)
+		http.Error(w, "too old", http.StatusBadRequest)
+	}))
+	defer refusing.Close()
+	code, _, errOut = do("import", "--url="+refusing.URL, dir)
 	require.Equal(t, 1, code)
 	require.Contains(t, errOut, "too old")
-	require.Greater(t, requests, 1, "later requests may be accepted")
+	require.Greater(t, writes.Load(), int64(1), "later requests may be accepted")
 	code, _, errOut = do("import", "--url="+to.url, t.TempDir())
 	require.Equal(t, 1, code)
 	require.Contains(t, errOut, "is not a data directory")

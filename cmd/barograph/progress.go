@@ -52,6 +52,17 @@ func (p *progress) show(w io.Writer) (end func()) {
 	}
 }
 
+// aboveBar writes whole lines to a stream that may be showing a progress bar. The bar is drawn again below them.
+type aboveBar struct{ w io.Writer }
+
+// Write implements io.Writer.
+func (a aboveBar) Write(p []byte) (int, error) {
+	if isTerminal(a.w) {
+		fmt.Fprint(unescaped(a.w), "\r\x1b[K")
+	}
+	return a.w.Write(p)
+}
+
 const barWidth = 40
 
 // line returns the progress bar: [=====> ] 42% 1.2 GB 80 MB/s.

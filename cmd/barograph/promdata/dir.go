@@ -1,133 +1,94 @@
 package promdata
 
 import (
-	"context"
-	"encoding/json"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
-	"iter"
 	"math"
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/oklog/ulid/v2"
 	"github.com/prometheus/prometheus/model/labels"
-
-	"github.com/barograph-db/barograph/storage/series"
 )
 
-// ErrNone says that a folder has no data of a Prometheus.
+// ErrNone is returned by Open for a directory without Prometheus data.
 var ErrNone = errors.New("no Prometheus blocks or WAL")
 
-// Each receives some samples of a series, in order of time. The same series may come again with other samples. An error
-// ends the reading.
-type Each func(ls labels.Labels, samples iter.Seq[series.Sample]) error
-
-// Dir is the data directory of a Prometheus.
+// Dir is a Prometheus data directory.
 type Dir struct {
-	blocks []block // by time
-	path   string
+	// Blocks are the blocks with raw samples, ordered by their start.
+	Blocks []Block
+	// Downsampled are the blocks that Thanos has downsampled. They are not read.
+	Downsampled []Block
+	// Broken has an error for each block whose meta.json cannot be used. These blocks are not read either.
+	Broken []error
+
+	path string
 }
 
-// Open lists the blocks and logs.
+// Open lists the blocks and logs of a directory. The path may also be that of a single block.
 func Open(path string) (*Dir, error) {
 	d := &Dir{path: path}
 	entries, err := os.ReadDir(path)
 	if err != nil {
 		return nil, err
 	}
+	if exists(filepath.Join(path, metaName)) && exists(filepath.Join(path, indexName)) {
+		d.addBlock(path)
+	}
 	for _, e := range entries {
-		if _, err := ulid.ParseStrict(e.Name()); err == nil && e.IsDir() {
-			b, err := openBlock(filepath.Join(path, e.Name()))
-			if errors.Is(err, fs.ErrNotExist) {
-				continue // Prometheus was creating or removing the block when it stopped.
-			}
-			if err != nil {
-				return nil, err
-			}
-			d.blocks = append(d.blocks, b)
+		if _, err := ulid.ParseStrict(e.Name()); err == nil && !e.Type().IsRegular() {
+			d.addBlock(filepath.Join(path, e.Name()))
 		}
 	}
-	log, err := segments(filepath.Join(path, "wal")) // A Barograph node has a folder of that name too, with other files.
+	log, err := segments(filepath.Join(path, walName)) // A Barograph node has a directory of that name too, with other files.
 	if err != nil {
 		return nil, err
 	}
-	if len(log) == 0 && len(d.blocks) == 0 {
+	if len(log)+len(d.Blocks)+len(d.Downsampled)+len(d.Broken) == 0 {
 		return nil, ErrNone
 	}
-	slices.SortFunc(d.blocks, func(a, b block) int { return int(a.MinTime - b.MinTime) })
+	slices.SortStableFunc(d.Blocks, func(a, b Block) int { return cmp.Compare(a.Span.Mint, b.Span.Mint) })
 	return d, nil
 }
 
-func openBlock(path string) (block, error) {
-	b := block{path: path}
-	text, err := os.ReadFile(filepath.Join(path, "meta.json"))
-	if err != nil {
-		return b, err
-	}
-	if err := json.Unmarshal(text, &b); err != nil {
-		return b, fmt.Errorf("%s: %w", filepath.Join(path, "meta.json"), err)
-	}
-	if b.Version != 1 {
-		return b, fmt.Errorf("%s: unknown block version %d", path, b.Version)
-	}
-	return b, nil
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }
 
-// Samples returns the number of samples in blocks.
-func (d *Dir) Samples() (n int64) {
-	for _, b := range d.blocks {
-		n += b.Stats.NumSamples
+func (d *Dir) addBlock(path string) {
+	b, err := readMeta(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && !exists(filepath.Join(path, indexName)):
+		// The block was being created or removed, and has nothing that could be read.
+	case err != nil:
+		d.Broken = append(d.Broken, fmt.Errorf("a whole block: %w", err))
+	case b.Resolution != 0:
+		d.Downsampled = append(d.Downsampled, b)
+	default:
+		d.Blocks = append(d.Blocks, b)
 	}
-	return n
 }
 
-// Read passes all samples to each, roughly in order of time. It skips corrupt data, and returns an error about it at
-// the end.
-func (d *Dir) Read(ctx context.Context, each Each) error {
-	return d.read(ctx, selection{from: math.MinInt64}, each)
-}
-
-// ReadRecent is like Read, but passes only some metrics, and of the blocks only the given time before the end of the
-// newest. It passes all their samples that are in no block yet.
-func (d *Dir) ReadRecent(ctx context.Context, recent time.Duration, metrics []string, each Each) error {
-	var end int64
-	for _, b := range d.blocks {
-		end = max(end, b.MaxTime)
-	}
-	return d.read(ctx, selection{metrics: metrics, from: end - recent.Milliseconds()}, each)
-}
-
-// selection is the part of a directory that is read.
-type selection struct {
-	metrics []string // nil for all
-	from    int64    // earlier samples of blocks are skipped
-}
-
-func (d *Dir) read(ctx context.Context, sel selection, each Each) error {
-	var damaged []error
-	var blocksEnd int64 // Blocks have the log's samples up to here, except deleted ones.
-	for _, b := range d.blocks {
-		err := b.read(ctx, sel, each)
-		var stopped stoppedError
-		if errors.As(err, &stopped) {
-			return stopped.error
-		}
-		damaged = append(damaged, err)
-		if !slices.Contains(b.Compaction.Hints, lateBlock) {
-			blocksEnd = max(blocksEnd, b.MaxTime)
+// WALStart returns the time from which the WAL is read. Earlier samples are in blocks, unless they have been deleted.
+func (d *Dir) WALStart() int64 {
+	start := int64(math.MinInt64)
+	for _, b := range d.Blocks {
+		if !b.partial {
+			start = max(start, b.Span.Maxt+1)
 		}
 	}
-	err := readLogs(ctx, d.path, blocksEnd, sel.metrics, each)
-	var stopped stoppedError
-	if errors.As(err, &stopped) {
-		return stopped.error
-	}
-	return errors.Join(append(damaged, err)...)
+	return start
 }
 
-// stoppedError is an error of Each or of the context, not of the data.
-type stoppedError struct{ error }
+// walLabels returns the external labels of the logs, which record none: those of the blocks, if they all agree.
+func (d *Dir) walLabels() labels.Labels {
+	if len(d.Blocks) == 0 || slices.ContainsFunc(d.Blocks, func(b Block) bool { return !labels.Equal(b.Labels, d.Blocks[0].Labels) }) {
+		return labels.EmptyLabels()
+	}
+	return d.Blocks[0].Labels
+}

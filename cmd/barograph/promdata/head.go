@@ -2,131 +2,187 @@ package promdata
 
 import (
 	"context"
-	"errors"
+	"encoding/binary"
+	"fmt"
 	"log/slog"
+	"math"
 	"path/filepath"
 	"slices"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
-	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/tsdb/chunks"
 	"github.com/prometheus/prometheus/tsdb/record"
 	"github.com/prometheus/prometheus/tsdb/tombstones"
 
+	"github.com/barograph-db/barograph/cmd/barograph/spool"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// heldSamples is how many samples of the log are buffered, to join those of one series. It takes some 50 MB.
-const heldSamples = 1_000_000
+const (
+	walName = "wal"
+	wblName = "wbl"
 
-// head is the state while logs are read.
+	// The series of the logs are divided into partitions by the top bits of their fingerprints. The chunks of one day of
+	// one partition are in memory at a time.
+	partitionBits = 8
+	partitions    = 1 << partitionBits
+)
+
+// head has the contents of the logs: the samples that Prometheus had in its head block.
 type head struct {
-	each    Each
+	path     string
+	opts     Options
+	external labels.Labels
+	spool    *spool.Spool
+	series   [partitions]*spool.Bucket // See head.addSeries for their records.
+	days     map[int64]*headDay
+	deleted  map[chunks.HeadSeriesRef]tombstones.Intervals
+
+	// The remaining fields are only used while the logs are loaded.
+	from    int64 // Earlier samples are in blocks.
 	decoder record.Decoder
-	labels  map[chunks.HeadSeriesRef]labels.Labels
-	deleted map[storage.SeriesRef]tombstones.Intervals
-	from    int64    // earlier samples are in blocks
-	metrics []string // the ones to read; nil for all
-	held    map[chunks.HeadSeriesRef][]series.Sample
-	count   int
+	slots   map[chunks.HeadSeriesRef]slot
+	counts  [partitions]uint32
+	lastDay *headDay
+	floats  []record.RefSample
+	buf     []byte
 }
 
-func newHead(from int64, each Each) *head {
-	return &head{
-		each: each, decoder: record.NewDecoder(nil, slog.New(slog.DiscardHandler)), from: from,
-		labels: map[chunks.HeadSeriesRef]labels.Labels{}, deleted: map[storage.SeriesRef]tombstones.Intervals{},
-		held: map[chunks.HeadSeriesRef][]series.Sample{},
+// slot is the place of a series: its partition, and its position there.
+type slot struct {
+	partition uint8
+	index     uint32
+}
+
+// headDay has the samples of one day (UTC).
+type headDay struct {
+	Extent
+	number  int64
+	samples [partitions]*sampleBucket
+}
+
+func newHead(d *Dir, opts Options) *head {
+	h := &head{
+		path: d.path, opts: opts, external: d.walLabels(), spool: spool.New(opts.BufferBytes),
+		days: map[int64]*headDay{}, deleted: map[chunks.HeadSeriesRef]tombstones.Intervals{},
+		from: d.WALStart(), decoder: record.NewDecoder(nil, slog.New(slog.DiscardHandler)), slots: map[chunks.HeadSeriesRef]slot{},
 	}
+	for i := range h.series {
+		h.series[i] = h.spool.NewBucket()
+	}
+	return h
 }
 
-// readLogs passes the samples to each that are not in a block yet.
-func readLogs(ctx context.Context, dir string, blocksEnd int64, metrics []string, each Each) error {
-	h := newHead(blocksEnd, each)
-	h.metrics = metrics
-	inOrder, late := filepath.Join(dir, "wal"), filepath.Join(dir, "wbl")
-	// The log has deletions after the samples, so they are read first.
-	if err := readSegments(ctx, inOrder, h.deletions); errors.As(err, new(stoppedError)) {
+// load reads both logs into the spool.
+func (h *head) load(ctx context.Context) error {
+	defer func() { h.slots, h.floats = nil, nil }()
+	if err := readSegments(ctx, filepath.Join(h.path, walName), h.record, h.opts.Lost); err != nil {
 		return err
 	}
-	err := errors.Join(readSegments(ctx, inOrder, h.record), h.flush())
-	if errors.As(err, new(stoppedError)) {
-		return err
-	}
-	h.from = 0 // A late sample is not in a block while it is in this log.
-	return errors.Join(err, readSegments(ctx, late, h.record), h.flush())
+	h.from = math.MinInt64 // An out-of-order sample is in no block while it is in this log.
+	return readSegments(ctx, filepath.Join(h.path, wblName), h.record, h.opts.Lost)
 }
 
-func (h *head) deletions(rec []byte) error {
-	if h.decoder.Type(rec) != record.Tombstones {
-		return nil
-	}
-	stones, err := h.decoder.Tombstones(rec, nil)
-	for _, s := range stones {
-		for _, i := range s.Intervals {
-			h.deleted[s.Ref] = h.deleted[s.Ref].Add(i)
-		}
-	}
-	return err
-}
-
-func (h *head) record(rec []byte) error {
+// record adds a record of a log. An error that is not about the record is a stoppedError.
+func (h *head) record(rec []byte) (corrupt error) {
+	var stop error
 	switch h.decoder.Type(rec) {
 	case record.Series:
-		all, err := h.decoder.Series(rec, nil)
-		for _, s := range all {
-			if h.metrics == nil || slices.Contains(h.metrics, s.Labels.Get(model.MetricNameLabel)) {
-				h.labels[s.Ref] = s.Labels
-			}
-		}
-		return err
+		var all []record.RefSeries
+		all, corrupt = h.decoder.Series(rec, nil)
+		stop = each(all, h.addSeries)
 	case record.Samples, record.SamplesV2:
-		all, err := h.decoder.Samples(rec, nil)
-		for _, s := range all {
-			h.add(s.Ref, series.Sample{ST: s.ST, T: s.T, V: s.V})
-		}
-		return errors.Join(err, h.flushFull())
+		h.floats, corrupt = h.decoder.Samples(rec, h.floats[:0])
+		stop = each(h.floats, func(s record.RefSample) error { return h.add(s.Ref, series.Sample{ST: s.ST, T: s.T, V: s.V}) })
 	case record.HistogramSamples, record.CustomBucketsHistogramSamples, record.HistogramSamplesV2:
-		all, err := h.decoder.HistogramSamples(rec, nil)
-		for _, s := range all {
-			h.add(s.Ref, series.Sample{ST: s.ST, T: s.T, H: s.H})
-		}
-		return errors.Join(err, h.flushFull())
+		var all []record.RefHistogramSample
+		all, corrupt = h.decoder.HistogramSamples(rec, nil)
+		stop = each(all, func(s record.RefHistogramSample) error { return h.add(s.Ref, series.Sample{ST: s.ST, T: s.T, H: s.H}) })
 	case record.FloatHistogramSamples, record.CustomBucketsFloatHistogramSamples, record.FloatHistogramSamplesV2:
-		all, err := h.decoder.FloatHistogramSamples(rec, nil)
+		var all []record.RefFloatHistogramSample
+		all, corrupt = h.decoder.FloatHistogramSamples(rec, nil)
+		stop = each(all, func(s record.RefFloatHistogramSample) error {
+			return h.add(s.Ref, series.Sample{ST: s.ST, T: s.T, FH: s.FH})
+		})
+	case record.Tombstones:
+		var all []tombstones.Stone
+		all, corrupt = h.decoder.Tombstones(rec, nil)
 		for _, s := range all {
-			h.add(s.Ref, series.Sample{ST: s.ST, T: s.T, FH: s.FH})
+			ref := chunks.HeadSeriesRef(s.Ref)
+			h.deleted[ref] = append(h.deleted[ref], s.Intervals...)
 		}
-		return errors.Join(err, h.flushFull())
+	}
+	if stop != nil {
+		return stoppedError{stop}
+	}
+	return corrupt
+}
+
+// each calls f for the elements until it fails.
+func each[T any](all []T, f func(T) error) error {
+	for _, one := range all {
+		if err := f(one); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// add buffers a sample. It ignores unknown series, which Prometheus has dropped with all their samples.
-func (h *head) add(ref chunks.HeadSeriesRef, s series.Sample) {
-	if _, ok := h.labels[ref]; !ok || s.T < h.from || covers(h.deleted[storage.SeriesRef(ref)], s.T) {
-		return
-	}
-	h.held[ref] = append(h.held[ref], s)
-	h.count++
-}
-
-func (h *head) flushFull() error {
-	if h.count < heldSamples {
+// addSeries appends a series to its partition:
+//
+//	uvarint reference | uvarint hash of the labels in the log | uvarint length | labels after relabelling
+func (h *head) addSeries(s record.RefSeries) error {
+	delete(h.slots, s.Ref)
+	if h.opts.Metrics != nil && !slices.Contains(h.opts.Metrics, s.Labels.Get(model.MetricNameLabel)) {
 		return nil
 	}
-	return h.flush()
+	ls, err := h.opts.relabel(s.Labels, h.external)
+	if err != nil {
+		return err
+	}
+	if err := ls.Validate(); err != nil {
+		h.lost(s.Labels, err)
+		return nil
+	}
+	p := uint8(ls.Fingerprint().Shard(partitionBits))
+	h.slots[s.Ref] = slot{p, h.counts[p]}
+	h.counts[p]++
+	h.buf = binary.AppendUvarint(h.buf[:0], uint64(s.Ref))
+	h.buf = binary.AppendUvarint(h.buf, s.Labels.Hash())
+	h.buf = append(binary.AppendUvarint(h.buf, uint64(len(ls))), ls...)
+	return h.series[p].Append(h.buf)
 }
 
-// flush passes on the buffered samples.
-func (h *head) flush() error {
-	for ref, samples := range h.held {
-		slices.SortStableFunc(samples, func(a, b series.Sample) int { return int(a.T - b.T) })
-		if err := h.each(h.labels[ref], slices.Values(samples)); err != nil {
-			return stoppedError{err}
-		}
+func (h *head) lost(ls fmt.Stringer, err error) {
+	h.opts.Lost(fmt.Errorf("%s: samples of %s: %w", filepath.Join(h.path, walName), ls, err))
+}
+
+// add appends a sample to its day and partition. It ignores unknown series, which Prometheus has dropped with all their
+// samples.
+func (h *head) add(ref chunks.HeadSeriesRef, s series.Sample) error {
+	at, ok := h.slots[ref]
+	if !ok || s.T < h.from {
+		return nil
 	}
-	clear(h.held)
-	h.count = 0
-	return nil
+	if s.T < -maxTime || s.T > maxTime {
+		h.opts.Lost(fmt.Errorf("%s: a sample: its timestamp %d is out of range", filepath.Join(h.path, walName), s.T))
+		return nil
+	}
+	d := h.lastDay
+	if number := dayOf(s.T); d == nil || d.number != number {
+		if d = h.days[number]; d == nil {
+			d = &headDay{number: number, Extent: Extent{Span: series.Span{Mint: s.T, Maxt: s.T}}}
+			h.days[number] = d
+		}
+		h.lastDay = d
+	}
+	d.Span, d.Samples = series.Span{Mint: min(d.Span.Mint, s.T), Maxt: max(d.Span.Maxt, s.T)}, d.Samples+1
+	b := d.samples[at.partition]
+	if b == nil {
+		b = &sampleBucket{Bucket: h.spool.NewBucket()}
+		d.samples[at.partition] = b
+	}
+	h.buf = b.encode(h.buf[:0], at.index, s)
+	return b.Append(h.buf)
 }

@@ -1,6 +1,7 @@
 package promdata
 
 import (
+	"bufio"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -160,31 +161,31 @@ func segments(dir string) (paths []string, err error) {
 	return paths, nil
 }
 
-// readSegments passes the records of a log to a function. It skips corrupt parts of segments, and returns an error
-// about them at the end. A torn end of the last segment is not an error.
-func readSegments(ctx context.Context, dir string, each func(record []byte) error) error {
+// stoppedError is an error of a callback that is not about the record, and ends the reading of a log.
+type stoppedError struct{ error }
+
+// readSegments passes the records of a log to each. After a corrupt record it calls lost, and continues with the next
+// segment. A torn end of the last segment is not corruption.
+func readSegments(ctx context.Context, dir string, each func(record []byte) error, lost func(error)) error {
 	paths, err := segments(dir)
 	if err != nil {
 		return err
 	}
-	var damaged []error
 	for i, path := range paths {
-		if ctx.Err() != nil {
-			return stoppedError{ctx.Err()}
-		}
-		f, err := os.Open(path)
-		if err != nil {
+		if err := ctx.Err(); err != nil {
 			return err
 		}
-		err = records(f, each)
-		f.Close()
-		var stopped stoppedError
-		if errors.As(err, &stopped) {
-			return stopped
+		f, err := os.Open(path)
+		if err == nil {
+			err = records(bufio.NewReaderSize(f, 8*pageBytes), each)
+			f.Close()
+		}
+		if stopped, ok := errors.AsType[stoppedError](err); ok {
+			return stopped.error
 		}
 		if err != nil && (!errors.Is(err, errTorn) || i < len(paths)-1) {
-			damaged = append(damaged, fmt.Errorf("%s: %w", path, err))
+			lost(fmt.Errorf("%s: the rest of the segment: %w", path, err))
 		}
 	}
-	return errors.Join(damaged...)
+	return nil
 }

@@ -22,7 +22,7 @@ func FuzzRecords(f *testing.F) {
 	f.Add(append(fragment(first|bySnappy, ""), fragment(last|bySnappy, string(snappy.Encode(nil, []byte("text"))))...))
 	f.Add(fragment(whole|byZstd, "\x28\xb5\x2f\xfd\x04\x00\x09\x00\x00a\x00\x00\x00\x00"))
 	f.Fuzz(func(_ *testing.T, segment []byte) {
-		h := newHead(0, nil)
+		h := newHead(&Dir{}, Options{Lost: func(error) {}, BufferBytes: 1 << 30})
 		_ = records(bytes.NewReader(segment), h.record)
 	})
 }

@@ -1,19 +1,17 @@
-package main
+package dirimport
 
 import (
-	"cmp"
 	"context"
-	"iter"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/prometheus/common/model"
-	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/value"
-	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
+	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
 	"github.com/barograph-db/barograph/cmd/barograph/promdata"
+	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -30,7 +28,7 @@ const (
 
 // alertState is a series of alertStateMetric.
 type alertState struct {
-	labels  labels.Labels
+	labels  series.Labels
 	samples []alertSample // by time
 }
 
@@ -42,9 +40,13 @@ type alertSample struct {
 
 // sendAlertStates sends the last hour of ALERTS_FOR_STATE, so that pending alerts get their start without waiting for
 // the rest of the import. It ignores corrupt data and rejected samples: the rest of the import reports them.
-func sendAlertStates(ctx context.Context, node *rulesNode, data *promdata.Dir) error {
-	states := readAlertStates(ctx, data)
-	i := &storeImport{node: node, symbols: writev2.NewSymbolTable(), progress: &progress{}}
+func (im *importer) sendAlertStates(ctx context.Context, data *promdata.Dir) error {
+	states, end, err := im.readAlertStates(ctx, data)
+	// An hour that the server downsamples is too old for the ruler, and must not arrive in two parts.
+	if start := end - alertStateRange.Milliseconds(); err != nil || end > im.span.Maxt || start < max(im.span.Mint, im.target.OldestRaw) {
+		return err
+	}
+	w := newRemoteWriter(ctx, im.Server)
 	// The last samples go first: without its stale marker, a resolved alert would look active for a moment.
 	for _, last := range []bool{true, false} {
 		for _, s := range states {
@@ -52,7 +54,7 @@ func sendAlertStates(ctx context.Context, node *rulesNode, data *promdata.Dir) e
 			if last {
 				part = s.samples[len(part):]
 			}
-			err := i.add(ctx, func() []uint32 { return i.symbols.SymbolizeLabels(asScraped(s.labels), nil) }, func(yield func(series.Sample) bool) {
+			err := w.addSamples(s.labels, func(yield func(series.Sample) bool) {
 				for _, one := range part {
 					if !yield(series.Sample{T: one.t, V: one.v}) {
 						return
@@ -63,7 +65,7 @@ func sendAlertStates(ctx context.Context, node *rulesNode, data *promdata.Dir) e
 				return err
 			}
 		}
-		if err := i.write(ctx); err != nil {
+		if err := w.Flush(); err != nil {
 			return err
 		}
 	}
@@ -72,33 +74,37 @@ func sendAlertStates(ctx context.Context, node *rulesNode, data *promdata.Dir) e
 
 // readAlertStates returns the series of ALERTS_FOR_STATE with their samples in the last hour of a Prometheus. That hour
 // ends with its last scrape or evaluation; other series may have timestamps of other clocks.
-func readAlertStates(ctx context.Context, data *promdata.Dir) []*alertState {
-	var (
-		states   []*alertState
-		byLabels = map[string]*alertState{}
-		end      int64
-	)
-	_ = data.ReadRecent(ctx, alertStateRange, []string{alertStateMetric, "up"}, func(ls labels.Labels, samples iter.Seq[series.Sample]) error {
-		var s *alertState
-		if ls.Get(model.MetricNameLabel) == alertStateMetric {
-			key := string(ls.Bytes(nil))
-			if s = byLabels[key]; s == nil {
-				s = &alertState{labels: ls}
-				byLabels[key], states = s, append(states, s)
-			}
+func (im *importer) readAlertStates(ctx context.Context, data *promdata.Dir) (states []*alertState, end int64, _ error) {
+	r, err := data.NewReader(ctx, promdata.Options{Metrics: []string{alertStateMetric, "up"}, Relabel: im.relabelPrometheus(ctx)})
+	if err != nil {
+		return nil, 0, err
+	}
+	defer r.Close()
+	var newest int64
+	for _, e := range r.Extents() {
+		newest = max(newest, e.Span.Maxt)
+	}
+	// A block may end up to two hours after its last sample.
+	recent := series.Span{Mint: newest - (alertStateRange + 2*time.Hour).Milliseconds(), Maxt: newest}
+	err = merge(r.Read(ctx, recent), func(s chunk.Series) error {
+		for _, c := range s.Chunks {
+			end = max(end, c.MaxT)
 		}
-		for one := range samples {
-			end = max(end, one.T)
-			if s != nil && one.Kind() == series.Float {
-				s.samples = append(s.samples, alertSample{one.T, one.V})
-			}
+		if string(s.Labels.Get(model.MetricNameLabel)) != alertStateMetric {
+			return nil
 		}
+		state := &alertState{labels: s.Labels}
+		for it := chunk.NewIterator(s.Chunks); it.Next() == chunkenc.ValFloat; {
+			t, v := it.At()
+			state.samples = append(state.samples, alertSample{t, v})
+		}
+		states = append(states, state)
 		return nil
 	})
 	return slices.DeleteFunc(states, func(s *alertState) bool {
 		s.finish(end)
 		return len(s.samples) == 0
-	})
+	}), end, err
 }
 
 // finish keeps the samples of the hour before end. Prometheus writes no stale marker for an alert that is resolved while
@@ -106,8 +112,6 @@ func readAlertStates(ctx context.Context, data *promdata.Dir) []*alertState {
 // that Prometheus has returned.
 func (s *alertState) finish(end int64) {
 	s.samples = slices.DeleteFunc(s.samples, func(one alertSample) bool { return one.t < end-alertStateRange.Milliseconds() })
-	slices.SortStableFunc(s.samples, func(a, b alertSample) int { return cmp.Compare(a.t, b.t) })
-	s.samples = slices.CompactFunc(s.samples, func(a, b alertSample) bool { return a.t == b.t })
 	n := len(s.samples)
 	if n == 0 || value.IsStaleNaN(s.samples[n-1].v) {
 		return

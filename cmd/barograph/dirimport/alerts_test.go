@@ -1,14 +1,11 @@
-package main
+//go:build !race
+
+package dirimport
 
 import (
-	"io"
 	"math"
-	"net/http"
-	"net/http/httptest"
 	"testing"
-	"time"
 
-	"github.com/klauspost/compress/s2"
 	"github.com/prometheus/common/promslog"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/value"
@@ -16,15 +13,14 @@ import (
 	"github.com/prometheus/prometheus/tsdb"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/chunk"
 )
 
 // The import of a Prometheus directory begins with the last sample of each alert, and then the rest of their last hour,
 // whether these are in a block or in the WAL.
 func TestImportSendsAlertStatesFirst(t *testing.T) {
-	const (
-		minute = int64(time.Minute / time.Millisecond)
-		end    = 300 * minute
-	)
+	const end = 300 * minute
 	dir := t.TempDir()
 	db, err := tsdb.Open(dir, promslog.NewNopLogger(), nil, tsdb.DefaultOptions(), nil)
 	require.NoError(t, err)
@@ -50,27 +46,22 @@ func TestImportSendsAlertStatesFirst(t *testing.T) {
 	}
 	require.NoError(t, db.Close())
 
-	requests := make(chan map[string][]writev2.Sample, 100) // by alert name
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		body, err := s2.Decode(nil, body)
-		var request writev2.Request
-		if !assert.NoError(t, err) || !assert.NoError(t, request.Unmarshal(body)) {
-			return
-		}
-		samples := map[string][]writev2.Sample{}
-		for _, s := range request.Timeseries {
-			samples[request.Symbols[s.LabelsRefs[len(s.LabelsRefs)-1]]] = s.Samples
-		}
-		requests <- samples
-		w.WriteHeader(http.StatusNoContent)
-	}))
-	defer server.Close()
-	code, out, errOut := do("import", "--url="+server.URL, dir)
-	require.Zero(t, code, errOut)
-	require.Contains(t, out, "sent 1389 samples", "samples that are sent twice count once")
+	f := newFakeServer(t)
+	f.receive = func([]chunk.Series) int {
+		assert.Len(t, f.writes, 2)
+		return 0
+	}
+	require.NoError(t, f.run(Options{}, dir))
+	require.Contains(t, f.output.String(), "sent 1389 samples", "samples that are sent twice count once")
 
-	first, second := <-requests, <-requests
+	byName := func(request *writev2.Request) map[string][]writev2.Sample {
+		all := map[string][]writev2.Sample{}
+		for _, s := range request.Timeseries {
+			all[request.Symbols[s.LabelsRefs[len(s.LabelsRefs)-1]]] = s.Samples
+		}
+		return all
+	}
+	first, second := byName(f.writes[0]), byName(f.writes[1])
 	require.Len(t, first, 3)
 	require.Equal(t, []writev2.Sample{{Timestamp: end, Value: 60}}, first["Active"])
 	for name, at := range map[string]int64{"Resolved": end - 40*minute, "Unmarked": end + 1} {
@@ -80,4 +71,10 @@ func TestImportSendsAlertStatesFirst(t *testing.T) {
 	}
 	require.Len(t, second, 3)
 	require.Len(t, second["Active"], 60)
+
+	f = newFakeServer(t)
+	require.NoError(t, f.run(Options{Resume: new(end - hour)}, dir))
+	f.target.OldestRaw = end
+	require.NoError(t, f.run(Options{}, dir))
+	require.Empty(t, f.writes, "they are not sent first if they are out of range, or downsampled")
 }

@@ -1,0 +1,92 @@
+package dirimport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/barograph-db/barograph/ingest/catalog"
+)
+
+// readSnapshot reads the description and the catalog of a store that is a snapshot.
+func (im *importer) readSnapshot(s *store) {
+	snapshot, err := catalog.ReadSnapshot(vfs.Default, s.path)
+	if err != nil {
+		s.lost(fmt.Errorf("the description of the snapshot, so its shards were not checked: %w", err))
+	} else if snapshot != nil {
+		im.snapshots = append(im.snapshots, snapshot)
+		if snapshot.CatchingUp {
+			im.warn("node %q was still catching up when %s was taken, so some samples may be missing; "+
+				"import the snapshots of other replicas too", snapshot.NodeName, s.path)
+		}
+	}
+	if im.SamplesOnly {
+		return
+	}
+	cat, err := catalog.ReadSnapshotCatalog(vfs.Default, s.path)
+	if err != nil {
+		s.lost(fmt.Errorf("its rule groups, pushed groups and metadata: %w", err))
+	} else if cat != nil {
+		im.catalogs = append(im.catalogs, cat)
+	}
+}
+
+// warnOfMissingShards names the shards that none of the snapshots has. That is not an error, because the snapshots of
+// a cluster may be imported one by one.
+func (im *importer) warnOfMissingShards() {
+	for _, m := range catalog.MissingShards(im.snapshots...) {
+		im.warn("the given snapshots lack %s; import the snapshots of the other nodes too", m)
+	}
+}
+
+// sendCatalogs adds the rule groups, pushed groups and metadata that the server lacks. Where snapshots differ, the
+// newest one wins.
+func (im *importer) sendCatalogs(ctx context.Context) error {
+	if len(im.catalogs) == 0 {
+		return nil
+	}
+	if im.Span != nil || im.relabels() {
+		fmt.Fprintln(im.Out, "The rule groups, pushed groups and metadata of snapshots are left out with --start, --end, --label and --drop-label.")
+		return nil
+	}
+	slices.SortStableFunc(im.catalogs, func(a, b *catalog.Catalog) int { return cmp.Compare(b.Time, a.Time) })
+	var sum catalog.Added
+	rejected, mostRejected := map[catalog.Rejection]bool{}, 0 // The snapshots of one cluster have the same groups.
+	for _, cat := range im.catalogs {
+		cat.Snapshots = im.snapshots
+		added, err := catalog.Send(ctx, im.Server.Client, im.Server.URL, cat)
+		if errors.Is(err, catalog.ErrUnsupported) {
+			if len(cat.RuleGroups)+len(cat.PushedGroups) > 0 {
+				im.losses.add("%s: %v", groups(len(cat.RuleGroups), len(cat.PushedGroups)), catalog.ErrUnsupported)
+				return nil
+			}
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		sum.Merge(added)
+		mostRejected = max(mostRejected, added.Rejected())
+		for _, r := range added.Rejections {
+			if !rejected[r] && len(rejected) < maxListed {
+				rejected[r] = true
+				im.losses.add("%s", r)
+			}
+		}
+	}
+	if more := mostRejected - len(rejected); more > 0 {
+		im.losses.add("at least %d more groups or metadata entries that the server rejected", more)
+	}
+	if sum.RuleGroups != (catalog.Counts{}) || sum.PushedGroups != (catalog.Counts{}) {
+		fmt.Fprintf(im.Out, "added %s\n", groups(sum.RuleGroups.Added, sum.PushedGroups.Added))
+	}
+	return nil
+}
+
+func groups(rules, pushed int) string {
+	return counted(rules, "rule group") + " and " + counted(pushed, "pushed group")
+}

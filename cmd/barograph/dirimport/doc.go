@@ -1,0 +1,27 @@
+// Package dirimport sends the data directories of Prometheus and Barograph to a running server. It implements
+// `barograph import DIRECTORY...`.
+//
+//	Prometheus blocks, WAL ── promdata ──┐                   ┌─► bulk.Sender    chunks and windows, as they are stored
+//	                                     ├─ relabel ─ merge ─┤
+//	Barograph store ── storage.DB ───────┘                   └─► remote write   if the server is too old for that
+//
+// All directories are read together, one time range after another. A range is a day (UTC), or a month that a Barograph
+// directory has downsampled. Within a range, each block or store yields its series in the order of their fingerprints,
+// and these runs are merged. This matters for three reasons:
+//
+//   - The server downsamples old samples as they arrive, and cannot combine two windows for the same time. So all
+//     samples of a series and day must arrive together, even if they come from overlapping blocks, from several
+//     directories, or from series that relabelling has made identical.
+//   - The server compares each request with the data that it has for the same fingerprints and days, which is cheap only
+//     if the request covers a narrow range of both.
+//   - A range is acknowledged before the next one begins, so a single timestamp is enough to resume an import.
+//
+// The newest range is sent first, so that dashboards work early. Remote write sends the oldest first, because a
+// receiver may reject out-of-order samples.
+//
+// The state of Prometheus' alerts is sent before the samples. Metadata, exemplars and the catalogs of snapshots follow
+// them. Data that cannot be read or is rejected does not stop the import: it is listed in the error at the end.
+//
+// Nothing is written to the directories. Large write-ahead logs of Prometheus, and Barograph stores whose labels are
+// changed, are sorted through a temporary file.
+package dirimport

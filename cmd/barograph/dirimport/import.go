@@ -1,0 +1,236 @@
+package dirimport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/barograph-db/barograph/cmd/barograph/promdata"
+	"github.com/barograph-db/barograph/ingest/bulk"
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+const (
+	// describeAttempts is how often the server is asked whether it accepts chunks. The node may still be starting.
+	describeAttempts = 5
+	// retryWarningInterval limits the warnings about requests that are retried.
+	retryWarningInterval = 30 * time.Second
+)
+
+var describeBackoff = backoff.Policy{Initial: time.Second, Max: 8 * time.Second}
+
+// importer is the state of one import.
+type importer struct {
+	Options
+	losses  losses
+	speller speller
+	began   time.Time
+
+	prometheus []*promdata.Dir
+	readers    []*promdata.Reader
+	stores     []*store
+	snapshots  []*catalog.Snapshot
+	catalogs   []*catalog.Catalog
+
+	client *bulk.Client // nil if the server accepts only remote write
+	target bulk.Target
+	span   series.Span // the times that this run is asked to import
+	resume string      // the flag that skips what the server has acknowledged so far
+
+	warning sync.Mutex // serializes warnings, which the sender's goroutines print too
+}
+
+// sender is the way to the server: a bulk.Sender or a remoteWriter.
+type sender interface {
+	Add(chunk.Series) error
+	Flush() error
+	Result() bulk.Result
+	Close()
+}
+
+// Run imports directories. It returns an error if the import stopped early, which says how to continue it, or if some
+// data could not be imported, which lists that data.
+func Run(ctx context.Context, opts Options) (err error) {
+	opts.ensureDefaults()
+	im := &importer{Options: opts, span: series.Always(), began: time.Now()}
+	if opts.Span != nil {
+		im.span = *opts.Span
+	}
+	if opts.Resume != nil {
+		im.span.Maxt, im.resume = min(im.span.Maxt, *opts.Resume), "--resume="+flagTime(*opts.Resume)
+	}
+	im.speller = speller{lookup: opts.Server.LabelValues, known: map[boundKey]spellings{}, refused: func(err error) {
+		im.warn(`cannot check how the server spells le and quantile, so le="1" becomes le="1.0"; use --keep-bounds to prevent that: %v`, err)
+	}}
+	defer func() { err = errors.Join(err, im.close()) }()
+	extents, err := im.prepare(ctx)
+	if ctx.Err() != nil {
+		return errors.New("interrupted before anything was sent")
+	}
+	if err != nil {
+		return err
+	}
+	if err = im.send(ctx, extents); err != nil {
+		err = im.stopped(ctx, err)
+	}
+	im.warnOfMissingShards()
+	return errors.Join(im.losses.err(), err)
+}
+
+// stopped adds to an error how to continue.
+func (im *importer) stopped(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		err = errors.New("interrupted")
+	}
+	if im.resume == "" {
+		return fmt.Errorf("%w\nIt is safe to run the import again", err)
+	}
+	return fmt.Errorf("%w\nTo continue, run the same command with %s", err, im.resume)
+}
+
+func (im *importer) warn(format string, args ...any) {
+	im.warning.Lock()
+	defer im.warning.Unlock()
+	fmt.Fprintf(im.Err, "warning: %s\n", oneLine(fmt.Sprintf(format, args...)))
+}
+
+// prepare opens the directories, says what will be left out, and returns the extents to send. It sends no data.
+func (im *importer) prepare(ctx context.Context) ([]extent, error) {
+	if err := im.open(); err != nil {
+		return nil, err
+	}
+	client := bulk.NewClient(im.Server.URL, im.Server.Client)
+	target, err := client.Describe(ctx)
+	for n := 1; err != nil && bulk.Temporary(err) && n < describeAttempts && backoff.Sleep(ctx, describeBackoff.Delay(n)); n++ {
+		target, err = client.Describe(ctx)
+	}
+	switch {
+	case errors.Is(err, bulk.ErrUnsupported):
+		im.target = bulk.Target{Oldest: math.MinInt64, OldestRaw: math.MinInt64}
+	case err != nil:
+		return nil, err
+	default:
+		im.client, im.target = client, target
+	}
+	im.reportSkippedBlocks()
+	im.warnOfMissingShards()
+	all, err := im.load(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if all = within(all, im.span); im.client != nil {
+		return im.applyRetention(all), nil
+	}
+	if windows := slices.DeleteFunc(slices.Clone(all), func(e extent) bool { return !e.downsampled }); len(windows) > 0 {
+		span := total(windows).Span
+		return nil, fmt.Errorf("nothing was sent: the data %s is downsampled, and this server accepts only remote write, which cannot carry it. "+
+			"Upgrade all its nodes to Barograph 0.3.0 or later, or import only the raw samples with --start=%s", between(span), flagTime(dayOf(span.Maxt).Maxt+1))
+	}
+	im.warn("the server does not accept chunks, so the samples are sent by remote write, which is slower")
+	return all, nil
+}
+
+// applyRetention says what the server will drop or downsample, and returns the extents that it will keep.
+func (im *importer) applyRetention(all []extent) []extent {
+	t := im.target
+	if len(all) > 0 && total(all).Mint < t.Oldest {
+		old := total(within(all, series.Span{Mint: math.MinInt64, Maxt: t.Oldest - 1}))
+		what := fmt.Sprintf("about %s %s, older than the server's retention (%s)", counted(max(old.samples, 1), "sample"), between(old.Span), t.Retention)
+		im.warn("skipping %s", what)
+		im.losses.add("%s. Raise its --storage.retention and import them with --end=%s, or leave them out with --start", what, flagTime(dayOf(old.Maxt).Maxt))
+		all = within(all, series.Span{Mint: t.Oldest, Maxt: math.MaxInt64})
+	}
+	if slices.ContainsFunc(all, func(e extent) bool { return !e.downsampled && e.Mint < t.OldestRaw }) {
+		fmt.Fprintf(im.Out, "The server downsamples the samples before %s, according to its retention (%s).\n", date(t.OldestRaw), oneLine(t.Retention))
+	}
+	return all
+}
+
+// send sends the samples, and everything that belongs to them.
+func (im *importer) send(ctx context.Context, extents []extent) error {
+	for _, data := range im.prometheus {
+		if err := im.sendAlertStates(ctx, data); err != nil {
+			return fmt.Errorf("send the state of alerts: %w", err)
+		}
+	}
+	if err := im.sendSamples(ctx, extents); err != nil {
+		return err
+	}
+	for _, s := range im.stores {
+		if err := im.sendMetadata(ctx, s); err != nil {
+			return err
+		}
+		if err := im.sendExemplars(ctx, s); err != nil {
+			return err
+		}
+	}
+	return im.sendCatalogs(ctx)
+}
+
+// sendSamples sends the extents, shows the progress, and prints the result.
+func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
+	ranges, fallback := plan(extents), newRemoteWriter(ctx, im.Server)
+	var to sender = fallback
+	if im.client != nil {
+		var warned time.Time
+		to = im.client.NewSender(ctx, bulk.SenderOptions{Retrying: func(err error) {
+			if time.Since(warned) >= retryWarningInterval {
+				warned = time.Now()
+				im.warn("retrying a request: %v", err)
+			}
+		}})
+		slices.Reverse(ranges)
+	}
+	progress, endBar := im.Progress(total(extents).samples)
+	var err error
+	for _, span := range ranges {
+		if err = im.sendRange(ctx, to, span, progress); err != nil {
+			break
+		}
+		if im.client != nil {
+			im.resume = "--resume=" + flagTime(span.Mint-1)
+		} else {
+			im.resume = "--start=" + flagTime(span.Maxt+1)
+		}
+	}
+	to.Close()
+	endBar()
+	result := to.Result()
+	fmt.Fprintf(im.Out, "sent %d samples in %s\n", result.Samples, time.Since(im.began).Round(time.Millisecond))
+	for _, r := range result.Rejected {
+		im.losses.add("%s that the server rejected: %s: %s: %s", counted(r.Samples, "sample"), r.ID, r.Message, r.First)
+	}
+	if err := fallback.rejections(); err != nil {
+		im.losses.add("%v", err)
+	}
+	return err
+}
+
+// sendRange returns when the server has acknowledged the series of a time range.
+func (im *importer) sendRange(ctx context.Context, to sender, span series.Span, progress func(samples int64)) error {
+	err := merge(im.read(ctx, span), func(s chunk.Series) (err error) {
+		var samples int64
+		for _, c := range s.Chunks {
+			samples += int64(c.Samples)
+		}
+		defer progress(samples)
+		if s.Chunks, err = compact(s.Chunks); err == nil {
+			if err = to.Add(s); !errors.Is(err, chunk.ErrCorrupt) {
+				return err
+			}
+		}
+		im.losses.addUnreadable(fmt.Errorf("%s, %s: %w", s.Labels, between(span), err))
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return to.Flush()
+}

@@ -1,0 +1,92 @@
+package dirimport
+
+import (
+	"bytes"
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// run is a sequence of series in ascending order of fingerprints. It may have a series more than once. An error ends it.
+type run = iter.Seq2[chunk.Series, error]
+
+// cursor is a position in a run.
+type cursor struct {
+	next func() (chunk.Series, error, bool)
+	at   chunk.Series
+	ok   bool
+}
+
+func (c *cursor) advance() (err error) {
+	c.at, err, c.ok = c.next()
+	return err
+}
+
+// merge calls each with every series of the runs once, in the order of series.Compare. The series has the chunks from
+// all runs, sorted by MinT.
+func merge(runs []run, each func(chunk.Series) error) error {
+	cursors := make([]*cursor, len(runs))
+	for i, r := range runs {
+		next, stop := iter.Pull2(r)
+		defer stop()
+		cursors[i] = &cursor{next: next}
+		if err := cursors[i].advance(); err != nil {
+			return err
+		}
+	}
+	var group []chunk.Series // those with the lowest fingerprint
+	for {
+		if cursors = slices.DeleteFunc(cursors, func(c *cursor) bool { return !c.ok }); len(cursors) == 0 {
+			return nil
+		}
+		lowest := slices.MinFunc(cursors, func(a, b *cursor) int { return cmp.Compare(a.at.Fingerprint, b.at.Fingerprint) }).at.Fingerprint
+		group = group[:0]
+		for _, c := range cursors {
+			for c.ok && c.at.Fingerprint == lowest {
+				group = append(group, c.at)
+				if err := c.advance(); err != nil {
+					return err
+				}
+			}
+		}
+		for _, s := range join(group) {
+			if err := each(s); err != nil {
+				return err
+			}
+		}
+		clear(group)
+	}
+}
+
+// join sorts series, and combines those with the same labels. It reuses the slice.
+func join(all []chunk.Series) []chunk.Series {
+	slices.SortFunc(all, func(a, b chunk.Series) int { return series.Compare(a.Fingerprint, a.Labels, b.Fingerprint, b.Labels) })
+	joined := all[:0]
+	for _, s := range all {
+		if n := len(joined); n > 0 && bytes.Equal(joined[n-1].Labels, s.Labels) {
+			joined[n-1].Chunks = append(joined[n-1].Chunks, s.Chunks...)
+		} else {
+			s.Chunks = slices.Clip(s.Chunks) // Its array may be shared with other series.
+			joined = append(joined, s)
+		}
+	}
+	for _, s := range joined {
+		slices.SortStableFunc(s.Chunks, func(a, b chunk.Chunk) int { return cmp.Compare(a.MinT, b.MinT) })
+	}
+	return joined
+}
+
+// compact merges the overlapping chunks of a series. Downsampled chunks cannot be merged, so it only drops their exact
+// copies, which the snapshots of replicas have.
+func compact(chunks []chunk.Chunk) ([]chunk.Chunk, error) {
+	if !chunk.AnyOverlap(chunks) {
+		return chunks, nil
+	}
+	chunks, err := chunk.Compact(nil, chunks)
+	return slices.CompactFunc(chunks, func(a, b chunk.Chunk) bool {
+		return a.Enc == b.Enc && a.Samples == b.Samples && a.MinT == b.MinT && a.MaxT == b.MaxT && bytes.Equal(a.Data, b.Data)
+	}), err
+}

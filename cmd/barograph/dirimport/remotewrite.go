@@ -1,0 +1,182 @@
+package dirimport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/prompb"
+	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
+	"github.com/prometheus/prometheus/tsdb/chunkenc"
+
+	"github.com/barograph-db/barograph/ingest/bulk"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// maxRequestSamples is the most samples in one remote-write request.
+const maxRequestSamples = 20_000
+
+// remoteWriter sends samples by remote write. It has the methods of bulk.Sender.
+type remoteWriter struct {
+	ctx      context.Context
+	server   Server
+	symbols  writev2.SymbolsTable
+	iterator chunk.Iterator
+	batch    []writev2.TimeSeries // series of the next request
+	samples  int                  // number of samples in batch
+	sent     int64
+	refused  int   // number of requests with rejected samples
+	why      error // error of the first such request
+}
+
+func newRemoteWriter(ctx context.Context, server Server) *remoteWriter {
+	return &remoteWriter{ctx: ctx, server: server, symbols: writev2.NewSymbolTable()}
+}
+
+var errWindows = errors.New("remote write cannot carry downsampled data; upgrade all nodes of the server to Barograph 0.3.0 or later")
+
+// Add adds the samples of a series. If a chunk is corrupt, the error is chunk.ErrCorrupt.
+func (w *remoteWriter) Add(s chunk.Series) error {
+	if slices.ContainsFunc(s.Chunks, chunk.Chunk.Downsampled) {
+		return errWindows
+	}
+	it := &w.iterator
+	it.Reset(s.Chunks)
+	err := w.addSamples(s.Labels, func(yield func(series.Sample) bool) {
+		for it.Next() != chunkenc.ValNone && yield(it.Sample()) {
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return it.Err()
+}
+
+// addSamples adds samples of a series to the batch, and sends the batch whenever it is full.
+func (w *remoteWriter) addSamples(ls series.Labels, samples iter.Seq[series.Sample]) error {
+	one := writev2.TimeSeries{}
+	for s := range samples {
+		if one.LabelsRefs == nil {
+			one.LabelsRefs = w.refs(ls)
+		}
+		switch s.Kind() {
+		case series.Float:
+			one.Samples = append(one.Samples, writev2.Sample{StartTimestamp: s.ST, Timestamp: s.T, Value: s.V})
+		case series.Histogram:
+			one.Histograms = append(one.Histograms, writev2.FromIntHistogram(s.ST, s.T, s.H))
+		case series.FloatHistogram:
+			one.Histograms = append(one.Histograms, writev2.FromFloatHistogram(s.ST, s.T, s.FH))
+		}
+		if w.samples++; w.samples == maxRequestSamples {
+			w.batch = append(w.batch, one)
+			if err := w.Flush(); err != nil {
+				return err
+			}
+			one = writev2.TimeSeries{}
+		}
+	}
+	if one.LabelsRefs != nil {
+		w.batch = append(w.batch, one)
+	}
+	return nil
+}
+
+func (w *remoteWriter) refs(ls series.Labels) (refs []uint32) {
+	for name, value := range ls.All() {
+		refs = append(refs, w.symbols.Symbolize(string(name)), w.symbols.Symbolize(string(value)))
+	}
+	return refs
+}
+
+// Flush sends the batch. If the server rejects some samples, the import continues with the next request.
+func (w *remoteWriter) Flush() error {
+	if len(w.batch) == 0 {
+		return nil
+	}
+	err := w.server.Write(w.ctx, &writev2.Request{Symbols: w.symbols.Symbols(), Timeseries: w.batch})
+	if isRefused(err) {
+		if w.refused++; w.refused == 1 {
+			w.why = err
+		}
+	} else if err != nil {
+		return err
+	}
+	w.sent += int64(w.samples)
+	w.symbols.Reset()
+	w.batch, w.samples = w.batch[:0], 0
+	return nil
+}
+
+// Close does nothing.
+func (*remoteWriter) Close() {}
+
+// Result returns the number of samples sent. Remote write does not say how many of them were rejected.
+func (w *remoteWriter) Result() bulk.Result { return bulk.Result{Samples: w.sent} }
+
+// rejections describes what the server has rejected, or returns nil.
+func (w *remoteWriter) rejections() error {
+	if w.refused == 0 {
+		return nil
+	}
+	return fmt.Errorf("samples that the server rejected in %s; the first error was: %w", counted(w.refused, "request"), w.why)
+}
+
+// sendMetadata sends the metadata of a store.
+func (im *importer) sendMetadata(ctx context.Context, s *store) error {
+	for batch := range slices.Chunk(s.db.Metadata(ctx), maxRequestSamples) {
+		request := &prompb.WriteRequest{}
+		for _, m := range batch {
+			request.Metadata = append(request.Metadata, prompb.MetricMetadata{
+				Type: prompb.FromMetadataType(model.MetricType(m.Type)), MetricFamilyName: m.Metric, Help: m.Help, Unit: m.Unit,
+			})
+		}
+		if err := im.Server.Write(ctx, request); isRefused(err) {
+			s.lost(fmt.Errorf("some metadata: %w", err))
+		} else if err != nil {
+			return fmt.Errorf("send metadata: %w", err)
+		}
+	}
+	return nil
+}
+
+// sendExemplars sends the exemplars of a store. A server keeps only the newest, and rejects older ones, which is not
+// reported as a loss.
+func (im *importer) sendExemplars(ctx context.Context, s *store) error {
+	span := series.Always()
+	if im.Span != nil {
+		span = *im.Span
+	}
+	all, err := s.db.Exemplars(ctx, span.Mint, span.Maxt, []*labels.Matcher{})
+	if err != nil {
+		return err
+	}
+	w := newRemoteWriter(ctx, im.Server)
+	var scratch labels.ScratchBuilder
+	for _, one := range all {
+		if err := w.addExemplars(series.FromLabels(nil, im.relabel(one.Labels.Labels(&scratch))), one.Exemplars); err != nil {
+			return fmt.Errorf("send exemplars: %w", err)
+		}
+	}
+	if err := w.Flush(); err != nil {
+		return fmt.Errorf("send exemplars: %w", err)
+	}
+	return nil
+}
+
+func (w *remoteWriter) addExemplars(ls series.Labels, exemplars []frame.Exemplar) error {
+	one := writev2.TimeSeries{LabelsRefs: w.refs(ls)}
+	for _, x := range exemplars {
+		one.Exemplars = append(one.Exemplars, writev2.Exemplar{LabelsRefs: w.refs(x.Labels), Value: x.V, Timestamp: x.T})
+	}
+	w.batch = append(w.batch, one)
+	if w.samples += len(exemplars); w.samples < maxRequestSamples {
+		return nil
+	}
+	return w.Flush()
+}
