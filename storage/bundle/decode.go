@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -147,11 +146,8 @@ func (d *decoding) readRows(all []chunk.Series, total int) (err error) {
 			return fmt.Errorf("%w: series %d has the wrong number of chunks", ErrMalformed, i)
 		}
 		all[i].Chunks = chunks[from:len(chunks):len(chunks)]
-		for j := range all[i].Chunks {
-			c := &all[i].Chunks[j]
-			if samples += int64(c.Samples); c.Enc == chunk.Thinned {
-				c.WindowMinutes = uint16(d.UpTo(math.MaxUint16))
-			}
+		for _, c := range all[i].Chunks {
+			samples += int64(c.Samples)
 		}
 		if samples > MaxSamples {
 			return fmt.Errorf("%w: it has more than %d samples", ErrTooLarge, MaxSamples)

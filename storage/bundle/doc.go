@@ -2,8 +2,7 @@
 // body of a request to import chunks, and a data object of a backup.
 //
 //	bundle  = "BGB" | version u8 (1) | zstd(content)
-//	content = uvarint series | uvarint chunks | uvarint columns | text labels... | text column... | entry...
-//	entry   = text row | uvarint minutes...       one for each Thinned chunk of the row: the width of its windows, or 0
+//	content = uvarint series | uvarint chunks | uvarint columns | text labels... | text column... | text row...
 //	text    = uvarint length | bytes
 //
 // Series are in the order of series.Compare, and each appears once. Rows and columns of timestamps are those of package

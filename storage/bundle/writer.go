@@ -4,7 +4,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"unsafe"
+
+	"github.com/klauspost/compress/zstd"
 
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/fields"
@@ -37,7 +40,8 @@ const (
 	columnMemory = 128
 )
 
-var encoder = zstdpool.Encoder()
+// A small window compresses as well here, and is cheaper to slide.
+var encoder = zstdpool.Encoder(zstd.WithWindowSize(512<<10), zstd.WithLowerEncoderMem(false))
 
 // ErrOrder is returned for a series that does not come after the previous one.
 var ErrOrder = errors.New("the series of a bundle must be in ascending order")
@@ -67,7 +71,10 @@ func maxSize(c chunk.Chunk) size {
 // Split returns a series in pieces that each fit into a Writer that is not full. Nearly always there is one. Each further
 // piece needs a new bundle.
 func Split(s chunk.Series) []chunk.Series {
-	var pieces []chunk.Series
+	return appendPieces(make([]chunk.Series, 0, 1), s) // Once inlined, this needs no allocation.
+}
+
+func appendPieces(pieces []chunk.Series, s chunk.Series) []chunk.Series {
 	var sum size
 	from := 0
 	for i, c := range s.Chunks {
@@ -82,12 +89,12 @@ func Split(s chunk.Series) []chunk.Series {
 
 // Writer encodes bundles, one after another. The zero value is ready. It is not safe for concurrent use.
 type Writer struct {
-	labels, columns, entries []byte
-	numbers                  map[string]uint32 // of the columns
-	series, chunks           int
-	size                     size
-	span                     series.Span
-	last                     chunk.Series // without chunks
+	labels, columns, rows []byte
+	numbers               map[string]uint32 // of the columns
+	series, chunks        int
+	size                  size
+	span                  series.Span
+	last                  chunk.Series // without chunks
 
 	row, column, content []byte
 	used                 []uint32
@@ -105,7 +112,7 @@ func (w *Writer) Add(s chunk.Series) (err error) {
 	if err := w.number(s.Chunks); err != nil {
 		return fmt.Errorf("chunks of %s: %w", s.Labels, err)
 	}
-	if w.row, err = chunk.AppendRow(w.row[:0], s.Chunks, w.used); err != nil {
+	if w.row, err = chunk.AppendRowWithWidths(w.row[:0], s.Chunks, w.used); err != nil {
 		return fmt.Errorf("chunks of %s: %w", s.Labels, err)
 	}
 	const lengths = 2 * binary.MaxVarintLen32
@@ -114,25 +121,25 @@ func (w *Writer) Add(s chunk.Series) (err error) {
 	for _, c := range s.Chunks {
 		added.samples += int64(c.Samples)
 		span.Maxt = max(span.Maxt, c.MaxT)
-		if c.Enc == chunk.Thinned {
-			added.bytes += binary.MaxVarintLen16
-		}
 	}
 	if w.size.plus(added).plus(size{bytes: MaxBytes / 64}).reaches(1) { // Compression may add a little.
 		return fmt.Errorf("chunks of %s: %w", s.Labels, ErrTooLarge)
 	}
-	w.labels, w.entries = fields.AppendText(w.labels, s.Labels), fields.AppendText(w.entries, w.row)
-	for _, c := range s.Chunks {
-		if c.Enc == chunk.Thinned {
-			w.entries = binary.AppendUvarint(w.entries, uint64(c.WindowMinutes))
-		}
-	}
+	w.labels, w.rows = appendText(w.labels, s.Labels), appendText(w.rows, w.row)
 	if w.series > 0 {
 		span = series.Span{Mint: min(span.Mint, w.span.Mint), Maxt: max(span.Maxt, w.span.Maxt)}
 	}
 	w.span, w.size, w.series, w.chunks = span, w.size.plus(added), w.series+1, w.chunks+len(s.Chunks)
 	w.last = chunk.Series{Fingerprint: s.Fingerprint, Labels: w.labels[len(w.labels)-len(s.Labels):]}
 	return nil
+}
+
+// appendText is fields.AppendText, but doubles a full buffer. Growing by a quarter, as append does, would copy it five times.
+func appendText(dst, text []byte) []byte {
+	if need := len(text) + binary.MaxVarintLen32; cap(dst)-len(dst) < need {
+		dst = slices.Grow(dst, len(dst)+need)
+	}
+	return fields.AppendText(dst, text)
 }
 
 // number sets w.used to the column of each chunk, and adds the columns that are new.
@@ -182,14 +189,14 @@ func (w *Writer) Span() series.Span { return w.span }
 
 // Finish appends the bundle to dst, and empties the Writer.
 func (w *Writer) Finish(dst []byte) []byte {
-	b := w.content[:0]
+	b := slices.Grow(w.content[:0], 3*binary.MaxVarintLen64+len(w.labels)+len(w.columns)+len(w.rows))
 	for _, n := range []int{w.series, w.chunks, len(w.numbers)} {
 		b = binary.AppendUvarint(b, uint64(n))
 	}
-	w.content = append(append(append(b, w.labels...), w.columns...), w.entries...)
+	w.content = append(append(append(b, w.labels...), w.columns...), w.rows...)
 	dst = encoder().EncodeAll(w.content, append(append(dst, magic...), version))
 	clear(w.numbers)
-	w.labels, w.columns, w.entries = w.labels[:0], w.columns[:0], w.entries[:0]
+	w.labels, w.columns, w.rows = w.labels[:0], w.columns[:0], w.rows[:0]
 	w.series, w.chunks, w.size, w.last = 0, 0, size{}, chunk.Series{}
 	return dst
 }

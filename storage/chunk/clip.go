@@ -52,14 +52,7 @@ func appendClipped(dst []Chunk, c Chunk, mint, maxt int64) ([]Chunk, error) {
 	if maxt < math.MaxInt64 {
 		outside = append(outside, Interval{maxt + 1, math.MaxInt64})
 	}
-	from := len(dst)
-	dst, err := appendWithout(dst, c, outside)
-	for i := from; i < len(dst); i++ {
-		if dst[i].Enc == Thinned {
-			dst[i].WindowMinutes = c.WindowMinutes
-		}
-	}
-	return dst, err
+	return appendWithout(dst, c, outside)
 }
 
 func appendClippedFloats(dst []Chunk, c Chunk, mint, maxt int64) ([]Chunk, error) {

@@ -125,3 +125,60 @@ func (m *simulation) verifyBackups(source *restore.Source) {
 	}
 	m.note("%d of %d backups are complete", complete, len(clusters[0].Entries))
 }
+
+// TestBackupOfRegionAndStandby backs up a day before and after it is downsampled. A standby with the same destination
+// writes nothing until it is promoted, and then has backups of its own.
+func TestBackupOfRegionAndStandby(t *testing.T) {
+	simulateCatalog(t, func(t *testing.T) {
+		c := newCopied(t, 1)
+		defer c.end()
+		primary, standby := c.region, c.copy
+		primary.configureAll("")
+		standby.follow(primary)
+		primary.addBackup()
+		standby.addBackup()
+		source := shareBackupDisk(t, append(primary.nodes[:3:3], standby.nodes...)...)
+		for _, m := range []*simulation{primary, standby} {
+			for _, n := range m.nodes {
+				require.NoError(t, n.cfg.Storage.Retention.Set("5d,5m:1y"))
+			}
+			m.startAll(m.nodes)
+		}
+		require.True(t, primary.settle("the first start") && standby.settle("the first start"))
+		day := time.Now().Truncate(24 * time.Hour).Add(-70 * 24 * time.Hour)
+		newest := func(clusters int) (*restore.Backup, *collected) {
+			all, err := source.Clusters(t.Context())
+			require.NoError(t, err)
+			require.Len(t, all, clusters)
+			return readBackup(t, all[clusters-1], math.MaxInt64, series.Span{Mint: day.UnixMilli(), Maxt: day.Add(24 * time.Hour).UnixMilli()})
+		}
+
+		primary.fillDay(day)
+		primary.setRule("rule_kept", 1)
+		primary.backUpNow()
+		_, got := newest(1)
+		require.Equal(t, []int{10 * 2880, 0}, []int{got.raw, got.windows})
+
+		for _, n := range primary.nodes {
+			require.Less(t, n.running().do(t.Context(), http.MethodPost, "/api/v1/admin/storage/downsample", nil).Code, 300)
+		}
+		primary.backUpNow()
+		_, got = newest(1)
+		require.Equal(t, []int{0, 10 * 288}, []int{got.raw, got.windows})
+
+		time.Sleep(30 * time.Second)
+		w := standby.nodes[0].running().do(t.Context(), http.MethodPost, "/api/v1/admin/backup", nil)
+		require.Contains(t, w.Body.String(), errStandbyBackup.Error())
+		newest(1)
+
+		for _, n := range primary.nodes {
+			primary.stop(n)
+		}
+		standby.changeRole("promote")
+		standby.backUpNow()
+		b, got := newest(2)
+		require.Equal(t, "copy", b.Manifest.Name)
+		require.Equal(t, []int{0, 10 * 288}, []int{got.raw, got.windows})
+		require.Len(t, b.Catalog.RuleGroups, 1)
+	})
+}
