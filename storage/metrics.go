@@ -55,7 +55,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}),
 		imported: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_storage_imported_samples_total",
-			Help: "Samples imported from other nodes.",
+			Help: "Samples stored directly in parts by shard moves, repairs, imports and restores.",
 		}),
 		full: f.NewGauge(prometheus.GaugeOpts{
 			Name: "barograph_storage_full",
