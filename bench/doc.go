@@ -53,6 +53,11 @@
 //
 //	[each target or group a few times] ──► [measured] ──► check that all samples are stored
 //
+// With -backup, bench measures one node that backs up to a directory. "cpu" compares the cost of continuous backup with that
+// of ingestion, "age" watches the newest sample in the bucket in real time, and "transfer" runs the commands:
+//
+//	Prometheus blocks ──► [import] ──► seal, restart ──► [first backup] ──► [restore into an empty node]
+//
 // A run also checks the results: each target must have all samples that it acknowledged, and its answers are compared
 // with Prometheus' answers.
 package main

@@ -41,6 +41,8 @@ func run() error {
 		baseline            string
 		sizes               string
 		scale               scaleRun
+		ofBackups           string
+		backups             backupRun
 	)
 	flag.StringVar(&barograph, "barograph", "bin/barograph", "path of the barograph binary")
 	flag.StringVar(&targetList, "targets", "barograph,prometheus,victoria-metrics", "servers to measure; prometheus and victoria-metrics are looked up in PATH")
@@ -73,6 +75,8 @@ func run() error {
 	flag.DurationVar(&pushes.interval, "pushes-interval", 10*time.Second, "time between pushes of a group")
 	flag.DurationVar(&pushes.span, "pushes-for", time.Minute, "time that pushing is measured")
 	flag.BoolVar(&pushes.reconnect, "pushes-reconnect", false, "open a connection for each push, in place of keeping them")
+	flag.StringVar(&ofBackups, "backup", "", "measure backups, imports and restores in place of scenarios: a list of cpu, transfer and age")
+	flag.DurationVar(&backups.every, "backup-every", roundSpan, "time between backups while their age is measured")
 	flag.IntVar(&runs, "runs", 1, "times that all of it is done")
 	flag.IntVar(&series, "series", 0, "live series, instead of the scenario's number")
 	flag.DurationVar(&span, "span", 0, "time that the samples span, instead of the scenario's")
@@ -126,7 +130,7 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	if sizes != "" {
+	if sizes != "" || ofBackups != "" {
 		targetList = "barograph"
 	}
 	if c.targets, err = targets(binary, strings.Split(targetList, ",")); err != nil {
@@ -149,6 +153,10 @@ func run() error {
 			return fmt.Errorf("invalid -scale-rate %g: must be between 0.01 and 1000", scale.rate)
 		}
 		return c.runScale(ctx, os.Stdout, scale)
+	}
+	if ofBackups != "" {
+		backups.series, backups.span = series, span
+		return c.runBackup(ctx, os.Stdout, ofBackups, backups)
 	}
 	if ofScrapes {
 		return c.runScrapes(ctx, os.Stdout, scrapes)
