@@ -379,11 +379,11 @@ func TestBackfillOfWindowsBesideRawSamples(t *testing.T) {
 var importers = map[string]func(t *testing.T, db *running, all ...chunk.Series){
 	"backfill": func(t *testing.T, db *running, all ...chunk.Series) { db.backfill(t, all...) },
 	"import": func(t *testing.T, db *running, all ...chunk.Series) {
-		_, err := db.Import(t.Context(), &seriesSet{series: sortedSeries(all...)})
+		_, err := db.Import(t.Context(), chunk.SetOf(sortedSeries(all...)))
 		require.NoError(t, err)
 	},
 	"mend": func(t *testing.T, db *running, all ...chunk.Series) {
-		_, err := db.Mend(t.Context(), &seriesSet{series: sortedSeries(all...)}, series.Selector{Mint: 0, Maxt: math.MaxInt64})
+		_, err := db.Mend(t.Context(), chunk.SetOf(sortedSeries(all...)), series.Selector{Mint: 0, Maxt: math.MaxInt64})
 		require.NoError(t, err)
 	},
 }

@@ -68,7 +68,7 @@ func (db *DB) selectLabels(ctx context.Context, sel series.Selector) (chunk.Seri
 	}
 	sel.Mint, sel.Maxt = math.MinInt64, math.MaxInt64
 	found, err := db.head.Select(sel)
-	return &seriesSet{series: found}, err
+	return chunk.SetOf(found), err
 }
 
 // mostSeries returns the maximum number of series of a selection, not counting series in both head and parts twice.

@@ -24,7 +24,7 @@ func downsampledDay(t *testing.T, sample func(i int64) series.Sample) *running {
 		require.NoError(t, b.Append(s))
 	}
 	ls := series.FromStrings("__name__", "m")
-	_, err := db.Import(context.Background(), &seriesSet{series: []chunk.Series{{Labels: ls, Fingerprint: ls.Fingerprint(), Chunks: b.Close(nil)}}})
+	_, err := db.Import(context.Background(), chunk.SetOf([]chunk.Series{{Labels: ls, Fingerprint: ls.Fingerprint(), Chunks: b.Close(nil)}}))
 	require.NoError(t, err)
 	db.maintain(midnight + 4*dayMillis)
 	return db

@@ -23,7 +23,7 @@ func (db *DB) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet,
 	if err != nil {
 		return nil, err
 	}
-	return &seriesSet{series: found}, nil
+	return chunk.SetOf(found), nil
 }
 
 // selectSeries is Select. It reads only parts unless withHead is set.
@@ -178,25 +178,6 @@ func joinTwo(a, b []chunk.Series) []chunk.Series {
 	}
 	return append(append(out, a...), b...)
 }
-
-// seriesSet is a selection in memory.
-type seriesSet struct {
-	series []chunk.Series
-	next   int
-}
-
-func (s *seriesSet) Next() bool {
-	if s.next >= len(s.series) {
-		return false
-	}
-	s.next++
-	return true
-}
-
-func (s *seriesSet) At() chunk.Series { return s.series[s.next-1] }
-func (s *seriesSet) Left() int        { return len(s.series) - s.next }
-func (s *seriesSet) Err() error       { return nil }
-func (s *seriesSet) Close() error     { return nil }
 
 // Changes returns the current stamp and the times for which a selection may give another result than at the stamp since. A
 // selection made after the call includes all changes up to the returned stamp. Every acknowledged change is included.
