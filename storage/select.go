@@ -16,8 +16,8 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Select returns the matching series with their chunks that overlap the time range, without deleted samples. Chunks are not
-// cut to the range. The whole result is in memory, encoded; sel.Take limits it.
+// Select returns the matching series with their chunks that overlap the time range, without deleted samples. Chunks may
+// have samples outside of the range. The whole result is in memory, encoded; sel.Take limits it.
 func (db *DB) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
 	found, err := db.selectSeries(ctx, sel, true)
 	if err != nil {

@@ -272,25 +272,27 @@ func (o *Open) still(ts []int64, vs []float64, end int64) (n int) {
 
 // Snapshot appends the data of a chunk with the samples to dst, and returns the chunk that refers to it, and dst. One dst may
 // serve many chunks: growing it does not affect earlier ones. It is quick, and the chunk is not the smallest.
-func (o *Open) Snapshot(dst []byte) (Chunk, []byte) {
+func (o *Open) Snapshot(dst []byte) (Chunk, []byte) { return o.snapshot(dst, math.MinInt64) }
+
+func (o *Open) snapshot(dst []byte, mint int64) (Chunk, []byte) {
 	if o.n == 0 {
 		return Chunk{}, dst
 	}
 	e := encoders.Get().(*encoder)
 	defer encoders.Put(e)
 	e.ts, e.vs, e.buf = o.decode(e.ts[:0], e.vs[:0], e.buf)
-	return e.encodeQuick(dst, e.ts, e.vs, o.mode.Scale())
+	return e.encodeQuickFrom(dst, mint, o.mode.Scale())
 }
 
-// SnapshotFrom is Snapshot for readers of the newest samples: it leaves out those before mint if that is quick. There must be
-// a sample at mint or later. With raw, the chunk may be a Raw one.
+// SnapshotFrom is Snapshot for readers of the newest samples: it leaves out those before mint. There must be a sample at mint
+// or later. With raw, the chunk may be a Raw one, which has all samples.
 func (o *Open) SnapshotFrom(dst []byte, mint int64, raw bool) (Chunk, []byte) {
 	// Without drift the last sample came a step after the one before, and so did those of the run.
 	if o.n < 2 || o.drift > 0 || mint <= o.t-int64(o.step)*int64(o.run+1) {
 		if raw {
 			return o.Raw(dst)
 		}
-		return o.Snapshot(dst)
+		return o.snapshot(dst, mint)
 	}
 	n := min((o.t-mint)/int64(o.step)+1, int64(o.run)+1)
 	e := encoders.Get().(*encoder)

@@ -89,6 +89,9 @@ func TestOpen(t *testing.T) {
 				require.NoError(t, err)
 				left := i + 1 - len(newT)
 				require.LessOrEqual(t, left, from)
+				if c.Enc != chunk.Raw && from > 0 && ts[from-1] < ts[from]-1 {
+					require.Equal(t, from, left, "seed %d", seed)
+				}
 				require.Equal(t, ts[left:i+1], newT)
 				require.Equal(t, bitsOf(vs[left:i+1]), bitsOf(newV))
 			}

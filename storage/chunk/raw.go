@@ -2,6 +2,7 @@ package chunk
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/barograph-db/barograph/storage/delta"
 )
@@ -32,15 +33,21 @@ func Finish(c Chunk) Chunk {
 	return c
 }
 
-// Snapshot is Finish for a chunk that is read once. It does with a Raw chunk what Open.Snapshot does.
-func Snapshot(c Chunk, dst []byte) (Chunk, []byte) {
+// Snapshot is Finish for a chunk that is read once. It does with a Raw chunk what Open.SnapshotFrom does.
+func Snapshot(c Chunk, dst []byte, mint int64) (Chunk, []byte) {
 	if c.Enc != Raw {
 		return c, dst
 	}
 	e := encoders.Get().(*encoder)
 	defer encoders.Put(e)
 	e.ts, e.vs = e.decodeRaw(e.ts[:0], e.vs[:0], c)
-	return e.encodeQuick(dst, e.ts, e.vs, delta.Scale(c.Data[0]))
+	return e.encodeQuickFrom(dst, mint, delta.Scale(c.Data[0]))
+}
+
+// encodeQuickFrom is encodeQuick for the encoder's own samples from mint on, and at least the last one.
+func (e *encoder) encodeQuickFrom(dst []byte, mint int64, scale delta.Scale) (Chunk, []byte) {
+	from, _ := slices.BinarySearch(e.ts[:len(e.ts)-1], mint)
+	return e.encodeQuick(dst, e.ts[from:], e.vs[from:], scale)
 }
 
 func decodeRaw(ts []int64, vs []float64, c Chunk) ([]int64, []float64) {

@@ -1,6 +1,7 @@
 package head_test
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"testing"
@@ -59,6 +60,11 @@ func TestPoll(t *testing.T) {
 			}
 			return nil
 		}))
+		for _, m := range []model{want, got} { // Either may have samples before the range.
+			for _, samples := range m {
+				maps.DeleteFunc(samples, func(at int64, _ series.Sample) bool { return at < sel.Mint })
+			}
+		}
 		requireSame(t, want, got)
 	}
 	require.Greater(t, seen, 500)

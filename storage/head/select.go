@@ -273,7 +273,7 @@ func (g *gather) appendChunks(dst []chunk.Chunk, p *page, j uint32) []chunk.Chun
 func (g *gather) finished(c chunk.Chunk) chunk.Chunk {
 	if !g.sel.Raw && c.Enc == chunk.Raw {
 		g.room(2 * len(c.Data))
-		c, g.arena = chunk.Snapshot(c, g.arena)
+		c, g.arena = chunk.Snapshot(c, g.arena, g.sel.Mint)
 	}
 	return c
 }
