@@ -36,7 +36,7 @@ RACE_ALL := BAROGRAPH_TEST_RACE=all $(GO) test -race -tags invariants,pebblegozs
 PAGE     := cmd/barograph/page
 
 .DEFAULT_GOAL := help
-.PHONY: help go build run test quick check fmt lint page browser generate tidy golden fuzz bench differential sim sim-long failover upgrade outage years regions-test crash stress cover clean
+.PHONY: help go build run test quick check fmt lint page browser generate tidy golden fuzz bench differential sim sim-long failover upgrade outage years backup-test regions-test crash stress cover clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -136,6 +136,9 @@ outage: go ## stop all nodes for 11 minutes while a Prometheus goes on scraping
 
 years: go ## downsample a year in a cluster of processes, while one is away and one is replaced
 	$(GO) test -tags invariants -count=1 -timeout 1h -run '^TestYears$$' -v ./cmd/barograph/e2e/ -years.trial=10s
+
+backup-test: go ## back up to a directory, Garage and SeaweedFS, restore each into 1, 3 and 9 nodes, and kill processes meanwhile
+	$(GO) test -tags invariants -count=1 -timeout 1h -run '^TestBackup' -v ./cmd/barograph/e2e/ -backup.full -backup.seed=$(or $(SEED),0)
 
 regions-test: go ## as root: cut links between data centres, kill nodes, promote a standby, and measure it
 	$(GO) test -tags invariants -count=1 -timeout 1h -run '^Test(CopyAtAnotherSite|RegionsOfAnEarlierBuild|RegionsWithOldData|RegionsFigures)$$' -v ./cmd/barograph/e2e/ -regions.series=20000
