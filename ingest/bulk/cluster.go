@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -308,7 +309,7 @@ func (a *attempt) start(ctx context.Context, node uint16, call func(context.Cont
 	go func() {
 		err := errDown
 		if a.peers.Alive(a.id(node)) {
-			err = call(ctx, node)
+			err = a.guarded(func() error { return call(ctx, node) })
 		}
 		if _, ok := errors.AsType[*overtaken](err); !ok && err != nil && ctx.Err() != nil {
 			err = context.Cause(ctx)
@@ -316,6 +317,17 @@ func (a *attempt) start(ctx context.Context, node uint16, call func(context.Cont
 		to <- outcome{node, err}
 	}()
 	return cancel
+}
+
+// guarded calls f. If it panics, only the import fails, as it would in the handler of a request from another node.
+func (c *Cluster) guarded(f func() error) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			c.opts.Logger.Error("An import panicked", "panic", p, "stack", string(debug.Stack()))
+			err = fmt.Errorf("panic: %v", p)
+		}
+	}()
+	return f()
 }
 
 // judge returns the error of a fan-out. If a node knows a newer placement or deletion, this one learns it.

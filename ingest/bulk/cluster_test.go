@@ -72,6 +72,7 @@ func TestFailedReplicaGetsAGap(t *testing.T) {
 	}{
 		"down":    {func(_ *world, n *node) { n.down = true }, 0, 2},
 		"failing": {func(_ *world, n *node) { n.onStore = failing }, 0, 3},
+		"panic":   {func(_ *world, n *node) { n.onStore = func(context.Context) error { panic("bug") } }, 0, 3},
 		"slow":    {func(_ *world, n *node) { n.onStore = hanging }, storePatience, 3},
 		"dying": {func(w *world, n *node) {
 			n.onStore = hanging

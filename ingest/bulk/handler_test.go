@@ -249,7 +249,7 @@ func mutate(rng *rand.Rand, c chunk.Chunk) chunk.Chunk {
 // FuzzCorruptChunks sends damaged chunks to a real storage. Whatever is accepted must be stored, merged and downsampled.
 func FuzzCorruptChunks(f *testing.F) {
 	f.Add(uint64(1))
-	f.Add(uint64(2))
+	f.Add(uint64(150)) // It has custom buckets without bounds.
 	f.Fuzz(func(t *testing.T, seed uint64) {
 		rng, originals := rand.New(rand.NewPCG(seed, 0)), allEncodings(t)
 		db, err := storage.Open("db", storage.Options{

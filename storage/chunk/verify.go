@@ -26,7 +26,7 @@ type Verifier struct {
 }
 
 // Verify decodes all of a chunk. It returns an error unless the timestamps ascend, the header matches the contents, the
-// windows are consistent, and a Builder would accept the histograms.
+// windows are consistent, and the histograms have valid layouts. As in a Builder, their counts need not add up.
 func (v *Verifier) Verify(c Chunk) error {
 	if !c.Enc.known() || c.Samples <= 0 || c.MinT > c.MaxT || c.MaxT-c.MinT < 0 {
 		return corruptf("%d samples of encoding %d from %d to %d", c.Samples, c.Enc, c.MinT, c.MaxT)
@@ -68,7 +68,11 @@ func verifyTimes(c Chunk, ts []int64) error {
 }
 
 func (v *Verifier) verifyHistogram(h *histogram.FloatHistogram) error {
-	if err := checkSample(series.Sample{FH: h}); err != nil {
+	err := checkSample(series.Sample{FH: h})
+	if err == nil && h.UsesCustomBuckets() {
+		err = checkCustomBuckets(h)
+	}
+	if err != nil {
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	buckets := len(h.PositiveBuckets) + len(h.NegativeBuckets)
@@ -77,6 +81,26 @@ func (v *Verifier) verifyHistogram(h *histogram.FloatHistogram) error {
 	}
 	if n := max(buckets, len(h.PositiveSpans)+len(h.NegativeSpans), len(h.CustomValues)); v.MaxBuckets > 0 && n > v.MaxBuckets {
 		return fmt.Errorf("%w: %d buckets, spans or bounds, the limit is %d", ErrTooManyBuckets, n, v.MaxBuckets)
+	}
+	return nil
+}
+
+// checkCustomBuckets rejects buckets without bounds, over which the library would panic, and bounds that do not ascend.
+func checkCustomBuckets(h *histogram.FloatHistogram) error {
+	for i, bound := range h.CustomValues {
+		if math.IsNaN(bound) || i > 0 && bound <= h.CustomValues[i-1] {
+			return histogram.ErrHistogramCustomBucketsInvalid
+		}
+	}
+	end := int64(0)
+	for _, span := range h.PositiveSpans {
+		if span.Offset < 0 {
+			return histogram.ErrHistogramSpanNegativeOffset
+		}
+		end += int64(span.Offset) + int64(span.Length)
+	}
+	if end > int64(len(h.CustomValues))+1 || len(h.NegativeBuckets) > 0 {
+		return histogram.ErrHistogramCustomBucketsMismatch
 	}
 	return nil
 }

@@ -52,6 +52,14 @@ func TestVerifyRejects(t *testing.T) {
 		}
 		return b.Close(nil)[0]
 	}
+	custom := func(offset int32, bounds ...float64) Chunk {
+		var b Builder
+		require.NoError(t, b.Append(series.Sample{FH: &histogram.FloatHistogram{
+			Schema: histogram.CustomBucketsSchema, CustomValues: bounds,
+			PositiveSpans: []histogram.Span{{Offset: offset, Length: 1}}, PositiveBuckets: []float64{1},
+		}}))
+		return b.Close(nil)[0]
+	}
 	var xor XORAppender
 	for _, at := range []int64{1, 3, 2, 4} {
 		xor.Append(at, 1)
@@ -65,11 +73,15 @@ func TestVerifyRejects(t *testing.T) {
 		"raw":       {Enc: Raw, Samples: 1},
 		"unordered": unordered,
 		"early":     early,
+		"no bound":  custom(3, 1, 2),
+		"negative":  custom(-1, 1, 2),
+		"bounds":    custom(0, 2, 1),
 		"minimum":   window(Window{FirstT: 1, LastT: 9, First: 1, Last: 2, Least: 3, Most: 4, Count: 3, Changes: 2}),
 		"maximum":   window(Window{FirstT: 1, LastT: 9, First: 1, Last: 2, Least: 0, Most: 1, Count: 3, Changes: 2}),
 	} {
 		require.ErrorIs(t, v.Verify(c), ErrCorrupt, name)
 	}
+	require.NoError(t, v.Verify(custom(2, 1, 2)))
 	three := []histogram.Span{{Length: 3}}
 	require.ErrorIs(t, v.Verify(histograms(three, 1, 1, 1)), ErrTooManyBuckets)
 	require.NoError(t, v.Verify(histograms(three, 1, 0, 1)))
