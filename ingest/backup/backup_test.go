@@ -83,7 +83,7 @@ func TestRandomEvents(t *testing.T) {
 						case 1:
 							w.delete(seriesName(rng.IntN(testSeries)), past(from, from/2))
 						case 2:
-							w.remove(seriesName(rng.IntN(testSeries)), past(from, from/2))
+							w.drop(time.Now().Add(-days - from))
 						case 3:
 							w.write(time.Now().Add(-from))
 							w.forget()
@@ -242,6 +242,47 @@ func TestDeletionAndPruning(t *testing.T) {
 		require.InDelta(w.t, 24+3, len(entries), 2)
 		require.Len(w.t, w.keys("data/"), 3, "one object for each day with samples")
 	})
+}
+
+// The newest backup keeps what the cluster has lost, until it is restored or has expired.
+func TestLossIsNotMirrored(t *testing.T) {
+	testenv.NoRace(t)
+	for _, restore := range []bool{true, false} {
+		inWorld(t, 2, func(w *world) {
+			w.retention, w.settings.Interval = 5*days, 30*time.Minute
+			w.history(2*days, time.Hour)
+			w.startAll()
+			w.live(4 * time.Hour)
+			w.now(0)
+			want := w.truth()
+			w.remove(seriesName(1), series.Always())
+			w.remove(seriesName(2), past(20*time.Minute, 19*time.Minute))
+			w.forget()
+			time.Sleep(time.Hour)
+			w.delete(seriesName(3), past(3*days, days)) // A later deletion explains nothing.
+			want[seriesName(3)] = w.truth()[seriesName(3)]
+			time.Sleep(days)
+			w.requireSame(want, w.restored(math.MaxInt64))
+			reads := w.reads()
+			w.now(0)
+			require.Equal(w.t, reads, w.reads(), "retained segments are not compared again and again")
+
+			if restore {
+				w.locked(func() {
+					w.mu.samples = want
+					w.mu.log.Add(series.Always())
+				})
+				w.now(0)
+				w.requireCurrent()
+				for _, seg := range w.segments() {
+					require.True(w.t, seg.Retained == 0 || seg.Mint < past(2*days, 0).Mint, "%v", seg.Range)
+				}
+				return
+			}
+			time.Sleep(5 * days)
+			require.NotContains(w.t, w.restored(math.MaxInt64), seriesName(1))
+		})
+	}
 }
 
 func TestDirectoryThatIsNotShared(t *testing.T) {

@@ -107,7 +107,11 @@ func (c contents) apply(t task, r result) {
 			if seg.Parts.And(r.Done).Empty() {
 				return false
 			}
-			seg.Parts, seg.Digest = seg.Parts.Without(r.Done), nil
+			short := r.Short[seg.Objects[0].Key]
+			if !short.Empty() && seg.Retained == 0 {
+				seg.Retained = t.Time
+			}
+			seg.Parts, seg.Digest = seg.Parts.Without(r.Done).With(short), nil
 			return true
 		})
 	}
@@ -135,10 +139,14 @@ func (c contents) forget(lost map[string]bool) (times []series.Span) {
 	return times
 }
 
-// fragmented returns the settled periods and partitions that have to be consolidated.
+// fragmented returns the settled periods and partitions that have to be consolidated. Those of retained segments are due only
+// when they have expired.
 func (c contents) fragmented(cal calendar) map[series.Span]wire.Parts {
 	found := map[series.Span]wire.Parts{}
 	for seg := range c.overlapping(series.Always()) {
+		if seg.Retained != 0 && newest(seg) >= cal.now-cal.retention.Longest.Milliseconds() {
+			continue
+		}
 		if p, settled := cal.period(seg.Mint); settled && (seg.Digest == nil || !contains(seg.Span(), p)) {
 			found[p] = found[p].With(seg.Parts)
 		}

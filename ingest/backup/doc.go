@@ -37,6 +37,12 @@
 // A deletion starts a round, and is stored in the catalog. It hides the samples of segments that were read before it, until
 // a comparison replaces them.
 //
+// # Losses
+//
+// A backup must not follow the cluster when that loses data. So a segment is only replaced in those partitions in which the
+// cluster still has as many samples in its time range, or as many series if they are downsampled, unless a deletion or the
+// retention explains the difference. Otherwise it is retained beside the new segment, until its samples are back or have expired.
+//
 // # Shared directories
 //
 // A node uploads only if it can read the leader's last manifest. Otherwise it has another configuration, or a directory that

@@ -34,8 +34,8 @@ type metrics struct {
 	status                             func() (status, bool)
 	age, completeAt, interval, backlog *prometheus.Desc
 
-	rounds                                             *prometheus.CounterVec
-	read, uploaded, failedTasks, pruned, pruneFailures prometheus.Counter
+	rounds                                                         *prometheus.CounterVec
+	read, uploaded, failedTasks, shortfalls, pruned, pruneFailures prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer, status func() (status, bool)) *metrics {
@@ -56,6 +56,7 @@ func newMetrics(reg prometheus.Registerer, status func() (status, bool)) *metric
 		read:          counter("read_samples_total", "Samples that this node has read to upload them, or to compare them with the backup."),
 		uploaded:      counter("uploaded_bytes_total", "Bytes that this node has written to the bucket."),
 		failedTasks:   counter("reassigned_tasks_total", "Uploads that failed on another node, and that this node has reassigned as the leader."),
+		shortfalls:    counter("shortfalls_total", "Comparisons in which this node, as the leader, found that the cluster lacks samples that the backup has."),
 		pruned:        counter("pruned_objects_total", "Manifests and other objects that this node has deleted from the bucket."),
 		pruneFailures: counter("prune_failures_total", "Failed attempts to delete old backups."),
 	}
@@ -69,7 +70,7 @@ func newMetrics(reg prometheus.Registerer, status func() (status, bool)) *metric
 }
 
 func (m *metrics) counters() []prometheus.Collector {
-	return []prometheus.Collector{m.rounds, m.read, m.uploaded, m.failedTasks, m.pruned, m.pruneFailures}
+	return []prometheus.Collector{m.rounds, m.read, m.uploaded, m.failedTasks, m.shortfalls, m.pruned, m.pruneFailures}
 }
 
 // Describe implements prometheus.Collector.

@@ -38,6 +38,8 @@ type Options struct {
 	Catalog   func(context.Context) (*catalog.Catalog, error)
 	// Retention is how long the cluster keeps samples.
 	Retention follow.Retention
+	// KeptFrom returns the time before which this node may have dropped samples, for their age or to free space.
+	KeptFrom func(now time.Time) int64
 
 	Now        func() time.Time      // the cluster's time; default time.Now
 	Logger     *slog.Logger          // nil discards logs

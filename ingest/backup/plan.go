@@ -93,6 +93,7 @@ func (c contents) collecting(period series.Span, now int64) wire.Parts {
 	var whole, young, old wire.Parts
 	for seg := range c.overlapping(period) {
 		switch {
+		case seg.Retained != 0:
 		case consolidated(seg, period):
 			whole = whole.With(seg.Parts)
 		case now-seg.ReadAt < incrementsWait:

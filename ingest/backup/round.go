@@ -37,7 +37,7 @@ func (s *session) calendar() calendar { return calendar{now: s.now(), retention:
 
 // round copies what has changed, and writes a manifest. Without an error, it may still have left older times for the next round.
 func (s *session) round(ctx context.Context, settings Settings, requested bool) error {
-	s.uploaded = 0
+	s.uploaded, s.warned = 0, false
 	postponed, err := s.begin(ctx)
 	if err != nil {
 		return err
@@ -163,6 +163,9 @@ func (s *session) run(ctx context.Context, j job, budget time.Duration) (o outco
 	now, deleted := s.now(), s.lastDeletion()
 	for id, t := range tasks {
 		t.Budget, t.Manifest, t.Time, t.Deleted = budget, s.checkpoint.Manifest, now, deleted
+		if t.Replace {
+			t.Expect = s.contents.expectations(t, slices.Concat(s.catalog.Deletions, s.opts.Deletions.All()))
+		}
 		tasks[id] = t
 	}
 	send := func(ctx context.Context, id placement.NodeID) (result, error) { return s.send(ctx, id, tasks[id]) }
@@ -189,6 +192,14 @@ func (s *session) run(ctx context.Context, j job, budget time.Duration) (o outco
 // record adds the result of a task to the next manifest.
 func (s *session) record(t task, r result) {
 	s.contents.apply(t, r)
+	if len(r.Short) > 0 {
+		s.metrics.shortfalls.Inc()
+		if !s.warned {
+			s.warned = true
+			s.opts.Logger.Warn("The cluster lacks samples that its backup has; the backup keeps them, so that they can be restored",
+				"from", formatTime(t.Mint), "to", formatTime(t.Maxt+1))
+		}
+	}
 	done := wire.TimeRange{Span: t.Span(), Parts: r.Done}
 	s.cursor, s.todo = s.cursor.Done(done), s.todo.Done(wire.TimeRange{Span: t.Span(), Parts: r.Done.With(r.Unreadable)})
 	if period, settled := s.contents.period(t.Mint, s.calendar()); settled && !t.Replace {

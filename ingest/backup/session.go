@@ -67,6 +67,8 @@ type session struct {
 	failed map[placement.NodeID]bool
 	// uploaded counts the bytes since the round began.
 	uploaded int64
+	// warned is set if a loss of samples has been logged since then.
+	warned bool
 	// announced is set once a complete round has been logged.
 	announced bool
 }

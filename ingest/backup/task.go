@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
@@ -17,8 +18,8 @@ import (
 const (
 	// taskMethod takes a task and returns its result, both in JSON.
 	taskMethod = "backup.task"
-	// maxResultBytes is enough for 20,000 objects.
-	maxResultBytes = 8 << 20
+	// maxMessageBytes is enough for 20,000 objects, or for the expectations of 700 increments.
+	maxMessageBytes = 8 << 20
 	// taskTimeout bounds a task, which has at least one partition of a period to copy.
 	taskTimeout = time.Hour
 )
@@ -31,6 +32,8 @@ type task struct {
 	Replace bool `json:"replace,omitempty"`
 	// Have is the digest of what the backup has. Nothing is uploaded if the cluster has the same.
 	Have *archive.Digest `json:"have,omitempty"`
+	// Expect describes the segments that are replaced.
+	Expect []expectation `json:"expect,omitempty"`
 	// Budget is the time after which the node begins no further segment.
 	Budget time.Duration `json:"budget"`
 
@@ -47,6 +50,8 @@ type result struct {
 	Done      wire.Parts        `json:"done"`
 	Segments  []archive.Segment `json:"segments,omitempty"`
 	Unchanged bool              `json:"unchanged,omitempty"`
+	// Short has the partitions of Done in which the cluster has less than expected, by the key of the expectation.
+	Short map[string]wire.Parts `json:"short,omitempty"`
 	// Unreadable are the partitions that can't be read at the moment, and Why is the cause.
 	Unreadable wire.Parts `json:"unreadable,omitzero"`
 	Why        string     `json:"why,omitempty"`
@@ -141,6 +146,8 @@ func (b *Backup) work(ctx context.Context, t task) (result, error) {
 		}
 		b.seen.destination, b.seen.manifest = d, t.Manifest
 	}
+	keptFrom := b.opts.KeptFrom(b.opts.Now())
+	t.Expect = slices.DeleteFunc(slices.Clone(t.Expect), func(e expectation) bool { return e.Newest < keptFrom })
 	c := copier{task: t, archive: a, read: b.opts.Store.Read, metrics: b.metrics, begun: time.Now()}
 	return c.run(ctx)
 }

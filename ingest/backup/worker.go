@@ -41,9 +41,23 @@ type copier struct {
 	writer  bundle.Writer
 	objects []archive.Object // of the current segment
 	digests wire.Digests
+	census  *census
 }
 
 func (c *copier) run(ctx context.Context) (result, error) {
+	r, err := c.copy(ctx)
+	for _, e := range c.Expect {
+		if short := c.census.shortfall(e, r.Done); !short.Empty() {
+			if r.Short == nil {
+				r.Short = map[string]wire.Parts{}
+			}
+			r.Short[e.Key] = short
+		}
+	}
+	return r, err
+}
+
+func (c *copier) copy(ctx context.Context) (result, error) {
 	if c.Have != nil {
 		for range c.series(ctx) { // This computes the digests.
 		}
@@ -54,7 +68,6 @@ func (c *copier) run(ctx context.Context) (result, error) {
 		if c.digest(c.Parts) == *c.Have {
 			return result{Done: c.Parts, Unchanged: true}, ctx.Err()
 		}
-		c.digests = wire.Digests{}
 	}
 	var current series.Shard
 	for s := range c.series(ctx) {
@@ -108,7 +121,7 @@ func (c *copier) endSegment(ctx context.Context, read wire.Parts) error {
 	}
 	seg := archive.Segment{Range: c.Range, ReadAt: c.Time, Deleted: c.Deleted, Objects: c.objects}
 	seg.Parts = read.And(c.Parts).Without(c.result.Done).Without(c.result.Unreadable)
-	if c.Replace {
+	if seg.Counts = c.census.totals(seg.Parts); c.Replace {
 		seg.Digest = new(c.digest(seg.Parts))
 	}
 	if len(seg.Objects) > 0 && !seg.Parts.Empty() {
@@ -126,10 +139,11 @@ func (c *copier) digest(parts wire.Parts) archive.Digest {
 	return archive.Digest(sum)
 }
 
-// series yields the task's series in order, with their samples in its range. It adds them to the digests if the task needs
-// these, and records what can't be read. The size of each piece follows from that of the previous one.
+// series yields the task's series in order, with their samples in its range. It computes the census, and the digests if the task
+// needs them, and records what can't be read. The size of each piece follows from that of the previous one.
 func (c *copier) series(ctx context.Context) iter.Seq[chunk.Series] {
 	return func(yield func(chunk.Series) bool) {
+		c.digests, c.census = wire.Digests{}, newCensus(c.Expect)
 		size := int64(perPart)
 		if c.Maxt-c.Mint >= slot {
 			size /= 16
@@ -195,6 +209,9 @@ func (c *copier) piece(ctx context.Context, shards *series.ShardSet, yield func(
 	}
 	if err = set.Err(); err == nil && c.Replace {
 		err = addDigests(&c.digests, all)
+	}
+	if err == nil {
+		err = c.census.add(all)
 	}
 	if err != nil {
 		return 0, true, err

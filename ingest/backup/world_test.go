@@ -49,6 +49,7 @@ type world struct {
 	archive   *archive.Archive
 	bucket    bucket.Bucket
 	settings  Settings
+	retention time.Duration
 
 	mu struct {
 		sync.Mutex
@@ -56,6 +57,7 @@ type world struct {
 		log        *changes.Log
 		placement  *placement.Placement
 		leader     int
+		keptFrom   int64
 		unreadable wire.Parts
 		postponed  bool
 		older      bool // Some nodes run an earlier release.
@@ -80,7 +82,7 @@ type testNode struct {
 func nodeID(i int) placement.NodeID { return placement.NodeID{byte(i + 1)} }
 
 func newWorld(t *testing.T, nodes int) *world {
-	w := &world{t: t, state: follow.NewState(), fs: vfs.NewMem()}
+	w := &world{t: t, state: follow.NewState(), fs: vfs.NewMem(), retention: 800 * 24 * time.Hour}
 	w.settings = Settings{Bucket: bucket.Config{URL: "/backup", FS: w.fs}, Interval: 5 * time.Minute, Keep: 72 * time.Hour}
 	require.NoError(t, w.fs.MkdirAll("/backup", 0o700))
 	var err error
@@ -129,7 +131,11 @@ func (n *testNode) start(settings Settings) {
 			})
 			return c, nil
 		},
-		Retention: follow.Retention{Samples: 800 * 24 * time.Hour, Longest: 800 * 24 * time.Hour},
+		KeptFrom: func(now time.Time) (t int64) {
+			w.locked(func() { t = max(w.mu.keptFrom, now.Add(-w.retention).UnixMilli()) })
+			return t
+		},
+		Retention: follow.Retention{Samples: w.retention, Longest: w.retention},
 	})
 	n.backup.Set(&settings)
 	w.locked(func() { n.down = false })
@@ -284,13 +290,22 @@ func (w *world) live(d time.Duration) {
 	}
 }
 
-// remove removes samples of a series, as retention does.
+// remove removes samples of a series without a reason.
 func (w *world) remove(name string, s series.Span) {
 	w.locked(func() {
 		w.mu.samples[name] = slices.DeleteFunc(w.mu.samples[name], func(t int64) bool { return s.Mint <= t && t <= s.Maxt })
 		maps.DeleteFunc(w.mu.samples, func(_ string, ts []int64) bool { return len(ts) == 0 })
 		w.mu.log.Add(s)
 	})
+}
+
+// drop drops the days before a time, as the limit on the size does.
+func (w *world) drop(before time.Time) {
+	end := aligned(before.UnixMilli(), day).Mint
+	w.locked(func() { w.mu.keptFrom = max(w.mu.keptFrom, end) })
+	for i := range testSeries {
+		w.remove(seriesName(i), series.Span{Mint: math.MinInt64, Maxt: end - 1})
+	}
 }
 
 // delete removes samples as a user does.

@@ -77,8 +77,19 @@ type Segment struct {
 	Deleted uint64 `json:"deleted,omitempty"`
 	// Digest is that of the samples, if the segment is meant to be compared with the cluster.
 	Digest *Digest `json:"digest,omitempty"`
+	// Counts has the partitions with series.
+	Counts []Count `json:"counts,omitempty"`
+	// Retained is when the cluster was found to have lost some of these samples, or 0.
+	Retained int64 `json:"retained,omitempty"`
 	// Objects are in the order of their series. There is at least one.
 	Objects []Object `json:"objects"`
+}
+
+// Count is the amount of data in one partition.
+type Count struct {
+	Part    uint8 `json:"part"`
+	Series  int64 `json:"series"`
+	Samples int64 `json:"samples"`
 }
 
 // Digest is a checksum of samples that does not depend on their encoding.
