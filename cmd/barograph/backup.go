@@ -95,7 +95,7 @@ func (c *backupList) run(ctx context.Context, s streams) error {
 		}
 		if len(deletions) > 0 {
 			fmt.Fprintln(s.out, "\nDeletions:")
-			printDeletions(s.out, deletions, n)
+			printDeletions(s.out, deletions, n, store.clusterFlag(cluster))
 		}
 	}
 	if c.format == "json" {
@@ -190,7 +190,7 @@ func newClusterJSON(c *restore.Cluster, history []restore.Summary, deletions []r
 	j := clusterJSON{ID: c.ID, Name: c.Name, Region: c.Region, Backups: []backupJSON{}, Deletions: []deletionJSON{}}
 	for _, h := range history {
 		b := backupJSON{
-			Time: backupTime(h.Time), Manifest: h.Key, Complete: h.Complete && h.Err == nil, CompleteAt: optional(h.CompleteAt),
+			Time: backupTime(h.Time), Manifest: c.ID + "/" + h.Key, Complete: h.Complete && h.Err == nil, CompleteAt: optional(h.CompleteAt),
 			Samples: h.Samples, Bytes: h.Bytes,
 		}
 		if h.Samples > 0 {

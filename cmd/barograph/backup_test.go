@@ -133,7 +133,7 @@ Deletions:
 	require.Len(t, listed.Clusters[0].Backups, 3+maxListed)
 	require.JSONEq(t, fmt.Sprintf(`{"time": "2026-01-02T12:02:00.000Z", "manifest": %q, "complete": false, "completeAt": "2026-01-02T12:01:00.000Z",
 		"start": "2026-01-01T00:00:00.000Z", "end": "2026-01-02T00:01:00.000Z", "samples": 8, "bytes": %d,
-		"missing": [{"start": "2026-01-01T00:00:00.000Z", "end": "2026-01-01T00:01:00.000Z"}]}`, b.manifests[2].Key, b.objects[0].Size+b.objects[1].Size),
+		"missing": [{"start": "2026-01-01T00:00:00.000Z", "end": "2026-01-01T00:01:00.000Z"}]}`, "ab12/"+b.manifests[2].Key, b.objects[0].Size+b.objects[1].Size),
 		string(listed.Clusters[0].Backups[2]))
 	require.JSONEq(t, `{"time": "2026-01-02T12:00:30.000Z", "match": "{__name__=\"deleted\"}", "end": "2026-01-02T12:00:00.000Z",
 		"asOf": "2026-01-02T12:00:00.000Z"}`, string(listed.Clusters[0].Deletions[0]))
@@ -163,20 +163,21 @@ barograph: cluster prod (ab12): found 1 bad object; the backup from 2026-01-02T1
 }
 
 func TestBackupNow(t *testing.T) {
-	var responses []string
+	responses := make(chan string, 3)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPost || r.URL.Path != "/api/v1/admin/backup" {
 			http.NotFound(w, r)
 			return
 		}
-		_, _ = io.WriteString(w, responses[0])
-		responses = responses[1:]
+		_, _ = io.WriteString(w, <-responses)
 	}))
 	defer server.Close()
-	responses = []string{
+	for _, text := range []string{
 		`{"status":"success","data":{"cluster":"ab12","time":"2026-01-02T12:00:00Z","complete":false,"uploadedBytes":1000,"backlogSeconds":259200}}`,
 		`{"status":"success","data":{"cluster":"ab12","time":"2026-01-02T12:01:00.5Z","complete":true,"uploadedBytes":500}}`,
 		`{"status":"error","errorType":"unavailable","error":"the bucket is gone"}`,
+	} {
+		responses <- text
 	}
 	var out, errs bytes.Buffer
 	c := &clusterClient{target: target{url: server.URL}}

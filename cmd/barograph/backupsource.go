@@ -119,7 +119,7 @@ func warnOfRetries(w io.Writer) func(error) {
 		defer mu.Unlock()
 		if time.Since(last) >= 10*time.Second {
 			last = time.Now()
-			fmt.Fprintf(w, "warning: %s; retrying\n", escape(err.Error()))
+			fmt.Fprintf(aboveBar{w}, "warning: %s; retrying\n", escape(err.Error()))
 		}
 	}
 }
@@ -131,6 +131,14 @@ func (b *backups) choose(name, target string) ([]*restore.Cluster, error) {
 		return nil, fmt.Errorf("--cluster: %s has no backups of %q, only of these clusters:\n%s", b.location, name, clusterTable(b.clusters, target))
 	}
 	return some, nil
+}
+
+// clusterFlag returns the flag that selects a cluster, with a final space. It is empty if the bucket has no other cluster.
+func (b *backups) clusterFlag(c *restore.Cluster) string {
+	if len(b.clusters) == 1 {
+		return ""
+	}
+	return "--cluster=" + problems.Quote(escape(c.ID)) + " "
 }
 
 // clusterTable lists clusters, without a final line feed.
@@ -221,7 +229,7 @@ func selectorText(matchers []*labels.Matcher) string {
 }
 
 // printDeletions prints the newest n deletions, each with the flags of restore that bring its samples back.
-func printDeletions(w io.Writer, deletions []restore.Deletion, n int) {
+func printDeletions(w io.Writer, deletions []restore.Deletion, n int, clusterFlag string) {
 	if len(deletions) > n {
 		fmt.Fprintf(w, "  (%s: see barograph backup list --all)\n", counted(len(deletions)-n, "earlier deletion"))
 	}
@@ -232,7 +240,7 @@ func printDeletions(w io.Writer, deletions []restore.Deletion, n int) {
 			fmt.Fprintln(w, "    No backup from before this deletion is kept.")
 			continue
 		}
-		fmt.Fprintf(w, "    To undo it, restore with --as-of=%s --match=%s\n", backupTime(d.Before), problems.Quote(selector))
+		fmt.Fprintf(w, "    To undo it, restore with %s--as-of=%s --match=%s\n", clusterFlag, backupTime(d.Before), problems.Quote(selector))
 	}
 }
 

@@ -152,12 +152,16 @@ func (c *restorer) run(ctx context.Context, s streams) error {
 	var missing []error // why the restore is incomplete
 	fmt.Fprintf(s.out, "Backup:   %s, %s\nTarget:   %s\n", clusterText(cluster), backupTime(backup.Manifest.Time), c.base.Redacted())
 	printPlan(s.out, backup, plan, selection)
+	if len(plan.Deletions) > 0 {
+		fmt.Fprintln(s.out, "These deletions precede the backup. Their samples are left out, unless they were written again:")
+		printDeletions(s.out, plan.Deletions, maxListed, store.clusterFlag(cluster))
+	}
 	printRetention(s.err, plan, target)
 	if !printIncomplete(s.err, backup.Manifest) {
 		missing = append(missing, errors.New("the cluster never completed a backup"))
 	}
 	if printLosses(s.err, backup.Losses); len(backup.Losses) > 0 {
-		missing = append(missing, errors.New("a part of the newest backup cannot be read"))
+		missing = append(missing, errors.New("a manifest or the catalog cannot be read"))
 	}
 	if c.dryRun {
 		fmt.Fprintln(s.out, "This was a dry run, so nothing was sent.")
@@ -191,20 +195,19 @@ func printPlan(w io.Writer, b *restore.Backup, p *restore.Plan, s restore.Select
 		fmt.Fprintf(w, "Series:   %s\n", escape(selectorText(matchers)))
 	}
 	groups := counted(len(b.Catalog.RuleGroups), "rule group") + " and " + counted(len(b.Catalog.PushedGroups), "pushed group")
-	if !s.Groups() {
+	if len(b.Catalog.RuleGroups)+len(b.Catalog.PushedGroups) == 0 {
+		groups = "none"
+	} else if !s.Groups() {
 		groups = "none; leaving out " + groups
 	}
 	fmt.Fprintf(w, "Groups:   %s\n", groups)
-	if len(p.Deletions) > 0 {
-		fmt.Fprintln(w, "Samples that were deleted before this backup are not restored:")
-		printDeletions(w, p.Deletions, maxListed)
-	}
 }
 
 // printRetention says what the target's retention does to the samples.
 func printRetention(w io.Writer, p *restore.Plan, t bulk.Target) {
 	if p.Dropped.Samples > 0 {
-		fmt.Fprintf(w, "warning: the target's retention (%s) drops about %s %s, so they are not restored. To keep them, raise --storage.retention on the target, and run this command again.\n",
+		fmt.Fprintf(w, "warning: the target's retention (%s) drops about %s %s. "+
+			"To restore that time range too, raise --storage.retention on the target, and run this command again.\n",
 			escape(t.Retention), counted(p.Dropped.Samples, "sample"), spanText(p.Dropped.Span))
 	}
 	if p.Read.Samples > 0 && p.Read.Span.Mint < t.OldestRaw {
@@ -242,8 +245,10 @@ func (c *restorer) sendCatalog(ctx context.Context, s streams, plan *restore.Pla
 	if err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(s.out, "Added %s, %s and %s.\n", counted(added.RuleGroups.Added, "rule group"), counted(added.PushedGroups.Added, "pushed group"),
-		counted(added.Metadata.Added, "metadata record"))
+	if added.RuleGroups.Added+added.PushedGroups.Added+added.Metadata.Added > 0 {
+		fmt.Fprintf(s.out, "Added %s, %s and %s.\n", counted(added.RuleGroups.Added, "rule group"), counted(added.PushedGroups.Added, "pushed group"),
+			counted(added.Metadata.Added, "metadata record"))
+	}
 	if n := added.RuleGroups.Skipped + added.PushedGroups.Skipped; n > 0 {
 		fmt.Fprintf(s.out, "Skipped %s that the target already has, or that had expired.\n", counted(n, "group"))
 	}

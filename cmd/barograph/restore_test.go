@@ -83,7 +83,7 @@ func TestRestore(t *testing.T) {
 Target:   ` + r.url + `
 Samples:  from 2026-01-01T00:00:00Z to 2026-01-02T00:01:00Z; reading 8 samples in ` + size10(b.objects[0].Size+b.objects[1].Size) + `
 Groups:   1 rule group and 0 pushed groups
-Samples that were deleted before this backup are not restored:
+These deletions precede the backup. Their samples are left out, unless they were written again:
   2026-01-02T12:00:30.000Z  {__name__="deleted"}, samples until 2026-01-02T12:00:00Z
     To undo it, restore with --as-of=2026-01-02T12:00:00.000Z --match='{__name__="deleted"}'
 `
@@ -157,7 +157,7 @@ func TestRestoreChoosesACluster(t *testing.T) {
   ef56  prod  2026-01-02T12:01:00.000Z  (the target)
 `)
 	require.Empty(t, r.samples)
-	require.Contains(t, r.restore(0, dir, "--cluster=ef"), "Backup:   cluster prod (ef56)")
+	require.Regexp(t, `(?s)Backup:   cluster prod \(ef56\).*restore with --cluster=ef56 --as-of=`, r.restore(0, dir, "--cluster=ef"))
 	require.Contains(t, r.restore(1, dir, "--cluster=stage"), `no backups of "stage"`)
 }
 
