@@ -61,7 +61,7 @@ var descPattern = regexp.MustCompile(`^Desc\{fqName: "([^"]*)", help: "((?:[^"\\
 
 func TestDocsOfMetrics(t *testing.T) {
 	reg := &recording{Registry: prometheus.NewRegistry()}
-	cfg := testConfig(t, "barograph: {ha: {enabled: true}}")
+	cfg := testConfig(t, "barograph: {ha: {enabled: true}, backup: {url: 'file://"+t.TempDir()+"'}}")
 	cfg.Cluster = clusterOfOne("docs")
 	n, err := newNode(cfg, reg)
 	require.NoError(t, err)

@@ -18,6 +18,11 @@ import (
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/barograph-db/barograph/ingest/bulk"
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/storage/bundle"
+	"github.com/barograph-db/barograph/storage/frame"
 )
 
 // expansiveCase is a named request, which is made only when it is sent.
@@ -69,6 +74,21 @@ func expansiveRequests(g generator) map[string][]expansiveCase {
 		),
 		"/api/v1/targets/relabel_steps": getWith("scrapePool=pool&labels=" + url.QueryEscape("{"+sequence(`"l%d":"a",`, 20_000)+`"a":"a"}`)),
 
+		"/api/v1/import/chunks": {
+			{"zeros", func() hostileRequest { return bundleOf(make([]byte, bundle.MaxBytes)) }},
+			{"count of chunks", func() hostileRequest {
+				return bundleOf(append(binary.AppendUvarint([]byte{0}, 8<<20), make([]byte, 9<<20)...))
+			}},
+		},
+		"/api/v1/import/catalog": {
+			{"empty entries", func() hostileRequest {
+				return plainBody(string((&catalog.Catalog{Metadata: make([]frame.Metadata, 500_000)}).Encode()))
+			}},
+			{"large rule group", func() hostileRequest {
+				return plainBody(string((&catalog.Catalog{RuleGroups: []catalog.RuleGroup{{Namespace: "n", Name: "g", Definition: strings.Repeat("- {}\n", 200_000)}}}).Encode()))
+			}},
+		},
+
 		"/config/v1/rules/{namespace}": g.ruleUploads(),
 		"/api/v1/region":               {{"empty messages", func() hostileRequest { return plainBody("\x01\x00\x01m\x01l" + strings.Repeat("\x00", 4<<20)) }}},
 		"/api/v1/region/follow": {{"count of time ranges", func() hostileRequest {
@@ -82,6 +102,11 @@ func expansiveRequests(g generator) map[string][]expansiveCase {
 	return table
 }
 
+// bundleOf returns a request with a bundle that has some content.
+func bundleOf(content []byte) hostileRequest {
+	return hostileRequest{contentType: bulk.ContentType, body: zstd.EncodeTo([]byte("BGB\x01"), content)}
+}
+
 const withoutInput = `
 	/-/healthy /-/ready /-/reload /-/quit /health /ready /metrics /api/v1/metrics /api/v1/status /api/v1/openapi.yaml
 	/debug/pprof/ /debug/pprof/cmdline /debug/pprof/profile /debug/pprof/trace
@@ -90,7 +115,7 @@ const withoutInput = `
 	/api/v1/status/config /api/v1/status/flags /api/v1/status/runtimeinfo /api/v1/status/buildinfo /api/v1/status/tsdb/blocks
 	/api/v1/status/walreplay /api/v1/status/active_queries /api/v1/status/nodes /api/v1/status/problems
 	/api/v1/admin/tsdb/clean_tombstones /api/v1/admin/tsdb/snapshot /api/v1/admin/storage/flush /api/v1/admin/storage/seal
-	/api/v1/admin/storage/downsample /api/v1/admin/queries/end
+	/api/v1/admin/storage/downsample /api/v1/admin/backup /api/v1/admin/queries/end
 	/api/v1/cluster/status /api/v1/cluster/drain /api/v1/cluster/remove /api/v1/cluster/recover /api/v1/cluster/regroup
 	/api/v1/cluster/regroup/pause /api/v1/cluster/promote /api/v1/cluster/demote
 	/config/v1/rules /config/v1/rules/{namespace}/{group}`

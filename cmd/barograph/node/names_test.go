@@ -21,6 +21,7 @@ import (
 // list lacks, add it here.
 var rareFiles = []string{
 	"build/Nd-N-N-N.sst", "build/Nh-N-N-N.sst", "build/Nm-N-N-N.sst", "role.json", "role.json.new", "snapshots", "store/snapshot",
+	"snapshots/TIME-RANDOM/catalog", "snapshots/TIME-RANDOM/catalog.new", "snapshots/TIME-RANDOM/snapshot.json", "snapshots/TIME-RANDOM/snapshot.json.new",
 }
 
 // TestGoldenNames lists the names that nodes share with other versions: files on disk, which a later version opens, and

@@ -374,6 +374,78 @@ paths:
         '204': {description: All samples are stored.}
         default: {$ref: '#/components/responses/TextError'}
 
+  /api/v1/import/chunks:
+    get:
+      tags: [write]
+      operationId: importTarget
+      summary: Describes which chunks the cluster accepts. Fails with 501 until all nodes support the import of chunks.
+      responses:
+        '200':
+          description: The cluster's ID and limits. Times are Unix milliseconds.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  status: {type: string}
+                  data:
+                    type: object
+                    properties:
+                      clusterId: {type: string}
+                      oldest: {type: integer, description: Older samples are rejected.}
+                      newest: {type: integer, description: Newer samples are rejected.}
+                      oldestRaw: {type: integer, description: Older samples are downsampled.}
+                      retention: {type: string}
+                      maxBodyBytes: {type: integer}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      tags: [write]
+      operationId: importChunks
+      summary: Imports encoded chunks and windows. Samples that the cluster already has are not stored again.
+      description: '`barograph import` and `barograph restore` call it. The body is one bundle, which storage/bundle defines.'
+      requestBody:
+        required: true
+        content:
+          application/vnd.barograph.bundle: {schema: {type: string, contentMediaType: application/octet-stream}}
+      responses:
+        '200':
+          description: A quorum of replicas has all samples.
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/ChunkImport'}}
+        default:
+          description: With `data`, some samples were rejected and the rest is stored. Otherwise the request is invalid (4xx), or can be repeated later (429, 503).
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/ChunkImport'}}
+  /api/v1/import/catalog:
+    post:
+      tags: [write]
+      operationId: importCatalog
+      summary: Adds the rule groups, pushed groups and metadata of a backup or snapshot that the cluster lacks.
+      description: '`barograph restore` and `barograph import` call it after the samples. docs/formats/catalog.md defines the body.'
+      parameters:
+      - {name: Content-Encoding, in: header, description: Without it the body is not compressed., schema: {enum: [gzip, zstd]}}
+      requestBody:
+        required: true
+        content:
+          application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}
+      responses:
+        '200':
+          description: The numbers of added, skipped and rejected entries, and the reasons for the first 100 rejections.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  ruleGroups: {$ref: '#/components/schemas/CatalogCounts'}
+                  pushedGroups: {$ref: '#/components/schemas/CatalogCounts'}
+                  metadata: {$ref: '#/components/schemas/CatalogCounts'}
+                  rejections:
+                    type: array
+                    items: {type: object, properties: {kind: {type: string}, name: {type: string}, reason: {type: string}}}
+        default:
+          description: The request is invalid (4xx), or can be repeated later (429, 503).
+          content:
+            text/plain: {schema: {type: string}}
   /api/v1/import/prometheus:
     post:
       tags: [write]
@@ -1161,6 +1233,30 @@ paths:
       responses:
         '204': {description: Done.}
         default: {$ref: '#/components/responses/Error'}
+  /api/v1/admin/backup:
+    post:
+      tags: [admin]
+      operationId: backUp
+      summary: Has the cluster write a backup, and responds when its manifest is in the bucket.
+      responses:
+        '200':
+          description: The backup. If it is not complete, older samples are still being copied, and the request can be repeated.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  status: {type: string}
+                  data:
+                    type: object
+                    properties:
+                      cluster: {type: string}
+                      manifest: {type: string}
+                      time: {type: string, format: date-time}
+                      complete: {type: boolean}
+                      uploadedBytes: {type: integer}
+                      backlogSeconds: {type: integer}
+        default: {$ref: '#/components/responses/Error'}
   /api/v1/admin/queries/end:
     post:
       tags: [admin]
@@ -1590,6 +1686,20 @@ components:
         text/plain: {schema: {type: string, description: While the node starts or stops.}}
 
   schemas:
+    CatalogCounts: {type: object, properties: {added: {type: integer}, skipped: {type: integer}, rejected: {type: integer}}}
+    ChunkImport:
+      type: object
+      properties:
+        status: {enum: [success, error]}
+        errorType: {type: string}
+        error: {type: string}
+        data:
+          type: object
+          properties:
+            samples: {type: integer}
+            rejected:
+              type: [array, 'null']
+              items: {type: object, properties: {id: {type: string}, message: {type: string}, first: {type: string}, samples: {type: integer}}}
     Query: {type: string, description: PromQL., examples: [up]}
     Time:
       description: Seconds since 1970 with decimals, or RFC 3339.
