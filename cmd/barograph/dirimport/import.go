@@ -148,7 +148,7 @@ func (im *importer) applyRetention(all []extent) []extent {
 		all = within(all, series.Span{Mint: t.Oldest, Maxt: math.MaxInt64})
 	}
 	if slices.ContainsFunc(all, func(e extent) bool { return !e.downsampled && e.Mint < t.OldestRaw }) {
-		fmt.Fprintf(im.Out, "The server downsamples the samples before %s, according to its retention (%s).\n", date(t.OldestRaw), oneLine(t.Retention))
+		fmt.Fprintf(im.Out, "The server's retention (%s) keeps the samples before %s only in downsampled form.\n", t.Retention, date(t.OldestRaw))
 	}
 	return all
 }

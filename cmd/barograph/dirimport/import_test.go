@@ -94,7 +94,7 @@ func TestRetentionIsAnnounced(t *testing.T) {
 	require.ErrorContains(t, f.run(Options{}, dir), "It is safe to run the import again")
 	const dropped = "about 216 samples from 2024-03-01T00:00:00Z to 2024-03-02T11:59:59Z, older than the server's retention (1d,5m:2d)"
 	require.Contains(t, f.output.String(), "warning: skipping "+dropped)
-	require.Contains(t, f.output.String(), "downsamples the samples before 2024-03-04T00:00:00Z")
+	require.Contains(t, f.output.String(), "keeps the samples before 2024-03-04T00:00:00Z only in downsampled form")
 
 	f.receive = nil
 	require.ErrorContains(t, f.run(Options{}, dir), "was not imported:\n  - "+dropped)

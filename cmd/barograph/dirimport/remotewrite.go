@@ -29,6 +29,7 @@ type remoteWriter struct {
 	symbols  writev2.SymbolsTable
 	iterator chunk.Iterator
 	batch    []writev2.TimeSeries // series of the next request
+	floats   []writev2.Sample     // memory for the float samples in batch
 	samples  int                  // number of samples in batch
 	sent     int64
 	refused  int   // number of requests with rejected samples
@@ -67,7 +68,8 @@ func (w *remoteWriter) addSamples(ls series.Labels, samples iter.Seq[series.Samp
 		}
 		switch s.Kind() {
 		case series.Float:
-			one.Samples = append(one.Samples, writev2.Sample{StartTimestamp: s.ST, Timestamp: s.T, Value: s.V})
+			w.floats = append(w.floats, writev2.Sample{StartTimestamp: s.ST, Timestamp: s.T, Value: s.V})
+			one.Samples = w.floats[len(w.floats)-len(one.Samples)-1:]
 		case series.Histogram:
 			one.Histograms = append(one.Histograms, writev2.FromIntHistogram(s.ST, s.T, s.H))
 		case series.FloatHistogram:
@@ -109,7 +111,7 @@ func (w *remoteWriter) Flush() error {
 	}
 	w.sent += int64(w.samples)
 	w.symbols.Reset()
-	w.batch, w.samples = w.batch[:0], 0
+	w.batch, w.floats, w.samples = w.batch[:0], w.floats[:0], 0
 	return nil
 }
 

@@ -42,17 +42,11 @@ type head struct {
 	// The remaining fields are only used while the logs are loaded.
 	from    int64 // Earlier samples are in blocks.
 	decoder record.Decoder
-	slots   map[chunks.HeadSeriesRef]slot
+	slots   slots
 	counts  [partitions]uint32
 	lastDay *headDay
 	floats  []record.RefSample
 	buf     []byte
-}
-
-// slot is the place of a series: its partition, and its position there.
-type slot struct {
-	partition uint8
-	index     uint32
 }
 
 // headDay has the samples of one day (UTC).
@@ -66,7 +60,7 @@ func newHead(d *Dir, opts Options) *head {
 	h := &head{
 		path: d.path, opts: opts, external: d.walLabels(), spool: spool.New(opts.BufferBytes),
 		days: map[int64]*headDay{}, deleted: map[chunks.HeadSeriesRef]tombstones.Intervals{},
-		from: d.WALStart(), decoder: record.NewDecoder(nil, slog.New(slog.DiscardHandler)), slots: map[chunks.HeadSeriesRef]slot{},
+		from: d.WALStart(), decoder: record.NewDecoder(nil, slog.New(slog.DiscardHandler)),
 	}
 	for i := range h.series {
 		h.series[i] = h.spool.NewBucket()
@@ -76,7 +70,7 @@ func newHead(d *Dir, opts Options) *head {
 
 // load reads both logs into the spool.
 func (h *head) load(ctx context.Context) error {
-	defer func() { h.slots, h.floats = nil, nil }()
+	defer func() { h.slots, h.floats = slots{}, nil }()
 	if err := readSegments(ctx, filepath.Join(h.path, walName), h.record, h.opts.Lost); err != nil {
 		return err
 	}
@@ -133,7 +127,7 @@ func each[T any](all []T, f func(T) error) error {
 //
 //	uvarint reference | uvarint hash of the labels in the log | uvarint length | labels after relabelling
 func (h *head) addSeries(s record.RefSeries) error {
-	delete(h.slots, s.Ref)
+	h.slots.set(s.Ref, 0)
 	if h.opts.Metrics != nil && !slices.Contains(h.opts.Metrics, s.Labels.Get(model.MetricNameLabel)) {
 		return nil
 	}
@@ -146,7 +140,7 @@ func (h *head) addSeries(s record.RefSeries) error {
 		return nil
 	}
 	p := uint8(ls.Fingerprint().Shard(partitionBits))
-	h.slots[s.Ref] = slot{p, h.counts[p]}
+	h.slots.set(s.Ref, makeSlot(p, h.counts[p]))
 	h.counts[p]++
 	h.buf = binary.AppendUvarint(h.buf[:0], uint64(s.Ref))
 	h.buf = binary.AppendUvarint(h.buf, s.Labels.Hash())
@@ -161,8 +155,8 @@ func (h *head) lost(ls fmt.Stringer, err error) {
 // add appends a sample to its day and partition. It ignores unknown series, which Prometheus has dropped with all their
 // samples.
 func (h *head) add(ref chunks.HeadSeriesRef, s series.Sample) error {
-	at, ok := h.slots[ref]
-	if !ok || s.T < h.from {
+	at := h.slots.get(ref)
+	if at == 0 || s.T < h.from {
 		return nil
 	}
 	if s.T < -maxTime || s.T > maxTime {
@@ -178,11 +172,11 @@ func (h *head) add(ref chunks.HeadSeriesRef, s series.Sample) error {
 		h.lastDay = d
 	}
 	d.Span, d.Samples = series.Span{Mint: min(d.Span.Mint, s.T), Maxt: max(d.Span.Maxt, s.T)}, d.Samples+1
-	b := d.samples[at.partition]
+	b := d.samples[at.partition()]
 	if b == nil {
 		b = &sampleBucket{Bucket: h.spool.NewBucket()}
-		d.samples[at.partition] = b
+		d.samples[at.partition()] = b
 	}
-	h.buf = b.encode(h.buf[:0], at.index, s)
+	h.buf = b.encode(h.buf[:0], at.index(), s)
 	return b.Append(h.buf)
 }
