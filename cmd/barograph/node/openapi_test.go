@@ -17,6 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cmd/barograph/page"
+	"github.com/barograph-db/barograph/ingest/bulk"
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/storage/bundle"
 )
 
 func describedAPI(t *testing.T, text string) (libopenapi.Document, *v3.Document) {
@@ -75,6 +78,11 @@ var requests = []request{
 	{method: "POST", path: "/api/v1/write", contentType: "application/x-protobuf", body: "?"},
 	{method: "POST", path: "/api/v1/import/prometheus", contentType: "text/plain", body: "a 1\n"},
 	{method: "POST", path: "/api/v1/import/prometheus", contentType: "text/plain", body: "a 1\na{\n"},
+	{path: "/api/v1/import/chunks"},
+	{method: "POST", path: "/api/v1/import/chunks", contentType: bulk.ContentType, body: string(new(bundle.Writer).Finish(nil))},
+	{method: "POST", path: "/api/v1/import/chunks", contentType: bulk.ContentType, body: "?"},
+	{method: "POST", path: "/api/v1/import/catalog", contentType: "application/octet-stream", body: string(new(catalog.Catalog).Encode())},
+	{method: "POST", path: "/api/v1/import/catalog", contentType: "application/octet-stream", body: "?"},
 	{method: "PUT", path: "/metrics", contentType: "text/plain", body: "a 1\n"},
 	{method: "POST", path: "/metrics", contentType: "text/plain", body: "a 1\n"},
 	{method: "DELETE", path: "/metrics"},
@@ -138,6 +146,7 @@ var requests = []request{
 	{method: "POST", path: "/api/v1/admin/storage/flush"},
 	{method: "POST", path: "/api/v1/admin/storage/seal"},
 	{method: "POST", path: "/api/v1/admin/storage/downsample"},
+	{method: "POST", path: "/api/v1/admin/backup"},
 	{method: "POST", path: "/api/v1/admin/queries/end?id=none"},
 	{path: "/api/v1/status/tsdb/blocks"},
 
@@ -171,7 +180,7 @@ func isPage(route string) bool {
 
 // The description is valid and has exactly the node's routes. Requests and answers match it.
 func TestOpenAPI(t *testing.T) {
-	cfg := testConfig(t, "rule_files: [r.yml]")
+	cfg := testConfig(t, "{rule_files: [r.yml], barograph: {backup: {url: 'file://"+t.TempDir()+"'}}}")
 	put(t, cfg, "r.yml", "groups: [{name: f, interval: 1s, query_offset: 8s, rules: [{record: b, expr: '1'}, {alert: A, expr: 'vector(1)', labels: {a: b}, annotations: {c: d}}]}]")
 	cfg.Web.EnableLifecycle, cfg.Web.EnableAdminAPI = true, true
 	cfg.Cluster = clusterOfOne("described")
