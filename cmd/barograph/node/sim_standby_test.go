@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"errors"
 	"flag"
 	"fmt"
@@ -17,6 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/follow/source"
+	"github.com/barograph-db/barograph/ingest/follow/wire"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -249,9 +252,13 @@ func TestCatalogImportIntoACluster(t *testing.T) {
 			m.call(http.MethodPut, fmt.Sprint("/metrics/job/j", i), fmt.Sprintf("push_%d %[1]d\n", i))
 			want[fmt.Sprint("push_", i)] = i
 		}
-		name := snapshotName(t, m.call(http.MethodPost, "/api/v1/admin/tsdb/snapshot", ""))
-		saved, err := catalog.ReadSnapshotCatalog(m.nodes[2].mem, filepath.Join(m.nodes[2].cfg.Storage.Path, snapshotsDir, name))
-		require.NoError(t, err)
+		snapshot := func() *catalog.Catalog {
+			name := snapshotName(t, m.call(http.MethodPost, "/api/v1/admin/tsdb/snapshot", ""))
+			c, err := catalog.ReadSnapshotCatalog(m.nodes[2].mem, filepath.Join(m.nodes[2].cfg.Storage.Path, snapshotsDir, name))
+			require.NoError(t, err)
+			return c
+		}
+		saved := snapshot()
 
 		time.Sleep(10 * time.Second)
 		m.call(http.MethodDelete, "/config/v1/rules/team", "")
@@ -263,5 +270,13 @@ func TestCatalogImportIntoACluster(t *testing.T) {
 		require.Contains(t, response, `"ruleGroups":{"added":1,"skipped":0,"rejected":0},"pushedGroups":{"added":5,"skipped":1,"rejected":0}`)
 		time.Sleep(30 * time.Second)
 		m.requireWritten(want)
+
+		// Without a quorum, a node's groups may be outdated. It gives them to no standby, but still takes a snapshot.
+		m.stop(m.nodes[0])
+		m.stop(m.nodes[1])
+		request := (&wire.Request{Catalog: &catalog.Digests{}}).Append(nil)
+		w := m.nodes[2].running().do(t.Context(), http.MethodPost, source.Path, bytes.NewReader(request))
+		require.Equal(t, http.StatusServiceUnavailable, w.Code)
+		require.Equal(t, saved.Digests(), snapshot().Digests())
 	})
 }
