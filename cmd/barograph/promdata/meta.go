@@ -97,7 +97,8 @@ func parseMeta(text []byte) (Block, error) {
 		return Block{}, errors.New(`"minTime" or "maxTime" is missing`)
 	case *m.MinTime >= *m.MaxTime:
 		return Block{}, fmt.Errorf(`"minTime" (%d) is not before "maxTime" (%d)`, *m.MinTime, *m.MaxTime)
-	case *m.MinTime < -maxTime || *m.MaxTime > maxTime:
+	case *m.MinTime < -maxTime || *m.MaxTime > maxTime,
+		*m.MinTime >= 1e9 && *m.MaxTime < 4e9: // As seconds these are in this century, as milliseconds in early 1970.
 		return Block{}, fmt.Errorf(`"minTime" (%d) and "maxTime" (%d) must be in milliseconds since 1970`, *m.MinTime, *m.MaxTime)
 	}
 	external := labels.NewBuilder(labels.EmptyLabels())

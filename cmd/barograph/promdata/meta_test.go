@@ -59,6 +59,7 @@ func TestBrokenMetaNamesTheCause(t *testing.T) {
 		{`2000`, `2e3`, `line 3: "maxTime": expected an integer, found number 2e3`},
 		{`2000`, `1000`, `"minTime" (1000) is not before "maxTime" (1000)`},
 		{`2000`, `1800000000000000000`, "must be in milliseconds"},
+		{"1000,\n\t\"maxTime\": 2000", `1700000000, "maxTime": 1700007200`, "must be in milliseconds"},
 		{`"maxTime"`, `"max_time"`, `"minTime" or "maxTime" is missing`},
 		{`"version": 1,`, ``, `"version" is missing`},
 		{`"version": 1`, `"version": 2`, "unknown block version 2"},
