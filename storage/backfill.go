@@ -28,8 +28,10 @@ const (
 	compareBytes = 32 << 20
 	// backfillParts is the number of parts that are written in one step, during which other maintenance waits.
 	backfillParts = 64
-	// fewSeries is the number of series up to which they are looked up by their metric names, and not only by their shards.
-	fewSeries = 1024
+	// matcherBytes limits the total length of the values in a matcher that narrows a selection, and matcherValues their number,
+	// except for metric names.
+	matcherBytes  = 32 << 10
+	matcherValues = 64
 )
 
 // Backfill stores the samples and windows that are missing here, and the samples that win over those here (series.Resolve). They
@@ -237,28 +239,40 @@ func (b *backfill) own(ctx context.Context, p period, list []chunk.Series, limit
 	return own, used.Load(), err
 }
 
-// matchersOf returns matchers that select the series and as few others as is worthwhile. Without them, a selection reads the
-// labels of all series in the same shards.
+// matchersOf returns a matcher for each label that has few values in the series. Shards alone narrow a selection only if the
+// series are adjacent by fingerprint, as in a restore. Those of a Prometheus block are adjacent by labels, so every request of an
+// import would read all earlier ones.
 func matchersOf(list []chunk.Series) (ms []*labels.Matcher) {
-	if len(list) == 1 {
-		for name, value := range list[0].Labels.All() {
-			ms = append(ms, &labels.Matcher{Type: labels.MatchEqual, Name: string(name), Value: string(value)})
+	for name := range list[0].Labels.All() {
+		values := valuesOf(list, string(name))
+		if len(values) == 1 {
+			ms = append(ms, &labels.Matcher{Type: labels.MatchEqual, Name: string(name), Value: values[0]})
+		} else if len(values) > 1 {
+			for i, v := range values {
+				values[i] = regexp.QuoteMeta(v)
+			}
+			if m, err := labels.NewMatcher(labels.MatchRegexp, string(name), strings.Join(values, "|")); err == nil { // It is optional.
+				ms = append(ms, m)
+			}
 		}
-		return ms
 	}
-	if len(list) > fewSeries {
-		return nil
+	return ms
+}
+
+// valuesOf returns the sorted values of a label, or nil if they are too many or a series lacks it.
+func valuesOf(list []chunk.Series, name string) []string {
+	seen, size := map[string]bool{}, 0
+	for _, s := range list {
+		value := s.Labels.Get(name)
+		if seen[string(value)] {
+			continue
+		}
+		seen[string(value)] = true
+		if size += len(value); len(value) == 0 || size > matcherBytes || len(seen) > matcherValues && name != model.MetricNameLabel {
+			return nil
+		}
 	}
-	names := make([]string, len(list))
-	for i, s := range list {
-		names[i] = regexp.QuoteMeta(string(s.Labels.Get(model.MetricNameLabel)))
-	}
-	slices.Sort(names)
-	m, err := labels.NewMatcher(labels.MatchRegexp, model.MetricNameLabel, strings.Join(slices.Compact(names), "|"))
-	if err != nil {
-		return nil // The shards alone select them too.
-	}
-	return []*labels.Matcher{m}
+	return slices.Sorted(maps.Keys(seen))
 }
 
 // chunksOf returns the chunks that a sorted list has of a series.

@@ -519,6 +519,26 @@ func TestBackfillInPieces(t *testing.T) {
 	}
 }
 
+// A request reads nothing of series that other requests of the same import have stored, even though they share its shards.
+func TestBackfillReadsOnlyItsSeries(t *testing.T) {
+	db := run(t, vfs.NewMem(), Options{Retention: century})
+	one := encoded(t, named("m"), floats(midnight, midnight+hour, 600_000), 0)
+	var requests [2][]chunk.Series
+	for i := range 4000 {
+		one.Labels = series.FromStrings("__name__", "m", "a", fmt.Sprint("(", i/100), "b", fmt.Sprint(i%100))
+		one.Fingerprint = one.Labels.Fingerprint()
+		requests[i/2000] = append(requests[i/2000], one)
+	}
+	db.backfill(t, requests[0]...)
+	b, err := db.newBackfill(&ImportInfo{}, time.Now())
+	require.NoError(t, err)
+	for i, want := range []int{2000, 0} {
+		own, _, err := b.own(t.Context(), b.periodOf(midnight), requests[i], compareBytes)
+		require.NoError(t, err)
+		require.Equal(t, want, len(own))
+	}
+}
+
 // A sparse chunk becomes a part for each day with samples, in several steps.
 func TestBackfillOfManyDays(t *testing.T) {
 	db := run(t, vfs.NewMem(), Options{Retention: century})
