@@ -12,7 +12,7 @@
 // The Handler applies the limits of remote write to the body, the labels, the histograms and the timestamps, and decodes
 // every chunk. An invalid series or chunk costs only itself: the rest is stored, and the response is a 400 with counts.
 // Three limits do not apply, because they protect the head: the number of active series, the rate of new series, and the
-// out-of-order window.
+// out-of-order window. A request that needs too much memory, in all or for one series, gets a 413, and the Sender halves it.
 //
 // # Replication
 //

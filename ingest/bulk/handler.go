@@ -126,7 +126,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {
 		return Result{}, err
 	}
 	limits := h.in.Limits()
-	v := validator{labels: limits.LabelLimits(), retention: h.opts.RetentionText}
+	v := validator{labels: limits.LabelLimits(), retention: h.opts.RetentionText, maxSeriesBytes: min(limits.Options().DecodedBytes, maxSeriesBytes)}
 	v.verifier.MaxBuckets = limits.Options().HistogramBuckets
 	if v.accepted, err = h.bounds(r.Context(), spanOf(all)); err != nil {
 		return Result{}, err

@@ -159,6 +159,16 @@ func TestSmallBodyLimit(t *testing.T) {
 	}
 }
 
+func TestSeriesBeyondTheMemoryOfTheServer(t *testing.T) {
+	n := newWorld(t, 1, 0, limit.Options{DecodedBytes: 100 << 10}).nodes[0]
+	long := named("long", built(t, 5000, func(int64) series.Sample { return series.Sample{V: 1} })...)
+	require.Equal(t, http.StatusRequestEntityTooLarge, n.post(t, encode(t, long)).Code)
+	r, err := sendAll(t, clientOf(n), long)
+	require.NoError(t, err)
+	require.Equal(t, Result{Samples: 5000}, r)
+	n.requireHas(t, long)
+}
+
 // One series has more samples than a bundle may have. While the server does not respond, Add waits.
 func TestHugeSeries(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

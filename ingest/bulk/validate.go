@@ -21,18 +21,25 @@ var rejectionReasons = []ingest.Reason{
 // windowMinutes are the widths of the storage's tiers.
 var windowMinutes = []int64{5, 15, 60}
 
+// maxSeriesBytes limits the decoded samples of one series of a request, since a replica may have to merge them all at once, with
+// each other or with its own.
+const maxSeriesBytes = 64 << 20
+
 // validator removes from the series of a bundle what must not be stored, and counts it.
 type validator struct {
 	labels    ingest.LabelLimits
 	accepted  series.Span
 	retention string // for messages
 	verifier  chunk.Verifier
+	// maxSeriesBytes is lower than the constant on a node with little memory.
+	maxSeriesBytes int64
 
 	result Result
 	pairs  []series.Pair
 }
 
-// filter returns the valid part of the series, in the memory of all.
+// filter returns the valid part of the series, in the memory of all. A series that is too large fails the whole request, so
+// that the client sends it again in pieces.
 func (v *validator) filter(ctx context.Context, all []chunk.Series) ([]chunk.Series, error) {
 	kept := all[:0]
 	for _, s := range all {
@@ -40,15 +47,20 @@ func (v *validator) filter(ctx context.Context, all []chunk.Series) ([]chunk.Ser
 			continue
 		}
 		chunks, clipped := s.Chunks[:0], []chunk.Chunk(nil)
+		decoded := int64(0)
 		for _, c := range s.Chunks {
 			if err := context.Cause(ctx); err != nil { // A single chunk of histograms may take a millisecond.
 				return nil, err
 			}
-			switch {
-			case !v.validChunk(s.Labels, c):
-			case v.accepted.Mint <= c.MinT && c.MaxT <= v.accepted.Maxt:
+			if !v.validChunk(s.Labels, c) {
+				continue
+			}
+			if decoded += v.verifier.DecodedBytes(); decoded > v.maxSeriesBytes {
+				return nil, ingest.Errorf(ingest.DecodedTooLarge, "the samples of one series need more than %d bytes: %s", v.maxSeriesBytes, describeSeries(s.Labels))
+			}
+			if v.accepted.Mint <= c.MinT && c.MaxT <= v.accepted.Maxt {
 				chunks = append(chunks, c)
-			default:
+			} else {
 				clipped = append(clipped, v.clip(s.Labels, c)...)
 			}
 		}

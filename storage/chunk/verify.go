@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"unsafe"
 
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
@@ -23,7 +24,11 @@ type Verifier struct {
 	cursor  cursor
 	windows []Window
 	h       histogram.FloatHistogram
+	numbers int64 // of the last chunk
 }
+
+// DecodedBytes returns about how much memory it takes to merge the last valid chunk with others.
+func (v *Verifier) DecodedBytes() int64 { return int64(unsafe.Sizeof(cursor{})) + 8*v.numbers }
 
 // Verify decodes all of a chunk. It returns an error unless the timestamps ascend, the header matches the contents, the
 // windows are consistent, and the histograms have valid layouts. As in a Builder, their counts need not add up.
@@ -31,6 +36,7 @@ func (v *Verifier) Verify(c Chunk) error {
 	if !c.Enc.known() || c.Samples <= 0 || c.MinT > c.MaxT || c.MaxT-c.MinT < 0 {
 		return corruptf("%d samples of encoding %d from %d to %d", c.Samples, c.Enc, c.MinT, c.MaxT)
 	}
+	v.numbers = 3 * int64(c.Samples) // Each has a timestamp, a start timestamp, and a value or sum.
 	if c.Enc == Windows {
 		return v.verifyWindows(c)
 	}
@@ -76,6 +82,7 @@ func (v *Verifier) verifyHistogram(h *histogram.FloatHistogram) error {
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	buckets := len(h.PositiveBuckets) + len(h.NegativeBuckets)
+	v.numbers += int64(buckets + len(h.PositiveSpans) + len(h.NegativeSpans) + len(h.CustomValues))
 	if v.MaxBuckets > 0 && buckets > v.MaxBuckets {
 		buckets = nonZero(h.PositiveBuckets) + nonZero(h.NegativeBuckets)
 	}
@@ -118,6 +125,7 @@ func (v *Verifier) verifyWindows(c Chunk) (err error) {
 	if v.windows, err = AppendWindows(v.windows[:0], c); err != nil {
 		return err
 	}
+	v.numbers += int64(len(v.windows)) * int64(unsafe.Sizeof(Window{})/8)
 	ts, width := v.cursor.times[:0], c.Width()
 	end := int64(math.MinInt64) // of the last window with samples
 	for i := range v.windows {
