@@ -31,6 +31,8 @@ var edges = []struct{ from, to, why string }{
 	{"*", "storage/secretfile", "HTTP clients read password and token files alike"},
 	{"*", "storage/yamlfile", "and so is YAML, whose errors are explained"},
 	{"*", "storage/backoff", "retries and sleeps work alike everywhere"},
+	{"*", "storage/scope", "any package may enforce the scope of a user"},
+	{"storage/scope", "storage/series", "it adds labels to series"},
 
 	{"bench", "cluster/loopback", "servers under test have addresses of their own"},
 	{"bench", "cluster/placement", "placements are computed for more sizes than can be started"},
