@@ -67,7 +67,7 @@ func TestElectionsAgree(t *testing.T) {
 			now := time.Now().UnixMilli()
 			_, o, err := elections[i].Origin([]series.Pair{
 				{Name: []byte("cluster"), Value: []byte("p")}, {Name: []byte("__replica__"), Value: []byte(replica)},
-			})
+			}, ingest.ScopeID{})
 			require.NoError(t, err)
 			v := elections[i].Judge(t.Context(), o)
 			if v.Refused != nil || now <= v.After {

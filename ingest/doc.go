@@ -19,6 +19,14 @@
 // Labels that a request shares between series are expanded in pieces of at most 4 MiB, which are charged to the memory of
 // writes in progress. A request whose labels are too large in total is refused before its first piece is stored.
 //
+// # Scopes
+//
+// Writer.Append enforces the scope of the user in its context, whatever the protocol. When it reads the labels of a series it
+// first forces the scope's labels and checks its matchers, then finds the HA pair, and then computes the shard. A series
+// outside the scope is rejected as OutOfScope, and metadata is dropped silently. The keys of a scoped batch are combined with
+// a secret hash of the scope, and so is Batch.RefsOf. A known series therefore needs no further check, and equal bytes of two
+// scopes never find the same entry. A forwarded batch has its final labels, and no user.
+//
 // # Late samples
 //
 // Late samples are accepted, with two exceptions where Prometheus relies on its storage to reject them: the stale markers of a

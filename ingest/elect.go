@@ -14,8 +14,8 @@ type Origin uint32
 // Elector decides which of several senders of the same series is stored.
 type Elector interface {
 	// Origin returns the origin of a series, and its labels without the one that only identifies the sender. It may reorder
-	// pairs.
-	Origin(pairs []series.Pair) ([]series.Pair, Origin, error)
+	// pairs. Senders of different scopes never compete with each other.
+	Origin(pairs []series.Pair, scope ScopeID) ([]series.Pair, Origin, error)
 	// Judge decides about the samples of an origin in a batch. It may wait for other nodes.
 	Judge(ctx context.Context, o Origin) Verdict
 	// Took is called with the outcome for an origin before the samples are stored.

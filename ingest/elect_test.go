@@ -34,7 +34,7 @@ func newElector() *elector {
 	}
 }
 
-func (e *elector) Origin(ps []series.Pair) ([]series.Pair, ingest.Origin, error) {
+func (e *elector) Origin(ps []series.Pair, _ ingest.ScopeID) ([]series.Pair, ingest.Origin, error) {
 	e.read++
 	for i, p := range ps {
 		if string(p.Name) == "from" {

@@ -57,6 +57,9 @@ const (
 	PushGroupTooLarge
 	LabelMemoryFull
 	BadChunk
+	OutOfScope
+	TooManyUserSeries
+	TooManyUserSamples
 	numReasons
 )
 
@@ -131,6 +134,10 @@ var reasons = [numReasons]struct {
 	LabelMemoryFull: {"label-memory-full", Permanent, http.StatusBadRequest, "the memory for labels is used up; new series are accepted only if their labels have at most 1 KiB"},
 
 	BadChunk: {"bad-chunk", Permanent, http.StatusBadRequest, "the chunk is corrupt, or its header does not match its contents"},
+
+	OutOfScope:         {"out-of-scope", Permanent, http.StatusBadRequest, "the series is outside the user's scope"},
+	TooManyUserSeries:  {"too-many-user-series", Permanent, http.StatusBadRequest, "the user's limit of active series is reached; only known series are accepted"},
+	TooManyUserSamples: {"too-many-user-samples", Limited, http.StatusTooManyRequests, "the user's limit of samples per second is reached"},
 
 	ClockInDoubt: {"clock-in-doubt", Passing, http.StatusServiceUnavailable, "the clocks of the nodes differ, and by one of them the timestamp is out of range"},
 }

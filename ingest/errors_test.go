@@ -65,6 +65,10 @@ var refusals = map[ingest.Reason]struct {
 	ingest.TooManyPushGroups:  {400, "room comes when groups are deleted, or end"},
 	ingest.PushGroupTooLarge:  {400, "the push has as many series each time"},
 
+	ingest.OutOfScope:         {400, "the series"},
+	ingest.TooManyUserSeries:  {400, "room comes when the user's series end, hours later, or never"},
+	ingest.TooManyUserSamples: {429, "room comes each second, also for the largest request"},
+
 	ingest.TooManyMetadata: {200, "metadata is no sample, and comes again"},
 	ingest.MetadataTooLong: {200, "metadata is no sample"},
 }

@@ -33,7 +33,8 @@ type Batch struct {
 	Metadata   []frame.Metadata
 
 	// Refs, if not empty, has the reference of each run's series, zero if unknown. A protocol that repeatedly sends the same
-	// series passes back what the Writer stored here and in RefsOf, which identifies the Writer: then no lookup is needed.
+	// series passes back what the Writer stored here and in RefsOf, which identifies the Writer and the scope: then no
+	// lookup is needed.
 	Refs   []series.Ref
 	RefsOf uint32
 

@@ -179,12 +179,20 @@ func (w *Writer) admits(ctx context.Context, b *Batch, s *scratch, i int) bool {
 	return !v.Known || s.admit(b, i, v)
 }
 
-// readLabels gets the labels of run i from the decoder, and its origin from them.
+// readLabels gets the labels of run i from the decoder, forces those of the scope, and then finds the run's origin.
 func (w *Writer) readLabels(b *Batch, s *scratch, i int, lim LabelLimits) (why Reason, detail string) {
 	m := &s.miss
 	var err error
-	if m.pairs, err = b.Source.AppendPairs(m.pairs[:0], i); err == nil && len(s.origins) > 0 {
-		m.pairs, s.origins[i], err = w.opts.Elector.Origin(m.pairs)
+	if m.pairs, err = b.Source.AppendPairs(m.pairs[:0], i); err == nil && s.scope != nil {
+		if m.pairs, err = s.scope.Force(m.pairs); err != nil {
+			return OutOfScope, err.Error()
+		}
+	}
+	if err == nil && len(s.origins) > 0 {
+		m.pairs, s.origins[i], err = w.opts.Elector.Origin(m.pairs, s.scopeID)
+		if err == nil && s.scope != nil && s.origins[i] != 0 {
+			err = stillInScope(s.scope, m.pairs)
+		}
 	}
 	if err != nil {
 		e := AsError(err)

@@ -45,8 +45,8 @@ func MetadataFingerprint(m *frame.Metadata) series.Fingerprint {
 	return series.AppendPair(buf[:0], metricName, m.Metric).Fingerprint()
 }
 
-// Coordinate writes a batch that another node has forwarded. That node has deduplicated it, and counts the result in its
-// metrics. The batch is never forwarded again.
+// Coordinate writes a batch that another node has forwarded. That node has enforced its scope and deduplicated it, and
+// counts the result in its metrics. The batch is never forwarded again.
 func (w *Writer) Coordinate(ctx context.Context, b *Batch) (Result, error) {
 	return w.write(ctx, b, true)
 }
@@ -74,15 +74,17 @@ func (f *forwarding) reset() {
 // route finds out which shards are remote, and splits the metadata. Runs are split when their labels are read.
 func (w *Writer) route(b *Batch, s *scratch) {
 	s.forwarding.reset()
-	s.metadata = b.Metadata
+	if s.scope == nil { // Metadata has no labels, so it is outside every scope.
+		s.metadata = b.Metadata
+	}
 	if w.opts.Forwarder != nil {
 		s.isRemote = w.opts.Forwarder.Route()
 	}
 	if s.isRemote == nil {
 		return
 	}
-	for i := range b.Metadata {
-		if m := &b.Metadata[i]; s.isRemote(MetadataFingerprint(m)) {
+	for i := range s.metadata {
+		if m := &s.metadata[i]; s.isRemote(MetadataFingerprint(m)) {
 			s.remote.Metadata = append(s.remote.Metadata, *m)
 		} else {
 			s.localMetadata = append(s.localMetadata, *m)

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/prometheus/model/histogram"
 
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -32,7 +33,8 @@ type Store interface {
 
 // Writer is the Appender at the end of the write path: it writes to this node's Store.
 type Writer struct {
-	number  uint32 // unique among Writers, and not 0
+	number  uint32  // unique among Writers, and not 0
+	salts   *Hasher // for scopes
 	store   Store
 	opts    Options
 	cache   *cache
@@ -49,6 +51,7 @@ func NewWriter(store Store, opts Options) (*Writer, error) {
 	}
 	w := &Writer{
 		number:  rand.Uint32() | 1,
+		salts:   NewHasher(),
 		store:   store,
 		opts:    opts,
 		cache:   newCache(opts.CacheEntries, uint32(opts.CacheIdle/epoch)),
@@ -72,6 +75,7 @@ type scratch struct {
 	own     columns
 	miss    misses
 	forwarding
+	scoping
 	result Result
 	bounds bounds
 	within bool // all timestamps of float samples are valid
@@ -182,7 +186,7 @@ func (w *Writer) judge(ctx context.Context, b *Batch, s *scratch, now time.Time)
 	}
 }
 
-// Append implements Appender.
+// Append implements Appender. It enforces the scope of the context's user.
 func (w *Writer) Append(ctx context.Context, b *Batch) (Result, error) {
 	res, err := w.write(ctx, b, false)
 	if err == nil {
@@ -197,6 +201,13 @@ func (w *Writer) write(ctx context.Context, b *Batch, forwarded bool) (Result, e
 	defer w.put(s)
 	now := w.opts.Now()
 	s.forwarded, s.result = forwarded, Result{}
+	if sc := scope.Of(ctx); sc != nil && !forwarded { // The node that forwards a batch has enforced its scope.
+		w.enter(&s.scoping, sc)
+		toggleSalt(b.Runs, s.salt)
+		defer toggleSalt(b.Runs, s.salt) // The caller may append the batch again.
+	} else {
+		w.enter(&s.scoping, nil)
+	}
 	w.begin(b, s)
 	w.judge(ctx, b, s, now)
 	s.votes.reset()
@@ -209,7 +220,7 @@ func (w *Writer) write(ctx context.Context, b *Batch, forwarded bool) (Result, e
 	}
 	missing := w.find(b, s, age)
 	w.metrics.hits.Add(float64(len(b.Runs) - missing))
-	learn := len(b.Refs) > 0 && (missing > 0 || b.RefsOf != w.number)
+	learn := len(b.Refs) > 0 && (missing > 0 || b.RefsOf != s.refsOf)
 	if len(s.origins) > 0 {
 		missing = w.elect(ctx, b, s)
 	}
@@ -239,7 +250,7 @@ func (w *Writer) write(ctx context.Context, b *Batch, forwarded bool) (Result, e
 
 // find sets the references of all known runs, and returns the number of unknown ones.
 func (w *Writer) find(b *Batch, s *scratch, age uint32) (missing int) {
-	if len(b.Refs) != len(b.Runs) || b.RefsOf != w.number {
+	if len(b.Refs) != len(b.Runs) || b.RefsOf != s.refsOf {
 		return w.cache.lookup(s.refs, s.origins, b.Runs, age)
 	}
 	copy(s.refs, b.Refs)
@@ -258,7 +269,7 @@ func (w *Writer) find(b *Batch, s *scratch, age uint32) (missing int) {
 // teach stores the references in the batch. Runs with an origin are excluded, since the Elector must decide about them each
 // time.
 func (w *Writer) teach(b *Batch, s *scratch) {
-	b.RefsOf = w.number
+	b.RefsOf = s.refsOf
 	copy(b.Refs, s.refs)
 	for i, o := range s.origins {
 		if o != 0 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -20,7 +21,7 @@ const (
 	pause = time.Second
 	// attempts is the maximum number of elections in one batch. Each further one means that the term had changed.
 	attempts = 3
-	// ownLabels is the number of clusters with their own label value in metrics.
+	// ownLabels is the number of clusters with their own label value in metrics. Those of scoped users have as many again.
 	ownLabels = 100
 )
 
@@ -38,12 +39,14 @@ type Elections struct {
 		sync.Mutex
 		views  map[string]*view
 		agreed time.Time         // start of the current run of successful proposals; zero if the last one failed
-		labels map[string]string // label values in metrics, by cluster
+		labels map[string]string // label values in metrics, by pair
+		scoped int               // how many of those pairs have a scope
 	}
 }
 
 // view is this node's own knowledge of a pair, besides the Table.
 type view struct {
+	owner   string        // user who has written the pair last, if it has a scope
 	ahead   term          // term returned by a proposal, until the Table has it
 	replica string        // elected replica to which heard and newest refer
 	heard   int64         // time at which this node last heard it, in milliseconds
@@ -81,7 +84,7 @@ func (e *Elections) Set(s Settings) error {
 }
 
 // Origin implements ingest.Elector.
-func (e *Elections) Origin(pairs []series.Pair) ([]series.Pair, ingest.Origin, error) {
+func (e *Elections) Origin(pairs []series.Pair, id ingest.ScopeID) ([]series.Pair, ingest.Origin, error) {
 	cluster, replica := -1, -1
 	for i, p := range pairs {
 		at := &cluster
@@ -100,12 +103,14 @@ func (e *Elections) Origin(pairs []series.Pair) ([]series.Pair, ingest.Origin, e
 	if cluster < 0 || replica < 0 || len(pairs[cluster].Value) == 0 || len(pairs[replica].Value) == 0 {
 		return pairs, 0, nil
 	}
-	pair, name := pairs[cluster].Value, pairs[replica].Value
-	for _, i := range []int{cluster, replica} {
-		if n := len(pairs[i].Value); n > maxText {
-			return pairs, 0, ingest.Errorf(ingest.LabelValueTooLong, "%d bytes in label %q of an HA pair, the limit is %d", n, pairs[i].Name, maxText)
+	var buf [maxText]byte
+	prefix := appendScopePrefix(buf[:0], id)
+	for _, l := range [...]struct{ at, limit int }{{cluster, maxText - len(prefix)}, {replica, maxText}} {
+		if p := pairs[l.at]; len(p.Value) > l.limit {
+			return pairs, 0, ingest.Errorf(ingest.LabelValueTooLong, "%d bytes in label %q of an HA pair, the limit is %d", len(p.Value), p.Name, l.limit)
 		}
 	}
+	pair, name := append(prefix, pairs[cluster].Value...), pairs[replica].Value
 	pairs[replica] = pairs[len(pairs)-1]
 	pairs = pairs[:len(pairs)-1]
 	if n, ok := e.origins.find(pair, name); ok {
@@ -127,9 +132,9 @@ func (e *Elections) Judge(ctx context.Context, o ingest.Origin) ingest.Verdict {
 	if p := passageOf(ctx); p != nil && p.again != nil {
 		return e.judgeAgain(s, p.again)
 	}
-	set := e.settings.Load()
+	set, owner := e.settings.Load(), scope.UserOf(ctx).Owner()
 	for range attempts {
-		t, act, wait := e.look(s, set)
+		t, act, wait := e.look(s, owner, set)
 		switch {
 		case act == take:
 			return ingest.Verdict{Known: true, After: t.after}
@@ -142,7 +147,7 @@ func (e *Elections) Judge(ctx context.Context, o ingest.Origin) ingest.Verdict {
 			return e.undecided(s, t)
 		}
 	}
-	return ingest.Verdict{Known: true, Refused: ingest.Errorf(ingest.NotElected, "the election of pair %q changes too often", s.pair)}
+	return ingest.Verdict{Known: true, Refused: ingest.Errorf(ingest.NotElected, "the election of pair %q changes too often", clusterOf(s.pair))}
 }
 
 // undecided returns the verdict if a term is over and no new one can be committed: the elected replica continues.
@@ -150,7 +155,7 @@ func (e *Elections) undecided(s sender, t term) ingest.Verdict {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if t.seq == 0 || t.replica != s.replica {
-		why := ingest.Errorf(ingest.NotElected, "replica %q of pair %q", s.replica, s.pair)
+		why := ingest.Errorf(ingest.NotElected, "replica %q of pair %q", s.replica, clusterOf(s.pair))
 		if v := e.mu.views[s.pair]; v != nil && v.refused != nil {
 			why = v.refused
 		}
@@ -163,11 +168,13 @@ func (e *Elections) undecided(s sender, t term) ingest.Verdict {
 
 // look decides from the current state. If an election is necessary, wait performs it and reports whether to look again; wait
 // is nil if it failed a moment ago.
-func (e *Elections) look(s sender, set *Settings) (t term, act action, wait func(context.Context) bool) {
+func (e *Elections) look(s sender, owner string, set *Settings) (t term, act action, wait func(context.Context) bool) {
 	now := time.Now().UnixMilli()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	v, t := e.viewLocked(s.pair)
+	v := e.addViewLocked(s.pair)
+	v.owner = owner
+	t = e.termLocked(s.pair, v)
 	act = t.judge(s.replica, v.heard, now, set.Failover.Milliseconds())
 	switch {
 	case act == take:
@@ -212,7 +219,13 @@ func (e *Elections) standLocked(s sender, v *view, t term, heard int64) func(con
 
 // viewLocked returns the view of a pair and its term, updated from the Table.
 func (e *Elections) viewLocked(pair string) (*view, term) {
-	v, t := e.mu.views[pair], e.table.get(pair)
+	v := e.addViewLocked(pair)
+	return v, e.termLocked(pair, v)
+}
+
+// addViewLocked returns the view of a pair, which it creates if necessary.
+func (e *Elections) addViewLocked(pair string) *view {
+	v := e.mu.views[pair]
 	if v == nil {
 		if len(e.mu.views) >= 2*maxPairs {
 			e.forgetLocked()
@@ -220,6 +233,12 @@ func (e *Elections) viewLocked(pair string) (*view, term) {
 		v = &view{}
 		e.mu.views[pair] = v
 	}
+	return v
+}
+
+// termLocked returns the term of a pair, and updates its view.
+func (e *Elections) termLocked(pair string, v *view) term {
+	t := e.table.get(pair)
 	if v.ahead.seq > t.seq {
 		t = v.ahead
 	} else {
@@ -227,12 +246,12 @@ func (e *Elections) viewLocked(pair string) (*view, term) {
 	}
 	if v.replica != t.replica {
 		if v.replica != "" {
-			e.opts.Logger.Info("Elected another replica of an HA pair", "pair", pair, "replica", t.replica, "before", v.replica)
+			e.opts.Logger.Info("Elected another replica of an HA pair", "pair", e.titleLocked(pair), "replica", t.replica, "before", v.replica)
 		}
 		e.metrics.elections.WithLabelValues(e.labelLocked(pair, t)).Inc()
 		v.replica, v.heard, v.oldest, v.newest = t.replica, math.MinInt64, math.MaxInt64, math.MinInt64
 	}
-	return v, t
+	return t
 }
 
 // forgetLocked drops unused views.
@@ -247,10 +266,28 @@ func (e *Elections) forgetLocked() {
 // labelLocked returns the label value of a cluster in metrics.
 func (e *Elections) labelLocked(pair string, t term) string {
 	l, ok := e.mu.labels[pair]
-	if !ok && len(e.mu.labels) < ownLabels && t.seq != 0 {
-		e.mu.labels[pair], l = pair, pair
+	if ok || t.seq == 0 {
+		return l
 	}
+	switch prefix, _ := splitPair(pair); {
+	case prefix == "" && len(e.mu.labels)-e.mu.scoped < ownLabels:
+	case prefix != "" && e.mu.scoped < ownLabels:
+		e.mu.scoped++
+	default:
+		return ""
+	}
+	l = e.titleLocked(pair)
+	e.mu.labels[pair] = l
 	return l
+}
+
+// titleLocked returns the name of a pair in logs and metrics: CLUSTER, or USER/CLUSTER if it has a scope.
+func (e *Elections) titleLocked(pair string) string {
+	prefix, cluster := splitPair(pair)
+	if v := e.mu.views[pair]; prefix != "" && v != nil {
+		return v.owner + "/" + cluster
+	}
+	return cluster
 }
 
 // noteLocked records that an elected replica was heard, and which of its samples were accepted.
@@ -279,7 +316,7 @@ func (e *Elections) elect(ctx context.Context, v *view, c command) bool {
 	}
 	v.retry = time.Now().Add(pause).UnixMilli()
 	if err == nil {
-		v.refused = ingest.Errorf(ingest.TooManyPairs, "pair %q", c.elect.pair)
+		v.refused = ingest.Errorf(ingest.TooManyPairs, "pair %q", clusterOf(c.elect.pair))
 	}
 	return false
 }

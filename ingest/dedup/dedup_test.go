@@ -66,14 +66,14 @@ func TestOriginByLabels(t *testing.T) {
 		{[]string{"__name__", "x", "cluster", "", "__replica__", "a"}, 3, false},
 		{[]string{"__name__", "x", "cluster", "p", "__replica__", ""}, 3, false},
 	} {
-		rest, o, err := e.Origin(pairs(c.labels...))
+		rest, o, err := e.Origin(pairs(c.labels...), ingest.ScopeID{})
 		require.NoError(t, err)
 		require.Len(t, rest, c.left)
 		require.Equal(t, c.origin, o != 0, "%v", c.labels)
 	}
-	_, _, err := e.Origin(pairs("cluster", "p", "__replica__", "a", "__replica__", "b"))
+	_, _, err := e.Origin(pairs("cluster", "p", "__replica__", "a", "__replica__", "b"), ingest.ScopeID{})
 	require.Equal(t, ingest.DuplicateLabel, ingest.AsError(err).Reason)
-	_, _, err = e.Origin(pairs("cluster", strings.Repeat("p", 300), "__replica__", "a"))
+	_, _, err = e.Origin(pairs("cluster", strings.Repeat("p", 300), "__replica__", "a"), ingest.ScopeID{})
 	require.Equal(t, ingest.LabelValueTooLong, ingest.AsError(err).Reason)
 }
 

@@ -70,6 +70,13 @@
 // After a failover a series may lack one scrape, if the replicas scrape it at different moments: the new term begins after
 // the newest sample of any series of the pair.
 //
+// # Scopes
+//
+// The name of a pair includes the scope of its writer, so equal cluster labels in two scopes are two pairs, while two users
+// with the same scope share theirs. A scope that changes gets new pairs. A scope takes at most half of the room in the Table
+// that the others have left, and a full buffer drops the requests of the user who has the most in it. A buffered request is
+// served again with its user's current scope, and is dropped if the user has been removed.
+//
 // # Where terms live
 //
 // Table is a replicated state machine (consensus.State): all nodes of a cluster apply the same commands in the same order.

@@ -1,6 +1,9 @@
 package dedup
 
-import "math"
+import (
+	"math"
+	"strings"
+)
 
 // term is the replicated state of a pair.
 type term struct {
@@ -212,7 +215,7 @@ func (s *terms) hold(e election) (status, term) {
 	if now.seq != e.seq {
 		return outdated, now
 	}
-	if !known && !s.makeRoom(min(e.most, maxPairs), e.at) {
+	if !known && !s.makeRoom(e.pair, min(e.most, maxPairs), e.at) {
 		return full, term{}
 	}
 	s.seq++
@@ -242,8 +245,8 @@ func (s *terms) hear(hs []hearing) {
 }
 
 // makeRoom reports whether there is room for one more pair.
-func (s *terms) makeRoom(most uint64, at int64) bool {
-	if uint64(len(s.pairs)) < most {
+func (s *terms) makeRoom(pair string, most uint64, at int64) bool {
+	if s.hasRoom(pair, most) {
 		return true
 	}
 	for name, t := range s.pairs {
@@ -251,5 +254,19 @@ func (s *terms) makeRoom(most uint64, at int64) bool {
 			delete(s.pairs, name)
 		}
 	}
-	return uint64(len(s.pairs)) < most
+	return s.hasRoom(pair, most)
+}
+
+// hasRoom reports whether a pair can be added. A scope gets another pair only while it has fewer than are still free, so it
+// never takes more than half of what the others have left.
+func (s *terms) hasRoom(pair string, most uint64) bool {
+	needed := uint64(len(s.pairs))
+	if prefix, _ := splitPair(pair); prefix != "" {
+		for name := range s.pairs {
+			if strings.HasPrefix(name, prefix) {
+				needed++
+			}
+		}
+	}
+	return needed < most
 }

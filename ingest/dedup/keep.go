@@ -2,6 +2,7 @@ package dedup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 const (
@@ -50,7 +52,7 @@ func passageOf(ctx context.Context) *passage {
 }
 
 // Keep returns a handler that serves requests with next, and buffers those with samples of standbys for as long as they may
-// be needed. Run then serves them again with next.
+// be needed. Run then serves them again with next, as the user who sent them.
 func (e *Elections) Keep(next http.Handler) http.Handler {
 	e.again = next
 	buffers := sync.Pool{New: func() any { return new([]byte) }}
@@ -62,7 +64,7 @@ func (e *Elections) Keep(next http.Handler) http.Handler {
 		next.ServeHTTP(w, passing)
 		if len(p.left) > 0 && body.whole {
 			e.kept.add(&kept{
-				came: time.Now().UnixMilli(), left: p.left, body: bytes.Clone(body.read),
+				came: time.Now().UnixMilli(), user: nameOf(scope.UserOf(r.Context())), left: p.left, body: bytes.Clone(body.read),
 				header: http.Header{"Content-Type": r.Header["Content-Type"], "Content-Encoding": r.Header["Content-Encoding"]},
 			}, e.settings.Load().KeepBytes, e.metrics)
 		}
@@ -88,10 +90,19 @@ func (c *copied) Read(p []byte) (int, error) {
 
 // kept is a buffered request.
 type kept struct {
-	came   int64 // arrival, in milliseconds
+	came   int64  // arrival, in milliseconds
+	user   string // see nameOf
 	header http.Header
 	body   []byte
 	left   []leftOut // used only by review once the request is buffered
+}
+
+// nameOf returns the name under which a Directory has a user, with or without a scope. It is empty for nil.
+func nameOf(u *scope.User) string {
+	if u == nil {
+		return ""
+	}
+	return cmp.Or(u.Owner(), u.Name)
 }
 
 func (k *kept) size() int64 { return int64(len(k.body)) + keptOverhead }
@@ -100,41 +111,82 @@ func (k *kept) size() int64 { return int64(len(k.body)) + keptOverhead }
 type keeper struct {
 	mu struct {
 		sync.Mutex
-		list  []*kept // sorted by arrival
-		bytes int64
+		queues map[string]*queue // by user; none is empty
+		bytes  int64
 	}
 }
 
-// add adds a request. Beyond the limit of most bytes the oldest are dropped.
+// queue has the buffered requests of one user.
+type queue struct {
+	list  []*kept // sorted by arrival
+	bytes int64
+}
+
+// add adds a request. Beyond the limit of most bytes, the user who has the most loses its oldest requests.
 func (r *keeper) add(k *kept, most int64, m *metrics) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.list = append(r.mu.list, k)
+	q := r.mu.queues[k.user]
+	if q == nil {
+		if r.mu.queues == nil {
+			r.mu.queues = map[string]*queue{}
+		}
+		q = &queue{}
+		r.mu.queues[k.user] = q
+	}
+	q.list = append(q.list, k)
+	q.bytes += k.size()
 	r.mu.bytes += k.size()
 	for r.mu.bytes > most {
-		r.mu.bytes -= r.mu.list[0].size()
-		r.mu.list[0] = nil
-		r.mu.list = r.mu.list[1:]
+		q := r.largestLocked()
+		oldest := q.list[0]
+		q.list[0] = nil
+		q.list = q.list[1:]
+		r.releaseLocked(q, oldest)
 		m.givenUp.Inc()
 	}
 }
 
-func (r *keeper) all() []*kept {
+func (r *keeper) largestLocked() (largest *queue) {
+	for _, q := range r.mu.queues {
+		if largest == nil || q.bytes > largest.bytes {
+			largest = q
+		}
+	}
+	return largest
+}
+
+// releaseLocked accounts for a request that is removed from its queue.
+func (r *keeper) releaseLocked(q *queue, k *kept) {
+	r.mu.bytes -= k.size()
+	if q.bytes -= k.size(); q.bytes == 0 {
+		delete(r.mu.queues, k.user)
+	}
+}
+
+// all returns the requests in the order of their arrival.
+func (r *keeper) all() (list []*kept) {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	return slices.Clone(r.mu.list)
+	for _, q := range r.mu.queues {
+		list = append(list, q.list...)
+	}
+	r.mu.Unlock()
+	slices.SortStableFunc(list, func(a, b *kept) int { return cmp.Compare(a.came, b.came) })
+	return list
 }
 
 // tidy drops requests that are not needed any more.
 func (r *keeper) tidy() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.list = slices.DeleteFunc(r.mu.list, func(k *kept) bool {
-		if len(k.left) == 0 {
-			r.mu.bytes -= k.size()
-		}
-		return len(k.left) == 0
-	})
+	for _, q := range r.mu.queues {
+		q.list = slices.DeleteFunc(q.list, func(k *kept) bool {
+			if len(k.left) == 0 {
+				r.releaseLocked(q, k)
+			}
+			return len(k.left) == 0
+		})
+	}
 }
 
 func (r *keeper) size() int64 {
@@ -210,6 +262,12 @@ func (e *Elections) stand(ctx context.Context, s sender, heard int64) bool {
 
 // serveAgain writes the samples of some replicas in a request, and reports whether the request is done.
 func (e *Elections) serveAgain(ctx context.Context, k *kept, due []leftOut) bool {
+	user, ok := e.userOf(k)
+	if !ok {
+		e.metrics.givenUp.Inc()
+		return true
+	}
+	ctx = scope.WithUser(ctx, user)
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, passageKey{}, &passage{again: due, came: k.came}), serving)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "/", bytes.NewReader(k.body))
@@ -224,6 +282,19 @@ func (e *Elections) serveAgain(ctx context.Context, k *kept, due []leftOut) bool
 	}
 	e.metrics.again.Inc()
 	return true
+}
+
+// userOf returns the sender of a buffered request as it is configured now. ok is false if it has been removed.
+func (e *Elections) userOf(k *kept) (u *scope.User, ok bool) {
+	if k.user == "" || e.opts.Users == nil {
+		return nil, k.user == ""
+	}
+	if u, ok = e.opts.Users().ByOwner(k.user); !ok {
+		return nil, false
+	}
+	again := *u
+	again.Limits.SamplesPerSecond = 0 // The samples were counted when they arrived.
+	return &again, true
 }
 
 // judgeAgain returns the verdict for samples of a buffered request, of which only some replicas are wanted.

@@ -32,11 +32,11 @@ func newMetrics(reg prometheus.Registerer, e *Elections) *metrics {
 	return &metrics{
 		elections: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_dedup_elections_total",
-			Help: "Changes of the elected replica of HA pairs, by cluster. Only the first 100 clusters have a label value of their own.",
+			Help: "Changes of the elected replica of HA pairs, by cluster, or by USER/CLUSTER for a scoped user. Only the first 100 of each kind have a label value of their own.",
 		}, []string{"cluster"}),
 		left: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_dedup_left_out_samples_total",
-			Help: "Samples and histograms of standby replicas that were not stored, by cluster. Only the first 100 clusters have a label value of their own.",
+			Help: "Samples and histograms of standby replicas that were not stored, by cluster, or by USER/CLUSTER for a scoped user. Only the first 100 of each kind have a label value of their own.",
 		}, []string{"cluster"}),
 		failed: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_dedup_failed_proposals_total",
@@ -56,7 +56,7 @@ func newMetrics(reg prometheus.Registerer, e *Elections) *metrics {
 		}),
 		givenUp: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_dedup_kept_given_up_total",
-			Help: "Buffered requests of standby replicas that were dropped for lack of room or because they were too old.",
+			Help: "Buffered requests of standby replicas that were dropped for lack of room, because they were too old, or because their user was removed.",
 		}),
 	}
 }

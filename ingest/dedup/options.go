@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // Options of Elections. Propose must be given.
@@ -20,6 +22,8 @@ type Options struct {
 	// Propose applies a command to the Table on all nodes, and returns the result of Apply. After an error the command may
 	// still be applied.
 	Propose func(ctx context.Context, command []byte) (result []byte, err error)
+	// Users returns the current users, as whom buffered requests are served again. If it is nil, there are none.
+	Users func() scope.Directory
 
 	Logger     *slog.Logger          // nil discards logs
 	Registerer prometheus.Registerer // nil leaves metrics unregistered
@@ -32,7 +36,8 @@ type Settings struct {
 	Failover time.Duration
 	// Update is the interval of reports about an elected replica; default 5 s, or less if Failover requires it.
 	Update time.Duration
-	// MaxClusters is the maximum number of pairs; samples of further ones are rejected. Default 1000.
+	// MaxClusters is the maximum number of pairs; samples of further ones are rejected. A scope gets at most half of
+	// what the others have left. Default 1000.
 	MaxClusters int
 	// KeepBytes limits the buffered requests of standbys; default 256 MiB.
 	KeepBytes int64

@@ -125,7 +125,7 @@ func (c *nodes) follow(ctx context.Context, t *Table, q chan proposed) {
 // send hands node i a batch of a replica with one sample at t, like the Writer.
 func (c *nodes) send(i int, pair, replica string, t int64) ingest.Verdict {
 	e := c.list[i]
-	_, o, err := e.Origin(pairs("__name__", "x", "cluster", pair, "__replica__", replica))
+	_, o, err := e.Origin(pairs("__name__", "x", "cluster", pair, "__replica__", replica), ingest.ScopeID{})
 	require.NoError(c.t, err)
 	v := e.Judge(c.t.Context(), o)
 	require.True(c.t, v.Known)

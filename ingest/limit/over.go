@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // Over returns an Appender that drops items beyond the limits before calling next.
@@ -23,7 +24,7 @@ func (o over) Append(ctx context.Context, b *ingest.Batch) (ingest.Result, error
 	if !atMost(len(b.Exemplars), opts.ExemplarsPerRequest) {
 		o.cutExemplars(b, opts.ExemplarsPerRequest)
 	}
-	if len(b.Metadata) > 0 {
+	if len(b.Metadata) > 0 && scope.Of(ctx) == nil { // The Writer drops all metadata of scoped users.
 		o.cutMetadata(b, opts)
 	}
 	return o.next.Append(ctx, b)

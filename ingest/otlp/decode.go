@@ -21,6 +21,8 @@ type decoder struct {
 	*translation
 	period uint64 // period of the request, for seen
 	marks  []uint32
+	// writer is a hash of the writer's scope, and zero without one. It keeps the warnings and start times of scopes apart.
+	writer uint64
 	body   []byte
 	// side has copies of attributes that were not adjacent in the body.
 	side []byte

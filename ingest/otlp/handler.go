@@ -13,6 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
+	userscope "github.com/barograph-db/barograph/storage/scope"
 )
 
 // Options of a Handler. The zero value works.
@@ -128,7 +129,12 @@ func (h *Handler) store(q *intake.Request, r *http.Request, f format) (response,
 			return response{}, err
 		}
 	}
-	if err := d.decode(h.translation.Load(), body); err != nil {
+	t := h.translation.Load()
+	d.writer = 0
+	if s := userscope.Of(r.Context()); s != nil {
+		d.writer = t.hash.Sum([]byte(s.Key())).Hi | 1
+	}
+	if err := d.decode(t, body); err != nil {
 		d.seen.Unmark(d.marks)
 		return response{}, err
 	}

@@ -30,8 +30,7 @@ func (d *decoder) targetInfo(at int32) error {
 	if !d.describesTarget(r) {
 		return nil
 	}
-	if slot, fresh := d.seen.Mark(d.hash.Sum([]byte(targetInfo)).Hi, d.period); fresh {
-		d.marks = append(d.marks, slot)
+	if d.needsMetadata(d.hash.Sum([]byte(targetInfo))) {
 		d.batch.Metadata = append(d.batch.Metadata, frame.Metadata{Metric: targetInfo, Type: string(model.MetricTypeGauge), Help: "Target metadata"})
 	}
 	run := d.begin()

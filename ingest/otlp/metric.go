@@ -103,6 +103,19 @@ func (d *decoder) data(m *metric, at place) (points int, t temporality, err erro
 	return points, t, nil
 }
 
+// needsMetadata reports whether the metadata with that hash must be added, and marks it as seen. The metadata of a scoped
+// writer is not stored, so it must not keep the same metadata of other writers from being added.
+func (d *decoder) needsMetadata(key ingest.Key) bool {
+	if d.writer != 0 {
+		return false
+	}
+	slot, fresh := d.seen.Mark(key.Hi, d.period)
+	if fresh {
+		d.marks = append(d.marks, slot)
+	}
+	return fresh
+}
+
 // describe adds the metadata of a metric with data points, unless it was added recently.
 func (d *decoder) describe(m *metric, name, unit ingest.Key, points int) {
 	key := d.hash.Mix(d.hash.Mix(d.hash.Start(), name, unit), d.hash.Sum(m.help), ingest.Key{Hi: uint64(m.kind), Lo: uint64(m.kind)})
@@ -114,11 +127,9 @@ func (d *decoder) describe(m *metric, name, unit ingest.Key, points int) {
 		d.warn(emptyMetric, key, func() string { return d.describeMetric(m) + " has no data points" })
 		return
 	}
-	slot, fresh := d.seen.Mark(key.Hi, d.period)
-	if !fresh {
+	if !d.needsMetadata(key) {
 		return
 	}
-	d.marks = append(d.marks, slot)
 	family, err := d.family(m)
 	if err != nil {
 		return // Its series are rejected too.
@@ -401,7 +412,7 @@ func (d *decoder) warn(w warning, about ingest.Key, text func() string) {
 	if d.warnings[at].text != "" {
 		return
 	}
-	if slot, fresh := d.seen.Mark(d.hash.Mix(about, d.hash.Sum([]byte(w)), ingest.Key{}).Hi, d.period); fresh {
+	if slot, fresh := d.seen.Mark(d.hash.Mix(about, d.hash.Sum([]byte(w)), ingest.Key{}).Hi^d.writer, d.period); fresh {
 		d.marks = append(d.marks, slot)
 		d.warnings[at].text = text()
 	}

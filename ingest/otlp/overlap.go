@@ -41,8 +41,8 @@ const (
 )
 
 // observe records a data point, and reports whether its start time has gone back repeatedly.
-func (o *overlaps) observe(p *point, period uint64) bool {
-	hash := (p.key.Hi ^ period*0x9e3779b97f4a7c15) * 0xff51afd7ed558ccd
+func (o *overlaps) observe(p *point, writer, period uint64) bool {
+	hash := (p.key.Hi ^ writer ^ period*0x9e3779b97f4a7c15) * 0xff51afd7ed558ccd
 	w := &o.slots[(hash>>ownerBits)%uint64(len(o.slots))]
 	me := period<<ownerBits | hash&(1<<ownerBits-1)
 	if owner := w.owner.Load(); owner != me {
@@ -63,7 +63,7 @@ func (o *overlaps) observe(p *point, period uint64) bool {
 
 // watch checks the start time of the current data point, before its runs are added.
 func (d *decoder) watch(m *metric, p *point) {
-	if p.st == 0 || m.kind == gauge || !d.overlaps.observe(p, d.period) {
+	if p.st == 0 || m.kind == gauge || !d.overlaps.observe(p, d.writer, d.period) {
 		return
 	}
 	if d.overlapping++; d.overlapping == 1 {

@@ -68,7 +68,7 @@ func TestOverlapsAmongManySeries(t *testing.T) {
 			if i >= all-shared {
 				p.st += round % 2
 			}
-			if o.observe(&p, 3_000_000) {
+			if o.observe(&p, 0, 3_000_000) {
 				require.GreaterOrEqual(t, i, all-shared)
 				found[i] = true
 			}

@@ -30,6 +30,7 @@ type decoder struct {
 	batch   ingest.Batch
 	hash    hashers
 	seen    *ingest.Seen // recently returned metadata of 2.0
+	scoped  bool         // the writer's metadata is not stored, and so must not count as seen
 	period  uint64       // period of the request, for seen
 	version version
 	body    []byte

@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // Handler serves POST requests of both versions.
@@ -113,6 +114,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request, v version) (ingest.R
 	}()
 	limits := h.in.Limits().Options()
 	d.buckets, d.take, d.most = limits.HistogramBuckets, q.Take, limits.DecodedBytes
+	d.scoped = scope.Of(r.Context()) != nil
 	if err := d.decode(v, body); err != nil {
 		d.seen.Unmark(d.marks)
 		return ingest.Result{}, err

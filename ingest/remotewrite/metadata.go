@@ -74,7 +74,7 @@ func (d *decoder) metadata(name uint32, m *metadata2) (ingest.Reason, error) {
 		return ingest.BadSymbol, nil
 	}
 	help, unit := &d.symbols[m.help], &d.symbols[m.unit]
-	if name == noSymbol || m.kind == 0 && help.from == help.to && unit.from == unit.to {
+	if d.scoped || name == noSymbol || m.kind == 0 && help.from == help.to && unit.from == unit.to {
 		return 0, nil
 	}
 	key := d.hash.v2.Mix(d.symbols[name].key, help.key, unit.key)
