@@ -1,0 +1,155 @@
+package audit
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// action describes the records of a route.
+type action struct {
+	name string
+	// path and params are the wildcards of the pattern and the request parameters that name the subject.
+	path, params []string
+	// ruleGroup is set if the body is a rule group rather than a form.
+	ruleGroup bool
+	// result describes a successful response.
+	result func(body []byte) []slog.Attr
+	// summarized is set if requests are counted instead of being logged one by one.
+	summarized bool
+}
+
+// Reload is the action of a configuration reload.
+const Reload = "reload"
+
+var (
+	deleteSeries    = &action{name: "delete_series", params: []string{"match[]", "start", "end"}}
+	cleanTombstones = &action{name: "clean_tombstones"}
+	snapshot        = &action{name: "snapshot", result: snapshotName}
+	reload          = &action{name: Reload}
+	quit            = &action{name: "quit"}
+)
+
+// actions has the audited routes, by their patterns.
+var actions = map[string]*action{
+	"POST /config/v1/rules/{namespace}":           {name: "set_rule_group", path: []string{"namespace"}, params: []string{"owner"}, ruleGroup: true},
+	"DELETE /config/v1/rules/{namespace}":         {name: "delete_rule_namespace", path: []string{"namespace"}, params: []string{"owner"}},
+	"DELETE /config/v1/rules/{namespace}/{group}": {name: "delete_rule_group", path: []string{"namespace", "group"}, params: []string{"owner"}},
+
+	"POST /api/v1/import/chunks":  {name: "import_chunks", summarized: true},
+	"POST /api/v1/import/catalog": {name: "import_catalog", result: addedGroups},
+
+	"POST /api/v1/admin/tsdb/delete_series":    deleteSeries,
+	"PUT /api/v1/admin/tsdb/delete_series":     deleteSeries,
+	"POST /api/v1/admin/tsdb/clean_tombstones": cleanTombstones,
+	"PUT /api/v1/admin/tsdb/clean_tombstones":  cleanTombstones,
+	"POST /api/v1/admin/tsdb/snapshot":         snapshot,
+	"PUT /api/v1/admin/tsdb/snapshot":          snapshot,
+	"POST /api/v1/admin/storage/flush":         {name: "flush"},
+	"POST /api/v1/admin/storage/seal":          {name: "seal"},
+	"POST /api/v1/admin/storage/downsample":    {name: "downsample"},
+	"POST /api/v1/admin/backup":                {name: "backup"},
+	"POST /api/v1/admin/queries/end":           {name: "end_query", params: []string{"id"}},
+
+	"POST /api/v1/cluster/drain":         {name: "drain", params: []string{"node"}},
+	"POST /api/v1/cluster/remove":        {name: "remove", params: []string{"node", "force"}},
+	"POST /api/v1/cluster/recover":       {name: "recover", params: []string{"confirm"}},
+	"POST /api/v1/cluster/regroup":       {name: "regroup"},
+	"POST /api/v1/cluster/regroup/pause": {name: "pause_regroup"},
+	"POST /api/v1/cluster/promote":       {name: "promote"},
+	"POST /api/v1/cluster/demote":        {name: "demote"},
+
+	"POST /-/reload": reload,
+	"PUT /-/reload":  reload,
+	"POST /-/quit":   quit,
+	"PUT /-/quit":    quit,
+}
+
+// Audits reports whether the requests of a route are logged. The pattern is that of http.ServeMux.
+func Audits(pattern string) bool { return actions[pattern] != nil }
+
+// bounds limit the text of a client in one record.
+type bounds struct {
+	values int // for each parameter
+	bytes  int // for each value
+}
+
+var (
+	// wide bounds apply to requests that may have changed something.
+	wide   = bounds{values: 100, bytes: 1024}
+	narrow = bounds{values: 4, bytes: 256}
+)
+
+func (b bounds) clip(s string) string {
+	if len(s) <= b.bytes {
+		return s
+	}
+	return strings.ToValidUTF8(s[:b.bytes], "") + "…"
+}
+
+// subject returns what a request refers to. body is the part of its body that the handler has read.
+func (a *action) subject(r *http.Request, body []byte, b bounds) (attrs []slog.Attr) {
+	for _, name := range a.path {
+		attrs = append(attrs, slog.String(name, b.clip(r.PathValue(name))))
+	}
+	if a.ruleGroup {
+		var group struct{ Name string }
+		if yaml.Unmarshal(body, &group) == nil && group.Name != "" {
+			attrs = append(attrs, slog.String("group", b.clip(group.Name)))
+		}
+		body = nil
+	}
+	if len(a.params) == 0 {
+		return attrs
+	}
+	form := parseForm(r, body)
+	for _, param := range a.params {
+		values := form[param]
+		name, isList := strings.CutSuffix(param, "[]")
+		switch {
+		case len(values) == 0:
+		case !isList:
+			attrs = append(attrs, slog.String(name, b.clip(values[0])))
+		default:
+			listed := make([]string, min(len(values), b.values))
+			for i := range listed {
+				listed[i] = b.clip(values[i])
+			}
+			attrs = append(attrs, slog.Any(name, listed))
+			if omitted := len(values) - len(listed); omitted > 0 {
+				attrs = append(attrs, slog.Int(name+"_omitted", omitted))
+			}
+		}
+	}
+	return attrs
+}
+
+// parseForm returns the parameters in the same order of precedence in which the handler saw them.
+func parseForm(r *http.Request, body []byte) url.Values {
+	again := &http.Request{Method: r.Method, URL: r.URL, Header: r.Header, Body: io.NopCloser(bytes.NewReader(body))}
+	// The memory limit is never reached, so no file is written. Reporting a malformed form is up to the handler.
+	_ = again.ParseMultipartForm(maxRequestBytes + 1)
+	return again.Form
+}
+
+func snapshotName(body []byte) []slog.Attr {
+	var response struct{ Data struct{ Name string } }
+	if json.Unmarshal(body, &response) != nil {
+		return nil
+	}
+	return []slog.Attr{slog.String("snapshot", response.Data.Name)}
+}
+
+func addedGroups(body []byte) []slog.Attr {
+	var response struct{ RuleGroups, PushedGroups struct{ Added int } }
+	if json.Unmarshal(body, &response) != nil {
+		return nil
+	}
+	return []slog.Attr{slog.Int("rule_groups", response.RuleGroups.Added), slog.Int("pushed_groups", response.PushedGroups.Added)}
+}

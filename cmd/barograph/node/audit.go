@@ -1,0 +1,45 @@
+package node
+
+import (
+	"context"
+	"path/filepath"
+	"sync"
+
+	"github.com/barograph-db/barograph/cmd/barograph/audit"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/querylog"
+)
+
+// logs record what users do.
+type logs struct {
+	audit    *audit.Log
+	queryLog *querylog.Log
+}
+
+// newLogs returns the audit log and the query log. Each configuration that is applied later reopens the query log.
+func (n *Node) newLogs() logs {
+	l := logs{
+		audit:    audit.New(audit.Options{Logger: n.logger, Registerer: n.registry}),
+		queryLog: querylog.New(n.registry),
+	}
+	n.onReload = append(n.onReload, func(f *config.File) {
+		path := f.Global.QueryLogFile
+		if path != "" && !filepath.IsAbs(path) {
+			path = filepath.Join(filepath.Dir(n.cfg.ConfigFile), path)
+		}
+		l.queryLog.SetFile(path)
+	})
+	return l
+}
+
+// startLogs runs both logs until stop is called, which must be after the last request and the last rule evaluation.
+func (l *logs) startLogs() (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { l.audit.Run(ctx) })
+	running.Go(func() { l.queryLog.Run(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
