@@ -17,17 +17,22 @@ type pool struct {
 // Account counts the bytes and series that one query, or another request, holds. Bytes are taken before they are
 // allocated, and all are released at the end.
 type Account struct {
-	pool   *pool
-	max    int64
-	used   atomic.Int64
-	series atomic.Int64
+	pool *pool
+	// consumer is nil for requests without a user. It only changes while nothing is held.
+	consumer *consumer
+	max      int64
+	used     atomic.Int64
+	series   atomic.Int64
 	// samples is the number of samples that were read so far, for Running.
 	samples atomic.Int64
 	// stop cancels the query; nil while nothing is evaluated.
 	stop context.CancelCauseFunc
 }
 
-func (p *pool) account(limit int64) *Account { return &Account{pool: p, max: limit} }
+// account opens the account of a request.
+func (e *Engine) account(ctx context.Context) *Account {
+	return &Account{pool: e.memory, consumer: e.metrics.consumers.of(ctx), max: e.opts.MaxQueryBytes}
+}
 
 // Take takes n bytes. If that exceeds a limit it takes none, and returns an error with what is being read. A nil
 // Account has no limits.
@@ -39,20 +44,36 @@ func (a *Account) Take(n int64, what string) error {
 		a.used.Add(-n)
 		return a.pool.metrics.limited(Execution, limitQueryBytes, a.max, "the query exceeds its memory limit while reading %s", what)
 	}
-	if used := a.pool.used.Add(n); used > a.pool.max {
-		a.pool.used.Add(-n)
-		a.used.Add(-n)
-		return a.pool.metrics.limited(TooMany, limitBytes, a.pool.max,
-			"all queries of this node together exceed their memory limit while reading %s", what)
+	used, own := a.pool.used.Add(n), int64(0)
+	if a.consumer != nil {
+		own = a.consumer.bytes.Add(n)
 	}
-	return nil
+	if used <= a.pool.max && withinShare(own, a.pool.max-used) {
+		return nil
+	}
+	a.give(n, 0)
+	a.consumer.reject()
+	if used <= a.pool.max {
+		return a.pool.metrics.limited(TooMany, limitBytes, a.pool.max,
+			"the queries of this user together exceed its share of the node's memory limit while reading %s", what)
+	}
+	return a.pool.metrics.limited(TooMany, limitBytes, a.pool.max,
+		"all queries of this node together exceed their memory limit while reading %s", what)
 }
 
 // give releases some of what was taken.
 func (a *Account) give(bytes, series int64) {
 	a.used.Add(-bytes)
-	a.pool.used.Add(-bytes)
+	a.release(bytes)
 	a.series.Add(-series)
+}
+
+// release returns bytes to the node.
+func (a *Account) release(bytes int64) {
+	a.pool.used.Add(-bytes)
+	if a.consumer != nil {
+		a.consumer.bytes.Add(-bytes)
+	}
 }
 
 // see counts the samples of a series that was read.
@@ -89,7 +110,7 @@ func (a *Account) settle(n int64, what string) error {
 // Close releases everything. It may be called more than once.
 func (a *Account) Close() {
 	if a != nil {
-		a.pool.used.Add(-a.used.Swap(0))
+		a.release(a.used.Swap(0))
 	}
 }
 
@@ -98,7 +119,7 @@ type accountKey struct{}
 // Account opens an account for what a request holds in addition to its queries, and returns a context with it.
 // Expressions that are parsed with this context count towards the account. The caller must close it.
 func (e *Engine) Account(ctx context.Context) (context.Context, *Account) {
-	a := e.memory.account(e.opts.MaxQueryBytes)
+	a := e.account(ctx)
 	return context.WithValue(ctx, accountKey{}, a), a
 }
 

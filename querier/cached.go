@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/querier/cache"
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/plan"
+	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -36,7 +37,7 @@ func (e *Engine) cacheable(ctx context.Context, text string, w Window, opts Quer
 		return nil
 	}
 	a := &cachedRange{engine: e, text: text, opts: opts}
-	if opts.NoCache || opts.NoPushDown || opts.Explain || opts.PerStepStats || !a.place(w) || !a.open(ctx) {
+	if opts.NoCache || opts.NoPushDown || opts.Explain || opts.PerStepStats || !a.place(w, scope.Of(ctx)) || !a.open(ctx) {
 		e.results.Count(cache.Uncacheable)
 		return nil
 	}
@@ -50,7 +51,7 @@ func (e *Engine) cacheable(ctx context.Context, text string, w Window, opts Quer
 
 // place sets the key and the steps. Some functions depend on whether there is only one step, so such queries are not
 // cached.
-func (a *cachedRange) place(w Window) bool {
+func (a *cachedRange) place(w Window, s *scope.Scope) bool {
 	if w.Step < time.Millisecond || w.Step%time.Millisecond != 0 || a.engine.checkWindow(w) != nil {
 		return false
 	}
@@ -65,7 +66,7 @@ func (a *cachedRange) place(w Window) bool {
 		lookback = a.opts.LookbackDelta
 	}
 	a.key = cache.Key{
-		Text: a.text, Step: step, Phase: (start%step + step) % step, Lookback: lookback.Milliseconds(),
+		Text: a.text, Scope: s.Key(), Step: step, Phase: (start%step + step) % step, Lookback: lookback.Milliseconds(),
 		SubqueryStep: a.engine.subqueryStep().Milliseconds(), StartTimes: o.has(featureStartTimes),
 	}
 	if a.opts.UseStartTimestamps != nil {
@@ -201,7 +202,7 @@ func countsSteps(notes annotations.Annotations) bool {
 
 // rest computes the missing steps, and combines the result.
 func (a *cachedRange) rest(ctx context.Context, entry *cache.Entry, missing []cache.Steps) (_ *Result, err error) {
-	account := a.engine.memory.account(a.engine.opts.MaxQueryBytes)
+	account := a.engine.account(ctx)
 	var parts []*Result
 	defer func() {
 		for _, p := range parts {

@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -93,6 +94,9 @@ func (e *Engine) ChangedSince(ctx context.Context, before map[placement.NodeID]c
 // Raw returns every series of some shards as Copy does, also from a single node. It leaves out the shards that can't be
 // read, and returns them in missing; nil is none.
 func (e *Engine) Raw(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (set chunk.SeriesSet, missing *series.ShardSet, err error) {
+	if scope.Of(ctx) != nil {
+		return nil, nil, errScoped
+	}
 	if e.view().Standalone() {
 		set, err = e.local.Select(ctx, series.Selector{Mint: mint, Maxt: maxt, Shards: shards})
 		return set, nil, err

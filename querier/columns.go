@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/querier/merge"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -36,19 +37,20 @@ type vectorizer struct {
 }
 
 // columnar returns the vectorizer for a query, or nil if columns are disabled or can't be used.
-func (e *Engine) columnar(source *queryable, opts promql.QueryOpts) *vectorizer {
+func (e *Engine) columnar(source *queryable, opts promql.QueryOpts, s *scope.Scope) *vectorizer {
 	if e.opts.Plain || opts != nil && opts.EnablePerStepStats() && e.opts.has(featurePerStepStats) {
 		return nil // Only promql counts samples by step.
 	}
-	return &vectorizer{source: source, mode: e.mode(opts)}
+	return &vectorizer{source: source, mode: e.mode(opts, s)}
 }
 
-func (e *Engine) mode(opts promql.QueryOpts) eval.Mode {
+func (e *Engine) mode(opts promql.QueryOpts, s *scope.Scope) eval.Mode {
 	m := eval.Mode{
 		DelayedNames: e.opts.has(featureDelayedNames),
 		StartTimes:   e.opts.has(featureStartTimes),
 		TypeUnit:     e.opts.has(featureTypeUnitLabels),
 		SubqueryStep: e.subqueryStep(),
+		Scope:        s,
 	}
 	if opts != nil && opts.UseStartTimestamps() != nil {
 		m.StartTimes = *opts.UseStartTimestamps()

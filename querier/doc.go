@@ -42,5 +42,19 @@
 //
 // If a limit is exceeded, the error is a LimitError, with the limit and its configuration key.
 //
+// # Users
+//
+// The user of a request is in its context (package scope). A scope's matchers are added where series are read, and never to
+// the expression, so that the parser, absent and info see the query as it was written:
+//
+//	labelQuerier.restrict      selections of promql, including those of info; series, label names and values, Newest
+//	eval.Expr.Matchers         selections over columns, on this node and on those to which a part is pushed down
+//	Exemplars, Cardinality     add them themselves; Metadata keeps the families that have series in the scope
+//
+// Other nodes and regions receive ordinary matchers, and know nothing of users. The result cache has the scope in its key.
+// Errors, warnings and explanations name no nodes if the user has a scope (Conceal).
+//
+// Users take turns in the queues (gate.go), and none can fill a queue or use up the memory (consumers.go).
+//
 // All exported methods of Engine may be called concurrently.
 package querier

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -20,6 +21,7 @@ import (
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage/cardinality"
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -180,14 +182,13 @@ func (e *Engine) Instant(ctx context.Context, expr string, t time.Time, opts Que
 		return e.NewInstantQuery(ctx, q, qo, expr, t)
 	}
 	if opts.Plan {
-		return e.plan(opts, build)
+		return e.plan(ctx, opts, build)
 	}
 	res, err := e.run(ctx, opts, build)
 	if err == nil {
-		res, err = e.limit(res, opts.Limit)
+		res, err = e.limit(ctx, res, opts.Limit)
 	}
-	e.metrics.observe(instant, err, begin)
-	return res, err
+	return e.finish(ctx, instant, Finished{Query: expr, Start: t, End: t, Took: time.Since(begin), Err: err}, res)
 }
 
 // Range evaluates expr at each step of the window. KindOf returns the kind of its errors. The caller must close the
@@ -195,7 +196,7 @@ func (e *Engine) Instant(ctx context.Context, expr string, t time.Time, opts Que
 func (e *Engine) Range(ctx context.Context, expr string, w Window, opts QueryOptions) (res *Result, err error) {
 	begin := time.Now()
 	if opts.Plan {
-		return e.plan(opts, e.ranged(ctx, expr, w))
+		return e.plan(ctx, opts, e.ranged(ctx, expr, w))
 	}
 	if a := e.cacheable(ctx, expr, w, opts); a != nil {
 		res, err = a.run(ctx)
@@ -203,10 +204,9 @@ func (e *Engine) Range(ctx context.Context, expr string, w Window, opts QueryOpt
 		res, err = e.compute(ctx, expr, w, opts)
 	}
 	if err == nil {
-		res, err = e.limit(res, opts.Limit)
+		res, err = e.limit(ctx, res, opts.Limit)
 	}
-	e.metrics.observe(ranged, err, begin)
-	return res, err
+	return e.finish(ctx, ranged, Finished{Query: expr, Start: w.Start, End: w.End, Step: w.Step, Took: time.Since(begin), Err: err}, res)
 }
 
 // compute evaluates all steps of the window.
@@ -224,8 +224,8 @@ func (e *Engine) ranged(ctx context.Context, expr string, w Window) builder {
 }
 
 // begin prepares a query. The caller must close it.
-func (e *Engine) begin(opts QueryOptions, build builder) (*query, error) {
-	own := &queryable{engine: e, account: e.memory.account(e.opts.MaxQueryBytes), lookback: opts.LookbackDelta, fetch: opts.NoPushDown}
+func (e *Engine) begin(ctx context.Context, opts QueryOptions, build builder) (*query, error) {
+	own := &queryable{engine: e, account: e.account(ctx), lookback: opts.LookbackDelta, fetch: opts.NoPushDown}
 	if own.lookback <= 0 {
 		own.lookback = e.opts.LookbackDelta
 	}
@@ -253,14 +253,17 @@ func (e *Engine) begin(opts QueryOptions, build builder) (*query, error) {
 }
 
 func (e *Engine) run(ctx context.Context, opts QueryOptions, build builder) (*Result, error) {
-	q, err := e.begin(opts, build)
+	q, err := e.begin(ctx, opts, build)
 	if err != nil {
 		return nil, err
 	}
-	res := q.Exec(ctx)
+	res := q.exec(ctx)
 	explanation := q.source.trace.Finish()
 	if explanation != nil {
 		explanation.NoPushDown = opts.NoPushDown
+	}
+	if scope.Of(ctx) != nil {
+		explanation.HideNodes()
 	}
 	if res.Err == nil {
 		res.Err = q.source.account.settle(resultBytes(res.Value), "its result")
@@ -279,7 +282,7 @@ func (e *Engine) run(ctx context.Context, opts QueryOptions, build builder) (*Re
 func (e *Engine) NewInstantQuery(ctx context.Context, q promstorage.Queryable, opts promql.QueryOpts,
 	expr string, t time.Time,
 ) (promql.Query, error) {
-	return e.prepare(expr, q, opts, func(q promstorage.Queryable) (promql.Query, error) {
+	return e.prepare(ctx, expr, q, opts, func(q promstorage.Queryable) (promql.Query, error) {
 		return e.promql.NewInstantQuery(ctx, q, opts, expr, t)
 	})
 }
@@ -291,34 +294,36 @@ func (e *Engine) NewRangeQuery(ctx context.Context, q promstorage.Queryable, opt
 	if err := e.checkWindow(Window{start, end, step}); err != nil {
 		return nil, err
 	}
-	return e.prepare(expr, q, opts, func(q promstorage.Queryable) (promql.Query, error) {
+	return e.prepare(ctx, expr, q, opts, func(q promstorage.Queryable) (promql.Query, error) {
 		return e.promql.NewRangeQuery(ctx, q, opts, expr, start, end, step)
 	})
 }
 
-func (e *Engine) prepare(expr string, source promstorage.Queryable, opts promql.QueryOpts,
+func (e *Engine) prepare(ctx context.Context, expr string, source promstorage.Queryable, opts promql.QueryOpts,
 	build func(promstorage.Queryable) (promql.Query, error),
 ) (promql.Query, error) {
 	cost, err := e.scan(expr)
 	if err != nil {
 		return nil, err
 	}
-	if err := e.active.refuse(expr, time.Now()); err != nil {
+	q := &query{engine: e, text: expr, user: scope.UserOf(ctx), timeout: e.opts.Timeout}
+	if err := e.active.refuse(q.recorded(), time.Now()); err != nil {
 		return nil, err
 	}
-	q := &query{engine: e, text: expr, timeout: e.opts.Timeout}
 	if shared, ok := source.(*queryable); ok {
 		own := *shared
 		own.selectors = selectors{}
 		if own.account == nil {
-			own.account, q.owner = e.memory.account(e.opts.MaxQueryBytes), true
+			own.account, q.owner = e.account(ctx), true
 		}
 		q.source, source = &own, &own
-		q.columns = e.columnar(&own, opts)
+		q.columns = e.columnar(&own, opts, scope.Of(ctx))
 		if err := own.account.Take(cost, textName); err != nil {
 			own.account.Close()
 			return nil, err
 		}
+	} else {
+		source = foreignQueryable{source}
 	}
 	if q.Query, err = build(source); err != nil {
 		q.giveBack()
@@ -389,6 +394,12 @@ func (e *Engine) Queryable() promstorage.SampleAndChunkQueryable { return &query
 
 // Exemplars returns the exemplars of series that match all matchers of at least one set.
 func (e *Engine) Exemplars(ctx context.Context, mint, maxt int64, ms ...[]*labels.Matcher) ([]frame.ExemplarSeries, error) {
+	if s := scope.Of(ctx); s != nil {
+		ms = slices.Clone(ms)
+		for i := range ms {
+			ms[i] = s.Restrict(ms[i])
+		}
+	}
 	found, err := e.fanout.Exemplars(ctx, plan.Make(plan.Query{Mint: mint, Maxt: maxt}, e.view()), ms...)
 	if err != nil {
 		return nil, e.storageError(fmt.Errorf("select exemplars: %w", err))
@@ -418,6 +429,7 @@ type Counted struct {
 // Cardinality counts the series, labels and values of all nodes.
 func (e *Engine) Cardinality(ctx context.Context, c Counted) (*cardinality.Counts, error) {
 	account := AccountOf(ctx)
+	c.Matchers = scope.Of(ctx).Restrict(c.Matchers)
 	if c.Mint == 0 && c.Maxt == 0 {
 		c.Mint = time.Now().UnixMilli()
 		c.Maxt = c.Mint
@@ -430,8 +442,11 @@ func (e *Engine) Cardinality(ctx context.Context, c Counted) (*cardinality.Count
 	return found, e.storageError(err)
 }
 
-// Metadata returns the metadata of all metric families.
+// Metadata returns the metadata of all metric families, or of those that have series in the context's scope.
 func (e *Engine) Metadata(ctx context.Context) ([]frame.Metadata, error) {
 	found, err := e.fanout.Metadata(ctx, e.view())
+	if err == nil && scope.Of(ctx) != nil {
+		return e.metadataInScope(ctx, found)
+	}
 	return found, e.storageError(err)
 }

@@ -30,7 +30,7 @@ func (c Cluster) holds(ctx context.Context, by leaf.Planned, sel *series.Selecto
 func (c Cluster) holdsShards(ctx context.Context, epoch uint64, shards *series.ShardSet) error {
 	p := c.Placement()
 	if p == nil || p.Epoch < epoch {
-		if by, _ := ctx.Value(askerKey{}).(Asker); by.Node != (placement.NodeID{}) {
+		if by := askerOf(ctx); by.Node != (placement.NodeID{}) {
 			_, _ = c.CatchUp(ctx, plan.Node{ID: by.Node}, epoch) // The placement shows whether it did.
 		}
 		if p = c.Placement(); p == nil {

@@ -1,6 +1,7 @@
 package querier
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -62,12 +63,12 @@ func limited(v parser.Value, limit int, ordered bool) parser.Value {
 }
 
 // limit sets Result.Total and keeps the first n series; 0 keeps all. It releases the memory of the others.
-func (e *Engine) limit(r *Result, n int) (*Result, error) {
+func (e *Engine) limit(ctx context.Context, r *Result, n int) (*Result, error) {
 	if r.Total = seriesOf(r.Value); n <= 0 || r.Total <= n {
 		return r, nil
 	}
 	defer r.Close()
-	kept, account := limited(r.Value, n, r.ordered), e.memory.account(e.opts.MaxQueryBytes)
+	kept, account := limited(r.Value, n, r.ordered), e.account(ctx)
 	if err := account.Take(resultBytes(kept), "its result"); err != nil {
 		return nil, err
 	}

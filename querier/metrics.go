@@ -23,6 +23,8 @@ type metrics struct {
 	columnar *prometheus.CounterVec
 	pushed   *prometheus.CounterVec
 	received prometheus.Counter
+
+	consumers *consumers
 }
 
 func newMetrics(reg prometheus.Registerer, e *Engine) *metrics {
@@ -52,6 +54,7 @@ func newMetrics(reg prometheus.Registerer, e *Engine) *metrics {
 		Help: "Failed writes to the file of running queries.",
 	}, func() float64 { return float64(e.active.failures.Load()) })
 	return &metrics{
+		consumers: newConsumers(reg),
 		queries: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_querier_queries_total",
 			Help: "Queries by kind and result: ok or the type of error.",
@@ -89,11 +92,11 @@ func newMetrics(reg prometheus.Registerer, e *Engine) *metrics {
 }
 
 // observe counts a query that has ended.
-func (m *metrics) observe(k queryKind, err error, begin time.Time) {
+func (m *metrics) observe(k queryKind, err error, took time.Duration) {
 	result := "ok"
 	if err != nil {
 		result = KindOf(err).String()
 	}
 	m.queries.WithLabelValues(string(k), result).Inc()
-	m.duration.WithLabelValues(string(k)).Observe(time.Since(begin).Seconds())
+	m.duration.WithLabelValues(string(k)).Observe(took.Seconds())
 }

@@ -81,6 +81,9 @@ type Options struct {
 	// node. Empty disables it.
 	ActiveQueries string
 
+	// OnQuery is called when a query of Instant or Range has ended, with its context, and delays its result. Optional.
+	OnQuery func(context.Context, Finished)
+
 	Logger     *slog.Logger          // nil discards logs
 	Registerer prometheus.Registerer // optional
 }

@@ -1,19 +1,22 @@
 package querier
 
 import (
+	"context"
+
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
 
 	"github.com/barograph-db/barograph/querier/eval"
 	"github.com/barograph-db/barograph/querier/explain"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // maxTasks is how many tasks a plan lists.
 const maxTasks = 256
 
 // plan returns a plan of the query instead of its result.
-func (e *Engine) plan(opts QueryOptions, build builder) (*Result, error) {
-	q, err := e.begin(opts, build)
+func (e *Engine) plan(ctx context.Context, opts QueryOptions, build builder) (*Result, error) {
+	q, err := e.begin(ctx, opts, build)
 	if err != nil {
 		return nil, err
 	}
@@ -25,7 +28,9 @@ func (e *Engine) plan(opts QueryOptions, build builder) (*Result, error) {
 		p := planner{engine: e, fetch: opts.NoPushDown, plan: explain.NewPlan(q.text, e.view().Self, stmt)}
 		p.plan.NoPushDown = opts.NoPushDown
 		p.add(q.columns.parts(), unwrap(stmt.Expr))
-		res.Plan = p.plan
+		if res.Plan = p.plan; scope.Of(ctx) != nil {
+			res.Plan.HideNodes()
+		}
 	}
 	return res, nil
 }

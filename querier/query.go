@@ -11,6 +11,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/leaf"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // query wraps a promql query. It waits in the queue, is recorded in the active file while it runs, and its errors have
@@ -19,6 +20,7 @@ type query struct {
 	promql.Query
 	engine  *Engine
 	text    string
+	user    *scope.User // for whom it was prepared
 	timeout time.Duration
 	steps   int64 // steps of its subqueries
 	waited  time.Duration
@@ -27,8 +29,30 @@ type query struct {
 	columns *vectorizer // nil if promql evaluates everything
 }
 
-// Exec waits for a slot and evaluates the query. The timeout includes the wait.
+// Exec waits for a slot and evaluates the query. The timeout includes the wait. The query is restricted to the scope for which
+// it was prepared or, if there was none, to that of ctx.
 func (q *query) Exec(ctx context.Context) *promql.Result {
+	if q.user != nil && q.user.Scope != nil {
+		ctx = scope.WithUser(ctx, q.user)
+	} else if q.columns != nil {
+		q.columns.mode.Scope = scope.Of(ctx)
+	}
+	res := q.exec(ctx)
+	res.Err = Conceal(ctx, res.Err)
+	return res
+}
+
+// recorded returns the text for the file of active queries. With a scope, the same expression reads other series, so it is not
+// rejected because it has crashed the node for another user.
+func (q *query) recorded() string {
+	if owner := q.user.Owner(); owner != "" {
+		return "# user " + owner + "\n" + q.text
+	}
+	return q.text
+}
+
+// exec is Exec for the context with which the query was prepared. Its errors have all details.
+func (q *query) exec(ctx context.Context) *promql.Result {
 	e := q.engine
 	came := time.Now()
 	own := &job{began: came}
@@ -47,7 +71,7 @@ func (q *query) Exec(ctx context.Context) *promql.Result {
 	}
 	own.turn.Store(true)
 	defer e.gate.leave(slot)
-	e.active.begin(slot, q.text, time.Now())
+	e.active.begin(slot, q.recorded(), time.Now())
 	defer e.active.end(slot)
 	if q.source != nil {
 		defer e.watch.enter(q.source.account, own.stop)()

@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/querier/merge"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -48,7 +49,7 @@ func (q *queryable) ChunkQuerier(mint, maxt int64) (promstorage.ChunkQuerier, er
 func (q *queryable) labelQuerier(mint, maxt int64) *labelQuerier {
 	l := &labelQuerier{queryable: *q, mint: mint, maxt: maxt}
 	if l.account == nil {
-		l.account, l.owner = q.engine.memory.account(q.engine.opts.MaxQueryBytes), true
+		l.account, l.owner = q.engine.account(context.Background()), true // See restrict.
 	}
 	return l
 }
@@ -57,8 +58,18 @@ func (q *queryable) labelQuerier(mint, maxt int64) *labelQuerier {
 type labelQuerier struct {
 	queryable
 	owner      bool // must close the account
+	used       bool // It has been called with a context.
 	mint, maxt int64
 	sets       []chunk.SeriesSet // closed by Close
+}
+
+// restrict returns the matchers that are sent to the storage in place of ms. Every read begins with it. A querier is created
+// without a context, so the first call also tells whose memory it uses.
+func (q *labelQuerier) restrict(ctx context.Context, ms []*labels.Matcher) []*labels.Matcher {
+	if q.owner && !q.used {
+		q.account.consumer, q.used = q.engine.metrics.consumers.of(ctx), true
+	}
+	return scope.Of(ctx).Restrict(ms)
 }
 
 type querier struct{ *labelQuerier }
@@ -102,7 +113,7 @@ func (q *labelQuerier) read(ctx context.Context, sorted bool, hints *promstorage
 	opts := merge.Options{Mint: hints.Start, Maxt: hints.End, WholeChunks: hints.DisableTrimming, Sorted: sorted}
 	name := selectorText(ms)
 	sel := series.Selector{
-		Mint: hints.Start, Maxt: hints.End, Matchers: ms,
+		Mint: hints.Start, Maxt: hints.End, Matchers: q.restrict(ctx, ms),
 		SkipChunks: hints.Func == "series",
 		Limit:      hints.Limit,
 		Take:       func(n int64) error { return q.account.Take(n, name) },
@@ -113,7 +124,7 @@ func (q *labelQuerier) read(ctx context.Context, sorted bool, hints *promstorage
 		opts.Hold = func(s chunk.Series) error { return q.hold(s, hints, ms, name) }
 		return set, opts, nil
 	}
-	p := plan.Make(plan.Query{Matchers: ms, Mint: sel.Mint, Maxt: sel.Maxt}, q.engine.view())
+	p := plan.Make(plan.Query{Matchers: sel.Matchers, Mint: sel.Mint, Maxt: sel.Maxt}, q.engine.view())
 	ctx, read := q.trace.Read(ctx, p, explain.Series)
 	sets, err := q.engine.fanout.Select(ctx, p, sel)
 	read.Settle(false, err)
@@ -185,28 +196,28 @@ func points(chunks []chunk.Chunk, hints *promstorage.SelectHints, lookback int64
 
 // LabelValues returns the values of a label in matching series.
 func (q *labelQuerier) LabelValues(ctx context.Context, name string, hints *promstorage.LabelHints, ms ...*labels.Matcher) ([]string, annotations.Annotations, error) {
-	p, sel := q.labelPlan(hints, ms)
+	p, sel := q.labelPlan(ctx, hints, ms)
 	values, err := q.engine.fanout.LabelValues(ctx, p, name, sel)
 	return q.limit(values, hints), nil, q.engine.storageError(err)
 }
 
 // LabelNames returns the label names of matching series.
 func (q *labelQuerier) LabelNames(ctx context.Context, hints *promstorage.LabelHints, ms ...*labels.Matcher) ([]string, annotations.Annotations, error) {
-	p, sel := q.labelPlan(hints, ms)
+	p, sel := q.labelPlan(ctx, hints, ms)
 	names, err := q.engine.fanout.LabelNames(ctx, p, sel)
 	return q.limit(names, hints), nil, q.engine.storageError(err)
 }
 
-func (q *labelQuerier) labelPlan(hints *promstorage.LabelHints, ms []*labels.Matcher) (plan.Plan, series.Selector) {
+func (q *labelQuerier) labelPlan(ctx context.Context, hints *promstorage.LabelHints, ms []*labels.Matcher) (plan.Plan, series.Selector) {
 	name := selectorText(ms)
 	sel := series.Selector{
-		Mint: q.mint, Maxt: q.maxt, Matchers: ms,
+		Mint: q.mint, Maxt: q.maxt, Matchers: q.restrict(ctx, ms),
 		Take: func(n int64) error { return q.account.Take(n, name) },
 	}
 	if hints != nil {
 		sel.Limit = hints.Limit
 	}
-	return plan.Make(plan.Query{Matchers: ms, Mint: q.mint, Maxt: q.maxt}, q.engine.view()), sel
+	return plan.Make(plan.Query{Matchers: sel.Matchers, Mint: q.mint, Maxt: q.maxt}, q.engine.view()), sel
 }
 
 func (q *labelQuerier) limit(list []string, hints *promstorage.LabelHints) []string {

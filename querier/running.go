@@ -17,6 +17,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/querier/eval"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // Asker says where a query comes from.
@@ -36,11 +37,26 @@ func AskedBy(ctx context.Context, a Asker) context.Context {
 	return context.WithValue(ctx, askerKey{}, a)
 }
 
+func askerOf(ctx context.Context) Asker {
+	a, _ := ctx.Value(askerKey{}).(Asker)
+	return a
+}
+
+// UserName returns the name under which Running shows the queries of a user, with its tenant if it has one.
+func UserName(u *scope.User) string {
+	if u == nil {
+		return ""
+	}
+	return cmp.Or(u.Owner(), u.Name)
+}
+
 // Running is a query that runs or waits in the queue, or a request of another node.
 type Running struct {
 	// ID is unique in the cluster.
 	ID string
 	Asker
+	// User is the UserName of whoever has sent the query or owns the rule. It is empty for requests of other nodes.
+	User string
 	// Query is the expression, or the selector that another node reads. Long ones are cut.
 	Query      string
 	Start, End time.Time
@@ -70,6 +86,7 @@ type job struct {
 	number  uint64
 	place   int // position in the order of arrival
 	asker   Asker
+	user    *scope.User
 	began   time.Time
 	account *Account
 	subject atomic.Pointer[subject]
@@ -90,7 +107,7 @@ func newRunning() *running { return &running{first: rand.Uint64()} }
 
 // enter adds a job until leave is called. End cancels the returned context.
 func (r *running) enter(ctx context.Context, j *job) context.Context {
-	j.asker, _ = ctx.Value(askerKey{}).(Asker)
+	j.asker, j.user = askerOf(ctx), scope.UserOf(ctx)
 	ctx, j.stop = context.WithCancelCause(ctx)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -130,7 +147,7 @@ func computedFor(ms []*labels.Matcher, g eval.Grid) *subject {
 func (j *job) id() string { return fmt.Sprintf("%016x", j.number) }
 
 func (j *job) show() Running {
-	shown := Running{ID: j.id(), Asker: j.asker, Began: j.began, Waiting: !j.turn.Load()}
+	shown := Running{ID: j.id(), Asker: j.asker, User: UserName(j.user), Began: j.began, Waiting: !j.turn.Load()}
 	if s := j.subject.Load(); s != nil {
 		shown.Query, shown.Start, shown.End, shown.Step = s.text, s.start, s.end, s.step
 		if s.text == "" {

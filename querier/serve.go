@@ -38,7 +38,7 @@ const servedName = "for another node"
 // Admit waits until a request may run.
 func (s serving) Admit(ctx context.Context) (context.Context, *wire.Admission, error) {
 	e := s.engine
-	own := &job{began: time.Now(), account: e.memory.account(e.opts.MaxQueryBytes)}
+	own := &job{began: time.Now(), account: e.account(ctx)}
 	ctx = e.running.enter(ctx, own)
 	slot, err := s.queue.enter(ctx)
 	if err != nil {

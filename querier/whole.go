@@ -19,7 +19,7 @@ import (
 )
 
 // Whole returns all nodes of the engine as one node, which has all of their series. It plans each question and asks the
-// nodes. Shards of a selector are ignored.
+// nodes. Shards of a selector are ignored, and so is the scope of a context: the engine that asks has added its matchers.
 func (e *Engine) Whole() leaf.Node { return whole{e} }
 
 type whole struct{ engine *Engine }
@@ -94,7 +94,8 @@ func (w whole) Exemplars(ctx context.Context, sel series.Selector, ms ...[]*labe
 }
 
 func (w whole) Metadata(ctx context.Context) ([]frame.Metadata, error) {
-	return w.engine.Metadata(explain.Within(ctx))
+	found, err := w.engine.fanout.Metadata(explain.Within(ctx), w.engine.view())
+	return found, w.engine.storageError(err)
 }
 
 func (w whole) Cardinality(ctx context.Context, sel series.Selector) (*cardinality.Counts, error) {

@@ -4,7 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // errNotHere is returned for a function that this node does not have.
@@ -29,8 +34,13 @@ func (a *API) deleteSeries(r request) (response, error) {
 	if err != nil {
 		return response{}, badParam("match[]", err)
 	}
+	own := scope.Of(r.Context())
+	if own != nil && slices.ContainsFunc(sets, func(ms []*labels.Matcher) bool { return len(ms) == 0 }) {
+		// The storage rejects this, but would accept it with the scope's matchers.
+		return response{}, badParam("match[]", errors.New("delete needs at least one matcher"))
+	}
 	for _, ms := range sets {
-		if err := a.opts.Admin.Delete(r.Context(), mint, maxt, ms...); err != nil {
+		if err := a.opts.Admin.Delete(r.Context(), mint, maxt, own.Restrict(ms)...); err != nil {
 			return response{}, fail(internal, err)
 		}
 	}

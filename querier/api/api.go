@@ -14,7 +14,7 @@ import (
 type API struct {
 	opts    Options
 	metrics *metrics
-	reads   chan struct{} // limits concurrent remote reads
+	reads   querier.Queue // limits concurrent remote reads
 	sites   *http.CrossOriginProtection
 }
 
@@ -27,7 +27,7 @@ func New(opts Options) (*API, error) {
 	return &API{
 		opts:    opts,
 		metrics: newMetrics(opts.Registerer),
-		reads:   make(chan struct{}, opts.MaxReads),
+		reads:   opts.Engine.NewQueue(opts.MaxReads),
 		sites:   http.NewCrossOriginProtection(),
 	}, nil
 }
@@ -199,7 +199,7 @@ func (a *API) respondError(w http.ResponseWriter, r *http.Request, err error) {
 	k := classify(err)
 	k.header(w.Header())
 	b := newBody(w, r, kinds[k].status, jsonType)
-	writeError(b, k, err)
+	writeError(b, k, visible(r, err))
 	if err := b.close(); err != nil {
 		a.metrics.dropped.Inc()
 	}

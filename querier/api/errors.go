@@ -95,6 +95,16 @@ func classify(err error) kind {
 	}
 }
 
+// visible returns an error as the request's user may see it. The API's own errors describe the request, except for internal
+// ones and those that wrap an error of the engine.
+func visible(r *http.Request, err error) error {
+	f, own := errors.AsType[*failure](err)
+	if own && f.kind != internal && !errors.As(err, new(*querier.Error)) || classify(err) == tooLarge {
+		return err
+	}
+	return querier.Conceal(r.Context(), err)
+}
+
 // header sets Retry-After where it applies.
 func (k kind) header(h http.Header) {
 	if status := kinds[k].status; status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests {
@@ -103,8 +113,8 @@ func (k kind) header(h http.Header) {
 }
 
 // plainError responds with an error as plain text.
-func plainError(w http.ResponseWriter, err error) {
+func plainError(w http.ResponseWriter, r *http.Request, err error) {
 	k := classify(err)
 	k.header(w.Header())
-	http.Error(w, err.Error(), kinds[k].status)
+	http.Error(w, visible(r, err).Error(), kinds[k].status)
 }

@@ -25,7 +25,7 @@ import (
 // scrape. Its errors are plain text.
 func (a *API) federate(w http.ResponseWriter, r *http.Request) {
 	if err := a.federateTo(w, r); err != nil {
-		plainError(w, err)
+		plainError(w, r, err)
 	}
 }
 
@@ -34,7 +34,7 @@ func (a *API) federateTo(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	a, explain, err := a.strictly(req.value("region"))
+	a, explain, err := a.strictly(r.Context(), req.value("region"))
 	if err != nil {
 		return err
 	}

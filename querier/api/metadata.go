@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // description is the metadata of a metric as JSON.
@@ -36,7 +37,8 @@ func (a *API) metadata(r request) (response, error) {
 	}
 	all := slices.Clone(stored)
 	var ans response
-	if a.opts.Targets.Metadata != nil { // The storage has one description of each metric, but targets may differ.
+	// The storage has one description of each metric, but targets may differ. They belong to no scope.
+	if a.opts.Targets.Metadata != nil && scope.Of(r.Context()) == nil {
 		exposed, err := a.opts.Targets.Metadata(r.Context(), MetadataQuery{Metric: r.value("metric"), Limit: -1, Distinct: true})
 		if err != nil {
 			ans.warnings.Add(err)

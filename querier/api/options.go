@@ -28,6 +28,7 @@ type Engine interface {
 
 	Account(ctx context.Context) (context.Context, *querier.Account)
 	Turn(ctx context.Context) (_ context.Context, done func(), err error)
+	NewQueue(slots int) querier.Queue
 
 	Queryable() promstorage.SampleAndChunkQueryable
 	Newest(ctx context.Context, mint, maxt int64, ms []*labels.Matcher) (int64, bool, error)

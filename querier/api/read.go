@@ -16,35 +16,34 @@ import (
 
 // read answers Prometheus' remote-read protocol. Its errors are plain text.
 func (a *API) read(w http.ResponseWriter, r *http.Request) {
-	from, explain, err := a.strictly(r.URL.Query().Get("region"))
-	if err == nil {
-		err = a.turn(r.Context())
+	from, explain, err := a.strictly(r.Context(), r.URL.Query().Get("region"))
+	if err != nil {
+		plainError(w, r, err)
+		return
 	}
+	done, err := a.turn(r.Context())
 	if err == nil {
-		defer a.endTurn()
+		defer done()
 		err = explain(from.readInTurn(w, r))
 	}
 	if err != nil {
-		plainError(w, err)
+		plainError(w, r, err)
 	}
 }
 
-// turn waits in the queue until a remote read may run.
-func (a *API) turn(ctx context.Context) error {
+// turn waits in the queue until a remote read may run. The caller must call done.
+func (a *API) turn(ctx context.Context) (done func(), err error) {
 	start := time.Now()
-	defer func() { a.metrics.readWait.Observe(time.Since(start).Seconds()) }()
-	select {
-	case a.reads <- struct{}{}:
-		a.metrics.readBusy.Inc()
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	leave, err := a.reads(ctx)
+	a.metrics.readWait.Observe(time.Since(start).Seconds())
+	if err != nil {
+		return nil, err
 	}
-}
-
-func (a *API) endTurn() {
-	a.metrics.readBusy.Dec()
-	<-a.reads
+	a.metrics.readBusy.Inc()
+	return func() {
+		a.metrics.readBusy.Dec()
+		leave()
+	}, nil
 }
 
 func (a *API) readInTurn(w http.ResponseWriter, r *http.Request) error {

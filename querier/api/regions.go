@@ -6,11 +6,14 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // Regions answers one request from several regions.
 type Regions interface {
 	Engine
+	// Admit is called first, with the user's scope or nil. It returns an error if the scope can't be enforced.
+	Admit(*scope.Scope) error
 	// Warnings say what the answer lacks.
 	Warnings() []error
 	// Again reports whether the request must be answered anew: a region has failed after something was read from it. The
@@ -21,7 +24,7 @@ type Regions interface {
 }
 
 // over returns the API for a request to the named regions, or nil if there are no other regions to ask.
-func (a *API) over(names string, incomplete bool) (*API, Regions, error) {
+func (a *API) over(ctx context.Context, names string, incomplete bool) (*API, Regions, error) {
 	if names == "" || a.opts.Regions == nil {
 		return nil, nil, nil
 	}
@@ -31,6 +34,9 @@ func (a *API) over(names string, incomplete bool) (*API, Regions, error) {
 		return nil, nil, badParam("region", err)
 	case regions == nil:
 		return nil, nil, nil
+	}
+	if err := regions.Admit(scope.Of(ctx)); err != nil {
+		return nil, nil, fail(forbidden, err)
 	}
 	b := *a
 	b.opts.Engine = regions
@@ -56,7 +62,7 @@ func (a *API) handleRegions(e endpoint, r request) (ans response, ok bool, err e
 			return response{}, true, err
 		}
 	}
-	b, regions, err := a.over(r.value("region"), incomplete)
+	b, regions, err := a.over(r.Context(), r.value("region"), incomplete)
 	if b == nil {
 		return response{}, err != nil, err
 	}
@@ -82,8 +88,8 @@ func (a *API) handleRegions(e endpoint, r request) (ans response, ok bool, err e
 
 // strictly returns the API for a request whose response has no place for warnings: a region that does not respond is an
 // error. explain is for errors of its engine.
-func (a *API) strictly(names string) (_ *API, explain func(error) error, err error) {
-	b, regions, err := a.over(names, false)
+func (a *API) strictly(ctx context.Context, names string) (_ *API, explain func(error) error, err error) {
+	b, regions, err := a.over(ctx, names, false)
 	if b == nil {
 		return a, func(err error) error { return err }, err
 	}

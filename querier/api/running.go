@@ -1,12 +1,15 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/explain"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // RunningQuery is a query that runs or waits on a node, or a request of another node for its query.
@@ -28,6 +31,8 @@ type RunningQuery struct {
 	Client string `json:"client,omitempty"`
 	For    string `json:"for,omitempty"`
 	Rule   bool   `json:"rule"`
+	// User has sent the query, or owns the rule.
+	User string `json:"user,omitempty"`
 }
 
 // NewRunningQuery converts a running query of a node.
@@ -35,7 +40,7 @@ func NewRunningQuery(r querier.Running, node string, now time.Time) RunningQuery
 	q := RunningQuery{
 		ID: r.ID, Node: node, Query: r.Query, Step: explain.Seconds(r.Step),
 		Began: explain.Time(r.Began.UnixMilli()), Duration: explain.Seconds(now.Sub(r.Began)),
-		Waiting: r.Waiting, Samples: r.Samples, Bytes: r.Bytes, Client: r.Client, Rule: r.Rule,
+		Waiting: r.Waiting, Samples: r.Samples, Bytes: r.Bytes, Client: r.Client, Rule: r.Rule, User: r.User,
 	}
 	if !r.Start.IsZero() { // The times of another node's request are unknown until it runs.
 		q.Start, q.End = explain.Time(r.Start.UnixMilli()), explain.Time(r.End.UnixMilli())
@@ -52,11 +57,45 @@ func client(r *http.Request) string {
 	return r.RemoteAddr
 }
 
+var errNodesSilent = errors.New("some nodes did not answer, so their queries are not listed")
+
+// running returns the queries that the context's user may see. With a scope, these are its own, without nodes and addresses.
+func (a *API) running(ctx context.Context) ([]RunningQuery, error) {
+	all, err := a.opts.Running(ctx)
+	if scope.Of(ctx) == nil {
+		return all, err
+	}
+	user := querier.UserName(scope.UserOf(ctx))
+	var own []RunningQuery
+	for _, q := range all {
+		if q.User == user && user != "" {
+			q.Node, q.Client, q.For = "", "", ""
+			own = append(own, q)
+		}
+	}
+	if err != nil {
+		err = errNodesSilent
+	}
+	return own, err
+}
+
+// mayEnd reports whether the context's user may end a query. With a scope, it must be its own.
+func (a *API) mayEnd(ctx context.Context, id string) bool {
+	if scope.Of(ctx) == nil {
+		return true
+	}
+	if a.opts.Running == nil {
+		return false
+	}
+	own, _ := a.running(ctx) // A node that does not answer could not end it either.
+	return slices.ContainsFunc(own, func(q RunningQuery) bool { return q.ID == id })
+}
+
 func (a *API) activeQueries(r request) (response, error) {
 	if a.opts.Running == nil {
 		return response{}, fail(notFound, errNotHere)
 	}
-	all, err := a.opts.Running(r.Context())
+	all, err := a.running(r.Context())
 	if all == nil {
 		all = []RunningQuery{}
 	}
@@ -75,7 +114,11 @@ func (a *API) endQuery(r request) (response, error) {
 	case id == "":
 		return response{}, fail(badData, errors.New("no id parameter provided; /api/v1/status/active_queries lists the queries with their ids"))
 	}
-	found, err := a.opts.Admin.EndQuery(r.Context(), id)
+	var found bool
+	var err error
+	if a.mayEnd(r.Context(), id) {
+		found, err = a.opts.Admin.EndQuery(r.Context(), id)
+	}
 	if !found && err == nil {
 		err = failf(notFound, "no running query has the id %q; it may have ended", id)
 	}

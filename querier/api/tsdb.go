@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage/cardinality"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // TSDBStats are numbers of the head, and rankings in descending order.
@@ -118,7 +119,8 @@ func (a *API) statusTSDB(r request) (response, error) {
 		err = countErr
 	} else {
 		stats = RankedStats(counts, limit)
-		if counts.Series == 0 {
+		// Without a day, the times are those of the whole head.
+		if counts.Series == 0 || some.Maxt == 0 && scope.Of(r.Context()) != nil {
 			stats.HeadStats.MinTime, stats.HeadStats.MaxTime = 0, 0
 		}
 	}
@@ -163,7 +165,7 @@ func (a *API) counted(r request, limit int) (*querier.Counted, error) {
 		}
 		c.Mint, c.Maxt = begin.UnixMilli(), begin.AddDate(0, 0, 1).UnixMilli()-1
 	}
-	if c.Matchers == nil && c.Maxt == 0 {
+	if c.Matchers == nil && c.Maxt == 0 && scope.Of(r.Context()) == nil {
 		return nil, nil
 	}
 	return &c, nil

@@ -16,7 +16,9 @@ import (
 // Key is all that the value of a step depends on, beside samples. Times are in milliseconds.
 type Key struct {
 	// Text is the query as it was sent: warnings name positions in it.
-	Text         string
+	Text string
+	// Scope identifies the series that the user may see. It is empty if the user may see all.
+	Scope        string
 	Step, Phase  int64
 	Lookback     int64
 	SubqueryStep int64

@@ -8,6 +8,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/util/annotations"
+
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // Mode is the features and options of the engine that change results.
@@ -20,6 +22,8 @@ type Mode struct {
 	TypeUnit bool
 	// SubqueryStep is the step of subqueries without their own.
 	SubqueryStep time.Duration
+	// Scope restricts the series that selectors read; nil does not. Other nodes receive it as matchers of the selectors.
+	Scope *scope.Scope
 
 	onlyDownsampled bool // see forWindows
 }
@@ -44,12 +48,13 @@ type Expr struct {
 	aggregation
 }
 
-// Matchers returns the matchers of the expression's own selector, nil if it has none.
+// Matchers returns the matchers of the expression's own selector, followed by those of the scope. It returns nil if the
+// expression has no selector.
 func (x *Expr) Matchers() []*labels.Matcher {
 	if x.selector == nil {
 		return nil
 	}
-	return x.selector.LabelMatchers
+	return x.mode.Scope.Restrict(x.selector.LabelMatchers)
 }
 
 // Replace returns a replacement for the node at, which x evaluates, or nil to leave it. once says that it is evaluated

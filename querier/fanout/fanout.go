@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"sync"
@@ -259,7 +258,7 @@ func settle[T any](ctx context.Context, out []Outcome[T]) ([]Outcome[T], error) 
 		case o.Err == nil:
 			answered = append(answered, o)
 		case !errors.As(o.Err, &lacks):
-			others = append(others, fmt.Errorf("%s: %w", o.Part, o.Err))
+			others = append(others, &partError{o.Part, o.Err})
 		case !allowed.accept(o.Err):
 			missing.Missing = append(missing.Missing, lacks.Missing...)
 			missing.Err = errors.Join(missing.Err, lacks.Err)

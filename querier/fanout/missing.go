@@ -36,6 +36,21 @@ func (e *MissingError) Error() string {
 // Unwrap returns the cause.
 func (e *MissingError) Unwrap() error { return e.Err }
 
+// partError adds the node and the shards of a part to an error.
+type partError struct {
+	part plan.Part
+	err  error
+}
+
+func (e *partError) Error() string { return fmt.Sprintf("%s: %s", e.part, e.err) }
+
+func (e *partError) Unwrap() error { return e.err }
+
+// NamesNodes reports whether this package has added the names of nodes to an error's text.
+func NamesNodes(err error) bool {
+	return errors.As(err, new(*partError)) || errors.As(err, new(*nodeError)) || errors.As(err, new(*MissingError))
+}
+
 // Missing collects what an incomplete answer lacks. It may be used concurrently.
 type Missing struct {
 	mu struct {

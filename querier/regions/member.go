@@ -97,7 +97,7 @@ func (m *member) replaced(lost *region, why error) bool {
 	if next.copy != nil {
 		what = "the cluster that it had replaced"
 	}
-	q.warnLocked(fmt.Errorf("region %s does not respond, and %s is asked: %w", m.name, what, why))
+	q.warnLocked(q.because(fmt.Sprintf("region %s does not respond, and %s is asked", m.name, what), why))
 	return true
 }
 
@@ -136,7 +136,7 @@ func (m *member) leave(why error) error {
 	if !q.incomplete || !remain {
 		return &Error{m.name, &querier.Error{Kind: querier.Unavailable, Err: why}}
 	}
-	q.warnLocked(fmt.Errorf("the answer is not complete: region %s is left out: %w", m.name, why))
+	q.warnLocked(q.because(fmt.Sprintf("the answer is not complete: region %s is left out", m.name), why))
 	return nil
 }
 
@@ -154,7 +154,7 @@ func (m *member) remote(other *region, ms []*labels.Matcher) leaf.Node {
 	q := m.request
 	return wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
 		x := other.exchange(ctx, wireRequest{method: method, label: q.label, incomplete: q.incomplete})
-		x.warn = func(text string) { q.warn(fmt.Errorf("region %s: %s", m.name, text)) }
+		x.warn = func(text string) { q.passOn(m.name, text) }
 		x.count = func(bytes int) error {
 			other.metrics.received.WithLabelValues(other.title).Add(float64(bytes))
 			if q.received.Add(int64(bytes)) <= maxSeriesBytes {

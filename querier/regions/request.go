@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/bits"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/plan"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // maxSeriesBytes is how much a request may receive from other regions.
@@ -24,6 +26,7 @@ type Request struct {
 	*querier.Engine
 	label      string
 	incomplete bool // Regions may be left out.
+	scoped     bool // The user has a scope, so warnings name no addresses or nodes.
 	members    []*member
 	received   atomic.Int64
 
@@ -32,6 +35,34 @@ type Request struct {
 		warnings []error
 		again    bool
 	}
+}
+
+// Admit prepares the request for a user's scope, which may be nil. Scopes apply to labels as they are stored, but matchers in
+// a request to regions see the Tag in their place. So a scope that depends on the tag's label is an error.
+func (q *Request) Admit(s *scope.Scope) error {
+	for _, m := range s.Matchers() {
+		if (Tag{Label: q.label}).renames(m.Name) {
+			return fmt.Errorf("the user's scope has a matcher for the label %s, which queries over regions replace; query each region directly", m.Name)
+		}
+	}
+	q.scoped = s != nil
+	return nil
+}
+
+// because returns a warning with its cause, unless the user has a scope.
+func (q *Request) because(warning string, cause error) error {
+	if q.scoped {
+		return errors.New(warning)
+	}
+	return fmt.Errorf("%s: %w", warning, cause)
+}
+
+// passOn adds a warning of another region.
+func (q *Request) passOn(region, text string) {
+	if q.scoped && !strings.HasPrefix(text, fromStandby) {
+		text = "the answer is not complete"
+	}
+	q.warn(fmt.Errorf("region %s: %s", region, text))
 }
 
 // Warnings say which regions are not in the response, and what the others lack.

@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 const (
@@ -18,10 +19,16 @@ const (
 	signEvery = 500 * time.Millisecond
 	// sendTimeout is how long another region may take to receive one frame.
 	sendTimeout = time.Minute
+	// fromStandby begins the warning of a standby.
+	fromStandby = "the response comes from its standby, which has samples up to "
 )
 
 // ServeHTTP answers another region, from the nodes of this one only.
 func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	if scope.Of(req.Context()) != nil {
+		http.Error(w, "a user with a scope may not query on behalf of another region", http.StatusForbidden)
+		return
+	}
 	ctx, account := r.opts.Engine.Account(req.Context())
 	defer account.Close()
 	body, err := io.ReadAll(accounted{http.MaxBytesReader(w, req.Body, maxRequest), account})
@@ -58,7 +65,7 @@ func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		return // The stream is broken, so the other region has gone or will find the answer cut off.
 	}
 	if r.opts.Until != nil {
-		out.buf = fields.AppendText(append(out.buf, frameWarning), "the response comes from its standby, which has samples up to "+r.opts.Until().UTC().Format(time.RFC3339))
+		out.buf = fields.AppendText(append(out.buf, frameWarning), fromStandby+r.opts.Until().UTC().Format(time.RFC3339))
 	}
 	for _, m := range missing() {
 		out.buf = fields.AppendText(append(out.buf, frameWarning), m.Error())

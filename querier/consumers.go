@@ -1,0 +1,131 @@
+package querier
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/barograph-db/barograph/storage/scope"
+)
+
+// consumer is what the node's slots, queues and memory are divided between: the requests of a user, or the rules that it
+// owns. Rules are separate so that a user's dashboards can't delay its alerts. All tenants of a user are one consumer,
+// since the client chooses the tenant.
+type consumer struct {
+	rules bool
+	bytes atomic.Int64
+
+	running, queued, held      prometheus.Gauge
+	queries, seconds, rejected prometheus.Counter
+}
+
+type consumerKey struct {
+	user  string
+	rules bool
+}
+
+// shareRatio limits what one consumer may hold of a queue or of the memory to this multiple of what remains free. The first
+// one to take all it can gets three quarters, the next one three quarters of the rest, and so on.
+const shareRatio = 3
+
+// withinShare reports whether a consumer may hold so much of a resource of which so much then remains free.
+func withinShare(held, free int64) bool { return (held+shareRatio-1)/shareRatio <= free }
+
+// reject counts a request that the queue or the memory had no room for.
+func (c *consumer) reject() {
+	if c != nil {
+		c.rejected.Inc()
+	}
+}
+
+// observe counts a query that has ended.
+func (c *consumer) observe(took time.Duration) {
+	if c != nil {
+		c.queries.Inc()
+		c.seconds.Add(took.Seconds())
+	}
+}
+
+// consumers has the consumers that have been active since the node started, so at most two for each user.
+type consumers struct {
+	all sync.Map // of *consumer by consumerKey
+
+	running, queued, held      *prometheus.GaugeVec
+	queries, seconds, rejected *prometheus.CounterVec
+}
+
+func newConsumers(reg prometheus.Registerer) *consumers {
+	f, by := promauto.With(reg), []string{"user", "source"}
+	cs := &consumers{
+		running: f.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "barograph_querier_user_running_requests",
+			Help: "Queries, lookups and remote reads in progress, by user and source: api or rules.",
+		}, by),
+		queued: f.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "barograph_querier_user_queued_requests",
+			Help: "Queries, lookups and remote reads that are waiting, by user and source.",
+		}, by),
+		held: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "barograph_querier_user_held_bytes",
+			Help: "Memory held by requests that read, by user and source.",
+		}, by),
+		queries: f.NewCounterVec(prometheus.CounterOpts{
+			Name: "barograph_querier_user_queries_total",
+			Help: "PromQL queries that have ended, by user and source.",
+		}, by),
+		seconds: f.NewCounterVec(prometheus.CounterOpts{
+			Name: "barograph_querier_user_query_seconds_total",
+			Help: "Duration of PromQL queries, including time in the queue, by user and source.",
+		}, by),
+		rejected: f.NewCounterVec(prometheus.CounterOpts{
+			Name: "barograph_querier_user_rejected_requests_total",
+			Help: "Requests rejected because the queue, the query memory or the user's share of them was full, by user and source.",
+		}, by),
+	}
+	if reg != nil {
+		reg.MustRegister(cs)
+	}
+	return cs
+}
+
+// of returns the consumer of a request, or nil if it has no user.
+func (cs *consumers) of(ctx context.Context) *consumer {
+	u := scope.UserOf(ctx)
+	if u == nil {
+		return nil
+	}
+	key := consumerKey{user: u.Name, rules: askerOf(ctx).Rule}
+	c, ok := cs.all.Load(key)
+	if !ok {
+		c, _ = cs.all.LoadOrStore(key, cs.newConsumer(key))
+	}
+	return c.(*consumer)
+}
+
+func (cs *consumers) newConsumer(key consumerKey) *consumer {
+	by := prometheus.Labels{"user": key.user, "source": "api"}
+	if key.rules {
+		by["source"] = "rules"
+	}
+	return &consumer{
+		rules:   key.rules,
+		running: cs.running.With(by), queued: cs.queued.With(by), held: cs.held.With(by),
+		queries: cs.queries.With(by), seconds: cs.seconds.With(by), rejected: cs.rejected.With(by),
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (cs *consumers) Describe(to chan<- *prometheus.Desc) { cs.held.Describe(to) }
+
+// Collect implements prometheus.Collector for the memory, which changes too often to update a gauge each time.
+func (cs *consumers) Collect(to chan<- prometheus.Metric) {
+	for _, v := range cs.all.Range {
+		c := v.(*consumer)
+		c.held.Set(float64(c.bytes.Load()))
+	}
+	cs.held.Collect(to)
+}
