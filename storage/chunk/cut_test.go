@@ -3,7 +3,10 @@ package chunk
 import (
 	"testing"
 
+	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 func TestRowWithWidths(t *testing.T) {
@@ -30,4 +33,16 @@ func TestRowWithWidths(t *testing.T) {
 	}
 	_, err = DecodeRow(nil, row[:3], nil)
 	require.ErrorIs(t, err, ErrCorrupt)
+}
+
+func TestResetWithBucketBeyondItsBounds(t *testing.T) {
+	sample := func(offset int32, bounds ...float64) series.Sample {
+		return series.Sample{FH: &histogram.FloatHistogram{
+			Schema: histogram.CustomBucketsSchema, CustomValues: bounds, Count: 1,
+			PositiveSpans: []histogram.Span{{Offset: offset, Length: 1}}, PositiveBuckets: []float64{1},
+		}}
+	}
+	require.True(t, isReset(sample(16, 1, 2), sample(0, 1, 3)))
+	require.True(t, isReset(sample(0, 1, 3), sample(16, 1, 2)))
+	require.False(t, isReset(sample(0, 1, 3), sample(0, 1, 3)))
 }

@@ -94,7 +94,12 @@ func count(chunks []Chunk) (samples int) {
 // isReset reports whether a counter was reset between two adjacent histograms.
 func isReset(before, s series.Sample) bool {
 	a, b := floatsOf(before), floatsOf(s)
-	return a != nil && b != nil && b.CounterResetHint != histogram.GaugeType && b.DetectReset(a)
+	if a == nil || b == nil || b.CounterResetHint == histogram.GaugeType {
+		return false
+	}
+	// The library panics if the bounds differ and a bucket lies beyond its own.
+	beyond := func(h *histogram.FloatHistogram) bool { return h.UsesCustomBuckets() && checkCustomBuckets(h) != nil }
+	return !slices.Equal(a.CustomValues, b.CustomValues) && (beyond(a) || beyond(b)) || b.DetectReset(a)
 }
 
 func floatsOf(s series.Sample) *histogram.FloatHistogram {
