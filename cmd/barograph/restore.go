@@ -189,7 +189,7 @@ func printPlan(w io.Writer, b *restore.Backup, p *restore.Plan, s restore.Select
 	if p.Read.Samples == 0 {
 		fmt.Fprintln(w, "Samples:  none")
 	} else {
-		fmt.Fprintf(w, "Samples:  %s; reading %s in %s\n", spanText(p.Read.Span), counted(p.Read.Samples, "sample"), size10(p.Read.Bytes))
+		fmt.Fprintf(w, "Samples:  %s; reading %s\n", spanText(p.Read.Span), size10(p.Read.Bytes))
 	}
 	for _, matchers := range s.Selectors {
 		fmt.Fprintf(w, "Series:   %s\n", escape(selectorText(matchers)))
