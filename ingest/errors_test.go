@@ -65,6 +65,8 @@ var refusals = map[ingest.Reason]struct {
 	ingest.TooManyPushGroups:  {400, "room comes when groups are deleted, or end"},
 	ingest.PushGroupTooLarge:  {400, "the push has as many series each time"},
 
+	ingest.BadChunk: {400, "the chunk stays corrupt"},
+
 	ingest.TooManyMetadata: {200, "metadata is no sample, and comes again"},
 	ingest.MetadataTooLong: {200, "metadata is no sample"},
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // openBulk builds the path of encoded chunks, from their route to the replicas.
-func (s *stack) openBulk() {
+func (s *stack) openBulk(*scope) error {
 	opts := bulk.ClusterOptions{
 		Peers: s.peers, Limits: s.limits, Logger: s.logger, Registerer: s.registry,
 		Store: func(ctx context.Context, all []chunk.Series) error {
@@ -24,8 +24,9 @@ func (s *stack) openBulk() {
 	if s.member != nil {
 		opts.Member = bulkMember{s.member}
 	}
-	retention := s.options.Retention
-	h := bulk.NewHandler(bulk.NewCluster(opts), s.intake, bulk.HandlerOptions{
+	replicas, retention := bulk.NewCluster(opts), s.options.Retention
+	s.replication.ImportThrough(replicas)
+	h := bulk.NewHandler(replicas, s.intake, bulk.HandlerOptions{
 		ClusterID: s.clusterID, Standby: s.isStandby, MaxFuture: time.Duration(s.options.Limits.FutureTolerance),
 		Retention: retention.Longest(), RawRetention: time.Duration(retention.Time),
 		RetentionText: config.RetentionTimes{Raw: retention.Time, Tiers: retention.Tiers}.String(), Registerer: s.registry,
@@ -33,6 +34,7 @@ func (s *stack) openBulk() {
 	s.routes = append(s.routes,
 		route{"GET " + bulk.Path, http.HandlerFunc(h.ServeTarget)},
 		route{"POST " + bulk.Path, s.writes.Guard(s.acknowledged(h))})
+	return nil
 }
 
 // bulkMember implements bulk.Member.

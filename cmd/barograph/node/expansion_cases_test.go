@@ -74,12 +74,12 @@ func expansiveRequests(g generator) map[string][]expansiveCase {
 		),
 		"/api/v1/targets/relabel_steps": getWith("scrapePool=pool&labels=" + url.QueryEscape("{"+sequence(`"l%d":"a",`, 20_000)+`"a":"a"}`)),
 
-		"/api/v1/import/chunks": {
-			{"zeros", func() hostileRequest { return bundleOf(make([]byte, bundle.MaxBytes)) }},
-			{"count of chunks", func() hostileRequest {
+		"/api/v1/import/chunks": append(g.chunkImports(),
+			expansiveCase{"zeros", func() hostileRequest { return bundleOf(make([]byte, bundle.MaxBytes)) }},
+			expansiveCase{"count of chunks", func() hostileRequest {
 				return bundleOf(append(binary.AppendUvarint([]byte{0}, 8<<20), make([]byte, 9<<20)...))
 			}},
-		},
+		),
 		"/api/v1/import/catalog": {
 			{"empty entries", func() hostileRequest {
 				return plainBody(string((&catalog.Catalog{Metadata: make([]frame.Metadata, 500_000)}).Encode()))

@@ -61,6 +61,7 @@ func (s *stack) components() []component {
 		{name: "write path", start: s.openWritePath},
 		{name: "query path", start: s.openQueryPath},
 		{name: "replication", start: s.openReplication},
+		{name: "chunk imports", start: s.openBulk},
 		{name: "rules", start: s.openRules},
 		{name: "backup", start: s.openBackup},
 

@@ -53,7 +53,6 @@ func (s *stack) openWritePath(*scope) error {
 	s.appender = s.arrivals.over(s.limits.Over(writer))
 	s.intake = intake.New(s.limits, s.registry)
 	s.routes = append(s.routes, s.writeRoutes(s.intake, s.arrivals.outside(s.appender), &s.writes)...)
-	s.openBulk()
 	return nil
 }
 
