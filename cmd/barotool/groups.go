@@ -15,6 +15,7 @@ type groupLine struct {
 	Labels string   `json:"labels,omitempty"` // common to all its series
 	Series []string `json:"series,omitempty"` // fingerprints
 	Ending []string `json:"ending,omitempty"`
+	Scope  string   `json:"scope,omitempty"`
 }
 
 func (g groupLine) String() string {
@@ -24,6 +25,9 @@ func (g groupLine) String() string {
 	s := fmt.Sprintf("%s: %d series of %s: %s", g.Group, len(g.Series), g.Labels, strings.Join(g.Series, " "))
 	if len(g.Ending) > 0 {
 		s += "; ending: " + strings.Join(g.Ending, " ")
+	}
+	if g.Scope != "" {
+		s += "; scope: " + g.Scope
 	}
 	return s
 }
@@ -43,6 +47,14 @@ func (d *dump) dumpGroups(path string) error {
 			if err != nil {
 				keep(d.printDamage(line.Group, err))
 				return
+			}
+			s, err := groups.DecodeScope(l.Scope)
+			if err != nil {
+				keep(d.printDamage(line.Group, err))
+				return
+			}
+			if s != nil {
+				line.Scope = s.String()
 			}
 			line.Labels, line.Series, line.Ending = l.Common.String(), fingerprints(l.Stay), fingerprints(l.Ends)
 		}

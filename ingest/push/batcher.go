@@ -7,24 +7,38 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // batcher writes the samples of pushes that come at about the same time as one batch, so that they share a record of the log and a sync of the
-// disk. A push that comes while none is being written waits for nobody.
+// disk. A push that comes while none is being written waits for nobody. Only pushes of the same user share a batch, since the
+// appender applies the scope and the limits of one user to it.
 type batcher struct {
 	appender ingest.Appender
 
 	mu struct {
 		sync.Mutex
-		writing int    // batches under way
-		open    *batch // pushes may join it; nil for none
+		writing int               // batches under way
+		open    map[sender]*batch // pushes may join these
 		// spare are batches for the next ones: one is written while the other is filled. A pool would lose them to the garbage collector.
 		spare []*exposition.Batch
 	}
 }
 
+// sender identifies the user of a push.
+type sender struct{ name, tenant, scope string }
+
+func senderOf(ctx context.Context) sender {
+	u := scope.UserOf(ctx)
+	if u == nil {
+		return sender{}
+	}
+	return sender{u.Name, u.Tenant, u.Scope.Key()}
+}
+
 // batch has the samples of several pushes.
 type batch struct {
+	sender sender
 	batch  *exposition.Batch
 	pushes int // in it
 	// done is closed once it is written, or not; then the others say how it went.
@@ -50,7 +64,7 @@ var batches = sync.Pool{New: func() any { return new(exposition.Batch) }}
 
 // append stores what fill adds to a batch, and says what was refused of it. fill may be called twice.
 func (w *batcher) append(ctx context.Context, fill func(*exposition.Batch)) (ingest.Result, error) {
-	j, first := w.join(fill)
+	j, first := w.join(senderOf(ctx), fill)
 	if j == nil {
 		defer w.written()
 		return w.appendUnbatched(ctx, fill)
@@ -82,21 +96,24 @@ func put(b *exposition.Batch) {
 
 // join returns the batch that a push has become part of, and whether it is the first there, who has to write it. It returns nil if the push is
 // to be written by itself.
-func (w *batcher) join(fill func(*exposition.Batch)) (j *batch, first bool) {
+func (w *batcher) join(from sender, fill func(*exposition.Batch)) (j *batch, first bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.mu.open == nil {
+	if j = w.mu.open[from]; j == nil {
 		if w.mu.writing == 0 {
 			w.mu.writing++
 			return nil, false
 		}
-		w.mu.open, first = &batch{batch: w.batchLocked(), done: make(chan struct{})}, true
+		if w.mu.open == nil {
+			w.mu.open = map[sender]*batch{}
+		}
+		j, first = &batch{sender: from, batch: w.batchLocked(), done: make(chan struct{})}, true
+		w.mu.open[from] = j
 	}
-	j = w.mu.open
 	fill(j.batch)
 	j.pushes++
 	if j.batch.Len() >= maxBatchSamples {
-		w.mu.open = nil
+		delete(w.mu.open, j.sender)
 	}
 	return j, first
 }
@@ -145,13 +162,13 @@ func (w *batcher) gather(j *batch) {
 	for waits, before := 1, 0; ; waits++ {
 		time.Sleep(gatherTime)
 		w.mu.Lock()
-		if w.mu.open == j && waits < gatherMost && j.pushes-before >= many {
+		if w.mu.open[j.sender] == j && waits < gatherMost && j.pushes-before >= many {
 			before = j.pushes
 			w.mu.Unlock()
 			continue
 		}
-		if w.mu.open == j {
-			w.mu.open = nil
+		if w.mu.open[j.sender] == j {
+			delete(w.mu.open, j.sender)
 		}
 		w.mu.writing++
 		w.mu.Unlock()

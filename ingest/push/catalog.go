@@ -20,6 +20,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -99,14 +100,15 @@ func (i imported) reject(err error) error {
 
 // Import adds the pushed groups of a catalog that do not exist, within the limits of pushes. Their last values are read from
 // storage and stored again with the current time. Only then are their lists saved, so that their owners load them as after a
-// restart. The Gateway must not run two imports at once.
+// restart. A user with a scope can import only groups that lie in it, and they get that scope. The Gateway must not run two
+// imports at once.
 func (g *Gateway) Import(ctx context.Context, c *catalog.Catalog) ([]catalog.Outcome, error) {
 	outcomes := make([]catalog.Outcome, len(c.PushedGroups))
 	all := make([]imported, len(outcomes))
 	for i, one := range c.PushedGroups {
 		all[i] = imported{one, &outcomes[i]}
 	}
-	g.admit(all)
+	g.admit(all, scope.Of(ctx))
 	at, whole := g.now(), len(catalog.MissingShards(c.Snapshots...)) > 0
 	if c.Time != 0 {
 		at = min(at, c.Time)
@@ -139,14 +141,17 @@ func forPending(ctx context.Context, all []imported, limit int, do func(context.
 
 // admit skips the groups that exist, and rejects those that are invalid or exceed a limit. The limit on groups applies to each
 // owner; in a cluster, this node's share stands for those of the others.
-func (g *Gateway) admit(all []imported) {
+func (g *Gateway) admit(all []imported, sc *scope.Scope) {
 	s, size := g.settings.Load(), g.opts.Lists.Bytes()
 	g.mu.RLock()
 	own := len(g.mu.groups)
 	g.mu.RUnlock()
 	seen := make(map[groups.Group]bool, len(all))
 	for _, one := range all {
-		grown := size + len(one.Key) + len(one.List) + 16
+		if one.Rejected = checkKey(one.Key, sc); one.Rejected != nil { // The user must not learn whether it exists.
+			continue
+		}
+		grown := size + len(one.Key) + len(one.List) + len(groups.EncodeScope(sc)) + 16
 		switch err := g.checkImported(one.PushedGroup); {
 		case seen[one.Key] || g.opts.Lists.Get(one.Key) != nil:
 			one.Skipped = true
@@ -158,9 +163,12 @@ func (g *Gateway) admit(all []imported) {
 		case grown > g.maxBytes():
 			one.Rejected = g.refuseBytes(grown)
 		default:
-			seen[one.Key], size = true, grown
+			growth := usage{bytes: grown - size}
 			if mine, _ := g.mine(one.Key.Hash()); mine {
-				own++
+				growth.groups = 1
+			}
+			if one.Rejected = g.reserve(sc, growth, usage{own + growth.groups, grown}); one.Rejected == nil {
+				seen[one.Key], size, own = true, grown, own+growth.groups
 			}
 		}
 	}
@@ -204,6 +212,15 @@ func (g *Gateway) revive(ctx context.Context, one *imported, at int64, whole boo
 	if err != nil {
 		return err
 	}
+	held := newGroup(one.Key, g.hasher, newView(nil))
+	if held.scope = scope.Of(ctx); held.scope == nil {
+		if held.scope, one.Rejected = g.scopes.decode(list.Scope); one.Rejected != nil {
+			return nil
+		}
+		if held.scope != nil {
+			ctx = onBehalfOf(ctx, held.scope)
+		}
+	}
 	found, err := g.lastValues(ctx, list, at)
 	switch {
 	case err != nil && (ctx.Err() != nil || g.opts.Temporary == nil || g.opts.Temporary(err)):
@@ -218,7 +235,6 @@ func (g *Gateway) revive(ctx context.Context, one *imported, at int64, whole boo
 		one.Rejected = errors.New("none of its series has samples here; they were not imported, or are older than the retention")
 		return nil
 	}
-	held := newGroup(one.Key, g.hasher, newView(nil))
 	for _, s := range found {
 		held.restore(s, 0, nil)
 	}
@@ -259,7 +275,7 @@ func (g *Gateway) lastValues(ctx context.Context, l groups.List, at int64) (map[
 				fp := series.FromLabels(nil, s.Labels).Fingerprint()
 				_, wanted := slices.BinarySearch(l.Stay, fp)
 				switch _, known := found[fp]; {
-				case known || !wanted:
+				case known || !wanted || !scope.Of(ctx).Contains(s.Labels.Get):
 				case s.H == nil && s.FH == nil && value.IsStaleNaN(s.V):
 					next = max(next, s.T-1)
 				default:
@@ -284,7 +300,7 @@ func (g *Gateway) lastValues(ctx context.Context, l groups.List, at int64) (map[
 // that it is stored with are those of that cluster's target.
 func (g *group) relabel(v *view) (former []*exposition.Series) {
 	i := slices.IndexFunc(g.members, func(m *member) bool { return m.family == successes })
-	if i < 0 || v.keeps(g.hasher, named(g.hasher, pushTime, g.key), g.members[i].series) {
+	if i < 0 || v.keeps(g.hasher, named(g.hasher, pushTime, g.key), g.members[i].series, g.scope) {
 		return nil
 	}
 	target, before := g.members[i].series.Labels, g.members
@@ -294,7 +310,7 @@ func (g *group) relabel(v *view) (former []*exposition.Series) {
 		former = append(former, m.series)
 		s, err := exposition.NewSeries(g.hasher, asPushed(m.series.Labels, target, g.key))
 		if err == nil {
-			s, err = v.stored(g.hasher, s)
+			s, err = v.stored(g.hasher, s, g.scope)
 		}
 		if err == nil && s != nil && !kept[s.Key] {
 			m.series, kept[s.Key], g.members = s, true, append(g.members, m)

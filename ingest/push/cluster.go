@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/ingest/share/lists"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 const (
@@ -111,7 +112,7 @@ func (c *Cluster) fetchGroups(ctx context.Context, from placement.NodeID, api bo
 	if api {
 		format = 1
 	}
-	if err := errors.Join(stream.Send([]byte{format}), stream.CloseSend()); err != nil {
+	if err := errors.Join(stream.Send(append([]byte{format}, groups.EncodeScope(scope.Of(ctx))...)), stream.CloseSend()); err != nil {
 		return nil, err
 	}
 	return io.ReadAll(&streamBody{stream: stream})
@@ -122,11 +123,15 @@ func (c *Cluster) serveGroups(ctx context.Context, _ rpc.Identity, stream rpc.St
 	if g == nil {
 		return errNotAccepting
 	}
-	format, err := stream.Recv(nil)
+	request, err := stream.Recv(nil) // The format, and then the user's scope, if any.
 	if err != nil {
 		return err
 	}
-	text, err := g.Part(ctx, len(format) > 0 && format[0] == 1)
+	s, err := g.scopes.decode(request[min(1, len(request)):])
+	if err != nil {
+		return &rpc.Error{Code: rpc.Invalid, Text: err.Error()}
+	}
+	text, err := g.Part(onBehalfOf(ctx, s), len(request) > 0 && request[0] == 1)
 	if err != nil {
 		return err
 	}

@@ -40,6 +40,14 @@
 // Only the group that pushed such a series last repeats it, and it ends with its last group (overlap.go). A node knows
 // this only of its own groups.
 //
+// # Users with a scope
+//
+// The forced labels of a scope join the grouping key before the owner is chosen, so equal URLs of two users name different
+// groups. A user may push to, delete or list a group only if all of its series are in the scope (scope.go).
+//
+// A group has the scope of its last push, which is saved with its list. So after any restart or change of the view, the group
+// is still repeated within that scope, without the user's configuration. quota.go keeps one scope from using up the limits.
+//
 // # In a cluster
 //
 // Cluster forwards each push to the owner of its group (package share), and has Raft replicate the lists of series.

@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -236,11 +237,16 @@ func appendValue(b []byte, v float64) []byte {
 	return strconv.AppendFloat(b, v, 'g', -1, 64)
 }
 
-// all calls each for all groups in their order, held.
+// all calls each for all groups in the scope of the context, in their order, held.
 func (g *Gateway) all(ctx context.Context, each func(*group)) error {
+	s := scope.Of(ctx)
 	g.mu.RLock()
-	keys := slices.Sorted(maps.Keys(g.mu.groups))
+	keys := slices.Collect(maps.Keys(g.mu.groups))
 	g.mu.RUnlock()
+	if s != nil {
+		keys = slices.DeleteFunc(keys, func(key groups.Group) bool { return !keyWithin(key, s) })
+	}
+	slices.Sort(keys)
 	for _, key := range keys {
 		if err := g.visit(ctx, key, each); err != nil {
 			return err
@@ -259,7 +265,9 @@ func (g *Gateway) visit(ctx context.Context, key groups.Group, each func(*group)
 	}
 	defer g.release(one)
 	defer one.close(one.open())
-	each(one)
+	if one.within(scope.Of(ctx)) {
+		each(one)
+	}
 	return nil
 }
 

@@ -62,7 +62,14 @@ func (g *group) familyOf(pushed *exposition.Series) *family {
 // learn notes the types of families that were pushed, and returns these.
 func (g *group) learn(kinds map[string]kind) []*family {
 	all := make([]*family, 0, len(kinds))
+	merged := false
 	for name, k := range kinds {
+		for _, suffix := range parts[k.typ] {
+			if _, pushed := kinds[name+suffix]; !pushed && g.families[name+suffix].unknown() {
+				delete(g.families, name+suffix)
+				merged = true
+			}
+		}
 		f := g.families[name]
 		if f == nil {
 			f = newFamily(name, k)
@@ -76,14 +83,25 @@ func (g *group) learn(kinds map[string]kind) []*family {
 		}
 		all = append(all, f)
 	}
+	if merged { // Series that were loaded without a type have turned out to be parts of a histogram or summary.
+		g.kinds++
+		for _, m := range g.members {
+			m.family = g.familyOf(m.pushed)
+		}
+	}
 	return all
+}
+
+// unknown reports whether a family was loaded from storage without a type, and has not been pushed since.
+func (f *family) unknown() bool {
+	return f != nil && f.last == nil && f.kind().typ == dto.MetricType_UNTYPED
 }
 
 // others are the types of the families that a push leaves as they are.
 func (g *group) others(replaces bool) map[string]dto.MetricType {
 	all := map[string]dto.MetricType{}
 	for _, m := range g.members {
-		if f := m.family; f != successes && f != failures && !replaces && m.ends == 0 {
+		if f := m.family; f != successes && f != failures && !replaces && m.ends == 0 && !f.unknown() {
 			all[f.name()] = f.kind().typ
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 const (
@@ -43,6 +44,33 @@ type requestHead struct {
 	Length int64       `json:"length"`
 	// Sent is the time of sending in Unix milliseconds. Older releases omit it.
 	Sent int64 `json:"sent,omitempty"`
+	// User has sent the push. Older releases ignore it, but users with a scope are not served while the cluster has any.
+	User *forwardedUser `json:"user,omitempty"`
+}
+
+// forwardedUser is a user as the receiving node knows it. The owner's configuration may differ during a rollout.
+type forwardedUser struct {
+	Name             string `json:"name"`
+	Tenant           string `json:"tenant,omitempty"`
+	Scope            []byte `json:"scope,omitempty"`
+	ActiveSeries     int    `json:"active_series,omitempty"`
+	SamplesPerSecond int    `json:"samples_per_second,omitempty"`
+}
+
+func forwardUser(u *scope.User) *forwardedUser {
+	if u == nil {
+		return nil
+	}
+	return &forwardedUser{u.Name, u.Tenant, groups.EncodeScope(u.Scope), u.Limits.ActiveSeries, u.Limits.SamplesPerSecond}
+}
+
+func (f *forwardedUser) decode(cache *scopes) (*scope.User, error) {
+	if f == nil {
+		return nil, nil
+	}
+	s, err := cache.decode(f.Scope)
+	limits := scope.Limits{ActiveSeries: f.ActiveSeries, SamplesPerSecond: f.SamplesPerSecond}
+	return &scope.User{Name: f.Name, Tenant: f.Tenant, Scope: s, Limits: limits}, err
 }
 
 // responseHead is a response without its body.
@@ -66,9 +94,9 @@ func (c *Cluster) route(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// groupHash returns the hash of a request's group, or false if the URL names none.
+// groupHash returns the hash of a request's group, or false if the URL names none that its user may change.
 func (g *Gateway) groupHash(r *http.Request) (uint64, bool) {
-	group, err := groups.Parse(r.URL.Path, g.settings.Load().UTF8Names)
+	group, err := g.groupOf(r.URL.Path, scope.Of(r.Context()))
 	return group.Hash(), err == nil
 }
 
@@ -171,7 +199,7 @@ func (c *Cluster) send(ctx context.Context, to placement.NodeID, r *http.Request
 			header[name] = values
 		}
 	}
-	head, err := json.Marshal(requestHead{r.Method, r.URL.RequestURI(), header, int64(len(body)), time.Now().UnixMilli()})
+	head, err := json.Marshal(requestHead{r.Method, r.URL.RequestURI(), header, int64(len(body)), time.Now().UnixMilli(), forwardUser(scope.UserOf(ctx))})
 	if err != nil {
 		return a, nil, err
 	}
@@ -224,12 +252,16 @@ func (c *Cluster) serveForwarded(ctx context.Context, _ rpc.Identity, stream rpc
 	if err != nil {
 		return &rpc.Error{Code: rpc.Invalid, Text: err.Error()}
 	}
+	user, err := head.User.decode(&g.scopes)
+	if err != nil {
+		return &rpc.Error{Code: rpc.Invalid, Text: err.Error()}
+	}
 	// A wrong clock only causes a needless wait.
 	late := c.sharing.PausedWithin(latePush) || head.Sent != 0 && time.Since(time.UnixMilli(head.Sent)) >= latePush
 	if late && !backoff.Sleep(ctx, cancelTimeout) {
 		return &rpc.Error{Code: rpc.Unavailable, Text: errLatePush.Error()}
 	}
-	r, err := http.NewRequestWithContext(ctx, head.Method, "/", &streamBody{stream: stream})
+	r, err := http.NewRequestWithContext(scope.WithUser(ctx, user), head.Method, "/", &streamBody{stream: stream})
 	if err != nil {
 		return &rpc.Error{Code: rpc.Invalid, Text: err.Error()}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
+	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -28,6 +29,8 @@ type Gateway struct {
 	batcher  batcher
 	due      due
 	overlaps overlaps
+	scopes   scopes
+	quotas   quotas
 
 	mu struct {
 		sync.RWMutex
@@ -226,13 +229,24 @@ func (g *Gateway) put(ctx context.Context, key groups.Group, list []byte) error 
 	return nil
 }
 
-// room refuses a push that would make the lists of all groups larger than they may be.
+// room refuses a push that would make the lists of all groups larger than they may be, or exceed the quota of its scope.
 func (g *Gateway) room(one *group) error {
 	grows := one.listBytes() - len(g.opts.Lists.Get(one.key))
-	if total := g.opts.Lists.Bytes() + grows; grows > 0 && total > g.maxBytes() {
+	total := g.opts.Lists.Bytes() + grows
+	if grows > 0 && total > g.maxBytes() {
 		return g.refuseBytes(total)
 	}
-	return nil
+	if one.scope == nil {
+		return nil
+	}
+	growth := usage{bytes: grows}
+	if g.opts.Lists.Get(one.key) == nil {
+		growth.groups = 1
+	}
+	g.mu.RLock()
+	own := len(g.mu.groups)
+	g.mu.RUnlock()
+	return g.reserve(one.scope, growth, usage{groups: own, bytes: total})
 }
 
 // maxBytes returns the limit on the size of all lists.
@@ -255,6 +269,9 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 		return ingest.Result{}, err
 	}
 	defer g.release(one)
+	if err := one.enter(scope.Of(ctx)); err != nil {
+		return ingest.Result{}, err
+	}
 	if saved.outdated(one) {
 		return ingest.Result{}, errPushedSince
 	}
@@ -295,6 +312,9 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 	listed := g.ahead(ctx, one, same)
 	res, err := g.batcher.append(ctx, func(batch *exposition.Batch) {
 		s.fill(batch, samples, t)
+		if one.scope == nil { // All users share the metadata of a metric.
+			batch.AddMetadata(samples.Metadata...)
+		}
 		one.stampPush(batch, t, saved)
 	})
 	list, putErr := listed()
@@ -362,6 +382,10 @@ func (g *Gateway) fail(ctx context.Context, one *group, now int64) {
 			return
 		}
 	}
+	if one.scope != nil && g.room(one) != nil {
+		one.rollback()
+		return
+	}
 	t, before := one.time(now, int64(g.every())), one.failed
 	one.failed = t
 	batch := batches.Get().(*exposition.Batch)
@@ -393,6 +417,9 @@ func (g *Gateway) delete(ctx context.Context, key groups.Group, now int64) (err 
 		}
 	}
 	defer g.release(one)
+	if !one.within(scope.Of(ctx)) {
+		return errForeignSeries
+	}
 	if !one.empty() {
 		return g.end(ctx, one, one.time(now, int64(g.every())))
 	}
@@ -410,7 +437,7 @@ func (g *Gateway) end(ctx context.Context, one *group, t int64) error {
 	batch := batches.Get().(*exposition.Batch)
 	defer put(batch)
 	one.ending(batch, t, &g.overlaps)
-	if _, err := batch.Append(ctx, g.opts.Appender); err != nil {
+	if _, err := batch.Append(onBehalfOf(ctx, one.scope), g.opts.Appender); err != nil {
 		g.wake(one, t+retryAfter)
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -41,6 +42,9 @@ type group struct {
 
 	// storedView is set while the series have new labels under which they are not stored yet. It is the view before.
 	storedView *view
+
+	// scope is that of the user who pushed last. All members are in it, as they were pushed and as they are stored.
+	scope *scope.Scope
 
 	view     *view
 	members  []*member // in the order in which they came
@@ -158,7 +162,7 @@ func (g *group) time(now, while int64) int64 {
 
 // find returns the member that a pushed series is stored as, a new one if there is none, and nil for a series that is not stored.
 func (g *group) find(index map[ingest.Key]*member, pushed *exposition.Series) (*member, error) {
-	s, err := g.view.stored(g.hasher, pushed)
+	s, err := g.view.stored(g.hasher, pushed, g.scope)
 	if s == nil || err != nil {
 		return nil, err
 	}
@@ -198,7 +202,6 @@ func (s *shape) fill(b *exposition.Batch, samples *exposition.Samples, t int64) 
 	for _, a := range s.added {
 		b.Add(a.series, t, a.of(samples))
 	}
-	b.AddMetadata(samples.Metadata...)
 }
 
 func (a addedMember) of(samples *exposition.Samples) float64 {
@@ -396,7 +399,7 @@ func (g *group) see(v *view, t int64) error {
 			continue
 		}
 		if old.found { // Perhaps this view had it stored, before a restart.
-			if p := v.pushed(g.hasher, old.series); v.keeps(g.hasher, p, old.series) {
+			if p := v.pushed(g.hasher, old.series, g.scope); v.keeps(g.hasher, p, old.series, g.scope) {
 				old.pushed = p
 			}
 		}

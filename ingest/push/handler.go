@@ -9,6 +9,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // ServeHTTP takes PUT, POST and DELETE of /metrics/job/JOB/NAME/VALUE...
@@ -16,13 +17,13 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	now := g.now()
 	q := g.opts.Intake.Begin("push", w, r)
 	defer q.End()
-	key, err := groups.Parse(r.URL.Path, g.settings.Load().UTF8Names)
+	key, err := g.groupOf(r.URL.Path, scope.Of(r.Context()))
 	if errors.Is(err, groups.ErrPath) {
-		q.Text(http.StatusNotFound, err.Error())
+		q.Text(http.StatusNotFound, errors.Unwrap(err).Error())
 		return
 	}
 	if err != nil {
-		q.Fail(&ingest.Error{Reason: ingest.BadPushPath, Err: err})
+		q.Fail(err)
 		return
 	}
 	if r.Method == http.MethodDelete {

@@ -11,7 +11,7 @@ func (g *group) listed() []byte {
 		return nil
 	}
 	sets := make([]series.Labels, len(g.members))
-	var l groups.List
+	l := groups.List{Scope: groups.EncodeScope(g.scope)}
 	for i, m := range g.members {
 		sets[i] = m.series.Labels
 		if m.ends != 0 && !m.shared {
@@ -35,5 +35,5 @@ func (g *group) listBytes() int {
 	if fresh == 0 {
 		return 0
 	}
-	return 8*len(g.members) + 2*len(g.key) + 16
+	return 8*len(g.members) + 2*len(g.key) + len(groups.EncodeScope(g.scope)) + 16
 }

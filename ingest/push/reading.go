@@ -1,6 +1,7 @@
 package push
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // reading is what makes a push cheap that is like one before: the reader knows the series of each line, and a shape that passed the
@@ -19,6 +21,7 @@ type reading struct {
 	// shapes are those of the pushers that share the group, or of the texts of one.
 	shapes           map[shapeKey]*shape
 	success, failure *member
+	violation        error // of the first series that has another value for a forced label
 }
 
 // maxShapes are remembered for a group.
@@ -51,16 +54,22 @@ func (g *group) newReading(n names) (*reading, error) {
 	if r.success, r.failure, err = g.own(index); err != nil {
 		return nil, err
 	}
-	type pair struct{ name, value string }
+	type pair struct {
+		name, value string
+		forced      bool
+	}
 	var own []pair
 	for name, value := range g.key.Labels {
-		own = append(own, pair{name, value})
+		own = append(own, pair{name, value, g.scope.Labels().Has(name)})
 	}
 	r.reader = exposition.NewReader(g.hasher, &exposition.Rules{
 		Names:  n.scheme(),
 		Parser: g.view.parser,
-		Labels: func(_ labels.Labels, b *labels.Builder) bool {
+		Labels: func(exposed labels.Labels, b *labels.Builder) bool {
 			for _, p := range own {
+				if p.forced && r.violation == nil && exposed.Get(p.name) != "" && exposed.Get(p.name) != p.value {
+					r.violation = outOfScope(exposed, &scope.Violation{Matcher: labels.MustNewMatcher(labels.MatchEqual, p.name, p.value)})
+				}
 				b.Set(p.name, p.value)
 			}
 			name := b.Get(model.MetricNameLabel)
@@ -97,6 +106,9 @@ func (g *group) read(b body, n names) (s *shape, samples *exposition.Samples, sa
 	last := r.last
 	r.last = nil
 	samples, err = r.reader.Read(b.data, contentType)
+	if r.violation != nil { // The caller drops the reading, which now knows that series.
+		return nil, nil, false, r.violation
+	}
 	plain := err == nil && len(samples.Times) == 0 && samples.Duplicates == 0 && (b.protobuf || len(b.data) == 0 || b.data[len(b.data)-1] == '\n')
 	known := plain && len(samples.Metadata) == 0
 	if known && samples.Same && last != nil && last.holds(g, b.replaces) {
@@ -114,7 +126,7 @@ func (g *group) read(b body, n names) (s *shape, samples *exposition.Samples, sa
 	if found.body != nil {
 		samples, err = r.reader.Read(found.body, contentType)
 	}
-	if err != nil {
+	if err = cmp.Or(r.violation, err); err != nil {
 		return nil, nil, false, err
 	}
 	if s, err = g.shape(samples, found, b.replaces); err != nil {

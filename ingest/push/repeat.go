@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // due has the times at which groups are looked at: when they are stored again if nobody pushes them, when some of their series end, and
@@ -93,6 +94,8 @@ const (
 	look = 200 * time.Millisecond
 	// maxBatch is about how many samples are written together.
 	maxBatch = 5000
+	// maxRoundScopes is the number of scopes whose batches are written concurrently.
+	maxRoundScopes = 64
 )
 
 // Run stores groups again that nobody pushes, and ends what is to end, until ctx ends. Nothing ends with it: a restart goes on.
@@ -155,8 +158,24 @@ func (g *Gateway) watch(ctx context.Context) {
 
 // round are groups that are written together. They are held.
 type round struct {
+	scopes  map[string]*scopeRound // by Scope.Key
+	samples int
+}
+
+// scopeRound has the groups of a round that have the same scope, and so share a batch.
+type scopeRound struct {
+	scope  *scope.Scope
 	batch  *exposition.Batch
 	groups []repeated
+}
+
+func (r *round) of(s *scope.Scope) *scopeRound {
+	part := r.scopes[s.Key()]
+	if part == nil {
+		part = &scopeRound{scope: s, batch: batches.Get().(*exposition.Batch)}
+		r.scopes[s.Key()] = part
+	}
+	return part
 }
 
 // repeated is a group of a round, and what its samples are.
@@ -168,8 +187,7 @@ type repeated struct {
 
 // repeat does what is due now.
 func (g *Gateway) repeat(ctx context.Context, now int64) {
-	r := round{batch: batches.Get().(*exposition.Batch)}
-	defer func() { put(r.batch) }()
+	r := round{scopes: map[string]*scopeRound{}}
 	for ctx.Err() == nil {
 		one := g.due.take(now)
 		if one == nil {
@@ -193,7 +211,7 @@ func (g *Gateway) repeat(ctx context.Context, now int64) {
 			continue
 		}
 		g.add(ctx, &r, one, now)
-		if r.batch.Len() >= maxBatch {
+		if r.samples >= maxBatch || len(r.scopes) >= maxRoundScopes {
 			g.write(ctx, &r, now)
 		}
 	}
@@ -209,7 +227,8 @@ func (g *Gateway) add(ctx context.Context, r *round, one *group, now int64) {
 		one.turn.end()
 		return
 	}
-	what := repeated{group: one, ends: now}
+	what, part := repeated{group: one, ends: now}, r.of(one.scope)
+	before := part.batch.Len()
 	if one.epoch != g.epoch.Load() { // Its values may be outdated, and it could not be reloaded yet.
 		g.wake(one, now+retryAfter)
 		if one.storedView != nil { // Its old series must not end before the new ones are stored.
@@ -223,26 +242,38 @@ func (g *Gateway) add(ctx context.Context, r *round, one *group, now int64) {
 		g.metrics.expired.Inc()
 	} else if one.storedView != nil { // Series with new labels take the place of others.
 		what.t = one.time(now, int64(every))
-		one.again(r.batch, what.t)
+		one.again(part.batch, what.t)
 	} else {
 		for t := range one.due(now, every) {
-			one.again(r.batch, t)
+			one.again(part.batch, t)
 			what.t = t
 		}
 		if now-one.pushed > keepReading {
 			one.reading = nil
 		}
 	}
-	one.ending(r.batch, what.ends, &g.overlaps)
-	r.groups = append(r.groups, what)
+	one.ending(part.batch, what.ends, &g.overlaps)
+	part.groups = append(part.groups, what)
+	r.samples += part.batch.Len() - before
 }
 
 // write stores a round, and gives its groups back.
 func (g *Gateway) write(ctx context.Context, r *round, now int64) {
+	var writes sync.WaitGroup
+	for _, part := range r.scopes {
+		writes.Go(func() { g.writeScope(ctx, part, now) })
+	}
+	writes.Wait()
+	clear(r.scopes)
+	r.samples = 0
+}
+
+func (g *Gateway) writeScope(ctx context.Context, r *scopeRound, now int64) {
+	defer put(r.batch)
 	every := g.every()
 	var err error
 	if !r.batch.Empty() {
-		if _, err = r.batch.Append(ctx, g.opts.Appender); err != nil {
+		if _, err = r.batch.Append(onBehalfOf(ctx, r.scope), g.opts.Appender); err != nil {
 			g.metrics.failures.Inc()
 			if ctx.Err() == nil {
 				g.opts.Logger.Warn("Pushed series could not be stored again; it is tried again", "groups", len(r.groups), "err", err)
@@ -271,8 +302,6 @@ func (g *Gateway) write(ctx context.Context, r *round, now int64) {
 		}
 		g.release(one.group)
 	}
-	r.batch.Reset()
-	r.groups = r.groups[:0]
 }
 
 // forget lets go of a group that is another node's now. Its list stays.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -24,7 +25,11 @@ func (g *Gateway) load(ctx context.Context, one *group) error {
 	if one.list == nil {
 		return nil
 	}
+	ctx = scope.WithUser(ctx, nil) // Whoever has asked for the group, all of its series are loaded.
 	list, err := groups.DecodeList(one.list)
+	if err == nil {
+		one.scope, err = g.scopes.decode(list.Scope)
+	}
 	if err != nil {
 		g.opts.Logger.Error("A pushed group is not stored again until it is pushed", "group", one.key, "err", err)
 		one.list, one.unlisted = nil, true
@@ -34,7 +39,10 @@ func (g *Gateway) load(ctx context.Context, one *group) error {
 	if err != nil {
 		return fmt.Errorf("find the series of %s: %w", one.key, err)
 	}
-	kinds := g.kinds.get(ctx, g.opts)
+	var kinds map[string]kind
+	if one.scope == nil { // Otherwise the stored metadata is that of other users.
+		kinds = g.kinds.get(ctx, g.opts)
+	}
 	now := g.now()
 	one.list = nil
 	for _, some := range []struct {
@@ -84,10 +92,10 @@ func (g *Gateway) look(ctx context.Context, l groups.List) (map[series.Fingerpri
 // restore adds a member as storage has it.
 func (g *group) restore(s Last, ends int64, kinds map[string]kind) {
 	stored, err := exposition.NewSeries(g.hasher, s.Labels)
-	if err != nil {
+	if err != nil || !contains(g.scope, stored.Labels) {
 		return
 	}
-	m := &member{series: stored, pushed: g.view.pushed(g.hasher, stored), value: s.V, stored: s.T, ends: ends, found: true}
+	m := &member{series: stored, pushed: g.view.pushed(g.hasher, stored, g.scope), value: s.V, stored: s.T, ends: ends, found: true}
 	if s.H != nil || s.FH != nil {
 		m.native = &native{s.H, s.FH}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
+	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -58,8 +59,12 @@ func (v *view) plain() bool {
 	return v.target.Config.HonorLabels && len(v.target.Config.MetricRelabelConfigs) == 0 && !added
 }
 
-// stored returns the series that a pushed one is stored as; nil if relabelling drops it.
-func (v *view) stored(h *ingest.Hasher, pushed *exposition.Series) (*exposition.Series, error) {
+// stored returns the series that a pushed one is stored as; nil if relabelling drops it. The labels of a scope are forced
+// last, and a series that is outside the scope, before or after relabelling, is an error.
+func (v *view) stored(h *ingest.Hasher, pushed *exposition.Series, sc *scope.Scope) (*exposition.Series, error) {
+	if sc != nil && !contains(sc, pushed.Labels) {
+		return nil, outOfScope(pushed.Labels, fmt.Errorf("the user may only write series that match %s", sc))
+	}
 	if v.plain() {
 		return pushed, nil
 	}
@@ -80,6 +85,18 @@ func (v *view) stored(h *ingest.Hasher, pushed *exposition.Series) (*exposition.
 	if ls.IsEmpty() {
 		return nil, nil
 	}
+	if sc != nil {
+		sc.Labels().Range(func(l labels.Label) {
+			b.Set(l.Name, l.Value)
+			if exported := model.ExportedLabelPrefix + l.Name; v.target.Public.Has(l.Name) && !exposed.Has(exported) {
+				b.Del(exported)
+			}
+		})
+		var err error
+		if ls, err = sc.ForceLabels(b.Labels()); err != nil {
+			return nil, outOfScope(pushed.Labels, fmt.Errorf("%w, also after the relabelling of the push port's scrape job", err))
+		}
+	}
 	s, err := exposition.NewSeries(h, ls)
 	if err != nil {
 		return nil, fmt.Errorf("%s, as job %q has it: %w", pushed.Labels, v.target.Config.JobName, err)
@@ -88,7 +105,7 @@ func (v *view) stored(h *ingest.Hasher, pushed *exposition.Series) (*exposition.
 }
 
 // pushed returns the series that a stored one was pushed as, as far as that can be told: relabelling is not undone.
-func (v *view) pushed(h *ingest.Hasher, stored *exposition.Series) *exposition.Series {
+func (v *view) pushed(h *ingest.Hasher, stored *exposition.Series, sc *scope.Scope) *exposition.Series {
 	if v.target == nil || v.target.Config.HonorLabels {
 		return stored
 	}
@@ -96,20 +113,20 @@ func (v *view) pushed(h *ingest.Hasher, stored *exposition.Series) *exposition.S
 	own := stored.Labels.Labels(&scratch)
 	b := labels.NewBuilder(own)
 	v.target.Public.Range(func(l labels.Label) {
-		if own.Get(l.Name) == l.Value {
+		if own.Get(l.Name) == l.Value && !sc.Labels().Has(l.Name) {
 			b.Set(l.Name, own.Get(model.ExportedLabelPrefix+l.Name))
 			b.Del(model.ExportedLabelPrefix + l.Name)
 		}
 	})
-	if s, err := exposition.NewSeries(h, b.Labels()); err == nil {
+	if s, err := exposition.NewSeries(h, b.Labels()); err == nil && contains(sc, s.Labels) {
 		return s
 	}
 	return stored
 }
 
 // keeps reports whether one series is stored as the other.
-func (v *view) keeps(h *ingest.Hasher, pushed, stored *exposition.Series) bool {
-	s, err := v.stored(h, pushed)
+func (v *view) keeps(h *ingest.Hasher, pushed, stored *exposition.Series, sc *scope.Scope) bool {
+	s, err := v.stored(h, pushed, sc)
 	return err == nil && s != nil && s.Key == stored.Key
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
+	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
@@ -109,7 +110,7 @@ func (l listsOf) Put(ctx context.Context, g groups.Group, list []byte) error {
 }
 
 // Append implements ingest.Appender as storage does: a value beats a stale marker.
-func (w *world) Append(_ context.Context, b *ingest.Batch) (res ingest.Result, err error) {
+func (w *world) Append(ctx context.Context, b *ingest.Batch) (res ingest.Result, err error) {
 	if w.takes > 0 {
 		time.Sleep(w.takes)
 	}
@@ -124,6 +125,7 @@ func (w *world) Append(_ context.Context, b *ingest.Batch) (res ingest.Result, e
 		require.NoError(w.t, err)
 		set, err := series.FromPairs(nil, pairs)
 		require.NoError(w.t, err)
+		require.True(w.t, contains(scope.Of(ctx), set), "%s is outside the scope of its batch", set)
 		if w.refuses != "" && string(set.Get("__name__")) == w.refuses {
 			res.Rejections.Add(ingest.TooManySeries, ingest.Counts{Samples: r.Floats.Len()}, set.String)
 			continue

@@ -93,7 +93,7 @@ func TestGoldenList(t *testing.T) {
 		_, err := DecodeList(was[:n])
 		require.Error(t, err, n)
 	}
-	_, err = DecodeList(append([]byte{2}, was[1:]...))
+	_, err = DecodeList(append([]byte{3}, was[1:]...))
 	require.ErrorContains(t, err, "unknown version")
 }
 

@@ -25,8 +25,11 @@ type Lists interface {
 // ErrFull is what Put returns when there is no room for another list.
 var ErrFull = errors.New("there are too many lists of pushed series")
 
-// listVersion is the first byte of a list; docs/formats/push.md draws the rest.
-const listVersion = 1
+// The version is the first byte of a list; docs/formats/push.md draws the rest. Only a list with a scope has the second one.
+const (
+	listVersion       = 1
+	scopedListVersion = 2
+)
 
 var errList = errors.New("the list of a group's series is damaged")
 
@@ -35,11 +38,17 @@ type List struct {
 	Common series.Labels
 	// Stay are the series that go on, Ends those that a push has left out and that end after a while.
 	Stay, Ends []series.Fingerprint
+	// Scope is that of the user who pushed last, as EncodeScope returns it.
+	Scope []byte
 }
 
 // Append encodes the list.
 func (l List) Append(b []byte) []byte {
-	b = append(b, listVersion)
+	if len(l.Scope) == 0 {
+		b = append(b, listVersion)
+	} else {
+		b = appendField(append(b, scopedListVersion), string(l.Scope))
+	}
 	b = binary.AppendUvarint(b, uint64(len(l.Common)))
 	b = append(b, l.Common...)
 	b = binary.AppendUvarint(b, uint64(len(l.Stay)))
@@ -53,19 +62,23 @@ func (l List) Append(b []byte) []byte {
 
 // DecodeList is the inverse of Append.
 func DecodeList(b []byte) (l List, err error) {
-	if len(b) == 0 || b[0] != listVersion {
+	if len(b) == 0 || b[0] != listVersion && b[0] != scopedListVersion {
 		return l, fmt.Errorf("%w: unknown version", errList)
 	}
-	n, k := binary.Uvarint(b[1:])
-	if k <= 0 || n > uint64(len(b)-1-k) {
+	version, b := b[0], b[1:]
+	if version == scopedListVersion {
+		if l.Scope, b, _ = cutField(b); len(l.Scope) == 0 {
+			return l, fmt.Errorf("%w: the scope is cut short", errList)
+		}
+	}
+	var ok bool
+	if l.Common, b, ok = cutField(b); !ok {
 		return l, fmt.Errorf("%w: labels are cut short", errList)
 	}
-	b = b[1+k:]
-	l.Common, b = series.Labels(b[:n:n]), b[n:]
 	if err := l.Common.Validate(); err != nil {
 		return l, fmt.Errorf("%w: %w", errList, err)
 	}
-	n, k = binary.Uvarint(b)
+	n, k := binary.Uvarint(b)
 	if k <= 0 || len(b[k:])%8 != 0 || n > uint64(len(b)-k)/8 {
 		return l, fmt.Errorf("%w: fingerprints are cut short", errList)
 	}

@@ -1,0 +1,99 @@
+package groups
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/storage/scope"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+var errScope = errors.New("the scope of a pushed group is corrupt")
+
+// Within returns the group that g names for a user with a scope: it also has the forced labels. It returns a
+// *scope.Violation if g has another value for one of them.
+func (g Group) Within(s *scope.Scope) (Group, error) {
+	forced := s.Labels()
+	if forced.IsEmpty() {
+		return g, nil
+	}
+	var own []pair
+	for name, value := range g.Labels {
+		if want := forced.Get(name); want != "" && value != "" && value != want {
+			return "", &scope.Violation{Matcher: labels.MustNewMatcher(labels.MatchEqual, name, want)}
+		}
+		own = append(own, pair{name, value})
+	}
+	forced.Range(func(l labels.Label) { own = append(own, pair{l.Name, l.Value}) })
+	return ofPairs(own), nil
+}
+
+// EncodeScope encodes a scope as docs/formats/push.md describes. The result is empty for nil.
+func EncodeScope(s *scope.Scope) []byte {
+	if s == nil {
+		return nil
+	}
+	b := appendField(nil, string(series.FromLabels(nil, s.Labels())))
+	for _, m := range s.Matchers()[s.Labels().Len():] {
+		b = appendField(appendField(append(b, byte(m.Type)), m.Name), m.Value)
+	}
+	return b
+}
+
+// DecodeScope is the inverse of EncodeScope.
+func DecodeScope(b []byte) (*scope.Scope, error) {
+	if len(b) == 0 {
+		return nil, nil
+	}
+	forced, b, ok := cutField(b)
+	if !ok || series.Labels(forced).Validate() != nil {
+		return nil, fmt.Errorf("%w: invalid labels", errScope)
+	}
+	var matchers []*labels.Matcher
+	for len(b) > 0 {
+		typ := labels.MatchType(b[0])
+		name, rest, hasName := cutField(b[1:])
+		value, rest, hasValue := cutField(rest)
+		if !hasName || !hasValue || typ > labels.MatchNotRegexp {
+			return nil, fmt.Errorf("%w: invalid matcher", errScope)
+		}
+		m, err := labels.NewMatcher(typ, string(name), string(value))
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", errScope, err)
+		}
+		matchers, b = append(matchers, m), rest
+	}
+	builder := labels.NewScratchBuilder(4)
+	for name, value := range series.Labels(forced).All() {
+		builder.Add(string(name), string(value))
+	}
+	s := scope.New(builder.Labels(), matchers)
+	if s == nil {
+		return nil, fmt.Errorf("%w: it is empty", errScope)
+	}
+	return s, nil
+}
+
+// ScopeOf returns the Scope of an encoded list without decoding the rest.
+func ScopeOf(list []byte) []byte {
+	if len(list) == 0 || list[0] != scopedListVersion {
+		return nil
+	}
+	encoded, _, _ := cutField(list[1:])
+	return encoded
+}
+
+func appendField(b []byte, s string) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
+}
+
+func cutField(b []byte) (field, rest []byte, ok bool) {
+	n, k := binary.Uvarint(b)
+	if k <= 0 || n > uint64(len(b)-k) {
+		return nil, nil, false
+	}
+	return b[k:][:n:n], b[k:][n:], true
+}
