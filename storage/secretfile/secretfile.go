@@ -54,6 +54,12 @@ func Inline(c config.HTTPClientConfig) (_ config.HTTPClientConfig, paths []strin
 	return c, paths
 }
 
+// Read returns the secret in a file, without surrounding white space.
+func Read(path string) (string, error) {
+	secret, _, err := read(path)
+	return secret, err
+}
+
 // read returns the secret in a file, without surrounding white space. converted is set unless the file is UTF-8 without
 // a byte-order mark.
 func read(path string) (secret string, converted bool, err error) {
@@ -102,6 +108,5 @@ func (m manager) Fetch(_ context.Context, ref string) (string, error) {
 	if !m[ref] {
 		return "", fmt.Errorf("secret references such as %q are not supported", ref)
 	}
-	secret, _, err := read(ref)
-	return secret, err
+	return Read(ref)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/ingest/dedup"
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/ingest/push"
@@ -31,6 +32,8 @@ type Barograph struct {
 	Follow Section `yaml:"follow,omitempty"`
 	// Backup makes the cluster back itself up continuously. Use File.Backup, which tells whether it is given.
 	Backup Backup `yaml:"backup,omitempty"`
+	// Access turns access control on. A reload changes it. File.Users has the result.
+	Access *access.Settings `yaml:"access,omitempty"`
 }
 
 // Limits are what writers are held to. Each refusal names its limit in an err-barograph-... id and

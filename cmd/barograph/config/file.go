@@ -19,6 +19,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/cluster/discover/kinds"
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/ingest/otlp"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/ruler/notify"
@@ -64,7 +65,8 @@ type File struct {
 	rules       []rules.Source
 	alerting    *notify.Config
 	regions     []*Region
-	follow      *Follow // nil unless the node belongs to a copy
+	follow      *Follow       // nil unless the node belongs to a copy
+	users       *access.Users // nil without barograph.access
 }
 
 // Global are the settings that Prometheus keeps under global. Those that jobs inherit are explained at job.Config.
@@ -158,11 +160,13 @@ func (f *File) parse(data []byte) (*yaml.Node, error) {
 		Barograph struct {
 			Retention struct{ Time *Duration }
 			Backup    *struct{}
+			Access    yaml.Node
 		}
 	}
 	_ = doc.Decode(&names) // It was decoded before.
 	f.zeroRetention = names.Barograph.Retention.Time != nil && f.Barograph.Retention.Time == 0
 	f.hasBackup = names.Barograph.Backup != nil
+	f.Barograph.Access = access.Complete(f.Barograph.Access, &names.Barograph.Access)
 	f.RuleFiles = slices.DeleteFunc(f.RuleFiles, func(name string) bool { return name == "" })
 	f.noName = len(f.RuleFiles) < len(names.RuleFiles) // The library leaves out those that are null.
 	return doc, nil

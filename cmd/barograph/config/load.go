@@ -36,7 +36,7 @@ func (r fileReader) read(path string) (*File, error) {
 		return nil, err
 	}
 	all := &FileError{}
-	for _, err := range []error{r.rules(f), r.alerting(f, path), r.jobs(f, path), r.otlp(f, path)} {
+	for _, err := range []error{r.rules(f), r.alerting(f, path), r.jobs(f, path), r.otlp(f, path), r.access(f, path)} {
 		all.errs = append(all.errs, yamlfile.List(err)...)
 	}
 	if len(all.errs) > 0 {
@@ -129,7 +129,14 @@ func (c *Flags) Load() (*File, error) {
 	if c.Cluster.Name != "" {
 		reader.node = c.Name
 	}
-	return reader.read(c.ConfigFile)
+	f, err := reader.read(c.ConfigFile)
+	if err != nil {
+		return nil, err
+	}
+	if err := f.checkWebUsers(&c.Web); err != nil {
+		return nil, err
+	}
+	return f, nil
 }
 
 // Jobs returns the scrape jobs, except those whose service discovery this build lacks.

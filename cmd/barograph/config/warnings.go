@@ -17,7 +17,7 @@ func (f *File) warnings() (all []string) {
 			all = append(all, fmt.Sprintf("job %q: %s", c.JobName, w))
 		}
 	}
-	return all
+	return append(all, f.users.Warnings()...)
 }
 
 func zeroRetention(setting string, actual Duration) string {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/discover"
 	"github.com/barograph-db/barograph/cluster/trust"
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/page"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
@@ -46,6 +47,7 @@ type Node struct {
 	isStandby bool        // The node belongs to a standby that has not been promoted.
 	limits    *limit.Limiter
 	trust     *trust.Store // nil on a standalone node
+	guard     *access.Guard
 	page      http.Handler
 	external  *url.URL // where the node is reached
 	listeners []net.Listener
@@ -146,9 +148,10 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	})
 	n.quitting, n.quit = context.WithCancel(context.Background())
 	n.cfg.LogFeatures(n.logger)
+	n.openAccess(file)
 	alerting()
 	n.apply(file)
-	n.handler.Store(newMux(n.waitingRoutes()))
+	n.handler.Store(n.newMux(access.MainPort, n.waitingRoutes()))
 	return n, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	promconfig "github.com/prometheus/common/config"
 
 	"github.com/barograph-db/barograph/cluster/remote"
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/querier/regions"
@@ -75,7 +76,7 @@ func (n *Node) regional(w http.ResponseWriter, r *http.Request) {
 	inner := *r
 	inner.URL = &u
 	if r.Method != http.MethodGet && r.Method != http.MethodHead && r.Method != http.MethodOptions {
-		if _, pattern := m.Handler(&inner); posts[pattern] != reads {
+		if _, pattern := m.Handler(&inner); effectOf(pattern) != access.Reads {
 			http.NotFound(w, r)
 			return
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/page"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest"
@@ -30,6 +31,8 @@ func (n *Node) earlyRoutes() []route {
 		{"GET /api/v1/openapi.yaml", f(n.serveOpenAPI)},
 		{"GET /api/v1/status/nodes", f(n.monitor.ServeNodes)},
 		{"GET /api/v1/status/problems", f(n.monitor.ServeProblems)},
+		{"GET /api/v1/status/user", f(n.guard.ServeUser)},
+		{"GET /login", f(n.guard.ServeLogin)},
 		{"GET /-/healthy", f(healthy)},
 		{"GET /health", f(healthy)},
 		{"GET /-/ready", f(n.ready)},
@@ -85,27 +88,47 @@ func (n *Node) acknowledged(next http.Handler) http.Handler {
 // place in a cluster: all but the early ones are unavailable rather than not there.
 func (n *Node) waitingRoutes() []route {
 	f := func(h http.HandlerFunc) http.Handler { return h }
-	return append(n.earlyRoutes(), route{"GET /api/v1/notifications", f(n.monitor.ServeNotifications)}, route{"GET /api/v1/status/walreplay", f(n.serveReplay)}, route{"/", f(func(w http.ResponseWriter, _ *http.Request) {
+	return append(n.earlyRoutes(), route{"GET /api/v1/notifications", f(n.monitor.ServeNotifications)}, route{"GET /api/v1/status/walreplay", f(n.serveReplay)}, route{access.Fallback, f(func(w http.ResponseWriter, _ *http.Request) {
 		server.Unavailable(w, "starting", "Barograph is starting.")
 	})})
 }
 
-// mux serves routes. It refuses to pages of other sites whatever may change something.
+// mux serves routes.
 type mux struct {
 	http.ServeMux
 	routes []route
 }
 
+// newMux serves routes as they are. The ports of a node use Node.newMux.
 func newMux(routes []route) *mux {
 	m := &mux{routes: routes}
-	sites := http.NewCrossOriginProtection()
 	for _, r := range routes {
-		if posts[r.pattern] != reads {
-			r.handler = sites.Handler(r.handler) // GET, HEAD and OPTIONS pass.
-		}
 		m.Handle(r.pattern, r.handler)
 	}
 	return m
+}
+
+// newMux serves the routes of a port to the users who may call them. It refuses to pages of other sites whatever may change
+// something.
+func (n *Node) newMux(port access.Port, routes []route) *mux {
+	sites := http.NewCrossOriginProtection()
+	protected := make([]route, len(routes))
+	for i, r := range routes {
+		h := r.handler
+		listed, _ := access.Lookup(port, r.pattern)
+		if listed.Effect != access.Reads {
+			h = sites.Handler(h)
+		}
+		h = n.guard.Protect(port, r.pattern, h)
+		protected[i] = route{r.pattern, h}
+	}
+	return newMux(protected)
+}
+
+// effectOf returns the effect of a route of the main port.
+func effectOf(pattern string) access.Effect {
+	r, _ := access.Lookup(access.MainPort, pattern)
+	return r.Effect
 }
 
 // root serves the routes of the moment.

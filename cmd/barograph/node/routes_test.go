@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/ingest/push"
 )
 
 // routePatterns are all routes of a node in a cluster.
@@ -22,19 +25,20 @@ func routePatterns(t *testing.T) []string {
 	return patterns
 }
 
-// Each route that takes more than GET is known to read, or to change something.
-func TestPostsAreKnown(t *testing.T) {
-	patterns := routePatterns(t)
-	for _, p := range patterns {
-		method, _, ok := strings.Cut(p, " ")
-		require.True(t, ok, "%s takes any method", p)
-		if method != http.MethodGet && method != http.MethodOptions {
-			require.Contains(t, posts, p, "give it an effect in posts.go")
-		}
+// The table of package access has exactly the routes of a node.
+func TestRoutesAreListed(t *testing.T) {
+	listed := map[access.Port][]string{}
+	for _, r := range access.Routes() {
+		listed[r.Port] = append(listed[r.Port], r.Pattern)
 	}
-	for p := range posts {
-		require.True(t, slices.Contains(patterns, p), "%s is no route", p)
+	require.ElementsMatch(t, listed[access.MainPort], routePatterns(t), "give each route a role in access/routes.go")
+
+	s := &stack{Node: &Node{}}
+	var patterns []string
+	for _, r := range slices.Concat(s.pushRoutes(http.NotFoundHandler()), s.pushPortRoutes(push.NewPort(push.PortOptions{Gateway: &push.Gateway{}}))) {
+		patterns = append(patterns, r.pattern)
 	}
+	require.ElementsMatch(t, listed[access.PushPort], patterns, "give each route a role in access/routes.go")
 }
 
 // A dashboard's browser or proxy sends the Origin of its own page along. What it reads is answered, what may change something is not.
@@ -47,15 +51,19 @@ func TestRequestsOfOtherPages(t *testing.T) {
 		"browser": {"Origin", "https://elsewhere.example", "Sec-Fetch-Site", "cross-site"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for pattern, effect := range posts {
+			for _, route := range access.Routes() {
+				pattern := route.Pattern
 				method, path, _ := strings.Cut(pattern, " ")
+				if route.Port != access.MainPort || method == http.MethodGet || method == http.MethodOptions {
+					continue
+				}
 				if strings.HasPrefix(path, "/api/v1/cluster/") {
 					continue // There is none.
 				}
 				for _, prefix := range []string{"", "/prometheus"} {
 					resp, text := r.do(method, prefix+strings.NewReplacer("{", "", "}", "").Replace(path), "query=1&match[]=up&start=0&end=1&step=1",
 						append(header, "Content-Type", "application/x-www-form-urlencoded")...)
-					require.Equal(t, effect != reads, resp.StatusCode == http.StatusForbidden, "%s: %d %s", pattern, resp.StatusCode, text)
+					require.Equal(t, route.Effect != access.Reads, resp.StatusCode == http.StatusForbidden, "%s: %d %s", pattern, resp.StatusCode, text)
 				}
 			}
 		})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest"
@@ -173,7 +174,7 @@ func (s *stack) join(c *scope) error {
 		early = append(early, route{r.Pattern, r.Handler})
 		s.routes = append(s.routes, route{r.Pattern, r.Handler})
 	}
-	s.handler.Store(newMux(early))
+	s.handler.Store(s.newMux(access.MainPort, early))
 	running, leave := context.WithCancel(context.WithoutCancel(c.ctx))
 	done := make(chan error, 1)
 	go func() {
@@ -215,7 +216,7 @@ func (s *stack) shutDownServerOnStop(c *scope) error {
 
 // serve mounts all routes, and makes the node ready.
 func (s *stack) serve(c *scope) error {
-	s.handler.Store(newMux(s.allowed(append(s.earlyRoutes(), s.routes...))))
+	s.handler.Store(s.newMux(access.MainPort, s.allowed(append(s.earlyRoutes(), s.routes...))))
 	s.setPhase(problems.Serving)
 	s.logger.Info("Ready", "after", time.Since(s.started).Round(time.Millisecond))
 	// New writes are rejected while the connections are still open, so that senders know that they should retry.

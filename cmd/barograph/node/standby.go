@@ -14,6 +14,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest/follow"
@@ -139,10 +140,10 @@ func (n *Node) allowed(routes []route) []route {
 	if !n.isStandby {
 		return routes
 	}
-	routes = slices.DeleteFunc(routes, func(r route) bool { return posts[r.pattern] == stores })
-	for pattern, effect := range posts {
-		if effect == stores {
-			routes = append(routes, route{pattern, http.HandlerFunc(refuseWrite)})
+	routes = slices.DeleteFunc(routes, func(r route) bool { return effectOf(r.pattern) == access.Stores })
+	for _, r := range access.Routes() {
+		if r.Port == access.MainPort && r.Effect == access.Stores {
+			routes = append(routes, route{r.Pattern, http.HandlerFunc(refuseWrite)})
 		}
 	}
 	return routes

@@ -1,0 +1,107 @@
+package access
+
+import (
+	"crypto/tls"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/barograph-db/barograph/storage/scope"
+)
+
+// tenantHeader is X-Scope-OrgID in its canonical form.
+const tenantHeader = "X-Scope-Orgid"
+
+// authenticate returns the account of a request. It is nil, without a refusal, if the request has no credentials and there
+// is no anonymous user.
+func (g *Guard) authenticate(users *Users, r *http.Request) (*account, *refusal) {
+	headers := r.Header["Authorization"]
+	switch {
+	case len(headers) > 1:
+		return nil, refuse(wrongCredentials, "the request has more than one Authorization header")
+	case len(headers) == 1:
+		return g.byHeader(users, r, headers[0])
+	case r.TLS != nil && len(r.TLS.PeerCertificates) > 0 && len(users.byCertificate) > 0:
+		// If no user has a certificate, certificates are not credentials, and only decide who may connect.
+		return users.ofCertificate(r.TLS)
+	}
+	return users.anonymous, nil
+}
+
+func (g *Guard) byHeader(users *Users, r *http.Request, header string) (*account, *refusal) {
+	if scheme, token, _ := strings.Cut(header, " "); strings.EqualFold(scheme, "Bearer") {
+		return g.byBearer(users, r, strings.TrimSpace(token))
+	}
+	name, password, ok := r.BasicAuth()
+	if !ok {
+		return nil, refuse(wrongCredentials, "the Authorization header has neither a bearer token nor a user name and password")
+	}
+	if a := users.byToken[users.key.hash(password)]; a != nil && (name == a.name || name == "") {
+		return a, nil
+	}
+	a, err := g.passwords.check(r.Context(), users, name, password)
+	switch {
+	case err != nil:
+		return nil, refuse(busy, "too many passwords are waiting to be checked; retry, or use a token")
+	case a == nil:
+		return nil, refuse(wrongCredentials, "the user name or password is wrong")
+	}
+	return a, nil
+}
+
+func (g *Guard) byBearer(users *Users, _ *http.Request, token string) (*account, *refusal) {
+	if a := users.byToken[users.key.hash(token)]; a != nil {
+		return a, nil
+	}
+	return nil, refuse(wrongCredentials, "the token is not valid")
+}
+
+func (u *Users) ofCertificate(state *tls.ConnectionState) (*account, *refusal) {
+	if len(state.VerifiedChains) == 0 {
+		return nil, refuse(wrongCredentials, "the client certificate was not verified; the client_auth_type of --web.config.file must be VerifyClientCertIfGiven or RequireAndVerifyClientCert")
+	}
+	leaf := state.VerifiedChains[0][0]
+	names := slices.Concat([]string{leaf.Subject.CommonName}, leaf.DNSNames, leaf.EmailAddresses)
+	for _, uri := range leaf.URIs {
+		names = append(names, uri.String())
+	}
+	var found *account
+	for _, name := range names {
+		if a := u.byCertificate[name]; a != nil {
+			if found != nil && found != a {
+				return nil, refuse(wrongCredentials, "the client certificate has the names of several users")
+			}
+			found = a
+		}
+	}
+	if found == nil {
+		return nil, refuse(wrongCredentials, "the client certificate belongs to no user")
+	}
+	return found, nil
+}
+
+// chooseTenant returns the user as whom an account acts in a request.
+func (u *Users) chooseTenant(a *account, r *http.Request) (*scope.User, *refusal) {
+	if u.tenantLabel == "" {
+		return a.user, nil
+	}
+	values := r.Header[tenantHeader]
+	switch {
+	case len(values) > 1 || len(values) == 1 && strings.Contains(values[0], "|"):
+		return nil, refuse(noTenant, "X-Scope-OrgID must name exactly one tenant")
+	case len(values) == 1 && values[0] != "":
+		if user := a.byTenant[values[0]]; user != nil {
+			return user, nil
+		}
+		if a.user != nil && a.user.Scope.Labels().Get(u.tenantLabel) == values[0] {
+			return a.user, nil
+		}
+		return nil, a.deny(wrongTenant, fmt.Sprintf("may not use the tenant %.150q of the header X-Scope-OrgID", values[0]))
+	case a.user != nil:
+		return a.user, nil
+	case len(a.tenants) == 1:
+		return a.byTenant[a.tenants[0]], nil
+	}
+	return nil, refuse(noTenant, fmt.Sprintf("user %q has several tenants; choose one with the header X-Scope-OrgID", a.name))
+}

@@ -1,0 +1,120 @@
+package access
+
+import (
+	"context"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barograph-db/barograph/storage/scope"
+)
+
+// Options of a Guard.
+type Options struct {
+	// ScopesSupported reports whether all nodes are known to enforce scopes. Until then scoped users get 503. It is required.
+	ScopesSupported func() bool
+	// Identified is called with the user of a request as soon as that is known, even if the request is then refused. It may
+	// be nil.
+	Identified func(context.Context, *scope.User)
+	// Registerer may be nil.
+	Registerer prometheus.Registerer
+}
+
+// Guard protects the routes of a node. Its methods may be called concurrently.
+type Guard struct {
+	opts      Options
+	users     atomic.Pointer[Users] // nil if access control is off
+	passwords *passwords
+	metrics   *metrics
+}
+
+// NewGuard returns a Guard for the users, which may be nil.
+func NewGuard(users *Users, opts Options) *Guard {
+	if opts.Identified == nil {
+		opts.Identified = func(context.Context, *scope.User) {}
+	}
+	m := newMetrics(opts.Registerer)
+	g := &Guard{opts: opts, passwords: newPasswords(m), metrics: m}
+	g.Set(users)
+	return g
+}
+
+// Set replaces the users for all later requests. Nil turns access control off.
+func (g *Guard) Set(users *Users) {
+	g.users.Store(users)
+	if users == nil {
+		users = &Users{}
+	}
+	g.passwords.retain(users.hashes)
+	count := len(users.byName)
+	if users.anonymous != nil {
+		count++
+	}
+	g.metrics.users.Set(float64(count))
+}
+
+// Protect returns a handler that passes on only those requests whose users may call the route, with the user in their context.
+func (g *Guard) Protect(port Port, pattern string, next http.Handler) http.Handler {
+	route, listed := Lookup(port, pattern)
+	if listed && route.Roles == Public {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		users := g.users.Load()
+		if users == nil {
+			next.ServeHTTP(w, r)
+			return
+		}
+		if !listed {
+			g.refuse(w, r, plain, refuse(unlisted, "no role may use this route"))
+			return
+		}
+		a, user, refused := g.authorize(users, &route, r)
+		if refused != nil {
+			g.refuse(w, r, route.format, refused)
+			return
+		}
+		next.ServeHTTP(w, r.WithContext(scope.WithUser(context.WithValue(r.Context(), rolesKey{}, a.roles), user)))
+	})
+}
+
+func (g *Guard) authorize(users *Users, route *Route, r *http.Request) (*account, *scope.User, *refusal) {
+	a, refused := g.authenticate(users, r)
+	if refused != nil {
+		return nil, nil, refused
+	}
+	if a == nil {
+		return nil, nil, refuse(noCredentials, "authentication is required")
+	}
+	user, refused := users.chooseTenant(a, r)
+	if refused == nil {
+		g.opts.Identified(r.Context(), user)
+	} else {
+		g.opts.Identified(r.Context(), &scope.User{Name: a.name, Scope: a.reach})
+	}
+	switch {
+	case a.roles&route.Roles == 0:
+		refused = a.deny(missingRole, "does not have the role "+route.Roles.String())
+	case a.reach != nil && !route.Scoped:
+		refused = a.deny(notScoped, "has a scope, and this route can't be restricted to one")
+	case refused == nil && a.reach != nil && !g.opts.ScopesSupported():
+		refused = refuse(notUpgraded, "users with a scope are served once this node has joined its cluster, and all nodes have been upgraded to a version that supports scopes")
+	}
+	return a, user, refused
+}
+
+func (g *Guard) refuse(w http.ResponseWriter, r *http.Request, format format, f *refusal) {
+	g.metrics.refused[f.reason].Inc()
+	f.write(w, r, format)
+}
+
+// MayReadStatus reports whether the caller of a public route may see details about the node and its cluster.
+func (g *Guard) MayReadStatus(r *http.Request) bool {
+	users := g.users.Load()
+	if users == nil {
+		return true
+	}
+	a, _ := g.authenticate(users, r)
+	return a != nil && a.roles&Read != 0 && a.reach == nil
+}

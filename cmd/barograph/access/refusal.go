@@ -1,0 +1,101 @@
+package access
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// reason is why a request is refused.
+type reason uint8
+
+const (
+	noCredentials reason = iota
+	wrongCredentials
+	missingRole
+	notScoped
+	noTenant
+	wrongTenant
+	unlisted
+	busy
+	notUpgraded
+)
+
+// reasons has the label of each reason in the metrics, and its HTTP status.
+var reasons = [...]struct {
+	label  string
+	status int
+}{
+	noCredentials:    {"no_credentials", http.StatusUnauthorized},
+	wrongCredentials: {"wrong_credentials", http.StatusUnauthorized},
+	missingRole:      {"missing_role", http.StatusForbidden},
+	notScoped:        {"scoped_user", http.StatusForbidden},
+	noTenant:         {"no_tenant", http.StatusBadRequest},
+	wrongTenant:      {"wrong_tenant", http.StatusForbidden},
+	unlisted:         {"unlisted_route", http.StatusForbidden},
+	busy:             {"busy", http.StatusServiceUnavailable}, // Prometheus does not retry a 429 by default.
+	notUpgraded:      {"not_upgraded", http.StatusServiceUnavailable},
+}
+
+// errorKinds has the errorType of the JSON API and the gRPC code of OTLP for each status.
+var errorKinds = map[int]struct {
+	errorType string
+	code      uint64
+}{
+	http.StatusBadRequest:         {"bad_data", 3},
+	http.StatusUnauthorized:       {"unauthorized", 16},
+	http.StatusForbidden:          {"forbidden", 7},
+	http.StatusServiceUnavailable: {"unavailable", 14},
+}
+
+// refusal is the response to a request that may not be served. Its text never contains credentials.
+type refusal struct {
+	reason reason
+	text   string
+}
+
+func refuse(why reason, text string) *refusal { return &refusal{why, text} }
+
+// deny refuses something to a user. The anonymous user is asked for credentials instead.
+func (a *account) deny(why reason, predicate string) *refusal {
+	if a.name == Anonymous {
+		return refuse(noCredentials, "authentication is required: the anonymous user "+predicate)
+	}
+	return refuse(why, fmt.Sprintf("user %q %s", a.name, predicate))
+}
+
+// write responds in the format of the route's own errors.
+func (f *refusal) write(w http.ResponseWriter, r *http.Request, format format) {
+	status := reasons[f.reason].status
+	switch status {
+	case http.StatusUnauthorized:
+		w.Header().Add("WWW-Authenticate", `Basic realm="Barograph", charset="UTF-8"`)
+		w.Header().Add("WWW-Authenticate", `Bearer realm="Barograph"`)
+	case http.StatusServiceUnavailable:
+		w.Header().Set("Retry-After", "5")
+	}
+	kind := errorKinds[status]
+	switch {
+	case format == envelope:
+		writeJSON(w, status, map[string]any{"status": "error", "errorType": kind.errorType, "error": f.text})
+	case format == otlp && strings.HasPrefix(r.Header.Get("Content-Type"), "application/json"):
+		writeJSON(w, status, map[string]any{"code": kind.code, "message": f.text})
+	case format == otlp: // A google.rpc.Status.
+		body := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), kind.code)
+		body = protowire.AppendString(protowire.AppendTag(body, 2, protowire.BytesType), f.text)
+		w.Header().Set("Content-Type", "application/x-protobuf")
+		w.WriteHeader(status)
+		_, _ = w.Write(body) // An error means that the client has closed the connection.
+	default:
+		http.Error(w, f.text, status)
+	}
+}
+
+func writeJSON(w http.ResponseWriter, status int, body any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(body) // An error means that the client has closed the connection.
+}

@@ -1,0 +1,233 @@
+package access
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/barograph-db/barograph/cmd/barograph/page"
+)
+
+// Port is one of a node's HTTP servers.
+type Port uint8
+
+// The ports.
+const (
+	MainPort Port = 1 << iota // --web.listen-address
+	PushPort                  // --push.listen-address
+)
+
+// Effect is what a request may do to what the node holds.
+type Effect uint8
+
+const (
+	// Changes is the effect of every route that is not known to read. A browser may send such a request for a page of another
+	// site, with the certificate or password of its user, so that is refused.
+	Changes Effect = iota
+	// Reads is answered for any origin: a proxy passes on the Origin of its own page, and a browser hides a response without
+	// CORS headers from the page that asked.
+	Reads
+	// Stores changes samples or rules, and is refused by a standby.
+	Stores
+)
+
+// format is that of a route's errors.
+type format uint8
+
+const (
+	plain format = iota
+	envelope
+	otlp
+)
+
+// Route says who may call a URL. That also holds below the route prefixes, and below /region/NAMES.
+type Route struct {
+	Port Port
+	// Pattern is that of http.ServeMux.
+	Pattern string
+	// Roles has the roles of which a user needs one, or is Public.
+	Roles  Roles
+	Effect Effect
+	// Scoped is set if users with a scope may call the route. Its handler must then enforce the scope, or reveal no data.
+	Scoped bool
+	// Audited is set if calls are written to the audit log.
+	Audited bool
+
+	format format
+}
+
+type flags uint8
+
+const (
+	scoped flags = 1 << iota
+	audited
+	inJSON // Errors have the JSON envelope of the API.
+	inOTLP
+	options // The path also answers OPTIONS, with an empty response and for everybody.
+
+	api = inJSON | options
+)
+
+// row has the routes of one path that differ only in their methods.
+type row struct {
+	ports   Port
+	methods string
+	path    string
+	roles   Roles
+	effect  Effect
+	flags   flags
+}
+
+const bothPorts = MainPort | PushPort
+
+// table has all routes except for the addresses of the web page.
+var table = []row{
+	{bothPorts, "GET", "/-/healthy", Public, Reads, scoped},
+	{bothPorts, "GET", "/-/ready", Public, Reads, scoped},
+	{MainPort, "GET", "/health", Public, Reads, scoped},
+	{MainPort, "GET", "/ready", Public, Reads, scoped},
+	{MainPort, "GET", "/login", Public, Reads, scoped},
+	{MainPort, "GET", "/api/v1/status/user", Public, Reads, scoped | inJSON},
+	{MainPort, "GET", page.Files, Public, Reads, scoped},
+	{PushPort, "GET", "/{$}", Public, Reads, scoped},
+	{MainPort, "GET", "/api/v1/openapi.yaml", allRoles, Reads, scoped},
+	{MainPort, "GET", "/api/v1/status/buildinfo", allRoles, Reads, scoped | api},
+
+	{MainPort, "GET POST", "/api/v1/query", Read, Reads, scoped | api},
+	{MainPort, "GET POST", "/api/v1/query_range", Read, Reads, scoped | api},
+	{MainPort, "GET POST", "/api/v1/query_exemplars", Read, Reads, scoped | api},
+	{MainPort, "GET POST", "/api/v1/format_query", Read, Reads, scoped | api},
+	{MainPort, "GET POST", "/api/v1/parse_query", Read, Reads, scoped | api},
+	{MainPort, "GET POST", "/api/v1/series", Read, Reads, scoped | api},
+	{MainPort, "GET POST", "/api/v1/labels", Read, Reads, scoped | api},
+	{MainPort, "GET", "/api/v1/label/{name}/values", Read, Reads, scoped | api},
+	{MainPort, "GET", "/api/v1/metadata", Read, Reads, scoped | api},
+	{MainPort, "POST", "/api/v1/read", Read, Reads, scoped | options},
+	{MainPort, "GET", "/federate", Read, Reads, scoped},
+	{MainPort, "GET", "/api/v1/rules", Read, Reads, scoped | api},
+	{MainPort, "GET", "/api/v1/alerts", Read, Reads, scoped | api},
+	{MainPort, "GET", "/api/v1/features", Read, Reads, scoped | api},
+	{MainPort, "GET", "/api/v1/status/tsdb", Read, Reads, scoped | api},
+	{MainPort, "GET POST", "/api/v1/status/empty", Read, Reads, scoped | api},
+	{MainPort, "GET", "/api/v1/status/active_queries", Read, Reads, scoped | api},
+	{PushPort, "GET", "/metrics", Read, Reads, scoped},
+	{PushPort, "GET", "/api/v1/metrics", Read, Reads, scoped | inJSON},
+
+	{MainPort, "GET", "/metrics", Read, Reads, 0},
+	{MainPort, "GET", "/api/v1/targets", Read, Reads, api},
+	{MainPort, "GET", "/api/v1/targets/metadata", Read, Reads, api},
+	{MainPort, "GET", "/api/v1/targets/relabel_steps", Read, Reads, api},
+	{MainPort, "GET", "/api/v1/scrape_pools", Read, Reads, api},
+	{MainPort, "GET", "/api/v1/alertmanagers", Read, Reads, api},
+	{MainPort, "GET", "/api/v1/notifications", Read, Reads, api},
+	{MainPort, "GET", "/api/v1/notifications/live", Read, Reads, api},
+	{MainPort, "GET", "/api/v1/status/flags", Read, Reads, api},
+	{MainPort, "GET", "/api/v1/status/runtimeinfo", Read, Reads, api},
+	{MainPort, "GET", "/api/v1/status/tsdb/blocks", Read, Reads, api},
+	{MainPort, "GET", "/api/v1/status/walreplay", Read, Reads, api},
+	{MainPort, "GET", "/api/v1/status/self_metrics", Read, Reads, api},
+	{MainPort, "GET", "/api/v1/status/nodes", Read, Reads, inJSON},
+	{MainPort, "GET", "/api/v1/status/problems", Read, Reads, inJSON},
+	{MainPort, "GET", "/api/v1/cluster/status", Read, Reads, inJSON},
+	{MainPort, "GET", "/api/v1/cluster/regroup", Read, Reads, inJSON},
+	{PushPort, "GET", "/api/v1/status", Read, Reads, inJSON},
+
+	{MainPort, "POST", "/api/v1/write", Write, Stores, scoped},
+	{MainPort, "POST", "/api/v1/push", Write, Stores, scoped},
+	{MainPort, "POST", "/api/v1/receive", Write, Stores, scoped},
+	{MainPort, "POST", "/api/v1/otlp/v1/metrics", Write, Stores, scoped | inOTLP},
+	{MainPort, "POST", "/otlp/v1/metrics", Write, Stores, scoped | inOTLP},
+	{MainPort, "POST", "/api/v1/import/prometheus", Write, Stores, scoped},
+	{MainPort, "GET", "/api/v1/import/chunks", Write, Reads, scoped},
+	{MainPort, "POST", "/api/v1/import/chunks", Write, Stores, scoped},
+	{MainPort, "POST", "/api/v1/import/catalog", Write, Stores, scoped | audited},
+	{bothPorts, "PUT POST DELETE", "/metrics", Write, Stores, scoped},
+	{bothPorts, "PUT POST DELETE", "/metrics/{group...}", Write, Stores, scoped},
+
+	{MainPort, "GET", "/config/v1/rules", Read | Rules, Reads, scoped},
+	{MainPort, "GET", "/config/v1/rules/{namespace}", Read | Rules, Reads, scoped},
+	{MainPort, "GET", "/config/v1/rules/{namespace}/{group}", Read | Rules, Reads, scoped},
+	{MainPort, "POST DELETE", "/config/v1/rules/{namespace}", Rules, Stores, scoped | audited},
+	{MainPort, "DELETE", "/config/v1/rules/{namespace}/{group}", Rules, Stores, scoped | audited},
+
+	{MainPort, "POST", "/api/v1/region", Copy, Reads, 0},
+	{MainPort, "POST", "/api/v1/region/follow", Copy, Reads, 0},
+
+	{MainPort, "POST PUT", "/api/v1/admin/tsdb/delete_series", Admin, Stores, scoped | audited | api},
+	{MainPort, "POST PUT", "/api/v1/admin/tsdb/clean_tombstones", Admin, Changes, audited | api},
+	{MainPort, "POST PUT", "/api/v1/admin/tsdb/snapshot", Admin, Changes, audited | api},
+	{MainPort, "POST", "/api/v1/admin/storage/flush", Admin, Changes, audited | api},
+	{MainPort, "POST", "/api/v1/admin/storage/seal", Admin, Changes, audited | api},
+	{MainPort, "POST", "/api/v1/admin/storage/downsample", Admin, Changes, audited | api},
+	{MainPort, "POST", "/api/v1/admin/queries/end", Admin, Changes, audited | api},
+	{MainPort, "POST", "/api/v1/admin/backup", Admin, Changes, audited | inJSON},
+	{MainPort, "POST", "/api/v1/cluster/drain", Admin, Changes, audited | inJSON},
+	{MainPort, "POST", "/api/v1/cluster/remove", Admin, Changes, audited | inJSON},
+	{MainPort, "POST", "/api/v1/cluster/recover", Admin, Changes, audited | inJSON},
+	{MainPort, "POST", "/api/v1/cluster/promote", Admin, Changes, audited | inJSON},
+	{MainPort, "POST", "/api/v1/cluster/demote", Admin, Changes, audited | inJSON},
+	{MainPort, "POST", "/api/v1/cluster/regroup", Admin, Changes, audited | inJSON},
+	{MainPort, "POST", "/api/v1/cluster/regroup/pause", Admin, Changes, audited | inJSON},
+	{MainPort, "POST PUT", "/-/reload", Admin, Changes, audited},
+	{bothPorts, "POST PUT", "/-/quit", Admin, Changes, audited},
+	{MainPort, "GET", "/api/v1/status/config", Admin, Reads, api},
+	{MainPort, "GET", "/api/v1/scrape_pools/config", Admin, Reads, api},
+	{MainPort, "GET", "/debug/pprof/", Admin, Reads, 0},
+	{MainPort, "GET", "/debug/pprof/cmdline", Admin, Reads, 0},
+	{MainPort, "GET", "/debug/pprof/profile", Admin, Reads, 0},
+	{MainPort, "GET POST", "/debug/pprof/symbol", Admin, Reads, 0},
+	{MainPort, "GET", "/debug/pprof/trace", Admin, Reads, 0},
+}
+
+// Fallback is the pattern with which a starting node answers 503 for the routes that it does not have yet. It is public, and
+// not one of the Routes.
+const Fallback = "/"
+
+// Routes returns all routes of all ports.
+func Routes() []Route { return slices.Clone(routes()) }
+
+var routes = sync.OnceValue(func() (all []Route) {
+	rows := slices.Clone(table)
+	for _, address := range page.Addresses {
+		rows = append(rows, row{MainPort, "GET", address, Public, Reads, scoped})
+	}
+	for _, r := range rows {
+		for _, port := range []Port{MainPort, PushPort} {
+			if r.ports&port != 0 {
+				all = append(all, r.routes(port)...)
+			}
+		}
+	}
+	return all
+})
+
+func (r row) routes(port Port) (all []Route) {
+	route := Route{Port: port, Roles: r.roles, Effect: r.effect, Scoped: r.flags&scoped != 0, Audited: r.flags&audited != 0}
+	if r.flags&inJSON != 0 {
+		route.format = envelope
+	} else if r.flags&inOTLP != 0 {
+		route.format = otlp
+	}
+	for method := range strings.FieldsSeq(r.methods) {
+		route.Pattern = method + " " + r.path
+		all = append(all, route)
+	}
+	if r.flags&options != 0 {
+		all = append(all, Route{Port: port, Pattern: http.MethodOptions + " " + r.path, Roles: Public, Effect: Reads, Scoped: true})
+	}
+	return all
+}
+
+// Lookup returns the route with a pattern. If there is none, the result has the effect Changes.
+func Lookup(port Port, pattern string) (Route, bool) {
+	if pattern == Fallback && port == MainPort {
+		return Route{Port: port, Pattern: pattern, Roles: Public, Scoped: true}, true
+	}
+	for _, r := range routes() {
+		if r.Port == port && r.Pattern == pattern {
+			return r, true
+		}
+	}
+	return Route{Port: port, Pattern: pattern, Roles: Admin}, false
+}

@@ -1,0 +1,50 @@
+package config
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/prometheus/exporter-toolkit/web"
+	"go.yaml.in/yaml/v2"
+
+	"github.com/barograph-db/barograph/cmd/barograph/access"
+)
+
+// Users returns the users of barograph.access, or nil if the file does not have that section.
+func (f *File) Users() *access.Users { return f.users }
+
+func (fileReader) access(f *File, path string) (err error) {
+	var reserved []string
+	if f.Barograph.HA.Enabled {
+		pairs := f.Barograph.HA.Options()
+		pairs.EnsureDefaults()
+		reserved = append(reserved, pairs.ReplicaLabel)
+	}
+	if f.users, err = f.Barograph.Access.Load(f.dir, reserved...); err != nil {
+		return fileError(path, err)
+	}
+	return nil
+}
+
+// HasUsers reports whether the web configuration file has basic_auth_users at present.
+func (w *WebFlags) HasUsers() bool {
+	text, err := os.ReadFile(w.ConfigFile)
+	var c web.Config
+	return err == nil && yaml.Unmarshal(text, &c) == nil && len(c.Users) > 0 // web.Validate reports errors.
+}
+
+// CheckWebConfig returns an error if the web configuration file at path is invalid, or conflicts with f. The path may be empty.
+func (f *File) CheckWebConfig(path string) error {
+	if err := checkWebConfig(path); err != nil {
+		return err
+	}
+	return f.checkWebUsers(&WebFlags{ConfigFile: path})
+}
+
+// checkWebUsers rejects two lists of users. Those of the web configuration are checked first, so no token would get through.
+func (f *File) checkWebUsers(w *WebFlags) error {
+	if f.users != nil && w.HasUsers() {
+		return fmt.Errorf("barograph.access can't be combined with basic_auth_users in %s; move those users to barograph.access.users, where their password hashes keep working", w.ConfigFile)
+	}
+	return nil
+}

@@ -1,0 +1,30 @@
+package node
+
+import (
+	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+	userscope "github.com/barograph-db/barograph/storage/scope"
+)
+
+// openAccess creates the guard of all routes, and has reloads renew its users.
+func (n *Node) openAccess(file *config.File) {
+	n.guard = access.NewGuard(file.Users(), access.Options{ScopesSupported: n.scopesSupported, Registerer: n.registry})
+	n.onReload = append(n.onReload, func(f *config.File) { n.guard.Set(f.Users()) })
+}
+
+// users returns the users of the current configuration. It is never nil.
+func (n *Node) users() userscope.Directory { return n.file.Load().Users() }
+
+// scopesSupported reports whether the cluster has recorded that all its nodes support scopes. They came with the same version
+// as forwarding.
+func (n *Node) scopesSupported() bool {
+	if n.cfg.Cluster.Name == "" {
+		return true
+	}
+	c := n.cluster()
+	if c == nil {
+		return false
+	}
+	p := c.Placement()
+	return p != nil && p.Forwarding
+}
