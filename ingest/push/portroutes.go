@@ -3,6 +3,7 @@ package push
 import (
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/prometheus/common/version"
 )
@@ -14,15 +15,21 @@ func (p *Port) Routes() map[string]http.HandlerFunc {
 		"GET /{$}":            serveIndex,
 		"GET /-/healthy":      ok,
 		"GET /-/ready":        ok,
-		"GET /metrics":        p.serveMetrics,
+		"GET /metrics":        p.opts.Gateway.Metrics,
 		"GET /api/v1/metrics": p.opts.Gateway.API,
 		"GET /api/v1/status":  p.serveStatus,
 	}
 }
 
-func (p *Port) serveMetrics(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set(portHeader, p.id)
-	p.opts.Gateway.Metrics(w, r)
+// Announce wraps the whole handler of the port. It identifies the port in all responses to a scrape, so that a job without
+// credentials also recognizes it by a 401.
+func (p *Port) Announce(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/metrics") && !strings.HasSuffix(r.URL.Path, "/api/v1/metrics") {
+			w.Header().Set(portHeader, p.id)
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // serveIndex answers GET / of the push port, where people and health checks expect the page of a Pushgateway.

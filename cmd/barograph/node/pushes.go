@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest/push"
@@ -109,7 +110,8 @@ func (s *stack) newPushServer(pushes []route) (*server.Server, error) {
 			s.pushPort.Listening(l[0].Addr())
 		}
 	}
-	return s.newServer(listeners, s.prefixed(newMux(slices.Concat(pushes, s.pushPortRoutes(s.pushPort))))), nil
+	routes := s.newMux(access.PushPort, slices.Concat(pushes, s.pushPortRoutes(s.pushPort)))
+	return s.newServer(listeners, s.pushPort.Announce(s.prefixed(routes))), nil
 }
 
 // pushPortRoutes returns what the push port serves besides pushes.
