@@ -119,7 +119,12 @@ func (b *backfill) groups(ctx context.Context, s streams) (out []*pastGroup, err
 		}
 	}
 	o := rules.Options{Parser: querier.NewParser(querier.Features())} // The server checks the features itself.
-	if o.Interval, o.QueryOffset, err = b.node.ruleDefaults(ctx); err != nil {
+	o.Interval, o.QueryOffset, err = b.node.ruleDefaults(ctx)
+	if errors.As(err, new(deniedError)) {
+		o.Interval = time.Minute
+		fmt.Fprintln(s.err, "barograph: note: this user may not read the server's configuration, so groups that do not set "+
+			"interval and query_offset get the defaults, 1m and 0s")
+	} else if err != nil {
 		return nil, err
 	}
 	for _, path := range b.files {

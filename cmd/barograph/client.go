@@ -22,30 +22,61 @@ import (
 type target struct {
 	url        string
 	configFile string
+	tokenFile  string
+	tenant     string
 }
 
 // register defines the flags that name the server.
 func (t *target) register(clause *kingpin.CmdClause) {
-	clause.Flag("url", "URL of a Barograph node.").Default("http://localhost:11013").StringVar(&t.url)
+	clause.Flag("url", "URL of a Barograph node.").Default("http://localhost:11013").Envar(envURL).StringVar(&t.url)
+	clause.Flag("token-file", fmt.Sprintf("File with a bearer token. Default: the credentials in $%s, $%s, or $%s and $%s.", envToken, envTokenFile, envUser, envPassword)).
+		PlaceHolder("FILE").StringVar(&t.tokenFile)
+	clause.Flag("tenant", "Tenant to send in the header X-Scope-OrgID, for a user who has several.").Envar(envTenant).StringVar(&t.tenant)
 	clause.Flag("http.config.file", "HTTP client configuration file (TLS, basic authentication, tokens), in the Prometheus format.").
 		PlaceHolder("FILE").StringVar(&t.configFile)
 }
 
-// base is the server's address.
+// base returns the server's address. It has no credentials, so it can be printed.
 func (t *target) base() (*url.URL, error) {
-	u, err := url.Parse(strings.TrimRight(t.url, "/"))
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
-		return nil, fmt.Errorf("--url: %q is not the address of a server (like http://localhost:11013)", t.url)
-	}
-	return u, nil
+	u, _, err := t.parseURL()
+	return u, err
 }
 
-// transport sends requests with the settings of the configuration file.
+// parseURL separates the server's address from the credentials in it.
+func (t *target) parseURL() (*url.URL, *url.Userinfo, error) {
+	u, err := url.Parse(strings.TrimRight(t.url, "/"))
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
+		source, text := "--url", t.url
+		if text != "" && text == os.Getenv(envURL) {
+			source = envURL
+		}
+		if at := strings.LastIndex(text, "@"); at >= 0 {
+			text = "<secret>" + text[at:]
+		}
+		return nil, nil, fmt.Errorf("%s: %q is not the address of a server (like http://localhost:11013)", source, text)
+	}
+	user := u.User
+	u.User = nil
+	return u, user, nil
+}
+
+// address returns the server's URL for messages.
+func (t *target) address() string {
+	if u, err := t.base(); err == nil {
+		return u.String()
+	}
+	return "URL"
+}
+
+// transport sends requests with the user's credentials, and the settings of the configuration file.
 func (t *target) transport() (http.RoundTripper, error) {
+	server, inURL, err := t.parseURL()
+	if err != nil {
+		return nil, err
+	}
 	cfg := &config.HTTPClientConfig{}
 	*cfg = config.DefaultHTTPClientConfig
 	if t.configFile != "" {
-		var err error
 		if cfg, _, err = config.LoadHTTPConfigFile(t.configFile); err != nil {
 			if text, unread := os.ReadFile(t.configFile); unread == nil {
 				if _, why := yamlfile.Parse(text); why != nil { // the same error, with the right line and the cause
@@ -55,11 +86,26 @@ func (t *target) transport() (http.RoundTripper, error) {
 			return nil, fmt.Errorf("--http.config.file: %w", err)
 		}
 	}
-	client, err := secretfile.NewClient(*cfg, "barograph", config.WithUserAgent(version.ComponentUserAgent("barograph")))
+	source, err := t.addCredentials(cfg, inURL)
+	if err != nil {
+		return nil, err
+	}
+	agent := config.WithUserAgent(version.ComponentUserAgent("barograph"))
+	trusted, err := secretfile.NewClient(*cfg, "barograph", agent)
 	if err != nil {
 		return nil, fmt.Errorf("--http.config.file: %w", err)
 	}
-	return client.Transport, nil
+	others, err := secretfile.NewClient(withoutCredentials(*cfg), "barograph", agent, config.WithKeepAlivesDisabled())
+	if err != nil {
+		return nil, fmt.Errorf("--http.config.file: %w", err)
+	}
+	return &credentialTransport{server: server, trusted: trusted, others: others, source: source, tenant: t.tenant}, nil
+}
+
+// isDenied reports whether an error of Prometheus' client is a response with status 401 or 403.
+func isDenied(err error) bool {
+	refused, ok := errors.AsType[*v1.Error](err)
+	return ok && refused.Type == v1.ErrClient && (strings.HasSuffix(refused.Msg, " 401") || strings.HasSuffix(refused.Msg, " 403"))
 }
 
 // saidBy adds the server's own text to an error of Prometheus' client, which omits it for most statuses.

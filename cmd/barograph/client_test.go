@@ -97,7 +97,7 @@ func TestQueryShowsWhatTheServerSays(t *testing.T) {
 		status     int
 		text, want string
 	}{
-		{http.StatusUnauthorized, "Unauthorized\n", "barograph: query: client error: 401: Unauthorized\n"},
+		{http.StatusUnauthorized, "Unauthorized\n", "barograph: query: client error: 401: Unauthorized (set BAROGRAPH_TOKEN, BAROGRAPH_TOKEN_FILE, or BAROGRAPH_USER and BAROGRAPH_PASSWORD)\n"},
 		{http.StatusServiceUnavailable, `{"status":"error","errorType":"unavailable","error":"3 shards can't be read"}`, "barograph: query: unavailable: 3 shards can't be read\n"},
 		{http.StatusTooManyRequests, `{"status":"error","errorType":"too_many","error":"wait"}`, "barograph: query: too_many: wait\n"},
 		{http.StatusBadGateway, "", "barograph: query: server_error: server error: 502\n"},

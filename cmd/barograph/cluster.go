@@ -125,8 +125,8 @@ func (c *clusterClient) do(ctx context.Context, method, path string, form url.Va
 		if resp.StatusCode == http.StatusNotFound && lives(ctx, rt, base) {
 			return &standaloneError{base.String()}
 		}
-		if resp.StatusCode == http.StatusUnauthorized {
-			return fmt.Errorf("%s requires authentication: set it in --http.config.file", base)
+		if denied(resp.StatusCode) {
+			return deniedError{fmt.Errorf("%s answered %s: %s", base, resp.Status, body)}
 		}
 		return fmt.Errorf("%s answered %s: %.200q", base, resp.Status, body)
 	}
@@ -221,7 +221,10 @@ func (c *clusterClient) drain(s streams) error {
 
 // flags returns the flags with which another command connects to the same node.
 func (t *target) flags() string {
-	flags := " --url=" + problems.Quote(t.url)
+	flags := " --url=" + problems.Quote(t.address())
+	if t.tokenFile != "" {
+		flags += " --token-file=" + problems.Quote(t.tokenFile)
+	}
 	if t.configFile != "" {
 		flags += " --http.config.file=" + problems.Quote(t.configFile)
 	}
@@ -274,7 +277,7 @@ func (c *clusterClient) follow(ctx context.Context, look func(*cluster.Status, e
 			return nil
 		case err == nil:
 			heard = time.Now()
-		case heard.IsZero() || !c.watch && time.Since(heard) > patientFor:
+		case heard.IsZero() || errors.As(err, new(deniedError)) || !c.watch && time.Since(heard) > patientFor:
 			return err
 		}
 		if end, err := look(&st, err); end || err != nil {
@@ -321,7 +324,7 @@ func (c *clusterClient) problems(ctx context.Context, s *cluster.Status) []probl
 	}
 	list := problems.List(problems.Known{Status: *s, Admin: true})
 	for i := range list {
-		list[i] = list[i].At(c.url)
+		list[i] = list[i].At(c.address())
 	}
 	return list
 }

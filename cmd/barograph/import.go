@@ -122,6 +122,8 @@ func (u upload) request(ctx context.Context, t *target, body io.Reader, size int
 	}
 	req.ContentLength = size
 	req.Header.Set("Content-Type", u.contentType())
+	// Otherwise a server that rejects the credentials closes the connection during the upload, and its response is lost.
+	req.Header.Set("Expect", "100-continue")
 	return req, nil
 }
 
@@ -175,7 +177,9 @@ func importFile(s streams, t *target, u upload) error {
 	if err != nil {
 		return fmt.Errorf("import: read the answer: %w", err)
 	}
-	fmt.Fprintf(s.out, "sent %s in %s\n", size10(p.sent.Load()), time.Since(p.start).Round(time.Millisecond))
+	if !denied(resp.StatusCode) {
+		fmt.Fprintf(s.out, "sent %s in %s\n", size10(p.sent.Load()), time.Since(p.start).Round(time.Millisecond))
+	}
 	return reportImport(s, resp, reply)
 }
 

@@ -114,6 +114,8 @@ func importGroups(s streams, t *target, text []byte) error {
 			pushed++
 		case errors.Is(err, errPushedSince):
 			newer++
+		case errors.As(err, new(deniedError)):
+			return fmt.Errorf("import: %w", err)
 		default:
 			failed++
 			fmt.Fprintf(s.err, "barograph: group %v: %v\n", g.labels, err)
@@ -160,7 +162,11 @@ func (g savedGroup) push(ctx context.Context, client *http.Client, base *url.URL
 	case http.StatusConflict:
 		return errPushedSince
 	}
-	return fmt.Errorf("the server answered %s: %s", resp.Status, bytes.TrimSpace(reply))
+	err = fmt.Errorf("the server answered %s: %s", resp.Status, bytes.TrimSpace(reply))
+	if denied(resp.StatusCode) {
+		return deniedError{err}
+	}
+	return err
 }
 
 // path returns the segments of the group's URL. All values are in base64, the only encoding that keeps any value intact:

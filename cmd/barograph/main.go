@@ -46,6 +46,7 @@ func newApp(s streams) (*kingpin.Application, []command) {
 		restoreCommand(app),
 		queryInstantCommand(app),
 		queryRangeCommand(app),
+		tokenCommand(app),
 		versionCommand(app),
 	}, backupCommands(app), clusterCommands(app), rulesCommands(app))
 }

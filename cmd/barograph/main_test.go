@@ -41,6 +41,12 @@ func testMain(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	binaryDir = dir
+	for _, name := range []string{envURL, envToken, envTokenFile, envUser, envPassword, envTenant} {
+		if err := os.Unsetenv(name); err != nil { // The tests must not reach the developer's own server.
+			fmt.Fprintln(os.Stderr, err)
+			return 1
+		}
+	}
 	code := m.Run()
 	if code == 0 {
 		if err := goleak.Find(); err != nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -25,6 +26,7 @@ import (
 type rulesClient struct {
 	target
 	namespace, group string
+	owner            string
 	files            []string
 }
 
@@ -34,6 +36,8 @@ func rulesCommands(app *kingpin.Application) []command {
 	of := func(name, help string) *kingpin.CmdClause {
 		clause := parent.Command(name, help)
 		c.register(clause)
+		clause.Flag("owner", "Owner of the groups: the name of a user with a scope, or NAME/TENANT. Default: your own groups; list shows all that you may see.").
+			StringVar(&c.owner)
 		return clause
 	}
 
@@ -82,6 +86,9 @@ func (c *rulesClient) do(method string, body []byte, path ...string) (answer []b
 		path[i] = url.PathEscape(name)
 	}
 	addr := base.JoinPath(append([]string{"config", "v1", "rules"}, path...)...)
+	if c.owner != "" {
+		addr.RawQuery = url.Values{"owner": {c.owner}}.Encode()
+	}
 	req, err := http.NewRequestWithContext(context.Background(), method, addr.String(), bytes.NewReader(body))
 	if err != nil {
 		return nil, false, err
@@ -109,6 +116,7 @@ func (c *rulesClient) do(method string, body []byte, path ...string) (answer []b
 // listed is a group in the table.
 type listed struct {
 	Name     string         `yaml:"name"`
+	Owner    string         `yaml:"owner"`
 	Interval model.Duration `yaml:"interval"`
 	Rules    []yaml.Node    `yaml:"rules"`
 }
@@ -119,6 +127,7 @@ func (c *rulesClient) list(s streams) error {
 	if c.namespace != "" {
 		path = []string{c.namespace}
 	}
+	c.owner = cmp.Or(c.owner, "*")
 	text, _, err := c.do(http.MethodGet, nil, path...)
 	if err != nil {
 		return err
@@ -128,14 +137,21 @@ func (c *rulesClient) list(s streams) error {
 		return fmt.Errorf("read the answer: %w", err)
 	}
 	w := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NAMESPACE\tGROUP\tRULES\tINTERVAL")
+	owned := slices.ContainsFunc(slices.Concat(slices.Collect(maps.Values(all))...), func(g listed) bool { return g.Owner != "" })
+	row := func(owner string, cells ...string) {
+		if owned {
+			cells = append(cells, owner)
+		}
+		fmt.Fprintln(w, strings.Join(cells, "\t"))
+	}
+	row("OWNER", "NAMESPACE", "GROUP", "RULES", "INTERVAL")
 	for _, namespace := range slices.Sorted(maps.Keys(all)) {
 		for _, g := range all[namespace] {
 			interval := "default"
 			if g.Interval != 0 {
 				interval = g.Interval.String()
 			}
-			fmt.Fprintf(w, "%s\t%s\t%d\t%s\n", escape(namespace), escape(g.Name), len(g.Rules), interval)
+			row(escape(cmp.Or(g.Owner, "-")), escape(namespace), escape(g.Name), fmt.Sprint(len(g.Rules)), interval)
 		}
 	}
 	return w.Flush()
@@ -181,7 +197,7 @@ func (c *rulesClient) load(s streams) error {
 	for i, t := range all {
 		_, found, err := c.do(http.MethodPost, []byte(t.YAML), c.namespace)
 		if err == nil && !found {
-			err = fmt.Errorf("%s has no rule API", c.url)
+			err = fmt.Errorf("%s has no rule API", c.address())
 		}
 		if err != nil {
 			return fmt.Errorf("group %q: %w (%d of %d groups are loaded)", t.Name, err, i, len(all))

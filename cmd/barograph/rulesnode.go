@@ -55,6 +55,9 @@ type lastingError struct {
 	status int // of the response to a write, if there was one
 }
 
+// Unwrap returns the cause.
+func (e lastingError) Unwrap() error { return e.error }
+
 // trials is the most attempts at a request.
 const trials = 5
 
@@ -86,7 +89,7 @@ func (n *rulesNode) query(ctx context.Context, expr string, r v1.Range) (result 
 		var refused *v1.Error
 		if errors.As(err, &refused) {
 			err = fmt.Errorf("query: %w", saidBy(err))
-			if refused.Type == v1.ErrBadData || refused.Type == v1.ErrExec {
+			if refused.Type == v1.ErrBadData || refused.Type == v1.ErrExec || isDenied(refused) {
 				return lastingError{error: err}
 			}
 		}
@@ -103,11 +106,15 @@ func (n *rulesNode) query(ctx context.Context, expr string, r v1.Range) (result 
 	return result, err
 }
 
-// ruleDefaults returns the interval and the query offset for groups without their own.
+// ruleDefaults returns the interval and the query offset for groups without their own. The error wraps a deniedError if
+// the user may not read the configuration.
 func (n *rulesNode) ruleDefaults(ctx context.Context) (interval, offset time.Duration, err error) {
 	var config v1.ConfigResult
 	err = n.try(ctx, func(ctx context.Context) (err error) {
 		config, err = n.api.Config(ctx)
+		if isDenied(err) {
+			return lastingError{error: deniedError{saidBy(err)}}
+		}
 		var refused *v1.Error
 		if errors.As(err, &refused) && refused.Type == v1.ErrClient {
 			return lastingError{error: saidBy(err)}

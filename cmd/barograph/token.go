@@ -1,0 +1,79 @@
+package main
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/alecthomas/kingpin/v2"
+)
+
+// tokenPrefix lets people and secret scanners recognize a token.
+const tokenPrefix = "bgt_"
+
+// tokenMaker has the parameters of barograph token new.
+type tokenMaker struct {
+	name, file string
+	roles      []string
+}
+
+func tokenCommand(app *kingpin.Application) command {
+	clause := app.Command("token", "Manage the tokens of users.").
+		Command("new", "Generate a random token, and show the entry for barograph.access.users. No node is contacted.")
+	m := &tokenMaker{}
+	clause.Flag("file", "Write the token to this new file, which only its owner can read. Default: print the token.").PlaceHolder("FILE").StringVar(&m.file)
+	clause.Flag("role", "Role to show in the entry: read, write, rules, copy or admin. Can be repeated.").
+		Default("read").EnumsVar(&m.roles, "read", "write", "rules", "copy", "admin")
+	clause.Arg("name", "Name of the user to show in the entry.").Default("NAME").StringVar(&m.name)
+	return command{clause: clause, run: m.run}
+}
+
+// run prints either the token or the entry to standard output, so that scripts can capture it.
+func (m *tokenMaker) run(s streams) error {
+	random := make([]byte, 32)
+	_, _ = rand.Read(random) // It never fails.
+	token := tokenPrefix + base64.RawURLEncoding.EncodeToString(random)
+	entry := fmt.Sprintf("- {name: %q, roles: [%s], token_sha256: [\"%x\"]}\n", m.name, strings.Join(m.roles, ", "), sha256.Sum256([]byte(token)))
+	const advice = "Add this entry to barograph.access.users in the configuration file of every node, and reload them:"
+	if m.file == "" {
+		_, err := fmt.Fprintln(s.out, token)
+		fmt.Fprintf(s.err, "%s\n%s", advice, entry)
+		return err
+	}
+	path, err := filepath.Abs(m.file)
+	if err == nil {
+		err = writeSecret(path, token+"\n")
+	}
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("--file: %s already exists; choose another name, or delete it first", m.file)
+	} else if err != nil {
+		return fmt.Errorf("--file: %w", err)
+	}
+	fmt.Fprintf(s.err, "Wrote the token to %s. %s\n", m.file, advice)
+	_, err = io.WriteString(s.out, entry)
+	fmt.Fprintf(s.err, "If the nodes can read the file, you can use token_file: %q instead of token_sha256.\n", path)
+	return err
+}
+
+// writeSecret creates a file that only its owner can read. It never replaces one.
+func writeSecret(path, text string) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	return nil
+}
