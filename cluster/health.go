@@ -31,6 +31,8 @@ type NodeHealth struct {
 	Retention string
 	// DataBytes is about how much its samples take.
 	DataBytes int64
+	// AccessControl is set if its HTTP ports check users and roles, and ClusterTLS if it uses TLS with other nodes.
+	AccessControl, ClusterTLS bool
 }
 
 // Disk is the disk with the data directory, in bytes.
@@ -86,6 +88,12 @@ const (
 	maxConditionText = 200 // bytes
 )
 
+// The bits of the flags in the encoding.
+const (
+	flagAccessControl = 1 << iota
+	flagClusterTLS
+)
+
 var errHealth = errors.New("decode node health")
 
 // trim removes what exceeds the limits.
@@ -132,7 +140,15 @@ func (v *NodeHealth) append(b []byte) []byte {
 		b = binary.AppendUvarint(b, uint64(max(s.Since.Unix(), 0)))
 		b = fields.AppendText(binary.AppendUvarint(b, uint64(max(s.Count, 0))), s.Text)
 	}
-	return binary.AppendUvarint(fields.AppendText(b, v.Retention), uint64(max(v.DataBytes, 0)))
+	b = binary.AppendUvarint(fields.AppendText(b, v.Retention), uint64(max(v.DataBytes, 0)))
+	var flags byte
+	if v.AccessControl {
+		flags |= flagAccessControl
+	}
+	if v.ClusterTLS {
+		flags |= flagClusterTLS
+	}
+	return append(b, flags)
 }
 
 // seconds rounds up, so that remaining time is never 0.
@@ -171,6 +187,8 @@ func decodeHealth(b []byte) (v NodeHealth, err error) {
 	}
 	if r.Err() == nil && len(r.Rest) > 0 { // Or here.
 		v.DataBytes = size()
+		flags := r.Byte()
+		v.AccessControl, v.ClusterTLS = flags&flagAccessControl != 0, flags&flagClusterTLS != 0
 	}
 	if err := r.Err(); err != nil { // Later versions may add fields.
 		return NodeHealth{}, err
@@ -191,6 +209,7 @@ func (v *NodeHealth) differ(told *NodeHealth) bool {
 		return (now == 0) != (then == 0) || max(now-then, then-now) > atLeast
 	}
 	return v.Web != told.Web || v.Retention != told.Retention || v.Disk.Total != told.Disk.Total || v.Memory.Limit != told.Memory.Limit ||
+		v.AccessControl != told.AccessControl || v.ClusterTLS != told.ClusterTLS ||
 		other(v.Disk.Free, told.Disk.Free, min(v.Disk.Total/diskShare, told.Disk.Free/share)) ||
 		other(v.Memory.Used, told.Memory.Used, v.Memory.Limit/memoryShare) ||
 		other(v.DataBytes, told.DataBytes, max(told.DataBytes/share, dataStep)) ||
@@ -285,6 +304,7 @@ func (c *Cluster) addHealth(nodes map[placement.NodeID]*NodeStatus) {
 // SetHealth sets the fields that come from the node's health.
 func (n *NodeStatus) SetHealth(v NodeHealth) {
 	n.Web, n.SecondsLeft, n.Repair, n.Conditions, n.Retention = v.Web, seconds(v.MoveTime), &v.Repair, v.Conditions, v.Retention
+	n.AccessControl, n.ClusterTLS = v.AccessControl, v.ClusterTLS
 	if v.Disk.Total > 0 {
 		n.Disk = &v.Disk
 	}

@@ -118,6 +118,9 @@ type NodeStatus struct {
 	// Retention says how long the node keeps samples, as --storage.retention does.
 	Retention  string            `json:"retention,omitempty"`
 	Conditions []HealthCondition `json:"-"` // Package problems explains them.
+	// AccessControl and ClusterTLS are those of NodeHealth. Package problems compares them.
+	AccessControl bool `json:"-"`
+	ClusterTLS    bool `json:"-"`
 }
 
 // Clock of a node that is alive.

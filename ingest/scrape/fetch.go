@@ -139,13 +139,15 @@ func (s *Scraper) fetch(ctx context.Context, v visit, buf *buffer) (body []byte,
 		return nil, nil, p.target.Config.RedactError(err)
 	}
 	defer resp.Body.Close()
+	// The body of the push port is not needed, so its job needs no credentials either.
+	refused := resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden
+	if (resp.StatusCode == http.StatusOK || refused) && s.opts.Own(p.target, resp.Header) {
+		_, _ = io.CopyN(io.Discard, resp.Body, maxRest)
+		return nil, nil, errOwn
+	}
 	if resp.StatusCode != http.StatusOK {
 		_, _ = io.CopyN(io.Discard, resp.Body, maxRest)
 		return nil, nil, fmt.Errorf("server returned HTTP status %s", resp.Status)
-	}
-	if s.opts.Own(p.target, resp.Header) {
-		_, _ = io.CopyN(io.Discard, resp.Body, maxRest)
-		return nil, nil, errOwn
 	}
 	// A compressed response is hardly ever larger than the text.
 	body, err = buf.readFrom(ctx, resp.Body, v.receivedBytes, min(s.memory.bodyLimit(p.target)+maxRest, s.memory.maxBody))

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/barograph-db/barograph/cmd/barograph/access/oidc"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -50,9 +51,12 @@ func (g *Guard) byHeader(users *Users, r *http.Request, header string) (*account
 	return a, nil
 }
 
-func (g *Guard) byBearer(users *Users, _ *http.Request, token string) (*account, *refusal) {
+func (g *Guard) byBearer(users *Users, r *http.Request, token string) (*account, *refusal) {
 	if a := users.byToken[users.key.hash(token)]; a != nil {
 		return a, nil
+	}
+	if users.jwt != nil && oidc.IsToken(token) {
+		return g.byJWT(users, r, token)
 	}
 	return nil, refuse(wrongCredentials, "the token is not valid")
 }

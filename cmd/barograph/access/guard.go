@@ -2,11 +2,13 @@ package access
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/barograph-db/barograph/cmd/barograph/access/oidc"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -17,7 +19,8 @@ type Options struct {
 	// Identified is called with the user of a request as soon as that is known, even if the request is then refused. It may
 	// be nil.
 	Identified func(context.Context, *scope.User)
-	// Registerer may be nil.
+	// Logger and Registerer may be nil.
+	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }
 
@@ -26,6 +29,7 @@ type Guard struct {
 	opts      Options
 	users     atomic.Pointer[Users] // nil if access control is off
 	passwords *passwords
+	verifier  *oidc.Verifier
 	metrics   *metrics
 }
 
@@ -36,9 +40,13 @@ func NewGuard(users *Users, opts Options) *Guard {
 	}
 	m := newMetrics(opts.Registerer)
 	g := &Guard{opts: opts, passwords: newPasswords(m), metrics: m}
+	g.verifier = oidc.New(oidc.Options{Logger: opts.Logger, Registerer: opts.Registerer})
 	g.Set(users)
 	return g
 }
+
+// Run keeps the keys of the identity provider up to date, if there is one, until ctx ends.
+func (g *Guard) Run(ctx context.Context) { g.verifier.Run(ctx) }
 
 // Set replaces the users for all later requests. Nil turns access control off.
 func (g *Guard) Set(users *Users) {
@@ -46,6 +54,7 @@ func (g *Guard) Set(users *Users) {
 	if users == nil {
 		users = &Users{}
 	}
+	g.verifier.Apply(users.jwt, users.lookup)
 	g.passwords.retain(users.hashes)
 	count := len(users.byName)
 	if users.anonymous != nil {

@@ -22,6 +22,7 @@ const (
 	unlisted
 	busy
 	notUpgraded
+	providerUnavailable
 )
 
 // reasons has the label of each reason in the metrics, and its HTTP status.
@@ -29,15 +30,16 @@ var reasons = [...]struct {
 	label  string
 	status int
 }{
-	noCredentials:    {"no_credentials", http.StatusUnauthorized},
-	wrongCredentials: {"wrong_credentials", http.StatusUnauthorized},
-	missingRole:      {"missing_role", http.StatusForbidden},
-	notScoped:        {"scoped_user", http.StatusForbidden},
-	noTenant:         {"no_tenant", http.StatusBadRequest},
-	wrongTenant:      {"wrong_tenant", http.StatusForbidden},
-	unlisted:         {"unlisted_route", http.StatusForbidden},
-	busy:             {"busy", http.StatusServiceUnavailable}, // Prometheus does not retry a 429 by default.
-	notUpgraded:      {"not_upgraded", http.StatusServiceUnavailable},
+	noCredentials:       {"no_credentials", http.StatusUnauthorized},
+	wrongCredentials:    {"wrong_credentials", http.StatusUnauthorized},
+	missingRole:         {"missing_role", http.StatusForbidden},
+	notScoped:           {"scoped_user", http.StatusForbidden},
+	noTenant:            {"no_tenant", http.StatusBadRequest},
+	wrongTenant:         {"wrong_tenant", http.StatusForbidden},
+	unlisted:            {"unlisted_route", http.StatusForbidden},
+	busy:                {"busy", http.StatusServiceUnavailable}, // Prometheus does not retry a 429 by default.
+	notUpgraded:         {"not_upgraded", http.StatusServiceUnavailable},
+	providerUnavailable: {"provider_unavailable", http.StatusServiceUnavailable},
 }
 
 // errorKinds has the errorType of the JSON API and the gRPC code of OTLP for each status.

@@ -140,7 +140,7 @@ var table = []row{
 	{MainPort, "POST", "/otlp/v1/metrics", Write, Stores, scoped | inOTLP},
 	{MainPort, "POST", "/api/v1/import/prometheus", Write, Stores, scoped},
 	{MainPort, "GET", "/api/v1/import/chunks", Write, Reads, scoped},
-	{MainPort, "POST", "/api/v1/import/chunks", Write, Stores, scoped},
+	{MainPort, "POST", "/api/v1/import/chunks", Write, Stores, scoped | audited},
 	{MainPort, "POST", "/api/v1/import/catalog", Write, Stores, scoped | audited},
 	{bothPorts, "PUT POST DELETE", "/metrics", Write, Stores, scoped},
 	{bothPorts, "PUT POST DELETE", "/metrics/{group...}", Write, Stores, scoped},

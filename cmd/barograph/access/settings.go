@@ -27,6 +27,8 @@ type Settings struct {
 	Anonymous *Rights `yaml:"anonymous,omitempty"`
 	// TenantLabel is the label whose value the header X-Scope-OrgID chooses. Without it the header is ignored.
 	TenantLabel string `yaml:"tenant_label,omitempty"`
+	// JWT lets the tokens of an identity provider choose among the users.
+	JWT *JWTSection `yaml:"jwt,omitempty"`
 
 	line int
 }
@@ -134,8 +136,8 @@ func checkName(name string) error {
 		return errors.New("name is missing")
 	case name == Anonymous:
 		return errors.New("this name is reserved; use barograph.access.anonymous for requests without credentials")
-	case strings.ContainsAny(name, "/:"):
-		return errors.New(`a name must not contain "/" or ":"`)
+	case strings.ContainsAny(name, "/:*"):
+		return errors.New(`a name must not contain "/", ":" or "*"`)
 	case len(name) > maxNameBytes || !utf8.ValidString(name) || strings.TrimSpace(name) != name ||
 		strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }):
 		return fmt.Errorf("a name must be printable text of at most %d bytes, without spaces around it", maxNameBytes)
@@ -166,6 +168,8 @@ func checkForced(name string, reserved []string) error {
 		return fmt.Errorf("%s can't be forced; use scope.match to restrict metric names", name)
 	case slices.Contains(reserved, name):
 		return fmt.Errorf("%q can't be forced, because HA deduplication removes it", name)
+	case strings.HasPrefix(name, model.ReservedLabelPrefix):
+		return fmt.Errorf("%q can't be forced, because names that begin with __ are reserved", name)
 	}
 	return nil
 }

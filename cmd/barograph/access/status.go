@@ -1,6 +1,10 @@
 package access
 
-import "net/http"
+import (
+	"net/http"
+	"slices"
+	"strings"
+)
 
 // userStatus is the response of /api/v1/status/user.
 type userStatus struct {
@@ -11,6 +15,8 @@ type userStatus struct {
 	Tenant  string   `json:"tenant"`
 	Tenants []string `json:"tenants,omitempty"`
 	Limits  Limits   `json:"limits"`
+	// Routes has the patterns of the main port that the user may call, so that the web page can hide the rest.
+	Routes []string `json:"routes,omitempty"`
 }
 
 // ServeUser tells callers who they are, and what they may do. It refuses only wrong credentials.
@@ -23,6 +29,7 @@ func (g *Guard) ServeUser(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		status = users.status(a, r)
+		status.Routes = permitted(a)
 	}
 	w.Header().Set("Cache-Control", "no-store")
 	writeJSON(w, http.StatusOK, map[string]any{"status": "success", "data": status})
@@ -41,6 +48,20 @@ func (u *Users) status(a *account, r *http.Request) userStatus {
 		s.Scope = reach.String()
 	}
 	return s
+}
+
+// permitted returns the sorted patterns that an account may call on the main port. It may be nil.
+func permitted(a *account) (patterns []string) {
+	for _, r := range routes() {
+		if r.Port != MainPort || strings.HasPrefix(r.Pattern, http.MethodOptions) {
+			continue
+		}
+		if r.Roles == Public || a != nil && a.roles&r.Roles != 0 && (a.reach == nil || r.Scoped) {
+			patterns = append(patterns, r.Pattern)
+		}
+	}
+	slices.Sort(patterns)
+	return patterns
 }
 
 // ServeLogin makes a browser ask for a password even if there is an anonymous user, and then leads to the web page. Its path

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/barograph-db/barograph/cmd/barograph/access/oidc"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/secretfile"
 	"github.com/barograph-db/barograph/storage/yamlfile"
@@ -36,6 +37,7 @@ type Users struct {
 	anonymous     *account // nil if requests without credentials may do nothing
 	hashes        []string // of all passwords
 	tenantLabel   string
+	jwt           *oidc.Settings // nil without an identity provider
 	key           blinder
 	limited       []*scope.User
 	warnings      []string
@@ -106,6 +108,9 @@ func (s *Settings) Load(dir string, reserved ...string) (*Users, error) {
 			fail(s.line, ".anonymous: %s", err)
 		}
 	}
+	if s.JWT != nil && len(errs) == 0 {
+		errs = yamlfile.List(u.loadJWT(s.JWT, dir))
+	}
 	if len(errs) > 0 {
 		return nil, errors.Join(errs...)
 	}
@@ -124,7 +129,7 @@ func (u *Users) add(all *Settings, s *UserSettings, dir string, reserved []strin
 		return err
 	}
 	u.byName[s.Name] = a
-	if s.Password == "" && s.TokenFile == "" && len(s.TokenSHA256) == 0 && s.CertificateName == "" && !all.hasJWT() {
+	if s.Password == "" && s.TokenFile == "" && len(s.TokenSHA256) == 0 && s.CertificateName == "" && all.JWT == nil {
 		return errors.New("it has no credentials; set password, token_file, token_sha256 or certificate_name")
 	}
 	if a.hash = string(s.Password); a.hash != "" {
@@ -141,9 +146,6 @@ func (u *Users) add(all *Settings, s *UserSettings, dir string, reserved []strin
 	}
 	return u.addTokens(a, s, dir)
 }
-
-// hasJWT reports whether an identity provider may vouch for users.
-func (*Settings) hasJWT() bool { return false }
 
 var bcryptHash = regexp.MustCompile(`^\$2[abxy]\$\d\d\$[./A-Za-z0-9]{53}$`)
 
@@ -264,7 +266,12 @@ func (u *Users) newAccount(name string, r *Rights, reserved []string) (*account,
 }
 
 // ByOwner implements scope.Directory.
-func (u *Users) ByOwner(owner string) (*scope.User, bool) {
+func (u *Users) ByOwner(owner string) (*scope.User, bool) { return u.byOwner(owner, allRoles) }
+
+// RuleOwner is ByOwner for the owners of rule groups, who must have the role rules.
+func (u *Users) RuleOwner(owner string) (*scope.User, bool) { return u.byOwner(owner, Rules) }
+
+func (u *Users) byOwner(owner string, roles Roles) (*scope.User, bool) {
 	if u == nil {
 		return nil, false
 	}
@@ -273,7 +280,7 @@ func (u *Users) ByOwner(owner string) (*scope.User, bool) {
 	if name == Anonymous {
 		a = u.anonymous
 	}
-	if a == nil {
+	if a == nil || a.roles&roles == 0 {
 		return nil, false
 	}
 	user := a.user

@@ -26,6 +26,14 @@ func (fileReader) access(f *File, path string) (err error) {
 	return nil
 }
 
+// checkAccess returns warnings about the files that barograph.access.jwt names.
+func (f *File) checkAccess() []string {
+	if s := f.users.JWT(); s != nil {
+		return missingFiles("barograph.access.jwt", &s.HTTPClient)
+	}
+	return nil
+}
+
 // HasUsers reports whether the web configuration file has basic_auth_users at present.
 func (w *WebFlags) HasUsers() bool {
 	text, err := os.ReadFile(w.ConfigFile)

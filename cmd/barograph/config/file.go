@@ -286,7 +286,7 @@ func (f *File) sections() []struct {
 // withoutEffect are the keys that have none in this version: top-level ones, and those of global.
 var withoutEffect = []string{
 	"storage", "tracing", "remote_write", "remote_read",
-	"global.query_log_file", "global.query_max_series", "global.query_max_samples_read", "global.query_max_duration",
+	"global.query_max_series", "global.query_max_samples_read", "global.query_max_duration",
 }
 
 // unusedKeys lists the keys that are accepted and kept but have no effect in this version.
@@ -343,7 +343,7 @@ func (f *File) CheckNamed() (warnings []string, err error) {
 	}
 	warnings, err = f.alerting.CheckFiles()
 	errs = append(errs, err)
-	warnings = slices.Concat(warnings, f.warnings(), f.checkRegions(), f.checkBackup())
+	warnings = slices.Concat(warnings, f.warnings(), f.checkRegions(), f.checkBackup(), f.checkAccess())
 	lookback := cmp.Or(time.Duration(f.Barograph.Query.LookbackDelta), 5*time.Minute)
 	for _, c := range f.jobs {
 		w, err := c.CheckFiles()

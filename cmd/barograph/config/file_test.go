@@ -90,7 +90,7 @@ func TestExternalLabelsFromEnvironment(t *testing.T) {
 func TestPrometheusFile(t *testing.T) {
 	f, err := LoadFile(filepath.Join("testdata", "prometheus.yml"))
 	require.NoError(t, err)
-	require.Equal(t, []string{"global.query_log_file", "remote_read", "remote_write", "storage", "tracing"}, f.Unused())
+	require.Equal(t, []string{"remote_read", "remote_write", "storage", "tracing"}, f.Unused())
 
 	shown := f.String()
 	require.NotContains(t, shown, "hunter2")

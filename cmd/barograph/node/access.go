@@ -2,14 +2,24 @@ package node
 
 import (
 	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/cmd/barograph/audit"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	userscope "github.com/barograph-db/barograph/storage/scope"
 )
 
 // openAccess creates the guard of all routes, and has reloads renew its users.
 func (n *Node) openAccess(file *config.File) {
-	n.guard = access.NewGuard(file.Users(), access.Options{ScopesSupported: n.scopesSupported, Registerer: n.registry})
-	n.onReload = append(n.onReload, func(f *config.File) { n.guard.Set(f.Users()) })
+	n.guard = access.NewGuard(file.Users(), access.Options{
+		ScopesSupported: n.scopesSupported, Identified: audit.Identify, Logger: n.logger, Registerer: n.registry,
+	})
+	guarded := file.Users() != nil
+	n.onReload = append(n.onReload, func(f *config.File) {
+		if guarded && f.Users() == nil {
+			n.logger.Warn("barograph.access was removed from the configuration, so requests no longer need credentials")
+		}
+		guarded = f.Users() != nil
+		n.guard.Set(f.Users())
+	})
 }
 
 // users returns the users of the current configuration. It is never nil.

@@ -17,20 +17,30 @@ func healthy(w http.ResponseWriter, _ *http.Request) {
 // replicas, so that another node may be stopped. caught_up=true is the same for startup probes, except that it does not
 // wait for a node that is down.
 func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
+	// The details name other nodes. Callers who may not see them get the same status with a general text.
+	explain := func(general, detailed string) string {
+		if n.guard.MayReadStatus(r) {
+			return detailed
+		}
+		return general
+	}
 	switch n.monitor.Phase() {
 	case problems.Starting:
-		server.Unavailable(w, "starting", "Barograph is starting"+n.waits()+".")
+		server.Unavailable(w, "starting", explain("Barograph is starting.", "Barograph is starting"+n.waits()+"."))
 	case problems.Stopping:
 		server.Unavailable(w, "stopping", "Barograph is stopping.")
 	default:
 		lacks := n.lacks()
+		if lacks != "" {
+			lacks = explain("Do not stop or replace another node yet.", lacks)
+		}
 		if lacks != "" && r.FormValue("whole") == "true" {
 			server.Unavailable(w, "starting", lacks)
 			return
 		}
 		if c := n.cluster(); c != nil && r.FormValue("caught_up") == "true" {
 			if why := c.CatchingUp(); why != "" {
-				server.Unavailable(w, "starting", "Barograph is catching up: "+why+".")
+				server.Unavailable(w, "starting", explain("Barograph is catching up.", "Barograph is catching up: "+why+"."))
 				return
 			}
 		}

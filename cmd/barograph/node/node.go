@@ -54,6 +54,7 @@ type Node struct {
 	started   time.Time
 	// maxConnections is the limit of each HTTP server.
 	maxConnections int
+	logs
 
 	// What a reload changes.
 	reload     sync.Mutex // one at a time
@@ -142,10 +143,12 @@ func newNode(cfg Config, all registry) (*Node, error) {
 		return nil, err
 	}
 	n.external = n.externalURL()
+	n.logs = n.newLogs()
 	n.monitor = problems.NewMonitor(problems.Options{
 		Flags: &n.cfg.Flags, FS: cfg.disk, Registry: reg, ExternalURL: n.external.String(), Retention: n.options.Retention.Times(), Memory: n.memory,
 		Started: n.started, File: n.file.Load, Standby: n.standbyStatus, TargetFileErrors: discovery.FileErrors, CheckAlertmanagers: notifier.Check, Logger: n.logger,
 	})
+	n.monitor.WatchQueryLog(n.queryLog.Err)
 	n.quitting, n.quit = context.WithCancel(context.Background())
 	n.cfg.LogFeatures(n.logger)
 	n.openAccess(file)
@@ -170,6 +173,7 @@ func (n *Node) Ready() bool { return n.monitor.Phase() == problems.Serving }
 // Run starts the parts, and stops them in the reverse order when ctx ends or one of them fails.
 // The order of stopping is the promise: a request that was let in finds all that it needs.
 func (n *Node) Run(ctx context.Context) error {
+	defer n.startLogs()()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer n.quit()
@@ -187,6 +191,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer stopAdapting()
 	serving.Go(func() { n.collector.run(adapting) })
 	serving.Go(func() { n.monitor.Run(adapting) })
+	serving.Go(func() { n.guard.Run(adapting) })
 	if n.trust != nil {
 		serving.Go(func() { n.trust.Run(adapting) })
 	}

@@ -120,6 +120,9 @@ func (n *Node) newMux(port access.Port, routes []route) *mux {
 			h = sites.Handler(h)
 		}
 		h = n.guard.Protect(port, r.pattern, h)
+		if listed.Audited {
+			h = n.audit.Handler(r.pattern, h)
+		}
 		protected[i] = route{r.pattern, h}
 	}
 	return newMux(protected)

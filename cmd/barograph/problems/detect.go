@@ -50,6 +50,8 @@ type nodeState struct {
 	missingShards string
 	// backupError is the error of the last backup round; "" if there was none, or if the node does not know it.
 	backupError string
+	// queryLogError is why the query log loses lines; nil if it does not.
+	queryLogError error
 }
 
 const (
@@ -102,6 +104,9 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 	conditions = append(conditions, discoveryConditions(c)...)
 	if d := c.duplicates; d.Targets > 0 {
 		add("duplicate-targets", int64(d.Targets), fmt.Sprintf("%s and %s, with %s", d.A, d.B, d.A.Public))
+	}
+	if c.queryLogError != nil {
+		add(queryLogFails, 0, c.queryLogError.Error())
 	}
 	if c.overlaps > 0 {
 		add("push-overlap", int64(c.overlaps), c.overlap)

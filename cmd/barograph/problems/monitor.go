@@ -30,14 +30,15 @@ type Monitor struct {
 	opts  Options
 	gauge *Gauge
 
-	phase       atomic.Int32
-	reloadError atomic.Pointer[string] // nil if the last reload succeeded
-	member      atomic.Pointer[Member] // nil on a standalone node
-	scraper     atomic.Pointer[scrape.Scraper]
-	gateway     atomic.Pointer[push.Gateway]
-	rules       atomic.Pointer[ruleState]
-	missing     atomic.Pointer[func() string]
-	backupError atomic.Pointer[func() string]
+	phase         atomic.Int32
+	reloadError   atomic.Pointer[string] // nil if the last reload succeeded
+	member        atomic.Pointer[Member] // nil on a standalone node
+	scraper       atomic.Pointer[scrape.Scraper]
+	gateway       atomic.Pointer[push.Gateway]
+	rules         atomic.Pointer[ruleState]
+	missing       atomic.Pointer[func() string]
+	backupError   atomic.Pointer[func() string]
+	queryLogError atomic.Pointer[func() error]
 
 	conditions atomic.Pointer[[]cluster.HealthCondition] // detected by this node, and published to the others
 	list       atomic.Pointer[[]Problem]
@@ -100,6 +101,9 @@ func (m *Monitor) WatchSnapshot(missing func() string) { m.missing.Store(&missin
 // WatchBackups lets the problem backup-late name its cause. The function returns the error of the last backup round, or ""
 // if it succeeded. It must not block.
 func (m *Monitor) WatchBackups(lastError func() string) { m.backupError.Store(&lastError) }
+
+// WatchQueryLog adds the problem of a query log that loses lines. The function returns the cause, or nil. It must not block.
+func (m *Monitor) WatchQueryLog(cause func() error) { m.queryLogError.Store(&cause) }
 
 // Gauge returns the metric that exports the list.
 func (m *Monitor) Gauge() *Gauge { return m.gauge }

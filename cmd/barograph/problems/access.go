@@ -1,0 +1,40 @@
+package problems
+
+import "fmt"
+
+const (
+	accessDiffers    = "access-differs"
+	accessWithoutTLS = "access-without-tls"
+)
+
+// access adds the ways around the access control of a cluster. Versions that lack the feature count as not having it on.
+func (l *list) access() {
+	var guarded, open []string
+	plaintext := false
+	for i := range l.Status.Nodes {
+		switch n := &l.Status.Nodes[i]; {
+		case n.Health != "alive":
+		case n.AccessControl:
+			guarded, plaintext = append(guarded, n.Name), plaintext || !n.ClusterTLS
+		default:
+			open = append(open, n.Name)
+		}
+	}
+	if l.Standalone || len(guarded) == 0 {
+		return
+	}
+	for _, name := range open {
+		l.add(Problem{
+			ID: accessDiffers, Node: name,
+			Text: fmt.Sprintf("%s runs without barograph.access, unlike %s. Anyone who can connect to it can read and write all series of the cluster.", name, guarded[0]),
+			Mend: "Give all nodes the same barograph.access, and reload them. Version 0.2.0 and earlier must be upgraded first.",
+		})
+	}
+	if plaintext {
+		l.add(Problem{
+			ID:   accessWithoutTLS,
+			Text: "Access control is on, but connections between nodes do not use TLS. Anyone who can connect to --cluster.rpc-address can read and write all series without credentials.",
+			Mend: "Restart the nodes with --cluster.tls-cert-file, --cluster.tls-key-file, --cluster.tls-ca-file and --cluster.gossip-key-file, as described in docs/security.md.",
+		})
+	}
+}
