@@ -12,15 +12,22 @@
 //
 // # Timestamps
 //
-// A group is evaluated at k × interval + offset. The offset is a hash of its name, so that groups are spread over the
+// A group is evaluated at k × interval + offset. The offset is a hash of its key, so that groups are spread over the
 // interval and all nodes compute the same timestamps. So an evaluation that is repeated by another node writes exactly the
 // same samples.
 //
 // # No missed evaluations
 //
-// The ledger has the last evaluated timestamp of each group, and its owner continues from there: the next owner makes up for
+// The ledger has the last evaluated timestamp of each group, and its node continues from there: the next node makes up for
 // the evaluations that a dead node missed, up to Options.CatchUp. A group that takes longer than its interval for some
 // minutes in a row skips the timestamps that passed meanwhile, which is counted, and does not delay other groups.
+//
+// # Owners
+//
+// A group that a scoped user has stored belongs to that user. Each evaluation looks up the owner's current scope, and passes
+// the user in the context of its queries and writes. Results and alerts get the scope's labels, and a rule whose result is
+// outside the scope fails (owner.go). If the owner may no longer run rules, the group's timestamps are committed as paused
+// without being evaluated, so that they are not made up for later. Rules of different owners are never the same rule.
 //
 // # Moved rules
 //
@@ -40,8 +47,8 @@
 // # No duplicate and no false alerts
 //
 // A change of an alert's state is committed by Raft before it is acted on. Each assignment of a group has a lease number,
-// which fences its owner's proposals: the ledger rejects those of a former owner, so that its alerts are not sent. A new
-// owner sends firing and recently resolved alerts once more, since the previous owner may have died between commit and
+// which fences its node's proposals: the ledger rejects those of a former node, so that its alerts are not sent. A new
+// node sends firing and recently resolved alerts once more, since the previous one may have died between commit and
 // sending. Alertmanager deduplicates them.
 //
 // A failed evaluation changes nothing; an incomplete query is a failure too. An evaluation whose samples can't be written

@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 var (
@@ -32,13 +33,14 @@ var (
 // ledger and not in these samples.
 type evaluation struct {
 	*Ruler
-	group  *rules.Group
-	counts *groupMetrics
-	expand *alert.Expander
-	at     int64
-	since  int64 // time after which the group's timestamps begin
-	scope  scope
-	before memory
+	group    *rules.Group
+	counts   *groupMetrics
+	expand   *alert.Expander
+	at       int64
+	since    int64 // time after which the group's timestamps begin
+	coverage coverage
+	user     *scope.User // the group's owner; nil if it has none
+	before   memory
 	// continues is the time up to which another cluster has evaluated the group before; 0 if none has.
 	continues int64
 
@@ -52,6 +54,7 @@ type evaluation struct {
 	samples int
 	until   time.Time // deadline of retries
 
+	share   chan struct{} // see Ruler.share
 	inside  bool          // it has a turn
 	entered time.Duration // reading of the node's busy clock at the start of the turn
 	gaveWay bool          // see giveWay
@@ -83,6 +86,10 @@ func (e *evaluation) run(ctx context.Context) {
 	e.out.Rules = make([]ledger.Report, 0, len(e.group.Rules))
 	for i := range e.group.Rules {
 		r := &e.group.Rules[i]
+		if e.out.Paused {
+			e.skip(r)
+			continue
+		}
 		if r.Reads(e.names) {
 			e.write(ctx)
 		}
@@ -95,9 +102,17 @@ func (e *evaluation) run(ctx context.Context) {
 
 // enter waits for a turn, during which the evaluation counts on the busy clock. It returns false when ctx has ended.
 func (e *evaluation) enter(ctx context.Context) bool {
+	if e.share != nil {
+		select {
+		case e.share <- struct{}{}:
+		case <-ctx.Done():
+			return false
+		}
+	}
 	select {
 	case e.turns <- struct{}{}:
 	case <-ctx.Done():
+		e.returnShare()
 		return false
 	}
 	e.inside, e.entered = true, e.busy.add(1)
@@ -110,6 +125,13 @@ func (e *evaluation) leave() {
 		e.out.Cost += (e.busy.add(-1) - e.entered).Seconds()
 		e.inside = false
 		<-e.turns
+		e.returnShare()
+	}
+}
+
+func (e *evaluation) returnShare() {
+	if e.share != nil {
+		<-e.share
 	}
 }
 
@@ -117,9 +139,9 @@ func (e *evaluation) leave() {
 func (e *evaluation) rule(ctx context.Context, r *rules.Rule) {
 	began := time.Now()
 	e.after.alerts[r.ID], e.after.series[r.ID] = e.before.alerts[r.ID], e.before.series[r.ID]
-	if !e.scope.has(r) {
+	if !e.coverage.has(r) {
 		e.out.Rules = append(e.out.Rules, ledger.Report{ID: r.ID})
-		e.tell(r, alert.Unknown(e.at, e.before.alerts[r.ID]))
+		e.tell(r, alert.Unknown(e.at, e.prior(r)))
 		return
 	}
 	var res result
@@ -135,7 +157,7 @@ func (e *evaluation) rule(ctx context.Context, r *rules.Rule) {
 		e.failed(ctx, res.place, err)
 	}
 	if !res.whole { // Its alerts keep their state, but Alertmanagers would treat them as resolved after a while.
-		e.tell(r, alert.Unknown(e.at, e.before.alerts[r.ID]))
+		e.tell(r, alert.Unknown(e.at, e.prior(r)))
 		return
 	}
 	e.waiting = append(e.waiting, res)
@@ -215,7 +237,7 @@ func (e *evaluation) find(ctx context.Context, res *result) error {
 		return err
 	}
 	for key, ls := range e.before.series[r.ID] {
-		if _, ok := res.series[key]; !ok {
+		if _, ok := res.series[key]; !ok && e.scope().Contains(ls.Get) {
 			res.samples = append(res.samples, Sample{Labels: ls, At: e.looks(), Value: staleMarker})
 		}
 	}
@@ -309,7 +331,11 @@ func (e *evaluation) recorded(r *rules.Rule, vector promql.Vector) ([]Sample, ma
 		b.Reset(s.Metric)
 		b.Set(model.MetricNameLabel, r.Name)
 		r.Labels.Range(func(l labels.Label) { b.Set(l.Name, l.Value) })
-		samples[i] = Sample{Labels: b.Labels(), At: e.looks(), Value: s.F, Histogram: s.H}
+		ls, err := e.scope().ForceLabels(b.Labels())
+		if err != nil {
+			return nil, nil, outOfScope("series", ls, err)
+		}
+		samples[i] = Sample{Labels: ls, At: e.looks(), Value: s.F, Histogram: s.H}
 	}
 	series := seriesOf(samples)
 	if len(series) < len(samples) {
@@ -329,13 +355,16 @@ func (e *evaluation) alerting(ctx context.Context, res *result, vector promql.Ve
 	case found == nil && lacking != nil:
 		return nil, lacking
 	}
-	before := e.before.alerts[r.ID]
+	if err := e.confine(found); err != nil {
+		return nil, err
+	}
+	before := e.prior(r)
 	if e.continues != 0 && r.For > 0 && len(found) > 0 {
 		if before, err = e.inherited(ctx, r, found); err != nil {
 			return nil, err
 		}
 	}
-	step := alert.Rule{For: r.For, KeepFiringFor: r.KeepFiringFor, Limit: e.group.Limit, Hold: e.scope.hold, HoldBefore: e.scope.holdBefore, Away: e.scope.away}
+	step := alert.Rule{For: r.For, KeepFiringFor: r.KeepFiringFor, Limit: e.group.Limit, Hold: e.coverage.hold, HoldBefore: e.coverage.holdBefore, Away: e.coverage.away}
 	if res.alerts, err = alert.Step(step, e.at, found, before); err != nil {
 		return nil, err
 	}
@@ -343,6 +372,11 @@ func (e *evaluation) alerting(ctx context.Context, res *result, vector promql.Ve
 		e.opts.Logger.Debug("Could not look for an earlier start of pending alerts", "group", e.group.Key.String(), "rule", r.Name, "err", err)
 	}
 	res.samples = e.told(r, res.alerts)
+	for _, s := range res.samples { // They have labels that the alerts lack.
+		if _, err := e.scope().ForceLabels(s.Labels); err != nil {
+			return nil, outOfScope("series", s.Labels, err)
+		}
+	}
 	res.series = seriesOf(res.samples)
 	return lacking, nil
 }

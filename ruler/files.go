@@ -46,7 +46,7 @@ func (r *Ruler) tellFiles(ctx context.Context) {
 				break
 			}
 			c := filesCommand(r.opts.Self, s)
-			c.Files.Keep = r.opts.Ledger.Writes() > 1
+			c.Files.Keep = r.opts.Ledger.Writes() >= ledger.OutagesVersion
 			_, err := r.change(ctx, c)
 			if err == nil {
 				r.opts.Logger.Info("Applied changed rule files", "files", len(s.Files))

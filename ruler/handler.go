@@ -8,12 +8,16 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // Route is one URL, as a pattern of http.ServeMux.
@@ -26,14 +30,18 @@ type Route struct {
 const changeTimeout = 15 * time.Second
 
 // Routes returns the rule API: the URLs under /config/v1/rules, as in Mimir. Groups are YAML. Changes are rejected if they
-// come from a page of another site.
+// come from a page of another site. A request addresses the groups of its user, unless the parameter owner names others.
 func (r *Ruler) Routes() []Route {
 	sites := http.NewCrossOriginProtection()
-	change := func(do func(ctx context.Context, req *http.Request, w http.ResponseWriter) error) http.Handler {
+	change := func(do func(ctx context.Context, owner string, req *http.Request, w http.ResponseWriter) error) http.Handler {
 		return sites.Handler(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 			ctx, cancel := context.WithTimeout(req.Context(), changeTimeout)
 			defer cancel()
-			if err := do(ctx, req, w); err != nil {
+			owner, err := ownerOf(req)
+			if err == nil {
+				err = do(ctx, owner, req, w)
+			}
+			if err != nil {
 				refuse(w, err)
 				return
 			}
@@ -42,26 +50,26 @@ func (r *Ruler) Routes() []Route {
 			_ = json.NewEncoder(w).Encode(map[string]any{"status": "success", "data": nil, "errorType": "", "error": ""}) // The client has gone.
 		}))
 	}
-	remove := change(func(ctx context.Context, req *http.Request, _ http.ResponseWriter) error {
-		return r.RemoveGroup(ctx, req.PathValue("namespace"), req.PathValue("group"))
+	remove := change(func(ctx context.Context, owner string, req *http.Request, _ http.ResponseWriter) error {
+		return r.RemoveGroup(ctx, rules.Key{Owner: owner, Namespace: req.PathValue("namespace"), Name: req.PathValue("group")})
 	})
 	return []Route{
-		{"GET /config/v1/rules", http.HandlerFunc(r.serveAll)},
-		{"GET /config/v1/rules/{namespace}", http.HandlerFunc(r.serveNamespace)},
-		{"GET /config/v1/rules/{namespace}/{group}", http.HandlerFunc(r.serveGroup)},
+		{"GET /config/v1/rules", http.HandlerFunc(r.serveGroups)},
+		{"GET /config/v1/rules/{namespace}", http.HandlerFunc(r.serveGroups)},
+		{"GET /config/v1/rules/{namespace}/{group}", http.HandlerFunc(r.serveGroups)},
 		{"POST /config/v1/rules/{namespace}", change(r.takeGroup)},
 		{"DELETE /config/v1/rules/{namespace}", remove},
 		{"DELETE /config/v1/rules/{namespace}/{group}", remove},
 	}
 }
 
-func (r *Ruler) takeGroup(ctx context.Context, req *http.Request, w http.ResponseWriter) error {
+func (r *Ruler) takeGroup(ctx context.Context, owner string, req *http.Request, w http.ResponseWriter) error {
 	most := r.settings.Load().Rules.MaxBytes
 	text, err := io.ReadAll(http.MaxBytesReader(w, req.Body, int64(most)))
 	if err != nil {
 		return &InvalidError{fmt.Errorf("read the group: %w", err)}
 	}
-	err = r.SetGroup(ctx, req.PathValue("namespace"), text)
+	err = r.SetGroup(ctx, owner, req.PathValue("namespace"), text)
 	var invalid *InvalidError
 	if errors.As(err, &invalid) && len(text) > 0 && !bytes.ContainsAny(text, "\r\n") && strings.HasPrefix(req.Header.Get("Content-Type"), "application/x-www-form-urlencoded") {
 		return &InvalidError{fmt.Errorf("%w (the text has no line ends: curl -d removes them, --data-binary does not)", invalid.Err)}
@@ -82,6 +90,8 @@ func refuse(w http.ResponseWriter, err error) {
 		status = http.StatusRequestEntityTooLarge
 	case errors.As(err, &invalid):
 		status = http.StatusBadRequest
+	case errors.Is(err, errOtherOwner), errors.Is(err, errNotAdmin):
+		status = http.StatusForbidden
 	case errors.Is(err, ErrNotFound):
 		status = http.StatusNotFound
 	case errors.Is(err, ErrFromFile):
@@ -93,34 +103,74 @@ func refuse(w http.ResponseWriter, err error) {
 	http.Error(w, err.Error(), status)
 }
 
-func (r *Ruler) serveAll(w http.ResponseWriter, _ *http.Request) {
-	serveYAML(w, byNamespace(r.Managed("")))
+const (
+	// ownerParameter selects the groups of another owner than the caller.
+	ownerParameter = "owner"
+	// allOwners is the value of ownerParameter that lists the groups of all owners.
+	allOwners = "*"
+)
+
+var (
+	errOtherOwner = errors.New("a user with a scope may only address its own rule groups")
+	errNotAdmin   = errors.New("changing the rule groups of another owner requires the role admin")
+)
+
+// ownerOf returns the owner whose groups a request addresses. Its errors do not depend on which owners exist.
+func ownerOf(req *http.Request) (string, error) {
+	query, err := url.ParseQuery(req.URL.RawQuery)
+	if err != nil { // Dropping a malformed owner would address other groups.
+		return "", &InvalidError{fmt.Errorf("parse the query string: %w", err)}
+	}
+	user, named := scope.UserOf(req.Context()), query.Get(ownerParameter)
+	reads := req.Method == http.MethodGet || req.Method == http.MethodHead
+	switch own := user.Owner(); {
+	case named == "" || named == own, named == allOwners && own != "" && reads:
+		return own, nil
+	case own != "":
+		return "", errOtherOwner
+	case !reads && user != nil && !user.Admin:
+		return "", errNotAdmin
+	case named == allOwners && (!reads || req.PathValue("group") != ""):
+		return "", &InvalidError{fmt.Errorf("%s=%s is only valid for listing groups", ownerParameter, allOwners)}
+	}
+	return named, nil
 }
 
-func (r *Ruler) serveNamespace(w http.ResponseWriter, req *http.Request) {
-	groups := r.Managed(req.PathValue("namespace"))
-	if len(groups) == 0 {
-		refuse(w, ErrNotFound)
+// serveGroups answers with all groups of an owner, those of a namespace, or a single one.
+func (r *Ruler) serveGroups(w http.ResponseWriter, req *http.Request) {
+	owner, err := ownerOf(req)
+	if err != nil {
+		refuse(w, err)
 		return
 	}
-	serveYAML(w, byNamespace(groups))
-}
-
-func (r *Ruler) serveGroup(w http.ResponseWriter, req *http.Request) {
-	for _, g := range r.Managed(req.PathValue("namespace")) {
-		if g.Key.Name == req.PathValue("group") {
-			serveYAML(w, written(g))
-			return
-		}
+	view, _ := r.opts.Ledger.View()
+	groups, namespace, name := view.Groups, req.PathValue("namespace"), req.PathValue("group")
+	if owner != allOwners {
+		groups = view.Owned(owner)
 	}
-	refuse(w, ErrNotFound)
+	groups = slices.DeleteFunc(managed(groups, namespace), func(g *ledger.Group) bool { return name != "" && g.Key.Name != name })
+	switch {
+	case namespace != "" && len(groups) == 0:
+		refuse(w, ErrNotFound)
+	case name != "":
+		serveYAML(w, written(groups[0]))
+	default:
+		serveYAML(w, byNamespace(groups, owner == allOwners))
+	}
 }
 
-// byNamespace returns the groups of each namespace.
-func byNamespace(groups []*ledger.Group) map[string][]*yaml.Node {
+// byNamespace returns the groups of each namespace, optionally with the field owner.
+func byNamespace(groups []*ledger.Group, owners bool) map[string][]*yaml.Node {
 	all := map[string][]*yaml.Node{}
 	for _, g := range groups {
-		all[g.Key.Namespace] = append(all[g.Key.Namespace], written(g))
+		n := written(g)
+		if owners && g.Key.Owner != "" {
+			var key, value yaml.Node
+			key.SetString(ownerParameter)
+			value.SetString(g.Key.Owner)
+			n.Content = slices.Insert(n.Content, 0, &key, &value)
+		}
+		all[g.Key.Namespace] = append(all[g.Key.Namespace], n)
 	}
 	return all
 }

@@ -16,15 +16,15 @@ const (
 	every = time.Second
 	// evenEvery is how often loads are evened out.
 	evenEvery = time.Minute
-	// stalled is how long an owner may evaluate none of its overdue groups before they are reassigned. It comes on top of
-	// the time for retries of failed evaluations: otherwise no owner would ever finish one, and alerts would expire.
+	// stalled is how long a node may evaluate none of its overdue groups before they are reassigned. It comes on top of
+	// the time for retries of failed evaluations: otherwise no node would ever finish one, and alerts would expire.
 	stalled = 30 * time.Second
 )
 
-// watch is the leader's view of the owners.
+// watch is the leader's view of the nodes that evaluate groups.
 type watch struct {
 	seen   map[rules.Key]progress
-	moved  map[string]time.Time // when an owner last made progress or got a group
+	moved  map[string]time.Time // when a node last made progress or got a group
 	evened time.Time            // when loads were last evened out, or the start of this leadership
 }
 
@@ -79,11 +79,11 @@ func (w *watch) stalls(r *Ruler, view *ledger.View, members []assign.Member) []a
 	for _, g := range view.Groups {
 		if p := (progress{g.At, g.Lease}); w.seen[g.Key] != p {
 			w.seen[g.Key] = p
-			w.moved[g.Owner] = now
+			w.moved[g.Node] = now
 		}
 		p := r.parse(g)
 		if p.err == nil && g.Begun() != 0 && now.Sub(r.due(p.group, p.group.Next(g.Begun()))) > most {
-			due[g.Owner] = true
+			due[g.Node] = true
 		}
 	}
 	members = slices.Clone(members)
@@ -106,7 +106,7 @@ func (r *Ruler) distribute(ctx context.Context, view *ledger.View, members []ass
 		if p.err == nil {
 			load = g.Cost / p.group.Interval.Seconds()
 		}
-		groups = append(groups, assign.Group{Key: g.Key, Owner: g.Owner, Load: load})
+		groups = append(groups, assign.Group{Key: g.Key, Node: g.Node, Load: load})
 	}
 	changes := assign.Next(groups, members, even)
 	if len(changes) == 0 {
@@ -114,12 +114,12 @@ func (r *Ruler) distribute(ctx context.Context, view *ledger.View, members []ass
 	}
 	byNode := map[string][]rules.Key{}
 	for _, c := range changes {
-		byNode[c.Owner] = append(byNode[c.Owner], c.Key)
+		byNode[c.Node] = append(byNode[c.Node], c.Key)
 	}
 	a := &ledger.Assign{Lease: view.Lease + 1, At: time.Now().UnixMilli()}
 	for _, m := range members {
 		if keys := byNode[m.ID]; len(keys) > 0 {
-			a.Owners = append(a.Owners, ledger.Owning{Node: m.ID, Groups: keys})
+			a.Nodes = append(a.Nodes, ledger.Assignment{Node: m.ID, Groups: keys})
 		}
 	}
 	if _, err := r.change(ctx, &ledger.Command{Assign: a}); err != nil {

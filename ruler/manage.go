@@ -1,9 +1,12 @@
 package ruler
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -12,8 +15,8 @@ import (
 	"github.com/barograph-db/barograph/ruler/rules"
 )
 
-// maxNamespace is the maximum length of a namespace, in bytes.
-const maxNamespace = 256
+// maxNamespace and maxOwner are the maximum lengths of a namespace and of an owner, in bytes.
+const maxNamespace, maxOwner = 256, 512
 
 // Errors of the rule API.
 var (
@@ -48,11 +51,23 @@ func checkNamespace(name string) error {
 	return nil
 }
 
-// Managed returns the groups stored by SetGroup, sorted by key: those of one namespace, or all if it is "".
+// checkOwner returns an error unless the name is safe in a log. It may be empty.
+func checkOwner(name string) error {
+	if len(name) > maxOwner || !utf8.ValidString(name) || strings.ContainsFunc(name, func(c rune) bool { return !unicode.IsPrint(c) }) {
+		return &InvalidError{fmt.Errorf("the owner must be printable text of at most %d bytes", maxOwner)}
+	}
+	return nil
+}
+
+// Managed returns the groups of all owners that were stored by SetGroup, sorted by key: those of one namespace, or all if it
+// is "".
 func (r *Ruler) Managed(namespace string) []*ledger.Group {
 	view, _ := r.opts.Ledger.View()
-	var groups []*ledger.Group
-	for _, g := range view.Groups {
+	return managed(view.Groups, namespace)
+}
+
+func managed(all []*ledger.Group, namespace string) (groups []*ledger.Group) {
+	for _, g := range all {
 		if g.Origin == ledger.FromAPI && (namespace == "" || g.Key.Namespace == namespace) {
 			groups = append(groups, g)
 		}
@@ -62,17 +77,20 @@ func (r *Ruler) Managed(namespace string) []*ledger.Group {
 
 // SetGroup stores a rule group, or replaces the text of an existing one. It returns once the change is committed and applied
 // on this node.
-func (r *Ruler) SetGroup(ctx context.Context, namespace string, text []byte) error {
+func (r *Ruler) SetGroup(ctx context.Context, owner, namespace string, text []byte) error {
+	if _, ok := r.user(owner); !ok {
+		return &InvalidError{fmt.Errorf("the owner %.200q is not a user with the role rules", owner)}
+	}
 	group, release, err := r.validate(ctx, namespace, text)
 	defer release()
 	if err != nil {
 		return err
 	}
-	key := rules.Key{Namespace: namespace, Name: group.Name}
+	key := rules.Key{Owner: owner, Namespace: namespace, Name: group.Name}
 	if err := r.refuseFile(key); err != nil {
 		return err
 	}
-	err = r.set(ctx, ledger.Source{Namespace: namespace, Name: group.Name, YAML: group.YAML})
+	err = r.set(ctx, ledger.Source{Owner: owner, Namespace: namespace, Name: group.Name, YAML: group.YAML})
 	if err != nil {
 		return err
 	}
@@ -96,26 +114,16 @@ func (r *Ruler) validate(ctx context.Context, namespace string, text []byte) (gr
 	return group, release, err
 }
 
-// RemoveGroup removes a group stored by SetGroup, or, without a name, a whole namespace.
-func (r *Ruler) RemoveGroup(ctx context.Context, namespace, name string) error {
-	if err := checkNamespace(namespace); err != nil {
+// RemoveGroup removes a group stored by SetGroup, or, without a name, all groups of the owner in a namespace.
+func (r *Ruler) RemoveGroup(ctx context.Context, k rules.Key) error {
+	if err := cmp.Or(checkOwner(k.Owner), checkNamespace(k.Namespace), r.refuseFile(k)); err != nil {
 		return err
 	}
-	if name != "" {
-		if err := r.refuseFile(rules.Key{Namespace: namespace, Name: name}); err != nil {
-			return err
-		}
-	}
-	if err := r.set(ctx, ledger.Source{Namespace: namespace, Name: name}); err != nil {
+	if err := r.set(ctx, ledger.Source{Owner: k.Owner, Namespace: k.Namespace, Name: k.Name}); err != nil {
 		return err
 	}
-	return r.await(ctx, func(*ledger.View) bool {
-		for _, g := range r.Managed(namespace) {
-			if name == "" || g.Key.Name == name {
-				return false
-			}
-		}
-		return true
+	return r.await(ctx, func(v *ledger.View) bool {
+		return !slices.ContainsFunc(managed(v.Owned(k.Owner), k.Namespace), func(g *ledger.Group) bool { return k.Name == "" || g.Key == k })
 	})
 }
 

@@ -64,7 +64,7 @@ const (
 // intervals after the rule's last sample once no group has it.
 func TestSeriesOfRulesThatMove(t *testing.T) {
 	api := func(f *fleet, text string) {
-		require.NoError(f.t, f.nodes[0].SetGroup(context.Background(), "team", []byte(strings.Replace(strings.TrimSpace(text), "- ", "  ", 1))))
+		require.NoError(f.t, f.nodes[0].SetGroup(context.Background(), "", "team", []byte(strings.Replace(strings.TrimSpace(text), "- ", "  ", 1))))
 	}
 	one := groupOf("one", "20s", recordAB)
 	for name, move := range map[string]func(f *fleet){
@@ -104,7 +104,7 @@ func TestSeriesOfRulesThatMove(t *testing.T) {
 				f.reload()
 				for _, n := range f.nodes {
 					if n.alive {
-						_ = n.RemoveGroup(context.Background(), "team", "")
+						_ = n.RemoveGroup(context.Background(), rules.Key{Namespace: "team"})
 						break
 					}
 				}
@@ -188,11 +188,11 @@ func TestAlertsOfRulesThatMove(t *testing.T) {
 			"file to API": func(f *fleet) {
 				change(f)
 				time.Sleep(15 * time.Second)
-				require.NoError(f.t, f.nodes[0].SetGroup(context.Background(), "team", single(group)))
+				require.NoError(f.t, f.nodes[0].SetGroup(context.Background(), "", "team", single(group)))
 			},
 			"API and file": func(f *fleet) {
 				text := groupOf("api", "5s", `{alert: Down, for: 2m, expr: ' down ', labels: {'team': "a"}}`)
-				require.NoError(f.t, f.nodes[0].SetGroup(context.Background(), "team", single(text)))
+				require.NoError(f.t, f.nodes[0].SetGroup(context.Background(), "", "team", single(text)))
 				time.Sleep(30 * time.Second)
 				change(f)
 			},
@@ -220,7 +220,7 @@ func TestAlertsOfRulesThatMove(t *testing.T) {
 					require.Greater(t, first.StartsAt, began.Add(2*time.Minute).UnixMilli())
 					time.Sleep(time.Minute)
 					f.reload(f.file("again.yml", groupOf("again", "5s", down)))
-					_ = f.nodes[0].RemoveGroup(context.Background(), "team", "")
+					_ = f.nodes[0].RemoveGroup(context.Background(), rules.Key{Namespace: "team"})
 					time.Sleep(10 * time.Minute)
 					for i, s := range f.told("Down") {
 						require.Equal(t, first.StartsAt, s.StartsAt, "the alert is the same")
@@ -315,11 +315,11 @@ func TestRulesMoveWhileNodesDie(t *testing.T) {
 					if inAPI {
 						f.reload(f.file("r.yml", groupOf("g", "10s", recordAB, rule)))
 						time.Sleep(time.Duration(rnd.IntN(5000)) * time.Millisecond)
-						f.agreed(func() error { return n.RemoveGroup(t.Context(), "team", "") })
+						f.agreed(func() error { return n.RemoveGroup(t.Context(), rules.Key{Namespace: "team"}) })
 					} else {
 						text := groupOf("g", "10s", recordAB, rule)
 						f.agreed(func() error {
-							return n.SetGroup(t.Context(), "team", []byte(strings.Replace(strings.TrimSpace(text), "- ", "  ", 1)))
+							return n.SetGroup(t.Context(), "", "team", []byte(strings.Replace(strings.TrimSpace(text), "- ", "  ", 1)))
 						})
 						time.Sleep(time.Duration(rnd.IntN(5000)) * time.Millisecond)
 						f.reload()

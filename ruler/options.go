@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/assign"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // Sample is a sample written by a rule.
@@ -42,7 +43,7 @@ type Takeover struct {
 	Until int64 // the time up to which it has the other cluster's samples
 }
 
-// inheritance is how long after a takeover a group may get its first owner and still continue the other cluster's alerts.
+// inheritance is how long after a takeover a group may first be assigned and still continue the other cluster's alerts.
 const inheritance = time.Hour
 
 // concerns reports whether a group continues the other cluster's alerts when it is evaluated next.
@@ -65,6 +66,9 @@ type Options struct {
 	// Account opens an account for the upload of a group, until release is called. Its temporary errors are of type Passing.
 	// By default there are no limits.
 	Account func(ctx context.Context) (_ rules.Account, release func())
+	// User returns the current user of a group's owner, or false if there is none that may run rules. Query, Last and Append
+	// get it in their context, and must enforce its scope. By default all groups with an owner are paused.
+	User func(owner string) (*scope.User, bool)
 	// Ledger is the state that Propose changes.
 	Ledger *ledger.State
 	// Propose applies a command to the ledgers of all nodes through Raft, and returns its result. After an error the command
@@ -135,6 +139,9 @@ func (o *Options) EnsureDefaults() {
 	}
 	if o.Log == nil {
 		o.Log = arrival.NewLog(time.Now().UnixMilli(), 2*o.Grace, o.CatchUp)
+	}
+	if o.User == nil {
+		o.User = func(string) (*scope.User, bool) { return nil, false }
 	}
 	if o.Concurrency == 0 {
 		o.Concurrency = 16

@@ -25,8 +25,6 @@ import (
 // failover or a lost quorum, and all of them are made up for.
 
 const (
-	// outageVersion is the version of the ledger that introduced outages.
-	outageVersion = 2
 	// asks is how often the leader asks the nodes which samples have arrived.
 	asks = 2 * time.Second
 	// answers is how long the leader waits for all live nodes before it decides without the missing answers.
@@ -45,7 +43,7 @@ const (
 )
 
 // knowsOutages reports whether outages are recorded in the ledger, which is so once all nodes can read them.
-func (r *Ruler) knowsOutages() bool { return r.opts.Ledger.Writes() >= outageVersion }
+func (r *Ruler) knowsOutages() bool { return r.opts.Ledger.Writes() >= ledger.OutagesVersion }
 
 // watchArrivals records outages and heartbeats in the ledger while this node leads, until ctx ends.
 func (r *Ruler) watchArrivals(ctx context.Context) {
@@ -213,8 +211,8 @@ func (u *runner) awaitSamples(ctx context.Context) bool {
 	}
 }
 
-// scope says which rules of a group are evaluated at a timestamp, and how. The zero value means all.
-type scope struct {
+// coverage says which rules of a group are evaluated at a timestamp, and how. The zero value means all.
+type coverage struct {
 	noAlerts, noRecords bool
 	// hold keeps alerts that are not found.
 	hold bool
@@ -223,7 +221,7 @@ type scope struct {
 	away       []alert.Span // outages, in which no alert could be evaluated
 }
 
-func (s *scope) has(r *rules.Rule) bool {
+func (s *coverage) has(r *rules.Rule) bool {
 	if r.Kind == rules.Alerting {
 		return !s.noAlerts
 	}
@@ -242,17 +240,17 @@ func (r *Ruler) outages() (past []ledger.Outage) {
 	return past
 }
 
-// scope returns the scope of an evaluation. hold is used if the ledger does not record outages.
-func (u *runner) scope(at int64, hold bool) scope {
+// coverage returns the coverage of an evaluation. hold is used if the ledger does not record outages.
+func (u *runner) coverage(at int64, hold bool) coverage {
 	view, _ := u.opts.Ledger.View()
-	s := scopeAt(u.outages(), at-u.group.QueryOffset.Milliseconds(), u.opts.Grace, view.Alive.Quiet)
+	s := coverageAt(u.outages(), at-u.group.QueryOffset.Milliseconds(), u.opts.Grace, view.Alive.Quiet)
 	s.hold = s.hold || hold
 	return s
 }
 
-// scopeAt returns the scope of an evaluation that queries at a time. If nothing arrives from outside, all series come from
+// coverageAt returns the coverage of an evaluation that queries at a time. If nothing arrives from outside, all series come from
 // our own scrapes, which find them again, or not, within a minute.
-func scopeAt(outages []ledger.Outage, looks int64, grace time.Duration, quiet bool) (s scope) {
+func coverageAt(outages []ledger.Outage, looks int64, grace time.Duration, quiet bool) (s coverage) {
 	if quiet {
 		grace = min(grace, outage)
 	}
@@ -283,7 +281,7 @@ func (u *runner) afterOutages(at int64) int64 {
 	}
 	first, end := at, outages[len(outages)-1].End
 	for at <= end {
-		s := u.scope(at, false)
+		s := u.coverage(at, false)
 		if slices.ContainsFunc(u.group.Rules, func(r rules.Rule) bool { return s.has(&r) }) {
 			break
 		}

@@ -115,11 +115,16 @@ func (r *Ruler) proposeBatch(ctx context.Context, batch []proposal) {
 	}
 }
 
+var errOldNodes = errors.New("rule groups cannot have owners until all nodes of the cluster are upgraded")
+
 // change applies a command on all nodes.
 func (r *Ruler) change(ctx context.Context, c *ledger.Command) (*ledger.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, proposalTimeout)
 	defer cancel()
 	command := c.Encode()
+	if c.Version == ledger.OwnersVersion && r.opts.Ledger.Writes() < c.Version {
+		return nil, &Passing{Err: errOldNodes}
+	}
 	if len(command) > MaxCommand {
 		return nil, &ledger.RefusedError{Text: fmt.Sprintf("the change takes %d bytes; the limit is %d", len(command), MaxCommand)}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // The series of a removed rule end two intervals after their last sample, as in Prometheus, unless another group continues
@@ -51,7 +52,7 @@ func (r *Ruler) endSeries(ctx context.Context) {
 		case <-tick.C:
 		}
 		view, _ := r.opts.Ledger.View()
-		begins := view.Version < r.opts.Ledger.Writes() // All nodes have just been upgraded: former groups are kept from now on.
+		begins := view.Version < min(r.opts.Ledger.Writes(), ledger.OutagesVersion) // All nodes have just been upgraded: former groups are kept from now on.
 		if len(view.Removed) == 0 && !begins || !r.leads() {
 			clear(endings)
 			continue
@@ -81,14 +82,14 @@ func (r *Ruler) leads() bool {
 	return slices.ContainsFunc(r.opts.Members(), func(m assign.Member) bool { return m.ID == r.opts.Self && m.Leading })
 }
 
-// output selects the series that a rule writes: those of a metric, or those of an alert.
-type output struct{ metric, alert string }
+// output selects the series that a rule writes: those of a metric, or those of an alert, in the scope of an owner.
+type output struct{ owner, metric, alert string }
 
-func outputs(r *rules.Rule) []output {
+func outputs(owner string, r *rules.Rule) []output {
 	if r.Kind == rules.Recording {
-		return []output{{metric: r.Name}}
+		return []output{{owner: owner, metric: r.Name}}
 	}
-	return []output{{alert.SeriesName, r.Name}, {alert.ForSeriesName, r.Name}}
+	return []output{{owner, alert.SeriesName, r.Name}, {owner, alert.ForSeriesName, r.Name}}
 }
 
 // String returns the selector of the series.
@@ -106,10 +107,10 @@ func (r *Ruler) reached(view *ledger.View) map[output]int64 {
 	for _, g := range view.Groups {
 		p := r.parse(g)
 		if p.err != nil {
-			continue // It has no owner.
+			continue // It is not evaluated.
 		}
 		for i := range p.group.Rules {
-			for _, w := range outputs(&p.group.Rules[i]) {
+			for _, w := range outputs(g.Key.Owner, &p.group.Rules[i]) {
 				at := g.At - p.group.QueryOffset.Milliseconds()
 				if before, ok := all[w]; ok {
 					at = min(at, before)
@@ -124,9 +125,11 @@ func (r *Ruler) reached(view *ledger.View) map[output]int64 {
 // end reports whether all series that ended with a group are marked stale.
 func (r *Ruler) end(ctx context.Context, view *ledger.View, l *ledger.RemovedGroup, endings map[uint64]*ending, reached func() map[output]int64) bool {
 	p := r.parse(l.Group)
-	if p.err != nil {
+	user, ok := r.user(l.Key.Owner)
+	if p.err != nil || !ok { // The series end by themselves.
 		return true
 	}
+	ctx = scope.WithUser(ctx, user)
 	e := endings[l.Edit]
 	if e == nil {
 		e = &ending{remaining: r.ended(view, l, p.group)}
@@ -165,7 +168,7 @@ func (r *Ruler) ended(view *ledger.View, l *ledger.RemovedGroup, read *rules.Gro
 	all := map[output]bool{}
 	for i := range read.Rules {
 		if rule := &read.Rules[i]; there[rule.ID] != rule.Query() {
-			for _, w := range outputs(rule) {
+			for _, w := range outputs(l.Key.Owner, rule) {
 				all[w] = true
 			}
 		}
@@ -213,7 +216,7 @@ func (r *Ruler) markEnded(ctx context.Context, g *rules.Group, at int64, what ou
 			goOn[what.of(s.Metric).Hash()] = true
 		}
 		for _, ls := range series {
-			if ls = what.of(ls); !goOn[ls.Hash()] {
+			if ls = what.of(ls); !goOn[ls.Hash()] && scope.Of(ctx).Contains(ls.Get) {
 				markers = append(markers, Sample{Labels: ls, At: t + 2*interval, Value: staleMarker})
 			}
 		}

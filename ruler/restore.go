@@ -11,10 +11,13 @@ import (
 )
 
 // RestoreGroup adds a group of the rule API from a backup, and reports false if its name is taken. It validates the group as
-// SetGroup does. The alerts of its first evaluation continue from the samples of ALERTS_FOR_STATE at the time of the backup,
-// which is in Unix milliseconds; 0 means now.
+// SetGroup does, but accepts an unknown owner, whose group is paused. The alerts of its first evaluation continue from the
+// samples of ALERTS_FOR_STATE at the time of the backup, which is in Unix milliseconds; 0 means now.
 func (r *Ruler) RestoreGroup(ctx context.Context, s ledger.Source, at int64) (added bool, err error) {
-	key := rules.Key{Namespace: s.Namespace, Name: s.Name}
+	if err := checkOwner(s.Owner); err != nil {
+		return false, err
+	}
+	key := s.Key()
 	if view, _ := r.opts.Ledger.View(); view.Group(key) != nil {
 		return false, nil
 	}
@@ -46,13 +49,13 @@ func (r *Ruler) RestoreGroup(ctx context.Context, s ledger.Source, at int64) (ad
 func (r *Ruler) MirrorGroups(ctx context.Context, all []ledger.Source, prune bool) error {
 	wanted := make(map[rules.Key]bool, len(all))
 	for _, s := range all {
-		wanted[rules.Key{Namespace: s.Namespace, Name: s.Name}] = true
+		wanted[s.Key()] = true
 	}
 	for _, g := range r.Managed("") {
 		if wanted[g.Key] || !prune {
 			continue
 		}
-		if err := r.set(ctx, ledger.Source{Namespace: g.Key.Namespace, Name: g.Key.Name}); err != nil && !errors.Is(err, ErrNotFound) {
+		if err := r.set(ctx, ledger.Source{Owner: g.Key.Owner, Namespace: g.Key.Namespace, Name: g.Key.Name}); err != nil && !errors.Is(err, ErrNotFound) {
 			return fmt.Errorf("remove rule group %.200q: %w", g.Key, err)
 		}
 		r.opts.Logger.Info("Removed a rule group that the primary does not have", "group", g.Key.String())
@@ -60,13 +63,13 @@ func (r *Ruler) MirrorGroups(ctx context.Context, all []ledger.Source, prune boo
 	view, _ := r.opts.Ledger.View()
 	var rejected error
 	for _, s := range all {
-		key := rules.Key{Namespace: s.Namespace, Name: s.Name}
+		key := s.Key()
 		if g := view.Group(key); s.Name == "" || s.YAML == "" || g != nil && g.Origin == ledger.FromAPI && g.YAML == s.YAML {
 			continue // Without a name or a text, the command would remove groups.
 		}
 		if err := r.set(ctx, s); err != nil {
 			rejected = fmt.Errorf("store rule group %.200q: %w", key, err)
-			if _, ok := errors.AsType[*InvalidError](err); !ok {
+			if _, ok := errors.AsType[*InvalidError](err); !ok && !errors.Is(err, errOldNodes) {
 				break
 			}
 		}

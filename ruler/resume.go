@@ -87,11 +87,13 @@ func (e *evaluation) resume(ctx context.Context, r *rules.Rule, step alert.Rule,
 	return nil
 }
 
-// alertedBefore reports whether a former group of this cluster had alerts of a rule with the same name and labels before
+// alertedBefore reports whether a former group of the same owner had alerts of a rule with the same name and labels before
 // this group's first evaluation. The ledger keeps former groups for as long as resume looks back.
 func (e *evaluation) alertedBefore(r *rules.Rule) bool {
 	view, _ := e.opts.Ledger.View()
-	return slices.ContainsFunc(view.Removed, func(l *ledger.RemovedGroup) bool { return l.Since < e.since && len(l.Alerts[r.ID]) > 0 })
+	return slices.ContainsFunc(view.Removed, func(l *ledger.RemovedGroup) bool {
+		return l.Key.Owner == e.group.Owner && l.Since < e.since && len(l.Alerts[r.ID]) > 0
+	})
 }
 
 // uninterrupted returns the alerts whose condition was not false at any of the group's timestamps before they became

@@ -137,7 +137,7 @@ func TestAlertsResumeFromImportedSamples(t *testing.T) {
 						require.Equal(t, c.fires < 30, alerts[0].ActiveAt == start.UnixMilli(), "the alert has the earlier start")
 					}
 				}
-				f.kill(slices.IndexFunc(f.nodes, func(n *node) bool { return n.name == g.Owner }))
+				f.kill(slices.IndexFunc(f.nodes, func(n *node) bool { return n.name == g.Node }))
 				for len(f.told("A")) == 0 && time.Since(began) < time.Hour {
 					time.Sleep(10 * time.Second)
 				}

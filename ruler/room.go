@@ -62,12 +62,12 @@ func (e *evaluation) fit(ctx context.Context) {
 // giveWay is used when the ledger has no room for the changed alerts: some new alerts are left out, and others keep their
 // annotations. The first attempt uses the room known to this node, the next one assumes none.
 func (e *evaluation) giveWay(ctx context.Context) {
-	room := 0
-	if !e.gaveWay {
-		room = e.opts.Ledger.Room()
+	room, limit := e.opts.Ledger.Room(e.group.Owner)
+	if e.gaveWay {
+		room = 0
 	}
 	e.gaveWay = true
-	e.narrow(ctx, fmt.Sprintf("are left out or not updated: the limit for all rules and alerts together is %d bytes", ledger.MaxBytes), func(before, after *alert.Alert) *alert.Alert {
+	e.narrow(ctx, "are left out or not updated: "+limit, func(before, after *alert.Alert) *alert.Alert {
 		grown := ledger.Size(after) - ledger.Size(before)
 		switch {
 		case grown <= max(0, room):

@@ -25,7 +25,8 @@ type Ruler struct {
 	applied, filesApplied chan struct{}
 
 	mu     sync.Mutex
-	parsed map[text]*parsed // groups of the ledger, as last parsed
+	parsed map[text]*parsed         // groups of the ledger, as last parsed
+	shares map[string]chan struct{} // by owner
 }
 
 // settings in force, identified by their pointer.
@@ -57,6 +58,7 @@ func New(opts Options, s Settings) (*Ruler, error) {
 	r := &Ruler{
 		opts: opts, metrics: newMetrics(opts.Registerer), turns: make(chan struct{}, opts.Concurrency),
 		proposals: make(chan proposal, maxBatch), applied: make(chan struct{}, 1), filesApplied: make(chan struct{}, 1), parsed: map[text]*parsed{},
+		shares: map[string]chan struct{}{},
 	}
 	r.Apply(s)
 	return r, nil
@@ -104,7 +106,7 @@ func (r *Ruler) follow(ctx context.Context) {
 		reshaped := r.opts.Ledger.Reshaped()
 		view, _ := r.opts.Ledger.View()
 		for key, u := range all {
-			if g := view.Group(key); g == nil || g.Owner != r.opts.Self {
+			if g := view.Group(key); g == nil || g.Node != r.opts.Self {
 				u.stop()
 				delete(all, key)
 				ended.Go(func() {
@@ -115,7 +117,7 @@ func (r *Ruler) follow(ctx context.Context) {
 		}
 		places := sync.OnceValue(func() map[identity][]place { return r.places(view) })
 		for _, g := range view.Groups {
-			if g.Owner != r.opts.Self {
+			if g.Node != r.opts.Self {
 				continue
 			}
 			old, p := all[g.Key], r.parse(g)
@@ -182,12 +184,14 @@ func (r *Ruler) parse(g *ledger.Group) *parsed {
 	p.group, p.err = rules.Parse(g.Key.Namespace, rules.Text{Name: g.Key.Name, YAML: g.YAML}, s.Rules)
 	if p.err != nil {
 		r.opts.Logger.Error("Could not parse a rule group; it is not evaluated", "group", g.Key.String(), "err", p.err)
+	} else {
+		p.group.Owner = g.Key.Owner
 	}
 	r.parsed[t] = p
 	return p
 }
 
-// tidy drops parsed texts of groups that no longer exist.
+// tidy drops the parsed texts and shares of groups that no longer exist.
 func (r *Ruler) tidy(view *ledger.View) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -199,4 +203,5 @@ func (r *Ruler) tidy(view *ledger.View) {
 		there[text{l.Key, l.Edit}] = true
 	}
 	maps.DeleteFunc(r.parsed, func(t text, _ *parsed) bool { return !there[t] })
+	maps.DeleteFunc(r.shares, func(owner string, _ chan struct{}) bool { return len(view.Owned(owner)) == 0 })
 }

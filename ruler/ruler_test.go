@@ -173,7 +173,7 @@ func TestFirstOwnerDies(t *testing.T) {
 		begin := time.Now()
 		f.startAll()
 		view, _ := f.nodes[0].ledger.View()
-		for len(view.Groups) == 0 || view.Groups[0].Owner == "" {
+		for len(view.Groups) == 0 || view.Groups[0].Node == "" {
 			time.Sleep(time.Millisecond)
 			view, _ = f.nodes[0].ledger.View()
 		}

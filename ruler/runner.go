@@ -5,6 +5,9 @@ import (
 	"maps"
 	"time"
 
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/promql"
+
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
@@ -31,6 +34,11 @@ type runner struct {
 	hold   time.Time // alerts that are not found are kept until then
 	// slow is the total duration of the latest evaluations in a row that each took longer than the interval.
 	slow time.Duration
+
+	// forced has the labels of the owner's scope at the last evaluation; it is nil before the first. Alerting rules skip the
+	// timestamps up to relabelled.
+	forced     *labels.Labels
+	relabelled int64
 }
 
 // newRunner continues at the ledger's last timestamp. before is the runner of the group's previous text, if it ran on this
@@ -42,7 +50,7 @@ func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 		memory: r.remember(g, before),
 	}
 	if before != nil {
-		u.hold = before.hold
+		u.hold, u.forced, u.relabelled = before.hold, before.forced, before.relabelled
 	}
 	if t := &r.opts.Takeover; t.concerns(u.at, u.since) { // What the ledger may have is of a time before the other cluster.
 		u.since, u.memory.alerts = max(u.since, t.At), map[rules.ID][]*alert.Alert{}
@@ -83,7 +91,7 @@ func (u *runner) run(ctx, all context.Context) {
 		if ctx.Err() != nil || !u.commit(all, e) {
 			return
 		}
-		if u.fresh { // Not earlier: a node that was away may wrongly consider itself the owner.
+		if u.fresh { // Not earlier: a node that was away may wrongly consider itself responsible.
 			u.tellAgain()
 			u.fresh = false
 		}
@@ -95,7 +103,7 @@ func (u *runner) run(ctx, all context.Context) {
 func (u *runner) catchUp() {
 	view, _ := u.opts.Ledger.View()
 	if g := view.Group(u.group.Key); g != nil && g.Lease == u.lease && g.Edit == u.edit && g.At > u.at {
-		u.at, u.memory.alerts = g.At, maps.Clone(g.Alerts)
+		u.at, u.backup, u.memory.alerts = g.At, g.Restored, maps.Clone(g.Alerts)
 	}
 }
 
@@ -131,7 +139,7 @@ func (r *Ruler) due(g *rules.Group, at int64) time.Time {
 	return begin.Add(beat - 1).Truncate(beat)
 }
 
-// tellAgain repeats the alerts of the ledger, since the previous owner may have died before it sent them.
+// tellAgain repeats the alerts of the ledger, since the previous node may have died before it sent them.
 func (u *runner) tellAgain() {
 	s := alert.Sending{At: u.at, Now: time.Now().UnixMilli(), Interval: u.group.Interval, Resend: u.opts.Resend}
 	var all []Notice
@@ -147,9 +155,7 @@ func (u *runner) tellAgain() {
 		}
 		all = append(all, notices(r, told)...)
 	}
-	if len(all) > 0 {
-		u.opts.Notify(all)
-	}
+	u.notify(all)
 }
 
 // tooSlow reports whether to skip timestamps because the group does not keep up with its interval. Evaluations that are slow
@@ -181,7 +187,7 @@ func (u *runner) next(now int64) int64 {
 // continues returns the time at which another cluster had the alerts that the next evaluation continues, or 0.
 func (u *runner) continues() int64 {
 	switch {
-	case u.at == 0 && u.backup != 0:
+	case u.backup != 0:
 		return u.backup
 	case u.opts.Takeover.concerns(u.at, u.since):
 		return u.opts.Takeover.Until
@@ -192,21 +198,24 @@ func (u *runner) continues() int64 {
 func (u *runner) evaluation(at int64) *evaluation {
 	return &evaluation{
 		Ruler: u.Ruler, group: u.group, counts: u.metrics.group(u.group.Key), expand: u.expand, at: at, since: u.since, before: u.memory,
-		scope: u.scope(at, time.Now().Before(u.hold)), continues: u.continues(),
-		out: ledger.Evaluated{Namespace: u.group.Key.Namespace, Name: u.group.Key.Name, Lease: u.lease, Edit: u.edit},
+		coverage: u.coverage(at, time.Now().Before(u.hold)), continues: u.continues(), share: u.share(u.group.Owner),
+		out: ledger.Evaluated{Owner: u.group.Owner, Namespace: u.group.Key.Namespace, Name: u.group.Key.Name, Lease: u.lease, Edit: u.edit},
 	}
 }
 
 // evaluate must be called with a turn, and ends it.
 func (u *runner) evaluate(ctx context.Context, e *evaluation) {
 	late := time.Since(u.due(u.group, e.at))
-	if u.fresh {
-		u.recall(ctx)
+	ctx = promql.NewOriginContext(u.authorize(ctx, e), map[string]any{ // For the query log, as in Prometheus.
+		"ruleGroup": map[string]string{"file": u.group.Namespace, "name": u.group.Name},
+	})
+	if u.fresh && !e.out.Paused {
+		u.recall(ctx, e.user)
 		e.entered = e.busy.add(0) // Waiting is not part of the cost.
 	}
 	e.run(ctx)
 	e.leave()
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || e.out.Paused {
 		return
 	}
 	u.metrics.lateness.Observe(late.Seconds())
@@ -226,7 +235,7 @@ func (u *runner) evaluate(ctx context.Context, e *evaluation) {
 }
 
 // commit proposes the evaluation, and sends the alerts that are due. It retries until the result is known, and returns false
-// if this runner does not own the group any more.
+// if this runner is no longer responsible for the group.
 func (u *runner) commit(ctx context.Context, e *evaluation) bool {
 	e.fit(ctx)
 	for failures := 1; ; failures++ {
@@ -240,12 +249,13 @@ func (u *runner) commit(ctx context.Context, e *evaluation) bool {
 			return true
 		case verdict == ledger.Taken || verdict == ledger.Done:
 			u.at, u.memory = e.at, e.after
-			if due := e.toSend(); len(due) > 0 {
-				u.opts.Notify(due)
+			if !e.out.Paused {
+				u.backup = 0
+				u.notify(e.toSend())
 			}
 			return true
 		default:
-			u.opts.Logger.Info("Stopped evaluating a rule group: another node owns it, or it has changed", "group", u.group.Key.String(), "err", string(verdict))
+			u.opts.Logger.Info("Stopped evaluating a rule group: it was assigned to another node, or it has changed", "group", u.group.Key.String(), "err", string(verdict))
 			return false
 		}
 		if !backoff.Sleep(ctx, retryBackoff.Delay(failures)) {
@@ -266,9 +276,9 @@ func (u *runner) behind(ctx context.Context, e *evaluation) bool {
 		view, changed := u.opts.Ledger.View()
 		switch g := view.Group(u.group.Key); {
 		case g == nil || g.Lease != u.lease || g.Edit != u.edit || g.At == e.at:
-			return false // The next proposal tells who owns the group.
+			return false // The next proposal tells which node has the group.
 		case g.At > e.at:
-			u.at, u.memory = g.At, memory{alerts: maps.Clone(g.Alerts), series: e.after.series}
+			u.at, u.backup, u.memory = g.At, g.Restored, memory{alerts: maps.Clone(g.Alerts), series: e.after.series}
 			return true
 		}
 		select {

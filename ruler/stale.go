@@ -4,15 +4,17 @@ import (
 	"context"
 
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // recall finds the series that the last evaluation wrote: from the alerts, and by evaluating recording rules again. Series
 // that it can't find are not marked stale, and end by themselves.
-func (u *runner) recall(ctx context.Context) {
+func (u *runner) recall(ctx context.Context, owner *scope.User) {
 	if u.at == 0 {
 		return
 	}
 	e := u.evaluation(u.at)
+	e.user = owner
 	for i := range u.group.Rules {
 		r := &u.group.Rules[i]
 		if r.Kind == rules.Alerting {

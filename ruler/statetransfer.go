@@ -23,12 +23,12 @@ const (
 
 // identity has what makes rules of different groups the same rule.
 type identity struct {
-	kind                rules.Kind
-	name, labels, query string
+	kind                       rules.Kind
+	owner, name, labels, query string
 }
 
-func identityOf(r *rules.Rule) identity {
-	return identity{r.Kind, r.Name, r.Labels.String(), r.Query()}
+func identityOf(owner string, r *rules.Rule) identity {
+	return identity{r.Kind, owner, r.Name, r.Labels.String(), r.Query()}
 }
 
 // place is where a rule is evaluated now or was evaluated last.
@@ -49,7 +49,7 @@ func (r *Ruler) places(view *ledger.View) map[identity][]place {
 		known := reported(g)
 		for i := range p.group.Rules {
 			if rule := &p.group.Rules[i]; known[rule.ID] {
-				id := identityOf(rule)
+				id := identityOf(g.Key.Owner, rule)
 				all[id] = append(all[id], place{g, left, rule.ID})
 			}
 		}
@@ -96,7 +96,7 @@ type ruleTransfer struct {
 
 // planStateTransfer returns the heritage of a group, nil if there is none.
 func (r *Ruler) planStateTransfer(g *ledger.Group, p *parsed, places func() map[identity][]place) *stateTransfer {
-	if p.err != nil || r.opts.Ledger.Writes() < 2 {
+	if p.err != nil || r.opts.Ledger.Writes() < ledger.OutagesVersion {
 		return nil
 	}
 	h, known := &stateTransfer{group: g, read: p.group}, reported(g)
@@ -105,7 +105,7 @@ func (r *Ruler) planStateTransfer(g *ledger.Group, p *parsed, places func() map[
 		if known[rule.ID] {
 			continue
 		}
-		if all := places()[identityOf(rule)]; len(all) > 0 {
+		if all := places()[identityOf(g.Key.Owner, rule)]; len(all) > 0 {
 			last := slices.MaxFunc(all, func(a, b place) int { return cmp.Compare(a.group.At, b.group.At) })
 			h.rules = append(h.rules, ruleTransfer{rule.ID, last})
 		}
@@ -120,7 +120,7 @@ func (r *Ruler) planStateTransfer(g *ledger.Group, p *parsed, places func() map[
 // the last timestamp of the previous one if that ended just now. It returns nil if there is nothing to take over.
 func (h *stateTransfer) command(outages []ledger.Outage, now int64) *ledger.StateTransfer {
 	g := h.group
-	c := &ledger.StateTransfer{Namespace: g.Key.Namespace, Name: g.Key.Name, Edit: g.Edit}
+	c := &ledger.StateTransfer{Owner: g.Key.Owner, Namespace: g.Key.Namespace, Name: g.Key.Name, Edit: g.Edit}
 	alerts, begun := false, g.Begun()
 	for _, one := range h.rules {
 		from := one.from.group
@@ -159,7 +159,7 @@ func (r *Ruler) transferState(ctx context.Context, h *stateTransfer) {
 	if c == nil {
 		return
 	}
-	key := rules.Key{Namespace: c.Namespace, Name: c.Name}
+	key := h.group.Key
 	for failures := 1; ; failures++ {
 		_, err := r.change(ctx, &ledger.Command{StateTransfer: c})
 		var refused *ledger.RefusedError

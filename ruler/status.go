@@ -8,13 +8,16 @@ import (
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // GroupStatus has a group and the outcome of its last evaluation. It is the same on all nodes that are up to date.
 type GroupStatus struct {
 	rules.Key
-	// Owner is the ID of the node that evaluates the group, "" if there is none.
-	Owner    string
+	// Node is the ID of the node that evaluates the group, "" if there is none.
+	Node string
+	// Paused is set if the owner may not run rules, according to this node or to the one that evaluates the group.
+	Paused   bool
 	Interval time.Duration
 	Limit    int
 	Rules    []RuleStatus
@@ -39,21 +42,44 @@ type RuleStatus struct {
 // Status returns all groups, sorted by key.
 func (r *Ruler) Status() []GroupStatus {
 	view, _ := r.opts.Ledger.View()
-	groups := make([]GroupStatus, len(view.Groups))
-	for i, g := range view.Groups {
+	return r.status(view.Groups)
+}
+
+// StatusOf returns the groups of one owner, sorted by key.
+func (r *Ruler) StatusOf(owner string) []GroupStatus {
+	view, _ := r.opts.Ledger.View()
+	return r.status(view.Owned(owner))
+}
+
+// Paused returns the keys of the groups that are paused, in order.
+func (r *Ruler) Paused() (keys []rules.Key) {
+	view, _ := r.opts.Ledger.View()
+	for _, g := range view.Groups {
+		if _, ok := r.user(g.Key.Owner); !ok || g.Paused {
+			keys = append(keys, g.Key)
+		}
+	}
+	return keys
+}
+
+func (r *Ruler) status(all []*ledger.Group) []GroupStatus {
+	groups := make([]GroupStatus, len(all))
+	for i, g := range all {
 		p := r.parse(g)
 		read, unread := p.group, ""
 		if p.err != nil {
 			unread = p.err.Error()
 			read = rules.Outline(g.Key.Namespace, rules.Text{Name: g.Key.Name, YAML: g.YAML}, p.settings.Rules)
 		}
-		groups[i] = groupStatus(g, read, unread)
+		user, ok := r.user(g.Key.Owner)
+		groups[i] = groupStatus(g, read, unread, scopeOf(user))
+		groups[i].Paused = g.Paused || !ok
 	}
 	return groups
 }
 
-func groupStatus(g *ledger.Group, read *rules.Group, unread string) GroupStatus {
-	s := GroupStatus{Key: g.Key, Owner: g.Owner, Interval: read.Interval, Limit: read.Limit, Rules: make([]RuleStatus, len(read.Rules)), Seconds: g.Seconds}
+func groupStatus(g *ledger.Group, read *rules.Group, unread string, within *scope.Scope) GroupStatus {
+	s := GroupStatus{Key: g.Key, Node: g.Node, Interval: read.Interval, Limit: read.Limit, Rules: make([]RuleStatus, len(read.Rules)), Seconds: g.Seconds}
 	if g.At != 0 {
 		s.Began = time.UnixMilli(g.Began)
 	}
@@ -71,7 +97,7 @@ func groupStatus(g *ledger.Group, read *rules.Group, unread string) GroupStatus 
 			out.Evaluated, out.Seconds, out.Err = true, report.Seconds, report.Err
 		}
 		for _, a := range g.Alerts[rule.ID] {
-			if a.State != alert.Inactive {
+			if a.State != alert.Inactive && containsAlert(within, a.Labels) { // The scope may have changed since the evaluation.
 				out.Alerts = append(out.Alerts, a)
 			}
 		}

@@ -259,7 +259,7 @@ func TestGroupsAreSpread(t *testing.T) {
 		owners := map[string]int{}
 		view, _ := f.nodes[0].ledger.View()
 		for i, g := range view.Groups {
-			owners[g.Owner]++
+			owners[g.Node]++
 			ts := f.timestamps(fmt.Sprintf(`{__name__="counted%d", instance="a"}`, i))
 			require.Greater(t, len(ts), 170)
 			for i := range ts[1:] {

@@ -29,7 +29,7 @@ func (d *dump) dumpCatalog(path string) error {
 	}
 	lines := []catalogLine{{"time", "snapshot", time.UnixMilli(c.Time).UTC().Format(time.RFC3339)}}
 	for _, g := range c.RuleGroups {
-		lines = append(lines, catalogLine{"rule group", g.Namespace + "/" + g.Name, g.Definition})
+		lines = append(lines, catalogLine{"rule group", g.String(), g.Definition})
 	}
 	for _, g := range c.PushedGroups {
 		l, err := groups.DecodeList(g.List)

@@ -29,9 +29,19 @@ type Catalog struct {
 
 // RuleGroup is a group that was stored through the rule API.
 type RuleGroup struct {
+	// Owner is the scoped user that the group belongs to, if any. See scope.User.Owner.
+	Owner           string
 	Namespace, Name string
 	// Definition is the group in YAML, as the rule API returns it.
 	Definition string
+}
+
+// String returns the name of the group for messages: NAMESPACE/NAME, followed by its owner.
+func (g RuleGroup) String() string {
+	if g.Owner != "" {
+		return g.Namespace + "/" + g.Name + " of " + g.Owner
+	}
+	return g.Namespace + "/" + g.Name
 }
 
 // PushedGroup is a group of pushed series.
@@ -51,7 +61,7 @@ type Deletion struct {
 }
 
 func compareRuleGroups(a, b RuleGroup) int {
-	return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+	return cmp.Or(cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 }
 
 func comparePushedGroups(a, b PushedGroup) int { return cmp.Compare(a.Key, b.Key) }

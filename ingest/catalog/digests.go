@@ -15,7 +15,7 @@ type Buckets uint64
 const pushTargetBucket = 0
 
 func (g RuleGroup) bucket() uint64 {
-	return xxhash.Sum64(appendTexts(nil, g.Namespace, g.Name)) % uint64(len(Digests{}))
+	return xxhash.Sum64(g.appendKey(nil)) % uint64(len(Digests{}))
 }
 
 func (g PushedGroup) bucket() uint64 { return g.Key.Hash() % uint64(len(Digests{})) }
@@ -27,7 +27,7 @@ func (c *Catalog) Digests() *Digests {
 	d := &Digests{}
 	var b []byte
 	for _, g := range c.RuleGroups {
-		b = g.append(append(b[:0], kindRuleGroup))
+		b = g.append(append(b[:0], g.kind()))
 		d[g.bucket()] += xxhash.Sum64(b)
 	}
 	for _, g := range c.PushedGroups {

@@ -37,6 +37,8 @@ const (
 	kindMetadata
 	kindDeletion
 	kindSnapshot
+	// kindOwnedRuleGroup is not a field of kindRuleGroup, since a reader that ignored the owner would lift the group's scope.
+	kindOwnedRuleGroup
 )
 
 var (
@@ -55,7 +57,7 @@ func (c *Catalog) Encode() []byte {
 		record(kindTime, binary.AppendVarint(b, c.Time))
 	}
 	for _, g := range sorted(c.RuleGroups, compareRuleGroups) {
-		record(kindRuleGroup, g.append(b))
+		record(g.kind(), g.append(b))
 	}
 	for _, g := range sorted(c.PushedGroups, comparePushedGroups) {
 		record(kindPushedGroup, g.append(b))
@@ -102,7 +104,7 @@ func (c *Catalog) Check() error {
 const recordBytes = 24
 
 func (g RuleGroup) size() int {
-	return recordBytes + len(g.Namespace) + len(g.Name) + len(g.Definition)
+	return recordBytes + len(g.Owner) + len(g.Namespace) + len(g.Name) + len(g.Definition)
 }
 
 func (g PushedGroup) size() int { return recordBytes + len(g.Key) + len(g.List) }
@@ -122,7 +124,21 @@ func appendTexts(b []byte, texts ...string) []byte {
 	return b
 }
 
-func (g RuleGroup) append(b []byte) []byte { return appendTexts(b, g.Namespace, g.Name, g.Definition) }
+func (g RuleGroup) kind() byte {
+	if g.Owner != "" {
+		return kindOwnedRuleGroup
+	}
+	return kindRuleGroup
+}
+
+func (g RuleGroup) appendKey(b []byte) []byte {
+	if g.Owner != "" {
+		b = fields.AppendText(b, g.Owner)
+	}
+	return appendTexts(b, g.Namespace, g.Name)
+}
+
+func (g RuleGroup) append(b []byte) []byte { return fields.AppendText(g.appendKey(b), g.Definition) }
 
 func (g PushedGroup) append(b []byte) []byte {
 	return fields.AppendText(fields.AppendText(b, g.Key), g.List)
@@ -195,6 +211,12 @@ func (d *decoder) record(kind byte, r *fields.Reader) {
 		}
 	case kindRuleGroup:
 		d.RuleGroups = append(d.RuleGroups, RuleGroup{Namespace: text(), Name: text(), Definition: text()})
+	case kindOwnedRuleGroup:
+		g := RuleGroup{Owner: text(), Namespace: text(), Name: text(), Definition: text()}
+		if g.Owner == "" && r.Err() == nil {
+			r.Failf("the owner of a rule group is empty")
+		}
+		d.RuleGroups = append(d.RuleGroups, g)
 	case kindPushedGroup:
 		d.PushedGroups = append(d.PushedGroups, PushedGroup{Key: groups.Group(r.Text()), List: bytes.Clone(r.Text())})
 	case kindPushTarget:

@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 const (
@@ -44,12 +45,17 @@ type ImporterOptions struct {
 	Metadata func(context.Context) ([]frame.Metadata, error)
 	// AddRuleGroup adds a group unless its name is taken. at is Catalog.Time.
 	AddRuleGroup func(ctx context.Context, g RuleGroup, at int64) (Outcome, error)
+	// MayChangeRules reports whether the user of a context has the role rules. It is true if there is no user.
+	MayChangeRules func(context.Context) bool
 	// AddPushedGroups returns an outcome for each pushed group of the catalog.
 	AddPushedGroups func(context.Context, *Catalog) ([]Outcome, error)
 	Logger          *slog.Logger
 }
 
 // Importer adds the entries of catalogs that a cluster lacks. It never changes or deletes anything.
+//
+// The rule groups of a user with a scope become its own, and its metadata and snapshots are ignored, since they concern all
+// users. Only an admin without a scope may import the groups of other owners.
 type Importer struct {
 	opts ImporterOptions
 	turn chan struct{} // held during an import, so that the limits on groups hold
@@ -68,6 +74,9 @@ func (im *Importer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		q.Fail(err)
 		return
+	}
+	if scope.Of(r.Context()) != nil {
+		c.Snapshots = nil
 	}
 	added, err := im.add(r.Context(), c)
 	if err != nil {
@@ -121,8 +130,8 @@ func (im *Importer) add(ctx context.Context, c *Catalog) (added Added, err error
 		added.count(&added.PushedGroups, "pushed group", c.PushedGroups[i].Key.String, o)
 	}
 	for _, g := range c.RuleGroups {
-		name := func() string { return strconv.Quote(g.Namespace + "/" + g.Name) }
-		o, err := im.opts.AddRuleGroup(ctx, g, c.Time)
+		name := func() string { return strconv.Quote(g.String()) }
+		o, err := im.addRuleGroup(ctx, g, c.Time)
 		if err != nil {
 			return added, fmt.Errorf("add rule group %.*s: %w", maxName, name(), err)
 		}
@@ -132,6 +141,23 @@ func (im *Importer) add(ctx context.Context, c *Catalog) (added Added, err error
 		im.opts.Logger.Info("Imported rule groups and pushed groups", "rule_groups", added.RuleGroups.Added, "pushed_groups", added.PushedGroups.Added)
 	}
 	return added, nil
+}
+
+var (
+	errRulesRole = errors.New("importing rule groups requires the role rules")
+	errAdminRole = errors.New("importing the rule groups of another owner requires the role admin")
+)
+
+func (im *Importer) addRuleGroup(ctx context.Context, g RuleGroup, at int64) (Outcome, error) {
+	switch user := scope.UserOf(ctx); {
+	case !im.opts.MayChangeRules(ctx):
+		return Outcome{Rejected: errRulesRole}, nil
+	case user.Owner() != "":
+		g.Owner = user.Owner()
+	case g.Owner != "" && user != nil && !user.Admin:
+		return Outcome{Rejected: errAdminRole}, nil
+	}
+	return im.opts.AddRuleGroup(ctx, g, at)
 }
 
 func (a *Added) count(c *Counts, kind string, name func() string, o Outcome) {
@@ -159,7 +185,8 @@ var (
 
 // addMetadata stores the metadata of the metrics that have none.
 func (im *Importer) addMetadata(ctx context.Context, all []frame.Metadata, added *Added) error {
-	if len(all) == 0 {
+	if len(all) == 0 || scope.Of(ctx) != nil {
+		added.Metadata.Skipped += len(all)
 		return nil
 	}
 	present, err := im.opts.Metadata(ctx)

@@ -49,7 +49,8 @@ type Added struct {
 // Counts are the numbers of entries of one kind, by outcome.
 type Counts struct {
 	Added int `json:"added"`
-	// Skipped entries have a name that the target has already, or are pushed groups that have expired.
+	// Skipped entries have a name that the target has already, are pushed groups that have expired, or are the metadata of a
+	// user with a scope.
 	Skipped  int `json:"skipped"`
 	Rejected int `json:"rejected"`
 }

@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
-// Rules returns the rule groups in the order of the response. It may be nil.
-type Rules func() []RuleGroup
+// Rules returns the rule groups of an owner, or all groups for "", in the order of the response. It may be nil.
+type Rules func(owner string) []RuleGroup
 
 // RuleGroup is a group of rules and how its last evaluation went.
 type RuleGroup struct {
@@ -28,6 +30,8 @@ type RuleGroup struct {
 	LastEvaluation time.Time `json:"lastEvaluation"`
 	// Node that evaluates the group, by its name; empty while none does.
 	Node string `json:"node,omitempty"`
+	// Owner is the scoped user that the group belongs to, if any.
+	Owner string `json:"owner,omitempty"`
 }
 
 // Rule is a recording rule, or an alerting rule if it has an Alerting part.
@@ -66,21 +70,36 @@ type Alert struct {
 	KeepFiringSince *time.Time    `json:"keepFiringSince,omitempty"`
 	// Value in scientific notation, as strconv's 'e' format has it.
 	Value string `json:"value"`
+	// Owner of the alert's group. The API sets it in the list of all alerts.
+	Owner string `json:"owner,omitempty"`
 }
 
-func (a *API) ruleGroups() []RuleGroup {
+// ruleGroups returns the groups that a request may see. A user with a scope sees only its own, whichever owner it asks for.
+func (a *API) ruleGroups(r request) []RuleGroup {
 	if a.opts.Rules == nil {
 		return nil
 	}
-	return a.opts.Rules()
+	own := scope.UserOf(r.Context()).Owner()
+	if own == "" {
+		return a.opts.Rules(r.value("owner"))
+	}
+	groups := slices.Clone(a.opts.Rules(own))
+	for i := range groups {
+		groups[i].Node, groups[i].Owner = "", ""
+	}
+	return groups
 }
 
-func (a *API) alerts(request) (response, error) {
+func (a *API) alerts(r request) (response, error) {
 	active := []Alert{}
-	for _, g := range a.ruleGroups() {
+	for _, g := range a.ruleGroups(r) {
 		for _, rule := range g.Rules {
-			if rule.Alerting != nil {
-				active = append(active, rule.Alerts...)
+			if rule.Alerting == nil {
+				continue
+			}
+			for _, one := range rule.Alerts {
+				one.Owner = g.Owner
+				active = append(active, one)
 			}
 		}
 	}
@@ -188,7 +207,11 @@ func oneOf(list []string, v string) bool { return len(list) == 0 || slices.Conta
 
 // token identifies a group without exposing the server's paths.
 func (g *RuleGroup) token() string {
-	sum := sha256.Sum256([]byte(g.File + ";" + g.Name))
+	key := g.File + ";" + g.Name
+	if g.Owner != "" {
+		key = g.Owner + "\x00" + key
+	}
+	sum := sha256.Sum256([]byte(key))
 	return hex.EncodeToString(sum[:])
 }
 
@@ -197,7 +220,7 @@ func (a *API) rules(r request) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	groups, next, err := f.page(a.ruleGroups())
+	groups, next, err := f.page(a.ruleGroups(r))
 	if err != nil {
 		return response{}, err
 	}

@@ -17,9 +17,9 @@ type Member struct {
 
 // Group is a rule group to be assigned.
 type Group struct {
-	Key   rules.Key
-	Owner string  // "" if there is none
-	Load  float64 // fraction of a node's time that its evaluations take
+	Key  rules.Key
+	Node string  // that evaluates it; "" if there is none
+	Load float64 // fraction of a node's time that its evaluations take
 }
 
 const (
@@ -31,28 +31,28 @@ const (
 
 // Change assigns a group to a node.
 type Change struct {
-	Key   rules.Key
-	Owner string
+	Key  rules.Key
+	Node string
 }
 
-// Next returns the groups that need another owner, sorted by key. Loads are evened out only if even is set: they are
+// Next returns the groups that need another node, sorted by key. Loads are evened out only if even is set: they are
 // measured, and show the effect of a change only after a while.
 func Next(groups []Group, members []Member, even bool) []Change {
 	able := able(members)
 	if len(able) == 0 {
 		return nil
 	}
-	p := plan{owners: make([]int, len(groups)), groups: groups, loads: make([]float64, len(able)), able: able}
+	p := plan{nodes: make([]int, len(groups)), groups: groups, loads: make([]float64, len(able)), able: able}
 	var orphans []int
 	total := 0.0
 	for i, g := range groups {
 		total += g.Load
-		p.owners[i] = slices.IndexFunc(able, func(m Member) bool { return m.ID == g.Owner })
-		if p.owners[i] < 0 {
+		p.nodes[i] = slices.IndexFunc(able, func(m Member) bool { return m.ID == g.Node })
+		if p.nodes[i] < 0 {
 			orphans = append(orphans, i)
 			continue
 		}
-		p.loads[p.owners[i]] += g.Load
+		p.loads[p.nodes[i]] += g.Load
 	}
 	// Largest first, so that small groups even out the rest.
 	slices.SortStableFunc(orphans, func(a, b int) int { return cmp.Compare(groups[b].Load, groups[a].Load) })
@@ -82,23 +82,23 @@ func able(members []Member) []Member {
 
 type plan struct {
 	groups []Group
-	owners []int // owner of each group, as an index into able
+	nodes  []int // node of each group, as an index into able
 	able   []Member
 	loads  []float64
 }
 
 func (p *plan) give(group, to int) {
-	if from := p.owners[group]; from >= 0 {
+	if from := p.nodes[group]; from >= 0 {
 		p.loads[from] -= p.groups[group].Load
 	}
-	p.owners[group] = to
+	p.nodes[group] = to
 	p.loads[to] += p.groups[group].Load
 }
 
 // main returns the node with the most groups, or the leader if none has any.
 func (p *plan) main() int {
 	counts := make([]int, len(p.able))
-	for _, o := range p.owners {
+	for _, o := range p.nodes {
 		if o >= 0 {
 			counts[o]++
 		}
@@ -127,7 +127,7 @@ func (p *plan) even(total float64) {
 			return
 		}
 		best := -1
-		for i, o := range p.owners {
+		for i, o := range p.nodes {
 			fits := p.groups[i].Load > 0 && p.loads[to]+p.groups[i].Load < p.loads[from]
 			if o == from && fits && (best < 0 || p.groups[i].Load > p.groups[best].Load) {
 				best = i
@@ -143,8 +143,8 @@ func (p *plan) even(total float64) {
 func (p *plan) changes() []Change {
 	var out []Change
 	for i, g := range p.groups {
-		if owner := p.able[p.owners[i]].ID; owner != g.Owner {
-			out = append(out, Change{Key: g.Key, Owner: owner})
+		if node := p.able[p.nodes[i]].ID; node != g.Node {
+			out = append(out, Change{Key: g.Key, Node: node})
 		}
 	}
 	slices.SortFunc(out, func(a, b Change) int { return a.Key.Compare(b.Key) })

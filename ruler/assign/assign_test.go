@@ -21,7 +21,7 @@ func nodes(leader string, ids ...string) (ms []assign.Member) {
 // groups takes the name, owner and load of each group in turn.
 func groups(args ...any) (gs []assign.Group) {
 	for i := 0; i < len(args); i += 3 {
-		gs = append(gs, assign.Group{Key: rules.Key{Name: args[i].(string)}, Owner: args[i+1].(string), Load: args[i+2].(float64)})
+		gs = append(gs, assign.Group{Key: rules.Key{Name: args[i].(string)}, Node: args[i+1].(string), Load: args[i+2].(float64)})
 	}
 	return gs
 }
@@ -56,7 +56,7 @@ func TestNext(t *testing.T) {
 				if got == nil {
 					got = map[string]string{}
 				}
-				got[ch.Key.Name] = ch.Owner
+				got[ch.Key.Name] = ch.Node
 			}
 			require.Equal(t, c.want, got)
 		})
@@ -80,17 +80,17 @@ func TestNextSettles(t *testing.T) {
 		all := make([]assign.Group, rnd.IntN(60))
 		scale := rnd.Float64() * .2
 		for i := range all {
-			all[i] = assign.Group{Key: rules.Key{Name: fmt.Sprint(i)}, Owner: fmt.Sprint("n", rnd.IntN(8)), Load: rnd.Float64() * scale}
+			all[i] = assign.Group{Key: rules.Key{Name: fmt.Sprint(i)}, Node: fmt.Sprint("n", rnd.IntN(8)), Load: rnd.Float64() * scale}
 		}
 		place := map[rules.Key]int{}
 		for i, g := range all {
 			place[g.Key] = i
 		}
 		for _, c := range assign.Next(all, members, true) {
-			all[place[c.Key]].Owner = c.Owner
+			all[place[c.Key]].Node = c.Node
 		}
 		for _, g := range all {
-			require.True(t, able[g.Owner], "seed %d", seed)
+			require.True(t, able[g.Node], "seed %d", seed)
 		}
 		require.Empty(t, assign.Next(all, members, true), "seed %d", seed)
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/barograph-db/barograph/ruler/rules"
 )
@@ -13,8 +14,11 @@ const (
 	// Name of the Raft state.
 	Name = "rules"
 
-	// firstVersion is the version of commands without additions of version 2; version is the newest. See Writes.
-	firstVersion, version = 1, 2
+	// FirstVersion is read by all releases. OutagesVersion adds outages and removed groups, and OwnersVersion groups with
+	// owners. See Writes.
+	FirstVersion, OutagesVersion, OwnersVersion = 1, 2, 3
+	// version is the newest one.
+	version = OwnersVersion
 	// maxText is the most bytes kept of an error text, and maxTexts of those of a group's evaluation. There is always room
 	// for shortText.
 	maxText, maxTexts, shortText = 1 << 10, 1 << 20, 100
@@ -53,13 +57,19 @@ type Files struct {
 
 // Source is the text of a group and its key.
 type Source struct {
+	Owner     string `json:"user,omitempty"` // since version 3
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
 	YAML      string `json:"yaml"`
 }
 
-// Set changes groups of the rule API: it stores one, removes one if there is no text, or removes a whole namespace if there
-// is no name.
+// Key returns the key of the group.
+func (s *Source) Key() rules.Key {
+	return rules.Key{Owner: s.Owner, Namespace: s.Namespace, Name: s.Name}
+}
+
+// Set changes groups of the rule API: it stores one, removes one if there is no text, or removes an owner's whole namespace
+// if there is no name.
 type Set struct {
 	Source
 }
@@ -67,22 +77,23 @@ type Set struct {
 // Assign assigns groups to nodes. Its lease must be the one after the last. At is the time of the assignment, in Unix
 // milliseconds.
 type Assign struct {
-	Lease  uint64   `json:"lease"`
-	At     int64    `json:"at,omitempty"`
-	Owners []Owning `json:"owners"`
+	Lease uint64       `json:"lease"`
+	At    int64        `json:"at,omitempty"`
+	Nodes []Assignment `json:"owners"`
 }
 
-// Owning has the groups of a node.
-type Owning struct {
+// Assignment has the groups of a node.
+type Assignment struct {
 	Node   string      `json:"node"`
 	Groups []rules.Key `json:"groups"`
 }
 
 // Evaluated is one evaluation of a group. Its timestamp is in Unix milliseconds.
 type Evaluated struct {
+	Owner     string `json:"user,omitempty"` // since version 3
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
-	// Lease and Edit identify the owner and the text of the group at the evaluation.
+	// Lease and Edit identify the node and the text of the group at the evaluation.
 	Lease uint64 `json:"lease"`
 	Edit  uint64 `json:"edit"`
 
@@ -93,6 +104,9 @@ type Evaluated struct {
 	Cost    float64  `json:"cost,omitempty"` // seconds of the node's time that it used, which is less if others ran concurrently
 	Rules   []Report `json:"rules"`          // of all rules, in order
 	Alerts  []Change `json:"alerts,omitempty"`
+
+	// Paused is set if the timestamp was skipped, because the group's owner may not run rules.
+	Paused bool `json:"paused,omitempty"`
 }
 
 // Report is the outcome of a rule's evaluation.
@@ -118,10 +132,30 @@ func (c *Command) Encode() []byte {
 
 // needs returns the lowest version that can express the command.
 func (c *Command) needs() int {
-	if c.Outage != nil || c.Alive != nil || c.Settle != nil || c.StateTransfer != nil || c.Files != nil && c.Files.Keep {
-		return version
+	switch {
+	case c.hasOwner():
+		return OwnersVersion
+	case c.Outage != nil || c.Alive != nil || c.Settle != nil || c.StateTransfer != nil || c.Files != nil && c.Files.Keep:
+		return OutagesVersion
 	}
-	return firstVersion
+	return FirstVersion
+}
+
+// hasOwner reports whether the command names a group with an owner.
+func (c *Command) hasOwner() bool {
+	switch {
+	case c.Set != nil:
+		return c.Set.Owner != ""
+	case c.Carry != nil:
+		return c.Carry.Owner != ""
+	case c.StateTransfer != nil:
+		return c.StateTransfer.Owner != ""
+	case c.Assign != nil:
+		return slices.ContainsFunc(c.Assign.Nodes, func(a Assignment) bool {
+			return slices.ContainsFunc(a.Groups, func(k rules.Key) bool { return k.Owner != "" })
+		})
+	}
+	return slices.ContainsFunc(c.Evaluated, func(e Evaluated) bool { return e.Owner != "" })
 }
 
 func decodeCommand(data []byte) (*Command, error) {
@@ -129,7 +163,7 @@ func decodeCommand(data []byte) (*Command, error) {
 	if err := json.Unmarshal(data, c); err != nil {
 		return nil, err
 	}
-	if c.Version < firstVersion || c.Version > version {
+	if c.Version < FirstVersion || c.Version > version {
 		return nil, versionError(c.Version)
 	}
 	if c.Version < c.needs() {
@@ -148,7 +182,7 @@ func decodeCommand(data []byte) (*Command, error) {
 }
 
 func versionError(v int) error {
-	return fmt.Errorf("command has version %d; this node reads versions %d to %d", v, firstVersion, version)
+	return fmt.Errorf("command has version %d; this node reads versions %d to %d", v, FirstVersion, version)
 }
 
 // Result is the result of a command.

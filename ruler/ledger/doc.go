@@ -1,22 +1,22 @@
-// Package ledger is the replicated state of rules: the groups, the owner of each, the progress of its evaluation, and the
+// Package ledger is the replicated state of rules: the groups, the node of each, the progress of its evaluation, and the
 // alerts. It is a state of package consensus: Raft makes every node apply the same commands in the same order. It is pure.
 //
 //	files    a node's rule files        replaces all groups that came from files
 //	set      the rule API               puts one group in, or takes groups out
 //	assign   the leader                 gives groups to nodes, under the next lease number
 //	carry    a joining node, a restore  adds a group with its state, unless the name is taken
-//	evaluated the groups' owners        a timestamp is done: reports, and the alerts that changed
+//	evaluated the groups' nodes         a timestamp is done: reports, and the alerts that changed
 //	alive    the leader                 samples could be taken until then
 //	outage   the leader                 no node could take samples for a while
-//	inherit  the groups' owners         rules that are new in a group go on with the alerts that they had in another one
+//	inherit  the groups' nodes          rules that are new in a group go on with the alerts that they had in another one
 //	settle   the leader                 the series of a group that has left are marked stale, or it is forgotten
 //
 // # Leases
 //
 // Each assign command must have the lease number after the last one, or it is rejected: if two nodes think they lead, only
-// one succeeds. A group has the number of the assignment that gave it to its owner. It is a fencing token: a proposed
-// evaluation carries it, and is rejected if the group now has another owner or text, or was evaluated further. So ownership
-// does not depend on clocks.
+// one succeeds. A group has the number of the assignment that gave it to its node. It is a fencing token: a proposed
+// evaluation carries it, and is rejected if the group now has another node or text, or was evaluated further. So assignments
+// do not depend on clocks.
 //
 // # Files
 //
@@ -25,6 +25,8 @@
 // All nodes should have the same files.
 //
 // # Identity
+//
+// A group is identified by its owner, namespace and name (rules.Key). State never passes between owners.
 //
 // A group keeps its state while its text is the same, also if it moves to another file. If its text changes, it keeps its
 // timestamp, and the alerts of the rules that are still in it.
@@ -36,7 +38,7 @@
 //
 // Groups and alerts together are limited to MaxBytes, as counted by Group.size. A command that exceeds the limit is rejected
 // with an error. An evaluation whose alerts do not grow is never rejected for it, since each rule has room reserved for its
-// report. Error texts are shortened.
+// report. Error texts are shortened. Groups with owners have quotas as well (quota.go).
 //
 // # Encoding
 //

@@ -12,7 +12,10 @@ func (s *State) files(f *Files) error {
 	wanted := make(map[rules.Key]bool, len(f.Groups))
 	all := 0
 	for _, g := range f.Groups {
-		k := rules.Key{Namespace: g.Namespace, Name: g.Name}
+		k := g.Key()
+		if k.Owner != "" {
+			return fmt.Errorf("group %s of the rule files has an owner", k)
+		}
 		if old := s.groups[k]; old != nil && old.Origin == FromAPI {
 			return fmt.Errorf("group %s of the rule files already exists in the rule API", k)
 		}
@@ -26,7 +29,7 @@ func (s *State) files(f *Files) error {
 		return fmt.Errorf("the rule files take %d bytes with their evaluation reports; the limit is %d", all, maxFiles)
 	}
 	gone := s.takeOut(func(g *Group) bool { return g.Origin == FromFile && !wanted[g.Key] })
-	if s.version == firstVersion {
+	if s.version == FirstVersion {
 		gone = nil
 	}
 	moves := map[Source][]*Group{} // by name and text
@@ -36,7 +39,7 @@ func (s *State) files(f *Files) error {
 	}
 	moved := map[*Group]bool{}
 	for _, g := range f.Groups { // In their order, so that all nodes number edits alike.
-		k, text := rules.Key{Namespace: g.Namespace, Name: g.Name}, Source{Name: g.Name, YAML: g.YAML}
+		k, text := g.Key(), Source{Name: g.Name, YAML: g.YAML}
 		if from := moves[text]; len(from) > 0 && s.groups[k] == nil {
 			moves[text], moved[from[0]] = from[1:], true
 			s.move(from[0], k)
@@ -76,10 +79,10 @@ func (s *State) move(g *Group, to rules.Key) {
 }
 
 func (s *State) set(c *Set) error {
-	k := rules.Key{Namespace: c.Namespace, Name: c.Name}
+	k := c.Key()
 	if c.Name == "" || c.YAML == "" {
 		gone := s.takeOut(func(g *Group) bool {
-			return g.Origin == FromAPI && g.Key.Namespace == c.Namespace && (c.Name == "" || g.Key == k)
+			return g.Origin == FromAPI && g.Key.Owner == c.Owner && g.Key.Namespace == c.Namespace && (c.Name == "" || g.Key == k)
 		})
 		if len(gone) == 0 {
 			return ErrNotFound
@@ -98,7 +101,7 @@ func (s *State) set(c *Set) error {
 		*next = *old
 	}
 	if next.YAML = c.YAML; !s.fits(next) {
-		return s.full()
+		return s.full(k.Owner)
 	}
 	s.edit(k, FromAPI, c.YAML)
 	return nil
@@ -110,13 +113,15 @@ func (s *State) carry(r *Record) error {
 	switch {
 	case g.Key.Name == "" || g.YAML == "" || g.Origin != FromFile && g.Origin != FromAPI:
 		return errors.New("the group lacks a name, a text or an origin")
+	case g.Origin == FromFile && g.Key.Owner != "":
+		return fmt.Errorf("group %s of the rule files has an owner", g.Key)
 	case s.groups[g.Key] != nil:
 		return nil
 	case !s.fits(g):
-		return s.full()
+		return s.full(g.Key.Owner)
 	}
 	s.edits++
-	g.Edit, g.Owner, g.Lease = s.edits, "", 0
+	g.Edit, g.Node, g.Lease = s.edits, "", 0
 	s.put(g.Key, g)
 	return nil
 }

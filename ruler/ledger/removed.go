@@ -23,8 +23,10 @@ type Settle struct {
 	Forget []uint64 `json:"forget,omitempty"`
 }
 
-// StateTransfer makes new rules of a group take over the state of the same rules in other groups, present or former.
+// StateTransfer makes new rules of a group take over the state of the same rules in other groups of its owner,
+// present or former.
 type StateTransfer struct {
+	Owner     string `json:"user,omitempty"` // since version 3
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
 	Edit      uint64 `json:"edit"`
@@ -50,7 +52,7 @@ type removedRecord struct {
 
 // keepRemoved keeps a group that is no longer in force, unless it was never evaluated.
 func (s *State) keepRemoved(g *Group) {
-	if s.version > firstVersion && g.At != 0 {
+	if s.version > FirstVersion && g.At != 0 {
 		s.removed = append(s.removed, &RemovedGroup{Group: g})
 		s.removedSize += g.bytes
 	}
@@ -63,6 +65,27 @@ func (s *State) makeRoom() {
 		s.removedSize -= s.removed[n].bytes
 	}
 	s.removed = slices.Delete(s.removed, 0, n)
+}
+
+// trimRemoved drops the oldest former groups of an owner beyond MaxOwnerBytes, so that its edits don't displace those of others.
+func (s *State) trimRemoved(owner string) {
+	if owner == "" {
+		return
+	}
+	excess := -MaxOwnerBytes
+	for _, l := range s.removed {
+		if l.Key.Owner == owner {
+			excess += l.bytes
+		}
+	}
+	s.removed = slices.DeleteFunc(s.removed, func(l *RemovedGroup) bool {
+		drop := excess > 0 && l.Key.Owner == owner
+		if drop {
+			excess -= l.bytes
+			s.removedSize -= l.bytes
+		}
+		return drop
+	})
 }
 
 func (s *State) settle(c *Settle) {
@@ -81,7 +104,7 @@ func (s *State) settle(c *Settle) {
 }
 
 func (s *State) transferState(c *StateTransfer) error {
-	g := s.groups[rules.Key{Namespace: c.Namespace, Name: c.Name}]
+	g := s.groups[rules.Key{Owner: c.Owner, Namespace: c.Namespace, Name: c.Name}]
 	if g == nil || g.Edit != c.Edit {
 		return errors.New("the group was removed or changed")
 	}
@@ -102,7 +125,7 @@ func (s *State) transferState(c *StateTransfer) error {
 			continue
 		}
 		next.Rules = append(next.Rules, Report{ID: h.Rule}) // The rule is not new any more.
-		if from := byEdit[h.From]; from != nil && len(from.Alerts[h.Of]) > 0 {
+		if from := byEdit[h.From]; from != nil && from.Key.Owner == c.Owner && len(from.Alerts[h.Of]) > 0 {
 			next.Alerts[h.Rule] = later(from.Alerts[h.Of], h.Later)
 		}
 	}
@@ -110,7 +133,7 @@ func (s *State) transferState(c *StateTransfer) error {
 		next.Since = min(cmp.Or(g.Since, c.Since), c.Since)
 	}
 	if !s.fits(&next) {
-		return s.full()
+		return s.full(c.Owner)
 	}
 	s.put(g.Key, &next)
 	return nil

@@ -18,7 +18,7 @@ func evaluated(t *testing.T, keep bool, groups ...ledger.Source) (*ledger.State,
 	s := ledger.New()
 	must(t, s, ledger.Command{Files: &ledger.Files{Node: "n1", Digest: "d1", Keep: keep, Groups: groups}})
 	k := rules.Key{Namespace: groups[0].Namespace, Name: groups[0].Name}
-	must(t, s, ledger.Command{Assign: &ledger.Assign{Lease: 1, At: 1000, Owners: []ledger.Owning{{Node: "n1", Groups: []rules.Key{k}}}}})
+	must(t, s, ledger.Command{Assign: &ledger.Assign{Lease: 1, At: 1000, Nodes: []ledger.Assignment{{Node: "n1", Groups: []rules.Key{k}}}}})
 	must(t, s, ledger.Command{Evaluated: []ledger.Evaluated{put(k, 1, view(s).Group(k).Edit, 5000, nil, []*alert.Alert{someAlert})}})
 	return s, view(s).Group(k)
 }
@@ -91,7 +91,7 @@ func TestStateTransfer(t *testing.T) {
 	pending.State, pending.FiredAt = alert.Pending, 0
 	must(t, s, ledger.Command{Evaluated: []ledger.Evaluated{put(was.Key, 1, was.Edit, 6000, was.Alerts[7], []*alert.Alert{&pending})}})
 	must(t, s, files(source("a", "z")))
-	must(t, s, ledger.Command{Assign: &ledger.Assign{Lease: 2, At: 9000, Owners: []ledger.Owning{{Node: "n1", Groups: []rules.Key{{Namespace: "a", Name: "z"}}}}}})
+	must(t, s, ledger.Command{Assign: &ledger.Assign{Lease: 2, At: 9000, Nodes: []ledger.Assignment{{Node: "n1", Groups: []rules.Key{{Namespace: "a", Name: "z"}}}}}})
 	next := view(s).Groups[0]
 	c := ledger.StateTransfer{Namespace: "a", Name: "z", Edit: next.Edit, Since: 6000, Rules: []ledger.RuleTransfer{
 		{Rule: 1, From: was.Edit, Of: 7, Later: 500}, {Rule: 2, From: was.Edit, Of: 8}, {Rule: 3, From: 99, Of: 7},

@@ -56,7 +56,7 @@ func clip(s string, most int) string {
 // size returns the bytes that the group takes in a snapshot. It includes a report with a short error for each rule in the
 // text, so that there is always room for the reports of evaluations.
 func (g *Group) size() int {
-	n := groupBytes + quoted(g.Key.Namespace) + quoted(g.Key.Name) + quoted(g.YAML)
+	n := groupBytes + ownerSize(g.Key.Owner) + quoted(g.Key.Namespace) + quoted(g.Key.Name) + quoted(g.YAML)
 	n += max(len(g.Rules), strings.Count(g.YAML, "expr:")) * (reportBytes + shortText)
 	for _, r := range g.Rules {
 		n += max(0, quoted(r.Err)-shortText)
@@ -67,6 +67,14 @@ func (g *Group) size() int {
 		}
 	}
 	return n
+}
+
+// ownerSize returns the bytes of the fields that only groups with an owner have.
+func ownerSize(owner string) int {
+	if owner == "" {
+		return 0
+	}
+	return len(`"user":,"paused":true,`) + quoted(owner)
 }
 
 // Size returns the bytes of an encoded alert, 0 for nil.
@@ -83,7 +91,7 @@ func Size(a *alert.Alert) int {
 
 // Size returns the bytes of the evaluation in a command.
 func (e *Evaluated) Size() int {
-	n := groupBytes + quoted(e.Namespace) + quoted(e.Name)
+	n := groupBytes + ownerSize(e.Owner) + quoted(e.Namespace) + quoted(e.Name)
 	for i := range e.Rules {
 		n += reportBytes + quoted(e.Rules[i].Err)
 	}

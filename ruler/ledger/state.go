@@ -15,7 +15,7 @@ import (
 
 // State is the ledger.
 type State struct {
-	readByAll func() bool // see ReadByAll
+	readByAll func() int // see ReadByAll
 
 	mu          sync.Mutex
 	version     int // newest version committed
@@ -28,20 +28,23 @@ type State struct {
 	removed     []*RemovedGroup // in the order in which they left
 	removedSize int
 	size        int
-	view        *View         // nil after a change
-	changed     chan struct{} // closed by the next change
-	reshaped    chan struct{} // closed by the next change of groups, texts or owners
+	used        map[string]int // bytes of the groups with owners, by quota
+	view        *View          // nil after a change
+	changed     chan struct{}  // closed by the next change
+	reshaped    chan struct{}  // closed by the next change of groups, texts or assignments
 }
 
 // New returns an empty ledger.
 func New() *State {
 	return &State{
-		version: firstVersion, groups: map[rules.Key]*Group{}, digests: map[string]string{}, changed: make(chan struct{}), reshaped: make(chan struct{}),
+		version: FirstVersion, groups: map[rules.Key]*Group{}, digests: map[string]string{}, used: map[string]int{},
+		changed: make(chan struct{}), reshaped: make(chan struct{}),
 	}
 }
 
-// ReadByAll must be called before the ledger is used with other nodes. all reports whether all of them can read version 2.
-func (s *State) ReadByAll(all func() bool) { s.readByAll = all }
+// ReadByAll must be called before the ledger is used with other nodes. newest returns the newest version that all of them
+// can read.
+func (s *State) ReadByAll(newest func() int) { s.readByAll = newest }
 
 // Writes returns the newest version that may be proposed: a node that does not know the version of a command shuts down. A
 // version that was committed once may be used from then on.
@@ -49,10 +52,10 @@ func (s *State) Writes() int {
 	s.mu.Lock()
 	written := s.version
 	s.mu.Unlock()
-	if written == version || s.readByAll == nil || s.readByAll() {
+	if written == version || s.readByAll == nil {
 		return version
 	}
-	return written
+	return max(written, s.readByAll())
 }
 
 // View returns the current state, and a channel that is closed when it changes.
@@ -94,6 +97,7 @@ func (s *State) Apply(command []byte) []byte {
 			err = s.files(c.Files)
 		case c.Set != nil:
 			err = s.set(c.Set)
+			s.trimRemoved(c.Set.Owner)
 		case c.Assign != nil:
 			err = s.assign(c.Assign)
 		case c.Carry != nil:
@@ -124,7 +128,7 @@ func (s *State) Apply(command []byte) []byte {
 	return encode(r)
 }
 
-// Reshaped returns a channel that is closed by the next change of groups, texts or owners. Evaluations, which are far more
+// Reshaped returns a channel that is closed by the next change of groups, texts or assignments. Evaluations, which are far more
 // frequent, change none of these.
 func (s *State) Reshaped() <-chan struct{} {
 	s.mu.Lock()
@@ -146,35 +150,15 @@ func (s *State) touch(reshaped bool) {
 // put replaces a group, or removes it if g is nil.
 func (s *State) put(k rules.Key, g *Group) {
 	if old := s.groups[k]; old != nil {
-		s.size -= old.bytes
+		s.charge(k.Owner, -old.bytes)
 	}
 	if g == nil {
 		delete(s.groups, k)
 		return
 	}
 	g.bytes = g.size()
-	s.size += g.bytes
+	s.charge(k.Owner, g.bytes)
 	s.groups[k] = g
-}
-
-// fits reports whether there is room to replace the group of that name. There always is for a group that is no larger.
-func (s *State) fits(g *Group) bool {
-	grown := g.size()
-	if old := s.groups[g.Key]; old != nil {
-		grown -= old.bytes
-	}
-	return grown <= 0 || s.size+grown <= MaxBytes
-}
-
-// Room returns how many bytes are left for groups and alerts.
-func (s *State) Room() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return MaxBytes - s.size
-}
-
-func (s *State) full() error {
-	return fmt.Errorf("the rules and alerts already take %d bytes; the limit is %d", s.size, MaxBytes)
 }
 
 func (s *State) assign(a *Assign) error {
@@ -182,11 +166,11 @@ func (s *State) assign(a *Assign) error {
 		return fmt.Errorf("lease %d does not follow lease %d", a.Lease, s.lease)
 	}
 	s.lease = a.Lease
-	for _, o := range a.Owners {
+	for _, o := range a.Nodes {
 		for _, k := range o.Groups {
-			if g := s.groups[k]; g != nil && g.Owner != o.Node {
+			if g := s.groups[k]; g != nil && g.Node != o.Node {
 				next := *g
-				next.Owner, next.Lease = o.Node, a.Lease
+				next.Node, next.Lease = o.Node, a.Lease
 				if next.Since == 0 {
 					next.Since = a.At
 				}
@@ -198,7 +182,7 @@ func (s *State) assign(a *Assign) error {
 }
 
 func (s *State) evaluated(e *Evaluated) Verdict {
-	k := rules.Key{Namespace: e.Namespace, Name: e.Name}
+	k := rules.Key{Owner: e.Owner, Namespace: e.Namespace, Name: e.Name}
 	g := s.groups[k]
 	switch {
 	case g == nil:
@@ -215,7 +199,9 @@ func (s *State) evaluated(e *Evaluated) Verdict {
 		next.Since, next.Alerts = min(g.Since, e.At), alert.SetBack(g.Alerts, g.At, e.At)
 	}
 	next.At, next.Began, next.Seconds, next.Rules = e.At, e.Began, e.Seconds, e.Rules
-	next.Restored = 0
+	if next.Paused = e.Paused; !e.Paused {
+		next.Restored = 0
+	}
 	cost := min(max(e.Cost, 0), maxSeconds)
 	next.Cost = cost
 	if g.At != 0 {
@@ -269,7 +255,7 @@ type Record struct {
 	Source
 	Origin  Origin   `json:"origin"`
 	Edit    uint64   `json:"edit"`
-	Owner   string   `json:"owner,omitempty"`
+	Node    string   `json:"owner,omitempty"`
 	Lease   uint64   `json:"lease,omitempty"`
 	Since   int64    `json:"since,omitempty"`
 	At      int64    `json:"at,omitempty"`
@@ -281,14 +267,17 @@ type Record struct {
 
 	// Restored needs no newer version. A node that ignores it only lets the `for` of the group's alerts begin again.
 	Restored int64 `json:"restored,omitempty"`
+
+	// Since version 3.
+	Paused bool `json:"paused,omitempty"`
 }
 
 // Record returns the encoded form of the group.
 func (g *Group) Record() *Record {
 	r := &Record{
-		Source: Source{Namespace: g.Key.Namespace, Name: g.Key.Name, YAML: g.YAML}, Origin: g.Origin, Edit: g.Edit,
-		Owner: g.Owner, Lease: g.Lease, Since: g.Since, At: g.At, Began: g.Began, Seconds: g.Seconds, Cost: g.Cost, Rules: g.Rules,
-		Restored: g.Restored,
+		Source: Source{Owner: g.Key.Owner, Namespace: g.Key.Namespace, Name: g.Key.Name, YAML: g.YAML}, Origin: g.Origin, Edit: g.Edit,
+		Node: g.Node, Lease: g.Lease, Since: g.Since, At: g.At, Began: g.Began, Seconds: g.Seconds, Cost: g.Cost, Rules: g.Rules,
+		Restored: g.Restored, Paused: g.Paused,
 	}
 	for id, alerts := range g.Alerts {
 		c, _ := Changes(nil, alerts)
@@ -301,9 +290,9 @@ func (g *Group) Record() *Record {
 
 func (r *Record) group() *Group {
 	g := &Group{
-		Key: rules.Key{Namespace: r.Namespace, Name: r.Name}, Origin: r.Origin, YAML: r.YAML, Edit: r.Edit,
-		Owner: r.Owner, Lease: r.Lease, Since: r.Since, At: r.At, Began: r.Began, Seconds: r.Seconds, Cost: r.Cost, Rules: r.Rules,
-		Restored: r.Restored, Alerts: map[rules.ID][]*alert.Alert{},
+		Key: r.Key(), Origin: r.Origin, YAML: r.YAML, Edit: r.Edit,
+		Node: r.Node, Lease: r.Lease, Since: r.Since, At: r.At, Began: r.Began, Seconds: r.Seconds, Cost: r.Cost, Rules: r.Rules,
+		Restored: r.Restored, Paused: r.Paused, Alerts: map[rules.ID][]*alert.Alert{},
 	}
 	for i := range r.Alerts {
 		g.Alerts[r.Alerts[i].Rule] = r.Alerts[i].with(nil)
@@ -329,18 +318,18 @@ func (s *State) Snapshot() ([]byte, error) {
 
 // Restore implements consensus.State.
 func (s *State) Restore(data []byte) error {
-	in := snapshot{Version: firstVersion}
+	in := snapshot{Version: FirstVersion}
 	if len(data) > 0 {
 		if err := json.Unmarshal(data, &in); err != nil {
 			return err
 		}
 	}
-	if in.Version < firstVersion || in.Version > version {
-		return fmt.Errorf("snapshot has version %d; this node reads versions %d to %d", in.Version, firstVersion, version)
+	if in.Version < FirstVersion || in.Version > version {
+		return fmt.Errorf("snapshot has version %d; this node reads versions %d to %d", in.Version, FirstVersion, version)
 	}
 	fresh := New()
 	fresh.version, fresh.lease, fresh.edits = in.Version, in.Lease, in.Edits
-	if in.Version > firstVersion {
+	if in.Version > FirstVersion {
 		fresh.alive, fresh.outages = in.Alive, in.Outages
 		for _, r := range in.Removed {
 			g := r.group()
@@ -353,13 +342,16 @@ func (s *State) Restore(data []byte) error {
 		fresh.digests[node] = digest
 	}
 	for _, r := range in.Groups {
+		if r.Owner != "" && in.Version < OwnersVersion {
+			return fmt.Errorf("snapshot has version %d, but needs version %d", in.Version, OwnersVersion)
+		}
 		g := r.group()
 		fresh.put(g.Key, g)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.version, s.groups, s.lease, s.edits, s.digests, s.size = fresh.version, fresh.groups, fresh.lease, fresh.edits, fresh.digests, fresh.size
-	s.alive, s.outages, s.removed, s.removedSize = fresh.alive, fresh.outages, fresh.removed, fresh.removedSize
+	s.alive, s.outages, s.removed, s.removedSize, s.used = fresh.alive, fresh.outages, fresh.removed, fresh.removedSize, fresh.used
 	s.touch(true)
 	return nil
 }

@@ -96,7 +96,7 @@ func TestLeasesFence(t *testing.T) {
 	s, k := ledger.New(), rules.Key{Namespace: "f", Name: "a"}
 	must(t, s, ledger.Command{Files: &ledger.Files{Node: "n1", Digest: "d1", Groups: []ledger.Source{source("f", "a")}}})
 	assign := func(lease uint64, to string) error {
-		_, err := apply(t, s, ledger.Command{Assign: &ledger.Assign{Lease: lease, At: int64(1000 * lease), Owners: []ledger.Owning{{Node: to, Groups: []rules.Key{k}}}}})
+		_, err := apply(t, s, ledger.Command{Assign: &ledger.Assign{Lease: lease, At: int64(1000 * lease), Nodes: []ledger.Assignment{{Node: to, Groups: []rules.Key{k}}}}})
 		return err
 	}
 	require.NoError(t, assign(1, "n1"))
@@ -115,7 +115,7 @@ func TestLeasesFence(t *testing.T) {
 	require.NoError(t, assign(2, "n2"))
 	require.Equal(t, ledger.Replaced, evaluate(put(k, 1, 1, 6000, alerts, nil)))
 	g := view(s).Group(k)
-	require.Equal(t, "n2", g.Owner)
+	require.Equal(t, "n2", g.Node)
 	require.EqualValues(t, 5000, g.At)
 	require.EqualValues(t, 1000, g.Since, "the time when its first owner got it")
 	require.Equal(t, alerts, g.Alerts[7])
@@ -298,9 +298,9 @@ func randomCommand(rnd *rand.Rand, v *ledger.View) []byte {
 			c.Set.YAML = ""
 		}
 	case 2:
-		c.Assign = &ledger.Assign{Lease: v.Lease + 1, Owners: []ledger.Owning{{Node: name()}, {Node: name()}}}
+		c.Assign = &ledger.Assign{Lease: v.Lease + 1, Nodes: []ledger.Assignment{{Node: name()}, {Node: name()}}}
 		for i, g := range v.Groups {
-			o := &c.Assign.Owners[i%2]
+			o := &c.Assign.Nodes[i%2]
 			o.Groups = append(o.Groups, g.Key)
 		}
 	default:
@@ -330,10 +330,10 @@ func TestGolden(t *testing.T) {
 	for _, c := range []ledger.Command{
 		{Files: &ledger.Files{Node: "n1", Digest: "d1", Groups: []ledger.Source{source("rules/a.yml", "a")}}},
 		{Set: &ledger.Set{Source: source("team", "b")}},
-		{Assign: &ledger.Assign{Lease: 1, Owners: []ledger.Owning{{Node: "n1", Groups: []rules.Key{k}}}}},
+		{Assign: &ledger.Assign{Lease: 1, Nodes: []ledger.Assignment{{Node: "n1", Groups: []rules.Key{k}}}}},
 		{Evaluated: []ledger.Evaluated{put(k, 1, 1, 5000, nil, []*alert.Alert{someAlert}), put(k, 9, 1, 5000, nil, nil)}},
 		{Carry: &ledger.Record{
-			Source: source("team", "c"), Origin: ledger.FromAPI, Edit: 9, Owner: "n9", Lease: 9, At: 4000, Began: 4001, Seconds: 0.5, Cost: 0.25,
+			Source: source("team", "c"), Origin: ledger.FromAPI, Edit: 9, Node: "n9", Lease: 9, At: 4000, Began: 4001, Seconds: 0.5, Cost: 0.25,
 			Rules:  []ledger.Report{{ID: 7, Seconds: 0.2, Series: 1}},
 			Alerts: []ledger.Change{put(k, 9, 1, 4000, nil, []*alert.Alert{someAlert}).Alerts[0]},
 		}},
@@ -360,7 +360,7 @@ func TestGolden(t *testing.T) {
 func TestCarry(t *testing.T) {
 	alone, k := ledger.New(), rules.Key{Namespace: "team", Name: "a"}
 	must(t, alone, ledger.Command{Set: &ledger.Set{Source: source("team", "a")}})
-	must(t, alone, ledger.Command{Assign: &ledger.Assign{Lease: 1, Owners: []ledger.Owning{{Node: "n1", Groups: []rules.Key{k}}}}})
+	must(t, alone, ledger.Command{Assign: &ledger.Assign{Lease: 1, Nodes: []ledger.Assignment{{Node: "n1", Groups: []rules.Key{k}}}}})
 	must(t, alone, ledger.Command{Evaluated: []ledger.Evaluated{put(k, 1, 1, 5000, nil, []*alert.Alert{someAlert})}})
 	was := view(alone).Group(k)
 
@@ -370,7 +370,7 @@ func TestCarry(t *testing.T) {
 	is := view(s).Group(k)
 	require.Equal(t, was.Alerts, is.Alerts)
 	require.Equal(t, []any{was.At, was.YAML, was.Origin, was.Rules}, []any{is.At, is.YAML, is.Origin, is.Rules})
-	require.Equal(t, []any{"", uint64(0), uint64(2)}, []any{is.Owner, is.Lease, is.Edit})
+	require.Equal(t, []any{"", uint64(0), uint64(2)}, []any{is.Node, is.Lease, is.Edit})
 
 	again := was.Record()
 	again.YAML += "#"

@@ -48,15 +48,15 @@ func TestFirstVersion(t *testing.T) {
 // Version 2 is proposed once all nodes support it, and from then on even if some are down.
 func TestVersionIsAgreedUpon(t *testing.T) {
 	s := ledger.New()
-	require.Equal(t, 2, s.Writes(), "there is no other node")
-	all := false
-	s.ReadByAll(func() bool { return all })
+	require.Equal(t, 3, s.Writes(), "there is no other node")
+	all := 1
+	s.ReadByAll(func() int { return all })
 	require.Equal(t, 1, s.Writes())
 	must(t, s, ledger.Command{Set: &ledger.Set{Source: source("a", "b")}})
 	require.Equal(t, 1, s.Writes())
-	all = true
+	all = 2
 	require.Equal(t, 2, s.Writes())
-	all = false
+	all = 1
 	require.Equal(t, 1, s.Writes())
 	must(t, s, ledger.Command{Alive: &ledger.Alive{At: 1000}})
 	require.Equal(t, 2, s.Writes())
@@ -65,21 +65,21 @@ func TestVersionIsAgreedUpon(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(snapshot), `{"version":2,`)
 	again := ledger.New()
-	again.ReadByAll(func() bool { return all })
+	again.ReadByAll(func() int { return all })
 	require.NoError(t, again.Restore(snapshot))
 	require.Equal(t, 2, again.Writes())
 }
 
 func TestUnknownVersions(t *testing.T) {
 	s := ledger.New()
-	newer := []byte(`{"version":3,"set":{"namespace":"a","name":"b","yaml":"c"}}`)
+	newer := []byte(`{"version":4,"set":{"namespace":"a","name":"b","yaml":"c"}}`)
 	_, err := ledger.DecodeResult(s.Apply(newer), 0)
-	require.ErrorContains(t, err, "version 3")
-	require.ErrorContains(t, s.Reads(newer), "version 3")
+	require.ErrorContains(t, err, "version 4")
+	require.ErrorContains(t, s.Reads(newer), "version 4")
 	require.NoError(t, s.Reads([]byte(`{"version":2}`)))
 	_, err = ledger.DecodeResult(s.Apply([]byte(`{"version":1,"alive":{"at":5}}`)), 0)
 	require.ErrorContains(t, err, "needs version 2")
-	require.ErrorContains(t, s.Restore([]byte(`{"version":3}`)), "version 3")
+	require.ErrorContains(t, s.Restore([]byte(`{"version":4}`)), "version 4")
 	require.Error(t, s.Restore([]byte(`{`)))
 	require.NoError(t, s.Restore(nil))
 	_, err = ledger.DecodeResult([]byte(`{"verdicts":[""]}`), 2)

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"slices"
+	"sort"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -26,15 +27,17 @@ type Group struct {
 	// Edit is a number that changes with the text.
 	Edit uint64
 
-	// Owner is the node that evaluates the group, "" if there is none, and Lease the number of the assignment.
-	Owner string
+	// Node is the node that evaluates the group, "" if there is none, and Lease the number of the assignment.
+	Node  string
 	Lease uint64
-	// Since is when the group got its first owner, in Unix milliseconds. Its timestamps begin then, even if that owner never
+	// Since is when the group was first assigned, in Unix milliseconds. Its timestamps begin then, even if that node never
 	// evaluated any.
 	Since int64
 	// Restored is the time of the backup from which the group was restored, in Unix milliseconds. Its first evaluation
 	// continues the alerts of that time, and resets it to 0.
 	Restored int64
+	// Paused is set if the last timestamp was skipped, because the owner may not run rules.
+	Paused bool
 
 	// At is the last evaluated timestamp, in Unix milliseconds, 0 for none.
 	At      int64
@@ -48,7 +51,7 @@ type Group struct {
 	bytes int // result of size when the group was stored
 }
 
-// Begun returns the time after which the next timestamp of the group comes, 0 if it never had an owner.
+// Begun returns the time after which the next timestamp of the group comes, 0 if it was never assigned.
 func (g *Group) Begun() int64 { return max(g.At, g.Since) }
 
 // View is an immutable snapshot of the ledger.
@@ -75,6 +78,13 @@ func (v *View) Group(k rules.Key) *Group {
 		return nil
 	}
 	return v.Groups[i]
+}
+
+// Owned returns the groups of an owner, sorted by key. They are read-only.
+func (v *View) Owned(owner string) []*Group {
+	from := sort.Search(len(v.Groups), func(i int) bool { return v.Groups[i].Key.Owner >= owner })
+	to := sort.Search(len(v.Groups), func(i int) bool { return v.Groups[i].Key.Owner > owner })
+	return v.Groups[from:to:to]
 }
 
 func sortAlerts(alerts []*alert.Alert) {

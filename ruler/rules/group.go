@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -14,17 +13,25 @@ import (
 
 // Key identifies a group.
 type Key struct {
+	// Owner is the scoped user who has stored the group, see scope.User.Owner. It is empty for groups of rule files and of
+	// users without a scope.
+	Owner     string `json:"User,omitempty"`
 	Namespace string // the path of its file, or the namespace of the rule API
 	Name      string
 }
 
-// Compare orders keys by namespace, then name.
+// Compare orders keys by owner, namespace and name.
 func (k Key) Compare(o Key) int {
-	return cmp.Or(cmp.Compare(k.Namespace, o.Namespace), cmp.Compare(k.Name, o.Name))
+	return cmp.Or(cmp.Compare(k.Owner, o.Owner), cmp.Compare(k.Namespace, o.Namespace), cmp.Compare(k.Name, o.Name))
 }
 
-// String returns the key as used in metrics and logs, which is the same as in Prometheus.
-func (k Key) String() string { return k.Namespace + ";" + k.Name }
+// String returns the key as used in metrics and logs. Without an owner it is the same as in Prometheus.
+func (k Key) String() string {
+	if k.Owner != "" {
+		return k.Owner + "/" + k.Namespace + ";" + k.Name
+	}
+	return k.Namespace + ";" + k.Name
+}
 
 // Group is a group of rules, which are evaluated in order, so that each sees the results of the previous ones.
 type Group struct {
@@ -103,7 +110,7 @@ func identify(rules []Rule) {
 // offset is the position of the group's timestamps in the interval: a hash of its key, so that groups are spread, and all
 // nodes compute the same. It is in whole milliseconds, as timestamps are.
 func (g *Group) offset() int64 {
-	return int64(xxhash.Sum64String(strings.Join([]string{g.Namespace, g.Name}, ";")) % uint64(g.Interval.Milliseconds()))
+	return int64(xxhash.Sum64String(g.Key.String()) % uint64(g.Interval.Milliseconds()))
 }
 
 // At returns the last timestamp of the group that is not after t, both in Unix milliseconds.

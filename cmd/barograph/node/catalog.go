@@ -71,7 +71,7 @@ func (s *stack) readGroups(ctx context.Context) (*catalog.Catalog, error) {
 func (s *stack) knownGroups() *catalog.Catalog {
 	c := &catalog.Catalog{}
 	for _, g := range s.ruling.Load().Managed("") {
-		c.RuleGroups = append(c.RuleGroups, catalog.RuleGroup{Namespace: g.Key.Namespace, Name: g.Key.Name, Definition: g.YAML})
+		c.RuleGroups = append(c.RuleGroups, catalog.RuleGroup{Owner: g.Key.Owner, Namespace: g.Key.Namespace, Name: g.Key.Name, Definition: g.YAML})
 	}
 	push.Export(s.pushLists(), c)
 	return c
@@ -94,7 +94,7 @@ func (s *stack) mirrorGroups(ctx context.Context, c *catalog.Catalog, prune bool
 }
 
 func ruleSource(g catalog.RuleGroup) ledger.Source {
-	return ledger.Source{Namespace: g.Namespace, Name: g.Name, YAML: g.Definition}
+	return ledger.Source{Owner: g.Owner, Namespace: g.Namespace, Name: g.Name, YAML: g.Definition}
 }
 
 // serveCatalogImports adds the route that imports catalogs, and restores that of the snapshot on which the node was started.

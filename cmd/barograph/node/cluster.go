@@ -46,8 +46,6 @@ const (
 	outboxDir    = "outbox"
 	// outboxSegments is the minimum number of segments in an outbox, so that it discards only a small part at a time.
 	outboxSegments = 8
-	// rulesProtocol is the first version of the protocol whose nodes can read version 2 of the rule state.
-	rulesProtocol = 3
 )
 
 // member is the node's part in its cluster.
@@ -110,7 +108,7 @@ func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common
 	}); err != nil {
 		return nil, fmt.Errorf("--cluster.name=%s: %w", c.Name, err)
 	}
-	common.rules.ReadByAll(func() bool { return r.cluster.AllSupport(rulesProtocol) })
+	common.rules.ReadByAll(func() int { return ledgerVersion(r.cluster) })
 	if r.sharing, err = share.NewSharing(share.Options{
 		Peers: r.cluster, Lists: pushed, MaxScrapers: func() int { return n.file.Load().Barograph.Scrape.Nodes },
 		Logger: n.logger, Registerer: n.registry,

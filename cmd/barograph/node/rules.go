@@ -64,6 +64,21 @@ func (s *stack) openRules(scope *scope) (err error) {
 	return nil
 }
 
+// rulesProtocol is the first version of the protocol whose nodes can read ledger.OutagesVersion.
+const rulesProtocol = 3
+
+// ledgerVersion returns the newest version of the ledger that all nodes can read. Once the placement has Forwarding, all nodes
+// know owners, and older ones cannot join.
+func ledgerVersion(c peers.Peers) int {
+	switch p := c.Placement(); {
+	case p != nil && p.Forwarding:
+		return ledger.OwnersVersion
+	case c.AllSupport(rulesProtocol):
+		return ledger.OutagesVersion
+	}
+	return ledger.FirstVersion
+}
+
 // runRules evaluates rules and sends alerts. Alerts that were committed before the shutdown are still sent.
 func (s *stack) runRules(c *scope) error {
 	r := s.ruling.Load()

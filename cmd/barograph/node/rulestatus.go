@@ -10,21 +10,33 @@ import (
 	"github.com/barograph-db/barograph/ruler/rules"
 )
 
-// ruleGroups returns all rule groups in the format of the API.
-func (n *Node) ruleGroups() []api.RuleGroup {
+// pausedError is shown for each rule of a paused group.
+const pausedError = "the group is paused, because its owner is not a user with the role rules"
+
+// ruleGroups returns the rule groups of an owner, or all for "", in the format of the API.
+func (n *Node) ruleGroups(owner string) []api.RuleGroup {
 	r := n.ruling.Load()
 	if r == nil {
 		return nil
 	}
-	groups, names := r.Status(), r.nodeNames()
+	var groups []ruler.GroupStatus
+	if owner == "" {
+		groups = r.Status()
+	} else {
+		groups = r.StatusOf(owner)
+	}
+	names := r.nodeNames()
 	shown := make([]api.RuleGroup, len(groups))
 	for i := range groups {
 		g := &groups[i]
 		shown[i] = api.RuleGroup{
-			Name: g.Name, File: g.Namespace, Interval: g.Interval.Seconds(), Limit: g.Limit,
-			EvaluationTime: g.Seconds, LastEvaluation: g.Began.UTC(), Node: names[g.Owner], Rules: make([]api.Rule, len(g.Rules)),
+			Owner: g.Owner, Name: g.Name, File: g.Namespace, Interval: g.Interval.Seconds(), Limit: g.Limit,
+			EvaluationTime: g.Seconds, LastEvaluation: g.Began.UTC(), Node: names[g.Node], Rules: make([]api.Rule, len(g.Rules)),
 		}
 		for k := range g.Rules {
+			if g.Paused {
+				g.Rules[k].Err = pausedError
+			}
 			shown[i].Rules[k] = shownRule(&g.Rules[k], g.Began)
 		}
 	}
