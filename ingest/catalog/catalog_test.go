@@ -37,7 +37,7 @@ func example() *Catalog {
 	list := groups.List{Common: series.FromStrings("job", "backup"), Stay: []series.Fingerprint{1, 2}}.Append(nil)
 	return &Catalog{
 		Time:         exampleTime.UnixMilli(),
-		RuleGroups:   []RuleGroup{{"team", "a", "name: a\n"}, {"team", "b", "name: b\n"}},
+		RuleGroups:   []RuleGroup{{"", "team", "a", "name: a\n"}, {"", "team", "b", "name: b\n"}},
 		PushedGroups: []PushedGroup{{groups.Of(map[string]string{"job": "backup"}), list}, {groups.Of(map[string]string{"job": "report"}), list}},
 		PushTarget:   groups.List{}.Append(nil),
 		Metadata:     []frame.Metadata{{Metric: "a", Type: "gauge", Help: "Help.", Unit: "bytes"}, {Metric: "b"}},
@@ -83,7 +83,7 @@ func record(kind byte, payload string) []byte { return fields.AppendText([]byte{
 func TestAdditionsOfLaterReleasesAreSkipped(t *testing.T) {
 	c, err := Decode(sealed(append(record(99, "new"), record(kindRuleGroup, "\x01n\x01g\x01y\x05owner")...)))
 	require.NoError(t, err)
-	require.Equal(t, &Catalog{RuleGroups: []RuleGroup{{"n", "g", "y"}}}, c)
+	require.Equal(t, &Catalog{RuleGroups: []RuleGroup{{"", "n", "g", "y"}}}, c)
 }
 
 func TestBadInput(t *testing.T) {
@@ -219,4 +219,16 @@ func TestSendSplitsAndRetries(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestOwners(t *testing.T) {
+	c := &Catalog{RuleGroups: []RuleGroup{{"", "n", "g", "y"}, {"a", "n", "g", "y"}}}
+	require.Equal(t, sealed(append(record(2, "\x01n\x01g\x01y"), record(8, "\x01a\x01n\x01g\x01y")...)), c.Encode())
+	decoded, err := Decode(c.Encode())
+	require.NoError(t, err)
+	require.Equal(t, c, decoded)
+	decoded.RuleGroups[1].Owner = "b"
+	require.NotZero(t, c.Digests().Differing(decoded.Digests()))
+	_, err = Decode(sealed(record(kindOwnedRuleGroup, "\x00\x01n\x01g\x01y")))
+	require.ErrorContains(t, err, "owner of a rule group is empty")
 }

@@ -22,6 +22,7 @@ type checker struct {
 	fresh        bool
 	metrics      metricHistory
 	failingRules []Rule
+	paused       []string
 	targets      int // see nodeState
 	failure      string
 	overlaps     int
@@ -35,7 +36,7 @@ func (c *checker) check(now time.Time) {
 		if err := c.metrics.read(now, c.opts.Registry.watched); err != nil {
 			c.opts.Logger.Debug("Could not read all metrics of this node", "err", err)
 		}
-		c.failingRules = c.rules.Load().failing()
+		c.failingRules, c.paused = c.rules.Load().failing(), c.rules.Load().paused()
 		c.targets, c.failure = c.failingTargets()
 		if g := c.gateway.Load(); g != nil {
 			c.overlaps, c.overlap = g.Overlaps()
@@ -113,7 +114,7 @@ func absolute(path string) string {
 // known collects the inputs of List.
 func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 	o, m := &c.opts, c.member.Load()
-	k := Known{Status: c.status(), Standalone: o.Flags.Cluster.Name == "", Admin: o.Flags.Web.EnableAdminAPI, Rules: c.failingRules, Now: now, Started: o.Started}
+	k := Known{Status: c.status(), Standalone: o.Flags.Cluster.Name == "", Admin: o.Flags.Web.EnableAdminAPI, Rules: c.failingRules, Paused: c.paused, Now: now, Started: o.Started}
 	if follow := o.File().Follow(); follow != nil {
 		k.FollowInterval = follow.Interval()
 	}
@@ -149,7 +150,7 @@ func (r *ruleState) failing() (failing []Rule) {
 	for _, g := range r.ruler.Status() {
 		for i := range g.Rules {
 			if rule := &g.Rules[i]; rule.Err != "" {
-				failing = append(failing, Rule{File: g.Namespace, Group: g.Name, Name: rule.Name, Err: rule.Err})
+				failing = append(failing, Rule{File: origin(g), Group: g.Name, Name: rule.Name, Err: rule.Err})
 			}
 		}
 	}

@@ -60,6 +60,8 @@ type Known struct {
 	Admin bool
 	// Rules that fail.
 	Rules []Rule
+	// Paused has the owner of each rule group that is paused, in order.
+	Paused []string
 	// Now is the current time, and Started the start of this node. If Now is zero, the lag of a standby is not checked.
 	Now, Started time.Time
 	// FollowInterval is barograph.follow.every.
@@ -128,6 +130,7 @@ var kinds = []kind{
 	{"queries-refused", Warning, later, later},
 	{"connections-refused", Warning, 0, 0},
 	{"rules-slow", Warning, 0, 0},
+	{"rules-paused", Warning, 0, 0},
 	{"outbox-fills", Warning, 0, soon},
 	{"outbox-given-up", Warning, 0, 0},
 	{"background-fails", Warning, 0, 0},
@@ -164,6 +167,7 @@ func List(k Known) []Problem {
 	l.versions()
 	l.retention()
 	l.rules()
+	l.pausedRules()
 	l.regions()
 	l.standby()
 	l.backups()

@@ -1,0 +1,146 @@
+package ruler
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/ruler/alert"
+	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/scope"
+)
+
+// relabelWait is how long alerting rules wait after the forced labels of their owner have changed. Until senders have written
+// each series again, the new scope is incomplete, and alerts would resolve or fire falsely.
+const relabelWait = time.Minute
+
+// user returns the current user of an owner, which is nil for "". It returns false if the owner's groups are paused.
+func (r *Ruler) user(owner string) (*scope.User, bool) {
+	if owner == "" {
+		return nil, true
+	}
+	return r.opts.User(owner)
+}
+
+// share returns the semaphore that limits an owner to half of the node's turns, so that its slow groups don't hold up all
+// others. It is nil for "".
+func (r *Ruler) share(owner string) chan struct{} {
+	if owner == "" {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.shares[owner] == nil {
+		r.shares[owner] = make(chan struct{}, max(1, r.opts.Concurrency/2))
+	}
+	return r.shares[owner]
+}
+
+// authorize looks up the group's owner for an evaluation, and returns the context for its queries and writes.
+func (u *runner) authorize(ctx context.Context, e *evaluation) context.Context {
+	user, ok := u.user(u.group.Owner)
+	if e.user, e.out.Paused = user, !ok; !ok {
+		return ctx
+	}
+	forced := e.scope().Labels()
+	if u.forced != nil && !labels.Equal(*u.forced, forced) {
+		u.relabelled = time.Now().Add(relabelWait).UnixMilli()
+	}
+	u.forced = &forced
+	e.coverage.noAlerts = e.coverage.noAlerts || u.relabelled != 0 && e.looks() <= u.relabelled
+	return scope.WithUser(ctx, user)
+}
+
+func (e *evaluation) scope() *scope.Scope { return scopeOf(e.user) }
+
+func scopeOf(u *scope.User) *scope.Scope {
+	if u == nil {
+		return nil
+	}
+	return u.Scope
+}
+
+// skip takes the place of a rule's evaluation while its group is paused. Firing alerts are kept until they expire in
+// Alertmanager, so that a short pause resolves none. Pending alerts are dropped, since nothing confirms their condition.
+func (e *evaluation) skip(r *rules.Rule) {
+	e.out.Rules = append(e.out.Rules, ledger.Report{ID: r.ID})
+	e.after.series[r.ID] = e.before.series[r.ID]
+	e.after.alerts[r.ID] = slices.DeleteFunc(slices.Clone(e.before.alerts[r.ID]), func(a *alert.Alert) bool {
+		return a.State != alert.Firing || a.ValidUntil < e.at
+	})
+}
+
+// notify sends those alerts that the group's owner may have at this moment.
+func (u *runner) notify(all []Notice) {
+	user, ok := u.user(u.group.Owner)
+	if !ok {
+		return
+	}
+	if all = slices.DeleteFunc(all, func(n Notice) bool { return !containsAlert(scopeOf(user), n.Labels) }); len(all) > 0 {
+		u.opts.Notify(all)
+	}
+}
+
+// containsAlert reports whether an alert is in a scope. Matchers on the metric name apply to the name of its series.
+func containsAlert(s *scope.Scope, ls labels.Labels) bool {
+	return s.Contains(func(name string) string {
+		if name == model.MetricNameLabel {
+			return alert.SeriesName
+		}
+		return ls.Get(name)
+	})
+}
+
+// forceAlert is Scope.ForceLabels for the labels of an alert.
+func forceAlert(s *scope.Scope, ls labels.Labels) (labels.Labels, error) {
+	if containsAlert(s, ls) {
+		return ls, nil
+	}
+	named, err := s.ForceLabels(labels.NewBuilder(ls).Set(model.MetricNameLabel, alert.SeriesName).Labels())
+	if err != nil {
+		return ls, outOfScope("alert", ls, err)
+	}
+	return labels.NewBuilder(named).Del(model.MetricNameLabel).Labels(), nil
+}
+
+func outOfScope(what string, ls labels.Labels, err error) error {
+	return fmt.Errorf("the result is outside the owner's scope: %w, but the rule returned the %s %.500s", err, what, ls)
+}
+
+// confine adds the forced labels to the alerts that a rule has found. It returns an error if any is outside the scope.
+func (e *evaluation) confine(found []alert.Found) (err error) {
+	for i := range found {
+		if found[i].Labels, err = forceAlert(e.scope(), found[i].Labels); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prior returns the previous alerts of a rule, adapted to a scope that may have changed since. An active alert that only lacks
+// new forced labels continues with them. Other alerts outside the scope are dropped without being resolved.
+func (e *evaluation) prior(r *rules.Rule) []*alert.Alert {
+	s, before := e.scope(), e.before.alerts[r.ID]
+	outside := func(a *alert.Alert) bool { return !containsAlert(s, a.Labels) }
+	if s == nil || !slices.ContainsFunc(before, outside) {
+		return before
+	}
+	kept := slices.DeleteFunc(slices.Clone(before), outside)
+	for _, a := range before {
+		if !outside(a) || a.State == alert.Inactive {
+			continue
+		}
+		if ls, err := forceAlert(s, a.Labels); err == nil {
+			next := *a
+			next.Labels, next.LastSentAt, next.ValidUntil = ls, 0, 0
+			kept = append(kept, &next)
+		}
+	}
+	slices.SortStableFunc(kept, func(a, b *alert.Alert) int { return labels.Compare(a.Labels, b.Labels) })
+	return slices.CompactFunc(kept, func(a, b *alert.Alert) bool { return labels.Equal(a.Labels, b.Labels) })
+}
