@@ -66,7 +66,7 @@ func TestOwnersAreSeparate(t *testing.T) {
 }
 
 // Each command with an owner has version 3, which older nodes refuse instead of ignoring the owner.
-func TestOwnersVersion(t *testing.T) {
+func TestGoldenOwners(t *testing.T) {
 	s, k := ledger.New(), owned("a", "g")
 	evaluated := put(k, 1, 1, 5000, nil, []*alert.Alert{someAlert})
 	evaluated.Owner, evaluated.Paused = "a", true

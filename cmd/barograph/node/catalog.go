@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/push/groups"
@@ -102,6 +103,7 @@ func (s *stack) serveCatalogImports(c *scope, gateway *push.Gateway) error {
 	importer := catalog.NewImporter(catalog.ImporterOptions{
 		Cluster: s.catalogs, Intake: s.intake, Appender: s.appender, Metadata: s.engine.Metadata,
 		AddRuleGroup: s.addRuleGroup, AddPushedGroups: gateway.Import, Logger: s.logger,
+		MayChangeRules: func(ctx context.Context) bool { return access.Has(ctx, access.Rules) },
 	})
 	s.routes = append(s.routes, route{"POST " + catalog.Path, s.writes.Guard(importer)})
 	return s.restoreSnapshot(c, importer)

@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/assign"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/notify"
+	userscope "github.com/barograph-db/barograph/storage/scope"
 )
 
 // ruling is the node's part in the evaluation of rules.
@@ -40,6 +41,7 @@ func (s *stack) openRules(scope *scope) (err error) {
 		Arrivals: func(ctx context.Context, from, to int64) ([]arrival.Report, bool) {
 			return arrival.Gather(ctx, s.peers, from, to)
 		},
+		User:  func(owner string) (*userscope.User, bool) { return s.file.Load().Users().RuleOwner(owner) },
 		Query: ruleQuery(s.engine), Last: ruleLast(s.engine), Account: ruleAccounts(s.engine),
 		Append: newRuleAppender(s.appender).append, Notify: s.notify, Log: s.arrivals.Log,
 		ExternalURL: s.external, Resend: time.Duration(c.ResendDelay), CatchUp: time.Duration(c.CatchUp),
