@@ -181,7 +181,7 @@ func (f transport) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestSendSplitsAndRetries(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := example()
-		c.RuleGroups = slices.Repeat([]RuleGroup{{"n", "g", strings.Repeat("x", batchBytes/3)}}, 5)
+		c.RuleGroups = slices.Repeat([]RuleGroup{{"", "n", "g", strings.Repeat("x", batchBytes/3)}}, 5)
 		c.PushedGroups = slices.Repeat(c.PushedGroups[:1], batchGroups+1)
 		var requests []string
 		attempts := 0
