@@ -90,6 +90,9 @@ func (c *checker) nodeState() *nodeState {
 	if lastError := c.backupError.Load(); lastError != nil {
 		s.backupError = (*lastError)()
 	}
+	if cause := c.queryLogError.Load(); cause != nil {
+		s.queryLogError = (*cause)()
+	}
 	if why := c.reloadError.Load(); why != nil {
 		s.refused = *why
 	}

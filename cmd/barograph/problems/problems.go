@@ -107,6 +107,8 @@ var kinds = []kind{
 	{"discovery-not-built", Critical, 0, 0},
 	{"files-damaged", Critical, 0, 0},
 	{"shards-missing", Critical, 0, 0},
+	{accessDiffers, Critical, soon, 0},
+	{accessWithoutTLS, Critical, 0, 0},
 	{"clock-wrong", Critical, 0, soon},
 	{"clocks-differ", Warning, soon, soon},
 	{"node-silent", Warning, soon, soon},
@@ -122,6 +124,7 @@ var kinds = []kind{
 	{"config-refused", Warning, 0, 0},
 	{"config-differs", Warning, 0, 0},
 	{"target-file-unreadable", Warning, 5 * time.Second, 0},
+	{queryLogFails, Warning, 0, 0},
 	{"duplicate-targets", Warning, 0, 0},
 	{"push-overlap", Warning, 0, 0},
 	{"retention-differs", Warning, later, 0},
@@ -166,6 +169,7 @@ func List(k Known) []Problem {
 	l.clocks()
 	l.versions()
 	l.retention()
+	l.access()
 	l.rules()
 	l.pausedRules()
 	l.regions()
