@@ -96,7 +96,7 @@ $(PAGE)/node_modules: $(PAGE)/package-lock.json
 	@touch $@
 
 generate: go ## write the docs that are made from the code
-	$(GO) test -count=1 -run TestDocs ./cmd/barograph/node/ -golden
+	$(GO) test -count=1 -run TestDocs ./cmd/barograph/node/ ./cmd/barograph/access/ -golden
 
 tidy: go ## tidy go.mod; a test of a dependency needs a module that is gone, hence -e
 	$(GO) mod tidy -e

@@ -150,6 +150,9 @@ func keysOf(typ reflect.Type, prefix string, all map[string]bool) {
 		if name == "" {
 			continue
 		}
+		if f.Type.Kind() == reflect.Pointer {
+			f.Type = f.Type.Elem()
+		}
 		if all[prefix+name] = true; f.Type.Kind() == reflect.Struct {
 			keysOf(f.Type, prefix+name+".", all)
 		}

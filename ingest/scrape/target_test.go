@@ -256,6 +256,30 @@ func TestOwn(t *testing.T) {
 	})
 }
 
+// The push port counts as up although access control refuses the scrape. No other error does.
+func TestOwnNeedsNoCredentials(t *testing.T) {
+	for _, tc := range []struct {
+		status  int
+		own, up string
+	}{
+		{http.StatusUnauthorized, "1", "1@0"},
+		{http.StatusForbidden, "1", "1@0"},
+		{http.StatusServiceUnavailable, "1", "0@0"},
+		{http.StatusUnauthorized, "", "0@0"},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			w := newWorld(t, oneJob, func(o *Options) { o.Own = func(_ *job.Target, h http.Header) bool { return h.Get("Own") != "" } })
+			w.target("a:1", func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("Own", tc.own)
+				w.WriteHeader(tc.status)
+			})
+			time.Sleep(10 * time.Second)
+			require.Equal(t, tc.up, w.store.of("up", "a:1"), "%+v", tc)
+			w.stop()
+		})
+	}
+}
+
 // Targets with the same labels, in one job or in two, have different times, so that up shows the dead one. The log says so
 // once. When one is removed, the other has its usual times again, and no stale marker.
 func TestDuplicateTargets(t *testing.T) {

@@ -160,7 +160,7 @@ var table = []row{
 	{MainPort, "POST", "/api/v1/admin/storage/flush", Admin, Changes, audited | api},
 	{MainPort, "POST", "/api/v1/admin/storage/seal", Admin, Changes, audited | api},
 	{MainPort, "POST", "/api/v1/admin/storage/downsample", Admin, Changes, audited | api},
-	{MainPort, "POST", "/api/v1/admin/queries/end", Admin, Changes, audited | api},
+	{MainPort, "POST", "/api/v1/admin/queries/end", Admin, Changes, scoped | audited | api},
 	{MainPort, "POST", "/api/v1/admin/backup", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/cluster/drain", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/cluster/remove", Admin, Changes, audited | inJSON},

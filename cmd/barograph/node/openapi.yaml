@@ -6,12 +6,17 @@ info:
   description: |
     Prometheus' HTTP API, the ways to write, the rule API, and the cluster. Everything is served under `/prometheus` too.
     The page `docs/http-api.md` of the repository explains more.
+
+    With `barograph.access`, each operation needs the role that `docs/access-routes.md` lists. Missing or wrong credentials get 401,
+    and a user without the role gets 403. If a tenant label is configured, the header `X-Scope-OrgID` chooses the tenant.
   license: {name: Apache-2.0, identifier: Apache-2.0}
 servers:
 - url: URL
 security:
 - {}
 - users: []
+- tokens: []
+- certificates: []
 tags:
 - {name: query, description: PromQL.}
 - {name: series, description: 'Series, labels and descriptions of metrics.'}
@@ -610,6 +615,7 @@ paths:
       - {name: 'rule_group[]', in: query, schema: {$ref: '#/components/schemas/Names'}}
       - {name: 'file[]', in: query, schema: {$ref: '#/components/schemas/Names'}}
       - {name: 'match[]', in: query, description: Selectors for the labels of rules., schema: {$ref: '#/components/schemas/Selectors'}}
+      - $ref: '#/components/parameters/owner'
       - {name: exclude_alerts, in: query, schema: {$ref: '#/components/schemas/Boolean'}}
       - {name: group_limit, in: query, description: Maximum number of groups., schema: {type: integer, minimum: 1}}
       - {name: group_next_token, in: query, description: '`groupNextToken` of the previous response.', schema: {type: string}}
@@ -635,6 +641,8 @@ paths:
       tags: [rules]
       operationId: alerts
       summary: Lists pending and firing alerts.
+      parameters:
+      - $ref: '#/components/parameters/owner'
       responses:
         '200':
           description: Alerts.
@@ -677,12 +685,15 @@ paths:
     get:
       tags: [rules]
       operationId: managedRules
-      summary: Returns all groups of the rule API by namespace.
+      summary: Returns the caller's groups of the rule API by namespace.
+      parameters:
+      - $ref: '#/components/parameters/owner'
       responses:
         '200': {$ref: '#/components/responses/YAML'}
         default: {$ref: '#/components/responses/TextError'}
   /config/v1/rules/{namespace}:
     parameters:
+    - $ref: '#/components/parameters/owner'
     - $ref: '#/components/parameters/namespace'
     get:
       tags: [rules]
@@ -711,6 +722,7 @@ paths:
         default: {$ref: '#/components/responses/TextError'}
   /config/v1/rules/{namespace}/{group}:
     parameters:
+    - $ref: '#/components/parameters/owner'
     - $ref: '#/components/parameters/namespace'
     - {name: group, in: path, required: true, schema: {type: string}}
     get:
@@ -1059,6 +1071,39 @@ paths:
                 - properties:
                     data: {type: object, additionalProperties: {type: object, additionalProperties: {type: boolean}}}
         default: {$ref: '#/components/responses/Error'}
+  /api/v1/status/user:
+    get:
+      tags: [status]
+      operationId: user
+      summary: 'Returns who the caller is, and what they may do. It needs no role, and is also available while the node starts.'
+      responses:
+        '200':
+          description: The caller.
+          content:
+            application/json:
+              schema:
+                allOf:
+                - $ref: '#/components/schemas/Success'
+                - properties:
+                    data:
+                      type: object
+                      required: [enabled, name, roles, scope, tenant, limits]
+                      properties:
+                        enabled: {type: boolean, description: 'Whether the node has `barograph.access`. Without it, the caller has all roles and no name.'}
+                        name: {type: string, description: '`anonymous` for a request without credentials.'}
+                        roles: {type: array, items: {enum: [read, write, rules, copy, admin]}, description: Includes the roles that `admin` implies.}
+                        scope: {type: string, description: A selector for the series that the caller may access. It is empty if there is no restriction.}
+                        tenant: {type: string, description: 'The tenant of this request, if any.'}
+                        tenants: {type: array, items: {type: string}, description: The values that `X-Scope-OrgID` may have.}
+                        limits:
+                          type: object
+                          properties:
+                            active_series: {type: integer}
+                            samples_per_second: {type: integer}
+                            concurrent_queries: {type: integer}
+                        routes: {type: array, items: {type: string}, description: The methods and paths that the caller may use. It is missing without access control.}
+        default: {$ref: '#/components/responses/Error'}
+
   /api/v1/status/problems:
     get:
       tags: [status]
@@ -1379,6 +1424,17 @@ paths:
         '200': {$ref: '#/components/responses/Done'}
         default: {$ref: '#/components/responses/Error'}
 
+  /login:
+    get:
+      tags: [process]
+      operationId: login
+      summary: 'Makes a browser ask for a password, even if there is an anonymous user.'
+      responses:
+        '303':
+          description: 'The caller has valid credentials or needs none, and is sent to the web page.'
+          headers:
+            Location: {schema: {type: string}}
+        default: {$ref: '#/components/responses/TextError'}
   /-/healthy:
     get:
       tags: [process]
@@ -1480,12 +1536,21 @@ paths:
 
 components:
   securitySchemes:
-    users: {type: http, scheme: basic, description: Users of `--web.config.file`.}
+    users: {type: http, scheme: basic, description: 'A user of `barograph.access` with its password or token, or a user of `--web.config.file`.'}
+    tokens: {type: http, scheme: bearer, description: 'A token of a user of `barograph.access`, or a JWT from the configured provider.'}
+    certificates: {type: mutualTLS, description: A client certificate with the `certificate_name` of a user of `barograph.access`.}
 
   headers:
     Ack: {description: How the samples are stored, schema: {type: string}, example: quorum; wal=batch}
 
   parameters:
+    owner:
+      name: owner
+      in: query
+      description: >-
+        Selects the rule groups of a user with a scope, as NAME or NAME/TENANT. Changing them requires the role admin. Lists under
+        /config/v1/rules accept * for all owners. A user with a scope can only address its own groups.
+      schema: {type: string}
     query: {name: query, in: query, required: true, schema: {$ref: '#/components/schemas/Query'}}
     time: {name: time, in: query, description: Default is now., schema: {$ref: '#/components/schemas/Time'}}
     start: {name: start, in: query, description: Default is the beginning., schema: {$ref: '#/components/schemas/Time'}}
@@ -1738,7 +1803,7 @@ components:
       required: [status, errorType, error]
       properties:
         status: {const: error}
-        errorType: {enum: [bad_data, execution, canceled, timeout, unavailable, not_found, internal]}
+        errorType: {enum: [bad_data, execution, canceled, timeout, unavailable, not_found, internal, unauthorized, forbidden]}
         error: {type: string}
 
     QueryData:
@@ -1819,6 +1884,7 @@ components:
         evaluationTime: {type: number, description: Seconds.}
         lastEvaluation: {type: string, format: date-time}
         node: {type: string, description: Node that evaluates the group; missing while none does.}
+        owner: {type: string, description: The user with a scope that the rule group belongs to.}
     Rule:
       type: object
       required: [name, query, labels, health, evaluationTime, lastEvaluation, type]
@@ -1845,6 +1911,7 @@ components:
         state: {enum: [pending, firing]}
         activeAt: {type: string, format: date-time}
         keepFiringSince: {type: string, format: date-time}
+        owner: {type: string, description: The user with a scope that the rule group belongs to.}
         value: {$ref: '#/components/schemas/Number'}
     Alertmanager: {type: object, required: [url], properties: {url: {type: string}}}
 
@@ -1975,7 +2042,7 @@ components:
       required: [id, node, query, start, end, step, began, duration, waiting, samples, bytes, rule]
       properties:
         id: {type: string, description: For /api/v1/admin/queries/end.}
-        node: {type: string, description: Name of the node on which it runs.}
+        node: {type: string, description: Name of the node on which it runs. It is empty for users with a scope.}
         query: {type: string, description: 'The expression, or the selector that another node reads.'}
         start: {type: number, description: Unix time.}
         end: {type: number, description: Unix time.}
@@ -1988,6 +2055,7 @@ components:
         client: {type: string, description: Address of the client.}
         for: {type: string, description: Name of the node whose query has caused this one.}
         rule: {type: boolean, description: It comes from a rule.}
+        user: {type: string, description: The user who has sent the query or owns the rule.}
     BlockStats:
       type: object
       properties:

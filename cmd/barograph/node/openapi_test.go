@@ -133,6 +133,8 @@ var requests = []request{
 	{path: "/api/v1/status/active_queries"},
 	{path: "/api/v1/features"},
 	{path: "/api/v1/status/problems"},
+	{path: "/api/v1/status/user"},
+	{path: "/login"},
 	{path: "/api/v1/notifications"},
 	{path: "/api/v1/notifications/live"},
 	{path: "/api/v1/openapi.yaml?openapi_version=3.2"},

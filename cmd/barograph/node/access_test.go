@@ -1,0 +1,126 @@
+package node
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/cluster/trust/trusttest"
+	"github.com/barograph-db/barograph/cmd/barograph/access"
+)
+
+// guardHash is a bcrypt hash of no known password.
+var guardHash = "$2y$04$" + strings.Repeat("a", 53)
+
+// statusWithToken returns the status of a request with a bearer token.
+func (r *running) statusWithToken(token, method, path string) int {
+	r.t.Helper()
+	resp, _ := r.do(method, path, "", "Authorization", "Bearer "+token)
+	return resp.StatusCode
+}
+
+// Every route of both ports is behind the guard, under every prefix. The node's own scrapes need no credentials.
+func TestAccessGuardsAllRoutes(t *testing.T) {
+	pushPort := loopback.Address()
+	cfg := testConfig(t, fmt.Sprintf(`
+scrape_configs: [{job_name: pushed, scrape_interval: 1s, static_configs: [{targets: ['%s']}]}]
+barograph:
+  regions: [{name: other, urls: ['http://%s']}]
+  access:
+    users: [{name: ops, token_file: ops, password: '%s', roles: [admin]}]`, pushPort, loopback.Address(), guardHash))
+	put(t, cfg, "ops", "ops-token\n")
+	cfg.Cluster, cfg.Push.ListenAddresses, cfg.Web.RoutePrefix = clusterOfOne("guarded"), []string{pushPort}, "/own"
+	r := start(t, cfg)
+	ports := map[access.Port]*running{access.MainPort: r, access.PushPort: {t: t, url: "http://" + pushPort, client: r.client}}
+	for _, route := range access.Routes() {
+		method, path, _ := strings.Cut(route.Pattern, " ")
+		path = strings.NewReplacer("{$}", "", "...", "", "{", "", "}", "").Replace(path)
+		prefixes := []string{"", "/prometheus", "/own"}
+		if route.Port == access.MainPort && route.Effect == access.Reads {
+			prefixes = append(prefixes, "/region/all", "/own/region/other")
+		}
+		for _, prefix := range prefixes {
+			refused := ports[route.Port].status(method, prefix+path) == http.StatusUnauthorized
+			require.Equal(t, route.Roles != access.Public || path == "/login", refused, "%s %s", method, prefix+path)
+		}
+	}
+	require.Equal(t, http.StatusUnauthorized, r.status(http.MethodHead, "/metrics"))
+	require.Equal(t, http.StatusForbidden, r.statusWithToken("ops-token", http.MethodPost, "/-/reload"), "the flag is still required")
+	require.Equal(t, http.StatusForbidden, r.statusWithToken("ops-token", http.MethodPost, "/api/v1/admin/storage/flush"), "the flag is still required")
+
+	get := func(path string) string {
+		_, text := r.do(http.MethodGet, path, "", "Authorization", "Bearer ops-token")
+		return text
+	}
+	shown := get("/api/v1/status/config")
+	require.Contains(t, shown, "name: ops")
+	require.NotContains(t, shown, "ops-token")
+	require.NotContains(t, shown, guardHash)
+	eventually(t, func() bool { return strings.Contains(get("/api/v1/query?query=sum(up)"), `"2"]`) })
+	eventually(t, func() bool { return strings.Contains(get("/api/v1/status/problems"), `"access-without-tls"`) })
+}
+
+func TestAccessIsReloaded(t *testing.T) {
+	cfg := testConfig(t, "")
+	cfg.Web.ConfigFile = filepath.Join(filepath.Dir(cfg.ConfigFile), "web.yml")
+	put(t, cfg, "web.yml", "")
+	r := start(t, cfg)
+	const labels = "/api/v1/labels"
+	require.Equal(t, http.StatusOK, r.statusWithToken("first", http.MethodGet, labels))
+
+	put(t, cfg, "barograph.yml", "barograph: {access: {users: [{name: a, token_file: token, roles: [read]}]}}")
+	put(t, cfg, "token", "first")
+	require.NoError(t, r.node.Reload())
+	require.Equal(t, http.StatusUnauthorized, r.status(http.MethodGet, labels))
+	require.Equal(t, http.StatusOK, r.statusWithToken("first", http.MethodGet, labels))
+
+	put(t, cfg, "token", "second")
+	require.NoError(t, r.node.Reload())
+	require.Equal(t, http.StatusUnauthorized, r.statusWithToken("first", http.MethodGet, labels))
+	require.Equal(t, http.StatusOK, r.statusWithToken("second", http.MethodGet, labels))
+
+	put(t, cfg, "web.yml", "basic_auth_users: {b: '"+guardHash+"'}")
+	require.ErrorContains(t, r.node.Reload(), "can't be combined with basic_auth_users")
+	_, err := New(cfg)
+	require.ErrorContains(t, err, "can't be combined with basic_auth_users")
+	put(t, cfg, "web.yml", "")
+
+	put(t, cfg, "barograph.yml", "barograph:\n  access:\n")
+	require.ErrorContains(t, r.node.Reload(), "neither users nor anonymous")
+	require.Equal(t, http.StatusUnauthorized, r.status(http.MethodGet, labels), "a failed reload keeps the users")
+
+	put(t, cfg, "barograph.yml", "")
+	require.NoError(t, r.node.Reload())
+	require.Equal(t, http.StatusOK, r.status(http.MethodGet, labels))
+}
+
+// A certificate identifies a user only if the server has verified it.
+func TestAccessByCertificate(t *testing.T) {
+	ca, own, client := trusttest.NewCA(t, "ca"), trusttest.FilesIn(t.TempDir()), trusttest.FilesIn(t.TempDir())
+	ca.Issue(own, "node", func(c *x509.Certificate) { c.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1)} })
+	ca.Issue(client, "grafana.example")
+	pair, err := tls.LoadX509KeyPair(client.Cert, client.Key)
+	require.NoError(t, err)
+	roots := x509.NewCertPool()
+	require.True(t, roots.AppendCertsFromPEM(ca.PEM))
+	for mode, want := range map[string]int{"VerifyClientCertIfGiven": http.StatusOK, "RequireAnyClientCert": http.StatusUnauthorized} {
+		cfg := testConfig(t, "barograph: {access: {users: [{name: grafana, certificate_name: grafana.example, roles: [read]}]}}")
+		cfg.Web.ConfigFile = filepath.Join(t.TempDir(), "web.yml")
+		web := fmt.Sprintf("tls_server_config: {cert_file: %q, key_file: %q, client_ca_file: %q, client_auth_type: %s}", own.Cert, own.Key, own.CA, mode)
+		require.NoError(t, os.WriteFile(cfg.Web.ConfigFile, []byte(web), 0o600))
+		r := start(t, cfg)
+		r.url = strings.Replace(r.url, "http:", "https:", 1)
+		r.client.Transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}}}
+		require.Equal(t, want, r.status(http.MethodGet, "/api/v1/labels"), mode)
+		require.NoError(t, r.stop())
+	}
+}
