@@ -27,6 +27,9 @@
 // a secret hash of the scope, and so is Batch.RefsOf. A known series therefore needs no further check, and equal bytes of two
 // scopes never find the same entry. A forwarded batch has its final labels, and no user.
 //
+// Quotas limit the series with certain labels, on the node that coordinates them. They may postpone a new series until
+// concurrent writes have ended; the Writer then writes the batch in several rounds.
+//
 // # Late samples
 //
 // Late samples are accepted, with two exceptions where Prometheus relies on its storage to reject them: the stale markers of a

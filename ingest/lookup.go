@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/barograph-db/barograph/storage/frame"
@@ -201,7 +202,8 @@ func (w *Writer) readLabels(b *Batch, s *scratch, i int, lim LabelLimits) (why R
 	return checkLabels(m.pairs, lim)
 }
 
-// refer gets the references of all label sets from the storage. The guard decides about new ones; rejected ones get zero.
+// refer gets the references of all label sets from the storage. The quotas and the guard decide about new ones;
+// rejected and postponed ones get zero.
 func (w *Writer) refer(ctx context.Context, b *Batch, s *scratch) (err error) {
 	m := &s.miss
 	m.refs = w.store.Find(m.refs[:0], m.sets)
@@ -211,19 +213,22 @@ func (w *Writer) refer(ctx context.Context, b *Batch, s *scratch) (err error) {
 			fresh = append(fresh, at)
 		}
 	}
-	if fresh = w.refuseLong(b, s, fresh); len(fresh) == 0 {
+	fresh, claim := w.claim(b, s, w.refuseLong(b, s, fresh)) // Series beyond a quota must not use up the node's rate.
+	if len(fresh) == 0 {
+		s.postpone(claim)
 		return nil
 	}
 	admitted, why := w.opts.Guard.NewSeries(w.store.Active(), len(fresh))
 	s.refuseSets(b, fresh[admitted:], why)
+	if admitted < len(fresh) {
+		s.refuseSets(b, claim.postponed, why)
+	} else {
+		s.postpone(claim)
+	}
 	if admitted == 0 {
 		return nil
 	}
-	sets := make([]series.Labels, admitted)
-	for k, at := range fresh[:admitted] {
-		sets[k] = m.sets[at]
-	}
-	refs, err := w.refs(ctx, sets)
+	refs, err := w.refs(ctx, m.pick(fresh[:admitted]))
 	if err != nil {
 		return fmt.Errorf("look up series: %w", err)
 	}
@@ -234,23 +239,41 @@ func (w *Writer) refer(ctx context.Context, b *Batch, s *scratch) (err error) {
 		}
 	}
 	s.refuseSets(b, full, TooManySeries)
-	return nil
+	return claim.create(ctx, m, fresh[:admitted])
+}
+
+// pick returns some of the label sets.
+func (m *misses) pick(which []int) []series.Labels {
+	sets := make([]series.Labels, len(which))
+	for k, at := range which {
+		sets[k] = m.sets[at]
+	}
+	return sets
+}
+
+// runsOf yields the runs of some label sets, in order.
+func (m *misses) runsOf(sets []int) iter.Seq[uint32] {
+	return func(yield func(uint32) bool) {
+		if len(sets) == 0 {
+			return
+		}
+		wanted := make([]bool, len(m.sets))
+		for _, at := range sets {
+			wanted[at] = true
+		}
+		for k, i := range m.runs {
+			if wanted[m.set[k]] && !yield(i) {
+				return
+			}
+		}
+	}
 }
 
 // refuseSets counts the runs of some label sets as rejected.
 func (s *scratch) refuseSets(b *Batch, sets []int, why Reason) {
-	if len(sets) == 0 {
-		return
-	}
-	refused := make(map[int]bool, len(sets))
-	for _, at := range sets {
-		refused[at] = true
-	}
-	for k, i := range s.miss.runs {
-		if refused[s.miss.set[k]] {
-			b.Runs[i].Refused = true
-			s.result.Rejections.Add(why, b.Runs[i].counts(), func() string { return describeRun(b, int(i)) })
-		}
+	for i := range s.miss.runsOf(sets) {
+		b.Runs[i].Refused = true
+		s.result.Rejections.Add(why, b.Runs[i].counts(), func() string { return describeRun(b, int(i)) })
 	}
 }
 
@@ -366,6 +389,7 @@ func (w *Writer) again(ctx context.Context, b *Batch, s *scratch, lost map[int]b
 	w.begin(&rest, s)
 	s.within = true
 	clear(s.refs)
+	earlier := len(s.later.runs)
 	if err := w.resolve(ctx, &rest, s, age); err != nil {
 		return err
 	}
@@ -382,6 +406,7 @@ func (w *Writer) again(ctx context.Context, b *Batch, s *scratch, lost map[int]b
 	for k, i := range which {
 		b.Runs[i].Refused = b.Runs[i].Refused || rest.Runs[k].Refused
 	}
+	renumber(s.later.runs[earlier:], which)
 	return err
 }
 

@@ -38,6 +38,8 @@ type Options struct {
 	Forwarder Forwarder
 	// Guard limits labels and new series; nil accepts all.
 	Guard Guard
+	// Quotas limits the series of users; nil means no limits.
+	Quotas Quotas
 	// LabelRoom returns how many more bytes of labels the Store has memory for; nil means no limit. It limits only new series
 	// with long labels, since the Guard's limit on series allows for ordinary ones.
 	LabelRoom func() int64

@@ -76,6 +76,8 @@ type scratch struct {
 	miss    misses
 	forwarding
 	scoping
+	claims []Claim
+	later  postponed
 	result Result
 	bounds bounds
 	within bool // all timestamps of float samples are valid
@@ -195,8 +197,8 @@ func (w *Writer) Append(ctx context.Context, b *Batch) (Result, error) {
 	return res, err
 }
 
-// write writes a batch that a client has sent to this node, or that another node has forwarded.
-func (w *Writer) write(ctx context.Context, b *Batch, forwarded bool) (Result, error) {
+// writeRound writes a batch, except for the runs that a quota postpones.
+func (w *Writer) writeRound(ctx context.Context, b *Batch, forwarded bool) (Result, postponed, error) {
 	s := w.scratch.Get().(*scratch)
 	defer w.put(s)
 	now := w.opts.Now()
@@ -226,7 +228,7 @@ func (w *Writer) write(ctx context.Context, b *Batch, forwarded bool) (Result, e
 	}
 	if missing > 0 {
 		if err := w.resolve(ctx, b, s, age); err != nil {
-			return Result{}, AsError(err)
+			return Result{}, postponed{}, AsError(err)
 		}
 	}
 	if learn {
@@ -243,9 +245,9 @@ func (w *Writer) write(ctx context.Context, b *Batch, forwarded bool) (Result, e
 		err = w.again(ctx, b, s, lost, age, maxMoves)
 	}
 	if err != nil {
-		return Result{}, AsError(err)
+		return Result{}, postponed{}, AsError(err)
 	}
-	return s.result, nil
+	return s.result, s.later, nil
 }
 
 // find sets the references of all known runs, and returns the number of unknown ones.
@@ -303,6 +305,7 @@ const (
 )
 
 func (w *Writer) put(s *scratch) {
+	s.release()
 	s.result = Result{}
 	s.votes.reset()
 	clear(s.frame.Histograms)

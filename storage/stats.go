@@ -3,6 +3,7 @@ package storage
 import (
 	"github.com/barograph-db/barograph/storage/head"
 	"github.com/barograph-db/barograph/storage/index"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Stats has figures about the node's data.
@@ -45,6 +46,11 @@ func (db *DB) DataBytes() int64 {
 
 // Active returns the number of series in the head.
 func (db *DB) Active() int { return db.head.Active() }
+
+// ActiveWith returns the number of series in the head that have all the labels and belong to some shards; nil means all shards.
+func (db *DB) ActiveWith(ls series.Labels, shards *series.ShardSet) int {
+	return db.head.ActiveWith(ls, shards)
+}
 
 // LabelBytes returns about how much memory the labels of the head's series need. The head stores each label once, but a flush
 // has the complete labels of one range of shards at a time.

@@ -5,5 +5,8 @@
 // ingest.Writer, whose Guard it is, calls it for labels and new series only, so that known series cost nothing and are still
 // accepted when the limit of series is reached. And Over returns an ingest.Appender that limits exemplars and metadata.
 //
-// Every limit can be changed at runtime, and every rejection is counted by the limit's configuration key.
+// The Limiter also enforces each user's samples per second, through Throttle or AdmitSamples. Package quota has the users'
+// limits on series.
+//
+// Every limit can be changed at runtime, and every rejection is counted by the limit's configuration key or by user.
 package limit

@@ -18,6 +18,7 @@ type Limiter struct {
 	clock    atomic.Pointer[Clock]
 	inFlight atomic.Int64
 	metrics  *metrics
+	rates    rates
 
 	bucket struct {
 		sync.Mutex
@@ -35,6 +36,7 @@ func New(opts Options, reg prometheus.Registerer) (*Limiter, error) {
 		return nil, err
 	}
 	l.bucket.tokens, l.bucket.filled = float64(l.Options().NewSeriesBurst), time.Now()
+	l.rates.buckets = map[string]*sampleBucket{}
 	l.metrics = newMetrics(reg, l)
 	return l, nil
 }

@@ -23,7 +23,8 @@ const (
 )
 
 type metrics struct {
-	refused map[Key]prometheus.Counter
+	refused            map[Key]prometheus.Counter
+	samples, throttled *prometheus.CounterVec
 }
 
 func newMetrics(reg prometheus.Registerer, l *Limiter) *metrics {
@@ -36,7 +37,17 @@ func newMetrics(reg prometheus.Registerer, l *Limiter) *metrics {
 		Name: "barograph_limit_in_flight_bytes",
 		Help: "Memory of write requests in progress.",
 	}, func() float64 { return float64(l.inFlight.Load()) })
-	m := &metrics{refused: make(map[Key]prometheus.Counter)}
+	m := &metrics{
+		refused: make(map[Key]prometheus.Counter),
+		samples: f.NewCounterVec(prometheus.CounterOpts{
+			Name: "barograph_limit_user_samples_total",
+			Help: "Samples and histograms that this node has received from a user and not throttled, by user. Only users who have written recently are listed.",
+		}, []string{"user"}),
+		throttled: f.NewCounterVec(prometheus.CounterOpts{
+			Name: "barograph_limit_user_throttled_total",
+			Help: "Requests that were rejected, and parts of imports that were delayed, because of a user's limits.samples_per_second, by user.",
+		}, []string{"user"}),
+	}
 	for _, k := range []Key{Body, Decoded, Import, InFlight, ActiveSeries, NewSeries, Exemplars, Metadata, MetadataSize} {
 		m.refused[k] = refused.WithLabelValues(string(k))
 	}

@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"github.com/golang/snappy"
+	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
 	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
 
 	"github.com/barograph-db/barograph/ingest/limit"
+	"github.com/barograph-db/barograph/storage/scope"
 )
 
 // cpuTime returns the CPU time used by the process, which depends less on other load than wall time.
@@ -127,12 +129,24 @@ func (n nobody) Header() http.Header       { return n.h }
 func (nobody) Write(p []byte) (int, error) { return len(p), nil }
 func (nobody) WriteHeader(int)             {}
 
-// BenchmarkPipeline measures everything from the compressed body to the frame, with a store that does nothing.
+// BenchmarkPipeline measures everything from the compressed body to the frame, with a store that does nothing. The variant
+// "scoped" is "random=false" for a user with a scope and a limit.
 func BenchmarkPipeline(b *testing.B) {
 	for _, v := range []version{v1, v2} {
 		for _, count := range []int{100_000, 1_000_000} {
-			for _, random := range []bool{false, true} {
-				b.Run(fmt.Sprintf("v%d/series=%d/random=%t", v, count, random), func(b *testing.B) {
+			for _, c := range []struct{ random, scoped bool }{{}, {scoped: true}, {random: true}} {
+				random, name := c.random, fmt.Sprintf("v%d/series=%d/random=%t", v, count, c.random)
+				if c.scoped {
+					name = fmt.Sprintf("v%d/series=%d/scoped", v, count)
+				}
+				b.Run(name, func(b *testing.B) {
+					ctx := b.Context()
+					if c.scoped {
+						ctx = scope.WithUser(ctx, &scope.User{
+							Name: "a", Limits: scope.Limits{SamplesPerSecond: 1e9},
+							Scope: scope.New(labels.FromStrings("team", "a"), []*labels.Matcher{labels.MustNewMatcher(labels.MatchRegexp, "zone", "eu-.*")}),
+						})
+					}
 					order := inOrder(count)
 					rand.New(rand.NewPCG(1, 1)).Shuffle(count, func(i, j int) {
 						if random {
@@ -142,7 +156,7 @@ func BenchmarkPipeline(b *testing.B) {
 					n := newNode(b, limit.Options{})
 					n.discard = true
 					send := func(body []byte) {
-						r, _ := http.NewRequest(http.MethodPost, "/", io.NopCloser(bytes.NewReader(body)))
+						r, _ := http.NewRequestWithContext(ctx, http.MethodPost, "/", io.NopCloser(bytes.NewReader(body)))
 						r.ContentLength = int64(len(body))
 						if v == v2 {
 							r.Header.Set("Content-Type", type2)

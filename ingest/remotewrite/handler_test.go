@@ -48,7 +48,7 @@ func newNode(t testing.TB, o limit.Options) *node {
 	require.NoError(t, err)
 	w, err := ingest.NewWriter(n.store, ingest.Options{Guard: n.limits, Registerer: n.reg, Retention: 30 * 24 * time.Hour})
 	require.NoError(t, err)
-	n.handler = New(n.limits.Over(w), intake.New(n.limits, n.reg))
+	n.handler = New(n.limits.Throttle(n.limits.Over(w)), intake.New(n.limits, n.reg))
 	return n
 }
 

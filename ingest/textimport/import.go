@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -43,6 +44,7 @@ type importer struct {
 	batch  ingest.Batch
 	source []sourceLine // for each run
 	result ingest.Result
+	begun  bool // a batch with samples was accepted
 
 	line    int64 // number of the line being read
 	oneLine error // possible error about line ends, while there is only one line
@@ -155,7 +157,7 @@ func (im *importer) flush(ctx context.Context) error {
 		return nil
 	}
 	im.batch.Source = im
-	res, err := im.next.Append(ctx, &im.batch)
+	res, err := im.append(ctx)
 	if err == nil {
 		im.result.Written.Add(res.Written)
 		im.result.Rejections.Merge(res.Rejections)
@@ -167,6 +169,21 @@ func (im *importer) flush(ctx context.Context) error {
 		return err
 	}
 	return im.long.err()
+}
+
+// append writes the batch. Once an import has begun, it waits for the user's limit of samples per second instead of failing:
+// a retry would start from the first line, so that a long import could never finish.
+func (im *importer) append(ctx context.Context) (ingest.Result, error) {
+	for {
+		res, err := im.next.Append(ctx, &im.batch)
+		if err == nil {
+			im.begun = im.begun || im.batch.Samples() > 0
+			return res, nil
+		}
+		if e := ingest.AsError(err); !im.begun || e.Reason != ingest.TooManyUserSamples || !backoff.Sleep(ctx, e.RetryAfter) {
+			return res, err
+		}
+	}
 }
 
 func (im *importer) refuse(why ingest.Reason, c ingest.Counts, err error) {

@@ -69,3 +69,37 @@ func (h *Head) within(shards *series.ShardSet, take func(int64) error) (*roaring
 	}
 	return only, chunks, nil
 }
+
+// ActiveWith returns the number of series in some shards that have all the labels; nil means all shards. Only with shards does
+// its cost grow with the number of these series.
+func (h *Head) ActiveWith(ls series.Labels, shards *series.ShardSet) (n int) {
+	if shards == nil {
+		return h.index.CountWith(ls)
+	}
+	var ids *roaring.Bitmap
+	for name, value := range ls.All() {
+		with, _ := h.index.Postings(string(name), string(value)) // An index in memory has no errors.
+		if with == nil {
+			return 0
+		}
+		if ids != nil {
+			with = roaring.And(ids, with)
+		}
+		ids = with
+	}
+	if ids == nil {
+		ids = h.index.All()
+	}
+	for it := ids.Iterator(); it.HasNext(); {
+		number := it.PeekNext() / pageSeries
+		p := h.page(it.PeekNext())
+		p.mu.Lock()
+		for it.HasNext() && it.PeekNext()/pageSeries == number {
+			if j := it.Next() % pageSeries; p.mu.cells[j].gen != 0 && shards.Has(p.mu.fps[j]) {
+				n++
+			}
+		}
+		p.mu.Unlock()
+	}
+	return n
+}

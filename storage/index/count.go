@@ -5,6 +5,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/storage/cardinality"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // countRun is the number of labels counted before the lock is released for others.
@@ -105,4 +106,41 @@ func (p *postings) within(only *roaring.Bitmap) int {
 		}
 	}
 	return n
+}
+
+// CountWith returns the number of series that have all the labels. Unlike Postings, it does not make later writes copy a list.
+func (m *Mem) CountWith(ls series.Labels) int {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	var lists []*postings
+	for name, value := range ls.All() {
+		number, ok := m.mu.numbers[string(name)]
+		if !ok {
+			return 0
+		}
+		n, ok := m.mu.pairs.find(number, value, hashPair(number, value))
+		if !ok {
+			return 0
+		}
+		lists = append(lists, &m.mu.pairs.at(n).postings)
+	}
+	switch len(lists) {
+	case 0:
+		return m.mu.all.len()
+	case 1:
+		return lists[0].len()
+	}
+	sets := make([]*roaring.Bitmap, len(lists))
+	for i, p := range lists {
+		if p.many != nil {
+			sets[i] = p.many.set
+		} else {
+			sets[i] = p.read()
+		}
+	}
+	both := sets[0]
+	for _, set := range sets[1 : len(sets)-1] {
+		both = roaring.And(both, set)
+	}
+	return int(both.AndCardinality(sets[len(sets)-1]))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/dedup"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/otlp"
+	"github.com/barograph-db/barograph/ingest/quota"
 )
 
 // maxRegionClockSkew is how far the clock of a region may be ahead of its standby's.
@@ -42,6 +43,9 @@ func (s *stack) openWritePath(*scope) error {
 	if opts.Elector, err = s.openElections(); err != nil {
 		return err
 	}
+	if opts.Quotas, err = s.openQuotas(); err != nil {
+		return err
+	}
 	writer, err := ingest.NewWriter(store, opts)
 	if err != nil {
 		return err
@@ -52,8 +56,25 @@ func (s *stack) openWritePath(*scope) error {
 	s.arrivals = newArrivals(s.cfg.Rules, s.registry)
 	s.appender = s.arrivals.over(s.limits.Over(writer))
 	s.intake = intake.New(s.limits, s.registry)
-	s.routes = append(s.routes, s.writeRoutes(s.intake, s.arrivals.outside(s.appender), &s.writes)...)
+	s.routes = append(s.routes, s.writeRoutes(s.intake, s.clientAppender(), &s.writes)...)
 	return nil
+}
+
+// clientAppender returns the appender for the samples that clients send.
+func (s *stack) clientAppender() ingest.Appender {
+	return s.limits.Throttle(s.arrivals.outside(s.appender))
+}
+
+// openQuotas creates the users' limits on active series. It returns nil on a standby, which stores all that its region has.
+func (s *stack) openQuotas() (ingest.Quotas, error) {
+	if s.isStandby {
+		return nil, nil
+	}
+	opts := quota.Options{Store: s.db, Users: s.users, Registerer: s.registry}
+	if m := s.member; m != nil {
+		opts.Placement, opts.Self = m.router.Placement, m.cluster.Self()
+	}
+	return quota.New(opts)
 }
 
 // openElections creates the elections of HA pairs. In a cluster the nodes agree on the results, and a single node saves
@@ -64,7 +85,7 @@ func (s *stack) openElections() (ingest.Elector, error) {
 		return nil, nil
 	}
 	opts := ha.Options()
-	opts.Logger, opts.Registerer = s.logger, s.registry
+	opts.Users, opts.Logger, opts.Registerer = s.users, s.logger, s.registry
 	table := dedup.NewTable()
 	if s.member != nil {
 		table = s.member.pairs
@@ -97,7 +118,7 @@ func (n *Node) pairSettings(f *config.File) dedup.Settings {
 
 // openOTLP opens the routes for metrics by OTLP over HTTP.
 func (s *stack) openOTLP(*scope) error {
-	h := otlp.New(s.arrivals.outside(s.appender), s.intake, otlp.Options{
+	h := otlp.New(s.clientAppender(), s.intake, otlp.Options{
 		Lookback:          time.Duration(s.options.Query.LookbackDelta),
 		TypeAndUnitLabels: s.cfg.Feature("type-and-unit-labels"),
 		Logger:            s.logger,
