@@ -94,10 +94,13 @@ func (b *batch) add(c chunk.Chunk) (err error) {
 }
 
 // sorted returns the series in the order of a bundle, each once and with sorted chunks. It reuses the memory of the batch.
-func (b *batch) sorted() []chunk.Series {
-	slices.SortFunc(b.series, compareSeries)
-	joined := b.series[:0]
-	for _, s := range b.series {
+func (b *batch) sorted() []chunk.Series { return sortSeries(b.series) }
+
+// sortSeries sorts series and their chunks in place, and joins those with equal labels.
+func sortSeries(all []chunk.Series) []chunk.Series {
+	slices.SortFunc(all, compareSeries)
+	joined := all[:0]
+	for _, s := range all {
 		if n := len(joined); n > 0 && compareSeries(joined[n-1], s) == 0 {
 			joined[n-1].Chunks = append(joined[n-1].Chunks, s.Chunks...)
 		} else if len(s.Chunks) > 0 {

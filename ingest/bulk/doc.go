@@ -14,6 +14,9 @@
 // Three limits do not apply, because they protect the head: the number of active series, the rate of new series, and the
 // out-of-order window. A request that needs too much memory, in all or for one series, gets a 413, and the Sender halves it.
 //
+// A user's scope is applied first, as in other writes. Series that its labels make equal are joined. The samples count toward
+// the user's samples per second. The user's limit on active series does not apply, since no series becomes active.
+//
 // # Replication
 //
 // Any node coordinates. It sends each replica its series, including replicas that are still filling, and needs the same quorum

@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -40,7 +41,7 @@ func NewHandler(c *Cluster, in *intake.Intake, opts HandlerOptions) *Handler {
 	return &Handler{cluster: c, in: in, opts: opts, metrics: newHandlerMetrics(opts.Registerer), slots: make(slots, maxRequests)}
 }
 
-// ServeTarget responds to a GET request with the Target.
+// ServeTarget responds to a GET request with the Target. It is the same for all users, and says nothing about stored data.
 func (h *Handler) ServeTarget(w http.ResponseWriter, _ *http.Request) {
 	status, r := http.StatusOK, response[Target]{Status: "success"}
 	switch {
@@ -113,6 +114,10 @@ func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {
 	if err := checkContentType(r.Header.Get("Content-Type")); err != nil {
 		return Result{}, err
 	}
+	limits := h.in.Limits()
+	if err := limits.AdmitSamples(r.Context(), 0); err != nil { // A throttled user need not send the body.
+		return Result{}, err
+	}
 	enc, err := q.Encoding(intake.Identity)
 	if err != nil {
 		return Result{}, err
@@ -121,23 +126,44 @@ func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	all, err := h.decode(q, body)
+	take := h.decodedMemory(q)
+	all, err := decode(body, take)
 	if err != nil {
 		return Result{}, err
 	}
-	limits := h.in.Limits()
 	v := validator{labels: limits.LabelLimits(), retention: h.opts.RetentionText, maxSeriesBytes: min(limits.Options().DecodedBytes, maxSeriesBytes)}
 	v.verifier.MaxBuckets = limits.Options().HistogramBuckets
 	if v.accepted, err = h.bounds(r.Context(), spanOf(all)); err != nil {
 		return Result{}, err
 	}
+	if s := scope.Of(r.Context()); s != nil {
+		if all, err = v.force(s, all, take); err != nil {
+			return Result{}, err
+		}
+	}
 	if all, err = v.filter(r.Context(), all); err != nil {
 		return Result{}, err
 	}
-	if len(v.result.Rejected) > 0 {
-		body = nil
+	if err := limits.AdmitSamples(r.Context(), int(v.result.Samples)); err != nil {
+		return Result{}, err
 	}
-	return v.result, h.cluster.replicate(r.Context(), &payload{series: all, encoded: body, take: q.Take})
+	p := &payload{series: all, take: q.Take}
+	if v.relabelled { // The bundles of the replicas are larger than the request.
+		p.maxMemory = limits.Options().DecodedBytes / 2
+	} else if len(v.result.Rejected) == 0 {
+		p.encoded = body
+	}
+	return v.result, h.withoutDetails(r.Context(), h.cluster.replicate(r.Context(), p))
+}
+
+// withoutDetails logs a failure of the replicas instead of describing it to a scoped user. It names nodes, and may quote the
+// stored series with which the import was compared.
+func (h *Handler) withoutDetails(ctx context.Context, err error) error {
+	if err == nil || scope.Of(ctx) == nil {
+		return err
+	}
+	h.cluster.opts.Logger.Warn("An import of chunks has failed", "user", scope.UserOf(ctx).Owner(), "err", err)
+	return ingest.Errorf(ingest.AsError(err).Reason, "the details are in the log of the node")
 }
 
 func checkContentType(header string) error {
@@ -148,17 +174,21 @@ func checkContentType(header string) error {
 	return ingest.Errorf(ingest.BadContentType, "got %q, want %s", ingest.Clip(header), ContentType)
 }
 
-// decode decodes a bundle within the limits of a write request.
-func (h *Handler) decode(q *intake.Request, body []byte) ([]chunk.Series, error) {
+// decodedMemory returns a function that accounts for the decoded form of a request, within the limits of a write request.
+func (h *Handler) decodedMemory(q *intake.Request) func(int64) error {
 	limits, taken := h.in.Limits(), int64(0)
-	all, err := bundle.Decode(body, func(n int64) error {
+	return func(n int64) error {
 		most := limits.Options().DecodedBytes
 		if taken += n; taken > most {
 			limits.Refused(limit.Decoded)
 			return ingest.Errorf(ingest.DecodedTooLarge, "the limit is %d bytes", most)
 		}
 		return q.Take(n)
-	})
+	}
+}
+
+func decode(body []byte, take func(int64) error) ([]chunk.Series, error) {
+	all, err := bundle.Decode(body, take)
 	switch {
 	case errors.Is(err, bundle.ErrTooLarge):
 		return nil, &ingest.Error{Reason: ingest.DecodedTooLarge, Err: err}

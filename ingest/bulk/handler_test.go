@@ -146,9 +146,9 @@ func TestBadPartsCostOnlyThemselves(t *testing.T) {
 		}
 		m := w.nodes[0].handler.metrics
 		require.EqualValues(t, r.Samples, testutil.ToFloat64(m.accepted))
-		require.Len(t, r.Rejected, len(rejectionReasons))
+		require.Len(t, r.Rejected, len(rejectionReasons)-1) // The request has no scope.
 		for _, why := range rejectionReasons {
-			require.EqualValues(t, r.rejection(why.ID()).Samples, testutil.ToFloat64(m.rejected.WithLabelValues(why.Name())))
+			require.EqualValues(t, rejectedByID(r)[why.Name()], testutil.ToFloat64(m.rejected.WithLabelValues(why.Name())))
 		}
 	})
 }

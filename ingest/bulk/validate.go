@@ -15,7 +15,7 @@ import (
 // rejectionReasons are the reasons for which a part of a bundle can be rejected.
 var rejectionReasons = []ingest.Reason{
 	ingest.TooOld, ingest.TooNew, ingest.NoMetricName, ingest.InvalidUTF8, ingest.TooManyLabels, ingest.LabelNameTooLong,
-	ingest.LabelValueTooLong, ingest.BadChunk, ingest.HistogramTooLarge,
+	ingest.LabelValueTooLong, ingest.BadChunk, ingest.HistogramTooLarge, ingest.OutOfScope,
 }
 
 // windowMinutes are the widths of the storage's tiers.
@@ -34,8 +34,9 @@ type validator struct {
 	// maxSeriesBytes is lower than the constant on a node with little memory.
 	maxSeriesBytes int64
 
-	result Result
-	pairs  []series.Pair
+	result     Result
+	pairs      []series.Pair
+	relabelled bool // a scope has added labels
 }
 
 // filter returns the valid part of the series, in the memory of all. A series that is too large fails the whole request, so
