@@ -23,6 +23,7 @@ import (
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/queriertest"
+	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -138,6 +139,7 @@ type differential struct {
 	asked   int
 	metrics *prometheus.Registry // of the first engine in columns
 	opts    querier.Options      // of all engines
+	user    *scope.User          // who queries the engines in columns
 }
 
 func newDifferential(t *testing.T, seed uint64, clustered bool) *differential {
@@ -258,7 +260,7 @@ func (d *differential) request() request {
 	if d.rng.IntN(3) == 0 {
 		q.times = fmt.Sprintf("at %d", start)
 		q.ask = func(e *querier.Engine, opts querier.QueryOptions) (*querier.Result, error) {
-			return e.Instant(context.Background(), q.expr, time.UnixMilli(start), opts)
+			return e.Instant(d.context(e), q.expr, time.UnixMilli(start), opts)
 		}
 		return q
 	}
@@ -266,15 +268,25 @@ func (d *differential) request() request {
 	end := start + d.rng.Int64N(30)*step + d.rng.Int64N(step)
 	q.times = fmt.Sprintf("from %d to %d step %d", start, end, step)
 	q.ask = func(e *querier.Engine, opts querier.QueryOptions) (*querier.Result, error) {
-		return e.Range(context.Background(), q.expr, querier.Window{
+		return e.Range(d.context(e), q.expr, querier.Window{
 			Start: time.UnixMilli(start), End: time.UnixMilli(end), Step: time.Duration(step) * time.Millisecond,
 		}, opts)
 	}
 	return q
 }
 
-func (d *differential) compare() {
-	q := d.request()
+// context returns the context for queries to an engine.
+func (d *differential) context(e *querier.Engine) context.Context {
+	if d.user != nil && slices.Contains(d.columns, e) {
+		return scope.WithUser(d.t.Context(), d.user)
+	}
+	return d.t.Context()
+}
+
+func (d *differential) compare() { d.compareWith(d.request(), false) }
+
+// compareWith compares the results of a query. A result that may be cached has no statistics to compare.
+func (d *differential) compareWith(q request, cached bool) {
 	expr := q.expr
 	ask := func(e *querier.Engine) (*querier.Result, error) { return q.ask(e, querier.QueryOptions{}) }
 	want, wantErr := ask(d.plain)
@@ -329,6 +341,9 @@ func (d *differential) compare() {
 		}
 	}
 	require.Equal(d.t, said, own, where)
+	if cached {
+		return
+	}
 	require.Equal(d.t, want.Stats.Samples.TotalSamples, got.Stats.Samples.TotalSamples, where)
 	require.Equal(d.t, want.Stats.Samples.SamplesRead, got.Stats.Samples.SamplesRead, where)
 	// promql reads to the end of the query, which may lie beyond the last step.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/queriertest"
+	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -40,6 +41,15 @@ func (s *fixedStore) Select(_ context.Context, sel series.Selector) (chunk.Serie
 		rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })
 	}
 	return queriertest.NewSeriesSet(found...), nil
+}
+
+// Changes lets results be cached: the series never change.
+func (s *fixedStore) Changes(_ context.Context, since changes.Stamp) (changes.Stamp, []series.Span, error) {
+	now := changes.Stamp{Life: 1, Count: 1}
+	if since != now {
+		return now, []series.Span{series.Always()}, nil
+	}
+	return now, nil, nil
 }
 
 func (s *fixedStore) fill(rng *rand.Rand) {

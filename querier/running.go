@@ -24,6 +24,8 @@ import (
 type Asker struct {
 	// Client is the address of the client.
 	Client string
+	// Method and Path are those of the client's HTTP request.
+	Method, Path string
 	// Node is another node that asks this one because of its own query; zero if there is none.
 	Node placement.NodeID
 	// Rule is set for queries of rules.

@@ -77,7 +77,7 @@ func (a *API) edge(name string, flags flag, next http.Handler) http.Handler {
 		}
 		ctx, account := a.opts.Engine.Account(r.Context())
 		defer account.Close()
-		next.ServeHTTP(w, r.WithContext(querier.AskedBy(ctx, querier.Asker{Client: client(r)})))
+		next.ServeHTTP(w, r.WithContext(querier.AskedBy(ctx, querier.Asker{Client: client(r), Method: r.Method, Path: r.URL.Path})))
 	})
 }
 

@@ -219,7 +219,7 @@ func scraped(opts *api.Options) {
 	opts.Alertmanagers = func() (active, dropped []string) {
 		return []string{"http://am:9093/api/v2/alerts"}, []string{"http://old:9093/api/v2/alerts"}
 	}
-	opts.Rules = func() []api.RuleGroup {
+	opts.Rules = func(string) []api.RuleGroup {
 		alert := api.Alert{
 			Labels: labels.FromStrings("alertname", "Down", "severity", "page"), Annotations: labels.FromStrings("summary", "it's <down>"),
 			State: "firing", ActiveAt: &at, Value: "1e+00",
