@@ -107,7 +107,8 @@ func testListing(t *testing.T, b bucket.Bucket) {
 	require.Empty(t, dirs("a/b/c/"))
 	require.Empty(t, dirs("none/"))
 
-	for range b.List(ctx, "") {
+	for _, err := range b.List(ctx, "") {
+		require.NoError(t, err)
 		break // The iterator panics if it continues.
 	}
 }
