@@ -575,7 +575,9 @@ var allowedDespite = []string{
 }
 
 // testOnly are packages that only tests import, and that may import what tests may.
-var testOnly = []string{"cluster/simnet", "cluster/trust/trusttest", "querier/queriertest", "storage/storagetest", "storage/storagetest/testenv"}
+var testOnly = []string{
+	"cluster/simnet", "cluster/trust/trusttest", "ingest/backup/bucket/buckettest", "querier/queriertest", "storage/storagetest", "storage/storagetest/testenv",
+}
 
 type listedPackage struct {
 	ImportPath, Name, Doc string
