@@ -70,6 +70,7 @@ var edges = []struct{ from, to, why string }{
 	{"cmd/barograph/config", "storage", "it parses and validates that package's settings"},
 	{"cmd/barograph/config", "storage/wal", "it parses and validates that package's settings"},
 	{"cmd/barograph/config", "ingest/backup/bucket", "backups are kept in a bucket"},
+	{"cmd/barograph/config", "cmd/barograph/access", "users, roles and the table of routes"},
 
 	{"cmd/barograph/node", "cmd/barograph/page", "the node serves its page"},
 	{"cmd/barograph/node", "cmd/barograph/problems", "and says what is wrong"},
@@ -132,6 +133,10 @@ var edges = []struct{ from, to, why string }{
 	{"cmd/barograph/node", "ingest/backup", "it runs the backups"},
 	{"cmd/barograph/node", "ingest/bulk", "stored data is imported through that package"},
 	{"cmd/barograph/node", "ingest/catalog", "rule groups, pushed groups, metadata and deletions are carried as a catalog"},
+	{"cmd/barograph/node", "cmd/barograph/access", "users, roles and the table of routes"},
+	{"cmd/barograph/node", "cmd/barograph/audit", "changes are written to the audit log"},
+	{"cmd/barograph/node", "cmd/barograph/querylog", "queries are written to the query log"},
+	{"cmd/barograph/node", "ingest/quota", "it limits the series of users"},
 
 	{"cluster", "cluster/consensus", "a cluster agrees on its placement"},
 	{"cluster", "cluster/durable", "keeps a node's ID in a file"},
@@ -220,6 +225,9 @@ var edges = []struct{ from, to, why string }{
 	{"cmd/barograph/dirimport", "storage/frame", "the types of metadata and exemplars"},
 	{"cmd/barograph/dirimport", "storage/series", "labels, fingerprints and time ranges"},
 	{"cmd/barograph/dirimport", "storage/wal", "it reads data directories with a WAL"},
+
+	{"cmd/barograph/access", "cmd/barograph/access/oidc", "tokens of an identity provider name users"},
+	{"cmd/barograph/access", "cmd/barograph/page", "the addresses of the web page are routes"},
 
 	{"ingest", "storage/frame", "the write path ends in a frame"},
 	{"ingest", "storage/series", "of series"},
@@ -378,6 +386,10 @@ var edges = []struct{ from, to, why string }{
 	{"ingest/catalog", "storage/diskfull", "it syncs directories"},
 	{"ingest/catalog", "storage/frame", "the types of metadata and exemplars"},
 	{"ingest/catalog", "storage/series", "labels, fingerprints and time ranges"},
+
+	{"ingest/quota", "cluster/placement", "node IDs and replicas"},
+	{"ingest/quota", "ingest", "limits and reasons for rejections"},
+	{"ingest/quota", "storage/series", "labels, fingerprints and time ranges"},
 
 	{"querier", "cluster/placement", "nodes have identities"},
 	{"querier", "querier/cache", "the engine keeps results of range queries"},
