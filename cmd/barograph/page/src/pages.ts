@@ -19,20 +19,22 @@ export interface Page {
   names: string[]
   title: string
   show: ComponentType
+  /** The page is hidden from users who may not call this path. */
+  needs: string
 }
 
 export const pages: Page[] = [
-  { names: ['query', '', 'graph'], title: 'Query', show: Query },
-  { names: ['alerts'], title: 'Alerts', show: Alerts },
-  { names: ['rules'], title: 'Rules', show: Rules },
-  { names: ['targets'], title: 'Targets', show: Targets },
-  { names: ['service-discovery'], title: 'Discovery', show: Discovery },
-  { names: ['problems'], title: 'Problems', show: Problems },
-  { names: ['cluster'], title: 'Cluster', show: Cluster },
-  { names: ['explore'], title: 'Metrics', show: Metrics },
-  { names: ['tsdb-status'], title: 'Cardinality', show: Cardinality },
-  { names: ['queries'], title: 'Running queries', show: Queries },
-  { names: ['config'], title: 'Configuration', show: Configuration },
-  { names: ['flags'], title: 'Flags', show: Flags },
-  { names: ['status', 'alertmanager-discovery'], title: 'Status', show: Status },
+  { names: ['query', '', 'graph'], title: 'Query', show: Query, needs: 'api/v1/query' },
+  { names: ['alerts'], title: 'Alerts', show: Alerts, needs: 'api/v1/rules' },
+  { names: ['rules'], title: 'Rules', show: Rules, needs: 'api/v1/rules' },
+  { names: ['targets'], title: 'Targets', show: Targets, needs: 'api/v1/targets' },
+  { names: ['service-discovery'], title: 'Discovery', show: Discovery, needs: 'api/v1/targets' },
+  { names: ['problems'], title: 'Problems', show: Problems, needs: 'api/v1/status/problems' },
+  { names: ['cluster'], title: 'Cluster', show: Cluster, needs: 'api/v1/status/nodes' },
+  { names: ['explore'], title: 'Metrics', show: Metrics, needs: 'api/v1/metadata' },
+  { names: ['tsdb-status'], title: 'Cardinality', show: Cardinality, needs: 'api/v1/status/tsdb' },
+  { names: ['queries'], title: 'Running queries', show: Queries, needs: 'api/v1/status/active_queries' },
+  { names: ['config'], title: 'Configuration', show: Configuration, needs: 'api/v1/status/config' },
+  { names: ['flags'], title: 'Flags', show: Flags, needs: 'api/v1/status/flags' },
+  { names: ['status', 'alertmanager-discovery'], title: 'Status', show: Status, needs: 'api/v1/status/buildinfo' },
 ]

@@ -21,6 +21,11 @@ export class Refusal extends Error {
   }
 }
 
+function refusal(kind: string, reason: string, status: number): Refusal {
+  if (status === 401) return new Refusal(kind, 'You are not signed in, or your credentials are no longer valid. Reload the page to sign in.', status)
+  return new Refusal(kind, status === 403 ? 'Permission denied: ' + reason : reason, status)
+}
+
 /** Silence means that no node answers at the page's address. */
 export class Silence extends Error {}
 
@@ -57,11 +62,14 @@ function form(params: Params): URLSearchParams {
   return all
 }
 
+/** requestHeaders are sent with every request to the node. */
+export const requestHeaders = new Headers()
+
 /** ask asks the node. The path is relative, as api/v1/query is. With post the request may change something. */
 export async function ask<T>(path: string, params: Params = {}, options: { signal?: AbortSignal; post?: boolean; begun?: () => void } = {}): Promise<Answer<T>> {
   const query = form(params).toString()
   const long = query.length > longestAddress && /^api\/v1\/(query|query_range|query_exemplars|series|labels|parse_query|format_query|status\/empty)$/.test(path)
-  const init: RequestInit = { signal: options.signal }
+  const init: RequestInit = { signal: options.signal, headers: requestHeaders }
   if (options.post || long) Object.assign(init, { method: 'POST', body: new URLSearchParams(query) })
   let response: Response
   try {
@@ -80,9 +88,9 @@ export async function ask<T>(path: string, params: Params = {}, options: { signa
     if (text) answer = JSON.parse(text)
   } catch {
     // A proxy, or a node that starts, answers with text.
-    throw new Refusal('text', text.slice(0, 300).trim() || response.statusText, response.status)
+    throw refusal('text', text.slice(0, 300).trim() || response.statusText, response.status)
   }
-  if (!response.ok || answer.status === 'error') throw new Refusal(answer.errorType ?? '', answer.error ?? response.statusText, response.status)
+  if (!response.ok || answer.status === 'error') throw refusal(answer.errorType ?? '', answer.error ?? response.statusText, response.status)
   return { data: answer.data as T, warnings: answer.warnings ?? [], infos: answer.infos ?? [] }
 }
 

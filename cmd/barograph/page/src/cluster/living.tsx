@@ -1,6 +1,7 @@
 import { useEffect } from 'preact/hooks'
 import { type Asked, useAsk } from '../app/api'
 import { usePlace } from '../app/place'
+import { ifAllowed } from '../app/user'
 import { type Nodes, pageOf } from './nodes'
 
 /** latest is what the page's node has said last, to whichever part of the page. */
@@ -8,7 +9,7 @@ let latest: Nodes | undefined
 
 /** useNodes asks for the nodes every so many milliseconds. */
 export function useNodes(every: number): Asked<Nodes> {
-  const asked = useAsk<Nodes>('api/v1/status/nodes', {}, every)
+  const asked = useAsk<Nodes>(ifAllowed('api/v1/status/nodes'), {}, every)
   useEffect(() => {
     latest = asked.data ?? latest
   }, [asked.data]) // Other parts may have a newer answer when this one is drawn again.

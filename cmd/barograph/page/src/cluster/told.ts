@@ -1,5 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
 import { ask, Refusal } from '../app/api'
+import { may } from '../app/user'
 
 /** Problem is one thing that is wrong, in the words of the node. The command belongs to the end of mend. */
 export interface Problem {
@@ -36,6 +37,7 @@ let timer = 0
 let asked: AbortController | undefined
 
 async function look() {
+  if (!may('api/v1/status/problems')) return
   clearTimeout(timer)
   asked?.abort()
   const mine = (asked = new AbortController())
@@ -58,8 +60,8 @@ async function look() {
   timer = window.setTimeout(() => document.hidden || look(), every)
 }
 
-/** first is over when the node has answered once. */
-export const first = look()
+/** firstLook requests the problems before any part of the page needs them. */
+export const firstLook = look
 
 const seen = () => void (document.hidden || look())
 

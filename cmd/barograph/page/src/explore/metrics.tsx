@@ -4,6 +4,7 @@ import { useSearch } from '../app/narrow'
 import { Loaded, Search } from '../app/parts'
 import { hrefTo } from '../app/place'
 import { type Column, Rows } from '../app/rows'
+import { ifAllowed } from '../app/user'
 import { count } from './amounts'
 import { expressionOf, Finder, type Metadata, type Metric, metricsOf } from './finding'
 import type { Ranked } from './ranking'
@@ -31,7 +32,7 @@ export function Metrics() {
   const day = useMemo(() => ({ start: Math.floor(Date.now() / 1000) - 86400 }), [])
   const names = useAsk<string[]>('api/v1/label/__name__/values', day)
   const metadata = useAsk<Record<string, Metadata[]>>('api/v1/metadata')
-  const series = useAsk<{ seriesCountByMetricName: Ranked[] }>('api/v1/status/tsdb', { limit: most })
+  const series = useAsk<{ seriesCountByMetricName: Ranked[] }>(ifAllowed('api/v1/status/tsdb'), { limit: most })
   const finder = useMemo(
     () => new Finder(metricsOf(names.data ?? [], metadata.data ?? {}, new Map(series.data?.seriesCountByMetricName.map((r) => [r.name, r.value])))),
     [names.data, metadata.data, series.data],

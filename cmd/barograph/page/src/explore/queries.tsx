@@ -1,10 +1,11 @@
-import { useCallback, useState } from 'preact/hooks'
+import { useCallback, useMemo, useState } from 'preact/hooks'
 import { ask, Refusal, useAsk } from '../app/api'
 import { Loaded } from '../app/parts'
 import { hrefTo } from '../app/place'
 import { type Column, Rows } from '../app/rows'
 import { useSetting, utc } from '../app/settings'
 import { showSpan, showTime } from '../app/time'
+import { may } from '../app/user'
 import { bytes, count } from './amounts'
 import './queries.css'
 
@@ -20,6 +21,7 @@ interface Running {
   samples: number
   bytes: number
   client?: string
+  user?: string
   for?: string
   rule: boolean
 }
@@ -40,7 +42,7 @@ const times = (q: Running) => {
   return q.step ? `${showSpan((q.end - q.start) * 1000, 2)} until ${showTime(q.end * 1000)}, each ${showSpan(q.step * 1000)}` : showTime(q.end * 1000)
 }
 
-const whose = (q: Running) => (q.rule ? 'a rule' : q.for ? `a query of node ${q.for}` : (q.client ?? ''))
+const whose = (q: Running) => [q.user, q.rule ? 'a rule' : q.for ? `a query of node ${q.for}` : q.client].filter(Boolean).join(', ')
 
 /** link draws what somebody else asks. What a node reads for another is no whole expression. */
 const link = (q: Running) => {
@@ -58,6 +60,8 @@ export function Queries() {
   const [error, setError] = useState('')
   useSetting(utc)
   const again = asked.again
+  const skipped = may('api/v1/admin/queries/end', 'POST') ? 0 : 1 // The first column has the buttons.
+  const shown = useMemo(() => columns.slice(skipped), [])
   const end = async (id: string) => {
     setError('')
     try {
@@ -82,7 +86,7 @@ export function Queries() {
         whose(q),
         count(q.samples),
         bytes(q.bytes),
-      ],
+      ].slice(skipped),
     }),
     [],
   )
@@ -93,7 +97,7 @@ export function Queries() {
           {error}
         </p>
       )}
-      <Loaded asked={asked}>{(all) => (all.length ? <Rows label="Running queries" columns={columns} items={all} keyOf={(q) => q.id} row={row} /> : <p>No query runs.</p>)}</Loaded>
+      <Loaded asked={asked}>{(all) => (all.length ? <Rows label="Running queries" columns={shown} items={all} keyOf={(q) => q.id} row={row} /> : <p>No query runs.</p>)}</Loaded>
     </>
   )
 }

@@ -6,6 +6,7 @@ import { EditorState, Prec, StateEffect } from '@codemirror/state'
 import { drawSelection, EditorView, highlightSpecialChars, keymap, placeholder } from '@codemirror/view'
 import { tags } from '@lezer/highlight'
 import { PromQLExtension } from '@prometheus-io/codemirror-promql'
+import { requestHeaders } from '../app/api'
 import { escape } from '../app/escape'
 import type { Field, Writing } from './editor'
 import { editorTheme } from './editortheme'
@@ -53,7 +54,7 @@ export function openEditor(root: ShadowRoot, writing: Writing, before: Field): F
 }
 
 function extensions({ now, own, way }: Writing) {
-  const promql = new PromQLExtension().setComplete({ remote: { url: '.' } }).activateLinter(false)
+  const promql = new PromQLExtension().setComplete({ remote: { url: '.', requestHeaders } }).activateLinter(false)
   const complete = promql.getComplete()
   promql.setComplete({
     completeStrategy: {

@@ -55,3 +55,11 @@ test('a rule shows all its settings', () => {
   expect(settings(rule('a', { duration: 300, labels: { severity: 'page' }, annotations: { summary: 'Too slow' } }))).toBe('for 5m severity=page summary="Too slow"')
   expect(settings(rule('a', { type: 'recording', duration: undefined, annotations: undefined }))).toBe('')
 })
+
+test('groups that differ only in their owner are told apart', () => {
+  const groups = ['payments', 'shop'].map((owner) => ({ ...group(rule('a')), owner }))
+  for (const rows of [ruleRows(groups), alertRows(groups).rows]) {
+    expect(rows[0]!.key).not.toBe(rows[1]!.key)
+    expect(rows.map((r) => r.text.includes('payments'))).toEqual([true, false])
+  }
+})

@@ -11,6 +11,8 @@ export interface Group {
   evaluationTime: number
   lastEvaluation: string
   node?: string
+  /** The scoped user whose group it is. Shared groups have none. */
+  owner?: string
 }
 
 export interface Rule {
@@ -67,8 +69,8 @@ export function alertRows(groups: Group[]): { rows: AlertRow[]; common: Labels }
   for (const g of groups) {
     g.rules.forEach((rule, i) => {
       if (rule.type !== 'alerting') return
-      const key = [g.file, g.name, i, ''].join('\n') // Keys of its alerts begin with it.
-      const texts = [rule.name, rule.query, g.name, g.file]
+      const key = [g.owner, g.file, g.name, i, ''].join('\n') // Keys of its alerts begin with it.
+      const texts = [rule.name, rule.query, g.name, g.file, g.owner]
       for (const alert of rule.alerts ?? []) {
         const labels = showLabels(alert.labels, (name) => name === 'alertname' || name in common)
         const text = searchable([...texts, alert.state, labels, alert.value, ...Object.values(alert.annotations)], alert.labels)
@@ -103,11 +105,11 @@ export interface RuleRow extends Listed {
 export function ruleRows(groups: Group[]): RuleRow[] {
   const rows = groups.flatMap((group) =>
     group.rules.map((rule, i) => ({
-      key: [group.file, group.name, i].join('\n'),
+      key: [group.owner, group.file, group.name, i].join('\n'),
       rule,
       group,
       state: rule.health,
-      text: searchable([rule.name, rule.query, group.name, group.file, group.node, rule.lastError, ruleState(rule), settings(rule)], rule.labels, { node: group.node ?? '', group: group.name, file: group.file }),
+      text: searchable([rule.name, rule.query, group.name, group.file, group.node, group.owner, rule.lastError, ruleState(rule), settings(rule)], rule.labels, { node: group.node ?? '', group: group.name, file: group.file, ...(group.owner && { owner: group.owner }) }),
     })),
   )
   const place = ({ rule }: RuleRow) => (rule.health === 'err' ? 0 : rule.state === 'firing' ? 1 : rule.state === 'pending' ? 2 : rule.health === 'unknown' ? 3 : 4)

@@ -66,7 +66,8 @@ function ruleRow({ rule, group }: RuleRow): Row {
       ran > 0 ? <span class={slow ? 'warn' : undefined} title={slow ? `The group takes ${showSpan(group.evaluationTime * 1000)}, longer than its interval.` : undefined}>{took(rule.evaluationTime)}</span> : '',
       ran > 0 ? showSpan(Math.max(0, Math.round((Date.now() - ran) / 1000) * 1000), 1) : '',
       <>
-        {group.name} <span class="dim">every {showSpan(group.interval * 1000)}</span>
+        {group.name} {group.owner && `of ${group.owner} `}
+        <span class="dim">every {showSpan(group.interval * 1000)}</span>
       </>,
       <span title={group.file}>{group.file.slice(group.file.lastIndexOf('/') + 1)}</span>,
       group.node ?? '',

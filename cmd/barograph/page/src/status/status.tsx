@@ -2,6 +2,7 @@ import type { ComponentChildren } from 'preact'
 import { type Asked, Refusal, useAsk } from '../app/api'
 import { useSetting, utc } from '../app/settings'
 import { ago, showTime } from '../app/time'
+import { ifAllowed, may } from '../app/user'
 import { showBytes } from './bytes'
 import './status.css'
 
@@ -48,11 +49,12 @@ const time = (text: string) => {
 export function Status() {
   useSetting(utc)
   const build = useAsk<Build>('api/v1/status/buildinfo', {}, 10_000)
-  const runtime = useAsk<Runtime>('api/v1/status/runtimeinfo', {}, 10_000)
-  const receivers = useAsk<Alertmanagers>('api/v1/alertmanagers', {}, 10_000)
-  const replay = useAsk<Replay>('api/v1/status/walreplay', {}, 1000)
-  const starts = runtime.error instanceof Refusal && runtime.error.status === 503
-  const nodes = useAsk<{ waits?: string }>(starts ? 'api/v1/status/nodes' : undefined, {}, 1000)
+  const runtime = useAsk<Runtime>(ifAllowed('api/v1/status/runtimeinfo'), {}, 10_000)
+  const receivers = useAsk<Alertmanagers>(ifAllowed('api/v1/alertmanagers'), {}, 10_000)
+  const replay = useAsk<Replay>(ifAllowed('api/v1/status/walreplay'), {}, 1000)
+  const { error } = may('api/v1/status/runtimeinfo') ? runtime : build
+  const starts = error instanceof Refusal && error.status === 503
+  const nodes = useAsk<{ waits?: string }>(starts ? ifAllowed('api/v1/status/nodes') : undefined, {}, 1000)
   const log = replay.data
   if (log && log.current < log.max)
     return (
@@ -102,6 +104,7 @@ export function Status() {
 
 /** Part is a table of names and values. */
 function Part<T>({ title, asked, children }: { title: string; asked: Asked<T>; children: (data: T) => [string, ComponentChildren][] }) {
+  if (!asked.loading && !asked.data && !asked.error) return null // The user may not request it.
   return (
     <section>
       <h2>{title}</h2>

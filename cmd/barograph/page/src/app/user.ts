@@ -1,0 +1,49 @@
+import { ask, Refusal, requestHeaders } from './api'
+import { Setting } from './settings'
+
+/** User is the caller, as api/v1/status/user describes it. The other fields are only set if access control is enabled. */
+export interface User {
+  enabled: boolean
+  name?: string
+  roles?: string[]
+  /** A selector. It is empty if the user sees all series. */
+  scope?: string
+  tenant?: string
+  /** The tenants that the user may choose from. */
+  tenants?: string[]
+  /** The routes that the user may call, such as "GET /api/v1/query". */
+  routes?: string[]
+  /** Why the node does not accept the browser's credentials. */
+  refused?: string
+}
+
+/** user does not change after loadUser, which ends before anything is rendered. */
+export let user: User = { enabled: false }
+
+/** lastTenant is the tenant that was last chosen in this browser. It takes effect when the page loads. */
+export const lastTenant = new Setting('tenant', '')
+
+const request = async () => (await ask<User>('api/v1/status/user')).data ?? { enabled: false }
+
+/**
+ * loadUser asks who the caller is. It has no timeout, since the browser may be prompting for a password. If the node cannot say,
+ * nothing is hidden: the node checks each request anyway.
+ */
+export async function loadUser() {
+  try {
+    user = await request()
+    const tenant = user.tenants?.find((t) => t === lastTenant.get()) ?? user.tenants?.[0]
+    if (tenant && !user.tenant) {
+      requestHeaders.set('X-Scope-OrgID', tenant)
+      user = await request()
+    }
+  } catch (e) {
+    user = e instanceof Refusal && e.status === 401 ? { enabled: true, refused: e.message } : { enabled: false }
+  }
+}
+
+/** may reports whether the user may call a path, which is relative as for ask. */
+export const may = (path: string, method = 'GET'): boolean => !user.enabled || !!user.routes?.includes(`${method} /${path}`)
+
+/** ifAllowed returns the path for useAsk, or nothing if the user may not call it. */
+export const ifAllowed = (path: string): string | undefined => (may(path) ? path : undefined)
