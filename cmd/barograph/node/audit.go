@@ -8,6 +8,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/audit"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/querylog"
+	"github.com/barograph-db/barograph/querier"
 )
 
 // logs record what users do.
@@ -19,7 +20,7 @@ type logs struct {
 // newLogs returns the audit log and the query log. Each configuration that is applied later reopens the query log.
 func (n *Node) newLogs() logs {
 	l := logs{
-		audit:    audit.New(audit.Options{Logger: n.logger, Registerer: n.registry}),
+		audit:    audit.New(audit.Options{Logger: n.logger, Registerer: n.registry, BasicAuthVerified: n.cfg.Web.HasUsers}),
 		queryLog: querylog.New(n.registry),
 	}
 	n.onReload = append(n.onReload, func(f *config.File) {
@@ -30,6 +31,13 @@ func (n *Node) newLogs() logs {
 		l.queryLog.SetFile(path)
 	})
 	return l
+}
+
+// logQuery adds a query to the query log.
+func (l *logs) logQuery(ctx context.Context, q querier.Finished) {
+	l.queryLog.Add(ctx, querylog.Query{
+		Text: q.Query, Start: q.Start, End: q.End, Step: q.Step, Stats: q.Stats, Err: q.Err, Client: q.Client,
+	})
 }
 
 // startLogs runs both logs until stop is called, which must be after the last request and the last rule evaluation.

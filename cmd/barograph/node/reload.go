@@ -8,12 +8,20 @@ import (
 
 	"github.com/prometheus/common/version"
 
+	"github.com/barograph-db/barograph/cmd/barograph/audit"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 )
 
-// Reload reads the configuration file, certificates and keys again, and applies them. If any has an error, nothing
-// changes, and Reload returns the error.
+// Reload is the node's response to SIGHUP. It reads the configuration file, certificates and keys again, and applies them. If
+// any has an error, nothing changes, and Reload returns the error.
 func (n *Node) Reload() error {
+	err := n.reloadFiles()
+	n.audit.Signal(audit.Reload, "SIGHUP", err)
+	return err
+}
+
+// reloadFiles is Reload without the audit record, which a request gets from its route.
+func (n *Node) reloadFiles() error {
 	n.reload.Lock()
 	defer n.reload.Unlock()
 	f, alerting, err := n.loadFile()
@@ -80,7 +88,7 @@ func (n *Node) lifecycle(h http.HandlerFunc) http.Handler {
 }
 
 func (n *Node) serveReload(w http.ResponseWriter, _ *http.Request) {
-	if err := n.Reload(); err != nil {
+	if err := n.reloadFiles(); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	}
 }
