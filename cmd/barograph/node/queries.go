@@ -23,6 +23,7 @@ func (s *stack) openQueryPath(c *scope) (err error) {
 	opts.Features = s.cfg.EnabledFeatures()
 	opts.SubqueryStep = func() time.Duration { return time.Duration(s.file.Load().Global.EvaluationInterval) }
 	opts.ActiveQueries = filepath.Join(s.cfg.Storage.Path, "active-queries")
+	opts.OnQuery = s.logQuery
 	opts.Logger, opts.Registerer = s.logger, s.registry
 	s.erase = s.db.Delete
 	if m := s.member; m != nil {
