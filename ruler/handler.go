@@ -42,7 +42,7 @@ func (r *Ruler) Routes() []Route {
 				err = do(ctx, owner, req, w)
 			}
 			if err != nil {
-				refuse(w, err)
+				refuse(w, req, err)
 				return
 			}
 			w.Header().Set("Content-Type", "application/json")
@@ -78,7 +78,7 @@ func (r *Ruler) takeGroup(ctx context.Context, owner string, req *http.Request, 
 }
 
 // refuse answers with an error.
-func refuse(w http.ResponseWriter, err error) {
+func refuse(w http.ResponseWriter, req *http.Request, err error) {
 	status := http.StatusServiceUnavailable
 	var (
 		invalid *InvalidError
@@ -97,8 +97,10 @@ func refuse(w http.ResponseWriter, err error) {
 	case errors.Is(err, ErrFromFile):
 		status = http.StatusConflict
 	case errors.As(err, &busy): // Nothing was proposed.
+	case scope.Of(req.Context()) != nil: // The cause may name nodes.
+		err = errUnconfirmed
 	default:
-		err = fmt.Errorf("the change is not confirmed, but may still take effect: %w", err)
+		err = fmt.Errorf("%w: %w", errUnconfirmed, err)
 	}
 	http.Error(w, err.Error(), status)
 }
@@ -111,8 +113,9 @@ const (
 )
 
 var (
-	errOtherOwner = errors.New("a user with a scope may only address its own rule groups")
-	errNotAdmin   = errors.New("changing the rule groups of another owner requires the role admin")
+	errUnconfirmed = errors.New("the change is not confirmed, but may still take effect")
+	errOtherOwner  = errors.New("a user with a scope may only address its own rule groups")
+	errNotAdmin    = errors.New("changing the rule groups of another owner requires the role admin")
 )
 
 // ownerOf returns the owner whose groups a request addresses. Its errors do not depend on which owners exist.
@@ -140,7 +143,7 @@ func ownerOf(req *http.Request) (string, error) {
 func (r *Ruler) serveGroups(w http.ResponseWriter, req *http.Request) {
 	owner, err := ownerOf(req)
 	if err != nil {
-		refuse(w, err)
+		refuse(w, req, err)
 		return
 	}
 	view, _ := r.opts.Ledger.View()
@@ -151,7 +154,7 @@ func (r *Ruler) serveGroups(w http.ResponseWriter, req *http.Request) {
 	groups = slices.DeleteFunc(managed(groups, namespace), func(g *ledger.Group) bool { return name != "" && g.Key.Name != name })
 	switch {
 	case namespace != "" && len(groups) == 0:
-		refuse(w, ErrNotFound)
+		refuse(w, req, ErrNotFound)
 	case name != "":
 		serveYAML(w, written(groups[0]))
 	default:

@@ -298,6 +298,11 @@ func TestRuleAPIWithOwners(t *testing.T) {
 				require.NotContains(t, w.Body.String(), tc.lacks, tc)
 			}
 		}
+
+		f.kill(0)
+		w := httptest.NewRecorder()
+		mux.ServeHTTP(w, httptest.NewRequestWithContext(scope.WithUser(t.Context(), users["b"]), http.MethodDelete, "/config/v1/rules/ns", nil))
+		require.Equal(t, "the change is not confirmed, but may still take effect\n", w.Body.String())
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/storage/frame"
+	userscope "github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -87,17 +88,20 @@ func (a *ruleAppender) write(ctx context.Context, samples []ruler.Sample) error 
 	}
 	result, err := a.appender.Append(ctx, &b.batch)
 	if err != nil {
-		return passing(ingest.AsError(err).Reason, err)
+		return ruleWriteError(ctx, ingest.AsError(err).Reason, err)
 	}
 	if worst, ok := result.Rejections.Worst(); ok && worst.Reason.Class() != ingest.Dropped {
-		return passing(worst.Reason, errors.New(result.Rejections.String()))
+		return ruleWriteError(ctx, worst.Reason, errors.New(result.Rejections.String()))
 	}
 	return nil
 }
 
-// passing marks errors that a retry may solve. The limit of all active series is not one of them, since it stays
-// reached for longer.
-func passing(why ingest.Reason, err error) error {
+// ruleWriteError marks errors that a retry may solve. The limit of all active series is not one of them, since it stays
+// reached for longer. The error is shown to the rule's owner, so it leaves out the details that may name nodes.
+func ruleWriteError(ctx context.Context, why ingest.Reason, err error) error {
+	if why.Class() == ingest.Passing && userscope.Of(ctx) != nil {
+		err = &ingest.Error{Reason: why}
+	}
 	if why.Class() == ingest.Passing || why == ingest.TooManyNewSeries {
 		return &ruler.Passing{Err: err}
 	}
