@@ -41,7 +41,7 @@ type UserSettings struct {
 	// TokenFile contains one token.
 	TokenFile string `yaml:"token_file,omitempty"`
 	// TokenSHA256 has the SHA-256 hashes of tokens, in hexadecimal.
-	TokenSHA256 []promconfig.Secret `yaml:"token_sha256,omitempty"`
+	TokenSHA256 Hashes `yaml:"token_sha256,omitempty"`
 	// CertificateName is the common name or a subject alternative name of a verified client certificate.
 	CertificateName string `yaml:"certificate_name,omitempty"`
 
@@ -51,6 +51,19 @@ type UserSettings struct {
 	Limits  Limits         `yaml:"limits,omitempty"`
 
 	line int
+}
+
+// Hashes is a list of secrets. A single one may be written without brackets.
+type Hashes []promconfig.Secret
+
+// UnmarshalYAML decodes a list or one value. Its error does not quote the value, which may be a token by mistake.
+func (h *Hashes) UnmarshalYAML(n *yaml.Node) error {
+	if n.Kind == yaml.ScalarNode {
+		*h = Hashes{promconfig.Secret(n.Value)}
+	} else if n.Decode((*[]promconfig.Secret)(h)) != nil {
+		return errors.New("token_sha256 must be a hash or a list of hashes")
+	}
+	return nil
 }
 
 // Rights say what a user may do. UserSettings repeats the fields, since unknown keys are not detected in inline structs.
