@@ -115,13 +115,17 @@ func (c *check) fields(n *yaml.Node, typ reflect.Type, path string) {
 	}
 	c.pairs(n, func(key, value *yaml.Node) {
 		typ, ok := known[key.Value]
+		shown := key.Value
+		if name, _, cut := strings.Cut(shown, ":"); cut && SecretKey(name) { // A space is missing before the value.
+			shown = name + ":" + Redacted
+		}
 		switch below := strings.TrimPrefix(path+"."+key.Value, "."); {
 		case ok:
 			c.value(value, typ, below)
 		case path == "":
-			c.add(key, "unknown key %q", key.Value)
+			c.add(key, "unknown key %q", shown)
 		default:
-			c.add(key, "unknown key %q in %s", key.Value, path)
+			c.add(key, "unknown key %q in %s", shown, path)
 		}
 	})
 }

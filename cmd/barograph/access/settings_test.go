@@ -72,6 +72,7 @@ func TestInvalidSettings(t *testing.T) {
 		reader("password: " + secret):                                                                            "not a bcrypt hash",
 		reader("password: '$2y$17$" + strings.Repeat("a", 53) + "'"):                                             "maximum is 16",
 		reader("token: " + secret):                                                                               `unknown key "token"`,
+		reader("password:" + secret):                                                                             `unknown key "password:<secret>"`,
 		reader("token_file: missing"):                                                                            "no such file",
 		reader("token_file: blank"):                                                                              "is empty",
 		reader("token_file: two"):                                                                                "must contain one token",
