@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kingpin/v2"
+	"github.com/prometheus/client_golang/api"
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/common/version"
@@ -100,6 +103,19 @@ func (t *target) transport() (http.RoundTripper, error) {
 		return nil, fmt.Errorf("--http.config.file: %w", err)
 	}
 	return &credentialTransport{server: server, trusted: trusted, others: others, source: source, tenant: t.tenant}, nil
+}
+
+// apiClient is Prometheus' client, which repeats a POST as a GET after a 403 because some proxies forbid POST. That is
+// pointless if the node has refused the user.
+type apiClient struct{ api.Client }
+
+// Do sends a request.
+func (c apiClient) Do(ctx context.Context, req *http.Request) (*http.Response, []byte, error) {
+	resp, body, err := c.Client.Do(ctx, req)
+	if err == nil && resp.StatusCode == http.StatusForbidden && bytes.HasSuffix(body, []byte(otherUserRemedy)) {
+		return nil, nil, &v1.Error{Type: v1.ErrClient, Msg: "client error: 403", Detail: string(body)}
+	}
+	return resp, body, err
 }
 
 // isDenied reports whether an error of Prometheus' client is a response with status 401 or 403.

@@ -119,6 +119,9 @@ func denied(status int) bool {
 // deniedError is a response for which denied is true.
 type deniedError struct{ error }
 
+// otherUserRemedy ends the text of a response with status 403 whose cause is the user's roles or scope.
+const otherUserRemedy = " (use another user's credentials, or change this user in barograph.access)"
+
 // explainDenial replaces the body of a response by one line of text with the server's reason and the remedy. The commands
 // read responses through several libraries, and all of them show such a body.
 func explainDenial(resp *http.Response, remedy string) {
@@ -134,7 +137,7 @@ func explainDenial(resp *http.Response, remedy string) {
 	case resp.StatusCode == http.StatusUnauthorized:
 		text += " (" + remedy + ")"
 	case strings.Contains(text, "role") || strings.Contains(text, "scope"): // Other reasons, such as a missing flag, name their own remedy.
-		text += " (use another user's credentials, or change this user in barograph.access)"
+		text += otherUserRemedy
 	}
 	resp.Header.Set("Content-Type", "text/plain; charset=utf-8")
 	resp.Body, resp.ContentLength = io.NopCloser(strings.NewReader(text)), int64(len(text))

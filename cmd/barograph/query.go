@@ -93,7 +93,7 @@ func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v
 	if err != nil {
 		return fmt.Errorf("--url: %w", err)
 	}
-	kept := &keptClient{Client: client}
+	kept := &keptClient{Client: apiClient{client}}
 	client = kept
 	explained := &explainedClient{Client: client, ask: "1"}
 	if q.plan {

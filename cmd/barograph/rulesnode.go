@@ -44,7 +44,7 @@ func newRulesNode(t *target) (*rulesNode, error) {
 		return nil, fmt.Errorf("--url: %w", err)
 	}
 	return &rulesNode{
-		api: v1.NewAPI(client), client: &http.Client{Transport: rt, Timeout: time.Minute},
+		api: v1.NewAPI(apiClient{client}), client: &http.Client{Transport: rt, Timeout: time.Minute},
 		writeURL: base.JoinPath("/api/v1/write").String(), wait: time.Second,
 	}, nil
 }
