@@ -32,6 +32,7 @@ type backfill struct {
 	start, end string
 	step       string
 	namespace  string
+	owner      string
 	window     time.Duration
 	files      []string
 
@@ -51,6 +52,8 @@ func rulesBackfillCommand(parent *kingpin.CmdClause) command {
 	clause.Flag("step", "Evaluation interval for all groups. Default: the interval of each group.").PlaceHolder("DURATION").StringVar(&b.step)
 	clause.Flag("namespace", "Namespace of the groups on the server: the path of their rule file, or their namespace in the rule API. "+
 		"It determines the evaluation timestamps. Default: the path given on the command line.").StringVar(&b.namespace)
+	clause.Flag("owner", "Owner of the groups on the server, if a user with a scope has loaded them. It determines the evaluation timestamps, "+
+		"but not the scope, which is that of your credentials.").StringVar(&b.owner)
 	clause.Flag("window", "Time range that each query to the server covers.").Default("2h").DurationVar(&b.window)
 	clause.Arg("file", "Rule files.").Required().StringsVar(&b.files)
 	return command{clause: clause, run: b.run}
@@ -138,6 +141,7 @@ func (b *backfill) groups(ctx context.Context, s streams) (out []*pastGroup, err
 			return nil, errSilent
 		}
 		for _, g := range groups {
+			g.Owner = b.owner
 			if step != 0 {
 				g.Interval = step
 			}

@@ -14,8 +14,9 @@ import (
 func checkConfigCommand(app *kingpin.Application) command {
 	clause := checkCommand(app).Command("config", "Validate configuration files, and list the keys that have no effect.")
 	features := featureFlag(clause)
+	web := clause.Flag("web.config.file", "Also validate this web configuration file, and check that it can be combined with the others.").PlaceHolder("FILE").String()
 	files := clause.Arg("file", "Configuration files to check. Use - for standard input.").Required().Strings()
-	return command{clause: clause, run: func(s streams) error { return checkConfigs(s, *files, *features) }}
+	return command{clause: clause, run: func(s streams) error { return checkConfigs(s, *files, *features, *web) }}
 }
 
 // checkCommand returns the parent of the check commands, and defines it at the first call.
@@ -27,10 +28,10 @@ func checkCommand(app *kingpin.Application) *kingpin.CmdClause {
 }
 
 // checkConfigs prints one line for each problem, and fails if there is any.
-func checkConfigs(s streams, paths, features []string) error {
+func checkConfigs(s streams, paths, features []string, web string) error {
 	var failed error
 	for _, path := range paths {
-		if err := checkConfig(s, path, features); err != nil {
+		if err := checkConfig(s, path, features, web); err != nil {
 			printErrors(s, err)
 			failed = errSilent
 		}
@@ -40,7 +41,7 @@ func checkConfigs(s streams, paths, features []string) error {
 
 // checkConfig checks a file as a node does. Like promtool it also checks the files that it names, which may still
 // change.
-func checkConfig(s streams, path string, features []string) error {
+func checkConfig(s streams, path string, features []string, web string) error {
 	switch path {
 	case "":
 		return errors.New("barograph: the name of the configuration file is empty")
@@ -51,6 +52,9 @@ func checkConfig(s streams, path string, features []string) error {
 	if unread := (*fs.PathError)(nil); errors.As(err, &unread) && unread.Path == path {
 		return fmt.Errorf("%s: %w", path, unread.Err) // without the flag of serve, which the error names
 	} else if err != nil {
+		return err
+	}
+	if err := f.CheckWebConfig(web); err != nil {
 		return err
 	}
 	warnings, err := f.CheckNamed()

@@ -33,6 +33,19 @@ func typed(t *testing.T, text string) {
 	})
 }
 
+func TestCheckConfigWithWebConfig(t *testing.T) {
+	folder(t, map[string]string{
+		"open.yml":  "",
+		"users.yml": "barograph: {access: {anonymous: {roles: [read]}}}",
+		"web.yml":   "basic_auth_users: {a: $2y$04$" + strings.Repeat("a", 53) + "}",
+	})
+	code, _, errOut := do("check", "config", "--web.config.file=web.yml", "open.yml")
+	require.Zero(t, code, errOut)
+	code, _, errOut = do("check", "config", "--web.config.file=web.yml", "users.yml")
+	require.Equal(t, 1, code)
+	require.Contains(t, errOut, "can't be combined with basic_auth_users")
+}
+
 func TestCheckConfigOfNothing(t *testing.T) {
 	code, _, errOut := do("check", "config", "")
 	require.Equal(t, 1, code)
