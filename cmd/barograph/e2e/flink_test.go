@@ -142,16 +142,23 @@ func documentedSettings(t *testing.T) (settings []string) {
 
 // The two processes of a Flink job share a name, and so a group. A Pushgateway only has the last push of the two, but a
 // node has both. A process that stops ends only its own series. When the last one is killed, its values continue until the
-// group's TTL ends.
+// group's TTL ends. The reporter has no credentials, and pushes as an anonymous user with a scope.
 func TestFlink(t *testing.T) {
 	beside(t)
 	dir := t.TempDir()
 	config := filepath.Join(dir, "barograph.yml")
-	require.NoError(t, os.WriteFile(config, []byte(`barograph: {push: {interval: 2s, ttl: [{job: "fl.*", ttl: 10s}]}}`), 0o644))
+	token := newToken(t, dir, "reader")
+	require.NoError(t, os.WriteFile(config, []byte(`
+barograph:
+  push: {interval: 2s, ttl: [{job: "fl.*", ttl: 10s}]}
+  access:
+    users: [{name: reader, token_file: reader, roles: [read], scope: {labels: {sender: flink}}}]
+    anonymous: {roles: [write], scope: {labels: {sender: flink}}}
+`), 0o644))
 	web, pushes := loopback.Address(), loopback.Address()
 	barograph(t, filepath.Join(dir, "data"), web, "--config.file="+config, "--push.listen-address="+pushes)
 	f := startFlink(t, "http://"+pushes, append(documentedSettings(t), "groupingKey: team=data;zone=a")...)
-	a := newAPI(t, web)
+	a := newAPI(t, "reader:"+token+"@"+web)
 	flinkReads(t, a)
 
 	begin := time.Now()
