@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest/intake"
@@ -68,6 +69,34 @@ func TestPushClients(t *testing.T) {
 
 	resp, _ := r.do(http.MethodPut, "/metrics/job/flink", "lines 7\n")
 	require.Empty(t, resp.Header.Get("Keep-Alive"), "only clients that ask for keep-alive get the header")
+}
+
+// Flink's reporter pushes without credentials, also on a connection that another user has used.
+func TestFlinkAsTheAnonymousUser(t *testing.T) {
+	const token = "0123456789abcdef0123456789abcdef"
+	cfg := testConfig(t, "barograph: {access: {users: [{name: ops, token_file: token, roles: [admin]}], anonymous: {roles: [write], scope: {labels: {team: flink}}}}}")
+	put(t, cfg, "token", token)
+	cfg.Push.ListenAddresses = []string{loopback.Address()}
+	r := start(t, cfg)
+	c, err := net.Dial("tcp", cfg.Push.ListenAddresses[0])
+	require.NoError(t, err)
+	defer c.Close()
+	responses := bufio.NewReader(c)
+	send := func(request string) int {
+		_, err := io.WriteString(c, request)
+		require.NoError(t, err)
+		resp, err := http.ReadResponse(responses, nil)
+		require.NoError(t, err)
+		require.NoError(t, resp.Body.Close())
+		return resp.StatusCode
+	}
+	const path = "/metrics/job/flink"
+	require.Equal(t, http.StatusOK, send(strings.Replace(flinkRequest(path, "lines 1\n"), "Host:", "Authorization: Bearer "+token+"\r\nHost:", 1)))
+	require.Equal(t, http.StatusOK, send(flinkRequest(path, "lines 1\n")))
+	require.Equal(t, http.StatusBadRequest, send(flinkRequest(path, "lines{team=\"other\"} 1\n")))
+	require.Equal(t, http.StatusUnauthorized, send("GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n"))
+	_, text := r.do(http.MethodGet, "/api/v1/series?match[]=lines", "", "Authorization", "Bearer "+token)
+	require.Contains(t, text, `[{"__name__":"lines","job":"flink"},{"__name__":"lines","job":"flink","team":"flink"}]`)
 }
 
 // A request gets the same response whether or not pushes came before it on its connection.
