@@ -281,6 +281,9 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 	if c := one.packed.read(b); c != nil {
 		defer alike.Put(c)
 		b.free()
+		if err := g.opts.Intake.Limits().AdmitSamples(ctx, len(c.pushed)); err != nil {
+			return ingest.Result{}, err
+		}
 		return g.pushAlike(ctx, one, c, now)
 	}
 	one.reopen()
@@ -296,11 +299,12 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 		return ingest.Result{}, ingest.Errorf(ingest.BadPush, "%s", describe(err))
 	}
 	b.free()
-	if !same {
-		if err := g.room(one); err != nil {
-			one.rollback()
-			return ingest.Result{}, err
-		}
+	if err = g.opts.Intake.Limits().AdmitSamples(ctx, len(s.order)); err == nil && !same {
+		err = g.room(one)
+	}
+	if err != nil {
+		one.rollback()
+		return ingest.Result{}, err
 	}
 	every := g.every()
 	t := one.time(now, int64(every))

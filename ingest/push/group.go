@@ -45,6 +45,8 @@ type group struct {
 
 	// scope is that of the user who pushed last. All members are in it, as they were pushed and as they are stored.
 	scope *scope.Scope
+	// unloaded has the types and help texts of a group with a scope while it is reloaded, since storage does not have them.
+	unloaded map[string]kind
 
 	view     *view
 	members  []*member // in the order in which they came
@@ -478,6 +480,16 @@ func (g *group) justPushed(now int64) bool { return g.acked <= now && now-g.acke
 func (g *group) unload(list []byte) {
 	if g.storedView != nil {
 		g.view, g.storedView = g.storedView, nil
+	}
+	if g.scope != nil && g.list == nil {
+		g.open()
+		g.unloaded = make(map[string]kind, len(g.families))
+		for name, f := range g.families {
+			g.unloaded[name] = f.kind()
+		}
+	}
+	if list == nil {
+		g.unloaded = nil
 	}
 	g.list, g.unlisted = list, false
 	g.members, g.families, g.reading, g.packed = nil, map[string]*family{}, nil, nil

@@ -27,8 +27,12 @@ func (g *Gateway) load(ctx context.Context, one *group) error {
 	}
 	ctx = scope.WithUser(ctx, nil) // Whoever has asked for the group, all of its series are loaded.
 	list, err := groups.DecodeList(one.list)
+	before := one.scope
 	if err == nil {
 		one.scope, err = g.scopes.decode(list.Scope)
+	}
+	if one.scope.Key() != before.Key() { // Another user has pushed to the group.
+		one.unloaded = nil
 	}
 	if err != nil {
 		g.opts.Logger.Error("A pushed group is not stored again until it is pushed", "group", one.key, "err", err)
@@ -39,12 +43,12 @@ func (g *Gateway) load(ctx context.Context, one *group) error {
 	if err != nil {
 		return fmt.Errorf("find the series of %s: %w", one.key, err)
 	}
-	var kinds map[string]kind
+	kinds := one.unloaded
 	if one.scope == nil { // Otherwise the stored metadata is that of other users.
 		kinds = g.kinds.get(ctx, g.opts)
 	}
 	now := g.now()
-	one.list = nil
+	one.list, one.unloaded = nil, nil
 	for _, some := range []struct {
 		series []series.Fingerprint
 		ends   int64

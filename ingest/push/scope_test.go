@@ -145,6 +145,39 @@ func TestPostOfAHistogramAfterARestart(t *testing.T) {
 	})
 }
 
+func TestAReloadKeepsTheTypesOfAScope(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+		var o ownership
+		w.join(&o)
+		w.as(team("a"), 200, "PUT", backup, "# HELP m text\n# TYPE m gauge\nm 1\n")
+		o.reload.Store(true)
+		w.after(time.Minute)
+		require.Contains(t, w.shownTo(team("a")), "# HELP m text\n# TYPE m gauge\n")
+	})
+}
+
+func TestPushesCountAgainstTheSampleRate(t *testing.T) {
+	inWorld(t, Settings{}, func(w *world) {
+		u := team("a")
+		u.Limits.SamplesPerSecond = 2
+		for _, text := range []string{"m 1\nn 1\n", "m{i=\"%d\"} 1\nn 1\n"} { // With and without packing.
+			accepted := 0
+			for i := range 100 {
+				r := httptest.NewRequestWithContext(scope.WithUser(w.t.Context(), u), "PUT", backup, strings.NewReader(strings.Replace(text, "%d", fmt.Sprint(i), 1)))
+				answer := httptest.NewRecorder()
+				if w.ServeHTTP(answer, r); answer.Code != 200 {
+					require.Equal(t, 429, answer.Code, answer.Body.String())
+					break
+				}
+				accepted++
+			}
+			require.InDelta(t, 50, accepted, 49)
+			w.after(time.Minute)
+		}
+		w.as(u, 202, "DELETE", backup, "")
+	})
+}
+
 // world.Append fails the test for a series that is outside the scope of its batch.
 func TestUsersShareNoBatch(t *testing.T) {
 	inWorld(t, Settings{}, func(w *world) {
