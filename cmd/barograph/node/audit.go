@@ -36,7 +36,7 @@ func (n *Node) newLogs() logs {
 // logQuery adds a query to the query log.
 func (l *logs) logQuery(ctx context.Context, q querier.Finished) {
 	l.queryLog.Add(ctx, querylog.Query{
-		Text: q.Query, Start: q.Start, End: q.End, Step: q.Step, Stats: q.Stats, Err: q.Err, Client: q.Client,
+		Text: q.Query, Start: q.Start, End: q.End, Step: q.Step, Stats: q.Stats, Err: q.Err, Client: q.Client, Method: q.Method, Path: q.Path,
 	})
 }
 
