@@ -19,7 +19,7 @@ type Claim interface {
 	Decision(i int) Decision
 	// Create makes sure that admitted series count from now on, even if none of their samples is stored.
 	Create(ctx context.Context, sets []series.Labels) error
-	// Release is called once, when the write of the admitted series has ended.
+	// Release is called once, usually when the write of the admitted series has ended.
 	Release()
 	// Wait returns when it is worth claiming the postponed series again. It is called after Release.
 	Wait(ctx context.Context) error
@@ -143,11 +143,12 @@ func (c claimed) create(ctx context.Context, m *misses, admitted []int) error {
 	return nil
 }
 
-// release releases the claims of a round.
+// release releases the claims so far. No claim may be held while waiting for another coordinator, since that one may wait for
+// the claim of a request that in turn waits for this node.
 func (s *scratch) release() {
 	for _, c := range s.claims {
 		c.Release()
 	}
 	clear(s.claims)
-	s.claims, s.later = s.claims[:0], postponed{}
+	s.claims = s.claims[:0]
 }

@@ -107,7 +107,10 @@ func (w *Writer) deliver(ctx context.Context, b *Batch, s *scratch) (lost map[in
 
 func (w *Writer) sendAndForward(ctx context.Context, b *Batch, s *scratch) (lost map[int]bool, err error) {
 	var local sync.WaitGroup
-	local.Go(func() { lost, err = w.send(ctx, b, s) })
+	local.Go(func() {
+		lost, err = w.send(ctx, b, s)
+		s.release()
+	})
 	s.remote.Batch = b
 	res, remoteErr := w.opts.Forwarder.Forward(ctx, &s.remote)
 	local.Wait()
@@ -124,6 +127,7 @@ func (w *Writer) forwardPiece(ctx context.Context, b *Batch, s *scratch) error {
 	case s.forwarded:
 		return ErrNotCoordinator
 	}
+	s.release()
 	res, err := w.opts.Forwarder.Forward(ctx, &Remote{Batch: b, Runs: s.remote.Runs})
 	s.result.Written.Add(res.Written)
 	s.result.Rejections.Merge(res.Rejections)

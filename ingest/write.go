@@ -306,7 +306,7 @@ const (
 
 func (w *Writer) put(s *scratch) {
 	s.release()
-	s.result = Result{}
+	s.result, s.later = Result{}, postponed{}
 	s.votes.reset()
 	clear(s.frame.Histograms)
 	clear(s.frame.Exemplars)
