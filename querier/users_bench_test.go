@@ -83,7 +83,7 @@ func BenchmarkScope(b *testing.B) {
 }
 
 // BenchmarkFlood reports the latency of small queries while 50 clients send heavy ones: without users, and as another user.
-// Run it with -benchtime=200x.
+// A small query without users waits for all heavy ones, so run users=true with -benchtime=300x, and users=false with 2x.
 func BenchmarkFlood(b *testing.B) {
 	d := teamDashboard(b, 5000)
 	for _, users := range []bool{false, true} {

@@ -51,6 +51,22 @@ func (m *Mem) Names(fn func(name string) bool) error {
 	return nil
 }
 
+// value returns a series' value of a label, or "" if the series has no such label or has been removed.
+func (m *Mem) value(id uint32, name string) string {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	number, ok := m.mu.numbers[name]
+	if !ok {
+		return ""
+	}
+	for n := range pairNumbers(m.mu.sets.get(id)) {
+		if p := m.mu.pairs.at(n); p.name == number {
+			return p.value
+		}
+	}
+	return ""
+}
+
 // names returns the sorted names.
 func (m *Mem) names() []string {
 	m.mu.RLock()

@@ -14,6 +14,11 @@ import (
 // Select returns the series that all matchers match. The caller owns the result.
 func Select(src Source, ms []*labels.Matcher) (*roaring.Bitmap, error) {
 	s := selection{src: src}
+	if g, ok := src.(*guarded); ok {
+		s.mem, _ = g.Source.(*Mem)
+	} else {
+		s.mem, _ = src.(*Mem)
+	}
 	for _, m := range inOrder(ms) {
 		err := s.apply(m)
 		if err != nil {
@@ -70,17 +75,34 @@ func rank(m *labels.Matcher) int {
 // selection is an intermediate result: the series that the matchers so far have selected, nil before the first.
 type selection struct {
 	src  Source
+	mem  *Mem // the source, if it also knows the labels of each series
 	left *roaring.Bitmap
 }
+
+// fewSeries is the number of series up to which a regular expression is matched against their own values, rather than against
+// all values of the label.
+const fewSeries = 16
 
 func (s *selection) apply(m *labels.Matcher) error {
 	switch empty := m.Matches(""); {
 	case m.Type == labels.MatchEqual && !empty:
 		return s.keepValue(m.Name, m.Value)
+	case s.mem != nil && s.left != nil && (m.Type == labels.MatchRegexp || m.Type == labels.MatchNotRegexp) && s.left.GetCardinality() <= fewSeries:
+		s.filter(m)
+		return nil
 	case empty:
 		return s.drop(m)
 	}
 	return s.keep(m)
+}
+
+// filter keeps the series whose own value of the label m matches.
+func (s *selection) filter(m *labels.Matcher) {
+	for _, id := range s.left.ToArray() {
+		if !m.Matches(s.mem.value(id, m.Name)) {
+			s.left.Remove(id)
+		}
+	}
 }
 
 func (s *selection) keepValue(name, value string) error {
