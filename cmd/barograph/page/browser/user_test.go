@@ -54,7 +54,7 @@ barograph:
 
 	signIn(w, "payments")
 	w.shows(`Scope {team="payments"}`)
-	w.shows("1 series")
+	w.shows(`orders{team="payments"}`)
 	w.looks("scoped-user")
 	require.Equal(t, "Query,Alerts,Rules,Metrics,Cardinality,Running queries,Status", w.eval(links))
 	for page, text := range map[string]string{
