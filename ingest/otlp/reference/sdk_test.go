@@ -2,6 +2,7 @@ package reference
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -88,9 +89,17 @@ func query(t *testing.T, addr, q string) (all []string) {
 	return all
 }
 
-// TestSDK sends metrics of all instruments of OpenTelemetry's SDK to a node.
+// TestSDK sends metrics of all instruments of OpenTelemetry's SDK to a node, as a user with a token and a scope.
 func TestSDK(t *testing.T) {
-	addr := startNode(t, "otlp:\n  promote_resource_attributes: [deployment.environment.name]\n")
+	const token = "the-token-of-the-shop"
+	addr := startNode(t, fmt.Sprintf(`
+otlp: {promote_resource_attributes: [deployment.environment.name]}
+barograph:
+  access:
+    users: [{name: shop, token_sha256: ["%x"], roles: [write], scope: {labels: {kind: app}}}]
+    anonymous: {roles: [read]}
+`, sha256.Sum256([]byte(token))))
+	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "Authorization=Bearer%20"+token)
 	var mu sync.Mutex
 	var told []error
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
@@ -113,7 +122,7 @@ func TestSDK(t *testing.T) {
 	}
 	require.Empty(t, told, "no metric is rejected")
 
-	const labels = "deployment_environment_name:test instance:1 job:shop/cart"
+	const labels = "deployment_environment_name:test instance:1 job:shop/cart kind:app"
 	require.Equal(t, []string{"map[__name__:http_server_requests_total " + labels + " method:GET] 3"}, query(t, addr, "http_server_requests_total"))
 	require.Equal(t, []string{"map[__name__:queue_length " + labels + "] -2"}, query(t, addr, "queue_length"))
 	require.Equal(t, []string{"map[__name__:memory_usage_bytes " + labels + "] 1024"}, query(t, addr, "memory_usage_bytes"))
@@ -122,7 +131,7 @@ func TestSDK(t *testing.T) {
 		"map[__name__:request_duration_seconds_bucket " + labels + " le:1] 2",
 	}, query(t, addr, "request_duration_seconds_bucket"))
 	require.Equal(t, []string{"map[__name__:payload_size_bytes " + labels + "] count 2 sum 300"}, query(t, addr, "payload_size_bytes"))
-	require.Equal(t, []string{"map[__name__:target_info deployment_environment_name:test host_name:a instance:1 job:shop/cart] 1"}, query(t, addr, "target_info"))
+	require.Equal(t, []string{"map[__name__:target_info deployment_environment_name:test host_name:a instance:1 job:shop/cart kind:app] 1"}, query(t, addr, "target_info"))
 
 	// If the SDK is set to send deltas, the error names the rejected counters, and the rest is stored.
 	exporter, err := otlpmetrichttp.New(t.Context(), otlpmetrichttp.WithEndpointURL("http://"+addr+"/otlp/v1/metrics"),
@@ -144,6 +153,12 @@ func TestSDK(t *testing.T) {
 	require.ErrorContains(t, err, `metric "steps"`)
 	require.ErrorContains(t, err, "1 metric data points rejected")
 	require.Len(t, query(t, addr, "temperature"), 1)
+
+	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "")
+	exporter, err = otlpmetrichttp.New(t.Context(), otlpmetrichttp.WithEndpointURL("http://"+addr+"/otlp/v1/metrics"))
+	require.NoError(t, err)
+	require.ErrorContains(t, exporter.Export(t.Context(), &metricdata.ResourceMetrics{Resource: res}), "authentication is required")
+	require.NoError(t, exporter.Shutdown(t.Context()))
 }
 
 // measure uses an instrument of each kind.
