@@ -92,7 +92,9 @@ func teams(t *testing.T, names ...string) *querier.Engine {
 	var metadata []frame.Metadata
 	for _, team := range names {
 		for i, ls := range [][]string{
-			{"__name__", "up"}, {"__name__", "target_info", "of_" + team, "x"}, {"__name__", team + "_seconds_bucket", "le", "1"},
+			{"__name__", "up"},
+			{"__name__", "target_info", "of_" + team, "x"},
+			{"__name__", team + "_seconds_bucket", "le", "1"},
 			{"__name__", team + "_requests_total"},
 		} {
 			l := series.FromStrings(append(ls, "job", "web", "instance", "one", "team", team)...)

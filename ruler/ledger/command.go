@@ -14,9 +14,12 @@ const (
 	// Name of the Raft state.
 	Name = "rules"
 
-	// FirstVersion is read by all releases. OutagesVersion adds outages and removed groups, and OwnersVersion groups with
-	// owners. See Writes.
-	FirstVersion, OutagesVersion, OwnersVersion = 1, 2, 3
+	// FirstVersion is read by all releases. See Writes.
+	FirstVersion = 1
+	// OutagesVersion adds outages and removed groups.
+	OutagesVersion = 2
+	// OwnersVersion adds groups with owners.
+	OwnersVersion = 3
 	// version is the newest one.
 	version = OwnersVersion
 	// maxText is the most bytes kept of an error text, and maxTexts of those of a group's evaluation. There is always room

@@ -8,7 +8,7 @@ type User struct {
 	Name string
 	// Tenant is the value that the header X-Scope-OrgID has chosen for one of the scope's labels, if any.
 	Tenant string
-	// Admin is set if the user has the role admin.
+	// Admin is set if the user has the role admin, and no scope.
 	Admin bool
 	// Scope is nil if the user is not restricted.
 	Scope  *Scope

@@ -61,7 +61,13 @@ var descPattern = regexp.MustCompile(`^Desc\{fqName: "([^"]*)", help: "((?:[^"\\
 
 func TestDocsOfMetrics(t *testing.T) {
 	reg := &recording{Registry: prometheus.NewRegistry()}
-	cfg := testConfig(t, "barograph: {ha: {enabled: true}, backup: {url: 'file://"+t.TempDir()+"'}}")
+	// Some metrics exist only if their feature is configured.
+	cfg := testConfig(t, `
+barograph:
+  ha: {enabled: true}
+  backup: {url: 'file://`+t.TempDir()+`'}
+  access: {anonymous: {roles: [write], scope: {labels: {team: a}}, limits: {active_series: 1000}}}
+`)
 	cfg.Cluster = clusterOfOne("docs")
 	n, err := newNode(cfg, reg)
 	require.NoError(t, err)
