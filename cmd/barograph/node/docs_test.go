@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -66,7 +68,7 @@ func TestDocsOfMetrics(t *testing.T) {
 barograph:
   ha: {enabled: true}
   backup: {url: 'file://`+t.TempDir()+`'}
-  access: {anonymous: {roles: [write], scope: {labels: {team: a}}, limits: {active_series: 1000}}}
+  access: {anonymous: {roles: [read, write], scope: {labels: {team: a}}, limits: {active_series: 1000}}}
 `)
 	cfg.Cluster = clusterOfOne("docs")
 	n, err := newNode(cfg, reg)
@@ -75,6 +77,11 @@ barograph:
 	done := make(chan error, 1)
 	go func() { done <- n.Run(ctx) }()
 	require.Eventually(t, n.Ready, patience, time.Millisecond)
+	eventually(t, func() bool { // Others exist only for users that have run a query.
+		w := httptest.NewRecorder()
+		n.root().ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, "/api/v1/query?query=up", nil))
+		return w.Code == http.StatusOK
+	})
 	follow.New(follow.Options{State: follow.NewState(), Registerer: reg}) // Only copies have its metrics.
 	gathered, err := reg.Gather()
 	require.NoError(t, err)
