@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/backup/restore"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const simBackupKey = "backup: {url: 'file:///backup', every: 7s}"
@@ -129,6 +130,7 @@ func (m *simulation) verifyBackups(source *restore.Source) {
 // TestBackupOfRegionAndStandby backs up a day before and after it is downsampled. A standby with the same destination
 // writes nothing until it is promoted, and then has backups of its own.
 func TestBackupOfRegionAndStandby(t *testing.T) {
+	testenv.NoRace(t)
 	simulateCatalog(t, func(t *testing.T) {
 		c := newCopied(t, 1)
 		defer c.end()

@@ -28,7 +28,6 @@ var simCatalog = flag.Bool("sim.catalog", false, "run a simulation with rule gro
 
 // simulateCatalog runs a scenario in a process of its own.
 func simulateCatalog(t *testing.T, scenario func(*testing.T)) {
-	testenv.NoRace(t)
 	if *simCatalog {
 		bubble.Test(t, scenario)
 		return
@@ -109,6 +108,7 @@ func (m *simulation) follow(primary *simulation) {
 // TestPromotedStandbyHasTheGroups loses a primary. Its standby then evaluates the rules of the API and repeats the pushed
 // groups, as they were last. The groups that change there come back with the failback.
 func TestPromotedStandbyHasTheGroups(t *testing.T) {
+	testenv.NoRace(t)
 	simulateCatalog(t, func(t *testing.T) {
 		c := newCopied(t, 1)
 		defer c.end()
@@ -176,6 +176,7 @@ func TestPromotedStandbyHasTheGroups(t *testing.T) {
 
 // TestClusterFromOneSnapshot forms a new cluster from the snapshot of a node that had only some of the shards.
 func TestClusterFromOneSnapshot(t *testing.T) {
+	testenv.NoRace(t)
 	simulateCatalog(t, func(t *testing.T) {
 		c := newCopied(t, 1)
 		defer c.end()
@@ -238,6 +239,7 @@ func TestClusterFromOneSnapshot(t *testing.T) {
 
 // TestCatalogImportIntoACluster brings back groups that were deleted by mistake. Their owners are other nodes.
 func TestCatalogImportIntoACluster(t *testing.T) {
+	testenv.NoRace(t)
 	simulateCatalog(t, func(t *testing.T) {
 		f := newFleet(t, 1, shape{nodes: 3, factor: 3})
 		m := &simulation{fleet: f, seed: 1}
