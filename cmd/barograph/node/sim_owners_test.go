@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 const ownedGroup = `
@@ -90,6 +91,7 @@ func (m *simulation) requireOne(expr string, v int) {
 // TestOwnersOfRuleGroups takes the equal groups of two owners through a failover, the loss of a role, a promotion, a change of
 // scope and the removal of an owner.
 func TestOwnersOfRuleGroups(t *testing.T) {
+	testenv.NoRace(t)
 	simulateCatalog(t, func(t *testing.T) {
 		c := newCopied(t, 1)
 		defer c.end()
@@ -154,6 +156,7 @@ func TestOwnersOfRuleGroups(t *testing.T) {
 }
 
 func TestCatalogImportWithOwners(t *testing.T) {
+	testenv.NoRace(t)
 	simulateCatalog(t, func(t *testing.T) {
 		m := &simulation{fleet: newFleet(t, 1, shape{nodes: 1, factor: 1}), seed: 1}
 		defer m.report()
