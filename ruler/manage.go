@@ -86,6 +86,9 @@ func (r *Ruler) SetGroup(ctx context.Context, owner, namespace string, text []by
 	if err != nil {
 		return err
 	}
+	if r.opts.Uploaded != nil {
+		r.opts.Uploaded(ctx, group.Name)
+	}
 	key := rules.Key{Owner: owner, Namespace: namespace, Name: group.Name}
 	if err := r.refuseFile(key); err != nil {
 		return err

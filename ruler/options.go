@@ -66,6 +66,8 @@ type Options struct {
 	// Account opens an account for the upload of a group, until release is called. Its temporary errors are of type Passing.
 	// By default there are no limits.
 	Account func(ctx context.Context) (_ rules.Account, release func())
+	// Uploaded is called with the name of a valid group that a client has sent, before it is stored. It may be nil.
+	Uploaded func(ctx context.Context, name string)
 	// User returns the current user of a group's owner, or false if there is none that may run rules. Query, Last and Append
 	// get it in their context, and must enforce its scope. By default all groups with an owner are paused.
 	User func(owner string) (*scope.User, bool)

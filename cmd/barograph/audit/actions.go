@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-
-	"go.yaml.in/yaml/v3"
 )
 
 // action describes the records of a route.
@@ -17,7 +15,8 @@ type action struct {
 	name string
 	// path and params are the wildcards of the pattern and the request parameters that name the subject.
 	path, params []string
-	// ruleGroup is set if the body is a rule group rather than a form.
+	// ruleGroup is set if the body is a rule group rather than a form. Parsing it is left to the handler, which has limits
+	// for that: see NameGroup.
 	ruleGroup bool
 	// result describes a successful response.
 	result func(body []byte) []slog.Attr
@@ -93,22 +92,19 @@ func (b bounds) clip(s string) string {
 	return strings.ToValidUTF8(s[:b.bytes], "") + "…"
 }
 
-// subject returns what a request refers to. body is the part of its body that the handler has read.
-func (a *action) subject(r *http.Request, body []byte, b bounds) (attrs []slog.Attr) {
+// subject returns what a request refers to.
+func (a *action) subject(x *exchange, b bounds) (attrs []slog.Attr) {
+	r := x.request
 	for _, name := range a.path {
 		attrs = append(attrs, slog.String(name, b.clip(r.PathValue(name))))
 	}
-	if a.ruleGroup {
-		var group struct{ Name string }
-		if yaml.Unmarshal(body, &group) == nil && group.Name != "" {
-			attrs = append(attrs, slog.String("group", b.clip(group.Name)))
-		}
-		body = nil
+	if x.group != "" {
+		attrs = append(attrs, slog.String("group", b.clip(x.group)))
 	}
 	if len(a.params) == 0 {
 		return attrs
 	}
-	form := parseForm(r, body)
+	form := parseForm(r, x.body.kept)
 	for _, param := range a.params {
 		values := form[param]
 		name, isList := strings.CutSuffix(param, "[]")

@@ -115,8 +115,8 @@ func TestSubjects(t *testing.T) {
 		want                           record
 	}{
 		{
-			method: "POST", target: "/config/v1/rules/a%2Fb?owner=shop", body: "rules: []\nname: \"g\\n&owner=x\"\n",
-			want: record{"action": "set_rule_group", "namespace": "a/b", "group": "g\n&owner=x", "owner": "shop"},
+			method: "POST", target: "/config/v1/rules/a%2Fb?owner=shop", body: "name: g&owner=x",
+			want: record{"action": "set_rule_group", "namespace": "a/b", "owner": "shop"},
 		},
 		{method: "DELETE", target: "/config/v1/rules/a/g", want: record{"action": "delete_rule_group", "namespace": "a", "group": "g"}},
 		{

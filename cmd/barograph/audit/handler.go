@@ -28,6 +28,7 @@ type exchange struct {
 	request  *http.Request
 	body     capturedBody
 	user     *scope.User
+	group    string
 	status   int // 0 until the header is written
 	response []byte
 }
@@ -41,6 +42,13 @@ func Identify(ctx context.Context, u *scope.User) {
 	}
 }
 
+// NameGroup names the rule group in the body of a request, once that has been parsed.
+func NameGroup(ctx context.Context, name string) {
+	if x, ok := ctx.Value(exchangeKey{}).(*exchange); ok {
+		x.group = name
+	}
+}
+
 // Handler logs the requests of a route, or returns next if the route is not audited. It must wrap everything that may refuse a
 // request.
 func (l *Log) Handler(pattern string, next http.Handler) http.Handler {
@@ -49,7 +57,7 @@ func (l *Log) Handler(pattern string, next http.Handler) http.Handler {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		x := &exchange{ResponseWriter: w, request: r, body: capturedBody{ReadCloser: r.Body, keep: len(a.params) > 0}}
+		x := &exchange{ResponseWriter: w, request: r, body: capturedBody{ReadCloser: r.Body, keep: len(a.params) > 0 && !a.ruleGroup}}
 		inner := r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x))
 		if r.Body != nil && r.Body != http.NoBody {
 			inner.Body = &x.body
@@ -84,7 +92,7 @@ func (l *Log) finish(a *action, x *exchange) {
 	if by := x.request.Header.Get("X-Forwarded-For"); by != "" {
 		attrs = append(attrs, slog.String("forwarded_for", narrow.clip(by)))
 	}
-	attrs = append(attrs, a.subject(x.request, x.body.kept, b)...)
+	attrs = append(attrs, a.subject(x, b)...)
 	if x.body.keep && x.body.read > maxRequestBytes {
 		attrs = append(attrs, slog.Bool("truncated", true))
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cmd/barograph/audit"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/arrival"
 	"github.com/barograph-db/barograph/ruler/assign"
@@ -42,7 +43,7 @@ func (s *stack) openRules(scope *scope) (err error) {
 			return arrival.Gather(ctx, s.peers, from, to)
 		},
 		User:  func(owner string) (*userscope.User, bool) { return s.file.Load().Users().RuleOwner(owner) },
-		Query: ruleQuery(s.engine), Last: ruleLast(s.engine), Account: ruleAccounts(s.engine),
+		Query: ruleQuery(s.engine), Last: ruleLast(s.engine), Account: ruleAccounts(s.engine), Uploaded: audit.NameGroup,
 		Append: newRuleAppender(s.appender).append, Notify: s.notify, Log: s.arrivals.Log,
 		ExternalURL: s.external, Resend: time.Duration(c.ResendDelay), CatchUp: time.Duration(c.CatchUp),
 		Grace: time.Duration(c.Grace), Concurrency: c.MaxConcurrentEvals, Timeout: time.Duration(s.options.Query.Timeout),
