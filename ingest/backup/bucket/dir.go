@@ -69,7 +69,7 @@ func (d *dir) put(key string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, err = f.Write(data); err == nil {
+	if _, err = f.Write(slices.Clone(data)); err == nil { // A vfs.File may modify what it writes.
 		err = f.Sync()
 	}
 	if closeErr := f.Close(); err == nil {
