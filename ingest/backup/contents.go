@@ -50,9 +50,9 @@ func (c contents) earliest() int64 {
 // retention has grown, or if the clock was wrong.
 func (c contents) period(t int64, cal calendar) (p series.Span, settled bool) {
 	p, settled = cal.period(t)
-	for _, longer := range []series.Span{aligned(t, day), monthOf(t)} {
+	for _, longer := range []series.Span{series.Aligned(t, day), series.MonthOf(t)} {
 		for seg := range c.overlapping(p) {
-			if !contains(p, seg.Span()) && contains(longer, p) {
+			if !p.Contains(seg.Span()) && longer.Contains(p) {
 				p = longer
 				break
 			}
@@ -68,7 +68,7 @@ func consolidated(seg archive.Segment, period series.Span) bool {
 
 func (c contents) add(segments []archive.Segment) {
 	for _, seg := range segments {
-		start := aligned(seg.Mint, day).Mint
+		start := series.Aligned(seg.Mint, day).Mint
 		if c[start] == nil {
 			c[start] = &dayList{}
 		}
@@ -147,7 +147,7 @@ func (c contents) fragmented(cal calendar) map[series.Span]wire.Parts {
 		if seg.Retained != 0 && newest(seg) >= cal.now-cal.retention.Longest.Milliseconds() {
 			continue
 		}
-		if p, settled := cal.period(seg.Mint); settled && (seg.Digest == nil || !contains(seg.Span(), p)) {
+		if p, settled := cal.period(seg.Mint); settled && (seg.Digest == nil || !seg.Span().Contains(p)) {
 			found[p] = found[p].With(seg.Parts)
 		}
 	}

@@ -116,7 +116,7 @@ func (c *census) count(one chunk.Chunk) (counts []uint32, err error) {
 	c.times = c.times[:0]
 	for i, r := range c.ranges {
 		switch span := (series.Span{Mint: one.MinT, Maxt: one.MaxT}); {
-		case contains(r.Span(), span):
+		case r.Span().Contains(span):
 			c.scratch[i] = uint32(one.Samples)
 		case !r.Span().Overlaps(span):
 			c.scratch[i] = 0

@@ -39,7 +39,7 @@ func TestPeriods(t *testing.T) {
 	}
 
 	// After the retention has grown, a month stays one period.
-	c, april := contents{}, monthOf(at("2026-04-10 00:00"))
+	c, april := contents{}, series.MonthOf(at("2026-04-10 00:00"))
 	c.add([]archive.Segment{{Range: archive.Range(april), Parts: wire.AllParts(), Digest: &archive.Digest{}}})
 	cal.retention.Samples = cal.retention.Longest
 	period, _ := c.period(at("2026-04-10 00:00"), cal)

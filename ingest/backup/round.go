@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest/backup/archive"
 	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 const (
@@ -83,7 +84,7 @@ func (s *session) begin(ctx context.Context) (postponed bool, err error) {
 		if t := s.opts.Changes.First(ctx); t != math.MinInt64 {
 			return t
 		}
-		return monthOf(cal.now - min(s.opts.Retention.Longest, forever).Milliseconds()).Mint
+		return series.MonthOf(cal.now - min(s.opts.Retention.Longest, forever).Milliseconds()).Mint
 	}}
 	if n.Report, err = s.opts.Changes.Report(ctx, s.cursor.Stamp); err != nil {
 		return false, fmt.Errorf("ask the nodes for their changes: %w", err)

@@ -105,7 +105,7 @@ func (c *copier) upload(ctx context.Context) error {
 	if c.writer.Len() == 0 {
 		return nil
 	}
-	o, err := c.archive.PutBundle(ctx, c.Time, aligned(c.Mint, day).Mint, &c.writer)
+	o, err := c.archive.PutBundle(ctx, c.Time, series.Aligned(c.Mint, day).Mint, &c.writer)
 	if err != nil {
 		return err
 	}
@@ -190,7 +190,7 @@ func (c *copier) piece(ctx context.Context, shards *series.ShardSet, yield func(
 	}
 	defer func() { err = errors.Join(err, set.Close()) }()
 	const seriesOverhead, chunkOverhead = 64, 80
-	all := make([]chunk.Series, 0, chunk.Left(set))
+	all, samples := make([]chunk.Series, 0, chunk.Left(set)), int64(0)
 	for set.Next() {
 		s := set.At()
 		bytes += seriesOverhead + int64(len(s.Labels))
@@ -204,7 +204,7 @@ func (c *copier) piece(ctx context.Context, shards *series.ShardSet, yield func(
 			return 0, true, fmt.Errorf("chunks of %s: %w", s.Labels, err)
 		}
 		if len(s.Chunks) > 0 {
-			all = append(all, s)
+			all, samples = append(all, s), samples+chunk.CountSamples(s.Chunks)
 		}
 	}
 	if err = set.Err(); err == nil && c.Replace {
@@ -216,17 +216,8 @@ func (c *copier) piece(ctx context.Context, shards *series.ShardSet, yield func(
 	if err != nil {
 		return 0, true, err
 	}
-	c.metrics.read.Add(float64(countSamples(all)))
+	c.metrics.read.Add(float64(samples))
 	return bytes, !slices.ContainsFunc(all, func(s chunk.Series) bool { return !yield(s) }), nil
-}
-
-func countSamples(all []chunk.Series) (n int) {
-	for _, s := range all {
-		for _, c := range s.Chunks {
-			n += c.Samples
-		}
-	}
-	return n
 }
 
 // addDigests adds series to digests. These cover only the ends of a window, so the number of its samples is added: late

@@ -301,7 +301,7 @@ func (w *world) remove(name string, s series.Span) {
 
 // drop drops the days before a time, as the limit on the size does.
 func (w *world) drop(before time.Time) {
-	end := aligned(before.UnixMilli(), day).Mint
+	end := series.Aligned(before.UnixMilli(), day).Mint
 	w.locked(func() { w.mu.keptFrom = max(w.mu.keptFrom, end) })
 	for i := range testSeries {
 		w.remove(seriesName(i), series.Span{Mint: math.MinInt64, Maxt: end - 1})

@@ -1,7 +1,6 @@
 package bulk
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"unsafe"
@@ -96,29 +95,9 @@ func (b *batch) add(c chunk.Chunk) (err error) {
 // sorted returns the series in the order of a bundle, each once and with sorted chunks. It reuses the memory of the batch.
 func (b *batch) sorted() []chunk.Series { return sortSeries(b.series) }
 
-// sortSeries sorts series and their chunks in place, and joins those with equal labels.
+// sortSeries is chunk.JoinSeries for the series that have chunks.
 func sortSeries(all []chunk.Series) []chunk.Series {
-	slices.SortFunc(all, compareSeries)
-	joined := all[:0]
-	for _, s := range all {
-		if n := len(joined); n > 0 && compareSeries(joined[n-1], s) == 0 {
-			joined[n-1].Chunks = append(joined[n-1].Chunks, s.Chunks...)
-		} else if len(s.Chunks) > 0 {
-			joined = append(joined, s)
-		}
-	}
-	for _, s := range joined {
-		sortChunks(s.Chunks)
-	}
-	return joined
-}
-
-func sortChunks(chunks []chunk.Chunk) {
-	slices.SortFunc(chunks, func(a, b chunk.Chunk) int { return cmp.Compare(a.MinT, b.MinT) })
-}
-
-func compareSeries(a, b chunk.Series) int {
-	return series.Compare(a.Fingerprint, a.Labels, b.Fingerprint, b.Labels)
+	return chunk.JoinSeries(slices.DeleteFunc(all, func(s chunk.Series) bool { return len(s.Chunks) == 0 }))
 }
 
 // pack encodes sorted series as bundles, and calls send with each, the series in it and its size before compression. A
@@ -147,11 +126,4 @@ func pack(w *bundle.Writer, all []chunk.Series, full func(content int64) bool, s
 		}
 	}
 	return finish()
-}
-
-func countSamples(chunks []chunk.Chunk) (n int64) {
-	for i := range chunks {
-		n += int64(max(chunks[i].Samples, 0))
-	}
-	return n
 }

@@ -57,7 +57,7 @@ func TestEachReplicaGetsItsSeries(t *testing.T) {
 
 func TestImportRespectsTheMemoryOfReplicas(t *testing.T) {
 	w, all := newWorld(t, 3, 0, limit.Options{InFlightBytes: 100 << 10}), fleet(2000)
-	slices.SortFunc(all, compareSeries)
+	slices.SortFunc(all, chunk.CompareSeries)
 	require.NoError(t, w.nodes[0].handler.cluster.Import(t.Context(), all))
 	for _, n := range w.nodes {
 		n.requireHas(t, all...)

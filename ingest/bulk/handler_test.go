@@ -136,7 +136,7 @@ func TestBadPartsCostOnlyThemselves(t *testing.T) {
 		require.Equal(t, http.StatusBadRequest, got.Code)
 		r := resultOf(t, got)
 		require.Equal(t, map[string]int64{
-			"bad-chunk": 20 + 100 + countSamples(windows), "histogram-too-large": 3, "too-old": 2 + 3 + 1, "too-new": 4, "label-value-too-long": 10,
+			"bad-chunk": 20 + 100 + chunk.CountSamples(windows), "histogram-too-large": 3, "too-old": 2 + 3 + 1, "too-new": 4, "label-value-too-long": 10,
 			"invalid-utf8": 10, "no-metric-name": 10, "too-many-labels": 10, "label-name-too-long": 10,
 		}, rejectedByID(r))
 		require.EqualValues(t, 20+7+6, r.Samples)

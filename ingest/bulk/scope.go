@@ -20,7 +20,7 @@ func (v *validator) force(s *scope.Scope, all []chunk.Series, take func(int64) e
 		given := len(v.pairs)
 		var err error
 		if v.pairs, err = s.Force(v.pairs); err != nil {
-			v.result.reject(ingest.OutOfScope, countSamples(one.Chunks), func() string { return err.Error() + ": " + describeSeries(one.Labels) })
+			v.result.reject(ingest.OutOfScope, chunk.CountSamples(one.Chunks), func() string { return err.Error() + ": " + describeSeries(one.Labels) })
 			continue
 		}
 		if len(v.pairs) > given {

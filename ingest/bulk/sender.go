@@ -238,7 +238,7 @@ func retryDelay(err error, failures int) (time.Duration, bool) {
 // reject counts chunks that are not sent.
 func (s *Sender) reject(why ingest.Reason, chunks []chunk.Chunk, first string) {
 	var r Result
-	r.reject(why, countSamples(chunks), func() string { return printable(first) })
+	r.reject(why, chunk.CountSamples(chunks), func() string { return printable(first) })
 	s.count(r)
 }
 

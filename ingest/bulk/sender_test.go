@@ -32,7 +32,7 @@ func sendAll(t *testing.T, c *Client, all ...chunk.Series) (Result, error) {
 		if err := s.Add(one); err != nil {
 			return s.Result(), err
 		}
-		added += countSamples(one.Chunks)
+		added += chunk.CountSamples(one.Chunks)
 	}
 	err := s.Flush()
 	if err == nil {
@@ -192,7 +192,7 @@ func TestHugeSeries(t *testing.T) {
 				http.Error(w, err.Error(), http.StatusBadRequest)
 				return
 			}
-			fmt.Fprintf(w, `{"data":{"samples":%d}}`, countSamples(all[0].Chunks))
+			fmt.Fprintf(w, `{"data":{"samples":%d}}`, chunk.CountSamples(all[0].Chunks))
 		})).NewSender(t.Context(), SenderOptions{})
 		defer s.Close()
 		require.NoError(t, s.Add(huge))

@@ -65,9 +65,9 @@ func (v *validator) filter(ctx context.Context, all []chunk.Series) ([]chunk.Ser
 				clipped = append(clipped, v.clip(s.Labels, c)...)
 			}
 		}
-		sortChunks(clipped)
+		chunk.Sort(clipped)
 		if s.Chunks = chunk.JoinSorted(chunks, clipped); len(s.Chunks) > 0 {
-			v.result.Samples += countSamples(s.Chunks)
+			v.result.Samples += chunk.CountSamples(s.Chunks)
 			kept = append(kept, s)
 		}
 	}
@@ -88,7 +88,7 @@ func (v *validator) validLabels(s chunk.Series) bool {
 	if why == 0 {
 		return true
 	}
-	v.result.reject(why, countSamples(s.Chunks), func() string {
+	v.result.reject(why, chunk.CountSamples(s.Chunks), func() string {
 		if detail == "" {
 			return describeSeries(s.Labels)
 		}
@@ -133,12 +133,12 @@ func (v *validator) clip(ls series.Labels, c chunk.Chunk) []chunk.Chunk {
 		v.result.reject(ingest.BadChunk, int64(c.Samples), func() string { return describeChunk(ls, c, err) })
 		return nil
 	}
-	if n := int64(c.Samples) - countSamples(recent); n > 0 {
+	if n := int64(c.Samples) - chunk.CountSamples(recent); n > 0 {
 		v.result.reject(ingest.TooOld, n, func() string {
 			return fmt.Sprintf("%s is older than the retention of %s: %s", formatTime(c.MinT), v.retention, describeSeries(ls))
 		})
 	}
-	if n := countSamples(recent) - countSamples(kept); n > 0 {
+	if n := chunk.CountSamples(recent) - chunk.CountSamples(kept); n > 0 {
 		v.result.reject(ingest.TooNew, n, func() string { return formatTime(c.MaxT) + ": " + describeSeries(ls) })
 	}
 	return kept

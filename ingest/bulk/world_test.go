@@ -165,7 +165,7 @@ func (n *node) store(ctx context.Context, all []chunk.Series) error {
 			return err
 		}
 	}
-	if !slices.IsSortedFunc(all, compareSeries) {
+	if !slices.IsSortedFunc(all, chunk.CompareSeries) {
 		return bundle.ErrOrder
 	}
 	keys, err := samplesOf(all...)
@@ -311,7 +311,7 @@ func fleet(n int) (all []chunk.Series) {
 
 func encode(t testing.TB, all ...chunk.Series) []byte {
 	var w bundle.Writer
-	for _, s := range slices.SortedFunc(slices.Values(all), compareSeries) {
+	for _, s := range slices.SortedFunc(slices.Values(all), chunk.CompareSeries) {
 		require.NoError(t, w.Add(s))
 	}
 	return w.Finish(nil)

@@ -109,8 +109,7 @@ func (m Cursor) Learn(c *wire.Changes, at time.Time, kept Retention) Cursor {
 
 // slotStart returns the beginning of the slot that a time lies in.
 func slotStart(t int64, slot time.Duration) int64 {
-	width := slot.Milliseconds()
-	return t - (t%width+width)%width
+	return series.Aligned(t, slot.Milliseconds()).Mint
 }
 
 // settledBefore returns the end of the last slot that had settled at some time.

@@ -65,11 +65,17 @@ func appendClippedFloats(dst []Chunk, c Chunk, mint, maxt int64) ([]Chunk, error
 	e.ts, e.vs = ts, vs
 	from := sort.Search(len(ts), func(i int) bool { return ts[i] >= mint })
 	end := sort.Search(len(ts), func(i int) bool { return ts[i] > maxt })
-	for ; from < end; from += MaxDecimalSamples {
-		to := min(from+MaxDecimalSamples, end)
-		c, e.buf = e.encode(e.buf[:0], ts[from:to], vs[from:to])
+	return e.appendFloatChunks(dst, ts[from:max(from, end)], vs[from:max(from, end)]), nil
+}
+
+// appendFloatChunks appends samples as chunks that own their data.
+func (e *encoder) appendFloatChunks(dst []Chunk, ts []int64, vs []float64) []Chunk {
+	for len(ts) > 0 {
+		n := min(len(ts), MaxDecimalSamples)
+		var c Chunk
+		c, e.buf = e.encode(e.buf[:0], ts[:n], vs[:n])
 		c.Data = slices.Clone(c.Data)
-		dst = append(dst, c)
+		dst, ts, vs = append(dst, c), ts[n:], vs[n:]
 	}
-	return dst, nil
+	return dst
 }

@@ -63,13 +63,10 @@ func cutFloats(dst []Chunk, c Chunk, end func(t int64) int64) ([]Chunk, error) {
 	defer encoders.Put(e)
 	for len(ts) > 0 {
 		n, until := 1, end(ts[0])
-		for n < min(len(ts), MaxDecimalSamples) && ts[n] <= until {
+		for n < len(ts) && ts[n] <= until {
 			n++
 		}
-		var piece Chunk
-		piece, e.buf = e.encode(e.buf[:0], ts[:n], vs[:n])
-		piece.Data = slices.Clone(piece.Data)
-		dst, ts, vs = append(dst, piece), ts[n:], vs[n:]
+		dst, ts, vs = e.appendFloatChunks(dst, ts[:n], vs[:n]), ts[n:], vs[n:]
 	}
 	return dst, nil
 }

@@ -56,7 +56,7 @@ func thin(dst, chunks []Chunk, width int64) ([]Chunk, error) {
 		return dst, err
 	}
 	fresh := !slices.ContainsFunc(chunks, func(c Chunk) bool { return c.Enc == Thinned })
-	if fresh && 3*count(thinned) > 2*count(chunks) || slices.ContainsFunc(thinned, func(c Chunk) bool { return c.Enc != Thinned }) {
+	if fresh && 3*CountSamples(thinned) > 2*CountSamples(chunks) || slices.ContainsFunc(thinned, func(c Chunk) bool { return c.Enc != Thinned }) {
 		return append(dst, chunks...), nil
 	}
 	return append(dst, thinned...), nil
@@ -82,13 +82,6 @@ func appendThinned(dst, chunks []Chunk) ([]Chunk, error) {
 		chunks = chunks[n:]
 	}
 	return dst, nil
-}
-
-func count(chunks []Chunk) (samples int) {
-	for _, c := range chunks {
-		samples += c.Samples
-	}
-	return samples
 }
 
 // isReset reports whether a counter was reset between two adjacent histograms.

@@ -216,11 +216,7 @@ func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
 // sendRange returns when the server has acknowledged the series of a time range.
 func (im *importer) sendRange(ctx context.Context, to sender, span series.Span, progress func(samples int64)) error {
 	err := merge(im.read(ctx, span), func(s chunk.Series) (err error) {
-		var samples int64
-		for _, c := range s.Chunks {
-			samples += int64(c.Samples)
-		}
-		defer progress(samples)
+		defer progress(chunk.CountSamples(s.Chunks))
 		if s.Chunks, err = compact(s.Chunks); err == nil {
 			if err = to.Add(s); !errors.Is(err, chunk.ErrCorrupt) {
 				return err

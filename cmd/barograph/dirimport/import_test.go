@@ -46,7 +46,7 @@ func TestMergesWhatBecomesOneSeries(t *testing.T) {
 		steady{labels: named("h_bucket", "le", "1.0", "site", "east"), from: march(2), until: march(3)})...), f.received())
 	require.Len(t, f.bundles, 3)
 	for i, span := range f.spans() {
-		require.Equal(t, span, intersect(span, dayOf(march(3-i))))
+		require.Equal(t, span, span.Intersect(dayOf(march(3-i))))
 	}
 	require.Positive(t, total)
 	require.Equal(t, total, read)

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/storage/chunk"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // run is a sequence of series in ascending order of fingerprints. It may have a series more than once. An error ends it.
@@ -52,31 +51,13 @@ func merge(runs []run, each func(chunk.Series) error) error {
 				}
 			}
 		}
-		for _, s := range join(group) {
+		for _, s := range chunk.JoinSeries(group) {
 			if err := each(s); err != nil {
 				return err
 			}
 		}
 		clear(group)
 	}
-}
-
-// join sorts series, and combines those with the same labels. It reuses the slice.
-func join(all []chunk.Series) []chunk.Series {
-	slices.SortFunc(all, func(a, b chunk.Series) int { return series.Compare(a.Fingerprint, a.Labels, b.Fingerprint, b.Labels) })
-	joined := all[:0]
-	for _, s := range all {
-		if n := len(joined); n > 0 && bytes.Equal(joined[n-1].Labels, s.Labels) {
-			joined[n-1].Chunks = append(joined[n-1].Chunks, s.Chunks...)
-		} else {
-			s.Chunks = slices.Clip(s.Chunks) // Its array may be shared with other series.
-			joined = append(joined, s)
-		}
-	}
-	for _, s := range joined {
-		slices.SortStableFunc(s.Chunks, func(a, b chunk.Chunk) int { return cmp.Compare(a.MinT, b.MinT) })
-	}
-	return joined
 }
 
 // compact merges the overlapping chunks of a series. Downsampled chunks cannot be merged, so it only drops their exact

@@ -21,7 +21,7 @@ type extent struct {
 // within returns the parts of the extents that are in a span. It assumes that their samples are evenly spread.
 func within(all []extent, span series.Span) (kept []extent) {
 	for _, e := range all {
-		part := intersect(e.Span, span)
+		part := e.Span.Intersect(span)
 		if part.Mint > part.Maxt {
 			continue
 		}
@@ -49,17 +49,17 @@ func plan(all []extent) (ranges []series.Span) {
 	wholeMonths := map[series.Span]bool{}
 	for _, e := range all {
 		if e.downsampled && dayOf(e.Mint) != dayOf(e.Maxt) {
-			wholeMonths[monthOf(e.Mint)] = true
+			wholeMonths[series.MonthOf(e.Mint)] = true
 		}
 	}
 	limits, next := total(all).Span, int64(math.MinInt64)
 	for _, e := range slices.SortedFunc(slices.Values(all), func(a, b extent) int { return cmp.Compare(a.Mint, b.Mint) }) {
 		for next = max(next, e.Mint); next <= e.Maxt; {
-			r := monthOf(next)
+			r := series.MonthOf(next)
 			if !wholeMonths[r] {
 				r = dayOf(next)
 			}
-			ranges, next = append(ranges, intersect(r, limits)), r.Maxt+1
+			ranges, next = append(ranges, r.Intersect(limits)), r.Maxt+1
 		}
 	}
 	return ranges
@@ -76,18 +76,4 @@ func covers(spans []series.Span, want series.Span) bool {
 	return next > want.Maxt
 }
 
-// intersect returns the times that are in both spans. If there are none, its Mint is above its Maxt.
-func intersect(a, b series.Span) series.Span {
-	return series.Span{Mint: max(a.Mint, b.Mint), Maxt: min(a.Maxt, b.Maxt)}
-}
-
-func dayOf(t int64) series.Span {
-	start := t - (t%dayMillis+dayMillis)%dayMillis
-	return series.Span{Mint: start, Maxt: start + dayMillis - 1}
-}
-
-func monthOf(t int64) series.Span {
-	year, month, _ := time.UnixMilli(t).UTC().Date()
-	start := time.Date(year, month, 1, 0, 0, 0, 0, time.UTC)
-	return series.Span{Mint: start.UnixMilli(), Maxt: start.AddDate(0, 1, 0).UnixMilli() - 1}
-}
+func dayOf(t int64) series.Span { return series.Aligned(t, dayMillis) }

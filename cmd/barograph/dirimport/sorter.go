@@ -66,7 +66,7 @@ func (s *sorter) read(each func([]chunk.Series) error) error {
 				all, block = append(all, some...), block[end:]
 			}
 		}
-		if err := each(join(all)); err != nil {
+		if err := each(chunk.JoinSeries(all)); err != nil {
 			return err
 		}
 	}

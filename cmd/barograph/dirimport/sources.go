@@ -135,7 +135,7 @@ func (im *importer) reportSkippedBlocks() {
 				continue
 			}
 			state := "raw blocks cover that time"
-			if needed := intersect(b.Span, im.span); !covers(raw[b.Labels.String()], needed) {
+			if needed := b.Span.Intersect(im.span); !covers(raw[b.Labels.String()], needed) {
 				state, gaps = "raw blocks do not cover that time", append(gaps, extent{Span: needed})
 			}
 			im.warn("skipping %s, which Thanos has downsampled to %s, %s; %s", b.Path, model.Duration(b.Resolution), between(b.Span), state)

@@ -173,7 +173,7 @@ func (s *store) readRelabelled(ctx context.Context, span series.Span, relabel fu
 				one.Labels = series.FromLabels(nil, relabel(one.Labels.Labels(&scratch)))
 				one.Fingerprint = one.Labels.Fingerprint()
 			}
-			return sorter.add(join(piece))
+			return sorter.add(chunk.JoinSeries(piece))
 		})
 		if err != nil {
 			return err

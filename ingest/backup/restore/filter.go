@@ -66,7 +66,7 @@ func without(chunks []chunk.Chunk, deleted []chunk.Interval) (kept []chunk.Chunk
 			kept = append(kept, r)
 		}
 	}
-	slices.SortStableFunc(kept, byMinT)
+	chunk.Sort(kept)
 	return kept, nil
 }
 

@@ -78,7 +78,7 @@ func floats(name string, times ...int64) chunk.Series {
 // segment adds a segment with one object, which reflects all deletions so far.
 func (f *fixture) segment(parts wire.Parts, all ...chunk.Series) archive.Object {
 	f.t.Helper()
-	slices.SortFunc(all, func(a, b chunk.Series) int { return compareSeries(&a, &b) })
+	slices.SortFunc(all, chunk.CompareSeries)
 	var w bundle.Writer
 	for _, s := range all {
 		require.NoError(f.t, w.Add(s))

@@ -1,25 +1,16 @@
 package restore
 
 import (
-	"cmp"
 	"container/heap"
-	"slices"
 
 	"github.com/barograph-db/barograph/storage/chunk"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // batch has the remaining series of some objects, each in ascending order and not empty. It implements heap.Interface.
 type batch [][]chunk.Series
 
-func compareSeries(a, b *chunk.Series) int {
-	return series.Compare(a.Fingerprint, a.Labels, b.Fingerprint, b.Labels)
-}
-
-func byMinT(a, b chunk.Chunk) int { return cmp.Compare(a.MinT, b.MinT) }
-
 func (b *batch) Len() int           { return len(*b) }
-func (b *batch) Less(i, j int) bool { return compareSeries(&(*b)[i][0], &(*b)[j][0]) < 0 }
+func (b *batch) Less(i, j int) bool { return chunk.CompareSeries((*b)[i][0], (*b)[j][0]) < 0 }
 func (b *batch) Swap(i, j int)      { (*b)[i], (*b)[j] = (*b)[j], (*b)[i] }
 func (b *batch) Push(x any)         { *b = append(*b, x.([]chunk.Series)) }
 
@@ -50,11 +41,11 @@ func (b *batch) drain(send func(s chunk.Series, samples int64) error) error {
 	for heap.Init(b); b.Len() > 0; {
 		s := b.next()
 		joined = append(joined[:0], s.Chunks...)
-		for b.Len() > 0 && compareSeries(&s, &(*b)[0][0]) == 0 {
+		for b.Len() > 0 && chunk.CompareSeries(s, (*b)[0][0]) == 0 {
 			joined = append(joined, b.next().Chunks...)
 		}
 		if len(joined) > len(s.Chunks) {
-			slices.SortStableFunc(joined, byMinT)
+			chunk.Sort(joined)
 			var err error
 			if compacted, err = chunk.Compact(compacted[:0], joined); err == nil {
 				recoded, data, err = chunk.RecodeInto(recoded[:0], data[:0], compacted)
@@ -63,16 +54,9 @@ func (b *batch) drain(send func(s chunk.Series, samples int64) error) error {
 				s.Chunks = joined // The target rejects and reports a chunk that cannot be decoded.
 			}
 		}
-		if err := send(s, countSamples(joined)); err != nil {
+		if err := send(s, chunk.CountSamples(joined)); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func countSamples(chunks []chunk.Chunk) (n int64) {
-	for _, c := range chunks {
-		n += int64(c.Samples)
-	}
-	return n
 }

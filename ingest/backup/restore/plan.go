@@ -84,8 +84,7 @@ func (p *Plan) addDay(ctx context.Context, d archive.Day) error {
 		segments, err := p.backup.Cluster.archive.Segments(ctx, d)
 		if !isLost(err) { // Run reports the loss.
 			for _, it := range p.items(segments) {
-				sent, _ := intersect(it.Span(), p.span)
-				p.Read.add(sent, it.Samples, it.Size)
+				p.Read.add(it.Span().Intersect(p.span), it.Samples, it.Size)
 			}
 			return err
 		}
@@ -95,7 +94,7 @@ func (p *Plan) addDay(ctx context.Context, d archive.Day) error {
 }
 
 func intersect(a, b series.Span) (_ series.Span, ok bool) {
-	both := series.Span{Mint: max(a.Mint, b.Mint), Maxt: min(a.Maxt, b.Maxt)}
+	both := a.Intersect(b)
 	return both, both.Mint <= both.Maxt
 }
 

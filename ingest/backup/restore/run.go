@@ -150,7 +150,7 @@ func (r *run) decode(it item, data []byte) error {
 		if corrupt != nil {
 			err = fmt.Errorf("series %s: %w", s.Labels, corrupt)
 		} else if s.Chunks = chunks; len(chunks) > 0 {
-			kept, skipped = append(kept, s), skipped-countSamples(chunks)
+			kept, skipped = append(kept, s), skipped-chunk.CountSamples(chunks)
 		}
 	}
 	r.progress(skipped)

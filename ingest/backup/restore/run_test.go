@@ -45,7 +45,7 @@ func TestRunMergesEachDayAndSendsTheNewestFirst(t *testing.T) {
 		"c": {today + 3},
 	}, r.times)
 	require.Len(t, r.added, 5)
-	require.True(t, slices.IsSortedFunc(r.added[:3], func(a, b chunk.Series) int { return compareSeries(&a, &b) }))
+	require.True(t, slices.IsSortedFunc(r.added[:3], chunk.CompareSeries))
 	require.Equal(t, series.Span{Mint: day0 + 1, Maxt: today + 5*hour}, r.plan.Read.Span)
 	require.EqualValues(t, 11, r.plan.Read.Samples)
 	require.EqualValues(t, 11, r.progress)
@@ -74,7 +74,7 @@ func TestRunBoundsItsMemory(t *testing.T) {
 	require.NoError(t, err)
 	full := errors.New("full")
 	_, err = p.Run(t.Context(), sinkFunc(func(s chunk.Series) error {
-		if n := countSamples(s.Chunks); n != 8 {
+		if n := chunk.CountSamples(s.Chunks); n != 8 {
 			return fmt.Errorf("a batch of %d objects", n)
 		}
 		return full

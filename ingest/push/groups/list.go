@@ -8,6 +8,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -47,7 +48,7 @@ func (l List) Append(b []byte) []byte {
 	if len(l.Scope) == 0 {
 		b = append(b, listVersion)
 	} else {
-		b = appendField(append(b, scopedListVersion), string(l.Scope))
+		b = fields.AppendText(append(b, scopedListVersion), string(l.Scope))
 	}
 	b = binary.AppendUvarint(b, uint64(len(l.Common)))
 	b = append(b, l.Common...)

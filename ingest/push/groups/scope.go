@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -36,9 +37,9 @@ func EncodeScope(s *scope.Scope) []byte {
 	if s == nil {
 		return nil
 	}
-	b := appendField(nil, string(series.FromLabels(nil, s.Labels())))
+	b := fields.AppendText(nil, string(series.FromLabels(nil, s.Labels())))
 	for _, m := range s.Matchers()[s.Labels().Len():] {
-		b = appendField(appendField(append(b, byte(m.Type)), m.Name), m.Value)
+		b = fields.AppendText(fields.AppendText(append(b, byte(m.Type)), m.Name), m.Value)
 	}
 	return b
 }
@@ -84,10 +85,6 @@ func ScopeOf(list []byte) []byte {
 	}
 	encoded, _, _ := cutField(list[1:])
 	return encoded
-}
-
-func appendField(b []byte, s string) []byte {
-	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
 func cutField(b []byte) (field, rest []byte, ok bool) {
