@@ -90,8 +90,13 @@ func (p *Placement) dropFormer(which func(Former) bool) {
 
 // Coordinates reports whether a node may coordinate writes to a shard.
 func (p *Placement) Coordinates(s series.Shard, id NodeID) bool {
+	return !p.Forwarding || p.HoldsComplete(s, id)
+}
+
+// HoldsComplete reports whether a node has a complete replica of a shard.
+func (p *Placement) HoldsComplete(s series.Shard, id NodeID) bool {
 	whole, _ := p.Replicas(s)
-	return !p.Forwarding || slices.ContainsFunc(whole, func(r Replica) bool { return r.Node == id })
+	return slices.ContainsFunc(whole, func(r Replica) bool { return r.Node == id })
 }
 
 // Writers returns the other nodes that may acknowledge writes which a node lacks, each with the shards in question, in

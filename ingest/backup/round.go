@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest/backup/archive"
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/follow/wire"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -162,10 +163,14 @@ func (s *session) run(ctx context.Context, j job, budget time.Duration) (o outco
 		placement: p.Placement(), self: p.Self(), usable: func(id placement.NodeID) bool { return p.Alive(id) && !s.failed[id] },
 	})
 	now, deleted := s.now(), s.lastDeletion()
+	var deletions []catalog.Deletion
+	if j.replace {
+		deletions = slices.Concat(s.catalog.Deletions, s.opts.Deletions.All())
+	}
 	for id, t := range tasks {
 		t.Budget, t.Manifest, t.Time, t.Deleted = budget, s.checkpoint.Manifest, now, deleted
 		if t.Replace {
-			t.Expect = s.contents.expectations(t, slices.Concat(s.catalog.Deletions, s.opts.Deletions.All()))
+			t.Expect = s.contents.expectations(t, deletions)
 		}
 		tasks[id] = t
 	}

@@ -76,9 +76,9 @@ func (c *Cluster) propose(ctx context.Context, command []byte) ([]byte, error) {
 	return c.peers.Propose(ctx, StateName, command)
 }
 
-// RecordDeletionAt has the standbys of this region repeat a deletion that the region has carried out. began is a time before
+// RecordDeletion has the standbys of this region repeat a deletion that the region has carried out. began is a time before
 // any sample was deleted.
-func (c *Cluster) RecordDeletionAt(ctx context.Context, began time.Time, d wire.Deletion) error {
+func (c *Cluster) RecordDeletion(ctx context.Context, began time.Time, d wire.Deletion) error {
 	if d.Maxt = min(d.Maxt, time.Now().UnixMilli()); d.Mint > d.Maxt || !c.peers.AllSupport(standbyProtocol) {
 		return nil
 	}

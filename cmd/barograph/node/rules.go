@@ -28,11 +28,8 @@ type ruling struct {
 	former *ledger.State // the state from when the node was standalone; nil if there is none
 }
 
-// openRules prepares the evaluation of rules, and the catalog, which contains them. It starts nothing.
-func (s *stack) openRules(scope *scope) (err error) {
-	if err := s.openCatalog(scope); err != nil {
-		return err
-	}
+// openRules prepares the evaluation of rules. It starts nothing.
+func (s *stack) openRules(*scope) (err error) {
 	r, c := &ruling{ledger: s.states.rules, peers: s.peers}, s.cfg.Rules
 	opts := ruler.Options{
 		Self: s.peers.Self().String(), Ledger: r.ledger, Members: s.ruleMembers,

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -32,7 +31,7 @@ func (s *stack) snapshot(ctx context.Context, skipHead bool) (string, error) {
 		return "", err
 	}
 	p := s.peers.Placement() // A shard may have moved away meanwhile.
-	about.Shards = slices.DeleteFunc(about.Shards, func(shard int) bool { return !isComplete(p, shard, s.peers.Self()) })
+	about.Shards = slices.DeleteFunc(about.Shards, func(shard int) bool { return !p.HoldsComplete(series.Shard(shard), s.peers.Self()) })
 	fs := s.cfg.disk
 	dir := fs.PathJoin(s.cfg.Storage.Path, snapshotsDir, name)
 	if err := catalog.WriteSnapshot(fs, dir, about, c); err != nil {
@@ -48,7 +47,7 @@ func (s *stack) describeSnapshot() *catalog.Snapshot {
 		Time: time.Now().UTC(), ShardCount: len(p.Shards), Shards: catalog.Shards{},
 	}
 	for shard := range p.Shards {
-		if isComplete(p, shard, self) {
+		if p.HoldsComplete(series.Shard(shard), self) {
 			about.Shards = append(about.Shards, shard)
 		}
 	}
@@ -56,12 +55,6 @@ func (s *stack) describeSnapshot() *catalog.Snapshot {
 		about.CatchingUp = slices.ContainsFunc(m.cluster.Gaps(), func(g cluster.PublishedGap) bool { return g.Node == self })
 	}
 	return about
-}
-
-// isComplete reports whether a node has a complete replica of a shard.
-func isComplete(p *placement.Placement, shard int, id placement.NodeID) bool {
-	complete, _ := p.Replicas(series.Shard(shard))
-	return slices.ContainsFunc(complete, func(r placement.Replica) bool { return r.Node == id })
 }
 
 // restoreSnapshot finishes the start on a snapshot directory, if that is what the data directory is.

@@ -63,6 +63,7 @@ func (s *stack) components() []component {
 		{name: "query path", start: s.openQueryPath},
 		{name: "replication", start: s.openReplication},
 		{name: "chunk imports", start: s.openBulk},
+		{name: "catalog", start: s.openCatalog},
 		{name: "rules", start: s.openRules},
 		{name: "backup", start: s.openBackup},
 

@@ -162,7 +162,7 @@ func (s *stack) deleteSeries(ctx context.Context, mint, maxt int64, ms ...*label
 	if err := s.erase(ctx, mint, maxt, ms...); err != nil {
 		return err
 	}
-	return s.replication.RecordDeletionAt(ctx, began, wire.Deletion{Span: series.Span{Mint: mint, Maxt: maxt}, Matchers: ms})
+	return s.replication.RecordDeletion(ctx, began, wire.Deletion{Span: series.Span{Mint: mint, Maxt: maxt}, Matchers: ms})
 }
 
 // firstSample returns a time before which there are no samples, to the day.

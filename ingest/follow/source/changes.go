@@ -36,12 +36,6 @@ type Report struct {
 	Postponed bool
 }
 
-// Changes is Report with the parts that a standby receives.
-func (s *Source) Changes(ctx context.Context, before []byte) (wire.Changes, []wire.Deletion, error) {
-	r, err := s.Report(ctx, before)
-	return r.Changes, r.Deletions, err
-}
-
 // First returns a time before which there are no samples, or math.MinInt64 if that is unknown.
 func (s *Source) First(ctx context.Context) int64 { return s.opts.First(ctx) }
 

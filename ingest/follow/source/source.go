@@ -106,18 +106,18 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.samples(r.Context(), s.begin(w), q)
 		return
 	}
-	c, gone, err := s.Changes(r.Context(), q.Cursor)
+	report, err := s.Report(r.Context(), q.Cursor)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
 	out := s.begin(w)
-	for _, d := range gone {
+	for _, d := range report.Deletions {
 		if out.Deleted(d) != nil {
 			return
 		}
 	}
-	if out.Changes(c) == nil {
+	if out.Changes(report.Changes) == nil {
 		_ = out.End() // The standby has gone.
 	}
 }
