@@ -71,7 +71,7 @@ func (r *reading) mirror(ctx context.Context) error {
 	next, prune := before.withPrimary(header.ClusterID, time.Now())
 	if next.Primary != before.Primary {
 		if !prune {
-			r.opts.Logger.Warn("Another cluster responds at the URLs of the primary. This standby keeps the rule groups and pushed groups that it lacks for a while",
+			r.opts.Logger.Warn("The cluster ID of the primary has changed; rule groups and pushed groups that the new primary lacks are kept on this standby for 24 hours",
 				"cluster_id", next.Primary, "former_cluster_id", before.Primary, "for", keepGroups)
 		}
 		r.cursor = next

@@ -41,7 +41,7 @@ const (
 	otlp
 )
 
-// Route says who may call a URL. That also holds below the route prefixes, and below /region/NAMES.
+// Route has the permissions for a URL. That also holds below the route prefixes, and below /region/NAMES.
 type Route struct {
 	Port Port
 	// Pattern is that of http.ServeMux.

@@ -19,7 +19,7 @@ type userStatus struct {
 	Routes []string `json:"routes,omitempty"`
 }
 
-// ServeUser tells callers who they are, and what they may do. It refuses only wrong credentials.
+// ServeUser returns the caller's identity and permissions. It refuses only wrong credentials.
 func (g *Guard) ServeUser(w http.ResponseWriter, r *http.Request) {
 	status := userStatus{Roles: allRoles.Names()}
 	if users := g.users.Load(); users != nil {

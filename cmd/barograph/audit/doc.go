@@ -1,4 +1,4 @@
-// Package audit logs who changed something, from where, and with what outcome.
+// Package audit logs each change with its user, address and outcome.
 //
 //	request ─> Log.Handler ─> access control ─> handler
 //	               │              └─ Identify names the user

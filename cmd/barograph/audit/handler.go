@@ -74,21 +74,21 @@ func (l *Log) Handler(pattern string, next http.Handler) http.Handler {
 
 // finish logs or counts a request that has its response.
 func (l *Log) finish(a *action, x *exchange) {
-	who, outcome := l.callerOf(x), outcomeOf(x.status)
+	sender, outcome := l.callerOf(x), outcomeOf(x.status)
 	l.metrics.actions.WithLabelValues(outcome).Inc()
-	if a.summarized && outcome != denied && l.countImport(a, who, x.body.read, outcome == succeeded) {
+	if a.summarized && outcome != denied && l.countImport(a, sender, x.body.read, outcome == succeeded) {
 		return
 	}
 	mayHaveChanged := outcome == succeeded || outcome == failed && !a.summarized
-	exempt := outcome == succeeded || mayHaveChanged && who.user != anonymous
-	if !exempt && !l.allow(quotaKey{who.user, x.status}) {
+	exempt := outcome == succeeded || mayHaveChanged && sender.user != anonymous
+	if !exempt && !l.allow(quotaKey{sender.user, x.status}) {
 		return
 	}
 	b := narrow
 	if mayHaveChanged {
 		b = wide
 	}
-	attrs := who.attrs(x.request.RemoteAddr)
+	attrs := sender.attrs(x.request.RemoteAddr)
 	if by := x.request.Header.Get("X-Forwarded-For"); by != "" {
 		attrs = append(attrs, slog.String("forwarded_for", narrow.clip(by)))
 	}
@@ -107,7 +107,7 @@ func (l *Log) finish(a *action, x *exchange) {
 	l.write(a.name, attrs...)
 }
 
-// caller is who sent a request.
+// caller identifies the sender of a request.
 type caller struct{ user, tenant, host string }
 
 func (l *Log) callerOf(x *exchange) caller {

@@ -119,17 +119,17 @@ func (l *Log) allow(key quotaKey) bool {
 }
 
 // countImport adds a request to the caller's import, and reports whether there is one. Only a successful request starts one.
-func (l *Log) countImport(a *action, who caller, bytes int64, ok bool) bool {
+func (l *Log) countImport(a *action, sender caller, bytes int64, ok bool) bool {
 	now := time.Now()
 	l.mu.Lock()
-	if l.mu.imports[who] == nil && len(l.mu.imports) >= maxImports {
-		who = caller{user: who.user, host: "other"}
+	if l.mu.imports[sender] == nil && len(l.mu.imports) >= maxImports {
+		sender = caller{user: sender.user, host: "other"}
 	}
-	t := l.mu.imports[who]
+	t := l.mu.imports[sender]
 	starts := t == nil && ok
 	if starts {
 		t = &importTotals{action: a.name, first: now, reported: now}
-		l.mu.imports[who] = t
+		l.mu.imports[sender] = t
 	}
 	if t != nil {
 		t.last = now
@@ -142,7 +142,7 @@ func (l *Log) countImport(a *action, who caller, bytes int64, ok bool) bool {
 	}
 	l.mu.Unlock()
 	if starts {
-		l.write(a.name, append(who.attrs(who.host), slog.String("outcome", "started"))...)
+		l.write(a.name, append(sender.attrs(sender.host), slog.String("outcome", "started"))...)
 	}
 	return t != nil
 }
@@ -154,12 +154,12 @@ func (l *Log) summarize(stopping bool) {
 	l.mu.Lock()
 	unsuccessful := l.mu.unsuccessful
 	l.mu.unsuccessful = map[quotaKey]int{}
-	for who, t := range l.mu.imports {
+	for sender, t := range l.mu.imports {
 		if stopping || now.Sub(t.last) >= interval {
-			ended[who] = *t
-			delete(l.mu.imports, who)
+			ended[sender] = *t
+			delete(l.mu.imports, sender)
 		} else if now.Sub(t.reported) >= progressInterval {
-			running[who], t.reported = *t, now
+			running[sender], t.reported = *t, now
 		}
 	}
 	l.mu.Unlock()
@@ -171,8 +171,8 @@ func (l *Log) summarize(stopping bool) {
 		}
 	}
 	for outcome, imports := range map[string]map[caller]importTotals{"ended": ended, "running": running} {
-		for who, t := range imports {
-			l.write(t.action, append(who.attrs(who.host), slog.String("outcome", outcome), slog.Int("requests", t.requests),
+		for sender, t := range imports {
+			l.write(t.action, append(sender.attrs(sender.host), slog.String("outcome", outcome), slog.Int("requests", t.requests),
 				slog.Int("unsuccessful", t.unsuccessful), slog.Int64("bytes", t.bytes),
 				slog.Duration("duration", t.last.Sub(t.first).Round(time.Millisecond)))...)
 		}

@@ -1075,7 +1075,7 @@ paths:
     get:
       tags: [status]
       operationId: user
-      summary: 'Returns who the caller is, and what they may do. It needs no role, and is also available while the node starts.'
+      summary: 'Returns the identity and permissions of the caller. It needs no role, and is also available while the node starts.'
       responses:
         '200':
           description: The caller.

@@ -185,9 +185,9 @@ func (v *Verifier) Run(ctx context.Context) {
 		case ctx.Err() != nil:
 			return
 		case err != nil && !failing:
-			v.opts.Logger.Warn("cannot fetch the keys of the identity provider; only tokens signed with known keys are accepted", "err", err)
+			v.opts.Logger.Warn("Could not fetch the keys of the identity provider; only tokens signed with known keys are accepted", "err", err)
 		case err == nil && failing:
-			v.opts.Logger.Info("fetching the keys of the identity provider no longer fails")
+			v.opts.Logger.Info("Fetched the keys of the identity provider again")
 		}
 		interval := v.opts.RefreshInterval
 		if failing = err != nil; failing {
