@@ -4,10 +4,12 @@ package e2e
 
 import (
 	"fmt"
+	"math"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -62,6 +64,9 @@ func startFlink(t *testing.T, pushURL string, settings ...string) *flink {
 		"taskmanager.memory.task.heap.size: 64m", "taskmanager.memory.task.off-heap.size: 0m", "taskmanager.memory.managed.size: 8m",
 		"taskmanager.memory.network.min: 8m", "taskmanager.memory.network.max: 8m", "taskmanager.memory.jvm-metaspace.size: 100m",
 		"taskmanager.memory.jvm-overhead.min: 64m", "taskmanager.memory.jvm-overhead.max: 64m",
+		// By default the job fails when its TaskManager stops or responds slowly, and then the JobManager exits too.
+		"restart-strategy.type: fixed-delay", "restart-strategy.fixed-delay.attempts: 1000",
+		"pekko.ask.timeout: 5 min", "heartbeat.timeout: 300000",
 		"metrics.reporters: pushgateway",
 		reporter + "factory.class: org.apache.flink.metrics.prometheus.PrometheusPushGatewayReporterFactory",
 		reporter + "hostUrl: " + pushURL, reporter + "interval: 1 SECONDS",
@@ -140,6 +145,67 @@ func documentedSettings(t *testing.T) (settings []string) {
 	return settings
 }
 
+// The settings of the group in TestFlink.
+const (
+	flinkInterval = 2 * time.Second
+	flinkTTL      = 10 * time.Second
+)
+
+// A series of each process in the shared group.
+const (
+	jobManagerSeries  = `flink_jobmanager_numRunningJobs{job="flink",team="data",zone="a"}`
+	taskManagerSeries = `flink_taskmanager_Status_JVM_CPU_Load{job="flink",team="data",zone="a"}`
+)
+
+// flinkPush is a push that the node has stored.
+type flinkPush struct {
+	at     time.Time
+	series string // jobManagerSeries or taskManagerSeries; empty if the process has not registered it yet, or has removed it
+}
+
+// flinkPushes returns the pushes to the shared group, oldest first. On a busy machine they are irregular.
+func flinkPushes(t *testing.T, a promv1.API) (pushes []flinkPush) {
+	t.Helper()
+	end := time.Now()
+	samples := func(selector string) []model.SamplePair {
+		v, _, _, err := a.Query(t.Context(), selector+"[1h]", end)
+		require.NoError(t, err, selector)
+		m := v.(model.Matrix)
+		require.LessOrEqual(t, len(m), 1, selector)
+		if len(m) == 0 {
+			return nil
+		}
+		return m[0].Values
+	}
+	times := samples(`push_time_seconds{job="flink"}`)
+	seriesAt := map[model.Time]string{}
+	for _, series := range []string{jobManagerSeries, taskManagerSeries} {
+		for _, s := range samples(series) {
+			seriesAt[s.Timestamp] = series
+		}
+	}
+	for _, s := range times {
+		if s.Timestamp == model.Time(math.Round(float64(s.Value)*1000)) { // The other samples are repeats.
+			pushes = append(pushes, flinkPush{at: s.Timestamp.Time(), series: seriesAt[s.Timestamp]})
+		}
+	}
+	return pushes
+}
+
+// promisedUntil returns the time until which the series of the first push must have a value: until it is pushed again,
+// for an interval after a push has left it out, or until the group expires.
+func promisedUntil(pushes []flinkPush) time.Time {
+	ends := []time.Time{pushes[0].at.Add(flinkTTL)}
+	for _, next := range pushes[1:] {
+		if next.series == pushes[0].series {
+			ends = append(ends, next.at)
+			break
+		}
+		ends = append(ends, next.at.Add(flinkInterval))
+	}
+	return slices.MinFunc(ends, time.Time.Compare)
+}
+
 // The two processes of a Flink job share a name, and so a group. A Pushgateway only has the last push of the two, but a
 // node has both. A process that stops ends only its own series. When the last one is killed, its values continue until the
 // group's TTL ends. The reporter has no credentials, and pushes as an anonymous user with a scope.
@@ -148,51 +214,46 @@ func TestFlink(t *testing.T) {
 	dir := t.TempDir()
 	config := filepath.Join(dir, "barograph.yml")
 	token := newToken(t, dir, "reader")
-	require.NoError(t, os.WriteFile(config, []byte(`
+	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, `
 barograph:
-  push: {interval: 2s, ttl: [{job: "fl.*", ttl: 10s}]}
+  push: {interval: %s, ttl: [{job: "fl.*", ttl: %s}]}
   access:
     users: [{name: reader, token_file: reader, roles: [read], scope: {labels: {sender: flink}}}]
     anonymous: {roles: [write], scope: {labels: {sender: flink}}}
-`), 0o644))
-	web, pushes := loopback.Address(), loopback.Address()
-	barograph(t, filepath.Join(dir, "data"), web, "--config.file="+config, "--push.listen-address="+pushes)
-	f := startFlink(t, "http://"+pushes, append(documentedSettings(t), "groupingKey: team=data;zone=a")...)
+`, flinkInterval, flinkTTL), 0o644))
+	web, port := loopback.Address(), loopback.Address()
+	barograph(t, filepath.Join(dir, "data"), web, "--config.file="+config, "--push.listen-address="+port)
+	f := startFlink(t, "http://"+port, append(documentedSettings(t), "groupingKey: team=data;zone=a")...)
 	a := newAPI(t, "reader:"+token+"@"+web)
 	flinkReads(t, a)
 
-	begin := time.Now()
-	both := `count(flink_taskmanager_Status_JVM_CPU_Load{job="flink",team="data",zone="a"}) + count(flink_jobmanager_numRunningJobs{job="flink",team="data",zone="a"})`
-	const watched = 8 * time.Second
-	var v model.Value
-	eventually(t, time.Minute, "there are some pushes of both", func() bool {
-		if time.Since(begin) < watched {
-			return false
-		}
-		var err error
-		v, _, _, err = a.QueryRange(t.Context(), both, promv1.Range{Start: begin, End: begin.Add(watched), Step: 100 * time.Millisecond})
-		return err == nil
+	eventually(t, 2*time.Minute, "the processes have pushed in turn 16 times", func() bool {
+		pushes := slices.DeleteFunc(flinkPushes(t, a), func(p flinkPush) bool { return p.series == "" })
+		return len(slices.CompactFunc(pushes, func(a, b flinkPush) bool { return a.series == b.series })) > 16
 	})
-	m := v.(model.Matrix)
-	require.Len(t, m, 1)
-	require.Len(t, m[0].Values, int(watched/(100*time.Millisecond))+1, "there is a value at any time")
-	for _, p := range m[0].Values {
-		require.EqualValues(t, 2, p.Value)
-	}
 
-	stopping := time.Now()
 	f.taskManager.terminate()
-	eventually(t, time.Minute, "the series of the TaskManager end", func() bool { return len(now(t, a, `flink_taskmanager_Status_JVM_CPU_Load`)) == 0 })
-	v, _, _, err := a.QueryRange(t.Context(), `absent(flink_jobmanager_numRunningJobs)`, promv1.Range{Start: stopping, End: time.Now(), Step: 10 * time.Millisecond})
-	require.NoError(t, err)
-	require.Empty(t, v, "the TaskManager has deleted the series of the JobManager")
+	stopped := time.Now()
+	eventually(t, time.Minute, "the series of the TaskManager end while the JobManager pushes", func() bool {
+		pushes := flinkPushes(t, a)
+		last := pushes[len(pushes)-1]
+		return last.series == jobManagerSeries && last.at.After(stopped) && len(now(t, a, taskManagerSeries)) == 0
+	})
 
 	f.jobManager.kill()
-	killed := time.Now()
 	eventually(t, time.Minute, "the series of the group end", func() bool { return len(now(t, a, `{job="flink"}`)) == 0 })
-	require.Greater(t, time.Since(killed), 8*time.Second, "the group ended before its TTL")
-	last := now(t, a, `max(timestamp(last_over_time(flink_jobmanager_numRunningJobs[1h])))`)
-	require.Len(t, last, 1, "earlier samples stay")
+
+	pushes := flinkPushes(t, a)
+	require.Greater(t, len(pushes), 16, "earlier samples stay")
+	for i, p := range pushes {
+		if p.series == "" {
+			continue
+		}
+		promised := promv1.Range{Start: p.at, End: promisedUntil(pushes[i:]).Add(-time.Millisecond), Step: 10 * time.Millisecond}
+		gaps, _, _, err := a.QueryRange(t.Context(), "absent("+p.series+")", promised)
+		require.NoError(t, err)
+		require.Empty(t, gaps, "%s ended too early after push %d of %d, at %d", p.series, i+1, len(pushes), p.at.UnixMilli())
+	}
 }
 
 // Each process has its own group, which is Flink's default, and pushes to one of three nodes. All nodes return its
@@ -209,7 +270,9 @@ func TestFlinkOnACluster(t *testing.T) {
 	}
 	for _, n := range r.nodes {
 		flinkReads(t, newAPI(t, n.web))
-		require.Equal(t, 2, groups(n, `push_time_seconds{job=~"flink.+"}`))
+		eventually(t, time.Minute, "each process has pushed to a group of its own", func() bool {
+			return groups(n, `max_over_time(push_time_seconds{job=~"flink.+"}[1h])`) == 2
+		})
 	}
 
 	r.nodes[2].kill()
