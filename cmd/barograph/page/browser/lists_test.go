@@ -257,7 +257,8 @@ func (w *tab) keyTimes(keys []string, search string) (times []float64) {
 const holding = `
 window.shown = 0
 window.held = []
-window.requestIdleCallback = (f) => held ? held.push(f) : setTimeout(f, 4)
+window.requestIdleCallback = (f) => setTimeout(() => held ? held.push(f) : f(), 4)
+window.cancelIdleCallback = clearTimeout
 window.release = () => { const all = held; held = undefined; all.forEach((f) => f()) }
 const look = () => document.querySelector('.rows tbody tr') ? setTimeout(() => window.shown = performance.now()) : requestAnimationFrame(look)
 requestAnimationFrame(look)
@@ -280,6 +281,7 @@ func (w *tab) measure() {
 func (w *tab) cost(key string) float64 {
 	w.t.Helper()
 	w.eval("held = []")
+	w.painted() // The rows that were drawn since the last key are no cost of this one.
 	before := w.busy()
 	w.press(key)
 	w.painted()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -19,12 +20,12 @@ import (
 )
 
 // These tests limit the CPU time that the page and its node take, on a node that does nothing else. Tests share their
-// machine, so wall time says little.
+// machine, so wall time says little. They do not run beside other tests of the browser, whose tabs would evict theirs from
+// the processor's caches, and be traced with it.
 
 // A browser that has never loaded the page shows the first graph without a noticeable wait. Other processes may delay
 // one of three attempts.
 func TestFirstGraph(t *testing.T) {
-	t.Parallel()
 	n := newNode(t, "")
 	const most = 500 * time.Millisecond
 	now := time.Now()
@@ -49,7 +50,6 @@ func TestFirstGraph(t *testing.T) {
 
 // A query for far too many series soon ends in a graph, and the page stays usable.
 func TestGraphOfManySeries(t *testing.T) {
-	t.Parallel()
 	const series, steps = 10000, 240
 	n := newNode(t, "")
 	end := time.Now().Truncate(time.Minute)
@@ -93,7 +93,6 @@ func TestGraphOfManySeries(t *testing.T) {
 
 // With 20,000 names the page appears soon, and keeps up with typing.
 func TestManyMetrics(t *testing.T) {
-	t.Parallel()
 	n := newNode(t, "")
 	var b strings.Builder
 	for i := range 20_000 {
@@ -105,22 +104,23 @@ func TestManyMetrics(t *testing.T) {
 	w.hold()
 	before := n.worked()
 	w.open(n.url + "/explore")
-	w.until("document.querySelector('tbody tr')?.cells[3].innerText")
+	// The names, their series and their help are three responses, which arrive in any order.
+	w.until("(({ cells }) => cells[3].innerText && cells[4].innerText)(document.querySelector('tbody tr'))")
 	answered, shown := n.worked()-before, w.busy()
 	w.eval("release()")
 	w.search("")
-	slowest := 0.0
+	var times []float64
 	for _, text := range []string{"servcie29 compnent7", "number 123"} {
 		w.eval("document.activeElement.select()")
 		for _, key := range text {
-			slowest = max(slowest, w.cost(string(key)))
+			times = append(times, w.cost(string(key)))
 		}
 	}
 	w.until("document.querySelector('tbody tr').innerText.includes('123')")
-	t.Logf("the node worked %s, the page %.0f ms; slowest key %.0f ms", answered, shown, slowest)
+	t.Logf("the node worked %s, the page %.0f ms; the keys took %.0f ms", answered, shown, times)
 	require.Less(t, answered, time.Second)
 	require.Less(t, shown, float64(shownTime))
-	require.Less(t, slowest, float64(keyTime))
+	require.Less(t, slices.Max(times), float64(keyTime), "%.0f", times)
 }
 
 // worked returns the CPU time that the node has used.

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { expressionOf, Finder, metricsOf } from './finding'
+import { expressionOf, Finder, metricsOf, seriesOf } from './finding'
 
 const known = {
   http_requests: [{ type: 'counter', help: 'Requests that were answered.', unit: '' }],
@@ -8,7 +8,7 @@ const known = {
   native_seconds: [{ type: 'histogram', help: '', unit: '' }],
 }
 const names = ['gc_seconds', 'gc_seconds_count', 'gc_seconds_sum', 'http_requests_total', 'latency_seconds_bucket', 'latency_seconds_count', 'latency_seconds_sum', 'native_seconds', 'node_memory_free_bytes', 'thread_count']
-const metrics = metricsOf(names, known, new Map([['latency_seconds_bucket', 10], ['latency_seconds_sum', 1]]))
+const metrics = metricsOf(names, known)
 
 test('each metric has an expression for its type', () => {
   expect(Object.fromEntries(metrics.map((m) => [m.name, expressionOf(m)]))).toEqual({
@@ -19,21 +19,23 @@ test('each metric has an expression for its type', () => {
     node_memory_free_bytes: 'node_memory_free_bytes',
     thread_count: 'thread_count',
   })
-  expect(metrics.find((m) => m.name === 'latency_seconds')).toMatchObject({ series: 11, type: 'histogram', unit: 'seconds' })
+  expect(metrics.find((m) => m.name === 'latency_seconds')).toMatchObject({ type: 'histogram', unit: 'seconds' })
+  const counts = new Map([['latency_seconds_bucket', 10], ['latency_seconds_sum', 1]])
+  expect(metrics.map((m) => seriesOf(m, counts))).toEqual([undefined, undefined, 11, undefined, undefined, undefined])
   expect(expressionOf({ name: 'http.requests', names: ['http.requests'], type: 'counter' })).toBe('rate({"http.requests"}[5m])')
 })
 
 test('a gauge and its namesake with _total keep their own types', () => {
   const gauge = { type: 'gauge', help: 'In use.', unit: '' }
   const counter = { type: 'counter', help: 'Ever used.', unit: '' }
-  const shown = (entries: (typeof gauge)[]) => metricsOf(['x', 'x_total', 'constructor'], { x: entries }, new Map()).map((m) => `${m.type} ${m.help}`.trim())
+  const shown = (entries: (typeof gauge)[]) => metricsOf(['x', 'x_total', 'constructor'], { x: entries }).map((m) => `${m.type} ${m.help}`.trim())
   expect(shown([counter, gauge])).toEqual(['gauge In use.', 'counter Ever used.', ''])
   expect(shown([counter])).toEqual(['', 'counter Ever used.', ''])
   expect(shown([gauge])).toEqual(['gauge In use.', 'counter', ''])
 })
 
 test('metrics are found by several words, by their help, and with typos at the end', () => {
-  const find = (text: string) => new Finder(metrics).find(text).map((m) => m.name)
+  const find = (text: string) => new Finder(metrics).find(text).best.map((m) => m.name)
   expect(find('mem node')).toEqual(['node_memory_free_bytes'])
   expect(find('answer')).toEqual(['http_requests_total', 'latency_seconds'])
   expect(find('latency_seconds_bucket')).toEqual(['latency_seconds'])
@@ -45,13 +47,35 @@ test('metrics are found by several words, by their help, and with typos at the e
   expect(find('')).toHaveLength(6)
 })
 
+test('a search does not depend on the ones before it', () => {
+  const finder = new Finder(metrics)
+  for (const typed of ['reqests http answ', 'sec time', 'htpp_requests', 'n s']) {
+    for (let end = 0; end <= typed.length; end++) {
+      const text = typed.slice(0, end)
+      expect(finder.find(text), text).toEqual(new Finder(metrics).find(text))
+    }
+  }
+})
+
+test('names that begin with the search come first, and typos last', () => {
+  const ranked = metricsOf(['a_tenp', 'b', 'c_temp', 'größe_temp', 'temp'], { b: [{ type: 'gauge', help: 'A Temperature.', unit: '' }] })
+  const find = (text: string) => new Finder(ranked).find(text).best.map((m) => m.name)
+  expect(find('temp')).toEqual(['temp', 'c_temp', 'größe_temp', 'b', 'a_tenp'])
+  expect(new Finder(ranked).find('temp', 2)).toMatchObject({ count: 5, best: [{ name: 'temp' }, { name: 'c_temp' }] })
+  expect(find('gröse')).toEqual(['größe_temp'])
+})
+
+// cpuTime is in milliseconds. Unlike wall time it does not depend on other processes.
+declare const process: { cpuUsage(): { user: number } }
+const cpuTime = () => process.cpuUsage().user / 1000
+
 test('20,000 names are searched within one key', () => {
   const many = Array.from({ length: 20000 }, (_, i) => `service${i % 300}_component${i % 70}_requests_${i}_total`)
-  const finder = new Finder(metricsOf(many, {}, new Map()))
+  const finder = new Finder(metricsOf(many, {}))
   for (const text of ['s', 'service29', 'servcie29', 'componnet7 servcie29']) {
     finder.find('warm')
-    const begin = performance.now()
-    expect(finder.find(text).length, text).toBeGreaterThan(0)
-    expect(performance.now() - begin, text).toBeLessThan(500)
+    const begin = cpuTime()
+    expect(finder.find(text).count, text).toBeGreaterThan(0)
+    expect(cpuTime() - begin, text).toBeLessThan(500)
   }
 })

@@ -12,46 +12,54 @@ export interface Metric extends Metadata {
   name: string
   /** All names of its series. */
   names: string[]
-  series?: number
-  /** Names and help in small letters. */
-  text: string
-  helpText: string
 }
 
-const parts = ['_bucket', '_sum', '_count']
+const parts = /_(bucket|sum|count)$/
 
 /** metricsOf puts together what is known of each name. Exporters that speak OpenMetrics describe x_total by x. */
-export function metricsOf(names: string[], known: Record<string, Metadata[]>, series: Map<string, number>): Metric[] {
+export function metricsOf(names: string[], known: Record<string, Metadata[]>): Metric[] {
   const all = new Set(names)
-  const families = new Map<string, string[]>()
-  for (const name of names) {
-    const part = parts.find((p) => name.endsWith(p))
-    const family = part && name.slice(0, -part.length)
-    const whole = family && (all.has(family + '_bucket') || /^(histogram|gaugehistogram|summary)$/.test(known[family]?.[0]?.type ?? ''))
-    const key = whole ? family : name
-    const list = families.get(key)
-    if (list) list.push(name)
-    else families.set(key, [name])
+  const metrics: Metric[] = []
+  const families = new Map<string, Metric>()
+  for (const series of names) {
+    const part = parts.exec(series)
+    const family = part && series.slice(0, part.index)
+    const name = family && (all.has(family + '_bucket') || /^(histogram|gaugehistogram|summary)$/.test(known[family]?.[0]?.type ?? '')) ? family : series
+    let metric = families.get(name)
+    if (metric) metric.names.push(series)
+    else {
+      const m = metadataOf(name, known, all)
+      const type = m?.type && m.type !== 'unknown' ? m.type : all.has(name + '_bucket') ? 'histogram' : name.endsWith('_total') ? 'counter' : ''
+      metric = { name, names: [series], type, help: m?.help ?? '', unit: m?.unit || unitOf(name) }
+      families.set(name, metric)
+      metrics.push(metric)
+    }
   }
-  return [...families].map(([name, names]) => {
-    const m = metadataOf(name, known, all)
-    const counts = names.map((n) => series.get(n)).filter((n) => n !== undefined)
-    const type = m?.type && m.type !== 'unknown' ? m.type : names.includes(name + '_bucket') ? 'histogram' : name.endsWith('_total') ? 'counter' : ''
-    const help = m?.help ?? ''
-    return { name, names, type, help, unit: m?.unit || unitOf(name), series: counts.length ? counts.reduce((a, b) => a + b) : undefined, text: [name, ...names].join(' ').toLowerCase(), helpText: help.toLowerCase() }
-  })
+  return metrics
+}
+
+/** seriesOf adds up the series of a metric's names. It is undefined if none of them has a count. */
+export function seriesOf(m: Metric, series: Map<string, number>): number | undefined {
+  const counts = m.names.map((n) => series.get(n)).filter((n) => n !== undefined)
+  return counts.length ? counts.reduce((a, b) => a + b) : undefined
 }
 
 // The types of a family x that has series with each suffix.
-const typesWith: Record<string, string[]> = { _total: ['counter'], _info: ['info'], _created: ['counter', 'histogram', 'summary'] }
+const typesWith = new Map([['_total', ['counter']], ['_info', ['info']], ['_created', ['counter', 'histogram', 'summary']]])
 
 /** metadataOf finds the entry that describes a name. A gauge x and a counter x_total may both be described under x. */
 function metadataOf(name: string, known: Record<string, Metadata[]>, names: Set<string>): Metadata | undefined {
-  const entries = (key: string) => (Object.hasOwn(known, key) ? known[key]! : [])
-  const ofNamesake = (m: Metadata) => (m.type === 'counter' && names.has(name + '_total')) || (m.type === 'info' && names.has(name + '_info'))
-  const own = entries(name).find((m) => !ofNamesake(m))
-  const [, family, suffix] = /^(.+)(_total|_info|_created)$/.exec(name) ?? []
-  return own ?? (family && suffix ? entries(family).find((m) => typesWith[suffix]!.includes(m.type)) : undefined)
+  if (Object.hasOwn(known, name)) {
+    for (const m of known[name]!) {
+      const ofNamesake = (m.type === 'counter' && names.has(name + '_total')) || (m.type === 'info' && names.has(name + '_info'))
+      if (!ofNamesake) return m
+    }
+  }
+  const end = name.lastIndexOf('_')
+  const types = end > 0 && typesWith.get(name.slice(end))
+  if (!types) return undefined
+  const family = name.slice(0, end)
+  return Object.hasOwn(known, family) ? known[family]!.find((m) => types.includes(m.type)) : undefined
 }
 
 const unitOf = (name: string) => /_(seconds|bytes|ratio|celsius|meters|volts|amperes|joules|grams|hertz)(?:_total)?$/.exec(name)?.[1] ?? ''
@@ -70,87 +78,162 @@ export function expressionOf(m: Pick<Metric, 'name' | 'names' | 'type'>): string
 // enough hits make it needless to look for typos.
 const enough = 20
 
-/** Lines are many short texts as one: that is searched far quicker than each by itself. */
-class Lines {
-  private text: string
-  private ends: number[] = []
+// How well a word matches a metric. A search matches as well as its worst word.
+const nowhere = 0
+const withTypos = 1
+const inHelp = 2
+const inName = 3
+const atStart = 4
 
-  constructor(private lines: string[]) {
+/** Lines joins many short texts, because one long text is searched much faster. */
+class Lines {
+  readonly text: string
+  /** Line i is text[starts[i], starts[i + 1] - 1). */
+  readonly starts: Uint32Array
+
+  constructor(lines: string[]) {
     this.text = lines.join('\n')
-    let end = 0
-    for (const line of lines) this.ends.push((end += line.length + 1))
+    this.starts = new Uint32Array(lines.length + 1)
+    for (let i = 0; i < lines.length; i++) this.starts[i + 1] = this.starts[i]! + lines[i]!.length + 1
   }
 
-  /** having has 1 for each line with a word, and 0 for the others. */
-  having(word: string): Uint8Array {
-    const found = new Uint8Array(this.lines.length)
-    let line = 0
-    for (let at = this.text.indexOf(word); at >= 0 && line < found.length; at = this.text.indexOf(word, this.ends[line++])) {
-      while (this.ends[line]! <= at) line++
-      found[line] = 1
+  /** mark sets matches[i], unless it is set already, for each line i that contains a word: to first if the line begins with it, or else to later. */
+  mark(word: string, matches: Uint8Array, later: number, first = later) {
+    const { text, starts } = this
+    for (let line = matches.indexOf(nowhere); line >= 0 && line < matches.length; line++) {
+      if (matches[line] !== nowhere) continue
+      const at = text.indexOf(word, starts[line])
+      if (at < 0) return
+      while (starts[line + 1]! <= at) line++
+      if (matches[line] === nowhere) matches[line] = at === starts[line] ? first : later
     }
-    return found
   }
 }
 
-/** Finder finds metrics by words in their names and help. */
+/** Word is a word of a search, and how well it matches each metric. */
+interface Word {
+  text: string
+  matches: Uint8Array
+  /** Whether matches includes those with typos. */
+  fuzzy: boolean
+}
+
+/** Finder finds metrics by words in their names and help. It runs for each key, so it makes as few passes over all metrics as it can. */
 export class Finder {
   private names: Lines
   private help: Lines
-  // Words of names, by which typos are found, and the places of the metrics that have each: there are far fewer of them than names.
-  private words?: Map<string, number[]>
+  private vocabulary?: Vocabulary
+  // The words of the last search. A key changes only one of them.
+  private last: Word[] = []
 
   constructor(private all: Metric[]) {
-    this.names = new Lines(all.map((m) => m.text))
-    this.help = new Lines(all.map((m) => m.helpText))
+    this.names = new Lines(all.map((m) => (m.names.length === 1 && m.names[0] === m.name ? m.name : `${m.name} ${m.names.join(' ')}`).toLowerCase()))
+    this.help = new Lines(all.map((m) => m.help.toLowerCase()))
   }
 
-  /** find has first the names that begin with what is looked for, then those that have it, then help that has it, and at the end, where that is little, what is nearly written so. */
-  find(text: string): Metric[] {
-    const words = text.toLowerCase().split(/\s+/).filter(Boolean)
-    if (!words.length) return this.all
-    const named = words.map((w) => this.names.having(w))
-    const helped = words.map((w) => this.help.having(w))
-    const ranks: Metric[][] = [[], [], []]
-    this.all.forEach((m, i) => {
-      if (!words.every((_, w) => named[w]![i] || helped[w]![i])) return
-      ranks[!named.every((n) => n[i]) ? 2 : m.text.startsWith(words[0]!) ? 0 : 1]!.push(m)
-    })
-    const found = ranks.flat()
-    if (found.length >= enough) return found
-    const seen = new Set(found)
-    const alike = words.map((w) => this.alike(w))
-    this.all.forEach((m, i) => {
-      if (words.every((_, w) => alike[w]![i] || named[w]![i] || helped[w]![i]) && !seen.has(m)) found.push(m)
-    })
-    return found
+  /** prepare does the work that the first search with a typo would otherwise wait for. */
+  prepare(): Vocabulary {
+    return (this.vocabulary ??= new Vocabulary(this.names))
   }
 
-  private split(): Map<string, number[]> {
-    const words = new Map<string, number[]>()
-    this.all.forEach((m, i) => {
-      for (const word of m.name.toLowerCase().split(/[^\p{L}\p{N}]+/u)) {
-        if (word.length < 3 || word < 'a') continue // Nobody looks for numbers by others, and there may be one in each name.
-        const list = words.get(word)
-        if (list) list.push(i)
-        else words.set(word, [i])
+  /**
+   * find counts the matches of a search, and returns the best ones: names that begin with its first word, then other names, then matches in the help,
+   * and, if these are few, those with typos.
+   */
+  find(text: string, limit = Infinity): { count: number; best: Metric[] } {
+    const words = text.toLowerCase().split(/\s+/).filter(Boolean).map((w) => this.last.find((old) => old.text === w) ?? this.exact(w))
+    this.last = words
+    if (!words.length) return { count: this.all.length, best: this.all.slice(0, limit) }
+    const exact = this.rank(words, inHelp, limit)
+    if (exact.count >= enough) return exact
+    for (const w of words) this.addTypos(w)
+    return this.rank(words, withTypos, limit)
+  }
+
+  private rank(words: Word[], least: number, limit: number) {
+    const first = words[0]!.matches
+    const ranks: Metric[][] = [[], [], [], [], []]
+    let count = 0
+    for (let i = 0; i < first.length; i++) {
+      let how = first[i]!
+      for (let w = 1; w < words.length && how >= least; w++) {
+        const other = words[w]!.matches[i]!
+        if (other < inName && other < how) how = other
       }
-    })
-    return words
+      if (how < least) continue
+      count++
+      if (ranks[how]!.length < limit) ranks[how]!.push(this.all[i]!)
+    }
+    return { count, best: ranks[atStart]!.concat(ranks[inName]!, ranks[inHelp]!, ranks[withTypos]!).slice(0, limit) }
   }
 
-  /** alike has 1 for each metric that has each word of a text with a typo or two, or all that has been typed of it, or as it is. */
-  private alike(text: string): Uint8Array {
-    this.words ??= this.split()
+  private exact(text: string): Word {
+    const matches = new Uint8Array(this.all.length)
+    this.names.mark(text, matches, inName, atStart)
+    this.help.mark(text, matches, inHelp)
+    return { text, matches, fuzzy: false }
+  }
+
+  /** addTypos adds the metrics whose name has each part of a word, as it is or with a typo or two. */
+  private addTypos(word: Word) {
+    if (word.fuzzy) return
+    word.fuzzy = true
     let found: Uint8Array | undefined
-    for (const word of text.split(/[^\p{L}\p{N}]+/u)) {
-      if (!word) continue
-      const near = this.names.having(word)
-      const typos = word.length < 4 ? 0 : word.length < 8 ? 1 : 2
-      if (typos) for (const [known, places] of this.words) if (almost(word, known, typos)) for (const i of places) near[i] = 1
+    for (const part of word.text.split(/[^a-z0-9\x80-\uffff]+/)) {
+      if (!part) continue
+      const near = new Uint8Array(this.all.length)
+      if (part !== word.text) this.names.mark(part, near, withTypos)
+      const typos = part.length < 4 ? 0 : part.length < 8 ? 1 : 2
+      if (typos) this.prepare().mark(part, typos, near)
       found = found ? near.map((n, i) => n & found![i]!) : near
     }
-    return found ?? new Uint8Array(this.all.length)
+    if (found) for (let i = 0; i < found.length; i++) if (word.matches[i] === nowhere) word.matches[i] = found[i]!
+  }
+}
+
+/** Entry is a word, and the indexes of the metrics that have it. */
+interface Entry {
+  word: string
+  places: number[]
+  /** Another word with the same hash. */
+  next: Entry | undefined
+}
+
+const buckets = 1 << 14
+
+/** isWordy reports whether a character code is that of a lower-case letter, a digit, or anything beyond ASCII. */
+const isWordy = (c: number) => (c >= 97 ? c <= 122 || c > 127 : c >= 48 && c <= 57)
+
+/** Vocabulary has the words of all names. Typos are looked for in it, because there are far fewer words than names. */
+class Vocabulary {
+  private entries: Entry[] = []
+
+  constructor(names: Lines) {
+    const { text, starts } = names
+    const byHash: (Entry | undefined)[] = new Array(buckets).fill(undefined)
+    // Cutting each word out of the text to look it up in a Map takes several times as long.
+    for (let line = 0; line + 1 < starts.length; line++) {
+      const end = starts[line + 1]! - 1
+      for (let at = starts[line]!; at < end; at++) {
+        const from = at
+        let hash = 0
+        for (let c = text.charCodeAt(at); isWordy(c); c = text.charCodeAt(++at)) hash = (hash * 31 + c) & (buckets - 1)
+        // Nobody looks for a number by a similar one, and each name may have its own.
+        if (at - from < 3 || text.charCodeAt(from) < 97) continue
+        let entry = byHash[hash]
+        while (entry && !(entry.word.length === at - from && text.startsWith(entry.word, from))) entry = entry.next
+        if (!entry) {
+          entry = byHash[hash] = { word: text.slice(from, at), places: [], next: byHash[hash] }
+          this.entries.push(entry)
+        }
+        entry.places.push(line)
+      }
+    }
+  }
+
+  /** mark marks the metrics that have a word with at most so many typos. */
+  mark(word: string, typos: number, matches: Uint8Array) {
+    for (const { word: known, places } of this.entries) if (almost(word, known, typos)) for (let i = 0; i < places.length; i++) matches[places[i]!] = withTypos
   }
 }
 

@@ -1,4 +1,4 @@
-import { useMemo } from 'preact/hooks'
+import { useEffect, useMemo } from 'preact/hooks'
 import { useAsk } from '../app/api'
 import { useSearch } from '../app/narrow'
 import { Loaded, Search } from '../app/parts'
@@ -6,7 +6,7 @@ import { hrefTo } from '../app/place'
 import { type Column, Rows } from '../app/rows'
 import { ifAllowed } from '../app/user'
 import { count } from './amounts'
-import { expressionOf, Finder, type Metadata, type Metric, metricsOf } from './finding'
+import { expressionOf, Finder, type Metadata, type Metric, metricsOf, seriesOf } from './finding'
 import type { Ranked } from './ranking'
 
 const columns: Column[] = [
@@ -17,9 +17,18 @@ const columns: Column[] = [
   { title: 'Help', width: 'minmax(120px, 4fr)' },
 ]
 
-const row = (m: Metric) => ({
-  cells: [<a href={hrefTo('query', { 'g0.expr': expressionOf(m) })}>{m.name}</a>, m.type, m.unit, m.series === undefined ? '' : count(m.series), <span class="dim">{m.help}</span>],
-})
+/** rowsWith returns the function that draws a metric, given the number of series of each name. */
+function rowsWith(counts: Ranked[]) {
+  const series = new Map<string, number>()
+  for (const r of counts) series.set(r.name, r.value)
+  return (m: Metric) => {
+    const n = seriesOf(m, series)
+    return { cells: [<a href={hrefTo('query', { 'g0.expr': expressionOf(m) })}>{m.name}</a>, m.type, m.unit, n === undefined ? '' : count(n), <span class="dim">{m.help}</span>] }
+  }
+}
+
+// With this comparison a search changes the rows that exist, which is faster than making new ones.
+const same = (a: Metric, b: Metric) => a === b
 
 const most = 50000
 
@@ -33,21 +42,23 @@ export function Metrics() {
   const names = useAsk<string[]>('api/v1/label/__name__/values', day)
   const metadata = useAsk<Record<string, Metadata[]>>('api/v1/metadata')
   const series = useAsk<{ seriesCountByMetricName: Ranked[] }>(ifAllowed('api/v1/status/tsdb'), { limit: most })
-  const finder = useMemo(
-    () => new Finder(metricsOf(names.data ?? [], metadata.data ?? {}, new Map(series.data?.seriesCountByMetricName.map((r) => [r.name, r.value])))),
-    [names.data, metadata.data, series.data],
-  )
-  const found = useMemo(() => finder.find(search), [finder, search])
-  const first = useMemo(() => found.slice(0, shown), [found])
+  const finder = useMemo(() => new Finder(metricsOf(names.data ?? [], metadata.data ?? {})), [names.data, metadata.data])
+  const row = useMemo(() => rowsWith(series.data?.seriesCountByMetricName ?? []), [series.data])
+  useEffect(() => {
+    if (!('requestIdleCallback' in window)) return
+    const idle = requestIdleCallback(() => finder.prepare())
+    return () => cancelIdleCallback(idle)
+  }, [finder])
+  const found = useMemo(() => finder.find(search, shown), [finder, search])
   return (
     <>
       <div class="row narrow">
         <Search label="Find metrics by name or help" value={search} onChange={setSearch} />
         <span class="dim" role="status">
-          {names.data && `${count(found.length)} metric${found.length === 1 ? '' : 's'} of the last day${found.length > shown ? `, the first ${count(shown)} are shown` : ''}`}
+          {names.data && `${count(found.count)} metric${found.count === 1 ? '' : 's'} of the last day${found.count > shown ? `, the first ${count(shown)} are shown` : ''}`}
         </span>
       </div>
-      <Loaded asked={names}>{() => <Rows label="Metrics" columns={columns} items={first} keyOf={(m) => m.name} row={row} />}</Loaded>
+      <Loaded asked={names}>{() => <Rows label="Metrics" columns={columns} items={found.best} keyOf={(m) => m.name} row={row} same={same} />}</Loaded>
     </>
   )
 }
