@@ -115,11 +115,15 @@ func (a *fanoutCall[T]) part(ctx context.Context, part plan.Part) Outcome[T] {
 			}
 			timer.Reset(a.fanout.opts.MaxHedge) // The other node may be slow too.
 		case res := <-r.results:
+			tries := len(r.tries)
 			if o, done := r.settle(ctx, res); done {
 				return o
 			}
-			if res.try.hedge && !r.ended {
-				timer.Reset(0) // The first node is still slow, and there may be other replicas.
+			if len(r.tries) > tries { // Other nodes replace the one that failed, and may be slow too.
+				slow = timer.C
+				timer.Reset(a.fanout.delays.of(a.method))
+			} else if res.try.hedge {
+				timer.Reset(0) // The node that was hedged is still slow, and there may be other replicas.
 			}
 		}
 	}
@@ -134,7 +138,7 @@ type race[T any] struct {
 	results chan result[T]
 	failed  []plan.Node
 	cause   error // of the first that failed
-	ended   bool  // The first attempt has ended, so later ones replace it instead of hedging it.
+	ended   bool  // The first attempt has ended.
 	waited  bool  // The latest attempt was already slow at the last check.
 }
 
@@ -160,12 +164,19 @@ func (r *race[T]) hedge(ctx context.Context) (giveUp bool) {
 	if r.running > 1 || len(r.tries) == maxTries {
 		return false // Other nodes are already being asked.
 	}
-	if r.ended { // Those that replace the node are slow, too. Without them there are only the series.
+	if r.ended && r.whole { // Those that replace the node are slow, too. Without them there are only the series.
 		waited := r.waited
 		r.waited = true
-		return waited && r.whole && r.fanout.delays.allow()
+		return waited && r.fanout.delays.allow()
 	}
-	p, parts, missing := r.others(r.part, append(slices.Clip(r.failed), r.part.Node))
+	var slow []plan.Node
+	for _, t := range r.tries {
+		slow = append(slow, t.awaited()...)
+	}
+	if slow = slices.DeleteFunc(slow, func(n plan.Node) bool { return n == r.plan.Self }); len(slow) == 0 {
+		return false
+	}
+	p, parts, missing := r.others(r.part, append(slow, r.failed...))
 	if len(missing) > 0 || len(parts) == 0 {
 		return false
 	}
@@ -298,6 +309,27 @@ type try[T any] struct {
 		sync.Mutex
 		ended   bool
 		refused error
+		awaited []plan.Node // once for each part without a response
+	}
+}
+
+// awaited returns the nodes that have not responded yet.
+func (t *try[T]) awaited() []plan.Node {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Clone(t.mu.awaited)
+}
+
+// await records a request to a node. The function that it returns records the response.
+func (t *try[T]) await(n plan.Node) (responded func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.mu.awaited = append(t.mu.awaited, n)
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		i := slices.Index(t.mu.awaited, n)
+		t.mu.awaited = slices.Delete(t.mu.awaited, i, i+1)
 	}
 }
 
@@ -386,7 +418,11 @@ func (a *fanoutCall[T]) attempt(t *try[T], parts []plan.Part) result[T] {
 	values, errs := make([]T, len(parts)), make([]error, len(parts))
 	var all sync.WaitGroup
 	for i, part := range parts {
-		all.Go(func() { values[i], errs[i] = a.one(t, part) })
+		responded := t.await(part.Node)
+		all.Go(func() {
+			defer responded()
+			values[i], errs[i] = a.one(t, part)
+		})
 	}
 	all.Wait()
 	for i, err := range errs {

@@ -9,9 +9,9 @@
 //	      └───────────────► it is slow ─────────► ask other nodes as well (a hedge); the first answer
 //	                                              wins, and the other request is cancelled
 //
-// A node is slow if it takes longer than 95 % of the latest requests of that kind, within bounds. A set of series has
-// answered when its first series arrive. If the node fails later, other nodes continue after the last series that was
-// returned.
+// A node is slow if it takes longer than 95 % of the latest requests of that kind, within bounds. Nodes that replace a
+// failed one are hedged in the same way. A set of series has answered when its first series arrive. If the node fails
+// later, other nodes continue after the last series that was returned.
 //
 // A partial result of an aggregation needs all samples of a series on one node. If only several nodes together could
 // replace the one that failed or does not respond, the question ends with ErrDivided, and the caller fetches series

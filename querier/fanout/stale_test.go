@@ -203,3 +203,37 @@ func TestRejectedHedge(t *testing.T) {
 		synctest.Wait() // The cancelled request still has to end.
 	})
 }
+
+// When a node freezes, the others soon reject requests because they may lack its samples. The frozen node then seems to be the
+// only complete replica, and is asked instead. That request is hedged like any other, also if the first one went to this node.
+func TestFrozenReplacement(t *testing.T) {
+	for _, local := range []bool{false, true} {
+		bubble.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3, 3)
+			p := c.plan()
+			if local {
+				p.Self = p.Parts[0].Node
+			}
+			frozen := 0
+			for id(frozen) == p.Parts[0].Node.ID {
+				frozen++
+			}
+			c.nodes[frozen].silence = time.Hour
+			for _, n := range c.nodes {
+				n.refuse = func(by leaf.Planned, _ *series.ShardSet) error {
+					if by.Gaps {
+						return nil
+					}
+					return &leaf.Failure{Elsewhere: true, Lacks: &leaf.Lack{Maxt: math.MaxInt64}, Text: "it lacks samples"}
+				}
+			}
+			begin := time.Now()
+			names, err := c.LabelNames(context.Background(), p, series.Selector{Matchers: all})
+			require.NoError(t, err)
+			require.NotEmpty(t, names)
+			require.Positive(t, c.nodes[frozen].asked.Load())
+			require.Equal(t, 500*time.Millisecond, time.Since(begin), "the default delay of one hedge")
+			synctest.Wait() // The cancelled request still has to end.
+		})
+	}
+}
