@@ -189,9 +189,9 @@ func (b *batch) run(p *page, order []uint32) {
 		c := &p.mu.cells[j]
 		a := &c.open
 		if last := a.LastT(); c.gate.Load() == ref.Generation() && t > last && last >= b.start && t < b.end &&
-			uint(a.Len()-1) < chunk.MaxSamples-1 && (len(starts) == 0 || starts[i] == 0) {
+			uint(a.Len()-1) < uint(p.full(j)-1) && (len(starts) == 0 || starts[i] == 0) {
 			if end := at + longRun - 1; end < len(order) && refs[order[end]] == ref && b.keep == nil && len(starts) == 0 {
-				at += b.series(a, order[at:]) - 1
+				at += b.series(a, order[at:], p.full(j)) - 1
 				continue
 			}
 			a.Append(t, values[i])
@@ -215,9 +215,9 @@ const longRun = 4
 // series appends the first sample, which can take the fast path, and those of its series that follow it in the frame and can
 // take it too. It returns their number. Such frames come from a backlog or an import, whose chunks may be flushed before a query
 // reads them. So full ones are left for Shrink.
-func (b *batch) series(a *chunk.Open, order []uint32) int {
+func (b *batch) series(a *chunk.Open, order []uint32, full int) int {
 	f, first, n := b.frame, int(order[0]), 1
-	order = order[:min(len(order), chunk.MaxSamples-a.Len())]
+	order = order[:min(len(order), full-a.Len())]
 	for ref := f.Refs[first]; n < len(order) && int(order[n]) == first+n && f.Refs[first+n] == ref; {
 		n++
 	}

@@ -20,6 +20,14 @@
 // A chunk never extends over several slots. Slots are SlotMillis long and aligned to that length, and are flushed as a
 // whole.
 //
+// # Closing chunks
+//
+// Encoding a full chunk costs as much as dozens of appends, and series with the same interval fill their chunks in step. So the
+// first chunk of a series in a slot, or after a start, is full at 60 to 120 samples, depending on its page, which spreads this and
+// all later closings over 61 scrapes. The series of a page still close theirs together, and are spilled together. A chunk that
+// can take the rest of the slot is not closed early, so at an interval of a minute a slot has one chunk. All series close a
+// chunk when a slot begins, but that only copies it: the last chunk of a slot waits for its flush as it is.
+//
 // # Spilled chunks
 //
 // Closed chunks of two hours would be most of a series' memory. When they exceed Options.Spill.Bytes, Spill moves those of one
@@ -62,7 +70,6 @@
 // last one with the open chunk. A record is at most MaxRecordBytes long unless a single chunk or frame is longer.
 //
 // A replay does not encode full chunks, so that the node starts faster, and neither does a backfill. Shrink does so afterwards.
-// The last chunk of a slot waits for its flush as it is.
 //
 // # Concurrency
 //

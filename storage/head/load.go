@@ -171,6 +171,7 @@ func (b *batch) restore(p *page, j uint32, e entry) error {
 		p.side(j).builder = nil
 		return err
 	}
+	p.mu.staggered.set(j, e.open.Samples > p.full(j)) // Or else such chunks would all close at the first scrape.
 	b.pushTaken(p, j)
 	p.setGate(j)
 	if _, last, ok := p.openRange(j); !ok || last != e.open.MaxT {

@@ -14,8 +14,15 @@ const pageSeries = 256
 // page has the series of 256 neighbouring indexes. The memory that an append needs is contiguous and separate, so that
 // frames in order of arrival access memory sequentially. Its size is just below one of the allocator's classes.
 type page struct {
+	// early is the number of samples by which the first chunk of a series in a slot is shorter than a full one.
+	early uint8
+
 	mu struct {
 		sync.Mutex
+		// staggered: the series is past its first chunk in the slot, or needs no other one. It is next to the lock, since the fast
+		// path reads it.
+		staggered members
+
 		cells [pageSeries]cell
 		fps   [pageSeries]series.Fingerprint
 		// newest has the newest closed chunk of each series that is in memory; see page.closed.
@@ -28,6 +35,21 @@ type page struct {
 		sheets []*sheet // spilled chunks, in the order of their numbers
 		large  bool     // There are full chunks that Shrink has not seen.
 	}
+}
+
+// leastFull is the least number of samples at which a chunk is closed for its length.
+const leastFull = chunk.MaxSamples / 2
+
+func newPage(number int) *page {
+	return &page{early: uint8(number % (chunk.MaxSamples - leastFull + 1))}
+}
+
+// full returns the number of samples at which the open chunk of a series is full.
+func (p *page) full(j uint32) int {
+	if p.mu.staggered.has(j) {
+		return chunk.MaxSamples
+	}
+	return chunk.MaxSamples - int(p.early)
 }
 
 // cell has what the fast path needs. gen and the fingerprint are written while holding both the directory's and the page's
@@ -121,6 +143,14 @@ func (p *page) openRange(j uint32) (mint, maxt int64, ok bool) {
 	return 0, 0, false
 }
 
+// openLen returns the number of samples in the open chunk of either kind.
+func (p *page) openLen(j uint32) int {
+	if b := p.builder(j); b != nil {
+		return b.Len()
+	}
+	return p.mu.cells[j].open.Len()
+}
+
 // snapshot appends a copy of the open chunk's bytes to dst and returns the chunk that refers to them.
 func (p *page) snapshot(j uint32, dst []byte) (chunk.Chunk, []byte) {
 	if a := &p.mu.cells[j].open; a.Len() > 0 {
@@ -153,6 +183,7 @@ func (p *page) setGate(j uint32) {
 func (p *page) clear(j uint32) {
 	p.mu.fps[j], p.mu.newest[j] = 0, 0
 	p.setSide(j, nil)
+	p.mu.staggered.set(j, false)
 	p.mu.idle.set(j, false)
 	p.mu.behind.set(j, false)
 	p.mu.cells[j].gen, p.mu.cells[j].open = 0, chunk.Open{}

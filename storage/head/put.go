@@ -65,10 +65,18 @@ func plain(s series.Sample) bool { return s.H == nil && s.FH == nil && s.ST == 0
 // inOrder appends a sample to the open chunk, or to a new one if necessary.
 func (b *batch) inOrder(p *page, j uint32, s series.Sample) frame.Reason {
 	a := &p.mu.cells[j].open
-	if _, last, ok := p.openRange(j); ok && last < b.start {
+	first, last, ok := p.openRange(j)
+	switch n := p.openLen(j); {
+	case ok && last < b.start:
 		b.closeOpen(p, j, true)
-	} else if a.Len() >= chunk.MaxSamples || a.Len() > 0 && !plain(s) {
+	case a.Len() > 0 && !plain(s):
 		b.closeOpen(p, j, false)
+	case n >= p.full(j):
+		// A chunk that can take the rest of the slot stays open, since the last one is closed without being encoded.
+		p.mu.staggered.set(j, true)
+		if step := (last - first) / int64(n-1); int64(chunk.MaxSamples-n)*step < b.end-s.T {
+			b.closeOpen(p, j, false)
+		}
 	}
 	if builder := p.builder(j); plain(s) && builder == nil {
 		a.Append(s.T, s.V)
@@ -102,14 +110,19 @@ func (b *batch) pushTaken(p *page, j uint32) {
 	}
 }
 
-// closeOpen closes the open chunk of either kind. The last one of a slot is not encoded: its flush will soon do that.
+// closeOpen closes the open chunk of either kind, and re-encodes it in less space if it stays for long. The last one of a slot
+// is not encoded: its flush will soon do that.
 func (b *batch) closeOpen(p *page, j uint32, last bool) {
-	a := &p.mu.cells[j].open
-	if a.Len() > 0 {
+	full := !last && p.openLen(j) >= leastFull
+	forShrink := full && b.hasty
+	p.mu.large = p.mu.large || forShrink
+	if last {
+		p.mu.staggered.set(j, false)
+	}
+	if a := &p.mu.cells[j].open; a.Len() > 0 {
 		var c chunk.Chunk
-		if last || b.hasty && a.Len() >= chunk.MaxSamples {
+		if last || forShrink {
 			c, b.bytes = a.Raw(b.bytes[:0])
-			p.mu.large = p.mu.large || !last
 			a.Reset()
 		} else {
 			c, b.bytes = a.Close(b.bytes[:0])
@@ -122,22 +135,17 @@ func (b *batch) closeOpen(p *page, j uint32, last bool) {
 	if builder := p.builder(j); builder != nil {
 		b.chunks = builder.Close(b.chunks[:0])
 		for _, c := range b.chunks {
+			if full && !forShrink {
+				c = chunk.Shrink(c)
+			}
 			b.push(p, j, c)
 		}
 	}
 	p.setGate(j)
 }
 
-// push adds a copy of a closed chunk to a series. A full chunk is re-encoded in less space, since it stays for long. A chunk
-// that was closed early is not: it is about to be flushed, or gets more late samples.
+// push adds a copy of a closed chunk to a series.
 func (b *batch) push(p *page, j uint32, c chunk.Chunk) {
-	if c.Samples >= chunk.MaxSamples && c.Enc < chunk.Decimal && !b.aside {
-		if b.hasty {
-			p.mu.large = true
-		} else {
-			c = chunk.Shrink(c)
-		}
-	}
 	p.addClosed(j, c)
 	b.slotStats(floorSlot(c.MinT, b.head.opts.SlotMillis)).bytes += int64(len(c.Data))
 	b.tally.closed++

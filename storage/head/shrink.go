@@ -31,7 +31,7 @@ func (b *batch) shrink(p *page) {
 	p.mu.large = false
 	p.replaceClosed(func(c closed) (chunk.Chunk, bool) {
 		was := c.stored()
-		if was.Enc >= chunk.Decimal && was.Enc != chunk.Raw || was.Samples < chunk.MaxSamples || c.flushing() {
+		if was.Enc >= chunk.Decimal && was.Enc != chunk.Raw || was.Samples < leastFull || c.flushing() {
 			return was, true
 		}
 		now := chunk.Shrink(was)

@@ -56,7 +56,7 @@ func (s *slabs) put(before place, c chunk.Chunk) place {
 	return place(last<<slabBits|(len(b)-1)%slabBytes) + 1
 }
 
-// spareSlabs has slabs that no reader has seen. All series close a chunk at about the same time, and without it that would
+// spareSlabs has slabs that no reader has seen. All series close a chunk when a slot begins, and without it that would
 // leave as much garbage as is spilled.
 var spareSlabs = sync.Pool{New: func() any { return new([slabBytes]byte) }}
 
