@@ -83,6 +83,13 @@ func (o *Open) Append(t int64, v float64) {
 	o.append(t, v)
 }
 
+// AppendShort is Append for a chunk that may be closed long before it is full. It is slower, and reserves no memory ahead.
+func (o *Open) AppendShort(t int64, v float64) {
+	if o.drift > 0 || !o.mode.Quiet() || o.still([]int64{t}, []float64{v}, math.MaxInt64) == 0 {
+		o.appendAny(t, v)
+	}
+}
+
 // append is put for the common samples, whose bits it writes at once. It leaves the others to put.
 func (o *Open) append(t int64, v float64) {
 	var (
@@ -268,6 +275,14 @@ func (o *Open) still(ts []int64, vs []float64, end int64) (n int) {
 	o.n += uint8(n)
 	o.run += uint8(n)
 	return n
+}
+
+// Samples appends the samples to the columns.
+func (o *Open) Samples(ts []int64, vs []float64) ([]int64, []float64) {
+	e := encoders.Get().(*encoder)
+	defer encoders.Put(e)
+	ts, vs, e.buf = o.decode(ts, vs, e.buf)
+	return ts, vs
 }
 
 // Snapshot appends the data of a chunk with the samples to dst, and returns the chunk that refers to it, and dst. One dst may

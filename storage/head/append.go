@@ -40,6 +40,8 @@ type batch struct {
 	hasty  bool               // Full chunks are left for Shrink, and their memory is reused.
 	aside  bool               // Closed chunks are about to be flushed, which encodes them.
 
+	spillFailed bool
+
 	// The slot of the current sample. start > end before the first.
 	start, end int64
 	here       *slotStats
@@ -61,6 +63,7 @@ type batch struct {
 	one          [1]chunk.Chunk
 	it           chunk.Iterator
 	builder      chunk.Builder
+	lateReader
 }
 
 var batches = sync.Pool{New: func() any { return &batch{changes: map[int64]*slotStats{}} }}
@@ -70,7 +73,7 @@ func (h *Head) newBatch(f *frame.Frame) *batch {
 	b.head, b.frame = h, f
 	b.oldest, b.maxTime, b.minTime = math.MinInt64, noTime, math.MaxInt64
 	b.inserted = series.Span{Mint: math.MaxInt64, Maxt: math.MinInt64}
-	b.start, b.end, b.scattered, b.hasty, b.aside = 0, noTime, false, false, false
+	b.start, b.end, b.scattered, b.hasty, b.aside, b.spillFailed = 0, noTime, false, false, false, false
 	return b
 }
 

@@ -111,9 +111,7 @@ func (g *gather) entry(p *page, ref series.Ref) entry {
 	for _, c := range g.spilled(j) {
 		e.closed = append(e.closed, chunk.Finish(c))
 	}
-	if late := p.late(j); len(late) > 0 {
-		e.closed = g.appendLate(e.closed, late)
-	}
+	e.closed = g.appendLate(e.closed, p, j)
 	sortByMinT(e.closed)
 	return e
 }

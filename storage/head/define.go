@@ -130,7 +130,7 @@ func (h *Head) renameLocked(ref series.Ref, d frame.SeriesDef) error {
 	h.directory.mu.Lock()
 	p.mu.Lock()
 	fp, sd, was := p.mu.fps[j], p.side(j), p.mu.cells[j].open
-	chunks := p.takeClosed(j)
+	chunks, late := p.takeClosed(j), p.takeLateChunk(j)
 	p.clear(j)
 	p.mu.Unlock()
 	h.directory.removeLocked(fp, ref.Index())
@@ -141,6 +141,9 @@ func (h *Head) renameLocked(ref series.Ref, d frame.SeriesDef) error {
 	p, j = h.page(d.Ref.Index()), d.Ref.Index()%pageSeries
 	p.mu.Lock()
 	p.setSide(j, sd)
+	if late.open != nil {
+		p.addLateChunk(j, late)
+	}
 	for _, c := range chunks {
 		p.addClosed(j, c.stored())
 	}

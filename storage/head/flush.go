@@ -23,7 +23,6 @@ func (h *Head) StartFlush(before int64) *Flush {
 	b := h.newBatch(&frame.Frame{})
 	b.aside = true
 	defer b.finish()
-	var failed error // The next regular call of Spill reports it.
 	for _, p := range *h.pages.Load() {
 		if p == nil {
 			continue
@@ -41,11 +40,7 @@ func (h *Head) StartFlush(before int64) *Flush {
 			}
 		}
 		p.mu.Unlock()
-		h.spiller.took(b.tally.stored)
-		b.tally.stored = 0
-		if h.SpillIsLate() && failed == nil {
-			failed = h.Spill()
-		}
+		b.helpSpill()
 	}
 	return &Flush{head: h}
 }
@@ -54,18 +49,10 @@ func (b *batch) setAside(p *page, j uint32, before int64) {
 	if first, _, ok := p.openRange(j); ok && first < before {
 		b.closeOpen(p, j, true)
 	}
-	late, n := p.late(j), 0
-	for n < len(late) && late[n].T < before {
-		n++
+	if before > noTime && p.hasLate(j, noTime, before-1) {
+		b.closeLate(p, j)
 	}
-	if n > 0 {
-		b.encodeLate(p, j, n)
-	}
-	if sd := p.side(j); sd != nil && len(sd.late) == 0 {
-		if sd.late = nil; p.builder(j) == nil {
-			p.setSide(j, nil)
-		}
-	}
+	p.dropIdleSide(j)
 	for c := range p.closed(j) {
 		if c.minT() < before {
 			c.setFlushing(true)

@@ -1,6 +1,7 @@
 package head
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -12,16 +13,32 @@ import (
 )
 
 const (
-	// maxLate is the number of late samples of a series that are buffered before they are encoded.
+	// maxLate is the number of samples in a series' list of late samples at which they are encoded.
 	maxLate = 32
-	// lateBytes is the memory of a buffered sample.
-	lateBytes = 40
+	// tightLate takes its place while the buffers exceed their budget.
+	tightLate = 4
+	// The budget of all buffers for late samples is this much for each page, which is a small part of its memory, and at least
+	// leastLateBytes.
+	pageLateBytes  = 32 * pageSeries
+	leastLateBytes = 4 << 20
+	// sampleBytes is the memory of a sample in a list, without its histogram.
+	sampleBytes = 40
 	// Limits of the search for duplicates of a late sample: how many of the series' newest closed chunks are checked, and
 	// how many samples are decoded for each sample or buffer.
 	lookedAt      = 256
 	decodedSample = 2 * chunk.MaxSamples
 	decodedBuffer = 16 * chunk.MaxSamples
 )
+
+// lateBudget returns the memory of buffers for late samples beyond which they are encoded early.
+func (h *Head) lateBudget() int64 {
+	return max(int64(len(*h.pages.Load()))*pageLateBytes, leastLateBytes)
+}
+
+// tight reports whether the buffers for late samples exceed their budget.
+func (b *batch) tight() bool {
+	return b.head.metrics.lateBytes.Load()+b.tally.lateBytes > b.head.lateBudget()
+}
 
 // late adds a sample that is not newer than the last one of its series.
 func (b *batch) late(p *page, j uint32, s series.Sample) frame.Reason {
@@ -39,49 +56,80 @@ func (b *batch) late(p *page, j uint32, s series.Sample) frame.Reason {
 			return 0
 		}
 	}
-	if !plain(s) {
+	if s.Kind() != series.Float {
 		// Only encoding tells whether a histogram is consistent, and later would be too late.
 		if err := b.builder.Append(s); err != nil {
 			return frame.BadSample
 		}
 		b.chunks = b.builder.Close(b.chunks[:0])
 	}
-	if len(p.late(j)) == 0 && b.known(p, j, s) {
-		return 0
+	p.mu.lately.set(j, true)
+	if p.lateChunk(j).takes(s) {
+		b.addToChunk(p, j, s)
+	} else {
+		b.addToList(p, j, s)
+	}
+	return 0
+}
+
+// addToList adds a late sample to the list of its series.
+func (b *batch) addToList(p *page, j uint32, s series.Sample) {
+	if len(p.lateList(j)) == 0 && b.known(p, j, s) {
+		return
 	}
 	sd := p.needSide(j)
-	at, found := slices.BinarySearchFunc(sd.late, s.T, func(x series.Sample, t int64) int {
-		switch {
-		case x.T < t:
-			return -1
-		case x.T > t:
-			return 1
-		}
-		return 0
-	})
+	at, found := slices.BinarySearchFunc(sd.late, s.T, func(x series.Sample, t int64) int { return cmp.Compare(x.T, t) })
 	if found {
-		switch c := series.CompareValues(s, sd.late[at]); {
-		case c == 0:
-			b.tally.duplicates++
-			return 0
-		case c > 0:
+		if b.replaces(s, sd.late[at]) {
+			b.tally.lateBytes += sizeOf(s) - sizeOf(sd.late[at])
 			sd.late[at] = owned(s)
-			b.changed(s.T)
 		}
-		b.tally.conflicts++
-		return 0
+		return
 	}
 	sd.late = slices.Insert(sd.late, at, owned(s))
+	b.tally.lateBytes += sizeOf(s)
+	b.added(s, sampleBytes)
+	if n := len(sd.late); n >= maxLate || n >= tightLate && b.tight() {
+		b.closeList(p, j)
+	}
+}
+
+// sizeOf returns about the memory of a sample in a list.
+func sizeOf(s series.Sample) int64 {
+	const histogramBytes, word = 176, 8 // A bucket, a span and a bound each take a word.
+	switch {
+	case s.H != nil:
+		h := s.H
+		return sampleBytes + histogramBytes +
+			word*int64(len(h.PositiveSpans)+len(h.NegativeSpans)+len(h.PositiveBuckets)+len(h.NegativeBuckets)+len(h.CustomValues))
+	case s.FH != nil:
+		return sampleBytes + int64(s.FH.Size())
+	}
+	return sampleBytes
+}
+
+// replaces counts a late sample for whose time a buffer has one, and reports whether it wins over that.
+func (b *batch) replaces(s, old series.Sample) bool {
+	order := series.CompareValues(s, old)
+	if order == 0 {
+		b.tally.duplicates++
+		return false
+	}
+	b.tally.conflicts++
+	if order > 0 {
+		b.changed(s.T)
+	}
+	return order > 0
+}
+
+// added counts a late sample that takes that many bytes in a buffer.
+func (b *batch) added(s series.Sample, bytes int64) {
 	b.changed(s.T)
 	b.here.samples++
-	b.here.bytes += lateBytes
+	b.here.bytes += bytes
 	b.here.minT = min(b.here.minT, s.T)
 	b.tally.count(s)
 	b.tally.late++
-	if len(sd.late) >= maxLate {
-		b.encodeLate(p, j, len(sd.late))
-	}
-	return 0
 }
 
 // changed records that a late sample changes the result of selections.
@@ -113,7 +161,11 @@ func (b *batch) search(p *page, j uint32, late []series.Sample, decoded int) {
 	mint, maxt := late[0].T, late[len(late)-1].T
 	if from, to, ok := p.openRange(j); ok && from <= maxt && to >= mint {
 		var c chunk.Chunk
-		c, b.bytes = p.snapshot(j, b.bytes[:0])
+		if a := &p.mu.cells[j].open; a.Len() > 0 {
+			c, b.bytes = a.Raw(b.bytes[:0])
+		} else {
+			c, b.bytes = p.snapshot(j, b.bytes[:0])
+		}
 		b.searchChunk(c, late)
 		decoded -= c.Samples
 	}
@@ -152,10 +204,30 @@ func (b *batch) searchChunk(c chunk.Chunk, late []series.Sample) {
 	}
 }
 
-// encodeLate encodes the first n late samples of a series as closed chunks, without duplicates.
-func (b *batch) encodeLate(p *page, j uint32, n int) {
-	sd := p.side(j)
-	late := sd.late[:n]
+// closeLate turns both buffers of a series into closed chunks.
+func (b *batch) closeLate(p *page, j uint32) {
+	b.closeChunk(p, j)
+	b.closeList(p, j)
+}
+
+// closeList turns the list of late samples of a series into closed chunks, and frees it.
+func (b *batch) closeList(p *page, j uint32) {
+	late := p.lateList(j)
+	if len(late) == 0 {
+		return
+	}
+	p.side(j).late = nil
+	p.dropIdleSide(j)
+	for _, s := range late {
+		b.tally.lateBytes -= sizeOf(s)
+	}
+	b.encodeLate(p, j, late, sampleBytes)
+}
+
+// encodeLate encodes the samples of a buffer as closed chunks, without duplicates. Each was counted with that many bytes. It
+// modifies late.
+func (b *batch) encodeLate(p *page, j uint32, late []series.Sample, bytes int64) {
+	n := len(late)
 	b.drop = slices.Grow(b.drop[:0], n)[:n]
 	clear(b.drop)
 	b.search(p, j, late, decodedBuffer)
@@ -170,27 +242,40 @@ func (b *batch) encodeLate(p *page, j uint32, n int) {
 		}
 		f := b.slotStats(start)
 		f.samples -= int64(to - from - len(kept))
-		f.bytes -= int64(to-from) * lateBytes
-		b.encode(p, j, kept, start)
+		f.bytes -= int64(to-from) * bytes
+		switch {
+		case len(kept) == 0:
+		case slices.ContainsFunc(kept, func(s series.Sample) bool { return !plain(s) }):
+			b.encodeAny(p, j, kept, start)
+		default:
+			b.encodePlain(p, j, kept)
+		}
 		from = to
 	}
-	rest := copy(sd.late, sd.late[n:])
-	clear(sd.late[rest:])
-	sd.late = sd.late[:rest]
-	p.tidy()
 }
 
-// encode makes closed chunks from samples of one slot. If they follow the series' newest closed chunk and that has room,
-// they are added to it, so that a backfill in order does not end in chunks of maxLate samples.
-func (b *batch) encode(p *page, j uint32, samples []series.Sample, start int64) {
-	if len(samples) == 0 {
-		return
+// encodePlain makes a closed chunk from plain floats of one slot.
+func (b *batch) encodePlain(p *page, j uint32, samples []series.Sample) {
+	b.times, b.values = b.times[:0], b.values[:0]
+	for _, s := range samples {
+		b.times, b.values = append(b.times, s.T), append(b.values, s.V)
 	}
+	var c chunk.Chunk
+	c, b.bytes = chunk.EncodeFloats(b.bytes[:0], b.times, b.values)
+	b.push(p, j, c)
+}
+
+// encodeAny makes closed chunks from samples of one slot. If they follow the series' newest closed chunk and that is short, they
+// are added to it, so that a tight budget does not end in chunks of tightLate samples.
+func (b *batch) encodeAny(p *page, j uint32, samples []series.Sample, start int64) {
 	for newest := range p.closed(j) {
 		c := newest.stored()
-		if !newest.flushing() && plain(samples[0]) && c.Enc == chunk.XOR &&
-			c.Samples+len(samples) <= chunk.MaxSamples &&
-			c.MinT >= start && c.MaxT < samples[0].T && b.builder.Resume(c) == nil {
+		if !newest.flushing() && c.Enc < chunk.Decimal && c.Samples+len(samples) <= maxLate &&
+			c.MinT >= start && c.MaxT < samples[0].T {
+			if b.builder.Resume(c) != nil {
+				b.builder = chunk.Builder{}
+				break
+			}
 			p.dropNewest(j)
 			b.slotStats(start).bytes -= int64(len(c.Data))
 			b.tally.closed--
@@ -206,4 +291,19 @@ func (b *batch) encode(p *page, j uint32, samples []series.Sample, start int64) 
 	for _, c := range b.chunks {
 		b.push(p, j, c)
 	}
+	p.tidy()
+}
+
+// closeIdle closes the buffers that got no late sample since the last call if the budget is tight.
+func (b *batch) closeIdle(p *page, tight bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if tight {
+		for j := range uint32(pageSeries) {
+			if !p.mu.lately.has(j) {
+				b.closeLate(p, j)
+			}
+		}
+	}
+	p.mu.lately = members{}
 }

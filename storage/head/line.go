@@ -27,7 +27,7 @@ func (p *page) nothingFrom(j uint32, t int64) bool {
 	if _, last, ok := p.openRange(j); ok && last >= t {
 		return false
 	}
-	if late := p.late(j); len(late) > 0 && late[len(late)-1].T >= t {
+	if p.hasLate(j, t, math.MaxInt64) {
 		return false
 	}
 	for c := range p.closed(j) {

@@ -13,9 +13,10 @@ import (
 type tally struct {
 	floats, histograms, late, duplicates, conflicts int64
 
-	closed   int64 // chunks
-	stored   int64 // bytes of memory that they took
-	rejected [frame.BadSample + 1]int64
+	closed    int64 // chunks
+	stored    int64 // bytes of memory that they took
+	lateBytes int64 // growth of the buffers for late samples
+	rejected  [frame.BadSample + 1]int64
 
 	exemplars, exemplarDuplicates int64
 }
@@ -39,8 +40,9 @@ type metrics struct {
 
 	spillErrors prometheus.Counter
 
-	closed  atomic.Int64 // chunks
-	spilled atomic.Int64 // bytes of files
+	closed    atomic.Int64 // chunks
+	spilled   atomic.Int64 // bytes of files
+	lateBytes atomic.Int64 // memory of the buffers for late samples
 }
 
 func newMetrics(reg prometheus.Registerer, h *Head) *metrics {
@@ -71,6 +73,8 @@ func newMetrics(reg prometheus.Registerer, h *Head) *metrics {
 	gauge("chunks", "Closed chunks in the head.", func() float64 { return float64(m.closed.Load()) })
 	gauge("spilled_bytes", "Size of the spill files, which hold the closed chunks that do not fit in memory until they are flushed.",
 		func() float64 { return float64(m.spilled.Load()) })
+	gauge("out_of_order_buffer_bytes", "Memory of the buffers in which out-of-order samples wait until they are encoded as chunks.",
+		func() float64 { return float64(m.lateBytes.Load()) })
 	m.spillErrors = counter("spilled_read_errors_total", "Failed reads of spill files. The chunks are then restored from the write-ahead log.")
 	gauge("max_time_seconds", "Newest timestamp ever appended; 0 before the first.", func() float64 {
 		t, _ := h.MaxTime()
@@ -120,4 +124,5 @@ func (m *metrics) add(t *tally) {
 		}
 	}
 	m.closed.Add(t.closed)
+	m.lateBytes.Add(t.lateBytes)
 }

@@ -28,6 +28,8 @@ type page struct {
 		// newest has the newest closed chunk of each series that is in memory; see page.closed.
 		newest [pageSeries]place
 		sides  *[pageSeries]*side // nil until a series needs one
+		late   *lateChunks        // nil if there are none
+		lately members            // got a late sample since the last Shrink
 		idle   members            // had no samples at the last GC
 		// behind: all samples of the series are before the line, or arrived after it was drawn.
 		behind members
@@ -77,7 +79,7 @@ func (m *members) set(j uint32, in bool) {
 // side has what only some series need. At most one of builder and the page's open chunk has samples.
 type side struct {
 	builder *chunk.Builder  // open chunk of anything except plain floats
-	late    []series.Sample // by time, one for each timestamp
+	late    []series.Sample // those that its late chunk does not take: by time, one for each timestamp
 }
 
 // lastT returns the time of the newest sample in order.
@@ -108,6 +110,13 @@ func (p *page) needSide(j uint32) *side {
 	return p.side(j)
 }
 
+// dropIdleSide frees the side of a series if it has no samples.
+func (p *page) dropIdleSide(j uint32) {
+	if p.builder(j) == nil && len(p.lateList(j)) == 0 {
+		p.setSide(j, nil)
+	}
+}
+
 // builder returns the builder of a series if it has an open chunk, otherwise nil.
 func (p *page) builder(j uint32) *chunk.Builder {
 	if sd := p.side(j); sd != nil && sd.builder != nil && sd.builder.Len() > 0 {
@@ -124,12 +133,21 @@ func (p *page) needBuilder(j uint32) *chunk.Builder {
 	return sd.builder
 }
 
-// late returns the late samples of a series that are not in a chunk yet.
-func (p *page) late(j uint32) []series.Sample {
+// lateList returns the late samples of a series that are not in a chunk yet.
+func (p *page) lateList(j uint32) []series.Sample {
 	if sd := p.side(j); sd != nil {
 		return sd.late
 	}
 	return nil
+}
+
+// hasLate reports whether a buffer of the series for late samples overlaps a time range.
+func (p *page) hasLate(j uint32, mint, maxt int64) bool {
+	return p.lateChunk(j).overlaps(mint, maxt) || listOverlaps(p.lateList(j), mint, maxt)
+}
+
+func listOverlaps(list []series.Sample, mint, maxt int64) bool {
+	return len(list) > 0 && list[0].T <= maxt && list[len(list)-1].T >= mint
 }
 
 // openRange returns the time range of the open chunk of either kind.
@@ -164,8 +182,8 @@ func (p *page) snapshot(j uint32, dst []byte) (chunk.Chunk, []byte) {
 
 // empty reports whether the series has no samples at all.
 func (p *page) empty(j uint32) bool {
-	return p.mu.cells[j].open.Len() == 0 && p.mu.newest[j] == 0 && p.builder(j) == nil && len(p.late(j)) == 0 &&
-		!p.spilled(j, math.MinInt64, math.MaxInt64)
+	return p.mu.cells[j].open.Len() == 0 && p.mu.newest[j] == 0 && p.builder(j) == nil &&
+		!p.hasLate(j, math.MinInt64, math.MaxInt64) && !p.spilled(j, math.MinInt64, math.MaxInt64)
 }
 
 // setGate opens or closes the fast path, depending on the state of the series.

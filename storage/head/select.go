@@ -88,6 +88,7 @@ type gather struct {
 	arena      []byte // for labels and open chunks
 	untaken    int    // bytes of arenas that Take was not called for yet
 	builder    chunk.Builder
+	late       lateReader
 
 	// Spilled chunks of the current page: see lock.
 	onlyFlushing bool
@@ -200,8 +201,7 @@ func (p *page) overlapsInMemory(j uint32, mint, maxt int64) bool {
 			return true
 		}
 	}
-	late := p.late(j)
-	return len(late) > 0 && late[0].T <= maxt && late[len(late)-1].T >= mint
+	return p.hasLate(j, mint, maxt)
 }
 
 // measure returns the size of these series when copied, without spilled chunks.
@@ -232,9 +232,13 @@ func (g *gather) measure(p *page, ids []uint32) (size int64, chunks int, some bo
 			chunks++
 			size += chunkBytes + int64(builder.Allocated())
 		}
-		if n := len(p.late(j)); n > 0 {
+		if c := p.lateChunk(j); c.open != nil {
 			chunks++
-			size += chunkBytes + int64(n)*lateBytes
+			size += chunkBytes + int64(c.open.Size())
+		}
+		if n := len(p.lateList(j)); n > 0 {
+			chunks++
+			size += chunkBytes + int64(n)*sampleBytes
 		}
 	}
 	return size, chunks, some
@@ -262,9 +266,7 @@ func (g *gather) appendChunks(dst []chunk.Chunk, p *page, j uint32) []chunk.Chun
 	for _, c := range g.spilled(j) {
 		dst = append(dst, g.finished(c))
 	}
-	if late := p.late(j); len(late) > 0 && late[0].T <= maxt && late[len(late)-1].T >= mint {
-		dst = g.appendLate(dst, late)
-	}
+	dst = g.appendLate(dst, p, j)
 	sortByMinT(dst[from:])
 	return dst
 }
@@ -287,8 +289,27 @@ func sortByMinT(chunks []chunk.Chunk) {
 	}
 }
 
-// appendLate appends chunks of late samples, each within one slot.
-func (g *gather) appendLate(dst []chunk.Chunk, late []series.Sample) []chunk.Chunk {
+// appendLate appends chunks for the buffers of late samples that overlap the time range.
+func (g *gather) appendLate(dst []chunk.Chunk, p *page, j uint32) []chunk.Chunk {
+	mint, maxt, slot := g.sel.Mint, g.sel.Maxt, g.head.opts.SlotMillis
+	switch late := p.lateChunk(j); {
+	case !late.overlaps(mint, maxt):
+	case late.start == 0 && floorSlot(late.open.MinT(), slot) == floorSlot(late.open.LastT(), slot):
+		g.room(late.open.Size())
+		var c chunk.Chunk
+		c, g.arena = late.open.SnapshotFrom(g.arena, mint, g.sel.Raw)
+		dst = append(dst, c)
+	default:
+		dst = g.appendSamples(dst, g.late.read(late))
+	}
+	if list := p.lateList(j); listOverlaps(list, mint, maxt) {
+		dst = g.appendSamples(dst, list)
+	}
+	return dst
+}
+
+// appendSamples appends chunks of sorted samples, each within one slot.
+func (g *gather) appendSamples(dst []chunk.Chunk, late []series.Sample) []chunk.Chunk {
 	slot := g.head.opts.SlotMillis
 	for i, s := range late {
 		if i > 0 && floorSlot(late[i-1].T, slot) != floorSlot(s.T, slot) {

@@ -8,16 +8,20 @@ import (
 )
 
 // Shrink encodes the full chunks that were left as they were: by a replay, so that the start need not wait for it, and by
-// frames with many samples of each series. It ends early with ctx.
+// frames with many samples of each series. If the buffers for late samples exceed their budget, it also encodes and frees
+// those that got no sample since the last call. It ends early with ctx.
 func (h *Head) Shrink(ctx context.Context) {
 	b := h.newBatch(&frame.Frame{})
 	defer b.finish()
+	tight := b.tight()
 	for _, p := range *h.pages.Load() {
 		if ctx.Err() != nil {
 			return
 		}
 		if p != nil {
 			b.shrink(p)
+			b.closeIdle(p, tight)
+			b.helpSpill()
 		}
 	}
 }

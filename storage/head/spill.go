@@ -65,6 +65,17 @@ func (h *Head) SpillIsLate() bool {
 	return h.spiller.room.Load() < -h.opts.Spill.Bytes/4 && h.SpillIsDue()
 }
 
+// helpSpill keeps a batch that closes chunks in all pages within the memory for them. It must be called without a page's lock. After
+// a failure it does not try again, and leaves the report to the next regular call of Spill.
+func (b *batch) helpSpill() {
+	h := b.head
+	h.spiller.took(b.tally.stored)
+	b.tally.stored = 0
+	if !b.spillFailed && h.SpillIsLate() {
+		b.spillFailed = h.Spill() != nil
+	}
+}
+
 // Spill moves closed chunks to files if they take more memory than Options.Spill allows, until they take half of that. After
 // an error all chunks are still there, and the next call tries again.
 func (h *Head) Spill() error {
