@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	mathbits "math/bits"
 	"slices"
 
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
@@ -54,13 +55,21 @@ func (db *DB) Digests(ctx context.Context, q DigestQuery) ([]series.Digest, erro
 	return d.digests, nil
 }
 
-// pieces divides the shards into sets that are read at once, of about mergeBytes each.
+// digestBytes is the amount of encoded samples in memory while digests are computed, unless a shard has more.
+const digestBytes = 32 << 20
+
+// digestBits returns n such that 1<<n ranges of shards have about digestBytes each.
+func digestBits(total int64, shardBits uint8) uint8 {
+	return min(shardBits, uint8(mathbits.Len64(uint64(total/digestBytes))))
+}
+
+// pieces divides the shards into sets that are read at once, of about digestBytes each.
 func (db *DB) pieces(q DigestQuery) (sets []*series.ShardSet) {
 	total := db.head.BytesBefore(q.Maxt)
 	for _, p := range db.parts.overlapping(q.Mint, q.Maxt) {
 		total += p.Meta().ChunkBytes
 	}
-	width := mergeBits(total, q.Shards.Bits)
+	width := digestBits(total, q.Shards.Bits)
 	for piece := range 1 << width {
 		set := &series.ShardSet{Bits: q.Shards.Bits}
 		some := false

@@ -18,6 +18,8 @@
 // the retention of windows. Samples that are written for such a day later stay raw until no more arrive, and then join its
 // windows. Of two windows that overlap, the one with more samples is kept (SealInfo.Ignored).
 //
+// Seals, downsampling and monthly merges stream their parts series by series, so their memory does not follow the size of a day.
+//
 // Import, Mend and Backfill write parts directly. Import stores a set as it is, and Mend only what is missing of it. Backfill is
 // for restores and imports of history. It also stores only what is missing, and downsamples days that are due on the way in, into
 // a part for each month. It never reduces the resolution of existing samples: windows for days that are not due lie in raw parts,

@@ -1,92 +1,75 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	mathbits "math/bits"
+	"slices"
 
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/chunk"
-	"github.com/barograph-db/barograph/storage/series"
 )
-
-// mergeBytes is the amount of encoded samples in memory while parts are merged.
-const mergeBytes = 32 << 20
-
-// mergeBits returns n such that 1<<n ranges of shards have about mergeBytes each.
-func mergeBits(total int64, shardBits uint8) uint8 {
-	return min(shardBits, uint8(mathbits.Len64(uint64(total/mergeBytes))))
-}
 
 // finisher turns the chunks of a series from several parts into those of one, and returns the windows of a day that belong to
 // them, if any.
 type finisher func([]chunk.Chunk) (chunks, days []chunk.Chunk, err error)
 
-// merge adds the series of all parts to the first builder, without deleted samples, and reports whether there are any. A second
-// builder gets the same as windows of a day. merge processes 1<<width ranges of shards one by one; of finished ones, builders keep
-// only what the index needs.
-func (db *DB) merge(ctx context.Context, builders []*block.Builder, parts []*part, width uint8, finish finisher) (any bool, err error) {
-	stones := db.deletes.all()
-	for shard := range 1 << width {
+// merge appends the series of all parts to the first builder, without deleted samples, and reports whether there are any. A second
+// builder gets the same as windows of a day. It works on one series at a time, so its memory is that of the scan and the builders.
+func (db *DB) merge(ctx context.Context, builders []*block.Builder, parts []*part, finish finisher) (any bool, err error) {
+	stones, scanned := db.deletes.all(), make([]*block.Part, len(parts))
+	for i, p := range parts {
+		scanned[i] = p.Part
+	}
+	var chunks []chunk.Chunk
+	err = block.Scan(db.store, scanned, func(pieces []block.Piece) error {
 		if err := ctx.Err(); err != nil {
-			return any, err
+			return err
 		}
-		shards := &series.ShardSet{Bits: width}
-		shards.Add(series.Shard(shard))
-		n, err := db.mergeShards(builders, parts, shards, stones, finish)
-		if err != nil {
-			return any, err
-		}
-		for _, b := range builders {
-			if err := b.Spill(); err != nil {
-				return any, err
+		chunks = chunks[:0]
+		for _, piece := range pieces {
+			p := parts[piece.Part]
+			left, err := hideDeleted([]chunk.Series{piece.Series}, p.Meta().Part.Seq, stones)
+			if err != nil {
+				return db.readError("merge", p, err)
+			}
+			if len(left) > 0 {
+				chunks = append(chunks, left[0].Chunks...)
 			}
 		}
-		any = any || n > 0
+		if len(chunks) == 0 {
+			return nil
+		}
+		s := pieces[0].Series
+		s.Chunks = chunks
+		slices.SortStableFunc(chunks, func(a, b chunk.Chunk) int { return cmp.Compare(a.MinT, b.MinT) })
+		added, err := db.mergeSeries(builders, s, finish)
+		any = any || added
+		return err
+	})
+	if failed, ok := errors.AsType[*block.ScanError](err); ok {
+		err = db.readError("merge", parts[failed.Part], failed.Err)
 	}
-	return any, nil
+	return any, err
 }
 
-func (db *DB) mergeShards(
-	builders []*block.Builder, parts []*part, shards *series.ShardSet, stones []*tombstone, finish finisher,
-) (n int, err error) {
-	runs := make([][]chunk.Series, len(parts))
-	for i, p := range parts {
-		sel := everything(p.Meta())
-		sel.Shards = shards
-		run, err := p.Select(db.store, sel)
-		if err == nil {
-			run, err = hideDeleted(run, p.Meta().Part.Seq, stones)
+// mergeSeries finishes a series and appends it to the builders. It reports whether any samples were left.
+func (db *DB) mergeSeries(builders []*block.Builder, s chunk.Series, finish finisher) (added bool, err error) {
+	days := s
+	if s.Chunks, days.Chunks, err = finish(s.Chunks); err != nil {
+		if errors.Is(err, chunk.ErrCorrupt) {
+			db.metrics.corruptions.Inc()
 		}
-		if err != nil {
-			return n, db.readError("merge", p, err)
-		}
-		runs[i] = run
+		return false, fmt.Errorf("merge chunks of %s: %w", s.Labels, err)
 	}
-	for _, s := range joinRuns(runs) {
-		var days []chunk.Chunk
-		if s.Chunks, days, err = finish(s.Chunks); err != nil {
-			if errors.Is(err, chunk.ErrCorrupt) {
-				db.metrics.corruptions.Inc()
-			}
-			return n, fmt.Errorf("merge chunks of %s: %w", s.Labels, err)
-		}
-		if len(s.Chunks) == 0 {
-			continue
-		}
-		if err := builders[0].Add(s); err != nil {
-			return n, err
-		}
-		if len(builders) > 1 {
-			s.Chunks = days
-			if err := builders[1].Add(s); err != nil {
-				return n, err
-			}
-		}
-		n++
+	if len(s.Chunks) == 0 {
+		return false, nil
 	}
-	return n, nil
+	if err := builders[0].Append(s); err != nil || len(builders) == 1 {
+		return true, err
+	}
+	return true, builders[1].Append(days)
 }
 
 // sealedSamples is the size up to which short chunks are joined. Longer chunks save at most 2 % of space, and a read of one

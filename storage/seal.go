@@ -216,9 +216,7 @@ func (db *DB) rewriteWith(ctx context.Context, old []*part, as keys.Part, finish
 	as.Seq = db.maintenance.nextSeq
 	m := block.Meta{Part: as, ShardBits: db.opts.ShardBits}
 	db.maintenance.nextSeq++
-	chunkBytes := int64(0)
 	for _, p := range old {
-		chunkBytes += p.Meta().ChunkBytes
 		m.Replaces = append(m.Replaces, p.Meta().Part)
 		// The log does not need their marks any more. The last mark is kept so that segment numbers keep growing.
 		if p.Meta().FlushedSegment >= m.FlushedSegment {
@@ -230,7 +228,7 @@ func (db *DB) rewriteWith(ctx context.Context, old []*part, as keys.Part, finish
 	if as.Tier != keys.Raw {
 		builders = append(builders, db.newBuilder(block.Meta{Part: daysOf(as), ShardBits: m.ShardBits}))
 	}
-	any, err := db.merge(ctx, builders, old, mergeBits(chunkBytes, m.ShardBits), finish)
+	any, err := db.merge(ctx, builders, old, finish)
 	if err != nil || !any {
 		discard(builders)
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/block"
-	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -68,21 +67,21 @@ func TestSealable(t *testing.T) {
 	}
 }
 
-func TestMergeBits(t *testing.T) {
+func TestDigestBits(t *testing.T) {
 	for _, c := range []struct {
 		total int64
 		bits  uint8
 		want  uint8
 	}{
 		{0, 8, 0},
-		{mergeBytes - 1, 8, 0},
-		{mergeBytes, 8, 1},
-		{3 * mergeBytes, 8, 2},
-		{4 * mergeBytes, 8, 3},
+		{digestBytes - 1, 8, 0},
+		{digestBytes, 8, 1},
+		{3 * digestBytes, 8, 2},
+		{4 * digestBytes, 8, 3},
 		{math.MaxInt64, 8, 8},
 		{math.MaxInt64, 0, 0},
 	} {
-		require.Equal(t, c.want, mergeBits(c.total, c.bits))
+		require.Equal(t, c.want, digestBits(c.total, c.bits))
 	}
 }
 
@@ -173,34 +172,6 @@ func TestSealOfNothing(t *testing.T) {
 	db.stop()
 	db = run(t, mem, Options{Retention: century})
 	require.Equal(t, map[string]written{key("0"): {midnight: bits(1)}}, readAll(t, db.DB))
-}
-
-// However the shards are divided, the part has the same samples. Only the number of chunks with shared timestamps may
-// differ.
-func TestMergeByShards(t *testing.T) {
-	testenv.NoRace(t)
-	ctx := context.Background()
-	db := run(t, vfs.NewMem(), Options{Retention: century})
-	fillDays(t, db.DB, 1)
-	var first block.Meta
-	for width := range db.opts.ShardBits + 1 {
-		b := db.newBuilder(block.Meta{Part: keys.Part{Start: midnight, Seq: 1000}, ShardBits: db.opts.ShardBits})
-		any, err := db.merge(ctx, []*block.Builder{b}, db.parts.snapshot(), width, condense)
-		require.NoError(t, err)
-		require.True(t, any)
-		_, m, err := b.Finish()
-		require.NoError(t, err)
-		if width == 0 {
-			first = m
-		}
-		require.LessOrEqual(t, first.ChunkBytes, m.ChunkBytes)
-		first.ChunkBytes, first.Bytes = m.ChunkBytes, m.Bytes
-		require.Equal(t, first, m)
-		require.NoError(t, b.Discard())
-	}
-	left, err := db.opts.FS.List(db.path(buildDir))
-	require.NoError(t, err)
-	require.Empty(t, left)
 }
 
 // A reader with an old list of parts reads the samples once, from the sealed one.

@@ -17,9 +17,12 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
+// appendBytes is the memory of the series that Append collects before it spills them.
+const appendBytes = 16 << 20
+
 // Builder writes a part: it collects series, sorts them, and writes chunk rows and index as sorted tables for Pebble to
 // ingest. Until Spill or Finish it keeps the label bytes and chunks, plus about 100 bytes for each series and 16 for each
-// chunk. Of spilled series it keeps some 15 bytes each, and their symbols. So a part may be much larger than
+// chunk. What it keeps of spilled series is limited by maxCollectorBytes and maxTimesBytes, so a part may be much larger than
 // the memory.
 //
 // A Builder is not safe for concurrent use.
@@ -28,9 +31,14 @@ type Builder struct {
 	header  *header
 	times   *timesWriter
 	entries []entry // since the last Spill
+	copied  int     // bytes that Append has allocated for them
+	last    entry   // the last series that was spilled, without chunks
 	index   *collector
+	runs    []*run // the index of the series before those of the collector
 	key     []byte
 	row     []byte
+
+	appendLimit, collectorLimit int // appendBytes and maxCollectorBytes
 }
 
 // entry is a series to be written.
@@ -39,6 +47,23 @@ type entry struct {
 	labels      series.Labels
 	chunks      []chunk.Chunk
 	metric      []byte // metric name, a view of labels
+}
+
+// The memory of an entry and of each of its chunks while they are spilled, without labels and data.
+const (
+	entryBytes = 96
+	chunkBytes = 80
+)
+
+// compareEntries compares series by their order in a part: by shard, metric and labels.
+func compareEntries(shardBits uint8, x, y *entry) int {
+	if c := cmp.Compare(x.fingerprint.Shard(shardBits), y.fingerprint.Shard(shardBits)); c != 0 {
+		return c
+	}
+	if c := bytes.Compare(x.metric, y.metric); c != 0 {
+		return c
+	}
+	return series.CompareBytes(x.labels, y.labels)
 }
 
 // NewBuilder returns a builder of the part that meta names. Of meta it uses Part, ShardBits, the flush mark and Replaces.
@@ -51,7 +76,8 @@ func NewBuilder(fs vfs.FS, dir string, db *pebble.DB, meta Meta) *Builder {
 			fs: fs, dir: dir, format: db.TableFormat(), large: shardTableBytes,
 			name: fmt.Sprintf("%s-%d-%d", p.Tier, p.Start, p.Seq),
 		},
-		index: newCollector(),
+		index:       newCollector(),
+		appendLimit: appendBytes, collectorLimit: maxCollectorBytes,
 		header: &header{starts: []uint32{0}, Meta: Meta{
 			Part: p, ShardBits: meta.ShardBits, MinT: math.MaxInt64, MaxT: math.MinInt64,
 			FlushedBefore: meta.FlushedBefore, FlushedSegment: meta.FlushedSegment, Replaces: meta.Replaces,
@@ -77,8 +103,34 @@ func (b *Builder) Add(s chunk.Series) error {
 	return nil
 }
 
-// Spill writes the chunks of the series added since the last call and releases the series. Their shards must be above those
-// of all previous series. After an error no files are left, and the builder can't be used any more.
+// Append is Add for series that come once each, in the order of a part, as Scan returns them. It copies the series, and spills
+// by itself. After an error the builder must be discarded.
+func (b *Builder) Append(s chunk.Series) (err error) {
+	if !slices.IsSortedFunc(s.Chunks, byStart) {
+		s.Chunks = joinChunks(s.Chunks, nil)
+	}
+	// In a row without columns, the chunks refer to no timestamps of other parts.
+	if b.row, err = chunk.AppendRowWithWidths(append(b.row[:0], s.Labels...), s.Chunks, nil); err != nil {
+		return fmt.Errorf("add series %s: %w", s.Labels, err)
+	}
+	own := bytes.Clone(b.row)
+	s.Labels = own[:len(s.Labels)]
+	if s.Chunks, err = chunk.DecodeRow(make([]chunk.Chunk, 0, len(s.Chunks)), own[len(s.Labels):], nil); err != nil {
+		return fmt.Errorf("add series %s: %w", s.Labels, err)
+	}
+	if err := b.Add(s); err != nil {
+		return err
+	}
+	if b.copied += cap(own) + entryBytes + chunkBytes*len(s.Chunks); b.copied < b.appendLimit {
+		return nil
+	}
+	b.times.remember()
+	return b.Spill()
+}
+
+// Spill writes the chunks of the series added since the last call and releases the series. They must all come after the previous
+// ones in the order of a part, as those of higher shards do. After an error no files are left, and the builder can't be used any
+// more.
 func (b *Builder) Spill() error {
 	if err := b.spill(); err != nil {
 		return b.fail(err)
@@ -101,7 +153,16 @@ func (b *Builder) Finish() ([]string, Meta, error) {
 // Discard removes everything written so far. The builder can't be used any more.
 func (b *Builder) Discard() error {
 	b.entries, b.index = nil, nil
-	return b.tables.remove()
+	return errors.Join(b.removeRuns(), b.tables.remove())
+}
+
+func (b *Builder) removeRuns() error {
+	var errs []error
+	for _, r := range b.runs {
+		errs = append(errs, r.remove())
+	}
+	b.runs = nil
+	return errors.Join(errs...)
 }
 
 func (b *Builder) fail(err error) error {
@@ -118,7 +179,70 @@ func (b *Builder) write() error {
 	if err := b.tables.cut(); err != nil {
 		return err
 	}
-	return newIndexWriter(&b.tables, b.header, b.index, b.times).write()
+	b.entries = nil
+	if err := b.writeIndex(); err != nil {
+		return err
+	}
+	return b.removeRuns()
+}
+
+func (b *Builder) writeIndex() (err error) {
+	h := b.header
+	w := &indexWriter{tables: &b.tables, part: h.Part}
+	h.times = uint32(len(b.times.columns))
+	var sections sectionWriter = &collectorWriter{indexWriter: w, from: b.index}
+	if len(b.runs) > 0 {
+		if err := b.writeRun(); err != nil {
+			return err
+		}
+		sections = &runMerger{indexWriter: w, runs: b.runs}
+	}
+	if h.symbols, err = sections.number(); err != nil {
+		return err
+	}
+	if err := b.tables.set(keys.AppendHeader(nil, h.Part), h.encode(nil)); err != nil {
+		return err
+	}
+	if err := writeSections(sections); err != nil {
+		return err
+	}
+	if err := b.times.blocks(func(n int, block []byte) error { return w.block(keys.Times, n, block) }); err != nil {
+		return err
+	}
+	return b.tables.cut()
+}
+
+// collect adds the next series to the index.
+func (b *Builder) collect(ls series.Labels) error {
+	if c := b.index; c.bytes >= b.collectorLimit && c.series%rowsPerBlock == 0 {
+		if err := b.writeRun(); err != nil {
+			return err
+		}
+	}
+	b.index.add(ls)
+	b.header.labels += uint64(len(b.index.last))
+	return nil
+}
+
+// writeRun empties the collector into a run.
+func (b *Builder) writeRun() error {
+	t := &b.tables
+	r := &run{series: b.index.series, tables: tables{
+		fs: t.fs, dir: t.dir, format: t.format, name: fmt.Sprintf("%s-run%d", t.name, len(b.runs)),
+	}}
+	if n := len(b.runs); n > 0 {
+		r.first = b.runs[n-1].first + b.runs[n-1].series
+	}
+	b.runs = append(b.runs, r)
+	w := &collectorWriter{indexWriter: &indexWriter{tables: &r.tables, part: b.header.Part}, from: b.index}
+	b.index = newCollector()
+	if _, err := w.number(); err != nil {
+		return err
+	}
+	if err := writeSections(w); err != nil {
+		return err
+	}
+	return r.tables.cut()
 }
 
 func (b *Builder) spill() error {
@@ -126,6 +250,9 @@ func (b *Builder) spill() error {
 		return err
 	}
 	b.order()
+	if first := &b.entries[0]; b.header.Series > 0 && compareEntries(b.header.ShardBits, &b.last, first) >= 0 {
+		return fmt.Errorf("series %s comes after %s, which is out of order", first.labels, b.last.labels)
+	}
 	if err := b.times.survey(b.entries); err != nil {
 		return err
 	}
@@ -140,10 +267,14 @@ func (b *Builder) spill() error {
 		if err := b.writeRow(e, ordinal); err != nil {
 			return err
 		}
-		b.index.add(e.labels)
+		if err := b.collect(e.labels); err != nil {
+			return err
+		}
 	}
+	last := &b.entries[len(b.entries)-1]
+	b.last = entry{fingerprint: last.fingerprint, labels: bytes.Clone(last.labels), metric: bytes.Clone(last.metric)}
 	clear(b.entries)
-	b.entries = b.entries[:0]
+	b.entries, b.copied = b.entries[:0], 0
 	return nil
 }
 
@@ -158,28 +289,13 @@ func (b *Builder) check() error {
 	if len(h.Replaces) > MaxReplaces {
 		return fmt.Errorf("it replaces %d parts", len(h.Replaces))
 	}
-	if n := len(h.shards); n > 0 {
-		for _, e := range b.entries {
-			if s := e.fingerprint.Shard(h.ShardBits); s <= h.shards[n-1] {
-				return fmt.Errorf("series %s of shard %d comes after shard %d", e.labels, s, h.shards[n-1])
-			}
-		}
-	}
 	return nil
 }
 
 // order sorts the new series by (shard, metric, labels) and merges duplicates.
 func (b *Builder) order() {
 	bits, added := b.header.ShardBits, b.entries
-	slices.SortFunc(added, func(x, y entry) int {
-		if c := cmp.Compare(x.fingerprint.Shard(bits), y.fingerprint.Shard(bits)); c != 0 {
-			return c
-		}
-		if c := bytes.Compare(x.metric, y.metric); c != 0 {
-			return c
-		}
-		return series.CompareBytes(x.labels, y.labels)
-	})
+	slices.SortFunc(added, func(x, y entry) int { return compareEntries(bits, &x, &y) })
 	kept := added[:1]
 	for _, e := range added[1:] {
 		if last := &kept[len(kept)-1]; bytes.Equal(last.labels, e.labels) {

@@ -23,6 +23,7 @@ type collector struct {
 	rows   [][]byte // label rows by block: for each row the number of labels, then theirs
 	row    []byte   // rows of the current block
 	series uint32
+	bytes  int // an estimate of the memory, including what is needed to write the index
 
 	last    []lastLabel // of the previous series
 	names   []uint32
@@ -41,6 +42,13 @@ type lastLabel struct {
 type pair struct{ name, value, series uint32 }
 
 const noPair = math.MaxUint32
+
+// The memory of a collector for each symbol besides its text, for each distinct label, and for each series besides its row.
+const (
+	symbolBytes = 112
+	pairBytes   = 64
+	seriesBytes = 5
+)
 
 func newCollector() *collector {
 	return &collector{symbols: map[string]uint32{}, pairs: map[uint64]uint32{}}
@@ -77,6 +85,7 @@ func (c *collector) add(ls series.Labels) {
 	c.total += uint64(len(c.last))
 	c.keepRow()
 	c.series++
+	c.bytes += seriesBytes
 	for i := range c.last {
 		c.labels[c.last[i].pair].series++
 	}
@@ -95,6 +104,7 @@ func (c *collector) keepRow() {
 
 func (c *collector) cutRows() {
 	c.rows = append(c.rows, bytes.Clone(c.row))
+	c.bytes += len(c.row)
 	c.row = c.row[:0]
 }
 
@@ -104,6 +114,7 @@ func (c *collector) symbol(b []byte) uint32 {
 	}
 	n := uint32(len(c.texts))
 	text := string(b)
+	c.bytes += len(text) + symbolBytes
 	c.symbols[text] = n
 	c.texts = append(c.texts, text)
 	return n
@@ -115,6 +126,7 @@ func (c *collector) pair(name, value uint32) uint32 {
 		return n
 	}
 	n := uint32(len(c.labels))
+	c.bytes += pairBytes
 	c.pairs[key] = n
 	c.labels = append(c.labels, pair{name: name, value: value})
 	return n

@@ -69,6 +69,13 @@
 //
 //	repeat: uvarint len | column
 //
+// # Merging
+//
+// All parts have the same order of series, so Scan merges any number of them one series at a time, and Builder.Append writes the
+// result in batches. An index that outgrows its share of memory is sorted externally, through scratch tables (see run). So the
+// memory of a merge does not follow the size of a shard or the number of series. What remains is a few bits for each series, and a
+// buffer for each scratch table.
+//
 // # Cache
 //
 // Besides decoded index rows, the cache has the series that selectors found, with their labels, the chunk rows of series

@@ -3,6 +3,7 @@ package block
 import (
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -13,6 +14,8 @@ type labelReader struct {
 	reader  pebble.Reader
 	take    func(bytes int64) error // may be nil
 	symbols []*symbolBlock          // blocks read so far
+	// uncached makes the reader bypass the cache.
+	uncached bool
 
 	rows  rowDecoder
 	block []byte // current block
@@ -77,7 +80,12 @@ func (l *labelReader) symbol(ref uint32) (string, error) {
 	b := l.symbols[n]
 	if b == nil {
 		var err error
-		if b, err = l.part.symbolBlock(l.reader, n); err != nil {
+		if l.uncached {
+			b, err = readBlock(l.part, l.reader, keys.Symbols, n, "symbols", decodeSymbols)
+		} else {
+			b, err = l.part.symbolBlock(l.reader, n)
+		}
+		if err != nil {
 			return "", err
 		}
 		if l.take != nil {

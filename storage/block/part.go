@@ -112,6 +112,15 @@ func cachedBlock[T cached](
 	if b, ok := p.cache.get(key).(T); ok {
 		return b, nil
 	}
+	b, err := readBlock(p, r, s, n, what, decode)
+	if err == nil {
+		p.cache.put(key, b)
+	}
+	return b, err
+}
+
+// readBlock is cachedBlock without the cache.
+func readBlock[T any](p *Part, r pebble.Reader, s keys.Section, n uint32, what string, decode func([]byte) (T, error)) (T, error) {
 	var none T
 	value, closer, err := r.Get(keys.AppendBlock(nil, p.meta.Part, s, n))
 	if err != nil {
@@ -122,7 +131,6 @@ func cachedBlock[T cached](
 	if err != nil {
 		return none, p.readError(fmt.Sprintf("%s %d", what, n), err)
 	}
-	p.cache.put(key, b)
 	return b, nil
 }
 

@@ -350,7 +350,7 @@ func TestSpill(t *testing.T) {
 	}
 	require.NoError(t, b.Spill())
 	require.NoError(t, b.Add(all[0]))
-	require.ErrorContains(t, b.Spill(), "comes after shard")
+	require.ErrorContains(t, b.Spill(), "out of order")
 	left, err := fs.List(buildDir)
 	require.NoError(t, err)
 	for _, name := range left {

@@ -20,19 +20,29 @@ const (
 	timesPerBlock = 1 << timesBits
 )
 
-// maxTimesBytes limits the memory of columns in a builder; later chunks keep their own timestamps.
-const maxTimesBytes = 64 << 20
+// maxTimesBytes and maxColumns limit the memory of columns in a builder; later chunks keep their own timestamps.
+const (
+	maxTimesBytes = 64 << 20
+	maxColumns    = 1 << 19
+)
+
+// seenSlots is the size of timesWriter.seen.
+const seenSlots = 2 * maxColumns
 
 // timesWriter numbers the columns of timestamps that several chunks of a part share, in the order in which they are first
 // needed.
 //
-// Which columns are shared is known from a survey by hash of all chunks that are written together.
+// Which columns are shared is known from a survey by hash of all chunks that are written together. If those are too few to
+// have several series of a target, a column is shared from its second use on.
 type timesWriter struct {
 	hashes  []uint64 // of the surveyed chunks, in order; 0 for none
 	common  map[uint64]struct{}
 	numbers map[uint64]uint32 // by hash
 	columns [][]byte
 	bytes   int
+	// seen has the high halves of the hashes of columns that were not shared, indexed by their low bits. A collision costs a few
+	// bytes on disk. It is nil until remember is called.
+	seen []uint32
 
 	sorted  []uint64
 	scratch []byte
@@ -41,6 +51,24 @@ type timesWriter struct {
 
 func newTimesWriter() *timesWriter {
 	return &timesWriter{common: map[uint64]struct{}{}, numbers: map[uint64]uint32{}}
+}
+
+// remember makes the writer recognize columns that occurred once in earlier surveys.
+func (w *timesWriter) remember() {
+	if w.seen == nil {
+		w.seen = make([]uint32, seenSlots)
+	}
+}
+
+// again reports whether a column has occurred before, and notes that it has now.
+func (w *timesWriter) again(hash uint64) bool {
+	if w.seen == nil || hash == 0 {
+		return false
+	}
+	slot, tag := &w.seen[hash%seenSlots], uint32(hash>>32)
+	before := *slot == tag
+	*slot = tag
+	return before
 }
 
 // survey hashes the timestamps of the chunks that are written next.
@@ -88,7 +116,7 @@ func (w *timesWriter) columnsOf(chunks []chunk.Chunk) ([]uint32, error) {
 
 func (w *timesWriter) column(c chunk.Chunk, hash uint64) (uint32, error) {
 	n, known := w.numbers[hash]
-	if _, common := w.common[hash]; !known && !common {
+	if _, common := w.common[hash]; !known && !common && !w.again(hash) {
 		return chunk.NoColumn, nil
 	}
 	var err error
@@ -98,7 +126,7 @@ func (w *timesWriter) column(c chunk.Chunk, hash uint64) (uint32, error) {
 	switch {
 	case known && slices.Equal(w.columns[n], w.scratch):
 		return n, nil
-	case known || w.bytes+len(w.scratch) > maxTimesBytes: // or a hash collision
+	case known || w.bytes+len(w.scratch) > maxTimesBytes || len(w.columns) == maxColumns: // or a hash collision
 		return chunk.NoColumn, nil
 	}
 	n = uint32(len(w.columns))
