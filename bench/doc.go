@@ -40,6 +40,18 @@
 // needs in addition in a larger cluster is charged to its series. The figures about placement are computed by package
 // placement as bench was built with it, and do not depend on -barograph.
 //
+// With -soak, bench measures peaks instead of averages. Series arrive in scattered order, and each round of scrapes is
+// sent as soon as the last one is acknowledged. Timestamps lie in the future, so that a node treats them as current and
+// only flushes when it is told to:
+//
+//	rounds   one node: [CPU time of each round] across two slot boundaries and a flush ──► restart ──► [a round]
+//	away     three replicas: stop one ──► rounds ──► start it ──► rounds overtake its hints ──► [peak heaps]
+//	seal     one node: yesterday's samples, flushed slot by slot ──► [heap while the day is sealed]
+//	rolling  like away, for each node in turn and across a flush; a node that exceeds its memory limit is killed
+//
+// Peak heaps come from the runtime's trace of garbage collections. After an absence, each replica's data is opened by a
+// standalone node, which must have every acknowledged sample.
+//
 // With -live, a million series arrive in real time, at a single node or a cluster:
 //
 //	scrapes, spread evenly over ten seconds ──► [series are created] ──► [measured] ──► check that all samples are stored

@@ -19,8 +19,9 @@ type target struct {
 	name   string
 	binary string
 	args   func(dir, addr string) ([]string, error)
-	write  string // path for remote write 1.0
-	ready  string // path that returns 200 when the server is ready
+	env    []string // in addition to the benchmark's own
+	write  string   // path for remote write 1.0
+	ready  string   // path that returns 200 when the server is ready
 	query  url.Values
 	// flush writes all data to disk as the target does by itself after some time.
 	flush func(ctx context.Context, s *server) error
