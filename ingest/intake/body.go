@@ -103,7 +103,7 @@ func (q *Request) lend(which int, size int64) (*[]byte, error) {
 	b := q.lent[which]
 	if b == nil {
 		b = q.in.buffers.Get().(*[]byte)
-		if most := q.in.limits.Options().InFlightBytes / 16; most > 0 && int64(cap(*b)) > max(size, most) {
+		if most := q.in.limits.Options().RequestBytes / 16; most > 0 && int64(cap(*b)) > max(size, most) {
 			*b = nil // A request that has room should not fail for a buffer that it does not need.
 		}
 		*b = (*b)[:0]

@@ -164,10 +164,10 @@ func (l *Limiter) Hold() Hold { return Hold{l: l} }
 
 // Grow adds n bytes, or returns an error: either the sender should retry, or the request is too large to ever fit.
 func (h *Hold) Grow(n int64) error {
-	limit := h.l.Options().InFlightBytes
+	limit := h.l.Options().RequestBytes
 	if !atMost(h.n+n, limit) {
 		h.l.Refused(InFlight)
-		return ingest.Errorf(ingest.DecodedTooLarge, "it needs more memory than in_flight_bytes, which is %d", limit)
+		return ingest.Errorf(ingest.DecodedTooLarge, "it needs more memory than in_flight_bytes allows one request, which is %d", limit)
 	}
 	if err := h.l.take(n); err != nil {
 		h.l.Refused(InFlight)

@@ -8,17 +8,19 @@ import (
 // Options are the limits, with their configuration keys under barograph: limits:. Zero means the default. A negative value
 // means no limit, except for the sizes of bodies and the buckets of histograms, which are always limited.
 type Options struct {
-	// BodyBytes is the maximum size of a request body as sent, compressed; default 32 MiB, or a quarter of InFlightBytes.
+	// BodyBytes is the maximum size of a request body as sent, compressed; default 32 MiB, or a quarter of RequestBytes.
 	BodyBytes int64 `yaml:"body_bytes"`
 	// DecodedBytes is the maximum size of a request after decompression, of its decoded columns, and of the expanded
-	// labels of its new series; default 128 MiB, or half of InFlightBytes.
+	// labels of its new series; default 128 MiB, or half of RequestBytes.
 	DecodedBytes int64 `yaml:"decoded_bytes"`
 	// ImportBytes is the maximum size of an import after decompression. Imports are streamed, so this limits time, not
 	// memory. Default 16 GiB.
 	ImportBytes int64 `yaml:"import_bytes"`
 	// InFlightBytes is the maximum memory of all requests in progress: compressed, decompressed and decoded. Beyond it
-	// requests get 503 with Retry-After; one that exceeds it alone gets 413. Default 512 MiB.
+	// requests get 503 with Retry-After. Default 512 MiB.
 	InFlightBytes int64 `yaml:"in_flight_bytes"`
+	// RequestBytes is the part of InFlightBytes that one request may use; beyond it the request gets 413. Default: all of it.
+	RequestBytes int64 `yaml:"-"`
 
 	// BodyTime is the timeout for receiving a body, or one piece of an import; default 30 s.
 	BodyTime time.Duration `yaml:"body_time"`
@@ -55,9 +57,10 @@ type Options struct {
 // data and the columns. The defaults of both sizes ensure that a request within the limits always fits.
 func (o *Options) EnsureDefaults() {
 	setDefault(&o.InFlightBytes, 512<<20)
-	if o.InFlightBytes > 0 {
-		setDefault(&o.BodyBytes, min(max(o.InFlightBytes/4, 1), 32<<20))
-		setDefault(&o.DecodedBytes, min(max((o.InFlightBytes-min(o.InFlightBytes/4, spareBytes))/2, 1), 128<<20))
+	setDefault(&o.RequestBytes, o.InFlightBytes)
+	if o.RequestBytes > 0 {
+		setDefault(&o.BodyBytes, min(max(o.RequestBytes/4, 1), 32<<20))
+		setDefault(&o.DecodedBytes, min(max((o.RequestBytes-min(o.RequestBytes/4, spareBytes))/2, 1), 128<<20))
 	}
 	setDefault(&o.BodyBytes, 32<<20)
 	setDefault(&o.DecodedBytes, 128<<20)
@@ -105,6 +108,8 @@ func (o *Options) Validate() error {
 		return fmt.Errorf("histogram_buckets %d is not positive", o.HistogramBuckets)
 	case o.InFlightBytes > 0 && o.InFlightBytes < o.BodyBytes:
 		return fmt.Errorf("in_flight_bytes %d is below body_bytes %d", o.InFlightBytes, o.BodyBytes)
+	case o.RequestBytes > 0 && o.RequestBytes < o.BodyBytes:
+		return fmt.Errorf("body_bytes %d is above the %d bytes that one request may use unless in_flight_bytes is set", o.BodyBytes, o.RequestBytes)
 	}
 	return nil
 }

@@ -43,6 +43,6 @@ func (l *longLabels) err() error {
 	if l.limit < 0 || l.bytes <= l.limit {
 		return nil
 	}
-	return ingest.Errorf(ingest.DecodedTooLarge, "its distinct labels of more than %d bytes take more than in_flight_bytes, which is %d; split the import",
+	return ingest.Errorf(ingest.DecodedTooLarge, "its distinct labels of more than %d bytes take more than in_flight_bytes allows one request, which is %d; split the import",
 		longLabelBytes, l.limit)
 }

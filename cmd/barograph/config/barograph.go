@@ -50,8 +50,8 @@ type Limits struct {
 	DecodedBytes Bytes `yaml:"decoded_bytes,omitempty"`
 	// ImportBytes of one import when decompressed; default 16GiB.
 	ImportBytes SizeLimit `yaml:"import_bytes,omitempty"`
-	// InFlightBytes of all requests being worked on at once; default an eighth of the memory, at most
-	// 512MiB.
+	// InFlightBytes of all requests being worked on at once; default an eighth of the memory, of which
+	// one request may use at most 512MiB.
 	InFlightBytes SizeLimit `yaml:"in_flight_bytes,omitempty"`
 	// BodyTime is how long a body may take to arrive, and each piece of an import; default 30s.
 	BodyTime Duration `yaml:"body_time,omitempty"`

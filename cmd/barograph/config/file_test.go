@@ -211,8 +211,9 @@ func TestEveryLimitHasAKey(t *testing.T) {
 	yamlNames := func(typ reflect.Type) []string {
 		var names []string
 		for f := range typ.Fields() {
-			name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
-			names = append(names, name)
+			if name, _, _ := strings.Cut(f.Tag.Get("yaml"), ","); name != "-" { // A limit without a key is derived from others.
+				names = append(names, name)
+			}
 		}
 		return names
 	}
@@ -240,7 +241,7 @@ func TestEveryLimitHasAKey(t *testing.T) {
 			c.opts = reflect.ValueOf(v.Options())
 		}
 		for i := range c.opts.NumField() {
-			if f := c.opts.Field(i); f.CanInt() {
+			if f := c.opts.Field(i); f.CanInt() && c.opts.Type().Field(i).Tag.Get("yaml") != "-" {
 				require.Equal(t, int64(7), f.Int(), "%s.%s", c.opts.Type(), c.opts.Type().Field(i).Name)
 			}
 		}

@@ -63,15 +63,20 @@ func (m Memory) CachedSeries() int { return max(int(m/seriesBytes), 8<<20) }
 // LimitWrites sets the limits of series and of writes in flight that are not set.
 func (m Memory) LimitWrites(o *limit.Options) {
 	setDefault(&o.ActiveSeries, int(m/(2*seriesBytes))) // If the memory is unknown, package limit has a default.
-	setDefault(&o.InFlightBytes, m.share(8, 512<<20))   // The limits of a single request are shares of this one.
+	if o.InFlightBytes == 0 {
+		// A large node has room for more requests, but not for larger ones.
+		o.RequestBytes = m.share(8, 512<<20)
+		o.InFlightBytes = max(o.RequestBytes, int64(m)/8)
+	}
 }
 
 // LimitHA sets the memory for requests of HA replicas that are not elected, if it is not set.
 func (m Memory) LimitHA(s *dedup.Settings) { setDefault(&s.KeepBytes, m.share(32, 256<<20)) }
 
-// LimitStorage sets the sizes of the storage's cache and of its buffer for late samples.
+// LimitStorage sets the sizes of the storage's caches and of its buffer for late samples. The storage has two caches of
+// CacheBytes, for tables and for decoded rows of the index, so that a large node gives them a thirty-second together.
 func (m Memory) LimitStorage(o *storage.Options) {
-	o.CacheBytes = m.share(16, 64<<20)
+	o.CacheBytes = max(m.share(16, 64<<20), int64(m)/64)
 	o.LateBytes = m.share(8, 96<<20)
 }
 

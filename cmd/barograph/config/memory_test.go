@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/dedup"
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage"
@@ -30,6 +32,48 @@ func TestARequestHasRoom(t *testing.T) {
 		require.NoError(t, h.Grow(decoded+quantum), "a node with %d bytes of memory must have room for the request", m)
 		h.Release()
 	}
+}
+
+// On a large node the storage's caches and the memory for writes grow with the budget, and all shares still fit into it.
+func TestSharesGrowWithTheBudget(t *testing.T) {
+	for m := Memory(4 << 30); m < 1<<42; m += m / 50 {
+		var (
+			q  querier.Options
+			l  limit.Options
+			s  storage.Options
+			ha dedup.Settings
+		)
+		m.LimitQueries(&q)
+		m.LimitWrites(&l)
+		m.LimitStorage(&s)
+		m.LimitHA(&ha)
+		require.EqualValues(t, m/8, l.InFlightBytes)
+		require.EqualValues(t, m/64, s.CacheBytes)
+		require.EqualValues(t, m/900, l.ActiveSeries)
+		caches := q.CacheBytes + 2*s.CacheBytes + s.LateBytes + ha.KeepBytes + new(Flags).ChunkMemory(m)
+		require.LessOrEqual(t, int64(l.ActiveSeries)*seriesBytes+q.MaxBytes+l.InFlightBytes+caches, int64(m))
+	}
+}
+
+// By default one request may use 512 MiB, however large the node is. If in_flight_bytes is set, it may use all of that.
+func TestOneRequestDoesNotGrowWithTheBudget(t *testing.T) {
+	for configured, most := range map[int64]int64{0: 512 << 20, 64 << 20: 64 << 20, 2 << 30: 2 << 30} {
+		o := limit.Options{InFlightBytes: configured}
+		Memory(64 << 30).LimitWrites(&o)
+		l, err := limit.New(o, nil)
+		require.NoError(t, err)
+		require.Equal(t, min(most/4, 32<<20), l.Options().BodyBytes)
+		require.LessOrEqual(t, l.Options().DecodedBytes, min(most/2, 128<<20))
+		first, second := l.Hold(), l.Hold()
+		require.NoError(t, first.Grow(most))
+		require.Equal(t, ingest.DecodedTooLarge, ingest.AsError(first.Grow(1)).Reason)
+		require.Equal(t, configured == 0, second.Grow(most) == nil)
+	}
+
+	o := limit.Options{BodyBytes: 1 << 30}
+	Memory(64 << 30).LimitWrites(&o)
+	_, err := limit.New(o, nil)
+	require.ErrorContains(t, err, "unless in_flight_bytes is set")
 }
 
 // The default limits fit the memory together. Limits that are set stay as they are.
@@ -61,7 +105,7 @@ func TestShares(t *testing.T) {
 	large.LimitStorage(&s)
 	require.Equal(t, querier.Options{MaxQueryBytes: 3, MaxBytes: -1, MaxMemory: -1, CacheBytes: 256 * mib}, q)
 	require.Equal(t, limit.Options{ActiveSeries: 7, InFlightBytes: -1}, l)
-	require.EqualValues(t, 64*mib, s.CacheBytes)
+	require.EqualValues(t, 1024*mib, s.CacheBytes)
 
 	q, l = querier.Options{}, limit.Options{}
 	Memory(0).LimitQueries(&q)
