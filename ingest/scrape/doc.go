@@ -34,7 +34,9 @@
 //
 // # Writes
 //
-// Samples that can't be stored at the moment are buffered in memory, up to a limit, and retried in order.
+// Scrapes are collected in batches, of which up to four are written at once. A batch waits for earlier ones that have samples
+// of any of its targets, so each target's samples are stored in order. Samples that can't be stored at the moment are
+// buffered in memory and retried. One limit covers those and the batches that are being written.
 //
 // A Scraper is safe for concurrent use. Scraper.mu guards the pools, the schedule and the plan of each loop. The other state
 // of a loop belongs to the goroutine that scrapes its target, of which there is one at a time.

@@ -41,7 +41,8 @@ func (s *Scraper) forget(l *loop) (live []*exposition.Series) {
 func (s *Scraper) end(ctx context.Context, v visit, live []*exposition.Series) {
 	interval := v.plan.target.Interval
 	backoff.Sleep(ctx, v.at.Add(interval+max(interval/10, time.Second)).Sub(s.opts.Now()))
-	s.queue.add(func(b *exposition.Batch) {
+	s.queue.add(v.plan.target.Hash(), func(b *batch) {
+		b.ends = true
 		for _, series := range live {
 			b.AddEnd(series, v.at.UnixMilli())
 		}

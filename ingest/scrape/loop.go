@@ -123,7 +123,7 @@ func (s *Scraper) gather(ctx context.Context, v visit, reader *exposition.Reader
 	if *c.ExtraScrapeMetrics {
 		n = len(values)
 	}
-	s.queue.add(func(b *exposition.Batch) {
+	s.queue.add(v.plan.target.Hash(), func(b *batch) {
 		b.AddAll(o.samples, v.at.UnixMilli())
 		for _, gone := range o.samples.Gone {
 			b.Add(gone, v.at.UnixMilli(), stale)
@@ -134,7 +134,7 @@ func (s *Scraper) gather(ctx context.Context, v visit, reader *exposition.Reader
 			}
 			v.described = v.at
 		}
-		v.reporter.add(b, v.at.UnixMilli(), &values, n)
+		v.reporter.add(&b.Batch, v.at.UnixMilli(), &values, n)
 	})
 
 	v.status.Store(st)

@@ -3,6 +3,7 @@ package scrape
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,7 +13,8 @@ import (
 )
 
 // queue writes scraped samples. It batches them for a moment, so that many scrapes share one record of the log and one sync.
-// Samples that can't be stored at the moment are buffered in memory and retried in order.
+// Several batches are written at once, but never two with samples of the same target, so each target's samples stay in
+// order. Samples that can't be stored at the moment are buffered in memory and retried.
 //
 //	scrapes ─► open ─► closed, in order ─► Appender
 //	                     ▲                    │
@@ -23,12 +25,13 @@ type queue struct {
 	logger   *slog.Logger
 	metrics  *metrics
 	more     chan struct{} // new samples were added
+	filled   chan struct{} // a batch was closed because it was full
 
 	mu struct {
 		sync.Mutex
-		open          *exposition.Batch // nil if there is none
-		closed, later []closed
-		bytes         int64 // of open and closed
+		open          *batch   // nil if there is none
+		closed, later []*batch // closed includes those that are being written
+		bytes         int64    // of closed and later
 		samples       int
 		lost          int // number of dropped samples that were not logged yet
 	}
@@ -39,10 +42,27 @@ type queue struct {
 	full    time.Time                   // time of the last log message about a full buffer
 }
 
-// closed is a complete batch.
-type closed struct {
-	*exposition.Batch
-	bytes int64
+// batch has the samples of some scrapes.
+type batch struct {
+	exposition.Batch
+	targets map[uint64]struct{} // by job.Target.Hash
+	// ends is set if it has stale markers of a target that is gone. Any other target may have continued those series.
+	ends    bool
+	bytes   int64 // set when it is closed
+	writing bool
+}
+
+// follows reports whether b must wait until an earlier batch is stored.
+func (b *batch) follows(earlier *batch) bool {
+	if b.ends {
+		return true
+	}
+	for target := range b.targets {
+		if _, ok := earlier.targets[target]; ok {
+			return true
+		}
+	}
+	return false
 }
 
 const (
@@ -51,6 +71,9 @@ const (
 	gatherTime = 200 * time.Millisecond
 	// mostSamples is the size at which a batch is closed.
 	mostSamples = 50_000
+	// maxWrites is the number of batches that are written at once. In a large cluster a batch spends most of its time waiting
+	// for other nodes.
+	maxWrites = 4
 	// writeTime is the timeout for storing a batch.
 	writeTime = 10 * time.Second
 	// mostPause is the longest pause between retries.
@@ -59,53 +82,57 @@ const (
 	tellEvery = 10 * time.Minute
 )
 
-var batches = sync.Pool{New: func() any { return new(exposition.Batch) }}
+var batches = sync.Pool{New: func() any { return &batch{targets: map[uint64]struct{}{}} }}
 
-// add calls f to add samples that belong together.
-func (q *queue) add(f func(*exposition.Batch)) {
+// add calls f to add samples of a target that belong together.
+func (q *queue) add(target uint64, f func(*batch)) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.mu.open == nil {
-		q.mu.open = batches.Get().(*exposition.Batch)
+		q.mu.open = batches.Get().(*batch)
 		wake(q.more)
 	}
+	q.mu.open.targets[target] = struct{}{}
 	f(q.mu.open)
 	if q.mu.open.Len() >= mostSamples {
 		q.closeLocked()
+		wake(q.filled)
 	}
 }
 
-// closeLocked closes the current batch. If the buffer is full the oldest batches are dropped.
+// closeLocked closes the current batch. If the buffer is full, the oldest batches that are not being written are dropped.
 func (q *queue) closeLocked() {
-	if q.mu.open == nil {
+	b := q.mu.open
+	if b == nil {
 		return
 	}
-	c := closed{q.mu.open, int64(q.mu.open.Bytes())}
-	q.mu.open = nil
-	q.mu.closed = append(q.mu.closed, c)
-	q.mu.bytes += c.bytes
-	q.mu.samples += c.Len()
-	for q.mu.bytes > q.limit {
-		oldest := &q.mu.later
-		if len(*oldest) == 0 {
-			oldest = &q.mu.closed
+	q.mu.open, b.bytes = nil, int64(b.Bytes())
+	q.appendLocked(&q.mu.closed, b)
+	for _, list := range []*[]*batch{&q.mu.later, &q.mu.closed} {
+		for i := 0; i < len(*list) && q.mu.bytes > q.limit; {
+			oldest := (*list)[i]
+			if oldest.writing {
+				i++
+				continue
+			}
+			q.metrics.lost.WithLabelValues(lostFull).Add(float64(oldest.Len()))
+			q.mu.lost += oldest.Len()
+			q.removeLocked(list, i)
 		}
-		n := (*oldest)[0].Len()
-		q.metrics.lost.WithLabelValues(lostFull).Add(float64(n))
-		q.mu.lost += n
-		q.removeLocked(oldest)
 	}
 	q.tellLocked()
 }
 
-// removeLocked removes the first batch from a list.
-func (q *queue) removeLocked(list *[]closed) (first closed) {
-	first = (*list)[0]
-	(*list)[0] = closed{}
-	*list = (*list)[1:]
-	q.mu.bytes -= first.bytes
-	q.mu.samples -= first.Len()
-	return first
+func (q *queue) appendLocked(list *[]*batch, b *batch) {
+	*list = append(*list, b)
+	q.mu.bytes += b.bytes
+	q.mu.samples += b.Len()
+}
+
+func (q *queue) removeLocked(list *[]*batch, i int) {
+	q.mu.bytes -= (*list)[i].bytes
+	q.mu.samples -= (*list)[i].Len()
+	*list = slices.Delete(*list, i, i+1)
 }
 
 func (q *queue) tellLocked() {
@@ -150,7 +177,7 @@ func (q *queue) retry() {
 	}
 }
 
-// flush writes all batches in order. It returns false if that is not possible at the moment.
+// flush writes all batches. It returns false if that is not possible at the moment.
 func (q *queue) flush() bool {
 	q.mu.Lock()
 	q.closeLocked()
@@ -164,42 +191,79 @@ func (q *queue) flush() bool {
 		q.full = time.Now()
 		q.logger.Warn("Dropped scraped samples: the buffer of samples to be stored is full", "samples", lost, "bytes", q.limit)
 	}
+	results := make(chan written, maxWrites)
+	ok, writes := true, 0
 	for {
-		q.mu.Lock()
-		if len(q.mu.closed) == 0 {
-			q.mu.Unlock()
-			return true
-		}
-		b := q.mu.closed[0]
-		q.mu.Unlock()
-
-		stored, again := q.write(b.Batch)
-		if !stored {
-			return false
-		}
-		q.mu.Lock()
-		if len(q.mu.closed) > 0 && q.mu.closed[0].Batch == b.Batch { // Otherwise it was dropped because the buffer was full.
-			q.removeLocked(&q.mu.closed)
-			if again {
-				q.mu.later = append(q.mu.later, b)
-				q.mu.bytes += b.bytes
-				q.mu.samples += b.Len()
+		for ; ok && writes < maxWrites; writes++ {
+			b := q.next()
+			if b == nil {
+				break
 			}
-			q.tellLocked()
+			go func() { results <- q.write(b) }()
 		}
-		q.mu.Unlock()
-		if !again {
-			b.Reset()
-			batches.Put(b.Batch)
+		if writes == 0 {
+			return ok
+		}
+		select {
+		case <-q.filled:
+		case w := <-results:
+			writes--
+			stored, again := q.check(w)
+			q.finish(w.batch, stored, again)
+			ok = ok && stored
 		}
 	}
 }
 
-// write tries to store b. again is set if part of it may be accepted later.
-func (q *queue) write(b *exposition.Batch) (stored, again bool) {
+// next returns the oldest batch that is not being written, and marks it. It returns nil if there is none, or if that batch
+// must wait for an earlier one.
+func (q *queue) next() *batch {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	i := slices.IndexFunc(q.mu.closed, func(b *batch) bool { return !b.writing })
+	if i < 0 || slices.ContainsFunc(q.mu.closed[:i], q.mu.closed[i].follows) {
+		return nil
+	}
+	q.mu.closed[i].writing = true
+	return q.mu.closed[i]
+}
+
+// finish ends the write of a batch. If it was not stored, it keeps its place.
+func (q *queue) finish(b *batch, stored, again bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if b.writing = false; !stored {
+		return
+	}
+	q.removeLocked(&q.mu.closed, slices.Index(q.mu.closed, b))
+	if again {
+		q.appendLocked(&q.mu.later, b)
+	} else {
+		b.Reset()
+		clear(b.targets)
+		b.ends = false
+		batches.Put(b)
+	}
+	q.tellLocked()
+}
+
+// written is the result of an attempt to store a batch.
+type written struct {
+	batch  *batch
+	result ingest.Result
+	err    error
+}
+
+func (q *queue) write(b *batch) written {
 	ctx, cancel := context.WithTimeout(context.Background(), writeTime) // A write in progress is completed even when the node stops.
 	defer cancel()
 	r, err := b.Append(ctx, q.appender)
+	return written{b, r, err}
+}
+
+// check logs and counts what went wrong with a write. again is set if part of the batch may be accepted later.
+func (q *queue) check(w written) (stored, again bool) {
+	b, r, err := w.batch, w.result, w.err
 	if err != nil {
 		if ingest.AsError(err).Reason.Passes() {
 			if !q.failing {

@@ -55,7 +55,7 @@ func New(opts Options) (*Scraper, error) {
 	s.memory.observe(opts.Registerer)
 	s.queue = &queue{
 		appender: opts.Appender, limit: opts.BacklogBytes, logger: opts.Logger, metrics: s.metrics,
-		more: make(chan struct{}, 1), refused: map[ingest.Reason]time.Time{},
+		more: make(chan struct{}, 1), filled: make(chan struct{}, 1), refused: map[ingest.Reason]time.Time{},
 	}
 	s.finder = &finder{changed: make(chan struct{}, 1), options: discover.Options{
 		UserAgent: opts.UserAgent, Dial: opts.Dial, Logger: opts.Logger, Metrics: opts.Discovery,
