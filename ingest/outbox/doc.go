@@ -37,11 +37,12 @@
 // is less than twice the reserve, each new segment drops half of the buffered data. When it is less than the reserve, frames
 // are rejected with ErrFull, and the write that they belong to fails. The storage rejects writes then, too.
 //
-// A frame must have references of only one generation for each index.
+// Memory does not depend on the number of series that the node has. A segment numbers its series itself, and ends early
+// when their labels, which its delivery holds in memory, are four times Options.SegmentBytes.
 //
 // # Delivery
 //
-// A frame has references of the time when it was buffered. Run replaces them by the present ones, and sends the frame the same way
+// A buffered frame has the references of its segment. Run replaces them by the present ones, and sends the frame the same way
 // as a new one. It tries every second while the peer is ready.
 //
 // All methods are safe for concurrent use, but there must be only one Run or Deliver for the same peer at a time.

@@ -3,6 +3,7 @@ package outbox
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -39,38 +40,50 @@ type segmentOf struct {
 // new segment.
 type openSegment struct {
 	encoder *frame.Encoder
-	// defined has, for each reference whose labels are in the segment, its generation plus one.
-	defined []uint32
-	scratch []frame.SeriesDef
-	value   []byte
+	// local has the segment's own reference for each series whose labels are in it. They are consecutive, since the state of
+	// an encoder, a decoder and a delivery is as large as the highest index.
+	local      map[series.Ref]series.Ref
+	labelBytes int64 // of those series
+	frame      frame.Frame
+	value      []byte
 }
 
-func newOpenSegment() *openSegment { return &openSegment{encoder: frame.NewEncoder()} }
+func newOpenSegment() *openSegment {
+	return &openSegment{encoder: frame.NewEncoder(), local: map[series.Ref]series.Ref{}}
+}
+
+// labelsPerByte limits the uncompressed labels of a segment, as a multiple of Options.SegmentBytes. Its delivery holds them
+// in memory, and they can be thirty times as large as on disk.
+const labelsPerByte = 4
+
+// fullLocked reports whether the next frame needs a new segment.
+func (q *queue) fullLocked() bool {
+	most := q.outbox.opts.SegmentBytes
+	return q.mu.open == nil || q.mu.segments[len(q.mu.segments)-1].bytes >= most || q.mu.open.labelBytes >= labelsPerByte*most
+}
 
 // put writes a frame without syncing it.
 func (q *queue) put(f *frame.Frame, labels Labels) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if n := len(q.mu.segments); q.mu.open == nil || q.mu.segments[n-1].bytes >= q.outbox.opts.SegmentBytes {
+	if q.fullLocked() {
 		if err := q.rollLocked(); err != nil {
 			return err
 		}
 	}
 	seg, s := &q.mu.segments[len(q.mu.segments)-1], q.mu.open
-	own := *f
-	own.Series = s.define(f, labels)
 	next := extent{span: seg.with(spanOf(f)), bytes: seg.bytes}
 	if err := q.openGapLocked(next.from); err != nil {
 		return err
 	}
 	before := seg.bytes
-	err := s.encoder.Encode(&own, func(record []byte) error {
+	err := s.encoder.Encode(s.localize(f, labels), func(record []byte) error {
 		next.bytes += int64(len(record))
 		s.value = append(next.append(s.value[:0]), record...)
 		return q.outbox.db.Set(key(q.peer, seg.number, seg.records), s.value, pebble.NoSync)
 	})
 	if err != nil {
-		s.undefine(own.Series)
+		s.undefine()
 		return err
 	}
 	seg.records++
@@ -119,35 +132,39 @@ func (q *queue) rollLocked() error {
 	return nil
 }
 
-// define returns the definitions that a frame needs and the segment lacks.
-func (s *openSegment) define(f *frame.Frame, labels Labels) []frame.SeriesDef {
-	s.scratch = s.scratch[:0]
-	one := func(ref series.Ref) {
-		i := int(ref.Index())
-		if i >= len(s.defined) {
-			s.defined = append(s.defined, make([]uint32, i+1-len(s.defined))...)
+// localize returns f with the segment's own references, and with the definitions that the segment lacks. The result is
+// valid until the next call.
+func (s *openSegment) localize(f *frame.Frame, labels Labels) *frame.Frame {
+	last := s.frame
+	own := &s.frame
+	*own = *f
+	own.Series, own.Refs = last.Series[:0], last.Refs[:0]
+	own.Histograms, own.Exemplars = slices.Clone(f.Histograms), slices.Clone(f.Exemplars)
+	local := func(ref series.Ref) series.Ref {
+		to, ok := s.local[ref]
+		if !ok {
+			def := frame.SeriesDef{Ref: series.MakeRef(uint32(len(s.local)), 1), Labels: labels(ref)}
+			to, s.local[ref] = def.Ref, def.Ref
+			own.Series, s.labelBytes = append(own.Series, def), s.labelBytes+int64(len(def.Labels))
 		}
-		if s.defined[i] != ref.Generation()+1 {
-			s.defined[i] = ref.Generation() + 1
-			s.scratch = append(s.scratch, frame.SeriesDef{Ref: ref, Labels: labels(ref)})
-		}
+		return to
 	}
 	for _, ref := range f.Refs {
-		one(ref)
+		own.Refs = append(own.Refs, local(ref))
 	}
-	for i := range f.Histograms {
-		one(f.Histograms[i].Ref)
+	for i := range own.Histograms {
+		own.Histograms[i].Ref = local(own.Histograms[i].Ref)
 	}
-	for i := range f.Exemplars {
-		one(f.Exemplars[i].Ref)
+	for i := range own.Exemplars {
+		own.Exemplars[i].Ref = local(own.Exemplars[i].Ref)
 	}
-	return s.scratch
+	return own
 }
 
-func (s *openSegment) undefine(defs []frame.SeriesDef) {
-	for _, d := range defs {
-		s.defined[d.Ref.Index()] = 0
-	}
+// undefine forgets the definitions of the last frame, which was not written.
+func (s *openSegment) undefine() {
+	kept := uint32(len(s.local) - len(s.frame.Series))
+	maps.DeleteFunc(s.local, func(_, to series.Ref) bool { return to.Index() >= kept })
 }
 
 // spanOf returns the time range of a frame.

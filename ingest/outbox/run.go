@@ -64,7 +64,7 @@ func (d Destination) take(ctx context.Context, f *frame.Frame, labels Labels) er
 
 var errNoRoom = errors.New("no memory for a new series; retrying")
 
-// renumber replaces the references of a frame, which are from the time when it was buffered, by the present ones.
+// renumber replaces the references of a frame, which are those of its segment, by the present ones.
 func (d Destination) renumber(ctx context.Context, f *frame.Frame, labels Labels) error {
 	place := map[series.Ref]int{}
 	var sets []series.Labels
