@@ -12,13 +12,13 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Send delivers a frame and returns once the peer has it. The frame and the labels belong to the outbox, and are valid
-// during the call.
+// Send sends a frame to the peer. The frame and the labels belong to the outbox, and are valid during the call.
 type Send func(ctx context.Context, f *frame.Frame, labels Labels) error
 
-// Deliver delivers the buffered frames of a peer, the oldest first, until none are left, including those added meanwhile. The
-// error is that of send or of the context. Delivered frames may be delivered again.
-func (o *Outbox) Deliver(ctx context.Context, peer placement.NodeID, send Send) error {
+// deliver delivers the buffered frames of a peer, the oldest first, until none are left, including those added meanwhile.
+// settle returns once the peer has all frames that were sent. The error is that of send, settle or the context. Delivered
+// frames may be delivered again.
+func (o *Outbox) deliver(ctx context.Context, peer placement.NodeID, send Send, settle func(context.Context) error) error {
 	q := o.queue(peer)
 	for {
 		s, ok := q.first()
@@ -26,7 +26,7 @@ func (o *Outbox) Deliver(ctx context.Context, peer placement.NodeID, send Send) 
 			return nil
 		}
 		d := delivery{queue: q, segment: s, decoder: frame.NewDecoder()}
-		if err := d.run(ctx, send); err != nil {
+		if err := d.run(ctx, send, settle); err != nil {
 			return err
 		}
 	}
@@ -51,7 +51,7 @@ type delivery struct {
 }
 
 // run delivers the segment's frames and deletes it.
-func (d *delivery) run(ctx context.Context, send Send) error {
+func (d *delivery) run(ctx context.Context, send Send, settle func(context.Context) error) error {
 	for n := uint32(0); ; n++ {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -61,6 +61,9 @@ func (d *delivery) run(ctx context.Context, send Send) error {
 			return d.damaged(err)
 		}
 		if !ok {
+			if err := settle(ctx); err != nil {
+				return err
+			}
 			done, err := d.queue.finish(d.segment.number, n)
 			if done || err != nil {
 				return err
@@ -68,11 +71,9 @@ func (d *delivery) run(ctx context.Context, send Send) error {
 			n-- // The frame has been written by now.
 			continue
 		}
-		samples := float64(d.frame.Samples())
 		if err := send(ctx, &d.frame, d.labels); err != nil {
 			return err
 		}
-		d.queue.outbox.metrics.delivered.Add(samples)
 	}
 }
 

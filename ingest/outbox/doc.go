@@ -25,7 +25,7 @@
 // remains a gap with an end, until repair has closed it. So does that of an import that the peer has missed (Lose).
 //
 //	Put returns ─→ the frame is on disk, and so is the gap
-//	Deliver      ─→ oldest segment first; the last one gone, the gap closes
+//	Run          ─→ oldest segment first; the last one gone, the gap closes
 //	restart      ─→ the same gaps as before
 //
 // A corrupt outbox that can't be opened is replaced by a new one. Its content is unknown then, so all peers may lack any
@@ -43,7 +43,8 @@
 // # Delivery
 //
 // A buffered frame has the references of its segment. Run replaces them by the present ones, and sends the frame the same way
-// as a new one. It tries every second while the peer is ready.
+// as a new one. Several frames are in flight, and a segment is deleted only when the peer has stored all of them. Run tries every
+// second while the peer is ready.
 //
-// All methods are safe for concurrent use, but there must be only one Run or Deliver for the same peer at a time.
+// All methods are safe for concurrent use, but there must be only one Run for the same peer at a time.
 package outbox

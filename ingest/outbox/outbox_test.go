@@ -85,6 +85,11 @@ func (b *inbox) send(_ context.Context, f *frame.Frame, labels Labels) error {
 	return nil
 }
 
+// Deliver delivers the frames of a peer to a send that returns once the peer has its frame.
+func (o *Outbox) Deliver(ctx context.Context, peer placement.NodeID, send Send) error {
+	return o.deliver(ctx, peer, send, func(context.Context) error { return nil })
+}
+
 func TestDelivers(t *testing.T) {
 	o := openTest(t, vfs.NewMem())
 	defer o.Close()

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
@@ -22,7 +24,7 @@ type Destination struct {
 	// Refs appends to dst the present reference of each label set, or 0 if there is no memory for a new series.
 	Refs func(ctx context.Context, dst []series.Ref, sets []series.Labels) ([]series.Ref, error)
 	// Send sends a frame with such references, and calls done when the peer has stored it or is unavailable. If it returns an
-	// error, done is not called.
+	// error, done is not called. f is reused when Send returns.
 	Send func(f *frame.Frame, done func([]frame.Rejected, error)) error
 }
 
@@ -39,23 +41,67 @@ func (o *Outbox) Run(ctx context.Context, peer placement.NodeID, to Destination)
 		if !to.Ready() {
 			continue
 		}
-		if err := o.Deliver(ctx, peer, to.take); err != nil && ctx.Err() == nil {
+		w := window{to: to, delivered: o.metrics.delivered}
+		if err := o.deliver(ctx, peer, w.send, w.settle); err != nil && ctx.Err() == nil {
 			o.opts.Logger.Debug("Could not deliver all samples buffered for a node; retrying", "node", peer, "err", err)
 		}
 	}
 }
 
-// take sends a buffered frame, and returns when the peer has stored it.
-func (d Destination) take(ctx context.Context, f *frame.Frame, labels Labels) error {
-	if err := d.renumber(ctx, f, labels); err != nil {
+// A delivery has up to this many frames and samples in flight, and always one frame. With only one, it would wait for a sync
+// of the peer after each, and could be slower than the writes that the peer has missed. With many more, it would delay current
+// writes, which share the stream.
+const maxFramesInFlight, maxSamplesInFlight = 32, 32_000
+
+// window has the frames of one attempt at a delivery that the peer has not answered yet, the oldest first.
+type window struct {
+	to        Destination
+	delivered prometheus.Counter
+	pending   []pendingFrame
+	samples   int
+}
+
+type pendingFrame struct {
+	samples int
+	stored  chan error
+}
+
+// send sends a buffered frame as soon as there is room for it. The error may be that of an earlier frame.
+func (w *window) send(ctx context.Context, f *frame.Frame, labels Labels) error {
+	for len(w.pending) >= maxFramesInFlight || len(w.pending) > 0 && w.samples+f.Samples() > maxSamplesInFlight {
+		if err := w.awaitOldest(ctx); err != nil {
+			return err
+		}
+	}
+	if err := w.to.renumber(ctx, f, labels); err != nil {
 		return err
 	}
-	stored := make(chan error, 1)
-	if err := d.Send(f, func(_ []frame.Rejected, err error) { stored <- err }); err != nil {
+	p := pendingFrame{f.Samples(), make(chan error, 1)}
+	if err := w.to.Send(f, func(_ []frame.Rejected, err error) { p.stored <- err }); err != nil {
 		return err
 	}
+	w.pending, w.samples = append(w.pending, p), w.samples+p.samples
+	return nil
+}
+
+// settle returns when the peer has stored all frames.
+func (w *window) settle(ctx context.Context) error {
+	for len(w.pending) > 0 {
+		if err := w.awaitOldest(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *window) awaitOldest(ctx context.Context) error {
+	oldest := w.pending[0]
+	w.pending, w.samples = w.pending[1:], w.samples-oldest.samples
 	select {
-	case err := <-stored:
+	case err := <-oldest.stored:
+		if err == nil {
+			w.delivered.Add(float64(oldest.samples))
+		}
 		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)

@@ -3,8 +3,10 @@ package outbox
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -95,4 +97,47 @@ func TestRun(t *testing.T) {
 		running.Wait()
 		require.Equal(t, want, got)
 	})
+}
+
+// A limited number of frames and samples is in flight. A segment stays until the peer has stored its last frame.
+func TestRunKeepsFramesInFlight(t *testing.T) {
+	const frames = maxFramesInFlight + 8
+	for samples, inFlight := range map[int]int{1: maxFramesInFlight, maxSamplesInFlight / 4: 4, maxSamplesInFlight + 1: 1} {
+		bubble.Test(t, func(t *testing.T) {
+			o := openTest(t, vfs.NewMem())
+			defer o.Close()
+			for i := range int64(frames) {
+				require.NoError(t, o.Put(peer(1), frameAt(i, slices.Repeat([]series.Ref{1}, samples)...), labelsOf))
+			}
+			sent := make(chan func([]frame.Rejected, error), frames)
+			to := Destination{
+				Ready: func() bool { return true },
+				Refs: func(_ context.Context, dst []series.Ref, _ []series.Labels) ([]series.Ref, error) {
+					return append(dst, 7), nil
+				},
+				Send: func(_ *frame.Frame, done func([]frame.Rejected, error)) error {
+					sent <- done
+					return nil
+				},
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			var running sync.WaitGroup
+			defer running.Wait()
+			defer cancel()
+			running.Go(func() { o.Run(ctx, peer(1), to) })
+			for _, last := range []error{errors.New("the peer is unavailable"), nil} {
+				time.Sleep(interval)
+				synctest.Wait()
+				require.Len(t, sent, inFlight)
+				for range frames - 1 {
+					(<-sent)(nil, nil)
+				}
+				synctest.Wait()
+				require.True(t, o.Keeps(peer(1)))
+				(<-sent)(nil, last)
+				synctest.Wait()
+				require.Equal(t, last != nil, o.Keeps(peer(1)))
+			}
+		})
+	}
 }
