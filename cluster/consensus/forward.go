@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -111,7 +112,7 @@ func (g *Group) Forwarded(ctx context.Context, request []byte) ([]byte, error) {
 		}
 		var result []byte
 		if err = g.check(state, command); err == nil {
-			result, err = g.apply(ctx, d.Rest)
+			result, err = g.apply(ctx, bytes.Clone(d.Rest)) // Raft keeps the entry.
 		}
 		return appendResponse(nil, result, g.count(err)), nil
 	case progress:

@@ -31,7 +31,7 @@
 // A message is split into parts of up to 64 KiB, so that the streams of a link take turns. A stream may only send as
 // many bytes as the other node has given it credit for, and receiving messages gives credit back. So a slow receiver
 // only delays its own stream, and the reader of a link never blocks. A peer can make a node buffer at most one window
-// per stream.
+// per stream. The buffers of served streams and the requests of Unary handlers come from a pool.
 //
 // # Writing
 //

@@ -64,10 +64,19 @@ type ClientStream interface {
 type Handler func(ctx context.Context, from Identity, s Stream) error
 
 // Unary returns the Handler for a method with one message in each direction, as Call expects. f must not keep a
-// reference to req.
+// reference to req: its memory is reused for other requests.
 func Unary(f func(ctx context.Context, from Identity, req []byte) ([]byte, error)) Handler {
 	return func(ctx context.Context, from Identity, s Stream) error {
-		req, err := s.Recv(nil)
+		var req []byte
+		var err error
+		own, isOwn := s.(*stream)
+		if isOwn {
+			pool := &own.link.t.buffers
+			req, err = own.recv(nil, pool)
+			defer pool.put(req) // The response may refer to it.
+		} else {
+			req, err = s.Recv(nil)
+		}
 		if errors.Is(err, io.EOF) {
 			return &Error{Invalid, "a request without a message"}
 		}
@@ -78,8 +87,8 @@ func Unary(f func(ctx context.Context, from Identity, req []byte) ([]byte, error
 		if err != nil {
 			return err
 		}
-		if corked, ok := s.(*stream); ok {
-			return corked.send(resp, writeWithNext) // It is sent together with the status.
+		if isOwn {
+			return own.send(resp, writeWithNext) // It is sent together with the status.
 		}
 		return s.Send(resp)
 	}

@@ -122,6 +122,7 @@ func (s *stream) abort(err *Error) {
 func (s *stream) finish() bool {
 	s.mu.Lock()
 	s.mu.over = true
+	s.link.t.buffers.put(s.mu.in)
 	s.mu.in, s.mu.head = nil, 0
 	gone, stop := s.mu.gone, s.mu.stop
 	s.mu.Unlock()
@@ -258,6 +259,9 @@ func (s *stream) arrived(last bool, body []byte) error {
 		s.mu.in = s.mu.in[:copy(s.mu.in, s.mu.in[s.mu.head:])]
 		s.mu.head = 0
 	}
+	if s.cancel != nil {
+		s.mu.in = s.link.t.buffers.grow(s.mu.in, 4+len(body))
+	}
 	s.mu.in = append(binary.LittleEndian.AppendUint32(s.mu.in, word), body...)
 	s.mu.Unlock()
 	notify(s.readable)
@@ -312,14 +316,16 @@ func (s *stream) canceled(why *Error) {
 }
 
 // Recv implements Stream.
-func (s *stream) Recv(dst []byte) ([]byte, error) {
-	dst = dst[:0]
+func (s *stream) Recv(dst []byte) ([]byte, error) { return s.recv(dst[:0], nil) }
+
+// recv appends the next message to dst. With a pool, it takes larger buffers from there.
+func (s *stream) recv(dst []byte, pool *buffers) ([]byte, error) {
 	begun := false
 	for {
 		s.mu.Lock()
 		for s.mu.head < len(s.mu.in) {
 			var last bool
-			if dst, last = s.partLocked(dst); !last {
+			if dst, last = s.partLocked(dst, pool); !last {
 				begun = true
 				continue
 			}
@@ -338,14 +344,17 @@ func (s *stream) Recv(dst []byte) ([]byte, error) {
 }
 
 // partLocked appends the next part to dst.
-func (s *stream) partLocked(dst []byte) (_ []byte, last bool) {
+func (s *stream) partLocked(dst []byte, pool *buffers) (_ []byte, last bool) {
 	word := binary.LittleEndian.Uint32(s.mu.in[s.mu.head:])
 	begin := s.mu.head + 4
 	s.mu.head = begin + int(word/2)
 	s.mu.owed += int(word/2) + partCost
 	part := s.mu.in[begin:s.mu.head]
+	if pool != nil {
+		dst = pool.grow(dst, len(part))
+	}
 	if cap(dst) == 0 && begin == 4 && s.mu.head == len(s.mu.in) && len(part) > cap(s.mu.in)/2 {
-		// The part fills the buffer, as in most unary calls. Hand the buffer over instead of copying it.
+		// The part fills the buffer, as in most small unary calls. Hand the buffer over instead of copying it.
 		s.mu.in, s.mu.head = nil, 0
 		return part, word%2 == 1
 	}

@@ -29,6 +29,7 @@ type Transport struct {
 	links    linkSet // accepted links
 	running  atomic.Int64
 	serving  sync.WaitGroup // goroutines of accepted connections
+	buffers  buffers
 
 	listening chan struct{} // closed when addr is set, or Run has ended
 	addr      net.Addr
