@@ -13,8 +13,9 @@
 // one does the Writer get the labels from the decoder, check and sort them, and call the Store.
 //
 // In a large cluster most series belong to other nodes. They are never cached, so the Writer reads and checks their labels
-// each time, and passes them to the Forwarder. If the Store refuses a frame because a shard has moved, the Writer drops the
-// cached references of the batch and routes it again.
+// each time, and passes them to the Forwarder. A PlainLabeler makes that cheap for labels that are short and already sorted.
+// If the Store refuses a frame because a shard has moved, the Writer drops the cached references of the batch and routes it
+// again.
 //
 // Labels that a request shares between series are expanded in pieces of at most 4 MiB, which are charged to the memory of
 // writes in progress. A request whose labels are too large in total is refused before its first piece is stored.

@@ -16,6 +16,9 @@ type Elector interface {
 	// Origin returns the origin of a series, and its labels without the one that only identifies the sender. It may reorder
 	// pairs. Senders of different scopes never compete with each other.
 	Origin(pairs []series.Pair, scope ScopeID) ([]series.Pair, Origin, error)
+	// OriginLabels returns the names of the only labels that Origin looks at. It removes no other label than replica, and a
+	// series without that has no origin.
+	OriginLabels() (cluster, replica string)
 	// Judge decides about the samples of an origin in a batch. It may wait for other nodes.
 	Judge(ctx context.Context, o Origin) Verdict
 	// Took is called with the outcome for an origin before the samples are stored.

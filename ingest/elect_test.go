@@ -50,6 +50,8 @@ func (e *elector) Origin(ps []series.Pair, _ ingest.ScopeID) ([]series.Pair, ing
 	return ps, 0, nil
 }
 
+func (*elector) OriginLabels() (cluster, replica string) { return "", "from" }
+
 func (e *elector) Judge(_ context.Context, o ingest.Origin) ingest.Verdict {
 	e.asked++
 	name, ok := e.names[o]

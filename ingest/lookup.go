@@ -63,13 +63,18 @@ func (w *Writer) resolve(ctx context.Context, b *Batch, s *scratch, age uint32) 
 		m.index = make(map[series.Fingerprint]int)
 	}
 	lim := w.opts.Guard.LabelLimits()
+	plain := w.plainReader(b, s, lim)
 	expanded, checked := int64(0), false
 	for i := range b.Runs {
 		if run := &b.Runs[i]; s.refs[i] != 0 || run.empty() && run.Reason == 0 { // Metadata alone creates no series.
 			continue
 		}
-		valid := w.read(b, s, i, lim)
-		n := labelBytes(m.pairs)
+		set := w.readPlain(&plain, b, s, i)
+		valid, n := true, len(set)
+		if set == nil {
+			valid = w.read(b, s, i, lim)
+			n = labelBytes(m.pairs)
+		}
 		if expanded += int64(n); !checked && expanded > labelPieceBytes/2 { // Before the first piece is stored.
 			checked = true
 			if err := checkExpansion(b, s, i, expanded, lim.BatchBytes); err != nil {
@@ -79,10 +84,13 @@ func (w *Writer) resolve(ctx context.Context, b *Batch, s *scratch, age uint32) 
 		if !valid {
 			continue
 		}
-		if err := w.makeRoom(ctx, b, s, n, age); err != nil {
-			return err
+		if set == nil {
+			if err := w.makeRoom(ctx, b, s, n, age); err != nil {
+				return err
+			}
+			set = appendLabels(m.text[len(m.text):], m.pairs)
 		}
-		w.add(ctx, b, s, i)
+		w.add(ctx, b, s, i, set)
 	}
 	return w.lookUp(ctx, b, s, age)
 }
@@ -150,12 +158,11 @@ func (w *Writer) read(b *Batch, s *scratch, i int, lim LabelLimits) bool {
 	return why == 0
 }
 
-// add adds run i, whose labels were read last, to the misses or to the runs to forward.
-func (w *Writer) add(ctx context.Context, b *Batch, s *scratch, i int) {
+// add adds run i to the misses or to the runs to forward. Its labels must be right behind the end of the arena's current block.
+func (w *Writer) add(ctx context.Context, b *Batch, s *scratch, i int, set series.Labels) {
 	m := &s.miss
 	from := len(m.text)
-	m.text = appendLabels(m.text, m.pairs)
-	set := series.Labels(m.text[from:len(m.text):len(m.text)])
+	m.text, set = m.text[:from+len(set)], slices.Clip(set)
 	fp := set.Fingerprint()
 	remote := s.isRemote != nil && s.isRemote(fp)
 	switch {

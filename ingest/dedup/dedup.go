@@ -123,6 +123,11 @@ func (e *Elections) Origin(pairs []series.Pair, id ingest.ScopeID) ([]series.Pai
 	return pairs, n, nil
 }
 
+// OriginLabels implements ingest.Elector.
+func (e *Elections) OriginLabels() (cluster, replica string) {
+	return e.opts.ClusterLabel, e.opts.ReplicaLabel
+}
+
 // Judge implements ingest.Elector.
 func (e *Elections) Judge(ctx context.Context, o ingest.Origin) ingest.Verdict {
 	s, ok := e.origins.sender(o)

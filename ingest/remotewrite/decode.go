@@ -192,6 +192,15 @@ func (d *decoder) AppendPairs(dst []series.Pair, run int) ([]series.Pair, error)
 	return d.pairs2(dst, from[at.from:at.to])
 }
 
+// AppendPlain implements ingest.PlainLabeler.
+func (d *decoder) AppendPlain(dst []byte, run int) (_ []byte, ok bool) {
+	b := d.bytes(d.raw[run])
+	if d.version == v1 {
+		return plain1(dst, b)
+	}
+	return d.plain2(dst, b)
+}
+
 // gather collects a run's label bytes. Adjacent pieces are not copied.
 type gather struct {
 	at    rawLabels

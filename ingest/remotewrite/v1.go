@@ -183,6 +183,21 @@ func pairs1(dst []series.Pair, b []byte) ([]series.Pair, error) {
 	return dst, nil
 }
 
+// plain1 is pairs1 for AppendPlain.
+func plain1(dst, b []byte) (_ []byte, ok bool) {
+	for n := 0; len(b) > 0; n++ {
+		p, size := shortLabel(b)
+		if size == 0 || n == maxPairs {
+			return dst, false
+		}
+		if dst, ok = ingest.AppendPlainPair(dst, p.Name, p.Value); !ok {
+			return dst, false
+		}
+		b = b[size:]
+	}
+	return dst, true
+}
+
 // shortLabel reads a Label field of less than 128 bytes that has a name and then a value, as nearly all do. The size is 0 for
 // any other field. A node reads the labels of every sample that it forwards, so this is a hot path.
 func shortLabel(b []byte) (p series.Pair, size int) {

@@ -230,6 +230,24 @@ func (d *decoder) pairs2(dst []series.Pair, b []byte) ([]series.Pair, error) {
 	return dst, nil
 }
 
+// plain2 is pairs2 for AppendPlain.
+func (d *decoder) plain2(dst, b []byte) (_ []byte, ok bool) {
+	for i, n := 0, 0; i < len(b); n++ {
+		name, end := protobuf.Uint32(b, i)
+		if end < 0 || end >= len(b) || n == maxPairs {
+			return dst, false
+		}
+		var value uint32
+		if value, i = protobuf.Uint32(b, end); i < 0 || int(max(name, value)) >= len(d.symbols) {
+			return dst, false
+		}
+		if dst, ok = ingest.AppendPlainPair(dst, d.text(name), d.text(value)); !ok {
+			return dst, false
+		}
+	}
+	return dst, true
+}
+
 func (d *decoder) ref(b []byte, i int) (ref uint32, end int, err error) {
 	u, end, err := protobuf.Varint(b, i)
 	if err != nil {
