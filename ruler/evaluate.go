@@ -393,7 +393,10 @@ func (e *evaluation) alerting(ctx context.Context, res *result, vector promql.Ve
 			return nil, err
 		}
 	}
-	step := alert.Rule{For: r.For, KeepFiringFor: r.KeepFiringFor, Limit: e.group.Limit, Hold: e.coverage.hold, HoldBefore: e.coverage.holdBefore, Away: e.coverage.away}
+	step := alert.Rule{
+		For: r.For, KeepFiringFor: r.KeepFiringFor, Limit: e.group.Limit,
+		Hold: e.coverage.hold, HoldBefore: e.coverage.holdBefore, HoldFiring: e.coverage.backlog, Away: e.coverage.away,
+	}
 	if res.alerts, err = alert.Step(step, e.at, found, before); err != nil {
 		return nil, err
 	}

@@ -29,10 +29,10 @@ type watch struct {
 	evened time.Time            // when loads were last evened out, or the start of this leadership
 }
 
-// progress of a group: its last timestamp, and the lease of its evaluations.
+// progress of a group: its last timestamp, its first deferred one, and the lease of its evaluations.
 type progress struct {
-	at    int64
-	lease uint64
+	at, deferred int64
+	lease        uint64
 }
 
 // lead assigns groups to nodes and tracks outages while this node is the leader, until ctx ends.
@@ -77,7 +77,7 @@ func (w *watch) stalls(r *Ruler, view *ledger.View, members []assign.Member) []a
 	allowed := map[string]time.Duration{} // time without progress, for nodes with overdue groups
 	waiting := !r.goesOn(view, now.UnixMilli())
 	for _, g := range view.Groups {
-		if p := (progress{g.At, g.Lease}); w.seen[g.Key] != p {
+		if p := (progress{g.At, g.Deferred, g.Lease}); w.seen[g.Key] != p {
 			w.seen[g.Key] = p
 			w.moved[g.Node] = now
 		}

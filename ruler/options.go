@@ -103,9 +103,10 @@ type Options struct {
 	Resend time.Duration
 	// CatchUp is how late a missed evaluation is still made up for; default 1 hour.
 	CatchUp time.Duration
-	// Grace is the maximum time to wait for samples after an outage, and how long alerts whose series are missing are held;
-	// default 5 minutes, which is the lookback of queries.
-	Grace time.Duration
+	// Grace is how long to wait for samples after an outage, and how long alerts whose series are missing are held; default 5
+	// minutes, which is the lookback of queries. A backlog that keeps advancing extends both, unless GraceIsLimit is set.
+	Grace        time.Duration
+	GraceIsLimit bool
 	// Timeout of a rule's evaluation; default 2 minutes, as for queries.
 	Timeout time.Duration
 	// Patience is how long temporary errors of an evaluation are retried; default 1 minute.

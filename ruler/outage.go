@@ -20,6 +20,8 @@ import (
 //	                                                                                │ recording rules: from the oldest sample on
 //	                                                                                │ alerts: after End
 //
+// If senders are still behind by then, the wait goes on: see backlog.go.
+//
 // The leader detects an outage by comparing the last heartbeat in the ledger, its own or an evaluation, with the times since
 // when the nodes can ingest. If any node could ingest all the time there was no outage: evaluations are late because of a
 // failover or a lost quorum, and all of them are made up for.
@@ -67,7 +69,7 @@ func (r *Ruler) watchArrivals(ctx context.Context) {
 				whole = now
 			}
 			if all || now.Sub(whole) > answers {
-				r.say(ctx, judge(time.Now().UnixMilli(), view, report, r.opts.Grace))
+				r.say(ctx, view.Waiting(), judge(time.Now().UnixMilli(), view, report, gracePeriod{r.opts.Grace, r.opts.GraceIsLimit}))
 			}
 		}
 		select {
@@ -94,8 +96,8 @@ func (r *Ruler) arrivals(ctx context.Context, o *ledger.Outage) (_ arrival.Repor
 	return report, all
 }
 
-// say proposes the command that judge returned.
-func (r *Ruler) say(ctx context.Context, c *ledger.Command) {
+// say proposes the command that judge returned. waiting is the outage that was not over before, if any.
+func (r *Ruler) say(ctx context.Context, waiting *ledger.Outage, c *ledger.Command) {
 	if c == nil {
 		return
 	}
@@ -109,6 +111,11 @@ func (r *Ruler) say(ctx context.Context, c *ledger.Command) {
 	case o == nil:
 	case o.Over != 0:
 		r.opts.Logger.Info("Resumed rule evaluation after an outage", "from", time.UnixMilli(o.Begin).UTC(), "to", time.UnixMilli(o.End).UTC(), "samples", o.Samples != 0)
+	case o.Resumed != 0 && waiting != nil && o.End == waiting.End:
+		if waiting.Resumed == 0 {
+			r.opts.Logger.Warn("Senders are still catching up after an outage; until they have, no alert resolves and recording rules are deferred",
+				"from", time.UnixMilli(o.Begin).UTC(), "to", time.UnixMilli(o.End).UTC())
+		}
 	case o.Samples == 0:
 		r.opts.Logger.Info("No node could ingest samples for a while; rule evaluation waits for the samples that senders have buffered",
 			"from", time.UnixMilli(o.Begin).UTC(), "to", time.UnixMilli(o.End).UTC())
@@ -116,7 +123,7 @@ func (r *Ruler) say(ctx context.Context, c *ledger.Command) {
 }
 
 // judge returns what the leader has to record, nil if nothing.
-func judge(now int64, v *ledger.View, a arrival.Report, grace time.Duration) *ledger.Command {
+func judge(now int64, v *ledger.View, a arrival.Report, grace gracePeriod) *ledger.Command {
 	lived, waiting := v.Lived(now+setBack.Milliseconds()), v.Waiting()
 	since := a.Since
 	if now-lived > silent.Milliseconds() {
@@ -124,15 +131,15 @@ func judge(now int64, v *ledger.View, a arrival.Report, grace time.Duration) *le
 	}
 	if lived != 0 && since > lived {
 		o := ledger.Outage{Begin: lived, End: since}
-		if waiting != nil { // Nothing has been evaluated since.
-			o.Begin = min(o.Begin, waiting.Begin)
+		if waiting != nil { // Nothing has been recorded since, and the same backlog is still to arrive.
+			o.Begin, o.Resumed, o.Mixed = min(o.Begin, waiting.Begin), waiting.Resumed, waiting.Mixed
 		}
 		if v.Alive.Quiet && a.Recent == 0 {
 			o.Over = max(now, since) // There are no senders, so none has buffered samples.
 		}
 		return &ledger.Command{Outage: &o}
 	}
-	quiet := nothingComes(now, v.Alive.Quiet, a)
+	quiet := waiting == nil && nothingComes(now, v.Alive.Quiet, a) // A backlog may have no new samples.
 	if v.Alive.At < a.Newest || v.Alive.Quiet != quiet || now-lived >= signs.Milliseconds() {
 		return &ledger.Command{Alive: &ledger.Alive{At: now, Quiet: quiet}}
 	}
@@ -143,10 +150,7 @@ func judge(now int64, v *ledger.View, a arrival.Report, grace time.Duration) *le
 	if o.Samples == 0 || a.Oldest != 0 && a.Oldest < o.Samples {
 		o.Samples = a.Oldest
 	}
-	if haveCome(now, o, a.Last, grace) {
-		o.Over = now
-	}
-	if o == *waiting {
+	if o = withBacklog(now, o, a, grace); o == *waiting {
 		return nil
 	}
 	return &ledger.Command{Outage: &o}
@@ -162,17 +166,23 @@ func nothingComes(now int64, quiet bool, a arrival.Report) bool {
 	return now-last >= quietAfter.Milliseconds()
 }
 
-// haveCome reports whether the samples of an outage are considered complete: none has arrived for as long as the outage
-// lasted, within limits, or grace is over.
-func haveCome(now int64, o ledger.Outage, last int64, grace time.Duration) bool {
-	quiet := min(max(o.End-o.Begin, arrives.Milliseconds()), longestQuiet.Milliseconds())
-	return now-max(last, o.End) >= quiet || now-o.End >= grace.Milliseconds() || o.End > now+setBack.Milliseconds()
-}
-
 // goesOn reports whether groups may be evaluated: according to the leader nodes have ingested samples since this node
 // started, and the buffered samples of an outage have arrived.
 func (r *Ruler) goesOn(v *ledger.View, now int64) bool {
-	return !r.knowsOutages() || v.Waiting() == nil && r.isTold(v, now) && now-v.Lived(now+setBack.Milliseconds()) <= silent.Milliseconds()
+	return !r.knowsOutages() || v.Waiting() == nil && r.isCurrent(v, now)
+}
+
+// isCurrent reports whether the ledger has all outages up to now.
+func (r *Ruler) isCurrent(v *ledger.View, now int64) bool {
+	return r.isTold(v, now) && now-v.Lived(now+setBack.Milliseconds()) <= silent.Milliseconds()
+}
+
+// mayRun is goesOn for one group, which may go ahead of a backlog.
+func (u *runner) mayRun(v *ledger.View, now time.Time) bool {
+	if o := v.Waiting(); o != nil && u.goesAhead(o) {
+		return u.isCurrent(v, now.UnixMilli())
+	}
+	return u.goesOn(v, now.UnixMilli())
 }
 
 // AwaitsSamples reports whether this cluster lacks samples up to a time, in Unix milliseconds, because of an outage: its rules
@@ -186,10 +196,10 @@ func (r *Ruler) AwaitsSamples(at int64) bool {
 		return now-r.opts.Log.Since(now) < outage.Milliseconds()
 	}
 	view, _ := r.opts.Ledger.View()
-	latest := now + setBack.Milliseconds()
-	if !r.isTold(view, now) || now-view.Lived(latest) > silent.Milliseconds() {
+	if !r.isCurrent(view, now) {
 		return true
 	}
+	latest := now + setBack.Milliseconds()
 	return slices.ContainsFunc(view.Outages, func(o ledger.Outage) bool { return o.End <= latest && lacksSamples(o, at) })
 }
 
@@ -216,19 +226,16 @@ func (r *Ruler) isTold(v *ledger.View, now int64) bool {
 	return last >= r.opts.Log.Since(now)
 }
 
-// awaitSamples waits until groups may be evaluated, and returns false when ctx has ended. Meanwhile it repeats firing
-// alerts.
-func (u *runner) awaitSamples(ctx context.Context) bool {
-	var told time.Time
+// await waits for a condition on the ledger, and returns false when ctx has ended. Meanwhile it repeats firing alerts.
+func (u *runner) await(ctx context.Context, holds func(*ledger.View, time.Time) bool) bool {
 	for {
 		view, changed := u.opts.Ledger.View()
 		now := time.Now()
-		if u.goesOn(view, now.UnixMilli()) {
+		if holds(view, now) {
 			return ctx.Err() == nil
 		}
-		if u.isTold(view, now.UnixMilli()) && now.Sub(told) >= u.opts.Resend {
-			u.tellAgain()
-			told = now
+		if u.isTold(view, now.UnixMilli()) {
+			u.resend()
 		}
 		timer := time.NewTimer(time.Second)
 		select {
@@ -249,10 +256,15 @@ type coverage struct {
 	hold bool
 	// holdBefore keeps alerts that were active before that time.
 	holdBefore int64
-	away       []alert.Span // outages, in which no alert could be evaluated
+	// backlog is set while senders are behind. It keeps firing alerts, and leaves out the rules that missing series would affect.
+	backlog bool
+	away    []alert.Span // outages, in which no alert could be evaluated
 }
 
 func (s *coverage) has(r *rules.Rule) bool {
+	if s.backlog && !firesEarly(*r) {
+		return false
+	}
 	if r.Kind == rules.Alerting {
 		return !s.noAlerts
 	}
@@ -304,8 +316,8 @@ func coverageAt(outages []ledger.Outage, looks int64, grace time.Duration, quiet
 	return s
 }
 
-// afterOutages returns the first timestamp from at on at which any rule is evaluated, or which is outside of outages.
-func (u *runner) afterOutages(at int64) int64 {
+// firstCovered returns the first timestamp from at on at which any rule of these kinds is evaluated, or which is outside of outages.
+func (u *runner) firstCovered(at int64, kinds ...rules.Kind) int64 {
 	outages := u.outages()
 	if len(outages) == 0 {
 		return at
@@ -313,7 +325,7 @@ func (u *runner) afterOutages(at int64) int64 {
 	first, end := at, outages[len(outages)-1].End
 	for at <= end {
 		s := u.coverage(at, false)
-		if slices.ContainsFunc(u.group.Rules, func(r rules.Rule) bool { return s.has(&r) }) {
+		if slices.ContainsFunc(u.group.Rules, func(r rules.Rule) bool { return slices.Contains(kinds, r.Kind) && s.has(&r) }) {
 			break
 		}
 		at = u.group.Next(at)

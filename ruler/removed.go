@@ -111,7 +111,7 @@ func (r *Ruler) reached(view *ledger.View) map[output]int64 {
 		}
 		for i := range p.group.Rules {
 			for _, w := range outputs(g.Key.Owner, &p.group.Rules[i]) {
-				at := g.At - p.group.QueryOffset.Milliseconds()
+				at := min(g.At, g.Recorded()) - p.group.QueryOffset.Milliseconds()
 				if before, ok := all[w]; ok {
 					at = min(at, before)
 				}

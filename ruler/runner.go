@@ -1,6 +1,7 @@
 package ruler
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/prometheus/prometheus/promql"
 
 	"github.com/barograph-db/barograph/ruler/alert"
+	"github.com/barograph-db/barograph/ruler/arrival"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/backoff"
@@ -31,6 +33,7 @@ type runner struct {
 	since  int64 // time after which timestamps begin
 	backup int64 // see ledger.Group.Restored
 	memory memory
+	told   time.Time // when resend last repeated the alerts
 	hold   time.Time // alerts that are not found are kept until then
 	// slow is the total duration of the latest evaluations in a row that each took longer than the interval.
 	slow time.Duration
@@ -41,13 +44,19 @@ type runner struct {
 	relabelled int64
 
 	labelCheck labelCheck
+
+	deferred int64 // see ledger.Group.Deferred
+	// recorders is the result of inputGroups for the groups that shape identifies, and inputs has their progress.
+	recorders []*rules.Group
+	shape     <-chan struct{}
+	inputs    map[rules.Key]position
 }
 
 // newRunner continues at the ledger's last timestamp. before is the runner of the group's previous text, if it ran on this
 // node.
 func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 	u := &runner{
-		Ruler: r, group: p.group, lease: g.Lease, edit: g.Edit, at: g.At, since: g.Since, backup: g.Restored,
+		Ruler: r, group: p.group, lease: g.Lease, edit: g.Edit, at: g.At, since: g.Since, backup: g.Restored, deferred: g.Deferred,
 		expand:     r.expander(p.group, p.settings.ExternalLabels),
 		labelCheck: labelCheck{label: p.settings.RegionLabel, warned: map[rules.ID]bool{}},
 		memory:     r.remember(g, before),
@@ -56,7 +65,7 @@ func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 		u.hold, u.forced, u.relabelled = before.hold, before.forced, before.relabelled
 	}
 	if t := &r.opts.Takeover; t.concerns(u.at, u.since) { // What the ledger may have is of a time before the other cluster.
-		u.since, u.memory.alerts = max(u.since, t.At), map[rules.ID][]*alert.Alert{}
+		u.since, u.deferred, u.memory.alerts = max(u.since, t.At), 0, map[rules.ID][]*alert.Alert{}
 	}
 	u.fresh = before == nil || before.fresh || before.lease != g.Lease
 	if now := time.Now(); !r.knowsOutages() && g.At != 0 && now.Sub(time.UnixMilli(p.group.Next(g.At))) > outage {
@@ -68,25 +77,43 @@ func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 // run evaluates until ctx ends. An evaluation that has finished by then is still committed and its alerts are sent, until
 // all ends: no other node would send them before they are due again.
 func (u *runner) run(ctx, all context.Context) {
-	for u.awaitSamples(ctx) {
+	for u.await(ctx, u.mayRun) {
 		u.catchUp()
 		now := time.Now().UnixMilli()
 		back := max(u.at, u.since) > now+setBack.Milliseconds()
 		if back {
 			u.goBack(now)
 		}
-		at := u.next(now)
-		if !backoff.Sleep(ctx, time.Until(u.due(u.group, at))) {
+		view, _ := u.opts.Ledger.View()
+		backlog := view.Waiting()
+		if backlog == nil && u.deferred != 0 && u.at != 0 {
+			if !u.recordDeferred(ctx, all) {
+				return
+			}
+			continue
+		}
+		first := u.next(now)
+		at := u.firstCovered(first, rules.Alerting, rules.Recording)
+		if backlog != nil {
+			at = u.firstCovered(at, rules.Alerting)
+		}
+		if !backoff.Sleep(ctx, time.Until(u.due(u.group, at))) || !u.awaitRecorded(ctx, at) {
 			return
 		}
 		if time.Until(u.due(u.group, at)) > setBack { // The clock was just set back.
 			continue
 		}
-		if view, _ := u.opts.Ledger.View(); !u.goesOn(view, time.Now().UnixMilli()) { // The process was suspended.
-			continue
+		if view, _ := u.opts.Ledger.View(); !u.mayRun(view, time.Now()) || (view.Waiting() == nil) != (backlog == nil) {
+			continue // The process was suspended, or the backlog has arrived.
 		}
 		e := u.evaluation(at)
-		e.out.Back = back
+		e.out.Back, e.out.Deferred, e.coverage.backlog = back, u.deferred, u.deferred != 0
+		if backlog != nil {
+			e.coverage.backlog, e.coverage.holdBefore = true, backlog.End
+			if u.records() {
+				e.out.Deferred = cmp.Or(u.deferred, first)
+			}
+		}
 		if !u.evaluateInTurn(ctx, e) || !u.commit(all, e) {
 			return
 		}
@@ -102,7 +129,7 @@ func (u *runner) run(ctx, all context.Context) {
 func (u *runner) catchUp() {
 	view, _ := u.opts.Ledger.View()
 	if g := view.Group(u.group.Key); g != nil && g.Lease == u.lease && g.Edit == u.edit && g.At > u.at {
-		u.at, u.backup, u.memory.alerts, u.memory.continues = g.At, g.Restored, maps.Clone(g.Alerts), continuing(g)
+		u.at, u.deferred, u.backup, u.memory.alerts, u.memory.continues = g.At, g.Deferred, g.Restored, maps.Clone(g.Alerts), continuing(g)
 	}
 }
 
@@ -116,13 +143,12 @@ func (u *runner) goBack(now int64) {
 	u.opts.Logger.Warn("The last evaluation of a rule group is in the future, from a clock that ran ahead; continuing from now", "group", u.group.Key.String(),
 		"evaluated", time.UnixMilli(u.at).UTC())
 	u.memory.alerts = alert.SetBack(u.memory.alerts, u.at, u.group.Next(now))
-	u.at, u.since = u.group.At(now), 0
+	u.at, u.since, u.deferred = u.group.At(now), 0, 0
 }
 
 const (
-	// arrives is how late a sample may arrive for rules to see it. Senders buffer incomplete requests: a Prometheus does for
-	// 5 s.
-	arrives = 8 * time.Second
+	// arrives is how late a sample may arrive for rules to see it.
+	arrives = arrival.Delay
 	// beat is the interval at which evaluations start, each at the first multiple after it is due. So groups write and
 	// propose at the same moments, on all nodes, and these are batched.
 	beat = 250 * time.Millisecond
@@ -158,18 +184,30 @@ func (u *runner) tellAgain() {
 	u.notify(all)
 }
 
+// resend repeats the alerts at the usual interval while the alerting rules are not evaluated.
+func (u *runner) resend() {
+	if now := time.Now(); now.Sub(u.told) >= u.opts.Resend {
+		u.tellAgain()
+		u.told = now
+	}
+}
+
 // tooSlow reports whether to skip timestamps because the group does not keep up with its interval. Evaluations that are slow
 // only because nodes died are made up for.
 func (u *runner) tooSlow() bool { return u.slow > 3*max(u.group.Interval, outage) }
 
-// next returns the timestamp to be evaluated.
+// next returns the next timestamp that is not skipped for being late. The wait for the samples of an outage does not make it late.
 func (u *runner) next(now int64) int64 {
 	last := max(u.at, u.since)
 	if last == 0 {
 		return u.group.Next(now)
 	}
 	next, first := u.group.Next(last), u.group.Next(last)
-	if oldest := now - u.opts.CatchUp.Milliseconds(); next < oldest {
+	oldest := now - u.opts.CatchUp.Milliseconds()
+	for _, o := range u.outages() {
+		oldest -= waitedFor(o, next, now)
+	}
+	if next < oldest {
 		next = u.group.Next(oldest)
 	}
 	if passed := now - arrives.Milliseconds(); u.tooSlow() && next < passed {
@@ -181,7 +219,7 @@ func (u *runner) next(now int64) int64 {
 		counts.iterations.Add(float64(missed))
 		u.opts.Logger.Warn("Skipped evaluations of a rule group", "group", u.group.Key.String(), "missed", missed, "slow", u.tooSlow())
 	}
-	return u.afterOutages(next)
+	return next
 }
 
 // continues returns the time at which another cluster had the alerts that the next evaluation continues, or 0.
@@ -249,20 +287,42 @@ func (u *runner) commit(ctx context.Context, e *evaluation) bool {
 		case verdict == ledger.Done && u.behind(ctx, e):
 			return true
 		case verdict == ledger.Taken || verdict == ledger.Done:
-			u.at, u.memory = e.at, e.after
+			u.at, u.deferred, u.memory = e.at, e.out.Deferred, e.after
 			if !e.out.Paused {
 				u.backup = 0
 				u.notify(e.toSend())
 			}
 			return true
 		default:
-			u.opts.Logger.Info("Stopped evaluating a rule group: it was assigned to another node, or it has changed", "group", u.group.Key.String(), "err", string(verdict))
+			u.logStop(verdict)
 			return false
 		}
 		if !backoff.Sleep(ctx, retryBackoff.Delay(failures)) {
 			return false
 		}
 	}
+}
+
+// commitDeferred is commit for the progress of deferred recording rules.
+func (u *runner) commitDeferred(ctx context.Context, out *ledger.Evaluated) bool {
+	for failures := 1; ; failures++ {
+		switch verdict, err := u.propose(ctx, time.Time{}, out); {
+		case err != nil:
+		case verdict == ledger.Done:
+			u.deferred = out.Deferred
+			return true
+		default:
+			u.logStop(verdict)
+			return false
+		}
+		if !backoff.Sleep(ctx, retryBackoff.Delay(failures)) {
+			return false
+		}
+	}
+}
+
+func (u *runner) logStop(verdict ledger.Verdict) {
+	u.opts.Logger.Info("Stopped evaluating a rule group: it was assigned to another node, or it has changed", "group", u.group.Key.String(), "err", string(verdict))
 }
 
 // caughtUp is how long a node may take to apply all committed commands.
@@ -279,7 +339,8 @@ func (u *runner) behind(ctx context.Context, e *evaluation) bool {
 		case g == nil || g.Lease != u.lease || g.Edit != u.edit || g.At == e.at:
 			return false // The next proposal tells which node has the group.
 		case g.At > e.at:
-			u.at, u.backup, u.memory = g.At, g.Restored, memory{alerts: maps.Clone(g.Alerts), series: e.after.series, continues: continuing(g)}
+			u.at, u.deferred, u.backup = g.At, g.Deferred, g.Restored
+			u.memory = memory{alerts: maps.Clone(g.Alerts), series: e.after.series, continues: continuing(g)}
 			return true
 		}
 		select {

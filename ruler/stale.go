@@ -14,6 +14,9 @@ func (u *runner) recall(ctx context.Context, owner *scope.User) {
 		return
 	}
 	e := u.evaluation(u.at)
+	if u.deferred != 0 {
+		e.at = u.group.At(u.deferred - 1)
+	}
 	e.user = owner
 	query, missing := u.queryOf(u.group), false
 	for i := range u.group.Rules {

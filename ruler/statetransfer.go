@@ -83,6 +83,15 @@ func absence(outages []ledger.Outage, from, to int64) int64 {
 	return length
 }
 
+// withWaits returns the outages, each extended by the time in which rules have waited for its samples.
+func withWaits(outages []ledger.Outage, now int64) []ledger.Outage {
+	all := slices.Clone(outages)
+	for i := range all {
+		all[i].End = cmp.Or(all[i].Over, now)
+	}
+	return all
+}
+
 // stateTransfer has, for each rule that is new in a group, the place where it was last evaluated, if any.
 type stateTransfer struct {
 	group *ledger.Group
@@ -122,17 +131,20 @@ func (r *Ruler) planStateTransfer(g *ledger.Group, p *parsed, places func() map[
 func (h *stateTransfer) command(outages []ledger.Outage, now int64) *ledger.StateTransfer {
 	g := h.group
 	c := &ledger.StateTransfer{Owner: g.Key.Owner, Namespace: g.Key.Namespace, Name: g.Key.Name, Edit: g.Edit}
-	alerts, begun := false, g.Begun()
+	alerts, begun, pauses := false, g.Begun(), withWaits(outages, now)
 	for _, one := range h.rules {
 		from := one.from.group
-		if absence(outages, from.At, now) >= inheritable.Milliseconds() {
+		if absence(pauses, from.At, now) >= inheritable.Milliseconds() {
 			continue
 		}
 		c.Rules = append(c.Rules, ledger.RuleTransfer{Rule: one.rule, From: from.Edit, Of: one.from.rule, Later: from.At})
 		alerts = alerts || len(from.Alerts[one.from.rule]) > 0
-		if g.At == 0 && one.from.removed && absence(outages, h.read.Next(from.At), now) < (h.read.Interval+seamless).Milliseconds() {
+		if g.At == 0 && one.from.removed && absence(pauses, h.read.Next(from.At), now) < (h.read.Interval+seamless).Milliseconds() {
 			c.Since = max(c.Since, from.At)
 			begun = min(g.Begun(), c.Since)
+			if from.Deferred != 0 {
+				c.Deferred = min(from.Deferred, cmp.Or(c.Deferred, from.Deferred))
+			}
 		}
 	}
 	if !alerts && c.Since == 0 {

@@ -198,9 +198,8 @@ func TestCatchUpIsBounded(t *testing.T) {
 		f.kill(0)
 		time.Sleep(10 * time.Minute)
 		f.start(0)
-		time.Sleep(time.Minute) // Rules wait for samples.
 		back := time.Now()
-		time.Sleep(time.Minute)
+		time.Sleep(2 * time.Minute) // Rules wait for samples for a minute, which does not make them late.
 
 		ts := f.timestamps(`{__name__="counted", instance="a"}`)
 		var gap, after int
@@ -212,7 +211,7 @@ func TestCatchUpIsBounded(t *testing.T) {
 				require.Less(t, at, back.Add(-2*time.Minute+6*time.Second).UnixMilli())
 			}
 		}
-		require.InDelta(t, 110, gap, 2) // of 9 minutes, and of the seconds in which samples may come
+		require.InDelta(t, 98, gap, 2) // of 8 minutes, and of the seconds in which samples may come
 		require.InDelta(t, gap, metric(t, reg, "barograph_rule_group_iterations_missed_total"), 0)
 		require.InDelta(t, gap+after, metric(t, reg, "barograph_rule_group_iterations_total"), 1)
 		require.InDelta(t, 0.01, metric(t, reg, "barograph_rule_group_last_rule_duration_sum_seconds"), 1e-9)

@@ -30,6 +30,8 @@ type Rule struct {
 	Hold bool
 	// HoldBefore does the same for alerts that were active before this time, in Unix milliseconds: the end of an outage.
 	HoldBefore int64
+	// HoldFiring does the same for all firing alerts.
+	HoldFiring bool
 	// Away are the outages, in order and without overlap. They count neither toward For nor toward KeepFiringFor.
 	Away []Span
 }
@@ -44,6 +46,11 @@ func (r *Rule) lasts(since, at int64, long time.Duration) bool {
 		took -= max(0, min(s.To, at)-max(s.From, since))
 	}
 	return took >= long.Milliseconds()
+}
+
+// wasAway reports whether a time is within an outage. An alert can have fired then if two outages were merged into one.
+func (r *Rule) wasAway(at int64) bool {
+	return slices.ContainsFunc(r.Away, func(s Span) bool { return s.From < at && at < s.To })
 }
 
 // Step returns the alerts after an evaluation, sorted by labels, given what it found and the previous alerts, sorted
@@ -126,7 +133,7 @@ func (r *Rule) absent(at int64, before *Alert) *Alert {
 			return nil
 		}
 		return before
-	case r.Hold || before.ActiveAt < r.HoldBefore:
+	case r.Hold || before.ActiveAt < r.HoldBefore || r.HoldFiring && before.State == Firing:
 		return before
 	case before.State == Pending:
 		return nil
@@ -154,7 +161,7 @@ func (r *Rule) settle(at int64, a *Alert) {
 	switch {
 	case a.State == Pending && over:
 		a.State, a.FiredAt = Firing, at
-	case a.State == Firing && !over:
+	case a.State == Firing && !over && !r.wasAway(a.FiredAt):
 		a.State, a.FiredAt, a.LastSentAt, a.KeepFiringSince = Pending, 0, 0, 0
 	}
 }

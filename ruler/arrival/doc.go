@@ -8,4 +8,7 @@
 // A node is able to ingest from the start of its process, from the end of a pause of the process, or from the first
 // successful write after a period of failures. For some minutes after that the log records the timestamps of all arriving
 // samples, so that the leader, which detects an outage only afterwards, can tell which samples belong to it.
+//
+// Log.Follow tracks a sample of the series that arrive late, for as long as the leader keeps asking about an outage. The report then
+// says whether any sender whose backlog began in the outage is still gaining on the present (backlog.go).
 package arrival

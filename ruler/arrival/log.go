@@ -29,6 +29,9 @@ type Log struct {
 	beat    int64 // last sign that the process runs
 	recent  int64 // last arrival of a new sample, 0 for never
 	spans   [spans]span
+
+	asked    int64                // last request for a report about an outage
+	followed map[uint64]*progress // by Series.Key
 }
 
 // span has the arrivals for one time range.
@@ -98,7 +101,7 @@ func (l *Log) Took(now int64, ok bool) {
 		l.failing = now
 	case ok && l.failing != 0:
 		if l.fails(now) {
-			l.able = now
+			l.able, l.followed = now, nil
 		}
 		l.failing = 0
 	}
@@ -118,17 +121,25 @@ func (l *Log) Since(now int64) int64 {
 // look detects that the process was suspended, with its machine for example, or that the clock was set.
 func (l *Log) look(now int64) {
 	if now-l.beat > still.Milliseconds() {
-		l.since, l.able, l.failing = now, now, 0
+		l.since, l.able, l.failing, l.followed = now, now, 0, nil
+	}
+	if !l.follows(now) {
+		l.followed = nil
 	}
 	l.beat, l.since, l.able = now, min(l.since, now), min(l.able, now)
 }
 
-// Report returns the state of the log, and the arrivals of samples with timestamps in (from, to].
+// Report returns the state of the log, and the arrivals for an outage: the samples with timestamps in (from, to], and the backlog
+// that began with them. from and to are 0 if there is no outage.
 func (l *Log) Report(now, from, to int64) Report {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.look(now)
-	r := Report{Since: l.since, Newest: l.since, Able: l.able, Recent: l.recent}
+	r := Report{Since: l.since, Newest: l.since, Able: l.able, Recent: l.recent, Follows: true}
+	if from != 0 {
+		l.asked = now
+		r.Late, r.Gained = l.backlog(from)
+	}
 	if l.fails(now) {
 		r.Able = now
 	}
@@ -152,6 +163,11 @@ type Report struct {
 	// Of the requested samples: the last arrival, and the oldest timestamp.
 	Last   int64 `json:"last,omitempty"`
 	Oldest int64 `json:"oldest,omitempty"`
+	// Of the backlog: the last arrival of a sample that was more than Delay late, and the last gain on the present.
+	Late   int64 `json:"late,omitempty"`
+	Gained int64 `json:"gained,omitempty"`
+	// Follows is set if all nodes follow backlogs. Those of release 0.3.0 do not.
+	Follows bool `json:"follows,omitempty"`
 }
 
 // Merge combines two reports.
@@ -159,6 +175,7 @@ func (r Report) Merge(o Report) Report {
 	return Report{
 		Since: min(r.Since, o.Since), Newest: max(r.Newest, o.Newest), Able: min(r.Able, o.Able),
 		Recent: max(r.Recent, o.Recent), Last: max(r.Last, o.Last), Oldest: older(r.Oldest, o.Oldest),
+		Late: max(r.Late, o.Late), Gained: max(r.Gained, o.Gained), Follows: r.Follows && o.Follows,
 	}
 }
 

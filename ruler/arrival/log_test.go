@@ -39,7 +39,7 @@ func TestSamplesOfAnOutage(t *testing.T) {
 	run(l, 5, 5)
 	r := l.Report(begin+5000, begin-300_000, begin-90_000)
 	require.Equal(t, arrival.Report{
-		Since: begin, Newest: begin, Able: begin, Recent: begin + 4000, Last: begin + 3000, Oldest: begin - 200_000,
+		Since: begin, Newest: begin, Able: begin, Recent: begin + 4000, Last: begin + 3000, Oldest: begin - 200_000, Follows: true,
 	}, r)
 	r = l.Report(begin+5000, begin-190_000, begin-150_000)
 	require.Zero(t, r.Last, "no samples arrived for that time")
@@ -92,9 +92,9 @@ func TestSinceWhenSamplesAreTaken(t *testing.T) {
 }
 
 func TestMerge(t *testing.T) {
-	a := arrival.Report{Since: 10, Newest: 10, Able: 15, Recent: 50, Last: 60, Oldest: 5}
+	a := arrival.Report{Since: 10, Newest: 10, Able: 15, Recent: 50, Last: 60, Oldest: 5, Late: 61, Gained: 59, Follows: true}
 	b := arrival.Report{Since: 20, Newest: 20, Able: 20}
-	both := arrival.Report{Since: 10, Newest: 20, Able: 15, Recent: 50, Last: 60, Oldest: 5}
+	both := arrival.Report{Since: 10, Newest: 20, Able: 15, Recent: 50, Last: 60, Oldest: 5, Late: 61, Gained: 59}
 	require.Equal(t, both, a.Merge(b))
 	require.Equal(t, both, b.Merge(a))
 }

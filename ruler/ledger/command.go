@@ -117,6 +117,9 @@ type Evaluated struct {
 
 	// Paused is set if the timestamp was skipped, because the group's owner may not run rules.
 	Paused bool `json:"paused,omitempty"`
+	// Deferred is the new Group.Deferred. If At is the group's last timestamp, nothing else changes, and the verdict is Done, as it
+	// is on older nodes, which ignore the field.
+	Deferred int64 `json:"deferred,omitempty"`
 }
 
 // Report is the outcome of a rule's evaluation.

@@ -21,6 +21,15 @@ type Outage struct {
 	Samples int64 `json:"samples,omitempty"`
 	// Over is when evaluation resumed, 0 while it waits for samples.
 	Over int64 `json:"over,omitempty"`
+
+	// The remaining fields need no newer version. A node that ignores them waits with all its groups until Over.
+
+	// Resumed is when alerting rules resumed although senders were still behind, 0 if they have not.
+	Resumed int64 `json:"resumed,omitempty"`
+	// Until is when the wait for the senders' backlog ends, unless it advances further. It is set with Resumed.
+	Until int64 `json:"until,omitempty"`
+	// Mixed is set if some nodes ignore Group.Deferred.
+	Mixed bool `json:"mixed,omitempty"`
 }
 
 // Alive records until when nodes are known to have ingested samples, in Unix milliseconds.

@@ -33,6 +33,8 @@ type StateTransfer struct {
 	// Since is the time after which the timestamps of the group begin; 0 leaves it unchanged.
 	Since int64          `json:"since,omitempty"`
 	Rules []RuleTransfer `json:"heirs"`
+	// Deferred goes with Since: it is the Group.Deferred of the former group. Older nodes ignore it.
+	Deferred int64 `json:"deferred,omitempty"`
 }
 
 // RuleTransfer is a rule that takes over the alerts of another one.
@@ -130,7 +132,7 @@ func (s *State) transferState(c *StateTransfer) error {
 		}
 	}
 	if g.At == 0 && c.Since > 0 {
-		next.Since = min(cmp.Or(g.Since, c.Since), c.Since)
+		next.Since, next.Deferred = min(cmp.Or(g.Since, c.Since), c.Since), c.Deferred
 	}
 	if !s.fits(&next) {
 		return s.full(c.Owner)

@@ -118,3 +118,27 @@ func TestStateTransfer(t *testing.T) {
 	must(t, s, ledger.Command{StateTransfer: &c})
 	require.Empty(t, view(s).Groups[0].Alerts, "the rule is no longer new")
 }
+
+// An evaluation at the group's own timestamp only advances its deferred recording rules.
+func TestDeferredRecordingRules(t *testing.T) {
+	s, g := evaluated(t, true, source("a", "b"))
+	propose := func(at, deferred int64) ledger.Verdict {
+		e := put(g.Key, 1, g.Edit, at, nil, nil)
+		e.Deferred = deferred
+		r, err := apply(t, s, ledger.Command{Evaluated: []ledger.Evaluated{e}})
+		require.NoError(t, err)
+		return r.Verdicts[0]
+	}
+	require.Equal(t, ledger.Taken, propose(9000, 6000))
+	for _, deferred := range []int64{7000, 6000} { // The second is a late repeat.
+		require.Equal(t, ledger.Done, propose(9000, deferred))
+		require.EqualValues(t, 7000, view(s).Group(g.Key).Deferred)
+	}
+	snapshot, err := s.Snapshot()
+	require.NoError(t, err)
+	s = ledger.New()
+	require.NoError(t, s.Restore(snapshot))
+	require.EqualValues(t, 6999, view(s).Group(g.Key).Recorded())
+	require.Equal(t, ledger.Done, propose(9000, 0))
+	require.EqualValues(t, 9000, view(s).Group(g.Key).Recorded())
+}

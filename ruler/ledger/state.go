@@ -191,6 +191,11 @@ func (s *State) evaluated(e *Evaluated) Verdict {
 		return Replaced
 	case g.Edit != e.Edit:
 		return Edited
+	case e.At == g.At && g.Deferred != 0 && (e.Deferred == 0 || e.Deferred > g.Deferred):
+		next := *g
+		next.Deferred = e.Deferred
+		s.put(k, &next)
+		return Done
 	case e.At == g.At, e.At < g.At && !e.Back:
 		return Done
 	}
@@ -198,7 +203,7 @@ func (s *State) evaluated(e *Evaluated) Verdict {
 	if e.Back {
 		next.Since, next.Alerts = min(g.Since, e.At), alert.SetBack(g.Alerts, g.At, e.At)
 	}
-	next.At, next.Began, next.Seconds, next.Rules = e.At, e.Began, e.Seconds, e.Rules
+	next.At, next.Began, next.Seconds, next.Rules, next.Deferred = e.At, e.Began, e.Seconds, e.Rules, e.Deferred
 	if next.Paused = e.Paused; !e.Paused {
 		next.Restored = 0
 	}
@@ -287,6 +292,8 @@ type Record struct {
 
 	// Restored needs no newer version. A node that ignores it only lets the `for` of the group's alerts begin again.
 	Restored int64 `json:"restored,omitempty"`
+	// Deferred needs none either, see Outage.Mixed.
+	Deferred int64 `json:"deferred,omitempty"`
 
 	// Since version 3.
 	Paused bool `json:"paused,omitempty"`
@@ -297,7 +304,7 @@ func (g *Group) Record() *Record {
 	r := &Record{
 		Source: g.Source(), Origin: g.Origin, Edit: g.Edit,
 		Node: g.Node, Lease: g.Lease, Since: g.Since, At: g.At, Began: g.Began, Seconds: g.Seconds, Cost: g.Cost, Rules: g.Rules,
-		Restored: g.Restored, Paused: g.Paused,
+		Restored: g.Restored, Deferred: g.Deferred, Paused: g.Paused,
 	}
 	for id, alerts := range g.Alerts {
 		c, _ := Changes(nil, alerts)
@@ -312,7 +319,7 @@ func (r *Record) group() *Group {
 	g := &Group{
 		Key: r.Key(), Origin: r.Origin, YAML: r.YAML, Mode: r.Mode, Edit: r.Edit,
 		Node: r.Node, Lease: r.Lease, Since: r.Since, At: r.At, Began: r.Began, Seconds: r.Seconds, Cost: r.Cost, Rules: r.Rules,
-		Restored: r.Restored, Paused: r.Paused, Alerts: map[rules.ID][]*alert.Alert{},
+		Restored: r.Restored, Deferred: r.Deferred, Paused: r.Paused, Alerts: map[rules.ID][]*alert.Alert{},
 	}
 	for i := range r.Alerts {
 		g.Alerts[r.Alerts[i].Rule] = r.Alerts[i].with(nil)

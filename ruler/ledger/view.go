@@ -39,6 +39,9 @@ type Group struct {
 	Restored int64
 	// Paused is set if the last timestamp was skipped, because the owner may not run rules.
 	Paused bool
+	// Deferred is the first timestamp that the recording rules lack, because the alerting rules went ahead of them while a backlog
+	// arrived. They lack all timestamps from there to At. It is 0 if they lack none.
+	Deferred int64
 
 	// At is the last evaluated timestamp, in Unix milliseconds, 0 for none.
 	At      int64
@@ -59,6 +62,14 @@ func (g *Group) Source() Source {
 
 // Begun returns the time after which the next timestamp of the group comes, 0 if it was never assigned.
 func (g *Group) Begun() int64 { return max(g.At, g.Since) }
+
+// Recorded is Begun for the recording rules of the group.
+func (g *Group) Recorded() int64 {
+	if g.Deferred != 0 {
+		return g.Deferred - 1
+	}
+	return g.Begun()
+}
 
 // View is an immutable snapshot of the ledger.
 type View struct {

@@ -77,6 +77,7 @@ type Rule struct {
 
 	text       string // returned by Query
 	unfiltered string // returned by Unfiltered
+	needsAll   bool   // returned by NeedsAllSeries
 	reads      reads
 }
 

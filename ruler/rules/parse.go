@@ -116,7 +116,7 @@ func build(namespace string, raw rulefmt.RuleGroup, o Options) (*Group, error) {
 			return nil, err
 		}
 		g.Rules[i].Expr, g.Rules[i].text = expr, expr.String()
-		g.Rules[i].reads = readsOf(&g.Rules[i])
+		g.Rules[i].reads, g.Rules[i].needsAll = readsOf(&g.Rules[i]), needsAllSeries(expr)
 		if g.Rules[i].For > 0 {
 			g.Rules[i].unfiltered = unfiltered(expr)
 		}

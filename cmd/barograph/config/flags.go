@@ -89,8 +89,10 @@ type RulesFlags struct {
 	MaxConcurrentEvals int
 	// CatchUp bounds how late a timestamp is still evaluated; default 1h.
 	CatchUp Duration
-	// Grace is how long after an outage samples are waited for at most, and alerts that are not found are held; default 5m.
+	// Grace is how long after an outage samples are waited for, and alerts that are not found are held; default 5m.
 	Grace Duration
+	// GraceGiven is set if Grace is not the default, but was given. A backlog cannot extend it then.
+	GraceGiven bool
 }
 
 // ClusterFlags is the part of Flags for a node that is one of several.
@@ -217,8 +219,9 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		Default("16").IntVar(&c.Rules.MaxConcurrentEvals)
 	cmd.Flag("rules.catch-up", "How far back a rule group catches up on missed evaluations.").
 		Default("1h").SetValue(&c.Rules.CatchUp)
-	cmd.Flag("rules.alert.grace", "Grace period after an outage of all nodes. Rules wait at most this long for late samples, and alerts whose series are missing are kept for this long.").
-		Default("5m").SetValue(&c.Rules.Grace)
+	cmd.Flag("rules.alert.grace", "Grace period after an outage of all nodes. Rules wait for late samples, and alerts whose series are missing are kept. "+
+		"If this flag is set, it is the maximum. Otherwise the period lasts for as long as senders are catching up.").
+		Default("5m").IsSetByUser(&c.Rules.GraceGiven).SetValue(&c.Rules.Grace)
 
 	cmd.Flag("enable-feature", "Comma-separated feature flags to enable, with the same names as in Prometheus. Can be repeated.").
 		PlaceHolder("LIST").StringsVar(&c.Features)

@@ -35,3 +35,14 @@ func TestFlags(t *testing.T) {
 	require.Len(t, flags, len(cfg.Values))
 	require.Equal(t, map[string]string{"node.name": "n1", "query.timeout": "30s", "cluster.zone": "a", "web.enable-admin-api": "true"}, cfg.Changed())
 }
+
+func TestGraceIsALimitIfGiven(t *testing.T) {
+	for flag, given := range map[string]bool{"--rules.alert.grace=5m": true, "--rules.catch-up=1h": false} {
+		var cfg Flags
+		app := kingpin.New("barograph", "")
+		cfg.Register(app.Command("serve", ""))
+		_, err := app.Parse([]string{"serve", flag})
+		require.NoError(t, err)
+		require.Equal(t, given, cfg.Rules.GraceGiven, flag)
+	}
+}

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"iter"
+	"math"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -24,7 +25,7 @@ const history = time.Hour
 
 func newArrivals(c config.RulesFlags, reg prometheus.Registerer) *arrivals {
 	grace := time.Duration(c.Grace)
-	return &arrivals{
+	a := &arrivals{
 		Log: arrival.NewLog(time.Now().UnixMilli(), max(2*grace, grace+time.Minute), max(time.Duration(c.CatchUp), time.Hour)),
 		late: promauto.With(reg).NewHistogram(prometheus.HistogramOpts{
 			Name:    "barograph_ingest_sample_lateness_seconds",
@@ -32,6 +33,11 @@ func newArrivals(c config.RulesFlags, reg prometheus.Registerer) *arrivals {
 			Buckets: []float64{0.5, 1, 2, 4, 8, 15, 30, 60, 120, 300, 900, 3600},
 		}),
 	}
+	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "barograph_rule_backlog_series",
+		Help: "Late series that this node follows after an outage, to tell whether senders are catching up. The limit is 32,768.",
+	}, func() float64 { return float64(a.Followed()) })
+	return a
 }
 
 // over returns an appender that records whether writes succeed: those of clients and the node's own.
@@ -62,17 +68,53 @@ type arrivalRecorder struct {
 	next ingest.Appender
 }
 
-// Append implements ingest.Appender. It records only the newest timestamp of a batch, except shortly after the node's
-// start.
+// Append implements ingest.Appender. It records only the newest timestamp of a batch, except after an outage. Neither an import nor
+// a batch that is dropped as a whole, like that of an HA pair's standby, belongs to a backlog.
 func (s arrivalRecorder) Append(ctx context.Context, b *ingest.Batch) (ingest.Result, error) {
-	if b.Samples() > 0 {
-		now, newest := time.Now().UnixMilli(), newestOf(b)
-		s.log.Came(now, newest, timesOf(b))
-		if late := time.Duration(now-newest) * time.Millisecond; late < history {
-			s.log.late.Observe(max(0, late.Seconds()))
+	if b.Samples() == 0 {
+		return s.next.Append(ctx, b)
+	}
+	now, newest := time.Now().UnixMilli(), newestOf(b)
+	if late := time.Duration(now-newest) * time.Millisecond; late < history {
+		s.log.late.Observe(max(0, late.Seconds()))
+	}
+	s.log.Came(now, newest, timesOf(b))
+	r, err := s.next.Append(ctx, b)
+	if !isImport(ctx) && (err != nil || r.Written != ingest.Counts{}) {
+		s.log.Follow(time.Now().UnixMilli(), err == nil, rangesOf(b))
+	}
+	return r, err
+}
+
+// importAppender marks its writes as imports.
+type importAppender struct{ next ingest.Appender }
+
+type importKey struct{}
+
+// Append implements ingest.Appender.
+func (a importAppender) Append(ctx context.Context, b *ingest.Batch) (ingest.Result, error) {
+	return a.next.Append(context.WithValue(ctx, importKey{}, true), b)
+}
+
+func isImport(ctx context.Context) bool { return ctx.Value(importKey{}) != nil }
+
+// rangesOf returns the range of timestamps of each run that has samples.
+func rangesOf(b *ingest.Batch) iter.Seq[arrival.Series] {
+	return func(yield func(arrival.Series) bool) {
+		for i := range b.Runs {
+			run := &b.Runs[i]
+			s := arrival.Series{Key: run.Key.Lo, Oldest: math.MaxInt64, Newest: math.MinInt64}
+			for _, t := range b.Times[run.Floats.From:run.Floats.To] {
+				s.Oldest, s.Newest = min(s.Oldest, t), max(s.Newest, t)
+			}
+			for j := run.Histograms.From; j < run.Histograms.To; j++ {
+				s.Oldest, s.Newest = min(s.Oldest, b.Histograms[j].T), max(s.Newest, b.Histograms[j].T)
+			}
+			if s.Oldest <= s.Newest && !yield(s) {
+				return
+			}
 		}
 	}
-	return s.next.Append(ctx, b)
 }
 
 func newestOf(b *ingest.Batch) (newest int64) {

@@ -65,7 +65,7 @@ func (s *stack) writeRoutes(in *intake.Intake, a ingest.Appender, g *server.Gate
 		write = e.Keep(write)
 	}
 	remote := g.Guard(s.acknowledged(write))
-	text := g.Guard(s.acknowledged(textimport.New(a, in)))
+	text := g.Guard(s.acknowledged(textimport.New(importAppender{a}, in)))
 	return []route{
 		{"POST /api/v1/write", remote},
 		{"POST /api/v1/push", remote},

@@ -44,7 +44,8 @@ func (s *stack) openRules(*scope) (err error) {
 		QueryGlobal: s.globalRuleQuery, HasLabel: ruleHasLabel(s.engine),
 		Append: newRuleAppender(s.appender).append, Notify: s.notify, Log: s.arrivals.Log,
 		ExternalURL: s.external, Resend: time.Duration(c.ResendDelay), CatchUp: time.Duration(c.CatchUp),
-		Grace: time.Duration(c.Grace), Concurrency: c.MaxConcurrentEvals, Timeout: time.Duration(s.options.Query.Timeout),
+		Grace: time.Duration(c.Grace), GraceIsLimit: c.GraceGiven,
+		Concurrency: c.MaxConcurrentEvals, Timeout: time.Duration(s.options.Query.Timeout),
 		Takeover: ruler.Takeover{At: s.role.Promoted, Until: s.role.Until}, Logger: s.logger, Registerer: s.registry,
 	}
 	if s.member != nil {
