@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
@@ -100,16 +101,19 @@ func (a *fanoutCall[T]) part(ctx context.Context, part plan.Part) Outcome[T] {
 	}
 	r := &race[T]{fanoutCall: a, part: part, results: make(chan result[T], maxTries)}
 	defer r.stop()
-	timer := time.NewTimer(a.fanout.delays.of(a.method))
+	timer := stoppedTimer()
 	defer timer.Stop()
-	slow := timer.C
-	if part.Node == a.plan.Self {
-		slow = nil // No other node is faster than this one.
-	}
 	r.launch(ctx, a.plan, []plan.Part{part}, false)
+	asked := r.tries[0].asked
+	if part.Node == a.plan.Self {
+		asked = nil // No other node is faster than this one.
+	}
 	for {
 		select {
-		case <-slow:
+		case <-asked:
+			asked = nil
+			timer.Reset(a.fanout.delays.of(a.method))
+		case <-timer.C:
 			if r.hedge(ctx) {
 				return Outcome[T]{Part: part, Err: ErrDivided}
 			}
@@ -120,13 +124,20 @@ func (a *fanoutCall[T]) part(ctx context.Context, part plan.Part) Outcome[T] {
 				return o
 			}
 			if len(r.tries) > tries { // Other nodes replace the one that failed, and may be slow too.
-				slow = timer.C
-				timer.Reset(a.fanout.delays.of(a.method))
+				timer.Stop()
+				asked = r.tries[tries].asked
 			} else if res.try.hedge {
 				timer.Reset(0) // The node that was hedged is still slow, and there may be other replicas.
 			}
 		}
 	}
+}
+
+// stoppedTimer returns a timer that does not fire until it is reset.
+func stoppedTimer() *time.Timer {
+	t := time.NewTimer(time.Hour)
+	t.Stop()
+	return t
 }
 
 // race runs the attempts at a part; the first answer wins.
@@ -152,6 +163,8 @@ func (r *race[T]) launch(ctx context.Context, p *plan.Plan, parts []plan.Part, h
 		kind = explain.Instead
 	}
 	t := r.begin(ctx, p, r.part, kind)
+	t.asked = make(chan struct{})
+	t.queued.Store(int32(len(parts)))
 	r.tries = append(r.tries, t)
 	r.running++
 	go func() { r.results <- r.attempt(t, parts) }()
@@ -304,6 +317,9 @@ type try[T any] struct {
 	// origins is nil unless the query's result may be cached.
 	origins *Origins
 	state   attemptState
+	// asked is closed once no request of a race is queued for its turn any more. Only from then on can a node be slow.
+	asked  chan struct{}
+	queued atomic.Int32
 
 	mu struct {
 		sync.Mutex
@@ -459,6 +475,9 @@ func (a *fanoutCall[T]) one(t *try[T], part plan.Part) (value T, err error) {
 		defer func() { <-a.slots }()
 	case <-t.ctx.Done():
 		return value, t.ctx.Err()
+	}
+	if t.queued.Add(-1) == 0 {
+		close(t.asked)
 	}
 	ask := t.attempt.Ask(part)
 	defer func() { ask.Answered(err) }()

@@ -2,7 +2,6 @@ package fanout
 
 import (
 	"context"
-	"time"
 
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/plan"
@@ -14,11 +13,14 @@ import (
 func (a *fanoutCall[T]) delegated(ctx context.Context, part plan.Part) Outcome[T] {
 	r := &race[T]{fanoutCall: a, part: part, results: make(chan result[T], 1)}
 	defer r.stop()
-	slow := time.NewTimer(a.fanout.delays.of(a.method) + a.fanout.opts.MaxHedge)
+	slow := stoppedTimer()
 	defer slow.Stop()
 	r.launch(ctx, a.plan, []plan.Part{part}, false)
-	for {
+	for asked := r.tries[0].asked; ; {
 		select {
+		case <-asked:
+			asked = nil
+			slow.Reset(a.fanout.delays.of(a.method) + a.fanout.opts.MaxHedge)
 		case <-slow.C:
 			if !a.plan.Replaceable(part) {
 				continue

@@ -9,8 +9,8 @@
 //	      └───────────────► it is slow ─────────► ask other nodes as well (a hedge); the first answer
 //	                                              wins, and the other request is cancelled
 //
-// A node is slow if it takes longer than 95 % of the latest requests of that kind, within bounds. Nodes that replace a
-// failed one are hedged in the same way. A set of series has answered when its first series arrive. If the node fails
+// A node is slow if it takes longer than 95 % of the latest requests of that kind, within bounds. The time for which a
+// request waits for its turn does not count. Nodes that replace a failed one are hedged in the same way. A set of series has answered when its first series arrive. If the node fails
 // later, other nodes continue after the last series that was returned.
 //
 // A partial result of an aggregation needs all samples of a series on one node. If only several nodes together could

@@ -22,7 +22,7 @@ import (
 
 // maxAtOnce is the most nodes that are asked at the same time for one question. Since asking is waiting, it does not
 // depend on the number of cores.
-const maxAtOnce = 32
+const maxAtOnce = 256
 
 // Fanout asks the nodes of a plan. It may be used concurrently.
 type Fanout struct {

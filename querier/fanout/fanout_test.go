@@ -192,6 +192,32 @@ func newCluster(t testing.TB, nodes, factor int) *cluster {
 	return c
 }
 
+// A part that waits for its turn is not slow: nothing is hedged, although the last answer takes longer than the hedge delay.
+func TestManyParts(t *testing.T) {
+	for parts, rounds := range map[int]time.Duration{256: 1, 3 * 256: 3} {
+		bubble.Test(t, func(t *testing.T) {
+			const answer = 15 * time.Millisecond
+			c := newCluster(t, 3, 2)
+			c.Fanout = fanout.New(fanout.Options{
+				Reach:    func(n plan.Node) (leaf.Node, error) { return c.nodes[n.ID[15]-1], nil },
+				MinHedge: 20 * time.Millisecond, MaxHedge: 20 * time.Millisecond,
+			})
+			for _, n := range c.nodes {
+				n.silence = answer
+			}
+			view := plan.NewView(plan.Cluster{Placement: c.placement, Self: id(0), Alive: func(placement.NodeID) bool { return true }})
+			p := plan.Make(plan.Query{Maxt: 1000}, view)
+			other := slices.IndexFunc(p.Parts, func(part plan.Part) bool { return part.Node != p.Self })
+			p.Parts = slices.Repeat(p.Parts[other:other+1], parts)
+			begin := time.Now()
+			_, err := c.LabelNames(t.Context(), p, series.Selector{})
+			require.NoError(t, err)
+			require.Equal(t, rounds*answer, time.Since(begin))
+			require.EqualValues(t, parts, c.nodes[0].asked.Load()+c.nodes[1].asked.Load()+c.nodes[2].asked.Load())
+		})
+	}
+}
+
 // hedges returns the number of hedged requests with this result.
 func (c *cluster) hedges(t testing.TB, result string) float64 {
 	return c.count(t, "barograph_fanout_hedges_total", result)
