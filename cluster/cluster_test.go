@@ -502,7 +502,7 @@ func TestIncompatibleNode(t *testing.T) {
 		f.eventually(10*time.Second, "the cluster exists", func() bool { return f.agreed(1) })
 		host := f.net.Host("host2")
 		pool, err := gossip.New(gossip.Options{
-			Cluster: "test", Node: nodeID(2), Name: "later", Software: "9.0.0", Protocol: 9, LowestProtocol: 8, RPCAddr: ":11014",
+			Cluster: "test", Node: nodeID(2), Name: "later", Software: "9.0.0", Protocol: 99, LowestProtocol: 98, RPCAddr: ":11014",
 			Listen: host.IP().String() + ":11015", Network: host, Logger: slog.New(slog.DiscardHandler),
 			Join: []string{f.net.Host("host1").IP().String() + ":11015"},
 		})
@@ -521,7 +521,7 @@ func TestIncompatibleNode(t *testing.T) {
 		stop()
 		require.NoError(t, <-ended)
 		require.Equal(t, 1, said.count("supports no protocol version in common"))
-		require.Equal(t, 1, said.count(fmt.Sprintf(`supports="versions 8 to 9, software 9.0.0" own=%q`, rpc.Versions{Lowest: 7, Highest: rpc.Supported.Highest}.String())))
+		require.Equal(t, 1, said.count(fmt.Sprintf(`supports="versions 98 to 99, software 9.0.0" own=%q`, rpc.Versions{Lowest: 7, Highest: rpc.Supported.Highest}.String())))
 	})
 }
 

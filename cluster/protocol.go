@@ -19,6 +19,13 @@ func (c *Cluster) AllSupport(version uint8) bool {
 	return allSupport(version, p.Nodes, servers, c.mu.members)
 }
 
+// Supports reports whether a node is known to support a version of the protocol.
+func (c *Cluster) Supports(id placement.NodeID, version uint8) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.members[id].Protocol >= version
+}
+
 // allSupport checks the nodes of the placement, the Raft servers, since they receive all commands, and members that may
 // soon be among them.
 func allSupport(version uint8, nodes []placement.Node, servers []consensus.Server, members map[placement.NodeID]gossip.Member) bool {

@@ -18,7 +18,7 @@ type pool struct {
 // allocated, and all are released at the end.
 type Account struct {
 	pool *pool
-	// consumer is nil for requests without a user. It only changes while nothing is held.
+	// consumer is nil for clients without a user. It only changes while nothing is held.
 	consumer *consumer
 	max      int64
 	used     atomic.Int64

@@ -90,7 +90,7 @@ func (v *vectorizer) each(replace func(x *eval.Expr, at parser.Expr, p eval.Para
 		}
 		return replace(x, at, eval.Params{
 			Grid: g, Lookback: stmt.LookbackDelta.Milliseconds(),
-			Workers: runtime.GOMAXPROCS(0), MaxSamples: v.source.engine.opts.MaxSamples,
+			Workers: runtime.GOMAXPROCS(0), Helpers: v.source.engine.helpers, MaxSamples: v.source.engine.opts.MaxSamples,
 			Points: at == v.root,
 		}, int64(grid.Steps/g.Steps))
 	})

@@ -14,9 +14,9 @@ import (
 
 // consumer is what the node's slots, queues and memory are divided between: the requests of a user, or the rules that it
 // owns. Rules are separate so that a user's dashboards can't delay its alerts. All tenants of a user are one consumer,
-// since the client chooses the tenant.
+// since the client chooses the tenant. Rules without an owner are one consumer, together with the requests of other nodes' rules.
 type consumer struct {
-	rules bool
+	consumerKey
 	bytes atomic.Int64
 
 	running, queued, held      prometheus.Gauge
@@ -24,7 +24,7 @@ type consumer struct {
 }
 
 type consumerKey struct {
-	user  string
+	user  string // empty for rules without an owner
 	rules bool
 }
 
@@ -92,13 +92,14 @@ func newConsumers(reg prometheus.Registerer) *consumers {
 	return cs
 }
 
-// of returns the consumer of a request, or nil if it has no user.
+// of returns the consumer of a request, or nil if it has no user and is not that of a rule.
 func (cs *consumers) of(ctx context.Context) *consumer {
-	u := scope.UserOf(ctx)
-	if u == nil {
+	key := consumerKey{rules: askerOf(ctx).Rule}
+	if u := scope.UserOf(ctx); u != nil {
+		key.user = u.Name
+	} else if !key.rules {
 		return nil
 	}
-	key := consumerKey{user: u.Name, rules: askerOf(ctx).Rule}
 	c, ok := cs.all.Load(key)
 	if !ok {
 		c, _ = cs.all.LoadOrStore(key, cs.newConsumer(key))
@@ -112,8 +113,8 @@ func (cs *consumers) newConsumer(key consumerKey) *consumer {
 		by["source"] = "rules"
 	}
 	return &consumer{
-		rules:   key.rules,
-		running: cs.running.With(by), queued: cs.queued.With(by), held: cs.held.With(by),
+		consumerKey: key,
+		running:     cs.running.With(by), queued: cs.queued.With(by), held: cs.held.With(by),
 		queries: cs.queries.With(by), seconds: cs.seconds.With(by), rejected: cs.rejected.With(by),
 	}
 }

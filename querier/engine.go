@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/prometheus/util/stats"
 
 	"github.com/barograph-db/barograph/querier/cache"
+	"github.com/barograph-db/barograph/querier/eval"
 	"github.com/barograph-db/barograph/querier/explain"
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/leaf"
@@ -34,6 +35,7 @@ type Engine struct {
 	fanout  *fanout.Fanout
 	local   leaf.Node
 	memory  *pool
+	helpers *eval.Helpers
 	gate    *gate // for queries
 	lookups *gate // for all other requests that read
 	served  *gate // for requests of other nodes
@@ -67,7 +69,7 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 	}
 	e.memory = &pool{max: opts.MaxBytes, metrics: e.metrics}
 	e.watch = newWatch(opts.MaxMemory, e.metrics)
-	e.running = newRunning()
+	e.running, e.helpers = newRunning(), &eval.Helpers{}
 	e.gate = newGate(opts.MaxConcurrency, opts.MaxQueued, e.metrics)
 	e.lookups = newGate(opts.MaxConcurrency, opts.MaxQueued, e.metrics)
 	e.served = newGate(opts.MaxConcurrency, opts.MaxQueued, e.metrics)

@@ -16,7 +16,8 @@ import (
 // fewest running queries, and lanes with equally many take turns. The last free slot only goes to a consumer that has no
 // other, so that a user who floods the node delays nobody else.
 //
-// Requests without a user share one lane, which may take all slots and the whole queue.
+// Clients without a user share one lane, which may take all slots and the whole queue. So that they cannot shut out the rules
+// without an owner, those may wait even if the queue is full, up to its length.
 type gate struct {
 	slots     int
 	maxQueued int64
@@ -34,7 +35,7 @@ type gate struct {
 
 // lane has the queries of one consumer in a gate. It is guarded by the gate's lock.
 type lane struct {
-	consumer *consumer // nil for requests without a user
+	consumer *consumer // nil for clients without a user
 	limit    int       // of running queries; 0 means no limit
 	running  int
 	waiting  []chan int // Each receives its slot.
@@ -89,6 +90,7 @@ func (g *gate) arrive(c *consumer, limit int) (l *lane, slot int, granted chan i
 		return l, g.startLocked(l), nil, nil
 	}
 	switch own, left := int64(len(l.waiting)), g.maxQueued-g.queued.Load(); {
+	case c != nil && c.user == "" && c.rules && own < g.maxQueued:
 	case left <= 0:
 		err = g.metrics.limited(TooMany, limitQueued, g.maxQueued, "%d queries are running, and the queue is full", g.slots-len(g.mu.free))
 	case c != nil && own > 0 && !withinShare(own+1, left-1):

@@ -17,7 +17,8 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
-// crowd sends requests to a gate. They are named by their user: "-" has none, and "a!" is a rule of a.
+// crowd sends requests to a gate. They are named by their user: "-" has none, "a!" is a rule of a, and "!" a rule
+// without an owner.
 type crowd struct {
 	t        *testing.T
 	gate     *gate
@@ -60,7 +61,9 @@ func inCrowd(t *testing.T, slots, queue int, test func(*crowd)) {
 func (c *crowd) send(names string) {
 	for name := range strings.FieldsSeq(names) {
 		ctx, cancel := context.WithCancel(c.t.Context())
-		if user, rule := strings.CutSuffix(name, "!"); name != "-" {
+		if user, rule := strings.CutSuffix(name, "!"); user == "" {
+			ctx = AskedBy(ctx, Asker{Rule: true})
+		} else if name != "-" {
 			ctx = scope.WithUser(AskedBy(ctx, Asker{Rule: rule}), &scope.User{Name: user, Limits: scope.Limits{ConcurrentQueries: c.limits[user]}})
 		}
 		v := &visitor{name: name, cancel: cancel, state: make(chan string, 1)}
@@ -118,6 +121,16 @@ func TestGateWithoutUsers(t *testing.T) {
 		c.expect("rejected", "-")
 		c.finish("-")
 		require.True(t, c.requests[2].is("running"), "in the order of arrival")
+	})
+}
+
+func TestRulesWithoutAnOwnerHaveALane(t *testing.T) {
+	inCrowd(t, 2, 2, func(c *crowd) {
+		c.send("- - - - ! ! !")
+		c.expect("waiting", "- - ! !")
+		c.expect("rejected", "!")
+		c.finish("-")
+		c.expect("running", "- !")
 	})
 }
 

@@ -43,8 +43,10 @@ type Options struct {
 	// MaxSamples is how many samples a query may hold at the same time. Default 50,000,000, or as many as fit into
 	// MaxQueryBytes.
 	MaxSamples int
-	// MaxSeries is how many series the selectors of a query may match together. Default 1,000,000.
-	MaxSeries int
+	// MaxSeries is how many series the selectors of a query may match together. The default is 1,000,000 on each node: series that
+	// other nodes aggregate count only there.
+	MaxSeries     int
+	seriesPerNode bool // MaxSeries is the default
 	// MaxQueryBytes is how much memory a query, or another request that reads, may use for its text, labels, chunks and
 	// results. Default 1 GiB.
 	MaxQueryBytes int64
@@ -156,6 +158,7 @@ func (o *Options) EnsureDefaults() {
 	limitDefault(&o.MaxQueryBytes, 1<<30)
 	limitDefault(&o.MaxBytes, 2<<30)
 	limitDefault(&o.MaxSamples, int(min(o.MaxQueryBytes/pointBytes, 50_000_000)))
+	o.seriesPerNode = o.seriesPerNode || o.MaxSeries == 0
 	limitDefault(&o.MaxSeries, 1_000_000)
 	limitDefault(&o.MaxLength, 1<<20)
 	limitDefault(&o.MaxDepth, 1000)

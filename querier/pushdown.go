@@ -60,6 +60,7 @@ func (d *pushdown) compute(ctx context.Context, sel series.Selector, w way) (_ *
 		}
 		traced.Settle(err != nil, why)
 	}()
+	elsewhere := 0
 	parts, err := e.gather(asking, gathering{
 		way: w, sel: sel,
 		request: func() leaf.Request { return leaf.Request{Expr: d.expr, Encoded: w.request, Params: d.limited()} },
@@ -68,6 +69,7 @@ func (d *pushdown) compute(ctx context.Context, sel series.Selector, w way) (_ *
 				d.source.account.samples.Add(p.NewSamples)
 			}
 			e.metrics.received.Add(float64(p.Received))
+			elsewhere += p.Elsewhere
 		},
 		selectRest: func(p plan.Plan, sel series.Selector) ([]chunk.SeriesSet, error) {
 			ctx, traced := d.source.trace.Read(ctx, p, explain.Series)
@@ -90,6 +92,9 @@ func (d *pushdown) compute(ctx context.Context, sel series.Selector, w way) (_ *
 	}
 	e.metrics.series.Add(float64(read))
 	e.metrics.bytes.Add(float64(bytes))
+	if e.opts.seriesPerNode {
+		read -= elsewhere
+	}
 	if err := d.source.account.count(int64(read), e.opts.MaxSeries, d.held.what); err != nil {
 		res.Release()
 		return nil, err

@@ -11,7 +11,10 @@ import (
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/querier/leaf"
+	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/querier/queriertest"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -127,6 +130,32 @@ func TestLimitsOfAllPartsTogether(t *testing.T) {
 		_, err := asked.Engines[0].Range(context.Background(), "sum(up)", w, querier.QueryOptions{})
 		require.Equal(t, querier.Execution, querier.KindOf(err))
 		require.ErrorContains(t, err, name)
+	}
+}
+
+// With the default limit, the series that a node aggregates count only on that node, also if the query reads a whole region.
+func TestDefaultSeriesLimitIsPerNode(t *testing.T) {
+	opts := querier.Options{}
+	opts.EnsureDefaults()
+	opts.MaxSeries = 60 // in place of a million
+	c := threeNodes(t, 1, opts)
+	region := c.Engines[0].Over(querier.Cluster{
+		Self: queriertest.NewNode(9).ID,
+		View: func() plan.View {
+			n := queriertest.NewNode(0)
+			p := &placement.Placement{Epoch: 1, Factor: 1, Nodes: []placement.Node{n}, Shards: [][]placement.Replica{{{Node: n.ID}}}}
+			return plan.NewView(plan.Cluster{Placement: p, Self: queriertest.NewNode(9).ID, Alive: func(placement.NodeID) bool { return true }})
+		},
+		Reach: func(plan.Node) (leaf.Node, error) { return c.Engines[0].Whole(), nil },
+	})
+	for _, e := range []*querier.Engine{c.Engines[0], region} {
+		n, err := count(t.Context(), t, e, "sum(up)")
+		require.NoError(t, err)
+		require.Equal(t, 100.0, n)
+		for _, expr := range []string{"count(sort(up))", "sum(up) + count(up) + max(up)"} {
+			_, err = count(t.Context(), t, e, expr)
+			require.ErrorContains(t, err, "max_series", "this node reads too many series for %s", expr)
+		}
 	}
 }
 

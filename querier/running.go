@@ -17,6 +17,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/querier/eval"
+	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -28,7 +29,7 @@ type Asker struct {
 	Method, Path string
 	// Node is another node that asks this one because of its own query; zero if there is none.
 	Node placement.NodeID
-	// Rule is set for queries of rules.
+	// Rule is set for queries of rules, and for the requests that other nodes make for them.
 	Rule bool
 }
 
@@ -36,11 +37,15 @@ type askerKey struct{}
 
 // AskedBy returns a context with the origin of a query, which Running shows.
 func AskedBy(ctx context.Context, a Asker) context.Context {
+	if a.Rule {
+		ctx = leaf.ForRule(ctx)
+	}
 	return context.WithValue(ctx, askerKey{}, a)
 }
 
 func askerOf(ctx context.Context) Asker {
 	a, _ := ctx.Value(askerKey{}).(Asker)
+	a.Rule = leaf.IsForRule(ctx)
 	return a
 }
 

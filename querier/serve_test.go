@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/leaf/wire"
 	"github.com/barograph-db/barograph/querier/queriertest"
+	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -126,6 +127,39 @@ func TestLimitsOfTheOtherNode(t *testing.T) {
 			require.NoError(t, e.Close())
 		})
 	}
+}
+
+// ruleStore records whether its last selection was for a rule.
+type ruleStore struct {
+	queriertest.Mem
+	engine *querier.Engine
+	rule   bool
+}
+
+func (s *ruleStore) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
+	s.rule = s.engine.Running()[0].Rule
+	return s.Mem.Select(ctx, sel)
+}
+
+// The mark of a rule is sent only to a node that can read it.
+func TestRulesAreMarkedOnOtherNodes(t *testing.T) {
+	store := &ruleStore{}
+	e, err := querier.New(store, querier.Options{})
+	require.NoError(t, err)
+	store.engine = e
+	n := &queriertest.Network{Handlers: e.Server().Handlers(), Window: 1}
+	for _, rule := range []bool{false, true} {
+		for _, upgraded := range []bool{false, true} {
+			remote := wire.NewRemote(func(_ context.Context, method string) (wire.ClientConn, error) { return n.Open(t.Context(), method) })
+			remote.ReadsMarks = func() bool { return upgraded }
+			set, err := remote.Select(querier.AskedBy(t.Context(), querier.Asker{Rule: rule}), series.Selector{Maxt: math.MaxInt64})
+			require.NoError(t, err)
+			require.NoError(t, set.Close())
+			n.Wait()
+			require.Equal(t, rule && upgraded, store.rule)
+		}
+	}
+	require.NoError(t, e.Close())
 }
 
 func TestFailureOfUnknownKind(t *testing.T) {

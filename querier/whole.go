@@ -58,9 +58,11 @@ func (w whole) together(ctx context.Context, sel series.Selector, req leaf.Reque
 	req.Encoded = way.request
 	sel.Matchers, sel.Shards = way.read.Matchers, nil
 	within := leaf.Observe(explain.Within(ctx), nil)
+	elsewhere := 0
 	parts, err := w.engine.gather(within, gathering{
 		way: way, sel: sel,
-		request: func() leaf.Request { return req },
+		request:  func() leaf.Request { return req },
+		received: func(p *leaf.Partial) { elsewhere += p.Elsewhere },
 		selectRest: func(p plan.Plan, sel series.Selector) ([]chunk.SeriesSet, error) {
 			return w.engine.fanout.Select(leaf.Observe(explain.Within(ctx), nil), p, sel)
 		},
@@ -72,7 +74,7 @@ func (w whole) together(ctx context.Context, sel series.Selector, req leaf.Reque
 	if err != nil {
 		return nil, err
 	}
-	return &leaf.Partial{Part: part}, nil
+	return &leaf.Partial{Part: part, Elsewhere: elsewhere}, nil
 }
 
 func (w whole) LabelNames(ctx context.Context, sel series.Selector) ([]string, error) {

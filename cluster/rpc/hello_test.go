@@ -132,7 +132,7 @@ func TestRefusals(t *testing.T) {
 		require.NoError(t, err)
 		defer conn.Close()
 		h := someHello()
-		h.speaks = Versions{8, 9}
+		h.speaks = Versions{98, 99}
 		_, err = conn.Write(appendHello(nil, h))
 		require.NoError(t, err)
 		body, err := readPacket(conn)
@@ -140,7 +140,7 @@ func TestRefusals(t *testing.T) {
 		answer, err := decodeHelloResponse(body, Supported)
 		require.NoError(t, err)
 		require.Equal(t, refusedVersion, answer.refusal)
-		require.Equal(t, "it speaks versions 2 to 7 of the protocol (software 1.0), and the caller versions 8 to 9: upgrade the older one first to a release that speaks both", answer.words)
+		require.Equal(t, "it speaks versions 2 to 8 of the protocol (software 1.0), and the caller versions 98 to 99: upgrade the older one first to a release that speaks both", answer.words)
 	})
 	t.Run("another protocol", func(t *testing.T) {
 		conn, err := net.Dial("tcp", b.peer.Addr)

@@ -1,6 +1,7 @@
 package eval
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"runtime/debug"
@@ -11,7 +12,6 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/util/annotations"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/barograph-db/barograph/querier/partial"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -22,7 +22,10 @@ import (
 type Params struct {
 	Grid     Grid
 	Lookback int64 // milliseconds
-	Workers  int
+	// Workers is the most pieces into which the series are split. The result depends on it, but not on how many helpers are free.
+	Workers int
+	// Helpers evaluate pieces beside the caller. If it is nil, the run has helpers of its own.
+	Helpers *Helpers
 	// MaxSamples is the most values that all series may have together.
 	MaxSamples int
 	// Hold is called with each series that is read, and Take before memory is allocated. Their errors end the run.
@@ -184,15 +187,11 @@ func (r *run) work(ctx context.Context) error {
 	if len(r.pieces) == 1 {
 		return one(ctx, 0)
 	}
-	g, ctx := errgroup.WithContext(ctx)
 	begin := time.Now()
-	for i := range r.pieces {
-		g.Go(func() error {
-			defer func() { r.overlap.Add(int64(time.Since(begin))) }()
-			return one(ctx, i)
-		})
-	}
-	err := g.Wait()
+	err := cmp.Or(r.params.Helpers, &Helpers{}).run(ctx, len(r.pieces), r.params.Workers-1, func(ctx context.Context, i int) error {
+		defer func(begin time.Time) { r.overlap.Add(int64(time.Since(begin))) }(time.Now())
+		return one(ctx, i)
+	})
 	r.overlap.Add(-int64(time.Since(begin)))
 	return err
 }

@@ -93,6 +93,8 @@ type Partial struct {
 	*eval.Part
 	// Received is how many bytes came over the network.
 	Received int64
+	// Elsewhere is how many of the series that were read were aggregated by other nodes.
+	Elsewhere int
 }
 
 // Leaf answers from a Store. It stops when the context ends.

@@ -38,6 +38,14 @@ func At(ctx context.Context, p Planned) context.Context {
 	return context.WithValue(ctx, plannedKey{}, p)
 }
 
+type ruleKey struct{}
+
+// ForRule returns a context for requests that a rule makes. Nodes queue them apart from those of clients.
+func ForRule(ctx context.Context) context.Context { return context.WithValue(ctx, ruleKey{}, true) }
+
+// IsForRule reports whether a context comes from ForRule.
+func IsForRule(ctx context.Context) bool { return ctx.Value(ruleKey{}) != nil }
+
 // PlannedOf returns what the context says of the plan.
 func PlannedOf(ctx context.Context) Planned {
 	p, _ := ctx.Value(plannedKey{}).(Planned)

@@ -104,11 +104,13 @@ func (c *Cluster) reach(from int, n plan.Node) (leaf.Node, error) {
 	if c.killed[i].Load() {
 		return nil, errKilled
 	}
-	return wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
+	remote := wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
 		c.traffic[from].Calls.Add(1)
 		conn, err := c.networks[i].Open(ctx, method)
 		return countingConn{conn, &c.traffic[from].Bytes}, err
-	}), nil
+	})
+	remote.ReadsMarks = func() bool { return true }
+	return remote, nil
 }
 
 type countingConn struct {

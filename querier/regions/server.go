@@ -57,7 +57,7 @@ func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, fmt.Sprintf("this node does not know the method %q", q.method), http.StatusBadRequest)
 		return
 	}
-	ctx, missing := querier.AskedBy(ctx, querier.Asker{Client: req.RemoteAddr}), func() []error { return nil }
+	ctx, missing := querier.AskedBy(ctx, querier.Asker{Client: req.RemoteAddr, Rule: engine == r.rules}), func() []error { return nil }
 	if q.incomplete {
 		ctx, missing = querier.AllowPartial(ctx)
 	}

@@ -157,7 +157,8 @@ type Query struct {
 	// LookbackDelta is how far back an instant selector looks for a sample; default 5m.
 	// --query.lookback-delta wins.
 	LookbackDelta Duration `yaml:"lookback_delta,omitempty"`
-	// MaxSeries is the most series a query's selectors may match together; default 1000000.
+	// MaxSeries is the most series a query's selectors may match together. The default is 1000000 on each
+	// node that reads or aggregates them.
 	MaxSeries int `yaml:"max_series,omitempty"`
 	// MaxQueryBytes is the most memory a query may hold, or a request for series or labels; default
 	// half of max_bytes.

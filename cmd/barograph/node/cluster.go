@@ -487,9 +487,11 @@ func (r *member) querier() querier.Cluster {
 		},
 		Placement: r.cluster.Placement,
 		Reach: func(n plan.Node) (leaf.Node, error) {
-			return wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
+			remote := wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
 				return r.cluster.Open(ctx, n.ID, method)
-			}), nil
+			})
+			remote.ReadsMarks = func() bool { return r.cluster.Supports(n.ID, wire.RuleProtocol) }
+			return remote, nil
 		},
 	}
 }

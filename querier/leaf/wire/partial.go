@@ -34,7 +34,7 @@ func (r *Remote) Partial(ctx context.Context, sel series.Selector, q leaf.Reques
 	if err != nil {
 		return nil, err
 	}
-	return &leaf.Partial{Part: part, Received: a.size}, nil
+	return &leaf.Partial{Part: part, Received: a.size, Elsewhere: part.Read}, nil
 }
 
 // partial reads an answer: its statistics, and then its groups.

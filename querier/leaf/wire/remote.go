@@ -15,7 +15,12 @@ import (
 )
 
 // Remote is another node. Each request is a stream of its own.
-type Remote struct{ open Open }
+type Remote struct {
+	// ReadsMarks reports whether the node supports RuleProtocol. If it is nil, the requests of rules are sent without their mark.
+	ReadsMarks func() bool
+
+	open Open
+}
 
 var _ leaf.Node = (*Remote)(nil)
 
@@ -115,7 +120,7 @@ func (r *Remote) ask(ctx context.Context, method string, req *request, take func
 		return nil, err
 	}
 	s := sender{conn: conn}
-	req.by = leaf.PlannedOf(ctx)
+	req.by, req.rule = leaf.PlannedOf(ctx), leaf.IsForRule(ctx) && r.ReadsMarks != nil && r.ReadsMarks()
 	if err := s.send(kindRequest, appendRequest(nil, method, req)); err != nil {
 		conn.Close()
 		return nil, because(ctx, err)

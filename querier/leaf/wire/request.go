@@ -26,6 +26,7 @@ type Matcher struct {
 // request has the parameters of all methods.
 type request struct {
 	by       leaf.Planned
+	rule     bool            // see leaf.ForRule
 	selector series.Selector // its Matchers and Take are not used
 	name     string          // of the label whose values are wanted
 	sets     [][]Matcher     // one, unless exemplars are wanted or an expression has several
@@ -42,11 +43,21 @@ const (
 	flagShards
 )
 
-// flagGaps says that the plan knows of the node's gaps.
-const flagGaps = 1
+const (
+	// flagGaps says that the plan knows of the node's gaps.
+	flagGaps = 1 << iota
+	// flagRule marks the request of a rule.
+	flagRule
+)
+
+// RuleProtocol is the first version of the protocol between nodes that accepts requests with the mark of a rule.
+const RuleProtocol = 8
 
 func appendRequest(dst []byte, method string, r *request) []byte {
 	dst = appendGaps(binary.AppendUvarint(append(dst, version), r.by.Epoch), r.by.Gaps)
+	if r.rule {
+		dst[len(dst)-1] |= flagRule
+	}
 	switch method {
 	case methodSelect, methodNames, methodCardinality, methodCount:
 		return appendSelector(dst, r)
@@ -155,12 +166,23 @@ func appendShards(dst []byte, s *series.ShardSet) []byte {
 	return dst
 }
 
+// isForRule reports whether an encoded request has the mark of a rule. The rest is decoded only after it has been admitted.
+func isForRule(b []byte) bool {
+	d := decode(b)
+	_, _ = d.Byte(), d.Uvarint()
+	return d.Byte()&flagRule != 0
+}
+
 func decodeRequest(method string, b []byte) (*request, error) {
 	d := decode(b)
 	if v := d.Byte(); d.Err() == nil && v != version {
 		return nil, malformed("request has version %d, this node supports %d", v, version)
 	}
-	r := &request{by: leaf.Planned{Epoch: d.Uvarint(), Gaps: d.gaps()}}
+	epoch, flags := d.Uvarint(), d.Byte()
+	if flags > flagGaps|flagRule {
+		d.Failf("plan has flags %d", flags)
+	}
+	r := &request{by: leaf.Planned{Epoch: epoch, Gaps: flags&flagGaps != 0}, rule: flags&flagRule != 0}
 	switch method {
 	case methodSelect, methodNames, methodCardinality, methodCount:
 		d.selector(r)
