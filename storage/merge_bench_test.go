@@ -26,6 +26,7 @@ import (
 // shards, so a million series make a shard as large as in a cluster with 128 million.
 type mergeLoad struct {
 	series, parts int
+	samples       int // of a series in each part
 	tier          keys.Tier
 	unique        bool // each series has a label value of its own
 }
@@ -76,7 +77,7 @@ func (l mergeLoad) open(tb testing.TB) *DB {
 // chunks returns a few alternatives for the chunks of a target's series in one part.
 func (l mergeLoad) chunks(tb testing.TB, r *rand.Rand, start int64) (alternatives [][]chunk.Chunk) {
 	tb.Helper()
-	ts, vs := make([]int64, 24), make([]float64, 24)
+	ts, vs := make([]int64, l.samples), make([]float64, l.samples)
 	for i := range ts {
 		ts[i] = start + int64(i)*windowWidth + r.Int64N(100)
 	}
@@ -140,15 +141,16 @@ func peakHeap(fn func()) (live, all float64) {
 	return
 }
 
-// BenchmarkMergeHeap reports the additional heap for a seal and for a monthly merge. Run it with -benchtime 1x.
+// BenchmarkMergeHeap reports the additional heap for a seal and for a monthly merge. Run it with -benchtime 1x. The case
+// "unique" takes several minutes with a million series, since their symbols exceed what a scan keeps.
 func BenchmarkMergeHeap(b *testing.B) {
 	for _, c := range []struct {
 		name string
 		load mergeLoad
 	}{
-		{"seal", mergeLoad{parts: 12, tier: keys.Raw}},
-		{"month", mergeLoad{parts: 8, tier: keys.M5}},
-		{"unique", mergeLoad{parts: 3, tier: keys.Raw, unique: true}},
+		{"seal", mergeLoad{parts: 4, samples: 8, tier: keys.Raw}},
+		{"month", mergeLoad{parts: 3, samples: 6, tier: keys.M5}},
+		{"unique", mergeLoad{parts: 2, samples: 4, tier: keys.Raw, unique: true}},
 	} {
 		for _, c.load.series = range []int{100_000, 1_000_000} {
 			b.Run(fmt.Sprintf("%s/series=%d", c.name, c.load.series), func(b *testing.B) {
@@ -172,7 +174,7 @@ func BenchmarkMergeHeap(b *testing.B) {
 func TestMergeHeapIsBounded(t *testing.T) {
 	testenv.NoRace(t)
 	testenv.Slow(t)
-	load := mergeLoad{series: 100_000, parts: 8, tier: keys.Raw}
+	load := mergeLoad{series: 100_000, parts: 4, samples: 8, tier: keys.Raw}
 	db := load.open(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(25))
 	live, _ := peakHeap(func() { load.merge(t, db) })

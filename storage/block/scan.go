@@ -17,7 +17,8 @@ const (
 	// scanAheadBytes is how much a scan reads ahead in all parts together, and maxPartAheadBytes how much in one of them.
 	scanAheadBytes    = 8 << 20
 	maxPartAheadBytes = 256 << 10
-	// scanIndexBytes limits the blocks of symbols and timestamps that a scan keeps. At the limit it forgets them all.
+	// scanIndexBytes limits the blocks of symbols and timestamps that a scan keeps. At the limit it forgets them all, so
+	// parts with millions of distinct label values cost up to one read of a block for each series.
 	scanIndexBytes = 32 << 20
 )
 
