@@ -2,6 +2,7 @@ package storage
 
 import (
 	"cmp"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -54,19 +55,26 @@ func (s *scrapes) round(at int64, size int, write func(*frame.Frame)) {
 	}
 }
 
-// BenchmarkRounds scrapes a million series for three hours, and reports the CPU time of the median and the dearest rounds, with
-// all maintenance.
+// BenchmarkRounds reports the CPU time of the median and the dearest scrape, from some time before the end of a slot until its flush.
+// A flush or a checkpoint counts for the round in which it begins, and those rounds are reported separately.
 func BenchmarkRounds(b *testing.B) {
-	for _, interval := range []time.Duration{15 * time.Second, time.Minute} {
-		b.Run(interval.String(), func(b *testing.B) {
+	for _, c := range []struct {
+		series         int
+		interval, span time.Duration
+	}{
+		{liveSeries, 15 * time.Second, 35 * time.Minute},
+		{30_000, 15 * time.Second, 2 * time.Hour},
+		{30_000, time.Minute, 2 * time.Hour},
+	} {
+		b.Run(fmt.Sprintf("series=%d/interval=%s", c.series, c.interval), func(b *testing.B) {
 			for b.Loop() {
-				scrapeForHours(b, interval)
+				scrapeUntilFlush(b, c.series, c.interval, c.span)
 			}
 		})
 	}
 }
 
-func scrapeForHours(b *testing.B, interval time.Duration) {
+func scrapeUntilFlush(b *testing.B, n int, interval, span time.Duration) {
 	var flushed FlushInfo
 	db := runIn(b, b.TempDir(), Options{WALSync: wal.Off, Retention: century, Events: Events{Flushed: func(f FlushInfo) { flushed = f }}})
 	defer db.stop()
@@ -75,27 +83,51 @@ func scrapeForHours(b *testing.B, interval time.Duration) {
 		cpu    int // ns for each series
 	}
 	var (
-		rounds       []round
-		total, flush float64
+		rounds                   []round
+		total, flush, checkpoint float64
 	)
-	s := newScrapes(b, db.DB, liveSeries)
-	n := int(3 * time.Hour / interval)
-	for i := range n {
-		at, began, was := longAgo+int64(i)*interval.Milliseconds(), cpuTime(), flushed
+	s, i := newScrapes(b, db.DB, n), 0
+	for at := longAgo + testSlot - span.Milliseconds(); flushed.Parts == 0; at, i = at+interval.Milliseconds(), i+1 {
+		began, segment := cpuTime(), db.maintenance.checkpointed
 		s.round(at, perWrite, func(f *frame.Frame) { put(b, db.DB, f) })
 		db.Maintain(b.Context(), time.UnixMilli(at))
-		cpu := float64(cpuTime()-began) / liveSeries
-		if total += cpu; flushed != was {
+		cpu := float64(cpuTime()-began) / float64(n)
+		switch total += cpu; {
+		case flushed.Parts > 0:
 			flush = cpu
-		} else {
+		case db.maintenance.checkpointed != segment:
+			checkpoint = max(checkpoint, cpu)
+		default:
 			rounds = append(rounds, round{i, int(cpu)})
 		}
 	}
 	slices.SortFunc(rounds, func(x, y round) int { return cmp.Compare(y.cpu, x.cpu) })
 	b.Log("the dearest rounds, in ns a series:", rounds[:16])
-	b.ReportMetric(total/float64(n), "mean-ns/series")
+	b.ReportMetric(total/float64(i), "mean-ns/series")
 	b.ReportMetric(float64(rounds[len(rounds)/2].cpu), "median-ns/series")
 	b.ReportMetric(float64(rounds[0].cpu), "worst-ns/series")
+	b.ReportMetric(checkpoint, "checkpoint-ns/series")
 	b.ReportMetric(flush, "flush-ns/series")
 	b.ReportMetric(float64(flushed.Bytes)/float64(flushed.Samples), "disk-B/sample")
+}
+
+// BenchmarkSerialStage measures what a node does for one batch of writes after the other: encoding it for the log, and appending it
+// to the head. Three million series are written in scattered order.
+func BenchmarkSerialStage(b *testing.B) {
+	db := runIn(b, b.TempDir(), Options{WALSync: wal.Off})
+	s, at := newScrapes(b, db.DB, 3*liveSeries), int64(longAgo)
+	for _, size := range []int{perWrite, 16 * perWrite} {
+		b.Run(fmt.Sprint("batch=", size), func(b *testing.B) {
+			var cpu time.Duration
+			for b.Loop() {
+				s.round(at, size, func(f *frame.Frame) {
+					began := cpuTime()
+					put(b, db.DB, f)
+					cpu += cpuTime() - began
+				})
+				at += 15_000
+			}
+			b.ReportMetric(float64(cpu)/float64(b.N*len(s.refs)), "cpu-ns/sample")
+		})
+	}
 }
