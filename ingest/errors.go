@@ -61,6 +61,7 @@ const (
 	TooManyUserSeries
 	TooManyUserSamples
 	OwnCluster
+	Overloaded
 	numReasons
 )
 
@@ -141,6 +142,8 @@ var reasons = [numReasons]struct {
 	TooManyUserSamples: {"too-many-user-samples", Limited, http.StatusTooManyRequests, "the user's limit of samples per second is reached"},
 
 	OwnCluster: {"own-cluster", Permanent, http.StatusBadRequest, "the request comes from this cluster itself"},
+
+	Overloaded: {"overloaded", Passing, http.StatusServiceUnavailable, "the node receives more samples than it can store at the moment"},
 
 	ClockInDoubt: {"clock-in-doubt", Passing, http.StatusServiceUnavailable, "the clocks of the nodes differ, and by one of them the timestamp is out of range"},
 }

@@ -91,6 +91,17 @@ func (b *Batch) Reset() {
 // Samples returns the number of float samples and histograms.
 func (b *Batch) Samples() int { return len(b.Times) + len(b.Histograms) }
 
+// Newest returns the latest timestamp of a sample, or 0 if none is positive.
+func (b *Batch) Newest() (newest int64) {
+	for _, t := range b.Times {
+		newest = max(newest, t)
+	}
+	for i := range b.Histograms {
+		newest = max(newest, b.Histograms[i].T)
+	}
+	return newest
+}
+
 // Counts has numbers of items by kind.
 type Counts struct{ Samples, Histograms, Exemplars, Metadata int }
 

@@ -37,17 +37,24 @@ func (db *DB) Find(dst []series.Ref, sets []series.Labels) []series.Ref {
 // Append stores the samples of f and returns when they are durable in the sense of Options.WALSync. Rejected samples are in
 // the result. An error concerns the whole frame, which may be retried: samples are idempotent. f may be reused afterwards.
 func (db *DB) Append(ctx context.Context, f *frame.Frame) ([]frame.Rejected, error) {
+	return db.AppendNotify(ctx, f, func() {})
+}
+
+// AppendNotify is Append, and calls applied when only the wait for the disk is left. Frames that are appended from then on
+// are ordered after f, so a caller can work on its next frame while f is synced. After an error, applied may not have been
+// called.
+func (db *DB) AppendNotify(ctx context.Context, f *frame.Frame, applied func()) ([]frame.Rejected, error) {
 	if err := db.writable(); err != nil {
 		return nil, err
 	}
-	rejected, err := db.append(ctx, f)
+	rejected, err := db.append(ctx, f, applied)
 	if err != nil {
 		return nil, fmt.Errorf("append frame: %w", db.writeError(err))
 	}
 	return rejected, nil
 }
 
-func (db *DB) append(ctx context.Context, f *frame.Frame) ([]frame.Rejected, error) {
+func (db *DB) append(ctx context.Context, f *frame.Frame, applied func()) ([]frame.Rejected, error) {
 	if err := db.wal.Enter(); err != nil {
 		return nil, err
 	}
@@ -59,6 +66,7 @@ func (db *DB) append(ctx context.Context, f *frame.Frame) ([]frame.Rejected, err
 	if db.head.SpillIsLate() {
 		db.spill()
 	}
+	applied()
 	return rejected, db.wal.Wait(ctx, pos)
 }
 

@@ -73,7 +73,7 @@ func (r *Repairer) step(ctx context.Context, p *placement.Placement) time.Durati
 			d.days = min(2*d.days, maxDays)
 		}
 	}
-	return took * roundPause
+	return took * roundPause * time.Duration(r.opts.Throttle.Slowdown())
 }
 
 // begin chooses the next days, and returns false if none are due.

@@ -36,3 +36,15 @@ func TestShared(t *testing.T) {
 		require.ErrorIs(t, th.Take(ctx, 5000), context.Canceled)
 	})
 }
+
+func TestYielding(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		slowdown := 10
+		th, begin := NewYielding(1000, func() int { return slowdown }), time.Now()
+		require.NoError(t, th.Take(t.Context(), 1000))
+		require.Equal(t, 10*time.Second, time.Since(begin))
+		slowdown = 1
+		require.NoError(t, th.Take(t.Context(), 1000))
+		require.Equal(t, 11*time.Second, time.Since(begin))
+	})
+}

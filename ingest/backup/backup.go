@@ -194,6 +194,9 @@ func (b *Backup) lead(ctx context.Context, d *destination) time.Duration {
 		if err != nil && ctx.Err() == nil {
 			b.opts.Logger.Warn("Could not consolidate the backup; retrying after the next round", "err", err)
 		}
+		if b.opts.Slowdown != nil {
+			pause *= time.Duration(b.opts.Slowdown())
+		}
 		b.nextStep, b.idle = time.Now().Add(pause), err != nil || !worked
 	}
 	return min(time.Until(due), time.Until(b.nextStep), pollInterval)

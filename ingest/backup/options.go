@@ -40,6 +40,8 @@ type Options struct {
 	Retention follow.Retention
 	// KeptFrom returns the time before which this node may have dropped samples, for their age or to free space.
 	KeptFrom func(now time.Time) int64
+	// Slowdown returns the factor by which consolidation and comparisons should be slower now; nil means 1.
+	Slowdown func() int
 
 	Now        func() time.Time      // the cluster's time; default time.Now
 	Logger     *slog.Logger          // nil discards logs

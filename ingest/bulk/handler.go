@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/limit"
+	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/scope"
@@ -23,6 +25,8 @@ const (
 	// memory, and then get a 503.
 	maxRequests  = 2
 	queueTimeout = 10 * time.Second
+	// maxYield limits the pause before a request while the node is overloaded, so that the next one does not time out.
+	maxYield = queueTimeout / 2
 )
 
 const notUpgraded = "some nodes of this cluster run a release that can't import chunks, or have not been seen since the start; upgrade or remove them"
@@ -34,6 +38,7 @@ type Handler struct {
 	opts    HandlerOptions
 	metrics *handlerMetrics
 	slots   slots
+	took    atomic.Int64 // duration of the last request, without its waits
 }
 
 // NewHandler returns a Handler that imports into a cluster.
@@ -71,6 +76,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	cancel()
 	if err == nil {
 		defer h.slots.release()
+		h.yield(r.Context())
+		defer func(began time.Time) { h.took.Store(int64(time.Since(began))) }(time.Now())
 	} else {
 		err = ingest.Errorf(ingest.InFlightFull, "this node is busy with %d other imports of chunks", maxRequests)
 	}
@@ -100,6 +107,16 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	partial := failure[Result](http.StatusBadRequest, fmt.Sprintf("%s: %s: rejected %d samples; first: %s", first.ID, first.Message, first.Samples, first.First))
 	partial.Data = &result
 	q.JSON(http.StatusBadRequest, partial)
+}
+
+// yield slows imports down while the node is overloaded.
+func (h *Handler) yield(ctx context.Context) {
+	if h.opts.Slowdown == nil {
+		return
+	}
+	if pause := time.Duration(h.took.Load()) * time.Duration(h.opts.Slowdown()-1); pause > 0 {
+		backoff.Sleep(ctx, min(pause, maxYield))
+	}
 }
 
 func failure[T any](status int, text string) response[T] {

@@ -203,6 +203,23 @@ func TestClockInDoubt(t *testing.T) {
 	require.Equal(t, map[string]int64{"too-new": 1}, rejectedByID(resultOf(t, got)))
 }
 
+func TestImportsYieldToWaitingWrites(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const work = 100 * time.Millisecond
+		n, body := newWorld(t, 1, 0, limit.Options{}).nodes[0], encode(t, fleet(1)...)
+		n.onStore = func(context.Context) error {
+			time.Sleep(work)
+			return nil
+		}
+		for _, slowdown := range []int{1, 10, 10, 1} {
+			n.handler.opts.Slowdown = func() int { return slowdown }
+			began := time.Now()
+			require.Equal(t, http.StatusOK, n.post(t, body).Code)
+			require.Equal(t, time.Duration(slowdown)*work, time.Since(began))
+		}
+	})
+}
+
 func TestConcurrentRequestsAreLimited(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n, body := newWorld(t, 1, 0, limit.Options{}).nodes[0], encode(t, fleet(1)...)

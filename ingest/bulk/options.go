@@ -64,6 +64,8 @@ type HandlerOptions struct {
 	RetentionText           string
 	// MaxFuture is how far in the future a timestamp may be.
 	MaxFuture time.Duration
+	// Slowdown returns the factor by which imports should be slower now; nil means 1.
+	Slowdown func() int
 
 	Registerer prometheus.Registerer
 }

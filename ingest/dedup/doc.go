@@ -38,6 +38,9 @@
 // last report), which leaves a gap of at most that length. If other nodes heard the replica too, they report silence, and
 // samples that the dead node accepted later are duplicated, for at most Update and slack.
 //
+// A request that waits for admission, or is refused by it, counts as hearing its replica (ingest.Writer.Hear). A failover
+// during a backlog would leave a gap, since the elected replica has delivered some series further than others.
+//
 // A replica that is elected again keeps its bound: if it was only disconnected, its late samples leave no gap. Timestamps in
 // the future count as at most Failover ahead, so that a wrong clock does not block a pair.
 //

@@ -51,6 +51,12 @@ func passageOf(ctx context.Context) *passage {
 	return p
 }
 
+// Replayed reports whether a context is that of a buffered request that is served again.
+func Replayed(ctx context.Context) bool {
+	p := passageOf(ctx)
+	return p != nil && p.again != nil
+}
+
 // Keep returns a handler that serves requests with next, and buffers those with samples of standbys for as long as they may
 // be needed. Run then serves them again with next, as the user who sent them.
 func (e *Elections) Keep(next http.Handler) http.Handler {

@@ -28,7 +28,9 @@
 // If a coordinator fails, its part of the request goes to the next replicas at once. If it has not answered after
 // hedgeAfter, the part is sent to them as well, and the first success counts. Samples are idempotent, so it does no harm if
 // both store them. The next coordinator waits up to a second for the frozen replica, so the write takes less than two
-// seconds in all. A part is not hedged to an unhealthy replica: that would double the work of an overloaded cluster.
+// seconds in all. A part is not hedged to an unhealthy replica: that would double the work of an overloaded cluster. For the
+// same reason, a healthy coordinator gets more time while this node is slow itself (Options.Allowance), and while it
+// keeps storing other writes. Such a coordinator is busy or waits for a slow replica, and so would the next one.
 //
 // A coordinator that has failed or was late is suspect, and later writes avoid it. Once a second one of them is also sent to
 // the suspect, without waiting for its answer. The suspicion ends with the first success in time.

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -245,6 +246,44 @@ func TestFailover(t *testing.T) {
 			})
 		})
 	}
+}
+
+// While this node is slow itself, a late coordinator gets more time, unless it falls silent.
+func TestHedgeWaitsForTheAllowance(t *testing.T) {
+	const allowance = 3 * time.Second
+	for silentAfter, want := range map[time.Duration]time.Duration{time.Hour: hedgeAfter + allowance, time.Second: 2 * hedgeAfter} {
+		bubble.Test(t, func(t *testing.T) {
+			cluster := newTestCluster(t, 6)
+			receiver, coordinator := cluster.nodes[0], cluster.nodes[3]
+			receiver.forwarder.opts.Allowance = func() time.Duration { return allowance }
+			coordinator.frozen.Store(true)
+			defer time.AfterFunc(silentAfter, func() { coordinator.silent.Store(true) }).Stop()
+			began := time.Now()
+			receiver.mustWrite(t, plainBatch(100))
+			require.Equal(t, want, time.Since(began))
+		})
+	}
+}
+
+// A coordinator that stores other writes is not frozen, so a copy of a late write would only add to the load.
+func TestBusyCoordinatorIsNotHedged(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := newTestCluster(t, 6)
+		receiver, coordinator := cluster.nodes[0], cluster.nodes[3]
+		coordinator.frozen.Store(true) // for the first call only
+		var late sync.WaitGroup
+		began := time.Now()
+		late.Go(func() { _, _ = receiver.writer.Append(t.Context(), plainBatch(100)) })
+		synctest.Wait()
+		coordinator.frozen.Store(false)
+		for time.Since(began) < hedgeBusyAfter {
+			require.Zero(t, testutil.ToFloat64(receiver.forwarder.metrics.hedges))
+			receiver.mustWrite(t, plainBatch(100))
+			time.Sleep(hedgeAfter / 2)
+		}
+		late.Wait()
+		require.Equal(t, hedgeBusyAfter, time.Since(began))
+	})
 }
 
 func TestSilentCoordinatorIsAvoided(t *testing.T) {

@@ -13,8 +13,10 @@ import (
 )
 
 const (
-	// hedgeAfter is how long a coordinator may take before another replica is tried as well.
+	// hedgeAfter is how long a coordinator may take, plus Options.Allowance, before another replica is tried as well.
 	hedgeAfter = 750 * time.Millisecond
+	// hedgeBusyAfter is the same for a coordinator that is storing other writes meanwhile.
+	hedgeBusyAfter = 6 * time.Second
 	// callTimeout is longer than a coordinator waits for its replicas, so that its own error is received.
 	callTimeout = 15 * time.Second
 	// maxPooledMessage is the size above which the memory of a message is not reused.
@@ -48,6 +50,9 @@ func New(opts Options) (*Forwarder, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, err
 	}
+	if opts.Allowance == nil {
+		opts.Allowance = func() time.Duration { return 0 }
+	}
 	f := &Forwarder{opts: opts}
 	f.metrics = newMetrics(opts.Registerer, f.suspects.count)
 	f.life, f.cancel = context.WithCancel(context.Background())
@@ -74,6 +79,7 @@ func (f *Forwarder) currentRoutes() *routes {
 	if r == nil || r.placement != p {
 		r = newRoutes(p, f.opts.Self)
 		f.routes.Store(r)
+		f.suspects.lastStored.Clear() // Nodes may have left.
 	}
 	return r
 }
@@ -155,12 +161,13 @@ func (f *Forwarder) record(from placement.NodeID, r *reply, took time.Duration) 
 	case r.err == nil:
 		f.metrics.stored.Inc()
 		f.gaps.add(r.gaps)
+		f.suspects.lastStored.Store(from, time.Now())
 	case moved:
 		f.metrics.moved.Inc()
 	default:
 		f.metrics.failed.Inc()
 	}
-	if (r.err == nil || moved) && took < hedgeAfter {
+	if (r.err == nil || moved) && took < hedgeAfter+f.opts.Allowance() {
 		f.suspects.clear(from)
 	} else {
 		f.suspects.add(from, probeInterval)

@@ -3,6 +3,7 @@ package forward
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -21,7 +22,7 @@ type Placements interface {
 	CatchUp(ctx context.Context, from placement.NodeID, epoch uint64) bool
 }
 
-// Options of a Forwarder. Only Registerer is optional.
+// Options of a Forwarder. Only Allowance and Registerer are optional.
 type Options struct {
 	Self       placement.NodeID
 	Placements Placements
@@ -29,7 +30,9 @@ type Options struct {
 	// a replica. Call must not keep the request.
 	Call func(ctx context.Context, to placement.NodeID, request []byte) ([]byte, error)
 	// Healthy reports whether a node is alive and sends heartbeats.
-	Healthy    func(placement.NodeID) bool
+	Healthy func(placement.NodeID) bool
+	// Allowance returns how much longer than usual a coordinator may take, because this node is slow too.
+	Allowance  func() time.Duration
 	Registerer prometheus.Registerer
 }
 

@@ -21,6 +21,16 @@ type suspects struct {
 		sync.Mutex
 		nextProbe map[placement.NodeID]time.Time
 	}
+	// lastStored has a time.Time for each coordinator: when it last answered that it had stored a write.
+	lastStored sync.Map
+}
+
+// idleSince returns the time, not before began, since which a coordinator has stored no write of this node.
+func (s *suspects) idleSince(id placement.NodeID, began time.Time) time.Time {
+	if at, ok := s.lastStored.Load(id); ok && at.(time.Time).After(began) {
+		return at.(time.Time)
+	}
+	return began
 }
 
 // add marks a node as suspect, and allows the next probe after a pause.

@@ -99,10 +99,10 @@ func (w write) fanOut(ctx context.Context, items []*item) (all outcome) {
 
 // send writes items through one coordinator, and through other replicas if it fails or is late.
 func (w write) send(ctx context.Context, to placement.Node, epoch uint64, items []*item) outcome {
-	replied := w.call(to.ID, epoch, w.batch, items)
+	began, replied := time.Now(), w.call(to.ID, epoch, w.batch, items)
 	late := time.NewTimer(hedgeAfter)
 	defer late.Stop()
-	for first := true; ; first = false {
+	for suspected := false; ; {
 		select {
 		case r := <-replied:
 			return w.settle(ctx, to, epoch, items, r)
@@ -110,7 +110,13 @@ func (w write) send(ctx context.Context, to placement.Node, epoch uint64, items 
 			return outcome{err: context.Cause(ctx)}
 		case <-late.C:
 		}
-		if first {
+		left := min(hedgeAfter+w.opts.Allowance()-time.Since(w.suspects.idleSince(to.ID, began)), hedgeBusyAfter-time.Since(began))
+		if left > 0 && w.opts.Healthy(to.ID) {
+			late.Reset(min(left, hedgeAfter))
+			continue
+		}
+		if !suspected {
+			suspected = true
 			w.suspects.add(to.ID, callTimeout) // The end of the call allows the next probe.
 		}
 		if next := w.without(to, errLate); next.hasHealthy(items) {
@@ -120,7 +126,7 @@ func (w write) send(ctx context.Context, to placement.Node, epoch uint64, items 
 	}
 }
 
-var errLate = fmt.Errorf("no answer within %s", hedgeAfter)
+var errLate = errors.New("no answer in time")
 
 // hedge starts the next attempt while a call is still in progress, and returns the first success.
 func (w write) hedge(ctx context.Context, next write, to placement.Node, epoch uint64, items []*item, replied <-chan reply) outcome {

@@ -2,6 +2,7 @@ package gather
 
 import (
 	"slices"
+	"time"
 
 	"github.com/barograph-db/barograph/storage/frame"
 )
@@ -12,6 +13,8 @@ type batch struct {
 	parts []part
 	bytes int
 	after []func()
+	// arrived is when its first frame was passed to a Gatherer, by the clock of workedLocked.
+	arrived time.Duration
 }
 
 // A part is the contribution of one frame to a batch, as numbers of elements.

@@ -15,11 +15,15 @@ import (
 // never delayed, since no other frame could join its own.
 const busyFor = time.Second
 
+// batchTimeout limits the write of a batch with frames of several callers. It is longer than a replica may take.
+const batchTimeout = 15 * time.Second
+
 // Batcher joins the small frames that other nodes forward to a coordinator, before they are replicated. Unlike a Gatherer
 // it writes several batches at a time, so that a slow replica delays no later batch. It has no goroutine: the caller that
 // opens a batch writes it.
 type Batcher struct {
 	append          Append
+	unaffected      func(*frame.Frame, error) bool
 	spare           sync.Pool // of *batch
 	frames, batches prometheus.Counter
 	split           prometheus.Counter
@@ -39,23 +43,25 @@ type openBatch struct {
 	done chan struct{} // closed when all frames have their result
 }
 
-// NewBatcher returns a Batcher for a store.
-func NewBatcher(store Append, opts Options) *Batcher {
+// NewBatcher returns a Batcher for a store. unaffected reports whether a frame might be stored alone although its batch has
+// failed with an error. reg takes the metrics, and may be nil.
+func NewBatcher(store Append, unaffected func(*frame.Frame, error) bool, reg prometheus.Registerer) *Batcher {
 	counter := func(name, help string) prometheus.Counter {
-		return promauto.With(opts.Registerer).NewCounter(prometheus.CounterOpts{Name: "barograph_coordinator_" + name, Help: help})
+		return promauto.With(reg).NewCounter(prometheus.CounterOpts{Name: "barograph_coordinator_" + name, Help: help})
 	}
 	b := &Batcher{
-		append:  store,
+		append: store, unaffected: unaffected,
 		frames:  counter("batched_frames_total", "Small writes that were batched with others before they were replicated."),
 		batches: counter("batches_total", "Batches of small writes that were replicated."),
-		split:   counter("split_batches_total", "Batches that failed, and whose writes were retried one by one."),
+		split:   counter("split_batches_total", "Batches of several writes that failed. Writes without samples of the failed shards are retried one by one."),
 	}
 	b.spare.New = func() any { return new(batch) }
 	return b
 }
 
-// Append writes f together with the frames that arrive before the next multiple of delay. If their batch fails, f is
-// retried alone, so that it does not fail because of another caller's shards or context.
+// Append writes f together with the frames that arrive before the next multiple of delay. If their batch fails because
+// of another caller's shards, f is retried alone. Other failures are final: repeating the write would multiply the load on
+// replicas that are already too slow.
 func (b *Batcher) Append(ctx context.Context, f *frame.Frame, delay time.Duration) (rejected []frame.Rejected, err error) {
 	now := time.Now()
 	shared := false
@@ -73,7 +79,7 @@ func (b *Batcher) Append(ctx context.Context, f *frame.Frame, delay time.Duratio
 		shared = true
 		<-open.done // Even if ctx ends: the batch refers to the histograms of f.
 	}
-	if err != nil && shared && ctx.Err() == nil {
+	if err != nil && shared && ctx.Err() == nil && b.unaffected(f, err) {
 		return b.append(ctx, f)
 	}
 	return rejected, err
@@ -119,7 +125,11 @@ func (b *Batcher) write(ctx context.Context, open *openBatch, wait time.Duration
 		b.mu.open = nil
 	}
 	b.mu.Unlock()
-	shared = len(open.parts) > 1
+	if shared = len(open.parts) > 1; shared { // The others must not fail because this caller has gone.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), batchTimeout)
+		defer cancel()
+	}
 	b.frames.Add(float64(len(open.parts)))
 	b.batches.Inc()
 	rejected, err := b.append(ctx, &open.frame)

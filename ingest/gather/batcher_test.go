@@ -49,7 +49,7 @@ func (r *replicas) append(ctx context.Context, f *frame.Frame) (rejected []frame
 // busyBatcher returns a Batcher that has just seen two writes overlap, at the start of an interval.
 func busyBatcher(t *testing.T) (*Batcher, *replicas) {
 	r := &replicas{}
-	b := NewBatcher(r.append, Options{})
+	b := NewBatcher(r.append, func(f *frame.Frame, _ error) bool { return f.Times[0] != failing }, nil)
 	var writes sync.WaitGroup
 	for range 2 {
 		writes.Go(func() { _, _ = b.Append(t.Context(), floats(0, 1, 1), testDelay) })
@@ -122,15 +122,18 @@ func TestBatcherDoesNotWaitInVain(t *testing.T) {
 
 func TestBatcherIsolatesFailures(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		b, _ := busyBatcher(t)
+		b, r := busyBatcher(t)
 		good := floats(0, 1, 1)
 		results := appendEach(t.Context(), b, time.Millisecond, good, floats(0, 1, failing), good)
 		require.Equal(t, []error{nil, errNoQuorum, nil}, []error{results[0].err, results[1].err, results[2].err})
+		require.Equal(t, []int{3, 1, 1}, r.sizes, "the frame that has caused the failure is not repeated")
 
+		r.sizes = nil
 		canceled, cancel := context.WithCancel(t.Context())
 		cancel()
 		results = appendEach(canceled, b, time.Millisecond, good, good)
-		require.Equal(t, []error{context.Canceled, nil}, []error{results[0].err, results[1].err})
+		require.Equal(t, []error{nil, nil}, []error{results[0].err, results[1].err})
+		require.Equal(t, []int{2}, r.sizes, "a batch does not depend on its first caller")
 
 		results = appendEach(t.Context(), b, testDelay+time.Millisecond, floats(0, 1, slow), good)
 		require.Greater(t, results[0].took, time.Second)

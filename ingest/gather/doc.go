@@ -18,12 +18,14 @@
 //
 // # Order
 //
-// Frames are appended in the order of Add, one batch after the other. A large frame passed to Append is not batched: it goes
-// to the store directly, concurrently with others.
+// Frames are applied in the order of Add, one batch after the other. A large batch is applied while earlier ones are still
+// being synced, so that the disk does not limit the rate. Each batch is answered after its own sync, and answers may pass each
+// other. A large frame passed to Append is not batched: it goes to the store directly, concurrently with others.
 //
 // # Limits
 //
-// The size of the current batch is limited; when it is full, Add waits until it is taken.
+// The size of the current batch is limited, and so is that of the batches that wait for the disk. When the current batch is
+// full, Add waits until it is taken.
 //
 // # Before replication
 //

@@ -35,7 +35,7 @@ type store struct {
 	batches [][]int64 // the timestamps in each batch
 }
 
-func (s *store) append(_ context.Context, f *frame.Frame) ([]frame.Rejected, error) {
+func (s *store) append(_ context.Context, f *frame.Frame, _ func()) ([]frame.Rejected, error) {
 	s.batches = append(s.batches, slices.Compact(slices.Clone(f.Times)))
 	if s.gate != nil {
 		<-s.gate
@@ -142,10 +142,64 @@ func TestAppend(t *testing.T) {
 	})
 }
 
+// A large batch is applied while earlier ones are synced, and is answered only after its own sync. The reported delay and the
+// busy time leave the disk out.
+func TestAppliesWhileSyncing(t *testing.T) {
+	const applying, syncing = 10 * time.Millisecond, time.Second
+	bubble.Test(t, func(t *testing.T) {
+		var mu sync.Mutex
+		var order []int64
+		var delays, answered []time.Duration
+		began := time.Now()
+		g := New(func(_ context.Context, f *frame.Frame, applied func()) ([]frame.Rejected, error) {
+			order = append(order, f.Times[0]) // The race detector checks that turns do not overlap.
+			time.Sleep(applying)
+			applied()
+			time.Sleep(syncing)
+			return nil, nil
+		}, Options{Delayed: func(d time.Duration) {
+			mu.Lock()
+			defer mu.Unlock()
+			delays = append(delays, d)
+		}})
+		var wg sync.WaitGroup
+		add := func(n int64, bytes int) {
+			wg.Add(1)
+			require.NoError(t, g.Add(t.Context(), floats(0, 1, n), bytes, func([]frame.Rejected, error) func() {
+				mu.Lock()
+				defer mu.Unlock()
+				answered = append(answered, time.Since(began))
+				return wg.Done
+			}))
+		}
+		for n := range int64(maxSyncingBytes/maxBytes + 1) {
+			add(n, maxBytes)
+		}
+		wg.Wait()
+		require.Equal(t, []int64{0, 1, 2, 3, 4}, order)
+		require.Equal(t, []time.Duration{
+			applying + syncing, 2*applying + syncing, 3*applying + syncing, 4*applying + syncing,
+			2*applying + 2*syncing, // It had to wait for the first sync.
+		}, answered)
+		require.LessOrEqual(t, slices.Max(delays), 3*applying)
+		require.Equal(t, applying, delays[0])
+		require.InDelta(t, 5*applying.Seconds(), testutil.ToFloat64(g.metrics.busy), 1e-9)
+
+		add(5, maxBytes)
+		synctest.Wait()
+		add(6, 1)
+		time.Sleep(slowSync)
+		add(7, 1)
+		wg.Wait()
+		require.Equal(t, []int64{5, 6}, order[5:], "small frames gather while the disk is busy")
+		require.Equal(t, slowSync+gatherTime, answered[6]-answered[5], "but not for all of a slow sync")
+	})
+}
+
 // An error applies to all frames in the batch.
 func TestError(t *testing.T) {
 	full := errors.New("full")
-	g := New(func(context.Context, *frame.Frame) ([]frame.Rejected, error) { return nil, full }, Options{})
+	g := New(func(context.Context, *frame.Frame, func()) ([]frame.Rejected, error) { return nil, full }, Options{})
 	_, err := g.Append(t.Context(), floats(0, 3, 1))
 	require.ErrorIs(t, err, full)
 }

@@ -6,7 +6,7 @@ import (
 )
 
 type metrics struct {
-	frames, batches, waits prometheus.Counter
+	frames, batches, waits, busy prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -18,5 +18,6 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		frames:  counter("frames_total", "Frames written to the storage in batches."),
 		batches: counter("batches_total", "Batches of frames written to the storage."),
 		waits:   counter("waits_total", "Times a frame had to wait because the next batch was full."),
+		busy:    counter("busy_seconds_total", "Time spent appending batches to the WAL and the head, without waiting for the disk. Batches are appended one at a time, so a rate near 1 means that more cores would not help."),
 	}
 }

@@ -56,6 +56,13 @@ func (in *Intake) Begin(protocol string, w http.ResponseWriter, r *http.Request)
 	return &Request{in: in, protocol: in.metrics.protocol(protocol), w: w, r: r, hold: in.limits.Hold(), begin: time.Now()}
 }
 
+// BeginPriority is Begin for a request that may use the memory that clients' writes leave free.
+func (in *Intake) BeginPriority(protocol string, w http.ResponseWriter, r *http.Request) *Request {
+	q := in.Begin(protocol, w, r)
+	q.hold = in.limits.PriorityHold()
+	return q
+}
+
 // maxPooled is the largest buffer kept for later requests.
 const maxPooled = 4 << 20
 

@@ -5,6 +5,8 @@
 // ingest.Writer, whose Guard it is, calls it for labels and new series only, so that known series cost nothing and are still
 // accepted when the limit of series is reached. And Over returns an ingest.Appender that limits exemplars and metadata.
 //
+// A quarter of the memory is reserved for forwarded writes and pushes (PriorityHold).
+//
 // The Limiter also enforces each user's samples per second, through Throttle or AdmitSamples. Package quota has the users'
 // limits on series.
 //

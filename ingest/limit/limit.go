@@ -17,6 +17,7 @@ type Limiter struct {
 	options  atomic.Pointer[Options]
 	clock    atomic.Pointer[Clock]
 	inFlight atomic.Int64
+	clients  atomic.Int64 // the part of inFlight that may not use the reserve
 	metrics  *metrics
 	rates    rates
 
@@ -155,12 +156,20 @@ func (l *Limiter) draw(o *Options, n int, now time.Time) (got int, long bool) {
 
 // Hold accounts for the memory of one request. It is not safe for concurrent use.
 type Hold struct {
-	l *Limiter
-	n int64
+	l        *Limiter
+	n        int64
+	priority bool
 }
 
-// Hold returns a Hold without memory.
+// Hold returns a Hold without memory for a client's request. It can grow only while the other requests of clients leave a
+// quarter of the limit free. Otherwise they could take the memory of the forwarded writes that they are waiting for.
 func (l *Limiter) Hold() Hold { return Hold{l: l} }
+
+// PriorityHold returns a Hold that may use all of the memory.
+func (l *Limiter) PriorityHold() Hold { return Hold{l: l, priority: true} }
+
+// MemoryScarce reports whether the requests of clients use over half of the memory for writes in progress.
+func (l *Limiter) MemoryScarce() bool { return !atMost(2*l.clients.Load(), l.Options().InFlightBytes) }
 
 // Grow adds n bytes, or returns an error: either the sender should retry, or the request is too large to ever fit.
 func (h *Hold) Grow(n int64) error {
@@ -169,18 +178,28 @@ func (h *Hold) Grow(n int64) error {
 		h.l.Refused(InFlight)
 		return ingest.Errorf(ingest.DecodedTooLarge, "it needs more memory than in_flight_bytes allows one request, which is %d", limit)
 	}
+	if !h.priority && limit >= 0 && h.l.clients.Load()-h.n >= limit-limit/4 {
+		h.l.Refused(InFlight)
+		return ingest.Errorf(ingest.InFlightFull, "the limit is %d bytes, of which a quarter is reserved for the cluster's own writes", limit)
+	}
 	if err := h.l.take(n); err != nil {
 		h.l.Refused(InFlight)
 		return err
 	}
-	h.n += n
+	h.count(n)
 	return nil
 }
 
 // Shrink releases n bytes.
 func (h *Hold) Shrink(n int64) {
 	h.l.inFlight.Add(-n)
-	h.n -= n
+	h.count(-n)
+}
+
+func (h *Hold) count(n int64) {
+	if h.n += n; !h.priority {
+		h.l.clients.Add(n)
+	}
 }
 
 // Release releases all bytes. The Hold may be reused.

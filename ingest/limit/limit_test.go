@@ -61,7 +61,7 @@ func TestHoldsNeverExceedTheLimit(t *testing.T) {
 	}
 	wg.Wait()
 	require.Zero(t, l.inFlight.Load())
-	h, other := l.Hold(), l.Hold()
+	h, other := l.Hold(), l.PriorityHold()
 	require.NoError(t, h.Grow(limit))
 	require.Equal(t, ingest.DecodedTooLarge, ingest.AsError(h.Grow(1)).Reason, "it will never fit, however long it waits")
 	require.Equal(t, ingest.InFlightFull, ingest.AsError(other.Grow(1)).Reason)
@@ -73,6 +73,33 @@ func TestHoldsNeverExceedTheLimit(t *testing.T) {
 	require.NoError(t, l.Set(Options{InFlightBytes: -1}))
 	require.NoError(t, h.Grow(1<<40))
 	h.Release()
+}
+
+func TestClientsLeaveAReserve(t *testing.T) {
+	l := newLimiter(t, Options{InFlightBytes: 1000, BodyBytes: 1})
+	var clients []Hold
+	for {
+		h := l.Hold()
+		if err := h.Grow(50); err != nil {
+			require.Equal(t, ingest.InFlightFull, ingest.AsError(err).Reason)
+			break
+		}
+		clients = append(clients, h)
+		require.Equal(t, len(clients) > 10, l.MemoryScarce())
+	}
+	require.Len(t, clients, 15)
+	forwarded := l.PriorityHold()
+	require.NoError(t, forwarded.Grow(250))
+	for i := range clients {
+		clients[i].Release()
+	}
+	require.False(t, l.MemoryScarce())
+	forwarded.Release()
+
+	small, large := l.Hold(), l.Hold()
+	require.NoError(t, small.Grow(50))
+	require.NoError(t, large.Grow(800), "the reserve does not limit the size of a request")
+	require.NoError(t, large.Grow(100))
 }
 
 func TestActiveSeries(t *testing.T) {

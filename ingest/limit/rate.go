@@ -99,10 +99,25 @@ type throttle struct {
 }
 
 func (t throttle) Append(ctx context.Context, b *ingest.Batch) (ingest.Result, error) {
-	if n := b.Samples(); n > 0 {
+	n := b.Samples()
+	if n > 0 {
 		if err := t.AdmitSamples(ctx, n); err != nil {
 			return ingest.Result{}, err
 		}
 	}
-	return t.next.Append(ctx, b)
+	res, err := t.next.Append(ctx, b)
+	if u := scope.UserOf(ctx); u != nil && err != nil && ingest.AsError(err).Reason == ingest.Overloaded {
+		t.refund(cmp.Or(u.Owner(), u.Name), n)
+	}
+	return res, err
+}
+
+// refund returns the tokens of a request that the node has asked its sender to repeat. Otherwise the retries would use up the
+// user's rate, and the 503 would turn into a 429, on which Prometheus drops the samples.
+func (l *Limiter) refund(user string, n int) {
+	l.rates.Lock()
+	defer l.rates.Unlock()
+	if b := l.rates.buckets[user]; b != nil {
+		b.balance += float64(n)
+	}
 }

@@ -1,6 +1,7 @@
 package limit
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -44,4 +45,20 @@ func TestSamplesPerSecond(t *testing.T) {
 		require.Equal(t, 1, testutil.CollectAndCount(l.metrics.samples))
 		require.Len(t, l.rates.buckets, 1)
 	})
+}
+
+type overloaded struct{}
+
+func (overloaded) Append(context.Context, *ingest.Batch) (ingest.Result, error) {
+	return ingest.Result{}, &ingest.Error{Reason: ingest.Overloaded}
+}
+
+// Retries after an overload must not turn its 503 into a 429, on which Prometheus drops samples.
+func TestOverloadCostsNoTokens(t *testing.T) {
+	a := newLimiter(t, Options{}).Throttle(overloaded{})
+	ctx := scope.WithUser(t.Context(), &scope.User{Name: "a", Limits: scope.Limits{SamplesPerSecond: 1}})
+	for range 100 {
+		_, err := a.Append(ctx, &ingest.Batch{Times: make([]int64, 2000)})
+		require.Equal(t, ingest.Overloaded, ingest.AsError(err).Reason)
+	}
 }

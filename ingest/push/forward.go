@@ -104,7 +104,7 @@ func (g *Gateway) groupHash(r *http.Request) (uint64, bool) {
 func (c *Cluster) accept(w http.ResponseWriter, r *http.Request, key uint64) {
 	g := c.gateway.Load()
 	if !c.sharing.SeesMajority() {
-		q := g.opts.Intake.Begin("push", w, r)
+		q := g.opts.Intake.BeginPriority("push", w, r)
 		defer q.End()
 		q.Fail(&ingest.Error{Reason: ingest.StoreUnavailable, Err: errMinority})
 		return
@@ -123,7 +123,7 @@ func (c *Cluster) accept(w http.ResponseWriter, r *http.Request, key uint64) {
 // retries, with a new owner once there is one. If a push is stored twice, the second time has the same values and a
 // later timestamp. A push that is late is dropped if its client has given up.
 func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, key uint64, late bool) {
-	q := c.gateway.Load().opts.Intake.Begin("push_forwarded", w, r)
+	q := c.gateway.Load().opts.Intake.BeginPriority("push_forwarded", w, r)
 	defer q.End()
 	var body []byte
 	if r.Method != http.MethodDelete {

@@ -15,7 +15,7 @@ import (
 // ServeHTTP takes PUT, POST and DELETE of /metrics/job/JOB/NAME/VALUE...
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	now := g.now()
-	q := g.opts.Intake.Begin("push", w, r)
+	q := g.opts.Intake.BeginPriority("push", w, r)
 	defer q.End()
 	key, err := g.groupOf(r.URL.Path, scope.Of(r.Context()))
 	if errors.Is(err, groups.ErrPath) {

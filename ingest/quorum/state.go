@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -160,6 +161,21 @@ func (s *State) has(need *need, or response) bool {
 	return n >= need.quorum && (several || !need.twoZones)
 }
 
+// PossibleWithout reports whether the write could still get a quorum if some more nodes failed.
+func (s *State) PossibleWithout(nodes []uint16) bool {
+	without := State{table: s.table, responses: slices.Clone(s.responses)}
+	for _, n := range nodes {
+		without.responses[n] = failed
+	}
+	return !slices.ContainsFunc(s.used, func(g uint16) bool { return without.outcome(g) == Impossible })
+}
+
+// Failed returns the groups that decided a failed write: the impossible ones, or else the pending ones.
+func (s *State) Failed() []uint16 {
+	outcome := s.Outcome()
+	return slices.DeleteFunc(slices.Clone(s.used), func(g uint16) bool { return outcome == Done || s.outcome(g) != outcome })
+}
+
 // Acks returns how many whole replicas of a group have acknowledged.
 func (s *State) Acks(group uint16) int { return s.acks(&s.table.groups[group].needs[0]) }
 
@@ -188,11 +204,8 @@ func (s *State) String() string {
 // Why returns the deciding line of String: that of the first impossible group, or else of the first pending one. It is empty
 // if the write is done.
 func (s *State) Why() string {
-	outcome := s.Outcome()
-	for _, g := range s.used {
-		if outcome != Done && s.outcome(g) == outcome {
-			return s.line(g)
-		}
+	if failed := s.Failed(); len(failed) > 0 {
+		return s.line(failed[0])
 	}
 	return ""
 }

@@ -44,6 +44,10 @@ func (sink) Send(_ *frame.Frame, done func([]frame.Rejected, error)) error {
 	return nil
 }
 
+func (sink) Slow(time.Duration) bool { return false }
+
+func (sink) Skip() error { return errSkipped }
+
 // BenchmarkWriter writes 100,000 series in requests of 1000: to a store that does nothing, and through a Router whose
 // Senders do nothing.
 func BenchmarkWriter(b *testing.B) {

@@ -43,7 +43,7 @@ func TestUnresponsiveReplicaIsNotAwaited(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		g := newRegion(t, found(t, 3, 3, 1), func(o *Options) {
 			o.Patience = time.Minute
-			o.Unresponsive = func(n placement.NodeID) bool { return n == id(1) }
+			o.Unresponsive = func(n placement.NodeID, _ time.Duration) bool { return n == id(1) }
 		})
 		refs := g.refs(t, sets(1)...)
 		g.peers[id(1)].set(func(p *peer) { p.later = func(answer func()) { time.AfterFunc(time.Second, answer) } })

@@ -54,8 +54,12 @@
 //
 // The parts for peers are sent first. Then the caller's goroutine calls the own node, without a copy, and always waits for
 // its answer. A failed node, including the own one with a full disk, is simply a replica that lacks a frame. The write is
-// done when there is a quorum and all other nodes have answered, are unresponsive, or Options.Patience has passed. It fails
-// with ingest.StoreUnavailable if a quorum becomes impossible or the context ends before.
+// done when there is a quorum and all other nodes have answered, are unresponsive, or Options.Patience has passed since the
+// quorum. It fails with ingest.StoreUnavailable if a quorum becomes impossible or the context ends before.
+//
+// Slow is not failed. A peer that is far behind gets a hint instead of the frame, but only if the others can be a quorum;
+// otherwise the write waits for it. All limits on time grow by Options.Allowance, so a peer is slow only in comparison with this
+// node.
 //
 // A sample is rejected if all whole replicas that have answered by then rejected it. The answer UnknownRef is no such
 // rejection: the node lacks the sample, which counts as a failure.

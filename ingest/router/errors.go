@@ -25,6 +25,9 @@ type QuorumError struct {
 	Failures []Failure
 	// Err is why waiting ended early; nil if a quorum was impossible.
 	Err error
+
+	routes *routes
+	groups []uint16 // those without a quorum
 }
 
 // Failure is the error of a node.

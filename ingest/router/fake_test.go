@@ -153,7 +153,18 @@ type peer struct {
 	later  func(done func()) // may call done at any time
 	gone   bool              // unreachable
 	frames int
+	behind time.Duration // age of its oldest unanswered frame
 }
+
+var errSkipped = errors.New("skipped")
+
+func (p *peer) Slow(allowance time.Duration) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.behind > time.Second+allowance
+}
+
+func (p *peer) Skip() error { return errSkipped }
 
 func (p *peer) Send(f *frame.Frame, done func([]frame.Rejected, error)) error {
 	p.mu.Lock()

@@ -23,6 +23,10 @@ type Sender interface {
 	// Send returns: with the samples that the node rejected, which done may keep, or with an error if the node may lack f.
 	// done does not block.
 	Send(f *frame.Frame, done func([]frame.Rejected, error)) error
+	// Slow reports whether the node is so far behind, even with an allowance, that writes should not wait for it.
+	Slow(allowance time.Duration) bool
+	// Skip is called instead of Send if the node is slow and the write does not need it. It returns the error for the frame.
+	Skip() error
 }
 
 // Options of a Router. Self, Local and Reach must be given.
@@ -45,9 +49,11 @@ type Options struct {
 	// Patience is how long a write with a quorum waits for the remaining nodes before their frames are passed to Missed;
 	// default 1 s.
 	Patience time.Duration
+	// Allowance returns how much longer than usual other nodes may take, because this one is slow too; nil means no longer.
+	Allowance func() time.Duration
 	// Unresponsive reports whether a node has stopped sending heartbeats. It is still sent its frames, but a write with a
 	// quorum does not wait for it. nil means never.
-	Unresponsive func(placement.NodeID) bool
+	Unresponsive func(node placement.NodeID, allowance time.Duration) bool
 	// Idle is the time after which an unused series is evicted; default 1 h, as for the cache of raw labels in the Writer.
 	// It is counted in whole minutes, and may take a quarter longer.
 	Idle time.Duration
@@ -67,7 +73,10 @@ func (o *Options) EnsureDefaults() {
 		o.Patience = time.Second
 	}
 	if o.Unresponsive == nil {
-		o.Unresponsive = func(placement.NodeID) bool { return false }
+		o.Unresponsive = func(placement.NodeID, time.Duration) bool { return false }
+	}
+	if o.Allowance == nil {
+		o.Allowance = func() time.Duration { return 0 }
 	}
 	if o.Idle == 0 {
 		o.Idle = time.Hour

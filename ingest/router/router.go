@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -38,7 +39,7 @@ func New(opts Options) (*Router, error) {
 	}
 	r := &Router{opts: opts, table: newTable(opts.MaxSeries, uint32(opts.Idle/grain))}
 	r.metrics = newMetrics(opts.Registerer, r.table)
-	r.batcher = gather.NewBatcher(r.replicate, gather.Options{Registerer: opts.Registerer})
+	r.batcher = gather.NewBatcher(r.replicate, r.unaffected, opts.Registerer)
 	r.writes.New = func() any { return newWrite(r) }
 	return r, nil
 }
@@ -210,6 +211,19 @@ func (r *Router) Append(ctx context.Context, f *frame.Frame) ([]frame.Rejected, 
 		return r.batcher.Append(ctx, f, routes.delay)
 	}
 	return r.replicate(ctx, f)
+}
+
+// unaffected reports whether f has no part in the failure of its batch.
+func (r *Router) unaffected(f *frame.Frame, err error) bool {
+	e, ok := errors.AsType[*QuorumError](err)
+	if !ok {
+		return errors.Is(err, ingest.ErrNotCoordinator) // Another attempt finds that out before it sends anything.
+	}
+	w := r.writes.Get().(*write)
+	defer w.release()
+	w.begin(e.routes, f, epochOf(time.Now()))
+	w.split()
+	return !slices.ContainsFunc(w.mu.state.Used(), func(g uint16) bool { return slices.Contains(e.groups, g) })
 }
 
 // replicate writes a frame to its replicas.

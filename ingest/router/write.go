@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -97,31 +98,54 @@ func (w *write) target(node uint16) *target {
 	return t
 }
 
-// send sends the other nodes their parts.
+// send sends the other nodes their parts. It skips slow nodes only if the others can be a quorum.
 func (w *write) send() {
-	nodes := w.routes.table.Placement().Nodes
+	opts, nodes := &w.router.opts, w.routes.table.Placement().Nodes
+	allowance := opts.Allowance()
 	w.mu.left, w.mu.unawaited = len(w.targets), 0
 	for _, t := range w.targets {
-		if t.unresponsive = int(t.node) != w.routes.self && w.router.opts.Unresponsive(nodes[t.node].ID); t.unresponsive {
+		if t.unresponsive = int(t.node) != w.routes.self && opts.Unresponsive(nodes[t.node].ID, allowance); t.unresponsive {
 			w.mu.unawaited++
 		}
 	}
+	var slow []uint16
+	var slowSenders []Sender
 	for _, t := range w.targets {
 		if int(t.node) == w.routes.self {
 			continue
 		}
 		w.router.metrics.remote.sent(&t.frame)
-		sender, ok := w.router.opts.Reach(nodes[t.node].ID)
-		if !ok {
+		switch sender, ok := opts.Reach(nodes[t.node].ID); {
+		case !ok:
 			w.answer(t, nil, errUnreachable)
-			continue
-		}
-		w.holders.Add(1)
-		if err := sender.Send(&t.frame, t.done); err != nil {
-			w.answer(t, nil, err)
-			w.holders.Add(-1) // Append still holds the write.
+		case sender.Slow(allowance):
+			slow, slowSenders = append(slow, t.node), append(slowSenders, sender)
+		default:
+			w.sendTo(t, sender)
 		}
 	}
+	needed := len(slow) > 0 && !w.possibleWithout(slow)
+	for i, sender := range slowSenders {
+		if t := w.byNode[slow[i]]; needed {
+			w.sendTo(t, sender)
+		} else {
+			w.answer(t, nil, sender.Skip())
+		}
+	}
+}
+
+func (w *write) sendTo(t *target, sender Sender) {
+	w.holders.Add(1)
+	if err := sender.Send(&t.frame, t.done); err != nil {
+		w.answer(t, nil, err)
+		w.holders.Add(-1) // Append still holds the write.
+	}
+}
+
+func (w *write) possibleWithout(nodes []uint16) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.mu.state.PossibleWithout(nodes)
 }
 
 // sendOwn writes this node's part.
@@ -190,24 +214,32 @@ func (w *write) outBy() uint16 {
 	return w.mu.outBy
 }
 
-// wait returns when all nodes have answered, when the outcome is known and Patience is over, or when ctx ends; with orOut
-// also when a node rejects the placement.
+// wait returns when all nodes have answered, when a quorum is impossible, when there has been one for Patience, or when ctx
+// ends; with orOut also when a node rejects the placement.
 func (w *write) wait(ctx context.Context, orOut bool) {
-	if w.over(false, orOut) {
+	over, done := w.progress(orOut)
+	if over {
 		return
 	}
-	began, patience := time.Now(), w.router.opts.Patience
+	began, opts := time.Now(), &w.router.opts
 	if w.patient == nil {
-		w.patient = time.NewTimer(patience)
-	} else {
-		w.patient.Reset(patience)
+		w.patient = time.NewTimer(math.MaxInt64)
 	}
 	defer w.patient.Stop()
-	for late := false; !w.over(late, orOut); {
+	for quorumAt := (time.Time{}); !over; over, done = w.progress(orOut) {
+		if done {
+			if quorumAt.IsZero() {
+				quorumAt = time.Now()
+			}
+			left := opts.Patience + opts.Allowance() - time.Since(quorumAt)
+			if left <= 0 {
+				break
+			}
+			w.patient.Reset(left)
+		}
 		select {
 		case <-w.wake:
 		case <-w.patient.C:
-			late = true
 		case <-ctx.Done():
 			return
 		}
@@ -215,13 +247,13 @@ func (w *write) wait(ctx context.Context, orOut bool) {
 	w.router.metrics.wait.Observe(time.Since(began).Seconds())
 }
 
-// over reports whether there is nothing more to wait for.
-func (w *write) over(late, orOut bool) bool {
+// progress reports whether there is nothing more to wait for, and whether the write has a quorum.
+func (w *write) progress(orOut bool) (over, done bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	outcome := w.mu.state.Outcome()
-	return orOut && w.mu.out || outcome == quorum.Impossible || w.mu.left == 0 ||
-		outcome == quorum.Done && (late || w.mu.left == w.mu.unawaited)
+	done = outcome == quorum.Done
+	return orOut && w.mu.out || outcome == quorum.Impossible || w.mu.left == 0 || done && w.mu.left == w.mu.unawaited, done
 }
 
 // finish closes the write and returns its result. The caller's frame is not used afterwards.
@@ -253,7 +285,7 @@ func (w *write) close() quorum.Outcome {
 
 // refuse counts a write that was not acknowledged, and returns the reason.
 func (w *write) refuse(ctx context.Context, outcome quorum.Outcome) error {
-	e := &QuorumError{Why: w.mu.state.Why()}
+	e := &QuorumError{Why: w.mu.state.Why(), routes: w.routes, groups: w.mu.state.Failed()}
 	if outcome == quorum.Pending {
 		w.router.metrics.canceled.Inc()
 		e.Err = context.Cause(ctx)

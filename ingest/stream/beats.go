@@ -70,12 +70,12 @@ func NewBeats(epoch func() uint64, behind func(placement.NodeID) bool) *Beats {
 // empty, and all nodes must support protocol version 7.
 func (b *Beats) SayGoodbye() { b.leaving.Store(true) }
 
-// Unresponsive reports whether a node that used to send heartbeats has sent none for a second.
-func (b *Beats) Unresponsive(node placement.NodeID) bool {
+// Unresponsive reports whether a node that used to send heartbeats has sent none for a second plus the allowance.
+func (b *Beats) Unresponsive(node placement.NodeID, allowance time.Duration) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	at, ok := b.mu.lastHeard[node]
-	return ok && time.Since(at) > slowAfter
+	return ok && time.Since(at) > slowAfter+allowance
 }
 
 // Forget drops what is known of a node that is no longer a peer.

@@ -180,7 +180,8 @@ func TestGoodbye(t *testing.T) {
 		time.Sleep(time.Minute)
 		require.Equal(t, []ReceivedStatus{goodbye}, stays.beats.Received())
 		require.Empty(t, leaves.beats.Received(), "the other node has stopped without one")
-		require.True(t, stays.beats.Unresponsive(testNode))
+		require.True(t, stays.beats.Unresponsive(testNode, 0))
+		require.False(t, stays.beats.Unresponsive(testNode, time.Hour))
 
 		status, _, err := readBeat(appendBeat(nil, kindBeat, third.say(), 0), kindBeat)
 		require.NoError(t, err)
@@ -191,6 +192,6 @@ func TestGoodbye(t *testing.T) {
 		stays.beats.join(testNode, nil)
 		old.hear(nodeStatus{goodbye: true})
 		require.Empty(t, third.say().stopped, "a goodbye that is read late may be from the previous process")
-		require.False(t, stays.beats.Unresponsive(testNode))
+		require.False(t, stays.beats.Unresponsive(testNode, 0))
 	})
 }

@@ -17,8 +17,8 @@
 //
 // Each accepted frame is completed exactly once: answered by the peer, or failed. Frames fail if the peer can't be reached
 // within ten seconds after the sender's start, or at the first attempt after a stream broke, if there is no answer within
-// Options.Timeout, and when the Sender ends. Send returns an error immediately while the peer is down, too much is pending,
-// or a frame has been pending for a second, so that a slow peer does not delay even more writes.
+// Options.Timeout, and when the Sender ends. Send returns an error immediately while the peer is down or too much is
+// pending. Whether a slow peer gets further frames is up to the caller, which knows if it needs the answer (Slow, Skip).
 //
 // Each Sender numbers its frames from 1. A frame that is too large for one message is split into several, each with its own
 // number, which are completed together.

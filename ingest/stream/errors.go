@@ -10,7 +10,7 @@ var (
 	ErrDown = errors.New("peer can't be reached")
 	// ErrFull rejects a frame because too many are pending at this peer.
 	ErrFull = errors.New("too many frames are pending at the peer")
-	// ErrSlow rejects a frame because others have been pending for too long.
+	// ErrSlow is the outcome of a frame that was not sent because others have been pending for too long.
 	ErrSlow = errors.New("peer is slow to answer")
 	// ErrTimeout fails a frame that the peer did not answer in time. It may have been stored.
 	ErrTimeout = errors.New("peer timed out")

@@ -13,8 +13,7 @@ import (
 // maxTries is how often a frame is sent: the peer may reject it repeatedly, or the frame itself may break the streams.
 const maxTries = 4
 
-// slowAfter is how long a frame may be unanswered before others are rejected: callers wait for the answer for a while, so a
-// slow peer should delay as few as possible.
+// slowAfter is how long a frame may be unanswered before its peer counts as slow, unless this node is slow too.
 const slowAfter = time.Second
 
 // state decides about new frames.
@@ -84,8 +83,6 @@ func (q *queue) admitLocked(parts, bytes int) (err error) {
 		err = ErrDown
 	case len(q.mu.items) == 0: // A single frame always has room.
 		return nil
-	case q.slowLocked(time.Now()):
-		err = ErrSlow
 	case len(q.mu.items)+parts > q.maxFrames || q.mu.bytes+bytes > q.maxBytes:
 		err = ErrFull
 	}
@@ -95,14 +92,16 @@ func (q *queue) admitLocked(parts, bytes int) (err error) {
 	return err
 }
 
-// slowLocked reports whether a frame has been unanswered for too long.
-func (q *queue) slowLocked(now time.Time) bool {
+// age returns for how long the oldest frame has been pending.
+func (q *queue) age() time.Duration {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	for ; q.mu.oldest <= q.mu.seq; q.mu.oldest++ {
 		if it := q.mu.items[q.mu.oldest]; it != nil {
-			return now.Sub(it.due.Add(-q.timeout)) > slowAfter
+			return q.timeout - time.Until(it.due)
 		}
 	}
-	return false
+	return 0
 }
 
 // put adds the parts of a frame.

@@ -87,6 +87,15 @@ func (s *Sender) Send(f *frame.Frame, done Done) error {
 	return nil
 }
 
+// Slow reports whether a frame has been unanswered for a second plus the allowance.
+func (s *Sender) Slow(allowance time.Duration) bool { return s.queue.age() > slowAfter+allowance }
+
+// Skip counts a frame that is not sent because the peer is slow, and returns ErrSlow.
+func (s *Sender) Skip() error {
+	s.metrics.frames[result(ErrSlow)].Inc()
+	return ErrSlow
+}
+
 // Run keeps a stream to the peer open until ctx ends. Then all pending frames fail.
 func (s *Sender) Run(ctx context.Context) error {
 	defer s.metrics.forget()

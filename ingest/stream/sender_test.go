@@ -377,7 +377,7 @@ func TestBirth(t *testing.T) {
 	}
 }
 
-// A peer that leaves a frame unanswered for a while gets no more until it answers.
+// A peer that leaves a frame unanswered for a while is slow until it answers. It still gets the frames that it is sent.
 func TestSlowPeer(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		store := newFakeStore(false)
@@ -387,12 +387,16 @@ func TestSlowPeer(t *testing.T) {
 		first, second := newOutcome(), newOutcome()
 		require.NoError(t, h.sender.Send(row(0, 5, 1), first.done))
 		time.Sleep(slowAfter)
-		require.NoError(t, h.sender.Send(row(0, 5, 2), second.done))
+		require.False(t, h.sender.Slow(0))
 		time.Sleep(time.Millisecond)
-		require.ErrorIs(t, h.sender.Send(row(0, 5, 3), nil), ErrSlow)
+		require.True(t, h.sender.Slow(0))
+		require.False(t, h.sender.Slow(time.Millisecond))
+		require.ErrorIs(t, h.sender.Skip(), ErrSlow)
+		require.NoError(t, h.sender.Send(row(0, 5, 2), second.done))
 		close(block)
 		require.NoError(t, first.wait())
 		require.NoError(t, second.wait())
+		require.False(t, h.sender.Slow(0))
 		_, err := h.once(t, row(0, 5, 3))
 		require.NoError(t, err)
 	})

@@ -47,7 +47,9 @@ func gathered(s interface {
 	return struct {
 		refs
 		*gather.Gatherer
-	}{s, gather.New(s.Append, gather.Options{})}
+	}{s, gather.New(func(ctx context.Context, f *frame.Frame, _ func()) ([]frame.Rejected, error) {
+		return s.Append(ctx, f)
+	}, gather.Options{})}
 }
 
 type refs interface {

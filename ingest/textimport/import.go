@@ -2,12 +2,14 @@ package textimport
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"math"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/prometheus/common/model"
@@ -171,8 +173,8 @@ func (im *importer) flush(ctx context.Context) error {
 	return im.long.err()
 }
 
-// append writes the batch. Once an import has begun, it waits for the user's limit of samples per second instead of failing:
-// a retry would start from the first line, so that a long import could never finish.
+// append writes the batch. Once an import has begun, it waits out an overload and the user's limit of samples per second
+// instead of failing: a retry would start from the first line, so that a long import could never finish.
 func (im *importer) append(ctx context.Context) (ingest.Result, error) {
 	for {
 		res, err := im.next.Append(ctx, &im.batch)
@@ -180,7 +182,9 @@ func (im *importer) append(ctx context.Context) (ingest.Result, error) {
 			im.begun = im.begun || im.batch.Samples() > 0
 			return res, nil
 		}
-		if e := ingest.AsError(err); !im.begun || e.Reason != ingest.TooManyUserSamples || !backoff.Sleep(ctx, e.RetryAfter) {
+		e := ingest.AsError(err)
+		waits := im.begun && (e.Reason == ingest.TooManyUserSamples || e.Reason == ingest.Overloaded)
+		if !waits || !backoff.Sleep(ctx, cmp.Or(e.RetryAfter, time.Second)) {
 			return res, err
 		}
 	}

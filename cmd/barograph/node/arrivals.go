@@ -74,7 +74,7 @@ func (s arrivalRecorder) Append(ctx context.Context, b *ingest.Batch) (ingest.Re
 	if b.Samples() == 0 {
 		return s.next.Append(ctx, b)
 	}
-	now, newest := time.Now().UnixMilli(), newestOf(b)
+	now, newest := time.Now().UnixMilli(), b.Newest()
 	if late := time.Duration(now-newest) * time.Millisecond; late < history {
 		s.log.late.Observe(max(0, late.Seconds()))
 	}
@@ -115,16 +115,6 @@ func rangesOf(b *ingest.Batch) iter.Seq[arrival.Series] {
 			}
 		}
 	}
-}
-
-func newestOf(b *ingest.Batch) (newest int64) {
-	for _, t := range b.Times {
-		newest = max(newest, t)
-	}
-	for i := range b.Histograms {
-		newest = max(newest, b.Histograms[i].T)
-	}
-	return newest
 }
 
 // timesOf returns the timestamps of all samples, in pieces.

@@ -25,7 +25,7 @@ func (s *stack) openBackup(*scope) error {
 		Peers: s.peers, State: s.states.backup, ClusterID: s.clusterID, Name: s.cfg.Name, Region: s.cfg.Cluster.Region,
 		Changes: s.source, Store: source.Store{Read: s.engine.Raw, Active: s.db.Active}, Deletions: s.states.deletions, Catalog: s.readCatalog,
 		Retention: follow.Retention{Samples: time.Duration(s.options.Retention.Time), Longest: s.options.Retention.Longest()},
-		KeptFrom:  s.db.KeptFrom, Logger: s.logger, Registerer: s.registry,
+		KeptFrom:  s.db.KeptFrom, Slowdown: s.admission.Slowdown, Logger: s.logger, Registerer: s.registry,
 	}
 	if s.member != nil {
 		opts.Name, opts.Now = s.cfg.Cluster.Name, s.member.cluster.Now

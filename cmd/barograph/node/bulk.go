@@ -29,7 +29,8 @@ func (s *stack) openBulk(*scope) error {
 	h := bulk.NewHandler(replicas, s.intake, bulk.HandlerOptions{
 		ClusterID: s.clusterID, Standby: s.isStandby, MaxFuture: time.Duration(s.options.Limits.FutureTolerance),
 		Retention: retention.Longest(), RawRetention: time.Duration(retention.Time),
-		RetentionText: config.RetentionTimes{Raw: retention.Time, Tiers: retention.Tiers}.String(), Registerer: s.registry,
+		RetentionText: config.RetentionTimes{Raw: retention.Time, Tiers: retention.Tiers}.String(),
+		Slowdown:      s.admission.Slowdown, Registerer: s.registry,
 	})
 	s.routes = append(s.routes,
 		route{"GET " + bulk.Path, http.HandlerFunc(h.ServeTarget)},

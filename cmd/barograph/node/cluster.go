@@ -91,7 +91,7 @@ type member struct {
 // openMember prepares the node's part in its cluster. It starts nothing. made is true if the node has just got its ID.
 func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common states) (_ *member, err error) {
 	c := n.cfg.Cluster
-	r := &member{node: n, db: db, throttle: throttle.New(int64(c.MoveRate)), pairs: dedup.NewTable()}
+	r := &member{node: n, db: db, throttle: throttle.NewYielding(int64(c.MoveRate), n.admission.Slowdown), pairs: dedup.NewTable()}
 	deleted, pushed, all := deletions.NewState(), lists.NewState(), common.byName()
 	all[dedup.StateName], all[deletions.Name], all[lists.StateName] = r.pairs, deleted, pushed
 	r.mu.peers, r.peerEnded, r.placed = map[placement.NodeID]*peer{}, make(chan struct{}, 1), make(chan struct{})
@@ -134,14 +134,16 @@ func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common
 	if err = r.beginOutbox(made); err != nil {
 		return nil, err
 	}
-	own := local{DB: db, frames: gather.New(db.Append, gather.Options{Registerer: n.registry})}
-	own.hints = gather.New(func(ctx context.Context, f *frame.Frame) ([]frame.Rejected, error) {
+	store := n.storeOf(db)
+	own := local{DB: db, frames: gather.New(store, gather.Options{Delayed: n.admission.Observe, Registerer: n.registry})}
+	own.hints = gather.New(func(ctx context.Context, f *frame.Frame, applied func()) ([]frame.Rejected, error) {
 		f.Hint = true
-		return db.Append(ctx, f)
+		return store(ctx, f, applied)
 	}, gather.Options{})
 	if r.router, err = router.New(router.Options{
 		Self: id, Local: own, Reach: r.reach, Missed: r.missed, Stale: isStale, CatchUp: r.catchUp, Registerer: n.registry,
-		Unresponsive: func(id placement.NodeID) bool { return r.beats.Unresponsive(id) },
+		Allowance:    n.admission.Allowance,
+		Unresponsive: func(id placement.NodeID, allowance time.Duration) bool { return r.beats.Unresponsive(id, allowance) },
 	}); err != nil {
 		return nil, err
 	}

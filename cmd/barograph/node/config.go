@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/move"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/ingest/gather"
 	"github.com/barograph-db/barograph/storage"
 )
 
@@ -34,6 +35,10 @@ type Config struct {
 	protocol uint8
 	// dropHold is how long shards that have moved away stay on disk; default move.DropHold.
 	dropHold time.Duration
+	// window is the initial window of the admission gate; 0 is its default.
+	window int
+	// wrapStore adds to the cost of storing frames; may be nil.
+	wrapStore func(gather.Store) gather.Store
 	// opened is called with the storage once it is open.
 	opened func(*storage.DB)
 	// stopped is called when Run returns.

@@ -24,12 +24,12 @@ func (r *member) openForwarding() (err error) {
 			}
 		},
 		Reserve: func(bytes int64) (func(), error) {
-			hold := r.node.limits.Hold()
+			hold := r.node.limits.PriorityHold()
 			return hold.Release, hold.Grow(bytes)
 		},
 	})
 	r.forwarder, err = forward.New(forward.Options{
-		Self: c.Self(), Placements: r.router, Registerer: r.node.registry,
+		Self: c.Self(), Placements: r.router, Allowance: r.node.admission.Allowance, Registerer: r.node.registry,
 		Healthy: func(id placement.NodeID) bool { return c.Alive(id) && !r.lacking.Silent(id) },
 		Call:    coordinator.Register(c),
 	})

@@ -22,6 +22,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/page"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
+	"github.com/barograph-db/barograph/ingest/admission"
 	"github.com/barograph-db/barograph/ingest/dedup"
 	"github.com/barograph-db/barograph/ingest/follow"
 	"github.com/barograph-db/barograph/ingest/limit"
@@ -46,6 +47,7 @@ type Node struct {
 	role      follow.Role // if it follows
 	isStandby bool        // The node belongs to a standby that has not been promoted.
 	limits    *limit.Limiter
+	admission *admission.Gate
 	trust     *trust.Store // nil on a standalone node
 	guard     *access.Guard
 	page      http.Handler
@@ -136,6 +138,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	if n.limits, err = limit.New(n.limitOptions(file), n.registry); err != nil {
 		return nil, err
 	}
+	n.admission = admission.New(admission.Options{Window: cfg.window, MemoryScarce: n.limits.MemoryScarce, Registerer: n.registry})
 	if err = n.openTrust(); err != nil {
 		return nil, err
 	}

@@ -79,6 +79,9 @@ func (m *simulation) kinds() []fault {
 	if m.old != nil {
 		kinds = append(kinds, fault{12, (*simulation).fold})
 	}
+	if m.flood != nil {
+		kinds = append(kinds, fault{10, (*simulation).overload}, fault{4, (*simulation).slowDisk})
+	}
 	if m.outdated != nil {
 		kinds = append(kinds, fault{12, (*simulation).upgrade})
 	}
@@ -271,7 +274,13 @@ func (m *simulation) heal() {
 	m.note("no more faults")
 	m.join()
 	m.clear()
+	if m.flood != nil {
+		m.flood.stop()
+	}
 	for _, n := range m.nodes {
+		if n.store != nil {
+			n.store.slow.Store(false)
+		}
 		n.full.Store(false)
 		if n.running() == nil && n.mu.process != nil {
 			m.resume(n)

@@ -56,6 +56,7 @@ type simNode struct {
 	full    atomic.Bool  // the disk
 	stuck   atomic.Bool  // whoever saves the gaps of the node
 	mute    atomic.Bool  // consensus can write down nothing
+	store   *simStore    // nil if storing costs no time
 	started bool         // a process ran on it
 	scarce  bool         // the disk has little room (scarceDisk)
 	names   *nameSet     // records the names that its processes use, unless it is nil

@@ -16,6 +16,7 @@ func TestSimulationsForRaces(t *testing.T) {
 		{"hints and repair", "TestRepair", "-sim.scenario=lost"},
 		{"deletions", "TestRepair", "-sim.scenario=deleted"},
 		{"forwarding, HA pairs and metadata", "TestForwarding", "-sim.scenario=pairs and metadata"},
+		{"admission", "TestOverload", "-sim.scenario=frozen node"},
 		{"failed coordinators", "TestForwarding", "-sim.scenario=silent node"},
 	} {
 		t.Run(s.features, func(t *testing.T) {

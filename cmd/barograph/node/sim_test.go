@@ -112,6 +112,7 @@ type simulation struct {
 	old      *oldDay  // nil: there is none
 	outdated *simNode // the last node of a rolling upgrade; nil if there is none
 	upgraded bool     // the rolling upgrade has ended
+	flood    *flood   // nil if overload is not among the faults
 }
 
 func newSimulation(t *testing.T, seed uint64) *simulation {
@@ -140,6 +141,9 @@ func newSimulationOf(t *testing.T, seed uint64, shapes []shape) *simulation {
 	m.net.LossAll(m.loss)
 	if ages(seed) {
 		m.addOldDay()
+	}
+	if overloads(seed) {
+		m.flood = m.newFlood()
 	}
 	m.note("seed %d: %+v, %.0f %% of the packets are lost", seed, s, 100*m.loss)
 	return m
@@ -194,6 +198,9 @@ func (m *simulation) run() {
 	if m.settle("the faults") {
 		time.Sleep(2 * seenAfter)
 		m.verify()
+		if m.flood != nil {
+			m.flood.verify()
+		}
 		m.verifyRules(alertmanager)
 		m.verifyBackups(backups)
 		if receiver != nil {

@@ -39,8 +39,9 @@ type stack struct {
 	member     *member           // nil on a standalone node
 	standalone *peers.Standalone // nil in a cluster
 
-	appender    ingest.Appender
-	intake      *intake.Intake // reads the bodies of all write requests
+	appender    ingest.Appender // for the node's own samples
+	clients     ingest.Appender // for the samples that clients send
+	intake      *intake.Intake  // reads the bodies of all write requests
 	arrivals    *arrivals
 	meter       *overview.Meter
 	writes      server.Gate

@@ -7,10 +7,14 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/overview"
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/admission"
 	"github.com/barograph-db/barograph/ingest/dedup"
+	"github.com/barograph-db/barograph/ingest/gather"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/otlp"
 	"github.com/barograph-db/barograph/ingest/quota"
+	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/frame"
 )
 
 // maxRegionClockSkew is how far the clock of a region may be ahead of its standby's.
@@ -33,7 +37,7 @@ func (s *stack) openWritePath(*scope) error {
 	if s.isStandby {
 		opts.MaxFuture += maxRegionClockSkew
 	}
-	var store ingest.Store = s.db
+	var store ingest.Store = unbatched{s.db, gather.New(s.storeOf(s.db), gather.Options{Delayed: s.admission.Observe})}
 	if m := s.member; m != nil {
 		room := opts.LabelRoom
 		store, opts.Forwarder, opts.Now = m.router, m.forwarder, m.cluster.Now
@@ -57,14 +61,29 @@ func (s *stack) openWritePath(*scope) error {
 	s.arrivals = newArrivals(s.cfg.Rules, s.registry)
 	s.meter = overview.NewMeter()
 	s.appender = s.meter.Over(s.arrivals.over(s.limits.Over(writer)))
+	admitted := admission.Appender{Gate: s.admission, Next: s.appender, Hear: writer.Hear, Exempt: dedup.Replayed}
+	s.clients = s.limits.Throttle(s.arrivals.outside(admitted))
 	s.intake = intake.New(s.limits, s.registry)
-	s.routes = append(s.routes, s.writeRoutes(s.intake, s.clientAppender(), &s.writes)...)
+	s.routes = append(s.routes, s.writeRoutes(s.intake, s.clients, &s.writes)...)
 	return nil
 }
 
-// clientAppender returns the appender for the samples that clients send.
-func (s *stack) clientAppender() ingest.Appender {
-	return s.limits.Throttle(s.arrivals.outside(s.appender))
+// storeOf returns the function through which frames reach the storage.
+func (n *Node) storeOf(db *storage.DB) gather.Store {
+	if n.cfg.wrapStore != nil {
+		return n.cfg.wrapStore(db.AppendNotify)
+	}
+	return db.AppendNotify
+}
+
+// unbatched is the storage of a standalone node, whose requests append their own frames concurrently.
+type unbatched struct {
+	*storage.DB
+	frames *gather.Gatherer
+}
+
+func (u unbatched) Append(ctx context.Context, f *frame.Frame) ([]frame.Rejected, error) {
+	return u.frames.AppendAlone(ctx, f)
 }
 
 // openQuotas creates the users' limits on active series. It returns nil on a standby, which stores all that its region has.
@@ -120,7 +139,7 @@ func (n *Node) pairSettings(f *config.File) dedup.Settings {
 
 // openOTLP opens the routes for metrics by OTLP over HTTP.
 func (s *stack) openOTLP(*scope) error {
-	h := otlp.New(s.clientAppender(), s.intake, otlp.Options{
+	h := otlp.New(s.clients, s.intake, otlp.Options{
 		Lookback:          time.Duration(s.options.Query.LookbackDelta),
 		TypeAndUnitLabels: s.cfg.Feature("type-and-unit-labels"),
 		Logger:            s.logger,

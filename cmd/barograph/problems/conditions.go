@@ -149,6 +149,12 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 			Command: "barograph import --url=" + address + " DIRECTORY...",
 		}
 	},
+	"overloaded": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
+		return Problem{
+			Text: n.Name + " receives more samples than it can store. Senders wait, or get 503 and retry. Current samples go before backlog, and imports, moves and repair are slowed down.",
+			Mend: "If senders are catching up after an outage, wait until they have. Otherwise spread writes evenly over the nodes, add cores or nodes, or send fewer samples.",
+		}
+	},
 	"limit-reached": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the configuration key
 		p := Problem{about: s.Text, Text: fmt.Sprintf("%s rejects writes in whole or in part because they exceed barograph.limits.%s.", n.Name, s.Text), Mend: "Raise the limit in the configuration file, or send less data."}
 		switch s.Text {

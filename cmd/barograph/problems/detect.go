@@ -137,6 +137,9 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 	for _, region := range c.metrics.off("regions_up") {
 		add("region-down", 0, region)
 	}
+	if c.metrics.on("admission_overloaded") {
+		add("overloaded", 0, "")
+	}
 	each("limit-reached", "limit_refused_total", recently)
 	conditions = append(conditions, refusals(now, c.metrics)...)
 	each("queries-refused", "querier_limit_hits_total", recently)

@@ -24,7 +24,7 @@ type seriesKey struct{ name, labels string }
 // watchedMetrics are the metrics from which problems are detected, without "barograph_". The value is true for counters.
 var watchedMetrics = map[string]bool{
 	"storage_full": false, "wal_full": false, "wal_failed": false, "outbox_full": false,
-	"storage_waiting": false, "outbox_waiting": false, "consensus_waiting": false,
+	"storage_waiting": false, "outbox_waiting": false, "consensus_waiting": false, "admission_overloaded": false,
 	"repair_last_pass_seconds": false, "trust_certificate_expiry_timestamp_seconds": false, "regions_up": false,
 	"backup_age_seconds": false, "backup_last_complete_timestamp_seconds": false, "backup_interval_seconds": false, "backup_backlog_seconds": false,
 

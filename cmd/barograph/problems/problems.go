@@ -137,6 +137,7 @@ var kinds = []kind{
 	{"duplicate-targets", Warning, 0, 0},
 	{"push-overlap", Warning, 0, 0},
 	{"retention-differs", Warning, later, 0},
+	{"overloaded", Warning, soon, soon},
 	{"limit-reached", Warning, 0, 0},
 	{"samples-refused", Warning, later, later},
 	{"queries-refused", Warning, later, later},

@@ -1,0 +1,78 @@
+package admission
+
+import (
+	"math"
+	"runtime"
+	"sync"
+	"time"
+)
+
+const (
+	// probeInterval is the shortest time between two measurements of the wait for a core.
+	probeInterval = 100 * time.Millisecond
+	// staleAfter is the time without measurements after which the node counts as idle.
+	staleAfter = 2 * time.Second
+)
+
+// average is a moving average over about one adjustInterval.
+type average struct {
+	value   float64
+	updated time.Time
+}
+
+func (a *average) add(now time.Time, d time.Duration) {
+	// Measurements that arrive at the same instant must count too.
+	weight := 1 - math.Exp(-float64(max(now.Sub(a.updated), time.Millisecond))/float64(adjustInterval))
+	a.value += (float64(d) - a.value) * weight
+	a.updated = now
+}
+
+func (a *average) at(now time.Time) time.Duration {
+	if now.Sub(a.updated) > max(staleAfter, 2*time.Duration(a.value)) {
+		return 0
+	}
+	return time.Duration(a.value)
+}
+
+// meter measures the node's delay.
+type meter struct {
+	mu struct {
+		sync.Mutex
+		store, core average
+		probed      time.Time // when the last probe began
+		probing     bool
+	}
+}
+
+// observe records a delay of the store, and starts a probe if one is due. An idle node therefore measures nothing.
+func (m *meter) observe(d time.Duration) {
+	now := time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.store.add(now, d)
+	if !m.mu.probing && now.Sub(m.mu.probed) >= probeInterval {
+		m.mu.probed, m.mu.probing = now, true
+		go m.probe()
+	}
+}
+
+// probe measures the wait for a core. The store does not see all of it, because Go runs a goroutine that has just been woken
+// ahead of the others. One that yields goes to the end of the run queue.
+func (m *meter) probe() {
+	runtime.Gosched()
+	now := time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.core.add(now, now.Sub(m.mu.probed))
+	m.mu.probing = false
+}
+
+func (m *meter) delay(now time.Time) time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	d := max(m.mu.store.at(now), m.mu.core.at(now))
+	if m.mu.probing {
+		d = max(d, now.Sub(m.mu.probed))
+	}
+	return d
+}

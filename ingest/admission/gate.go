@@ -1,0 +1,166 @@
+package admission
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/barograph-db/barograph/ingest"
+)
+
+const (
+	// maxWait is how long a request waits before it is refused, and retryAfter how long its sender should then pause.
+	maxWait, retryAfter = 5 * time.Second, 2 * time.Second
+	// A peer may take longer by allowancePerDelay times this node's delay, up to maxAllowance.
+	allowancePerDelay, maxAllowance = 4, 5 * time.Second
+	// Background work is slower by the factor slowdown until yieldFor after a request has waited.
+	slowdown, yieldFor = 10, time.Second
+	// The node counts as overloaded for overloadedFor after a request has waited for longWait, or was refused.
+	longWait, overloadedFor = time.Second, 10 * time.Second
+)
+
+// Gate admits the writes of clients. See the package documentation.
+type Gate struct {
+	opts    Options
+	meter   meter
+	metrics *metrics
+
+	mu struct {
+		sync.Mutex
+		window   window
+		inFlight int // samples
+		queue    queue
+		interval interval
+		adjusted time.Time
+		// waited and overloaded are when a request last stopped waiting, and when it did so after longWait or in vain.
+		waited, overloaded time.Time
+	}
+}
+
+// New returns a Gate.
+func New(opts Options) *Gate {
+	opts.EnsureDefaults()
+	g := &Gate{opts: opts}
+	g.mu.window = window{initial: opts.Window, size: opts.Window}
+	g.metrics = newMetrics(opts.Registerer, g)
+	return g
+}
+
+// Observe records how long a write has waited for this node's store, not counting the disk's sync.
+func (g *Gate) Observe(delay time.Duration) { g.meter.observe(delay) }
+
+// Allowance returns how much longer than usual a healthy peer may take under the present load.
+func (g *Gate) Allowance() time.Duration {
+	return min(allowancePerDelay*g.meter.delay(time.Now()), maxAllowance)
+}
+
+// Slowdown returns the factor by which background work should be slower now: 1, unless writes are waiting.
+func (g *Gate) Slowdown() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.mu.queue.len > 0 || time.Since(g.mu.waited) < yieldFor {
+		return slowdown
+	}
+	return 1
+}
+
+// tryEnter admits a write if it need not wait.
+func (g *Gate) tryEnter(samples int) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.advanceLocked(); g.mu.inFlight >= g.mu.window.size {
+		return false
+	}
+	g.mu.inFlight += samples
+	return true
+}
+
+// wait returns nil once w is admitted.
+func (g *Gate) wait(ctx context.Context, w *waiter) error {
+	began := time.Now()
+	w.verdict = make(chan bool, 1)
+	g.mu.Lock()
+	g.mu.queue.add(w)
+	if g.advanceLocked(); w.element != nil && g.opts.MemoryScarce() {
+		g.mu.queue.shed().verdict <- false
+	}
+	g.mu.Unlock()
+
+	timeout := time.NewTimer(maxWait)
+	defer timeout.Stop()
+	var admitted bool
+	select {
+	case admitted = <-w.verdict:
+	case <-timeout.C:
+		admitted = g.withdraw(w)
+	case <-ctx.Done():
+		if admitted = g.withdraw(w); !admitted {
+			return context.Cause(ctx)
+		}
+	}
+
+	now := time.Now()
+	waited := now.Sub(began)
+	g.metrics.wait[w.class].Observe(waited.Seconds())
+	g.mu.Lock()
+	if g.mu.waited = now; !admitted || waited >= longWait {
+		g.mu.overloaded = now
+	}
+	g.mu.Unlock()
+	if admitted {
+		return nil
+	}
+	g.metrics.refused[w.class].Inc()
+	if waited < maxWait {
+		return ingest.Errorf(ingest.Overloaded, "waiting requests have used up their share of in_flight_bytes")
+	}
+	e := ingest.Errorf(ingest.Overloaded, "the request has waited for %s", maxWait)
+	e.RetryAfter = retryAfter
+	return e
+}
+
+// withdraw takes w out of the queue, and reports whether it has been admitted meanwhile.
+func (g *Gate) withdraw(w *waiter) (admitted bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if w.element == nil {
+		return <-w.verdict
+	}
+	g.mu.queue.remove(w)
+	return false
+}
+
+// leave ends a write that was admitted at began.
+func (g *Gate) leave(samples int, began time.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !began.Before(g.mu.window.changed) {
+		if g.mu.interval.writes++; time.Since(began) > slowWrite+g.Allowance() {
+			g.mu.interval.slowWrites++
+		}
+	}
+	g.advanceLocked() // The window is adjusted to what was in flight with this write.
+	g.mu.inFlight -= samples
+	g.admitLocked()
+}
+
+// advanceLocked adjusts the window if that is due, and admits the requests that fit.
+func (g *Gate) advanceLocked() {
+	if now := time.Now(); now.Sub(g.mu.adjusted) >= adjustInterval {
+		if now.Sub(g.mu.adjusted) > maxWait && g.mu.inFlight == 0 { // The node was idle.
+			g.mu.window.size = g.mu.window.initial
+		}
+		g.mu.window.adjust(now, g.meter.delay(now), g.mu.inFlight, g.mu.interval)
+		g.mu.interval, g.mu.adjusted = interval{}, now
+	}
+	g.admitLocked()
+}
+
+func (g *Gate) admitLocked() {
+	g.mu.interval.waited = g.mu.interval.waited || g.mu.queue.len > 0
+	for g.mu.queue.len > 0 && g.mu.inFlight < g.mu.window.size {
+		w := g.mu.queue.next()
+		g.mu.inFlight += w.samples
+		w.verdict <- true
+	}
+}

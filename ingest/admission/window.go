@@ -1,0 +1,47 @@
+package admission
+
+import "time"
+
+const (
+	// adjustInterval is the time between two changes of the window.
+	adjustInterval = 250 * time.Millisecond
+	// The window shrinks above highDelay, and doubles below lowDelay.
+	highDelay, lowDelay = 200 * time.Millisecond, 50 * time.Millisecond
+	// slowWrite plus the allowance is longer than a write takes with one frozen node. It catches congestion that the delay does not show, such as
+	// that of the network or of all disks.
+	slowWrite = 2 * time.Second
+	// The window stays between its initial size divided by maxShrink and multiplied by maxGrowth. Slow growth takes
+	// growthSteps intervals to add the initial size.
+	maxShrink, maxGrowth, growthSteps = 4, 64, 16
+)
+
+// window is the number of samples that may be in flight.
+type window struct {
+	initial, size int
+	changed       time.Time // when it last shrank or doubled
+}
+
+// interval is what has happened since the last adjustment.
+type interval struct {
+	waited bool // a write was waiting
+	// writes is the number of writes that ended, of those admitted after the window last changed. Earlier ones say nothing
+	// about its present size.
+	writes, slowWrites int
+}
+
+// adjust sets the size for the next interval.
+func (w *window) adjust(now time.Time, delay time.Duration, inFlight int, last interval) {
+	switch congested := delay > highDelay || 2*last.slowWrites > last.writes; {
+	case congested && last.writes > 0:
+		w.size, w.changed = min(w.size, inFlight)*7/10, now
+	case congested:
+	case !last.waited:
+		w.size = (w.size + w.initial) / 2
+	case last.writes == 0: // The last change has had no effect yet, or writes are stuck.
+	case delay < lowDelay:
+		w.size, w.changed = 2*w.size, now
+	default:
+		w.size += w.initial / growthSteps
+	}
+	w.size = min(max(w.size, w.initial/maxShrink, 1), w.initial*maxGrowth)
+}
