@@ -52,6 +52,12 @@
 // Peak heaps come from the runtime's trace of garbage collections. After an absence, each replica's data is opened by a
 // standalone node, which must have every acknowledged sample.
 //
+// With -overload, senders replay a backlog. Like the shards of Prometheus' queue, each has its own series and one request in
+// flight, and retries it with a backoff or after Retry-After. Meanwhile the nodes scrape targets and evaluate a rule, and get
+// current writes and small queries. The overload ends when the senders disconnect:
+//
+//	create the series ──► [16 senders] ──► [64 senders] ──► [1,000 senders] ──► [until latencies are normal] ──► count samples
+//
 // With -live, a million series arrive in real time, at a single node or a cluster:
 //
 //	scrapes, spread evenly over ten seconds ──► [series are created] ──► [measured] ──► check that all samples are stored

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -90,8 +91,9 @@ func push(ctx context.Context, s *server, body []byte) error {
 
 // writeResponse is the response to a remote write request.
 type writeResponse struct {
-	code int
-	text []byte
+	code       int
+	text       []byte
+	retryAfter time.Duration
 }
 
 func (r writeResponse) temporary() bool {
@@ -113,5 +115,6 @@ func (s *server) remoteWrite(ctx context.Context, body []byte) (writeResponse, e
 	}
 	defer resp.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
-	return writeResponse{resp.StatusCode, text}, nil
+	seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After")) // It is usually missing.
+	return writeResponse{resp.StatusCode, text, time.Duration(seconds) * time.Second}, nil
 }

@@ -42,6 +42,7 @@ func run() error {
 		sizes               string
 		scale               scaleRun
 		soak                soakRun
+		overload            overloadRun
 		ofBackups           string
 		backups             backupRun
 		ofRemoteWrite       string
@@ -51,7 +52,7 @@ func run() error {
 	flag.StringVar(&targetList, "targets", "barograph,prometheus,victoria-metrics", "servers to measure; prometheus and victoria-metrics are looked up in PATH")
 	flag.StringVar(&list, "scenarios", "steady,million,backfill,day,labels,restart", "what to do with them; there is also hours, which takes half an hour")
 	flag.StringVar(&clusters, "clusters", "", "measure clusters in place of peers, with the data of the first scenario: NODESxREPLICAS,...; with 0 replicas the nodes are of no cluster")
-	flag.StringVar(&baseline, "baseline", "", "path of another barograph binary to compare with, in the scenarios, with -clusters, -soak and -remote-write=cpu")
+	flag.StringVar(&baseline, "baseline", "", "path of another barograph binary to compare with, in the scenarios, with -clusters, -soak, -overload and -remote-write=cpu")
 	flag.BoolVar(&c.spread, "measure", false, "of clusters, also measure queries with push-down and without, and how shards move to a node that joins")
 	flag.StringVar(&sizes, "scale", "", "measure how costs grow with the size of a cluster, in place of scenarios: NODES,...; ratios are relative to the first size")
 	flag.DurationVar(&scale.span, "scale-for", 30*time.Second, "time that the load is measured, after a warm-up of the same length")
@@ -60,6 +61,7 @@ func run() error {
 	flag.StringVar(&scale.victoria, "scale-victoria", "", "directory with the vmstorage and vminsert programs of VictoriaMetrics, to measure their cluster instead")
 	flag.StringVar(&scale.profiles, "scale-profiles", "", "directory for CPU profiles of one node of each cluster, under load and idle")
 	soak.register()
+	overload.register()
 	flag.BoolVar(&ofVariables, "variables", false, "measure what dashboards ask for their variables and with them, in place of scenarios, and also of -clusters")
 	flag.BoolVar(&ofLive, "live", false, "measure a million series that arrive in real time every ten seconds, in place of scenarios, and also on -clusters")
 	flag.DurationVar(&live.span, "live-for", 2*time.Minute, "time for which they are measured")
@@ -136,7 +138,7 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	if sizes != "" || soak.enabled || ofBackups != "" || ofRemoteWrite != "" {
+	if sizes != "" || soak.enabled || overload.enabled || ofBackups != "" || ofRemoteWrite != "" {
 		targetList = "barograph"
 	}
 	if c.targets, err = targets(binary, strings.Split(targetList, ",")); err != nil {
@@ -171,6 +173,9 @@ func run() error {
 	if soak.enabled {
 		soak.series, soak.span = series, span
 		return c.runSoak(ctx, os.Stdout, soak)
+	}
+	if overload.enabled {
+		return c.runOverload(ctx, os.Stdout, overload)
 	}
 	if ofScrapes {
 		return c.runScrapes(ctx, os.Stdout, scrapes)

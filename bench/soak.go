@@ -44,7 +44,7 @@ type soak struct {
 	*config
 	soakRun
 	target target
-	table  *soakTable
+	table  *figureTable
 }
 
 // runSoak runs each part with the baseline and then with Barograph. A part that fails does not end the run.
@@ -61,7 +61,7 @@ func (c *config) runSoak(ctx context.Context, out io.Writer, r soakRun) error {
 	if c.interval <= 0 || c.interval > soakGrace || c.batch < 1 {
 		return fmt.Errorf("-soak needs a positive -batch, and an -interval of at most %s", soakGrace)
 	}
-	var table soakTable
+	var table figureTable
 	binaries := slices.Concat(c.baseline, c.targets[:1])
 	for _, t := range binaries {
 		table.columns = append(table.columns, t.name)
@@ -280,26 +280,26 @@ func (s *soak) measureSeal(ctx context.Context, series int) error {
 	return verify(ctx, node, g)
 }
 
-// soakTable has a row for each figure, and a column for each binary.
-type soakTable struct {
+// figureTable has a row for each figure, and a column for each binary.
+type figureTable struct {
 	columns []string
-	rows    []soakRow
+	rows    []figureRow
 }
 
-type soakRow struct {
+type figureRow struct {
 	name, goal string
 	cells      map[string]string // by column
 }
 
-func (t *soakTable) set(row, goal, column, text string) {
-	i := slices.IndexFunc(t.rows, func(r soakRow) bool { return r.name == row })
+func (t *figureTable) set(row, goal, column, text string) {
+	i := slices.IndexFunc(t.rows, func(r figureRow) bool { return r.name == row })
 	if i < 0 {
-		i, t.rows = len(t.rows), append(t.rows, soakRow{row, goal, map[string]string{}})
+		i, t.rows = len(t.rows), append(t.rows, figureRow{row, goal, map[string]string{}})
 	}
 	t.rows[i].cells[column] = text
 }
 
-func (t *soakTable) print(out io.Writer) {
+func (t *figureTable) print(out io.Writer) {
 	fmt.Fprintf(out, "| | %s | target |\n| --- |%s --- |\n", strings.Join(t.columns, " | "), strings.Repeat(" ---: |", len(t.columns)))
 	for _, r := range t.rows {
 		fmt.Fprintf(out, "| %s |", r.name)

@@ -107,7 +107,7 @@ func TestWatchdogKillsBeyondTheLimit(t *testing.T) {
 }
 
 func TestPrintSoak(t *testing.T) {
-	table := soakTable{columns: []string{"baseline", "barograph"}}
+	table := figureTable{columns: []string{"baseline", "barograph"}}
 	table.set("round", "≤ 2.5 ×", "baseline", "19 ×")
 	table.set("serial", "", "barograph", "200 ns")
 	table.set("round", "≤ 2.5 ×", "barograph", "2 ×")

@@ -35,7 +35,7 @@ const baselineName = "baseline"
 func (t target) isBarograph() bool { return t.name == "barograph" || t.name == baselineName }
 
 // client is used for one run.
-var client = &http.Client{Timeout: 10 * time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: 256}}
+var client = &http.Client{Timeout: 10 * time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: 16384}}
 
 // targets returns the targets with the given names and the paths of their binaries.
 func targets(barograph string, names []string) ([]target, error) {

@@ -139,7 +139,6 @@ type encoder struct {
 	plan plan
 	out  *bufio.Writer
 	at   int64
-	ts   []byte
 	next []filling // by connection
 }
 
@@ -187,22 +186,26 @@ func (e *encoder) flushBlock(f *fleet, block [][]sample, all bool) error {
 	return nil
 }
 
-// add appends one TimeSeries of prometheus.WriteRequest: field 1 labels, field 2 samples.
-func (e *encoder) add(to *filling, s *source, samples []sample) {
-	e.ts = append(e.ts[:0], s.wire...)
+// appendTimeSeries appends one TimeSeries of prometheus.WriteRequest: field 1 labels, field 2 samples.
+func appendTimeSeries(dst, wireLabels []byte, samples ...sample) []byte {
+	var buf [256]byte
+	encoded := buf[:0]
 	for _, p := range samples {
-		var b [32]byte
-		n := append(b[:0], 1<<3|1)
-		n = binary.LittleEndian.AppendUint64(n, math.Float64bits(p.v))
-		n = append(n, 2<<3)
-		n = binary.AppendUvarint(n, uint64(p.t))
-		e.ts = append(e.ts, 2<<3|2, byte(len(n)))
-		e.ts = append(e.ts, n...)
+		from := len(encoded)
+		encoded = binary.LittleEndian.AppendUint64(append(encoded, 2<<3|2, 0, 1<<3|1), math.Float64bits(p.v))
+		encoded = binary.AppendUvarint(append(encoded, 2<<3), uint64(p.t))
+		encoded[from+1] = byte(len(encoded) - from - 2)
+	}
+	dst = binary.AppendUvarint(append(dst, 1<<3|2), uint64(len(wireLabels)+len(encoded)))
+	return append(append(dst, wireLabels...), encoded...)
+}
+
+// add adds samples of a series to a request.
+func (e *encoder) add(to *filling, s *source, samples []sample) {
+	for _, p := range samples {
 		e.rec.mint, e.rec.maxt = min(e.rec.mint, p.t), max(e.rec.maxt, p.t)
 	}
-	to.raw = append(to.raw, 1<<3|2)
-	to.raw = binary.AppendUvarint(to.raw, uint64(len(e.ts)))
-	to.raw = append(to.raw, e.ts...)
+	to.raw = appendTimeSeries(to.raw, s.wire, samples...)
 	to.n += int32(len(samples))
 	e.rec.perSer[s.instance()] += int64(len(samples))
 }

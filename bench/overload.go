@@ -1,0 +1,274 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// overloadRun has the settings of -overload.
+type overloadRun struct {
+	enabled, upgrade bool
+	sizes            string
+	senders          int
+	span             time.Duration
+}
+
+func (r *overloadRun) register() {
+	flag.BoolVar(&r.enabled, "overload", false, "measure clusters to which far too many senders replay a backlog, in place of scenarios")
+	flag.StringVar(&r.sizes, "overload-nodes", "1,3,6,12", "sizes of the clusters; one node is standalone")
+	flag.IntVar(&r.senders, "overload-senders", 1000, "senders that each have one request in flight")
+	flag.DurationVar(&r.span, "overload-for", 30*time.Second, "duration of the overload")
+	flag.BoolVar(&r.upgrade, "overload-upgrade", false, "with -overload, only upgrade each cluster from -baseline, node by node, and count its samples")
+}
+
+const (
+	// calmSpan is how long the rate is measured with each of calmSenders.
+	calmSpan = 6 * time.Second
+	// The nodes scrape so many targets, and evaluate a rule, every overloadInterval.
+	overloadTargets, overloadInterval = 12, 2 * time.Second
+)
+
+// calmSenders are numbers of senders that keep a cluster busy without overloading it.
+var calmSenders = []int{16, 64}
+
+// overloadResult has the measurements of one cluster.
+type overloadResult struct {
+	best, rate      throughput // with the best of calmSenders, and under overload
+	write, query    time.Duration
+	recovery        time.Duration
+	scrapesLost     int
+	lateRules, dead float64
+	hints, refusals float64
+	missingSamples  int64
+}
+
+// throughput describes the acknowledged samples of a period.
+type throughput struct{ perSecond, cpuEach float64 }
+
+// runOverload measures each size with the baseline and then with Barograph, and prints a table.
+func (c *config) runOverload(ctx context.Context, out io.Writer, r overloadRun) error {
+	if r.senders < slices.Max(calmSenders) || r.upgrade && len(c.baseline) == 0 {
+		return fmt.Errorf("-overload needs at least %d senders, and -overload-upgrade needs -baseline", slices.Max(calmSenders))
+	}
+	binaries := slices.Concat(c.baseline, c.targets[:1])
+	for text := range strings.SplitSeq(r.sizes, ",") {
+		nodes, err := strconv.Atoi(text)
+		if err != nil || nodes < 1 {
+			return fmt.Errorf("invalid -overload-nodes %q: must be a positive number", text)
+		}
+		if r.upgrade {
+			if err := c.withOverloaded(ctx, r, c.baseline[0], nodes, func(o *overloaded) error { return o.upgrade(ctx, out, c.targets[0]) }); err != nil {
+				return err
+			}
+			continue
+		}
+		results := make([]overloadResult, len(binaries))
+		for i, t := range binaries {
+			if err := c.withOverloaded(ctx, r, t, nodes, func(o *overloaded) error { return o.measure(ctx, &results[i]) }); err != nil {
+				return fmt.Errorf("%s, %d nodes: %w", t.name, nodes, err)
+			}
+		}
+		fmt.Fprintf(out, "\nnodes: %d, senders: %d\n\n", nodes, r.senders)
+		printOverload(out, binaries, results)
+	}
+	return nil
+}
+
+func printOverload(out io.Writer, binaries []target, results []overloadResult) {
+	best := slices.MaxFunc(results, func(a, b overloadResult) int { return cmp.Compare(a.best.perSecond, b.best.perSecond) }).best
+	var table figureTable
+	for i, r := range results {
+		table.columns = append(table.columns, binaries[i].name)
+		set := func(row, goal, format string, args ...any) {
+			table.set(row, goal, binaries[i].name, fmt.Sprintf(format, args...))
+		}
+		set("samples accepted per second without overload; CPU for each", "", "%.0f; %.0f ns", r.best.perSecond, r.best.cpuEach)
+		set("the same under overload", "", "%.0f; %.0f ns", r.rate.perSecond, r.rate.cpuEach)
+		set("rate under overload, beside the best rate", "≥ 85 %", "%.0f %%", 100*r.rate.perSecond/best.perSecond)
+		set("a current write, and a small query, p90", "≤ 2 s each", "%.2f s; %.2f s", r.write.Seconds(), r.query.Seconds())
+		set("scrapes lost; rule evaluations over 10 s late; nodes declared dead", "0; 0; 0", "%d; %.0f; %.0f", r.scrapesLost, r.lateRules, r.dead)
+		set("time until latencies are normal", "≤ 5 s", "%.1f s", r.recovery.Seconds())
+		set("hinted frames; requests with a 503", "", "%.0f; %.0f", r.hints, r.refusals)
+		set("acknowledged samples that are missing", "0", "%d", r.missingSamples)
+	}
+	table.print(out)
+}
+
+// overloaded is a cluster that scrapes, evaluates a rule, and has senders with a backlog.
+type overloaded struct {
+	overloadRun
+	*members
+	load *senders
+}
+
+// withOverloaded starts a cluster, creates the series of its senders, and calls f.
+func (c *config) withOverloaded(ctx context.Context, r overloadRun, t target, nodes int, f func(*overloaded) error) (err error) {
+	dir, err := c.fresh("overload")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	targets, err := newExporters(overloadTargets, perMachine, c.seed)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, targets.stop()) }()
+	rules := fmt.Appendf(nil, "groups: [{name: g, interval: %s, rules: [{record: 'job:up:sum', expr: 'sum by (job) (up)'}]}]\n", overloadInterval)
+	if err := errors.Join(
+		os.WriteFile(filepath.Join(dir, "rules.yml"), rules, 0o644),
+		os.WriteFile(filepath.Join(dir, scaleConfigFile), []byte(targets.config(overloadInterval)+"rule_files: [rules.yml]\n"), 0o644),
+	); err != nil {
+		return err
+	}
+	m := &members{plain: scaleTarget(t, dir), layout: layout{nodes, min(nodes, scaleReplicas)}, zones: scaleZones, dir: dir}
+	if nodes == 1 {
+		m.layout.factor = 0
+	}
+	defer m.kill()
+	progress("%s: start %d nodes, and create the series", t.name, nodes)
+	starting, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	if err := m.start(starting); err != nil {
+		return err
+	}
+	o := &overloaded{r, m, newSenders(m.nodes, r.senders, c.batch, c.seed)}
+	if err := o.load.run(starting, calmSenders[0], 1); err != nil {
+		return err
+	}
+	return f(o)
+}
+
+// sendFor runs senders for a time, after which they all disconnect.
+func (o *overloaded) sendFor(ctx context.Context, senders int, span time.Duration) (throughput, error) {
+	ctx, cancel := context.WithTimeout(ctx, span)
+	defer cancel()
+	acked := o.load.acked.Load()
+	before, err := cpuOf(o.nodes)
+	if err = cmp.Or(err, o.load.run(ctx, senders, 0)); err != nil {
+		return throughput{}, err
+	}
+	after, err := cpuOf(o.nodes)
+	acked = o.load.acked.Load() - acked
+	return throughput{float64(acked) / span.Seconds(), ratio(float64(after-before), float64(acked))}, err
+}
+
+func (o *overloaded) measure(ctx context.Context, r *overloadResult) error {
+	for _, senders := range calmSenders {
+		got, err := o.sendFor(ctx, senders, calmSpan)
+		if err != nil {
+			return err
+		}
+		progress("%d senders: %.0f samples a second", senders, got.perSecond)
+		if got.perSecond > r.best.perSecond {
+			r.best = got
+		}
+	}
+	p := newProber(o.load)
+	normal, err := p.normal(ctx)
+	if err != nil {
+		return err
+	}
+	before, err := o.counters(ctx)
+	if err != nil {
+		return err
+	}
+	progress("%d senders", o.senders)
+	began, refused := time.Now(), o.load.refused.Load()
+	var g errgroup.Group
+	g.Go(func() (err error) {
+		r.rate, err = o.sendFor(ctx, o.senders, o.span)
+		if r.refusals = float64(o.load.refused.Load() - refused); err == nil {
+			r.recovery, err = p.recovery(ctx, normal)
+		}
+		return err
+	})
+	g.Go(func() (err error) {
+		r.write, r.query, err = p.during(ctx, o.span)
+		return err
+	})
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	if r.missingSamples, err = o.load.missing(ctx, o.nodes[0]); err != nil {
+		return err
+	}
+	after, err := o.counters(ctx)
+	if err != nil {
+		return err
+	}
+	grown := func(name string) float64 { return after[name] - before[name] }
+	r.lateRules = grown("barograph_rule_group_lateness_seconds_count") - grown(`barograph_rule_group_lateness_seconds_bucket{le="10"}`) +
+		grown("barograph_rule_group_iterations_missed_total")
+	r.dead, r.hints = grown("barograph_gossip_false_deaths_total"), grown("barograph_router_missed_frames_total")
+	span := o.span.Truncate(overloadInterval)
+	scrapes, err := valueAt(ctx, o.nodes[0], fmt.Sprintf(`sum(sum_over_time(up{job="node",cluster=""}[%dms]))`, span.Milliseconds()), began.Add(span))
+	r.scrapesLost = overloadTargets*int(span/overloadInterval) - int(scrapes)
+	return err
+}
+
+// counters returns the sums of all nodes' metrics, both with their labels and by name alone.
+func (o *overloaded) counters(ctx context.Context) (map[string]float64, error) {
+	sums := map[string]float64{}
+	for _, node := range o.nodes {
+		all, err := node.metrics(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for series, v := range all {
+			if name, _, labelled := strings.Cut(series, "{"); labelled {
+				sums[name] += v
+			}
+			sums[series] += v
+		}
+	}
+	return sums, nil
+}
+
+// upgrade restarts one node after the other with another binary while all senders run.
+func (o *overloaded) upgrade(ctx context.Context, out io.Writer, to target) error {
+	loading, stop := context.WithCancel(ctx)
+	defer stop()
+	var g errgroup.Group
+	g.Go(func() error { return o.load.run(loading, o.senders, 0) })
+	acked := o.load.acked.Load()
+	for i, old := range o.nodes {
+		pause(ctx, o.span/time.Duration(len(o.nodes)))
+		progress("upgrade n%d; %d samples are acknowledged", i+1, o.load.acked.Load())
+		old.stop()
+		old.binary = to.binary
+		node, err := start(ctx, old.target, old.dir)
+		if err != nil {
+			stop()
+			return errors.Join(err, g.Wait())
+		}
+		o.nodes[i] = node
+		o.load.nodes[i].Store(node)
+	}
+	pause(ctx, calmSpan)
+	stop()
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	acked = o.load.acked.Load() - acked
+	missing, err := o.load.missing(ctx, o.nodes[0])
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "%d nodes acknowledged %d samples during their upgrade; %d are missing.\n", len(o.nodes), acked, missing)
+	if missing != 0 {
+		return errors.New("the cluster does not have exactly the acknowledged samples")
+	}
+	return nil
+}
