@@ -141,8 +141,7 @@ func peakHeap(fn func()) (live, all float64) {
 	return
 }
 
-// BenchmarkMergeHeap reports the additional heap for a seal and for a monthly merge. Run it with -benchtime 1x. The case
-// "unique" takes several minutes with a million series, since their symbols exceed what a scan keeps.
+// BenchmarkMergeHeap reports the additional heap for a seal and for a monthly merge. Run it with -benchtime 1x.
 func BenchmarkMergeHeap(b *testing.B) {
 	for _, c := range []struct {
 		name string

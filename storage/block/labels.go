@@ -14,8 +14,8 @@ type labelReader struct {
 	reader  pebble.Reader
 	take    func(bytes int64) error // may be nil
 	symbols []*symbolBlock          // blocks read so far
-	// uncached makes the reader bypass the cache.
-	uncached bool
+	// keep, unless it is nil, makes the reader bypass the cache, and says which blocks stay in symbols.
+	keep func(bytes int64) bool
 
 	rows  rowDecoder
 	block []byte // current block
@@ -80,7 +80,7 @@ func (l *labelReader) symbol(ref uint32) (string, error) {
 	b := l.symbols[n]
 	if b == nil {
 		var err error
-		if l.uncached {
+		if l.keep != nil {
 			b, err = readBlock(l.part, l.reader, keys.Symbols, n, "symbols", decodeSymbols)
 		} else {
 			b, err = l.part.symbolBlock(l.reader, n)
@@ -93,7 +93,9 @@ func (l *labelReader) symbol(ref uint32) (string, error) {
 				return "", err
 			}
 		}
-		l.symbols[n] = b
+		if l.keep == nil || l.keep(b.size()) {
+			l.symbols[n] = b
+		}
 	}
 	s, ok := b.at(ref % symbolsPerBlock)
 	if !ok {

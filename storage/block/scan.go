@@ -17,9 +17,10 @@ const (
 	// scanAheadBytes is how much a scan reads ahead in all parts together, and maxPartAheadBytes how much in one of them.
 	scanAheadBytes    = 8 << 20
 	maxPartAheadBytes = 256 << 10
-	// scanIndexBytes limits the blocks of symbols and timestamps that a scan keeps. At the limit it forgets them all, so
-	// parts with millions of distinct label values cost up to one read of a block for each series.
-	scanIndexBytes = 32 << 20
+	// scanIndexBytes limits the blocks of symbols and timestamps that a scan keeps. That is enough for about four million
+	// label values in all parts together. Further blocks are read whenever they are needed: a scan uses all blocks about equally
+	// often, so replacing one would gain nothing.
+	scanIndexBytes = 128 << 20
 )
 
 // Piece is what one part has of a series.
@@ -72,7 +73,7 @@ func (s *scan) run(parts []*Part, visit func([]Piece) error) error {
 			scan: s, index: i, part: p, header: h, hidden: p.Hidden(),
 			text: newLabelReader(p, s.reader, h), times: map[uint32][]byte{},
 		}
-		c.text.take, c.text.uncached = s.take, true
+		c.text.keep = s.keep
 		s.cursors = append(s.cursors, c)
 	}
 	var pieces []Piece
@@ -89,16 +90,13 @@ func (s *scan) run(parts []*Part, visit func([]Piece) error) error {
 	})
 }
 
-// take accounts for a block of the index that a cursor is about to keep. It never fails.
-func (s *scan) take(bytes int64) error {
-	if s.indexBytes += bytes; s.indexBytes > s.indexLimit {
-		for _, c := range s.cursors {
-			clear(c.text.symbols)
-			clear(c.times)
-		}
-		s.indexBytes = bytes
+// keep reports whether there is room for another block of the index, and accounts for it.
+func (s *scan) keep(bytes int64) bool {
+	if s.indexBytes+bytes > s.indexLimit {
+		return false
 	}
-	return nil
+	s.indexBytes += bytes
+	return true
 }
 
 // cursor reads the series of one part by ordinal. It reads ahead and then closes its iterators, since each holds blocks of a
@@ -209,8 +207,9 @@ func (c *cursor) column(n uint32) (*chunk.Times, error) {
 		if err != nil {
 			return nil, err
 		}
-		_ = c.scan.take(int64(len(block)) + entryOverhead)
-		c.times[n>>timesBits] = block
+		if c.scan.keep(int64(len(block)) + entryOverhead) {
+			c.times[n>>timesBits] = block
+		}
 	}
 	r := fields.Reader{Rest: block}
 	for range n % timesPerBlock {
