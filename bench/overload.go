@@ -40,6 +40,11 @@ const (
 	overloadTargets, overloadInterval = 12, 2 * time.Second
 )
 
+// overloadConfig continues the scrape job. Without an instance label, each node would scrape all targets, as its own localhost.
+const overloadConfig = `  relabel_configs: [{source_labels: [__address__], target_label: instance}]
+rule_files: [rules.yml]
+`
+
 // calmSenders are numbers of senders that keep a cluster busy without overloading it.
 var calmSenders = []int{16, 64}
 
@@ -128,7 +133,7 @@ func (c *config) withOverloaded(ctx context.Context, r overloadRun, t target, no
 	rules := fmt.Appendf(nil, "groups: [{name: g, interval: %s, rules: [{record: 'job:up:sum', expr: 'sum by (job) (up)'}]}]\n", overloadInterval)
 	if err := errors.Join(
 		os.WriteFile(filepath.Join(dir, "rules.yml"), rules, 0o644),
-		os.WriteFile(filepath.Join(dir, scaleConfigFile), []byte(targets.config(overloadInterval)+"rule_files: [rules.yml]\n"), 0o644),
+		os.WriteFile(filepath.Join(dir, scaleConfigFile), []byte(targets.config(overloadInterval)+overloadConfig), 0o644),
 	); err != nil {
 		return err
 	}
@@ -213,7 +218,7 @@ func (o *overloaded) measure(ctx context.Context, r *overloadResult) error {
 		grown("barograph_rule_group_iterations_missed_total")
 	r.dead, r.hints = grown("barograph_gossip_false_deaths_total"), grown("barograph_router_missed_frames_total")
 	span := o.span.Truncate(overloadInterval)
-	scrapes, err := valueAt(ctx, o.nodes[0], fmt.Sprintf(`sum(sum_over_time(up{job="node",cluster=""}[%dms]))`, span.Milliseconds()), began.Add(span))
+	scrapes, err := valueAt(ctx, o.nodes[0], fmt.Sprintf(`sum(sum_over_time(up{job="node"}[%dms]))`, span.Milliseconds()), began.Add(span))
 	r.scrapesLost = overloadTargets*int(span/overloadInterval) - int(scrapes)
 	return err
 }

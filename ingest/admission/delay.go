@@ -10,6 +10,8 @@ import (
 const (
 	// probeInterval is the shortest time between two measurements of the wait for a core.
 	probeInterval = 100 * time.Millisecond
+	// coreWaits is about how often a write waits for a core on one node.
+	coreWaits = 4
 	// staleAfter is the time without measurements after which the node counts as idle.
 	staleAfter = 2 * time.Second
 )
@@ -70,9 +72,9 @@ func (m *meter) probe() {
 func (m *meter) delay(now time.Time) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	d := max(m.mu.store.at(now), m.mu.core.at(now))
+	core := m.mu.core.at(now)
 	if m.mu.probing {
-		d = max(d, now.Sub(m.mu.probed))
+		core = max(core, now.Sub(m.mu.probed))
 	}
-	return d
+	return max(m.mu.store.at(now), coreWaits*core)
 }

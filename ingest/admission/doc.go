@@ -10,8 +10,8 @@
 //
 // # The delay
 //
-// The Gate is steered by the node's own delay: how long a write waits for the store or, if that is longer, how long a
-// goroutine waits for a core. Neither includes the disk's sync or any other node. Hashing spreads the load evenly, so this is a
+// The Gate is steered by the node's own delay: how long a write waits for the store or, if that is longer, for a
+// core. Neither includes the disk's sync or any other node. Hashing spreads the load evenly, so this is a
 // fair sample of the cluster, and a sick node throttles only its own clients. Write latency would be the wrong signal: every
 // request touches every replica set, so one slow disk would throttle all nodes.
 //

@@ -51,7 +51,18 @@ func (g *Gate) Observe(delay time.Duration) { g.meter.observe(delay) }
 
 // Allowance returns how much longer than usual a healthy peer may take under the present load.
 func (g *Gate) Allowance() time.Duration {
-	return min(allowancePerDelay*g.meter.delay(time.Now()), maxAllowance)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.allowanceLocked()
+}
+
+func (g *Gate) allowanceLocked() time.Duration {
+	now := time.Now()
+	delay := g.meter.delay(now)
+	if now.Sub(g.mu.window.congested) <= calmFor { // A peer need not have its lulls at the same time as this node.
+		delay = max(delay, highDelay)
+	}
+	return min(allowancePerDelay*delay, maxAllowance)
 }
 
 // Slowdown returns the factor by which background work should be slower now: 1, unless writes are waiting.
@@ -135,7 +146,7 @@ func (g *Gate) leave(samples int, began time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !began.Before(g.mu.window.changed) {
-		if g.mu.interval.writes++; time.Since(began) > slowWrite+g.Allowance() {
+		if g.mu.interval.writes++; time.Since(began) > slowWrite+g.allowanceLocked() {
 			g.mu.interval.slowWrites++
 		}
 	}

@@ -7,6 +7,8 @@ const (
 	adjustInterval = 250 * time.Millisecond
 	// The window shrinks above highDelay, and doubles below lowDelay.
 	highDelay, lowDelay = 200 * time.Millisecond, 50 * time.Millisecond
+	// calmFor is the time after a congestion in which a low delay is more likely a lull than spare capacity.
+	calmFor = 3 * time.Second
 	// slowWrite plus the allowance is longer than a write takes with one frozen node. It catches congestion that the delay does not show, such as
 	// that of the network or of all disks.
 	slowWrite = 2 * time.Second
@@ -19,6 +21,7 @@ const (
 type window struct {
 	initial, size int
 	changed       time.Time // when it last shrank or doubled
+	congested     time.Time // when the node last was
 }
 
 // interval is what has happened since the last adjustment.
@@ -31,14 +34,18 @@ type interval struct {
 
 // adjust sets the size for the next interval.
 func (w *window) adjust(now time.Time, delay time.Duration, inFlight int, last interval) {
-	switch congested := delay > highDelay || 2*last.slowWrites > last.writes; {
+	congested := delay > highDelay || 2*last.slowWrites > last.writes
+	if congested {
+		w.congested = now
+	}
+	switch {
 	case congested && last.writes > 0:
 		w.size, w.changed = min(w.size, inFlight)*7/10, now
 	case congested:
 	case !last.waited:
 		w.size = (w.size + w.initial) / 2
 	case last.writes == 0: // The last change has had no effect yet, or writes are stuck.
-	case delay < lowDelay:
+	case delay < lowDelay && now.Sub(w.congested) > calmFor:
 		w.size, w.changed = 2*w.size, now
 	default:
 		w.size += w.initial / growthSteps

@@ -52,6 +52,7 @@ func (q *Request) Body(enc Encoding) ([]byte, error) {
 		return nil, err
 	}
 	q.protocol.received.Add(float64(len(raw)))
+	q.awaitTurn()
 	var decoded []byte
 	switch enc {
 	case Snappy:

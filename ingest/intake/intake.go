@@ -6,8 +6,10 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"runtime"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -20,14 +22,16 @@ import (
 type Intake struct {
 	limits  *limit.Limiter
 	metrics *metrics
-	buffers sync.Pool // *[]byte
-	zstds   sync.Pool // *zstd.Decoder
-	gzips   sync.Pool // *gzip.Reader
+	buffers sync.Pool     // *[]byte
+	zstds   sync.Pool     // *zstd.Decoder
+	gzips   sync.Pool     // *gzip.Reader
+	active  atomic.Int64  // requests in progress
+	turns   chan struct{} // has an element for each request that is about to be decoded
 }
 
 // New returns an Intake under the limits; reg takes its metrics and may be nil.
 func New(limits *limit.Limiter, reg prometheus.Registerer) *Intake {
-	in := &Intake{limits: limits, metrics: newMetrics(reg)}
+	in := &Intake{limits: limits, metrics: newMetrics(reg), turns: make(chan struct{}, turnsPerCore*runtime.GOMAXPROCS(0))}
 	in.buffers.New = func() any { return new([]byte) }
 	return in
 }
@@ -49,18 +53,35 @@ type Request struct {
 	closer func()
 	// streamed is set if the body is read in pieces, between which there is no deadline.
 	streamed bool
+	priority bool
 }
 
 // Begin starts to serve a request of a protocol, the name of which labels metrics.
 func (in *Intake) Begin(protocol string, w http.ResponseWriter, r *http.Request) *Request {
+	in.active.Add(1)
 	return &Request{in: in, protocol: in.metrics.protocol(protocol), w: w, r: r, hold: in.limits.Hold(), begin: time.Now()}
 }
 
-// BeginPriority is Begin for a request that may use the memory that clients' writes leave free.
+// BeginPriority is Begin for a request that does not wait for clients' writes, and may use the memory that they leave free.
 func (in *Intake) BeginPriority(protocol string, w http.ResponseWriter, r *http.Request) *Request {
 	q := in.Begin(protocol, w, r)
-	q.hold = in.limits.PriorityHold()
+	q.hold, q.priority = in.limits.PriorityHold(), true
 	return q
+}
+
+// turnsPerCore limits the requests that are ready to be decoded at the same time.
+const turnsPerCore = 8
+
+// awaitTurn paces a crowd of requests. Go's scheduler has no priorities, so if a thousand of them arrived at once, gossip and
+// Raft would wait until all were decoded, and other nodes would declare this one dead. A request that has a turn goes to the
+// end of the run queue. The others reach this point meanwhile, and wait outside of it.
+func (q *Request) awaitTurn() {
+	if q.priority || q.in.active.Load() <= int64(cap(q.in.turns)) {
+		return
+	}
+	q.in.turns <- struct{}{}
+	runtime.Gosched()
+	<-q.in.turns
 }
 
 // maxPooled is the largest buffer kept for later requests.
@@ -71,6 +92,7 @@ func (q *Request) End() {
 	q.closeDecoder()
 	q.Free()
 	q.hold.Release()
+	q.in.active.Add(-1)
 	q.protocol.observe(q.status, q.begin)
 }
 

@@ -127,6 +127,18 @@ func (d *decoder) reset() {
 	d.paid, d.spare = 0, 0
 }
 
+// minRunBytes is less than an ordinary series takes in a request.
+const minRunBytes = 32
+
+// expect gives a new decoder room for so many runs with a sample each. Under overload, each waiting request needs a decoder, and
+// growing its columns step by step would leave four times their size as garbage.
+func (d *decoder) expect(runs int) {
+	if b := &d.batch; cap(b.Runs) == 0 {
+		b.Runs, d.raw = make([]ingest.Run, 0, runs), make([]rawLabels, 0, runs)
+		b.Times, b.Values = make([]int64, 0, runs), make([]float64, 0, runs)
+	}
+}
+
 // maxPooled limits the columns of decoders that are kept for reuse.
 const maxPooled = 1 << 16
 

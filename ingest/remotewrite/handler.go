@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
@@ -21,6 +22,7 @@ type Handler struct {
 	in       *intake.Intake
 	seen     ingest.Seen
 	decoders sync.Pool
+	lastRuns atomic.Int64 // of the last request
 }
 
 // New returns a Handler that writes to next.
@@ -126,10 +128,12 @@ func (h *Handler) store(q *intake.Request, r *http.Request, v version) (ingest.R
 	limits := h.in.Limits().Options()
 	d.buckets, d.take, d.most = limits.HistogramBuckets, q.Take, limits.DecodedBytes
 	d.scoped = scope.Of(r.Context()) != nil
+	d.expect(min(int(h.lastRuns.Load()), len(body)/minRunBytes, maxPooled/2))
 	if err := d.decode(v, body); err != nil {
 		d.seen.Unmark(d.marks)
 		return ingest.Result{}, err
 	}
+	h.lastRuns.Store(int64(len(d.batch.Runs)))
 	res, err := h.next.Append(r.Context(), &d.batch)
 	if err != nil {
 		d.seen.Unmark(d.marks)
