@@ -101,11 +101,11 @@ func TestRun(t *testing.T) {
 
 // A limited number of frames and samples is in flight. A segment stays until the peer has stored its last frame.
 func TestRunKeepsFramesInFlight(t *testing.T) {
-	const frames = maxFramesInFlight + 8
 	for samples, inFlight := range map[int]int{1: maxFramesInFlight, maxSamplesInFlight / 4: 4, maxSamplesInFlight + 1: 1} {
 		bubble.Test(t, func(t *testing.T) {
 			o := openTest(t, vfs.NewMem())
 			defer o.Close()
+			frames := inFlight + 2
 			for i := range int64(frames) {
 				require.NoError(t, o.Put(peer(1), frameAt(i, slices.Repeat([]series.Ref{1}, samples)...), labelsOf))
 			}
