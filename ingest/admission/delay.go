@@ -10,8 +10,9 @@ import (
 const (
 	// probeInterval is the shortest time between two measurements of the wait for a core.
 	probeInterval = 100 * time.Millisecond
-	// coreWaits is about how often a write waits for a core on one node.
-	coreWaits = 4
+	// coreWaits is about how often a replicated write waits for a core. So the window shrinks as soon as the cores are busy: more
+	// requests in flight would only cost cache misses and garbage collections.
+	coreWaits = 10
 	// staleAfter is the time without measurements after which the node counts as idle.
 	staleAfter = 2 * time.Second
 )
@@ -70,11 +71,16 @@ func (m *meter) probe() {
 }
 
 func (m *meter) delay(now time.Time) time.Duration {
+	store, core := m.waits(now)
+	return max(store, coreWaits*core)
+}
+
+// waits returns the length of one wait for the store, and of one for a core.
+func (m *meter) waits(now time.Time) (store, core time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	core := m.mu.core.at(now)
-	if m.mu.probing {
+	if core = m.mu.core.at(now); m.mu.probing {
 		core = max(core, now.Sub(m.mu.probed))
 	}
-	return max(m.mu.store.at(now), coreWaits*core)
+	return m.mu.store.at(now), core
 }

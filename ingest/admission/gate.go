@@ -11,8 +11,8 @@ import (
 const (
 	// maxWait is how long a request waits before it is refused, and retryAfter how long its sender should then pause.
 	maxWait, retryAfter = 5 * time.Second, 2 * time.Second
-	// A peer may take longer by allowancePerDelay times this node's delay, up to maxAllowance.
-	allowancePerDelay, maxAllowance = 4, 5 * time.Second
+	// A peer may take longer by allowancePerWait times a wait on this node, up to maxAllowance.
+	allowancePerWait, maxAllowance = 4, 5 * time.Second
 	// Background work is slower by the factor slowdown until yieldFor after a request has waited.
 	slowdown, yieldFor = 10, time.Second
 	// The node counts as overloaded for overloadedFor after a request has waited for longWait, or was refused.
@@ -58,22 +58,26 @@ func (g *Gate) Allowance() time.Duration {
 
 func (g *Gate) allowanceLocked() time.Duration {
 	now := time.Now()
-	delay := g.meter.delay(now)
-	if now.Sub(g.mu.window.congested) <= calmFor { // A peer need not have its lulls at the same time as this node.
-		delay = max(delay, highDelay)
+	store, core := g.meter.waits(now)
+	wait := max(store, core)
+	if g.queuedLocked() && now.Sub(g.mu.window.congested) <= calmFor { // A peer need not have its lulls when this node does.
+		wait = max(wait, highDelay, g.meter.delay(now))
 	}
-	return min(allowancePerDelay*delay, maxAllowance)
+	return min(allowancePerWait*wait, maxAllowance)
 }
 
 // Slowdown returns the factor by which background work should be slower now: 1, unless writes are waiting.
 func (g *Gate) Slowdown() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.mu.queue.len > 0 || time.Since(g.mu.waited) < yieldFor {
+	if g.queuedLocked() {
 		return slowdown
 	}
 	return 1
 }
+
+// queuedLocked reports whether requests are waiting, or were a moment ago.
+func (g *Gate) queuedLocked() bool { return g.mu.queue.len > 0 || time.Since(g.mu.waited) < yieldFor }
 
 // tryEnter admits a write if it need not wait.
 func (g *Gate) tryEnter(samples int) bool {
