@@ -47,12 +47,19 @@ type meter struct {
 	}
 }
 
-// observe records a delay of the store, and starts a probe if one is due. An idle node therefore measures nothing.
+// observe records a delay of the store.
 func (m *meter) observe(d time.Duration) {
 	now := time.Now()
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	m.mu.store.add(now, d)
+	m.mu.Unlock()
+	m.probeIfDue(now)
+}
+
+// probeIfDue is called for writes only, so that an idle node measures nothing.
+func (m *meter) probeIfDue(now time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	if !m.mu.probing && now.Sub(m.mu.probed) >= probeInterval {
 		m.mu.probed, m.mu.probing = now, true
 		go m.probe()

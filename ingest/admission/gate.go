@@ -81,6 +81,7 @@ func (g *Gate) queuedLocked() bool { return g.mu.queue.len > 0 || time.Since(g.m
 
 // tryEnter admits a write if it need not wait.
 func (g *Gate) tryEnter(samples int) bool {
+	g.meter.probeIfDue(time.Now()) // When a burst begins, nothing reaches the store for a while.
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.advanceLocked(); g.mu.inFlight >= g.mu.window.size {

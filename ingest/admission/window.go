@@ -21,6 +21,7 @@ const (
 type window struct {
 	initial, size int
 	changed       time.Time // when it last shrank or doubled
+	unproven      bool      // no write that was admitted since has ended
 	congested     time.Time // when the node last was
 }
 
@@ -38,15 +39,15 @@ func (w *window) adjust(now time.Time, delay time.Duration, inFlight int, last i
 	if congested {
 		w.congested = now
 	}
-	switch {
-	case congested && last.writes > 0:
-		w.size, w.changed = min(w.size, inFlight)*7/10, now
+	switch w.unproven = w.unproven && last.writes == 0; {
+	case congested && !w.unproven:
+		w.size, w.changed, w.unproven = min(w.size, inFlight)*7/10, now, true
 	case congested:
 	case !last.waited:
 		w.size = (w.size + w.initial) / 2
 	case last.writes == 0: // The last change has had no effect yet, or writes are stuck.
 	case delay < lowDelay && now.Sub(w.congested) > calmFor:
-		w.size, w.changed = 2*w.size, now
+		w.size, w.changed, w.unproven = 2*w.size, now, true
 	default:
 		w.size += w.initial / growthSteps
 	}

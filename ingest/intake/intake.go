@@ -70,7 +70,7 @@ func (in *Intake) BeginPriority(protocol string, w http.ResponseWriter, r *http.
 }
 
 // turnsPerCore limits the requests that are ready to be decoded at the same time.
-const turnsPerCore = 8
+const turnsPerCore = 4
 
 // awaitTurn paces a crowd of requests. Go's scheduler has no priorities, so if a thousand of them arrived at once, gossip and
 // Raft would wait until all were decoded, and other nodes would declare this one dead. A request that has a turn goes to the
