@@ -36,8 +36,8 @@ func (r *overloadRun) register() {
 const (
 	// calmSpan is how long the rate is measured with each of calmSenders.
 	calmSpan = 6 * time.Second
-	// The nodes scrape so many targets, and evaluate a rule, every overloadInterval.
-	overloadTargets, overloadInterval = 12, 2 * time.Second
+	// The nodes scrape so many targets with so many series, and evaluate a rule, every overloadInterval.
+	overloadTargets, overloadSeries, overloadInterval = 12, 50, 2 * time.Second
 )
 
 // overloadConfig continues the scrape job. Without an instance label, each node would scrape all targets, as its own localhost.
@@ -60,7 +60,7 @@ type overloadResult struct {
 }
 
 // throughput describes the acknowledged samples of a period.
-type throughput struct{ perSecond, cpuEach float64 }
+type throughput struct{ perSecond, cpuEach, inFlight float64 }
 
 // runOverload measures each size with the baseline and then with Barograph, and prints a table.
 func (c *config) runOverload(ctx context.Context, out io.Writer, r overloadRun) error {
@@ -101,6 +101,7 @@ func printOverload(out io.Writer, binaries []target, results []overloadResult) {
 		}
 		set("samples accepted per second without overload; CPU for each", "", "%.0f; %.0f ns", r.best.perSecond, r.best.cpuEach)
 		set("the same under overload", "", "%.0f; %.0f ns", r.rate.perSecond, r.rate.cpuEach)
+		set("requests in flight under overload, on average", "", "%.0f", r.rate.inFlight)
 		set("rate under overload, beside the best rate", "≥ 85 %", "%.0f %%", 100*r.rate.perSecond/best.perSecond)
 		set("a current write, and a small query, p90", "≤ 2 s each", "%.2f s; %.2f s", r.write.Seconds(), r.query.Seconds())
 		set("scrapes lost; rule evaluations over 10 s late; nodes declared dead", "0; 0; 0", "%d; %.0f; %.0f", r.scrapesLost, r.lateRules, r.dead)
@@ -125,7 +126,7 @@ func (c *config) withOverloaded(ctx context.Context, r overloadRun, t target, no
 		return err
 	}
 	defer os.RemoveAll(dir)
-	targets, err := newExporters(overloadTargets, perMachine, c.seed)
+	targets, err := newExporters(overloadTargets, overloadSeries, c.seed)
 	if err != nil {
 		return err
 	}
@@ -159,14 +160,15 @@ func (c *config) withOverloaded(ctx context.Context, r overloadRun, t target, no
 func (o *overloaded) sendFor(ctx context.Context, senders int, span time.Duration) (throughput, error) {
 	ctx, cancel := context.WithTimeout(ctx, span)
 	defer cancel()
-	acked := o.load.acked.Load()
+	acked, inFlight := o.load.acked.Load(), o.load.inFlightSum.Load()
 	before, err := cpuOf(o.nodes)
 	if err = cmp.Or(err, o.load.run(ctx, senders, 0)); err != nil {
 		return throughput{}, err
 	}
 	after, err := cpuOf(o.nodes)
 	acked = o.load.acked.Load() - acked
-	return throughput{float64(acked) / span.Seconds(), ratio(float64(after-before), float64(acked))}, err
+	inFlight = (o.load.inFlightSum.Load() - inFlight) * o.load.batch
+	return throughput{float64(acked) / span.Seconds(), ratio(int64(after-before), acked), ratio(inFlight, acked)}, err
 }
 
 func (o *overloaded) measure(ctx context.Context, r *overloadResult) error {

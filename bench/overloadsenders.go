@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +17,8 @@ import (
 const (
 	// samplesPerSeries is the number of samples that a series has in one request of a backlog.
 	samplesPerSeries = 10
+	// encoders is the number of requests that are encoded at a time.
+	encoders = 16
 	// minBackoff and maxBackoff are the defaults of Prometheus' queue.
 	minBackoff, maxBackoff = 30 * time.Millisecond, 5 * time.Second
 )
@@ -27,6 +29,7 @@ type queueShard struct {
 	node   int   // where it sends
 	next   int64 // timestamp of its next sample, in milliseconds
 	step   int64
+	body   []byte // its next request
 }
 
 // request encodes the next samples of each series, with raw as a buffer. As in Prometheus, each sample has its own copy of the labels.
@@ -45,19 +48,27 @@ func (q *queueShard) request(raw *[]byte, perSeries int) []byte {
 // senders deliver a backlog to a cluster whose nodes may be replaced.
 type senders struct {
 	nodes   []atomic.Pointer[server]
+	batch   int64            // samples in a request
 	shards  chan *queueShard // those without a request in flight
 	acked   atomic.Int64     // samples
 	refused atomic.Int64     // requests with a 5xx status
-	buffers sync.Pool        // *[]byte
+	// inFlight counts the requests that are sent or wait for a retry. inFlightSum adds it up at each acknowledgement, which shows
+	// whether this process has kept up.
+	inFlight, inFlightSum atomic.Int64
+	buffers               chan []byte // for encoding
 }
 
 func newSenders(nodes []*server, shards, batch int, seed uint64) *senders {
 	s := &senders{nodes: make([]atomic.Pointer[server], len(nodes)), shards: make(chan *queueShard, shards)}
-	s.buffers.New = func() any { return new([]byte) }
+	s.buffers = make(chan []byte, encoders)
+	for range encoders {
+		s.buffers <- nil
+	}
 	for i, n := range nodes {
 		s.nodes[i].Store(n)
 	}
 	perShard := max(batch/samplesPerSeries, 1)
+	s.batch = int64(perShard * samplesPerSeries)
 	all := newFleet(shards*perShard, seed, same(families())).series
 	for i := range shards {
 		// An older backlog would be stored in another way whenever it falls into a two-hour slot that has been closed.
@@ -65,6 +76,7 @@ func newSenders(nodes []*server, shards, batch int, seed uint64) *senders {
 		for k := range perShard {
 			q.series = append(q.series, all[k*shards+i])
 		}
+		s.encode(q)
 		s.shards <- q
 	}
 	return s
@@ -78,13 +90,15 @@ func (s *senders) run(ctx context.Context, concurrency, rounds int) error {
 	for range concurrency {
 		g.Go(func() error {
 			for ctx.Err() == nil && (rounds == 0 || started.Add(1) <= int64(rounds*cap(s.shards))) {
-				q, raw := <-s.shards, s.buffers.Get().(*[]byte)
-				body := q.request(raw, samplesPerSeries)
-				s.buffers.Put(raw)
-				err := s.deliver(ctx, &q.node, body)
+				q := <-s.shards
+				s.inFlight.Add(1)
+				err := s.deliver(ctx, &q.node, q.body)
+				s.inFlight.Add(-1)
 				if err == nil {
 					q.next += samplesPerSeries * q.step
-					s.acked.Add(int64(samplesPerSeries * len(q.series)))
+					s.acked.Add(s.batch)
+					s.inFlightSum.Add(s.inFlight.Load() + 1)
+					s.encode(q)
 				}
 				if s.shards <- q; err != nil && ctx.Err() == nil {
 					return err
@@ -94,6 +108,15 @@ func (s *senders) run(ctx context.Context, concurrency, rounds int) error {
 		})
 	}
 	return g.Wait()
+}
+
+// encode prepares the next request of a shard. Senders queue for that outside of the run queue, so that they do not delay the
+// probes and exporters of this process.
+func (s *senders) encode(q *queueShard) {
+	buf := <-s.buffers
+	defer func() { s.buffers <- buf }()
+	runtime.Gosched()
+	q.body = q.request(&buf, samplesPerSeries)
 }
 
 // deliver sends a request and retries it as Prometheus does. If a node is unreachable, it continues with the next one, as a load
