@@ -115,7 +115,7 @@ func scrapeUntilFlush(b *testing.B, n int, interval, span time.Duration) {
 // to the head. Three million series are written in scattered order.
 func BenchmarkSerialStage(b *testing.B) {
 	db := runIn(b, b.TempDir(), Options{WALSync: wal.Off})
-	s, at := newScrapes(b, db.DB, 3*liveSeries), int64(longAgo)
+	s, at := newScrapes(b, db.DB, 3*liveSeries), longAgo
 	for _, size := range []int{perWrite, 16 * perWrite} {
 		b.Run(fmt.Sprint("batch=", size), func(b *testing.B) {
 			var cpu time.Duration

@@ -218,7 +218,7 @@ func (h *Head) needPageLocked(n uint32) {
 	default:
 		pages = append(pages, make([]*page, at+1-len(pages))...)
 	}
-	pages[at] = newPage(int(at))
+	pages[at] = newPage(at)
 	h.pages.Store(&pages)
 }
 
