@@ -198,6 +198,20 @@ func TestWindowFollowsTheDelay(t *testing.T) {
 	})
 }
 
+// The window shrinks before the first write of a burst has ended, but then waits for the effect.
+func TestWindowShrinksOncePerRoundTrip(t *testing.T) {
+	w, now := window{initial: 1000, size: 1000}, time.Now()
+	for _, step := range []struct{ writes, want int }{{0, 700}, {0, 700}, {1, 490}, {1, 343}, {1, 250}} {
+		now = now.Add(adjustInterval)
+		w.adjust(now, time.Second, 1000, interval{waited: true, writes: step.writes})
+		require.Equal(t, step.want, w.size)
+	}
+	w.adjust(now.Add(calmFor), 0, 250, interval{waited: true, writes: 1})
+	require.Equal(t, 250+1000/growthSteps, w.size, "a lull does not double it")
+	w.adjust(now.Add(2*calmFor), 0, 250, interval{waited: true, writes: 1})
+	require.Equal(t, 2*(250+1000/growthSteps), w.size)
+}
+
 // Work that bypasses the gate slows clients down, but does not lock them out.
 func TestExemptWorkDoesNotStarveClients(t *testing.T) {
 	type exempt struct{}

@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/klauspost/compress/gzip"
@@ -16,6 +19,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/limit"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 func begin(t testing.TB, o limit.Options, body io.Reader, length int64) (*Request, *httptest.ResponseRecorder) {
@@ -28,6 +32,36 @@ func begin(t testing.TB, o limit.Options, body io.Reader, length int64) (*Reques
 	q := New(limits, nil).Begin("test", w, r)
 	t.Cleanup(q.End)
 	return q, w
+}
+
+// In a crowd of requests, a body is decompressed only when it gets a turn. Pushes do not need one.
+func TestCrowdTakesTurns(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		limits, err := limit.New(limit.Options{}, nil)
+		require.NoError(t, err)
+		in := New(limits, nil)
+		request := func() *http.Request { return httptest.NewRequest("POST", "/", strings.NewReader("body")) }
+		var read atomic.Int64
+		serve := func(q *Request) {
+			defer q.End()
+			if _, err := q.Body(Identity); err == nil {
+				read.Add(1)
+			}
+		}
+		for range cap(in.turns) {
+			in.turns <- struct{}{}
+			defer in.Begin("test", httptest.NewRecorder(), request()).End()
+		}
+		for range 10 {
+			go serve(in.Begin("test", httptest.NewRecorder(), request()))
+		}
+		serve(in.BeginPriority("push", httptest.NewRecorder(), request()))
+		synctest.Wait()
+		require.EqualValues(t, 1, read.Load())
+		<-in.turns
+		synctest.Wait()
+		require.EqualValues(t, 11, read.Load())
+	})
 }
 
 func TestBodyOfAnySize(t *testing.T) {
