@@ -178,7 +178,7 @@ func (h *Hold) Grow(n int64) error {
 		h.l.Refused(InFlight)
 		return ingest.Errorf(ingest.DecodedTooLarge, "it needs more memory than in_flight_bytes allows one request, which is %d", limit)
 	}
-	if !h.priority && limit >= 0 && h.l.clients.Load()-h.n >= limit-limit/4 {
+	if limit = h.l.Options().InFlightBytes; !h.priority && limit >= 0 && h.l.clients.Load()-h.n >= limit-limit/4 {
 		h.l.Refused(InFlight)
 		return ingest.Errorf(ingest.InFlightFull, "the limit is %d bytes, of which a quarter is reserved for the cluster's own writes", limit)
 	}
