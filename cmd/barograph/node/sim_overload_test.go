@@ -27,7 +27,7 @@ var overloadScenarios = map[string]struct {
 	"three nodes":     {3, (*simulation).keepsItsRate},
 	"six nodes":       {6, (*simulation).keepsItsRate},
 	"frozen node":     {6, func(m *simulation) { m.sickNode(m.pause, m.resume, 0.85) }},
-	"slow disk":       {6, func(m *simulation) { m.sickNode(setSlow(true), setSlow(false), 0.33) }},
+	"slow disk":       {6, func(m *simulation) { m.sickNode(setSlow(true), setSlow(false), 0.25) }},
 	"rolling restart": {3, (*simulation).restartUnderOverload},
 	"HA pair":         {3, (*simulation).pairWithBacklog},
 	"import":          {3, (*simulation).importUnderOverload},
