@@ -193,6 +193,9 @@ func (m *simulation) run() {
 	}
 	m.disturb()
 	m.heal()
+	if m.outdated != nil { // The upgrade was not among the faults, and backups need it.
+		m.upgrade()
+	}
 	pause(ctx, 5*time.Second)
 	stop()
 	clients.Wait()
