@@ -113,24 +113,6 @@ func batchOf(f *frame.Frame, rejected []frame.Rejected) *changes.Batch {
 	})
 }
 
-// Writes is like Changes, but reports only the times of samples that Append has accepted, with a resolution of one second.
-// Frames with Hint are left out. If a selection has returned a sample that was appended after the stamp since, a later call
-// reports the whole frame of that sample.
-//
-// Writes are recorded from the first call on, so a database whose writes nobody follows does not pay for them.
-func (db *DB) Writes(_ context.Context, since changes.Stamp) (changes.Stamp, []series.Span, error) {
-	if db.closed.Load() {
-		return changes.Stamp{}, nil, ErrClosed
-	}
-	if db.writes.Load() == nil {
-		db.barrier.Lock() // Frames that are not recorded must be readable before the first stamp is returned.
-		db.writes.CompareAndSwap(nil, changes.NewWriteLog())
-		db.barrier.Unlock()
-	}
-	now, written := db.writes.Load().Since(since)
-	return now, written, nil
-}
-
 // log writes f to the log. The encoder requires frames to be appended in the order of encoding, since a frame is encoded
 // relative to the previous ones.
 func (db *DB) log(f *frame.Frame) (pos wal.Pos, err error) {

@@ -112,3 +112,24 @@ func TestWrites(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, since(), "a flush, a deletion and an import")
 }
+
+func TestWritesAcrossRestarts(t *testing.T) {
+	mem := vfs.NewCrashableMem()
+	db := run(t, mem, Options{Retention: century})
+	const at = longAgo / 1000 * 1000
+	before, _, err := db.Writes(t.Context(), changes.Stamp{})
+	require.NoError(t, err)
+	written := func() []series.Span {
+		_, spans, err := db.Writes(t.Context(), before)
+		require.NoError(t, err)
+		return spans
+	}
+	put(t, db.DB, row(define(t, db.DB, 1), at, 1))
+	db.stop()
+	db = run(t, mem, Options{Retention: century})
+	put(t, db.DB, row(define(t, db.DB, 1), at+1000, 1))
+	require.Equal(t, []series.Span{{Mint: at, Maxt: at + 1999}}, written(), "a clean restart")
+
+	db = run(t, mem.CrashClone(vfs.CrashCloneCfg{}), Options{Retention: century})
+	require.Equal(t, []series.Span{series.Always()}, written(), "a crash")
+}

@@ -49,8 +49,10 @@ type DB struct {
 	head  *head.Head
 	// changes records changes of what a selection returns.
 	changes *changes.Log
-	// writes records the times of appended samples. It is nil until Writes is first called, and is set under the barrier.
+	// writes records the times of appended samples. It is nil until Writes is first called or a saved log is resumed.
 	writes atomic.Pointer[changes.WriteLog]
+	// followed is set once Writes has been called.
+	followed atomic.Bool
 	// encoder encodes frames for the log.
 	encoder    *frame.Encoder
 	cache      *block.Cache
@@ -118,6 +120,9 @@ func Open(dir string, opts Options) (_ *DB, err error) {
 	}
 	if db.lock, err = opts.FS.Lock(db.path(lockFile)); err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrLocked, dir, err)
+	}
+	if err := db.resumeWrites(); err != nil {
+		return nil, err
 	}
 	if err := db.openStore(); err != nil {
 		return nil, err
@@ -377,6 +382,7 @@ func (db *DB) release() error {
 	var errs []error
 	if db.wal != nil {
 		errs = append(errs, db.wal.Close())
+		db.saveWrites()
 	}
 	if db.head != nil {
 		db.head.Close()

@@ -19,6 +19,8 @@ const (
 	rewind = 10 * minute
 	// ahead is how far in the future there may be samples.
 	ahead = 10 * minute
+	// maxSkew is how far a writer's clock may be ahead before its samples count as coming from the future.
+	maxSkew = minute / 4
 	// maxRange is the longest time range of a task. It ends earlier at a gap of maxGap between due times.
 	maxRange = 5 * minute
 	maxGap   = minute
@@ -35,14 +37,21 @@ type checkpoint struct {
 	Unanswered int `json:"unanswered,omitempty"`
 	// Recent has the times of the last writes that were reported.
 	Recent []series.Span `json:"recent,omitempty"`
+	// Future is the newest time that was written more than maxSkew too early.
+	Future int64 `json:"future,omitempty"`
 	// Promoted is the time of the promotion that the queues follow.
 	Promoted int64 `json:"promoted,omitempty"`
 	// Queues are by the key of their destination.
 	Queues map[string]queue `json:"queues,omitempty"`
+	// Lost has the recent losses, the oldest first.
+	Lost []Loss `json:"lost,omitempty"`
 }
 
 // queue is the progress of one destination. It is a value: its methods return new ones.
 type queue struct {
+	// Name is the shortened ID of the destination, and Variant that of its entry.
+	Name    string `json:"name,omitempty"`
+	Variant string `json:"variant,omitempty"`
 	// Start is the oldest timestamp that the destination may get.
 	Start int64 `json:"start"`
 	// Backlog has the times that are due. Changed ones have been written; doubtful ones may have been.
@@ -54,6 +63,8 @@ type queue struct {
 	Interrupted *series.Span `json:"interrupted,omitempty"`
 	// CaughtUp is the last time at which nothing was due.
 	CaughtUp int64 `json:"caught_up"`
+	// Expired is the time before which due times have been reported as lost, although they are within the retention.
+	Expired int64 `json:"expired,omitempty"`
 }
 
 func checkpointOf(cursor follow.Cursor) (c checkpoint) {
@@ -72,7 +83,9 @@ func (c checkpoint) learn(r source.Changed, now int64) (checkpoint, follow.Backl
 	add := func(s series.Span) { due = due.With(follow.BacklogRange{Span: s, Changed: wire.AllParts()}) }
 	written := union(r.Spans)
 	for _, s := range written {
-		add(s)
+		if add(s); s.Maxt > now+maxSkew {
+			c.Future = max(c.Future, min(s.Maxt, now+ahead))
+		}
 	}
 	switch {
 	case !r.Complete && (r.Restarted || !r.Postponed):
@@ -131,17 +144,6 @@ func (q queue) with(due follow.Backlog) queue {
 	}
 	q.Backlog = q.Backlog.Limit()
 	return q
-}
-
-// expire drops the times before oldest, and returns their length.
-func (q queue) expire(oldest int64) (_ queue, lost int64) {
-	for _, r := range q.Backlog {
-		if r.Mint < oldest {
-			lost += min(r.Maxt+1, oldest) - r.Mint
-		}
-	}
-	q.Backlog = q.Backlog.From(oldest)
-	return q, lost
 }
 
 // interrupt records that the task in flight did not finish.

@@ -3,6 +3,9 @@ package sender
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,11 +13,20 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/barograph-db/barograph/ingest/sender/client"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
-// stallTimeout is the time without a response after which a failed attempt ends the task. The leader then plans it again,
-// possibly for another node, and its samples leave the memory meanwhile.
-const stallTimeout = 15 * time.Second
+const (
+	// stallTimeout is the time without a response after which a failed attempt ends the task. The leader then plans it again,
+	// possibly for another node, and its samples leave the memory meanwhile.
+	stallTimeout = 15 * time.Second
+	// A destination that lags by more than farBehind keeps its backlog if the receiver denies access. It then gets one sample
+	// every deniedInterval.
+	farBehind      = 5 * time.Minute
+	deniedInterval = time.Minute
+)
+
+var errDenied = errors.New("the backlog is kept, and one sample is tried each minute")
 
 // certainty says how likely it is that the receiver already has a sample. The samples of a series pass through these in order.
 type certainty int
@@ -29,17 +41,24 @@ const (
 type delivery struct {
 	to    *destination
 	task  task
+	now   int64 // at the start
 	abort context.CancelCauseFunc
 	// responded is the time of the last response or read, in ns since began.
 	began     time.Time
 	responded atomic.Int64
 	// probe is set if the receiver may be down. One request then goes ahead of the others.
 	probe bool
+	// scout is set if a backlog is at stake. A single sample then finds out whether the receiver grants access.
+	scout bool
+	// unanswered is set if a request that has failed may have been applied.
+	unanswered atomic.Bool
 }
 
-func newDelivery(to *destination, t task, abort context.CancelCauseFunc) *delivery {
-	return &delivery{to: to, task: t, abort: abort, began: time.Now(), probe: to.memory.failed}
+func newDelivery(to *destination, t task, now int64, abort context.CancelCauseFunc) *delivery {
+	return &delivery{to: to, task: t, now: now, abort: abort, began: time.Now(), probe: to.memory.failed, scout: t.Lag > farBehind}
 }
+
+func (d *delivery) lag() time.Duration { return d.task.Lag + time.Since(d.began) }
 
 func (d *delivery) progress() { d.responded.Store(int64(time.Since(d.began))) }
 
@@ -60,8 +79,12 @@ func (d *delivery) deliver(ctx context.Context, runs, wave []run) error {
 		for {
 			wave = wave[:0]
 			for i := range runs {
-				if r := &runs[i]; d.count(r, c) > 0 {
-					wave = append(wave, r.cut(min(d.count(r, c), limit)))
+				r := &runs[i]
+				if n := d.count(r, c); n > 0 && d.scout {
+					wave, d.scout = append(wave, r.cut(1)), false
+					break
+				} else if n > 0 {
+					wave = append(wave, r.cut(min(n, limit)))
 				}
 			}
 			if len(wave) == 0 {
@@ -71,7 +94,9 @@ func (d *delivery) deliver(ctx context.Context, runs, wave []run) error {
 			if err == nil && len(refused) > 0 {
 				err = d.salvage(ctx, refused)
 			}
-			if err != nil {
+			if errors.Is(err, errDenied) {
+				return err
+			} else if err != nil {
 				return cmp.Or(context.Cause(ctx), err)
 			}
 		}
@@ -140,8 +165,8 @@ func (d *delivery) sendAll(ctx context.Context, requests [][]run, c certainty) (
 	all.SetLimit(d.to.Config.Queue.MaxShards)
 	for _, request := range requests {
 		send := func() error {
-			settled, err := d.send(ctx, request, c, c == doubtful)
-			if err == nil && !settled {
+			refusal, err := d.send(ctx, request, c)
+			if refusal != nil {
 				mu.Lock()
 				defer mu.Unlock()
 				refused = append(refused, request...)
@@ -159,15 +184,11 @@ func (d *delivery) sendAll(ctx context.Context, requests [][]run, c certainty) (
 	return refused, err
 }
 
-// send sends one request, and records its samples as sent or dropped. With divisible, it leaves a request unsettled that was
-// refused as a whole.
-func (d *delivery) send(ctx context.Context, runs []run, c certainty, divisible bool) (settled bool, err error) {
+// send sends one request, and records its samples as sent or dropped. If a doubtful request is refused as a whole, it records
+// nothing, and returns the response.
+func (d *delivery) send(ctx context.Context, runs []run, c certainty) (refusal *client.Result, err error) {
 	if err := ctx.Err(); err != nil {
-		return false, err
-	}
-	samples := 0
-	for _, r := range runs {
-		samples += len(r.samples)
+		return nil, err
 	}
 	response, err := d.to.client.Send(ctx, func(yield func(client.Run) bool) {
 		for _, r := range runs {
@@ -180,31 +201,59 @@ func (d *delivery) send(ctx context.Context, runs []run, c certainty, divisible 
 			}
 		}
 	})
+	if response.Repeated {
+		d.unanswered.Store(true)
+	}
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	d.progress()
-	if response.Rejection != nil && response.Atomic && divisible {
-		return false, nil
+	if response.Atomic && c == doubtful {
+		return &response, nil
 	}
 	d.to.counts.sent.Add(float64(response.Written))
 	d.to.counts.unsupported.Add(float64(response.Omitted))
-	if dropped := max(samples-response.Written-response.Omitted, 0); response.Rejection != nil {
-		if (c != fresh || response.Repeated) && response.Invalid {
-			d.to.counts.repeated.Add(float64(dropped))
-		} else {
-			d.to.counts.rejected.Add(float64(dropped))
-			d.to.rejected(dropped, response.Rejection)
+	if response.Rejection != nil {
+		d.drop(runs, c, response)
+	}
+	d.settle(runs)
+	if response.Denied && d.lag() > farBehind {
+		d.to.client.Pause(time.Now().Add(deniedInterval), response.Rejection)
+		return nil, fmt.Errorf("%w; %w", response.Rejection, errDenied)
+	}
+	return nil, nil
+}
+
+// drop counts the samples of runs that a response has refused. They are lost, unless they may have been sent before and the
+// receiver objects to their order, for which no sample from the future can be to blame.
+func (d *delivery) drop(runs []run, c certainty, response client.Result) {
+	samples, repeats := -response.Written-response.Omitted, 0
+	for _, r := range runs {
+		samples += len(r.samples)
+		sent := response.Repeated || c == doubtful && d.unanswered.Load() || r.samples[0].T <= d.to.memory.parts[r.part()].attempted
+		if c == repeated && response.Invalid || sent && response.Conflict && r.samples[0].T > d.task.Future {
+			repeats += len(r.samples)
 		}
 	}
-	settle(runs)
-	return true, nil
+	samples = max(samples, 0)
+	repeats = min(repeats, samples)
+	d.to.counts.repeated.Add(float64(repeats))
+	d.to.rejected(samples-repeats, response.Rejection)
 }
 
 // settle advances the last timestamps of runs.
-func settle(runs []run) {
+func (d *delivery) settle(runs []run) {
 	for _, r := range runs {
-		r.sample = r.samples[len(r.samples)-1].T
+		last := r.samples[len(r.samples)-1].T
+		if last > d.now && r.skipped.Maxt < d.now {
+			i := slices.IndexFunc(r.samples, func(s client.Sample) bool { return s.T > d.now })
+			previous := max(r.sample, min(d.to.memory.parts[r.part()].doubtful, d.now))
+			if i > 0 {
+				previous = r.samples[i-1].T
+			}
+			r.skipped = series.Span{Mint: previous + 1, Maxt: r.samples[i].T - 1}
+		}
+		r.sample = last
 		if n := len(r.exemplars); n > 0 {
 			r.exemplar = r.exemplars[n-1].T
 		}

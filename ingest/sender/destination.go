@@ -3,10 +3,13 @@ package sender
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/ingest/sender/client"
 )
@@ -65,6 +68,12 @@ func (d *destination) attempted(a client.Attempt) {
 	}
 }
 
+// behind reports whether the running task sends a backlog, and not merely what was written since the last one.
+func (d *destination) behind() bool {
+	run := d.delivery.Load()
+	return run != nil && run.lag() > 2*(min(time.Duration(d.Config.Queue.BatchSendDeadline), maxInterval)+time.Second)
+}
+
 // report records the outcome of a task. It logs when tasks begin to fail, and when they succeed again.
 func (d *destination) report(err error) {
 	d.mu.Lock()
@@ -85,8 +94,12 @@ func (d *destination) report(err error) {
 	d.announce()
 }
 
-// rejected records that the receiver has refused new samples for good.
-func (d *destination) rejected(samples int, why error) {
+// lose counts samples that will never be delivered, and logs and publishes why.
+func (d *destination) lose(counter prometheus.Counter, message string, samples int, why error) {
+	if samples == 0 {
+		return
+	}
+	counter.Add(float64(samples))
 	d.mu.Lock()
 	fresh := time.Since(d.mu.rejectedAt) >= rejectionInterval
 	if fresh {
@@ -94,6 +107,17 @@ func (d *destination) rejected(samples int, why error) {
 	}
 	d.mu.Unlock()
 	if fresh {
-		d.logger.Error("The remote write receiver has rejected samples, which will not be sent again", "samples", samples, "err", why)
+		d.logger.Error(message, "samples", samples, "err", why)
 	}
+}
+
+// rejected records that the receiver has refused new samples for good.
+func (d *destination) rejected(samples int, why error) {
+	d.lose(d.counts.rejected, "The remote write receiver has rejected samples, which will not be sent again", samples, why)
+}
+
+// overtaken records that samples of a series are not sent, because one with a later time has been.
+func (d *destination) overtaken(samples int, metric string, by int64) {
+	d.lose(d.counts.overtaken, "Remote write has skipped samples that are out of order", samples,
+		fmt.Errorf("they are older than a sample from the future (%s) of the metric %s", time.UnixMilli(by).UTC().Format(time.RFC3339), metric))
 }

@@ -38,11 +38,18 @@
 //  1. Requests never split a partition that fits into one, and doubtful requests never combine partitions. When an interrupted task
 //     is repeated, a request therefore has only samples that were delivered together, or not at all.
 //  2. The samples of rejected requests are sent again in time order, in layers that have one sample of a series at most.
-//  3. A rejected layer is bisected down to single timestamps, whose samples usually come from one scrape, and down to single
-//     samples within the range of an interrupted task.
+//  3. A rejected layer is bisected down to single timestamps, whose samples usually come from one scrape, and then down to single
+//     samples.
 //  4. When the budget for that is spent, a binary search finds the newest samples of the layer that are accepted.
 //
-// Times that are only due because a restart has erased the log of writes were almost certainly sent, and skip these steps.
+// Times that are only due because a crash has erased the log of writes were almost certainly sent, and skip these steps. A clean
+// restart keeps that log.
+//
+// # Losses
+//
+// Whatever is given up is reported. A node counts the samples that the receiver refuses, and those that arrive after a sample
+// from the future has been sent for their series. A refused sample passes for a repeat only if it may have been sent before and
+// the receiver objects to its order. The leader records the backlogs that it drops unread in the cursor, as time ranges.
 //
 // # Configuration
 //

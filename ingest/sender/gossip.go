@@ -31,6 +31,8 @@ type listing struct {
 	// Error is why the node's requests currently fail, and Rejection why the receiver has recently refused samples for good.
 	Error     string `json:"error,omitempty"`
 	Rejection string `json:"rejection,omitempty"`
+	// KeptFrom is set if the node has dropped samples within the retention to free space: it lacks those before that time.
+	KeptFrom int64 `json:"kept_from,omitempty"`
 }
 
 // keyOf returns the short form of a destination's ID.
@@ -40,20 +42,30 @@ func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
-	text := err.Error()
-	if len(text) > maxErrorBytes {
-		text = strings.ToValidUTF8(text[:maxErrorBytes], "") + "…"
+	return shorten(err.Error(), maxErrorBytes)
+}
+
+func shorten(text string, limit int) string {
+	if len(text) > limit {
+		return strings.ToValidUTF8(text[:limit], "") + "…"
 	}
 	return text
 }
 
 // publish tells the other nodes about this node's destinations, if anything has changed.
 func (s *Sender) publish() {
+	now := s.opts.Now()
+	kept := s.opts.KeptFrom(now)
+	if kept <= now.Add(-s.opts.Retention).UnixMilli() {
+		kept = 0
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	listings := map[string]listing{}
 	for _, d := range s.mu.destinations {
-		listings[d.key] = d.listing()
+		l := d.listing()
+		l.KeptFrom = kept
+		listings[d.key] = l
 	}
 	if maps.Equal(listings, s.mu.published) {
 		return

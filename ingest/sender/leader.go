@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/follow"
 	"github.com/barograph-db/barograph/ingest/follow/source"
 	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 const (
@@ -95,6 +96,7 @@ func (s *Sender) lead(ctx context.Context, committed func()) error {
 			}
 			continue
 		case <-timer.C:
+			s.publish()
 			l.listed = gather(s.opts.Peers)
 			if asked == nil {
 				if asked = l.ask(ctx); asked != nil && l.settleTime() > 0 {
@@ -161,6 +163,7 @@ func (l *leader) ask(ctx context.Context) *report {
 
 // learn adds a report, which may be nil, to all queues, and adds and removes queues.
 func (l *leader) learn(ctx context.Context, r *report) {
+	l.saved.Lost = recent(l.saved.Lost, l.now())
 	if l.dropQueues(); r == nil {
 		return
 	}
@@ -172,11 +175,7 @@ func (l *leader) learn(ctx context.Context, r *report) {
 		if lane.skip = (wire.Parts{}); lane.cancel != nil {
 			lane.meanwhile = queue{Start: q.Start, Backlog: lane.meanwhile}.with(due).Backlog
 		}
-		q, lost := q.with(due).expire(now - l.opts.Retention.Milliseconds())
-		if d := find(l.destinations(), key); d != nil && d.Err == nil {
-			d.counts.expired.Add(float64(lost) / 1000)
-		}
-		l.saved.Queues[key] = q
+		l.saved.Queues[key] = l.expire(key, q.with(due), now)
 	}
 	l.addQueues(ctx, now)
 }
@@ -192,6 +191,12 @@ func (l *leader) dropQueues() {
 		if unlisted || outdated {
 			if lane.cancel != nil {
 				lane.cancel()
+			}
+			if q := l.saved.Queues[key]; !outdated && len(q.Backlog) > 0 {
+				l.lose(q, Removed, series.Span{Mint: q.Backlog[0].Mint, Maxt: l.now()})
+			} else {
+				l.opts.Logger.Info("Stopping remote write to a destination; later writes are not sent", "destination", q.Name,
+					"until", time.UnixMilli(l.saved.At).UTC())
 			}
 			delete(l.lanes, key)
 			delete(l.saved.Queues, key)
@@ -233,6 +238,9 @@ func (l *leader) addQueues(ctx context.Context, now int64) {
 func (l *leader) plan() (planned []outcome) {
 	for key, q := range l.saved.Queues {
 		lane := l.lanes[key]
+		if d := find(l.destinations(), key); d != nil && d.Err == nil {
+			q.Name, q.Variant = shorten(d.ID, maxNameBytes), d.Variant
+		}
 		if len(q.Backlog) == 0 {
 			q.CaughtUp = l.saved.At
 		}
@@ -240,7 +248,7 @@ func (l *leader) plan() (planned []outcome) {
 			var t task
 			var due bool
 			if q, t, due = q.begin(lane.skip, l.now()); due {
-				t.Key, t.Stamps = key, l.saved.Stamps
+				t.Key, t.Stamps, t.Future, t.Lag = key, l.saved.Stamps, l.saved.Future, q.lag(l.saved.At, l.now())
 				planned = append(planned, outcome{lane: lane, task: t, shares: divide(l.opts.Peers.Placement(), t.Parts, nodes)})
 			}
 		}
@@ -263,7 +271,7 @@ func (n *lane) nodes(all listed) []placement.NodeID {
 // commit saves the checkpoint, unless it is unchanged. It fails if another leader has saved one.
 func (l *leader) commit(ctx context.Context) (err error) {
 	var text json.RawMessage
-	if len(l.saved.Queues) > 0 {
+	if len(l.saved.Queues)+len(l.saved.Lost) > 0 {
 		if text, err = json.Marshal(l.saved); err != nil {
 			return err
 		}

@@ -49,6 +49,8 @@ type partition struct {
 	series map[identity]*known // nil before the first task
 	// doubtful is the newest timestamp that the receiver may have although series does not say so.
 	doubtful int64
+	// attempted is the same, but leaves out requests that never reached the receiver.
+	attempted int64
 }
 
 // identity has two independent hashes of a series' labels.
@@ -61,7 +63,9 @@ type identity struct {
 type known struct {
 	prepared *client.Series // nil if relabelling drops it
 	// sample and exemplar are the last timestamps that were sent.
-	sample, exemplar  int64
+	sample, exemplar int64
+	// skipped has the times that a sample from the future has skipped, apart from those that have been counted as lost.
+	skipped           series.Span
 	generation, sweep uint32
 }
 
@@ -81,19 +85,22 @@ func (m *memory) begin(t task, c *client.Client) {
 	taken := t.Taken
 	for part := range t.Parts.Shards().All() {
 		if p := &m.parts[part]; p.series == nil {
-			*p = partition{series: map[identity]*known{}, doubtful: math.MinInt64}
+			*p = partition{series: map[identity]*known{}, doubtful: math.MinInt64, attempted: math.MinInt64}
 			taken = taken.With(wire.OnePart(part))
 		}
 	}
 	if !taken.Empty() {
-		m.doubt(taken.And(t.Parts), t.Sent)
+		m.doubt(taken.And(t.Parts), t.Sent, true)
 	}
 }
 
 // doubt records that the receiver may have samples of some partitions up to a time.
-func (m *memory) doubt(parts wire.Parts, until int64) {
+func (m *memory) doubt(parts wire.Parts, until int64, attempted bool) {
 	for part := range parts.Shards().All() {
-		m.parts[part].doubtful = max(m.parts[part].doubtful, until)
+		p := &m.parts[part]
+		if p.doubtful = max(p.doubtful, until); attempted {
+			p.attempted = max(p.attempted, until)
+		}
 	}
 	m.bisections, m.bisectTime = maxBisections, maxBisectTime
 }
@@ -113,7 +120,7 @@ func (m *memory) remember(s chunk.Series) (*known, identity) {
 	p, id := m.identify(s.Fingerprint, s.Labels)
 	k, had := p.series[id]
 	if !had {
-		k = &known{sample: m.start - 1, exemplar: m.start - 1}
+		k = &known{sample: m.start - 1, exemplar: m.start - 1, skipped: series.Span{Mint: 1}}
 		p.series[id] = k
 	}
 	if k.generation != m.generation {
@@ -138,7 +145,7 @@ func (m *memory) sweep(now time.Time) {
 		maps.DeleteFunc(p.series, func(_ identity, k *known) bool {
 			inactive := m.sweeps-k.sweep > forgetSweeps
 			if inactive {
-				p.doubtful = max(p.doubtful, k.sample)
+				p.doubtful, p.attempted = max(p.doubtful, k.sample), max(p.attempted, k.sample)
 			}
 			return inactive
 		})

@@ -36,10 +36,12 @@ type Options struct {
 	Metadata  func(ctx context.Context) ([]frame.Metadata, error)
 	// Retention is how long the cluster keeps raw samples.
 	Retention time.Duration
+	// KeptFrom returns the time before which this node may have dropped samples, for their age or to free space.
+	KeptFrom func(now time.Time) int64
 
 	// Promotion is set if this cluster used to be a standby.
 	Promotion *Promotion
-	// Client has the options for all clients. The Sender sets OnAttempt and Logger.
+	// Client has the options for all clients. The Sender sets OnAttempt, Behind and Logger.
 	Client     client.Options
 	Now        func() time.Time      // the cluster's time; default time.Now
 	Logger     *slog.Logger          // nil discards logs
@@ -67,7 +69,9 @@ func (o *Options) EnsureDefaults() {
 // Entry is an entry of remote_write. It has either a Config, or an Err that says why it can't be used.
 type Entry struct {
 	// ID is that of the Config. An unusable entry keeps its backlog if it has its ID; otherwise the ID only has to name it.
-	ID     string
-	Config *client.Config
-	Err    error
+	ID string
+	// Variant is that of the Config. It tells entries apart that have no name and the same URL.
+	Variant string
+	Config  *client.Config
+	Err     error
 }

@@ -88,12 +88,15 @@ func (w *worker) addPolled(ref series.Ref, s chunk.Series, times []int64, values
 		m.polled[i] = polledSeries{ref, id.hash, k}
 	}
 	k, from := m.polled[i].known, len(w.buffer)
+	if err := w.countSkipped(s, times, k, w.Span); err != nil {
+		return err
+	}
 	for j, t := range times {
 		if t > k.sample && t >= w.Mint && t <= w.Maxt {
 			w.buffer = append(w.buffer, client.Sample{T: t, V: values[j]})
 		}
 	}
-	if w.buffer, err = w.decode(w.buffer, s, k, w.Span); len(w.buffer) > maxPolledSamples {
+	if w.buffer, err = w.decodeFrom(w.buffer, s, max(w.Mint, k.sample+1), w.Maxt); len(w.buffer) > maxPolledSamples {
 		return errTooManyToPoll
 	}
 	w.addRun(k, identity{s.Fingerprint, m.polled[i].hash}, from)

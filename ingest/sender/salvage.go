@@ -7,6 +7,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/barograph-db/barograph/ingest/sender/client"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -35,7 +36,7 @@ func (d *delivery) salvage(ctx context.Context, refused []run) error {
 		for ; n < min(len(singles), d.to.Config.Queue.MaxSamplesPerSend) && !seen[singles[n].known]; n++ {
 			seen[singles[n].known] = true
 		}
-		// Samples with one timestamp share their fate, so they stay together if possible.
+		// Samples with one timestamp usually share their fate, so they stay together if possible.
 		if whole := firstAt(singles[:n], timeOf(singles[min(n, len(singles)-1)])); n < len(singles) && whole > 0 {
 			n = whole
 		}
@@ -55,20 +56,22 @@ func firstAt(singles []run, t int64) int {
 // bisect sends samples of different series, which are sorted by time. If they are refused, it tries each half.
 func (d *delivery) bisect(ctx context.Context, singles []run) error {
 	m, began := d.to.memory, time.Now()
-	accepted, err := d.send(ctx, singles, doubtful, true)
-	if m.bisectTime -= time.Since(began); accepted || err != nil {
+	refusal, err := d.send(ctx, singles, doubtful)
+	if m.bisectTime -= time.Since(began); refusal == nil {
 		return err
 	}
 	half := len(singles) / 2
-	first, last := timeOf(singles[0]), timeOf(singles[len(singles)-1])
+	times := series.Span{Mint: timeOf(singles[0]), Maxt: timeOf(singles[len(singles)-1])}
+	// Outside an interrupted task, a timestamp is seldom mixed, so splitting it may use only half of the budget.
+	alike := times.Mint == times.Maxt && (d.task.Interrupted == nil || !d.task.Interrupted.Contains(times))
 	switch {
-	case half == 0, first == last && (d.task.Interrupted == nil || !d.task.Interrupted.Contains(series.Span{Mint: first, Maxt: last})):
-		d.drop(singles)
+	case half == 0, alike && (!refusal.Conflict || m.bisections <= maxBisections/2 || m.bisectTime <= maxBisectTime/2):
+		d.giveUp(singles, refusal)
 		return nil
 	case m.bisections == 0 || m.bisectTime <= 0:
 		return d.sendNewest(ctx, singles)
-	case first < last:
-		half = firstAt(singles, max(timeOf(singles[half]), first+1))
+	case times.Mint < times.Maxt:
+		half = firstAt(singles, max(timeOf(singles[half]), times.Mint+1))
 	}
 	m.bisections--
 	if err := d.bisect(ctx, singles[:half]); err != nil {
@@ -81,25 +84,25 @@ func (d *delivery) bisect(ctx context.Context, singles []run) error {
 // takes a single request if there are only repeats.
 func (d *delivery) sendNewest(ctx context.Context, singles []run) error {
 	for from := len(singles) - 1; len(singles) > 0; from = len(singles) / 2 {
-		accepted, err := d.send(ctx, singles[from:], doubtful, true)
+		refusal, err := d.send(ctx, singles[from:], doubtful)
 		switch {
 		case err != nil:
 			return err
-		case accepted:
+		case refusal == nil:
 			singles = singles[:from]
 		case from == len(singles)-1:
-			d.drop(singles)
+			d.giveUp(singles, refusal)
 			return nil
 		default:
-			d.drop(singles[:from])
+			d.giveUp(singles[:from], refusal)
 			singles = singles[from:]
 		}
 	}
 	return nil
 }
 
-// drop gives up on samples that are probably repeats.
-func (d *delivery) drop(singles []run) {
-	d.to.counts.repeated.Add(float64(len(singles)))
-	settle(singles)
+// giveUp drops samples that are not worth dividing further.
+func (d *delivery) giveUp(singles []run, refusal *client.Result) {
+	d.drop(singles, doubtful, client.Result{Rejection: refusal.Rejection, Conflict: refusal.Conflict})
+	d.settle(singles)
 }

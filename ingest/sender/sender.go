@@ -52,12 +52,12 @@ func New(opts Options) *Sender {
 func (s *Sender) Set(entries []Entry) {
 	old := s.destinations()
 	var all []*destination
-	for _, e := range entries {
+	for _, e := range identify(entries, s.checkpoint().Queues) {
 		switch key := keyOf(e.ID); {
 		case find(all, key) != nil:
 			e.ID, e.Config = fmt.Sprintf("%s (entry %d)", e.ID, len(all)+1), nil
 			if e.Err == nil {
-				e.Err = errors.New("an earlier entry has the same name or URL")
+				e.Err = errors.New("an earlier entry has the same name, or no name and the same keys")
 			}
 		case len(all) >= MaxDestinations:
 			e.Config, e.Err = nil, fmt.Errorf("only the first %d entries of remote_write take effect", MaxDestinations)
@@ -65,7 +65,7 @@ func (s *Sender) Set(entries []Entry) {
 		all = append(all, s.open(e, find(old, keyOf(e.ID))))
 	}
 	s.mu.Lock()
-	s.mu.configured, s.mu.destinations = true, all
+	s.mu.destinations = all
 	s.mu.Unlock()
 	for _, d := range old {
 		if !slices.Contains(all, d) {
@@ -76,6 +76,9 @@ func (s *Sender) Set(entries []Entry) {
 		}
 	}
 	s.publish()
+	s.mu.Lock()
+	s.mu.configured = true // Only now, or the leader would take the queues for unlisted.
+	s.mu.Unlock()
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -97,7 +100,7 @@ func (s *Sender) open(e Entry, old *destination) *destination {
 	}
 	if d.Err == nil {
 		opts := s.opts.Client
-		opts.OnAttempt, opts.Logger = d.attempted, d.logger
+		opts.OnAttempt, opts.Behind, opts.Logger = d.attempted, d.behind, d.logger
 		d.client, d.Err = client.New(e.Config, opts)
 	}
 	if d.Err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -34,6 +35,10 @@ type task struct {
 	Interrupted *series.Span `json:"interrupted,omitempty"`
 	// Unsent is the first time that is known to have been written to since it was sent.
 	Unsent int64 `json:"unsent"`
+	// Future is that of the checkpoint.
+	Future int64 `json:"future,omitempty"`
+	// Lag is that of the queue when the task was planned.
+	Lag time.Duration `json:"lag,omitempty"`
 }
 
 // result is the outcome of a task.

@@ -94,7 +94,7 @@ func (s *Sender) work(ctx context.Context, t task) (result, error) {
 	}
 	err := w.run(ctx)
 	if d.memory.failed = err != nil; err != nil { // Requests without a response may have been applied.
-		d.memory.doubt(t.Parts.Without(w.result.Done), min(t.Maxt, s.now()+minute))
+		d.memory.doubt(t.Parts.Without(w.result.Done), min(t.Maxt, s.now()+minute), w.sends.unanswered.Load())
 	} else {
 		d.memory.sweep(time.Now())
 	}
@@ -107,7 +107,7 @@ func (s *Sender) work(ctx context.Context, t task) (result, error) {
 func (w *worker) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	w.sends = newDelivery(w.to, w.task, cancel)
+	w.sends = newDelivery(w.to, w.task, w.now, cancel)
 	w.to.delivery.Store(w.sends)
 	defer w.to.delivery.Store(nil)
 	for piece := range w.opts.Store.Pieces(wire.TimeRange{Span: w.Span, Parts: w.Parts}) {
@@ -188,7 +188,35 @@ func (w *worker) read(ctx context.Context, parts wire.Parts, within series.Span,
 
 // decode appends the raw samples of a series that lie in a time range and are newer than the last one that was sent.
 func (w *worker) decode(dst []client.Sample, s chunk.Series, k *known, within series.Span) ([]client.Sample, error) {
-	mint := max(within.Mint, k.sample+1)
+	if err := w.countSkipped(s, nil, k, within); err != nil {
+		return dst, err
+	}
+	return w.decodeFrom(dst, s, max(within.Mint, k.sample+1), within.Maxt)
+}
+
+// countSkipped counts the samples of a series that came after one from the future, and so can't be sent. times are those of
+// samples that are not in its chunks.
+func (w *worker) countSkipped(s chunk.Series, times []int64, k *known, within series.Span) error {
+	skipped := k.skipped.Intersect(within)
+	if skipped.Mint > skipped.Maxt || k.prepared == nil {
+		return nil
+	}
+	samples, err := w.decodeFrom(nil, s, skipped.Mint, skipped.Maxt)
+	for _, t := range times {
+		if skipped.Mint <= t && t <= skipped.Maxt {
+			samples = append(samples, client.Sample{T: t})
+		}
+	}
+	for _, sample := range samples {
+		k.skipped.Mint = max(k.skipped.Mint, sample.T+1)
+	}
+	if len(samples) > 0 {
+		w.to.overtaken(len(samples), k.prepared.Name(), k.skipped.Maxt+1)
+	}
+	return err
+}
+
+func (w *worker) decodeFrom(dst []client.Sample, s chunk.Series, mint, maxt int64) ([]client.Sample, error) {
 	useless := func(c chunk.Chunk) bool { return c.MaxT < mint || c.Downsampled() }
 	chunks := s.Chunks
 	for len(chunks) > 0 && useless(chunks[0]) {
@@ -202,7 +230,7 @@ func (w *worker) decode(dst []client.Sample, s chunk.Series, k *known, within se
 	}
 	it := &w.iterator
 	it.Reset(chunks)
-	for kind := it.Seek(mint); kind != chunkenc.ValNone && it.AtT() <= within.Maxt; kind = it.Next() {
+	for kind := it.Seek(mint); kind != chunkenc.ValNone && it.AtT() <= maxt; kind = it.Next() {
 		dst = append(dst, client.Sample(it.Sample()))
 	}
 	if err := it.Err(); err != nil {

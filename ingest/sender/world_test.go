@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -47,6 +48,7 @@ type world struct {
 	state     *follow.State
 	placement *placement.Placement
 	retention time.Duration
+	keptFrom  atomic.Int64
 	promotion *Promotion
 	conns     pipes
 
@@ -65,6 +67,8 @@ type world struct {
 		respond                      func(applied bool) int
 		received                     samples
 		accepted, requests, refusals int
+		since                        int64 // Older samples are refused with the text tooOld.
+		tooOld                       string
 		receivedExemplars            []int64
 		receivedMetadata             int
 	}
@@ -150,7 +154,7 @@ func entries(t *testing.T, config string) (all []Entry) {
 	configs, invalid := client.Parse(document.Content[0], "", model.UTF8Validation)
 	require.Empty(t, invalid)
 	for _, c := range configs {
-		all = append(all, Entry{ID: c.ID(), Config: c})
+		all = append(all, Entry{ID: c.ID(), Variant: c.Variant(), Config: c})
 	}
 	return all
 }
@@ -167,10 +171,11 @@ func (n *testNode) start(config string) {
 		Metadata: func(context.Context) ([]frame.Metadata, error) {
 			return []frame.Metadata{{Metric: "s0", Type: "gauge", Help: "A series."}}, nil
 		},
+		KeptFrom:  func(time.Time) int64 { return w.keptFrom.Load() },
 		Retention: w.retention, Promotion: w.promotion, Client: client.Options{Dial: n.dial}, Registerer: n.registry,
 	})
 	ctx, cancel := context.WithCancel(context.Background())
-	w.edit(func() { n.sender, n.life = s, ctx })
+	w.edit(func() { n.sender, n.life, n.published = s, ctx, nil })
 	s.Set(entries(w.t, config))
 	done := make(chan error)
 	go func() { done <- s.Run(ctx) }()
@@ -187,7 +192,7 @@ func (n *testNode) kill() {
 	}
 }
 
-// restart restarts a single node, which forgets its writes.
+// restart restarts a single node after a crash, which erases its log of writes.
 func (n *testNode) restart(config string) {
 	n.kill()
 	n.w.edit(func() { n.w.mu.log = changes.New() })
@@ -224,6 +229,10 @@ func (n *testNode) Leader() (placement.NodeID, bool) {
 
 func (n *testNode) Propose(_ context.Context, _ string, command []byte) ([]byte, error) {
 	return n.w.state.Apply(command), nil
+}
+
+func (n *testNode) propose(ctx context.Context, command []byte) ([]byte, error) {
+	return n.Propose(ctx, StateName, command)
 }
 
 func (n *testNode) Publish(_ string, value []byte) error {
@@ -379,7 +388,8 @@ func (w *world) read(_ context.Context, shards *series.ShardSet, mint, maxt int6
 		if s.Fingerprint = s.Labels.Fingerprint(); !readable.Has(s.Fingerprint) {
 			continue
 		}
-		for times := range slices.Chunk(times, 20) { // Chunks reach beyond the range.
+		kept, _ := slices.BinarySearch(times, w.keptFrom.Load())
+		for times := range slices.Chunk(times[kept:], 20) { // Chunks reach beyond the range.
 			if times[0] <= maxt && times[len(times)-1] >= mint {
 				values := make([]float64, len(times))
 				for i, t := range times {
@@ -435,6 +445,9 @@ func (w *world) receive(out http.ResponseWriter, r *http.Request) {
 			switch count++; {
 			case sample.Value != float64(sample.Timestamp):
 				w.t.Errorf("%s has the value %v at %d", name, sample.Value, sample.Timestamp)
+			case sample.Timestamp < w.mu.since:
+				http.Error(out, w.mu.tooOld, http.StatusBadRequest)
+				return
 			case len(had) == 0 || had[len(had)-1] < sample.Timestamp:
 				next[name] = append(had, sample.Timestamp)
 			case had[len(had)-1] > sample.Timestamp:
@@ -475,4 +488,19 @@ func (w *world) requireNoRepeats() {
 	}
 	require.Equal(w.t, count, locked(w, func() int { return w.mu.accepted }))
 	require.Zero(w.t, locked(w, func() int { return w.mu.refusals }))
+}
+
+// missing returns how many stored samples the receiver lacks, apart from those in some losses.
+func (w *world) missing(losses []Loss) (n int) {
+	w.edit(func() {
+		for name, times := range w.mu.stored {
+			for _, t := range times {
+				_, received := slices.BinarySearch(w.mu.received[name], t)
+				if !received && !slices.ContainsFunc(losses, func(l Loss) bool { return l.Mint <= t && t <= l.Maxt }) {
+					n++
+				}
+			}
+		}
+	})
+	return n
 }

@@ -21,7 +21,8 @@
 //
 // A WriteLog is a second log for outgoing remote write, which must see only the samples that arrive through the WAL. It has
 // one more ring, with buckets of one second. A batch is announced before it becomes readable and recorded afterwards, and
-// Since reports it in between. So a reader that has seen one sample of a batch learns the times of the whole batch.
+// Since reports it in between. So a reader that has seen one sample of a batch learns the times of the whole batch. A
+// WriteLog can be saved and resumed, so that its life spans a clean restart.
 //
 // Both logs are safe for concurrent use.
 package changes

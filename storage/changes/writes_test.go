@@ -1,10 +1,13 @@
 package changes
 
 import (
+	"encoding/binary"
+	"hash/crc32"
 	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -70,4 +73,50 @@ func TestWriteLogMissesNothing(t *testing.T) {
 			require.True(t, slices.ContainsFunc(written, func(s series.Span) bool { return s.Mint <= at && at <= s.Maxt }), at)
 		}
 	}
+}
+
+func TestResumedWriteLog(t *testing.T) {
+	w := NewWriteLog()
+	write(w, 0)
+	before, _ := w.Since(Stamp{})
+	for at := int64(1); at < 1e11; at *= 7 { // The oldest times move to wider buckets.
+		write(w, at, -at)
+	}
+	_, want := w.Since(before)
+	saved := w.Save()
+	write(w, 5) // This is lost when the disk is rolled back.
+	beyond, _ := w.Since(before)
+
+	resumed, err := ResumeWriteLog(saved, time.Unix(1, 0))
+	require.NoError(t, err)
+	now, written := resumed.Since(before)
+	require.Equal(t, before.Life, now.Life)
+	require.Equal(t, want, written)
+	write(resumed, 2e11)
+	for _, since := range []Stamp{now, beyond} {
+		_, written = resumed.Since(since)
+		require.Equal(t, []series.Span{{Mint: 2e11, Maxt: 2e11 + 999}}, written)
+	}
+
+	for i := range saved {
+		damaged := slices.Clone(saved)
+		damaged[i]++
+		for _, b := range [][]byte{damaged, saved[:i]} {
+			_, err := ResumeWriteLog(b, time.Time{})
+			require.ErrorIs(t, err, errSaved)
+		}
+	}
+}
+
+func FuzzResumeWriteLog(f *testing.F) {
+	w := NewWriteLog()
+	write(w, 0, 1e9)
+	saved := w.Save()
+	f.Add(saved[:len(saved)-crc32.Size])
+	f.Fuzz(func(t *testing.T, body []byte) {
+		if w, err := ResumeWriteLog(binary.LittleEndian.AppendUint32(body, crc32.ChecksumIEEE(body)), time.Unix(0, 0)); err == nil {
+			_, err = ResumeWriteLog(w.Save(), time.Unix(0, 0))
+			require.NoError(t, err)
+		}
+	})
 }

@@ -59,13 +59,13 @@ func (f *File) RemoteWriteEntries() []sender.Entry {
 	var all []sender.Entry
 	for _, c := range f.destinations {
 		if err := c.CheckFiles(); err != nil {
-			all = append(all, sender.Entry{ID: c.ID(), Err: err})
+			all = append(all, sender.Entry{ID: c.ID(), Variant: c.Variant(), Err: err})
 		} else {
-			all = append(all, sender.Entry{ID: c.ID(), Config: c})
+			all = append(all, sender.Entry{ID: c.ID(), Variant: c.Variant(), Config: c})
 		}
 	}
 	for _, e := range f.invalidDestinations {
-		all = append(all, sender.Entry{ID: entryName(e), Err: e})
+		all = append(all, sender.Entry{ID: entryName(e), Variant: e.Variant, Err: e})
 	}
 	return all
 }

@@ -61,7 +61,7 @@ func (s *stack) openRemoteWrite(*scope) error {
 		Exemplars: func(ctx context.Context, mint, maxt int64) ([]frame.ExemplarSeries, error) {
 			return engine.Exemplars(ctx, mint, maxt, []*labels.Matcher{})
 		},
-		Metadata: engine.Metadata, Retention: retention, Client: client.Options{ClusterID: s.clusterID},
+		Metadata: engine.Metadata, Retention: retention, KeptFrom: s.db.KeptFrom, Client: client.Options{ClusterID: s.clusterID},
 		Logger: s.logger, Registerer: s.registry,
 	}
 	if s.member != nil {
@@ -201,10 +201,16 @@ func (s *stack) carryRemoteWrite(shutdown context.Context) error {
 }
 
 func (r *remoteWrite) status() problems.RemoteWrite {
+	var status problems.RemoteWrite
 	if held := r.held.Load(); held != nil {
-		return *held
+		status = *held
+	} else {
+		status.Destinations = r.sender.Status()
 	}
-	return problems.RemoteWrite{Destinations: r.sender.Status()}
+	if r.sender != nil {
+		status.Losses = r.sender.Losses()
+	}
+	return status
 }
 
 // serveStatus serves /api/v1/status/remote_write.

@@ -184,9 +184,7 @@ func (m *simulation) run() {
 	if m.old != nil {
 		clients.Go(func() { m.askOld(ctx, rand.New(rand.NewPCG(m.seed, 30))) })
 	}
-	// Like a scrape, the client has timestamps of its own. After a restart, remote write can't separate new samples from repeats
-	// that have the same timestamp, and simulated time would put those of all writers on whole seconds.
-	orderly := &orderlyClient{metric: "steady", series: 10, interval: 2 * time.Second, next: time.Now().Add(1371 * time.Millisecond)}
+	orderly := &orderlyClient{metric: "steady", series: 10, interval: 2 * time.Second}
 	if receiver != nil {
 		stopOrderly := orderly.start(m.fleet, m.nodes)
 		clients.Go(func() { <-ctx.Done(); stopOrderly() })

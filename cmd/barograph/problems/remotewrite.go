@@ -1,6 +1,7 @@
 package problems
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,6 +17,7 @@ import (
 const (
 	remoteWriteLate     = "remote-write-late"
 	remoteWriteRejected = "remote-write-rejected"
+	remoteWriteLost     = "remote-write-lost"
 	remoteWriteUnusable = "remote-write-unusable"
 	remoteWriteOff      = "remote-write-off"
 )
@@ -31,6 +33,7 @@ const (
 // RemoteWrite is what a node knows about remote_write.
 type RemoteWrite struct {
 	Destinations []sender.Status
+	Losses       []sender.Loss
 	// Unconfirmed is set if remote_write has entries that take no effect until barograph.remote_write.enabled is true.
 	Unconfirmed bool
 }
@@ -79,18 +82,38 @@ func (l *list) remoteWrite() {
 			}
 			if d.Error != "" {
 				p.Text += fmt.Sprintf(" The last error was: %s.", strings.TrimSuffix(d.Error, "."))
+				p.Mend = "Check the receiver, the link to it, and its entry under remote_write. If the receiver keeps answering 500 " +
+					"because the samples are too old for it, set queue_config.sample_age_limit to skip them."
 			}
 			l.add(p)
 		}
 		if d.Rejection != "" {
 			l.add(Problem{
 				ID: remoteWriteRejected, about: d.ID,
-				Text: fmt.Sprintf("The remote write receiver %s has recently rejected samples, which will not be sent again: %s.", d.ID, strings.TrimSuffix(d.Rejection, ".")),
-				Mend: "Check the credentials and the receiver's limits. Drop series that it never accepts with write_relabel_configs.",
+				Text: fmt.Sprintf("Remote write to %s has recently lost samples, which will not be sent again: %s.", d.ID, strings.TrimSuffix(d.Rejection, ".")),
+				Mend: "Check the credentials, the receiver's limits and the writers' clocks. Drop series that the receiver never accepts with write_relabel_configs.",
 			})
 		}
 	}
+	for _, loss := range l.RemoteWrite.Losses {
+		l.lostBacklog(loss)
+	}
 	l.unusableDestinations()
+}
+
+func (l *list) lostBacklog(loss sender.Loss) {
+	why, mend := "they left the retention before they were sent", "Bring the receiver back, or raise the retention."
+	if loss.Cause == sender.Removed {
+		why = "its entry was removed, renamed or turned off, or got another URL"
+		mend = "Give entries a name, so that they keep their backlog when other keys change."
+	}
+	date := func(t int64) string { return time.UnixMilli(t).UTC().Format(time.RFC3339) }
+	l.add(Problem{
+		ID: remoteWriteLost, about: loss.Destination + " " + string(loss.Cause),
+		Text: fmt.Sprintf("Remote write to %s has given up samples from %s to %s, because %s.",
+			cmp.Or(loss.Destination, "a former destination"), date(loss.Mint), date(loss.Maxt), why),
+		Mend: mend + " This problem ends an hour after the loss.",
+	})
 }
 
 // unusableDestinations adds one problem for each entry of remote_write that some nodes leave out.

@@ -19,10 +19,17 @@ func TestRemoteWrite(t *testing.T) {
 	k.RemoteWrite.Destinations[0].Lag = 3 * time.Hour
 	require.Equal(t, []string{"warning remote-write-late "}, ids(k))
 	require.Regexp(t, `central is about 3 hours behind\..* The last error was: connection refused\.`, text(List(k)))
+	require.Contains(t, List(k)[0].Mend, "sample_age_limit")
 
 	k.RemoteWrite.Destinations[0] = sender.Status{ID: "central", State: sender.Sending, Rejection: "401 Unauthorized"}
 	require.Equal(t, []string{"warning remote-write-rejected "}, ids(k))
 	require.Contains(t, text(List(k)), "401 Unauthorized")
+
+	loss := sender.Loss{Destination: "central", Cause: sender.Removed}
+	loss.Maxt = 3_600_000
+	k.RemoteWrite = RemoteWrite{Losses: []sender.Loss{loss}}
+	require.Equal(t, []string{"warning remote-write-lost "}, ids(k))
+	require.Contains(t, text(List(k)), "central has given up samples from 1970-01-01T00:00:00Z to 1970-01-01T01:00:00Z, because its entry")
 
 	k.RemoteWrite = RemoteWrite{Unconfirmed: true}
 	require.Equal(t, []string{"warning remote-write-off "}, ids(k))

@@ -35,6 +35,8 @@ type outcome struct {
 	connected bool // the receiver may have seen the request
 	invalid   bool // see Result
 	atomic    bool // see Result
+	conflict  bool // see Result
+	denied    bool // see Result
 	written   int  // see Result
 }
 
@@ -47,9 +49,9 @@ func (c *Client) attempt(ctx context.Context, req *request, retries int) outcome
 	if resp, err := c.post(traced, req.body, retries); err != nil {
 		o = outcome{err: err, retry: true}
 	} else {
-		o = resp.judge(c.config, req)
+		o = resp.judge(c.config, req, c.opts.Behind())
 		if now := time.Now(); o.retry {
-			c.pause(now.Add(retryAfter(resp.header.Get("Retry-After"), now)), o.err)
+			c.Pause(now.Add(retryAfter(resp.header.Get("Retry-After"), now)), o.err)
 		}
 	}
 	o.connected = connected.Load()
@@ -116,7 +118,11 @@ func printable(s string) string {
 }
 
 // judge applies the rules in the package documentation to the response to req.
-func (r response) judge(c *Config, req *request) outcome {
+func (r response) judge(c *Config, req *request, behind bool) outcome {
+	patient := behind
+	if explicit := c.Queue.RetryOnRateLimit; explicit != nil {
+		patient = *explicit
+	}
 	var written int
 	var counted bool
 	if c.v2() { // Some receivers set the headers to 0 in responses to 1.0, whatever they have stored.
@@ -132,7 +138,7 @@ func (r response) judge(c *Config, req *request) outcome {
 		return outcome{written: written, err: fmt.Errorf("the receiver returned HTTP status %d, but wrote only %d of %d samples", r.status, written, req.samples)}
 	case class == 3:
 		return outcome{retry: true, err: r.error("; only redirects with status 307 or 308 are followed, and only with follow_redirects")}
-	case class != 4, r.status == http.StatusTooManyRequests && c.Queue.RetryOnRateLimit:
+	case class != 4, r.status == http.StatusTooManyRequests && patient:
 		return outcome{retry: true, err: r.error("")}
 	case r.status == ingest.OwnCluster.Status() && strings.HasPrefix(r.text, ingest.OwnCluster.ID()):
 		return outcome{err: ErrOwnCluster}
@@ -140,7 +146,18 @@ func (r response) judge(c *Config, req *request) outcome {
 		return outcome{err: r.error("; if it does not understand remote write 2.0, set protobuf_message to " + messageV1)}
 	}
 	invalid := r.status == http.StatusBadRequest || r.status == http.StatusConflict
-	return outcome{written: written, err: r.error(""), invalid: invalid, atomic: invalid && !counted}
+	return outcome{
+		written: written, err: r.error(""), invalid: invalid, atomic: invalid && !counted, conflict: invalid && r.conflict(),
+		denied: r.status == http.StatusUnauthorized || r.status == http.StatusForbidden,
+	}
+}
+
+// conflict reports whether a rejection is what a receiver answers to repeated samples. The protocol has no code for that, but
+// receivers that reject them share the wording of Prometheus' storage, or answer 409.
+func (r response) conflict() bool {
+	text := strings.NewReplacer("-", " ", "_", " ").Replace(strings.ToLower(r.text))
+	says := func(phrase string) bool { return strings.Contains(text, phrase) }
+	return (r.status == http.StatusConflict || says("out of order") || says("duplicate")) && !says("too old") && !says("out of bounds")
 }
 
 func (r response) error(advice string) error {

@@ -67,6 +67,10 @@ type Result struct {
 	Invalid bool
 	// Atomic implies Invalid. It is set if the receiver may have discarded the valid samples of the request too.
 	Atomic bool
+	// Conflict implies Invalid. It is set if the receiver objects to duplicates or to the order of samples, and not to their age.
+	Conflict bool
+	// Denied is set if the rejection has status 401 or 403.
+	Denied bool
 	// Repeated is set if an attempt that failed may have been applied.
 	Repeated bool
 }
@@ -158,7 +162,7 @@ func (c *Client) Send(ctx context.Context, runs iter.Seq[Run]) (Result, error) {
 		if err := c.wait(ctx, time.Until(next), cause); err != nil {
 			if !next.IsZero() {
 				c.failures.Store(failures)
-				c.pause(next, cause)
+				c.Pause(next, cause)
 			}
 			return Result{Repeated: repeated}, err
 		}
@@ -173,7 +177,10 @@ func (c *Client) Send(ctx context.Context, runs iter.Seq[Run]) (Result, error) {
 					s.classic.Store(l)
 				}
 			}
-			return Result{Written: o.written, Omitted: req.omitted, Rejection: o.err, Invalid: o.invalid, Atomic: o.atomic, Repeated: repeated}, nil
+			return Result{
+				Written: o.written, Omitted: req.omitted, Rejection: o.err, Repeated: repeated,
+				Invalid: o.invalid, Atomic: o.atomic, Conflict: o.conflict, Denied: o.denied,
+			}, nil
 		}
 		repeated = repeated || o.connected
 		if ctx.Err() == nil {
@@ -232,8 +239,8 @@ func (c *Client) wait(ctx context.Context, delay time.Duration, cause error) err
 	return fmt.Errorf("%w (%w)", cause, ctx.Err())
 }
 
-// pause delays all requests that have not started yet.
-func (c *Client) pause(until time.Time, cause error) {
+// Pause delays all requests that have not started yet.
+func (c *Client) Pause(until time.Time, cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if until.After(c.mu.pausedUntil) {

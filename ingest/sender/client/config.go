@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
@@ -42,11 +43,12 @@ type Config struct {
 	// ExternalLabels are added to series that lack them. The caller sets them before it calls New.
 	ExternalLabels labels.Labels
 
-	id     string
-	entry  entry
-	signer signer // nil without sigv4, azuread and google_iam
-	unused []string
-	origin origin
+	id      string
+	variant string
+	entry   entry
+	signer  signer // nil without sigv4, azuread and google_iam
+	unused  []string
+	origin  origin
 }
 
 // origin is everything that a Config was parsed from.
@@ -68,8 +70,8 @@ type QueueConfig struct {
 	// MinBackoff is the delay before the first retry. It doubles up to MaxBackoff.
 	MinBackoff model.Duration `yaml:"min_backoff"`
 	MaxBackoff model.Duration `yaml:"max_backoff"`
-	// RetryOnRateLimit retries requests that get status 429.
-	RetryOnRateLimit bool `yaml:"retry_on_http_429"`
+	// RetryOnRateLimit retries requests that get status 429. By default, only those of a backlog are retried.
+	RetryOnRateLimit *bool `yaml:"retry_on_http_429"`
 
 	// Capacity and MinShards have no effect.
 	Capacity  int `yaml:"capacity"`
@@ -123,6 +125,10 @@ func defaultEntry() entry {
 // ID returns the name of the destination, or else its RedactedURL. It is safe for logs and metric labels.
 func (c *Config) ID() string { return c.id }
 
+// Variant tells entries apart that have no name and the same ID. It is a short hash of their keys, whatever their order and
+// layout, but without passwords and tokens. It is empty if the entry has a name.
+func (c *Config) Variant() string { return c.variant }
+
 // RedactedURL returns the URL without the user, the password and the query, where some services expect a token.
 func (c *Config) RedactedURL() string { return redactURL(c.entry.URL) }
 
@@ -152,6 +158,8 @@ func (c *Config) sendsNative() bool { return c.entry.SendNativeHistograms || c.v
 type EntryError struct {
 	// ID is that of the destination; empty if the entry has neither a valid name nor a valid URL.
 	ID string
+	// Variant is as in Config.
+	Variant string
 	// Line is the first line of the entry.
 	Line int
 	// Err joins one or more *yamlfile.Error, each with its own line.
@@ -188,17 +196,18 @@ func Parse(section *yaml.Node, dir string, names model.ValidationScheme) (config
 	if names == model.UnsetValidation {
 		names = model.UTF8Validation
 	}
-	lines := map[string]int{}
+	lines := map[[2]string]int{}
 	for _, n := range list.Content {
 		id := entryID(n)
 		c, err := parseEntry(n, dir, names)
-		if line, ok := lines[id]; !ok {
-			lines[id] = n.Line
+		variant := entryVariant(n)
+		if line, ok := lines[[2]string{id, variant}]; !ok {
+			lines[[2]string{id, variant}] = n.Line
 		} else if err == nil {
 			err = yamlfile.At(n, "the entry in line %d is also identified by %q; give each entry its own name", line, id)
 		}
 		if err != nil {
-			invalid = append(invalid, &EntryError{ID: id, Line: n.Line, Err: withLine(err, n.Line)})
+			invalid = append(invalid, &EntryError{ID: id, Variant: variant, Line: n.Line, Err: withLine(err, n.Line)})
 			continue
 		}
 		configs = append(configs, c)
@@ -228,6 +237,24 @@ func entryID(n *yaml.Node) string {
 		return ""
 	}
 	return id
+}
+
+// entryVariant returns the variant of an entry that may be invalid.
+func entryVariant(n *yaml.Node) string {
+	if scalar(lookup(n, "name")) != "" {
+		return ""
+	}
+	var keys map[string]any
+	if n.Decode(&keys) != nil {
+		return ""
+	}
+	for _, secret := range [][2]string{{"basic_auth", "password"}, {"authorization", "credentials"}, {"oauth2", "client_secret"}} {
+		if section, ok := keys[secret[0]].(map[string]any); ok {
+			delete(section, secret[1])
+		}
+	}
+	delete(keys, "bearer_token")
+	return fmt.Sprintf("%08x", uint32(xxhash.Sum64String(fmt.Sprint(keys)))) // Maps are printed in the order of their keys.
 }
 
 // lookup returns the value at a path of keys, or nil if it is missing or null.
@@ -267,7 +294,7 @@ func parseEntry(n *yaml.Node, dir string, names model.ValidationScheme) (*Config
 	if err != nil {
 		return nil, err
 	}
-	c := &Config{id: entryID(n), entry: defaultEntry(), origin: origin{yaml: string(text), dir: dir, names: names}}
+	c := &Config{id: entryID(n), variant: entryVariant(n), entry: defaultEntry(), origin: origin{yaml: string(text), dir: dir, names: names}}
 	e := &c.entry
 	if err := yamlfile.Strict(withoutSigners(n), e); err != nil {
 		return nil, err

@@ -71,7 +71,7 @@ func TestInvalidEntryAffectsNoOther(t *testing.T) {
 		{"url: http://b\n  bearer_token: hunter2\n  basic_auth: {username: u}", "http://b", "line 2: at most one of"},
 		{"url: http://b\n  bearer_token: hunter2\n  sigv4: {}", "http://b", "line 4: at most one of"},
 		{"url: http://b\n  google_iam: {}\n  sigv4: {}", "http://b", "line 4: at most one of"},
-		{"url: http://a?db=2", "http://a", `line 2: the entry in line 1 is also identified by "http://a"`},
+		{"url: http://a\n  bearer_token: hunter2", "http://a", `line 2: the entry in line 1 is also identified by "http://a"`},
 	} {
 		configs, invalid := parseSection(t, "- url: http://a\n- "+c.entry+"\n- url: http://c\n", "")
 		require.Len(t, configs, 2, c.entry)

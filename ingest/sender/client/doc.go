@@ -10,11 +10,11 @@
 //
 //	2xx                          written
 //	5xx, network error, timeout  retried until the context ends
-//	429                          retried with retry_on_http_429, otherwise rejected
+//	429                          retried with retry_on_http_429, and by default for a backlog; otherwise rejected
 //	3xx                          307 and 308 are followed; anything else is retried
 //	other 4xx                    rejected: the samples are lost
 //
-// These are Prometheus' rules, except for redirects. After 301, 302 or 303, an HTTP client continues with a GET
+// These are Prometheus' rules, except for backlogs and redirects. After 301, 302 or 303, an HTTP client continues with a GET
 // without the body, and the 200 of a login page would pass for an acknowledgement.
 //
 // A receiver that only knows protocol 1.0 answers a request of 2.0 with 415, or with a 2xx that lacks the headers with

@@ -14,6 +14,8 @@ type Options struct {
 	ClusterID func() string
 	// OnAttempt is called after each HTTP request, possibly concurrently.
 	OnAttempt func(Attempt)
+	// Behind reports whether the requests carry a backlog. Status 429 is then retried, unless the entry forbids it.
+	Behind func() bool
 	// Dial opens connections; by default, over TCP.
 	Dial config.DialContextFunc
 	// Logger gets a warning about samples that the protocol can't carry. Failures are returned, not logged.
@@ -39,6 +41,9 @@ func (o *Options) ensureDefaults() {
 	}
 	if o.OnAttempt == nil {
 		o.OnAttempt = func(Attempt) {}
+	}
+	if o.Behind == nil {
+		o.Behind = func() bool { return false }
 	}
 	if o.Dial == nil {
 		o.Dial = (&net.Dialer{}).DialContext
