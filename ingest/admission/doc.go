@@ -22,7 +22,8 @@
 //
 // Writes are admitted while fewer samples than the window are in flight, so a request of any size gets its turn. The window
 // shrinks while the delay is high, and grows while writes wait and the delay is low. It returns to its initial size while
-// nobody waits, so that it is not wide open when a backlog arrives after an outage.
+// nobody waits, so that it is not wide open when a backlog arrives after an outage. Requests leave the queue at an
+// even pace of about one window in the time that a write takes.
 //
 // # The queues
 //

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"math"
 	"sync"
 	"time"
 
@@ -30,6 +31,8 @@ type Gate struct {
 		window   window
 		inFlight int // samples
 		queue    queue
+		pacer    pacer
+		paced    *time.Timer // admits the next request when the pacer allows it
 		interval interval
 		adjusted time.Time
 		// waited and overloaded are when a request last stopped waiting, and when it did so after longWait or in vain.
@@ -42,6 +45,12 @@ func New(opts Options) *Gate {
 	opts.EnsureDefaults()
 	g := &Gate{opts: opts}
 	g.mu.window = window{initial: opts.Window, size: opts.Window}
+	g.mu.paced = time.AfterFunc(math.MaxInt64, func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.advanceLocked()
+	})
+	g.mu.paced.Stop()
 	g.metrics = newMetrics(opts.Registerer, g)
 	return g
 }
@@ -84,7 +93,7 @@ func (g *Gate) tryEnter(samples int) bool {
 	g.meter.probeIfDue(time.Now()) // When a burst begins, nothing reaches the store for a while.
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.advanceLocked(); g.mu.inFlight >= g.mu.window.size {
+	if g.advanceLocked(); g.mu.inFlight >= g.mu.window.size || g.mu.queue.len > 0 {
 		return false
 	}
 	g.mu.inFlight += samples
@@ -155,6 +164,7 @@ func (g *Gate) leave(samples int, began time.Time) {
 			g.mu.interval.slowWrites++
 		}
 	}
+	g.mu.pacer.observe(time.Since(began), samples, g.mu.window.size)
 	g.advanceLocked() // The window is adjusted to what was in flight with this write.
 	g.mu.inFlight -= samples
 	g.admitLocked()
@@ -175,7 +185,12 @@ func (g *Gate) advanceLocked() {
 func (g *Gate) admitLocked() {
 	g.mu.interval.waited = g.mu.interval.waited || g.mu.queue.len > 0
 	for g.mu.queue.len > 0 && g.mu.inFlight < g.mu.window.size {
+		if early := g.mu.pacer.delay(time.Now()); early > 0 {
+			g.mu.paced.Reset(early)
+			return
+		}
 		w := g.mu.queue.next()
+		g.mu.pacer.admit(w.samples, g.mu.window.size)
 		g.mu.inFlight += w.samples
 		w.verdict <- true
 	}

@@ -273,3 +273,21 @@ func TestCanceledRequestsLeakNothing(t *testing.T) {
 		requests.Wait()
 	})
 }
+
+// All writes end together with the sync of a replica's slow disk. Their successors must not arrive in one burst.
+func TestSlowReplicaCausesNoBursts(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const syncTime = 600 * time.Millisecond
+		s := newServer(Options{Window: 3000})
+		store := s.Next
+		s.Next = appendFunc(func(ctx context.Context, b *ingest.Batch) (ingest.Result, error) {
+			defer func() { time.Sleep(time.Until(time.Now().Truncate(syncTime).Add(2 * syncTime))) }()
+			return store.Append(ctx, b)
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		s.send(ctx, "backlog", "", 200, 200, time.Hour)
+		s.senders.Wait()
+		require.Greater(t, s.stored["backlog"], 60*capacity*80/100)
+	})
+}

@@ -39,6 +39,9 @@ func (w *window) adjust(now time.Time, delay time.Duration, inFlight int, last i
 	if congested {
 		w.congested = now
 	}
+	if last.waited { // The window is in full use, even if the pacer has not refilled it yet.
+		inFlight = w.size
+	}
 	switch w.unproven = w.unproven && last.writes == 0; {
 	case congested && !w.unproven:
 		w.size, w.changed, w.unproven = min(w.size, inFlight)*7/10, now, true

@@ -27,7 +27,7 @@ var overloadScenarios = map[string]struct {
 	"three nodes":     {3, (*simulation).keepsItsRate},
 	"six nodes":       {6, (*simulation).keepsItsRate},
 	"frozen node":     {6, func(m *simulation) { m.sickNode(m.pause, m.resume, 0.85) }},
-	"slow disk":       {6, func(m *simulation) { m.sickNode(setSlow(true), setSlow(false), 0.25) }},
+	"slow disk":       {6, func(m *simulation) { m.sickNode(setSlow(true), setSlow(false), 0.7) }},
 	"rolling restart": {3, (*simulation).restartUnderOverload},
 	"HA pair":         {3, (*simulation).pairWithBacklog},
 	"import":          {3, (*simulation).importUnderOverload},
@@ -123,7 +123,7 @@ func (m *simulation) keepsItsRate() {
 }
 
 // sickNode checks that a fault of one node does not shrink the windows of the others, and that the cluster keeps a share of its
-// rate. A slow disk costs more than a frozen node, because writes wait for it, and then arrive in bursts.
+// rate. A slow disk costs more than a frozen node, because writes still wait for it.
 func (m *simulation) sickNode(fault, heal func(*simNode), keeps float64) {
 	sick, others := m.nodes[0], m.nodes[1:]
 	m.flood.start(sendersPerNode)
