@@ -255,6 +255,7 @@ func (db *DB) SetDeleted(number uint64) error {
 }
 
 // CleanTombstones rewrites the parts that tombstones affect, without the deleted samples, and then removes the tombstones.
+// Matching series that have had no sample since leave the head, so that they no longer count as active.
 func (db *DB) CleanTombstones(ctx context.Context) error {
 	if err := db.beginMaintenance(); err != nil {
 		return err
@@ -263,6 +264,9 @@ func (db *DB) CleanTombstones(ctx context.Context) error {
 	stones := db.deletes.all()
 	if len(stones) == 0 {
 		return nil
+	}
+	if err := db.forgetDeleted(stones); err != nil {
+		return err
 	}
 	for _, p := range db.parts.snapshot() {
 		if err := ctx.Err(); err != nil {
@@ -277,6 +281,21 @@ func (db *DB) CleanTombstones(ctx context.Context) error {
 		return err
 	}
 	return db.deletes.remove(db.store, stones)
+}
+
+func (db *DB) forgetDeleted(stones []*tombstone) error {
+	gone := 0
+	for _, s := range stones {
+		n, err := db.head.Forget(s.matchers)
+		if err != nil {
+			return fmt.Errorf("remove deleted series from the head: %w", err)
+		}
+		gone += n
+	}
+	if gone > 0 { // Otherwise they would be back after a restart.
+		db.background("checkpoint", db.checkpointLocked())
+	}
+	return nil
 }
 
 func (db *DB) cleanPart(ctx context.Context, p *part, stones []*tombstone) error {

@@ -222,3 +222,20 @@ func TestDeleteOnce(t *testing.T) {
 	require.Equal(t, uint64(7), db.Deleted(), "the number is kept without tombstones")
 	require.Equal(t, later, readAll(t, db.DB))
 }
+
+func TestDeletedSeriesStopCounting(t *testing.T) {
+	mem := vfs.NewMem()
+	db := run(t, mem, Options{Retention: century})
+	refs := define(t, db.DB, 4)
+	put(t, db.DB, row(refs, longAgo, 1))
+	require.NoError(t, db.Delete(t.Context(), math.MinInt64, math.MaxInt64, labels.MustNewMatcher(labels.MatchRegexp, "i", "[012]")))
+	put(t, db.DB, row(refs[:1], longAgo+1, 1))
+	require.NoError(t, db.CleanTombstones(t.Context()))
+	require.Equal(t, 2, db.Active(), "one series was not deleted, and one has a new sample")
+
+	put(t, db.DB, row(define(t, db.DB, 2), longAgo+2, 1))
+	db.stop()
+	db = run(t, mem, Options{Retention: century})
+	require.Equal(t, 3, db.Active())
+	require.Zero(t, db.ActiveWith(series.FromStrings("i", "2"), nil))
+}

@@ -1,6 +1,11 @@
 package head
 
-import "github.com/barograph-db/barograph/storage/series"
+import (
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/storage/index"
+	"github.com/barograph-db/barograph/storage/series"
+)
 
 // forgetBatch is the number of series removed at a time while directory and index are locked.
 const forgetBatch = 4096
@@ -29,6 +34,35 @@ func (h *Head) GC() int {
 		}
 		p.mu.Unlock()
 	}
+	return h.removeLocked(idle)
+}
+
+// Forget removes the matching series that have no samples in the head, and returns their number.
+func (h *Head) Forget(ms []*labels.Matcher) (int, error) {
+	h.creation.Lock()
+	defer h.creation.Unlock()
+	ids, err := index.Select(h.matching(nil), ms)
+	if err != nil {
+		return 0, err
+	}
+	var empty []series.Ref
+	for it := ids.Iterator(); it.HasNext(); {
+		id := it.Next()
+		p, j := h.page(id), id%pageSeries
+		p.mu.Lock()
+		if gen := p.mu.cells[j].gen; gen != 0 && p.empty(j) {
+			empty = append(empty, series.MakeRef(id, gen))
+		}
+		p.mu.Unlock()
+	}
+	if len(empty) == 0 {
+		return 0, nil
+	}
+	return h.removeLocked(empty), nil
+}
+
+// removeLocked removes those of some series that are still empty, and returns their number.
+func (h *Head) removeLocked(idle []series.Ref) int {
 	if len(idle) > 0 {
 		// A selection that has found one of these indexes must not read a later series there.
 		h.generation.Add(1)
