@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -22,14 +23,20 @@ import (
 
 // dirFlags are the flags of import that apply only to data directories.
 type dirFlags struct {
-	drop                    []string
-	start, end, resume      string
-	keepBounds, samplesOnly bool
+	drop                       []string
+	start, end, resume         string
+	tenantLabel                string
+	keepBounds, samplesOnly    bool
+	exportLabels, mergeSources bool
 }
 
 func (f *dirFlags) register(clause *kingpin.CmdClause) {
 	clause.Flag("drop-label", "For directories: label to remove from every series. Series that become identical are merged. Can be repeated.").
 		PlaceHolder("NAME").StringsVar(&f.drop)
+	clause.Flag("tenant-label", "For Mimir and Cortex buckets: label that gets the tenant of each block.").PlaceHolder("NAME").StringVar(&f.tenantLabel)
+	clause.Flag("export-labels", "For Thanos buckets: let external labels replace those of a series, and keep these with the prefix exported_.").
+		BoolVar(&f.exportLabels)
+	clause.Flag("merge-sources", "For directories: merge identical series of different tenants or servers.").BoolVar(&f.mergeSources)
 	clause.Flag("keep-bounds", "For Prometheus directories: keep the values of le and quantile as they are, instead of spelling them as the server does.").
 		BoolVar(&f.keepBounds)
 	clause.Flag("start", "For directories: import only samples from this time on (RFC 3339 or Unix seconds).").PlaceHolder("TIME").StringVar(&f.start)
@@ -45,6 +52,9 @@ func (f *dirFlags) used() string {
 		set  bool
 	}{
 		{"drop-label", len(f.drop) > 0},
+		{"tenant-label", f.tenantLabel != ""},
+		{"export-labels", f.exportLabels},
+		{"merge-sources", f.mergeSources},
 		{"keep-bounds", f.keepBounds},
 		{"start", f.start != ""},
 		{"end", f.end != ""},
@@ -67,6 +77,16 @@ func (f *dirFlags) options(extra []string) (o dirimport.Options, _ error) {
 		}
 		if name == "" || strings.ContainsAny(name, "=,") {
 			return o, fmt.Errorf("--drop-label: %q is not a label name; repeat the flag for each name", name)
+		}
+	}
+	o.TenantLabel, o.ExportLabels, o.MergeSources = f.tenantLabel, f.exportLabels, f.mergeSources
+	if name := f.tenantLabel; name != "" {
+		overrides := func(l string) bool { return strings.HasPrefix(l, name+"=") }
+		switch {
+		case !model.UTF8Validation.IsValidLabelName(name) || strings.HasPrefix(name, model.ReservedLabelPrefix) || strings.ContainsAny(name, "=,"):
+			return o, fmt.Errorf("--tenant-label: %q is not a label name, or is reserved", name)
+		case slices.Contains(f.drop, name) || slices.ContainsFunc(extra, overrides):
+			return o, fmt.Errorf("--tenant-label: %q must not also be dropped or set", name)
 		}
 	}
 	added := map[string]string{}

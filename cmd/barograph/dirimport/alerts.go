@@ -75,7 +75,7 @@ func (im *importer) sendAlertStates(ctx context.Context, data *promdata.Dir) err
 // readAlertStates returns the series of ALERTS_FOR_STATE with their samples in the last hour of a Prometheus. That hour
 // ends with its last scrape or evaluation; other series may have timestamps of other clocks.
 func (im *importer) readAlertStates(ctx context.Context, data *promdata.Dir) (states []*alertState, end int64, _ error) {
-	r, err := data.NewReader(ctx, promdata.Options{Metrics: []string{alertStateMetric, "up"}, Relabel: im.relabelPrometheus(ctx)})
+	r, err := data.NewReader(ctx, promdata.Options{Metrics: []string{alertStateMetric, "up"}, Relabel: im.relabelPrometheus(ctx), ExportLabels: im.ExportLabels})
 	if err != nil {
 		return nil, 0, err
 	}
@@ -86,7 +86,7 @@ func (im *importer) readAlertStates(ctx context.Context, data *promdata.Dir) (st
 	}
 	// A block may end up to two hours after its last sample.
 	recent := series.Span{Mint: newest - (alertStateRange + 2*time.Hour).Milliseconds(), Maxt: newest}
-	err = merge(r.Read(ctx, recent), func(s chunk.Series) error {
+	err = merge(im.inputs(r.Read(ctx, recent)), im.mixed, func(s chunk.Series) error {
 		for _, c := range s.Chunks {
 			end = max(end, c.MaxT)
 		}

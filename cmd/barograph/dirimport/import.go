@@ -44,6 +44,8 @@ type importer struct {
 	span   series.Span // the times that this run is asked to import
 	resume string      // the flag that skips what the server has acknowledged so far
 
+	warnedOfMixing bool
+
 	warning sync.Mutex // serializes warnings, which the sender's goroutines print too
 }
 
@@ -104,6 +106,9 @@ func (im *importer) warn(format string, args ...any) {
 // prepare opens the directories, says what will be left out, and returns the extents to send. It sends no data.
 func (im *importer) prepare(ctx context.Context) ([]extent, error) {
 	if err := im.open(); err != nil {
+		return nil, err
+	}
+	if err := im.separateTenants(); err != nil {
 		return nil, err
 	}
 	client := bulk.NewClient(im.Server.URL, im.Server.Client)
@@ -215,7 +220,7 @@ func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
 
 // sendRange returns when the server has acknowledged the series of a time range.
 func (im *importer) sendRange(ctx context.Context, to sender, span series.Span, progress func(samples int64)) error {
-	err := merge(im.read(ctx, span), func(s chunk.Series) (err error) {
+	err := merge(im.read(ctx, span), im.mixed, func(s chunk.Series) (err error) {
 		defer progress(chunk.CountSamples(s.Chunks))
 		if s.Chunks, err = compact(s.Chunks); err == nil {
 			if err = to.Add(s); !errors.Is(err, chunk.ErrCorrupt) {

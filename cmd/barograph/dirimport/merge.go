@@ -7,16 +7,24 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // run is a sequence of series in ascending order of fingerprints. It may have a series more than once. An error ends it.
 type run = iter.Seq2[chunk.Series, error]
 
+// input is a run with the name of the server that has written it. The stores of Barograph have none, since they are replicas.
+type input struct {
+	run    run
+	origin string
+}
+
 // cursor is a position in a run.
 type cursor struct {
-	next func() (chunk.Series, error, bool)
-	at   chunk.Series
-	ok   bool
+	origin string
+	next   func() (chunk.Series, error, bool)
+	at     chunk.Series
+	ok     bool
 }
 
 func (c *cursor) advance() (err error) {
@@ -25,13 +33,13 @@ func (c *cursor) advance() (err error) {
 }
 
 // merge calls each with every series of the runs once, in the order of series.Compare. The series has the chunks from
-// all runs, sorted by MinT.
-func merge(runs []run, each func(chunk.Series) error) error {
+// all runs, sorted by MinT. Before that, it calls mixed for each series that comes from two origins.
+func merge(runs []input, mixed func(ls series.Labels, a, b string), each func(chunk.Series) error) error {
 	cursors := make([]*cursor, len(runs))
 	for i, r := range runs {
-		next, stop := iter.Pull2(r)
+		next, stop := iter.Pull2(r.run)
 		defer stop()
-		cursors[i] = &cursor{next: next}
+		cursors[i] = &cursor{origin: r.origin, next: next}
 		if err := cursors[i].advance(); err != nil {
 			return err
 		}
@@ -43,8 +51,14 @@ func merge(runs []run, each func(chunk.Series) error) error {
 		}
 		lowest := slices.MinFunc(cursors, func(a, b *cursor) int { return cmp.Compare(a.at.Fingerprint, b.at.Fingerprint) }).at.Fingerprint
 		group = group[:0]
+		origin := ""
 		for _, c := range cursors {
 			for c.ok && c.at.Fingerprint == lowest {
+				if len(group) == 0 {
+					origin = c.origin
+				} else if origin != "" && c.origin != "" && c.origin != origin && bytes.Equal(c.at.Labels, group[0].Labels) {
+					mixed(c.at.Labels, origin, c.origin)
+				}
 				group = append(group, c.at)
 				if err := c.advance(); err != nil {
 					return err

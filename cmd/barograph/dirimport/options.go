@@ -27,6 +27,12 @@ type Options struct {
 	// DropLabels are removed from every series. Then Labels are added, replacing those of the same name.
 	DropLabels []string
 	Labels     labels.Labels
+	// TenantLabel is the name of a label that gets the tenant of each block.
+	TenantLabel string
+	// ExportLabels lets external labels replace those of a series, which are kept with the prefix exported_.
+	ExportLabels bool
+	// MergeSources allows series of different tenants or servers to be merged.
+	MergeSources bool
 	// KeepBounds leaves the values of the labels le and quantile as Prometheus stored them.
 	KeepBounds bool
 	// SamplesOnly leaves out the catalogs of snapshots.

@@ -73,7 +73,8 @@ func (im *importer) openDir(path string) error {
 func (im *importer) load(ctx context.Context) (all []extent, _ error) {
 	for _, data := range im.prometheus {
 		r, err := data.NewReader(ctx, promdata.Options{
-			Relabel: im.relabelPrometheus(ctx), Lost: im.losses.addUnreadable, BufferBytes: im.BufferBytes / len(im.prometheus),
+			Relabel: im.relabelPrometheus(ctx), ExportLabels: im.ExportLabels,
+			Lost: im.losses.addUnreadable, BufferBytes: im.BufferBytes / len(im.prometheus),
 		})
 		if err != nil {
 			return nil, err
@@ -101,27 +102,35 @@ func (im *importer) relabelPrometheus(ctx context.Context) func(labels.Labels) (
 }
 
 // read returns the series that the directories have in a time range.
-func (im *importer) read(ctx context.Context, span series.Span) (runs []run) {
+func (im *importer) read(ctx context.Context, span series.Span) (runs []input) {
 	for _, r := range im.readers {
-		runs = append(runs, r.Read(ctx, span)...)
+		runs = append(runs, im.inputs(r.Read(ctx, span))...)
 	}
 	for _, s := range im.stores {
 		if im.relabels() {
-			runs = append(runs, s.readRelabelled(ctx, span, im.relabel))
+			runs = append(runs, input{run: s.readRelabelled(ctx, span, im.relabel)})
 		} else {
-			runs = append(runs, s.read(ctx, span))
+			runs = append(runs, input{run: s.read(ctx, span)})
 		}
 	}
 	return runs
 }
 
+func (im *importer) inputs(runs []promdata.Run) (all []input) {
+	for _, r := range runs {
+		all = append(all, input{r.Series, im.origin(r)})
+	}
+	return all
+}
+
 // reportSkippedBlocks names the blocks that will not be read. A downsampled block is a loss only if no raw blocks have
 // the same samples.
 func (im *importer) reportSkippedBlocks() {
-	raw := map[string][]series.Span{} // by external labels
+	raw := map[string][]series.Span{} // by tenant and external labels
+	key := func(b promdata.Block) string { return b.Tenant + b.Labels.String() }
 	for _, data := range im.prometheus {
 		for _, b := range data.Blocks {
-			raw[b.Labels.String()] = append(raw[b.Labels.String()], b.Span)
+			raw[key(b)] = append(raw[key(b)], b.Span)
 		}
 	}
 	var gaps []extent
@@ -130,12 +139,21 @@ func (im *importer) reportSkippedBlocks() {
 			im.warn("skipping %v", err)
 			im.losses.addUnreadable(err)
 		}
+		for _, b := range data.Deleted {
+			if b.Span.Overlaps(im.span) {
+				state := "other blocks cover that time"
+				if !covers(raw[key(b)], b.Span.Intersect(im.span)) {
+					state = "no other raw block covers that time, so remove its deletion marks if you need it"
+				}
+				im.warn("skipping %s, which is marked for deletion, %s; %s", b.Path, between(b.Span), state)
+			}
+		}
 		for _, b := range data.Downsampled {
 			if !b.Span.Overlaps(im.span) {
 				continue
 			}
 			state := "raw blocks cover that time"
-			if needed := b.Span.Intersect(im.span); !covers(raw[b.Labels.String()], needed) {
+			if needed := b.Span.Intersect(im.span); !covers(raw[key(b)], needed) {
 				state, gaps = "raw blocks do not cover that time", append(gaps, extent{Span: needed})
 			}
 			im.warn("skipping %s, which Thanos has downsampled to %s, %s; %s", b.Path, model.Duration(b.Resolution), between(b.Span), state)

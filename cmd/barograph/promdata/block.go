@@ -104,7 +104,7 @@ func (b *blockReader) sortSeries(ctx context.Context, refs []uint32) error {
 		if len(metas) == 0 {
 			continue
 		}
-		ls, err := b.opts.relabel(stored, b.Labels)
+		ls, err := b.opts.relabel(stored, b.Labels, b.tenantLabel)
 		if err != nil {
 			return err
 		}
@@ -189,7 +189,7 @@ func (b *blockReader) series(r seriesRef, span series.Span) (s chunk.Series, err
 		b.lost(fmt.Errorf("%s, %s: %w", stored, between(span.Mint, span.Maxt), err))
 		return chunk.Series{}, nil
 	}
-	s.Labels, err = b.opts.relabel(stored, b.Labels)
+	s.Labels, err = b.opts.relabel(stored, b.Labels, b.tenantLabel)
 	return s, err
 }
 

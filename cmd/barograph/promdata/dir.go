@@ -23,13 +23,16 @@ type Dir struct {
 	Blocks []Block
 	// Downsampled are the blocks that Thanos has downsampled. They are not read.
 	Downsampled []Block
+	// Deleted are the blocks that are marked for deletion. They are not read.
+	Deleted []Block
 	// Broken has an error for each block whose meta.json cannot be used. These blocks are not read either.
 	Broken []error
 
 	path string
 }
 
-// Open lists the blocks and logs of a directory. The path may also be that of a single block.
+// Open lists the blocks and logs of a directory. The path may also be that of a single block, or of a bucket with a
+// folder for each tenant.
 func Open(path string) (*Dir, error) {
 	d := &Dir{path: path}
 	entries, err := os.ReadDir(path)
@@ -37,18 +40,20 @@ func Open(path string) (*Dir, error) {
 		return nil, err
 	}
 	if exists(filepath.Join(path, metaName)) && exists(filepath.Join(path, indexName)) {
-		d.addBlock(path)
+		d.addBlock(path, tenantOf(filepath.Dir(path)))
 	}
-	for _, e := range entries {
-		if _, err := ulid.ParseStrict(e.Name()); err == nil && !e.Type().IsRegular() {
-			d.addBlock(filepath.Join(path, e.Name()))
-		}
-	}
+	d.addBlocks(path, entries, tenantOf(path))
 	log, err := segments(filepath.Join(path, walName)) // A Barograph node has a directory of that name too, with other files.
 	if err != nil {
 		return nil, err
 	}
-	if len(log)+len(d.Blocks)+len(d.Downsampled)+len(d.Broken) == 0 {
+	empty := func() bool { return len(log)+len(d.Blocks)+len(d.Downsampled)+len(d.Deleted)+len(d.Broken) == 0 }
+	if empty() {
+		if err := d.addTenants(entries); err != nil {
+			return nil, err
+		}
+	}
+	if empty() {
 		return nil, ErrNone
 	}
 	slices.SortStableFunc(d.Blocks, func(a, b Block) int { return cmp.Compare(a.Span.Mint, b.Span.Mint) })
@@ -60,9 +65,22 @@ func exists(path string) bool {
 	return err == nil
 }
 
-func (d *Dir) addBlock(path string) {
+func (d *Dir) addBlocks(dir string, entries []os.DirEntry, tenant string) {
+	for _, e := range entries {
+		if _, err := ulid.ParseStrict(e.Name()); err == nil && !e.Type().IsRegular() {
+			d.addBlock(filepath.Join(dir, e.Name()), tenant)
+		}
+	}
+}
+
+func (d *Dir) addBlock(path, tenant string) {
 	b, err := readMeta(path)
+	b.Tenant = cmp.Or(b.Tenant, tenant)
 	switch {
+	case markedForDeletion(path):
+		if err == nil { // Otherwise its deletion has begun.
+			d.Deleted = append(d.Deleted, b)
+		}
 	case errors.Is(err, fs.ErrNotExist) && !exists(filepath.Join(path, indexName)):
 		// The block was being created or removed, and has nothing that could be read.
 	case err != nil:

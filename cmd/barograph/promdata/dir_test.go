@@ -158,7 +158,7 @@ func all(t *testing.T, dir string) (got map[string]map[int64]string, lost error)
 		span := series.Span{Mint: end - length, Maxt: end - 1}
 		for _, run := range r.Read(t.Context(), span) {
 			var last series.Fingerprint
-			for s, err := range run {
+			for s, err := range run.Series {
 				require.NoError(t, err)
 				require.Equal(t, s.Labels.Fingerprint(), s.Fingerprint)
 				require.GreaterOrEqual(t, s.Fingerprint, last)
@@ -256,12 +256,12 @@ func TestReadStops(t *testing.T) {
 		return nil
 	}
 	fail = enough
-	require.Equal(t, enough, firstError(r.Read(t.Context(), series.Always())[0]))
+	require.Equal(t, enough, firstError(r.Read(t.Context(), series.Always())[0].Series))
 	fail = nil
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, run := range r.Read(ctx, series.Always()) {
-		require.ErrorIs(t, firstError(run), context.Canceled)
+		require.ErrorIs(t, firstError(run.Series), context.Canceled)
 	}
 }
 

@@ -6,6 +6,8 @@
 //	  index         its series, and where their chunks are
 //	  chunks/       000001 …
 //	  tombstones    what was deleted from it
+//	  deletion-mark.json, with which the block is skipped
+//	TENANT/01J…/    the blocks of Mimir and Cortex
 //	wal/            series and samples that are in no block yet, about the last three hours
 //	  checkpoint.N/ what is still needed of the segments up to N
 //	  N+1 …

@@ -131,7 +131,7 @@ func (h *head) addSeries(s record.RefSeries) error {
 	if h.opts.Metrics != nil && !slices.Contains(h.opts.Metrics, s.Labels.Get(model.MetricNameLabel)) {
 		return nil
 	}
-	ls, err := h.opts.relabel(s.Labels, h.external)
+	ls, err := h.opts.relabel(s.Labels, h.external, "")
 	if err != nil {
 		return err
 	}

@@ -38,10 +38,16 @@ type Block struct {
 	Samples int64
 	// Labels are the external labels that Thanos or Mimir recorded, without those that begin with two underscores.
 	Labels labels.Labels
+	// Tenant is the one that the block or its folder names, if any.
+	Tenant string
 	// Resolution is that of a block that Thanos has downsampled, and 0 for raw samples.
 	Resolution time.Duration
 
 	partial bool // See partialHints.
+	// hidden are the external labels that begin with two underscores, apart from partLabels.
+	hidden labels.Labels
+	// tenantLabel is the one of Labels that has the tenant.
+	tenantLabel string
 }
 
 // meta is the part of a meta.json that is used.
@@ -101,19 +107,23 @@ func parseMeta(text []byte) (Block, error) {
 		*m.MinTime >= 1e9 && *m.MaxTime < 4e9: // As seconds these are in this century, as milliseconds in early 1970.
 		return Block{}, fmt.Errorf(`"minTime" (%d) and "maxTime" (%d) must be in milliseconds since 1970`, *m.MinTime, *m.MaxTime)
 	}
-	external := labels.NewBuilder(labels.EmptyLabels())
+	external, hidden := labels.NewBuilder(labels.EmptyLabels()), labels.NewBuilder(labels.EmptyLabels())
 	for _, name := range slices.Sorted(maps.Keys(m.Thanos.Labels)) {
 		if name == "" {
 			return Block{}, errors.New(`"thanos.labels" has a label without a name`)
 		}
 		if !strings.HasPrefix(name, model.ReservedLabelPrefix) {
 			external.Set(name, m.Thanos.Labels[name])
+		} else if !slices.Contains(partLabels, name) && name != tenantLabel {
+			hidden.Set(name, m.Thanos.Labels[name])
 		}
 	}
 	return Block{
 		Span:       series.Span{Mint: *m.MinTime, Maxt: *m.MaxTime - 1},
 		Samples:    max(m.Stats.NumSamples, 0),
 		Labels:     external.Labels(),
+		Tenant:     m.Thanos.Labels[tenantLabel],
+		hidden:     hidden.Labels(),
 		Resolution: time.Duration(m.Thanos.Downsample.Resolution) * time.Millisecond,
 		partial:    slices.ContainsFunc(m.Compaction.Hints, func(h string) bool { return slices.Contains(partialHints, h) }),
 	}, nil

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"path/filepath"
 	"time"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/tsdb/tombstones"
 
@@ -22,6 +24,8 @@ type Options struct {
 	// Relabel returns the labels under which a series is returned. Its argument includes the external labels of the
 	// block. It must always give the same result for the same labels. An error ends the reading.
 	Relabel func(labels.Labels) (labels.Labels, error)
+	// ExportLabels lets an external label replace a series' own, which is kept with the prefix exported_.
+	ExportLabels bool
 	// Lost is called for each piece of data that is skipped because it cannot be read. The error says what it is and why.
 	Lost func(error)
 	// BufferBytes is how much of the logs is kept in memory; the rest goes to a temporary file. The default is 32 MiB.
@@ -71,24 +75,34 @@ func (r *Reader) Extents() []Extent {
 	return all
 }
 
+// Run is a sequence of series from one server.
+type Run struct {
+	Series iter.Seq2[chunk.Series, error]
+	// Dir is the directory that has the block or the logs.
+	Dir string
+	// External are the labels that identify the server, including those that are not added to its series.
+	External labels.Labels
+}
+
 // Read returns the samples of a time range that are not deleted, as one sequence for each block and for each day of the
 // logs. A sequence is in ascending order of fingerprints. It may have the same series more than once, and the chunks of
 // a series may overlap. The caller may keep the series. An error ends the sequence, and is never about corrupt data.
 //
 // The sequences are valid until the next call, which closes the blocks that it does not need. It is therefore cheapest
 // to read the ranges in order, ascending or descending.
-func (r *Reader) Read(ctx context.Context, span series.Span) []iter.Seq2[chunk.Series, error] {
-	var runs []iter.Seq2[chunk.Series, error]
+func (r *Reader) Read(ctx context.Context, span series.Span) (runs []Run) {
 	for _, b := range r.blocks {
 		if b.Span.Overlaps(span) {
-			runs = append(runs, b.read(ctx, span))
+			external := labels.NewBuilder(b.Labels)
+			b.hidden.Range(func(l labels.Label) { external.Set(l.Name, l.Value) })
+			runs = append(runs, Run{b.read(ctx, span), filepath.Dir(b.Path), external.Labels()})
 		} else {
 			b.close()
 		}
 	}
 	for _, d := range r.head.days {
 		if d.Span.Overlaps(span) {
-			runs = append(runs, r.head.read(ctx, d, span))
+			runs = append(runs, Run{r.head.read(ctx, d, span), r.head.path, r.head.external})
 		}
 	}
 	return runs
@@ -103,14 +117,22 @@ func (r *Reader) Close() {
 }
 
 // relabel returns the labels under which a series is returned. As in Prometheus' remote write, an external label does
-// not replace a label of the series, so that distinct series stay distinct.
-func (o *Options) relabel(ls, external labels.Labels) (_ series.Labels, err error) {
+// not replace a label of the series, so that distinct series stay distinct. The label of the tenant always does.
+func (o *Options) relabel(ls, external labels.Labels, tenantLabel string) (_ series.Labels, err error) {
 	if !external.IsEmpty() {
 		b := labels.NewBuilder(ls)
 		external.Range(func(l labels.Label) {
-			if ls.Get(l.Name) == "" {
-				b.Set(l.Name, l.Value)
+			if own := ls.Get(l.Name); own != "" && own != l.Value {
+				if !o.ExportLabels && l.Name != tenantLabel {
+					return
+				}
+				exported := model.ExportedLabelPrefix + l.Name
+				for b.Get(exported) != "" {
+					exported = model.ExportedLabelPrefix + exported
+				}
+				b.Set(exported, own)
 			}
+			b.Set(l.Name, l.Value)
 		})
 		ls = b.Labels()
 	}
