@@ -61,6 +61,13 @@ func (a *Account) Take(n int64, what string) error {
 		"all queries of this node together exceed their memory limit while reading %s", what)
 }
 
+// Give releases n of the bytes that were taken.
+func (a *Account) Give(n int64) {
+	if a != nil {
+		a.give(n, 0)
+	}
+}
+
 // give releases some of what was taken.
 func (a *Account) give(bytes, series int64) {
 	a.used.Add(-bytes)

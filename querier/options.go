@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/plan"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Options of an Engine. The zero value works. For limits, 0 is the default, and negative values mean no limit.
@@ -162,8 +163,8 @@ func (o *Options) EnsureDefaults() {
 	limitDefault(&o.MaxSeries, 1_000_000)
 	limitDefault(&o.MaxLength, 1<<20)
 	limitDefault(&o.MaxDepth, 1000)
-	limitDefault(&o.MaxRegexLength, 256<<10)
-	limitDefault(&o.MaxRegexSize, 10_000)
+	limitDefault(&o.MaxRegexLength, series.DefaultRegexLength)
+	limitDefault(&o.MaxRegexSize, series.DefaultRegexSize)
 	limitDefault(&o.MaxPoints, 11_000)
 	limitDefault(&o.MaxSubquerySteps, 1_000_000)
 	limitDefault(&o.MaxSubqueryPoints, 1_000_000_000)

@@ -2,8 +2,6 @@ package querier
 
 import (
 	"fmt"
-	"regexp"
-	"regexp/syntax"
 	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -24,6 +22,11 @@ type regexBudget struct {
 
 func (e *Engine) newRegexBudget() *regexBudget {
 	return &regexBudget{metrics: e.metrics, maxLength: e.opts.MaxRegexLength, maxSize: e.opts.MaxRegexSize}
+}
+
+// RegexLimits returns the limits of a query's regular expressions, for those that arrive in other ways.
+func (e *Engine) RegexLimits() series.RegexLimits {
+	return series.RegexLimits{Length: e.opts.MaxRegexLength, Size: e.opts.MaxRegexSize}
 }
 
 // spend takes the cost of a matcher's regular expression from the budget, before it is compiled. If it is a list of
@@ -50,7 +53,7 @@ func (b *regexBudget) spendProgram(v string) error {
 	if b.length > b.maxLength {
 		return b.metrics.limited(BadData, limitRegexLength, int64(b.maxLength), "the query's regular expressions are %d bytes long", b.length)
 	}
-	b.size += regexSize(v, b.maxSize)
+	b.size += series.RegexSize(v, b.maxSize)
 	if b.size > b.maxSize {
 		return b.metrics.limited(BadData, limitRegexSize, int64(b.maxSize), "the query's regular expressions are too complex, at %q", clip(v))
 	}
@@ -83,11 +86,9 @@ func (b *regexBudget) matcher(account *Account, t labels.MatchType, name, value 
 	return m, nil
 }
 
-// Memory of a parsed query per byte of its text, and per instruction of its regular expressions. Measured with
-// TestLargestQueries.
 const (
-	textBytes        = 100
-	instructionBytes = 256
+	// textBytes is the memory of a parsed query per byte of its text. Measured with TestLargestQueries.
+	textBytes = 100
 	// listCopies is how many copies of a list exist at the same time: for the checks, the analysis and the evaluation
 	// of the query.
 	listCopies = 3
@@ -96,54 +97,7 @@ const (
 // bytes returns the approximate memory for a text of this length with its regular expressions. listed is the number of
 // bytes in lists.
 func (b *regexBudget) bytes(length, listed int) int64 {
-	return int64(length-listed)*textBytes + int64(b.size)*instructionBytes + listCopies*(int64(listed)+b.listBytes)
-}
-
-// regexSize returns the approximate number of instructions to which v compiles. Alternatives of plain text use a table
-// and cost one each.
-func regexSize(v string, limit int) int {
-	if regexp.QuoteMeta(v) == strings.ReplaceAll(v, "|", `\|`) {
-		return strings.Count(v, "|") + 1
-	}
-	// A parsed Unicode class has hundreds of ranges.
-	const unicodeClass = 200
-	size := unicodeClass * (strings.Count(v, `\p`) + strings.Count(v, `\P`))
-	if size > limit {
-		return size
-	}
-	re, err := syntax.Parse(v, syntax.Perl|syntax.DotNL)
-	if err != nil {
-		return size // It can't be compiled.
-	}
-	return size + treeSize(re, limit)
-}
-
-// treeSize sums up the instructions of a syntax tree, and stops when the sum exceeds limit. Package syntax limits the
-// depth of the tree.
-func treeSize(re *syntax.Regexp, limit int) int {
-	size := 1
-	switch re.Op {
-	case syntax.OpLiteral:
-		size += len(re.Rune) / 16 // Plain text needs memory, but hardly any time.
-	case syntax.OpCharClass:
-		size += len(re.Rune) / 16
-	case syntax.OpCapture:
-		size = 2
-	case syntax.OpAlternate:
-		size = len(re.Sub) - 1
-	case syntax.OpConcat:
-		size = 0
-	}
-	for _, sub := range re.Sub {
-		if size > limit {
-			return size
-		}
-		size += treeSize(sub, limit)
-	}
-	if re.Op == syntax.OpRepeat && size <= limit {
-		size *= max(re.Min, re.Max, 1)
-	}
-	return size
+	return int64(length-listed)*textBytes + int64(b.size)*series.InstructionBytes + listCopies*(int64(listed)+b.listBytes)
 }
 
 func clip(s string) string {

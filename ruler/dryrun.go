@@ -68,20 +68,25 @@ type DryRun struct {
 	// the templates depend on more than the series.
 	known map[string]labels.Labels
 	key   []byte
+
+	memory     alert.Memory
+	knownBytes int64
 }
 
-// maxKnown is the number of series after which DryRun.known is cleared.
-const maxKnown = 10_000
+// DryRun.known is cleared when it has more than maxKnown series or maxKnownBytes.
+const maxKnown, maxKnownBytes = 10_000, 8 << 20
 
 // varying matches all templates that may depend on a sample's value or time, and some others: those that name the value, run a
 // query, read the clock, or use their data as a whole.
 var varying = regexp.MustCompile(`(?i:value)|query|\bnow\b|[.$](\W|$)`)
 
-// NewDryRun returns a DryRun of a rule with the limit of a group. query answers the queries in templates.
-func (r *Ruler) NewDryRun(g *rules.Group, rule *rules.Rule, query func(context.Context, string, int64) (promql.Vector, error)) *DryRun {
+// NewDryRun returns a DryRun of a rule with the limit of a group. query answers the queries in templates. Its memory
+// counts for the user in ctx until Close is called.
+func (r *Ruler) NewDryRun(ctx context.Context, g *rules.Group, rule *rules.Rule, query func(context.Context, string, int64) (promql.Vector, error)) *DryRun {
 	d := &DryRun{
 		ruler: r, rule: *rule, step: alert.Rule{For: rule.For, KeepFiringFor: rule.KeepFiringFor, Limit: g.Limit},
 		expand: r.expander(g, r.settings.Load().ExternalLabels), known: map[string]labels.Labels{},
+		memory: alert.Memory{Account: r.opts.Memory(ctx, true)},
 	}
 	d.rule.Annotations, d.expand.Query, d.expand.Logger = labels.EmptyLabels(), query, slog.New(slog.DiscardHandler)
 	rule.Labels.Range(func(l labels.Label) {
@@ -91,6 +96,15 @@ func (r *Ruler) NewDryRun(g *rules.Group, rule *rules.Rule, query func(context.C
 	})
 	return d
 }
+
+// Keep says how much memory the caller holds for alerts of the steps so far. It releases that of the last Step.
+func (d *DryRun) Keep(bytes int64) error {
+	d.memory.ShrinkTo(bytes + d.knownBytes)
+	return d.memory.Take(bytes + d.knownBytes - d.memory.Held())
+}
+
+// Close releases all memory.
+func (d *DryRun) Close() { d.memory.ShrinkTo(0) }
 
 // Step returns the pending and firing alerts after the evaluation at a timestamp, given its result and the previous alerts. It
 // also returns what the evaluation found. The scope is that of ctx. After an error the previous alerts stay in effect.
@@ -117,19 +131,21 @@ func (d *DryRun) find(ctx context.Context, at int64, vector promql.Vector) ([]al
 			unknown = append(unknown, s)
 		}
 	}
-	fresh, err := d.expand.Found(ctx, &d.rule, at, unknown)
+	fresh, err := d.expand.Found(ctx, &d.memory, &d.rule, at, unknown)
 	if err != nil {
 		return nil, err
 	}
 	if err := confine(scope.Of(ctx), fresh); err != nil {
 		return nil, err
 	}
-	if len(d.known) > maxKnown {
+	if len(d.known) > maxKnown || d.knownBytes > maxKnownBytes {
 		clear(d.known)
+		d.knownBytes = 0
 	}
 	if d.known != nil {
 		for i, s := range unknown {
 			d.known[string(s.Metric.Bytes(d.key))] = fresh[i].Labels
+			d.knownBytes += int64(s.Metric.ByteSize()) + int64(fresh[i].Labels.ByteSize())
 		}
 	}
 	return append(found, fresh...), nil

@@ -44,6 +44,9 @@ type evaluation struct {
 	// continues is the time up to which another cluster has evaluated the group before; 0 if none has.
 	continues int64
 
+	// held counts the labels and annotations of all rules. Whoever has called run releases it.
+	held alert.Memory
+
 	waiting []result
 	waits   int             // number of these samples
 	names   map[string]bool // their metric names
@@ -81,7 +84,7 @@ const maxWaiting = 5000
 // run evaluates the rules in order.
 func (e *evaluation) run(ctx context.Context) {
 	began := time.Now()
-	e.until = began.Add(e.opts.Patience)
+	e.until, e.held.Account = began.Add(e.opts.Patience), e.opts.Memory(ctx, false)
 	e.after = memory{alerts: map[rules.ID][]*alert.Alert{}, series: map[rules.ID]map[string]labels.Labels{}, unwritten: map[rules.ID]bool{}}
 	e.after.continues = map[rules.ID]int64{}
 	e.due = map[rules.ID][]Notice{}
@@ -102,6 +105,9 @@ func (e *evaluation) run(ctx context.Context) {
 	e.out.At, e.out.Began = e.at, began.UnixMilli()
 	e.out.Seconds = time.Since(began).Seconds()
 }
+
+// release gives back the memory of an evaluation that was committed or abandoned.
+func (e *evaluation) release() { e.held.ShrinkTo(0) }
 
 // slots returns the semaphore of the turns for this kind of group.
 func (e *evaluation) slots() chan struct{} {
@@ -160,11 +166,12 @@ func (e *evaluation) rule(ctx context.Context, r *rules.Rule) {
 		e.tell(r, alert.Unknown(e.at, e.prior(r)))
 		return
 	}
-	res := result{rule: r, place: len(e.out.Rules)}
+	res, held := result{rule: r, place: len(e.out.Rules)}, e.held.Held()
 	missing, err := e.blocked(ctx, res.place)
 	if err == nil {
 		err = e.patiently(ctx, e.until, func(ctx context.Context) error {
 			res = result{rule: r, place: res.place}
+			e.held.ShrinkTo(held)
 			return e.find(ctx, &res)
 		})
 	}
@@ -182,6 +189,7 @@ func (e *evaluation) rule(ctx context.Context, r *rules.Rule) {
 		e.failed(ctx, res.place, err)
 	}
 	if !res.whole { // Its alerts keep their state, but Alertmanagers would treat them as resolved after a while.
+		e.held.ShrinkTo(held)
 		e.tell(r, alert.Unknown(e.at, e.prior(r)))
 		return
 	}
@@ -349,10 +357,19 @@ func (e *evaluation) ruleSeconds() (sum float64) {
 // looks is the timestamp of the queries and of the samples.
 func (e *evaluation) looks() int64 { return e.at - e.group.QueryOffset.Milliseconds() }
 
+// usualRuleLabels is how many bytes a recording rule may add to a series without being charged for them. The limits on series
+// cover that much.
+const usualRuleLabels = 256
+
 // recorded returns the samples and the series of a recording rule.
 func (e *evaluation) recorded(r *rules.Rule, vector promql.Vector) ([]Sample, map[string]labels.Labels, error) {
 	if e.group.Limit > 0 && len(vector) > e.group.Limit {
 		return nil, nil, fmt.Errorf("exceeded limit of %d with %d series", e.group.Limit, len(vector))
+	}
+	// Each series gets a copy of the name and the labels, and so does its key.
+	added := max(0, int64(len(r.Name))+int64(r.Labels.ByteSize())-usualRuleLabels)
+	if err := e.held.Take(2 * added * int64(len(vector))); err != nil {
+		return nil, nil, err
 	}
 	samples := make([]Sample, len(vector))
 	b := labels.NewBuilder(labels.EmptyLabels())
@@ -377,7 +394,7 @@ func (e *evaluation) recorded(r *rules.Rule, vector promql.Vector) ([]Sample, ma
 // annotations, which does not keep alerts from firing.
 func (e *evaluation) alerting(ctx context.Context, res *result, vector promql.Vector) (lacking, err error) {
 	r := res.rule
-	found, lacking := e.expand.Found(ctx, r, e.at, vector)
+	found, lacking := e.expand.Found(ctx, &e.held, r, e.at, vector)
 	switch {
 	case ctx.Err() != nil:
 		return nil, &Passing{Err: ctx.Err()} // Templates may have been interrupted.

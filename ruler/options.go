@@ -72,6 +72,9 @@ type Options struct {
 	// Account opens an account for the upload of a group, until release is called. Its temporary errors are of type Passing.
 	// By default there are no limits.
 	Account func(ctx context.Context) (_ rules.Account, release func())
+	// Memory opens the account for the labels and annotations of one evaluation, or of a backtest, of the user in ctx. Its
+	// temporary errors are of type Passing. By default there is no limit.
+	Memory func(ctx context.Context, backtest bool) alert.Account
 	// Uploaded is called with the name of a valid group that a client has sent, before it is stored. It may be nil.
 	Uploaded func(ctx context.Context, name string)
 	// User returns the current user of a group's owner, or false if there is none that may run rules. The functions above get
@@ -153,6 +156,9 @@ func (o *Options) EnsureDefaults() {
 		o.QueryGlobal = func(context.Context, string, int64, GlobalQuery) (promql.Vector, error) {
 			return nil, errors.New("global rules are not supported")
 		}
+	}
+	if o.Memory == nil {
+		o.Memory = func(context.Context, bool) alert.Account { return nil }
 	}
 	if o.User == nil {
 		o.User = func(string) (*scope.User, bool) { return nil, false }

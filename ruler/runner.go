@@ -114,7 +114,8 @@ func (u *runner) run(ctx, all context.Context) {
 				e.out.Deferred = cmp.Or(u.deferred, first)
 			}
 		}
-		if !u.evaluateInTurn(ctx, e) || !u.commit(all, e) {
+		committed := u.evaluateInTurn(ctx, e) && u.commit(all, e)
+		if e.release(); !committed {
 			return
 		}
 		if u.fresh { // Not earlier: a node that was away may wrongly consider itself responsible.

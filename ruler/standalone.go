@@ -44,6 +44,7 @@ func (s *Standalone) Evaluate(ctx context.Context, at int64) (failed []*RuleErro
 	if e.enter(ctx) {
 		defer e.leave()
 	}
+	defer e.release()
 	e.run(ctx)
 	s.before = e.after
 	for i, report := range e.out.Rules {

@@ -17,4 +17,11 @@
 //
 // An Alert is immutable: Step and Due return a new one if anything differs and the same pointer otherwise, so that comparing
 // pointers finds changes.
+//
+// # Templates
+//
+// Templates come from users, so each is rewritten (guard.go) to report to a meter, which limits its steps, its nesting, its
+// output and the size of each value. Functions that can multiply their arguments estimate their result before they allocate
+// it (funcs.go). A template that exceeds a limit is replaced by its error. The working memory of templates and all their
+// results count in one Memory for each evaluation or backtest.
 package alert

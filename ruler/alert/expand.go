@@ -1,10 +1,14 @@
 package alert
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/url"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -13,13 +17,15 @@ import (
 	"github.com/prometheus/prometheus/template"
 
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // TemplateLimits limits the expansion of the template of one label or annotation.
 type TemplateLimits struct {
-	Bytes   int           // of printed and buffered text; default 1 MiB
-	Steps   int           // loop iterations and template calls; default 10,000
-	Timeout time.Duration // default 10 seconds
+	Bytes   int                // of the output, and of any string; default 1 MiB
+	Steps   int                // loop iterations and template calls; default 10,000
+	Timeout time.Duration      // default 10 seconds
+	Regex   series.RegexLimits // of each regular expression
 }
 
 // EnsureDefaults replaces zero values.
@@ -50,78 +56,153 @@ type Expander struct {
 // defs are the variables available to templates, as in Prometheus.
 const defs = "{{$labels := .Labels}}{{$externalLabels := .ExternalLabels}}{{$externalURL := .ExternalURL}}{{$value := .Value}}"
 
+const (
+	// alertBytes is the memory for an alert without its texts.
+	alertBytes = 500
+	// labelCopies is how often an alert's labels are in memory: in the alert, in its two series, and in their keys.
+	labelCopies = 5
+	// maxErrorLength limits the error that replaces a template, in bytes.
+	maxErrorLength = 2000
+)
+
 // Found returns the alerts that a rule's expression found. A template that fails is replaced by its error, as in Prometheus.
+// The alerts stay counted in memory.
 //
 // After a temporary error of a query in a template, Found returns the error and sends no more queries. If a label needs the
 // query, no alerts are returned, since they would have other labels than before; an annotation gets the text of the error.
-func (e *Expander) Found(ctx context.Context, r *rules.Rule, at int64, vector promql.Vector) (_ []Found, lacking error) {
+// Likewise, no alerts are returned if their labels do not fit into memory, and alerts without annotations if these do not.
+func (e *Expander) Found(ctx context.Context, memory *Memory, r *rules.Rule, at int64, vector promql.Vector) (_ []Found, lacking error) {
 	if len(vector) == 0 {
 		return nil, nil // The usual case: no template to parse.
 	}
-	out := make([]Found, len(vector))
-	external := e.External.Map()
-	name := "__alert_" + r.Name
-	texts := map[string]string{} // guarded templates
-	logged := map[string]bool{}  // templates whose failure was logged: once is enough for all alerts
-	prepare := func(l labels.Label) {
-		text, err := guard(name, defs+l.Value)
-		if err != nil {
-			text = defs + l.Value // The library reports the error.
-		}
-		texts[l.Value] = text
-	}
-	r.Labels.Range(prepare)
-	r.Annotations.Range(prepare)
-	query := func(ctx context.Context, expr string, t time.Time) (promql.Vector, error) {
-		if lacking != nil {
-			return nil, lacking
-		}
-		found, err := e.Query(ctx, expr, t.UnixMilli())
-		if err != nil && e.Passes(err) {
-			lacking = err
-		}
-		return found, err
-	}
-	dataOf := func(s *promql.Sample) any {
-		return template.AlertTemplateData(s.Metric.Map(), external, e.URL.String(), *s)
-	}
-	expand := func(data any, text string) string {
-		result, err := e.expand(ctx, name, texts[text], data, at, query)
-		if err != nil {
-			if lacking == nil && !logged[text] { // The caller logs temporary errors.
-				logged[text] = true
-				e.Logger.Warn("Could not expand a template of an alert", "alert", r.Name, "err", err)
-			}
-			return fmt.Sprintf("<error expanding template: %s>", err)
-		}
-		return result
-	}
+	x := &expansion{Expander: e, memory: memory, rule: r, at: at, name: "__alert_" + r.Name, external: e.External.Map(), templates: map[string]*prepared{}}
+	out, before := make([]Found, len(vector)), memory.Held()
 	lb := labels.NewBuilder(labels.EmptyLabels())
 	for i := range vector { // All labels first: an annotation's failed query must not affect them.
-		data := dataOf(&vector[i])
 		lb.Reset(vector[i].Metric)
 		lb.Del(model.MetricNameLabel)
-		r.Labels.Range(func(l labels.Label) { lb.Set(l.Name, expand(data, l.Value)) })
-		if lacking != nil {
-			return nil, lacking
+		err := memory.Take(alertBytes + labelCopies*(int64(vector[i].Metric.ByteSize())+int64(len(r.Name))))
+		if err == nil {
+			err = x.all(ctx, r.Labels, &vector[i], labelCopies, func(name, value string) { lb.Set(name, value) })
+		}
+		if err = cmp.Or(x.lacking, err); err != nil {
+			memory.ShrinkTo(before)
+			return nil, err
 		}
 		lb.Set(labels.AlertName, r.Name)
 		out[i] = Found{Labels: lb.Labels(), Value: vector[i].F}
 	}
+	before = memory.Held()
 	for i := range vector {
-		data := dataOf(&vector[i])
 		ab := labels.NewScratchBuilder(r.Annotations.Len())
-		r.Annotations.Range(func(a labels.Label) { ab.Add(a.Name, expand(data, a.Value)) })
+		if err := x.all(ctx, r.Annotations, &vector[i], 1, ab.Add); err != nil {
+			for k := range i {
+				out[k].Annotations = labels.EmptyLabels()
+			}
+			memory.ShrinkTo(before)
+			return out, fmt.Errorf("the alerts have no annotations: %w", err)
+		}
 		out[i].Annotations = ab.Labels()
 	}
-	return out, lacking
+	return out, x.lacking
 }
 
-func (e *Expander) expand(ctx context.Context, name, text string, data any, at int64, query template.QueryFunc) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, e.Limits.Timeout)
+// expansion is one call of Found.
+type expansion struct {
+	*Expander
+	memory    *Memory
+	rule      *rules.Rule
+	at        int64
+	name      string
+	external  map[string]string
+	templates map[string]*prepared // by their text
+	lacking   error                // a temporary error of a query
+}
+
+// prepared is a guarded template, or the error of parsing it.
+type prepared struct {
+	text   string
+	err    error
+	logged bool // A failure is logged once for all alerts.
+}
+
+// all expands templates for a sample, and takes the memory for so many copies of the results. It fails only for lack of memory
+// or time.
+func (x *expansion) all(ctx context.Context, templates labels.Labels, s *promql.Sample, copies int, set func(name, value string)) (err error) {
+	data := sync.OnceValue(func() any { return template.AlertTemplateData(s.Metric.Map(), x.external, x.URL.String(), *s) })
+	templates.Range(func(l labels.Label) {
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return
+		}
+		value := l.Value
+		if strings.Contains(value, "{{") {
+			if value, err = x.expand(ctx, l.Value, s, data()); err != nil {
+				return
+			}
+		}
+		// The series of an alert have the template itself in place of an empty label.
+		if err = x.memory.Take(int64(copies * (len(l.Name) + cmp.Or(len(value), len(l.Value))))); err == nil {
+			set(l.Name, value)
+		}
+	})
+	return err
+}
+
+// expand returns the output of a template, or the text of its error. It fails only for lack of memory.
+func (x *expansion) expand(ctx context.Context, text string, s *promql.Sample, data any) (string, error) {
+	p := x.templates[text]
+	if p == nil {
+		p = &prepared{}
+		if p.text, p.err = guard(x.name, defs+text); p.err != nil {
+			p.err = errors.New(shorten("error parsing template " + x.name + ": " + p.err.Error()))
+		}
+		if err := x.memory.Take(int64(len(p.text) + maxErrorLength)); err != nil {
+			return "", err
+		}
+		x.templates[text] = p
+	}
+	defer x.memory.ShrinkTo(x.memory.Held())
+	ctx, cancel := context.WithTimeout(ctx, x.Limits.Timeout)
 	defer cancel()
-	x := template.NewTemplateExpander(ctx, text, name, data, model.Time(at), query, e.URL, nil)
-	m := &meter{limits: e.Limits, done: ctx.Done()}
-	x.Funcs(m.funcs())
-	return x.Expand()
+	m := &meter{limits: x.Limits, done: ctx.Done(), memory: x.memory}
+	result, err := "", cmp.Or(p.err, m.admit(*s))
+	if err == nil {
+		t := template.NewTemplateExpander(ctx, p.text, x.name, data, model.Time(x.at), x.query(m), x.URL, nil)
+		t.Funcs(m.funcs())
+		result, err = t.Expand()
+	}
+	if err == nil || m.refused != nil {
+		return result, m.refused
+	}
+	why := shorten(err.Error())
+	if x.lacking == nil && !p.logged { // The caller logs temporary errors.
+		p.logged = true
+		x.Logger.Warn("Could not expand a template of an alert", "alert", x.rule.Name, "err", why)
+	}
+	return "<error expanding template: " + why + ">", nil
+}
+
+// shorten leaves out the middle of a long error, which quotes the template.
+func shorten(text string) string {
+	if len(text) <= maxErrorLength {
+		return text
+	}
+	return strings.ToValidUTF8(text[:maxErrorLength/2]+" ... "+text[len(text)-maxErrorLength/2:], "")
+}
+
+// query returns the function that answers the queries of one template.
+func (x *expansion) query(m *meter) template.QueryFunc {
+	return func(ctx context.Context, expr string, t time.Time) (promql.Vector, error) {
+		if x.lacking != nil {
+			return nil, x.lacking
+		}
+		found, err := x.Query(ctx, expr, t.UnixMilli())
+		if err != nil {
+			if x.Passes(err) {
+				x.lacking = err
+			}
+			return nil, err
+		}
+		return found, m.admit(found...)
+	}
 }

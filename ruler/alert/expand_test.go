@@ -55,7 +55,7 @@ func expander() *alert.Expander {
 
 func expand(t testing.TB, e *alert.Expander, text string) string {
 	r := &rules.Rule{Name: "Down", Annotations: labels.FromStrings("summary", text)}
-	found, err := e.Found(t.Context(), r, 1_700_000_000_123, promql.Vector{element})
+	found, err := e.Found(t.Context(), new(alert.Memory), r, 1_700_000_000_123, promql.Vector{element})
 	require.NoError(t, err)
 	require.Equal(t, labels.FromStrings("alertname", "Down", "instance", "web-1.example.org:9100", "job", "node"), found[0].Labels)
 	return found[0].Annotations.Get("summary")
@@ -82,6 +82,9 @@ var templates = []string{
 	`{{ (query "up" | first).Labels.instance }} {{ len (printf "%d" 5) }} {{ index $labels "job" }} {{ printf "%q" "a\"b" }}` + "{{ `raw` }}",
 	`{{ $labels.instance`, `{{ nosuch }}`, `{{ humanize "x" }}`, `{{ range 3 }}{{ . }}{{ break }}{{ end }}{{ and 1 0 }}{{ not true }}{{ 'a' }} {{ 1e3 }} {{ nil }}`,
 	`{{ range 3 }}{{ if eq . 1 }}{{ continue }}{{ end }}{{ . }}{{ end }}`, `{{ .Labels }}`, `{{ block "b" . }}{{ .Value }}{{ end }}`,
+	`{ {{- $labels.job -}} }`, `{ {{- define "x" }}{{ end -}} { range 1000000000 }}{ {{- define "y" }}{{ end -}} {end}}`, `{{ __step -1000000 }}`,
+	`{{ print 1 2 "a" $labels }}{{ println "a" 1 }}{{ html "<" 1 }}{{ js "'" }}{{ urlquery "a b" }}{{ printf "%[2]s%[1]d" 1 "a" }}{{ args 1 "a" }}`,
+	`{{ (toTime 0).Format "2006" | len }}{{ $labels.missing | print }}{{ $labels.Compact }}{{ if false }}{{ else if true }}a{{ end }}`,
 }
 
 func TestTemplatesAsPrometheus(t *testing.T) {
@@ -155,7 +158,7 @@ func TestTemplatesThatLackAnAnswer(t *testing.T) {
 			return nil, c.fails
 		}
 		c.rule.Name = "Down"
-		found, err := e.Found(t.Context(), &c.rule, 1000, two)
+		found, err := e.Found(t.Context(), new(alert.Memory), &c.rule, 1000, two)
 		require.Equal(t, c.want, err)
 		require.Equal(t, c.asked, asked)
 		require.Len(t, found, c.found)
@@ -175,7 +178,7 @@ func TestFailedTemplatesAreLoggedOnce(t *testing.T) {
 	for i := range vector {
 		vector[i].Metric = labels.FromStrings("instance", strconv.Itoa(i))
 	}
-	found, err := e.Found(t.Context(), r, 1000, vector)
+	found, err := e.Found(t.Context(), new(alert.Memory), r, 1000, vector)
 	require.NoError(t, err)
 	require.Len(t, found, 100)
 	for _, f := range found {

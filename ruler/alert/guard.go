@@ -2,20 +2,28 @@ package alert
 
 import (
 	"fmt"
-	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"text/template/parse"
 )
 
-// Names of the functions that guarded templates call.
+// Names of the functions that guarded templates call. They are methods of meter.
 const (
-	stepFunc  = "__step"
-	boundFunc = "__bound"
+	reservedPrefix = "__"
+	enterFunc      = "__enter"
+	leaveFunc      = "__leave"
+	stepFunc       = "__step"
+	valueFunc      = "__value"
+	outputFunc     = "__output"
 )
 
-// guard returns a template with the same output that also calls two functions: stepFunc at each loop iteration and each call
-// of a template, with the number of bytes of literal text in it, and boundFunc with each value that is printed or assigned
-// to a variable. These calls can stop a runaway template; the library that expands it can't.
+// The approximate stack for one level of nested blocks or parentheses, and for a variable.
+const levelBytes, variableBytes = 4 << 10, 64
+
+// guard returns a template with the same output that reports to a meter: each call of a template, each loop iteration, the
+// result of each function or method, and each value that is printed. The meter can stop a runaway template; the library that
+// expands it can't.
 func guard(name, text string) (string, error) {
 	t := parse.New(name)
 	t.Mode = parse.SkipFuncCheck | parse.ParseComments
@@ -24,145 +32,130 @@ func guard(name, text string) (string, error) {
 		return "", err
 	}
 	var b strings.Builder
-	for called, tree := range trees {
-		if called == name {
-			continue
+	for called, tree := range trees { // Even the main template can call itself.
+		var r rewriter
+		literal := r.list(tree.Root, 1)
+		stack := r.depth*levelBytes + r.variables*variableBytes
+		switch {
+		case r.err != nil:
+			return "", r.err
+		case stack > maxStackBytes:
+			return "", errNesting
 		}
-		fmt.Fprintf(&b, "{{define %q}}%s{{end}}", called, guarded(tree.Root))
-	}
-	if main := trees[name]; main != nil {
-		guardList(main.Root)
-		b.WriteString(main.Root.String())
+		root := tree.Root
+		root.Nodes = slices.Concat([]parse.Node{action(enterFunc, stack, literal)}, root.Nodes, []parse.Node{action(leaveFunc, stack)})
+		if called == name {
+			b.WriteString(root.String())
+		} else {
+			fmt.Fprintf(&b, "{{define %q}}%s{{end}}", called, root)
+		}
 	}
 	return b.String(), nil
 }
 
-// guarded guards a list that may run many times.
-func guarded(list *parse.ListNode) *parse.ListNode {
-	size := guardList(list)
-	list.Nodes = append([]parse.Node{&parse.ActionNode{
-		NodeType: parse.NodeAction,
-		Pipe: &parse.PipeNode{NodeType: parse.NodePipe, Cmds: []*parse.CommandNode{{
-			NodeType: parse.NodeCommand,
-			Args: []parse.Node{
-				parse.NewIdentifier(stepFunc),
-				&parse.NumberNode{NodeType: parse.NodeNumber, Text: fmt.Sprint(size)},
-			},
-		}}},
-	}}, list.Nodes...)
-	return list
+func command(function string, args ...int) *parse.CommandNode {
+	c := &parse.CommandNode{NodeType: parse.NodeCommand, Args: []parse.Node{parse.NewIdentifier(function)}}
+	for _, n := range args {
+		c.Args = append(c.Args, &parse.NumberNode{NodeType: parse.NodeNumber, Text: strconv.Itoa(n)})
+	}
+	return c
 }
 
-// guardList guards the nodes of a list, and returns the size of its literal text.
-func guardList(list *parse.ListNode) (size int) {
+func action(function string, args ...int) parse.Node {
+	return &parse.ActionNode{NodeType: parse.NodeAction, Pipe: &parse.PipeNode{NodeType: parse.NodePipe, Cmds: []*parse.CommandNode{command(function, args...)}}}
+}
+
+// rewriter guards the nodes of one template, and measures them.
+type rewriter struct {
+	depth, variables int
+	err              error
+}
+
+// list guards the nodes of a list, and returns the size of its literal text outside loops.
+func (r *rewriter) list(list *parse.ListNode, depth int) (literal int) {
 	if list == nil {
 		return 0
 	}
-	branch := func(b *parse.BranchNode) {
-		guardArgs(b.Pipe)
-		size += guardList(b.List) + guardList(b.ElseList)
+	r.depth = max(r.depth, depth)
+	branch := func(b *parse.BranchNode) (body int) {
+		r.pipe(b.Pipe, depth)
+		literal += r.list(b.ElseList, depth+1)
+		return r.list(b.List, depth+1)
 	}
 	for _, n := range list.Nodes {
 		switch n := n.(type) {
 		case *parse.TextNode:
-			size += len(n.Text)
+			literal += len(n.Text)
+			if text, ok := strings.CutSuffix(string(n.Text), "{"); ok { // It must not form a delimiter with the next node.
+				n.Text = []byte(text + `{{"{"}}`)
+			}
 		case *parse.ActionNode:
-			guardPipe(n.Pipe)
+			if r.pipe(n.Pipe, depth); len(n.Pipe.Decl) == 0 {
+				n.Pipe.Cmds = append(n.Pipe.Cmds, command(outputFunc))
+			}
 		case *parse.IfNode:
-			branch(&n.BranchNode)
+			body := branch(&n.BranchNode)
+			literal += body
 		case *parse.WithNode:
-			branch(&n.BranchNode)
+			body := branch(&n.BranchNode)
+			literal += body
 		case *parse.RangeNode:
-			branch(&n.BranchNode)
-			n.List = guarded(n.List)
+			body := branch(&n.BranchNode)
+			n.List.Nodes = slices.Insert(n.List.Nodes, 0, action(stepFunc, body))
 		case *parse.TemplateNode:
-			guardArgs(n.Pipe)
+			r.pipe(n.Pipe, depth)
 		}
 	}
-	return size
+	return literal
 }
 
-// guardPipe limits the result of a pipeline.
-func guardPipe(p *parse.PipeNode) {
-	guardArgs(p)
-	p.Cmds = append(p.Cmds, &parse.CommandNode{NodeType: parse.NodeCommand, Args: []parse.Node{parse.NewIdentifier(boundFunc)}})
-}
-
-// guardArgs limits the results of pipelines in parentheses.
-func guardArgs(p *parse.PipeNode) {
+// pipe passes the result of each call in a pipeline, which may be nil, through valueFunc.
+func (r *rewriter) pipe(p *parse.PipeNode, depth int) {
 	if p == nil {
 		return
 	}
-	for _, c := range p.Cmds {
-		for _, a := range c.Args {
-			if chain, ok := a.(*parse.ChainNode); ok {
-				a = chain.Node
-			}
-			if inner, ok := a.(*parse.PipeNode); ok {
-				guardPipe(inner)
-			}
+	r.depth, r.variables = max(r.depth, depth), r.variables+len(p.Decl)
+	var guarded []*parse.CommandNode
+	for i, c := range p.Cmds {
+		for _, arg := range c.Args {
+			r.argument(arg, depth)
+		}
+		guarded = append(guarded, c)
+		if i == 0 && len(c.Args) == 1 { // Nothing grows without arguments.
+			continue
+		}
+		guarded = append(guarded, command(valueFunc))
+		// This method of histograms fills gaps between buckets, which may be billions wide.
+		if methodOf(c.Args[0]) == "Compact" {
+			r.err = errCompact
+		}
+	}
+	p.Cmds = guarded
+}
+
+func (r *rewriter) argument(n parse.Node, depth int) {
+	switch n := n.(type) {
+	case *parse.ChainNode:
+		r.argument(n.Node, depth)
+	case *parse.PipeNode:
+		r.pipe(n, depth+1)
+	case *parse.IdentifierNode:
+		if strings.HasPrefix(n.Ident, reservedPrefix) {
+			r.err = fmt.Errorf("function %.64q not defined", n.Ident)
 		}
 	}
 }
 
-// wide matches a width or precision of four or more digits, or one given as an argument.
-var wide = regexp.MustCompile(`%[^a-zA-Z%]*([0-9]{4}|\*)`)
-
-// meter counts what a template does, and stops it at the limits.
-type meter struct {
-	limits TemplateLimits
-	done   <-chan struct{}
-	steps  int
-	bytes  int
-}
-
-func (m *meter) step(text int) (string, error) {
-	select {
-	case <-m.done:
-		return "", fmt.Errorf("the template timed out")
-	default:
+// methodOf returns the last name of a field or a variable, or "".
+func methodOf(n parse.Node) string {
+	names := []string{""}
+	switch n := n.(type) {
+	case *parse.FieldNode:
+		names = n.Ident
+	case *parse.VariableNode:
+		names = n.Ident
+	case *parse.ChainNode:
+		names = n.Field
 	}
-	if m.steps++; m.steps > m.limits.Steps {
-		return "", fmt.Errorf("the template takes more than %d steps", m.limits.Steps)
-	}
-	return "", m.print(text)
-}
-
-func (m *meter) print(bytes int) error {
-	if m.bytes += bytes; m.bytes > m.limits.Bytes {
-		return fmt.Errorf("the template returns more than %d bytes", m.limits.Bytes)
-	}
-	return nil
-}
-
-func (m *meter) bound(v any) (any, error) {
-	if s, ok := v.(string); ok {
-		return v, m.print(len(s))
-	}
-	return v, nil
-}
-
-// funcs are the functions that guarded templates call, and guarded versions of those whose result can be much larger than
-// their arguments.
-func (m *meter) funcs() map[string]any {
-	return map[string]any{
-		stepFunc: m.step, boundFunc: m.bound,
-		"printf": func(format string, args ...any) (string, error) {
-			if wide.MatchString(format) {
-				return "", fmt.Errorf("the format %.40q has a width or precision of more than three digits", format)
-			}
-			return fmt.Sprintf(format, args...), nil
-		},
-		"reReplaceAll": func(pattern, repl, text string) (string, error) {
-			re, err := regexp.Compile(pattern)
-			if err != nil {
-				return "", err
-			}
-			// A group is replaced by at most the whole text, wherever the replacement refers to it.
-			if n := len(text) + (len(text)+1)*(len(repl)+strings.Count(repl, "$")*len(text)); len(text) > 1024 && n > 64*m.limits.Bytes {
-				return "", fmt.Errorf("the replacement in %d bytes of text may return %d bytes", len(text), n)
-			}
-			return re.ReplaceAllString(text, repl), nil
-		},
-	}
+	return names[len(names)-1]
 }

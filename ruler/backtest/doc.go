@@ -20,5 +20,6 @@
 //
 // # Limits
 //
-// See Options. A backtest that reaches the limit of alerts or periods returns what it has found up to then.
+// See Options. A backtest that reaches the limit of alerts or periods returns what it has found up to then. One whose labels do
+// not fit into its memory account fails.
 package backtest

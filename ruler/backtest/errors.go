@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/ruler/alert"
 )
 
 // refusal is an error with its HTTP status, its errorType in the API, and its outcome in metrics.
@@ -33,6 +34,9 @@ func isTemporary(err error) bool {
 	return ok
 }
 
+// endsBacktest reports whether the error of an evaluation is not one that the real rule would have had at that time.
+func endsBacktest(err error) bool { return isTemporary(err) || errors.Is(err, alert.ErrMemory) }
+
 // classify returns any error as a refusal.
 func classify(err error) *refusal {
 	if r, ok := errors.AsType[*refusal](err); ok {
@@ -46,6 +50,8 @@ func classify(err error) *refusal {
 		return &refusal{err, http.StatusServiceUnavailable, "canceled", canceled}
 	case isTemporary(err):
 		return &refusal{err, http.StatusServiceUnavailable, "unavailable", failed}
+	case errors.Is(err, alert.ErrMemory):
+		return &refusal{err, http.StatusUnprocessableEntity, "execution", limited}
 	}
 	return &refusal{err, http.StatusUnprocessableEntity, "execution", failed}
 }

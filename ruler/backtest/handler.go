@@ -128,7 +128,8 @@ func (h *Handler) serve(out *stream, req *http.Request) (outcome string, err err
 		}
 	}
 	progress(0, total)
-	r := h.newRun(p, progress)
+	r := h.newRun(ctx, p, progress)
+	defer r.dry.Close()
 	result, err := r.execute(ctx)
 	switch {
 	case ctx.Err() != nil:

@@ -142,6 +142,23 @@ func TestLimits(t *testing.T) {
 	require.Equal(t, 6.0, f.metric("requests_total", "limited"))
 }
 
+// What a backtest keeps counts in one account, and what it has dropped no longer does.
+func TestMemoryAccount(t *testing.T) {
+	const room = 2 << 20
+	f, long := newFixture(t, backtest.Options{}), strings.Repeat("x", 10_000)
+	f.room.Store(room)
+	require.Len(t, f.run("expr=vector(1)&start=0&end=60000&label[]=v={{ $value }}"+long).Data.Alerts, 1)
+	for name, params := range map[string]string{
+		"timeline": "expr=vector(time())&start=0&end=6000&label[]=v={{ $value }}" + long,
+		"warm-up":  "expr=vector(time())&start=60000&end=60000&keep_firing_for=5h&label[]=v={{ $value }}" + long,
+		"name":     "expr=vector(1)&start=0&end=60&rule_name=" + strings.Repeat(long, 50),
+	} {
+		require.Contains(t, f.post(t.Context(), params).Error, "the account is full", name)
+		require.EqualValues(t, room, f.room.Load(), name)
+	}
+	require.Equal(t, 3.0, f.metric("requests_total", "limited"))
+}
+
 func TestPiecesFitTheLimitsOfQueries(t *testing.T) {
 	maxSteps, sent, open := int64(math.MaxInt64), 0, 0
 	f := newFixture(t, backtest.Options{Query: func(ctx context.Context, q backtest.Query) (backtest.Result, error) {

@@ -3,11 +3,13 @@ package backtest_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,6 +22,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/assign"
 	"github.com/barograph-db/barograph/ruler/backtest"
 	"github.com/barograph-db/barograph/ruler/ledger"
@@ -93,11 +96,23 @@ type fixture struct {
 	t        *testing.T
 	ruler    *ruler.Ruler
 	registry *prometheus.Registry
+	room     atomic.Int64 // bytes left in the memory account
 }
+
+func (f *fixture) Take(n int64) error {
+	if n > f.room.Load() {
+		return errors.New("the account is full")
+	}
+	f.room.Add(-n)
+	return nil
+}
+
+func (f *fixture) Give(n int64) { f.room.Add(n) }
 
 func newFixture(t *testing.T, opts backtest.Options) *fixture {
 	t.Helper()
-	state := ledger.New()
+	state, f := ledger.New(), &fixture{t: t, registry: prometheus.NewRegistry()}
+	f.room.Store(1 << 30)
 	r, err := ruler.New(ruler.Options{
 		Self: "n1", Ledger: state, Members: func() []assign.Member { return nil },
 		Propose: func(_ context.Context, command []byte) ([]byte, error) { return state.Apply(command), nil },
@@ -110,10 +125,11 @@ func newFixture(t *testing.T, opts backtest.Options) *fixture {
 			t.Error("the backtest has written samples")
 			return nil
 		},
+		Memory: func(context.Context, bool) alert.Account { return f },
 		Notify: func([]ruler.Notice) { t.Error("the backtest has sent alerts") },
 	}, ruler.Settings{})
 	require.NoError(t, err)
-	f := &fixture{t: t, ruler: r, registry: prometheus.NewRegistry()}
+	f.ruler = r
 	opts.Ruler, opts.Registerer = r, f.registry
 	if opts.Query == nil {
 		opts.Query = store{}.query

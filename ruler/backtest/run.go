@@ -47,12 +47,12 @@ type run struct {
 	warnings, infos notes
 }
 
-func (h *Handler) newRun(p *plan, progress func(done, total int64)) *run {
+func (h *Handler) newRun(ctx context.Context, p *plan, progress func(done, total int64)) *run {
 	r := &run{
 		Handler: h, plan: p, global: h.opts.Ruler.GlobalQueryOf(&p.group), progress: progress,
 		piece: firstPiece, maxPiece: maxPiece, total: p.steps,
 	}
-	r.dry = h.opts.Ruler.NewDryRun(&p.group, p.rule, r.templateQuery)
+	r.dry = h.opts.Ruler.NewDryRun(ctx, &p.group, p.rule, r.templateQuery)
 	if stepwise(p.rule.Expr) {
 		r.piece, r.maxPiece = 1, 1
 	}
@@ -75,10 +75,13 @@ func (r *run) execute(ctx context.Context) (*report, error) {
 	}
 	line := newTimeline(r.start, r.alerts)
 	end, reached := r.end, ""
+	if err := r.keep(line); err != nil {
+		return nil, err
+	}
 	err := r.scan(ctx, 0, r.steps, func(at int64, vector promql.Vector, failure error) error {
 		before := r.alerts
 		if failure == nil {
-			if _, failure = r.evaluate(ctx, at, vector); isTemporary(failure) {
+			if _, failure = r.evaluate(ctx, at, vector); endsBacktest(failure) {
 				return failure
 			}
 		}
@@ -87,7 +90,7 @@ func (r *run) execute(ctx context.Context) (*report, error) {
 			return errFull
 		}
 		line.record(at, before, r.alerts, failure)
-		return nil
+		return r.keep(line)
 	})
 	if err != nil && !errors.Is(err, errFull) {
 		return nil, err
@@ -100,6 +103,22 @@ func (r *run) execute(ctx context.Context) (*report, error) {
 	out.Interval, out.QueryOffset = seconds(r.step), seconds(r.group.QueryOffset.Milliseconds())
 	out.Truncated, out.Downsampled = reached != "", r.downsampled
 	return out, nil
+}
+
+// reportCopies is the memory for a byte of labels in a timeline: with its key, its escaped JSON and the encoder's buffers.
+const reportCopies = 16
+
+// keep accounts for the active alerts and a timeline.
+func (r *run) keep(line *timeline) error {
+	return r.dry.Keep(sizeOf(r.alerts) + reportCopies*line.labelBytes)
+}
+
+func sizeOf(alerts []*alert.Alert) (bytes int64) {
+	const alertBytes = 128
+	for _, a := range alerts {
+		bytes += alertBytes + int64(a.Labels.ByteSize())
+	}
+	return bytes
 }
 
 // evaluate updates the alerts with the result at a timestamp. After an error they are unchanged.
@@ -144,10 +163,10 @@ func (r *run) warm(ctx context.Context, steps int64) (certain bool, err error) {
 		}
 		found, err := r.evaluate(ctx, at, vector)
 		switch {
-		case isTemporary(err):
+		case endsBacktest(err):
 			return err
 		case err != nil:
-			return nil //nolint:nilerr // A failed evaluation changes nothing.
+			return r.dry.Keep(sizeOf(r.alerts) + sizeOf(carried)) // A failed evaluation changes nothing.
 		case len(r.alerts) > r.opts.MaxAlerts:
 			return overLimit("more than %d alerts are active at the start of the range; narrow the expression", r.opts.MaxAlerts)
 		case !evaluated:
@@ -158,7 +177,7 @@ func (r *run) warm(ctx context.Context, steps int64) (certain bool, err error) {
 		}
 		carried = slices.DeleteFunc(carried, func(a *alert.Alert) bool { return a.State == alert.Inactive || !joining && a.ActiveAt == at })
 		joining = joining && at-began < keep.KeepFiringFor.Milliseconds()
-		return nil
+		return r.dry.Keep(sizeOf(r.alerts) + sizeOf(carried))
 	})
 	for possible, known := range alert.Pairs(carried, r.alerts) {
 		if possible != nil && (known == nil || known.State != alert.Firing) {

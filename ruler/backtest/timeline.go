@@ -64,7 +64,9 @@ type timeline struct {
 	report
 	byLabels map[string]*history
 	periods  int
-	failing  bool // The last of Failures has not ended.
+	// labelBytes is the size of the labels of all Alerts.
+	labelBytes int64
+	failing    bool // The last of Failures has not ended.
 }
 
 // newTimeline returns a timeline that begins with some active alerts.
@@ -131,6 +133,7 @@ func (t *timeline) open(at int64, a *alert.Alert) *period {
 	if h == nil {
 		h = &history{Labels: a.Labels}
 		t.byLabels[keyOf(a)], t.Alerts = h, append(t.Alerts, h)
+		t.labelBytes += int64(a.Labels.ByteSize())
 	}
 	t.periods++
 	h.Periods = append(h.Periods, period{State: a.State.String(), Start: seconds(at), Value: strconv.FormatFloat(a.Value, 'e', -1, 64), Ongoing: true})

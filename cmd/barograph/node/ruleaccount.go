@@ -6,6 +6,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/rules"
 )
 
@@ -31,6 +32,19 @@ func (a ruleAccount) CheckExpr(expr string) error {
 	_, err := a.engine.ParseExpr(a.ctx, expr)
 	return limitError(err)
 }
+
+// ruleMemory counts the labels and annotations of an evaluation or a backtest as the memory of one query.
+type ruleMemory struct{ *querier.Account }
+
+func ruleMemories(engine *querier.Engine) func(context.Context, bool) alert.Account {
+	return func(ctx context.Context, backtest bool) alert.Account {
+		_, account := engine.Account(querier.AskedBy(ctx, querier.Asker{Rule: !backtest}))
+		return ruleMemory{account}
+	}
+}
+
+// Take implements alert.Account.
+func (m ruleMemory) Take(n int64) error { return limitError(m.Account.Take(n, "the results of rules")) }
 
 // limitError returns err if a limit is its cause, marked as temporary if other requests use the memory.
 func limitError(err error) error {

@@ -1,0 +1,59 @@
+package ruler_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/promql"
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/ruler/alert"
+	"github.com/barograph-db/barograph/ruler/rules"
+)
+
+// room is an account with so many bytes left.
+type room int64
+
+func (r *room) Take(n int64) error {
+	if n > int64(*r) {
+		return errors.New("the account is full")
+	}
+	*r -= room(n)
+	return nil
+}
+
+func (r *room) Give(n int64) { *r += room(n) }
+
+// The rules of a group share one account. A rule that does not fit fails alone, and alerts fire without their annotations.
+func TestEvaluationHasOneAccount(t *testing.T) {
+	g, err := rules.Parse("", rules.Text{Name: "g", YAML: strings.ReplaceAll(`
+name: g
+rules:
+- {alert: Fits, expr: x, labels: {a: LONG}}
+- {alert: Labels, expr: x, labels: {a: LONG}}
+- {alert: Annotations, expr: x, annotations: {a: LONG, b: LONG}}
+- {record: recorded, expr: x, labels: {a: LONG}}
+- {alert: Small, expr: x, annotations: {a: b}}`, "LONG", strings.Repeat("x", 60_000))}, rules.Options{})
+	require.NoError(t, err)
+	const size = 400_000
+	left := room(size)
+	s := ruler.NewStandalone(g, labels.EmptyLabels(), ruler.Options{
+		Query:  func(context.Context, string, int64) (promql.Vector, error) { return one(1), nil },
+		Append: func(context.Context, []ruler.Sample) error { return nil },
+		Memory: func(context.Context, bool) alert.Account { return &left },
+	})
+	var failed []string
+	for _, e := range s.Evaluate(t.Context(), 1000) {
+		require.ErrorContains(t, e, "the account is full")
+		failed = append(failed, e.Rule.Name)
+	}
+	require.Equal(t, []string{"Labels", "Annotations", "recorded"}, failed)
+	for i, alerts := range []int{1, 0, 1, 0, 1} {
+		require.Len(t, s.Alerts(g.Rules[i].ID), alerts, g.Rules[i].Name)
+	}
+	require.EqualValues(t, size, left)
+}
