@@ -1,6 +1,9 @@
 package oidc
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // The errors of Verify contain nothing from the token or the configuration, so they can be sent to the client.
 var (
@@ -8,6 +11,9 @@ var (
 	ErrUnavailable = errors.New("the token cannot be verified at the moment, because the keys of the identity provider are unavailable")
 	// ErrNoUser means that the token is valid, but chooses no user.
 	ErrNoUser = errors.New("the token is valid, but barograph.access.jwt maps it to no user")
+
+	errNoClaim = fmt.Errorf("%w: it lacks the configured claim", ErrNoUser)
+	errNoKeys  = errors.New("the key set has no key that can verify tokens")
 
 	errDisabled   = errors.New("barograph.access.jwt is not configured")
 	errTooLarge   = errors.New("the token is too large")

@@ -19,7 +19,8 @@ type Settings struct {
 	Audience string `yaml:"audience"`
 	// JWKSURL is the address of the key set. It makes discovery unnecessary.
 	JWKSURL string `yaml:"jwks_url"`
-	// Claim names the string or list of strings that chooses the user. Dots separate the names of nested claims.
+	// Claim names the string or list of strings that chooses the user. Dots separate the names of nested claims, and may be
+	// part of them.
 	Claim string `yaml:"claim"`
 	// Users is searched in order.
 	Users []Mapping `yaml:"users"`
@@ -114,6 +115,10 @@ func (c chooser) choose(claims map[string]any) (string, bool) {
 		return "", false
 	}
 	values := claimValues(claims, c.settings.Claim)
+	// OAuth separates scopes by spaces. In other claims, splitting would let the group "not admins" pass as "admins".
+	if text, ok := claims[c.settings.Claim].(string); ok && (c.settings.Claim == "scope" || c.settings.Claim == "scp") {
+		values = append(values, strings.Split(text, " ")...)
+	}
 	first := len(c.settings.Users)
 	for _, value := range values {
 		if i, ok := c.rank[value]; ok {
@@ -135,6 +140,7 @@ func (c chooser) choose(claims map[string]any) (string, bool) {
 }
 
 // claimValues returns the strings of a claim. A name with dots is tried as it is first, because claims are often named by URLs.
+// Then each dot is tried as the end of an outer name, from left to right.
 func claimValues(claims map[string]any, name string) (values []string) {
 	switch claim := claims[name].(type) {
 	case string:
@@ -146,9 +152,10 @@ func claimValues(claims map[string]any, name string) (values []string) {
 			}
 		}
 	case nil:
-		outer, inner, _ := strings.Cut(name, ".")
-		if nested, ok := claims[outer].(map[string]any); ok {
-			return claimValues(nested, inner)
+		for i := 0; i < len(name) && values == nil; i++ {
+			if nested, ok := claims[name[:i]].(map[string]any); ok && name[i] == '.' {
+				values = claimValues(nested, name[i+1:])
+			}
 		}
 	}
 	return values

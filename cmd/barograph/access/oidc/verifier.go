@@ -97,7 +97,7 @@ func (v *Verifier) Verify(ctx context.Context, text string) (user string, err er
 		return "", errTooLarge
 	}
 	user, err = v.state.Load().verify(text, time.Now())
-	if !errors.Is(err, errUnknownKey) {
+	if !errors.Is(err, errUnknownKey) && !errors.Is(err, errSignature) { // A new key may have the ID of an old one.
 		return user, err
 	}
 	if !v.awaitKeys(ctx) {
@@ -127,7 +127,10 @@ func (s *state) verify(text string, now time.Time) (string, error) {
 		return "", err
 	}
 	user, ok := s.choose(claims)
-	if !ok {
+	switch {
+	case !ok && claimValues(claims, s.settings.Claim) == nil:
+		return "", errNoClaim
+	case !ok:
 		return "", ErrNoUser
 	}
 	s.remember(digest, verified{user: user, expires: t.expires})
@@ -171,7 +174,7 @@ func (v *Verifier) awaitKeys(ctx context.Context) bool {
 func (v *Verifier) Run(ctx context.Context) {
 	var (
 		due     <-chan time.Time
-		failing bool
+		failure error // of the last fetch
 	)
 	for {
 		select {
@@ -184,13 +187,15 @@ func (v *Verifier) Run(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil:
 			return
-		case err != nil && !failing:
+		case errors.Is(err, errNoKeys) && !errors.Is(failure, errNoKeys):
+			v.opts.Logger.Error("The key set of the identity provider is empty or unusable; all its tokens get 503 until it has keys again", "err", err)
+		case err != nil && failure == nil:
 			v.opts.Logger.Warn("Could not fetch the keys of the identity provider; only tokens signed with known keys are accepted", "err", err)
-		case err == nil && failing:
+		case err == nil && failure != nil:
 			v.opts.Logger.Info("Fetched the keys of the identity provider again")
 		}
 		interval := v.opts.RefreshInterval
-		if failing = err != nil; failing {
+		if failure = err; failure != nil {
 			interval = min(interval, retryInterval)
 		}
 		due = time.After(interval)
@@ -226,6 +231,11 @@ func (v *Verifier) refresh(ctx context.Context) error {
 	if f.ok = current.sameProvider(before.settings); f.ok && keys.digest != current.keys.digest {
 		v.state.Store(newState(current.chooser, keys))
 		v.metrics.keys.Set(float64(len(keys.keys)))
+	}
+	if len(keys.keys) == 0 { // The old keys may have been revoked, but it is more likely that the provider is at fault.
+		f.ok = false
+		v.metrics.failures.Inc()
+		return errNoKeys
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/rsa"
 	"crypto/sha256"
 	"fmt"
+	"log/slog"
 	"sync"
 	"testing"
 	"time"
@@ -70,6 +71,7 @@ func TestInvalidTokens(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 	rejects(t, v, p.Token(oidctest.Claims{"sub": "ops"}), ErrNoUser)
+	rejects(t, v, p.Token(oidctest.Claims{"sub": nil}), errNoClaim)
 	rejects(t, v, oidctest.New(t).Token(oidctest.Claims{"sub": "alice", "iss": p.URL}), errUnknownKey)
 }
 
@@ -92,7 +94,45 @@ func TestKindsOfKeys(t *testing.T) {
 	p.Use(edwards, jose.EdDSA, "")
 	accepts(t, v, p.Token(alice))
 	p.Use(weak, jose.RS256, "2")
-	rejects(t, v, p.Token(alice), errUnknownKey)
+	rejects(t, v, p.Token(alice), ErrUnavailable)
+}
+
+func TestNewKeyWithAnOldID(t *testing.T) {
+	p := oidctest.New(t)
+	v := start(t, p, Options{})
+	var tokens []string
+	for range 2 {
+		_, key, err := ed25519.GenerateKey(rand.Reader)
+		require.NoError(t, err)
+		p.Use(key, jose.EdDSA, "same")
+		tokens = append(tokens, p.Token(alice))
+		accepts(t, v, tokens[len(tokens)-1])
+	}
+	rejects(t, v, tokens[0], errSignature)
+}
+
+// logLines passes on what is logged, while there is room.
+type logLines chan string
+
+func (l logLines) Write(p []byte) (int, error) {
+	select {
+	case l <- string(p):
+	default:
+	}
+	return len(p), nil
+}
+
+func TestEmptyKeySet(t *testing.T) {
+	p, log := oidctest.New(t), make(logLines, 1)
+	v := start(t, p, Options{RefreshInterval: 10 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(log, nil))})
+	token := p.Token(alice)
+	accepts(t, v, token)
+	p.Empty.Store(true)
+	require.Contains(t, <-log, "The key set of the identity provider is empty")
+	rejects(t, v, token, ErrUnavailable)
+	p.Empty.Store(false)
+	require.Contains(t, <-log, "again")
+	accepts(t, v, token)
 }
 
 func TestRotation(t *testing.T) {

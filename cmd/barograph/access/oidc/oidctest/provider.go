@@ -32,6 +32,8 @@ type Provider struct {
 	URL string
 	// Down makes the provider abort all requests.
 	Down atomic.Bool
+	// Empty makes it publish no keys.
+	Empty atomic.Bool
 	// Fetches counts the responses with the key set.
 	Fetches atomic.Int64
 
@@ -57,6 +59,8 @@ func (p *Provider) serve(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler)
 	case r.URL.Path == "/.well-known/openid-configuration":
 		document = map[string]string{"issuer": "http://" + r.Host, "jwks_uri": "http://" + r.Host + "/keys"}
+	case r.URL.Path == "/keys" && p.Empty.Load():
+		document = jose.JSONWebKeySet{Keys: []jose.JSONWebKey{}}
 	case r.URL.Path == "/keys":
 		p.Fetches.Add(1)
 		document = jose.JSONWebKeySet{Keys: []jose.JSONWebKey{p.key.Load().Public()}}
