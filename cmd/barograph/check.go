@@ -8,6 +8,7 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -62,7 +63,7 @@ func checkConfig(s streams, path string, features []string, web string) error {
 		return yamlfile.In(path, err)
 	}
 	fmt.Fprintf(s.out, "%s: the configuration is valid\n", path)
-	for _, w := range warnings {
+	for _, w := range append(warnings, problems.MuteWarnings(f)...) {
 		fmt.Fprintf(s.out, "%s: warning: %s\n", path, escape(w))
 	}
 	for _, key := range f.Unused() {

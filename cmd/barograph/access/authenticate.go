@@ -38,8 +38,11 @@ func (g *Guard) byHeader(users *Users, r *http.Request, header string) (*account
 	if !ok {
 		return nil, refuse(wrongCredentials, "the Authorization header has neither a bearer token nor a user name and password")
 	}
-	if a := users.byToken[users.key.hash(password)]; a != nil && (name == a.name || name == "") {
-		return a, nil
+	// A token may come with the line end of its file, and so may have been hashed. White space in a password counts.
+	for _, token := range [...]string{strings.TrimSpace(password), password} {
+		if a := users.byToken[users.key.hash(token)]; a != nil && (name == a.name || name == "") {
+			return a, nil
+		}
 	}
 	a, err := g.passwords.check(r.Context(), users, name, password)
 	switch {

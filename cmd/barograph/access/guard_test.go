@@ -83,6 +83,8 @@ func TestCredentials(t *testing.T) {
 		"token":                      {as("a"), "a{}"},
 		"second token":               {request("Authorization", "bearer  another-token"), "a{}"},
 		"token as password":          {basic("b", "b-token"), "b{}"},
+		"token with a line end":      {basic("b", "b-token\r\n"), "b{}"},
+		"password with a line end":   {basic("a", "a-password\n"), "401"},
 		"token without a name":       {basic("", "b-token"), "b{}"},
 		"password":                   {basic("a", "a-password"), "a{}"},
 		"common name":                {certified(request(), true, "a.example"), "a{}"},

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -22,7 +23,9 @@ const Anonymous = "anonymous"
 
 // Settings are the section barograph.access. docs/configuration.md explains each key.
 type Settings struct {
-	Users []UserSettings `yaml:"users,omitempty"`
+	// Enabled is false to open a node on purpose. The other keys are then ignored. The default is true.
+	Enabled *bool          `yaml:"enabled,omitempty"`
+	Users   []UserSettings `yaml:"users,omitempty"`
 	// Anonymous is what requests without credentials may do; by default nothing.
 	Anonymous *Rights `yaml:"anonymous,omitempty"`
 	// TenantLabel is the label whose value the header X-Scope-OrgID chooses. Without it the header is ignored.
@@ -31,7 +34,12 @@ type Settings struct {
 	JWT *JWTSection `yaml:"jwt,omitempty"`
 
 	line int
+	// unusableLimits describes the limits that are blank or fractional.
+	unusableLimits []string
 }
+
+// Disabled reports whether the section turns access control off. s may be nil.
+func (s *Settings) Disabled() bool { return s != nil && s.Enabled != nil && !*s.Enabled }
 
 // UserSettings are a user's credentials, any of which is enough, and its Rights.
 type UserSettings struct {
@@ -111,9 +119,11 @@ func Complete(s *Settings, n *yaml.Node) *Settings {
 		u := &s.Users[i]
 		u.line = given.Users[i].Line
 		keepBlanks(&given.Users[i], &u.Scope, &u.Tenants)
+		s.checkLimits(u.Name, &given.Users[i])
 	}
 	if a := s.Anonymous; a != nil {
 		keepBlanks(&given.Anonymous, &a.Scope, &a.Tenants)
+		s.checkLimits(Anonymous, &given.Anonymous)
 	}
 	return s
 }
@@ -138,6 +148,33 @@ func keepBlanks(user *yaml.Node, sc **ScopeSettings, tenants *[]string) {
 	}
 	if !keys.Match.IsZero() && (*sc).Match == nil {
 		(*sc).Match = new(string)
+	}
+}
+
+// checkLimits notes the limits in a user's node that decoding has turned into 0, or rounded down.
+func (s *Settings) checkLimits(name string, user *yaml.Node) {
+	note := func(key, fault string) {
+		s.unusableLimits = append(s.unusableLimits, fmt.Sprintf("%s of user %q %s", key, name, fault))
+	}
+	var given struct{ Limits yaml.Node }
+	_ = user.Decode(&given) // It was decoded before.
+	if given.Limits.IsZero() {
+		return
+	}
+	var limits map[string]*float64
+	if _ = given.Limits.Decode(&limits); limits == nil {
+		note("limits", "is blank, so the user has no limits")
+	}
+	for _, key := range slices.Sorted(maps.Keys(limits)) {
+		switch v := limits[key]; {
+		case v == nil:
+			note("limits."+key, "is blank, so there is no limit")
+		case *v == math.Trunc(*v):
+		case *v < 1:
+			note("limits."+key, fmt.Sprintf("is %v, which is not a whole number, so there is no limit", *v))
+		default:
+			note("limits."+key, fmt.Sprintf("is %v, which is not a whole number, so it is rounded down", *v))
+		}
 	}
 }
 

@@ -164,3 +164,35 @@ func TestDirectory(t *testing.T) {
 	require.False(t, ok)
 	require.Empty(t, users.Limited())
 }
+
+func TestHashesInBlockScalars(t *testing.T) {
+	g := newGuard(mustLoad(t, fmt.Sprintf("users:\n- name: a\n  roles: [read]\n  password: |\n    %s\n  token_sha256: >\n    %x\n",
+		hashOf(t, " spaced "), sha256.Sum256([]byte("a-token")))))
+	require.Equal(t, "a{}", outcome(g, as("a")))
+	require.Equal(t, "a{}", outcome(g, basic("a", " spaced ")))
+	require.Equal(t, "401", outcome(g, basic("a", "spaced")))
+}
+
+func TestUnusableLimits(t *testing.T) {
+	for limits, want := range map[string]string{
+		"":                          "limits of user NAME is blank",
+		"{active_series: }":         "limits.active_series of user NAME is blank, so there is no limit",
+		"{<<: {active_series: ~}}":  "limits.active_series of user NAME is blank",
+		"{samples_per_second: 0.5}": "is 0.5, which is not a whole number, so there is no limit",
+		"{concurrent_queries: 1.5}": "is 1.5, which is not a whole number, so it is rounded down",
+		"{samples_per_second: 1e6, concurrent_queries: 0}": "",
+		"{}": "",
+	} {
+		rights := "roles: [read], limits: " + limits
+		for name, text := range map[string]string{`"a"`: listOf(user("a", rights)), `"anonymous"`: "anonymous: {" + rights + "}"} {
+			users := mustLoad(t, text)
+			if want == "" {
+				require.Empty(t, users.Warnings(), text)
+				continue
+			}
+			require.Len(t, users.UnusableLimits(), 1, text)
+			require.Len(t, users.Warnings(), 1, text)
+			require.Contains(t, users.Warnings()[0], strings.Replace(want, "NAME", name, 1))
+		}
+	}
+}

@@ -31,16 +31,17 @@ const (
 
 // Users are the users of one configuration. They are immutable. As a scope.Directory, a nil *Users has no users.
 type Users struct {
-	byName        map[string]*account // without the anonymous user
-	byToken       map[digest]*account // by the blinded hash of the token
-	byCertificate map[string]*account
-	anonymous     *account // nil if requests without credentials may do nothing
-	hashes        []string // of all passwords
-	tenantLabel   string
-	jwt           *oidc.Settings // nil without an identity provider
-	key           blinder
-	limited       []*scope.User
-	warnings      []string
+	byName         map[string]*account // without the anonymous user
+	byToken        map[digest]*account // by the blinded hash of the token
+	byCertificate  map[string]*account
+	anonymous      *account // nil if requests without credentials may do nothing
+	hashes         []string // of all passwords
+	tenantLabel    string
+	jwt            *oidc.Settings // nil without an identity provider
+	key            blinder
+	limited        []*scope.User
+	warnings       []string
+	unusableLimits []string
 }
 
 // account is a configured user.
@@ -76,21 +77,24 @@ func (b *blinder) blind(d digest) digest {
 func (b *blinder) hash(secret string) digest { return b.blind(sha256.Sum256([]byte(secret))) }
 
 // Load validates the settings, and reads the token files. Their names are relative to dir. reserved are the labels that
-// can't be forced because writes lose them. The result is nil for nil settings.
+// can't be forced because writes lose them. The result is nil if the settings are nil or disabled.
 func (s *Settings) Load(dir string, reserved ...string) (*Users, error) {
-	if s == nil {
+	if s == nil || s.Disabled() {
 		return nil, nil
 	}
 	u := &Users{
 		byName: map[string]*account{}, byToken: map[digest]*account{}, byCertificate: map[string]*account{},
-		tenantLabel: s.TenantLabel, key: newBlinder(),
+		tenantLabel: s.TenantLabel, key: newBlinder(), unusableLimits: s.unusableLimits,
+	}
+	for _, text := range s.unusableLimits {
+		u.warnings = append(u.warnings, "barograph.access: "+text)
 	}
 	var errs []error
 	fail := func(line int, format string, args ...any) {
 		errs = append(errs, &yamlfile.Error{Line: line, Text: "barograph.access" + fmt.Sprintf(format, args...)})
 	}
 	if len(s.Users) == 0 && s.Anonymous == nil {
-		fail(s.line, " has neither users nor anonymous; add one, or remove the section to turn access control off")
+		fail(s.line, " has neither users nor anonymous; add one, or set barograph.access.enabled to false to turn access control off")
 	}
 	if s.TenantLabel != "" {
 		if err := checkForced(s.TenantLabel, reserved); err != nil {
@@ -132,7 +136,7 @@ func (u *Users) add(all *Settings, s *UserSettings, dir string, reserved []strin
 	if s.Password == "" && s.TokenFile == "" && len(s.TokenSHA256) == 0 && s.CertificateName == "" && all.JWT == nil {
 		return errors.New("it has no credentials; set password, token_file, token_sha256 or certificate_name")
 	}
-	if a.hash = string(s.Password); a.hash != "" {
+	if a.hash = strings.TrimSpace(string(s.Password)); s.Password != "" {
 		if err := checkHash(a.hash); err != nil {
 			return err
 		}
@@ -164,7 +168,7 @@ func checkHash(hash string) error {
 func (u *Users) addTokens(a *account, s *UserSettings, dir string) error {
 	var sums []digest
 	for i, text := range s.TokenSHA256 {
-		sum, err := hex.DecodeString(string(text))
+		sum, err := hex.DecodeString(strings.TrimSpace(string(text)))
 		if err != nil || len(sum) != sha256.Size {
 			return fmt.Errorf("token_sha256: entry %d is not a SHA-256 hash of 64 hexadecimal digits", i+1)
 		}
@@ -304,4 +308,12 @@ func (u *Users) Warnings() []string {
 		return nil
 	}
 	return u.warnings
+}
+
+// UnusableLimits describes each limit that is blank or fractional.
+func (u *Users) UnusableLimits() []string {
+	if u == nil {
+		return nil
+	}
+	return u.unusableLimits
 }

@@ -166,7 +166,7 @@ func TestOutcomes(t *testing.T) {
 	require.Panics(t, func() { panics.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("POST", "/-/quit", nil)) })
 	require.Equal(t, "failed", f.only()["outcome"])
 
-	f.Signal(Reload, "SIGHUP", errors.New("bad file"))
+	f.Signal(Reload, "SIGHUP", nil, errors.New("bad file"))
 	require.Equal(t, record{"action": "reload", "signal": "SIGHUP", "outcome": "failed", "err": "bad file"}, f.only())
 }
 

@@ -29,7 +29,8 @@ type exchange struct {
 	body     capturedBody
 	user     *scope.User
 	group    string
-	status   int // 0 until the header is written
+	changed  []string // see NameChangedUsers
+	status   int      // 0 until the header is written
 	response []byte
 }
 
@@ -47,6 +48,21 @@ func NameGroup(ctx context.Context, name string) {
 	if x, ok := ctx.Value(exchangeKey{}).(*exchange); ok {
 		x.group = name
 	}
+}
+
+// NameChangedUsers names the users whose rights a request has changed.
+func NameChangedUsers(ctx context.Context, names []string) {
+	if x, ok := ctx.Value(exchangeKey{}).(*exchange); ok {
+		x.changed = names
+	}
+}
+
+// changedAttrs lists all users, since their names come from the configuration and not from a client.
+func changedAttrs(names []string) []slog.Attr {
+	if len(names) == 0 {
+		return nil
+	}
+	return []slog.Attr{slog.Any("rights_changed", names)}
 }
 
 // Handler logs the requests of a route, or returns next if the route is not audited. It must wrap everything that may refuse a
@@ -97,6 +113,7 @@ func (l *Log) finish(a *action, x *exchange) {
 		attrs = append(attrs, slog.Bool("truncated", true))
 	}
 	attrs = append(attrs, slog.String("outcome", outcome), slog.Int("status", x.status))
+	attrs = append(attrs, changedAttrs(x.changed)...)
 	if outcome == succeeded && a.result != nil {
 		attrs = append(attrs, a.result(x.response)...)
 	}

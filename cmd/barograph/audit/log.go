@@ -82,14 +82,14 @@ func (l *Log) Run(ctx context.Context) {
 	}
 }
 
-// Signal logs an action that a signal has caused. Its sender is unknown.
-func (l *Log) Signal(action, signal string, err error) {
+// Signal logs an action that a signal has caused, with the users whose rights it has changed. Its sender is unknown.
+func (l *Log) Signal(action, signal string, changed []string, err error) {
 	outcome := succeeded
 	if err != nil {
 		outcome = failed
 	}
 	l.metrics.actions.WithLabelValues(outcome).Inc()
-	attrs := []slog.Attr{slog.String("signal", signal), slog.String("outcome", outcome)}
+	attrs := append([]slog.Attr{slog.String("signal", signal), slog.String("outcome", outcome)}, changedAttrs(changed)...)
 	if err != nil {
 		attrs = append(attrs, slog.String("err", wide.clip(err.Error())))
 	}

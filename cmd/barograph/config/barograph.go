@@ -25,6 +25,7 @@ type Barograph struct {
 	Scrape     Scrape     `yaml:"scrape,omitempty"`
 	Web        Web        `yaml:"web"`
 	UI         UI         `yaml:"ui,omitempty"`
+	Problems   Problems   `yaml:"problems,omitempty"`
 	// RegionLabel names the region of each series in answers over several regions; default region. A reload changes it.
 	RegionLabel string `yaml:"region_label,omitempty"`
 	// Regions are other regions that this node may ask. A reload changes them.
@@ -39,6 +40,12 @@ type Barograph struct {
 	RemoteWrite RemoteWrite `yaml:"remote_write,omitempty"`
 	// Access turns access control on. A reload changes it. File.Users has the result.
 	Access *access.Settings `yaml:"access,omitempty"`
+}
+
+// Problems is barograph.problems. A reload changes it.
+type Problems struct {
+	// Mute has the IDs of problems that the operator has accepted.
+	Mute []string `yaml:"mute,omitempty"`
 }
 
 // Limits are what writers are held to. Each refusal names its limit in an err-barograph-... id and

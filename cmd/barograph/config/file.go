@@ -53,6 +53,10 @@ type File struct {
 	noName bool
 	dir    string // that names of files are relative to
 
+	// text is the content of the file, and empty is set if that has no keys. Neither is set without a file.
+	text  []byte
+	empty bool
+
 	// zeroRetention is set if barograph.retention.time is given as 0.
 	zeroRetention bool
 	// hasBackup is set if barograph.backup is given, even without any keys.
@@ -139,6 +143,7 @@ func parseFile(path string, data []byte) (*File, error) {
 	if err != nil {
 		return nil, fileError(path, err)
 	}
+	f.text, f.empty = data, path != "" && (doc == nil || len(doc.Content) == 0)
 	f.unused = unusedKeys(doc)
 	f.ensureDefaults()
 	if err := f.validate(); err != nil {

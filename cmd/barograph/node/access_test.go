@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/cluster/trust/trusttest"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/storage"
 )
 
 // guardHash is a bcrypt hash of no known password.
@@ -98,9 +100,87 @@ func TestAccessIsReloaded(t *testing.T) {
 	require.ErrorContains(t, r.node.Reload(), "neither users nor anonymous")
 	require.Equal(t, http.StatusUnauthorized, r.status(http.MethodGet, labels), "a failed reload keeps the users")
 
-	put(t, cfg, "barograph.yml", "")
+	for _, text := range []string{"", "# rewriting\n", "global: {scrape_interval: 1m}\nbarograph:\n"} {
+		put(t, cfg, "barograph.yml", text)
+		require.ErrorContains(t, r.node.Reload(), "access: {enabled: false}")
+		require.Equal(t, http.StatusUnauthorized, r.status(http.MethodGet, labels))
+	}
+
+	for _, text := range []string{"barograph: {access: {enabled: false}}", ""} {
+		put(t, cfg, "barograph.yml", text)
+		require.NoError(t, r.node.Reload())
+		require.Equal(t, http.StatusOK, r.status(http.MethodGet, labels))
+	}
+}
+
+const anonymousWriter = "barograph: {access: {anonymous: {roles: [write]}}}"
+
+// The data directory remembers that a node has had users.
+func TestStartWithoutUsers(t *testing.T) {
+	const labels, problems = "/api/v1/labels", "/api/v1/status/problems"
+	cfg := testConfig(t, anonymousWriter)
+	cfg.Web.EnableLifecycle = true
+	require.NoError(t, start(t, cfg).stop())
+
+	put(t, cfg, "barograph.yml", "\n")
+	locked := cfg
+	locked.opened = func(*storage.DB) { t.Error("the storage was opened with the default retention") }
+	n, err := New(locked)
+	require.NoError(t, err)
+	done := make(chan error, 1)
+	go func() { done <- n.Run(t.Context()) }()
+	r := &running{t: t, url: "http://" + n.Addresses()[0].String(), client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
+	require.Equal(t, http.StatusOK, r.status(http.MethodGet, "/-/healthy"))
+	for _, path := range []string{"/-/ready", labels, problems, "/metrics", "/debug/pprof/", "/region/all" + labels} {
+		resp, text := r.do(http.MethodGet, path, "")
+		require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode, path)
+		require.Contains(t, text, "access: {enabled: false}")
+	}
+	require.Equal(t, http.StatusServiceUnavailable, r.status(http.MethodPost, "/-/quit"))
+	require.Error(t, n.Reload())
+	put(t, cfg, "barograph.yml", anonymousWriter)
+	require.ErrorIs(t, <-done, ErrRestart)
+
+	lost := func() bool {
+		_, text := r.do(http.MethodGet, problems, "")
+		return strings.Contains(text, `"id":"access-lost","severity":"critical"`)
+	}
+	put(t, cfg, "barograph.yml", "global: {scrape_interval: 1m}")
+	for range 2 { // A restart does not make the problem go away.
+		r = start(t, cfg)
+		require.Equal(t, http.StatusOK, r.status(http.MethodGet, labels))
+		eventually(t, lost)
+		require.NoError(t, r.stop())
+	}
+	r = start(t, cfg)
+	put(t, cfg, "barograph.yml", "barograph: {access: {enabled: false}}")
 	require.NoError(t, r.node.Reload())
-	require.Equal(t, http.StatusOK, r.status(http.MethodGet, labels))
+	eventually(t, func() bool { return !lost() })
+	require.NoError(t, r.stop())
+
+	put(t, cfg, "barograph.yml", "")
+	require.Equal(t, http.StatusOK, start(t, cfg).status(http.MethodGet, labels))
+}
+
+func TestProblemsOfLimitsAndMuting(t *testing.T) {
+	const text = "barograph:\n  access: {anonymous: {roles: [read], limits: {samples_per_second: 0.5}}}\n"
+	cfg := testConfig(t, text)
+	r := start(t, cfg)
+	shows := func(path, pattern string) {
+		t.Helper()
+		eventually(t, func() bool {
+			_, text := r.do(http.MethodGet, path, "")
+			return regexp.MustCompile(pattern).MatchString(text)
+		})
+	}
+	shows("/api/v1/status/problems", `"id":"limit-unusable","severity":"warning"[^}]*samples_per_second`)
+
+	put(t, cfg, "barograph.yml", text+"  problems: {mute: [limit-unusable]}\n")
+	require.NoError(t, r.node.Reload())
+	shows("/api/v1/status/problems", `"id":"limit-unusable","severity":"info"[^}]*"text":"Muted: [^}]*"muted":true`)
+	shows("/metrics", `barograph_problems{id="limit-unusable",node="test",severity="info"} 1`)
+	_, metrics := r.do(http.MethodGet, "/metrics", "")
+	require.NotContains(t, metrics, `id="limit-unusable",node="test",severity="warning"`)
 }
 
 // A certificate identifies a user only if the server has verified it.

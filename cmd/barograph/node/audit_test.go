@@ -96,6 +96,19 @@ func TestAuditLog(t *testing.T) {
 		`reload signal=SIGHUP outcome=success`)
 }
 
+func TestAuditLogNamesChangedRights(t *testing.T) {
+	text := auditUsers(t)
+	cfg, logFile := auditedNode(t, text)
+	r := start(t, cfg)
+	put(t, cfg, "barograph.yml", strings.Replace(text, ", scope: {labels: {team: shop}}", "", 1))
+	r.doWithTokenOf("ops", "POST", "/-/reload", "")
+	put(t, cfg, "barograph.yml", text+"    enabled: false\n")
+	require.NoError(t, r.node.Reload())
+	requireAudited(t, r, logFile,
+		`reload user=ops ADDRESS outcome=success status=200 rights_changed=\[shop\]`,
+		`reload signal=SIGHUP outcome=success rights_changed="\[anonymous ops shop\]"`)
+}
+
 func TestAuditLogWithoutAccessControl(t *testing.T) {
 	cfg, logFile := auditedNode(t, "")
 	cfg.Web.ConfigFile = filepath.Join(t.TempDir(), "web.yml")

@@ -50,6 +50,7 @@ type Node struct {
 	admission *admission.Gate
 	trust     *trust.Store // nil on a standalone node
 	guard     *access.Guard
+	locked    bool // The node has had users and was started with an empty file, so it serves only health checks.
 	page      http.Handler
 	external  *url.URL // where the node is reached
 	listeners []net.Listener
@@ -60,6 +61,7 @@ type Node struct {
 
 	// What a reload changes.
 	reload     sync.Mutex // one at a time
+	hadUsers   bool       // see usersFile; guarded by reload
 	collector  collector
 	file       atomic.Pointer[config.File]
 	loaded     atomic.Pointer[time.Time]
@@ -157,7 +159,11 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	n.openAccess(file)
 	alerting()
 	n.apply(file)
-	n.handler.Store(n.newMux(access.MainPort, n.waitingRoutes()))
+	if n.locked {
+		n.handler.Store(newMux(lockedRoutes()))
+	} else {
+		n.handler.Store(n.newMux(access.MainPort, n.waitingRoutes()))
+	}
 	return n, nil
 }
 

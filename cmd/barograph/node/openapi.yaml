@@ -1195,6 +1195,7 @@ paths:
                               text: {type: string, description: The problem.}
                               mend: {type: string, description: What to do about it.}
                               command: {type: string, description: 'A shell command to append to `mend`, or empty.'}
+                              muted: {type: boolean, description: 'Set if `barograph.problems.mute` has the ID. The severity is then `info`.'}
         default: {$ref: '#/components/responses/Error'}
   /api/v1/status/remote_write:
     get:

@@ -11,7 +11,8 @@ import (
 )
 
 // ErrRestart is returned by Run if the node must be started again, with the same Config: its cluster was a standby
-// and has been promoted, or the other way round. Nearly all parts of a node depend on that.
+// and has been promoted, or the other way round. Nearly all parts of a node depend on that. It is also returned by a node that
+// was waiting for its configuration file.
 var ErrRestart = errors.New("the node has to be started again")
 
 const (

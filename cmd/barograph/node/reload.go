@@ -8,23 +8,29 @@ import (
 
 	"github.com/prometheus/common/version"
 
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/audit"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/problems"
 )
 
 // Reload is the node's response to SIGHUP. It reads the configuration file, certificates and keys again, and applies them. If
 // any has an error, nothing changes, and Reload returns the error.
 func (n *Node) Reload() error {
-	err := n.reloadFiles()
-	n.audit.Signal(audit.Reload, "SIGHUP", err)
+	changed, err := n.reloadFiles()
+	n.audit.Signal(audit.Reload, "SIGHUP", changed, err)
 	return err
 }
 
-// reloadFiles is Reload without the audit record, which a request gets from its route.
-func (n *Node) reloadFiles() error {
+// reloadFiles is Reload without the audit record, which a request gets from its route. It returns the users whose rights have
+// changed.
+func (n *Node) reloadFiles() (changed []string, err error) {
 	n.reload.Lock()
 	defer n.reload.Unlock()
 	f, alerting, err := n.loadFile()
+	if err == nil {
+		err = n.file.Load().CheckSuccessor(f, n.hadUsers)
+	}
 	if err == nil {
 		err = n.reloadTrust()
 	}
@@ -32,15 +38,16 @@ func (n *Node) reloadFiles() error {
 		n.metrics.reloadSuccessful.Set(0)
 		n.monitor.SetReloadError(err)
 		n.logger.Error("Could not reload the configuration; the previous one stays in force", "err", err)
-		return fmt.Errorf("reload configuration: %w", err)
+		return nil, fmt.Errorf("reload configuration: %w", err)
 	}
 	if fixed := config.RestartRequired(n.file.Load(), f); len(fixed) > 0 {
 		n.logger.Warn("Changes of these keys need a restart", "keys", strings.Join(fixed, ", "))
 	}
+	changed = access.ChangedRights(n.file.Load().Users(), f.Users())
 	alerting()
 	n.apply(f)
 	n.logger.Info("Loaded the configuration", "file", n.cfg.ConfigFile)
-	return nil
+	return changed, nil
 }
 
 // apply applies a validated file.
@@ -61,6 +68,9 @@ func (n *Node) apply(f *config.File) {
 		_ = l.Set(f.Runtime.LogLevel) // The level was validated when the file was loaded.
 	}
 	n.cfg.LogWarnings(n.logger, f, n.options.Retention)
+	for _, w := range problems.MuteWarnings(f) {
+		n.logger.Warn("A setting is probably a mistake", "warning", w)
+	}
 	now := time.Now()
 	n.loaded.Store(&now)
 	n.monitor.SetReloadError(nil)
@@ -87,8 +97,10 @@ func (n *Node) lifecycle(h http.HandlerFunc) http.Handler {
 	})
 }
 
-func (n *Node) serveReload(w http.ResponseWriter, _ *http.Request) {
-	if err := n.reloadFiles(); err != nil {
+func (n *Node) serveReload(w http.ResponseWriter, r *http.Request) {
+	changed, err := n.reloadFiles()
+	audit.NameChangedUsers(r.Context(), changed)
+	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	}
 }

@@ -64,8 +64,12 @@ type stack struct {
 // components returns the parts of a node in the order in which they start. That order makes one promise: a request that was
 // let in finds everything that it needs.
 func (s *stack) components() []component {
+	if s.locked {
+		return []component{{name: "configuration", start: s.awaitUsers}}
+	}
 	list := []component{
 		{name: "storage", start: s.openStorage},
+		{name: "access control", start: s.recordUsers},
 		{name: "peers", start: s.openPeers},
 		// These register their RPC methods, so they are built before the node joins its cluster.
 		{name: "write path", start: s.openWritePath},

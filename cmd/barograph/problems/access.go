@@ -1,11 +1,33 @@
 package problems
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+)
 
 const (
+	accessLost       = "access-lost"
 	accessDiffers    = "access-differs"
 	accessWithoutTLS = "access-without-tls"
+	// limitUnusable is a condition. Text: the warning about a limit; Count: such limits.
+	limitUnusable = "limit-unusable"
 )
+
+func describeAccessLost(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
+	return Problem{
+		Text: n.Name + " has had users, but was started without barograph.access. Anyone who can connect to it can read and write all series.",
+		Mend: "Restore the section and reload the node, or " + config.OpenOnPurpose + ".",
+	}
+}
+
+func describeLimitUnusable(_ *list, n *cluster.NodeStatus, s Condition) Problem {
+	return Problem{
+		Text: fmt.Sprintf("In the configuration of %s, %s.%s", n.Name, s.Text, others(s.Count, "Other such limits: %d.")),
+		Mend: "Give each limit a whole number, or remove it, and reload the node. `barograph check config` lists them all.",
+	}
+}
 
 // access adds the ways around the access control of a cluster. Versions that lack the feature count as not having it on.
 func (l *list) access() {
@@ -34,7 +56,8 @@ func (l *list) access() {
 		l.add(Problem{
 			ID:   accessWithoutTLS,
 			Text: "Access control is on, but connections between nodes do not use TLS. Anyone who can connect to --cluster.rpc-address can read and write all series without credentials.",
-			Mend: "Restart the nodes with --cluster.tls-cert-file, --cluster.tls-key-file, --cluster.tls-ca-file and --cluster.gossip-key-file, as described in docs/security.md.",
+			Mend: "Restart the nodes with --cluster.tls-cert-file, --cluster.tls-key-file, --cluster.tls-ca-file and --cluster.gossip-key-file, as described in docs/security.md. " +
+				"If a firewall protects these ports, add access-without-tls to barograph.problems.mute.",
 		})
 	}
 }

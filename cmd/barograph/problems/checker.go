@@ -48,6 +48,7 @@ func (c *checker) check(now time.Time) {
 		signal(c.conditionsChanged)
 	}
 	list := c.steady.Look(now, List(c.known(now, own)))
+	mute(list, c.opts.File().Barograph.Problems.Mute)
 	c.list.Store(&list)
 	if c.Phase() == Serving { // The first self-scrape comes just before, and must not store what the node was waiting for.
 		c.gauge.Set(list)
@@ -78,6 +79,7 @@ func (c *checker) nodeState() *nodeState {
 		process: os.Getpid(), configFile: absolute(o.Flags.ConfigFile), targets: c.targets, failure: c.failure, alertmanagers: c.alertmanagers,
 		sending: c.remoteWrite(), notBuilt: o.File().MissingDiscovery(), targetFiles: o.TargetFileErrors(), overlaps: c.overlaps, overlap: c.overlap,
 	}
+	s.usersLost, s.unusableLimits = c.usersLost.Load(), o.File().Users().UnusableLimits()
 	if scraper := c.scraper.Load(); scraper != nil {
 		s.duplicates = scraper.Duplicates()
 	}

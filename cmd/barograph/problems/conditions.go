@@ -27,6 +27,8 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 		return p
 	},
 	queryLogFails: describeQueryLog,
+	accessLost:    describeAccessLost,
+	limitUnusable: describeLimitUnusable,
 	"node-stopping": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 		return Problem{Text: n.Name + " is shutting down. It rejects new writes.", Mend: "Start it again after its process has exited."}
 	},

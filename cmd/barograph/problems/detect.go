@@ -31,6 +31,9 @@ type nodeState struct {
 	configFile, refused string
 	drift               *share.Drift // of the scrape jobs of another node; nil if there is none
 	process             int
+	// usersLost is explained at Monitor.SetUsersLost, and unusableLimits has a warning for each such limit of a user.
+	usersLost      bool
+	unusableLimits []string
 	// targets is the number of targets if none of them can be scraped, else 0. failure is the first error.
 	targets int
 	failure string
@@ -98,6 +101,12 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 	if c.refused != "" {
 		why := strings.TrimPrefix(c.refused, filepath.Dir(c.configFile)+string(filepath.Separator)) // Gossip has little room.
 		add("config-refused", int64(c.process), c.configFile+"\n"+why)
+	}
+	if c.usersLost {
+		add(accessLost, 0, "")
+	}
+	if len(c.unusableLimits) > 0 {
+		add(limitUnusable, int64(len(c.unusableLimits)), c.unusableLimits[0])
 	}
 	if d := c.drift; d != nil {
 		add("config-differs", 0, d.Node+"\n"+d.Difference)

@@ -6,7 +6,8 @@
 //
 // List is a pure function of plain values. Each kind of problem has an ID that stays the same from version to version, and is
 // described in docs/operating.md. A node publishes the problems that only it can detect as health conditions (detect.go). The
-// node that is asked turns conditions into sentences, so that all sentences in a list come from one version.
+// node that is asked turns conditions into sentences, so that all sentences in a list come from one version. It also applies
+// its own barograph.problems.mute.
 //
 // Monitor is the shell around these functions. It reads the parts of a running node, keeps the list up to date, publishes the
 // node's health, and serves the status URLs. It reads metrics through Registry, and only those in watchedMetrics. Its methods

@@ -32,6 +32,7 @@ type Monitor struct {
 
 	phase         atomic.Int32
 	reloadError   atomic.Pointer[string] // nil if the last reload succeeded
+	usersLost     atomic.Bool
 	member        atomic.Pointer[Member] // nil on a standalone node
 	scraper       atomic.Pointer[scrape.Scraper]
 	gateway       atomic.Pointer[push.Gateway]
@@ -80,6 +81,9 @@ func (m *Monitor) SetReloadError(err error) {
 	}
 	m.reloadError.Store(new(err.Error()))
 }
+
+// SetUsersLost records whether the node is open although it has had users, and was not opened on purpose.
+func (m *Monitor) SetUsersLost(lost bool) { m.usersLost.Store(lost) }
 
 // ReloadFailed reports whether the last reload of the configuration failed.
 func (m *Monitor) ReloadFailed() bool { return m.reloadError.Load() != nil }

@@ -32,6 +32,8 @@ type Problem struct {
 	Mend string `json:"mend"`
 	// Command is a shell command that belongs to the last sentence of Mend. It may be empty.
 	Command string `json:"command"`
+	// Muted is set if barograph.problems.mute has the ID. The severity is then Info.
+	Muted bool `json:"muted,omitempty"`
 
 	// about distinguishes problems with the same ID on one node.
 	about string
@@ -112,6 +114,7 @@ var kinds = []kind{
 	{"discovery-not-built", Critical, 0, 0},
 	{"files-damaged", Critical, 0, 0},
 	{"shards-missing", Critical, 0, 0},
+	{accessLost, Critical, 0, 0},
 	{accessDiffers, Critical, soon, 0},
 	{accessWithoutTLS, Critical, 0, 0},
 	{"clock-wrong", Critical, 0, soon},
@@ -132,6 +135,7 @@ var kinds = []kind{
 	{"memory-low", Warning, later, later},
 	{"config-refused", Warning, 0, 0},
 	{"config-differs", Warning, 0, 0},
+	{limitUnusable, Warning, 0, 0},
 	{"target-file-unreadable", Warning, 5 * time.Second, 0},
 	{queryLogFails, Warning, 0, 0},
 	{"duplicate-targets", Warning, 0, 0},
