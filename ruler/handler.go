@@ -14,8 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/scope"
@@ -163,6 +161,8 @@ func ownerOf(req *http.Request) (string, error) {
 	switch own := user.Owner(); {
 	case named == "" || named == own, named == allOwners && own != "" && reads:
 		return own, nil
+	case slices.Contains(user.Owners(), named):
+		return named, nil
 	case own != "":
 		return "", errOtherOwner
 	case !reads && user != nil && !user.Admin:
@@ -185,60 +185,36 @@ func (r *Ruler) serveGroups(w http.ResponseWriter, req *http.Request) {
 	}
 	view, _ := r.opts.Ledger.View()
 	groups, namespace, name := view.Groups, req.PathValue("namespace"), req.PathValue("group")
-	if owner != allOwners {
+	owners := scope.UserOf(req.Context()).Owners()
+	several := len(owners) > 1 && !slices.Contains(owners, owner)
+	if several {
+		groups = ownedBy(view, owners)
+	} else if owner != allOwners {
 		groups = view.Owned(owner)
 	}
 	groups = slices.DeleteFunc(managed(groups, namespace), func(g *ledger.Group) bool { return name != "" && g.Key.Name != name })
-	switch {
-	case namespace != "" && len(groups) == 0:
+	if namespace != "" && len(groups) == 0 {
 		refuse(w, req, ErrNotFound)
-	case name != "":
-		serveYAML(w, written(groups[0]))
-	default:
-		serveYAML(w, byNamespace(groups, owner == allOwners))
+		return
 	}
-}
-
-// byNamespace returns the groups of each namespace, with their modes, and optionally with their owners.
-func byNamespace(groups []*ledger.Group, owners bool) map[string][]*yaml.Node {
-	all := map[string][]*yaml.Node{}
-	for _, g := range groups {
-		n := written(g)
-		prepend := func(key, tag, value string) {
-			n.Content = slices.Insert(n.Content, 0, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, &yaml.Node{Kind: yaml.ScalarNode, Tag: tag, Value: value})
-		}
-		if g.Mode == rules.Partial {
-			prepend(partialParameter, "!!bool", "true")
-		}
-		if g.Mode.IsGlobal() {
-			prepend(globalParameter, "!!bool", "true")
-		}
-		if owners && g.Key.Owner != "" {
-			prepend(ownerParameter, "!!str", g.Key.Owner)
-		}
-		all[g.Key.Namespace] = append(all[g.Key.Namespace], n)
+	if name != "" && len(groups) > 1 {
+		refuse(w, req, &InvalidError{fmt.Errorf("several of the tenants have this group; choose one with the parameter %s", ownerParameter)})
+		return
 	}
-	return all
-}
-
-// written returns a group's text as a node of a YAML document.
-func written(g *ledger.Group) *yaml.Node {
-	var doc yaml.Node
-	if err := yaml.Unmarshal([]byte(g.YAML), &doc); err != nil || len(doc.Content) != 1 {
-		return &yaml.Node{Kind: yaml.ScalarNode, Value: g.YAML} // It was parsed before it was committed.
-	}
-	return doc.Content[0]
-}
-
-func serveYAML(w http.ResponseWriter, v any) {
-	var b bytes.Buffer
-	enc := yaml.NewEncoder(&b)
-	enc.SetIndent(2)
-	if err := enc.Encode(v); err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
+	release, err := r.reserveLargest(req.Context(), groups)
+	defer release()
+	if err != nil {
+		refuse(w, req, err)
 		return
 	}
 	w.Header().Set("Content-Type", "application/yaml")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	_, _ = w.Write(b.Bytes()) // The client has gone.
+	if name != "" {
+		err = sendGroup(w, groups[0])
+	} else {
+		err = sendList(w, groups, owner == allOwners || several)
+	}
+	if err != nil {
+		panic(http.ErrAbortHandler) // The client must not take a part of the list for all of it.
+	}
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alert"
+	"github.com/barograph-db/barograph/ruler/assign"
+	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
 )
 
@@ -56,4 +58,35 @@ rules:
 		require.Len(t, s.Alerts(g.Rules[i].ID), alerts, g.Rules[i].Name)
 	}
 	require.EqualValues(t, size, left)
+}
+
+// exprLimit is an account for uploads that rejects the expression "costly".
+type exprLimit struct{}
+
+func (exprLimit) Take(int64) error { return nil }
+
+func (exprLimit) CheckExpr(expr string) error {
+	if expr == "costly" {
+		return errors.New("too complex")
+	}
+	return nil
+}
+
+func TestMirroredGroupsHaveTheLimitsOfQueries(t *testing.T) {
+	state := ledger.New()
+	r, err := ruler.New(ruler.Options{
+		Self: "n1", Ledger: state, Members: func() []assign.Member { return nil }, Notify: func([]ruler.Notice) {},
+		Propose: func(_ context.Context, command []byte) ([]byte, error) { return state.Apply(command), nil },
+		Query:   func(context.Context, string, int64) (promql.Vector, error) { return nil, nil },
+		Append:  func(context.Context, []ruler.Sample) error { return nil },
+		Account: func(context.Context) (rules.Account, func()) { return exprLimit{}, func() {} },
+	}, ruler.Settings{})
+	require.NoError(t, err)
+	var all []ledger.Source
+	for _, name := range []string{"costly", "cheap"} {
+		all = append(all, ledger.Source{Namespace: "n", Name: name, YAML: "{name: " + name + ", rules: [{record: a, expr: " + name + "}]}"})
+	}
+	require.ErrorContains(t, r.MirrorGroups(t.Context(), all, true), "too complex")
+	require.Len(t, r.Managed(""), 1)
+	require.Equal(t, "cheap", r.Managed("")[0].Key.Name)
 }

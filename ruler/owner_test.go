@@ -78,7 +78,8 @@ func (f *teams) set(owner, name, rules string) {
 }
 
 func (f *teams) status(owner string) ruler.GroupStatus {
-	return f.nodes[len(f.nodes)-1].StatusOf(owner)[0]
+	groups, _ := f.nodes[len(f.nodes)-1].StatusFor(nil, owner, func(int64) error { return nil })
+	return groups[0]
 }
 
 // sentSince returns the distinct label sets of the notices since a time, and requires that none is resolved.

@@ -44,8 +44,8 @@ func (r *Ruler) RestoreGroup(ctx context.Context, s ledger.Source, at int64) (ad
 }
 
 // MirrorGroups stores the groups that the rule API of a primary has, and with prune removes all others of this rule API. It
-// does not validate them again, since the limits of a standby must not cost it rules. If the ledger rejects a group, the
-// others are still stored.
+// only checks their expressions against the limits of queries, since they will be compiled. Other limits of a standby must not
+// cost it rules. If a group is rejected, the others are still stored.
 func (r *Ruler) MirrorGroups(ctx context.Context, all []ledger.Source, prune bool) error {
 	wanted := make(map[rules.Key]bool, len(all))
 	for _, s := range all {
@@ -67,7 +67,11 @@ func (r *Ruler) MirrorGroups(ctx context.Context, all []ledger.Source, prune boo
 		if g := view.Group(key); s.Name == "" || s.YAML == "" || g != nil && g.Origin == ledger.FromAPI && g.Source() == s {
 			continue // Without a name or a text, the command would remove groups.
 		}
-		if err := r.set(ctx, ledger.Set{Source: s}); err != nil {
+		err := r.checkExprs(ctx, s)
+		if err == nil {
+			err = r.set(ctx, ledger.Set{Source: s})
+		}
+		if err != nil {
 			rejected = fmt.Errorf("store rule group %.200q: %w", key, err)
 			if _, ok := errors.AsType[*InvalidError](err); !ok && !needsUpgrade(err) {
 				break
@@ -75,4 +79,22 @@ func (r *Ruler) MirrorGroups(ctx context.Context, all []ledger.Source, prune boo
 		}
 	}
 	return rejected
+}
+
+// checkExprs returns an error if an expression of a group exceeds the limits of queries.
+func (r *Ruler) checkExprs(ctx context.Context, s ledger.Source) error {
+	if r.opts.Account == nil {
+		return nil
+	}
+	g := rules.Outline(s.Namespace, rules.Text{Name: s.Name, YAML: s.YAML}, r.settings.Load().Rules)
+	for i := range g.Rules {
+		account, release := r.opts.Account(ctx)
+		err := account.CheckExpr(g.Rules[i].Query())
+		if release(); passes(err) {
+			return err
+		} else if err != nil {
+			return &InvalidError{err}
+		}
+	}
+	return nil
 }

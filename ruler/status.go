@@ -15,6 +15,8 @@ import (
 type GroupStatus struct {
 	rules.Key
 	Mode rules.Mode
+	// Central is set if a user with a scope sees only some alerts of the group, without their values; see StatusFor.
+	Central bool
 	// Node is the ID of the node that evaluates the group, "" if there is none.
 	Node string
 	// Paused is set if the owner may not run rules, according to this node or to the one that evaluates the group.
@@ -50,10 +52,81 @@ func (r *Ruler) Status() []GroupStatus {
 	return r.status(view.Groups)
 }
 
-// StatusOf returns the groups of one owner, sorted by key.
-func (r *Ruler) StatusOf(owner string) []GroupStatus {
+// The memory for a rule and for an alert in a status, and in the response that is made of it. Their texts are shared.
+const ruleStatusBytes, alertStatusBytes = 600, 400
+
+// StatusFor returns the groups that a user may see, after it has taken their memory. Without a scope, these are the groups of
+// an owner, or all for "". With a scope, they are its own, followed by the central alerts that it may see.
+func (r *Ruler) StatusFor(user *scope.User, owner string, take func(bytes int64) error) ([]GroupStatus, error) {
 	view, _ := r.opts.Ledger.View()
-	return r.status(view.Owned(owner))
+	groups := view.Groups
+	if user.Owner() != "" {
+		groups = ownedBy(view, user.Owners())
+	} else if owner != "" {
+		groups = view.Owned(owner)
+	}
+	bytes := 0
+	for _, g := range groups {
+		bytes += ruleStatusBytes * (1 + len(g.Rules))
+		for _, alerts := range g.Alerts {
+			bytes += alertStatusBytes * len(alerts)
+		}
+	}
+	if err := take(int64(bytes)); err != nil {
+		return nil, err
+	}
+	if user.Owner() == "" {
+		return r.status(groups), nil
+	}
+	central, err := r.centralAlerts(view, user.Scope, take)
+	return append(r.status(groups), central...), err
+}
+
+func ownedBy(view *ledger.View, owners []string) (groups []*ledger.Group) {
+	for _, owner := range owners {
+		groups = append(groups, view.Owned(owner)...)
+	}
+	return groups
+}
+
+// centralAlerts returns the alerts of rules without an owner whose series ALERTS is in a scope. Such rules read all series, so
+// their expressions, templates, annotations, values and errors are left out. So are the paths of their files: groups with the
+// same name appear as one.
+func (r *Ruler) centralAlerts(view *ledger.View, s *scope.Scope, take func(int64) error) ([]GroupStatus, error) {
+	var groups []GroupStatus
+	places := map[string]int{}
+	for _, g := range view.Owned("") {
+		if len(g.Alerts) == 0 {
+			continue
+		}
+		p := r.parse(g)
+		if p.err != nil {
+			continue
+		}
+		for i := range p.group.Rules {
+			rule := &p.group.Rules[i]
+			var visible []*alert.Alert
+			for _, a := range g.Alerts[rule.ID] {
+				if a.State == alert.Inactive || !s.Contains(func(name string) string { return a.SeriesLabel(rule.Labels, name) }) {
+					continue
+				}
+				if err := take(2 * alertStatusBytes); err != nil {
+					return nil, err
+				}
+				visible = append(visible, &alert.Alert{Labels: a.Labels, State: a.State, ActiveAt: a.ActiveAt})
+			}
+			if visible == nil {
+				continue
+			}
+			place, ok := places[g.Key.Name]
+			if !ok {
+				place, places[g.Key.Name] = len(groups), len(groups)
+				groups = append(groups, GroupStatus{Key: rules.Key{Name: g.Key.Name}, Central: true, Interval: p.group.Interval, Began: time.UnixMilli(g.Began)})
+			}
+			groups[place].Rules = append(groups[place].Rules, RuleStatus{Kind: rules.Alerting, Name: rule.Name, For: rule.For, Evaluated: true, Alerts: visible})
+		}
+	}
+	return groups, nil
 }
 
 // Paused returns the keys of the groups that are paused, in order.

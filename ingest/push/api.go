@@ -2,6 +2,7 @@ package push
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,11 +31,14 @@ type apiFamily struct {
 
 // API answers GET /api/v1/metrics of the push port.
 func (g *Gateway) API(w http.ResponseWriter, r *http.Request) {
-	parts, err := g.parts(r.Context(), true)
+	ctx, release := g.accounted(r.Context())
+	defer release()
+	parts, err := g.parts(ctx, true)
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		http.Error(w, err.Error(), g.statusOf(err))
 		return
 	}
+	hurry(w)
 	all := []json.RawMessage{}
 	for _, part := range parts {
 		var some []json.RawMessage
@@ -49,12 +53,12 @@ func (g *Gateway) API(w http.ResponseWriter, r *http.Request) {
 
 // described is a list of the node's groups as JSON.
 func (g *Gateway) described(ctx context.Context) ([]byte, error) {
-	list := []map[string]any{}
+	list := []json.RawMessage{} // The maps of a group take many times as much.
 	var bad error
 	err := g.all(ctx, func(one *group) {
 		entry, err := describeGroup(one)
-		bad = errors.Join(bad, err)
-		list = append(list, entry)
+		text, failed := json.Marshal(entry)
+		list, bad = append(list, text), cmp.Or(bad, err, failed)
 	})
 	if err = errors.Join(err, bad); err != nil {
 		return nil, err

@@ -52,6 +52,20 @@ type browsed struct {
 	Series []seriesSummary `json:"series"`
 }
 
+// size returns the approximate length of the texts in a response.
+func (b *browsed) size() (n int) {
+	for _, g := range b.Groups {
+		n += exposedBytes + 2*len(g.Path)
+	}
+	for _, s := range b.Series {
+		n += exposedBytes + len(s.Help)
+		for name, value := range s.Labels {
+			n += len(name) + len(value)
+		}
+	}
+	return n
+}
+
 type groupSummary struct {
 	Path        string            `json:"path"`
 	Labels      map[string]string `json:"labels"`
@@ -95,7 +109,12 @@ func (b Browser) ServeGroups(w http.ResponseWriter, r *http.Request) {
 		Respond(w, page, "this node belongs to a standby, which accepts no pushes; the region itself lists the groups")
 		return
 	}
-	parts, missing := b.gather(r.Context(), q)
+	ctx, release := b.Gateway.accounted(r.Context())
+	defer release()
+	parts, missing := b.gather(ctx, q)
+	if b.refuse(w, missing) {
+		return
+	}
 	more := false
 	for _, p := range parts {
 		page.Groups, page.Total, more = append(page.Groups, p.Groups...), page.Total+p.Total, more || p.More
@@ -133,7 +152,12 @@ func (b Browser) ServeSeries(w http.ResponseWriter, r *http.Request) {
 		respondError(w, http.StatusBadRequest, "bad_data", err)
 		return
 	}
-	parts, missing := b.gather(r.Context(), browseRequest{Group: []byte(key), Limit: limit})
+	ctx, release := b.Gateway.accounted(r.Context())
+	defer release()
+	parts, missing := b.gather(ctx, browseRequest{Group: []byte(key), Limit: limit})
+	if b.refuse(w, missing) {
+		return
+	}
 	parts = slices.DeleteFunc(parts, func(p browsed) bool { return len(p.Groups) == 0 })
 	switch {
 	case len(parts) > 0:
@@ -147,6 +171,15 @@ func (b Browser) ServeSeries(w http.ResponseWriter, r *http.Request) {
 	default:
 		respondError(w, http.StatusNotFound, "not_found", notFound)
 	}
+}
+
+// refuse responds with an error of gather if this node lacks the memory for the response, and reports whether it has.
+func (b Browser) refuse(w http.ResponseWriter, err error) bool {
+	if hurry(w); !errors.Is(err, errMemory) {
+		return false
+	}
+	respondError(w, b.Gateway.statusOf(err), "unavailable", err)
+	return true
 }
 
 func pageLimit(r *http.Request, missing int) (int, error) {
@@ -173,11 +206,18 @@ func (b Browser) gather(ctx context.Context, q browseRequest) (parts []browsed, 
 	defer cancel()
 	q.Scope = groups.EncodeScope(scope.Of(ctx))
 	own, err := b.Gateway.browse(ctx, q)
-	if err == nil {
+	if errors.Is(err, errMemory) {
+		return nil, err
+	} else if err == nil {
 		parts = []browsed{own}
 	}
 	if b.Cluster != nil {
 		others, othersErr := peers.GatherJSON[browsed](ctx, b.Cluster.peers, browseMethod, q)
+		for i := range others {
+			if err := take(ctx, textCopies*others[i].size()); err != nil {
+				return nil, err
+			}
+		}
 		parts, err = append(parts, others...), errors.Join(err, othersErr)
 	}
 	const incomplete = "some pushed groups may be missing"
@@ -193,6 +233,8 @@ func (b Browser) gather(ctx context.Context, q browseRequest) (parts []browsed, 
 // serveBrowse responds to another node. A node that accepts no pushes yet has no groups.
 func (c *Cluster) serveBrowse(ctx context.Context, q browseRequest) (browsed, error) {
 	if g := c.gateway.Load(); g != nil {
+		ctx, release := g.accounted(ctx)
+		defer release()
 		return g.browse(ctx, q)
 	}
 	return browsed{}, nil
@@ -218,6 +260,7 @@ func (g *Gateway) browse(ctx context.Context, q browseRequest) (res browsed, err
 		key  groups.Group
 		path string
 	}
+	const candidateBytes = 80
 	var candidates []candidate
 	words, utf8Names := strings.Fields(strings.ToLower(q.Search)), g.settings.Load().UTF8Names
 	for _, key := range keys {
@@ -226,6 +269,9 @@ func (g *Gateway) browse(ctx context.Context, q browseRequest) (res browsed, err
 		}
 		res.Total++
 		if path := key.Path(utf8Names); path > q.After {
+			if err := take(ctx, candidateBytes+len(path)); err != nil {
+				return res, err
+			}
 			candidates = append(candidates, candidate{key, path})
 		}
 	}
@@ -235,9 +281,12 @@ func (g *Gateway) browse(ctx context.Context, q browseRequest) (res browsed, err
 			break
 		}
 		res.Total-- // It may be gone, or have series outside the scope.
-		err := g.visit(ctx, c.key, func(one *group) {
+		err = g.visit(ctx, c.key, func(one *group) error {
 			if one.empty() {
-				return
+				return nil
+			}
+			if err := take(ctx, textCopies*(exposedBytes+2*len(c.path))); err != nil {
+				return err
 			}
 			members := one.listedMembers()
 			res.Total++
@@ -245,8 +294,9 @@ func (g *Gateway) browse(ctx context.Context, q browseRequest) (res browsed, err
 				Path: c.path, Labels: maps.Collect(c.key.Labels), LastPush: timeOf(one.pushed), LastFailure: timeOf(one.failed), Series: len(members),
 			})
 			if len(q.Group) > 0 {
-				res.Series = summarizeSeries(members, q.Limit)
+				res.Series, err = summarizeSeries(ctx, members, q.Limit)
 			}
+			return err
 		})
 		if err != nil {
 			return res, err
@@ -278,12 +328,15 @@ func (g *group) listedMembers() []*member {
 }
 
 // summarizeSeries returns the first members by family. Those of one family keep their order, such as that of buckets.
-func summarizeSeries(members []*member, limit int) []seriesSummary {
+func summarizeSeries(ctx context.Context, members []*member, limit int) ([]seriesSummary, error) {
 	slices.SortStableFunc(members, func(a, b *member) int { return cmp.Compare(a.family.name(), b.family.name()) })
 	list := make([]seriesSummary, min(len(members), limit))
 	for i := range list {
 		m := members[i]
 		value, k := m.value, m.family.kind()
+		if err := takeExposed(ctx, members[i:i+1]); err != nil {
+			return nil, err
+		}
 		if m.native != nil {
 			value = m.native.float().Count
 		}
@@ -292,7 +345,7 @@ func summarizeSeries(members []*member, limit int) []seriesSummary {
 		}
 		list[i] = seriesSummary{Labels: labelMap(m.pushed.Labels), Type: strings.ToLower(k.typ.String()), Help: k.help, Value: string(appendValue(nil, value))}
 	}
-	return list
+	return list, nil
 }
 
 func labelMap(ls series.Labels) map[string]string {

@@ -108,6 +108,8 @@ func (g *Gateway) Import(ctx context.Context, c *catalog.Catalog) ([]catalog.Out
 	for i, one := range c.PushedGroups {
 		all[i] = imported{one, &outcomes[i]}
 	}
+	ctx, release := g.accounted(ctx)
+	defer release()
 	g.admit(all, scope.Of(ctx))
 	at, whole := g.now(), len(catalog.MissingShards(c.Snapshots...)) > 0
 	if c.Time != 0 {
@@ -214,7 +216,15 @@ func (g *Gateway) revive(ctx context.Context, one *imported, at int64, whole boo
 	}
 	held := newGroup(one.Key, g.hasher, newView(nil))
 	if held.scope = scope.Of(ctx); held.scope == nil {
-		if held.scope, one.Rejected = g.scopes.decode(list.Scope); one.Rejected != nil {
+		var size int64
+		if held.scope, size, one.Rejected = g.scopes.decodeNew(list.Scope); one.Rejected != nil {
+			return nil
+		}
+		if err := take(ctx, size); err != nil { // Each group may have a scope of its own.
+			if g.opts.Temporary == nil || g.opts.Temporary(err) {
+				return err
+			}
+			one.Rejected = err
 			return nil
 		}
 		if held.scope != nil {

@@ -116,7 +116,7 @@ func (c *Cluster) fetchGroups(ctx context.Context, from placement.NodeID, api bo
 	if err := errors.Join(stream.Send(append([]byte{format}, groups.EncodeScope(scope.Of(ctx))...)), stream.CloseSend()); err != nil {
 		return nil, err
 	}
-	return io.ReadAll(&streamBody{stream: stream})
+	return io.ReadAll(accountedReader{&streamBody{stream: stream}, ctx})
 }
 
 func (c *Cluster) serveGroups(ctx context.Context, _ rpc.Identity, stream rpc.Stream) error {
@@ -132,6 +132,8 @@ func (c *Cluster) serveGroups(ctx context.Context, _ rpc.Identity, stream rpc.St
 	if err != nil {
 		return &rpc.Error{Code: rpc.Invalid, Text: err.Error()}
 	}
+	ctx, release := g.accounted(ctx)
+	defer release()
 	text, err := g.Part(onBehalfOf(ctx, s), len(request) > 0 && request[0] == 1)
 	if err != nil {
 		return err

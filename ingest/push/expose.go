@@ -237,7 +237,8 @@ func appendValue(b []byte, v float64) []byte {
 	return strconv.AppendFloat(b, v, 'g', -1, 64)
 }
 
-// all calls each for all groups in the scope of the context, in their order, held.
+// all calls each for all groups in the scope of the context, in their order, held. It takes the memory for
+// listing their series.
 func (g *Gateway) all(ctx context.Context, each func(*group)) error {
 	s := scope.Of(ctx)
 	g.mu.RLock()
@@ -248,14 +249,21 @@ func (g *Gateway) all(ctx context.Context, each func(*group)) error {
 	}
 	slices.Sort(keys)
 	for _, key := range keys {
-		if err := g.visit(ctx, key, each); err != nil {
+		err := g.visit(ctx, key, func(one *group) error {
+			err := takeExposed(ctx, one.members)
+			if err == nil {
+				each(one)
+			}
+			return err
+		})
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (g *Gateway) visit(ctx context.Context, key groups.Group, each func(*group)) error {
+func (g *Gateway) visit(ctx context.Context, key groups.Group, each func(*group) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -266,18 +274,21 @@ func (g *Gateway) visit(ctx context.Context, key groups.Group, each func(*group)
 	defer g.release(one)
 	defer one.close(one.open())
 	if one.within(scope.Of(ctx)) {
-		each(one)
+		return each(one)
 	}
 	return nil
 }
 
 // Metrics answers GET /metrics of the push port: what was pushed, under the timestamps under which it is stored.
 func (g *Gateway) Metrics(w http.ResponseWriter, r *http.Request) {
-	parts, err := g.parts(r.Context(), false)
+	ctx, release := g.accounted(r.Context())
+	defer release()
+	parts, err := g.parts(ctx, false)
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		http.Error(w, err.Error(), g.statusOf(err))
 		return
 	}
+	hurry(w)
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 	if len(parts) > 1 {
 		parts = [][]byte{merge(parts)}

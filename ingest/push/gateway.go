@@ -48,6 +48,7 @@ func New(opts Options, s Settings) (*Gateway, error) {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
 	g := &Gateway{opts: opts, hasher: ingest.NewHasher(), batcher: batcher{appender: opts.Appender}}
+	g.scopes.limits = opts.RegexLimits
 	g.mu.groups = map[groups.Group]*group{}
 	g.overlaps.single, g.overlaps.shared = map[series.Fingerprint]*group{}, map[series.Fingerprint]*overlap{}
 	g.due.woken = make(chan struct{}, 1)

@@ -41,6 +41,10 @@ type Options struct {
 	Confirm func(context.Context) (ok, reload bool)
 	// Others returns what Part does on the other nodes. Nil: there are none.
 	Others func(ctx context.Context, api bool) ([][]byte, error)
+	// RegexLimits apply to the scopes of groups, which may come from a catalog.
+	RegexLimits series.RegexLimits
+	// Account opens the account for a response that lists groups, or for the scopes of an import. By default there is no limit.
+	Account func(context.Context) Account
 	// MaxBytes bounds what lists take beside Settings.MaxBytes; 0 is none.
 	MaxBytes int
 

@@ -97,34 +97,50 @@ func onBehalfOf(ctx context.Context, s *scope.Scope) context.Context {
 	return scope.WithUser(ctx, &scope.User{Scope: s})
 }
 
-// maxCachedScopes is the number of decoded scopes at which their cache is emptied.
-const maxCachedScopes = 1 << 14
+const (
+	// maxCachedScopeBytes is the memory of decoded scopes at which their cache is emptied.
+	maxCachedScopeBytes = 32 << 20
+	// A decoded scope takes scopeBytes, and scopeGrowth times its encoded size, besides its regular expressions.
+	scopeBytes, scopeGrowth = 1 << 10, 16
+)
 
 // scopes caches decoded scopes, so that groups and forwarded pushes share the compiled regular expressions.
 type scopes struct {
+	limits series.RegexLimits
+
 	mu      sync.Mutex
 	decoded map[string]*scope.Scope
+	bytes   int64
 }
 
 func (c *scopes) decode(encoded []byte) (*scope.Scope, error) {
+	s, _, err := c.decodeNew(encoded)
+	return s, err
+}
+
+// decodeNew also returns the memory of the scope, or 0 if it was in the cache.
+func (c *scopes) decodeNew(encoded []byte) (_ *scope.Scope, bytes int64, _ error) {
 	if len(encoded) == 0 {
-		return nil, nil
+		return nil, 0, nil
 	}
 	c.mu.Lock()
 	s := c.decoded[string(encoded)]
 	c.mu.Unlock()
 	if s != nil {
-		return s, nil
+		return s, 0, nil
 	}
-	s, err := groups.DecodeScope(encoded)
+	budget := series.RegexBudget{Limits: c.limits}
+	s, err := groups.DecodeScopeWithin(encoded, &budget)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
+	bytes = scopeBytes + scopeGrowth*int64(len(encoded)) + budget.Bytes()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.decoded == nil || len(c.decoded) >= maxCachedScopes {
-		c.decoded = map[string]*scope.Scope{}
+	if c.decoded == nil || c.bytes+bytes > maxCachedScopeBytes {
+		c.decoded, c.bytes = map[string]*scope.Scope{}, 0
 	}
 	c.decoded[string(encoded)] = s
-	return s, nil
+	c.bytes += bytes
+	return s, bytes, nil
 }

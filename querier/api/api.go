@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"reflect"
 	"runtime/debug"
 	"time"
 
@@ -189,6 +190,14 @@ func (a *API) inTurn(e endpoint, r request) (response, error) {
 }
 
 func (a *API) respond(w http.ResponseWriter, r *http.Request, ans response) {
+	if _, streams := ans.data.(encoder); !streams {
+		if size := jsonSize(reflect.ValueOf(ans.data)); size > spillBytes { // Any response may have a buffer of that size.
+			if err := querier.AccountOf(r.Context()).Take(marshalCopies*size, "its response"); err != nil {
+				a.respondError(w, r, err)
+				return
+			}
+		}
+	}
 	b := newBody(w, r, http.StatusOK, jsonType)
 	if err := ans.write(b); err != nil {
 		b.discard()

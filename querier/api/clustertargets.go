@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 const (
@@ -85,7 +86,7 @@ func newMetadataRequest(q MetadataQuery) metadataRequest {
 func (m metadataRequest) query() (MetadataQuery, error) {
 	q := MetadataQuery{Metric: m.Metric, Limit: m.Limit, Distinct: m.Distinct}
 	for _, t := range m.Targets {
-		matcher, err := labels.NewMatcher(t.Type, t.Name, t.Value)
+		matcher, err := series.NewMatcher(t.Type, t.Name, t.Value) // The node that asks has checked its limits.
 		if err != nil {
 			return q, err
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage/cardinality"
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Engine is the part of *querier.Engine that the handlers use. It rejects texts that are too long or too deeply nested
@@ -25,6 +26,7 @@ type Engine interface {
 	ParseExpr(ctx context.Context, text string) (parser.Expr, error)
 	ParseSelector(ctx context.Context, text string) ([]*labels.Matcher, error)
 	NewMatcher(ctx context.Context, t labels.MatchType, name, value string) (*labels.Matcher, error)
+	RegexLimits() series.RegexLimits
 
 	Account(ctx context.Context) (context.Context, *querier.Account)
 	Turn(ctx context.Context) (_ context.Context, done func(), err error)

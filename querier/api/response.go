@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -48,7 +49,12 @@ func (a response) write(b *body) error {
 		if err != nil {
 			return fmt.Errorf("encode answer: %w", err)
 		}
-		b.buf = append(b.buf, data...)
+		for piece := range slices.Chunk(data, spillBytes) {
+			if !b.spill() {
+				break
+			}
+			b.buf = append(b.buf, piece...)
+		}
 	}
 	if len(a.warnings) > 0 {
 		warnings, infos := a.warnings.AsStrings(a.query, maxAnnotations, maxAnnotations)

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -15,8 +16,9 @@ import (
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
-// Rules returns the rule groups of an owner, or all groups for "", in the order of the response. It may be nil.
-type Rules func(owner string) []RuleGroup
+// Rules returns the rule groups that the user in ctx may see, in the order of the response, and counts them in the account of
+// ctx. For a user without a scope, owner selects the groups of one owner. It may be nil.
+type Rules func(ctx context.Context, owner string) ([]RuleGroup, error)
 
 // RuleGroup is a group of rules and how its last evaluation went.
 type RuleGroup struct {
@@ -35,6 +37,8 @@ type RuleGroup struct {
 	// Global is set if the group is evaluated over all regions, and PartialResponse if it then accepts missing ones.
 	Global          bool `json:"global,omitempty"`
 	PartialResponse bool `json:"partialResponse,omitempty"`
+	// Central is set for a group without an owner, of which a user with a scope sees only its own alerts.
+	Central bool `json:"central,omitempty"`
 }
 
 // Rule is a recording rule, or an alerting rule if it has an Alerting part.
@@ -73,7 +77,7 @@ type Alert struct {
 	State           string        `json:"state"`
 	ActiveAt        *time.Time    `json:"activeAt,omitempty"`
 	KeepFiringSince *time.Time    `json:"keepFiringSince,omitempty"`
-	// Value in scientific notation, as strconv's 'e' format has it.
+	// Value in scientific notation, as strconv's 'e' format has it. It is empty in a central group.
 	Value string `json:"value"`
 	// Owner of the alert's group. The API sets it in the list of all alerts.
 	Owner string `json:"owner,omitempty"`
@@ -100,20 +104,21 @@ func (a *API) labelSent(r request) (func([]Alert) []Alert, error) {
 	}, nil
 }
 
-// ruleGroups returns the groups that a request may see. A user with a scope sees only its own, whichever owner it asks for.
-func (a *API) ruleGroups(r request) []RuleGroup {
+// ruleGroups returns the groups that a request may see. A user with a scope learns no nodes, and sees owners only if it reads
+// several tenants.
+func (a *API) ruleGroups(r request) ([]RuleGroup, error) {
 	if a.opts.Rules == nil {
-		return nil
+		return nil, nil
 	}
-	own := scope.UserOf(r.Context()).Owner()
-	if own == "" {
-		return a.opts.Rules(r.value("owner"))
+	groups, err := a.opts.Rules(r.Context(), r.value("owner"))
+	if owners := scope.UserOf(r.Context()).Owners(); owners != nil {
+		for i := range groups {
+			if groups[i].Node = ""; len(owners) == 1 {
+				groups[i].Owner = ""
+			}
+		}
 	}
-	groups := slices.Clone(a.opts.Rules(own))
-	for i := range groups {
-		groups[i].Node, groups[i].Owner = "", ""
-	}
-	return groups
+	return groups, err
 }
 
 func (a *API) alerts(r request) (response, error) {
@@ -121,8 +126,12 @@ func (a *API) alerts(r request) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
+	groups, err := a.ruleGroups(r)
+	if err != nil {
+		return response{}, err
+	}
 	active := []Alert{}
-	for _, g := range a.ruleGroups(r) {
+	for _, g := range groups {
 		for _, rule := range g.Rules {
 			if rule.Alerting == nil {
 				continue
@@ -254,7 +263,11 @@ func (a *API) rules(r request) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	groups, next, err := f.page(a.ruleGroups(r))
+	all, err := a.ruleGroups(r)
+	if err != nil {
+		return response{}, err
+	}
+	groups, next, err := f.page(all)
 	if err != nil {
 		return response{}, err
 	}

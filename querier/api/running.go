@@ -65,10 +65,11 @@ func (a *API) running(ctx context.Context) ([]RunningQuery, error) {
 	if scope.Of(ctx) == nil {
 		return all, err
 	}
-	user := querier.UserName(scope.UserOf(ctx))
+	user := scope.UserOf(ctx)
+	names := append(user.Owners(), querier.UserName(user))
 	var own []RunningQuery
 	for _, q := range all {
-		if q.User == user && user != "" {
+		if q.User != "" && slices.Contains(names, q.User) {
 			q.Node, q.Client, q.For = "", "", ""
 			own = append(own, q)
 		}

@@ -219,7 +219,7 @@ func scraped(opts *api.Options) {
 	opts.Alertmanagers = func() (active, dropped []string) {
 		return []string{"http://am:9093/api/v2/alerts"}, []string{"http://old:9093/api/v2/alerts"}
 	}
-	opts.Rules = func(string) []api.RuleGroup {
+	opts.Rules = func(context.Context, string) ([]api.RuleGroup, error) {
 		alert := api.Alert{
 			Labels: labels.FromStrings("alertname", "Down", "severity", "page"), Annotations: labels.FromStrings("summary", "it's <down>"),
 			State: "firing", ActiveAt: &at, Value: "1e+00",
@@ -237,6 +237,6 @@ func scraped(opts *api.Options) {
 			},
 			{Name: "second", File: "/etc/rules/b.yml", Rules: []api.Rule{{Name: "Quiet", Query: "vector(1)", Health: "unknown", Alerting: &api.Alerting{State: "inactive"}}}},
 			{Name: "third", File: "/etc/rules/b.yml", Rules: []api.Rule{{Name: "job:up:sum", Query: "up", Health: "ok"}}},
-		}
+		}, nil
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/grafana/regexp"
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Status has information about the node. Each part may be left out.
@@ -178,7 +180,11 @@ func (a *API) selfMetrics(r request) (response, error) {
 		if len(pattern) > maxPattern {
 			return response{}, failf(badData, "invalid metric_name_pattern: longer than %d bytes", maxPattern)
 		}
-		var err error
+		budget := series.RegexBudget{Limits: a.opts.Engine.RegexLimits()}
+		err := budget.Spend(pattern)
+		if err != nil {
+			return response{}, failf(badData, "invalid metric_name_pattern: %w", err)
+		}
 		if wanted, err = regexp.Compile("^(?:" + pattern + ")$"); err != nil {
 			return response{}, failf(badData, "invalid metric_name_pattern: %w", err)
 		}

@@ -1,6 +1,8 @@
 package alert
 
 import (
+	"cmp"
+
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 )
@@ -37,6 +39,17 @@ func Samples(name string, rule labels.Labels, alerts []*Alert) []Sample {
 		out = append(out, Sample{Labels: b.Labels(), Value: 1}, since)
 	}
 	return out
+}
+
+// SeriesLabel returns a label of the alert's series ALERTS, given the labels of its rule.
+func (a *Alert) SeriesLabel(rule labels.Labels, name string) string {
+	switch name {
+	case model.MetricNameLabel:
+		return SeriesName
+	case stateLabel:
+		return a.State.String()
+	}
+	return cmp.Or(a.Labels.Get(name), rule.Get(name))
 }
 
 // ForLabels returns the labels of the series ALERTS_FOR_STATE of an alert of a rule.

@@ -38,7 +38,7 @@ const (
 func Single(data []byte, o Options) (Text, error) {
 	o.EnsureDefaults()
 	account := o.Account
-	if err := account.Take(textCopies*int64(len(data)) + nodeBytes*maxNodes(data)); err != nil {
+	if err := account.Take(ParsedBytes(data)); err != nil {
 		return Text{}, err
 	}
 	file, doc, err := openSingle(data, o)
@@ -103,6 +103,9 @@ func Alert(raw rulefmt.Rule, o Options) (*Rule, error) {
 	}
 	return &g.Rules[0], nil
 }
+
+// ParsedBytes returns the most memory that parsing and printing a YAML text takes, without its aliases.
+func ParsedBytes(data []byte) int64 { return textCopies*int64(len(data)) + nodeBytes*maxNodes(data) }
 
 // maxNodes returns an upper limit for the number of nodes in a YAML text, from the characters that may begin one.
 func maxNodes(data []byte) (n int64) {

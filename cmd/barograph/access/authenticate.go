@@ -3,6 +3,7 @@ package access
 import (
 	"crypto/tls"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -88,27 +89,56 @@ func (u *Users) ofCertificate(state *tls.ConnectionState) (*account, *refusal) {
 	return found, nil
 }
 
-// chooseTenant returns the user as whom an account acts in a request.
-func (u *Users) chooseTenant(a *account, r *http.Request) (*scope.User, *refusal) {
+// chooseTenant returns the user as whom an account acts in a request. Only a request that reads may name several tenants.
+func (u *Users) chooseTenant(a *account, r *http.Request, reads bool) (*scope.User, *refusal) {
 	if u.tenantLabel == "" {
 		return a.user, nil
 	}
 	values := r.Header[tenantHeader]
 	switch {
-	case len(values) > 1 || len(values) == 1 && strings.Contains(values[0], "|"):
-		return nil, refuse(noTenant, "X-Scope-OrgID must name exactly one tenant")
+	case len(values) > 1:
+		return nil, refuse(noTenant, "the request has more than one X-Scope-OrgID header")
+	case len(values) == 1 && strings.Contains(values[0], scope.TenantSeparator):
+		if !reads {
+			return nil, refuse(noTenant, "X-Scope-OrgID must name exactly one tenant, except in requests that only read")
+		}
+		return u.ofTenants(a, values[0])
 	case len(values) == 1 && values[0] != "":
-		if user := a.byTenant[values[0]]; user != nil {
-			return user, nil
-		}
-		if a.user != nil && a.user.Scope.Labels().Get(u.tenantLabel) == values[0] {
-			return a.user, nil
-		}
-		return nil, a.deny(wrongTenant, fmt.Sprintf("may not use the tenant %.150q of the header X-Scope-OrgID", values[0]))
+		return u.ofTenant(a, values[0])
 	case a.user != nil:
 		return a.user, nil
 	case len(a.tenants) == 1:
 		return a.byTenant[a.tenants[0]], nil
 	}
 	return nil, refuse(noTenant, fmt.Sprintf("user %q has several tenants; choose one with the header X-Scope-OrgID", a.name))
+}
+
+func (u *Users) ofTenant(a *account, tenant string) (*scope.User, *refusal) {
+	if user := a.byTenant[tenant]; user != nil {
+		return user, nil
+	}
+	if a.user != nil && a.user.Scope.Labels().Get(u.tenantLabel) == tenant {
+		return a.user, nil
+	}
+	return nil, a.deny(wrongTenant, fmt.Sprintf("may not use the tenant %.150q of the header X-Scope-OrgID", tenant))
+}
+
+// ofTenants returns a user who reads all tenants of a header such as a|b.
+func (u *Users) ofTenants(a *account, header string) (user *scope.User, refused *refusal) {
+	named := map[string]bool{}
+	for tenant := range strings.SplitSeq(header, scope.TenantSeparator) {
+		if tenant == "" {
+			return nil, refuse(noTenant, "X-Scope-OrgID has an empty tenant")
+		}
+		if user, refused = u.ofTenant(a, tenant); refused != nil {
+			return nil, refused
+		}
+		named[tenant] = true
+	}
+	if len(named) == 1 {
+		return user, nil
+	}
+	tenants, several := slices.Sorted(maps.Keys(named)), *user
+	several.Tenant, several.Scope = strings.Join(tenants, scope.TenantSeparator), a.scopeOfTenants(tenants)
+	return &several, nil
 }

@@ -98,7 +98,7 @@ func (g *Guard) authorize(users *Users, route *Route, r *http.Request) (*account
 	if a == nil {
 		return nil, nil, refuse(noCredentials, "authentication is required")
 	}
-	user, refused := users.chooseTenant(a, r)
+	user, refused := users.chooseTenant(a, r, route.Effect == Reads && route.Roles&Read != 0)
 	if refused == nil {
 		g.opts.Identified(r.Context(), user)
 	} else {

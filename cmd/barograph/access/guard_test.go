@@ -145,6 +145,7 @@ func TestTenants(t *testing.T) {
 	users := listOf(
 		user("one", "roles: [read], tenants: [x]"),
 		user("two", "roles: [read], tenants: [x, y], scope: {labels: {team: a}}"),
+		user("three", "roles: [admin], tenants: [x, y, a.b]"),
 		user("fixed", "roles: [read], scope: {labels: {org: x}}"),
 		user("all", "roles: [read]"))
 	g := newGuard(mustLoad(t, "tenant_label: org\nanonymous: {roles: [read], tenants: [public]}\n"+users))
@@ -154,7 +155,14 @@ func TestTenants(t *testing.T) {
 		as("one", h, "y"):         "403",
 		as("two"):                 "400",
 		as("two", h, "y"):         `two{org="y", team="a"}`,
-		as("two", h, "x|y"):       "400",
+		as("two", h, "y|x|y"):     `two{team="a", org=~"x|y"}`,
+		as("two", h, "x|x"):       `two{org="x", team="a"}`,
+		as("two", h, "x|z"):       "403",
+		as("two", h, "x|"):        "400",
+		as("three", h, "a.b|x"):   `three{org=~"a\\.b|x"}`,
+		as("fixed", h, "x|y"):     "403",
+		as("all", h, "x|y"):       "403",
+		as("all", h, "|"):         "400",
 		as("two", h, "x", h, "y"): "400",
 		as("fixed", h, "x"):       `fixed{org="x"}`,
 		as("fixed", h, "y"):       "403",
@@ -164,6 +172,15 @@ func TestTenants(t *testing.T) {
 		request(h, "x"):           "401",
 	} {
 		require.Equal(t, want, outcome(g, r), r.Header)
+	}
+	for _, route := range Routes() {
+		if route.Scoped && route.Roles != Public {
+			want := http.StatusBadRequest
+			if route.Roles&Read != 0 {
+				want = http.StatusOK
+			}
+			require.Equal(t, want, call(g, route.Port, route.Pattern, as("three", h, "x|y")).Code, route.Pattern)
+		}
 	}
 	g.Set(mustLoad(t, listOf(user("all", "roles: [read]"))))
 	require.Equal(t, "all{}", outcome(g, as("all", h, "x|y")), "the header has no effect without tenant_label")

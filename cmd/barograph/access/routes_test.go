@@ -43,7 +43,7 @@ explain their status only to users with the role 'read' and no scope. Importing 
 
 | Status | Reason |
 |---|---|
-| 400 | The user has several tenants, and 'X-Scope-OrgID' does not choose one of them. |
+| 400 | The user has several tenants, and 'X-Scope-OrgID' does not choose one of them. Only routes for the role 'read' accept several. |
 | 401 | The credentials are wrong, or there are none and the anonymous user may not use the route. |
 | 403 | The user lacks the role, has a scope that the route does not support, or may not use the tenant. |
 | 503 | Too many passwords are waiting to be checked, or the keys of the identity provider are unavailable. Users with a scope also get 503 until all nodes of the cluster have been upgraded to support scopes. |

@@ -85,7 +85,7 @@ func (u *Users) status(a *account, r *http.Request) (userStatus, *scope.Scope) {
 	}
 	s := userStatus{Enabled: true, Name: a.name, Roles: a.roles.Names(), Tenants: a.tenants, Limits: a.limits}
 	reach := a.reach
-	if user, refused := u.chooseTenant(a, r); refused == nil {
+	if user, refused := u.chooseTenant(a, r, true); refused == nil {
 		reach, s.Tenant = user.Scope, user.Tenant
 	}
 	if reach != nil {

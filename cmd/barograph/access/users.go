@@ -54,6 +54,8 @@ type account struct {
 	user     *scope.User
 	tenants  []string
 	byTenant map[string]*scope.User
+	// scopeOfTenants returns the scope of some tenants together. It is nil if there are none.
+	scopeOfTenants func(tenants []string) *scope.Scope
 	// reach has all series that the account can see, with any of its tenants. It is nil if that is not restricted.
 	reach *scope.Scope
 }
@@ -254,18 +256,20 @@ func (u *Users) newAccount(name string, r *Rights, reserved []string) (*account,
 		return a, err
 	}
 	a.byTenant = make(map[string]*scope.User, len(r.Tenants))
-	quoted := make([]string, len(r.Tenants))
-	for i, t := range r.Tenants {
+	for _, t := range r.Tenants {
 		if a.byTenant[t], err = newUser(t, labels.NewBuilder(forced).Set(u.tenantLabel, t).Labels()); err != nil {
 			return nil, err
 		}
-		quoted[i] = regexp.QuoteMeta(t)
 	}
-	anyTenant, err := labels.NewMatcher(labels.MatchRegexp, u.tenantLabel, strings.Join(quoted, "|"))
-	if err != nil {
-		return nil, fmt.Errorf("tenants: %w", err)
+	a.scopeOfTenants = func(tenants []string) *scope.Scope {
+		quoted := make([]string, len(tenants))
+		for i, t := range tenants {
+			quoted[i] = regexp.QuoteMeta(t)
+		}
+		anyTenant := labels.MustNewMatcher(labels.MatchRegexp, u.tenantLabel, strings.Join(quoted, "|")) // Quoted text always compiles.
+		return scope.New(forced, append([]*labels.Matcher{anyTenant}, matchers...))
 	}
-	a.reach = scope.New(forced, append([]*labels.Matcher{anyTenant}, matchers...))
+	a.reach = a.scopeOfTenants(r.Tenants)
 	return a, nil
 }
 

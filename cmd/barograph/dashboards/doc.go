@@ -5,8 +5,9 @@
 //	barograph.ui.dashboards ─┘
 //
 // Every request lists the folder again, so changes take effect without a reload. A file is only parsed again if it has
-// changed, and only its summary stays in memory. A file that cannot be used is reported with the cause, and does not
-// affect the others. A dashboard in the folder replaces a shipped one with the same UID.
+// changed, and only its summary stays in memory, except for the last large one that was requested. A file that cannot be
+// used is reported with the cause, and does not affect the others. A dashboard in the folder replaces
+// a shipped one with the same UID.
 //
-// A Library is safe for concurrent use.
+// A Library is safe for concurrent use. It builds one response at a time, and reserves its memory while it is sent.
 package dashboards

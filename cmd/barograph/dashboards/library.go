@@ -1,7 +1,9 @@
 package dashboards
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -10,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/barograph-db/barograph/docs/grafana"
@@ -22,9 +23,19 @@ type Library struct {
 	// optional, and must be set before the first request.
 	ScrapeInterval func() time.Duration
 
+	// Reserve takes the memory of a response until release is called. It is optional, and must be set before the first request.
+	Reserve func(ctx context.Context, bytes int64) (release func(), err error)
+
 	folder  func() string
 	shipped func() map[string]shippedFile // By UID.
-	last    atomic.Pointer[scan]
+	// building has an element while a response is built, since parsing a file takes a multiple of its size. It guards the fields below.
+	building chan struct{}
+	last     *scan
+	// large is the response for the last large file that was requested. All its readers share it.
+	large struct {
+		of   fs.FileInfo
+		body []byte
+	}
 }
 
 type shippedFile struct {
@@ -34,9 +45,7 @@ type shippedFile struct {
 
 // New returns a Library. It calls folder for every request; an empty result means that there is no folder.
 func New(folder func() string) *Library {
-	l := &Library{folder: folder, shipped: sync.OnceValue(readShipped)}
-	l.last.Store(&scan{})
-	return l
+	return &Library{folder: folder, shipped: sync.OnceValue(readShipped), building: make(chan struct{}, 1), last: &scan{}}
 }
 
 // readShipped panics if an embedded file is invalid, which the tests rule out.
@@ -61,15 +70,10 @@ func readShipped() map[string]shippedFile {
 	return all
 }
 
-func (l *Library) scan() *scan {
-	s := scanFolder(l.folder(), l.last.Load().files)
-	l.last.Store(s)
-	return s
-}
-
 // List serves GET /api/v1/dashboards: the dashboards sorted by title, and the files that cannot be used.
-func (l *Library) List(w http.ResponseWriter, _ *http.Request) {
-	s := l.scan()
+func (l *Library) List(w http.ResponseWriter, r *http.Request) { l.serve(w, r, l.list) }
+
+func (l *Library) list(s *scan) ([]byte, error) {
 	all := slices.Collect(maps.Values(s.byUID))
 	for uid, f := range l.shipped() {
 		if _, replaced := s.byUID[uid]; !replaced {
@@ -83,38 +87,87 @@ func (l *Library) List(w http.ResponseWriter, _ *http.Request) {
 	if l.ScrapeInterval != nil {
 		data["scrapeIntervalSeconds"] = l.ScrapeInterval().Seconds()
 	}
-	respond(w, data)
+	return success(data), nil
 }
 
 // Get serves GET /api/v1/dashboards/{uid}: the dashboard's JSON model, without any wrapper that its file has.
 func (l *Library) Get(w http.ResponseWriter, r *http.Request) {
-	uid, s := r.PathValue("uid"), l.scan()
+	l.serve(w, r, func(s *scan) ([]byte, error) { return l.get(s, r.PathValue("uid")) })
+}
+
+// largeBytes is the size from which it is worth keeping a response.
+const largeBytes = 1 << 20
+
+func (l *Library) get(s *scan, uid string) ([]byte, error) {
 	if found, ok := s.byUID[uid]; ok {
-		_, body, err := s.read(found.File)
-		if err != nil { // The file has changed since the scan.
-			notFound(w, fmt.Sprintf("read %s: %s", found.File, newProblem(found.File, err).Error))
-			return
+		info := s.files[found.File].info // A scan keeps it for as long as the file is unchanged.
+		if info == l.large.of {
+			return l.large.body, nil
 		}
-		respond(w, body)
-		return
+		_, model, err := s.read(found.File)
+		if err != nil { // The file has changed since the scan.
+			return nil, fmt.Errorf("read %s: %s", found.File, newProblem(found.File, err).Error)
+		}
+		body := success(model)
+		if len(body) >= largeBytes {
+			l.large.of, l.large.body = info, body
+		}
+		return body, nil
 	}
 	if f, ok := l.shipped()[uid]; ok {
-		respond(w, f.body)
+		return success(f.body), nil
+	}
+	return nil, fmt.Errorf("there is no dashboard with the UID %.200q", uid)
+}
+
+// sendTimeout is how long a client may take to receive a response, which holds memory until then.
+const sendTimeout = 2 * time.Minute
+
+// serve responds with what find returns for the current folder, or with its error as "not found".
+func (l *Library) serve(w http.ResponseWriter, r *http.Request, find func(*scan) ([]byte, error)) {
+	select {
+	case l.building <- struct{}{}:
+	case <-r.Context().Done():
 		return
 	}
-	notFound(w, fmt.Sprintf("there is no dashboard with the UID %q", uid))
-}
-
-func respond(w http.ResponseWriter, data any) {
-	write(w, http.StatusOK, map[string]any{"status": "success", "data": data})
-}
-
-func notFound(w http.ResponseWriter, reason string) {
-	write(w, http.StatusNotFound, map[string]any{"status": "error", "errorType": "not_found", "error": reason})
-}
-
-func write(w http.ResponseWriter, status int, body map[string]any) {
+	status, body, release := l.build(r.Context(), find)
+	defer release()
 	w.Header().Set("Content-Type", "application/json")
+	if status == http.StatusTooManyRequests {
+		w.Header().Set("Retry-After", "1")
+	}
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(sendTimeout)) // Not all writers support deadlines.
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) // The client may be gone.
+	_, _ = w.Write(body) // The client may be gone.
+}
+
+// build returns a response, whose memory is reserved until release is called. It lets the next request build its own.
+func (l *Library) build(ctx context.Context, find func(*scan) ([]byte, error)) (status int, body []byte, release func()) {
+	defer func() { <-l.building }()
+	l.last = scanFolder(l.folder(), l.last.files)
+	body, err := find(l.last)
+	if err != nil {
+		return http.StatusNotFound, failure("not_found", err), func() {}
+	}
+	release = func() {}
+	if l.Reserve != nil {
+		if release, err = l.Reserve(ctx, int64(cap(body))); err != nil {
+			return http.StatusTooManyRequests, failure("unavailable", err), func() {}
+		}
+	}
+	return http.StatusOK, body, release
+}
+
+func success(data any) []byte { return encode(map[string]any{"status": "success", "data": data}) }
+
+func failure(errorType string, err error) []byte {
+	return encode(map[string]any{"status": "error", "errorType": errorType, "error": err.Error()})
+}
+
+func encode(envelope map[string]any) []byte {
+	var b bytes.Buffer
+	enc := json.NewEncoder(&b)
+	enc.SetEscapeHTML(false) // That could make a dashboard six times as large.
+	_ = enc.Encode(envelope) // It has only texts, numbers and JSON that was parsed before.
+	return b.Bytes()
 }

@@ -1,7 +1,9 @@
 package dashboards
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -25,7 +27,7 @@ type listing struct {
 func list(t *testing.T, l *Library) listing {
 	t.Helper()
 	w := httptest.NewRecorder()
-	l.List(w, nil)
+	l.List(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil))
 	var response struct{ Data listing }
 	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &response))
 	return response.Data
@@ -164,4 +166,34 @@ func TestTooManyFiles(t *testing.T) {
 	all := list(t, l)
 	require.Len(t, all.fromFolder(), maxFiles)
 	require.Equal(t, []problem{{".", "the folder has more than 1000 JSON files; the rest are ignored"}}, all.Errors)
+}
+
+func TestResponsesReserveTheirMemory(t *testing.T) {
+	large := `{"uid": "large", "panels": ["` + strings.Repeat("x", 100_000) + `"]}`
+	l, _ := folderWith(t, map[string]string{"large.json": large, "shop.json": shop})
+	held := int64(0)
+	l.Reserve = func(_ context.Context, bytes int64) (func(), error) {
+		if bytes > 50_000 {
+			return nil, errors.New("the account is full")
+		}
+		held += bytes
+		return func() { held -= bytes }, nil
+	}
+	for uid, want := range map[string]int{"large": http.StatusTooManyRequests, "shop": http.StatusOK} {
+		status, _ := get(t, l, uid)
+		require.Equal(t, want, status)
+		require.Zero(t, held)
+	}
+}
+
+func TestLargeResponseFollowsItsFile(t *testing.T) {
+	l, dir := folderWith(t, nil)
+	for _, extra := range []int{0, 1} {
+		model := `{"uid":"large","panels":["` + strings.Repeat("x", largeBytes+extra) + `"]}`
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "large.json"), []byte(model), 0o644))
+		for range 2 {
+			_, got := get(t, l, "large")
+			require.Len(t, got, len(model))
+		}
+	}
 }

@@ -17,12 +17,17 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/bundle"
+	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // expansiveCase is a named request, which is made only when it is sent.
@@ -37,12 +42,13 @@ type hostileRequest struct {
 	contentType, encoding string
 	body                  []byte
 	watched               bool // see maxWatchedGrowth
+	crowd                 int  // how many clients send it at once; 0 is one
 }
 
-// expansiveRequests returns the requests for each path that a node serves. The entry is nil if the endpoint takes no input, or
-// only flags, numbers and names that it looks up. Endpoints with the same handler share its requests out among them.
+// expansiveRequests returns the requests for each path that takes input. Endpoints with the same handler share its requests out
+// among them.
 func expansiveRequests(g generator) map[string][]expansiveCase {
-	table := map[string][]expansiveCase{
+	return map[string][]expansiveCase{
 		"/api/v1/write":             g.remoteWrite1(),
 		"/api/v1/push":              g.remoteWrite2(),
 		"/api/v1/receive":           g.compressionBombs("application/x-protobuf", "snappy", "zstd"),
@@ -84,6 +90,8 @@ func expansiveRequests(g generator) map[string][]expansiveCase {
 			{"empty entries", func() hostileRequest {
 				return plainBody(string((&catalog.Catalog{Metadata: make([]frame.Metadata, 500_000)}).Encode()))
 			}},
+			{"large scopes", func() hostileRequest { return catalogWithScopes(10, strings.Repeat("(a{1000})", 3000)) }},
+			{"many scopes", func() hostileRequest { return catalogWithScopes(200, strings.Repeat("[a-y]{1000}", 4)) }},
 			{"large rule group", func() hostileRequest {
 				return plainBody(string((&catalog.Catalog{RuleGroups: []catalog.RuleGroup{{Namespace: "n", Name: "g", Definition: strings.Repeat("- {}\n", 200_000)}}}).Encode()))
 			}},
@@ -100,10 +108,18 @@ func expansiveRequests(g generator) map[string][]expansiveCase {
 		}}},
 		"/debug/pprof/symbol": {{"addresses", func() hostileRequest { return plainBody(strings.Repeat(codeAddress()+"+", 200_000)) }}},
 	}
-	for path := range strings.FieldsSeq(withoutInput) {
-		table[path] = nil
+}
+
+// catalogWithScopes returns a request with pushed groups, each with a scope of its own that ends with a regular expression.
+func catalogWithScopes(n int, regex string) hostileRequest {
+	var c catalog.Catalog
+	for i := range n {
+		key := groups.Of(map[string]string{"job": fmt.Sprint("scoped", i)})
+		encoded := fields.AppendText(fields.AppendText([]byte{0, byte(labels.MatchRegexp)}, "a"), fmt.Sprint(i, regex))
+		list := groups.List{Scope: encoded, Common: series.Labels(key), Stay: []series.Fingerprint{0}}
+		c.PushedGroups = append(c.PushedGroups, catalog.PushedGroup{Key: key, List: list.Append(nil)})
 	}
-	return table
+	return plainBody(string(c.Encode()))
 }
 
 // bundleOf returns a request with a bundle that has some content.
@@ -111,19 +127,69 @@ func bundleOf(content []byte) hostileRequest {
 	return hostileRequest{contentType: bulk.ContentType, body: zstd.EncodeTo([]byte("BGB\x01"), content)}
 }
 
-const withoutInput = `
-	/-/healthy /-/ready /-/reload /-/quit /health /ready /metrics /api/v1/metrics /api/v1/status /api/v1/openapi.yaml
-	/debug/pprof/ /debug/pprof/cmdline /debug/pprof/profile /debug/pprof/trace
-	/api/v1/targets /api/v1/scrape_pools /api/v1/scrape_pools/config /api/v1/alerts /api/v1/alertmanagers /api/v1/features
-	/api/v1/notifications /api/v1/notifications/live
-	/api/v1/status/config /api/v1/status/flags /api/v1/status/runtimeinfo /api/v1/status/buildinfo /api/v1/status/tsdb/blocks
-	/login /api/v1/status/user /api/v1/status/walreplay /api/v1/status/active_queries /api/v1/status/nodes /api/v1/status/problems
-	/api/v1/status/remote_write /api/v1/status/overview /api/v1/status/replication /api/v1/dashboards /api/v1/dashboards/{uid}
-	/api/v1/admin/tsdb/clean_tombstones /api/v1/admin/tsdb/snapshot /api/v1/admin/storage/flush /api/v1/admin/storage/seal
+// commandRequests returns a request for each path that takes only flags and names.
+func commandRequests() map[string][]expansiveCase {
+	const commands = `
+	/-/reload /api/v1/admin/tsdb/clean_tombstones /api/v1/admin/tsdb/snapshot /api/v1/admin/storage/flush /api/v1/admin/storage/seal
 	/api/v1/admin/storage/downsample /api/v1/admin/backup /api/v1/admin/queries/end
-	/api/v1/cluster/status /api/v1/cluster/drain /api/v1/cluster/remove /api/v1/cluster/recover /api/v1/cluster/regroup
-	/api/v1/cluster/regroup/pause /api/v1/cluster/promote /api/v1/cluster/demote
-	/config/v1/rules /config/v1/rules/{namespace}/{group}`
+	/api/v1/cluster/drain /api/v1/cluster/remove /api/v1/cluster/recover /api/v1/cluster/regroup /api/v1/cluster/regroup/pause
+	/api/v1/cluster/promote /api/v1/cluster/demote`
+	table := map[string][]expansiveCase{}
+	for path := range strings.FieldsSeq(commands) {
+		table[path] = []expansiveCase{{"many parameters", func() hostileRequest {
+			long := strings.Repeat("x", 100_000)
+			return hostileRequest{contentType: "application/x-www-form-urlencoded", body: []byte("node=" + long + "&id=" + long + sequence("&p%d=", 9000))}
+		}}}
+	}
+	return table
+}
+
+// onPushPort begins the keys for the push port's own routes.
+const onPushPort = "push:"
+
+// crowdedReads returns the paths that many clients read at once, while the node holds what holdMuch gives it.
+func crowdedReads() map[string][]expansiveCase {
+	targets := map[string]string{ // by path, if they differ from it
+		"/api/v1/dashboards/{uid}":             "/api/v1/dashboards/large",
+		"/config/v1/rules/{namespace}":         "/config/v1/rules/large0",
+		"/config/v1/rules/{namespace}/{group}": "/config/v1/rules/large0/g0",
+		"/api/v1/pushed_groups/series":         "?path=job/large0",
+		"/api/v1/scrape_pools/config":          "?scrapePool=pool",
+		"/debug/pprof/profile":                 "?seconds=1",
+		"/debug/pprof/trace":                   "?seconds=0.01",
+		onPushPort + "/{$}":                    "/",
+	}
+	for path := range strings.FieldsSeq(`
+		/-/healthy /-/ready /health /ready /metrics /login /api/v1/openapi.yaml /debug/pprof/ /debug/pprof/cmdline
+		/api/v1/targets /api/v1/scrape_pools /api/v1/rules /api/v1/alerts /api/v1/alertmanagers /config/v1/rules /api/v1/pushed_groups
+		/api/v1/features /api/v1/notifications /api/v1/notifications/live /api/v1/dashboards /api/v1/cluster/status
+		/api/v1/status/config /api/v1/status/flags /api/v1/status/runtimeinfo /api/v1/status/buildinfo /api/v1/status/tsdb/blocks
+		/api/v1/status/user /api/v1/status/walreplay /api/v1/status/active_queries /api/v1/status/nodes /api/v1/status/problems
+		/api/v1/status/remote_write /api/v1/status/overview /api/v1/status/replication
+		push:/-/healthy push:/-/ready push:/metrics push:/api/v1/metrics push:/api/v1/status`) {
+		targets[path] = ""
+	}
+	table := map[string][]expansiveCase{}
+	for key, target := range targets {
+		path, query, _ := strings.Cut(target, "?")
+		table[key] = []expansiveCase{{"many readers", func() hostileRequest {
+			return hostileRequest{method: http.MethodGet, path: path, query: query, crowd: 30}
+		}}}
+	}
+	return table
+}
+
+// holdMuch gives a node a dashboard, rules and pushed groups of some megabytes each.
+func (r smallNode) holdMuch() {
+	put(r.t, r.cfg, "large.json", `{"uid": "large", "panels": [`+strings.Repeat(`"`+longValue+`",`, 700)+"1]}")
+	for i := range 8 {
+		rule := "- {alert: A, expr: none, annotations: {a: " + strings.Repeat(longValue, 8) + "}}\n"
+		resp, text := r.do(http.MethodPost, fmt.Sprint("/config/v1/rules/large", i/2), fmt.Sprintf("name: g%d\ninterval: 1d\nrules:\n%s", i, strings.Repeat(rule, 9)))
+		require.Equal(r.t, http.StatusAccepted, resp.StatusCode, text)
+		resp, text = r.do(http.MethodPut, fmt.Sprint("/metrics/job/large", i), sequence("large{a=\"%d"+longValue+"\"} 1\n", 45))
+		require.Equal(r.t, http.StatusOK, resp.StatusCode, text)
+	}
+}
 
 // generator makes requests of random sizes just below the limit of a decompressed body.
 type generator struct {
@@ -444,9 +510,15 @@ func (g generator) rangeQueries() []expansiveCase {
 }
 
 func (g generator) backtests() (cases []expansiveCase) {
+	long := `{{ $a := printf "%999s" "" }}{{ $b := print` + strings.Repeat(" $a", 500) + " }}"
+	manySeries := url.QueryEscape(`count_over_time(count_values("v", vector(time()))[500s:1s])`)
 	for _, c := range [][2]string{
 		{"evaluations", "expr=vector(1)&start=0&end=1e9&interval=1s"},
 		{"labels", "expr=vector(1)&start=0&end=60" + sequence("&label[]=l%d=a", 9000)},
+		{"one large print", "expr=vector(1)&start=0&end=0&label[]=a=" + url.QueryEscape(long+"{{ print"+strings.Repeat(" $b", 500)+" }}")},
+		{"large labels of many series", "start=0&end=0&label[]=a=" + url.QueryEscape(long+"{{ $b }}") + "&expr=" + manySeries},
+		{"large name of many series", "start=0&end=0&rule_name=" + strings.Repeat(longValue, 100) + "&expr=" + manySeries},
+		{"large labels over time", "expr=vector(time())&start=0&end=30000&label[]=a=" + url.QueryEscape(long+"{{ $value }}{{ $b }}")},
 		{"deep and wide", "start=0&end=60&expr=" + url.QueryEscape(g.deepAndWide(2000).text)},
 	} {
 		cases = append(cases, expansiveCase{c[0], func() hostileRequest {

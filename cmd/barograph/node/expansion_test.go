@@ -43,59 +43,98 @@ const (
 )
 
 // No request takes a node down. Each endpoint gets the requests that expand most in the node, and must answer them within a
-// bound on memory. A new endpoint needs an entry in expansiveRequests.
+// bound on memory. A new endpoint needs a case in expansiveRequests, in commandRequests if it takes only flags and names, or in
+// crowdedReads if its response depends on what the node holds rather than on the request.
 func TestExpansiveRequests(t *testing.T) {
 	testenv.NoRace(t)
-	cfg := testConfig(t, "scrape_configs: [{job_name: pool, relabel_configs: [{action: labelmap, regex: 'l(.*)'}]}]")
-	cfg.Cluster = clusterOfOne("expansion")
-	cfg.Web.EnableAdminAPI = true
-	pushPort := loopback.Address()
-	cfg.Push.ListenAddresses = []string{pushPort}
-	unlimited := debug.SetMemoryLimit(expansionMemory) // The node reads it when it starts.
-	defer debug.SetMemoryLimit(unlimited)
-	r := start(t, cfg)
-	debug.SetMemoryLimit(unlimited)
-	n := r.node
-
 	random := rand.New(rand.NewPCG(*expansionSeed, 0))
-	table := expansiveRequests(generator{random, int(n.limits.Options().DecodedBytes)})
-	for _, route := range slices.Concat(n.handler.Load().routes, n.pushPortRoutes(push.NewPort(push.PortOptions{}))) {
-		method, path, _ := strings.Cut(route.pattern, " ")
-		_, listed := table[path]
-		isPage := method == http.MethodGet && (path == page.Files || slices.Contains(page.Addresses, path))
-		assert.True(t, listed || isPage, "%s has no entry in expansiveRequests", route.pattern)
-	}
+	commands, reads := commandRequests(), crowdedReads()
+	t.Run("input", func(t *testing.T) {
+		r := startSmall(t, random)
+		n := r.node
+		table := expansiveRequests(generator{random, int(n.limits.Options().DecodedBytes)})
+		require.Empty(t, withoutCases(n.handler.Load().routes, "", table, commands, reads))
+		require.Empty(t, withoutCases(n.pushPortRoutes(push.NewPort(push.PortOptions{})), onPushPort, reads))
+		require.Len(t, withoutCases([]route{{pattern: "GET /new"}}, "", map[string][]expansiveCase{"/new": nil}), 1, "an empty entry is no case")
+		r.sendAll(table)
+	})
+	t.Run("state", func(t *testing.T) {
+		r := startSmall(t, random)
+		r.sendAll(commands)
+		r.holdMuch()
+		r.sendAll(reads)
+	})
+}
 
-	paths := slices.Sorted(maps.Keys(table))
-	random.Shuffle(len(paths), func(i, j int) { paths[i], paths[j] = paths[j], paths[i] })
-	for _, path := range paths {
-		for _, c := range table[path] {
+// smallNode is a node with expansionMemory.
+type smallNode struct {
+	*running
+	cfg    Config
+	random *rand.Rand
+}
+
+func startSmall(t *testing.T, random *rand.Rand) smallNode {
+	cfg := testConfig(t, "scrape_configs: [{job_name: pool, relabel_configs: [{action: labelmap, regex: 'l(.*)'}]}]\nbarograph: {ui: {dashboards: .}}")
+	cfg.Cluster = clusterOfOne("expansion")
+	cfg.Web.EnableAdminAPI, cfg.Web.EnableLifecycle = true, true
+	cfg.Push.ListenAddresses = []string{loopback.Address()}
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(expansionMemory)) // The node reads it when it starts.
+	return smallNode{start(t, cfg), cfg, random}
+}
+
+// sendAll checks all cases of a table, and that the node works afterwards.
+func (r smallNode) sendAll(table map[string][]expansiveCase) {
+	keys := slices.Sorted(maps.Keys(table))
+	r.random.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
+	for _, key := range keys {
+		for _, c := range table[key] {
 			base := r.url
-			if strings.HasPrefix(path, "/metrics/") && random.IntN(2) == 0 {
-				base = "http://" + pushPort
+			path, other := strings.CutPrefix(key, onPushPort)
+			if other || strings.HasPrefix(path, "/metrics/") && r.random.IntN(2) == 0 {
+				base = "http://" + r.cfg.Push.ListenAddresses[0]
 			}
-			request, name := c.make(), path+": "+c.name
-			bound := int64(maxGrowth)
-			if request.watched {
-				bound = maxWatchedGrowth
-			}
-			// A collection that falls behind on a busy machine adds to one measurement, but a fault shows in all of them.
-			o := request.send(t, r.client, base, path)
-			for attempt := 1; o.growth >= bound && attempt < 3; attempt++ {
-				o = request.send(t, r.client, base, path)
-			}
-			t.Logf("%s: %d MiB, %s: %d %.150q", name, o.growth>>20, o.took.Round(time.Millisecond), o.status, o.head)
-			assert.Less(t, o.growth, bound, name)
-			assert.Less(t, o.status, 500, "%s: a retry would not help", name)
-			assert.NotContains(t, []int{http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusUnsupportedMediaType, http.StatusRequestHeaderFieldsTooLarge},
-				o.status, "%s: the request did not reach its parser", name)
-			if o.status >= 400 {
-				assert.Less(t, o.size, int64(maxErrorBytes), name)
-			}
+			c.make().check(r.t, key+": "+c.name, r.client, base, path)
 		}
 	}
-	require.Equal(t, http.StatusOK, r.status(http.MethodPut, "/metrics/job/afterwards"))
-	require.Equal(t, http.StatusOK, r.status(http.MethodGet, "/-/ready"))
+	require.Equal(r.t, http.StatusOK, r.status(http.MethodPut, "/metrics/job/afterwards"))
+	require.Equal(r.t, http.StatusOK, r.status(http.MethodGet, "/-/ready"))
+}
+
+// withoutCases returns the routes for which no table has a case. Their keys begin with a prefix.
+func withoutCases(routes []route, prefix string, tables ...map[string][]expansiveCase) (patterns []string) {
+	for _, route := range routes {
+		method, path, _ := strings.Cut(route.pattern, " ")
+		isPage := method == http.MethodGet && (path == page.Files || slices.Contains(page.Addresses, path))
+		hasCase := slices.ContainsFunc(tables, func(table map[string][]expansiveCase) bool { return len(table[prefix+path]) > 0 })
+		if !hasCase && !isPage && path != "/-/quit" { // That one is meant to end the node.
+			patterns = append(patterns, prefix+route.pattern)
+		}
+	}
+	return patterns
+}
+
+// check sends the request to the endpoint with this path, and checks its answer and its cost.
+func (r hostileRequest) check(t *testing.T, name string, client *http.Client, base, path string) {
+	bound := int64(maxGrowth)
+	if r.watched {
+		bound = maxWatchedGrowth
+	}
+	// A collection that falls behind on a busy machine adds to one measurement, but a fault shows in all of them.
+	o := r.send(t, client, base, path)
+	for attempt := 1; o.growth >= bound && attempt < 3; attempt++ {
+		o = r.send(t, client, base, path)
+	}
+	t.Logf("%s: %d MiB, %s: %d %.150q", name, o.growth>>20, o.took.Round(time.Millisecond), o.status, o.head)
+	assert.Less(t, o.growth, bound, name)
+	assert.Less(t, o.status, 500, "%s: a retry would not help", name)
+	assert.NotContains(t, []int{http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusUnsupportedMediaType, http.StatusRequestHeaderFieldsTooLarge},
+		o.status, "%s: the request did not reach its parser", name)
+	if r.crowd > 0 {
+		assert.Contains(t, []int{http.StatusOK, http.StatusNoContent, http.StatusSeeOther, http.StatusTooManyRequests}, o.status, name)
+	}
+	if o.status >= 400 {
+		assert.Less(t, o.size, int64(maxErrorBytes), name)
+	}
 }
 
 // outcome is the answer to a request, and its cost.
@@ -107,27 +146,48 @@ type outcome struct {
 	took   time.Duration
 }
 
-// send sends the request to the endpoint with this path.
+// send sends the request to the endpoint with this path. A crowd reads no response before all have begun, and its outcome is
+// the one with the lowest status.
 func (r hostileRequest) send(t *testing.T, client *http.Client, base, path string) (o outcome) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, cmp.Or(r.method, http.MethodPost), base+cmp.Or(r.path, path), bytes.NewReader(r.body))
-	require.NoError(t, err)
-	req.URL.RawQuery = r.query
-	req.Header.Set("Content-Type", r.contentType)
-	req.Header.Set("Content-Encoding", r.encoding)
-	req.Header.Set("Accept-Encoding", "identity")
-	o.growth = peakGrowth(func() {
-		begin := time.Now()
+	outcomes := make([]outcome, max(r.crowd, 1))
+	var begun, done sync.WaitGroup
+	ask := func(o *outcome) error {
+		begin := sync.OnceFunc(begun.Done)
+		defer begin()
+		req, err := http.NewRequestWithContext(ctx, cmp.Or(r.method, http.MethodPost), base+cmp.Or(r.path, path), bytes.NewReader(r.body))
+		if err != nil {
+			return err
+		}
+		req.URL.RawQuery = r.query
+		req.Header.Set("Content-Type", r.contentType)
+		req.Header.Set("Content-Encoding", r.encoding)
+		req.Header.Set("Accept-Encoding", "identity")
 		resp, err := client.Do(req)
-		require.NoError(t, errors.Unwrap(err), path) // The outer error has the URL, which may be very long.
+		if err != nil {
+			return errors.Unwrap(err) // The outer error has the URL, which may be very long.
+		}
 		defer resp.Body.Close()
-		o.head, err = io.ReadAll(io.LimitReader(resp.Body, 300))
-		require.NoError(t, err, path)
+		begin()
+		begun.Wait()
+		if o.head, err = io.ReadAll(io.LimitReader(resp.Body, 300)); err != nil {
+			return err
+		}
 		rest, err := io.Copy(io.Discard, resp.Body)
-		require.NoError(t, err, path)
-		o.status, o.size, o.took = resp.StatusCode, int64(len(o.head))+rest, time.Since(begin)
+		o.status, o.size = resp.StatusCode, int64(len(o.head))+rest
+		return err
+	}
+	start := time.Now()
+	growth := peakGrowth(func() {
+		begun.Add(len(outcomes))
+		for i := range outcomes {
+			done.Go(func() { assert.NoError(t, ask(&outcomes[i]), path) })
+		}
+		done.Wait()
 	})
+	o = slices.MinFunc(outcomes, func(a, b outcome) int { return cmp.Compare(a.status, b.status) })
+	o.growth, o.took = growth, time.Since(start)
 	return o
 }
 

@@ -9,6 +9,7 @@ info:
 
     With `barograph.access`, each operation needs the role that `docs/access-routes.md` lists. Missing or wrong credentials get 401,
     and a user without the role gets 403. If a tenant label is configured, the header `X-Scope-OrgID` chooses the tenant.
+    Requests that only read may name several, as in `a|b`.
   license: {name: Apache-2.0, identifier: Apache-2.0}
 servers:
 - url: URL
@@ -2187,6 +2188,7 @@ components:
         owner: {type: string, description: The user with a scope that the rule group belongs to.}
         global: {type: boolean, description: The group is evaluated over all regions.}
         partialResponse: {type: boolean, description: The global group is evaluated even if regions are missing.}
+        central: {type: boolean, description: 'The group has no owner, and a user with a scope sees only its own alerts of it, without annotations, values and expressions.'}
     Rule:
       type: object
       required: [name, query, labels, health, evaluationTime, lastEvaluation, type]
@@ -2215,7 +2217,7 @@ components:
         activeAt: {type: string, format: date-time}
         keepFiringSince: {type: string, format: date-time}
         owner: {type: string, description: The user with a scope that the rule group belongs to.}
-        value: {$ref: '#/components/schemas/Number'}
+        value: {type: string, description: A number in scientific notation. It is empty for an alert of a central group.}
         sentLabels: {$ref: '#/components/schemas/Labels'}
     Alertmanager: {type: object, required: [url], properties: {url: {type: string}}}
 

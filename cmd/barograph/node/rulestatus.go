@@ -1,29 +1,30 @@
 package node
 
 import (
+	"context"
 	"strconv"
 	"time"
 
+	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/rules"
+	userscope "github.com/barograph-db/barograph/storage/scope"
 )
 
 // pausedError is shown for each rule of a paused group.
 const pausedError = "the group is paused, because its owner is not a user with the role rules"
 
-// ruleGroups returns the rule groups of an owner, or all for "", in the format of the API.
-func (n *Node) ruleGroups(owner string) []api.RuleGroup {
+// ruleGroups implements api.Rules.
+func (n *Node) ruleGroups(ctx context.Context, owner string) ([]api.RuleGroup, error) {
 	r := n.ruling.Load()
 	if r == nil {
-		return nil
+		return nil, nil
 	}
-	var groups []ruler.GroupStatus
-	if owner == "" {
-		groups = r.Status()
-	} else {
-		groups = r.StatusOf(owner)
+	groups, err := r.StatusFor(userscope.UserOf(ctx), owner, func(n int64) error { return querier.AccountOf(ctx).Take(n, "the rules") })
+	if err != nil {
+		return nil, err
 	}
 	names := r.nodeNames()
 	shown := make([]api.RuleGroup, len(groups))
@@ -32,22 +33,22 @@ func (n *Node) ruleGroups(owner string) []api.RuleGroup {
 		shown[i] = api.RuleGroup{
 			Owner: g.Owner, Name: g.Name, File: g.Namespace, Interval: g.Interval.Seconds(), Limit: g.Limit,
 			EvaluationTime: g.Seconds, LastEvaluation: g.Began.UTC(), Node: names[g.Node], Rules: make([]api.Rule, len(g.Rules)),
-			Global: g.Mode.IsGlobal(), PartialResponse: g.Mode == rules.Partial,
+			Global: g.Mode.IsGlobal(), PartialResponse: g.Mode == rules.Partial, Central: g.Central,
 		}
 		for k := range g.Rules {
 			if g.Paused {
 				g.Rules[k].Err = pausedError
 			}
-			shown[i].Rules[k] = shownRule(&g.Rules[k], g.Began)
+			shown[i].Rules[k] = shownRule(&g.Rules[k], g)
 		}
 	}
-	return shown
+	return shown, nil
 }
 
-func shownRule(r *ruler.RuleStatus, began time.Time) api.Rule {
+func shownRule(r *ruler.RuleStatus, g *ruler.GroupStatus) api.Rule {
 	shown := api.Rule{Name: r.Name, Query: r.Query, Labels: r.Labels, Health: "unknown", LastError: r.Err, Warning: r.Warning}
 	if r.Evaluated {
-		shown.Health, shown.EvaluationTime, shown.LastEvaluation = "ok", r.Seconds, began.UTC()
+		shown.Health, shown.EvaluationTime, shown.LastEvaluation = "ok", r.Seconds, g.Began.UTC()
 	}
 	if r.Err != "" {
 		shown.Health = "err"
@@ -61,7 +62,11 @@ func shownRule(r *ruler.RuleStatus, began time.Time) api.Rule {
 	state := alert.Inactive
 	for _, a := range r.Alerts {
 		state = max(state, a.State)
-		shown.Alerts = append(shown.Alerts, shownAlert(a))
+		one := shownAlert(a)
+		if g.Central {
+			one.Value = ""
+		}
+		shown.Alerts = append(shown.Alerts, one)
 	}
 	if shown.State = state.String(); shown.LastEvaluation.IsZero() && len(r.Alerts) == 0 {
 		shown.State = "unknown"

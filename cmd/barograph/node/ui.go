@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"net/http"
 	"time"
 
@@ -18,9 +19,13 @@ import (
 func (s *stack) openUI(*scope) error {
 	library := dashboards.New(func() string { return s.file.Load().DashboardFolder() })
 	library.ScrapeInterval = func() time.Duration { return time.Duration(s.file.Load().Global.ScrapeInterval) }
+	library.Reserve = func(ctx context.Context, bytes int64) (func(), error) {
+		_, account := s.engine.Account(ctx)
+		return account.Close, account.Take(bytes, "a dashboard")
+	}
 	s.routes = append(s.routes,
 		route{"GET /api/v1/status/overview", overview.New(overview.Options{
-			Peers: s.peers, Meter: s.meter, Engine: s.engine, Targets: s.allTargets.Active, Rules: s.ruleGroups,
+			Peers: s.peers, Meter: s.meter, Engine: s.engine, Targets: s.allTargets.Active, Rules: s.ruleGroups, Users: s.users,
 		})},
 		route{"GET /api/v1/status/replication", overview.NewReplication(overview.ReplicationOptions{
 			Peers: s.peers, Regions: s.regions, Source: s.source, Backup: s.backup,

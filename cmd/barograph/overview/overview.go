@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"sync"
@@ -28,6 +29,7 @@ type Options struct {
 	// Targets returns the scrape targets of all nodes. With an error, those of some nodes are missing.
 	Targets func(ctx context.Context, discovered bool) ([]api.Target, error)
 	Rules   api.Rules
+	Users   func() scope.Directory
 }
 
 // Overview serves /api/v1/status/overview.
@@ -87,7 +89,7 @@ func (o *Overview) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		rateErr, seriesErr, targetsErr error
 		tasks                          sync.WaitGroup
 	)
-	tasks.Go(func() { f.SamplesPerSecond, rateErr = o.rate(ctx, s.Key()) })
+	tasks.Go(func() { f.SamplesPerSecond, rateErr = o.userRate(ctx) })
 	tasks.Go(func() {
 		var n uint64
 		if n, seriesErr = o.series.get(ctx, s.Key(), o.countSeries); seriesErr == nil {
@@ -98,7 +100,10 @@ func (o *Overview) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.Targets = &targetCounts{}
 		tasks.Go(func() { *f.Targets, targetsErr = o.targets.get(ctx, "", o.countTargets) })
 	}
-	f.Alerts, f.Rules = countRules(o.opts.Rules(scope.UserOf(ctx).Owner()))
+	accounted, account := o.opts.Engine.Account(ctx)
+	groups, rulesErr := o.opts.Rules(accounted, "")
+	f.Alerts, f.Rules = countRules(groups)
+	account.Close()
 	tasks.Wait()
 
 	var warnings []string
@@ -114,13 +119,29 @@ func (o *Overview) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	warn("the ingest rate is incomplete", rateErr)
 	warn("the active series could not be counted", seriesErr)
 	warn("the target counts are incomplete", targetsErr)
+	warn("the rules and alerts could not be counted", rulesErr)
 	cluster.Respond(w, f, warnings...)
+}
+
+// userRate returns the rate of the user in ctx, for all tenants that it reads.
+func (o *Overview) userRate(ctx context.Context) (sum float64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, peersTimeout)
+	defer cancel()
+	owners := scope.UserOf(ctx).Owners()
+	if len(owners) <= 1 {
+		return o.rate(ctx, scope.Of(ctx).Key())
+	}
+	for _, owner := range owners {
+		if u, ok := o.opts.Users().ByOwner(owner); ok {
+			rate, failed := o.rate(ctx, u.Scope.Key())
+			sum, err = sum+rate, cmp.Or(err, failed)
+		}
+	}
+	return sum, err
 }
 
 // rate adds up the rates of all nodes. Each sample is counted by the node that has received or scraped it, not by its replicas.
 func (o *Overview) rate(ctx context.Context, scopeKey string) (float64, error) {
-	ctx, cancel := context.WithTimeout(ctx, peersTimeout)
-	defer cancel()
 	sum := o.opts.Meter.rate(scopeKey)
 	rates, err := peers.GatherJSON[float64](ctx, o.opts.Peers, rateMethod, rateRequest{[]byte(scopeKey)})
 	for _, rate := range rates {
@@ -161,9 +182,11 @@ func (o *Overview) countTargets(ctx context.Context) (c targetCounts, err error)
 }
 
 func countRules(groups []api.RuleGroup) (alertCounts, ruleCounts) {
-	alerts, rules := alertCounts{BySeverity: map[string]int{}}, ruleCounts{Groups: len(groups)}
+	alerts, rules := alertCounts{BySeverity: map[string]int{}}, ruleCounts{}
 	for _, g := range groups {
-		rules.Rules += len(g.Rules)
+		if !g.Central {
+			rules.Groups, rules.Rules = rules.Groups+1, rules.Rules+len(g.Rules)
+		}
 		for _, rule := range g.Rules {
 			if rule.Health == "err" {
 				rules.Failing++

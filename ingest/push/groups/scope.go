@@ -12,7 +12,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-var errScope = errors.New("the scope of a pushed group is corrupt")
+var errScope = errors.New("the scope of a pushed group is invalid")
 
 // Within returns the group that g names for a user with a scope: it also has the forced labels. It returns a
 // *scope.Violation if g has another value for one of them.
@@ -44,8 +44,16 @@ func EncodeScope(s *scope.Scope) []byte {
 	return b
 }
 
-// DecodeScope is the inverse of EncodeScope.
+// DecodeScope is the inverse of EncodeScope, with the default limits for regular expressions.
 func DecodeScope(b []byte) (*scope.Scope, error) {
+	return DecodeScopeWithin(b, new(series.RegexBudget))
+}
+
+// maxScopeMatchers is far above the matchers that a person writes.
+const maxScopeMatchers = 10_000
+
+// DecodeScopeWithin is DecodeScope with a budget for its regular expressions.
+func DecodeScopeWithin(b []byte, budget *series.RegexBudget) (*scope.Scope, error) {
 	if len(b) == 0 {
 		return nil, nil
 	}
@@ -58,12 +66,12 @@ func DecodeScope(b []byte) (*scope.Scope, error) {
 		typ := labels.MatchType(b[0])
 		name, rest, hasName := cutField(b[1:])
 		value, rest, hasValue := cutField(rest)
-		if !hasName || !hasValue || typ > labels.MatchNotRegexp {
+		if !hasName || !hasValue || typ > labels.MatchNotRegexp || len(matchers) == maxScopeMatchers {
 			return nil, fmt.Errorf("%w: invalid matcher", errScope)
 		}
-		m, err := labels.NewMatcher(typ, string(name), string(value))
+		m, err := budget.Matcher(typ, string(name), string(value))
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", errScope, err)
+			return nil, fmt.Errorf("%w: %.300s", errScope, err)
 		}
 		matchers, b = append(matchers, m), rest
 	}

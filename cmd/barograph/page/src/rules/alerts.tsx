@@ -95,8 +95,9 @@ function Severities({ rows }: { rows: AlertRow[] }) {
 }
 
 function alertRow({ state, name, rule, group, severity, labels, alert, since }: AlertRow): Row {
+  const graph = group.central ? queryParams(`ALERTS{alertname=${JSON.stringify(name)}}`, since) : { ...queryParams(rule.query, since, group), 'g0.alert': '1' }
   const link = (
-    <a href={hrefTo('query', { ...queryParams(rule.query, since, group), 'g0.alert': '1' })} title="Show the graph" class="rules-name">
+    <a href={hrefTo('query', graph)} title="Show the graph" class="rules-name">
       {name}
     </a>
   )
@@ -129,7 +130,7 @@ function alertRow({ state, name, rule, group, severity, labels, alert, since }: 
           </div>
         )}
       </>,
-      showValue(alert.value),
+      group.central ? '' : showValue(alert.value),
       <>
         {ruleLinks(group, rule, alert.annotations)}
         {alert.sentLabels && user.alertmanagerUrl && (

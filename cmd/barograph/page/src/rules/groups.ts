@@ -16,6 +16,8 @@ export interface Group {
   /** Set if the group is evaluated over all regions. */
   global?: boolean
   partialResponse?: boolean
+  /** Set if the user sees only its own alerts of a shared group, without their expressions and values. */
+  central?: boolean
 }
 
 export interface Rule {

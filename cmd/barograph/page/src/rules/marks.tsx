@@ -25,7 +25,7 @@ export function ruleLinks(group: Group, rule: Rule, annotations: Labels = {}) {
         {linkName(name)}
       </a>
     ))
-  if (rule.type !== 'alerting' || !may(backtestPath, 'POST')) return links
+  if (rule.type !== 'alerting' || group.central || !may(backtestPath, 'POST')) return links
   return [
     ...links,
     <a key="" href={backtestHref(group, rule)} class="rules-link">
