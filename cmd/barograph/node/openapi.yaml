@@ -9,6 +9,7 @@ info:
 
     With `barograph.access`, each operation needs the role that `docs/access-routes.md` lists. Missing or wrong credentials get 401,
     and a user without the role gets 403. If a tenant label is configured, the header `X-Scope-OrgID` chooses the tenant.
+    Requests that only read may name several, as in `a|b`.
   license: {name: Apache-2.0, identifier: Apache-2.0}
 servers:
 - url: URL
@@ -1195,6 +1196,7 @@ paths:
                               text: {type: string, description: The problem.}
                               mend: {type: string, description: What to do about it.}
                               command: {type: string, description: 'A shell command to append to `mend`, or empty.'}
+                              muted: {type: boolean, description: 'Set if `barograph.problems.mute` has the ID. The severity is then `info`.'}
         default: {$ref: '#/components/responses/Error'}
   /api/v1/status/remote_write:
     get:
@@ -2186,6 +2188,7 @@ components:
         owner: {type: string, description: The user with a scope that the rule group belongs to.}
         global: {type: boolean, description: The group is evaluated over all regions.}
         partialResponse: {type: boolean, description: The global group is evaluated even if regions are missing.}
+        central: {type: boolean, description: 'The group has no owner, and a user with a scope sees only its own alerts of it, without annotations, values and expressions.'}
     Rule:
       type: object
       required: [name, query, labels, health, evaluationTime, lastEvaluation, type]
@@ -2214,7 +2217,7 @@ components:
         activeAt: {type: string, format: date-time}
         keepFiringSince: {type: string, format: date-time}
         owner: {type: string, description: The user with a scope that the rule group belongs to.}
-        value: {$ref: '#/components/schemas/Number'}
+        value: {type: string, description: A number in scientific notation. It is empty for an alert of a central group.}
         sentLabels: {$ref: '#/components/schemas/Labels'}
     Alertmanager: {type: object, required: [url], properties: {url: {type: string}}}
 
