@@ -95,7 +95,7 @@ func (d *destination) report(err error) {
 }
 
 // lose counts samples that will never be delivered, and logs and publishes why.
-func (d *destination) lose(counter prometheus.Counter, message string, samples int, why error) {
+func (d *destination) lose(counter prometheus.Counter, samples int, why error) {
 	if samples == 0 {
 		return
 	}
@@ -107,17 +107,17 @@ func (d *destination) lose(counter prometheus.Counter, message string, samples i
 	}
 	d.mu.Unlock()
 	if fresh {
-		d.logger.Error(message, "samples", samples, "err", why)
+		d.logger.Error("Remote write has given up samples, which will not be sent again", "samples", samples, "err", why)
 	}
 }
 
 // rejected records that the receiver has refused new samples for good.
 func (d *destination) rejected(samples int, why error) {
-	d.lose(d.counts.rejected, "The remote write receiver has rejected samples, which will not be sent again", samples, why)
+	d.lose(d.counts.rejected, samples, why)
 }
 
 // overtaken records that samples of a series are not sent, because one with a later time has been.
 func (d *destination) overtaken(samples int, metric string, by int64) {
-	d.lose(d.counts.overtaken, "Remote write has skipped samples that are out of order", samples,
+	d.lose(d.counts.overtaken, samples,
 		fmt.Errorf("they are older than a sample from the future (%s) of the metric %s", time.UnixMilli(by).UTC().Format(time.RFC3339), metric))
 }
