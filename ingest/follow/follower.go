@@ -63,7 +63,7 @@ func New(opts Options) *Follower {
 	}
 	return &Follower{
 		opts: opts, metrics: newMetrics(opts.Registerer, opts.State), changed: make(chan struct{}, 1),
-		link: link{region: opts.Region, header: opts.header}, unpack: wire.NewUnpacker(), session: rand.Uint64(),
+		link: link{region: opts.Region, regex: opts.RegexLimits, header: opts.header}, unpack: wire.NewUnpacker(), session: rand.Uint64(),
 		warned: map[ingest.Reason]time.Time{}, compared: map[int64]comparison{}, store: store{to: opts.Appender, hasher: ingest.NewHasher()},
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/ingest/follow/source"
 	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // silence is how long the region may show no sign of life while its response is awaited.
@@ -25,6 +26,7 @@ var endpoint = remote.Endpoint{
 type link struct {
 	region   string
 	failover remote.Failover
+	regex    series.RegexLimits
 	// header returns the header in which the standby describes itself.
 	header func() http.Header
 }
@@ -75,6 +77,7 @@ func (l *link) askNode(ctx context.Context, client *http.Client, req remote.Requ
 		_ = body.Close()
 		return nil, cmp.Or(watchdog.Err(), fmt.Errorf("%s: %w", resp.URL(), err))
 	}
+	r.RegexLimits = l.regex
 	return &response{r, body}, nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/follow/source"
 	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Options of a Follower. All but Logger and Registerer are needed.
@@ -41,6 +42,8 @@ type Options struct {
 	Mirror func(ctx context.Context, c *catalog.Catalog, prune bool) error
 	// Retention is how long the standby keeps samples.
 	Retention Retention
+	// RegexLimits apply to the matchers of the region's deletions. Zero values stand for the defaults.
+	RegexLimits series.RegexLimits
 
 	Logger     *slog.Logger          // nil discards logs
 	Registerer prometheus.Registerer // optional

@@ -99,7 +99,8 @@ func (s *stack) runStandby(c *scope) error {
 		Region: s.cfg.RegionName(), Appender: s.appender, Delete: func(ctx context.Context, d *wire.Deletion) error { return s.erase(ctx, d.Mint, d.Maxt, d.Matchers...) },
 		Store: source.Store{Read: s.engine.Raw, Active: s.db.Active}, Logger: s.logger, Registerer: s.registry,
 		ClusterID: s.clusterID(), Name: cmp.Or(s.cfg.Cluster.Name, s.cfg.Name), Groups: s.knownGroups, Mirror: s.mirrorGroups,
-		Retention: follow.Retention{Samples: time.Duration(s.options.Retention.Time), Longest: s.options.Retention.Longest()},
+		Retention:   follow.Retention{Samples: time.Duration(s.options.Retention.Time), Longest: s.options.Retention.Longest()},
+		RegexLimits: s.engine.RegexLimits(),
 	}
 	s.replication.Configure(&opts)
 	f := follow.New(opts)

@@ -25,15 +25,16 @@ func (x Deletion) append(dst []byte) []byte {
 	return dst
 }
 
-func decodeDeletion(b []byte) (*Deletion, error) {
+func decodeDeletion(b []byte, limits series.RegexLimits) (*Deletion, error) {
 	d := decoder{fields.Of(b, errMalformed)}
 	x := &Deletion{Span: d.span()}
+	budget := series.RegexBudget{Limits: limits}
 	for range d.Count(3) {
 		kind, name, value := d.Byte(), string(d.Text()), string(d.Text())
 		if d.Err() != nil {
 			break
 		}
-		m, err := series.NewMatcher(labels.MatchType(kind), name, value)
+		m, err := budget.Matcher(labels.MatchType(kind), name, value)
 		if err != nil {
 			return nil, errors.Join(errMalformed, err)
 		}

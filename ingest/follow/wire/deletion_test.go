@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -28,10 +29,16 @@ func TestDeletionOnTheWire(t *testing.T) {
 	}
 	text := d.append(nil)
 	for n := range text {
-		_, err := decodeDeletion(text[:n])
+		_, err := decodeDeletion(text[:n], series.RegexLimits{})
 		require.ErrorIs(t, err, errMalformed)
 	}
 	bad := Deletion{Span: d.Span}
-	_, err = decodeDeletion(bad.append(nil))
+	_, err = decodeDeletion(bad.append(nil), series.RegexLimits{})
 	require.ErrorContains(t, err, "without matchers")
+
+	large := Deletion{Span: d.Span, Matchers: []*labels.Matcher{{Type: labels.MatchRegexp, Name: "job", Value: strings.Repeat("[a-z]{1000}", 20)}}}
+	_, err = decodeDeletion(large.append(nil), series.RegexLimits{})
+	require.ErrorContains(t, err, "barograph.query.max_regex_size")
+	_, err = decodeDeletion(large.append(nil), series.RegexLimits{Size: 100_000})
+	require.NoError(t, err)
 }

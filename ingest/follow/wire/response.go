@@ -166,6 +166,9 @@ type Read struct {
 
 // Reader reads a response.
 type Reader struct {
+	// RegexLimits apply to the matchers of each deletion.
+	RegexLimits series.RegexLimits
+
 	from *bufio.Reader
 	buf  []byte
 }
@@ -203,7 +206,7 @@ func (r *Reader) Next() (Event, error) {
 			if err != nil {
 				return Event{}, err
 			}
-			d, err := decodeDeletion(text)
+			d, err := decodeDeletion(text, r.RegexLimits)
 			return Event{Deleted: d}, err
 		case frameAnew:
 			return Event{Anew: true}, nil
