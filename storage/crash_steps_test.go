@@ -285,6 +285,8 @@ func TestCrashAtEveryStep(t *testing.T) {
 		require.NoError(t, s.db.Delete(ctx, day, day+dayMillis/2-1, m))
 	}, deleted)
 	s.during("clean", func() { require.NoError(t, s.db.CleanTombstones(ctx)) })
+	s.refs, err = s.db.Refs(ctx, nil, sets) // The deleted series has left the head.
+	require.NoError(t, err)
 	donor, moved := newDonor(t, sets[5:8], day+dayMillis/2, next+dayMillis/2)
 	bring := func() {
 		_, err := s.db.Import(ctx, everythingOf(t, donor))

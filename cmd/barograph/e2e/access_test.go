@@ -123,10 +123,11 @@ scrape_configs: [{job_name: target, static_configs: [{targets: [%q]}]}]
 	require.Len(t, now(t, newAPI(t, as("shop", east)), "moved_bucket"), 1)
 }
 
-// The commands in docs/security.md take an open node to three users.
+// The commands in docs/security.md take an open node to three users, and make certificates with which a cluster forms.
 func TestSecurityManual(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "curl")
+	testenv.Program(t, "openssl")
 	if !ownLocalhost(t) {
 		return
 	}
@@ -154,7 +155,15 @@ func TestSecurityManual(t *testing.T) {
 	require.NotContains(t, own, "barograph ", "the job of the node's own metrics")
 	require.Regexp(t, `(?s)"team":"payments".*"job":"barograph"|"job":"barograph".*"team":"payments"`, p.run("curl"))
 	require.Equal(t, "user \"grafana\" does not have the role admin\n", p.run("curl"))
+
+	p.run("umask")
 	require.Empty(t, p.left)
+	r := planRegion(t, 2)
+	for flag, file := range map[string]string{"tls-ca": "ca.crt", "tls-cert": "node.crt", "tls-key": "node.key", "gossip-key": "gossip.key"} {
+		r.args = append(r.args, "--cluster."+flag+"-file="+filepath.Join(p.dir, file))
+	}
+	r.start()
+
 	require.Zero(t, node.terminate())
 	log, err := os.ReadFile(filepath.Join(p.dir, "log"))
 	require.NoError(t, err)

@@ -144,6 +144,22 @@ func (r *region) voters() (n int) {
 	return n
 }
 
+// roles returns the leader and the followers.
+func (r *region) roles() (leader *regionNode, followers []*regionNode) {
+	eventually(r.t, time.Minute, "the cluster has a leader", func() bool {
+		i := slices.IndexFunc(r.nodes, func(n *regionNode) bool {
+			s, err := r.status(n)
+			return err == nil && s.Self == s.Leader
+		})
+		if i < 0 {
+			return false
+		}
+		leader, followers = r.nodes[i], slices.Delete(slices.Clone(r.nodes), i, i+1)
+		return true
+	})
+	return leader, followers
+}
+
 // holds checks that each node returns all acknowledged samples.
 func (r *region) holds(load *regionLoad, old int) {
 	t := r.t

@@ -149,22 +149,6 @@ func (f *forwarding) stopReceivers() {
 	}
 }
 
-// roles returns the leader and the followers.
-func (f *forwarding) roles() (leader *regionNode, followers []*regionNode) {
-	eventually(f.t, time.Minute, "the cluster has a leader", func() bool {
-		i := slices.IndexFunc(f.nodes, func(n *regionNode) bool {
-			s, err := f.status(n)
-			return err == nil && s.Self == s.Leader
-		})
-		if i < 0 {
-			return false
-		}
-		leader, followers = f.nodes[i], slices.Delete(slices.Clone(f.nodes), i, i+1)
-		return true
-	})
-	return leader, followers
-}
-
 // query returns nil if there is no complete result.
 func (f *forwarding) query(addr, expr string, at time.Time) model.Value {
 	v, warnings, _, err := newAPI(f.t, addr).Query(f.t.Context(), expr, at)

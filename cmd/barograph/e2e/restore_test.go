@@ -45,7 +45,9 @@ func TestUndoingADeletion(t *testing.T) {
 	backups := filepath.Join(r.dir, "backups")
 	r.configure("barograph: {backup: {url: '" + backups + "'}}")
 	r.start()
-	n1, n2, n3 := r.nodes[0], r.nodes[1], r.nodes[2]
+	eventually(t, time.Minute, "there are three voters", func() bool { return r.voters() == 3 })
+	n1, followers := r.roles() // A deletion that is forwarded to a leader that has just died fails.
+	n2, n3 := followers[0], followers[1]
 	url, from := "--url=http://"+n1.web, "--from="+backups
 	load := &regionLoad{t: t, first: time.Now().UnixMilli()}
 	load.nodes.Store(&r.nodes)
