@@ -11,8 +11,10 @@ import (
 )
 
 const (
-	// DefaultRegexLength and DefaultRegexSize are the defaults of RegexLimits.
-	DefaultRegexLength, DefaultRegexSize = 256 << 10, 10_000
+	// DefaultRegexLength is the default of RegexLimits.Length.
+	DefaultRegexLength = 256 << 10
+	// DefaultRegexSize is the default of RegexLimits.Size.
+	DefaultRegexSize = 10_000
 	// InstructionBytes is the approximate memory for an instruction of a compiled regular expression.
 	InstructionBytes = 256
 )

@@ -38,7 +38,8 @@ func (n *Node) openAccess(file *config.File) {
 			}
 			n.hadUsers = f.Users() != nil
 		case n.hadUsers:
-			n.logger.Error("This node has had users, but its configuration has no barograph.access, so requests need no credentials; restore the section, or " + config.OpenOnPurpose)
+			n.logger.Error("This node has had users, but its configuration has no barograph.access, so requests need no credentials",
+				"advice", "restore the section, or "+config.OpenOnPurpose)
 		}
 		n.monitor.SetUsersLost(n.hadUsers && f.LacksAccess())
 	})

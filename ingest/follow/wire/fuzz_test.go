@@ -17,7 +17,7 @@ import (
 var someRange = TimeRange{Span: series.Span{Mint: -5, Maxt: 1e12}, Parts: OnePart(7)}
 
 func someSeries() chunk.SeriesSet {
-	ls := series.FromStrings(labels.MetricName, "up")
+	ls := series.FromStrings("__name__", "up")
 	c, _ := chunk.EncodeFloats(nil, []int64{1, 2, 3}, []float64{1, 1.5, 2})
 	return chunk.SetOf([]chunk.Series{{Fingerprint: ls.Fingerprint(), Labels: ls, Chunks: []chunk.Chunk{c}}})
 }

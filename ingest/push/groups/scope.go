@@ -71,7 +71,7 @@ func DecodeScopeWithin(b []byte, budget *series.RegexBudget) (*scope.Scope, erro
 		}
 		m, err := budget.Matcher(typ, string(name), string(value))
 		if err != nil {
-			return nil, fmt.Errorf("%w: %.300s", errScope, err)
+			return nil, fmt.Errorf("%w: %.300s", errScope, err.Error())
 		}
 		matchers, b = append(matchers, m), rest
 	}
