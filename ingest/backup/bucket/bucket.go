@@ -19,6 +19,10 @@ var (
 	ErrNotFound = errors.New("the object does not exist")
 	// ErrTooLarge means that an object is larger than the caller of Get allows.
 	ErrTooLarge = errors.New("the object is too large")
+	// ErrArchived means that an object is in a storage class from which it must be retrieved before it can be read.
+	ErrArchived = errors.New("the object is archived")
+	// ErrRefused means that the bucket works, but does not allow an object to be deleted, for example because it is locked.
+	ErrRefused = errors.New("the deletion is not allowed")
 )
 
 // Bucket is a set of objects. A key consists of names separated by slashes. No name may be empty or begin with a dot, and
@@ -35,7 +39,7 @@ type Bucket interface {
 	// Dirs returns the sorted names of the directories directly below the directory prefix, without prefix or slashes.
 	// The empty prefix is the root. A directory may still be returned after its last object was deleted.
 	Dirs(ctx context.Context, prefix string) ([]string, error)
-	// Delete removes an object. It is not an error if there is none.
+	// Delete removes an object. It is not an error if there is none. The error wraps ErrRefused if retrying is pointless.
 	Delete(ctx context.Context, key string) error
 	// Close releases idle connections. Calls in progress continue.
 	Close()
@@ -57,6 +61,15 @@ func Open(c Config) (Bucket, error) {
 		return nil, fmt.Errorf("%s: %w", c, ErrNoEndpoint)
 	}
 	return newS3(c, loc), nil
+}
+
+// Existing returns a view of a bucket whose Put fails with ErrNotFound if the first directory of the key does not exist. It
+// therefore writes nothing into the mount point of a file system that has been unmounted. S3 buckets are returned unchanged.
+func Existing(b Bucket) Bucket {
+	if d, ok := b.(*dir); ok {
+		return existingDir{d}
+	}
+	return b
 }
 
 // validName reports whether name may appear between the slashes of a key.

@@ -24,6 +24,12 @@ const (
 	LookupDNS  = "dns"  // https://BUCKET.HOST/KEY
 )
 
+// The values of Config.ServerSideEncryption.
+const (
+	EncryptionS3  = "AES256"  // with keys that the server manages
+	EncryptionKMS = "aws:kms" // with a key of the key management service
+)
+
 // Config says where a bucket is and how to access it. Configs can be compared with ==. Errors name the fields by their
 // keys in the configuration file. A directory ignores all fields but URL and FS.
 type Config struct {
@@ -36,37 +42,55 @@ type Config struct {
 	Endpoint string
 	// Region is the bucket's region; by default it is taken from the endpoint's name, or requested from the server.
 	Region string
+	// NoDualStack keeps an endpoint of Amazon S3 from being replaced with its name for both IPv4 and IPv6.
+	NoDualStack bool
 	// BucketLookup says how requests name the bucket; default LookupAuto.
 	BucketLookup string
 	// CAFile has PEM certificates that are trusted in addition to the system's.
 	CAFile string
+	// ServerSideEncryption asks the server to encrypt the objects that are written; default the bucket's setting. KMSKeyID
+	// chooses the key for EncryptionKMS.
+	ServerSideEncryption, KMSKeyID string
 
 	// AccessKeyID and SecretAccessKey sign the requests. Without any credentials, requests are anonymous.
 	AccessKeyID, SecretAccessKey string
 	// AccessKeyIDFile and SecretAccessKeyFile are the alternatives to those. They are read for each request, so that keys
 	// can be rotated.
 	AccessKeyIDFile, SecretAccessKeyFile string
-	// SessionToken accompanies temporary keys.
-	SessionToken string
+	// SessionToken, or the contents of SessionTokenFile, accompany temporary keys.
+	SessionToken, SessionTokenFile string
 	// IAMRole gets temporary keys for the role of the EC2 instance, ECS task or Kubernetes service account. Only then is
 	// the cloud's metadata service contacted.
 	IAMRole bool
 }
 
 // WithEnv returns c with its unset fields taken from the usual AWS_* variables. Keys are only taken if c has no
-// credentials of its own.
+// credentials of its own, and the region only if the endpoint names none.
 func (c Config) WithEnv(getenv func(string) string) Config {
 	if !c.IsS3() {
 		return c
 	}
 	c.Endpoint = cmp.Or(c.Endpoint, getenv("AWS_ENDPOINT_URL_S3"), getenv("AWS_ENDPOINT_URL"))
-	c.Region = cmp.Or(c.Region, getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"))
+	if c.endpointRegion() == "" {
+		c.Region = cmp.Or(c.Region, getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"))
+	}
 	c.CAFile = cmp.Or(c.CAFile, getenv("AWS_CA_BUNDLE"))
 	if !c.hasKeys() && !c.IAMRole {
 		c.AccessKeyID, c.SecretAccessKey = getenv("AWS_ACCESS_KEY_ID"), getenv("AWS_SECRET_ACCESS_KEY")
-		c.SessionToken = getenv("AWS_SESSION_TOKEN")
+		if c.hasKeys() {
+			c.SessionToken = getenv("AWS_SESSION_TOKEN")
+		}
 	}
 	return c
+}
+
+// endpointRegion returns the region in the name of an endpoint of Amazon S3, or "".
+func (c Config) endpointRegion() string {
+	endpoint, err := parseEndpoint(c.Endpoint)
+	if err != nil {
+		return ""
+	}
+	return s3utils.GetRegionFromURL(*endpoint)
 }
 
 // IsS3 reports whether the URL names an S3 bucket.
@@ -99,12 +123,20 @@ func (c Config) Validate() error {
 		return errors.New("access_key_id and access_key_id_file must not both be set")
 	case c.SecretAccessKey != "" && c.SecretAccessKeyFile != "":
 		return errors.New("secret_access_key and secret_access_key_file must not both be set")
+	case c.SessionToken != "" && c.SessionTokenFile != "":
+		return errors.New("session_token and session_token_file must not both be set")
 	case c.IAMRole && c.hasKeys():
 		return errors.New("iam_role cannot be combined with access keys")
 	case hasID && !hasSecret:
 		return errors.New("access_key_id is set, but the secret access key is missing")
 	case hasSecret && !hasID:
 		return errors.New("access_key_id is missing, but a secret access key is set")
+	case !hasID && (c.SessionToken != "" || c.SessionTokenFile != ""):
+		return errors.New("access_key_id is missing, but a session token is set")
+	case c.ServerSideEncryption != "" && c.ServerSideEncryption != EncryptionS3 && c.ServerSideEncryption != EncryptionKMS:
+		return fmt.Errorf("server_side_encryption: %q is neither %s nor %s", c.ServerSideEncryption, EncryptionS3, EncryptionKMS)
+	case c.KMSKeyID != "" && c.ServerSideEncryption != EncryptionKMS:
+		return errors.New("kms_key_id requires server_side_encryption: " + EncryptionKMS)
 	}
 	return nil
 }

@@ -25,41 +25,103 @@ const (
 	maxTempAge = 24 * time.Hour
 	// maxPutAttempts bounds how often Put creates a directory that Delete removes at the same time.
 	maxPutAttempts = 10
+	// callTimeout bounds the transfer of one file, or the listing of one directory.
+	callTimeout = 10 * time.Minute
+	// maxCalls bounds the calls in progress, including abandoned ones, each of which occupies a thread. Further calls wait.
+	maxCalls = 32
 )
+
+var errHangs = errors.New("the file system does not respond")
 
 // dir is a Bucket in a directory, which the first Put creates.
 type dir struct {
 	fs         vfs.FS
 	root       string
 	rootSynced atomic.Bool // whether the directories above root have been synced
+	calls      chan struct{}
 }
 
 func newDir(fsys vfs.FS, root string) *dir {
 	if fsys == nil {
 		fsys = vfs.Default
 	}
-	return &dir{fs: fsys, root: root}
+	return &dir{fs: fsys, root: root, calls: make(chan struct{}, maxCalls)}
 }
 
 func (d *dir) path(key string) string { return d.fs.PathJoin(d.root, key) }
 
+// call runs f, which accesses the file system. It abandons f when ctx ends, or after callTimeout.
+func call[T any](ctx context.Context, d *dir, f func() (T, error)) (zero T, _ error) {
+	if err := ctx.Err(); err != nil {
+		return zero, err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, callTimeout, errHangs)
+	defer cancel()
+	select {
+	case d.calls <- struct{}{}:
+	case <-ctx.Done():
+		return zero, context.Cause(ctx)
+	}
+	var (
+		result T
+		err    error
+	)
+	done := make(chan struct{})
+	go func() {
+		result, err = f()
+		<-d.calls
+		close(done)
+	}()
+	select {
+	case <-done:
+		return result, err
+	case <-ctx.Done():
+		return zero, context.Cause(ctx)
+	}
+}
+
+// existingDir is the result of Existing.
+type existingDir struct{ *dir }
+
+// Put implements Bucket.
+func (d existingDir) Put(ctx context.Context, key string, data []byte) error {
+	first, _, _ := strings.Cut(key, "/")
+	return d.putBelow(ctx, first, key, data)
+}
+
 // Put implements Bucket.
 func (d *dir) Put(ctx context.Context, key string, data []byte) error {
+	return d.putBelow(ctx, "", key, data)
+}
+
+// putBelow is Put, but requires that a directory exists, unless its name is empty.
+func (d *dir) putBelow(ctx context.Context, required, key string, data []byte) error {
 	if err := errors.Join(ctx.Err(), checkKey(key)); err != nil {
 		return err
 	}
-	err := d.put(key, data)
-	// These errors occur if a concurrent Delete removes a directory because it is empty.
-	for attempt := 1; attempt < maxPutAttempts && (absent(err) || errors.Is(err, fs.ErrExist)); attempt++ {
-		err = d.put(key, data)
-	}
-	if err != nil {
+	data = slices.Clone(data) // An abandoned call goes on using it.
+	_, err := call(ctx, d, func() (none struct{}, err error) {
+		err = d.put(required, key, data)
+		// These errors occur if a concurrent Delete removes a directory because it is empty.
+		for attempt := 1; attempt < maxPutAttempts && (absent(err) || errors.Is(err, fs.ErrExist)); attempt++ {
+			err = d.put(required, key, data)
+		}
+		return none, err
+	})
+	if errors.Is(err, syscall.EROFS) {
+		return fmt.Errorf("write %s: %w; a systemd service needs ReadWritePaths=%s", d.path(key), err, d.root)
+	} else if err != nil {
 		return fmt.Errorf("write %s: %w", d.path(key), err)
 	}
 	return nil
 }
 
-func (d *dir) put(key string, data []byte) error {
+func (d *dir) put(required, key string, data []byte) error {
+	if required != "" {
+		if _, err := d.fs.Stat(d.path(required)); absent(err) {
+			return fmt.Errorf("%s: %w", d.path(required), ErrNotFound)
+		}
+	}
 	parent := d.path(path.Dir(key))
 	if err := d.fs.MkdirAll(parent, 0o777); err != nil {
 		return err
@@ -128,7 +190,7 @@ func (d *dir) Get(ctx context.Context, key string, maxBytes int64) ([]byte, erro
 	if err := errors.Join(ctx.Err(), checkKey(key)); err != nil {
 		return nil, err
 	}
-	data, err := d.get(d.path(key), maxBytes)
+	data, err := call(ctx, d, func() ([]byte, error) { return d.get(d.path(key), maxBytes) })
 	if absent(err) {
 		err = ErrNotFound
 	}
@@ -188,15 +250,20 @@ func (d *dir) walk(ctx context.Context, prefix string, yield func(string, error)
 // entries reads the directory that prefix ends in, and returns the keys in it that begin with prefix. Those of
 // subdirectories end with a slash.
 func (d *dir) entries(ctx context.Context, prefix string) ([]string, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
 	parent, start := path.Split(prefix)
+	keys, err := call(ctx, d, func() ([]string, error) { return d.readDir(parent, start) })
+	if err != nil {
+		return nil, fmt.Errorf("list %s: %w", d.path(parent), err)
+	}
+	return keys, nil
+}
+
+func (d *dir) readDir(parent, start string) ([]string, error) {
 	names, err := d.fs.List(d.path(parent))
 	if absent(err) {
 		return nil, nil
 	} else if err != nil {
-		return nil, fmt.Errorf("list %s: %w", d.path(parent), err)
+		return nil, err
 	}
 	var keys []string
 	for _, name := range names {
@@ -211,7 +278,7 @@ func (d *dir) entries(ctx context.Context, prefix string) ([]string, error) {
 		switch info, err := d.fs.Stat(d.path(key)); {
 		case absent(err):
 		case err != nil:
-			return nil, fmt.Errorf("list %s: %w", d.path(parent), err)
+			return nil, err
 		case info.IsDir():
 			keys = append(keys, key+"/")
 		default:
@@ -251,7 +318,11 @@ func (d *dir) Delete(ctx context.Context, key string) error {
 	if err := errors.Join(ctx.Err(), checkKey(key)); err != nil {
 		return err
 	}
-	if err := d.remove(key); err != nil {
+	_, err := call(ctx, d, func() (struct{}, error) { return struct{}{}, d.remove(key) })
+	if errors.Is(err, fs.ErrPermission) {
+		err = fmt.Errorf("%w: %w", ErrRefused, err)
+	}
+	if err != nil {
 		return fmt.Errorf("delete %s: %w", d.path(key), err)
 	}
 	return nil

@@ -1,9 +1,12 @@
 package bucket_test
 
 import (
+	"context"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -13,6 +16,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest/backup/bucket"
 	"github.com/barograph-db/barograph/ingest/backup/bucket/buckettest"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 func TestDirectory(t *testing.T) {
@@ -103,4 +107,53 @@ func TestDirectoryCleansUp(t *testing.T) {
 
 	require.NoError(t, b.Delete(t.Context(), "a/b/c"))
 	require.NoDirExists(t, filepath.Join(root, "a"))
+}
+
+func TestExistingDirectoryIsNotCreated(t *testing.T) {
+	fs := vfs.NewMem()
+	b := buckettest.Open(t, bucket.Config{URL: "/mnt/backup", FS: fs})
+	require.NoError(t, b.Put(t.Context(), "a/b", nil))
+	require.NoError(t, bucket.Existing(b).Put(t.Context(), "a/c/d", nil))
+	require.NoError(t, fs.RemoveAll("/mnt/backup"))
+	require.ErrorIs(t, bucket.Existing(b).Put(t.Context(), "a/c/d", nil), bucket.ErrNotFound)
+	require.NotContains(t, fs.String(), "backup")
+}
+
+func TestDirectoryThatRefusesChanges(t *testing.T) {
+	refusal := syscall.EROFS
+	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(errorfs.Op) error { return refusal }))
+	b := buckettest.Open(t, bucket.Config{URL: "/mnt/backup", FS: fs})
+	require.ErrorContains(t, b.Put(t.Context(), "a", nil), "ReadWritePaths=/mnt/backup")
+	refusal = syscall.EPERM
+	require.ErrorIs(t, b.Delete(t.Context(), "a"), bucket.ErrRefused)
+}
+
+// Every call on a file system that hangs ends with its context or a timeout, and the abandoned ones are bounded.
+func TestDirectoryThatHangs(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var hanging atomic.Int32
+		back := make(chan struct{})
+		defer close(back)
+		fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(errorfs.Op) error {
+			hanging.Add(1)
+			<-back
+			return nil
+		}))
+		b := buckettest.Open(t, bucket.Config{URL: "/backup", FS: fs})
+		for range 20 {
+			for _, call := range []func(context.Context) error{
+				func(ctx context.Context) error { return b.Put(ctx, "a", nil) },
+				func(ctx context.Context) error { return b.Delete(ctx, "a") },
+				func(ctx context.Context) error { return buckettest.ListError(ctx, b, "") },
+				func(ctx context.Context) error { _, err := b.Get(ctx, "a", 1); return err },
+				func(ctx context.Context) error { _, err := b.Dirs(ctx, ""); return err },
+			} {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				require.ErrorIs(t, call(ctx), context.DeadlineExceeded)
+				cancel()
+				require.ErrorContains(t, call(t.Context()), "does not respond")
+			}
+		}
+		require.EqualValues(t, 32, hanging.Load())
+	})
 }

@@ -8,5 +8,8 @@
 // silently ignore, or on multipart uploads, whose remains cost money. The package does not verify what it reads: callers
 // keep checksums.
 //
+// Every call returns when its context ends. A system call on a file system that hangs cannot be interrupted, so it is
+// abandoned, and may still take effect later.
+//
 // A Bucket is safe for concurrent use, and several processes may share a location.
 package bucket

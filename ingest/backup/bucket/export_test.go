@@ -15,3 +15,6 @@ func Hurry(b Bucket, stallTimeout time.Duration) Bucket {
 
 // SetIAMEndpoint makes an S3 bucket get the keys of its role from a test's server.
 func SetIAMEndpoint(b Bucket, url string) { b.(*s3).iamEndpoint = url }
+
+// SetServer makes an S3 bucket connect to a test's server, whatever host name a request has.
+func SetServer(b Bucket, address string) { b.(*s3).server = address }

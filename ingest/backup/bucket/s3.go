@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/barograph-db/barograph/storage/backoff"
 )
@@ -42,6 +43,7 @@ type s3 struct {
 	location
 	limits      s3Limits
 	iamEndpoint string // replaces the metadata service in tests
+	server      string // in tests, the address to which all connections go
 
 	mu struct {
 		sync.Mutex
@@ -88,11 +90,18 @@ func (s *s3) do(ctx context.Context, verb, key string, request func(context.Cont
 // servers reject. Content-MD5 is the only checksum that all servers verify.
 func (s *s3) Put(ctx context.Context, key string, data []byte) error {
 	md5Sum, shaSum := md5.Sum(data), sha256.Sum256(data)
+	opts := minio.PutObjectOptions{DisableContentSha256: true}
+	switch s.config.ServerSideEncryption {
+	case EncryptionS3:
+		opts.ServerSideEncryption = encrypt.NewSSE()
+	case EncryptionKMS:
+		opts.ServerSideEncryption, _ = encrypt.NewSSEKMS(s.config.KMSKeyID, nil) // It only fails for an encryption context.
+	}
 	return s.do(ctx, "write", key, func(ctx context.Context, c *minio.Core) error {
 		body := &loan{r: bytes.NewReader(data)}
 		defer body.end()
 		_, err := c.PutObject(ctx, s.bucket, s.prefix+key, body, int64(len(data)),
-			base64.StdEncoding.EncodeToString(md5Sum[:]), hex.EncodeToString(shaSum[:]), minio.PutObjectOptions{DisableContentSha256: true})
+			base64.StdEncoding.EncodeToString(md5Sum[:]), hex.EncodeToString(shaSum[:]), opts)
 		return err
 	})
 }
@@ -135,11 +144,18 @@ func (s *s3) Get(ctx context.Context, key string, maxBytes int64) (data []byte, 
 
 // Delete implements Bucket.
 func (s *s3) Delete(ctx context.Context, key string) error {
+	refused := false
 	err := s.do(ctx, "delete", key, func(ctx context.Context, c *minio.Core) error {
-		return c.RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{})
+		err := c.RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{})
+		_, responded := errors.AsType[minio.ErrorResponse](err) // Servers disagree on the status and the code for a lock.
+		refused = responded && !s.temporary(err)
+		return err
 	})
-	if errors.Is(err, ErrNotFound) {
+	switch {
+	case errors.Is(err, ErrNotFound):
 		return nil
+	case refused:
+		return fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	return err
 }
@@ -184,6 +200,9 @@ func (s *s3) list(ctx context.Context, prefix string, recursive bool, visit func
 	opts := minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: recursive, FetchOwner: new(false)}
 	return s.retry(ctx, "list", prefix, func(c *minio.Core) error {
 		for object := range c.ListObjectsIter(ctx, s.bucket, opts) {
+			if r, ok := errors.AsType[minio.ErrorResponse](object.Err); ok && r.Code == minio.NoSuchKey && len(visited) == 0 {
+				break // Servers that keep objects in a file system answer this for an empty prefix.
+			}
 			if object.Err != nil {
 				return object.Err
 			}

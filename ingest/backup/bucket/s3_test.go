@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -247,4 +248,101 @@ func TestS3IAMRole(t *testing.T) {
 	require.Zero(t, lookups.Load())
 	c.IAMRole = true
 	require.Equal(t, "token", put())
+}
+
+func TestS3ArchivedAndLockedObjects(t *testing.T) {
+	c, requests := fake(t, func(_ int, w http.ResponseWriter, r *http.Request) {
+		switch path.Base(r.URL.Path) {
+		case "archived":
+			fail(w, http.StatusForbidden, "InvalidObjectState", "")
+		case "locked":
+			fail(w, http.StatusForbidden, "AccessDenied", "")
+		case "protected":
+			fail(w, http.StatusBadRequest, "InvalidRequest", "")
+		default:
+			fail(w, http.StatusInternalServerError, "InternalError", "")
+		}
+	})
+	b := hurried(t, c)
+	_, err := b.Get(t.Context(), "archived", 1)
+	require.ErrorIs(t, err, bucket.ErrArchived)
+	require.NotContains(t, err.Error(), "credentials")
+	require.ErrorIs(t, b.Delete(t.Context(), "locked"), bucket.ErrRefused)
+	require.ErrorIs(t, b.Delete(t.Context(), "protected"), bucket.ErrRefused)
+	require.EqualValues(t, 3, requests.Load())
+
+	err = b.Delete(t.Context(), "other")
+	require.Error(t, err)
+	require.NotErrorIs(t, err, bucket.ErrRefused, "the server has failed")
+}
+
+// NoSuchKey stands for an empty listing, but not for the end of one.
+func TestS3EmptyListing(t *testing.T) {
+	c, _ := fake(t, func(_ int, w http.ResponseWriter, r *http.Request) {
+		if r.FormValue("prefix") != "prod/long/" || r.FormValue("continuation-token") != "" {
+			fail(w, http.StatusNotFound, "NoSuchKey", "")
+			return
+		}
+		_, _ = io.WriteString(w, `<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>
+			<Contents><Key>prod/long/a</Key></Contents></ListBucketResult>`)
+	})
+	b := hurried(t, c)
+	require.Empty(t, buckettest.Keys(t, b, "empty/"))
+	dirs, err := b.Dirs(t.Context(), "")
+	require.NoError(t, err)
+	require.Empty(t, dirs)
+	for _, err = range b.List(t.Context(), "long/") {
+		continue
+	}
+	require.Error(t, err)
+}
+
+// All connections of this test go to its own server.
+func TestS3AmazonHostNames(t *testing.T) {
+	requests := make(chan *http.Request, 1)
+	c, _ := fake(t, func(_ int, _ http.ResponseWriter, r *http.Request) { requests <- r })
+	server := strings.TrimPrefix(c.Endpoint, "http://")
+	getenv := func(name string) string { return map[string]string{"AWS_REGION": "us-west-2"}[name] }
+	for _, tc := range []struct {
+		endpoint, region string
+		noDualStack      bool
+		host, signedFor  string
+	}{
+		{"s3.eu-west-1.amazonaws.com", "", false, "s3.dualstack.eu-west-1.amazonaws.com", "eu-west-1"},
+		{"s3.eu-west-1.amazonaws.com", "", true, "s3.eu-west-1.amazonaws.com", "eu-west-1"},
+		{"s3.dualstack.eu-west-1.amazonaws.com", "", true, "s3.dualstack.eu-west-1.amazonaws.com", "eu-west-1"},
+		{"s3.eu-west-1.amazonaws.com", "eu-north-1", true, "s3.eu-north-1.amazonaws.com", "eu-north-1"},
+		{"s3.amazonaws.com", "", true, "s3.us-west-2.amazonaws.com", "us-west-2"},
+	} {
+		c.Endpoint, c.Region, c.NoDualStack = "http://"+tc.endpoint, tc.region, tc.noDualStack
+		b := hurried(t, c.WithEnv(getenv))
+		bucket.SetServer(b, server)
+		require.NoError(t, b.Put(t.Context(), "a", nil))
+		r := <-requests
+		require.Equal(t, "backups."+tc.host, r.Host, "%+v", tc)
+		require.Contains(t, r.Header.Get("Authorization"), "/"+tc.signedFor+"/s3/", "%+v", tc)
+	}
+}
+
+func TestS3EncryptionAndSessionTokens(t *testing.T) {
+	headers := make(chan http.Header, 1)
+	c, _ := fake(t, func(_ int, _ http.ResponseWriter, r *http.Request) { headers <- r.Header })
+	put := func(b bucket.Bucket) []string {
+		require.NoError(t, b.Put(t.Context(), "a", nil))
+		h := <-headers
+		return []string{h.Get("X-Amz-Server-Side-Encryption"), h.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"), h.Get("X-Amz-Security-Token")}
+	}
+	require.Equal(t, []string{"", "", ""}, put(hurried(t, c)))
+	c.ServerSideEncryption, c.SessionToken = bucket.EncryptionS3, "token"
+	require.Equal(t, []string{"AES256", "", "token"}, put(hurried(t, c)))
+
+	c.ServerSideEncryption, c.KMSKeyID = bucket.EncryptionKMS, "alias/backups"
+	c.SessionToken, c.SessionTokenFile = "", filepath.Join(t.TempDir(), "token")
+	b := hurried(t, c)
+	for _, token := range []string{"first", "second"} {
+		require.NoError(t, os.WriteFile(c.SessionTokenFile, []byte(token+"\n"), 0o600))
+		require.Equal(t, []string{"aws:kms", "alias/backups", token}, put(b))
+	}
+	_, _ = b.Get(t.Context(), "a", 1)
+	require.Empty(t, (<-headers).Get("X-Amz-Server-Side-Encryption"), "Amazon S3 rejects the header in a download")
 }

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -55,7 +56,7 @@ func (s *s3) newClient() (*minio.Core, *http.Transport, error) {
 		return nil, nil, err
 	}
 	opts := &minio.Options{
-		Creds: credentials.New(s.credentials()), Secure: endpoint.Scheme == "https", Transport: transport, Region: s.config.Region,
+		Creds: credentials.New(s.credentials(transport.TLSClientConfig)), Secure: endpoint.Scheme == "https", Transport: transport, Region: s.config.Region,
 		MaxRetries: 1, // The library's retries would cover neither the lookup of the region nor the body of a response.
 	}
 	switch s.config.BucketLookup {
@@ -65,14 +66,18 @@ func (s *s3) newClient() (*minio.Core, *http.Transport, error) {
 		opts.BucketLookup = minio.BucketLookupDNS
 	}
 	client, err := minio.NewCore(endpoint.Host, opts)
-	return client, transport, err
+	if err != nil {
+		return nil, nil, err
+	}
+	client.SetS3EnableDualstack(!s.config.NoDualStack || strings.Contains(endpoint.Host, ".dualstack."))
+	return client, transport, nil
 }
 
 func (s *s3) newTransport() (*http.Transport, error) {
 	t := &http.Transport{
 		Proxy: http.ProxyFromEnvironment,
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			conn, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, network, address)
+			conn, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, network, cmp.Or(s.server, address))
 			if err != nil {
 				return nil, err
 			}
@@ -80,6 +85,9 @@ func (s *s3) newTransport() (*http.Transport, error) {
 		},
 		TLSHandshakeTimeout: connectTimeout, MaxIdleConnsPerHost: maxIdleConnections, IdleConnTimeout: s.limits.stallTimeout / 2,
 		DisableCompression: true,
+	}
+	if s.server != "" {
+		t.Proxy = nil
 	}
 	if s.config.CAFile == "" {
 		return t, nil
@@ -122,12 +130,12 @@ func (c *watchedConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-func (s *s3) credentials() credentials.Provider {
+func (s *s3) credentials(trust *tls.Config) credentials.Provider {
 	if !s.config.IAMRole {
 		return keys{&s.config}
 	}
 	// The metadata service is local to the machine, so it must not be reached through a proxy. STS uses HTTPS.
-	transport := &http.Transport{DisableKeepAlives: true, Proxy: func(r *http.Request) (*url.URL, error) {
+	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: trust.Clone(), Proxy: func(r *http.Request) (*url.URL, error) {
 		if r.URL.Scheme != "https" {
 			return nil, nil
 		}
@@ -166,7 +174,11 @@ func (k keys) Retrieve() (credentials.Value, error) {
 		return credentials.Value{}, err
 	}
 	secret, err := valueOrFile(k.SecretAccessKey, k.SecretAccessKeyFile)
-	return credentials.Value{AccessKeyID: id, SecretAccessKey: secret, SessionToken: k.SessionToken, SignerType: credentials.SignatureV4}, err
+	if err != nil {
+		return credentials.Value{}, err
+	}
+	token, err := valueOrFile(k.SessionToken, k.SessionTokenFile)
+	return credentials.Value{AccessKeyID: id, SecretAccessKey: secret, SessionToken: token, SignerType: credentials.SignatureV4}, err
 }
 
 // RetrieveWithCredContext implements credentials.Provider.
@@ -175,7 +187,9 @@ func (k keys) RetrieveWithCredContext(*credentials.CredContext) (credentials.Val
 }
 
 // IsExpired implements credentials.Provider.
-func (k keys) IsExpired() bool { return k.AccessKeyIDFile != "" || k.SecretAccessKeyFile != "" }
+func (k keys) IsExpired() bool {
+	return cmp.Or(k.AccessKeyIDFile, k.SecretAccessKeyFile, k.SessionTokenFile) != ""
+}
 
 func valueOrFile(value, file string) (string, error) {
 	if file == "" {

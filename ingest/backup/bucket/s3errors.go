@@ -42,8 +42,11 @@ func notTLS(err error) bool {
 // explain returns an error that names the likely cause of err, and what to check.
 func (s *s3) explain(err error) error {
 	if r, ok := errors.AsType[minio.ErrorResponse](err); ok {
-		if r.Code == minio.NoSuchKey {
+		switch r.Code {
+		case minio.NoSuchKey:
 			return ErrNotFound
+		case "InvalidObjectState":
+			return fmt.Errorf("%w: retrieve it from its storage class, and try again", ErrArchived)
 		}
 		// The server chooses the text, so it is quoted.
 		return fmt.Errorf("%s (status %d, %.*q)", s.cause(r), r.StatusCode, maxMessageRunes, r.Code+": "+r.Message)
@@ -82,7 +85,7 @@ func (s *s3) cause(r minio.ErrorResponse) string {
 		if r.Region != "" {
 			return fmt.Sprintf("the bucket is in the region %.64q: correct the region, and the endpoint if it names one", r.Region)
 		}
-		return fmt.Sprintf("the region %q or the endpoint is wrong for this bucket", cmp.Or(s.config.Region, "us-east-1"))
+		return fmt.Sprintf("the region %q or the endpoint is wrong for this bucket", cmp.Or(s.config.Region, s.config.endpointRegion(), "us-east-1"))
 	case r.StatusCode == http.StatusForbidden && !s.config.hasKeys() && !s.config.IAMRole:
 		return "access is denied, and no credentials are set: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the equivalent configuration keys"
 	case r.StatusCode == http.StatusForbidden:
