@@ -49,9 +49,12 @@ func (d *dump) dumpCatalog(path string) error {
 		lines = append(lines, catalogLine{"metadata", m.Metric, m.Type + ": " + m.Help})
 	}
 	for _, x := range c.Deletions {
-		matchers, err := series.RestoreMatchers(x.Matchers)
-		if err != nil {
-			return d.printDamage(fmt.Sprint("deletion ", x.Number), err)
+		var budget series.RegexBudget
+		matchers := make([]fmt.Stringer, len(x.Matchers))
+		for i, m := range x.Matchers {
+			if matchers[i], err = budget.Matcher(m.Type, m.Name, m.Value); err != nil {
+				return d.printDamage(fmt.Sprint("deletion ", x.Number), err)
+			}
 		}
 		lines = append(lines, catalogLine{"deletion", fmt.Sprint(x.Number), fmt.Sprintf("%v from %d to %d, at %d", matchers, x.Mint, x.Maxt, x.At)})
 	}
