@@ -15,6 +15,7 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
+	"github.com/barograph-db/barograph/ingest/backup/archive"
 	"github.com/barograph-db/barograph/ingest/backup/restore"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -66,10 +67,8 @@ func (c *backupList) run(ctx context.Context, s streams) error {
 	if c.all || c.format == "json" {
 		n = math.MaxInt
 	}
-	var (
-		listed []clusterJSON
-		failed error
-	)
+	var listed []clusterJSON
+	clusters, failed := eachBranch(s.err, clusters)
 	for i, cluster := range clusters {
 		history, err := cluster.History(ctx, n)
 		if err != nil {
@@ -104,6 +103,22 @@ func (c *backupList) run(ctx context.Context, s streams) error {
 	return failed
 }
 
+// eachBranch replaces each cluster whose backups have forked with its branches. If there is one, it says so and fails.
+func eachBranch(w io.Writer, clusters []*restore.Cluster) (all []*restore.Cluster, failed error) {
+	for _, c := range clusters {
+		if len(c.Branches) == 1 {
+			all = append(all, c)
+			continue
+		}
+		failed = errSilent
+		fmt.Fprintf(w, "barograph: %s: %s\n", clusterText(c), archive.ErrForked)
+		for _, b := range c.Branches {
+			all = append(all, c.On(b))
+		}
+	}
+	return all, failed
+}
+
 func printLosses(w io.Writer, losses []restore.Loss) {
 	for _, l := range losses {
 		fmt.Fprintf(w, "warning: %s\n", lossText(l))
@@ -135,11 +150,12 @@ func printHistory(w io.Writer, c *restore.Cluster, history []restore.Summary) er
 	return tw.Flush()
 }
 
-// clusterJSON is a cluster in the JSON output of backup list. Its lists are in ascending order of time.
+// clusterJSON is a cluster in the JSON output of backup list. Its lists begin with the oldest entry.
 type clusterJSON struct {
 	ID        string         `json:"id"`
 	Name      string         `json:"name"`
 	Region    string         `json:"region,omitempty"`
+	Branch    string         `json:"branch,omitempty"`
 	Backups   []backupJSON   `json:"backups"`
 	Deletions []deletionJSON `json:"deletions"`
 }
@@ -187,7 +203,7 @@ func newClusterJSON(c *restore.Cluster, history []restore.Summary, deletions []r
 		}
 		return backupTime(t)
 	}
-	j := clusterJSON{ID: c.ID, Name: c.Name, Region: c.Region, Backups: []backupJSON{}, Deletions: []deletionJSON{}}
+	j := clusterJSON{ID: c.ID, Name: c.Name, Region: c.Region, Branch: c.Branch, Backups: []backupJSON{}, Deletions: []deletionJSON{}}
 	for _, h := range history {
 		b := backupJSON{
 			Time: backupTime(h.Time), Manifest: c.ID + "/" + h.Key, Complete: h.Complete && h.Err == nil, CompleteAt: optional(h.CompleteAt),
@@ -240,7 +256,7 @@ func (c *backupCheck) run(ctx context.Context, s streams) error {
 		return err
 	}
 	defer limitClientMemory()()
-	var failed error
+	clusters, failed := eachBranch(s.err, clusters)
 	for _, cluster := range clusters {
 		if err := c.check(ctx, s, cluster, asOf); ctx.Err() != nil {
 			return err
@@ -252,7 +268,7 @@ func (c *backupCheck) run(ctx context.Context, s streams) error {
 	return failed
 }
 
-func (c *backupCheck) check(ctx context.Context, s streams, cluster *restore.Cluster, asOf int64) error {
+func (c *backupCheck) check(ctx context.Context, s streams, cluster *restore.Cluster, asOf pointInTime) error {
 	b, err := openBackup(ctx, cluster, asOf)
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"math"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"testing"
@@ -77,7 +78,7 @@ func writeBackups(t *testing.T, dir, id, name string) *writtenBackups {
 
 func (b *writtenBackups) put(t *testing.T, m archive.Manifest) {
 	t.Helper()
-	e, _, err := b.archive.PutManifest(t.Context(), &m)
+	e, _, err := b.archive.PutManifest(t.Context(), &m, nil)
 	require.NoError(t, err)
 	b.manifests, b.newest = append(b.manifests, e), m
 }
@@ -163,29 +164,32 @@ barograph: cluster prod (ab12): found 1 bad object; the backup from 2026-01-02T1
 }
 
 func TestBackupNow(t *testing.T) {
-	responses := make(chan string, 3)
+	responses, forms := make(chan string, 3), make(chan string, 3)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPost || r.URL.Path != "/api/v1/admin/backup" {
 			http.NotFound(w, r)
 			return
 		}
+		form, _ := io.ReadAll(r.Body)
+		forms <- string(form)
 		_, _ = io.WriteString(w, <-responses)
 	}))
 	defer server.Close()
 	for _, text := range []string{
 		`{"status":"success","data":{"cluster":"ab12","time":"2026-01-02T12:00:00Z","complete":false,"uploadedBytes":1000,"backlogSeconds":259200}}`,
-		`{"status":"success","data":{"cluster":"ab12","time":"2026-01-02T12:01:00.5Z","complete":true,"uploadedBytes":500}}`,
+		`{"status":"success","data":{"cluster":"ab12","time":"2026-01-02T12:01:00.5Z","complete":true,"uploadedBytes":500,"warnings":["look"]}}`,
 		`{"status":"error","errorType":"unavailable","error":"the bucket is gone"}`,
 	} {
 		responses <- text
 	}
 	var out, errs bytes.Buffer
 	c := &clusterClient{target: target{url: server.URL}}
-	require.NoError(t, c.backUp(t.Context(), streams{out: &out, err: &errs}))
-	require.Equal(t, "Uploaded 1.0 kB so far; 3 days of samples are left.\n", errs.String())
+	require.NoError(t, c.backUp(t.Context(), streams{out: &out, err: &errs}, url.Values{"start_over": {"true"}}))
+	require.Equal(t, "Uploaded 1.0 kB so far; 3 days of samples are left.\nwarning: look\n", errs.String())
 	require.Equal(t, "The backup of cluster ab12 from 2026-01-02T12:01:00.500Z is complete. It uploaded 1.5 kB.\n", out.String())
 
-	code, _, errOut := do("backup", "now", "--url="+server.URL)
+	code, _, errOut := do("backup", "now", "--url="+server.URL, "--resolve-fork", "--start-over")
 	require.Equal(t, 1, code)
 	require.Equal(t, "barograph: the bucket is gone\n", errOut)
+	require.Equal(t, []string{"start_over=true", "", "resolve_fork=true&start_over=true"}, []string{<-forms, <-forms, <-forms})
 }

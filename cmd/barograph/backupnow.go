@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
@@ -20,6 +21,7 @@ type backupResponse struct {
 	Complete       bool      `json:"complete"`
 	UploadedBytes  int64     `json:"uploadedBytes"`
 	BacklogSeconds float64   `json:"backlogSeconds"`
+	Warnings       []string  `json:"warnings,omitempty"`
 }
 
 func backupNowCommand(group *kingpin.CmdClause) command {
@@ -27,14 +29,26 @@ func backupNowCommand(group *kingpin.CmdClause) command {
 	c := &clusterClient{every: time.Second, noTimeout: true}
 	c.register(clause)
 	clause.Flag("format", "Output format: table or json.").Default("table").EnumVar(&c.format, "table", "json")
-	return command{clause: clause, run: interruptible(c.backUp, "interrupted; the cluster continues the backup")}
+	resolve := clause.Flag("resolve-fork", "If the backups have forked, keep the branch of this cluster, and give up the others.").Bool()
+	startOver := clause.Flag("start-over", "If earlier backups have vanished from the bucket or directory, go on without them.").Bool()
+	run := func(ctx context.Context, s streams) error {
+		form := url.Values{}
+		if *resolve {
+			form.Set("resolve_fork", "true")
+		}
+		if *startOver {
+			form.Set("start_over", "true")
+		}
+		return c.backUp(ctx, s, form)
+	}
+	return command{clause: clause, run: interruptible(run, "interrupted; the cluster continues the backup")}
 }
 
-// backUp requests rounds until one is complete.
-func (c *clusterClient) backUp(ctx context.Context, s streams) error {
-	for uploaded := int64(0); ; {
+// backUp requests rounds until one is complete. Only the first request has the parameters in form.
+func (c *clusterClient) backUp(ctx context.Context, s streams, form url.Values) error {
+	for uploaded := int64(0); ; form = nil {
 		var r backupResponse
-		err := c.do(ctx, http.MethodPost, "admin/backup", nil, &r)
+		err := c.do(ctx, http.MethodPost, "admin/backup", form, &r)
 		if _, notFound := errors.AsType[*standaloneError](err); notFound {
 			return errors.New("this node cannot take backups: upgrade it")
 		} else if err != nil {
@@ -45,6 +59,9 @@ func (c *clusterClient) backUp(ctx context.Context, s streams) error {
 		case r.Complete && c.format == "json":
 			return printJSON(s.out, r)
 		case r.Complete:
+			for _, warning := range r.Warnings {
+				fmt.Fprintf(s.err, "warning: %s\n", escape(warning))
+			}
 			_, err := fmt.Fprintf(s.out, "The backup of cluster %s from %s is complete. It uploaded %s.\n",
 				escape(r.Cluster), backupTime(r.Time.UnixMilli()), size10(uploaded))
 			return err

@@ -34,7 +34,9 @@ type backupSource struct {
 	flags      bucket.Config
 	configFile string
 	cluster    string
+	branch     string
 	asOf       string
+	limits     series.RegexLimits // from configFile
 }
 
 // register defines the flags that name the bucket and the cluster.
@@ -42,7 +44,8 @@ func (b *backupSource) register(clause *kingpin.CmdClause, clusterDefault string
 	clause.Flag("from", "Location of the backups: s3://BUCKET/PREFIX, file:///PATH or a directory. S3 credentials come from "+
 		"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.").PlaceHolder("URL").StringVar(&b.flags.URL)
 	clause.Flag("endpoint", "URL of the S3 server. The default is AWS_ENDPOINT_URL.").PlaceHolder("URL").StringVar(&b.flags.Endpoint)
-	clause.Flag("region", "Region of the S3 bucket. The default is AWS_REGION.").StringVar(&b.flags.Region)
+	clause.Flag("region", "Region of the S3 bucket. The default is the one that the endpoint names, or AWS_REGION.").StringVar(&b.flags.Region)
+	clause.Flag("disable-dual-stack", "Do not replace an endpoint of Amazon S3 with its dual-stack name.").BoolVar(&b.flags.NoDualStack)
 	clause.Flag("bucket-lookup", "How requests name the S3 bucket: auto, path or dns.").PlaceHolder("auto").
 		EnumVar(&b.flags.BucketLookup, bucket.LookupAuto, bucket.LookupPath, bucket.LookupDNS)
 	clause.Flag("bucket-ca-file", "PEM certificates of the S3 server's private CA. The default is AWS_CA_BUNDLE.").PlaceHolder("FILE").StringVar(&b.flags.CAFile)
@@ -50,11 +53,13 @@ func (b *backupSource) register(clause *kingpin.CmdClause, clusterDefault string
 	clause.Flag("config.file", "Configuration file of a node, to take the location and the credentials from barograph.backup. Flags override it.").
 		PlaceHolder("FILE").StringVar(&b.configFile)
 	clause.Flag("cluster", "Cluster that wrote the backups: its name, its ID or the beginning of its ID. "+clusterDefault).StringVar(&b.cluster)
+	clause.Flag("branch", "If the backups have forked, the ID of the branch to use, as backup list shows it.").PlaceHolder("ID").StringVar(&b.branch)
 }
 
 // registerAsOf defines the flag that selects a backup.
 func (b *backupSource) registerAsOf(clause *kingpin.CmdClause) {
-	clause.Flag("as-of", "Use the newest backup that is not after this time, in RFC 3339 or seconds since 1970.").PlaceHolder("TIME").StringVar(&b.asOf)
+	clause.Flag("as-of", "Use the newest backup that is not after this time, in RFC 3339 or seconds since 1970. "+
+		"A time in whole seconds includes that second, up to the first deletion in it.").PlaceHolder("TIME").StringVar(&b.asOf)
 }
 
 // config combines the flags, the configuration file and the environment, in this order of precedence.
@@ -67,11 +72,12 @@ func (b *backupSource) config() (c bucket.Config, err error) {
 		if f.Backup() == nil {
 			return c, fmt.Errorf("--config.file: %s has no section barograph.backup", b.configFile)
 		}
-		c = f.Backup().Bucket(func(string) string { return "" })
+		c, b.limits = f.Backup().Bucket(func(string) string { return "" }), f.DeletionLimits()
 	}
 	c.URL, c.Endpoint = cmp.Or(b.flags.URL, c.URL), cmp.Or(b.flags.Endpoint, c.Endpoint)
 	c.Region, c.BucketLookup = cmp.Or(b.flags.Region, c.Region), cmp.Or(b.flags.BucketLookup, c.BucketLookup)
 	c.CAFile, c.IAMRole = cmp.Or(b.flags.CAFile, c.CAFile), b.flags.IAMRole || c.IAMRole
+	c.NoDualStack = b.flags.NoDualStack || c.NoDualStack
 	if c.URL == "" {
 		return c, errors.New("name the location of the backups with --from or --config.file")
 	}
@@ -100,12 +106,30 @@ func (b *backupSource) open(ctx context.Context, s streams) (*backups, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("the location of the backups: %w", err)
 	}
-	clusters, err := restore.NewSource(store, restore.Options{Retrying: warnOfRetries(s.err)}).Clusters(ctx)
+	clusters, err := restore.NewSource(store, restore.Options{Retrying: warnOfRetries(s.err), RegexLimits: b.limits}).Clusters(ctx)
 	if err != nil {
 		store.Close()
 		return nil, fmt.Errorf("%s: %w", c, err)
 	}
+	if b.branch != "" {
+		if clusters = onBranch(clusters, b.branch); len(clusters) == 0 {
+			store.Close()
+			return nil, fmt.Errorf("--branch: the backups in %s have no branch %q; it may have been resolved or given up", c, b.branch)
+		}
+	}
 	return &backups{store, c.String(), clusters}, nil
+}
+
+// onBranch returns the clusters whose backups have forked into a branch with an ID, with only that branch.
+func onBranch(clusters []*restore.Cluster, id string) (found []*restore.Cluster) {
+	for _, c := range clusters {
+		for _, b := range c.Branches {
+			if b.ID == id && len(c.Branches) > 1 {
+				found = append(found, c.On(b))
+			}
+		}
+	}
+	return found
 }
 
 // warnOfRetries returns a function that prints an error that is being retried, at most once in 10 seconds.
@@ -133,8 +157,11 @@ func (b *backups) choose(name, target string) ([]*restore.Cluster, error) {
 	return some, nil
 }
 
-// clusterFlag returns the flag that selects a cluster, with a final space. It is empty if the bucket has no other cluster.
+// clusterFlag returns the flag that selects a cluster or a branch, with a final space. It is empty if the bucket has no other.
 func (b *backups) clusterFlag(c *restore.Cluster) string {
+	if c.Branch != "" {
+		return "--branch=" + c.Branch + " "
+	}
 	if len(b.clusters) == 1 {
 		return ""
 	}
@@ -165,23 +192,61 @@ func parseMillis(flag, s string, unset int64) (int64, error) {
 	return t.UnixMilli(), err
 }
 
+// pointInTime is the value of --as-of.
+type pointInTime struct {
+	millis int64
+	// wholeSecond is set if it was given without a fraction.
+	wholeSecond bool
+}
+
+// last returns the latest time that a selected backup may have.
+func (p pointInTime) last() int64 {
+	if p.wholeSecond {
+		return p.millis + 999
+	}
+	return p.millis
+}
+
 // asOfTime returns the value of --as-of.
-func (b *backupSource) asOfTime() (int64, error) { return parseMillis("as-of", b.asOf, math.MaxInt64) }
+func (b *backupSource) asOfTime() (pointInTime, error) {
+	t, err := parseMillis("as-of", b.asOf, math.MaxInt64)
+	return pointInTime{t, t%1000 == 0 && !strings.ContainsAny(b.asOf, ".,")}, err
+}
 
 // openBackup returns the backup of a cluster that --as-of selects.
-func openBackup(ctx context.Context, c *restore.Cluster, asOf int64) (*restore.Backup, error) {
-	b, err := c.Open(ctx, asOf)
-	if errors.Is(err, restore.ErrTooEarly) {
+func openBackup(ctx context.Context, c *restore.Cluster, asOf pointInTime) (*restore.Backup, error) {
+	open := c.Open
+	if asOf.wholeSecond {
+		open = c.OpenSecond
+	}
+	b, err := open(ctx, asOf.millis)
+	switch {
+	case errors.Is(err, restore.ErrTooEarly):
 		return nil, fmt.Errorf("--as-of: the oldest backup of %s is from %s", clusterText(c), backupTime(c.Entries[0].Time))
+	case errors.Is(err, archive.ErrForked):
+		return nil, forkError(c)
 	}
 	return b, err
 }
 
-func clusterText(c *restore.Cluster) string {
-	if c.Name == "" {
-		return "cluster " + escape(c.ID)
+// forkError says how to choose a branch.
+func forkError(c *restore.Cluster) error {
+	choices := make([]string, len(c.Branches))
+	for i, b := range c.Branches {
+		choices[i] = fmt.Sprintf("--branch=%s (newest backup %s)", b.ID, backupTime(b.Last().Time))
 	}
-	return fmt.Sprintf("cluster %s (%s)", escape(c.Name), escape(c.ID))
+	return fmt.Errorf("%w; compare them with barograph backup list, and choose %s", archive.ErrForked, strings.Join(choices, " or "))
+}
+
+func clusterText(c *restore.Cluster) string {
+	text := "cluster " + escape(c.ID)
+	if c.Name != "" {
+		text = fmt.Sprintf("cluster %s (%s)", escape(c.Name), escape(c.ID))
+	}
+	if c.Branch != "" {
+		return "branch " + c.Branch + " of " + text
+	}
+	return text
 }
 
 // backupTime prints the time of a backup exactly, so that --as-of selects that backup.
@@ -273,6 +338,8 @@ func lossText(l restore.Loss) string {
 		contents = "It is the manifest of a backup."
 	case restore.KindCatalog:
 		contents = "It has the rule groups, pushed groups, metadata and deletions."
+	case restore.KindDeletion:
+		contents = "A restore does not leave out the samples of this deletion."
 	case restore.KindList:
 		contents = fmt.Sprintf("It lists the objects with %s %s.", counted(l.Samples, "sample"), spanText(l.Span))
 	case restore.KindData:

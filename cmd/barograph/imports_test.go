@@ -71,6 +71,7 @@ var edges = []struct{ from, to, why string }{
 	{"cmd/barograph/config", "ruler/notify", "it parses and validates that package's settings"},
 	{"cmd/barograph/config", "ruler/rules", "it parses and validates that package's settings"},
 	{"cmd/barograph/config", "storage", "it parses and validates that package's settings"},
+	{"cmd/barograph/config", "storage/series", "the limits of regular expressions"},
 	{"cmd/barograph/config", "storage/wal", "it parses and validates that package's settings"},
 	{"cmd/barograph/config", "ingest/backup/bucket", "backups are kept in a bucket"},
 	{"cmd/barograph/config", "cmd/barograph/access", "users, roles and the table of routes"},

@@ -49,7 +49,8 @@ type restorer struct {
 func restoreCommand(app *kingpin.Application) command {
 	clause := app.Command("restore", "Restore a backup into a running node or cluster. A restore only adds data, so it is safe to repeat.")
 	c := &restorer{}
-	c.source.register(clause, "By default, the target's own backups are only used if there are no others.")
+	c.source.register(clause, "By default, the target's own backups are only used if there are no others. With --as-of, it is "+
+		"required if several clusters have a backup from before that time.")
 	c.target.register(clause)
 	c.source.registerAsOf(clause)
 	clause.Flag("start", "Restore only the samples from this time on.").PlaceHolder("TIME").StringVar(&c.start)
@@ -101,15 +102,20 @@ func (c *restorer) connect(ctx context.Context) (t bulk.Target, err error) {
 }
 
 // cluster returns the one cluster whose backup is restored.
-func (c *restorer) cluster(s streams, store *backups, target string) (*restore.Cluster, error) {
+func (c *restorer) cluster(s streams, store *backups, target string, asOf pointInTime) (*restore.Cluster, error) {
 	clusters, err := store.choose(c.source.cluster, target)
 	if err != nil {
 		return nil, err
 	}
+	if c.source.cluster == "" && c.source.asOf != "" { // An undo may well mean the target's own backups.
+		if early := slices.DeleteFunc(slices.Clone(store.clusters), func(c *restore.Cluster) bool { return c.Entries.At(asOf.last()) < 0 }); len(early) > 0 {
+			clusters = early
+		}
+	}
 	if len(clusters) > 1 {
 		return nil, fmt.Errorf("%s has backups of several clusters; choose one with --cluster=ID:\n%s", store.location, clusterTable(store.clusters, target))
 	}
-	if c.source.cluster == "" && len(store.clusters) > 1 {
+	if c.source.cluster == "" && c.source.asOf == "" && len(store.clusters) > 1 {
 		fmt.Fprintf(s.out, "Ignoring the target's own backups. To restore those instead, add --cluster=%s.\n", escape(target))
 	}
 	return clusters[0], nil
@@ -136,7 +142,7 @@ func (c *restorer) run(ctx context.Context, s streams) error {
 	if err != nil {
 		return err
 	}
-	cluster, err := c.cluster(s, store, target.ClusterID)
+	cluster, err := c.cluster(s, store, target.ClusterID, asOf)
 	if err != nil {
 		return err
 	}
@@ -156,12 +162,14 @@ func (c *restorer) run(ctx context.Context, s streams) error {
 		fmt.Fprintln(s.out, "These deletions precede the backup. Their samples are left out, unless they were written again:")
 		printDeletions(s.out, plan.Deletions, maxListed, store.clusterFlag(cluster))
 	}
-	printRetention(s.err, plan, target)
+	if printRetention(s.err, plan, target); plan.Shortened(time.Now()) {
+		missing = append(missing, retentionError(backup))
+	}
 	if !printIncomplete(s.err, backup.Manifest) {
 		missing = append(missing, errors.New("the cluster never completed a backup"))
 	}
 	if printLosses(s.err, backup.Losses); len(backup.Losses) > 0 {
-		missing = append(missing, errors.New("a manifest or the catalog cannot be read"))
+		missing = append(missing, errors.New("a manifest, the catalog or one of its deletions cannot be read"))
 	}
 	if c.dryRun {
 		fmt.Fprintln(s.out, "This was a dry run, so nothing was sent.")
@@ -213,6 +221,15 @@ func printRetention(w io.Writer, p *restore.Plan, t bulk.Target) {
 	if p.Read.Samples > 0 && p.Read.Span.Mint < t.OldestRaw {
 		fmt.Fprintf(w, "note: the target's retention (%s) keeps the samples before %s only in downsampled form.\n", escape(t.Retention), secondText(t.OldestRaw))
 	}
+}
+
+// retentionError says why the samples that the target drops count as missing.
+func retentionError(b *restore.Backup) error {
+	keeps := "would still keep"
+	if b.Manifest.Retention == 0 {
+		keeps = "may still keep (the backup does not record its retention)"
+	}
+	return fmt.Errorf("the target's retention drops samples that the source %s", keeps)
 }
 
 // sendSamples restores the samples. It returns the reasons why some are missing, and an error if it could not continue.

@@ -5,8 +5,10 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -107,10 +109,83 @@ These deletions precede the backup. Their samples are left out, unless they were
 	require.Equal(t, map[string]int{"kept": 2}, r.samples)
 
 	r.bulk.Oldest, r.bulk.OldestRaw = january1+oneDay, january1+2*oneDay
-	out = r.restore(0, dir)
+	out = r.restore(1, dir)
+	require.Contains(t, out, "the backup does not record its retention")
 	require.Contains(t, out, "retention (30d) drops about 4 samples from 2026-01-01T00:00:00Z to 2026-01-01T00:01:00Z")
 	require.Contains(t, out, "before 2026-01-03T00:00:00Z only in downsampled form")
 	require.Equal(t, map[string]int{"kept": 2}, r.samples)
+	r.restore(0, dir, "--start=2026-01-02T00:00:00Z")
+
+	// Only samples that the source would still keep count as missing.
+	for code, kept := range []int64{january1 + oneDay, january1} {
+		m := b.newest
+		m.Time, m.Retention = m.Time+1, time.Now().UnixMilli()-kept-time.Hour.Milliseconds()*int64(1-2*code)
+		b.put(t, m)
+		require.Contains(t, r.restore(code, dir), "retention (30d) drops")
+		r.restore(code, dir, "--dry-run")
+	}
+}
+
+// A time in whole seconds includes that second, up to a deletion in it.
+func TestRestoreAsOfAWholeSecond(t *testing.T) {
+	dir, r := t.TempDir(), newRestoreTarget(t)
+	b := writeBackups(t, dir, "ab12", "prod")
+	withDeletion := b.newest
+	first, err := b.archive.Manifest(t.Context(), b.manifests[0])
+	require.NoError(t, err)
+	for _, after := range []int64{29_400, 29_900} { // The deletion is at 12:00:30.000.
+		m := *first
+		m.Time += after
+		b.put(t, m)
+	}
+	withDeletion.Time = first.Time + 30_500
+	b.put(t, withDeletion)
+	for asOf, want := range map[string]string{
+		"2026-01-02T12:00:29Z": "12:00:29.900Z", "1767355229": "12:00:29.900Z", "1767355229.0": "12:00:00.000Z", "2026-01-02T12:00:29.500Z": "12:00:29.400Z",
+		"1767355230": "12:00:29.900Z", "1767355230.5": "12:00:30.500Z", "1767355231": "12:00:30.500Z",
+	} {
+		require.Contains(t, r.restore(0, dir, "--dry-run", "--as-of="+asOf), "(ab12), 2026-01-02T"+want, asOf)
+	}
+}
+
+func TestRestoreAsOfDoesNotGuessTheCluster(t *testing.T) {
+	dir, r := t.TempDir(), newRestoreTarget(t)
+	own := writeBackups(t, dir, "ef56", "prod")
+	writeBackups(t, dir, "ab12", "prod")
+	require.Contains(t, r.restore(1, dir, "--as-of=2026-01-02T12:00:10Z"), "choose one with --cluster=ID")
+	require.Contains(t, r.restore(0, dir, "--as-of=2026-01-02T12:00:10Z", "--cluster=ef56"), "(ef56)")
+	m := own.newest
+	m.Time -= oneDay
+	own.put(t, m)
+	require.Contains(t, r.restore(0, dir, "--as-of=2026-01-02T11:00:00Z"), "Backup:   cluster prod (ef56)")
+}
+
+func TestCommandsOnAFork(t *testing.T) {
+	dir, r := t.TempDir(), newRestoreTarget(t)
+	b := writeBackups(t, dir, "ab12", "prod")
+	m := b.newest
+	m.Number, m.Parent, m.Time = 1, b.manifests[1].Key, m.Time+1
+	b.put(t, m)
+	m.Number, m.Forked, m.Days = 2, true, m.Days[:1]
+	b.put(t, m)
+
+	out := r.restore(1, dir)
+	require.Empty(t, r.samples)
+	branches := regexp.MustCompile(`--branch=(\w+)`).FindAllStringSubmatch(out, -1)
+	require.Len(t, branches, 2, out)
+	for i, samples := range []int{4, 2} {
+		require.Contains(t, r.restore(0, dir, branches[i][0]), "restore with "+branches[i][0]+" --as-of=")
+		require.Equal(t, map[string]int{"kept": samples}, r.samples)
+	}
+	require.Contains(t, r.restore(1, dir, "--branch=0"), `no branch "0"`)
+	for _, command := range []string{"list", "check"} {
+		code, out, errOut := do("backup", command, "--from="+dir)
+		require.Equal(t, 1, code)
+		require.Contains(t, errOut, "the backups have forked")
+		require.Regexp(t, "(?s)branch "+branches[0][1]+".*branch "+branches[1][1], out)
+		code, _, errOut = do("backup", command, "--from="+dir, branches[0][0])
+		require.Zero(t, code, errOut)
+	}
 }
 
 func TestRestoreSaysWhatIsMissing(t *testing.T) {

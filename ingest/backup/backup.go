@@ -1,8 +1,10 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,14 +41,17 @@ type Backup struct {
 
 	mu struct {
 		sync.Mutex
-		requests  []chan<- reply
-		lastError string
+		requests  []waiter
+		lastError error
 		stopped   bool
 	}
 
 	// The remaining fields belong to Run.
 	session *session
 	pruner  pruner
+	clock   *clock // nil before the first session
+	// writing is set once this process has written a manifest.
+	writing bool
 	// lastRound is when the last round began. A round is also due at retry, unless that is zero, and after a new deletion.
 	lastRound, retry time.Time
 	deleted          uint64
@@ -61,6 +66,24 @@ type destination struct {
 	bucket bucket.Bucket
 	err    error     // of opening the bucket
 	since  time.Time // when this node was given a destination
+	// retired ends when the node is given another bucket.
+	retired context.Context
+	retire  context.CancelFunc
+}
+
+// archive returns the archive of a cluster. It does not create the cluster's directory, which may have been unmounted.
+func (d *destination) archive(cluster string) *archive.Archive {
+	return archive.New(bucket.Existing(d.bucket), cluster)
+}
+
+// bind returns a context that also ends when the bucket is replaced, perhaps because it hangs.
+func (d *destination) bind(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(d.retired, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
 
 // New returns a Backup without settings, and registers its methods for other nodes.
@@ -70,7 +93,7 @@ func New(opts Options) *Backup {
 	b.metrics = newMetrics(opts.Registerer, b.status)
 	b.pruner = pruner{logger: opts.Logger, metrics: b.metrics}
 	opts.Peers.Handle(rpc.Method{Name: taskMethod, MaxMessage: maxMessageBytes}, peers.ServeJSON(b.work))
-	opts.Peers.Handle(rpc.Method{Name: requestMethod}, peers.ServeJSON(func(ctx context.Context, _ struct{}) (Summary, error) { return b.request(ctx) }))
+	opts.Peers.Handle(rpc.Method{Name: requestMethod}, peers.ServeJSON(b.request))
 	return b
 }
 
@@ -84,14 +107,17 @@ func (b *Backup) Set(s *Settings) {
 			d.since = old.since
 		}
 		if old != nil && old.Bucket == s.Bucket {
-			d.bucket, d.err = old.bucket, old.err
+			d.bucket, d.err, d.retired, d.retire = old.bucket, old.err, old.retired, old.retire
 		} else {
 			d.bucket, d.err = bucket.Open(s.Bucket)
+			d.retired, d.retire = context.WithCancel(context.Background())
 		}
 	}
 	b.destination.Store(d)
-	if old != nil && old.err == nil && (d == nil || d.bucket != old.bucket) {
-		old.bucket.Close()
+	if old != nil && (d == nil || d.retired != old.retired) {
+		if old.retire(); old.err == nil {
+			old.bucket.Close()
+		}
 	}
 	b.signal()
 }
@@ -107,7 +133,10 @@ func (b *Backup) signal() {
 func (b *Backup) LastError() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.mu.lastError
+	if b.mu.lastError == nil {
+		return ""
+	}
+	return b.mu.lastError.Error()
 }
 
 func (b *Backup) now() int64 { return b.opts.Now().UnixMilli() }
@@ -130,7 +159,7 @@ func (b *Backup) Run(ctx context.Context) error {
 				wait = time.After(pollInterval)
 			}
 		} else {
-			if current == nil || current.Bucket != d.Bucket {
+			if current == nil || current.retired != d.retired {
 				b.takeOver(d, current != nil)
 			}
 			current = d
@@ -158,7 +187,7 @@ func (b *Backup) resign(why error) {
 	answer(b.takeRequests(), reply{err: why})
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.mu.lastError = ""
+	b.mu.lastError = nil
 }
 
 func (b *Backup) endSession() {
@@ -183,13 +212,15 @@ func (b *Backup) lead(ctx context.Context, d *destination) time.Duration {
 		due = b.retry
 	}
 	if requests := b.takeRequests(); len(requests) > 0 || !time.Now().Before(due) || b.lastDeletion() != b.deleted {
-		answer(requests, b.runRound(ctx, d, len(requests) > 0))
+		answer(requests, b.runRound(ctx, d, combined(requests)))
 		return 0
 	}
 	if b.session == nil || b.idle {
 		return min(time.Until(due), pollInterval)
 	}
 	if !time.Now().Before(b.nextStep) {
+		ctx, cancel := d.bind(ctx)
+		defer cancel()
 		pause, worked, err := b.session.step(ctx)
 		if err != nil && ctx.Err() == nil {
 			b.opts.Logger.Warn("Could not consolidate the backup; retrying after the next round", "err", err)
@@ -198,23 +229,64 @@ func (b *Backup) lead(ctx context.Context, d *destination) time.Duration {
 			pause *= time.Duration(b.opts.Slowdown())
 		}
 		b.nextStep, b.idle = time.Now().Add(pause), err != nil || !worked
+		if s := b.session; worked && (s.loss() == nil) != (s.checkpoint.Loss == nil) && b.retry.IsZero() {
+			b.retry = time.Now() // Other nodes learn from the next checkpoint that a loss has begun or ended.
+		}
 	}
 	return min(time.Until(due), time.Until(b.nextStep), pollInterval)
 }
 
-// runRound runs a round, in a new session if necessary, and schedules the next one.
-func (b *Backup) runRound(ctx context.Context, d *destination, requested bool) reply {
+// runRound runs a round, and schedules the next one. request is nil unless an operator waits for it.
+func (b *Backup) runRound(ctx context.Context, d *destination, request *Request) reply {
 	b.lastRound, b.retry, b.deleted, b.idle = time.Now(), time.Time{}, b.lastDeletion(), false
-	var err error
+	err := b.tryRound(ctx, d, request)
+	switch {
+	case ctx.Err() != nil:
+		return reply{err: errStopping}
+	case d.retired.Err() != nil:
+		return reply{err: errMoved}
+	}
+	s := b.session
+	if s != nil {
+		b.pruner.start(ctx, s, d.Keep)
+	}
+	result := "incomplete"
+	switch written := errors.Is(err, errIncomplete); {
+	case written && errors.Is(err, errVanished): // Everything else has been copied, and only an operator can help.
+	case written:
+		b.retry = time.Now().Add(retryInterval)
+	case err != nil:
+		b.retry, result = time.Now().Add(retryInterval), "error"
+	case s.last.Complete:
+		result = "complete"
+	default:
+		b.retry = time.Now()
+	}
+	if err == nil && s.last.Forked {
+		err = fmt.Errorf("%w; this one writes the branch %s. Stop the others, and run barograph backup now --resolve-fork on the one to keep",
+			archive.ErrForked, s.branch)
+	}
+	if b.report(d, result, err); err != nil {
+		return reply{err: err}
+	}
+	return reply{summary: s.summary()}
+}
+
+// tryRound runs a round, in a new session if necessary.
+func (b *Backup) tryRound(ctx context.Context, d *destination, request *Request) (err error) {
+	ctx, cancel := d.bind(ctx)
+	defer cancel()
 	for range openAttempts {
 		if b.session == nil {
 			var s *session
-			if s, err = b.open(ctx, d); err == nil {
-				b.session = s
+			if s, err = b.open(ctx, d, request != nil && request.StartOver); err == nil {
+				if b.session = s; b.clock == nil {
+					b.clock = newClock(b.now(), cmp.Or(s.checkpoint.Reached, s.last.Time))
+				}
 			}
 		}
 		if b.session != nil {
-			err = b.session.round(ctx, d.Settings, requested)
+			err = b.session.round(ctx, d.Settings, request)
 		}
 		if !errors.Is(err, errDeposed) && (!archive.IsLost(err) || errors.Is(err, errIncomplete)) {
 			break
@@ -223,48 +295,20 @@ func (b *Backup) runRound(ctx context.Context, d *destination, requested bool) r
 			break
 		}
 	}
-	if ctx.Err() != nil {
-		return reply{err: errStopping}
-	}
-	s := b.session
-	if err == nil || errors.Is(err, errIncomplete) {
-		b.pruner.start(ctx, s.archive, s.last.Time, d.Keep, s.catalog.Deletions)
-	}
-	b.report(d, err)
-	if err != nil {
-		b.retry = time.Now().Add(retryInterval)
-		return reply{err: err}
-	}
-	if !s.last.Complete {
-		b.retry = time.Now()
-	}
-	return reply{summary: Summary{
-		Cluster: s.archive.Cluster(), Manifest: s.archive.Path(s.checkpoint.Manifest), Time: time.UnixMilli(s.last.Time).UTC(),
-		Complete: s.last.Complete, UploadedBytes: s.uploaded, BacklogSeconds: int64(backlog(s.cursor).Seconds()),
-	}}
+	return err
 }
 
 // report counts a round, and logs when backups begin to fail or succeed.
-func (b *Backup) report(d *destination, err error) {
-	text, result := "", "incomplete"
-	switch {
-	case err == nil && b.session.last.Complete:
-		result = "complete"
-	case err != nil && !errors.Is(err, errIncomplete):
-		result = "error"
-	}
+func (b *Backup) report(d *destination, result string, err error) {
 	b.metrics.rounds.WithLabelValues(result).Inc()
-	if err != nil {
-		text = err.Error()
-	}
 	b.mu.Lock()
 	before := b.mu.lastError
-	b.mu.lastError = text
+	b.mu.lastError = err
 	b.mu.Unlock()
 	switch {
-	case err != nil && before == "":
+	case err != nil && before == nil:
 		b.opts.Logger.Warn("Could not complete a backup; retrying", "url", d.Bucket.String(), "err", err)
-	case result == "complete" && (before != "" || !b.session.announced):
+	case err == nil && result == "complete" && (before != nil || !b.session.announced):
 		b.session.announced = true
 		b.opts.Logger.Info("The backup is up to date", "url", d.Bucket.String(), "cluster_id", b.session.archive.Cluster())
 	}

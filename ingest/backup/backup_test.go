@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"path"
 	"slices"
 	"testing"
 	"time"
@@ -138,7 +137,7 @@ func TestUnreadableShard(t *testing.T) {
 		time.Sleep(time.Minute)
 		w.write(time.Now())
 		w.locked(func() { w.mu.unreadable = wire.AllParts().First(128) })
-		_, err := w.nodes[1].backup.Now(w.t.Context())
+		_, err := w.nodes[1].backup.Now(w.t.Context(), Request{})
 		require.ErrorContains(w.t, err, "incomplete")
 		m := w.newest()
 		require.False(w.t, m.Complete)
@@ -294,15 +293,24 @@ func TestDirectoryThatIsNotShared(t *testing.T) {
 		w.nodes[1].start(w.settings)
 		w.nodes[1].backup.Set(nil)
 		w.nodes[0].start(w.settings)
-		w.now(2)
+		require.Equal(w.t, []string{"n2 does not see the backup; all nodes need the same bucket or a shared directory"}, w.now(2).Warnings)
 		w.requireCurrent()
-		_, err := w.nodes[1].backup.Now(w.t.Context())
+		require.Equal(w.t, 1, w.status().Unshared)
+		_, err := w.nodes[1].backup.Now(w.t.Context(), Request{})
 		require.ErrorIs(w.t, err, ErrNotConfigured)
+
+		w.locked(func() { w.mu.leader = 2 })
+		_, err = w.request(Request{})
+		require.ErrorIs(w.t, err, errVanished, "the next leader does not start over on its own disk")
+
+		w.nodes[2].backup.Set(&w.settings)
+		w.write(time.Now())
+		require.Empty(w.t, w.now(2).Warnings)
 	})
 }
 
 func TestLostObjectsAreUploadedAgain(t *testing.T) {
-	for _, dir := range []string{"data/", "lists/", "catalogs/", "manifests", ""} {
+	for _, dir := range []string{"data/", "lists/", "catalogs/"} {
 		for _, failover := range []bool{false, true} {
 			t.Run(fmt.Sprint(dir, failover), func(t *testing.T) {
 				inWorld(t, 2, func(w *world) {
@@ -310,15 +318,11 @@ func TestLostObjectsAreUploadedAgain(t *testing.T) {
 					time.Sleep(4 * time.Hour)
 					w.startAll()
 					w.now(0)
-					if dir == "" || dir == "manifests" {
-						require.NoError(w.t, w.fs.RemoveAll(path.Join("/backup", w.archive.Path(dir))))
-					} else {
-						require.NoError(w.t, w.bucket.Delete(w.t.Context(), w.archive.Path(w.keys(dir)[0])))
-					}
+					require.NoError(w.t, w.bucket.Delete(w.t.Context(), w.archive.Path(w.keys(dir)[0])))
 					if failover {
 						w.locked(func() { w.mu.leader = 1 })
 					}
-					time.Sleep(pruneInterval + 20*time.Minute)
+					time.Sleep(auditInterval + 20*time.Minute)
 					w.requireCurrent()
 				})
 			})
@@ -329,7 +333,7 @@ func TestLostObjectsAreUploadedAgain(t *testing.T) {
 func TestOlderNodesAndNewDestination(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		w.history(days, time.Hour)
-		w.locked(func() { w.mu.older = true })
+		w.locked(func() { w.mu.oldest = protocol - 1 })
 		w.startAll()
 		time.Sleep(time.Hour)
 		require.Zero(w.t, w.state.Cursor().Number, "older nodes can't apply the command")
@@ -337,7 +341,7 @@ func TestOlderNodesAndNewDestination(t *testing.T) {
 		s, _ := w.nodes[0].backup.status()
 		require.Equal(w.t, time.Hour, s.age)
 
-		w.locked(func() { w.mu.older = false })
+		w.locked(func() { w.mu.oldest = 0 })
 		time.Sleep(time.Minute)
 		w.requireCurrent()
 

@@ -118,25 +118,45 @@ func (c contents) apply(t task, r result) {
 	c.add(r.Segments)
 }
 
-// forget removes objects that the bucket has lost, and returns the times that must be copied again.
-func (c contents) forget(lost map[string]bool) (times []series.Span) {
-	if len(lost) == 0 {
-		return nil
-	}
+// keys returns the keys of the lists and the data objects.
+func (c contents) keys() map[string]bool {
+	keys := map[string]bool{}
 	for _, l := range c {
-		if lost[l.written.List.Key] {
-			l.written = archive.Day{}
+		keys[l.written.List.Key] = true
+		for _, seg := range l.segments {
+			for _, o := range seg.Objects {
+				keys[o.Key] = true
+			}
 		}
 	}
-	isLost := func(o archive.Object) bool { return lost[o.Key] }
-	c.edit(series.Always(), func(seg *archive.Segment) bool {
-		if !slices.ContainsFunc(seg.Objects, isLost) {
-			return false
+	return keys
+}
+
+// samples counts the samples of the objects that lie within a span.
+func (c contents) samples(s series.Span) (n int64) {
+	for seg := range c.overlapping(s) {
+		for _, o := range seg.Objects {
+			if s.Contains(o.Span()) {
+				n += o.Samples
+			}
 		}
-		seg.Objects, seg.Digest, times = slices.DeleteFunc(seg.Objects, isLost), nil, append(times, seg.Span())
-		return true
-	})
-	return times
+	}
+	return n
+}
+
+// loss returns the range of the retained segments that have samples from a time on, or nil if there are none.
+func (c contents) loss(from int64) (all *archive.Range) {
+	for seg := range c.overlapping(series.Span{Mint: from, Maxt: math.MaxInt64}) {
+		if seg.Retained == 0 || newest(seg) < from {
+			continue
+		}
+		r := archive.Summarize(0, []archive.Segment{seg}).Range
+		if all != nil {
+			r = archive.Range{Mint: min(r.Mint, all.Mint), Maxt: max(r.Maxt, all.Maxt)}
+		}
+		all = &r
+	}
+	return all
 }
 
 // fragmented returns the settled periods and partitions that have to be consolidated. Those of retained segments are due only
@@ -144,7 +164,7 @@ func (c contents) forget(lost map[string]bool) (times []series.Span) {
 func (c contents) fragmented(cal calendar) map[series.Span]wire.Parts {
 	found := map[series.Span]wire.Parts{}
 	for seg := range c.overlapping(series.Always()) {
-		if seg.Retained != 0 && newest(seg) >= cal.now-cal.retention.Longest.Milliseconds() {
+		if seg.Retained != 0 && newest(seg) >= cal.reached-cal.retention.Longest.Milliseconds() {
 			continue
 		}
 		if p, settled := cal.period(seg.Mint); settled && (seg.Digest == nil || !seg.Span().Contains(p)) {

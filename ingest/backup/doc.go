@@ -10,7 +10,17 @@
 //	  └─► Raft: the cursor, and the name of the manifest
 //
 // The storage is the queue, as it is for a standby. A new leader reads the manifest that Raft names, and continues from the
-// cursor. The leader commits the cursor before it writes a manifest, too, so a deposed leader writes none.
+// cursor. The leader also commits the key of a manifest before it writes it, so a deposed leader writes none, and a manifest
+// that Raft does not name is known to be another cluster's.
+//
+// # One history
+//
+// A session begins by comparing the manifests in the bucket with the one that Raft names: see checkpoint.resume.
+//
+//   - If later manifests continue it, the cluster has been rolled back. It adopts the newest one, and compares all samples.
+//   - If they appear after this process has written one, a clone is running. Each cluster continues its own branch, and
+//     prunes nothing, until an operator resolves the fork.
+//   - If it has vanished from an unchanged location, nothing is written until it is back, or an operator starts over.
 //
 // # Rounds
 //
@@ -40,13 +50,17 @@
 // # Losses
 //
 // A backup must not follow the cluster when that loses data. So a segment is only replaced in those partitions in which the
-// cluster still has as many samples in its time range, or as many series if they are downsampled, unless a deletion or the
-// retention explains the difference. Otherwise it is retained beside the new segment, until its samples are back or have expired.
+// cluster still has its samples, or its series if they are downsampled. Otherwise it is retained beside the new segment, until
+// its samples are back, deleted or expired. Counts normally prove that nothing is lost. If they fall short, or a node has
+// restarted since the segment was read, its objects are downloaded and compared, without the samples that deletions match.
+//
+// The bucket can lose objects too. The leader lists them in the first round of a session, in requested rounds, and hourly, and
+// replaces the segments that lack some. If the cluster lacks those samples as well, rounds are incomplete.
 //
 // # Shared directories
 //
 // A node uploads only if it can read the leader's last manifest. Otherwise it has another configuration, or a directory that
-// is not shared, and the remaining nodes do its work.
+// is not shared, and the remaining nodes do its work. The checkpoint counts such nodes.
 //
 // Backup.Run may be called once. All other methods may be called concurrently.
 package backup

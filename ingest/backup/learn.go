@@ -34,15 +34,22 @@ type news struct {
 // learn adds the news, and the periods that have to be consolidated, to the backlog.
 func (c contents) learn(cursor follow.Cursor, n news, cal calendar) follow.Cursor {
 	certain := int64(math.MinInt64) // Later times are copied at once.
-	if cursor.At != 0 {
+	if cursor.At > cal.now+recent {
+		n.Unknown = n.Unknown || len(n.Doubtful) > 0 // The clock was set back, so the times of doubts are wrong.
+	} else if cursor.At != 0 {
 		certain = cursor.At - recent
 	}
-	changed, doubtful := n.Changed, n.Doubtful
+	var changed []series.Span
+	doubtful := slices.Clone(n.Doubtful)
 	if n.Unknown {
 		doubtful = []series.Span{series.Always()} // including the times that the cluster has dropped
 	}
-	if n.moved || len(n.Deletions) > 0 {
-		changed, doubtful = nil, slices.Concat(doubtful, changed)
+	for _, s := range n.Changed {
+		if n.moved || slices.ContainsFunc(n.Deletions, func(d wire.Deletion) bool { return d.Overlaps(s) }) {
+			doubtful = append(doubtful, s)
+		} else {
+			changed = append(changed, s)
+		}
 	}
 	earliest, asked := c.earliest(), false
 	clip := func(s series.Span, mint, maxt int64) series.Span {
@@ -60,6 +67,13 @@ func (c contents) learn(cursor follow.Cursor, n news, cal calendar) follow.Curso
 		learned.Doubtful = append(learned.Doubtful, clip(s, math.MinInt64, certain))
 	}
 	cursor = cursor.Learn(&learned, time.UnixMilli(cal.now), follow.Retention{Samples: forever, Longest: forever})
+	for _, d := range n.Deletions {
+		for seg := range c.overlapping(d.Span) {
+			if seg.Retained != 0 { // The deletion may explain the loss.
+				cursor = cursor.Doubt(wire.TimeRange{Span: seg.Span(), Parts: seg.Parts})
+			}
+		}
+	}
 	for period, parts := range c.fragmented(cal) {
 		cursor = cursor.Doubt(wire.TimeRange{Span: period, Parts: parts})
 	}
@@ -91,10 +105,7 @@ func backlog(cursor follow.Cursor) (d time.Duration) {
 // deletions returns the deletions that a backup needs, of those in the last one and those that the cluster still knows:
 // the ones since oldest, which a restore can undo, and any that hide samples of a segment.
 func (c contents) deletions(saved, known []catalog.Deletion, oldest int64) []catalog.Deletion {
-	if len(known) > 0 {
-		saved = slices.DeleteFunc(slices.Clone(saved), func(d catalog.Deletion) bool { return d.Number >= known[0].Number })
-	}
-	return slices.DeleteFunc(slices.Concat(saved, known), func(d catalog.Deletion) bool {
+	return slices.DeleteFunc(merged(saved, known), func(d catalog.Deletion) bool {
 		if d.At > oldest {
 			return false
 		}
@@ -105,4 +116,12 @@ func (c contents) deletions(saved, known []catalog.Deletion, oldest int64) []cat
 		}
 		return true
 	})
+}
+
+// merged returns the deletions of the last backup together with those that the cluster still knows, in a new slice.
+func merged(saved, known []catalog.Deletion) []catalog.Deletion {
+	if len(known) > 0 {
+		saved = slices.DeleteFunc(slices.Clone(saved), func(d catalog.Deletion) bool { return d.Number >= known[0].Number })
+	}
+	return slices.Concat(saved, known)
 }

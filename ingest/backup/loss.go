@@ -20,28 +20,44 @@ type expectation struct {
 	// Newest is the time of the segment's newest sample. Retention may have dropped the segment after that.
 	Newest int64           `json:"newest"`
 	Counts []archive.Count `json:"counts"`
+	// Objects and Deleted are the segment's. They decide if the counts fall short.
+	Objects []archive.Object `json:"objects,omitempty"`
+	Deleted uint64           `json:"deleted,omitempty"`
+	// Suspect is set if sufficient counts prove nothing: a node may have lost samples in a restart, and have taken others since.
+	Suspect bool `json:"suspect,omitempty"`
+	// Compared is set if the task's digest is that of this segment.
+	Compared bool `json:"compared,omitempty"`
 }
 
-// expectations returns those of the segments that a task replaces. Nothing is expected of a segment that a deletion has
-// touched, unless the cluster had lost its samples before.
-func (c contents) expectations(t task, deletions []catalog.Deletion) (all []expectation) {
+// expect adds the expectations of the segments that a task replaces, and the deletions that may concern them.
+func (c contents) expect(t *task, deletions []catalog.Deletion, trusted map[string]bool) {
+	reflected := uint64(math.MaxUint64)
 	for seg := range c.overlapping(t.Span()) {
-		if slices.ContainsFunc(deletions, func(d catalog.Deletion) bool {
-			return d.Number > seg.Deleted && seg.Span().Overlaps(series.Span{Mint: d.Mint, Maxt: d.Maxt}) && (seg.Retained == 0 || d.At <= seg.Retained)
-		}) {
-			continue
+		key, parts := seg.Objects[0].Key, seg.Parts.And(t.Parts)
+		e := expectation{
+			Key: key, Range: seg.Range, Newest: newest(seg), Objects: seg.Objects, Deleted: seg.Deleted,
+			Suspect: seg.Retained != 0 || !trusted[key], Compared: t.Have != nil && t.Have == seg.Digest,
 		}
-		e, parts := expectation{Key: seg.Objects[0].Key, Range: seg.Range, Newest: newest(seg)}, seg.Parts.And(t.Parts)
+		if e.Maxt > seg.ReadAt { // Samples that arrived later must not make up for lost ones.
+			e.Maxt = e.Newest
+		}
 		for _, n := range seg.Counts {
 			if !parts.And(wire.OnePart(series.Shard(n.Part))).Empty() {
 				e.Counts = append(e.Counts, n)
 			}
 		}
 		if len(e.Counts) > 0 {
-			all = append(all, e)
+			t.Expect, reflected = append(t.Expect, e), min(reflected, seg.Deleted)
 		}
 	}
-	return all
+	for _, d := range deletions {
+		if d.Maxt >= d.At { // A deletion is only recorded up to its own time, but has also removed later samples.
+			d.Maxt = math.MaxInt64
+		}
+		if d.Number > reflected && d.Mint <= t.Maxt+hour && t.Mint-hour <= d.Maxt { // It removes each window that it touches.
+			t.Deletions = append(t.Deletions, d)
+		}
+	}
 }
 
 func newest(seg archive.Segment) int64 {

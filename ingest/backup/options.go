@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/follow"
 	"github.com/barograph-db/barograph/ingest/follow/source"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // StateName is the name of the backup's cursor in the replicated state of a cluster.
@@ -63,4 +64,6 @@ type Settings struct {
 	Bucket bucket.Config
 	// Interval is the time between rounds, and Keep how far back a restore can go.
 	Interval, Keep time.Duration
+	// RegexLimits are those of queries. They apply to the matchers of each deletion.
+	RegexLimits series.RegexLimits
 }

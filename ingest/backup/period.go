@@ -23,8 +23,9 @@ const (
 
 // calendar divides time into periods, which are longer the older they are.
 type calendar struct {
-	now       int64
-	retention follow.Retention
+	// reached is now, or earlier if the clock may be ahead. It decides what has expired.
+	now, reached int64
+	retention    follow.Retention
 }
 
 // period returns the period of a time, and whether it is old enough to be consolidated.

@@ -7,12 +7,12 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest/backup/archive"
-	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/follow/wire"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -27,6 +27,8 @@ const (
 	// comparePause and consolidatePause, multiplied by the duration of a step in the background, are the pause after it.
 	comparePause     = 9
 	consolidatePause = 1
+	// maxTrusted bounds session.trusted. Beginning again only costs some downloads.
+	maxTrusted = 100_000
 )
 
 var (
@@ -35,17 +37,22 @@ var (
 	errPostponed  = errors.New("too few replicas of some shards are available")
 )
 
-func (s *session) calendar() calendar { return calendar{now: s.now(), retention: s.opts.Retention} }
+func (s *session) calendar() calendar {
+	cal := calendar{now: s.now(), retention: s.opts.Retention}
+	cal.reached, _ = s.clock.read(cal.now)
+	return cal
+}
 
 // round copies what has changed, and writes a manifest. Without an error, it may still have left older times for the next round.
-func (s *session) round(ctx context.Context, settings Settings, requested bool) error {
+// request is nil unless an operator waits for it.
+func (s *session) round(ctx context.Context, settings Settings, request *Request) error {
 	s.uploaded, s.warned = 0, false
-	postponed, err := s.begin(ctx)
+	postponed, err := s.begin(ctx, request)
 	if err != nil {
 		return err
 	}
 	problem, err := s.copyChanges(ctx, settings.Interval)
-	for end := time.Now().Add(doubtBudget); requested && err == nil && len(uncopied(s.cursor)) == 0 && time.Now().Before(end); {
+	for end := time.Now().Add(doubtBudget); request != nil && err == nil && len(uncopied(s.cursor)) == 0 && time.Now().Before(end); {
 		j, ok := s.contents.nextDoubt(s.todo, s.calendar(), false)
 		if !ok {
 			break
@@ -59,28 +66,37 @@ func (s *session) round(ctx context.Context, settings Settings, requested bool) 
 	if postponed && problem == nil {
 		problem = errPostponed
 	}
+	if problem == nil && len(m.Missing) == 0 {
+		problem = s.irreplaceable()
+	}
 	c, err := s.opts.Catalog(ctx)
 	if err != nil {
 		problem = errors.Join(problem, fmt.Errorf("read rules, pushed groups and metadata: %w", err))
 		c = new(*s.catalog)
 	}
-	c.Deletions = s.contents.deletions(s.catalog.Deletions, s.opts.Deletions.All(), s.now()-settings.Keep.Milliseconds())
+	c.Deletions, m.Deleted = s.deletions()
+	c.Deletions = s.contents.deletions(s.catalog.Deletions, c.Deletions, s.calendar().reached-settings.Keep.Milliseconds())
 	if m.Complete = problem == nil && len(m.Missing) == 0; m.Complete {
 		m.CompleteAt = s.cursor.At
 	}
-	if err := s.commit(ctx, m, c); err != nil || problem == nil {
+	if err := s.commit(ctx, m, c, request != nil && request.ResolveFork); err != nil || problem == nil {
 		return err
 	}
 	return fmt.Errorf("%w: %w", errIncomplete, problem)
 }
 
 // begin adds the changes since the last round to the backlog, and reports whether some could not be learned yet.
-func (s *session) begin(ctx context.Context) (postponed bool, err error) {
-	e, _ := archive.ParseEntry(s.checkpoint.Manifest)
-	if _, err := s.archive.Manifest(ctx, e); err != nil { // The bucket may have been emptied, or the directory unmounted.
+func (s *session) begin(ctx context.Context, request *Request) (postponed bool, err error) {
+	if err := findManifest(ctx, s.archive, s.checkpoint.Manifest); err != nil { // The bucket may have been emptied, or the directory unmounted.
 		return false, fmt.Errorf("read the last manifest: %w", err)
 	}
+	if request != nil || s.audited.IsZero() || time.Since(s.audited) >= auditInterval {
+		if err := s.audit(ctx, request != nil && request.StartOver); err != nil {
+			return false, err
+		}
+	}
 	cal := s.calendar()
+	s.checkpoint.Reached = cal.reached
 	n := news{first: func() int64 {
 		if t := s.opts.Changes.First(ctx); t != math.MinInt64 {
 			return t
@@ -95,10 +111,13 @@ func (s *session) begin(ctx context.Context) (postponed bool, err error) {
 		s.checkpoint.Epoch = 0
 	}
 	lost := s.pruner.takeLost()
-	if lost[s.last.Catalog.Key] {
-		s.last.Catalog = archive.Ref{}
+	s.rewrite(func(key string) bool { return lost[key] })
+	if n.Unknown || len(n.Doubtful) > 0 || len(s.trusted) > maxTrusted {
+		clear(s.trusted)
 	}
-	n.lost, s.lost = append(s.lost, s.contents.forget(lost)...), nil
+	maps.DeleteFunc(s.unshared, func(id placement.NodeID, _ bool) bool { return !s.opts.Peers.Alive(id) })
+	n.lost, s.lost = s.lost, nil
+	n.Changed = append(n.Changed, s.checkpoint.skipped(s.cursor.At, cal.now)...)
 	s.cursor = s.contents.learn(s.cursor, n, cal)
 	s.todo = s.cursor
 	clear(s.failed)
@@ -119,6 +138,10 @@ func (s *session) copyChanges(ctx context.Context, interval time.Duration) (prob
 			} else if time.Now().After(end) {
 				return problem, nil
 			}
+		}
+		period, _ := s.contents.period(j.Maxt, s.calendar())
+		if _, ok := s.missingIn(period); ok { // An increment would leave the segment in place.
+			j.Span, j.replace = period, true
 		}
 		o, err := s.run(ctx, j, taskBudget)
 		if err != nil {
@@ -159,18 +182,18 @@ type outcome struct {
 // does, the bucket is unusable, and that is the error.
 func (s *session) run(ctx context.Context, j job, budget time.Duration) (o outcome, err error) {
 	p := s.opts.Peers
+	deletions, deleted := s.deletions()
+	deletions = merged(s.catalog.Deletions, deletions)
+	// Nodes of an older release would take every deleted sample for a lost one.
+	alone := j.replace && len(deletions) > 0 && !p.AllSupport(historyProtocol)
 	tasks := s.contents.assign(j, workers{
-		placement: p.Placement(), self: p.Self(), usable: func(id placement.NodeID) bool { return p.Alive(id) && !s.failed[id] },
+		placement: p.Placement(), self: p.Self(), usable: func(id placement.NodeID) bool { return p.Alive(id) && !s.failed[id] && !alone },
 	})
-	now, deleted := s.now(), s.lastDeletion()
-	var deletions []catalog.Deletion
-	if j.replace {
-		deletions = slices.Concat(s.catalog.Deletions, s.opts.Deletions.All())
-	}
+	cal := s.calendar()
 	for id, t := range tasks {
-		t.Budget, t.Manifest, t.Time, t.Deleted = budget, s.checkpoint.Manifest, now, deleted
+		t.Budget, t.Manifest, t.Time, t.Reached, t.Deleted = budget, s.checkpoint.Manifest, cal.now, cal.reached, deleted
 		if t.Replace {
-			t.Expect = s.contents.expectations(t, deletions)
+			s.contents.expect(&t, deletions, s.trusted)
 		}
 		tasks[id] = t
 	}
@@ -181,10 +204,13 @@ func (s *session) run(ctx context.Context, j job, budget time.Duration) (o outco
 		case r.Err != nil && (r.Node == p.Self() || ctx.Err() != nil):
 			err = r.Err
 		case r.Err != nil:
-			s.failed[r.Node] = true
+			if s.failed[r.Node] = true; strings.Contains(r.Err.Error(), errNotShared.Error()) {
+				s.unshared[r.Node] = true
+			}
 			s.metrics.failedTasks.Inc()
 			s.opts.Logger.Warn("A node could not upload its share of the backup; other nodes take over", "node", peers.Name(p, r.Node), "err", r.Err)
 		default:
+			delete(s.unshared, r.Node)
 			s.record(t, r.Value)
 			o.consolidated = o.consolidated || t.Have == nil && len(r.Value.Segments) > 0
 			if !r.Value.Unreadable.Empty() {
@@ -198,7 +224,7 @@ func (s *session) run(ctx context.Context, j job, budget time.Duration) (o outco
 // record adds the result of a task to the next manifest.
 func (s *session) record(t task, r result) {
 	s.contents.apply(t, r)
-	if len(r.Short) > 0 {
+	if len(r.Short) > 0 && t.Maxt >= t.Time-s.opts.Retention.Longest.Milliseconds() {
 		s.metrics.shortfalls.Inc()
 		if !s.warned {
 			s.warned = true
@@ -214,8 +240,10 @@ func (s *session) record(t task, r result) {
 		s.cursor, s.todo = s.cursor.Doubt(done), s.todo.Doubt(done)
 	}
 	for _, seg := range r.Segments {
+		s.trusted[seg.Objects[0].Key] = true
 		for _, o := range seg.Objects {
 			s.uploaded += o.Size
+			delete(s.missing, o.Key)
 		}
 	}
 }

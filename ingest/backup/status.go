@@ -27,8 +27,8 @@ func (b *Backup) Status() *Status {
 	status := &Status{
 		Destination: d.Bucket.String(), IntervalSeconds: s.interval.Seconds(), AgeSeconds: s.age.Seconds(), BacklogSeconds: s.backlog.Seconds(),
 	}
-	if s.completeAt != 0 {
-		status.LastComplete = time.UnixMilli(s.completeAt).UTC()
+	if s.CompleteAt != 0 {
+		status.LastComplete = time.UnixMilli(s.CompleteAt).UTC()
 	}
 	return status
 }

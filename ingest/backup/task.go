@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest/backup/archive"
+	"github.com/barograph-db/barograph/ingest/backup/bucket"
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/follow/wire"
 )
 
@@ -32,6 +35,8 @@ type task struct {
 	Have *archive.Digest `json:"have,omitempty"`
 	// Expect describes the segments that are replaced.
 	Expect []expectation `json:"expect,omitempty"`
+	// Deletions may explain why the cluster lacks some of their samples.
+	Deletions []catalog.Deletion `json:"deletions,omitempty"`
 	// Budget is the time after which the node begins no further segment.
 	Budget time.Duration `json:"budget"`
 
@@ -40,6 +45,8 @@ type task struct {
 	// Time is the leader's, and Deleted the number of the last deletion.
 	Time    int64  `json:"time"`
 	Deleted uint64 `json:"deleted"`
+	// Reached is the time that decides what has expired: see calendar. It is 0 if the leader runs release 0.3.0.
+	Reached int64 `json:"reached,omitempty"`
 }
 
 // result is the outcome of a task. Partitions that are neither done nor unreadable are left for another task.
@@ -55,8 +62,21 @@ type result struct {
 	Why        string     `json:"why,omitempty"`
 }
 
-// ErrNotConfigured is returned by a node without settings.
-var ErrNotConfigured = errors.New("barograph.backup is not in the configuration of this node")
+var (
+	// ErrNotConfigured is returned by a node without settings.
+	ErrNotConfigured = errors.New("barograph.backup is not in the configuration of this node")
+	// errNotShared is recognized by its text, which is therefore part of the protocol.
+	errNotShared = errors.New("this node does not see the leader's backup")
+)
+
+// findManifest returns an error unless a manifest exists. It may be corrupt.
+func findManifest(ctx context.Context, a *archive.Archive, key string) error {
+	e, _ := archive.ParseEntry(key)
+	if _, err := a.Manifest(ctx, e); errors.Is(err, bucket.ErrNotFound) || !archive.IsLost(err) {
+		return err
+	}
+	return nil
+}
 
 // send has a node carry out a task.
 func (b *Backup) send(ctx context.Context, to placement.NodeID, t task) (r result, err error) {
@@ -83,24 +103,29 @@ func (b *Backup) work(ctx context.Context, t task) (result, error) {
 	if d.err != nil {
 		return result{}, d.err
 	}
+	ctx, cancel := d.bind(ctx)
+	defer cancel()
 	select {
 	case b.working <- struct{}{}:
 		defer func() { <-b.working }()
 	case <-ctx.Done():
 		return result{}, context.Cause(ctx)
 	}
-	a := archive.New(d.bucket, b.opts.ClusterID())
+	a := d.archive(b.opts.ClusterID())
 	if b.seen.destination != d || b.seen.manifest != t.Manifest {
-		e, _ := archive.ParseEntry(t.Manifest)
-		if _, err := a.Manifest(ctx, e); archive.IsLost(err) {
-			return result{}, fmt.Errorf("this node does not see the leader's backup in %s; all nodes need the same bucket or a shared directory: %w", d.Bucket, err)
+		if err := findManifest(ctx, a, t.Manifest); archive.IsLost(err) {
+			return result{}, fmt.Errorf("%w in %s; all nodes need the same bucket or a shared directory: %w", errNotShared, d.Bucket, err)
 		} else if err != nil {
 			return result{}, err
 		}
 		b.seen.destination, b.seen.manifest = d, t.Manifest
 	}
-	keptFrom := b.opts.KeptFrom(b.opts.Now())
-	t.Expect = slices.DeleteFunc(slices.Clone(t.Expect), func(e expectation) bool { return e.Newest < keptFrom })
 	c := copier{task: t, archive: a, read: b.opts.Store.Read, metrics: b.metrics, begun: time.Now()}
+	c.keptFrom = b.opts.KeptFrom(time.UnixMilli(cmp.Or(t.Reached, b.now())))
+	c.Expect = slices.DeleteFunc(slices.Clone(t.Expect), func(e expectation) bool { return e.Newest < c.keptFrom })
+	var err error
+	if c.deletions, err = archive.Compile(t.Deletions, d.RegexLimits); err != nil {
+		b.opts.Logger.Warn("A deletion cannot be applied to the backup, which therefore keeps its samples", "err", err)
+	}
 	return c.run(ctx)
 }

@@ -36,6 +36,9 @@ type copier struct {
 	read    func(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, *series.ShardSet, error)
 	metrics *metrics
 	begun   time.Time
+	// Samples before keptFrom, and those that the deletions match, are not expected.
+	keptFrom  int64
+	deletions []archive.Deletion
 
 	result  result
 	writer  bundle.Writer
@@ -46,15 +49,20 @@ type copier struct {
 
 func (c *copier) run(ctx context.Context) (result, error) {
 	r, err := c.copy(ctx)
+	if err != nil {
+		return result{}, err
+	}
+	r.Short = map[string]wire.Parts{}
 	for _, e := range c.Expect {
-		if short := c.census.shortfall(e, r.Done); !short.Empty() {
-			if r.Short == nil {
-				r.Short = map[string]wire.Parts{}
-			}
-			r.Short[e.Key] = short
+		lost, err := c.lostParts(ctx, e, r)
+		if err != nil {
+			return result{}, err
+		}
+		if !lost.Empty() {
+			r.Short[e.Key] = lost
 		}
 	}
-	return r, err
+	return r, nil
 }
 
 func (c *copier) copy(ctx context.Context) (result, error) {

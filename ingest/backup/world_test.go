@@ -9,10 +9,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
@@ -46,6 +48,8 @@ type world struct {
 	state     *follow.State
 	deletions source.Deletions
 	fs        *vfs.MemFS
+	faults    *faults
+	skew      atomic.Int64 // of the nodes' clocks, as a time.Duration
 	archive   *archive.Archive
 	bucket    bucket.Bucket
 	settings  Settings
@@ -60,7 +64,7 @@ type world struct {
 		keptFrom   int64
 		unreadable wire.Parts
 		postponed  bool
-		older      bool // Some nodes run an earlier release.
+		oldest     uint8 // the protocol of nodes that run an earlier release, or 0
 		// readCost is how long a read takes, and reading is the sum of that.
 		readCost, reading time.Duration
 		reads             map[int]int // by node
@@ -83,10 +87,11 @@ func nodeID(i int) placement.NodeID { return placement.NodeID{byte(i + 1)} }
 
 func newWorld(t *testing.T, nodes int) *world {
 	w := &world{t: t, state: follow.NewState(), fs: vfs.NewMem(), retention: 800 * 24 * time.Hour}
-	w.settings = Settings{Bucket: bucket.Config{URL: "/backup", FS: w.fs}, Interval: 5 * time.Minute, Keep: 72 * time.Hour}
+	w.faults = &faults{}
+	w.settings = Settings{Bucket: bucket.Config{URL: "/backup", FS: errorfs.Wrap(w.fs, w.faults)}, Interval: 5 * time.Minute, Keep: 72 * time.Hour}
 	require.NoError(t, w.fs.MkdirAll("/backup", 0o700))
 	var err error
-	w.bucket, err = bucket.Open(w.settings.Bucket)
+	w.bucket, err = bucket.Open(bucket.Config{URL: "/backup", FS: w.fs})
 	require.NoError(t, err)
 	w.archive = archive.New(w.bucket, testCluster)
 	w.mu.samples, w.mu.log, w.mu.reads = samples{}, changes.New(), map[int]int{}
@@ -112,6 +117,8 @@ func (w *world) locked(f func()) {
 	f()
 }
 
+func (w *world) clock() time.Time { return time.Now().Add(time.Duration(w.skew.Load())) }
+
 func (w *world) startAll() {
 	for _, n := range slices.Backward(w.nodes) { // The leader is last.
 		n.start(w.settings)
@@ -135,7 +142,7 @@ func (n *testNode) start(settings Settings) {
 			w.locked(func() { t = max(w.mu.keptFrom, now.Add(-w.retention).UnixMilli()) })
 			return t
 		},
-		Retention: follow.Retention{Samples: w.retention, Longest: w.retention},
+		Retention: follow.Retention{Samples: w.retention, Longest: w.retention}, Now: w.clock,
 	})
 	n.backup.Set(&settings)
 	w.locked(func() { n.down = false })
@@ -165,8 +172,8 @@ func (n *testNode) Placement() (p *placement.Placement) {
 	return p
 }
 
-func (n *testNode) AllSupport(uint8) (all bool) {
-	n.w.locked(func() { all = !n.w.mu.older })
+func (n *testNode) AllSupport(version uint8) (all bool) {
+	n.w.locked(func() { all = n.w.mu.oldest == 0 || version <= n.w.mu.oldest })
 	return all
 }
 
@@ -181,7 +188,14 @@ func (n *testNode) Leader() (id placement.NodeID, _ bool) {
 }
 
 func (n *testNode) Propose(_ context.Context, _ string, command []byte) ([]byte, error) {
+	if n.w.faults.deposed.CompareAndSwap(true, false) {
+		return nil, errors.New("leadership lost")
+	}
 	return n.w.state.Apply(command), nil
+}
+
+func (n *testNode) propose(ctx context.Context, command []byte) ([]byte, error) {
+	return n.Propose(ctx, StateName, command)
 }
 
 // exchange is a stream with one message in each direction.
@@ -311,8 +325,13 @@ func (w *world) drop(before time.Time) {
 // delete removes samples as a user does.
 func (w *world) delete(name string, s series.Span) {
 	w.remove(name, s)
+	w.record(name, s)
+}
+
+// record is the second half of a deletion.
+func (w *world) record(name string, s series.Span) {
 	d := wire.Deletion{Span: s, Matchers: []*labels.Matcher{labels.MustNewMatcher(labels.MatchEqual, "__name__", name)}}
-	require.Empty(w.t, w.deletions.Apply(source.Record(time.Now(), d)))
+	require.Empty(w.t, w.deletions.Apply(source.Record(w.clock(), d)))
 }
 
 // forget has the nodes forget their changes, as they do in a restart.
@@ -422,7 +441,7 @@ func (w *world) segments() (all []archive.Segment) {
 // now requests a round through a node.
 func (w *world) now(node int) Summary {
 	w.t.Helper()
-	s, err := w.nodes[node].backup.Now(w.t.Context())
+	s, err := w.nodes[node].backup.Now(w.t.Context(), Request{})
 	require.NoError(w.t, err)
 	return s
 }

@@ -53,7 +53,7 @@ var actions = map[string]*action{
 	"POST /api/v1/admin/storage/flush":         {name: "flush"},
 	"POST /api/v1/admin/storage/seal":          {name: "seal"},
 	"POST /api/v1/admin/storage/downsample":    {name: "downsample"},
-	"POST /api/v1/admin/backup":                {name: "backup"},
+	"POST /api/v1/admin/backup":                {name: "backup", params: []string{"resolve_fork", "start_over"}},
 	"POST /api/v1/admin/queries/end":           {name: "end_query", params: []string{"id"}},
 
 	"POST /api/v1/cluster/drain":         {name: "drain", params: []string{"node"}},

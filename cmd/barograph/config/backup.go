@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -10,6 +11,7 @@ import (
 	promconfig "github.com/prometheus/common/config"
 
 	"github.com/barograph-db/barograph/ingest/backup/bucket"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 const (
@@ -27,15 +29,20 @@ type Backup struct {
 	// Keep is how far back a restore can go; default 30d.
 	Keep Duration `yaml:"keep"`
 
-	Endpoint            string            `yaml:"endpoint,omitempty"`
-	Region              string            `yaml:"region,omitempty"`
-	BucketLookup        string            `yaml:"bucket_lookup,omitempty"`
-	CAFile              string            `yaml:"ca_file,omitempty"`
-	AccessKeyID         string            `yaml:"access_key_id,omitempty"`
-	AccessKeyIDFile     string            `yaml:"access_key_id_file,omitempty"`
-	SecretAccessKey     promconfig.Secret `yaml:"secret_access_key,omitempty"`
-	SecretAccessKeyFile string            `yaml:"secret_access_key_file,omitempty"`
-	IAMRole             bool              `yaml:"iam_role,omitempty"`
+	Endpoint             string            `yaml:"endpoint,omitempty"`
+	Region               string            `yaml:"region,omitempty"`
+	BucketLookup         string            `yaml:"bucket_lookup,omitempty"`
+	CAFile               string            `yaml:"ca_file,omitempty"`
+	AccessKeyID          string            `yaml:"access_key_id,omitempty"`
+	AccessKeyIDFile      string            `yaml:"access_key_id_file,omitempty"`
+	SecretAccessKey      promconfig.Secret `yaml:"secret_access_key,omitempty"`
+	SecretAccessKeyFile  string            `yaml:"secret_access_key_file,omitempty"`
+	SessionToken         promconfig.Secret `yaml:"session_token,omitempty"`
+	SessionTokenFile     string            `yaml:"session_token_file,omitempty"`
+	IAMRole              bool              `yaml:"iam_role,omitempty"`
+	DisableDualStack     bool              `yaml:"disable_dual_stack,omitempty"`
+	ServerSideEncryption string            `yaml:"server_side_encryption,omitempty"`
+	KMSKeyID             string            `yaml:"kms_key_id,omitempty"`
 }
 
 // Backup returns barograph.backup, or nil if the file does not have it.
@@ -60,12 +67,19 @@ func (b *Backup) bucket() bucket.Config {
 		URL: b.URL, Endpoint: b.Endpoint, Region: b.Region, BucketLookup: b.BucketLookup, CAFile: b.CAFile,
 		AccessKeyID: b.AccessKeyID, AccessKeyIDFile: b.AccessKeyIDFile,
 		SecretAccessKey: string(b.SecretAccessKey), SecretAccessKeyFile: b.SecretAccessKeyFile, IAMRole: b.IAMRole,
+		SessionToken: string(b.SessionToken), SessionTokenFile: b.SessionTokenFile,
+		NoDualStack: b.DisableDualStack, ServerSideEncryption: b.ServerSideEncryption, KMSKeyID: b.KMSKeyID,
 	}
 }
 
 // files returns the names of files by their keys.
 func (b *Backup) files() []backupFile {
-	return []backupFile{{"ca_file", &b.CAFile}, {"access_key_id_file", &b.AccessKeyIDFile}, {"secret_access_key_file", &b.SecretAccessKeyFile}}
+	return []backupFile{
+		{"ca_file", &b.CAFile},
+		{"access_key_id_file", &b.AccessKeyIDFile},
+		{"secret_access_key_file", &b.SecretAccessKeyFile},
+		{"session_token_file", &b.SessionTokenFile},
+	}
 }
 
 type backupFile struct {
@@ -117,4 +131,15 @@ func (f *File) checkBackup() (warnings []string) {
 		}
 	}
 	return warnings
+}
+
+// DeletionLimits returns the limits for the matchers of the deletions in a backup, which are those of queries.
+func (f *File) DeletionLimits() series.RegexLimits {
+	limit := func(n int) int {
+		if n < 0 {
+			return math.MaxInt32
+		}
+		return n
+	}
+	return series.RegexLimits{Length: limit(int(f.Barograph.Query.MaxRegexLength)), Size: limit(f.Barograph.Query.MaxRegexSize)}
 }

@@ -60,4 +60,12 @@ func TestBackup(t *testing.T) {
 	require.Len(t, warnings, 2)
 	require.Contains(t, warnings[0], "no S3 endpoint is set")
 	require.Contains(t, warnings[1], "barograph.backup.ca_file")
+
+	const keys = "url: 's3://backups', access_key_id: id, secret_access_key: s"
+	require.NotContains(t, parse("barograph: {backup: {"+keys+", session_token: hunter2}}").String(), "hunter2")
+	f = parse("barograph: {backup: {" + keys + ", session_token_file: t, disable_dual_stack: true, server_side_encryption: 'aws:kms', kms_key_id: k}}")
+	require.Equal(t, bucket.Config{
+		URL: "s3://backups", AccessKeyID: "id", SecretAccessKey: "s", SessionTokenFile: "/etc/b/t",
+		NoDualStack: true, ServerSideEncryption: bucket.EncryptionKMS, KMSKeyID: "k",
+	}, f.Backup().Bucket(func(string) string { return "" }))
 }

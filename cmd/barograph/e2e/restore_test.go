@@ -100,13 +100,11 @@ func TestBackupManual(t *testing.T) {
 		return strings.Contains(ask(t, addr, "/api/v1/query?query=up&time="+scraped.UTC().Format(time.RFC3339Nano)), `"job":"barograph"`)
 	}
 	require.Regexp(t, `(?s)is complete.*TIME +STATE.*No problems were found`, p.run("barograph backup now"))
-	backedUp := time.Now().Unix()
 
 	p.serve("barograph serve", "http://localhost:12013/-/ready")
 	p.run("barograph restore")
 	require.True(t, hasFirstScrape("localhost:12013"))
 
-	eventually(t, time.Minute, "date prints a second after the backup", func() bool { return time.Now().Unix() > backedUp })
 	p.run("before=")
 	require.True(t, hasFirstScrape("localhost:11013"))
 	succeed(t, "backup", "now")

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"net/http"
 	"os"
 	"time"
 
@@ -17,7 +18,7 @@ var errStandbyBackup = errors.New("this cluster is a standby, which writes no ba
 
 // openBackup prepares this node's part in the backup, and the route that requests one.
 func (s *stack) openBackup(*scope) error {
-	s.routes = append(s.routes, route{"POST /api/v1/admin/backup", cluster.Task(s.cfg.Web.EnableAdminAPI, s.backUpNow)})
+	s.routes = append(s.routes, route{"POST /api/v1/admin/backup", http.HandlerFunc(s.serveBackup)})
 	if s.isStandby {
 		return nil
 	}
@@ -32,15 +33,16 @@ func (s *stack) openBackup(*scope) error {
 	}
 	s.backup = backup.New(opts)
 	s.monitor.WatchBackups(s.backup.LastError)
-	s.watchConfig(func(f *config.File) { s.backup.Set(s.backupSettings(f.Backup())) })
+	s.watchConfig(func(f *config.File) { s.backup.Set(s.backupSettings(f)) })
 	return nil
 }
 
-func (n *Node) backupSettings(c *config.Backup) *backup.Settings {
+func (n *Node) backupSettings(f *config.File) *backup.Settings {
+	c := f.Backup()
 	if c == nil {
 		return nil
 	}
-	settings := &backup.Settings{Bucket: c.Bucket(os.Getenv), Interval: c.Interval(), Keep: c.Retention()}
+	settings := &backup.Settings{Bucket: c.Bucket(os.Getenv), Interval: c.Interval(), Keep: c.Retention(), RegexLimits: f.DeletionLimits()}
 	settings.Bucket.FS = n.cfg.backupDisk
 	return settings
 }
@@ -50,11 +52,17 @@ func (s *stack) runBackup(c *scope) error {
 	return nil
 }
 
-func (s *stack) backUpNow(ctx context.Context) (any, error) {
+func (s *stack) serveBackup(w http.ResponseWriter, r *http.Request) {
+	cluster.Task(s.cfg.Web.EnableAdminAPI, func(ctx context.Context) (any, error) {
+		return s.backUpNow(ctx, backup.Request{ResolveFork: r.FormValue("resolve_fork") == "true", StartOver: r.FormValue("start_over") == "true"})
+	}).ServeHTTP(w, r)
+}
+
+func (s *stack) backUpNow(ctx context.Context, request backup.Request) (any, error) {
 	if s.isStandby {
 		return nil, cluster.Refusal(errStandbyBackup)
 	}
-	summary, err := s.backup.Now(ctx)
+	summary, err := s.backup.Now(ctx, request)
 	if errors.Is(err, backup.ErrNotConfigured) {
 		err = cluster.Refusal(err)
 	}

@@ -1583,6 +1583,9 @@ paths:
       tags: [admin]
       operationId: backUp
       summary: Has the cluster write a backup, and responds when its manifest is in the bucket.
+      parameters:
+      - {name: resolve_fork, in: query, description: 'If the backups have forked, keeps the branch of this cluster, and gives up the others.', schema: {type: boolean}}
+      - {name: start_over, in: query, description: 'If earlier backups have vanished, goes on without them.', schema: {type: boolean}}
       responses:
         '200':
           description: The backup. If it is not complete, older samples are still being copied, and the request can be repeated.
@@ -1601,6 +1604,7 @@ paths:
                       complete: {type: boolean}
                       uploadedBytes: {type: integer}
                       backlogSeconds: {type: integer}
+                      warnings: {type: array, items: {type: string}}
         default: {$ref: '#/components/responses/Error'}
   /api/v1/admin/queries/end:
     post:

@@ -3,6 +3,7 @@ package problems
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,19 @@ const (
 	backupFirst = "backup-first" // The first backup is late, but advances. Count: seconds of samples left to copy
 )
 
+// The conditions of backups that may not be what they seem. Each is listed once for the cluster.
+const (
+	backupForked   = "backup-forked"
+	backupVanished = "backup-vanished"
+	backupUnshared = "backup-not-shared"   // Count: nodes
+	backupLoss     = "backup-samples-lost" // Text: the time range
+)
+
+// concernsBackups reports whether list.backups deals with a condition.
+func concernsBackups(id string) bool {
+	return slices.Contains([]string{backupLate, backupFirst, backupForked, backupVanished, backupUnshared, backupLoss}, id)
+}
+
 const (
 	// A backup is late if the last complete one is older than minBackupAge, and older than maxBackupIntervals times
 	// barograph.backup.every.
@@ -25,8 +39,26 @@ const (
 // longWord matches the keys of objects in errors. They are shortened, so that the cause fits into gossip.
 var longWord = regexp.MustCompile(`(\S{32})\S{15,}[^\s:]`)
 
-// backupConditions returns the condition of a node whose cluster has no recent backup.
+// backupConditions returns what a node knows to be wrong with its cluster's backups.
 func backupConditions(now time.Time, c *nodeState) []cluster.HealthCondition {
+	conditions := lateBackup(now, c)
+	for _, x := range []struct{ id, metric string }{
+		{backupForked, "backup_forked"}, {backupVanished, "backup_vanished"}, {backupUnshared, "backup_unshared_nodes"},
+	} {
+		if n := c.metrics.value(x.metric, ""); n > 0 {
+			conditions = append(conditions, cluster.HealthCondition{ID: x.id, Count: int64(n)})
+		}
+	}
+	if end := c.metrics.value("backup_loss_end_timestamp_seconds", ""); end != 0 {
+		start := c.metrics.value("backup_loss_start_timestamp_seconds", "")
+		text := timeText(time.Unix(int64(start), 0)) + " and " + timeText(time.Unix(int64(end), 0))
+		conditions = append(conditions, cluster.HealthCondition{ID: backupLoss, Text: text})
+	}
+	return conditions
+}
+
+// lateBackup returns the condition of a node whose cluster has no recent backup.
+func lateBackup(now time.Time, c *nodeState) []cluster.HealthCondition {
 	interval := c.metrics.value("backup_interval_seconds", "")
 	limit := max(minBackupAge, maxBackupIntervals*time.Duration(interval*float64(time.Second)))
 	if late := c.metrics.value("backup_age_seconds", "") > limit.Seconds(); !late {
@@ -43,8 +75,44 @@ func backupConditions(now time.Time, c *nodeState) []cluster.HealthCondition {
 	return []cluster.HealthCondition{s}
 }
 
-// backups adds one problem for late backups, however many nodes have noticed.
+// backups adds each problem of the backups once, however many nodes have noticed it.
 func (l *list) backups() {
+	l.lateBackups()
+	added := map[string]bool{}
+	for i := range l.Status.Nodes {
+		n := &l.Status.Nodes[i]
+		for _, s := range n.Conditions {
+			if p, ok := backupProblem(s); ok && n.Health == "alive" && !added[s.ID] {
+				p.ID, p.Since, added[s.ID] = s.ID, s.Since, true
+				l.add(p)
+			}
+		}
+	}
+}
+
+func backupProblem(s Condition) (p Problem, ok bool) {
+	const backUp = "barograph backup now --url=" + address
+	switch s.ID {
+	case backupForked:
+		p.Text = "Another cluster with the same ID, probably a clone, has written backups to the same location. Nothing is pruned, and a restore must choose a branch."
+		p.Mend, p.Command = "Stop the clone, or remove barograph.backup from its configuration. Then run this on the cluster whose backups you want to keep:", backUp+" --resolve-fork"
+	case backupVanished:
+		p.Text = "Earlier backups, or objects that they need, have vanished from the bucket or directory. No backup can be completed."
+		p.Mend, p.Command = "Mount the directory again, or bring the objects back. If they are gone for good, start over:", backUp+" --start-over"
+	case backupUnshared:
+		p.Text = fmt.Sprintf("The backups are not visible to %d of the nodes, so they may be on the local disk of the Raft leader.", s.Count)
+		p.Mend = "Give all nodes the same barograph.backup, and mount a directory on all of them. The log of the Raft leader names the nodes."
+	case backupLoss:
+		p.Text = fmt.Sprintf("Samples between %s have disappeared without a deletion. The backup keeps them until they pass the retention.", s.Text)
+		p.Mend, p.Command = "Restore them, or delete their series if they are not needed:", "barograph restore --config.file=FILE --cluster=ID --samples-only --url="+address
+	default:
+		return p, false
+	}
+	return p, true
+}
+
+// lateBackups adds one problem for late backups.
+func (l *list) lateBackups() {
 	var late, advancing bool
 	var last, backlog int64
 	cause := ""

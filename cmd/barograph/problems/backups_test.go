@@ -71,3 +71,23 @@ func TestBackupLateCause(t *testing.T) {
 	k.Status.Nodes[1].Health = "dead"
 	require.Contains(t, text(List(k)), "error of n1.")
 }
+
+// Each problem is listed once, although all nodes report it.
+func TestBackupProblems(t *testing.T) {
+	for name, want := range map[string]string{
+		"forked":                     `^critical \| backup-forked .* --resolve-fork`,
+		"vanished":                   `^critical \| backup-vanished .* --start-over`,
+		"unshared_nodes":             `^warning \| backup-not-shared .* 1 of the nodes`,
+		"loss_end_timestamp_seconds": `^warning \| backup-samples-lost .* between 1970-01-01 00:00:00 UTC and 1970-01-01 00:00:01 UTC `,
+	} {
+		reg, state := NewRegistry(prometheus.NewRegistry()), &nodeState{phase: Serving, metrics: &metricHistory{}}
+		promauto.With(reg).NewGauge(prometheus.GaugeOpts{Name: "barograph_backup_" + name}).Set(1)
+		require.NoError(t, state.metrics.read(now, reg.watched))
+		k := three()
+		for i := range k.Status.Nodes {
+			k.Status.Nodes[i].Conditions = conditionsOf(now, state)
+		}
+		require.Len(t, List(k), 1, name)
+		require.Regexp(t, want, text(List(k)))
+	}
+}

@@ -27,6 +27,8 @@ var watchedMetrics = map[string]bool{
 	"storage_waiting": false, "outbox_waiting": false, "consensus_waiting": false, "admission_overloaded": false,
 	"repair_last_pass_seconds": false, "trust_certificate_expiry_timestamp_seconds": false, "regions_up": false,
 	"backup_age_seconds": false, "backup_last_complete_timestamp_seconds": false, "backup_interval_seconds": false, "backup_backlog_seconds": false,
+	"backup_forked": false, "backup_vanished": false, "backup_unshared_nodes": false,
+	"backup_loss_start_timestamp_seconds": false, "backup_loss_end_timestamp_seconds": false,
 
 	"storage_corruptions_total": true, "block_corruptions_total": true, "wal_corruptions_total": true, "storage_background_failures_total": true,
 	"outbox_given_up_bytes_total": true, "limit_refused_total": true, "ingest_rejected_samples_total": true, "querier_limit_hits_total": true,

@@ -114,6 +114,8 @@ var kinds = []kind{
 	{"discovery-not-built", Critical, 0, 0},
 	{"files-damaged", Critical, 0, 0},
 	{"shards-missing", Critical, 0, 0},
+	{backupVanished, Critical, 0, 0},
+	{backupForked, Critical, 0, 0},
 	{accessLost, Critical, 0, 0},
 	{accessDiffers, Critical, soon, 0},
 	{accessWithoutTLS, Critical, 0, 0},
@@ -127,6 +129,8 @@ var kinds = []kind{
 	{regionDown, Warning, soon, soon},
 	{"standby-lags", Warning, later, 0},
 	{backupLate, Warning, later, 0},
+	{backupLoss, Warning, soon, 0},
+	{backupUnshared, Warning, soon, 0},
 	{remoteWriteLate, Warning, later, 0},
 	{remoteWriteRejected, Warning, 0, 0},
 	{remoteWriteLost, Warning, 0, 0},
@@ -197,7 +201,7 @@ func List(k Known) []Problem {
 			continue
 		}
 		for _, s := range n.Conditions {
-			if s.ID != regionDown && s.ID != backupLate && s.ID != backupFirst && s.ID != remoteWriteUnusable { // These concern the whole cluster.
+			if s.ID != regionDown && !concernsBackups(s.ID) && s.ID != remoteWriteUnusable { // These concern the whole cluster.
 				l.condition(n, s)
 			}
 		}

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -20,8 +19,11 @@ import (
 	"github.com/barograph-db/barograph/storage/zstdpool"
 )
 
-// Version is that of manifests and lists.
-const Version = 1
+// The newest versions of the documents.
+const (
+	manifestVersion = 2
+	listVersion     = 1
+)
 
 const (
 	// maxObjectBytes is the maximum size of any object. Only a catalog can be that large.
@@ -37,8 +39,10 @@ var (
 	ErrNewer = errors.New("it was written by a newer release of Barograph")
 )
 
-// IsLost reports whether an error means that an object is missing or corrupt, so that retrying is pointless.
-func IsLost(err error) bool { return errors.Is(err, ErrCorrupt) || errors.Is(err, bucket.ErrNotFound) }
+// IsLost reports whether an error means that an object is missing, corrupt or archived, so that retrying is pointless.
+func IsLost(err error) bool {
+	return errors.Is(err, ErrCorrupt) || errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrArchived)
+}
 
 var (
 	encoder = zstdpool.Encoder(zstd.WithEncoderLevel(zstd.SpeedDefault), zstd.WithEncoderConcurrency(1))
@@ -74,14 +78,14 @@ func (a *Archive) list(ctx context.Context, dir string, visit func(key string)) 
 	return nil
 }
 
-// Manifests lists the manifests, the oldest first.
-func (a *Archive) Manifests(ctx context.Context) (all []Entry, err error) {
+// Manifests lists the manifests.
+func (a *Archive) Manifests(ctx context.Context) (all History, err error) {
 	err = a.list(ctx, manifestsDir, func(key string) {
-		if e, ok := ParseEntry(key); ok {
+		if e, ok := ParseEntry(key); ok && e.hash != markerHash {
 			all = append(all, e)
 		}
 	})
-	slices.SortFunc(all, func(a, b Entry) int { return cmp.Compare(a.Key, b.Key) })
+	slices.SortFunc(all, Entry.Compare)
 	return all, err
 }
 
@@ -126,14 +130,14 @@ func (a *Archive) Get(ctx context.Context, r Ref) ([]byte, error) {
 	return a.get(ctx, r.Key, r.SHA256, min(r.Size, maxObjectBytes))
 }
 
-// decode decodes a manifest or a list.
-func (a *Archive) decode(key string, data []byte, document any) error {
+// decode decodes a manifest or a list, up to some version.
+func (a *Archive) decode(key string, data []byte, version int, document any) error {
 	text, err := decoder().DecodeAll(data, nil)
 	var head struct{ Version int }
 	if err == nil {
 		err = json.Unmarshal(text, &head)
 	}
-	if err == nil && head.Version > Version {
+	if err == nil && head.Version > version {
 		return fmt.Errorf("%s: %w (format version %d)", a.Path(key), ErrNewer, head.Version)
 	}
 	if err == nil {
@@ -152,8 +156,11 @@ func (a *Archive) Manifest(ctx context.Context, e Entry) (*Manifest, error) {
 		return nil, err
 	}
 	m := &Manifest{}
-	if err := a.decode(e.Key, data, m); err != nil {
+	if err := a.decode(e.Key, data, manifestVersion, m); err != nil {
 		return nil, err
+	}
+	if m.Number != e.Number {
+		return nil, a.corrupt(e.Key, errors.New("its key has another number"))
 	}
 	return m, nil
 }
@@ -165,7 +172,7 @@ func (a *Archive) Segments(ctx context.Context, d Day) ([]Segment, error) {
 		return nil, err
 	}
 	var l List
-	if err := a.decode(d.List.Key, data, &l); err != nil {
+	if err := a.decode(d.List.Key, data, listVersion, &l); err != nil {
 		return nil, err
 	}
 	if len(l.Segments) == 0 || slices.ContainsFunc(l.Segments, func(s Segment) bool { return len(s.Objects) == 0 }) {

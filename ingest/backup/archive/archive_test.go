@@ -5,10 +5,12 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/ingest/backup/bucket"
@@ -69,7 +71,7 @@ func writeBackup(t *testing.T, a *Archive, now int64) (Entry, *Manifest, Object)
 	m := &Manifest{Name: "prod", Time: now, Complete: true, CompleteAt: now, Days: []Day{d}}
 	m.Catalog, err = a.PutCatalog(t.Context(), now, &catalog.Catalog{RuleGroups: []catalog.RuleGroup{{Namespace: "a", Name: "b"}}}, Ref{})
 	require.NoError(t, err)
-	e, _, err := a.PutManifest(t.Context(), m)
+	e, _, err := a.PutManifest(t.Context(), m, nil)
 	require.NoError(t, err)
 	return e, m, o
 }
@@ -145,12 +147,16 @@ func readAll(t *testing.T, a *Archive) (string, error) {
 	return string(text), err
 }
 
-func TestVersion1(t *testing.T) {
+func fixture(t testing.TB, version string) *Archive {
 	dir, err := os.Getwd()
 	require.NoError(t, err)
 	b, err := bucket.Open(bucket.Config{URL: dir + "/testdata"})
 	require.NoError(t, err)
-	got, err := readAll(t, New(b, "v1"))
+	return New(b, version)
+}
+
+func TestVersion1(t *testing.T) {
+	got, err := readAll(t, fixture(t, "v1"))
 	require.NoError(t, err)
 	require.JSONEq(t, `["prod", 86400000, "b", {"mint": 0, "maxt": 86399999}, "all", 2, {"sum": "9223372036854775808", "samples": 1},
 		"{__name__=\"up\"}", 3600000]`, got)
@@ -181,7 +187,7 @@ func TestEachFlippedBitIsFound(t *testing.T) {
 func TestNewerVersion(t *testing.T) {
 	a := New(memoryBucket(t), "a")
 	writeBackup(t, a, day)
-	r, err := a.putDocument(t.Context(), manifestsDir+"/"+formatTime(9*day)+"-"+complete, map[string]any{"version": Version + 1, "days": "other"})
+	r, err := a.putDocument(t.Context(), manifestsDir+"/"+formatTime(9*day)+"-"+complete, map[string]any{"version": manifestVersion + 1, "days": "other"})
 	require.NoError(t, err)
 	e, _ := ParseEntry(r.Key)
 	_, err = a.Manifest(t.Context(), e)
@@ -189,4 +195,20 @@ func TestNewerVersion(t *testing.T) {
 	result, err := a.Prune(t.Context(), Policy{Now: 9 * day})
 	require.ErrorIs(t, err, ErrNewer)
 	require.Zero(t, result.Objects)
+}
+
+func TestCompileHasTheLimitsOfQueries(t *testing.T) {
+	deletion := func(regex string) catalog.Deletion {
+		return catalog.Deletion{Matchers: []series.KeptMatcher{{Name: "job", Value: "a"}, {Type: labels.MatchRegexp, Name: "a", Value: regex}}}
+	}
+	all := []catalog.Deletion{deletion(strings.Repeat("a.{999}", 20)), deletion("("), deletion("a.*")}
+	compiled, err := Compile(all, series.RegexLimits{})
+	require.ErrorContains(t, err, "too complex")
+	require.Len(t, compiled, 1)
+	compiled, _ = Compile(all, series.RegexLimits{Size: 100_000})
+	require.Len(t, compiled, 2)
+
+	compiled, err = Compile(slices.Repeat([]catalog.Deletion{deletion(strings.Repeat("a.{999}", 4))}, 200), series.RegexLimits{})
+	require.ErrorContains(t, err, "take more than")
+	require.Less(t, len(compiled), 200)
 }

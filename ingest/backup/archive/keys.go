@@ -1,7 +1,11 @@
 package archive
 
 import (
+	"cmp"
+	"fmt"
 	"path"
+	"regexp"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -22,6 +26,7 @@ const (
 	documentSuffix = ".json.zst"
 	complete       = "complete"
 	incomplete     = "incomplete"
+	noParent       = "first"
 )
 
 func formatTime(t int64) string { return time.UnixMilli(t).UTC().Format(timeLayout) }
@@ -44,18 +49,46 @@ type Entry struct {
 	Key      string
 	Time     int64
 	Complete bool
+	// Number and Forked are those of the manifest.
+	Number uint64
+	Forked bool
 
-	hash string
+	// hash identifies the manifest. parent is the hash of its predecessor, or noParent; it is empty in version 1.
+	hash, parent string
 }
+
+var manifestKey = regexp.MustCompile(
+	`^manifests/[^/-]+-(complete|incomplete)(?:-([1-9][0-9]{0,17})-([0-9a-f]{16}|first)(-forked)?)?-([0-9a-f]{16})\.json\.zst$`)
 
 // ParseEntry parses the key of a manifest.
 func ParseEntry(key string) (Entry, bool) {
-	name, isDocument := strings.CutSuffix(strings.TrimPrefix(key, manifestsDir+"/"), documentSuffix)
-	fields := strings.Split(name, "-")
+	fields := manifestKey.FindStringSubmatch(key)
 	t, ok := writtenAt(key)
-	if !ok || !isDocument || path.Dir(key) != manifestsDir || len(fields) != 3 || len(fields[2]) != hashDigits ||
-		fields[1] != complete && fields[1] != incomplete {
+	if !ok || fields == nil {
 		return Entry{}, false
 	}
-	return Entry{Key: key, Time: t, Complete: fields[1] == complete, hash: fields[2]}, true
+	e := Entry{Key: key, Time: t, Complete: fields[1] == complete, parent: fields[3], Forked: fields[4] != "", hash: fields[5]}
+	e.Number, _ = strconv.ParseUint(fields[2], 10, 64) // It is absent in version 1.
+	return e, true
+}
+
+// keyPrefix returns the key of a manifest without its hash and suffix.
+func (m *Manifest) keyPrefix() string {
+	prefix := manifestsDir + "/" + formatTime(m.Time) + "-" + incomplete
+	if m.Complete {
+		prefix = manifestsDir + "/" + formatTime(m.Time) + "-" + complete
+	}
+	if m.Number == 0 {
+		return prefix
+	}
+	parent, _ := ParseEntry(m.Parent)
+	if prefix = fmt.Sprintf("%s-%d-%s", prefix, m.Number, cmp.Or(parent.hash, noParent)); m.Forked {
+		prefix += "-forked"
+	}
+	return prefix
+}
+
+// Compare orders entries by their numbers, and those without one by their times.
+func (e Entry) Compare(o Entry) int {
+	return cmp.Or(cmp.Compare(e.Number, o.Number), cmp.Compare(e.Key, o.Key))
 }

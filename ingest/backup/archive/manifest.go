@@ -31,7 +31,20 @@ type Manifest struct {
 	Region   string `json:"region,omitempty"`
 	Software string `json:"software,omitempty"`
 
-	// Time is when the manifest was written. It increases with each manifest of a cluster.
+	// Number is higher than that of any manifest that the writer has seen. It is 0 in version 1, which lacks the next two
+	// fields too.
+	Number uint64 `json:"number,omitempty"`
+	// Parent is the key of the manifest that this one continues; empty for the first.
+	Parent string `json:"parent,omitempty"`
+	// Forked is set if the writer has seen the head of another branch, and has left that open.
+	Forked bool `json:"forked,omitempty"`
+
+	// Retention is how long the cluster keeps samples in any form, in milliseconds; 0 if that is unknown.
+	Retention int64 `json:"retention,omitempty"`
+	// Deleted is the number of the last deletion that the backup reflects.
+	Deleted uint64 `json:"deleted,omitempty"`
+
+	// Time is when the manifest was written, by a clock that may be wrong. In version 1, it increases with each manifest.
 	Time int64 `json:"time"`
 	// Complete is set if the round copied everything that had changed when it began. An incomplete backup still has
 	// everything that the earlier ones had.
@@ -43,7 +56,7 @@ type Manifest struct {
 
 	// Catalog is zero if the cluster's catalog has not been read yet.
 	Catalog Ref `json:"catalog,omitzero"`
-	// Days are in ascending order.
+	// Days are in ascending order. A day appears twice if its list was lost, and has not been replaced in full.
 	Days []Day `json:"days,omitempty"`
 }
 

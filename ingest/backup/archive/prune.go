@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"sort"
+	"slices"
 	"time"
 
 	"github.com/barograph-db/barograph/ingest/backup/bucket"
@@ -15,15 +15,17 @@ const day = int64(24 * time.Hour / time.Millisecond)
 
 // Policy says which manifests are kept. Its times are Unix milliseconds.
 type Policy struct {
-	// Now is the time of the writer's newest manifest. Any object that it has written since is safe from pruning.
+	// Now is the writer's time.
 	Now int64
 	// Keep is how far back a restore must be able to go.
 	Keep time.Duration
 	// Deletions are the times at which users deleted samples.
 	Deletions []int64
+	// Spare has the keys of objects that the writer's next manifest may name.
+	Spare map[string]bool
 }
 
-// Kept reports for each manifest whether it is kept. The entries must be sorted by time. It keeps all of the last 24
+// Kept reports for each manifest of a line whether it is kept. It keeps all of the last 24
 // hours, and the newest complete one. Within Keep, it also keeps the last one before each deletion, the last one of each day
 // (UTC) or else the last complete one if the day has any, and the one in effect at the beginning of that period.
 func (p Policy) Kept(entries []Entry) []bool {
@@ -49,7 +51,7 @@ func (p Policy) Kept(entries []Entry) []bool {
 	also := []int{first, newestComplete}
 	for _, t := range p.Deletions {
 		if t > oldest {
-			also = append(also, sort.Search(len(entries), func(i int) bool { return entries[i].Time >= t })-1)
+			also = append(also, History(entries).At(t-1))
 		}
 	}
 	for _, i := range also {
@@ -64,56 +66,99 @@ func (p Policy) Kept(entries []Entry) []bool {
 type Pruned struct {
 	// Manifests and Objects count what was deleted.
 	Manifests, Objects int
-	// Lost has the keys that a kept manifest names, but that are missing, and those of corrupt lists.
+	// Lost has the keys of the lists that a kept manifest names, but that cannot be read.
 	Lost map[string]bool
 }
 
-// Prune deletes the manifests that the policy does not keep, and then the objects that no kept manifest names. It spares
+// Prune deletes the manifests that the policy does not keep, and then the objects that no remaining manifest names. It spares
 // objects that are younger than a day, since a manifest may be about to name them, and files that Barograph did not write.
-// It deletes no object that an unreadable manifest or list might name.
+// It deletes no object that an unreadable manifest or list might name, and nothing at all while the history has forked. If the
+// bucket refuses some deletions, it does the others before it returns an error.
 func (a *Archive) Prune(ctx context.Context, p Policy) (result Pruned, err error) {
-	entries, err := a.Manifests(ctx)
-	if err != nil || len(entries) == 0 {
+	h, err := a.Manifests(ctx)
+	if err != nil || len(h) == 0 {
+		return result, err
+	}
+	if len(h.Heads()) > 1 || h.Last().Forked {
+		return result, ErrForked
+	}
+	d := &deleter{archive: a}
+	remaining, err := d.manifests(ctx, h, p)
+	if result.Manifests = d.deleted; err != nil {
 		return result, err
 	}
 	u := usage{named: map[string]bool{}, unknownDirs: map[string]bool{}, lost: map[string]bool{}}
+	result.Lost = u.lost
 	var unreadable error
-	for i, kept := range p.Kept(entries) {
-		if !kept {
-			if err := a.bucket.Delete(ctx, a.Path(entries[i].Key)); err != nil {
-				return result, err
-			}
-			result.Manifests++
-			continue
-		}
-		if err := u.add(ctx, a, entries[i]); errors.Is(err, ErrCorrupt) {
+	for _, e := range remaining {
+		switch err := u.add(ctx, a, e); {
+		case err == nil, errors.Is(err, bucket.ErrNotFound):
+		case IsLost(err):
 			unreadable = fmt.Errorf("no objects are pruned until this manifest has expired or is deleted: %w", err)
-		} else if err != nil && !errors.Is(err, bucket.ErrNotFound) {
+		default:
 			return result, err
 		}
 	}
-	keys, err := a.Keys(ctx)
-	if err != nil {
-		return result, err
-	}
-	for key := range u.named {
-		if !keys[key] {
-			u.lost[key] = true
-		}
-	}
-	if result.Lost = u.lost; unreadable != nil {
+	if unreadable != nil {
 		return result, unreadable
 	}
+	keys, err := a.Keys(ctx)
 	for key := range keys {
-		if t, ours := writtenAt(key); !ours || t > p.Now-day || u.named[key] || u.unknownDirs[path.Dir(key)] {
+		if t, ours := writtenAt(key); !ours || t > p.Now-day || u.named[key] || p.Spare[key] || u.unknownDirs[path.Dir(key)] {
 			continue
 		}
-		if err := a.bucket.Delete(ctx, a.Path(key)); err != nil {
-			return result, err
+		if _, err = d.delete(ctx, key); err != nil {
+			break
 		}
-		result.Objects++
 	}
-	return result, nil
+	if result.Objects = d.deleted - result.Manifests; err == nil && d.refused > 0 {
+		err = fmt.Errorf("%d objects were left in place, for example: %w", d.refused, d.refusal)
+	}
+	return result, err
+}
+
+// deleter deletes objects, and counts those that the bucket protects instead of failing.
+type deleter struct {
+	archive          *Archive
+	deleted, refused int
+	refusal          error
+}
+
+func (d *deleter) delete(ctx context.Context, key string) (gone bool, err error) {
+	switch err := d.archive.bucket.Delete(ctx, d.archive.Path(key)); {
+	case errors.Is(err, bucket.ErrRefused):
+		d.refused, d.refusal = d.refused+1, err
+		return false, nil
+	case err != nil:
+		return false, err
+	}
+	d.deleted++
+	return true, nil
+}
+
+// manifests deletes the manifests of a history without a fork that are no longer needed, and returns the others.
+func (d *deleter) manifests(ctx context.Context, h History, p Policy) (remaining History, err error) {
+	line := h.Line(h.Last())
+	drop := func(e Entry, kept bool) {
+		gone := false
+		if !kept && err == nil {
+			gone, err = d.delete(ctx, e.Key)
+		}
+		if !gone {
+			remaining = append(remaining, e)
+		}
+	}
+	for _, e := range h {
+		if !line.Has(e) { // Its branch was abandoned, and its writer may have had a wrong clock.
+			drop(e, p.Now-day < e.Time && e.Time < p.Now+day)
+		}
+	}
+	// The line must have no gap that History.Line would fill with an abandoned manifest.
+	abandoned := slices.Clone(remaining)
+	for i, kept := range p.Kept(line) {
+		drop(line[i], kept || len(abandoned) > 0 && line[i+1].Compare(abandoned[0]) > 0)
+	}
+	return remaining, err
 }
 
 // usage is what the kept manifests name.

@@ -1,13 +1,12 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"sort"
-
-	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/ingest/backup/archive"
 	"github.com/barograph-db/barograph/ingest/catalog"
@@ -26,6 +25,8 @@ const (
 	KindCatalog  Kind = "catalog"
 	KindList     Kind = "list"
 	KindData     Kind = "data"
+	// KindDeletion stands for deletions in a catalog whose matchers exceed the limits. Their samples are not left out.
+	KindDeletion Kind = "deletion"
 )
 
 // Loss is an object that is missing, corrupt or unreadable.
@@ -50,15 +51,13 @@ func (c *Cluster) dataLoss(o archive.Object, err error) Loss {
 	return Loss{Kind: KindData, Key: c.archive.Path(o.Key), Err: err, Span: o.Span(), Samples: o.Samples, Series: o.Series}
 }
 
-// Deletion is a deletion that the cluster carried out before a backup.
+// Deletion is a deletion with the backup that can undo it.
 type Deletion struct {
-	Number uint64
-	// At is the time of the request.
-	At       int64
-	Span     series.Span
-	Matchers []*labels.Matcher
+	archive.Deletion
 	// Before is the time of the newest backup from before the deletion, or 0 if there is none.
 	Before int64
+
+	before int // its position in Cluster.Entries, or -1
 }
 
 // Backup is a manifest with its catalog.
@@ -74,14 +73,37 @@ type Backup struct {
 	entry int // in Cluster.Entries
 }
 
-// index returns the position of the newest entry that is not after t, or -1.
-func (c *Cluster) index(t int64) int {
-	return sort.Search(len(c.Entries), func(i int) bool { return c.Entries[i].Time > t }) - 1
+// OpenSecond is Open for a time in whole seconds, which stands for the whole second. If the cluster began a deletion in that
+// second, the backup precedes it.
+func (c *Cluster) OpenSecond(ctx context.Context, start int64) (*Backup, error) {
+	b, err := c.Open(ctx, start+999)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range b.Deletions {
+		if start <= d.At && d.At <= start+999 {
+			return c.open(ctx, d.before)
+		}
+	}
+	return b, nil
 }
 
-// Open returns the newest readable backup that is not after asOf.
+// Open returns the newest readable backup that is not after asOf. The error is archive.ErrForked if there are several branches.
 func (c *Cluster) Open(ctx context.Context, asOf int64) (*Backup, error) {
-	b := &Backup{Cluster: c, entry: c.index(asOf)}
+	if len(c.Branches) > 1 {
+		return nil, archive.ErrForked
+	}
+	// The exact time of a backup selects it, even if the clock was set back afterwards.
+	for i, e := range slices.Backward(c.Entries) {
+		if e.Time == asOf {
+			return c.open(ctx, i)
+		}
+	}
+	return c.open(ctx, c.Entries.At(asOf))
+}
+
+func (c *Cluster) open(ctx context.Context, entry int) (*Backup, error) {
+	b := &Backup{Cluster: c, entry: entry}
 	if b.entry < 0 {
 		return nil, ErrTooEarly
 	}
@@ -105,18 +127,40 @@ func (c *Cluster) Open(ctx context.Context, asOf int64) (*Backup, error) {
 	if err := b.readCatalog(ctx); err != nil {
 		return nil, err
 	}
-	for _, d := range b.Catalog.Deletions {
-		matchers, err := series.RestoreMatchers(d.Matchers)
-		if err != nil {
-			return nil, fmt.Errorf("%s: deletion %d: %w", c.archive.Path(b.Manifest.Catalog.Key), d.Number, err)
-		}
-		one := Deletion{Number: d.Number, At: d.At, Span: series.Span{Mint: d.Mint, Maxt: d.Maxt}, Matchers: matchers}
-		if i := min(c.index(d.At-1), b.entry-1); i >= 0 {
-			one.Before = c.Entries[i].Time
+	deletions, err := archive.Compile(b.Catalog.Deletions, c.limits)
+	if key := c.archive.Path(b.Manifest.Catalog.Key); err != nil {
+		b.Losses = append(b.Losses, Loss{Kind: KindDeletion, Key: key, Err: fmt.Errorf("%s: %w", key, err)})
+	}
+	precedes := b.finder(ctx)
+	for _, d := range deletions {
+		one := Deletion{Deletion: d, before: precedes(d)}
+		if one.before >= 0 {
+			one.Before = c.Entries[one.before].Time
 		}
 		b.Deletions = append(b.Deletions, one)
 	}
 	return b, nil
+}
+
+// finder returns a function that returns the position of the last backup before one of this backup's deletions, or -1. If the
+// times show that the clock was wrong, it reads manifests to see which of them reflect the deletion.
+func (b *Backup) finder(ctx context.Context) func(archive.Deletion) int {
+	entries, read := b.Cluster.Entries[:b.entry], map[int]*archive.Manifest{}
+	ascending := slices.IsSortedFunc(b.Cluster.Entries[:b.entry+1], func(a, b archive.Entry) int { return cmp.Compare(a.Time, b.Time) })
+	return func(d archive.Deletion) int {
+		return sort.Search(len(entries), func(i int) bool {
+			if ascending && d.At <= b.Manifest.Time || entries[i].Number == 0 {
+				return entries[i].Time >= d.At
+			}
+			if _, tried := read[i]; !tried {
+				read[i], _ = b.Cluster.archive.Manifest(ctx, entries[i]) // Without it, its time has to do.
+			}
+			if read[i] == nil {
+				return entries[i].Time >= d.At
+			}
+			return read[i].Deleted >= d.Number
+		}) - 1
+	}
 }
 
 // readCatalog reads the backup's catalog or, if that is lost, the newest earlier one.

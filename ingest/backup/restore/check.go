@@ -59,7 +59,7 @@ func (b *Backup) NewCheck(ctx context.Context, all bool) (*Check, error) {
 		return nil, err
 	}
 	for _, e := range slices.Concat(b.Cluster.Entries[b.entry:], b.Cluster.Entries[:b.entry]) { // Each list is read only once.
-		chosen := e.Time == b.Manifest.Time
+		chosen := e == b.Cluster.Entries[b.entry]
 		if err := c.addBackup(ctx, e, func(key string) bool { return all || chosen || !exists[key] }); err != nil {
 			return nil, err
 		}

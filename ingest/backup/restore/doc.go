@@ -12,8 +12,10 @@
 // removes the samples of each deletion that the cluster carried out after it had read the segment. Deletions therefore never
 // reach the target, and samples that were written again after a deletion are restored.
 //
-// An object that is missing, corrupt or unreadable is a Loss, and costs only what is in it. If it is a manifest, a list or a
-// catalog, the previous version takes its place. Other errors of the bucket are retried for a while, and then end the work.
+// A Cluster whose backups have forked cannot be opened until Cluster.On has chosen a branch.
+//
+// An object that is missing, corrupt, archived or unreadable is a Loss, and costs only what is in it. If it is a manifest, a list
+// or a catalog, the previous version takes its place. Other errors of the bucket are retried for a while, and then end the work.
 //
 // Memory does not depend on the size of a backup: Run holds the list of one day, the downloads and one batch.
 package restore

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/ingest/backup/archive"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -14,7 +15,7 @@ type filter struct {
 	parts     *series.ShardSet
 	selectors [][]*labels.Matcher
 	span      series.Span
-	deletions []Deletion // those that the object does not reflect yet
+	deletions []archive.Deletion // those that the object does not reflect yet
 }
 
 func (p *Plan) filter(it item) *filter {
@@ -22,7 +23,7 @@ func (p *Plan) filter(it item) *filter {
 	for _, d := range p.backup.Deletions {
 		// A deletion removes each window that it touches, and a window reaches beyond its samples, but not beyond its day.
 		if d.Number > it.segment.Deleted && d.Span.Overlaps(widened(it.Span())) {
-			f.deletions = append(f.deletions, d)
+			f.deletions = append(f.deletions, d.Deletion)
 		}
 	}
 	return f
@@ -37,44 +38,9 @@ func widened(s series.Span) series.Span {
 
 // apply returns the chunks of a series that are sent.
 func (f *filter) apply(s chunk.Series) ([]chunk.Chunk, error) {
-	selects := func(ms []*labels.Matcher) bool { return matches(s.Labels, ms) }
+	selects := func(ms []*labels.Matcher) bool { return archive.Matches(s.Labels, ms) }
 	if !f.parts.Has(s.Fingerprint) || len(f.selectors) > 0 && !slices.ContainsFunc(f.selectors, selects) {
 		return nil, nil
 	}
-	var deleted []chunk.Interval
-	for _, d := range f.deletions {
-		if selects(d.Matchers) {
-			deleted = append(deleted, chunk.Interval{MinT: d.Span.Mint, MaxT: d.Span.Maxt})
-		}
-	}
-	chunks, err := chunk.Clip(s.Chunks, f.span.Mint, f.span.Maxt)
-	if err != nil || len(deleted) == 0 {
-		return chunks, err
-	}
-	return without(chunks, deleted)
-}
-
-// without is like chunk.Without, but keeps the width of the windows of each Thinned chunk.
-func without(chunks []chunk.Chunk, deleted []chunk.Interval) (kept []chunk.Chunk, _ error) {
-	for i, c := range chunks {
-		rest, err := chunk.Without(chunks[i:i+1], deleted)
-		if err != nil {
-			return nil, err
-		}
-		for _, r := range rest {
-			r.WindowMinutes = c.WindowMinutes
-			kept = append(kept, r)
-		}
-	}
-	chunk.Sort(kept)
-	return kept, nil
-}
-
-func matches(ls series.Labels, ms []*labels.Matcher) bool {
-	for _, m := range ms {
-		if !m.Matches(string(ls.Get(m.Name))) {
-			return false
-		}
-	}
-	return true
+	return archive.Remaining(s, f.span, f.deletions)
 }

@@ -129,7 +129,7 @@ func (f *fixture) commit() (archive.Entry, *archive.Manifest) {
 		m.Days = append(m.Days, f.lists[start])
 	}
 	slices.SortFunc(m.Days, func(a, b archive.Day) int { return int(a.Start - b.Start) })
-	e, _, err := f.archive.PutManifest(ctx, m)
+	e, _, err := f.archive.PutManifest(ctx, m, nil)
 	require.NoError(f.t, err)
 	return e, m
 }

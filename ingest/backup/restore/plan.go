@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -71,6 +72,16 @@ func (b *Backup) Plan(ctx context.Context, s Selection, oldest int64) (*Plan, er
 	// The list of a month is under its first day.
 	slices.SortStableFunc(p.days, func(a, b archive.Day) int { return cmp.Compare(b.Maxt, a.Maxt) })
 	return p, nil
+}
+
+// clockTolerance is by how much the clocks of a client and its target may differ.
+const clockTolerance = 10 * time.Minute
+
+// Shortened reports whether the target drops selected samples that the cluster of the backup would still keep now, or might
+// keep, if the backup does not say how long that is.
+func (p *Plan) Shortened(now time.Time) bool {
+	retention := p.backup.Manifest.Retention
+	return p.Dropped.Samples > 0 && (retention == 0 || p.Dropped.Span.Maxt >= now.Add(clockTolerance).UnixMilli()-retention)
 }
 
 // addDay adds what is sent of a day. It only reads the list of a day that is sent in part.

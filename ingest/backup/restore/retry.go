@@ -38,7 +38,12 @@ type retryingBucket struct {
 // permanent reports whether an error would only occur again. File systems do their own retries.
 func permanent(err error) bool {
 	_, ofFile := errors.AsType[*fs.PathError](err)
-	return ofFile || errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrTooLarge)
+	return ofFile || concernsObject(err)
+}
+
+// concernsObject reports whether the bucket has answered, and has said what is wrong with an object.
+func concernsObject(err error) bool {
+	return errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrTooLarge) || errors.Is(err, bucket.ErrArchived)
 }
 
 func (b *retryingBucket) retry(ctx context.Context, request func() error) error {
@@ -65,7 +70,7 @@ func (b *retryingBucket) Get(ctx context.Context, key string, maxBytes int64) (d
 		data, err = b.Bucket.Get(ctx, key, maxBytes)
 		return err
 	})
-	if err == nil || ctx.Err() != nil || errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrTooLarge) {
+	if err == nil || ctx.Err() != nil || concernsObject(err) {
 		return data, err
 	}
 	if _, down := b.Dirs(ctx, ""); down != nil || !permanent(err) && b.unreadable.Add(1) > maxUnreadable {

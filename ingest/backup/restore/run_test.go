@@ -313,3 +313,38 @@ func TestTooManyUnreadableObjectsEndTheRestore(t *testing.T) {
 		require.ErrorIs(t, err, denied)
 	})
 }
+
+// An archived object is skipped at once, and named as such.
+func TestArchivedObjects(t *testing.T) {
+	f := newFixture(t)
+	for i := range int64(2 * maxUnreadable) {
+		f.add(floats("a", day0+i))
+	}
+	f.add(floats("b", day0+day))
+	f.commit()
+	var refused atomic.Int32
+	f.hook(func(key string) error {
+		if !strings.Contains(key, "/data/2024-10-04/") {
+			return nil
+		}
+		refused.Add(1)
+		return bucket.ErrArchived
+	})
+	r := mustRestore(t, f.openWith(Options{RetryTimeout: time.Millisecond}, newest), everything)
+	require.Equal(t, times{"b": {day0 + day}}, r.times)
+	require.Len(t, r.losses, 2*maxUnreadable)
+	require.ErrorIs(t, r.losses[0].Err, bucket.ErrArchived)
+	require.EqualValues(t, 2*maxUnreadable, refused.Load())
+}
+
+func TestDeletionBeyondTheLimitsIsALoss(t *testing.T) {
+	f := newFixture(t)
+	f.add(floats("a", day0), floats("b", day0))
+	f.delete(`{__name__=~"a|b{20}"}`, day0, day0)
+	f.delete("b", day0, day0)
+	f.commit()
+	require.Empty(t, f.open(newest).Losses)
+	b := f.openWith(Options{RegexLimits: series.RegexLimits{Size: 10}}, newest)
+	require.Equal(t, KindDeletion, b.Losses[0].Kind)
+	require.Equal(t, times{"a": {day0}}, mustRestore(t, b, everything).times)
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest/backup/archive"
 	"github.com/barograph-db/barograph/ingest/backup/bucket"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // ErrNoBackups means that a bucket has no manifest of any cluster.
@@ -22,6 +23,8 @@ type Options struct {
 	RetryTimeout time.Duration
 	// Retrying is called, possibly concurrently, when the bucket begins to fail. It may be nil.
 	Retrying func(error)
+	// RegexLimits apply to the matchers of each deletion.
+	RegexLimits series.RegexLimits
 }
 
 // Source is a bucket with the backups of any number of clusters.
@@ -37,14 +40,26 @@ func NewSource(b bucket.Bucket, o Options) *Source {
 type Cluster struct {
 	// Name and Region are empty if none of its manifests can be read.
 	ID, Name, Region string
-	// Entries are its manifests, the oldest first. There is at least one.
-	Entries []archive.Entry
+	// Entries are the manifests of one branch, the oldest first. There is at least one.
+	Entries archive.History
+	// Branches has all branches. If there are several, Entries are those of the last one, which may be any writer's.
+	Branches []archive.Branch
+	// Branch is the ID of the branch that On has chosen, if any.
+	Branch string
 
 	archive *archive.Archive
+	limits  series.RegexLimits
 }
 
 // Newest returns the time of the newest backup.
 func (c *Cluster) Newest() int64 { return c.Entries[len(c.Entries)-1].Time }
+
+// On returns the cluster with only one of its branches.
+func (c *Cluster) On(b archive.Branch) *Cluster {
+	one := *c
+	one.Entries, one.Branches, one.Branch = b.History, []archive.Branch{b}, b.ID
+	return &one
+}
 
 // Clusters returns the clusters that have backups, in the order of their newest ones. It returns ErrNoBackups if there are none.
 func (s *Source) Clusters(ctx context.Context) ([]*Cluster, error) {
@@ -54,14 +69,17 @@ func (s *Source) Clusters(ctx context.Context) ([]*Cluster, error) {
 	}
 	var all []*Cluster
 	for _, id := range ids {
-		c := &Cluster{ID: id, archive: archive.New(s.bucket, id)}
-		if c.Entries, err = c.archive.Manifests(ctx); err != nil {
+		c := &Cluster{ID: id, archive: archive.New(s.bucket, id), limits: s.bucket.options.RegexLimits}
+		history, err := c.archive.Manifests(ctx)
+		if err != nil {
 			return nil, err
 		}
-		if len(c.Entries) == 0 {
+		if len(history) == 0 {
 			continue
 		}
-		err := c.walk(ctx, len(c.Entries)-1, func(m *archive.Manifest) (bool, error) {
+		c.Branches = history.Branches()
+		c.Entries = c.Branches[len(c.Branches)-1].History
+		err = c.walk(ctx, len(c.Entries)-1, func(m *archive.Manifest) (bool, error) {
 			c.Name, c.Region = m.Name, m.Region
 			return true, nil
 		})

@@ -1,0 +1,36 @@
+package backup
+
+import "time"
+
+const (
+	// clockSettles is how long the clock must run without a jump before it decides that anything has expired. A machine that
+	// starts with a wrong clock corrects it within minutes, and would have discarded every backup by then.
+	clockSettles = time.Hour
+	// clockJump is the smallest change of the clock that counts as a jump, in milliseconds.
+	clockJump = minute
+)
+
+// clock compares the cluster's time with the monotonic clock. Its offsets are the cluster's time at began, in milliseconds.
+type clock struct {
+	began, lastJump time.Time
+	offset, trusted int64
+}
+
+// newClock returns a clock that knows that it is at least the time trusted.
+func newClock(now, trusted int64) *clock {
+	return &clock{began: time.Now(), lastJump: time.Now(), offset: now, trusted: min(now, trusted)}
+}
+
+// read returns a time that has certainly been reached, and whether that is now.
+func (c *clock) read(now int64) (reached int64, settled bool) {
+	elapsed := time.Since(c.began).Milliseconds()
+	offset := now - elapsed
+	if max(offset-c.offset, c.offset-offset) > clockJump {
+		c.lastJump = time.Now()
+	}
+	c.offset = offset
+	if settled = time.Since(c.lastJump) >= clockSettles; settled {
+		c.trusted = offset
+	}
+	return min(now, c.trusted+elapsed), settled
+}
