@@ -46,3 +46,8 @@ func ChangedScopes(before, after *Users) []string {
 		return b[name] == nil || a[name] == nil || b[name].reach.Key() == a[name].reach.Key()
 	})
 }
+
+// LostMatchers reports whether the scope of a user whom both have has fewer matchers afterwards.
+func LostMatchers(before, after *Users, name string) bool {
+	return len(after.accounts()[name].reach.Matchers()) < len(before.accounts()[name].reach.Matchers())
+}

@@ -1,8 +1,6 @@
 package config
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
 	"os"
 
@@ -20,24 +18,6 @@ func (f *File) Empty() bool { return f.empty }
 
 // LacksAccess reports whether the file has no users, and does not say that this is intended.
 func (f *File) LacksAccess() bool { return f.Barograph.Access == nil }
-
-// OpenOnPurpose is the advice for a node that has had users, and whose file lacks them.
-const OpenOnPurpose = "set barograph.access.enabled to false, as in `access: {enabled: false}`, to open the node on purpose"
-
-// CheckSuccessor returns an error if a reload would widen rights because the next file lacks something, as it does while
-// it is being rewritten. hadUsers says whether the node has had users since it was last opened on purpose.
-func (f *File) CheckSuccessor(next *File, hadUsers bool) error {
-	if hadUsers && next.LacksAccess() {
-		return errors.New("this node has had users, but the file has no barograph.access; restore the section, or " + OpenOnPurpose)
-	}
-	if next.users != nil && len(next.text) < len(f.text) && bytes.HasPrefix(f.text, next.text) {
-		if names := access.ChangedScopes(f.users, next.users); len(names) > 0 {
-			return fmt.Errorf("the file seems to be cut off: it is the beginning of the previous one, and changes the scope of user %q; "+
-				"if that is intended, add a comment at its end", names[0])
-		}
-	}
-	return nil
-}
 
 func (fileReader) access(f *File, path string) (err error) {
 	var reserved []string

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Wherever a file is cut off, a reload either fails or leaves the team its scope.
+// Wherever a file is cut off, even one that was edited, a reload either fails or leaves the team its scope.
 func TestFileThatIsCutOff(t *testing.T) {
 	whole := `global:
   scrape_interval: 15s
@@ -31,25 +31,38 @@ barograph:
 	}
 	before, err := load(whole)
 	require.NoError(t, err)
-	refused := 0
-	for n := range len(whole) {
-		next, err := load(whole[:n])
-		if err != nil {
-			continue
+	edited := strings.Replace(whole, "roles: [read]\n", "roles: [read, write]\n        # Only its own series.\n", 1)
+	edited = strings.Replace(edited, "15s", "30s", 1)
+	for _, text := range []string{whole, edited} {
+		refused := 0
+		for n := range len(text) {
+			next, err := load(text[:n])
+			if err != nil {
+				continue
+			}
+			if before.CheckSuccessor(next, true) != nil {
+				refused++
+				continue
+			}
+			user, ok := next.Users().ByOwner("shop")
+			require.True(t, ok, text[:n])
+			require.Equal(t, `{team="shop", a="b"}`, user.Scope.String(), text[:n])
 		}
-		if before.CheckSuccessor(next, true) != nil {
-			refused++
-			continue
-		}
-		user, ok := next.Users().ByOwner("shop")
-		require.True(t, ok, whole[:n])
-		require.Equal(t, `{team="shop", a="b"}`, user.Scope.String(), whole[:n])
+		require.Greater(t, refused, 10)
 	}
-	require.Greater(t, refused, 10)
 
 	intended, err := load(whole[:strings.Index(whole, "        scope:")] + "# The shop may see everything.\n")
 	require.NoError(t, err)
 	require.NoError(t, before.CheckSuccessor(intended, true))
+	for _, text := range []string{
+		strings.Replace(whole, "team: shop", "team: store", 1),
+		whole[:strings.Index(whole, "        scope:")] + "      - {name: ops, token_sha256: " + strings.Repeat("b", 64) + ", roles: [admin]}\n",
+		whole[:strings.Index(whole, "        scope:")] + "rule_files: []\n",
+	} {
+		intended, err := load(text)
+		require.NoError(t, err)
+		require.NoError(t, before.CheckSuccessor(intended, true), text)
+	}
 }
 
 func TestEmptyFile(t *testing.T) {

@@ -1,0 +1,64 @@
+package config
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"regexp"
+
+	"go.yaml.in/yaml/v2"
+
+	"github.com/barograph-db/barograph/cmd/barograph/access"
+)
+
+// OpenOnPurpose is the advice for a node that has had users, and whose file lacks them.
+const OpenOnPurpose = "set barograph.access.enabled to false, as in `access: {enabled: false}`, to open the node on purpose"
+
+// CheckSuccessor returns an error if a reload would widen rights because the next file lacks something, as it does while
+// it is being rewritten. hadUsers says whether the node has had users since it was last opened on purpose.
+func (f *File) CheckSuccessor(next *File, hadUsers bool) error {
+	if hadUsers && next.LacksAccess() {
+		return errors.New("this node has had users, but the file has no barograph.access; restore the section, or " + OpenOnPurpose)
+	}
+	if next.users == nil {
+		return nil
+	}
+	isPrefix := len(next.text) < len(f.text) && bytes.HasPrefix(f.text, next.text)
+	for _, name := range access.ChangedScopes(f.users, next.users) {
+		if isPrefix || access.LostMatchers(f.users, next.users, name) && unfinishedUser(next.text) == name {
+			return fmt.Errorf("the file seems to be cut off, which changes the scope of user %q; "+
+				"if that is intended, end the file with a comment that is not indented", name)
+		}
+	}
+	return nil
+}
+
+// finished matches a last line after which a user's entry does not go on: an unindented comment, or an entry in flow style.
+var finished = regexp.MustCompile(`(?:^|\n)(?:#| *- *\{).*\s*$`)
+
+// unfinishedUser returns the name of the user in whose entry a file ends, if there is one.
+func unfinishedUser(text []byte) string {
+	var root yaml.MapSlice
+	if finished.Match(text) || yaml.Unmarshal(text, &root) != nil {
+		return ""
+	}
+	last := func(mapping any, key string) any {
+		if m, _ := mapping.(yaml.MapSlice); len(m) > 0 && m[len(m)-1].Key == key {
+			return m[len(m)-1].Value
+		}
+		return nil
+	}
+	section := last(last(root, "barograph"), "access")
+	if last(section, "anonymous") != nil {
+		return access.Anonymous
+	}
+	if users, _ := last(section, "users").([]any); len(users) > 0 {
+		user, _ := users[len(users)-1].(yaml.MapSlice)
+		for _, item := range user {
+			if item.Key == "name" {
+				return fmt.Sprint(item.Value)
+			}
+		}
+	}
+	return ""
+}
