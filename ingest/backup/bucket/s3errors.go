@@ -89,7 +89,7 @@ func (s *s3) cause(r minio.ErrorResponse) string {
 	case r.StatusCode == http.StatusForbidden && !s.config.hasKeys() && !s.config.IAMRole:
 		return "access is denied, and no credentials are set: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the equivalent configuration keys"
 	case r.StatusCode == http.StatusForbidden:
-		return "access is denied: check that the credentials have this permission on the bucket"
+		return "access is denied: check that the credentials have this permission on the bucket, and that its policy does not require server_side_encryption"
 	case r.StatusCode >= 500:
 		return "the S3 server has failed"
 	}
