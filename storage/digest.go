@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	mathbits "math/bits"
 	"slices"
 
@@ -55,8 +56,12 @@ func (db *DB) Digests(ctx context.Context, q DigestQuery) ([]series.Digest, erro
 	return d.digests, nil
 }
 
-// digestBytes is the amount of encoded samples in memory while digests are computed, unless a shard has more.
-const digestBytes = 32 << 20
+const (
+	// digestBytes is the memory for selected series while digests are computed, unless one shard needs more.
+	digestBytes = 32 << 20
+	// selectedSeriesBytes is about what a selected series takes besides its closed chunks, mostly for its labels.
+	selectedSeriesBytes = 400
+)
 
 // digestBits returns n such that 1<<n ranges of shards have about digestBytes each.
 func digestBits(total int64, shardBits uint8) uint8 {
@@ -65,9 +70,12 @@ func digestBits(total int64, shardBits uint8) uint8 {
 
 // pieces divides the shards into sets that are read at once, of about digestBytes each.
 func (db *DB) pieces(q DigestQuery) (sets []*series.ShardSet) {
-	total := db.head.BytesBefore(q.Maxt)
+	var total int64
+	if db.head.OldestSample() <= q.Maxt {
+		total = db.head.BytesBefore(math.MaxInt64) + int64(db.head.Active())*selectedSeriesBytes
+	}
 	for _, p := range db.parts.overlapping(q.Mint, q.Maxt) {
-		total += p.Meta().ChunkBytes
+		total += p.Meta().ChunkBytes + p.Meta().Series*selectedSeriesBytes
 	}
 	width := digestBits(total, q.Shards.Bits)
 	for piece := range 1 << width {
