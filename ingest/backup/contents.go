@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"iter"
 	"math"
 	"slices"
@@ -132,14 +133,27 @@ func (c contents) keys() map[string]bool {
 	return keys
 }
 
-// samples counts the samples of the objects that lie within a span.
+// samples returns a lower bound for the distinct samples within a span. Of segments that overlap, it counts only the longest.
 func (c contents) samples(s series.Span) (n int64) {
-	for seg := range c.overlapping(s) {
-		for _, o := range seg.Objects {
-			if s.Contains(o.Span()) {
-				n += o.Samples
+	var counted []archive.Segment
+	longestFirst := func(a, b archive.Segment) int {
+		return cmp.Or(cmp.Compare(b.Maxt-b.Mint, a.Maxt-a.Mint), cmp.Compare(b.ReadAt, a.ReadAt))
+	}
+	for _, seg := range slices.SortedStableFunc(c.overlapping(s), longestFirst) {
+		if !s.Contains(archive.Summarize(0, []archive.Segment{seg}).Span()) {
+			continue
+		}
+		for _, other := range counted {
+			if other.Span().Overlaps(seg.Span()) {
+				seg.Parts = seg.Parts.Without(other.Parts)
 			}
 		}
+		for _, count := range seg.Counts {
+			if !seg.Parts.And(wire.OnePart(series.Shard(count.Part))).Empty() {
+				n += count.Samples
+			}
+		}
+		counted = append(counted, seg)
 	}
 	return n
 }

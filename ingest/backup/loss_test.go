@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/ingest/backup/archive"
+	"github.com/barograph-db/barograph/ingest/follow/wire"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -149,4 +151,19 @@ func TestLateSamplesBesideADeletion(t *testing.T) {
 		time.Sleep(2 * pollInterval)
 		w.requireCurrent()
 	})
+}
+
+// Samples that are stored twice must not make up for those of a lost list.
+func TestOverlappingSegmentsCountOnce(t *testing.T) {
+	segment := func(mint, maxt int64, part uint8, samples int64) archive.Segment {
+		r := archive.Range{Mint: mint, Maxt: maxt}
+		return archive.Segment{
+			Range: r, Parts: wire.OnePart(series.Shard(part)), Counts: []archive.Count{{Part: part, Samples: samples}},
+			Objects: []archive.Object{{Range: r, Samples: samples}},
+		}
+	}
+	c := contents{}
+	c.add([]archive.Segment{segment(10, 19, 0, 1), segment(0, 99, 0, 20), segment(0, 99, 1, 300), segment(100, 199, 0, 4000)})
+	require.EqualValues(t, 4320, c.samples(series.Span{Mint: 0, Maxt: 199}))
+	require.EqualValues(t, 320, c.samples(series.Span{Mint: 0, Maxt: 150}))
 }
