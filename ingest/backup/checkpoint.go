@@ -21,8 +21,6 @@ type checkpoint struct {
 	Location string `json:"location,omitempty"`
 	// Pending has the keys of later manifests that may or may not have been stored.
 	Pending []string `json:"pending,omitempty"`
-	// Adopted is set if the cluster does not remember having written Manifest.
-	Adopted bool `json:"adopted,omitempty"`
 	// Began is when the first backup was begun, and CompleteAt is that of the manifest.
 	Began      int64 `json:"began"`
 	CompleteAt int64 `json:"completeAt,omitempty"`
@@ -122,7 +120,7 @@ func (p checkpoint) resume(h archive.History, c circumstances) (archive.Entry, o
 
 // link makes a manifest the successor of parent, which may be zero. It closes other branches only if resolve is set.
 func (p checkpoint) link(m *archive.Manifest, h archive.History, parent archive.Entry, resolve bool) {
-	m.Parent, m.Number, m.Adopted = parent.Key, h.Last().Number+1, p.Adopted
+	m.Parent, m.Number = parent.Key, h.Last().Number+1
 	for _, key := range append(slices.Clip(p.Pending), p.Manifest) {
 		e, _ := archive.ParseEntry(key)
 		m.Number = max(m.Number, e.Number+1)

@@ -71,28 +71,6 @@ func TestRollback(t *testing.T) {
 	}
 }
 
-// The clone's first turn looks like a rollback, but the original's return does not.
-func TestCloneThatRunsInTurns(t *testing.T) {
-	inWorld(t, 1, func(w *world) {
-		w.backedUp()
-		old := w.copyDisk()
-		w.write(time.Now().Add(-time.Minute))
-		w.now(0)
-		w.stopAll()
-		clone := w.clone(old)
-		clone.delete(seriesName(0), past(2*days, 0))
-		clone.now(0)
-		clone.stopAll()
-
-		w.startAll()
-		_, err := w.request(Request{})
-		require.ErrorIs(w.t, err, archive.ErrForked)
-		got, _, ok := w.tryRestore(w.ownBranch(), math.MaxInt64)
-		require.True(w.t, ok)
-		w.requireSame(w.truth(), got)
-	})
-}
-
 func TestFork(t *testing.T) {
 	testenv.NoRace(t)
 	inWorld(t, 1, func(w *world) {

@@ -106,14 +106,6 @@ func (b *Backup) open(ctx context.Context, d *destination, startOver bool) (*ses
 		return nil, vanishedError(s.location + " lacks " + s.archive.Path(from.Key))
 	case empty:
 		return s, s.start(ctx, d.bucket)
-	case adopted:
-		own, displaced, err := s.displaced(ctx, h, from)
-		if err != nil {
-			return nil, err
-		}
-		if displaced {
-			from, origin = own, continued
-		}
 	}
 	intact, err := s.loadLine(ctx, h.Line(from), startOver)
 	if err != nil {
@@ -124,22 +116,6 @@ func (b *Backup) open(ctx context.Context, d *destination, startOver bool) (*ses
 	}
 	s.checkpoint.Manifest = from.Key
 	return s, nil
-}
-
-// displaced returns the cluster's last manifest, and reports whether another writer has adopted that on the way to head. This
-// cluster has then not been rolled back: it has a clone that ran while it was stopped.
-func (s *session) displaced(ctx context.Context, h archive.History, head archive.Entry) (archive.Entry, bool, error) {
-	own, found := s.checkpoint.own(h)
-	line := h.Line(head)
-	i := slices.Index(line, own)
-	if !found || s.checkpoint.Adopted || i < 0 || i+1 == len(line) {
-		return own, false, nil
-	}
-	next, err := s.archive.Manifest(ctx, line[i+1])
-	if archive.IsLost(err) {
-		return own, false, nil
-	}
-	return own, err == nil && next.Adopted && next.Parent == own.Key, err
 }
 
 // start writes an empty manifest into a location without backups. Only this may create the cluster's directory.
@@ -155,7 +131,7 @@ func (s *session) adopt(ctx context.Context, e archive.Entry, keep time.Duration
 		"and keeping those that it lacks", "url", s.location, "manifest", e.Key)
 	last, oldest := s.lastDeletion(), min(s.last.Time, s.now())-keep.Milliseconds()
 	s.cursor, s.checkpoint = follow.Cursor{}, checkpoint{
-		Manifest: e.Key, Location: s.location, Adopted: true, Began: s.now(), CompleteAt: s.last.CompleteAt, Reached: s.checkpoint.Reached,
+		Manifest: e.Key, Location: s.location, Began: s.now(), CompleteAt: s.last.CompleteAt, Reached: s.checkpoint.Reached,
 		Renumbering: s.contents.renumber(s.catalog.Deletions, s.opts.Deletions.All(), last, oldest),
 	}
 	return s.propose(ctx, s.cursor, s.checkpoint)
@@ -253,7 +229,7 @@ func (s *session) commit(ctx context.Context, m archive.Manifest, c *catalog.Cat
 	}
 	s.last, s.writing = m, true
 	p := &s.checkpoint
-	p.Manifest, p.Location, p.Pending, p.Adopted, p.CompleteAt = e.Key, s.location, nil, false, m.CompleteAt
+	p.Manifest, p.Location, p.Pending, p.CompleteAt = e.Key, s.location, nil, m.CompleteAt
 	p.Forked, p.Loss, p.Unshared = m.Forked, s.loss(), len(s.unshared)
 	return s.propose(ctx, s.cursor, *p)
 }

@@ -31,15 +31,13 @@ type Manifest struct {
 	Region   string `json:"region,omitempty"`
 	Software string `json:"software,omitempty"`
 
-	// Number is higher than that of any manifest that the writer has seen. It is 0 in version 1, which lacks the next three
+	// Number is higher than that of any manifest that the writer has seen. It is 0 in version 1, which lacks the next two
 	// fields too.
 	Number uint64 `json:"number,omitempty"`
 	// Parent is the key of the manifest that this one continues; empty for the first.
 	Parent string `json:"parent,omitempty"`
 	// Forked is set if the writer has seen the head of another branch, and has left that open.
 	Forked bool `json:"forked,omitempty"`
-	// Adopted is set if the writer did not remember having written Parent.
-	Adopted bool `json:"adopted,omitempty"`
 
 	// Retention is how long the cluster keeps samples in any form, in milliseconds; 0 if that is unknown.
 	Retention int64 `json:"retention,omitempty"`
