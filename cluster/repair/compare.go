@@ -110,7 +110,7 @@ func (c *comparison) fetchAll(ctx context.Context, from placement.NodeID, q Dige
 	whole := q
 	whole.Shards = setOf(q.Shards.Bits, empty)
 	if len(empty) > 0 {
-		if fetched, err = c.fetch(ctx, from, fetches(whole, only(q, here, whole), only(q, there, whole), fetchSamples)); err != nil {
+		if fetched, err = c.fetch(ctx, from, whole, only(q, here, whole), only(q, there, whole)); err != nil {
 			return fetched, err
 		}
 	}
@@ -141,11 +141,13 @@ func (c *comparison) fetchParts(ctx context.Context, from placement.NodeID, q Di
 	if err != nil {
 		return 0, err
 	}
-	return c.fetch(ctx, from, fetches(parts, ours, theirs.digests, fetchSamples))
+	return c.fetch(ctx, from, parts, ours, theirs.digests)
 }
 
-func (c *comparison) fetch(ctx context.Context, from placement.NodeID, stretches []TimeRange) (fetched int64, err error) {
-	for _, s := range stretches {
+// fetch fetches the slots whose digests differ.
+func (c *comparison) fetch(ctx context.Context, from placement.NodeID, q DigestRequest, here, there []series.Digest) (fetched int64, err error) {
+	limit := newFetchLimit(c.placement, c.opts.Self, c.opts.ActiveSeries(), q.Shards.Bits)
+	for _, s := range fetches(q, here, there, limit) {
 		n, err := c.opts.Fetch(ctx, from, s, func(bytes int) error {
 			c.metrics.bytes.Add(float64(bytes))
 			return c.opts.Throttle.Take(ctx, bytes)

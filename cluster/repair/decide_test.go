@@ -176,7 +176,7 @@ func TestFetches(t *testing.T) {
 			}
 			return ds
 		}
-		for _, s := range fetches(q, cells(here), cells(there), most) {
+		for _, s := range fetches(q, cells(here), cells(there), fetchLimit{samples: most}) {
 			lines = append(lines, fmt.Sprint(list(s.Shards), " ", s.Mint, "-", s.Maxt))
 		}
 		return lines
@@ -192,6 +192,24 @@ func TestFetches(t *testing.T) {
 	require.Equal(t, []string{"[1 4] 0-999", "[5] 0-999", "[1] 1000-1999"}, text(nil, cells{{0, 0}: 4, {1, 0}: 4, {2, 0}: 4, {0, 1}: 20}, 10), "the size of a fetch is limited")
 }
 
+// A gap of a minute has four samples of each series. Their labels take far more memory than they do.
+func TestFetchesSelectFewSeriesAtOnce(t *testing.T) {
+	const active = 4 << 20
+	p := three(t)
+	q := finer(p.Bits, own(p, node(1)))
+	q.Maxt, q.Slot = time.Minute.Milliseconds()-1, slotMillis
+	parts := len(list(q.Shards))
+	there := slices.Repeat([]series.Digest{{Sum: 1, Samples: uint64(4 * active / parts)}}, parts)
+
+	fetched := 0
+	for _, s := range fetches(q, make([]series.Digest, parts), there, newFetchLimit(p, node(1), active, q.Shards.Bits)) {
+		selected := len(list(s.Shards)) * active / parts
+		require.LessOrEqual(t, selected, fetchSamples/seriesSamples)
+		fetched += selected
+	}
+	require.Equal(t, active, fetched)
+}
+
 // Each difference is fetched exactly once, and nothing else.
 func TestFetchesOfAnything(t *testing.T) {
 	rng := rand.New(rand.NewPCG(2, 2))
@@ -204,7 +222,7 @@ func TestFetchesOfAnything(t *testing.T) {
 			there[i] = series.Digest{Samples: rng.Uint64N(3)}
 		}
 		times := make([]int, n)
-		for _, s := range fetches(q, here, there, 4) {
+		for _, s := range fetches(q, here, there, fetchLimit{samples: 4}) {
 			for i, shard := range list(q.Shards) {
 				first, _ := shard.Fingerprints(4)
 				for slot := range q.slots() {

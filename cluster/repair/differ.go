@@ -11,9 +11,30 @@ const (
 	// partBits is how many more bits than a shard a part of it has.
 	partBits = 8
 	// fetchSamples is how many samples are fetched at once, unless a part has more in one slot. They need some tens of
-	// megabytes on the node that sends them.
+	// megabytes on both nodes.
 	fetchSamples = 16 << 20
+	// seriesSamples is the number of samples that take as much memory as a selected series, mostly for its labels.
+	seriesSamples = 128
 )
+
+// fetchLimit bounds the memory of a fetch. A short time range has few samples of very many series, so series count too.
+type fetchLimit struct {
+	samples uint64
+	// series estimates how many series a shard of the request has. Digests only count samples.
+	series uint64
+}
+
+// newFetchLimit returns the limit for shards with that many bits, on a node with that many active series. The other
+// replicas of its shards have the same ones.
+func newFetchLimit(p *placement.Placement, self placement.NodeID, active int, bits uint8) fetchLimit {
+	shards := max(1, len(own(p, self))) << (bits - p.Bits)
+	return fetchLimit{samples: fetchSamples, series: uint64(active / shards)}
+}
+
+// size returns how much a slot of a shard counts towards the limit.
+func (l fetchLimit) size(d series.Digest) uint64 {
+	return d.Samples + min(d.Samples, l.series)*seriesSamples
+}
 
 // own returns the shards of which a node has a complete replica.
 func own(p *placement.Placement, self placement.NodeID) (shards []series.Shard) {
@@ -98,8 +119,8 @@ func finer(bits uint8, shards []series.Shard) DigestRequest {
 }
 
 // fetches compares the answers of two nodes, and returns what to fetch: the slots of shards in which the other node has
-// samples and the digests differ. It joins consecutive slots if they have the same shards, up to most samples.
-func fetches(q DigestRequest, here, there []series.Digest, most uint64) (out []TimeRange) {
+// samples and the digests differ. It joins consecutive slots if they have the same shards, up to the limit.
+func fetches(q DigestRequest, here, there []series.Digest, limit fetchLimit) (out []TimeRange) {
 	shards, slots := list(q.Shards), q.slots()
 	var last []series.Shard
 	var sum uint64
@@ -112,7 +133,7 @@ func fetches(q DigestRequest, here, there []series.Digest, most uint64) (out []T
 			if len(differ) == 0 {
 				return
 			}
-			if !begun && len(out) > 0 && slices.Equal(differ, last) && out[len(out)-1].Maxt == mint-1 && sum+samples <= most {
+			if !begun && len(out) > 0 && slices.Equal(differ, last) && out[len(out)-1].Maxt == mint-1 && sum+samples <= limit.samples {
 				out[len(out)-1].Maxt = maxt
 				sum += samples
 			} else {
@@ -126,11 +147,12 @@ func fetches(q DigestRequest, here, there []series.Digest, most uint64) (out []T
 			if there[at].Samples == 0 || there[at] == here[at] {
 				continue
 			}
-			if samples+there[at].Samples > most {
+			size := limit.size(there[at])
+			if samples+size > limit.samples {
 				cut()
 			}
 			differ = append(differ, s)
-			samples += there[at].Samples
+			samples += size
 		}
 		cut()
 	}

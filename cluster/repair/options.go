@@ -30,6 +30,8 @@ type Options struct {
 	// Downsampling returns the time range in which a day may have been downsampled on some replicas but not on others. A day
 	// counts if it ends in that range. The function may be nil.
 	Downsampling func(now time.Time) series.Span
+	// ActiveSeries returns the number of this node's active series.
+	ActiveSeries func() int
 	// Digests computes digests of this node's samples.
 	Digests func(context.Context, DigestRequest) ([]series.Digest, error)
 	// Call sends a request to another node, or to this one, and returns the response.
@@ -87,7 +89,7 @@ func (o *Options) Validate() error {
 		return errors.New("the node ID is missing")
 	case o.Dir == "":
 		return errors.New("the data directory is missing")
-	case o.Placement == nil || o.Changed == nil || o.Alive == nil || o.Reporters == nil || o.KeptFrom == nil:
+	case o.Placement == nil || o.Changed == nil || o.Alive == nil || o.Reporters == nil || o.KeptFrom == nil || o.ActiveSeries == nil:
 		return errors.New("a function that reads the cluster's state is missing")
 	case o.Digests == nil || o.Call == nil || o.Lost == nil || o.Repaired == nil || o.Fetch == nil || o.Closed == nil:
 		return errors.New("a function that carries out repairs is missing")

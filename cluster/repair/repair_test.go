@@ -96,8 +96,9 @@ func (m *member) start() {
 			}
 			return ids
 		},
-		KeptFrom: func(now time.Time) int64 { return now.Add(-retention).UnixMilli() },
-		Digests:  m.digests,
+		KeptFrom:     func(now time.Time) int64 { return now.Add(-retention).UnixMilli() },
+		ActiveSeries: func() int { return 0 },
+		Digests:      m.digests,
 		Call: func(ctx context.Context, to placement.NodeID, method string, req []byte) ([]byte, error) {
 			w.mu.Lock()
 			fail := w.nodes[to].fail

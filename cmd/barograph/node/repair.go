@@ -29,7 +29,7 @@ func (r *member) newRepairer(made bool) (err error) {
 	c := r.cluster
 	if r.repairer, err = repair.New(repair.Options{
 		Self: c.Self(), Placement: c.Placement, Changed: c.Changed, Alive: c.Alive, Reporters: r.reporters,
-		KeptFrom: r.db.KeptFrom, Downsampling: r.db.Folding,
+		KeptFrom: r.db.KeptFrom, Downsampling: r.db.Folding, ActiveSeries: r.db.Active,
 		Digests: func(ctx context.Context, q repair.DigestRequest) ([]series.Digest, error) {
 			return r.db.Digests(ctx, storage.DigestQuery{Shards: q.Shards, Mint: q.Mint, Maxt: q.Maxt, Slot: q.Slot})
 		},
