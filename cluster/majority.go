@@ -1,16 +1,18 @@
 package cluster
 
+import "github.com/barograph-db/barograph/cluster/placement"
+
 // Applied returns the index of the last Raft entry that this node has applied to its states.
 func (c *Cluster) Applied() uint64 { return c.group.Applied() }
 
-// SeesMajority reports whether most voters, or most nodes, are alive as far as gossip knows. The second is for work that
-// continues without a quorum of voters, as writes do.
-func (c *Cluster) SeesMajority() bool {
+// IsMajority reports whether a set has most voters, or most nodes. The second is for work that continues without a quorum
+// of voters, as writes do.
+func (c *Cluster) IsMajority(has func(placement.NodeID) bool) bool {
 	lead := 0
 	for _, s := range c.group.Servers() {
 		switch {
 		case !s.Voter:
-		case c.Alive(s.ID):
+		case has(s.ID):
 			lead++
 		default:
 			lead--
@@ -23,11 +25,11 @@ func (c *Cluster) SeesMajority() bool {
 	if p == nil {
 		return false
 	}
-	alive := 0
+	count := 0
 	for _, n := range p.Nodes {
-		if c.Alive(n.ID) {
-			alive++
+		if has(n.ID) {
+			count++
 		}
 	}
-	return alive > len(p.Nodes)/2
+	return count > len(p.Nodes)/2
 }

@@ -16,8 +16,8 @@ type Peers interface {
 	Placement() *placement.Placement
 	// Alive reports whether a node is alive, as far as gossip knows.
 	Alive(placement.NodeID) bool
-	// SeesMajority reports whether this node is on the larger side of any partition.
-	SeesMajority() bool
+	// IsMajority reports whether a set of nodes would be the larger side of a partition.
+	IsMajority(has func(placement.NodeID) bool) bool
 	// AllSupport reports whether all nodes, including those that are down, support a version of the protocol.
 	AllSupport(version uint8) bool
 	// Changed returns a channel that is closed when the members, their gossip state or the placement have changed.

@@ -95,8 +95,8 @@ func (s *Standalone) Placement() *placement.Placement { return s.placement }
 // Alive implements Peers.
 func (s *Standalone) Alive(id placement.NodeID) bool { return id == s.id }
 
-// SeesMajority implements Peers.
-func (*Standalone) SeesMajority() bool { return true }
+// IsMajority implements Peers.
+func (s *Standalone) IsMajority(has func(placement.NodeID) bool) bool { return has(s.Self()) }
 
 // AllSupport implements Peers.
 func (*Standalone) AllSupport(uint8) bool { return true }

@@ -35,12 +35,12 @@ type handlers struct {
 	byName map[string]rpc.Handler
 }
 
-func (h handlers) Handle(m rpc.Method, serve rpc.Handler) { h.byName[m.Name] = serve }
-func (handlers) Self() placement.NodeID                   { return placement.NodeID{1} }
-func (handlers) Placement() *placement.Placement          { return nil }
-func (handlers) SeesMajority() bool                       { return true }
-func (handlers) Applied() uint64                          { return 0 }
-func (handlers) Publish(string, []byte) error             { return nil }
+func (h handlers) Handle(m rpc.Method, serve rpc.Handler)    { h.byName[m.Name] = serve }
+func (handlers) Self() placement.NodeID                      { return placement.NodeID{1} }
+func (handlers) Placement() *placement.Placement             { return nil }
+func (handlers) IsMajority(func(placement.NodeID) bool) bool { return true }
+func (handlers) Applied() uint64                             { return 0 }
+func (handlers) Publish(string, []byte) error                { return nil }
 
 // FuzzCalls sends two messages to each method that other nodes call. A group that the call does not name stays as it is.
 func FuzzCalls(f *testing.F) {

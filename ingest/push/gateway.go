@@ -327,9 +327,8 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 		unclaim()
 		one.rollback()
 		g.overlaps.update(one)
-		one.unlisted = one.unlisted || list != nil // With series that are not stored.
-		if g.keep(ctx, one) != nil {
-			g.wake(one, t+retryAfter)
+		if list != nil {
+			g.unlist(ctx, one, t)
 		}
 		return res, err
 	}
@@ -353,6 +352,20 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 	one.acked = g.now()
 	one.taken(s, same)
 	return res, nil
+}
+
+// unlist removes the series of a push that failed at t from the list that ahead has written.
+func (g *Gateway) unlist(ctx context.Context, one *group, t int64) {
+	if g.opts.Mine != nil {
+		// This node's copy of the lists may have been behind, so that the series are not new, and other nodes have acknowledged
+		// them. Reloading the group drops only those that storage does not have.
+		one.epoch = g.epoch.Load() - 1
+		return
+	}
+	one.unlisted = true
+	if g.keep(ctx, one) != nil {
+		g.wake(one, t+retryAfter)
+	}
 }
 
 // pushAlike stores the values of a push that differs in nothing else from the one before.

@@ -2,6 +2,9 @@ package push
 
 import (
 	"context"
+	"errors"
+	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -95,6 +98,42 @@ func TestDeleteOnANodeThatLags(t *testing.T) {
 		require.NoError(t, lagging.delete(w.t.Context(), key, lagging.now()))
 		require.Empty(t, w.lists())
 		require.Empty(t, lagging.mu.groups)
+	})
+}
+
+// A node that has no list of a group takes a push for the first one. If that fails, the group must not end.
+func TestFailedPushOnANodeThatLags(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+		var o ownership
+		w.join(&o)
+		require.Equal(t, 200, w.push("PUT", backup, "a 1\n"))
+		opts := w.options
+		opts.Lists = laggingLists{opts.Lists}
+		opts.Mine = func(uint64) (bool, bool) { return true, false }
+		lagging, err := New(opts, Settings{})
+		require.NoError(t, err)
+		w.failWith(errors.New("no quorum"))
+		response := httptest.NewRecorder()
+		lagging.ServeHTTP(response, httptest.NewRequestWithContext(w.t.Context(), "PUT", backup, strings.NewReader("a 2\n")))
+		require.GreaterOrEqual(t, response.Code, 500)
+		w.failWith(nil)
+
+		w.restart()
+		w.after(15 * time.Second)
+		require.Equal(t, `{__name__="a", instance="db1", job="backup"} 0:1 12.137:1`, w.show(`"a"`))
+	})
+}
+
+// The list of a first push that has failed does not stay.
+func TestFailedFirstPushInACluster(t *testing.T) {
+	inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+		w.join(&ownership{})
+		w.failWith(errors.New("no quorum"))
+		require.GreaterOrEqual(t, w.push("PUT", backup, "a 1\n"), 500)
+		w.failWith(nil)
+		w.after(15 * time.Second)
+		require.Empty(t, w.lists())
+		require.Empty(t, w.show(`"a"`))
 	})
 }
 

@@ -278,3 +278,10 @@ func targetsOf(c *job.Config) (all []*job.Target) {
 	}
 	return all
 }
+
+// failWith makes the storage fail with err, or work again if that is nil.
+func (w *world) failWith(err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.fails = err
+}

@@ -66,34 +66,39 @@ type FenceOptions struct {
 	Self placement.NodeID
 	// Keepers returns the nodes that keep groups.
 	Keepers func() []Node
+	// Witnesses returns the other nodes that must confirm this node's groups: the keepers, and those that are draining.
+	Witnesses func() []placement.NodeID
 	// Ask requests the report of another node.
 	Ask func(context.Context, placement.NodeID) (Report, error)
 	// Applied returns the index of the last Raft entry that this node has applied.
 	Applied func() uint64
-	// Majority reports whether gossip shows this node on the larger side of any partition.
-	Majority func() bool
+	// IsMajority reports whether a set of nodes would be the larger side of a partition.
+	IsMajority func(has func(placement.NodeID) bool) bool
 }
 
 // Fence keeps a node from repeating the samples of groups that it may have lost.
 //
 // Gossip is not enough for that. A node that is frozen or cut off learns late that the others have replaced it, and if
 // they take it back soon enough, it never does. Neither is it enough that its writes lack a quorum, since repair spreads
-// what one replica has stored. So the node reads the time, asks all other keepers for a Report, and repeats samples only
+// what one replica has stored. So the node reads the time, asks all witnesses for a Report, and repeats samples only
 // up to that time. If each has the same view, and the same generation as before, none has accepted a push for this
 // node's groups, and later pushes get later timestamps. If a generation has changed, the node waits until it can read
 // whatever the other node wrote, and then reloads its groups.
 //
-// One node that stays alive but does not confirm must not stop all repeats for good. After Doubt the responses of most
-// keepers are enough, and groups are reloaded before each repeat.
+// The nodes that respond must be a majority of the cluster. Otherwise a node that takes itself for the only keeper would
+// need nobody's consent.
+//
+// One node that stays alive but does not confirm must not stop all repeats for good. After Doubt the responses of a
+// majority are enough, and groups are reloaded before each repeat.
 type Fence struct {
 	opts       FenceOptions
 	generation atomic.Uint64
 
 	// The remaining fields belong to the goroutine that calls Confirm.
 	asked       time.Time
-	generations map[placement.NodeID]uint64 // of all keepers, when they last had the same view
+	generations map[placement.NodeID]uint64 // of all witnesses and this node, when they last had the same view
 	changed     time.Time                   // when they were found changed; zero once groups were reloaded after that
-	applied     uint64                      // the highest index among the keepers at that time
+	applied     uint64                      // the highest index among them at that time
 	failing     time.Duration               // time spent on attempts since the last success
 }
 
@@ -120,48 +125,49 @@ func (f *Fence) Confirm(ctx context.Context) (ok, reload bool) {
 	if !slices.ContainsFunc(keepers, func(n Node) bool { return n.ID == f.opts.Self }) {
 		return true, false // It has no groups.
 	}
-	interval := confirmIntervalPerNode * time.Duration(len(keepers)-1)
+	witnesses := f.opts.Witnesses()
+	interval := confirmIntervalPerNode * time.Duration(len(witnesses))
 	if !backoff.Sleep(ctx, time.Until(f.asked.Add(interval))) {
 		return false, false
 	}
 	// A pause of the process between two attempts does not use up the patience.
 	waited := min(time.Since(f.asked), interval+2*confirmTimeout)
 	f.asked = time.Now()
-	reports := f.ask(ctx, keepers)
-	if !f.opts.Majority() {
+	reports := f.ask(ctx, witnesses, View(keepers))
+	if !f.opts.IsMajority(func(id placement.NodeID) bool { _, responded := reports[id]; return responded }) {
 		f.failing = 0
 		return false, false
 	}
-	if ok, reload = f.compare(keepers, reports, time.Now()); ok {
+	if ok, reload = f.compare(View(keepers), len(witnesses)+1, reports, time.Now()); ok {
 		f.failing = 0
 		return true, reload
 	}
-	if f.failing += waited; f.failing >= Doubt && len(reports) > len(keepers)/2 {
+	if f.failing += waited; f.failing >= Doubt {
 		return true, true
 	}
 	return false, reload
 }
 
-// ask returns the reports of the keepers that respond, including this node.
-func (f *Fence) ask(ctx context.Context, keepers []Node) map[placement.NodeID]Report {
+// ask returns the reports of the witnesses that respond, and that of this node.
+func (f *Fence) ask(ctx context.Context, witnesses []placement.NodeID, view uint64) map[placement.NodeID]Report {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
-	reports := make(map[placement.NodeID]Report, len(keepers))
-	for _, r := range peers.AskAll(ctx, OtherIDs(keepers, f.opts.Self), f.opts.Ask) {
+	reports := make(map[placement.NodeID]Report, len(witnesses)+1)
+	for _, r := range peers.AskAll(ctx, witnesses, f.opts.Ask) {
 		switch {
 		case r.Err == nil:
 			reports[r.Node] = r.Value
 		case errors.Is(r.Err, ErrNoReports): // Its view is known from gossip only.
-			reports[r.Node] = Report{View: View(keepers)}
+			reports[r.Node] = Report{View: view}
 		}
 	}
 	reports[f.opts.Self] = f.Report()
 	return reports
 }
 
-// compare compares reports with those before, and returns the results of Confirm.
-func (f *Fence) compare(keepers []Node, reports map[placement.NodeID]Report, now time.Time) (ok, reload bool) {
-	view, applied := View(keepers), uint64(0)
+// compare compares reports with those before, and returns the results of Confirm. That many nodes must have the view.
+func (f *Fence) compare(view uint64, nodes int, reports map[placement.NodeID]Report, now time.Time) (ok, reload bool) {
+	applied := uint64(0)
 	generations := make(map[placement.NodeID]uint64, len(reports))
 	for id, r := range reports {
 		if r.View == view {
@@ -169,7 +175,7 @@ func (f *Fence) compare(keepers []Node, reports map[placement.NodeID]Report, now
 		}
 	}
 	switch {
-	case len(generations) < len(keepers):
+	case len(generations) < nodes:
 		return false, false
 	case !maps.Equal(generations, f.generations):
 		f.generations, f.changed, f.applied = generations, now, applied

@@ -21,7 +21,7 @@ type fenced struct {
 	reports  map[placement.NodeID]Report
 	errs     map[placement.NodeID]error
 	applied  uint64
-	minority bool
+	draining []placement.NodeID
 
 	mu    sync.Mutex
 	calls int
@@ -34,7 +34,9 @@ func withFence(t *testing.T, test func(*fenced)) {
 		f.reports = map[placement.NodeID]Report{id(2): {View: View(f.keepers)}, id(3): {View: View(f.keepers)}}
 		f.Fence = NewFence(FenceOptions{
 			Self: id(1), Keepers: func() []Node { return f.keepers },
-			Applied: func() uint64 { return f.applied }, Majority: func() bool { return !f.minority },
+			Applied:    func() uint64 { return f.applied },
+			Witnesses:  func() []placement.NodeID { return append(OtherIDs(f.keepers, id(1)), f.draining...) },
+			IsMajority: func(has func(placement.NodeID) bool) bool { return has(id(1)) && (has(id(2)) || has(id(3))) },
 			Ask: func(_ context.Context, node placement.NodeID) (Report, error) {
 				f.mu.Lock()
 				defer f.mu.Unlock()
@@ -109,11 +111,24 @@ func TestFenceWithUnreachableNodes(t *testing.T) {
 
 func TestFenceInAMinority(t *testing.T) {
 	withFence(t, func(f *fenced) {
-		f.keepers, f.minority = f.keepers[:1], true
+		f.keepers = f.keepers[:1]
 		for range 2 * Doubt / time.Second {
 			f.expect(false, false)
 			time.Sleep(time.Second)
 		}
+	})
+}
+
+// A node that takes itself for the only keeper learns from a draining node that there is another.
+func TestFenceAsksDrainingNodes(t *testing.T) {
+	withFence(t, func(f *fenced) {
+		f.keepers, f.draining = f.keepers[:1], []placement.NodeID{id(2)}
+		f.reports[id(2)] = Report{View: View(f.keepers)}
+		f.expectReload()
+		f.errs[id(2)] = errors.New("timeout")
+		f.expect(false, false)
+		f.errs[id(2)], f.reports[id(2)] = nil, Report{View: View(nodesOf(1, 1, 1)[2:]), Generation: 1}
+		f.expect(false, false)
 	})
 }
 

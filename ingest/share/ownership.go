@@ -22,6 +22,19 @@ func (s *Sharing) KeepGroups() {
 // Keepers returns the nodes that keep groups.
 func (s *Sharing) Keepers() []Node { return s.groups.Load().Nodes() }
 
+// witnesses returns the other living nodes that accept pushes. Those that are draining keep no groups, but know who does.
+func (s *Sharing) witnesses() (ids []placement.NodeID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	statuses, _ := s.statusesLocked()
+	for id, status := range statuses {
+		if status.Groups && id != s.peers.Self() {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // GroupOwner returns the owner of the group with this hash, or false if no node keeps groups.
 func (s *Sharing) GroupOwner(hash uint64) (placement.NodeID, bool) {
 	return s.groups.Load().Owner(hash)

@@ -71,7 +71,7 @@ func NewSharing(opts Options) (*Sharing, error) {
 	s.groups.Store(New(p.Self()))
 	s.mu.received = map[placement.NodeID]notification{}
 	s.fence = NewFence(FenceOptions{
-		Self: p.Self(), Applied: p.Applied, Ask: s.askReport, Majority: s.majority.Load, Keepers: s.Keepers,
+		Self: p.Self(), Applied: p.Applied, Ask: s.askReport, IsMajority: p.IsMajority, Keepers: s.Keepers, Witnesses: s.witnesses,
 	})
 	s.scraping.targets.Store(NewTargets(p.Self()))
 	s.scraping.warned, s.scraping.drifted = map[placement.NodeID]bool{}, make(chan placement.NodeID)
@@ -166,7 +166,7 @@ func (s *Sharing) reconcile(now time.Time) (change *notification) {
 		shares = shares.Doubted(now)
 	}
 	s.groups.Store(shares)
-	s.majority.Store(s.peers.SeesMajority())
+	s.majority.Store(s.peers.IsMajority(s.peers.Alive))
 	s.metrics.push.Set(float64(len(keepers)))
 	s.shareTargetsLocked(nodes, statuses, now) // Last, since it modifies statuses.
 	return change
