@@ -78,7 +78,7 @@
 //
 // If each of 10 idle nodes publishes an entry of 1.3 KB and one of 100 bytes, each sends 1.4 KB/s, including headers of
 // IP, UDP and TCP (go test -run TestIdleTraffic -v ./cluster/gossip). With another entry of 100 bytes each that changes
-// every 10 s, as it does while shards move, it is 2.7 KB/s.
+// every 10 s, as it does while shards move, it is 3.8 KB/s.
 //
 // # Overload
 //

@@ -103,7 +103,7 @@ func New(opts Options) (*Pool, error) {
 	if _, err := longest.encode(); err != nil {
 		return nil, err
 	}
-	p.queue.RetransmitMult = memberlist.DefaultLANConfig().RetransmitMult
+	p.queue.RetransmitMult = retransmitMult
 	p.queue.NumNodes = func() int { return int(p.alive.Load()) }
 	p.mu.members = map[placement.NodeID]Member{}
 	p.mu.clocks = map[placement.NodeID]time.Duration{}

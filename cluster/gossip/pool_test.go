@@ -365,6 +365,26 @@ func TestFacts(t *testing.T) {
 	}
 }
 
+// A node that no packet reaches learns of an entry only at an exchange of states, up to 15 s later. That must be rare.
+func TestFactsSpreadInPackets(t *testing.T) {
+	testenv.NoRace(t)
+	bubble.Test(t, func(t *testing.T) {
+		f, missed := fleetOf(t, 9), 0
+		for round := range 200 {
+			value := fmt.Sprint(round)
+			require.NoError(t, f.nodes[0].Publish("k", []byte(value)))
+			time.Sleep(time.Second)
+			for _, n := range f.nodes {
+				if !slices.Equal([]string{"1:" + value}, n.entries("k")) {
+					missed++
+				}
+			}
+		}
+		t.Logf("%d of 1,600 deliveries took over a second", missed)
+		require.Less(t, missed, 5)
+	})
+}
+
 // The entries that a node publishes after a restart replace the old ones. The other old entries stay.
 func TestFactsAfterRestart(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
