@@ -15,6 +15,8 @@ PURE     := $(PURE_ENV) $(GO)
 LINT     := $(PURE_ENV) "$$(CGO_ENABLED=0 $(GO) -C '$(CURDIR)' tool -n -modfile=.ci/tools/go.mod golangci-lint)"
 PACKAGES ?=
 TAGS     ?=
+# Kubernetes' client is large, so the tests do without it.
+BUILD_TAGS = $(strip enable_kubernetes_sd $(TAGS))
 FUZZTIME ?= 30s
 DIFFTIME ?= 1h
 SIMTIME  ?= 1h
@@ -27,17 +29,20 @@ MODULES  = $(patsubst ./%/go.mod,%,$(shell find . -name go.mod -mindepth 2 -not 
 # PACKAGES, or all packages of the main module.
 SELECTED = $(or $(PACKAGES),./...)
 
+# The tests that `make check` runs.
+CHECKED := TestImportEdges|TestImportsOf(Node|Others)|TestDocs
+
 # The directories of the tests whose names start with $(1).
 tests-of = $$(grep -rlE --include=*_test.go --exclude-dir=node_modules '^func ($(1))' . | xargs -n1 dirname | sort -u)
 
 # Also runs the tests that opt out of the race detector with testenv.NoRace.
 RACE_ALL := BAROGRAPH_TEST_RACE=all $(GO) test -race -tags invariants,pebblegozstd
 
-# The sources of the web page. Its built files are in the repository.
+# The sources of the web UI. Its built files are in the repository.
 PAGE     := cmd/barograph/page
 
 .DEFAULT_GOAL := help
-.PHONY: help go build run test quick check fmt lint page page-tour browser generate tidy golden fuzz bench differential sim sim-long failover upgrade outage years backup-test remote-write-test regions-test crash stress cover clean
+.PHONY: help go build run test test-long check fmt lint page page-tour page-bench browser generate tidy golden fuzz bench differential sim sim-long failover upgrade outage years backup-test remote-write-test regions-test crash stress cover clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -45,27 +50,27 @@ help: ## list the targets
 go:
 	@command -v $(GO) >/dev/null || { echo "Go 1.26 or newer is needed to build Barograph: https://go.dev/dl/ (or set GO=/path/to/go)" >&2; exit 1; }
 
-build: go ## build bin/barograph; TAGS=all_sd adds the service discovery of all clouds
-	CGO_ENABLED=0 $(GO) build -trimpath -tags '$(TAGS)' -ldflags '$(LDFLAGS)' -o bin/ ./cmd/barograph ./cmd/barotool
+build: go ## build bin/barograph, with service discovery for Kubernetes; TAGS=all_sd adds that of all clouds
+	CGO_ENABLED=0 $(GO) build -trimpath -tags '$(BUILD_TAGS)' -ldflags '$(LDFLAGS)' -o bin/ ./cmd/barograph ./cmd/barotool
 
 run: build ## build and start a node on :11013 with its data in ./data
 	bin/barograph serve --storage.path=data $(ARGS)
 
-test: go ## run all tests, or those of PACKAGES, with the race detector and costly invariants
-	$(PURE) run ./cmd/runtests $(PACKAGES)
+test: go ## run the main tests, or the quick ones of PACKAGES; needs only Go
+	@$(PURE) run ./cmd/runtests -short -checked='^($(CHECKED))' $(PACKAGES)
 
-# Many tests wait most of the time, so two packages run per processor. Test binaries link faster without cgo.
-quick: go ## run the quick tests: no race detector, simulations or clusters of processes
-	$(PURE) test -p $$((2 * $$(getconf _NPROCESSORS_ONLN))) -tags invariants -short $(SELECTED)
+test-long: go ## run the other tests, and the race detector; PACKAGES selects some
+	@$(PURE) run ./cmd/runtests -long -checked='^($(CHECKED))' $(PACKAGES)
+	@$(if $(PACKAGES),,$(PURE) test -vet=off -tags enable_kubernetes_sd -run '^TestKubernetes$$' ./cluster/discover)
 
-check: go fmt-check lint ## check format, lint, go.mod, import edges, generated docs and the web page
+check: go fmt-check lint ## check format, lint, go.mod, import edges, generated docs and the web UI
 	@# Only go.mod is compared: the lines of go.sum for tests of dependencies vary with the module proxy.
 	@if $(GO) mod tidy -e -diff 2>/dev/null | sed -n '/^diff current\/go.mod/,/^diff current\/go.sum/p' | grep .; then echo 'run `make tidy`' >&2; exit 1; fi
 	$(GO) mod verify
 	@set -e; for m in $(MODULES); do echo "go vet in $$m"; $(PURE) -C $$m vet -tags dist ./...; done
-	$(PURE) test -count=1 -vet=off -tags invariants -run '^(TestImportEdges|TestDocs)' $(call tests-of,TestImportEdges|TestDocs)
+	$(PURE) test -count=1 -vet=off -tags short -run '^($(CHECKED))' $(call tests-of,$(CHECKED))
 	@if command -v npm >/dev/null && $(MAKE) --no-print-directory $(PAGE)/node_modules; then $(MAKE) --no-print-directory page-check; \
-	else echo 'npm or its packages are missing, so the web page was not checked' >&2; case "$$CI" in true | 1) exit 1;; esac; fi
+	else echo 'npm or its packages are missing, so the web UI was not checked' >&2; case "$$CI" in true | 1) exit 1;; esac; fi
 
 .PHONY: page-check
 page-check: $(PAGE)/node_modules
@@ -86,8 +91,11 @@ lint: go ## run the Go linters
 	$(LINT) run ./...
 	cd cmd/dist && $(LINT) run --build-tags dist ./...
 
-browser: go ## use the web page in Chromium, Firefox and WebKit, as people do
+browser: go ## use the web UI in Chromium, Firefox and WebKit, as people do
 	cd $(PAGE)/browser && $(GO) test -tags invariants -timeout 30m . -args $(ARGS)
+
+page-bench: go ## measure how fast the web UI is in Chromium, and compare that with its budgets; needs an idle machine
+	$(PURE) -C $(PAGE)/browser test -count=1 -v -timeout 30m -run '^Test(FirstGraph|GraphOfManySeries|ManyMetrics|LongLists|Dashboards|Problems|DeadNodes)$$' . -args -budgets
 
 # VIEWS is a pattern of subtests, such as admin/alerts or /dashboard. FLINK=false, AXE=false, SCREENSHOTS= and PICTURES= leave parts out.
 page-tour: FLINK       ?= true
@@ -98,7 +106,7 @@ page-tour: go page ## open every view with Flink and axe-core, and take screensh
 	$(PURE) -C $(PAGE)/browser test -count=1 -v -timeout 60m -run '^TestTour$$/$(VIEWS)' . -args -tour.flink=$(FLINK) -tour.axe=$(AXE) \
 		-screenshots='$(abspath $(SCREENSHOTS))' -tour.pictures='$(abspath $(PICTURES))'
 
-page: $(PAGE)/node_modules ## build the web page from its sources; needs Node.js 20 or newer
+page: $(PAGE)/node_modules ## build the web UI from its sources; needs Node.js
 	cd $(PAGE) && npm run build
 
 $(PAGE)/node_modules: $(PAGE)/package-lock.json
@@ -138,7 +146,7 @@ sim-long: go ## simulate clusters under faults of new seeds, of each kind for SI
 failover: go ## kill the process that evaluates rules every 20 s for 5 minutes
 	$(GO) test -tags invariants -count=1 -timeout 20m -run '^TestRulesOutliveProcesses$$' -v ./cmd/barograph/e2e/ -failover.kills=15 -failover.every=20s
 
-upgrade: go ## upgrade 12 nodes of the last release under load, one at a time, and regroup them
+upgrade: go ## upgrade 12 nodes of release 0.2.0 under load, one at a time, and regroup them
 	$(GO) test -tags invariants -count=1 -timeout 40m -run '^TestUpgradeAndRegroup$$' -v ./cmd/barograph/e2e/ -upgrade.nodes=12 $(ARGS)
 
 outage: go ## stop all nodes for 11 minutes while a Prometheus goes on scraping
@@ -163,15 +171,19 @@ crash: go ## run the crash and kill tests COUNT (10) times, and once at every op
 	$(GO) test -tags invariants -timeout 1h -run 'Crash|PowerLoss|Conformance' ./storage/ -thorough
 
 stress: go ## run the tests of PACKAGES COUNT (10) times in random order
-	$(PURE) run ./cmd/runtests -count=$(COUNT) -shuffle=on -timeout=0 $(SELECTED)
+	$(PURE) run ./cmd/runtests -short -long -count=$(COUNT) -shuffle=on -timeout=0 $(SELECTED)
 
 cover: go ## write coverage.out and print the total
 	$(GO) test -tags invariants -coverprofile=coverage.out -coverpkg=./... $(SELECTED)
 	$(GO) tool cover -func=coverage.out | tail -1
 
-.PHONY: dist dist-test dist-dashboards dist-licences
+.PHONY: operator-test dist dist-test dist-dashboards dist-manifests dist-licences
 dist: go ## write all packages to bin/dist; ARGS='-platforms linux/amd64' writes fewer
 	cd cmd/dist && $(GO) run . -version '$(VERSION)' $(ARGS)
+
+operator-test: build ## let prometheus-operator run a cluster, with `operator` and `prometheus-config-reloader` from PATH
+	cmd/dist/install-tools kubernetes
+	cd cmd/dist && $(GO) test -tags dist -count=1 -timeout 30m -run '^Test(Operator|Discovery)' -v . -barograph=../../bin/barograph $(ARGS)
 
 dist-test: ## install and run what `make dist` has written; as root on Debian
 	cmd/dist/install-tools
@@ -181,7 +193,11 @@ dist-test: ## install and run what `make dist` has written; as root on Debian
 dist-dashboards: go
 	cd cmd/dist && $(GO) run ./dashboards
 
-# Writes the licences of what the web page contains.
+# Writes the example manifests for Kubernetes from the chart. It needs Helm.
+dist-manifests:
+	cmd/dist/render-manifests docs/examples/kubernetes
+
+# Writes the licences of what the web UI contains.
 dist-licences: $(PAGE)/node_modules
 	cd $(PAGE) && node --input-type=module -e "import { build } from 'vite'; await build({ logLevel: 'warn', \
 		build: { outDir: 'node_modules/.licensed', emptyOutDir: true, license: { fileName: 'licences.md' } } })"

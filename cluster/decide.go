@@ -26,7 +26,7 @@ type member struct {
 	// brings is set if the node belongs to no cluster and has samples. If it were added to a cluster, queries would
 	// find its samples for some shards only, and it would delete those of all others.
 	brings bool
-	// forwards is set if the node supports forwardingProtocol.
+	// forwards is set if the node supports placement.ForwardingProtocol.
 	forwards bool
 	// handedOff is the latest placement.Former.Since for which the node has no hints left.
 	handedOff uint64
@@ -105,7 +105,7 @@ type wanted struct {
 	moves int
 	// sound is set if no node lacks acknowledged samples.
 	sound bool
-	// forwarding is set if all nodes support forwardingProtocol.
+	// forwarding is set if all nodes support placement.ForwardingProtocol.
 	forwarding bool
 }
 

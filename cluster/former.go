@@ -9,16 +9,13 @@ import (
 )
 
 const (
-	// forwardingProtocol is the first protocol version in which nodes forward writes to replicas.
-	forwardingProtocol = 7
-
 	handedOffKey = "handedoff"
 )
 
 // required returns the protocol versions that a node needs to take part in a cluster with this placement, which may be nil.
 func required(p *placement.Placement) rpc.Versions {
 	if p != nil && p.Forwarding {
-		return rpc.Versions{Lowest: forwardingProtocol, Highest: rpc.Supported.Highest}
+		return rpc.Versions{Lowest: placement.ForwardingProtocol, Highest: rpc.Supported.Highest}
 	}
 	return rpc.Supported
 }

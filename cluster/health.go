@@ -33,6 +33,8 @@ type NodeHealth struct {
 	DataBytes int64
 	// AccessControl is set if its HTTP ports check users and roles, and ClusterTLS if it uses TLS with other nodes.
 	AccessControl, ClusterTLS bool
+	// ExternalLabels is a text that is equal on nodes with the same external labels. It is empty for earlier releases.
+	ExternalLabels string
 }
 
 // Disk is the disk with the data directory, in bytes.
@@ -148,7 +150,7 @@ func (v *NodeHealth) append(b []byte) []byte {
 	if v.ClusterTLS {
 		flags |= flagClusterTLS
 	}
-	return append(b, flags)
+	return fields.AppendText(append(b, flags), cut(v.ExternalLabels, maxConditionText))
 }
 
 // seconds rounds up, so that remaining time is never 0.
@@ -190,6 +192,9 @@ func decodeHealth(b []byte) (v NodeHealth, err error) {
 		flags := r.Byte()
 		v.AccessControl, v.ClusterTLS = flags&flagAccessControl != 0, flags&flagClusterTLS != 0
 	}
+	if r.Err() == nil && len(r.Rest) > 0 { // Or here.
+		v.ExternalLabels = text(maxConditionText)
+	}
 	if err := r.Err(); err != nil { // Later versions may add fields.
 		return NodeHealth{}, err
 	}
@@ -209,7 +214,7 @@ func (v *NodeHealth) differ(told *NodeHealth) bool {
 		return (now == 0) != (then == 0) || max(now-then, then-now) > atLeast
 	}
 	return v.Web != told.Web || v.Retention != told.Retention || v.Disk.Total != told.Disk.Total || v.Memory.Limit != told.Memory.Limit ||
-		v.AccessControl != told.AccessControl || v.ClusterTLS != told.ClusterTLS ||
+		v.AccessControl != told.AccessControl || v.ClusterTLS != told.ClusterTLS || v.ExternalLabels != told.ExternalLabels ||
 		other(v.Disk.Free, told.Disk.Free, min(v.Disk.Total/diskShare, told.Disk.Free/share)) ||
 		other(v.Memory.Used, told.Memory.Used, v.Memory.Limit/memoryShare) ||
 		other(v.DataBytes, told.DataBytes, max(told.DataBytes/share, dataStep)) ||
@@ -304,6 +309,7 @@ func (c *Cluster) addHealth(nodes map[placement.NodeID]*NodeStatus) {
 // SetHealth sets the fields that come from the node's health.
 func (n *NodeStatus) SetHealth(v NodeHealth) {
 	n.Web, n.SecondsLeft, n.Repair, n.Conditions, n.Retention = v.Web, seconds(v.MoveTime), &v.Repair, v.Conditions, v.Retention
+	n.ExternalLabels = v.ExternalLabels
 	n.AccessControl, n.ClusterTLS = v.AccessControl, v.ClusterTLS
 	if v.Disk.Total > 0 {
 		n.Disk = &v.Disk

@@ -17,7 +17,7 @@ func someHealth() NodeHealth {
 		Repair:     Repair{Gaps: 2, Days: 1.5, SecondsLeft: 7},
 		Hints:      []PendingHints{{Node: node(3).ID, Bytes: 128, Time: time.Second}},
 		Conditions: []HealthCondition{{ID: "full", Since: time.Unix(100, 0).UTC(), Count: 3, Text: "ä"}},
-		Retention:  "30d", DataBytes: 5, AccessControl: true,
+		Retention:  "30d", DataBytes: 5, AccessControl: true, ExternalLabels: "{}",
 	}
 }
 
@@ -32,19 +32,25 @@ func TestNodeHealth(t *testing.T) {
 	require.Equal(t, "01"+"0c"+hex.EncodeToString([]byte(v.Web))+"ac02"+"e807"+"0a"+"14"+"5a"+"02"+"9601"+"07"+
 		"01"+hexOf(3)+"8001"+"01"+
 		"01"+"04"+hex.EncodeToString([]byte("full"))+"64"+"03"+"02"+"c3a4"+
-		"03"+hex.EncodeToString([]byte("30d"))+"05"+"01", hex.EncodeToString(text))
+		"03"+hex.EncodeToString([]byte("30d"))+"05"+"01"+"02"+hex.EncodeToString([]byte("{}")), hex.EncodeToString(text))
 	got, err := decodeHealth(append(text, "what later versions add"...))
 	require.NoError(t, err)
 	require.Equal(t, v, got)
-	const retention, data = 4, 2 // bytes; data includes the flags
+	const retention, data, labels = 4, 2, 3 // bytes; data includes the flags
 	for i := range text {
 		earlier, err := decodeHealth(text[:i])
-		if i == len(text)-data {
+		if i == len(text)-labels { // Release 0.3.0 ends here.
+			require.NoError(t, err)
+			require.True(t, earlier.AccessControl)
+			require.Empty(t, earlier.ExternalLabels)
+			continue
+		}
+		if i == len(text)-labels-data {
 			require.NoError(t, err)
 			require.Zero(t, earlier.DataBytes)
 			continue
 		}
-		if i == len(text)-data-retention { // Earlier releases end here.
+		if i == len(text)-labels-data-retention { // Earlier releases end here.
 			require.NoError(t, err)
 			require.Equal(t, v.Conditions, earlier.Conditions)
 			require.Empty(t, earlier.Retention)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -21,12 +20,12 @@ const (
 )
 
 // Identity returns the ID of a data directory, and creates it at the first start; then made is true. The caller must
-// hold the lock of the directory. fresh says that the directory has no data from before this start; see CreatedFresh.
-func Identity(fs vfs.FS, dir string, fresh bool) (id placement.NodeID, made bool, err error) {
+// hold the lock of the directory. A new ID gets the given origin.
+func Identity(fs vfs.FS, dir string, origin Origin) (id placement.NodeID, made bool, err error) {
 	path := fs.PathJoin(dir, identityFile)
 	text, err := durable.Read(fs, path, maxIdentity)
 	if errors.Is(err, os.ErrNotExist) {
-		id := newUUID(fresh)
+		id := newUUID(origin)
 		if err := durable.Replace(fs, path, []byte(id.String()+"\n")); err != nil {
 			return placement.NodeID{}, false, fmt.Errorf("write the node's ID: %w", err)
 		}
@@ -45,32 +44,64 @@ func Identity(fs vfs.FS, dir string, fresh bool) (id placement.NodeID, made bool
 	return id, false, nil
 }
 
-// The versions of UUIDs (RFC 9562). Both are random. Version 8 is the one whose meaning an application defines.
+// An Origin says which release has created a data directory or a cluster. A feature that an upgrade must not turn on is on by default
+// only from the origin that has introduced it.
+//
+// It is a part of the ID. So it is written together with that, never changes, outlives the nodes of a cluster, and does not disturb
+// earlier releases.
+type Origin int
+
+// The origins, from the oldest.
 const (
-	plainUUID = 4
-	freshUUID = 8
+	// Inherited is an earlier release than 0.3.0, or any that has begun with existing data, such as a snapshot.
+	Inherited Origin = iota
+	Release030
+	// Release040 includes later releases.
+	Release040
 )
 
-// CreatedFresh reports whether the data directory or the cluster with this ID was created by release 0.3.0 or later, and not
-// from the data of an earlier release or from a snapshot. A feature that must not be turned on by an upgrade is on by default
-// only there.
-//
-// The mark is the version of the UUID. So it is written together with the ID, never changes, outlives the nodes of a cluster,
-// and does not disturb earlier releases.
-func CreatedFresh(id placement.NodeID) bool { return id[6]>>4 == freshUUID }
+// An inherited ID is a UUID of version 4 (RFC 9562). The others have version 8, whose meaning an application defines, and from
+// release 0.4.0 on have release040Mark in the place of some random bytes.
+const (
+	plainUUID      = 4
+	freshUUID      = 8
+	release040Mark = "\xba\x70\x04\x00"
+	markOffset     = 10
+)
 
-// newClusterID returns the ID of a cluster that is bootstrapped among these members. It is fresh if all live ones are.
-func newClusterID(members []member) placement.NodeID {
-	return newUUID(!slices.ContainsFunc(members, func(m member) bool { return m.alive && m.foreign == "" && !CreatedFresh(m.ID) }))
+// OriginOf returns the origin of the data directory or the cluster with this ID.
+func OriginOf(id placement.NodeID) Origin {
+	switch {
+	case id[6]>>4 != freshUUID:
+		return Inherited
+	case strings.HasPrefix(string(id[markOffset:]), release040Mark):
+		return Release040
+	}
+	return Release030
 }
 
-// newUUID returns a random UUID for which CreatedFresh returns fresh.
-func newUUID(fresh bool) (id placement.NodeID) {
-	version := byte(plainUUID)
-	if fresh {
-		version = freshUUID
+// newClusterID returns the ID of a cluster that is bootstrapped among these members. It has the oldest origin of the live ones.
+func newClusterID(members []member) placement.NodeID {
+	origin := Release040
+	for _, m := range members {
+		if m.alive && m.foreign == "" {
+			origin = min(origin, OriginOf(m.ID))
+		}
 	}
+	return newUUID(origin)
+}
+
+// newUUID returns a random UUID with an origin.
+func newUUID(origin Origin) (id placement.NodeID) {
 	_, _ = rand.Read(id[:]) // It never returns an error.
+	version := byte(freshUUID)
+	switch origin {
+	case Inherited:
+		version = plainUUID
+	case Release030:
+	case Release040:
+		copy(id[markOffset:], release040Mark)
+	}
 	id[6] = id[6]&0x0f | version<<4
 	id[8] = id[8]&0x3f | 0x80
 	return id

@@ -10,6 +10,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/gossip"
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
@@ -31,8 +32,8 @@ func TestOlderNode(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- pool.Run(ctx) }()
-		f.eventually(20*time.Second, "the older node is seen", func() bool { return !n.AllSupport(3) })
-		require.True(t, n.AllSupport(2))
+		f.eventually(20*time.Second, "the older node is seen", func() bool { return !n.AllSupport(rpc.Supported.Highest) })
+		require.True(t, n.AllSupport(placement.ForwardingProtocol), "a node that is too old for the placement can't join")
 		require.NoError(t, n.PublishHealth(cluster.NodeHealth{Web: "http://n1", Disk: cluster.Disk{Free: 1, Total: 2}}))
 		s := n.Status()
 		require.Equal(t, "http://n1", s.Nodes[0].Web)

@@ -13,6 +13,9 @@ func (c *Cluster) AllSupport(version uint8) bool {
 	if p == nil {
 		return false
 	}
+	if p.AllSupport(version) {
+		return true
+	}
 	servers := c.group.Servers()
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -141,7 +141,7 @@ func (c *Cluster) reconcile(ctx context.Context, o observation) {
 	}
 	c.verifyNewcomers(ctx, now, members)
 	c.appoint(ctx, now, members)
-	want := wanted{factor: c.opts.Factor, hold: c.opts.Hold, moves: c.opts.Moves, sound: sound, forwarding: c.AllSupport(forwardingProtocol)}
+	want := wanted{factor: c.opts.Factor, hold: c.opts.Hold, moves: c.opts.Moves, sound: sound, forwarding: c.AllSupport(placement.ForwardingProtocol)}
 	q := newDecisionInput(time.Now(), now.placement, now.clusterID, members, want)
 	if q.equal(c.reconciler.rest) {
 		return
@@ -210,7 +210,7 @@ func (c *Cluster) seen(list []gossip.Member, p *placement.Placement) []member {
 		members[i] = member{
 			Node: placement.Node{ID: m.ID, Name: m.Name, Zone: m.Zone, Weight: m.Weight},
 			addr: m.RPCAddr, region: m.Region, alive: m.State == gossip.Alive, since: m.Since,
-			forwards: m.Protocol >= forwardingProtocol, handedOff: handedOff[m.ID],
+			forwards: m.Protocol >= placement.ForwardingProtocol, handedOff: handedOff[m.ID],
 		}
 		if v := supportedVersions(&m); required(p).Common(v) == 0 {
 			members[i].foreign = v.String() + ", software " + m.Software

@@ -77,26 +77,29 @@ func TestRegisterReads(t *testing.T) {
 
 func TestIdentityIsKept(t *testing.T) {
 	fs := testFS(t)
-	id, made, err := Identity(fs, "data", false)
+	id, made, err := Identity(fs, "data", Inherited)
 	require.NoError(t, err)
 	require.True(t, made)
 	require.NotZero(t, id)
-	again, made, err := Identity(fs.CrashClone(vfs.CrashCloneCfg{}), "data", true)
+	again, made, err := Identity(fs.CrashClone(vfs.CrashCloneCfg{}), "data", Release040)
 	require.NoError(t, err)
 	require.False(t, made)
 	require.Equal(t, id, again)
 	for _, text := range []string{"", "x", "00000000-0000-0000-0000-000000000000\n", string(make([]byte, 100))} {
 		require.NoError(t, durable.Replace(fs, "data/node-id", []byte(text)))
-		_, _, err := Identity(fs, "data", true)
+		_, _, err := Identity(fs, "data", Release040)
 		require.Error(t, err)
 	}
 }
 
-func TestClusterIsFreshIfAllItsNodesAre(t *testing.T) {
-	fresh, old, gone := alive(1), alive(2), dead(3, epochOne)
-	fresh.ID, old.ID, gone.ID = newUUID(true), newUUID(false), newUUID(false)
-	require.True(t, CreatedFresh(newClusterID([]member{fresh, gone})))
-	require.False(t, CreatedFresh(newClusterID([]member{fresh, old})))
+func TestClusterHasTheOldestOriginOfItsNodes(t *testing.T) {
+	for _, origin := range []Origin{Inherited, Release030, Release040} {
+		fresh, other, gone := alive(1), alive(2), dead(3, epochOne)
+		fresh.ID, other.ID, gone.ID = newUUID(Release040), newUUID(origin), newUUID(Inherited)
+		id := newClusterID([]member{fresh, other, gone})
+		require.Equal(t, origin, OriginOf(id))
+		require.Equal(t, origin != Inherited, id.String()[14] == '8', "release 0.3.0 reads the version of the UUID")
+	}
 }
 
 func FuzzDecodeAgreed(f *testing.F) {

@@ -64,7 +64,7 @@ func (c *Cluster) withOutdatedNodes(err error) error {
 	}
 	var names []string
 	for _, n := range c.Placement().Nodes {
-		if m, _ := c.member(n.ID); m.Protocol < forwardingProtocol {
+		if m, _ := c.member(n.ID); m.Protocol < placement.ForwardingProtocol {
 			names = append(names, n.Name)
 		}
 	}

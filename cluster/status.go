@@ -115,6 +115,8 @@ type NodeStatus struct {
 	// SecondsLeft is about how long it takes until the shards that move to it are copied, at the present speed.
 	SecondsLeft int64   `json:"secondsLeft,omitempty"`
 	Repair      *Repair `json:"repair,omitempty"`
+	// ExternalLabels are those of its configuration, possibly shortened.
+	ExternalLabels string `json:"externalLabels,omitempty"`
 	// Retention says how long the node keeps samples, as --storage.retention does.
 	Retention  string            `json:"retention,omitempty"`
 	Conditions []HealthCondition `json:"-"` // Package problems explains them.

@@ -18,29 +18,16 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Changed is what all nodes know of the changes since some stamps.
-type Changed struct {
-	// Stamps are the present ones. A node that did not answer keeps its old one, so that it is asked for the same again.
-	Stamps map[placement.NodeID]changes.Stamp
-	// Spans are the times in which samples have changed, in any order.
-	Spans []series.Span
-	// Complete says that every sample acknowledged since lies in Spans, or will do so once a node answers again.
-	Complete bool
-	// Restarted says that a node no longer knows its changes.
-	Restarted bool
-	// Postponed says that some shard has too few replicas that responded, so that its changes may be reported later.
-	Postponed bool
-	// Unanswered are the nodes that did not respond, including those that are known to be dead and were not asked.
-	Unanswered []placement.NodeID
-}
+// Changed is what the change logs of all nodes have since some stamps.
+type Changed = changes.Survey[placement.NodeID]
 
 // changedWait is how long a node may take to tell its changes.
 const changedWait = 5 * time.Second
 
 // ChangedSince asks all nodes for their changes. An acknowledged sample is on a quorum of replicas, so one node that does not
 // answer, or has restarted, hides nothing.
-func (e *Engine) ChangedSince(ctx context.Context, before map[placement.NodeID]changes.Stamp) (Changed, error) {
-	return e.since(ctx, leaf.ChangesOf, before, nil)
+func (r ShardReader) ChangedSince(ctx context.Context, before map[placement.NodeID]changes.Stamp) (Changed, error) {
+	return r.engine.since(ctx, leaf.ChangesOf, before, nil)
 }
 
 // WrittenSince is like ChangedSince, but reports only samples that were appended through the WAL, except for hints, with a
@@ -50,8 +37,8 @@ func (e *Engine) ChangedSince(ctx context.Context, before map[placement.NodeID]c
 //
 // If shards is not nil, only their replicas are asked. Complete and Postponed then refer to these shards, and the returned
 // stamps of all other nodes are those of before.
-func (e *Engine) WrittenSince(ctx context.Context, before map[placement.NodeID]changes.Stamp, shards *series.ShardSet) (Changed, error) {
-	return e.since(ctx, leaf.WritesOf, before, shards)
+func (r ShardReader) WrittenSince(ctx context.Context, before map[placement.NodeID]changes.Stamp, shards *series.ShardSet) (Changed, error) {
+	return r.engine.since(ctx, leaf.WritesOf, before, shards)
 }
 
 // replicasOf returns the shards of the placement that overlap with a set, and their replicas. nil is all shards and nodes.
@@ -148,17 +135,17 @@ func (e *Engine) since(ctx context.Context, read leaf.LogReader, before map[plac
 	return c, nil
 }
 
-// Raw returns every series of some shards as Copy does, also from a single node. It leaves out the shards that can't be
+// Read returns every series of some shards as Copy does, also from a single node. It leaves out the shards that can't be
 // read, and returns them in missing; nil is none.
-func (e *Engine) Raw(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (set chunk.SeriesSet, missing *series.ShardSet, err error) {
+func (r ShardReader) Read(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (set chunk.SeriesSet, missing *series.ShardSet, err error) {
 	if scope.Of(ctx) != nil {
 		return nil, nil, errScoped
 	}
-	if e.view().Standalone() {
-		set, err = e.local.Select(ctx, series.Selector{Mint: mint, Maxt: maxt, Shards: shards})
+	if r.engine.view().Standalone() {
+		set, err = r.engine.local.Select(ctx, series.Selector{Mint: mint, Maxt: maxt, Shards: shards})
 		return set, nil, err
 	}
-	set, err = e.Copy(ctx, shards, mint, maxt)
+	set, err = r.Copy(ctx, shards, mint, maxt)
 	var lacks *fanout.MissingError
 	if !errors.As(err, &lacks) {
 		return set, nil, err
@@ -174,6 +161,6 @@ func (e *Engine) Raw(ctx context.Context, shards *series.ShardSet, mint, maxt in
 	if rest == nil {
 		return nil, missing, nil
 	}
-	set, err = e.Copy(ctx, rest, mint, maxt)
+	set, err = r.Copy(ctx, rest, mint, maxt)
 	return set, missing, err
 }

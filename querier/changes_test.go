@@ -75,7 +75,7 @@ func TestWrittenSince(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { require.NoError(t, e.Close()) }()
 
-	first, err := e.WrittenSince(t.Context(), nil, nil)
+	first, err := e.Shards().WrittenSince(t.Context(), nil, nil)
 	require.NoError(t, err)
 	ask := func(partitions ...series.Shard) querier.Changed {
 		t.Helper()
@@ -86,7 +86,7 @@ func TestWrittenSince(t *testing.T) {
 		for _, s := range partitions {
 			set.Add(s)
 		}
-		c, err := e.WrittenSince(t.Context(), first.Stamps, set)
+		c, err := e.Shards().WrittenSince(t.Context(), first.Stamps, set)
 		require.NoError(t, err)
 		require.True(t, c.Complete)
 		return c
@@ -131,7 +131,7 @@ func TestChangedSince(t *testing.T) {
 
 	ask := func(before querier.Changed) querier.Changed {
 		t.Helper()
-		now, err := e.ChangedSince(ctx, before.Stamps)
+		now, err := e.Shards().ChangedSince(ctx, before.Stamps)
 		require.NoError(t, err)
 		return now
 	}
@@ -159,7 +159,7 @@ func TestChangedSince(t *testing.T) {
 
 	all := &series.ShardSet{}
 	all.Add(0)
-	set, missing, err := e.Raw(ctx, all, math.MinInt64, math.MaxInt64)
+	set, missing, err := e.Shards().Read(ctx, all, math.MinInt64, math.MaxInt64)
 	require.NoError(t, err)
 	require.Nil(t, missing)
 	require.NoError(t, set.Close())

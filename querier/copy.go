@@ -14,8 +14,8 @@ import (
 )
 
 // CopyFrom is Copy from one node, even if that node lacks samples.
-func (e *Engine) CopyFrom(ctx context.Context, n plan.Node, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, error) {
-	node, err := e.reach(n)
+func (r ShardReader) CopyFrom(ctx context.Context, n plan.Node, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, error) {
+	node, err := r.engine.reach(n)
 	if err != nil {
 		return nil, fmt.Errorf("copy from %s: %w", n, err)
 	}
@@ -29,15 +29,15 @@ func (e *Engine) CopyFrom(ctx context.Context, n plan.Node, shards *series.Shard
 // Copy returns every series of some shards, from nodes with complete replicas. It is not a query. Nobody waits for it,
 // so it never asks a second node because the first one is slow. It passes the series on as they arrive, so the limits
 // of this node do not apply, but those of the other nodes do.
-func (e *Engine) Copy(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, error) {
-	p := plan.Make(plan.Query{Mint: mint, Maxt: maxt}, e.view())
+func (r ShardReader) Copy(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, error) {
+	p := plan.Make(plan.Query{Mint: mint, Maxt: maxt}, r.engine.view())
 	parts, missing := p.Instead(plan.Part{Shards: shards, Mint: mint, Maxt: maxt}, nil)
 	if len(missing) > 0 {
 		return nil, &fanout.MissingError{Missing: missing}
 	}
 	var sets []chunk.SeriesSet
 	for _, part := range parts {
-		node, err := e.reach(part.Node)
+		node, err := r.engine.reach(part.Node)
 		if err == nil {
 			var set chunk.SeriesSet
 			by := leaf.At(ctx, leaf.Planned{Epoch: p.Epoch, Gaps: part.Gaps})

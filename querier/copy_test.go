@@ -35,7 +35,7 @@ func TestCopyOtherShards(t *testing.T) {
 		for s := 1; s < 1<<bits; s += 2 {
 			shards.Add(series.Shard(s))
 		}
-		set, missing, err := c.Engines[0].Raw(t.Context(), shards, 0, math.MaxInt64)
+		set, missing, err := c.Engines[0].Shards().Read(t.Context(), shards, 0, math.MaxInt64)
 		require.NoError(t, err)
 		require.Nil(t, missing)
 		var got, want []string
@@ -44,7 +44,7 @@ func TestCopyOtherShards(t *testing.T) {
 		}
 		require.NoError(t, set.Err())
 		require.NoError(t, set.Close())
-		own := c.Engines[0].Own(shards, 0, math.MaxInt64)
+		own := c.Engines[0].Shards().Local(shards, 0, math.MaxInt64)
 		require.Equal(t, bits == 8, own != nil, "the node has only every other one of the 16 shards")
 		for _, ls := range all {
 			if shards.Has(ls.Fingerprint()) {
@@ -61,7 +61,7 @@ func TestCopyOtherShards(t *testing.T) {
 	c.Bury(1)
 	half := &series.ShardSet{Bits: 1}
 	half.Add(1)
-	_, missing, err := c.Engines[0].Raw(t.Context(), half, 0, math.MaxInt64)
+	_, missing, err := c.Engines[0].Shards().Read(t.Context(), half, 0, math.MaxInt64)
 	require.NoError(t, err)
 	require.Equal(t, half, missing)
 }
@@ -93,7 +93,7 @@ func TestCopy(t *testing.T) {
 		}
 	}
 	c.AddLoss(1, 1500, 2500)
-	set, err := c.Engines[0].Copy(t.Context(), shards, 1000, math.MaxInt64)
+	set, err := c.Engines[0].Shards().Copy(t.Context(), shards, 1000, math.MaxInt64)
 	require.NoError(t, err)
 	got := map[string]int{}
 	for set.Next() {
@@ -114,7 +114,7 @@ func TestCopy(t *testing.T) {
 	held := &series.ShardSet{Bits: 4}
 	held.Add(0)
 	held.Add(1)
-	one, err := c.Engines[0].CopyFrom(t.Context(), plan.Node{ID: placement.NodeID{15: 2}}, held, 1000, math.MaxInt64)
+	one, err := c.Engines[0].Shards().CopyFrom(t.Context(), plan.Node{ID: placement.NodeID{15: 2}}, held, 1000, math.MaxInt64)
 	require.NoError(t, err)
 	for one.Next() {
 		it := chunk.NewIterator(one.At().Chunks)
@@ -126,6 +126,6 @@ func TestCopy(t *testing.T) {
 	require.NoError(t, one.Close())
 
 	c.Kill(2) // This node has samples that another one lacks, and the others don't know yet that it is dead.
-	_, err = c.Engines[0].Copy(t.Context(), shards, 0, math.MaxInt64)
+	_, err = c.Engines[0].Shards().Copy(t.Context(), shards, 0, math.MaxInt64)
 	require.ErrorContains(t, err, "connection refused")
 }

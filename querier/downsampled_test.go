@@ -345,6 +345,7 @@ func (p *downsampledPair) probe(f form, metric string, aligned, subquery bool) p
 //  2. What the manual calls exact has no info.
 //  3. Estimates are sensible.
 func TestDownsampledProperties(t *testing.T) {
+	testenv.Slow(t)
 	testenv.NoRace(t)
 	forms := downsampledForms(t)
 	for seed := range dataSets(t, *differentialTime, func() {}) {

@@ -36,6 +36,7 @@ func memoryPanel(n int) string {
 
 // Dashboards query all values of a variable, and there may be thousands.
 func TestListsOfValues(t *testing.T) {
+	testenv.Slow(t)
 	testenv.NoRace(t)
 	e := newTestEngine(t, &fakeStore{series: 10, samples: 100}, Options{})
 	for _, n := range []int{1000, 10_000, 100_000} {

@@ -35,15 +35,15 @@ func (e *Engine) Newest(ctx context.Context, mint, maxt int64, ms []*labels.Matc
 	return newest, newest >= mint, e.storageError(set.Err())
 }
 
-// NewestRaw is like Newest for all series, without the limits of a query. Its result may be up to a minute too early. It
+// Newest is like Engine.Newest for all series, without the limits of a query. Its result may be up to a minute too early. It
 // searches backwards, so it is cheap if there are samples near maxt.
-func (e *Engine) NewestRaw(ctx context.Context, mint, maxt int64) (t int64, ok bool, err error) {
+func (r ShardReader) Newest(ctx context.Context, mint, maxt int64) (t int64, ok bool, err error) {
 	const minute, hour = int64(time.Minute / time.Millisecond), int64(time.Hour / time.Millisecond)
 	all, it := &series.ShardSet{}, chunk.NewIterator(nil)
 	all.Add(0)
 	for width := minute; maxt >= mint; maxt, width = maxt-width, min(2*width, hour) {
 		from := max(mint, maxt-width+1)
-		set, missing, err := e.Raw(ctx, all, from, maxt)
+		set, missing, err := r.Read(ctx, all, from, maxt)
 		if err == nil && missing != nil { // There is only one shard, so there is no set.
 			err = errors.New("some shards have no replica that can be read")
 		}

@@ -29,7 +29,7 @@ func TestNewestRaw(t *testing.T) {
 		{3 * day, 8 * day, 0},
 		{9 * day, day, 0},
 	} {
-		got, ok, err := e.NewestRaw(t.Context(), c.mint, c.maxt)
+		got, ok, err := e.Shards().Newest(t.Context(), c.mint, c.maxt)
 		require.NoError(t, err)
 		require.Equal(t, c.want != 0, ok, c)
 		require.Equal(t, c.want, got, c)

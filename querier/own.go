@@ -5,9 +5,9 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Own returns those of some shards that Copy would read from this node alone; nil if there are none.
-func (e *Engine) Own(shards *series.ShardSet, mint, maxt int64) *series.ShardSet {
-	v := e.view()
+// Local returns those of some shards that Copy would read from this node alone; nil if there are none.
+func (r ShardReader) Local(shards *series.ShardSet, mint, maxt int64) *series.ShardSet {
+	v := r.engine.view()
 	if v.Standalone() {
 		return shards
 	}

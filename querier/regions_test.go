@@ -22,6 +22,7 @@ import (
 // TestDifferentialOfRegions compares three regions with one node that has all samples. The label g, which random expressions
 // use in all places, is the regions'.
 func TestDifferentialOfRegions(t *testing.T) {
+	testenv.Slow(t)
 	testenv.NoRace(t)
 	computed, left := 0, 0
 	for seed := range dataSets(t, *differentialTime, func() { require.Greater(t, 10*computed, left) }) {

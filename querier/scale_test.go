@@ -333,6 +333,7 @@ func TestDelegatedMerge(t *testing.T) {
 // TestDifferentialAfterCrash compares six nodes with one. A node has crashed, and the other two replicas of its shards
 // each lack some chunks in their gaps.
 func TestDifferentialAfterCrash(t *testing.T) {
+	testenv.Slow(t)
 	testenv.NoRace(t)
 	merged := 0
 	for seed := range dataSets(t, *differentialTime/2, func() { require.Greater(t, merged, 5) }) {

@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // userWith returns a user whose scope is a selector.
@@ -42,6 +43,7 @@ func openEngine(t testing.TB, store *fixedStore, opts querier.Options) *querier.
 // TestScopedDifferential compares random queries of a user with a scope over all series with the same queries without a
 // scope over only that user's series. Other users have filled the cache with the same queries.
 func TestScopedDifferential(t *testing.T) {
+	testenv.Slow(t)
 	scopes := []string{`{g="a"}`, `{g=~"b|c"}`, `{g!="a", i!~"1.*"}`, `{__name__=~"gauge|req_total|many|native", g!="b"}`}
 	pushed, hits := 0, 0.0
 	for _, setup := range []string{"promql", "columns", "cluster"} {
@@ -204,7 +206,7 @@ func TestScopedEntryPoints(t *testing.T) {
 		_, err := mixed.Instant(within(t, `{team="a"}`), expr, at, querier.QueryOptions{})
 		require.ErrorContains(t, err, "at least one non-empty matcher")
 	}
-	_, _, err := mixed.Raw(within(t, `{team="a"}`), nil, 0, 10_000)
+	_, _, err := mixed.Shards().Read(within(t, `{team="a"}`), nil, 0, 10_000)
 	require.ErrorContains(t, err, "a user with a scope may not")
 }
 

@@ -26,6 +26,7 @@ import (
 // TestSplitDifferential evaluates aggregations over series that are split between nodes. The merged parts must equal
 // the result over all series.
 func TestSplitDifferential(t *testing.T) {
+	testenv.Slow(t)
 	testenv.NoRace(t)
 	s := &splitDifferential{}
 	checkBounds := func() {

@@ -1,3 +1,7 @@
+// Prometheus' storage takes a minute to compile.
+
+//go:build !race && !short
+
 package querier_test
 
 import (
@@ -16,11 +20,13 @@ import (
 
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // If start timestamps are a little later than their samples, results are the same as in Prometheus with its own
 // storage. This includes samples that Barograph 0.1 stored with an unknown start.
 func TestStartTimestampsBehindTheirSamples(t *testing.T) {
+	testenv.Slow(t)
 	const feature = "use-start-timestamps"
 	point := func(sec float64, st int64, v float64) series.Sample {
 		return series.Sample{T: int64(sec * 1000), ST: st, V: v}

@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // groupOf is the text of a group with some rules.
@@ -290,6 +291,7 @@ func TestAlertsOfOtherRules(t *testing.T) {
 // Rules move at any time while nodes die and return: the series exist without interruption, and there is a single alert that
 // keeps firing.
 func TestRulesMoveWhileNodesDie(t *testing.T) {
+	testenv.Slow(t)
 	const rule = `{alert: Down, expr: "down", for: 30s}`
 	for seed := range uint64(20) {
 		bubble.Test(t, func(t *testing.T) {

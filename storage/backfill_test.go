@@ -22,6 +22,7 @@ import (
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // december is the start of the month after midnight.
@@ -212,6 +213,7 @@ func requireEnds(t testing.TB, want []series.Sample, chunks []chunk.Chunk, width
 // Series arrive in random pieces and order: raw, downsampled or through the log, and partly twice. The days are a month that is
 // due, a day that is due, and a day that is not.
 func TestBackfillRandomly(t *testing.T) {
+	testenv.Slow(t)
 	seeds := uint64(6)
 	if *thorough {
 		seeds = 300
@@ -590,6 +592,7 @@ func TestBackfillCrashes(t *testing.T) {
 
 // While requests keep arriving a day or month is merged when it has doubled, and once more when they have stopped.
 func TestBackfillIsMergedRarely(t *testing.T) {
+	testenv.Slow(t)
 	for name, c := range map[string]struct {
 		opts Options
 		day  int64

@@ -131,7 +131,7 @@ func (d *digesting) series(slots []series.Digest, s chunk.Series) error {
 	if slices.ContainsFunc(s.Chunks, func(c chunk.Chunk) bool { return c.Enc == chunk.Windows }) {
 		return d.folded(slots, s)
 	}
-	if !columnar(s.Chunks) {
+	if !chunk.Columnar(s.Chunks) {
 		return d.samples(slots, s)
 	}
 	d.times, d.values = d.times[:0], d.values[:0]
@@ -211,16 +211,6 @@ func (d *digesting) slot(t int64) (n int, end int64) {
 		return n, d.query.Maxt
 	}
 	return n, d.query.Mint + int64(n+1)*d.query.Slot - 1
-}
-
-// columnar reports whether all samples are floats without start timestamps and no two can have the same timestamp.
-func columnar(chunks []chunk.Chunk) bool {
-	for i, c := range chunks {
-		if c.Enc != chunk.XOR && c.Enc != chunk.Decimal || i > 0 && chunks[i-1].MaxT >= c.MinT {
-			return false
-		}
-	}
-	return true
 }
 
 // samples is series for any kind of samples.

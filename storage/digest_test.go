@@ -166,6 +166,7 @@ func TestDigestsWithoutDeleted(t *testing.T) {
 // Only samples that are missing or win are imported.
 // Many series with few samples take more memory than their closed chunks suggest, in the head as well as in a part.
 func TestDigestsSelectFewSeriesAtOnce(t *testing.T) {
+	testenv.Slow(t)
 	testenv.NoRace(t)
 	db := run(t, vfs.NewMem(), Options{Retention: century}).DB
 	put(t, db, row(define(t, db, 200_000), dayStart, 1))

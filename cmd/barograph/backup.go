@@ -15,8 +15,8 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
-	"github.com/barograph-db/barograph/ingest/backup/archive"
-	"github.com/barograph-db/barograph/ingest/backup/restore"
+	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
+	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

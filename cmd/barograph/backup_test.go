@@ -16,10 +16,10 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ingest/backup/archive"
-	"github.com/barograph-db/barograph/ingest/backup/bucket"
 	"github.com/barograph-db/barograph/ingest/catalog"
-	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
+	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -58,7 +58,7 @@ func writeBackups(t *testing.T, dir, id, name string) *writtenBackups {
 		}
 		o, err := b.archive.PutBundle(ctx, noon, day, &w)
 		require.NoError(t, err)
-		d, err := b.archive.PutList(ctx, noon, day, []archive.Segment{{Range: o.Range, Parts: wire.AllParts(), Objects: []archive.Object{o}}})
+		d, err := b.archive.PutList(ctx, noon, day, []archive.Segment{{Range: o.Range, Partitions: feed.AllPartitions(), Objects: []archive.Object{o}}})
 		require.NoError(t, err)
 		b.objects, m.Days = append(b.objects, o), append(m.Days, d)
 	}

@@ -20,9 +20,9 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
-	"github.com/barograph-db/barograph/ingest/backup/archive"
-	"github.com/barograph-db/barograph/ingest/backup/bucket"
-	"github.com/barograph-db/barograph/ingest/backup/restore"
+	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
+	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
+	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
 	"github.com/barograph-db/barograph/storage/series"
 )
 

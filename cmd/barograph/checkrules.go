@@ -12,9 +12,10 @@ import (
 
 func checkRulesCommand(app *kingpin.Application) command {
 	clause := checkCommand(app).Command("rules", "Validate rule files.")
-	features := featureFlag(clause)
+	features, check := featureFlag(clause), &selectorCheck{}
+	check.register(clause)
 	files := clause.Arg("file", "Rule files to check. Use - for standard input. Default: standard input.").Strings()
-	return command{clause: clause, run: func(s streams) error { return checkRuleFiles(s, *files, *features) }}
+	return command{clause: clause, run: func(s streams) error { return checkRuleFiles(s, *files, *features, check) }}
 }
 
 // featureFlag defines the flag --enable-feature for commands that read rules as a node does.
@@ -24,7 +25,7 @@ func featureFlag(clause *kingpin.CmdClause) *[]string {
 }
 
 // checkRuleFiles prints one line for each problem, and fails if there is any. Duplicate rules are only reported.
-func checkRuleFiles(s streams, paths, features []string) error {
+func checkRuleFiles(s streams, paths, features []string, check *selectorCheck) error {
 	if len(paths) == 0 {
 		paths = []string{stdin}
 	}
@@ -44,6 +45,9 @@ func checkRuleFiles(s streams, paths, features []string) error {
 		for _, r := range duplicates(groups) {
 			fmt.Fprintf(s.out, "%s: warning: there is more than one rule %s%s\n", path, escape(r.Name), r.Labels)
 		}
+		if err := check.run(s, path, selectorsOf(groups)); err != nil {
+			return err
+		}
 	}
 	return failed
 }
@@ -61,7 +65,11 @@ func readRuleFile(path, namespace string, o rules.Options) ([]*rules.Group, erro
 	if err != nil {
 		return nil, err
 	}
-	groups := make([]*rules.Group, len(texts))
+	return parseGroups(namespace, texts, o)
+}
+
+func parseGroups(namespace string, texts []rules.Text, o rules.Options) (groups []*rules.Group, err error) {
+	groups = make([]*rules.Group, len(texts))
 	for i, t := range texts {
 		if groups[i], err = rules.Parse(namespace, t, o); err != nil {
 			return nil, err

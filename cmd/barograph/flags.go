@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kingpin/v2"
+
+	"github.com/barograph-db/barograph/cmd/barograph/promflags"
 )
 
 // stdin is the standard input as the name of a file.
@@ -37,7 +39,7 @@ func complaint(args []string, err error) string {
 	}
 	text := err.Error()
 	if name, unknown := strings.CutPrefix(text, "unknown long flag '--"); unknown {
-		if answer := ofPrometheus(strings.TrimSuffix(name, "'")); answer != "" && help == "barograph serve" {
+		if answer := promflags.Advice(strings.TrimSuffix(name, "'")); answer != "" && help == "barograph serve" {
 			text = answer
 		}
 	} else if value, extra := strings.CutPrefix(text, "unexpected "); extra {
@@ -87,42 +89,6 @@ func switched(args []string, value string) string {
 	for _, a := range args {
 		if name, is, ok := strings.Cut(a, "="); ok && is == value && (is == "true" || is == "false") && strings.HasPrefix(name, "--") {
 			return name[2:]
-		}
-	}
-	return ""
-}
-
-// prometheusFlags are flags of Prometheus that serve does not have, with what to do instead. A name that ends in a dot
-// is a prefix.
-var prometheusFlags = []struct{ name, instead string }{
-	{"storage.tsdb.path", "write --storage.path"},
-	{"storage.tsdb.retention", "write --storage.retention"},
-	{"storage.tsdb.retention.time", "write --storage.retention"},
-	{"storage.tsdb.retention.size", "write --storage.retention-size"},
-	{"storage.tsdb.", "remove it, since the storage works differently"},
-	{"storage.remote.", "remove it; the limits of remote read are under barograph.query in the configuration file"},
-	{"storage.agent.", "remove it, since there is no agent mode"},
-	{"agent", "remove it, since there is no agent mode"},
-	{"web.enable-remote-write-receiver", "remove it, since remote write is always accepted"},
-	{"web.enable-otlp-receiver", "remove it"},
-	{"web.max-connections", "set barograph.web.max_connections in the configuration file"},
-	{"web.read-timeout", "set barograph.web.body_timeout and idle_timeout in the configuration file"},
-	{"web.cors.origin", "remove it, since pages of other sites can't use the API"},
-	{"web.page-title", "remove it"},
-	{"web.user-assets", "remove it"},
-	{"web.console.", "remove it, since there are no consoles"},
-	{"alertmanager.", "remove it, since each Alertmanager has its own queue, and its timeout is in the configuration file"},
-	{"rules.alert.for-outage-tolerance", "remove it, since alerts keep their state after a restart. See --rules.catch-up"},
-	{"rules.alert.for-grace-period", "remove it, since alerts keep their state after a restart. See --rules.alert.grace"},
-	{"config.auto-reload-interval", "send SIGHUP, or POST /-/reload with --web.enable-lifecycle"},
-	{"scrape.", "remove it, since there are no such settings for scrapes"},
-}
-
-// ofPrometheus returns what to do instead of a flag of Prometheus; "" for other flags.
-func ofPrometheus(flag string) string {
-	for _, f := range prometheusFlags {
-		if flag == f.name || strings.HasSuffix(f.name, ".") && strings.HasPrefix(flag, f.name) {
-			return fmt.Sprintf("--%s is a Prometheus flag: %s", flag, f.instead)
 		}
 	}
 	return ""

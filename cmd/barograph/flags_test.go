@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cmd/barograph/promflags"
 )
 
 func TestComplaintsAboutFlags(t *testing.T) {
@@ -37,7 +39,7 @@ func TestComplaintsAboutFlags(t *testing.T) {
 func TestPrometheusFlagsAreNotOurs(t *testing.T) {
 	app, _ := newApp(streams{})
 	for _, f := range app.GetCommand("serve").Model().Flags {
-		require.Empty(t, ofPrometheus(f.Name), f.Name)
+		require.Empty(t, promflags.Advice(f.Name), f.Name)
 	}
 }
 

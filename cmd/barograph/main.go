@@ -6,15 +6,17 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/common/version"
 
 	_ "github.com/barograph-db/barograph/cmd/barograph/hangup" // ignores SIGHUP until serve handles it
+	"github.com/barograph-db/barograph/cmd/barograph/promflags"
 )
 
 func main() {
-	if len(os.Args) > 1 && os.Args[1] == "serve" {
+	if len(os.Args) > 1 && (os.Args[1] == "serve" || promflags.Recognize(os.Args[1:])) {
 		slacken()
 	}
 	nameVersion()
@@ -22,7 +24,11 @@ func main() {
 }
 
 // streams are where a command writes. run wraps them in an escapingWriter.
-type streams struct{ out, err io.Writer }
+type streams struct {
+	out, err io.Writer
+	// ignoredFlags are those of Prometheus that were dropped from the command line. serve logs them, in the format of its log.
+	ignoredFlags string
+}
 
 // command is a subcommand and its function.
 type command struct {
@@ -42,6 +48,7 @@ func newApp(s streams) (*kingpin.Application, []command) {
 		serveCommand(app),
 		checkConfigCommand(app),
 		checkRulesCommand(app),
+		checkDashboardsCommand(app),
 		importCommand(app),
 		restoreCommand(app),
 		queryInstantCommand(app),
@@ -57,6 +64,14 @@ func run(args []string, s streams) int {
 	s = streams{out: escapingWriter{s.out}, err: escapingWriter{s.err}}
 	if slices.Equal(args, []string{"--version"}) { // Other servers have this flag. A real flag would be accepted by every command.
 		args = []string{"version"}
+	}
+	if promflags.Recognize(args) {
+		flags, ignored, err := promflags.Translate(args)
+		if err != nil {
+			fmt.Fprintf(s.err, "barograph: %v\n", err)
+			return 2
+		}
+		args, s.ignoredFlags = append([]string{"serve"}, flags...), strings.Join(ignored, " ")
 	}
 	args = nameStdin(args)
 	app, commands := newApp(s)

@@ -26,13 +26,20 @@ func isEmpty(v model.Value) bool {
 
 // explainEmpty prints why the result is empty. It prints nothing for other servers than Barograph, which can't tell.
 func (q *queryParams) explainEmpty(ctx context.Context, s streams, client api.Client, when v1.Range) {
-	form := url.Values{"query": {q.expr}, "start": {when.Start.UTC().Format(time.RFC3339Nano)}, "end": {when.End.UTC().Format(time.RFC3339Nano)}}
+	for _, text := range emptyReasons(ctx, client, q.expr, when) {
+		fmt.Fprintf(s.err, "barograph: note: %s\n", escape(text))
+	}
+}
+
+// emptyReasons asks the server why a query returns nothing.
+func emptyReasons(ctx context.Context, client api.Client, expr string, when v1.Range) (texts []string) {
+	form := url.Values{"query": {expr}, "start": {when.Start.UTC().Format(time.RFC3339Nano)}, "end": {when.End.UTC().Format(time.RFC3339Nano)}}
 	if when.Step > 0 {
 		form.Set("step", fmt.Sprint(when.Step.Seconds()))
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, client.URL("/api/v1/status/empty", nil).String(), strings.NewReader(form.Encode()))
 	if err != nil {
-		return
+		return nil
 	}
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	_, body, err := client.Do(ctx, req)
@@ -45,7 +52,7 @@ func (q *queryParams) explainEmpty(ctx context.Context, s streams, client api.Cl
 		}
 	}
 	if err != nil || json.Unmarshal(body, &answer) != nil {
-		return
+		return nil
 	}
 	for _, r := range answer.Data.Selectors {
 		text := r.Text
@@ -55,6 +62,7 @@ func (q *queryParams) explainEmpty(ctx context.Context, s streams, client api.Cl
 		if len(r.Values) > 0 {
 			text += " Its values: " + strings.Join(r.Values, ", ") + "."
 		}
-		fmt.Fprintf(s.err, "barograph: note: %s\n", escape(text))
+		texts = append(texts, text)
 	}
+	return texts
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/ingest/backup/restore"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
 )
 
 // clientMemoryLimit is the soft limit of the commands that read backups. They hold at most half of it.

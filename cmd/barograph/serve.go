@@ -28,6 +28,9 @@ func serveCommand(app *kingpin.Application) command {
 		log.Writer = s.err
 		cfg.Logger, cfg.LogLevel = promslog.New(log), log.Level
 		cfg.Values = flagValues(clause)
+		if s.ignoredFlags != "" {
+			cfg.Logger.Warn("These flags of Prometheus have no effect", "flags", s.ignoredFlags)
+		}
 		return serve(*cfg)
 	}}
 }

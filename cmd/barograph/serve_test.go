@@ -58,12 +58,18 @@ const patience = time.Minute
 // serving starts a node on dir and waits until it is ready.
 func serving(t *testing.T, dir string, args ...string) *process {
 	t.Helper()
+	return started(t, append([]string{"serve", "--storage.path=" + dir}, args...)...)
+}
+
+// started runs a command line that starts a node, and waits until that is ready.
+func started(t *testing.T, args ...string) *process {
+	t.Helper()
 	addr := loopback.Address()
 	p := &process{
 		t: t, log: &syncBuffer{}, url: "http://" + addr, done: make(chan struct{}),
 		client: &http.Client{Transport: &http.Transport{}, Timeout: patience},
 	}
-	p.cmd = exec.Command(binary(t), append([]string{"serve", "--storage.path=" + dir, "--web.listen-address=" + addr}, args...)...)
+	p.cmd = exec.Command(binary(t), append(args, "--web.listen-address="+addr)...)
 	p.cmd.Stderr = p.log
 	require.NoError(t, p.cmd.Start())
 	go func() {
@@ -250,4 +256,18 @@ func TestFewFiles(t *testing.T) {
 	require.Eventually(t, healthy, patience, 5*time.Millisecond, "%s", &log)
 	require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
 	require.NoError(t, cmd.Wait())
+}
+
+// The arguments of a Prometheus start a node, which keeps to a directory of its own.
+func TestArgumentsOfPrometheus(t *testing.T) {
+	dir := t.TempDir()
+	file, data := filepath.Join(dir, "prometheus.yml"), filepath.Join(dir, "data")
+	require.NoError(t, os.WriteFile(file, []byte("storage: {tsdb: {retention: {time: 10d}}}"), 0o600))
+	p := started(t, "--config.file="+file, "--storage.tsdb.path="+data, "--storage.tsdb.wal-compression", "--web.page-title", "Ours", "--log.format=json")
+	require.Contains(t, p.get("/api/v1/status/runtimeinfo"), `"storageRetention":"10d"`)
+	requireLogged(t, p.log, `"flags":"--storage.tsdb.wal-compression --web.page-title"`)
+	entries, err := os.ReadDir(data)
+	require.NoError(t, err)
+	require.Len(t, entries, 1)
+	require.Equal(t, "barograph", entries[0].Name())
 }

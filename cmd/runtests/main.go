@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"runtime"
 	"strings"
 	"sync"
@@ -20,7 +21,18 @@ func main() {
 	count := flag.Int("count", 0, "run each test this many times, ignoring cached results")
 	shuffle := flag.String("shuffle", "", "on, or a seed, to run the tests of a package in random order")
 	timeout := flag.Duration("timeout", 30*time.Minute, "time limit for each package; 0 means none")
+	short := flag.Bool("short", false, "run the short suite")
+	long := flag.Bool("long", false, "run the long suite")
+	var checked *regexp.Regexp
+	flag.Func("checked", "a `pattern` of tests that have already run without the race detector", func(text string) (err error) {
+		checked, err = regexp.Compile(text)
+		return err
+	})
 	flag.Parse()
+	if !*short && !*long {
+		fmt.Fprintln(os.Stderr, "runtests: choose -short, -long or both")
+		os.Exit(2)
+	}
 	flags := []string{"-timeout=" + timeout.String()}
 	if *count > 0 {
 		flags = append(flags, fmt.Sprint("-count=", *count))
@@ -28,13 +40,16 @@ func main() {
 	if *shuffle != "" {
 		flags = append(flags, "-shuffle="+*shuffle)
 	}
-	suites, err := plan(".", flag.Args())
+	p, err := newPlan(".", selection{short: *short, long: *long, patterns: flag.Args(), checked: checked, members: shortSuite})
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "runtests:", err)
 		os.Exit(2)
 	}
-	if !run(suites, flags, os.Stdout) {
+	if !run(p.suites, flags, os.Stdout) {
 		os.Exit(1)
+	}
+	if !*long {
+		p.printOmitted(os.Stdout)
 	}
 }
 
@@ -94,7 +109,7 @@ func goTest(r *report, s *suite, flags []string) error {
 	if s.runsGo {
 		args = append(args, "-count=1") // A later -count overrides it.
 	}
-	cmd := goCommand(s.module, s.race, "test", append(args, flags...)...)
+	cmd := goCommand(s.module, s.mode, "test", append(args, flags...)...)
 	events, err := cmd.StdoutPipe()
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -37,6 +38,17 @@ func module(t *testing.T, files map[string]string) string {
 	return root
 }
 
+// describe returns a line for each suite of a plan.
+func describe(t *testing.T, root string, sel selection) (lines []string) {
+	t.Helper()
+	p, err := newPlan(root, sel)
+	require.NoError(t, err)
+	for _, s := range p.suites {
+		lines = append(lines, fmt.Sprint(s.pkg, " ", []string{"plain", "invariants", "race"}[s.mode], " ", s.tests))
+	}
+	return lines
+}
+
 func TestPlanHasEachTestOnce(t *testing.T) {
 	root := module(t, map[string]string{
 		"mixed/a_test.go": `func TestMain(m *testing.M) {}; func Testify() {}; func TestRaced(t *testing.T) {}
@@ -46,26 +58,52 @@ func TestPlanHasEachTestOnce(t *testing.T) {
 		"nested/go.mod":        "module nested\n",
 		"nested/a_test.go":     `func TestNested(t *testing.T) { testenv.Slow(t) }`,
 	})
-	describe := func(patterns ...string) (lines []string) {
-		suites, err := plan(root, patterns)
-		require.NoError(t, err)
-		for _, s := range suites {
-			lines = append(lines, fmt.Sprint(s.pkg, " race=", s.race, " ", s.tests))
-		}
-		return lines
-	}
 	require.Equal(t, []string{
-		"nested race=false [TestNested]",
-		"m/mixed race=false [TestMarked TestTagged]",
-		"m/mixed race=true [TestRaced FuzzRaced]",
-		"m/whole race=false [TestRaced]",
-	}, describe())
-	require.Equal(t, []string{"m/whole race=false [TestRaced]"}, describe("./whole"))
+		"nested invariants [TestNested]",
+		"m/mixed invariants [TestMarked TestTagged]",
+		"m/mixed race [TestRaced FuzzRaced]",
+		"m/whole invariants [TestRaced]",
+	}, describe(t, root, selection{short: true, long: true}))
+	require.Equal(t, []string{"m/whole plain [TestRaced]"}, describe(t, root, selection{short: true, long: true, patterns: []string{"./whole"}}))
+}
+
+func TestShortAndLongSuites(t *testing.T) {
+	root := module(t, map[string]string{
+		"core/a_test.go": `func TestRaced(t *testing.T) {}; func TestDocsRaced(t *testing.T) {}`,
+		"core/norace_test.go": `func TestQuick(t *testing.T) {}; func TestDocs(t *testing.T) {}
+			func TestSlow(t *testing.T) { t.Run("", func(t *testing.T) { start(t) }) }; func start(t *testing.T) { s.run(t) }
+			func (s *sim) run(t *testing.T) { testenv.Slow(t) }; func TestPeer(t *testing.T) { testenv.Program(t, "peer") }`,
+		"cmd/node/norace_test.go":  `func TestChosen(t *testing.T) { testenv.Slow(t) }; func TestOther(t *testing.T) {}`,
+		"cmd/extra/norace_test.go": `func TestExtra(t *testing.T) {}`,
+	})
+	sel := selection{short: true, checked: regexp.MustCompile("^TestDocs"), members: map[string]string{"core": quick, "cmd/node": "^TestChosen$"}}
+	require.ElementsMatch(t, []string{"m/core plain [TestRaced TestQuick]", "m/cmd/node plain [TestChosen]"}, describe(t, root, sel))
+	p, err := newPlan(root, sel)
+	require.NoError(t, err)
+	var out strings.Builder
+	p.printOmitted(&out)
+	require.Contains(t, out.String(), "Left out: the race detector, and 4 tests (2 in cmd, 2 in core).")
+
+	sel.short, sel.long = false, true
+	require.ElementsMatch(t, []string{
+		"m/core race [TestRaced TestDocsRaced]", "m/core invariants [TestSlow TestPeer]",
+		"m/cmd/node invariants [TestOther]", "m/cmd/extra invariants [TestExtra]",
+	}, describe(t, root, sel))
+
+	sel.members["cmd/node"] = "^TestRenamed$"
+	_, err = newPlan(root, sel)
+	require.ErrorContains(t, err, "the short suite lists cmd/node, but selects none of its tests")
+}
+
+func TestShortSuiteListsExistingPackages(t *testing.T) {
+	for dir := range shortSuite {
+		require.DirExists(t, filepath.Join("../..", dir))
+	}
 }
 
 func TestPlanRejectsMarkerInSubtest(t *testing.T) {
 	root := module(t, map[string]string{"a_test.go": `func TestA(t *testing.T) { t.Run("", func(t *testing.T) { testenv.NoRace(t) }) }`})
-	_, err := plan(root, nil)
+	_, err := newPlan(root, selection{long: true})
 	require.ErrorContains(t, err, "a_test.go:3:59: testenv.NoRace must be a statement of the Test function itself")
 }
 
@@ -91,10 +129,10 @@ func TestOutcomes(t *testing.T) {
 		"never run":     {`func TestMain(*testing.M) {}; func TestA(*testing.T) {}`, false, []string{"FAILED: m TestA did not run\n"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			suites, err := plan(module(t, map[string]string{"norace_test.go": tc.source}), nil)
+			p, err := newPlan(module(t, map[string]string{"norace_test.go": tc.source}), selection{long: true})
 			require.NoError(t, err)
 			var out strings.Builder
-			require.Equal(t, tc.passes, run(suites, nil, &out), out.String())
+			require.Equal(t, tc.passes, run(p.suites, nil, &out), out.String())
 			for _, want := range tc.output {
 				require.Contains(t, out.String(), want)
 			}
@@ -111,15 +149,15 @@ func TestResultsOfBuildsAreNotCached(t *testing.T) {
 		"lists/norace_test.go":  `import "os/exec"; func TestA(t *testing.T) { exec.CommandContext(t.Context(), "nice", "go", "list") }`,
 		"plain/norace_test.go":  `import "os/exec"; func TestA(t *testing.T) { exec.Command("make", "build") }`,
 	})
-	suites, err := plan(root, nil)
+	p, err := newPlan(root, selection{long: true})
 	require.NoError(t, err)
-	for _, s := range suites {
+	for _, s := range p.suites {
 		require.Equal(t, s.pkg == "m/builds", s.realTime, s.pkg)
 	}
 	var out strings.Builder
 	for range 2 {
 		out.Reset()
-		require.True(t, run(suites, nil, &out), out.String())
+		require.True(t, run(p.suites, nil, &out), out.String())
 	}
 	require.Contains(t, out.String(), "m/plain\t(cached)")
 	require.Equal(t, 1, strings.Count(out.String(), "(cached)"), out.String())

@@ -1,28 +1,41 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
-	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 )
+
+// A mode is a way of building tests.
+type mode uint8
+
+const (
+	// plain is how `make build` compiles, so the short suite shares its packages.
+	plain mode = iota
+	// invariants adds Pebble's checks of itself.
+	invariants
+	// race adds the race detector to those.
+	race
+)
+
+// note returns what follows the name of a package in a report.
+func (m mode) note() string {
+	if m == race {
+		return " (race)"
+	}
+	return ""
+}
 
 // A suite is the set of tests of one package that run in one pass.
 type suite struct {
 	module string // directory
 	pkg    string // import path
-	race   bool
+	mode   mode
 	tests  []string
 	weight int // an estimate of the duration: bytes of test code in the package, plus slowWeight for each slow test
 	// runsGo is set if the tests run the go command. Go's cache of results does not know which sources that reads.
@@ -34,10 +47,28 @@ type suite struct {
 // slowWeight is the number of bytes of ordinary tests that take about as long as one slow test.
 const slowWeight = 50_000
 
-// plan assigns each test in the packages of the module in root to a pass. Without patterns it covers all packages,
-// including those of nested modules. The suites that will probably take longest come first.
-func plan(root string, patterns []string) ([]*suite, error) {
-	modules := []string{root}
+// A selection says which tests to run.
+type selection struct {
+	// short selects the short suite, and long the rest.
+	short, long bool
+	// patterns are packages. Without them all packages are covered, including those of nested modules.
+	patterns []string
+	// checked matches the tests that have already run without the race detector. It may be nil.
+	checked *regexp.Regexp
+	// members maps the directories of the short suite to a pattern of their tests, as shortSuite does.
+	members map[string]string
+}
+
+// A plan has the suites to run, of which those that will probably take longest come first.
+type plan struct {
+	suites []*suite
+	// omitted counts the tests that only the long suite runs, by directory, if that is not selected.
+	omitted map[string]int
+}
+
+// newPlan assigns the selected tests in the module in root to their passes.
+func newPlan(root string, sel selection) (*plan, error) {
+	modules, patterns := []string{root}, sel.patterns
 	if len(patterns) == 0 {
 		patterns = []string{"./..."}
 		nested, err := nestedModules(root)
@@ -46,43 +77,63 @@ func plan(root string, patterns []string) ([]*suite, error) {
 		}
 		modules = append(modules, nested...)
 	}
-	var suites []*suite
+	p := &plan{omitted: map[string]int{}}
 	for _, module := range modules {
 		raced := map[string][]string{}
-		for _, race := range []bool{true, false} {
-			if race && module != root {
+		for _, listing := range []mode{race, invariants} {
+			if listing == race && module != root {
 				continue
 			}
-			pkgs, err := listPackages(module, race, patterns)
+			pkgs, err := listPackages(module, listing, patterns)
 			if err != nil {
 				return nil, err
 			}
-			for _, p := range pkgs {
-				found, err := p.inspect()
+			for _, pkg := range pkgs {
+				found, err := pkg.inspect()
 				if err != nil {
 					return nil, err
 				}
-				s := &suite{module: module, pkg: p.ImportPath, race: race, weight: found.size}
-				s.runsGo, s.realTime = found.runsGo, found.builds
-				for _, t := range found.tests {
-					if race && !t.noRace || !race && !slices.Contains(raced[s.pkg], t.name) {
-						s.tests = append(s.tests, t.name)
-						if t.slow {
-							s.weight += slowWeight
+				var tests []test
+				if listing == race {
+					for _, t := range found.tests {
+						if !t.noRace {
+							tests, raced[pkg.ImportPath] = append(tests, t), append(raced[pkg.ImportPath], t.name)
 						}
 					}
+					p.add(sel.long, module, pkg, race, found, tests)
+					continue
 				}
-				if race {
-					raced[s.pkg] = s.tests
+				dir := pkg.relativeTo(root)
+				short, rest, err := sel.split(dir, found.tests)
+				if err != nil {
+					return nil, err
 				}
-				if len(s.tests) > 0 {
-					suites = append(suites, s)
+				if !sel.long && len(rest) > 0 {
+					p.omitted[dir] = len(rest)
 				}
+				rest = slices.DeleteFunc(rest, func(t test) bool { return slices.Contains(raced[pkg.ImportPath], t.name) })
+				p.add(sel.short, module, pkg, plain, found, short)
+				p.add(sel.long, module, pkg, invariants, found, rest)
 			}
 		}
 	}
-	slices.SortStableFunc(suites, func(a, b *suite) int { return cmp.Compare(b.weight, a.weight) })
-	return suites, nil
+	slices.SortStableFunc(p.suites, func(a, b *suite) int { return cmp.Compare(b.weight, a.weight) })
+	return p, nil
+}
+
+// add adds a suite, if it is selected and has tests.
+func (p *plan) add(selected bool, module string, pkg listedPackage, m mode, found testFiles, tests []test) {
+	if !selected || len(tests) == 0 {
+		return
+	}
+	s := &suite{module: module, pkg: pkg.ImportPath, mode: m, weight: found.size, runsGo: found.runsGo, realTime: found.builds}
+	for _, t := range tests {
+		s.tests = append(s.tests, t.name)
+		if t.slow {
+			s.weight += slowWeight
+		}
+	}
+	p.suites = append(p.suites, s)
 }
 
 // nestedModules returns the directories of the modules below root.
@@ -103,11 +154,16 @@ func nestedModules(root string) ([]string, error) {
 }
 
 // goCommand returns a go command with the build settings of a pass.
-func goCommand(module string, race bool, verb string, args ...string) *exec.Cmd {
-	// With pebblegozstd, Pebble uses the same zstd as in releases even with cgo, and no test binary needs the C linker.
-	flags, cgo := []string{verb, "-tags=invariants,pebblegozstd"}, "CGO_ENABLED=0"
-	if race {
-		flags, cgo = append(flags, "-race"), "CGO_ENABLED=1"
+func goCommand(module string, m mode, verb string, args ...string) *exec.Cmd {
+	flags, cgo := []string{verb}, "CGO_ENABLED=0"
+	switch m {
+	case plain:
+		flags = append(flags, "-tags=short") // Only test files have this constraint.
+	case invariants:
+		flags = append(flags, "-tags=invariants")
+	case race:
+		// With pebblegozstd, Pebble uses the same zstd as in releases even with cgo, and no test binary needs the C linker.
+		flags, cgo = append(flags, "-tags=invariants,pebblegozstd", "-race"), "CGO_ENABLED=1"
 	}
 	cmd := exec.Command("go", append(flags, args...)...)
 	cmd.Dir, cmd.Stderr = module, os.Stderr
@@ -116,100 +172,4 @@ func goCommand(module string, race bool, verb string, args ...string) *exec.Cmd 
 	// With -trimpath, all checkouts share Go's build cache. As a variable it also applies to the programs that tests build.
 	cmd.Env = append(cmd.Env, strings.TrimSpace("GOFLAGS=-trimpath "+os.Getenv("GOFLAGS")))
 	return cmd
-}
-
-// listedPackage is a package as `go list` describes it.
-type listedPackage struct {
-	ImportPath, Dir           string
-	TestGoFiles, XTestGoFiles []string
-}
-
-func listPackages(module string, race bool, patterns []string) ([]listedPackage, error) {
-	args := append([]string{"-find", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles"}, patterns...)
-	if race { // A package whose files all have the constraint !race is no error. The second listing reports real ones.
-		args = append([]string{"-e"}, args...)
-	}
-	out, err := goCommand(module, race, "list", args...).Output()
-	if err != nil {
-		return nil, fmt.Errorf("list the packages in %s: %w", module, err)
-	}
-	var pkgs []listedPackage
-	for dec := json.NewDecoder(bytes.NewReader(out)); dec.More(); {
-		var p listedPackage
-		if err := dec.Decode(&p); err != nil {
-			return nil, fmt.Errorf("list the packages in %s: %w", module, err)
-		}
-		pkgs = append(pkgs, p)
-	}
-	return pkgs, nil
-}
-
-// A test is a function that `go test` runs.
-type test struct {
-	name   string
-	slow   bool // It calls testenv.Slow.
-	noRace bool // It calls testenv.NoRace.
-}
-
-var testName = regexp.MustCompile(`^(Test|Fuzz|Example)($|\P{Ll})`)
-
-// testFiles describes the test files of a package.
-type testFiles struct {
-	tests          []test
-	size           int  // in bytes
-	runsGo, builds bool // They run the go command, or `go build` in particular.
-}
-
-func (p listedPackage) inspect() (found testFiles, err error) {
-	for _, name := range slices.Concat(p.TestGoFiles, p.XTestGoFiles) {
-		positions := token.NewFileSet()
-		file, err := parser.ParseFile(positions, filepath.Join(p.Dir, name), nil, parser.SkipObjectResolution)
-		if err != nil {
-			return found, err
-		}
-		found.size += int(file.FileEnd - file.FileStart)
-		wellPlaced := map[ast.Node]bool{}
-		for _, decl := range file.Decls {
-			fn, ok := decl.(*ast.FuncDecl)
-			if !ok || fn.Recv != nil || !testName.MatchString(fn.Name.Name) || fn.Name.Name == "TestMain" {
-				continue
-			}
-			t := test{name: fn.Name.Name}
-			for _, stmt := range fn.Body.List {
-				if e, ok := stmt.(*ast.ExprStmt); ok {
-					t.slow = t.slow || calls(e.X, "Slow")
-					t.noRace = t.noRace || calls(e.X, "NoRace")
-					wellPlaced[e.X] = true
-				}
-			}
-			found.tests = append(found.tests, t)
-		}
-		for n := range ast.Preorder(file) {
-			if calls(n, "NoRace") && !wellPlaced[n] { // It would skip something that the second pass does not run.
-				return found, fmt.Errorf("%s: testenv.NoRace must be a statement of the Test function itself", positions.Position(n.Pos()))
-			}
-			if (calls(n, "Command") || calls(n, "CommandContext")) && hasArgument(n, "go") {
-				found.runsGo, found.builds = true, found.builds || hasArgument(n, "build")
-			}
-		}
-	}
-	return found, nil
-}
-
-// hasArgument reports whether a call has a string literal among its arguments.
-func hasArgument(call ast.Node, text string) bool {
-	return slices.ContainsFunc(call.(*ast.CallExpr).Args, func(arg ast.Expr) bool {
-		literal, ok := arg.(*ast.BasicLit)
-		return ok && literal.Value == strconv.Quote(text)
-	})
-}
-
-// calls reports whether n is a call of the named function of another package.
-func calls(n ast.Node, name string) bool {
-	call, ok := n.(*ast.CallExpr)
-	if !ok {
-		return false
-	}
-	selector, ok := call.Fun.(*ast.SelectorExpr)
-	return ok && selector.Sel.Name == name
 }

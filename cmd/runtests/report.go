@@ -118,11 +118,7 @@ func (r *report) endSuiteLocked(s *suite, res *results, failed bool) {
 		return
 	}
 	if own := res.output[""]; len(own) > 0 {
-		pass := "\t(no race)"
-		if s.race {
-			pass = ""
-		}
-		fmt.Fprintf(r.mu.out, "%s%s\n", strings.TrimSpace(own[len(own)-1]), pass)
+		fmt.Fprintf(r.mu.out, "%s%s\n", strings.TrimSpace(own[len(own)-1]), s.mode.note())
 	}
 	for _, name := range s.tests {
 		if !res.ended[name] && !strings.HasPrefix(name, "Example") { // An example without output is only compiled.
@@ -182,11 +178,7 @@ func (r *report) printCPULocked() {
 	for _, s := range slices.SortedFunc(maps.Keys(r.mu.cpu), func(a, b *suite) int { return cmp.Compare(r.mu.cpu[b], r.mu.cpu[a]) }) {
 		total += r.mu.cpu[s]
 		if len(most) < 10 {
-			pass := " (no race)"
-			if s.race {
-				pass = ""
-			}
-			most = append(most, fmt.Sprintf("%s%s %s", path.Base(s.pkg), pass, r.mu.cpu[s].Round(time.Second)))
+			most = append(most, fmt.Sprintf("%s%s %s", path.Base(s.pkg), s.mode.note(), r.mu.cpu[s].Round(time.Second)))
 		}
 	}
 	fmt.Fprintf(r.mu.out, "CPU time: %s; most of it in %s\n", total.Round(time.Second), strings.Join(most, ", "))

@@ -68,11 +68,7 @@ func NewCluster(opts ClusterOptions) *Cluster {
 }
 
 // Supported reports whether all nodes can take part in an import.
-func (c *Cluster) Supported() bool {
-	// Forwarding needs the same version, and the placement also vouches for nodes that this one has not seen since its start.
-	p := c.peers.Placement()
-	return p != nil && (p.Forwarding || c.peers.AllSupport(protocol))
-}
+func (c *Cluster) Supported() bool { return c.peers.AllSupport(protocol) }
 
 // Import stores series from a trusted source, with the guarantees of a request to the endpoint. They must be sorted by
 // series.Compare, and should have no more than a few bundles' worth of data. All nodes must support it.

@@ -263,6 +263,10 @@ func (a *API) rules(r request) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
+	check, err := r.boolean("check_selectors")
+	if err != nil {
+		return response{}, err
+	}
 	all, err := a.ruleGroups(r)
 	if err != nil {
 		return response{}, err
@@ -278,10 +282,16 @@ func (a *API) rules(r request) (response, error) {
 			}
 		}
 	}
-	return response{data: struct {
+	ans := response{data: struct {
 		Groups []RuleGroup `json:"groups"`
 		Next   string      `json:"groupNextToken,omitempty"`
-	}{groups, next}}, nil
+	}{groups, next}}
+	if check && len(groups) > 0 && (a.opts.Ready == nil || a.opts.Ready()) {
+		if err := a.checkSelectors(r.Context(), groups, all); err != nil { // The rules matter most when queries fail.
+			ans.warnings.Add(fmt.Errorf("could not check the selectors: %w", err))
+		}
+	}
+	return ans, nil
 }
 
 // alertmanager is the URL that alerts are sent to.

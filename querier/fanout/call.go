@@ -218,6 +218,7 @@ func (r *race[T]) settle(ctx context.Context, res result[T]) (o Outcome[T], done
 	case res.err == nil:
 		if res.try.hedge {
 			r.fanout.metrics.hedges.WithLabelValues("won").Inc()
+			r.fanout.delays.refund()
 		}
 		res.try.accept()
 		o.Values, o.try = res.values, res.try

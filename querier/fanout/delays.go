@@ -26,7 +26,7 @@ const (
 	// refreshEvery is after how many requests the delay is computed again.
 	refreshEvery = 32
 	// At most one request in hedgeShare is hedged, plus up to maxSaved that were not needed before. If all nodes are
-	// slow, more requests would make it worse.
+	// slow, more requests would make it worse. Hedges that win do not count, since they show that not all nodes are.
 	hedgeShare = 10
 	maxSaved   = 16
 )
@@ -71,6 +71,13 @@ func (d *delays) allow() bool {
 	}
 	d.mu.credit -= hedgeShare
 	return true
+}
+
+// refund returns the cost of a hedge that has won.
+func (d *delays) refund() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.mu.credit = min(d.mu.credit+hedgeShare, maxSaved*hedgeShare)
 }
 
 // observe records how long a node took to answer.

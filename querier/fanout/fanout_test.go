@@ -472,6 +472,29 @@ func TestHedgesAreBounded(t *testing.T) {
 	})
 }
 
+// A single frozen node does not use up the hedges, however many queries ask it before it is known to be dead.
+func TestHedgesThatWinAreFree(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, 3)
+		gap := placement.Gap{Node: id(0), Span: series.Span{Mint: 0, Maxt: 2000}}
+		const queries = 64
+		for range queries {
+			p, begin := c.plan(gap), time.Now()
+			for i, n := range c.nodes {
+				if n.silence = 0; id(i) == p.Parts[0].Node.ID {
+					n.silence = time.Hour
+				}
+			}
+			_, err := c.LabelNames(t.Context(), p, series.Selector{Maxt: 5})
+			require.NoError(t, err)
+			require.Less(t, time.Since(begin), time.Second)
+			synctest.Wait()
+		}
+		require.EqualValues(t, queries, c.hedges(t, "won"))
+		require.Zero(t, c.hedges(t, "refused"))
+	})
+}
+
 // TestFinalErrors has errors after which no other replica is queried, and no partial answer is returned.
 func TestFinalErrors(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

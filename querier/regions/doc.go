@@ -34,7 +34,7 @@
 // A query never has a region in one half only. If one fails after the query has read something from it, Request.Again
 // says so, and the request is answered anew without it.
 //
-// A region may have a copy (package follow of ingest), a cluster with the same samples and the same name. It answers in
+// A region may have a copy (package standby of ingest), a cluster with the same samples and the same name. It answers in
 // the place of a region that is down, for the whole of a query: if the region fails in the middle, the request is
 // answered anew as well.
 //

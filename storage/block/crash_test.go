@@ -88,6 +88,7 @@ func (c *crashScript) check(t *testing.T, fs vfs.FS, done int) {
 // TestCrash loses power before each disk operation that changes something, keeping all, none or some of the unsynced data:
 // each part exists completely or not at all, and completed ingests and drops are permanent.
 func TestCrash(t *testing.T) {
+	testenv.Slow(t)
 	testenv.NoRace(t)
 	for at := 0; ; at++ {
 		var (

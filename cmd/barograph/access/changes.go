@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/prometheus/prometheus/model/labels"
 )
 
 // accounts returns all accounts by name. Without access control, everybody is an anonymous administrator.
@@ -50,4 +52,15 @@ func ChangedScopes(before, after *Users) []string {
 // LostMatchers reports whether the scope of a user whom both have has fewer matchers afterwards.
 func LostMatchers(before, after *Users, name string) bool {
 	return len(after.accounts()[name].reach.Matchers()) < len(before.accounts()[name].reach.Matchers())
+}
+
+// KeepsMatchers reports whether the scope of a user whom both have still restricts each label that it did before.
+func KeepsMatchers(before, after *Users, name string) bool {
+	now := after.accounts()[name].reach.Matchers()
+	for _, old := range before.accounts()[name].reach.Matchers() {
+		if !slices.ContainsFunc(now, func(m *labels.Matcher) bool { return m.Name == old.Name }) {
+			return false
+		}
+	}
+	return true
 }

@@ -13,21 +13,21 @@ import (
 // Users returns the users of barograph.access, or nil if the file does not have that section or disables it.
 func (f *File) Users() *access.Users { return f.users }
 
-// Empty reports whether there is a file, but it has no keys.
-func (f *File) Empty() bool { return f.empty }
+// Empty reports whether there is a file for the section barograph, but it has no keys.
+func (f *File) Empty() bool { return f.own.empty }
 
 // LacksAccess reports whether the file has no users, and does not say that this is intended.
 func (f *File) LacksAccess() bool { return f.Barograph.Access == nil }
 
-func (fileReader) access(f *File, path string) (err error) {
+func (fileReader) access(f *File) (err error) {
 	var reserved []string
 	if f.Barograph.HA.Enabled {
 		pairs := f.Barograph.HA.Options()
 		pairs.EnsureDefaults()
 		reserved = append(reserved, pairs.ReplicaLabel)
 	}
-	if f.users, err = f.Barograph.Access.Load(f.dir, reserved...); err != nil {
-		return fileError(path, err)
+	if f.users, err = f.Barograph.Access.Load(f.own.dir, reserved...); err != nil {
+		return fileError(f.own.path, err)
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 
 	promconfig "github.com/prometheus/common/config"
 
-	"github.com/barograph-db/barograph/ingest/backup/bucket"
+	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -97,7 +97,7 @@ func (f *File) readBackup() error {
 	setDefault(&b.Keep, defaultBackupRetention)
 	for _, file := range b.files() {
 		if *file.path != "" && !filepath.IsAbs(*file.path) {
-			*file.path = filepath.Join(f.dir, *file.path)
+			*file.path = filepath.Join(f.own.dir, *file.path)
 		}
 	}
 	c := b.bucket()

@@ -285,7 +285,7 @@ func setDefault[T comparable](p *T, v T) {
 
 // ensureDefaults replaces the zero values that the node itself acts upon. scrapeInterval is the one that the file sets, or 0.
 func (b *Barograph) ensureDefaults(scrapeInterval Duration) {
-	setDefault(&b.Retention.Time, Duration(30*24*time.Hour))
+	setDefault(&b.Retention.Time, defaultRetention)
 
 	enabled := true
 	setDefault(&b.SelfScrape.Enabled, &enabled)

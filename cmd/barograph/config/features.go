@@ -9,7 +9,7 @@ import (
 
 // nodeFeatures are the features that the node itself acts upon; the rest are the querier's.
 var nodeFeatures = []string{
-	"created-timestamp-zero-ingestion", "extra-scrape-metrics", "openmetrics2", "st-storage", "type-and-unit-labels", "zstd-scrape",
+	"auto-reload-config", "created-timestamp-zero-ingestion", "extra-scrape-metrics", "openmetrics2", "st-storage", "type-and-unit-labels", "zstd-scrape",
 }
 
 // alwaysOn are features of Prometheus that need no switch here.

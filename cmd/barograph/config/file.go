@@ -20,12 +20,11 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/discover/kinds"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/ingest/feed/sender/client"
 	"github.com/barograph-db/barograph/ingest/otlp"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
-	"github.com/barograph-db/barograph/ingest/sender/client"
 	"github.com/barograph-db/barograph/ruler/notify"
 	"github.com/barograph-db/barograph/ruler/rules"
-	"github.com/barograph-db/barograph/storage/textfile"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -53,12 +52,14 @@ type File struct {
 	noName bool
 	dir    string // that names of files are relative to
 
-	// text is the content of the file, and empty is set if that has no keys. Neither is set without a file.
-	text  []byte
-	empty bool
+	// main is the file of --config.file, and own the one that has the section barograph, or would have it.
+	main, own source
+	// watched has the names and patterns of the files that the configuration was read from.
+	watched []string
 
-	// zeroRetention is set if barograph.retention.time is given as 0.
-	zeroRetention bool
+	// hasRetentionTime is set if barograph.retention.time is given, and zeroRetention if it is given as 0.
+	hasRetentionTime, zeroRetention bool
+	tsdbRetention                   tsdbRetention
 	// hasBackup is set if barograph.backup is given, even without any keys.
 	hasBackup bool
 
@@ -126,29 +127,41 @@ type Runtime struct {
 
 // LoadFile reads and checks a configuration file; an empty path is the default configuration. The
 // error is a *FileError when the file could be read.
-func LoadFile(path string) (*File, error) {
-	if path == "" {
-		return parseFile(path, nil)
-	}
-	data, err := textfile.Read(path, maxFileBytes)
+func LoadFile(path string) (*File, error) { return loadFiles(path, "") }
+
+// loadFiles is LoadFile, but takes the section barograph from the file at ownPath, unless that is empty.
+func loadFiles(path, ownPath string) (*File, error) {
+	main, err := readSource(path, "--config.file")
 	if err != nil {
-		return nil, fmt.Errorf("read the configuration (--config.file): %w", err)
+		return nil, err
 	}
-	return parseFile(path, data)
+	own, err := readSource(ownPath, "--config.barograph-file")
+	if err != nil {
+		return nil, err
+	}
+	return parseSources(main, own)
 }
 
-func parseFile(path string, data []byte) (*File, error) {
-	f := &File{dir: filepath.Dir(path)}
-	doc, err := f.parse(data)
-	if err != nil {
-		return nil, fileError(path, err)
+func parseSources(main, own source) (*File, error) {
+	f := &File{dir: main.dir}
+	if err := main.parseInto(f); err != nil {
+		return nil, err
 	}
-	f.text, f.empty = data, path != "" && (doc == nil || len(doc.Content) == 0)
-	f.unused = unusedKeys(doc)
+	f.main, f.own, f.unused, f.watched = main, main, unusedKeys(main.doc), main.namedFiles()
+	if own.path != "" {
+		if err := f.addOwn(main, own); err != nil {
+			return nil, err
+		}
+	}
 	f.ensureDefaults()
-	if err := f.validate(); err != nil {
-		return nil, fileError(path, located(doc, err))
+	if err := errors.Join(main.locate(f.validate()), f.own.locate(f.validateOwn())); err != nil {
+		return nil, fileError(main.path, err)
 	}
+	unused, err := f.readStorage()
+	if err != nil {
+		return nil, fileError(main.path, err)
+	}
+	f.unused = slices.Sorted(slices.Values(append(f.unused, unused...)))
 	f.readRemoteWrite()
 	return f, nil
 }
@@ -175,7 +188,8 @@ func (f *File) parse(data []byte) (*yaml.Node, error) {
 		}
 	}
 	_ = doc.Decode(&names) // It was decoded before.
-	f.zeroRetention = names.Barograph.Retention.Time != nil && f.Barograph.Retention.Time == 0
+	f.hasRetentionTime = names.Barograph.Retention.Time != nil
+	f.zeroRetention = f.hasRetentionTime && f.Barograph.Retention.Time == 0
 	f.hasBackup = names.Barograph.Backup != nil
 	f.Barograph.Access = access.Complete(f.Barograph.Access, &names.Barograph.Access)
 	f.RuleFiles = slices.DeleteFunc(f.RuleFiles, func(name string) bool { return name == "" })
@@ -224,7 +238,7 @@ func (f *File) ensureDefaults() {
 }
 
 func (f *File) validate() error {
-	errs := []error{f.Global.validate(), f.Runtime.validate(), f.Barograph.Validate(), f.readRegions(), f.readFollow(), f.readBackup()}
+	errs := []error{f.Global.validate(), f.Runtime.validate()}
 	for _, pattern := range f.ScrapeConfigFiles {
 		if err := job.CheckPattern(pattern); err != nil {
 			errs = append(errs, fmt.Errorf("scrape_config_files: %w", err))
@@ -234,6 +248,11 @@ func (f *File) validate() error {
 		errs = append(errs, s.section.wellFormed(s.key, s.kind))
 	}
 	return errors.Join(errs...)
+}
+
+// validateOwn validates the section barograph.
+func (f *File) validateOwn() error {
+	return errors.Join(f.Barograph.Validate(), f.readRegions(), f.readFollow(), f.readBackup())
 }
 
 func (g *Global) validate() error {
@@ -295,7 +314,7 @@ func (f *File) sections() []struct {
 
 // withoutEffect are the keys that have none in this version: top-level ones, and those of global.
 var withoutEffect = []string{
-	"storage", "tracing", "remote_read",
+	"tracing", "remote_read",
 	"global.query_max_series", "global.query_max_samples_read", "global.query_max_duration",
 }
 
@@ -322,7 +341,6 @@ func unusedKeys(file *yaml.Node) []string {
 			}
 		}
 	}
-	slices.Sort(keys)
 	return keys
 }
 
@@ -404,6 +422,7 @@ func RestartRequired(before, after *File) []string {
 		{"barograph.ha", b.HA.fixed() != a.HA.fixed()},
 		{"barograph.follow, which makes a cluster a standby", b.Follow.IsZero() != a.Follow.IsZero()},
 		{"barograph.retention", b.Retention != a.Retention},
+		{"storage.tsdb.retention", before.tsdbRetention != after.tsdbRetention},
 		{"barograph.query", b.Query != a.Query},
 		{"barograph.web", b.Web != a.Web},
 		{"barograph.limits.future_tolerance", b.Limits.FutureTolerance != a.Limits.FutureTolerance},

@@ -91,7 +91,7 @@ func TestExternalLabelsFromEnvironment(t *testing.T) {
 func TestPrometheusFile(t *testing.T) {
 	f, err := LoadFile(filepath.Join("testdata", "prometheus.yml"))
 	require.NoError(t, err)
-	require.Equal(t, []string{"remote_read", "storage", "tracing"}, f.Unused())
+	require.Equal(t, []string{"remote_read", "storage.tsdb.out_of_order_time_window", "tracing"}, f.Unused())
 
 	shown := f.String()
 	require.NotContains(t, shown, "hunter2")

@@ -19,6 +19,11 @@ import (
 type Flags struct {
 	// ConfigFile is the path of the configuration file; empty is none.
 	ConfigFile string
+	// BarographFile is the path of a file with the section barograph, which ConfigFile then lacks; empty is none.
+	BarographFile string
+	// AutoReload reloads the configuration when its files change, which is checked every AutoReloadInterval.
+	AutoReload         bool
+	AutoReloadInterval Duration
 	// Name of the node; default the host's name.
 	Name string
 
@@ -62,6 +67,8 @@ type WebFlags struct {
 	ListenAddresses []string
 	// ConfigFile is the exporter-toolkit's file with TLS and users; empty is neither.
 	ConfigFile string
+	// MaxConnections of each HTTP server; 0 leaves it to the configuration file.
+	MaxConnections int
 	// EnableLifecycle answers POST /-/reload and /-/quit.
 	EnableLifecycle bool
 	// EnableAdminAPI answers POST /api/v1/admin/..., and what changes the cluster.
@@ -132,6 +139,12 @@ type ClusterFlags struct {
 func (c *Flags) Register(cmd *kingpin.CmdClause) {
 	cmd.Flag("config.file", "Configuration file in the format of prometheus.yml. Barograph's own keys go in its barograph section.").
 		PlaceHolder("FILE").IsSetByUser(&c.given.configFile).StringVar(&c.ConfigFile)
+	cmd.Flag("config.barograph-file", "File that has the barograph section, for when another program writes --config.file.").
+		PlaceHolder("FILE").StringVar(&c.BarographFile)
+	cmd.Flag("config.auto-reload", "Reload the configuration when it changes, or a rule file or secret that it names.").
+		BoolVar(&c.AutoReload)
+	cmd.Flag("config.auto-reload-interval", "How often --config.auto-reload checks the files.").
+		Default("30s").SetValue(&c.AutoReloadInterval)
 	cmd.Flag("node.name", "Name of this node. Default: the hostname.").
 		PlaceHolder("NAME").StringVar(&c.Name)
 
@@ -147,10 +160,12 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 	cmd.Flag("storage.chunk-memory", "Memory for full chunks that have not been flushed yet. Chunks that do not fit are spilled to disk. Default: 1/16 of the memory limit, at most 32MiB.").
 		PlaceHolder("SIZE").SetValue(&c.Storage.ChunkMemory)
 
-	cmd.Flag("web.listen-address", "Address to listen on for the HTTP API and the web interface. Can be repeated.").
+	cmd.Flag("web.listen-address", "Address to listen on for the HTTP API and the web UI. Can be repeated.").
 		Default(":11013").StringsVar(&c.Web.ListenAddresses)
 	cmd.Flag("web.config.file", "File that configures TLS and basic authentication, in the exporter-toolkit format.").
 		PlaceHolder("FILE").IsSetByUser(&c.given.webConfigFile).StringVar(&c.Web.ConfigFile)
+	cmd.Flag("web.max-connections", "Maximum number of simultaneous connections. Default: barograph.web.max_connections.").
+		PlaceHolder("N").IntVar(&c.Web.MaxConnections)
 	cmd.Flag("web.enable-lifecycle", "Enable reload and shutdown over HTTP (POST /-/reload and POST /-/quit).").
 		BoolVar(&c.Web.EnableLifecycle)
 	cmd.Flag("web.enable-admin-api", "Enable the admin API (/api/v1/admin/...), and the endpoints behind barograph cluster drain, remove, recover, regroup, promote and demote.").
@@ -236,6 +251,7 @@ func (c *Flags) EnsureDefaults() error {
 		}
 		c.Name = name
 	}
+	c.AutoReload = c.AutoReload || c.Feature("auto-reload-config")
 	setDefault(&c.Storage.Path, "./data")
 	setDefault(&c.Storage.WALSync, "batch")
 	if len(c.Web.ListenAddresses) == 0 {
@@ -288,11 +304,17 @@ func (c *ClusterFlags) Trust() trust.Options {
 	}
 }
 
+// Files returns the names of the certificates and keys, which a reload reads again.
+func (c *ClusterFlags) Files() []string {
+	return slices.DeleteFunc([]string{c.TLSCertFile, c.TLSKeyFile, c.TLSCAFile, c.GossipKeyFile}, func(name string) bool { return name == "" })
+}
+
 // Override returns the file's settings, with those of the command line in their place.
 func (c *Flags) Override(b Barograph) Barograph {
 	over(&b.Retention.Time, c.Storage.Retention.Raw)
 	over(&b.Retention.Tiers, c.Storage.Retention.Tiers)
 	over(&b.Retention.Size, c.Storage.RetentionSize)
+	over(&b.Web.MaxConnections, c.Web.MaxConnections)
 	over(&b.Query.Timeout, c.Query.Timeout)
 	over(&b.Query.MaxSamples, c.Query.MaxSamples)
 	over(&b.Query.MaxConcurrency, c.Query.MaxConcurrency)

@@ -86,7 +86,7 @@ func (f *File) readFollow() error {
 	if err := c.validate(); err != nil {
 		return yamlfile.At(n, "barograph.follow: %s", err)
 	}
-	c.HTTPClient.SetDirectory(f.dir)
+	c.HTTPClient.SetDirectory(f.own.dir)
 	f.follow = c
 	return nil
 }

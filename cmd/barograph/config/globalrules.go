@@ -36,7 +36,7 @@ func (f *File) globalRuleLists() []rules.List {
 		l := rules.List{Key: globalRulesKey, Mode: rules.ModeOf(true, e.PartialResponse)}
 		for _, p := range e.Files {
 			if !filepath.IsAbs(p) {
-				p = filepath.Join(f.dir, p)
+				p = filepath.Join(f.own.dir, p)
 			}
 			l.Patterns = append(l.Patterns, p)
 		}

@@ -21,7 +21,7 @@ func TestGlobalRulesInTheFile(t *testing.T) {
 	}
 	write("broken", "groups: [{name: g, rules: [{record: r, expr: 'sum('}]}]")
 	check := func(local, global string) (*File, error) {
-		return CheckFile(write("f.yml", "rule_files: ["+local+"]\nbarograph:\n  global_rules: ["+global+"]"), nil)
+		return CheckFile(write("f.yml", "rule_files: ["+local+"]\nbarograph:\n  global_rules: ["+global+"]"), "", nil)
 	}
 	for _, tc := range [][3]string{
 		{"", "{}", "f.yml:3: barograph.global_rules: entry 1 has no files"},

@@ -19,24 +19,26 @@ import (
 )
 
 // CheckFile reads a configuration file and the files that it names, as a node with these features does.
-func CheckFile(path string, features []string) (*File, error) {
-	return fileReader{features: features}.read(path)
+// ownPath is the file with the section barograph, and may be empty.
+func CheckFile(path, ownPath string, features []string) (*File, error) {
+	return fileReader{features: features, ownPath: ownPath}.read(path)
 }
 
 // fileReader reads configuration files. It has the flags that affect them.
 type fileReader struct {
 	features []string
+	ownPath  string // --config.barograph-file
 	node     string // the node's name in a cluster; empty on a single node
 }
 
 // read returns a *FileError with all errors of the file or, if it has none, with all errors of the files that it names.
 func (r fileReader) read(path string) (*File, error) {
-	f, err := LoadFile(path)
+	f, err := loadFiles(path, r.ownPath)
 	if err != nil {
 		return nil, err
 	}
 	all := &FileError{}
-	for _, err := range []error{r.rules(f), r.alerting(f, path), r.jobs(f, path), r.otlp(f, path), r.access(f, path)} {
+	for _, err := range []error{r.rules(f), r.alerting(f, path), r.jobs(f, path), r.otlp(f, path), r.access(f)} {
 		all.errs = append(all.errs, yamlfile.List(err)...)
 	}
 	if len(all.errs) > 0 {
@@ -126,7 +128,7 @@ func (g *Global) nameValidation() model.ValidationScheme {
 
 // Load reads the configuration file and the files that it names.
 func (c *Flags) Load() (*File, error) {
-	reader := fileReader{features: c.EnabledFeatures()}
+	reader := fileReader{features: c.EnabledFeatures(), ownPath: c.BarographFile}
 	if c.Cluster.Name != "" {
 		reader.node = c.Name
 	}

@@ -95,7 +95,7 @@ func (f *File) readRegions() error {
 			errs = append(errs, yamlfile.At(item, "barograph.regions: %s", err))
 			continue
 		}
-		c.HTTPClient.SetDirectory(f.dir)
+		c.HTTPClient.SetDirectory(f.own.dir)
 		f.regions = append(f.regions, c)
 	}
 	return errors.Join(errs...)

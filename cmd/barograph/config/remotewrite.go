@@ -8,8 +8,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/ingest/sender"
-	"github.com/barograph-db/barograph/ingest/sender/client"
+	"github.com/barograph-db/barograph/ingest/feed/sender"
+	"github.com/barograph-db/barograph/ingest/feed/sender/client"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 

@@ -21,7 +21,7 @@ remote_write:
 	path := filepath.Join(t.TempDir(), "f.yml")
 	load := func(text string) *File {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-		f, err := CheckFile(path, nil)
+		f, err := CheckFile(path, "", nil)
 		require.NoError(t, err)
 		return f
 	}

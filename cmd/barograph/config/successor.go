@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"os"
 	"regexp"
 
 	"go.yaml.in/yaml/v2"
@@ -23,9 +24,9 @@ func (f *File) CheckSuccessor(next *File, hadUsers bool) error {
 	if next.users == nil {
 		return nil
 	}
-	isPrefix := len(next.text) < len(f.text) && bytes.HasPrefix(f.text, next.text)
+	isPrefix := len(next.own.text) < len(f.own.text) && bytes.HasPrefix(f.own.text, next.own.text)
 	for _, name := range access.ChangedScopes(f.users, next.users) {
-		if isPrefix || access.LostMatchers(f.users, next.users, name) && unfinishedUser(next.text) == name {
+		if isPrefix || access.LostMatchers(f.users, next.users, name) && unfinishedUser(next.own.text) == name {
 			return fmt.Errorf("the file seems to be cut off, which changes the scope of user %q; "+
 				"if that is intended, end the file with a comment that is not indented", name)
 		}
@@ -58,6 +59,40 @@ func unfinishedUser(text []byte) string {
 			if item.Key == "name" {
 				return fmt.Sprint(item.Value)
 			}
+		}
+	}
+	return ""
+}
+
+// CheckUnattended returns an error if a reload would apply a file that has become empty, widen the scope of a user, or let everyone
+// in. Nobody has asked for an automatic reload, so the change may be an accident, or a file that is still being written.
+func (f *File) CheckUnattended(next *File) error {
+	const advice = "; if that is intended, send SIGHUP, POST /-/reload or restart the node"
+	if path := f.emptied(next); path != "" {
+		return fmt.Errorf("an automatic reload does not apply %s, which has become empty%s", path, advice)
+	}
+	if f.users != nil && next.users == nil {
+		return errors.New("an automatic reload does not turn off access control" + advice)
+	}
+	for _, name := range access.ChangedScopes(f.users, next.users) {
+		if !access.KeepsMatchers(f.users, next.users, name) {
+			return fmt.Errorf("an automatic reload does not remove the scope of user %q, or a part of it%s", name, advice)
+		}
+	}
+	return nil
+}
+
+// emptied returns the path of a file that had something in it, and has nothing in its successor. It returns "" if there is none.
+func (f *File) emptied(next *File) string {
+	switch {
+	case next.main.empty && !f.main.empty:
+		return f.main.path
+	case next.own.empty && !f.own.empty:
+		return f.own.path
+	}
+	for _, file := range f.rules { // An empty list of groups is deliberate.
+		if info, err := os.Stat(file.Path); err == nil && info.Size() == 0 && len(file.Groups) > 0 {
+			return file.Path
 		}
 	}
 	return ""

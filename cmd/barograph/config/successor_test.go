@@ -1,6 +1,7 @@
 package config
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -25,7 +26,7 @@ barograph:
 	load := func(text string) (*File, error) {
 		f, err := parseFile("barograph.yml", []byte(text))
 		if err == nil {
-			err = fileReader{}.access(f, "barograph.yml")
+			err = fileReader{}.access(f)
 		}
 		return f, err
 	}
@@ -76,4 +77,40 @@ func TestEmptyFile(t *testing.T) {
 	f, err := LoadFile("")
 	require.NoError(t, err)
 	require.False(t, f.Empty(), "there is no file")
+}
+
+func TestUnattendedReload(t *testing.T) {
+	users := func(scope string) string {
+		return "barograph: {access: {users: [{name: a, roles: [read], token_sha256: " + strings.Repeat("a", 64) + scope + "}]}}"
+	}
+	files := map[string]string{
+		"main.yml": "rule_files: [a.rules]", "own.yml": users(", scope: {labels: {team: a, dc: b}}"),
+		"a.rules": "groups: [{name: g, rules: [{record: a, expr: '1'}]}]",
+	}
+	for _, tc := range []struct{ file, text, want string }{
+		{"own.yml", users(", scope: {labels: {team: other, dc: b}}"), ""},
+		{"own.yml", users(", scope: {labels: {team: a}}"), `does not remove the scope of user "a"`},
+		{"own.yml", users(""), `does not remove the scope of user "a"`},
+		{"own.yml", "barograph: {access: {enabled: false}}", "does not turn off access control"},
+		{"main.yml", "", "main.yml, which has become empty"},
+		{"main.yml", "rule_files: []", ""},
+		{"a.rules", "", "a.rules, which has become empty"},
+		{"a.rules", "groups: []", ""},
+	} {
+		t.Chdir(t.TempDir())
+		load := func(files map[string]string) *File {
+			for name, text := range files {
+				require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
+			}
+			f, err := CheckFile("main.yml", "own.yml", nil)
+			require.NoError(t, err)
+			return f
+		}
+		before := load(files)
+		if err := before.CheckUnattended(load(map[string]string{tc.file: tc.text})); tc.want == "" {
+			require.NoError(t, err, tc.text)
+		} else {
+			require.ErrorContains(t, err, tc.want)
+		}
+	}
 }

@@ -42,5 +42,5 @@ func (f *File) DashboardFolder() string {
 	if dir == "" || filepath.IsAbs(dir) {
 		return dir
 	}
-	return filepath.Join(f.dir, dir)
+	return filepath.Join(f.own.dir, dir)
 }

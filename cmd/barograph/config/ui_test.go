@@ -13,7 +13,7 @@ func TestUI(t *testing.T) {
 	load := func(ui string) (*File, error) {
 		name := filepath.Join(dir, "barograph.yml")
 		require.NoError(t, os.WriteFile(name, []byte("barograph: {ui: {"+ui+"}}"), 0o600))
-		return CheckFile(name, nil)
+		return CheckFile(name, "", nil)
 	}
 	f, err := load("alertmanager_url: 'https://example.com/alerts/', dashboards: boards")
 	require.NoError(t, err)

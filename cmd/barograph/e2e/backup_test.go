@@ -20,8 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
-	"github.com/barograph-db/barograph/ingest/backup/bucket"
-	"github.com/barograph-db/barograph/ingest/backup/bucket/buckettest"
+	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
+	"github.com/barograph-db/barograph/ingest/feed/backup/bucket/buckettest"
 )
 
 var (

@@ -24,9 +24,9 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ingest/backup/archive"
-	"github.com/barograph-db/barograph/ingest/backup/bucket"
-	"github.com/barograph-db/barograph/ingest/backup/bucket/buckettest"
+	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
+	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
+	"github.com/barograph-db/barograph/ingest/feed/backup/bucket/buckettest"
 )
 
 // The command, a node, the leader and the S3 server are killed during backups, and then during restores. Finally an object

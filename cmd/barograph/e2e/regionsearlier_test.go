@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,38 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
-	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
-
-const (
-	// beforeRegions is the last release, which knows no regions.
-	beforeRegions = "9d4fab39"
-	// earlierRegions is the last build that can't copy samples as they are stored.
-	earlierRegions = "8c6987b9"
-)
-
-// earlier builds the program as it was at a commit.
-func earlier(t *testing.T, commit string) (path string) {
-	t.Helper()
-	testenv.Program(t, "git")
-	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
-	if err == nil {
-		err = exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run()
-	}
-	if err != nil {
-		t.Skipf("there is no git history with %s here", commit)
-	}
-	dir := t.TempDir()
-	unpack := exec.Command("sh", "-c", `git -C "$0" archive "$1" | tar -x -C "$2"`, strings.TrimSpace(string(top)), commit, dir)
-	out, err := unpack.CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	path = filepath.Join(t.TempDir(), "barograph")
-	build := exec.Command("go", "build", "-trimpath", "-o", path, "./cmd/barograph")
-	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
-	out, err = build.CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	return path
-}
 
 // ask returns the body of an answer, of which nothing was kept from earlier ones.
 func ask(t *testing.T, addr, path string) string {
@@ -77,11 +45,11 @@ func write(t *testing.T, addr, text string) {
 	require.Equal(t, http.StatusOK, resp.StatusCode, "%s", body)
 }
 
-// Regions and copies of an earlier build and of this one work together.
+// Regions and standbys of the first release that has them work together with those of this build.
 func TestRegionsOfAnEarlierBuild(t *testing.T) {
 	apart(t)
 	type end struct{ region, program, addr, backup string }
-	old := end{"shanghai", earlier(t, earlierRegions), loopback.Address(), loopback.Address()}
+	old := end{"shanghai", release02.build(t), loopback.Address(), loopback.Address()}
 	now := end{"beijing", binary, loopback.Address(), loopback.Address()}
 	dir := t.TempDir()
 	node := func(program, addr, region, config string) {
@@ -119,7 +87,7 @@ groups:
   - {alert: Waits, expr: m > 0, for: 1h}
 `
 
-// A data directory of the last release is opened with regions. Each series and alert is as before.
+// A data directory of the release before regions is opened with regions. Each series and alert is as before.
 func TestRegionsWithOldData(t *testing.T) {
 	apart(t)
 	dir, addr := t.TempDir(), loopback.Address()
@@ -131,7 +99,7 @@ func TestRegionsWithOldData(t *testing.T) {
 			"serve", "--storage.path=" + filepath.Join(dir, "data"), "--web.listen-address=" + addr, "--config.file=" + config,
 		}, args...)...)
 	}
-	p := run(earlier(t, beforeRegions))
+	p := run(release01.build(t))
 	now := time.Now()
 	var text strings.Builder
 	for i := range 3 * 24 * 60 {

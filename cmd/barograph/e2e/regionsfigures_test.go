@@ -86,7 +86,7 @@ func percentile(all []time.Duration, share float64) time.Duration {
 	return all[min(int(share*float64(len(all))), len(all)-1)]
 }
 
-// TestRegionsFigures measures three regions and the copy of one, with links of 60 ms: see docs/benchmarks.md.
+// TestRegionsFigures measures three regions and the copy of one, with links of 60 ms.
 func TestRegionsFigures(t *testing.T) {
 	apart(t)
 	names := []string{"beijing", "shanghai", "shenzhen"}

@@ -55,13 +55,12 @@ func TestReleasedData(t *testing.T) {
 	}
 }
 
-// TestReleasedCluster opens what four nodes of the last release without forwarding left when they were killed. The fourth was
+// TestReleasedCluster opens what four nodes of release 0.2.0, which has no forwarding, left when they were killed. The fourth was
 // killed first, so the others have hints for it. The cluster delivers them, switches to forwarding, and answers as before.
 func TestReleasedCluster(t *testing.T) {
 	beside(t)
 	r := planRegion(t, 4, "--storage.retention=100y", withRemoteWrite(t))
-	out, err := exec.Command("tar", "-xzf", "testdata/released-"+beforeForwarding+".tar.gz", "-C", r.dir).CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	release02.unpack(t, r.dir)
 	text, err := os.ReadFile(filepath.Join(r.dir, "answer"))
 	require.NoError(t, err)
 	path, want, _ := strings.Cut(string(text), "\n")

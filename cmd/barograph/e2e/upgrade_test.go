@@ -7,6 +7,8 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -14,15 +16,16 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 var (
 	upgradeNodes   = flag.Int("upgrade.nodes", 0, "upgrade and regroup a cluster of so many nodes; 0 skips the test")
-	upgradeProgram = flag.String("upgrade.program", "", "the program to upgrade from; by default it is built from the last release")
+	upgradeProgram = flag.String("upgrade.program", "", "the program to upgrade from; by default it is built from release 0.2.0")
 )
-
-// beforeForwarding is the last release in which every node coordinates every shard.
-const beforeForwarding = "78e2dbf1"
 
 // planZones returns a region of n nodes in three zones, and does not start them.
 func planZones(t *testing.T, n int, args ...string) *region {
@@ -52,7 +55,94 @@ func (r *region) complete() bool {
 	})
 }
 
-// A cluster of the last release is upgraded under load, one node at a time, and then regrouped. No acknowledged sample is
+// progress waits until each node of the load has had a few more writes.
+func (l *regionLoad) progress(what string) {
+	l.t.Helper()
+	target := l.acked.Load() + 2*int64(len(*l.nodes.Load()))
+	eventually(l.t, time.Minute, what+": writes go on", func() bool { return l.acked.Load() >= target })
+}
+
+// upgrade takes a node out of the load, restarts it with the program under test, and waits until it has caught up.
+func (r *region) upgrade(n *regionNode, load *regionLoad) {
+	r.t.Helper()
+	others := slices.DeleteFunc(slices.Clone(r.nodes), func(o *regionNode) bool { return o == n })
+	load.nodes.Store(&others)
+	load.progress("without " + n.name)
+	require.Zero(r.t, n.terminate())
+	load.progress(n.name + " is down")
+	r.program = binary
+	r.launch(n)
+	r.ready(n)
+	load.nodes.Store(&r.nodes)
+	eventually(r.t, time.Minute, n.name+" has caught up", r.complete)
+}
+
+// Three nodes of the last release, and their standby, are upgraded under load, one at a time. With each mix of versions the standby,
+// the backup and a destination of remote write keep up, and in the end each of them has every acknowledged sample.
+func TestRollingUpgradeFromRelease(t *testing.T) {
+	prometheus, previous := testenv.Program(t, "prometheus"), release03.build(t)
+	beside(t)
+	dir, backup := t.TempDir(), bucket.Config{URL: "file://" + t.TempDir()}
+	in := func(name string) string { return filepath.Join(dir, name) }
+	receiver, standby := &regionNode{name: "the receiver", web: loopback.Address()}, &regionNode{name: "the standby", web: loopback.Address()}
+	require.NoError(t, os.WriteFile(in("prometheus.yml"), []byte("global: {}\n"), 0o600))
+	launch(t, "http://"+receiver.web+"/-/ready", in("prometheus.log"), prometheus, "--config.file="+in("prometheus.yml"),
+		"--storage.tsdb.path="+in("prometheus"), "--web.listen-address="+receiver.web, "--web.enable-remote-write-receiver")
+
+	r := planZones(t, 3, backupRetention)
+	r.program = previous
+	r.configure(backupConfig(backup) + fmt.Sprintf("remote_write: [{url: 'http://%s/api/v1/write', queue_config: {batch_send_deadline: 1s}}]\n", receiver.web))
+	r.start()
+	follow := fmt.Sprintf("barograph: {follow: {urls: ['http://%s', 'http://%s', 'http://%s'], every: 1s}}", r.nodes[0].web, r.nodes[1].web, r.nodes[2].web)
+	require.NoError(t, os.WriteFile(in("standby.yml"), []byte(follow), 0o600))
+	startStandby := func(program string) {
+		standby.process = launch(t, "http://"+standby.web+"/-/ready", in("standby.log"), program,
+			"serve", "--storage.path="+in("standby"), "--web.listen-address="+standby.web, "--config.file="+in("standby.yml"))
+	}
+	startStandby(previous)
+	eventually(t, time.Minute, "remote write has begun", func() bool { return len(now(t, newAPI(t, receiver.web), "up")) > 0 })
+
+	load := &regionLoad{t: t, first: time.Now().UnixMilli(), pause: 100 * time.Millisecond, patient: true}
+	load.nodes.Store(&r.nodes)
+	ctx, stop := context.WithCancel(t.Context())
+	var loading sync.WaitGroup
+	defer loading.Wait()
+	defer stop()
+	loading.Go(func() { load.run(ctx) })
+	awaitReaders := func(when string) {
+		acked := float64(load.acked.Load())
+		for _, n := range []*regionNode{standby, receiver} {
+			eventually(t, 2*time.Minute, n.name+" has the acknowledged samples "+when, func() bool {
+				got, err := load.count(t.Context(), n)
+				return err == nil && got >= acked
+			})
+		}
+		r.backUp(backup)
+	}
+	load.progress("before the upgrade")
+	awaitReaders("before the upgrade")
+	for i, n := range r.nodes {
+		r.upgrade(n, load)
+		awaitReaders("after the upgrade of " + n.name)
+		if i == 1 {
+			require.Zero(t, standby.terminate())
+			startStandby(binary)
+			load.progress("after the upgrade of the standby")
+			awaitReaders("after its own upgrade")
+		}
+	}
+	stop()
+	loading.Wait()
+	awaitReaders("in the end")
+	r.holds(load, 0)
+
+	r.killAll()
+	restored := newTarget(t, 1).nodes[0]
+	mustRun(t, backup, "restore", "--from="+backup.URL, "--url=http://"+restored.web)
+	require.GreaterOrEqual(t, firstCount(t, load, restored), float64(load.acked.Load()))
+}
+
+// A cluster of release 0.2.0 is upgraded under load, one node at a time, and then regrouped. No acknowledged sample is
 // ever missing or doubled, and every node that runs answers every write and query.
 func TestUpgradeAndRegroup(t *testing.T) {
 	if *upgradeNodes == 0 {
@@ -60,7 +150,7 @@ func TestUpgradeAndRegroup(t *testing.T) {
 	}
 	r := planZones(t, *upgradeNodes)
 	if r.program = *upgradeProgram; r.program == "" {
-		r.program = earlier(t, beforeForwarding)
+		r.program = release02.build(t)
 	}
 	r.start()
 	eventually(t, time.Minute, "the cluster is complete", r.complete)
@@ -74,23 +164,10 @@ func TestUpgradeAndRegroup(t *testing.T) {
 	loading.Go(func() { load.run(ctx) })
 	answers := 0
 	loading.Go(func() { answers = load.ask(ctx) })
-	progress := func(what string) {
-		from := load.acked.Load()
-		eventually(t, time.Minute, what+": writes go on", func() bool { return load.acked.Load() >= from+2*int64(len(r.nodes)) })
-	}
 
-	r.program = binary
 	for _, n := range r.nodes {
 		require.False(t, slices.ContainsFunc(r.nodes, r.forwards), "no node forwards before all are upgraded")
-		others := slices.DeleteFunc(slices.Clone(r.nodes), func(o *regionNode) bool { return o == n })
-		load.nodes.Store(&others)
-		progress("without " + n.name)
-		require.Zero(t, n.terminate())
-		progress(n.name + " is down")
-		r.launch(n)
-		r.ready(n)
-		load.nodes.Store(&r.nodes)
-		eventually(t, time.Minute, n.name+" has caught up", r.complete)
+		r.upgrade(n, load)
 	}
 	for _, n := range r.nodes {
 		eventually(t, time.Minute, n.name+" forwards", func() bool { return r.forwards(n) })
@@ -99,9 +176,9 @@ func TestUpgradeAndRegroup(t *testing.T) {
 	t.Logf("%s", r.command(r.nodes[0], "regroup"))
 
 	r.command(r.nodes[0], "regroup", "--start")
-	progress("regrouping")
+	load.progress("regrouping")
 	r.command(r.nodes[1], "regroup", "--pause")
-	progress("paused")
+	load.progress("paused")
 	r.command(r.nodes[2], "regroup", "--start")
 	eventually(t, 20*time.Minute, "the cluster is regrouped", func() bool {
 		s, err := r.status(r.nodes[0])
@@ -110,7 +187,7 @@ func TestUpgradeAndRegroup(t *testing.T) {
 	for _, n := range r.nodes {
 		eventually(t, time.Minute, n.name+" has two peers left", func() bool { return strings.Count(r.metrics(n), "\nbarograph_stream_up{") == 2 })
 	}
-	progress("regrouped")
+	load.progress("regrouped")
 	stop()
 	loading.Wait()
 	eventually(t, time.Minute, "the cluster is complete", r.complete)

@@ -102,9 +102,5 @@ func (n *Node) scopesSupported() bool {
 		return true
 	}
 	c := n.cluster()
-	if c == nil {
-		return false
-	}
-	p := c.Placement()
-	return p != nil && p.Forwarding
+	return c != nil && c.AllSupport(release030Protocol)
 }

@@ -5,13 +5,10 @@ import (
 	"errors"
 	"net/http"
 	"os"
-	"time"
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/ingest/backup"
-	"github.com/barograph-db/barograph/ingest/follow"
-	"github.com/barograph-db/barograph/ingest/follow/source"
+	"github.com/barograph-db/barograph/ingest/feed/backup"
 )
 
 var errStandbyBackup = errors.New("this cluster is a standby, which writes no backups until it is promoted")
@@ -24,8 +21,8 @@ func (s *stack) openBackup(*scope) error {
 	}
 	opts := backup.Options{
 		Peers: s.peers, State: s.states.backup, ClusterID: s.clusterID, Name: s.cfg.Name, Region: s.cfg.Cluster.Region,
-		Changes: s.source, Store: source.Store{Read: s.engine.Raw, Active: s.db.Active}, Deletions: s.states.deletions, Catalog: s.readCatalog,
-		Retention: follow.Retention{Samples: time.Duration(s.options.Retention.Time), Longest: s.options.Retention.Longest()},
+		Changes: s.changes, Store: s.feedStore(), Catalog: s.readCatalog,
+		Retention: s.feedRetention(),
 		KeptFrom:  s.db.KeptFrom, Slowdown: s.admission.Slowdown, Logger: s.logger, Registerer: s.registry,
 	}
 	if s.member != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
-	"github.com/barograph-db/barograph/ingest/follow"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
 )
 
@@ -84,7 +84,7 @@ barograph:
 		n.root().ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, "/api/v1/query?query=up", nil))
 		return w.Code == http.StatusOK
 	})
-	follow.New(follow.Options{State: follow.NewState(), Registerer: reg}) // Only copies have its metrics.
+	standby.New(standby.Options{State: standby.NewState(), Registerer: reg}) // Only copies have its metrics.
 	gathered, err := reg.Gather()
 	require.NoError(t, err)
 	cancel()

@@ -19,9 +19,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
-	"github.com/barograph-db/barograph/ingest/follow"
-	"github.com/barograph-db/barograph/ingest/follow/source"
-	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/feed/standby/source"
+	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
 	"github.com/barograph-db/barograph/storage/storagetest"
 )
 
@@ -99,7 +100,7 @@ func (s *scraped) post(path string, bodies ...[]byte) (took time.Duration, answe
 func BenchmarkFollowed(b *testing.B) {
 	const before = 20 // minutes
 	s := newScraped(b, time.Now().Add(-2*time.Hour))
-	var mark follow.Cursor
+	var mark standby.Cursor
 	records := uint64(0)
 	followed := func() (took time.Duration, size int) {
 		changes, answer := s.post(source.Path, (&wire.Request{Cursor: mark.Stamp}).Append(nil))
@@ -107,7 +108,7 @@ func BenchmarkFollowed(b *testing.B) {
 		require.NoError(b, err)
 		event, err := r.Next()
 		require.NoError(b, err)
-		mark = mark.Learn(event.Changes, s.at, follow.Retention{Samples: 2 * time.Hour, Longest: 2 * time.Hour})
+		mark = mark.Learn(event.Changes, s.at, feed.Retention{Samples: 2 * time.Hour, Longest: 2 * time.Hour})
 		q := wire.Request{Session: 1, Records: records, MaxBytes: math.MaxInt64, TimeRanges: mark.Newest()}
 		samples, sent := s.post(source.Path, q.Append(nil))
 		for r, _, err = wire.NewReader(bytes.NewReader(sent)); !errors.Is(err, io.EOF); event, err = r.Next() {

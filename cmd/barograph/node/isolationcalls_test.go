@@ -104,6 +104,7 @@ func (m *isolation) parametersOf(r access.Route) (all []url.Values) {
 	switch r.Pattern {
 	case "GET /api/v1/rules", "GET /api/v1/alerts":
 		add(everything, "sent_labels", "true")
+		add(everything, "check_selectors", "true")
 	case "GET /api/v1/pushed_groups":
 		add(everything, "search", "rival")
 	case "GET /api/v1/pushed_groups/series":

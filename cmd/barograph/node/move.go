@@ -21,7 +21,7 @@ func (r *member) newMover(engine *querier.Engine) (err error) {
 		Self: c.Self(), Placement: c.Placement, Changed: c.Changed, Fenced: c.Fenced, Gaps: r.ownGaps, Filled: c.Filled,
 		Copy: func(ctx context.Context, s move.TimeRange, take move.Take) error {
 			return r.deleter.Fetch(placement.NodeID{}, func() error {
-				set, err := engine.Copy(ctx, s.Shards, s.Mint, s.Maxt)
+				set, err := engine.Shards().Copy(ctx, s.Shards, s.Mint, s.Maxt)
 				if err != nil {
 					return err
 				}

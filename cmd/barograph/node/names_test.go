@@ -20,7 +20,8 @@ import (
 // rareFiles are in the data directory only in situations that other tests create. If TestMain reports a file that the golden
 // list lacks, add it here.
 var rareFiles = []string{
-	"build/Nd-N-N-N.sst", "build/Nh-N-N-N.sst", "build/Nm-N-N-N.sst", "had-users", "had-users.new", "role.json", "role.json.new", "snapshots", "store/snapshot",
+	"build/Nd-N-N-N.sst", "build/Nh-N-N-N.sst", "build/Nm-N-N-N.sst", "had-users", "had-users.new", "new-data", "new-data.new",
+	"role.json", "role.json.new", "snapshots", "store/snapshot",
 	"snapshots/TIME-RANDOM/catalog", "snapshots/TIME-RANDOM/catalog.new", "snapshots/TIME-RANDOM/snapshot.json", "snapshots/TIME-RANDOM/snapshot.json.new",
 }
 

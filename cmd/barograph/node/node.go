@@ -24,7 +24,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest/admission"
 	"github.com/barograph-db/barograph/ingest/dedup"
-	"github.com/barograph-db/barograph/ingest/follow"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/ingest/scrape"
 	"github.com/barograph-db/barograph/querier/api"
@@ -43,9 +43,9 @@ type Node struct {
 	metrics   *metrics
 	memory    config.Memory
 	discovery *discover.Metrics
-	follows   bool        // The configuration has barograph.follow, so the node belongs to a standby unless that was promoted.
-	role      follow.Role // if it follows
-	isStandby bool        // The node belongs to a standby that has not been promoted.
+	follows   bool         // The configuration has barograph.follow, so the node belongs to a standby unless that was promoted.
+	role      standby.Role // if it follows
+	isStandby bool         // The node belongs to a standby that has not been promoted.
 	limits    *limit.Limiter
 	admission *admission.Gate
 	trust     *trust.Store // nil on a standalone node
@@ -60,8 +60,9 @@ type Node struct {
 	logs
 
 	// What a reload changes.
-	reload     sync.Mutex // one at a time
-	hadUsers   bool       // see usersFile; guarded by reload
+	reload     sync.Mutex    // one at a time
+	hadUsers   bool          // see usersFile; guarded by reload
+	requested  atomic.Uint64 // reloads that were not automatic
 	collector  collector
 	file       atomic.Pointer[config.File]
 	loaded     atomic.Pointer[time.Time]
@@ -71,7 +72,7 @@ type Node struct {
 	pairs      atomic.Pointer[dedup.Elections] // nil without HA deduplication, and before the storage is open
 	membership atomic.Pointer[member]          // nil on a standalone node, and before the storage is open
 	scraper    atomic.Pointer[scrape.Scraper]  // nil before the storage is open
-	standby    atomic.Pointer[follow.State]    // nil without barograph.follow, and before the storage is open
+	standby    atomic.Pointer[standby.State]   // nil without barograph.follow, and before the storage is open
 
 	handler     atomic.Pointer[mux]
 	corruptions atomic.Int64
@@ -120,8 +121,9 @@ func newNode(cfg Config, all registry) (*Node, error) {
 		return nil, err
 	}
 	n.options, n.follows = cfg.Override(file.Barograph), file.Follow() != nil
+	n.options.Retention = cfg.Retention(file, n.markedNew())
 	if n.follows {
-		if n.role, err = follow.ReadRole(n.cfg.disk, n.rolePath()); err != nil {
+		if n.role, err = standby.ReadRole(n.cfg.disk, n.rolePath()); err != nil {
 			return nil, err
 		}
 		n.isStandby = n.role.Promoted == 0
@@ -150,7 +152,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	n.external = n.externalURL()
 	n.logs = n.newLogs()
 	n.monitor = problems.NewMonitor(problems.Options{
-		Flags: &n.cfg.Flags, FS: cfg.disk, Registry: reg, ExternalURL: n.external.String(), Retention: n.options.Retention.Times(), Memory: n.memory,
+		Flags: &n.cfg.Flags, FS: cfg.disk, Registry: reg, ExternalURL: n.external.String(), Retention: n.options.Retention, Memory: n.memory,
 		Started: n.started, File: n.file.Load, Standby: n.standbyStatus, TargetFileErrors: discovery.FileErrors, CheckAlertmanagers: notifier.Check, Logger: n.logger,
 	})
 	n.monitor.WatchQueryLog(n.queryLog.Err)
@@ -201,6 +203,9 @@ func (n *Node) Run(ctx context.Context) error {
 	serving.Go(func() { n.collector.run(adapting) })
 	serving.Go(func() { n.monitor.Run(adapting) })
 	serving.Go(func() { n.guard.Run(adapting) })
+	if n.cfg.AutoReload && !n.locked {
+		serving.Go(func() { n.autoReload(adapting) })
+	}
 	if n.trust != nil {
 		serving.Go(func() { n.trust.Run(adapting) })
 	}

@@ -355,7 +355,7 @@ func TestFlagsOverFile(t *testing.T) {
 	cfg.Query.MaxSamples = 7
 	n, err := newNode(cfg, prometheus.NewRegistry())
 	require.NoError(t, err)
-	require.Equal(t, "5d or 1GiB", n.retention())
+	require.Equal(t, "5d or 1GiB", n.options.Retention.String())
 	require.Equal(t, config.Query{Timeout: config.Duration(time.Minute), MaxSamples: 7}, n.options.Query)
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

@@ -619,6 +619,7 @@ paths:
       - $ref: '#/components/parameters/owner'
       - $ref: '#/components/parameters/sentLabels'
       - {name: exclude_alerts, in: query, schema: {$ref: '#/components/schemas/Boolean'}}
+      - {name: check_selectors, in: query, description: Adds a `warning` to the rules that select nothing., schema: {$ref: '#/components/schemas/Boolean'}}
       - {name: group_limit, in: query, description: Maximum number of groups., schema: {type: integer, minimum: 1}}
       - {name: group_next_token, in: query, description: '`groupNextToken` of the previous response.', schema: {type: string}}
       responses:
@@ -1388,7 +1389,7 @@ paths:
     get:
       tags: [status]
       operationId: dashboards
-      summary: Lists the dashboards of the web interface.
+      summary: Lists the dashboards of the web UI.
       responses:
         '200':
           description: 'The dashboards, and the files that could not be read.'
@@ -1735,7 +1736,7 @@ paths:
       summary: 'Makes a browser ask for a password, even if there is an anonymous user.'
       responses:
         '303':
-          description: 'The caller has valid credentials or needs none, and is sent to the web page.'
+          description: 'The caller has valid credentials or needs none, and is sent to the web UI.'
           headers:
             Location: {schema: {type: string}}
         default: {$ref: '#/components/responses/TextError'}
@@ -2546,6 +2547,7 @@ components:
             offset: {type: number, description: Seconds that it is ahead of the clock of the node that answers.}
             wrong: {type: boolean, description: Most nodes agree on another time.}
         secondsLeft: {type: integer, description: About how long it takes until the shards that move to it are copied.}
+        externalLabels: {type: string, description: "The node's external labels, possibly shortened."}
         retention: {type: string, description: "How long the node keeps samples, and windows of old ones: 30d,5m:1y."}
         repair:
           type: object

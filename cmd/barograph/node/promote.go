@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/ingest/follow"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
 )
 
 // ErrRestart is returned by Run if the node must be started again, with the same Config: its cluster was a standby
 // and has been promoted, or the other way round. Nearly all parts of a node depend on that. It is also returned by a node that
-// was waiting for its configuration file.
+// was waiting for its configuration file, or has learned that it needs another retention.
 var ErrRestart = errors.New("the node has to be started again")
 
 const (
@@ -58,7 +58,7 @@ func (s *stack) roleRoutes() []route {
 				return cluster.Refusal(errNotFollowing)
 			}
 			err := change(ctx)
-			if errors.Is(err, follow.ErrEmpty) {
+			if errors.Is(err, standby.ErrEmpty) {
 				return cluster.Refusal(err)
 			}
 			return err

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/audit"
+	"github.com/barograph-db/barograph/cmd/barograph/autoreload"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 )
@@ -17,19 +19,54 @@ import (
 // Reload is the node's response to SIGHUP. It reads the configuration file, certificates and keys again, and applies them. If
 // any has an error, nothing changes, and Reload returns the error.
 func (n *Node) Reload() error {
-	changed, err := n.reloadFiles()
+	changed, err := n.reloadFiles(requested)
 	n.audit.Signal(audit.Reload, "SIGHUP", changed, err)
 	return err
 }
 
+// A reloadKind says why the configuration is reloaded.
+type reloadKind int
+
+const (
+	requested reloadKind = iota
+	automatic
+	// retried is an automatic reload of files that have failed to load, which has been logged.
+	retried
+)
+
+// autoReload reloads the configuration whenever its files change, until ctx ends.
+func (n *Node) autoReload(ctx context.Context) {
+	autoreload.Run(ctx, autoreload.Options{
+		Interval: time.Duration(n.cfg.AutoReloadInterval), Requested: n.requested.Load,
+		Patterns: func() []string { return append(n.file.Load().Watched(), n.cfg.Cluster.Files()...) },
+		Reload: func(again bool) bool {
+			kind := automatic
+			if again {
+				kind = retried
+			}
+			changed, err := n.reloadFiles(kind)
+			if err == nil || !again {
+				n.audit.Signal(audit.Reload, "auto-reload", changed, err)
+			}
+			return err == nil
+		},
+	})
+}
+
 // reloadFiles is Reload without the audit record, which a request gets from its route. It returns the users whose rights have
 // changed.
-func (n *Node) reloadFiles() (changed []string, err error) {
+func (n *Node) reloadFiles(kind reloadKind) (changed []string, err error) {
 	n.reload.Lock()
 	defer n.reload.Unlock()
+	if kind == requested {
+		defer n.requested.Add(1)
+	}
 	f, alerting, err := n.loadFile()
 	if err == nil {
 		err = n.file.Load().CheckSuccessor(f, n.hadUsers)
+	}
+	if err == nil && kind != requested {
+		err = n.file.Load().CheckUnattended(f)
 	}
 	if err == nil {
 		err = n.reloadTrust()
@@ -37,7 +74,9 @@ func (n *Node) reloadFiles() (changed []string, err error) {
 	if err != nil {
 		n.metrics.reloadSuccessful.Set(0)
 		n.monitor.SetReloadError(err)
-		n.logger.Error("Could not reload the configuration; the previous one stays in force", "err", err)
+		if kind != retried {
+			n.logger.Error("Could not reload the configuration; the previous one stays in force", "err", err)
+		}
 		return nil, fmt.Errorf("reload configuration: %w", err)
 	}
 	if fixed := config.RestartRequired(n.file.Load(), f); len(fixed) > 0 {
@@ -98,7 +137,7 @@ func (n *Node) lifecycle(h http.HandlerFunc) http.Handler {
 }
 
 func (n *Node) serveReload(w http.ResponseWriter, r *http.Request) {
-	changed, err := n.reloadFiles()
+	changed, err := n.reloadFiles(requested)
 	audit.NameChangedUsers(r.Context(), changed)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)

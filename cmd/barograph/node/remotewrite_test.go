@@ -162,7 +162,7 @@ func TestRemoteWriteIsOffAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
 	s := newSink(t)
 	cfg := testConfig(t, "barograph: {"+quiet+"}")
-	cfg.protocol = freshProtocol - 1
+	cfg.protocol = release030Protocol - 1
 	require.NoError(t, start(t, cfg).stop())
 	require.NoError(t, os.WriteFile(cfg.ConfigFile, []byte(s.config("")), 0o600))
 	cfg.protocol = 0

@@ -122,7 +122,7 @@ func (r *member) reporters() (ids []placement.NodeID) {
 // fetch copies samples that this node lacks from another node.
 func (r *member) fetch(ctx context.Context, from placement.NodeID, s repair.TimeRange, take repair.Take) (samples int64, err error) {
 	err = r.deleter.Fetch(from, func() error {
-		set, err := r.engine.CopyFrom(ctx, plan.Node{ID: from}, s.Shards, s.Mint, s.Maxt)
+		set, err := r.engine.Shards().CopyFrom(ctx, plan.Node{ID: from}, s.Shards, s.Mint, s.Maxt)
 		if err != nil {
 			return err
 		}

@@ -79,11 +79,13 @@ func (s *stack) awaitsSamples(at int64) bool {
 // rulesProtocol is the first version of the protocol whose nodes can read ledger.OutagesVersion.
 const rulesProtocol = 3
 
-// ledgerVersion returns the newest version of the ledger that all nodes can read. Once the placement has Forwarding, all nodes
-// know owners, and older ones cannot join.
+// release030Protocol is the version of the protocol of release 0.3.0, whose nodes know scopes, owners of rules and marked hints.
+const release030Protocol = placement.ForwardingProtocol
+
+// ledgerVersion returns the newest version of the ledger that all nodes can read.
 func ledgerVersion(c peers.Peers) int {
-	switch p := c.Placement(); {
-	case p != nil && p.Forwarding:
+	switch {
+	case c.AllSupport(release030Protocol):
 		return ledger.OwnersVersion
 	case c.AllSupport(rulesProtocol):
 		return ledger.OutagesVersion

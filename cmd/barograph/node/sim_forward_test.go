@@ -241,9 +241,13 @@ func (m *simulation) silentNode() {
 	m.mustWriteAll(others[0])
 	m.net.Partition(names([]*simNode{x}), names(peers))
 	time.Sleep(2 * time.Second)
-	// The peers have noticed by now. Gossip picks its receivers at random, so a node may only get their report with the next full exchange.
+	// The peers have noticed by now. Gossip picks its receivers at random, so a node may only get their report with the next full
+	// exchange. The same holds for the end of the reports from when the cluster started.
 	m.eventually(time.Minute, func() bool {
-		return !slices.ContainsFunc(others, func(n *simNode) bool { return !slices.Contains(n.member().watched().Silent(), x.id().String()) })
+		return !slices.ContainsFunc(others, func(n *simNode) bool {
+			return !slices.Contains(n.member().watched().Silent(), x.id().String()) ||
+				slices.ContainsFunc(others, func(healthy *simNode) bool { return n.member().lacking.Silent(healthy.id()) })
+		})
 	})
 	frames := m.metric(x, "barograph_router_frames_total{target=\"local\"}")
 	for _, n := range others {

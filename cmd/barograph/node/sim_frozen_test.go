@@ -29,9 +29,8 @@ func TestFrozenNode(t *testing.T) {
 func (m *simulation) freezeOne() {
 	m.busy(10 * time.Second)
 	time.Sleep(2 * seenAfter)
-	frozen := m.nodes[4]
 	slowest := map[string]time.Duration{}
-	for range 3 {
+	for _, frozen := range m.nodes[1:] { // The first node needs only some of them for a query.
 		m.pause(frozen)
 		for end := time.Now().Add(6 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
 			for _, q := range []string{"count(sim)", "sim", "sum by (i) (rate(sim[1m]))"} {

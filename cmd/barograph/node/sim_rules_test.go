@@ -53,6 +53,8 @@ const (
 	simArrives = 8 * time.Second
 	// caughtUpTime is how long rules may take until they are on time again.
 	caughtUpTime = 2 * time.Minute
+	// backlogTime is how long rules may wait for a backlog once the cluster is at rest.
+	backlogTime = 4 * time.Minute
 )
 
 // simAlertmanager hears of alerts. No fault cuts it off, but the nodes may be late.
@@ -150,6 +152,7 @@ func (a *simAlertmanager) close() {
 func (m *simulation) verifyRules(a *simAlertmanager) {
 	var times []int64
 	var evaluate []string
+	m.awaitBacklog()
 	for _, n := range m.nodes {
 		times = m.ruledTimes(n)
 		if w := n.running().do(context.Background(), http.MethodGet, "/metrics", nil); strings.Contains(w.Body.String(), "\nbarograph_rule_group_iterations_total{") {
@@ -176,6 +179,17 @@ func (m *simulation) verifyRules(a *simAlertmanager) {
 	m.verifyTold(times, heard)
 }
 
+// awaitBacklog waits until the rules no longer expect senders to catch up after an outage, which takes some minutes even if they have.
+func (m *simulation) awaitBacklog() {
+	for end := time.Now().Add(backlogTime); time.Now().Before(end); time.Sleep(time.Second) {
+		view, _ := m.nodes[0].running().node.ruling.Load().ledger.View()
+		if o := view.Waiting(); o == nil || o.Resumed == 0 {
+			return
+		}
+	}
+	m.fail("rules still wait for a backlog after %s", backlogTime)
+}
+
 // blind are the times in which alerts may be others than rules alone say: of each outage, and the waves that it touches.
 func (m *simulation) blind(at int64) bool {
 	for _, n := range m.nodes {
@@ -184,6 +198,9 @@ func (m *simulation) blind(at int64) bool {
 			from, to := o.Begin-simArrives.Milliseconds()-simRuleInterval, o.End+simRuleInterval
 			if o.End-o.Begin > time.Minute.Milliseconds() { // Alerts are held.
 				to += (5 * time.Minute).Milliseconds()
+			}
+			if o.Resumed != 0 { // No alert resolves while senders may be behind. The tests of backlogs check that time.
+				to = max(to, o.Over+simRuleInterval)
 			}
 			if at >= from-from%waveLength && at < to-to%waveLength+waveLength {
 				return true
@@ -201,7 +218,16 @@ func (m *simulation) alwaysSince(times []int64) int64 {
 	if len(view.Outages) == 0 {
 		return times[0]
 	}
-	return activeSince(times, m.ruled(n, `ALERTS_FOR_STATE{alertname="Always"}`), view.Outages)
+	active := m.ruled(n, `ALERTS_FOR_STATE{alertname="Always"}`)
+	since := activeSince(times, active, view.Outages)
+	for _, o := range view.Outages {
+		// The recording rule that the alert reads waits for a backlog, so the alert may begin at any time until that is over.
+		if o.Resumed != 0 && since > o.Begin && len(active) > 0 {
+			began := int64(active[slices.Max(slices.Collect(maps.Keys(active)))])*1000 + since%1000
+			return min(max(began, since), max(since, o.Over+simRuleInterval))
+		}
+	}
+	return since
 }
 
 // activeSince is alwaysSince, given the samples of ALERTS_FOR_STATE. An evaluation writes its samples before it is committed, so

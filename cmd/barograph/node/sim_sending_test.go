@@ -93,7 +93,7 @@ func TestRemoteWriteDefaultOutlivesNodes(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			require.Contains(t, m.call(http.MethodGet, "/api/v1/status/remote_write", ""), `"state":"`+want+`"`)
 		}
-		replace(freshProtocol-1, "disabled")
+		replace(release030Protocol-1, "disabled")
 		replace(0, "sending")
 	})
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/ingest/catalog"
-	"github.com/barograph-db/barograph/ingest/follow/source"
-	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/ingest/feed/standby/source"
+	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )

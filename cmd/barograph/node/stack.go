@@ -14,10 +14,12 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest"
-	"github.com/barograph-db/barograph/ingest/backup"
 	"github.com/barograph-db/barograph/ingest/catalog"
-	"github.com/barograph-db/barograph/ingest/follow"
-	"github.com/barograph-db/barograph/ingest/follow/source"
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/ingest/feed/backup"
+	"github.com/barograph-db/barograph/ingest/feed/sender"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/feed/standby/source"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/push/groups"
@@ -50,11 +52,13 @@ type stack struct {
 	engine      *querier.Engine
 	allTargets  api.Targets
 	regions     *regions.Regions
-	replication *follow.Cluster
-	source      *source.Source // reports changes to standbys and backups; nil on a standby
+	replication *standby.Cluster
+	changes     *feed.Reporter // nil on a standby
+	source      *source.Source // serves the changes to standbys; nil on a standby
 	catalogs    *catalog.Cluster
 	backup      *backup.Backup // nil on a standby
-	remoteWrite remoteWrite
+	sender      *sender.Sender // nil on a standby
+	remoteWrite *sender.Manager
 	erase       eraser // deletes samples on all nodes
 
 	routes     []route
@@ -83,6 +87,7 @@ func (s *stack) components() []component {
 		{name: "web UI", start: s.openUI},
 
 		{name: "cluster", start: s.join},
+		{name: "retention", start: s.confirmRetention},
 		{name: "background work", start: s.runBackground},
 		// The server runs from the first moment. It stops after the last write, and before anything that requests use.
 		{name: "HTTP server", start: s.shutDownServerOnStop},
@@ -148,7 +153,7 @@ func (n *Node) storageOptions() storage.Options {
 
 // openPeers restores the replicated states. It starts nothing.
 func (s *stack) openPeers(c *scope) error {
-	id, created, err := cluster.Identity(s.cfg.disk, s.cfg.Storage.Path, s.startsFresh())
+	id, created, err := cluster.Identity(s.cfg.disk, s.cfg.Storage.Path, s.origin())
 	if err != nil {
 		return err
 	}
@@ -169,16 +174,16 @@ func (s *stack) openPeers(c *scope) error {
 	return s.db.ForgetRestored() // In a cluster, repair has been scheduled for what a snapshot lacks.
 }
 
-// freshProtocol is the protocol version of the first release that marks new data directories; see cluster.CreatedFresh.
-const freshProtocol = 7
-
-// startsFresh reports whether the storage is empty and does not come from a snapshot.
-func (s *stack) startsFresh() bool {
-	if s.cfg.protocol != 0 && s.cfg.protocol < freshProtocol { // The node acts as one of an earlier release.
-		return false
-	}
+// origin returns the origin that a new ID of this node gets.
+func (s *stack) origin() cluster.Origin {
 	restored, err := s.db.Restored()
-	return err == nil && restored.IsZero() && !hasSamples(s.db)
+	switch protocol := s.cfg.protocol; { // If it is set, the node acts as one of an earlier release.
+	case err != nil, !restored.IsZero(), hasSamples(s.db), protocol != 0 && protocol < release030Protocol:
+		return cluster.Inherited
+	case protocol == release030Protocol:
+		return cluster.Release030
+	}
+	return cluster.Release040
 }
 
 func hasSamples(db *storage.DB) bool { return db.Active() > 0 || len(db.Stats(0).Parts) > 0 }

@@ -14,30 +14,29 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
-	"github.com/barograph-db/barograph/ingest/follow"
-	"github.com/barograph-db/barograph/ingest/follow/source"
-	"github.com/barograph-db/barograph/ingest/follow/wire"
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/feed/standby/source"
+	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage"
-	stamps "github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
 // openReplication builds both sides of the replication to a standby, and the routes that change the cluster's role.
 func (s *stack) openReplication(*scope) error {
-	var local follow.Importer
+	var local standby.Importer
 	if s.isStandby {
 		local = func(ctx context.Context, set *wire.Stored, sel series.Selector) error {
 			_, err := s.db.Mend(ctx, set, sel)
 			return err
 		}
 	}
-	s.replication = follow.NewCluster(s.peers, s.states.standby, local)
+	s.replication = standby.NewCluster(s.peers, s.states.standby, local)
 	s.routes = append(append(s.routes, s.replicationRoute()), s.roleRoutes()...)
 	if s.follows {
 		s.standby.Store(s.states.standby)
@@ -55,15 +54,13 @@ func (s *stack) replicationRoute() route {
 		})}
 	}
 	engine := s.engine
-	s.source = source.New(source.Options{
-		Region: s.cfg.RegionName(),
-		Changed: func(ctx context.Context, before map[placement.NodeID]stamps.Stamp) (source.Changed, error) {
-			c, err := engine.ChangedSince(ctx, before)
-			return source.Changed(c), err
-		},
-		Store: source.Store{Read: engine.Raw, Active: s.db.Active}, Poller: s.newPoller,
-		Metadata: engine.Metadata, Deletions: func() *source.Deletions { return s.states.deletions },
+	s.changes = &feed.Reporter{
+		Changed: engine.Shards().ChangedSince, Deletions: s.states.deletions, Logger: s.logger,
 		First: func(ctx context.Context) int64 { return firstSample(ctx, engine, s.options.Retention.Longest()) },
+	}
+	s.source = source.New(source.Options{
+		Region: s.cfg.RegionName(), Reporter: s.changes, Metadata: engine.Metadata,
+		Store: s.feedStore(), Poller: s.newPoller,
 		Exemplars: func(ctx context.Context, mint, maxt int64) ([]frame.ExemplarSeries, error) {
 			return engine.Exemplars(ctx, mint, maxt, []*labels.Matcher{})
 		},
@@ -79,11 +76,11 @@ type poller struct {
 	engine *querier.Engine
 }
 
-func (s *stack) newPoller() source.Poller { return &poller{s.db.NewPoller(), s.engine} }
+func (s *stack) newPoller() feed.Poller { return &poller{s.db.NewPoller(), s.engine} }
 
-// Poll implements source.Poller.
-func (p *poller) Poll(shards *series.ShardSet, mint, maxt int64, known func(series.Ref) bool, visit source.Visit) (*series.ShardSet, error) {
-	own := p.engine.Own(shards, mint, maxt)
+// Poll implements feed.Poller.
+func (p *poller) Poll(shards *series.ShardSet, mint, maxt int64, known func(series.Ref) bool, visit feed.Visit) (*series.ShardSet, error) {
+	own := p.engine.Shards().Local(shards, mint, maxt)
 	if own == nil {
 		return nil, nil
 	}
@@ -95,18 +92,18 @@ func (p *poller) Poll(shards *series.ShardSet, mint, maxt int64, known func(seri
 
 // runStandby replicates the region.
 func (s *stack) runStandby(c *scope) error {
-	opts := follow.Options{
-		Region: s.cfg.RegionName(), Appender: s.appender, Delete: func(ctx context.Context, d *wire.Deletion) error { return s.erase(ctx, d.Mint, d.Maxt, d.Matchers...) },
-		Store: source.Store{Read: s.engine.Raw, Active: s.db.Active}, Logger: s.logger, Registerer: s.registry,
+	opts := standby.Options{
+		Region: s.cfg.RegionName(), Appender: s.appender, Delete: func(ctx context.Context, d *feed.Deletion) error { return s.erase(ctx, d.Mint, d.Maxt, d.Matchers...) },
+		Store: s.feedStore(), Logger: s.logger, Registerer: s.registry,
 		ClusterID: s.clusterID(), Name: cmp.Or(s.cfg.Cluster.Name, s.cfg.Name), Groups: s.knownGroups, Mirror: s.mirrorGroups,
-		Retention:   follow.Retention{Samples: time.Duration(s.options.Retention.Time), Longest: s.options.Retention.Longest()},
+		Retention:   s.feedRetention(),
 		RegexLimits: s.engine.RegexLimits(),
 	}
 	s.replication.Configure(&opts)
-	f := follow.New(opts)
+	f := standby.New(opts)
 	s.watchConfig(func(file *config.File) {
 		if c := file.Follow(); c != nil { // Otherwise the node is a standby until its restart.
-			f.Set(follow.Settings{
+			f.Set(standby.Settings{
 				URLs: c.URLs, Client: s.regionClient(c.HTTPClient, "barograph.follow"), Every: c.Interval(), Rate: c.BytesPerSecond(),
 			})
 		}
@@ -125,7 +122,7 @@ func (n *Node) standbyStatus() *cluster.StandbyStatus {
 	if !n.isStandby {
 		return &cluster.StandbyStatus{Region: n.cfg.RegionName(), Promoted: time.UnixMilli(n.role.Promoted).UTC()}
 	}
-	s := &cluster.StandbyStatus{Region: n.cfg.RegionName(), BacklogSeconds: int64(m.Lacks().Seconds())}
+	s := &cluster.StandbyStatus{Region: n.cfg.RegionName(), BacklogSeconds: int64(m.BacklogLength().Seconds())}
 	if c := n.file.Load().Follow(); c != nil {
 		for _, text := range c.URLs {
 			if u, err := url.Parse(text); err == nil {
@@ -166,7 +163,7 @@ func (s *stack) deleteSeries(ctx context.Context, mint, maxt int64, ms ...*label
 	if err := s.erase(ctx, mint, maxt, ms...); err != nil {
 		return err
 	}
-	return s.replication.RecordDeletion(ctx, began, wire.Deletion{Span: series.Span{Mint: mint, Maxt: maxt}, Matchers: ms})
+	return s.replication.RecordDeletion(ctx, began, feed.Deletion{Span: series.Span{Mint: mint, Maxt: maxt}, Matchers: ms})
 }
 
 // firstSample returns a time before which there are no samples, to the day.
@@ -188,4 +185,13 @@ func firstSample(ctx context.Context, e *querier.Engine, longest time.Duration) 
 		return math.MinInt64 // All times may have samples.
 	}
 	return now.Add(-time.Duration(days) * day).UnixMilli()
+}
+
+// feedStore is what the readers of the change feed read.
+func (s *stack) feedStore() feed.Store {
+	return feed.Store{Read: s.engine.Shards().Read, Active: s.db.Active}
+}
+
+func (s *stack) feedRetention() feed.Retention {
+	return feed.Retention{Samples: time.Duration(s.options.Retention.Time), Longest: s.options.Retention.Longest()}
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/ingest/backup"
-	"github.com/barograph-db/barograph/ingest/follow"
-	"github.com/barograph-db/barograph/ingest/follow/source"
-	"github.com/barograph-db/barograph/ingest/sender"
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/ingest/feed/backup"
+	"github.com/barograph-db/barograph/ingest/feed/sender"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/ledger"
 )
@@ -21,22 +21,22 @@ import (
 // states are the replicated states that a standalone node has, too. Those of member exist only in a cluster.
 type states struct {
 	rules     *ledger.State
-	standby   *follow.State     // how far this cluster has replicated its region
-	deletions *source.Deletions // for the standbys and backups of this cluster
-	backup    *follow.State     // how far this cluster is backed up
+	standby   *standby.State  // how far this cluster has replicated its region
+	deletions *feed.Deletions // for the standbys and backups of this cluster
+	backup    *backup.State   // how far this cluster is backed up
 	// remoteWrite has what is still to be sent to each destination.
-	remoteWrite *follow.State
+	remoteWrite *sender.Progress
 }
 
 func newStates() states {
 	return states{
-		rules: ledger.New(), standby: follow.NewState(), deletions: &source.Deletions{}, backup: follow.NewState(), remoteWrite: follow.NewState(),
+		rules: ledger.New(), standby: standby.NewState(), deletions: &feed.Deletions{}, backup: backup.NewState(), remoteWrite: sender.NewProgress(),
 	}
 }
 
 func (s states) byName() map[string]consensus.State {
 	return map[string]consensus.State{
-		ledger.Name: s.rules, follow.StateName: s.standby, source.DeletionsName: s.deletions, backup.StateName: s.backup,
+		ledger.Name: s.rules, standby.StateName: s.standby, feed.DeletionsName: s.deletions, backup.StateName: s.backup,
 		sender.StateName: s.remoteWrite,
 	}
 }

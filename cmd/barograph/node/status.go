@@ -67,7 +67,7 @@ func (n *Node) runtimeInfo() (api.RuntimeInfo, error) {
 		GOMEMLIMIT:          debug.SetMemoryLimit(-1),
 		GOGC:                gcPercent(),
 		GODEBUG:             os.Getenv("GODEBUG"),
-		StorageRetention:    n.retention(),
+		StorageRetention:    n.options.Retention.String(),
 	}, nil
 }
 
@@ -79,15 +79,6 @@ func gcPercent() string {
 		return ""
 	}
 	return strconv.FormatUint(s[0].Value.Uint64(), 10)
-}
-
-// retention returns the retention in Prometheus' format.
-func (n *Node) retention() string {
-	s := n.options.Retention.Times().String()
-	if size := n.options.Retention.Size; size > 0 {
-		s += " or " + size.String()
-	}
-	return s
 }
 
 // features returns Prometheus' features by category, and whether each is enabled.

@@ -55,8 +55,7 @@ func (r *member) startPeer(ctx context.Context, n placement.Node) *peer {
 	} else {
 		other.sender = r.senders.New(n.ID, n.Name, r.opener(n.ID))
 		to.Refs, to.Send = r.router.Refs, func(f *frame.Frame, done func([]frame.Rejected, error)) error {
-			p := r.router.Placement()
-			f.Hint = p != nil && p.Forwarding // Nodes of earlier releases do not know the mark.
+			f.Hint = r.cluster.AllSupport(release030Protocol) // Nodes of earlier releases do not know the mark.
 			return other.sender.Send(f, done)
 		}
 		sending.Go(func() {

@@ -8,8 +8,8 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/rpc"
-	"github.com/barograph-db/barograph/ingest/backup"
-	"github.com/barograph-db/barograph/ingest/follow/source"
+	"github.com/barograph-db/barograph/ingest/feed/backup"
+	"github.com/barograph-db/barograph/ingest/feed/standby/source"
 	"github.com/barograph-db/barograph/querier/regions"
 )
 

@@ -80,6 +80,10 @@ func (c *checker) nodeState() *nodeState {
 		sending: c.remoteWrite(), notBuilt: o.File().MissingDiscovery(), targetFiles: o.TargetFileErrors(), overlaps: c.overlaps, overlap: c.overlap,
 	}
 	s.usersLost, s.unusableLimits = c.usersLost.Load(), o.File().Users().UnusableLimits()
+	s.retention = c.retentionCondition()
+	if o.Flags.Cluster.Name != "" {
+		s.shards = shardsOfOperator(o.File().Jobs())
+	}
 	if scraper := c.scraper.Load(); scraper != nil {
 		s.duplicates = scraper.Duplicates()
 	}

@@ -107,6 +107,9 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 			Mend: "Correct or create the file, or remove it from file_sd_configs. The node reads it again within 2 seconds.",
 		}
 	},
+	operatorShards:        describeOperatorShards,
+	retentionUnconfirmed:  describeRetentionUnconfirmed,
+	retentionNeedsRestart: describeRetentionNeedsRestart,
 	"duplicate-targets": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: an example; Count: targets
 		return Problem{
 			Text: fmt.Sprintf("%s has %d targets with the same labels as another target, so their samples are mixed in the same series. For example: %s.", n.Name, s.Count, s.Text),

@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/discover"
 	sd "github.com/barograph-db/barograph/cluster/discover/kinds"
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/scrape"
 	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/storage/diskfull"
@@ -34,11 +35,15 @@ type nodeState struct {
 	// usersLost is explained at Monitor.SetUsersLost, and unusableLimits has a warning for each such limit of a user.
 	usersLost      bool
 	unusableLimits []string
+	// retention is the condition of a retention that is not in force; its ID is empty if there is none.
+	retention cluster.HealthCondition
 	// targets is the number of targets if none of them can be scraped, else 0. failure is the first error.
 	targets int
 	failure string
 	// notBuilt are the kinds of service discovery that the configuration uses and this build lacks.
-	notBuilt    []sd.Missing
+	notBuilt []sd.Missing
+	// shards is the number of shards among which prometheus-operator divides the targets of a cluster; 0 if it does not.
+	shards      uint64
 	targetFiles []discover.FileError
 	duplicates  scrape.Duplicates
 	// overlaps is the number of pushed series that are in several groups, and overlap an example.
@@ -55,7 +60,7 @@ type nodeState struct {
 	backupError string
 	// queryLogError is why the query log loses lines; nil if it does not.
 	queryLogError error
-	sending       RemoteWrite
+	sending       sender.Overview
 }
 
 const (
@@ -102,6 +107,12 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 		why := strings.TrimPrefix(c.refused, filepath.Dir(c.configFile)+string(filepath.Separator)) // Gossip has little room.
 		add("config-refused", int64(c.process), c.configFile+"\n"+why)
 	}
+	if c.shards > 1 {
+		add(operatorShards, int64(c.shards), "")
+	}
+	if c.retention.ID != "" {
+		conditions = append(conditions, c.retention)
+	}
 	if c.usersLost {
 		add(accessLost, 0, "")
 	}
@@ -111,7 +122,7 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 	if d := c.drift; d != nil {
 		add("config-differs", 0, d.Node+"\n"+d.Difference)
 	}
-	conditions = slices.Concat(conditions, discoveryConditions(c), c.sending.conditions())
+	conditions = slices.Concat(conditions, discoveryConditions(c), remoteWriteConditions(c.sending))
 	if d := c.duplicates; d.Targets > 0 {
 		add("duplicate-targets", int64(d.Targets), fmt.Sprintf("%s and %s, with %s", d.A, d.B, d.A.Public))
 	}

@@ -36,6 +36,8 @@ func TestConditions(t *testing.T) {
 			c.disk.AvailBytes, c.metrics.values[seriesKey{name: "outbox_waiting"}] = 0, 1
 		}, []cluster.HealthCondition{{ID: "disk-waiting", Text: "/data"}}},
 		{"configuration", func(c *nodeState) { c.configFile, c.refused = "/etc/b.yml", "/etc/b.yml:3: odd" }, []cluster.HealthCondition{{ID: "config-refused", Text: "/etc/b.yml\nb.yml:3: odd", Count: 7}}},
+		{"one shard", func(c *nodeState) { c.shards = 1 }, nil},
+		{"shards", func(c *nodeState) { c.shards = 2 }, []cluster.HealthCondition{{ID: "operator-shards", Count: 2}}},
 		{"snapshot", func(c *nodeState) { c.missingShards = "3 of 8 shards" }, []cluster.HealthCondition{{ID: "shards-missing", Text: "3 of 8 shards"}}},
 		{"targets", func(c *nodeState) { c.targets, c.failure = 2, "no route" }, []cluster.HealthCondition{{ID: "scrapes-fail", Text: "no route", Count: 2}}},
 		{"discovery", func(c *nodeState) {

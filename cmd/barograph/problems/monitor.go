@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/scrape"
 	"github.com/barograph-db/barograph/ruler"
@@ -33,6 +34,7 @@ type Monitor struct {
 	phase         atomic.Int32
 	reloadError   atomic.Pointer[string] // nil if the last reload succeeded
 	usersLost     atomic.Bool
+	newData       atomic.Bool
 	member        atomic.Pointer[Member] // nil on a standalone node
 	scraper       atomic.Pointer[scrape.Scraper]
 	gateway       atomic.Pointer[push.Gateway]
@@ -41,7 +43,7 @@ type Monitor struct {
 	backupError   atomic.Pointer[func() string]
 	queryLogError atomic.Pointer[func() error]
 
-	remoteWriteStatus atomic.Pointer[func() RemoteWrite]
+	remoteWriteStatus atomic.Pointer[func() sender.Overview]
 
 	conditions atomic.Pointer[[]cluster.HealthCondition] // detected by this node, and published to the others
 	list       atomic.Pointer[[]Problem]

@@ -27,7 +27,7 @@ type Options struct {
 	Registry *Registry
 	// ExternalURL is where the node is reached.
 	ExternalURL string
-	Retention   config.RetentionTimes
+	Retention   config.Retention
 	Memory      config.Memory
 	Started     time.Time
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/ingest/feed/sender"
 )
 
 // Severity says how urgent a problem is.
@@ -68,7 +69,7 @@ type Known struct {
 	Now, Started time.Time
 	// FollowInterval is barograph.follow.every.
 	FollowInterval time.Duration
-	RemoteWrite    RemoteWrite
+	RemoteWrite    sender.Overview
 }
 
 // Span is a time range. A zero time leaves that end open.
@@ -111,6 +112,7 @@ var kinds = []kind{
 	{"alertmanager-fails", Critical, 0, 0},
 	{"alertmanager-none", Critical, 0, 0},
 	{"scrapes-fail", Critical, soon, 0},
+	{operatorShards, Critical, 0, 0},
 	{"discovery-not-built", Critical, 0, 0},
 	{"files-damaged", Critical, 0, 0},
 	{"shards-missing", Critical, 0, 0},
@@ -145,6 +147,9 @@ var kinds = []kind{
 	{queryLogFails, Warning, 0, 0},
 	{"duplicate-targets", Warning, 0, 0},
 	{"push-overlap", Warning, 0, 0},
+	{externalLabelsDiffer, Warning, later, 0},
+	{retentionUnconfirmed, Warning, 0, 0},
+	{retentionNeedsRestart, Warning, 0, 0},
 	{"retention-differs", Warning, later, 0},
 	{"overloaded", Warning, soon, soon},
 	{"limit-reached", Warning, 0, 0},
@@ -188,6 +193,7 @@ func List(k Known) []Problem {
 	l.clocks()
 	l.versions()
 	l.retention()
+	l.externalLabels()
 	l.access()
 	l.rules()
 	l.pausedRules()

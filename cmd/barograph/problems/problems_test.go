@@ -132,6 +132,13 @@ func TestList(t *testing.T) {
 			[]string{"warning retention-differs "},
 			"n2 keeps samples for 30d and n3 keeps samples for 30d,5m:1y.",
 		},
+		{
+			"external labels", func(_ *Known, n2, n3 *cluster.NodeStatus) {
+				n2.ExternalLabels, n3.ExternalLabels = `{replica="2"}`, `{replica="3"}`
+			},
+			[]string{"warning external-labels-differ "},
+			`n2 has the external labels {replica="2"} and n3 has the external labels {replica="3"}.`,
+		},
 		{"versions", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.Software = "1.3.0" }, []string{"info versions-differ "}, "n1 and n3 run 1.2.0 and n2 runs 1.3.0."},
 		{"region", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.Region = "us" }, []string{"warning node-region n2"}, "--cluster.region=us"},
 		{"incompatible", func(_ *Known, n2, _ *cluster.NodeStatus) { n2.State, n2.Incompatible = "outside", true }, []string{"critical node-incompatible n2"}, "Upgrade the older"},

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
-	"github.com/barograph-db/barograph/ingest/sender"
+	"github.com/barograph-db/barograph/ingest/feed/sender"
 )
 
 // The problems of remote write. Only remoteWriteUnusable is a condition, since nodes may have different files. Its Text is the
@@ -30,26 +30,18 @@ const (
 	maxDestinationBytes = 64
 )
 
-// RemoteWrite is what a node knows about remote_write.
-type RemoteWrite struct {
-	Destinations []sender.Status
-	Losses       []sender.Loss
-	// Unconfirmed is set if remote_write has entries that take no effect until barograph.remote_write.enabled is true.
-	Unconfirmed bool
-}
-
 // WatchRemoteWrite adds the problems of remote write. The function must not block.
-func (m *Monitor) WatchRemoteWrite(status func() RemoteWrite) { m.remoteWriteStatus.Store(&status) }
+func (m *Monitor) WatchRemoteWrite(status func() sender.Overview) { m.remoteWriteStatus.Store(&status) }
 
-func (m *Monitor) remoteWrite() RemoteWrite {
+func (m *Monitor) remoteWrite() sender.Overview {
 	if status := m.remoteWriteStatus.Load(); status != nil {
 		return (*status)()
 	}
-	return RemoteWrite{}
+	return sender.Overview{}
 }
 
-// conditions returns the conditions of the first entries that this node can't use.
-func (r RemoteWrite) conditions() (all []cluster.HealthCondition) {
+// remoteWriteConditions returns the conditions of the first entries that this node can't use.
+func remoteWriteConditions(r sender.Overview) (all []cluster.HealthCondition) {
 	unusable := slices.DeleteFunc(slices.Clone(r.Destinations), func(d sender.Status) bool { return d.State != sender.Unusable })
 	for _, d := range unusable[:min(len(unusable), maxUnusable)] {
 		if len(d.ID) > maxDestinationBytes {

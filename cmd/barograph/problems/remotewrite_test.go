@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ingest/sender"
+	"github.com/barograph-db/barograph/ingest/feed/sender"
 )
 
 func TestRemoteWrite(t *testing.T) {
@@ -27,25 +27,25 @@ func TestRemoteWrite(t *testing.T) {
 
 	loss := sender.Loss{Destination: "central", Cause: sender.Removed}
 	loss.Maxt = 3_600_000
-	k.RemoteWrite = RemoteWrite{Losses: []sender.Loss{loss}}
+	k.RemoteWrite = sender.Overview{Losses: []sender.Loss{loss}}
 	require.Equal(t, []string{"warning remote-write-lost "}, ids(k))
 	require.Contains(t, text(List(k)), "central has given up samples from 1970-01-01T00:00:00Z to 1970-01-01T01:00:00Z, because its entry")
 
-	k.RemoteWrite = RemoteWrite{Unconfirmed: true}
+	k.RemoteWrite = sender.Overview{Unconfirmed: true}
 	require.Equal(t, []string{"warning remote-write-off "}, ids(k))
 }
 
 func TestUnusableDestinations(t *testing.T) {
-	own := RemoteWrite{Destinations: []sender.Status{{ID: "good", State: sender.Sending}, {ID: "central", State: sender.Unusable, Error: "no such file"}}}
+	own := sender.Overview{Destinations: []sender.Status{{ID: "good", State: sender.Sending}, {ID: "central", State: sender.Unusable, Error: "no such file"}}}
 	k := three()
-	k.Status.Nodes[1].Conditions, k.Status.Nodes[2].Conditions = own.conditions(), own.conditions()
+	k.Status.Nodes[1].Conditions, k.Status.Nodes[2].Conditions = remoteWriteConditions(own), remoteWriteConditions(own)
 	require.Equal(t, []string{"warning remote-write-unusable "}, ids(k))
 	require.Contains(t, text(List(k)), `The entry "central" of remote_write is left out on n2 and n3: no such file.`)
 
 	for i := range 50 {
 		own.Destinations = append(own.Destinations, sender.Status{ID: fmt.Sprint(i, strings.Repeat("ü", 200)), State: sender.Unusable, Error: "a typo"})
 	}
-	k.Status.Nodes[0].Conditions = own.conditions()
+	k.Status.Nodes[0].Conditions = remoteWriteConditions(own)
 	require.Len(t, List(k), maxUnusable)
 	require.Contains(t, text(List(k)), "ü…\" of remote_write is left out on n1: a typo. In all, 51 entries")
 }

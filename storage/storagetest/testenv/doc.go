@@ -3,7 +3,6 @@
 // A test that needs a program calls [Program] or [Missing]. It is skipped on a developer's machine that lacks the
 // program, but fails if CI=true, so that CI cannot pass by accident.
 //
-// A test that takes more than a few seconds calls [Slow], and `make quick` leaves it out. A test that gains nothing
-// from the race detector calls [NoRace], or is in a file with the build constraint !race. `make test` runs both kinds
-// in a second pass, without the detector.
+// A test that takes more than a few seconds calls [Slow], which leaves it to `make test-long`. A test that gains
+// nothing from the race detector calls [NoRace], or is in a file with the build constraint !race.
 package testenv

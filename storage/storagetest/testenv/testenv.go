@@ -32,7 +32,7 @@ func Missing(t testing.TB, format string, args ...any) {
 	}
 }
 
-// Slow skips the test if it runs with -short.
+// Slow keeps the test out of `make test`, and skips it if it runs with -short.
 func Slow(t testing.TB) {
 	t.Helper()
 	if testing.Short() {

@@ -100,8 +100,8 @@ func TestDashboards(t *testing.T) {
 	t.Run("machines", func(t *testing.T) {
 		// Other processes may delay one of three attempts.
 		var w *tab
-		best := time.Hour
-		for try := 0; try < 3 && best > time.Second; try++ {
+		best, opening := time.Hour, budget{"opening the dashboard", time.Second}
+		for try := 0; try == 0 || try < 3 && opening.exceeded(best); try++ {
 			w = newTab(t, desk)
 			before := n.worked()
 			opened := w.trace(func() {
@@ -111,7 +111,7 @@ func TestDashboards(t *testing.T) {
 			t.Logf("the node worked %s, the page %s", answered, opened.all)
 			best = min(best, answered+opened.all)
 		}
-		require.LessOrEqual(t, best, time.Second)
+		opening.report(t, best)
 		w.panelShows("Machines", "10")
 		require.Equal(t, "CPU usage: graph of 10 series", w.eval("document.querySelector('.graph-plot').ariaLabel"))
 		require.Equal(t, "0", w.eval("document.querySelectorAll('.dash-panel:is([data-state=empty], [data-state=failed])').length"))

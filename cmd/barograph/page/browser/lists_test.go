@@ -219,10 +219,12 @@ func TestFocusStaysWithRow(t *testing.T) {
 const (
 	manyTargets = 5000
 	manyRules   = 1000
-	// Limits of the page's CPU time in milliseconds, since wall time depends on other load: until a list is shown, and
-	// until a key has its effect. Other users of the processor's caches may double it.
-	shownTime = 2 * 500
-	keyTime   = 2 * 50
+)
+
+// Budgets of the page's CPU time.
+var (
+	listBudget = budget{"showing the list", time.Second}
+	keyBudget  = budget{"the slowest key", 100 * time.Millisecond}
 )
 
 // Thousands of rows are shown at once, the browser's search finds all of them, and typing stays fast.
@@ -245,6 +247,7 @@ func TestLongLists(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(n.dir, "many.rules"), []byte(rules.String()), 0o644))
 	n.start()
 	n.ready()
+	n.write("http_requests_total 1\n")                                   // Otherwise each rule has a warning in a line of its own.
 	eventually(t, time.Minute, "most targets are scraped", func() bool { // This costs less than asking for all of them.
 		var up struct{ Result []struct{ Value [2]any } }
 		n.get("/api/v1/query", url.Values{"query": {`count(up{job="many"})`}}, &up)
@@ -302,15 +305,14 @@ func TestLongLists(t *testing.T) {
 			require.Equal(t, "true", w.eval("(({ left, top, height }) => document.elementFromPoint(left + 9, top + height / 2) === document.activeElement)(document.activeElement.getBoundingClientRect())"))
 			keys := append(strings.Split(list.search, ""), slices.Repeat([]string{kb.Backspace}, len(list.search))...)
 			times := w.keyTimes(keys, list.search)
-			if slices.Max(times) >= keyTime { // Garbage collection in the browser, or another process, may delay a key once.
+			if keyBudget.exceeded(millis(slices.Max(times))) { // Garbage collection in the browser, or another process, may delay a key once.
 				for i, again := range w.keyTimes(keys, list.search) {
 					times[i] = min(times[i], again)
 				}
 			}
-			slowest := slices.Max(times)
-			t.Logf("%s: shown after %.0f ms, of which the page took %.0f ms; slowest key %.0f ms; %.0f rows seen", list.name, shown, took, slowest, seen)
-			require.Less(t, took, float64(shownTime))
-			require.Less(t, slowest, float64(keyTime), "%v", times)
+			t.Logf("shown after %.0f ms; %.0f rows seen", shown, seen)
+			listBudget.report(t, millis(took))
+			keyBudget.report(t, millis(slices.Max(times)))
 			if list.name != "targets" { // These targets are down, so each has an error in a line of its own.
 				require.GreaterOrEqual(t, seen, 25.0)
 			}

@@ -30,6 +30,8 @@ const (
 	mended = time.Minute
 )
 
+var naming = budget{"naming the problem", named}
+
 func (n *node) problems() []problem {
 	n.t.Helper()
 	var told struct{ Problems []problem }
@@ -145,8 +147,8 @@ func (w *tab) names(text string, wrong, right func()) {
 		wrong()
 		began := time.Now()
 		w.shows(text)
-		if took := time.Since(began); took < named || try == 3 {
-			require.Less(w.t, took, named, text)
+		if took := time.Since(began); !naming.exceeded(took) || try == 3 {
+			naming.report(w.t, took)
 			return
 		}
 		right()
@@ -265,9 +267,7 @@ func TestDeadNodes(t *testing.T) {
 	n3.kill()
 	w.shows("n3 is dead")
 	w.until("document.querySelector('.cluster tbody tr').innerText.startsWith('n3') && " + rowOf("n3") + ".cells[1].textContent === 'dead'")
-	took := time.Since(began)
-	t.Logf("an open page names a dead node after %s", took)
-	require.Less(t, took, named)
+	naming.report(t, time.Since(began))
 	w.shows("If any node stops now, writes and queries will fail")
 	w.looks("cluster-dead")
 	require.Equal(t, "critical", n1.problem(0, "node-dead", "n3").Severity)
@@ -280,7 +280,7 @@ func TestDeadNodes(t *testing.T) {
 	began = time.Now()
 	n2.kill()
 	w.shows("Writes get 503")
-	require.Less(t, time.Since(began), named)
+	naming.report(t, time.Since(began))
 	silent.until("document.querySelector('.living')?.innerText === 'Continue on n1.'")
 	silent.looks("cluster-silent")
 	silent.tabTo(".living a")

@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// These tests limit the CPU time that the page and its node take, on a node that does nothing else. Tests share their
+// These tests measure the CPU time that the page and its node take, on a node that does nothing else. Tests share their
 // machine, so wall time says little. They do not run beside other tests of the browser, whose tabs would evict theirs from
 // the processor's caches, and be traced with it.
 
@@ -27,7 +27,7 @@ import (
 // one of three attempts.
 func TestFirstGraph(t *testing.T) {
 	n := newNode(t, "")
-	const most = 500 * time.Millisecond
+	first := budget{"the first graph", 500 * time.Millisecond}
 	now := time.Now()
 	var b strings.Builder
 	for at := now.Add(-time.Hour); !at.After(now); at = at.Add(tick) {
@@ -35,16 +35,17 @@ func TestFirstGraph(t *testing.T) {
 	}
 	n.write(b.String())
 	best := time.Duration(1<<63 - 1)
-	for try := 0; try < 3 && best >= most; try++ {
+	for try := 0; try == 0 || try < 3 && first.exceeded(best); try++ {
 		w := newTab(t, desk)
 		w.measure()
 		before, began := n.worked(), time.Now()
 		w.openUntil(n.url+"/query?g0.expr=load", "document.querySelector('canvas')")
 		answered, shown := n.worked()-before, w.busy()
 		t.Logf("the first graph took %s: the node worked %s, the page %.0f ms", time.Since(began), answered, shown)
-		best = min(best, answered+time.Duration(shown*float64(time.Millisecond)))
+		best = min(best, answered+millis(shown))
+		require.Equal(t, "true", w.eval("document.querySelector('.graph-plot').ariaLabel.startsWith('Graph of')"))
 	}
-	require.Less(t, best, most)
+	first.report(t, best)
 }
 
 // A query for far too many series soon ends in a graph, and the page stays usable.
@@ -82,11 +83,10 @@ func TestGraphOfManySeries(t *testing.T) {
 		w.until("document.querySelector('.graph-pointed')")
 	})
 	w.picture("graph-many")
-	t.Logf("the node worked %s, the page %s, longest task %s; while pointing %s", answered, opened.all, opened.longest, moved.longest)
 	require.NotZero(t, opened.longest)
-	require.Less(t, answered+opened.all, 1500*time.Millisecond, "the graph takes too long")
-	require.Less(t, opened.longest, 300*time.Millisecond, "the page freezes")
-	require.Less(t, moved.longest, 100*time.Millisecond, "values lag behind the pointer")
+	budget{"the graph", 1500 * time.Millisecond}.report(t, answered+opened.all)
+	budget{"the longest task", 300 * time.Millisecond}.report(t, opened.longest)
+	budget{"following the pointer", 100 * time.Millisecond}.report(t, moved.longest)
 }
 
 // With 20,000 names the page appears soon, and keeps up with typing.
@@ -114,10 +114,9 @@ func TestManyMetrics(t *testing.T) {
 		}
 	}
 	w.until("document.querySelector('tbody tr').innerText.includes('123')")
-	t.Logf("the node worked %s, the page %.0f ms; the keys took %.0f ms", answered, shown, times)
-	require.Less(t, answered, time.Second)
-	require.Less(t, shown, float64(shownTime))
-	require.Less(t, slices.Max(times), float64(keyTime), "%.0f", times)
+	budget{"the node's responses", time.Second}.report(t, answered)
+	listBudget.report(t, millis(shown))
+	keyBudget.report(t, millis(slices.Max(times)))
 }
 
 // worked returns the CPU time that the node has used.

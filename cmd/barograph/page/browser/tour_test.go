@@ -242,6 +242,7 @@ func (w *tab) visit(root string, at stop, texts []string) {
 	require.Equal(w.t, at.title, w.title())
 	content := "main"
 	if at.click != "" {
+		w.settled() // While the page loads, the button may move, and the editor may take the focus.
 		w.click(at.click)
 		content = "[role=dialog]"
 	}

@@ -28,7 +28,7 @@ const columnsFor = (name: string): Column[] => [
 
 /** Rules lists all rules by group, failing ones first. */
 export function Rules() {
-  const asked = useAsk<{ groups: Group[] }>('api/v1/rules', { exclude_alerts: true }, 15e3)
+  const asked = useAsk<{ groups: Group[] }>('api/v1/rules', { exclude_alerts: true, check_selectors: true }, 15e3)
   const rows = useMemo(() => ruleRows(asked.data?.groups ?? []), [asked.data])
   const width = useMemo(() => nameWidth(rows.map((r) => r.rule.name)), [rows])
   const columns = useMemo(() => columnsFor(width), [width])

@@ -1,0 +1,58 @@
+//go:build !race
+
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
+)
+
+// A release is the commit of a released version.
+type release string
+
+const (
+	release01 release = "9d4fab39" // It has no regions.
+	release02 release = "78e2dbf1" // Every node coordinates every shard.
+	release03 release = "02598222"
+)
+
+// build builds the release from the repository's history, and returns the path of the program. It keeps all processors busy, so
+// tests call it before they run beside others.
+func (r release) build(t *testing.T) (path string) {
+	t.Helper()
+	git := testenv.Program(t, "git")
+	top, err := exec.Command(git, "rev-parse", "--show-toplevel").Output()
+	if err == nil {
+		err = exec.Command(git, "cat-file", "-e", string(r)+"^{commit}").Run()
+	}
+	if err != nil {
+		testenv.Missing(t, "the Git history lacks commit %s", r)
+	}
+	dir := t.TempDir()
+	unpack := exec.Command("sh", "-c", `git -C "$0" archive "$1" | tar -x -C "$2"`, strings.TrimSpace(string(top)), string(r), dir)
+	out, err := unpack.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	path = filepath.Join(t.TempDir(), "barograph")
+	build := exec.Command("nice", "go", "build", "-trimpath", "-ldflags=-s -w", "-o", path, "./cmd/barograph")
+	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
+	out, err = build.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return path
+}
+
+// fixture returns the path of the archive with data that the release has written.
+func (r release) fixture() string { return "testdata/released-" + string(r) + ".tar.gz" }
+
+// unpack extracts the release's fixture into a directory.
+func (r release) unpack(t *testing.T, dir string) {
+	t.Helper()
+	out, err := exec.Command("tar", "-xzf", r.fixture(), "-C", dir).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+}

@@ -1,0 +1,171 @@
+package backup
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// maxPending is how many attempts to write a manifest are remembered. An older one that is stored after all is harmless once
+// a later manifest has been written.
+const maxPending = 8
+
+// checkpoint is committed with the cursor: see docs/formats/backup.md.
+type checkpoint struct {
+	// Manifest is the key of the manifest that belongs to the cursor, and Location says where it is.
+	Manifest string `json:"manifest,omitempty"`
+	Location string `json:"location,omitempty"`
+	// Pending has the keys of later manifests that may or may not have been stored.
+	Pending []string `json:"pending,omitempty"`
+	// Began is when the first backup was begun, and CompleteAt is that of the manifest.
+	Began      int64 `json:"began"`
+	CompleteAt int64 `json:"completeAt,omitempty"`
+	// Epoch is that of the placement in the last round, or 0 if shards were being copied then.
+	Epoch       uint64      `json:"epoch,omitempty"`
+	Renumbering renumbering `json:"renumbering,omitzero"`
+	// Reached is a time that the last round knew to have passed, even if its clock was ahead.
+	Reached int64 `json:"reached,omitempty"`
+	// SetBack is set from when the clock jumps back until it jumps ahead.
+	SetBack bool `json:"setBack,omitempty"`
+
+	// Forked is that of the manifest. Loss covers the samples that it has and the cluster has lost. Unshared counts the nodes
+	// that do not see it.
+	Forked   bool           `json:"forked,omitempty"`
+	Loss     *archive.Range `json:"loss,omitempty"`
+	Unshared int            `json:"unshared,omitempty"`
+}
+
+// checkpointOf returns the checkpoint of a cursor. It is zero if there is none.
+func checkpointOf(c feed.Checkpointed) (p checkpoint) {
+	if json.Unmarshal(c.Checkpoint, &p) != nil {
+		return checkpoint{}
+	}
+	return p
+}
+
+// own returns the newest manifest that this cluster has written. It returns false if the history lacks that of the cursor.
+func (p checkpoint) own(h archive.History) (archive.Entry, bool) {
+	own, ok := archive.ParseEntry(p.Manifest)
+	if !ok || !h.Has(own) {
+		return own, false
+	}
+	for _, key := range p.Pending {
+		if e, _ := archive.ParseEntry(key); h.Has(e) && e.Compare(own) > 0 {
+			own = e
+		}
+	}
+	return own, true
+}
+
+// skipped notes the time of a round and that of the previous one. A round ignores changes that lie over an hour ahead, so when
+// a clock that was behind is corrected, skipped returns the times in between.
+func (p *checkpoint) skipped(previous, now int64) []series.Span {
+	if p.SetBack && now > previous+hour {
+		p.SetBack = false
+		return []series.Span{{Mint: previous, Maxt: now}}
+	}
+	p.SetBack = p.SetBack || previous != 0 && now < previous-hour
+	return nil
+}
+
+// origin says how a session relates to the manifests that it finds.
+type origin int
+
+const (
+	// continued: the manifest is the cluster's own, and its cursor applies.
+	continued origin = iota
+	// adopted: the cluster does not remember the manifest, so it must compare everything. It has been rolled back, or has
+	// returned to an earlier location.
+	adopted
+	// empty: there is no manifest, and none is expected.
+	empty
+	// vanished: the cluster's manifest has disappeared, and no later one has taken its place.
+	vanished
+)
+
+// circumstances are what a session knows apart from the checkpoint.
+type circumstances struct {
+	location string
+	// writing is set if this process has written a manifest before. It then cannot have been rolled back.
+	writing   bool
+	startOver bool
+}
+
+// resume returns the manifest that a session builds on.
+func (p checkpoint) resume(h archive.History, c circumstances) (archive.Entry, origin) {
+	own, found := p.own(h)
+	moved := p.Location != "" && p.Location != c.location
+	switch {
+	case found:
+	case p.Manifest != "" && !moved && !c.startOver && h.Last().Compare(own) < 0:
+		return own, vanished
+	case len(h) == 0:
+		return archive.Entry{}, empty
+	default:
+		return h.Last(), adopted
+	}
+	if heads := h.Heads(); !c.writing && !heads.Has(own) {
+		for _, head := range slices.Backward(heads) {
+			if h.Line(head).Has(own) {
+				return head, adopted
+			}
+		}
+	}
+	return own, continued // If another cluster has written since, the next manifest is a fork.
+}
+
+// link makes a manifest the successor of parent, which may be zero. It closes other branches only if resolve is set.
+func (p checkpoint) link(m *archive.Manifest, h archive.History, parent archive.Entry, resolve bool) {
+	m.Parent, m.Number = parent.Key, h.Last().Number+1
+	for _, key := range append(slices.Clip(p.Pending), p.Manifest) {
+		e, _ := archive.ParseEntry(key)
+		m.Number = max(m.Number, e.Number+1)
+	}
+	m.Forked = !resolve && slices.ContainsFunc(h.Heads(), func(e archive.Entry) bool {
+		return e.Number > 0 && e != parent && !slices.Contains(p.Pending, e.Key)
+	})
+}
+
+// renumbering turns the cluster's numbers of deletions into those of the backup. They differ after a rollback, since the
+// cluster then uses numbers again. The zero value changes nothing.
+type renumbering struct {
+	// Known is the last deletion that the backup had then. Offset is added to the numbers of later ones.
+	Known  uint64 `json:"known,omitempty"`
+	Offset uint64 `json:"offset,omitempty"`
+}
+
+// renumber returns the renumbering for a backup that the cluster adopts. The backup has the deletions in saved, and has
+// dropped those up to the time oldest. last is the number of the cluster's last deletion.
+func (c contents) renumber(saved, cluster []catalog.Deletion, last uint64, oldest int64) renumbering {
+	type request struct{ at, mint, maxt int64 }
+	highest, requests := uint64(0), map[request][][]series.KeptMatcher{}
+	for seg := range c.overlapping(series.Always()) {
+		highest = max(highest, seg.Deleted)
+	}
+	for _, d := range saved {
+		r := request{d.At, d.Mint, d.Maxt}
+		highest, requests[r] = max(highest, d.Number), append(requests[r], d.Matchers)
+	}
+	known := last
+	for _, d := range slices.Backward(cluster) {
+		same := func(matchers []series.KeptMatcher) bool { return slices.Equal(matchers, d.Matchers) }
+		if d.At <= oldest || slices.ContainsFunc(requests[request{d.At, d.Mint, d.Maxt}], same) {
+			break
+		}
+		known = d.Number - 1
+	}
+	return renumbering{Known: known, Offset: max(highest, known) - known}
+}
+
+// apply returns the deletions after Known, with the backup's numbers. It modifies its argument.
+func (r renumbering) apply(cluster []catalog.Deletion) []catalog.Deletion {
+	cluster = slices.DeleteFunc(cluster, func(d catalog.Deletion) bool { return d.Number <= r.Known })
+	for i := range cluster {
+		cluster[i].Number += r.Offset
+	}
+	return cluster
+}

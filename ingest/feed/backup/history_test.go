@@ -1,0 +1,291 @@
+package backup
+
+import (
+	"encoding/json"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
+	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
+)
+
+// backedUp starts the nodes with two days of samples, and backs these up.
+func (w *world) backedUp() {
+	time.Sleep(4 * time.Hour)
+	w.settings.Interval = time.Hour
+	w.history(2*days, time.Hour)
+	w.startAll()
+	require.True(w.t, w.now(0).Complete)
+}
+
+// A cluster whose disks are rolled back continues from the newest backup, in either format. That keeps the samples which the
+// cluster lacks, although newer ones outnumber them, and although the cluster uses the numbers of deletions again.
+func TestRollback(t *testing.T) {
+	for _, oldest := range []uint8{0, protocol} {
+		inWorld(t, 2, func(w *world) {
+			w.locked(func() { w.mu.oldest = oldest })
+			w.backedUp()
+			w.delete(seriesName(0), past(2*days, 0))
+			old := w.copyDisk()
+			w.live(10 * time.Minute)
+			w.write(time.Now().Add(-days - time.Minute))
+			w.delete(seriesName(1), past(2*days, days))
+			w.delete(seriesName(2), past(2*days, days))
+			w.now(0)
+			lost := w.truth()
+
+			w.putDisk(old)
+			w.write(time.Now().Add(-days - 2*time.Minute))
+			w.delete(seriesName(3), past(3*days, 0))
+			delete(lost, seriesName(3))
+			w.startAll()
+			require.Len(w.t, w.now(0).Warnings, 1)
+			w.live(4 * time.Hour)
+			w.now(0)
+			want := lost.with(w.truth())
+			w.requireSame(want, w.restored(math.MaxInt64))
+			require.NotNil(w.t, w.status().Loss)
+			require.Equal(w.t, oldest == 0, w.manifests().Last().Number > 0)
+
+			w.locked(func() {
+				w.mu.samples = want
+				w.mu.log.Add(series.Always())
+			})
+			w.now(0)
+			require.Empty(w.t, w.now(0).Warnings)
+			require.Nil(w.t, w.status().Loss)
+			w.requireCurrent()
+		})
+	}
+}
+
+func TestFork(t *testing.T) {
+	testenv.NoRace(t)
+	inWorld(t, 1, func(w *world) {
+		w.backedUp()
+		clone := w.clone(w.copyDisk())
+		clone.write(time.Now().Add(-time.Minute))
+		clone.now(0)
+		w.live(time.Minute)
+		for _, one := range []*world{w, clone, w} {
+			_, err := one.request(Request{})
+			require.ErrorIs(w.t, err, archive.ErrForked)
+			require.ErrorContains(w.t, err, "the branch "+one.ownBranch().Branch)
+			require.True(w.t, one.status().Forked)
+		}
+		branch, before := w.ownBranch().Branch, w.manifests()
+		w.restart()
+		time.Sleep(30 * time.Hour)
+		require.Subset(w.t, w.manifests(), before, "nothing is pruned")
+		require.Equal(w.t, branch, w.ownBranch().Branch)
+		_, err := w.cluster().Open(w.t.Context(), math.MaxInt64)
+		require.ErrorIs(w.t, err, archive.ErrForked)
+		for _, one := range []*world{w, clone} {
+			got, _, ok := w.tryRestore(one.ownBranch(), math.MaxInt64)
+			require.True(w.t, ok)
+			w.requireSame(one.truth(), got)
+		}
+
+		// A clone that is started again does not take over the branch that was kept.
+		clone.stopAll()
+		_, err = w.request(Request{ResolveFork: true})
+		require.NoError(w.t, err)
+		clone.startAll()
+		_, err = clone.request(Request{})
+		require.ErrorIs(w.t, err, archive.ErrForked)
+		clone.stopAll()
+
+		_, err = w.request(Request{ResolveFork: true})
+		require.NoError(w.t, err)
+		require.False(w.t, w.status().Forked)
+		for range 3 {
+			w.requireCurrent()
+			w.requireSame(w.truth(), w.restored(time.Now().Add(-20*time.Hour).UnixMilli()))
+			time.Sleep(13 * time.Hour)
+		}
+		require.Equal(w.t, w.manifests(), w.cluster().Entries, "the other branch is pruned")
+		require.Less(w.t, len(w.manifests()), 30)
+	})
+}
+
+// A manifest whose cursor was never committed is neither a fork nor a rollback, whenever it arrives.
+func TestManifestWithoutCursor(t *testing.T) {
+	for _, late := range []bool{false, true} {
+		inWorld(t, 2, func(w *world) {
+			w.backedUp()
+			arrive := make(chan struct{})
+			w.faults.before(errorfs.OpRename, "manifests", func() { <-arrive })
+			reads := w.reads()
+			time.Sleep(w.settings.Interval + time.Minute)
+			w.nodes[0].kill()
+			if !late {
+				close(arrive)
+				synctest.Wait()
+			}
+			w.locked(func() { w.mu.leader = 1 })
+			w.now(1)
+			if late {
+				close(arrive)
+				synctest.Wait()
+			}
+			w.now(1)
+			w.requireCurrent()
+			require.Equal(w.t, late, len(w.cluster().Entries) < len(w.manifests()))
+			require.Less(w.t, w.reads()-reads, reads/2, "everything was compared")
+		})
+	}
+}
+
+// A clock that is wrong for a while dates only its own backups, expires nothing, and hides no changes.
+func TestClockJumps(t *testing.T) {
+	for _, jump := range []time.Duration{20 * days, -20 * days} {
+		inWorld(t, 1, func(w *world) {
+			w.retention = 10 * days
+			w.backedUp()
+			kept := w.truth()
+			w.remove(seriesName(1), series.Always())
+			w.live(time.Minute)
+			w.stopAll()
+			w.skew.Store(int64(jump))
+			w.startAll()
+			w.now(0)
+			w.restart() // The time of the last backup is no evidence.
+			time.Sleep(30 * time.Minute)
+			wrong := w.now(0).Time
+			w.skew.Store(0)
+			time.Sleep(time.Second)
+			w.delete(seriesName(2), past(3*days, 0))
+			want := kept.with(w.truth())
+			delete(want, seriesName(2))
+			require.Equal(w.t, time.Now().UTC(), w.now(0).Time)
+			w.requireSame(want, w.restored(math.MaxInt64))
+			w.requireSame(want, w.restored(time.Now().UnixMilli()))
+
+			before := w.open(math.MaxInt64).Deletions[0].Before
+			require.Equal(w.t, wrong.UnixMilli(), before)
+			require.Contains(w.t, w.restored(before), seriesName(2))
+		})
+	}
+}
+
+// testdata/0.3.0 was written by that release. It has five samples of three series, the last of which was then deleted.
+func TestBackupOfRelease030(t *testing.T) {
+	const (
+		dir    = "testdata/0.3.0"
+		newest = "manifests/20261227T135303.535Z-complete-a4cfb7cc2074c75e.json.zst"
+	)
+	inWorld(t, 1, func(w *world) {
+		require.NoError(w.t, fs.WalkDir(os.DirFS(dir), ".", func(key string, d fs.DirEntry, err error) error {
+			if err != nil || d.IsDir() {
+				return err
+			}
+			data, err := os.ReadFile(filepath.Join(dir, key))
+			require.NoError(w.t, err)
+			return w.bucket.Put(w.t.Context(), w.archive.Path(key), data)
+		}))
+		released, m := w.manifests(), w.newest()
+		time.Sleep(time.Until(time.UnixMilli(m.Time).Add(time.Minute)))
+		saved, deletion := w.restored(math.MaxInt64), w.open(math.MaxInt64).Deletions[0]
+		require.Len(w.t, saved, 2)
+		require.Len(w.t, saved[seriesName(0)], 5)
+		require.Len(w.t, w.restored(deletion.Before)[seriesName(2)], 5)
+
+		// The nodes are upgraded one by one, with the state that the release has left.
+		old, err := json.Marshal(map[string]any{"manifest": newest, "began": released[0].Time, "completeAt": m.CompleteAt, "epoch": 1})
+		require.NoError(w.t, err)
+		err = w.state.Commit(w.t.Context(), w.nodes[0].Propose, feed.Checkpointed{Cursor: feed.Cursor{Number: 1, At: m.CompleteAt}, Checkpoint: old})
+		require.NoError(w.t, err)
+		w.record(seriesName(2), deletion.Span)
+		w.locked(func() { w.mu.samples, w.mu.oldest = saved, protocol })
+		w.startAll()
+		for version := 1; version <= 2; version++ {
+			w.live(time.Minute)
+			require.Empty(w.t, w.now(0).Warnings)
+			w.requireCurrent()
+			require.Equal(w.t, version, w.newest().Version)
+			require.Equal(w.t, m.Days[0], w.newest().Days[0], "an unchanged day was copied again")
+			w.locked(func() { w.mu.oldest = 0 })
+		}
+		require.Equal(w.t, released, w.cluster().Entries[:len(released)])
+		require.Len(w.t, w.restored(deletion.Before)[seriesName(2)], 5)
+		names, err := w.fs.List("/backup/" + w.archive.Path("manifests"))
+		require.NoError(w.t, err)
+		require.Len(w.t, names, len(w.manifests())+1, "the marker is missing")
+	})
+}
+
+// Nothing is written into an empty mount point, whenever the share disappears.
+func TestUnmountedDirectory(t *testing.T) {
+	for _, file := range []string{"", "data", "lists", "manifests"} {
+		inWorld(t, 2, func(w *world) {
+			w.backedUp()
+			w.live(time.Minute)
+			if file == "" {
+				w.unmount()
+			} else {
+				w.faults.before(errorfs.OpCreate, file, w.unmount)
+			}
+			w.nodes[1].kill() // It would write at the same time.
+			for range 2 {
+				_, err := w.request(Request{})
+				require.ErrorIs(w.t, err, errVanished, file)
+				require.True(w.t, w.status().vanished)
+				w.restart()
+			}
+			synctest.Wait()
+			w.mount()
+			w.now(0)
+			w.requireCurrent()
+			require.False(w.t, w.status().vanished)
+		})
+	}
+}
+
+func TestStartOver(t *testing.T) {
+	for _, gone := range []string{"", "manifests", "newest"} {
+		inWorld(t, 1, func(w *world) {
+			w.backedUp()
+			w.live(time.Minute)
+			key := strings.Replace(gone, "newest", strings.TrimPrefix(w.now(0).Manifest, testCluster+"/"), 1)
+			require.NoError(w.t, w.fs.RemoveAll(filepath.Join("/backup", w.archive.Path(key))))
+			_, err := w.request(Request{})
+			require.ErrorIs(w.t, err, errVanished)
+			_, err = w.request(Request{StartOver: true})
+			require.NoError(w.t, err)
+			w.requireCurrent()
+		})
+	}
+}
+
+func TestDirectoryThatHangs(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		w.backedUp()
+		back := make(chan struct{})
+		defer close(back)
+		w.faults.hook.Store(new(func(errorfs.Op) { <-back }))
+		time.Sleep(w.settings.Interval + time.Second)
+
+		hanging, begun := w.settings, time.Now()
+		w.settings.Bucket.FS, w.settings.Bucket.URL = vfs.NewMem(), "/spare"
+		for _, n := range w.nodes {
+			n.backup.Set(&w.settings)
+		}
+		require.True(w.t, w.now(1).Complete)
+		w.nodes[0].backup.Set(&hanging)
+		synctest.Wait()
+		w.stopAll()
+		require.Less(w.t, time.Since(begun), 2*time.Second, "in simulated time")
+	})
+}

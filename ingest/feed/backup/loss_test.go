@@ -1,0 +1,169 @@
+package backup
+
+import (
+	"math"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// A deletion excuses only the samples that it matches, also if it is carried out before the loss is noticed.
+func TestDeletionAfterALoss(t *testing.T) {
+	for _, oldest := range []uint8{0, protocol} {
+		inWorld(t, 2, func(w *world) {
+			w.locked(func() { w.mu.oldest = oldest })
+			w.backedUp()
+			w.delete(seriesName(0), past(3*days, days))
+			require.Empty(w.t, w.now(0).Warnings, "a deletion is no loss")
+
+			want := w.truth()
+			w.remove(seriesName(1), past(3*days, days))
+			w.delete("other", series.Always())
+			w.delete(seriesName(1), past(days-time.Minute, 0))
+			want[seriesName(1)] = want[seriesName(1)][:25]
+			require.Contains(w.t, w.now(0).Warnings[0], "the cluster has lost samples between 1999-12-30T04:00:00Z and ")
+			w.requireSame(want, w.restored(math.MaxInt64))
+
+			w.record(seriesName(1), series.Always()) // The operator gives them up.
+			require.Empty(w.t, w.now(0).Warnings)
+			require.Nil(w.t, w.status().Loss)
+			w.requireCurrent()
+		})
+	}
+}
+
+// The checkpoint has a loss that was found in the background before the next regular round.
+func TestLossIsReportedAtOnce(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.backedUp()
+		w.remove(seriesName(1), past(3*days, days))
+		w.forget()
+		time.Sleep(w.settings.Interval + time.Minute)
+		require.NotNil(w.t, w.status().Loss)
+	})
+}
+
+// A deletion is recorded only up to its own time, but also removes samples from the near future.
+func TestDeletionOfFutureSamples(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.backedUp()
+		w.write(time.Now().Add(time.Minute))
+		w.now(0)
+		w.remove(seriesName(1), series.Always())
+		w.record(seriesName(1), past(3*days, 0))
+		time.Sleep(4 * time.Hour)
+		require.Empty(w.t, w.now(0).Warnings)
+		w.requireCurrent()
+	})
+}
+
+func TestCovers(t *testing.T) {
+	raw := func(ts ...int64) []chunk.Chunk {
+		c, _ := chunk.EncodeFloats(nil, ts, make([]float64, len(ts)))
+		return []chunk.Chunk{c}
+	}
+	var many []int64
+	for t := int64(1000); t < 10*minute; t += 10_000 {
+		many = append(many, t)
+	}
+	windows, err := chunk.Downsample(nil, raw(many...), 5*minute)
+	require.NoError(t, err)
+	require.True(t, covers(append(raw(1, 2), raw(3, 4)...), raw(2, 3)))
+	require.False(t, covers(raw(1, 2, 4, 5), raw(2, 3)))
+	require.True(t, covers(windows, raw(many...)))
+	require.True(t, covers(raw(many...), windows))
+	require.False(t, covers(windows, raw(day)))
+}
+
+// A requested backup replaces missing objects, even if nothing may be deleted from the bucket.
+func TestRequestedBackupFindsMissingObjects(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		inWorld(t, 2, func(w *world) {
+			w.faults.locked.Store(new(""))
+			w.backedUp()
+			for _, key := range w.keys("data/") {
+				require.NoError(w.t, w.bucket.Delete(w.t.Context(), w.archive.Path(key)))
+			}
+			if restart {
+				w.restart()
+			}
+			require.True(w.t, w.now(0).Complete)
+			w.requireCurrent()
+		})
+	}
+}
+
+// If both the bucket and the cluster have lost samples, neither backups nor restores succeed until the operator starts over.
+func TestSamplesThatAreLostTwice(t *testing.T) {
+	for _, dir := range []string{"data/", "lists/"} {
+		inWorld(t, 1, func(w *world) {
+			w.backedUp()
+			w.stopAll()
+			w.remove(seriesName(1), series.Always())
+			require.NoError(w.t, w.bucket.Delete(w.t.Context(), w.archive.Path(w.keys(dir)[0])))
+			for range 2 {
+				w.restart()
+				_, err := w.request(Request{})
+				require.ErrorIs(w.t, err, errVanished, dir)
+				_, b, ok := w.tryRestore(w.cluster(), math.MaxInt64)
+				require.False(w.t, ok || b.Manifest.Complete)
+			}
+			_, err := w.request(Request{StartOver: true})
+			require.NoError(w.t, err)
+			got, _, ok := w.tryRestore(w.cluster(), math.MaxInt64)
+			require.True(w.t, ok)
+			require.NotEmpty(w.t, got[seriesName(1)], "the other days are kept")
+		})
+	}
+}
+
+func TestFullBucketIsPruned(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.backedUp()
+		w.live(6 * time.Hour)
+		w.now(0)
+		manifests, objects, want := len(w.manifests()), len(w.keys("")), w.truth()
+		w.faults.full.Store(true)
+		w.stopAll()
+		time.Sleep(days)
+		w.startAll()
+		time.Sleep(clockSettles + time.Minute)
+		synctest.Wait()
+		require.Less(w.t, len(w.manifests()), manifests)
+		require.Less(w.t, len(w.keys("")), objects)
+		w.requireSame(want, w.restored(math.MaxInt64))
+	})
+}
+
+// A deletion turns only the changes in its own time range into doubts.
+func TestLateSamplesBesideADeletion(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.backedUp()
+		w.write(time.Now().Add(-days - time.Minute))
+		w.delete(seriesName(1), past(time.Hour, 0))
+		time.Sleep(2 * pollInterval)
+		w.requireCurrent()
+	})
+}
+
+// Samples that are stored twice must not make up for those of a lost list.
+func TestOverlappingSegmentsCountOnce(t *testing.T) {
+	segment := func(mint, maxt int64, part uint8, samples int64) archive.Segment {
+		r := archive.Range{Mint: mint, Maxt: maxt}
+		return archive.Segment{
+			Range: r, Partitions: feed.OnePartition(series.Shard(part)), Counts: []archive.Count{{Part: part, Samples: samples}},
+			Objects: []archive.Object{{Range: r, Samples: samples}},
+		}
+	}
+	c := contents{}
+	c.add([]archive.Segment{segment(10, 19, 0, 1), segment(0, 99, 0, 20), segment(0, 99, 1, 300), segment(100, 199, 0, 4000)})
+	require.EqualValues(t, 4320, c.samples(series.Span{Mint: 0, Maxt: 199}))
+	require.EqualValues(t, 320, c.samples(series.Span{Mint: 0, Maxt: 150}))
+}

@@ -1,0 +1,69 @@
+package backup
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// StateName is the name of the backup's cursor in the replicated state of a cluster.
+const StateName = "backup"
+
+// State has the committed cursor of the backup.
+type State = feed.State[feed.Checkpointed]
+
+// NewState returns an empty State.
+func NewState() *State {
+	return feed.NewState[feed.Checkpointed](StateName, "cursor of the backup", protocol)
+}
+
+// Options of a Backup. All but the last three are required.
+type Options struct {
+	Peers peers.Peers
+	// State has the cursor. It must be registered as StateName.
+	State *State
+	// ClusterID returns the ID under which the cluster writes. Name and Region describe the cluster to its operators.
+	ClusterID    func() string
+	Name, Region string
+
+	Changes *feed.Reporter
+	Store   feed.Store
+	Catalog func(context.Context) (*catalog.Catalog, error)
+	// Retention is how long the cluster keeps samples.
+	Retention feed.Retention
+	// KeptFrom returns the time before which this node may have dropped samples, for their age or to free space.
+	KeptFrom func(now time.Time) int64
+	// Slowdown returns the factor by which consolidation and comparisons should be slower now; nil means 1.
+	Slowdown func() int
+
+	Now        func() time.Time      // the cluster's time; default time.Now
+	Logger     *slog.Logger          // nil discards logs
+	Registerer prometheus.Registerer // optional
+}
+
+// EnsureDefaults replaces zero values.
+func (o *Options) EnsureDefaults() {
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+}
+
+// Settings say where and how often backups are written. They may change while a Backup runs.
+type Settings struct {
+	Bucket bucket.Config
+	// Interval is the time between rounds, and Keep how far back a restore can go.
+	Interval, Keep time.Duration
+	// RegexLimits are those of queries. They apply to the matchers of each deletion.
+	RegexLimits series.RegexLimits
+}

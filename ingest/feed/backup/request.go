@@ -1,0 +1,150 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster/peers"
+)
+
+const (
+	// requestMethod has the leader run a round, and returns its Summary in JSON.
+	requestMethod = "backup.now"
+	// maxRequests is how many requests may wait for a round.
+	maxRequests = 64
+)
+
+var (
+	errNotLeader = errors.New("this node no longer leads the cluster")
+	errNoLeader  = errors.New("the cluster has no leader")
+	errStopping  = errors.New("the node is stopping")
+	errMoved     = errors.New("barograph.backup has changed in the meantime")
+	errBusy      = errors.New("too many requests are waiting for a backup")
+)
+
+// Request asks for a round.
+type Request struct {
+	// ResolveFork makes this cluster's branch the only one.
+	ResolveFork bool `json:"resolveFork,omitempty"`
+	// StartOver gives up the backups and objects that have vanished from the bucket. It changes nothing if there are none.
+	StartOver bool `json:"startOver,omitempty"`
+}
+
+// Summary describes a round.
+type Summary struct {
+	Cluster string `json:"cluster"`
+	// Manifest is the key of the manifest in the bucket.
+	Manifest      string    `json:"manifest"`
+	Time          time.Time `json:"time"`
+	Complete      bool      `json:"complete"`
+	UploadedBytes int64     `json:"uploadedBytes"`
+	// BacklogSeconds is the sample time that an incomplete round has left for the next one.
+	BacklogSeconds int64 `json:"backlogSeconds,omitempty"`
+	// Warnings say what needs an operator's attention, although the backup was written.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+func (s *session) summary() Summary {
+	summary := Summary{
+		Cluster: s.archive.Cluster(), Manifest: s.archive.Path(s.checkpoint.Manifest), Time: time.UnixMilli(s.last.Time).UTC(),
+		Complete: s.last.Complete, UploadedBytes: s.uploaded, BacklogSeconds: int64(backlog(s.cursor).Seconds()),
+	}
+	if r := s.checkpoint.Loss; r != nil {
+		summary.Warnings = append(summary.Warnings,
+			fmt.Sprintf("the cluster has lost samples between %s and %s; the backup keeps them, so restore it", formatTime(r.Mint), formatTime(r.Maxt)))
+	}
+	for id := range s.unshared {
+		summary.Warnings = append(summary.Warnings,
+			fmt.Sprintf("%s does not see the backup; all nodes need the same bucket or a shared directory", peers.Name(s.opts.Peers, id)))
+	}
+	return summary
+}
+
+// waiter is a request that waits for a round.
+type waiter struct {
+	Request
+	replies chan<- reply
+}
+
+// combined returns what some waiters ask for together, or nil if there are none.
+func combined(waiters []waiter) *Request {
+	if len(waiters) == 0 {
+		return nil
+	}
+	var all Request
+	for _, w := range waiters {
+		all = Request{ResolveFork: all.ResolveFork || w.ResolveFork, StartOver: all.StartOver || w.StartOver}
+	}
+	return &all
+}
+
+type reply struct {
+	summary Summary
+	err     error
+}
+
+// Now has the leader run a round that begins after the call, and returns when it has ended. If the error is not
+// ErrNotConfigured, trying again may help.
+func (b *Backup) Now(ctx context.Context, r Request) (s Summary, err error) {
+	p := b.opts.Peers
+	leader, ok := p.Leader()
+	switch {
+	case b.destination.Load() == nil:
+		return s, ErrNotConfigured
+	case !b.opts.State.Supported(p.AllSupport):
+		return s, errOlderNodes
+	case !ok:
+		return s, errNoLeader
+	case leader == p.Self():
+		return b.request(ctx, r)
+	}
+	if err := peers.CallJSON(ctx, p, leader, requestMethod, r, &s); err != nil {
+		return s, fmt.Errorf("the leader, %s: %w", peers.Name(p, leader), err)
+	}
+	return s, nil
+}
+
+// request waits for a round on this node.
+func (b *Backup) request(ctx context.Context, r Request) (Summary, error) {
+	replies := make(chan reply, 1)
+	if err := b.enqueue(waiter{r, replies}); err != nil {
+		return Summary{}, err
+	}
+	b.signal()
+	select {
+	case r := <-replies:
+		return r.summary, r.err
+	case <-ctx.Done():
+		return Summary{}, context.Cause(ctx)
+	}
+}
+
+func (b *Backup) enqueue(w waiter) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case b.mu.stopped:
+		return errStopping
+	case b.destination.Load() == nil:
+		return ErrNotConfigured
+	case len(b.mu.requests) == maxRequests:
+		return errBusy
+	}
+	b.mu.requests = append(b.mu.requests, w)
+	return nil
+}
+
+func (b *Backup) takeRequests() (requests []waiter) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	requests, b.mu.requests = b.mu.requests, nil
+	return requests
+}
+
+func answer(requests []waiter, r reply) {
+	for _, w := range requests {
+		w.replies <- r
+	}
+}

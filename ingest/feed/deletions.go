@@ -1,0 +1,150 @@
+package feed
+
+import (
+	"encoding/json"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// DeletionsName is the name of Deletions in the replicated state of a cluster.
+const DeletionsName = "deleted"
+
+const (
+	deletionsVersion = 1
+	// keepDeletions is how long a reader may be away and still learn of all deletions.
+	keepDeletions = 30 * 24 * time.Hour
+	// maxDeletions is how many are kept at most.
+	maxDeletions = 10_000
+)
+
+// Deletion is a deletion of samples by a user.
+type Deletion struct {
+	series.Span
+	Matchers []*labels.Matcher
+}
+
+// Deletions are the recent deletions of a cluster, for its readers. It implements consensus.State.
+type Deletions struct {
+	mu   sync.Mutex
+	list list
+}
+
+// list is the snapshot: see docs/formats/follow.md.
+type list struct {
+	Version int `json:"version"`
+	// Last is the number of the last deletion: they are numbered from 1 on.
+	Last   uint64    `json:"last"`
+	Recent []deleted `json:"recent"`
+}
+
+// deleted is a command, and an entry of the list.
+type deleted struct {
+	Version  int                  `json:"version"`
+	At       int64                `json:"at"`
+	Mint     int64                `json:"mint"`
+	Maxt     int64                `json:"maxt"`
+	Matchers []series.KeptMatcher `json:"matchers"`
+}
+
+// Record returns the command that adds a deletion.
+func Record(at time.Time, d Deletion) []byte {
+	text, err := json.Marshal(deleted{deletionsVersion, at.UnixMilli(), d.Mint, d.Maxt, series.KeepMatchers(d.Matchers)})
+	if err != nil {
+		panic(err) // All of its types can be encoded.
+	}
+	return text
+}
+
+// Since returns the deletions after the one with a number, and the number of the last one. all is false if some are no longer known.
+func (s *Deletions) Since(number uint64) (recent []Deletion, last uint64, all bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	first := s.list.Last - uint64(len(s.list.Recent)) // the number before that of the first one in the list
+	for i, one := range s.list.Recent {
+		if first+uint64(i) < number {
+			continue
+		}
+		if ms, err := series.RestoreMatchers(one.Matchers); err == nil { // Apply has checked them.
+			recent = append(recent, Deletion{Span: series.Span{Mint: one.Mint, Maxt: one.Maxt}, Matchers: ms})
+		}
+	}
+	return recent, s.list.Last, number >= first
+}
+
+// All returns the deletions that are still known, the oldest first.
+func (s *Deletions) All() []catalog.Deletion {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := make([]catalog.Deletion, len(s.list.Recent))
+	for i, d := range s.list.Recent {
+		all[i] = catalog.Deletion{Number: s.list.Last - uint64(len(all)-1-i), At: d.At, Mint: d.Mint, Maxt: d.Maxt, Matchers: d.Matchers}
+	}
+	return all
+}
+
+// Reads implements consensus.State.
+func (s *Deletions) Reads(command []byte) error {
+	var c deleted
+	if json.Unmarshal(command, &c) == nil && c.Version != deletionsVersion {
+		return fmt.Errorf("list of deletions: %w %d", fields.ErrVersion, c.Version)
+	}
+	return nil
+}
+
+// Apply implements consensus.State: it adds a deletion, and forgets those that are too old.
+func (s *Deletions) Apply(command []byte) []byte {
+	var c deleted
+	if err := json.Unmarshal(command, &c); err != nil {
+		return []byte(err.Error())
+	}
+	if len(c.Matchers) == 0 || c.Mint > c.Maxt {
+		return []byte("a deletion without matchers or times")
+	}
+	if _, err := series.RestoreMatchers(c.Matchers); err != nil {
+		return []byte(err.Error())
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list.Version = deletionsVersion
+	s.list.Last++
+	recent := append(s.list.Recent, c)
+	for len(recent) > maxDeletions || c.At-recent[0].At > keepDeletions.Milliseconds() { // Numbers follow from the place in the list.
+		recent = recent[1:]
+	}
+	s.list.Recent = recent
+	return nil
+}
+
+// Snapshot implements consensus.State.
+func (s *Deletions) Snapshot() ([]byte, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.list.Last == 0 {
+		return nil, nil
+	}
+	return json.Marshal(s.list)
+}
+
+// Restore implements consensus.State.
+func (s *Deletions) Restore(snapshot []byte) error {
+	var l list
+	if len(snapshot) > 0 {
+		if err := json.Unmarshal(snapshot, &l); err != nil {
+			return fmt.Errorf("list of deletions: %w", err)
+		}
+		if l.Version != deletionsVersion || l.Last < uint64(len(l.Recent)) {
+			return fmt.Errorf("list of deletions: %w %d", fields.ErrVersion, l.Version)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list = l
+	return nil
+}

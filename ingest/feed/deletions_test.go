@@ -1,0 +1,65 @@
+package feed
+
+import (
+	"testing"
+	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/golden"
+)
+
+func TestGoldenDeletions(t *testing.T) {
+	s, at := &Deletions{}, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	empty, err := s.Snapshot()
+	require.NoError(t, err)
+	require.Empty(t, empty, "older nodes can read snapshots without deletions")
+	add := func(after time.Duration, name string) {
+		t.Helper()
+		require.Empty(t, string(s.Apply(Record(at.Add(after), Deletion{
+			Span:     series.Span{Mint: 1, Maxt: 2},
+			Matchers: []*labels.Matcher{labels.MustNewMatcher(labels.MatchEqual, "__name__", name)},
+		}))))
+	}
+	names := func(since uint64) (list []string, last uint64, all bool) {
+		recent, last, all := s.Since(since)
+		for _, d := range recent {
+			list = append(list, d.Matchers[0].Value)
+		}
+		return list, last, all
+	}
+	add(0, "a")
+	add(time.Hour, "b")
+	snapshot, err := s.Snapshot()
+	require.NoError(t, err)
+	golden.Equal(t, "testdata/deletions.json", string(snapshot)+"\n")
+	list, last, all := names(1)
+	require.Equal(t, []string{"b"}, list)
+	require.Equal(t, uint64(2), last)
+	require.True(t, all)
+
+	add(keepDeletions+time.Minute, "c")
+	for since, want := range map[uint64][]string{0: {"b", "c"}, 1: {"b", "c"}, 2: {"c"}, 3: nil} {
+		list, _, all := names(since)
+		require.Equal(t, want, list)
+		require.Equal(t, since > 0, all)
+	}
+	require.NoError(t, s.Restore(snapshot))
+	require.ErrorIs(t, s.Restore([]byte(`{"version":2}`)), fields.ErrVersion)
+	list, _, _ = names(0)
+	require.Equal(t, []string{"a", "b"}, list)
+	require.ErrorIs(t, s.Reads([]byte(`{"version":2}`)), fields.ErrVersion)
+	for _, bad := range []string{"", `{"version":1}`, `{"version":1,"matchers":[{"type":2,"name":"a","value":"("}]}`} {
+		require.NotEmpty(t, s.Apply([]byte(bad)))
+	}
+	for range maxDeletions + 5 {
+		add(time.Hour, "d")
+	}
+	list, last, all = names(5)
+	require.Len(t, list, maxDeletions)
+	require.False(t, all)
+	require.Equal(t, uint64(maxDeletions+7), last)
+}

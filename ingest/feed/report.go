@@ -1,0 +1,82 @@
+package feed
+
+import (
+	"context"
+	"log/slog"
+	"math"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/changes"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// inTransit is how long a sample may take from its first replica to the others.
+const inTransit = 10 * time.Minute
+
+// Changed is what the change logs of all nodes have since some Stamps.
+type Changed = changes.Survey[placement.NodeID]
+
+// Changes are the times in which samples have changed since a stamp.
+type Changes struct {
+	// Stamp identifies the moment of this report.
+	Stamp []byte
+	// Now is the cluster's time in ms.
+	Now int64
+	// Changed has the times with changes, and Unverified those in which there may be some.
+	Changed, Unverified []series.Span
+}
+
+// Report is what has happened since a stamp.
+type Report struct {
+	Changes
+	Deletions []Deletion
+	// Unknown is set if any time may have changed.
+	Unknown bool
+	// Postponed is set if changes of some shards may be missing, and come with a later report.
+	Postponed bool
+}
+
+// Reporter reports the changes of a cluster. Any node reports for all, and keeps nothing for its readers.
+type Reporter struct {
+	// Changed asks all nodes for their changes.
+	Changed func(ctx context.Context, since map[placement.NodeID]changes.Stamp) (Changed, error)
+	// First returns a time before which no node has samples, or math.MinInt64 if that is unknown.
+	First     func(context.Context) int64
+	Deletions *Deletions
+	Logger    *slog.Logger // nil discards logs
+}
+
+// Report returns what has changed and what users have deleted since a stamp.
+func (r *Reporter) Report(ctx context.Context, since []byte) (Report, error) {
+	old, err := decodeStamp(since)
+	if err != nil { // This is the first request, or the stamp is of another release. Everything may have changed.
+		old = stamp{}
+	}
+	now := time.Now().UnixMilli()
+	found, err := r.Changed(ctx, old.stamps)
+	if err != nil {
+		return Report{}, err
+	}
+	deletions, last := r.deleted(old)
+	c := Changes{Stamp: stamp{at: now, stamps: found.Stamps, deleted: last}.encode(), Now: now, Changed: changes.Join(found.Spans)}
+	switch {
+	case !found.Complete:
+		c.Unverified = []series.Span{{Mint: r.First(ctx), Maxt: math.MaxInt64}}
+	case found.Restarted:
+		c.Unverified = []series.Span{{Mint: old.at - inTransit.Milliseconds(), Maxt: math.MaxInt64}}
+	}
+	return Report{Changes: c, Deletions: deletions, Unknown: !found.Complete, Postponed: found.Postponed}, nil
+}
+
+// deleted returns the deletions since a stamp, and the number of the last one. A new reader has nothing to delete.
+func (r *Reporter) deleted(since stamp) (deletions []Deletion, last uint64) {
+	deletions, last, all := r.Deletions.Since(since.deleted)
+	if since.at == 0 {
+		return nil, last
+	}
+	if !all && r.Logger != nil {
+		r.Logger.Warn("A standby of this region was away for so long that it keeps some samples that were deleted here", "since", time.UnixMilli(since.at).UTC())
+	}
+	return deletions, last
+}

@@ -1,0 +1,31 @@
+package sender
+
+import (
+	"context"
+	"time"
+
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/storage/backoff"
+)
+
+// carryTimeout bounds one attempt to commit the cursor of a former standalone node.
+const carryTimeout = 10 * time.Second
+
+// Carry gives a new cluster the progress that this node had made when it was standalone, unless the cluster has its own. It
+// retries, and returns false if ctx has ended first.
+func (s *Sender) Carry(ctx context.Context, former *Progress) bool {
+	next := feed.Checkpointed{Cursor: feed.Cursor{Number: 1}, Checkpoint: former.Cursor().Checkpoint}
+	for len(next.Checkpoint) > 0 && s.opts.State.Cursor().Number == 0 && s.opts.Peers.AllSupport(protocol) {
+		attempt, cancel := context.WithTimeout(ctx, carryTimeout)
+		err := s.opts.State.Commit(attempt, s.opts.Peers.Propose, next)
+		cancel()
+		if err == nil {
+			break
+		}
+		s.opts.Logger.Warn("Could not hand the progress of remote write over to the cluster; retrying", "err", err)
+		if !backoff.Sleep(ctx, time.Second) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,97 @@
+package sender
+
+import (
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+const (
+	// lossLifetime is how long a loss is reported, and maxLosses how many are.
+	lossLifetime = 60 * minute
+	maxLosses    = 8
+	// maxNameBytes is the length to which the cursor cuts the IDs of destinations.
+	maxNameBytes = 64
+)
+
+// Cause says why a backlog was given up. It is stored in the cursor.
+type Cause string
+
+// The causes of a Loss.
+const (
+	// Removed means that the entry was removed, renamed or turned off, or has no name and got another URL.
+	Removed Cause = "removed"
+	// Expired means that the retention, by time or by size, has dropped the samples.
+	Expired Cause = "expired"
+)
+
+// Loss is a backlog that will not be sent. Times are in milliseconds.
+type Loss struct {
+	// Destination is the ID, possibly shortened. It is empty if an earlier release wrote the queue.
+	Destination string `json:"destination"`
+	Cause       Cause  `json:"cause"`
+	// Span covers the timestamps of the lost samples.
+	series.Span
+	// At is when it last grew.
+	At int64 `json:"at"`
+}
+
+// Losses returns the losses of the last hour. They are the same on all nodes.
+func (s *Sender) Losses() []Loss { return recent(s.checkpoint().Lost, s.now()) }
+
+func recent(all []Loss, now int64) []Loss {
+	return slices.DeleteFunc(slices.Clone(all), func(l Loss) bool { return now-l.At >= lossLifetime })
+}
+
+// lose records that due times of a queue are given up. A loss that goes on is logged once.
+func (l *leader) lose(q queue, cause Cause, lost series.Span) {
+	now := l.now()
+	if lost.Maxt = min(lost.Maxt, now); lost.Mint > lost.Maxt { // The future is due only as a precaution.
+		return
+	}
+	all := l.saved.Lost
+	if i := slices.IndexFunc(all, func(o Loss) bool { return o.Destination == q.Name && o.Cause == cause }); i >= 0 {
+		lost = series.Span{Mint: min(lost.Mint, all[i].Mint), Maxt: max(lost.Maxt, all[i].Maxt)}
+		if all = slices.Delete(all, i, i+1); cause == Expired {
+			l.saved.Lost = append(all, Loss{q.Name, cause, lost, now})
+			return
+		}
+	}
+	l.opts.Logger.Error("Giving up samples that remote write has not delivered", "destination", q.Name, "cause", cause,
+		"from", time.UnixMilli(lost.Mint).UTC(), "to", time.UnixMilli(lost.Maxt).UTC())
+	l.saved.Lost = append(all[max(len(all)-maxLosses+1, 0):], Loss{q.Name, cause, lost, now})
+}
+
+// expire removes the times that have left the retention from a queue, and records them as lost. Times that a node has dropped
+// to free space are lost too, but stay due, since other replicas may still have them.
+func (l *leader) expire(key string, q queue, now int64) queue {
+	oldest := now - l.opts.Retention.Milliseconds()
+	kept := oldest
+	for _, listing := range l.listed[key] {
+		kept = max(kept, listing.KeptFrom)
+	}
+	if lost, length := before(q.Backlog.From(q.Expired), kept); length > 0 {
+		if d := find(l.destinations(), key); d != nil && d.Err == nil {
+			d.counts.expired.Add(float64(length) / 1000)
+		}
+		l.lose(q, Expired, lost)
+		if kept > oldest {
+			q.Expired = kept
+		}
+	}
+	q.Backlog = q.Backlog.From(oldest)
+	return q
+}
+
+// before returns the range that covers the due times before t, and their total length.
+func before(due feed.Backlog, t int64) (covered series.Span, length int64) {
+	for _, r := range due {
+		if r.Mint < t {
+			covered = series.Span{Mint: due[0].Mint, Maxt: min(r.Maxt, t-1)}
+			length += covered.Maxt + 1 - r.Mint
+		}
+	}
+	return covered, length
+}

@@ -1,0 +1,207 @@
+package sender
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+)
+
+// A scrape of one target is stored in two steps, and the node restarts in between.
+func TestNewSampleAmongRepeatsOfItsTimestamp(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		w.startAll(oneDestination)
+		time.Sleep(2 * time.Minute)
+		at := now()
+		for i := range 300 {
+			w.write(fmt.Sprint("s", i), at-1, at)
+		}
+		w.requireAll()
+		w.nodes[0].kill()
+		for i := range 20 {
+			w.write(fmt.Sprint("late", i), at-1)
+		}
+		w.nodes[0].start(oneDestination)
+		w.requireAll()
+		require.Zero(t, w.nodes[0].metric("dropped_samples_total", "rejected"))
+	})
+}
+
+func TestRefusedBacklogIsLost(t *testing.T) {
+	for name, c := range map[string]struct {
+		outage  func(w *world, on bool)
+		refusal string
+	}{
+		"too old after 503":          {func(w *world, on bool) { w.respond(map[bool]func(bool) int{true: unavailable}[on]) }, "too old sample"},
+		"never reached the receiver": {func(w *world, on bool) { w.edit(func() { w.nodes[0].cutOff = on }) }, "out of order sample"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				w := newWorld(t, 1)
+				n := w.nodes[0]
+				c.outage(w, true)
+				w.startAll(oneDestination)
+				time.Sleep(2 * time.Minute)
+				w.scrape(10, time.Second, 40*time.Second)
+				w.edit(func() { w.mu.since, w.mu.tooOld = now()+1, c.refusal })
+				c.outage(w, false)
+				time.Sleep(time.Minute)
+				require.EqualValues(t, 400, n.metric("dropped_samples_total", "rejected"))
+				require.Zero(t, n.metric("dropped_samples_total", "repeated"))
+				require.Contains(t, n.status().Rejection, c.refusal)
+			})
+		})
+	}
+}
+
+func TestSamplesBehindOneFromTheFuture(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		w.startAll(oneDestination)
+		w.scrape(4, time.Second, 2*time.Minute)
+		for i := range 3 { // The series are partly polled and partly read.
+			w.write(fmt.Sprint("s", i), now()+5*minute+500)
+		}
+		time.Sleep(10 * time.Second)
+		w.scrape(4, time.Second, 6*time.Minute)
+		time.Sleep(7 * time.Second)
+		require.Equal(t, 3*290, w.missing(nil))
+		require.EqualValues(t, 3*290, w.nodes[0].metric("dropped_samples_total", "out_of_order"))
+		require.Contains(t, w.nodes[0].status().Rejection, "from the future")
+	})
+}
+
+func TestWriterWhoseClockIsAheadLosesNothing(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		w.startAll(oneDestination)
+		for range 300 {
+			time.Sleep(700 * time.Millisecond)
+			w.write("ahead", now()+30_000)
+			w.write("punctual", now())
+		}
+		w.requireAll()
+		require.Zero(t, w.nodes[0].metric("dropped_samples_total", ""))
+	})
+}
+
+func TestDroppedBacklogIsReported(t *testing.T) {
+	const unnamed = `[{url: "http://receiver/old"}]`
+	for cause, drop := range map[Cause]func(w *world){
+		Removed: func(w *world) { w.nodes[0].sender.Set(entries(w.t, `[{url: "http://receiver/new"}]`)) },
+		Expired: func(w *world) { w.keptFrom.Store(now() + 1) },
+	} {
+		t.Run(string(cause), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				w := newWorld(t, 1)
+				w.startAll(unnamed)
+				time.Sleep(time.Minute)
+				w.respond(unavailable)
+				backlog := series.Span{Mint: now() + 10_000, Maxt: now() + 3*minute}
+				w.scrape(1, 10*time.Second, 3*time.Minute)
+				drop(w)
+				time.Sleep(10 * time.Second)
+				w.nodes[0].restart(`[]`)
+				losses := w.nodes[0].sender.Losses()
+				require.NotEmpty(t, losses)
+				require.Equal(t, Loss{Destination: "http://receiver/old", Cause: cause, Span: losses[0].Span, At: losses[0].At}, losses[0])
+				require.True(t, losses[0].Contains(backlog), losses[0])
+				require.Equal(t, backlog.Mint, losses[0].Mint)
+
+				time.Sleep(time.Hour + time.Minute)
+				require.Empty(t, w.nodes[0].sender.Losses())
+				require.Empty(t, w.state.Cursor().Checkpoint)
+			})
+		})
+	}
+}
+
+func TestRateLimit(t *testing.T) {
+	limited := func(bool) int { return http.StatusTooManyRequests }
+	for keys, lost := range map[string][2]float64{"": {5, 0}, "retry_on_http_429: false": {5, 60}, "retry_on_http_429: true": {0, 0}} {
+		t.Run(keys, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				w := newWorld(t, 1)
+				w.startAll(`[{url: "http://receiver/write", queue_config: {` + keys + `}}]`)
+				time.Sleep(2 * time.Minute)
+				for i, outage := range []time.Duration{0, time.Minute} {
+					before := w.nodes[0].metric("dropped_samples_total", "rejected")
+					w.respond(unavailable)
+					w.scrape(5, 5*time.Second, outage)
+					if w.respond(limited); outage == 0 {
+						w.scrape(5, time.Second, time.Second)
+					}
+					time.Sleep(20 * time.Second)
+					w.respond(nil)
+					time.Sleep(30 * time.Second)
+					require.Equal(t, lost[i], w.nodes[0].metric("dropped_samples_total", "rejected")-before, outage)
+				}
+				require.EqualValues(t, lost[0]+lost[1], w.missing(nil))
+			})
+		})
+	}
+}
+
+func TestDeniedAccessKeepsTheBacklog(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		w.startAll(oneDestination)
+		n := w.nodes[0]
+		time.Sleep(time.Minute)
+		w.respond(unavailable)
+		w.scrape(20, 15*time.Second, 10*time.Minute)
+		requests := 0
+		w.respond(func(bool) int { requests++; return http.StatusUnauthorized })
+		time.Sleep(10*time.Minute - time.Second)
+		require.Equal(t, 10, locked(w, func() int { return requests }))
+		require.Equal(t, Failing, n.status().State)
+		require.Contains(t, n.status().Error, "401 Unauthorized: not now; the backlog is kept")
+
+		w.respond(nil)
+		time.Sleep(90 * time.Second)
+		require.Equal(t, 10, w.missing(nil))
+		require.EqualValues(t, 10, n.metric("dropped_samples_total", "rejected"))
+		require.Equal(t, Sending, n.status().State)
+	})
+}
+
+func TestEntriesWithOneURL(t *testing.T) {
+	const red, blue = `{url: "http://receiver/write", headers: {tenant: red}}`, `{headers: {tenant: blue}, url: "http://receiver/write"}`
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		n := w.nodes[0]
+		// A queue as release 0.3.0 has written it, which used only the first entry.
+		start := now() - minute
+		cursor := w.state.Cursor()
+		cursor.Checkpoint = fmt.Appendf(nil, `{"queues": {%q: {"start": %d, "sent": 0, "caught_up": 0}}}`, keyOf("http://receiver/write"), start)
+		cursor.Number++
+		require.NoError(t, w.state.Commit(t.Context(), n.Propose, cursor))
+		ids := func(config ...string) (all []string) {
+			n.restart("[" + strings.Join(config, ",") + "]")
+			time.Sleep(10 * time.Second)
+			for _, s := range n.sender.Status() {
+				require.Equal(t, Sending, s.State)
+				all = append(all, s.ID)
+			}
+			return all
+		}
+		first := ids(red, blue)
+		require.Equal(t, "http://receiver/write", first[0])
+		require.Regexp(t, `^http://receiver/write #[0-9a-f]{8}$`, first[1])
+		require.Equal(t, start, n.sender.checkpoint().Queues[keyOf(first[0])].Start)
+		w.write("a", now())
+		w.requireAll()
+		require.EqualValues(t, 2, n.metric("sent_samples_total", ""))
+
+		require.Equal(t, []string{first[1], first[0]}, ids(blue, red), "the order changes")
+		require.Equal(t, first, ids(strings.Replace(red, "red", "green", 1), blue), "the first entry is edited")
+		require.Equal(t, first[1:], ids(blue), "the first entry is removed")
+	})
+}

@@ -1,0 +1,133 @@
+package standby
+
+import (
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+const (
+	// recent is how old samples may be that are read at once, and before all others.
+	recent = 10 * time.Minute
+	// near is the time between changes that are read together.
+	near = time.Minute
+	// slot is the longest time of older samples that is read at once, and storedSlot that of what is copied as it is stored.
+	// Slots are aligned to it.
+	slot       = feed.Slot
+	storedSlot = 24 * time.Hour
+)
+
+// StateName is the name of a standby's cursor in the replicated state of its cluster.
+const StateName = "follow"
+
+// State has the committed cursor of a standby.
+type State = feed.State[Cursor]
+
+// NewState returns an empty State.
+func NewState() *State { return feed.NewState[Cursor](StateName, "mark of a copy", standbyProtocol) }
+
+// Cursor records how far a standby has replicated. It is a value: its methods return new ones.
+type Cursor struct {
+	feed.Cursor
+	// Stored is the time before which the region or the standby may have downsampled samples, so that the backlog is copied as
+	// the region has stored it.
+	Stored int64 `json:"stored,omitempty"`
+	// Promoted is when the standby became the region itself, in ms; 0 while it is a standby.
+	Promoted int64 `json:"promoted,omitempty"`
+	// Primary is the ID of the cluster whose groups the standby mirrors. Replaced is when that cluster took the place of
+	// another one, in ms; 0 if it was the first.
+	Primary  string `json:"primary,omitempty"`
+	Replaced int64  `json:"replaced,omitempty"`
+}
+
+// Learn returns the cursor after a response of the region to a request that was asked at some time.
+//
+// Changes count as far back as the standby keeps anything, since samples may be written for days that are downsampled. To
+// downsample a day changes it too; if the standby has done the same, a comparison finds nothing to read. Times that only may have
+// changed count from Stored on, except at first: otherwise each restart of the region would have years compared.
+func (m Cursor) Learn(c *wire.Changes, at time.Time, kept feed.Retention) Cursor {
+	oldest := at.Add(-kept.Longest).UnixMilli()
+	m.Stored = max(c.Oldest, at.Add(-kept.Samples).UnixMilli())
+	horizon := feed.Horizon{Changed: oldest, Unverified: m.Stored}
+	if m.At == 0 {
+		horizon.Unverified = oldest
+	}
+	m.Cursor = m.Advance(c.Changes, at, horizon)
+	return m
+}
+
+// slotStart returns the beginning of the slot that a time lies in.
+func slotStart(t int64, slot time.Duration) int64 {
+	return series.Aligned(t, slot.Milliseconds()).Mint
+}
+
+// Newest returns the backlog of the last minutes, the newest first. Times with little between them are read together: if
+// all series are scraped at once, there are changes every few seconds.
+func (m Cursor) Newest() (all []feed.TimeRange) {
+	from := m.At - recent.Milliseconds()
+	for _, o := range slices.Backward(m.Backlog) {
+		if o.Maxt < from {
+			break
+		}
+		if n := len(all); n > 0 && all[n-1].Mint-o.Maxt < near.Milliseconds() {
+			last := &all[n-1]
+			last.Mint, last.Partitions = max(o.Mint, from), last.Partitions.With(o.Partitions())
+			continue
+		}
+		all = append(all, feed.TimeRange{Span: series.Span{Mint: max(o.Mint, from), Maxt: o.Maxt}, Partitions: o.Partitions()})
+	}
+	return all
+}
+
+// Older returns the backlog of the newest slot before that time, from the first to the last sample. It returns false if
+// there is none.
+func (m Cursor) Older() (older feed.TimeRange, some bool) {
+	from := m.At - recent.Milliseconds()
+	for _, o := range slices.Backward(m.Backlog) {
+		if o.Mint >= from {
+			continue
+		}
+		if !some {
+			older.Maxt, some = min(o.Maxt, from-1), true
+		}
+		first := max(slotStart(older.Maxt, slot), m.Stored)
+		if older.Maxt < m.Stored {
+			first = slotStart(older.Maxt, storedSlot)
+		}
+		if o.Maxt < first {
+			break
+		}
+		older.Mint, older.Partitions = max(o.Mint, first), older.Partitions.With(o.Partitions())
+	}
+	return older, some
+}
+
+// partsIn returns the backlog of a span.
+func (m Cursor) partsIn(s series.Span) (all feed.Partitions) {
+	for _, o := range m.Backlog {
+		if o.Overlaps(s) {
+			all = all.With(o.Partitions())
+		}
+	}
+	return all
+}
+
+// Until returns the time up to which the standby has the newest samples, in ms; 0 before it has any. Older ones may be missing.
+func (m Cursor) Until() int64 {
+	until := m.At
+	for _, s := range m.Newest() {
+		until = min(until, s.Mint)
+	}
+	return until
+}
+
+// BacklogLength returns the length of the backlog, up to the last response.
+func (m Cursor) BacklogLength() (all time.Duration) {
+	for _, o := range m.Backlog {
+		all += time.Duration(max(min(o.Maxt, m.At)-o.Mint, 0)) * time.Millisecond
+	}
+	return all
+}

@@ -1,0 +1,69 @@
+// Package standby makes a cluster the standby of a region: another cluster, at another site. The standby asks the region what
+// has changed, reads that, and writes it to itself as any client would. The region knows nothing of its standbys.
+//
+//	standby                                                     region (package source)
+//	Follower, on one node ── what has changed since the cursor? ─► any node
+//	  │                   ◄── times, and the next cursor ─────────
+//	  │ Cursor.Learn: these times enter the backlog
+//	  │                   ── samples of these times, please ─────►
+//	  │                   ◄── records (package wire) ─────────────
+//	  ├─► Appender: a quorum of the standby's nodes has them
+//	  │ Cursor.Done: they leave the backlog
+//	  └─► Propose: the nodes agree on the Cursor
+//
+// # The cursor
+//
+// The Cursor is all that a standby remembers. It says up to which moment the region was asked for its changes, and which times
+// before are still in the backlog. The region's storage is the queue: if the link is cut, no disk fills, and afterwards the standby
+// asks for a longer time. A cursor is proposed only after a quorum has stored what has left its backlog. So after any
+// crash the next node begins with a cursor that promises too little, never too much, and samples that it reads again change
+// nothing.
+//
+// # Order
+//
+// The last ten minutes come first, and as fast as the link allows. Everything older follows within Settings.Rate, the
+// newest first, in pieces. Between two pieces the standby asks for new changes when it is time, so that a long history never
+// delays the newest samples. What the region can't read at the moment stays in the backlog, and is asked for again at the next
+// round.
+//
+// # Comparisons
+//
+// Older times may be reported although nothing has changed there: a region that is a single node has forgotten its
+// changes after a restart, and a node that receives copies of shards has changes in all of its history. So the standby
+// compares digests first, one for each of 256 parts of the series and two hours, and reads only the parts that differ.
+// Where it has nothing it reads at once. A comparison costs the region as much as a query for all samples of the time, so
+// it has a tenth of the time for them, and no slot is compared more than once in 5 minutes.
+//
+// An hour after its end each slot is compared in any case. That finds what else may have been missed.
+//
+// # Who follows
+//
+// The leader of the Raft group does. For a moment there may be two. Then both write the same samples, and only one cursor is
+// accepted: each has the number after the one that it follows from.
+//
+// # What is copied
+//
+// Samples of all kinds, with stale markers and start timestamps, as they are at that moment, the exemplars of the same
+// time, and each hour all metadata. They come after the region's own elections of HA pairs, so the standby has none.
+//
+// What is older than the retention of samples, in the region or in the standby, can't be written as a client would: the region
+// may have downsampled it into windows. So it is copied as it is stored, day by day, and
+// imported by each node that is to have it (Options.Import). That is all history when a standby begins, and later what was
+// still in the backlog when the retention passed it, or is written to the region for such old days.
+//
+// What users delete in the region is deleted in the standby, before it reads what has changed.
+//
+// # Rule groups and pushed groups
+//
+// After the newest samples of each round, the standby sends the digests of its own groups (package catalog), and gets the
+// buckets that differ. It stores them where a primary has them, in Raft or in the files of a standalone node, but neither
+// evaluates nor repeats them until it is promoted. There is no cursor for this: whatever has failed still differs in the next
+// round. Groups that the primary lacks are removed, except for a day after another cluster has taken its place.
+//
+// # Taking over
+//
+// State.Promote makes the standby the region itself. Most parts of a node depend on that, so each node keeps its Role in a
+// file, and starts again when it changes.
+//
+// Follower.Run may be called once. All other methods may be called concurrently.
+package standby

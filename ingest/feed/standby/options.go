@@ -1,0 +1,61 @@
+package standby
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// Options of a Follower. All but Logger and Registerer are needed.
+type Options struct {
+	// Region is the name of the region, which its standby has, too.
+	Region string
+	// ClusterID and Name identify the standby in the status of the region. They are optional.
+	ClusterID, Name string
+	// State has the cursor, and Propose a command for it.
+	State   *State
+	Propose feed.Proposer
+	// Leads reports whether this node is the one that follows.
+	Leads func() bool
+	// Appender writes to the nodes of the standby.
+	Appender ingest.Appender
+	// Delete deletes samples on all nodes of the standby.
+	Delete func(ctx context.Context, d *feed.Deletion) error
+	// Store reads what the standby has.
+	Store feed.Store
+	// Import stores the samples of some blocks as the region has stored them, on all nodes of the standby that are to have them.
+	Import func(ctx context.Context, of feed.TimeRange, blocks [][]byte) error
+	// Complete returns an error if Import can't reach all nodes at the moment.
+	Complete func() error
+	// Groups returns a catalog with the rule groups and pushed groups of the standby.
+	Groups func() *catalog.Catalog
+	// Mirror stores the groups of a catalog on all nodes of the standby, and with prune removes all others.
+	Mirror func(ctx context.Context, c *catalog.Catalog, prune bool) error
+	// Retention is how long the standby keeps samples.
+	Retention feed.Retention
+	// RegexLimits apply to the matchers of the region's deletions. Zero values stand for the defaults.
+	RegexLimits series.RegexLimits
+
+	Logger     *slog.Logger          // nil discards logs
+	Registerer prometheus.Registerer // optional
+}
+
+// Settings say what is followed. They may change while a Follower runs.
+type Settings struct {
+	// URLs of nodes of the region, each of which answers for all. The next one is asked if one does not respond.
+	URLs []string
+	// Client for all of them.
+	Client *http.Client
+	// Every is the time between two requests for changes.
+	Every time.Duration
+	// Rate limits how many bytes a second of older samples are received.
+	Rate int64
+}
