@@ -34,7 +34,7 @@ func TestCompose(t *testing.T) {
 	}
 	statefulSet, err := os.ReadFile("../../docs/examples/kubernetes/statefulset.yaml")
 	require.NoError(t, err)
-	require.Contains(t, string(statefulSet), "/barograph:"+strings.TrimSpace(string(version))+" ")
+	require.Contains(t, string(statefulSet), "/barograph:"+strings.TrimSpace(string(version))+"\n")
 }
 
 // existing returns the path of a file, and of a file in a folder.

@@ -104,8 +104,8 @@ func ask(addr, regions, expr string) (series int, least, greatest float64, err e
 	return series, least, greatest, nil
 }
 
-// Every query of the dashboards has values, on what a cluster, another region, its copy, node_exporter and Flink give. It also
-// has them if the data source asks all regions.
+// Every query of the dashboards has values, on what a cluster with backups, another region, its copy, node_exporter and Flink
+// give. It also has them if the data source asks all regions.
 func TestDashboardsHaveData(t *testing.T) {
 	exporter, java := testenv.Program(t, "prometheus-node-exporter"), testenv.Program(t, "java")
 	flink := filepath.Join(cache(t, "flink", "pyflink/lib"), "pyflink")
@@ -126,8 +126,8 @@ global: {scrape_interval: 5s, evaluation_interval: 5s}
 rule_files: ['%s/*.rules.yml', '%s/firing.yml']
 scrape_configs: [{job_name: node, static_configs: [{targets: ['%s']}]}, {job_name: copy, static_configs: [{targets: ['%s']}]}]
 alerting: {alertmanagers: [{static_configs: [{targets: ['%s']}]}]}
-barograph: {regions: [{name: shanghai, urls: ['http://%s'], copies: ['http://%s']}]}
-`, examples, dir, machine, copied, alertmanager.Listener.Addr(), region, copied)), 0o644))
+barograph: {regions: [{name: shanghai, urls: ['http://%s'], copies: ['http://%s']}], backup: {url: 'file://%s', every: 10s}}
+`, examples, dir, machine, copied, alertmanager.Listener.Addr(), region, copied, t.TempDir())), 0o644))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "firing.yml"), []byte(`groups: [{name: firing, rules: [{alert: Firing, expr: vector(1)}]}]`), 0o644))
 
 	var web, gossip []string

@@ -1,4 +1,5 @@
-# A change reaches the pods within a minute or two. To apply it, run `kubectl rollout restart statefulset barograph`.
+# Generated from the chart in cmd/dist/chart by `make dist-manifests`, for the namespace default.
+# A change takes effect within a minute or two.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -7,11 +8,3 @@ data:
   barograph.yml: |
     global:
       scrape_interval: 15s
-    # alerting:
-    #   alertmanagers:
-    #     - static_configs:
-    #         - targets: [alertmanager:9093]
-    # scrape_configs: # rbac.yaml grants the permissions for kubernetes_sd_configs.
-    #   - job_name: node
-    #     static_configs:
-    #       - targets: [node-exporter:9100]

@@ -1,9 +1,9 @@
-# Permissions for kubernetes_sd_configs. If you do not use it, you can delete this file and replace
-# serviceAccountName in statefulset.yaml with `automountServiceAccountToken: false`.
+# Generated from the chart in cmd/dist/chart by `make dist-manifests`, for the namespace default.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: barograph
+automountServiceAccountToken: true
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -48,4 +48,4 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: barograph
-    namespace: default # Change this if you apply the files to another namespace.
+    namespace: default

@@ -1,3 +1,15 @@
+# Generated from the chart in cmd/dist/chart by `make dist-manifests`, for the namespace default.
+# Allows only one pod to be evicted at a time, for example while Kubernetes nodes are drained.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: barograph
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: barograph
+---
 # The service for clients, such as Grafana, remote write and pushes.
 apiVersion: v1
 kind: Service
@@ -28,14 +40,3 @@ spec:
     - name: gossip-udp
       port: 11015
       protocol: UDP
----
-# Allows only one pod to be evicted at a time, for example while Kubernetes nodes are drained.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: barograph
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: barograph

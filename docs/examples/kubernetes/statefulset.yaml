@@ -1,3 +1,4 @@
+# Generated from the chart in cmd/dist/chart by `make dist-manifests`, for the namespace default.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -15,7 +16,7 @@ spec:
         app.kubernetes.io/name: barograph
     spec:
       terminationGracePeriodSeconds: 60
-      serviceAccountName: barograph # See rbac.yaml.
+      serviceAccountName: barograph
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -39,14 +40,14 @@ spec:
               app.kubernetes.io/name: barograph
       containers:
         - name: barograph
-          image: registry.example.org/barograph:0.3.0 # Replace this with your registry.
+          image: registry.example.org/barograph:0.4.0
           args:
             - serve
             - --config.file=/etc/barograph/barograph.yml
+            - --config.auto-reload
             - --cluster.name=$(NAMESPACE)
             - --cluster.join=dns+barograph-nodes
-            - --cluster.bootstrap-expect=3 # Leave this at 3 when you add replicas.
-            # - --web.enable-admin-api # Needed for `barograph cluster drain`, but open to every client of the service.
+            - --cluster.bootstrap-expect=3
           env:
             - name: NAMESPACE
               valueFrom:
@@ -87,10 +88,10 @@ spec:
               sleep:
                 seconds: 5
           resources: # The node derives its own memory limit from the container's.
+            limits:
+              memory: 2Gi
             requests:
               cpu: 500m
-              memory: 2Gi
-            limits:
               memory: 2Gi
           securityContext:
             allowPrivilegeEscalation: false

@@ -1,0 +1,43 @@
+# The service for clients, such as Grafana, remote write and pushes.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "barograph.name" . }}
+spec:
+  selector:
+    {{ include "barograph.labels" . }}
+  ports:
+    - name: http
+      port: 11013
+---
+# The headless service for traffic between nodes, which must be able to find each other before they are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "barograph.name" . }}-nodes
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    {{ include "barograph.labels" . }}
+  ports:
+    - name: rpc
+      port: 11014
+    - name: gossip
+      port: 11015
+    - name: gossip-udp
+      port: 11015
+      protocol: UDP
+{{- if .Values.disruptionBudget.enabled }}
+---
+# Allows only one pod to be evicted at a time, for example while Kubernetes nodes are drained.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "barograph.name" . }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      {{ include "barograph.labels" . }}
+{{- end }}

@@ -1,0 +1,181 @@
+{{- if ne (empty .Values.clusterTLS.secretName) (empty .Values.clusterTLS.gossipSecretName) }}
+{{- fail "set both clusterTLS.secretName and clusterTLS.gossipSecretName, or neither" }}
+{{- end }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "barograph.name" . }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ include "barograph.name" . }}-nodes
+  podManagementPolicy: Parallel # The first pod cannot become ready until the others have started.
+  selector:
+    matchLabels:
+      {{ include "barograph.labels" . }}
+  template:
+    metadata:
+      labels:
+        {{ include "barograph.labels" . }}
+    spec:
+      terminationGracePeriodSeconds: 60
+      serviceAccountName: {{ include "barograph.name" . }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ quote . }}
+        {{- end }}
+      {{- end }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ ternary "DoNotSchedule" "ScheduleAnyway" .Values.zones.enabled }}
+          labelSelector:
+            matchLabels:
+              {{ include "barograph.labels" . }}
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              {{ include "barograph.labels" . }}
+      containers:
+        - name: barograph
+          image: {{ required "set image.repository to the repository that has the image" .Values.image.repository }}:{{ default .Chart.AppVersion .Values.image.tag }}
+          args:
+            - serve
+            - --config.file=/etc/barograph/barograph.yml
+            - --config.auto-reload
+            {{- with .Values.retention }}
+            - {{ printf "--storage.retention=%s" . | quote }}
+            {{- end }}
+            - --cluster.name={{ include "barograph.clusterName" . }}
+            - --cluster.join=dns+{{ include "barograph.name" . }}-nodes
+            - --cluster.bootstrap-expect=3
+            {{- if .Values.zones.enabled }}
+            - --cluster.zone=$(ZONE)
+            {{- end }}
+            {{- if .Values.clusterTLS.secretName }}
+            - --cluster.tls-cert-file=/etc/barograph-tls/tls.crt
+            - --cluster.tls-key-file=/etc/barograph-tls/tls.key
+            - --cluster.tls-ca-file=/etc/barograph-tls/ca.crt
+            - --cluster.gossip-key-file=/etc/barograph-tls/keys
+            {{- end }}
+            {{- if .Values.adminAPI }}
+            - --web.enable-admin-api
+            {{- end }}
+            {{- with .Values.ingress }}
+            {{- if .host }}
+            - {{ printf "--web.external-url=%s://%s" (ternary "http" "https" (empty .tlsSecretName)) .host | quote }}
+            {{- end }}
+            {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            {{- if .Values.zones.enabled }}
+            - name: ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            {{- end }}
+          {{- with .Values.backup.secretName }}
+          envFrom:
+            - secretRef:
+                name: {{ quote . }}
+          {{- end }}
+          ports:
+            - name: http
+              containerPort: 11013
+            - name: rpc
+              containerPort: 11014
+            - name: gossip
+              containerPort: 11015
+            - name: gossip-udp
+              containerPort: 11015
+              protocol: UDP
+          # A rolling update moves on to the next pod once this one is ready, which requires this probe to pass. The probe
+          # waits until the node has caught up on the samples that it missed, but does not wait for a pod that is down.
+          startupProbe:
+            httpGet:
+              path: /-/ready?caught_up=true
+              port: http
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 17280 # 24 hours: an empty volume may take hours to fill. Copying resumes after a restart.
+          readinessProbe:
+            httpGet:
+              path: /-/ready
+              port: http
+            periodSeconds: 5
+          livenessProbe:
+            httpGet:
+              path: /-/healthy
+              port: http
+            timeoutSeconds: 10
+            failureThreshold: 12
+          lifecycle:
+            preStop: # Gives Kubernetes time to route clients to other pods before the node shuts down.
+              sleep:
+                seconds: 5
+          resources: # The node derives its own memory limit from the container's.
+            {{- toYaml .Values.resources | nindent 12 }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - name: data
+              mountPath: /data
+            - name: config
+              mountPath: /etc/barograph
+            {{- if .Values.clusterTLS.secretName }}
+            - name: tls
+              mountPath: /etc/barograph-tls
+            {{- end }}
+      volumes:
+        - name: config
+          configMap:
+            name: {{ include "barograph.name" . }}
+        {{- with .Values.clusterTLS }}
+        {{- if .secretName }}
+        - name: tls
+          projected:
+            sources:
+              - secret:
+                  name: {{ quote .secretName }}
+              - secret:
+                  name: {{ quote .gossipSecretName }}
+        {{- end }}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.persistence.size }}
