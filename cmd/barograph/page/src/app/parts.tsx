@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact'
-import { useEffect, useRef } from 'preact/hooks'
+import { useLayoutEffect, useRef } from 'preact/hooks'
 import { Loading } from '../ui/card'
 import type { Asked } from './api'
 
@@ -39,7 +39,7 @@ export function Remarks({ warnings = [], infos = [] }: { warnings?: string[]; in
 /** Search is a field that narrows a list. The key / leads to it from anywhere on the page. */
 export function Search({ value, onChange, label }: { value: string; onChange: (v: string) => void; label: string }) {
   const field = useRef<HTMLInputElement>(null)
-  useEffect(() => {
+  useLayoutEffect(() => {
     const key = (e: KeyboardEvent) => {
       const at = e.target as HTMLElement
       if (e.key !== '/' || e.ctrlKey || e.metaKey || e.altKey || at.shadowRoot || at.isContentEditable || /^(INPUT|TEXTAREA|SELECT)$/.test(at.tagName)) return

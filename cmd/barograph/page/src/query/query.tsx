@@ -1,4 +1,4 @@
-import { useEffect, useRef } from 'preact/hooks'
+import { useLayoutEffect, useRef } from 'preact/hooks'
 import { go, usePlace } from '../app/place'
 import { Setting, useSetting } from '../app/settings'
 import { Toggle } from '../ui/controls'
@@ -31,7 +31,7 @@ export function Query() {
     ids.current.splice(i, 1)
     show(panels.toSpliced(i, 1))
   }
-  useEffect(() => {
+  useLayoutEffect(() => {
     addEventListener('keydown', toEditor)
     return () => removeEventListener('keydown', toEditor)
   }, [])

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact'
-import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 
 interface ToggleProps {
   on: boolean
@@ -76,7 +76,8 @@ export function Popover({ label, button, iconOnly, class: extra, children }: Pop
     addEventListener('resize', move)
     return () => removeEventListener('resize', move)
   }, [open])
-  useEffect(() => {
+  // An ordinary effect runs after the panel is painted, and would miss a quick Escape.
+  useLayoutEffect(() => {
     if (!open) return
     const leave = (e: Event) => root.current?.contains(e.target as Node) || setOpen(false)
     const press = (e: KeyboardEvent) => e.key === 'Escape' && !e.defaultPrevented && close()
