@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -440,7 +441,9 @@ func (w *world) now(node int) Summary {
 	return s
 }
 
+// reads counts the reads so far, including those of a round that is due at this very moment.
 func (w *world) reads() (n int) {
+	synctest.Wait()
 	w.locked(func() {
 		for _, each := range w.mu.reads {
 			n += each
