@@ -410,11 +410,19 @@ func canonicalJSON(v any) string {
 		}
 	case []any:
 		for _, value := range v {
-			parts = append(parts, canonicalJSON(value))
+			if !isRuleQueryOfCaller(value) {
+				parts = append(parts, canonicalJSON(value))
+			}
 		}
 	default:
 		return fmt.Sprint(v)
 	}
 	slices.Sort(parts)
 	return "(" + strings.Join(parts, " ") + ")"
+}
+
+// isRuleQueryOfCaller reports whether v is a running query of a caller's rule. Whether a request sees it is a matter of timing.
+func isRuleQueryOfCaller(v any) bool {
+	query, _ := v.(map[string]any)
+	return query["rule"] == true && slices.ContainsFunc(callers, func(d dataset) bool { return query["user"] == d.user })
 }
