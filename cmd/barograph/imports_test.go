@@ -66,7 +66,8 @@ var forbidden = []string{
 	"github.com/prometheus/prometheus/storage/remote",
 	"github.com/prometheus/prometheus/tsdb", // Its parts below are small and fine.
 	"github.com/prometheus/prometheus/web",
-	"github.com/aws/", "github.com/Azure/", "cloud.google.com/", "google.golang.org/api/", "k8s.io/",
+	"github.com/aws/aws-sdk-go", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/aws/aws-sdk-go-v2/service/s3", // Alertmanager needs SNS.
+	"github.com/Azure/", "cloud.google.com/", "google.golang.org/api/", "k8s.io/",
 }
 
 var allowedDespite = []string{
@@ -223,6 +224,11 @@ func TestImportsOfOthers(t *testing.T) {
 	}
 	for _, p := range goList(t, "./...") {
 		from := strings.TrimPrefix(p.ImportPath, modulePath+"/")
+		for _, to := range p.Imports {
+			if strings.HasPrefix(to, "github.com/prometheus/alertmanager/") && from != "ruler/alertmanager" || strings.HasPrefix(to, "github.com/aws/") {
+				t.Errorf("%s imports %s, which is only for the built-in Alertmanager", from, to)
+			}
+		}
 		for _, to := range testOnly {
 			if slices.Contains(p.Imports, modulePath+"/"+to) && !slices.Contains(testOnly, from) {
 				t.Errorf("%s imports %s, which is for tests", from, to)

@@ -47,6 +47,7 @@ func newApp(s streams) (*kingpin.Application, []command) {
 	return app, slices.Concat([]command{
 		serveCommand(app),
 		checkConfigCommand(app),
+		checkAlertmanagerCommand(app),
 		checkRulesCommand(app),
 		checkDashboardsCommand(app),
 		importCommand(app),

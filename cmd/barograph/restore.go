@@ -209,6 +209,9 @@ func printPlan(w io.Writer, b *restore.Backup, p *restore.Plan, s restore.Select
 		groups = "none; leaving out " + groups
 	}
 	fmt.Fprintf(w, "Groups:   %s\n", groups)
+	if n := len(p.Catalog.Alerting); n > 0 {
+		fmt.Fprintf(w, "Alerting: %s of silences, alerts and sent notifications\n", counted(n, "record"))
+	}
 }
 
 // printRetention says what the target's retention does to the samples.
@@ -265,6 +268,9 @@ func (c *restorer) sendCatalog(ctx context.Context, s streams, plan *restore.Pla
 	if added.RuleGroups.Added+added.PushedGroups.Added+added.Metadata.Added > 0 {
 		fmt.Fprintf(s.out, "Added %s, %s and %s.\n", counted(added.RuleGroups.Added, "rule group"), counted(added.PushedGroups.Added, "pushed group"),
 			counted(added.Metadata.Added, "metadata record"))
+	}
+	if n := added.Alerting.Added; n > 0 {
+		fmt.Fprintf(s.out, "Added %s of silences, alerts and sent notifications.\n", counted(n, "record"))
 	}
 	if n := added.RuleGroups.Skipped + added.PushedGroups.Skipped; n > 0 {
 		fmt.Fprintf(s.out, "Skipped %s that the target already has, or that had expired.\n", counted(n, "group"))

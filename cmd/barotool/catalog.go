@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/barograph-db/barograph/ingest/catalog"
@@ -44,6 +46,9 @@ func (d *dump) dumpCatalog(path string) error {
 			return d.printDamage(g.Key.String(), err)
 		}
 		lines = append(lines, catalogLine{"pushed group", g.Key.String(), fmt.Sprintf("%d series of %s", len(l.Stay), l.Common)})
+	}
+	for _, key := range slices.Sorted(maps.Keys(c.Alerting)) {
+		lines = append(lines, catalogLine{"alerting", key, string(c.Alerting[key])})
 	}
 	for _, m := range c.Metadata {
 		lines = append(lines, catalogLine{"metadata", m.Metric, m.Type + ": " + m.Help})

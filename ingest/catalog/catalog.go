@@ -2,6 +2,8 @@ package catalog
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/frame"
@@ -14,7 +16,10 @@ type Catalog struct {
 	PushedGroups []PushedGroup
 	// PushTarget is the scrape target that was recognized as the push port, as package push saves it. Only standbys apply it.
 	PushTarget []byte
-	Metadata   []frame.Metadata
+	// Alerting has the silences, alerts and notification log of the built-in Alertmanager, as encoded records by their keys.
+	// Records are imported in the order of their keys.
+	Alerting map[string][]byte
+	Metadata []frame.Metadata
 	// Deletions are never applied to the target of an import.
 	Deletions []Deletion
 
@@ -51,6 +56,28 @@ type PushedGroup struct {
 	Key groups.Group
 	// List is the encoded groups.List of its series. It is read-only.
 	List []byte
+}
+
+// alertingRecord is an element of Catalog.Alerting.
+type alertingRecord struct {
+	key   string
+	value []byte
+}
+
+// alerting returns the records of Alerting in order.
+func (c *Catalog) alerting() []alertingRecord {
+	all := make([]alertingRecord, 0, len(c.Alerting))
+	for _, key := range slices.Sorted(maps.Keys(c.Alerting)) {
+		all = append(all, alertingRecord{key, c.Alerting[key]})
+	}
+	return all
+}
+
+func (c *Catalog) addAlerting(r alertingRecord) {
+	if c.Alerting == nil {
+		c.Alerting = map[string][]byte{}
+	}
+	c.Alerting[r.key] = r.value
 }
 
 // Deletion is a request to delete samples that a cluster has carried out.

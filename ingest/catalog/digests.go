@@ -4,7 +4,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// Digests summarize the rule groups, the pushed groups and the push target of a catalog. A hash of its name assigns each group to
+// Digests summarize the rule groups, the pushed groups, the push target and Alerting. A hash of its name assigns each entry to
 // one of 64 buckets, so that a standby fetches only the buckets that differ.
 type Digests [64]uint64
 
@@ -20,6 +20,8 @@ func (g RuleGroup) bucket() uint64 {
 
 func (g PushedGroup) bucket() uint64 { return g.Key.Hash() % uint64(len(Digests{})) }
 
+func (r alertingRecord) bucket() uint64 { return xxhash.Sum64String(r.key) % uint64(len(Digests{})) }
+
 func (b Buckets) has(bucket uint64) bool { return b&(1<<bucket) != 0 }
 
 // Digests returns the digests of the catalog.
@@ -33,6 +35,11 @@ func (c *Catalog) Digests() *Digests {
 	for _, g := range c.PushedGroups {
 		b = g.append(append(b[:0], kindPushedGroup))
 		d[g.bucket()] += xxhash.Sum64(b)
+	}
+	for key, value := range c.Alerting {
+		r := alertingRecord{key, value}
+		b = r.append(append(b[:0], kindAlerting))
+		d[r.bucket()] += xxhash.Sum64(b)
 	}
 	if len(c.PushTarget) > 0 {
 		d[pushTargetBucket] += xxhash.Sum64(c.PushTarget)
@@ -50,14 +57,14 @@ func (d *Digests) Differing(other *Digests) (b Buckets) {
 	return b
 }
 
-// Select returns the groups and the push target in some buckets.
+// Select returns the entries in some buckets.
 func (c *Catalog) Select(b Buckets) *Catalog {
 	out := &Catalog{}
 	out.take(c, b)
 	return out
 }
 
-// Replace returns the groups and the push target of the catalog, with some buckets taken from another one instead.
+// Replace returns the entries that Digests cover, with some buckets taken from another one instead.
 func (c *Catalog) Replace(b Buckets, other *Catalog) *Catalog {
 	out := c.Select(^b)
 	out.take(other, b)
@@ -73,6 +80,11 @@ func (c *Catalog) take(from *Catalog, b Buckets) {
 	for _, g := range from.PushedGroups {
 		if b.has(g.bucket()) {
 			c.PushedGroups = append(c.PushedGroups, g)
+		}
+	}
+	for key, value := range from.Alerting {
+		if r := (alertingRecord{key, value}); b.has(r.bucket()) {
+			c.addAlerting(r)
 		}
 	}
 	if b.has(pushTargetBucket) {

@@ -1,12 +1,12 @@
-// Package catalog defines the state of a cluster beside its samples: the rule groups of the rule API, pushed groups, metadata
-// and recent deletions. Backups, snapshots and standbys all carry this one definition.
+// Package catalog defines the state of a cluster beside its samples: the rule groups of the rule API, pushed groups, the
+// state of the built-in Alertmanager, metadata and recent deletions. Backups, snapshots and standbys all carry this one definition.
 //
 //	                  ┌─► backup, snapshot ── Send ──► Importer: adds what the target lacks
 //	node ── Catalog ──┤
 //	                  └─► standby (ingest/feed/standby): mirrors the groups, and compares Digests to find those that changed
 //
 // A catalog holds nothing that changes with each sample, so an idle cluster always has the same one. The values of pushed
-// groups and the state of alerts are read from the samples instead. A catalog is therefore imported after its samples.
+// groups and the state of alerting rules are read from the samples instead. A catalog is therefore imported after its samples.
 //
 // A Snapshot describes a snapshot directory: its cluster, its node and the shards that it holds.
 //

@@ -41,6 +41,7 @@ const (
 	kindOwnedRuleGroup
 	// kindGlobalRuleGroup is a kind of its own, too: a reader that ignored the mode would evaluate the group over one region.
 	kindGlobalRuleGroup
+	kindAlerting
 )
 
 var (
@@ -78,6 +79,9 @@ func (c *Catalog) Encode() []byte {
 			record(kindSnapshot, fields.AppendText(b, durable.Encode(s.versioned())))
 		}
 	}
+	for _, r := range c.alerting() {
+		record(kindAlerting, r.append(b))
+	}
 	return binary.LittleEndian.AppendUint32(out, crc32.Checksum(out, castagnoli))
 }
 
@@ -89,6 +93,9 @@ func (c *Catalog) Check() error {
 	}
 	for _, g := range c.PushedGroups {
 		size += g.size()
+	}
+	for key, value := range c.Alerting {
+		items, size = items+1, size+alertingRecord{key, value}.size()
 	}
 	for _, m := range c.Metadata {
 		size += metadataSize(m)
@@ -110,6 +117,8 @@ func (g RuleGroup) size() int {
 }
 
 func (g PushedGroup) size() int { return recordBytes + len(g.Key) + len(g.List) }
+
+func (r alertingRecord) size() int { return recordBytes + len(r.key) + len(r.value) }
 
 func metadataSize(m frame.Metadata) int {
 	return recordBytes + len(m.Metric) + len(m.Type) + len(m.Help) + len(m.Unit)
@@ -156,6 +165,10 @@ func (g RuleGroup) append(b []byte) []byte {
 
 func (g PushedGroup) append(b []byte) []byte {
 	return fields.AppendText(fields.AppendText(b, g.Key), g.List)
+}
+
+func (r alertingRecord) append(b []byte) []byte {
+	return fields.AppendText(fields.AppendText(b, r.key), r.value)
 }
 
 func (d Deletion) append(b []byte) []byte {
@@ -238,6 +251,8 @@ func (d *decoder) record(kind byte, r *fields.Reader) {
 		d.PushedGroups = append(d.PushedGroups, PushedGroup{Key: groups.Group(r.Text()), List: bytes.Clone(r.Text())})
 	case kindPushTarget:
 		d.PushTarget = bytes.Clone(r.Text())
+	case kindAlerting:
+		d.addAlerting(alertingRecord{text(), bytes.Clone(r.Text())})
 	case kindMetadata:
 		d.Metadata = append(d.Metadata, frame.Metadata{Metric: text(), Type: text(), Help: text(), Unit: text()})
 	case kindDeletion:

@@ -35,6 +35,12 @@ type Outcome struct {
 	Rejected error
 }
 
+// AlertingOutcome counts the records of Catalog.Alerting that were not added, and has the reason for the first rejection.
+type AlertingOutcome struct {
+	Skipped, Rejected int
+	Reason            string
+}
+
 // ImporterOptions are the options of an Importer. All are required. An error of a function fails the whole import, which the
 // client then repeats.
 type ImporterOptions struct {
@@ -49,13 +55,15 @@ type ImporterOptions struct {
 	MayChangeRules func(context.Context) bool
 	// AddPushedGroups returns an outcome for each pushed group of the catalog.
 	AddPushedGroups func(context.Context, *Catalog) ([]Outcome, error)
-	Logger          *slog.Logger
+	// AddAlerting adds the records of Catalog.Alerting that the cluster lacks.
+	AddAlerting func(context.Context, map[string][]byte) (AlertingOutcome, error)
+	Logger      *slog.Logger
 }
 
 // Importer adds the entries of catalogs that a cluster lacks. It never changes or deletes anything.
 //
-// The rule groups of a user with a scope become its own, and its metadata and snapshots are ignored, since they concern all
-// users. Only an admin without a scope may import the groups of other owners.
+// The rule groups of a user with a scope become its own, and its metadata, alerting records and snapshots are ignored, since
+// they concern all users. Only an admin without a scope may import alerting records, and the groups of other owners.
 type Importer struct {
 	opts ImporterOptions
 	turn chan struct{} // held during an import, so that the limits on groups hold
@@ -129,6 +137,9 @@ func (im *Importer) add(ctx context.Context, c *Catalog) (added Added, err error
 	for i, o := range outcomes {
 		added.count(&added.PushedGroups, "pushed group", c.PushedGroups[i].Key.String, o)
 	}
+	if err := im.addAlerting(ctx, c.Alerting, &added); err != nil {
+		return added, fmt.Errorf("add silences and alerts: %w", err)
+	}
 	for _, g := range c.RuleGroups {
 		name := func() string { return strconv.Quote(g.String()) }
 		o, err := im.addRuleGroup(ctx, g, c.Time)
@@ -158,6 +169,27 @@ func (im *Importer) addRuleGroup(ctx context.Context, g RuleGroup, at int64) (Ou
 		return Outcome{Rejected: errAdminRole}, nil
 	}
 	return im.opts.AddRuleGroup(ctx, g, at)
+}
+
+func (im *Importer) addAlerting(ctx context.Context, records map[string][]byte, added *Added) error {
+	switch user := scope.UserOf(ctx); {
+	case len(records) == 0 || user.Owner() != "":
+		added.Alerting.Skipped = len(records)
+		return nil
+	case user != nil && !user.Admin:
+		added.rejectAlerting(len(records), errors.New("importing it requires the role admin"))
+		return nil
+	}
+	o, err := im.opts.AddAlerting(ctx, records)
+	if added.Alerting = (Counts{Added: len(records) - o.Skipped - o.Rejected, Skipped: o.Skipped}); o.Rejected > 0 {
+		added.rejectAlerting(o.Rejected, errors.New(o.Reason))
+	}
+	return err
+}
+
+func (a *Added) rejectAlerting(records int, why error) {
+	a.count(&a.Alerting, "state", func() string { return "of the built-in Alertmanager" }, Outcome{Rejected: why})
+	a.Alerting.Rejected += records - 1
 }
 
 func (a *Added) count(c *Counts, kind string, name func() string, o Outcome) {

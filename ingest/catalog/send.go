@@ -42,6 +42,7 @@ type Added struct {
 	RuleGroups   Counts `json:"ruleGroups"`
 	PushedGroups Counts `json:"pushedGroups"`
 	Metadata     Counts `json:"metadata"`
+	Alerting     Counts `json:"alerting,omitzero"`
 	// Rejections describes the first 100 rejections.
 	Rejections []Rejection `json:"rejections,omitempty"`
 }
@@ -49,15 +50,15 @@ type Added struct {
 // Counts are the numbers of entries of one kind, by outcome.
 type Counts struct {
 	Added int `json:"added"`
-	// Skipped entries have a name that the target has already, are pushed groups that have expired, or are the metadata of a
-	// user with a scope.
+	// Skipped entries have a name that the target has already, are pushed groups that have expired, or are the metadata and
+	// alerting records of a user with a scope.
 	Skipped  int `json:"skipped"`
 	Rejected int `json:"rejected"`
 }
 
 // Rejection says why an entry was not added.
 type Rejection struct {
-	// Kind is "rule group", "pushed group" or "metadata".
+	// Kind is "rule group", "pushed group", "metadata" or "state".
 	Kind   string `json:"kind"`
 	Name   string `json:"name"`
 	Reason string `json:"reason"`
@@ -68,7 +69,7 @@ func (r Rejection) String() string { return fmt.Sprintf("%s %s: %s", r.Kind, r.N
 
 // Rejected returns the number of rejected entries of all kinds.
 func (a Added) Rejected() int {
-	return a.RuleGroups.Rejected + a.PushedGroups.Rejected + a.Metadata.Rejected
+	return a.RuleGroups.Rejected + a.PushedGroups.Rejected + a.Metadata.Rejected + a.Alerting.Rejected
 }
 
 // Merge adds the result of another import.
@@ -76,6 +77,7 @@ func (a *Added) Merge(o Added) {
 	a.RuleGroups.merge(o.RuleGroups)
 	a.PushedGroups.merge(o.PushedGroups)
 	a.Metadata.merge(o.Metadata)
+	a.Alerting.merge(o.Alerting)
 	a.Rejections = append(a.Rejections, o.Rejections[:min(len(o.Rejections), max(0, maxRejections-len(a.Rejections)))]...)
 }
 
@@ -93,6 +95,9 @@ func Send(ctx context.Context, c *http.Client, base *url.URL, cat *Catalog) (Add
 		for attempt := 1; ; attempt++ {
 			added, temporary, err := post(ctx, c, base.JoinPath(Path), body)
 			if err == nil {
+				if len(batch.Alerting) > 0 && added.Alerting == (Counts{}) {
+					added.rejectAlerting(len(batch.Alerting), errors.New("the server has no built-in Alertmanager; upgrade it"))
+				}
 				all.Merge(added)
 				break
 			}
@@ -105,7 +110,7 @@ func Send(ctx context.Context, c *http.Client, base *url.URL, cat *Catalog) (Add
 }
 
 // batches splits what an import needs into requests. Pushed groups need the types in the metadata, and the first evaluation of
-// a rule group may need pushed series.
+// a rule group may need pushed series. Its alerts must find their silences.
 func (c *Catalog) batches() iter.Seq[*Catalog] {
 	return func(yield func(*Catalog) bool) {
 		for some := range split(c.Metadata, maxRequestItems, metadataSize) {
@@ -115,6 +120,15 @@ func (c *Catalog) batches() iter.Seq[*Catalog] {
 		}
 		for some := range split(c.PushedGroups, batchGroups, PushedGroup.size) {
 			if !yield(&Catalog{Time: c.Time, PushedGroups: some, Snapshots: c.Snapshots}) {
+				return
+			}
+		}
+		for some := range split(c.alerting(), maxRequestItems, alertingRecord.size) {
+			batch := &Catalog{}
+			for _, r := range some {
+				batch.addAlerting(r)
+			}
+			if !yield(batch) {
 				return
 			}
 		}

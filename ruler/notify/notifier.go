@@ -99,6 +99,16 @@ func (n *Notifier) Send(alerts []Alert) {
 	}
 }
 
+// Relabeller returns a function that applies the current external labels and alert_relabel_configs to the labels of an alert. Its
+// result is empty if the alert is dropped.
+func (n *Notifier) Relabeller() func(labels.Labels) labels.Labels {
+	r := n.routes.Load()
+	return func(ls labels.Labels) labels.Labels {
+		a, _ := relabelled(Alert{Labels: ls}, r.external, r.relabel)
+		return a.Labels
+	}
+}
+
 // entries returns the alerts that remain after the set's relabelling.
 func (r *route) entries(all []*entry, now time.Time) []*entry {
 	if len(r.relabel) == 0 {

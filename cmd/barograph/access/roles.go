@@ -13,16 +13,18 @@ const (
 	Read Roles = 1 << iota
 	Write
 	Rules
+	Alerts
+	Silences
 	Copy
 	Admin
 
 	// Public routes need no role.
 	Public   Roles = 0
-	allRoles       = Read | Write | Rules | Copy | Admin
+	allRoles       = Read | Write | Rules | Alerts | Silences | Copy | Admin
 )
 
 // roleNames are in the order of the bits.
-var roleNames = []string{"read", "write", "rules", "copy", "admin"}
+var roleNames = []string{"read", "write", "rules", "alerts", "silences", "copy", "admin"}
 
 // Names returns the names of the roles. It is never nil.
 func (r Roles) Names() []string {

@@ -28,7 +28,7 @@ const (
 	// Reads is answered for any origin: a proxy passes on the Origin of its own page, and a browser hides a response without
 	// CORS headers from the page that asked.
 	Reads
-	// Stores changes samples or rules, and is refused by a standby.
+	// Stores changes samples, rules, alerts or silences, or sends a notification, and is refused by a standby.
 	Stores
 )
 
@@ -158,6 +158,20 @@ var table = []row{
 	{MainPort, "GET", "/config/v1/rules/{namespace}/{group}", Read | Rules, Reads, scoped},
 	{MainPort, "POST DELETE", "/config/v1/rules/{namespace}", Rules, Stores, scoped | audited},
 	{MainPort, "DELETE", "/config/v1/rules/{namespace}/{group}", Rules, Stores, scoped | audited},
+
+	{MainPort, "GET", "/api/v2/status", Read | Alerts | Silences, Reads, scoped},
+	{MainPort, "GET", "/api/v2/receivers", Read, Reads, scoped},
+	{MainPort, "GET", "/api/v2/routes", Read, Reads, scoped},
+	{MainPort, "GET", "/api/v2/alerts", Read, Reads, scoped},
+	{MainPort, "GET", "/api/v2/alerts/groups", Read, Reads, scoped},
+	{MainPort, "GET", "/api/v2/history", Read, Reads, scoped},
+	{MainPort, "GET", "/api/v2/silences", Read | Silences, Reads, scoped},
+	{MainPort, "GET", "/api/v2/silence/{id}", Read | Silences, Reads, scoped},
+	{MainPort, "POST", "/api/v2/alerts", Alerts, Stores, scoped | audited},
+	{MainPort, "POST", "/api/v2/silences", Silences, Stores, scoped | audited},
+	{MainPort, "DELETE", "/api/v2/silence/{id}", Silences, Stores, scoped | audited},
+	{MainPort, "POST", "/api/v2/acknowledgements", Silences, Stores, scoped | audited},
+	{MainPort, "POST", "/api/v2/receivers/test", Admin, Stores, audited},
 
 	{MainPort, "POST", "/api/v1/region", Copy, Reads, 0},
 	{MainPort, "POST", "/api/v1/region/follow", Copy, Reads, 0},

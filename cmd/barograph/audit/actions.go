@@ -41,6 +41,12 @@ var actions = map[string]*action{
 	"DELETE /config/v1/rules/{namespace}":         {name: "delete_rule_namespace", path: []string{"namespace"}, params: []string{"owner"}},
 	"DELETE /config/v1/rules/{namespace}/{group}": {name: "delete_rule_group", path: []string{"namespace", "group"}, params: []string{"owner"}},
 
+	"POST /api/v2/alerts":           {name: "post_alerts", summarized: true},
+	"POST /api/v2/silences":         {name: "set_silence"},
+	"DELETE /api/v2/silence/{id}":   {name: "end_silence", path: []string{"id"}},
+	"POST /api/v2/acknowledgements": {name: "acknowledge"},
+	"POST /api/v2/receivers/test":   {name: "test_receiver"},
+
 	"POST /api/v1/import/chunks":  {name: "import_chunks", summarized: true},
 	"POST /api/v1/import/catalog": {name: "import_catalog", result: addedGroups},
 
@@ -98,8 +104,10 @@ func (a *action) subject(x *exchange, b bounds) (attrs []slog.Attr) {
 	for _, name := range a.path {
 		attrs = append(attrs, slog.String(name, b.clip(r.PathValue(name))))
 	}
-	if x.group != "" {
-		attrs = append(attrs, slog.String("group", b.clip(x.group)))
+	for _, attr := range x.described {
+		if text := attr.Value.String(); text != "" {
+			attrs = append(attrs, slog.String(attr.Key, b.clip(text)))
+		}
 	}
 	if len(a.params) == 0 {
 		return attrs
@@ -143,9 +151,13 @@ func snapshotName(body []byte) []slog.Attr {
 }
 
 func addedGroups(body []byte) []slog.Attr {
-	var response struct{ RuleGroups, PushedGroups struct{ Added int } }
+	var response struct{ RuleGroups, PushedGroups, Alerting struct{ Added int } }
 	if json.Unmarshal(body, &response) != nil {
 		return nil
 	}
-	return []slog.Attr{slog.Int("rule_groups", response.RuleGroups.Added), slog.Int("pushed_groups", response.PushedGroups.Added)}
+	attrs := []slog.Attr{slog.Int("rule_groups", response.RuleGroups.Added), slog.Int("pushed_groups", response.PushedGroups.Added)}
+	if n := response.Alerting.Added; n > 0 {
+		attrs = append(attrs, slog.Int("alerting_records", n))
+	}
+	return attrs
 }

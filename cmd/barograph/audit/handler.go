@@ -25,13 +25,13 @@ const (
 // exchange is an audited request and its response.
 type exchange struct {
 	http.ResponseWriter
-	request  *http.Request
-	body     capturedBody
-	user     *scope.User
-	group    string
-	changed  []string // see NameChangedUsers
-	status   int      // 0 until the header is written
-	response []byte
+	request   *http.Request
+	body      capturedBody
+	user      *scope.User
+	described []slog.Attr
+	changed   []string // see NameChangedUsers
+	status    int      // 0 until the header is written
+	response  []byte
 }
 
 type exchangeKey struct{}
@@ -44,9 +44,12 @@ func Identify(ctx context.Context, u *scope.User) {
 }
 
 // NameGroup names the rule group in the body of a request, once that has been parsed.
-func NameGroup(ctx context.Context, name string) {
+func NameGroup(ctx context.Context, name string) { Describe(ctx, slog.String("group", name)) }
+
+// Describe adds what a handler has found in the body of a request to its record. Empty values are left out.
+func Describe(ctx context.Context, subject ...slog.Attr) {
 	if x, ok := ctx.Value(exchangeKey{}).(*exchange); ok {
-		x.group = name
+		x.described = append(x.described, subject...)
 	}
 }
 
@@ -126,6 +129,12 @@ func (l *Log) finish(a *action, x *exchange) {
 
 // caller identifies the sender of a request.
 type caller struct{ user, tenant, host string }
+
+// series identifies the requests that are counted together.
+type series struct {
+	caller
+	action string
+}
 
 func (l *Log) callerOf(x *exchange) caller {
 	c := caller{user: anonymous}

@@ -39,7 +39,7 @@ type Log struct {
 	mu struct {
 		sync.Mutex
 		unsuccessful map[quotaKey]int // in this interval
-		imports      map[caller]*importTotals
+		imports      map[series]*importTotals
 	}
 }
 
@@ -51,7 +51,6 @@ type quotaKey struct {
 
 // importTotals sums up the requests of one import.
 type importTotals struct {
-	action                 string
 	first, last, reported  time.Time
 	requests, unsuccessful int
 	bytes                  int64 // of successful requests
@@ -63,7 +62,7 @@ func New(opts Options) *Log {
 		opts.BasicAuthVerified = func() bool { return false }
 	}
 	l := &Log{opts: opts, metrics: newMetrics(opts.Registerer)}
-	l.mu.unsuccessful, l.mu.imports = map[quotaKey]int{}, map[caller]*importTotals{}
+	l.mu.unsuccessful, l.mu.imports = map[quotaKey]int{}, map[series]*importTotals{}
 	return l
 }
 
@@ -119,16 +118,16 @@ func (l *Log) allow(key quotaKey) bool {
 }
 
 // countImport adds a request to the caller's import, and reports whether there is one. Only a successful request starts one.
-func (l *Log) countImport(a *action, sender caller, bytes int64, ok bool) bool {
-	now := time.Now()
+func (l *Log) countImport(a *action, from caller, bytes int64, ok bool) bool {
+	now, sender := time.Now(), series{from, a.name}
 	l.mu.Lock()
 	if l.mu.imports[sender] == nil && len(l.mu.imports) >= maxImports {
-		sender = caller{user: sender.user, host: "other"}
+		sender.caller = caller{user: sender.user, host: "other"}
 	}
 	t := l.mu.imports[sender]
 	starts := t == nil && ok
 	if starts {
-		t = &importTotals{action: a.name, first: now, reported: now}
+		t = &importTotals{first: now, reported: now}
 		l.mu.imports[sender] = t
 	}
 	if t != nil {
@@ -150,7 +149,7 @@ func (l *Log) countImport(a *action, sender caller, bytes int64, ok bool) bool {
 // summarize logs the requests that got no record of their own, and starts a new interval.
 func (l *Log) summarize(stopping bool) {
 	now := time.Now()
-	ended, running := map[caller]importTotals{}, map[caller]importTotals{}
+	ended, running := map[series]importTotals{}, map[series]importTotals{}
 	l.mu.Lock()
 	unsuccessful := l.mu.unsuccessful
 	l.mu.unsuccessful = map[quotaKey]int{}
@@ -170,9 +169,9 @@ func (l *Log) summarize(stopping bool) {
 				slog.Int("status", key.status), slog.Int("requests", n-maxUnsuccessful))
 		}
 	}
-	for outcome, imports := range map[string]map[caller]importTotals{"ended": ended, "running": running} {
+	for outcome, imports := range map[string]map[series]importTotals{"ended": ended, "running": running} {
 		for sender, t := range imports {
-			l.write(t.action, append(sender.attrs(sender.host), slog.String("outcome", outcome), slog.Int("requests", t.requests),
+			l.write(sender.action, append(sender.attrs(sender.host), slog.String("outcome", outcome), slog.Int("requests", t.requests),
 				slog.Int("unsuccessful", t.unsuccessful), slog.Int64("bytes", t.bytes),
 				slog.Duration("duration", t.last.Sub(t.first).Round(time.Millisecond)))...)
 		}

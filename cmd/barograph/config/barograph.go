@@ -38,9 +38,20 @@ type Barograph struct {
 	Backup Backup `yaml:"backup,omitempty"`
 	// RemoteWrite says whether the top-level key remote_write takes effect. A reload changes it.
 	RemoteWrite RemoteWrite `yaml:"remote_write,omitempty"`
+	// Notifications can stop all alerts and notifications. A reload changes it.
+	Notifications Notifications `yaml:"notifications,omitempty"`
 	// Access turns access control on. A reload changes it. File.Users has the result.
 	Access *access.Settings `yaml:"access,omitempty"`
 }
+
+// Notifications is barograph.notifications.
+type Notifications struct {
+	// Enabled is true by default. If it is false, the node sends nothing to receivers or to outside Alertmanagers.
+	Enabled *bool `yaml:"enabled,omitempty"`
+}
+
+// Off reports whether all sending is turned off.
+func (n Notifications) Off() bool { return n.Enabled != nil && !*n.Enabled }
 
 // Problems is barograph.problems. A reload changes it.
 type Problems struct {

@@ -21,6 +21,8 @@ type Flags struct {
 	ConfigFile string
 	// BarographFile is the path of a file with the section barograph, which ConfigFile then lacks; empty is none.
 	BarographFile string
+	// AlertmanagerFile is the path of alertmanager.yml; empty turns the built-in Alertmanager off.
+	AlertmanagerFile string
 	// AutoReload reloads the configuration when its files change, which is checked every AutoReloadInterval.
 	AutoReload         bool
 	AutoReloadInterval Duration
@@ -141,6 +143,8 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		PlaceHolder("FILE").IsSetByUser(&c.given.configFile).StringVar(&c.ConfigFile)
 	cmd.Flag("config.barograph-file", "File that has the barograph section, for when another program writes --config.file.").
 		PlaceHolder("FILE").StringVar(&c.BarographFile)
+	cmd.Flag("alertmanager.config.file", "Send notifications with the built-in Alertmanager, configured by this file in the format of alertmanager.yml.").
+		PlaceHolder("FILE").StringVar(&c.AlertmanagerFile)
 	cmd.Flag("config.auto-reload", "Reload the configuration when it changes, or a rule file or secret that it names.").
 		BoolVar(&c.AutoReload)
 	cmd.Flag("config.auto-reload-interval", "How often --config.auto-reload checks the files.").

@@ -84,6 +84,9 @@ func (im *importer) sendCatalogs(ctx context.Context) error {
 	if sum.RuleGroups != (catalog.Counts{}) || sum.PushedGroups != (catalog.Counts{}) {
 		fmt.Fprintf(im.Out, "added %s\n", groups(sum.RuleGroups.Added, sum.PushedGroups.Added))
 	}
+	if n := sum.Alerting.Added; n > 0 {
+		fmt.Fprintf(im.Out, "added %s of silences, alerts and sent notifications\n", counted(n, "record"))
+	}
 	return nil
 }
 

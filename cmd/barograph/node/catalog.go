@@ -69,9 +69,9 @@ func (s *stack) readGroups(ctx context.Context) (*catalog.Catalog, error) {
 	return s.knownGroups(), nil
 }
 
-// knownGroups returns a catalog with the rule groups and pushed groups that this node knows.
+// knownGroups returns a catalog with the rule groups, pushed groups and alerting records that this node knows.
 func (s *stack) knownGroups() *catalog.Catalog {
-	c := &catalog.Catalog{}
+	c := &catalog.Catalog{Alerting: s.states.alerting.Export()}
 	for _, g := range s.ruling.Load().Managed("") {
 		c.RuleGroups = append(c.RuleGroups, catalog.RuleGroup{
 			Owner: g.Key.Owner, Namespace: g.Key.Namespace, Name: g.Key.Name, Definition: g.YAML,
@@ -89,13 +89,14 @@ func (s *stack) pushLists() groups.Lists {
 	return s.pushFile
 }
 
-// mirrorGroups gives a standby the rule groups and pushed groups of its primary.
+// mirrorGroups gives a standby the rule groups, pushed groups and alerting records of its primary.
 func (s *stack) mirrorGroups(ctx context.Context, c *catalog.Catalog, prune bool) error {
 	sources := make([]ledger.Source, len(c.RuleGroups))
 	for i, g := range c.RuleGroups {
 		sources[i] = ruleSource(g)
 	}
-	return errors.Join(s.ruling.Load().MirrorGroups(ctx, sources, prune), push.Mirror(ctx, s.pushLists(), c, prune))
+	return errors.Join(s.ruling.Load().MirrorGroups(ctx, sources, prune), push.Mirror(ctx, s.pushLists(), c, prune),
+		s.alertingState().Mirror(ctx, c.Alerting, prune))
 }
 
 func ruleSource(g catalog.RuleGroup) ledger.Source {
@@ -107,6 +108,10 @@ func (s *stack) serveCatalogImports(c *scope, gateway *push.Gateway) error {
 	importer := catalog.NewImporter(catalog.ImporterOptions{
 		Cluster: s.catalogs, Intake: s.intake, Appender: s.appender, Metadata: s.engine.Metadata,
 		AddRuleGroup: s.addRuleGroup, AddPushedGroups: gateway.Import, Logger: s.logger,
+		AddAlerting: func(ctx context.Context, records map[string][]byte) (catalog.AlertingOutcome, error) {
+			r, err := s.alertingState().Import(ctx, records)
+			return catalog.AlertingOutcome{Skipped: r.Skipped, Rejected: r.Refused, Reason: r.Err}, err
+		},
 		MayChangeRules: func(ctx context.Context) bool { return access.Has(ctx, access.Rules) },
 	})
 	s.routes = append(s.routes, route{"POST " + catalog.Path, s.writes.Guard(importer)})

@@ -72,7 +72,7 @@ barograph:
   backup: {url: 'file://`+t.TempDir()+`'}
   access: {anonymous: {roles: [read, write], scope: {labels: {team: a}}, limits: {active_series: 1000}}}
 `)
-	cfg.Cluster = clusterOfOne("docs")
+	cfg.Cluster, cfg.AlertmanagerFile = clusterOfOne("docs"), filepath.Join(t.TempDir(), "alertmanager.yml")
 	n, err := newNode(cfg, reg)
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())

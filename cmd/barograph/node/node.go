@@ -28,6 +28,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/ingest/scrape"
 	"github.com/barograph-db/barograph/querier/api"
+	"github.com/barograph-db/barograph/ruler/alertmanager"
 	"github.com/barograph-db/barograph/ruler/notify"
 	"github.com/barograph-db/barograph/storage"
 )
@@ -58,6 +59,8 @@ type Node struct {
 	// maxConnections is the limit of each HTTP server.
 	maxConnections int
 	logs
+	// alertmanager is nil without --alertmanager.config.file.
+	alertmanager *alertmanager.Alertmanager
 
 	// What a reload changes.
 	reload     sync.Mutex    // one at a time
@@ -104,10 +107,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	}
 	reg := problems.NewRegistry(all)
 	discovery := discover.NewMetrics(reg)
-	alerts := notify.Options{UserAgent: "Barograph/" + version.Version, Discovery: discovery, Logger: cfg.Logger, Registerer: reg}
-	if cfg.network != nil {
-		alerts.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return cfg.network.Dial(ctx, addr) }
-	}
+	alerts := notify.Options{UserAgent: "Barograph/" + version.Version, Dial: cfg.dial(), Discovery: discovery, Logger: cfg.Logger, Registerer: reg}
 	notifier, err := notify.New(alerts)
 	if err != nil {
 		return nil, err
@@ -156,6 +156,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 		Started: n.started, File: n.file.Load, Standby: n.standbyStatus, TargetFileErrors: discovery.FileErrors, CheckAlertmanagers: notifier.Check, Logger: n.logger,
 	})
 	n.monitor.WatchQueryLog(n.queryLog.Err)
+	n.newAlertmanager()
 	n.quitting, n.quit = context.WithCancel(context.Background())
 	n.cfg.LogFeatures(n.logger)
 	n.openAccess(file)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -14,10 +15,11 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/autoreload"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
+	"github.com/barograph-db/barograph/ruler/alertmanager"
 )
 
 // Reload is the node's response to SIGHUP. It reads the configuration file, certificates and keys again, and applies them. If
-// any has an error, nothing changes, and Reload returns the error.
+// any has an error, nothing changes, and Reload returns the error. Independently of these, it reloads alertmanager.yml.
 func (n *Node) Reload() error {
 	changed, err := n.reloadFiles(requested)
 	n.audit.Signal(audit.Reload, "SIGHUP", changed, err)
@@ -38,7 +40,13 @@ const (
 func (n *Node) autoReload(ctx context.Context) {
 	autoreload.Run(ctx, autoreload.Options{
 		Interval: time.Duration(n.cfg.AutoReloadInterval), Requested: n.requested.Load,
-		Patterns: func() []string { return append(n.file.Load().Watched(), n.cfg.Cluster.Files()...) },
+		Patterns: func() []string {
+			patterns := append(n.file.Load().Watched(), n.cfg.Cluster.Files()...)
+			if n.alertmanager != nil {
+				patterns = append(patterns, n.alertmanager.Watched()...)
+			}
+			return patterns
+		},
 		Reload: func(again bool) bool {
 			kind := automatic
 			if again {
@@ -61,6 +69,20 @@ func (n *Node) reloadFiles(kind reloadKind) (changed []string, err error) {
 	if kind == requested {
 		defer n.requested.Add(1)
 	}
+	changed, err = n.reloadConfig(kind) // First, since it may turn notifications off.
+	if n.alertmanager == nil {
+		return changed, err
+	}
+	if failed := n.alertmanager.Reload(); failed != nil {
+		if kind != retried {
+			n.logger.Error("Could not reload the configuration of Alertmanager; the previous one stays in force", "err", failed)
+		}
+		err = errors.Join(err, fmt.Errorf("reload the configuration of Alertmanager: %w", failed))
+	}
+	return changed, err
+}
+
+func (n *Node) reloadConfig(kind reloadKind) (changed []string, err error) {
 	f, alerting, err := n.loadFile()
 	if err == nil {
 		err = n.file.Load().CheckSuccessor(f, n.hadUsers)
@@ -98,6 +120,9 @@ func (n *Node) apply(f *config.File) {
 	}
 	if r := n.ruling.Load(); r != nil {
 		r.Apply(f.RuleSettings())
+	}
+	if n.alertmanager != nil {
+		n.alertmanager.Apply(alertmanager.Settings{Off: f.Barograph.Notifications.Off(), Relabel: n.notifier.Relabeller(), User: f.Users().ByOwner})
 	}
 	for _, apply := range n.onReload {
 		apply(f)

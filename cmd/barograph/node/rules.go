@@ -1,7 +1,9 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -26,7 +28,7 @@ type ruling struct {
 	*ruler.Ruler
 	ledger *ledger.State
 	peers  peers.Peers
-	former *ledger.State // the state from when the node was standalone; nil if there is none
+	former *states // from when the node was standalone; nil if there are none
 }
 
 // openRules prepares the evaluation of rules. It starts nothing.
@@ -51,7 +53,7 @@ func (s *stack) openRules(*scope) (err error) {
 		Takeover: ruler.Takeover{At: s.role.Promoted, Until: s.role.Until}, Logger: s.logger, Registerer: s.registry,
 	}
 	if s.member != nil {
-		if r.former, err = s.standaloneRules(s.peers.Self()); err != nil {
+		if r.former, err = s.formerStates(s.peers.Self()); err != nil {
 			return err
 		}
 	}
@@ -103,8 +105,12 @@ func (s *stack) runRules(c *scope) error {
 		defer notifier.Wait()
 		defer stop()
 		if r.former != nil {
-			if view, _ := r.former.View(); r.Carry(ctx, view.Groups) != nil {
+			carried, err := s.alertingState().Carry(ctx, r.former.alerting) // First, so that the rules' alerts find their silences.
+			if view, _ := r.former.rules.View(); ctx.Err() != nil || r.Carry(ctx, view.Groups) != nil {
 				return nil // The next start continues this.
+			}
+			if err != nil || carried.Refused > 0 {
+				s.logger.Error("The cluster rejected silences or alerts of this node; they are not carried over", "err", cmp.Or(err, errors.New(carried.Err)))
 			}
 			if err := s.removeStandalone(); err != nil {
 				return err
@@ -149,6 +155,9 @@ func (r *ruling) nodeNames() map[string]string {
 
 // notify queues alerts for Alertmanager.
 func (n *Node) notify(notices []ruler.Notice) {
+	if n.file.Load().Barograph.Notifications.Off() {
+		return
+	}
 	base := strings.TrimSuffix(n.external.String(), "/")
 	alerts := make([]notify.Alert, len(notices))
 	for i, a := range notices {

@@ -144,8 +144,8 @@ func TestRulesRecord(t *testing.T) {
 	require.NotContains(t, strings.Join(r.node.file.Load().Unused(), " "), "rule_files")
 }
 
-// alertmanager starts an Alertmanager, and returns its address and the alerts that it receives.
-func alertmanager(t *testing.T) (addr string, received chan string) {
+// fakeAlertmanager starts an Alertmanager, and returns its address and the alerts that it receives.
+func fakeAlertmanager(t *testing.T) (addr string, received chan string) {
 	received = make(chan string, 1000)
 	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
 		body, err := io.ReadAll(req.Body)
@@ -161,7 +161,7 @@ func alertmanager(t *testing.T) (addr string, received chan string) {
 func TestRulesAlert(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	addr, received := alertmanager(t)
+	addr, received := fakeAlertmanager(t)
 	cfg := testConfig(t, ruleConfig+"alerting: {alertmanagers: [{static_configs: [{targets: ['"+addr+"']}]}]}\n")
 	cfg.Web.ExternalURL = "https://barograph.example.org/metrics/"
 	put(t, cfg, "alerts.rules", alertRules)
@@ -229,7 +229,7 @@ func TestRulesAlert(t *testing.T) {
 func TestRulesAlertBeyondLimits(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	addr, received := alertmanager(t)
+	addr, received := fakeAlertmanager(t)
 	cfg := testConfig(t, `
 global: {evaluation_interval: 1s}
 rule_files: ['*.rules']

@@ -82,6 +82,7 @@ func (s *stack) components() []component {
 		{name: "chunk imports", start: s.openBulk},
 		{name: "catalog", start: s.openCatalog},
 		{name: "rules", start: s.openRules},
+		{name: "Alertmanager", start: s.openAlertmanager},
 		{name: "backup", start: s.openBackup},
 		{name: "remote write", start: s.openRemoteWrite},
 		{name: "web UI", start: s.openUI},
@@ -99,6 +100,7 @@ func (s *stack) components() []component {
 	} else {
 		list = append(list,
 			component{name: "rule evaluation", start: s.runRules, producer: true},
+			component{name: "notifications", start: s.runAlertmanager, producer: true},
 			component{name: "pushes", start: s.runPushes, producer: true},
 			// After pushes, since a scrape job may name the push port.
 			component{name: "scraping", start: s.runScraping, producer: true},

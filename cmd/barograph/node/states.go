@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/ruler/ledger"
 )
 
@@ -26,18 +27,20 @@ type states struct {
 	backup    *backup.State   // how far this cluster is backed up
 	// remoteWrite has what is still to be sent to each destination.
 	remoteWrite *sender.Progress
+	alerting    *state.State // of the built-in Alertmanager
 }
 
 func newStates() states {
 	return states{
 		rules: ledger.New(), standby: standby.NewState(), deletions: &feed.Deletions{}, backup: backup.NewState(), remoteWrite: sender.NewProgress(),
+		alerting: state.New(),
 	}
 }
 
 func (s states) byName() map[string]consensus.State {
 	return map[string]consensus.State{
 		ledger.Name: s.rules, standby.StateName: s.standby, feed.DeletionsName: s.deletions, backup.StateName: s.backup,
-		sender.StateName: s.remoteWrite,
+		sender.StateName: s.remoteWrite, state.Name: s.alerting,
 	}
 }
 
@@ -57,15 +60,6 @@ func (n *Node) openStandalone(id placement.NodeID, s states, reg prometheus.Regi
 			n.standalonePath(), err)
 	}
 	return standalone, nil
-}
-
-// standaloneRules returns the rule state from when the node was standalone, or nil if there is none.
-func (n *Node) standaloneRules(id placement.NodeID) (*ledger.State, error) {
-	s, err := n.formerStates(id)
-	if s == nil {
-		return nil, err
-	}
-	return s.rules, err
 }
 
 // formerStates returns the states from when the node was standalone, or nil if there are none.

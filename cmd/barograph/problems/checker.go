@@ -80,7 +80,10 @@ func (c *checker) nodeState() *nodeState {
 		sending: c.remoteWrite(), notBuilt: o.File().MissingDiscovery(), targetFiles: o.TargetFileErrors(), overlaps: c.overlaps, overlap: c.overlap,
 	}
 	s.usersLost, s.unusableLimits = c.usersLost.Load(), o.File().Users().UnusableLimits()
-	s.retention = c.retentionCondition()
+	s.retention, s.notificationsOff = c.retentionCondition(), o.File().Barograph.Notifications.Off()
+	if status := c.alertmanager.Load(); status != nil {
+		s.alertmanager, s.alertmanagerFile = (*status)(), absolute(o.Flags.AlertmanagerFile)
+	}
 	if o.Flags.Cluster.Name != "" {
 		s.shards = shardsOfOperator(o.File().Jobs())
 	}

@@ -29,6 +29,13 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	queryLogFails: describeQueryLog,
 	accessLost:    describeAccessLost,
 	limitUnusable: describeLimitUnusable,
+
+	alertmanagerConfig:  describeAlertmanagerConfig,
+	alertmanagerWaits:   describeAlertmanagerWaits,
+	alertmanagerDiffers: describeAlertmanagerDiffers,
+	receiverFails:       describeReceiverFails,
+	notificationsOff:    describeNotificationsOff,
+
 	"node-stopping": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 		return Problem{Text: n.Name + " is shutting down. It rejects new writes.", Mend: "Start it again after its process has exited."}
 	},

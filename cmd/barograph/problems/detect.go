@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/scrape"
 	"github.com/barograph-db/barograph/ingest/share"
+	"github.com/barograph-db/barograph/ruler/alertmanager"
 	"github.com/barograph-db/barograph/storage/diskfull"
 )
 
@@ -51,6 +52,10 @@ type nodeState struct {
 	overlap  string
 	// alertmanagers that do not answer, by their URLs.
 	alertmanagers []string
+	// alertmanager is the status of the built-in one, which reads alertmanagerFile.
+	alertmanager     alertmanager.Status
+	alertmanagerFile string
+	notificationsOff bool
 	// hintBytes is the number of bytes buffered for each unavailable node, by name. maxHintBytes is the limit for each.
 	hintBytes    map[string]int64
 	maxHintBytes int64
@@ -122,7 +127,7 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 	if d := c.drift; d != nil {
 		add("config-differs", 0, d.Node+"\n"+d.Difference)
 	}
-	conditions = slices.Concat(conditions, discoveryConditions(c), remoteWriteConditions(c.sending))
+	conditions = slices.Concat(conditions, notificationConditions(c), discoveryConditions(c), remoteWriteConditions(c.sending))
 	if d := c.duplicates; d.Targets > 0 {
 		add("duplicate-targets", int64(d.Targets), fmt.Sprintf("%s and %s, with %s", d.A, d.B, d.A.Public))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/scrape"
 	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/ruler/alertmanager"
 	"github.com/barograph-db/barograph/ruler/ledger"
 )
 
@@ -43,6 +44,7 @@ type Monitor struct {
 	backupError   atomic.Pointer[func() string]
 	queryLogError atomic.Pointer[func() error]
 
+	alertmanager      atomic.Pointer[func() alertmanager.Status]
 	remoteWriteStatus atomic.Pointer[func() sender.Overview]
 
 	conditions atomic.Pointer[[]cluster.HealthCondition] // detected by this node, and published to the others

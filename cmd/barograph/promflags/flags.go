@@ -59,6 +59,9 @@ var switches = []string{
 // find returns the entry for a flag, which may be negated with "no-".
 func find(name string) (flag, bool) {
 	name = strings.TrimPrefix(name, "no-")
+	if name == "alertmanager.config.file" { // Our own, although it has a prefix of Prometheus' flags.
+		return flag{}, false
+	}
 	for _, f := range flags {
 		if name == f.name || strings.HasSuffix(f.name, ".") && strings.HasPrefix(name, f.name) {
 			return f, true

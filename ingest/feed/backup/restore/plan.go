@@ -52,7 +52,7 @@ func (b *Backup) Plan(ctx context.Context, s Selection, oldest int64) (*Plan, er
 		backup:  b, selectors: s.Selectors, span: series.Span{Mint: max(s.Span.Mint, oldest), Maxt: s.Span.Maxt},
 	}
 	if s.Groups() {
-		p.Catalog.RuleGroups, p.Catalog.PushedGroups = b.Catalog.RuleGroups, b.Catalog.PushedGroups
+		p.Catalog.RuleGroups, p.Catalog.PushedGroups, p.Catalog.Alerting = b.Catalog.RuleGroups, b.Catalog.PushedGroups, b.Catalog.Alerting
 	}
 	for _, d := range b.Deletions {
 		if d.Span.Overlaps(s.Span) && mayMatch(s.Selectors, d.Matchers) {

@@ -1,0 +1,71 @@
+package node
+
+import (
+	"context"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/cmd/barograph/audit"
+	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/ruler/alertmanager"
+	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+	"github.com/barograph-db/barograph/ruler/assign"
+)
+
+// dial connects to receivers and Alertmanagers. It is nil on the machine's own network.
+func (c *Config) dial() func(ctx context.Context, network, addr string) (net.Conn, error) {
+	if c.network == nil {
+		return nil
+	}
+	return func(ctx context.Context, _, addr string) (net.Conn, error) { return c.network.Dial(ctx, addr) }
+}
+
+// newAlertmanager reads alertmanager.yml, if the node has one.
+func (n *Node) newAlertmanager() {
+	if n.cfg.AlertmanagerFile == "" {
+		return
+	}
+	n.alertmanager = alertmanager.New(alertmanager.Options{
+		File: n.cfg.AlertmanagerFile, ExternalURL: n.external, Grace: time.Duration(n.cfg.Rules.Grace), Dial: n.cfg.dial(),
+		Logger: n.logger, Registerer: n.registry,
+	})
+	n.monitor.WatchAlertmanager(n.alertmanager.Status)
+}
+
+// alertingState returns the state of the built-in Alertmanager, which nodes without one replicate and back up, too.
+func (s *stack) alertingState() state.Client {
+	return state.Client{State: s.states.alerting, Group: s.peers}
+}
+
+// openAlertmanager adds API v2, and watches for a missing leader, which would keep the node from joining.
+func (s *stack) openAlertmanager(c *scope) error {
+	if s.alertmanager == nil {
+		return nil
+	}
+	s.alertmanager.Attach(alertmanager.Cluster{
+		Peers: s.peers, State: s.states.alerting, Ledger: s.states.rules, NodeName: s.cfg.Name, Alerting: s.ruling.Load().Alerting,
+		Fit: func() bool {
+			return slices.ContainsFunc(s.ruleMembers(), func(m assign.Member) bool { return m.ID == s.peers.Self().String() && m.Alive && !m.Stalled })
+		},
+		Account: func(ctx context.Context, alerts bool) (func(int64) error, func()) {
+			_, account := s.engine.Account(querier.AskedBy(ctx, querier.Asker{Rule: alerts}))
+			return func(n int64) error { return limitError(account.Take(n, "alerts and silences")) }, account.Close
+		},
+		Audit: audit.Describe,
+	})
+	for _, api := range s.alertmanager.Routes() {
+		s.routes = append(s.routes, route{api.Pattern, s.limitBody(api.Handler)})
+	}
+	if !s.isStandby {
+		c.run(s.alertmanager.WatchLeader)
+	}
+	return nil
+}
+
+func (s *stack) runAlertmanager(c *scope) error {
+	if s.alertmanager != nil {
+		c.run(s.alertmanager.Run)
+	}
+	return nil
+}

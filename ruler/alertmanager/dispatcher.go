@@ -1,0 +1,195 @@
+package alertmanager
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+	"github.com/barograph-db/barograph/storage/backoff"
+)
+
+const (
+	// roundInterval is the shortest time between two rounds, which batches their commands.
+	roundInterval = 100 * time.Millisecond
+	// A step times out after twice the time that the last one took, within these bounds. A step that went to a dead leader must be
+	// repeated before takeoverTimeout, but a slow cluster must get its steps through.
+	minStepTimeout, maxStepTimeout = 3 * time.Second, time.Minute
+	// drainTimeout is how long running notifications may take at shutdown.
+	drainTimeout = 10 * time.Second
+)
+
+var errReplaced = errors.New("another node has become the dispatcher")
+
+// dispatcher is one term of a node. Only the goroutine of dispatch uses it.
+type dispatcher struct {
+	*Alertmanager
+	journal
+	term, step  uint64
+	stepped     time.Time // when the last step was committed
+	stepTimeout time.Duration
+	// published is what the last step said about this node.
+	published state.Dispatcher
+	// inTouch is the time since when senders have been able to post alerts, as far as this node knows.
+	inTouch time.Time
+
+	board   *board
+	rules   *ownAlerts
+	lanes   map[state.Hash]*lane
+	outlets map[address]*outlet
+	// orphans has the time since when an entry of the log has had no lane.
+	orphans map[state.Hash]time.Time
+
+	running  int
+	finished chan *attempt
+}
+
+// dispatch runs a term until ctx ends or the node is replaced.
+func (a *Alertmanager) dispatch(ctx context.Context, term uint64) error {
+	d := &dispatcher{
+		Alertmanager: a, journal: newJournal(), term: term, stepTimeout: minStepTimeout,
+		lanes: map[state.Hash]*lane{}, outlets: map[address]*outlet{}, finished: make(chan *attempt),
+	}
+	var sends sync.WaitGroup
+	defer sends.Wait()
+	sending, abort := context.WithCancel(context.WithoutCancel(ctx))
+	defer abort()
+	for confirmed := false; ctx.Err() == nil; {
+		began := time.Now()
+		var due []*attempt
+		wake, stateChanged, ledgerChanged := began, (<-chan struct{})(nil), (<-chan struct{})(nil)
+		if confirmed {
+			stateChanged, ledgerChanged = d.read(began)
+			due, wake = d.plan(began)
+		}
+		err := d.commit(ctx, !confirmed || len(due) > 0)
+		if errors.Is(err, errReplaced) {
+			return err
+		}
+		for _, at := range due {
+			if err != nil { // By the time that a step succeeds, the plan may be out of date.
+				d.withdraw(at)
+				continue
+			}
+			sends.Go(func() {
+				at.outcome = at.config.send(sending, at.to, at.message)
+				select {
+				case d.finished <- at:
+				case <-sending.Done():
+				}
+			})
+		}
+		if !confirmed {
+			d.inTouch = time.Now()
+		}
+		confirmed = err == nil
+		backoff.Sleep(ctx, roundInterval-time.Since(began))
+		if confirmed = confirmed && d.wait(ctx, wake, stateChanged, ledgerChanged); !confirmed {
+			d.collect()
+		}
+	}
+	return d.handOver(context.WithoutCancel(ctx))
+}
+
+// wait returns when there may be something to do. It returns false if the process has been suspended.
+func (d *dispatcher) wait(ctx context.Context, wake time.Time, stateChanged, ledgerChanged <-chan struct{}) bool {
+	began := time.Now()
+	timer := time.NewTimer(min(time.Until(wake), heartbeatInterval))
+	defer timer.Stop()
+	select {
+	case at := <-d.finished:
+		d.finish(at)
+	case <-timer.C:
+	case <-stateChanged:
+	case <-ledgerChanged:
+	case <-d.applied:
+	case <-ctx.Done():
+	}
+	d.collect()
+	return time.Now().Round(0).Sub(began.Round(0)) < takeoverTimeout // By the wall clock, which runs on while a machine sleeps.
+}
+
+// collect finishes the attempts that have ended.
+func (d *dispatcher) collect() {
+	for {
+		select {
+		case at := <-d.finished:
+			d.finish(at)
+		default:
+			return
+		}
+	}
+}
+
+// commit proposes all changes. Without any, it proposes a step if that is forced, or if the other nodes need to hear of this one.
+func (d *dispatcher) commit(ctx context.Context, force bool) error {
+	s := d.setup.Load()
+	self := state.Dispatcher{Config: s.config.digest, Rank: d.published.Rank}
+	if rank := d.rank(s); d.running == 0 || rank < self.Rank { // Being replaced would lose the outcome of running attempts.
+		self.Rank = rank
+	}
+	if p := d.cluster.Peers.Placement(); p != nil && len(p.Nodes) > 1 && time.Since(d.stepped) >= heartbeatInterval-roundInterval {
+		force = true
+	}
+	if d.client.Dispatcher().Term > d.term {
+		return errReplaced
+	}
+	for ; force || d.dirty() || self != d.published; force, d.published = false, self {
+		step, committed := d.next()
+		step.Config, step.Rank = self.Config, self.Rank
+		if err := d.propose(ctx, step); err != nil {
+			return err
+		}
+		committed()
+	}
+	return nil
+}
+
+// propose commits a step, and waits until this node has applied it.
+func (d *dispatcher) propose(ctx context.Context, step *state.Step) error {
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, d.stepTimeout)
+	defer cancel()
+	defer func() { d.stepTimeout = min(max(2*time.Since(began), minStepTimeout), maxStepTimeout) }()
+	d.step++
+	step.Term, step.Number = d.term, d.step
+	r, err := d.client.Propose(ctx, state.Command{Step: step})
+	switch {
+	case err != nil:
+		return err
+	case r.Refusal == state.Fenced:
+		return errReplaced
+	case r.Refused > 0:
+		d.metrics.unsaved.Add(float64(r.Refused))
+	}
+	for d.stepped = time.Now(); ; {
+		now, changed := d.client.Watch()
+		if now.Term > d.term || now.Term == d.term && now.Step >= d.step {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// handOver waits for the running attempts, records their outcomes, and ends the term.
+func (d *dispatcher) handOver(ctx context.Context) error {
+	draining, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	for d.running > 0 && draining.Err() == nil {
+		d.wait(draining, time.Now().Add(heartbeatInterval), nil, nil)
+		if err := d.commit(draining, false); errors.Is(err, errReplaced) {
+			return err
+		}
+	}
+	ctx, cancel = context.WithTimeout(ctx, minStepTimeout)
+	defer cancel()
+	if err := d.commit(ctx, false); err != nil {
+		return err
+	}
+	return d.propose(ctx, &state.Step{Release: true})
+}

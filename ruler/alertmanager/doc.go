@@ -1,0 +1,35 @@
+// Package alertmanager is the built-in Alertmanager: it routes alerts, sends notifications, and serves API v2. It is the only
+// package that imports Alertmanager's own, whose signatures change with most releases.
+//
+//	ledger ─► own alerts ─┐                      ┌─► lane ─► integration: webhook, mail, robot, …
+//	                      ├─► board ─► routes ───┼─► lane ─► integration
+//	API ─► state ─────────┘   silences,          └─► …
+//	         ▲                inhibitors              │
+//	         └────────── copies, log, history ────────┘
+//
+// The library reads the configuration, matches routes, inhibition rules and time intervals, expands templates, and talks to the
+// receivers. Its dispatcher and stores are not used: they resolve alerts by the clock, forget them at a restart, and know nothing
+// of owners.
+//
+// # One dispatcher
+//
+// One of the nodes with a valid configuration holds the claim in package state (election.go). Its loop (dispatcher.go) reads the
+// ledger and the state, decides what is due, commits that in a Step, and only then sends. It waits until its own copy of the state
+// has each Step, so it never decides by old silences or without an inhibitor, not even right after a start.
+//
+// # Lanes
+//
+// A lane is one group of alerts on its way to one integration, with one entry in the notification log (lane.go). Lanes are
+// independent, so a receiver that is down delays no other. Each attempt sends the alerts of its moment.
+//
+//   - Before an attempt, the entry marks the alerts that it changes as uncertain. Whatever happens to the dispatcher, the next
+//     one then sends their current state. That is the one notification that a failover may repeat.
+//   - A resolved alert stays in the state until all of its lanes are done with it.
+//
+// # Owners
+//
+// A user with a scope sees its own alerts, and those without an owner that are in its scope. Its silences and inhibitors affect
+// only the alerts that it sees at that moment (board.go).
+//
+// All methods of Alertmanager are safe for concurrent use.
+package alertmanager

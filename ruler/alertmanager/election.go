@@ -1,0 +1,84 @@
+package alertmanager
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+	"github.com/barograph-db/barograph/storage/backoff"
+)
+
+const (
+	// heartbeatInterval is the longest time between two steps of a dispatcher that has other nodes.
+	heartbeatInterval = 2 * time.Second
+	// takeoverTimeout is how long a dispatcher may commit nothing before another node replaces it.
+	takeoverTimeout = 8 * time.Second
+	// electionInterval is how often the other nodes check that.
+	electionInterval = 250 * time.Millisecond
+)
+
+// The ranks of dispatchers. One that sends nothing still keeps the alerts current, if there is no better one.
+const (
+	rankFit = iota
+	rankUnfit
+	rankOff
+)
+
+func (a *Alertmanager) rank(s *setup) int {
+	switch {
+	case s.Off:
+		return rankOff
+	case !a.cluster.Fit():
+		return rankUnfit
+	}
+	return rankFit
+}
+
+// Run sends notifications whenever this node is the dispatcher, until ctx ends. It then lets the running ones finish, and hands over.
+func (a *Alertmanager) Run(ctx context.Context) error {
+	var seen state.Dispatcher
+	for since := time.Now(); ctx.Err() == nil; backoff.Sleep(ctx, electionInterval) {
+		if d := a.client.Dispatcher(); d != seen {
+			seen, since = d, time.Now()
+		}
+		s := a.setup.Load()
+		if s.config == nil || time.Since(since) < a.patience(seen, a.rank(s)) {
+			continue
+		}
+		attempt, cancel := context.WithTimeout(ctx, minStepTimeout)
+		r, err := a.client.Propose(attempt, state.Command{Claim: &state.Claim{Node: a.cluster.Peers.Self().String(), Seen: seen}})
+		if cancel(); err != nil || r.Refusal != "" {
+			continue
+		}
+		a.opts.Logger.Info("This node sends notifications from now on")
+		a.metrics.dispatching.Set(1)
+		err = a.dispatch(ctx, seen.Term+1)
+		a.metrics.dispatching.Set(0)
+		a.metrics.alerts.Set(0)
+		a.failing.Store(nil)
+		if errors.Is(err, errReplaced) {
+			a.opts.Logger.Info("Another node sends notifications from now on")
+		} else if err != nil {
+			a.opts.Logger.Warn("Could not hand over the sending of notifications; the last ones may be repeated", "err", err)
+		}
+	}
+	return nil
+}
+
+// patience returns for how long a dispatcher must have been unchanged before a node with a rank claims its place. The leader comes
+// first, since its commands take the shortest way.
+func (a *Alertmanager) patience(d state.Dispatcher, rank int) time.Duration {
+	wait := time.Duration(rank) * time.Second
+	if !peers.IsLeader(a.cluster.Peers) {
+		wait += 2 * electionInterval
+	}
+	switch {
+	case d.Node == a.cluster.Peers.Self().String() || rank < d.Rank:
+		return 0
+	case d.Node == "":
+		return wait
+	}
+	return takeoverTimeout + wait
+}

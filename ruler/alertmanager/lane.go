@@ -1,0 +1,151 @@
+package alertmanager
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/prometheus/alertmanager/dispatch"
+	"github.com/prometheus/alertmanager/notify"
+	"github.com/prometheus/common/model"
+
+	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+)
+
+// lane is a group of alerts on its way to one integration.
+type lane struct {
+	key    state.Hash // of its entry in the log
+	labels model.LabelSet
+	// route and to are nil from a reload until the lane has a member again.
+	route   *dispatch.Route
+	to      *integration
+	members map[state.Hash]*item
+	// next is when it is flushed. It is zero until the lane is scheduled.
+	next    time.Time
+	sending bool
+
+	failures     int
+	failingSince time.Time
+	err          string
+}
+
+// member is an alert of a lane at the moment of a flush.
+type member struct {
+	*item
+	muted bool
+	// doubtful is set if the alert may have ended, as one from an old backup. It causes no notification until that is clear.
+	doubtful bool
+}
+
+// plan is what a flush does.
+type plan struct {
+	// reason is ReasonDoNotNotify if there is nothing to send.
+	reason notify.NotifyReason
+	alerts []*state.Alert
+	// firing and resolved have the IDs of the alerts, for the history.
+	firing, resolved state.Set
+	// during is the entry of the log while the outcome is unknown, and after is the one when the flush has succeeded.
+	during, after *state.Entry
+}
+
+// decide plans a flush, given the lane's entry in the log. Unlike Alertmanager, it forgets an alert whose end is not sent, so that it
+// is notified when it fires again.
+func decide(e *state.Entry, members []member, sendResolved bool, repeat time.Duration, now int64) plan {
+	var p plan
+	var firing, resolved, mutedFiring []state.Hash
+	certain := false
+	for i, m := range members {
+		members[i].muted = m.muted || m.doubtful && !e.Firing.Has(m.key)
+		certain = certain || !m.Resolved && !m.muted && !m.doubtful
+	}
+	slices.SortFunc(members, compareMembers)
+	for i, m := range members {
+		first := i == 0 || members[i-1].key != m.key
+		switch {
+		case m.muted && first && !m.Resolved:
+			mutedFiring = append(mutedFiring, m.key)
+		case m.muted:
+		case !m.Resolved:
+			if p.firing = append(p.firing, m.id); first {
+				firing, p.alerts = append(firing, m.key), append(p.alerts, m.Alert)
+			}
+		case first:
+			if resolved = append(resolved, m.key); sendResolved {
+				p.resolved, p.alerts = append(p.resolved, m.id), append(p.alerts, m.Alert)
+			}
+		}
+	}
+	p.firing, p.resolved = state.NewSet(p.firing), state.NewSet(p.resolved)
+	known, added := union(e.Firing, e.Uncertain), without(firing, e.Firing)
+	ended := within(resolved, known)
+	switch {
+	case len(added) > 0 && len(e.Firing) == 0:
+		p.reason = notify.ReasonFirstNotification
+	case len(added) > 0:
+		p.reason = notify.ReasonNewAlertsInGroup
+	case len(p.resolved) > 0 && len(firing) > 0:
+		p.reason = notify.ReasonNewResolvedAlerts
+	case len(p.resolved) > 0 && len(ended)+len(e.Firing) > 0:
+		p.reason = notify.ReasonAllAlertsResolved
+	case certain && (now-e.At >= repeat.Milliseconds() || e.At-now > repeat.Milliseconds()): // The clock may have been set back.
+		p.reason = notify.ReasonRepeatIntervalElapsed
+	default:
+		active := union(firing, mutedFiring)
+		p.after = &state.Entry{Key: e.Key, At: e.At, Firing: within(e.Firing, active), Uncertain: within(e.Uncertain, active), Data: e.Data}
+		return p
+	}
+	p.during = &state.Entry{Key: e.Key, At: e.At, Firing: without(e.Firing, ended), Uncertain: union(e.Uncertain, added, ended), Data: e.Data}
+	p.after = &state.Entry{Key: e.Key, At: now, Firing: firing, Uncertain: within(mutedFiring, known)}
+	return p
+}
+
+// compareMembers sorts by key. Among alerts with the same labels, the first one stands for all: it fires and is not muted if any does,
+// and comes from the most trusted source.
+func compareMembers(a, b member) int {
+	rank := func(m member) (r int) {
+		for _, worse := range []bool{m.Resolved, m.muted, m.Owner != "", m.Rule == ""} {
+			if r *= 2; worse {
+				r++
+			}
+		}
+		return r
+	}
+	if a.key != b.key {
+		return cmp.Compare(a.key, b.key)
+	}
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.id, b.id))
+}
+
+func union(sets ...state.Set) state.Set { return state.NewSet(slices.Concat(sets...)) }
+
+func without(s, other state.Set) state.Set { return slices.DeleteFunc(slices.Clone(s), other.Has) }
+
+func within(s, other state.Set) state.Set {
+	return slices.DeleteFunc(slices.Clone(s), func(h state.Hash) bool { return !other.Has(h) })
+}
+
+func sameEntry(a, b *state.Entry) bool {
+	return a.At == b.At && slices.Equal(a.Firing, b.Firing) && slices.Equal(a.Uncertain, b.Uncertain) && slices.Equal(a.Data, b.Data)
+}
+
+func knows(e *state.Entry, key state.Hash) bool { return e.Firing.Has(key) || e.Uncertain.Has(key) }
+
+// schedule sets the time of the first flush. A lane that another dispatcher has begun keeps its rhythm.
+func (l *lane) schedule(e *state.Entry, now time.Time) {
+	from, wait := now.UnixMilli(), l.route.RouteOpts.GroupWait
+	if len(e.Firing)+len(e.Uncertain) > 0 {
+		from, wait = min(from, e.At), l.route.RouteOpts.GroupInterval
+	} else {
+		for _, it := range l.members {
+			from = min(from, it.Since)
+		}
+	}
+	l.next = now.Add(max(0, time.Duration(from-now.UnixMilli())*time.Millisecond+wait))
+}
+
+func (l *lane) remove(it *item) {
+	if l.members[it.id] == it {
+		delete(l.members, it.id)
+		it.lanes--
+	}
+}

@@ -1,0 +1,74 @@
+package alertmanager
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/url"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/storage/scope"
+)
+
+// Options of an Alertmanager. Only File and ExternalURL are required.
+type Options struct {
+	// File is the path of alertmanager.yml.
+	File string
+	// ExternalURL is where links in notifications lead.
+	ExternalURL *url.URL
+	// Grace is how long posted alerts outlast their expiry after a failover or an outage; default 5 minutes.
+	Grace time.Duration
+	// Dial connects to the receivers that use HTTP; default a net.Dialer's.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+
+	Logger     *slog.Logger          // nil discards logs
+	Registerer prometheus.Registerer // nil leaves metrics unregistered
+}
+
+// EnsureDefaults replaces zero values.
+func (o *Options) EnsureDefaults() {
+	if o.Grace == 0 {
+		o.Grace = 5 * time.Minute
+	}
+	if o.Dial == nil {
+		o.Dial = (&net.Dialer{}).DialContext
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+}
+
+// Settings are what an Alertmanager takes from prometheus.yml. The zero value sends all alerts as they are.
+type Settings struct {
+	// Off stops all sending.
+	Off bool
+	// Relabel returns the labels with which an alert of this cluster is sent, or none to drop it.
+	Relabel func(labels.Labels) labels.Labels
+	// User returns the current user of an owner.
+	User func(owner string) (*scope.User, bool)
+}
+
+// Cluster connects an Alertmanager with the rest of its node. All fields are required.
+type Cluster struct {
+	Peers  peers.Peers
+	State  *state.State
+	Ledger *ledger.State
+	// NodeName is a label of the built-in alert.
+	NodeName string
+	// Alerting returns the alerting rules of a group of the ledger.
+	Alerting func(*ledger.Group) []ruler.Alerting
+	// Fit reports whether this node is a good dispatcher: it is not about to leave, and its clock is right.
+	Fit func() bool
+	// Account opens the account for the memory of a request. One that posts alerts must not have to compete with queries.
+	// take returns a *ruler.Passing if a retry may succeed.
+	Account func(ctx context.Context, alerts bool) (take func(bytes int64) error, release func())
+	// Audit adds the subject of a request to its audit record.
+	Audit func(ctx context.Context, subject ...slog.Attr)
+}

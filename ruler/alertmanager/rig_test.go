@@ -1,0 +1,327 @@
+package alertmanager
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/simnet"
+	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/ruler/alert"
+	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/storage/scope"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+)
+
+// basic groups by alertname, and flushes after 10 seconds and then once a minute.
+const basic = `
+route: {receiver: hook, group_by: [alertname], group_wait: 10s, group_interval: 1m, repeat_interval: 4h}
+global: {resolve_timeout: 100d}
+inhibit_rules: [{source_matchers: [alertname=Outage], target_matchers: [severity=warning], equal: [site]}]
+receivers: [{name: hook, webhook_configs: [{url: 'http://hooks/hook'}]}]
+`
+
+// rig is a cluster in a bubble. Its nodes share one state instead of replicating it, and all receivers are one server.
+type rig struct {
+	t      *testing.T
+	began  time.Time
+	net    *simnet.Network
+	file   string
+	state  *state.State
+	ledger *ledger.State
+	nodes  []*rigNode
+	// noQuorum makes all proposals fail, and outdated takes the support of the protocol from a node.
+	noQuorum, outdated atomic.Bool
+
+	mu struct {
+		sync.Mutex
+		rules    []ruler.Alerting
+		edits    int
+		received []received
+		respond  func(w http.ResponseWriter, r *http.Request) (delivered bool)
+	}
+}
+
+type received struct {
+	at   time.Duration
+	path string
+	body string
+}
+
+type rigNode struct {
+	*Alertmanager
+	peers.Peers
+	rig     *rig
+	id      placement.NodeID
+	dead    atomic.Bool
+	unfit   atomic.Bool
+	handler http.Handler
+	stop    func()
+}
+
+// inRig runs a test with one node.
+func inRig(t *testing.T, config string, test func(*rig)) {
+	t.Helper()
+	bubble.Test(t, func(t *testing.T) {
+		r := &rig{t: t, began: time.Now(), net: simnet.New(1), file: filepath.Join(t.TempDir(), "alertmanager.yml"), state: state.New(), ledger: ledger.New()}
+		l, err := r.net.Host("hooks").Listen(t.Context(), ":80")
+		require.NoError(t, err)
+		server := &http.Server{Handler: http.HandlerFunc(r.receive)}
+		var serving sync.WaitGroup
+		serving.Go(func() { _ = server.Serve(l) })
+		defer func() {
+			for _, n := range r.nodes {
+				n.stop()
+			}
+			_ = server.Close()
+			serving.Wait()
+		}()
+		r.configure(config)
+		r.start()
+		time.Sleep(time.Second)
+		r.began = time.Now()
+		test(r)
+	})
+}
+
+func (r *rig) configure(text string) { require.NoError(r.t, os.WriteFile(r.file, []byte(text), 0o600)) }
+
+var rigUsers = map[string]*scope.User{
+	"blue":  {Name: "blue", Scope: scope.New(labels.FromStrings("team", "blue"), nil)},
+	"green": {Name: "green", Scope: scope.New(labels.FromStrings("team", "green"), nil)},
+	"both":  {Name: "both", Scope: scope.New(labels.EmptyLabels(), []*labels.Matcher{labels.MustNewMatcher(labels.MatchRegexp, "team", "blue|green")})},
+}
+
+func rigUser(owner string) (*scope.User, bool) { return rigUsers[owner], rigUsers[owner] != nil }
+
+// start adds a node.
+func (r *rig) start() *rigNode {
+	n := &rigNode{rig: r, id: placement.NodeID{byte(len(r.nodes) + 1)}}
+	n.Alertmanager = New(Options{
+		File: r.file, ExternalURL: &url.URL{Scheme: "http", Host: "barograph", Path: "/"},
+		Dial: func(ctx context.Context, _, addr string) (net.Conn, error) {
+			if n.dead.Load() {
+				return nil, errors.New("the node is dead")
+			}
+			_, port, _ := net.SplitHostPort(addr)
+			return r.net.Host("node").Dial(ctx, net.JoinHostPort(r.net.Host("hooks").IP().String(), port))
+		},
+	})
+	n.Apply(Settings{User: rigUser})
+	n.Attach(Cluster{
+		Peers: n, State: r.state, Ledger: r.ledger, NodeName: fmt.Sprint("n", len(r.nodes)), Fit: func() bool { return !n.unfit.Load() },
+		Alerting: func(*ledger.Group) []ruler.Alerting {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			return r.mu.rules
+		},
+		Account: func(context.Context, bool) (func(int64) error, func()) {
+			return func(int64) error { return nil }, func() {}
+		},
+		Audit: func(context.Context, ...slog.Attr) {},
+	})
+	mux := http.NewServeMux()
+	for _, route := range n.Routes() {
+		mux.Handle(route.Pattern, route.Handler)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var tasks sync.WaitGroup
+	tasks.Go(func() { _ = n.Run(ctx) })
+	tasks.Go(func() { _ = n.WatchLeader(ctx) })
+	n.handler, n.stop = mux, func() {
+		cancel()
+		tasks.Wait()
+	}
+	r.nodes = append(r.nodes, n)
+	return n
+}
+
+func (n *rigNode) Self() placement.NodeID { return n.id }
+func (n *rigNode) AllSupport(uint8) bool  { return !n.rig.outdated.Load() }
+func (n *rigNode) Leader() (placement.NodeID, bool) {
+	return placement.NodeID{1}, !n.rig.noQuorum.Load()
+}
+
+func (*rigNode) Placement() *placement.Placement {
+	return &placement.Placement{Nodes: make([]placement.Node, 3)}
+}
+
+func (n *rigNode) Propose(ctx context.Context, _ string, command []byte) ([]byte, error) {
+	if n.rig.noQuorum.Load() || n.dead.Load() {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return n.rig.state.Apply(command), nil
+}
+
+func (n *rigNode) dispatches() bool { return n.rig.state.Dispatcher().Node == n.id.String() }
+
+func (r *rig) receive(w http.ResponseWriter, req *http.Request) {
+	body, _ := io.ReadAll(req.Body)
+	r.mu.Lock()
+	respond, at := r.mu.respond, time.Since(r.began)
+	r.mu.Unlock()
+	if respond == nil || respond(w, req) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.mu.received = append(r.mu.received, received{at, req.URL.Path, string(body)})
+	}
+}
+
+func (r *rig) respondWith(f func(http.ResponseWriter, *http.Request) bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.respond = f
+}
+
+func failWith(status int) func(http.ResponseWriter, *http.Request) bool {
+	return func(w http.ResponseWriter, _ *http.Request) bool {
+		w.WriteHeader(status)
+		return false
+	}
+}
+
+// take returns what was received since the last call.
+func (r *rig) take() (all []received) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all, r.mu.received = r.mu.received, nil
+	return all
+}
+
+// expect waits, and requires that webhooks have received some notifications since the last call. Each is a list of the alerts' labels
+// id, with + if they fire and - if they are resolved.
+func (r *rig) expect(wait time.Duration, want ...string) []received {
+	r.t.Helper()
+	time.Sleep(wait)
+	all := r.take()
+	got := []string{}
+	for _, one := range all {
+		var n struct {
+			Alerts []struct {
+				Status string
+				Labels map[string]string
+			}
+		}
+		require.NoError(r.t, json.Unmarshal([]byte(one.body), &n))
+		var ids []string
+		for _, a := range n.Alerts {
+			ids = append(ids, a.Labels["id"]+map[string]string{"firing": "+", "resolved": "-"}[a.Status])
+		}
+		slices.Sort(ids)
+		got = append(got, strings.Join(ids, " "))
+	}
+	require.ElementsMatch(r.t, want, got, "after %s", time.Since(r.began))
+	return all
+}
+
+// do sends a request to the newest node. The user "" has no scope.
+func (r *rig) do(user, method, path, body string) (int, string) {
+	w := httptest.NewRecorder()
+	req := httptest.NewRequestWithContext(scope.WithUser(r.t.Context(), rigUsers[user]), method, "/api/v2/"+path, strings.NewReader(body))
+	r.nodes[len(r.nodes)-1].handler.ServeHTTP(w, req)
+	return w.Code, w.Body.String()
+}
+
+func (r *rig) must(user, method, path, body string) string {
+	r.t.Helper()
+	status, text := r.do(user, method, path, body)
+	require.Equal(r.t, http.StatusOK, status, text)
+	return text
+}
+
+// get decodes the response to a request.
+func get[T any](r *rig, user, path string) (result T) {
+	r.t.Helper()
+	require.NoError(r.t, json.Unmarshal([]byte(r.must(user, http.MethodGet, path, "")), &result))
+	return result
+}
+
+// labelsOf reads "id name=value ...". alertname is A by default.
+func labelsOf(text string) map[string]string {
+	words := strings.Fields(text)
+	ls := map[string]string{"id": words[0], "alertname": "A"}
+	for _, pair := range words[1:] {
+		name, value, _ := strings.Cut(pair, "=")
+		ls[name] = value
+	}
+	return ls
+}
+
+func jsonOf(v any) string {
+	text, _ := json.Marshal(v)
+	return string(text)
+}
+
+func (r *rig) post(user string, more map[string]any, alerts ...string) {
+	r.t.Helper()
+	var all []map[string]any
+	for _, text := range alerts {
+		one := map[string]any{"labels": labelsOf(text)}
+		for key, value := range more {
+			one[key] = value
+		}
+		all = append(all, one)
+	}
+	r.must(user, http.MethodPost, "alerts", jsonOf(all))
+}
+
+func (r *rig) fire(alerts ...string) { r.t.Helper(); r.post("", nil, alerts...) }
+
+func (r *rig) resolve(alerts ...string) {
+	r.t.Helper()
+	r.post("", map[string]any{"endsAt": time.Now()}, alerts...)
+}
+
+// silence mutes a label's value, and returns the ID.
+func (r *rig) silence(user, name, value string, d time.Duration) string {
+	r.t.Helper()
+	var result struct{ SilenceID string }
+	require.NoError(r.t, json.Unmarshal([]byte(r.must(user, http.MethodPost, "silences", jsonOf(map[string]any{
+		"matchers": []map[string]any{{"name": name, "value": value, "isRegex": strings.Contains(value, "|")}}, "endsAt": time.Now().Add(d), "comment": "test",
+	}))), &result))
+	return result.SilenceID
+}
+
+// setRules replaces the alerting rules of the ledger.
+func (r *rig) setRules(all ...ruler.Alerting) {
+	r.mu.Lock()
+	r.mu.rules = all
+	r.mu.edits++
+	source := ledger.Source{Namespace: "n", Name: "g", YAML: fmt.Sprint(r.mu.edits)}
+	r.mu.Unlock()
+	r.ledger.Apply((&ledger.Command{Set: &ledger.Set{Source: source}}).Encode())
+}
+
+func (r *rig) rule(phase alert.State, alerts ...string) ruler.Alerting {
+	rule := ruler.Alerting{Name: "A", Expr: "up == 0"}
+	for _, text := range alerts {
+		a := &alert.Alert{Labels: labels.FromMap(labelsOf(text)), Annotations: labels.FromStrings("summary", "central"), State: phase, FiredAt: r.began.UnixMilli()}
+		if phase == alert.Inactive {
+			a.ResolvedAt = time.Now().UnixMilli()
+		}
+		rule.Alerts = append(rule.Alerts, a)
+	}
+	return rule
+}

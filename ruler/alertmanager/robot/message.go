@@ -1,0 +1,68 @@
+package robot
+
+import (
+	"fmt"
+	"sort"
+	"strings"
+	"unicode"
+)
+
+// Message is what a robot posts. Only DingTalk shows the title, in its list of chats.
+type Message struct{ Title, Text string }
+
+// Escape replaces the characters with which a text could mention someone, hide the target of a link, or begin a line of its own.
+// The services have no escape sequences, so it uses their full-width forms.
+func Escape(text string) string {
+	const fullWidth = '＠' - '@'
+	return strings.Map(func(r rune) rune {
+		switch {
+		case strings.ContainsRune("<@[]*`", r):
+			return r + fullWidth
+		case unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control):
+			return ' '
+		}
+		return r
+	}, text)
+}
+
+const (
+	maxTitleBytes = 256
+	// maxAlerts is more than fit into any message that describes them.
+	maxAlerts = 1000
+)
+
+// Compose returns a message about as many alerts as fit, which says how many are left out. render returns the text for the first n.
+// If even one alert is too long, the text is cut.
+func (r *Robot) Compose(title string, alerts int, render func(n int) (string, error)) (m Message, err error) {
+	m.Title = cut(title, maxTitleBytes)
+	with := func(text string, shown int) Message {
+		if shown < alerts {
+			text += fmt.Sprintf("\n\n… and %d more", alerts-shown)
+		}
+		return Message{m.Title, text}
+	}
+	try := func(n int) (text string) {
+		if err == nil {
+			text, err = render(n)
+		}
+		return text
+	}
+	shown := min(alerts, maxAlerts)
+	text := try(shown)
+	if !r.dialect.fits(with(text, shown)) {
+		shown = max(1, sort.Search(shown-1, func(i int) bool { return !r.dialect.fits(with(try(i+1), i+1)) }))
+		text = try(shown)
+	}
+	if !r.dialect.fits(with(text, shown)) {
+		text = cut(text, sort.Search(len(text), func(n int) bool { return !r.dialect.fits(with(cut(text, n+1), shown)) }))
+	}
+	return with(text, shown), err
+}
+
+// cut shortens a text to some bytes and an ellipsis, between two characters.
+func cut(text string, bytes int) string {
+	if len(text) <= bytes {
+		return text
+	}
+	return strings.ToValidUTF8(text[:bytes], "") + "…"
+}

@@ -1,0 +1,131 @@
+package state
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/storage/backoff"
+)
+
+const (
+	// Protocol is the first version of the protocol whose nodes know this state. An older node would leave the Raft group.
+	Protocol = 8
+	// BatchBytes is the size at which a proposer begins another command.
+	BatchBytes = 1 << 20
+	// importGrace is how long the senders of imported alerts have to post them to this cluster.
+	importGrace = 15 * time.Minute
+)
+
+// ErrUpgrading is the error of a proposal while some nodes do not know this state.
+var ErrUpgrading = errors.New("the built-in Alertmanager starts when all nodes have been upgraded")
+
+// Group is the part of peers.Peers that changes the state.
+type Group interface {
+	AllSupport(version uint8) bool
+	Propose(ctx context.Context, state string, command []byte) (result []byte, err error)
+}
+
+// Client changes a State through its Raft group.
+type Client struct {
+	*State
+	Group Group
+}
+
+// Propose commits a command with the current time. After an error the command may still take effect.
+func (c Client) Propose(ctx context.Context, cmd Command) (Result, error) {
+	if !c.Group.AllSupport(Protocol) {
+		return Result{}, ErrUpgrading
+	}
+	cmd.Now = time.Now().UnixMilli()
+	result, err := c.Group.Propose(ctx, Name, cmd.Encode())
+	if err != nil {
+		return Result{}, err
+	}
+	return DecodeResult(result)
+}
+
+// Export returns the encoded records of the state, by their keys.
+func (s *State) Export() map[string][]byte {
+	view, _ := s.View()
+	all := map[string][]byte{}
+	for _, r := range view.Records() {
+		all[r.Key()] = r.Encode()
+	}
+	return all
+}
+
+// Import adds the exported records that the state lacks. The result counts those that were skipped or refused.
+func (c Client) Import(ctx context.Context, exported map[string][]byte) (Result, error) {
+	if !c.Group.AllSupport(Protocol) {
+		return Result{Refusal: Invalid, Err: ErrUpgrading.Error(), Refused: len(exported)}, nil
+	}
+	return c.send(ctx, exported, func(some []Record) *Import { return &Import{Records: some} })
+}
+
+// Carry imports the state of a node that was standalone. It retries until that is done or ctx ends.
+func (c Client) Carry(ctx context.Context, former *State) (Result, error) {
+	for exported := former.Export(); ; {
+		r, err := c.send(ctx, exported, func(some []Record) *Import { return &Import{Records: some} })
+		if err == nil || errors.Is(err, ErrUpgrading) || !backoff.Sleep(ctx, time.Second) {
+			return r, err
+		}
+	}
+}
+
+// Mirror stores the exported records of a standby's primary, and with prune removes all others.
+func (c Client) Mirror(ctx context.Context, exported map[string][]byte, prune bool) error {
+	changed, extra := maps.Clone(exported), c.Export()
+	maps.DeleteFunc(changed, func(key string, record []byte) bool { return bytes.Equal(extra[key], record) })
+	maps.DeleteFunc(extra, func(key string, _ []byte) bool { return !prune || exported[key] != nil })
+	if _, err := c.send(ctx, extra, func(some []Record) *Import { return &Import{Remove: some} }); err != nil {
+		return fmt.Errorf("remove silences and alerts: %w", err)
+	}
+	r, err := c.send(ctx, changed, func(some []Record) *Import { return &Import{Records: some, Mirror: true} })
+	if err == nil && r.Refused > 0 {
+		err = errors.New(r.Err)
+	}
+	if err != nil {
+		return fmt.Errorf("store silences and alerts: %w", err)
+	}
+	return nil
+}
+
+// send proposes records in batches, in the order of their keys.
+func (c Client) send(ctx context.Context, exported map[string][]byte, command func([]Record) *Import) (sum Result, _ error) {
+	var batch []Record
+	size := 0
+	for i, key := range slices.Sorted(maps.Keys(exported)) {
+		if r, err := DecodeRecord(exported[key]); err != nil {
+			sum.refuse(Invalid, err)
+		} else if len(exported[key]) > 4*BatchBytes {
+			sum.refuse(Invalid, errors.New("the record is too large"))
+		} else {
+			batch, size = append(batch, r), size+len(exported[key])
+		}
+		if len(batch) == 0 || size < BatchBytes && i < len(exported)-1 {
+			continue
+		}
+		im := command(batch)
+		im.ExpireAt = time.Now().Add(importGrace).UnixMilli()
+		r, err := c.Propose(ctx, Command{Import: im})
+		if err != nil {
+			return sum, err
+		}
+		sum.Add(r)
+		batch, size = nil, 0
+	}
+	return sum, nil
+}
+
+// Add adds the counts of another result. The first refusal stays.
+func (r *Result) Add(o Result) {
+	if r.Refusal == "" {
+		r.Refusal, r.Err = o.Refusal, o.Err
+	}
+	r.Refused, r.Skipped = r.Refused+o.Refused, r.Skipped+o.Skipped
+}

@@ -1,0 +1,76 @@
+package state
+
+import (
+	"errors"
+	"slices"
+)
+
+var errFenced = errors.New("another node is the dispatcher, or a later step has been committed")
+
+func (c *contents) claim(cmd *Claim, r *Result) {
+	if cmd.Seen != c.dispatcher || cmd.Node == "" {
+		r.refuse(Fenced, errFenced)
+		return
+	}
+	c.dispatcher = Dispatcher{Node: cmd.Node, Term: c.dispatcher.Term + 1}
+}
+
+func (c *contents) step(s *Step, now int64, r *Result) {
+	d := &c.dispatcher
+	if d.Node == "" || s.Term != d.Term || s.Number <= d.Step {
+		r.refuse(Fenced, errFenced)
+		return
+	}
+	if d.Step, d.Config, d.Rank = s.Number, s.Config, s.Rank; s.Release {
+		d.Node, d.Config, d.Rank = "", "", 0
+	}
+	var resolved []Hash
+	for _, a := range s.Own {
+		if c.copyOwn(a, r); a.Resolved {
+			resolved = append(resolved, a.ID())
+		}
+	}
+	for _, ref := range s.Expire {
+		if c.expire(ref, now) {
+			resolved = append(resolved, ref.ID)
+		}
+	}
+	c.endAcknowledgements(resolved, now)
+	for _, ref := range s.Forget {
+		c.forget(ref)
+	}
+	for _, e := range s.Log {
+		c.log.remove(e.Key) // If the new entry does not fit, the old one could make the next dispatcher skip a notification.
+		if len(e.Firing)+len(e.Uncertain) == 0 {
+			continue
+		}
+		if err := c.log.put(e.Key, e); err != nil {
+			r.refuse(Full, err)
+		}
+	}
+	c.addHistory(s.History)
+	c.collectSilences(now)
+}
+
+// addHistory appends notifications. Each replaces the last one of its group if that is the same one, or has failed in the same way,
+// so that a receiver that is down does not displace all other history.
+func (c *contents) addHistory(added []*Notification) {
+	if len(added) == 0 {
+		return
+	}
+	all := slices.Concat(c.history, added)
+	later := make(map[Hash]*Notification, len(added))
+	kept, size := len(all), 0
+	for _, n := range slices.Backward(all) {
+		next := later[n.Key]
+		if later[n.Key] = n; next != nil && next.Err == n.Err && (next.At == n.At || n.Err != "") {
+			continue
+		}
+		if size += n.Size(); size > HistoryBytes {
+			break
+		}
+		kept--
+		all[kept] = n
+	}
+	c.history = slices.Clone(all[kept:])
+}

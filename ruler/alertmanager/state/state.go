@@ -1,0 +1,195 @@
+package state
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+)
+
+// Name is that of the state in the Raft group.
+const Name = "alertmanager"
+
+// State implements consensus.State.
+type State struct {
+	mu struct {
+		sync.Mutex
+		contents
+		changed chan struct{}
+	}
+}
+
+// contents is what Restore replaces.
+type contents struct {
+	dispatcher  Dispatcher
+	posted, own table[Hash, *Alert]
+	silences    table[string, *Silence]
+	log         table[Hash, *Entry]
+	history     []*Notification // the oldest first; its elements are never overwritten
+}
+
+func newContents() contents {
+	return contents{
+		posted: newTable[Hash, *Alert]("posted alerts", PostedBytes), own: newTable[Hash, *Alert]("copies of alerts", OwnBytes),
+		silences: newTable[string, *Silence]("silences", SilenceBytes), log: newTable[Hash, *Entry]("entries of the notification log", LogBytes),
+	}
+}
+
+// New returns an empty state.
+func New() *State {
+	s := &State{}
+	s.mu.contents, s.mu.changed = newContents(), make(chan struct{})
+	return s
+}
+
+// View is the state at one moment.
+type View struct {
+	Dispatcher  Dispatcher
+	Posted, Own map[Hash]*Alert // by ID
+	Silences    map[string]*Silence
+	Log         map[Hash]*Entry
+	History     []*Notification // the oldest first
+}
+
+// View returns the current state, and a channel that is closed by the next command. A record that has not changed is the same
+// pointer in the next view.
+func (s *State) View() (View, <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := &s.mu.contents
+	return View{
+		Dispatcher: c.dispatcher, Posted: c.posted.read(), Own: c.own.read(), Silences: c.silences.read(), Log: c.log.read(),
+		History: slices.Clip(c.history),
+	}, s.mu.changed
+}
+
+// Dispatcher returns the current dispatcher. Unlike View, it does not make the next command copy a table.
+func (s *State) Dispatcher() Dispatcher {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.dispatcher
+}
+
+// Watch is Dispatcher with the channel of View.
+func (s *State) Watch() (Dispatcher, <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.dispatcher, s.mu.changed
+}
+
+// Silence returns a silence, or nil. It is as cheap as Dispatcher.
+func (s *State) Silence(id string) *Silence {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.silences.rows[id]
+}
+
+// Posted returns a posted alert, or nil. It is as cheap as Dispatcher.
+func (s *State) Posted(id Hash) *Alert {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.posted.rows[id]
+}
+
+// Reads implements consensus.State.
+func (*State) Reads(command []byte) error {
+	var c struct {
+		Version int `json:"version"`
+	}
+	if json.Unmarshal(command, &c) == nil && c.Version > version {
+		return versionError(c.Version)
+	}
+	return nil // Apply refuses what no version can read.
+}
+
+// Apply implements consensus.State.
+func (s *State) Apply(command []byte) []byte {
+	var r Result
+	cmd, err := decodeCommand(command)
+	if err != nil {
+		r.refuse(Invalid, err)
+		return encode(r)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch c := &s.mu.contents; {
+	case cmd.SetSilence != nil:
+		c.setSilence(cmd.SetSilence, cmd.Now, &r)
+	case cmd.ExpireSilence != nil:
+		if old := c.findSilence(*cmd.ExpireSilence, &r); old != nil {
+			c.endSilence(old, cmd.Now)
+		}
+	case cmd.Claim != nil:
+		c.claim(cmd.Claim, &r)
+	case cmd.Step != nil:
+		c.step(cmd.Step, cmd.Now, &r)
+	case cmd.Import != nil:
+		c.importRecords(cmd.Import, &r)
+	default:
+		c.post(cmd.Post, cmd.Now, &r)
+		c.renew(cmd.Renew, cmd.Now, &r)
+	}
+	s.notifyLocked()
+	return encode(r)
+}
+
+func (s *State) notifyLocked() {
+	close(s.mu.changed)
+	s.mu.changed = make(chan struct{})
+}
+
+// snapshot is the encoding of the state.
+type snapshot struct {
+	Version    int             `json:"version"`
+	Dispatcher Dispatcher      `json:"dispatcher"`
+	Alerts     []*Alert        `json:"alerts,omitempty"`
+	Silences   []*Silence      `json:"silences,omitempty"`
+	Log        []*Entry        `json:"log,omitempty"`
+	History    []*Notification `json:"history,omitempty"`
+}
+
+// Snapshot implements consensus.State. It returns nothing for an empty state, which earlier releases can then do without.
+func (s *State) Snapshot() ([]byte, error) {
+	s.mu.Lock()
+	c := &s.mu.contents
+	all := snapshot{version, c.dispatcher, append(c.posted.sorted(), c.own.sorted()...), c.silences.sorted(), c.log.sorted(), c.history}
+	s.mu.Unlock()
+	if all.Dispatcher.Term == 0 && len(all.Alerts)+len(all.Silences)+len(all.Log) == 0 {
+		return nil, nil
+	}
+	return encode(all), nil
+}
+
+// Restore implements consensus.State.
+func (s *State) Restore(b []byte) error {
+	all := snapshot{Version: version}
+	if len(b) > 0 {
+		all.Version = 0
+		if err := json.Unmarshal(b, &all); err != nil {
+			return fmt.Errorf("decode the state of Alertmanager: %w", err)
+		}
+	}
+	if all.Version != version {
+		return versionError(all.Version)
+	}
+	if slices.Contains(all.Alerts, nil) || slices.Contains(all.Silences, nil) || slices.Contains(all.Log, nil) || slices.Contains(all.History, nil) {
+		return errors.New("decode the state of Alertmanager: a record is null")
+	}
+	c := newContents()
+	c.dispatcher, c.history = all.Dispatcher, all.History
+	for _, a := range all.Alerts {
+		c.tableOf(a).set(a.ID(), a)
+	}
+	for _, silence := range all.Silences {
+		c.silences.set(silence.ID, silence)
+	}
+	for _, e := range all.Log {
+		c.log.set(e.Key, e)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.contents = c
+	s.notifyLocked()
+	return nil
+}
