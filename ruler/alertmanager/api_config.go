@@ -166,7 +166,7 @@ func (a *Alertmanager) testReceiver(r *request) (any, error) {
 	var delivered []direct
 	all := s.config.directs(in.Receiver, maps.Clone(alert.Labels), alert)
 	for i, o := range a.sendAll(r.Context(), all) {
-		if results = append(results, result{all[i].to.position, o.text()}); o.err == nil {
+		if results = append(results, result{all[i].to.position, o.text}); o.err == nil {
 			delivered = append(delivered, all[i])
 		}
 	}

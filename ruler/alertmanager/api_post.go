@@ -92,10 +92,12 @@ func (r *request) readAlert(raw []byte, resolveTimeout time.Duration) (*state.Al
 	now := time.Now().UnixMilli()
 	a := &state.Alert{
 		Owner: r.user.Owner(), Labels: in.Labels, Annotations: in.Annotations, GeneratorURL: in.GeneratorURL,
-		StartsAt: cmp.Or(int64(in.StartsAt), min(int64(in.EndsAt), now), now), EndsAt: cmp.Or(int64(in.EndsAt), now+resolveTimeout.Milliseconds()),
+		StartsAt: int64(in.StartsAt), EndsAt: cmp.Or(int64(in.EndsAt), now+resolveTimeout.Milliseconds()),
 	}
-	_, emptyName := in.Annotations[""]
-	switch a.Resolved = a.EndsAt <= now; {
+	if a.Resolved = a.EndsAt <= now; a.Resolved {
+		a.StartsAt = cmp.Or(a.StartsAt, a.EndsAt)
+	}
+	switch _, emptyName := in.Annotations[""]; {
 	case len(a.Labels) == 0:
 		return nil, errors.New("it has no labels")
 	case emptyName || a.Labels[""] != "":
@@ -134,7 +136,7 @@ func (p *posting) add(a *state.Alert) error {
 	case old == nil && !a.Resolved && p.result.Refusal == state.Full:
 		p.result.Refused++
 		return nil
-	case old != nil && !old.Resolved && !a.Resolved && old.StartsAt <= a.StartsAt &&
+	case old != nil && !old.Resolved && !a.Resolved && (a.StartsAt == 0 || a.StartsAt >= old.StartsAt) &&
 		old.GeneratorURL == a.GeneratorURL && maps.Equal(old.Annotations, a.Annotations):
 		p.batch.Renew = append(p.batch.Renew, state.Renewal{ID: id, Content: a.Content(), EndsAt: a.EndsAt})
 	default:

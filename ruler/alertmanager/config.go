@@ -42,6 +42,7 @@ type Config struct {
 
 	file       *config.Config
 	digest     string
+	secrets    secrets
 	root       *dispatch.Route
 	routeKeys  map[*dispatch.Route]string
 	inhibitors []*inhibit.InhibitRule
@@ -63,7 +64,7 @@ func Load(opts Options) (*Config, error) {
 
 func load(opts *Options, limiter *robot.Limiter) (c *Config, err error) {
 	initMatchers()
-	var text []byte
+	var hidden secrets
 	defer func() {
 		if p := recover(); p != nil { // The library dereferences empty list entries.
 			err = fmt.Errorf("a list probably has an empty entry: %v", p)
@@ -71,29 +72,27 @@ func load(opts *Options, limiter *robot.Limiter) (c *Config, err error) {
 		if err != nil {
 			var all []error
 			for _, e := range yamlfile.Errors(err) {
-				e.Text = urlInText.ReplaceAllStringFunc(e.Text, func(address string) string {
-					if origin := strings.TrimSuffix(redact(address), "/…"); bytes.Contains(text, []byte(origin)) || strings.Contains(address, "@") {
-						return redact(address)
-					}
-					return address // It is advice from the library.
-				})
+				e.Text = hidden.inConfigError(e.Text)
 				all = append(all, e)
 			}
 			c, err = nil, yamlfile.In(opts.File, errors.Join(all...))
 		}
 	}()
-	if text, err = textfile.Read(opts.File, maxFileBytes); err != nil {
+	text, err := textfile.Read(opts.File, maxFileBytes)
+	if err != nil {
 		return nil, err
 	}
 	dir, err := filepath.Abs(filepath.Dir(opts.File))
 	if err != nil {
 		return nil, err
 	}
-	robots, err := findRobots(text)
+	doc, err := parseFile(text)
 	if err != nil {
 		return nil, err
 	}
-	c = &Config{routeKeys: map[*dispatch.Route]string{}}
+	hidden = findSecrets(doc)
+	robots := findRobots(doc)
+	c = &Config{secrets: hidden, routeKeys: map[*dispatch.Route]string{}}
 	if c.file, err = decode(text, robots); err != nil {
 		return nil, err
 	}
@@ -105,7 +104,35 @@ func load(opts *Options, limiter *robot.Limiter) (c *Config, err error) {
 	}
 	c.digest = fmt.Sprintf("%.8x", digest.Sum(nil))
 	c.compile()
+	c.checkTemplateNames(doc)
 	return c, c.buildReceivers(opts, robots, dir, limiter)
+}
+
+// parseFile returns the document of a file without aliases. It is empty if the file is.
+func parseFile(text []byte) (*yaml.Node, error) {
+	f, err := yamlfile.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	doc, err := f.Single()
+	if err != nil || doc == nil {
+		return &yaml.Node{}, err
+	}
+	return yamlfile.Expand(doc)
+}
+
+// eachText calls f for each scalar below a node, with the nearest key above it.
+func eachText(n *yaml.Node, key string, f func(key string, value *yaml.Node)) {
+	for i, child := range n.Content {
+		if n.Kind != yaml.MappingNode {
+			eachText(child, key, f)
+		} else if i%2 == 1 {
+			eachText(child, n.Content[i-1].Value, f)
+		}
+	}
+	if n.Kind == yaml.ScalarNode {
+		f(key, n)
+	}
 }
 
 // robotList is a key such as wecom_configs in a receiver.
@@ -115,18 +142,7 @@ type robotList struct {
 	key, value *yaml.Node
 }
 
-func findRobots(text []byte) (lists []robotList, _ error) {
-	f, err := yamlfile.Parse(text)
-	if err != nil {
-		return nil, err
-	}
-	doc, err := f.Single()
-	if err != nil || doc == nil {
-		return nil, err
-	}
-	if doc, err = yamlfile.Expand(doc); err != nil {
-		return nil, err
-	}
+func findRobots(doc *yaml.Node) (lists []robotList) {
 	var top struct{ Receivers []yaml.Node }
 	_ = doc.Decode(&top) // The library reports a file of another shape.
 	for i, r := range top.Receivers {
@@ -136,7 +152,7 @@ func findRobots(text []byte) (lists []robotList, _ error) {
 			}
 		}
 	}
-	return lists, nil
+	return lists
 }
 
 var unknownKey = regexp.MustCompile(`field (.+) not found in type \S+$`)
@@ -214,11 +230,33 @@ func (c *Config) loadTemplates(opts *Options, digest hash.Hash) (err error) {
 				converted = append(converted, text...)
 			}
 		}
-		if err := errors.Join(c.templates.FromGlob(pattern), c.templates.Parse(bytes.NewReader(converted))); err != nil {
+		if err := c.templates.FromGlob(pattern); err != nil {
+			return err
+		}
+		if err := c.templates.Parse(bytes.NewReader(converted)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+var templateCall = regexp.MustCompile(`\{\{-?\s*template\s+("[^"\\]*")`)
+
+// checkTemplateNames warns of calls of templates that are not defined, which would otherwise fail only when an alert fires.
+func (c *Config) checkTemplateNames(doc *yaml.Node) {
+	defined := map[string]bool{}
+	eachText(doc, "", func(_ string, value *yaml.Node) {
+		for _, call := range templateCall.FindAllStringSubmatch(value.Value, -1) {
+			name := call[1]
+			if _, checked := defined[name]; !checked {
+				_, err := c.templates.ExecuteTextString("{{ template "+name+" . }}", &template.Data{})
+				defined[name] = err == nil || !strings.HasSuffix(err.Error(), name+" not defined")
+			}
+			if !defined[name] && !strings.Contains(value.Value, "define "+name) {
+				c.Warnings = append(c.Warnings, fmt.Sprintf("line %d: the template %s is not defined", value.Line, name))
+			}
+		}
+	})
 }
 
 // compile prepares routes, inhibition rules and time intervals.
@@ -245,8 +283,3 @@ func (c *Config) compile() {
 func (c *Config) Counts() (routes, receivers, inhibitRules int) {
 	return len(c.routeKeys), len(c.receivers), len(c.inhibitors)
 }
-
-var urlInText = regexp.MustCompile(`(?i)(\b[a-z]+://)(?:[^/\s"]*@)?([^/\s"?#]*)[/?#][^\s"]*`)
-
-// redact shortens the URLs in a text to their hosts, since the rest is often a credential.
-func redact(text string) string { return urlInText.ReplaceAllString(text, "$1$2/…") }

@@ -66,6 +66,7 @@ func TestConfigErrors(t *testing.T) {
 		head + "  feishu_configs:\n  -":                 "feishu_configs: exactly one of url and url_file",
 		head + "  webhook_configs:\n  -":                "missing webhook config",
 		head + "\tslack_configs: []":                    "tab",
+		head + "  - api_url: 'http://h/hidden":          "alertmanager.yml:5",
 		head + "- name: a":                              "not unique",
 		head + "templates: [broken.tmpl]":               "broken.tmpl:1",
 		strings.Replace(head, ": a}", ": b}", 1):        `undefined receiver "b"`,
@@ -73,7 +74,8 @@ func TestConfigErrors(t *testing.T) {
 
 		strings.Replace(head, "}", ", continue: true}", 1):                   "continue",
 		head + "  dingtalk_configs: [{url: 'http://h/', text: '{{ end }}'}]": "dingtalk_configs: template: text",
-		head + "  slack_configs: [{api_url: 'http://h/hidden%zz'}]":          "http://h/…",
+		head + "  slack_configs: [{api_url: 'http://h/hidden%zz'}]":          `"<secret>"`,
+		head + "  webhook_configs: [{url: '1.2.3.4:1/a\" hidden'}]":          `"<secret>"`,
 	} {
 		_, err := loadFiles(t, map[string]string{"alertmanager.yml": text, "broken.tmpl": "{{ if }}"})
 		require.ErrorContains(t, err, want, text)
@@ -100,4 +102,11 @@ func TestEncodings(t *testing.T) {
 		require.Equal(t, "告警", text)
 		require.Len(t, c.Warnings, 1)
 	}
+}
+
+func TestUndefinedTemplate(t *testing.T) {
+	c, err := loadFiles(t, map[string]string{"alertmanager.yml": withReceiver(
+		`slack_configs: [{api_url: 'http://h/', title: '{{ template "slack.default.title" . }}', text: '{{ template "typo" . }}'}]`)})
+	require.NoError(t, err)
+	require.Equal(t, []string{`line 5: the template "typo" is not defined`}, c.Warnings)
 }

@@ -47,6 +47,8 @@ func (c *Config) directs(receiver string, group model.LabelSet, a *state.Alert) 
 
 // sendAll makes one attempt for each notification.
 func (a *Alertmanager) sendAll(ctx context.Context, all []direct) []outcome {
+	ctx, cancel := context.WithTimeout(ctx, directTimeout+time.Second)
+	defer cancel()
 	outcomes := make([]outcome, len(all))
 	var sends sync.WaitGroup
 	for i, d := range all {
@@ -88,7 +90,7 @@ func (a *Alertmanager) WatchLeader(ctx context.Context) error {
 				delivered, told = append(delivered, attempted[i]), time.Now()
 				continue
 			}
-			a.opts.Logger.Error("Could not send the alert about the missing leader", "receiver", attempted[i].to.receiver, "err", o.text())
+			a.opts.Logger.Error("Could not send the alert about the missing leader", "receiver", attempted[i].to.receiver, "err", o.text)
 			if o.retry {
 				pending = append(pending, attempted[i])
 			}

@@ -1,6 +1,7 @@
 package alertmanager
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -8,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	amalert "github.com/prometheus/alertmanager/alert"
+	"github.com/prometheus/alertmanager/notify"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
@@ -423,4 +426,57 @@ func answer(body string) func(http.ResponseWriter, *http.Request) bool {
 		_, _ = w.Write([]byte(body))
 		return true
 	}
+}
+
+func TestSiblingRoutesWithTheSameMatchers(t *testing.T) {
+	inRig(t, strings.Replace(basic, "receiver: hook,", `receiver: hook, routes: [
+  {matchers: [id=a], active_time_intervals: [day], continue: true}, {matchers: [id=a], mute_time_intervals: [day], repeat_interval: 50m}],`, 1)+
+		`time_intervals: [{name: day, time_intervals: [{times: [{start_time: '01:00', end_time: '12:00'}]}]}]`, func(r *rig) {
+		r.fire("a")
+		r.expect(time.Hour, "a+", "a+")
+		r.expect(3 * time.Hour)
+	})
+}
+
+func TestUnusualEndsOfPostedAlerts(t *testing.T) {
+	inRig(t, basic, func(r *rig) {
+		r.fire("fast", "slow", "repeated")
+		r.post("", map[string]any{"startsAt": time.Now().Add(-time.Second)}, "repeated")
+		r.expect(15*time.Second, "fast+ repeated+ slow+")
+		r.post("", map[string]any{"endsAt": time.Now().Add(time.Second)}, "fast") // The sender's clock is ahead.
+		r.post("", map[string]any{"endsAt": r.began.Add(-time.Minute)}, "slow", "repeated")
+		r.expect(time.Minute, "fast- repeated+ slow-")
+	})
+}
+
+func TestEchoedTokenIsHidden(t *testing.T) {
+	inRig(t, withReceiver("webhook_configs: [{url: 'http://hooks/services/T0123abcd?key=abcdefghijklmnop'}]"), func(r *rig) {
+		r.respondWith(func(w http.ResponseWriter, req *http.Request) bool {
+			http.Error(w, "Cannot POST "+req.URL.RequestURI(), http.StatusNotFound)
+			return false
+		})
+		r.fire("a")
+		time.Sleep(2 * time.Minute)
+		require.Contains(r.t, r.nodes[0].Status().Failing[0].Err, "Cannot POST /services/<secret>?key=<secret>")
+	})
+}
+
+// stubborn ignores its context, as the integration for mail does.
+type stubborn time.Duration
+
+func (s stubborn) Notify(context.Context, ...*amalert.Alert) notify.NotifyVerdict {
+	time.Sleep(time.Duration(s))
+	return notify.Success()
+}
+
+func TestIntegrationThatOverrunsItsTimeout(t *testing.T) {
+	inRig(t, basic, func(r *rig) {
+		send := func(takes time.Duration) error {
+			to := &integration{Integration: notify.NewIntegration(stubborn(takes), nil, "email", 0, "hook")}
+			return r.nodes[0].setup.Load().config.send(r.t.Context(), to, &message{timeout: time.Second}).err
+		}
+		require.NoError(r.t, send(time.Minute), "a late success must not be repeated")
+		require.Error(r.t, send(abandonTimeout+time.Minute))
+		time.Sleep(time.Minute)
+	})
 }

@@ -2,6 +2,7 @@ package alertmanager
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -16,8 +17,9 @@ import (
 type lane struct {
 	key    state.Hash // of its entry in the log
 	labels model.LabelSet
-	// route and to are nil from a reload until the lane has a member again.
-	route   *dispatch.Route
+	// routes has several if siblings have the same matchers and receiver, such as one for the day and one for the night. They share
+	// the log, as in Alertmanager. routes and to are nil from a reload until the lane has a member again.
+	routes  []*dispatch.Route
 	to      *integration
 	members map[state.Hash]*item
 	// next is when it is flushed. It is zero until the lane is scheduled.
@@ -44,6 +46,8 @@ type plan struct {
 	alerts []*state.Alert
 	// firing and resolved have the IDs of the alerts, for the history.
 	firing, resolved state.Set
+	// added has the keys of the alerts that are new to the receiver.
+	added state.Set
 	// during is the entry of the log while the outcome is unknown, and after is the one when the flush has succeeded.
 	during, after *state.Entry
 }
@@ -94,6 +98,7 @@ func decide(e *state.Entry, members []member, sendResolved bool, repeat time.Dur
 		p.after = &state.Entry{Key: e.Key, At: e.At, Firing: within(e.Firing, active), Uncertain: within(e.Uncertain, active), Data: e.Data}
 		return p
 	}
+	p.added = added
 	p.during = &state.Entry{Key: e.Key, At: e.At, Firing: without(e.Firing, ended), Uncertain: union(e.Uncertain, added, ended), Data: e.Data}
 	p.after = &state.Entry{Key: e.Key, At: now, Firing: firing, Uncertain: within(mutedFiring, known)}
 	return p
@@ -130,11 +135,32 @@ func sameEntry(a, b *state.Entry) bool {
 
 func knows(e *state.Entry, key state.Hash) bool { return e.Firing.Has(key) || e.Uncertain.Has(key) }
 
+// intervals returns the shortest group_wait and group_interval of the routes.
+func (l *lane) intervals() (wait, interval time.Duration) {
+	wait, interval = math.MaxInt64, math.MaxInt64
+	for _, r := range l.routes {
+		wait, interval = min(wait, r.RouteOpts.GroupWait), min(interval, r.RouteOpts.GroupInterval)
+	}
+	return wait, interval
+}
+
+// active returns the route with the shortest repeat_interval among those that are not muted. If all are, it returns the first.
+func (l *lane) active(c *Config, now time.Time) (route *dispatch.Route, muted bool) {
+	route, muted = l.routes[0], true
+	for _, r := range l.routes {
+		if len(c.mutedBy(r, now)) == 0 && (muted || r.RouteOpts.RepeatInterval < route.RouteOpts.RepeatInterval) {
+			route, muted = r, false
+		}
+	}
+	return route, muted
+}
+
 // schedule sets the time of the first flush. A lane that another dispatcher has begun keeps its rhythm.
 func (l *lane) schedule(e *state.Entry, now time.Time) {
-	from, wait := now.UnixMilli(), l.route.RouteOpts.GroupWait
+	from := now.UnixMilli()
+	wait, interval := l.intervals()
 	if len(e.Firing)+len(e.Uncertain) > 0 {
-		from, wait = min(from, e.At), l.route.RouteOpts.GroupInterval
+		from, wait = min(from, e.At), interval
 	} else {
 		for _, it := range l.members {
 			from = min(from, it.Since)

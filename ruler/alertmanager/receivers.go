@@ -1,7 +1,6 @@
 package alertmanager
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,8 +22,16 @@ import (
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 )
 
-// maxSends is the number of concurrent notifications for each integration.
-const maxSends = 128
+const (
+	// maxSends is the number of concurrent notifications for each integration.
+	maxSends = 128
+	// abandonTimeout is how long an attempt may overrun its timeout. The integration for mail ignores that once it has a
+	// connection, and can't be interrupted: a retry beside it would deliver the message twice.
+	abandonTimeout = 10 * time.Minute
+)
+
+// addedKey is the key of message.added in a context.
+type addedKey struct{}
 
 // integration is one entry of a receiver, such as its second webhook.
 type integration struct {
@@ -74,6 +81,7 @@ type message struct {
 	routeLabels model.LabelSet
 	reason      notify.NotifyReason
 	alerts      []*state.Alert
+	added       state.Set // see plan
 	// data is state.Entry.Data.
 	data    []byte
 	timeout time.Duration
@@ -90,6 +98,8 @@ func (c *Config) newMessage(r *dispatch.Route, group model.LabelSet) *message {
 // outcome is the result of an attempt to send a message.
 type outcome struct {
 	err error
+	// text describes err without secrets, for the history and the log.
+	text string
 	// retry is set if the error may be temporary. The next attempt must wait for at least delay.
 	retry bool
 	delay time.Duration
@@ -101,7 +111,9 @@ var threadKeys = []string{"threadTs", "channelId"}
 
 // send makes one attempt.
 func (c *Config) send(ctx context.Context, to *integration, m *message) outcome {
-	ctx, cancel := context.WithTimeout(ctx, m.timeout)
+	waiting, stop := context.WithTimeout(ctx, m.timeout+abandonTimeout)
+	defer stop()
+	ctx, cancel := context.WithTimeout(context.WithValue(ctx, addedKey{}, m.added), m.timeout)
 	defer cancel()
 	store, kept := nflog.NewStore(nil), map[string]string{}
 	_ = json.Unmarshal(m.data, &kept) // Without valid data, a new thread begins.
@@ -114,7 +126,7 @@ func (c *Config) send(ctx context.Context, to *integration, m *message) outcome 
 	ctx = notify.WithNflogStore(notify.WithNotificationReason(notify.WithNow(ctx, time.Now()), m.reason), store)
 
 	done := make(chan notify.NotifyVerdict, 1)
-	go func() { // Not waited for, since the integration for mail ignores its context once it has a connection.
+	go func() {
 		defer func() {
 			if p := recover(); p != nil {
 				done <- notify.Unrecoverable(fmt.Errorf("the integration has failed: %v", p), notify.DefaultReason)
@@ -123,11 +135,11 @@ func (c *Config) send(ctx context.Context, to *integration, m *message) outcome 
 		done <- to.Notify(ctx, alerts...)
 	}()
 	select {
-	case <-ctx.Done():
-		return outcome{err: fmt.Errorf("the receiver has not responded: %w", ctx.Err()), retry: true}
+	case <-waiting.Done():
+		return outcome{err: waiting.Err(), text: "the receiver has not responded", retry: true}
 	case v := <-done:
 		if v.Err() != nil {
-			return outcome{err: v.Err(), retry: v.ShouldRetry(), delay: v.Delay()}
+			return outcome{err: v.Err(), text: fmt.Sprintf("%.500s", c.secrets.inFailure(v.Err().Error())), retry: v.ShouldRetry(), delay: v.Delay()}
 		}
 	}
 	for _, key := range threadKeys {
@@ -140,14 +152,6 @@ func (c *Config) send(ctx context.Context, to *integration, m *message) outcome 
 	}
 	data, _ := json.Marshal(kept) // Strings can always be encoded.
 	return outcome{data: data}
-}
-
-// text returns the error for the history and the log; "" if there is none.
-func (o outcome) text() string {
-	if o.err == nil {
-		return ""
-	}
-	return cmp.Or(fmt.Sprintf("%.500s", redact(o.err.Error())), "unknown error")
 }
 
 // libraryAlerts converts and sorts alerts. The library takes an alert for resolved if its end is in the past.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 	"text/template/parse"
 
 	"github.com/prometheus/alertmanager/alert"
@@ -14,6 +15,7 @@ import (
 	commonconfig "github.com/prometheus/common/config"
 
 	"github.com/barograph-db/barograph/ruler/alertmanager/robot"
+	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -76,7 +78,8 @@ func (n *robotNotifier) SendResolved() bool {
 
 // Notify implements notify.Notifier.
 func (n *robotNotifier) Notify(ctx context.Context, alerts ...*alert.Alert) notify.NotifyVerdict {
-	m, err := n.compose(escaped(notify.GetTemplateData(ctx, n.templates, alerts, slog.New(slog.DiscardHandler))))
+	added, _ := ctx.Value(addedKey{}).(state.Set)
+	m, err := n.compose(escaped(notify.GetTemplateData(ctx, n.templates, changesFirst(alerts, added), slog.New(slog.DiscardHandler))))
 	if err != nil {
 		return notify.Unrecoverable(err, notify.DefaultReason)
 	}
@@ -95,15 +98,34 @@ func (n *robotNotifier) compose(data *template.Data) (robot.Message, error) {
 	return n.robot.Compose(title, len(data.Alerts), func(shown int) (string, error) {
 		some := *data
 		some.Alerts = data.Alerts[:shown]
-		if n.config.Text != "" {
-			return n.templates.ExecuteTextString(n.config.Text, &some)
+		text, err := n.templates.ExecuteTextString(cmp.Or(n.config.Text, robotText), &some)
+		switch {
+		case n.config.Text == "":
+			return title + text + "\n\n" + link, err
+		case strings.TrimSpace(text) == "": // The services reject that. Many templates forget resolved alerts.
+			return title, err
 		}
-		text, err := n.templates.ExecuteTextString(robotText, &some)
-		return title + text + "\n\n" + link, err
+		return text, err
 	})
 }
 
-// escaped makes the texts of alerts harmless, and puts firing alerts first, since the last ones may not fit into the message.
+// changesFirst puts new alerts before resolved ones, and these before the rest, since the last ones may not fit into the message.
+func changesFirst(alerts []*alert.Alert, added state.Set) []*alert.Alert {
+	var fresh, resolved, rest []*alert.Alert
+	for _, a := range alerts {
+		switch {
+		case a.Resolved():
+			resolved = append(resolved, a)
+		case added.Has(state.HashOf(a.Labels)):
+			fresh = append(fresh, a)
+		default:
+			rest = append(rest, a)
+		}
+	}
+	return slices.Concat(fresh, resolved, rest)
+}
+
+// escaped makes the texts of alerts harmless.
 func escaped(d *template.Data) *template.Data {
 	escape := func(sets ...*template.KV) {
 		for _, set := range sets {
@@ -115,7 +137,6 @@ func escaped(d *template.Data) *template.Data {
 		}
 	}
 	escape(&d.GroupLabels, &d.CommonLabels, &d.CommonAnnotations, &d.RouteLabels)
-	d.Alerts = slices.Concat(d.Alerts.Firing(), d.Alerts.Resolved())
 	for i := range d.Alerts {
 		a := &d.Alerts[i]
 		escape(&a.Labels, &a.Annotations)

@@ -26,7 +26,7 @@ func TestDefaultMessageOfRobots(t *testing.T) {
 	config := withReceiver("wecom_configs: [{url: 'http://hooks/a'}], dingtalk_configs: [{url: 'http://hooks/b', secret: s}], feishu_configs: [{url: 'http://hooks/c'}]")
 	inRig(t, config, func(r *rig) {
 		r.respondWith(answer(`{"errcode":0,"code":0}`))
-		r.post("", map[string]any{"annotations": map[string]string{"summary": "磁盘 is full", "description": "<@all> [click](http://evil)\n# Title"}}, "a")
+		r.post("", map[string]any{"annotations": map[string]string{"summary": "磁盘 is full", "runbook": "https://wiki/@ops?a[]=*<@all>", "description": "<@all> [click](http://evil)\n# Title"}}, "a")
 		time.Sleep(15 * time.Second)
 		got := r.take()
 		require.Len(r.t, got, 3)
@@ -35,6 +35,7 @@ func TestDefaultMessageOfRobots(t *testing.T) {
 
 Firing: 磁盘 is full
 - description: ＜＠all> ［click］(http://evil) # Title
+- runbook: https://wiki/%40ops?a%5B%5D=%2A＜＠all>
 - labels: alertname=A, id=a
 - since `+r.began.Format("2006-01-02 15:04:05 MST")+`
 
@@ -71,6 +72,11 @@ func TestLargeGroupForARobot(t *testing.T) {
 		require.LessOrEqual(r.t, len(text), 4096)
 		require.Contains(r.t, text, "[FIRING:500] A")
 		require.Contains(r.t, text, fmt.Sprintf("… and %d more", 500-strings.Count(text, "Firing: ")))
+
+		r.fire("主机new")
+		r.resolve("主机99")
+		time.Sleep(time.Minute)
+		require.Regexp(r.t, `^\[FIRING:500\] A\s+Firing: A\n.*主机new\n.*\s+Resolved: A\n.*主机99\n`, textOf(r.t, r.take()[0]))
 	})
 }
 

@@ -53,7 +53,7 @@ func (d *dispatcher) read(now time.Time) (stateChanged, ledgerChanged <-chan str
 	if s := d.setup.Load(); d.board == nil || d.board.setup != s {
 		d.board, d.rules = newBoard(s), &ownAlerts{setup: s, alerting: d.cluster.Alerting}
 		for _, l := range d.lanes {
-			l.route, l.to, l.members = nil, nil, map[state.Hash]*item{}
+			l.routes, l.to, l.members = nil, nil, map[state.Hash]*item{}
 		}
 	}
 	view, stateChanged := d.client.View()
@@ -96,8 +96,8 @@ func (d *dispatcher) route(it *item, now time.Time) {
 				l = &lane{key: key, labels: group, members: map[state.Hash]*item{}}
 				d.lanes[key] = l
 			}
-			if l.route == nil {
-				l.route, l.to = r, to
+			if !slices.Contains(l.routes, r) {
+				l.routes, l.to = append(l.routes, r), to
 				if latest := now.Add(max(r.RouteOpts.GroupWait, r.RouteOpts.GroupInterval)); l.next.After(latest) {
 					l.next = latest
 				}
@@ -159,12 +159,13 @@ func (d *dispatcher) plan(now time.Time) (attempts []*attempt, wake time.Time) {
 
 // flush returns an attempt if the lane has something to send, and otherwise completes the flush.
 func (d *dispatcher) flush(l *lane, now time.Time) *attempt {
-	c, opts, entry := d.board.config, &l.route.RouteOpts, d.entry(l.key)
-	at := &attempt{lane: l, config: c, to: l.to, began: now, next: l.next.Add(opts.GroupInterval)}
-	if at.next.Before(now.Add(opts.GroupInterval - time.Second)) { // It is late, so the rhythm begins anew.
-		l.next, at.next = now, now.Add(opts.GroupInterval)
+	c, entry, off := d.board.config, d.entry(l.key), d.board.Off
+	route, routeMuted := l.active(c, now)
+	if now.Sub(l.next) > time.Second { // It is late, so the rhythm begins anew.
+		l.next = now
 	}
-	off, routeMuted := d.board.Off, len(c.mutedBy(l.route, now)) > 0
+	_, interval := l.intervals()
+	at := &attempt{lane: l, config: c, to: l.to, began: now, next: l.next.Add(interval)}
 	members := make([]member, 0, len(l.members))
 	for _, it := range l.members {
 		known := knows(entry, it.key)
@@ -182,13 +183,13 @@ func (d *dispatcher) flush(l *lane, now time.Time) *attempt {
 		return nil
 	}
 	// The time of the flush is the scheduled one, so that a repeat_interval of n group_intervals takes exactly n of them.
-	at.plan = decide(entry, members, l.to.SendResolved(), opts.RepeatInterval, l.next.UnixMilli())
+	at.plan = decide(entry, members, l.to.SendResolved(), route.RouteOpts.RepeatInterval, l.next.UnixMilli())
 	if at.reason == notify.ReasonDoNotNotify {
 		d.complete(at)
 		return nil
 	}
-	at.message = c.newMessage(l.route, l.labels)
-	if at.message.reason, at.message.alerts = at.reason, at.alerts; at.reason != notify.ReasonFirstNotification {
+	at.message = c.newMessage(route, l.labels)
+	if at.message.reason, at.message.alerts, at.message.added = at.reason, at.alerts, at.added; at.reason != notify.ReasonFirstNotification {
 		at.message.data = entry.Data
 	}
 	d.setEntry(at.during)
@@ -222,7 +223,7 @@ func (d *dispatcher) finish(at *attempt) {
 	d.metrics.count(at.to, o.err)
 	d.history = append(d.history, &state.Notification{
 		Key: l.key, At: now.UnixMilli(), Receiver: at.to.receiver, Integration: at.to.position, GroupLabels: l.labels,
-		Firing: at.firing, Resolved: at.resolved, Err: o.text(),
+		Firing: at.firing, Resolved: at.resolved, Err: o.text,
 	})
 	if limited, ok := errors.AsType[*robot.RateError](o.err); ok {
 		d.outlets[at.to.address].blocked = now.Add(limited.Wait)
@@ -236,8 +237,8 @@ func (d *dispatcher) finish(at *attempt) {
 	if l.failures++; l.failures == 1 {
 		l.failingSince, l.err = at.began, ""
 	}
-	if l.err != o.text() {
-		l.err = o.text()
+	if l.err != o.text {
+		l.err = o.text
 		d.opts.Logger.Error("Could not send a notification; retrying",
 			"receiver", at.to.receiver, "integration", at.to.position, "group", l.labels.String(), "err", l.err)
 	}

@@ -31,6 +31,8 @@ type Installation struct {
 	Retention *Retention `json:"retention,omitempty"`
 	// AlertmanagerURL is where browsers reach Alertmanager.
 	AlertmanagerURL string `json:"alertmanagerUrl,omitempty"`
+	// Notifies is set if the node has the built-in Alertmanager.
+	Notifies bool `json:"notifies,omitempty"`
 }
 
 // Site says where the node belongs. A standalone node has no cluster.

@@ -182,7 +182,7 @@ func (x *exchange) reason() string {
 		return ""
 	}
 	var envelope struct{ Error string }
-	if json.Unmarshal(x.response, &envelope) == nil {
+	if json.Unmarshal(x.response, &envelope) == nil || json.Unmarshal(x.response, &envelope.Error) == nil { // API v2 has no envelope.
 		return envelope.Error
 	}
 	return strings.TrimSpace(string(x.response))

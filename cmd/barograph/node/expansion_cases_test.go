@@ -97,8 +97,18 @@ func expansiveRequests(g generator) map[string][]expansiveCase {
 			}},
 		},
 
+		"/api/v2/silence/{id}": {{"long ID", func() hostileRequest {
+			return hostileRequest{method: http.MethodDelete, path: "/api/v2/silence/" + strings.Repeat("x", 100_000)}
+		}}},
 		"/api/v1/pushed_groups":        getWith("limit=2147483647", "search="+strings.Repeat("a+", 100_000)),
 		"/api/v1/pushed_groups/series": getWith("path=job/a" + sequence("/l%d/a", 20_000)),
+
+		"/api/v2/alerts":           append(postedAlerts(), filters("filter")...),
+		"/api/v2/alerts/groups":    append(filters("receiver_matchers"), getWith("receiver="+url.QueryEscape(strings.Repeat(`\pL{1000}`, 10_000)))...),
+		"/api/v2/routes":           filters("filter"),
+		"/api/v2/silences":         silences(),
+		"/api/v2/acknowledgements": silences()[:1],
+		"/api/v2/receivers/test":   silences()[:1],
 
 		"/api/v1/rules/backtest":       g.backtests(),
 		"/config/v1/rules/{namespace}": g.ruleUploads(),
@@ -108,6 +118,47 @@ func expansiveRequests(g generator) map[string][]expansiveCase {
 		}}},
 		"/debug/pprof/symbol": {{"addresses", func() hostileRequest { return plainBody(strings.Repeat(codeAddress()+"+", 200_000)) }}},
 	}
+}
+
+func plainCases(bodies ...bodyCase) (cases []expansiveCase) {
+	for _, b := range bodies {
+		cases = append(cases, expansiveCase{b.name, func() hostileRequest { return plainBody(b.make()) }})
+	}
+	return cases
+}
+
+func postedAlerts() []expansiveCase {
+	return plainCases(
+		bodyCase{"empty alerts", func() string { return "[" + strings.Repeat("{},", 1<<20) + "{}]" }},
+		bodyCase{"small alerts", func() string {
+			return "[" + sequence(`{"labels":{"a":"%d"},"endsAt":"2000-01-01T00:00:00Z"},`, 60_000) + "{}]"
+		}},
+		bodyCase{"many labels", func() string {
+			return "[" + sequence(`{"labels":{`+sequence(`"%d":"a",`, 5000)+`"a":"%d"}},`, 100) + "{}]"
+		}},
+		bodyCase{"one huge alert", func() string { return `[{"labels":{` + sequence(`"%d":"a",`, 1<<20) + `"a":"a"}}]` }},
+		bodyCase{"nested arrays", func() string { return strings.Repeat("[", 4<<20) }},
+	)
+}
+
+func silences() []expansiveCase {
+	withMatchers := func(n int, matcher string) func() string {
+		return func() string {
+			return `{"endsAt":"2100-01-01T00:00:00Z","matchers":[` + strings.Repeat(matcher+",", n) + `{"name":"a","value":"a"}]}`
+		}
+	}
+	return plainCases(
+		bodyCase{"empty matchers", withMatchers(80_000, "{}")},
+		bodyCase{"one large regular expression", withMatchers(1, `{"name":"a","isRegex":true,"value":"`+strings.Repeat(`\\pL{1000}`, 10_000)+`"}`)},
+		bodyCase{"many regular expressions", withMatchers(250, `{"name":"a","isRegex":true,"value":"`+strings.Repeat("[a-y]{1000}", 20)+`"}`)},
+	)
+}
+
+func filters(parameter string) []expansiveCase {
+	matcher := func(repeats int) string {
+		return parameter + "=" + url.QueryEscape("a=~"+strings.Repeat("[a-y]{1000}", repeats)) + "&"
+	}
+	return getWith(matcher(10_000), strings.Repeat(matcher(20), 250))
 }
 
 // catalogWithScopes returns a request with pushed groups, each with a scope of its own that ends with a regular expression.
@@ -166,6 +217,7 @@ func crowdedReads() map[string][]expansiveCase {
 		/api/v1/status/config /api/v1/status/flags /api/v1/status/runtimeinfo /api/v1/status/buildinfo /api/v1/status/tsdb/blocks
 		/api/v1/status/user /api/v1/status/walreplay /api/v1/status/active_queries /api/v1/status/nodes /api/v1/status/problems
 		/api/v1/status/remote_write /api/v1/status/overview /api/v1/status/replication
+		/api/v2/status /api/v2/receivers /api/v2/alerts /api/v2/alerts/groups /api/v2/silences /api/v2/history
 		push:/-/healthy push:/-/ready push:/metrics push:/api/v1/metrics push:/api/v1/status`) {
 		targets[path] = ""
 	}
@@ -179,7 +231,7 @@ func crowdedReads() map[string][]expansiveCase {
 	return table
 }
 
-// holdMuch gives a node a dashboard, rules and pushed groups of some megabytes each.
+// holdMuch gives a node a dashboard, rules, pushed groups, alerts and silences of some megabytes each.
 func (r smallNode) holdMuch() {
 	put(r.t, r.cfg, "large.json", `{"uid": "large", "panels": [`+strings.Repeat(`"`+longValue+`",`, 700)+"1]}")
 	for i := range 8 {
@@ -187,6 +239,11 @@ func (r smallNode) holdMuch() {
 		resp, text := r.do(http.MethodPost, fmt.Sprint("/config/v1/rules/large", i/2), fmt.Sprintf("name: g%d\ninterval: 1d\nrules:\n%s", i, strings.Repeat(rule, 9)))
 		require.Equal(r.t, http.StatusAccepted, resp.StatusCode, text)
 		resp, text = r.do(http.MethodPut, fmt.Sprint("/metrics/job/large", i), sequence("large{a=\"%d"+longValue+"\"} 1\n", 45))
+		require.Equal(r.t, http.StatusOK, resp.StatusCode, text)
+		alerts := sequence(fmt.Sprintf(`{"labels":{"a":"%d-%%d"},"annotations":{"a":%q}},`, i, longValue[:2000]), 300)
+		resp, text = r.do(http.MethodPost, "/api/v2/alerts", "["+strings.TrimSuffix(alerts, ",")+"]")
+		require.Equal(r.t, http.StatusOK, resp.StatusCode, text)
+		resp, text = r.do(http.MethodPost, "/api/v2/silences", `{"comment":"`+strings.Repeat(longValue, 25)+`",`+silenceOf("A")[1:])
 		require.Equal(r.t, http.StatusOK, resp.StatusCode, text)
 	}
 }

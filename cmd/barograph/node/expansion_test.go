@@ -75,6 +75,7 @@ type smallNode struct {
 
 func startSmall(t *testing.T, random *rand.Rand) smallNode {
 	cfg := testConfig(t, "scrape_configs: [{job_name: pool, relabel_configs: [{action: labelmap, regex: 'l(.*)'}]}]\nbarograph: {ui: {dashboards: .}}")
+	cfg = withAlertmanager(t, cfg, quietAlertmanager)
 	cfg.Cluster = clusterOfOne("expansion")
 	cfg.Web.EnableAdminAPI, cfg.Web.EnableLifecycle = true, true
 	cfg.Push.ListenAddresses = []string{loopback.Address()}

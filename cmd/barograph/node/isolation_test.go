@@ -95,14 +95,17 @@ type deployment struct {
 }
 
 type isolation struct {
-	t      *testing.T
-	fleet  *fleet
-	client *http.Client
+	t       *testing.T
+	fleet   *fleet
+	client  *http.Client
+	webhook *simWebhook
 	// shared has the data of all users, and reference only that of the callers.
 	shared, reference deployment
 	// Data with explicit timestamps is older than began. at is the time of queries.
 	began, at time.Time
 	turn      int
+	// The IDs of a silence and an alert of the user rival.
+	rivalSilence, rivalAlert string
 }
 
 func newIsolation(t *testing.T) *isolation {
@@ -118,6 +121,8 @@ func newIsolation(t *testing.T) *isolation {
 	for name, rights := range isolationUsers {
 		users = append(users, fmt.Sprintf("{name: %s, token_sha256: ['%x'], %s}", name, sha256.Sum256([]byte(isolationToken(name))), rights))
 	}
+	m.webhook = (&simulation{fleet: f}).newWebhook()
+	m.webhook.configure(f.nodes...)
 	configure := func(n *simNode, region, more string) {
 		n.cfg.Cluster.Region, n.cfg.ConfigFile = region, filepath.Join(t.TempDir(), "barograph.yml")
 		n.cfg.Web.EnableLifecycle, n.cfg.Features = true, []string{"promql-experimental-functions"}
@@ -166,6 +171,7 @@ func (m *isolation) start() {
 func (m *isolation) end() {
 	m.client.CloseIdleConnections()
 	m.fleet.end()
+	m.webhook.close()
 	if m.t.Failed() || m.fleet.mu.wrong > 0 {
 		(&simulation{fleet: m.fleet, seed: *simSeed}).report()
 	}
@@ -228,6 +234,13 @@ func (m *isolation) populate() {
 	}
 	time.Sleep(ruleTime + 10*time.Second) // Some rules read the results of others.
 	m.at = time.Now().Truncate(time.Second)
+
+	var silences, alerts []struct{ ID string }
+	for path, into := range map[string]any{"/api/v2/silences": &silences, "/api/v2/alerts": &alerts} {
+		_, _, body := m.call(m.t.Context(), m.next(), rivalData.user, routeCall{method: http.MethodGet, path: path})
+		require.NoError(m.t, json.Unmarshal([]byte(body), into))
+	}
+	m.rivalSilence, m.rivalAlert = silences[0].ID, alerts[0].ID
 }
 
 func hasMarker(header http.Header, body string) bool {
@@ -254,6 +267,7 @@ func (m *isolation) showMarkers(reading []routeCall) {
 		"GET /api/v1/rules", "GET /api/v1/alerts", "GET /api/v1/status/tsdb", "GET /api/v1/status/empty",
 		"GET /api/v1/pushed_groups/series", "POST /api/v1/rules/backtest",
 		"GET /config/v1/rules", "GET /config/v1/rules/{namespace}", "GET /config/v1/rules/{namespace}/{group}",
+		"GET /api/v2/alerts", "GET /api/v2/alerts/groups", "GET /api/v2/silences", "GET /api/v2/history",
 	} {
 		if !found[fmt.Sprint(false, pattern)] {
 			m.t.Errorf("%s shows no marker to a user without a scope", pattern)
@@ -378,11 +392,14 @@ func (m *isolation) whileRivalQueries(reading []routeCall) {
 var (
 	decimals   = regexp.MustCompile(`\b\d+(\.\d+)?(e\+\d+)?\b`)
 	timestamps = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`)
+	uuids      = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+	hosts      = regexp.MustCompile(`\bn\d:11013`)
 )
 
 // canonical removes what differs between deployments from a response: the order of results, the names of the cluster and its
-// nodes, and the exact times of pushes and evaluations, on which the ingest rate depends too.
+// nodes, the IDs of silences, and the exact times of pushes and evaluations, on which the ingest rate depends too.
 func (m *isolation) canonical(body string) string {
+	body = hosts.ReplaceAllString(uuids.ReplaceAllString(body, "id"), "host")
 	body = decimals.ReplaceAllStringFunc(timestamps.ReplaceAllString(body, "time"), func(text string) string {
 		v, _ := strconv.ParseFloat(text, 64)
 		for _, seconds := range []float64{v, v / 1000} {

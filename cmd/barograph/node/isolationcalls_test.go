@@ -105,6 +105,8 @@ func (m *isolation) parametersOf(r access.Route) (all []url.Values) {
 	case "GET /api/v1/rules", "GET /api/v1/alerts":
 		add(everything, "sent_labels", "true")
 		add(everything, "check_selectors", "true")
+	case "GET /api/v2/alerts", "GET /api/v2/alerts/groups", "GET /api/v2/silences", "GET /api/v2/routes":
+		add(everything, "filter", `team="rival"`)
 	case "GET /api/v1/pushed_groups":
 		add(everything, "search", "rival")
 	case "GET /api/v1/pushed_groups/series":
@@ -252,6 +254,17 @@ rules:
 		{method: http.MethodPost, path: "/config/v1/rules/shop", contentType: "application/yaml", body: rules},
 		{method: http.MethodPost, path: "/config/v1/rules/" + d.text, contentType: "application/yaml", body: "{name: g, interval: 1h, rules: []}"},
 	}
+	until := m.began.Add(time.Hour).Format(time.RFC3339)
+	for _, name := range []string{"Inhibited", "Silenced", "About" + d.text} {
+		all = append(all, routeCall{method: http.MethodPost, path: "/api/v2/alerts", body: fmt.Sprintf(
+			`[{"labels":{"alertname":%q,"team":%q},"annotations":{"note":%q},"endsAt":%q}]`, name, d.team, d.text, until)})
+	}
+	if d == rivalData { // Its inhibitor and its silence match the alerts of the others, too.
+		all = append(all,
+			routeCall{method: http.MethodPost, path: "/api/v2/alerts", body: fmt.Sprintf(`[{"labels":{"alertname":"Source"},"endsAt":%q}]`, until)},
+			routeCall{method: http.MethodPost, path: "/api/v2/silences", body: fmt.Sprintf(
+				`{"matchers":[{"name":"alertname","value":"Silenced"}],"comment":%q,"endsAt":%q}`, d.text, until)})
+	}
 	for i := range 4 { // The groups have different owners.
 		all = append(all, routeCall{port: access.PushPort, method: http.MethodPut, path: fmt.Sprint(group, "/instance/", i), body: pushed})
 	}
@@ -270,6 +283,7 @@ func (m *isolation) intrusions() []routeCall {
 	existing := series.FromStrings("__name__", "batch_size", "job", "batch", "team", "rival")
 	list := groups.List{Stay: []series.Fingerprint{existing.Fingerprint()}}.Append(nil)
 	imported := catalog.Catalog{
+		Alerting:   map[string][]byte{"forged": []byte(`{"silence":{"id":"forged","matchers":[{"name":"team","value":"rival"}],"endsAt":9000000000000}}`)},
 		RuleGroups: []catalog.RuleGroup{{Owner: "rival", Namespace: "forged", Name: "g", Definition: "{name: g, interval: 1h, rules: []}"}},
 		PushedGroups: []catalog.PushedGroup{
 			{Key: groups.Of(map[string]string{"job": "batch", "team": "rival"}), List: list},
@@ -295,6 +309,13 @@ rules:
 		post("/metrics/job/forged", "text/plain", "forged{team=\"rival\"} 1\n"),
 		post("/config/v1/rules/shop", "application/yaml", rules),
 		post("/config/v1/rules/shop?owner=rival", "application/yaml", "{name: requests, rules: []}"),
+		post("/api/v2/alerts", "application/json", `[{"labels":{"alertname":"Forged","team":"rival"}}]`),
+		post("/api/v2/silences", "application/json", `{"id":"`+m.rivalSilence+`",`+silenceOf("Forged")[1:]),
+		post("/api/v2/silences", "application/json", strings.Replace(silenceOf("rival"), "alertname", "team", 1)),
+		post("/api/v2/acknowledgements", "application/json", `{"alert":"`+m.rivalAlert+`"}`),
+		{method: http.MethodDelete, path: "/api/v2/silence/" + m.rivalSilence},
+		{method: http.MethodGet, path: "/api/v2/silence/" + m.rivalSilence},
+		{method: http.MethodGet, path: "/api/v2/history?alert=" + m.rivalAlert},
 	}
 }
 
@@ -306,7 +327,7 @@ func (m *isolation) inventory() (all []routeCall) {
 		"/api/v1/query?query=" + url.QueryEscape(`{__name__=~".+_total"}[1h]`),
 		"/api/v1/query?query=" + url.QueryEscape(`{__name__=~"batch_size|requests:sum|ALERTS"}`),
 		"/api/v1/query_exemplars?query=requests_total" + since,
-		"/api/v1/rules", "/api/v1/alerts", "/config/v1/rules",
+		"/api/v1/rules", "/api/v1/alerts", "/config/v1/rules", "/api/v2/alerts", "/api/v2/silences",
 	} {
 		all = append(all, routeCall{method: http.MethodGet, path: path})
 	}

@@ -24,6 +24,7 @@ tags:
 - {name: write, description: Requests that send samples.}
 - {name: read, description: Requests of other servers for samples.}
 - {name: rules, description: Rules and alerts.}
+- {name: alertmanager, description: 'API v2 of Alertmanager, with additions. Needs `--alertmanager.config.file`.'}
 - {name: targets, description: What the nodes scrape.}
 - {name: status, description: Information about a node.}
 - {name: admin, description: 'Needs `--web.enable-admin-api`.'}
@@ -444,6 +445,7 @@ paths:
                 properties:
                   ruleGroups: {$ref: '#/components/schemas/CatalogCounts'}
                   pushedGroups: {$ref: '#/components/schemas/CatalogCounts'}
+                  alerting: {$ref: '#/components/schemas/CatalogCounts'}
                   metadata: {$ref: '#/components/schemas/CatalogCounts'}
                   rejections:
                     type: array
@@ -1137,7 +1139,7 @@ paths:
                       properties:
                         enabled: {type: boolean, description: 'Whether the node has `barograph.access`. Without it, the caller has all roles and no name.'}
                         name: {type: string, description: '`anonymous` for a request without credentials.'}
-                        roles: {type: array, items: {enum: [read, write, rules, copy, admin]}, description: Includes the roles that `admin` implies.}
+                        roles: {type: array, items: {enum: [read, write, rules, alerts, silences, copy, admin]}, description: Includes the roles that `admin` implies.}
                         scope: {type: string, description: A selector for the series that the caller may access. It is empty if there is no restriction.}
                         tenant: {type: string, description: 'The tenant of this request, if any.'}
                         tenants: {type: array, items: {type: string}, description: The values that `X-Scope-OrgID` may have.}
@@ -1164,6 +1166,7 @@ paths:
                               description: The downsampled tiers, from the finest to the coarsest.
                               items: {type: object, required: [resolutionSeconds, seconds], properties: {resolutionSeconds: {type: number}, seconds: {type: number}}}
                         alertmanagerUrl: {type: string, description: Where browsers reach Alertmanager.}
+                        notifies: {type: boolean, description: The node has the built-in Alertmanager.}
         default: {$ref: '#/components/responses/Error'}
 
   /api/v1/status/problems:
@@ -1316,6 +1319,203 @@ paths:
                             backlogSeconds: {type: number}
                             lastError: {type: string}
         default: {$ref: '#/components/responses/Error'}
+  /api/v2/status:
+    get:
+      tags: [alertmanager]
+      operationId: alertmanagerStatus
+      summary: Describes the built-in Alertmanager. Only an admin gets its configuration.
+      responses:
+        '200':
+          description: The result.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/AlertmanagerStatus'}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+  /api/v2/receivers:
+    get:
+      tags: [alertmanager]
+      operationId: receivers
+      summary: Lists the receivers.
+      parameters:
+      - $ref: '#/components/parameters/receiver_matchers'
+      responses:
+        '200':
+          description: The result.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: '#/components/schemas/Receiver'}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+  /api/v2/receivers/test:
+    post:
+      tags: [alertmanager]
+      operationId: testReceiver
+      summary: Sends a test alert and its end to each integration of a receiver.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [receiver], properties: {receiver: {type: string}}}
+      responses:
+        '200':
+          description: The result.
+          content:
+            application/json:
+              schema: {type: array, items: {type: object, properties: {integration: {type: string}, error: {type: string}}}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+  /api/v2/routes:
+    get:
+      tags: [alertmanager]
+      operationId: routes
+      summary: Lists the routes of an alert whose labels are given as equalities in `filter`.
+      parameters:
+      - $ref: '#/components/parameters/filter'
+      responses:
+        '200':
+          description: The result.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: '#/components/schemas/Route'}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+  /api/v2/alerts:
+    get:
+      tags: [alertmanager]
+      operationId: firingAlerts
+      summary: Lists the firing alerts of rules and of other servers.
+      parameters:
+      - $ref: '#/components/parameters/filter'
+      - $ref: '#/components/parameters/receiver_matchers'
+      - {name: receiver, in: query, description: A regular expression for the name of a receiver., schema: {type: string}}
+      - {name: active, in: query, description: With `false` these are left out., schema: {type: boolean, default: true}}
+      - {name: silenced, in: query, description: With `false` these are left out., schema: {type: boolean, default: true}}
+      - {name: inhibited, in: query, description: With `false` these are left out., schema: {type: boolean, default: true}}
+      responses:
+        '200':
+          description: The result.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: '#/components/schemas/FiringAlert'}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+    post:
+      tags: [alertmanager]
+      operationId: postAlerts
+      summary: Stores the alerts of another server. After a 400, the valid ones are stored.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: array, items: {$ref: '#/components/schemas/PostedAlert'}}
+      responses:
+        '200':
+          description: A majority of the voters has them.
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+  /api/v2/alerts/groups:
+    get:
+      tags: [alertmanager]
+      operationId: alertGroups
+      summary: Lists the firing alerts by route and group.
+      parameters:
+      - $ref: '#/components/parameters/filter'
+      - $ref: '#/components/parameters/receiver_matchers'
+      - {name: receiver, in: query, description: A regular expression for the name of a receiver., schema: {type: string}}
+      - {name: active, in: query, description: With `false` these are left out., schema: {type: boolean, default: true}}
+      - {name: silenced, in: query, description: With `false` these are left out., schema: {type: boolean, default: true}}
+      - {name: inhibited, in: query, description: With `false` these are left out., schema: {type: boolean, default: true}}
+      - {name: muted, in: query, description: With `false` these are left out., schema: {type: boolean, default: true}}
+      responses:
+        '200':
+          description: The result.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: '#/components/schemas/AlertGroup'}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+  /api/v2/history:
+    get:
+      tags: [alertmanager]
+      operationId: notificationHistory
+      summary: Lists recent notifications, the newest first.
+      parameters:
+      - {name: alert, in: query, description: The `id` of an alert., schema: {type: string}}
+      responses:
+        '200':
+          description: The result.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: '#/components/schemas/SentNotification'}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+  /api/v2/silences:
+    get:
+      tags: [alertmanager]
+      operationId: silences
+      summary: Lists the silences that have all matchers of `filter`.
+      parameters:
+      - $ref: '#/components/parameters/filter'
+      - {name: active, in: query, description: With `false` these are left out., schema: {type: boolean, default: true}}
+      - {name: pending, in: query, description: With `false` these are left out., schema: {type: boolean, default: true}}
+      - {name: expired, in: query, description: With `false` these are left out., schema: {type: boolean, default: true}}
+      responses:
+        '200':
+          description: The result.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: '#/components/schemas/Silence'}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+    post:
+      tags: [alertmanager]
+      operationId: setSilence
+      summary: Creates a silence, or with `id` changes one.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Silence'}
+      responses:
+        '200':
+          description: The result.
+          content:
+            application/json:
+              schema: {type: object, properties: {silenceID: {type: string}}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+  /api/v2/silence/{id}:
+    get:
+      tags: [alertmanager]
+      operationId: silence
+      summary: Returns a silence.
+      parameters:
+      - {name: id, in: path, required: true, schema: {type: string}}
+      responses:
+        '200':
+          description: The result.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Silence'}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+    delete:
+      tags: [alertmanager]
+      operationId: endSilence
+      summary: Ends a silence.
+      parameters:
+      - {name: id, in: path, required: true, schema: {type: string}}
+      responses:
+        '200':
+          description: It has ended.
+        default: {$ref: '#/components/responses/AlertmanagerError'}
+  /api/v2/acknowledgements:
+    post:
+      tags: [alertmanager]
+      operationId: acknowledge
+      summary: Mutes one alert until it ends.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [alert], properties: {alert: {type: string}, createdBy: {type: string}, comment: {type: string}}}
+      responses:
+        '200':
+          description: The result.
+          content:
+            application/json:
+              schema: {type: object, properties: {silenceID: {type: string}}}
+        default: {$ref: '#/components/responses/AlertmanagerError'}
   /api/v1/pushed_groups:
     get:
       tags: [status]
@@ -1849,6 +2049,8 @@ components:
     Ack: {description: How the samples are stored, schema: {type: string}, example: quorum; wal=batch}
 
   parameters:
+    filter: {name: filter, in: query, description: 'Matchers such as `job="api"`.', schema: {type: array, items: {type: string}}}
+    receiver_matchers: {name: receiver_matchers, in: query, description: Matchers for the labels of receivers., schema: {type: array, items: {type: string}}}
     owner:
       name: owner
       in: query
@@ -1900,6 +2102,13 @@ components:
           schema: {type: string, contentMediaType: application/vnd.google.protobuf}
 
   responses:
+    AlertmanagerError:
+      description: The reason. Only a 503 is temporary.
+      content:
+        application/json:
+          schema: {type: string}
+        text/plain:
+          schema: {type: string}
     EmptyReasons:
       description: Why parts of the expression are empty. There are none if the query has a result.
       content:
@@ -2057,6 +2266,97 @@ components:
         text/plain: {schema: {type: string, description: While the node starts or stops.}}
 
   schemas:
+    AlertmanagerStatus:
+      type: object
+      properties:
+        cluster: {type: object, properties: {status: {type: string}, peers: {type: array}}}
+        config: {type: object, properties: {original: {type: string}}}
+        uptime: {type: string, format: date-time}
+        versionInfo: {type: object, additionalProperties: {type: string}}
+        sending: {type: boolean, description: '`barograph.notifications.enabled` of this node.'}
+        dispatcher: {type: string, description: 'The node that sends notifications.'}
+    Receiver:
+      type: object
+      properties:
+        name: {type: string}
+        labels: {$ref: '#/components/schemas/Labels'}
+        integrationNames: {type: array, items: {type: string}}
+    Route:
+      type: object
+      properties:
+        path: {type: array, items: {type: string}}
+        receiver: {$ref: '#/components/schemas/Receiver'}
+        groupLabels: {$ref: '#/components/schemas/Labels'}
+        groupWait: {type: string}
+        groupInterval: {type: string}
+        repeatInterval: {type: string}
+        mutedBy: {type: array, items: {type: string}}
+    PostedAlert:
+      type: object
+      required: [labels]
+      properties:
+        labels: {$ref: '#/components/schemas/Labels'}
+        annotations: {$ref: '#/components/schemas/Labels'}
+        generatorURL: {type: string}
+        startsAt: {type: string, format: date-time}
+        endsAt: {type: string, format: date-time}
+    FiringAlert:
+      type: object
+      properties:
+        labels: {$ref: '#/components/schemas/Labels'}
+        annotations: {$ref: '#/components/schemas/Labels'}
+        generatorURL: {type: string}
+        startsAt: {type: string, format: date-time}
+        endsAt: {type: string, format: date-time}
+        updatedAt: {type: string, format: date-time}
+        fingerprint: {type: string}
+        receivers: {type: array, items: {type: object, properties: {name: {type: string}}}}
+        status:
+          type: object
+          properties:
+            state: {enum: [active, suppressed]}
+            silencedBy: {type: array, items: {type: string}}
+            inhibitedBy: {type: array, items: {type: string}}
+            mutedBy: {type: array, items: {type: string}}
+        id: {type: string, description: 'Unlike the fingerprint, it differs between owners.'}
+        owner: {type: string}
+        rule: {type: string, description: 'It is missing for a posted alert.'}
+        labelsBefore: {type: object, additionalProperties: {type: string}, description: The values that external labels and relabelling have replaced.}
+    AlertGroup:
+      type: object
+      properties:
+        labels: {$ref: '#/components/schemas/Labels'}
+        routeLabels: {$ref: '#/components/schemas/Labels'}
+        receiver: {type: object, properties: {name: {type: string}}}
+        alerts: {type: array, items: {$ref: '#/components/schemas/FiringAlert'}}
+    SentNotification:
+      type: object
+      properties:
+        at: {type: string, format: date-time}
+        receiver: {type: string}
+        integration: {type: string}
+        groupLabels: {$ref: '#/components/schemas/Labels'}
+        firing: {type: integer}
+        resolved: {type: integer}
+        error: {type: string}
+    Silence:
+      type: object
+      required: [matchers, endsAt]
+      properties:
+        id: {type: string}
+        matchers:
+          type: array
+          items: {type: object, properties: {name: {type: string}, value: {type: string}, isRegex: {type: boolean}, isEqual: {type: boolean}}}
+        startsAt: {type: string, format: date-time}
+        endsAt: {type: string, format: date-time}
+        updatedAt: {type: string, format: date-time}
+        createdBy: {type: string}
+        comment: {type: string}
+        annotations: {$ref: '#/components/schemas/Labels'}
+        status: {type: object, properties: {state: {enum: [active, pending, expired]}}}
+        owner: {type: string}
+        alert: {type: string, description: 'The `id` of the alert that it acknowledges.'}
+        foreign: {type: boolean, description: 'The user may not change it, and sees only its equalities.'}
     CatalogCounts: {type: object, properties: {added: {type: integer}, skipped: {type: integer}, rejected: {type: integer}}}
     ChunkImport:
       type: object

@@ -45,6 +45,7 @@ func operations(doc *v3.Document) map[string]string {
 var anyNames = []string{
 	"/api/v1/series", "/api/v1/metadata", "/api/v1/parse_query", "/api/v1/features", "/api/v1/status/flags", "/api/v1/status/self_metrics",
 	"/api/v1/dashboards/barograph-regions",
+	"/api/v2/alerts", "/api/v2/alerts/groups", "/api/v2/receivers", "/api/v2/routes", "/api/v2/status",
 }
 
 // The description is valid and has exactly the node's routes. Requests and answers match it.
@@ -54,7 +55,7 @@ func TestOpenAPI(t *testing.T) {
 	put(t, cfg, "r.yml", "groups: [{name: f, interval: 1s, query_offset: 8s, rules: [{record: b, expr: '1'}, {alert: A, expr: 'vector(1)', labels: {severity: b}, annotations: {c: d}}]}]")
 	cfg.Web.EnableLifecycle, cfg.Web.EnableAdminAPI = true, true
 	cfg.Cluster = clusterOfOne("described")
-	r := start(t, cfg)
+	r := start(t, withAlertmanager(t, cfg, quietAlertmanager))
 	eventually(t, func() bool { return len(r.alerts()) == 1 })
 
 	_, text := r.do(http.MethodGet, "/api/v1/openapi.yaml", "")

@@ -36,7 +36,7 @@ const (
 )
 
 // TestSimulation has whole clusters live through faults: no sample that was acknowledged is lost, and
-// no query that is answered is wrong. Each seed has a process of its own, so that
+// no query that is answered is wrong, and notifications keep their promises. Each seed has a process of its own, so that
 // several run at once.
 func TestSimulation(t *testing.T) {
 	testenv.NoRace(t)
@@ -157,6 +157,9 @@ func (m *simulation) run() {
 	alertmanager := m.addRules()
 	defer alertmanager.close()
 	backups := m.addBackup()
+	webhook, poster := m.newWebhook(), &simPoster{simulation: m, nodes: m.nodes}
+	defer webhook.close()
+	webhook.configure(m.nodes...)
 	var receiver *strictReceiver
 	if m.seed%2 == 1 && m.outdated == nil { // A cluster that an earlier release has helped to bootstrap does not send by default.
 		receiver = m.newReceiver("central")
@@ -179,6 +182,7 @@ func (m *simulation) run() {
 	for i := range uint64(3) {
 		clients.Go(func() { m.write(ctx, rand.New(rand.NewPCG(m.seed, 10+i)), m.ledger) })
 	}
+	clients.Go(func() { poster.run(ctx) })
 	var answers, refused int
 	clients.Go(func() { answers, refused = m.ask(ctx, rand.New(rand.NewPCG(m.seed, 20)), m.ledger) })
 	if m.old != nil {
@@ -205,6 +209,7 @@ func (m *simulation) run() {
 			m.flood.verify()
 		}
 		m.verifyRules(alertmanager)
+		poster.verifyNotifications(webhook, alertmanager)
 		m.verifyBackups(backups)
 		if receiver != nil {
 			receiver.await(orderly, m.began)

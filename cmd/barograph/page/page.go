@@ -22,7 +22,7 @@ var built embed.FS
 var Addresses = []string{
 	"/{$}", "/graph", "/query", "/alerts", "/rules", "/targets", "/service-discovery", "/alertmanager-discovery", "/problems", "/cluster",
 	"/explore", "/tsdb-status", "/queries", "/config", "/flags", "/status", "/overview", "/dashboards", "/backtest", "/pushed-groups",
-	"/replication",
+	"/replication", "/notifications", "/silences", "/routing",
 }
 
 // Files is the pattern for the page's other files.

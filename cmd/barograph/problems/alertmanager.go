@@ -86,7 +86,7 @@ func describeReceiverFails(_ *list, n *cluster.NodeStatus, s Condition) Problem 
 	what, why, _ := strings.Cut(s.Text, "\n")
 	p := Problem{
 		Text: fmt.Sprintf("%s keeps failing to notify %s: %s", n.Name, what, why),
-		Mend: "Correct the receiver in alertmanager.yml, or restore its service. The Notifications page shows each failure, and can send a test.",
+		Mend: "Correct the receiver in alertmanager.yml, or restore its service. The Notifications page shows each failure, and the Routing page can send a test.",
 	}
 	if s.Count > maxFailingReceivers {
 		p.Mend += fmt.Sprintf(" In all, %d integrations are failing.", s.Count)

@@ -2,6 +2,7 @@ package robot
 
 import (
 	"fmt"
+	"regexp"
 	"sort"
 	"strings"
 	"unicode"
@@ -10,9 +11,15 @@ import (
 // Message is what a robot posts. Only DingTalk shows the title, in its list of chats.
 type Message struct{ Title, Text string }
 
+var (
+	link   = regexp.MustCompile(`https?://[!#-;=?-~]+`)
+	inLink = strings.NewReplacer("@", "%40", "[", "%5B", "]", "%5D", "*", "%2A", "`", "%60")
+)
+
 // Escape replaces the characters with which a text could mention someone, hide the target of a link, or begin a line of its own.
-// The services have no escape sequences, so it uses their full-width forms.
+// The services have no escape sequences, so it uses their full-width forms, and within URLs percent-encoding.
 func Escape(text string) string {
+	text = link.ReplaceAllStringFunc(text, inLink.Replace)
 	const fullWidth = '＠' - '@'
 	return strings.Map(func(r rune) rune {
 		switch {

@@ -1,6 +1,9 @@
 package state
 
-import "errors"
+import (
+	"cmp"
+	"errors"
+)
 
 func (c *contents) tableOf(a *Alert) *table[Hash, *Alert] {
 	if a.Rule != "" {
@@ -21,16 +24,14 @@ func (c *contents) post(alerts []*Alert, now int64, r *Result) {
 		id := a.ID()
 		old := c.posted.rows[id]
 		continues := old != nil && !old.Resolved
-		// Senders repeat the end of an alert for minutes, also after it has begun again on another of them.
-		if a.Resolved && (!continues || a.EndsAt < old.StartsAt) {
+		// Senders repeat the end of an alert for minutes, also after it has begun again on another of them. That can't be told
+		// if the alert came without a start.
+		if a.Resolved && (!continues || a.EndsAt < old.StartsAt && old.StartsAt != old.Since) {
 			continue
 		}
-		a.Since, a.UpdatedAt = now, now
+		a.Since, a.UpdatedAt, a.StartsAt = now, now, cmp.Or(a.StartsAt, now)
 		if continues {
 			a.Since, a.StartsAt = old.Since, min(a.StartsAt, old.StartsAt)
-		}
-		if continues && !a.Resolved {
-			a.EndsAt = max(a.EndsAt, old.EndsAt)
 		}
 		err := c.posted.put(id, a)
 		if err != nil && continues { // A full budget must neither expire an alert nor keep it firing.
@@ -55,7 +56,7 @@ func (c *contents) renew(renewals []Renewal, now int64, r *Result) {
 			continue
 		}
 		next := *old
-		next.EndsAt, next.UpdatedAt = max(n.EndsAt, old.EndsAt), now
+		next.EndsAt, next.UpdatedAt = n.EndsAt, now
 		c.posted.set(n.ID, &next)
 	}
 	r.Stale = NewSet(stale)

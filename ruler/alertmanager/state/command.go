@@ -17,7 +17,7 @@ type Command struct {
 	// Now is the time by the clock of the proposer.
 	Now int64 `json:"now"`
 
-	// Post adds, updates and resolves posted alerts. The state sets their Since and UpdatedAt.
+	// Post adds, updates and resolves posted alerts. The state sets their Since and UpdatedAt, and a missing StartsAt.
 	Post []*Alert `json:"post,omitempty"`
 	// Renew is Post for alerts that are unchanged, without their texts.
 	Renew []Renewal `json:"renew,omitempty"`
@@ -31,7 +31,7 @@ type Command struct {
 	Import *Import `json:"import,omitempty"`
 }
 
-// Renewal postpones the expiry of a posted alert, if that still fires with the same Content.
+// Renewal sets the expiry of a posted alert, if that still fires with the same Content.
 type Renewal struct {
 	ID      Hash  `json:"id"`
 	Content Hash  `json:"content"`

@@ -120,7 +120,7 @@ func TestLifeOfAPostedAlert(t *testing.T) {
 	after := m.view()
 	require.ElementsMatch(t, before.Records(), after.Records(), "a backup has nothing new to copy")
 
-	m.post(with(a, func(a *Alert) { a.StartsAt = 95 * minute }), ended(a, 80*minute))
+	m.post(with(a, func(a *Alert) { a.StartsAt, a.EndsAt = 95*minute, 105*minute }), ended(a, 80*minute))
 	m.step(Step{Expire: []AlertRef{{id, 104 * minute}}, Forget: []AlertRef{{id, 105 * minute}}})
 	want := with(a, func(a *Alert) { a.EndsAt, a.Since, a.UpdatedAt = 105*minute, 100*minute, 101*minute })
 	require.Equal(t, want, m.view().Posted[id], "neither an earlier end nor an outdated expiry resolves it")
@@ -229,6 +229,7 @@ func TestAcknowledgementEndsWithItsAlert(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)
 			m.post(posted)
+			m.step(Step{Own: []*Alert{own}})
 			acknowledge := func(id string, a *Alert) Result {
 				s := silenceOf("", id)
 				s.Alert = a.ID()

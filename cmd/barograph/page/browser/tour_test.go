@@ -66,6 +66,10 @@ var tour = []stop{
 		name: "alerts", path: "/alerts", title: "Alerts",
 		admin: texts("ErrorRateHigh", "critical", "requests per second", "TargetDown", "Silence"), reader: texts("ErrorBudgetBurning", "checkout"), picture: true,
 	},
+	// The showcase has an outside Alertmanager. TestNotifications inspects these views with the built-in one.
+	{name: "url-notifications", path: "/notifications", title: "Notifications", admin: texts("no built-in Alertmanager"), reader: nothing},
+	{name: "url-silences", path: "/silences", title: "Silences", admin: texts("no built-in Alertmanager"), reader: nothing},
+	{name: "url-routing", path: "/routing", title: "Routing", admin: texts("no built-in Alertmanager"), reader: nothing},
 	{name: "rules", path: "/rules", title: "Rules", admin: texts("services", "MemoryLow", "objectives"), reader: texts("objectives", "ErrorBudgetBurning")},
 	{
 		name: "backtest", path: "/backtest?range=1h&for=2m&interval=15s&expr=" + url.QueryEscape(queueGrows), title: "Backtest",

@@ -5,10 +5,11 @@ import { render } from 'preact'
 import { useEffect } from 'preact/hooks'
 import { escapeRendered } from './app/escape'
 import { Header } from './app/header'
-import { followLinks, usePlace } from './app/place'
+import { followLinks, go, usePlace } from './app/place'
 import { theme, useSetting } from './app/settings'
 import { loadUser, may, user } from './app/user'
 import { firstLook } from './cluster/told'
+import { fromAlertmanagerLink } from './notifications/matchers'
 import { allowedSections, type Page, pageAt } from './pages'
 import { Card, EmptyState } from './ui/card'
 
@@ -58,6 +59,8 @@ followLinks((name) => pageAt(name) !== undefined)
 // A banner that appears late would shift the page. So the page stays invisible for a moment, while it already sends its requests.
 document.body.style.opacity = '0'
 void loadUser().then(async () => {
+  const linked = user.notifies && fromAlertmanagerLink(location.hash)
+  if (linked) go(...linked, true)
   const problems = firstLook()
   render(<App />, document.body)
   await Promise.race([problems, new Promise((late) => setTimeout(late, 100))])

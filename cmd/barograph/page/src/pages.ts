@@ -1,5 +1,5 @@
 import type { ComponentType } from 'preact'
-import { may } from './app/user'
+import { may, user } from './app/user'
 import { Cluster } from './cluster/cluster'
 import { Problems } from './cluster/problems'
 import { Replication } from './cluster/replication'
@@ -7,6 +7,9 @@ import { Dashboards } from './dashboards/dashboards'
 import { Cardinality } from './explore/cardinality'
 import { Metrics } from './explore/metrics'
 import { Queries } from './explore/queries'
+import { Notifications } from './notifications/notifications'
+import { Routing } from './notifications/routing'
+import { Silences } from './notifications/silences'
 import { Overview } from './overview/overview'
 import { Pushes } from './pushes/pushes'
 import { Query } from './query/query'
@@ -53,6 +56,9 @@ const sections: Section[] = [
     title: 'Alerts',
     pages: [
       { names: ['alerts'], title: 'Alerts', show: Alerts, needs: 'api/v1/rules' },
+      { names: ['notifications'], title: 'Notifications', show: Notifications, needs: 'api/v2/alerts' },
+      { names: ['silences'], title: 'Silences', show: Silences, needs: 'api/v2/alerts' },
+      { names: ['routing'], title: 'Routing', show: Routing, needs: 'api/v2/routes' },
       { names: ['rules'], title: 'Rules', show: Rules, needs: 'api/v1/rules' },
       { names: ['backtest'], title: 'Backtest', show: Backtest, needs: 'api/v1/rules' },
     ],
@@ -87,7 +93,7 @@ export function pageAt(name: string, params = new URLSearchParams()): Page | und
 /** allowedSections returns the sections with the pages that the user may see. One with a single page has no tabs, and takes its title. */
 export function allowedSections(): Section[] {
   return sections.flatMap((s) => {
-    const pages = s.pages.filter((p) => may(p.needs))
+    const pages = s.pages.filter((p) => may(p.needs) && (user.notifies || !p.needs.startsWith('api/v2/')))
     return pages[0] ? [{ title: pages.length > 1 ? s.title : pages[0].title, pages }] : []
   })
 }

@@ -82,7 +82,7 @@ export async function ask<T>(path: string, params: Params = {}, options: { signa
   options.begun?.()
   const text = await response.text()
   // So a proxy answers whose node is away.
-  if ([502, 503, 504].includes(response.status) && !/^(\{|Barograph )/.test(text)) throw new Silence(silent)
+  if ([502, 503, 504].includes(response.status) && !/^([{"]|Barograph )/.test(text)) throw new Silence(silent)
   let answer: { status?: string; data?: T; error?: string; errorType?: string; warnings?: string[]; infos?: string[] } = {}
   try {
     if (text) answer = JSON.parse(text)
@@ -90,6 +90,7 @@ export async function ask<T>(path: string, params: Params = {}, options: { signa
     // A proxy, or a node that starts, answers with text.
     throw refusal('text', text.slice(0, 300).trim() || response.statusText, response.status)
   }
+  if (path.startsWith('api/v2/')) answer = response.ok ? { data: answer as T } : { error: typeof answer === 'string' ? answer : answer.error } // It has no envelope.
   if (!response.ok || answer.status === 'error') throw refusal(answer.errorType ?? '', answer.error ?? response.statusText, response.status)
   return { data: answer.data as T, warnings: answer.warnings ?? [], infos: answer.infos ?? [] }
 }

@@ -20,6 +20,8 @@ export interface User {
   retention?: { rawSeconds: number; tiers?: { resolutionSeconds: number; seconds: number }[] }
   /** Where browsers reach Alertmanager, without a trailing slash. */
   alertmanagerUrl?: string
+  /** Set if the node has the built-in Alertmanager. */
+  notifies?: boolean
   name?: string
   roles?: string[]
   /** A selector. It is empty if the user sees all series. */

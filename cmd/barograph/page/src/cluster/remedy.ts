@@ -1,5 +1,7 @@
 const pages: Record<string, string> = {
   Rules: 'rules',
+  Notifications: 'notifications',
+  Routing: 'routing',
   Targets: 'targets',
   Cardinality: 'tsdb-status',
   'Running queries': 'queries',

@@ -8,6 +8,8 @@ import { useSetting, utc } from '../app/settings'
 import { showSpan, showTime } from '../app/time'
 import { user } from '../app/user'
 import type { Labels } from '../app/words'
+import { type Firing, type Muting, ruleKey } from '../notifications/api'
+import { mutingBadge, useFiring } from '../notifications/parts'
 import { Card, EmptyState } from '../ui/card'
 import { Badge, Chips } from '../ui/marks'
 import { alertRows, queryParams, type AlertRow, type Group } from './groups'
@@ -36,8 +38,10 @@ const columnsFor = (name: string): Column[] => [
 export function Alerts() {
   const asked = useAsk<{ groups: Group[] }>('api/v1/rules', { type: 'alert', sent_labels: user.alertmanagerUrl ? true : undefined }, 10e3)
   const inUTC = useSetting(utc)
-  const { rows, common } = useMemo(() => alertRows(asked.data?.groups ?? []), [asked.data])
-  const row = useMemo(() => (r: AlertRow) => alertRow(r), [inUTC])
+  const firing = useFiring()
+  const { rows: plain, common } = useMemo(() => alertRows(asked.data?.groups ?? []), [asked.data])
+  const rows = useMemo(() => withMuting(plain, firing.alerts.data, firing.muting), [plain, firing.alerts.data, firing.silences])
+  const row = useMemo(() => (r: NotifiedRow) => alertRow(r), [inUTC])
   const width = useMemo(() => nameWidth(rows.map((r) => r.name)), [rows])
   const columns = useMemo(() => columnsFor(width), [width])
   const shared = Object.entries(common)
@@ -71,6 +75,18 @@ export function Alerts() {
   )
 }
 
+/** NotifiedRow also has what the built-in Alertmanager knows of a firing alert. */
+type NotifiedRow = AlertRow & { notified?: { id: string; muting: Muting } }
+
+function withMuting(rows: AlertRow[], all: Firing[] | undefined, mutingOf: (a: Firing) => Muting): NotifiedRow[] {
+  if (!all?.length) return rows
+  const own = new Map(all.filter((a) => a.rule).map((a) => [ruleKey(a.owner, a.labels, a.labelsBefore), a]))
+  return rows.map((r) => {
+    const found = r.state === 'firing' && r.alert && own.get(ruleKey(r.group.owner, r.alert.labels))
+    return found ? { ...r, text: `${r.text}\n${mutingOf(found)}`, notified: { id: found.id, muting: mutingOf(found) } } : r
+  })
+}
+
 /** ScopeNote tells scoped users that a short list does not mean that all is well. */
 function ScopeNote() {
   if (!user.scope) return null
@@ -94,7 +110,7 @@ function Severities({ rows }: { rows: AlertRow[] }) {
   )
 }
 
-function alertRow({ state, name, rule, group, severity, labels, alert, since }: AlertRow): Row {
+function alertRow({ state, name, rule, group, severity, labels, alert, since, notified }: NotifiedRow): Row {
   const graph = group.central ? queryParams(`ALERTS{alertname=${JSON.stringify(name)}}`, since) : { ...queryParams(rule.query, since, group), 'g0.alert': '1' }
   const link = (
     <a href={hrefTo('query', graph)} title="Show the graph" class="rules-name">
@@ -120,6 +136,7 @@ function alertRow({ state, name, rule, group, severity, labels, alert, since }: 
       link,
       <>
         {notes(alert.annotations)}
+        {notified && notified.muting !== 'active' && <>{mutingBadge(notified.muting)} </>}
         <Chips labels={labels} />
       </>,
       <>
@@ -133,6 +150,11 @@ function alertRow({ state, name, rule, group, severity, labels, alert, since }: 
       group.central ? '' : showValue(alert.value),
       <>
         {ruleLinks(group, rule, alert.annotations)}
+        {notified && (
+          <a href={hrefTo('notifications', { alert: notified.id })} title="Show who is notified, or acknowledge or silence it" class="rules-link">
+            Notifications
+          </a>
+        )}
         {alert.sentLabels && user.alertmanagerUrl && (
           <a href={silenceURL(user.alertmanagerUrl, alert.sentLabels)} target="_blank" rel="noreferrer" title="Create a silence in Alertmanager" class="rules-link">
             Silence

@@ -1,0 +1,97 @@
+import { requestHeaders } from '../app/api'
+import { may, user } from '../app/user'
+import type { Labels } from '../app/words'
+import { nodeUrl } from '../status/snippet'
+import type { Matcher } from './matchers'
+
+/** Firing is an alert of the built-in Alertmanager. */
+export interface Firing {
+  id: string
+  fingerprint: string
+  labels: Labels
+  annotations: Labels
+  startsAt: string
+  receivers: { name: string }[]
+  status: { silencedBy: string[]; inhibitedBy: string[]; mutedBy: string[] }
+  owner?: string
+  /** It is missing if another server has posted the alert. */
+  rule?: string
+  /** The values that external labels and relabelling have replaced; empty for a label that they added. */
+  labelsBefore?: Labels
+}
+
+export interface Silence {
+  id: string
+  matchers: Matcher[]
+  startsAt: string
+  endsAt: string
+  createdBy: string
+  comment: string
+  annotations: Labels
+  status: { state: 'active' | 'pending' | 'expired' }
+  owner?: string
+  /** The ID of the alert that it acknowledges. */
+  alert?: string
+  /** Set if the user may not change it, and sees only some of its matchers. */
+  foreign?: boolean
+}
+
+/** Sent is a notification, or a failed attempt. */
+export interface Sent {
+  at: string
+  receiver: string
+  integration: string
+  groupLabels: Labels
+  firing: number
+  resolved: number
+  error?: string
+}
+
+export interface Receiver {
+  name: string
+  integrationNames: string[]
+}
+
+export const refreshInterval = 10_000
+
+/** mayChange reports whether the user may post to a path of API v2 on this node. */
+export const mayChange = (path: string): boolean => may(`api/v2/${path}`, 'POST') && !user.site?.standby
+
+// A test notification and its end may each take half a minute.
+const timeout = 70_000
+
+/** change posts a body to a path of API v2, or without one deletes the path. It throws the reason of a failure. */
+export async function change<T>(path: string, body?: unknown): Promise<T> {
+  const headers = new Headers(requestHeaders)
+  headers.set('Content-Type', 'application/json')
+  let response: Response
+  try {
+    const method = body ? 'POST' : 'DELETE'
+    response = await fetch(`${nodeUrl}/api/v2/${path}`, {
+      method,
+      headers,
+      body: JSON.stringify(body),
+      signal: AbortSignal.timeout(timeout),
+    })
+  } catch {
+    throw new Error('The node is not responding.')
+  }
+  const text = (await response.text()).trim()
+  if (response.ok) return JSON.parse(text || 'null')
+  throw new Error(text.startsWith('"') ? JSON.parse(text) : text.slice(0, 300) || `The node responded with status ${response.status}.`)
+}
+
+export type Muting = 'active' | 'acknowledged' | 'silenced' | 'inhibited' | 'muted'
+
+/** mutingOf says what keeps an alert from being notified. The state muted is for time intervals. */
+export function mutingOf({ status }: Firing, silences: Map<string, Silence>): Muting {
+  if (status.silencedBy.length) return status.silencedBy.every((id) => silences.get(id)?.alert) ? 'acknowledged' : 'silenced'
+  if (status.inhibitedBy.length) return 'inhibited'
+  return status.mutedBy.length ? 'muted' : 'active'
+}
+
+/** ruleKey identifies the alert of a rule by its owner, and by its labels before they were relabelled. */
+export function ruleKey(owner: string | undefined, labels: Labels, before?: Labels): string {
+  const pairs = Object.entries({ ...labels, ...before }).filter(([, value]) => value)
+  return JSON.stringify([owner ?? '', pairs.sort(([a], [b]) => (a < b ? -1 : 1))])
+}

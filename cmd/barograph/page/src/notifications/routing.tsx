@@ -1,0 +1,147 @@
+import { useState } from 'preact/hooks'
+import { useAsk } from '../app/api'
+import { changeLink } from '../app/narrow'
+import { Loaded } from '../app/parts'
+import { usePlace } from '../app/place'
+import { user } from '../app/user'
+import type { Labels } from '../app/words'
+import { Card } from '../ui/card'
+import { Badge, Chips } from '../ui/marks'
+import { change, mayChange, type Receiver } from './api'
+import { readMatchers, showMatcher } from './matchers'
+import { NotEnabled, useAction } from './parts'
+
+interface Route {
+  /** The matchers of each route on the way. It is empty for a user with a scope. */
+  path: string[]
+  receiver: Receiver
+  groupLabels: Labels
+  groupWait: string
+  groupInterval: string
+  repeatInterval: string
+  mutedBy: string[]
+}
+
+/** Routing shows the routes that a set of labels takes, and the receivers. */
+export function Routing() {
+  return user.notifies ? (
+    <div class="stack">
+      <Routes />
+      <Receivers />
+    </div>
+  ) : (
+    <NotEnabled />
+  )
+}
+
+function Routes() {
+  const linked = usePlace().params.get('labels') ?? ''
+  const [typed, type] = useState(linked)
+  const labels = readMatchers(linked)
+  const asked = useAsk<Route[]>(typeof labels === 'string' ? undefined : 'api/v2/routes', {
+    filter: typeof labels === 'string' ? [] : labels.map(showMatcher),
+  })
+  const submit = (e: Event) => {
+    e.preventDefault()
+    changeLink({ labels: [typed] })
+  }
+  return (
+    <Card title="Where does an alert go?">
+      <form class="routing-form" onSubmit={submit}>
+        <label class="field">
+          <span>Labels of the alert, including external labels</span>
+          <input
+            name="labels"
+            value={typed}
+            placeholder='team="shop", severity="critical"'
+            autocomplete="off"
+            spellcheck={false}
+            onInput={(e) => type(e.currentTarget.value)}
+          />
+        </label>
+        <button type="submit">
+          Show the route
+        </button>
+      </form>
+      {typeof labels === 'string' ? (
+        <p role="alert" class="notice bad">
+          {labels}
+        </p>
+      ) : (
+        <Loaded asked={asked.error ? { ...asked, data: undefined } : asked}>
+          {(all) => all.map((r) => <OneRoute key={JSON.stringify(r)} route={r} />)}
+        </Loaded>
+      )}
+    </Card>
+  )
+}
+
+function OneRoute({ route: r }: { route: Route }) {
+  const group = Object.entries(r.groupLabels)
+  return (
+    <dl class="story-facts routing-route">
+      <dt>Receiver</dt>
+      <dd>
+        <b>{r.receiver.name}</b> <span class="dim">{r.receiver.integrationNames.join(', ') || 'notifies nobody'}</span>
+      </dd>
+      {!user.scope && (
+        <>
+          <dt>Route</dt>
+          <dd>
+            <code>{['root', ...r.path].join(' → ')}</code>
+          </dd>
+        </>
+      )}
+      <dt>Group</dt>
+      <dd>{group.length ? <Chips labels={group} /> : 'no grouping labels'}</dd>
+      <dt>Timing</dt>
+      <dd>
+        first after {r.groupWait}, changes every {r.groupInterval}, repeated every {r.repeatInterval}
+        {r.mutedBy.length > 0 && <span class="warn">; muted now by {r.mutedBy.join(', ')}</span>}
+      </dd>
+    </dl>
+  )
+}
+
+function Receivers() {
+  const asked = useAsk<Receiver[]>('api/v2/receivers')
+  return (
+    <Card title={user.scope ? 'Receivers of your alerts' : 'Receivers'}>
+      <Loaded asked={asked}>
+        {(all) => (all.length ? all.map((r) => <OneReceiver key={r.name} receiver={r} />) : <p class="dim">There are none.</p>)}
+      </Loaded>
+    </Card>
+  )
+}
+
+function OneReceiver({ receiver: r }: { receiver: Receiver }) {
+  const { run, pending, notice } = useAction()
+  const [results, setResults] = useState<{ integration: string; error?: string }[]>([])
+  const test = () =>
+    run(async () => {
+      setResults([])
+      setResults(await change('receivers/test', { receiver: r.name }))
+    })
+  return (
+    <div class="routing-receiver">
+      <div class="row">
+        <span>
+          <b>{r.name}</b> <span class="dim">{r.integrationNames.join(', ') || 'notifies nobody'}</span>
+        </span>
+        {mayChange('receivers/test') && r.integrationNames.length > 0 && (
+          <button type="button" aria-disabled={pending} title={`Send a test alert to ${r.name}, followed by its end`} onClick={test}>
+            {pending ? 'Sending…' : 'Send a test'}
+          </button>
+        )}
+      </div>
+      <div role="status">
+        {results.map(({ integration, error }) => (
+          <p key={integration}>
+            <Badge tone={error ? 'bad' : 'good'}>{error ? 'failed' : 'sent'}</Badge> {integration} <span class="bad">{error}</span>
+          </p>
+        ))}
+      </div>
+      {notice}
+    </div>
+  )
+}
