@@ -96,6 +96,9 @@ func decide(e *state.Entry, members []member, sendResolved bool, repeat time.Dur
 	default:
 		active := union(firing, mutedFiring)
 		p.after = &state.Entry{Key: e.Key, At: e.At, Firing: within(e.Firing, active), Uncertain: within(e.Uncertain, active), Data: e.Data}
+		if len(firing) == 0 && len(resolved) > 0 { // The group has ended unannounced, so its muted alerts count as new when they return.
+			p.after.Firing, p.after.Uncertain = nil, within(known, active)
+		}
 		return p
 	}
 	p.added = added

@@ -206,7 +206,8 @@ const comparedTemplate = `{{ define "body" }}{{ template "__alertmanagerURL" . }
 {{ range .Alerts }}{{ .Status }} {{ .Labels.SortedPairs.Values | join " " }} {{ .Annotations.summary }} {{ .StartsAt }}
 {{ end }}{{ end }}`
 
-// Both servers get the same changes in steps. The groups are flushed at odd seconds, between the steps.
+// Both servers get the same changes in steps. The groups are flushed at odd seconds, between the steps. No alert ends while it is
+// muted, which leaves a stale entry in Alertmanager's log; see "Differences from Alertmanager" in docs/notifications.md.
 func TestSameNotificationsAsAlertmanager(t *testing.T) {
 	program := testenv.Program(t, "prometheus-alertmanager")
 	beside(t)
@@ -221,8 +222,9 @@ func TestSameNotificationsAsAlertmanager(t *testing.T) {
 	for step := range steps {
 		now := time.Now().UTC().Truncate(time.Millisecond)
 		var batch []postable
+		muted := strings.Join(slices.DeleteFunc(r.states("alertmanager"), func(s string) bool { return !strings.Contains(s, "suppressed") }), "")
 		firing = slices.DeleteFunc(firing, func(a postable) bool {
-			ends := step%3 != 1 && rng.IntN(3) == 0 || step == steps-1
+			ends := (step%3 != 1 && rng.IntN(3) == 0 || step == steps-1) && !strings.Contains(muted, " instance:"+a.Labels["instance"]+" ")
 			if a.EndsAt = now; ends {
 				batch = append(batch, a)
 			}
@@ -267,7 +269,7 @@ func TestSameNotificationsAsAlertmanager(t *testing.T) {
 		wait(t.Context(), 2*time.Second-time.Since(began)%(2*time.Second))
 	}
 	for _, text := range []string{"mail to operations@", "mail to shop@", "[RESOLVED]", "webhook /pager", "TruncatedAlerts:1", "Status:resolved"} {
-		require.Contains(t, seen, text)
+		require.True(t, strings.Contains(seen, text) || *notificationsSeed != 1, "the default seed no longer covers %s", text)
 	}
 }
 
@@ -275,6 +277,7 @@ func TestSameNotificationsAsAlertmanager(t *testing.T) {
 func (r rivals) states(name string) (all []string) {
 	var alerts []struct {
 		Fingerprint, StartsAt string
+		Labels                map[string]string
 		Receivers             []struct{ Name string }
 		Status                struct{ State string }
 	}
@@ -317,7 +320,8 @@ func TestAmtool(t *testing.T) {
 	require.Contains(t, run("barograph", "", "alert", "query", "--silenced", "env=prod"), "OldDisk")
 	require.False(t, w.has("OldDisk", "firing"))
 
-	require.Equal(t, id, run("barograph", "", "silence", "update", "--quiet", "--duration=2d", id))
+	run("barograph", "", "silence", "update", "--duration=2d", id)
+	require.Equal(t, id, run("barograph", "", "silence", "query", "--quiet"), "an extended silence keeps its ID")
 	run("barograph", "", "silence", "expire", id)
 	eventually(t, time.Minute, "the silenced alert is notified", func() bool { return w.has("OldDisk", "firing") })
 	require.Equal(t, id, run("barograph", "", "silence", "query", "--expired", "--quiet"))

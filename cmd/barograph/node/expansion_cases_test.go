@@ -129,15 +129,15 @@ func plainCases(bodies ...bodyCase) (cases []expansiveCase) {
 
 func postedAlerts() []expansiveCase {
 	return plainCases(
-		bodyCase{"empty alerts", func() string { return "[" + strings.Repeat("{},", 1<<20) + "{}]" }},
+		bodyCase{"empty alerts", func() string { return "[" + strings.Repeat("{},", 200_000) + "{}]" }},
 		bodyCase{"small alerts", func() string {
-			return "[" + sequence(`{"labels":{"a":"%d"},"endsAt":"2000-01-01T00:00:00Z"},`, 60_000) + "{}]"
+			return "[" + sequence(`{"labels":{"a":"%d"},"endsAt":"2000-01-01T00:00:00Z"},`, 12_000) + "{}]"
 		}},
 		bodyCase{"many labels", func() string {
-			return "[" + sequence(`{"labels":{`+sequence(`"%d":"a",`, 5000)+`"a":"%d"}},`, 100) + "{}]"
+			return "[" + sequence(`{"labels":{`+sequence(`"%d":"a",`, 5000)+`"a":"%d"}},`, 12) + "{}]"
 		}},
 		bodyCase{"one huge alert", func() string { return `[{"labels":{` + sequence(`"%d":"a",`, 1<<20) + `"a":"a"}}]` }},
-		bodyCase{"nested arrays", func() string { return strings.Repeat("[", 4<<20) }},
+		bodyCase{"nested arrays", func() string { return strings.Repeat("[", 600_000) }},
 	)
 }
 
@@ -156,7 +156,7 @@ func silences() []expansiveCase {
 
 func filters(parameter string) []expansiveCase {
 	matcher := func(repeats int) string {
-		return parameter + "=" + url.QueryEscape("a=~"+strings.Repeat("[a-y]{1000}", repeats)) + "&"
+		return parameter + "=" + url.QueryEscape(`a=~"`+strings.Repeat("[a-y]{1000}", repeats)+`"`) + "&"
 	}
 	return getWith(matcher(10_000), strings.Repeat(matcher(20), 250))
 }

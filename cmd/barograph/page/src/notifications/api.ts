@@ -81,17 +81,30 @@ export async function change<T>(path: string, body?: unknown): Promise<T> {
   throw new Error(text.startsWith('"') ? JSON.parse(text) : text.slice(0, 300) || `The node responded with status ${response.status}.`)
 }
 
-export type Muting = 'active' | 'acknowledged' | 'silenced' | 'inhibited' | 'muted'
+export type Muting = 'firing' | 'acknowledged' | 'silenced' | 'inhibited' | 'muted'
 
 /** mutingOf says what keeps an alert from being notified. The state muted is for time intervals. */
 export function mutingOf({ status }: Firing, silences: Map<string, Silence>): Muting {
   if (status.silencedBy.length) return status.silencedBy.every((id) => silences.get(id)?.alert) ? 'acknowledged' : 'silenced'
   if (status.inhibitedBy.length) return 'inhibited'
-  return status.mutedBy.length ? 'muted' : 'active'
+  return status.mutedBy.length ? 'muted' : 'firing'
 }
 
 /** ruleKey identifies the alert of a rule by its owner, and by its labels before they were relabelled. */
 export function ruleKey(owner: string | undefined, labels: Labels, before?: Labels): string {
   const pairs = Object.entries({ ...labels, ...before }).filter(([, value]) => value)
   return JSON.stringify([owner ?? '', pairs.sort(([a], [b]) => (a < b ? -1 : 1))])
+}
+
+/** failingOf returns the integrations whose last attempt for a group of the alert has failed. */
+export function failingOf({ labels, receivers }: Firing, failures: Sent[]): Sent[] {
+  return failures.filter(
+    (s) => receivers.some((r) => r.name === s.receiver) && Object.entries(s.groupLabels).every(([name, value]) => labels[name] === value),
+  )
+}
+
+/** lastFailures returns the failed attempts that are the last ones for their group and integration. */
+export function lastFailures(history: Sent[] = []): Sent[] {
+  const last = new Map([...history].reverse().map((s) => [JSON.stringify([s.receiver, s.integration, s.groupLabels]), s]))
+  return [...last.values()].filter((s) => s.error)
 }

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { useAsk } from '../app/api'
+import { type Asked, useAsk } from '../app/api'
 import { Loaded } from '../app/parts'
 import { hrefTo } from '../app/place'
 import { Setting } from '../app/settings'
@@ -10,7 +10,7 @@ import { plural } from '../status/plural'
 import { Card } from '../ui/card'
 import { Chips } from '../ui/marks'
 import { change, type Firing, refreshInterval, type Silence } from './api'
-import { type Matcher, readMatchers, showMatcher, showMatchers } from './matchers'
+import { readMatchers, showMatcher, showMatchers } from './matchers'
 import { useAction } from './parts'
 
 const lastAuthor = new Setting('author', '')
@@ -44,11 +44,20 @@ function firstDraft({ old, matchers, comment }: Props) {
 export function SilenceForm(props: Props) {
   const { old, onSaved } = props
   const [draft, setDraft] = useState(() => firstDraft(props))
-  const { run, pending, notice } = useAction()
+  const { run, pending, notice, dismiss } = useAction()
   const matchers = readMatchers(draft.matchers)
   const startsNow = /^\s*(now)?\s*$/.test(draft.start)
   const start = startsNow ? Date.now() : readTime(draft.start)
   const length = readSpan(draft.length)
+  const valid = typeof matchers !== 'string' && matchers.length > 0 && matchers
+  const asked = useAsk<Firing[]>(valid ? 'api/v2/alerts' : undefined, { filter: valid ? valid.map(showMatcher) : [] }, refreshInterval)
+  const matched = asked.error ? undefined : asked.data
+  const effect = [
+    matched && `Mutes ${plural(matched.length, 'firing alert')} now.`,
+    user.scope && 'It covers only the alerts that you can see.',
+  ]
+    .filter(Boolean)
+    .join(' ')
   const save = async () => {
     if (typeof matchers === 'string') throw new Error(matchers)
     if (start === undefined) throw new Error('The start must be "now", or a time such as 2026-01-31 22:00.')
@@ -92,19 +101,14 @@ export function SilenceForm(props: Props) {
   return (
     <div class="stack">
       <Card title={old ? 'Extend or change the silence' : 'New silence'}>
-        <form class="silences-form" onSubmit={submit}>
-          {field(
-            'matchers',
-            'Matchers',
-            'alertname="DiskFull", instance=~"web-.*"',
-            user.scope && 'The silence covers only the alerts that you can see.',
-          )}
+        <form class="silences-form" onSubmit={submit} onInput={dismiss}>
+          {field('matchers', 'Matchers', 'alertname="DiskFull", instance=~"web-.*"', effect)}
           {field('start', 'Start', 'now')}
           {field('length', 'Duration', '2h', start !== undefined && length ? `until ${showTime(start + length)}` : undefined)}
           {field('createdBy', 'Created by', 'Your name')}
           {field('comment', 'Comment', 'Why are these alerts expected?')}
           <div class="row">
-            <button type="submit" aria-disabled={pending}>
+            <button type="submit" class="silences-save" aria-disabled={pending}>
               {old ? 'Save' : 'Create silence'}
             </button>
             <a class="button" href={hrefTo('silences')}>
@@ -114,21 +118,20 @@ export function SilenceForm(props: Props) {
         </form>
         {notice}
       </Card>
-      <Card title="Alerts that it matches now">
+      <Card title="Alerts that this silence will mute">
         {typeof matchers === 'string' || !matchers.length ? (
           <p class="dim">{typeof matchers === 'string' ? matchers : 'Enter matchers to see which alerts the silence would mute.'}</p>
         ) : (
-          <Preview matchers={matchers} />
+          <Preview asked={{ ...asked, data: matched }} />
         )}
       </Card>
     </div>
   )
 }
 
-function Preview({ matchers }: { matchers: Matcher[] }) {
-  const asked = useAsk<Firing[]>('api/v2/alerts', { filter: matchers.map(showMatcher) }, refreshInterval)
+function Preview({ asked }: { asked: Asked<Firing[]> }) {
   return (
-    <Loaded asked={asked.error ? { ...asked, data: undefined } : asked}>
+    <Loaded asked={asked}>
       {(alerts) => (
         <>
           <p role="status">

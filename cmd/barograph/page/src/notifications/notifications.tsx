@@ -11,12 +11,12 @@ import { rank } from '../rules/groups'
 import { nameWidth, severityBadge } from '../rules/marks'
 import { Card, EmptyState } from '../ui/card'
 import { Chips } from '../ui/marks'
-import { type Firing, type Muting, refreshInterval, type Sent } from './api'
-import { History, mutingBadge, NotEnabled, useFiring } from './parts'
+import { type Firing, failingOf, lastFailures, type Muting, refreshInterval, type Sent } from './api'
+import { History, mutingBadge, NotEnabled, timeLeft, useFiring } from './parts'
 import { Story } from './story'
 
 const states: State[] = [
-  { code: 'active', title: 'active', tone: 'bad' },
+  { code: 'firing', title: 'firing', tone: 'bad' },
   { code: 'acknowledged', title: 'acknowledged' },
   { code: 'silenced', title: 'silenced' },
   { code: 'inhibited', title: 'inhibited' },
@@ -28,7 +28,7 @@ const columnsFor = (name: string): Column[] => [
   { title: 'Severity', width: '72px', kind: 'state' },
   { title: 'Alert', width: name, kind: 'name' },
   { title: 'Details', width: 'minmax(120px, 1fr)', kind: 'text' },
-  { title: 'Receivers', width: 'minmax(90px, 160px)' },
+  { title: 'Notifies', width: 'minmax(120px, 260px)', kind: 'text' },
   { title: 'Firing for', width: '84px', number: true },
 ]
 
@@ -36,6 +36,8 @@ interface Item {
   alert: Firing
   state: Muting
   text: string
+  /** Why it is not notified, or which integrations fail. */
+  remark: string
 }
 
 /** Notifications lists the alerts of the built-in Alertmanager and its last notifications, or tells the story of one alert. */
@@ -52,12 +54,13 @@ function Lists({ firing, receiver }: { firing: ReturnType<typeof useFiring>; rec
   const history = useAsk<Sent[]>('api/v2/history', {}, refreshInterval)
   const sent = useMemo(() => history.data?.filter((s) => !receiver || s.receiver === receiver) ?? [], [history.data, receiver])
   const items = useMemo(() => {
+    const failures = lastFailures(history.data)
     const all = (firing.alerts.data ?? [])
       .filter((a) => !receiver || a.receivers.some((r) => r.name === receiver))
-      .map((a) => itemOf(a, firing.muting(a)))
+      .map((a) => itemOf(a, firing, failures))
     const place = (i: Item) => states.findIndex((s) => s.code === i.state) * 3 + rank(i.alert.labels.severity)
     return all.sort((a, b) => place(a) - place(b) || b.alert.startsAt.localeCompare(a.alert.startsAt))
-  }, [firing.alerts.data, firing.silences, receiver])
+  }, [firing.alerts.data, firing.silences, history.data, receiver])
   const columns = useMemo(() => columnsFor(nameWidth(items.map((i) => i.alert.labels.alertname ?? ''))), [items])
   return (
     <div class="stack">
@@ -97,18 +100,31 @@ function Lists({ firing, receiver }: { firing: ReturnType<typeof useFiring>; rec
   )
 }
 
-function itemOf(alert: Firing, state: Muting): Item {
-  const texts = [state, showLabels(alert.labels), ...Object.values(alert.annotations), ...alert.receivers.map((r) => r.name)]
-  return { alert, state, text: searchable(texts, alert.labels) }
+function remarkOf(alert: Firing, state: Muting, firing: ReturnType<typeof useFiring>, failures: Sent[]): string {
+  const silence = firing.silences.get(alert.status.silencedBy[0] ?? '')
+  if (silence)
+    return state + (silence.createdBy && ` by ${silence.createdBy}`) + (silence.alert ? '' : `, ends ${timeLeft(silence.endsAt)}`)
+  if (state === 'inhibited')
+    return `inhibited by ${firing.byFingerprint.get(alert.status.inhibitedBy[0] ?? '')?.labels.alertname ?? 'another alert'}`
+  if (state === 'muted') return `muted by ${alert.status.mutedBy.join(', ')}`
+  const failing = [...new Set(failingOf(alert, failures).map((s) => s.integration))]
+  return failing.length ? `${failing.join(', ')} failed` : ''
 }
 
-function alertRow({ alert, state }: Item): Row {
+function itemOf(alert: Firing, firing: ReturnType<typeof useFiring>, failures: Sent[]): Item {
+  const state = firing.muting(alert)
+  const remark = remarkOf(alert, state, firing, failures)
+  const texts = [state, remark, showLabels(alert.labels), ...Object.values(alert.annotations), ...alert.receivers.map((r) => r.name)]
+  return { alert, state, remark, text: searchable(texts, alert.labels) }
+}
+
+function alertRow({ alert, state, remark }: Item): Row {
   const { alertname, severity, ...labels } = alert.labels
   return {
     kind: 'whole',
     cells: [
       mutingBadge(state),
-      severityBadge(severity, state === 'active'),
+      severityBadge(severity, state === 'firing'),
       <a key="name" href={hrefTo('notifications', { alert: alert.id })} class="rules-name">
         {alertname ?? 'Unnamed'}
       </a>,
@@ -116,7 +132,13 @@ function alertRow({ alert, state }: Item): Row {
         {alert.annotations.summary && <div class="rules-note">{alert.annotations.summary} </div>}
         <Chips labels={Object.entries(labels)} />
       </>,
-      alert.receivers.map((r) => r.name).join(', '),
+      state === 'firing' || state === 'muted' ? (
+        <>
+          {alert.receivers.map((r) => r.name).join(', ')} <div class={state === 'firing' ? 'bad' : 'dim'}>{remark}</div>
+        </>
+      ) : (
+        <span class="dim">nobody: {remark}</span>
+      ),
       showSpan(Math.max(0, Math.floor((Date.now() - Date.parse(alert.startsAt)) / 1000) * 1000), 1),
     ],
   }

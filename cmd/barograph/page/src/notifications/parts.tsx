@@ -1,7 +1,7 @@
 import { useMemo, useState } from 'preact/hooks'
 import { useAsk } from '../app/api'
 import { type Column, type Row, Rows } from '../app/rows'
-import { ago, showTime } from '../app/time'
+import { ago, showSpan, showTime } from '../app/time'
 import { ifAllowed, user } from '../app/user'
 import { Card, EmptyState } from '../ui/card'
 import { Badge, Chips, type Tone } from '../ui/marks'
@@ -17,7 +17,8 @@ export function useFiring() {
     alerts.again()
     asked.again()
   }
-  return { alerts, silences, again, muting: (a: Firing) => mutingOf(a, silences) }
+  const byFingerprint = useMemo(() => new Map(alerts.data?.map((a) => [a.fingerprint, a])), [alerts.data])
+  return { alerts, silences, byFingerprint, again, muting: (a: Firing) => mutingOf(a, silences) }
 }
 
 /** useAction runs one change at a time, and keeps its error. */
@@ -38,11 +39,11 @@ export function useAction() {
       {state.error}
     </p>
   )
-  return { run, pending: !!state.pending, notice }
+  return { run, pending: !!state.pending, notice, dismiss: () => state.error && set({}) }
 }
 
 const tones: Record<Muting, Tone | undefined> = {
-  active: 'bad',
+  firing: 'bad',
   acknowledged: 'info',
   silenced: undefined,
   inhibited: undefined,
@@ -51,8 +52,15 @@ const tones: Record<Muting, Tone | undefined> = {
 
 export const mutingBadge = (muting: Muting) => <Badge tone={tones[muting]}>{muting}</Badge>
 
-/** When shows how long ago a time was. */
-export const When = ({ at }: { at: string }) => <span title={showTime(Date.parse(at))}>{ago(Date.parse(at))}</span>
+/** When shows a time, and how long ago that was. */
+export const When = ({ at }: { at: string }) => (
+  <>
+    {showTime(Date.parse(at))} <span class="dim">({ago(Date.parse(at))})</span>
+  </>
+)
+
+/** timeLeft says when something ends, such as "in 1h30m". */
+export const timeLeft = (end: string): string => `in ${showSpan(Math.max(1, Math.round((Date.parse(end) - Date.now()) / 60e3)) * 60e3, 2)}`
 
 /** NotEnabled stands in for a page that needs the built-in Alertmanager. */
 export function NotEnabled() {
@@ -71,7 +79,7 @@ const columns: Column[] = [
   { title: 'Group', width: 'minmax(160px, 3fr)', kind: 'text' },
   { title: 'Firing', width: '56px', number: true },
   { title: 'Resolved', width: '68px', number: true },
-  { title: 'When', width: '110px', number: true },
+  { title: 'When', width: '250px', kind: 'text' },
 ]
 
 function sentRow(s: Sent): Row {

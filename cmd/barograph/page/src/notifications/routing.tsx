@@ -59,9 +59,7 @@ function Routes() {
             onInput={(e) => type(e.currentTarget.value)}
           />
         </label>
-        <button type="submit">
-          Show the route
-        </button>
+        <button type="submit">Show the route</button>
       </form>
       {typeof labels === 'string' ? (
         <p role="alert" class="notice bad">
@@ -107,6 +105,9 @@ function Receivers() {
   const asked = useAsk<Receiver[]>('api/v2/receivers')
   return (
     <Card title={user.scope ? 'Receivers of your alerts' : 'Receivers'}>
+      {mayChange('receivers/test') && (
+        <p class="dim">A test sends a real message to each integration of the receiver, and then resolves it.</p>
+      )}
       <Loaded asked={asked}>
         {(all) => (all.length ? all.map((r) => <OneReceiver key={r.name} receiver={r} />) : <p class="dim">There are none.</p>)}
       </Loaded>
@@ -137,7 +138,8 @@ function OneReceiver({ receiver: r }: { receiver: Receiver }) {
       <div role="status">
         {results.map(({ integration, error }) => (
           <p key={integration}>
-            <Badge tone={error ? 'bad' : 'good'}>{error ? 'failed' : 'sent'}</Badge> {integration} <span class="bad">{error}</span>
+            <Badge tone={error ? 'bad' : 'good'}>{error ? 'test failed' : 'test sent'}</Badge> {integration}{' '}
+            <span class="bad">{error}</span>
           </p>
         ))}
       </div>

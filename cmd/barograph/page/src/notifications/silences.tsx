@@ -13,7 +13,7 @@ import { Badge } from '../ui/marks'
 import { change, mayChange, refreshInterval, type Silence } from './api'
 import { SilenceForm } from './form'
 import { showMatcher, showMatchers } from './matchers'
-import { NotEnabled, useAction } from './parts'
+import { NotEnabled, timeLeft, useAction } from './parts'
 
 const states: State[] = [
   { code: 'active', title: 'active', tone: 'good' },
@@ -26,8 +26,8 @@ const columns: Column[] = [
   { title: 'Comment', width: 'minmax(140px, 2fr)', kind: 'name' },
   { title: 'Matchers', width: 'minmax(160px, 3fr)', kind: 'text' },
   { title: 'Created by', width: '110px' },
-  { title: 'Ends', width: '150px', number: true },
-  { title: 'Actions', width: '104px', kind: 'actions' },
+  { title: 'Ends', width: '170px', number: true },
+  { title: 'Actions', width: '140px', kind: 'actions' },
 ]
 
 /** Silences lists the silences, or shows the form for one. */
@@ -109,9 +109,9 @@ function silenceRow(s: Silence, end: () => void): Row {
       <a href={hrefTo('silences', { matchers: showMatchers(s.matchers), comment: s.comment })}>Recreate</a>
     ) : (
       <>
-        {!s.alert && <a href={hrefTo('silences', { edit: s.id })}>Extend</a>}{' '}
+        {!s.alert && <a href={hrefTo('silences', { edit: s.id })}>Extend…</a>}{' '}
         <button type="button" class="silences-end" onClick={end}>
-          End
+          End now
         </button>
       </>
     )
@@ -131,7 +131,8 @@ function silenceRow(s: Silence, end: () => void): Row {
       </>,
       s.createdBy,
       <>
-        {s.alert && state === 'active' ? 'with its alert' : showTime(Date.parse(s.endsAt))}
+        {s.alert && state === 'active' ? 'when the alert resolves' : showTime(Date.parse(s.endsAt))}
+        {!s.alert && state === 'active' && <div class="dim">{timeLeft(s.endsAt)}</div>}
         {state === 'pending' && <div class="dim">from {showTime(Date.parse(s.startsAt))}</div>}
       </>,
       mayChange('silences') && !s.foreign && actions,

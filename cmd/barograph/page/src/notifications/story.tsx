@@ -2,10 +2,11 @@ import { useAsk } from '../app/api'
 import { Loaded } from '../app/parts'
 import { hrefTo } from '../app/place'
 import { showTime } from '../app/time'
-import { isLink } from '../rules/links'
+import { isLink, linkName } from '../rules/links'
+import { severityBadge } from '../rules/marks'
 import { Card } from '../ui/card'
 import { Chips } from '../ui/marks'
-import { change, type Firing, mayChange, refreshInterval, type Sent, type Silence } from './api'
+import { change, type Firing, lastFailures, mayChange, refreshInterval, type Sent, type Silence } from './api'
 import { equalities, showMatchers } from './matchers'
 import { History, mutingBadge, useAction, type useFiring, When } from './parts'
 
@@ -28,6 +29,9 @@ export function Story({ id, firing }: { id: string; firing: Known }) {
         }}
       </Loaded>
       <Card title="Notifications about this alert">
+        {lastFailures(history.data).length > 0 && (
+          <p class="dim">Failed notifications are retried until they are sent or no longer needed.</p>
+        )}
         <Loaded asked={history}>
           {(sent) =>
             sent.length ? <History label="Notifications about this alert" sent={sent} /> : <p class="dim">None has been sent.</p>
@@ -40,7 +44,8 @@ export function Story({ id, firing }: { id: string; firing: Known }) {
 
 function Details({ alert, firing }: { alert: Firing; firing: Known }) {
   const { run, pending, notice } = useAction()
-  const { alertname, ...labels } = alert.labels
+  const { alertname, severity, ...labels } = alert.labels
+  const { summary, ...annotations } = alert.annotations
   const { silencedBy, inhibitedBy, mutedBy } = alert.status
   const silences = silencedBy.flatMap((id) => firing.silences.get(id) ?? [])
   const acknowledgement = silences.find((s) => s.alert && !s.foreign)
@@ -68,18 +73,22 @@ function Details({ alert, firing }: { alert: Firing; firing: Known }) {
   return (
     <Card title={alertname ?? 'Unnamed'} actions={actions} class="story">
       {notice}
+      {summary && <p class="story-summary">{summary}</p>}
       <dl class="story-facts">
         <dt>State</dt>
         <dd>
-          {mutingBadge(firing.muting(alert))} started <When at={alert.startsAt} />,{' '}
-          {alert.rule ? 'from a rule' : 'posted by another server'}
+          {mutingBadge(firing.muting(alert))} {severityBadge(severity, true)}
+        </dd>
+        <dt>Firing since</dt>
+        <dd>
+          <When at={alert.startsAt} />, {alert.rule ? 'from a rule' : 'posted by another server'}
           {alert.owner && ` of ${alert.owner}`}
         </dd>
         {silences.map((s) => (
           <Silenced key={s.id} silence={s} />
         ))}
         {inhibitedBy.map((fingerprint) => (
-          <Inhibited key={fingerprint} by={firing.alerts.data?.find((a) => a.fingerprint === fingerprint)} />
+          <Inhibited key={fingerprint} by={firing.byFingerprint.get(fingerprint)} />
         ))}
         {mutedBy.length > 0 && (
           <>
@@ -95,7 +104,7 @@ function Details({ alert, firing }: { alert: Firing; firing: Known }) {
         <dd>
           <Chips labels={Object.entries(labels)} />
         </dd>
-        {Object.entries(alert.annotations).map(([name, text]) => (
+        {Object.entries(annotations).map(([name, text]) => (
           <Annotation key={name} name={name} text={text} />
         ))}
       </dl>
@@ -106,7 +115,7 @@ function Details({ alert, firing }: { alert: Firing; firing: Known }) {
 function Annotation({ name, text }: { name: string; text: string }) {
   return (
     <>
-      <dt>{name}</dt>
+      <dt>{isLink(text) ? linkName(name) : name}</dt>
       <dd>
         {isLink(text) ? (
           <a href={text} target="_blank" rel="noreferrer">
@@ -123,10 +132,13 @@ function Annotation({ name, text }: { name: string; text: string }) {
 function Silenced({ silence: s }: { silence: Silence }) {
   return (
     <>
-      <dt>{s.alert ? 'Acknowledged' : 'Silenced'}</dt>
+      <dt>Muted</dt>
       <dd>
-        {s.createdBy && `by ${s.createdBy} `}until {s.alert ? 'it ends' : showTime(Date.parse(s.endsAt))}
-        {!s.alert && s.comment && `: ${s.comment}`} <a href={hrefTo('silences', { search: s.id })}>Show the silence</a>
+        {s.alert ? 'Acknowledged' : 'Silenced'}
+        {s.createdBy && ` by ${s.createdBy}`}
+        {!s.alert && s.comment && `: ${s.comment}`}. Nobody is notified until{' '}
+        {s.alert ? 'the alert resolves' : showTime(Date.parse(s.endsAt))}.{' '}
+        <a href={hrefTo('silences', { search: s.id })}>Show the silence</a>
       </dd>
     </>
   )

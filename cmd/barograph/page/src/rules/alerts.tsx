@@ -10,6 +10,7 @@ import { user } from '../app/user'
 import type { Labels } from '../app/words'
 import { type Firing, type Muting, ruleKey } from '../notifications/api'
 import { mutingBadge, useFiring } from '../notifications/parts'
+import { plural } from '../status/plural'
 import { Card, EmptyState } from '../ui/card'
 import { Badge, Chips } from '../ui/marks'
 import { alertRows, queryParams, type AlertRow, type Group } from './groups'
@@ -53,7 +54,8 @@ export function Alerts() {
             {(found) => (
               <>
                 <ScopeNote />
-                {shared.length > 0 && (
+<PostedNote all={firing.alerts.data} />
+{shared.length > 0 && (
                   <p class="rules-common">
                     <span class="dim">Common labels:</span> <Chips labels={shared} />
                   </p>
@@ -65,7 +67,8 @@ export function Alerts() {
         ) : (
           <Card>
             <ScopeNote />
-            <EmptyState icon="bell" title="There are no alerting rules.">
+<PostedNote all={firing.alerts.data} />
+<EmptyState icon="bell" title="There are no alerting rules.">
               Load a rule file with <code>barograph rules load</code>, or list it under <code>rule_files</code>. You can <a href={hrefTo('backtest')}>backtest an alert</a> first.
             </EmptyState>
           </Card>
@@ -85,6 +88,17 @@ function withMuting(rows: AlertRow[], all: Firing[] | undefined, mutingOf: (a: F
     const found = r.state === 'firing' && r.alert && own.get(ruleKey(r.group.owner, r.alert.labels))
     return found ? { ...r, text: `${r.text}\n${mutingOf(found)}`, notified: { id: found.id, muting: mutingOf(found) } } : r
   })
+}
+
+/** PostedNote points to the alerts that this page lacks. */
+function PostedNote({ all = [] }: { all?: Firing[] }) {
+  const posted = all.filter((a) => !a.rule).length
+  if (!posted) return null
+  return (
+    <p class="notice">
+      <a href={hrefTo('notifications')}>Notifications</a> also lists {plural(posted, 'alert')} from other servers.
+    </p>
+  )
 }
 
 /** ScopeNote tells scoped users that a short list does not mean that all is well. */
@@ -136,7 +150,7 @@ function alertRow({ state, name, rule, group, severity, labels, alert, since, no
       link,
       <>
         {notes(alert.annotations)}
-        {notified && notified.muting !== 'active' && <>{mutingBadge(notified.muting)} </>}
+        {notified && notified.muting !== 'firing' && <div>{mutingBadge(notified.muting)} <span class="dim">{notified.muting === 'muted' ? 'Some routes are muted.' : 'Nobody is notified.'}</span></div>}
         <Chips labels={labels} />
       </>,
       <>
