@@ -103,7 +103,7 @@ page-tour: AXE         ?= true
 page-tour: SCREENSHOTS ?= screenshots
 page-tour: PICTURES    ?= docs/pictures
 page-tour: go page ## open every view with Flink and axe-core, and take screenshots and the manual's pictures
-	$(PURE) -C $(PAGE)/browser test -count=1 -v -timeout 60m -run '^TestTour$$/$(VIEWS)' . -args -tour.flink=$(FLINK) -tour.axe=$(AXE) \
+	$(PURE) -C $(PAGE)/browser test -count=1 -v -timeout 60m -run '^Test(Tour|Notifications)$$/$(VIEWS)' . -args -tour.flink=$(FLINK) -tour.axe=$(AXE) \
 		-screenshots='$(abspath $(SCREENSHOTS))' -tour.pictures='$(abspath $(PICTURES))'
 
 page: $(PAGE)/node_modules ## build the web UI from its sources; needs Node.js

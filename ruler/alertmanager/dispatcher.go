@@ -40,6 +40,7 @@ type dispatcher struct {
 	outlets map[address]*outlet
 	// orphans has the time since when an entry of the log has had no lane.
 	orphans map[state.Hash]time.Time
+	swept   time.Time
 
 	running  int
 	finished chan *attempt

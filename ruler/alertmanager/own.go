@@ -44,9 +44,9 @@ type ownAlert struct {
 
 type ruleName struct{ owner, name string }
 
-// read takes the alerts of the ledger. It converts only the groups that have changed.
-func (o *ownAlerts) read(v *ledger.View) {
-	groups, changed := make(map[*ledger.Group]*ownGroup, len(v.Groups)), false
+// read takes the alerts of the ledger. It converts only the groups that have changed, and reports whether any alerts may have.
+func (o *ownAlerts) read(v *ledger.View) (changed bool) {
+	groups := make(map[*ledger.Group]*ownGroup, len(v.Groups))
 	for _, g := range v.Groups {
 		if groups[g] = o.groups[g]; groups[g] == nil {
 			groups[g] = o.convert(g)
@@ -57,7 +57,7 @@ func (o *ownAlerts) read(v *ledger.View) {
 		changed = changed || groups[g] == nil && !converted.empty()
 	}
 	if o.groups = groups; !changed {
-		return
+		return false
 	}
 	o.alerts, o.undecided = make(map[state.Hash]ownAlert, len(o.alerts)), map[ruleName]bool{}
 	for _, g := range v.Groups {
@@ -70,6 +70,7 @@ func (o *ownAlerts) read(v *ledger.View) {
 			}
 		}
 	}
+	return true
 }
 
 func (g *ownGroup) empty() bool { return len(g.alerts)+len(g.undecided) == 0 }

@@ -15,6 +15,8 @@ import (
 )
 
 const (
+	// sweepInterval is how often all alerts are checked for what time alone changes.
+	sweepInterval = time.Second
 	// giveUpTimeout is how long the end of an alert is offered to a receiver that does not take it.
 	giveUpTimeout = 24 * time.Hour
 	// failingTimeout is how long a lane must have failed before its receiver is a problem.
@@ -52,6 +54,7 @@ type attempt struct {
 func (d *dispatcher) read(now time.Time) (stateChanged, ledgerChanged <-chan struct{}) {
 	if s := d.setup.Load(); d.board == nil || d.board.setup != s {
 		d.board, d.rules = newBoard(s), &ownAlerts{setup: s, alerting: d.cluster.Alerting}
+		d.swept = time.Time{}
 		for _, l := range d.lanes {
 			l.routes, l.to, l.members = nil, nil, map[state.Hash]*item{}
 		}
@@ -59,10 +62,13 @@ func (d *dispatcher) read(now time.Time) (stateChanged, ledgerChanged <-chan str
 	view, stateChanged := d.client.View()
 	groups, ledgerChanged := d.cluster.Ledger.View()
 	d.setView(view)
-	d.rules.read(groups)
 	route := func(it *item) { d.route(it, now) }
 	d.board.setAlerts(alertsOf(&d.view, d.own), route)
-	if changes := d.rules.changes(d.board.items, now); len(changes) > 0 {
+	var changes map[state.Hash]*state.Alert
+	if d.rules.read(groups) || now.Sub(d.swept) >= sweepInterval {
+		changes = d.rules.changes(d.board.items, now)
+	}
+	if len(changes) > 0 {
 		for id, a := range changes {
 			d.setOwn(id, a)
 		}
@@ -153,7 +159,9 @@ func (d *dispatcher) plan(now time.Time) (attempts []*attempt, wake time.Time) {
 			wakeAt(l.next)
 		}
 	}
-	d.sweep(now)
+	if now.Sub(d.swept) >= sweepInterval {
+		d.sweep(now)
+	}
 	return attempts, wake
 }
 
@@ -249,7 +257,7 @@ func (d *dispatcher) finish(at *attempt) {
 
 // sweep expires and forgets alerts, removes orphaned entries of the log, and publishes the receivers that keep failing.
 func (d *dispatcher) sweep(now time.Time) {
-	d.expire, d.forget = nil, nil
+	d.swept, d.expire, d.forget = now, nil, nil
 	inGrace, firing := now.Sub(d.inTouch) < d.opts.Grace, 0
 	for id, it := range d.board.items {
 		if it.Resolved {

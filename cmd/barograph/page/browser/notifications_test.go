@@ -85,6 +85,9 @@ func TestNotifications(t *testing.T) {
 		w.shows("error 310000: keywords not in content")
 		w.shows("dingtalk[0] failed")
 		w.shows("nobody: inhibited by SiteDown")
+		if *tourPictures != "" {
+			w.illustrate("notifications")
+		}
 		w.inspect("notifications")
 		w.choose("QueueBacklog")
 		w.until("/Inhibited by\\s+SiteDown/.test(document.querySelector('main').innerText)")
