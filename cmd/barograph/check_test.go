@@ -114,3 +114,12 @@ func TestCheckConfigLooksAtNamedFiles(t *testing.T) {
 		require.Equal(t, want == "", content, "%s: %s", text, said)
 	}
 }
+
+func TestCheckAlertmanager(t *testing.T) {
+	const valid = "route: {receiver: a}\ntemplates: [none.tmpl]\nreceivers:\n- name: a\n  feishu_configs: [{url: 'http://localhost/hook'}]\n"
+	folder(t, map[string]string{"valid.yml": valid, "typo.yml": strings.Replace(valid, "feishu", "feishoo", 1)})
+	code, out, errOut := do("check", "alertmanager", "typo.yml", "valid.yml")
+	require.Equal(t, 1, code)
+	require.Contains(t, errOut, `typo.yml:5: unknown key "feishoo_configs"`)
+	require.Contains(t, out, "valid.yml: the configuration is valid, with 1 route, 1 receiver and 0 inhibition rules\nvalid.yml: warning: templates: no file matches")
+}

@@ -249,3 +249,30 @@ func TestGlobalGroups(t *testing.T) {
 		require.ErrorIs(t, err, errInvalid)
 	}
 }
+
+func TestAlerting(t *testing.T) {
+	primary, standby := &Catalog{Alerting: map[string][]byte{}}, &Catalog{Alerting: map[string][]byte{"gone": {1}, "7": {1}}}
+	for i := range 300 {
+		primary.Alerting[fmt.Sprint(i)] = make([]byte, 10_000)
+	}
+	decoded, err := Decode(primary.Encode())
+	require.NoError(t, err)
+	require.Equal(t, primary, decoded)
+	differing := primary.Digests().Differing(standby.Digests())
+	require.Equal(t, primary, standby.Replace(differing, primary.Select(differing)))
+
+	requests := 0
+	earlier := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { // It skips records of unknown kinds.
+		requests++
+		_, _ = io.Copy(io.Discard, r.Body)
+		_, _ = io.WriteString(w, "{}")
+	}))
+	defer earlier.Close()
+	base, err := url.Parse(earlier.URL)
+	require.NoError(t, err)
+	added, err := Send(t.Context(), earlier.Client(), base, primary)
+	require.NoError(t, err)
+	require.Equal(t, 3, requests)
+	require.Equal(t, 300, added.Rejected())
+	require.Contains(t, added.Rejections[0].String(), "upgrade")
+}

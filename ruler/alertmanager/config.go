@@ -170,7 +170,7 @@ func decode(text []byte, robots []robotList) (*config.Config, error) {
 			return strings.HasPrefix(p, fmt.Sprintf("line %d: field %s not found", l.key.Line, l.key.Value))
 		}
 		if !slices.ContainsFunc(robots, isRobot) {
-			problems = append(problems, errors.New(unknownKey.ReplaceAllString(p, `unknown key "$1"`)))
+			problems = append(problems, errors.New(yamlfile.Plain(unknownKey.ReplaceAllString(p, `unknown key "$1"`))))
 		}
 	}
 	if len(problems) > 0 {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,13 +22,13 @@ const quietAlertmanager = "{route: {receiver: none, group_by: ['...']}, receiver
 
 func TestErrorInAlertmanagerFile(t *testing.T) {
 	addr, received := fakeAlertmanager(t)
-	cfg := withAlertmanager(t, testConfig(t, fmt.Sprintf("{rule_files: [r.yml], alerting: {alertmanagers: [{static_configs: [{targets: ['%s']}]}]}}", addr)), "route: {reciever: a}")
+	cfg := withAlertmanager(t, testConfig(t, fmt.Sprintf("{rule_files: [r.yml], alerting: {alertmanagers: [{static_configs: [{targets: ['%s']}]}]}}", addr)), "route: {receivr: a}")
 	put(t, cfg, "r.yml", "groups: [{name: g, interval: 1s, query_offset: 8s, rules: [{alert: A, expr: vector(1)}]}]")
 	r := start(t, cfg)
 	require.Contains(t, <-received, `"alertname":"A"`, "rules and outside Alertmanagers work")
 	p := r.problem("alertmanager-config")
 	require.Contains(t, p.Text, `cannot send notifications`)
-	require.Contains(t, p.Text, `alertmanager.yml:1: unknown key "reciever"`)
+	require.Contains(t, p.Text, `alertmanager.yml:1: unknown key "receivr"`)
 
 	put(t, cfg, "alertmanager.yml", quietAlertmanager)
 	put(t, cfg, filepath.Base(cfg.ConfigFile), "broken")
@@ -58,4 +59,21 @@ func TestKeyStopsOutsideAlertmanagers(t *testing.T) {
 	put(t, cfg, filepath.Base(cfg.ConfigFile), fmt.Sprintf("{rule_files: [r.yml], alerting: {alertmanagers: [{static_configs: [{targets: ['%s']}]}]}}", addr))
 	require.NoError(t, r.node.Reload())
 	require.Contains(t, <-received, `"alertname":"Real"`)
+}
+
+func TestRolesAndAuditOfAlertmanager(t *testing.T) {
+	cfg, logFile := auditedNode(t, strings.Replace(auditUsers(t), "rules]", "alerts]", 1))
+	r := start(t, withAlertmanager(t, cfg, quietAlertmanager))
+	r.doWithTokenOf("shop", "POST", "/api/v2/alerts", `[{"labels":{"alertname":"A"}}]`)
+	r.doWithTokenOf("shop", "POST", "/api/v2/silences", silenceOf("A"))
+	r.doWithTokenOf("ops", "POST", "/api/v2/silences", silenceOf("A"))
+	r.doWithTokenOf("ops", "DELETE", "/api/v2/silence/none", "")
+	r.doWithTokenOf("ops", "POST", "/api/v2/receivers/test", `{"receiver":"none"}`)
+	requireAudited(t, r, logFile,
+		`post_alerts user=shop address=\S+ outcome=started`,
+		`set_silence user=shop ADDRESS outcome=denied status=403 err=".*silences.*"`,
+		`set_silence user=ops ADDRESS matchers=".*alertname.*" ends_at=\S+ silence=\S+ outcome=success status=200`,
+		`end_silence user=ops ADDRESS id=none outcome=rejected status=404 err="silence not found"`,
+		`test_receiver user=ops ADDRESS receiver=none outcome=success status=200`,
+		`post_alerts user=shop address=\S+ outcome=ended requests=1 .*`)
 }

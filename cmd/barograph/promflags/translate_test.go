@@ -19,6 +19,9 @@ func TestTranslate(t *testing.T) {
 			serve:   "--config.file p.yml --storage.retention-size=5GB --log.level debug --storage.retention=100y" + defaults,
 			ignored: "--web.page-title --storage.tsdb.no-lockfile",
 		},
+		"our flag with a prefix of theirs": {
+			args: "--alertmanager.config.file=a.yml --alertmanager.timeout=1s", serve: "--alertmanager.config.file=a.yml" + defaults, ignored: "--alertmanager.timeout",
+		},
 		"negated": {
 			args:    "--no-storage.tsdb.wal-compression --web.enable-otlp-receiver --no-web.enable-remote-write-receiver",
 			serve:   defaults,
