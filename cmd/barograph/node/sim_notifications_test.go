@@ -180,7 +180,6 @@ func (p *simPoster) verifyNotifications(w *simWebhook, outside *simAlertmanager)
 
 // notifying runs a scenario with two clusters, of which no node has started.
 func notifying(t *testing.T, scenario func(t *testing.T, first, second *simulation, w *simWebhook)) {
-	testenv.NoRace(t)
 	simulateCatalog(t, func(t *testing.T) {
 		c := newCopied(t, 1)
 		defer c.end()
@@ -224,6 +223,7 @@ func (m *simulation) restartAll(change func(*simNode)) {
 }
 
 func TestNotificationsNodeByNode(t *testing.T) {
+	testenv.NoRace(t)
 	notifying(t, func(t *testing.T, m, _ *simulation, w *simWebhook) {
 		last := m.nodes[len(m.nodes)-1]
 		m.nodes[0].cfg.protocol = release030Protocol
@@ -244,6 +244,7 @@ func TestNotificationsNodeByNode(t *testing.T) {
 }
 
 func TestNotificationsWithoutTheLeader(t *testing.T) {
+	testenv.NoRace(t)
 	notifying(t, func(t *testing.T, m, _ *simulation, w *simWebhook) {
 		w.configure(m.nodes...)
 		m.startAll(m.nodes)
@@ -279,6 +280,7 @@ func TestNotificationsWithoutTheLeader(t *testing.T) {
 }
 
 func TestPromotionRepeatsNoNotification(t *testing.T) {
+	testenv.NoRace(t)
 	notifying(t, func(t *testing.T, first, second *simulation, w *simWebhook) {
 		second.follow(first)
 		w.configure(slices.Concat(first.nodes, second.nodes)...)
@@ -301,6 +303,7 @@ func TestPromotionRepeatsNoNotification(t *testing.T) {
 }
 
 func TestRestoreRepeatsNoNotification(t *testing.T) {
+	testenv.NoRace(t)
 	notifying(t, func(t *testing.T, first, second *simulation, w *simWebhook) {
 		first.configureAll(simBackupKey)
 		second.configureAll("notifications: {enabled: false}")
@@ -333,6 +336,7 @@ func TestRestoreRepeatsNoNotification(t *testing.T) {
 }
 
 func TestStandaloneNodeBringsItsSilences(t *testing.T) {
+	testenv.NoRace(t)
 	notifying(t, func(t *testing.T, m, _ *simulation, w *simWebhook) {
 		w.configure(m.nodes...)
 		all, first := m.nodes, m.nodes[0]
