@@ -393,27 +393,44 @@ func (w *Writer) fillFloats(b *Batch, s *scratch) {
 			if len(b.Starts) > 0 {
 				st = b.Starts[j]
 			}
-			if w.opts.StartTimestampZero && st < t && w.zeroAt(s, i, st) {
+			zero, keep := false, keepStarts
+			if w.opts.StartTimestampZero && st < t {
+				zero, keep = w.zeroAt(b, s, i, st)
+			}
+			if zero {
 				refs, o.times, o.values = append(refs, ref), append(o.times, st), append(o.values, 0)
 				o.floats = append(o.floats, ^origin(i))
 			}
 			refs, o.times, o.values = append(refs, ref), append(o.times, t), append(o.values, b.Values[j])
 			o.floats = append(o.floats, origin(i))
-			if keepStarts {
-				o.starts = append(o.starts, st)
+			if keep {
+				o.starts = append(padded(o.starts, len(o.times)-1), st)
 			}
 		}
+	}
+	if len(o.starts) > 0 {
+		o.starts = padded(o.starts, len(o.times))
 	}
 	s.frame.Refs, s.frame.Times, s.frame.Values, s.frame.Starts = refs, o.times, o.values, o.starts
 }
 
-// zeroAt reports whether to add a zero at the start timestamp st of run i.
-func (w *Writer) zeroAt(s *scratch, i int, st int64) bool {
+// padded appends unknown start timestamps until there are n.
+func padded(starts []int64, n int) []int64 { return append(starts, make([]int64, n-len(starts))...) }
+
+// zeroAt reports whether to add a zero at the start timestamp st of run i, or else to keep that timestamp. A delta keeps it,
+// since the zero would collide with the previous delta.
+func (w *Writer) zeroAt(b *Batch, s *scratch, i int, st int64) (zero, keep bool) {
 	if st == 0 || s.bounds.reason(st) != 0 || !w.starts.advance(s.refs[i], st) {
-		return false
+		return false, false
+	}
+	pairs, _ := b.Source.AppendPairs(nil, i) // The series exists, so its labels are valid.
+	if slices.ContainsFunc(pairs, func(p series.Pair) bool {
+		return string(p.Name) == series.TemporalityLabel && string(p.Value) == series.Delta
+	}) {
+		return false, true
 	}
 	s.own.inOrder = append(s.own.inOrder, uint32(i))
-	return true
+	return true, false
 }
 
 // fillHistograms adds the accepted histograms to the frame.
@@ -440,11 +457,17 @@ func (w *Writer) fillHistograms(b *Batch, s *scratch) {
 			}
 			h.Ref = s.refs[i]
 			if w.opts.StartTimestampZero {
-				if h.ST < h.T && w.zeroAt(s, i, h.ST) {
+				var zero, keep bool
+				if h.ST < h.T {
+					zero, keep = w.zeroAt(b, s, i, h.ST)
+				}
+				if zero {
 					hs = append(hs, zeroHistogram(h))
 					s.own.histograms = append(s.own.histograms, ^origin(i))
 				}
-				h.ST = 0
+				if !keep {
+					h.ST = 0
+				}
 			}
 			hs = append(hs, h)
 			s.own.histograms = append(s.own.histograms, origin(i))

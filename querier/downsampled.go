@@ -10,8 +10,10 @@ import (
 	promstorage "github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/util/annotations"
 
+	"github.com/barograph-db/barograph/querier/deltas"
 	"github.com/barograph-db/barograph/querier/estimate"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Prometheus' engine knows nothing of windows. Where it reads downsampled series, it gets the kept samples and estimates
@@ -20,7 +22,8 @@ import (
 // reading is how Prometheus' engine reads the series of a selector.
 type reading struct {
 	estimate.Use
-	function string // of a range selector; empty if the query returns the range itself
+	ranges   estimate.Use // without what an extended selector reads beyond them
+	function string       // of a range selector; empty if the query returns the range itself
 	ranged   bool
 	extended bool // It is anchored or smoothed.
 }
@@ -76,7 +79,7 @@ func noteReadings(s *parser.EvalStmt, subqueryStep time.Duration, to selectors) 
 			}
 		}
 		shift(n.Timestamp, n.OriginalOffset)
-		if n.Anchored || n.Smoothed { // They also read the samples next to their range.
+		if r.ranges = r.Use; n.Anchored || n.Smoothed { // They also read the samples next to their range.
 			lookback := s.LookbackDelta.Milliseconds()
 			r.Start, r.End, r.Range = r.Start+lookback, r.End+lookback, r.Range+2*lookback
 			r.extended, r.Need = true, estimate.Counter
@@ -92,6 +95,9 @@ func (q *labelQuerier) estimated(
 	ctx context.Context, set chunk.SeriesSet, hints *promstorage.SelectHints, ms []*labels.Matcher, notes *annotations.Annotations,
 ) chunk.SeriesSet {
 	s := &estimatedSet{SeriesSet: set, reading: q.selectors.get(ms).reading, notes: notes}
+	if q.selectors != nil {
+		s.hide = func(ls series.Labels) series.Labels { return q.selectors.hide(ms, ls) }
+	}
 	if lookback := q.lookback.Milliseconds(); s.reading == nil && lookback > 0 && hints != nil { // The function info selects series by itself.
 		s.reading = &reading{Use: estimate.Use{Start: hints.Start + lookback - 1, End: hints.End, Step: max(hints.Step, 1), Range: lookback}}
 	}
@@ -104,10 +110,11 @@ func (q *labelQuerier) estimated(
 	return s
 }
 
-// estimatedSet prepares downsampled series for code that only knows samples.
+// estimatedSet prepares downsampled series and deltas for code that only knows samples.
 type estimatedSet struct {
 	chunk.SeriesSet
-	reading *reading // nil outside of queries
+	reading *reading                          // nil outside of queries
+	hide    func(series.Labels) series.Labels // nil outside of queries
 	filler  estimate.Filler
 	notes   *annotations.Annotations
 	noted   int64 // the width of the last info
@@ -120,10 +127,32 @@ func (s *estimatedSet) Next() bool {
 	if s.err != nil || !s.SeriesSet.Next() {
 		return false
 	}
-	if s.at = s.SeriesSet.At(); slices.ContainsFunc(s.at.Chunks, chunk.Chunk.Downsampled) {
+	if s.at = s.SeriesSet.At(); s.hide != nil && s.at.Labels.IsDelta() {
+		s.at.Labels = s.hide(s.at.Labels)
+		if r := s.reading; r != nil && r.ranged && deltas.Knows(r.function) {
+			s.at.Chunks, s.err = s.prepareDeltas(s.at.Chunks)
+			return s.err == nil
+		}
+		s.notes.Add(deltas.Info())
+	}
+	if slices.ContainsFunc(s.at.Chunks, chunk.Chunk.Downsampled) {
 		s.at.Chunks, s.err = s.prepare(s.at.Chunks)
 	}
 	return s.err == nil
+}
+
+func (s *estimatedSet) prepareDeltas(chunks []chunk.Chunk) ([]chunk.Chunk, error) {
+	perSecond := deltas.PerSecond(s.reading.function)
+	s.filler.Use = s.reading.ranges
+	chunks, width, err := s.filler.Deltas(chunks, perSecond)
+	switch {
+	case width == 0:
+	case perSecond:
+		s.notes.Add(estimate.FunctionInfo(width, s.reading.function))
+	default:
+		s.notes.Add(estimate.RangeInfo(width))
+	}
+	return chunks, err
 }
 
 // At returns the series.

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/util/stats"
 
+	"github.com/barograph-db/barograph/querier/deltas"
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/storage/scope"
@@ -110,8 +111,13 @@ func (q *query) evaluate(ctx context.Context) *promql.Result {
 			return &promql.Result{Err: err}
 		}
 		noteReadings(s, q.engine.subqueryStep(), q.source.selectors)
+		deltas.Follow(s.Expr)
 	}
-	return q.Query.Exec(ctx)
+	res := q.Query.Exec(ctx)
+	if q.source != nil {
+		q.source.selectors.reveal(res.Value)
+	}
+	return res
 }
 
 // compute evaluates parts over columns. Its time counts like promql's own.

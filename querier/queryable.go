@@ -81,6 +81,9 @@ func (q *querier) Select(ctx context.Context, sorted bool, hints *promstorage.Se
 	if r := q.selectors.get(ms).computed; r != nil && len(ms) == 1 {
 		w := q.weight(ms)
 		return newComputedSet(r, func(s *eval.Series) error {
+			if s.Labels.IsDelta() {
+				s.Labels = q.selectors.hide(ms, s.Labels)
+			}
 			steps := int64(r.Grid.Steps)
 			return q.account.Take(w.of(len(s.Labels), steps, steps, pointBytes), "an intermediate result")
 		})

@@ -2,8 +2,11 @@ package querier
 
 import (
 	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/promql/parser"
 
+	"github.com/barograph-db/barograph/querier/deltas"
 	"github.com/barograph-db/barograph/querier/eval"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // selectors has what is known about the selectors of a query, by the pointer to their first matcher. promql only passes
@@ -20,6 +23,27 @@ type known struct {
 	weight *weight
 	// reading is at which times promql evaluates the selector.
 	reading *reading
+	// deltas says that promql has read a series of deltas, whose mark is hidden.
+	deltas bool
+}
+
+// reveal restores the marks of deltas in a result of promql.
+func (s selectors) reveal(result parser.Value) {
+	for _, k := range s {
+		if k.deltas {
+			deltas.Reveal(result)
+			return
+		}
+	}
+}
+
+// hide returns the labels of a series of deltas that promql reads for the selector with these matchers.
+func (s selectors) hide(ms []*labels.Matcher, ls series.Labels) series.Labels {
+	if s == nil || len(ms) == 0 {
+		return ls
+	}
+	s.of(ms[0]).deltas = true
+	return deltas.Hide(ls)
 }
 
 // of returns what is known about a selector, and allows changes.

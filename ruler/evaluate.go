@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/scope"
+	storedseries "github.com/barograph-db/barograph/storage/series"
 )
 
 var (
@@ -167,6 +168,7 @@ func (e *evaluation) rule(ctx context.Context, r *rules.Rule) {
 		return
 	}
 	res, held := result{rule: r, place: len(e.out.Rules)}, e.held.Held()
+	ctx, misreads := watchDeltas(ctx)
 	missing, err := e.blocked(ctx, res.place)
 	if err == nil {
 		err = e.patiently(ctx, e.until, func(ctx context.Context) error {
@@ -178,7 +180,7 @@ func (e *evaluation) rule(ctx context.Context, r *rules.Rule) {
 	if missesRegion(err) && !res.whole {
 		missing, e.missingRegion = ledger.MissingRegion, err
 	}
-	report := ledger.Report{ID: r.ID, Seconds: time.Since(began).Seconds()}
+	report := ledger.Report{ID: r.ID, Seconds: time.Since(began).Seconds(), ReadsDeltas: misreads.Load()}
 	if missing != "" {
 		e.noteMissing(&report, missing)
 	}
@@ -375,7 +377,7 @@ func (e *evaluation) recorded(r *rules.Rule, vector promql.Vector) ([]Sample, ma
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for i, s := range vector {
 		b.Reset(s.Metric)
-		b.Set(model.MetricNameLabel, r.Name)
+		b.Set(model.MetricNameLabel, r.Name).Del(storedseries.TemporalityLabel) // What a rule samples of deltas does not add up.
 		r.Labels.Range(func(l labels.Label) { b.Set(l.Name, l.Value) })
 		ls, err := e.scope().ForceLabels(b.Labels())
 		if err != nil {

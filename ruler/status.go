@@ -176,6 +176,8 @@ func (r *Ruler) groupStatus(g *ledger.Group, read *rules.Group, unread string, w
 			out.MissingRegion = report.Missing != ""
 			if report.NoRegionLabel {
 				out.Warning = regionLabelWarning(r.settings.Load().RegionLabel)
+			} else if report.ReadsDeltas {
+				out.Warning = deltasWarning
 			}
 		}
 		for _, a := range g.Alerts[rule.ID] {

@@ -305,6 +305,11 @@ func (b *backfill) collect(ctx context.Context, p period, s chunk.Series, own []
 			return fmt.Errorf("compare samples of %s: %w", s.Labels, err)
 		}
 	}
+	if b.db.MayPackStarts() {
+		if s.Chunks, err = chunk.PackStarts(s.Chunks); err != nil {
+			return fmt.Errorf("encode chunks of %s: %w", s.Labels, err)
+		}
+	}
 	switch {
 	case len(s.Chunks) == 0:
 	case p.width == 0:

@@ -33,11 +33,14 @@ type building struct {
 
 	compacted, recoded []chunk.Chunk
 	data               []byte // of recoded
+
+	packStarts bool
+	format     byte // what the data directory must be marked with
 }
 
 // build adds the flushed series to a builder for each slot.
 func (db *DB) build(f *head.Flush, m flushCursor) (_ []*block.Builder, err error) {
-	b := building{db: db, builders: map[int64]*block.Builder{}, meta: block.Meta{
+	b := building{db: db, packStarts: db.MayPackStarts(), builders: map[int64]*block.Builder{}, meta: block.Meta{
 		Part:           keys.Part{Tier: keys.Raw, Seq: db.maintenance.nextSeq},
 		ShardBits:      db.opts.ShardBits,
 		FlushedBefore:  m.before,
@@ -49,6 +52,11 @@ func (db *DB) build(f *head.Flush, m flushCursor) (_ []*block.Builder, err error
 		shards := &series.ShardSet{Bits: width}
 		shards.Add(series.Shard(shard))
 		err = b.addShards(f, shards)
+	}
+	if err == nil && b.format != 0 {
+		if err = db.storeRoom(); err == nil { // On a full disk the mark would wait.
+			err = db.mark(b.format)
+		}
 	}
 	builders := slices.Collect(maps.Values(b.builders))
 	if err != nil {
@@ -81,7 +89,10 @@ func (b *building) addSeries(s chunk.Series) (err error) {
 		for n < len(chunks) && chunks[n].MinT < start+slot {
 			n++
 		}
-		if b.compacted, err = chunk.Compact(b.compacted[:0], chunks[:n]); err != nil {
+		if b.compacted, err = chunk.Compact(b.compacted[:0], chunks[:n]); err == nil && b.packStarts {
+			b.compacted, err = chunk.PackStarts(b.compacted)
+		}
+		if err != nil {
 			return fmt.Errorf("merge chunks of %s: %w", s.Labels, err)
 		}
 		if b.recoded, b.data, err = chunk.RecodeInto(b.recoded[:0], b.data[:0], b.compacted); err != nil {
@@ -91,7 +102,11 @@ func (b *building) addSeries(s chunk.Series) (err error) {
 		for i := range kept {
 			kept[i].Data = b.bytes.clone(kept[i].Data)
 		}
-		if err := b.builder(start).Add(chunk.Series{Fingerprint: s.Fingerprint, Labels: labels, Chunks: kept}); err != nil {
+		flushed := chunk.Series{Fingerprint: s.Fingerprint, Labels: labels, Chunks: kept}
+		if b.format == 0 && flushed.NewSince03() {
+			b.format = withStarts
+		}
+		if err := b.builder(start).Add(flushed); err != nil {
 			return err
 		}
 		chunks = chunks[n:]

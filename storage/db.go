@@ -73,7 +73,9 @@ type DB struct {
 	keptFrom atomic.Int64
 	// mixedWidths says that any part may have downsampled histograms of any width: the format has withWidths.
 	mixedWidths atomic.Bool
-	closed      atomic.Bool
+	// markedStarts says that the format has withStarts.
+	markedStarts atomic.Bool
+	closed       atomic.Bool
 	// reading is read-locked while parts are read, and locked by Close.
 	reading sync.RWMutex
 

@@ -180,8 +180,8 @@ func (d *digesting) folded(slots []series.Digest, s chunk.Series) error {
 		}
 	}
 	for _, c := range chunks {
-		switch c.Enc {
-		case chunk.Windows:
+		switch {
+		case c.Enc == chunk.Windows:
 			ws, err := chunk.AppendWindows(nil, c)
 			if err != nil {
 				return err
@@ -190,7 +190,7 @@ func (d *digesting) folded(slots []series.Digest, s chunk.Series) error {
 				add(w.FirstT, w.First)
 				add(w.LastT, w.Last, w.Least, w.Most, float64(w.Count), float64(w.Changes), float64(w.Resets))
 			}
-		case chunk.XOR, chunk.Decimal:
+		case chunk.Columnar([]chunk.Chunk{c}):
 			if d.times, d.values, err = chunk.Decode(d.times, d.values, c); err != nil {
 				return err
 			}

@@ -350,8 +350,12 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 
 // downsampleTo is condense for windows of a width. It adds the number of samples that it leaves out to ignored.
 func downsampleTo(width int64, ignored *int64) finisher {
-	return func(chunks []chunk.Chunk) (out, days []chunk.Chunk, err error) {
-		if chunks, err = chunk.Compact(make([]chunk.Chunk, 0, len(chunks)), chunks); err != nil {
+	return func(s chunk.Series) (out, days []chunk.Chunk, err error) {
+		chunks, err := chunk.Compact(make([]chunk.Chunk, 0, len(s.Chunks)), s.Chunks)
+		if err == nil && s.Labels.IsDelta() {
+			chunks, err = chunk.SumHistograms(chunks, width)
+		}
+		if err != nil {
 			return nil, nil, err
 		}
 		if out, days, err = chunk.DownsampleTwice(chunks, width, dayMillis); err != nil {
@@ -362,6 +366,10 @@ func downsampleTo(width int64, ignored *int64) finisher {
 			return nil, nil, err
 		}
 		*ignored += n
+		if s.Labels.IsDelta() {
+			chunk.DropWindowStarts(out)
+			chunk.DropWindowStarts(days)
+		}
 		omitWidths(out, width)
 		omitWidths(days, width)
 		out, err = chunk.Recode(make([]chunk.Chunk, 0, len(out)), out) // Few samples that were kept, from many days.

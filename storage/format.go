@@ -18,7 +18,8 @@ const (
 	withWindows  = 1 // folded days
 	withDeltas   = 2 // frames of version 3 in the log
 	withWidths   = 4 // downsampled histograms whose width is not that of their part's tier
-	newestFormat = formatVersion + withWindows + withDeltas + withWidths
+	withStarts   = 8 // packed start timestamps, or series of deltas
+	newestFormat = formatVersion + withWindows + withDeltas + withWidths + withStarts
 )
 
 // checkFormat rejects a directory with a newer format or another number of shards, and marks a new one. It sets the
@@ -49,6 +50,7 @@ func (db *DB) checkFormat() error {
 	}
 	db.maintenance.format, db.opts.ShardBits = got[0]-formatVersion, got[1]
 	db.mixedWidths.Store(db.maintenance.format&withWidths != 0)
+	db.markedStarts.Store(db.maintenance.format&withStarts != 0)
 	return nil
 }
 
@@ -63,6 +65,7 @@ func (db *DB) mark(with byte) error {
 	}
 	db.maintenance.format = format
 	db.mixedWidths.Store(format&withWidths != 0)
+	db.markedStarts.Store(format&withStarts != 0)
 	return nil
 }
 

@@ -86,7 +86,7 @@ func (in *importing) add(s chunk.Series) error {
 // addTo adds a series to a part, with a finisher that suits its tier.
 func (in *importing) addTo(name keys.Part, s chunk.Series, finish finisher) (err error) {
 	days := s
-	if s.Chunks, days.Chunks, err = finish(s.Chunks); err != nil {
+	if s.Chunks, days.Chunks, err = finish(s); err != nil {
 		return fmt.Errorf("import chunks of %s: %w", s.Labels, err)
 	}
 	if len(s.Chunks) == 0 {
@@ -101,6 +101,9 @@ func (in *importing) addTo(name keys.Part, s chunk.Series, finish finisher) (err
 	if name.Tier != keys.Raw {
 		p.days, in.bytes = append(p.days, days), in.bytes+memoryOf(days)
 		in.format |= withWindows
+	}
+	if s.NewSince03() {
+		in.format |= withStarts
 	}
 	for _, c := range s.Chunks {
 		if c.Downsampled() {

@@ -13,7 +13,7 @@ import (
 
 // finisher turns the chunks of a series from several parts into those of one, and returns the windows of a day that belong to
 // them, if any.
-type finisher func([]chunk.Chunk) (chunks, days []chunk.Chunk, err error)
+type finisher func(chunk.Series) (chunks, days []chunk.Chunk, err error)
 
 // merge appends the series of all parts to the first builder, without deleted samples, and reports whether there are any. A second
 // builder gets the same as windows of a day. It works on one series at a time, so its memory is that of the scan and the builders.
@@ -57,7 +57,7 @@ func (db *DB) merge(ctx context.Context, builders []*block.Builder, parts []*par
 // mergeSeries finishes a series and appends it to the builders. It reports whether any samples were left.
 func (db *DB) mergeSeries(builders []*block.Builder, s chunk.Series, finish finisher) (added bool, err error) {
 	days := s
-	if s.Chunks, days.Chunks, err = finish(s.Chunks); err != nil {
+	if s.Chunks, days.Chunks, err = finish(s); err != nil {
 		if errors.Is(err, chunk.ErrCorrupt) {
 			db.metrics.corruptions.Inc()
 		}
@@ -77,8 +77,8 @@ func (db *DB) mergeSeries(builders []*block.Builder, s chunk.Series, finish fini
 const sealedSamples = 512
 
 // condense merges the chunks of a series to a few that have each sample once.
-func condense(chunks []chunk.Chunk) (out, days []chunk.Chunk, err error) {
-	compacted, err := chunk.Compact(make([]chunk.Chunk, 0, len(chunks)), chunks)
+func condense(s chunk.Series) (out, days []chunk.Chunk, err error) {
+	compacted, err := chunk.Compact(make([]chunk.Chunk, 0, len(s.Chunks)), s.Chunks)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -35,6 +35,9 @@ type Options struct {
 	// MayFold reports whether days may be folded and the log be written in less space, which releases up to 0.1 can't read; nil
 	// always allows it.
 	MayFold func() bool
+	// MayPackStarts reports whether floats with start timestamps may be written in the encoding of other floats, which releases
+	// up to 0.3 can't read; nil always allows it. Only those are downsampled.
+	MayPackStarts func() bool
 	// OutOfOrderWindow is how much older than the newest sample of its series a sample may be. Default, and negative: no
 	// limit.
 	OutOfOrderWindow time.Duration

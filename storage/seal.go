@@ -202,10 +202,14 @@ func (db *DB) partsFrom(start, end int64) (parts []*part) {
 // left. The new part names the old ones, so that after a crash either they or it count: see dropReplaced. The old parts are
 // still on disk when rewrite returns; dropGone deletes them.
 func (db *DB) rewrite(ctx context.Context, old []*part, as keys.Part) (*part, error) {
-	if as.Tier == keys.Raw {
-		return db.rewriteWith(ctx, old, as, condense)
+	return db.rewriteWith(ctx, old, as, finisherOf(as.Tier))
+}
+
+func finisherOf(tier keys.Tier) finisher {
+	if tier == keys.Raw {
+		return condense
 	}
-	return db.rewriteWith(ctx, old, as, downsampleTo(widths[as.Tier], new(int64)))
+	return downsampleTo(widths[tier], new(int64))
 }
 
 // rewriteWith is rewrite with a finisher, which must suit the tier of the new part.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -147,6 +148,9 @@ func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {
 	all, err := decode(body, take)
 	if err != nil {
 		return Result{}, err
+	}
+	if h.opts.TakesDeltas != nil && !h.opts.TakesDeltas() && slices.ContainsFunc(all, func(s chunk.Series) bool { return s.NewSince03() }) {
+		return Result{}, ingest.Errorf(ingest.DeltaTemporality, "the same holds for start timestamps as releases from 0.4 on encode them")
 	}
 	v := validator{labels: limits.LabelLimits(), retention: h.opts.RetentionText, maxSeriesBytes: min(limits.Options().DecodedBytes, maxSeriesBytes)}
 	v.verifier.MaxBuckets = limits.Options().HistogramBuckets

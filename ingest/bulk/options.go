@@ -55,6 +55,8 @@ func (standalone) AfterDeletion(_ context.Context, _ uint64, f func(uint64) erro
 
 // HandlerOptions are the options of a Handler. All but Standby and Registerer are required.
 type HandlerOptions struct {
+	// TakesDeltas reports whether all nodes know deltas and packed start timestamps; nil says that they do.
+	TakesDeltas func() bool
 	// ClusterID returns the ID of the cluster.
 	ClusterID func() string
 	// Standby says that the node belongs to a standby, which accepts no imports.

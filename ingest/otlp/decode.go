@@ -22,8 +22,9 @@ type decoder struct {
 	period uint64 // period of the request, for seen
 	marks  []uint32
 	// writer is a hash of the writer's scope, and zero without one. It keeps the warnings and start times of scopes apart.
-	writer uint64
-	body   []byte
+	writer      uint64
+	takesDeltas bool
+	body        []byte
 	// side has copies of attributes that were not adjacent in the body.
 	side []byte
 
@@ -35,8 +36,10 @@ type decoder struct {
 	points   int // number of data points so far
 	refused  int // how many of them the decoder rejected
 	warnings warnings
+	current  place // the data point that is being read
 
-	// The number of data points whose start time alternates, and the first of them with its first run.
+	// The number of data points whose start time alternates or that overwrite a delta, and the first of them with its first run.
+	overwriting      int
 	overlapping      int
 	overlappingPoint int32
 	overlappingRun   int
@@ -74,6 +77,7 @@ type scope struct {
 type metric struct {
 	scope            int32
 	kind             kind
+	delta            bool
 	name, help, unit []byte
 	key              ingest.Key
 	family           string // set when first needed
@@ -169,7 +173,7 @@ func (d *decoder) reset() {
 	d.scratch.reset()
 	d.translation, d.body, d.side, d.marks = nil, nil, d.side[:0], d.marks[:0]
 	d.resources, d.scopes, d.metrics, d.sources = d.resources[:0], d.scopes[:0], d.metrics[:0], d.sources[:0]
-	d.points, d.refused, d.warnings, d.overlapping = 0, 0, nil, 0
+	d.points, d.refused, d.warnings, d.overlapping, d.overwriting = 0, 0, nil, 0, 0
 	d.paid, d.spare = 0, 0
 }
 

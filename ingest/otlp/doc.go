@@ -1,4 +1,4 @@
-// Package otlp receives metrics by OTLP over HTTP, and translates their names as Prometheus does.
+// Package otlp receives metrics by OTLP over HTTP and gRPC (grpc.go), and translates their names as Prometheus does.
 //
 //	body ─► decoder ─► Batch ─► ingest.Appender ─► Answer
 //	          ▲  │
@@ -22,8 +22,10 @@
 // rest of the request is stored; a data point without a value is rejected, not stored as 0; an exemplar belongs to the bucket of
 // its value, regardless of the order; target_info does not extend back to a data point without a timestamp.
 //
+// Deltas are stored as they come, with the label series.TemporalityLabel. Nothing is added up, so a retry never counts twice.
+//
 // Data points are accepted out of order, so a sender gets no error if several processes write one series. The handler logs a
-// warning instead, when the start time of a series alternates (overlap.go).
+// warning instead, when the start time of a series alternates, or a delta overwrites another (overlap.go).
 //
 // # Answers
 //

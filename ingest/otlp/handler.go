@@ -22,6 +22,8 @@ type Options struct {
 	Lookback time.Duration
 	// TypeAndUnitLabels adds the labels __type__ and __unit__.
 	TypeAndUnitLabels bool
+	// Deltas reports whether metrics with delta temporality may be stored; nil rejects them.
+	Deltas func() bool
 	// Logger takes warnings about senders; may be nil.
 	Logger *slog.Logger
 	// Registerer takes the metrics; may be nil.
@@ -130,7 +132,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request, f format) (response,
 		}
 	}
 	t := h.translation.Load()
-	d.writer = 0
+	d.writer, d.takesDeltas = 0, h.opts.Deltas != nil && h.opts.Deltas()
 	if s := userscope.Of(r.Context()); s != nil {
 		d.writer = t.hash.Sum([]byte(s.Key())).Hi | 1
 	}

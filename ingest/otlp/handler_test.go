@@ -55,7 +55,7 @@ func TestAnswers(t *testing.T) {
 	w = n.post(body)
 	require.Equal(t, 200, w.Code)
 	require.Contains(t, n.text(), `{__name__="kept", job="shop"} 1`)
-	require.JSONEq(t, `{"partialSuccess": {"rejectedDataPoints": "3", "errorMessage": "err-barograph-delta-temporality: the metric has delta temporality; only cumulative is supported: refused 3 samples; first: metric \"http.requests\" of job \"shop\""}}`, w.Body.String())
+	require.JSONEq(t, `{"partialSuccess": {"rejectedDataPoints": "3", "errorMessage": "err-barograph-delta-temporality: the metric has delta temporality, which is supported only when all nodes of the cluster are upgraded: refused 3 samples; first: metric \"http.requests\" of job \"shop\""}}`, w.Body.String())
 	w = n.post(toProtobuf(t, body), "Content-Type", "application/x-protobuf")
 	num, _, k := protowire.ConsumeTag(w.Body.Bytes())
 	require.Equal(t, protowire.Number(1), num)

@@ -134,6 +134,9 @@ func (d *decoder) classic(p *point, all total) error {
 
 // native adds a native histogram with buckets as the only sample of its series.
 func (d *decoder) native(m *metric, p *point, h *histogram.Histogram, all total) error {
+	if m.delta { // Its counts fall without a reset.
+		h.CounterResetHint = histogram.GaugeType
+	}
 	if p.stale {
 		h.Sum, h.Count = math.Float64frombits(value.StaleNaN), value.StaleNaN
 	} else {

@@ -113,6 +113,11 @@ func (d *decoder) AppendPairs(dst []series.Pair, run int) ([]series.Pair, error)
 		}
 		d.layers = append(d.layers, more...)
 	}
+	if m.delta {
+		d.layer(series.TemporalityLabel, series.Delta, metadataRank)
+	} else {
+		d.layer(series.TemporalityLabel, "", metadataRank) // No attribute may forge the mark.
+	}
 	if d.typeUnit {
 		d.layer(model.MetricTypeLabel, d.typeLabel(m.kind), metadataRank)
 		if unit := d.unitLabel(string(m.unit)); unit != "" {

@@ -9,6 +9,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/protobuf"
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // dataFields maps the field with the data to the kind of the metric.
@@ -52,12 +53,16 @@ func (d *decoder) metric(from, to int) error {
 	}
 	name, unit := d.hash.Sum(m.name), d.hash.Sum(m.unit)
 	d.describe(&m, name, unit, points)
+	m.delta = when == delta && d.takesDeltas
 	m.key = d.hash.Mix(d.hash.Mix(d.scopes[m.scope].key, name, unit), ingest.Key{Hi: uint64(m.kind), Lo: uint64(m.kind)}, ingest.Key{})
+	if m.delta {
+		m.key = d.hash.Mix(m.key, d.hash.Sum([]byte(series.TemporalityLabel)), ingest.Key{})
+	}
 	d.metrics = append(d.metrics, m)
 	if err := d.use(metricBytes); err != nil || points == 0 {
 		return err
 	}
-	if m.kind != gauge && m.kind != summary && when != cumulative {
+	if m.kind != gauge && m.kind != summary && when != cumulative && !m.delta {
 		return d.refuseData(&m, data, points, when)
 	}
 	b := d.body[:data.to]
@@ -162,7 +167,7 @@ func (d *decoder) describeMetric(m *metric) string {
 	return s
 }
 
-// refuseData rejects all data points of a metric that is not cumulative.
+// refuseData rejects all data points of a metric without a temporality that can be stored.
 func (d *decoder) refuseData(m *metric, at place, points int, when temporality) error {
 	counts := ingest.Counts{Samples: points}
 	if m.kind == exponential {
@@ -199,6 +204,7 @@ func (r *resource) saw(ns uint64) {
 
 // point reads a data point of any kind.
 func (d *decoder) point(m *metric, from, to int) error {
+	d.current = place{from: uint32(from), to: uint32(to)}
 	switch m.kind {
 	case classic:
 		return d.histogram(m, from, to)
@@ -385,6 +391,7 @@ const (
 	sumOfNothing warning = "histogram_zero_count_non_zero_sum"
 	infinite     warning = "histogram_plus_inf_bound"
 	overlap      warning = "start_time_alternates"
+	overwritten  warning = "delta_overwritten"
 )
 
 // warnings has the number of each warning, and the texts returned to the sender.

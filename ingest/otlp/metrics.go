@@ -12,7 +12,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		Name: "barograph_otlp_warnings_total",
 		Help: "Irregularities in metrics received by OTLP that were stored anyway.",
 	}, []string{"warning"})}
-	for _, w := range []warning{emptyMetric, collision, sumOfNothing, infinite, overlap} {
+	for _, w := range []warning{emptyMetric, collision, sumOfNothing, infinite, overlap, overwritten} {
 		m.warnings.WithLabelValues(string(w))
 	}
 	return m
@@ -20,7 +20,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 
 func (m *metrics) observe(d *decoder) {
 	if d.overlapping > 0 {
-		m.warnings.WithLabelValues(string(overlap)).Add(float64(d.overlapping))
+		m.warnings.WithLabelValues(string(overlap)).Add(float64(d.overlapping - d.overwriting))
 	}
 	for _, w := range d.warnings {
 		m.warnings.WithLabelValues(string(w.of)).Add(float64(w.count))

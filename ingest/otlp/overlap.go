@@ -28,7 +28,7 @@ type overlaps struct {
 // watched is the state of one series.
 type watched struct {
 	owner     atomic.Uint64 // the period, followed by ownerBits of the series' hash
-	start     atomic.Int64  // the last start time
+	start     atomic.Int64  // the last start time; for deltas see overwrites
 	reversals atomic.Int64  // how often it went back
 }
 
@@ -40,17 +40,38 @@ const (
 	overlapLogInterval = time.Minute
 )
 
-// observe records a data point, and reports whether its start time has gone back repeatedly.
-func (o *overlaps) observe(p *point, writer, period uint64) bool {
+// slot returns the state of a data point's series, or nil if it is not watched. fresh says that the state was another's.
+func (o *overlaps) slot(p *point, writer, period uint64) (_ *watched, fresh bool) {
 	hash := (p.key.Hi ^ writer ^ period*0x9e3779b97f4a7c15) * 0xff51afd7ed558ccd
 	w := &o.slots[(hash>>ownerBits)%uint64(len(o.slots))]
 	me := period<<ownerBits | hash&(1<<ownerBits-1)
-	if owner := w.owner.Load(); owner != me {
-		if owner < me || owner>>ownerBits != me>>ownerBits {
-			w.owner.Store(me)
-			w.start.Store(p.st)
-			w.reversals.Store(0)
-		}
+	switch owner := w.owner.Load(); {
+	case owner == me:
+		return w, false
+	case owner < me || owner>>ownerBits != me>>ownerBits:
+		w.owner.Store(me)
+		return w, true
+	}
+	return nil, false
+}
+
+// overwrites records a delta with the hash of its message, and reports whether the last one had its timestamp, but was different.
+// A retry is not.
+func (w *watched) overwrites(t int64, content uint64, fresh bool) bool {
+	const timeBits = 1<<40 - 1 // Both share a word, so that concurrent requests never mix them.
+	mine := int64(content&^timeBits) | t&timeBits
+	last := w.start.Swap(mine)
+	return !fresh && last != mine && last&timeBits == mine&timeBits
+}
+
+// observe records a data point, and reports whether its start time has gone back repeatedly.
+func (o *overlaps) observe(p *point, writer, period uint64) bool {
+	w, fresh := o.slot(p, writer, period)
+	if fresh {
+		w.start.Store(p.st)
+		w.reversals.Store(0)
+	}
+	if w == nil || fresh {
 		return false
 	}
 	last := w.start.Load()
@@ -63,7 +84,16 @@ func (o *overlaps) observe(p *point, writer, period uint64) bool {
 
 // watch checks the start time of the current data point, before its runs are added.
 func (d *decoder) watch(m *metric, p *point) {
-	if p.st == 0 || m.kind == gauge || !d.overlaps.observe(p, d.writer, d.period) {
+	if m.delta {
+		w, fresh := d.overlaps.slot(p, d.writer, d.period)
+		if w == nil || !w.overwrites(p.t, d.hash.Sum(d.bytes(d.current)).Hi, fresh) {
+			return
+		}
+		d.overwriting++
+		d.warn(overwritten, p.key, func() string {
+			return "two different deltas of " + d.describeMetric(m) + " end in the same millisecond, so one of them is lost"
+		})
+	} else if p.st == 0 || m.kind == gauge || !d.overlaps.observe(p, d.writer, d.period) {
 		return
 	}
 	if d.overlapping++; d.overlapping == 1 {
@@ -71,7 +101,7 @@ func (d *decoder) watch(m *metric, p *point) {
 	}
 }
 
-// logOverlap warns of the first series in the request whose start time alternates, unless there was a warning recently.
+// logOverlap warns of the first series in the request that several processes write, unless there was a warning recently.
 func (d *decoder) logOverlap(logger *slog.Logger, now time.Time) {
 	if d.overlapping == 0 || d.overlappingRun == len(d.batch.Runs) || d.sources[d.overlappingRun].point != d.overlappingPoint {
 		return // There is none, or its data point was rejected.
@@ -82,6 +112,11 @@ func (d *decoder) logOverlap(logger *slog.Logger, now time.Time) {
 	}
 	pairs, err := d.AppendPairs(nil, d.overlappingRun)
 	if err != nil || !d.overlaps.logged.CompareAndSwap(last, now.Unix()) {
+		return
+	}
+	if d.metrics[d.sources[d.overlappingRun].of].delta {
+		logger.Warn("Two different OTLP deltas of a series end in the same millisecond, so one of them is lost. "+
+			"If several processes write it, give each its own service.instance.id", "series", identityFirst(pairs))
 		return
 	}
 	logger.Warn("The start time of an OTLP series alternates, so several processes probably write it and its rates are wrong. "+

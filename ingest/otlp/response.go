@@ -37,16 +37,20 @@ func (d *decoder) response(res *ingest.Result) response {
 
 // codes maps HTTP statuses to gRPC codes.
 var codes = map[int]int{
-	http.StatusTooManyRequests: 8, http.StatusServiceUnavailable: 14,
+	http.StatusTooManyRequests: codeResourceExhausted, http.StatusServiceUnavailable: codeUnavailable,
 }
-
-const invalidArgument = 3
 
 func (a *response) code() int {
 	if c, ok := codes[a.status]; ok {
 		return c
 	}
-	return invalidArgument
+	return codeInvalidArgument
+}
+
+// appendStatus appends a google.rpc.Status.
+func appendStatus(b []byte, code int, text string) []byte {
+	b = protowire.AppendVarint(protowire.AppendTag(b, 1, protowire.VarintType), uint64(code))
+	return protowire.AppendString(protowire.AppendTag(b, 2, protowire.BytesType), text)
 }
 
 // encode encodes the response. Without a text there is no partial success, and the message is empty.
@@ -54,9 +58,8 @@ func (f format) encode(a response) []byte {
 	if f == jsonFormat {
 		return a.json()
 	}
-	if a.status != http.StatusOK { // code, message
-		b := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), uint64(a.code()))
-		return protowire.AppendString(protowire.AppendTag(b, 2, protowire.BytesType), a.text)
+	if a.status != http.StatusOK {
+		return appendStatus(nil, a.code(), a.text)
 	}
 	if a.text == "" {
 		return nil

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,7 +56,16 @@ func (a *API) flush(r request) (response, error) { return act(r, a.opts.Admin.Fl
 
 func (a *API) seal(r request) (response, error) { return act(r, a.opts.Admin.Seal) }
 
-func (a *API) downsample(r request) (response, error) { return act(r, a.opts.Admin.Downsample) }
+func (a *API) downsample(r request) (response, error) {
+	if a.opts.Admin.Downsample == nil {
+		return response{}, fail(notFound, errNotHere)
+	}
+	rewrite, err := strconv.ParseBool(cmp.Or(r.value("start_timestamps"), "false"))
+	if err != nil {
+		return response{}, badParam("start_timestamps", err)
+	}
+	return act(r, func(ctx context.Context) error { return a.opts.Admin.Downsample(ctx, rewrite) })
+}
 
 // act does f and answers with 204 when it is done.
 func act(r request, f func(context.Context) error) (response, error) {

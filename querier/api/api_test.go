@@ -63,7 +63,7 @@ func TestAdmin(t *testing.T) {
 
 func TestDownsample(t *testing.T) {
 	for status, err := range map[int]error{204: nil, 503: fmt.Errorf("%w: an old node", api.ErrRefused), 500: errors.New("disk is full")} {
-		s := serve(t, fixture(t), func(o *api.Options) { o.Admin.Downsample = func(context.Context) error { return err } })
+		s := serve(t, fixture(t), func(o *api.Options) { o.Admin.Downsample = func(context.Context, bool) error { return err } })
 		require.Equal(t, status, s.post(t, "POST", "/api/v1/admin/storage/downsample").StatusCode)
 	}
 }

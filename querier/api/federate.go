@@ -118,6 +118,9 @@ func (a *API) lastSamples(ctx context.Context, sets [][]*labels.Matcher) (last p
 	var it chunkenc.Iterator
 	for set.Next() {
 		s := set.At()
+		if a.omits(s, "federation") {
+			continue
+		}
 		it = s.Iterator(it)
 		sample, err := lastSample(it)
 		if err != nil {

@@ -41,7 +41,9 @@ type Engine interface {
 
 // Options of an API. Only Engine is required.
 type Options struct {
-	Engine Engine
+	// OmittedDeltas is called for each series of deltas that "federation" or "remote_read" leaves out; may be nil.
+	OmittedDeltas func(from string)
+	Engine        Engine
 
 	Store         Store
 	Admin         Admin
@@ -112,8 +114,8 @@ type Admin struct {
 	Snapshot func(ctx context.Context, skipHead bool) (string, error)
 	Flush    func(ctx context.Context) error
 	Seal     func(ctx context.Context) error
-	// Downsample downsamples all days that are due.
-	Downsample func(ctx context.Context) error
+	// Downsample downsamples all days that are due. With rewrite, it first converts what earlier releases could not downsample.
+	Downsample func(ctx context.Context, rewrite bool) error
 	// EndQuery cancels a query on any node, and reports whether it was found.
 	EndQuery func(ctx context.Context, id string) (bool, error)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // read answers Prometheus' remote-read protocol. Its errors are plain text.
@@ -112,6 +113,9 @@ func (a *API) querySamples(ctx context.Context, query *prompb.Query, external la
 	var it chunkenc.Iterator
 	for set.Next() {
 		s := set.At()
+		if a.omits(s, "remote_read") {
+			continue
+		}
 		if err := c.account.Take(readSeriesBytes+3*int64(s.Labels().Len())*readLabelBytes, remoteRead); err != nil {
 			return nil, err
 		}
@@ -188,4 +192,13 @@ func wireLabels(ls, external labels.Labels) []prompb.Label {
 		}
 	})
 	return prompb.FromLabels(b.Labels(), nil)
+}
+
+// omits reports whether a series has deltas, and counts it then. A receiver would compute wrong rates from them.
+func (a *API) omits(s interface{ Labels() labels.Labels }, from string) bool {
+	delta := s.Labels().Get(series.TemporalityLabel) == series.Delta
+	if delta && a.opts.OmittedDeltas != nil {
+		a.opts.OmittedDeltas(from)
+	}
+	return delta
 }

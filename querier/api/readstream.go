@@ -78,6 +78,9 @@ func (a *API) queryChunks(ctx context.Context, f *frameWriter, index int64, quer
 	var it chunks.Iterator
 	for set.Next() {
 		s := set.At()
+		if a.omits(s, "remote_read") {
+			continue
+		}
 		it = s.Iterator(it)
 		series := prompb.ChunkedSeries{Labels: wireLabels(s.Labels(), external)}
 		if err := writeSeries(f, index, series, it, a.opts.MaxReadFrameBytes); err != nil {

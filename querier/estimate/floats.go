@@ -35,13 +35,25 @@ func (f *Filler) floats(chunks []chunk.Chunk) (err error) {
 			}
 			f.picked = f.picks(f.picked, gap{w.FirstT, w.LastT, int64(w.Count) - 1}, need)
 			for _, p := range f.picked {
-				if err := f.add(series.Sample{T: p.t, V: value(w, p.i, need)}); err != nil {
+				s := series.Sample{T: p.t, ST: w.FirstST, V: value(w, p.i, need)}
+				if last, ok := restart(w); ok && p.i > last {
+					s.ST = w.LastST
+				}
+				if err := f.add(s); err != nil {
 					return err
 				}
 			}
 		}
 	}
 	return nil
+}
+
+// restart returns the number of the last sample before the start timestamp of a window's last one, if that lies inside it.
+func restart(w *chunk.Window) (last int64, ok bool) {
+	if w.LastST == w.FirstST || w.LastST < w.FirstT || w.LastST >= w.LastT {
+		return 0, false
+	}
+	return gap{w.FirstT, w.LastT, int64(w.Count) - 1}.upTo(w.LastST), true
 }
 
 // value estimates sample i of a window.
@@ -68,8 +80,8 @@ func rising(w *chunk.Window, i int64) float64 {
 	return min(w.First+rise*float64(steps)/float64(changes), w.Last)
 }
 
-// sawtooth estimates a sample of a counter. It has a single reset, from the sum of all drops, at the place where the
-// slope is the same before and after it.
+// sawtooth estimates a sample of a counter. It has a single reset, from the sum of all drops, at its start timestamp or
+// else at the place where the slope is the same before and after it.
 func sawtooth(w *chunk.Window, i int64) float64 {
 	peak, intervals := 0.0, float64(w.Count-1)
 	for _, d := range w.Drops {
@@ -80,6 +92,9 @@ func sawtooth(w *chunk.Window, i int64) float64 {
 		return w.First
 	}
 	reset := min(max(math.Round((peak-w.First)/rise*intervals), 1), intervals-1)
+	if last, ok := restart(w); ok && w.Resets == 1 {
+		reset = float64(last)
+	}
 	if at := float64(i); at > reset {
 		return w.Last * (at - reset) / (intervals - reset)
 	}

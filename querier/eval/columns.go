@@ -50,7 +50,6 @@ func (r *rhythm) see(c *chunk.Chunk) {
 type want struct {
 	mint, maxt int64
 	stale      bool // Stale markers are kept.
-	starts     bool // Start timestamps count, so chunks that have them can't be read.
 	histograms bool // Histograms can be read.
 }
 
@@ -63,13 +62,10 @@ func (w *want) skips(c *chunk.Chunk) bool {
 	return c.MaxT < w.mint || c.MinT > w.maxt
 }
 
-// reads reports whether the chunk's samples can be read into columns: plain floats, without start timestamps that
-// matter.
-func (w *want) reads(c *chunk.Chunk) bool {
-	return c.Enc == chunk.XOR || c.Enc == chunk.Decimal || c.Enc == chunk.Raw || c.Enc == chunk.XOR2 && !w.starts
-}
+// rawFloats reports whether the chunk's samples can be read into columns.
+func rawFloats(c *chunk.Chunk) bool { return c.Enc.Float() && c.Enc != chunk.Windows }
 
-// load reads the chunks that overlap the times. All of them must be readable by want.reads. Samples outside of the
+// load reads the chunks that overlap the times. All of them must be rawFloats. Samples outside of the
 // times may be loaded as well.
 func (c *columns) load(chunks []chunk.Chunk, w *want) error {
 	c.times, c.values, c.spans = c.times[:0], c.values[:0], c.spans[:0]

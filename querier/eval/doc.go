@@ -34,6 +34,8 @@
 // Functions of downsampled floats are computed from their windows (downsampled.go). Instant selectors and downsampled
 // histograms read the samples of package estimate. A result that may differ from that of raw samples gets an info.
 //
+// Deltas have functions of their own (deltas.go), which package deltas defines.
+//
 // The rest is left to the engine. Some expressions are never matched: sets (and, or, unless), sorting, absent and
 // absent_over_time, labels that replace others, @ on a subquery, and arguments that depend on series. Others end with
 // ErrFallback, depending on their series:

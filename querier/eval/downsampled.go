@@ -205,8 +205,8 @@ func (e *evaluator) use() estimate.Use {
 	return u
 }
 
-// fill adds estimates of the dropped samples that the steps need. The memory of the largest series is taken once.
-func (e *evaluator) fill(chunks []chunk.Chunk) ([]chunk.Chunk, error) {
+// filler returns the Filler for the next series. The memory of the largest series is taken once.
+func (e *evaluator) filler() *estimate.Filler {
 	f := &e.downsampled
 	if f.filler == nil {
 		f.filler = &estimate.Filler{Use: e.use(), Take: func(n int64) error {
@@ -218,7 +218,13 @@ func (e *evaluator) fill(chunks []chunk.Chunk) ([]chunk.Chunk, error) {
 		}}
 	}
 	f.filled = 0
-	chunks, width, err := f.filler.Fill(chunks)
+	return f.filler
+}
+
+// fill adds estimates of the dropped samples that the steps need.
+func (e *evaluator) fill(chunks []chunk.Chunk) ([]chunk.Chunk, error) {
+	f := &e.downsampled
+	chunks, width, err := e.filler().Fill(chunks)
 	if e.expr.function.current {
 		f.cut = max(f.cut, width)
 	} else {

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/prometheus/util/annotations"
 
 	"github.com/barograph-db/barograph/storage/scope"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Mode is the features and options of the engine that change results.
@@ -163,7 +164,7 @@ func allowed(root parser.Expr, mode Mode) bool {
 // reserved reports whether a label is dropped with the name.
 func reserved[S ~string | ~[]byte](name S) bool {
 	switch string(name) {
-	case model.MetricNameLabel, model.MetricTypeLabel, model.MetricUnitLabel:
+	case model.MetricNameLabel, model.MetricTypeLabel, model.MetricUnitLabel, series.TemporalityLabel:
 		return true
 	}
 	return false

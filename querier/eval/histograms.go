@@ -46,6 +46,7 @@ type mixed struct {
 	grid     Grid
 	lookback int64
 	want     want
+	call     promql.FunctionCall // of a range
 
 	chunks     since
 	memo       *promstorage.MemoizedSeriesIterator
@@ -80,7 +81,7 @@ func newMixed(x *Expr, g Grid, lookback int64, w want) *mixed {
 		matrix, selector := *x.call.Args[0].(*parser.MatrixSelector), *x.selector
 		selector.Offset = time.Duration(x.offset(g)) * time.Millisecond
 		matrix.VectorSelector = &selector
-		m.args = parser.Expressions{&matrix}
+		m.args, m.call = parser.Expressions{&matrix}, promql.FunctionCalls[x.call.Func.Name]
 	}
 	return m
 }
@@ -205,7 +206,6 @@ func (m *mixed) next() *histogram.FloatHistogram {
 
 // apply calls the function on each window.
 func (m *mixed) apply(s *input, out []float64) {
-	call := promql.FunctionCalls[m.expr.call.Func.Name]
 	matrix := promql.Matrix{{Metric: s.labels.Labels(&m.builder)}}
 	floats, histograms := m.floats, m.histograms
 	seen := m.want.mint - 1
@@ -233,7 +233,7 @@ func (m *mixed) apply(s *input, out []float64) {
 		matrix[0].Floats, matrix[0].Histograms = floats[:nextF:nextF], histograms[:nextH:nextH]
 		m.count(matrix[0], seen)
 		seen = end
-		vector, annos := call(nil, matrix, m.args, &m.helper)
+		vector, annos := m.call(nil, matrix, m.args, &m.helper)
 		m.annos.Merge(annos)
 		if m.helper.Out = vector[:0]; len(vector) == 0 {
 			continue

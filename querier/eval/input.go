@@ -21,6 +21,8 @@ type input struct {
 	mixed       bool  // Some chunks have histograms.
 	downsampled bool  // Some have windows in place of samples.
 	floats      bool  // Some of the steps have floats.
+	delta       bool  // It has deltas, and the expression a definition for them.
+	paired      bool  // It has a twin in inputs.twins.
 }
 
 // inputs are the series of a selection with their groups. Without an aggregation, each series is a group.
@@ -31,13 +33,16 @@ type inputs struct {
 	bytes  int64           // of their chunks
 	named  bool            // All have the same name.
 
+	hasDeltas bool
+	twins     map[string]*input // by the labels of the series in list: see pairTwins
+
 	dropped series.Labels // the labels of the first series that are dropped or not compared; nil if none are
 	differ  bool          // Other series have other values of these.
 }
 
 // inputBytes is the memory of an input, in addition to the selection's, and groupBytes that of a group.
 const (
-	inputBytes = 80
+	inputBytes = 88
 	groupBytes = 128
 )
 
@@ -50,7 +55,7 @@ func (x *Expr) gather(set chunk.SeriesSet, p *Params) (*inputs, error) {
 		}
 		in.list = make([]input, 0, left)
 	}
-	g, old := grouper{expr: x, index: map[string]int32{}}, false
+	g, old, sums := grouper{expr: x, index: map[string]int32{}}, false, x.knowsDeltas()
 	for set.Next() {
 		s := set.At()
 		if err := p.Hold(s); err != nil {
@@ -76,11 +81,15 @@ func (x *Expr) gather(set chunk.SeriesSet, p *Params) (*inputs, error) {
 				return nil, err
 			}
 		}
-		samples, mixed, folded := 0, false, false
+		if x.mode.StartTimes && x.startsMatter(s, &want) {
+			return nil, ErrFallback
+		}
+		samples, mixed, folded, delta := 0, false, false, s.Labels.IsDelta()
+		in.hasDeltas = in.hasDeltas || delta
 		for i := range s.Chunks {
 			c := &s.Chunks[i]
 			switch {
-			case want.skips(c) || want.reads(c):
+			case want.skips(c) || rawFloats(c):
 			case c.Enc == chunk.Windows:
 				folded = true
 			case want.histograms && hasHistograms(c):
@@ -98,7 +107,10 @@ func (x *Expr) gather(set chunk.SeriesSet, p *Params) (*inputs, error) {
 			return nil, ErrFallback
 		}
 		in.most = max(in.most, samples)
-		in.list = append(in.list, input{labels: s.Labels, chunks: s.Chunks, origin: s.Fingerprint, group: i, mixed: mixed, downsampled: folded})
+		in.list = append(in.list, input{labels: s.Labels, chunks: s.Chunks, origin: s.Fingerprint, group: i, mixed: mixed, downsampled: folded, delta: delta && sums})
+	}
+	if in.hasDeltas && sums && g.ambiguous {
+		in.pairTwins()
 	}
 	in.groups, in.named = g.groups, g.seen && !g.ambiguous
 	in.dropped, in.differ = g.meta, g.ambiguous

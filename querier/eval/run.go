@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/util/annotations"
 
+	"github.com/barograph-db/barograph/querier/deltas"
 	"github.com/barograph-db/barograph/querier/partial"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -215,7 +216,12 @@ func (r *run) piece(ctx context.Context, order []int32) (*piece, error) {
 	want := x.want(r.params)
 	w := newWork(x, g, r.params.Lookback)
 	defer w.release()
-	e := &evaluator{run: r, want: want, work: w, floats: w.results}
+	e := &evaluator{run: r, expr: x, want: want, work: w, floats: w.results}
+	defer func(e *evaluator) {
+		if e.deltas != nil {
+			e.deltas.work.release()
+		}
+	}(e)
 	out := &piece{}
 	if r.params.PerStep && r.sides == nil {
 		out.steps = newStatistics(g.Steps)
@@ -246,16 +252,20 @@ func (r *run) piece(ctx context.Context, order []int32) (*piece, error) {
 			return nil, err
 		}
 	}
-	if e.mixed != nil {
-		out.annos = e.mixed.annos
+	for ; e != nil; e = e.deltas {
+		if e.mixed != nil {
+			out.annos.Merge(e.mixed.annos)
+		}
+		e.downsampled.annotate(x, &out.annos)
 	}
-	e.downsampled.annotate(x, &out.annos)
 	return out, nil
 }
 
 // evaluator evaluates series one after the other.
 type evaluator struct {
 	*run
+	expr        *Expr
+	deltas      *evaluator // set by the first series of deltas
 	want        want
 	work        *work
 	steps       *Statistics
@@ -271,6 +281,15 @@ func (e *evaluator) eval(s *input) (partial.Values, error) {
 		return e.evalPair(s)
 	case e.expr.subquery != nil:
 		return e.evalMember(s)
+	case s.delta || s.paired:
+		return e.evalWithDeltas(s)
+	}
+	return e.evalSamples(s)
+}
+
+// evalSamples is eval for a selected series.
+func (e *evaluator) evalSamples(s *input) (partial.Values, error) {
+	switch {
 	case s.mixed && e.steps != nil:
 		return partial.Values{}, ErrFallback
 	case s.mixed:
@@ -365,8 +384,12 @@ func (r *run) tally(t tally) error {
 	return nil
 }
 
-// annotate adds an info for each metric that was used as a counter but does not look like one.
+// annotate adds an info for each metric that was used as a counter but does not look like one, and for deltas that were not
+// used as such.
 func (r *run) annotate(to *annotations.Annotations) {
+	if r.hasDeltas && !r.expr.knowsDeltas() {
+		to.Add(r.expr.annotation(Note{Info: true, Text: deltas.Info().Error()}))
+	}
 	if !r.expr.function.counter {
 		return
 	}
@@ -401,7 +424,7 @@ func (x *Expr) want(p *Params) want {
 	if x.selector == nil {
 		return want{}
 	}
-	w := want{stale: x.function.current, starts: x.mode.StartTimes, histograms: x.takesHistograms()}
+	w := want{stale: x.function.current, histograms: x.takesHistograms()}
 	w.mint, w.maxt = x.Times(p.Grid, p.Lookback)
 	return w
 }

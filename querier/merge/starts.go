@@ -50,8 +50,10 @@ func startsAhead(chunks []chunk.Chunk) map[int64]int64 {
 
 func mayHaveStarts(c chunk.Chunk) bool {
 	switch c.Enc {
-	case chunk.XOR, chunk.Decimal, chunk.Raw, chunk.Histogram, chunk.FloatHistogram:
+	case chunk.XOR, chunk.Raw, chunk.Histogram, chunk.FloatHistogram:
 		return false
+	case chunk.Decimal, chunk.Windows:
+		return c.PackedStarts()
 	}
 	return true
 }

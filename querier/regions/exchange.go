@@ -146,7 +146,7 @@ func (x *exchange) Close() {
 // post sends the request to the region's nodes, and returns the first usable response that begins. A node that has just started
 // may be waiting although the rest of its region is not.
 func (x *exchange) post() (*remote.Response, error) {
-	g, body, header := x.to, x.wireRequest.append(nil), http.Header{}
+	g, body, header := x.to, x.wireRequest.append(nil), http.Header{deltasHeader: {"true"}}
 	if x.rule != nil {
 		header.Set(ruleHeader, strconv.FormatInt(x.rule.at, 10))
 	}

@@ -80,7 +80,7 @@ func (e *Expander) Found(ctx context.Context, memory *Memory, r *rules.Rule, at 
 	lb := labels.NewBuilder(labels.EmptyLabels())
 	for i := range vector { // All labels first: an annotation's failed query must not affect them.
 		lb.Reset(vector[i].Metric)
-		lb.Del(model.MetricNameLabel)
+		lb.Del(model.MetricNameLabel, series.TemporalityLabel)
 		err := memory.Take(alertBytes + labelCopies*(int64(vector[i].Metric.ByteSize())+int64(len(r.Name))))
 		if err == nil {
 			err = x.all(ctx, r.Labels, &vector[i], labelCopies, func(name, value string) { lb.Set(name, value) })

@@ -131,6 +131,8 @@ type Report struct {
 
 	// NoRegionLabel is set for a local rule that selects on the region label, which the stored series lack. Older nodes ignore it.
 	NoRegionLabel bool `json:"warn,omitempty"`
+	// ReadsDeltas is set for a rule that takes deltas for other samples. Older nodes ignore it.
+	ReadsDeltas bool `json:"deltas,omitempty"`
 
 	// Missing is set if a global rule has no result because of a missing region. Only global rules have the remaining fields.
 	Missing Missing `json:"missing,omitempty"`

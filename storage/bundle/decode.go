@@ -77,7 +77,7 @@ func (d *decoding) decompress(b []byte) ([]byte, error) {
 	if !ok || len(b) == 0 {
 		return nil, fmt.Errorf("%w: it does not begin with %q", ErrMalformed, magic)
 	}
-	if b[0] != version {
+	if b[0] != version && b[0] != startsVersion {
 		return nil, fmt.Errorf("%w: %w %d", ErrMalformed, fields.ErrVersion, b[0])
 	}
 	var header zstd.Header

@@ -1,7 +1,7 @@
 // Package bundle encodes series with their chunks as one self-contained, compressed piece of bounded size. A bundle is the
 // body of a request to import chunks, and a data object of a backup.
 //
-//	bundle  = "BGB" | version u8 (1) | zstd(content)
+//	bundle  = "BGB" | version u8 (1; 2 with deltas or packed start timestamps) | zstd(content)
 //	content = uvarint series | uvarint chunks | uvarint columns | text labels... | text column... | text row...
 //	text    = uvarint length | bytes
 //

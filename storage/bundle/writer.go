@@ -18,6 +18,8 @@ import (
 const (
 	magic   = "BGB"
 	version = 1
+	// startsVersion is that of a bundle with a series that is chunk.Series.NewSince03, so that earlier releases refuse it.
+	startsVersion = 2
 )
 
 // The limits of a bundle.
@@ -95,6 +97,7 @@ type Writer struct {
 	size                  size
 	span                  series.Span
 	last                  chunk.Series // without chunks
+	version               byte
 
 	row, column, content []byte
 	used                 []uint32
@@ -124,6 +127,9 @@ func (w *Writer) Add(s chunk.Series) (err error) {
 	}
 	if w.size.plus(added).plus(size{bytes: MaxBytes / 64}).reaches(1) { // Compression may add a little.
 		return fmt.Errorf("chunks of %s: %w", s.Labels, ErrTooLarge)
+	}
+	if w.version == 0 && s.NewSince03() {
+		w.version = startsVersion
 	}
 	w.labels, w.rows = appendText(w.labels, s.Labels), appendText(w.rows, w.row)
 	if w.series > 0 {
@@ -194,9 +200,9 @@ func (w *Writer) Finish(dst []byte) []byte {
 		b = binary.AppendUvarint(b, uint64(n))
 	}
 	w.content = append(append(append(b, w.labels...), w.columns...), w.rows...)
-	dst = encoder().EncodeAll(w.content, append(append(dst, magic...), version))
+	dst = encoder().EncodeAll(w.content, append(append(dst, magic...), max(w.version, version)))
 	clear(w.numbers)
 	w.labels, w.columns, w.rows = w.labels[:0], w.columns[:0], w.rows[:0]
-	w.series, w.chunks, w.size, w.last = 0, 0, size{}, chunk.Series{}
+	w.series, w.chunks, w.size, w.last, w.version = 0, 0, size{}, chunk.Series{}, 0
 	return dst
 }

@@ -1,6 +1,8 @@
 package chunk
 
 import (
+	"slices"
+
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -54,6 +56,11 @@ type Series struct {
 	Labels      series.Labels
 	// Chunks by MinT; they may overlap.
 	Chunks []Chunk
+}
+
+// NewSince03 reports whether releases up to 0.3 would misread the series, or be unable to read it.
+func (s *Series) NewSince03() bool {
+	return s.Labels.IsDelta() || slices.ContainsFunc(s.Chunks, func(c Chunk) bool { return c.PackedStarts() || c.Summed() })
 }
 
 // SeriesSet iterates over series, sorted by series.Compare. Use: for set.Next() { set.At() }, then Err, then Close. The

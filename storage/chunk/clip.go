@@ -34,7 +34,7 @@ func Clip(chunks []Chunk, mint, maxt int64) ([]Chunk, error) {
 }
 
 func appendClipped(dst []Chunk, c Chunk, mint, maxt int64) ([]Chunk, error) {
-	if c.plain() {
+	if c.plain() && !c.PackedStarts() {
 		return appendClippedFloats(dst, c, mint, maxt)
 	}
 	if c.Enc == Windows {

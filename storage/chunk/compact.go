@@ -84,19 +84,31 @@ func Compact(dst, chunks []Chunk) ([]Chunk, error) {
 			dst = append(dst, group[0])
 			continue
 		}
-		var b Builder
-		it := NewIterator(group)
-		for it.Next() != chunkenc.ValNone {
-			if err := b.Append(it.Sample()); err != nil {
-				return dst, err
-			}
+		merged, err := appendRebuilt(nil, group)
+		if err == nil && slices.ContainsFunc(group, Chunk.PackedStarts) {
+			merged, err = PackStarts(merged)
 		}
-		if it.Err() != nil {
-			return dst, it.Err()
+		if err != nil {
+			return dst, err
 		}
-		dst = b.Close(dst)
+		dst = append(dst, merged...)
 	}
 	return dst, nil
+}
+
+// appendRebuilt appends the samples of chunks in the encodings of a Builder.
+func appendRebuilt(dst, chunks []Chunk) ([]Chunk, error) {
+	var b Builder
+	it := NewIterator(chunks)
+	for it.Next() != chunkenc.ValNone {
+		if err := b.Append(it.Sample()); err != nil {
+			return dst, err
+		}
+	}
+	if it.Err() != nil {
+		return dst, it.Err()
+	}
+	return b.Close(dst), nil
 }
 
 // Downsampled reports whether the chunk lacks samples because of downsampling.

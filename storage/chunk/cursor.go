@@ -33,6 +33,11 @@ func (c *cursor) open(chunk Chunk, mint int64) {
 		c.i = -1
 	case chunk.Enc.Float():
 		c.times, c.values, c.err = Decode(c.times, c.values, chunk)
+		if c.err == nil && chunk.PackedStarts() {
+			if c.starts, c.err = chunk.decodeStarts(c.starts, c.times); c.err != nil {
+				c.times, c.values = c.times[:0], c.values[:0]
+			}
+		}
 		c.i = -1
 	default:
 		c.read = 0

@@ -16,7 +16,7 @@ func Cut(dst []Chunk, c Chunk, end func(t int64) int64) ([]Chunk, error) {
 		return append(dst, c), nil
 	case c.Enc == Windows:
 		return cutWindows(dst, c, end)
-	case c.plain():
+	case c.plain() && !c.PackedStarts():
 		return cutFloats(dst, c, end)
 	}
 	var b Builder
@@ -71,8 +71,13 @@ func cutFloats(dst []Chunk, c Chunk, end func(t int64) int64) ([]Chunk, error) {
 	return dst, nil
 }
 
-// appendLike appends chunks that were built from samples of source. If that is Thinned, so are they, with the same width.
+// appendLike appends chunks that were built from samples of source. If that is Thinned, Summed or has packed start
+// timestamps, so have they, with the same width.
 func appendLike(dst, chunks []Chunk, source Chunk) ([]Chunk, error) {
+	if source.PackedStarts() {
+		packed, err := PackStarts(chunks)
+		return append(dst, packed...), err
+	}
 	if source.Enc != Thinned {
 		return append(dst, chunks...), nil
 	}
@@ -80,7 +85,9 @@ func appendLike(dst, chunks []Chunk, source Chunk) ([]Chunk, error) {
 	dst, err := appendThinned(dst, chunks)
 	for i := from; i < len(dst); i++ {
 		if dst[i].Enc == Thinned {
-			dst[i].WindowMinutes = source.WindowMinutes
+			if dst[i].WindowMinutes = source.WindowMinutes; source.Summed() {
+				dst[i].Data[0] |= packedSums
+			}
 		}
 	}
 	return dst, err
@@ -123,6 +130,7 @@ func Separate(chunks []Chunk) ([]Chunk, error) {
 	if !slices.ContainsFunc(chunks, Chunk.Downsampled) {
 		return chunks, nil
 	}
+	chunks = byFrom(chunks)
 	var out []Chunk
 	done := 0 // chunks[:done] are in out.
 	for from, n := 0, 0; from < len(chunks); from += n {
@@ -151,7 +159,7 @@ func Separate(chunks []Chunk) ([]Chunk, error) {
 		return chunks, nil
 	}
 	slices.SortStableFunc(out, byMinT)
-	return append(out, chunks[done:]...), nil
+	return byFrom(append(out, chunks[done:]...)), nil
 }
 
 // resolutionEnds returns the times after which the coarsest resolution of the chunks changes, followed by math.MaxInt64.
@@ -192,19 +200,24 @@ func (f *downsampler) downsampleMixed(chunks []Chunk, width int64) (out []Chunk,
 		return nil, err
 	}
 	for len(chunks) > 0 {
-		n, run := 0, int64(0)
-		for n < len(chunks) {
-			group, _, _ := together(chunks[n:])
-			w := max(width, Coarsest(chunks[n:n+group]))
-			if n > 0 && w != run {
-				break
-			}
-			n, run = n+group, w
-		}
+		n, run := sameWidth(chunks, width)
 		if out, err = f.downsampleChunks(out, chunks[:n], run); err != nil {
 			return nil, err
 		}
 		chunks = chunks[n:]
 	}
 	return out, nil
+}
+
+// sameWidth returns how many of the first chunks, which Separate has returned, get windows of the same width, and that width.
+func sameWidth(chunks []Chunk, least int64) (n int, width int64) {
+	for n < len(chunks) {
+		group, _, _ := together(chunks[n:])
+		w := max(least, Coarsest(chunks[n:n+group]))
+		if n > 0 && w != width {
+			break
+		}
+		n, width = n+group, w
+	}
+	return n, width
 }

@@ -93,6 +93,18 @@
 // Native histograms are kept as they are, but not all: a Thinned chunk is a Packed one of those that the increase over whole
 // windows needs.
 //
+// Deltas are added up instead: see Chunk.Summed. Such a Thinned chunk has 4 added to its kind.
+//
+// # Start timestamps
+//
+// The head keeps floats with start timestamps as XOR2. PackStarts turns such chunks into Decimal ones, with a column of start
+// timestamps right after the times. Only then are they joined and downsampled like other floats, and their Windows chunks have
+// that column too, for the samples that they keep. Releases up to 0.3 can't read it, so the caller decides when to pack.
+//
+//	starts = marker u8: 127 in Decimal, 0 in Windows | uvarint len<<2|base | varint mint less the first start | [ints]
+//	         ints: the other starts less their base; left out if all are 0
+//	         base: 0 the first start, 1 the previous timestamp, 2 the sample's own
+//
 // # Shared timestamps
 //
 // The series of a target are mostly scraped together and then have equal timestamps. Package block stores such columns of

@@ -1,6 +1,7 @@
 package chunk
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -90,7 +91,7 @@ func (f *downsampler) downsampleTwice(chunks []Chunk, width, wider int64) (narro
 
 // Downsample appends to dst chunks that keep a Window in place of the floats in it. Windows are width milliseconds wide, and narrower
 // ones are joined. Of native histograms it keeps the first and the last of each window, and both sides of a counter reset. It
-// keeps floats with start timestamps, and floats that are so few that windows would not be smaller. Chunks must be as Compact
+// keeps Unpacked chunks, and floats that are so few that windows would not be smaller. Chunks must be as Compact
 // returns them: chunks that were downsampled may overlap others, and are joined with them.
 func Downsample(dst, chunks []Chunk, width int64) ([]Chunk, error) {
 	f := downsamplers.Get().(*downsampler)
@@ -141,6 +142,9 @@ func (f *downsampler) downsampleChunks(dst, chunks []Chunk, width int64) ([]Chun
 		return dst, err
 	}
 	out, few, err := f.downsampleFloats(samples, width)
+	if err == nil && slices.ContainsFunc(samples, Chunk.PackedStarts) {
+		err = f.addStarts(samples, out)
+	}
 	if err != nil {
 		return dst, err
 	}
@@ -176,6 +180,15 @@ func (f *downsampler) downsampleChunks(dst, chunks []Chunk, width int64) ([]Chun
 	dst = append(dst, out...)
 	slices.SortStableFunc(dst[from:], byMinT)
 	return dst, nil
+}
+
+// addStarts gives the windows of chunks of floats, and the wider ones, their start timestamps.
+func (f *downsampler) addStarts(chunks, windows []Chunk) error {
+	s, err := decodeStarted(chunks)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(f.encoder.windowsWithStarts(windows, &s), f.encoder.windowsWithStarts(f.wide, &s))
 }
 
 // downsampleFloats returns the windows of chunks of floats, and whether there are so few samples that windows take no less space.
@@ -472,9 +485,28 @@ func encodeWindows(dst []Chunk, ws []Window, width int64) []Chunk {
 		f.reset(width)
 		f.takeWindows(ws[:n])
 		dst = f.close(dst, &f.windowColumns)
+		if slices.ContainsFunc(ws[:n], func(w Window) bool { return w.FirstST != 0 || w.LastST != 0 }) {
+			dst[len(dst)-1] = f.encoder.withStarts(dst[len(dst)-1], f.held, startsOf(ws[:n]))
+		}
 		ws = ws[n:]
 	}
 	return dst
+}
+
+// startsOf returns the start timestamps of the samples that windows keep. A stale marker repeats the previous one.
+func startsOf(ws []Window) (starts []int64) {
+	last := int64(0)
+	for i := range ws {
+		switch w := &ws[i]; w.Count {
+		case 0:
+			starts = append(starts, last)
+		case 1:
+			starts, last = append(starts, w.LastST), w.LastST
+		default:
+			starts, last = append(starts, w.FirstST, w.LastST), w.LastST
+		}
+	}
+	return starts
 }
 
 // maxDrops is how many values before resets are kept in n windows: one in 5 minutes, on average. Gauges fall more often, and of

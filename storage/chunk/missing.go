@@ -331,6 +331,18 @@ func thinnedAway(theirs, ours []Chunk, width int64) (dropped []int64, err error)
 
 // appendSamples appends the missing samples of chunks that are all raw, or all Thinned to one width.
 func (m *Comparison) appendSamples(dst, theirs, ours []Chunk, width int64) ([]Chunk, error) {
+	if slices.ContainsFunc(theirs, Chunk.Summed) || slices.ContainsFunc(ours, Chunk.Summed) {
+		isFloat := func(c Chunk) bool { return c.Enc.Float() }
+		finer, err := m.protected(ours, width)
+		if err == nil {
+			dst, err = appendMissingSums(dst, slices.DeleteFunc(slices.Clone(theirs), isFloat), ours, func(t int64) bool {
+				return m.Mint <= t && t <= m.Maxt && !anyWithin(finer, Interval{t, t}.Widen(width))
+			})
+		}
+		if theirs = slices.DeleteFunc(slices.Clone(theirs), func(c Chunk) bool { return !isFloat(c) }); err != nil || len(theirs) == 0 {
+			return dst, err
+		}
+	}
 	verdicts, err := m.judge(theirs, ours)
 	if err != nil {
 		return dst, err
@@ -377,5 +389,5 @@ func (m *Comparison) appendSamples(dst, theirs, ours []Chunk, width int64) ([]Ch
 	if err := errors.Join(m.theirs.Err(), m.ours.Err()); err != nil {
 		return dst, err
 	}
-	return appendLike(dst, b.Close(nil), theirs[0])
+	return appendLike(dst, b.Close(nil), theirs[max(slices.IndexFunc(theirs, Chunk.PackedStarts), 0)])
 }

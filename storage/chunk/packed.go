@@ -17,6 +17,7 @@ const maxCells = 1 << 17
 const (
 	packedFloats = 1 << 0 // Float histograms.
 	packedStarts = 1 << 1 // With start timestamps.
+	packedSums   = 1 << 2 // See Chunk.Summed. It is not part of the kind.
 )
 
 // packedKind returns the first byte of a Packed chunk for histograms of the given encoding.
@@ -40,7 +41,11 @@ func (c Chunk) inColumns() bool { return c.Enc == Packed || c.Enc == Thinned }
 // kind returns the packedKind of c; ok is false if c has no histograms.
 func (c Chunk) kind() (uint8, bool) {
 	if c.inColumns() && len(c.Data) > 0 {
-		return c.Data[0], c.Data[0] <= packedFloats|packedStarts
+		kind := c.Data[0]
+		if c.Enc == Thinned {
+			kind &^= packedSums
+		}
+		return kind, kind <= packedFloats|packedStarts
 	}
 	return packedKind(c.Enc)
 }

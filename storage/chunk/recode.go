@@ -1,6 +1,7 @@
 package chunk
 
 import (
+	"slices"
 	"sync"
 )
 
@@ -18,10 +19,10 @@ type encoder struct {
 
 var encoders = sync.Pool{New: func() any { return &encoder{} }}
 
-// plain reports whether the chunk has floats without start timestamps.
+// plain reports whether the chunk has raw floats, and is not Unpacked.
 func (c Chunk) plain() bool { return c.Enc == XOR || c.Enc == Decimal || c.Enc == Raw }
 
-// Recode appends chunks with the same samples to dst. It joins runs of floats without start timestamps to chunks of up to
+// Recode appends chunks with the same samples to dst. It joins runs of floats, except Unpacked ones, to chunks of up to
 // MaxDecimalSamples in the smallest encoding, and likewise runs of histograms of one kind. Other chunks are kept. The input
 // must be sorted by time and must not overlap, as returned by Compact.
 func Recode(dst, chunks []Chunk) ([]Chunk, error) {
@@ -44,6 +45,8 @@ func RecodeInto(dst []Chunk, data []byte, chunks []Chunk) ([]Chunk, []byte, erro
 			dst, err = e.packHistograms(dst, chunks[:n])
 		case !chunks[0].plain() || n == 1 && chunks[0].Enc == Decimal:
 			dst = append(dst, chunks[:n]...)
+		case slices.ContainsFunc(chunks[:n], Chunk.PackedStarts):
+			dst, err = e.recodeStarted(dst, chunks[:n])
 		default:
 			dst, data, err = e.recode(dst, data, chunks[:n])
 		}
@@ -117,6 +120,9 @@ func ToLibrary(c Chunk) ([]Chunk, error) {
 	case Packed, Thinned:
 		return unpackHistograms(c)
 	case Decimal, Windows:
+		if c.PackedStarts() {
+			return appendRebuilt(nil, []Chunk{c})
+		}
 		return toXOR(c)
 	}
 	return []Chunk{c}, nil

@@ -12,7 +12,11 @@ import (
 
 // thin appends chunks with some of the native histograms in the given ones: the first and the last of each window, and both
 // sides of a counter reset. So the increase over whole windows stays what it was.
+// Deltas, of which some must be Summed already, are added up instead.
 func thin(dst, chunks []Chunk, width int64) ([]Chunk, error) {
+	if slices.ContainsFunc(chunks, Chunk.Summed) {
+		return appendSums(dst, chunks, width)
+	}
 	if len(chunks) == 0 || !AnyOverlap(chunks) && !slices.ContainsFunc(chunks, func(c Chunk) bool { return c.Enc != Thinned }) {
 		return append(dst, chunks...), nil
 	}

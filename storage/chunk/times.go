@@ -117,8 +117,16 @@ func (c Chunk) AppendTimes(dst []byte) ([]byte, error) {
 	return append(append(dst, form), packed...), nil
 }
 
-// split returns the chunk's timestamps with their form, and the rest of the data.
+// split is splitTimes, but skips the start timestamps.
 func (c Chunk) split() (form uint8, packed, rest []byte, err error) {
+	if form, packed, rest, err = c.splitTimes(); err == nil {
+		_, _, rest, err = c.cutStarts(rest)
+	}
+	return form, packed, rest, err
+}
+
+// splitTimes returns the chunk's timestamps with their form, and the rest of the data.
+func (c Chunk) splitTimes() (form uint8, packed, rest []byte, err error) {
 	if !c.HasTimes() {
 		return 0, nil, nil, corruptf("%d samples in %d bytes", c.Samples, len(c.Data))
 	}
@@ -146,7 +154,7 @@ func (c Chunk) appendData(dst []byte, shared bool) ([]byte, error) {
 	if !c.HasTimes() || !shared && !c.shared() {
 		return append(dst, c.Data...), nil
 	}
-	form, packed, rest, err := c.split()
+	form, packed, rest, err := c.splitTimes()
 	if err != nil {
 		return dst, err
 	}

@@ -15,7 +15,10 @@ import (
 // Windows of neighbours can be joined to the window of both without any loss.
 type Window struct {
 	// FirstT and LastT are the timestamps of the first and the last sample.
-	FirstT, LastT    int64
+	FirstT, LastT int64
+	// FirstST and LastST are their start timestamps, 0 if unknown. They are equal only if all samples had that one: where only
+	// samples between them had another, FirstST is FirstT, which says nothing about the start.
+	FirstST, LastST  int64
 	First, Last      float64
 	Least, Most, Sum float64
 	// Count is the number of samples. It is 0 for a stale marker, which has timestamps only. A marker is kept if it ends its
@@ -129,6 +132,7 @@ func Settle(chunks []Chunk) ([]Chunk, error) {
 	if !slices.ContainsFunc(chunks, Chunk.Downsampled) {
 		return chunks, nil
 	}
+	chunks = byFrom(chunks)
 	var out []Chunk // nil: so far they are those of chunks.
 	for from := 0; from < len(chunks); {
 		n, width, folds := together(chunks[from:])
@@ -138,6 +142,11 @@ func Settle(chunks []Chunk) ([]Chunk, error) {
 		}
 		if from += n; n > 1 {
 			var err error
+			if slices.ContainsFunc(group, func(c Chunk) bool { return c.Enc == Windows }) {
+				if group, err = PackStarts(group); err != nil {
+					return nil, err
+				}
+			}
 			if group, err = Compact(nil, group); err == nil && folds {
 				group, err = Downsample(make([]Chunk, 0, len(group)), group, width)
 			}
@@ -163,10 +172,13 @@ func together(chunks []Chunk) (n int, width int64, folds bool) {
 		c := &chunks[n]
 		end, joined := reach, folds || c.Downsampled()
 		wider := max(width, c.Width())
+		if c.Summed() { // A sum reaches back to the start of its window, and must keep that width.
+			wider = max(width, c.Resolution())
+		}
 		if joined {
 			end = WindowEnd(reach, wider)
 		}
-		if n > 0 && c.MinT > end {
+		if n > 0 && c.from() > end {
 			break
 		}
 		width, folds, reach = wider, joined, max(reach, c.MaxT)
@@ -176,7 +188,7 @@ func together(chunks []Chunk) (n int, width int64, folds bool) {
 
 // windowsOfSamples returns the windows of a chunk of floats, none for other samples.
 func windowsOfSamples(c Chunk, width int64) ([]Window, error) {
-	if !c.plain() {
+	if !c.plain() && !c.Unpacked() {
 		return nil, nil
 	}
 	f := downsamplers.Get().(*downsampler)
@@ -239,7 +251,10 @@ func (w *Window) join(next *Window, own bool) {
 	}
 	w.Least, w.Most = least(w.Least, next.Least), most(w.Most, next.Most)
 	w.Sum, w.Count = w.Sum+next.Sum, w.Count+next.Count
-	w.LastT, w.Last = next.LastT, next.Last
+	if w.FirstST == next.LastST && (w.LastST != w.FirstST || next.FirstST != w.FirstST) {
+		w.FirstST = w.FirstT
+	}
+	w.LastT, w.LastST, w.Last = next.LastT, next.LastST, next.Last
 }
 
 // withoutWindows returns the windows that no interval touches.

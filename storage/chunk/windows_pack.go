@@ -418,6 +418,11 @@ func AppendWindows(dst []Window, c Chunk) ([]Window, error) {
 	if err := f.unfold(c, needAll); err != nil {
 		return dst, err
 	}
+	starts, err := c.decodeStarts(f.rest[:0], f.held)
+	if err != nil {
+		return dst, err
+	}
+	f.rest = starts
 	drops := make([]float64, len(f.drops))
 	unscale(drops, f.drops, f.scale)
 	num, marks := len(f.counts), f.windowColumns.marks
@@ -442,6 +447,9 @@ func AppendWindows(dst []Window, c Chunk) ([]Window, error) {
 		w := &out[at]
 		at++
 		w.FirstT, w.LastT, w.First, w.Last = f.held[first], f.held[last], firsts[i], lasts[i]
+		if w.FirstST, w.LastST = 0, 0; len(starts) > 0 {
+			w.FirstST, w.LastST = starts[first], starts[last]
+		}
 		w.Least, w.Most, w.Sum = leasts[i], mosts[i], sums[i]
 		w.Count, w.Changes, w.Resets, w.Drops = int32(count), int32(f.changes[i]), int32(f.resets[i]), nil
 		if n := int(f.resets[i]); f.dropped && n > 0 {

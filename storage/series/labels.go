@@ -152,3 +152,19 @@ func (l Labels) String() string {
 
 // CompareBytes compares label sets by their canonical bytes. This order is for joining, not for display.
 func CompareBytes(a, b Labels) int { return bytes.Compare(a, b) }
+
+// The reserved label that marks a series whose samples are deltas: each has what happened since its start timestamp.
+const (
+	TemporalityLabel = "__temporality__"
+	Delta            = "delta"
+)
+
+// IsDelta reports whether the series has deltas.
+func (l Labels) IsDelta() bool {
+	for name, value := range l.All() {
+		if string(name) >= TemporalityLabel {
+			return string(name) == TemporalityLabel && string(value) == Delta
+		}
+	}
+	return false
+}

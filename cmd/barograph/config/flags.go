@@ -32,8 +32,10 @@ type Flags struct {
 	Storage StorageFlags
 	Web     WebFlags
 	Push    PushFlags
-	Cluster ClusterFlags
-	Rules   RulesFlags
+	// OTLPAddresses serve OTLP over gRPC.
+	OTLPAddresses []string
+	Cluster       ClusterFlags
+	Rules         RulesFlags
 	// Query holds what was given on the command line, else zero values.
 	Query Query
 	// Features are the names given to --enable-feature, each entry a comma-separated list.
@@ -182,6 +184,9 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 	cmd.Flag("push.listen-address", "Address of an additional, Pushgateway-compatible port. Can be repeated, and an empty value disables it. Default: port 9091 on each host in --web.listen-address, if a scrape job targets that port on this machine.").
 		PlaceHolder("ADDRESS").IsSetByUser(&c.given.pushAddress).StringsVar(&c.Push.ListenAddresses)
 
+	cmd.Flag("otlp.grpc.listen-address", "Address at which OTLP is received over gRPC, usually :4317. Can be repeated. Default: none.").
+		PlaceHolder("ADDRESS").StringsVar(&c.OTLPAddresses)
+
 	cmd.Flag("cluster.name", "Name of the cluster. Without it, the node is standalone.").
 		PlaceHolder("NAME").StringVar(&c.Cluster.Name)
 	cmd.Flag("cluster.join", "Comma-separated gossip addresses of any cluster members, as HOST:PORT or dns+NAME[:PORT]. Can be repeated. Without it, the node bootstraps a new cluster.").
@@ -263,6 +268,7 @@ func (c *Flags) EnsureDefaults() error {
 	}
 	c.given.pushAddress = c.given.pushAddress || c.Push.ListenAddresses != nil
 	c.Push.ListenAddresses = slices.DeleteFunc(slices.Clone(c.Push.ListenAddresses), func(a string) bool { return a == "" })
+	c.OTLPAddresses = slices.DeleteFunc(slices.Clone(c.OTLPAddresses), func(a string) bool { return a == "" })
 	c.Cluster.Join = split(c.Cluster.Join)
 	if u, err := url.Parse(c.Web.ExternalURL); err == nil {
 		setDefault(&c.Web.RoutePrefix, u.Path)

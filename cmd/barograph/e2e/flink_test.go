@@ -34,6 +34,16 @@ const flinkLines = 7
 // startFlink starts a job. Its reporter has these settings, and the URL to push to.
 func startFlink(t *testing.T, pushURL string, settings ...string) *flink {
 	t.Helper()
+	var lines []string
+	for _, s := range append([]string{"interval: 1 SECONDS"}, settings...) {
+		lines = append(lines, flinktest.Reporter+s)
+	}
+	return startFlinkWith(t, pushURL, lines...)
+}
+
+// startFlinkWith starts a job with further lines of configuration. Without a URL it does not push.
+func startFlinkWith(t *testing.T, pushURL string, lines ...string) *flink {
+	t.Helper()
 	home, err := flinktest.Home()
 	if err != nil {
 		testenv.Missing(t, "%v", err)
@@ -41,9 +51,7 @@ func startFlink(t *testing.T, pushURL string, settings ...string) *flink {
 	host := loopback.Host()
 	o := flinktest.Options{
 		Java: testenv.Program(t, "java"), Home: home, Dir: t.TempDir(), Lines: serveLines(t, host), RPC: loopback.At(host), PushURL: pushURL,
-	}
-	for _, s := range append([]string{"interval: 1 SECONDS"}, settings...) {
-		o.Settings = append(o.Settings, flinktest.Reporter+s)
+		Settings: lines,
 	}
 	jobManager, taskManager, err := flinktest.Commands(o)
 	require.NoError(t, err)

@@ -27,7 +27,7 @@ func (s *stack) openBulk(*scope) error {
 	replicas, retention := bulk.NewCluster(opts), s.options.Retention
 	s.replication.ImportThrough(replicas)
 	h := bulk.NewHandler(replicas, s.intake, bulk.HandlerOptions{
-		ClusterID: s.clusterID, Standby: s.isStandby, MaxFuture: time.Duration(s.options.Limits.FutureTolerance),
+		ClusterID: s.clusterID, Standby: s.isStandby, TakesDeltas: s.db.MayPackStarts, MaxFuture: time.Duration(s.options.Limits.FutureTolerance),
 		Retention: retention.Longest(), RawRetention: time.Duration(retention.Time),
 		RetentionText: config.RetentionTimes{Raw: retention.Time, Tiers: retention.Tiers}.String(),
 		Slowdown:      s.admission.Slowdown, Registerer: s.registry,

@@ -21,10 +21,29 @@ func (n *Node) mayDownsample() bool {
 	return c != nil && c.AllSupport(windowsProtocol)
 }
 
+// deltasProtocol is the version by which a node says that it knows deltas and packed start timestamps.
+const deltasProtocol = 8
+
+// allKnowDeltas returns storage.Options.MayPackStarts. Everything else asks the storage, which remembers a yes.
+func (n *Node) allKnowDeltas() func() bool {
+	if n.cfg.Cluster.Name == "" {
+		return nil
+	}
+	return func() bool {
+		c := n.cluster()
+		return c != nil && c.AllSupport(deltasProtocol)
+	}
+}
+
 // downsample returns the admin API's function that downsamples all days that are due.
-func downsample(db *storage.DB) func(context.Context) error {
-	return func(ctx context.Context) error {
-		err := db.Downsample(ctx)
+func downsample(db *storage.DB) func(context.Context, bool) error {
+	return func(ctx context.Context, rewrite bool) (err error) {
+		if rewrite {
+			err = db.PackStarts(ctx)
+		}
+		if err == nil {
+			err = db.Downsample(ctx)
+		}
 		if errors.Is(err, storage.ErrNoWindows) {
 			return fmt.Errorf("%w: not all nodes are known to run a release that can read downsampled data; upgrade them, and try again", api.ErrRefused)
 		}

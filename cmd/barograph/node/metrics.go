@@ -21,6 +21,8 @@ type metrics struct {
 	selfScrapeFailures prometheus.Counter
 
 	givenUp prometheus.Gauge
+
+	omittedDeltas *prometheus.CounterVec
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -42,6 +44,11 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		givenUp:     gauge("node_given_up_shards", "Shards that have moved to other nodes, but have not yet been deleted from this node's disk."),
 
 		selfScrapeFailures: counter("node_self_scrape_failures_total", "Times the node failed to store its own metrics."),
+
+		omittedDeltas: f.NewCounterVec(prometheus.CounterOpts{
+			Name: "barograph_node_omitted_deltas_total",
+			Help: "Times a series of deltas was left out of federation, remote read, remote write, or the samples for a standby of an earlier release.",
+		}, []string{"from"}),
 	}
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/dedup"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/limit"
+	"github.com/barograph-db/barograph/ingest/otlp"
 	"github.com/barograph-db/barograph/ingest/scrape"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/ruler/alertmanager"
@@ -35,27 +36,28 @@ import (
 
 // Node is one running process with one data directory.
 type Node struct {
-	cfg       Config
-	options   config.Barograph // the settings at the start, with the flags applied
-	logger    *slog.Logger
-	registry  prometheus.Registerer
-	gatherer  prometheus.Gatherer
-	monitor   *problems.Monitor
-	metrics   *metrics
-	memory    config.Memory
-	discovery *discover.Metrics
-	follows   bool         // The configuration has barograph.follow, so the node belongs to a standby unless that was promoted.
-	role      standby.Role // if it follows
-	isStandby bool         // The node belongs to a standby that has not been promoted.
-	limits    *limit.Limiter
-	admission *admission.Gate
-	trust     *trust.Store // nil on a standalone node
-	guard     *access.Guard
-	locked    bool // The node has had users and was started with an empty file, so it serves only health checks.
-	page      http.Handler
-	external  *url.URL // where the node is reached
-	listeners []net.Listener
-	started   time.Time
+	cfg           Config
+	options       config.Barograph // the settings at the start, with the flags applied
+	logger        *slog.Logger
+	registry      prometheus.Registerer
+	gatherer      prometheus.Gatherer
+	monitor       *problems.Monitor
+	metrics       *metrics
+	memory        config.Memory
+	discovery     *discover.Metrics
+	follows       bool         // The configuration has barograph.follow, so the node belongs to a standby unless that was promoted.
+	role          standby.Role // if it follows
+	isStandby     bool         // The node belongs to a standby that has not been promoted.
+	limits        *limit.Limiter
+	admission     *admission.Gate
+	trust         *trust.Store // nil on a standalone node
+	guard         *access.Guard
+	locked        bool // The node has had users and was started with an empty file, so it serves only health checks.
+	page          http.Handler
+	external      *url.URL // where the node is reached
+	listeners     []net.Listener
+	grpcListeners []net.Listener // of OTLP
+	started       time.Time
 	// maxConnections is the limit of each HTTP server.
 	maxConnections int
 	logs
@@ -149,6 +151,12 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	if n.listeners, err = server.Listen(cfg.network, "--web.listen-address", cfg.Web.ListenAddresses); err != nil {
 		return nil, err
 	}
+	if n.grpcListeners, err = server.Listen(cfg.network, "--otlp.grpc.listen-address", cfg.OTLPAddresses); err != nil {
+		for _, l := range n.listeners {
+			l.Close()
+		}
+		return nil, err
+	}
 	n.external = n.externalURL()
 	n.logs = n.newLogs()
 	n.monitor = problems.NewMonitor(problems.Options{
@@ -194,9 +202,10 @@ func (n *Node) Run(ctx context.Context) error {
 	// HTTP comes first and goes before the storage: health and metrics are to be seen while the log
 	// is read, which may take seconds.
 	n.maxConnections = server.ConnectionLimit(n.options.Web.MaxConnections, n.logger)
-	srv := n.newServer(n.listeners, n.root())
+	srv, grpc := n.newServer(n.listeners, n.root(), false), n.newServer(n.grpcListeners, otlp.GRPC(n.root()), true)
 	var serving sync.WaitGroup
 	serving.Go(func() { srv.Run(cancel) })
+	serving.Go(func() { grpc.Run(cancel) })
 	n.logger.Info("Starting", "version", version.Info(), "build", version.BuildContext(), "node", n.cfg.Name, "data", n.cfg.Storage.Path)
 
 	adapting, stopAdapting := context.WithCancel(ctx)
@@ -213,7 +222,8 @@ func (n *Node) Run(ctx context.Context) error {
 
 	err := runComponents(ctx, n.logger, (&stack{Node: n, server: srv}).components())
 	stopAdapting()
-	srv.Shutdown() // Again, for the case that the storage did not open.
+	srv.Shutdown()  // Again, for the case that the storage did not open.
+	grpc.Shutdown() // Its calls have ended with the last write.
 	serving.Wait()
 	n.logger.Info("Stopped")
 	if n.cfg.stopped != nil {
@@ -260,8 +270,8 @@ func (n *Node) instance() string {
 }
 
 // newServer returns a server with the node's web configuration.
-func (n *Node) newServer(listeners []net.Listener, h http.Handler) *server.Server {
-	opts := server.Options{Web: n.options.Web, WebConfigFile: n.cfg.Web.ConfigFile, Metrics: n.metrics.http, Logger: n.logger}
+func (n *Node) newServer(listeners []net.Listener, h http.Handler, grpc bool) *server.Server {
+	opts := server.Options{GRPC: grpc, Web: n.options.Web, WebConfigFile: n.cfg.Web.ConfigFile, Metrics: n.metrics.http, Logger: n.logger}
 	opts.Web.MaxConnections = n.maxConnections
 	return server.New(listeners, h, opts)
 }

@@ -1776,6 +1776,8 @@ paths:
       tags: [admin]
       operationId: downsample
       summary: Downsamples all days of this node that are due. Fails with 503 while any node can't read downsampled data.
+      parameters:
+      - {name: start_timestamps, in: query, description: 'First converts the floats with start timestamps that releases up to 0.3.0 have stored, so that they are downsampled too.', schema: {type: boolean}}
       responses:
         '204': {description: Done.}
         default: {$ref: '#/components/responses/Error'}

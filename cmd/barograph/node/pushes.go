@@ -116,7 +116,7 @@ func (s *stack) newPushServer(pushes []route) (*server.Server, error) {
 		}
 	}
 	routes := s.newMux(access.PushPort, slices.Concat(pushes, s.pushPortRoutes(s.pushPort)))
-	return s.newServer(listeners, s.pushPort.Announce(s.prefixed(routes))), nil
+	return s.newServer(listeners, s.pushPort.Announce(s.prefixed(routes)), false), nil
 }
 
 // pushPortRoutes returns what the push port serves besides pushes.

@@ -49,7 +49,7 @@ func (s *stack) apiOptions() api.Options {
 	running := api.NewClusterQueries(s.peers, engine)
 	s.allTargets = s.targets(s.peers)
 	opts := api.Options{
-		Engine: engine,
+		Engine: engine, OmittedDeltas: func(from string) { s.metrics.omittedDeltas.WithLabelValues(from).Inc() },
 		Store: api.Store{
 			Stats:     func(_ context.Context, limit int) (api.TSDBStats, error) { return tsdbStats(db.Stats(limit)), nil },
 			Blocks:    func(context.Context) ([]api.Block, error) { return blocks(db.Stats(0).Parts), nil },

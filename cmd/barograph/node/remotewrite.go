@@ -31,7 +31,7 @@ func (s *stack) senderOptions() sender.Options {
 	engine, retention := s.engine, time.Duration(s.options.Retention.Time)
 	opts := sender.Options{
 		Peers: s.peers, State: s.states.remoteWrite, Store: s.feedStore(), Poller: s.newPoller,
-		Written: engine.Shards().WrittenSince,
+		Written: engine.Shards().WrittenSince, OmittedDeltas: s.metrics.omittedDeltas.WithLabelValues("remote_write").Inc,
 		Exemplars: func(ctx context.Context, mint, maxt int64) ([]frame.ExemplarSeries, error) {
 			return engine.Exemplars(ctx, mint, maxt, []*labels.Matcher{})
 		},

@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/querier/deltas"
 	"github.com/barograph-db/barograph/querier/regions"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/storage/frame"
@@ -38,6 +39,9 @@ func ruleQuery(engine instantEngine) func(context.Context, string, int64) (promq
 			return nil, err
 		}
 		defer res.Close()
+		if deltas.HasInfo(res.Warnings) {
+			ruler.NoteDeltas(ctx)
+		}
 		switch v := res.Value.(type) {
 		case promql.Vector:
 			own := slices.Clone(v) // The result is only valid until it is closed.

@@ -146,6 +146,7 @@ func (n *Node) storageOptions() storage.Options {
 		RetentionBytes:   int64(n.options.Retention.Size),
 		Tiers:            n.options.Retention.Tiers.Options(),
 		MayFold:          n.mayDownsample,
+		MayPackStarts:    n.allKnowDeltas(),
 		OutOfOrderWindow: time.Duration(n.cfg.Storage.OutOfOrderWindow),
 		ClosedBytes:      n.cfg.ChunkMemory(n.memory),
 	}

@@ -64,7 +64,7 @@ func (s *stack) replicationRoute() route {
 		Exemplars: func(ctx context.Context, mint, maxt int64) ([]frame.ExemplarSeries, error) {
 			return engine.Exemplars(ctx, mint, maxt, []*labels.Matcher{})
 		},
-		Groups: s.readGroups, ClusterID: s.clusterID,
+		Groups: s.readGroups, ClusterID: s.clusterID, OmittedDeltas: s.metrics.omittedDeltas.WithLabelValues("standby").Inc,
 		Retention: time.Duration(s.options.Retention.Time), Logger: s.logger,
 	})
 	return route{pattern, s.limitBody(s.source)}
@@ -97,7 +97,7 @@ func (s *stack) runStandby(c *scope) error {
 		Store: s.feedStore(), Logger: s.logger, Registerer: s.registry,
 		ClusterID: s.clusterID(), Name: cmp.Or(s.cfg.Cluster.Name, s.cfg.Name), Groups: s.knownGroups, Mirror: s.mirrorGroups,
 		Retention:   s.feedRetention(),
-		RegexLimits: s.engine.RegexLimits(),
+		RegexLimits: s.engine.RegexLimits(), TakesDeltas: s.db.MayPackStarts,
 	}
 	s.replication.Configure(&opts)
 	f := standby.New(opts)

@@ -142,11 +142,12 @@ func (s *stack) openOTLP(*scope) error {
 	h := otlp.New(s.clients, s.intake, otlp.Options{
 		Lookback:          time.Duration(s.options.Query.LookbackDelta),
 		TypeAndUnitLabels: s.cfg.Feature("type-and-unit-labels"),
+		Deltas:            s.db.MayPackStarts,
 		Logger:            s.logger,
 		Registerer:        s.registry,
 	})
 	s.watchConfig(func(f *config.File) { h.Set(f.OTLPSettings()) })
 	metrics := s.writes.Guard(s.acknowledged(h))
-	s.routes = append(s.routes, route{"POST /api/v1/otlp/v1/metrics", metrics}, route{"POST /otlp/v1/metrics", metrics})
+	s.routes = append(s.routes, route{"POST /api/v1/otlp/v1/metrics", metrics}, route{"POST " + otlp.Path, metrics})
 	return nil
 }

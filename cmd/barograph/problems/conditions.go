@@ -201,6 +201,18 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 			Mend: "Raise barograph.web.max_connections. If the node's log mentions the limit on open files, also raise LimitNOFILE= in the systemd unit.",
 		}
 	},
+	"deltas-omitted": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: from what
+		p := Problem{
+			about: s.Text,
+			Text:  fmt.Sprintf("%s leaves OpenTelemetry deltas out of %s, because the receiver would compute wrong rates from them.", n.Name, strings.ReplaceAll(s.Text, "_", " ")),
+			Mend:  `Record their rates with a rule, and pass those on. To end this warning, exclude the series with __temporality__="delta".`,
+		}
+		if s.Text == "standby" {
+			p.Text = n.Name + " leaves OpenTelemetry deltas out of what it sends to a standby, which runs an earlier release."
+			p.Mend = "Upgrade all nodes of the standby."
+		}
+		return p
+	},
 	"rules-slow": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the group
 		return Problem{
 			about: s.Text, Text: fmt.Sprintf("The rule group %s takes longer than its interval, so %s skips evaluations.", s.Text, n.Name),

@@ -169,6 +169,7 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 	conditions = append(conditions, refusals(now, c.metrics)...)
 	each("queries-refused", "querier_limit_hits_total", recently)
 	each("connections-refused", "http_connections_refused_total", recently)
+	each("deltas-omitted", "node_omitted_deltas_total", lately)
 	each("rules-slow", "rule_group_iterations_missed_total", lately)
 	for name, bytes := range c.hintBytes {
 		if share := 100 * bytes / c.maxHintBytes; share >= outboxPercent {

@@ -161,6 +161,7 @@ var kinds = []kind{
 	{"samples-refused", Warning, later, later},
 	{"queries-refused", Warning, later, later},
 	{"connections-refused", Warning, 0, 0},
+	{"deltas-omitted", Warning, 0, 0},
 	{"rules-slow", Warning, 0, 0},
 	{"rules-paused", Warning, 0, 0},
 	{"outbox-fills", Warning, 0, soon},

@@ -23,14 +23,16 @@ const (
 	maxHeaderBytes = 256 << 10
 )
 
-// Options of a Server. All but WebConfigFile are required.
+// Options of a Server. All but WebConfigFile and GRPC are required.
 type Options struct {
 	// Web has the timeouts and the limit of connections.
 	Web config.Web
 	// WebConfigFile is the exporter-toolkit's file with TLS and users; empty means neither.
 	WebConfigFile string
-	Metrics       *Metrics
-	Logger        *slog.Logger
+	// GRPC allows HTTP/2 without TLS.
+	GRPC    bool
+	Metrics *Metrics
+	Logger  *slog.Logger
 }
 
 // Server serves one handler on several listeners.
@@ -49,10 +51,18 @@ func New(listeners []net.Listener, h http.Handler, opts Options) *Server {
 	s := &Server{webConfig: opts.WebConfigFile, drain: time.Duration(w.DrainTimeout), logger: opts.Logger}
 	h = secure(h)
 	limit := newConnLimit(w.MaxConnections, opts.Metrics)
+	var protocols *http.Protocols
+	if opts.GRPC {
+		protocols = new(http.Protocols)
+		protocols.SetHTTP1(true) // to say that the port is the wrong one
+		protocols.SetHTTP2(true)
+		protocols.SetUnencryptedHTTP2(true)
+	}
 	for _, l := range listeners {
 		s.listeners = append(s.listeners, &limitedListener{Listener: l, limit: limit})
 		s.servers = append(s.servers, &http.Server{
 			Handler:           h,
+			Protocols:         protocols,
 			ReadHeaderTimeout: time.Duration(w.HeaderTimeout),
 			IdleTimeout:       time.Duration(w.IdleTimeout),
 			MaxHeaderBytes:    MaxURLBytes + maxHeaderBytes,

@@ -60,7 +60,9 @@ type identity struct {
 
 // known is a series that was read.
 type known struct {
-	prepared *client.Series // nil if relabelling drops it
+	prepared *client.Series // nil if relabelling drops it, or it has deltas
+	// delta says that it would be sent if it had no deltas, from which receivers would compute wrong rates.
+	delta bool
 	// sample and exemplar are the last timestamps that were sent.
 	sample, exemplar int64
 	// skipped has the times that a sample from the future has skipped, apart from those that have been counted as lost.
@@ -124,6 +126,9 @@ func (m *memory) remember(s chunk.Series) (*known, identity) {
 	}
 	if k.generation != m.generation {
 		k.prepared, k.generation = m.client.Prepare(s.Labels), m.generation
+		if k.delta = k.prepared != nil && s.Labels.IsDelta(); k.delta {
+			k.prepared = nil
+		}
 	}
 	if !had && k.prepared != nil {
 		m.metadata.expect(k.prepared.Name())

@@ -19,9 +19,9 @@ type metrics struct {
 
 // counts are the metrics of one destination.
 type counts struct {
-	sent, retried, bytes, failed, expired                          prometheus.Counter
-	rejected, repeated, overtaken, relabelled, tooOld, unsupported prometheus.Counter
-	duration                                                       prometheus.Observer
+	sent, retried, bytes, failed, expired                                  prometheus.Counter
+	rejected, repeated, overtaken, relabelled, tooOld, unsupported, deltas prometheus.Counter
+	duration                                                               prometheus.Observer
 }
 
 func newMetrics(reg prometheus.Registerer, status func() []Status) *metrics {
@@ -36,7 +36,7 @@ func newMetrics(reg prometheus.Registerer, status func() []Status) *metrics {
 		sent:    counter("sent_samples_total", "Samples that the receiver has accepted from this node."),
 		retried: counter("retried_samples_total", "Samples in requests that this node has retried."),
 		dropped: counter("dropped_samples_total", "Samples that this node has given up on: rejected by the receiver, rejected as probable "+
-			"repeats, behind a sample from the future, dropped by relabelling, older than sample_age_limit, or native histograms that are not enabled.", "reason"),
+			"repeats, behind a sample from the future, dropped by relabelling, older than sample_age_limit, deltas, or native histograms that are not enabled.", "reason"),
 		bytes:   counter("sent_bytes_total", "Compressed bytes in this node's requests."),
 		failed:  counter("failed_requests_total", "Requests of this node that have failed."),
 		expired: counter("expired_seconds_total", "Length of the due time ranges that the retention dropped before they were sent. The leader counts them."),
@@ -63,7 +63,7 @@ func (m *metrics) of(id string) *counts {
 		sent: m.sent.WithLabelValues(id), retried: m.retried.WithLabelValues(id), bytes: m.bytes.WithLabelValues(id),
 		failed: m.failed.WithLabelValues(id), expired: m.expired.WithLabelValues(id), duration: m.duration.WithLabelValues(id),
 		rejected: dropped("rejected"), repeated: dropped("repeated"), relabelled: dropped("relabelled"),
-		overtaken: dropped("out_of_order"), tooOld: dropped("too_old"), unsupported: dropped("histogram"),
+		overtaken: dropped("out_of_order"), tooOld: dropped("too_old"), unsupported: dropped("histogram"), deltas: dropped("delta"),
 	}
 }
 

@@ -29,7 +29,9 @@ func NewProgress() *Progress {
 
 // Options of a Sender. Those before Promotion are required.
 type Options struct {
-	Peers peers.Peers
+	// OmittedDeltas is called whenever samples of a series of deltas are left out; may be nil.
+	OmittedDeltas func()
+	Peers         peers.Peers
 	// State has the cursor. It must be registered as StateName.
 	State *Progress
 	// Written reports the times that were written through the WAL since some stamps. It asks the replicas of shards, or all

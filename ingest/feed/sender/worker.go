@@ -305,11 +305,15 @@ func (w *worker) addEarlier(ctx context.Context, parts feed.Partitions) error {
 
 // filter removes the samples that the configuration excludes, and counts them.
 func (w *worker) filter(runs []run) []run {
-	var relabelled, old, histograms int
+	var relabelled, old, histograms, deltas int
 	sendsHistograms, kept := w.to.Config.SendsHistograms(), runs[:0]
 	for _, r := range runs {
 		last := r.samples[len(r.samples)-1].T
-		if r.prepared == nil {
+		if r.delta {
+			if deltas, r.samples = deltas+len(r.samples), nil; w.opts.OmittedDeltas != nil {
+				w.opts.OmittedDeltas()
+			}
+		} else if r.prepared == nil {
 			relabelled, r.samples = relabelled+len(r.samples), nil
 		}
 		for len(r.samples) > 0 && r.samples[0].T < w.oldest {
@@ -328,6 +332,7 @@ func (w *worker) filter(runs []run) []run {
 	c := w.to.counts
 	c.relabelled.Add(float64(relabelled))
 	c.tooOld.Add(float64(old))
+	c.deltas.Add(float64(deltas))
 	c.unsupported.Add(float64(histograms))
 	return kept
 }

@@ -41,6 +41,18 @@ type Cursor struct {
 	// another one, in ms; 0 if it was the first.
 	Primary  string `json:"primary,omitempty"`
 	Replaced int64  `json:"replaced,omitempty"`
+	// Deltas says that the region has been asked for deltas too.
+	Deltas bool `json:"deltas,omitempty"`
+}
+
+// withDeltas returns the cursor of a standby that takes deltas. The region has left them out so far, so its raw samples are
+// compared once more.
+func (m Cursor) withDeltas() Cursor {
+	if !m.Deltas && m.At != 0 {
+		m.Cursor = m.Recheck(feed.TimeRange{Span: series.Span{Mint: m.Stored, Maxt: m.At}, Partitions: feed.AllPartitions()})
+	}
+	m.Deltas = true
+	return m
 }
 
 // Learn returns the cursor after a response of the region to a request that was asked at some time.

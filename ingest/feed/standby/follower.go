@@ -141,6 +141,9 @@ func (f *Follower) round(ctx context.Context, s *settings, begin time.Time) erro
 		r.cursor = f.proposed
 		r.cursor.Number--
 	}
+	if takes := f.opts.TakesDeltas; takes != nil && takes() {
+		r.cursor = r.cursor.withDeltas()
+	}
 	changes, err := f.changes(ctx, s, r.cursor.Stamp)
 	if err != nil {
 		return err

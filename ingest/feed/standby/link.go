@@ -35,6 +35,7 @@ type link struct {
 func (o *Options) header() http.Header {
 	cursor := o.State.Cursor()
 	s := source.Standby{ID: o.ClusterID, Name: o.Name, BacklogSeconds: int64(cursor.BacklogLength().Seconds())}
+	s.TakesDeltas = o.TakesDeltas == nil || o.TakesDeltas()
 	if cursor.At != 0 {
 		s.Until = time.UnixMilli(cursor.Until())
 	}

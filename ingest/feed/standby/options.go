@@ -20,6 +20,8 @@ type Options struct {
 	Region string
 	// ClusterID and Name identify the standby in the status of the region. They are optional.
 	ClusterID, Name string
+	// TakesDeltas reports whether all nodes of the standby know deltas and packed start timestamps; nil says that they do.
+	TakesDeltas func() bool
 	// State has the cursor, and Propose a command for it.
 	State   *State
 	Propose feed.Proposer

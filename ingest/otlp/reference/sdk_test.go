@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -20,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/exporters/otlp/otlpmetric/otlpmetricgrpc"
 	"go.opentelemetry.io/otel/exporters/otlp/otlpmetric/otlpmetrichttp"
 	api "go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/sdk/metric"
@@ -30,7 +30,7 @@ import (
 )
 
 // startNode builds Barograph, starts a node and returns its address.
-func startNode(t *testing.T, file string) string {
+func startNode(t *testing.T, file, grpc string) string {
 	t.Helper()
 	dir := t.TempDir()
 	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", filepath.Join(dir, "barograph"), "./cmd/barograph")
@@ -39,7 +39,7 @@ func startNode(t *testing.T, file string) string {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(file), 0o600))
 	addr := loopback.Address()
 	node := exec.Command(filepath.Join(dir, "barograph"), "serve", "--storage.path="+filepath.Join(dir, "data"), "--web.listen-address="+addr,
-		"--config.file="+filepath.Join(dir, "prometheus.yml"))
+		"--config.file="+filepath.Join(dir, "prometheus.yml"), "--otlp.grpc.listen-address="+grpc)
 	node.Stdout, node.Stderr = os.Stderr, os.Stderr
 	node.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	require.NoError(t, node.Start())
@@ -92,13 +92,14 @@ func query(t *testing.T, addr, q string) (all []string) {
 // TestSDK sends metrics of all instruments of OpenTelemetry's SDK to a node, as a user with a token and a scope.
 func TestSDK(t *testing.T) {
 	const token = "the-token-of-the-shop"
+	grpc := loopback.Address()
 	addr := startNode(t, fmt.Sprintf(`
 otlp: {promote_resource_attributes: [deployment.environment.name]}
 barograph:
   access:
     users: [{name: shop, token_sha256: ["%x"], roles: [write], scope: {labels: {kind: app}}}]
     anonymous: {roles: [read]}
-`, sha256.Sum256([]byte(token))))
+`, sha256.Sum256([]byte(token))), grpc)
 	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "Authorization=Bearer%20"+token)
 	var mu sync.Mutex
 	var told []error
@@ -133,32 +134,32 @@ barograph:
 	require.Equal(t, []string{"map[__name__:payload_size_bytes " + labels + "] count 2 sum 300"}, query(t, addr, "payload_size_bytes"))
 	require.Equal(t, []string{"map[__name__:target_info deployment_environment_name:test host_name:a instance:1 job:shop/cart kind:app] 1"}, query(t, addr, "target_info"))
 
-	// If the SDK is set to send deltas, the error names the rejected counters, and the rest is stored.
-	exporter, err := otlpmetrichttp.New(t.Context(), otlpmetrichttp.WithEndpointURL("http://"+addr+"/otlp/v1/metrics"),
-		otlpmetrichttp.WithTemporalitySelector(func(metric.InstrumentKind) metricdata.Temporality { return metricdata.DeltaTemporality }))
+	// Deltas, over gRPC.
+	overGRPC := func() metric.Exporter {
+		exporter, err := otlpmetricgrpc.New(t.Context(), otlpmetricgrpc.WithEndpointURL("http://"+grpc), otlpmetricgrpc.WithCompressor("gzip"),
+			otlpmetricgrpc.WithTemporalitySelector(func(metric.InstrumentKind) metricdata.Temporality { return metricdata.DeltaTemporality }))
+		require.NoError(t, err)
+		return exporter
+	}
+	provider := metric.NewMeterProvider(metric.WithReader(metric.NewPeriodicReader(overGRPC(), metric.WithInterval(time.Hour))), metric.WithResource(res))
+	counter, err := provider.Meter("deltas").Int64Counter("steps")
 	require.NoError(t, err)
-	provider := metric.NewMeterProvider(metric.WithReader(metric.NewPeriodicReader(exporter, metric.WithInterval(time.Hour))))
-	meter := provider.Meter("deltas")
-	gauge, err := meter.Int64Gauge("temperature")
-	require.NoError(t, err)
-	gauge.Record(t.Context(), 7)
-	counter, err := meter.Int64Counter("steps")
-	require.NoError(t, err)
-	counter.Add(t.Context(), 1)
-	err = provider.Shutdown(t.Context())
-	mu.Lock()
-	err = errors.Join(append(told, err)...)
-	mu.Unlock()
-	require.ErrorContains(t, err, "err-barograph-delta-temporality")
-	require.ErrorContains(t, err, `metric "steps"`)
-	require.ErrorContains(t, err, "1 metric data points rejected")
-	require.Len(t, query(t, addr, "temperature"), 1)
+	for _, n := range []int64{100, 1, 1} {
+		counter.Add(t.Context(), n)
+		require.NoError(t, provider.ForceFlush(t.Context()))
+		flushed := time.Now().UnixMilli()
+		require.Eventually(t, func() bool { return time.Now().UnixMilli() > flushed }, time.Minute, time.Millisecond)
+	}
+	require.NoError(t, provider.Shutdown(t.Context()))
+	require.Equal(t, []string{"map[" + labels + "] 102"}, query(t, addr, "increase(steps_total[5m])"))
 
 	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "")
-	exporter, err = otlpmetrichttp.New(t.Context(), otlpmetrichttp.WithEndpointURL("http://"+addr+"/otlp/v1/metrics"))
+	overHTTP, err := otlpmetrichttp.New(t.Context(), otlpmetrichttp.WithEndpointURL("http://"+addr+"/otlp/v1/metrics"))
 	require.NoError(t, err)
-	require.ErrorContains(t, exporter.Export(t.Context(), &metricdata.ResourceMetrics{Resource: res}), "authentication is required")
-	require.NoError(t, exporter.Shutdown(t.Context()))
+	for _, exporter := range []metric.Exporter{overHTTP, overGRPC()} {
+		require.ErrorContains(t, exporter.Export(t.Context(), &metricdata.ResourceMetrics{Resource: res}), "authentication is required")
+		require.NoError(t, exporter.Shutdown(t.Context()))
+	}
 }
 
 // measure uses an instrument of each kind.

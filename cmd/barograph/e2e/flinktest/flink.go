@@ -35,7 +35,7 @@ type Options struct {
 	Dir      string   // for the configuration and temporary files
 	RPC      string   // a free HOST:PORT for the JobManager; both processes listen only on that host
 	Lines    string   // the HOST:PORT that the job reads from
-	PushURL  string   // where the metrics are pushed to
+	PushURL  string   // where the metrics are pushed to, if anywhere
 	Settings []string // further lines of config.yaml
 }
 
@@ -63,10 +63,11 @@ func Commands(o Options) (jobManager, taskManager *exec.Cmd, err error) {
 		// By default the job fails when its TaskManager stops or responds slowly, and then the JobManager exits too.
 		"restart-strategy.type: fixed-delay", "restart-strategy.fixed-delay.attempts: 1000",
 		"pekko.ask.timeout: 5 min", "heartbeat.timeout: 300000",
-		"metrics.reporters: pushgateway",
-		Reporter + "factory.class: org.apache.flink.metrics.prometheus.PrometheusPushGatewayReporterFactory",
-		Reporter + "hostUrl: " + o.PushURL,
 	}, o.Settings...)
+	if o.PushURL != "" {
+		config = append(config, "metrics.reporters: pushgateway",
+			Reporter+"factory.class: org.apache.flink.metrics.prometheus.PrometheusPushGatewayReporterFactory", Reporter+"hostUrl: "+o.PushURL)
+	}
 	source := filepath.Join(o.Dir, "Lines.java")
 	if err := errors.Join(
 		os.WriteFile(filepath.Join(o.Dir, "config.yaml"), []byte(strings.Join(config, "\n")+"\n"), 0o644),

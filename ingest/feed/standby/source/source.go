@@ -38,6 +38,8 @@ type Options struct {
 	ClusterID func() string
 	// Retention is how long raw samples are kept.
 	Retention time.Duration
+	// OmittedDeltas is called for each series of deltas that is left out, because a standby runs an earlier release.
+	OmittedDeltas func()
 
 	Logger *slog.Logger // nil discards logs
 }
@@ -78,7 +80,7 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	s.standbys.record(r)
+	store := s.storeFor(s.standbys.record(r))
 	select {
 	case s.turns <- struct{}{}:
 		defer func() { <-s.turns }()
@@ -91,13 +93,13 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.groups(r.Context(), w, q.Catalog)
 		return
 	case q.Digest != nil:
-		s.digests(r.Context(), s.begin(w), *q.Digest)
+		s.digests(r.Context(), store, s.begin(w), *q.Digest)
 		return
 	case q.Stored:
-		s.stored(r.Context(), s.begin(w), q)
+		s.stored(r.Context(), store, s.begin(w), q)
 		return
 	case len(q.TimeRanges) > 0:
-		s.samples(r.Context(), s.begin(w), q)
+		s.samples(r.Context(), store, s.begin(w), q)
 		return
 	}
 	report, err := s.opts.Reporter.Report(r.Context(), q.Cursor)
@@ -145,7 +147,7 @@ func (s *Source) begin(w http.ResponseWriter) *wire.Writer {
 }
 
 // samples sends the samples of the request's time ranges.
-func (s *Source) samples(ctx context.Context, out *wire.Writer, q *wire.Request) {
+func (s *Source) samples(ctx context.Context, store store, out *wire.Writer, q *wire.Request) {
 	x := s.sessions.take(q.Session, q.Records, time.Now())
 	if x == nil {
 		x = &session{packer: wire.NewPacker(), poller: s.opts.Poller(), began: time.Now()}
@@ -153,7 +155,7 @@ func (s *Source) samples(ctx context.Context, out *wire.Writer, q *wire.Request)
 			return
 		}
 	}
-	a := &response{Source: s, out: out, session: x, left: int64(min(q.MaxBytes, math.MaxInt64))}
+	a := &response{Source: s, store: store, out: out, session: x, left: int64(min(q.MaxBytes, math.MaxInt64))}
 	stop := showLife(out)
 	err := a.send(ctx, q.TimeRanges)
 	if err == nil {
@@ -166,8 +168,8 @@ func (s *Source) samples(ctx context.Context, out *wire.Writer, q *wire.Request)
 }
 
 // stored sends the series of the request's time ranges with their chunks as they are stored.
-func (s *Source) stored(ctx context.Context, out *wire.Writer, q *wire.Request) {
-	a := &response{Source: s, out: out, left: int64(min(q.MaxBytes, math.MaxInt64))}
+func (s *Source) stored(ctx context.Context, store store, out *wire.Writer, q *wire.Request) {
+	a := &response{Source: s, store: store, out: out, left: int64(min(q.MaxBytes, math.MaxInt64))}
 	stop := showLife(out)
 	err := a.send(ctx, q.TimeRanges)
 	stop()
@@ -177,9 +179,9 @@ func (s *Source) stored(ctx context.Context, out *wire.Writer, q *wire.Request) 
 }
 
 // digests sends the digests of a time range. Partitions that can't be read are left out.
-func (s *Source) digests(ctx context.Context, out *wire.Writer, of feed.TimeRange) {
+func (s *Source) digests(ctx context.Context, store store, out *wire.Writer, of feed.TimeRange) {
 	stop := showLife(out)
-	d, missing, err := s.opts.Digests(ctx, of)
+	d, missing, err := store.Digests(ctx, of)
 	stop()
 	if ctx.Err() != nil {
 		return
@@ -195,6 +197,7 @@ func (s *Source) digests(ctx context.Context, out *wire.Writer, of feed.TimeRang
 // response writes the samples that a request has asked for.
 type response struct {
 	*Source
+	store   store
 	out     *wire.Writer
 	session *session    // nil for blocks
 	blocks  wire.Blocks // without a session
@@ -269,7 +272,7 @@ func (a *response) piece(ctx context.Context, number int, p feed.TimeRange) erro
 	if p.Partitions = p.Partitions.Without(polled); err != nil || p.Partitions.Empty() {
 		return err
 	}
-	set, lacking, err := a.opts.Read(ctx, p.Partitions.Shards(), p.Mint, p.Maxt)
+	set, lacking, err := a.store.Read(ctx, p.Partitions.Shards(), p.Mint, p.Maxt)
 	var missing feed.Partitions
 	if lacking != nil {
 		missing = feed.PartitionsOf(lacking)
@@ -311,7 +314,7 @@ func (a *response) poll(p feed.TimeRange) (polled feed.Partitions, err error) {
 	}
 	packer := a.session.packer
 	packer.Begin(p.Span)
-	own, err := a.session.poller.Poll(p.Partitions.Shards(), p.Mint, p.Maxt, packer.Knows, packer.Add)
+	own, err := a.session.poller.Poll(p.Partitions.Shards(), p.Mint, p.Maxt, packer.Knows, a.store.filter(packer.Add))
 	if err != nil || own == nil {
 		return feed.Partitions{}, nil // Reading them shows what is wrong.
 	}

@@ -34,6 +34,8 @@ type Standby struct {
 	Until time.Time `json:"until,omitzero"`
 	// BacklogSeconds is the total length of the older time ranges that it still has to read.
 	BacklogSeconds int64 `json:"backlogSeconds"`
+	// TakesDeltas says that all its nodes know deltas and packed start timestamps, which releases up to 0.3 do not.
+	TakesDeltas bool `json:"takesDeltas,omitempty"`
 	// LastSeen is set by the region.
 	LastSeen time.Time `json:"lastSeen"`
 }
@@ -41,6 +43,9 @@ type Standby struct {
 // Header returns the header with which a standby describes itself.
 func (s Standby) Header() http.Header {
 	v := url.Values{"id": {s.ID}, "name": {s.Name}, "backlog": {strconv.FormatInt(s.BacklogSeconds, 10)}}
+	if s.TakesDeltas {
+		v.Set("deltas", "true")
+	}
 	if !s.Until.IsZero() {
 		v.Set("until", s.Until.UTC().Format(time.RFC3339Nano))
 	}
@@ -54,7 +59,7 @@ func standbyOf(h http.Header, host string) Standby {
 		s := cmp.Or(v.Get(key), host)
 		return strings.Clone(strings.ToValidUTF8(s[:min(len(s), maxNameBytes)], "?"))
 	}
-	s := Standby{ID: text("id"), Name: text("name")}
+	s := Standby{ID: text("id"), Name: text("name"), TakesDeltas: v.Get("deltas") == "true"}
 	if until, err := time.Parse(time.RFC3339, v.Get("until")); err == nil && until.Unix() > 0 && until.UTC().Year() <= 9999 { // JSON has no later times.
 		s.Until = until.UTC()
 	}
@@ -70,7 +75,8 @@ type standbys struct {
 	byID map[string]Standby
 }
 
-func (l *standbys) record(r *http.Request) {
+// record returns the standby that sends a request.
+func (l *standbys) record(r *http.Request) Standby {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {
 		host = r.RemoteAddr
@@ -90,6 +96,7 @@ func (l *standbys) record(r *http.Request) {
 		}
 	}
 	l.byID[s.ID] = s
+	return s
 }
 
 // Standbys returns the standbys that have recently read from this node, in no particular order.

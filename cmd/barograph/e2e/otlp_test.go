@@ -1,0 +1,146 @@
+//go:build !race
+
+package e2e
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/loopback"
+)
+
+// Flink's OpenTelemetry reporter sends over gRPC, and its counters are deltas.
+func TestFlinkByOTLP(t *testing.T) {
+	beside(t)
+	dir, addr, grpc := t.TempDir(), loopback.Address(), loopback.Address()
+	config := filepath.Join(dir, "barograph.yml")
+	require.NoError(t, os.WriteFile(config, nil, 0o600))
+	barograph(t, filepath.Join(dir, "data"), addr, "--otlp.grpc.listen-address="+grpc, "--config.file="+config)
+	const reporter = "metrics.reporter.otel."
+	startFlinkWith(t, "", reporter+"factory.class: org.apache.flink.metrics.otel.OpenTelemetryMetricReporterFactory",
+		reporter+"exporter.endpoint: http://"+grpc, reporter+"service.name: flink", reporter+"interval: 1 SECONDS")
+	a := newAPI(t, addr)
+	eventually(t, 3*time.Minute, "a Flink job has read all lines", func() bool {
+		v, _, _, err := a.Query(t.Context(), `increase(flink_taskmanager_job_task_numRecordsIn_total{job="flink",job_name="lines",task_name=~"Sink.*"}[10m])`, time.Now())
+		vec, ok := v.(model.Vector)
+		return err == nil && ok && len(vec) == 1 && vec[0].Value == flinkLines
+	})
+	eventually(t, time.Minute, "the names are those of the manual", func() bool {
+		return len(now(t, a, "flink_jobmanager_job_numRestarts")) > 0 && len(now(t, a, "flink_taskmanager_job_task_numRecordsInPerSecond_rate")) > 0
+	})
+}
+
+// otlpCounters sends a cumulative counter and one of deltas, which both count 1 in each point.
+type otlpCounters struct {
+	t              *testing.T
+	start          time.Time
+	points, deltas int // that were stored
+}
+
+// send sends the next point to a node, and reports whether the delta was stored.
+func (c *otlpCounters) send(n *regionNode) (stored bool) {
+	c.t.Helper()
+	eventually(c.t, time.Minute, "a node takes OTLP", func() bool {
+		metric := func(name string, temporality int, start time.Time, v int) string {
+			return fmt.Sprintf(`{"name": %q, "sum": {"isMonotonic": true, "aggregationTemporality": %d, "dataPoints": [{"startTimeUnixNano": "%d", "timeUnixNano": "%d", "asInt": %d}]}}`,
+				name, temporality, start.UnixNano(), c.start.Add(time.Duration(c.points+1)*time.Second).UnixNano(), v)
+		}
+		body := `{"resourceMetrics": [{"scopeMetrics": [{"metrics": [` + metric("cumulative", 2, c.start, c.points+1) + "," +
+			metric("deltas", 1, c.start.Add(time.Duration(c.points)*time.Second), 1) + "]}]}]}"
+		resp, err := client.Post("http://"+n.web+"/otlp/v1/metrics", "application/json", strings.NewReader(body))
+		require.NoError(c.t, err)
+		defer resp.Body.Close()
+		text, err := io.ReadAll(resp.Body)
+		require.NoError(c.t, err)
+		stored = !strings.Contains(string(text), "err-barograph-delta-temporality")
+		return resp.StatusCode == http.StatusOK
+	})
+	if c.points++; stored {
+		c.deltas++
+	}
+	return stored
+}
+
+// await waits until a node has all cumulative points, and so many deltas.
+func (c *otlpCounters) await(n *regionNode, deltas int) {
+	c.t.Helper()
+	a := newAPI(c.t, n.web)
+	is := func(expr string, want int) bool {
+		v, _, _, err := a.Query(c.t.Context(), expr+" or vector(0)", time.Now())
+		vec, ok := v.(model.Vector)
+		return err == nil && ok && len(vec) == 1 && int(vec[0].Value) == want
+	}
+	eventually(c.t, 2*time.Minute, fmt.Sprintf("%s has %d points and %d deltas", n.name, c.points, deltas), func() bool {
+		return is("count_over_time(cumulative_total[1d])", c.points) && is("increase(deltas_total[1d])", deltas)
+	})
+}
+
+// A cluster of 0.3.0 is upgraded while it receives OTLP. A standby and another region of that release then get the
+// start timestamps in the encoding that they know, but no deltas.
+func TestRollingUpgradeWithOTLP(t *testing.T) {
+	previous := release03.build(t)
+	beside(t)
+	dir := t.TempDir()
+	r := planZones(t, 3, "--cluster.region=eu")
+	r.program = previous
+	r.start()
+	urls := fmt.Sprintf("['http://%s', 'http://%s', 'http://%s']", r.nodes[0].web, r.nodes[1].web, r.nodes[2].web)
+	startWith := func(n *regionNode, program, region, config string) {
+		path := filepath.Join(dir, n.name)
+		require.NoError(t, os.WriteFile(path+".yml", []byte(config), 0o600))
+		n.process = launch(t, "http://"+n.web+"/-/ready", path+".log", program,
+			"serve", "--storage.path="+path, "--web.listen-address="+n.web, "--config.file="+path+".yml", "--cluster.region="+region)
+	}
+	standby, other := &regionNode{name: "standby", web: loopback.Address()}, &regionNode{name: "other", web: loopback.Address()}
+	follow := "barograph: {follow: {every: 1s, urls: " + urls + "}}"
+
+	c := &otlpCounters{t: t, start: time.Now().Add(-5 * time.Hour).Truncate(2 * time.Hour)}
+	for i, n := range r.nodes {
+		for _, to := range r.nodes {
+			require.False(t, c.send(to), "%s takes deltas before the upgrade of %s", to.name, n.name)
+		}
+		require.Zero(t, n.terminate())
+		c.send(r.nodes[(i+1)%len(r.nodes)])
+		r.program = binary
+		r.launch(n)
+		r.ready(n)
+		eventually(t, time.Minute, n.name+" has caught up", r.complete)
+	}
+	for _, n := range r.nodes {
+		eventually(t, time.Minute, n.name+" takes deltas", func() bool { return c.send(n) })
+	}
+	for _, n := range r.nodes {
+		c.await(n, c.deltas)
+		resp, err := client.Post("http://"+n.web+"/api/v1/admin/storage/flush", "", http.NoBody)
+		require.NoError(t, err)
+		require.NoError(t, resp.Body.Close())
+		require.Equal(t, http.StatusNoContent, resp.StatusCode)
+	}
+	startWith(standby, previous, "eu", follow) // It would compare these old samples only every five minutes.
+	c.await(standby, 0)
+	eventually(t, time.Minute, "the region says what the standby lacks", func() bool {
+		return strings.Contains(ask(t, r.nodes[0].web, "/api/v1/status/problems"), "deltas-omitted")
+	})
+
+	startWith(other, previous, "us", "barograph: {regions: [{name: eu, urls: "+urls+"}]}")
+	require.Contains(t, ask(t, other.web, "/api/v1/query?region=all&query=cumulative_total[1d]"), fmt.Sprintf(`"%d"]]`, c.points))
+	resp, err := client.Get("http://" + other.web + "/api/v1/query?region=all&query=deltas_total[1d]")
+	require.NoError(t, err)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	require.NoError(t, err)
+	require.Contains(t, string(text), "upgrade that region")
+
+	require.Zero(t, standby.terminate())
+	startWith(standby, binary, "eu", follow)
+	c.await(standby, c.deltas)
+}
