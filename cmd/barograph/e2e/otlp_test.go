@@ -140,6 +140,12 @@ func TestRollingUpgradeWithOTLP(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(text), "upgrade that region")
 
+	require.Zero(t, other.terminate())
+	startWith(other, binary, "us", "barograph: {regions: [{name: eu, urls: "+urls+"}]}")
+	for _, expr := range []string{"sum(increase(deltas_total[1d]))", "increase(deltas_total[1d]+anchored)"} { // computed there, and here
+		require.Contains(t, ask(t, other.web, "/api/v1/query?region=all&query="+expr), fmt.Sprintf(`"%d"]`, c.deltas))
+	}
+
 	require.Zero(t, standby.terminate())
 	startWith(standby, binary, "eu", follow)
 	c.await(standby, c.deltas)

@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/klauspost/compress/snappy"
+	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
 )
 
@@ -101,17 +104,12 @@ func TestDeltas(t *testing.T) {
 		}
 		require.Contains(t, ask(`increase(switched_total[5m]) - increase(switched_total{__temporality__=""}[5m])`), `"3"]`)
 
-		_, text := r.do(http.MethodGet, "/federate?match[]=d_total&match[]=c_total", "")
-		require.Contains(t, text, "c_total")
-		require.NotContains(t, text, "d_total")
-		require.Contains(t, r.problem("deltas-omitted").Text, "out of federation")
-
 		r.do(http.MethodPost, "/config/v1/rules/team", "{name: g, interval: 1s, rules: [{record: copied, expr: d_total}]}")
 		require.Eventually(t, func() bool {
 			_, text := r.do(http.MethodGet, "/api/v1/rules", "")
 			return strings.Contains(text, "The rule reads deltas")
 		}, patience, 10*time.Millisecond)
-		_, text = r.do(http.MethodGet, "/api/v1/query?query=copied", "")
+		_, text := r.do(http.MethodGet, "/api/v1/query?query=copied", "")
 		require.Contains(t, text, `{"__name__":"copied"}`)
 
 		overwritten := func() bool {
@@ -127,4 +125,34 @@ func TestDeltas(t *testing.T) {
 		}
 		require.True(t, overwritten())
 	}
+}
+
+// Receivers would compute wrong rates from deltas.
+func TestDeltasAreNotPassedOn(t *testing.T) {
+	t.Parallel()
+	s := newSink(t)
+	r := start(t, testConfig(t, s.config("")))
+	r.awaitDestination("central", "sending")
+	omitted := func(from string) bool {
+		_, text := r.do(http.MethodGet, "/metrics", "")
+		return regexp.MustCompile(`omitted_deltas_total{from="` + from + `"} [1-9]`).MatchString(text)
+	}
+	eventually(t, func() bool {
+		r.do(http.MethodPost, "/otlp/v1/metrics", counted("steps", 1, time.Now(), 1), "Content-Type", "application/json")
+		r.do(http.MethodPost, "/otlp/v1/metrics", counted("laps", 2, time.Now(), 1), "Content-Type", "application/json")
+		return s.has("laps_total") && omitted("remote_write")
+	})
+	require.False(t, s.has("steps_total,__temporality__=delta"))
+
+	_, text := r.do(http.MethodGet, "/federate?match[]=steps_total&match[]=laps_total", "")
+	require.Equal(t, []bool{true, false, true}, []bool{strings.Contains(text, "laps"), strings.Contains(text, "steps"), omitted("federation")})
+	for _, typ := range []prompb.ReadRequest_ResponseType{prompb.ReadRequest_SAMPLES, prompb.ReadRequest_STREAMED_XOR_CHUNKS} {
+		body, err := (&prompb.ReadRequest{AcceptedResponseTypes: []prompb.ReadRequest_ResponseType{typ}, Queries: []*prompb.Query{{
+			EndTimestampMs: time.Now().UnixMilli(), Matchers: []*prompb.LabelMatcher{{Type: prompb.LabelMatcher_RE, Name: "__name__", Value: "(steps|laps)_total"}},
+		}}}).Marshal()
+		require.NoError(t, err)
+		_, text := r.do(http.MethodPost, "/api/v1/read", string(snappy.Encode(nil, body)), "Content-Encoding", "snappy", "Content-Type", "application/x-protobuf")
+		require.Equal(t, []bool{true, false, true}, []bool{strings.Contains(text, "laps"), strings.Contains(text, "delta"), omitted("remote_read")})
+	}
+	require.Contains(t, r.problem("deltas-omitted").Text, "wrong rates")
 }
