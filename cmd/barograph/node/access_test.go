@@ -41,7 +41,7 @@ barograph:
     users: [{name: ops, token_file: ops, password: '%s', roles: [admin]}]`, pushPort, loopback.Address(), guardHash))
 	put(t, cfg, "ops", "ops-token\n")
 	cfg.Cluster, cfg.Push.ListenAddresses, cfg.Web.RoutePrefix = clusterOfOne("guarded"), []string{pushPort}, "/own"
-	r := start(t, cfg)
+	r := start(t, withAlertmanager(t, cfg, quietAlertmanager))
 	ports := map[access.Port]*running{access.MainPort: r, access.PushPort: {t: t, url: "http://" + pushPort, client: r.client}}
 	for _, route := range access.Routes() {
 		method, path, _ := strings.Cut(route.Pattern, " ")

@@ -16,7 +16,7 @@ import (
 
 // routePatterns are all routes of a node in a cluster.
 func routePatterns(t *testing.T) []string {
-	cfg := testConfig(t, "")
+	cfg := withAlertmanager(t, testConfig(t, ""), quietAlertmanager)
 	cfg.Cluster = clusterOfOne("routes")
 	var patterns []string
 	for _, r := range start(t, cfg).node.handler.Load().routes {
@@ -43,7 +43,7 @@ func TestRoutesAreListed(t *testing.T) {
 
 // A dashboard's browser or proxy sends the Origin of its own page along. What it reads is answered, what may change something is not.
 func TestRequestsOfOtherPages(t *testing.T) {
-	cfg := testConfig(t, "")
+	cfg := withAlertmanager(t, testConfig(t, ""), quietAlertmanager)
 	cfg.Web.EnableLifecycle, cfg.Web.EnableAdminAPI = true, true
 	r := start(t, cfg)
 	for name, header := range map[string][]string{
