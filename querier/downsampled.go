@@ -22,7 +22,7 @@ import (
 // reading is how Prometheus' engine reads the series of a selector.
 type reading struct {
 	estimate.Use
-	ranges   estimate.Use // without what an extended selector reads beyond them
+	ranges   estimate.Use // Use without the lookback of an anchored or smoothed selector
 	function string       // of a range selector; empty if the query returns the range itself
 	ranged   bool
 	extended bool // It is anchored or smoothed.
@@ -79,7 +79,8 @@ func noteReadings(s *parser.EvalStmt, subqueryStep time.Duration, to selectors) 
 			}
 		}
 		shift(n.Timestamp, n.OriginalOffset)
-		if r.ranges = r.Use; n.Anchored || n.Smoothed { // They also read the samples next to their range.
+		r.ranges = r.Use
+		if n.Anchored || n.Smoothed { // They also read the samples next to their range.
 			lookback := s.LookbackDelta.Milliseconds()
 			r.Start, r.End, r.Range = r.Start+lookback, r.End+lookback, r.Range+2*lookback
 			r.extended, r.Need = true, estimate.Counter

@@ -377,7 +377,7 @@ func (e *evaluation) recorded(r *rules.Rule, vector promql.Vector) ([]Sample, ma
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for i, s := range vector {
 		b.Reset(s.Metric)
-		b.Set(model.MetricNameLabel, r.Name).Del(storedseries.TemporalityLabel) // What a rule samples of deltas does not add up.
+		b.Set(model.MetricNameLabel, r.Name).Del(storedseries.TemporalityLabel) // Resampled deltas do not add up.
 		r.Labels.Range(func(l labels.Label) { b.Set(l.Name, l.Value) })
 		ls, err := e.scope().ForceLabels(b.Labels())
 		if err != nil {

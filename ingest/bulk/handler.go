@@ -150,7 +150,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {
 		return Result{}, err
 	}
 	if h.opts.TakesDeltas != nil && !h.opts.TakesDeltas() && slices.ContainsFunc(all, func(s chunk.Series) bool { return s.NewSince03() }) {
-		return Result{}, ingest.Errorf(ingest.DeltaTemporality, "the same holds for start timestamps as releases from 0.4 on encode them")
+		return Result{}, ingest.Errorf(ingest.DeltaTemporality, "the request has deltas, or start timestamps in the encoding of release 0.4.0")
 	}
 	v := validator{labels: limits.LabelLimits(), retention: h.opts.RetentionText, maxSeriesBytes: min(limits.Options().DecodedBytes, maxSeriesBytes)}
 	v.verifier.MaxBuckets = limits.Options().HistogramBuckets

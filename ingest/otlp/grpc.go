@@ -22,7 +22,7 @@ const (
 	Path = "/otlp/v1/metrics"
 	// exportMethod is the only method of the gRPC service.
 	exportMethod = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export"
-	// prefixBytes is the size of what precedes a message: whether it is compressed, and its length.
+	// prefixBytes is the size of a message's prefix: the compression flag and the length.
 	prefixBytes = 5
 	// maxStatusBytes limits the text of an error. It is sent twice, escaped, and clients accept 8 KiB of metadata.
 	maxStatusBytes = 1 << 10

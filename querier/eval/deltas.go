@@ -69,14 +69,15 @@ func (e *evaluator) evalDeltas(s *input) (values partial.Values, err error) {
 		w := newWork(&x, e.params.Grid, e.params.Lookback)
 		e.deltas = &evaluator{run: e.run, expr: &x, want: e.want, work: w, steps: e.steps, floats: w.results}
 	}
-	d, own := e.deltas, *s
-	if s.mixed || deltas.PerSecond(name) {
+	d, own, perSecond := e.deltas, *s, deltas.PerSecond(name)
+	if s.mixed || perSecond {
 		f := &d.downsampled
 		var width int64
-		if own.chunks, width, err = d.filler().Deltas(s.chunks, deltas.PerSecond(name)); err != nil {
+		if own.chunks, width, err = d.filler().Deltas(s.chunks, perSecond); err != nil {
 			return values, err
 		}
-		if own.downsampled = false; deltas.PerSecond(name) {
+		own.downsampled = false
+		if perSecond {
 			f.guessed = max(f.guessed, width)
 		} else {
 			f.cut = max(f.cut, width)

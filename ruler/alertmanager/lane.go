@@ -39,7 +39,7 @@ type member struct {
 	doubtful bool
 }
 
-// plan is what a flush does.
+// plan describes the notification and the log entries of a flush.
 type plan struct {
 	// reason is ReasonDoNotNotify if there is nothing to send.
 	reason notify.NotifyReason

@@ -208,7 +208,7 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 			Mend:  `Record their rates with a rule, and pass those on. To end this warning, exclude the series with __temporality__="delta".`,
 		}
 		if s.Text == "standby" {
-			p.Text = n.Name + " leaves OpenTelemetry deltas out of what it sends to a standby, which runs an earlier release."
+			p.Text = n.Name + " does not replicate OpenTelemetry deltas to a standby that runs an earlier release."
 			p.Mend = "Upgrade all nodes of the standby."
 		}
 		return p

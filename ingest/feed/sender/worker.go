@@ -310,7 +310,8 @@ func (w *worker) filter(runs []run) []run {
 	for _, r := range runs {
 		last := r.samples[len(r.samples)-1].T
 		if r.delta {
-			if deltas, r.samples = deltas+len(r.samples), nil; w.opts.OmittedDeltas != nil {
+			deltas, r.samples = deltas+len(r.samples), nil
+			if w.opts.OmittedDeltas != nil {
 				w.opts.OmittedDeltas()
 			}
 		} else if r.prepared == nil {
