@@ -31,6 +31,12 @@
 // Quotas limit the series with certain labels, on the node that coordinates them. They may postpone a new series until
 // concurrent writes have ended; the Writer then writes the batch in several rounds.
 //
+// # Relabeling
+//
+// The series of a batch that is marked as Received are relabeled after the scope and the HA pair, and must still be in the scope
+// afterwards. The limits on labels apply to the result. Each list of rules has a salt too, so the cache has the outcome for a known
+// series: its reference, or the rule that drops it.
+//
 // # Late samples
 //
 // Late samples are accepted, with two exceptions where Prometheus relies on its storage to reject them: the stale markers of a

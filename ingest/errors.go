@@ -62,6 +62,7 @@ const (
 	TooManyUserSamples
 	OwnCluster
 	Overloaded
+	Expired
 	numReasons
 )
 
@@ -142,6 +143,8 @@ var reasons = [numReasons]struct {
 	TooManyUserSamples: {"too-many-user-samples", Limited, http.StatusTooManyRequests, "the user's limit of samples per second is reached"},
 
 	OwnCluster: {"own-cluster", Permanent, http.StatusBadRequest, "the request comes from this cluster itself"},
+
+	Expired: {"expired", Permanent, http.StatusBadRequest, "the samples are older than barograph.retention.rules keeps their series"},
 
 	Overloaded: {"overloaded", Passing, http.StatusServiceUnavailable, "the node receives more samples than it can store at the moment"},
 

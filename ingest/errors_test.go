@@ -69,6 +69,7 @@ var refusals = map[ingest.Reason]struct {
 	ingest.TooManyUserSeries:  {400, "room comes when the user's series end, hours later, or never"},
 	ingest.TooManyUserSamples: {429, "room comes each second, also for the largest request"},
 	ingest.OwnCluster:         {400, "the sender stays the same cluster"},
+	ingest.Expired:            {400, "the samples only get older"},
 	ingest.Overloaded:         {503, "the backlog of senders ends; the samples are good"},
 	ingest.BadChunk:           {400, "the chunk stays corrupt"},
 

@@ -38,6 +38,9 @@ type Batch struct {
 	Refs   []series.Ref
 	RefsOf uint32
 
+	// Received is set if a client has sent the batch. The Writer then relabels its series.
+	Received bool
+
 	// Rejections are those of the decoder itself.
 	Rejections Rejections
 }
@@ -130,6 +133,8 @@ type Result struct {
 	Written Counts
 	// Deduplicated counts what was dropped because the samples of an elected sender of the same series are stored.
 	Deduplicated Counts
+	// Dropped counts what relabeling has dropped.
+	Dropped Counts
 	// Rejections says what was not stored, and why.
 	Rejections Rejections
 }

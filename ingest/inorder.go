@@ -68,7 +68,13 @@ func (w *Writer) newestStored(b *Batch, s *scratch) map[series.Ref]int64 {
 		newest[ref] = math.MinInt64
 		if why, _ := w.readLabels(b, s, int(i), LabelLimits{}); why == 0 {
 			set = appendLabels(set[:0], s.miss.pairs)
-			newest[ref] = w.opts.Newest(set)
+			stored := set
+			if s.rules != nil {
+				if changed, _ := s.rules.Apply(set, &s.memory); changed != nil {
+					stored = changed
+				}
+			}
+			newest[ref] = w.opts.Newest(stored)
 		}
 	}
 	return newest

@@ -15,13 +15,14 @@ import (
 // misses has the runs of the current piece whose keys are unknown, and their distinct label sets.
 type misses struct {
 	arena
-	runs  []uint32                   // runs to be looked up
-	held  []uint32                   // runs not to be looked up, since none of their samples is accepted
-	set   []int                      // for each run to be looked up, the index of its label set
-	sets  []series.Labels            // refer to the arena
-	refs  []series.Ref               // reference of each label set
-	index map[series.Fingerprint]int // index of the first label set with that fingerprint
-	pairs []series.Pair
+	runs    []uint32                   // runs to be looked up
+	held    []uint32                   // runs not to be looked up, since none of their samples is accepted
+	dropped []uint32                   // runs that relabeling drops, and that are to be cached
+	set     []int                      // for each run to be looked up, the index of its label set
+	sets    []series.Labels            // refer to the arena
+	refs    []series.Ref               // reference of each label set
+	index   map[series.Fingerprint]int // index of the first label set with that fingerprint
+	pairs   []series.Pair
 }
 
 func (m *misses) reset() {
@@ -35,6 +36,7 @@ func (m *misses) endPiece() {
 	clear(m.sets)
 	clear(m.index)
 	m.runs, m.held, m.set, m.sets, m.refs = m.runs[:0], m.held[:0], m.set[:0], m.sets[:0], m.refs[:0]
+	m.dropped = m.dropped[:0]
 	m.arena.reset()
 }
 
@@ -64,7 +66,10 @@ func (w *Writer) resolve(ctx context.Context, b *Batch, s *scratch, age uint32) 
 	}
 	lim := w.opts.Guard.LabelLimits()
 	plain := w.plainReader(b, s, lim)
-	expanded, checked := int64(0), false
+	expanded, checked, given := int64(0), false, lim
+	if s.rules != nil { // The limits apply to the result.
+		given = LabelLimits{}
+	}
 	for i := range b.Runs {
 		if run := &b.Runs[i]; s.refs[i] != 0 || run.empty() && run.Reason == 0 { // Metadata alone creates no series.
 			continue
@@ -72,7 +77,7 @@ func (w *Writer) resolve(ctx context.Context, b *Batch, s *scratch, age uint32) 
 		set := w.readPlain(&plain, b, s, i)
 		valid, n := true, len(set)
 		if set == nil {
-			valid = w.read(b, s, i, lim)
+			valid = w.read(b, s, i, given)
 			n = labelBytes(m.pairs)
 		}
 		if expanded += int64(n); !checked && expanded > labelPieceBytes/2 { // Before the first piece is stored.
@@ -81,11 +86,14 @@ func (w *Writer) resolve(ctx context.Context, b *Batch, s *scratch, age uint32) 
 				return err
 			}
 		}
+		if valid && s.rules != nil {
+			set, valid = w.relabel(ctx, b, s, i, set, lim)
+		}
 		if !valid {
 			continue
 		}
 		if set == nil {
-			if err := w.makeRoom(ctx, b, s, n, age); err != nil {
+			if err := w.makeRoom(ctx, b, s, labelBytes(m.pairs), age); err != nil {
 				return err
 			}
 			set = appendLabels(m.text[len(m.text):], m.pairs)
@@ -98,7 +106,9 @@ func (w *Writer) resolve(ctx context.Context, b *Batch, s *scratch, age uint32) 
 // lookUp gets the references of the local series of the current piece, and caches them.
 func (w *Writer) lookUp(ctx context.Context, b *Batch, s *scratch, age uint32) error {
 	m := &s.miss
-	w.hold(b, s, age)
+	if w.hold(b, s, age); len(m.dropped) > 0 {
+		w.remember(b, s, m.dropped, age)
+	}
 	w.metrics.misses.Add(float64(len(m.runs)))
 	if len(m.runs) == 0 {
 		return nil
@@ -146,16 +156,20 @@ func (w *Writer) read(b *Batch, s *scratch, i int, lim LabelLimits) bool {
 		why, detail = w.readLabels(b, s, i, lim)
 	}
 	if why != 0 {
-		run.Refused = true
-		s.result.Rejections.Add(why, run.counts(), func() string {
-			text := describeRun(b, i)
-			if detail == "" || text == detail { // The labels are too invalid to be described.
-				return text
-			}
-			return detail + ": " + text
-		})
+		s.rejectRun(b, i, why, detail)
 	}
 	return why == 0
+}
+
+func (s *scratch) rejectRun(b *Batch, i int, why Reason, detail string) {
+	b.Runs[i].Refused = true
+	s.result.Rejections.Add(why, b.Runs[i].counts(), func() string {
+		text := describeRun(b, i)
+		if detail == "" || text == detail { // The labels are too invalid to be described.
+			return text
+		}
+		return detail + ": " + text
+	})
 }
 
 // add adds run i to the misses or to the runs to forward. Its labels must be right behind the end of the arena's current block.

@@ -57,7 +57,7 @@ func (w *Writer) write(ctx context.Context, b *Batch, forwarded bool) (Result, e
 		}
 		which := later.runs
 		rest := Batch{
-			Source: subset{b.Source, which}, Runs: make([]Run, len(which)),
+			Source: subset{b.Source, which}, Runs: make([]Run, len(which)), Received: b.Received,
 			Times: b.Times, Values: b.Values, Starts: b.Starts, Histograms: b.Histograms, Exemplars: b.Exemplars,
 		}
 		for k, i := range which {
@@ -73,6 +73,7 @@ func (w *Writer) write(ctx context.Context, b *Batch, forwarded bool) (Result, e
 		renumber(later.runs, which)
 		res.Written.Add(more.Written)
 		res.Deduplicated.Add(more.Deduplicated)
+		res.Dropped.Add(more.Dropped)
 		res.Rejections.Merge(more.Rejections)
 	}
 	return res, err

@@ -15,7 +15,7 @@ type ScopeID [16]byte
 type scoping struct {
 	scope   *scope.Scope
 	scopeID ScopeID
-	salt    Key    // distinguishes the keys of the scope from those of all others
+	salt    Key    // distinguishes the keys of the scope and the relabeling rules from those of all others
 	refsOf  uint32 // the Batch.RefsOf of references that were assigned under this scope
 	keyText []byte
 }

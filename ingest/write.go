@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -41,6 +42,8 @@ type Writer struct {
 	starts  *starts
 	metrics *metrics
 	scratch sync.Pool
+	// relabeler is nil without rules.
+	relabeler atomic.Pointer[relabeler]
 }
 
 // NewWriter returns a Writer that writes to store.
@@ -76,6 +79,7 @@ type scratch struct {
 	miss    misses
 	forwarding
 	scoping
+	relabels
 	claims []Claim
 	later  postponed
 	result Result
@@ -203,12 +207,14 @@ func (w *Writer) writeRound(ctx context.Context, b *Batch, forwarded bool) (Resu
 	defer w.put(s)
 	now := w.opts.Now()
 	s.forwarded, s.result = forwarded, Result{}
-	if sc := scope.Of(ctx); sc != nil && !forwarded { // The node that forwards a batch has enforced its scope.
-		w.enter(&s.scoping, sc)
+	if forwarded { // The node that forwards a batch has enforced its scope.
+		w.enter(&s.scoping, nil)
+	} else {
+		w.enter(&s.scoping, scope.Of(ctx))
+	}
+	if w.enterRules(b, s); s.salt != (Key{}) {
 		toggleSalt(b.Runs, s.salt)
 		defer toggleSalt(b.Runs, s.salt) // The caller may append the batch again.
-	} else {
-		w.enter(&s.scoping, nil)
 	}
 	w.begin(b, s)
 	w.judge(ctx, b, s, now)
@@ -231,6 +237,9 @@ func (w *Writer) writeRound(ctx context.Context, b *Batch, forwarded bool) (Resu
 			return Result{}, postponed{}, AsError(err)
 		}
 	}
+	if s.rules != nil {
+		s.discard(b)
+	}
 	if learn {
 		w.teach(b, s)
 	}
@@ -246,6 +255,9 @@ func (w *Writer) writeRound(ctx context.Context, b *Batch, forwarded bool) (Resu
 	}
 	if err != nil {
 		return Result{}, postponed{}, AsError(err)
+	}
+	if s.rules != nil {
+		s.countDropped()
 	}
 	return s.result, s.later, nil
 }
@@ -306,7 +318,7 @@ const (
 
 func (w *Writer) put(s *scratch) {
 	s.release()
-	s.result, s.later = Result{}, postponed{}
+	s.result, s.later, s.rules = Result{}, postponed{}, nil
 	s.votes.reset()
 	clear(s.frame.Histograms)
 	clear(s.frame.Exemplars)

@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/querier/cache"
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/plan"
+	"github.com/barograph-db/barograph/querier/selectors"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -86,13 +87,15 @@ func (a *cachedRange) open(ctx context.Context) bool {
 		return false
 	}
 	reach, ok := cache.Analyse(expr, cache.Durations{Lookback: a.key.Lookback, SubqueryStep: a.key.SubqueryStep})
-	a.entry = &cache.Entry{Reach: reach}
+	a.entry = &cache.Entry{Reach: reach, Reads: selectors.Reads(expr)}
 	return ok
 }
 
 // run uses the cached steps that are still valid, and computes the others.
 func (a *cachedRange) run(ctx context.Context) (*Result, error) {
 	e := a.engine
+	e.opts.OnRead(ctx, a.entry.Reads)
+	a.opts.counted = true
 	a.view = e.view()
 	now, changed, ok := e.moments(ctx, a.view, a.entry.Stamps)
 	if !ok {

@@ -45,7 +45,7 @@ var (
 )
 
 // noteReadings records for each selector of a statement at which times the engine evaluates it.
-func noteReadings(s *parser.EvalStmt, subqueryStep time.Duration, to selectors) {
+func noteReadings(s *parser.EvalStmt, subqueryStep time.Duration, to knownSelectors) {
 	parser.Inspect(s.Expr, func(node parser.Node, path []parser.Node) error {
 		n, ok := node.(*parser.VectorSelector)
 		if !ok || len(n.LabelMatchers) == 0 {

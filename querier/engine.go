@@ -20,6 +20,7 @@ import (
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/plan"
+	"github.com/barograph-db/barograph/querier/selectors"
 	"github.com/barograph-db/barograph/storage/cardinality"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/scope"
@@ -151,6 +152,8 @@ type QueryOptions struct {
 	NoPushDown bool
 	// Limit is how many series the result may have; 0 means no limit. Result.Total has the number without the limit.
 	Limit int
+
+	counted bool // Options.OnRead has been called
 }
 
 // Window has the times of a range query.
@@ -259,6 +262,9 @@ func (e *Engine) run(ctx context.Context, opts QueryOptions, build builder) (*Re
 	if err != nil {
 		return nil, err
 	}
+	if s, ok := q.Statement().(*parser.EvalStmt); ok && !opts.counted && !leaf.IsForRule(ctx) {
+		e.opts.OnRead(ctx, selectors.Reads(s.Expr))
+	}
 	res := q.exec(ctx)
 	explanation := q.source.trace.Finish()
 	if explanation != nil {
@@ -314,7 +320,7 @@ func (e *Engine) prepare(ctx context.Context, expr string, source promstorage.Qu
 	}
 	if shared, ok := source.(*queryable); ok {
 		own := *shared
-		own.selectors = selectors{}
+		own.selectors = knownSelectors{}
 		if own.account == nil {
 			own.account, q.owner = e.account(ctx), true
 		}

@@ -53,11 +53,12 @@ func (e *Engine) moments(ctx context.Context, view plan.View, before cache.Stamp
 	if e.silence.lasts(time.Now()) {
 		return now, nil, false
 	}
-	if before.View != view.Stamp() {
+	stamp := view.Stamp() + e.opts.ExpiryStamp()
+	if before.View != stamp {
 		before = cache.Stamps{} // Everything may have changed.
 	}
 	nodes := checkedNodes(view, before)
-	now = cache.Stamps{View: view.Stamp(), Nodes: make(map[placement.NodeID]changes.Stamp, len(nodes))}
+	now = cache.Stamps{View: stamp, Nodes: make(map[placement.NodeID]changes.Stamp, len(nodes))}
 	if len(nodes) < len(before.Nodes) { // The entry was read from a node that was alive only in another view.
 		changed = append(changed, series.Always())
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/plan"
+	"github.com/barograph-db/barograph/querier/selectors"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -86,6 +87,10 @@ type Options struct {
 
 	// OnQuery is called when a query of Instant or Range has ended, with its context, and delays its result. Optional.
 	OnQuery func(context.Context, Finished)
+	// OnRead is called with what a query of Instant or Range reads, when it arrives, unless it is one of a rule. Optional.
+	OnRead func(context.Context, []selectors.Read)
+	// ExpiryStamp returns a number that changes when samples disappear without being reported as changed. Optional.
+	ExpiryStamp func() uint64
 
 	Logger     *slog.Logger          // nil discards logs
 	Registerer prometheus.Registerer // optional
@@ -156,6 +161,12 @@ func limitDefault[T int | int64](v *T, def T) {
 
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
+	if o.OnRead == nil {
+		o.OnRead = func(context.Context, []selectors.Read) {}
+	}
+	if o.ExpiryStamp == nil {
+		o.ExpiryStamp = func() uint64 { return 0 }
+	}
 	limitDefault(&o.MaxQueryBytes, 1<<30)
 	limitDefault(&o.MaxBytes, 2<<30)
 	limitDefault(&o.MaxSamples, int(min(o.MaxQueryBytes/pointBytes, 50_000_000)))

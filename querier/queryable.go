@@ -31,7 +31,7 @@ type queryable struct {
 	// fetch reads series instead of partial results.
 	fetch bool
 	// selectors of the query; nil if nothing is known about them.
-	selectors selectors
+	selectors knownSelectors
 	// trace records the execution for an explanation; nil if there is none.
 	trace *explain.Trace
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// selectors has what is known about the selectors of a query, by the pointer to their first matcher. promql only passes
+// knownSelectors has what is known about the selectors of a query, by the pointer to their first matcher. promql only passes
 // the matchers of a selector. Since the pointer is the key, no text of a query can refer to another selector.
-type selectors map[*labels.Matcher]*known
+type knownSelectors map[*labels.Matcher]*known
 
 // known has information about a selector from before promql reads its series.
 type known struct {
@@ -28,7 +28,7 @@ type known struct {
 }
 
 // reveal restores the marks of deltas in a result of promql.
-func (s selectors) reveal(result parser.Value) {
+func (s knownSelectors) reveal(result parser.Value) {
 	for _, k := range s {
 		if k.deltas {
 			deltas.Reveal(result)
@@ -38,7 +38,7 @@ func (s selectors) reveal(result parser.Value) {
 }
 
 // hide returns the labels of a series of deltas that promql reads for the selector with these matchers.
-func (s selectors) hide(ms []*labels.Matcher, ls series.Labels) series.Labels {
+func (s knownSelectors) hide(ms []*labels.Matcher, ls series.Labels) series.Labels {
 	if s == nil || len(ms) == 0 {
 		return ls
 	}
@@ -47,7 +47,7 @@ func (s selectors) hide(ms []*labels.Matcher, ls series.Labels) series.Labels {
 }
 
 // of returns what is known about a selector, and allows changes.
-func (s selectors) of(m *labels.Matcher) *known {
+func (s knownSelectors) of(m *labels.Matcher) *known {
 	k := s[m]
 	if k == nil {
 		k = &known{}
@@ -57,7 +57,7 @@ func (s selectors) of(m *labels.Matcher) *known {
 }
 
 // get returns what is known about the selector with these matchers.
-func (s selectors) get(ms []*labels.Matcher) known {
+func (s knownSelectors) get(ms []*labels.Matcher) known {
 	if len(ms) == 0 || s[ms[0]] == nil {
 		return known{}
 	}
@@ -65,14 +65,14 @@ func (s selectors) get(ms []*labels.Matcher) known {
 }
 
 // forget drops the series for these matchers, because they will be read again.
-func (s selectors) forget(ms []*labels.Matcher) {
+func (s knownSelectors) forget(ms []*labels.Matcher) {
 	if len(ms) > 0 && s[ms[0]] != nil {
 		s[ms[0]].drop()
 	}
 }
 
 // take returns the series for these matchers, and removes them.
-func (s selectors) take(ms []*labels.Matcher) *selected {
+func (s knownSelectors) take(ms []*labels.Matcher) *selected {
 	k := s[ms[0]]
 	was := k.selected
 	k.selected = nil

@@ -41,7 +41,7 @@ func newWeight() *weight { return &weight{bytes: seriesBytes, labels: 2} }
 
 // weigh sets the weight of each selector of the expression. steps is how many steps are evaluated. It returns the memory for
 // the labels of the series that functions such as vector create, which may grow like those of any other.
-func weigh(root parser.Expr, steps int, to selectors) int64 {
+func weigh(root parser.Expr, steps int, to knownSelectors) int64 {
 	created := map[*weight]int{}
 	all := weigher{to, created}.visit(root)
 	all.each(func(weight *weight) { weight.steps = int64(steps) })
@@ -59,7 +59,7 @@ func weigh(root parser.Expr, steps int, to selectors) int64 {
 }
 
 type weigher struct {
-	selectors
+	knownSelectors
 	created map[*weight]int // the series that functions create, with the length of their labels
 }
 

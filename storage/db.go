@@ -63,6 +63,8 @@ type DB struct {
 	barrier sync.RWMutex
 	parts   partList
 	deletes tombstones
+	// policies is replaced under the maintenance lock.
+	policies atomic.Pointer[policies]
 
 	full atomic.Bool // the disk is nearly full; writes are rejected
 	// spilling is locked until the outcome of a spill is known, so that writers who wait for it don't repeat a failed one.
@@ -94,6 +96,7 @@ type DB struct {
 		waits           map[int64]dayWait // by the start of the day
 		dropped         dropped           // immutable; replaced as a whole
 		reclaimAt       time.Time         // time of the next check for space of dropped shards
+		sweepAt         time.Time         // time of the next check for space of expired samples
 		format          byte              // what the data directory is marked to have, beyond formatVersion
 		upgraded        bool              // the log has frames of version 3 from now on
 		downsampleRetry map[int64]int64   // time of the next attempt to fold a day that failed, by its start
@@ -241,7 +244,7 @@ func (db *DB) openStore() error {
 			db.maintenance.flushedBefore = max(db.maintenance.flushedBefore, m.FlushedBefore)
 		}
 	}
-	if err := db.deletes.load(store); err != nil {
+	if err := errors.Join(db.deletes.load(store), db.loadPolicies()); err != nil {
 		return err
 	}
 	// Parts that have a tombstone, or had dropped shards, may be gone. Their sequence numbers must not be reused, since the

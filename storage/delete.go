@@ -181,7 +181,7 @@ func hideDeleted(run []chunk.Series, seq uint32, stones []*tombstone) ([]chunk.S
 	for _, s := range run {
 		var gone []chunk.Interval
 		for _, t := range stones {
-			if seq <= t.MaxSeq && matches(s.Labels, t.matchers) {
+			if seq <= t.MaxSeq && s.Labels.Matches(t.matchers) {
 				gone = append(gone, chunk.Interval{MinT: t.Mint, MaxT: t.Maxt})
 			}
 		}

@@ -18,6 +18,8 @@
 // the retention of windows. Samples that are written for such a day later stay raw until no more arrive, and then join its
 // windows. Of two windows that overlap, the one with more samples is kept (SealInfo.Ignored).
 //
+// With retention by selector (Expire), some series expire earlier. Their samples are hidden, and parts are rewritten without them.
+//
 // Seals, downsampling and monthly merges stream their parts series by series, so their memory does not follow the size of a day.
 //
 // Import, Mend and Backfill write parts directly. Import stores a set as it is, and Mend only what is missing of it. Backfill is

@@ -59,7 +59,7 @@ func floor(t, unit int64) int64 {
 }
 
 // Maintain does the maintenance that is due: flush, checkpoint, retention, sealing a day, folding days, freeing the space of
-// dropped shards. Run calls it. Errors are reported by Options.Events, and retried at the next call.
+// dropped shards and expired samples. Run calls it. Errors are reported by Options.Events, and retried at the next call.
 func (db *DB) Maintain(ctx context.Context, now time.Time) {
 	if db.beginMaintenance() != nil {
 		return
@@ -96,6 +96,9 @@ func (db *DB) Maintain(ctx context.Context, now time.Time) {
 	}
 	if err := db.reclaim(ctx, now); ctx.Err() == nil {
 		db.background("reclaim", err)
+	}
+	if err := db.sweep(ctx, now); ctx.Err() == nil {
+		db.background("free expired samples", err)
 	}
 }
 

@@ -18,7 +18,7 @@ const (
 	withWindows  = 1 // folded days
 	withDeltas   = 2 // frames of version 3 in the log
 	withWidths   = 4 // downsampled histograms whose width is not that of their part's tier
-	withStarts   = 8 // packed start timestamps, or series of deltas
+	withStarts   = 8 // packed start timestamps, series of deltas, or retention by selector
 	newestFormat = formatVersion + withWindows + withDeltas + withWidths + withStarts
 )
 

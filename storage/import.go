@@ -83,8 +83,13 @@ func (in *importing) add(s chunk.Series) error {
 	return nil
 }
 
-// addTo adds a series to a part, with a finisher that suits its tier.
-func (in *importing) addTo(name keys.Part, s chunk.Series, finish finisher) (err error) {
+// addTo adds a series to a part, without expired samples. The finisher must suit the tier of the part.
+func (in *importing) addTo(name keys.Part, s chunk.Series, finish finisher) error {
+	left, err := hideExpired([]chunk.Series{s}, in.db.policies.Load().hidingFrom(s.Chunks[0].MinT))
+	if err != nil || len(left) == 0 {
+		return err
+	}
+	s = left[0]
 	days := s
 	if s.Chunks, days.Chunks, err = finish(s); err != nil {
 		return fmt.Errorf("import chunks of %s: %w", s.Labels, err)

@@ -9,18 +9,20 @@ import (
 
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/expiry"
 )
 
 // finisher turns the chunks of a series from several parts into those of one, and returns the windows of a day that belong to
 // them, if any.
 type finisher func(chunk.Series) (chunks, days []chunk.Chunk, err error)
 
-// merge appends the series of all parts to the first builder, without deleted samples, and reports whether there are any. A second
-// builder gets the same as windows of a day. It works on one series at a time, so its memory is that of the scan and the builders.
+// merge appends the series of all parts to the first builder, without deleted and expired samples, and reports whether there are any.
+// A second builder gets the same as windows of a day. It works on one series at a time, so its memory is that of the scan and the builders.
 func (db *DB) merge(ctx context.Context, builders []*block.Builder, parts []*part, finish finisher) (any bool, err error) {
 	stones, scanned := db.deletes.all(), make([]*block.Part, len(parts))
+	expired := make([]expiry.History, len(parts))
 	for i, p := range parts {
-		scanned[i] = p.Part
+		scanned[i], expired[i] = p.Part, db.policies.Load().hiding(p)
 	}
 	var chunks []chunk.Chunk
 	err = block.Scan(db.store, scanned, func(pieces []block.Piece) error {
@@ -31,6 +33,9 @@ func (db *DB) merge(ctx context.Context, builders []*block.Builder, parts []*par
 		for _, piece := range pieces {
 			p := parts[piece.Part]
 			left, err := hideDeleted([]chunk.Series{piece.Series}, p.Meta().Part.Seq, stones)
+			if err == nil {
+				left, err = hideExpired(left, expired[piece.Part])
+			}
 			if err != nil {
 				return db.readError("merge", p, err)
 			}

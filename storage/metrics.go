@@ -6,25 +6,26 @@ import (
 )
 
 type metrics struct {
-	reg         prometheus.Registerer
-	refused     prometheus.Counter
-	undecodable prometheus.Counter
-	lost        prometheus.Counter
-	corruptions prometheus.Counter
-	retained    prometheus.Counter
-	imported    prometheus.Counter
-	full        prometheus.Gauge
-	free        prometheus.Gauge
-	waiting     prometheus.Gauge
-	flushes     prometheus.Histogram
-	seals       prometheus.Counter
-	sealTime    prometheus.Histogram
-	sealedBytes *prometheus.CounterVec
-	folds       prometheus.Counter
-	foldTime    prometheus.Histogram
-	foldedBytes *prometheus.CounterVec
-	ignored     prometheus.Counter
-	failures    *prometheus.CounterVec
+	reg          prometheus.Registerer
+	refused      prometheus.Counter
+	undecodable  prometheus.Counter
+	lost         prometheus.Counter
+	corruptions  prometheus.Counter
+	retained     prometheus.Counter
+	expiredBytes prometheus.Counter
+	imported     prometheus.Counter
+	full         prometheus.Gauge
+	free         prometheus.Gauge
+	waiting      prometheus.Gauge
+	flushes      prometheus.Histogram
+	seals        prometheus.Counter
+	sealTime     prometheus.Histogram
+	sealedBytes  *prometheus.CounterVec
+	folds        prometheus.Counter
+	foldTime     prometheus.Histogram
+	foldedBytes  *prometheus.CounterVec
+	ignored      prometheus.Counter
+	failures     *prometheus.CounterVec
 
 	dropped, droppedBytes, rewrittenBytes prometheus.Counter
 }
@@ -48,6 +49,10 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		corruptions: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_storage_corruptions_total",
 			Help: "Reads that failed because a part is corrupt.",
+		}),
+		expiredBytes: f.NewCounter(prometheus.CounterOpts{
+			Name: "barograph_storage_expired_bytes_total",
+			Help: "Disk space freed by rewriting parts without the samples that retention rules have expired.",
 		}),
 		retained: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_storage_retained_parts_total",

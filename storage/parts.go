@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/series"
@@ -21,6 +22,8 @@ type part struct {
 	successor *part // has the samples of a removed part; nil if there is no such part
 	// reclaimed says that no more space of hidden shards can be freed in the part. Guarded by maintenance.
 	reclaimed bool
+	// swept is nil until the part has been inspected for expired samples.
+	swept atomic.Pointer[inspection]
 }
 
 func (db *DB) newPart(m block.Meta) *part { return &part{Part: block.Open(m, db.cache)} }

@@ -82,7 +82,7 @@ func TestRetentionByTime(t *testing.T) {
 	require.NoError(t, set.Close())
 
 	// A reader's list still has the part.
-	found, err := db.selectPart(oldest, everything(oldest.Meta()), nil, map[*part]bool{})
+	found, err := db.selectPart(oldest, everything(oldest.Meta()), nil, db.policies.Load(), map[*part]bool{})
 	require.NoError(t, err)
 	require.Empty(t, found)
 

@@ -184,7 +184,7 @@ func TestSelectFromSealedMeanwhile(t *testing.T) {
 	sealed := db.parts.snapshot()[0]
 	read := map[*part]bool{}
 	for i, p := range old {
-		run, err := db.selectPart(p, everything(sealed.Meta()), nil, read)
+		run, err := db.selectPart(p, everything(sealed.Meta()), nil, db.policies.Load(), read)
 		require.NoError(t, err)
 		require.Equal(t, i == 0, len(run) > 0)
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Select returns the matching series with their chunks that overlap the time range, without deleted samples. Chunks may
-// have samples outside of the range. The whole result is in memory, encoded; sel.Take limits it.
+// Select returns the matching series with their chunks that overlap the time range, without deleted and expired samples.
+// Chunks may have samples outside of the range. The whole result is in memory, encoded; sel.Take limits it.
 func (db *DB) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
 	found, err := db.selectSeries(ctx, sel, true)
 	if err != nil {
@@ -46,10 +46,10 @@ func (db *DB) selectSeries(ctx context.Context, sel series.Selector, withHead bo
 		sel.Limit = 0
 	}
 	// The head first: what it drops meanwhile is already in the parts.
-	runs := make([][]chunk.Series, 1)
+	runs, policies := make([][]chunk.Series, 1), db.policies.Load()
 	if withHead {
 		var err error
-		if runs[0], err = db.head.Select(sel); err != nil {
+		if runs[0], err = selectUnexpired(sel, policies.hidingFrom(sel.Mint), series.Always(), db.head.Select); err != nil {
 			return nil, fmt.Errorf("select from head: %w", err)
 		}
 	}
@@ -61,7 +61,7 @@ func (db *DB) selectSeries(ctx context.Context, sel series.Selector, withHead bo
 		}
 		sel := sel
 		sel.Days = sel.Days && p.Meta().MaxT < oldest && alone(parts, i)
-		run, err := db.selectPart(p, sel, stones, read)
+		run, err := db.selectPart(p, sel, stones, policies, read)
 		if err != nil {
 			return nil, err
 		}
@@ -84,7 +84,7 @@ func (db *DB) selectSeries(ctx context.Context, sel series.Selector, withHead bo
 
 // selectPart selects from a part or, if it is gone, from its successor, unless that was already read.
 func (db *DB) selectPart(
-	listed *part, sel series.Selector, stones []*tombstone, read map[*part]bool,
+	listed *part, sel series.Selector, stones []*tombstone, policies *policies, read map[*part]bool,
 ) ([]chunk.Series, error) {
 	p := listed.acquire()
 	if p == nil {
@@ -97,8 +97,10 @@ func (db *DB) selectPart(
 		}
 		read[p] = true
 	}
-	if m := p.Meta(); sel.Days && p.days != nil && len(overlapping(stones, m.MinT, m.MaxT)) == 0 {
-		run, err := p.days.Select(db.store, sel)
+	m := p.Meta()
+	expired, span := policies.hiding(p), series.Span{Mint: m.MinT, Maxt: m.MaxT}
+	if sel.Days && p.days != nil && len(overlapping(stones, m.MinT, m.MaxT)) == 0 {
+		run, err := selectUnexpired(sel, expired, span, func(sel series.Selector) ([]chunk.Series, error) { return p.days.Select(db.store, sel) })
 		if err != nil {
 			db.background("read windows of a day", err) // The part itself has the same.
 		} else if !sel.Counters || !lacksDrops(run) {
@@ -106,8 +108,8 @@ func (db *DB) selectPart(
 			return run, nil
 		}
 	}
-	run, err := db.selectWindows(p.Part, sel)
-	if m := p.Meta(); err == nil {
+	run, err := selectUnexpired(sel, expired, span, func(sel series.Selector) ([]chunk.Series, error) { return db.selectWindows(p.Part, sel) })
+	if err == nil {
 		run, err = hideDeleted(run, m.Part.Seq, overlapping(stones, m.MinT, m.MaxT))
 		setWidths(run, m)
 	}
@@ -299,12 +301,3 @@ func (db *DB) Exemplars(_ context.Context, mint, maxt int64, ms ...[]*labels.Mat
 
 // Metadata returns the metadata of each metric family.
 func (db *DB) Metadata(context.Context) []frame.Metadata { return db.head.Metadata() }
-
-func matches(ls series.Labels, ms []*labels.Matcher) bool {
-	for _, m := range ms {
-		if !m.Matches(string(ls.Get(m.Name))) {
-			return false
-		}
-	}
-	return true
-}

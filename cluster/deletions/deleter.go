@@ -41,15 +41,7 @@ func (d *Deleter) Delete(ctx context.Context, deletion Deletion) error {
 			return nil
 		}
 	}
-	command, err := Add(deletion)
-	if err != nil {
-		return err
-	}
-	answer, err := d.opts.Propose(ctx, Name, command)
-	if err != nil {
-		return fmt.Errorf("commit the deletion: %w", err)
-	}
-	number, err := Number(answer)
+	number, err := d.Submit(ctx, deletion)
 	if err != nil {
 		return err
 	}
@@ -65,6 +57,19 @@ func (d *Deleter) Delete(ctx context.Context, deletion Deletion) error {
 			return fmt.Errorf("the deletion is committed, but these nodes have not carried it out yet: %s: %w", strings.Join(behind, ", "), context.Cause(ctx))
 		}
 	}
+}
+
+// Submit adds a deletion to the list as it is, and returns its number without waiting for any node.
+func (d *Deleter) Submit(ctx context.Context, deletion Deletion) (uint64, error) {
+	command, err := Add(deletion)
+	if err != nil {
+		return 0, err
+	}
+	answer, err := d.opts.Propose(ctx, Name, command)
+	if err != nil {
+		return 0, fmt.Errorf("commit the deletion: %w", err)
+	}
+	return Number(answer)
 }
 
 // behind returns the names of the living nodes that have not carried out a deletion.

@@ -9,16 +9,28 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
+	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
 func checkConfigCommand(app *kingpin.Application) command {
 	clause := checkCommand(app).Command("config", "Validate configuration files, and list the keys that have no effect.")
-	features := featureFlag(clause)
-	web := clause.Flag("web.config.file", "Also validate this web configuration file, and check that it can be combined with the others.").PlaceHolder("FILE").String()
-	own := clause.Flag("config.barograph-file", "Take the barograph section from this file.").PlaceHolder("FILE").String()
+	c := &configCheck{features: featureFlag(clause)}
+	c.selectors.register(clause)
+	clause.GetFlag("url").Help("Also preview the retention rules on this node's cluster, and list the selectors of rules that match no series there.")
+	clause.Flag("storage.retention", "The flag with which the nodes are started, which limits barograph.retention.rules.").PlaceHolder("TIME").SetValue(&c.flags.Storage.Retention)
+	c.web = clause.Flag("web.config.file", "Also validate this web configuration file, and check that it can be combined with the others.").PlaceHolder("FILE").String()
+	c.own = clause.Flag("config.barograph-file", "Take the barograph section from this file.").PlaceHolder("FILE").String()
 	files := clause.Arg("file", "Configuration files to check. Use - for standard input.").Required().Strings()
-	return command{clause: clause, run: func(s streams) error { return checkConfigs(s, *files, *features, *web, *own) }}
+	return command{clause: clause, run: func(s streams) error { return c.files(s, *files) }}
+}
+
+// configCheck has the flags of check config.
+type configCheck struct {
+	features  *[]string
+	web, own  *string
+	flags     config.Flags
+	selectors selectorCheck
 }
 
 // checkCommand returns the parent of the check commands, and defines it at the first call.
@@ -29,11 +41,11 @@ func checkCommand(app *kingpin.Application) *kingpin.CmdClause {
 	return app.Command("check", "Validate configuration files, rule files and dashboards.")
 }
 
-// checkConfigs prints one line for each problem, and fails if there is any.
-func checkConfigs(s streams, paths, features []string, web, own string) error {
+// files prints one line for each problem, and fails if there is any.
+func (c *configCheck) files(s streams, paths []string) error {
 	var failed error
 	for _, path := range paths {
-		if err := checkConfig(s, path, features, web, own); err != nil {
+		if err := c.file(s, path); err != nil {
 			printErrors(s, err)
 			failed = errSilent
 		}
@@ -41,27 +53,30 @@ func checkConfigs(s streams, paths, features []string, web, own string) error {
 	return failed
 }
 
-// checkConfig checks a file as a node does. Like promtool it also checks the files that it names, which may still
+// file checks a file as a node does. Like promtool it also checks the files that it names, which may still
 // change.
-func checkConfig(s streams, path string, features []string, web, own string) error {
+func (c *configCheck) file(s streams, path string) error {
 	switch path {
 	case "":
 		return errors.New("barograph: the name of the configuration file is empty")
 	case stdin:
 		path = "-" // File names in it are relative to the current directory.
 	}
-	f, err := config.CheckFile(path, own, features)
+	f, err := config.CheckFile(path, *c.own, *c.features)
 	if unread := (*fs.PathError)(nil); errors.As(err, &unread) && unread.Path == path {
 		return fmt.Errorf("%s: %w", path, unread.Err) // without the flag of serve, which the error names
 	} else if err != nil {
 		return err
 	}
-	if err := f.CheckWebConfig(web); err != nil {
+	if err := f.CheckWebConfig(*c.web); err != nil {
 		return err
 	}
 	warnings, err := f.CheckNamed()
 	if err != nil {
 		return yamlfile.In(path, err)
+	}
+	if err := c.retention(s, path, f); err != nil {
+		return err
 	}
 	fmt.Fprintf(s.out, "%s: the configuration is valid\n", path)
 	for _, w := range append(warnings, problems.MuteWarnings(f)...) {
@@ -76,9 +91,34 @@ func checkConfig(s streams, path string, features []string, web, own string) err
 		if err != nil {
 			return err
 		}
-		if err := new(selectorCheck).run(s, file.Path, selectorsOf(groups)); err != nil {
+		uses := selectorsOf(groups)
+		if err := c.selectors.run(s, file.Path, uses); err != nil {
 			return err
+		}
+		for _, u := range uses {
+			if rule := relabeling.DropsName(f.ReceiveRules(), u.Metric()); rule != relabeling.Kept && u.Metric() != "" {
+				fmt.Fprintf(s.out, "%s: warning: %s: rule %d of receive_relabel_configs drops %s, unless it is scraped\n", file.Path, escape(u.Where), rule+1, escape(u.Metric()))
+			}
 		}
 	}
 	return nil
+}
+
+// retention checks the retention rules against the general retention, which the nodes may get from a flag.
+func (c *configCheck) retention(s streams, path string, f *config.File) error {
+	general, given := c.flags.Retention(f, true).Longest(), c.flags.Storage.Retention.Raw != 0
+	if c.selectors.asks {
+		inForce, err := previewRetention(s, c.selectors.target, path, f)
+		if err != nil {
+			return err
+		}
+		if !given {
+			general = max(general, inForce)
+		}
+	}
+	err := f.CheckRetentionRules(general)
+	if err != nil && !given && !c.selectors.asks {
+		fmt.Fprintf(s.err, "%s: note: if the nodes are started with --storage.retention, give it to this command too\n", path)
+	}
+	return err
 }

@@ -55,8 +55,9 @@ func newApp(s streams) (*kingpin.Application, []command) {
 		queryInstantCommand(app),
 		queryRangeCommand(app),
 		tokenCommand(app),
+		usageCommand(app),
 		versionCommand(app),
-	}, backupCommands(app), clusterCommands(app), rulesCommands(app))
+	}, backupCommands(app), clusterCommands(app), retentionCommands(app), rulesCommands(app))
 }
 
 // run parses the command line, runs its command and returns the exit code: 1 if the command fails, 2 if the command

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/promql/parser"
 
 	"github.com/barograph-db/barograph/ingest"
@@ -33,6 +34,9 @@ func limitClientMemory() (undo func()) {
 
 // restorer is the command restore.
 type restorer struct {
+	// expectsExpired is set if the source would not have kept what the target's retention rules drop.
+	expectsExpired bool
+
 	source      backupSource
 	target      target
 	start, end  string
@@ -165,6 +169,8 @@ func (c *restorer) run(ctx context.Context, s streams) error {
 	if printRetention(s.err, plan, target); plan.Shortened(time.Now()) {
 		missing = append(missing, retentionError(backup))
 	}
+	c.expectsExpired = len(target.Rules) > 0 && backup.Manifest.Retention > 0 &&
+		!target.Rules.Shorten(backup.Manifest.RetentionRules, time.Duration(backup.Manifest.Retention)*time.Millisecond)
 	if !printIncomplete(s.err, backup.Manifest) {
 		missing = append(missing, errors.New("the cluster never completed a backup"))
 	}
@@ -221,6 +227,11 @@ func printRetention(w io.Writer, p *restore.Plan, t bulk.Target) {
 			"To restore that time range too, raise --storage.retention on the target, and run this command again.\n",
 			escape(t.Retention), counted(p.Dropped.Samples, "sample"), spanText(p.Dropped.Span))
 	}
+	for _, r := range t.Rules {
+		if p.Read.Samples > 0 && p.Read.Span.Mint < time.Now().Add(-r.Keep()).UnixMilli() {
+			fmt.Fprintf(w, "note: a retention rule of the target keeps %s for %s; older samples are skipped.\n", escape(r.Selector()), model.Duration(r.Keep()))
+		}
+	}
 	if p.Read.Samples > 0 && p.Read.Span.Mint < t.OldestRaw {
 		fmt.Fprintf(w, "note: the target's retention (%s) keeps the samples before %s only in downsampled form.\n", escape(t.Retention), secondText(t.OldestRaw))
 	}
@@ -248,11 +259,21 @@ func (c *restorer) sendSamples(ctx context.Context, s streams, plan *restore.Pla
 		missing = append(missing, fmt.Errorf("%s could not be read", counted(len(losses), "object")))
 	}
 	result := sender.Result()
+	rejected := false
 	for _, r := range result.Rejected {
+		if r.ID == ingest.Expired.ID() {
+			fmt.Fprintf(s.out, "Skipped %s that the target's retention rules do not keep, for example %s\n", counted(r.Samples, "sample"), escape(r.First))
+			if !c.expectsExpired {
+				missing = append(missing, errors.New("the target's retention rules drop samples that the source may have kept; "+
+					"to restore them, lengthen these rules, and run this command again"))
+			}
+			continue
+		}
 		fmt.Fprintf(s.err, "warning: the target rejected %s: %s: %s: %s\n", counted(r.Samples, "sample"), escape(r.ID), escape(r.Message), escape(r.First))
+		// The oldest samples may expire during a restore, which loses nothing that the target would have kept.
+		rejected = rejected || r.ID != ingest.TooOld.ID()
 	}
-	// The oldest samples may expire during a restore, which loses nothing that the target would have kept.
-	if slices.ContainsFunc(result.Rejected, func(r bulk.Rejection) bool { return r.ID != ingest.TooOld.ID() }) {
+	if rejected {
 		missing = append(missing, errors.New("the target rejected some samples"))
 	}
 	fmt.Fprintf(s.out, "Restored %s in %s.\n", counted(result.Samples, "sample"), time.Since(p.start).Round(time.Millisecond))

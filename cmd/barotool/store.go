@@ -37,6 +37,13 @@ type tombstoneLine struct {
 
 func (t tombstoneLine) String() string { return "tombstone: " + string(t.Tombstone) }
 
+// expiryLine describes the stored policies of retention by selector.
+type expiryLine struct {
+	Expiry json.RawMessage `json:"expiry"`
+}
+
+func (e expiryLine) String() string { return "retention rules: " + string(e.Expiry) }
+
 // droppedLine describes a dropped shard.
 type droppedLine struct {
 	Dropped series.Shard `json:"dropped"`
@@ -154,6 +161,8 @@ func (d *dump) dumpFacts(db *pebble.DB) error {
 			err = d.dumpDropped(v)
 		case bytes.Equal(it.Key(), keys.Deleted()) && len(v) == 8:
 			err = d.print("deleted", deletedLine{binary.BigEndian.Uint64(v)})
+		case bytes.Equal(it.Key(), keys.Expiry()) && json.Valid(v):
+			err = d.print("expiry", expiryLine{bytes.Clone(v)})
 		case notStone == nil && json.Valid(v):
 			err = d.print("tombstone", tombstoneLine{bytes.Clone(v)})
 		default:

@@ -1,6 +1,9 @@
 package bulk
 
-import "github.com/barograph-db/barograph/ingest"
+import (
+	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/storage/expiry"
+)
 
 const (
 	// Path is the URL path of the endpoint.
@@ -20,6 +23,8 @@ type Target struct {
 	OldestRaw int64 `json:"oldestRaw"`
 	// Retention is the retention in the syntax of --storage.retention.
 	Retention string `json:"retention"`
+	// Rules are the retention rules in force. Users with a scope do not get them.
+	Rules expiry.Rules `json:"rules,omitempty"`
 	// MaxBodyBytes is the maximum size of a request body.
 	MaxBodyBytes int64 `json:"maxBodyBytes"`
 }

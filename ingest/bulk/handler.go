@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -44,11 +45,14 @@ type Handler struct {
 
 // NewHandler returns a Handler that imports into a cluster.
 func NewHandler(c *Cluster, in *intake.Intake, opts HandlerOptions) *Handler {
+	if opts.Expiry == nil {
+		opts.Expiry = func() expiry.Policy { return expiry.Policy{} }
+	}
 	return &Handler{cluster: c, in: in, opts: opts, metrics: newHandlerMetrics(opts.Registerer), slots: make(slots, maxRequests)}
 }
 
-// ServeTarget responds to a GET request with the Target. It is the same for all users, and says nothing about stored data.
-func (h *Handler) ServeTarget(w http.ResponseWriter, _ *http.Request) {
+// ServeTarget responds to a GET request with the Target. It says nothing about stored data.
+func (h *Handler) ServeTarget(w http.ResponseWriter, req *http.Request) {
 	status, r := http.StatusOK, response[Target]{Status: "success"}
 	switch {
 	case h.opts.Standby:
@@ -63,6 +67,9 @@ func (h *Handler) ServeTarget(w http.ResponseWriter, _ *http.Request) {
 		r.Data = &Target{
 			ClusterID: h.opts.ClusterID(), Oldest: accepted.Mint, Newest: accepted.Maxt, OldestRaw: now.Add(-h.opts.RawRetention).UnixMilli(),
 			Retention: h.opts.RetentionText, MaxBodyBytes: min(h.in.Limits().Options().BodyBytes, bundle.MaxBytes),
+		}
+		if scope.Of(req.Context()) == nil {
+			r.Data.Rules = h.opts.Expiry().Rules
 		}
 	}
 	w.Header().Set("Content-Type", "application/json")
@@ -153,7 +160,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {
 		return Result{}, ingest.Errorf(ingest.DeltaTemporality, "the request has deltas, or start timestamps in the encoding of release 0.4.0")
 	}
 	v := validator{labels: limits.LabelLimits(), retention: h.opts.RetentionText, maxSeriesBytes: min(limits.Options().DecodedBytes, maxSeriesBytes)}
-	v.verifier.MaxBuckets = limits.Options().HistogramBuckets
+	v.verifier.MaxBuckets, v.policy = limits.Options().HistogramBuckets, h.opts.Expiry()
 	if v.accepted, err = h.bounds(r.Context(), spanOf(all)); err != nil {
 		return Result{}, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -64,6 +65,8 @@ type HandlerOptions struct {
 	// Retention is the longest retention, and RawRetention that of raw samples. RetentionText describes both for users.
 	Retention, RawRetention time.Duration
 	RetentionText           string
+	// Expiry returns the policy of retention by selector; nil means none.
+	Expiry func() expiry.Policy
 	// MaxFuture is how far in the future a timestamp may be.
 	MaxFuture time.Duration
 	// Slowdown returns the factor by which imports should be slower now; nil means 1.

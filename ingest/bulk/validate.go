@@ -4,18 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
 // rejectionReasons are the reasons for which a part of a bundle can be rejected.
 var rejectionReasons = []ingest.Reason{
 	ingest.TooOld, ingest.TooNew, ingest.NoMetricName, ingest.InvalidUTF8, ingest.TooManyLabels, ingest.LabelNameTooLong,
-	ingest.LabelValueTooLong, ingest.BadChunk, ingest.HistogramTooLarge, ingest.OutOfScope,
+	ingest.LabelValueTooLong, ingest.BadChunk, ingest.HistogramTooLarge, ingest.OutOfScope, ingest.Expired,
 }
 
 // windowMinutes are the widths of the storage's tiers.
@@ -30,6 +32,7 @@ type validator struct {
 	labels    ingest.LabelLimits
 	accepted  series.Span
 	retention string // for messages
+	policy    expiry.Policy
 	verifier  chunk.Verifier
 	// maxSeriesBytes is lower than the constant on a node with little memory.
 	maxSeriesBytes int64
@@ -66,7 +69,7 @@ func (v *validator) filter(ctx context.Context, all []chunk.Series) ([]chunk.Ser
 			}
 		}
 		chunk.Sort(clipped)
-		if s.Chunks = chunk.JoinSorted(chunks, clipped); len(s.Chunks) > 0 {
+		if s.Chunks = v.unexpired(s.Labels, chunk.JoinSorted(chunks, clipped)); len(s.Chunks) > 0 {
 			v.result.Samples += chunk.CountSamples(s.Chunks)
 			kept = append(kept, s)
 		}
@@ -140,6 +143,18 @@ func (v *validator) clip(ls series.Labels, c chunk.Chunk) []chunk.Chunk {
 	}
 	if n := chunk.CountSamples(recent) - chunk.CountSamples(kept); n > 0 {
 		v.result.reject(ingest.TooNew, n, func() string { return formatTime(c.MaxT) + ": " + describeSeries(ls) })
+	}
+	return kept
+}
+
+// unexpired returns the part of valid chunks that the retention rules keep.
+func (v *validator) unexpired(ls series.Labels, chunks []chunk.Chunk) []chunk.Chunk {
+	cutoff := v.policy.Cutoff(ls)
+	kept, err := chunk.Clip(chunks, cutoff, math.MaxInt64)
+	if n := chunk.CountSamples(chunks) - chunk.CountSamples(kept); err != nil {
+		v.result.reject(ingest.BadChunk, n, func() string { return describeChunk(ls, chunks[0], err) })
+	} else if n > 0 {
+		v.result.reject(ingest.Expired, n, func() string { return "before " + formatTime(cutoff) + ": " + describeSeries(ls) })
 	}
 	return kept
 }

@@ -310,9 +310,13 @@ func (g *Gateway) lastValues(ctx context.Context, l groups.List, at int64) (map[
 // that it is stored with are those of that cluster's target.
 func (g *group) relabel(v *view) (former []*exposition.Series) {
 	i := slices.IndexFunc(g.members, func(m *member) bool { return m.family == successes })
-	if i < 0 || v.keeps(g.hasher, named(g.hasher, pushTime, g.key), g.members[i].series, g.scope) {
+	keeps := func(v *view) bool {
+		return v.keeps(g.hasher, named(g.hasher, pushTime, g.key), g.members[i].series, g.scope)
+	}
+	if i < 0 || keeps(v) || keeps(v.with(nil)) {
 		return nil
 	}
+	v = v.with(nil) // A restore is not relabeled.
 	target, before := g.members[i].series.Labels, g.members
 	g.members = nil
 	kept := make(map[ingest.Key]bool, len(before))

@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
@@ -113,8 +114,20 @@ func (g *Gateway) Set(s Settings) error {
 
 // See has all that was pushed, and is going to be, stored as a job would store it that scrapes the push port as this target; nil is no such job.
 func (g *Gateway) See(t *job.Target) {
-	if v := newView(t); !v.same(g.view.Load()) {
-		g.view.Store(v)
+	g.changeView(func(old *view) *view { return newView(t).with(old.rules) })
+}
+
+// Relabel sets receive_relabel_configs, which may be nil.
+func (g *Gateway) Relabel(rules *relabeling.Rules) {
+	g.changeView(func(old *view) *view { return old.with(rules) })
+}
+
+func (g *Gateway) changeView(change func(*view) *view) {
+	for {
+		old := g.view.Load()
+		if v := change(old); v.same(old) || g.view.CompareAndSwap(old, v) {
+			return
+		}
 	}
 }
 
@@ -285,6 +298,7 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 		if err := g.opts.Intake.Limits().AdmitSamples(ctx, len(c.pushed)); err != nil {
 			return ingest.Result{}, err
 		}
+		one.countDropped()
 		return g.pushAlike(ctx, one, c, now)
 	}
 	one.reopen()

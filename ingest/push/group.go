@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -48,19 +49,22 @@ type group struct {
 	// unloaded has the types and help texts of a group with a scope while it is reloaded, since storage does not have them.
 	unloaded map[string]kind
 
-	view     *view
-	members  []*member // in the order in which they came
-	fresh    []member  // room for more
-	families map[string]*family
-	kinds    int // counts changes of types of families
-	pushes   uint32
-	pushed   int64 // when the last push was taken
-	failed   int64 // when one was refused last; 0: never
-	newest   int64 // timestamp
-	acked    int64 // when this node last finished storing a push
-	marked   bool  // some members may be superseded
-	unlisted bool  // the list on disk is another than that of the members
-	closing  bool  // some members may have an end
+	view *view
+	// dropped counts the series that each rule of the view drops, while a push is read; otherwise it is nil. lastDropped
+	// has them for the last push under this view.
+	dropped, lastDropped map[int]int
+	members              []*member // in the order in which they came
+	fresh                []member  // room for more
+	families             map[string]*family
+	kinds                int // counts changes of types of families
+	pushes               uint32
+	pushed               int64 // when the last push was taken
+	failed               int64 // when one was refused last; 0: never
+	newest               int64 // timestamp
+	acked                int64 // when this node last finished storing a push
+	marked               bool  // some members may be superseded
+	unlisted             bool  // the list on disk is another than that of the members
+	closing              bool  // some members may have an end
 
 	reading *reading // nil while nobody pushes
 
@@ -134,7 +138,8 @@ type native struct {
 
 // shape says what the samples of a text are of.
 type shape struct {
-	order    []*member // of its floats, then of its histograms; nil: not stored
+	dropped  map[int]int // samples, by the rule of the view that drops them
+	order    []*member   // of its floats, then of its histograms; nil: not stored
 	floats   int
 	added    []addedMember
 	families []*family
@@ -164,7 +169,14 @@ func (g *group) time(now, while int64) int64 {
 
 // find returns the member that a pushed series is stored as, a new one if there is none, and nil for a series that is not stored.
 func (g *group) find(index map[ingest.Key]*member, pushed *exposition.Series) (*member, error) {
-	s, err := g.view.stored(g.hasher, pushed, g.scope)
+	return g.findIn(g.view, index, pushed)
+}
+
+func (g *group) findIn(v *view, index map[ingest.Key]*member, pushed *exposition.Series) (*member, error) {
+	s, rule, err := v.outcome(g.hasher, pushed, g.scope)
+	if rule != relabeling.Kept && g.dropped != nil {
+		g.dropped[rule]++
+	}
 	if s == nil || err != nil {
 		return nil, err
 	}
@@ -391,7 +403,7 @@ func (g *group) see(v *view, t int64) error {
 	if g.storedView == nil {
 		g.storedView = g.view
 	}
-	g.view, g.reading, g.closing = v, nil, true
+	g.view, g.reading, g.lastDropped, g.closing = v, nil, nil, true
 	before := g.members
 	g.members = nil
 	index := map[ingest.Key]*member{}
@@ -400,12 +412,14 @@ func (g *group) see(v *view, t int64) error {
 		if old.ends != 0 {
 			continue
 		}
-		if old.found { // Perhaps this view had it stored, before a restart.
+		v := v
+		if old.found { // Perhaps this view had it stored, before a restart. Its rules must not be applied twice.
+			v = v.with(nil)
 			if p := v.pushed(g.hasher, old.series, g.scope); v.keeps(g.hasher, p, old.series, g.scope) {
 				old.pushed = p
 			}
 		}
-		m, err := g.find(index, old.pushed)
+		m, err := g.findIn(v, index, old.pushed)
 		if err != nil {
 			errs = append(errs, err)
 		}
@@ -479,7 +493,7 @@ func (g *group) justPushed(now int64) bool { return g.acked <= now && now-g.acke
 // unload forgets what the group has, to be read from storage by a list. Where there is none it is new.
 func (g *group) unload(list []byte) {
 	if g.storedView != nil {
-		g.view, g.storedView = g.storedView, nil
+		g.view, g.storedView, g.lastDropped = g.storedView, nil, nil
 	}
 	if g.scope != nil && g.list == nil {
 		g.open()

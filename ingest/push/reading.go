@@ -90,6 +90,12 @@ func (g *group) index() map[ingest.Key]*member {
 
 // read returns the samples of a push, and which members they are of. same says that the push before was alike.
 func (g *group) read(b body, n names) (s *shape, samples *exposition.Samples, same bool, err error) {
+	defer func() {
+		if err == nil {
+			g.lastDropped = s.dropped
+			g.countDropped()
+		}
+	}()
 	if err := b.limits.admit(b, g.key); err != nil {
 		return nil, nil, false, err
 	}
@@ -129,9 +135,15 @@ func (g *group) read(b body, n names) (s *shape, samples *exposition.Samples, sa
 	if err = cmp.Or(r.violation, err); err != nil {
 		return nil, nil, false, err
 	}
-	if s, err = g.shape(samples, found, b.replaces); err != nil {
+	if g.view.rules != nil {
+		g.dropped = map[int]int{}
+	}
+	s, err = g.shape(samples, found, b.replaces)
+	dropped := g.dropped
+	if g.dropped = nil; err != nil {
 		return nil, nil, false, contradiction{err}
 	}
+	s.dropped = dropped
 	if err := b.limits.fit(g, s); err != nil {
 		return nil, nil, false, err
 	}
@@ -140,6 +152,13 @@ func (g *group) read(b body, n names) (s *shape, samples *exposition.Samples, sa
 	}
 	r.shapes[keyOf(samples, b.replaces)] = s
 	return s, samples, false, nil
+}
+
+// countDropped counts the samples that relabeling drops of a push like the last one.
+func (g *group) countDropped() {
+	for rule, n := range g.lastDropped {
+		g.view.rules.Count(rule, n)
+	}
 }
 
 // holds reports whether a push of this shape needs no check: that of a post looked at the other families.

@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
@@ -20,7 +21,13 @@ import (
 type view struct {
 	target *job.Target // nil: none
 	parser textparse.ParserOptions
+	// rules are receive_relabel_configs, or nil. They come last. The Writer can't apply them, since a group must know the labels
+	// under which its series are stored.
+	rules *relabeling.Rules
 }
+
+// with returns the view with other rules.
+func (v *view) with(rules *relabeling.Rules) *view { return &view{v.target, v.parser, rules} }
 
 // newView returns that of a target; nil is none.
 func newView(t *job.Target) *view {
@@ -41,6 +48,9 @@ func newView(t *job.Target) *view {
 
 // same reports whether series are stored alike.
 func (v *view) same(o *view) bool {
+	if v.rules != o.rules {
+		return false
+	}
 	if v.target == nil || o.target == nil {
 		return v.target == o.target
 	}
@@ -49,7 +59,7 @@ func (v *view) same(o *view) bool {
 		reflect.DeepEqual(a.Config.MetricRelabelConfigs, b.Config.MetricRelabelConfigs)
 }
 
-// plain reports whether series are stored as they were pushed.
+// plain reports whether the job leaves series as they were pushed.
 func (v *view) plain() bool {
 	if v.target == nil {
 		return true
@@ -60,8 +70,35 @@ func (v *view) plain() bool {
 }
 
 // stored returns the series that a pushed one is stored as; nil if relabelling drops it. The labels of a scope are forced
-// last, and a series that is outside the scope, before or after relabelling, is an error.
+// after those of the job, and a series that is outside the scope, before or after relabelling, is an error.
 func (v *view) stored(h *ingest.Hasher, pushed *exposition.Series, sc *scope.Scope) (*exposition.Series, error) {
+	s, _, err := v.outcome(h, pushed, sc)
+	return s, err
+}
+
+// outcome is stored, and also returns which of the view's rules drops the series, or relabeling.Kept.
+func (v *view) outcome(h *ingest.Hasher, pushed *exposition.Series, sc *scope.Scope) (_ *exposition.Series, rule int, _ error) {
+	s, err := v.scraped(h, pushed, sc)
+	if s == nil || v.rules == nil {
+		return s, relabeling.Kept, err
+	}
+	var scratch relabeling.Scratch
+	switch changed, rule := v.rules.Apply(s.Labels, &scratch); {
+	case rule != relabeling.Kept:
+		return nil, rule, nil
+	case changed == nil:
+	case !contains(sc, changed):
+		return nil, rule, outOfScope(pushed.Labels, fmt.Errorf("the user may only write series that match %s, also after receive_relabel_configs", sc))
+	default:
+		if s, err = exposition.NewSeries(h, changed.Labels(new(labels.ScratchBuilder))); err != nil {
+			return nil, rule, fmt.Errorf("%s, after receive_relabel_configs: %w", pushed.Labels, err)
+		}
+	}
+	return s, relabeling.Kept, nil
+}
+
+// scraped is stored without the view's rules.
+func (v *view) scraped(h *ingest.Hasher, pushed *exposition.Series, sc *scope.Scope) (*exposition.Series, error) {
 	if sc != nil && !contains(sc, pushed.Labels) {
 		return nil, outOfScope(pushed.Labels, fmt.Errorf("the user may only write series that match %s", sc))
 	}

@@ -98,8 +98,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if v == v2 {
-		// Samples already stored from the elected replica count: Prometheus treats a response without any as a failure.
+		// Samples that are left out on purpose count: Prometheus treats a response without any as a failure.
 		res.Written.Add(res.Deduplicated)
+		res.Written.Add(res.Dropped)
 		setWritten(w.Header(), res.Written)
 	}
 	if status := res.Rejections.Status(); status != 0 {

@@ -42,6 +42,7 @@ func (a *API) federateTo(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	a.countReads(r.Context(), sets...)
 	last, closer, err := a.lastSamples(r.Context(), sets)
 	if err != nil {
 		return explain(err)

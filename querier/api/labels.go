@@ -31,6 +31,7 @@ func (a *API) series(r request) (response, error) {
 	if err != nil {
 		return response{}, badParam("match[]", err)
 	}
+	a.countLookups(r.Context(), sets)
 	q, err := a.opts.Engine.Queryable().Querier(mint, maxt)
 	if err != nil {
 		return response{}, err
@@ -116,7 +117,7 @@ func (a *API) labelList(r request, ask labelQuery) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	if len(sets) == 0 {
+	if a.countLookups(r.Context(), sets); len(sets) == 0 {
 		sets = [][]*labels.Matcher{nil}
 	}
 	q, err := a.opts.Engine.Queryable().Querier(mint, maxt)

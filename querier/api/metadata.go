@@ -83,6 +83,7 @@ func (a *API) queryExemplars(r request) (response, error) {
 	if len(selectors) == 0 {
 		return response{}, nil // As Prometheus: 204.
 	}
+	a.countReads(r.Context(), selectors...)
 	found, err := a.opts.Engine.Exemplars(r.Context(), mint, maxt, selectors...)
 	if err != nil {
 		return response{}, err

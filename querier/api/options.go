@@ -12,6 +12,8 @@ import (
 	promstorage "github.com/prometheus/prometheus/storage"
 
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/querier/selectors"
+	"github.com/barograph-db/barograph/querier/usage"
 	"github.com/barograph-db/barograph/storage/cardinality"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
@@ -59,6 +61,11 @@ type Options struct {
 	Regions func(names string, incomplete bool) (Regions, error)
 	// Running returns the queries of all nodes, the longest first, and an error that names nodes which did not answer.
 	Running func(context.Context) ([]RunningQuery, error)
+
+	// OnRead is called with what a request reads, except for the queries that the Engine reports itself; may be nil.
+	OnRead func(context.Context, []selectors.Read)
+	// Usage reports which metrics are read, for the context's user; may be nil.
+	Usage func(ctx context.Context, window time.Duration, limit int) (*usage.Report, error)
 
 	// ExternalLabels are added to federated and remotely read series; nil is none.
 	ExternalLabels func() labels.Labels
@@ -132,6 +139,9 @@ func (o *Options) EnsureDefaults() {
 	setDefault(&o.MaxReads, 10)
 	if o.ExternalLabels == nil {
 		o.ExternalLabels = labels.EmptyLabels
+	}
+	if o.OnRead == nil {
+		o.OnRead = func(context.Context, []selectors.Read) {}
 	}
 	if o.Caveat == nil {
 		o.Caveat = func() error { return nil }

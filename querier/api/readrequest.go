@@ -156,7 +156,7 @@ var matchTypes = map[prompb.LabelMatcher_Type]labels.MatchType{
 	prompb.LabelMatcher_NRE: labels.MatchNotRegexp,
 }
 
-// readMatchers converts matchers. Series are stored without external labels, which are added when they leave. So if an
+// readMatchers converts and counts matchers. Series are stored without external labels, which are added when they leave. So if an
 // external label satisfies a matcher, the matcher asks for series without that label.
 func (a *API) readMatchers(ctx context.Context, wire []*prompb.LabelMatcher, external labels.Labels) ([]*labels.Matcher, error) {
 	ms := make([]*labels.Matcher, len(wire))
@@ -174,6 +174,7 @@ func (a *API) readMatchers(ctx context.Context, wire []*prompb.LabelMatcher, ext
 			return nil, fail(badData, err)
 		}
 	}
+	a.countReads(ctx, ms)
 	return ms, nil
 }
 

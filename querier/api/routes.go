@@ -59,6 +59,7 @@ var endpoints = []endpoint{
 	{"status_buildinfo", "/api/v1/status/buildinfo", "G", (*API).statusBuild, early},
 	{"status_tsdb", "/api/v1/status/tsdb", "G", (*API).statusTSDB, reads | waits},
 	{"status_tsdb_blocks", "/api/v1/status/tsdb/blocks", "G", (*API).statusBlocks, reads | waits},
+	{"status_usage", "/api/v1/status/usage", "GP", (*API).statusUsage, waits},
 	{"status_empty", "/api/v1/status/empty", "GP", (*API).statusEmpty, reads | waits},
 	{"status_walreplay", "/api/v1/status/walreplay", "G", (*API).statusWALReplay, early},
 	{"status_self_metrics", "/api/v1/status/self_metrics", "G", (*API).selfMetrics, early},

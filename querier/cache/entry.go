@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"unsafe"
 
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/util/annotations"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/querier/selectors"
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -56,6 +58,8 @@ type Stamps struct {
 type Entry struct {
 	Stamps Stamps
 	Reach  Reach
+	// Reads are counted when the entry is used, since its query is not parsed then.
+	Reads []selectors.Read
 
 	segments []segment // in order, without overlap
 	longest  int64     // the most steps of one query
@@ -75,7 +79,7 @@ const (
 
 // Current returns the entry without the steps that depend on changed times, and how many steps were dropped.
 func (e *Entry) Current(k *Key, changed []series.Span, now Stamps) (*Entry, int64) {
-	out := &Entry{Stamps: now, Reach: e.Reach, segments: e.segments, longest: e.longest}
+	out := &Entry{Stamps: now, Reach: e.Reach, Reads: e.Reads, segments: e.segments, longest: e.longest}
 	before := out.Steps()
 	for _, c := range changed {
 		times, all := e.Reach.stale(c)
@@ -168,7 +172,7 @@ type Computed struct {
 // With returns the entry with computed steps added. want is the steps of the query: if there are too many in all, those
 // farthest from it are dropped.
 func (e *Entry) With(k *Key, want Steps, computed ...Computed) *Entry {
-	out := &Entry{Stamps: e.Stamps, Reach: e.Reach, segments: e.segments, longest: max(e.longest, want.Len())}
+	out := &Entry{Stamps: e.Stamps, Reach: e.Reach, Reads: e.Reads, segments: e.segments, longest: max(e.longest, want.Len())}
 	for _, c := range computed {
 		out.segments = append(without(out.segments, c.Steps), segment{c.Steps, newBlock(k, c)})
 	}
@@ -235,6 +239,9 @@ func (e *Entry) tidy() {
 func (e *Entry) bytes() int64 {
 	const header = 512
 	n := int64(header)
+	for _, r := range e.Reads {
+		n += int64(unsafe.Sizeof(r)) + int64(len(r.Metric)+len(r.Pattern))
+	}
 	for _, s := range e.segments {
 		n += s.block.bytes
 	}

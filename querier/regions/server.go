@@ -51,7 +51,7 @@ func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	out := &reply{to: w, control: http.NewResponseController(w), asked: q.messages}
-	node := tagged{Node: engine.Whole(), tag: Tag{q.label, r.opts.Region}, warn: out.warn, older: req.Header.Get(deltasHeader) == ""}
+	node := tagged{Node: engine.Counting(engine.Whole()), tag: Tag{q.label, r.opts.Region}, warn: out.warn, older: req.Header.Get(deltasHeader) == ""}
 	handle := engine.Serve(node).Handlers()[q.method]
 	if handle == nil {
 		http.Error(w, fmt.Sprintf("this node does not know the method %q", q.method), http.StatusBadRequest)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql/parser"
 )
@@ -35,12 +36,9 @@ var (
 // InDashboard returns the selectors in a Grafana dashboard, without the matchers that depend on variables. It also returns the
 // panels and variables with a query that it could not parse, which may be one for another data source.
 func InDashboard(text []byte, p parser.Parser) (uses []Use, skipped []string, err error) {
-	var dashboard map[string]any
-	if err := json.Unmarshal(text, &dashboard); err != nil {
-		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-			err = fmt.Errorf("line %d: %w", 1+bytes.Count(text[:syntax.Offset], []byte("\n")), err)
-		}
-		return nil, nil, fmt.Errorf("not a dashboard: %w", err)
+	dashboard, err := decode(text)
+	if err != nil {
+		return nil, nil, err
 	}
 	seen := map[[2]string]bool{}
 	visit(dashboard, "", func(where, query string) {
@@ -57,6 +55,53 @@ func InDashboard(text []byte, p parser.Parser) (uses []Use, skipped []string, er
 		}
 	})
 	return uses, slices.Compact(skipped), nil
+}
+
+func decode(text []byte) (dashboard map[string]any, err error) {
+	if err := json.Unmarshal(text, &dashboard); err != nil {
+		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+			err = fmt.Errorf("line %d: %w", 1+bytes.Count(text[:syntax.Offset], []byte("\n")), err)
+		}
+		return nil, fmt.Errorf("not a dashboard: %w", err)
+	}
+	return dashboard, nil
+}
+
+// DashboardReads returns the distinct Reads of a Grafana dashboard, for any values of its variables. parse may reject any query.
+func DashboardReads(text []byte, parse func(string) (parser.Expr, error)) ([]Read, error) {
+	dashboard, err := decode(text)
+	all := map[Read]bool{}
+	visit(dashboard, "", func(_, query string) {
+		var reads []Read
+		if expr, err := parse(withoutVariables(query)); err == nil {
+			eachSelector(expr, func(ms []*labels.Matcher) { reads = AppendReads(reads, forAnyValues(ms)) })
+		} else {
+			reads = Mentions(query)
+		}
+		for _, r := range reads {
+			all[Read{strings.Clone(r.Metric), r.Pattern}] = true
+		}
+	})
+	return slices.Collect(maps.Keys(all)), err
+}
+
+// forAnyValues leaves out the matchers with variables. In the name of a metric, a variable stands for any text.
+func forAnyValues(ms []*labels.Matcher) (general []*labels.Matcher) {
+	for _, m := range ms {
+		switch {
+		case !strings.Contains(m.Name+m.Value, placeholder):
+			general = append(general, m)
+		case m.Name == model.MetricNameLabel && (m.Type == labels.MatchEqual || m.Type == labels.MatchRegexp):
+			pattern := m.Value
+			if m.Type == labels.MatchEqual {
+				pattern = regexp.QuoteMeta(pattern)
+			}
+			if wider, err := labels.NewMatcher(labels.MatchRegexp, m.Name, strings.ReplaceAll(pattern, placeholder, ".*")); err == nil {
+				general = append(general, wider)
+			}
+		}
+	}
+	return general
 }
 
 // withoutVariables replaces each variable of a query with something that is valid in its place.

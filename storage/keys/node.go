@@ -11,6 +11,7 @@ const (
 	tombstoneName = "tombstone/"
 	droppedName   = "dropped"
 	deletedName   = "deleted"
+	expiryName    = "expiry"
 )
 
 func appendNode(name string) []byte { return append([]byte{byte(Node)}, name...) }
@@ -23,6 +24,9 @@ func Dropped() []byte { return appendNode(droppedName) }
 
 // Deleted returns the key of the number of the last completed deletion.
 func Deleted() []byte { return appendNode(deletedName) }
+
+// Expiry returns the key of the policies of retention by selector.
+func Expiry() []byte { return appendNode(expiryName) }
 
 // Tombstone returns the key of a tombstone.
 func Tombstone(seq uint64) []byte {

@@ -101,18 +101,26 @@ func (c *check) value(n *yaml.Node, typ reflect.Type, path string) {
 	}
 }
 
-// fields checks the keys of a mapping that is decoded into a struct.
-func (c *check) fields(n *yaml.Node, typ reflect.Type, path string) {
-	known := map[string]reflect.Type{}
+// addKeys adds the keys of a struct, with their types.
+func addKeys(known map[string]reflect.Type, typ reflect.Type) {
 	for field := range typ.Fields() {
-		name, _, _ := strings.Cut(field.Tag.Get("yaml"), ",")
+		name, flags, _ := strings.Cut(field.Tag.Get("yaml"), ",")
 		if name == "" {
 			name = strings.ToLower(field.Name)
 		}
-		if field.IsExported() && name != "-" {
+		switch {
+		case flags == "inline" && field.Type.Kind() == reflect.Struct:
+			addKeys(known, field.Type)
+		case field.IsExported() && name != "-":
 			known[name] = field.Type
 		}
 	}
+}
+
+// fields checks the keys of a mapping that is decoded into a struct.
+func (c *check) fields(n *yaml.Node, typ reflect.Type, path string) {
+	known := map[string]reflect.Type{}
+	addKeys(known, typ)
 	c.pairs(n, func(key, value *yaml.Node) {
 		typ, ok := known[key.Value]
 		shown := key.Value

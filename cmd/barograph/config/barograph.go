@@ -16,16 +16,16 @@ import (
 // named at each field; those of limits and query are set by the packages that keep to them. Where a
 // flag sets the same thing, the flag wins if it is given.
 type Barograph struct {
-	Limits     Limits     `yaml:"limits,omitempty"`
-	HA         HA         `yaml:"ha,omitempty"`
-	Retention  Retention  `yaml:"retention"`
-	Query      Query      `yaml:"query,omitempty"`
-	SelfScrape SelfScrape `yaml:"self_scrape"`
-	Push       Push       `yaml:"push"`
-	Scrape     Scrape     `yaml:"scrape,omitempty"`
-	Web        Web        `yaml:"web"`
-	UI         UI         `yaml:"ui,omitempty"`
-	Problems   Problems   `yaml:"problems,omitempty"`
+	Limits     Limits           `yaml:"limits,omitempty"`
+	HA         HA               `yaml:"ha,omitempty"`
+	Retention  RetentionSection `yaml:"retention"`
+	Query      Query            `yaml:"query,omitempty"`
+	SelfScrape SelfScrape       `yaml:"self_scrape"`
+	Push       Push             `yaml:"push"`
+	Scrape     Scrape           `yaml:"scrape,omitempty"`
+	Web        Web              `yaml:"web"`
+	UI         UI               `yaml:"ui,omitempty"`
+	Problems   Problems         `yaml:"problems,omitempty"`
 	// RegionLabel names the region of each series in answers over several regions; default region. A reload changes it.
 	RegionLabel string `yaml:"region_label,omitempty"`
 	// Regions are other regions that this node may ask. A reload changes them.

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/common/promslog"
 	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/relabel"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/cluster/discover/kinds"
@@ -25,6 +26,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/ruler/notify"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -45,6 +47,7 @@ type File struct {
 	RemoteWrite       RemoteWriteSection `yaml:"remote_write,omitempty"`
 	RemoteRead        Section            `yaml:"remote_read,omitempty"`
 	OTLP              Section            `yaml:"otlp,omitempty"`
+	Receive           Section            `yaml:"receive_relabel_configs,omitempty"`
 	Barograph         Barograph          `yaml:"barograph"`
 
 	unused []string
@@ -60,6 +63,8 @@ type File struct {
 	// hasRetentionTime is set if barograph.retention.time is given, and zeroRetention if it is given as 0.
 	hasRetentionTime, zeroRetention bool
 	tsdbRetention                   tsdbRetention
+	retentionRules                  expiry.Rules
+	receive                         []*relabel.Config
 	// hasBackup is set if barograph.backup is given, even without any keys.
 	hasBackup bool
 
@@ -238,7 +243,7 @@ func (f *File) ensureDefaults() {
 }
 
 func (f *File) validate() error {
-	errs := []error{f.Global.validate(), f.Runtime.validate()}
+	errs := []error{f.Global.validate(), f.Runtime.validate(), f.readReceive()}
 	for _, pattern := range f.ScrapeConfigFiles {
 		if err := job.CheckPattern(pattern); err != nil {
 			errs = append(errs, fmt.Errorf("scrape_config_files: %w", err))
@@ -252,7 +257,7 @@ func (f *File) validate() error {
 
 // validateOwn validates the section barograph.
 func (f *File) validateOwn() error {
-	return errors.Join(f.Barograph.Validate(), f.readRegions(), f.readFollow(), f.readBackup())
+	return errors.Join(f.Barograph.Validate(), f.readRegions(), f.readFollow(), f.readBackup(), f.readRetentionRules())
 }
 
 func (g *Global) validate() error {
@@ -421,7 +426,7 @@ func RestartRequired(before, after *File) []string {
 	}{
 		{"barograph.ha", b.HA.fixed() != a.HA.fixed()},
 		{"barograph.follow, which makes a cluster a standby", b.Follow.IsZero() != a.Follow.IsZero()},
-		{"barograph.retention", b.Retention != a.Retention},
+		{"barograph.retention", b.Retention.Retention != a.Retention.Retention},
 		{"storage.tsdb.retention", before.tsdbRetention != after.tsdbRetention},
 		{"barograph.query", b.Query != a.Query},
 		{"barograph.web", b.Web != a.Web},

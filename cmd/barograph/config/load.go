@@ -139,6 +139,9 @@ func (c *Flags) Load() (*File, error) {
 	if err := f.checkWebUsers(&c.Web); err != nil {
 		return nil, err
 	}
+	if err := f.CheckRetentionRules(c.Retention(f, true).Longest()); err != nil {
+		return nil, err
+	}
 	return f, nil
 }
 

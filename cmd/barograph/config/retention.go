@@ -60,7 +60,7 @@ func (f *File) readStorage() (unused []string, err error) {
 // Releases before 0.4.0 ignored that last key, so an upgrade must not delete their data because of it. Unless newData is set, it
 // can only lengthen the retention.
 func (c *Flags) Retention(f *File, newData bool) Retention {
-	r, tsdb := c.Override(f.Barograph).Retention, f.tsdbRetention
+	r, tsdb := c.Override(f.Barograph).Retention.Retention, f.tsdbRetention
 	if newData {
 		r.Size = cmp.Or(r.Size, tsdb.Size)
 	}

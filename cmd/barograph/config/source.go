@@ -69,7 +69,15 @@ func (f *File) addOwn(main, own source) error {
 		return err
 	}
 	for _, key := range own.keys() {
-		if key.Value != ownKey {
+		switch {
+		case key.Value == receiveKey && !f.Receive.IsZero():
+			return fileError(own.path, lineError(key, "%s is in the file of --config.file too", receiveKey))
+		case key.Value == receiveKey: // prometheus-operator writes the other file, and does not know the key.
+			f.Receive = second.Receive
+			if err := f.readReceive(); err != nil {
+				return fileError(own.path, own.locate(err))
+			}
+		case key.Value != ownKey:
 			return fileError(own.path, lineError(key, "%s belongs in the file of --config.file; this one has only the section barograph", key.Value))
 		}
 	}

@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 
 	"github.com/barograph-db/barograph/ruler/rules"
 )
@@ -20,7 +21,7 @@ func (f *File) warnings() (all []string) {
 	if len(f.Barograph.GlobalRules) > 0 && len(f.regions) == 0 {
 		all = append(all, globalRulesKey+" is set without barograph.regions, so global rules read only this region")
 	}
-	return append(all, f.users.Warnings()...)
+	return slices.Concat(all, f.retentionWarnings(), f.users.Warnings())
 }
 
 func zeroRetention(setting string, actual Duration) string {

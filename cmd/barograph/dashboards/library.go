@@ -31,6 +31,7 @@ type Library struct {
 	// building has an element while a response is built, since parsing a file takes a multiple of its size. It guards the fields below.
 	building chan struct{}
 	last     *scan
+	readers  map[string]reader // By UID.
 	// large is the response for the last large file that was requested. All its readers share it.
 	large struct {
 		of   fs.FileInfo
@@ -73,7 +74,8 @@ func readShipped() map[string]shippedFile {
 // List serves GET /api/v1/dashboards: the dashboards sorted by title, and the files that cannot be used.
 func (l *Library) List(w http.ResponseWriter, r *http.Request) { l.serve(w, r, l.list) }
 
-func (l *Library) list(s *scan) ([]byte, error) {
+// summaries returns the dashboards, sorted by title.
+func (l *Library) summaries(s *scan) []summary {
 	all := slices.Collect(maps.Values(s.byUID))
 	for uid, f := range l.shipped() {
 		if _, replaced := s.byUID[uid]; !replaced {
@@ -83,7 +85,11 @@ func (l *Library) list(s *scan) ([]byte, error) {
 	slices.SortFunc(all, func(a, b summary) int {
 		return cmp.Or(cmp.Compare(strings.ToLower(a.Title), strings.ToLower(b.Title)), cmp.Compare(a.UID, b.UID))
 	})
-	data := map[string]any{"dashboards": all, "errors": s.problems}
+	return all
+}
+
+func (l *Library) list(s *scan) ([]byte, error) {
+	data := map[string]any{"dashboards": l.summaries(s), "errors": s.problems}
 	if l.ScrapeInterval != nil {
 		data["scrapeIntervalSeconds"] = l.ScrapeInterval().Seconds()
 	}

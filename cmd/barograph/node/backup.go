@@ -23,7 +23,7 @@ func (s *stack) openBackup(*scope) error {
 		Peers: s.peers, State: s.states.backup, ClusterID: s.clusterID, Name: s.cfg.Name, Region: s.cfg.Cluster.Region,
 		Changes: s.changes, Store: s.feedStore(), Catalog: s.readCatalog,
 		Retention: s.feedRetention(),
-		KeptFrom:  s.db.KeptFrom, Slowdown: s.admission.Slowdown, Logger: s.logger, Registerer: s.registry,
+		KeptFrom:  s.db.KeptFrom, Expired: s.states.retention.History, Slowdown: s.admission.Slowdown, Logger: s.logger, Registerer: s.registry,
 	}
 	if s.member != nil {
 		opts.Name, opts.Now = s.cfg.Cluster.Name, s.member.cluster.Now

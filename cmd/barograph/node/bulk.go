@@ -30,7 +30,7 @@ func (s *stack) openBulk(*scope) error {
 		ClusterID: s.clusterID, Standby: s.isStandby, TakesDeltas: s.db.MayPackStarts, MaxFuture: time.Duration(s.options.Limits.FutureTolerance),
 		Retention: retention.Longest(), RawRetention: time.Duration(retention.Time),
 		RetentionText: config.RetentionTimes{Raw: retention.Time, Tiers: retention.Tiers}.String(),
-		Slowdown:      s.admission.Slowdown, Registerer: s.registry,
+		Expiry:        s.db.Expiry, Slowdown: s.admission.Slowdown, Registerer: s.registry,
 	})
 	s.routes = append(s.routes,
 		route{"GET " + bulk.Path, http.HandlerFunc(h.ServeTarget)},

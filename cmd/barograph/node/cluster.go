@@ -37,6 +37,7 @@ import (
 	"github.com/barograph-db/barograph/querier/leaf/wire"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -50,6 +51,7 @@ const (
 
 // member is the node's part in its cluster.
 type member struct {
+	expired   func() expiry.History
 	node      *Node
 	db        *storage.DB
 	cluster   *cluster.Cluster

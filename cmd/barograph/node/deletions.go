@@ -41,10 +41,19 @@ func (r *member) cleanTombstones(ctx context.Context) error {
 	return r.deleter.Delete(ctx, deletions.Deletion{})
 }
 
+// expiredSamples is the deletion of what the retention rules have expired.
+const expiredSamples = `"expired"`
+
 // delete carries out a deletion on this node.
 func (r *member) delete(ctx context.Context, d deletions.Deletion) error {
 	if len(d.What) == 0 {
 		if err := r.db.CleanTombstones(ctx); err != nil {
+			return err
+		}
+		return r.db.SetDeleted(d.Number)
+	}
+	if string(d.What) == expiredSamples {
+		if err := errors.Join(r.outbox.GiveUp(d.Mint, d.Maxt), r.db.Expire(ctx, r.expired())); err != nil {
 			return err
 		}
 		return r.db.SetDeleted(d.Number)
@@ -65,7 +74,7 @@ func (r *member) delete(ctx context.Context, d deletions.Deletion) error {
 
 // dropUndeleted drops shards on disk that still have deleted samples.
 func (r *member) dropUndeleted(ctx context.Context, number uint64, choose func(*series.ShardSet) *series.ShardSet) error {
-	if err := r.db.Flush(ctx); err != nil {
+	if err := errors.Join(r.db.Flush(ctx), r.db.Expire(ctx, r.expired())); err != nil {
 		return err
 	}
 	held, err := r.db.Holdings(ctx)

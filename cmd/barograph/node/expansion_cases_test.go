@@ -25,6 +25,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/bundle"
+	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
@@ -64,6 +65,8 @@ func expansiveRequests(g generator) map[string][]expansiveCase {
 		"/api/v1/parse_query":     g.queries("", g.manySelectors(), g.deepAndWide(20_000)),
 		"/api/v1/status/empty":    g.queries("", g.manySelectors()),
 		"/api/v1/read":            g.remoteReads(),
+
+		"/api/v1/status/retention/preview": retentionPreviews(),
 
 		"/api/v1/series":                   g.selectors(http.MethodPost, "", "match[]"),
 		"/api/v1/labels":                   g.selectors(http.MethodPost, "", "match[]"),
@@ -178,11 +181,30 @@ func bundleOf(content []byte) hostileRequest {
 	return hostileRequest{contentType: bulk.ContentType, body: zstd.EncodeTo([]byte("BGB\x01"), content)}
 }
 
+// retentionPreviews returns lists of rules that are costly to compile, and to compare with each other.
+func retentionPreviews() (all []expansiveCase) {
+	for name, selector := range map[string]string{
+		"large regular expressions": `{a=~"(a{30}b{30}){30}%d"}`,
+		"many matchers":             `{` + strings.Repeat(`a!="",`, 30) + `b!="%d"}`,
+		"long lists":                `{a=~"` + sequence("%d|", 60) + `%d"}`,
+	} {
+		all = append(all, expansiveCase{name, func() hostileRequest {
+			form := url.Values{}
+			for i := range expiry.MaxRules {
+				form.Add("match[]", fmt.Sprintf(selector, i))
+				form.Add("keep[]", "1d")
+			}
+			return hostileRequest{contentType: "application/x-www-form-urlencoded", body: []byte(form.Encode()), crowd: 8}
+		}})
+	}
+	return all
+}
+
 // commandRequests returns a request for each path that takes only flags and names.
 func commandRequests() map[string][]expansiveCase {
 	const commands = `
 	/-/reload /api/v1/admin/tsdb/clean_tombstones /api/v1/admin/tsdb/snapshot /api/v1/admin/storage/flush /api/v1/admin/storage/seal
-	/api/v1/admin/storage/downsample /api/v1/admin/backup /api/v1/admin/queries/end
+	/api/v1/admin/storage/downsample /api/v1/admin/backup /api/v1/admin/queries/end /api/v1/admin/retention/confirm
 	/api/v1/cluster/drain /api/v1/cluster/remove /api/v1/cluster/recover /api/v1/cluster/regroup /api/v1/cluster/regroup/pause
 	/api/v1/cluster/promote /api/v1/cluster/demote`
 	table := map[string][]expansiveCase{}
@@ -216,7 +238,7 @@ func crowdedReads() map[string][]expansiveCase {
 		/api/v1/features /api/v1/notifications /api/v1/notifications/live /api/v1/dashboards /api/v1/cluster/status
 		/api/v1/status/config /api/v1/status/flags /api/v1/status/runtimeinfo /api/v1/status/buildinfo /api/v1/status/tsdb/blocks
 		/api/v1/status/user /api/v1/status/walreplay /api/v1/status/active_queries /api/v1/status/nodes /api/v1/status/problems
-		/api/v1/status/remote_write /api/v1/status/overview /api/v1/status/replication
+		/api/v1/status/remote_write /api/v1/status/overview /api/v1/status/replication /api/v1/status/retention /api/v1/status/usage
 		/api/v2/status /api/v2/receivers /api/v2/alerts /api/v2/alerts/groups /api/v2/silences /api/v2/history
 		push:/-/healthy push:/-/ready push:/metrics push:/api/v1/metrics push:/api/v1/status`) {
 		targets[path] = ""

@@ -264,7 +264,7 @@ func (m *isolation) showMarkers(reading []routeCall) {
 	for _, pattern := range []string{
 		"GET /api/v1/query", "POST /api/v1/query", "GET /api/v1/query_range", "GET /api/v1/query_exemplars", "GET /api/v1/series",
 		"GET /api/v1/labels", "GET /api/v1/label/{name}/values", "GET /api/v1/metadata", "POST /api/v1/read", "GET /federate",
-		"GET /api/v1/rules", "GET /api/v1/alerts", "GET /api/v1/status/tsdb", "GET /api/v1/status/empty",
+		"GET /api/v1/rules", "GET /api/v1/alerts", "GET /api/v1/status/tsdb", "GET /api/v1/status/empty", "GET /api/v1/status/usage",
 		"GET /api/v1/pushed_groups/series", "POST /api/v1/rules/backtest",
 		"GET /config/v1/rules", "GET /config/v1/rules/{namespace}", "GET /config/v1/rules/{namespace}/{group}",
 		"GET /api/v2/alerts", "GET /api/v2/alerts/groups", "GET /api/v2/silences", "GET /api/v2/history",

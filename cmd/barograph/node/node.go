@@ -123,7 +123,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 		return nil, err
 	}
 	n.options, n.follows = cfg.Override(file.Barograph), file.Follow() != nil
-	n.options.Retention = cfg.Retention(file, n.markedNew())
+	n.options.Retention.Retention = cfg.Retention(file, n.markedNew())
 	if n.follows {
 		if n.role, err = standby.ReadRole(n.cfg.disk, n.rolePath()); err != nil {
 			return nil, err
@@ -160,7 +160,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	n.external = n.externalURL()
 	n.logs = n.newLogs()
 	n.monitor = problems.NewMonitor(problems.Options{
-		Flags: &n.cfg.Flags, FS: cfg.disk, Registry: reg, ExternalURL: n.external.String(), Retention: n.options.Retention, Memory: n.memory,
+		Flags: &n.cfg.Flags, FS: cfg.disk, Registry: reg, ExternalURL: n.external.String(), Retention: n.options.Retention.Retention, Memory: n.memory,
 		Started: n.started, File: n.file.Load, Standby: n.standbyStatus, TargetFileErrors: discovery.FileErrors, CheckAlertmanagers: notifier.Check, Logger: n.logger,
 	})
 	n.monitor.WatchQueryLog(n.queryLog.Err)

@@ -1063,6 +1063,88 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/EmptyReasons'}
         default: {$ref: '#/components/responses/Error'}
+  /api/v1/status/usage:
+    get:
+      tags: [status]
+      operationId: statusUsage
+      summary: Says which metrics are read, and suggests rules that drop the others.
+      parameters:
+      - {name: window, in: query, description: 'How far back queries count. Default: 90d.', schema: {type: string}}
+      - {name: limit, in: query, description: 'Number of metrics to list. Default: 1000.', schema: {type: integer, minimum: 1, maximum: 50000}}
+      responses:
+        '200':
+          description: The report.
+          content:
+            application/json:
+              schema:
+                allOf:
+                - $ref: '#/components/schemas/Success'
+                - properties:
+                    data: {$ref: '#/components/schemas/UsageReport'}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      tags: [status]
+      operationId: statusUsageByForm
+      summary: Says which metrics are read, and suggests rules that drop the others.
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              type: object
+              properties:
+                window: {type: string}
+                limit: {type: string}
+      responses:
+        '200':
+          description: The report.
+          content:
+            application/json:
+              schema:
+                allOf:
+                - $ref: '#/components/schemas/Success'
+                - properties:
+                    data: {$ref: '#/components/schemas/UsageReport'}
+        default: {$ref: '#/components/responses/Error'}
+  /api/v1/status/retention:
+    get:
+      tags: [status]
+      operationId: retentionStatus
+      summary: Returns the retention rules in force, and those that are pending.
+      responses:
+        '200':
+          description: The status.
+          content:
+            application/json:
+              schema:
+                allOf:
+                - $ref: '#/components/schemas/Success'
+                - properties:
+                    data: {$ref: '#/components/schemas/RetentionStatus'}
+        default: {$ref: '#/components/responses/Error'}
+  /api/v1/status/retention/preview:
+    post:
+      tags: [status]
+      operationId: previewRetention
+      summary: Says what a list of retention rules would delete. It changes nothing.
+      requestBody:
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              type: object
+              properties:
+                'match[]': {type: array, items: {type: string}, description: The selector of each rule.}
+                'keep[]': {type: array, items: {type: string}, description: The retention of each rule.}
+      responses:
+        '200':
+          description: The preview.
+          content:
+            application/json:
+              schema:
+                allOf:
+                - $ref: '#/components/schemas/Success'
+                - properties:
+                    data: {$ref: '#/components/schemas/RetentionPreview'}
+        default: {$ref: '#/components/responses/Error'}
   /api/v1/status/walreplay:
     get:
       tags: [status]
@@ -1808,6 +1890,24 @@ paths:
                       uploadedBytes: {type: integer}
                       backlogSeconds: {type: integer}
                       warnings: {type: array, items: {type: string}}
+        default: {$ref: '#/components/responses/Error'}
+  /api/v1/admin/retention/confirm:
+    post:
+      tags: [admin]
+      operationId: confirmRetention
+      summary: Puts the pending retention rules into force at once.
+      parameters:
+      - {name: id, in: query, required: true, description: ID of the pending rules in /api/v1/status/retention., schema: {type: string}}
+      responses:
+        '200':
+          description: The rules are in force.
+          content:
+            application/json:
+              schema:
+                allOf:
+                - $ref: '#/components/schemas/Success'
+                - properties:
+                    data: {$ref: '#/components/schemas/RetentionStatus'}
         default: {$ref: '#/components/responses/Error'}
   /api/v1/admin/queries/end:
     post:
@@ -2650,6 +2750,86 @@ components:
         compaction: {$ref: '#/components/schemas/BlockCompaction'}
         version: {type: integer}
 
+    UsageReport:
+      type: object
+      required: [series, unusedSeries, totalMetrics, metrics, suggestions]
+      properties:
+        since: {type: string, format: date-time, description: Start of the time in which queries count.}
+        doubt: {type: string, description: Why no metric can be called unused.}
+        series: {type: integer}
+        unusedSeries: {type: integer}
+        totalMetrics: {type: integer}
+        metrics:
+          type: array
+          items:
+            type: object
+            required: [name, series, status, sources, queries, rules, dashboards, patterns]
+            properties:
+              name: {type: string}
+              members: {type: array, items: {type: string}, description: The names of the series of a histogram or summary.}
+              series: {type: integer}
+              status: {type: string, enum: [unused, unknown, used]}
+              sources: {type: array, items: {type: string, enum: [internal, received, recorded, scraped]}}
+              lastQueried: {type: string, format: date-time}
+              queries: {type: integer}
+              rules: {$ref: '#/components/schemas/Readers'}
+              dashboards: {$ref: '#/components/schemas/Readers'}
+              patterns: {$ref: '#/components/schemas/Readers'}
+              forwarded: {type: boolean}
+        suggestions:
+          type: array
+          items:
+            type: object
+            required: [series, yaml]
+            properties:
+              job: {type: string, description: The scrape job that gets the rule. Without it the rule belongs at the top level.}
+              series: {type: integer}
+              yaml: {type: string}
+    Readers:
+      type: object
+      required: [count]
+      properties:
+        count: {type: integer}
+        names: {type: array, items: {type: string}}
+    RetentionStatus:
+      type: object
+      required: [general, rules]
+      properties:
+        general: {type: string}
+        rules: {$ref: '#/components/schemas/RetentionRules'}
+        pending:
+          type: object
+          required: [id, rules, remaining]
+          properties:
+            id: {type: string}
+            rules: {$ref: '#/components/schemas/RetentionRules'}
+            remaining: {type: string}
+            waitsFor: {type: array, items: {type: string}}
+        differing: {type: array, items: {type: string}}
+    RetentionPreview:
+      type: object
+      required: [general, inForce, shortens, rules]
+      properties:
+        general: {type: string}
+        inForce: {type: boolean}
+        shortens: {type: boolean}
+        rules: {$ref: '#/components/schemas/RetentionRules'}
+    RetentionRules:
+      type: array
+      items:
+        type: object
+        required: [match, keep]
+        properties:
+          match: {type: string}
+          keep: {type: string}
+          cutoff: {type: string, format: date-time}
+          effect:
+            type: object
+            required: [series]
+            properties:
+              series: {type: integer}
+              atLeast: {type: boolean}
+              examples: {type: array, items: {type: string}}
     RunningQuery:
       type: object
       required: [id, node, query, start, end, step, began, duration, waiting, samples, bytes, rule]

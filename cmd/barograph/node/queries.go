@@ -23,7 +23,8 @@ func (s *stack) openQueryPath(c *scope) (err error) {
 	opts.Features = s.cfg.EnabledFeatures()
 	opts.SubqueryStep = func() time.Duration { return time.Duration(s.file.Load().Global.EvaluationInterval) }
 	opts.ActiveQueries = filepath.Join(s.cfg.Storage.Path, "active-queries")
-	opts.OnQuery = s.logQuery
+	counter := s.openUsage()
+	opts.OnQuery, opts.OnRead, opts.ExpiryStamp = s.logQuery, counter.Record, s.expiryStamp
 	opts.Logger, opts.Registerer = s.logger, s.registry
 	s.erase = s.db.Delete
 	if m := s.member; m != nil {
@@ -33,7 +34,9 @@ func (s *stack) openQueryPath(c *scope) (err error) {
 		return err
 	}
 	c.onStop(s.engine.Close)
-	queries, err := api.New(s.apiOptions())
+	served := s.apiOptions()
+	served.OnRead, served.Usage = counter.Record, s.reportUsage(counter)
+	queries, err := api.New(served)
 	if err != nil {
 		return err
 	}

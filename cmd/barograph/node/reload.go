@@ -131,7 +131,7 @@ func (n *Node) apply(f *config.File) {
 	if l := n.cfg.LogLevel; l != nil && f.Runtime.LogLevel != "" {
 		_ = l.Set(f.Runtime.LogLevel) // The level was validated when the file was loaded.
 	}
-	n.cfg.LogWarnings(n.logger, f, n.options.Retention)
+	n.cfg.LogWarnings(n.logger, f, n.options.Retention.Retention)
 	for _, w := range problems.MuteWarnings(f) {
 		n.logger.Warn("A setting is probably a mistake", "warning", w)
 	}

@@ -35,8 +35,9 @@ func (s *stack) senderOptions() sender.Options {
 		Exemplars: func(ctx context.Context, mint, maxt int64) ([]frame.ExemplarSeries, error) {
 			return engine.Exemplars(ctx, mint, maxt, []*labels.Matcher{})
 		},
-		Metadata: engine.Metadata, Retention: retention, KeptFrom: s.db.KeptFrom, Client: client.Options{ClusterID: s.clusterID},
-		Logger: s.logger, Registerer: s.registry,
+		Metadata: engine.Metadata, Retention: retention, Client: client.Options{ClusterID: s.clusterID},
+		KeptFrom: func(now time.Time) int64 { return max(s.db.KeptFrom(now), s.db.Expiry().Latest()) },
+		Logger:   s.logger, Registerer: s.registry,
 	}
 	if s.member != nil {
 		opts.Now = s.member.cluster.Now

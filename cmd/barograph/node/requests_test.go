@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage/bundle"
+	"github.com/barograph-db/barograph/storage/expiry"
 )
 
 // requests has at least one request for each operation, and one for each kind of answer.
@@ -111,6 +112,11 @@ var requests = []request{
 	{path: "/api/v1/status/remote_write"},
 	{path: "/api/v1/status/overview"},
 	{path: "/api/v1/status/replication"},
+	{path: "/api/v1/status/usage?window=1d&limit=100"},
+	{path: "/api/v1/status/usage", form: "window=1d"},
+	{path: "/api/v1/status/retention"},
+	{path: "/api/v1/status/retention/preview", form: "match[]=up&keep[]=1d"},
+	{method: "POST", path: "/api/v1/admin/retention/confirm?id=" + expiry.Rules{}.ID()},
 	{path: "/api/v1/dashboards"},
 	{path: "/api/v1/dashboards/barograph-regions"},
 	{path: "/api/v1/dashboards/none"},

@@ -25,7 +25,7 @@ func (s *stack) confirmRetention(*scope) error {
 	isNew := min(cluster.OriginOf(s.peers.Self()), cluster.OriginOf(s.clusterUUID())) >= cluster.Release040
 	s.monitor.SetNewData(isNew)
 	wanted := s.cfg.Retention(s.file.Load(), isNew)
-	if wanted == s.options.Retention || isNew == s.markedNew() {
+	if wanted == s.options.Retention.Retention || isNew == s.markedNew() {
 		return nil
 	}
 	if !isNew {

@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/cmd/barograph/dashboards"
 	"github.com/barograph-db/barograph/cmd/barograph/overview"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
@@ -23,6 +24,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/querier/regions"
@@ -41,9 +43,10 @@ type stack struct {
 	member     *member           // nil on a standalone node
 	standalone *peers.Standalone // nil in a cluster
 
-	appender    ingest.Appender // for the node's own samples
-	clients     ingest.Appender // for the samples that clients send
-	intake      *intake.Intake  // reads the bodies of all write requests
+	appender    ingest.Appender          // for the node's own samples
+	clients     ingest.Appender          // for the samples that clients send
+	intake      *intake.Intake           // reads the bodies of all write requests
+	relabeling  func() *relabeling.Rules // returns those in force
 	arrivals    *arrivals
 	meter       *overview.Meter
 	writes      server.Gate
@@ -51,6 +54,7 @@ type stack struct {
 	pushFile    *groups.File // the lists of pushed groups of a standalone node
 	engine      *querier.Engine
 	allTargets  api.Targets
+	dashboards  *dashboards.Library
 	regions     *regions.Regions
 	replication *standby.Cluster
 	changes     *feed.Reporter // nil on a standby
@@ -78,6 +82,7 @@ func (s *stack) components() []component {
 		// These register their RPC methods, so they are built before the node joins its cluster.
 		{name: "write path", start: s.openWritePath},
 		{name: "query path", start: s.openQueryPath},
+		{name: "retention rules", start: s.openRetention},
 		{name: "replication", start: s.openReplication},
 		{name: "chunk imports", start: s.openBulk},
 		{name: "catalog", start: s.openCatalog},
@@ -171,7 +176,7 @@ func (s *stack) openPeers(c *scope) error {
 		if s.member, err = s.openMember(s.db, id, created, s.states); err != nil {
 			return err
 		}
-		s.peers = s.member.cluster
+		s.peers, s.member.expired = s.member.cluster, s.states.retention.History
 		s.monitor.WatchCluster(s.member.watched())
 	}
 	return s.db.ForgetRestored() // In a cluster, repair has been scheduled for what a snapshot lacks.

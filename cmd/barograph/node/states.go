@@ -10,10 +10,12 @@ import (
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/querier/usage"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/ruler/ledger"
@@ -28,19 +30,21 @@ type states struct {
 	// remoteWrite has what is still to be sent to each destination.
 	remoteWrite *sender.Progress
 	alerting    *state.State // of the built-in Alertmanager
+	retention   *retention.State
+	usage       *usage.State
 }
 
 func newStates() states {
 	return states{
 		rules: ledger.New(), standby: standby.NewState(), deletions: &feed.Deletions{}, backup: backup.NewState(), remoteWrite: sender.NewProgress(),
-		alerting: state.New(),
+		alerting: state.New(), retention: retention.NewState(), usage: &usage.State{},
 	}
 }
 
 func (s states) byName() map[string]consensus.State {
 	return map[string]consensus.State{
 		ledger.Name: s.rules, standby.StateName: s.standby, feed.DeletionsName: s.deletions, backup.StateName: s.backup,
-		sender.StateName: s.remoteWrite, state.Name: s.alerting,
+		sender.StateName: s.remoteWrite, state.Name: s.alerting, retention.StateName: s.retention, usage.StateName: s.usage,
 	}
 }
 

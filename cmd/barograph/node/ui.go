@@ -8,7 +8,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cmd/barograph/access"
-	"github.com/barograph-db/barograph/cmd/barograph/dashboards"
 	"github.com/barograph-db/barograph/cmd/barograph/overview"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/querier/regions"
@@ -17,7 +16,7 @@ import (
 
 // openUI builds the endpoints for the overview, the replication status and the dashboards of the web UI.
 func (s *stack) openUI(*scope) error {
-	library := dashboards.New(func() string { return s.file.Load().DashboardFolder() })
+	library := s.dashboards
 	library.ScrapeInterval = func() time.Duration { return time.Duration(s.file.Load().Global.ScrapeInterval) }
 	library.Reserve = func(ctx context.Context, bytes int64) (func(), error) {
 		_, account := s.engine.Account(ctx)

@@ -58,11 +58,12 @@ func (s *stack) openWritePath(*scope) error {
 	if s.member != nil {
 		s.member.writer = writer
 	}
+	s.relabelReceived(writer)
 	s.arrivals = newArrivals(s.cfg.Rules, s.registry)
 	s.meter = overview.NewMeter()
 	s.appender = s.meter.Over(s.arrivals.over(s.limits.Over(writer)))
 	admitted := admission.Appender{Gate: s.admission, Next: s.appender, Hear: writer.Hear, Exempt: dedup.Replayed}
-	s.clients = s.limits.Throttle(s.arrivals.outside(admitted))
+	s.clients = ingest.Received(s.limits.Throttle(s.arrivals.outside(admitted)))
 	s.intake = intake.New(s.limits, s.registry)
 	s.routes = append(s.routes, s.writeRoutes(s.intake, s.clients, &s.writes)...)
 	return nil

@@ -17,6 +17,7 @@ type checker struct {
 	steady Steady
 	// alertmanagers that did not respond to the last check.
 	alertmanagers []string
+	starvation    starvation
 
 	// The remaining fields are costly to compute, and are kept until the next tick.
 	fresh        bool
@@ -42,7 +43,7 @@ func (c *checker) check(now time.Time) {
 			c.overlaps, c.overlap = g.Overlaps()
 		}
 	}
-	own, before := c.dated(now, conditionsOf(now, c.nodeState())), c.ownConditions()
+	own, before := c.dated(now, append(conditionsOf(now, c.nodeState()), c.relabelConditions(now)...)), c.ownConditions()
 	c.conditions.Store(&own)
 	if !slices.EqualFunc(own, before, func(a, b cluster.HealthCondition) bool { return a.ID == b.ID }) { // Texts may contain numbers that change all the time.
 		signal(c.conditionsChanged)
@@ -128,6 +129,9 @@ func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 	o, m := &c.opts, c.member.Load()
 	k := Known{Status: c.status(), Standalone: o.Flags.Cluster.Name == "", Admin: o.Flags.Web.EnableAdminAPI, Rules: c.failingRules, Paused: c.paused, Now: now, Started: o.Started}
 	k.RemoteWrite = c.remoteWrite()
+	if status := c.retentionStatus.Load(); status != nil && c.Phase() == Serving {
+		k.Retention = (*status)()
+	}
 	if follow := o.File().Follow(); follow != nil {
 		k.FollowInterval = follow.Interval()
 	}

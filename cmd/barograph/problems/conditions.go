@@ -117,6 +117,8 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	operatorShards:        describeOperatorShards,
 	retentionUnconfirmed:  describeRetentionUnconfirmed,
 	retentionNeedsRestart: describeRetentionNeedsRestart,
+	relabelDropsUsed:      describeRelabelDropsUsed,
+	relabelMerges:         describeRelabelMerges,
 	"duplicate-targets": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: an example; Count: targets
 		return Problem{
 			Text: fmt.Sprintf("%s has %d targets with the same labels as another target, so their samples are mixed in the same series. For example: %s.", n.Name, s.Count, s.Text),

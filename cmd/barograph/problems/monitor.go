@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/scrape"
@@ -46,6 +47,8 @@ type Monitor struct {
 
 	alertmanager      atomic.Pointer[func() alertmanager.Status]
 	remoteWriteStatus atomic.Pointer[func() sender.Overview]
+	retentionStatus   atomic.Pointer[func() retention.Status]
+	relabel           atomic.Pointer[relabelState]
 
 	conditions atomic.Pointer[[]cluster.HealthCondition] // detected by this node, and published to the others
 	list       atomic.Pointer[[]Problem]

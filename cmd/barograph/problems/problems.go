@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 )
 
@@ -70,6 +71,7 @@ type Known struct {
 	// FollowInterval is barograph.follow.every.
 	FollowInterval time.Duration
 	RemoteWrite    sender.Overview
+	Retention      retention.Status
 }
 
 // Span is a time range. A zero time leaves that end open.
@@ -156,6 +158,10 @@ var kinds = []kind{
 	{retentionUnconfirmed, Warning, 0, 0},
 	{retentionNeedsRestart, Warning, 0, 0},
 	{"retention-differs", Warning, later, 0},
+	{retentionPending, Warning, 0, 0},
+	{retentionRulesDiffer, Warning, later, 0},
+	{relabelDropsUsed, Warning, 0, 0},
+	{relabelMerges, Warning, 0, 0},
 	{"overloaded", Warning, soon, soon},
 	{"limit-reached", Warning, 0, 0},
 	{"samples-refused", Warning, later, later},
@@ -199,6 +205,7 @@ func List(k Known) []Problem {
 	l.clocks()
 	l.versions()
 	l.retention()
+	l.retentionRules()
 	l.externalLabels()
 	l.access()
 	l.rules()

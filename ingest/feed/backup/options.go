@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
+	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -25,7 +26,7 @@ func NewState() *State {
 	return feed.NewState[feed.Checkpointed](StateName, "cursor of the backup", protocol)
 }
 
-// Options of a Backup. All but the last three are required.
+// Options of a Backup. All but the last five are required.
 type Options struct {
 	Peers peers.Peers
 	// State has the cursor. It must be registered as StateName.
@@ -41,6 +42,8 @@ type Options struct {
 	Retention feed.Retention
 	// KeptFrom returns the time before which this node may have dropped samples, for their age or to free space.
 	KeptFrom func(now time.Time) int64
+	// Expired returns the policies of retention by selector; nil means none.
+	Expired func() expiry.History
 	// Slowdown returns the factor by which consolidation and comparisons should be slower now; nil means 1.
 	Slowdown func() int
 
@@ -53,6 +56,9 @@ type Options struct {
 func (o *Options) EnsureDefaults() {
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.Expired == nil {
+		o.Expired = func() expiry.History { return nil }
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

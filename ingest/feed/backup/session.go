@@ -198,6 +198,7 @@ func (s *session) propose(ctx context.Context, c feed.Cursor, p checkpoint) (err
 // says how complete the backup is. If resolve is set, the manifest closes all other branches.
 func (s *session) commit(ctx context.Context, m archive.Manifest, c *catalog.Catalog, resolve bool) (err error) {
 	m.Name, m.Region, m.Software, m.Retention = s.opts.Name, s.opts.Region, version.Version, s.opts.Retention.Longest.Milliseconds()
+	m.RetentionRules = s.opts.Expired().Current().Rules
 	for _, start := range slices.Sorted(maps.Keys(s.contents)) {
 		l := s.contents[start]
 		if l.written.List.Key == "" {

@@ -120,7 +120,7 @@ func (b *Backup) work(ctx context.Context, t task) (result, error) {
 		}
 		b.seen.destination, b.seen.manifest = d, t.Manifest
 	}
-	c := copier{task: t, archive: a, read: b.opts.Store.Read, metrics: b.metrics, begun: time.Now()}
+	c := copier{task: t, archive: a, read: b.opts.Store.Read, metrics: b.metrics, begun: time.Now(), expired: b.opts.Expired}
 	c.keptFrom = b.opts.KeptFrom(time.UnixMilli(cmp.Or(t.Reached, b.now())))
 	c.Expect = slices.DeleteFunc(slices.Clone(t.Expect), func(e expectation) bool { return e.Newest < c.keptFrom })
 	var err error

@@ -38,12 +38,12 @@ func (c *copier) lostParts(ctx context.Context, e expectation, r result) (lost f
 		} else if err != nil {
 			return lost, err
 		}
-		want := saved[:0]
+		want, expired := saved[:0], c.expired()
 		for _, s := range saved {
 			if partOf(s).And(doubtful).Without(lost).Empty() {
 				continue
 			}
-			if s.Chunks, err = archive.Remaining(s, series.Span{Mint: c.keptFrom, Maxt: math.MaxInt64}, deletions); err != nil {
+			if s.Chunks, err = archive.Remaining(s, series.Span{Mint: max(c.keptFrom, expired.Cutoff(s.Labels)), Maxt: math.MaxInt64}, deletions); err != nil {
 				lost = lost.With(partOf(s).And(short))
 			} else if len(s.Chunks) > 0 {
 				want = append(want, s)

@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -36,8 +37,9 @@ type copier struct {
 	read    func(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, *series.ShardSet, error)
 	metrics *metrics
 	begun   time.Time
-	// Samples before keptFrom, and those that the deletions match, are not expected.
+	// Samples before keptFrom, those that have expired by selector, and those that the deletions match, are not expected.
 	keptFrom  int64
+	expired   func() expiry.History
 	deletions []archive.Deletion
 
 	result  result

@@ -31,7 +31,7 @@ type listing struct {
 	// Error is why the node's requests currently fail, and Rejection why the receiver has recently refused samples for good.
 	Error     string `json:"error,omitempty"`
 	Rejection string `json:"rejection,omitempty"`
-	// KeptFrom is set if the node has dropped samples within the retention to free space: it lacks those before that time.
+	// KeptFrom is set if the node has dropped samples within the retention, by a rule or to free space: it lacks some before that time.
 	KeptFrom int64 `json:"kept_from,omitempty"`
 }
 

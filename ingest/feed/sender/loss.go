@@ -23,7 +23,7 @@ type Cause string
 const (
 	// Removed means that the entry was removed, renamed or turned off, or has no name and got another URL.
 	Removed Cause = "removed"
-	// Expired means that the retention, by time or by size, has dropped the samples.
+	// Expired means that the retention, by time, by size or by selector, has dropped the samples.
 	Expired Cause = "expired"
 )
 
@@ -65,7 +65,7 @@ func (l *leader) lose(q queue, cause Cause, lost series.Span) {
 }
 
 // expire removes the times that have left the retention from a queue, and records them as lost. Times that a node has dropped
-// to free space are lost too, but stay due, since other replicas may still have them.
+// by a rule or to free space are lost too, but stay due, since other series and replicas may still have them.
 func (l *leader) expire(key string, q queue, now int64) queue {
 	oldest := now - l.opts.Retention.Milliseconds()
 	kept := oldest

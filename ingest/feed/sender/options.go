@@ -45,7 +45,7 @@ type Options struct {
 	Metadata  func(ctx context.Context) ([]frame.Metadata, error)
 	// Retention is how long the cluster keeps raw samples.
 	Retention time.Duration
-	// KeptFrom returns the time before which this node may have dropped samples, for their age or to free space.
+	// KeptFrom returns the time before which this node may have dropped samples: for their age, by a retention rule, or to free space.
 	KeptFrom func(now time.Time) int64
 
 	// Promotion is set if this cluster used to be a standby.

@@ -3,7 +3,6 @@ package archive
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -48,16 +47,11 @@ func Compile(all []catalog.Deletion, limits series.RegexLimits) (compiled []Dele
 	return compiled, first
 }
 
-// Matches reports whether a series matches all matchers.
-func Matches(ls series.Labels, matchers []*labels.Matcher) bool {
-	return !slices.ContainsFunc(matchers, func(m *labels.Matcher) bool { return !m.Matches(string(ls.Get(m.Name))) })
-}
-
 // Remaining returns the chunks of a series within a span, without the samples that some deletions have removed.
 func Remaining(s chunk.Series, span series.Span, deletions []Deletion) (kept []chunk.Chunk, _ error) {
 	var deleted []chunk.Interval
 	for _, d := range deletions {
-		if Matches(s.Labels, d.Matchers) {
+		if s.Labels.Matches(d.Matchers) {
 			deleted = append(deleted, chunk.Interval{MinT: d.Span.Mint, MaxT: d.Span.Maxt})
 		}
 	}

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -41,6 +42,8 @@ type Manifest struct {
 
 	// Retention is how long the cluster keeps samples in any form, in milliseconds; 0 if that is unknown.
 	Retention int64 `json:"retention,omitempty"`
+	// RetentionRules keep some series for less time.
+	RetentionRules expiry.Rules `json:"retention_rules,omitempty"`
 	// Deleted is the number of the last deletion that the backup reflects.
 	Deleted uint64 `json:"deleted,omitempty"`
 

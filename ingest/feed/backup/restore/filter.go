@@ -38,7 +38,7 @@ func widened(s series.Span) series.Span {
 
 // apply returns the chunks of a series that are sent.
 func (f *filter) apply(s chunk.Series) ([]chunk.Chunk, error) {
-	selects := func(ms []*labels.Matcher) bool { return archive.Matches(s.Labels, ms) }
+	selects := s.Labels.Matches
 	if !f.parts.Has(s.Fingerprint) || len(f.selectors) > 0 && !slices.ContainsFunc(f.selectors, selects) {
 		return nil, nil
 	}

@@ -388,3 +388,6 @@ func (c *Config) unusedKeys(n *yaml.Node) []string {
 	slices.Sort(keys)
 	return slices.DeleteFunc(keys, func(key string) bool { return lookup(n, strings.Split(key, ".")...) == nil })
 }
+
+// RelabelConfigs returns write_relabel_configs.
+func (c *Config) RelabelConfigs() []*relabel.Config { return c.entry.WriteRelabelConfigs }

@@ -8,6 +8,7 @@ import { Icon } from '../ui/icon'
 import { count } from './amounts'
 import './cardinality.css'
 import { compare, type Compared, dayOf, difference, grown, narrowed, type Ranked } from './ranking'
+import { Usage } from './usage'
 
 interface Stats {
   headStats: { numSeries: number; numLabelPairs: number }
@@ -27,8 +28,26 @@ const sorts = [
 
 const page = 'tsdb-status'
 
-/** Cardinality ranks metrics and labels by how many series they have, beside the day before. A click narrows by a line. */
+const views = [
+  { value: '', text: 'Series' },
+  { value: 'usage', text: 'Usage' },
+]
+
+/** Cardinality shows where the series are, and which of them nobody reads. */
 export function Cardinality() {
+  const usage = usePlace().params.get('view') === 'usage'
+  return (
+    <div class="stack">
+      <div class="row">
+        <Segmented label="View" options={views} value={usage ? 'usage' : ''} onChange={(view) => go(page, view ? { view } : {})} />
+      </div>
+      {usage ? <Usage /> : <Rankings />}
+    </div>
+  )
+}
+
+/** Rankings ranks metrics and labels by how many series they have, beside the day before. A click narrows by a line. */
+function Rankings() {
   const { params } = usePlace()
   const match = params.get('match') ?? ''
   const today = dayOf(Date.now())

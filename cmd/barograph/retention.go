@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/alecthomas/kingpin/v2"
+	"github.com/prometheus/common/model"
+
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/retention"
+)
+
+// inAPI returns a path as clusterClient.do takes it.
+func inAPI(path string) string { return strings.TrimPrefix(path, "/api/v1/") }
+
+func retentionCommands(app *kingpin.Application) []command {
+	parent := app.Command("retention", "Show or confirm the rules of retention by selector.")
+	status, confirm := parent.Command("status", "Show the retention rules in force, and those that are pending."),
+		parent.Command("confirm", "Apply the pending retention rules now. This deletes samples.")
+	c := &clusterClient{}
+	c.register(status)
+	c.register(confirm)
+	id := confirm.Arg("id", "ID of the pending rules, as barograph retention status shows it.").Required().String()
+	show := func(s streams, method, path string, form url.Values) error {
+		var now retention.Status
+		if err := c.do(context.Background(), method, inAPI(path), form, &now); err != nil {
+			return err
+		}
+		printRetentionStatus(s.out, now)
+		return nil
+	}
+	return []command{
+		{clause: status, run: func(s streams) error { return show(s, http.MethodGet, retention.StatusPath, nil) }},
+		{clause: confirm, run: func(s streams) error { return show(s, http.MethodPost, retention.ConfirmPath, url.Values{"id": {*id}}) }},
+	}
+}
+
+func printRetentionStatus(w io.Writer, s retention.Status) {
+	fmt.Fprintln(w, "In force:")
+	printRetentionRules(w, s.Rules, s.General)
+	if p := s.Pending; p != nil {
+		fmt.Fprintf(w, "Pending for another %s, with the ID %s:\n", p.Remaining, escape(p.ID))
+		printRetentionRules(w, p.Rules, s.General)
+		if len(p.WaitsFor) > 0 {
+			fmt.Fprintf(w, "The wait begins when these nodes are back, and have the rules too: %s\n", escape(strings.Join(p.WaitsFor, ", ")))
+		}
+	}
+	if len(s.Differing) > 0 {
+		fmt.Fprintf(w, "warning: these nodes have other rules, so nothing changes: %s\n", escape(strings.Join(s.Differing, ", ")))
+	}
+}
+
+func printRetentionRules(w io.Writer, rules []retention.Rule, general model.Duration) {
+	for i, r := range rules {
+		fmt.Fprintf(w, "  %d. %s\n", i+1, escape(r.String()))
+	}
+	fmt.Fprintf(w, "  Series that match no rule are kept for %s.\n", general)
+}
+
+// previewRetention prints what the retention rules of a file would do to a cluster, and returns that cluster's general retention.
+func previewRetention(s streams, t target, path string, f *config.File) (time.Duration, error) {
+	form := url.Values{}
+	for _, r := range f.RetentionRules() {
+		form.Add("match[]", r.Selector())
+		form.Add("keep[]", model.Duration(r.Keep()).String())
+	}
+	var p retention.Preview
+	if err := (&clusterClient{target: t, noTimeout: true}).do(context.Background(), http.MethodPost, inAPI(retention.PreviewPath), form, &p); err != nil {
+		return 0, fmt.Errorf("preview the retention rules on %s: %w", t.address(), err)
+	}
+	switch {
+	case p.InForce && len(p.Rules) == 0:
+		return time.Duration(p.General), nil
+	case p.InForce:
+		fmt.Fprintf(s.out, "%s: the retention rules are those in force:\n", path)
+	case p.Shortens:
+		fmt.Fprintf(s.out, "%s: warning: the retention rules delete samples sooner, %s after all nodes have them:\n", path, model.Duration(retention.Delay))
+	default:
+		fmt.Fprintf(s.out, "%s: the retention rules delete nothing sooner, and take effect when all nodes have them:\n", path)
+	}
+	printRetentionRules(s.out, p.Rules, p.General)
+	return time.Duration(p.General), nil
+}

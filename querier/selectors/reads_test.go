@@ -1,0 +1,48 @@
+package selectors
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prometheus/prometheus/promql/parser"
+	"github.com/stretchr/testify/require"
+)
+
+var experimental = parser.NewParser(parser.Options{EnableExperimentalFunctions: true})
+
+func readTexts(reads []Read) (texts []string) {
+	for _, r := range reads {
+		texts = append(texts, r.Metric+r.Pattern)
+	}
+	return texts
+}
+
+func TestReads(t *testing.T) {
+	for query, want := range map[string][]string{
+		`1`: nil,
+		`rate(a{x="1"}[5m]) / on () max_over_time(b[1h:] offset 1d)`: {"a", "b"},
+		`topk(scalar(a), {"b.c"})`:                                   {"a", "b.c"},
+		`{__name__=~"a|b", x="1"}`:                                   {"a", "b"},
+		`{__name__=~"node_.*", x="1"}`:                               {`{__name__=~"node_.*"}`},
+		`{__name__=~".+", x="1"}`:                                    {`{x="1"}`},
+		`{__name__!="a", x="1"}`:                                     {`{__name__!="a", x="1"}`},
+		`{__name__=~".+"}`:                                           {Everything},
+		`{x="1", y="` + strings.Repeat("y", maxPatternBytes) + `"}`:  {`{x="1"}`},
+		`info(a)`:                          {"a", "target_info"},
+		`info(a, {cluster=~".+"})`:         {"a", "target_info"},
+		`info(a, {__name__="build_info"})`: {"a", "build_info"},
+	} {
+		expr, err := experimental.ParseExpr(query)
+		require.NoError(t, err)
+		require.ElementsMatch(t, want, readTexts(Reads(expr)), "%.80s", query)
+	}
+}
+
+func TestDashboardReads(t *testing.T) {
+	reads, err := DashboardReads([]byte(`{"panels": [{"panels": [{"targets": [
+		{"expr": "rate(a{job=\"$job\"}[$__rate_interval])"}, {"expr": "node_${what}_bytes"}, {"expr": "{job=\"x\", pod=~\"$pod\"}"},
+		{"expr": "$function(b) $operator 1"}]}]}],
+		"templating": {"list": [{"type": "query", "name": "job", "query": "label_values(c, job)"}]}}`), experimental.ParseExpr)
+	require.NoError(t, err)
+	require.Subset(t, readTexts(reads), []string{"a", `{__name__=~"node_.*_bytes"}`, `{job="x"}`, "b", "c"})
+}

@@ -1,0 +1,138 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	mathbits "math/bits"
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/storage/block"
+	"github.com/barograph-db/barograph/storage/expiry"
+)
+
+// A part is rewritten without its expired samples when one of its series has expired as a whole. So a day is rewritten once for
+// each retention that its series have, and a month is not rewritten for each of its days.
+
+// sweepBudget is how long one round of maintenance goes on inspecting parts.
+const sweepBudget = time.Second
+
+// stage says how far the policies have come with a part. As long as it stays the same, so do the series that have expired
+// there, in part or as a whole.
+type stage struct {
+	generation  int
+	begun, past int // numbers of rules whose cutoffs are after the first and after the last sample
+}
+
+func (ps *policies) stageOf(m block.Meta) stage {
+	s := stage{generation: ps.generation}
+	for i := range ps.Current.Rules {
+		cutoff := ps.Current.CutoffOf(i)
+		if cutoff > m.MinT {
+			s.begun++
+		}
+		if cutoff > m.MaxT {
+			s.past++
+		}
+	}
+	return s
+}
+
+// inspection records that a part needs no rewriting at a stage.
+type inspection struct {
+	stage stage
+	clean bool // nothing in it has expired
+}
+
+// sweep frees the space of expired samples in one part.
+func (db *DB) sweep(ctx context.Context, now time.Time) error {
+	ps := db.policies.Load()
+	if len(ps.Current.Rules)+len(ps.Retired) == 0 || now.Before(db.maintenance.sweepAt) && db.maintenance.sweepAt.Sub(now) < expiry.Day {
+		return nil
+	}
+	var errs []error // An error in one part must not stop the others.
+	round := time.Now()
+	for _, p := range db.parts.snapshot() {
+		begin := time.Now()
+		rewritten, err := db.sweepPart(ctx, p, ps)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("part %s: %w", p.Meta().Part, err))
+			round = time.Now()
+		}
+		if rewritten || time.Since(round) >= sweepBudget {
+			db.maintenance.sweepAt = now.Add(reclaimPause * time.Since(begin))
+			return errors.Join(errs...)
+		}
+	}
+	if len(errs) > 0 {
+		db.maintenance.sweepAt = now.Add(sealRetry)
+		return errors.Join(errs...)
+	}
+	db.maintenance.sweepAt = now.Add(reclaimEvery)
+	if len(ps.Retired) == 0 || len(db.maintenance.gone) > 0 { // Replaced parts would be back after a restart.
+		return nil
+	}
+	return db.setPolicies(&policies{Current: ps.Current, generation: ps.generation})
+}
+
+func (db *DB) sweepPart(ctx context.Context, p *part, ps *policies) (rewritten bool, err error) {
+	m, stage := p.Meta(), ps.stageOf(p.Meta())
+	if s := p.swept.Load(); s != nil && s.stage == stage {
+		return false, nil
+	}
+	h := ps.reaching(m)
+	past, err := db.latestCutoff(ctx, p, h.Past(), m.MinT)
+	if err != nil {
+		return false, err
+	}
+	if past <= m.MinT {
+		current, err := db.latestCutoff(ctx, p, h[len(h.Past()):], m.MaxT)
+		if err != nil {
+			return false, err
+		}
+		if current <= m.MaxT {
+			p.swept.Store(&inspection{stage: stage, clean: current <= m.MinT})
+			return false, nil
+		}
+	}
+	// This frees space, so it may use the reserve.
+	if err := db.rewriteRoom([]*part{p}, storeMargin); err != nil {
+		return false, err
+	}
+	freed := p.bytes()
+	successor, err := db.rewrite(ctx, []*part{p}, m.Part)
+	if err != nil {
+		return false, err
+	}
+	if successor != nil {
+		freed -= successor.bytes()
+	}
+	db.metrics.expiredBytes.Add(float64(max(freed, 0)))
+	return true, db.dropGone(ctx)
+}
+
+// latestCutoff returns the latest cutoff of the series in a part, if that is after its first sample. It stops at one that is
+// after enough.
+func (db *DB) latestCutoff(ctx context.Context, p *part, h expiry.History, enough int64) (int64, error) {
+	m, latest := p.Meta(), int64(expiry.Never)
+	sel := everything(m)
+	sel.SkipChunks, sel.Take = true, func(int64) error { return ctx.Err() }
+	pieces := slices.Collect(piecesOf(nil, min(uint8(mathbits.Len64(uint64(m.Series/countRun))), maxPieces)))
+	for _, policy := range h {
+		for i, rule := range policy.Rules {
+			cutoff := policy.CutoffOf(i)
+			for k := 0; k < len(pieces) && cutoff > max(latest, m.MinT) && latest <= enough; k++ {
+				sel.Matchers, sel.Shards = rule.Matchers, pieces[k]
+				run, err := p.Select(db.store, sel)
+				if err != nil {
+					return 0, db.readError("look for expired series in", p, err)
+				}
+				for _, s := range run {
+					latest = max(latest, policy.Cutoff(s.Labels))
+				}
+			}
+		}
+	}
+	return latest, nil
+}
