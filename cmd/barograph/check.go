@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"time"
 
 	"github.com/alecthomas/kingpin/v2"
 
@@ -104,21 +105,27 @@ func (c *configCheck) file(s streams, path string) error {
 	return nil
 }
 
-// retention checks the retention rules against the general retention, which the nodes may get from a flag.
+// retention checks the retention rules against the general retention, which the nodes may get from a flag, and previews them.
 func (c *configCheck) retention(s streams, path string, f *config.File) error {
 	general, given := c.flags.Retention(f, true).Longest(), c.flags.Storage.Retention.Raw != 0
-	if c.selectors.asks {
-		inForce, err := previewRetention(s, c.selectors.target, path, f)
-		if err != nil {
-			return err
+	if !c.selectors.asks {
+		err := f.CheckRetentionRules(general)
+		if err != nil && !given {
+			fmt.Fprintf(s.err, "%s: note: if the nodes are started with --storage.retention, give it to this command too\n", path)
+		} else if err == nil && len(f.RetentionRules()) > 0 {
+			fmt.Fprintf(s.out, "%s: note: add --url to see what the retention rules would delete\n", path)
 		}
-		if !given {
-			general = max(general, inForce)
-		}
+		return err
 	}
-	err := f.CheckRetentionRules(general)
-	if err != nil && !given && !c.selectors.asks {
-		fmt.Fprintf(s.err, "%s: note: if the nodes are started with --storage.retention, give it to this command too\n", path)
+	preview, err := previewRetention(c.selectors.target, f.RetentionRules())
+	if err != nil {
+		return err
+	}
+	if !given {
+		general = max(general, time.Duration(preview.General))
+	}
+	if err = f.CheckRetentionRules(general); err == nil {
+		printPreview(s.out, path, preview)
 	}
 	return err
 }

@@ -7,13 +7,12 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/common/model"
 
-	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
+	"github.com/barograph-db/barograph/storage/expiry"
 )
 
 // inAPI returns a path as clusterClient.do takes it.
@@ -63,27 +62,30 @@ func printRetentionRules(w io.Writer, rules []retention.Rule, general model.Dura
 	fmt.Fprintf(w, "  Series that match no rule are kept for %s.\n", general)
 }
 
-// previewRetention prints what the retention rules of a file would do to a cluster, and returns that cluster's general retention.
-func previewRetention(s streams, t target, path string, f *config.File) (time.Duration, error) {
+// previewRetention asks a node what retention rules would do to its cluster.
+func previewRetention(t target, rules expiry.Rules) (*retention.Preview, error) {
 	form := url.Values{}
-	for _, r := range f.RetentionRules() {
+	for _, r := range rules {
 		form.Add("match[]", r.Selector())
 		form.Add("keep[]", model.Duration(r.Keep()).String())
 	}
 	var p retention.Preview
 	if err := (&clusterClient{target: t, noTimeout: true}).do(context.Background(), http.MethodPost, inAPI(retention.PreviewPath), form, &p); err != nil {
-		return 0, fmt.Errorf("preview the retention rules on %s: %w", t.address(), err)
+		return nil, fmt.Errorf("preview the retention rules on %s: %w", t.address(), err)
 	}
+	return &p, nil
+}
+
+func printPreview(w io.Writer, path string, p *retention.Preview) {
 	switch {
 	case p.InForce && len(p.Rules) == 0:
-		return time.Duration(p.General), nil
+		return
 	case p.InForce:
-		fmt.Fprintf(s.out, "%s: the retention rules are those in force:\n", path)
+		fmt.Fprintf(w, "%s: the retention rules are those in force:\n", path)
 	case p.Shortens:
-		fmt.Fprintf(s.out, "%s: warning: the retention rules delete samples sooner, %s after all nodes have them:\n", path, model.Duration(retention.Delay))
+		fmt.Fprintf(w, "%s: warning: the retention rules delete samples sooner, %s after all nodes have them:\n", path, model.Duration(retention.Delay))
 	default:
-		fmt.Fprintf(s.out, "%s: the retention rules delete nothing sooner, and take effect when all nodes have them:\n", path)
+		fmt.Fprintf(w, "%s: the retention rules delete nothing sooner, and take effect when all nodes have them:\n", path)
 	}
-	printRetentionRules(s.out, p.Rules, p.General)
-	return time.Duration(p.General), nil
+	printRetentionRules(w, p.Rules, p.General)
 }

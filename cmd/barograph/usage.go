@@ -91,7 +91,9 @@ func readBy(m usage.Metric) string {
 	if m.Forwarded {
 		all = append(all, "remote write")
 	}
-	if len(all) == 0 {
+	if m.New && len(all) == 0 {
+		return "nothing yet; it is new"
+	} else if len(all) == 0 {
 		return "-"
 	}
 	return strings.Join(all, ", ")

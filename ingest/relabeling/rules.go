@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"hash/maphash"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/prometheus/common/model"
@@ -60,31 +61,45 @@ func filters(c *relabel.Config) bool {
 }
 
 func byName(c *relabel.Config) bool {
-	return (c.Action == relabel.Drop || c.Action == relabel.Keep) && slices.Equal(c.SourceLabels, model.LabelNames{model.MetricNameLabel})
+	return (c.Action == relabel.Drop || c.Action == relabel.Keep) && ofName(c)
 }
 
-// mayRename reports whether a rule can change the name of a series.
-func mayRename(c *relabel.Config) bool {
-	switch c.Action {
-	case relabel.LabelDrop, relabel.LabelKeep: // A series without a name is rejected.
-		return false
-	case relabel.LabelMap:
-		return true
-	}
-	return !filters(c) && (c.TargetLabel == model.MetricNameLabel || slices.Contains([]byte(c.TargetLabel), '$'))
+// ofName reports whether a rule reads only the name.
+func ofName(c *relabel.Config) bool {
+	return slices.Equal(c.SourceLabels, model.LabelNames{model.MetricNameLabel})
 }
 
 // DropsName returns the index of a rule that drops all series of a metric, whatever their labels, or Kept.
 func DropsName(configs []*relabel.Config, name string) int {
 	for i, c := range configs {
-		if mayRename(c) {
-			break
-		}
-		if byName(c) && c.Regex.MatchString(name) == (c.Action == relabel.Drop) {
-			return i
+		switch {
+		case byName(c):
+			if c.Regex.MatchString(name) == (c.Action == relabel.Drop) {
+				return i
+			}
+		case c.Action == relabel.LabelMap && strings.Contains(c.Replacement, model.MetricNameLabel):
+			return Kept
+		case filters(c) || c.TargetLabel != model.MetricNameLabel && !strings.Contains(c.TargetLabel, "$"):
+		case !ofName(c): // The new name depends on other labels.
+			return Kept
+		default:
+			b := labels.NewBuilder(labels.FromStrings(model.MetricNameLabel, name))
+			relabel.ProcessBuilder(b, c)
+			name = b.Get(model.MetricNameLabel)
 		}
 	}
 	return Kept
+}
+
+// Pitfall says why a rule is probably a mistake. It returns "" for most.
+func Pitfall(c *relabel.Config) string {
+	switch {
+	case (c.Action == relabel.Drop || c.Action == relabel.Keep) && len(c.SourceLabels) == 0:
+		return "has no source_labels, so it drops either all series or none"
+	case c.Action == relabel.LabelDrop && c.Regex.MatchString(model.MetricNameLabel), c.Action == relabel.LabelKeep && !c.Regex.MatchString(model.MetricNameLabel):
+		return "removes __name__, so all series are rejected"
+	}
+	return ""
 }
 
 // Len returns the number of rules.

@@ -91,3 +91,23 @@ func TestMoreNamesThanVerdicts(t *testing.T) {
 	require.Equal(t, 0, rules.Dropped("m99997"))
 	require.Equal(t, Kept, rules.Dropped("never7"))
 }
+
+func TestDropsNameBehindOtherRules(t *testing.T) {
+	configs := parse(t, `regex: "k8s_(.*)", action: labelmap`, `source_labels: [__name__], regex: "old_(.*)", target_label: __name__, replacement: new_$1`,
+		`source_labels: [__name__], regex: "a|new_b|old_c", action: drop`)
+	rules := New(configs)
+	for name, want := range map[string]int{"a": 2, "old_b": 2, "old_c": Kept} {
+		require.Equal(t, want, DropsName(configs, name), name)
+		rules.Apply(series.FromStrings("__name__", name), &Scratch{})
+		require.Equal(t, want, rules.Dropped(name), name)
+	}
+}
+
+func TestPitfall(t *testing.T) {
+	for rule, wrong := range map[string]bool{
+		`action: drop`: true, `action: keep, regex: a`: true, `action: labeldrop, regex: ".*"`: true, `action: labelkeep, regex: job`: true,
+		`action: labeldrop, regex: pod`: false, `action: drop, source_labels: [a], regex: b`: false,
+	} {
+		require.Equal(t, wrong, Pitfall(parse(t, rule)[0]) != "", rule)
+	}
+}

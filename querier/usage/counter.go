@@ -3,6 +3,7 @@ package usage
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -143,12 +144,15 @@ func (c *Counter) commit(ctx context.Context, timeout time.Duration, due bool) b
 	return err == nil
 }
 
-// gather returns the counts of the whole cluster, since when it has counted, and whether all live nodes have added theirs.
+// gather returns the counts of the whole cluster, since when it has counted, and whether all nodes have added theirs.
 func (c *Counter) gather(ctx context.Context) (all *table, since int64, complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
 	p := c.opts.Peers
 	all, complete = c.uncommitted(), true
+	if now := p.Placement(); now != nil { // A node that is down may come back with its counts.
+		complete = !slices.ContainsFunc(now.Nodes, func(n placement.Node) bool { return n.State != placement.Lost && !p.Alive(n.ID) })
+	}
 	var mu sync.Mutex
 	for _, r := range peers.AskAll(ctx, peers.Others(p), func(ctx context.Context, id placement.NodeID) (t *table, err error) {
 		b, err := p.Call(ctx, id, recentMethod, nil)

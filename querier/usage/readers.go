@@ -53,6 +53,7 @@ func (b *builder) concerns(within []*labels.Matcher) bool {
 
 // addQueries adds what was counted.
 func (b *builder) addQueries(counted *table, since time.Time) {
+	own := selectors.Pattern(b.user.Matchers())
 	for within, us := range counted.scopes {
 		if !b.concerns(b.parse(within)) {
 			continue
@@ -60,8 +61,11 @@ func (b *builder) addQueries(counted *table, since time.Time) {
 		for r, u := range us.byRead {
 			last := time.Unix(u.last, 0).UTC()
 			if m := b.byName[r.Metric]; m != nil {
-				if m.Queries += u.count; last.After(m.LastQueried) {
+				if last.After(m.LastQueried) {
 					m.LastQueried = last
+				}
+				if b.user == nil || within == own {
+					m.Queries += u.count
 				}
 			} else if r.Metric == "" && !last.Before(since) {
 				b.patterns[pattern{within, r.Pattern}] = true

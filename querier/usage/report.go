@@ -49,13 +49,16 @@ type Metric struct {
 	Series  uint64   `json:"series"`
 	Status  Status   `json:"status"`
 	Sources []Source `json:"sources"`
-	// LastQueried may be before Report.Since. Queries counts the selectors that have ever named the metric.
+	// LastQueried may be before Report.Since. Queries counts the selectors that have ever named the metric; for a user
+	// with a scope, only those within that scope.
 	LastQueried time.Time `json:"lastQueried,omitzero"`
 	Queries     int64     `json:"queries"`
 	Rules       Readers   `json:"rules"`
 	Dashboards  Readers   `json:"dashboards"`
 	// Forwarded is set if remote write may send the metric elsewhere.
 	Forwarded bool `json:"forwarded,omitempty"`
+	// New is set if the metric is less than a day old, so nobody may have had time to use it.
+	New bool `json:"new,omitempty"`
 	// Patterns are the selectors without a name that may match it.
 	Patterns Readers `json:"patterns"`
 }

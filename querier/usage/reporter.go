@@ -17,6 +17,8 @@ import (
 const (
 	// DefaultWindow is how far back queries count unless a request says otherwise.
 	DefaultWindow = 90 * 24 * time.Hour
+	// newFor is how long a metric counts as new.
+	newFor = 24 * time.Hour
 	// reportBytes is about the memory for the tables of a report, and metricBytes that for each metric, without its name.
 	reportBytes = 8 * maxBytes
 	metricBytes = 1 << 10
@@ -27,7 +29,7 @@ type Reporter struct {
 	Counter *Counter
 	// Count returns the number of active series of each metric that match.
 	Count func(context.Context, []*labels.Matcher) ([]cardinality.Ranked, error)
-	// Names returns the metrics that have matching series in a time range.
+	// Names returns the sorted metrics that have matching series in a time range.
 	Names func(ctx context.Context, mint, maxt int64, ms []*labels.Matcher) ([]string, error)
 	// ParseSelector parses a pattern.
 	ParseSelector func(string) ([]*labels.Matcher, error)
@@ -86,7 +88,13 @@ func (r *Reporter) Report(ctx context.Context, window time.Duration, limit int) 
 	if err := b.addReaders(ctx, now); err != nil {
 		return nil, err
 	}
+	older, err := r.Names(ctx, now.Add(-2*newFor).UnixMilli(), now.Add(-newFor).UnixMilli(), nil)
+	if err != nil {
+		return nil, err
+	}
 	for _, m := range b.metrics {
+		// If all metrics are new, Since says so.
+		m.New = len(older) > 0 && !slices.ContainsFunc(m.names(), func(name string) bool { _, found := slices.BinarySearch(older, name); return found })
 		m.Forwarded = slices.ContainsFunc(m.names(), r.Forwards)
 		m.Status = m.status(recent, report.Doubt != "")
 		if report.Series += m.Series; m.Status == Unused {
@@ -117,7 +125,7 @@ func (r *Reporter) doubt(since int64, complete bool) string {
 	case since == 0:
 		return "Queries are not counted yet. That begins when all nodes run a release that counts them."
 	case !complete:
-		return "Some nodes did not report their latest queries."
+		return "Some nodes are down or did not respond, so their latest queries are missing."
 	}
 	return ""
 }
@@ -141,7 +149,7 @@ func (m *Metric) status(recent time.Time, doubt bool) Status {
 	switch {
 	case m.Rules.Count+m.Dashboards.Count > 0 || !m.LastQueried.Before(recent):
 		return Used
-	case doubt || m.Forwarded || m.Patterns.Count > 0:
+	case doubt || m.New || m.Forwarded || m.Patterns.Count > 0:
 		return Unknown
 	}
 	return Unused

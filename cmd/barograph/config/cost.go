@@ -70,7 +70,12 @@ func (f *File) CheckRetentionRules(general time.Duration) error {
 	return nil
 }
 
-func (f *File) retentionWarnings() (all []string) {
+func (f *File) costWarnings() (all []string) {
+	for i, c := range f.receive {
+		if why := relabeling.Pitfall(c); why != "" {
+			all = append(all, fmt.Sprintf("%s: rule %d %s", receiveKey, i+1, why))
+		}
+	}
 	for i, r := range f.retentionRules {
 		if f.retentionRules.Shadowed(i) {
 			all = append(all, fmt.Sprintf("%s: rule %d has no effect, because an earlier rule matches all series of %s; the first rule that matches wins",

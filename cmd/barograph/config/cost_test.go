@@ -27,7 +27,7 @@ func TestMistakesInCostRules(t *testing.T) {
 	}
 	f, err := parseFile("a.yml", []byte(rule(`{match: '{__name__=~".+"}', keep: 7d}`)+"\n    - {match: slo, keep: 30d}"))
 	require.NoError(t, err)
-	require.Len(t, f.retentionWarnings(), 1)
+	require.Len(t, f.costWarnings(), 1)
 	plain, err := parseFile("a.yml", nil)
 	require.NoError(t, err)
 	require.Empty(t, RestartRequired(plain, f))

@@ -21,7 +21,7 @@ func (f *File) warnings() (all []string) {
 	if len(f.Barograph.GlobalRules) > 0 && len(f.regions) == 0 {
 		all = append(all, globalRulesKey+" is set without barograph.regions, so global rules read only this region")
 	}
-	return slices.Concat(all, f.retentionWarnings(), f.users.Warnings())
+	return slices.Concat(all, f.costWarnings(), f.users.Warnings())
 }
 
 func zeroRetention(setting string, actual Duration) string {

@@ -153,8 +153,11 @@ func (l *costLoad) send(rounds int, step time.Duration) {
 			var w prompb.WriteRequest
 			for i := request; i < 20_000; i += 10 {
 				w.Timeseries = append(w.Timeseries, prompb.TimeSeries{Labels: []prompb.Label{
-					{Name: "__name__", Value: fmt.Sprint("node_some_metric_", i/40)}, {Name: "env", Value: "prod"},
-					{Name: "instance", Value: fmt.Sprint("host-", i%40, ":9100")}, {Name: "job", Value: "node"}, {Name: "pod_uid", Value: fmt.Sprint("uid-", i%40)},
+					{Name: "__name__", Value: fmt.Sprint("node_some_metric_", i/40)},
+					{Name: "env", Value: "prod"},
+					{Name: "instance", Value: fmt.Sprint("host-", i%40, ":9100")},
+					{Name: "job", Value: "node"},
+					{Name: "pod_uid", Value: fmt.Sprint("uid-", i%40)},
 				}, Samples: []prompb.Sample{{Timestamp: l.at.UnixMilli(), Value: float64(i * round % 1000)}}})
 			}
 			body, err := w.Marshal()

@@ -128,7 +128,7 @@ func TestUsageCountsOtherRegions(t *testing.T) {
 func TestUsageFollowsTheScope(t *testing.T) {
 	t.Parallel()
 	users := namedUsers(map[string]string{
-		"root": "roles: [admin, read]", "blue": "roles: [read, write], labels: {team: blue}", "red": "roles: [read, write], labels: {team: red}",
+		"root": "roles: [admin, read]", "blue": "roles: [read, write], scope: {labels: {team: blue}}", "red": "roles: [read, write], scope: {labels: {team: red}}",
 	})
 	r := start(t, testConfig(t, users))
 	as := func(user string) []string { return []string{"Authorization", "Bearer " + user} }
@@ -191,8 +191,8 @@ receive_relabel_configs:
 
 	require.NoError(t, r.stop())
 	r = start(t, cfg)
-	stored := len(r.values("new_pushed_m"))
-	eventually(t, func() bool { return len(r.values("new_pushed_m")) > stored+1 })
+	stored := len(r.values("new_pushed_m[1h]"))
+	eventually(t, func() bool { return len(r.values("new_pushed_m[1h]")) > stored+1 })
 	require.Contains(t, names(), want, "a pushed group goes on under its new labels")
 }
 
@@ -214,7 +214,7 @@ func TestPendingRetentionRules(t *testing.T) {
 	require.Contains(t, p.Text, `They take effect in 1d. {env="dev"} keeps 1w: 2 series lose their samples before`)
 	require.Contains(t, names(), `"a"`)
 	require.Equal(t, http.StatusUnprocessableEntity, r.status(http.MethodPost, retention.ConfirmPath+"?id=another"))
-	r.ok(http.MethodPost, retention.ConfirmPath+"?id="+p.Command[strings.LastIndex(p.Command, " ")+1:], "")
+	r.ok(http.MethodPost, retention.ConfirmPath+"?id="+strings.Fields(p.Command)[3], "")
 	require.Contains(t, names(), `[{"__name__":"slo","env":"dev"}]`)
 
 	require.NoError(t, os.WriteFile(cfg.ConfigFile, []byte("barograph:\n  retention:\n    rules: [{match: slo, keep: 1y}]"), 0o600))
@@ -224,4 +224,12 @@ func TestPendingRetentionRules(t *testing.T) {
 	r = start(t, cfg)
 	eventually(t, func() bool { return strings.Contains(r.ok(http.MethodGet, retention.StatusPath, ""), `"keep":"1y"`) })
 	require.NotContains(t, names(), `"a"`, "longer rules bring nothing back")
+}
+
+func TestNewMetricIsNotUnused(t *testing.T) {
+	t.Parallel()
+	r := start(t, testConfig(t, noSelfScrape))
+	r.ok(http.MethodPost, "/api/v1/import/prometheus", fmt.Sprintf("old 1 %d\nold 1\nnew 1\n", time.Now().Add(-25*time.Hour).UnixMilli()))
+	_, metrics := r.usage()
+	require.Equal(t, []usage.Status{usage.Unused, usage.Unknown}, []usage.Status{metrics["old"].Status, metrics["new"].Status})
 }

@@ -67,6 +67,7 @@ func TestDocsOfMetrics(t *testing.T) {
 	// Some metrics exist only if their feature is configured.
 	cfg := testConfig(t, `
 remote_write: [{url: 'http://`+loopback.Address()+`/write'}]
+receive_relabel_configs: [{action: drop, source_labels: [__name__], regex: a}]
 barograph:
   ha: {enabled: true}
   backup: {url: 'file://`+t.TempDir()+`'}

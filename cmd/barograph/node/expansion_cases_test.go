@@ -194,7 +194,7 @@ func retentionPreviews() (all []expansiveCase) {
 				form.Add("match[]", fmt.Sprintf(selector, i))
 				form.Add("keep[]", "1d")
 			}
-			return hostileRequest{contentType: "application/x-www-form-urlencoded", body: []byte(form.Encode()), crowd: 8}
+			return hostileRequest{contentType: "application/x-www-form-urlencoded", body: []byte(form.Encode())}
 		}})
 	}
 	return all

@@ -309,7 +309,7 @@ func (m *isolation) compareAll(calls []routeCall) {
 			if status != wantStatus {
 				m.t.Errorf("%s by %s: %d %.500s\nbut without the data of rival: %d %.500s", c, d.user, status, got, wantStatus, want)
 			} else if !describesNodes(c, status) {
-				m.same(m.canonical(want), m.canonical(got), "%s by %s differs from the response without the data of rival", c, d.user)
+				m.same(m.canonical(withoutCounts(want)), m.canonical(withoutCounts(got)), "%s by %s differs from the response without the data of rival", c, d.user)
 			}
 		}
 	}
@@ -329,6 +329,11 @@ func (m *isolation) check(n *simNode, user string, c routeCall) (int, string) {
 	}
 	return status, body
 }
+
+var usageCounts = regexp.MustCompile(`"queries":\d+,|("patterns":\{)"count":\d+,?`)
+
+// withoutCounts removes the numbers of queries from a usage report. The test sends more of them to the shared cluster, also as root.
+func withoutCounts(body string) string { return usageCounts.ReplaceAllString(body, "$1") }
 
 // describesNodes reports whether a response depends on the nodes that compute it.
 func describesNodes(c routeCall, status int) bool {

@@ -2776,6 +2776,7 @@ components:
               dashboards: {$ref: '#/components/schemas/Readers'}
               patterns: {$ref: '#/components/schemas/Readers'}
               forwarded: {type: boolean}
+              new: {type: boolean}
         suggestions:
           type: array
           items:

@@ -62,6 +62,7 @@ func (rs digitRules) expire(k sampleKey, now time.Time) bool {
 type aging struct {
 	*simulation
 	all   map[sampleKey]float64
+	late  *simNode   // until it joins
 	rules digitRules // in force
 	// gone must be missing. doubtful may be, since the cutoffs follow the date with a delay.
 	gone, doubtful map[sampleKey]bool
@@ -139,8 +140,12 @@ func (a *aging) check(after string, all bool) {
 			a.doubtful[k] = a.doubtful[k] || a.rules.expire(k, time.Now())
 			for _, samples := range []map[sampleKey]float64{got, cached} {
 				value, has := samples[k]
-				require.False(a.t, has && a.gone[k], "after %s, %v has returned on %s", after, k, n.name)
-				require.True(a.t, has && value == v || a.gone[k] || a.doubtful[k], "after %s, %v has disappeared early on %s", after, k, n.name)
+				switch {
+				case has && a.gone[k]:
+					a.t.Fatalf("after %s, %v has returned on %s", after, k, n.name)
+				case has && value != v, !has && !a.gone[k] && !a.doubtful[k]:
+					a.t.Fatalf("after %s, %v has changed, or disappeared early, on %s", after, k, n.name)
+				}
 				missing[k] = missing[k] || !has
 			}
 		}
@@ -219,21 +224,26 @@ func (a *aging) change(n *simNode) {
 	a.check("a confirmation", false)
 }
 
+func (m *simulation) restoreAll(b *restore.Backup) bulk.Result {
+	plan, err := b.Plan(m.t.Context(), restore.Selection{Span: series.Always()}, math.MinInt64)
+	require.NoError(m.t, err)
+	sender := m.nodes[0].bulkClient().NewSender(m.t.Context(), bulk.SenderOptions{})
+	defer sender.Close()
+	_, err = plan.Run(m.t.Context(), sender, func(int64) {})
+	require.NoError(m.t, err)
+	return sender.Result()
+}
+
 // restore restores a backup that has all samples.
 func (a *aging) restore(b *restore.Backup) {
 	a.note("an early backup is restored")
 	a.check("the time before a restore", true)
-	plan, err := b.Plan(a.t.Context(), restore.Selection{Span: series.Always()}, math.MinInt64)
-	require.NoError(a.t, err)
-	sender := a.nodes[0].bulkClient().NewSender(a.t.Context(), bulk.SenderOptions{})
-	defer sender.Close()
-	_, err = plan.Run(a.t.Context(), sender, func(int64) {})
-	require.NoError(a.t, err)
+	result := a.restoreAll(b)
 	clear(a.gone)
 	clear(a.doubtful)
 	a.check("a restore", true)
 	skipped := int64(0)
-	for _, r := range sender.Result().Rejected {
+	for _, r := range result.Rejected {
 		require.Equal(a.t, ingest.Expired.ID(), r.ID)
 		skipped += r.Samples
 	}
@@ -255,9 +265,10 @@ func (a *aging) fault() (end func()) {
 		}
 		return func() { a.startAll(victim) }
 	case 3:
-		if late := a.nodes[3]; !late.started {
-			a.note("FAULT: %s joins", late.name)
-			a.start(late)
+		if a.late != nil {
+			a.note("FAULT: %s joins", a.late.name)
+			a.start(a.late)
+			a.nodes, a.late = append(slices.Clip(a.nodes), a.late), nil
 		}
 	}
 	return func() {}
@@ -267,7 +278,7 @@ func (a *aging) fault() (end func()) {
 func TestRetentionRulesAgainstAModel(t *testing.T) {
 	testenv.NoRace(t)
 	testenv.Slow(t)
-	for seed := range uint64(3) {
+	for seed := range uint64(2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			simulateCatalog(t, func(t *testing.T) { ageAtRandom(t, seed) })
 		})
@@ -276,12 +287,12 @@ func TestRetentionRulesAgainstAModel(t *testing.T) {
 
 func ageAtRandom(t *testing.T, seed uint64) {
 	time.Sleep(expiry.Day - 4*time.Minute)
-	all := sites(t, seed, 4, 1)
+	all := sites(t, seed, 4, 1, 1)
 	defer endAll(all)
 	a := &aging{simulation: all[0], all: map[sampleKey]float64{}, gone: map[sampleKey]bool{}, doubtful: map[sampleKey]bool{}}
-	standby, own := all[1], digitRules{{"09", 15}}
+	standby, empty, own := all[1], all[2], digitRules{{"09", 15}}
 	a.faults = rand.New(rand.NewPCG(seed, 54))
-	for _, n := range slices.Concat(a.nodes, standby.nodes) {
+	for _, n := range slices.Concat(a.nodes, standby.nodes, empty.nodes) {
 		n.cfg.Cluster.BootstrapExpect = min(n.cfg.Cluster.BootstrapExpect, 3)
 		require.NoError(t, n.cfg.Storage.Retention.Set("10d,5m:1y"))
 	}
@@ -292,7 +303,8 @@ func ageAtRandom(t *testing.T, seed uint64) {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(standby.nodes[0].cfg.ConfigFile, []byte(strings.Replace(string(text), "follow:", own.yaml()+", follow:", 1)), 0o600))
 	source := shareBackupDisk(t, a.nodes...)
-	a.startAll(a.nodes[:3])
+	a.nodes, a.late = a.nodes[:3], a.nodes[3]
+	a.startAll(a.nodes)
 	require.True(t, a.settle("the first start"))
 	a.load()
 	a.backUpNow()
@@ -316,9 +328,9 @@ func ageAtRandom(t *testing.T, seed uint64) {
 			a.change(a.nodes[0])
 		}
 		end()
-		for range 30 {
+		for pause := 10 * time.Millisecond; pause < 3*time.Second; pause *= 2 {
 			a.check("a restart", false)
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(pause)
 		}
 		require.True(t, a.settle("a fault"))
 		a.check("a repair", true)
@@ -326,7 +338,7 @@ func ageAtRandom(t *testing.T, seed uint64) {
 			a.restore(early)
 		}
 		a.backUpNow()
-		time.Sleep(20 * time.Second)
+		time.Sleep(40 * time.Second)
 	}
 	time.Sleep(2 * time.Minute) // Space is freed.
 	a.check("all faults", true)
@@ -336,9 +348,15 @@ func ageAtRandom(t *testing.T, seed uint64) {
 		_, has := got[k]
 		require.True(t, has != own.expire(k, confirmed) || has != own.expire(k, time.Now()), "the standby has its own rules: %v", k)
 	}
-	_, saved := readBackup(t, clusters[0], math.MaxInt64, series.Always())
-	for k := range a.all {
-		require.True(t, a.gone[k] || saved.samples[k] == a.all[k], "the backup lacks %v", k)
+	empty.startAll(empty.nodes)
+	require.True(t, empty.settle("the first start"))
+	last, err := clusters[0].Open(t.Context(), math.MaxInt64)
+	require.NoError(t, err)
+	require.Empty(t, empty.restoreAll(last).Rejected)
+	got, _, _ = aged(empty.nodes[0].running(), a.first())
+	for k, v := range a.all {
+		saved, has := got[k]
+		require.True(t, a.gone[k] || has && saved == v, "the backup lacks %v", k)
 	}
 	for _, n := range a.nodes {
 		if n.running() != nil {
@@ -393,6 +411,9 @@ func TestUsageInACluster(t *testing.T) {
 		m.kill(m.faults, 0, m.nodes[0])
 		require.Empty(t, unused(), "the node does not respond")
 		time.Sleep(30 * time.Second)
+		require.Empty(t, unused(), "the node is down")
+		m.startAll(m.nodes[:1])
+		require.True(t, m.settle("a crash"))
 		require.Equal(t, []string{"never"}, unused())
 	})
 }

@@ -107,7 +107,7 @@ func (l *list) retentionRules() {
 	}
 	if l.Admin {
 		p.Mend += " To apply them now:"
-		p.Command = "barograph retention confirm --url=" + address + " " + pending.ID
+		p.Command = "barograph retention confirm " + pending.ID + " --url=" + address
 	}
 	l.add(p)
 }

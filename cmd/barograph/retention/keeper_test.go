@@ -20,6 +20,7 @@ import (
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 func keepDev(days int) expiry.Rules {
@@ -45,7 +46,7 @@ type world struct {
 var self, other = placement.NodeID{1}, placement.NodeID{2}
 
 func inWorld(t *testing.T, play func(*world)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p, err := placement.Bootstrap(0, 2, []placement.Node{{ID: self, Name: "a", Weight: 1}, {ID: other, Name: "b", Weight: 1}})
 		require.NoError(t, err)
 		w := &world{t: t, state: NewState(), placement: p}

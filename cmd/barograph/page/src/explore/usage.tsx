@@ -24,6 +24,7 @@ interface Metric {
   dashboards: Readers
   patterns: Readers
   forwarded?: boolean
+  new?: boolean
 }
 
 interface Report {
@@ -171,6 +172,7 @@ function readBy(m: Metric): string[] {
     list('Rule', m.rules),
     list('Dashboard', m.dashboards),
     list('Selector', m.patterns),
+    m.new && m.status !== 'used' ? 'It is less than a day old' : '',
     m.forwarded ? 'Remote write forwards it' : '',
   ].filter(Boolean)
 }
