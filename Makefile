@@ -42,7 +42,7 @@ RACE_ALL := BAROGRAPH_TEST_RACE=all $(GO) test -race -tags invariants,pebblegozs
 PAGE     := cmd/barograph/page
 
 .DEFAULT_GOAL := help
-.PHONY: help go build run test test-long check fmt lint page page-tour page-bench browser generate tidy golden fuzz bench differential sim sim-long failover upgrade outage years backup-test remote-write-test regions-test crash stress cover clean
+.PHONY: help go build run test test-long check fmt lint page page-tour page-bench dashboard-notes browser generate tidy golden fuzz bench differential sim sim-long failover upgrade outage years backup-test remote-write-test regions-test crash stress cover clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -105,6 +105,10 @@ page-tour: PICTURES    ?= docs/pictures
 page-tour: go page ## open every view with Flink and axe-core, and take screenshots and the manual's pictures
 	$(PURE) -C $(PAGE)/browser test -count=1 -v -timeout 60m -run '^Test(Tour|Notifications)$$/$(VIEWS)' . -args -tour.flink=$(FLINK) -tour.axe=$(AXE) \
 		-screenshots='$(abspath $(SCREENSHOTS))' -tour.pictures='$(abspath $(PICTURES))'
+
+dashboard-notes: go ## list what the web UI ignores in the dashboards of the folder DIR
+	@test -d '$(DIR)' || { echo 'usage: make dashboard-notes DIR=FOLDER' >&2; exit 2; }
+	$(PURE) -C $(PAGE)/browser test -count=1 -v -run '^TestDashboardNotes$$' . -args -dashboards='$(abspath $(DIR))'
 
 page: $(PAGE)/node_modules ## build the web UI from its sources; needs Node.js
 	cd $(PAGE) && npm run build

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -158,6 +159,7 @@ func (db *DB) Expire(ctx context.Context, h expiry.History) error {
 			next.Retired = append(next.Retired, retired{p, db.maintenance.nextSeq})
 		}
 	}
+	db.maintenance.sweepAt = time.Time{} // Until a part has been inspected, queries try the rules on each of its series.
 	return db.setPolicies(next)
 }
 

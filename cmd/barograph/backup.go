@@ -141,6 +141,8 @@ func printHistory(w io.Writer, c *restore.Cluster, history []restore.Summary) er
 			continue
 		case h.Complete:
 			state = "complete"
+		case h.Samples == 0: // A new node writes one while it is still starting.
+			state = "empty"
 		}
 		if h.Samples > 0 {
 			oldest, newest = secondText(h.Span.Mint), secondText(h.Span.Maxt)

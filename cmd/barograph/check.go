@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
@@ -78,6 +79,11 @@ func (c *configCheck) file(s streams, path string) error {
 	}
 	if err := c.retention(s, path, f); err != nil {
 		return err
+	}
+	if dir := f.DashboardFolder(); dir != "" { // It may be mounted only where the node runs.
+		if _, err := os.ReadDir(dir); err != nil {
+			warnings = append(warnings, "barograph.ui.dashboards: "+err.Error())
+		}
 	}
 	fmt.Fprintf(s.out, "%s: the configuration is valid\n", path)
 	for _, w := range append(warnings, problems.MuteWarnings(f)...) {

@@ -173,7 +173,7 @@ func TestImport(t *testing.T) {
 	require.Equal(t, "gzip", req.Header.Get("Content-Encoding"))
 	require.Contains(t, req.Header.Get("Content-Type"), "application/openmetrics-text")
 	require.Equal(t, int64(len(raw)), req.ContentLength)
-	require.Contains(t, out, "stored 1 samples of 2 lines\n")
+	require.Contains(t, out, "stored 1 sample of 2 lines\n")
 	require.Equal(t, "barograph: the server rejected 1 samples: err-x: bad: line 2\n", errOut, "there is no progress bar without a terminal")
 
 	url = answering(t, http.StatusBadRequest, `{"status":"error","error":"err-barograph-bad-line"}`, func(*http.Request) {})

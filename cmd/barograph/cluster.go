@@ -462,6 +462,11 @@ func printGaps(w io.Writer, s *cluster.Status) {
 			fmt.Fprintf(w, "%s may lack samples from %s to %s\n", escape(n.Name), text(g.From, "the beginning"), text(g.To, "now"))
 		}
 	}
+	down := slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.Health != "alive" && n.State != "outside" })
+	if !first && down {
+		fmt.Fprint(w, "This is expected while a node is down, and does not mean that samples are lost: the others cannot ask it what it has\n"+
+			"accepted for them, and allow an hour for late samples. Queries for these times also read other replicas.\n")
+	}
 }
 
 // filled returns which part of its shards a node has. A shard that is being copied counts by the days that are copied.

@@ -204,7 +204,7 @@ func reportImport(s streams, resp *http.Response, reply []byte) error {
 	if err := json.Unmarshal(reply, &r); err != nil {
 		return fmt.Errorf("import: the server answered %s: %s", resp.Status, strings.TrimSpace(string(reply)))
 	}
-	fmt.Fprintf(s.out, "stored %d samples of %d lines\n", r.Data.Samples, r.Data.Lines)
+	fmt.Fprintf(s.out, "stored %s of %s\n", counted(r.Data.Samples, "sample"), counted(r.Data.Lines, "line"))
 	told := false // in the list already
 	for _, rej := range r.Data.Rejected {
 		told = told || strings.Contains(r.Error, rej.First)

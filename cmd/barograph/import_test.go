@@ -62,7 +62,7 @@ func TestImportByContent(t *testing.T) {
 	cmd.Stdin = f
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	require.Contains(t, string(out), "stored 1 samples of 2 lines")
+	require.Contains(t, string(out), "stored 1 sample of 2 lines")
 
 	path := filepath.Join(dir, "seconds.prom")
 	require.NoError(t, os.WriteFile(path, fmt.Appendf(nil, "s 5 %d\n", at.Unix()), 0o600))

@@ -59,9 +59,14 @@ func (b *browsed) size() (n int) {
 	}
 	for _, s := range b.Series {
 		n += exposedBytes + len(s.Help)
-		for name, value := range s.Labels {
-			n += len(name) + len(value)
-		}
+		n += labelBytes(s.Labels) + labelBytes(s.Stored)
+	}
+	return n
+}
+
+func labelBytes(ls map[string]string) (n int) {
+	for name, value := range ls {
+		n += len(name) + len(value)
 	}
 	return n
 }
@@ -76,6 +81,8 @@ type groupSummary struct {
 
 type seriesSummary struct {
 	Labels map[string]string `json:"labels"`
+	// Stored are the labels that queries see, if they differ from those that were pushed.
+	Stored map[string]string `json:"storedLabels,omitempty"`
 	Type   string            `json:"type"`
 	Help   string            `json:"help,omitempty"`
 	Value  string            `json:"value"`
@@ -344,6 +351,12 @@ func summarizeSeries(ctx context.Context, members []*member, limit int) ([]serie
 			k.typ = dto.MetricType_HISTOGRAM
 		}
 		list[i] = seriesSummary{Labels: labelMap(m.pushed.Labels), Type: strings.ToLower(k.typ.String()), Help: k.help, Value: string(appendValue(nil, value))}
+		if m.series.Key != m.pushed.Key {
+			list[i].Stored = labelMap(m.series.Labels)
+			if err := take(ctx, textCopies*labelBytes(list[i].Stored)); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return list, nil
 }

@@ -10,8 +10,13 @@ import (
 
 // Matches reports whether the series satisfies all matchers.
 func (l Labels) Matches(ms []*labels.Matcher) bool {
+	for _, m := range ms { // These are the cheapest, and the most likely to fail.
+		if m.Type == labels.MatchEqual && string(l.Get(m.Name)) != m.Value {
+			return false
+		}
+	}
 	for _, m := range ms {
-		if !m.Matches(string(l.Get(m.Name))) {
+		if m.Type != labels.MatchEqual && !m.Matches(string(l.Get(m.Name))) {
 			return false
 		}
 	}

@@ -144,21 +144,26 @@ type costLoad struct {
 	t     *testing.T
 	nodes []string
 	at    time.Time
+	// The requests of a round, which are built once.
+	requests [10]prompb.WriteRequest
 }
 
 func (l *costLoad) send(rounds int, step time.Duration) {
 	for round := range rounds {
 		l.at = l.at.Add(step)
 		for request := range 10 {
-			var w prompb.WriteRequest
-			for i := request; i < 20_000; i += 10 {
+			w := &l.requests[request]
+			for i := request + 10*len(w.Timeseries); i < 20_000; i += 10 {
 				w.Timeseries = append(w.Timeseries, prompb.TimeSeries{Labels: []prompb.Label{
 					{Name: "__name__", Value: fmt.Sprint("node_some_metric_", i/40)},
 					{Name: "env", Value: "prod"},
 					{Name: "instance", Value: fmt.Sprint("host-", i%40, ":9100")},
 					{Name: "job", Value: "node"},
 					{Name: "pod_uid", Value: fmt.Sprint("uid-", i%40)},
-				}, Samples: []prompb.Sample{{Timestamp: l.at.UnixMilli(), Value: float64(i * round % 1000)}}})
+				}, Samples: make([]prompb.Sample, 1)})
+			}
+			for i := range w.Timeseries {
+				w.Timeseries[i].Samples[0] = prompb.Sample{Timestamp: l.at.UnixMilli(), Value: float64(i * round % 1000)}
 			}
 			body, err := w.Marshal()
 			require.NoError(l.t, err)

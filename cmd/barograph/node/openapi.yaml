@@ -1662,6 +1662,7 @@ paths:
                             required: [labels, type, value]
                             properties:
                               labels: {$ref: '#/components/schemas/Labels'}
+                              storedLabels: {$ref: '#/components/schemas/Labels'}
                               type: {enum: [counter, gauge, histogram, summary, untyped]}
                               help: {type: string}
                               value: {$ref: '#/components/schemas/Number'}

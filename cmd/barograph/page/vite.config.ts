@@ -8,6 +8,7 @@ export default defineConfig({
     assetsDir: 'page',
     assetsInlineLimit: 0,
     modulePreload: false,
+    chunkSizeWarningLimit: 600, // page_test.go limits the size of all files.
     rolldownOptions: {
       output: { entryFileNames: 'page/[name].js', chunkFileNames: 'page/[name].js', assetFileNames: 'page/[name][extname]' },
     },

@@ -108,13 +108,16 @@ func maxConnections(configured int, files uint64) int {
 	return configured
 }
 
-// ConnectionLimit returns the configured limit of connections or, with a warning, a lower one that the limit of open files allows.
+// ConnectionLimit returns the configured limit of connections or a lower one that the limit of open files allows. It warns if that is
+// less than half as many.
 func ConnectionLimit(configured int, logger *slog.Logger) int {
 	files := openFiles()
 	limit := maxConnections(configured, files)
-	if limit < configured {
+	if limit < configured/2 {
 		logger.Warn("The limit of open files is low, so fewer connections are allowed; raise it (ulimit -n, LimitNOFILE=)",
 			"files", files, "connections", limit)
+	} else if limit < configured {
+		logger.Info("Connections are limited to half of the limit of open files", "files", files, "connections", limit)
 	}
 	return limit
 }

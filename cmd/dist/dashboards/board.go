@@ -51,7 +51,7 @@ type panel struct {
 }
 
 // cores is the unit of CPU time per second.
-const cores = "suffix: cores"
+const cores = "suffix: CPU"
 
 type query struct{ expr, legend string }
 

@@ -36,6 +36,12 @@ func (w *tab) panelShows(title, text string) {
 	w.until(fmt.Sprintf(`%s.querySelector('.dash-body').innerText.replace(/\s+/g, ' ').trim() === %q`, dashboardPanel(title), text))
 }
 
+func (w *tab) openRows() {
+	w.t.Helper()
+	w.eval("document.querySelectorAll('.dash-row [aria-expanded=false]').forEach((b) => b.click())")
+	w.until("!document.querySelector('.dash-row [aria-expanded=false]')")
+}
+
 // writeMachines stores an hour of samples for machines with four CPUs.
 func writeMachines(n *node, count int, end time.Time) {
 	for m := range count {
@@ -73,11 +79,11 @@ const shopDashboard = `{
 ]},
 "panels": [
 	{"id": 1, "type": "stat", "title": "Stock", "description": "<script>alert(1)</script>", "gridPos": {"x": 0, "y": 0, "w": 6, "h": 4},
-		"targets": [{"expr": "sum(stock_bytes{shop=~\"$shop\"})", "instant": true}], "transformations": [{"id": "organize"}],
+		"targets": [{"expr": "sum(stock_bytes{shop=~\"$shop\"})", "instant": true}], "transformations": [{"id": "transpose"}],
 		"fieldConfig": {"defaults": {"unit": "bytes", "thresholds": {"steps": [{"color": "green"}, {"color": "red", "value": 4000}]}}}},
 	{"type": "gauge", "title": "Full", "gridPos": {"x": 6, "y": 0, "w": 6, "h": 4},
 		"targets": [{"expr": "0.25", "instant": true}], "fieldConfig": {"defaults": {"unit": "percentunit"}}},
-	{"type": "piechart", "title": "Pie", "gridPos": {"x": 12, "y": 0, "w": 6, "h": 4}, "targets": [{"expr": "stock_bytes{city=\"$city\"}"}]},
+	{"type": "geomap", "title": "Map", "gridPos": {"x": 12, "y": 0, "w": 6, "h": 4}, "targets": [{"expr": "stock_bytes{city=\"$city\"}"}]},
 	{"type": "stat", "title": "Broken", "gridPos": {"x": 18, "y": 0, "w": 6, "h": 4}, "targets": [{"expr": "sum("}]},
 	{"type": "row", "title": "Details", "collapsed": true, "gridPos": {"y": 4}, "panels": [
 		{"type": "bargauge", "title": "Bars", "gridPos": {"x": 0, "w": 8, "h": 6},
@@ -146,10 +152,10 @@ func TestDashboards(t *testing.T) {
 		w.panelShows("Stock", "3 KiB")
 		w.panelShows("Full", "25%")
 		w.shows("<img src=x onerror=alert(1)>")
-		w.shows("Ignored transformations: organize.")
-		w.shows("Panels of the type “piechart” are not supported.")
+		w.shows("Ignored transformations: transpose.")
+		w.shows("Panels of the type “geomap” are not supported.")
 		w.until(dashboardPanel("Broken") + ".innerText.includes('parse error')")
-		require.Equal(t, `stock_bytes{city="Bonn"}`, w.eval("new URL("+dashboardPanel("Pie")+".querySelector('.dash-body a').href).searchParams.get('g0.expr')"))
+		require.Equal(t, `stock_bytes{city="Bonn"}`, w.eval("new URL("+dashboardPanel("Map")+".querySelector('.dash-body a').href).searchParams.get('g0.expr')"))
 		w.click(`[aria-label="About Stock"]`)
 		w.shows("<script>alert(1)</script>")
 		w.click(".dash-links button")
@@ -172,7 +178,7 @@ func TestDashboards(t *testing.T) {
 		w.click(`.dash-variable[title="City"]`)
 		w.until("document.activeElement.type === 'search'")
 		w.press("ul" + kb.Enter)
-		w.panelShows("Stock", "Critical: 4 KiB")
+		w.panelShows("Stock", "4 KiB ≥ 3.91 KiB")
 		w.until("location.search === '?uid=shop&var-city=Ulm&var-shop=%24__all'")
 
 		w.open(n.url + "/dashboards?uid=shop&viewPanel=1&from=soon&refresh=5s")
@@ -215,8 +221,7 @@ func TestOutsideDashboard(t *testing.T) {
 	w.until(panelsSettled)
 	w.open(w.eval("location.href") + "&from=now-5m&refresh=off")
 	w.until(panelsSettled)
-	w.eval("document.querySelectorAll('.dash-row [aria-expanded=false]').forEach((b) => b.click())")
-	w.until("!document.querySelector('.dash-row [aria-expanded=false]')")
+	w.openRows()
 	const waiting = "document.querySelector('.dash-panel[data-state=waiting]')"
 	for w.eval("!!"+waiting) == "true" {
 		w.eval(waiting + ".scrollIntoView()")

@@ -51,6 +51,7 @@ var tour = []stop{
 	},
 	{name: "metrics", path: "/explore", title: "Metrics", admin: texts("barograph_"), reader: texts("http_requests_total", "Requests that were served")},
 	{name: "cardinality", path: "/tsdb-status", title: "Cardinality", admin: texts("barograph_"), reader: texts("http_requests_total")},
+	{name: "usage", path: "/tsdb-status?view=usage", title: "Cardinality", admin: texts("barograph_"), reader: texts("http_requests_total")},
 	{name: "running-queries", path: "/queries", title: "Running queries", admin: texts("No queries are running"), reader: texts("No queries are running")},
 	{name: "dashboards", path: "/dashboards", title: "Dashboards", admin: texts("Machines", "Flink", "Regions"), reader: texts("Machines")},
 	{

@@ -66,3 +66,6 @@ export const may = (path: string, method = 'GET'): boolean => !user.enabled || !
 
 /** ifAllowed returns the path for useAsk, or nothing if the user may not call it. */
 export const ifAllowed = (path: string): string | undefined => (may(path) ? path : undefined)
+
+/** inCluster returns a list with the item, or an empty one on a standalone node. */
+export const inCluster = <T>(item: T): T[] => (user.site && !user.site.cluster ? [] : [item])

@@ -1,4 +1,6 @@
 import { showTime } from '../app/time'
+import { extentOf, type Line } from './lines'
+import type { Axis } from './sheet'
 
 /** timeLabels are those of an axis whose labels are so many milliseconds apart. The date stands below the first time and where it changes. */
 export function timeLabels(times: number[], apart: number): string[] {
@@ -36,6 +38,7 @@ const leastShare = 0.01
 export function rangeOf(extent: [number, number] | undefined, limits: number[]): [number, number] {
   const near = [...limits].sort((a, b) => Math.abs(a - (extent?.[0] ?? 0)) - Math.abs(b - (extent?.[0] ?? 0)))
   let [low, high] = extent ?? [near[0] ?? 0, near[0] ?? 0]
+  if (high - low <= Math.abs(high) * 1e-13) low = high // Rounding errors must not look like a change.
   const lines = high - low
   for (const v of near) {
     const [l, h] = [Math.min(low, v), Math.max(high, v)]
@@ -46,4 +49,20 @@ export function rangeOf(extent: [number, number] | undefined, limits: number[]):
   if (low === high) return [low - 1, high + 1]
   const air = (high - low) * 0.05
   return [low === 0 ? 0 : low - air, high === 0 ? 0 : high + air]
+}
+
+/** logarithmic returns an axis between two powers of a base, and the place of a value on it. Values of zero or less lie at the bottom. */
+export function logarithmic(lines: Line[], base: number, min = 0, max = 0): Axis & { place(value: number): number } {
+  const log = (v: number) => Math.log(v) / Math.log(base)
+  const [least, most] = extentOf(lines.map((line) => line.filter((v) => v !== null && v > 0))) ?? [1, 1]
+  const low = min > 0 ? log(min) : Math.floor(log(least) + 1e-9)
+  const high = max > 0 ? log(max) : Math.ceil(log(most) - 1e-9)
+  return { range: [0, high > low ? high - low : 1], log: { base, low }, place: (v) => (v <= 0 ? 0 : log(v) - low) }
+}
+
+/** logTicks returns the places of about as many powers as are asked for. An axis without two of them has ticks at its ends. */
+export function logTicks([, height]: Axis['range'], low: number, intervals: number): number[] {
+  const [first, every] = [Math.ceil(low - 1e-9) - low, Math.ceil(height / intervals)]
+  const count = Math.floor((height - first) / every + 1e-9) + 1
+  return count < 2 ? [0, height] : Array.from({ length: count }, (_, i) => first + i * every)
 }

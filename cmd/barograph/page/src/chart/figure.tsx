@@ -190,8 +190,12 @@ function textOf(value: number, { unit, decimals }: Pick<Trace, 'unit' | 'decimal
 function itemsAt({ traces, heat, left }: Sheet, step: number, skipEmpty = false): Item[] {
   if (heat) {
     const end = (i: number) => format(heat.ends[i] ?? NaN, left.unit)
-    const item = (count: number, i: number) => ({ key: String(i), name: `${end(i)} – ${end(i + 1)}`, value: textOf(count, {}) })
-    return heat.rows.flatMap(({ [step]: count }, i) => (typeof count !== 'number' || (skipEmpty && !count) ? [] : item(count, i))).reverse()
+    const item = (v: number, i: number): Item => {
+      const [name, state] = [heat.names?.[i] ?? `${end(i)} – ${end(i + 1)}`, heat.states?.[v]]
+      return { key: String(i), name, value: state?.text ?? textOf(v, heat), colour: state?.colour }
+    }
+    const skipped = (v: number) => skipEmpty && !v && !heat.states
+    return heat.rows.flatMap(({ [step]: v }, i) => (typeof v !== 'number' || skipped(v) ? [] : item(v, i))).reverse()
   }
   return valuesAt(
     traces.map((t) => t.values),

@@ -1,7 +1,8 @@
 // Turns the options of a chart into a sheet.
-import { rangeOf } from './axes'
+import type { ComponentChildren } from 'preact'
+import { logarithmic, rangeOf } from './axes'
 import { colourOf } from './colours'
-import { align, extentOf, integral, type Line, type Samples } from './lines'
+import { align, bridge, extentOf, integral, type Line, type Samples } from './lines'
 import type { Axis, Shade, Sheet, Trace } from './sheet'
 import { shares, stack } from './stack'
 
@@ -22,6 +23,10 @@ export interface LineStyle {
   /** The ends of the line's axis. By default, it fits the values. */
   min?: number
   max?: number
+  /** Values that the axis includes, even if the lines do not reach them. */
+  including?: number[]
+  /** The base of a logarithmic axis. */
+  log?: number
   axisLabel?: string
 }
 
@@ -35,7 +40,11 @@ export interface ChartLine extends LineStyle {
   negative?: boolean
   /** Overrides the choice by unit. */
   axis?: 'left' | 'right'
+  /** Values that are at most this far apart are connected, in milliseconds. By default, every missing value is a gap. */
+  span?: number
   hideInLegend?: boolean
+  /** Follows the name in the legend. */
+  links?: ComponentChildren
 }
 
 /** ChartThreshold is a dashed line on the left axis. It is red by default. */
@@ -95,15 +104,17 @@ export function layOut({ times, step, lines, defaults, thresholds, shades }: Lay
   const onRight = (l: Styled) => !!first && (l.axis ? l.axis === 'right' : unitOf(l) !== unitOf(first))
   const pairs = lines.map((style) => {
     const stacked = style.stack === 'normal' || style.stack === 'percent'
+    const line = style.span && (style.shape ?? 'line') === 'line' ? bridge(style.values, Math.ceil(style.span / step)) : style.values
     const trace: Trace = {
       ...style,
-      line: style.negative ? style.values.map((v) => v && -v) : style.values,
+      line: style.negative ? line.map((v) => v && -v) : line,
       right: onRight(style),
       width: style.width ?? (lines.length > 50 ? 1 : 1.5),
       fill: style.fill ?? (stacked ? stackFill : lightFill(lines.length)),
     }
     return { style, trace }
   })
+  let limits = thresholds.map((t) => t.value)
   const axis = (right: boolean): Axis => {
     const own = pairs.filter((p) => p.trace.right === right)
     for (const mode of ['normal', 'percent']) {
@@ -113,8 +124,21 @@ export function layOut({ times, step, lines, defaults, thresholds, shades }: Lay
       for (const [i, trace] of traces.entries()) Object.assign(trace, { line: layers[i]?.top, base: layers[i]?.base })
     }
     const style = own[0]?.style ?? defaults
-    const extent = extentOf(own.flatMap(({ trace }) => [trace.line, trace.base ?? (trace.shape === 'bars' ? [0] : [])]))
-    const fitted = rangeOf(extent, right ? [] : thresholds.map((t) => t.value).filter(Number.isFinite))
+    if (style.log && style.stack !== 'percent') {
+      const { place, ...scale } = logarithmic(
+        own.map((p) => p.trace.line),
+        style.log,
+        style.min,
+        style.max,
+      )
+      const placed = (line: Line) => line.map((v) => (v === null ? null : place(v)))
+      for (const { trace } of own) Object.assign(trace, { line: placed(trace.line), base: trace.base && placed(trace.base) })
+      if (!right) limits = limits.map(place)
+      return { ...scale, unit: unitOf(style), label: style.axisLabel }
+    }
+    const drawn = own.flatMap(({ trace }) => [trace.line, trace.base ?? (trace.shape === 'bars' ? [0] : [])])
+    const extent = extentOf([...drawn, style.including ?? []])
+    const fitted = rangeOf(extent, right ? [] : limits.filter(Number.isFinite))
     const range: Axis['range'] =
       style.stack === 'percent'
         ? [extent && extent[0] < 0 ? -1 : 0, extent && extent[0] < 0 && extent[1] <= 0 ? 0 : 1]
@@ -127,7 +151,7 @@ export function layOut({ times, step, lines, defaults, thresholds, shades }: Lay
     left: axis(false),
     right: pairs.some((p) => p.trace.right) ? axis(true) : undefined,
     traces: pairs.map((p) => p.trace),
-    thresholds: thresholds.map(({ value, colour, label }) => ({ line: value, colour, label })),
+    thresholds: thresholds.map(({ colour, label }, i) => ({ line: limits[i] ?? Number.NaN, colour, label })),
     shades,
   }
 }

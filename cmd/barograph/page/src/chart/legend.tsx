@@ -1,6 +1,6 @@
 import { useMemo, useState } from 'preact/hooks'
 import { format } from '../units/units'
-import { calculate, titleOf } from './calculations'
+import { calculate, titleOf, unitOf } from './calculations'
 import { type Choice, chosen, isolate, toggle } from './choice'
 import type { Styled } from './layout'
 import { Swatch } from './tooltip'
@@ -12,6 +12,8 @@ export interface LegendOptions {
   placement?: 'bottom' | 'right'
   /** Grafana's IDs, such as min, max, mean, sum and lastNotNull. Unknown ones are left out. */
   calculations?: string[]
+  /** The initial order: by one of the calculations, or else by name. */
+  sort?: { by?: string; down: boolean }
 }
 
 interface LegendProps extends LegendOptions {
@@ -48,30 +50,37 @@ const maxListed = 40
 export function Legend(props: LegendProps) {
   const { lines, mode, calculations = [], marked, onMark } = props
   const [whole, showWhole] = useState(false)
-  const [order, setOrder] = useState<{ column: number; down: boolean }>()
+  const [order, setOrder] = useState(props.sort)
   const ids = calculations.filter(titleOf)
   const rows = useMemo(() => {
     const all = lines.filter((l) => !l.hideInLegend).map((line) => ({ line, values: ids.map((id) => calculate(id, line.values)) }))
     if (!order) return all
-    const rank = (values: (number | undefined)[]) => (values[order.column] ?? (order.down ? -Infinity : Infinity)) * (order.down ? -1 : 1)
+    const [column, sign] = [ids.indexOf(order.by ?? ''), order.down ? -1 : 1]
+    if (column < 0) return all.sort((a, b) => a.line.name.localeCompare(b.line.name, 'en', { numeric: true }) * sign)
+    const rank = (values: (number | undefined)[]) => (values[column] ?? Infinity * sign) * sign
     return all.sort((a, b) => rank(a.values) - rank(b.values) || 0)
   }, [lines, ids.join(), order])
   const shown = whole ? rows : rows.slice(0, maxListed)
 
   const name = (line: Styled, i: number) => (
-    <button
-      type="button"
-      class="chart-name"
-      tabIndex={i ? -1 : 0}
-      title={`${line.name}\n${choiceHelp}`}
-      {...choiceHandlers(line.key, props)}
-    >
-      <Swatch colour={line.colour} />
-      <span>{line.name}</span>
-    </button>
+    <>
+      <button
+        type="button"
+        class="chart-name"
+        tabIndex={i ? -1 : 0}
+        title={`${line.name}\n${choiceHelp}`}
+        {...choiceHandlers(line.key, props)}
+      >
+        <Swatch colour={line.colour} />
+        <span>{line.name}</span>
+      </button>
+      {line.links}
+    </>
   )
-  const text = (line: Styled, value: number | undefined, column: number) =>
-    value === undefined ? '–' : ids[column] === 'count' ? format(value) : format(value, line.unit, line.decimals)
+  const text = (line: Styled, value: number | undefined, column: number) => {
+    const unit = unitOf(ids[column] ?? '', line.unit)
+    return value === undefined ? '–' : format(value, unit, unit === line.unit ? line.decimals : undefined)
+  }
   const pointing = (line: Styled) => ({
     'data-marked': line.key === marked || undefined,
     onMouseEnter: () => onMark(line.key),
@@ -84,11 +93,11 @@ export function Legend(props: LegendProps) {
           <thead>
             <tr>
               <th>Name</th>
-              {ids.map((id, column) => (
-                <th key={id} class="number" aria-sort={order?.column !== column ? undefined : order.down ? 'descending' : 'ascending'}>
-                  <button type="button" onClick={() => setOrder({ column, down: order?.column !== column || !order.down })}>
+              {ids.map((id) => (
+                <th key={id} class="number" aria-sort={order?.by !== id ? undefined : order.down ? 'descending' : 'ascending'}>
+                  <button type="button" onClick={() => setOrder({ by: id, down: order?.by !== id || !order.down })}>
                     {titleOf(id)}
-                    {order?.column === column && (order.down ? ' ▾' : ' ▴')}
+                    {order?.by === id && (order.down ? ' ▾' : ' ▴')}
                   </button>
                 </th>
               ))}
@@ -97,7 +106,9 @@ export function Legend(props: LegendProps) {
           <tbody>
             {shown.map(({ line, values }, i) => (
               <tr key={line.key} {...pointing(line)}>
-                <td>{name(line, i)}</td>
+                <td>
+                  <div class="row">{name(line, i)}</div>
+                </td>
                 {values.map((v, column) => (
                   <td key={ids[column]} class="number">
                     {text(line, v, column)}

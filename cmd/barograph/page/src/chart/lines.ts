@@ -49,6 +49,20 @@ export function runs(line: Line): [number, number][] {
   return all
 }
 
+/** bridge fills the gaps between values that are at most so many steps apart with a straight line. */
+export function bridge(line: Line, steps: number): Line {
+  const filled = [...line]
+  let before: number | undefined
+  for (const [from, to] of runs(line)) {
+    if (before !== undefined && from - before <= steps) {
+      const [a, b] = [line[before] ?? 0, line[from] ?? 0]
+      for (let i = before + 1; i < from; i++) filled[i] = a + ((b - a) * (i - before)) / (from - before)
+    }
+    before = to
+  }
+  return filled
+}
+
 /** integral reports whether all values that can be drawn are integers. */
 export function integral(lines: Line[]): boolean {
   return lines.every((line) => line.every((v) => !drawable(v) || Number.isInteger(v)))

@@ -26,7 +26,9 @@ export function lookOf(sheet: Sheet, printing: boolean): Look {
   const dark = chosen === 'dark' || (chosen !== 'light' && matchMedia('(prefers-color-scheme: dark)').matches)
   const scheme = dark && !printing ? 'dark' : 'light'
   const known = resolved[scheme]
-  const used = [...sheet.traces, ...sheet.thresholds, ...sheet.shades, ...(sheet.ghosts ?? [])].flatMap((x) => x.colour ?? [])
+  const used = [...sheet.traces, ...sheet.thresholds, ...sheet.shades, ...(sheet.ghosts ?? []), ...(sheet.heat?.states ?? [])].flatMap(
+    (x) => x.colour ?? [],
+  )
   const missing = [...new Set([...tokens, ...used])].filter((css) => !known.has(css))
   if (missing.length) {
     const probes = document.body.appendChild(document.createElement('span'))

@@ -29,7 +29,7 @@ export function placeOf(trace: Trace, p: Place): Place {
 export function paintUnder(ctx: Canvas, sheet: Sheet, p: Place, look: Look) {
   within(ctx, p, 0, () => {
     for (const shade of sheet.shades) paintShade(ctx, shade, sheet, p, look)
-    if (sheet.heat) paintHeat(ctx, sheet.heat, p, look)
+    if (sheet.heat) (sheet.heat.states ? paintStates : paintHeat)(ctx, sheet.heat, p, look)
     for (const trace of sheet.traces) paintArea(ctx, trace, placeOf(trace, p), look.colour(trace.colour))
     ctx.globalAlpha = 0.4
     for (const ghost of sheet.ghosts ?? []) paintLine(ctx, ghost.line, p, look.colour(ghost.colour), 1.5)
@@ -200,6 +200,32 @@ function paintHeat(ctx: Canvas, { rows, most }: Heat, p: Place, look: Look) {
     })
   })
   ctx.globalAlpha = 1
+}
+
+/** paintStates draws a box for each stretch of a row that is in one state, with its text if there is room. */
+function paintStates(ctx: Canvas, { rows, states = [] }: Heat, p: Place, look: Look) {
+  ctx.font = `${12 * p.px}px ${look.font}`
+  ctx.textAlign = 'left'
+  ctx.textBaseline = 'middle'
+  const height = (p.height / rows.length) * 0.86
+  for (const [r, row] of rows.entries()) {
+    for (let from = 0, to = 1; from < row.length; to++) {
+      if (to < row.length && row[to] === row[from]) continue
+      const [state, left, right] = [states[row[from] ?? -1], Math.round(p.x(from - 0.5)), Math.round(p.x(to - 0.5))]
+      from = to
+      if (!state) continue
+      const [top, width] = [p.y(r + 0.5) - height / 2, Math.max(1, right - left)]
+      ctx.fillStyle = look.colour(state.colour)
+      // The text needs a pale background, and the edge has the colour of the legend.
+      ctx.globalAlpha = 0.4
+      ctx.fillRect(left, top, width, height)
+      ctx.globalAlpha = 1
+      ctx.fillRect(left, top + height - 3 * p.px, width, 3 * p.px)
+      ctx.fillStyle = look.text
+      if (height > 16 * p.px && width > 20 * p.px && ctx.measureText(state.text).width + 8 * p.px < width)
+        ctx.fillText(state.text, left + 4 * p.px, top + height / 2 - p.px)
+    }
+  }
 }
 
 /** edgesOf returns the visible ends of a shade. The second is the smaller one if none of it is visible. */

@@ -2,7 +2,7 @@ import uPlot from 'uplot'
 import 'uplot/dist/uPlot.min.css'
 import { utc } from '../app/settings'
 import { axisLabels, axisTicks, format } from '../units/units'
-import { shortTimeLabels, timeLabels } from './axes'
+import { logTicks, shortTimeLabels, timeLabels } from './axes'
 import { drawable } from './lines'
 import type { Look } from './look'
 import { dotPlace, type Place, paintArea, paintOver, paintTrace, paintUnder, placeOf } from './paint'
@@ -145,7 +145,7 @@ export class Plot {
     return { font: `11px ${font}`, stroke: dim, gap: 6, grid: { stroke: line, width: 1 }, ticks: { show: false } }
   }
 
-  private valueAxis({ range, unit, label, integers }: Axis): uPlot.Axis {
+  private valueAxis({ range, unit, label, integers, log }: Axis): uPlot.Axis {
     const { heat } = this.sheet
     const font = `11px ${this.look.font}`
     const height = (u: uPlot) => u.height - (u.height < lowHeight ? 34 : 50)
@@ -155,9 +155,16 @@ export class Plot {
       labelFont: font,
       labelSize: 16,
       space: 1, // With its default, uPlot drops the axis of a low graph.
-      splits: (u) =>
-        heat ? ends(heat.ends.length, height(u)) : axisTicks(range, Math.max(2, Math.round(Math.sqrt(height(u)) / 2.4)), unit, integers),
-      values: (_, at) => (heat ? at.map((i) => format(heat.ends[i] ?? NaN, unit)) : axisLabels(at, range, unit)),
+      ...(heat?.names && { grid: { show: false } }),
+      splits: (u) => {
+        if (heat) return heat.names ? ends(heat.names.length, height(u) * 1.5).map((i) => i + 0.5) : ends(heat.ends.length, height(u))
+        const intervals = Math.max(2, Math.round(Math.sqrt(height(u)) / 2.4))
+        return log ? logTicks(range, log.low, intervals + 1) : axisTicks(range, intervals, unit, integers)
+      },
+      values: (u, at) => {
+        if (heat) return at.map((i) => shortened(heat.names?.[Math.floor(i)], u.width / 17) ?? format(heat.ends[i] ?? NaN, unit))
+        return log ? at.map((v) => format(log.base ** (log.low + v), unit)) : axisLabels(at, range, unit)
+      },
       size: (u, labels) => {
         u.ctx.save()
         u.ctx.font = font
@@ -309,3 +316,5 @@ function ends(count: number, height: number): number[] {
   const every = Math.max(1, Math.ceil((count * 20) / height))
   return Array.from({ length: Math.ceil(count / every) }, (_, i) => i * every)
 }
+
+const shortened = (text: string | undefined, length: number) => (text && text.length > length + 1 ? `${text.slice(0, length)}…` : text)

@@ -33,6 +33,8 @@ export interface Axis {
   label?: string
   /** All values are integers, so no tick lies between two integers. */
   integers?: boolean
+  /** On a logarithmic axis, a line at v stands for base ** (low + v). */
+  log?: { base: number; low: number }
 }
 
 /** Threshold is a dashed line on the left axis. */
@@ -58,6 +60,12 @@ export interface Heat {
   /** For each row, from the lowest, the count at each step. Null where there was no histogram. */
   rows: Line[]
   most: number
+  /** Set if the rows have names instead of ends. */
+  names?: string[]
+  /** Set if the rows do not hold counts, but indexes into this list. */
+  states?: { text: string; colour: string }[]
+  /** The unit of the counts. */
+  unit?: string
 }
 
 /** Dot is an exemplar. */

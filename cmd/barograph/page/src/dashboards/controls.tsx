@@ -2,10 +2,10 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import { hrefTo } from '../app/place'
 import { Popover } from '../ui/controls'
 import { Icon } from '../ui/icon'
-import { inText, inURL, type Scope } from './interpolate'
+import { FileLink } from './links'
 import type { Summary } from './list'
-import { type Link, localURL, safeURL } from './model'
-import { changed, type Resolved } from './state'
+import type { Link } from './model'
+import { changed, type Resolved, variableParams } from './state'
 import { writeInterval } from './times'
 import { all, type Choice } from './variables'
 
@@ -38,10 +38,14 @@ interface PickerProps {
   onChange(values: string[]): void
 }
 
+const firstOf = ({ options, values: [value] }: Choice) =>
+  (value === all ? 'All' : (options.find((o) => o.value === value)?.text ?? value)) || 'None'
+
+export const summaryOf = (choice: Choice): string => firstOf(choice) + (choice.values.length > 1 ? ` +${choice.values.length - 1}` : '')
+
 export function VariablePicker({ choice, onChange }: PickerProps) {
-  const { variable, options, values } = choice
+  const { variable, values } = choice
   if (variable.type === 'textbox') return <TextBox choice={choice} onChange={onChange} />
-  const first = values[0] === all ? 'All' : (options.find((o) => o.value === values[0])?.text ?? values[0])
   return (
     <Popover
       label={variable.label}
@@ -49,7 +53,7 @@ export function VariablePicker({ choice, onChange }: PickerProps) {
       button={
         <>
           <span class="dim">{variable.label}</span>
-          <b>{first || 'None'}</b>
+          <b>{firstOf(choice)}</b>
           {values.length > 1 && <span>+{values.length - 1}</span>}
           <Icon name="down" />
         </>
@@ -133,20 +137,6 @@ function Options({ choice: { variable, options, values }, onChange, close }: Pic
   )
 }
 
-/** FileLink is a link from a dashboard file. It is plain text if its URL is neither relative nor HTTP. */
-export function FileLink({ link, scope, more = '' }: { link: Link; scope: Scope; more?: string }) {
-  const url = safeURL(localURL(inURL(link.url ?? '', scope)))
-  const title = inText(link.title, scope)
-  if (!url) return <span class="dim">{title}</span>
-  const href = more ? url.replace(/#|$/, (hash) => `${url.includes('?') ? '&' : '?'}${more}${hash}`) : url
-  const outside = /^\s*(\w+:|[/\\]{2})/.test(url)
-  return (
-    <a href={href} target={outside ? '_blank' : undefined} rel="noopener noreferrer">
-      {title} {outside && <Icon name="external" />}
-    </a>
-  )
-}
-
 interface LinksProps {
   links: Link[]
   resolved: Resolved
@@ -156,7 +146,7 @@ interface LinksProps {
 
 /** Links is the menu with a dashboard's links. */
 export function Links({ links, resolved, time, others = [] }: LinksProps) {
-  const variables = Object.fromEntries(resolved.choices.filter((c) => !c.variable.hidden).map((c) => [`var-${c.variable.name}`, c.values]))
+  const variables = variableParams(resolved.choices)
   const items = links.flatMap((link) => {
     const kept = { ...(link.keepTime && time), ...(link.includeVars && variables) }
     const more = changed(new URLSearchParams(), kept).toString()

@@ -1,154 +1,153 @@
-// Applies a panel's field configuration: overrides, reducers, value mappings and thresholds.
-import { calculate, titleOf } from '../chart/calculations'
-import { numberOf } from '../chart/lines'
-import { format } from '../units/units'
-import { inRegex, inText, type Scope } from './interpolate'
-import { at, type Json, matches, number, object, objects, pattern, text, texts } from './json'
+// Gives each field its configuration: the panel's defaults, and the overrides that match it.
+import { stepsOf } from '../chart/lines'
+import { type Cell, type Field, type Frame, fieldNamed, isNamed, reduce, timeOf } from './frames'
+import { constant, inRegex, inText, type Names, type Scope } from './interpolate'
+import { at, type Json, matches, number, object, objects, text, texts } from './json'
 import type { Panel } from './model'
-import { type Field, labelOf } from './queries'
+import { maxSeries, type Plan, type Steps } from './queries'
+import { labelOf } from './results'
 
-/** Styled is a series with the panel's defaults and the overrides that match it. */
 export interface Styled extends Field {
   config: Json
 }
 
-function applies(matcher: Json, field: Field, scope: Scope): boolean {
+const comparisons = new Map<string, (a: number, b: number) => boolean>([
+  ['eq', (a, b) => a === b],
+  ['neq', (a, b) => a !== b],
+  ['gt', (a, b) => a > b],
+  ['gte', (a, b) => a >= b],
+  ['lt', (a, b) => a < b],
+  ['lte', (a, b) => a <= b],
+])
+
+function hasValue({ type, values }: Field, { reducer, op, value }: Json): boolean {
+  if (type !== 'number') return false
+  if (reducer === 'allIsNull') return values.every((v) => v === null || Number.isNaN(v))
+  if (reducer === 'allIsZero') return values.includes(0) && !values.some(Boolean)
+  const reduced = reduce(values, text(reducer))
+  return typeof reduced === 'number' && !!comparisons.get(text(op) || 'eq')?.(reduced, number(value) ?? 0)
+}
+
+function applies(matcher: Json, field: Field, frame: Frame, scope: Scope): boolean {
   const option = text(matcher.options)
   switch (matcher.id) {
-    case 'byName':
-      return [field.name, `Value #${field.refId}`, 'Value'].includes(inText(option, scope))
+    case 'byName': {
+      const name = inText(option, scope)
+      return isNamed(field, name) || (!!field.labels && (name === 'Value' || name === `Value #${field.refId}`))
+    }
     case 'byRegexp':
       return matches(inRegex(option, scope), field.name)
     case 'byNames':
-      return texts(at(matcher, 'options.names')).includes(field.name) !== (at(matcher, 'options.mode') === 'exclude')
+      return texts(at(matcher, 'options.names')).some((name) => isNamed(field, name)) !== (at(matcher, 'options.mode') === 'exclude')
     case 'byFrameRefID':
-      return option === field.refId
+      return option === field.refId || option === frame.refId
     case 'byType':
-      return option === 'number'
+      return option === field.type
+    case 'byValue':
+      return hasValue(field, object(matcher.options))
     default:
       return false
   }
 }
 
-export function style(field: Field, panel: Panel, scope: Scope): Styled {
-  let config = panel.defaults
+function styleField(field: Field, frame: Frame, panel: Panel, scope: Scope): Styled {
+  // The panel's unit and name are meant for its numbers.
+  let config = field.type === 'number' ? panel.defaults : { ...panel.defaults, unit: undefined, displayName: undefined }
   let name = field.name
   for (const override of panel.overrides) {
-    // An override may refer to a series by the name that an earlier one has given it.
+    // An override may refer to a field by the name that an earlier one has given it.
     const matcher = object(override.matcher)
-    if (!applies(matcher, field, scope) && (matcher.id === 'byNames' || !applies(matcher, { ...field, name }, scope))) continue
+    const renamed = name !== field.name && matcher.id !== 'byNames'
+    if (!applies(matcher, field, frame, scope) && !(renamed && applies(matcher, { ...field, name }, frame, scope))) continue
     for (const { id, value } of objects(override.properties)) {
-      const [first = '', second] = text(id).split('.')
-      config = { ...config, [first]: second ? { ...object(config[first]), [second]: value } : value }
+      config = assign(config, text(id).split('.', 4), value)
       if (id === 'displayName') name = text(value)
     }
   }
-  const own = /\$\{__(?:field\.labels\.([^}]+)|field\.name|field\.displayName|series\.name)\}/g
-  name = inText(text(config.displayName), scope).replace(own, (_, label) => (label ? labelOf(field.labels, label) : field.name))
-  return { ...field, name: name || field.name, config }
+  return { ...field, name: inText(text(config.displayName), withData(scope, { frame, field })) || field.name, config }
 }
 
-const of = (id: string, v: number[]) => calculate(id, v) ?? Number.NaN
-const variance = (v: number[], mean = of('mean', v)) =>
-  of(
-    'mean',
-    v.map((x) => (x - mean) ** 2),
-  )
-const changes = (v: number[]) => v.slice(1).map((x, i) => [v[i] ?? x, x] as const)
+const assign = (to: unknown, [key = '', ...rest]: string[], value: unknown): Json => ({
+  ...object(to),
+  [key]: rest.length ? assign(object(to)[key], rest, value) : value,
+})
 
-function quantile(v: number[], q: number): number {
-  const place = (v.length - 1) * q
-  const [low = 0, high = low] = v.toSorted((a, b) => a - b).slice(Math.floor(place))
-  return low + (high - low) * (place % 1)
+export const style = (frames: Frame[], panel: Panel, scope: Scope): Frame<Styled>[] =>
+  frames.map((frame) => ({ ...frame, fields: frame.fields.map((field) => styleField(field, frame, panel, scope)) }))
+
+/** Series is a field with the times of its values. */
+export interface Series extends Styled {
+  frame: Frame<Styled>
+  times: number[]
 }
 
-// The calculations that legends do not have.
-const reducers = new Map<string, (values: number[]) => number>(
-  Object.entries({
-    distinctCount: (v) => new Set(v).size,
-    changeCount: (v) => changes(v).filter(([a, b]) => a !== b).length,
-    diffperc: (v) => (of('diff', v) / of('first', v)) * 100,
-    delta: (v) => changes(v).reduce((sum, [a, b]) => sum + (b < a ? b : b - a), 0),
-    variance: (v) => variance(v),
-    stdDev: (v) => Math.sqrt(variance(v)),
-  } satisfies Record<string, (values: number[]) => number>),
-)
-
-/** reducerOf returns nothing for a calculation that is not supported. */
-export function reducerOf(id: string): ((values: number[]) => number) | undefined {
-  if (titleOf(id)) return (v) => of(id, v)
-  return /^p\d\d?$/.test(id) ? (v) => quantile(v, Number(id.slice(1)) / 100) : reducers.get(id)
+/** seriesOf returns the fields that can be drawn over time. */
+export function seriesOf(frames: Frame<Styled>[], types: Field['type'][] = ['number']): Series[] {
+  return frames.flatMap((frame) => {
+    const times = timeOf(frame)?.values.map(Number)
+    return times ? frame.fields.filter((f) => types.includes(f.type)).map((f) => ({ ...f, frame, times })) : []
+  })
 }
 
-/** reduce skips NaN, and returns it only if there is nothing else. */
-export function reduce(field: Field, id: string): number | undefined {
-  if (!field.points.length) return undefined
-  const values = field.points.map(([, v]) => numberOf(v)).filter((v) => !Number.isNaN(v))
-  return values.length ? reducerOf(id)?.(values) : Number.NaN
+/** visible leaves out the series that overrides hide, unless they hide all, and those beyond the limit. */
+export function visible(series: Series[]): Series[] {
+  const shown = series.filter((s) => at(s.config, 'custom.hideFrom.viz') !== true)
+  return (shown.length ? shown : series).slice(0, maxSeries)
 }
 
-function mappingResult(mapping: Json, value: number | undefined): unknown {
-  const options = object(mapping.options)
-  const within = (o: Json) => value !== undefined && value >= (number(o.from) ?? -Infinity) && value <= (number(o.to) ?? Infinity)
-  switch (mapping.type) {
-    case 'value':
-      return options[String(value ?? null)]
-    case 'range':
-      return within(options) && options.result
-    case 'regex': {
-      if (value === undefined || !matches(text(options.pattern), String(value))) return undefined
-      const replacement = text(at(options, 'result.text'))
-      return { ...object(options.result), text: replacement && String(value).replace(pattern(text(options.pattern)), replacement) }
-    }
-    case 'special': {
-      const is = value === undefined ? 'null' : Number.isNaN(value) ? 'nan' : value === 1 ? 'true' : value === 0 ? 'false' : undefined
-      return is && text(options.match).split('+').includes(is) && options.result
-    }
-    default: // Before Grafana 8.
-      return (number(mapping.from) === undefined ? text(mapping.value) === String(value ?? null) : within(mapping)) && mapping
+/** onSteps returns a value for each step. One that lies between two steps goes to the nearer. */
+export function onSteps({ times, values }: Series, { start, end, step }: Steps): Cell[] {
+  const cells: Cell[] = stepsOf(start, end, step).map(() => null)
+  for (const [row, time] of times.entries()) {
+    const i = Math.round((time - start) / step)
+    if (i >= 0 && i < cells.length) cells[i] = values[row] ?? cells[i] ?? null
   }
+  return cells
 }
 
-/** Scale is the range of a gauge, to which thresholds in percent refer. */
-export interface Scale {
-  min: number
-  max: number
+/** stepsFor returns the steps of the query that a series comes from. Without one, it returns the longest. */
+export const stepsFor = (series: Series, plan: Plan): Steps =>
+  plan.queries.find((q) => q.target.refId === series.refId) ?? plan.queries.toSorted((a, b) => b.step - a.step)[0] ?? plan
+
+/** spanOf returns the longest time between two values that is no gap. */
+export function spanOf(series: Series, plan: Plan): number {
+  const asked = at(series.config, 'custom.spanNulls')
+  return asked === true ? Infinity : Math.max(number(asked) ?? 0, stepsFor(series, plan).step)
 }
 
-/** scaleOf uses the configured ends, or else those of the unit or of the values. */
-export function scaleOf(config: Json, values: number[]): Scale {
-  const finite = values.filter(Number.isFinite)
-  const full = config.unit === 'percent' ? 100 : config.unit === 'percentunit' ? 1 : undefined
-  const min = number(config.min) ?? Math.min(0, ...finite)
-  const max = number(config.max) ?? full ?? Math.max(min, ...finite)
-  return { min, max: max > min ? max : min + 1 }
+/** Spot is a field, or one of its values. */
+export interface Spot {
+  frame: Frame
+  field: Field
+  row?: number
+  value?: Cell
+  /** The value as it is shown. */
+  text?: string
 }
 
-export const shareOf = (value: number, { min, max }: Scale): number => Math.max(0, Math.min(1, (value - min) / (max - min))) || 0
-
-/** thresholdsOf returns absolute values in ascending order. The first applies from minus infinity. */
-export function thresholdsOf(config: Json, { min, max }: Scale): { value: number; colour: string }[] {
-  const percent = at(config, 'thresholds.mode') === 'percentage'
-  return objects(at(config, 'thresholds.steps'))
-    .map((step, i) => {
-      const value = (i > 0 ? number(step.value) : undefined) ?? -Infinity
-      return { value: percent ? min + ((max - min) * value) / 100 : value, colour: text(step.color) }
-    })
-    .sort((a, b) => a.value - b.value || 0)
+function dataVariable(name: string, { frame, field, row, value, text }: Spot): Cell | undefined {
+  const cell = (f: Field | undefined) => f?.values[row ?? f.values.length - 1] ?? null
+  const [, label] = /^__field\.labels(?:\.|\[["'])(.+?)(?:["']\])?$/s.exec(name) ?? []
+  if (label) return labelOf(field.labels, label)
+  const [, column] = /^(?:__cell_|__data\.fields(?:\.|\[["']?))(.+?)(?:["']?\])?(?:\.(?:text|numeric))?$/s.exec(name) ?? []
+  if (column) return cell(fieldNamed(frame, column) ?? frame.fields[Number(column)])
+  if (['__field.name', '__field.displayName', '__series.name'].includes(name)) return field.name
+  if (['__cell', '__value', '__value.raw', '__value.numeric'].includes(name)) return value ?? cell(field)
+  if (name === '__value.text') return text ?? value ?? cell(field)
+  if (name === '__value.time') return cell(timeOf(frame))
+  return name === '__data.refId' ? field.refId : undefined
 }
 
-export const fixedColour = (config: Json): string =>
-  ['fixed', 'shades'].includes(text(at(config, 'color.mode'))) ? text(at(config, 'color.fixedColor')) : ''
-
-/** display returns the text of a value, and its colour as the file names it. */
-export function display(value: number | undefined, config: Json, scale: Scale): { text: string; colour: string } {
-  const results = objects(config.mappings).map((m) => mappingResult(m, value))
-  const mapped = object(results.find(Boolean))
-  if (value === undefined) return { text: text(mapped.text) || text(config.noValue) || 'No data', colour: text(mapped.color) }
-  const byThreshold = (text(at(config, 'color.mode')) || 'thresholds') === 'thresholds'
-  const step = byThreshold ? thresholdsOf(config, scale).findLast((t) => value >= t.value) : undefined
-  return {
-    text: text(mapped.text) || format(value, text(config.unit) || 'none', number(config.decimals)),
-    colour: text(mapped.color) || step?.colour || fixedColour(config),
-  }
+/** isDataVariable reports whether withData defines a name. */
+export function isDataVariable(name: string): boolean {
+  const field: Field = { name: '', id: '', type: 'number', refId: '', values: [] }
+  return dataVariable(name, { frame: { refId: '', fields: [field] }, field }) !== undefined
 }
+
+/** withData adds the variables that describe a value, such as __field.labels.job and __data.fields.Namespace. */
+export const withData = (scope: Scope, spot: Spot): Names => ({
+  get(name) {
+    const value = dataVariable(name, spot)
+    return value === undefined ? scope.get(name) : constant(value ?? '')
+  },
+})

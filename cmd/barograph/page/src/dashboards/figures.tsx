@@ -1,50 +1,53 @@
 // The panels that reduce each series to one value: stats, gauges and bar gauges.
-import { numberOf } from '../chart/lines'
-import { Icon } from '../ui/icon'
 import { Meter, type Tone } from '../ui/marks'
 import { toneOf } from './colours'
-import { display, reduce, type Styled, scaleOf, shareOf, thresholdsOf } from './fields'
-import { at, text, texts } from './json'
-import type { Panel } from './model'
+import { shareOf, thresholdsOf } from './display'
+import { timeOf } from './frames'
+import { text } from './json'
+import { Linked } from './links'
 import type { BodyProps } from './panel'
+import { type Reduced, reducedOf } from './reduced'
 
-export const calculationOf = (panel: Panel): string => texts(at(panel.options, 'reduceOptions.calcs'))[0] || 'lastNotNull'
-
-function figuresOf({ panel, fields }: BodyProps) {
-  const values = fields.map((f) => reduce(f, calculationOf(panel)))
-  const known = values.filter((v) => v !== undefined)
-  return fields.map((field, i) => {
-    const value = values[i]
-    const scale = scaleOf(field.config, field.config.fieldMinMax && value !== undefined ? [value] : known)
-    const { text, colour } = display(value, field.config, scale)
+function figuresOf({ panel, frames, scope }: BodyProps) {
+  const all = reducedOf(frames, panel, scope)
+  return all.map((reduced, key) => {
+    const { field, value, scale, colour } = reduced
     const steps = thresholdsOf(field.config, scale)
     const tone = toneOf(colour)
-    // Colour alone must not say that a threshold has been crossed.
-    const alarming = (tone === 'bad' || tone === 'warn') && steps.some((s) => toneOf(s.colour) !== tone)
-    const named = fields.length > 1 || !!field.config.displayName
-    return { key: i, field, text, tone, alarming, scale, steps, named, share: shareOf(value ?? scale.min, scale) }
+    // Colour alone must not say that a threshold has been crossed. What red means is up to the dashboard, so only the limit is named.
+    const crossed = (tone === 'bad' || tone === 'warn') && !reduced.mapped && steps.some((s) => toneOf(s.colour) !== tone)
+    const named = all.length > 1 || !!field.config.displayName
+    const share = shareOf(Number(value ?? scale.min), scale)
+    return {
+      ...reduced,
+      key,
+      scope,
+      text: reduced.text || 'No data',
+      tone,
+      limit: crossed ? reduced.threshold : undefined,
+      steps,
+      named,
+      share,
+    }
   })
 }
 
 type Figure = ReturnType<typeof figuresOf>[number]
 
-function Value({ figure: { tone, alarming }, text, plain }: { figure: Figure; text: string; plain?: boolean }) {
+function Value({ figure, asName, plain }: { figure: Figure; asName?: boolean; plain?: boolean }) {
   return (
-    <span class={`dash-value ${plain ? '' : (tone ?? '')}`}>
-      {alarming && !plain && (
-        <>
-          <Icon name="alert" />
-          <span class="unseen">{tone === 'bad' ? 'Critical: ' : 'Warning: '}</span>
-        </>
-      )}
-      {text}
+    <span class={`dash-value ${plain ? '' : (figure.tone ?? '')}`}>
+      <Linked spot={figure} scope={figure.scope}>
+        {asName ? figure.name : figure.text}
+      </Linked>
+      {figure.limit && !plain && !asName && <small title="The threshold that sets this colour"> {figure.limit}</small>}
     </span>
   )
 }
 
-const Name = ({ field }: { field: Styled }) => (
-  <span class="dash-label" title={field.name}>
-    {field.name}
+const Name = ({ name }: { name: string }) => (
+  <span class="dash-label" title={name}>
+    {name}
   </span>
 )
 
@@ -54,28 +57,30 @@ const scrollable = (count: number) => (count > 1 ? { tabIndex: 0 } : {})
 export function Stats(props: BodyProps) {
   const { colorMode = 'value', graphMode = 'area', textMode = 'auto' } = props.panel.options
   const figures = figuresOf(props)
-  const textOf = (f: Figure) => (textMode === 'name' ? f.field.name : f.text)
+  const [asName, plain] = [textMode === 'name', colorMode === 'none']
   // All values of a panel have the font size at which the longest fits.
-  const length = Math.max(...figures.map((f) => textOf(f).length + (f.alarming && colorMode !== 'none' ? 2 : 0)))
+  const length = Math.max(...figures.map((f) => (asName ? f.name.length : f.text.length + (f.limit && !plain ? f.limit.length * 0.7 : 0))))
   return (
     <div class="dash-tiles" style={{ '--length': length }} {...scrollable(figures.length)}>
       {figures.map((f) => (
         <div key={f.key} class={`dash-tile ${text(colorMode).startsWith('background') ? `filled ${f.tone ?? ''}` : ''}`}>
-          {graphMode === 'area' && <Sparkline field={f.field} tone={colorMode === 'none' ? undefined : f.tone} />}
-          {(textMode === 'value_and_name' || (textMode === 'auto' && f.named)) && <Name field={f.field} />}
-          <Value figure={f} text={textOf(f)} plain={colorMode === 'none'} />
+          {graphMode === 'area' && f.row === undefined && <Sparkline of={f} tone={plain ? undefined : f.tone} />}
+          {(textMode === 'value_and_name' || (textMode === 'auto' && f.named)) && <Name name={f.name} />}
+          <Value figure={f} asName={asName} plain={plain} />
         </div>
       ))}
     </div>
   )
 }
 
-function Sparkline({ field, tone }: { field: Styled; tone?: Tone }) {
-  const points = field.points.map(([t, v]) => [t, numberOf(v)] as const).filter(([, v]) => Number.isFinite(v))
-  if (points.length < 2) return null
-  const [times, values] = [points.map(([t]) => t), points.map(([, v]) => v)]
-  const [x, y] = [times, values].map((all) => ({ min: Math.min(...all), max: Math.max(...all) }))
-  const line = x && y ? points.map(([t, v]) => `${(shareOf(t, x) * 100).toFixed(1)},${(90 - shareOf(v, y) * 85).toFixed(1)}`).join(' ') : ''
+function Sparkline({ of: { frame, field }, tone }: { of: Reduced; tone?: Tone }) {
+  const times = timeOf(frame)?.values.map(Number) ?? []
+  const points = times.flatMap((t, i) => (Number.isFinite(field.values[i]) ? { t, v: Number(field.values[i]) } : []))
+  // The rows of a table are no line.
+  if (points.length < 2 || times.some((t, i) => t <= (times[i - 1] ?? -Infinity))) return null
+  const [x, y] = [points.map((p) => p.t), points.map((p) => p.v)].map((all) => ({ min: Math.min(...all), max: Math.max(...all) }))
+  const line =
+    x && y ? points.map(({ t, v }) => `${(shareOf(t, x) * 100).toFixed(1)},${(90 - shareOf(v, y) * 85).toFixed(1)}`).join(' ') : ''
   return (
     <svg class={`dash-spark ${tone ?? ''}`} viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
       <polygon points={`0,100 ${line} 100,100`} />
@@ -94,26 +99,30 @@ function arc(radius: number, from: number, to: number): string {
 }
 
 export function Gauges(props: BodyProps) {
+  const figures = figuresOf(props)
   return (
-    <div class="dash-tiles" {...scrollable(props.fields.length)}>
-      {figuresOf(props).map(({ key, field, text, tone, alarming, scale, steps, named, share }) => (
-        <div key={key} class="dash-tile">
-          <svg class="dash-gauge" viewBox="-52 -52 104 72" role="img" aria-label={`${alarming ? 'Beyond a threshold: ' : ''}${text}`}>
+    <div class="dash-tiles" {...scrollable(figures.length)}>
+      {figures.map((f) => (
+        <div key={f.key} class="dash-tile">
+          <svg class="dash-gauge" viewBox="-52 -52 104 72" role="img" aria-label={`${f.text} ${f.limit ?? ''}`.trim()}>
             <path d={arc(41, 0, 1)} class="track" />
-            <path d={arc(41, 0, share)} class={tone ?? 'info'} />
+            <path d={arc(41, 0, f.share)} class={f.tone ?? 'info'} />
             {props.panel.options.showThresholdMarkers !== false &&
-              steps.map((s, i) => (
+              f.steps.map((s, i) => (
                 <path
                   key={s.value}
-                  d={arc(49, shareOf(s.value, scale), shareOf(steps[i + 1]?.value ?? Infinity, scale))}
+                  d={arc(49, shareOf(s.value, f.scale), shareOf(f.steps[i + 1]?.value ?? Infinity, f.scale))}
                   class={`marker ${toneOf(s.colour) ?? 'track'}`}
                 />
               ))}
-            <text y="8" font-size={Math.min(19, 105 / text.length)}>
-              {text}
+            <text y="8" font-size={Math.min(19, 105 / f.text.length)}>
+              {f.text}
             </text>
           </svg>
-          {named && <Name field={field} />}
+          {f.named && <Name name={f.name} />}
+          <span class="dash-links-corner">
+            <Linked spot={f} scope={f.scope} />
+          </span>
         </div>
       ))}
     </div>
@@ -121,13 +130,14 @@ export function Gauges(props: BodyProps) {
 }
 
 export function BarGauges(props: BodyProps) {
+  const figures = figuresOf(props)
   return (
-    <div class="dash-bars" {...scrollable(props.fields.length)}>
-      {figuresOf(props).map((f) => (
+    <div class="dash-bars" {...scrollable(figures.length)}>
+      {figures.map((f) => (
         <div key={f.key}>
-          <Name field={f.field} />
-          <Meter label={f.field.name} share={f.share} tone={f.tone ?? 'info'} />
-          <Value figure={f} text={f.text} plain={!f.alarming} />
+          <Name name={f.name} />
+          <Meter label={f.name} share={f.share} tone={f.tone ?? 'info'} />
+          <Value figure={f} plain={!f.limit} />
         </div>
       ))}
     </div>

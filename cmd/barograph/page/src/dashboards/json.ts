@@ -16,6 +16,9 @@ export function number(v: unknown): number | undefined {
   return typeof n === 'number' && Number.isFinite(n) ? n : undefined
 }
 
+/** own looks up a key that may be any text, such as "constructor". */
+export const own = (v: unknown, key: string): unknown => (Object.hasOwn(object(v), key) ? object(v)[key] : undefined)
+
 /** at follows a path such as options.legend.calcs. */
 export const at = (v: unknown, path: string): unknown => path.split('.').reduce((inner, key) => object(inner)[key], v)
 
@@ -25,6 +28,14 @@ export function pattern(source: string): RegExp {
   return body === undefined ? new RegExp(`^(?:${source})$`) : new RegExp(body, flags.replace(/[gy]/g, ''))
 }
 
+export function isPattern(source: string): boolean {
+  try {
+    return !!pattern(source)
+  } catch {
+    return false
+  }
+}
+
 /** matches is false if the expression is invalid. */
 export function matches(source: string, value: string): boolean {
   try {
@@ -32,4 +43,12 @@ export function matches(source: string, value: string): boolean {
   } catch {
     return false
   }
+}
+
+/** mapTexts replaces every string within a value, down to a depth that no option exceeds. */
+export function mapTexts(v: unknown, change: (s: string) => string, depth = 6): unknown {
+  if (typeof v === 'string') return change(v)
+  if (typeof v !== 'object' || v === null || !depth) return v
+  if (Array.isArray(v)) return v.map((inner) => mapTexts(inner, change, depth - 1))
+  return Object.fromEntries(Object.entries(v).map(([key, inner]) => [key, mapTexts(inner, change, depth - 1)]))
 }

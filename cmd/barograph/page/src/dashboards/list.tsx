@@ -57,6 +57,9 @@ export function List({ listing, search }: { listing: Asked<Listing>; search: str
   )
 }
 
+// The search also finds the tags that are not shown.
+const maxTags = 3
+
 function Group({ title, dashboards }: { title: string; dashboards: Summary[] }) {
   return (
     <Card title={title}>
@@ -64,15 +67,13 @@ function Group({ title, dashboards }: { title: string; dashboards: Summary[] }) 
         {dashboards.map((d) => (
           <a key={d.uid} href={hrefTo('dashboards', { uid: d.uid })}>
             <Icon name="grid" />
-            <b>{d.title}</b>
-            <span class="dim">{d.description || d.file}</span>
-            {d.source === 'folder' && d.tags.length > 0 && (
-              <span class="row">
-                {[...new Set(d.tags)].map((tag) => (
-                  <Badge key={tag}>{tag}</Badge>
-                ))}
-              </span>
-            )}
+            <b title={d.file}>{d.title}</b>
+            <span class="dim" title={d.description}>
+              {d.description}
+            </span>
+            <span class="row">
+              {d.source === 'folder' && [...new Set(d.tags)].slice(0, maxTags).map((tag) => <Badge key={tag}>{tag}</Badge>)}
+            </span>
           </a>
         ))}
       </div>

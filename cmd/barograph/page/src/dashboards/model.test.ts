@@ -1,18 +1,17 @@
 import { expect, test } from 'vitest'
 import { seriesColour, toneOf } from './colours'
-import { display, reduce, style } from './fields'
+import { display } from './display'
+import { reduce } from './frames'
 import { constant } from './interpolate'
 import { layOut, maxPanels } from './layout'
-import { linesOf, thresholdLines } from './lines'
-import { localURL, type Panel, readDashboard, safeURL } from './model'
-import { type Field, fieldsOf, planOf, type Query } from './queries'
+import { readDashboard } from './model'
+import { planOf } from './queries'
 import { Queue } from './queue'
+import { drawn, instant, panelOf } from './testing'
 
-const panelOf = (json: unknown) => readDashboard({ panels: [json] }).rows[0]?.panels[0] as Panel
 const values = (count: number) => new Map([['v', { selected: Array.from({ length: count }, (_, i) => ({ text: `${i}`, value: `${i}` })) }]])
 const boxes = (json: unknown, count = 0) =>
   layOut(readDashboard(json).rows, values(count)).rows.map((r) => r.panels.map((p) => Object.values(p.box)))
-const field = (name: string, ...samples: string[]): Field => ({ name, refId: 'A', labels: {}, points: samples.map((s, i) => [i, s]) })
 
 test('rows, gaps and repeated panels', () => {
   const panels = [
@@ -27,18 +26,24 @@ test('rows, gaps and repeated panels', () => {
 })
 
 test('the old schema', () => {
-  const graph = { type: 'graph', span: 8, yaxes: [{ format: 'bytes' }], seriesOverrides: [{ alias: '/out/', transform: 'negative-Y' }] }
-  expect(boxes({ rows: [{ height: '150px', panels: [graph, { span: 4 }, { span: 12 }] }] })[0]?.join(' ')).toBe(
+  expect(boxes({ rows: [{ height: '150px', panels: [{ span: 8 }, { span: 4 }, { span: 12 }] }] })[0]?.join(' ')).toBe(
     '0,0,16,4 16,0,8,4 0,4,24,4',
   )
-  expect(style(field('eth0 out'), panelOf(graph), new Map()).config).toMatchObject({ unit: 'bytes', custom: { transform: 'negative-Y' } })
-  const stat = panelOf({
-    type: 'singlestat',
-    thresholds: '5,10',
-    colors: ['green', 'orange', 'red'],
-    valueMaps: [{ value: '7', text: 'Seven' }],
-  })
-  expect([stat.type, display(7, stat.defaults, { min: 0, max: 1 })]).toEqual(['stat', { text: 'Seven', colour: 'orange' }])
+})
+
+test('a query without a refId gets the first free letter', () => {
+  const targets = [{}, { refId: 'B' }, { hide: true }, {}, ...new Array(23).fill({})].map((t) => ({ expr: 'a', ...t }))
+  expect(
+    panelOf({ targets })
+      .targets.map((t) => t.refId)
+      .join(''),
+  ).toBe('ABDEFGHIJKLMNOPQRSTUVWXYZAA')
+})
+
+test('each query has its own step', () => {
+  const targets = [{ interval: '1h' }, {}, { intervalFactor: 10 }].map((t) => ({ expr: '$__interval $__rate_interval', ...t }))
+  const plan = planOf(panelOf({ targets }), new Map(), { period: { from: 0, to: 7200e3 }, now: 7200e3, utc: true, scrapeInterval: 15e3 })
+  expect(plan).toMatchObject({ step: 20e3, queries: [{ expr: '1h 4h', params: { step: 3600 } }, { expr: '20s 1m' }, { expr: '2m 135s' }] })
 })
 
 test('values of the wrong type are ignored', () => {
@@ -47,20 +52,6 @@ test('values of the wrong type are ignored', () => {
     expect(boxes({ panels: [panel], templating: { list: v }, time: v, links: v })).toEqual([[[0, 0, 12, 8]]])
     expect(() => boxes(v)).not.toThrow()
   }
-})
-
-test('what is ignored is named', () => {
-  const targets = [{ expr: 'a' }, { expr: 'b', hide: true }, { refId: 'C', expr: '{a="b"}', datasource: { type: 'loki' } }]
-  expect(panelOf({ targets, transformations: [{ id: 'merge' }, { id: 'organize', disabled: true }] })).toMatchObject({
-    targets: [{ expr: 'a' }],
-    ignored: ['Ignored transformations: merge.', 'Ignored query C, which needs the data source loki.'],
-  })
-})
-
-test('links', () => {
-  for (const url of ['javascript:alert(1)', ' JaVa\nScript:1', 'data:text/html,a', 'http://', '']) expect(safeURL(url)).toBeUndefined()
-  for (const url of ['https://example.com/a', 'query?g0.expr=a:b', '/a']) expect(safeURL(url)).toBe(url)
-  expect(localURL('/d/abc/title?var-a=1')).toBe('dashboards?uid=abc&var-a=1')
 })
 
 test.each([
@@ -91,61 +82,16 @@ test.each([
   ['{{a}}', {}, 'Value'],
   ['', {}, 'sum(m)'],
 ])('the legend %s', (legend, metric, want) => {
-  const query = { legend, expr: 'sum(m)', target: { refId: 'A' } } as Query
-  expect(fieldsOf(query, { resultType: 'vector', result: [{ metric, value: [0, '1'] }] })[0]?.name).toBe(want)
+  const { frames } = drawn({ type: 'stat', targets: [{ expr: 'sum(m)', legendFormat: legend }] }, instant([metric, 1]))
+  expect(frames[0]?.fields[1]?.name).toBe(want)
 })
 
 test.each([
   ['m', 'a2,a10'],
   ['sort_desc(m)', 'a10,a2'],
 ])('the order of %s', (expr, want) => {
-  const query = { legend: '{{a}}', expr, target: { refId: 'A' } } as Query
-  const result = ['a10', 'a2'].map((a) => ({ metric: { a } }))
-  expect(
-    fieldsOf(query, { resultType: 'vector', result })
-      .map((f) => f.name)
-      .join(),
-  ).toBe(want)
-})
-
-test('overrides apply in order', () => {
-  const override = (id: string, options: unknown, property: string, value: unknown) => ({
-    matcher: { id, options },
-    properties: [{ id: property, value }],
-  })
-  const overrides = [
-    override('byRegexp', '/OUT/i', 'custom.transform', 'negative-Y'),
-    override('byRegexp', 'out', 'unit', 'matches only the whole name'),
-    override('byRegexp', '/(/', 'unit', 'invalid'),
-    override('byName', 'a out', 'displayName', 'Sent'),
-    override('byName', 'Sent', 'decimals', 2),
-    override('byNames', { mode: 'exclude', names: ['a out'] }, 'unit', 'bytes'),
-  ]
-  const panel = panelOf({ fieldConfig: { defaults: { unit: 's', custom: { fillOpacity: 5 } }, overrides } })
-  const sent = { name: 'Sent', config: { unit: 's', decimals: 2, custom: { fillOpacity: 5, transform: 'negative-Y' } } }
-  expect(style(field('a out'), panel, new Map())).toMatchObject(sent)
-  expect(style(field('a in'), panel, new Map()).config).toEqual({ unit: 'bytes', custom: { fillOpacity: 5 } })
-})
-
-test('stacks, signs and thresholds of a chart', () => {
-  const override = (options: string, id: string, value: unknown) => ({ matcher: { id: 'byName', options }, properties: [{ id, value }] })
-  const overrides = [
-    override('total', 'custom.stacking', { mode: 'normal', group: false }),
-    override('out', 'custom.transform', 'negative-Y'),
-    override('hidden', 'custom.hideFrom', { viz: true }),
-  ]
-  const custom = { stacking: { mode: 'normal', group: 'A' }, thresholdsStyle: { mode: 'line' } }
-  const defaults = { custom, thresholds: { steps: [{ color: 'green' }, { color: '#f00', value: 8 }] } }
-  const fields = ['total', 'a', 'b', 'out', 'hidden'].map((n) =>
-    style(field(n), panelOf({ fieldConfig: { defaults, overrides } }), new Map()),
-  )
-  expect(linesOf(fields).map((l) => `${l.negative ? '-' : ''}${l.name} ${l.stack}`)).toEqual([
-    'total none',
-    'a normal',
-    'b normal',
-    '-out normal',
-  ])
-  expect(thresholdLines(fields)).toEqual([{ value: 8, colour: seriesColour('#f00') }])
+  const { frames } = drawn({ type: 'stat', targets: [{ expr, legendFormat: '{{a}}' }] }, instant([{ a: 'a10' }, 1], [{ a: 'a2' }, 1]))
+  expect(frames.map((f) => f.fields[1]?.name).join()).toBe(want)
 })
 
 test('reducers', () => {
@@ -163,10 +109,12 @@ test('reducers', () => {
     count: 4,
     p75: 3.75,
     variance: 3.5,
-    other: undefined,
+    uniqueValues: '2, 6, 1, 3, NaN',
+    other: null,
   }
-  expect(Object.fromEntries(Object.keys(want).map((id) => [id, reduce(field('', '2', '6', '1', '3', 'NaN'), id)]))).toEqual(want)
-  expect(reduce(field('', '-Inf'), 'last')).toBe(-Infinity)
+  expect(Object.fromEntries(Object.keys(want).map((id) => [id, reduce([2, 6, null, 1, 3, Number.NaN], id)]))).toEqual(want)
+  expect(reduce([-Infinity], 'last')).toBe(-Infinity)
+  expect(['first', 'last', 'distinctCount', 'max'].map((id) => reduce(['9', '10', '9'], id))).toEqual(['9', '9', 2, 10])
 })
 
 test.each([
@@ -175,12 +123,12 @@ test.each([
   [159, '159 B', 'green'],
   [160, '160 B', 'red'],
   [Number.NaN, 'N/A', ''],
-  [undefined, 'N/A', ''],
+  [null, 'N/A', ''],
 ])('mappings and thresholds for %d', (value, text, colour) => {
   const mappings = [
     { type: 'value', options: { 0: { text: 'Down', color: 'purple' } } },
     { type: 'range', options: { from: null, to: 5, result: { text: 'Few' } } },
-    { type: 'special', options: { match: 'null+nan', result: { text: 'N/A' } } },
+    { type: 'special', options: { match: 'null', result: { text: 'N/A' } } },
   ]
   const thresholds = {
     mode: 'percentage',
@@ -189,7 +137,7 @@ test.each([
       { color: 'red', value: 80 },
     ],
   }
-  expect(display(value, { unit: 'bytes', mappings, thresholds }, { min: 0, max: 200 })).toEqual({ text, colour })
+  expect(display(value, { unit: 'bytes', mappings, thresholds }, { min: 0, max: 200 })).toMatchObject({ text, colour })
 })
 
 test('colours', () => {

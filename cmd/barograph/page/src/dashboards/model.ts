@@ -1,6 +1,7 @@
 // Reads Grafana's JSON model of a dashboard.
 import { at, type Json, number, object, objects, text, texts } from './json'
 import { flattenRows, upgradePanel } from './legacy'
+import { dashboardNotes, panelNotes } from './notes'
 
 export interface Dashboard {
   title: string
@@ -11,6 +12,8 @@ export interface Dashboard {
   variables: Variable[]
   rows: Row[]
   links: Link[]
+  /** What the dashboard as a whole asks for that has no effect here, as sentences. */
+  ignored: string[]
 }
 
 /** Row is a group of panels. The panels above the first row form one without a title. */
@@ -45,6 +48,7 @@ export interface Panel {
   maxDataPoints?: number
   timeFrom: string
   timeShift: string
+  transformations: Json[]
   defaults: Json
   overrides: Json[]
   options: Json
@@ -58,8 +62,12 @@ export interface Target {
   expr: string
   legend: string
   instant: boolean
+  /** table, heatmap, or anything else for time series. */
+  format: string
   /** The minimum step. */
   interval: string
+  /** The number of pixels for each step. */
+  intervalFactor: number
 }
 
 export interface Option {
@@ -98,7 +106,10 @@ export interface Link {
 export const columns = 24
 const maxHeight = 100
 const maxTargets = 50
+const maxTransformations = 50
 const maxVariables = 100
+
+export const isOverTime = (type: string): boolean => ['timeseries', 'heatmap', 'state-timeline'].includes(type)
 
 /** readDashboard accepts any JSON value. */
 export function readDashboard(json: unknown): Dashboard {
@@ -122,6 +133,7 @@ export function readDashboard(json: unknown): Dashboard {
     variables: readVariables(d),
     rows: rows.filter((r) => r.title !== undefined || r.panels.length),
     links: objects(d.links).map(readLink),
+    ignored: dashboardNotes(d),
   }
 }
 
@@ -134,28 +146,48 @@ function boxOf(p: Json): Box {
   return { x: get('x', 0, 0, columns - w), y: get('y', 0, 0, Number.MAX_SAFE_INTEGER), w, h: get('h', 8, 2, maxHeight) }
 }
 
-function readPanel(saved: Json, dashboard: Json): Panel {
-  // A dashboard that was exported for sharing contains its library panels.
-  const library = object(object(object(dashboard.__elements)[text(at(saved, 'libraryPanel.uid'))]).model)
-  const p = upgradePanel({ ...saved, ...library, id: saved.id, gridPos: saved.gridPos })
-  const ignored: string[] = []
-  const transformations = objects(p.transformations).flatMap((t) => (t.disabled ? [] : [text(t.id)]))
-  if (transformations.length) ignored.push(`Ignored transformations: ${[...new Set(transformations)].join(', ')}.`)
+/** lettersOf returns the refId of each query. One that has none gets the first letter that is free. */
+function lettersOf(targets: Json[]): string[] {
+  const taken = new Set(targets.map((t) => text(t.refId)))
+  const letters = (n: number): string => (n < 26 ? '' : letters(Math.floor(n / 26) - 1)) + String.fromCharCode(65 + (n % 26))
+  let next = 0
+  return targets.map((t) => {
+    if (text(t.refId)) return text(t.refId)
+    while (taken.has(letters(next))) next++
+    return letters(next++)
+  })
+}
+
+function readTargets(p: Json, ignored: string[]): Target[] {
+  const letters = lettersOf(objects(p.targets))
   const targets = objects(p.targets).flatMap((t, i): Target[] => {
-    const refId = text(t.refId) || String(i + 1)
+    const [refId = '', expr] = [letters[i], text(t.expr).trim()]
     const source = text(at(t, 'datasource.type')) || text(at(p, 'datasource.type'))
-    if (t.hide === true) return []
-    if (source && !/prometheus|victoriametrics|^\$/.test(source) && !(source === 'datasource' && t.expr)) {
+    if (t.hide === true || p.type === 'text') return []
+    if (source && !/prometheus|victoriametrics|^\$/.test(source) && !(source === 'datasource' && expr)) {
       ignored.push(`Ignored query ${refId}, which needs the data source ${source}.`)
       return []
     }
-    const expr = text(t.expr).trim()
-    const instant = t.instant === true && t.range !== true
-    return expr ? [{ refId, expr, legend: text(t.legendFormat), instant, interval: text(t.interval) }] : []
+    if (!expr) return []
+    const [instant, overTime] = [t.instant === true && t.range !== true, isOverTime(text(p.type))]
+    if (instant && overTime) ignored.push(`The instant query ${refId} is drawn over the whole range.`)
+    const intervalFactor = Math.max(1, number(t.intervalFactor) ?? 1)
+    const [legend, format, interval] = [text(t.legendFormat), text(t.format), text(t.interval)]
+    return [{ refId, expr, legend, instant: instant && !overTime, format, interval, intervalFactor }]
   })
-  const scale = text(at(p, 'fieldConfig.defaults.custom.scaleDistribution.type'))
-  if (p.type === 'timeseries' && scale.endsWith('log')) ignored.push('Ignored the logarithmic scale.')
   if (targets.length > maxTargets) ignored.push(`Ignored all but the first ${maxTargets} queries.`)
+  return targets.slice(0, maxTargets)
+}
+
+function readPanel(saved: Json, dashboard: Json): Panel {
+  // A dashboard that was exported for sharing contains its library panels.
+  const library = object(object(object(dashboard.__elements)[text(at(saved, 'libraryPanel.uid'))]).model)
+  const original = { ...saved, ...library, id: saved.id, gridPos: saved.gridPos }
+  const p = upgradePanel(original)
+  const ignored = panelNotes(original, p)
+  const targets = readTargets(p, ignored)
+  const transformations = objects(p.transformations).filter((t) => !t.disabled)
+  if (transformations.length > maxTransformations) ignored.push(`Ignored all but the first ${maxTransformations} transformations.`)
   return {
     id: text(p.id),
     type: text(p.type) || (p.libraryPanel ? 'library' : 'unknown'),
@@ -164,11 +196,12 @@ function readPanel(saved: Json, dashboard: Json): Panel {
     box: boxOf(p),
     repeat: text(p.repeat),
     perLine: p.repeatDirection === 'v' ? 0 : Math.max(1, Math.min(columns, Math.floor(number(p.maxPerRow) ?? 4))),
-    targets: targets.slice(0, maxTargets),
+    targets,
     interval: text(p.interval),
     maxDataPoints: number(p.maxDataPoints),
     timeFrom: text(p.timeFrom),
     timeShift: text(p.timeShift),
+    transformations: transformations.slice(0, maxTransformations),
     defaults: object(at(p, 'fieldConfig.defaults')),
     overrides: objects(at(p, 'fieldConfig.overrides')),
     options: object(p.options),
@@ -177,7 +210,7 @@ function readPanel(saved: Json, dashboard: Json): Panel {
   }
 }
 
-function readLink(l: Json): Link {
+export function readLink(l: Json): Link {
   return {
     title: text(l.title) || text(l.url),
     url: l.type === 'dashboards' ? undefined : text(l.url),
@@ -213,19 +246,4 @@ function readVariables(d: Json): Variable[] {
           : undefined,
     }
   })
-}
-
-/** safeURL returns the URL if it is relative or uses HTTP, and nothing if a browser would do anything else with it. */
-export function safeURL(url: string): string | undefined {
-  try {
-    return url.trim() && /^https?:$/.test(new URL(url, 'http://relative.invalid/').protocol) ? url : undefined
-  } catch {
-    return undefined
-  }
-}
-
-/** localURL turns a link to another dashboard in Grafana, such as /d/uid/title?var-a=b, into a link to that dashboard here. */
-export function localURL(url: string): string {
-  const [, uid, query] = /^\/?d\/([\w-]+)[^?]*(?:\?(.*))?$/s.exec(url) ?? []
-  return uid ? `dashboards?uid=${uid}${query ? `&${query}` : ''}` : url
 }

@@ -8,64 +8,78 @@ import type { Range } from '../time/times'
 import { Popover } from '../ui/controls'
 import { Icon } from '../ui/icon'
 import type { Report } from './blank'
-import { FileLink } from './controls'
-import { display, reducerOf, type Styled, style } from './fields'
-import { BarGauges, calculationOf, Gauges, Stats } from './figures'
-import { inText } from './interpolate'
-import { text } from './json'
+import { contentOf, type Drawable } from './content'
+import { display } from './display'
+import { BarGauges, Gauges, Stats } from './figures'
+import { Heatmap, Timeline } from './heatmap'
+import { inOption, inText, type Scope } from './interpolate'
+import { mapTexts, text } from './json'
 import type { Placed } from './layout'
+import { FileLink } from './links'
+import { Markdown } from './markdown'
 import type { Panel } from './model'
-import { type Context, fieldsOf, maxSeries, type Plan, planOf } from './queries'
+import { Pie } from './pie'
+import { type Context, type Plan, planOf } from './queries'
+import { framesOf } from './results'
 import { requests } from './state'
 import { Table } from './table'
 import { TimeSeries } from './timeseries'
 
-/** BodyProps is what every kind of panel is drawn from. There is at least one field. */
+/** BodyProps is what every kind of panel is drawn from. There is at least one frame. */
 export interface BodyProps {
   panel: Panel
   title: string
-  fields: Styled[]
+  frames: Drawable['frames']
   plan: Plan
+  scope: Scope
   /** The colours of the series names in this dashboard. */
   colours: Map<string, number>
   onZoom(range: Range): void
 }
 
 const bodies = new Map<string, ComponentType<BodyProps>>(
-  Object.entries({ timeseries: TimeSeries, stat: Stats, gauge: Gauges, bargauge: BarGauges, table: Table }),
+  Object.entries({
+    timeseries: TimeSeries,
+    stat: Stats,
+    gauge: Gauges,
+    bargauge: BarGauges,
+    table: Table,
+    piechart: Pie,
+    heatmap: Heatmap,
+    'state-timeline': Timeline,
+  }),
 )
 
 /** Result is the outcome of a plan. A query that fails does not affect the others. */
-interface Result {
+interface Result extends Drawable {
   key: string
   plan: Plan
-  fields: Styled[]
   errors: string[]
-  warnings: string[]
   infos: string[]
 }
 
 async function load(plan: Plan, { panel, scope }: Placed, signal: AbortSignal): Promise<Omit<Result, 'key'>> {
   const errors: string[] = []
+  const fail = (e: Error) => {
+    errors.push(e.message)
+    return { frames: [], warnings: [], infos: [] }
+  }
   const answers = await Promise.all(
     plan.queries.map((q) =>
       requests
         .run(signal, () => ask<Instant>(q.path, q.params, { signal }))
-        .then((answer) => ({ ...answer, fields: fieldsOf(q, answer.data) }))
-        .catch((e: Error) => {
-          errors.push(e.message)
-          return { fields: [], warnings: [], infos: [] }
-        }),
+        .then((answer) => ({ ...answer, frames: framesOf(q, answer.data, panel.type === 'heatmap') }))
+        .catch(fail),
     ),
   )
-  const fields = answers.flatMap((a) => a.fields)
-  const warnings = answers.flatMap((a) => a.warnings)
-  if (fields.length > maxSeries) warnings.push(`Only the first ${maxSeries} series are shown.`)
+  const { frames, warnings } = await Promise.resolve(answers.flatMap((a) => a.frames))
+    .then((all) => contentOf(all, panel, scope))
+    .catch(fail)
   return {
     plan,
-    fields: fields.slice(0, maxSeries).map((f) => style(f, panel, scope)),
+    frames,
     errors: [...new Set(errors)],
-    warnings: [...new Set(warnings)],
+    warnings: [...new Set([...answers.flatMap((a) => a.warnings), ...warnings])],
     infos: [...new Set(answers.flatMap((a) => a.infos))],
   }
 }
@@ -107,7 +121,7 @@ export function PanelCard({ placed, eager, context, colours, onContent, onZoom, 
   const [ref, nearWindow] = useNearWindow()
   const near = eager || nearWindow
   const plan = useMemo(() => planOf(panel, scope, context), [panel, scope, context])
-  const key = useMemo(() => JSON.stringify([context.now, plan.queries]), [plan])
+  const key = useMemo(() => JSON.stringify([context.now, plan.queries, mapTexts(panel.transformations, (s) => inOption(s, scope))]), [plan])
   const [result, setResult] = useState<Result>()
   const [crash, recover] = useErrorBoundary()
   const stale = !!Body && result?.key !== key
@@ -125,18 +139,31 @@ export function PanelCard({ placed, eager, context, colours, onContent, onZoom, 
   const title = inText(panel.title, scope)
   const link = plan.queries.length > 0 ? queryLink(plan, context) : undefined
   const errors = crash ? [`This panel cannot be drawn: ${(crash as Error).message}`] : (result?.errors ?? [])
-  const calculation = calculationOf(panel)
-  const ignored = [...panel.ignored, ...(reducerOf(calculation) ? [] : [`The calculation ${calculation} is not supported.`])]
   // The same element is not rendered again, so a chart is only redrawn for new data.
   const body = useMemo(
     () =>
       Body &&
-      result?.fields[0] && <Body panel={panel} title={title} fields={result.fields} plan={result.plan} colours={colours} onZoom={onZoom} />,
-    [result, title],
+      result?.frames[0] && (
+        <Body panel={panel} title={title} frames={result.frames} plan={result.plan} scope={scope} colours={colours} onZoom={onZoom} />
+      ),
+    // Links may use variables that the queries do not.
+    [result, title, scope.get('__all_variables')?.all],
   )
+  // A table may have more rows than fit, and not every browser shows a scroll bar.
+  const rows = (result?.frames.length === 1 && result.frames[0]?.fields[0]?.values.length) || 0
   const small = (Body === Stats || Body === Gauges) && box.w <= 6 && box.h <= 5
-  const state = !Body ? 'other' : !result ? 'waiting' : errors.length ? 'failed' : body ? 'drawn' : 'empty'
-  const content = state === 'other' || (state === 'waiting' && !near) ? undefined : state
+  const state = !Body
+    ? panel.type === 'text'
+      ? 'text'
+      : 'other'
+    : !result
+      ? 'waiting'
+      : errors.length
+        ? 'failed'
+        : body
+          ? 'drawn'
+          : 'empty'
+  const content = state === 'other' || state === 'text' || (state === 'waiting' && !near) ? undefined : state
   useLayoutEffect(() => onContent(ref, content), [content])
   useLayoutEffect(() => () => onContent(ref, undefined), [])
   return (
@@ -149,6 +176,7 @@ export function PanelCard({ placed, eager, context, colours, onContent, onZoom, 
     >
       <div class="dash-head">
         <h3 title={title}>{title && link ? <a href={link}>{title}</a> : title || <span class="unseen">Untitled panel</span>}</h3>
+        {Body === Table && rows > 1 && <small class="dim">{rows} rows</small>}
         {(panel.timeFrom || panel.timeShift) && (
           <small class="dim">
             {inText([panel.timeFrom, panel.timeShift && `${panel.timeShift} earlier`].filter(Boolean).join(', '), scope)}
@@ -158,8 +186,8 @@ export function PanelCard({ placed, eager, context, colours, onContent, onZoom, 
           {(close) => (
             <div class="dash-about">
               <b>{title}</b>
-              {panel.description && <span>{inText(panel.description, scope)}</span>}
-              {[...errors, ...ignored, ...(result?.warnings ?? []), ...(result?.infos ?? [])].map((remark) => (
+              {panel.description && <Markdown source={panel.description} scope={scope} />}
+              {[...errors, ...panel.ignored, ...(result?.warnings ?? []), ...(result?.infos ?? [])].map((remark) => (
                 <span key={remark} class="notice">
                   {remark}
                 </span>
@@ -194,7 +222,7 @@ export function PanelCard({ placed, eager, context, colours, onContent, onZoom, 
         {!Body ? <Other placed={placed} link={link} /> : body && !crash ? body : result && <Nothing panel={panel} errors={errors} />}
       </div>
       <Remarks texts={body && !crash ? errors : []} tone="bad" />
-      <Remarks texts={[...(Body ? ignored : []), ...(result?.warnings ?? [])]} tone="warn" />
+      <Remarks texts={[...panel.ignored, ...(result?.warnings ?? [])]} tone="warn" />
     </div>
   )
 }
@@ -209,7 +237,7 @@ function Remarks({ texts, tone }: { texts: string[]; tone: string }) {
 }
 
 function Nothing({ panel, errors }: { panel: Panel; errors: string[] }) {
-  if (!errors.length) return <div class="dash-message dim">{display(undefined, panel.defaults, { min: 0, max: 1 }).text}</div>
+  if (!errors.length) return <div class="dash-message dim">{display(null, panel.defaults, { min: 0, max: 1 }).text || 'No data'}</div>
   return (
     <div class="dash-message bad" title={errors.join('\n')}>
       <span>
@@ -221,16 +249,17 @@ function Nothing({ panel, errors }: { panel: Panel; errors: string[] }) {
 
 function Other({ placed: { panel, scope }, link }: { placed: Placed; link?: string }) {
   if (panel.type === 'text') {
+    const content = text(panel.options.content)
     return (
       // biome-ignore lint/a11y/noNoninteractiveTabindex: it must be possible to scroll with the keyboard.
       <div class="dash-text" tabIndex={0}>
-        {inText(text(panel.options.content), scope)}
+        {panel.options.mode === 'code' ? <pre>{inText(content, scope)}</pre> : <Markdown source={content} scope={scope} />}
       </div>
     )
   }
   return (
     <div class="dash-message dim">
-      <span>Panels of the type “{panel.type}” are not supported.</span>
+      <span class="dash-unsupported">Panels of the type “{panel.type}” are not supported.</span>
       {link && <a href={link}>Open its queries</a>}
     </div>
   )

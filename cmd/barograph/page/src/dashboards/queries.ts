@@ -1,10 +1,8 @@
-// Turns a panel's targets into requests, and their responses into series.
+// Turns a panel's targets into requests.
 import type { Params } from '../app/api'
-import type { Instant, Labels, Series } from '../query/answer'
 import { constant, inQuery, inText, type Scope } from './interpolate'
-import type { Panel, Target } from './model'
+import { isOverTime, type Panel, type Target } from './model'
 import { type Period, readInterval, readMoment, readPeriod, roundInterval, writeInterval } from './times'
-import { seriesName } from './variables'
 
 /** Context is what all panels of a dashboard are queried with. Every refresh makes a new one. */
 export interface Context {
@@ -16,34 +14,34 @@ export interface Context {
   region?: string
 }
 
-export interface Query {
+/** Steps are the times of a range query, from the first to the last. */
+export interface Steps {
+  start: number
+  end: number
+  step: number
+}
+
+export interface Query extends Steps {
   target: Target
   expr: string
   legend: string
+  format: string
+  /** The heading of its values in a table. */
+  valueName: string
   path: string
   params: Params
 }
 
-/** Plan has the queries of a panel. They share a step, so that their series can be stacked. */
-export interface Plan {
+/** Plan has the queries of a panel, and the shortest of their steps. */
+export interface Plan extends Steps {
   period: Period
-  /** The first and the last step. */
-  start: number
-  end: number
-  step: number
   queries: Query[]
 }
 
-/** Field is one series of a panel. Times are in seconds. */
-export interface Field {
-  name: string
-  refId: string
-  labels: Labels
-  points: [number, string][]
-}
-
-/** The limit on the series of a panel. */
+/** The limit on the series of a panel, and of each query. */
 export const maxSeries = 200
+/** The limit on the series of an instant query that is read as a table. */
+const maxTableSeries = 5000
 /** The minimum step unless a panel sets one. It is also the shortest scrape interval that is assumed. */
 export const defaultStep = 15_000
 
@@ -77,54 +75,47 @@ function periodOf(panel: Panel, scope: Scope, { period, now, utc }: Context): Pe
   return { from: shifted(own.from, false), to: shifted(own.to, true) }
 }
 
+/** formatOf departs from the file only where Grafana would show a graph that zigzags, or a separate table for each number. */
+function formatOf({ format, instant, legend }: Target, panel: Panel): string {
+  if (panel.transformations.length) return format
+  if (panel.type === 'table') return instant && format !== 'heatmap' && (!legend || legend === '__auto') ? 'table' : format
+  return format === 'table' && isOverTime(panel.type) ? '' : format
+}
+
 export function planOf(panel: Panel, scope: Scope, context: Context): Plan {
   const period = periodOf(panel, scope, context)
-  const interval = (template: string) => readInterval(inQuery(template, scope))
-  const least = (t: Target) => interval(t.interval) ?? interval(panel.interval) ?? defaultStep
-  const points = Math.max(1, Math.min(2000, panel.maxDataPoints ?? Math.max(240, panel.box.w * 30)))
-  const step = Math.max(roundInterval(period, points), ...panel.targets.map(least))
   const latest = Math.min(period.to, Math.max(context.now, period.from))
-  // Downsampled data is only exact at steps that are aligned to the clock. Otherwise, the last step is the end of the range, so that
-  // the latest samples are shown.
-  const aligned = step % windowWidth === 0 && period.from < context.now - recent && latest - period.from >= step
-  const end = aligned ? latest - (latest % step) : latest
-  const start = end - Math.floor((end - period.from) / step) * step
+  const interval = (template: string) => readInterval(inQuery(template, scope))
+  const stepsFor = (least: string, factor: number): Steps => {
+    // Grafana divides the width in pixels by the factor. Without one, we use fewer points than that.
+    const usual = Math.min(Math.max(240, panel.box.w * 30), Math.max(240, panel.box.w * 80) / factor)
+    const points = Math.max(1, Math.min(2000, panel.maxDataPoints ? panel.maxDataPoints / factor : usual))
+    const step = Math.max(roundInterval(period, points), interval(least) ?? interval(panel.interval) ?? defaultStep)
+    // Downsampled data is only exact at steps that are aligned to the clock. Otherwise, the last step is the end of the range, so that
+    // the latest samples are shown.
+    const aligned = step % windowWidth === 0 && period.from < context.now - recent && latest - period.from >= step
+    const end = aligned ? latest - (latest % step) : latest
+    return { start: end - Math.floor((end - period.from) / step) * step, end, step }
+  }
+  const tables = panel.targets.filter((t) => formatOf(t, panel) === 'table').length
   const queries = panel.targets.map((target): Query => {
+    const { start, end, step } = stepsFor(target.interval, target.intervalFactor)
     const scrapeInterval = interval(target.interval) ?? context.scrapeInterval
     const expr = inQuery(target.expr, new Map([...scope, ...builtIns(period, step, scrapeInterval)]))
-    const instant = target.instant && panel.type !== 'timeseries'
-    const times = instant ? { time: latest / 1000 } : { start: start / 1000, end: end / 1000, step: step / 1000 }
-    const params = { query: expr, ...times, limit: maxSeries, region: context.region }
-    return { target, expr, legend: inText(target.legend, scope), path: instant ? 'api/v1/query' : 'api/v1/query_range', params }
+    const times = target.instant ? { time: latest / 1000 } : { start: start / 1000, end: end / 1000, step: step / 1000 }
+    const format = formatOf(target, panel)
+    const limit = target.instant && format === 'table' ? maxTableSeries : maxSeries
+    return {
+      ...(target.instant ? { start: latest, end: latest, step } : { start, end, step }),
+      target,
+      expr,
+      legend: inText(target.legend, scope),
+      format,
+      valueName: tables > 1 ? `Value #${target.refId}` : 'Value',
+      path: target.instant ? 'api/v1/query' : 'api/v1/query_range',
+      params: { query: expr, ...times, limit, region: context.region },
+    }
   })
+  const { start, end, step } = queries.toSorted((a, b) => a.step - b.step)[0] ?? stepsFor('', 1)
   return { period, start, end, step, queries }
-}
-
-const natural = new Intl.Collator('en', { numeric: true })
-
-function seriesOf(data: Instant): Series[] {
-  if (data.resultType === 'matrix') return data.result
-  if (data.resultType !== 'vector') return [{ metric: {}, values: [data.result] }]
-  return data.result.map((s) => ({ metric: s.metric, values: s.value && [s.value], histograms: s.histogram && [s.histogram] }))
-}
-
-export const labelOf = (labels: Labels, name: string): string => (Object.hasOwn(labels, name) && labels[name]) || ''
-
-/** fieldsOf names the series of a response. A native histogram is represented by its count. */
-export function fieldsOf({ target, expr, legend }: Query, data: Instant): Field[] {
-  const series = seriesOf(data)
-  // An instant vector has no order unless the query asks for one, and values must not change places with each refresh.
-  if (data.resultType === 'vector' && !/\b(sort\w*|topk|bottomk)\s*(\(|by\b|without\b)/.test(expr)) {
-    const keys = new Map(series.map((s) => [s, seriesName(s.metric)]))
-    series.sort((a, b) => natural.compare(keys.get(a) ?? '', keys.get(b) ?? ''))
-  }
-  const unnamed = legend.includes('{{') ? 'Value' : expr
-  const labelNames = new Set(series.flatMap((s) => Object.keys(s.metric)))
-  const fields = series.map(({ metric, values, histograms = [] }) => {
-    let name = legend.replace(/\{\{\s*(.+?)\s*\}\}/g, (_, label) => labelOf(metric, label))
-    if (legend === '__auto') name = labelNames.size === 1 ? Object.values(metric).join() : ''
-    const points = values ?? histograms.map(([time, h]): [number, string] => [time, h.count])
-    return { name: name.trim() || seriesName(metric) || unnamed, refId: target.refId, labels: metric, points }
-  })
-  return data.resultType === 'matrix' ? fields.sort((a, b) => natural.compare(a.name, b.name)) : fields
 }

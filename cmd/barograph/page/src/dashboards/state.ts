@@ -3,7 +3,7 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/ho
 import { ask } from '../app/api'
 import { go } from '../app/place'
 import { useSetting, utc } from '../app/settings'
-import { constant, type Scope } from './interpolate'
+import { constant, type Scope, verbatim } from './interpolate'
 import type { Dashboard } from './model'
 import { builtIns, type Context, defaultStep } from './queries'
 import { Queue } from './queue'
@@ -28,6 +28,10 @@ export function changed(params: URLSearchParams, changes: Changes): URLSearchPar
   }
   return next
 }
+
+/** variableParams returns the parameters that give another dashboard the same variable values. */
+export const variableParams = (choices: Choice[]): Changes =>
+  Object.fromEntries(choices.filter((c) => !c.variable.hidden).map((c) => [`var-${c.variable.name}`, c.values]))
 
 /** Resolved changes as a whole, so that a panel is never queried with a new time range and old variables. */
 export interface Resolved {
@@ -69,7 +73,9 @@ export function useDashboard(dashboard: Dashboard, uid: string, params: URLSearc
     void resolve(dashboard.variables, { period, scope, params, changed: lastChanged.current, lookup }).then((result) => {
       if (signal.aborted) return
       resolving.current = false
-      setResolved({ context, ...result })
+      const linked = { __url_time_range: { from, to }, __all_variables: variableParams(result.choices) }
+      const parts = Object.entries(linked).map(([name, all]) => [name, verbatim(changed(new URLSearchParams(), all).toString())] as const)
+      setResolved({ context, choices: result.choices, scope: new Map([...result.scope, ...parts]) })
       if (lastChanged.current === undefined) return
       lastChanged.current = undefined
       const current = new URLSearchParams(location.search)

@@ -1,63 +1,119 @@
-import { keyOf } from '../query/answer'
+import { useMemo, useState } from 'preact/hooks'
+import { Meter } from '../ui/marks'
 import { toneOf } from './colours'
-import { display, reduce, type Styled, scaleOf } from './fields'
-import { at, text } from './json'
+import { display, type Scale, scalesOf, shareOf } from './display'
+import type { Styled } from './fields'
+import { type Frame, rowsOf, sortRows } from './frames'
+import type { Scope } from './interpolate'
+import { at, type Json, number, objects, text } from './json'
+import { Linked } from './links'
 import type { BodyProps } from './panel'
-import { labelOf } from './queries'
 
-/** Table has a row for each set of labels, and a column with the last value of each query. */
-export function Table({ fields, plan }: BodyProps) {
-  const rows = new Map<string, Styled[]>()
-  const queries = plan.queries.filter((q) => fields.some((f) => f.refId === q.target.refId))
-  // Several queries are joined by their labels. The metric name only matters if one query returns several.
-  const names = (refId: string) => new Set(fields.filter((f) => f.refId === refId).map((f) => f.labels.__name__)).size
-  const withName = queries.some((q) => names(q.target.refId) > 1)
-  for (const f of fields) {
-    const key = keyOf(withName ? f.labels : { ...f.labels, __name__: '' })
-    rows.set(key, [...(rows.get(key) ?? []), f])
-  }
-  const labels = [...new Set(fields.flatMap((f) => Object.keys(f.labels)))].filter((l) => withName || l !== '__name__').sort()
-  const heading = (refId: string) => {
-    const own = new Set(fields.filter((f) => f.refId === refId).map((f) => (f.config.displayName ? f.name : '')))
-    return (own.size === 1 && [...own][0]) || (queries.length > 1 ? `Value #${refId}` : 'Value')
-  }
+// The number of rows that are drawn at first, and added by the button below them.
+const pageSize = 100
+
+interface Column {
+  field: Styled
+  /** The position among all fields, which identifies the column. */
+  index: number
+  scale: Scale
+  /** How a value shows its colour. */
+  cell: 'text' | 'background' | 'gauge' | undefined
+  align: string
+  hidden: boolean
+}
+
+function columnsOf({ fields }: Frame<Styled>): Column[] {
+  const scales = scalesOf(fields)
+  return fields.map((field, index) => {
+    const custom = (path: string) => at(field.config, `custom.${path}`)
+    const type = text(custom('cellOptions.type') ?? custom('displayMode')).replace('basic', 'gauge')
+    const cell = (['text', 'background', 'gauge'] as const).find((word) => type.includes(word))
+    const align = field.type === 'number' ? 'number' : ''
+    return { field, index, scale: scales[index] ?? { min: 0, max: 1 }, cell, align, hidden: !!(custom('hidden') || custom('hideFrom.viz')) }
+  })
+}
+
+const shownIn = ({ field, scale }: Column, row: number) => display(field.values[row] ?? null, field.config, scale, field.type)
+
+export function Table({ panel, title, frames, scope }: BodyProps) {
+  const [chosen, choose] = useState(number(panel.options.frameIndex) ?? 0)
+  // A column is given by its name, or in an old table by its index.
+  const [order, setOrder] = useState<Json[]>(objects(panel.options.sortBy))
+  const [count, setCount] = useState(pageSize)
+  const frame = frames[chosen] ?? frames[0] ?? { refId: '', fields: [] }
+  const columns = useMemo(() => columnsOf(frame), [frame])
+  const sorting = order.flatMap(({ displayName, index, desc }) => {
+    const column = columns.find((c) => (displayName === undefined ? c.index === index : c.field.name === displayName))
+    return column ? { field: column.field, desc: desc === true } : []
+  })
+  const rows = useMemo(() => sortRows(rowsOf(frame), sorting), [frame, order])
+  const shown = columns.filter((c) => !c.hidden)
+  const painter = columns.find((c) => c.cell === 'background' && at(c.field.config, 'custom.cellOptions.applyToRow'))
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: it must be possible to scroll with the keyboard.
     <div class="dash-table" tabIndex={0}>
+      {frames.length > 1 && (
+        <select aria-label={`Table of ${title}`} value={frames.indexOf(frame)} onChange={(e) => choose(Number(e.currentTarget.value))}>
+          {frames.map((f, i) => (
+            <option key={i} value={i}>
+              {f.fields.find((field) => field.labels)?.name ?? `Query ${f.refId}, table ${i + 1}`}
+            </option>
+          ))}
+        </select>
+      )}
       <table class="wide">
         <thead>
           <tr>
-            {labels.map((l) => (
-              <th key={l}>{l}</th>
-            ))}
-            {queries.map(({ target }) => (
-              <th key={target} class="number">
-                {heading(target.refId)}
-              </th>
-            ))}
+            {shown.map(({ field, index, align }) => {
+              const desc = sorting[0]?.field === field ? sorting[0].desc : undefined
+              const next = { displayName: field.name, desc: desc === undefined ? field.type !== 'string' : !desc }
+              return (
+                <th key={index} scope="col" class={align} aria-sort={desc === undefined ? undefined : desc ? 'descending' : 'ascending'}>
+                  <button type="button" onClick={() => setOrder([next])}>
+                    {field.name.trim() || <span class="unseen">Unnamed column</span>}
+                    {desc !== undefined && <span aria-hidden="true">{desc ? '\u00a0▾' : '\u00a0▴'}</span>}
+                  </button>
+                </th>
+              )
+            })}
           </tr>
         </thead>
         <tbody>
-          {Array.from(rows, ([key, row]) => (
-            <tr key={key}>
-              {labels.map((l) => (
-                <td key={l}>{labelOf(row[0]?.labels ?? {}, l)}</td>
-              ))}
-              {queries.map(({ target }) => (
-                <Cell key={target} field={row.find((f) => f.refId === target.refId)} />
-              ))}
-            </tr>
-          ))}
+          {rows.slice(0, count).map((row) => {
+            const tone = painter && toneOf(shownIn(painter, row).colour)
+            return (
+              <tr key={row} class={tone && `filled ${tone}`}>
+                {shown.map((column) => (
+                  <Cell key={column.index} frame={frame} column={column} row={row} scope={scope} />
+                ))}
+              </tr>
+            )
+          })}
         </tbody>
       </table>
+      {rows.length > count && (
+        <button type="button" class="small" onClick={() => setCount(count + 5 * pageSize)}>
+          Show more ({count} of {rows.length} rows)
+        </button>
+      )}
     </div>
   )
 }
 
-function Cell({ field }: { field?: Styled }) {
-  if (!field) return <td />
-  const value = reduce(field, 'lastNotNull')
-  const shown = display(value, field.config, scaleOf(field.config, [value ?? 0]))
-  const coloured = text(at(field.config, 'custom.cellOptions.type') ?? at(field.config, 'custom.displayMode')).startsWith('color')
-  return <td class={`number ${(coloured && toneOf(shown.colour)) || ''}`}>{shown.text}</td>
+function Cell({ frame, column, row, scope }: { frame: Frame; column: Column; row: number; scope: Scope }) {
+  const { field, cell, scale, align } = column
+  const { text, colour, threshold } = shownIn(column, row)
+  const [value, tone] = [field.values[row] ?? null, toneOf(colour)]
+  const coloured = tone && (cell === 'text' ? tone : cell === 'background' ? `filled ${tone}` : '')
+  return (
+    <td class={`${align} ${coloured ?? ''}`} title={cell && tone && threshold}>
+      {text && (
+        <Linked spot={{ frame, field, row, value, text }} scope={scope}>
+          {text}
+        </Linked>
+      )}
+      {cell === 'gauge' && typeof value === 'number' && <Meter label={field.name} share={shareOf(value, scale)} tone={tone ?? 'info'} />}
+    </td>
+  )
 }

@@ -1,18 +1,21 @@
 import { useMemo } from 'preact/hooks'
 import { Chart } from '../chart/chart'
 import { colourOf, paintByName } from '../chart/colours'
+import { seriesOf, visible } from './fields'
 import { legendOf, linesOf, thresholdLines } from './lines'
+import { Linked } from './links'
 import type { BodyProps } from './panel'
 
-export function TimeSeries({ panel, title, fields, plan, colours, onZoom }: BodyProps) {
+export function TimeSeries({ panel, title, frames, plan, scope, colours, onZoom }: BodyProps) {
+  const series = useMemo(() => visible(seriesOf(frames)), [frames])
   const lines = useMemo(() => {
-    const all = linesOf(fields)
     const painted = paintByName(
-      all.map((l) => l.name),
+      series.map((s) => s.name),
       colours,
     )
-    return all.map((l, i) => ({ ...l, colour: l.colour ?? colourOf(painted[i] ?? i) }))
-  }, [fields])
+    const links = series.map((field) => <Linked key={field.name} spot={{ frame: field.frame, field }} scope={scope} />)
+    return linesOf(series, plan).map((l, i) => ({ ...l, colour: l.colour ?? colourOf(painted[i] ?? i), links: links[i] }))
+  }, [series, scope])
   return (
     <Chart
       label={title}
@@ -20,7 +23,7 @@ export function TimeSeries({ panel, title, fields, plan, colours, onZoom }: Body
       end={plan.end}
       step={plan.step}
       lines={lines}
-      thresholds={thresholdLines(fields)}
+      thresholds={thresholdLines(series)}
       legend={legendOf(panel)}
       onRange={(start, end) => onZoom({ range: Math.max(1000, end - start), end })}
     />

@@ -7,7 +7,7 @@ import { Card, EmptyState, Loading } from '../ui/card'
 import { Icon } from '../ui/icon'
 import { Badge } from '../ui/marks'
 import { Blank, useBlank } from './blank'
-import { Links, Refresh, VariablePicker } from './controls'
+import { Links, Refresh, summaryOf, VariablePicker } from './controls'
 import { inText } from './interpolate'
 import { layOut, maxPanels, type Placed, type PlacedRow } from './layout'
 import { type Listing, Unreadable } from './list'
@@ -53,6 +53,9 @@ function Board({ uid, params, dashboard, listing }: { uid: string; params: URLSe
     }
   }, [title])
   const setRange = useCallback((range: Range) => change(writeRange(range)), [])
+  // On a phone, the variables fold into one line.
+  const [unfolded, unfold] = useState(false)
+  const shown = dashboard.variables.filter((v) => !v.hidden)
   const { period, now } = context
   const single = params.get('viewPanel')?.replace(/^panel-/, '')
   return (
@@ -75,7 +78,13 @@ function Board({ uid, params, dashboard, listing }: { uid: string; params: URLSe
         <TimePicker range={{ range: period.to - period.from, end: period.to === now ? undefined : period.to }} onChange={setRange} />
         <Refresh every={every} onRefresh={refresh} onChange={(refresh) => change({ refresh })} />
       </div>
-      <div class="dash-bar dash-variables" hidden={!dashboard.variables.some((v) => !v.hidden)}>
+      <div class={`dash-bar dash-variables ${unfolded ? '' : 'is-folded'}`} hidden={!shown.length}>
+        {shown.length > 1 && (
+          <button type="button" class="dash-unfold" aria-expanded={unfolded} onClick={() => unfold(!unfolded)}>
+            <Icon name={unfolded ? 'down' : 'right'} />
+            <span>{resolved?.choices.flatMap((c) => (c.variable.hidden ? [] : `${c.variable.label}: ${summaryOf(c)}`)).join(' · ')}</span>
+          </button>
+        )}
         {resolved?.choices
           .filter((c) => !c.variable.hidden)
           .map((c) => (
@@ -96,6 +105,7 @@ function Board({ uid, params, dashboard, listing }: { uid: string; params: URLSe
           ),
       )}
       {resolved ? <Rows dashboard={dashboard} resolved={resolved} single={single} onZoom={setRange} /> : <Loading />}
+      {dashboard.ignored.length > 0 && <p class="dash-ignored dim">{dashboard.ignored.join(' ')}</p>}
     </div>
   )
 }

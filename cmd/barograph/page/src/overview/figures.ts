@@ -1,7 +1,7 @@
 import type { Problem } from '../cluster/told'
 import { count } from '../explore/amounts'
 import type { Alert } from '../rules/groups'
-import { rank } from '../rules/groups'
+import { rank, severityName } from '../rules/groups'
 import type { Tone } from '../ui/marks'
 
 /** Figures is the response of api/v1/status/overview. For a scoped user, they cover only its scope. */
@@ -32,7 +32,7 @@ export function showSeverities(alerts: Figures['alerts']): string {
   if (shown.length === 0) return alerts.firing > 0 ? 'without a severity' : ''
   const rest = shown.reduce((left, [, n]) => left - n, alerts.firing)
   if (rest > 0) shown.push(['other', rest])
-  return shown.map(([severity, n]) => `${count(n)}\u00a0${severity}`).join(', ')
+  return shown.map(([severity, n]) => `${count(n)}\u00a0${severityName(severity)}`).join(', ')
 }
 
 /** FiringAlerts are those with the same name and severity. */
@@ -87,6 +87,7 @@ export function ownQueries(names: string[]) {
   return {
     ingestion: `${line('Accepted', written)}\nor ${line('Rejected', rejected)}`,
     series: names.length === 1 ? series : `${line('Average', `avg(${series})`)}\nor ${line('Fullest node', `max(${series})`)}`,
+    stored: `sum({__name__=~"barograph_storage_parts_bytes|barograph_wal_size_bytes", ${own}})`,
     queries: `${line('Completed', queries('='))}\nor ${line('Failed', queries('!='))}`,
   }
 }

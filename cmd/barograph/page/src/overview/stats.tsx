@@ -1,3 +1,4 @@
+import { useAsk } from '../app/api'
 import { hrefTo } from '../app/place'
 import { may, user } from '../app/user'
 import { diskOf, isLive, members, type Nodes, totalUsage } from '../cluster/nodes'
@@ -6,7 +7,7 @@ import { useTold } from '../cluster/told'
 import { nearlyFull, percentUsed, UsageMeter, usageTone } from '../cluster/usage'
 import { count } from '../explore/amounts'
 import { severityTone } from '../rules/marks'
-import { showBytesOf } from '../status/bytes'
+import { showBytes, showBytesOf } from '../status/bytes'
 import { plural } from '../status/plural'
 import { Stat } from '../ui/card'
 import { format } from '../units/units'
@@ -93,6 +94,9 @@ function Series({ figures }: { figures?: Figures }) {
 function Disk({ nodes }: { nodes?: Nodes }) {
   const usage = nodes && totalUsage(nodes.nodes, diskOf)
   const full = nodes && nearlyFull(nodes.nodes, diskOf)
+  // The metrics in a standby are those of its primary.
+  const query = nodes && !user.site?.standby && may('api/v1/query') ? queriesFor(nodes).stored : undefined
+  const own = useAsk<{ result: { value: [number, string] }[] }>(query && 'api/v1/query', { query }, 60e3).data?.result[0]?.value[1]
   const value = usage?.total ? (
     <>
       {percentUsed(usage)} <small>{showBytesOf(usage.used, usage.total)}</small>
@@ -103,7 +107,7 @@ function Disk({ nodes }: { nodes?: Nodes }) {
   return (
     <Stat label="Disk used" value={value} tone={full?.tone} href={hrefTo('cluster')}>
       {usage ? <UsageMeter label="Disk used" usage={usage} /> : blank}
-      {full?.text}
+      {full?.text ?? (own && `${showBytes(Number(own))} of samples`)}
     </Stat>
   )
 }

@@ -1,3 +1,4 @@
+import { showTime } from '../app/time'
 import type { Labels } from '../app/words'
 
 /** PushedGroup is a group of series that was pushed with the Pushgateway's API. */
@@ -19,6 +20,8 @@ export interface PushedGroups {
 
 export interface PushedSeries {
   labels: Labels
+  /** The labels that queries see, if they are others. */
+  storedLabels?: Labels
   type: string
   help?: string
   value: string
@@ -38,4 +41,12 @@ export function selectorOf(labels: Labels): string {
     ([name, value]) => `${/^[a-zA-Z_]\w*$/.test(name) ? name : JSON.stringify(name)}=${JSON.stringify(value)}`,
   )
   return `{${matchers.join(', ')}}`
+}
+
+/** showPushed writes a value in full, and adds the date if it is a timestamp. */
+export function showPushed({ labels, value }: PushedSeries): string {
+  const n = Number(value)
+  if (!Number.isFinite(n)) return value
+  const isTime = /_(time|timestamp|unixtime)(_seconds)?$|_last_(success|run)(_seconds)?$/.test(labels.__name__ ?? '') && n > 1e9 && n < 1e10
+  return isTime ? `${n} (${showTime(n * 1000)})` : String(n)
 }

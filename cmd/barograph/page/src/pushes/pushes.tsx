@@ -14,7 +14,7 @@ import { Card, EmptyState } from '../ui/card'
 import { Icon } from '../ui/icon'
 import { Badge, Chips } from '../ui/marks'
 import { Deletion, mayDelete } from './deletion'
-import { lastPushFailed, ownLabels, type PushedGroup, type PushedGroups, type PushedSeries, selectorOf } from './groups'
+import { lastPushFailed, ownLabels, type PushedGroup, type PushedGroups, type PushedSeries, selectorOf, showPushed } from './groups'
 import './pushes.css'
 
 const refreshInterval = 15_000
@@ -173,11 +173,11 @@ function SeriesList({ group }: { group: PushedGroup }) {
             {series.map((s) => (
               <div key={selectorOf(s.labels)} class="pushes-sample">
                 <span>
-                  <a href={hrefTo('query', { 'g0.expr': selectorOf(s.labels) })}>{s.labels.__name__}</a>{' '}
+                  <a href={hrefTo('query', { 'g0.expr': selectorOf(s.storedLabels ?? s.labels) })}>{s.labels.__name__}</a>{' '}
                   <Chips labels={ownLabels(s, group)} />
                 </span>
                 <span class="dim">{s.help ? `${s.type}: ${s.help}` : s.type}</span>
-                <span class="number">{s.value}</span>
+                <span class="number">{showPushed(s)}</span>
               </div>
             ))}
             {total === 0 && <p class="dim">This group has no series.</p>}

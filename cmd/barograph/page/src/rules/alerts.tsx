@@ -13,7 +13,7 @@ import { mutingBadge, useFiring } from '../notifications/parts'
 import { plural } from '../status/plural'
 import { Card, EmptyState } from '../ui/card'
 import { Badge, Chips } from '../ui/marks'
-import { alertRows, queryParams, type AlertRow, type Group } from './groups'
+import { alertRows, queryParams, type AlertRow, type Group, severityName } from './groups'
 import { isLink, silenceURL } from './links'
 import { nameWidth, ruleLinks, severityBadge, severityTone, showValue, stateMark } from './marks'
 
@@ -117,7 +117,7 @@ function Severities({ rows }: { rows: AlertRow[] }) {
       <span class="dim">Firing:</span>
       {[...counts].slice(0, 6).map(([severity, n]) => (
         <Badge key={severity} tone={severityTone(severity)}>
-          {n} {severity}
+          {n} {severityName(severity)}
         </Badge>
       ))}
     </span>

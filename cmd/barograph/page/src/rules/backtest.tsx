@@ -139,7 +139,16 @@ function Trial({ params, base, name, group }: TrialProps) {
           </div>
         </form>
       </Card>
-      {running.answer ? <Outcome answer={running.answer} expr={linked.expr} global={linked.global === 'true'} /> : <Waiting {...running} />}
+      {running.answer ? (
+        <Outcome
+          answer={running.answer}
+          expr={linked.expr}
+          global={linked.global === 'true'}
+          onShorten={(length) => run(linked, { ...range, range: length })}
+        />
+      ) : (
+        <Waiting {...running} />
+      )}
     </>
   )
 }

@@ -20,6 +20,8 @@ interface Props {
   global: boolean
   /** Receives the margins of the plot whenever they change. It must be the same function on every render. */
   onMargins(margins: Margins): void
+  /** Runs the backtest again for the last so many milliseconds of its range. */
+  onShorten(range: number): void
 }
 
 /** Margins are the distances from the sides of a graph to its plot area, in pixels. */
@@ -51,13 +53,17 @@ function watchMargins(host: HTMLElement, report: (margins: Margins) => void): ()
 }
 
 /** Condition graphs what a backtested expression compares, with its threshold and the times at which it fired. */
-export function Condition({ report, expr, global, onMargins }: Props) {
+export function Condition({ report, expr, global, onMargins, onShorten }: Props) {
   const host = useRef<HTMLDivElement>(null)
   useEffect(() => (host.current ? watchMargins(host.current, onMargins) : undefined), [onMargins])
   const { shown, limits } = useMemo(() => compared(expr) ?? { shown: [expr], limits: [] }, [expr])
   const step = report.interval * Math.max(1, Math.ceil((report.end - report.start) / report.interval / maxPoints))
-  const [start, end] = [report.start - report.queryOffset, report.end - report.queryOffset]
-  const [{ lines, cut, error }, set] = useState<{ lines?: ChartLine[]; cut?: boolean; error?: string }>({})
+  // The last step is the end of the range, so that the samples of a new node do not fall between two steps.
+  const end = report.end - report.queryOffset
+  const start = end - Math.floor((report.end - report.start) / step) * step
+  const [{ lines, first = Infinity, cut, error }, set] = useState<{ lines?: ChartLine[]; first?: number; cut?: boolean; error?: string }>(
+    {},
+  )
   useEffect(() => {
     if (!may(path)) return
     const control = new AbortController()
@@ -70,7 +76,8 @@ export function Condition({ report, expr, global, onMargins }: Props) {
     Promise.all([load(shown), load(limits.flatMap((l) => l.expr ?? []))]).then(
       ([series, bounds]) => {
         const dashed = linesOf(bounds, report).map((l) => ({ ...l, name: `Threshold ${l.name}`, dash: [6, 4], fill: 0 }))
-        set({ lines: [...linesOf(series, report), ...dashed], cut: series.length > maxLines })
+        const first = Math.min(...series.map((s) => s.values?.[0]?.[0] ?? Infinity))
+        set({ lines: [...linesOf(series, report), ...dashed], first, cut: series.length > maxLines })
       },
       (e: Error) => control.signal.aborted || set({ error: e.message }),
     )
@@ -92,8 +99,20 @@ export function Condition({ report, expr, global, onMargins }: Props) {
     step > report.interval && `One point every ${showSpan(step * 1000)}`,
     cut && `Only ${maxLines} series are drawn`,
   ]
+  // The samples of a new node would be a speck in the usual range.
+  const recent = (end - first + step) * 1000
+  const actions = (
+    <>
+      <span class="dim timeline-legend">{notes.filter(Boolean).join(' · ')}</span>
+      {first <= end && end - first < (end - start) / 10 && (
+        <button type="button" class="small" onClick={() => onShorten(Math.ceil(recent / 60e3) * 60e3)}>
+          Zoom to the data
+        </button>
+      )}
+    </>
+  )
   return (
-    <Card title="Expression" actions={<span class="dim timeline-legend">{notes.filter(Boolean).join(' · ')}</span>}>
+    <Card title="Expression" actions={actions}>
       <div class="backtest-graph" ref={host}>
         {error ? (
           <EmptyState icon="alert" title="The graph could not be loaded.">

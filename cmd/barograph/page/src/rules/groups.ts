@@ -73,6 +73,9 @@ export function rank(severity = ''): number {
   return /^(none|info|information|informational|low|debug|notice)$/i.test(severity) ? 2 : 1
 }
 
+/** severityName follows a count. A watchdog has the severity none, and "1 none" would be puzzling. */
+export const severityName = (severity: string): string => (severity === 'none' ? 'without severity' : severity)
+
 /** alertRows lists what fires first, then rules that can't be evaluated, then the rest; of the same severity the newest first. */
 export function alertRows(groups: Group[]): { rows: AlertRow[]; common: Labels } {
   const active = groups.flatMap((g) => g.rules.flatMap((r) => r.alerts ?? []))

@@ -34,10 +34,10 @@ export function ruleLinks(group: Group, rule: Rule, annotations: Labels = {}) {
   ]
 }
 
-/** nameWidth returns the width of a column that fits all usual names in one line. Longer ones wrap. */
+/** nameWidth returns the width of a column that fits nine names in ten on one line. The others wrap. */
 export function nameWidth(names: string[]): string {
-  const longest = names.reduce((most, name) => Math.max(most, name.length), 14)
-  return `min(${Math.ceil(Math.min(longest, 36) * 1.1) + 1}ch, 26vw)`
+  const usual = names.map((name) => name.length).sort((a, b) => a - b)[Math.floor(names.length * 0.9)] ?? 0
+  return `min(${Math.min(Math.max(usual, 14), 36) + 1}ch, 22vw)`
 }
 
 /** showValue writes a number as short as it can be read, so that none of it is cut; the API has it in scientific notation. */

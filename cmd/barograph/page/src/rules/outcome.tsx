@@ -29,8 +29,15 @@ const columns: Column[] = [
 
 const count = (n: number, noun: string) => `${n.toLocaleString('en')} ${noun}${n === 1 ? '' : 's'}`
 
+interface OutcomeProps {
+  answer: Answer<Report>
+  expr: string
+  global: boolean
+  onShorten(range: number): void
+}
+
 /** Outcome shows the result of a backtest. */
-export function Outcome({ answer, expr, global }: { answer: Answer<Report>; expr: string; global: boolean }) {
+export function Outcome({ answer, expr, global, onShorten }: OutcomeProps) {
   const report = answer.data
   const inUTC = useSetting(utc)
   const [margins, setMargins] = useState<Margins>({ left: 0, right: 0 })
@@ -67,7 +74,7 @@ export function Outcome({ answer, expr, global }: { answer: Answer<Report>; expr
       )}
       <Remarks warnings={answer.warnings} infos={answer.infos} />
       {all.lanes.length > 0 && <Summary all={all} range={report.end - report.start} />}
-      <Condition report={report} expr={expr} global={global} onMargins={setMargins} />
+      <Condition report={report} expr={expr} global={global} onMargins={setMargins} onShorten={onShorten} />
       {all.lanes.length === 0 ? (
         <Card>
           <EmptyState icon={failure ? 'alert' : 'check'} title="This alert would not have fired.">

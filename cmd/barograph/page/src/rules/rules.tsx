@@ -19,7 +19,7 @@ const states: State[] = [
 const columnsFor = (name: string): Column[] => [
   { title: 'State', width: '108px', kind: 'state' },
   { title: 'Rule', width: name, kind: 'name' },
-  { title: 'Expression', width: 'minmax(120px, 4fr)', kind: 'text' },
+  { title: 'Expression', width: 'minmax(120px, 6fr)', kind: 'text' },
   { title: 'For', width: '44px' },
   { title: 'Labels', width: 'minmax(72px, 1fr)', kind: 'text' },
   { title: 'Evaluation time', width: '96px', number: true },

@@ -1,3 +1,4 @@
+import { inCluster } from '../app/user'
 import type { ComponentChildren } from 'preact'
 import { useMemo } from 'preact/hooks'
 import { useAsk } from '../app/api'
@@ -17,12 +18,12 @@ const states: State[] = [
   { code: 'active', title: 'active', tone: 'good' },
 ]
 
-const columns: Column[] = [
+const columnsOf = (): Column[] => [
   { title: 'State', width: '72px', kind: 'state' },
   { title: 'Pool', width: 'minmax(80px, 1fr)', kind: 'name' },
   { title: 'Discovered labels', width: 'minmax(200px, 5fr)', kind: 'text' },
   { title: 'Target labels', width: 'minmax(120px, 4fr)' },
-  { title: 'Node', width: 'minmax(40px, 0.6fr)' },
+  ...inCluster<Column>({ title: 'Node', width: 'minmax(40px, 0.6fr)' }),
 ]
 
 /** Discovery lists all that discovery found, with what relabelling made of it. */
@@ -41,7 +42,7 @@ export function Discovery() {
             <>
               {hidden > 0 && <p class="notice">{hidden} more dropped targets are not listed because of keep_dropped_targets.</p>}
               {found.length ? (
-                <Rows label="Discovered targets" columns={columns} items={found} keyOf={(r) => r.key} same={sameText} row={rowFor(found)} />
+                <Rows label="Discovered targets" columns={columnsOf()} items={found} keyOf={(r) => r.key} same={sameText} row={rowFor(found)} />
               ) : rows.length ? (
                 <NoMatch title="No discovered targets match." param="state" />
               ) : (
@@ -72,7 +73,7 @@ function discoveredRow({ state, pool, discovered, labels, node, droppedBy }: Dis
       // The address and what discovery itself tells come first; the rest follows from the configuration.
       show(Object.entries(discovered).filter(([name]) => !/^(job|__(scheme|metrics_path|scrape_.*|always_scrape.*|convert_.*)__)$/.test(name))),
       labels ? show(Object.entries(labels)) : '',
-      node ?? '',
+      ...inCluster(node ?? ''),
     ],
     below: droppedBy && <span class="warn targets-detail">{droppedBy}</span>,
   }
@@ -124,7 +125,7 @@ export function Missing({ search, pool }: { search: string; pool: string }) {
             <p class="notice">
               No active targets match, but relabelling dropped these <a href={hrefTo('service-discovery', { search, ...(pool && { pool }) })}>discovered targets</a>:
             </p>
-            <Rows label="Dropped targets" columns={columns} items={rows} keyOf={(r) => r.key} same={sameText} row={rowFor(rows)} />
+            <Rows label="Dropped targets" columns={columnsOf()} items={rows} keyOf={(r) => r.key} same={sameText} row={rowFor(rows)} />
           </>
         ) : (
           <NoMatch title="No active or dropped targets match." param="health" />

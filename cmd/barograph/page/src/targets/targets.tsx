@@ -4,6 +4,7 @@ import { Narrow, NoMatch, sameText, type State } from '../app/narrow'
 import { Loaded } from '../app/parts'
 import { Rows, type Column, type Row } from '../app/rows'
 import { showSpan } from '../app/time'
+import { inCluster } from '../app/user'
 import { finder } from '../app/words'
 import { took } from '../rules/rules'
 import { Snippet } from '../status/snippet'
@@ -20,12 +21,12 @@ const states: State[] = [
   { code: 'up', title: 'up', tone: 'good' },
 ]
 
-const columns: Column[] = [
+const columnsOf = (): Column[] => [
   { title: 'State', width: '72px', kind: 'state' },
   { title: 'Job', width: 'minmax(80px, 2fr)' },
   { title: 'Instance', width: 'minmax(140px, 3fr)', kind: 'name' },
   { title: 'Labels', width: 'minmax(120px, 5fr)', kind: 'text' },
-  { title: 'Node', width: 'minmax(40px, 1fr)' },
+  ...inCluster<Column>({ title: 'Node', width: 'minmax(40px, 1fr)' }),
   { title: 'Last scrape', width: '76px', number: true },
   { title: 'Duration', width: '64px', number: true },
   { title: 'Samples', width: '72px', number: true },
@@ -44,7 +45,7 @@ export function Targets() {
         <Narrow label="Search targets" items={rows} states={states} param="health" more={<Pool pools={pools} />}>
           {(found, search) =>
             found.length ? (
-              <Rows label="Targets" columns={columns} items={found} keyOf={(r) => r.key} same={sameText} row={targetRow} />
+              <Rows label="Targets" columns={columnsOf()} items={found} keyOf={(r) => r.key} same={sameText} row={targetRow} />
             ) : rows.map((r) => r.text).some(finder(search)) ? (
               <NoMatch title="No targets match in this state." param="health" />
             ) : !search && !pool ? (
@@ -96,7 +97,7 @@ function targetRow({ target: t, labels }: TargetRow): Row {
         instance
       ),
       <Chips labels={labels} />,
-      t.node ?? '',
+      ...inCluster(t.node ?? ''),
       scraped > 0 ? showSpan(Math.max(0, Math.round((Date.now() - scraped) / 1000) * 1000), 1) + ' ago' : '',
       scraped > 0 ? took(t.lastScrapeDuration) : '',
       t.health === 'up' ? t.lastScrapeSamples : '',

@@ -59,17 +59,21 @@ const units = new Map<string, Unit>(
     percentunit: { ...fixed('%'), factor: 100 },
     humidity: fixed('%H'),
     ppm: fixed(' ppm'),
+    dB: fixed(' dB'),
+    dBm: fixed(' dBm'),
 
     bytes: binary('B'),
     kbytes: binary('B', 2 ** 10),
     mbytes: binary('B', 2 ** 20),
     gbytes: binary('B', 2 ** 30),
     tbytes: binary('B', 2 ** 40),
+    pbytes: binary('B', 2 ** 50),
     decbytes: decimal('B'),
     deckbytes: decimal('B', 1e3),
     decmbytes: decimal('B', 1e6),
     decgbytes: decimal('B', 1e9),
     dectbytes: decimal('B', 1e12),
+    decpbytes: decimal('B', 1e15),
     bits: binary('b'),
     decbits: decimal('b'),
 
@@ -171,6 +175,9 @@ export const unitChoices: readonly { id: string; name: string }[] = [
   { id: 'timestamp', name: 'Unix time' },
 ]
 
+/** isUnit is false for a word that may be one of Grafana's IDs, but that we can only write as a suffix. */
+export const isUnit = (id: string): boolean => units.has(id) || !/^\w+$/.test(id)
+
 function unitOf(id: string | undefined): Unit {
   const known = units.get(id || 'short')
   if (known) return known
@@ -180,8 +187,12 @@ function unitOf(id: string | undefined): Unit {
       return { ...fixed(''), prefix: text }
     case 'suffix':
       return fixed(` ${text.trimStart()}`)
-    case 'si':
-      return physical(text)
+    case 'si': {
+      // The first letter may say what scale the values are in: 1500 in si:mF are 1.5 F.
+      const name = text.trimStart()
+      const power = name.length > 1 ? [...'fpnµm kMGTPE'].indexOf(name.charAt(0).replace(/[uμ]/, 'µ')) : -1
+      return power < 0 ? physical(name) : physical(name.slice(1), 1000 ** (power - 5))
+    }
     case 'count':
       return counted(` ${text}`)
     case 'currency':

@@ -1,0 +1,55 @@
+// Prepares the frames of a panel for drawing: transformations first, then overrides.
+import { type Styled, seriesOf, style } from './fields'
+import { type Frame, timeOf } from './frames'
+import { inOption, type Scope } from './interpolate'
+import { join, merge } from './joins'
+import { at, mapTexts, number, objects } from './json'
+import { graphNotes } from './lines'
+import { isOverTime, type Panel } from './model'
+import { maxSeries } from './queries'
+import { chosenFields } from './reduced'
+import { transform } from './transformations'
+
+export interface Drawable {
+  /** There are none if the panel has nothing to show. */
+  frames: Frame<Styled>[]
+  /** What cannot be shown of this data. */
+  warnings: string[]
+}
+
+const isSeries = (frame: Frame) => frame.fields.some((f) => f.labels)
+
+/** combined puts the results of a table without transformations into one frame. Grafana would show one at a time. */
+function combined(frames: Frame[], panel: Panel): Frame[] {
+  const tables = frames.filter((frame) => !isSeries(frame))
+  // Unless a query asks for a table, its time and its metric name would only repeat themselves.
+  const plain = (frame: Frame) => panel.targets.some((t) => t.refId === frame.refId && t.format !== 'table')
+  const repeats = (f: Frame['fields'][number]) => f.type === 'time' || (f.id === '__name__' && new Set(f.values).size === 1)
+  const trimmed = tables.map((frame) => (plain(frame) ? { ...frame, fields: frame.fields.filter((f) => !repeats(f)) } : frame))
+  // The names of metrics would keep the rows of different queries apart.
+  const unnamed = (frame: Frame) => ({ ...frame, fields: frame.fields.filter((f) => f.id !== '__name__' || !repeats(f)) })
+  return [...merge(tables.length > 1 ? trimmed.map(unnamed) : trimmed), ...join(frames.filter(isSeries))]
+}
+
+/** contentOf throws if a transformation fails. */
+export function contentOf(results: Frame[], panel: Panel, scope: Scope): Drawable {
+  const steps = objects(mapTexts(panel.transformations, (s) => inOption(s, scope)))
+  const shaped = steps.length || panel.type !== 'table' ? transform(results, steps) : combined(results, panel)
+  const all = shaped.filter((frame) => frame.fields[0]?.values.length)
+  const frames = style(all.slice(0, maxSeries), panel, scope)
+  const warnings = all.length > maxSeries ? [`Only the first ${maxSeries} series are shown.`] : []
+  if (!frames.length || panel.type === 'table') return { frames, warnings }
+
+  const overTime = isOverTime(panel.type)
+  const series = overTime ? seriesOf(frames, panel.type === 'state-timeline' ? ['number', 'string'] : ['number']) : []
+  const count = overTime ? series.length : chosenFields(frames, panel, scope).length
+  if (!count)
+    return { frames: [], warnings: [overTime && !frames.some(timeOf) ? 'The data has no time field.' : 'The data has no field to show.'] }
+  const rows = at(panel.options, 'reduceOptions.values')
+    ? Math.min(number(at(panel.options, 'reduceOptions.limit')) ?? 0, count * (frames[0]?.fields[0]?.values.length ?? 0))
+    : count
+  if (Math.max(rows, count) > maxSeries) warnings.push(`Only the first ${maxSeries} series are shown.`)
+  if (frames.some((frame) => overTime && new Set(timeOf(frame)?.values).size < (timeOf(frame)?.values.length ?? 0)))
+    warnings.push('A field has several values for the same time, and only the last is drawn.')
+  return { frames, warnings: [...warnings, ...(panel.type === 'timeseries' ? graphNotes(series) : [])] }
+}
