@@ -46,6 +46,13 @@ func TestCheckConfigWithWebConfig(t *testing.T) {
 	require.Contains(t, errOut, "can't be combined with basic_auth_users")
 }
 
+func TestCheckConfigWithoutDashboardFolder(t *testing.T) {
+	folder(t, map[string]string{"a.yml": "barograph: {ui: {dashboards: boards}}"})
+	code, out, errOut := do("check", "config", "a.yml")
+	require.Zero(t, code, errOut)
+	require.Regexp(t, "warning: barograph.ui.dashboards: .*boards: no such file", out)
+}
+
 func TestCheckConfigOfNothing(t *testing.T) {
 	code, _, errOut := do("check", "config", "")
 	require.Equal(t, 1, code)

@@ -136,6 +136,9 @@ func TestPushesAsScraped(t *testing.T) {
 			name, v, _ := strings.Cut(pair, "=")
 			require.Contains(t, answer, fmt.Sprintf(`"%s":%s`, name, v))
 		}
+		stored := answer[strings.Index(answer, `{"__name__"`):strings.LastIndex(answer, "]")]
+		_, answer = r.do(http.MethodGet, "/api/v1/pushed_groups/series?path=job/backup", "")
+		require.Contains(t, answer, `"storedLabels":`+stored, "the web UI links to these")
 		_, answer = r.do(http.MethodGet, "/api/v1/query?query=up{job=%27pushed%27}", "")
 		require.Contains(t, answer, `"1"]`)
 		_, answer = askPort(t, http.MethodGet, "http://"+port+"/metrics", "")

@@ -4,7 +4,7 @@
 //
 // It consists of static files. They only send requests to the HTTP API of their own node, with relative addresses. So
 // the page works under any prefix, and under the security policy that the node sends. It uses Preact, uPlot for the
-// graphs, and CodeMirror with Prometheus' own extension for the editor.
+// graphs, CodeMirror with Prometheus' own extension for the editor, and the lexer of marked for Markdown.
 //
 // # Changing it
 //

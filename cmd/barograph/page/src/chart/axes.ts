@@ -55,7 +55,9 @@ export function rangeOf(extent: [number, number] | undefined, limits: number[]):
 export function logarithmic(lines: Line[], base: number, min = 0, max = 0): Axis & { place(value: number): number } {
   const log = (v: number) => Math.log(v) / Math.log(base)
   const [least, most] = extentOf(lines.map((line) => line.filter((v) => v !== null && v > 0))) ?? [1, 1]
-  const low = min > 0 ? log(min) : Math.floor(log(least) + 1e-9)
+  // The smallest value must stay above zeros.
+  const zeros = lines.some((line) => line.some((v) => v !== null && v <= 0))
+  const low = min > 0 ? log(min) : Math.floor(log(least) + (zeros ? -1e-9 : 1e-9))
   const high = max > 0 ? log(max) : Math.ceil(log(most) - 1e-9)
   return { range: [0, high > low ? high - low : 1], log: { base, low }, place: (v) => (v <= 0 ? 0 : log(v) - low) }
 }

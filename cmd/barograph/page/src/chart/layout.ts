@@ -126,7 +126,7 @@ export function layOut({ times, step, lines, defaults, thresholds, shades }: Lay
     const style = own[0]?.style ?? defaults
     if (style.log && style.stack !== 'percent') {
       const { place, ...scale } = logarithmic(
-        own.map((p) => p.trace.line),
+        [...own.map((p) => p.trace.line), (style.including ?? []).filter((v) => v > 0)],
         style.log,
         style.min,
         style.max,

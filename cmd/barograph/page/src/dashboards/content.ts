@@ -3,11 +3,11 @@ import { type Styled, seriesOf, style } from './fields'
 import { type Frame, timeOf } from './frames'
 import { inOption, type Scope } from './interpolate'
 import { join, merge } from './joins'
-import { at, mapTexts, number, objects } from './json'
+import { mapTexts, number, object, objects } from './json'
 import { graphNotes } from './lines'
 import { isOverTime, type Panel } from './model'
 import { maxSeries } from './queries'
-import { chosenFields } from './reduced'
+import { chosenFields, mostRows } from './reduced'
 import { transform } from './transformations'
 
 export interface Drawable {
@@ -34,21 +34,24 @@ function combined(frames: Frame[], panel: Panel): Frame[] {
 /** contentOf throws if a transformation fails. */
 export function contentOf(results: Frame[], panel: Panel, scope: Scope): Drawable {
   const steps = objects(mapTexts(panel.transformations, (s) => inOption(s, scope)))
-  const shaped = steps.length || panel.type !== 'table' ? transform(results, steps) : combined(results, panel)
+  const warnings: string[] = []
+  const shaped = steps.length || panel.type !== 'table' ? transform(results, steps, warnings) : combined(results, panel)
   const all = shaped.filter((frame) => frame.fields[0]?.values.length)
   const frames = style(all.slice(0, maxSeries), panel, scope)
-  const warnings = all.length > maxSeries ? [`Only the first ${maxSeries} series are shown.`] : []
+  if (all.length > maxSeries) warnings.push(`Only the first ${maxSeries} series are shown.`)
   if (!frames.length || panel.type === 'table') return { frames, warnings }
 
   const overTime = isOverTime(panel.type)
   const series = overTime ? seriesOf(frames, panel.type === 'state-timeline' ? ['number', 'string'] : ['number']) : []
-  const count = overTime ? series.length : chosenFields(frames, panel, scope).length
+  const chosen = overTime ? [] : chosenFields(frames, panel, scope)
+  const count = series.length + chosen.length
   if (!count)
     return { frames: [], warnings: [overTime && !frames.some(timeOf) ? 'The data has no time field.' : 'The data has no field to show.'] }
-  const rows = at(panel.options, 'reduceOptions.values')
-    ? Math.min(number(at(panel.options, 'reduceOptions.limit')) ?? 0, count * (frames[0]?.fields[0]?.values.length ?? 0))
-    : count
-  if (Math.max(rows, count) > maxSeries) warnings.push(`Only the first ${maxSeries} series are shown.`)
+  const { values: everyRow, limit } = object(panel.options.reduceOptions)
+  const rows = chosen.reduce((sum, { field }) => sum + field.values.length, 0)
+  if (everyRow && Math.min(rows, number(limit) ?? rows) > mostRows(panel))
+    warnings.push(`Only the first ${mostRows(panel)} values are shown.`)
+  else if (count > maxSeries) warnings.push(`Only the first ${maxSeries} series are shown.`)
   if (frames.some((frame) => overTime && new Set(timeOf(frame)?.values).size < (timeOf(frame)?.values.length ?? 0)))
     warnings.push('A field has several values for the same time, and only the last is drawn.')
   return { frames, warnings: [...warnings, ...(panel.type === 'timeseries' ? graphNotes(series) : [])] }

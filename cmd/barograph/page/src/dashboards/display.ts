@@ -1,6 +1,7 @@
 // Turns a value into text and a colour, by a field's unit, value mappings and thresholds.
 import { extentOf } from '../chart/lines'
 import { format } from '../units/units'
+import { seriesColour } from './colours'
 import type { Styled } from './fields'
 import type { Cell } from './frames'
 import { at, type Json, matches, number, object, objects, own, pattern, text } from './json'
@@ -23,8 +24,11 @@ function mappingResult(mapping: Json, value: Cell): unknown {
       const is = value === 1 ? 'true' : value === 0 ? 'false' : value === '' ? 'empty' : String(value).toLowerCase()
       return text(options.match).split('+').includes(is) && options.result
     }
-    default: // Before Grafana 8.
-      return (number(mapping.from) === undefined ? text(mapping.value ?? mapping.from) === String(value) : within(mapping)) && mapping
+    default: {
+      // Before Grafana 8. The type 1 is a value and 2 a range; either may have the other's keys left over.
+      const isRange = mapping.type !== 1 && number(mapping.from) !== undefined
+      return (isRange ? within(mapping) : text(mapping.value ?? mapping.from) === String(value)) && mapping
+    }
   }
 }
 
@@ -79,10 +83,14 @@ export const fixedColour = (config: Json): string =>
 
 const hues = new Map(Object.entries({ Gr: 'green', Yl: 'yellow', Rd: 'red', Bl: 'blue', Pu: 'purple' }))
 
-/** schemeColour returns the nearest colour of a scheme such as continuous-GrYlRd. */
-function schemeColour(config: Json, share: number): string | undefined {
-  const stops = /^continuous-/.test(colourMode(config)) ? (colourMode(config).match(/[A-Z][a-z]/g) ?? []) : []
-  return hues.get(stops[Math.round(share * (stops.length - 1))] ?? '')
+/** inScheme returns the nearest colour of a scheme such as continuous-GrYlRd, and the exact blend. */
+function inScheme(config: Json, share: number): Pick<Shown, 'colour' | 'blend'> | undefined {
+  const stops = (colourMode(config).match(/[A-Z][a-z]/g) ?? []).flatMap((name) => hues.get(name) ?? [])
+  if (!colourMode(config).startsWith('continuous-') || !stops.length) return undefined
+  const place = share * (stops.length - 1)
+  const [below = '', above = below] = stops.slice(Math.floor(place))
+  const blend = `color-mix(in oklab, ${seriesColour(below)}, ${seriesColour(above)} ${Math.round((place % 1) * 100)}%)`
+  return { colour: place % 1 < 0.5 ? below : above, blend }
 }
 
 /** Shown is a value as a panel shows it. */
@@ -91,6 +99,8 @@ export interface Shown {
   text: string
   /** As the file names it. */
   colour: string
+  /** With a continuous scheme, a CSS colour for bars and backgrounds. Their tone would suggest thresholds that do not exist. */
+  blend?: string
   /** Whether a value mapping applies. */
   mapped?: boolean
   /** The threshold that gives the value its colour, such as "≥ 80%". */
@@ -114,7 +124,7 @@ export function display(value: Cell, config: Json, scale: Scale, type: Styled['t
   if (result?.color || value === null || Number.isNaN(value)) return { ...shown, colour: text(result?.color) }
   const n = typeof value === 'number' ? value : (number(value) ?? -Infinity)
   if ((colourMode(config) || 'thresholds') !== 'thresholds')
-    return { ...shown, colour: schemeColour(config, shareOf(n, scale)) ?? fixedColour(config) }
+    return { ...shown, colour: fixedColour(config), ...inScheme(config, shareOf(n, scale)) }
   const steps = thresholdsOf(config, scale)
   const i = steps.findLastIndex((step) => n >= step.value)
   const limit = Number.isFinite(n) ? steps[i || 1]?.value : undefined

@@ -1,5 +1,6 @@
 // Gives each field its configuration: the panel's defaults, and the overrides that match it.
 import { stepsOf } from '../chart/lines'
+import { display } from './display'
 import { type Cell, type Field, type Frame, fieldNamed, isNamed, reduce, timeOf } from './frames'
 import { constant, inRegex, inText, type Names, type Scope } from './interpolate'
 import { at, type Json, matches, number, object, objects, text, texts } from './json'
@@ -55,9 +56,9 @@ function styleField(field: Field, frame: Frame, panel: Panel, scope: Scope): Sty
   let config = field.type === 'number' ? panel.defaults : { ...panel.defaults, unit: undefined, displayName: undefined }
   let name = field.name
   for (const override of panel.overrides) {
-    // An override may refer to a field by the name that an earlier one has given it.
+    // An override may refer to a field by the name that an earlier one has given it, but the style of an old table may not.
     const matcher = object(override.matcher)
-    const renamed = name !== field.name && matcher.id !== 'byNames'
+    const renamed = name !== field.name && matcher.id !== 'byNames' && !matcher.original
     if (!applies(matcher, field, frame, scope) && !(renamed && applies(matcher, { ...field, name }, frame, scope))) continue
     for (const { id, value } of objects(override.properties)) {
       config = assign(config, text(id).split('.', 4), value)
@@ -129,8 +130,11 @@ function dataVariable(name: string, { frame, field, row, value, text }: Spot): C
   const cell = (f: Field | undefined) => f?.values[row ?? f.values.length - 1] ?? null
   const [, label] = /^__field\.labels(?:\.|\[["'])(.+?)(?:["']\])?$/s.exec(name) ?? []
   if (label) return labelOf(field.labels, label)
-  const [, column] = /^(?:__cell_|__data\.fields(?:\.|\[["']?))(.+?)(?:["']?\])?(?:\.(?:text|numeric))?$/s.exec(name) ?? []
-  if (column) return cell(fieldNamed(frame, column) ?? frame.fields[Number(column)])
+  const [, column, part] = /^(?:__cell_|__data\.fields(?:\.|\[["']?))(.+?)(?:["']?\])?(?:\.(text|numeric))?$/s.exec(name) ?? []
+  if (column) {
+    const other: (Field & Partial<Styled>) | undefined = fieldNamed(frame, column) ?? frame.fields[Number(column)]
+    return part === 'text' && other?.config ? display(cell(other), other.config, { min: 0, max: 1 }, other.type).text : cell(other)
+  }
   if (['__field.name', '__field.displayName', '__series.name'].includes(name)) return field.name
   if (['__cell', '__value', '__value.raw', '__value.numeric'].includes(name)) return value ?? cell(field)
   if (name === '__value.text') return text ?? value ?? cell(field)

@@ -106,7 +106,7 @@ export function Gauges(props: BodyProps) {
         <div key={f.key} class="dash-tile">
           <svg class="dash-gauge" viewBox="-52 -52 104 72" role="img" aria-label={`${f.text} ${f.limit ?? ''}`.trim()}>
             <path d={arc(41, 0, 1)} class="track" />
-            <path d={arc(41, 0, f.share)} class={f.tone ?? 'info'} />
+            <path d={arc(41, 0, f.share)} class={f.tone ?? 'info'} style={{ stroke: f.blend }} />
             {props.panel.options.showThresholdMarkers !== false &&
               f.steps.map((s, i) => (
                 <path
@@ -134,9 +134,9 @@ export function BarGauges(props: BodyProps) {
   return (
     <div class="dash-bars" {...scrollable(figures.length)}>
       {figures.map((f) => (
-        <div key={f.key}>
+        <div key={f.key} style={{ '--accent-fill': f.blend }}>
           <Name name={f.name} />
-          <Meter label={f.name} share={f.share} tone={f.tone ?? 'info'} />
+          <Meter label={f.name} share={f.share} tone={(!f.blend && f.tone) || 'info'} />
           <Value figure={f} plain={!f.limit} />
         </div>
       ))}

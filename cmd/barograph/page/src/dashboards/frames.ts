@@ -23,6 +23,8 @@ export interface Field {
 export interface Frame<F extends Field = Field> {
   refId: string
   fields: F[]
+  /** What was lost when the frame was made. */
+  warning?: string
 }
 
 /** The limit on the rows of a frame. */
@@ -77,7 +79,8 @@ export function sortRows(rows: number[], by: { field: Field; desc: boolean }[]):
     for (const { field, desc } of by) {
       const [a, b] = [field.values[i], field.values[j]]
       const missing = Number(isMissing(a)) - Number(isMissing(b))
-      const order = typeof a === 'number' && typeof b === 'number' ? a - b : natural.compare(String(a), String(b))
+      // Labels such as quantile are numbers, too.
+      const order = (a !== '' && b !== '' && Number(a) - Number(b)) || (typeof a === 'number' ? 0 : natural.compare(String(a), String(b)))
       if (missing || order) return missing || (desc ? -order : order)
     }
     return 0
@@ -92,7 +95,7 @@ export const canReduce = (id: string): boolean => !!titleOf(id) || lists.include
 export function reduce(values: Cell[], id: string): Cell {
   const present = values.filter((v) => v !== null)
   if (lists.includes(id)) return (id === 'allValues' ? present : [...new Set(present)]).join(', ')
-  if (!present.length || !canReduce(id)) return null
+  if (!present.length || !canReduce(id)) return /count$/i.test(id) ? 0 : null
   const numbers = present.map(Number)
   if (typeof present[0] === 'string') {
     if (id === 'count' || id === 'distinctCount') return id === 'count' ? present.length : new Set(present).size

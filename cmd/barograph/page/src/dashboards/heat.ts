@@ -53,11 +53,16 @@ export function heatOf(series: Series[], options: Json, plan: Plan): Heat {
   if (options.calculate) return counted(lines)
   const unit = text(at(options, 'cellValues.unit')) || undefined
   const bounds = series.map((s) => numberOf(labelOf(s.labels, 'le') || s.name.trim() || 'NaN'))
-  if (bounds.some(Number.isNaN) || new Set(bounds).size < bounds.length || at(options, 'rowsFrame.layout') === 'unknown')
+  if (bounds.some(Number.isNaN) || at(options, 'rowsFrame.layout') === 'unknown')
     return withMost({ rows: lines, ends: [], names: series.map((s) => s.name), unit })
-  const order = [...bounds.keys()].sort((a, b) => (bounds[a] ?? 0) - (bounds[b] ?? 0))
-  const ends = order.map((i) => bounds[i] ?? 0)
-  const rows = order.map((i) => lines[i] ?? [])
+  // Series with the same bound, such as le="1" and le="1.0", are added up.
+  const sums = new Map<number, Line>()
+  for (const [i, bound] of bounds.entries()) {
+    const before = sums.get(bound)
+    sums.set(bound, lines[i]?.map((v, n) => (v === null ? (before?.[n] ?? null) : v + (before?.[n] ?? 0))) ?? [])
+  }
+  const ends = [...sums.keys()].sort((a, b) => a - b)
+  const rows = ends.map((end) => sums.get(end) ?? [])
   // An empty first bucket that cannot begin at zero only marks where the second begins.
   if ((ends[0] ?? 0) <= 0 && rows.length > 1 && !rows[0]?.some(Boolean)) return withMost({ rows: rows.slice(1), ends, unit })
   return withMost({ rows, ends: [(ends[0] ?? 0) > 0 ? 0 : -Infinity, ...ends], unit })

@@ -96,10 +96,12 @@ export const inOption = (template: string, scope: Scope): string =>
 export const inRegex = (template: string, scope: Scope): string =>
   substitute(template, scope, (v, format, name) => formatted(v, format || 'regex', name))
 
-/** inURL fills in a link. Values are encoded, except for one at the very start, which is itself an address. */
+/** inURL fills in a link. Values are encoded, except for one at the very start, which is itself an address. A host keeps its port. */
 export const inURL = (template: string, scope: Names): string =>
   substitute(template, scope, (v, format, name, at) => {
     if (format === 'text') return encode(textOf(v))
+    if (!format && /^\w+:\/\/[^/?#]*$/.test(template.slice(0, at)))
+      return formatted(v, 'percentencode', name).replace(/%(3A|5B|5D)/g, decodeURIComponent)
     // A parameter such as var-job=$job selects the same values in the dashboard that the link leads to.
     const [, parameter] = /[?&](var-\w+=)$/.exec(template.slice(Math.max(0, at - 100), at)) ?? []
     if (parameter && !format) return (v.all === undefined ? valuesOf(v) : ['$__all']).map(encode).join(`&${parameter}`)

@@ -4,18 +4,21 @@ import { type Cell, checkRows, type Field, type Frame, fieldNamed, groups, pick,
 // Rows that agree in their common fields are compared in pairs. This limits the time that takes.
 const maxComparisons = 20e6
 
+/** idOf is what merge knows a field by. The values of time series share a column, whatever their legends say. */
+const idOf = (f: Field) => (f.labels ? f.id : f.name)
+
 /** merge unites the rows that agree in the fields that all frames have, unless another field contradicts that. */
 export function merge(frames: Frame[]): Frame[] {
   const all = frames.flatMap((frame) => frame.fields)
-  const ids = [...new Set(all.map((f) => f.id))]
-  const common = ids.filter((id) => frames.every((frame) => frame.fields.some((f) => f.id === id)))
+  const ids = [...new Set(all.map((f) => idOf(f)))]
+  const common = ids.filter((id) => frames.every((frame) => frame.fields.some((f) => idOf(f) === id)))
   if (frames.length < 2 || !common.length) return frames
   const rows: Cell[][] = []
   const byKey = new Map<string, Cell[][]>()
   let comparisons = 0
   for (const frame of frames) {
-    const own = frame.fields.map((f) => ({ values: f.values, column: ids.indexOf(f.id) }))
-    const keyFields = common.flatMap((id) => frame.fields.find((f) => f.id === id) ?? [])
+    const own = frame.fields.map((f) => ({ values: f.values, column: ids.indexOf(idOf(f)) }))
+    const keyFields = common.flatMap((id) => frame.fields.find((f) => idOf(f) === id) ?? [])
     for (const [key, group] of groups(keyFields, rowsOf(frame))) {
       const earlier = byKey.get(key) ?? []
       const added: Cell[][] = []
@@ -36,9 +39,9 @@ export function merge(frames: Frame[]): Frame[] {
     }
   }
   const fields = ids.flatMap((id, column) => {
-    const first = all.find((f) => f.id === id)
+    const first = all.find((f) => idOf(f) === id)
     // A column that holds several time series is not named after the first of them.
-    const mixed = all.some((f) => f.id === id && f.name !== first?.name)
+    const mixed = all.some((f) => idOf(f) === id && f.name !== first?.name)
     return first ? { ...first, ...(mixed && { name: id, labels: undefined }), values: rows.map((row) => row[column] ?? null) } : []
   })
   return [{ refId: ['merge', ...new Set(frames.map((f) => f.refId))].join('-'), fields }]
@@ -90,5 +93,8 @@ export function join(frames: Frame[], by = '', mode = 'outer'): Frame[] {
     const rows = order.map((row) => matched[row]?.[s])
     return side.frame.fields.filter((f) => f !== side.key).map((f) => pick(f, rows))
   })
-  return [{ refId: ['joinByField', ...new Set(frames.map((f) => f.refId))].join('-'), fields: numbered([pick(key, order), ...others]) }]
+  const repeats = mode === 'outer' && sides.some((side) => side.rows.size < side.key.values.length)
+  const lost = sides.length < frames.length ? `the results without ${key.name}` : repeats && `all but the last row for each ${key.name}`
+  const refId = ['joinByField', ...new Set(frames.map((f) => f.refId))].join('-')
+  return [{ refId, fields: numbered([pick(key, order), ...others]), warning: lost ? `The join has dropped ${lost}.` : undefined }]
 }

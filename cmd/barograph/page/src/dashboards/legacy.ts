@@ -183,16 +183,21 @@ const cellTypes = new Map(Object.entries({ cell: 'color-background', row: 'color
 /** columnStyle sets every property, so that it replaces another style that matches the same column. */
 function columnStyle(s: Json): Json {
   const isNumber = s.type === 'number'
-  return override(byAlias(s.pattern), {
-    displayName: s.alias ?? '',
-    unit: isNumber ? (s.unit ?? '') : s.type === 'date' ? 'dateTimeAsIso' : '',
-    decimals: isNumber ? (s.decimals ?? null) : null,
-    mappings: s.type === 'string' ? mappingsOf(s) : [],
-    thresholds: stepsOf(texts(s.thresholds), s.colors),
-    links: s.link ? [{ title: s.linkTooltip, url: s.linkUrl }] : [],
-    'custom.hidden': s.type === 'hidden',
-    'custom.cellOptions': { type: cellTypes.get(text(s.colorMode)) ?? 'auto', applyToRow: s.colorMode === 'row' },
-  })
+  const hasGroups = /\$\d/.test(text(s.alias))
+  return override(
+    { ...byAlias(s.pattern), original: true },
+    {
+      displayName: hasGroups ? '' : (s.alias ?? ''),
+      'styles.alias': hasGroups ? s.alias : undefined, // Nothing reads this, so the note names it.
+      unit: isNumber ? (s.unit ?? '') : s.type === 'date' ? 'dateTimeAsIso' : '',
+      decimals: isNumber ? (s.decimals ?? null) : null,
+      mappings: s.type === 'string' ? mappingsOf(s) : [],
+      thresholds: stepsOf(texts(s.thresholds), s.colors),
+      links: s.link ? [{ title: s.linkTooltip, url: s.linkUrl }] : [],
+      'custom.hidden': s.type === 'hidden',
+      'custom.cellOptions': { type: cellTypes.get(text(s.colorMode)) ?? 'auto', applyToRow: s.colorMode === 'row' },
+    },
+  )
 }
 
 function table(p: Json): Json {

@@ -8,9 +8,9 @@ import { attributesOf, hrefOf } from './links'
 // Longer text is shown as it is, since parsing it could take long.
 const maxLength = 20_000
 
-const entities = new Map(Object.entries({ amp: '&', lt: '<', gt: '>', quot: '"', apos: "'", nbsp: '\u00a0' }))
-
-const decoded = (text: string) => text.replace(/&(\w+);/g, (whole, name) => entities.get(name) ?? whole)
+/** decoded replaces entities such as &copy;. The parser only gets to see one entity at a time. */
+const decoded = (text: string) =>
+  text.replace(/&#?\w+;/g, (entity) => new DOMParser().parseFromString(entity, 'text/html').body.textContent || ' ')
 
 function render(tokens: Token[] | undefined, scope: Scope): ComponentChildren {
   return (tokens as MarkedToken[] | undefined)?.map((token) => {

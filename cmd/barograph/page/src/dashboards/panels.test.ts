@@ -91,9 +91,12 @@ test('a logarithmic axis', () => {
     { type: 'graph', yaxes: [{ logBase: 10, min: 0 }], thresholds: [{ value: 100 }] },
     range([{}, 0.1, 1000, 0, null]),
   )
-  expect(sheet.left).toMatchObject({ range: [0, 4], log: { base: 10, low: -1 } })
-  expect(sheet.traces[0]?.line.map((v) => v && Math.round(v))).toEqual([0, 4, 0, null, null])
-  expect([sheet.traces[0]?.values[1], sheet.thresholds[0]?.line]).toEqual([1000, 3])
+  expect(sheet.left).toMatchObject({ range: [0, 5], log: { base: 10, low: -2 } })
+  expect(sheet.traces[0]?.line.map((v) => v && Math.round(v))).toEqual([1, 5, 0, null, null])
+  expect([sheet.traces[0]?.values[1], sheet.thresholds[0]?.line]).toEqual([1000, 4])
+  expect(graph({ type: 'graph', yaxes: [{ logBase: 2 }] }, range([{}, -1])).warnings).toEqual([
+    'Negative values lie at the bottom of the logarithmic axis.',
+  ])
 })
 
 test.each([
@@ -223,6 +226,8 @@ test('links', () => {
   expect(urlOf('/d/abc/title?var-a=${__data.fields["a b"]}&n=${__value.raw}&$__url_time_range', scope, 'eu')).toBe(
     'dashboards?uid=abc&region=eu&var-a=x%26y%3D%23&n=2&from=now-1h&to=now',
   )
+  expect(urlOf('http://$host/$host', new Map([['host', constant('a:1/@b')]]))).toBeUndefined()
+  expect(urlOf('http://$host/$host', new Map([['host', constant('a:1')]]))).toBe('http://a:1/a%3A1')
   expect(urlOf('d/abc?var-j=$job', scope)).toBe('dashboards?uid=abc&var-j=a&var-j=b')
   expect(['${__data.fields.url}', '${__data.fields.script}', '${__data.fields.script:raw}'].map((url) => urlOf(url, scope))).toEqual([
     'https://example.com/?a',
@@ -230,4 +235,21 @@ test('links', () => {
     undefined,
   ])
   // biome-ignore-end lint/suspicious/noTemplateCurlyInString: see above.
+})
+
+test('rows beyond the limit are not dropped in silence', () => {
+  const many = instant(...Array.from({ length: 40 }, (_, i): [Record<string, string>, number] => [{ n: `${i}` }, 1]))
+  const json = { targets: asTable, options: { reduceOptions: { values: true } } }
+  expect(drawn({ ...json, type: 'stat' }, many).warnings).toEqual(['Only the first 25 values are shown.'])
+  expect(figures({ ...json, type: 'piechart' }, many)).toHaveLength(40)
+})
+
+test('a ratio without its numerator has no data', () => {
+  const options = { mode: 'binary', binary: { left: 'errors', operator: '/', right: 'all' }, replaceFields: true }
+  expect(texts({ transformations: [{ id: 'calculateField', options }] }, instant(), ...named('all'))).toEqual([])
+})
+
+test('two spellings of a bound are one row', () => {
+  const heat = rows({ type: 'heatmap', targets: buckets }, range([{ le: '1' }, 2], [{ le: '1.0' }, null, 3], [{ le: '+Inf' }, 5, 5]))
+  expect(heat.rows.map((r) => r.slice(0, 2).join())).toEqual(['2,3', '3,2'])
 })

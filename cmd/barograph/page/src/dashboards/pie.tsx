@@ -63,7 +63,7 @@ export function Pie({ panel, title, frames, scope, colours }: BodyProps) {
                   </Linked>
                 </th>
                 <td class="number">{s.text}</td>
-                <td class="number dim">{total > 0 && format(s.size / total, 'percentunit')}</td>
+                <td class="number dim">{total > 0 && format(s.size / total, 'percentunit', 1)}</td>
               </tr>
             ))}
           </tbody>

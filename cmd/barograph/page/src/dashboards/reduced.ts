@@ -16,8 +16,9 @@ export interface Reduced extends Spot, Shown {
   scale: Scale
 }
 
-// The number of rows that Grafana shows unless the panel sets a limit.
-const usualRows = 25
+/** mostRows limits a panel that shows every row. Grafana's default is 25, but the shares of a pie chart need all rows. */
+export const mostRows = (panel: Panel): number =>
+  Math.min(number(object(panel.options.reduceOptions).limit) ?? (panel.type === 'piechart' ? maxSeries : 25), maxSeries)
 
 /** chosenFields returns the fields that a panel shows: the numbers, or those that it names. */
 export function chosenFields(frames: Frame<Styled>[], panel: Panel, scope: Scope): { frame: Frame<Styled>; field: Styled }[] {
@@ -37,9 +38,9 @@ function rowName(spot: Spot & { frame: Frame<Styled>; field: Styled; row: number
 }
 
 export function reducedOf(frames: Frame<Styled>[], panel: Panel, scope: Scope): Reduced[] {
-  const { calcs, values: everyRow, limit } = object(panel.options.reduceOptions)
+  const { calcs, values: everyRow } = object(panel.options.reduceOptions)
   const ids = texts(calcs).length ? texts(calcs).slice(0, 10) : ['lastNotNull']
-  const most = everyRow ? Math.min(number(limit) ?? usualRows, maxSeries) : maxSeries
+  const most = everyRow ? mostRows(panel) : maxSeries
   const spots = chosenFields(frames, panel, scope).flatMap(({ frame, field }) => {
     const inRow = (row: number) => ({ frame, field, row, value: field.values[row] ?? null, name: rowName({ frame, field, row }, scope) })
     if (everyRow) return rowsOf(frame).slice(0, most).map(inRow)

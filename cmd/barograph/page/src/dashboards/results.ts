@@ -43,14 +43,15 @@ function table({ target: { refId }, valueName }: Query, series: Series[]): Frame
   return { refId, fields: [newField('Time', 'time', refId, times), ...labels, newField(valueName, 'number', refId, values)] }
 }
 
-/** buckets subtracts from each bucket of a histogram the one below it. */
-function buckets(series: Series[]): Series[] {
+/** buckets subtracts from each bucket of a histogram the one below it. Their bounds are in le, or else in the legend's label. */
+function buckets({ legend }: Query, series: Series[]): Series[] {
+  const label = (series.every((s) => !s.metric.le) && /\{\{\s*(.+?)\s*\}\}/.exec(legend)?.[1]) || 'le'
   const below = new Map<string, Map<number, number>>()
-  const bound = (s: Series) => numberOf(labelOf(s.metric, 'le'))
+  const bound = (s: Series) => numberOf(labelOf(s.metric, label))
   return series
     .toSorted((a, b) => bound(a) - bound(b) || 0)
     .map((s) => {
-      const key = seriesName({ ...s.metric, le: '' })
+      const key = seriesName({ ...s.metric, [label]: '' })
       const counts = below.get(key) ?? new Map<number, number>()
       below.set(key, counts)
       const values = samplesOf(s).map(([time, text]): Samples[number] => {
@@ -97,7 +98,7 @@ export function framesOf(query: Query, data: Instant, keepBuckets = false): Fram
   const cumulative = query.format === 'heatmap'
   if ((cumulative || keepBuckets) && series.some((s) => s.histograms?.length))
     return timeSeries({ ...query, legend: '{{le}}' }, nativeBuckets(query, series))
-  if (cumulative) return timeSeries({ ...query, legend: query.legend || '__auto' }, buckets(series))
+  if (cumulative) return timeSeries({ ...query, legend: query.legend || '__auto' }, buckets(query, series))
   const frames = timeSeries(query, series)
   const name = (frame: Frame) => frame.fields[1]?.name ?? ''
   return data.resultType === 'matrix' ? frames.sort((a, b) => natural.compare(name(a), name(b))) : frames

@@ -103,11 +103,13 @@ export function Table({ panel, title, frames, scope }: BodyProps) {
 
 function Cell({ frame, column, row, scope }: { frame: Frame; column: Column; row: number; scope: Scope }) {
   const { field, cell, scale, align } = column
-  const { text, colour, threshold } = shownIn(column, row)
-  const [value, tone] = [field.values[row] ?? null, toneOf(colour)]
-  const coloured = tone && (cell === 'text' ? tone : cell === 'background' ? `filled ${tone}` : '')
+  const { text, colour, blend, threshold } = shownIn(column, row)
+  const [value, tone] = [field.values[row] ?? null, blend && cell !== 'text' ? undefined : toneOf(colour)]
+  const coloured = cell === 'text' ? tone : cell === 'background' && (tone || blend) && `filled ${tone ?? ''}`
+  const style = cell && blend && { '--accent-fill': blend, '--accent-back': `color-mix(in srgb, ${blend} 25%, transparent)` }
   return (
-    <td class={`${align} ${coloured ?? ''}`} title={cell && tone && threshold}>
+    <td class={`${align} ${coloured || ''}`} style={style} title={cell && tone && threshold}>
+      {value === null && !text && <span class="dim">–</span>}
       {text && (
         <Linked spot={{ frame, field, row, value, text }} scope={scope}>
           {text}

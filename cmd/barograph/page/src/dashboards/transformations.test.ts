@@ -140,3 +140,17 @@ test('large tables work, and tables that explode are refused', () => {
   expect(() => tables([['joinByField', { byField: 'job', mode: 'inner' }]], [same, same])).toThrow('more than 200000 rows')
   expect(() => tables([['merge']], [same, many((i) => ({ other: `${i}` }))])).toThrow('too few labels in common')
 }, 60_000)
+
+test('merge goes by the new names of columns, and labels sort as numbers', () => {
+  const responses = [instant([{ q: '0.9' }, 1], [{ q: '0.75' }, 2]), instant([{ p: '0.9' }, 3], [{ p: '0.75' }, 4])]
+  const steps: Step[] = [['organize', { renameByName: { p: 'q' } }], ['merge'], ['sortBy', { sort: [{ field: 'q' }] }]]
+  expect(tables(steps, responses)).toEqual([['q|Value #A|Value #B', '0.75|2|4', '0.9|1|3']])
+})
+
+test('a join says what it drops', () => {
+  const targets = [disks, memory].map(() => ({ expr: 'm', format: 'table', instant: true }))
+  const warnings = (byField: string) =>
+    drawn({ type: 'table', targets, transformations: stepsOf([['joinByField', { byField }]]) }, disks, memory).warnings
+  expect(warnings('host')).toEqual(['The join has dropped all but the last row for each host.'])
+  expect(warnings('job')).toEqual(['The join has dropped the results without job.'])
+})

@@ -117,7 +117,8 @@ function formula(frame: Frame, options: Json): [name: string, cell: (row: number
 
 function calculate(frame: Frame, options: Json): Field[] {
   const [name, cell] = formula(frame, options) ?? []
-  if (!name || !cell) return frame.fields
+  // Without an operand, the other one must not pass for the result.
+  if (!name || !cell) return options.mode === 'binary' && options.replaceFields ? [] : frame.fields
   const field = newField(text(options.alias) || name, 'number', frame.refId, rowsOf(frame).map(cell))
   if (!options.replaceFields) return [...frame.fields, field]
   const time = timeOf(frame)
@@ -171,13 +172,14 @@ const transformations = new Map<string, Transformation>(
 )
 
 /** transform applies a panel's transformations in order, and skips those that it does not know. It throws if a table grows too large. */
-export function transform(input: Frame[], steps: Json[]): Frame[] {
+export function transform(input: Frame[], steps: Json[], warnings: string[] = []): Frame[] {
   return steps.reduce((frames: Frame[], step) => {
     const apply = transformations.get(text(step.id))
     const only = text(at(step, 'filter.options'))
     const chosen = frames.filter((f) => !only || f.refId === only || (only.startsWith('/') && matches(only, f.refId)))
     if (!apply || !chosen.length) return frames
     const changed = apply(chosen, object(step.options))
+    warnings.push(...changed.flatMap((f) => f.warning ?? []))
     return frames.flatMap((f) => (f === chosen[0] ? changed : chosen.includes(f) ? [] : f))
   }, input)
 }

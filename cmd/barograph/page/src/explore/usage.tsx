@@ -108,7 +108,7 @@ function Metrics({ report }: { report: Report }) {
   return (
     <Card
       title="Usage by metric"
-      class="usage"
+      class="metric-usage"
       actions={
         <>
           <Search label="Search metrics" value={search} onChange={setSearch} />

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { lastPushFailed, ownLabels, selectorOf } from './groups'
+import { lastPushFailed, ownLabels, selectorOf, showPushed } from './groups'
 
 const group = { path: 'job/a', labels: { job: 'a' }, series: 1 }
 
@@ -19,4 +19,10 @@ test('a series is shown without the labels of its group', () => {
 
 test('selectors quote names and values', () => {
   expect(selectorOf({ job: 'a"\\', 'host.name': 'x' })).toBe('{job="a\\"\\\\", "host.name"="x"}')
+})
+
+test('values are written in full, and timestamps get their date', () => {
+  const shown = (name: string, value: string) => showPushed({ labels: { __name__: name }, type: 'gauge', value })
+  expect([shown('size_bytes', '1.798357457e+09'), shown('a', '+Inf')]).toEqual(['1798357457', '+Inf'])
+  expect(shown('backup_last_success_timestamp_seconds', '1.798357457e+09')).toMatch(/^1798357457 \(2026-12-2\d /)
 })
