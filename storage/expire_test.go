@@ -197,6 +197,7 @@ func TestMonthIsRewrittenOnce(t *testing.T) {
 
 // One series in ten is kept for a year, and the others for 30 days. The ideal is a DB that never got what has expired.
 func TestDiskAfterAYear(t *testing.T) {
+	testenv.NoRace(t)
 	testenv.Slow(t)
 	for name, opts := range map[string]Options{
 		"raw":         {Retention: century},

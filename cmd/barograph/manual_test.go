@@ -146,7 +146,10 @@ func TestDocsOfPaths(t *testing.T) {
 // keysOf adds the keys of a configuration file by their paths.
 func keysOf(typ reflect.Type, prefix string, all map[string]bool) {
 	for f := range typ.Fields() {
-		name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
+		name, option, _ := strings.Cut(f.Tag.Get("yaml"), ",")
+		if option == "inline" && f.Type.Kind() == reflect.Struct {
+			keysOf(f.Type, prefix, all)
+		}
 		if name == "" {
 			continue
 		}

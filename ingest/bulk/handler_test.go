@@ -146,7 +146,7 @@ func TestBadPartsCostOnlyThemselves(t *testing.T) {
 		}
 		m := w.nodes[0].handler.metrics
 		require.EqualValues(t, r.Samples, testutil.ToFloat64(m.accepted))
-		require.Len(t, r.Rejected, len(rejectionReasons)-1) // The request has no scope.
+		require.Len(t, r.Rejected, len(rejectionReasons)-2) // The request has no scope, and there are no retention rules.
 		for _, why := range rejectionReasons {
 			require.EqualValues(t, rejectedByID(r)[why.Name()], testutil.ToFloat64(m.rejected.WithLabelValues(why.Name())))
 		}

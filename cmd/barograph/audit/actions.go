@@ -61,6 +61,7 @@ var actions = map[string]*action{
 	"POST /api/v1/admin/storage/downsample":    {name: "downsample"},
 	"POST /api/v1/admin/backup":                {name: "backup", params: []string{"resolve_fork", "start_over"}},
 	"POST /api/v1/admin/queries/end":           {name: "end_query", params: []string{"id"}},
+	"POST /api/v1/admin/retention/confirm":     {name: "confirm_retention", params: []string{"id"}},
 
 	"POST /api/v1/cluster/drain":         {name: "drain", params: []string{"node"}},
 	"POST /api/v1/cluster/remove":        {name: "remove", params: []string{"node", "force"}},
