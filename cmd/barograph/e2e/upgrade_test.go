@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -109,6 +110,11 @@ func TestRollingUpgradeFromRelease(t *testing.T) {
 	defer loading.Wait()
 	defer stop()
 	loading.Go(func() { load.run(ctx) })
+	defer func() { // This tells samples that remote write has given up from ones that it has not sent yet.
+		for i := 0; t.Failed() && i < len(r.nodes); i++ {
+			t.Log(r.nodes[i].name, regexp.MustCompile(`(?m)^barograph_remote_write_(dropped|lag).*`).FindAllString(r.metrics(r.nodes[i]), -1))
+		}
+	}()
 	awaitReaders := func(when string) {
 		acked := float64(load.acked.Load())
 		for _, n := range []*regionNode{standby, receiver} {
