@@ -11,7 +11,8 @@ import (
 
 // receive stores a body that a client has sent, within the limits.
 func (g *Gateway) receive(ctx context.Context, q *intake.Request, key groups.Group, b body, now int64, saved *savedTimes) (ingest.Result, error) {
-	b.limits = &limits{maxSeries: g.settings.Load().MaxSeries, relabelled: !g.view.Load().plain() || g.view.Load().rules != nil, take: q.Take}
+	v := g.view.Load()
+	b.limits = &limits{maxSeries: g.settings.Load().MaxSeries, relabelled: !v.plain() || v.rules != nil, take: q.Take}
 	labels := g.opts.Intake.Limits().LabelLimits()
 	if b.limits.relabelled { // The Writer checks the result, which may have fewer and shorter labels.
 		labels = ingest.LabelLimits{Labels: 2 * labels.Labels}

@@ -87,13 +87,3 @@ func (t Tag) selects(ms []*labels.Matcher) selection {
 	}
 	return s
 }
-
-// matches reports whether labels match all matchers.
-func matches(ls series.Labels, ms []*labels.Matcher) bool {
-	for _, m := range ms {
-		if !m.Matches(string(ls.Get(m.Name))) {
-			return false
-		}
-	}
-	return true
-}

@@ -114,7 +114,7 @@ func (t Tag) put(set chunk.SeriesSet, late []*labels.Matcher, take func(int64) e
 		from := len(block)
 		block = t.Append(block, s.Labels)
 		s.Labels = block[from:len(block):len(block)]
-		if !matches(s.Labels, late) {
+		if !s.Labels.Matches(late) {
 			block = block[:from]
 			continue
 		}
@@ -270,7 +270,7 @@ func (n tagged) Exemplars(ctx context.Context, sel series.Selector, ms ...[]*lab
 	var out []frame.ExemplarSeries
 	for _, s := range found {
 		s.Labels = n.tag.Append(nil, s.Labels)
-		if slices.ContainsFunc(ms, func(set []*labels.Matcher) bool { return matches(s.Labels, set) }) {
+		if slices.ContainsFunc(ms, func(set []*labels.Matcher) bool { return s.Labels.Matches(set) }) {
 			out = append(out, s)
 		}
 	}

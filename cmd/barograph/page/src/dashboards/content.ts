@@ -1,5 +1,5 @@
 // Prepares the frames of a panel for drawing: transformations first, then overrides.
-import { type Styled, seriesOf, style } from './fields'
+import { type Styled, style } from './fields'
 import { type Frame, timeOf } from './frames'
 import { inOption, type Scope } from './interpolate'
 import { join, merge } from './joins'
@@ -8,6 +8,7 @@ import { graphNotes } from './lines'
 import { isOverTime, type Panel } from './model'
 import { maxSeries } from './queries'
 import { chosenFields, mostRows } from './reduced'
+import { seriesOf } from './series'
 import { transform } from './transformations'
 
 export interface Drawable {
@@ -52,7 +53,7 @@ export function contentOf(results: Frame[], panel: Panel, scope: Scope): Drawabl
   if (everyRow && Math.min(rows, number(limit) ?? rows) > mostRows(panel))
     warnings.push(`Only the first ${mostRows(panel)} values are shown.`)
   else if (count > maxSeries) warnings.push(`Only the first ${maxSeries} series are shown.`)
-  if (frames.some((frame) => overTime && new Set(timeOf(frame)?.values).size < (timeOf(frame)?.values.length ?? 0)))
+  if (overTime && frames.some((frame) => new Set(timeOf(frame)?.values).size < (timeOf(frame)?.values.length ?? 0)))
     warnings.push('A field has several values for the same time, and only the last is drawn.')
   return { frames, warnings: [...warnings, ...(panel.type === 'timeseries' ? graphNotes(series) : [])] }
 }

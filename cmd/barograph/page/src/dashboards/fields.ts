@@ -1,11 +1,9 @@
 // Gives each field its configuration: the panel's defaults, and the overrides that match it.
-import { stepsOf } from '../chart/lines'
 import { display } from './display'
 import { type Cell, type Field, type Frame, fieldNamed, isNamed, reduce, timeOf } from './frames'
 import { constant, inRegex, inText, type Names, type Scope } from './interpolate'
 import { at, type Json, matches, number, object, objects, text, texts } from './json'
 import type { Panel } from './model'
-import { maxSeries, type Plan, type Steps } from './queries'
 import { labelOf } from './results'
 
 export interface Styled extends Field {
@@ -75,46 +73,6 @@ const assign = (to: unknown, [key = '', ...rest]: string[], value: unknown): Jso
 
 export const style = (frames: Frame[], panel: Panel, scope: Scope): Frame<Styled>[] =>
   frames.map((frame) => ({ ...frame, fields: frame.fields.map((field) => styleField(field, frame, panel, scope)) }))
-
-/** Series is a field with the times of its values. */
-export interface Series extends Styled {
-  frame: Frame<Styled>
-  times: number[]
-}
-
-/** seriesOf returns the fields that can be drawn over time. */
-export function seriesOf(frames: Frame<Styled>[], types: Field['type'][] = ['number']): Series[] {
-  return frames.flatMap((frame) => {
-    const times = timeOf(frame)?.values.map(Number)
-    return times ? frame.fields.filter((f) => types.includes(f.type)).map((f) => ({ ...f, frame, times })) : []
-  })
-}
-
-/** visible leaves out the series that overrides hide, unless they hide all, and those beyond the limit. */
-export function visible(series: Series[]): Series[] {
-  const shown = series.filter((s) => at(s.config, 'custom.hideFrom.viz') !== true)
-  return (shown.length ? shown : series).slice(0, maxSeries)
-}
-
-/** onSteps returns a value for each step. One that lies between two steps goes to the nearer. */
-export function onSteps({ times, values }: Series, { start, end, step }: Steps): Cell[] {
-  const cells: Cell[] = stepsOf(start, end, step).map(() => null)
-  for (const [row, time] of times.entries()) {
-    const i = Math.round((time - start) / step)
-    if (i >= 0 && i < cells.length) cells[i] = values[row] ?? cells[i] ?? null
-  }
-  return cells
-}
-
-/** stepsFor returns the steps of the query that a series comes from. Without one, it returns the longest. */
-export const stepsFor = (series: Series, plan: Plan): Steps =>
-  plan.queries.find((q) => q.target.refId === series.refId) ?? plan.queries.toSorted((a, b) => b.step - a.step)[0] ?? plan
-
-/** spanOf returns the longest time between two values that is no gap. */
-export function spanOf(series: Series, plan: Plan): number {
-  const asked = at(series.config, 'custom.spanNulls')
-  return asked === true ? Infinity : Math.max(number(asked) ?? 0, stepsFor(series, plan).step)
-}
 
 /** Spot is a field, or one of its values. */
 export interface Spot {

@@ -42,6 +42,10 @@ export const newField = (name: string, type: Field['type'], refId: string, value
   values,
 })
 
+/** refIdOf returns Grafana's name for the frame that a transformation makes of others. */
+export const refIdOf = (transformation: string, frames: Frame[]): string =>
+  [transformation, ...new Set(frames.map((f) => f.refId))].join('-')
+
 export const rowsOf = (frame: Frame): number[] => Array.from(frame.fields[0]?.values.keys() ?? [])
 
 export const timeOf = <F extends Field>(frame: Frame<F>): F | undefined => frame.fields.find((f) => f.type === 'time')

@@ -5,11 +5,11 @@ import type { Heat } from '../chart/sheet'
 import { axisTicks, format } from '../units/units'
 import { seriesColour } from './colours'
 import { colourMode, display, type Scale, scalesOf, thresholdsOf } from './display'
-import { onSteps, type Series, spanOf, stepsFor } from './fields'
 import type { Cell } from './frames'
 import { at, type Json, text } from './json'
 import type { Plan } from './queries'
 import { labelOf } from './results'
+import { onSteps, type Series, spanOf, stepsFor } from './series'
 
 /** held returns a value for each step. A value lasts until the next one if that is at most span away, and otherwise for its own step. */
 function held(series: Series, plan: Plan, span = 0): Cell[] {

@@ -6,10 +6,10 @@ import { stepsOf } from '../chart/lines'
 import type { Heat, Sheet } from '../chart/sheet'
 import { Swatch } from '../chart/tooltip'
 import { format } from '../units/units'
-import { seriesOf, visible } from './fields'
 import { heatOf, timelineOf } from './heat'
 import { at, text } from './json'
 import type { BodyProps } from './panel'
+import { seriesOf, visible } from './series'
 
 function Rows({ heat, label, panel, plan, onZoom, children }: BodyProps & { heat: Heat; label: string; children: ComponentChildren }) {
   const sheet = useMemo((): Sheet => {

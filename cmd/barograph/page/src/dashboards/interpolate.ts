@@ -38,7 +38,7 @@ export const mentions = (template: string): { name: string; format: string }[] =
 
 export const references = (template: string): string[] => mentions(template).map((m) => m.name)
 
-const escapeRegex = (s: string) => s.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')
+export const escapeRegex = (s: string): string => s.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')
 const alternatives = (values: string[]) => (values.length > 1 ? `(${values.join('|')})` : (values[0] ?? ''))
 const valuesOf = (v: Value) => v.selected.map((o) => o.value)
 const textOf = (v: Value) => (v.all === undefined ? v.selected.map((o) => o.text).join(' + ') : 'All')

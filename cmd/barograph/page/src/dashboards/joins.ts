@@ -1,5 +1,5 @@
 // The transformations that combine several frames into one.
-import { type Cell, checkRows, type Field, type Frame, fieldNamed, groups, pick, rowsOf, sortRows, timeOf } from './frames'
+import { type Cell, checkRows, type Field, type Frame, fieldNamed, groups, pick, refIdOf, rowsOf, sortRows, timeOf } from './frames'
 
 // Rows that agree in their common fields are compared in pairs. This limits the time that takes.
 const maxComparisons = 20e6
@@ -10,7 +10,7 @@ const idOf = (f: Field) => (f.labels ? f.id : f.name)
 /** merge unites the rows that agree in the fields that all frames have, unless another field contradicts that. */
 export function merge(frames: Frame[]): Frame[] {
   const all = frames.flatMap((frame) => frame.fields)
-  const ids = [...new Set(all.map((f) => idOf(f)))]
+  const ids = [...new Set(all.map(idOf))]
   const common = ids.filter((id) => frames.every((frame) => frame.fields.some((f) => idOf(f) === id)))
   if (frames.length < 2 || !common.length) return frames
   const rows: Cell[][] = []
@@ -44,7 +44,7 @@ export function merge(frames: Frame[]): Frame[] {
     const mixed = all.some((f) => idOf(f) === id && f.name !== first?.name)
     return first ? { ...first, ...(mixed && { name: id, labels: undefined }), values: rows.map((row) => row[column] ?? null) } : []
   })
-  return [{ refId: ['merge', ...new Set(frames.map((f) => f.refId))].join('-'), fields }]
+  return [{ refId: refIdOf('merge', frames), fields }]
 }
 
 /** numbered tells fields of the same name apart: Time 1, Time 2. */
@@ -95,6 +95,6 @@ export function join(frames: Frame[], by = '', mode = 'outer'): Frame[] {
   })
   const repeats = mode === 'outer' && sides.some((side) => side.rows.size < side.key.values.length)
   const lost = sides.length < frames.length ? `the results without ${key.name}` : repeats && `all but the last row for each ${key.name}`
-  const refId = ['joinByField', ...new Set(frames.map((f) => f.refId))].join('-')
+  const refId = refIdOf('joinByField', frames)
   return [{ refId, fields: numbered([pick(key, order), ...others]), warning: lost ? `The join has dropped ${lost}.` : undefined }]
 }

@@ -1,5 +1,6 @@
 // Converts what Grafana saved before version 7, which many published dashboards still use, to the current model.
 import { nameOf } from '../chart/calculations'
+import { escapeRegex } from './interpolate'
 import { at, type Json, number, object, objects, text, texts } from './json'
 
 /** flattenRows converts rows whose panels span up to 12 columns to a list of panels with positions. */
@@ -157,7 +158,8 @@ function singlestat(p: Json): Json {
     mappings: mappingsOf(p),
     ...(gauge && { min: at(p, 'gauge.minValue'), max: at(p, 'gauge.maxValue') }),
   }
-  const fields = objects(p.targets).some((t) => t.format === 'table') ? text(p.tableColumn).replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&') : ''
+  const column = objects(p.targets).some((t) => t.format === 'table') ? text(p.tableColumn) : ''
+  const fields = column && `/^${escapeRegex(column)}$/`
   const reduceOptions = { calcs: [fields ? 'first' : calculation(text(p.valueName) || 'avg')], fields }
   const options = {
     colorMode: p.colorBackground ? 'background' : p.colorValue ? 'value' : 'none',

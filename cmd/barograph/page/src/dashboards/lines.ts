@@ -3,11 +3,11 @@ import { nameOf } from '../chart/calculations'
 import type { ChartLine, ChartThreshold, LegendOptions } from '../chart/chart'
 import { seriesColour } from './colours'
 import { colourMode, display, fixedColour, scaleOf, thresholdsOf } from './display'
-import { onSteps, type Series, spanOf, stepsFor, visible } from './fields'
 import { reduce } from './frames'
 import { at, number, object, objects, text, texts } from './json'
 import type { Panel } from './model'
 import type { Plan } from './queries'
+import { onSteps, type Series, spanOf, stepsFor, visible } from './series'
 
 const stackOf = (s: Series) => (['normal', 'percent'] as const).find((mode) => mode === at(s.config, 'custom.stacking.mode'))
 const groupOf = (s: Series) => at(s.config, 'custom.stacking.group') ?? 'A'

@@ -210,7 +210,7 @@ function readPanel(saved: Json, dashboard: Json): Panel {
   }
 }
 
-export function readLink(l: Json): Link {
+function readLink(l: Json): Link {
   return {
     title: text(l.title) || text(l.url),
     url: l.type === 'dashboards' ? undefined : text(l.url),

@@ -1,6 +1,20 @@
 // Grafana's transformations, as functions from frames to frames. None changes its input. options.ts lists the options that they read.
 import { nameOf } from '../chart/calculations'
-import { type Cell, type Field, type Frame, fieldNamed, groups, isNamed, newField, pick, reduce, rowsOf, sortRows, timeOf } from './frames'
+import {
+  type Cell,
+  type Field,
+  type Frame,
+  fieldNamed,
+  groups,
+  isNamed,
+  newField,
+  pick,
+  reduce,
+  refIdOf,
+  rowsOf,
+  sortRows,
+  timeOf,
+} from './frames'
 import { join, merge } from './joins'
 import { at, type Json, matches, number, object, objects, own, pattern, text, texts } from './json'
 import { labelOf } from './results'
@@ -139,7 +153,7 @@ const reduceAll: Transformation = (frames, options) => {
     return each((frame) => reduced(frame).flatMap(single))(frames, options)
   }
   const all = frames.flatMap(reduced)
-  const refId = ['reduce', ...new Set(frames.map((f) => f.refId))].join('-')
+  const refId = refIdOf('reduce', frames)
   const column = (name: string, cell: (f: Field) => Cell) => {
     const values = all.map(cell)
     return newField(name, typeOf(values), refId, values)

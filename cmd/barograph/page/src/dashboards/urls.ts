@@ -14,7 +14,7 @@ export function safeURL(url: string): string | undefined {
 export const isOutside = (url: string): boolean => new URL(url, 'http://relative.invalid/').origin !== 'http://relative.invalid'
 
 /** localURL turns a link to another dashboard in Grafana, such as /d/uid/title?var-a=b, into a link to that dashboard here. */
-export function localURL(url: string, region?: string | null): string {
+function localURL(url: string, region?: string | null): string {
   const [, uid, query] = /^(?:\.*\/)*d\/([\w-]+)[^?]*(?:\?(.*))?$/s.exec(url) ?? []
   return uid ? `dashboards?uid=${uid}${region ? `&region=${encodeURIComponent(region)}` : ''}${query ? `&${query}` : ''}` : url
 }
