@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime"
 	"sync"
 	"sync/atomic"
+	"syscall"
 )
 
 // hosts counts the calls of Host.
@@ -49,6 +51,12 @@ func Port(host string) string {
 }
 
 func free(host string) (string, error) {
+	// A child that is forked meanwhile would keep the port in use until it calls exec. On some other systems, package net takes
+	// this lock itself, and taking it twice can deadlock.
+	if runtime.GOOS == "linux" {
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
+	}
 	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 	if err != nil {
 		return "", err

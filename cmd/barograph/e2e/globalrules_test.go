@@ -71,6 +71,7 @@ barograph:
 func TestGlobalRules(t *testing.T) {
 	t.Parallel()
 	g := startGlobalRules(t)
+	defer g.logStateOnFailure()
 	g.await("the alerts fire", func() bool {
 		return g.isCurrent(g.a, time.Time{}) && g.isCurrent(g.b, time.Time{}) && len(g.told("TooManySessions")) > 0 && g.partialIs(120, "firing")
 	})
@@ -163,6 +164,22 @@ func (g *globalRules) start(region, addr string) *process {
 }
 
 func (g *globalRules) startC() { g.regionC = g.start("c", g.c) }
+
+// logStateOnFailure shows how far the samples got on their way from the targets to the webhook.
+func (g *globalRules) logStateOnFailure() {
+	if !g.t.Failed() {
+		return
+	}
+	for i, addr := range []string{g.a, g.b, g.c} {
+		latest := map[string][]model.SamplePair{}
+		for _, metric := range []string{"up", "sessions", "sessions:total", "sessions:partial"} {
+			all := g.samples(addr, metric)
+			latest[metric] = all[max(0, len(all)-1):]
+		}
+		g.t.Logf("region %c: %v", 'a'+i, latest)
+	}
+	g.t.Logf("notifications: TooManySessions %v, AllSessions %v", g.told("TooManySessions"), g.told("AllSessions"))
+}
 
 // await waits for a condition, and fails as soon as the alert at the end of the chain is resolved or notified again.
 func (g *globalRules) await(what string, condition func() bool) {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -170,14 +171,16 @@ scrape_configs: [{job_name: target, static_configs: [{targets: [%q]}]}]
 // serveOn serves at a new address until the test ends.
 func serveOn(t *testing.T, h http.Handler) (addr string) {
 	t.Helper()
-	s := &http.Server{Addr: loopback.Address(), Handler: h}
+	l, err := net.Listen("tcp", loopback.Address())
+	require.NoError(t, err)
+	s := &http.Server{Handler: h}
 	done := make(chan error)
-	go func() { done <- s.ListenAndServe() }()
+	go func() { done <- s.Serve(l) }()
 	t.Cleanup(func() {
 		_ = s.Close()
 		if err := <-done; !errors.Is(err, http.ErrServerClosed) {
 			t.Error(err)
 		}
 	})
-	return s.Addr
+	return l.Addr().String()
 }
