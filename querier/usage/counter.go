@@ -2,6 +2,7 @@ package usage
 
 import (
 	"context"
+	"encoding/binary"
 	"log/slog"
 	"slices"
 	"sync"
@@ -32,6 +33,8 @@ const (
 	commitTimeout = 10 * time.Second
 	stopTimeout   = time.Second
 	gatherTimeout = 5 * time.Second
+	// catchUpInterval is how often a report checks whether this node has applied the commits of all nodes.
+	catchUpInterval = 10 * time.Millisecond
 )
 
 // Options of a Counter. All but Registerer are required.
@@ -53,6 +56,7 @@ type Counter struct {
 		sync.Mutex
 		recent     *table
 		committing *table // not modified
+		committed  uint64 // the number of this node's last commit
 	}
 }
 
@@ -68,10 +72,13 @@ func NewCounter(opts Options) *Counter {
 		Help: "Size of the cluster's usage statistics. The limit is 7 MiB, at which the oldest entries are given up.",
 	}, func() float64 { return float64(opts.State.bytes()) })
 	c.mu.recent, c.mu.committing = &table{}, &table{}
-	opts.Peers.Handle(rpc.Method{Name: recentMethod, MaxMessage: maxBytes + entryBytes}, rpc.Unary(func(context.Context, rpc.Identity, []byte) ([]byte, error) {
-		return c.uncommitted().encode(0), nil
-	}))
+	opts.Peers.Handle(rpc.Method{Name: recentMethod, MaxMessage: maxBytes + entryBytes}, rpc.Unary(c.serveRecent))
 	return c
+}
+
+func (c *Counter) serveRecent(context.Context, rpc.Identity, []byte) ([]byte, error) {
+	t, commits := c.uncommitted()
+	return t.encode(header{commits: commits}), nil
 }
 
 // Record counts what a request of the context's user reads.
@@ -90,14 +97,15 @@ func (c *Counter) Record(ctx context.Context, reads []selectors.Read) {
 	}
 }
 
-func (c *Counter) uncommitted() *table {
+// uncommitted returns the counts that this node has not committed. A State with the returned number of commits has all others.
+func (c *Counter) uncommitted() (t *table, commits uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	t := &table{}
+	t = &table{}
 	t.merge(c.mu.recent)
 	t.merge(c.mu.committing)
 	t.trim()
-	return t
+	return t, max(c.mu.committed, c.opts.State.commits())
 }
 
 // Run commits the counts until ctx ends, and then once more.
@@ -133,15 +141,17 @@ func (c *Counter) commit(ctx context.Context, timeout time.Duration, due bool) b
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	_, err := c.opts.Peers.Propose(ctx, StateName, t.encode(c.opts.Now().Unix()))
+	result, err := c.opts.Peers.Propose(ctx, StateName, t.encode(header{since: c.opts.Now().Unix()}))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.mu.committing = new(table); err != nil { // If it was applied all the same, its queries count twice.
 		c.opts.Logger.Debug("Could not commit the usage statistics; retrying", "err", err)
 		c.mu.recent.merge(t)
 		c.evicted.Add(float64(c.mu.recent.trim()))
+		return false
 	}
-	return err == nil
+	c.mu.committed, _ = binary.Uvarint(result)
+	return true
 }
 
 // gather returns the counts of the whole cluster, since when it has counted, and whether all nodes have added theirs.
@@ -149,24 +159,30 @@ func (c *Counter) gather(ctx context.Context) (all *table, since int64, complete
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
 	p := c.opts.Peers
-	all, complete = c.uncommitted(), true
+	all, commits := c.uncommitted()
+	complete = true
 	if now := p.Placement(); now != nil { // A node that is down may come back with its counts.
 		complete = !slices.ContainsFunc(now.Nodes, func(n placement.Node) bool { return n.State != placement.Lost && !p.Alive(n.ID) })
 	}
 	var mu sync.Mutex
-	for _, r := range peers.AskAll(ctx, peers.Others(p), func(ctx context.Context, id placement.NodeID) (t *table, err error) {
+	for _, r := range peers.AskAll(ctx, peers.Others(p), func(ctx context.Context, id placement.NodeID) (h header, err error) {
 		b, err := p.Call(ctx, id, recentMethod, nil)
 		if err == nil {
 			mu.Lock() // One table is decoded at a time, and the sum stays within the limits.
 			defer mu.Unlock()
-			if t, _, err = decode(b); err == nil {
+			var t *table
+			if t, h, err = decode(b); err == nil {
 				all.merge(t)
 				all.trim()
 			}
 		}
-		return nil, err
+		return h, err
 	}) {
-		complete = complete && r.Err == nil
+		complete, commits = complete && r.Err == nil, max(commits, r.Value.commits)
+	}
+	// A node drops its counts as soon as the leader has applied them, which a follower does later.
+	for complete && c.opts.State.commits() < commits {
+		complete = backoff.Sleep(ctx, catchUpInterval)
 	}
 	since = c.opts.State.addTo(all) // Last, since a node may have committed meanwhile.
 	all.trim()

@@ -125,7 +125,7 @@ func (r *Reporter) doubt(since int64, complete bool) string {
 	case since == 0:
 		return "Queries are not counted yet. That begins when all nodes run a release that counts them."
 	case !complete:
-		return "Some nodes are down or did not respond, so their latest queries are missing."
+		return "Some nodes are down, lag behind or did not respond, so the latest queries may be missing."
 	}
 	return ""
 }

@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"encoding/binary"
 	"fmt"
 	"sync"
 	"time"
@@ -16,7 +17,7 @@ type State struct {
 	mu struct {
 		sync.Mutex
 		table table
-		since int64 // the time of the first command, in Unix seconds
+		header
 	}
 }
 
@@ -28,20 +29,21 @@ func (s *State) Reads(command []byte) error {
 	return nil
 }
 
-// Apply implements consensus.State. The result is empty, or says why the command is invalid.
+// Apply implements consensus.State. The result is the number of the commit as a uvarint, or empty if the command is invalid.
 func (s *State) Apply(command []byte) []byte {
-	t, at, err := decode(command)
+	t, h, err := decode(command)
 	if err != nil {
-		return []byte(err.Error())
+		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.since == 0 {
-		s.mu.since = at
+		s.mu.since = h.since
 	}
 	s.mu.table.merge(t)
 	s.mu.table.trim()
-	return nil
+	s.mu.commits++
+	return binary.AppendUvarint(nil, s.mu.commits)
 }
 
 // Snapshot implements consensus.State.
@@ -51,20 +53,20 @@ func (s *State) Snapshot() ([]byte, error) {
 	if s.mu.since == 0 {
 		return nil, nil
 	}
-	return s.mu.table.encode(s.mu.since), nil
+	return s.mu.table.encode(s.mu.header), nil
 }
 
 // Restore implements consensus.State.
 func (s *State) Restore(snapshot []byte) (err error) {
-	t, since := &table{}, int64(0)
+	t, h := &table{}, header{}
 	if len(snapshot) > 0 {
-		if t, since, err = decode(snapshot); err != nil {
+		if t, h, err = decode(snapshot); err != nil {
 			return err
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.table, s.mu.since = *t, since
+	s.mu.table, s.mu.header = *t, h
 	return nil
 }
 
@@ -89,6 +91,12 @@ func (s *State) lacks(t *table) bool {
 		}
 	}
 	return s.mu.since == 0
+}
+
+func (s *State) commits() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.commits
 }
 
 func (s *State) bytes() int {

@@ -131,9 +131,16 @@ func compareReads(a, b selectors.Read) int {
 	return cmp.Or(cmp.Compare(a.Metric, b.Metric), cmp.Compare(a.Pattern, b.Pattern))
 }
 
-// encode returns the table and a time, in Unix seconds. docs/formats/usage.md has the layout.
-func (t *table) encode(at int64) []byte {
-	b := binary.AppendVarint(append(make([]byte, 0, t.bytes+entryBytes), version), at)
+// header precedes an encoded table.
+type header struct {
+	since   int64  // when counting began, in Unix seconds; a command has its own time
+	commits uint64 // the number of commands that are known to have been applied
+}
+
+// encode returns the table with a header. docs/formats/usage.md has the layout.
+func (t *table) encode(h header) []byte {
+	b := binary.AppendVarint(append(make([]byte, 0, t.bytes+entryBytes), version), h.since)
+	b = binary.AppendUvarint(b, h.commits)
 	b = binary.AppendUvarint(b, uint64(len(t.scopes)))
 	for _, scope := range slices.Sorted(maps.Keys(t.scopes)) {
 		us := t.scopes[scope].byRead
@@ -148,15 +155,15 @@ func (t *table) encode(at int64) []byte {
 
 var errMalformed = errors.New("malformed usage statistics")
 
-func decode(b []byte) (t *table, at int64, err error) {
+func decode(b []byte) (t *table, h header, err error) {
 	r := fields.Of(b, errMalformed)
 	r.Version(version)
-	t, at = &table{}, r.Varint()
+	t, h = &table{}, header{r.Varint(), r.Uvarint()}
 	for range r.Count(2) {
 		scope := string(r.Text())
 		for range r.Count(4) {
 			t.add(scope, selectors.Read{Metric: string(r.Text()), Pattern: string(r.Text())}, use{r.Varint(), r.Varint()})
 		}
 	}
-	return t, at, r.End()
+	return t, h, r.End()
 }

@@ -39,8 +39,9 @@ func TestFullTableForgetsNoUse(t *testing.T) {
 				}
 				last[within][read] = round + 1
 			}
-			require.Empty(t, a.Apply(recent.encode(round+1)))
-			require.Empty(t, b.Apply(recent.encode(round+1)))
+			command := recent.encode(header{since: round + 1})
+			require.Equal(t, []byte{byte(round + 1)}, a.Apply(command))
+			require.Equal(t, []byte{byte(round + 1)}, b.Apply(command))
 			snapshot, err := a.Snapshot()
 			require.NoError(t, err)
 			require.NoError(t, a.Restore(snapshot))
@@ -69,22 +70,23 @@ func TestFullTableForgetsNoUse(t *testing.T) {
 }
 
 func TestFormat(t *testing.T) {
-	const encoded = "\x01\x14\x01\x02{}\x02\x00\x07{a=\"b\"}\x28\x02\x02up\x00\x3c\x06"
-	got, at, err := decode([]byte(encoded))
+	const encoded = "\x01\x14\x05\x01\x02{}\x02\x00\x07{a=\"b\"}\x28\x02\x02up\x00\x3c\x06"
+	got, h, err := decode([]byte(encoded))
 	require.NoError(t, err)
+	require.Equal(t, header{since: 10, commits: 5}, h)
 	require.Equal(t, &use{last: 30, count: 3}, got.scopes[selectors.Everything].byRead[selectors.Read{Metric: "up"}])
-	require.Equal(t, encoded, string(got.encode(at)))
+	require.Equal(t, encoded, string(got.encode(h)))
 	for i := range len(encoded) {
-		require.NotEmpty(t, new(State).Apply([]byte(encoded[:i])))
+		require.Empty(t, new(State).Apply([]byte(encoded[:i])))
 	}
 	require.Error(t, new(State).Reads([]byte{version + 1}))
 }
 
 func FuzzDecode(f *testing.F) {
-	f.Add([]byte("\x01\x14\x01\x02{}\x01\x02up\x00\x3c\x06"))
+	f.Add([]byte("\x01\x14\x05\x01\x02{}\x01\x02up\x00\x3c\x06"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if got, at, err := decode(b); err == nil {
-			again, _, err := decode(got.encode(at))
+		if got, h, err := decode(b); err == nil {
+			again, _, err := decode(got.encode(h))
 			require.NoError(t, err)
 			require.Equal(t, got, again)
 		}
