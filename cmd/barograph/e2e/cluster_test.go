@@ -175,6 +175,7 @@ type regionLoad struct {
 	t       *testing.T
 	nodes   atomic.Pointer[[]*regionNode] // for writes and queries
 	pause   time.Duration                 // after each batch
+	step    time.Duration                 // between the timestamps of batches; at least a millisecond
 	patient bool                          // Writes wait for slow nodes instead of going to the next one.
 	sent    atomic.Int64                  // batches that may exist
 	acked   atomic.Int64                  // batches that must exist
@@ -187,7 +188,7 @@ type regionLoad struct {
 func (l *regionLoad) run(ctx context.Context) {
 	s := &sender{id: 7}
 	for i := 0; ctx.Err() == nil; i++ {
-		body := s.request(l.first + int64(i))
+		body := s.request(l.first + int64(i)*max(1, l.step.Milliseconds()))
 		l.sent.Add(1)
 		begin := time.Now()
 		for n := i; !l.write(l.node(n), body); n++ {

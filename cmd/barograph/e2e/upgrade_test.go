@@ -103,7 +103,10 @@ func TestRollingUpgradeFromRelease(t *testing.T) {
 	startStandby(previous)
 	eventually(t, time.Minute, "remote write has begun", func() bool { return len(now(t, newAPI(t, receiver.web), "up")) > 0 })
 
-	load := &regionLoad{t: t, first: time.Now().UnixMilli(), pause: 100 * time.Millisecond, patient: true}
+	// A node that takes remote write over repeats whole seconds. If all batches had timestamps within one second, it would repeat them
+	// all, which is more than it can separate from new samples; see docs/limits.md.
+	const interval = 100 * time.Millisecond
+	load := &regionLoad{t: t, first: time.Now().UnixMilli(), pause: interval, step: interval, patient: true}
 	load.nodes.Store(&r.nodes)
 	ctx, stop := context.WithCancel(t.Context())
 	var loading sync.WaitGroup

@@ -34,6 +34,35 @@ func TestNewSampleAmongRepeatsOfItsTimestamp(t *testing.T) {
 	})
 }
 
+// A node takes over series that have many samples within a second, and the receiver is further ahead with some of them.
+func TestNewSamplesAfterManyRepeats(t *testing.T) {
+	const count = 20
+	for repeats, maxMissing := range map[int64]int{1000: 0, 5000: count / 2} { // Beyond the budget, the mixed timestamp is given up.
+		bubble.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1)
+			w.startAll(oneDestination)
+			time.Sleep(2 * time.Minute)
+			first := now()
+			write := func(series, extra int64) {
+				for i := range repeats/count + extra {
+					w.write(fmt.Sprint("s", series), first+i)
+				}
+			}
+			for s := range int64(count) {
+				write(s, s%2*2)
+			}
+			w.requireAll()
+			w.nodes[0].kill()
+			for s := range int64(count) {
+				write(s, 5)
+			}
+			w.nodes[0].start(oneDestination)
+			time.Sleep(time.Minute)
+			require.LessOrEqual(t, w.missing(nil), maxMissing, "after %d repeats", repeats)
+		})
+	}
+}
+
 func TestRefusedBacklogIsLost(t *testing.T) {
 	for name, c := range map[string]struct {
 		outage  func(w *world, on bool)
