@@ -61,6 +61,7 @@ func TestFollowerIsNotItsOwnLeader(t *testing.T) {
 	defer r.stopAll()
 	leaders, header, stop := r.pose(2, follower)
 	defer stop()
+	until(t, "Raft to run", func() bool { return follower.raft.Load() != nil }) // It may answer heartbeats a moment earlier.
 	leaderAfter := func(sender int) (Server, bool) {
 		header.ID = []byte(serverID(id(sender)))
 		ask := &raft.AppendEntriesRequest{RPCHeader: header, Term: 2}
