@@ -54,6 +54,10 @@ func free(host string) (string, error) {
 	// A child that is forked meanwhile would keep the port in use until it calls exec. On some other systems, package net takes
 	// this lock itself, and taking it twice can deadlock.
 	if runtime.GOOS == "linux" {
+		// Package os forks once without the lock, to test for pidfd support. Looking up a process completes that test.
+		if self, err := os.FindProcess(os.Getpid()); err == nil {
+			_ = self.Release()
+		}
 		syscall.ForkLock.RLock()
 		defer syscall.ForkLock.RUnlock()
 	}
