@@ -74,11 +74,13 @@ func TestGraph(t *testing.T) {
 	chosen, err := time.Parse(time.DateTime, params(w).Get("g0.end_input"))
 	require.NoError(t, err)
 	require.WithinDuration(t, end.Add(-30*time.Minute), chosen, time.Minute)
-	w.until("performance.getEntriesByType('resource').filter((e) => e.name.includes('query_range')).length > 1")
+	const rows = "[...document.querySelectorAll('.query-values .query-value')].map((v) => v.textContent).join()"
+	w.until(rows + " === 'host2,host0,host1'") // The range ends in host1's gap.
 	x, y = w.onGraph(0.5, 0.5)
 	w.do("a double click", chromedp.MouseClickXY(x, y), chromedp.MouseClickXY(x, y, chromedp.ClickCount(2)))
 	w.until("!document.querySelector('.graph-back')")
 	require.Equal(t, "1h", params(w).Get("g0.range_input"))
+	w.until(rows + " === 'host2,host1,host0'")
 
 	const second = ".query-values tbody tr:nth-child(2) .graph-swatch"
 	w.click(second)

@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -22,7 +23,10 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
-var screenshots = flag.String("screenshots", "", "write pictures of the pages into this `folder`")
+var (
+	screenshots = flag.String("screenshots", "", "write pictures of the pages into this `folder`")
+	latency     = flag.Duration("latency", 0, "delay every response in Chromium, to expose tests that don't wait for one")
+)
 
 // chromium is the browser for all tests, started by the first one. Each test has its own window.
 var chromium engine
@@ -102,6 +106,9 @@ func newTab(t *testing.T, width int64) *tab {
 	late.Stop()
 	// Tabs are used concurrently, and each must behave like a visible one.
 	call(w, emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: true})
+	if *latency > 0 {
+		w.delayResponses(*latency)
+	}
 	messages := chromedp.Console(ctx)
 	go w.hear(func(yield func(chromedp.ConsoleMessage) bool) {
 		for m, err := range messages {
@@ -130,6 +137,15 @@ func newTab(t *testing.T, width int64) *tab {
 		}
 	})
 	return w
+}
+
+// delayResponses holds back each API response for a random time of up to limit, so that responses also overtake each other.
+func (w *tab) delayResponses(limit time.Duration) {
+	w.t.Helper()
+	call(w, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: fmt.Sprintf(`{
+		const send = fetch
+		window.fetch = (...args) => send(...args).finally(() => new Promise((done) => setTimeout(done, Math.random() * %d)))
+	}`, limit.Milliseconds())})
 }
 
 // hear notes the errors of the page.
