@@ -36,7 +36,8 @@ function combined(frames: Frame[], panel: Panel): Frame[] {
 export function contentOf(results: Frame[], panel: Panel, scope: Scope): Drawable {
   const steps = objects(mapTexts(panel.transformations, (s) => inOption(s, scope)))
   const warnings: string[] = []
-  const shaped = steps.length || panel.type !== 'table' ? transform(results, steps, warnings) : combined(results, panel)
+  const refIds = panel.targets.map((t) => t.refId)
+  const shaped = steps.length || panel.type !== 'table' ? transform(results, steps, warnings, refIds) : combined(results, panel)
   const all = shaped.filter((frame) => frame.fields[0]?.values.length)
   const frames = style(all.slice(0, maxSeries), panel, scope)
   if (all.length > maxSeries) warnings.push(`Only the first ${maxSeries} series are shown.`)

@@ -16,9 +16,9 @@ function mappingResult(mapping: Json, value: Cell): unknown {
     case 'range':
       return within(options) && options.result
     case 'regex': {
-      if (value === null || !matches(text(options.pattern), String(value))) return undefined
+      if (typeof value !== 'string' || !matches(text(options.pattern), value)) return undefined
       const replacement = text(at(options, 'result.text'))
-      return { ...object(options.result), text: replacement && String(value).replace(pattern(text(options.pattern)), replacement) }
+      return { ...object(options.result), text: replacement && value.replace(pattern(text(options.pattern)), replacement) }
     }
     case 'special': {
       const is = value === 1 ? 'true' : value === 0 ? 'false' : value === '' ? 'empty' : String(value).toLowerCase()
@@ -32,7 +32,8 @@ function mappingResult(mapping: Json, value: Cell): unknown {
   }
 }
 
-function mapped(value: Cell, config: Json): Json | undefined {
+/** mapped returns the result of the first value mapping that applies. */
+export function mapped(value: Cell, config: Json): Json | undefined {
   for (const mapping of objects(config.mappings)) {
     const result = mappingResult(mapping, value)
     if (result) return object(result)

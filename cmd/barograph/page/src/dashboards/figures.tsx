@@ -35,10 +35,11 @@ function figuresOf({ panel, frames, scope }: BodyProps) {
 type Figure = ReturnType<typeof figuresOf>[number]
 
 function Value({ figure, asName, plain }: { figure: Figure; asName?: boolean; plain?: boolean }) {
+  const shown = asName ? figure.name : figure.text
   return (
-    <span class={`dash-value ${plain ? '' : (figure.tone ?? '')}`}>
+    <span class={`dash-value ${plain ? '' : (figure.tone ?? '')}`} title={shown}>
       <Linked spot={figure} scope={figure.scope}>
-        {asName ? figure.name : figure.text}
+        {shown}
       </Linked>
       {figure.limit && !plain && !asName && <small title="The threshold that sets this colour"> {figure.limit}</small>}
     </span>

@@ -10,6 +10,8 @@ export interface Value {
   regex?: boolean
   /** Set if "All" is selected. It is the file's own expression for that, or else empty. */
   all?: string
+  /** What titles and text panels show, if not the selection. */
+  text?: string
 }
 
 export type Scope = ReadonlyMap<string, Value>
@@ -21,7 +23,7 @@ export type Names = Pick<Scope, 'get'>
 export const constant = (value: string | number): Value => ({ selected: [{ text: String(value), value: String(value) }] })
 
 /** verbatim is a part of a URL that is already encoded. */
-export const verbatim = (text: string): Value => ({ selected: [], all: text })
+export const verbatim = (text: string): Value => ({ selected: [], all: text, text })
 
 const reference = /\$(\w+)|\$\{(\w+(?:[.[][^:}]*)?)(?::([^}]*))?\}|\[\[(\w+)(?::(\w+))?\]\]/g
 
@@ -41,7 +43,7 @@ export const references = (template: string): string[] => mentions(template).map
 export const escapeRegex = (s: string): string => s.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')
 const alternatives = (values: string[]) => (values.length > 1 ? `(${values.join('|')})` : (values[0] ?? ''))
 const valuesOf = (v: Value) => v.selected.map((o) => o.value)
-const textOf = (v: Value) => (v.all === undefined ? v.selected.map((o) => o.text).join(' + ') : 'All')
+const textOf = (v: Value) => v.text ?? (v.all === undefined ? v.selected.map((o) => o.text).join(' + ') : 'All')
 
 const dateParts = new Map(Object.entries({ YYYY: [0, 4], YY: [2, 4], MM: [5, 7], DD: [8, 10], HH: [11, 13], mm: [14, 16], ss: [17, 19] }))
 const dateFormat = /^date(?::(iso|seconds|ms|(?:YY|MM(?!M)|DD(?!D)|HH|mm|ss|T|[^a-zA-Z[])+))?$/

@@ -98,8 +98,8 @@ export function graphNotes(all: Series[]): string[] {
     units.size > 1 && `The right axis is shared by the units ${[...units].join(', ')}.`,
     series.some((s) => stackWith(s).length > 1 && !isDrawn(s)) && 'Only the largest stacking group is stacked.',
     series.some(hasThresholds) && series.filter(hasThresholds).every(isRight) && 'Ignored the thresholds of the right axis.',
-    series.some((s) => logOf(s) && (isNegative(s) || s.values.some((v) => Number(v) < 0))) &&
-      'Negative values lie at the bottom of the logarithmic axis.',
+    series.some((s) => logOf(s) && (isNegative(s) || s.values.some((v) => v !== null && Number(v) <= 0))) &&
+      'Zero and negative values lie at the bottom of the logarithmic axis.',
     series.some((s) => objects(s.config.mappings).some((m) => m.type !== 'special')) && 'Ignored the value mappings.',
     series.some((s) => byThreshold(s) && at(s.config, 'custom.gradientMode') === 'scheme') && 'Lines do not change colour at thresholds.',
   ].filter((note) => note !== false)

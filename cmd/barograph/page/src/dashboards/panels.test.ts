@@ -6,7 +6,7 @@ import { seriesColour } from './colours'
 import { display } from './display'
 import { withData } from './fields'
 import { heatOf, timelineOf } from './heat'
-import { constant, verbatim } from './interpolate'
+import { constant, inText, verbatim } from './interpolate'
 import type { Json } from './json'
 import { legendOf, linesOf, thresholdLines } from './lines'
 import { reducedOf } from './reduced'
@@ -95,9 +95,9 @@ test('a logarithmic axis', () => {
   expect(sheet.left).toMatchObject({ range: [0, 5], log: { base: 10, low: -2 } })
   expect(sheet.traces[0]?.line.map((v) => v && Math.round(v))).toEqual([1, 5, 0, null, null])
   expect([sheet.traces[0]?.values[1], sheet.thresholds[0]?.line]).toEqual([1000, 4])
-  expect(graph({ type: 'graph', yaxes: [{ logBase: 2 }] }, range([{}, -1])).warnings).toEqual([
-    'Negative values lie at the bottom of the logarithmic axis.',
-  ])
+  const warnings = (value: number) => graph({ type: 'graph', yaxes: [{ logBase: 2 }] }, range([{}, value, null, 1])).warnings
+  const note = 'Zero and negative values lie at the bottom of the logarithmic axis.'
+  expect([-1, 0, 1].map(warnings)).toEqual([[note], [note], []])
 })
 
 test.each([
@@ -253,4 +253,22 @@ test('a ratio without its numerator has no data', () => {
 test('two spellings of a bound are one row', () => {
   const heat = rows({ type: 'heatmap', targets: buckets }, range([{ le: '1' }, 2], [{ le: '1.0' }, null, 3], [{ le: '+Inf' }, 5, 5]))
   expect(heat.rows.map((r) => r.slice(0, 2).join())).toEqual(['2,3', '3,2'])
+})
+
+test('regex mappings apply to labels, also in the names of rows, but not to numbers', () => {
+  const mappings = [{ type: 'regex', options: { pattern: '([^.]*)\\..*', result: { text: '$1' } } }]
+  const { frames, panel, scope } = drawn(
+    {
+      type: 'piechart',
+      targets: [{ expr: 'm', format: 'table', instant: true }],
+      options: { reduceOptions: { values: true } },
+      fieldConfig: { defaults: { unit: 'bytes', decimals: 1, mappings } },
+    },
+    instant([{ host: 'web.example.com' }, 1536.75]),
+  )
+  expect(reducedOf(frames, panel, scope).map((r) => [r.name, r.text])).toEqual([['web', '1.5 KiB']])
+})
+
+test('a text shows the parts of a URL as they are', () => {
+  expect(inText('$__url_time_range', new Map([['__url_time_range', verbatim('from=1&to=2')]]))).toBe('from=1&to=2')
 })

@@ -1,6 +1,6 @@
 // The values of stats, gauges and pie charts: one for each field, or one for each row.
 import { unitOf } from '../chart/calculations'
-import { display, type Scale, type Shown, scalesOf } from './display'
+import { display, mapped, type Scale, type Shown, scalesOf } from './display'
 import { type Spot, type Styled, withData } from './fields'
 import { type Cell, type Frame, reduce, rowsOf } from './frames'
 import { inRegex, inText, type Scope } from './interpolate'
@@ -28,11 +28,12 @@ export function chosenFields(frames: Frame<Styled>[], panel: Panel, scope: Scope
 }
 
 /** rowName names a value after the text in its row, and after its field if that is needed to tell it apart. */
-function rowName(spot: Spot & { frame: Frame<Styled>; field: Styled; row: number }, scope: Scope): string {
+function rowName(spot: { frame: Frame<Styled>; field: Styled; row: number }, scope: Scope): string {
   const { frame, field, row } = spot
   const template = text(field.config.displayName)
   if (template) return inText(template, withData(scope, spot))
-  const words = frame.fields.flatMap((f) => (f.type === 'string' && f !== field && f.values[row]) || [])
+  const word = ({ values, config }: Styled) => values[row] && (text(mapped(values[row], config)?.text) || values[row])
+  const words = frame.fields.flatMap((f) => (f.type === 'string' && f !== field && word(f)) || [])
   const others = frame.fields.some((f) => f.type === 'number' && f !== field && f.id !== 'le')
   return [...words, ...(others || !words.length ? [field.name] : [])].join(' ')
 }

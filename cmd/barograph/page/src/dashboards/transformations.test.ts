@@ -48,6 +48,15 @@ test('joins', () => {
   ])
 })
 
+test('an inner join with an empty result has no rows', () => {
+  const options = { byField: 'host', mode: 'inner' }
+  const responses = [info, memory, instant()]
+  expect(tables([['joinByField', options]], responses)).toEqual([])
+  expect(tables([['merge'], ['joinByField', options]], responses)[0]).toHaveLength(4)
+  const transformations = [{ id: 'joinByField', options, filter: { id: 'byRefId', options: '/A|B/' } }]
+  expect(tables([], responses, { transformations })[0]).toHaveLength(2)
+})
+
 test('organize, with overrides applied afterwards', () => {
   const organize = {
     excludeByName: { job: true, os: false, constructor: true },
@@ -87,6 +96,8 @@ test('groupBy', () => {
     Value: { operation: 'aggregate', aggregations: ['sum'] },
   }
   expect(tables([['groupBy', { fields }]], [disks])).toEqual([['host|disk (last)|disk (count)|Value (sum)', 'a|sdb|2|40', 'b|sda|1|5']])
+  const renamed: Step = ['organize', { renameByName: { host: 'Host', Value: 'Size' }, excludeByName: { disk: true } }]
+  expect(tables([renamed, ['groupBy', { fields }]], [disks])).toEqual([['Host|Size (sum)', 'a|40', 'b|5']])
 })
 
 test('calculateField', () => {

@@ -70,7 +70,7 @@ function labelsToFields(frame: Frame, { keepLabels, valueLabel }: Json): Field[]
 }
 
 function groupBy(frame: Frame, options: Json): Field[] {
-  const asked = (f: Field) => object(own(options.fields, f.name))
+  const asked = (f: Field) => object(own(options.fields, f.name) ?? own(options.fields, f.id))
   const keys = frame.fields.filter((f) => asked(f).operation === 'groupby')
   if (!Object.values(object(options.fields)).some((f) => at(f, 'operation') === 'groupby')) return frame.fields
   if (!keys.length) return []
@@ -185,14 +185,21 @@ const transformations = new Map<string, Transformation>(
   } satisfies Record<string, Transformation>),
 )
 
-/** transform applies a panel's transformations in order, and skips those that it does not know. It throws if a table grows too large. */
-export function transform(input: Frame[], steps: Json[], warnings: string[] = []): Frame[] {
+/**
+ * transform applies a panel's transformations in order, and skips those that it does not know. It throws if a table grows too large.
+ * refIds are those of all queries, since one without results has no frame, but still leaves an inner join without rows.
+ */
+export function transform(input: Frame[], steps: Json[], warnings: string[] = [], refIds: string[] = []): Frame[] {
+  let empty = refIds.filter((refId) => !input.some((f) => f.refId === refId))
   return steps.reduce((frames: Frame[], step) => {
     const apply = transformations.get(text(step.id))
     const only = text(at(step, 'filter.options'))
-    const chosen = frames.filter((f) => !only || f.refId === only || (only.startsWith('/') && matches(only, f.refId)))
+    const applies = (refId: string) => !only || refId === only || (only.startsWith('/') && matches(only, refId))
+    const chosen = frames.filter((f) => applies(f.refId))
     if (!apply || !chosen.length) return frames
-    const changed = apply(chosen, object(step.options))
+    const unmatched = apply === joinByField && at(step, 'options.mode') === 'inner' && empty.some(applies)
+    const changed = unmatched ? [] : apply(chosen, object(step.options))
+    if (!unmatched && (apply === joinByField || apply === merge)) empty = empty.filter((refId) => !applies(refId))
     warnings.push(...changed.flatMap((f) => f.warning ?? []))
     return frames.flatMap((f) => (f === chosen[0] ? changed : chosen.includes(f) ? [] : f))
   }, input)
