@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/admission"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -31,6 +32,7 @@ var overloadScenarios = map[string]struct {
 	"rolling restart": {3, (*simulation).restartUnderOverload},
 	"HA pair":         {3, (*simulation).pairWithBacklog},
 	"import":          {3, (*simulation).importUnderOverload},
+	"cost rules":      {3, (*simulation).costRulesUnderOverload},
 }
 
 func setSlow(slow bool) func(*simNode) { return func(n *simNode) { n.store.slow.Store(slow) } }
@@ -222,6 +224,44 @@ func (m *simulation) importUnderOverload() {
 		m.fail("the import has failed, or was never refused: %d %s", w.Code, w.Body)
 	}
 	m.expectCount("sum(count_over_time(imported[2h]))", lines)
+}
+
+// costRulesUnderOverload checks that relabeling and retention rules hold during a flood, and that retries count no dropped sample twice.
+func (m *simulation) costRulesUnderOverload() {
+	const requests = 5
+	rules, n := digitRules{{"0", 1}}, m.nodes[0]
+	config := "barograph: {self_scrape: {enabled: false}, " + rules.yaml() + `}
+receive_relabel_configs:
+- {source_labels: [__name__], regex: noise, action: drop}
+- {source_labels: [__name__], regex: flood|old, target_label: relabeled, replacement: 'yes'}`
+	require.NoError(m.t, os.WriteFile(n.cfg.ConfigFile, []byte(config), 0o600))
+	for _, n := range m.nodes {
+		require.NoError(m.t, n.running().node.Reload())
+	}
+	m.flood.start(sendersPerNode)
+	var occupied sync.WaitGroup
+	occupied.Go(func() { n.occupy(10 * time.Second) })
+	time.Sleep(time.Second)
+	for i := range requests {
+		req := &prompb.WriteRequest{}
+		for _, name := range []string{"noise", "old"} {
+			req.Timeseries = append(req.Timeseries, prompb.TimeSeries{
+				Labels:  []prompb.Label{{Name: "__name__", Value: name}, {Name: "i", Value: strconv.Itoa(i)}},
+				Samples: []prompb.Sample{{Timestamp: time.Now().AddDate(0, 0, -3).UnixMilli()}},
+			})
+		}
+		m.deliver(context.Background(), m.nodes, 0, req)
+	}
+	occupied.Wait()
+	require.EqualValues(m.t, requests, m.metric(n, `barograph_ingest_dropped_samples_total{rule="1"}`))
+	const stored = `sum(count_over_time(old{relabeled="yes"}[5d]))`
+	m.expectCount(stored, requests)
+	_, ok := data[retention.Status](n.running(), http.MethodPost, retention.ConfirmPath+"?id="+m.awaitRules(n, rules).Pending.ID)
+	require.True(m.t, ok)
+	if loaded := m.observe("under overload", 10*time.Second, m.nodes); loaded.share < 0.85 {
+		m.fail("under overload: %+v", loaded)
+	}
+	m.expectCount(stored, requests-1)
 }
 
 func (m *simulation) expectCount(query string, want int) {
