@@ -15,23 +15,8 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 )
 
-// placeholder stands for a variable. It is valid as a part of any name and value.
-const placeholder = "__variable__"
-
-const variablePattern = `\$\w+|\$\{[^}]+\}|\[\[\w+\]\]`
-
-var (
-	variable = regexp.MustCompile(variablePattern)
-	// duration matches a variable in a range or an offset, and number one of Grafana's that is a number.
-	duration = regexp.MustCompile(`([\[:]\s*|offset\s+)(?:` + variablePattern + `)[smh]?(\s*[\]:)]|\s|$)`)
-	number   = regexp.MustCompile(`\$\{?__\w+_(?:ms|s)\b\}?`)
-	// firstScalar and lastScalar match a placeholder that may be an argument of a function, and matcher one that may be a matcher.
-	firstScalar = regexp.MustCompile(`((?:topk|bottomk|limitk|limit_ratio|quantile|quantile_over_time)\s*(?:(?:by|without)\s*\([^()]*\)\s*)?\(\s*)` + placeholder + `(\s*,)`)
-	lastScalar  = regexp.MustCompile(`([)\]}]\s*,\s*)` + placeholder + `(\s*\))`)
-	matcher     = regexp.MustCompile(`(\{(?:[^{}]*,)?\s*)` + placeholder + `(\s*[,}])`)
-	// variableQuery matches those functions of Grafana's variables that have PromQL in them.
-	variableQuery = regexp.MustCompile(`(?s)^\s*(?:label_values\((.+),[^,]+\)|query_result\((.+)\))\s*$`)
-)
+// variableQuery matches those queries of Grafana's variables that have PromQL in them: three functions, and a plain selector.
+var variableQuery = regexp.MustCompile(`(?s)^\s*(?:label_values\((.+),[^,]+\)|(?:query_result|label_names)\((.+)\)|([\w:]+\s*(?:\{.*\})?))\s*$`)
 
 // InDashboard returns the selectors in a Grafana dashboard, without the matchers that depend on variables. It also returns the
 // panels and variables with a query that it could not parse, which may be one for another data source.
@@ -40,9 +25,9 @@ func InDashboard(text []byte, p parser.Parser) (uses []Use, skipped []string, er
 	if err != nil {
 		return nil, nil, err
 	}
-	seen := map[[2]string]bool{}
+	seen, numeric := map[[2]string]bool{}, numericVariables(dashboard)
 	visit(dashboard, "", func(where, query string) {
-		expr, err := p.ParseExpr(withoutVariables(query))
+		expr, err := p.ParseExpr(withoutVariables(query, numeric))
 		if err != nil {
 			skipped = append(skipped, where)
 			return
@@ -70,13 +55,23 @@ func decode(text []byte) (dashboard map[string]any, err error) {
 // DashboardReads returns the distinct Reads of a Grafana dashboard, for any values of its variables. parse may reject any query.
 func DashboardReads(text []byte, parse func(string) (parser.Expr, error)) ([]Read, error) {
 	dashboard, err := decode(text)
-	all := map[Read]bool{}
+	all, numeric := map[Read]bool{}, numericVariables(dashboard)
 	visit(dashboard, "", func(_, query string) {
 		var reads []Read
-		if expr, err := parse(withoutVariables(query)); err == nil {
-			eachSelector(expr, func(ms []*labels.Matcher) { reads = AppendReads(reads, forAnyValues(ms)) })
-		} else {
+		add := func(text string) bool {
+			expr, err := parse(text)
+			if err == nil {
+				eachSelector(expr, func(ms []*labels.Matcher) { reads = AppendReads(reads, forAnyValues(ms)) })
+			}
+			return err == nil
+		}
+		if general := withoutVariables(query, numeric); !add(general) {
 			reads = Mentions(query)
+			for _, selector := range namePatterns(general) {
+				if !add(selector) {
+					reads = append(reads, Read{Pattern: Everything})
+				}
+			}
 		}
 		for _, r := range reads {
 			all[Read{strings.Clone(r.Metric), r.Pattern}] = true
@@ -104,19 +99,6 @@ func forAnyValues(ms []*labels.Matcher) (general []*labels.Matcher) {
 	return general
 }
 
-// withoutVariables replaces each variable of a query with something that is valid in its place.
-func withoutVariables(query string) string {
-	for range 2 { // The two durations of a subquery share the colon.
-		query = duration.ReplaceAllString(query, "${1}5m$2")
-	}
-	query = variable.ReplaceAllString(number.ReplaceAllString(query, "1"), placeholder)
-	query = lastScalar.ReplaceAllString(firstScalar.ReplaceAllString(query, "${1}1$2"), "${1}1$2")
-	for range 3 { // A selector may have several.
-		query = matcher.ReplaceAllString(query, "${1}"+placeholder+"=''$2")
-	}
-	return query
-}
-
 // visit calls found for each query in a part of a dashboard, with its variable or the nearest title above it.
 func visit(part any, title string, found func(where, query string)) {
 	switch part := part.(type) {
@@ -137,7 +119,7 @@ func visit(part any, title string, found func(where, query string)) {
 				query, _ = object["query"].(string)
 			}
 			if m := variableQuery.FindStringSubmatch(query); m != nil {
-				found(fmt.Sprintf("variable %q", name), m[1]+m[2])
+				found(fmt.Sprintf("variable %q", name), m[1]+m[2]+m[3])
 			}
 		}
 		for _, key := range slices.Sorted(maps.Keys(part)) {

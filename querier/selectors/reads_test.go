@@ -1,6 +1,8 @@
 package selectors
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,7 +44,38 @@ func TestDashboardReads(t *testing.T) {
 	reads, err := DashboardReads([]byte(`{"panels": [{"panels": [{"targets": [
 		{"expr": "rate(a{job=\"$job\"}[$__rate_interval])"}, {"expr": "node_${what}_bytes"}, {"expr": "{job=\"x\", pod=~\"$pod\"}"},
 		{"expr": "$function(b) $operator 1"}]}]}],
-		"templating": {"list": [{"type": "query", "name": "job", "query": "label_values(c, job)"}]}}`), experimental.ParseExpr)
+		"templating": {"list": [{"type": "query", "name": "job", "query": "label_values(c, job)"},
+			{"type": "query", "name": "series", "query": "d{a=\"$a\"}"}, {"type": "query", "name": "label", "query": "label_names(e)"}]}}`), experimental.ParseExpr)
 	require.NoError(t, err)
-	require.Subset(t, readTexts(reads), []string{"a", `{__name__=~"node_.*_bytes"}`, `{job="x"}`, "b", "c"})
+	require.Subset(t, readTexts(reads), []string{"a", `{__name__=~"node_.*_bytes"}`, `{job="x"}`, "b", "c", "d", "e"})
+}
+
+func TestPatternsOfDashboardVariables(t *testing.T) {
+	const total = `{__name__=~"app_.*_total"}`
+	for query, want := range map[string]string{
+		`job:requests:$x`:                         `{__name__=~"job:requests:.*"}`,
+		`sum(job:$x:p99)`:                         `{__name__=~"job:.*:p99"}`,
+		`app_[[x:raw]]_total`:                     total,
+		`app_${limit}_total`:                      total,
+		`rate(app_${x}_total[${n}d] offset -$x)`:  total,
+		`$f by ($label) (app_${x}_total{a="$a"})`: total,
+		`$f({__name__=~"app_.*_total"})`:          total,
+		`app_${x}_total{a="b"$more} $op $limit`:   total,
+		`m > $limit`:                              "",
+		`m / ${cores} * [[scale]]`:                "",
+		`m @ ${__to:date:seconds} / $__range`:     "",
+		`{app="$x"} |= "$y"`:                      "",
+		`m > $mixed`:                              Everything,
+		`$f($x[5m])`:                              Everything,
+		`$x $op 1`:                                Everything,
+		`$f({__name__=~".*", a="b"})`:             Everything,
+	} {
+		reads, err := DashboardReads(fmt.Appendf(nil, `{"panels": [{"targets": [{"expr": %q}]}], "templating": {"list": [
+			{"name": "limit", "type": "custom", "query": "0.5, 90"}, {"name": "mixed", "type": "custom", "query": "1,quota"},
+			{"name": "scale", "type": "textbox", "current": {"value": "1e3"}},
+			{"name": "cores", "type": "query", "query": "query_result(count(cpu))", "current": {"value": "8"}}]}}`, query), experimental.ParseExpr)
+		require.NoError(t, err)
+		patterns := slices.DeleteFunc(reads, func(r Read) bool { return r.Metric != "" })
+		require.Equal(t, want, strings.Join(readTexts(patterns), " "), query)
+	}
 }

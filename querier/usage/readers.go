@@ -27,6 +27,8 @@ const (
 type Reader struct {
 	Name  string
 	Reads []selectors.Read
+	// Unreadable is set for a dashboard file that can't be loaded, so that its Reads are not known.
+	Unreadable bool
 	// Owner and Scope are those of a rule's group, and Records is the metric that a recording rule writes.
 	Owner   string
 	Scope   *scope.Scope

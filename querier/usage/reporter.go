@@ -3,6 +3,7 @@ package usage
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -85,7 +86,7 @@ func (r *Reporter) Report(ctx context.Context, window time.Duration, limit int) 
 	}
 	recent := now.Add(-window).Truncate(time.Second) // Nodes count before the cluster begins to.
 	b.addQueries(counted, recent)
-	if err := b.addReaders(ctx, now); err != nil {
+	if err := b.addReaders(ctx, report, now); err != nil {
 		return nil, err
 	}
 	older, err := r.Names(ctx, now.Add(-2*newFor).UnixMilli(), now.Add(-newFor).UnixMilli(), nil)
@@ -130,7 +131,7 @@ func (r *Reporter) doubt(since int64, complete bool) string {
 	return ""
 }
 
-func (b *builder) addReaders(ctx context.Context, now time.Time) error {
+func (b *builder) addReaders(ctx context.Context, report *Report, now time.Time) error {
 	owner := scope.UserOf(ctx).Owner()
 	for _, rule := range b.opts.Rules() {
 		b.addReader(rule, owner == "" || rule.Owner == owner, func(m *Metric) *Readers { return &m.Rules })
@@ -140,6 +141,9 @@ func (b *builder) addReaders(ctx context.Context, now time.Time) error {
 		return err
 	}
 	for _, d := range dashboards {
+		if d.Unreadable && report.Doubt == "" {
+			report.Doubt = fmt.Sprintf("The dashboards in %q can't be loaded, and may read any metric. The Dashboards page says why.", d.Name)
+		}
 		b.addReader(d, true, func(m *Metric) *Readers { return &m.Dashboards })
 	}
 	return b.addPatterns(ctx, now)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"path"
+	"path/filepath"
 
 	"github.com/prometheus/prometheus/promql/parser"
 
@@ -49,5 +51,8 @@ func (l *Library) Readers(ctx context.Context, parse func(string) (parser.Expr, 
 		readers[d.UID], all = r, append(all, r.Reader)
 	}
 	l.readers = readers
+	for _, p := range l.last.problems {
+		all = append(all, usage.Reader{Name: path.Join(filepath.Base(l.last.root), p.File), Unreadable: true})
+	}
 	return all, nil
 }

@@ -233,3 +233,19 @@ func TestNewMetricIsNotUnused(t *testing.T) {
 	_, metrics := r.usage()
 	require.Equal(t, []usage.Status{usage.Unused, usage.Unknown}, []usage.Status{metrics["old"].Status, metrics["new"].Status})
 }
+
+func TestNothingIsUnusedWhileADashboardIsBroken(t *testing.T) {
+	t.Parallel()
+	cfg := testConfig(t, "barograph: {self_scrape: {enabled: false}, ui: {dashboards: .}}")
+	r := start(t, cfg)
+	r.ok(http.MethodPost, "/api/v1/import/prometheus", "m 1\n")
+	_, metrics := r.usage()
+	require.Equal(t, usage.Unused, metrics["m"].Status)
+
+	require.NoError(t, os.WriteFile(filepath.Join(filepath.Dir(cfg.ConfigFile), "cut.json"), []byte(`{"panels": [`), 0o600))
+	var answer struct{ Data usage.Report }
+	require.NoError(t, json.Unmarshal([]byte(r.ok(http.MethodGet, usage.Path, "")), &answer))
+	require.Contains(t, answer.Data.Doubt, `cut.json" can't be loaded`)
+	require.Equal(t, usage.Unknown, answer.Data.Metrics[0].Status)
+	require.Empty(t, answer.Data.Suggestions)
+}
