@@ -113,6 +113,7 @@ func New(opts Options) (*Cluster, error) {
 	if c.group, err = consensus.Open(consensus.Options{
 		ID: opts.Node.ID, Dir: opts.FS.PathJoin(opts.Dir, raftDir), FS: opts.FS,
 		States:   c.states(),
+		Protocol: opts.Protocol,
 		Listener: listener,
 		Dial: func(ctx context.Context, s consensus.Server) (net.Conn, error) {
 			return dial(ctx, rpc.Peer{ID: s.ID, Addr: s.Addr})
@@ -498,12 +499,15 @@ func (c *Cluster) Status() Status {
 	if c.opts.Standby != nil {
 		s.Standby = c.opts.Standby()
 	}
+	if c.opts.Upgrade != nil {
+		s.Upgrade = c.opts.Upgrade()
+	}
 	nodes := map[placement.NodeID]*NodeStatus{}
 	for _, m := range c.pool.Members() {
 		nodes[m.ID] = &NodeStatus{
 			Name: m.Name, Zone: m.Zone, Region: m.Region, Address: m.RPCAddr, Software: m.Software, Weight: m.Weight,
 			Health: m.State.String(), Since: m.Since, State: "outside", Started: m.Started.UTC(),
-			Protocol: m.Protocol, LowestProtocol: m.LowestProtocol, Incompatible: required(a.placement).Common(supportedVersions(&m)) == 0,
+			Protocol: m.Protocol, LowestProtocol: m.LowestProtocol, Incompatible: c.required().Common(supportedVersions(&m)) == 0,
 		}
 	}
 	for _, f := range c.pool.Entries(clusterIDKey) {

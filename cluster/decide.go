@@ -26,8 +26,8 @@ type member struct {
 	// brings is set if the node belongs to no cluster and has samples. If it were added to a cluster, queries would
 	// find its samples for some shards only, and it would delete those of all others.
 	brings bool
-	// forwards is set if the node supports placement.ForwardingProtocol.
-	forwards bool
+	// protocol is the highest version that the node supports; 0 if unknown.
+	protocol uint8
 	// handedOff is the latest placement.Former.Since for which the node has no hints left.
 	handedOff uint64
 }
@@ -105,7 +105,7 @@ type wanted struct {
 	moves int
 	// sound is set if no node lacks acknowledged samples.
 	sound bool
-	// forwarding is set if all nodes support placement.ForwardingProtocol.
+	// forwarding is set if all nodes support protocol.Forwarding.
 	forwarding bool
 }
 

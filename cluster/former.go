@@ -5,20 +5,11 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/rpc"
 )
 
 const (
 	handedOffKey = "handedoff"
 )
-
-// required returns the protocol versions that a node needs to take part in a cluster with this placement, which may be nil.
-func required(p *placement.Placement) rpc.Versions {
-	if p != nil && p.Forwarding {
-		return rpc.Versions{Lowest: placement.ForwardingProtocol, Highest: rpc.Supported.Highest}
-	}
-	return rpc.Supported
-}
 
 // handedOff returns a function that looks up member.handedOff.
 func handedOff(members []member) func(placement.NodeID) uint64 {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/upgrade"
 )
 
 // manager has the methods of Cluster that the handlers use.
@@ -143,7 +144,7 @@ func respondError(w http.ResponseWriter, err error) {
 		status, kind = http.StatusNotFound, "not_found"
 	case errors.Is(err, ErrAmbiguous), errors.Is(err, ErrAlive), errors.Is(err, placement.ErrLastReplica),
 		errors.Is(err, ErrQuorum), errors.Is(err, ErrNotFurthest), errors.Is(err, ErrUnconfirmed),
-		errors.Is(err, placement.ErrNotUpgraded), errors.Is(err, placement.ErrNotRegrouping):
+		errors.Is(err, placement.ErrNotUpgraded), errors.Is(err, placement.ErrNotRegrouping), errors.Is(err, upgrade.ErrNotReady):
 		status, kind = http.StatusUnprocessableEntity, "execution"
 	}
 	answer(w, status, envelope{Status: "error", ErrorType: kind, Error: err.Error()})

@@ -1,10 +1,5 @@
 package cluster
 
-import (
-	"maps"
-	"slices"
-)
-
 // Names has the names that all nodes of a cluster share, sorted by kind. Nodes of other versions identify methods,
 // states and entries only by these names.
 type Names struct {
@@ -19,6 +14,6 @@ func (c *Cluster) Names() Names {
 	methods, connections := c.rpc.Names()
 	return Names{
 		Methods: methods, Connections: connections,
-		States: slices.Sorted(maps.Keys(c.states())), GossipKeys: c.pool.Published(),
+		States: c.group.States(), GossipKeys: c.pool.Published(),
 	}
 }

@@ -10,12 +10,11 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/gossip"
-	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
-// As soon as an older node is known, nothing is written that it can't read.
+// A node that is older than the cluster's version is shown, but not added, and turns no feature off.
 func TestOlderNode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t)
@@ -32,13 +31,14 @@ func TestOlderNode(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- pool.Run(ctx) }()
-		f.eventually(20*time.Second, "the older node is seen", func() bool { return !n.AllSupport(rpc.Supported.Highest) })
-		require.True(t, n.AllSupport(placement.ForwardingProtocol), "a node that is too old for the placement can't join")
+		f.eventually(20*time.Second, "the older node is seen", func() bool { return len(n.Status().Nodes) == 2 })
+		require.True(t, n.AllSupport(rpc.Supported.Highest))
 		require.NoError(t, n.PublishHealth(cluster.NodeHealth{Web: "http://n1", Disk: cluster.Disk{Free: 1, Total: 2}}))
 		s := n.Status()
 		require.Equal(t, "http://n1", s.Nodes[0].Web)
 		older := s.Nodes[1]
 		require.Equal(t, "older", older.Name)
+		require.True(t, older.Incompatible)
 		require.NotZero(t, older.Started)
 		require.Empty(t, older.Web)
 		require.Nil(t, older.Disk)

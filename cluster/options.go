@@ -14,8 +14,10 @@ import (
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/cluster/trust"
+	"github.com/barograph-db/barograph/cluster/upgrade"
 )
 
 // Options of a Cluster. Name, Node.ID, Node.Name and Dir are required.
@@ -31,6 +33,8 @@ type Options struct {
 	// Protocol is the highest protocol version that the node announces; by default that of this program. With a lower one the
 	// cluster behaves as during a rolling upgrade.
 	Protocol uint8
+	// Cached is the version that is saved in the data directory.
+	Cached protocol.Cached
 
 	// Join has gossip addresses of some members: HOST:PORT or dns+NAME[:PORT]. Without it, and without BootstrapExpect,
 	// the node creates its own cluster.
@@ -61,6 +65,9 @@ type Options struct {
 
 	// Standby returns the replication progress if the cluster is the standby of a region, and nil otherwise.
 	Standby func() *StandbyStatus
+
+	// Upgrade returns the state of the last upgrade. Optional.
+	Upgrade func() *upgrade.Status
 
 	// HasSamples is set if the data directory has samples. If it belongs to no cluster, no other node has them.
 	HasSamples bool

@@ -1,51 +1,106 @@
 package cluster
 
 import (
+	"context"
+	"slices"
+
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/cluster/upgrade"
 )
 
-// AllSupport reports whether every node supports a version of the protocol, or a later one. Nodes that are away count
-// too, with their last known version: they may come back with it.
+// Version returns the protocol version of the cluster. It never decreases, and older nodes can't take part.
+func (c *Cluster) Version() uint8 {
+	version := max(c.group.Version(), protocol.Release010)
+	if !c.isNew {
+		version = max(version, c.opts.Cached.For(c.opts.Name))
+	}
+	if p := c.Placement(); p != nil && p.Forwarding {
+		version = max(version, protocol.Forwarding)
+	}
+	return min(version, c.opts.Protocol)
+}
+
+// AllSupport reports whether the cluster uses a version of the protocol, or a later one.
 func (c *Cluster) AllSupport(version uint8) bool {
-	p := c.Placement()
-	if p == nil {
+	switch {
+	case c.Placement() == nil:
+		return false
+	case version <= c.Version():
+		return true
+	case version > protocol.Inferred:
 		return false
 	}
-	if p.AllSupport(version) {
-		return true
-	}
-	servers := c.group.Servers()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return allSupport(version, p.Nodes, servers, c.mu.members)
+
+	// This is an upgrade from a release before 0.4.0, whose nodes start to use a version as soon as all announce it. The first
+	// command that needs the version then proves it.
+	return !slices.ContainsFunc(c.Releases(), func(n upgrade.Node) bool { return n.Protocol < version })
 }
 
 // Supports reports whether a node is known to support a version of the protocol.
 func (c *Cluster) Supports(id placement.NodeID, version uint8) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.mu.members[id].Protocol >= version
+	m, _ := c.member(id)
+	return m.Protocol >= version
 }
 
-// allSupport checks the nodes of the placement, the Raft servers, since they receive all commands, and members that may
-// soon be among them.
-func allSupport(version uint8, nodes []placement.Node, servers []consensus.Server, members map[placement.NodeID]gossip.Member) bool {
-	for _, n := range nodes {
-		if members[n.ID].Protocol < version {
-			return false
-		}
+// Group returns this node's member of the Raft group.
+func (c *Cluster) Group() *consensus.Group { return c.group }
+
+// Releases returns the nodes that must support a version before the cluster may use it.
+func (c *Cluster) Releases() []upgrade.Node {
+	p := c.Placement()
+	if p == nil {
+		return nil
 	}
+	servers := c.group.Servers()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return releases(p.Nodes, servers, c.mu.members)
+}
+
+// releases lists the nodes of the placement, the Raft servers, since they receive all commands, and members that may soon be
+// among them.
+func releases(nodes []placement.Node, servers []consensus.Server, members map[placement.NodeID]gossip.Member) []upgrade.Node {
+	names := map[placement.NodeID]string{}
 	for _, s := range servers {
-		if members[s.ID].Protocol < version {
-			return false
+		names[s.ID] = s.ID.String()
+	}
+	for _, n := range nodes {
+		names[n.ID] = n.Name
+	}
+	for id, m := range members {
+		if m.State == gossip.Alive {
+			names[id] = m.Name
 		}
 	}
-	for _, m := range members {
-		if m.State == gossip.Alive && m.Protocol < version {
-			return false
-		}
+
+	list := make([]upgrade.Node, 0, len(names))
+	for id, name := range names {
+		m, known := members[id]
+		list = append(list, upgrade.Node{ID: id, Name: name, Protocol: m.Protocol, Alive: known && m.State == gossip.Alive})
 	}
-	return true
+	return list
+}
+
+// required returns the protocol versions that a node needs to take part in the cluster.
+func (c *Cluster) required() rpc.Versions {
+	return rpc.Versions{Lowest: c.Version(), Highest: rpc.Supported.Highest}
+}
+
+// recordFirstVersion makes a new cluster start finalized, unless one of its nodes runs an earlier release, or this one brings the
+// samples of a standalone node that could still go back to one.
+func (c *Cluster) recordFirstVersion(ctx context.Context, members []member) error {
+	if !allAnnounce(members, protocol.Current) || c.brings() && c.opts.Cached.Version < protocol.Current {
+		return nil
+	}
+	_, err := c.Propose(ctx, protocol.StateName, protocol.Command(protocol.Current))
+	return err
+}
+
+// allAnnounce reports whether all members that could form a cluster support a version.
+func allAnnounce(members []member, version uint8) bool {
+	return !slices.ContainsFunc(members, func(m member) bool { return m.alive && m.foreign == "" && m.protocol < version })
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -8,6 +9,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/upgrade"
 )
 
 func TestAllSupport(t *testing.T) {
@@ -32,6 +34,7 @@ func TestAllSupport(t *testing.T) {
 		"a server has not been heard of": {func(m map[placement.NodeID]gossip.Member) { delete(m, id(3)) }, false},
 		"one that joins does not":        {func(m map[placement.NodeID]gossip.Member) { m[id(5)] = gossip.Member{Protocol: 2} }, false},
 	} {
-		require.Equal(t, c.want, allSupport(3, nodes, servers, members(c.change)), name)
+		older := slices.ContainsFunc(releases(nodes, servers, members(c.change)), func(n upgrade.Node) bool { return n.Protocol < 3 })
+		require.Equal(t, c.want, !older, name)
 	}
 }

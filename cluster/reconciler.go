@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 )
 
@@ -141,7 +142,7 @@ func (c *Cluster) reconcile(ctx context.Context, o observation) {
 	}
 	c.verifyNewcomers(ctx, now, members)
 	c.appoint(ctx, now, members)
-	want := wanted{factor: c.opts.Factor, hold: c.opts.Hold, moves: c.opts.Moves, sound: sound, forwarding: c.AllSupport(placement.ForwardingProtocol)}
+	want := wanted{factor: c.opts.Factor, hold: c.opts.Hold, moves: c.opts.Moves, sound: sound, forwarding: c.AllSupport(protocol.Forwarding)}
 	q := newDecisionInput(time.Now(), now.placement, now.clusterID, members, want)
 	if q.equal(c.reconciler.rest) {
 		return
@@ -210,9 +211,9 @@ func (c *Cluster) seen(list []gossip.Member, p *placement.Placement) []member {
 		members[i] = member{
 			Node: placement.Node{ID: m.ID, Name: m.Name, Zone: m.Zone, Weight: m.Weight},
 			addr: m.RPCAddr, region: m.Region, alive: m.State == gossip.Alive, since: m.Since,
-			forwards: m.Protocol >= placement.ForwardingProtocol, handedOff: handedOff[m.ID],
+			protocol: m.Protocol, handedOff: handedOff[m.ID],
 		}
-		if v := supportedVersions(&m); required(p).Common(v) == 0 {
+		if v := supportedVersions(&m); c.required().Common(v) == 0 {
 			members[i].foreign = v.String() + ", software " + m.Software
 		}
 		w, ok := words[m.ID]
@@ -260,10 +261,13 @@ func (c *Cluster) bootstrap(ctx context.Context, members []member) {
 	c.addInitialNodes(ctx, with)
 	bits, _ := placement.BitsFor(c.opts.Shards) // Options.Validate has checked it.
 	create := placement.BootstrapGrouped
-	if slices.ContainsFunc(members, func(m member) bool { return m.alive && m.foreign == "" && !m.forwards }) {
+	if !allAnnounce(members, protocol.Forwarding) {
 		create = placement.Bootstrap
 	}
 	first, err := create(bits, cmp.Or(c.opts.Factor, defaultFactor), with)
+	if err == nil {
+		err = c.recordFirstVersion(ctx, members)
+	}
 	if err == nil {
 		_, err = c.propose(ctx, agreed{newClusterID(members), first})
 	}
@@ -385,7 +389,7 @@ func (c *Cluster) warnOfStrangers(clusterID placement.NodeID, members []member) 
 		case m.foreign != "" && m.alive && !known(m.ID):
 			c.opts.Logger.Error("A node supports no protocol version in common with this one. "+
 				"Upgrade the older one first to a release that supports both", "node", m.Name, "id", m.ID,
-				"supports", m.foreign, "own", required(c.Placement()).String())
+				"supports", m.foreign, "own", c.required().String())
 		case clusterID != placement.NodeID{} && m.clusterID != clusterID && m.clusterID != placement.NodeID{} && !known(m.ID):
 			c.opts.Logger.Error("Not adding a node: it has the same --cluster.name, but belongs to another cluster that was bootstrapped separately. "+
 				"To add it, empty its data directory", "node", m.Name, "id", m.ID, "cluster_id", m.clusterID, "own_cluster_id", clusterID)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -64,7 +65,7 @@ func (c *Cluster) withOutdatedNodes(err error) error {
 	}
 	var names []string
 	for _, n := range c.Placement().Nodes {
-		if m, _ := c.member(n.ID); m.Protocol < placement.ForwardingProtocol {
+		if m, _ := c.member(n.ID); m.Protocol < protocol.Forwarding {
 			names = append(names, n.Name)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/upgrade"
 )
 
 // Status is what a node knows about its cluster. Other nodes may know something else.
@@ -42,6 +43,8 @@ type Status struct {
 	Zones []ZoneStatus `json:"zones,omitempty"`
 	// Standby is nil unless the cluster is the standby of a region, or was it until it was promoted.
 	Standby *StandbyStatus `json:"copy,omitempty"`
+	// Upgrade is nil until the node has joined its cluster, and with older versions.
+	Upgrade *upgrade.Status `json:"upgrade,omitempty"`
 }
 
 // StandbyStatus describes the replication progress of a standby cluster.

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"context"
-	"errors"
 	"math"
 	"time"
 )
@@ -65,7 +64,7 @@ func (db *DB) Maintain(ctx context.Context, now time.Time) {
 		return
 	}
 	defer db.maintenance.Unlock()
-	db.background("upgrade the log", errors.Join(db.upgradeLog(), db.rememberStarts()))
+	db.background("upgrade the log", db.upgradeLog())
 	s := db.state(now)
 	n := decide(s)
 	if n.flush || now.Sub(db.maintenance.flushedAt) >= settle {

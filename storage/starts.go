@@ -14,18 +14,9 @@ import (
 // Floats with start timestamps are packed when they are flushed or backfilled, and only packed ones are downsampled. Those that
 // were stored before that was allowed stay as they are, also through seals, repairs and moves, until PackStarts is called.
 
-// MayPackStarts is Options.MayPackStarts, but stays true once the data directory is marked, also after a restart during which
-// other nodes are down.
+// MayPackStarts is Options.MayPackStarts, but stays true once the data directory has that format.
 func (db *DB) MayPackStarts() bool {
 	return db.opts.MayPackStarts == nil || db.markedStarts.Load() || db.opts.MayPackStarts()
-}
-
-// rememberStarts marks the data directory as soon as Options.MayPackStarts allows it.
-func (db *DB) rememberStarts() error {
-	if db.opts.MayPackStarts == nil || db.markedStarts.Load() || !db.opts.MayPackStarts() || db.storeRoom() != nil {
-		return nil
-	}
-	return db.mark(withStarts)
 }
 
 // PackStarts rewrites the parts with floats whose start timestamps are not packed. Where a day is downsampled already, that

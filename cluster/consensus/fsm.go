@@ -22,9 +22,10 @@ type fsm struct {
 
 	// elected is the index of the last configuration that this node has applied. Raft has no method for it.
 	elected  atomic.Uint64
-	broken   error  // If set, nothing is applied any more.
-	replayed uint64 // Open has applied the entries up to this one. Raft passes them again.
-	seen     uint64 // the last entry that Raft has passed
+	proven   atomic.Uint32 // see Group.Version
+	broken   error         // If set, nothing is applied any more.
+	replayed uint64        // Open has applied the entries up to this one. Raft passes them again.
+	seen     uint64        // the last entry that Raft has passed
 }
 
 // result of a command that was applied.
@@ -104,6 +105,7 @@ func (f *fsm) perform(l *raft.Log) (result, error) {
 	if !ok {
 		return nil, fmt.Errorf("apply entry %d: %w %q: does another node run a newer version?", l.Index, ErrUnknownState, name)
 	}
+	f.noteUsed(name)
 	if err := state.Reads(command); err != nil {
 		return nil, fmt.Errorf("apply entry %d to %q: %w: does another node run a newer version?", l.Index, name, err)
 	}
@@ -202,6 +204,9 @@ func (f *fsm) restore(data []byte) error {
 	states, err := f.check(data)
 	if err != nil {
 		return err
+	}
+	for name := range states {
+		f.noteUsed(name)
 	}
 	before := map[string][]byte{}
 	for _, name := range slices.Sorted(maps.Keys(f.states)) {

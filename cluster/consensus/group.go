@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/diskfull"
 )
 
@@ -26,6 +28,7 @@ type Group struct {
 	fsm     *fsm
 	layer   *layer
 	disk    *diskfull.FS // of the store
+	version protocol.State
 
 	raft     atomic.Pointer[raft.Raft] // set while Run runs
 	caughtUp atomic.Uint64             // the last term in which this node was the leader and had applied all earlier entries
@@ -64,6 +67,7 @@ func Open(o Options) (*Group, error) {
 		changed: make(chan struct{}, 1), news: make(chan struct{}, 1),
 		places: make(chan struct{}, o.MaxProposals), setting: make(chan struct{}, 1),
 	}
+	g.addVersionState()
 	g.mu.next = make(chan struct{})
 	g.layer = newLayer(&g.opts, g.dial)
 	g.layer.meet = g.meet
@@ -75,7 +79,7 @@ func Open(o Options) (*Group, error) {
 		return nil, err
 	}
 	g.store = store
-	g.fsm = &fsm{states: o.States, max: o.MaxSnapshotBytes, store: store, failure: g.failure, changed: func() { poke(g.news) }}
+	g.fsm = &fsm{states: g.opts.States, max: o.MaxSnapshotBytes, store: store, failure: g.failure, changed: func() { poke(g.news) }}
 	store.check = func(data []byte) error { _, err := g.fsm.check(data); return err }
 	if err := g.fsm.open(); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the Raft group: %w", err), store.close())
@@ -279,6 +283,9 @@ func (g *Group) Leader() (Server, bool) {
 	}
 	return g.server(id)
 }
+
+// States returns the names of the states, in order.
+func (g *Group) States() []string { return slices.Sorted(maps.Keys(g.opts.States)) }
 
 // Applied returns the index of the last log entry that this node has passed to its states.
 func (g *Group) Applied() uint64 {

@@ -18,7 +18,7 @@ type Peers interface {
 	Alive(placement.NodeID) bool
 	// IsMajority reports whether a set of nodes would be the larger side of a partition.
 	IsMajority(has func(placement.NodeID) bool) bool
-	// AllSupport reports whether all nodes, including those that are down, support a version of the protocol.
+	// AllSupport reports whether the cluster uses a version of package protocol, so that all nodes support it for good.
 	AllSupport(version uint8) bool
 	// Changed returns a channel that is closed when the members, their gossip state or the placement have changed.
 	Changed() <-chan struct{}

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,10 +17,11 @@ import (
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 )
 
-// StandaloneOptions are the options of a Standalone. All but Registerer are required.
+// StandaloneOptions are the options of a Standalone. All but Protocol, Version and Registerer are required.
 type StandaloneOptions struct {
 	ID   placement.NodeID
 	Name string
@@ -29,6 +31,9 @@ type StandaloneOptions struct {
 	// States are the replicated states, by name.
 	States          map[string]consensus.State
 	MaxCommandBytes int
+	// Protocol is the highest protocol version of the node; by default that of this program. Version is the one that the data
+	// directory is known to have without Raft.
+	Protocol, Version uint8
 
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -40,6 +45,7 @@ type Standalone struct {
 	id        placement.NodeID
 	placement *placement.Placement
 	group     *consensus.Group
+	version   uint8 // at the start
 
 	mu struct {
 		sync.Mutex
@@ -54,7 +60,7 @@ var errStandalone = errors.New("the node is not in a cluster")
 
 // OpenStandalone opens or creates the Raft group, and restores its states.
 func OpenStandalone(opts StandaloneOptions) (_ *Standalone, err error) {
-	s := &Standalone{id: opts.ID}
+	s := &Standalone{id: opts.ID, version: max(opts.Version, protocol.Inferred)}
 	s.mu.published, s.mu.changed = map[string]gossip.Entry{}, make(chan struct{})
 	if s.placement, err = placement.Bootstrap(0, 1, []placement.Node{{ID: opts.ID, Weight: 1}}); err != nil {
 		return nil, err
@@ -62,6 +68,7 @@ func OpenStandalone(opts StandaloneOptions) (_ *Standalone, err error) {
 	s.placement.Nodes[0].Name = opts.Name // The limit on its length is for clusters only.
 	s.group, err = consensus.Open(consensus.Options{
 		ID: opts.ID, Dir: opts.Dir, FS: opts.FS, States: opts.States, MaxCommandBytes: opts.MaxCommandBytes,
+		Protocol: cmp.Or(opts.Protocol, protocol.Current),
 		Listener: &idleListener{closed: make(chan struct{})},
 		Dial:     func(context.Context, consensus.Server) (net.Conn, error) { return nil, errStandalone },
 		Forward: func(context.Context, consensus.Server, []byte) ([]byte, error) {
@@ -99,7 +106,13 @@ func (s *Standalone) Alive(id placement.NodeID) bool { return id == s.id }
 func (s *Standalone) IsMajority(has func(placement.NodeID) bool) bool { return has(s.Self()) }
 
 // AllSupport implements Peers.
-func (*Standalone) AllSupport(uint8) bool { return true }
+func (s *Standalone) AllSupport(version uint8) bool { return version <= s.Version() }
+
+// Version returns the protocol version of the data directory. It never decreases.
+func (s *Standalone) Version() uint8 { return max(s.version, s.group.Version()) }
+
+// Group returns the Raft group.
+func (s *Standalone) Group() *consensus.Group { return s.group }
 
 // Changed implements Peers.
 func (s *Standalone) Changed() <-chan struct{} {

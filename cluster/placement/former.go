@@ -48,15 +48,6 @@ func (p *Placement) retire(s series.Shard, id NodeID) {
 	f.Since, p.Fence = p.Epoch, p.Epoch
 }
 
-// ForwardingProtocol is the version of the protocol of release 0.3.0, which all nodes must support before Forwarding is set.
-const ForwardingProtocol = 7
-
-// AllSupport reports whether the placement proves that all nodes support a version of the protocol. Older nodes can't read it,
-// so that holds for good, and for nodes that are down. Features ask peers.Peers.AllSupport, which also knows the gossip.
-func (p *Placement) AllSupport(version uint8) bool {
-	return p.Forwarding && version <= ForwardingProtocol
-}
-
 // StartForwarding returns the placement in which only complete replicas coordinate writes. Until now every node has
 // coordinated every shard, so each becomes a former replica of the shards that it does not hold.
 func (p *Placement) StartForwarding() *Placement {

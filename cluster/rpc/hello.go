@@ -7,18 +7,15 @@ import (
 	"io"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/fields"
 )
 
 // Versions are the versions of the protocol that a node supports, from Lowest to Highest.
 type Versions struct{ Lowest, Highest uint8 }
 
-// Supported is the range of protocol versions of this program. The messages of versions 3 to 8 are those of version 2: 3 says
-// that the node can read version 2 of the rules' ledger, 4 that it can read lists of pushed groups, 5 that it can read
-// the windows of downsampled days, 6 that it can read the progress of a standby cluster, 7 that it forwards writes to
-// replicas and can read version 2 of the placement, and 8 that it can read queries with the mark of a rule, and
-// the state of the built-in Alertmanager.
-var Supported = Versions{2, 8}
+// Supported is the range of protocol versions of this program. This package's own messages are the same in all of them.
+var Supported = Versions{protocol.Release010, protocol.Current}
 
 // Common returns the highest version that both support, or 0.
 func (v Versions) Common(o Versions) uint8 {

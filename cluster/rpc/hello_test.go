@@ -67,7 +67,7 @@ func TestHandshakeRefusesNonsense(t *testing.T) {
 	h.window = minWindow - 1
 	_, err = decodeHello(appendHello(nil, h)[len(magic)+2:], Supported)
 	require.ErrorContains(t, err, "window")
-	_, err = decodeHelloResponse(appendHelloResponse(nil, &helloResponse{version: 9, window: minWindow})[len(magic)+2:], Supported)
+	_, err = decodeHelloResponse(appendHelloResponse(nil, &helloResponse{version: Supported.Highest + 1, window: minWindow})[len(magic)+2:], Supported)
 	require.ErrorContains(t, err, "version 9")
 }
 

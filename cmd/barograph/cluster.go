@@ -66,6 +66,9 @@ func clusterCommands(app *kingpin.Application) []command {
 	c.register(recovery)
 	recovery.Flag("lost-for-good", "Confirm that the unreachable voters are stopped and will never return.").BoolVar(&c.gone)
 
+	finalize := group.Command("finalize", "Finalize the upgrade of a cluster or a standalone node. Afterwards, it cannot be rolled back.")
+	c.register(finalize)
+
 	promote := group.Command("promote", "Fail over to a standby cluster, which then accepts writes and evaluates rules in place of its region.")
 	c.register(promote)
 
@@ -74,6 +77,9 @@ func clusterCommands(app *kingpin.Application) []command {
 
 	return []command{
 		{clause: status, run: c.showStatus},
+		{clause: finalize, run: func(s streams) error {
+			return c.act(s, "finalize", "The upgrade is finalized. Earlier releases cannot run on this data any more.")
+		}},
 		{clause: promote, run: func(s streams) error {
 			return c.act(s, "promote", "This cluster is the region now. Its nodes start again, and then accept writes and evaluate rules.")
 		}},
@@ -298,7 +304,11 @@ func (c *clusterClient) print(ctx context.Context, w io.Writer, s *cluster.Statu
 		return enc.Encode(s)
 	}
 	if s.Cluster == "" {
-		printStandby(w, s, time.Now())
+		if s.Standby != nil {
+			printStandby(w, s, time.Now())
+		} else {
+			fmt.Fprintln(w, "This node is standalone.")
+		}
 		printProblems(w, c.problems(ctx, s), time.Now())
 		return nil
 	}
@@ -368,6 +378,9 @@ func printStatus(w io.Writer, s *cluster.Status, wrong []problems.Problem, now t
 	}
 	if err := tw.Flush(); err != nil {
 		return err
+	}
+	if u := s.Upgrade; u != nil && u.Finalized { // Otherwise a problem has the details.
+		fmt.Fprintf(w, "\n%s\n", escape(u.String()))
 	}
 	if err := printMoves(w, s); err != nil {
 		return err

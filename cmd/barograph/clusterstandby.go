@@ -21,13 +21,14 @@ func (e *standaloneError) Error() string {
 	return fmt.Sprintf("the node at %s is not in a cluster: it was started without --cluster.name", e.url)
 }
 
-// status requests the status of the cluster, or that of a single node which is the standby of a region.
+// status requests the status of the cluster, or that of a single node which is the standby of a region or could still be
+// rolled back.
 func (c *clusterClient) status(ctx context.Context, st *cluster.Status) error {
 	err := c.do(ctx, http.MethodGet, "cluster/status", nil, st)
 	if alone := (*standaloneError)(nil); !errors.As(err, &alone) {
 		return err
 	}
-	if c.do(ctx, http.MethodGet, "status/nodes", nil, st) == nil && st.Standby != nil {
+	if c.do(ctx, http.MethodGet, "status/nodes", nil, st) == nil && (st.Standby != nil || st.Upgrade != nil && !st.Upgrade.Finalized) {
 		return nil
 	}
 	return err

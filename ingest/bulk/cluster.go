@@ -11,6 +11,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/quorum"
 	"github.com/barograph-db/barograph/storage/bundle"
@@ -19,8 +20,6 @@ import (
 )
 
 const (
-	// protocol is the first version of the protocol whose nodes have the methods of this package.
-	protocol = 7
 
 	// importTimeout limits one import. A replica may have to wait until it has sealed a day.
 	importTimeout = 10 * time.Minute
@@ -68,7 +67,7 @@ func NewCluster(opts ClusterOptions) *Cluster {
 }
 
 // Supported reports whether all nodes can take part in an import.
-func (c *Cluster) Supported() bool { return c.peers.AllSupport(protocol) }
+func (c *Cluster) Supported() bool { return c.peers.AllSupport(protocol.ChunkImports) }
 
 // Import stores series from a trusted source, with the guarantees of a request to the endpoint. They must be sorted by
 // series.Compare, and should have no more than a few bundles' worth of data. All nodes must support it.

@@ -30,16 +30,14 @@ type Proposer func(ctx context.Context, state string, command []byte) (result []
 // State has the committed cursor of a reader. It implements consensus.State. See docs/formats/follow.md for its commands.
 type State[P Position] struct {
 	name, what string
-	protocol   uint8
 
 	mu     sync.Mutex
 	cursor P
 }
 
-// NewState returns an empty state, to be registered under a name. what describes it in errors, and protocol is the first
-// version whose nodes know the name.
-func NewState[P Position](name, what string, protocol uint8) *State[P] {
-	return &State[P]{name: name, what: what, protocol: protocol}
+// NewState returns an empty state, to be registered under a name. what describes it in errors.
+func NewState[P Position](name, what string) *State[P] {
+	return &State[P]{name: name, what: what}
 }
 
 // Cursor returns the committed cursor. It is read-only.
@@ -47,11 +45,6 @@ func (s *State[P]) Cursor() P {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.cursor
-}
-
-// Supported reports whether all nodes can apply a commit. After the first one they have all done so.
-func (s *State[P]) Supported(allSupport func(protocol uint8) bool) bool {
-	return s.Cursor().number() > 0 || allSupport(s.protocol)
 }
 
 // Commit replaces the committed cursor by next, whose number must be one higher. After an error other than ErrOutdated it may

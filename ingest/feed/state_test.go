@@ -18,7 +18,7 @@ func TestCheckpointsOfRelease030(t *testing.T) {
 		// No release reads the backup's "stored".
 		backup + `"stored":-4539974400000,"checkpoint":{"began":4}}`: backup + `"checkpoint":{"began":4}}`,
 	} {
-		s := NewState[Checkpointed]("reader", "cursor of reader", 7)
+		s := NewState[Checkpointed]("reader", "cursor of reader")
 		require.NoError(t, s.Restore([]byte(text)))
 		snapshot, err := s.Snapshot()
 		require.NoError(t, err)
@@ -27,16 +27,13 @@ func TestCheckpointsOfRelease030(t *testing.T) {
 }
 
 func TestCommit(t *testing.T) {
-	s := NewState[Cursor]("reader", "cursor of reader", 7)
+	s := NewState[Cursor]("reader", "cursor of reader")
 	propose := func(_ context.Context, state string, command []byte) ([]byte, error) {
 		require.Equal(t, "reader", state)
 		return s.Apply(command), nil
 	}
-	older := func(protocol uint8) bool { return protocol < 7 }
-	require.False(t, s.Supported(older))
 	require.NoError(t, s.Commit(t.Context(), propose, Cursor{Number: 1, At: 5}))
 	require.ErrorIs(t, s.Commit(t.Context(), propose, Cursor{Number: 1, At: 6}), ErrOutdated)
 	require.Equal(t, Cursor{Number: 1, At: 5}, s.Cursor())
-	require.True(t, s.Supported(older), "a node that is down has applied the first commit")
 	require.ErrorContains(t, s.Restore([]byte("{")), "cursor of reader")
 }

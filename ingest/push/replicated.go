@@ -7,12 +7,10 @@ import (
 	"iter"
 
 	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/share/lists"
 )
-
-// listsProtocol is the first version of the protocol whose nodes can read the replicated lists.
-const listsProtocol = 4
 
 // replicatedLists are the lists of the series in pushed groups, as Raft replicates them.
 type replicatedLists struct {
@@ -22,12 +20,7 @@ type replicatedLists struct {
 
 func newReplicatedLists(p peers.Peers, state *lists.State) replicatedLists {
 	return replicatedLists{state, lists.New(lists.Options{
-		ReadByAll: func() bool {
-			// AllSupport is false if a node has been down since this one started. But if there are lists, all nodes can
-			// read them.
-			n, _, _ := state.Size()
-			return n > 0 || p.AllSupport(listsProtocol)
-		},
+		ReadByAll: func() bool { return p.AllSupport(protocol.PushedGroups) },
 		Propose: func(ctx context.Context, command []byte) ([]byte, error) {
 			return p.Propose(ctx, lists.StateName, command)
 		},

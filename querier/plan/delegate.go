@@ -3,7 +3,6 @@ package plan
 import (
 	"slices"
 
-	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -13,7 +12,7 @@ import (
 // of parts that would have more than maxSources.
 func (p Plan) Delegate(maxSources int) (pushed, rest Plan) {
 	pushed, rest = p.Split()
-	if len(rest.Parts) == 0 || !p.layout.placement.AllSupport(placement.ForwardingProtocol) {
+	if len(rest.Parts) == 0 || !p.layout.placement.Forwarding {
 		return pushed, rest
 	}
 	l := p.layout

@@ -27,7 +27,7 @@ func (v View) Standalone() bool { return v.layout == nil }
 // Upgraded reports whether this is a cluster in which all nodes merge replicas for others, and report their gaps and
 // placement with their changes.
 func (v View) Upgraded() bool {
-	return v.layout != nil && v.layout.placement.AllSupport(placement.ForwardingProtocol)
+	return v.layout != nil && v.layout.placement.Forwarding
 }
 
 // Nodes returns the nodes that can be reached.

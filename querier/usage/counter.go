@@ -13,6 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/querier/selectors"
 	"github.com/barograph-db/barograph/storage/backoff"
@@ -20,8 +21,6 @@ import (
 )
 
 const (
-	// protocol is the first version of the protocol whose nodes count, and know State.
-	protocol = 8
 	// recentMethod returns the table that a node has not committed yet.
 	recentMethod = "usage.recent"
 	// A node commits news after newsInterval, and anything else after commitInterval. Until the cluster has begun to count, it
@@ -127,7 +126,7 @@ func (c *Counter) Run(ctx context.Context) error {
 
 // commit adds this node's counts to the State if they are news or due, and reports whether it has.
 func (c *Counter) commit(ctx context.Context, timeout time.Duration, due bool) bool {
-	if !c.opts.Peers.AllSupport(protocol) {
+	if !c.opts.Peers.AllSupport(protocol.Usage) {
 		return false
 	}
 	c.mu.Lock()

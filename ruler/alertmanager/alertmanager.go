@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ruler/alertmanager/robot"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/storage/scope"
@@ -143,7 +144,7 @@ func (a *Alertmanager) Status() Status {
 	}
 	if a.attached.Load() && a.cluster.Peers.Placement() != nil {
 		d := a.client.Dispatcher()
-		status.Upgrading = !a.cluster.Peers.AllSupport(state.Protocol)
+		status.Upgrading = !a.cluster.Peers.AllSupport(protocol.Alertmanager)
 		status.Differs = s.config != nil && d.Config != "" && d.Config != s.config.digest && d.Node != a.cluster.Peers.Self().String()
 	}
 	return status

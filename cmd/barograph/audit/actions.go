@@ -68,6 +68,7 @@ var actions = map[string]*action{
 	"POST /api/v1/cluster/recover":       {name: "recover", params: []string{"confirm"}},
 	"POST /api/v1/cluster/regroup":       {name: "regroup"},
 	"POST /api/v1/cluster/regroup/pause": {name: "pause_regroup"},
+	"POST /api/v1/cluster/finalize":      {name: "finalize_upgrade"},
 	"POST /api/v1/cluster/promote":       {name: "promote"},
 	"POST /api/v1/cluster/demote":        {name: "demote"},
 

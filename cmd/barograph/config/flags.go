@@ -137,6 +137,8 @@ type ClusterFlags struct {
 	MoveRate Bytes
 	// OutboxSize is how many bytes are kept for each node that can't take them; default 8GiB.
 	OutboxSize Bytes
+	// Finalize is FinalizeManually if an upgrade is only finalized on request. It also applies to a standalone node.
+	Finalize string
 }
 
 // Register defines the flags on a command; they are in the Flags once the command line was parsed.
@@ -174,7 +176,7 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		PlaceHolder("N").IntVar(&c.Web.MaxConnections)
 	cmd.Flag("web.enable-lifecycle", "Enable reload and shutdown over HTTP (POST /-/reload and POST /-/quit).").
 		BoolVar(&c.Web.EnableLifecycle)
-	cmd.Flag("web.enable-admin-api", "Enable the admin API (/api/v1/admin/...), and the endpoints behind barograph cluster drain, remove, recover, regroup, promote and demote.").
+	cmd.Flag("web.enable-admin-api", "Enable the admin API (/api/v1/admin/...), and the endpoints behind barograph cluster drain, remove, recover, regroup, finalize, promote and demote.").
 		BoolVar(&c.Web.EnableAdminAPI)
 	cmd.Flag("web.route-prefix", "Path prefix under which all endpoints are served, in addition to / and /prometheus. Default: the path of --web.external-url.").
 		PlaceHolder("PATH").StringVar(&c.Web.RoutePrefix)
@@ -225,6 +227,8 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		Default("64MiB").SetValue(&c.Cluster.MoveRate)
 	cmd.Flag("cluster.outbox-size", "Disk space for hinted handoff (the outbox), per unavailable node. When it is full, the oldest hints are dropped, and repair restores those samples later.").
 		Default("8GiB").SetValue(&c.Cluster.OutboxSize)
+	cmd.Flag("cluster.finalize", "When an upgrade becomes irreversible: a day after the last node was upgraded (auto), or only with barograph cluster finalize (manual). Also applies to a standalone node. Default: auto.").
+		PlaceHolder("MODE").EnumVar(&c.Cluster.Finalize, "auto", FinalizeManually)
 
 	cmd.Flag("query.timeout", "Maximum time that a query may take. Default: barograph.query.timeout, or 2m.").
 		PlaceHolder("DURATION").SetValue(&c.Query.Timeout)

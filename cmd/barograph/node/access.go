@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/durable"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/audit"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
@@ -102,5 +103,5 @@ func (n *Node) scopesSupported() bool {
 		return true
 	}
 	c := n.cluster()
-	return c != nil && c.AllSupport(release030Protocol)
+	return c != nil && c.AllSupport(protocol.Scopes)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -27,7 +28,7 @@ func (s *stack) openBulk(*scope) error {
 	replicas, retention := bulk.NewCluster(opts), s.options.Retention
 	s.replication.ImportThrough(replicas)
 	h := bulk.NewHandler(replicas, s.intake, bulk.HandlerOptions{
-		ClusterID: s.clusterID, Standby: s.isStandby, TakesDeltas: s.db.MayPackStarts, MaxFuture: time.Duration(s.options.Limits.FutureTolerance),
+		ClusterID: s.clusterID, Standby: s.isStandby, TakesDeltas: s.gate(protocol.Deltas), MaxFuture: time.Duration(s.options.Limits.FutureTolerance),
 		Retention: retention.Longest(), RawRetention: time.Duration(retention.Time),
 		RetentionText: config.RetentionTimes{Raw: retention.Time, Tiers: retention.Tiers}.String(),
 		Expiry:        s.db.Expiry, Slowdown: s.admission.Slowdown, Registerer: s.registry,

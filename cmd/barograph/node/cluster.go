@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/gaps"
 	"github.com/barograph-db/barograph/cluster/move"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/repair"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/cluster/throttle"
@@ -104,6 +105,8 @@ func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common
 		Shards: n.newClusterShards(db), Factor: c.ReplicationFactor, Hold: time.Duration(c.HoldTime),
 		States:     all,
 		Standby:    n.standbyStatus,
+		Upgrade:    n.upgradeStatus,
+		Cached:     n.cachedVersion,
 		HasSamples: hasSamples(db),
 		Trust:      n.trust, Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Now: n.cfg.clock, Network: n.cfg.network,
 		Logger: n.logger, Registerer: n.registry,
@@ -494,7 +497,7 @@ func (r *member) querier() querier.Cluster {
 			remote := wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
 				return r.cluster.Open(ctx, n.ID, method)
 			})
-			remote.ReadsMarks = func() bool { return r.cluster.Supports(n.ID, wire.RuleProtocol) }
+			remote.ReadsMarks = func() bool { return r.cluster.Supports(n.ID, protocol.MarkedQueries) }
 			return remote, nil
 		},
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/move"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/gather"
 	"github.com/barograph-db/barograph/storage"
@@ -58,3 +59,6 @@ func (c *Config) EnsureDefaults() error {
 	}
 	return c.Flags.EnsureDefaults()
 }
+
+// actsAsEarlierRelease reports whether a test has lowered the node's protocol version.
+func (c *Config) actsAsEarlierRelease() bool { return c.protocol != 0 && c.protocol < protocol.Current }

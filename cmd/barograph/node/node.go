@@ -16,7 +16,9 @@ import (
 	"github.com/prometheus/exporter-toolkit/web"
 
 	"github.com/barograph-db/barograph/cluster/discover"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/trust"
+	"github.com/barograph-db/barograph/cluster/upgrade"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/page"
@@ -78,6 +80,10 @@ type Node struct {
 	membership atomic.Pointer[member]          // nil on a standalone node, and before the storage is open
 	scraper    atomic.Pointer[scrape.Scraper]  // nil before the storage is open
 	standby    atomic.Pointer[standby.State]   // nil without barograph.follow, and before the storage is open
+
+	cachedVersion protocol.Cached                   // at the start
+	versioned     atomic.Pointer[upgrade.Cluster]   // nil before the Raft group is open
+	finalizer     atomic.Pointer[upgrade.Finalizer] // nil before the node has joined its cluster
 
 	handler     atomic.Pointer[mux]
 	corruptions atomic.Int64
@@ -162,6 +168,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	n.monitor = problems.NewMonitor(problems.Options{
 		Flags: &n.cfg.Flags, FS: cfg.disk, Registry: reg, ExternalURL: n.external.String(), Retention: n.options.Retention.Retention, Memory: n.memory,
 		Started: n.started, File: n.file.Load, Standby: n.standbyStatus, TargetFileErrors: discovery.FileErrors, CheckAlertmanagers: notifier.Check, Logger: n.logger,
+		Upgrade: n.upgradeStatus,
 	})
 	n.monitor.WatchQueryLog(n.queryLog.Err)
 	n.newAlertmanager()

@@ -1984,6 +1984,14 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/Done'}
         default: {$ref: '#/components/responses/Error'}
+  /api/v1/cluster/finalize:
+    post:
+      tags: [cluster]
+      operationId: finalize
+      summary: Finalizes an upgrade, which cannot be rolled back afterwards. Also available on a standalone node.
+      responses:
+        '200': {$ref: '#/components/responses/Done'}
+        default: {$ref: '#/components/responses/Error'}
   /api/v1/cluster/regroup:
     get:
       tags: [cluster]
@@ -2947,6 +2955,17 @@ components:
         unreadable: {type: integer, description: Shards with so few living replicas that queries for their latest samples fail.}
         layout: {enum: [scattered, grouped, paused], description: How replicas are arranged.}
         regroupRecommended: {type: boolean, description: Regrouping would leave fewer pairs of nodes that share a shard.}
+        upgrade:
+          type: object
+          description: Whether the last upgrade can still be rolled back.
+          required: [version, finalized]
+          properties:
+            version: {type: string, description: The oldest release that can run on the data.}
+            finalized: {type: boolean, description: That is the release of this node.}
+            waitingFor: {type: array, items: {type: string}, description: The nodes that are down or not upgraded.}
+            manual: {type: boolean, description: The upgrade is only finalized on request.}
+            finalizesAt: {type: string, format: date-time, description: The time of the automatic finalization.}
+            rollbackSteps: {type: array, items: {type: string}, description: The settings to change before a rollback.}
         copy:
           type: object
           description: How far the cluster is, if it is the copy of a region.

@@ -17,6 +17,8 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/protocol"
 )
 
 // sink is a remote write receiver that remembers which series it has got.
@@ -162,7 +164,7 @@ func TestRemoteWriteIsOffAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
 	s := newSink(t)
 	cfg := testConfig(t, "barograph: {"+quiet+"}")
-	cfg.protocol = release030Protocol - 1
+	cfg.protocol = protocol.Release030 - 1
 	require.NoError(t, start(t, cfg).stop())
 	require.NoError(t, os.WriteFile(cfg.ConfigFile, []byte(s.config("")), 0o600))
 	cfg.protocol = 0

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/protocol"
 )
 
 const shortRetention = "storage: {tsdb: {retention: {time: 10d, size: 1GB}}}"
@@ -40,7 +42,7 @@ func TestPrometheusRetentionOnNewData(t *testing.T) {
 func TestPrometheusRetentionAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t, "")
-	cfg.protocol = release030Protocol
+	cfg.protocol = protocol.Release030
 	require.NoError(t, start(t, cfg).stop())
 	require.NoError(t, os.WriteFile(cfg.ConfigFile, []byte(shortRetention), 0o600))
 	cfg.protocol = 0

@@ -13,6 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/audit"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alert"
@@ -78,18 +79,12 @@ func (s *stack) awaitsSamples(at int64) bool {
 	return !s.isStandby && (r == nil || r.AwaitsSamples(at))
 }
 
-// rulesProtocol is the first version of the protocol whose nodes can read ledger.OutagesVersion.
-const rulesProtocol = 3
-
-// release030Protocol is the version of the protocol of release 0.3.0, whose nodes know scopes, owners of rules and marked hints.
-const release030Protocol = placement.ForwardingProtocol
-
 // ledgerVersion returns the newest version of the ledger that all nodes can read.
 func ledgerVersion(c peers.Peers) int {
 	switch {
-	case c.AllSupport(release030Protocol):
+	case c.AllSupport(protocol.RuleOwners):
 		return ledger.OwnersVersion
-	case c.AllSupport(rulesProtocol):
+	case c.AllSupport(protocol.RuleOutages):
 		return ledger.OutagesVersion
 	}
 	return ledger.FirstVersion

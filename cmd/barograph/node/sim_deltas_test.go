@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
 	"github.com/barograph-db/barograph/ingest/otlp"
@@ -332,7 +333,7 @@ func TestDeltasWaitForTheUpgrade(t *testing.T) {
 		all := sites(t, 2, 3, 1)
 		defer endAll(all)
 		m, standby := all[0], all[1]
-		m.nodes[0].cfg.protocol = release030Protocol
+		m.nodes[0].cfg.protocol = protocol.Release030
 		m.startAll(m.nodes)
 		require.True(t, m.settle("the first start"))
 		rng := rand.New(rand.NewPCG(2, 53))

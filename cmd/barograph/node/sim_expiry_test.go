@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/bulk"
@@ -380,7 +381,7 @@ func TestUsageInACluster(t *testing.T) {
 		all := sites(t, 1, 3)
 		defer endAll(all)
 		m := all[0]
-		m.faults, m.nodes[1].cfg.protocol = rand.New(rand.NewPCG(1, 54)), release030Protocol
+		m.faults, m.nodes[1].cfg.protocol = rand.New(rand.NewPCG(1, 54)), protocol.Release030
 		m.startAll(m.nodes)
 		require.True(t, m.settle("the first start"))
 		m.call(http.MethodPost, "/api/v1/import/prometheus", "first 1\nsecond 1\nthird 1\nnever 1\n")

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
@@ -226,7 +227,7 @@ func TestNotificationsNodeByNode(t *testing.T) {
 	testenv.NoRace(t)
 	notifying(t, func(t *testing.T, m, _ *simulation, w *simWebhook) {
 		last := m.nodes[len(m.nodes)-1]
-		m.nodes[0].cfg.protocol = release030Protocol
+		m.nodes[0].cfg.protocol = protocol.Release030
 		w.configure(last)
 		m.startAll(m.nodes)
 		require.True(t, m.settle("the first start"))

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/series"
@@ -61,7 +62,7 @@ func TestHintsAreNoWrites(t *testing.T) {
 func TestRemoteWriteDefaultOutlivesNodes(t *testing.T) {
 	testenv.NoRace(t)
 	simulateCatalog(t, func(t *testing.T) {
-		replace := func(protocol uint8, want string) {
+		replace := func(version uint8, want string) {
 			m := newSimulationOf(t, 1, []shape{{nodes: 1, factor: 1, late: 2}}) // Of two nodes, the first would be the only voter.
 			all, first := m.nodes, m.nodes[0]
 			defer func() {
@@ -71,7 +72,7 @@ func TestRemoteWriteDefaultOutlivesNodes(t *testing.T) {
 			}()
 			text := "remote_write: [{url: 'http://central:9090/write'}]\nbarograph: {" + quiet + "}"
 			require.NoError(t, os.WriteFile(first.cfg.ConfigFile, []byte(text), 0o600))
-			m.nodes, first.cfg.protocol = all[:1], protocol
+			m.nodes, first.cfg.protocol = all[:1], version
 			m.start(first)
 			require.True(t, m.settle("the first start"))
 			m.stop(first)
@@ -93,7 +94,7 @@ func TestRemoteWriteDefaultOutlivesNodes(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			require.Contains(t, m.call(http.MethodGet, "/api/v1/status/remote_write", ""), `"state":"`+want+`"`)
 		}
-		replace(release030Protocol-1, "disabled")
+		replace(protocol.Release030-1, "disabled")
 		replace(0, "sending")
 	})
 }

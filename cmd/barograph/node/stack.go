@@ -9,6 +9,8 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/cluster/upgrade"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/dashboards"
 	"github.com/barograph-db/barograph/cmd/barograph/overview"
@@ -76,6 +78,7 @@ func (s *stack) components() []component {
 		return []component{{name: "configuration", start: s.awaitUsers}}
 	}
 	list := []component{
+		{name: "version", start: s.readVersion},
 		{name: "storage", start: s.openStorage},
 		{name: "access control", start: s.recordUsers},
 		{name: "peers", start: s.openPeers},
@@ -95,6 +98,7 @@ func (s *stack) components() []component {
 		{name: "cluster", start: s.join},
 		{name: "retention", start: s.confirmRetention},
 		{name: "background work", start: s.runBackground},
+		{name: "upgrade", start: s.runFinalizer},
 		// The server runs from the first moment. It stops after the last write, and before anything that requests use.
 		{name: "HTTP server", start: s.shutDownServerOnStop},
 		// Before everything that writes samples, so that a new destination gets the first ones.
@@ -150,8 +154,8 @@ func (n *Node) storageOptions() storage.Options {
 		Retention:        time.Duration(n.options.Retention.Time),
 		RetentionBytes:   int64(n.options.Retention.Size),
 		Tiers:            n.options.Retention.Tiers.Options(),
-		MayFold:          n.mayDownsample,
-		MayPackStarts:    n.allKnowDeltas(),
+		MayFold:          n.gate(protocol.Downsampling),
+		MayPackStarts:    n.gate(protocol.Deltas),
 		OutOfOrderWindow: time.Duration(n.cfg.Storage.OutOfOrderWindow),
 		ClosedBytes:      n.cfg.ChunkMemory(n.memory),
 	}
@@ -167,16 +171,18 @@ func (s *stack) openPeers(c *scope) error {
 	}
 	s.states = newStates()
 	if s.cfg.Cluster.Name == "" {
-		if s.standalone, err = s.openStandalone(id, s.states, s.registry); err != nil {
+		if s.standalone, err = s.openStandalone(id, s.states, s.standaloneVersion(created), s.registry); err != nil {
 			return err
 		}
 		c.onStop(s.standalone.Close)
 		s.peers = s.standalone
+		s.versioned.Store(new(upgrade.Cluster(s.standalone)))
 	} else {
 		if s.member, err = s.openMember(s.db, id, created, s.states); err != nil {
 			return err
 		}
 		s.peers, s.member.expired = s.member.cluster, s.states.retention.History
+		s.versioned.Store(new(upgrade.Cluster(s.member.cluster)))
 		s.monitor.WatchCluster(s.member.watched())
 	}
 	return s.db.ForgetRestored() // In a cluster, repair has been scheduled for what a snapshot lacks.
@@ -185,10 +191,10 @@ func (s *stack) openPeers(c *scope) error {
 // origin returns the origin that a new ID of this node gets.
 func (s *stack) origin() cluster.Origin {
 	restored, err := s.db.Restored()
-	switch protocol := s.cfg.protocol; { // If it is set, the node acts as one of an earlier release.
-	case err != nil, !restored.IsZero(), hasSamples(s.db), protocol != 0 && protocol < release030Protocol:
+	switch version := s.cfg.protocol; { // If it is set, the node acts as one of an earlier release.
+	case err != nil, !restored.IsZero(), hasSamples(s.db), version != 0 && version < protocol.Release030:
 		return cluster.Inherited
-	case protocol == release030Protocol:
+	case version == protocol.Release030:
 		return cluster.Release030
 	}
 	return cluster.Release040

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
@@ -97,7 +98,7 @@ func (s *stack) runStandby(c *scope) error {
 		Store: s.feedStore(), Logger: s.logger, Registerer: s.registry,
 		ClusterID: s.clusterID(), Name: cmp.Or(s.cfg.Cluster.Name, s.cfg.Name), Groups: s.knownGroups, Mirror: s.mirrorGroups,
 		Retention:   s.feedRetention(),
-		RegexLimits: s.engine.RegexLimits(), TakesDeltas: s.db.MayPackStarts,
+		RegexLimits: s.engine.RegexLimits(), TakesDeltas: s.gate(protocol.Deltas),
 	}
 	s.replication.Configure(&opts)
 	f := standby.New(opts)

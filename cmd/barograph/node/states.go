@@ -54,10 +54,10 @@ const standaloneDir = "rules"
 func (n *Node) standalonePath() string { return n.cfg.disk.PathJoin(n.cfg.Storage.Path, standaloneDir) }
 
 // openStandalone restores the states of a standalone node.
-func (n *Node) openStandalone(id placement.NodeID, s states, reg prometheus.Registerer) (*peers.Standalone, error) {
+func (n *Node) openStandalone(id placement.NodeID, s states, version uint8, reg prometheus.Registerer) (*peers.Standalone, error) {
 	standalone, err := peers.OpenStandalone(peers.StandaloneOptions{
 		ID: id, Name: n.cfg.Name, Dir: n.standalonePath(), FS: n.cfg.disk, States: s.byName(), MaxCommandBytes: ruler.MaxCommand,
-		Logger: n.logger, Registerer: reg,
+		Protocol: n.cfg.protocol, Version: version, Logger: n.logger, Registerer: reg,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the node's rules and alerts in %s (without that folder, rule files begin anew and rules of the API are gone): %w",
@@ -72,7 +72,7 @@ func (n *Node) formerStates(id placement.NodeID) (*states, error) {
 		return nil, nil
 	}
 	s := newStates()
-	standalone, err := n.openStandalone(id, s, nil)
+	standalone, err := n.openStandalone(id, s, 0, nil)
 	if err != nil {
 		return nil, err
 	}

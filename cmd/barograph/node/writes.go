@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/overview"
 	"github.com/barograph-db/barograph/ingest"
@@ -143,7 +144,7 @@ func (s *stack) openOTLP(*scope) error {
 	h := otlp.New(s.clients, s.intake, otlp.Options{
 		Lookback:          time.Duration(s.options.Query.LookbackDelta),
 		TypeAndUnitLabels: s.cfg.Feature("type-and-unit-labels"),
-		Deltas:            s.db.MayPackStarts,
+		Deltas:            s.gate(protocol.Deltas),
 		Logger:            s.logger,
 		Registerer:        s.registry,
 	})

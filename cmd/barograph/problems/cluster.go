@@ -252,9 +252,7 @@ func (l *list) isDown(n *cluster.NodeStatus, p Problem) {
 	}
 	if s.Leader != "" {
 		p.Command = l.clusterCommand("remove", l.argument(n))
-		if !l.Admin {
-			p.Mend = strings.TrimSuffix(p.Mend, ":") + " (through a node that runs with --web.enable-admin-api):"
-		}
+		p.Mend = l.throughAdmin(strings.TrimSuffix(p.Mend, ":"))
 	} else if i := strings.Index(p.Mend, " If its machine"); i >= 0 {
 		p.Mend = p.Mend[:i]
 	} else {

@@ -105,7 +105,7 @@ func (m *Monitor) status() cluster.Status {
 		ID: o.Flags.Name, Name: o.Flags.Name, Software: version.Version, Health: "alive", Since: o.Started, Started: o.Started, State: "active",
 	}
 	own.SetHealth(m.health())
-	s := cluster.Status{Cluster: o.Flags.Cluster.Name, Self: own.ID, Nodes: []cluster.NodeStatus{own}, Standby: o.Standby()}
+	s := cluster.Status{Cluster: o.Flags.Cluster.Name, Self: own.ID, Nodes: []cluster.NodeStatus{own}, Standby: o.Standby(), Upgrade: o.Upgrade()}
 	if m.Phase() == Starting {
 		s.Waits = "reading its log"
 	}

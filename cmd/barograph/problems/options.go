@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/discover"
 	"github.com/barograph-db/barograph/cluster/gaps"
 	"github.com/barograph-db/barograph/cluster/repair"
+	"github.com/barograph-db/barograph/cluster/upgrade"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/outbox"
 	"github.com/barograph-db/barograph/ingest/share"
@@ -35,6 +36,8 @@ type Options struct {
 	File func() *config.File
 	// Standby returns how far the cluster has replicated its region, or nil if it follows none.
 	Standby func() *cluster.StandbyStatus
+	// Upgrade returns the state of the last upgrade, or nil if it is not known yet.
+	Upgrade func() *upgrade.Status
 	// TargetFileErrors returns the files of targets that can't be read.
 	TargetFileErrors func() []discover.FileError
 	// CheckAlertmanagers returns the URLs of those that do not respond.

@@ -179,6 +179,7 @@ var kinds = []kind{
 	{"node-stopping", Info, 0, 0},
 	{"samples-missing", Info, later, 0},
 	{"versions-differ", Info, later, 0},
+	{upgradeNotFinalized, Info, 0, 0},
 }
 
 // rank is the index of a kind in kinds, or -1.
@@ -204,6 +205,7 @@ func List(k Known) []Problem {
 	l.nodes()
 	l.clocks()
 	l.versions()
+	l.upgrade()
 	l.retention()
 	l.retentionRules()
 	l.externalLabels()

@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/expiry"
@@ -21,8 +22,6 @@ import (
 )
 
 const (
-	// protocol is the first version of the protocol whose nodes know State.
-	protocol = 8
 	// gossipKey has the ID of a node's rules.
 	gossipKey = "retention"
 	// checkInterval is the time between two looks at the other nodes, and tickInterval that between two records of the time.
@@ -118,7 +117,7 @@ func (k *Keeper) step(ctx context.Context) (err error) {
 	if r.Announced == r.History.Current().Number {
 		err = errors.Join(err, k.opts.Store.Expire(ctx, r.History))
 	}
-	if len(own.Rules) == 0 && r.Serial == 0 || !peers.IsLeader(k.opts.Peers) || !k.opts.Peers.AllSupport(protocol) {
+	if len(own.Rules) == 0 && r.Serial == 0 || !peers.IsLeader(k.opts.Peers) || !k.opts.Peers.AllSupport(protocol.RetentionRules) {
 		k.committed = time.Time{}
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
@@ -333,7 +334,7 @@ func TestLostObjectsAreUploadedAgain(t *testing.T) {
 func TestOlderNodesAndNewDestination(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		w.history(days, time.Hour)
-		w.locked(func() { w.mu.oldest = protocol - 1 })
+		w.locked(func() { w.mu.oldest = protocol.Backups - 1 })
 		w.startAll()
 		time.Sleep(time.Hour)
 		require.Zero(w.t, w.state.Cursor().Number, "older nodes can't apply the command")

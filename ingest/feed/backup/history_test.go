@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 	"github.com/barograph-db/barograph/storage/series"
@@ -33,7 +34,7 @@ func (w *world) backedUp() {
 // A cluster whose disks are rolled back continues from the newest backup, in either format. That keeps the samples which the
 // cluster lacks, although newer ones outnumber them, and although the cluster uses the numbers of deletions again.
 func TestRollback(t *testing.T) {
-	for _, oldest := range []uint8{0, protocol} {
+	for _, oldest := range []uint8{0, protocol.Backups} {
 		inWorld(t, 2, func(w *world) {
 			w.locked(func() { w.mu.oldest = oldest })
 			w.backedUp()
@@ -208,7 +209,7 @@ func TestBackupOfRelease030(t *testing.T) {
 		err = w.state.Commit(w.t.Context(), w.nodes[0].Propose, feed.Checkpointed{Cursor: feed.Cursor{Number: 1, At: m.CompleteAt}, Checkpoint: old})
 		require.NoError(w.t, err)
 		w.record(seriesName(2), deletion.Span)
-		w.locked(func() { w.mu.samples, w.mu.oldest = saved, protocol })
+		w.locked(func() { w.mu.samples, w.mu.oldest = saved, protocol.Backups })
 		w.startAll()
 		for version := 1; version <= 2; version++ {
 			w.live(time.Minute)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -16,7 +17,7 @@ import (
 
 // A deletion excuses only the samples that it matches, also if it is carried out before the loss is noticed.
 func TestDeletionAfterALoss(t *testing.T) {
-	for _, oldest := range []uint8{0, protocol} {
+	for _, oldest := range []uint8{0, protocol.Backups} {
 		inWorld(t, 2, func(w *world) {
 			w.locked(func() { w.mu.oldest = oldest })
 			w.backedUp()

@@ -23,7 +23,7 @@ type State = feed.State[feed.Checkpointed]
 
 // NewState returns an empty State.
 func NewState() *State {
-	return feed.NewState[feed.Checkpointed](StateName, "cursor of the backup", protocol)
+	return feed.NewState[feed.Checkpointed](StateName, "cursor of the backup")
 }
 
 // Options of a Backup. All but the last five are required.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/protocol"
 )
 
 const (
@@ -93,7 +94,7 @@ func (b *Backup) Now(ctx context.Context, r Request) (s Summary, err error) {
 	switch {
 	case b.destination.Load() == nil:
 		return s, ErrNotConfigured
-	case !b.opts.State.Supported(p.AllSupport):
+	case !p.AllSupport(protocol.Backups):
 		return s, errOlderNodes
 	case !ok:
 		return s, errNoLeader

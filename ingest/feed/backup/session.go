@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/common/version"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
@@ -20,12 +21,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-const (
-	// protocol is the first version of the protocol whose nodes know the backup's replicated state.
-	protocol = 7
-	// historyProtocol is the first one whose nodes read numbered manifests, and compare a segment with its objects.
-	historyProtocol = 8
-)
+const ()
 
 var (
 	errOlderNodes = errors.New("backups begin when all nodes run release 0.3.0 or later; some run an older one, or have not been seen since the start")
@@ -85,7 +81,7 @@ func (b *Backup) open(ctx context.Context, d *destination, startOver bool) (*ses
 		Backup: b, location: d.Bucket.String(), committed: b.opts.State.Cursor(), contents: contents{}, catalog: &catalog.Catalog{},
 		trusted: map[string]bool{}, unshared: map[placement.NodeID]bool{}, failed: map[placement.NodeID]bool{},
 	}
-	if !b.opts.State.Supported(b.opts.Peers.AllSupport) {
+	if !b.opts.Peers.AllSupport(protocol.Backups) {
 		return nil, errOlderNodes
 	}
 	if d.err != nil {
@@ -251,7 +247,7 @@ func (s *session) putManifest(ctx context.Context, m *archive.Manifest, resolve 
 	switch last := h.Last(); {
 	case last.Number > 0:
 		p.link(m, h, parent, resolve)
-	case s.opts.Peers.AllSupport(historyProtocol):
+	case s.opts.Peers.AllSupport(protocol.NumberedBackups):
 		p.link(m, h, parent, resolve)
 		if err := s.archive.PutMarker(ctx, max(m.Time-1, last.Time+1)); err != nil {
 			return parent, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/backoff"
 )
@@ -15,7 +16,7 @@ const carryTimeout = 10 * time.Second
 // retries, and returns false if ctx has ended first.
 func (s *Sender) Carry(ctx context.Context, former *Progress) bool {
 	next := feed.Checkpointed{Cursor: feed.Cursor{Number: 1}, Checkpoint: former.Cursor().Checkpoint}
-	for len(next.Checkpoint) > 0 && s.opts.State.Cursor().Number == 0 && s.opts.Peers.AllSupport(protocol) {
+	for len(next.Checkpoint) > 0 && s.opts.State.Cursor().Number == 0 && s.opts.Peers.AllSupport(protocol.RemoteWrite) {
 		attempt, cancel := context.WithTimeout(ctx, carryTimeout)
 		err := s.opts.State.Commit(attempt, s.opts.Peers.Propose, next)
 		cancel()

@@ -24,7 +24,7 @@ type Progress = feed.State[feed.Checkpointed]
 
 // NewProgress returns an empty Progress.
 func NewProgress() *Progress {
-	return feed.NewState[feed.Checkpointed](StateName, "cursor of remote write", protocol)
+	return feed.NewState[feed.Checkpointed](StateName, "cursor of remote write")
 }
 
 // Options of a Sender. Those before Promotion are required.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/feed/sender/client"
 )
@@ -16,8 +17,6 @@ import (
 const (
 	// MaxDestinations is the number of entries that take effect. Each needs room in gossip and in the cursor.
 	MaxDestinations = 32
-	// protocol is the first version of the protocol between nodes with remote write.
-	protocol = 7
 	// pollInterval is how often a node checks whether it leads, if there are destinations.
 	pollInterval = 500 * time.Millisecond
 )
@@ -164,5 +163,5 @@ func (s *Sender) hasWork() bool {
 }
 
 func (s *Sender) leads() bool {
-	return peers.IsLeader(s.opts.Peers) && s.opts.Peers.Placement() != nil && s.opts.Peers.AllSupport(protocol)
+	return peers.IsLeader(s.opts.Peers) && s.opts.Peers.Placement() != nil && s.opts.Peers.AllSupport(protocol.RemoteWrite)
 }

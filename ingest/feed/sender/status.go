@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed/sender/client"
 )
 
@@ -57,7 +58,7 @@ func (s *Sender) Status() []Status {
 			status.State, status.Error = Unusable, client.ErrOwnCluster.Error()
 		case !begun:
 			status.State, status.Lag = Waiting, time.Duration(max(now-d.since, 0))*time.Millisecond
-			if status.Error = "the leader has not begun to send"; !s.opts.Peers.AllSupport(protocol) {
+			if status.Error = "the leader has not begun to send"; !s.opts.Peers.AllSupport(protocol.RemoteWrite) {
 				status.Error = "sending begins when all nodes have been upgraded"
 			}
 		default:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/feed"
@@ -20,8 +21,6 @@ import (
 const (
 	// importMethod takes a time range, and then blocks of its series.
 	importMethod = "follow.stored"
-	// standbyProtocol is the first version of the protocol whose nodes can read State and feed.Deletions.
-	standbyProtocol = 6
 )
 
 var (
@@ -70,7 +69,7 @@ func (c *Cluster) Promote(ctx context.Context) error {
 func (c *Cluster) Demote(ctx context.Context) error { return demote(ctx, c.state, c.propose) }
 
 func (c *Cluster) propose(ctx context.Context, state string, command []byte) ([]byte, error) {
-	if !c.state.Supported(c.peers.AllSupport) {
+	if !c.peers.AllSupport(protocol.Standbys) {
 		return nil, errOlderNodes
 	}
 	return c.peers.Propose(ctx, state, command)
@@ -79,7 +78,7 @@ func (c *Cluster) propose(ctx context.Context, state string, command []byte) ([]
 // RecordDeletion has the standbys of this region repeat a deletion that the region has carried out. began is a time before
 // any sample was deleted.
 func (c *Cluster) RecordDeletion(ctx context.Context, began time.Time, d feed.Deletion) error {
-	if d.Maxt = min(d.Maxt, time.Now().UnixMilli()); d.Mint > d.Maxt || !c.peers.AllSupport(standbyProtocol) {
+	if d.Maxt = min(d.Maxt, time.Now().UnixMilli()); d.Mint > d.Maxt || !c.peers.AllSupport(protocol.Standbys) {
 		return nil
 	}
 	if _, err := c.peers.Propose(ctx, feed.DeletionsName, feed.Record(began, d)); err != nil {

@@ -27,7 +27,7 @@ const StateName = "follow"
 type State = feed.State[Cursor]
 
 // NewState returns an empty State.
-func NewState() *State { return feed.NewState[Cursor](StateName, "mark of a copy", standbyProtocol) }
+func NewState() *State { return feed.NewState[Cursor](StateName, "mark of a copy") }
 
 // Cursor records how far a standby has replicated. It is a value: its methods return new ones.
 type Cursor struct {

@@ -16,7 +16,7 @@ import (
 
 // Remote is another node. Each request is a stream of its own.
 type Remote struct {
-	// ReadsMarks reports whether the node supports RuleProtocol. If it is nil, the requests of rules are sent without their mark.
+	// ReadsMarks reports whether the node supports protocol.MarkedQueries. If it is nil, the requests of rules are sent without their mark.
 	ReadsMarks func() bool
 
 	open Open

@@ -50,9 +50,6 @@ const (
 	flagRule
 )
 
-// RuleProtocol is the first version of the protocol between nodes that accepts requests with the mark of a rule.
-const RuleProtocol = 8
-
 func appendRequest(dst []byte, method string, r *request) []byte {
 	dst = appendGaps(binary.AppendUvarint(append(dst, version), r.by.Epoch), r.by.Gaps)
 	if r.rule {

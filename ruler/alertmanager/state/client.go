@@ -9,12 +9,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 const (
-	// Protocol is the first version of the protocol whose nodes know this state. An older node would leave the Raft group.
-	Protocol = 8
 	// BatchBytes is the size at which a proposer begins another command.
 	BatchBytes = 1 << 20
 	// importGrace is how long the senders of imported alerts have to post them to this cluster.
@@ -38,7 +37,7 @@ type Client struct {
 
 // Propose commits a command with the current time. After an error the command may still take effect.
 func (c Client) Propose(ctx context.Context, cmd Command) (Result, error) {
-	if !c.Group.AllSupport(Protocol) {
+	if !c.Group.AllSupport(protocol.Alertmanager) {
 		return Result{}, ErrUpgrading
 	}
 	cmd.Now = time.Now().UnixMilli()
@@ -61,7 +60,7 @@ func (s *State) Export() map[string][]byte {
 
 // Import adds the exported records that the state lacks. The result counts those that were skipped or refused.
 func (c Client) Import(ctx context.Context, exported map[string][]byte) (Result, error) {
-	if !c.Group.AllSupport(Protocol) {
+	if !c.Group.AllSupport(protocol.Alertmanager) {
 		return Result{Refusal: Invalid, Err: ErrUpgrading.Error(), Refused: len(exported)}, nil
 	}
 	return c.send(ctx, exported, func(some []Record) *Import { return &Import{Records: some} })

@@ -1,0 +1,47 @@
+package protocol
+
+import (
+	"encoding/json"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/barograph-db/barograph/cluster/durable"
+)
+
+const (
+	cacheFile     = "version.json"
+	maxCacheBytes = 4 << 10
+)
+
+// Cached is the version that a node has saved in its data directory.
+type Cached struct {
+	// Cluster is the name of the cluster that has the version. It is empty on a standalone node.
+	Cluster string `json:"cluster"`
+	Version uint8  `json:"protocol"`
+}
+
+// ReadCached reads the saved version. It returns zero if the file can't be read, since Raft has the version too.
+func ReadCached(fs vfs.FS, dir string) (Cached, error) {
+	text, err := durable.Read(fs, fs.PathJoin(dir, cacheFile), maxCacheBytes)
+	var c Cached
+	if err != nil || json.Unmarshal(text, &c) != nil {
+		return Cached{}, nil
+	}
+	if c.Version > Current {
+		return Cached{}, ErrTooNew
+	}
+	return c, nil
+}
+
+// For returns the version if it was saved for this cluster, and otherwise 0.
+func (c Cached) For(cluster string) uint8 {
+	if c.Cluster != cluster {
+		return 0
+	}
+	return c.Version
+}
+
+// Save replaces the saved version.
+func (c Cached) Save(fs vfs.FS, dir string) error {
+	return durable.Replace(fs, fs.PathJoin(dir, cacheFile), durable.Encode(c))
+}

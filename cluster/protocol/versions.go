@@ -1,0 +1,80 @@
+package protocol
+
+import (
+	"errors"
+	"fmt"
+)
+
+// The versions of the releases.
+const (
+	Release010 = 2
+	Release020 = 6
+	Release030 = 7
+	Release040 = 8
+	Release050 = 9
+
+	// Current is the version of this program.
+	Current = Release050
+)
+
+// The version that each feature needs.
+const (
+	RuleOutages  = 3 // version 2 of the ledger
+	PushedGroups = 4
+	Downsampling = 5
+	Standbys     = Release020
+
+	Forwarding   = Release030 // and version 2 of the placement
+	Scopes       = Release030
+	RuleOwners   = Release030 // version 3 of the ledger
+	MarkedHints  = Release030
+	ChunkImports = Release030
+	Backups      = Release030
+	RemoteWrite  = Release030
+
+	Alertmanager    = Release040
+	Deltas          = Release040 // and packed start timestamps
+	MarkedQueries   = Release040 // Requests say whether they come from a rule.
+	NumberedBackups = Release040
+	RetentionRules  = Release040
+	Usage           = Release040
+
+	// Recorded is the first version that is committed to Raft, and Inferred the last one that takes effect without that.
+	Recorded = Release050
+	Inferred = Recorded - 1
+)
+
+// ErrTooNew means that a cluster or a data directory needs a later release than this one.
+var ErrTooNew = errors.New("an upgrade to a later release has been finalized: start that release")
+
+// ProvenBy returns the version that all nodes must have supported before a Raft state got its first command.
+func ProvenBy(state string) uint8 {
+	switch state {
+	case "pushed":
+		return PushedGroups
+	case "follow", "deleted":
+		return Standbys
+	case "backup", "remote_write":
+		return Release030
+	case "alertmanager", "retention", "usage":
+		return Release040
+	}
+	return Release010
+}
+
+// Release returns the name of the first release that supports a version.
+func Release(version uint8) string {
+	switch {
+	case version <= Release010:
+		return "0.1.0"
+	case version <= Release020:
+		return "0.2.0"
+	case version <= Release030:
+		return "0.3.0"
+	case version <= Release040:
+		return "0.4.0"
+	case version <= Release050:
+		return "0.5.0"
+	}
+	return fmt.Sprintf("protocol version %d", version)
+}

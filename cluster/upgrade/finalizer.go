@@ -1,0 +1,237 @@
+package upgrade
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/barograph-db/barograph/cluster/consensus"
+	"github.com/barograph-db/barograph/cluster/durable"
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/storage/backoff"
+)
+
+const (
+	gossipKey     = "upgrade"
+	checkInterval = time.Second
+	commitTimeout = 10 * time.Second
+	// maxStepBytes limits the rollback steps that a node publishes, since gossip has little room.
+	maxStepBytes = 8 << 10
+)
+
+// ErrNotReady is returned by Finalize while some nodes may run an earlier release.
+var ErrNotReady = errors.New("the upgrade can't be finalized yet")
+
+// Cluster is a cluster or a standalone node.
+type Cluster interface {
+	peers.Peers
+	// Version returns the protocol version in force.
+	Version() uint8
+	// Group returns this node's member of the Raft group.
+	Group() *consensus.Group
+}
+
+// Options of a Finalizer. All but Manual and Nodes are required.
+type Options struct {
+	Cluster Cluster
+	// Name of the cluster; empty on a standalone node.
+	Name string
+	// Nodes returns the nodes that must be upgraded; by default only this one.
+	Nodes func() []Node
+	// Manual turns the automatic finalization off, for the whole cluster.
+	Manual bool
+	// RollbackSteps returns a sentence for each setting of this node that the previous release would treat differently.
+	RollbackSteps func() []string
+
+	// Dir is the data directory, in FS, and Cached the version that is saved there.
+	Dir    string
+	FS     vfs.FS
+	Cached protocol.Cached
+	Logger *slog.Logger
+}
+
+// Finalizer finalizes an upgrade, and keeps the cached version up to date.
+type Finalizer struct {
+	opts    Options
+	started time.Time
+
+	// The remaining fields belong to Run.
+	cached    protocol.Cached
+	since     time.Time // see announcement
+	sawOlder  bool      // At the last check, a node ran an earlier release.
+	published []byte
+	logged    string
+}
+
+// New returns a Finalizer, and announces that this node is upgraded. The node must have joined its cluster.
+func New(opts Options) *Finalizer {
+	c := opts.Cluster
+	if opts.Nodes == nil {
+		opts.Nodes = func() []Node {
+			return []Node{{ID: c.Self(), Name: peers.Name(c, c.Self()), Protocol: protocol.Current, Alive: true}}
+		}
+	}
+	f := &Finalizer{opts: opts, started: time.Now(), cached: opts.Cached, since: c.Group().Tenure().Since}
+	_ = f.announce() // Run tries again, and logs the error.
+	return f
+}
+
+func (f *Finalizer) finalized() bool { return f.opts.Cluster.Version() >= protocol.Current }
+
+// Status returns the state of the upgrade.
+func (f *Finalizer) Status() Status {
+	if f.finalized() {
+		return Status{Version: protocol.Release(protocol.Current), Finalized: true}
+	}
+
+	s := situation{version: f.opts.Cluster.Version(), nodes: f.opts.Nodes(), started: f.started}
+	s.announcements = map[placement.NodeID]announcement{}
+	for _, entry := range f.opts.Cluster.Published(gossipKey) {
+		var a announcement
+		if json.Unmarshal(entry.Value, &a) == nil {
+			s.announcements[entry.Node] = a
+		}
+	}
+	return s.status()
+}
+
+// Finalize ends the trial of this release, and returns when this node knows that. It may be repeated.
+func (f *Finalizer) Finalize(ctx context.Context) error {
+	status := f.Status()
+	if status.Finalized {
+		return nil
+	}
+	if len(status.WaitingFor) > 0 {
+		return fmt.Errorf("%w, because these nodes are down or run an earlier release: %s. Start or upgrade them, "+
+			"or remove them if they are permanently lost", ErrNotReady, strings.Join(status.WaitingFor, ", "))
+	}
+	if err := f.commit(ctx); err != nil {
+		return err
+	}
+
+	// A follower applies the entry a moment after the leader.
+	const pollInterval = 50 * time.Millisecond
+	for !f.finalized() {
+		if !backoff.Sleep(ctx, pollInterval) {
+			return fmt.Errorf("the upgrade is finalized, but this node has not learned that yet: %w", context.Cause(ctx))
+		}
+	}
+	return nil
+}
+
+func (f *Finalizer) commit(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	defer cancel()
+	if _, err := f.opts.Cluster.Propose(ctx, protocol.StateName, protocol.Command(protocol.Current)); err != nil {
+		return fmt.Errorf("commit the version of the cluster: %w", err)
+	}
+	return nil
+}
+
+// Run follows the upgrade until ctx ends, and finalizes it when that is due.
+func (f *Finalizer) Run(ctx context.Context) error {
+	failing := false
+	for {
+		err := errors.Join(f.announce(), f.saveVersion(), f.finalizeIfDue(ctx))
+		if err != nil && !failing && ctx.Err() == nil {
+			f.opts.Logger.Warn("Could not record the state of the upgrade; retrying", "err", err)
+		}
+		failing = err != nil
+		f.logStatus()
+
+		// Once the version is recorded everywhere, nothing changes before the next upgrade.
+		if f.cached.For(f.opts.Name) == protocol.Current && f.opts.Cluster.Group().Version() == protocol.Current {
+			return nil
+		}
+		if !backoff.Sleep(ctx, checkInterval) {
+			return nil
+		}
+	}
+}
+
+// announce publishes this node's part of the status if it has changed.
+func (f *Finalizer) announce() error {
+	if f.finalized() {
+		return nil
+	}
+
+	// The trial also begins when the last old node is removed instead of upgraded.
+	older := slices.ContainsFunc(f.opts.Nodes(), func(n Node) bool { return n.Protocol != 0 && n.Protocol < protocol.Current })
+	if f.sawOlder && !older {
+		f.since = time.Now()
+	}
+	f.sawOlder = older
+
+	value := durable.Encode(announcement{Since: f.since.UTC(), Manual: f.opts.Manual, Steps: limitSteps(f.opts.RollbackSteps())})
+	if bytes.Equal(value, f.published) {
+		return nil
+	}
+	if err := f.opts.Cluster.Publish(gossipKey, value); err != nil {
+		return err
+	}
+	f.published = value
+	return nil
+}
+
+// limitSteps replaces the steps beyond maxStepBytes with their number.
+func limitSteps(steps []string) []string {
+	size := 0
+	for i, step := range steps {
+		size += len(step)
+		if size > maxStepBytes {
+			return append(steps[:i:i], fmt.Sprintf("There are %d more steps, which are shown when the others are done.", len(steps)-i))
+		}
+	}
+	return steps
+}
+
+func (f *Finalizer) saveVersion() error {
+	next := protocol.Cached{Cluster: f.opts.Name, Version: f.opts.Cluster.Version()}
+	if next == f.cached {
+		return nil
+	}
+	if err := next.Save(f.opts.FS, f.opts.Dir); err != nil {
+		return fmt.Errorf("save the version: %w", err)
+	}
+	f.cached = next
+	return nil
+}
+
+func (f *Finalizer) finalizeIfDue(ctx context.Context) error {
+	if !peers.IsLeader(f.opts.Cluster) || f.opts.Cluster.Group().Version() == protocol.Current {
+		return nil
+	}
+
+	// A new standalone node is finalized before Raft has the number, and so is a cluster after a recovery.
+	status := f.Status()
+	trialOver := !status.FinalizesAt.IsZero() && time.Now().After(status.FinalizesAt) && time.Since(f.started) >= minUptime
+	if !status.Finalized && !trialOver {
+		return nil
+	}
+	return f.commit(ctx)
+}
+
+// logStatus logs each change of the status. A node that starts finalized logs nothing.
+func (f *Finalizer) logStatus() {
+	status := f.Status()
+	steps := strings.Join(status.RollbackSteps, " ")
+	text := status.String() + steps
+	switch {
+	case text == f.logged:
+	case !status.Finalized:
+		f.opts.Logger.Info("This release is on trial; `barograph cluster finalize` ends that", "status", status.String(), "before_a_rollback", steps)
+	case f.logged != "":
+		f.opts.Logger.Info("The upgrade is finalized, and can no longer be rolled back", "version", status.Version)
+	}
+	f.logged = text
+}

@@ -1,0 +1,31 @@
+package problems
+
+import "strings"
+
+const upgradeNotFinalized = "upgrade-not-finalized"
+
+// upgrade adds that an upgrade can still be undone, and how.
+func (l *list) upgrade() {
+	u := l.Status.Upgrade
+	if u == nil || u.Finalized {
+		return
+	}
+
+	p := Problem{ID: upgradeNotFinalized, Text: u.String(), Mend: "To roll back, restart each node with the old binary."}
+	if len(u.RollbackSteps) > 0 {
+		p.Mend = "To roll back, restart each node with the old binary, but change its settings first. " + strings.Join(u.RollbackSteps, " ")
+	}
+	if len(u.WaitingFor) == 0 {
+		p.Mend += l.throughAdmin(" To keep this release for good, finalize the upgrade")
+		p.Command = l.clusterCommand("finalize")
+	}
+	l.add(p)
+}
+
+// throughAdmin ends a sentence that introduces a command of the admin API.
+func (l *list) throughAdmin(sentence string) string {
+	if l.Admin {
+		return sentence + ":"
+	}
+	return sentence + " (through a node that runs with --web.enable-admin-api):"
+}
