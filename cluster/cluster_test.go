@@ -366,15 +366,19 @@ func TestRecover(t *testing.T) {
 		f.eventually(30*time.Second, "the cluster exists", func() bool { return f.agreed(3) })
 		f.eventually(30*time.Second, "all three vote", func() bool { return f.voters(3) == 3 })
 		clusterID, epoch := f.nodes[3].Status().ClusterID, f.nodes[3].Placement().Epoch
-		require.ErrorIs(t, f.nodes[3].Recover(t.Context(), true), cluster.ErrQuorum)
+		request := func(confirmed bool) error {
+			_, err := f.nodes[3].Recover(t.Context(), cluster.RecoverOptions{Confirmed: confirmed})
+			return err
+		}
+		require.ErrorIs(t, request(true), cluster.ErrQuorum)
 		f.kill(1)
 		f.kill(2)
-		unconfirmed := func() bool { return errors.Is(f.nodes[3].Recover(t.Context(), false), cluster.ErrUnconfirmed) }
+		unconfirmed := func() bool { return errors.Is(request(false), cluster.ErrUnconfirmed) }
 		f.eventually(20*time.Second, "the quorum is lost", unconfirmed)
-		require.ErrorContains(t, f.nodes[3].Recover(t.Context(), false), "start one of these again: n1, n2.")
+		require.ErrorContains(t, request(false), "start one of these again: n1, n2.")
 
 		// The request to recover is deleted when there is a quorum again.
-		require.NoError(t, f.nodes[3].Recover(t.Context(), true))
+		require.NoError(t, request(true))
 		f.start(1, 1, 2, 3)
 		f.eventually(20*time.Second, "there is a quorum", func() bool { return f.nodes[3].Status().Leader != "" })
 		time.Sleep(5 * time.Second)
@@ -384,7 +388,7 @@ func TestRecover(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		require.Empty(t, f.nodes[3].Status().Leader)
 
-		f.eventually(20*time.Second, "the request to recover is saved", func() bool { return f.nodes[3].Recover(t.Context(), true) == nil })
+		f.eventually(20*time.Second, "the request to recover is saved", func() bool { return request(true) == nil })
 		f.stop(3)
 		f.start(3, 1, 2, 3)
 		f.eventually(20*time.Second, "it leads", func() bool { return f.nodes[3].Status().Leader == nodeID(3).String() })

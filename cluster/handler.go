@@ -17,7 +17,7 @@ type manager interface {
 	Status() Status
 	Drain(ctx context.Context, node string) error
 	Remove(ctx context.Context, node string, force bool) (warnings []string, err error)
-	Recover(ctx context.Context, confirmed bool) error
+	Recover(ctx context.Context, o RecoverOptions) (losses []string, err error)
 	RegroupPlan() (RegroupPlan, error)
 	Regroup(ctx context.Context) error
 	PauseRegroup(ctx context.Context) error
@@ -86,6 +86,13 @@ type refusal struct{ error }
 // Refusal marks an error of Change that trying again does not help against.
 func Refusal(err error) error { return refusal{err} }
 
+// RecoverRoute returns the route of a recovery. The warnings of its response say what will be lost.
+func RecoverRoute(admin bool, do func(context.Context, RecoverOptions) (losses []string, err error)) Route {
+	return Route{"POST /api/v1/cluster/recover", changeWithWarnings(admin, func(ctx context.Context, r *http.Request) ([]string, error) {
+		return do(ctx, RecoverOptions{Reset: r.FormValue("reset_state"), Confirmed: r.FormValue("confirm") == "true"})
+	})}
+}
+
 func routes(m manager, admin bool) []Route {
 	change := func(do func(context.Context, *http.Request) error) http.Handler { return Change(admin, do) }
 	return []Route{
@@ -98,9 +105,7 @@ func routes(m manager, admin bool) []Route {
 		{"POST /api/v1/cluster/remove", changeWithWarnings(admin, func(ctx context.Context, r *http.Request) ([]string, error) {
 			return m.Remove(ctx, r.FormValue("node"), r.FormValue("force") == "true")
 		})},
-		{"POST /api/v1/cluster/recover", change(func(ctx context.Context, r *http.Request) error {
-			return m.Recover(ctx, r.FormValue("confirm") == "true")
-		})},
+		RecoverRoute(admin, m.Recover),
 		{"GET /api/v1/cluster/regroup", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if plan, err := m.RegroupPlan(); err != nil {
 				respondError(w, err)

@@ -36,12 +36,12 @@ func (m *fakeManager) Remove(_ context.Context, node string, force bool) (warnin
 	return warnings, m.err
 }
 
-func (m *fakeManager) Recover(_ context.Context, confirmed bool) error {
-	if !confirmed {
-		return ErrUnconfirmed
+func (m *fakeManager) Recover(_ context.Context, o RecoverOptions) ([]string, error) {
+	if !o.Confirmed {
+		return nil, ErrUnconfirmed
 	}
 	m.last = "recover"
-	return m.err
+	return nil, m.err
 }
 
 func (m *fakeManager) RegroupPlan() (RegroupPlan, error) { return RegroupPlan{Replicas: 5}, m.err }

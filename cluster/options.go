@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/cluster/recovery"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/cluster/trust"
 	"github.com/barograph-db/barograph/cluster/upgrade"
@@ -75,6 +76,8 @@ type Options struct {
 	// States are further states to replicate with Raft, by name; see Cluster.Propose. All nodes must know a state
 	// before the first command for it.
 	States map[string]consensus.State
+	// Reseed is that of recovery.Options. Optional.
+	Reseed func(state string, r recovery.Request)
 
 	// Dir is the node's data directory. It must exist and be locked. FS is its file system, by default the operating
 	// system's.

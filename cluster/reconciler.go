@@ -91,6 +91,7 @@ type observation struct {
 // act does what every node does after a change. It does not wait for other nodes.
 func (c *Cluster) act(list []gossip.Member) observation {
 	c.reconsider()
+	c.publishHalt()
 	c.watchClock()
 	if _, led := c.Leader(); led {
 		c.isolated.Store(time.Now().Add(c.opts.Hold).UnixNano())

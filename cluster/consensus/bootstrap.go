@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -24,12 +25,13 @@ import (
 // a newer group stops with ErrOutdated. After its restart it has no Raft state, as if it were new, and the new leader
 // sends it everything.
 
-// bootstrapID identifies a Raft group: the number of replacements so far (big endian), and 8 random bytes, since two nodes
+// bootstrapID identifies a Raft group: a number that grows with each replacement (big endian), and 8 random bytes, since two nodes
 // may replace the group at the same time. The greater one is newer.
 type bootstrapID [16]byte
 
 func (f bootstrapID) next() bootstrapID {
-	n := binary.BigEndian.Uint64(f[:8]) + 1
+	// A node that has lost its store does not know the last number, so the time is a lower bound.
+	n := max(binary.BigEndian.Uint64(f[:8])+1, uint64(max(time.Now().Unix(), 0)))
 	binary.BigEndian.PutUint64(f[:8], n)
 	binary.BigEndian.PutUint64(f[8:], rand.Uint64())
 	return f
@@ -123,9 +125,11 @@ func (l *layer) greet(c net.Conn, dialled bool) error {
 }
 
 // Rebootstrap creates a new Raft group from the whole log of this node, and makes the node its only voter. The log may have
-// entries that were not committed yet when the others were lost; they are applied too. Then prepare may change the
-// states, before they are saved. Refound must be called before Run. If it was interrupted, it can be called again.
-func (g *Group) Rebootstrap(self Server, prepare func() error) error {
+// entries that were not committed yet when the others were lost; they are applied too. The state with the name reset, if
+// any, is emptied, and no other one may have failed. Then prepare may change the states, before they are saved.
+//
+// Rebootstrap must be called before Run. If it was interrupted, it can be called again.
+func (g *Group) Rebootstrap(self Server, reset string, prepare func() error) error {
 	g.bootstrapID.Lock()
 	defer g.bootstrapID.Unlock()
 	g.mu.Lock()
@@ -134,33 +138,32 @@ func (g *Group) Rebootstrap(self Server, prepare func() error) error {
 	if state != opened {
 		return ErrClosed
 	}
-	err := g.rebootstrap(self, prepare)
+	err := g.rebootstrap(self, reset, prepare)
 	if err != nil {
 		return fmt.Errorf("replace the Raft group: %w", err)
 	}
 	return nil
 }
 
-func (g *Group) rebootstrap(self Server, prepare func() error) error {
+func (g *Group) rebootstrap(self Server, reset string, prepare func() error) error {
 	if err := validServers([]Server{self}); err != nil {
 		return err
 	}
 	index, term, err := g.store.end()
-	if err == nil && index == 0 {
-		err = errors.New("this node has no committed Raft state")
-	}
-	if err == nil {
-		err = g.fsm.replay(index)
-	}
-	if err == nil {
-		err = prepare()
-	}
 	if err != nil {
 		return err
 	}
-	data, err := g.fsm.freeze()
+	data, err := g.lastStates(index, reset, prepare)
 	if err != nil {
 		return err
+	}
+
+	if index == 0 { // The log is lost. A snapshot needs a position, and a term that the store has reached.
+		voted, _ := g.store.term()
+		index, term = 1, max(voted, 1)
+		if err := g.store.SetUint64([]byte(termKey), term); err != nil {
+			return err
+		}
 	}
 	was, err := g.store.bootstrapID(bootstrapIDKey)
 	if err != nil {
@@ -182,7 +185,40 @@ func (g *Group) rebootstrap(self Server, prepare func() error) error {
 	}
 	g.fsm.elected.Store(index)
 	g.fsm.seen = index
+	g.fsm.failed, g.fsm.broken = nil, nil
+	g.halted.Store(nil)
 	return g.store.DeleteRange(0, index) // It has configurations of the old group.
+}
+
+// lastStates applies the log up to its last entry, and returns the snapshot for a new group.
+func (g *Group) lastStates(last uint64, reset string, prepare func() error) (frozen, error) {
+	if err := g.fsm.replay(last); err != nil {
+		return nil, err
+	}
+	for _, failure := range g.fsm.failed {
+		if failure.State != reset {
+			return nil, failure
+		}
+	}
+
+	if reset != "" {
+		if err := g.check(reset, nil); err != nil {
+			return nil, err
+		}
+		if err := g.fsm.restoreState(reset, nil); err != nil {
+			return nil, err
+		}
+	}
+	if err := prepare(); err != nil {
+		return nil, err
+	}
+	return g.fsm.freeze()
+}
+
+// Empty reports whether this node has neither a log nor a snapshot.
+func (g *Group) Empty() bool {
+	index, _, err := g.store.end()
+	return err == nil && index == 0
 }
 
 // end returns the last entry that the store has, in the log or in the snapshot.
@@ -199,9 +235,9 @@ func (s *store) end() (index, term uint64, err error) {
 	return last, l.Term, err
 }
 
-// Furthest returns the server with the longest log, among those that answer and this node. An entry that it lacks was
-// never committed, unless all nodes that have the entry are silent.
-func (g *Group) Furthest(ctx context.Context) (Server, error) {
+// Furthest returns the server with the longest log, among this node and those of the list that answer. An entry that it
+// lacks was never committed, unless all nodes that have the entry are silent.
+func (g *Group) Furthest(ctx context.Context, servers []Server) (Server, error) {
 	r := g.raft.Load()
 	if r == nil {
 		return Server{}, ErrClosed
@@ -213,7 +249,7 @@ func (g *Group) Furthest(ctx context.Context) (Server, error) {
 	best := Server{ID: g.opts.ID}
 	ctx, cancel := context.WithTimeout(ctx, g.opts.HeartbeatTimeout)
 	defer cancel()
-	g.askAll(ctx, g.Servers(), func(s Server, p reach) {
+	g.askAll(ctx, servers, func(s Server, p reach) {
 		if p.term > most.term || p.term == most.term && p.last > most.last {
 			best, most = s, p
 		}

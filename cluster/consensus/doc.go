@@ -21,6 +21,8 @@
 // the group with ErrUnknownState: if it skipped the entry, its own snapshots would lack that state. So a release may
 // only propose what all nodes of the cluster know already.
 //
+// A state that panics or returns an error halts the group on this node, which then behaves as if it had no quorum (see halt.go).
+//
 // # On disk
 //
 // One Pebble database in Options.Dir holds the log, Raft's own values and one snapshot; docs/formats/consensus.md
@@ -30,7 +32,7 @@
 //
 // When the disk is full, writes to the log wait for space (see stall.go). When a write fails for another reason,
 // hashicorp/raft would panic. To prevent that, the goroutine that writes ends (runtime.Goexit), and Run stops the group
-// and returns the error. The node continues with the last states that it knows.
+// and returns the error.
 //
 // # Servers
 //

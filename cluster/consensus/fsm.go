@@ -19,11 +19,13 @@ type fsm struct {
 	store   *store
 	failure *failure
 	changed func() // the servers may have changed
+	halt    func(*StateError)
 
 	// elected is the index of the last configuration that this node has applied. Raft has no method for it.
 	elected  atomic.Uint64
 	proven   atomic.Uint32 // see Group.Version
 	broken   error         // If set, nothing is applied any more.
+	failed   []*StateError // the states that have failed before Raft runs, in order
 	replayed uint64        // Open has applied the entries up to this one. Raft passes them again.
 	seen     uint64        // the last entry that Raft has passed
 }
@@ -31,7 +33,7 @@ type fsm struct {
 // result of a command that was applied.
 type result []byte
 
-// open restores the states as they were when the node stopped.
+// open restores the states as they were when the node stopped. One that fails is left behind, so that the others are up to date.
 func (f *fsm) open() error {
 	m := f.store.snapshots.newest
 	if m.meta != nil {
@@ -42,7 +44,7 @@ func (f *fsm) open() error {
 		if _, err := decodeStates(data); err != nil {
 			return fmt.Errorf("%w: snapshot %s: %w", ErrDamaged, m.meta.ID, err)
 		}
-		if err := f.restore(data); err != nil {
+		if err := f.restoreEach(data); err != nil {
 			return fmt.Errorf("restore snapshot %s: %w", m.meta.ID, err)
 		}
 	}
@@ -55,6 +57,31 @@ func (f *fsm) open() error {
 	return f.replay(last)
 }
 
+// restoreEach restores the states that can read their part of a snapshot, before Raft runs.
+func (f *fsm) restoreEach(data []byte) error {
+	states, err := f.check(data)
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(f.states)) {
+		if err := f.setAside(f.restoreState(name, states[name])); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// setAside halts the group for the failure of a state before Raft runs. It returns any other error.
+func (f *fsm) setAside(err error) error {
+	failure, ok := errors.AsType[*StateError](err)
+	if !ok {
+		return err
+	}
+	f.failed = append(f.failed, failure)
+	_ = f.breakDown(failure) // It returns its argument.
+	return nil
+}
+
 // replay applies the log up to an entry, before Raft runs.
 func (f *fsm) replay(last uint64) error {
 	for i := max(f.replayed+1, f.store.log.first); f.store.log.first != 0 && i <= last; i++ {
@@ -63,7 +90,8 @@ func (f *fsm) replay(last uint64) error {
 			return err
 		}
 		if l.Type == raft.LogCommand {
-			if _, err := f.perform(&l); err != nil {
+			_, err := f.perform(&l)
+			if err = f.setAside(err); err != nil {
 				return err
 			}
 		}
@@ -72,8 +100,8 @@ func (f *fsm) replay(last uint64) error {
 	return nil
 }
 
-// Apply implements raft.FSM. A command that can't be applied stops the group, and until it has stopped, all later
-// commands return the same error.
+// Apply implements raft.FSM. A command that can't be applied halts or stops the group, and all later commands
+// return the same error.
 func (f *fsm) Apply(l *raft.Log) any {
 	f.seen = l.Index
 	if l.Index <= f.replayed {
@@ -83,16 +111,23 @@ func (f *fsm) Apply(l *raft.Log) any {
 		return f.broken
 	}
 	r, err := f.perform(l)
+	if err == nil || errors.As(err, new(*StateError)) { // After a restart, the node tries a failed entry again, even without a leader.
+		f.store.noteApplied(l.Index)
+	}
 	if err != nil {
 		return f.breakDown(err)
 	}
-	f.store.noteApplied(l.Index)
 	return r
 }
 
+// breakDown halts the group if a state has failed, and otherwise stops it.
 func (f *fsm) breakDown(err error) error {
 	f.broken = err
-	f.failure.fail(err)
+	if failure, ok := errors.AsType[*StateError](err); ok {
+		f.halt(failure)
+	} else {
+		f.failure.fail(err)
+	}
 	return err
 }
 
@@ -106,10 +141,19 @@ func (f *fsm) perform(l *raft.Log) (result, error) {
 		return nil, fmt.Errorf("apply entry %d: %w %q: does another node run a newer version?", l.Index, ErrUnknownState, name)
 	}
 	f.noteUsed(name)
-	if err := state.Reads(command); err != nil {
-		return nil, fmt.Errorf("apply entry %d to %q: %w: does another node run a newer version?", l.Index, name, err)
+	if slices.ContainsFunc(f.failed, func(e *StateError) bool { return e.State == name }) {
+		return nil, nil
 	}
-	return state.Apply(command), nil
+
+	var r result
+	err = guard(name, l.Index, func() error {
+		if err := state.Reads(command); err != nil {
+			return err
+		}
+		r = state.Apply(command)
+		return nil
+	})
+	return r, err
 }
 
 // StoreConfiguration implements raft.ConfigurationStore.
@@ -131,16 +175,35 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.seen < f.replayed {
 		return nil, raft.ErrNothingNewToSnapshot
 	}
-	return f.freeze()
+	data, err := f.freeze()
+	if errors.As(err, new(*StateError)) {
+		return nil, f.breakDown(err)
+	}
+	return data, err
+}
+
+func (f *fsm) snapshotState(name string) (data []byte, err error) {
+	err = guard(name, 0, func() (err error) {
+		data, err = f.states[name].Snapshot()
+		return err
+	})
+	return data, err
+}
+
+func (f *fsm) restoreState(name string, data []byte) error {
+	if len(data) > 0 {
+		f.noteUsed(name)
+	}
+	return guard(name, 0, func() error { return f.states[name].Restore(data) })
 }
 
 func (f *fsm) freeze() (frozen, error) {
 	states := map[string][]byte{}
 	total := 16
-	for name, s := range f.states {
-		data, err := s.Snapshot()
+	for name := range f.states {
+		data, err := f.snapshotState(name)
 		if err != nil {
-			return nil, fmt.Errorf("snapshot of %q: %w", name, err)
+			return nil, err
 		}
 		if len(data) == 0 {
 			continue // Older versions, which don't have this state, can read the snapshot.
@@ -205,17 +268,14 @@ func (f *fsm) restore(data []byte) error {
 	if err != nil {
 		return err
 	}
-	for name := range states {
-		f.noteUsed(name)
-	}
 	before := map[string][]byte{}
 	for _, name := range slices.Sorted(maps.Keys(f.states)) {
-		old, err := f.states[name].Snapshot()
+		old, err := f.snapshotState(name)
 		if err == nil {
-			err = f.states[name].Restore(states[name])
+			err = f.restoreState(name, states[name])
 		}
 		if err != nil {
-			return errors.Join(fmt.Errorf("state %q: %w", name, err), f.undo(before))
+			return errors.Join(err, f.undo(before))
 		}
 		before[name] = old
 	}
@@ -225,7 +285,7 @@ func (f *fsm) restore(data []byte) error {
 func (f *fsm) undo(before map[string][]byte) error {
 	var errs []error
 	for name, old := range before {
-		if err := f.states[name].Restore(old); err != nil {
+		if err := f.restoreState(name, old); err != nil {
 			errs = append(errs, fmt.Errorf("put state %q back: %w", name, err))
 		}
 	}

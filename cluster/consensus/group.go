@@ -31,11 +31,12 @@ type Group struct {
 	version protocol.State
 
 	raft     atomic.Pointer[raft.Raft] // set while Run runs
-	caughtUp atomic.Uint64             // the last term in which this node was the leader and had applied all earlier entries
-	changed  chan struct{}             // for Changed
-	news     chan struct{}             // wakes watch
-	places   chan struct{}             // one for each proposal in progress
-	setting  chan struct{}             // held by SetServers
+	halted   atomic.Pointer[StateError]
+	caughtUp atomic.Uint64 // the last term in which this node was the leader and had applied all earlier entries
+	changed  chan struct{} // for Changed
+	news     chan struct{} // wakes watch
+	places   chan struct{} // one for each proposal in progress
+	setting  chan struct{} // held by SetServers
 
 	bootstrapID sync.Mutex // held by Bootstrap and Refound, and while Run starts Raft
 	meeting     sync.Mutex // held while foundings are compared
@@ -71,6 +72,7 @@ func Open(o Options) (*Group, error) {
 	g.mu.next = make(chan struct{})
 	g.layer = newLayer(&g.opts, g.dial)
 	g.layer.meet = g.meet
+	g.layer.halted = func() bool { return g.Halted() != nil }
 	g.layer.bootstrapID = func() (bootstrapID, error) { return g.store.bootstrapID(bootstrapIDKey) }
 	g.disk = diskfull.New(o.FS, g.stall)
 	g.opts.FS = g.disk
@@ -79,7 +81,7 @@ func Open(o Options) (*Group, error) {
 		return nil, err
 	}
 	g.store = store
-	g.fsm = &fsm{states: g.opts.States, max: o.MaxSnapshotBytes, store: store, failure: g.failure, changed: func() { poke(g.news) }}
+	g.fsm = &fsm{states: g.opts.States, max: o.MaxSnapshotBytes, store: store, failure: g.failure, halt: g.halt, changed: func() { poke(g.news) }}
 	store.check = func(data []byte) error { _, err := g.fsm.check(data); return err }
 	if err := g.fsm.open(); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the Raft group: %w", err), store.close())
@@ -155,7 +157,7 @@ var errRunBefore = errors.New("the Raft group has already run")
 
 // handOver transfers the leadership to another voter if there is one.
 func (g *Group) handOver(r *raft.Raft) {
-	if g.failure.get() != nil || r.State() != raft.Leader {
+	if g.failure.get() != nil || g.Halted() != nil || r.State() != raft.Leader {
 		return
 	}
 	voters := 0
@@ -274,7 +276,7 @@ func (g *Group) Servers() []Server {
 // Leader returns the leader, as far as this node knows.
 func (g *Group) Leader() (Server, bool) {
 	r := g.raft.Load()
-	if r == nil {
+	if r == nil || g.Halted() != nil {
 		return Server{}, false
 	}
 	_, id := r.LeaderWithID()

@@ -234,13 +234,12 @@ func TestNewerCommand(t *testing.T) {
 			until(t, "node 3 to follow", func() bool { l, ok := r.nodes[3].Leader(); return ok && l.ID != id(3) })
 		}
 		r.nodes[1].propose("newer than you know")
-		err := <-r.nodes[3].done
+		until(t, "node 3 to halt", func() bool { return r.nodes[3].Halted() != nil })
+		err := r.nodes[3].Halted()
 		require.ErrorIs(t, err, errNewer)
-		require.ErrorContains(t, err, `to "list": written by newer software: does another node run a newer version?`)
-		require.Empty(t, r.nodes[3].state.all())
-		require.NoError(t, r.nodes[3].Close())
-		delete(r.nodes, 3)
+		require.ErrorContains(t, err, `to state "list": written by newer software`)
 		r.nodes[2].propose("goes on")
+		require.Empty(t, r.nodes[3].state.all())
 		r.stopAll()
 	})
 }
@@ -297,7 +296,7 @@ func TestRefound(t *testing.T) {
 			x := &node{t: t, n: 1, fs: fs, state: &list{}, other: &list{}, host: r.net.listen(addr(1))}
 			g, err := Open(r.options(x))
 			require.NoError(t, err)
-			require.NoError(t, g.Rebootstrap(Server{ID: id(1), Addr: addr(1), Voter: true}, func() error {
+			require.NoError(t, g.Rebootstrap(Server{ID: id(1), Addr: addr(1), Voter: true}, "", func() error {
 				require.Equal(t, all, x.state.all())
 				return nil
 			}))
@@ -336,11 +335,11 @@ func TestRefoundRefuses(t *testing.T) {
 		defer r.stopAll()
 		me := Server{ID: id(1), Addr: addr(1), Voter: true}
 		until(t, "Raft to run", func() bool { return x.raft.Load() != nil })
-		require.ErrorIs(t, x.Rebootstrap(me, func() error { return nil }), ErrClosed)
+		require.ErrorIs(t, x.Rebootstrap(me, "", func() error { return nil }), ErrClosed)
 		empty := &node{t: t, n: 2, fs: newDisk(), state: &list{}, other: &list{}, host: r.net.listen(addr(2))}
 		g, err := Open(r.options(empty))
 		require.NoError(t, err)
-		require.ErrorContains(t, g.Rebootstrap(Server{ID: id(2), Addr: addr(2), Voter: true}, func() error { return nil }), "no committed Raft state")
+		require.ErrorContains(t, g.Rebootstrap(Server{ID: id(2), Addr: addr(2), Voter: true}, "typo", func() error { return nil }), `unknown state "typo"`)
 		require.NoError(t, g.Close())
 	})
 }

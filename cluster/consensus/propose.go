@@ -101,6 +101,9 @@ func (g *Group) forward(ctx context.Context, leader Server, state string, comman
 
 // apply applies a command on this node, the leader. After ErrNoLeader it is not applied.
 func (g *Group) apply(ctx context.Context, command []byte) ([]byte, error) {
+	if g.Halted() != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNoLeader, errHalted)
+	}
 	if err := g.take(); err != nil {
 		return nil, err
 	}

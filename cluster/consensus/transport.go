@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -24,6 +25,7 @@ type layer struct {
 
 	bootstrapID func() (bootstrapID, error) // returns the founding of this node
 	meet        func(bootstrapID) error     // checks the founding of another node
+	halted      func() bool                 // reports whether only handshakes are allowed
 
 	ctx    context.Context // done when dials must stop
 	cancel context.CancelFunc
@@ -48,6 +50,7 @@ func newLayer(o *Options, dial func(context.Context, raft.ServerID) (net.Conn, e
 		Listener: o.Listener,
 		self:     serverID(o.ID),
 		dial:     dial,
+		halted:   func() bool { return false },
 		limit:    int64(o.MaxSnapshotBytes) + 3*maxAppendEntries*int64(o.MaxCommandBytes+1024),
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
@@ -99,6 +102,9 @@ func (l *layer) track(c net.Conn, served bool) (net.Conn, error) {
 	if l.mu.stopped {
 		return nil, errors.Join(net.ErrClosed, c.Close())
 	}
+	if !served && l.halted() {
+		return nil, errors.Join(errHalted, c.Close())
+	}
 	if l.mu.silent {
 		return nil, errors.Join(errSilent, c.Close())
 	}
@@ -145,6 +151,9 @@ func (c *conn) Read(p []byte) (int, error) {
 	if !c.known {
 		if err := c.layer.greet(c.Conn, false); err != nil {
 			return 0, err
+		}
+		if c.layer.halted() {
+			return 0, io.EOF // Raft would log any other error, for each attempt of each node.
 		}
 		c.known = true
 	}

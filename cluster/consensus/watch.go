@@ -9,7 +9,7 @@ import (
 // Leading reports whether this node is the leader and has applied all earlier entries.
 func (g *Group) Leading() bool {
 	r := g.raft.Load()
-	return r != nil && r.State() == raft.Leader && g.caughtUp.Load() == r.CurrentTerm()
+	return r != nil && g.Halted() == nil && r.State() == raft.Leader && g.caughtUp.Load() == r.CurrentTerm()
 }
 
 // Wake receives a value when the result of Leader, Leading or Servers may have changed. It must have only one

@@ -68,6 +68,13 @@ func (s *State) Pending() (pending []Deletion, forgotten uint64, changed <-chan 
 	return s.mu.Pending, s.mu.Forgotten, s.mu.changed
 }
 
+// ContinueAfter makes a list that was reset number its deletions after one that nodes have carried out. They would skip lower numbers.
+func (s *State) ContinueAfter(number uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.Forgotten = number
+}
+
 // command has either Add or Forget.
 type command struct {
 	Version int       `json:"version"`

@@ -29,6 +29,7 @@ type clusterClient struct {
 	node   string
 	force  bool
 	gone   bool
+	reset  string
 	watch  bool
 	wait   bool
 	format string
@@ -61,10 +62,11 @@ func clusterCommands(app *kingpin.Application) []command {
 	remove.Arg("node", "Name or ID of the node.").Required().StringVar(&c.node)
 	remove.Flag("force", "Remove the node even if it holds the only replica of some shards. Their data is lost.").BoolVar(&c.force)
 
-	recovery := group.Command("recover", "Recover from the permanent loss of a majority of the Raft voters. "+
+	recovery := group.Command("recover", "Recover from the permanent loss of a majority of the Raft voters or of the Raft log, or from a replicated state that has failed. "+
 		"The node at --url starts a new Raft group when it is restarted.")
 	c.register(recovery)
-	recovery.Flag("lost-for-good", "Confirm that the unreachable voters are stopped and will never return.").BoolVar(&c.gone)
+	recovery.Flag("lost-for-good", "Confirm that the unreachable voters are stopped and will never return, and accept the losses that the command lists without this flag.").BoolVar(&c.gone)
+	recovery.Flag("reset-state", "Empty the replicated state that the problem raft-state-failed names.").PlaceHolder("NAME").StringVar(&c.reset)
 
 	finalize := group.Command("finalize", "Finalize the upgrade of a cluster or a standalone node. Afterwards, it cannot be rolled back.")
 	c.register(finalize)
@@ -167,10 +169,14 @@ func (c *clusterClient) change(s streams, action, done string) error {
 		return err
 	}
 	_, err := fmt.Fprintf(s.out, done, c.node)
+	c.printWarnings(s)
+	return err
+}
+
+func (c *clusterClient) printWarnings(s streams) {
 	for _, w := range c.warnings {
 		fmt.Fprintf(s.err, "warning: %s\n", escape(w))
 	}
-	return err
 }
 
 // act has the cluster do something that concerns no single node.
@@ -183,13 +189,17 @@ func (c *clusterClient) act(s streams, action, done string) error {
 }
 
 func (c *clusterClient) recover(s streams) error {
-	err := c.do(context.Background(), http.MethodPost, "cluster/recover", url.Values{"confirm": {fmt.Sprint(c.gone)}}, nil)
-	if err != nil {
+	form := url.Values{"confirm": {fmt.Sprint(c.gone)}}
+	if c.reset != "" {
+		form.Set("reset_state", c.reset)
+	}
+	if err := c.do(context.Background(), http.MethodPost, "cluster/recover", form, nil); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(s.out, "Restart that node within an hour. It then starts a new Raft group. "+
-		"The other remaining nodes shut down when it reaches them; start them again.\n"+
-		"Then remove the lost nodes: barograph cluster remove NODE")
+	c.printWarnings(s)
+	_, err := fmt.Fprintln(s.out, "Restart that node within an hour. It then starts a new Raft group. "+
+		"Other nodes that have the old one shut down when it reaches them; start them again.\n"+
+		"Then remove any lost nodes: barograph cluster remove NODE")
 	return err
 }
 

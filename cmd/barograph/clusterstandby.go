@@ -21,8 +21,8 @@ func (e *standaloneError) Error() string {
 	return fmt.Sprintf("the node at %s is not in a cluster: it was started without --cluster.name", e.url)
 }
 
-// status requests the status of the cluster, or that of a single node which is the standby of a region or could still be
-// rolled back.
+// status requests the status of the cluster, or that of a single node to which a cluster command applies: one that is a standby,
+// or whose upgrade is not finalized.
 func (c *clusterClient) status(ctx context.Context, st *cluster.Status) error {
 	err := c.do(ctx, http.MethodGet, "cluster/status", nil, st)
 	if alone := (*standaloneError)(nil); !errors.As(err, &alone) {

@@ -78,6 +78,13 @@ func (s *Deletions) Since(number uint64) (recent []Deletion, last uint64, all bo
 	return recent, s.list.Last, number >= first
 }
 
+// ContinueAfter makes a list that was reset number its deletions after those that its readers may have seen.
+func (s *Deletions) ContinueAfter(number uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list = list{Version: deletionsVersion, Last: number}
+}
+
 // All returns the deletions that are still known, the oldest first.
 func (s *Deletions) All() []catalog.Deletion {
 	s.mu.Lock()

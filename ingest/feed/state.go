@@ -47,6 +47,13 @@ func (s *State[P]) Cursor() P {
 	return s.cursor
 }
 
+// Reseed sets the cursor of a state that was reset, before its Raft group runs.
+func (s *State[P]) Reseed(cursor P) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cursor = cursor
+}
+
 // Commit replaces the committed cursor by next, whose number must be one higher. After an error other than ErrOutdated it may
 // have been committed all the same.
 func (s *State[P]) Commit(ctx context.Context, propose Proposer, next P) error {

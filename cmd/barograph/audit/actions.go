@@ -65,7 +65,7 @@ var actions = map[string]*action{
 
 	"POST /api/v1/cluster/drain":         {name: "drain", params: []string{"node"}},
 	"POST /api/v1/cluster/remove":        {name: "remove", params: []string{"node", "force"}},
-	"POST /api/v1/cluster/recover":       {name: "recover", params: []string{"confirm"}},
+	"POST /api/v1/cluster/recover":       {name: "recover", params: []string{"confirm", "reset_state"}},
 	"POST /api/v1/cluster/regroup":       {name: "regroup"},
 	"POST /api/v1/cluster/regroup/pause": {name: "pause_regroup"},
 	"POST /api/v1/cluster/finalize":      {name: "finalize_upgrade"},

@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/move"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/cluster/recovery"
 	"github.com/barograph-db/barograph/cluster/repair"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/cluster/throttle"
@@ -103,6 +104,12 @@ func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common
 		Region: c.Region, Software: version.Version, Protocol: n.cfg.protocol, Join: c.Join, BootstrapExpect: c.BootstrapExpect,
 		GossipAddress: c.GossipAddress, RPCAddress: c.RPCAddress, AdvertiseHost: c.AdvertiseHost,
 		Shards: n.newClusterShards(db), Factor: c.ReplicationFactor, Hold: time.Duration(c.HoldTime),
+		Reseed: func(state string, request recovery.Request) {
+			if state == deletions.Name {
+				deleted.ContinueAfter(max(request.Deleted, db.Deleted()))
+			}
+			n.reseed(common, state, request)
+		},
 		States:     all,
 		Standby:    n.standbyStatus,
 		Upgrade:    n.upgradeStatus,

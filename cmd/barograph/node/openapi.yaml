@@ -1978,8 +1978,9 @@ paths:
     post:
       tags: [cluster]
       operationId: recover
-      summary: Makes the node replace the Raft group at its next start. Only for voters that are lost for good.
+      summary: Makes the node replace the Raft group at its next start. Only for voters or states that are lost for good.
       parameters:
+      - {name: reset_state, in: query, description: The replicated state that has failed., schema: {type: string}}
       - {name: confirm, in: query, required: true, schema: {const: true}}
       responses:
         '200': {$ref: '#/components/responses/Done'}

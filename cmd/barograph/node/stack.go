@@ -175,6 +175,9 @@ func (s *stack) openPeers(c *scope) error {
 			return err
 		}
 		c.onStop(s.standalone.Close)
+		if err := s.openStandaloneRecovery(); err != nil {
+			return err
+		}
 		s.peers = s.standalone
 		s.versioned.Store(new(upgrade.Cluster(s.standalone)))
 	} else {
@@ -185,6 +188,7 @@ func (s *stack) openPeers(c *scope) error {
 		s.versioned.Store(new(upgrade.Cluster(s.member.cluster)))
 		s.monitor.WatchCluster(s.member.watched())
 	}
+	s.monitor.WatchRaft((*s.versioned.Load()).Group())
 	return s.db.ForgetRestored() // In a cluster, repair has been scheduled for what a snapshot lacks.
 }
 

@@ -76,6 +76,9 @@ func (n *Node) formerStates(id placement.NodeID) (*states, error) {
 	if err != nil {
 		return nil, err
 	}
+	if failure := standalone.Group().Halted(); failure != nil {
+		return nil, errors.Join(fmt.Errorf("recover this node before it joins a cluster: %w", failure), standalone.Close())
+	}
 	return &s, standalone.Close()
 }
 

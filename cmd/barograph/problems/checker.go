@@ -43,7 +43,7 @@ func (c *checker) check(now time.Time) {
 			c.overlaps, c.overlap = g.Overlaps()
 		}
 	}
-	own, before := c.dated(now, append(conditionsOf(now, c.nodeState()), c.relabelConditions(now)...)), c.ownConditions()
+	own, before := c.dated(now, slices.Concat(c.raftConditions(), conditionsOf(now, c.nodeState()), c.relabelConditions(now))), c.ownConditions()
 	c.conditions.Store(&own)
 	if !slices.EqualFunc(own, before, func(a, b cluster.HealthCondition) bool { return a.ID == b.ID }) { // Texts may contain numbers that change all the time.
 		signal(c.conditionsChanged)

@@ -146,7 +146,13 @@ func (l *list) voters() {
 			"and nodes cannot be added or removed.",
 		Mend: "The voters elect a leader within seconds if they can reach each other. Check that the ports of --cluster.rpc-address are open between the nodes.",
 	}
-	if len(down) > 0 && voters-len(down) <= voters/2 {
+	switch {
+	case slices.ContainsFunc(s.Nodes, isHalted):
+		p.Mend = "A replicated state has failed. See the problem " + raftStateFailed + "."
+	case voters == 0:
+		p.Mend = l.throughAdmin("This node has lost its raft/ directory. If no other node has one, this command explains how to recover")
+		p.Command = l.clusterCommand("recover")
+	case len(down) > 0 && voters-len(down) <= voters/2:
 		p.Text = fmt.Sprintf("The Raft group has no quorum, with %d of its %d voters down. ", len(down), voters) + strings.TrimPrefix(p.Text, noLeader)
 		p.Mend = fmt.Sprintf("Start %s. Nothing else is needed. ", join(down, "or")) +
 			"If these machines or their disks are permanently lost, this command explains how to recover without them:"

@@ -30,6 +30,7 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	accessLost:    describeAccessLost,
 	limitUnusable: describeLimitUnusable,
 
+	raftStateFailed:     describeRaftStateFailed,
 	alertmanagerConfig:  describeAlertmanagerConfig,
 	alertmanagerWaits:   describeAlertmanagerWaits,
 	alertmanagerDiffers: describeAlertmanagerDiffers,

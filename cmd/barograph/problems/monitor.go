@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/push"
@@ -38,6 +39,7 @@ type Monitor struct {
 	usersLost     atomic.Bool
 	newData       atomic.Bool
 	member        atomic.Pointer[Member] // nil on a standalone node
+	raft          atomic.Pointer[consensus.Group]
 	scraper       atomic.Pointer[scrape.Scraper]
 	gateway       atomic.Pointer[push.Gateway]
 	rules         atomic.Pointer[ruleState]

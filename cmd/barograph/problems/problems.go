@@ -104,6 +104,7 @@ const (
 var kinds = []kind{
 	{"writes-fail", Critical, 0, 0},
 	{"queries-fail", Critical, 0, 0},
+	{raftStateFailed, Critical, 0, 0},
 	{"voters-no-leader", Critical, 5 * time.Second, 0},
 	{"log-failed", Critical, 0, 0},
 	{"disk-full", Critical, 0, 0},

@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/barograph-db/barograph/cluster/durable"
+	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/fields"
 )
 
@@ -56,6 +57,11 @@ func (r Role) Next(m Cursor) (next Role, differs bool) {
 		next.Until = m.Until()
 	}
 	return next, true
+}
+
+// Cursor returns a cursor that keeps the role, for a cluster that has lost its own.
+func (r Role) Cursor() Cursor {
+	return Cursor{Cursor: feed.Cursor{Number: r.Number, At: r.Until}, Promoted: r.Promoted}
 }
 
 // Save writes the role to its file.

@@ -1,0 +1,34 @@
+package node
+
+import (
+	"context"
+
+	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/recovery"
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
+)
+
+// reseed is recovery.Options.Reseed for the states that a standalone node has, too.
+func (n *Node) reseed(s states, state string, r recovery.Request) {
+	switch state {
+	case feed.DeletionsName:
+		s.deletions.ContinueAfter(uint64(r.At.Unix())) // The last number is lost, but it is far below the time.
+	case standby.StateName:
+		s.standby.Reseed(n.role.Cursor())
+	}
+}
+
+// openStandaloneRecovery carries out a recovery that was requested before the start, and adds the route that requests one.
+func (s *stack) openStandaloneRecovery() error {
+	group, fs, dir := s.standalone.Group(), s.cfg.disk, s.cfg.Storage.Path
+	r := cluster.RecoverRoute(s.cfg.Web.EnableAdminAPI, func(_ context.Context, o cluster.RecoverOptions) ([]string, error) {
+		return cluster.RecoverStandalone(group, fs, dir, o)
+	})
+	s.routes = append(s.routes, route{r.Pattern, r.Handler})
+
+	return recovery.Perform(recovery.Options{
+		Self: s.standalone.Self(), Group: group, Dir: dir, FS: fs, Logger: s.logger,
+		Reseed: func(state string, r recovery.Request) { s.reseed(s.states, state, r) },
+	})
+}
