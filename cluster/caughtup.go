@@ -1,9 +1,14 @@
 package cluster
 
 import (
+	"context"
 	"math"
 	"slices"
 	"time"
+
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // downTimeout is how long a node must be down before CatchingUp stops waiting for it. It is long enough for a node that
@@ -13,12 +18,16 @@ const downTimeout = 30 * time.Second
 // CatchingUp says what this node still has to receive before the next node of a rolling update may be restarted, and is
 // empty if there is nothing to wait for.
 //
-// While all nodes are up, it equals Lacks. While one is down, Lacks may never be empty: only that node can confirm that it
+// Every node must first reach a majority, and one that started empty must take its place (see newcomer.go). After that, it
+// equals Lacks while all nodes are up. While one is down, Lacks may never be empty: only that node can confirm that it
 // has no hints for this one, and repair may need it. The others must be able to enter service nevertheless, so then only
 // the hints of living nodes count.
 func (c *Cluster) CatchingUp() string {
+	if _, led := c.Leader(); !led && !c.reachedMajority.Load() {
+		return "this node has not reached a majority of the cluster. Start the other nodes, and check the network, the certificates and the gossip keys"
+	}
 	lacks := c.Lacks()
-	if lacks == "" || !c.hasDownNode() {
+	if lacks == "" || c.newcomerWaits() != "" || !c.hasDownNode() {
 		return lacks
 	}
 	if slices.ContainsFunc(c.Gaps(), func(g PublishedGap) bool {
@@ -36,4 +45,31 @@ func (c *Cluster) hasDownNode() bool {
 		_, placed := p.Node(m.ID)
 		return placed && !m.alive && min(time.Since(m.since), time.Since(c.started)) >= downTimeout
 	})
+}
+
+// reachMajority returns when this node has heard from a leader, or most nodes have answered a request, or ctx ends. Gossip does
+// not prove that: it has its own port and keys.
+func (c *Cluster) reachMajority(ctx context.Context) {
+	for backoff.Sleep(ctx, reconcileInterval) {
+		if _, led := c.Leader(); led || c.majorityAnswers(ctx) {
+			c.reachedMajority.Store(true)
+			return
+		}
+	}
+}
+
+func (c *Cluster) majorityAnswers(ctx context.Context) bool {
+	if !c.IsMajority(c.Alive) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	responses := peers.AskAll(ctx, peers.Others(c), func(ctx context.Context, id placement.NodeID) ([]byte, error) {
+		return c.Call(ctx, id, clusterIDMethod, nil)
+	})
+	answered := map[placement.NodeID]bool{c.Self(): true}
+	for _, r := range responses {
+		answered[r.Node] = r.Err == nil
+	}
+	return c.IsMajority(func(id placement.NodeID) bool { return answered[id] })
 }

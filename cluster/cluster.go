@@ -49,8 +49,10 @@ type Cluster struct {
 	recovers   atomic.Bool                // the Raft group will be replaced at the next start
 	health     atomic.Pointer[NodeHealth] // last published
 	// isNew is set if the data directory had no placement at the start, and awaitsVoters while Wait then waits for the voters.
-	isNew        bool
-	awaitsVoters atomic.Bool
+	isNew           bool
+	awaitsVoters    atomic.Bool
+	newcomer        atomic.Bool // see newcomer.go
+	reachedMajority atomic.Bool // at any time since the start
 	// lastOutlook caches the last outlook.
 	lastOutlook atomic.Pointer[outlook]
 	catchUps    *prometheus.CounterVec
@@ -135,6 +137,9 @@ func New(opts Options) (*Cluster, error) {
 	c.rpc.Handle(rpc.Method{Name: clusterIDMethod, MaxMessage: 1 << 10}, rpc.Unary(c.serveClusterID))
 	c.rpc.Handle(rpc.Method{Name: placementMethod, MaxMessage: maxAgreed}, rpc.Unary(c.saysPlacement))
 	c.isNew = c.Placement() == nil
+	if err = c.openNewcomer(); err != nil {
+		return nil, errors.Join(err, c.group.Close())
+	}
 	c.publishState() // Before other nodes know this one.
 	return c, nil
 }

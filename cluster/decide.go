@@ -30,6 +30,8 @@ type member struct {
 	protocol uint8
 	// handedOff is the latest placement.Former.Since for which the node has no hints left.
 	handedOff uint64
+	// replacesByName is set if the node has started empty, and takes the place of a dead one with its name at any address.
+	replacesByName bool
 }
 
 // mayBeOf reports whether the node belongs to the cluster, or may be added to it.
@@ -37,11 +39,12 @@ func (m *member) mayBeOf(clusterID placement.NodeID) bool {
 	return m.published && m.foreign == "" && (m.clusterID == clusterID || m.clusterID == placement.NodeID{} && !m.brings)
 }
 
-// replaced reports whether a living node has the name and the address of a dead one. Then the data directory of the
-// dead one was lost or emptied, and it will not come back.
+// replaced reports whether a living node has the name of a dead one, and either has its address too, or replaces nodes by name.
+// Then the data directory of the dead one was lost or emptied, and it will not come back.
 func replaced(gone *member, clusterID placement.NodeID, members []member) bool {
-	return !gone.alive && gone.addr != "" && slices.ContainsFunc(members, func(m member) bool {
-		return m.alive && m.mayBeOf(clusterID) && m.Name == gone.Name && m.addr == gone.addr
+	return !gone.alive && slices.ContainsFunc(members, func(m member) bool {
+		sameAddress := gone.addr != "" && m.addr == gone.addr
+		return m.alive && m.mayBeOf(clusterID) && m.Name == gone.Name && (sameAddress || m.replacesByName)
 	})
 }
 
@@ -156,7 +159,7 @@ func decide(now time.Time, p *placement.Placement, clusterID placement.NodeID, m
 			if errors.Is(err, placement.ErrLastReplica) { // Its disk may still be found.
 				next, err = p.Lose(m.ID)
 			}
-			if s, ok := try(next, err, "node %s has lost its data directory: a new node has its name and address", m.Name); ok {
+			if s, ok := try(next, err, "node %s has lost its data directory: a new node takes its place", m.Name); ok {
 				return s, true
 			}
 		case m.alive && m.mayBeOf(clusterID) && (!here || known.State != placement.Draining):

@@ -56,6 +56,7 @@
 //
 //	node-id    the node's ID as text, created at the first start
 //	placement  the placement that the node follows
+//	newcomer   exists from an empty start until the node has its shards and its vote
 //	recover    if it exists, the node replaces the Raft group at its next start (Recover)
 //	raft/      the log and the snapshots of package consensus
 //

@@ -43,6 +43,8 @@ type Options struct {
 	// BootstrapExpect is how many nodes must know each other before one of them creates the cluster. The default is 1
 	// without Join, and otherwise 0: other nodes create it.
 	BootstrapExpect int
+	// ReplaceByName lets this node, if it starts empty, replace a dead node with its name at any address. Names must be unique then.
+	ReplaceByName bool
 	// GossipAddress and RPCAddress to listen on; default :11015 and :11014.
 	GossipAddress, RPCAddress string
 	// AdvertiseHost is the host at which others reach this node. The default is the host to listen on, or one of the

@@ -52,6 +52,7 @@ func (c *Cluster) runReconciler(ctx context.Context) error {
 	var leading sync.WaitGroup
 	defer leading.Wait()
 	leading.Go(func() { c.lead(ctx, latest) })
+	leading.Go(func() { c.reachMajority(ctx) })
 	for {
 		members := c.refresh()
 		o := c.act(members)
@@ -106,6 +107,7 @@ func (c *Cluster) act(list []gossip.Member) observation {
 	if now.placement == nil {
 		return observation{agreed: now, members: members}
 	}
+	c.settleNewcomer()
 	sound, settled := c.sound(time.Now(), now.placement)
 	if settled {
 		c.spread(now)
@@ -206,13 +208,13 @@ func (c *Cluster) seen(list []gossip.Member, p *placement.Placement) []member {
 			words[f.Node] = w
 		}
 	}
-	handedOff := c.numbers(handedOffKey)
+	handedOff, replaces := c.numbers(handedOffKey), c.numbers(replacesKey)
 	members := make([]member, len(list))
 	for i, m := range list {
 		members[i] = member{
 			Node: placement.Node{ID: m.ID, Name: m.Name, Zone: m.Zone, Weight: m.Weight},
 			addr: m.RPCAddr, region: m.Region, alive: m.State == gossip.Alive, since: m.Since,
-			protocol: m.Protocol, handedOff: handedOff[m.ID],
+			protocol: m.Protocol, handedOff: handedOff[m.ID], replacesByName: replaces[m.ID] != 0,
 		}
 		if v := supportedVersions(&m); c.required().Common(v) == 0 {
 			members[i].foreign = v.String() + ", software " + m.Software

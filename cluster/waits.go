@@ -30,6 +30,9 @@ func (c *Cluster) Waits() string {
 			return ""
 		}
 	}
+	if c.isNew { // It may have fetched a placement, but has never been in one.
+		a.clusterID = placement.NodeID{}
+	}
 	return waiting{
 		self: c.Self(), clusterID: a.clusterID, members: c.seen(c.pool.Members(), nil),
 		expect: c.opts.BootstrapExpect, join: c.opts.Join, unreached: c.pool.Unreached(),
@@ -103,6 +106,9 @@ func (c *Cluster) Lacks() string {
 	}
 	if filling > 0 {
 		return fmt.Sprintf("%d of its %d shards are still being copied to this node", filling, held)
+	}
+	if why := c.newcomerWaits(); why != "" {
+		return why
 	}
 	if slices.ContainsFunc(c.Gaps(), func(g PublishedGap) bool { return g.Node == c.Self() }) {
 		return "this node is still catching up"

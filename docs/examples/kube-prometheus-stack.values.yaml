@@ -41,6 +41,7 @@ prometheus:
         env:
           - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
           - {name: BAROGRAPH_URL, value: "http://localhost:9090"} # For the commands of kubectl exec.
+          - {name: BAROGRAPH_REPLACE_BY_NAME, value: "true"} # A pod with an empty volume takes the place of its predecessor.
         # A rolling update waits until the node has caught up on the samples that it missed. An empty volume may take hours to fill.
         startupProbe:
           httpGet:

@@ -139,6 +139,8 @@ type ClusterFlags struct {
 	OutboxSize Bytes
 	// Finalize is FinalizeManually if an upgrade is only finalized on request. It also applies to a standalone node.
 	Finalize string
+	// ReplaceByName lets an empty node replace a dead one with its name, at any address; see ReadEnvironment.
+	ReplaceByName bool
 }
 
 // Register defines the flags on a command; they are in the Flags once the command line was parsed.

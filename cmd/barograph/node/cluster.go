@@ -101,7 +101,7 @@ func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common
 	r.mu.peers, r.peerEnded, r.placed = map[placement.NodeID]*peer{}, make(chan struct{}, 1), make(chan struct{})
 	if r.cluster, err = cluster.New(cluster.Options{
 		Name: c.Name, Node: placement.Node{ID: id, Name: n.cfg.Name, Zone: c.Zone, Weight: c.Weight},
-		Region: c.Region, Software: version.Version, Protocol: n.cfg.protocol, Join: c.Join, BootstrapExpect: c.BootstrapExpect,
+		Region: c.Region, Software: version.Version, Protocol: n.cfg.protocol, Join: c.Join, BootstrapExpect: c.BootstrapExpect, ReplaceByName: c.ReplaceByName,
 		GossipAddress: c.GossipAddress, RPCAddress: c.RPCAddress, AdvertiseHost: c.AdvertiseHost,
 		Shards: n.newClusterShards(db), Factor: c.ReplicationFactor, Hold: time.Duration(c.HoldTime),
 		Reseed: func(state string, request recovery.Request) {

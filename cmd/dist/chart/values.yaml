@@ -48,7 +48,8 @@ backup:
   # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
   secretName: ""
 
-# Encrypts the traffic between nodes. Set both names or neither.
+# Encrypts the traffic between nodes. Set both names or neither. After turning it on or off, delete all pods at once:
+# a rolling update stops at the first pod, which cannot reach the others.
 clusterTLS:
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it.
   secretName: ""

@@ -53,6 +53,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            - name: BAROGRAPH_REPLACE_BY_NAME # A pod with an empty volume takes the place of its predecessor.
+              value: "true"
           ports:
             - name: http
               containerPort: 11013
