@@ -525,7 +525,7 @@ func TestIncompatibleNode(t *testing.T) {
 		stop()
 		require.NoError(t, <-ended)
 		require.Equal(t, 1, said.count("supports no protocol version in common"))
-		require.Equal(t, 1, said.count(fmt.Sprintf(`supports="versions 98 to 99, software 9.0.0" own=%q`, rpc.Versions{Lowest: 7, Highest: rpc.Supported.Highest}.String())))
+		require.Equal(t, 1, said.count(fmt.Sprintf(`supports="versions 98 to 99, software 9.0.0" own=%q`, rpc.Versions{Lowest: rpc.Supported.Highest, Highest: rpc.Supported.Highest}.String())))
 	})
 }
 

@@ -128,7 +128,15 @@ func TestDecide(t *testing.T) {
 		{"one away for long", with(2, of(clusterA, dead(2, now.Add(-5*time.Minute)))), want, "node n2 was unreachable for 5m0s"},
 		{
 			"one whose address another has", append(with(2, at("a:1", of(clusterA, dead(2, now)))), at("a:1", renamed(4, "n2"))), want,
-			"node n2 has lost its data directory: a new node has its name and address",
+			"node n2 has lost its data directory: a new node takes its place",
+		},
+		{
+			"one that another replaces by name", append(with(2, at("a:1", of(clusterA, dead(2, now)))), replacing(at("b:1", renamed(4, "n2")))), want,
+			"node n2 has lost its data directory: a new node takes its place",
+		},
+		{
+			"a living one is not replaced by name", append(three[:3:3], replacing(renamed(4, "n2"))), want,
+			"node n2 has joined, is back, or has changed its name, zone or weight",
 		},
 		{
 			"one whose name another has", append(with(2, at("a:1", of(clusterA, dead(2, now)))), at("b:1", renamed(4, "n2"))), want,
@@ -214,4 +222,9 @@ func TestDecideComesToRest(t *testing.T) {
 	require.Equal(t, placement.Draining, state(1), "a draining node is not added again")
 	all, _ = p.Holding(node(1).ID)
 	require.Zero(t, all)
+}
+
+func replacing(m member) member {
+	m.replacesByName = true
+	return m
 }

@@ -57,6 +57,8 @@ type register struct {
 	changed chan struct{} // for one reader; several changes may cause one value
 	// inherit adds what this node knows from previous placements.
 	inherit func(agreed) agreed
+	// stepped is called before a placement replaces its predecessor. It may be nil.
+	stepped func(from, to *placement.Placement)
 }
 
 func newRegister() *register {
@@ -83,6 +85,9 @@ func (r *register) Apply(command []byte) []byte {
 		return []byte{answerBad}
 	case !next.follows(r.get()):
 		return []byte{answerOutdated}
+	}
+	if from := r.get().placement; from != nil && r.stepped != nil {
+		r.stepped(from, next.placement)
 	}
 	r.set(next)
 	return []byte{answerTaken}

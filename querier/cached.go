@@ -107,6 +107,7 @@ func (a *cachedRange) run(ctx context.Context) (*Result, error) {
 	}
 	entry, gone := a.entry.Current(&a.key, changed, now)
 	ctx, a.read = fanout.Track(ctx)
+	ctx, _ = fanout.WatchLosses(ctx) // Cached steps would lack the warning, even if this caller does not want it.
 	missing := entry.Missing(a.want)
 	computed := int64(0)
 	for _, steps := range missing {

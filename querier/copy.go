@@ -32,7 +32,7 @@ func (r ShardReader) CopyFrom(ctx context.Context, n plan.Node, shards *series.S
 func (r ShardReader) Copy(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, error) {
 	p := plan.Make(plan.Query{Mint: mint, Maxt: maxt}, r.engine.view())
 	parts, missing := p.Instead(plan.Part{Shards: shards, Mint: mint, Maxt: maxt}, nil)
-	if len(missing) > 0 {
+	if missing = plan.Temporary(missing); len(missing) > 0 {
 		return nil, &fanout.MissingError{Missing: missing}
 	}
 	var sets []chunk.SeriesSet

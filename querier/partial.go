@@ -12,13 +12,23 @@ import (
 // the reasons. For a user with a scope, they name neither shards nor nodes.
 func AllowPartial(ctx context.Context) (_ context.Context, missing func() []error) {
 	ctx, m := fanout.Allow(ctx)
-	if scope.Of(ctx) == nil {
-		return ctx, m.Warnings
-	}
-	return ctx, func() []error {
-		if len(m.Warnings()) == 0 {
-			return nil
+	return ctx, warningsOf(ctx, m, briefTexts[Unavailable])
+}
+
+// WatchLosses is like AllowPartial, for samples that a retention has deleted on only some nodes, or that were lost with a node.
+// Results lack those with any context.
+func WatchLosses(ctx context.Context) (_ context.Context, lost func() []error) {
+	ctx, m := fanout.WatchLosses(ctx)
+	return ctx, warningsOf(ctx, m, "some samples of that time have been deleted or lost")
+}
+
+// warningsOf returns a function that returns the warnings of m, or a brief one if the user has a scope.
+func warningsOf(ctx context.Context, m *fanout.Missing, brief string) func() []error {
+	return func() []error {
+		warnings := m.Warnings()
+		if len(warnings) == 0 || scope.Of(ctx) == nil {
+			return warnings
 		}
-		return []error{errors.New("the answer is not complete: " + briefTexts[Unavailable])}
+		return []error{errors.New("the answer is not complete: " + brief)}
 	}
 }

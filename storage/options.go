@@ -38,6 +38,9 @@ type Options struct {
 	// MayPackStarts reports whether floats with start timestamps may be written in the encoding of other floats, which releases
 	// up to 0.3 can't read; nil always allows it. Only those are downsampled.
 	MayPackStarts func() bool
+	// MayDrop is asked when retention is about to drop samples from before a time. It returns the time before which they may be
+	// dropped now; the next maintenance asks again for the others. Nil allows everything.
+	MayDrop func(before int64) (allowed int64)
 	// OutOfOrderWindow is how much older than the newest sample of its series a sample may be. Default, and negative: no
 	// limit.
 	OutOfOrderWindow time.Duration

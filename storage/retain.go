@@ -94,7 +94,7 @@ func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
 		excess = 0 // Folding frees space and loses less.
 	}
 	// A part that is only removed from the list would be back after a restart, so each is deleted at once.
-	for _, i := range expired(list, before, excess) {
+	for _, i := range db.allowed(list, expired(list, before, excess)) {
 		p := parts[i]
 		db.keptFrom.Store(max(db.keptFrom.Load(), p.Meta().MaxT+1))
 		db.supersede([]*part{p}, nil)
@@ -107,6 +107,30 @@ func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
 		db.metrics.retained.Inc()
 	}
 	return nil
+}
+
+// allowed returns those of the expired parts that Options.MayDrop lets go.
+func (db *DB) allowed(parts []retained, expired []int) []int {
+	if db.opts.MayDrop == nil || len(expired) == 0 {
+		return expired
+	}
+	maxT := int64(math.MinInt64)
+	for _, i := range expired {
+		maxT = max(maxT, parts[i].maxT)
+	}
+	before := db.opts.MayDrop(maxT + 1)
+	return slices.DeleteFunc(expired, func(i int) bool { return parts[i].maxT >= before })
+}
+
+// OldestRetained returns the time of the oldest sample that retention may drop some day, or math.MaxInt64 if there is none.
+func (db *DB) OldestRetained() int64 {
+	oldest, before := db.head.OldestSample(), db.expiry(time.Now())
+	for _, p := range db.parts.snapshot() {
+		if m := p.Meta(); db.opts.RetentionBytes > 0 || before(widths[m.Part.Tier]) != math.MinInt64 {
+			oldest = min(oldest, m.MinT)
+		}
+	}
+	return oldest
 }
 
 // expiry returns the times before which parts are dropped, by the width of their windows.

@@ -24,4 +24,6 @@ const (
 	// HasDeleted means that the node lacks nothing, but still has deleted samples. It is read only if the other replicas are not
 	// enough.
 	HasDeleted
+	// Expired means that the retention of the node has dropped or skipped samples, which no repair will bring back.
+	Expired
 )

@@ -54,10 +54,13 @@ func (p *Placement) Suffice(s series.Shard, some func(NodeID) bool) bool {
 
 // RelyOn counts the shards with acknowledged samples that may be on this node alone. A shard with several replicas may
 // have such samples after another one was removed, until that is replaced or no replica lacks samples.
-func (p *Placement) RelyOn(id NodeID) (shards int) {
+func (p *Placement) RelyOn(id NodeID) (shards int) { return len(p.ShardsRelyingOn(id)) }
+
+// ShardsRelyingOn returns the shards that RelyOn counts.
+func (p *Placement) ShardsRelyingOn(id NodeID) (shards []series.Shard) {
 	for s := range p.Shards {
 		if !p.Suffice(series.Shard(s), func(other NodeID) bool { return other != id }) {
-			shards++
+			shards = append(shards, series.Shard(s))
 		}
 	}
 	return shards

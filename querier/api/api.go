@@ -133,6 +133,8 @@ func (a *API) envelope(e endpoint) http.Handler {
 			a.respondError(w, r, err)
 			return
 		}
+		ctx, lost := querier.WatchLosses(req.Context())
+		req.Request = req.WithContext(ctx)
 		ans, err := a.handle(e, req)
 		if ans.done != nil {
 			defer ans.done()
@@ -145,6 +147,9 @@ func (a *API) envelope(e endpoint) http.Handler {
 		default:
 			if caveat := a.opts.Caveat(); caveat != nil && e.flags&reads != 0 {
 				ans.warnings.Add(caveat)
+			}
+			for _, warning := range lost() {
+				ans.warnings.Add(warning)
 			}
 			a.respond(w, r, ans)
 		}

@@ -67,9 +67,10 @@ func (a *fanoutCall[T]) all(ctx context.Context) ([]Outcome[T], error) {
 	return answered, nil
 }
 
-// lacking returns an error that names what is missing, unless partial answers are allowed.
+// lacking returns an error that names what is missing, unless partial answers are allowed or it is missing for good.
 func lacking(ctx context.Context, missing []plan.Missing, cause error) error {
-	if len(missing) == 0 {
+	noteLosses(ctx, missing)
+	if missing = plan.Temporary(missing); len(missing) == 0 {
 		return nil
 	}
 	if cause != nil {

@@ -64,9 +64,38 @@ type missingKey struct{}
 
 // Allow returns a context with which answers may be incomplete, and a Missing that collects what they lack.
 func Allow(ctx context.Context) (context.Context, *Missing) {
+	m := newMissing()
+	return context.WithValue(ctx, missingKey{}, m), m
+}
+
+func newMissing() *Missing {
 	m := &Missing{}
 	m.mu.seen = map[string]bool{}
-	return context.WithValue(ctx, missingKey{}, m), m
+	return m
+}
+
+type lossesKey struct{}
+
+// WatchLosses returns a context and a Missing that collects what answers lack permanently. That never fails a request.
+func WatchLosses(ctx context.Context) (context.Context, *Missing) {
+	if m := lossesOf(ctx); m != nil {
+		return ctx, m
+	}
+	m := newMissing()
+	return context.WithValue(ctx, lossesKey{}, m), m
+}
+
+func lossesOf(ctx context.Context) *Missing {
+	m, _ := ctx.Value(lossesKey{}).(*Missing)
+	return m
+}
+
+func noteLosses(ctx context.Context, missing []plan.Missing) {
+	for _, m := range missing {
+		if m.Permanent {
+			lossesOf(ctx).accept(&MissingError{Missing: []plan.Missing{m}})
+		}
+	}
 }
 
 // Warnings say which shards and times are missing, each once.
@@ -80,7 +109,9 @@ func (m *Missing) Warnings() []error {
 }
 
 // Incomplete reports whether an answer with this context was incomplete.
-func Incomplete(ctx context.Context) bool { return len(missingOf(ctx).Warnings()) > 0 }
+func Incomplete(ctx context.Context) bool {
+	return len(missingOf(ctx).Warnings()) > 0 || len(lossesOf(ctx).Warnings()) > 0
+}
 
 // accept records an error and returns true if partial answers are allowed and the error only says that something is
 // missing.

@@ -35,6 +35,9 @@
 // If all replicas must acknowledge each write, as with two of them, each has every acknowledged sample. Then a gap
 // matters only if the replica lost samples that it had acknowledged.
 //
+// A replica whose retention has dropped samples that other nodes still have has a gap there too (package cluster/horizon). If no
+// other replica fills it, the stretch is missing permanently, which is a warning and not an error.
+//
 // All this holds only for the placement in force. By an older placement, a replica may look complete although writes
 // have gone on without it. So a node fetches the current placement when it starts, before it plans a query.
 package plan

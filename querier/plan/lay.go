@@ -53,6 +53,8 @@ type replica struct {
 	forgot []timeRange
 	// stale are the gaps in which it still has deleted samples.
 	stale []timeRange
+	// expired are the gaps that its retention has caused. They are among forgot too.
+	expired []timeRange
 }
 
 type timeRange struct{ mint, maxt int64 }
@@ -118,8 +120,11 @@ func (y *layer) shard(s series.Shard) {
 		if !y.out[i] {
 			all = append(all, replica{
 				node: int(i), gaps: y.gapsOf(int(i), s, func(*placement.Gap) bool { return true }),
-				forgot: y.gapsOf(int(i), s, func(g *placement.Gap) bool { return g.Kind == placement.LostAcknowledged }),
-				stale:  y.gapsOf(int(i), s, func(g *placement.Gap) bool { return g.Kind == placement.HasDeleted }),
+				forgot: y.gapsOf(int(i), s, func(g *placement.Gap) bool {
+					return g.Kind == placement.LostAcknowledged || g.Kind == placement.Expired
+				}),
+				expired: y.gapsOf(int(i), s, func(g *placement.Gap) bool { return g.Kind == placement.Expired }),
+				stale:   y.gapsOf(int(i), s, func(g *placement.Gap) bool { return g.Kind == placement.HasDeleted }),
 			})
 		}
 	}
@@ -151,6 +156,8 @@ func (y *layer) shard(s series.Shard) {
 			}
 			switch {
 			case y.suffice(s, some, t):
+			case y.hasExpired(s, some, t):
+				y.miss(s, t.mint, t.maxt, whyExpired)
 			case slices.ContainsFunc(some, func(r replica) bool { return !free(r.forgot, t) }):
 				y.miss(s, t.mint, t.maxt, fmt.Sprintf("the reachable replicas have lost samples; %d without losses are needed", enough))
 			default:
@@ -159,6 +166,21 @@ func (y *layer) shard(s series.Shard) {
 		}
 		last = node
 	}
+}
+
+// whyExpired is the only reason of a layer that is permanent.
+const whyExpired = "the retention or the size limit of the reachable replicas has deleted samples"
+
+// hasExpired reports whether retention is the reason why some replicas do not suffice: it has affected all of them, or there is no
+// other replica to wait for.
+func (y *layer) hasExpired(s series.Shard, some []replica, t timeRange) bool {
+	expired := 0
+	for _, r := range some {
+		if !free(r.expired, t) {
+			expired++
+		}
+	}
+	return expired == len(some) || expired > 0 && len(some) == len(y.whole[s])
 }
 
 // heard returns the replicas without silent ones, if the others have all samples together.
@@ -231,7 +253,7 @@ func (y *layer) gapsOf(node int, s series.Shard, which func(*placement.Gap) bool
 func (y *layer) cut(all []replica) []timeRange {
 	begins := []int64{y.mint}
 	for _, r := range all {
-		for _, gaps := range [][]timeRange{r.gaps, r.forgot, r.stale} {
+		for _, gaps := range [][]timeRange{r.gaps, r.forgot, r.stale, r.expired} {
 			for _, g := range gaps {
 				begins = append(begins, g.mint)
 				if g.maxt < y.maxt {
@@ -258,7 +280,7 @@ func join(all []replica, cuts []timeRange) []timeRange {
 	any := func(t timeRange) bool { return slices.ContainsFunc(all, func(r replica) bool { return r.has(t) }) }
 	alike := func(a, b timeRange) bool {
 		return !slices.ContainsFunc(all, func(r replica) bool {
-			return free(r.stale, a) != free(r.stale, b) || free(r.forgot, a) != free(r.forgot, b)
+			return free(r.stale, a) != free(r.stale, b) || free(r.forgot, a) != free(r.forgot, b) || free(r.expired, a) != free(r.expired, b)
 		})
 	}
 	out := cuts[:1]
@@ -365,7 +387,7 @@ func (y *layer) miss(s series.Shard, mint, maxt int64, why string) {
 		i = len(y.missing)
 		y.byMiss[key] = i
 		y.missing = append(y.missing, Missing{
-			Shards: &series.ShardSet{Bits: y.placement.Bits}, Mint: mint, Maxt: maxt, Why: why,
+			Shards: &series.ShardSet{Bits: y.placement.Bits}, Mint: mint, Maxt: maxt, Why: why, Permanent: why == whyExpired,
 		})
 	}
 	y.missing[i].Shards.Add(s)

@@ -68,6 +68,13 @@ type Missing struct {
 	Mint, Maxt int64
 	// Why there are not enough.
 	Why string
+	// Permanent is set if the samples were dropped or lost. Waiting would not help, so it is a warning and not an error.
+	Permanent bool
+}
+
+// Temporary returns the entries of a list that are not permanent.
+func Temporary(missing []Missing) []Missing {
+	return slices.DeleteFunc(slices.Clone(missing), func(m Missing) bool { return m.Permanent })
 }
 
 // Make plans a query over the nodes of a view.
@@ -79,6 +86,12 @@ func Make(q Query, v View) Plan {
 		p.Parts = []Part{{Node: v.Self, Mint: q.Mint, Maxt: q.Maxt}}
 	default:
 		p.Parts, p.Missing = v.layout.query(q.Mint, q.Maxt)
+		if lost := v.layout.lost; lost.Shards != nil && q.Mint < lost.Before {
+			p.Missing = append(p.Missing, Missing{
+				Shards: lost.Shards, Mint: q.Mint, Maxt: min(q.Maxt, lost.Before-1), Permanent: true,
+				Why: "a node that was removed may have had the last copy of some samples",
+			})
+		}
 	}
 	return p
 }

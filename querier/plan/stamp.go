@@ -29,6 +29,7 @@ func ownStampOf(epoch uint64, l *layout) uint64 {
 func stampOf(epoch uint64, l *layout) uint64 {
 	b := binary.LittleEndian.AppendUint64(nil, epoch)
 	b = binary.AppendVarint(b, int64(l.self))
+	b = binary.AppendVarint(b, l.lost.Before)
 	for _, alive := range l.alive {
 		if alive {
 			b = append(b, 1)

@@ -58,14 +58,30 @@ type Cluster struct {
 	Silent func(placement.NodeID) bool
 	// Gaps are of any nodes, in any order.
 	Gaps []placement.Gap
+	// Lost is zero unless samples were lost with removed nodes.
+	Lost Loss
 	// Last is the view before this one, if there is one. What has not changed since is taken from it.
 	Last *View
+}
+
+// Loss says that all replicas of some shards may lack samples from before a time.
+type Loss struct {
+	Shards *series.ShardSet
+	Before int64
+}
+
+// Lost returns Cluster.Lost.
+func (v View) Lost() Loss {
+	if v.layout == nil {
+		return Loss{}
+	}
+	return v.layout.lost
 }
 
 // NewView returns the view of a node in a cluster.
 func NewView(c Cluster) View {
 	l := &layout{
-		placement: c.Placement, self: -1, selfID: c.Self,
+		placement: c.Placement, self: -1, selfID: c.Self, lost: c.Lost,
 		alive: make([]bool, len(c.Placement.Nodes)), silent: make([]bool, len(c.Placement.Nodes)),
 		gaps:  make([][]placement.Gap, len(c.Placement.Nodes)),
 		place: make(map[placement.NodeID]int, len(c.Placement.Nodes)),
@@ -106,7 +122,7 @@ func (v View) Lacks(shards *series.ShardSet, mint, maxt int64) (lack placement.G
 	for i := range l.gaps[l.self] {
 		if g := &l.gaps[l.self][i]; g.Mint <= maxt && mint <= g.Maxt && l.matters(g, shards) {
 			all = all.with(max(g.Mint, mint), min(g.Maxt, maxt))
-			lack.Kind = max(lack.Kind, g.Kind) // None is of HasDeleted.
+			lack.Kind = max(lack.Kind, g.Kind) // Each is Missed or LostAcknowledged.
 		}
 	}
 	lack.Node, lack.Mint, lack.Maxt = v.Self.ID, all.mint, all.maxt
@@ -115,7 +131,7 @@ func (v View) Lacks(shards *series.ShardSet, mint, maxt int64) (lack placement.G
 
 // matters reports whether a replica with this gap can't answer alone for one of the shards.
 func (l *layout) matters(g *placement.Gap, shards *series.ShardSet) bool {
-	if g.Kind == placement.HasDeleted {
+	if g.Kind == placement.HasDeleted || g.Kind == placement.Expired { // Horizons are announced in advance.
 		return false
 	}
 	for s := range l.placement.Shards {
@@ -165,6 +181,7 @@ type layout struct {
 	whole     [][]int32 // By shard: the nodes of its complete replicas.
 	rank      []int     // By node: its position in the order of preference.
 	anyGap    span
+	lost      Loss
 	// parts and missing are the plan for times without gaps, which is nearly every query's.
 	parts   []Part
 	missing []Missing

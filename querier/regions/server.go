@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -61,6 +62,7 @@ func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if q.incomplete {
 		ctx, missing = querier.AllowPartial(ctx)
 	}
+	ctx, lost := querier.WatchLosses(ctx)
 	remote.SetStreamHeaders(w.Header())
 	out.buf = fields.AppendText(append(out.buf, version), r.opts.Region)
 	stop := remote.KeepAlive(signEvery, out.sign)
@@ -72,7 +74,7 @@ func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if r.opts.Until != nil {
 		out.warn(fromStandby + r.opts.Until().UTC().Format(time.RFC3339))
 	}
-	for _, m := range missing() {
+	for _, m := range slices.Concat(missing(), lost()) {
 		out.warn(m.Error())
 	}
 	out.buf = append(out.buf, frameEnd)

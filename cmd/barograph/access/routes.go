@@ -191,6 +191,7 @@ var table = []row{
 	{MainPort, "POST", "/api/v1/cluster/drain", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/cluster/remove", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/cluster/recover", Admin, Changes, audited | inJSON},
+	{MainPort, "POST", "/api/v1/cluster/acknowledge-loss", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/cluster/finalize", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/cluster/promote", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/cluster/demote", Admin, Changes, audited | inJSON},

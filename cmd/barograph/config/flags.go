@@ -178,7 +178,7 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		PlaceHolder("N").IntVar(&c.Web.MaxConnections)
 	cmd.Flag("web.enable-lifecycle", "Enable reload and shutdown over HTTP (POST /-/reload and POST /-/quit).").
 		BoolVar(&c.Web.EnableLifecycle)
-	cmd.Flag("web.enable-admin-api", "Enable the admin API (/api/v1/admin/...), and the endpoints behind barograph cluster drain, remove, recover, regroup, finalize, promote and demote.").
+	cmd.Flag("web.enable-admin-api", "Enable the admin API (/api/v1/admin/...), and the endpoints behind barograph cluster drain, remove, recover, acknowledge-loss, regroup, finalize, promote and demote.").
 		BoolVar(&c.Web.EnableAdminAPI)
 	cmd.Flag("web.route-prefix", "Path prefix under which all endpoints are served, in addition to / and /prometheus. Default: the path of --web.external-url.").
 		PlaceHolder("PATH").StringVar(&c.Web.RoutePrefix)

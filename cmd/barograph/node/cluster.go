@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/deletions"
 	"github.com/barograph-db/barograph/cluster/gaps"
+	"github.com/barograph-db/barograph/cluster/horizon"
 	"github.com/barograph-db/barograph/cluster/move"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
@@ -74,6 +75,7 @@ type member struct {
 	throttle  *throttle.Throttle // shared by mover and repairer
 	engine    *querier.Engine    // set by serve
 	lacking   *gaps.Tracker
+	horizon   *horizon.Tracker
 	dropper   move.Dropper
 	deleter   *deletions.Deleter
 	view      atomic.Pointer[plan.View]
@@ -120,6 +122,7 @@ func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common
 	}); err != nil {
 		return nil, fmt.Errorf("--cluster.name=%s: %w", c.Name, err)
 	}
+	r.openHorizon()
 	common.rules.ReadByAll(func() int { return ledgerVersion(r.cluster) })
 	if r.sharing, err = share.NewSharing(share.Options{
 		Peers: r.cluster, Lists: pushed, MaxScrapers: func() int { return n.file.Load().Barograph.Scrape.Nodes },
@@ -297,6 +300,7 @@ func (r *member) run(ctx context.Context) error {
 		r.deleter.CatchUp(ctx)
 		r.updateView(r.cluster.Placement()) // The first query must know the gaps that other nodes have reported.
 		close(r.placed)
+		run(ctx, r.horizon.Run)
 		run(ctx, r.sharing.Run)
 		run(ctx, r.deleter.Run)
 		run(ctx, r.mover.Run)
@@ -395,13 +399,14 @@ func (r *member) updateView(p *placement.Placement) {
 	r.seeing.Lock()
 	defer r.seeing.Unlock()
 	changes := r.changes()
-	gaps := slices.Concat(r.gaps(), r.forwarder.Gaps(), r.deleter.Gaps(p))
+	expired, lost := r.horizon.View()
+	gaps := slices.Concat(r.gaps(), r.forwarder.Gaps(), r.deleter.Gaps(p), expired)
 	for _, g := range r.cluster.Gaps() {
 		gaps = append(gaps, g.Gap)
 	}
 	now := r.view.Load()
 	view := plan.NewView(plan.Cluster{
-		Placement: p, Self: r.cluster.Self(), Alive: r.cluster.Alive, Silent: r.lacking.Silent, Gaps: gaps, Last: now,
+		Placement: p, Self: r.cluster.Self(), Alive: r.cluster.Alive, Silent: r.lacking.Silent, Gaps: gaps, Lost: plan.Loss(lost), Last: now,
 	})
 	if now == nil || now.Epoch <= view.Epoch {
 		r.view.Store(&view)

@@ -25,8 +25,10 @@ func (r *member) newMover(engine *querier.Engine) (err error) {
 				if err != nil {
 					return err
 				}
-				_, err = r.db.Import(ctx, &taken{SeriesSet: set, take: take})
-				return err
+				if _, err = r.db.Import(ctx, &taken{SeriesSet: set, take: take}); err != nil {
+					return err
+				}
+				return r.horizon.Copied(s.Shards, s.Mint)
 			})
 		},
 		Report: func(p move.Progress) {

@@ -1985,6 +1985,14 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/Done'}
         default: {$ref: '#/components/responses/Error'}
+  /api/v1/cluster/acknowledge-loss:
+    post:
+      tags: [cluster]
+      operationId: acknowledgeLoss
+      summary: Ends the warnings about samples that may have been lost with removed nodes.
+      responses:
+        '200': {$ref: '#/components/responses/Done'}
+        default: {$ref: '#/components/responses/Error'}
   /api/v1/cluster/finalize:
     post:
       tags: [cluster]

@@ -161,6 +161,7 @@ var requests = []request{
 	{path: "/api/v1/cluster/regroup"},
 	{method: "POST", path: "/api/v1/cluster/regroup"},
 	{method: "POST", path: "/api/v1/cluster/regroup/pause"},
+	{method: "POST", path: "/api/v1/cluster/acknowledge-loss"},
 	{method: "POST", path: "/api/v1/cluster/finalize"},
 	{method: "POST", path: "/api/v1/cluster/promote"},
 	{method: "POST", path: "/api/v1/cluster/demote"},

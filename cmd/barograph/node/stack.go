@@ -156,6 +156,7 @@ func (n *Node) storageOptions() storage.Options {
 		Tiers:            n.options.Retention.Tiers.Options(),
 		MayFold:          n.gate(protocol.Downsampling),
 		MayPackStarts:    n.gate(protocol.Deltas),
+		MayDrop:          n.mayDrop,
 		OutOfOrderWindow: time.Duration(n.cfg.Storage.OutOfOrderWindow),
 		ClosedBytes:      n.cfg.ChunkMemory(n.memory),
 	}
@@ -227,6 +228,7 @@ func (s *stack) join(c *scope) error {
 	if err := m.serve(s.engine); err != nil {
 		return err
 	}
+	s.routes = append(s.routes, m.acknowledgeLossRoute())
 	early := s.waitingRoutes()
 	for _, r := range m.cluster.Routes(s.cfg.Web.EnableAdminAPI) {
 		early = append(early, route{r.Pattern, r.Handler})

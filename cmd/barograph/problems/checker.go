@@ -145,6 +145,9 @@ func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 		k.Status.Waits = "" // It replays its write-ahead log, as at every start.
 	case c.Phase() == Serving:
 		k.Unanswered, k.Silent = m.unanswered(now), m.Silent()
+		if view := m.View(); view != nil {
+			k.Lost = view.Lost()
+		}
 	}
 	return k
 }

@@ -303,7 +303,7 @@ func (l *list) versions() {
 func (l *list) retention() {
 	if text := l.differ("keep samples for", "keeps samples for", func(n *cluster.NodeStatus) string { return n.Retention }); text != "" {
 		l.add(Problem{
-			ID: "retention-differs", Text: text + ". Queries for older samples miss the series of nodes with a shorter retention.",
+			ID: "retention-differs", Text: text + ". Older samples have fewer replicas, and queries warn where none is left.",
 			Mend: "Restart the nodes with the same --storage.retention, or the same barograph.retention in the configuration file.",
 		})
 	}

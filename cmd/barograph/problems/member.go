@@ -38,7 +38,7 @@ func (m *Member) unanswered(now time.Time) *Span {
 		return nil
 	}
 	mint, maxt := m.DB.KeptFrom(now), now.UnixMilli()
-	missing := plan.Make(plan.Query{Mint: mint, Maxt: maxt}, *view).Missing
+	missing := plan.Temporary(plan.Make(plan.Query{Mint: mint, Maxt: maxt}, *view).Missing)
 	if len(missing) == 0 {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
+	"github.com/barograph-db/barograph/querier/plan"
 )
 
 // Severity says how urgent a problem is.
@@ -58,6 +59,8 @@ type Known struct {
 	Standalone bool
 	// Unanswered is the time range for which queries fail; nil if none do.
 	Unanswered *Span
+	// Lost is zero unless samples were lost with removed nodes.
+	Lost plan.Loss
 	// Silent are the IDs of nodes that are alive in gossip, but do not answer RPCs.
 	Silent []string
 	// Admin is true if the node serves the admin API.
@@ -134,6 +137,7 @@ var kinds = []kind{
 	{"node-outside", Warning, later, 0},
 	{"node-region", Warning, 0, 0},
 	{"shards-thin", Warning, soon, 0},
+	{samplesLost, Warning, 0, 0},
 	{regionDown, Warning, soon, soon},
 	{"standby-lags", Warning, later, 0},
 	{backupLate, Warning, later, 0},
@@ -202,6 +206,7 @@ func List(k Known) []Problem {
 	l.look()
 	l.self()
 	l.shards()
+	l.losses()
 	l.voters()
 	l.nodes()
 	l.clocks()

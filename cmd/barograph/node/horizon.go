@@ -1,0 +1,39 @@
+package node
+
+import (
+	"context"
+	"math"
+	"net/http"
+
+	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/horizon"
+)
+
+// openHorizon creates the tracker of the samples that replicas lack for good.
+func (r *member) openHorizon() {
+	n := r.node
+	r.horizon = horizon.Open(horizon.Options{
+		Peers: r.cluster, Oldest: r.db.OldestRetained, Retention: n.options.Retention.Longest,
+		SizeLimited: n.options.Retention.Size > 0, JustUpgraded: r.cluster.Group().Tenure().FirstStart,
+		Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Logger: n.logger,
+	})
+	r.cluster.OnLoss(r.horizon.Lost)
+}
+
+// mayDrop is storage.Options.MayDrop.
+func (n *Node) mayDrop(before int64) (allowed int64) {
+	if n.cfg.Cluster.Name == "" {
+		return before
+	}
+	if m := n.membership.Load(); m != nil {
+		return m.horizon.MayDrop(before)
+	}
+	return math.MinInt64
+}
+
+func (r *member) acknowledgeLossRoute() route {
+	return route{"POST /api/v1/cluster/acknowledge-loss", cluster.Change(r.node.cfg.Web.EnableAdminAPI, func(context.Context, *http.Request) error {
+		defer r.updateView(r.cluster.Placement())
+		return r.horizon.Acknowledge()
+	})}
+}

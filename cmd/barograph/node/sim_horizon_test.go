@@ -1,0 +1,177 @@
+package node
+
+import (
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/storage"
+)
+
+func TestReplicasThatLackData(t *testing.T) {
+	runOperations(t, map[string]operation{
+		"one replica":        {4, 3, (*simulation).oneReplicaDropsADay},
+		"before the upgrade": {3, 3, (*simulation).dayDroppedBeforeUpgrade},
+		"last replica":       {3, 1, (*simulation).lastReplicaDropsADay},
+		"short retention":    {3, 3, (*simulation).newcomerSkipsADay},
+		"removed":            {3, 1, (*simulation).lastReplicaIsRemoved},
+	})
+}
+
+func storageOf(n *simNode) *storage.DB { return n.running().node.membership.Load().db }
+
+// fillTwoDays gives each node two parts, and returns the time of the samples in the older one.
+func (m *simulation) fillTwoDays() time.Time {
+	const day = 24 * time.Hour
+	old := time.Now().Add(-5*day + time.Hour).Truncate(time.Minute)
+	m.put(m.nodes[0], old, 1)
+	m.put(m.nodes[0], old.Add(3*day), 1)
+	time.Sleep(time.Second)
+	for _, n := range m.nodes {
+		require.NoError(m.t, storageOf(n).Seal(m.t.Context()))
+	}
+	return old
+}
+
+// dropOldDay restarts a node with a size limit, and calls check until the node has dropped all but its newest part.
+func (m *simulation) dropOldDay(n *simNode, check func()) {
+	m.stop(n)
+	m.configure(n, "retention: {size: 1B}")
+	m.startReady(n)
+	require.True(m.t, m.eventually(time.Minute, func() bool {
+		check()
+		return len(storageOf(n).Stats(0).Parts) == 1
+	}))
+	m.startSettled()
+}
+
+// sumsAt returns the responses of all nodes to an instant query, and twice to a range query, which may be cached.
+func (m *simulation) sumsAt(at time.Time) (bodies []string) {
+	instant := fmt.Sprintf("/api/v1/query?query=sum(some)&time=%d", at.Unix())
+	ranged := fmt.Sprintf("/api/v1/query_range?query=sum(some)&start=%d&end=%d&step=60", at.Unix(), at.Add(time.Minute).Unix())
+	for _, n := range m.nodes {
+		bodies = append(bodies, m.bodyOf(n, instant), m.bodyOf(n, ranged), m.bodyOf(n, ranged))
+	}
+	return bodies
+}
+
+func (m *simulation) requireWholeSum(at time.Time) {
+	m.t.Helper()
+	for _, body := range m.sumsAt(at) {
+		require.Contains(m.t, body, fmt.Sprintf(`,"%d"]`, someSeries))
+		require.NotContains(m.t, body, "warnings")
+	}
+}
+
+func (m *simulation) requireWarning(at time.Time, warning string) {
+	m.t.Helper()
+	for _, body := range m.sumsAt(at) {
+		require.Contains(m.t, body, `"status":"success"`)
+		require.Contains(m.t, body, warning)
+	}
+}
+
+func (m *simulation) oneReplicaDropsADay() {
+	m.startSettled()
+	old := m.fillTwoDays()
+	m.dropOldDay(m.nodes[0], func() { m.requireWholeSum(old) })
+	m.requireWholeSum(old)
+
+	m.kill(m.faults, 0, m.nodes...)
+	m.configure(m.nodes[0], "retention: {size: 0}")
+	m.startSettled()
+	m.requireWholeSum(old)
+
+	// The copies come from the replicas that have the day.
+	m.clusterCommand(m.nodes[0], "drain?node=n3", http.StatusOK)
+	time.Sleep(5 * time.Second)
+	m.startSettled()
+	m.requireWholeSum(old)
+}
+
+func (m *simulation) dayDroppedBeforeUpgrade() {
+	m.restartAs(protocol.Release040, 0)
+	old, limited := m.fillTwoDays(), m.nodes[0]
+	m.dropOldDay(limited, func() {})
+	m.stop(limited)
+	require.NoError(m.t, limited.mem.Remove(filepath.Join(limited.cfg.Storage.Path, "horizon.json")))
+
+	m.restartAs(protocol.Current, 0)
+	m.requireWholeSum(old)
+}
+
+func (m *simulation) lastReplicaDropsADay() {
+	const warning = "size limit of the reachable replicas has deleted samples"
+	m.startSettled()
+	old := m.fillTwoDays()
+	m.requireWholeSum(old)
+	m.dropOldDay(m.nodes[0], func() {})
+	m.requireWarning(old, warning)
+	m.requireWholeSum(old.Add(72 * time.Hour))
+	require.NotContains(m.t, m.problemsOf(m.nodes[1]), "queries-fail")
+
+	// The shards take their horizon along.
+	m.clusterCommand(m.nodes[0], "drain?node=n0", http.StatusOK)
+	time.Sleep(5 * time.Second)
+	m.restartAll(func(*simNode) {})
+	m.requireWarning(old, warning)
+
+	// Once no node has the day, it is simply gone.
+	for _, n := range m.nodes[1:] {
+		require.NoError(m.t, storageOf(n).Seal(m.t.Context()))
+		m.dropOldDay(n, func() {})
+	}
+	time.Sleep(5 * time.Second)
+	for _, body := range m.sumsAt(old) {
+		require.Contains(m.t, body, `"result":[]`)
+		require.NotContains(m.t, body, "warnings")
+	}
+}
+
+func (m *simulation) newcomerSkipsADay() {
+	m.startSettled()
+	old, short := m.fillTwoDays(), m.nodes[0]
+	short.cfg.Cluster.ReplaceByName = true
+	m.configure(short, "retention: {time: 3d}")
+	m.replaceVolume(short)
+	require.True(m.t, m.eventually(10*time.Minute, func() bool { return m.passesProbe(short) }))
+	require.Greater(m.t, storageOf(short).OldestRetained(), old.UnixMilli())
+	m.requireWholeSum(old)
+
+	m.stop(short)
+	m.configure(short, "retention: {time: 30d}")
+	m.startReady(short)
+	m.requireWholeSum(old)
+}
+
+func (m *simulation) lastReplicaIsRemoved() {
+	const warning = "a node that was removed may have had the last copy"
+	m.startSettled()
+	old := m.fillTwoDays()
+	m.stop(m.nodes[2])
+	m.nodes = m.nodes[:2]
+	time.Sleep(10 * time.Second)
+	m.clusterCommand(m.nodes[0], "remove?force=true&node=n2", http.StatusOK)
+	time.Sleep(2 * time.Second)
+	m.requireWarning(old, warning)
+
+	m.restartAs(protocol.Current, 2*time.Hour)
+	m.requireWarning(old, warning)
+	require.Contains(m.t, m.problemsOf(m.nodes[1]), "cluster acknowledge-loss")
+	now := time.Now().Truncate(time.Second)
+	m.put(m.nodes[0], now, 1)
+	m.requireWholeSum(now)
+
+	// A node that misses the acknowledgement does not bring the warning back.
+	m.stop(m.nodes[1])
+	m.clusterCommand(m.nodes[0], "acknowledge-loss", http.StatusOK)
+	m.restartAs(protocol.Current, 0)
+	for _, body := range m.sumsAt(old) {
+		require.NotContains(m.t, body, "warnings")
+	}
+}

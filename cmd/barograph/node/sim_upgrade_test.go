@@ -1,0 +1,115 @@
+package node
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/cluster/upgrade"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+)
+
+func TestUpgradeTrial(t *testing.T) {
+	runOperations(t, map[string]operation{
+		"node down":  {3, 3, (*simulation).trialWithNodeDown},
+		"automatic":  {3, 3, (*simulation).trialEndsAfterADay},
+		"standalone": {1, 1, (*simulation).trialOfStandaloneNode},
+		"new":        {2, 2, (*simulation).newNodesAreFinalized},
+	})
+}
+
+// restartAs stops all nodes, lets some time pass, and starts them as a release.
+func (m *simulation) restartAs(version uint8, after time.Duration) {
+	m.stopEach()
+	time.Sleep(after)
+	for _, n := range m.nodes {
+		n.cfg.protocol = version
+	}
+	m.startReady(m.nodes...)
+	time.Sleep(15 * time.Second) // An election, and a round of gossip.
+}
+
+func upgradeOf(n *simNode) upgrade.Status { return *n.running().node.upgradeStatus() }
+
+// A node that gossip has forgotten keeps an upgrade from being finalized, but turns no feature of 0.4.0 off.
+func (m *simulation) trialWithNodeDown() {
+	hook := m.newWebhook()
+	defer hook.close()
+	hook.configure(m.nodes...)
+	m.restartAs(protocol.Release040, 0)
+
+	all := m.nodes
+	m.stop(all[0])
+	m.nodes = all[1:]
+	m.restartAs(protocol.Current, 48*time.Hour)
+	m.fireUsual(hook)
+	require.Equal(m.t, upgrade.Status{Version: "0.4.0", WaitingFor: []string{"n0"}}, upgradeOf(all[1]))
+	require.Contains(m.t, m.clusterCommand(all[1], "finalize", http.StatusUnprocessableEntity), "n0")
+
+	m.nodes = all
+	m.startSettled()
+	m.clusterCommand(all[1], "finalize", http.StatusUnprocessableEntity)
+	m.restartAll(func(n *simNode) { n.cfg.protocol = protocol.Current })
+	require.Contains(m.t, m.problemsOf(all[1]), "barograph cluster finalize")
+	for _, n := range all {
+		m.clusterCommand(n, "finalize", http.StatusOK)
+		require.Equal(m.t, upgrade.Status{Version: "0.5.0", Finalized: true}, upgradeOf(n))
+	}
+}
+
+func (m *simulation) trialEndsAfterADay() {
+	m.restartAs(protocol.Release040, 0)
+	m.restartAs(protocol.Current, 0)
+	due := upgradeOf(m.nodes[0]).FinalizesAt
+	require.WithinDuration(m.t, time.Now().Add(24*time.Hour), due, time.Minute)
+
+	m.restartAs(protocol.Current, 24*time.Hour-11*time.Minute)
+	time.Sleep(time.Until(due) - time.Second)
+	for _, n := range m.nodes {
+		require.Equal(m.t, upgrade.Status{Version: "0.4.0", FinalizesAt: due}, upgradeOf(n))
+	}
+	time.Sleep(5 * time.Second)
+	for _, n := range m.nodes {
+		require.True(m.t, upgradeOf(n).Finalized)
+	}
+}
+
+func (m *simulation) trialOfStandaloneNode() {
+	const week = 7 * 24 * time.Hour
+	n := m.standaloneNode()
+	m.restartAs(protocol.Release040, 0)
+	m.restartAs(protocol.Current, 0)
+
+	// The second attempt gets a whole day again.
+	m.restartAs(protocol.Release040, time.Hour)
+	m.restartAs(protocol.Current, week)
+	require.WithinDuration(m.t, time.Now().Add(24*time.Hour), upgradeOf(n).FinalizesAt, time.Minute)
+
+	n.cfg.Cluster.Finalize = config.FinalizeManually
+	m.restartAs(protocol.Current, week)
+	time.Sleep(11 * time.Minute)
+	require.False(m.t, upgradeOf(n).Finalized)
+	require.Contains(m.t, m.problemsOf(n), "without --cluster.finalize")
+
+	// One start without the flag can still be corrected.
+	n.cfg.Cluster.Finalize = ""
+	m.restartAs(protocol.Current, 0)
+	require.False(m.t, upgradeOf(n).Finalized)
+	time.Sleep(11 * time.Minute)
+	require.True(m.t, upgradeOf(n).Finalized)
+}
+
+func (m *simulation) newNodesAreFinalized() {
+	m.standaloneNode()
+	m.nodes[1].cfg.Cluster.Join, m.nodes[1].cfg.Cluster.BootstrapExpect = nil, 1
+	for range 2 {
+		m.startReady(m.nodes...)
+		for _, n := range m.nodes {
+			require.True(m.t, upgradeOf(n).Finalized, n.name)
+		}
+		m.stopEach()
+	}
+}
