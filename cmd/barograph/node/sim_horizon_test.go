@@ -42,12 +42,12 @@ func (m *simulation) fillTwoDays() time.Time {
 func (m *simulation) dropOldDay(n *simNode, check func()) {
 	m.stop(n)
 	m.configure(n, "retention: {size: 1B}")
-	m.startReady(n)
+	m.startServing(n)
 	require.True(m.t, m.eventually(time.Minute, func() bool {
 		check()
 		return len(storageOf(n).Stats(0).Parts) == 1
 	}))
-	m.startSettled()
+	m.startReady()
 }
 
 // sumsAt returns the responses of all nodes to an instant query, and twice to a range query, which may be cached.
@@ -77,20 +77,20 @@ func (m *simulation) requireWarning(at time.Time, warning string) {
 }
 
 func (m *simulation) oneReplicaDropsADay() {
-	m.startSettled()
+	m.startReady()
 	old := m.fillTwoDays()
 	m.dropOldDay(m.nodes[0], func() { m.requireWholeSum(old) })
 	m.requireWholeSum(old)
 
 	m.kill(m.faults, 0, m.nodes...)
 	m.configure(m.nodes[0], "retention: {size: 0}")
-	m.startSettled()
+	m.startReady()
 	m.requireWholeSum(old)
 
 	// The copies come from the replicas that have the day.
 	m.clusterCommand(m.nodes[0], "drain?node=n3", http.StatusOK)
 	time.Sleep(5 * time.Second)
-	m.startSettled()
+	m.startReady()
 	m.requireWholeSum(old)
 }
 
@@ -107,7 +107,7 @@ func (m *simulation) dayDroppedBeforeUpgrade() {
 
 func (m *simulation) lastReplicaDropsADay() {
 	const warning = "size limit of the reachable replicas has deleted samples"
-	m.startSettled()
+	m.startReady()
 	old := m.fillTwoDays()
 	m.requireWholeSum(old)
 	m.dropOldDay(m.nodes[0], func() {})
@@ -134,7 +134,7 @@ func (m *simulation) lastReplicaDropsADay() {
 }
 
 func (m *simulation) newcomerSkipsADay() {
-	m.startSettled()
+	m.startReady()
 	old, short := m.fillTwoDays(), m.nodes[0]
 	short.cfg.Cluster.ReplaceByName = true
 	m.configure(short, "retention: {time: 3d}")
@@ -145,13 +145,13 @@ func (m *simulation) newcomerSkipsADay() {
 
 	m.stop(short)
 	m.configure(short, "retention: {time: 30d}")
-	m.startReady(short)
+	m.startServing(short)
 	m.requireWholeSum(old)
 }
 
 func (m *simulation) lastReplicaIsRemoved() {
 	const warning = "a node that was removed may have had the last copy"
-	m.startSettled()
+	m.startReady()
 	old := m.fillTwoDays()
 	m.stop(m.nodes[2])
 	m.nodes = m.nodes[:2]

@@ -40,20 +40,13 @@ func runOperations(t *testing.T, operations map[string]operation) {
 	}
 }
 
-// startReady starts the nodes that are stopped, and waits until they are ready.
-func (m *simulation) startReady(nodes ...*simNode) {
+// startServing starts the nodes that are stopped, and waits until they are ready.
+func (m *simulation) startServing(nodes ...*simNode) {
 	m.t.Helper()
 	m.startAll(nodes)
 	for _, n := range nodes {
 		require.True(m.t, m.eventually(2*time.Minute, n.running().node.Ready), "%s is not ready", n.name)
 	}
-}
-
-// startSettled starts all nodes, and waits until the cluster is at rest.
-func (m *simulation) startSettled() {
-	m.t.Helper()
-	m.startAll(m.nodes)
-	require.True(m.t, m.settle("a start"))
 }
 
 func (m *simulation) stopEach() {

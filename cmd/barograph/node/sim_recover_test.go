@@ -54,7 +54,7 @@ func (m *simulation) requireDeletionWorks() {
 }
 
 func (m *simulation) recoverFromBadEntries() {
-	m.startSettled()
+	m.startReady()
 	first := m.nodes[0]
 	m.setRule("kept", 1)
 	m.requireDeletionWorks()
@@ -71,7 +71,7 @@ func (m *simulation) recoverFromBadEntries() {
 				require.True(m.t, m.passesProbe(n))
 			}
 			m.stopEach()
-			m.startReady(m.nodes...)
+			m.startServing(m.nodes...)
 			time.Sleep(15 * time.Second)
 		}
 
@@ -93,7 +93,7 @@ func (m *simulation) recoverFromBadEntries() {
 			require.ErrorIs(m.t, <-p.done, consensus.ErrOutdated)
 			m.net.Kill(n.name)
 		}
-		m.startSettled()
+		m.startReady()
 
 		m.expect("the recovery", 2*someSeries, m.nodes...)
 		m.requireDeletionWorks()
@@ -104,7 +104,7 @@ func (m *simulation) recoverFromBadEntries() {
 }
 
 func (m *simulation) recoverWithoutLog() {
-	m.startSettled()
+	m.startReady()
 	m.requireDeletionWorks()
 	for range 2 {
 		m.put(m.nodes[0], time.Now(), 1)
@@ -112,14 +112,14 @@ func (m *simulation) recoverWithoutLog() {
 		for _, n := range m.nodes {
 			require.NoError(m.t, n.mem.RemoveAll(filepath.Join(n.cfg.Storage.Path, "raft")))
 		}
-		m.startReady(m.nodes...)
+		m.startServing(m.nodes...)
 		time.Sleep(15 * time.Second)
 		require.Contains(m.t, m.problemsOf(m.nodes[0]), "has lost its raft/ directory")
 
 		chosen, said := m.requestRecovery("")
 		require.Contains(m.t, said, "Rule groups of the API")
 		m.stop(chosen)
-		m.startSettled()
+		m.startReady()
 
 		m.expect("the recovery", someSeries, m.nodes...)
 		m.requireDeletionWorks()
@@ -132,18 +132,18 @@ func (m *simulation) recoverWithoutLog() {
 
 func (m *simulation) recoverStandalone() {
 	n := m.standaloneNode()
-	m.startReady(n)
+	m.startServing(n)
 	m.clusterCommand(n, "recover?confirm=true&reset_state=rules", http.StatusUnprocessableEntity)
 	m.commitBadEntry("rules")
 	m.stop(n)
-	m.startReady(n)
+	m.startServing(n)
 	m.put(n, time.Now(), 1)
 	time.Sleep(time.Second)
 	require.Contains(m.t, m.problemsOf(n), "recover --reset-state=rules")
 
 	m.requestRecovery("reset_state=rules")
 	m.stop(n)
-	m.startReady(n)
+	m.startServing(n)
 	m.setRule("anew", 2)
 	time.Sleep(time.Minute)
 	m.requireWritten(map[string]int{"anew": 2})

@@ -28,7 +28,7 @@ func (m *simulation) restartAs(version uint8, after time.Duration) {
 	for _, n := range m.nodes {
 		n.cfg.protocol = version
 	}
-	m.startReady(m.nodes...)
+	m.startServing(m.nodes...)
 	time.Sleep(15 * time.Second) // An election, and a round of gossip.
 }
 
@@ -50,7 +50,7 @@ func (m *simulation) trialWithNodeDown() {
 	require.Contains(m.t, m.clusterCommand(all[1], "finalize", http.StatusUnprocessableEntity), "n0")
 
 	m.nodes = all
-	m.startSettled()
+	m.startReady()
 	m.clusterCommand(all[1], "finalize", http.StatusUnprocessableEntity)
 	m.restartAll(func(n *simNode) { n.cfg.protocol = protocol.Current })
 	require.Contains(m.t, m.problemsOf(all[1]), "barograph cluster finalize")
@@ -106,7 +106,7 @@ func (m *simulation) newNodesAreFinalized() {
 	m.standaloneNode()
 	m.nodes[1].cfg.Cluster.Join, m.nodes[1].cfg.Cluster.BootstrapExpect = nil, 1
 	for range 2 {
-		m.startReady(m.nodes...)
+		m.startServing(m.nodes...)
 		for _, n := range m.nodes {
 			require.True(m.t, upgradeOf(n).Finalized, n.name)
 		}

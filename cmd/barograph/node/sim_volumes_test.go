@@ -49,7 +49,7 @@ func (m *simulation) replaceVolumesInTurn(byName bool) {
 		n.cfg.Cluster.ReplaceByName = byName
 		n.cfg.Cluster.HoldTime = config.Duration(probeHold)
 	}
-	m.startSettled()
+	m.startReady()
 	for i, n := range m.nodes {
 		m.put(n, time.Now(), 1)
 		m.replaceVolume(n)
@@ -70,10 +70,10 @@ func (m *simulation) replaceVolumesInTurn(byName bool) {
 }
 
 func (m *simulation) probeNeedsMajority() {
-	m.startSettled()
+	m.startReady()
 	m.stopEach()
 	first := m.nodes[0]
-	m.startReady(first)
+	m.startServing(first)
 	time.Sleep(2 * time.Minute)
 	require.Contains(m.t, m.bodyOf(first, "/-/ready?caught_up=true"), "has not reached a majority")
 
