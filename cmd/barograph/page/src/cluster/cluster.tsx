@@ -26,7 +26,7 @@ export function Cluster() {
     <div class="stack">
       <Remarks warnings={warnings} />
       <Summary all={data} />
-      <Card title="Nodes">
+      <Card title="Nodes" actions={data.upgrade && <span class="dim">{rollbackText(data.upgrade)}</span>}>
         {error ? (
           <p class="notice warn">This is the last known state. {error.message}</p>
         ) : (
@@ -63,6 +63,10 @@ export function Cluster() {
       </Card>
     </div>
   )
+}
+
+function rollbackText({ version, finalized }: NonNullable<Nodes['upgrade']>): string {
+  return finalized ? `No rollback below ${version}` : `Can roll back to ${version}`
 }
 
 function Summary({ all }: { all: Nodes }) {

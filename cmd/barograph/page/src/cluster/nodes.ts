@@ -54,6 +54,8 @@ export interface Nodes {
   leader: string
   shards: number
   replicationFactor: number
+  /** The oldest release that can run on the data, and whether that is the one of this node. */
+  upgrade?: { version: string; finalized: boolean }
   nodes: Node[]
   moving: number
   waiting: number
