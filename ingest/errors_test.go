@@ -152,7 +152,7 @@ func TestErrors(t *testing.T) {
 }
 
 func TestOptionsAreValidated(t *testing.T) {
-	for _, o := range []ingest.Options{{MaxFuture: -1}, {Retention: -1}, {CacheEntries: -1}, {CacheIdle: -1}} {
+	for _, o := range []ingest.Options{{MaxFuture: -1}, {CacheEntries: -1}, {CacheIdle: -1}} {
 		_, err := ingest.NewWriter(newFakeStore(), o)
 		require.Error(t, err)
 	}

@@ -18,8 +18,8 @@ type Options struct {
 	MaxFuture time.Duration
 	// Now is the clock; default time.Now.
 	Now func() time.Time
-	// Retention is the maximum age of a sample: the longest retention of the storage. Zero means no limit.
-	Retention time.Duration
+	// Retention returns the maximum age of a sample: the longest retention of the storage. Nil means no limit.
+	Retention func() time.Duration
 	// OutOfOrderWindow is that of the storage, which enforces it. It is only used in error messages.
 	OutOfOrderWindow time.Duration
 	// CacheEntries is the maximum number of cached series; default 8 Mi, some 320 MiB when full.
@@ -94,8 +94,6 @@ func (o *Options) Validate() error {
 	switch {
 	case o.MaxFuture < 0:
 		return fmt.Errorf("max future %s is negative", o.MaxFuture)
-	case o.Retention < 0:
-		return fmt.Errorf("retention %s is negative", o.Retention)
 	case o.CacheEntries < 0:
 		return fmt.Errorf("number of cache entries %d is negative", o.CacheEntries)
 	case o.CacheIdle < 0:

@@ -123,9 +123,10 @@ type bounds struct {
 func (w *Writer) bounds(earliest, latest time.Time) bounds {
 	ahead := w.opts.MaxFuture.Milliseconds()
 	b := bounds{mint: math.MinInt64, oldest: math.MinInt64, maxt: earliest.UnixMilli() + ahead, newest: latest.UnixMilli() + ahead}
-	b.retention, b.window = w.opts.Retention, w.opts.OutOfOrderWindow
-	if w.opts.Retention > 0 {
-		kept := w.opts.Retention.Milliseconds()
+	b.window = w.opts.OutOfOrderWindow
+	if w.opts.Retention != nil {
+		b.retention = w.opts.Retention()
+		kept := b.retention.Milliseconds()
 		b.mint, b.oldest = latest.UnixMilli()-kept, earliest.UnixMilli()-kept
 	}
 	return b

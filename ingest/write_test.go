@@ -118,7 +118,7 @@ func TestKnownSeriesGoOnAtTheLimit(t *testing.T) {
 
 func TestTimeBounds(t *testing.T) {
 	s := newFakeStore()
-	w := newWriter(t, s, ingest.Options{Retention: time.Hour})
+	w := newWriter(t, s, ingest.Options{Retention: func() time.Duration { return time.Hour }})
 	now := time.Now()
 	b := batch(0, pairs("__name__", "a"), pairs("__name__", "b"), pairs("__name__", "c"), pairs("__name__", "d"))
 	b.Times[0] = now.UnixMilli()
@@ -150,7 +150,7 @@ func TestClocksThatDiffer(t *testing.T) {
 	} {
 		s := newFakeStore()
 		w := newWriter(t, s, ingest.Options{
-			Retention: time.Hour, Now: func() time.Time { return now.Add(c.own) },
+			Retention: func() time.Duration { return time.Hour }, Now: func() time.Time { return now.Add(c.own) },
 			Guard: guard{admit: 100, times: func() (earliest, latest time.Time) { return now.Add(c.earliest), now.Add(c.latest) }},
 		})
 		b := batch(now.UnixMilli(), pairs("__name__", "a"))
@@ -215,7 +215,7 @@ func TestHistograms(t *testing.T) {
 func TestTooOldNamesTheLimit(t *testing.T) {
 	const day = 24 * time.Hour
 	s := newFakeStore()
-	w := newWriter(t, s, ingest.Options{Retention: 730 * day, OutOfOrderWindow: time.Hour})
+	w := newWriter(t, s, ingest.Options{Retention: func() time.Duration { return 730 * day }, OutOfOrderWindow: time.Hour})
 	aged := func(age time.Duration) ingest.Result {
 		return write(t, w, batch(time.Now().Add(-age).UnixMilli(), pairs("__name__", "a")))
 	}
@@ -320,7 +320,7 @@ func TestConcurrentWithLostReferences(t *testing.T) {
 // The runs show which samples were rejected.
 func TestRefusedRunsAreMarked(t *testing.T) {
 	s := newFakeStore()
-	w := newWriter(t, s, ingest.Options{Retention: time.Hour, Guard: guard{admit: 2}})
+	w := newWriter(t, s, ingest.Options{Retention: func() time.Duration { return time.Hour }, Guard: guard{admit: 2}})
 	now := time.Now().UnixMilli()
 	sets := [][]series.Pair{pairs("__name__", "a"), pairs("a", "b"), pairs("__name__", "b"), pairs("__name__", "c")}
 	marks := func(b *ingest.Batch) (refused []bool) {

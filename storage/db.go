@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,6 +33,10 @@ const (
 	buildDir     = "build"     // tables to be ingested by Pebble, and spilled chunks; emptied at start
 	snapshotsDir = "snapshots" // see Snapshot
 )
+
+// MarkerPrefix begins the paths of files in a data directory that Open leaves alone, but that releases up to 0.4 delete. The
+// absence of such a file tells its owner that one of those has run.
+const MarkerPrefix = buildDir + "/marker-"
 
 // KindFrame is the kind of WAL records that have a frame.
 const KindFrame wal.Kind = 1
@@ -65,6 +70,8 @@ type DB struct {
 	deletes tombstones
 	// policies is replaced under the maintenance lock.
 	policies atomic.Pointer[policies]
+	// retention is the one in force. That of opts is only the first.
+	retention atomic.Pointer[Retention]
 
 	full atomic.Bool // the disk is nearly full; writes are rejected
 	// spilling is locked until the outcome of a spill is known, so that writers who wait for it don't repeat a failed one.
@@ -115,6 +122,7 @@ func Open(dir string, opts Options) (_ *DB, err error) {
 	db := &DB{opts: opts, dir: dir, metrics: newMetrics(opts.Registerer), encoder: frame.NewEncoder(), changes: changes.New()}
 	db.keptFrom.Store(math.MinInt64)
 	db.maintenance.downsampleRetry, db.maintenance.imports = map[int64]int64{}, importBursts{}
+	db.retention.Store(opts.retention())
 	defer func() {
 		if err != nil {
 			_ = db.release()
@@ -166,6 +174,9 @@ func (db *DB) emptyBuildDir() error {
 		return fmt.Errorf("list orphaned tables: %w", err)
 	}
 	for _, name := range names {
+		if strings.HasPrefix(buildDir+"/"+filepath.Base(name), MarkerPrefix) {
+			continue
+		}
 		if err := db.opts.FS.RemoveAll(db.path(buildDir, filepath.Base(name))); err != nil {
 			return fmt.Errorf("remove orphaned table: %w", err)
 		}

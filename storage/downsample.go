@@ -52,20 +52,6 @@ func tierOf(width int64) (keys.Tier, bool) {
 	return 0, false
 }
 
-// keeps returns the tiers that keep something.
-func (o *Options) keeps() []Tier {
-	return slices.DeleteFunc(slices.Clone(o.Tiers), func(t Tier) bool { return t.Retention == 0 })
-}
-
-// longest is how long samples are kept in any form.
-func (o *Options) longest() time.Duration {
-	longest := o.Retention
-	for _, t := range o.Tiers {
-		longest = max(longest, t.Retention)
-	}
-	return longest
-}
-
 // downsamplePolicy is what follows from options and the time for downsampling.
 type downsamplePolicy struct {
 	tiers []Tier
@@ -194,10 +180,11 @@ func monthEnd(t int64) int64 { return time.UnixMilli(monthOf(t)).UTC().AddDate(0
 // Folding returns times such that of a day that ends in one, some replicas may have been downsampled and others not, if all have the
 // same options: clocks differ a little, and a node may have been away.
 func (db *DB) Folding(now time.Time) series.Span {
-	if len(db.opts.keeps()) == 0 {
+	r := db.retention.Load()
+	if len(r.keeps()) == 0 {
 		return series.Span{Maxt: -1}
 	}
-	due := now.Add(-db.opts.Retention - downsampleAfter)
+	due := now.Add(-r.Raw - downsampleAfter)
 	return series.Span{Mint: due.Add(-12 * time.Hour).UnixMilli(), Maxt: due.Add(time.Hour).UnixMilli()}
 }
 
@@ -206,16 +193,17 @@ func (db *DB) mayDownsample() bool { return db.opts.MayFold == nil || db.opts.Ma
 
 // downsamplePolicy returns what may be downsampled now. If the parts take too much space that is any sealed day.
 func (db *DB) downsamplePolicy(parts []retained, now int64) downsamplePolicy {
+	r := db.retention.Load()
 	f := downsamplePolicy{
-		tiers: db.opts.keeps(), now: now, before: math.MinInt64, passed: math.MinInt64,
+		tiers: r.keeps(), now: now, before: math.MinInt64, passed: math.MinInt64,
 		retry: db.maintenance.downsampleRetry, raw: db.maintenance.raw, imports: db.maintenance.imports,
 		onTrial: !db.maintenance.clock.passed(),
 	}
 	if !db.mayDownsample() {
 		return f
 	}
-	f.passed = now - (db.opts.Retention + downsampleAfter).Milliseconds()
-	if oversize(parts, db.opts.RetentionBytes) > 0 {
+	f.passed = now - (r.Raw + downsampleAfter).Milliseconds()
+	if oversize(parts, r.Bytes) > 0 {
 		f.before = now - db.opts.SealAfter.Milliseconds()
 	}
 	return f
@@ -238,7 +226,7 @@ func (db *DB) downsampleDue(ctx context.Context, now time.Time) error {
 		}
 		delete(db.maintenance.downsampleRetry, job.start)
 		// Above the size limit, retention decides in each round how more space is freed.
-		if time.Since(begin) >= downsampleBudget || oversize(parts, db.opts.RetentionBytes) > 0 {
+		if time.Since(begin) >= downsampleBudget || oversize(parts, db.retention.Load().Bytes) > 0 {
 			break
 		}
 	}

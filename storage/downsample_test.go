@@ -234,11 +234,11 @@ func TestFoldForSpace(t *testing.T) {
 		}
 		return total
 	}
-	db.opts.RetentionBytes = size() - 1
+	require.NoError(t, db.SetRetention(Retention{Raw: db.opts.Retention, Tiers: db.opts.Tiers, Bytes: size() - 1}))
 	now := midnight + 5*dayMillis
 	db.maintain(now)
 	require.Equal(t, []keys.Tier{keys.M5, keys.Raw, keys.Raw, keys.Raw}, db.tiers())
-	db.opts.RetentionBytes = 1
+	require.NoError(t, db.SetRetention(Retention{Raw: db.opts.Retention, Tiers: db.opts.Tiers, Bytes: 1}))
 	for range 5 {
 		db.maintain(now)
 	}

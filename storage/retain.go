@@ -88,7 +88,7 @@ func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
 	if db.maintenance.clock.passed() {
 		before = db.expiry(now)
 	}
-	excess := oversize(list, db.opts.RetentionBytes)
+	excess := oversize(list, db.retention.Load().Bytes)
 	folding := db.downsamplePolicy(list, now.UnixMilli())
 	if job, ok := folding.next(list); ok && job.samples {
 		excess = 0 // Folding frees space and loses less.
@@ -126,7 +126,7 @@ func (db *DB) allowed(parts []retained, expired []int) []int {
 func (db *DB) OldestRetained() int64 {
 	oldest, before := db.head.OldestSample(), db.expiry(time.Now())
 	for _, p := range db.parts.snapshot() {
-		if m := p.Meta(); db.opts.RetentionBytes > 0 || before(widths[m.Part.Tier]) != math.MinInt64 {
+		if m := p.Meta(); db.retention.Load().Bytes > 0 || before(widths[m.Part.Tier]) != math.MinInt64 {
 			oldest = min(oldest, m.MinT)
 		}
 	}
@@ -135,12 +135,13 @@ func (db *DB) OldestRetained() int64 {
 
 // expiry returns the times before which parts are dropped, by the width of their windows.
 func (db *DB) expiry(now time.Time) func(width int64) int64 {
-	raw := now.Add(-db.opts.Retention).UnixMilli()
-	last := now.Add(-db.opts.longest()).UnixMilli()
-	folds := len(db.opts.keeps()) > 0
+	r := db.retention.Load()
+	raw := now.Add(-r.Raw).UnixMilli()
+	last := now.Add(-r.longest()).UnixMilli()
+	folds := len(r.keeps()) > 0
 	return func(width int64) int64 {
 		switch {
-		case slices.ContainsFunc(db.opts.Tiers, func(t Tier) bool { return t.Width.Milliseconds() == width && t.Retention == 0 }):
+		case slices.ContainsFunc(r.Tiers, func(t Tier) bool { return t.Width.Milliseconds() == width && t.Retention == 0 }):
 			return math.MaxInt64
 		case folds:
 			return last
@@ -154,7 +155,7 @@ func (db *DB) expiry(now time.Time) func(width int64) int64 {
 // KeptFrom returns the time from which on retention has dropped nothing, whether for age or for size. Other nodes may have
 // more samples from before it.
 func (db *DB) KeptFrom(now time.Time) int64 {
-	return max(db.keptFrom.Load(), now.Add(-db.opts.longest()).UnixMilli())
+	return max(db.keptFrom.Load(), now.Add(-db.retention.Load().longest()).UnixMilli())
 }
 
 // supersede removes parts from the list. Their successor, if any, has their samples from now on, also for readers that

@@ -131,7 +131,7 @@ func TestRetentionBySize(t *testing.T) {
 		sizes += p.Meta().Bytes
 	}
 	require.Positive(t, sizes)
-	db.opts.RetentionBytes = sizes
+	require.NoError(t, db.SetRetention(Retention{Raw: db.opts.Retention, Tiers: db.opts.Tiers, Bytes: sizes}))
 	db.Maintain(ctx, time.UnixMilli(longAgo+6*testSlot))
 	require.Len(t, db.parts.snapshot(), 3)
 	want := readAll(t, db.DB)

@@ -133,7 +133,7 @@ func (f *fill) look() sight {
 func (f *fill) began() bool { return !f.settled.IsZero() || f.state.Before != everything }
 
 func (f *fill) copied() bool {
-	return f.state.Before <= oldest(time.Now(), f.opts.Retention)
+	return f.state.Before <= oldest(time.Now(), f.opts.maxAge())
 }
 
 // settle reports whether copying may start. If not, it waits for a while first.
@@ -154,7 +154,7 @@ func (f *fill) settle(ctx context.Context, changed <-chan struct{}) bool {
 // copy copies the next time range.
 func (f *fill) copy(ctx context.Context, batch []replica) error {
 	now := time.Now()
-	mint, maxt, ok := nextTimeRange(f.state.Before, oldest(now, f.opts.Retention), now.UnixMilli(), f.width)
+	mint, maxt, ok := nextTimeRange(f.state.Before, oldest(now, f.opts.maxAge()), now.UnixMilli(), f.width)
 	if !ok {
 		return nil
 	}
@@ -219,6 +219,6 @@ func (f *fill) pause(ctx context.Context, changed <-chan struct{}, d time.Durati
 func (f *fill) tell(shards int) {
 	now := time.Now()
 	p := Progress{Shards: shards, Bytes: f.bytes, Samples: f.samples}
-	p.DaysDone, p.DaysLeft = days(f.state.Before, oldest(now, f.opts.Retention), now.UnixMilli())
+	p.DaysDone, p.DaysLeft = days(f.state.Before, oldest(now, f.opts.maxAge()), now.UnixMilli())
 	f.report(p)
 }

@@ -117,7 +117,7 @@ func (w *world) start() (stop func(), reg *prometheus.Registry) {
 	w.t.Helper()
 	reg = prometheus.NewRegistry()
 	m, err := New(Options{
-		Self: id(2), Retention: 10 * 24 * time.Hour, Throttle: throttle.New(w.rate), Dir: "data", FS: w.disk, Registerer: reg,
+		Self: id(2), Retention: func() time.Duration { return 10 * 24 * time.Hour }, Throttle: throttle.New(w.rate), Dir: "data", FS: w.disk, Registerer: reg,
 		Placement: func() *placement.Placement { w.mu.Lock(); defer w.mu.Unlock(); return w.placement },
 		Changed:   func() <-chan struct{} { w.mu.Lock(); defer w.mu.Unlock(); return w.changed },
 		Fenced: func(epoch uint64, shards []series.Shard) bool {

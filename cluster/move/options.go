@@ -37,8 +37,8 @@ type Options struct {
 	// Report is called when the progress has changed.
 	Report func(Progress)
 
-	// Retention is how old samples may be to be copied; default and minimum one day.
-	Retention time.Duration
+	// Retention returns how old samples may be to be copied. At least one day is copied, also if it is nil.
+	Retention func() time.Duration
 	// Throttle limits the rate of copies; by default this Mover has its own.
 	Throttle *throttle.Throttle
 	// Settle is how long copying waits after Fenced is true; default 12 seconds. That is longer than a write waits for
@@ -80,7 +80,6 @@ type Progress struct {
 
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
-	o.Retention = max(o.Retention, 24*time.Hour)
 	if o.Throttle == nil {
 		o.Throttle = throttle.New(0)
 	}
@@ -108,4 +107,13 @@ func (o *Options) Validate() error {
 		return errors.New("the time to settle must not be negative")
 	}
 	return nil
+}
+
+// maxAge returns how old samples may be to be copied.
+func (o *Options) maxAge() time.Duration {
+	const minimum = 24 * time.Hour
+	if o.Retention == nil {
+		return minimum
+	}
+	return max(o.Retention(), minimum)
 }

@@ -19,7 +19,7 @@ func checkConfigCommand(app *kingpin.Application) command {
 	clause := checkCommand(app).Command("config", "Validate configuration files, and list the keys that have no effect.")
 	c := &configCheck{features: featureFlag(clause)}
 	c.selectors.register(clause)
-	clause.GetFlag("url").Help("Also preview the retention rules on this node's cluster, and list the selectors of rules that match no series there.")
+	clause.GetFlag("url").Help("Also preview the retention and its rules on this node's cluster, and list the selectors of rules that match no series there.")
 	clause.Flag("storage.retention", "The flag with which the nodes are started, which limits barograph.retention.rules.").PlaceHolder("TIME").SetValue(&c.flags.Storage.Retention)
 	c.web = clause.Flag("web.config.file", "Also validate this web configuration file, and check that it can be combined with the others.").PlaceHolder("FILE").String()
 	c.own = clause.Flag("config.barograph-file", "Take the barograph section from this file.").PlaceHolder("FILE").String()
@@ -111,9 +111,14 @@ func (c *configCheck) file(s streams, path string) error {
 	return nil
 }
 
-// retention checks the retention rules against the general retention, which the nodes may get from a flag, and previews them.
+// retention checks the general retention, which the nodes may get from a flag, and the retention rules, and previews both.
 func (c *configCheck) retention(s streams, path string, f *config.File) error {
-	general, given := c.flags.Retention(f, true).Longest(), c.flags.Storage.Retention.Raw != 0
+	settings := c.flags.RetentionSettings(f)
+	if size := settings.Size.Winner; settings.SizeLacksUnit {
+		fmt.Fprintf(s.out, "%s: warning: %s is %d without a unit, such as GB, so a node does not apply it\n", path, size.Name, int64(size.Value.Bytes))
+	}
+
+	general, given := settings.WithDefaults().Longest(), c.flags.Storage.Retention.Raw != 0
 	if !c.selectors.asks {
 		err := f.CheckRetentionRules(general)
 		if err != nil && !given {
@@ -127,6 +132,14 @@ func (c *configCheck) retention(s streams, path string, f *config.File) error {
 	if err != nil {
 		return err
 	}
+	warning, err := shorterRetention(c.selectors.target, &settings)
+	if err != nil {
+		return err
+	}
+	if warning != "" {
+		fmt.Fprintf(s.out, "%s: warning: %s\n", path, warning)
+	}
+
 	if !given {
 		general = max(general, time.Duration(preview.General))
 	}

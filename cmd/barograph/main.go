@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/common/version"
@@ -26,8 +25,8 @@ func main() {
 // streams are where a command writes. run wraps them in an escapingWriter.
 type streams struct {
 	out, err io.Writer
-	// ignoredFlags are those of Prometheus that were dropped from the command line. serve logs them, in the format of its log.
-	ignoredFlags string
+	// prometheus is the command line if it has Prometheus' form. serve takes its retention, and logs the flags that are ignored.
+	prometheus promflags.Translation
 }
 
 // command is a subcommand and its function.
@@ -68,12 +67,12 @@ func run(args []string, s streams) int {
 		args = []string{"version"}
 	}
 	if promflags.Recognize(args) {
-		flags, ignored, err := promflags.Translate(args)
+		translated, err := promflags.Translate(args)
 		if err != nil {
 			fmt.Fprintf(s.err, "barograph: %v\n", err)
 			return 2
 		}
-		args, s.ignoredFlags = append([]string{"serve"}, flags...), strings.Join(ignored, " ")
+		args, s.prometheus = append([]string{"serve"}, translated.Args...), translated
 	}
 	args = nameStdin(args)
 	app, commands := newApp(s)

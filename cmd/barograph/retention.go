@@ -11,7 +11,9 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
+	"github.com/barograph-db/barograph/cmd/barograph/retention/general"
 	"github.com/barograph-db/barograph/storage/expiry"
 )
 
@@ -55,11 +57,11 @@ func printRetentionStatus(w io.Writer, s retention.Status) {
 	}
 }
 
-func printRetentionRules(w io.Writer, rules []retention.Rule, general model.Duration) {
+func printRetentionRules(w io.Writer, rules []retention.Rule, others model.Duration) {
 	for i, r := range rules {
 		fmt.Fprintf(w, "  %d. %s\n", i+1, escape(r.String()))
 	}
-	fmt.Fprintf(w, "  Series that match no rule are kept for %s.\n", general)
+	fmt.Fprintf(w, "  Series that match no rule are kept for %s.\n", others)
 }
 
 // previewRetention asks a node what retention rules would do to its cluster.
@@ -88,4 +90,31 @@ func printPreview(w io.Writer, path string, p *retention.Preview) {
 		fmt.Fprintf(w, "%s: the retention rules delete nothing sooner, and take effect when all nodes have them:\n", path)
 	}
 	printRetentionRules(w, p.Rules, p.General)
+}
+
+// shorterRetention returns a warning if the settings keep less than a node does now, and "" otherwise.
+func shorterRetention(t target, s *config.RetentionSettings) (string, error) {
+	var info struct{ StorageRetention string }
+	if err := (&clusterClient{target: t}).do(context.Background(), http.MethodGet, "status/runtimeinfo", nil, &info); err != nil {
+		return "", fmt.Errorf("read the retention of %s: %w", t.address(), err)
+	}
+	var inForce config.RetentionConfirmation
+	if err := inForce.Set(strings.ReplaceAll(info.StorageRetention, " or ", ",")); err != nil {
+		return "", fmt.Errorf("read the retention of %s: %w", t.address(), err)
+	}
+
+	var changes []string
+	if general.Shortens(inForce.Times, s) {
+		times := config.RetentionTimes{Raw: s.Time.Winner.Value, Tiers: s.Tiers.Winner.Value}
+		changes = append(changes, fmt.Sprintf("the retention of %s is shorter than the %s in force, so older samples are deleted or downsampled %s after a restart",
+			times, inForce.Times, model.Duration(general.Delay)))
+	}
+
+	// A percentage can't be compared with bytes here, so a change from one to the other counts as smaller.
+	size, old := s.Size.Winner.Value, inForce.Size
+	larger := old != config.RetentionSize{} && size.Bytes >= old.Bytes && size.Percentage >= old.Percentage
+	if size != (config.RetentionSize{}) && !larger && !s.SizeLacksUnit {
+		changes = append(changes, fmt.Sprintf("the new retention size of %s deletes any data beyond it right after a restart", size))
+	}
+	return strings.Join(changes, "; "), nil
 }

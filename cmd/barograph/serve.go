@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/signal"
+	"strings"
 	"sync"
 	"syscall"
 
@@ -31,8 +32,9 @@ func serveCommand(app *kingpin.Application) command {
 		log.Writer = s.err
 		cfg.Logger, cfg.LogLevel = promslog.New(log), log.Level
 		cfg.Values = flagValues(clause)
-		if s.ignoredFlags != "" {
-			cfg.Logger.Warn("These flags of Prometheus have no effect", "flags", s.ignoredFlags)
+		cfg.Storage.Prometheus = s.prometheus.Retention
+		if ignored := s.prometheus.Ignored; len(ignored) > 0 {
+			cfg.Logger.Warn("These flags of Prometheus have no effect", "flags", strings.Join(ignored, " "))
 		}
 		return serve(*cfg)
 	}}

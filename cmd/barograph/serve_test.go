@@ -262,9 +262,10 @@ func TestFewFiles(t *testing.T) {
 func TestArgumentsOfPrometheus(t *testing.T) {
 	dir := t.TempDir()
 	file, data := filepath.Join(dir, "prometheus.yml"), filepath.Join(dir, "data")
-	require.NoError(t, os.WriteFile(file, []byte("storage: {tsdb: {retention: {time: 10d}}}"), 0o600))
-	p := started(t, "--config.file="+file, "--storage.tsdb.path="+data, "--storage.tsdb.wal-compression", "--web.page-title", "Ours", "--log.format=json")
-	require.Contains(t, p.get("/api/v1/status/runtimeinfo"), `"storageRetention":"10d"`)
+	require.NoError(t, os.WriteFile(file, []byte("barograph: {retention: {time: 10d}}"), 0o600))
+	p := started(t, "--config.file="+file, "--storage.tsdb.path="+data, "--storage.tsdb.wal-compression", "--web.page-title", "Ours", "--log.format=json",
+		"--storage.tsdb.retention.time=1d", "--storage.tsdb.retention.size=1GB")
+	require.Contains(t, p.get("/api/v1/status/runtimeinfo"), `"storageRetention":"10d or 1GiB"`)
 	requireLogged(t, p.log, `"flags":"--storage.tsdb.wal-compression --web.page-title"`)
 	entries, err := os.ReadDir(data)
 	require.NoError(t, err)

@@ -15,7 +15,7 @@ prometheus:
     replicas: 3
     podManagementPolicy: Parallel # The first pod cannot become ready until the others have started.
     replicaExternalLabelNameClear: true # The pods are one server, so they need the same external labels.
-    retention: 30d # After a change, restart the pods.
+    retention: 30d # After you shorten it, restart the pods.
     storageSpec:
       volumeClaimTemplate:
         spec:

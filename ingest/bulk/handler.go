@@ -65,8 +65,8 @@ func (h *Handler) ServeTarget(w http.ResponseWriter, req *http.Request) {
 		now := h.in.Limits().Now()
 		accepted := h.accepted(now, now)
 		r.Data = &Target{
-			ClusterID: h.opts.ClusterID(), Oldest: accepted.Mint, Newest: accepted.Maxt, OldestRaw: now.Add(-h.opts.RawRetention).UnixMilli(),
-			Retention: h.opts.RetentionText, MaxBodyBytes: min(h.in.Limits().Options().BodyBytes, bundle.MaxBytes),
+			ClusterID: h.opts.ClusterID(), Oldest: accepted.Mint, Newest: accepted.Maxt, OldestRaw: now.Add(-h.opts.RawRetention()).UnixMilli(),
+			Retention: h.opts.RetentionText(), MaxBodyBytes: min(h.in.Limits().Options().BodyBytes, bundle.MaxBytes),
 		}
 		if scope.Of(req.Context()) == nil {
 			r.Data.Rules = h.opts.Expiry().Rules
@@ -159,7 +159,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {
 	if h.opts.TakesDeltas != nil && !h.opts.TakesDeltas() && slices.ContainsFunc(all, func(s chunk.Series) bool { return s.NewSince03() }) {
 		return Result{}, ingest.Errorf(ingest.DeltaTemporality, "the request has deltas, or start timestamps in the encoding of release 0.4.0")
 	}
-	v := validator{labels: limits.LabelLimits(), retention: h.opts.RetentionText, maxSeriesBytes: min(limits.Options().DecodedBytes, maxSeriesBytes)}
+	v := validator{labels: limits.LabelLimits(), retention: h.opts.RetentionText(), maxSeriesBytes: min(limits.Options().DecodedBytes, maxSeriesBytes)}
 	v.verifier.MaxBuckets, v.policy = limits.Options().HistogramBuckets, h.opts.Expiry()
 	if v.accepted, err = h.bounds(r.Context(), spanOf(all)); err != nil {
 		return Result{}, err
@@ -228,7 +228,7 @@ func decode(body []byte, take func(int64) error) ([]chunk.Series, error) {
 
 // accepted returns the timestamps that are valid at any time from earliest to latest.
 func (h *Handler) accepted(earliest, latest time.Time) series.Span {
-	return series.Span{Mint: latest.Add(-h.opts.Retention).UnixMilli(), Maxt: earliest.Add(h.opts.MaxFuture).UnixMilli()}
+	return series.Span{Mint: latest.Add(-h.opts.Retention()).UnixMilli(), Maxt: earliest.Add(h.opts.MaxFuture).UnixMilli()}
 }
 
 // bounds returns the accepted timestamps for a request with samples in a span. Before this node's clock alone would reject

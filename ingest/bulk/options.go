@@ -62,9 +62,9 @@ type HandlerOptions struct {
 	ClusterID func() string
 	// Standby says that the node belongs to a standby, which accepts no imports.
 	Standby bool
-	// Retention is the longest retention, and RawRetention that of raw samples. RetentionText describes both for users.
-	Retention, RawRetention time.Duration
-	RetentionText           string
+	// Retention returns the longest retention, and RawRetention that of raw samples. RetentionText describes both for users.
+	Retention, RawRetention func() time.Duration
+	RetentionText           func() string
 	// Expiry returns the policy of retention by selector; nil means none.
 	Expiry func() expiry.Policy
 	// MaxFuture is how far in the future a timestamp may be.

@@ -77,7 +77,8 @@ func newWorld(t testing.TB, placed, spare int, limits limit.Options) *world {
 		c := NewCluster(ClusterOptions{Peers: n, Member: n, Store: n.store, Limits: n.limits, Logger: slog.New(slog.DiscardHandler)})
 		n.handler = NewHandler(c, intake.New(n.limits, nil), HandlerOptions{
 			ClusterID: func() string { return "id" }, MaxFuture: 10 * time.Minute,
-			Retention: testRetention, RawRetention: 24 * time.Hour, RetentionText: "1d,5m:30d",
+			Retention: func() time.Duration { return testRetention }, RawRetention: func() time.Duration { return 24 * time.Hour },
+			RetentionText: func() string { return "1d,5m:30d" },
 		})
 		w.nodes = append(w.nodes, n)
 	}

@@ -46,7 +46,7 @@ func newNode(t testing.TB, o limit.Options) *node {
 	var err error
 	n.limits, err = limit.New(o, n.reg)
 	require.NoError(t, err)
-	w, err := ingest.NewWriter(n.store, ingest.Options{Guard: n.limits, Registerer: n.reg, Retention: 30 * 24 * time.Hour})
+	w, err := ingest.NewWriter(n.store, ingest.Options{Guard: n.limits, Registerer: n.reg, Retention: func() time.Duration { return 30 * 24 * time.Hour }})
 	require.NoError(t, err)
 	n.handler = New(n.limits.Throttle(n.limits.Over(w)), intake.New(n.limits, n.reg))
 	return n

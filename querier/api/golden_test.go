@@ -91,8 +91,10 @@ func TestGolden(t *testing.T) {
 func described(o *api.Options) {
 	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	o.Status = api.Status{
-		Config:       func() string { return "global:\n  scrape_interval: 15s\n" },
-		Flags:        map[string]string{"log.level": "info", "web.listen-address": ":11013"},
+		Config: func() string { return "global:\n  scrape_interval: 15s\n" },
+		Flags: func() map[string]string {
+			return map[string]string{"log.level": "info", "web.listen-address": ":11013"}
+		},
 		ChangedFlags: map[string]string{"web.listen-address": ":11013"},
 		Runtime: func() (api.RuntimeInfo, error) {
 			return api.RuntimeInfo{

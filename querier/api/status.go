@@ -17,8 +17,8 @@ import (
 type Status struct {
 	// Config returns the configuration in force as YAML, without secrets.
 	Config func() string
-	// Flags by name, without secrets.
-	Flags map[string]string
+	// Flags returns the flags by name, without secrets.
+	Flags func() map[string]string
 	// ChangedFlags are the flags whose values differ from their defaults.
 	ChangedFlags map[string]string
 
@@ -92,13 +92,15 @@ func (a *API) statusConfig(request) (response, error) {
 }
 
 func (a *API) statusFlags(r request) (response, error) {
-	flags := a.opts.Status.Flags
 	changed, err := r.boolean("changed")
 	if err != nil {
 		return response{}, err
 	}
+	var flags map[string]string
 	if changed {
 		flags = a.opts.Status.ChangedFlags
+	} else if a.opts.Status.Flags != nil {
+		flags = a.opts.Status.Flags()
 	}
 	if flags == nil {
 		flags = map[string]string{}

@@ -7,6 +7,8 @@
 // and a reload replaces them. Without Users it passes every request on unchanged. Routes is the one table of all routes; a
 // route that it lacks is refused to everybody. Handlers enforce scopes and limits themselves, through package scope.
 //
+// Scopes records each user's scope in the data directory, and puts it back into Settings that leave it out.
+//
 // The Authorization header takes precedence over a client certificate. Only a request with neither is anonymous.
 //
 // Secrets are kept only as hashes. Before a hash is looked up or compared, it is hashed again with a random key, so the

@@ -36,6 +36,8 @@ type Settings struct {
 	line int
 	// unusableLimits describes the limits that are blank or fractional.
 	unusableLimits []string
+	// restored are the users who have their scope from the data directory.
+	restored []string
 }
 
 // Disabled reports whether the section turns access control off. s may be nil.
@@ -89,6 +91,29 @@ type ScopeSettings struct {
 	Labels map[string]string `yaml:"labels,omitempty"`
 	// Match is a selector that all series must match.
 	Match *string `yaml:"match,omitempty"`
+
+	// word is the value if it is not a mapping. Only allSeries is valid.
+	word string
+}
+
+// allSeries is the scope of a user who is unrestricted on purpose.
+const allSeries = "all"
+
+func (s *ScopeSettings) isAll() bool { return s != nil && s.word == allSeries }
+
+// UnmarshalText reads a scope that is not a mapping. Load validates it.
+func (s *ScopeSettings) UnmarshalText(text []byte) error {
+	s.word = string(text)
+	return nil
+}
+
+// MarshalYAML returns the scope in the form in which it was written.
+func (s *ScopeSettings) MarshalYAML() (any, error) {
+	if s.word != "" {
+		return s.word, nil
+	}
+	type mapping ScopeSettings
+	return (*mapping)(s), nil
 }
 
 // Limits are explained at scope.Limits. Zero means no limit.
@@ -227,10 +252,12 @@ func checkForced(name string, reserved []string) error {
 // parse returns the forced labels and the matchers of a scope, which may be nil.
 func (s *ScopeSettings) parse(reserved []string) (forced labels.Labels, matchers []*labels.Matcher, err error) {
 	switch {
-	case s == nil:
+	case s == nil, s.isAll():
 		return labels.EmptyLabels(), nil, nil
+	case s.word != "":
+		return forced, nil, errors.New("scope must be a mapping with labels or match, or the word all")
 	case s.Labels == nil && s.Match == nil:
-		return forced, nil, errors.New("scope is empty; set labels or match, or remove it to allow all series")
+		return forced, nil, errors.New("scope is empty; set labels or match, or write `scope: all` to allow all series")
 	case s.Labels != nil && len(s.Labels) == 0:
 		return forced, nil, errors.New("scope.labels is empty")
 	}

@@ -105,13 +105,13 @@ func (s *Settings) Load(dir string, reserved ...string) (*Users, error) {
 	}
 	for i := 0; i < len(s.Users) && len(errs) < maxErrors; i++ {
 		if err := u.add(s, &s.Users[i], dir, reserved); err != nil {
-			fail(s.Users[i].line, ".users: user %q: %s", s.Users[i].Name, err)
+			fail(s.Users[i].line, ".users: user %q: %s", s.Users[i].Name, s.explain(s.Users[i].Name, err))
 		}
 	}
 	if s.Anonymous != nil {
 		var err error
 		if u.anonymous, err = u.newAccount(Anonymous, s.Anonymous, reserved); err != nil {
-			fail(s.line, ".anonymous: %s", err)
+			fail(s.line, ".anonymous: %s", s.explain(Anonymous, err))
 		}
 	}
 	if s.JWT != nil && len(errs) == 0 {
@@ -227,7 +227,7 @@ func (u *Users) newAccount(name string, r *Rights, reserved []string) (*account,
 	if err := r.checkTenants(u.tenantLabel, forced); err != nil {
 		return nil, err
 	}
-	scoped := r.Scope != nil || r.Tenants != nil
+	scoped := r.Scope != nil && !r.Scope.isAll() || r.Tenants != nil
 	switch l := r.Limits; {
 	case scoped && roles&Copy != 0:
 		return nil, errors.New("the role copy reads all series, so it can't be combined with a scope or tenants")

@@ -19,7 +19,11 @@ func (f *File) Empty() bool { return f.own.empty }
 // LacksAccess reports whether the file has no users, and does not say that this is intended.
 func (f *File) LacksAccess() bool { return f.Barograph.Access == nil }
 
-func (fileReader) access(f *File) (err error) {
+func (r fileReader) access(f *File) (err error) {
+	if err := r.scopes.Restore(f.Barograph.Access); err != nil {
+		return fileError(f.own.path, err)
+	}
+
 	var reserved []string
 	if f.Barograph.HA.Enabled {
 		pairs := f.Barograph.HA.Options()

@@ -155,9 +155,11 @@ type Retention struct {
 	Time Duration `yaml:"time"`
 	// Tiers is how long windows are kept. Without it days are dropped, and windows that exist stay. --storage.retention wins.
 	Tiers Tiers `yaml:"tiers,omitempty"`
-	// Size of the data on disk above which the oldest is dropped; 0, the default, is no limit.
+	// Size of the data on disk above which the oldest is dropped; 0 is no limit.
 	// --storage.retention-size wins.
-	Size Bytes `yaml:"size"`
+	Size Bytes `yaml:"size,omitempty"`
+	// Percentage of the disk takes the place of Size. Only storage.tsdb.retention can set it.
+	Percentage float64 `yaml:"-"`
 }
 
 // Query is what queries are held to. For a limit, a negative value is none. They are read at start.
@@ -296,7 +298,7 @@ func setDefault[T comparable](p *T, v T) {
 
 // ensureDefaults replaces the zero values that the node itself acts upon. scrapeInterval is the one that the file sets, or 0.
 func (b *Barograph) ensureDefaults(scrapeInterval Duration) {
-	setDefault(&b.Retention.Time, defaultRetention)
+	setDefault(&b.Retention.Time, DefaultRetention)
 
 	enabled := true
 	setDefault(&b.SelfScrape.Enabled, &enabled)

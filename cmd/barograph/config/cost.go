@@ -20,7 +20,7 @@ const (
 
 // RetentionSection is barograph.retention.
 type RetentionSection struct {
-	// Retention is read at start.
+	// Retention has its defaults filled in. Flags.RetentionSettings has what is written.
 	Retention `yaml:",inline"`
 	// Rules keep some series for less time. A reload changes them. File.RetentionRules has the result.
 	Rules []RetentionRule `yaml:"rules,omitempty"`

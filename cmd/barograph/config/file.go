@@ -60,11 +60,10 @@ type File struct {
 	// watched has the names and patterns of the files that the configuration was read from.
 	watched []string
 
-	// hasRetentionTime is set if barograph.retention.time is given, and zeroRetention if it is given as 0.
-	hasRetentionTime, zeroRetention bool
-	tsdbRetention                   tsdbRetention
-	retentionRules                  expiry.Rules
-	receive                         []*relabel.Config
+	written        writtenRetention
+	tsdb           tsdbSection
+	retentionRules expiry.Rules
+	receive        []*relabel.Config
 	// hasBackup is set if barograph.backup is given, even without any keys.
 	hasBackup bool
 
@@ -162,11 +161,10 @@ func parseSources(main, own source) (*File, error) {
 	if err := errors.Join(main.locate(f.validate()), f.own.locate(f.validateOwn())); err != nil {
 		return nil, fileError(main.path, err)
 	}
-	unused, err := f.readStorage()
-	if err != nil {
-		return nil, fileError(main.path, err)
+	if !f.Storage.IsZero() {
+		f.tsdb.read("storage", f.Storage.node)
 	}
-	f.unused = slices.Sorted(slices.Values(append(f.unused, unused...)))
+	f.unused = slices.Sorted(slices.Values(append(f.unused, f.tsdb.unused...)))
 	f.readRemoteWrite()
 	return f, nil
 }
@@ -187,14 +185,17 @@ func (f *File) parse(data []byte) (*yaml.Node, error) {
 	var names struct {
 		RuleFiles []yaml.Node `yaml:"rule_files"`
 		Barograph struct {
-			Retention struct{ Time *Duration }
-			Backup    *struct{}
-			Access    yaml.Node
+			Retention struct {
+				Time *Duration
+				Size string
+			}
+			Backup *struct{}
+			Access yaml.Node
 		}
 	}
 	_ = doc.Decode(&names) // It was decoded before.
-	f.hasRetentionTime = names.Barograph.Retention.Time != nil
-	f.zeroRetention = f.hasRetentionTime && f.Barograph.Retention.Time == 0
+	f.written = writtenRetention{time: f.Barograph.Retention.Time, size: names.Barograph.Retention.Size}
+	f.written.zeroTime = names.Barograph.Retention.Time != nil && f.written.time == 0
 	f.hasBackup = names.Barograph.Backup != nil
 	f.Barograph.Access = access.Complete(f.Barograph.Access, &names.Barograph.Access)
 	f.RuleFiles = slices.DeleteFunc(f.RuleFiles, func(name string) bool { return name == "" })
@@ -416,6 +417,13 @@ func (f *File) String() string {
 	return b.String()
 }
 
+// WithRetention returns a copy of the file that shows another retention in barograph.retention.
+func (f *File) WithRetention(r Retention) *File {
+	shown := *f
+	shown.Barograph.Retention.Retention = r
+	return &shown
+}
+
 // RestartRequired returns the changed keys that need a restart.
 func RestartRequired(before, after *File) []string {
 	var keys []string
@@ -426,8 +434,6 @@ func RestartRequired(before, after *File) []string {
 	}{
 		{"barograph.ha", b.HA.fixed() != a.HA.fixed()},
 		{"barograph.follow, which makes a cluster a standby", b.Follow.IsZero() != a.Follow.IsZero()},
-		{"barograph.retention", b.Retention.Retention != a.Retention.Retention},
-		{"storage.tsdb.retention", before.tsdbRetention != after.tsdbRetention},
 		{"barograph.query", b.Query != a.Query},
 		{"barograph.web", b.Web != a.Web},
 		{"barograph.limits.future_tolerance", b.Limits.FutureTolerance != a.Limits.FutureTolerance},

@@ -45,7 +45,10 @@ type Flags struct {
 	Values map[string]string
 
 	// given records the flags that were set, even to an empty value, as happens with an unset shell variable.
-	given struct{ configFile, webConfigFile, pushAddress, zeroRetention bool }
+	given struct {
+		configFile, webConfigFile, pushAddress, zeroRetention, retentionConfirm bool
+		retentionSize                                                           string // as it is written
+	}
 }
 
 // StorageFlags is the part of Flags that names and bounds the data directory.
@@ -54,8 +57,12 @@ type StorageFlags struct {
 	Path string
 	// Retention of raw samples and of windows; what is not set is left to the configuration file.
 	Retention RetentionTimes
-	// RetentionSize of the data on disk; 0 leaves it to the configuration file.
+	// RetentionSize of the data on disk; 0 leaves it to the configuration file, unless the command line says 0.
 	RetentionSize Bytes
+	// RetentionConfirm names a retention that applies at once, although it deletes data.
+	RetentionConfirm RetentionConfirmation
+	// Prometheus has the flags of a command line in Prometheus' form. The configuration file overrides them.
+	Prometheus PrometheusRetention
 	// WALSync is batch, interval or off; default batch.
 	WALSync string
 	// OutOfOrderWindow is how far a sample may lie behind the newest of its series; 0 is the whole
@@ -159,10 +166,12 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		PlaceHolder("NAME").StringVar(&c.Name)
 
 	cmd.Flag("storage.path", "Data directory.").Default("./data").StringVar(&c.Storage.Path)
-	cmd.Flag("storage.retention", "How long to keep raw samples, optionally followed by downsampling tiers of 5m, 15m or 1h. For example, 30d,5m:1y keeps raw samples for 30 days and a 5-minute resolution for a year. Default: barograph.retention, or 30d.").
+	cmd.Flag("storage.retention", "How long to keep raw samples, optionally followed by downsampling tiers of 5m, 15m or 1h. For example, 30d,5m:1y keeps raw samples for 30 days and a 5-minute resolution for a year. Default: barograph.retention, or the recorded retention, or 30d.").
 		PlaceHolder("DURATION[,WIDTH:DURATION]...").SetValue(retentionFlag{&c.Storage.Retention, &c.given.zeroRetention})
-	cmd.Flag("storage.retention-size", "Maximum size of the data on disk. The oldest data is deleted first. Default: barograph.retention.size, or no limit.").
-		PlaceHolder("SIZE").SetValue(&c.Storage.RetentionSize)
+	cmd.Flag("storage.retention-size", "Maximum size of the data on disk. The oldest data is deleted first. 0 lifts the limit. Default: barograph.retention.size, or the recorded size, or no limit.").
+		PlaceHolder("SIZE").SetValue(sizeFlag{&c.Storage.RetentionSize, &c.given.retentionSize})
+	cmd.Flag("storage.retention-confirm", "Apply a shorter retention at once, if it is this one. The value is written like that of --storage.retention, or is a size or a percentage, or both with a comma between them.").
+		PlaceHolder("VALUE").IsSetByUser(&c.given.retentionConfirm).SetValue(&c.Storage.RetentionConfirm)
 	cmd.Flag("storage.wal-sync", "When to sync the write-ahead log to disk: batch (before a write is acknowledged), interval (within a second after it) or off (left to the operating system).").
 		Default("batch").EnumVar(&c.Storage.WALSync, "batch", "interval", "off")
 	cmd.Flag("storage.out-of-order-window", "How much older a sample may be than the newest sample of its series. Default: the longest retention.").
@@ -325,11 +334,8 @@ func (c *ClusterFlags) Files() []string {
 	return slices.DeleteFunc([]string{c.TLSCertFile, c.TLSKeyFile, c.TLSCAFile, c.GossipKeyFile}, func(name string) bool { return name == "" })
 }
 
-// Override returns the file's settings, with those of the command line in their place.
+// Override returns the file's settings, with those of the command line in their place. For the retention, see RetentionSettings.
 func (c *Flags) Override(b Barograph) Barograph {
-	over(&b.Retention.Time, c.Storage.Retention.Raw)
-	over(&b.Retention.Tiers, c.Storage.Retention.Tiers)
-	over(&b.Retention.Size, c.Storage.RetentionSize)
 	over(&b.Web.MaxConnections, c.Web.MaxConnections)
 	over(&b.Query.Timeout, c.Query.Timeout)
 	over(&b.Query.MaxSamples, c.Query.MaxSamples)

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/cluster/discover/kinds"
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/ingest/otlp"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/querier"
@@ -27,8 +28,9 @@ func CheckFile(path, ownPath string, features []string) (*File, error) {
 // fileReader reads configuration files. It has the flags that affect them.
 type fileReader struct {
 	features []string
-	ownPath  string // --config.barograph-file
-	node     string // the node's name in a cluster; empty on a single node
+	ownPath  string         // --config.barograph-file
+	node     string         // the node's name in a cluster; empty on a single node
+	scopes   *access.Scopes // nil without a data directory
 }
 
 // read returns a *FileError with all errors of the file or, if it has none, with all errors of the files that it names.
@@ -126,9 +128,9 @@ func (g *Global) nameValidation() model.ValidationScheme {
 	return model.UTF8Validation
 }
 
-// Load reads the configuration file and the files that it names.
-func (c *Flags) Load() (*File, error) {
-	reader := fileReader{features: c.EnabledFeatures(), ownPath: c.BarographFile}
+// Load reads the configuration file and the files that it names. Users whose scope is missing get the one in scopes.
+func (c *Flags) Load(scopes *access.Scopes) (*File, error) {
+	reader := fileReader{features: c.EnabledFeatures(), ownPath: c.BarographFile, scopes: scopes}
 	if c.Cluster.Name != "" {
 		reader.node = c.Name
 	}
@@ -137,9 +139,6 @@ func (c *Flags) Load() (*File, error) {
 		return nil, err
 	}
 	if err := f.checkWebUsers(&c.Web); err != nil {
-		return nil, err
-	}
-	if err := f.CheckRetentionRules(c.Retention(f, true).Longest()); err != nil {
 		return nil, err
 	}
 	return f, nil

@@ -1,38 +1,40 @@
 package config
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 )
 
-func TestRetentionFromPrometheusKey(t *testing.T) {
+// The order of precedence in this release is tested in package retention/general.
+func TestRetentionIn040(t *testing.T) {
 	week := StorageFlags{Retention: RetentionTimes{Raw: Duration(7 * 24 * time.Hour)}}
 	for name, tc := range map[string]struct {
 		tsdb, own        string
 		flags            StorageFlags
-		newData, oldData string
+		newData, oldData string // without the default time
 	}{
-		"none":               {"", "", StorageFlags{}, "30d", "30d"},
+		"none":               {"", "", StorageFlags{}, "", ""},
 		"longer":             {"time: 1y", "", StorageFlags{}, "1y", "1y"},
-		"shorter":            {"time: 10d", "", StorageFlags{}, "10d", "30d"},
-		"zero":               {"time: 0s, size: 0", "", StorageFlags{}, "30d", "30d"},
+		"shorter":            {"time: 10d", "", StorageFlags{}, "10d", ""},
+		"zero":               {"time: 0s, size: 0", "", StorageFlags{}, "", ""},
 		"both":               {"time: 1y, size: 1GB", "", StorageFlags{}, "1y or 1GiB", "1y"},
-		"size alone":         {"size: 1GB", "", StorageFlags{}, "100y or 1GiB", "30d"},
+		"size alone":         {"size: 1GB", "", StorageFlags{}, "100y or 1GiB", ""},
 		"confirmed size":     {"size: 1GB", "", StorageFlags{RetentionSize: 2 << 30}, "100y or 2GiB", "100y or 2GiB"},
 		"flag":               {"time: 1y", "", week, "1w", "1w"},
 		"flag for time only": {"time: 1y, size: 1GB", "", week, "1w or 1GiB", "1w"},
 		"our key":            {"time: 1y, size: 1GB", "time: 30d, size: 2GB", StorageFlags{}, "30d or 2GiB", "30d or 2GiB"},
-		"our tiers":          {"time: 2y", "tiers: {5m: 1y}", StorageFlags{}, "30d,5m:1y", "30d,5m:1y"},
+		"our tiers":          {"time: 2y", "tiers: {5m: 1y}", StorageFlags{}, "5m:1y", "5m:1y"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, err := checkTwo(t, "storage: {tsdb: {retention: {"+tc.tsdb+"}}}", "barograph: {retention: {"+tc.own+"}}")
 			require.NoError(t, err)
 			require.Empty(t, f.Unused())
 			flags := Flags{Storage: tc.flags}
-			require.Equal(t, tc.newData, flags.Retention(f, true).String())
-			require.Equal(t, tc.oldData, flags.Retention(f, false).String())
+			require.Equal(t, tc.newData, flags.RetentionSettings(f).OnNewData.String())
+			require.Equal(t, tc.oldData, flags.RetentionSettings(f).OnOldData.String())
 		})
 	}
 }
@@ -40,13 +42,42 @@ func TestRetentionFromPrometheusKey(t *testing.T) {
 func TestStorageSection(t *testing.T) {
 	f, err := parseFile("a.yml", []byte("storage: {exemplars: {max_exemplars: 1}, tsdb: {retention: {percentage: 80}}}"))
 	require.NoError(t, err)
-	require.Equal(t, []string{"storage.exemplars", "storage.tsdb.retention.percentage"}, f.Unused())
+	require.Equal(t, []string{"storage.exemplars"}, f.Unused())
+	require.Empty(t, f.warnings())
+
 	for text, want := range map[string]string{
-		"storage:\n  tsdb:\n    retention: {time: soon}": "a.yml:3: storage.tsdb.retention.time: ",
-		"storage:\n  tsdb:\n    retention: {size: -1GB}": "a.yml:3: storage.tsdb.retention.size: ",
-		"storage:\n  tsdb:\n    retention: 15d":          "a.yml:3: storage.tsdb.retention must be a mapping",
+		"retention: {time: 15}":        "line 3: storage.tsdb.retention.time: ",
+		`retention: {time: "${RET}"}`:  "line 3: storage.tsdb.retention.time: ",
+		"retention: {time: [1y]}":      "line 3: storage.tsdb.retention.time: ",
+		"retention: {size: -1GB}":      "line 3: storage.tsdb.retention.size: ",
+		"retention: {percentage: 101}": "line 3: storage.tsdb.retention.percentage: ",
+		"retention: {percentage: NaN}": "line 3: storage.tsdb.retention.percentage: ",
+		"retention: 15d":               "line 3: storage.tsdb.retention: it must be a mapping",
+		"retension: {time: 1y}":        "storage.tsdb.retension is not a key that Prometheus has",
 	} {
-		_, err := parseFile("a.yml", []byte(text))
-		require.ErrorContains(t, err, want)
+		f, err := parseFile("a.yml", []byte("storage:\n  tsdb:\n    "+text))
+		require.NoError(t, err)
+		require.Contains(t, strings.Join(f.warnings(), "\n"), want)
+		require.False(t, new(Flags).RetentionSettings(f).Time.Given(), text)
+	}
+}
+
+func TestShownRetentionLoads(t *testing.T) {
+	f, err := parseFile("a.yml", nil)
+	require.NoError(t, err)
+	inForce := Retention{Time: UnlimitedRetention, Size: 1536 << 20}
+	f, err = parseFile("shown.yml", []byte(f.WithRetention(inForce).String()))
+	require.NoError(t, err)
+	require.Equal(t, inForce, new(Flags).RetentionSettings(f).WithDefaults())
+}
+
+func TestRetentionConfirmation(t *testing.T) {
+	var c RetentionConfirmation
+	for text, want := range map[string]string{"": "", "6m": "6m", "6M": "6MiB", "80%, 30d, 5m:1y": "30d,5m:1y,80%"} {
+		require.NoError(t, c.Set(text))
+		require.Equal(t, want, c.String())
+	}
+	for _, text := range []string{"true", "30d,60d", "101%"} {
+		require.Error(t, c.Set(text), text)
 	}
 }

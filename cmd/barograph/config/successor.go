@@ -26,7 +26,8 @@ func (f *File) CheckSuccessor(next *File, hadUsers bool) error {
 	}
 	isPrefix := len(next.own.text) < len(f.own.text) && bytes.HasPrefix(f.own.text, next.own.text)
 	for _, name := range access.ChangedScopes(f.users, next.users) {
-		if isPrefix || access.LostMatchers(f.users, next.users, name) && unfinishedUser(next.own.text) == name {
+		lifted := next.Barograph.Access.AllowsAll(name) && !f.Barograph.Access.AllowsAll(name)
+		if isPrefix || !lifted && access.LostMatchers(f.users, next.users, name) && unfinishedUser(next.own.text) == name {
 			return fmt.Errorf("the file seems to be cut off, which changes the scope of user %q; "+
 				"if that is intended, end the file with a comment that is not indented", name)
 		}

@@ -16,6 +16,15 @@ import (
 // widths are those that windows may have, in ascending order.
 var widths = [...]Duration{Duration(5 * time.Minute), Duration(15 * time.Minute), Duration(time.Hour)}
 
+// Resolutions returns 0 for raw samples, followed by the widths that windows may have.
+func Resolutions() []time.Duration {
+	all := []time.Duration{0}
+	for _, w := range widths {
+		all = append(all, time.Duration(w))
+	}
+	return all
+}
+
 // Tiers is how long old samples are kept as windows, by their widths.
 type Tiers [len(widths)]Tier
 
@@ -28,6 +37,8 @@ type Tier struct {
 
 // IsZero reports whether nothing is set.
 func (t Tiers) IsZero() bool { return t == Tiers{} }
+
+func (t Tiers) String() string { return RetentionTimes{Tiers: t}.String() }
 
 // set sets the retention of a width.
 func (t *Tiers) set(width, keep string) error {
@@ -94,8 +105,11 @@ func (t Tiers) Options() (tiers []storage.Tier) {
 }
 
 // Longest returns how long samples are kept in any form.
-func (r Retention) Longest() time.Duration {
-	longest := r.Time
+func (r Retention) Longest() time.Duration { return r.Times().Longest() }
+
+// Longest returns how long samples are kept in any form.
+func (r RetentionTimes) Longest() time.Duration {
+	longest := r.Raw
 	for _, tier := range r.Tiers {
 		longest = max(longest, tier.Retention)
 	}
@@ -143,6 +157,12 @@ func (r RetentionTimes) String() string {
 	}
 	return strings.Join(parts, ",")
 }
+
+// MarshalText returns the result of String.
+func (r RetentionTimes) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
+
+// UnmarshalText is Set.
+func (r *RetentionTimes) UnmarshalText(text []byte) error { return r.Set(string(text)) }
 
 // retentionFlag is --storage.retention. It notes whether the retention of raw samples is given as 0, which RetentionTimes
 // can't tell from a missing one.

@@ -48,7 +48,7 @@ func TestTiersInFile(t *testing.T) {
 	require.Equal(t, Tiers{{Duration(365 * 24 * time.Hour), true}}, r.Tiers)
 	text, err := yaml.Marshal(r)
 	require.NoError(t, err)
-	require.Equal(t, "time: 30d\ntiers:\n    5m: 1y\nsize: 0B\n", string(text))
+	require.Equal(t, "time: 30d\ntiers:\n    5m: 1y\n", string(text))
 	text, err = yaml.Marshal(Retention{})
 	require.NoError(t, err)
 	require.NotContains(t, string(text), "tiers")

@@ -50,7 +50,16 @@ func (b *Bytes) UnmarshalYAML(n *yaml.Node) error {
 }
 
 // MarshalYAML returns the size with its unit.
-func (b Bytes) MarshalYAML() (any, error) { return b.String(), nil }
+func (b Bytes) MarshalYAML() (any, error) { return b.inOneUnit(), nil }
+
+// inOneUnit returns the size in a form that Set reads: 1536MiB, where String returns 1GiB512MiB.
+func (b Bytes) inOneUnit() string {
+	names := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}
+	for b != 0 && b%1024 == 0 {
+		b, names = b/1024, names[1:]
+	}
+	return strconv.FormatInt(int64(b), 10) + names[0]
+}
 
 // Set parses the value of a flag.
 func (b *Bytes) Set(s string) error {
@@ -81,7 +90,7 @@ func (l SizeLimit) MarshalYAML() (any, error) {
 	if l < 0 {
 		return int64(l), nil
 	}
-	return Bytes(l).String(), nil
+	return Bytes(l).MarshalYAML()
 }
 
 // OptionalBytes is a size that distinguishes 0 from a missing value.

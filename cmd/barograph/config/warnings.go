@@ -10,7 +10,7 @@ import (
 
 // warnings returns the mistakes in the file that don't stop it from being loaded.
 func (f *File) warnings() (all []string) {
-	if f.zeroRetention {
+	if f.written.zeroTime {
 		all = append(all, zeroRetention("barograph.retention.time", f.Barograph.Retention.Time))
 	}
 	for _, c := range f.jobs {
@@ -21,7 +21,7 @@ func (f *File) warnings() (all []string) {
 	if len(f.Barograph.GlobalRules) > 0 && len(f.regions) == 0 {
 		all = append(all, globalRulesKey+" is set without barograph.regions, so global rules read only this region")
 	}
-	return slices.Concat(all, f.costWarnings(), f.users.Warnings())
+	return slices.Concat(all, f.tsdb.warnings(), f.costWarnings(), f.users.Warnings())
 }
 
 func zeroRetention(setting string, actual Duration) string {
@@ -30,8 +30,8 @@ func zeroRetention(setting string, actual Duration) string {
 
 // LogWarnings logs the mistakes in a file that is being applied, and in the flags that override it.
 func (c *Flags) LogWarnings(logger *slog.Logger, f *File, inForce Retention) {
-	shown := *f
-	shown.zeroRetention = f.zeroRetention && c.Storage.Retention.Raw == 0
+	shown := f.WithRetention(inForce)
+	shown.written.zeroTime = f.written.zeroTime && c.Storage.Retention.Raw == 0
 	warnings := shown.warnings()
 	if c.given.zeroRetention {
 		warnings = append(warnings, zeroRetention("--storage.retention", inForce.Time))

@@ -46,6 +46,17 @@ func TestUndoARetentionRule(t *testing.T) {
 	require.Equal(t, http.StatusOK, resp.StatusCode)
 	postTo(t, addr, "/api/v1/admin/backup")
 
+	for setting, want := range map[string]string{
+		"time: 6m":  "warning: the retention of 6m is shorter than the 30d in force",
+		"size: 500": "warning: barograph.retention.size is 500 without a unit",
+		"size: 1GB": "warning: the new retention size of 1GiB deletes",
+	} {
+		require.NoError(t, os.WriteFile(config, []byte("barograph: {retention: {"+setting+"}}"), 0o600))
+		require.Contains(t, run(0, "check", "config", config), want)
+	}
+	write("")
+	require.NotContains(t, run(0, "check", "config", config, "--storage.retention=1y"), "warning")
+
 	write(`{match: '{env="prod"}', keep: 10y}`)
 	require.NotContains(t, run(1, "check", "config", config), "take effect")
 	write(`{match: '{env="prod"}', keep: 3d}`)

@@ -46,6 +46,7 @@ func TestYears(t *testing.T) {
 		require.Zero(t, n.terminate())
 	}
 	r.args[len(r.args)-1] = "--storage.retention=30d,5m:400d"
+	r.args = append(r.args, "--storage.retention-confirm=30d,5m:400d")
 	r.start()
 	away, lost := r.nodes[1], r.nodes[2]
 	y.until(r, *yearsTrial+time.Minute, "all nodes fold days", 10, r.nodes...)

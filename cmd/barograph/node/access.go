@@ -30,6 +30,10 @@ func (n *Node) openAccess(file *config.File) {
 	n.locked = n.hadUsers && file.Empty()
 	n.onReload = append(n.onReload, func(f *config.File) {
 		n.guard.Set(f.Users())
+		n.scopes.Set(f.Barograph.Access)
+		for _, name := range f.Barograph.Access.Restored() {
+			n.logger.Warn("The scope of a user is missing; keeping the recorded one", "user", name)
+		}
 		switch {
 		case n.locked:
 			return
@@ -63,16 +67,37 @@ func (s *stack) recordUsers(*scope) error {
 	return nil
 }
 
+// scopesRetryInterval is the time between two attempts to record the scopes.
+const scopesRetryInterval = time.Minute
+
+// recordScopes writes the users' scopes to the data directory whenever they change. A full disk must not keep the node from
+// starting, so a failed write is a problem, and is retried.
+func (s *stack) recordScopes(c *scope) error {
+	save := func(*config.File) { s.monitor.SetScopesError(s.scopes.Save()) }
+	s.watchConfig(save)
+	c.run(func(ctx context.Context) error {
+		for backoff.Sleep(ctx, scopesRetryInterval) {
+			s.reload.Lock()
+			save(nil)
+			s.reload.Unlock()
+		}
+		return nil
+	})
+	return nil
+}
+
 // lockedInterval is how often a locked node reads its configuration file.
 const lockedInterval = time.Second
 
-// awaitUsers is the only component of a locked node. It starts the node again once its file says who may use it. The storage
-// stays closed until then, since the empty file also lacks the retention.
+// awaitUsers is the only component of a locked node. It starts the node again once its file says who may use it.
 func (n *Node) awaitUsers(c *scope) error {
 	n.logger.Error(lockedText, "file", n.cfg.ConfigFile)
 	c.run(func(ctx context.Context) error {
 		for backoff.Sleep(ctx, lockedInterval) {
-			if f, err := n.cfg.Load(); err == nil && !f.LacksAccess() {
+			n.reload.Lock()
+			f, _, err := n.loadFile()
+			n.reload.Unlock()
+			if err == nil && !f.LacksAccess() {
 				n.logger.Info("The configuration file has barograph.access again; starting this node again")
 				return ErrRestart
 			}

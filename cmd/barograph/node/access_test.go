@@ -204,3 +204,26 @@ func TestAccessByCertificate(t *testing.T) {
 		require.NoError(t, r.stop())
 	}
 }
+
+func TestStartWithoutAScope(t *testing.T) {
+	const unscoped = "barograph:\n  access:\n    anonymous: {roles: [admin]}\n    users:\n      - name: pay\n        token_file: pay\n        roles: [read]\n"
+	cfg := testConfig(t, unscoped+"        scope: {labels: {team: pay}}\n")
+	put(t, cfg, "pay", "pay-token")
+	require.NoError(t, start(t, cfg).stop())
+
+	put(t, cfg, "barograph.yml", unscoped)
+	r := start(t, cfg)
+	seesAll := func() bool {
+		resp, text := r.do(http.MethodGet, "/api/v1/label/__name__/values", "", "Authorization", "Bearer pay-token")
+		require.Equal(t, http.StatusOK, resp.StatusCode)
+		return strings.Contains(text, `"up"`)
+	}
+	require.False(t, seesAll())
+	require.Contains(t, r.problem("scope-recorded").Text, `user "pay"`)
+	require.Equal(t, []string{`Write the scope of user "pay" into barograph.access, because 0.4.0 ignores the recorded one.`}, r.node.rollbackSteps())
+
+	r.reloadWith(unscoped + "        scope: all\n")
+	require.True(t, seesAll())
+	r.problem("")
+	require.Equal(t, []string{"Remove `scope: all` from user \"pay\", because 0.4.0 refuses it."}, r.node.rollbackSteps())
+}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
-	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -25,12 +24,12 @@ func (s *stack) openBulk(*scope) error {
 	if s.member != nil {
 		opts.Member = bulkMember{s.member}
 	}
-	replicas, retention := bulk.NewCluster(opts), s.options.Retention
+	replicas := bulk.NewCluster(opts)
 	s.replication.ImportThrough(replicas)
 	h := bulk.NewHandler(replicas, s.intake, bulk.HandlerOptions{
 		ClusterID: s.clusterID, Standby: s.isStandby, TakesDeltas: s.gate(protocol.Deltas), MaxFuture: time.Duration(s.options.Limits.FutureTolerance),
-		Retention: retention.Longest(), RawRetention: time.Duration(retention.Time),
-		RetentionText: config.RetentionTimes{Raw: retention.Time, Tiers: retention.Tiers}.String(),
+		Retention: s.retention.Longest, RawRetention: s.retention.Raw,
+		RetentionText: func() string { return s.retention.InForce().Times().String() },
 		Expiry:        s.db.Expiry, Slowdown: s.admission.Slowdown, Registerer: s.registry,
 	})
 	s.routes = append(s.routes,

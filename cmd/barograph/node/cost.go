@@ -63,7 +63,7 @@ func (s *stack) reportUsage(c *usage.Counter) func(context.Context, time.Duratio
 // openRetention builds retention by selector.
 func (s *stack) openRetention(*scope) error {
 	opts := retention.Options{
-		Peers: s.peers, State: s.states.retention, Store: s.db, General: s.options.Retention.Longest(), Now: s.now, Logger: s.logger,
+		Peers: s.peers, State: s.states.retention, Store: s.db, General: s.retention.Longest, Now: s.now, Logger: s.logger,
 		ParseSelector: s.engine.ParseSelector,
 	}
 	if m := s.member; m != nil {

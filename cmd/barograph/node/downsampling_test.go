@@ -11,7 +11,7 @@ import (
 func TestTiers(t *testing.T) {
 	cfg := testConfig(t, "barograph: {retention: {tiers: {5m: 1y}}}")
 	r := start(t, cfg)
-	require.Equal(t, 365*24*time.Hour, r.node.storageOptions().Tiers[0].Retention)
+	require.Equal(t, 365*24*time.Hour, r.node.retention.Longest())
 	_, text := r.do("GET", "/api/v1/status/runtimeinfo", "")
 	require.Contains(t, text, `"storageRetention":"30d,5m:1y"`)
 

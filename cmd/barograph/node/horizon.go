@@ -13,8 +13,8 @@ import (
 func (r *member) openHorizon() {
 	n := r.node
 	r.horizon = horizon.Open(horizon.Options{
-		Peers: r.cluster, Oldest: r.db.OldestRetained, Retention: n.options.Retention.Longest,
-		SizeLimited: n.options.Retention.Size > 0, JustUpgraded: r.cluster.Group().Tenure().FirstStart,
+		Peers: r.cluster, Oldest: r.db.OldestRetained, Retention: n.retention.Longest,
+		SizeLimited: n.retention.MaxBytes() > 0, JustUpgraded: r.cluster.Group().Tenure().FirstStart,
 		Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Logger: n.logger,
 	})
 	r.cluster.OnLoss(r.horizon.Lost)

@@ -37,7 +37,7 @@ func (r *member) newMover(engine *querier.Engine) (err error) {
 				r.node.logger.Error("Could not publish the progress of shard moves", "err", err)
 			}
 		},
-		Retention: r.node.options.Retention.Longest(), Throttle: r.throttle,
+		Retention: r.node.retention.Longest, Throttle: r.throttle,
 		Dir: r.node.cfg.Storage.Path, FS: r.node.cfg.disk, Logger: r.node.logger, Registerer: r.node.registry,
 	})
 	return err

@@ -23,6 +23,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/page"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
+	"github.com/barograph-db/barograph/cmd/barograph/retention/general"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest/admission"
 	"github.com/barograph-db/barograph/ingest/dedup"
@@ -54,7 +55,8 @@ type Node struct {
 	admission     *admission.Gate
 	trust         *trust.Store // nil on a standalone node
 	guard         *access.Guard
-	locked        bool // The node has had users and was started with an empty file, so it serves only health checks.
+	retention     *general.Keeper // has the retention in force, which may not be that of options
+	locked        bool            // The node has had users and was started with an empty file, so it serves only health checks.
 	page          http.Handler
 	external      *url.URL // where the node is reached
 	listeners     []net.Listener
@@ -67,9 +69,10 @@ type Node struct {
 	alertmanager *alertmanager.Alertmanager
 
 	// What a reload changes.
-	reload     sync.Mutex    // one at a time
-	hadUsers   bool          // see usersFile; guarded by reload
-	requested  atomic.Uint64 // reloads that were not automatic
+	reload     sync.Mutex     // one at a time
+	hadUsers   bool           // see usersFile; guarded by reload
+	scopes     *access.Scopes // guarded by reload
+	requested  atomic.Uint64  // reloads that were not automatic
 	collector  collector
 	file       atomic.Pointer[config.File]
 	loaded     atomic.Pointer[time.Time]
@@ -124,12 +127,14 @@ func newNode(cfg Config, all registry) (*Node, error) {
 		cfg: cfg, logger: cfg.Logger, registry: reg, gatherer: all, started: time.Now().UTC(), memory: config.ProcessMemory(), notifier: notifier,
 		discovery: discovery, damages: make(chan storage.DamageInfo, maxDamages),
 	}
+	n.retention = general.New(general.Options{FS: cfg.disk, Dir: cfg.Storage.Path, Cluster: cfg.Cluster.Name, Logger: n.logger})
+	n.scopes = access.LoadScopes(cfg.disk, cfg.Storage.Path)
 	file, alerting, err := n.loadFile()
 	if err != nil {
 		return nil, err
 	}
 	n.options, n.follows = cfg.Override(file.Barograph), file.Follow() != nil
-	n.options.Retention.Retention = cfg.Retention(file, n.markedNew())
+	n.options.Retention.Retention = cfg.RetentionSettings(file).WithDefaults()
 	if n.follows {
 		if n.role, err = standby.ReadRole(n.cfg.disk, n.rolePath()); err != nil {
 			return nil, err
@@ -166,7 +171,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	n.external = n.externalURL()
 	n.logs = n.newLogs()
 	n.monitor = problems.NewMonitor(problems.Options{
-		Flags: &n.cfg.Flags, FS: cfg.disk, Registry: reg, ExternalURL: n.external.String(), Retention: n.options.Retention.Retention, Memory: n.memory,
+		Flags: &n.cfg.Flags, FS: cfg.disk, Registry: reg, ExternalURL: n.external.String(), Retention: n.retention.Status, Memory: n.memory,
 		Started: n.started, File: n.file.Load, Standby: n.standbyStatus, TargetFileErrors: discovery.FileErrors, CheckAlertmanagers: notifier.Check, Logger: n.logger,
 		Upgrade: n.upgradeStatus,
 	})

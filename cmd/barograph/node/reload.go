@@ -114,6 +114,7 @@ func (n *Node) reloadConfig(kind reloadKind) (changed []string, err error) {
 // apply applies a validated file.
 func (n *Node) apply(f *config.File) {
 	n.file.Store(f)
+	n.retention.Configure(n.cfg.RetentionSettings(f))
 	_ = n.limits.Set(n.limitOptions(f)) // The limits were validated when the file was loaded.
 	if e := n.pairs.Load(); e != nil {
 		_ = e.Set(n.pairSettings(f))
@@ -131,7 +132,7 @@ func (n *Node) apply(f *config.File) {
 	if l := n.cfg.LogLevel; l != nil && f.Runtime.LogLevel != "" {
 		_ = l.Set(f.Runtime.LogLevel) // The level was validated when the file was loaded.
 	}
-	n.cfg.LogWarnings(n.logger, f, n.options.Retention.Retention)
+	n.cfg.LogWarnings(n.logger, f, n.retention.InForce())
 	for _, w := range problems.MuteWarnings(f) {
 		n.logger.Warn("A setting is probably a mistake", "warning", w)
 	}
@@ -177,7 +178,10 @@ func (n *Node) serveQuit(w http.ResponseWriter, _ *http.Request) {
 // loadFile reads the configuration file and the files that it names. The returned function applies its Alertmanagers.
 // Until that function or apply is called, nothing changes.
 func (n *Node) loadFile() (f *config.File, alerting func(), err error) {
-	if f, err = n.cfg.Load(); err != nil {
+	if f, err = n.cfg.Load(n.scopes); err != nil {
+		return nil, nil, err
+	}
+	if err := f.CheckRetentionRules(n.retention.RuleLimit(n.cfg.RetentionSettings(f))); err != nil {
 		return nil, nil, err
 	}
 	alerting, err = n.notifier.Prepare(f.Alertmanagers(), f.ExternalLabels())

@@ -28,14 +28,14 @@ func (s *stack) openRemoteWrite(*scope) error {
 }
 
 func (s *stack) senderOptions() sender.Options {
-	engine, retention := s.engine, time.Duration(s.options.Retention.Time)
+	engine := s.engine
 	opts := sender.Options{
 		Peers: s.peers, State: s.states.remoteWrite, Store: s.feedStore(), Poller: s.newPoller,
 		Written: engine.Shards().WrittenSince, OmittedDeltas: s.metrics.omittedDeltas.WithLabelValues("remote_write").Inc,
 		Exemplars: func(ctx context.Context, mint, maxt int64) ([]frame.ExemplarSeries, error) {
 			return engine.Exemplars(ctx, mint, maxt, []*labels.Matcher{})
 		},
-		Metadata: engine.Metadata, Retention: retention, Client: client.Options{ClusterID: s.clusterID},
+		Metadata: engine.Metadata, Retention: s.retention.Raw, Client: client.Options{ClusterID: s.clusterID},
 		KeptFrom: func(now time.Time) int64 { return max(s.db.KeptFrom(now), s.db.Expiry().Latest()) },
 		Logger:   s.logger, Registerer: s.registry,
 	}
@@ -47,7 +47,7 @@ func (s *stack) senderOptions() sender.Options {
 	}
 	if role := s.role; s.follows && role.Promoted != 0 {
 		opts.Promotion = &sender.Promotion{At: role.Promoted, Newest: func(ctx context.Context) (int64, error) {
-			newest, ok, err := engine.Shards().Newest(ctx, time.Now().Add(-retention).UnixMilli(), role.Until)
+			newest, ok, err := engine.Shards().Newest(ctx, time.Now().Add(-s.retention.Raw()).UnixMilli(), role.Until)
 			if !ok {
 				newest = role.Until
 			}

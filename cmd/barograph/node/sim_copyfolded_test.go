@@ -45,6 +45,7 @@ func (c *copied) foldedDays() {
 	for i, n := range c.region.nodes {
 		c.region.stop(n)
 		require.NoError(c.region.t, n.cfg.Storage.Retention.Set("5d,5m:1y"))
+		require.NoError(c.region.t, n.cfg.Storage.RetentionConfirm.Set("5d,5m:1y"))
 		n.cfg.opened = dbs[i].Store
 	}
 	c.region.startAll(c.region.nodes)

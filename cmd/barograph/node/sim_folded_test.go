@@ -53,6 +53,7 @@ func (m *moves) foldedDays() {
 	for i, n := range m.all {
 		m.stop(n)
 		require.NoError(m.t, n.cfg.Storage.Retention.Set("1d,5m:1y"))
+		require.NoError(m.t, n.cfg.Storage.RetentionConfirm.Set("1d,5m:1y"))
 		if i < len(dbs) {
 			n.cfg.opened = dbs[i].Store
 		}

@@ -138,6 +138,7 @@ func (m *simulation) newcomerSkipsADay() {
 	old, short := m.fillTwoDays(), m.nodes[0]
 	short.cfg.Cluster.ReplaceByName = true
 	m.configure(short, "retention: {time: 3d}")
+	require.NoError(m.t, short.cfg.Storage.RetentionConfirm.Set("3d"))
 	m.replaceVolume(short)
 	require.True(m.t, m.eventually(10*time.Minute, func() bool { return m.passesProbe(short) }))
 	require.Greater(m.t, storageOf(short).OldestRetained(), old.UnixMilli())

@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/upgrade"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/dashboards"
 	"github.com/barograph-db/barograph/cmd/barograph/overview"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
@@ -81,6 +82,7 @@ func (s *stack) components() []component {
 		{name: "version", start: s.readVersion},
 		{name: "storage", start: s.openStorage},
 		{name: "access control", start: s.recordUsers},
+		{name: "scopes", start: s.recordScopes},
 		{name: "peers", start: s.openPeers},
 		// These register their RPC methods, so they are built before the node joins its cluster.
 		{name: "write path", start: s.openWritePath},
@@ -96,7 +98,7 @@ func (s *stack) components() []component {
 		{name: "web UI", start: s.openUI},
 
 		{name: "cluster", start: s.join},
-		{name: "retention", start: s.confirmRetention},
+		{name: "retention", start: s.runGeneralRetention},
 		{name: "background work", start: s.runBackground},
 		{name: "upgrade", start: s.runFinalizer},
 		// The server runs from the first moment. It stops after the last write, and before anything that requests use.
@@ -128,6 +130,8 @@ func (s *stack) openStorage(c *scope) (err error) {
 		return fmt.Errorf("--storage.path=%s: %w", s.cfg.Storage.Path, err)
 	}
 	c.onStop(s.db.Close)
+	s.retention.Open(s.db)
+	c.onStop(s.retention.Close)
 	if err := s.applyShardsFlag(s.db); err != nil {
 		return err
 	}
@@ -151,9 +155,7 @@ func (n *Node) storageOptions() storage.Options {
 		Events:           n.storageEvents(),
 		WALSync:          mode,
 		WALSegmentBytes:  n.cfg.segment,
-		Retention:        time.Duration(n.options.Retention.Time),
-		RetentionBytes:   int64(n.options.Retention.Size),
-		Tiers:            n.options.Retention.Tiers.Options(),
+		Retention:        time.Duration(config.UnlimitedRetention), // until the Keeper has seen the data
 		MayFold:          n.gate(protocol.Downsampling),
 		MayPackStarts:    n.gate(protocol.Deltas),
 		MayDrop:          n.mayDrop,
@@ -187,6 +189,7 @@ func (s *stack) openPeers(c *scope) error {
 		}
 		s.peers, s.member.expired = s.member.cluster, s.states.retention.History
 		s.versioned.Store(new(upgrade.Cluster(s.member.cluster)))
+		s.retention.Announce(s.member.cluster)
 		s.monitor.WatchCluster(s.member.watched())
 	}
 	s.monitor.WatchRaft((*s.versioned.Load()).Group())

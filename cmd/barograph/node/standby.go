@@ -57,7 +57,7 @@ func (s *stack) replicationRoute() route {
 	engine := s.engine
 	s.changes = &feed.Reporter{
 		Changed: engine.Shards().ChangedSince, Deletions: s.states.deletions, Logger: s.logger,
-		First: func(ctx context.Context) int64 { return firstSample(ctx, engine, s.options.Retention.Longest()) },
+		First: func(ctx context.Context) int64 { return firstSample(ctx, engine, s.retention.Longest()) },
 	}
 	s.source = source.New(source.Options{
 		Region: s.cfg.RegionName(), Reporter: s.changes, Metadata: engine.Metadata,
@@ -66,7 +66,7 @@ func (s *stack) replicationRoute() route {
 			return engine.Exemplars(ctx, mint, maxt, []*labels.Matcher{})
 		},
 		Groups: s.readGroups, ClusterID: s.clusterID, OmittedDeltas: s.metrics.omittedDeltas.WithLabelValues("standby").Inc,
-		Retention: time.Duration(s.options.Retention.Time), Logger: s.logger,
+		Retention: s.retention.Raw, Logger: s.logger,
 	})
 	return route{pattern, s.limitBody(s.source)}
 }
@@ -97,7 +97,7 @@ func (s *stack) runStandby(c *scope) error {
 		Region: s.cfg.RegionName(), Appender: s.appender, Delete: func(ctx context.Context, d *feed.Deletion) error { return s.erase(ctx, d.Mint, d.Maxt, d.Matchers...) },
 		Store: s.feedStore(), Logger: s.logger, Registerer: s.registry,
 		ClusterID: s.clusterID(), Name: cmp.Or(s.cfg.Cluster.Name, s.cfg.Name), Groups: s.knownGroups, Mirror: s.mirrorGroups,
-		Retention:   s.feedRetention(),
+		Retention:   s.feedRetention,
 		RegexLimits: s.engine.RegexLimits(), TakesDeltas: s.gate(protocol.Deltas),
 	}
 	s.replication.Configure(&opts)
@@ -194,5 +194,6 @@ func (s *stack) feedStore() feed.Store {
 }
 
 func (s *stack) feedRetention() feed.Retention {
-	return feed.Retention{Samples: time.Duration(s.options.Retention.Time), Longest: s.options.Retention.Longest()}
+	r := s.retention.InForce()
+	return feed.Retention{Samples: time.Duration(r.Time), Longest: r.Longest()}
 }

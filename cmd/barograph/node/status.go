@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/common/version"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/api"
 )
@@ -20,8 +21,8 @@ import (
 // status returns the functions and values for the API's status pages.
 func (n *Node) status() api.Status {
 	return api.Status{
-		Config:        func() string { return n.file.Load().String() },
-		Flags:         n.cfg.Effective(n.options, n.memory, n.external.String()),
+		Config:        func() string { return n.file.Load().WithRetention(n.retention.InForce()).String() },
+		Flags:         n.effectiveFlags,
 		ChangedFlags:  n.cfg.Changed(),
 		Runtime:       n.runtimeInfo,
 		Build:         buildInfo(),
@@ -30,6 +31,14 @@ func (n *Node) status() api.Status {
 		Notifications: n.monitor.Notifications,
 		Gatherer:      n.gatherer,
 	}
+}
+
+// effectiveFlags returns the values in force by the names of their flags.
+func (n *Node) effectiveFlags() map[string]string {
+	options := n.options
+	options.Retention.Retention = n.retention.InForce()
+	options.Retention.Size = config.Bytes(n.retention.MaxBytes())
+	return n.cfg.Effective(options, n.memory, n.external.String())
 }
 
 func buildInfo() api.BuildInfo {
@@ -67,7 +76,7 @@ func (n *Node) runtimeInfo() (api.RuntimeInfo, error) {
 		GOMEMLIMIT:          debug.SetMemoryLimit(-1),
 		GOGC:                gcPercent(),
 		GODEBUG:             os.Getenv("GODEBUG"),
-		StorageRetention:    n.options.Retention.String(),
+		StorageRetention:    n.retention.InForce().String(),
 	}, nil
 }
 

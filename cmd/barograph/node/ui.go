@@ -47,7 +47,7 @@ func pushedGroupRoutes(b push.Browser) []route {
 
 // installation describes this node to a user with a scope, which may be nil.
 func (n *Node) installation(s *userscope.Scope) access.Installation {
-	f, retention := n.file.Load(), n.options.Retention
+	f, retention := n.file.Load(), n.retention.InForce()
 	var names []string
 	for _, r := range f.Regions() {
 		names = append(names, r.Name)

@@ -45,7 +45,7 @@ func (s *stack) runFinalizer(c *scope) error {
 	}
 	opts := upgrade.Options{
 		Cluster: *s.versioned.Load(), Name: s.cfg.Cluster.Name, Manual: s.cfg.Cluster.Finalize == config.FinalizeManually,
-		RollbackSteps: func() []string { return s.cfg.Cluster.RollbackSteps() },
+		RollbackSteps: func() []string { return append(s.rollbackSteps(), s.cfg.Cluster.RollbackSteps()...) },
 		Dir:           s.cfg.Storage.Path, FS: s.cfg.disk, Cached: s.cachedVersion, Logger: s.logger,
 	}
 	if s.member != nil {

@@ -26,7 +26,7 @@ func (s *stack) openWritePath(*scope) error {
 	opts := ingest.Options{
 		MaxFuture:          time.Duration(s.options.Limits.FutureTolerance),
 		Now:                time.Now,
-		Retention:          s.options.Retention.Longest(),
+		Retention:          s.retention.Longest,
 		OutOfOrderWindow:   time.Duration(s.cfg.Storage.OutOfOrderWindow),
 		StartTimestampZero: s.cfg.Feature("created-timestamp-zero-ingestion"),
 		CacheEntries:       s.memory.CachedSeries(),

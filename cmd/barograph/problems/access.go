@@ -13,12 +13,21 @@ const (
 	accessWithoutTLS = "access-without-tls"
 	// limitUnusable is a condition. Text: the warning about a limit; Count: such limits.
 	limitUnusable = "limit-unusable"
+	// scopeRecorded is a condition. Text: a user whose scope is only recorded; Count: such users.
+	scopeRecorded = "scope-recorded"
 )
 
 func describeAccessLost(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 	return Problem{
 		Text: n.Name + " has had users, but was started without barograph.access. Anyone who can connect to it can read and write all series.",
 		Mend: "Restore the section and reload the node, or " + config.OpenOnPurpose + ".",
+	}
+}
+
+func describeScopeRecorded(_ *list, n *cluster.NodeStatus, s Condition) Problem {
+	return Problem{
+		Text: fmt.Sprintf("The configuration of %s lacks the scope or tenants of user %q, who keeps the recorded ones.%s", n.Name, s.Text, others(s.Count, "Other such users: %d.")),
+		Mend: "Restore the user's entry, or write `scope: all` to let the user see all series. Then reload the node.",
 	}
 }
 

@@ -81,7 +81,7 @@ func (c *checker) nodeState() *nodeState {
 		sending: c.remoteWrite(), notBuilt: o.File().MissingDiscovery(), targetFiles: o.TargetFileErrors(), overlaps: c.overlaps, overlap: c.overlap,
 	}
 	s.usersLost, s.unusableLimits = c.usersLost.Load(), o.File().Users().UnusableLimits()
-	s.retention, s.notificationsOff = c.retentionCondition(), o.File().Barograph.Notifications.Off()
+	s.settings, s.notificationsOff = c.settingsConditions(), o.File().Barograph.Notifications.Off()
 	if status := c.alertmanager.Load(); status != nil {
 		s.alertmanager, s.alertmanagerFile = (*status)(), absolute(o.Flags.AlertmanagerFile)
 	}

@@ -58,8 +58,9 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	},
 	"disk-low": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the directory; Count: free bytes
 		return Problem{
-			Text:    fmt.Sprintf("The disk of %s has only %s of free space. When it is full, writes are rejected.", n.Name, size(s.Count)),
-			Mend:    "Delete other files from the disk, enlarge it, or restart the nodes with a smaller --storage.retention-size or --storage.retention. This shows the size of each directory:",
+			Text: fmt.Sprintf("The disk of %s has only %s of free space. When it is full, writes are rejected.", n.Name, size(s.Count)),
+			Mend: "Delete other files from the disk, enlarge it, or restart the nodes with a smaller --storage.retention-size or --storage.retention. " +
+				"A shorter time waits for 24 hours, unless you repeat it in --storage.retention-confirm. This shows the size of each directory:",
 			Command: "du -xhd1 " + Quote(s.Text),
 		}
 	},
@@ -118,6 +119,11 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	operatorShards:        describeOperatorShards,
 	retentionUnconfirmed:  describeRetentionUnconfirmed,
 	retentionNeedsRestart: describeRetentionNeedsRestart,
+	retentionRecorded:     describeRetentionRecorded,
+	retentionShortened:    describeRetentionShortened,
+	retentionInvalid:      describeRetentionInvalid,
+	settingsUnrecorded:    describeSettingsUnrecorded,
+	scopeRecorded:         describeScopeRecorded,
 	relabelDropsUsed:      describeRelabelDropsUsed,
 	relabelMerges:         describeRelabelMerges,
 	"duplicate-targets": func(_ *list, n *cluster.NodeStatus, s Condition) Problem { // Text: an example; Count: targets

@@ -36,8 +36,8 @@ type nodeState struct {
 	// usersLost is explained at Monitor.SetUsersLost, and unusableLimits has a warning for each such limit of a user.
 	usersLost      bool
 	unusableLimits []string
-	// retention is the condition of a retention that is not in force; its ID is empty if there is none.
-	retention cluster.HealthCondition
+	// settings are the conditions of the retention and the scopes.
+	settings []cluster.HealthCondition
 	// targets is the number of targets if none of them can be scraped, else 0. failure is the first error.
 	targets int
 	failure string
@@ -115,9 +115,7 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 	if c.shards > 1 {
 		add(operatorShards, int64(c.shards), "")
 	}
-	if c.retention.ID != "" {
-		conditions = append(conditions, c.retention)
-	}
+	conditions = append(conditions, c.settings...)
 	if c.usersLost {
 		add(accessLost, 0, "")
 	}

@@ -19,8 +19,11 @@ const publishInterval = 5 * time.Second
 func (m *Monitor) health() cluster.NodeHealth {
 	o := &m.opts
 	h := cluster.NodeHealth{
-		Web: o.ExternalURL, Retention: o.Retention.Times().String(), Memory: cluster.Memory{Used: memoryInUse(), Limit: int64(o.Memory)}, Conditions: m.ownConditions(),
+		Web: o.ExternalURL, Memory: cluster.Memory{Used: memoryInUse(), Limit: int64(o.Memory)}, Conditions: m.ownConditions(),
 		AccessControl: o.File().Users() != nil, ClusterTLS: o.Flags.Cluster.TLSCertFile != "", ExternalLabels: describeLabels(o.File().ExternalLabels()),
+	}
+	if r := o.Retention(); !r.Joining {
+		h.Retention = r.InForce.Times().String()
 	}
 	if usage, err := o.FS.GetDiskUsage(o.Flags.Storage.Path); err == nil {
 		h.Disk = cluster.Disk{Free: int64(usage.AvailBytes), Total: int64(usage.TotalBytes)}

@@ -37,7 +37,7 @@ type Monitor struct {
 	phase         atomic.Int32
 	reloadError   atomic.Pointer[string] // nil if the last reload succeeded
 	usersLost     atomic.Bool
-	newData       atomic.Bool
+	scopesError   atomic.Pointer[error]  // of the last attempt to record the scopes
 	member        atomic.Pointer[Member] // nil on a standalone node
 	raft          atomic.Pointer[consensus.Group]
 	scraper       atomic.Pointer[scrape.Scraper]
@@ -93,6 +93,9 @@ func (m *Monitor) SetReloadError(err error) {
 
 // SetUsersLost records whether the node is open although it has had users, and was not opened on purpose.
 func (m *Monitor) SetUsersLost(lost bool) { m.usersLost.Store(lost) }
+
+// SetScopesError records the outcome of an attempt to write the users' scopes to the data directory.
+func (m *Monitor) SetScopesError(err error) { m.scopesError.Store(&err) }
 
 // ReloadFailed reports whether the last reload of the configuration failed.
 func (m *Monitor) ReloadFailed() bool { return m.reloadError.Load() != nil }

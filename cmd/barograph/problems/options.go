@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/repair"
 	"github.com/barograph-db/barograph/cluster/upgrade"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/retention/general"
 	"github.com/barograph-db/barograph/ingest/outbox"
 	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/querier/plan"
@@ -28,12 +29,13 @@ type Options struct {
 	Registry *Registry
 	// ExternalURL is where the node is reached.
 	ExternalURL string
-	Retention   config.Retention
 	Memory      config.Memory
 	Started     time.Time
 
 	// File returns the configuration in force.
 	File func() *config.File
+	// Retention returns the state of the general retention.
+	Retention func() general.Status
 	// Standby returns how far the cluster has replicated its region, or nil if it follows none.
 	Standby func() *cluster.StandbyStatus
 	// Upgrade returns the state of the last upgrade, or nil if it is not known yet.

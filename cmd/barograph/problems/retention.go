@@ -3,40 +3,91 @@ package problems
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/retention/general"
 )
 
-// The problems of a retention that is configured, but not in force. Text: the retention in force and the other one, in two lines.
+// The conditions of the general retention. The first line of their Text is the retention in force.
 const (
+	retentionRecorded = "retention-recorded"
+	// The second line of these is the value that the settings ask for.
 	retentionUnconfirmed  = "retention-unconfirmed"
 	retentionNeedsRestart = "retention-needs-restart"
+	// retentionShortened has the days that will go in a third line. Count: the minutes that are left.
+	retentionShortened = "retention-shortened"
+	// The second line of retentionInvalid is the error.
+	retentionInvalid = "retention-invalid"
 )
 
-// SetNewData records whether storage.tsdb.retention may shorten the retention; see config.Flags.Retention.
-func (m *Monitor) SetNewData(isNew bool) { m.newData.Store(isNew) }
+// retentionConditions returns the differences between the settings and the retention in force.
+func retentionConditions(s general.Status) (all []cluster.HealthCondition) {
+	add := func(id, detail string, count int64) {
+		all = append(all, cluster.HealthCondition{ID: id, Text: s.InForce.String() + "\n" + detail, Count: count})
+	}
+	if s.Recorded {
+		add(retentionRecorded, "", 0)
+	}
+	if p := s.Pending; p != nil {
+		days := "that are older than that"
+		if p.Loss != (general.Loss{}) {
+			days = fmt.Sprintf("from %s to %s", p.Loss.From.Format(time.DateOnly), p.Loss.To.Format(time.DateOnly))
+		}
+		add(retentionShortened, p.Times.String()+"\n"+days, max(int64(p.Remaining.Round(time.Minute).Minutes()), 1))
+	}
+	if value := s.Unconfirmed.String(); value != "" {
+		add(retentionUnconfirmed, value, 0)
+	}
+	if s.AfterRestart != (config.Retention{}) {
+		add(retentionNeedsRestart, s.AfterRestart.String(), 0)
+	}
 
-// retentionCondition compares the retention in force with the configuration. Its ID is empty if they agree.
-func (m *Monitor) retentionCondition() cluster.HealthCondition {
-	o := &m.opts
-	id, wanted := retentionNeedsRestart, o.Flags.Retention(o.File(), m.newData.Load())
-	if wanted == o.Retention {
-		id, wanted = retentionUnconfirmed, o.Flags.Retention(o.File(), true)
+	if s.Malformed != "" {
+		add(retentionInvalid, s.Malformed, 0)
+	} else if s.BareSize != 0 {
+		add(retentionInvalid, fmt.Sprintf("the size %d has no unit, such as GB", int64(s.BareSize)), 0)
 	}
-	if wanted == o.Retention || m.Phase() != Serving {
-		return cluster.HealthCondition{}
+	return all
+}
+
+func describeRetentionRecorded(_ *list, n *cluster.NodeStatus, s Condition) Problem {
+	inForce, _, _ := strings.Cut(s.Text, "\n")
+	p := Problem{
+		Text: fmt.Sprintf("%s keeps samples for %s, as its data directory records, although its flags and configuration leave out all or part of that.", n.Name, inForce),
+		Mend: "Set the retention with --storage.retention and --storage.retention-size, or in barograph.retention. A size of 0 lifts the limit. " +
+			"To give up a tier, repeat the retention without it in --storage.retention-confirm.",
 	}
-	return cluster.HealthCondition{ID: id, Text: o.Retention.String() + "\n" + wanted.String()}
+	if inForce == config.UnlimitedRetention.String() {
+		p.Text = n.Name + " has no retention setting, and its data may be meant to stay for longer than the default. It deletes nothing, so its disk will fill up."
+		p.Mend = "Set --storage.retention or barograph.retention.time, and restart the node."
+	}
+	return p
+}
+
+func describeRetentionShortened(_ *list, n *cluster.NodeStatus, s Condition) Problem {
+	inForce, rest, _ := strings.Cut(s.Text, "\n")
+	inForce, _, _ = strings.Cut(inForce, " or ") // The size does not wait.
+	wanted, days, _ := strings.Cut(rest, "\n")
+	return Problem{
+		Text: fmt.Sprintf("In %s, the retention of %s shortens from %s to %s. It will then delete or downsample its samples %s.",
+			config.Duration(time.Duration(s.Count)*time.Minute), n.Name, inForce, wanted, days),
+		Mend: fmt.Sprintf("If that is a mistake, correct the setting; m means minutes, not months. To apply it now, restart the node with --storage.retention-confirm=%s.", wanted),
+	}
 }
 
 func describeRetentionUnconfirmed(_ *list, n *cluster.NodeStatus, s Condition) Problem {
 	inForce, wanted, _ := strings.Cut(s.Text, "\n")
-	return Problem{
-		Text: fmt.Sprintf("%s keeps samples for %s, although storage.tsdb.retention says %s. Its data may be from a release that ignored "+
-			"that key, so it deletes nothing because of it.", n.Name, inForce, wanted),
-		Mend: "To apply it, set the same values with --storage.retention and --storage.retention-size, or in barograph.retention, and " +
-			"restart the nodes. Otherwise remove the key.",
+	p := Problem{
+		Text: fmt.Sprintf("%s keeps samples for %s, although its settings say %s. An earlier release has ignored that value, or another "+
+			"setting has overridden it, so it deletes nothing until it is confirmed.", n.Name, inForce, wanted),
+		Mend: fmt.Sprintf("To apply it, restart the node with --storage.retention-confirm=%s. Otherwise correct it, or restore the setting that overrode it.", wanted),
 	}
+	if strings.HasPrefix(n.Software, "0.4.") { // That release lacks the flag.
+		p.Mend = "Upgrade the node, and then confirm or correct storage.tsdb.retention."
+	}
+	return p
 }
 
 func describeRetentionNeedsRestart(_ *list, n *cluster.NodeStatus, s Condition) Problem {
@@ -44,5 +95,13 @@ func describeRetentionNeedsRestart(_ *list, n *cluster.NodeStatus, s Condition) 
 	return Problem{
 		Text: fmt.Sprintf("%s still keeps samples for %s, although its configuration now says %s.", n.Name, inForce, wanted),
 		Mend: "Restart the nodes, one at a time.",
+	}
+}
+
+func describeRetentionInvalid(_ *list, n *cluster.NodeStatus, s Condition) Problem {
+	inForce, cause, _ := strings.Cut(s.Text, "\n")
+	return Problem{
+		Text: fmt.Sprintf("%s ignores a retention setting, and keeps samples for %s: %s.", n.Name, inForce, cause),
+		Mend: "Correct the setting, and restart the node.",
 	}
 }

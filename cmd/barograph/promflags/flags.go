@@ -9,7 +9,7 @@ import (
 type flag struct {
 	// name is a prefix if it ends in a dot.
 	name string
-	// ours is the flag of serve that takes its value, if there is one. Otherwise instead says what to do.
+	// ours is the flag of serve for the same purpose, if there is one. Otherwise instead says what to do.
 	ours, instead string
 	// implied is set if serve behaves as the flag asks.
 	implied bool
@@ -18,6 +18,8 @@ type flag struct {
 const (
 	pathFlag = "storage.tsdb.path"
 	sizeFlag = "storage.tsdb.retention.size"
+	// retentionPrefix begins the names of all flags for the retention.
+	retentionPrefix = "storage.tsdb.retention"
 )
 
 var flags = []flag{

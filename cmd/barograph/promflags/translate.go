@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 )
 
 // Subdirectory has a node's data within Prometheus' data directory. Prometheus ignores it, and the node writes nowhere else.
@@ -20,43 +22,58 @@ func has(args []string, name string) bool {
 	return slices.ContainsFunc(args, func(a string) bool { return a == "--"+name || strings.HasPrefix(a, "--"+name+"=") })
 }
 
-// Translate returns the arguments of serve for those of Prometheus, and the flags that it has dropped although they would have
-// had an effect there. The arguments may include flags of serve, which win over their equivalents. The port and the parent of the
-// data directory default to those of Prometheus.
-func Translate(args []string) (serve, ignored []string, err error) {
+// Translation is a command line of Prometheus in the terms of serve.
+type Translation struct {
+	Args []string
+	// Retention is not among Args, because the configuration file overrides it, unlike the flags of serve.
+	Retention config.PrometheusRetention
+	// Ignored are the flags that have no effect, although they would have had one in Prometheus.
+	Ignored []string
+}
+
+// Translate translates the arguments of Prometheus. They may include flags of serve, which win over their equivalents. The port and
+// the parent of the data directory default to those of Prometheus.
+func Translate(args []string) (t Translation, err error) {
 	path := "data"
 	for i := 0; i < len(args); i++ {
 		name, value, hasValue := strings.Cut(strings.TrimPrefix(args[i], "--"), "=")
 		f, ok := find(name)
 		if !ok || !strings.HasPrefix(args[i], "--") {
-			serve = append(serve, args[i])
+			t.Args = append(t.Args, args[i])
 			continue
 		}
 		if !hasValue && !slices.Contains(switches, strings.TrimPrefix(name, "no-")) {
 			if i++; i == len(args) {
-				return nil, nil, fmt.Errorf("--%s needs a value", name)
+				return t, fmt.Errorf("--%s needs a value", name)
 			}
 			value = args[i]
 		}
+
+		var invalid error
 		switch {
 		case name == "agent":
-			return nil, nil, errors.New("there is no agent mode; use a Prometheus object instead of a PrometheusAgent")
-		case f.name == pathFlag && !has(args, f.ours):
+			return t, errors.New("there is no agent mode; use a Prometheus object instead of a PrometheusAgent")
+		case f.name == pathFlag:
 			path = value
-		case f.ours != "" && !has(args, f.ours):
-			serve = append(serve, "--"+f.ours+"="+value)
-		case !f.implied || name != f.name:
-			ignored = append(ignored, "--"+name)
+		case f.name == sizeFlag:
+			invalid = t.Retention.SetSize(value)
+		case strings.HasPrefix(f.name, retentionPrefix):
+			invalid = t.Retention.SetTime(value)
+		}
+
+		applies := f.ours != "" && !has(args, f.ours) || f.implied && name == f.name
+		if !applies {
+			t.Ignored = append(t.Ignored, "--"+name)
+		} else if invalid != nil {
+			return t, fmt.Errorf("--%s: %w", name, invalid)
 		}
 	}
-	if has(args, sizeFlag) && !has(serve, "storage.retention") { // Prometheus then has no limit on time.
-		serve = append(serve, "--storage.retention=100y")
+
+	if !has(t.Args, "storage.path") {
+		t.Args = append(t.Args, "--storage.path="+filepath.Join(path, Subdirectory))
 	}
-	if !has(serve, "storage.path") {
-		serve = append(serve, "--storage.path="+filepath.Join(path, Subdirectory))
+	if !has(t.Args, "web.listen-address") {
+		t.Args = append(t.Args, "--web.listen-address=:9090")
 	}
-	if !has(serve, "web.listen-address") {
-		serve = append(serve, "--web.listen-address=:9090")
-	}
-	return serve, ignored, nil
+	return t, nil
 }

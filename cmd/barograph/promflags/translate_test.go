@@ -12,11 +12,11 @@ func TestTranslate(t *testing.T) {
 	for name, tc := range map[string]struct{ args, serve, ignored, err string }{
 		"operator": {
 			args:  "--config.file=p.yml --web.enable-lifecycle --web.route-prefix=/ --storage.tsdb.retention.time=10d --storage.tsdb.path=/prometheus",
-			serve: "--config.file=p.yml --web.enable-lifecycle --web.route-prefix=/ --storage.retention=10d --storage.path=/prometheus/barograph --web.listen-address=:9090",
+			serve: "--config.file=p.yml --web.enable-lifecycle --web.route-prefix=/ --storage.path=/prometheus/barograph --web.listen-address=:9090",
 		},
 		"separate values": {
 			args:    "--config.file p.yml --storage.tsdb.retention.size 5GB --web.page-title Ours --storage.tsdb.no-lockfile --log.level debug",
-			serve:   "--config.file p.yml --storage.retention-size=5GB --log.level debug --storage.retention=100y" + defaults,
+			serve:   "--config.file p.yml --log.level debug" + defaults,
 			ignored: "--web.page-title --storage.tsdb.no-lockfile",
 		},
 		"our flag with a prefix of theirs": {
@@ -33,18 +33,19 @@ func TestTranslate(t *testing.T) {
 			ignored: "--storage.tsdb.path --storage.tsdb.retention.time",
 		},
 		"unknown":       {args: "--wings", serve: "--wings" + defaults},
+		"invalid time":  {args: "--storage.tsdb.retention.time=long", err: `--storage.tsdb.retention.time: "long" is not a duration`},
 		"agent":         {args: "--agent", err: "no agent mode"},
 		"missing value": {args: "--storage.tsdb.path", err: "--storage.tsdb.path needs a value"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			serve, ignored, err := Translate(strings.Fields(tc.args))
+			got, err := Translate(strings.Fields(tc.args))
 			if tc.err != "" {
 				require.ErrorContains(t, err, tc.err)
 				return
 			}
 			require.NoError(t, err)
-			require.Equal(t, strings.Fields(tc.serve), serve)
-			require.Equal(t, tc.ignored, strings.Join(ignored, " "))
+			require.Equal(t, strings.Fields(tc.serve), got.Args)
+			require.Equal(t, tc.ignored, strings.Join(got.Ignored, " "))
 		})
 	}
 }

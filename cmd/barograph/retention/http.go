@@ -70,7 +70,7 @@ func (k *Keeper) servePreview(ctx context.Context, r *http.Request) (any, error)
 	}
 	current := k.opts.State.History().Current().Rules
 	return Preview{
-		General: model.Duration(k.opts.General), InForce: rules.Equal(current), Shortens: rules.Shorten(current, k.opts.General),
+		General: model.Duration(k.opts.General()), InForce: rules.Equal(current), Shortens: rules.Shorten(current, k.opts.General()),
 		Rules: describe(asOf(rules, k.opts.Now()), effects),
 	}, nil
 }

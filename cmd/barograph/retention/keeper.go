@@ -46,8 +46,8 @@ type Options struct {
 	// Announce adds an entry for the times before a cutoff to the list of deletions. A node must carry it out by handing
 	// State.History to its Store. It is nil on a standalone node.
 	Announce func(ctx context.Context, cutoff int64) error
-	// General is how long series without a rule are kept in any form.
-	General time.Duration
+	// General returns how long series without a rule are kept in any form.
+	General func() time.Duration
 	// ParseSelector parses a selector of a request, within the limits of queries.
 	ParseSelector func(context.Context, string) ([]*labels.Matcher, error)
 	Now           func() time.Time // the cluster's time
@@ -169,7 +169,7 @@ func (k *Keeper) commit(ctx context.Context, old, next record) error {
 }
 
 func (k *Keeper) situation() situation {
-	return situation{survey: k.survey(), now: k.opts.Now().UnixMilli(), general: k.opts.General, origin: k.origin}
+	return situation{survey: k.survey(), now: k.opts.Now().UnixMilli(), general: k.opts.General(), origin: k.origin}
 }
 
 func (k *Keeper) survey() survey {

@@ -61,7 +61,7 @@ func inWorld(t *testing.T, play func(*world)) {
 
 func (w *world) start(rules expiry.Rules) {
 	w.Keeper = New(Options{
-		Peers: w, State: w.state, Store: w, General: 365 * expiry.Day, Logger: slog.New(slog.DiscardHandler),
+		Peers: w, State: w.state, Store: w, General: func() time.Duration { return 365 * expiry.Day }, Logger: slog.New(slog.DiscardHandler),
 		Now:      func() time.Time { return time.Now().Add(time.Duration(w.ahead.Load())) },
 		Announce: func(context.Context, int64) error { w.announced.Add(1); return nil },
 	})

@@ -92,7 +92,7 @@ func describe(p expiry.Policy, effects []Effect) []Rule {
 func (k *Keeper) Status() Status {
 	r, s := k.opts.State.record(), k.survey()
 	current := r.History.Current()
-	status := Status{General: model.Duration(k.opts.General), Rules: describe(current, nil), Differing: s.differing}
+	status := Status{General: model.Duration(k.opts.General()), Rules: describe(current, nil), Differing: s.differing}
 	if len(s.rules)+len(current.Rules) > 0 {
 		status.Differing = slices.Concat(s.differing, s.silent)
 	}

@@ -25,7 +25,7 @@ resources:
   limits:
     memory: 2Gi
 
-# The value of --storage.retention, such as 30d,5m:1y. Default: that of config, or 30d.
+# The value of --storage.retention, such as 30d,5m:1y. Default: that of config, or the recorded one, or 30d.
 retention: ""
 
 # Enables the commands that change the cluster, such as `barograph cluster drain`. Without users, every client may run them.

@@ -38,8 +38,8 @@ type Options struct {
 	Changes *feed.Reporter
 	Store   feed.Store
 	Catalog func(context.Context) (*catalog.Catalog, error)
-	// Retention is how long the cluster keeps samples.
-	Retention feed.Retention
+	// Retention returns how long the cluster keeps samples.
+	Retention func() feed.Retention
 	// KeptFrom returns the time before which this node may have dropped samples, for their age or to free space.
 	KeptFrom func(now time.Time) int64
 	// Expired returns the policies of retention by selector; nil means none.

@@ -39,7 +39,7 @@ var (
 )
 
 func (s *session) calendar() calendar {
-	cal := calendar{now: s.now(), retention: s.opts.Retention}
+	cal := calendar{now: s.now(), retention: s.opts.Retention()}
 	cal.reached, _ = s.clock.read(cal.now)
 	return cal
 }
@@ -102,7 +102,7 @@ func (s *session) begin(ctx context.Context, request *Request) (postponed bool, 
 		if t := s.opts.Changes.First(ctx); t != math.MinInt64 {
 			return t
 		}
-		return series.MonthOf(cal.now - s.opts.Retention.Longest.Milliseconds()).Mint
+		return series.MonthOf(cal.now - s.opts.Retention().Longest.Milliseconds()).Mint
 	}}
 	if n.Report, err = s.opts.Changes.Report(ctx, s.cursor.Stamp); err != nil {
 		return false, fmt.Errorf("ask the nodes for their changes: %w", err)
@@ -225,7 +225,7 @@ func (s *session) run(ctx context.Context, j job, budget time.Duration) (o outco
 // record adds the result of a task to the next manifest.
 func (s *session) record(t task, r result) {
 	s.contents.apply(t, r)
-	if len(r.Short) > 0 && t.Maxt >= t.Time-s.opts.Retention.Longest.Milliseconds() {
+	if len(r.Short) > 0 && t.Maxt >= t.Time-s.opts.Retention().Longest.Milliseconds() {
 		s.metrics.shortfalls.Inc()
 		if !s.warned {
 			s.warned = true

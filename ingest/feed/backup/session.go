@@ -193,7 +193,7 @@ func (s *session) propose(ctx context.Context, c feed.Cursor, p checkpoint) (err
 // commit writes the lists that have changed, the catalog unless it is nil, and the manifest. Then it commits the cursor. m
 // says how complete the backup is. If resolve is set, the manifest closes all other branches.
 func (s *session) commit(ctx context.Context, m archive.Manifest, c *catalog.Catalog, resolve bool) (err error) {
-	m.Name, m.Region, m.Software, m.Retention = s.opts.Name, s.opts.Region, version.Version, s.opts.Retention.Longest.Milliseconds()
+	m.Name, m.Region, m.Software, m.Retention = s.opts.Name, s.opts.Region, version.Version, s.opts.Retention().Longest.Milliseconds()
 	m.RetentionRules = s.opts.Expired().Current().Rules
 	for _, start := range slices.Sorted(maps.Keys(s.contents)) {
 		l := s.contents[start]
@@ -271,7 +271,7 @@ func (s *session) putManifest(ctx context.Context, m *archive.Manifest, resolve 
 
 // loss returns the range of the samples that the cluster has lost, although it should still have them, or nil.
 func (s *session) loss() *archive.Range {
-	return s.contents.loss(s.now() - s.opts.Retention.Longest.Milliseconds())
+	return s.contents.loss(s.now() - s.opts.Retention().Longest.Milliseconds())
 }
 
 // count counts an object that the leader has uploaded.

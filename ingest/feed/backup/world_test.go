@@ -141,7 +141,7 @@ func (n *testNode) start(settings Settings) {
 			w.locked(func() { t = max(w.mu.keptFrom, now.Add(-w.retention).UnixMilli()) })
 			return t
 		},
-		Retention: feed.Retention{Samples: w.retention, Longest: w.retention}, Now: w.clock,
+		Retention: func() feed.Retention { return feed.Retention{Samples: w.retention, Longest: w.retention} }, Now: w.clock,
 	})
 	n.backup.Set(&settings)
 	w.locked(func() { n.down = false })

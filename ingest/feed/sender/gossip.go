@@ -56,7 +56,7 @@ func shorten(text string, limit int) string {
 func (s *Sender) publish() {
 	now := s.opts.Now()
 	kept := s.opts.KeptFrom(now)
-	if kept <= now.Add(-s.opts.Retention).UnixMilli() {
+	if kept <= now.Add(-s.opts.Retention()).UnixMilli() {
 		kept = 0
 	}
 	s.mu.Lock()

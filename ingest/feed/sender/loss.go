@@ -67,7 +67,7 @@ func (l *leader) lose(q queue, cause Cause, lost series.Span) {
 // expire removes the times that have left the retention from a queue, and records them as lost. Times that a node has dropped
 // by a rule or to free space are lost too, but stay due, since other series and replicas may still have them.
 func (l *leader) expire(key string, q queue, now int64) queue {
-	oldest := now - l.opts.Retention.Milliseconds()
+	oldest := now - l.opts.Retention().Milliseconds()
 	kept := oldest
 	for _, listing := range l.listed[key] {
 		kept = max(kept, listing.KeptFrom)

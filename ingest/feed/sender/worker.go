@@ -266,7 +266,7 @@ func (w *worker) addEarlier(ctx context.Context, parts feed.Partitions) error {
 	if err != nil {
 		return err
 	}
-	before := series.Span{Mint: max(w.Start, w.now-w.opts.Retention.Milliseconds()), Maxt: w.Mint - 1}
+	before := series.Span{Mint: max(w.Start, w.now-w.opts.Retention().Milliseconds()), Maxt: w.Mint - 1}
 	var earlier map[*known][]client.Sample
 	samples := 0
 	for _, s := range union(written.Spans) {

@@ -170,7 +170,7 @@ func (n *testNode) start(config string) {
 			return []frame.Metadata{{Metric: "s0", Type: "gauge", Help: "A series."}}, nil
 		},
 		KeptFrom:  func(time.Time) int64 { return w.keptFrom.Load() },
-		Retention: w.retention, Promotion: w.promotion, Client: client.Options{Dial: n.dial}, Registerer: n.registry,
+		Retention: func() time.Duration { return w.retention }, Promotion: w.promotion, Client: client.Options{Dial: n.dial}, Registerer: n.registry,
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	w.edit(func() { n.sender, n.life, n.published = s, ctx, nil })

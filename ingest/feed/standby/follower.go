@@ -148,7 +148,7 @@ func (f *Follower) round(ctx context.Context, s *settings, begin time.Time) erro
 	if err != nil {
 		return err
 	}
-	r.cursor = r.cursor.Learn(changes, begin, f.opts.Retention)
+	r.cursor = r.cursor.Learn(changes, begin, f.opts.Retention())
 	r.todo = r.cursor
 	err = r.newest(ctx)
 	// Also after an error: the cursor has the backlog.

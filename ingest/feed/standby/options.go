@@ -41,8 +41,8 @@ type Options struct {
 	Groups func() *catalog.Catalog
 	// Mirror stores the groups of a catalog on all nodes of the standby, and with prune removes all others.
 	Mirror func(ctx context.Context, c *catalog.Catalog, prune bool) error
-	// Retention is how long the standby keeps samples.
-	Retention feed.Retention
+	// Retention returns how long the standby keeps samples.
+	Retention func() feed.Retention
 	// RegexLimits apply to the matchers of the region's deletions. Zero values stand for the defaults.
 	RegexLimits series.RegexLimits
 

@@ -144,7 +144,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 			w.set(func() { id = w.clusterID })
 			return id
 		},
-		Region: "shanghai", Retention: 6 * time.Hour,
+		Region: "shanghai", Retention: func() time.Duration { return 6 * time.Hour },
 		Reporter: &feed.Reporter{
 			Deletions: &w.erased,
 			Changed: func(_ context.Context, before map[placement.NodeID]changes.Stamp) (feed.Changed, error) {
@@ -199,7 +199,7 @@ func (w *world) start() {
 	writer, err := ingest.NewWriter(&w.copy, ingest.Options{MaxFuture: time.Hour})
 	require.NoError(w.t, err)
 	f := New(Options{
-		Region: "shanghai", State: w.state, Leads: func() bool { return true }, Retention: feed.Retention{Samples: w.kept, Longest: 6 * time.Hour},
+		Region: "shanghai", State: w.state, Leads: func() bool { return true }, Retention: func() feed.Retention { return feed.Retention{Samples: w.kept, Longest: 6 * time.Hour} },
 		Complete: func() error { return nil },
 		Groups: func() (c *catalog.Catalog) {
 			w.set(func() { c = w.mirrored })

@@ -36,8 +36,8 @@ type Options struct {
 	// Groups returns the catalog of the region with its rule groups and pushed groups, and ClusterID the region's ID.
 	Groups    func(ctx context.Context) (*catalog.Catalog, error)
 	ClusterID func() string
-	// Retention is how long raw samples are kept.
-	Retention time.Duration
+	// Retention returns how long raw samples are kept.
+	Retention func() time.Duration
 	// OmittedDeltas is called for each series of deltas that is left out, because a standby runs an earlier release.
 	OmittedDeltas func()
 
@@ -113,7 +113,7 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	if out.Changes(wire.Changes{Changes: report.Changes, Oldest: report.Now - s.opts.Retention.Milliseconds()}) == nil {
+	if out.Changes(wire.Changes{Changes: report.Changes, Oldest: report.Now - s.opts.Retention().Milliseconds()}) == nil {
 		_ = out.End() // The standby has gone.
 	}
 }
