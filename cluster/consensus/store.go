@@ -33,7 +33,6 @@ type store struct {
 	opts    *Options
 	failure *failure
 	metrics *metrics
-	tenure  Tenure
 	check   func(snapshot []byte) error // called before it replaces the previous one
 	// applied is the last entry that was applied to the states. It is saved with new entries. Every applied entry is
 	// committed.
@@ -89,9 +88,6 @@ func damaged(err error) error {
 // load reads and checks all rows; there are few.
 func (s *store) load() error {
 	if err := s.loadWrites(); err != nil {
-		return err
-	}
-	if err := s.loadWriter(); err != nil {
 		return err
 	}
 	if err := s.loadAbout(); err != nil {
@@ -247,9 +243,6 @@ func (s *store) commit(b *pebble.Batch) error {
 	defer s.committing.Unlock()
 	n := s.committing.writes + 1
 	if err := b.Set([]byte{writesKey}, binary.BigEndian.AppendUint64(nil, n), nil); err != nil {
-		return err
-	}
-	if err := s.setWriter(b, n); err != nil {
 		return err
 	}
 	return s.attempt(func() error {

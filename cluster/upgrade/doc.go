@@ -6,7 +6,7 @@
 //
 // Finalizing commits the new version to Raft (package protocol). The previous release exits on that entry, so nothing about the
 // trial can be kept in Raft. Instead, each node publishes by gossip since when it has run this release, and the trial ends a day
-// after the latest of these times. A node that was rolled back in between starts anew (consensus.Tenure).
+// after the latest of these times. A node that was rolled back in between starts anew (Tenure).
 //
 // All nodes must be up for finalizing, because a node that is down may come back with any release.
 //

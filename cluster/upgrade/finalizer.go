@@ -48,6 +48,8 @@ type Options struct {
 	Name string
 	// Nodes returns the nodes that must be upgraded; by default only this one.
 	Nodes func() []Node
+	// Tenure is that of this release on this node.
+	Tenure Tenure
 	// Manual turns the automatic finalization off, for the whole cluster.
 	Manual bool
 	// RollbackSteps returns a sentence for each setting of this node that the previous release would treat differently.
@@ -81,7 +83,7 @@ func New(opts Options) *Finalizer {
 			return []Node{{ID: c.Self(), Name: peers.Name(c, c.Self()), Protocol: protocol.Current, Alive: true}}
 		}
 	}
-	f := &Finalizer{opts: opts, started: time.Now(), cached: opts.Cached, since: c.Group().Tenure().Since}
+	f := &Finalizer{opts: opts, started: time.Now(), cached: opts.Cached, since: opts.Tenure.Since}
 	_ = f.announce() // Run tries again, and logs the error.
 	return f
 }

@@ -84,6 +84,7 @@ type Node struct {
 	scraper    atomic.Pointer[scrape.Scraper]  // nil before the storage is open
 	standby    atomic.Pointer[standby.State]   // nil without barograph.follow, and before the storage is open
 
+	tenure        upgrade.Tenure
 	cachedVersion protocol.Cached                   // at the start
 	versioned     atomic.Pointer[upgrade.Cluster]   // nil before the Raft group is open
 	finalizer     atomic.Pointer[upgrade.Finalizer] // nil before the node has joined its cluster

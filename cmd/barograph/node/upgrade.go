@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/upgrade"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/storage"
 )
 
 // readVersion refuses a data directory of a later release before anything is written to it.
@@ -16,7 +18,12 @@ func (s *stack) readVersion(*scope) (err error) {
 	if s.cachedVersion, err = protocol.ReadCached(s.cfg.disk, s.cfg.Storage.Path); err != nil {
 		return fmt.Errorf("--storage.path=%s: %w", s.cfg.Storage.Path, err)
 	}
+	s.tenure = upgrade.ReadTenure(s.cfg.disk, s.tenurePath(), cmp.Or(s.cfg.protocol, protocol.Current))
 	return nil
+}
+
+func (n *Node) tenurePath() string {
+	return n.cfg.disk.PathJoin(n.cfg.Storage.Path, storage.MarkerPrefix+"release")
 }
 
 // gate returns a function that reports whether a protocol version is in force. It works before the Raft group is open.
@@ -40,13 +47,16 @@ func (s *stack) standaloneVersion(created bool) uint8 {
 
 // runFinalizer follows the last upgrade, and finalizes it.
 func (s *stack) runFinalizer(c *scope) error {
+	if err := s.tenure.Save(s.cfg.disk, s.tenurePath()); err != nil {
+		s.logger.Warn("Could not record when this release was first started; the next start counts instead", "err", err)
+	}
 	if s.cfg.actsAsEarlierRelease() {
 		return nil
 	}
 	opts := upgrade.Options{
 		Cluster: *s.versioned.Load(), Name: s.cfg.Cluster.Name, Manual: s.cfg.Cluster.Finalize == config.FinalizeManually,
-		RollbackSteps: func() []string { return append(s.rollbackSteps(), s.cfg.Cluster.RollbackSteps()...) },
-		Dir:           s.cfg.Storage.Path, FS: s.cfg.disk, Cached: s.cachedVersion, Logger: s.logger,
+		RollbackSteps: s.rollbackSteps,
+		Dir:           s.cfg.Storage.Path, FS: s.cfg.disk, Cached: s.cachedVersion, Tenure: s.tenure, Logger: s.logger,
 	}
 	if s.member != nil {
 		opts.Nodes = s.member.cluster.Releases
