@@ -124,12 +124,13 @@ func TestJoiningNodeTakesTheClustersRetention(t *testing.T) {
 	cfg.Cluster = clusterOfOne("year")
 	require.Equal(t, http.StatusOK, start(t, cfg).writeAged(90))
 
-	joins := testConfig(t, "")
+	joins := testConfig(t, "barograph: {retention: {rules: [{match: a, keep: 100d}, {match: b, keep: 2y}]}}")
 	joins.Name, joins.Cluster = "new", clusterOfOne("year")
 	joins.Cluster.Join = []string{cfg.Cluster.GossipAddress}
 	r := start(t, joins)
 	require.Equal(t, "new", r.problem("retention-recorded").Node)
 	r.requireRetention("1y")
+	require.Contains(t, r.problem("retention-invalid").Text, "rule 2 of barograph.retention.rules")
 
 	db := r.node.membership.Load().db
 	require.Eventually(t, func() bool {

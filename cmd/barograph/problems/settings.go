@@ -12,6 +12,14 @@ const settingsUnrecorded = "settings-unrecorded"
 // settingsConditions returns the conditions of the settings that the data directory records.
 func (m *Monitor) settingsConditions() []cluster.HealthCondition {
 	retention := m.opts.Retention()
+
+	// A node that joins loads its rules before it knows the retention that they must fit.
+	for i, rule := range m.opts.File().RetentionRules() {
+		if rule.Keep() > retention.InForce.Longest() && !retention.Joining && retention.Malformed == "" {
+			retention.Malformed = fmt.Sprintf("rule %d of barograph.retention.rules asks for more, but rules can only shorten the retention", i+1)
+		}
+	}
+
 	all := retentionConditions(retention)
 	if users := m.opts.File().Barograph.Access.Restored(); len(users) > 0 {
 		all = append(all, cluster.HealthCondition{ID: scopeRecorded, Text: users[0], Count: int64(len(users))})

@@ -66,7 +66,7 @@ func (s *situation) reconcile(former, old record) record {
 
 	back, soon := change{former.Times, old.Times}, s.now.Add(Delay)
 	if old.Times.Raw == 0 || back.loses(s.data.Oldest, soon) {
-		r.Times = longer(former.Times, old.Times)
+		r.Times = back.harmless(s.data.Oldest, soon)
 	}
 	if limit := old.Size.On(s.diskBytes); limit == 0 || limit < s.data.Bytes {
 		r.Size = former.Size

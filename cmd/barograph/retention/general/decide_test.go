@@ -163,11 +163,12 @@ func TestDecide(t *testing.T) {
 		"upgrade: malformed, and flag": {trust: missing, data: raw(5), args: timeFlag + "1y", file: malformed, want: "1y; malformed"},
 		"snapshot with a size alone":   {trust: missing, data: raw(90), file: tsdb("size: 1GB"), want: "100y; confirm 1GiB"},
 
-		"damaged":                   {trust: damaged, data: raw(5), want: "100y; recorded"},
-		"damaged: with settings":    {trust: damaged, data: raw(90), args: timeFlag + "10d" + sizeFlag + "1GB", want: "100y or 1GiB; 10d in 1d"},
-		"stale: still fits":         {record: "1y,20GB", trust: stale, data: raw(90), want: "1y or 20GiB; recorded"},
-		"stale: data has grown":     {record: "10d,1GB", trust: stale, data: raw(20), want: "30d"},
-		"stale: data is much older": {record: "90d", trust: stale, data: raw(200), want: "100y; recorded"},
+		"damaged":                    {trust: damaged, data: raw(5), want: "100y; recorded"},
+		"damaged: with settings":     {trust: damaged, data: raw(90), args: timeFlag + "10d" + sizeFlag + "1GB", want: "100y or 1GiB; 10d in 1d"},
+		"stale: still fits":          {record: "1y,20GB", trust: stale, data: raw(90), want: "1y or 20GiB; recorded"},
+		"stale: windows have stayed": {record: "30d,5m:1y", trust: stale, data: windows(400), args: timeFlag + "30d", want: "30d"},
+		"stale: data has grown":      {record: "10d,1GB", trust: stale, data: raw(20), want: "30d"},
+		"stale: data is much older":  {record: "90d", trust: stale, data: raw(200), want: "100y; recorded"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := situationOf(t, tc.args, tc.file, tc.data)
