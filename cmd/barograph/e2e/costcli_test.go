@@ -80,6 +80,8 @@ func TestUndoARetentionRule(t *testing.T) {
 	write("")
 	postTo(t, addr, "/-/reload")
 	eventually(t, time.Minute, "the end of the rule", func() bool { return !strings.Contains(run(0, "retention", "status"), "prod") })
+	// The status shows what Raft has committed. The storage applies that one commit later.
+	eventually(t, time.Minute, "imports without the rule", func() bool { return !strings.Contains(ask(t, addr, "/api/v1/import/chunks"), "prod") })
 	require.Equal(t, 1, samples())
 	run(0, "restore", "--from="+before)
 	require.Equal(t, 3, samples())
