@@ -22,7 +22,7 @@ import (
 
 const (
 	gossipKey      = "horizon"
-	recordFile     = "horizon.json"
+	recordFile     = "horizon"
 	maxRecordBytes = 64 << 10
 	// notice is how long a horizon is published before samples are dropped. Gossip needs a fraction of that.
 	notice = 3 * time.Second

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	cacheFile     = "version.json"
+	cacheFile     = "version"
 	maxCacheBytes = 4 << 10
 )
 

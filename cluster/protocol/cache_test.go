@@ -22,7 +22,7 @@ func TestCache(t *testing.T) {
 		`{"cluster":"prod","protocol":200,"new":true}`: {err: ErrTooNew},
 	} {
 		fs := vfs.NewMem()
-		require.NoError(t, durable.Replace(fs, "/version.json", []byte(text)))
+		require.NoError(t, durable.Replace(fs, "/version", []byte(text)))
 		cached, err := ReadCached(fs, "/")
 		require.ErrorIs(t, err, want.err, text)
 		require.Equal(t, want.version, cached.For("prod"), text)

@@ -1,15 +1,18 @@
 package node
 
 import (
+	"net/http"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // TestTwoDisks has two of three nodes lose all they have, one soon after the other. The third one has everything, and
-// nobody has to step in: each comes back under its name and at its address, which says that what was there is lost.
+// the cluster heals itself: each comes back under its name and at its address, which says that what was there is lost.
 func TestTwoDisks(t *testing.T) {
 	testenv.NoRace(t)
 	if *simScenario == "" {
@@ -46,6 +49,10 @@ func (m *simulation) loseDisks() {
 	if !m.eventually(time.Minute, m.takesAll) {
 		m.fail("writes are not taken")
 	}
+
+	// The cluster can't know that no sample was on these two disks alone.
+	require.Contains(m.t, m.instant("some"), "may have had the last copy")
+	m.clusterCommand(m.nodes[0], "acknowledge-loss", http.StatusOK)
 	time.Sleep(2 * seenAfter)
 	m.readAll("after the loss of two disks")
 	whole := func() bool {

@@ -99,7 +99,7 @@ func (m *simulation) dayDroppedBeforeUpgrade() {
 	old, limited := m.fillTwoDays(), m.nodes[0]
 	m.dropOldDay(limited, func() {})
 	m.stop(limited)
-	require.NoError(m.t, limited.mem.Remove(filepath.Join(limited.cfg.Storage.Path, "horizon.json")))
+	require.NoError(m.t, limited.mem.Remove(filepath.Join(limited.cfg.Storage.Path, "horizon")))
 
 	m.restartAs(protocol.Current, 0)
 	m.requireWholeSum(old)

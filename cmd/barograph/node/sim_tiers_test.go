@@ -142,6 +142,8 @@ func (m *tiered) throughAllTiers() {
 	m.note("the windows expire")
 	for _, n := range all {
 		m.pass(n, 101*day)
+		time.Sleep(5 * time.Second) // The node tells the others first.
+		m.pass(n, 101*day)
 		require.Empty(m.t, m.stores[n].Load().Stats(0).Parts, n.name)
 	}
 	for _, n := range all {
