@@ -94,8 +94,10 @@ func (r *region) launch(n *regionNode) {
 	r.t.Helper()
 	args := append([]string{
 		"serve", "--node.name=" + n.name, "--storage.path=" + filepath.Join(r.dir, n.name), "--web.listen-address=" + n.web,
-		"--cluster.join=" + strings.Join(r.join, ","),
 	}, append(n.args, r.args...)...)
+	if len(r.join) > 0 { // Otherwise the node is standalone.
+		args = append(args, "--cluster.join="+strings.Join(r.join, ","))
+	}
 	cmd := exec.Command(r.program, args...)
 	logTo(r.t, cmd, filepath.Join(r.dir, n.name+".log"))
 	require.NoError(r.t, cmd.Start())
@@ -144,6 +146,9 @@ func (r *region) versions(n *regionNode) map[string]int {
 
 // whole reports whether no node buffers anything for another one.
 func (r *region) whole() bool {
+	if len(r.join) == 0 { // A standalone node has no outbox.
+		return true
+	}
 	for _, n := range r.nodes {
 		if !strings.Contains(r.metrics(n), "\nbarograph_outbox_peers 0\n") {
 			return false

@@ -17,18 +17,49 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
 )
 
 var writeFixtures = flag.Bool("fixtures.write", false, "build the releases whose fixtures are missing, and let them write these")
 
-// A fixture has the data directories of three nodes that were killed, of which the third has missed the last writes. Those of
-// release 0.3.0 also have downsampled days, pushed groups and a destination of remote write, and come with their backup.
+// A fixture has the data directories of three nodes that were killed, of which the third has missed the last writes, or that of a
+// standalone node. From release 0.3.0 on, they also have downsampled days, pushed groups and a destination of remote write, and
+// come with their backup. fixtures04_test.go has what release 0.4.0 adds.
 type fixture struct {
 	// Answers has the release's responses to requests for samples, by path.
 	Answers map[string]json.RawMessage
 	// Rules are the groups that were put through the API.
 	Rules string
+	// Silences is the response of the built-in Alertmanager, if the release has one.
+	Silences json.RawMessage `json:",omitempty"`
+	// UsageSince is when the release began to count queries.
+	UsageSince time.Time `json:",omitzero"`
+}
+
+// A fixtureSource is what has written a fixture.
+type fixtureSource struct {
+	release    release
+	standalone bool
+}
+
+// name takes the place of the release in the name of the archive.
+func (s fixtureSource) name() release {
+	if s.standalone {
+		return s.release + "-standalone"
+	}
+	return s.release
+}
+
+// plan returns nodes like those of the fixture, which have not been started.
+func (s fixtureSource) plan(t *testing.T, args ...string) *region {
+	if !s.standalone {
+		return planRegion(t, 3, args...)
+	}
+	return &region{
+		t: t, dir: t.TempDir(), program: binary, args: append(args, "--web.enable-admin-api"),
+		nodes: []*regionNode{{name: "n1", web: loopback.Address()}},
+	}
 }
 
 const (
@@ -41,17 +72,18 @@ const (
 
 // A cluster that is started on the data directories of a release answers as that did, and so does one that its backup is restored into.
 func TestFixturesOfReleases(t *testing.T) {
-	releases := []release{release01, release03}
-	for _, rel := range releases {
-		if _, err := os.Stat(rel.fixture()); err != nil && *writeFixtures {
-			rel.writeFixture(t)
+	sources := []fixtureSource{{release: release01}, {release: release03}, {release: release04}, {release: release04, standalone: true}}
+	for _, source := range sources {
+		if _, err := os.Stat(source.name().fixture()); err != nil && *writeFixtures {
+			source.write(t)
 		}
 	}
 	beside(t)
-	for _, rel := range releases {
-		t.Run(string(rel), func(t *testing.T) {
-			r := planRegion(t, 3, fixtureRetention)
-			rel.unpack(t, r.dir)
+	for _, source := range sources {
+		t.Run(string(source.name()), func(t *testing.T) {
+			rel := source.release
+			r := source.plan(t, fixtureRetention)
+			source.name().unpack(t, r.dir)
 			var f fixture
 			text, err := os.ReadFile(filepath.Join(r.dir, fixtureFile))
 			require.NoError(t, err)
@@ -66,16 +98,22 @@ func TestFixturesOfReleases(t *testing.T) {
 			backup := bucket.Config{URL: "file://" + filepath.Join(r.dir, "backup")}
 			restore := func() {
 				target := planRegion(t, 1, fixtureRetention)
+				target.enableFeaturesOf(rel)
 				target.start()
 				mustRun(t, backup, "restore", "--from="+backup.URL, "--url=http://"+target.nodes[0].web)
 				f.check(target)
 				target.killAll()
 			}
 			restore()
-			r.configure(backupConfig(backup) + "  push: {interval: 1s}\n" + unreachable) // A loaded group is first repeated up to an interval later.
+			// A loaded group is first repeated up to an interval later.
+			r.configure(backupConfig(backup) + "  push: {interval: 1s}\n" + rel.retentionRules() + unreachable)
+			r.enableFeaturesOf(rel)
 			r.start()
 			f.check(r)
-			require.Contains(t, ask(t, r.nodes[0].web, "/api/v1/status/remote_write"), `"state":"sending"`)
+			if rel == release04 {
+				f.checkStatesOutsideBackups(r)
+			}
+			require.Regexp(t, `"state":"(sending|failing)"`, ask(t, r.nodes[0].web, "/api/v1/status/remote_write"), "it is enabled, but unreachable")
 			r.allReturn(map[string]int{"sum(batch_rows and timestamp(batch_rows) > time() - 60)": 7})
 			r.backUp(backup) // It continues the release's backup.
 			r.killAll()
@@ -95,6 +133,9 @@ func (f fixture) check(r *region) {
 		}
 		eventually(r.t, time.Minute, n.name+" has the rules", func() bool { return strings.Contains(r.text(n, "/config/v1/rules"), "Warm") })
 		require.YAMLEq(r.t, f.Rules, r.text(n, "/config/v1/rules"), n.name)
+		if f.Silences != nil {
+			f.checkAlertmanager(r, n)
+		}
 	}
 }
 
@@ -106,28 +147,38 @@ func dataOf(t *testing.T, addr, path string) json.RawMessage {
 	return response.Data
 }
 
-// writeFixture runs the release, and stores what it leaves behind.
-func (rel release) writeFixture(t *testing.T) {
-	r, begin := planRegion(t, 3), time.Now()
-	backup, contents := bucket.Config{URL: "file://" + filepath.Join(r.dir, "backup")}, []string{fixtureFile, "n1", "n2", "n3"}
+// write runs the release, and stores what it leaves behind.
+func (s fixtureSource) write(t *testing.T) {
+	rel, r, begin := s.release, s.plan(t), time.Now()
+	backup, contents := bucket.Config{URL: "file://" + filepath.Join(r.dir, "backup")}, []string{fixtureFile}
+	for _, n := range r.nodes {
+		contents = append(contents, n.name)
+	}
 	if rel == release01 {
 		r.configure("barograph: {self_scrape: {enabled: false}}")
 	} else {
 		require.NoError(t, os.Mkdir(filepath.Join(r.dir, "backup"), 0o755))
-		r.configure(fmt.Sprintf("barograph: {self_scrape: {enabled: false}, backup: {url: %q, every: 1h}}\n%s", backup.URL, unreachable))
+		r.configure(fmt.Sprintf("barograph:\n  self_scrape: {enabled: false}\n  backup: {url: %q, every: 1h}\n", backup.URL) + rel.retentionRules() + unreachable)
 		r.args, contents = append(r.args, backupRetention), append(contents, "backup")
 	}
+	notified := r.enableFeaturesOf(rel)
 	r.program = rel.build(t)
 	r.start()
 	post := func(n *regionNode, path, body string) {
 		status, text := r.send(n, http.MethodPost, path, "text/plain", body)
 		require.Less(t, status, http.StatusMultipleChoices, text)
 	}
+	write := func(from, to int) {
+		r.writeHistory(begin, from, to)
+		if rel == release04 {
+			r.writeOTLPHistory(begin, from, to)
+		}
+	}
 
 	// Two hours of each day are sealed or flushed, an hour is only in the WAL, and another one also in hints.
 	const hour, end = 60, historyDays * samplesPerDay
 	for _, from := range []int{0, 2 * samplesPerDay, end - 4*hour} {
-		r.writeHistory(begin, from, from+2*hour)
+		write(from, from+2*hour)
 	}
 	eventually(t, time.Minute, "all nodes have all samples", r.whole)
 	for _, n := range r.nodes {
@@ -139,19 +190,32 @@ func (rel release) writeFixture(t *testing.T) {
 		post(r.nodes[0], "/metrics/job/batch", fmt.Sprintf(backedUpPush, 7))
 	}
 	post(r.nodes[0], "/config/v1/rules/team", backedUpRules)
-	r.writeHistory(begin, end-2*hour, end-hour)
+	if rel == release04 {
+		r.addStatesOf04(notified)
+		r.backUp(backup) // So the last one has a predecessor.
+	}
+	write(end-2*hour, end-hour)
 	eventually(t, time.Minute, "all nodes have all samples", r.whole)
-	r.nodes[2].kill()
-	r.nodes = r.nodes[:2]
-	r.writeHistory(begin, end-hour, end)
+	if !s.standalone {
+		r.nodes[2].kill()
+		r.nodes = r.nodes[:2]
+	}
+	write(end-hour, end)
 
 	f := fixture{Answers: map[string]json.RawMessage{}, Rules: r.text(r.nodes[0], "/config/v1/rules")}
 	require.Contains(t, f.Rules, "Warm")
-	for _, expr := range []string{
+	exprs := []string{
 		`{__name__=~"requests_total|temperature|latency_seconds",instance="1"}[1d]`,
 		`count_over_time(temperature[7d])`, `max_over_time(temperature[7d])`, `sum_over_time(requests_total[7d])`,
 		`histogram_count(sum_over_time(latency_seconds[1d]))`,
-	} {
+	}
+	if rel == release04 {
+		exprs = append(exprs, otlpHistoryQueries...)
+		f.Silences = json.RawMessage(ask(t, r.nodes[0].web, "/api/v2/silences"))
+		f.UsageSince = usageSince(t, r.nodes[0])
+		require.NotZero(t, f.UsageSince)
+	}
+	for _, expr := range exprs {
 		path := fmt.Sprintf("/api/v1/query?time=%d&query=%s", begin.Unix(), url.QueryEscape(expr))
 		f.Answers[path] = dataOf(t, r.nodes[0].web, path)
 		require.Contains(t, string(f.Answers[path]), `"instance"`, expr)
@@ -164,6 +228,6 @@ func (rel release) writeFixture(t *testing.T) {
 	text, err := json.Marshal(f)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(r.dir, fixtureFile), text, 0o600))
-	out, err := exec.Command("tar", append([]string{"-czSf", rel.fixture(), "--numeric-owner", "-C", r.dir}, contents...)...).CombinedOutput()
+	out, err := exec.Command("tar", append([]string{"-czSf", s.name().fixture(), "--numeric-owner", "-C", r.dir}, contents...)...).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 }

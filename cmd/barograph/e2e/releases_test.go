@@ -21,6 +21,7 @@ const (
 	release01 release = "9d4fab39" // It has no regions.
 	release02 release = "78e2dbf1" // Every node coordinates every shard.
 	release03 release = "02598222"
+	release04 release = "9feb50e2"
 )
 
 // build builds the release from the repository's history, and returns the path of the program. It keeps all processors busy, so
