@@ -42,7 +42,7 @@ RACE_ALL := BAROGRAPH_TEST_RACE=all $(GO) test -race -tags invariants,pebblegozs
 PAGE     := cmd/barograph/page
 
 .DEFAULT_GOAL := help
-.PHONY: help go build run test test-long check fmt lint page page-tour page-bench dashboard-notes browser generate tidy golden fuzz bench differential sim sim-long failover upgrade outage years backup-test remote-write-test regions-test crash stress cover clean
+.PHONY: help go build run test test-long check fmt lint page page-tour page-bench dashboard-notes browser generate tidy golden fuzz bench differential sim sim-long sim-month failover upgrade outage years backup-test remote-write-test regions-test crash stress cover clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -146,6 +146,9 @@ sim: go ## simulate a cluster under the faults of SEED, and print its history
 
 sim-long: go ## simulate clusters under faults of new seeds, of each kind for SIMTIME (1h)
 	$(RACE_ALL) -timeout 0 -run '^Test(Simulat(ion|edCopy)|FaultsInTwoZones|LargeCluster|(Targets|Pushes)UnderFaults)$$' -v ./cmd/barograph/node/ -sim.time=$(SIMTIME)
+
+sim-month: go ## simulate a month of operations with COUNT (10) new seeds and those that have failed before, and list the failures
+	$(PURE) test -count=1 -timeout 0 -run '^TestMonthOfOperations$$' -v ./cmd/barograph/node/ -month.fresh=$(COUNT) -month.failed $(ARGS)
 
 failover: go ## kill the process that evaluates rules every 20 s for 5 minutes
 	$(GO) test -tags invariants -count=1 -timeout 20m -run '^TestRulesOutliveProcesses$$' -v ./cmd/barograph/e2e/ -failover.kills=15 -failover.every=20s

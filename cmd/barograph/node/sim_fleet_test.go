@@ -13,6 +13,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -86,19 +87,14 @@ type shape struct {
 func newFleet(t *testing.T, seed uint64, s shape) *fleet {
 	f := &fleet{t: t, began: time.Now(), net: simnet.New(seed)}
 	f.net.DelayAll(100*time.Microsecond, time.Millisecond)
-	dir := t.TempDir()
-	file := filepath.Join(dir, "barograph.yml")
+	file := filepath.Join(t.TempDir(), "barograph.yml")
 	require.NoError(t, os.WriteFile(file, []byte("barograph: {self_scrape: {enabled: false}}"), 0o600))
 	var join []string
 	for i := range s.nodes {
 		join = append(join, net.JoinHostPort(f.net.Host(fmt.Sprint("n", i)).IP().String(), "11015"))
 	}
 	for i := range s.nodes + s.late {
-		n := &simNode{name: fmt.Sprint("n", i), mem: vfs.NewCrashableMem()}
-		n.cfg = Config{Flags: config.Flags{ConfigFile: file, Name: n.name, Storage: config.StorageFlags{Path: filepath.Join(dir, n.name)}}}
-		n.cfg.segment = simSegment
-		n.cfg.Storage.ChunkMemory = 1 << 10 // So chunks are spilled, too.
-		n.cfg.Web.EnableAdminAPI = true     // Else none drains or is removed.
+		n := newSimNode(t, fmt.Sprint("n", i), file)
 		n.cfg.Cluster = config.ClusterFlags{
 			Name: "sim", Join: join, BootstrapExpect: s.nodes, ReplicationFactor: s.factor,
 			AdvertiseHost: f.net.Host(n.name).IP().String(),
@@ -109,13 +105,24 @@ func newFleet(t *testing.T, seed uint64, s shape) *fleet {
 		if s.zones {
 			n.cfg.Cluster.Zone = fmt.Sprint("z", i)
 		}
-		// The file that says which queries run is no part of the data, and on the machine's disk.
-		require.NoError(t, os.MkdirAll(n.cfg.Storage.Path, 0o700))
-		require.NoError(t, n.mem.MkdirAll(n.cfg.Storage.Path, 0o700))
-		syncAbove(t, n.mem, n.cfg.Storage.Path)
 		f.nodes = append(f.nodes, n)
 	}
 	return f
+}
+
+// newSimNode returns a machine with an empty data directory beside its configuration file.
+func newSimNode(t *testing.T, name, configFile string) *simNode {
+	n := &simNode{name: name, mem: vfs.NewCrashableMem()}
+	n.cfg = Config{Flags: config.Flags{ConfigFile: configFile, Name: name}, segment: simSegment}
+	n.cfg.Storage.Path = filepath.Join(filepath.Dir(configFile), name)
+	n.cfg.Storage.ChunkMemory = 1 << 10 // So chunks are spilled, too.
+	n.cfg.Web.EnableAdminAPI = true     // Else none drains or is removed.
+
+	// The file that says which queries run is no part of the data, and on the machine's disk.
+	require.NoError(t, os.MkdirAll(n.cfg.Storage.Path, 0o700))
+	require.NoError(t, n.mem.MkdirAll(n.cfg.Storage.Path, 0o700))
+	syncAbove(t, n.mem, n.cfg.Storage.Path)
+	return n
 }
 
 // syncAbove makes a folder outlive a crash.
@@ -322,6 +329,8 @@ func (f *fleet) settled() string {
 			return n.name + " is not ready"
 		}
 		s, err := p.status()
+		// Gossip still lists a node for a while after it was removed.
+		s.Nodes = slices.DeleteFunc(s.Nodes, func(m cluster.NodeStatus) bool { return m.State == "outside" && m.Health != "alive" && !m.Voter })
 		switch {
 		case err != nil:
 			return fmt.Sprintf("%s: %v", n.name, err)

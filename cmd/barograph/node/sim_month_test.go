@@ -1,0 +1,164 @@
+package node
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
+)
+
+var (
+	monthSteps  = flag.String("month.steps", "", "run these `steps` of TestMonthOfOperations, separated by spaces, instead of a random schedule")
+	monthFresh  = flag.Int("month.fresh", 0, "run TestMonthOfOperations with so many new seeds")
+	monthFailed = flag.Bool("month.failed", false, "run TestMonthOfOperations with the seeds that have failed before")
+)
+
+// failedMonths are the seeds that have found a fault.
+var failedMonths = []uint64{}
+
+// shortMonth is the schedule that runs by default. It has every procedure and slip.
+const shortMonth = "upgrade roll-back upgrade omit-retention lose-node restart days back-up return-node finalize+twice " +
+	"limit-size add+crash wait mistype-retention drain+twice lift-limit replace-volumes empty-file change-retention " +
+	"lose-node+crash replace-node days restore+twice"
+
+// monthLimit is how long a month may take on a slow machine, in real time.
+const monthLimit = 15 * time.Minute
+
+// TestMonthOfOperations has an operator run the procedures of the manual on a cluster under load, and make mistakes. The
+// guarantees must hold in every state, not only once all is well again. docs/testing.md says how time passes.
+func TestMonthOfOperations(t *testing.T) {
+	testenv.NoRace(t)
+	if *simSeed != 0 || *monthSteps != "" {
+		seed := cmp.Or(*simSeed, 1)
+		steps := drawSchedule(seed)
+		if *monthSteps != "" {
+			steps = parseSchedule(t, seed, *monthSteps)
+		}
+		bubble.Test(t, func(t *testing.T) { newMonth(t, seed).run(steps) })
+		return
+	}
+
+	testenv.Slow(t)
+	var seeds []uint64
+	if *monthFailed {
+		seeds = slices.Clone(failedMonths)
+	}
+	for range *monthFresh {
+		seeds = append(seeds, 1+uint64(rand.Uint32()))
+	}
+	if len(seeds) == 0 {
+		t.Parallel()
+		apart(t, "TestMonthOfOperations", monthLimit, "-month.steps="+shortMonth)
+		return
+	}
+
+	var failed []uint64
+	for _, seed := range seeds {
+		run := func(t *testing.T) { apart(t, "TestMonthOfOperations", monthLimit, fmt.Sprint("-sim.seed=", seed)) }
+		if !t.Run(fmt.Sprint(seed), run) {
+			failed = append(failed, seed)
+		}
+	}
+	t.Logf("%d of %d seeds failed: %v", len(failed), len(seeds), failed)
+}
+
+// month is a cluster with its operator. The nodes of the fleet are the members that are meant to run.
+type month struct {
+	*simulation
+	step    monthStep // in progress
+	model   monthModel
+	load    monthLoad
+	webhook *simWebhook
+	backups vfs.FS
+
+	settings  nodeSettings // what the operator deploys
+	machines  int          // how many there have been
+	absent    *simNode     // the member that stays down, or nil
+	small     *simNode     // the node that has had a size limit, or nil
+	sizeLimit string       // of that node
+	inFlag    bool         // The retention is set by its flag, and not in the file.
+}
+
+func newMonth(t *testing.T, seed uint64) *month {
+	rng := rand.New(rand.NewPCG(seed, 1))
+	// The clock of a bubble starts at midnight. Flushes and seals depend on the time of day.
+	time.Sleep(time.Duration(rng.Int64N(int64(oneDay))).Truncate(time.Second))
+
+	m := &month{
+		simulation: &simulation{fleet: newFleet(t, seed, shape{}), seed: seed, ledger: newBooks(), faults: rng},
+		backups:    vfs.NewMem(),
+		settings:   nodeSettings{protocol: previousProtocol, retention: firstRetention},
+		inFlag:     rng.IntN(2) == 0,
+	}
+	m.model.ledger = m.ledger
+	m.model.retention = firstRetention
+	m.model.longestRetention = firstRetention
+	m.webhook = m.newWebhook()
+	require.NoError(t, m.backups.MkdirAll(monthBackupDir, 0o700))
+	return m
+}
+
+func (m *month) run(steps []monthStep) {
+	defer func() {
+		m.stopLoad()
+		m.end()
+		m.webhook.close()
+		m.report()
+	}()
+	m.note("schedule: %s", strings.Trim(fmt.Sprint(steps), "[]"))
+
+	m.step = steps[0]
+	m.bootstrap()
+	m.install()
+	m.startLoad()
+	m.check()
+
+	for i, step := range steps {
+		m.note("STEP %d on day %d: %s, aimed at the %s; before it: %+v", i+1, time.Since(m.began)/oneDay, step, step.role, step.before)
+		m.step = step
+		m.faults = rand.New(rand.NewPCG(step.seed, 0))
+		m.model.expire()
+		step.run(m)
+		m.check()
+		m.checkUpgradeStatus()
+	}
+}
+
+// abortIfWrong ends the month after a failure, because the operator would not go on either.
+func (m *month) abortIfWrong() {
+	m.mu.Lock()
+	wrong := m.mu.wrong
+	m.mu.Unlock()
+	if wrong > 0 {
+		m.t.FailNow()
+	}
+}
+
+// must ends the month if there is an error.
+func (m *month) must(what string, err error) {
+	if err != nil {
+		m.fail("%s: %v", what, err)
+		m.t.FailNow()
+	}
+}
+
+// await repeats an attempt until it succeeds, and ends the month if that takes too long.
+func (m *month) await(what string, timeout time.Duration, attempt func() error) {
+	deadline := time.Now().Add(timeout)
+	err := attempt()
+	for err != nil && time.Now().Before(deadline) {
+		time.Sleep(time.Second)
+		err = attempt()
+	}
+	m.must(fmt.Sprintf("waited %s for %s", timeout, what), err)
+}

@@ -1,0 +1,231 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
+	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+const finalizePath = "/api/v1/cluster/finalize"
+
+// bootstrap starts a new cluster.
+func (m *month) bootstrap() {
+	for range minMembers {
+		m.newMachine("").cfg.Cluster.BootstrapExpect = minMembers
+	}
+	for _, n := range m.nodes {
+		m.boot(n, m.settings)
+	}
+	m.awaitRest()
+}
+
+// deploy restarts all running nodes in turn, with the current settings.
+func (m *month) deploy() { m.restartInTurn(m.byRole(), m.settings) }
+
+func (m *month) upgradeAll() {
+	m.settings.protocol = 0
+	nodes := m.byRole()
+	m.restartInTurn(nodes[:1], m.settings)
+	m.finalizeTooEarly(nodes[0])
+	m.check()
+	m.restartInTurn(nodes[1:], m.settings)
+}
+
+func (m *month) rollBack() {
+	m.model.applyRetention(m.settings.retention) // The previous release does not wait.
+	m.settings.protocol = previousProtocol
+	m.deploy()
+}
+
+func (m *month) finalize() {
+	switch {
+	case m.absent == nil:
+		m.command(finalizePath, "")
+	case m.step.before.phase == onTrial:
+		m.finalizeTooEarly(m.byRole()[0])
+	}
+}
+
+func (m *month) addNode() {
+	n := m.newMachine("")
+	m.joinEmpty(n)
+	m.awaitWhole(n)
+}
+
+// joinEmpty starts a node with an empty disk, and waits for its startup probe.
+func (m *month) joinEmpty(n *simNode) {
+	m.model.applyRetention(m.settings.retention) // It has no data for whose sake it would wait.
+	m.boot(n, m.settings)
+	m.interrupt(n)
+	m.awaitProbe(n, startupProbe)
+}
+
+func (m *month) drainNode() {
+	n := m.byRole()[0]
+	m.command("/api/v1/cluster/drain?node="+n.cfg.Name, "")
+	m.interrupt(n)
+	m.await("the drain of "+n.name, procedureTimeout, func() error {
+		s, err := n.running().status()
+		if i := slices.IndexFunc(s.Nodes, func(o cluster.NodeStatus) bool { return o.ID == s.Self }); i >= 0 && s.Nodes[i].Replicas > 0 {
+			return fmt.Errorf("it has %d replicas", s.Nodes[i].Replicas)
+		}
+		return err
+	})
+	m.awaitHints(n)
+
+	m.delist(n)
+	m.stop(n)
+	m.command("/api/v1/cluster/remove?node="+n.cfg.Name, "")
+}
+
+// replaceVolumes does what Kubernetes does to a StatefulSet whose volumes are deleted in turn. Each pod returns with its name and
+// flags, an empty disk and a new address, and the next follows as soon as the startup probe passes. Nobody runs a command.
+func (m *month) replaceVolumes() {
+	for _, old := range m.byRole() {
+		m.delist(old)
+		m.halt(old)
+		n := m.newMachine(old.cfg.Name)
+		n.cfg.Cluster.BootstrapExpect = minMembers
+		m.joinEmpty(n)
+	}
+	m.awaitRest()
+}
+
+// loseMember leaves a node down until a later step returns or replaces it.
+func (m *month) loseMember() {
+	m.absent = m.byRole()[0]
+	m.delist(m.absent)
+	m.halt(m.absent)
+	if m.faults.IntN(2) == 0 {
+		time.Sleep(overHoldTime)
+	}
+	m.linger()
+}
+
+func (m *month) returnMember() {
+	n := m.absent
+	m.enlist(n)
+	m.boot(n, m.settings)
+	m.absent = nil
+	m.interrupt(n)
+	m.awaitRest()
+}
+
+// replaceMember gives up the node that is down. Its successor either has its name, or the operator removes it.
+func (m *month) replaceMember() {
+	name := m.absent.cfg.Name
+	if m.step.before.upgraded() && m.faults.IntN(2) == 0 {
+		m.joinEmpty(m.newMachine(name))
+	} else {
+		m.joinEmpty(m.newMachine(""))
+		m.command("/api/v1/cluster/remove?node="+name, "")
+	}
+	m.absent = nil
+	m.awaitRest()
+}
+
+// changeRetention sets a longer or a shorter retention, and sometimes confirms it.
+func (m *month) changeRetention() {
+	choices := slices.DeleteFunc(slices.Clone(monthRetentions), func(d time.Duration) bool { return d == m.settings.retention })
+	m.settings.retention = choices[m.faults.IntN(len(choices))]
+	s := m.settings
+	s.confirmed = m.faults.IntN(2) == 0
+	m.note("the retention becomes %d days; confirmed: %t", s.retention/oneDay, s.confirmed)
+
+	if s.confirmed || s.retention > m.model.retention {
+		m.model.applyRetention(s.retention)
+	}
+	if s.confirmed && m.absent == nil || s.retention > m.model.longestRetention {
+		m.model.longestRetention = s.retention
+	}
+
+	m.restartInTurn(m.byRole(), s)
+	m.enforceRetention()
+	m.checkExpired()
+}
+
+// limitSize gives one node room for only half of its data. The model is not told, since the other replicas have everything.
+func (m *month) limitSize() {
+	n := m.byRole()[0]
+	m.must("flush", n.request(http.MethodPost, "/api/v1/admin/storage/flush", "", nil))
+	var size int64
+	for _, part := range n.member().db.Stats(0).Parts {
+		size += part.Bytes
+	}
+
+	m.small = n
+	m.sizeLimit = fmt.Sprint(size/2, "B")
+	m.restartInTurn([]*simNode{n}, m.settings)
+	m.await("the size limit of "+n.name, procedureTimeout, func() error {
+		if n.running().metric("barograph_storage_retained_parts_total") == 0 {
+			return errors.New("it has deleted nothing")
+		}
+		return nil
+	})
+}
+
+func (m *month) liftLimit() {
+	m.sizeLimit = "0"
+	m.deploy()
+}
+
+// backUp runs `barograph backup now`, and checks that the backup has all that was acknowledged before.
+func (m *month) backUp() *restore.Backup {
+	began := time.Now()
+	n := m.byRole()[0]
+	m.await("a complete backup", procedureTimeout, func() error {
+		var response struct{ Data struct{ Complete bool } }
+		err := n.request(http.MethodPost, "/api/v1/admin/backup", "", &response)
+		if err == nil && !response.Data.Complete {
+			return errors.New("it is incomplete")
+		}
+		return err
+	})
+
+	store, err := bucket.Open(bucket.Config{URL: monthBackupDir, FS: m.backups})
+	m.must("open the backups", err)
+	clusters, err := restore.NewSource(store, restore.Options{}).Clusters(m.t.Context())
+	m.must("list the backups", err)
+	i := slices.IndexFunc(clusters, func(c *restore.Cluster) bool { return c.ID == n.member().cluster.ID().String() })
+	if i < 0 {
+		m.must("list the backups", errors.New("this cluster has none"))
+	}
+
+	backup, got := readBackup(m.t, clusters[i], math.MaxInt64, series.Always())
+	m.failAll("the backup", m.ledger.compare(got.samples, math.MinInt64, math.MaxInt64, began))
+	m.abortIfWrong()
+	return backup
+}
+
+// restoreCluster loses all machines after a backup, and restores that into a new cluster.
+func (m *month) restoreCluster() {
+	backedUp := time.Now()
+	backup := m.backUp()
+	m.stopLoad()
+	m.crash(0, m.nodes)
+	m.model.crashes++
+	m.model.loseWritesSince(backedUp)
+	m.model.applyRetention(m.settings.retention)
+
+	m.nodes, m.absent = nil, nil
+	m.bootstrap()
+	m.restoreAll(backup)
+	if m.step.twice {
+		m.restoreAll(backup)
+	}
+	plan, err := backup.Plan(m.t.Context(), restore.Selection{Span: series.Always()}, math.MinInt64)
+	m.must("plan the restore", err)
+	m.command(catalog.Path, string(plan.Catalog.Encode()))
+
+	m.model.noteShutdown(backedUp)
+	m.startLoad()
+}
