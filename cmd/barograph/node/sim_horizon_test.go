@@ -11,9 +11,11 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func TestReplicasThatLackData(t *testing.T) {
+	testenv.NoRace(t)
 	runOperations(t, map[string]operation{
 		"one replica":        {4, 3, (*simulation).oneReplicaDropsADay},
 		"before the upgrade": {3, 3, (*simulation).dayDroppedBeforeUpgrade},

@@ -9,7 +9,6 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
-	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 // operation is a scenario that starts its nodes itself.
@@ -20,7 +19,6 @@ type operation struct {
 
 // runOperations runs each scenario in a process of its own, or the one that -sim.scenario names.
 func runOperations(t *testing.T, operations map[string]operation) {
-	testenv.NoRace(t)
 	if *simScenario != "" {
 		o := operations[*simScenario]
 		bubble.Test(t, func(t *testing.T) {

@@ -11,9 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/consensus"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func TestRaftRecovery(t *testing.T) {
+	testenv.NoRace(t)
 	runOperations(t, map[string]operation{
 		"bad entry":  {3, 3, (*simulation).recoverFromBadEntries},
 		"log gone":   {3, 3, (*simulation).recoverWithoutLog},

@@ -10,9 +10,11 @@ import (
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/upgrade"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func TestUpgradeTrial(t *testing.T) {
+	testenv.NoRace(t)
 	runOperations(t, map[string]operation{
 		"node down":  {3, 3, (*simulation).trialWithNodeDown},
 		"automatic":  {3, 3, (*simulation).trialEndsAfterADay},

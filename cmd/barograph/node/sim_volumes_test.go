@@ -9,9 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func TestVolumeReplacement(t *testing.T) {
+	testenv.NoRace(t)
 	runOperations(t, map[string]operation{
 		"by name":             {3, 3, func(m *simulation) { m.replaceVolumesInTurn(true) }},
 		"by name, five nodes": {5, 3, func(m *simulation) { m.replaceVolumesInTurn(true) }},

@@ -21,8 +21,6 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-const ()
-
 var (
 	errOlderNodes = errors.New("backups begin when all nodes run release 0.3.0 or later; some run an older one, or have not been seen since the start")
 	// errDeposed marks errors after which another node may be writing the backup.

@@ -1,0 +1,144 @@
+//go:build !race
+
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
+)
+
+// rollback is a cluster or a standalone node that changes its release.
+type rollback struct {
+	*region
+	backup  bucket.Config
+	written int // samples of the metric "trial"
+}
+
+// All nodes of release 0.4.0 are upgraded, work, flush and back up, and go back. Once the upgrade is finalized, that is refused.
+func TestRollbackToPreviousRelease(t *testing.T) {
+	previous := release04.build(t)
+	for name, size := range map[string]int{"cluster": 3, "standalone": 1} {
+		t.Run(name, func(t *testing.T) {
+			beside(t)
+			r := newRollback(t, size, previous)
+			first := r.nodes[0]
+			r.addState()
+			r.work()
+
+			r.switchTo(binary)
+			r.work()
+			require.Contains(t, r.command(first, "status"), "you can still roll back to 0.4.0")
+
+			r.requireRestorable(previous)
+			r.switchTo(previous)
+			r.work()
+
+			again := time.Now()
+			r.switchTo(binary)
+			eventually(t, time.Minute, "the second trial lasts a whole day", func() bool { return r.trialEnd().After(again.Add(24 * time.Hour)) })
+			r.command(first, "finalize")
+			r.requireRefused(previous)
+			r.work()
+		})
+	}
+}
+
+func newRollback(t *testing.T, size int, program string) *rollback {
+	r := &rollback{region: planRegion(t, size), backup: bucket.Config{URL: "file://" + t.TempDir()}}
+	if size == 1 {
+		r.args, r.join = []string{"--web.enable-admin-api"}, nil
+		r.nodes = []*regionNode{{name: "standalone", web: loopback.Address()}}
+	}
+	r.program = program
+	r.configure(backupConfig(r.backup) + "  push: {interval: 1s}\n")
+	r.start()
+	return r
+}
+
+// switchTo does a rolling restart with another program.
+func (r *rollback) switchTo(program string) {
+	r.program = program
+	for _, n := range r.nodes {
+		require.Zero(r.t, n.terminate())
+		r.launch(n)
+		eventually(r.t, time.Minute, n.name+" has caught up", func() bool {
+			return strings.HasPrefix(r.text(n, "/-/ready?whole=true"), "Barograph is ready") && r.whole()
+		})
+	}
+}
+
+const countTrial = "sum(count_over_time(trial[3d]))"
+
+// work leaves samples in parts, in the WAL and in a backup. It checks all samples so far, the rules and the pushed groups.
+func (r *rollback) work() {
+	const series = 50
+	began := time.Now()
+	write := func(at time.Time) {
+		var text strings.Builder
+		for i := range series {
+			fmt.Fprintf(&text, "trial{i=\"%d\"} 1 %d\n", i, at.UnixMilli())
+		}
+		r.importText(r.nodes[0], text.String())
+		r.written += series
+	}
+
+	write(began.Add(-48 * time.Hour))
+	for _, n := range r.nodes {
+		status, text := r.send(n, http.MethodPost, "/api/v1/admin/storage/flush", "", "")
+		require.Equal(r.t, http.StatusNoContent, status, text)
+	}
+	write(began)
+	r.allReturn(map[string]int{countTrial: r.written})
+	r.awaitState(began)
+	r.backUp(r.backup)
+}
+
+// requireRestorable has a program restore the last backup into a new node.
+func (r *rollback) requireRestorable(program string) {
+	target := &region{t: r.t, dir: r.t.TempDir(), program: program, nodes: []*regionNode{{name: "restored", web: loopback.Address()}}}
+	target.start()
+	out, err := exec.Command(program, "restore", "--url=http://"+target.nodes[0].web, r.backup.URL).CombinedOutput()
+	require.NoError(r.t, err, "%s", out)
+	target.allReturn(map[string]int{countTrial: r.written})
+	target.killAll()
+}
+
+// requireRefused starts an earlier release on a node, which must exit, and then the present one again.
+func (r *rollback) requireRefused(program string) {
+	n := r.nodes[0]
+	require.Zero(r.t, n.terminate())
+	r.program = program
+	r.launch(n)
+	select {
+	case <-n.done:
+	case <-time.After(time.Minute):
+		r.t.Fatal("the earlier release runs after the upgrade was finalized")
+	}
+	log, err := os.ReadFile(filepath.Join(r.dir, n.name+".log"))
+	require.NoError(r.t, err)
+	require.Contains(r.t, string(log), "unknown state")
+
+	r.program = binary
+	r.launch(n)
+	r.ready(n)
+}
+
+// trialEnd returns the time of the automatic finalization, or zero if there is none.
+func (r *rollback) trialEnd() time.Time {
+	var response struct{ Data cluster.Status }
+	require.NoError(r.t, json.Unmarshal([]byte(r.text(r.nodes[0], "/api/v1/status/nodes")), &response))
+	return response.Data.Upgrade.FinalizesAt
+}
