@@ -55,9 +55,7 @@ func (m *month) install() {
 	for _, age := range historyAges {
 		m.backfill(time.Now().Add(-age))
 	}
-	for _, n := range m.nodes {
-		m.must("flush", n.request(http.MethodPost, "/api/v1/admin/storage/flush", "", nil))
-	}
+	m.flushAll()
 
 	nextYear := time.Now().AddDate(1, 0, 0).Format(time.RFC3339)
 	m.command("/api/v2/silences", fmt.Sprintf(`{"matchers":[{"name":"alertname","value":"Silenced"}],"endsAt":%q}`, nextYear))
@@ -70,6 +68,26 @@ func (m *month) backfill(at time.Time) {
 	rng := m.forkRandom()
 	for i := range backfillBatches {
 		m.writeBatch(m.t.Context(), rng, at.Add(-time.Duration(i)*time.Minute))
+	}
+}
+
+// writeBallast fills some bytes of disk space at a past time. Random labels do that with less CPU time than samples.
+func (m *month) writeBallast(at time.Time, bytes int) {
+	noise := make([]byte, 1000)
+	rng := m.forkRandom()
+	var body strings.Builder
+	for range bytes / len(noise) {
+		for i := range noise {
+			noise[i] = byte(rng.Uint32())
+		}
+		fmt.Fprintf(&body, "ballast{noise=\"%x\"} 1 %d\n", noise, at.UnixMilli())
+	}
+	m.command("/api/v1/import/prometheus", body.String())
+}
+
+func (m *month) flushAll() {
+	for _, n := range m.nodes {
+		m.must("flush", n.request(http.MethodPost, "/api/v1/admin/storage/flush", "", nil))
 	}
 }
 

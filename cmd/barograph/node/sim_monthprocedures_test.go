@@ -61,10 +61,14 @@ func (m *month) addNode() {
 	m.awaitWhole(n)
 }
 
-// joinEmpty starts a node with an empty disk, and waits for its startup probe.
-func (m *month) joinEmpty(n *simNode) {
+func (m *month) bootEmpty(n *simNode) {
 	m.model.applyRetention(m.settings.retention) // It has no data for whose sake it would wait.
 	m.boot(n, m.settings)
+}
+
+// joinEmpty starts a node with an empty disk, and waits for its startup probe.
+func (m *month) joinEmpty(n *simNode) {
+	m.bootEmpty(n)
 	m.interrupt(n)
 	m.awaitProbe(n, startupProbe)
 }
@@ -126,8 +130,11 @@ func (m *month) replaceMember() {
 	if m.step.before.upgraded() && m.faults.IntN(2) == 0 {
 		m.joinEmpty(m.newMachine(name))
 	} else {
-		m.joinEmpty(m.newMachine(""))
+		n := m.newMachine("")
+		m.bootEmpty(n)
+		m.awaitProbe(n, "/-/ready")
 		m.command("/api/v1/cluster/remove?node="+name, "")
+		m.interrupt(n)
 	}
 	m.absent = nil
 	m.awaitRest()
@@ -153,17 +160,19 @@ func (m *month) changeRetention() {
 	m.checkExpired()
 }
 
-// limitSize gives one node room for only half of its data. The model is not told, since the other replicas have everything.
+// limitSize gives one node a size limit that makes it drop the history from before the month. The model is not told, since the
+// other replicas have everything.
+//
+// The month itself fits. If the node also dropped the time since another went down, the third replica could not know what
+// those two had acknowledged, and would rightly refuse queries.
 func (m *month) limitSize() {
+	const limit = 512 << 10
 	n := m.byRole()[0]
-	m.must("flush", n.request(http.MethodPost, "/api/v1/admin/storage/flush", "", nil))
-	var size int64
-	for _, part := range n.member().db.Stats(0).Parts {
-		size += part.Bytes
-	}
+	m.writeBallast(m.began.Add(-maxLateness-oneDay), limit*len(m.nodes)/2)
+	m.flushAll()
 
 	m.small = n
-	m.sizeLimit = fmt.Sprint(size/2, "B")
+	m.sizeLimit = fmt.Sprint(limit, "B")
 	m.restartInTurn([]*simNode{n}, m.settings)
 	m.await("the size limit of "+n.name, procedureTimeout, func() error {
 		if n.running().metric("barograph_storage_retained_parts_total") == 0 {

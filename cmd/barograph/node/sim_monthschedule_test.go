@@ -13,9 +13,8 @@ import (
 const (
 	oneDay    = 24 * time.Hour
 	monthDays = 30
-	// maxSkippedDays is how many days pass in one step at most.
-	maxSkippedDays = 11
-	// proceduresPerVisit is how many procedures the operator runs before days pass again.
+	// The operator comes so often in a month, and runs so many procedures each time. Days pass after each visit.
+	monthVisits        = 5
 	proceduresPerVisit = 4
 
 	minMembers = 3
@@ -220,7 +219,7 @@ func (p *monthPlanner) add(next procedure) *monthStep {
 		before:    p.state,
 		seed:      p.rng.Uint64(),
 		role:      []raftRole{theLeader, aFollower}[p.rng.IntN(2)],
-		days:      1 + p.rng.IntN(maxSkippedDays),
+		days:      monthDays / monthVisits,
 	}
 	if next.effect != nil {
 		next.effect(&p.state)
@@ -244,13 +243,17 @@ func (p *monthPlanner) draw() procedure {
 // drawSchedule returns the steps of a seed.
 func drawSchedule(seed uint64) []monthStep {
 	p := newMonthPlanner(seed)
-	for days := 0; days < monthDays; {
+	visitDays := append(p.rng.Perm(monthDays)[:monthVisits], monthDays)
+	slices.Sort(visitDays)
+	visitDays[0] = 0
+
+	for visit := range monthVisits {
 		for range proceduresPerVisit {
 			step := p.add(p.draw())
 			step.twice = p.rng.IntN(3) == 0
 			step.crash = p.rng.IntN(3) == 0
 		}
-		days += p.add(daysPass).days
+		p.add(daysPass).days = visitDays[visit+1] - visitDays[visit]
 	}
 
 	// An hour costs as much as a dozen steps, so only one step gets it.
