@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	_ "time/tzdata" // The image has no zone files, and alertmanager.yml, templates and TZ can name a time zone.
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/common/version"
