@@ -15,8 +15,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/stretchr/testify/require"
 )
 
 // kubernetes is a real API server with its etcd. It has no machines, so no pod runs unless a test plays the kubelet.
@@ -125,8 +123,6 @@ func (k *kubernetes) call(method, path string, body, result any) error {
 	return json.Unmarshal(text, result)
 }
 
-type object = map[string]any
-
 // setRunning reports the status of a pod, as its kubelet would.
 func (k *kubernetes) setRunning(name, ip string, ready bool) error {
 	condition := object{"type": "Ready", "status": map[bool]string{true: "True", false: "False"}[ready]}
@@ -145,10 +141,4 @@ func (k *kubernetes) addPod(name, app string, port int) error {
 		return err
 	}
 	return k.setRunning(name, "127.0.0.1", true)
-}
-
-func write(t *testing.T, path, text string) {
-	t.Helper()
-	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
-	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 }

@@ -106,9 +106,18 @@ func (r *release) configured(arch string, layer v1.Layer) (v1.Image, error) {
 	}
 	config = config.DeepCopy()
 	config.OS, config.Architecture, config.Created = "linux", arch, v1.Time{Time: r.time}
-	config.Config = v1.Config{
+	config.Config = r.containerConfig()
+	if image, err = mutate.ConfigFile(image, config); err != nil {
+		return nil, err
+	}
+	return mutate.ConfigMediaType(mutate.MediaType(image, types.OCIManifestSchema1), types.OCIConfigJSON), nil
+}
+
+// containerConfig says how an engine runs the image.
+func (r *release) containerConfig() v1.Config {
+	return v1.Config{
 		User:         imageUser + ":" + imageUser,
-		Env:          []string{"PATH=/usr/bin"},
+		Env:          []string{"PATH=/usr/bin", "TMPDIR=/data"}, // Only the volume is writable.
 		Entrypoint:   []string{"/usr/bin/barograph"},
 		Cmd:          []string{"serve"}, // Its data are in ./data.
 		WorkingDir:   "/",
@@ -119,10 +128,6 @@ func (r *release) configured(arch string, layer v1.Layer) (v1.Image, error) {
 			"org.opencontainers.image.source": "https://github.com/barograph-db/barograph", "org.opencontainers.image.licenses": "Apache-2.0",
 		},
 	}
-	if image, err = mutate.ConfigFile(image, config); err != nil {
-		return nil, err
-	}
-	return mutate.ConfigMediaType(mutate.MediaType(image, types.OCIManifestSchema1), types.OCIConfigJSON), nil
 }
 
 func writeDockerManifest(dir string, image v1.Image, tag string) error {

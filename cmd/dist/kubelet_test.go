@@ -12,58 +12,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
-	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
-)
-
-// The parts of a pod that the kubelet of the tests understands.
-type (
-	pod struct {
-		Metadata struct{ Name, UID, Namespace string }
-		Spec     struct {
-			ServiceAccountName         string
-			InitContainers, Containers []container
-			Volumes                    []volume
-		}
-	}
-	container struct {
-		Name, Image   string
-		Command, Args []string
-		Env           []struct {
-			Name, Value string
-			ValueFrom   struct{ FieldRef struct{ FieldPath string } }
-		}
-		VolumeMounts                                []volumeMount
-		Ports                                       []containerPort
-		StartupProbe, ReadinessProbe, LivenessProbe struct{ HTTPGet struct{ Path, Port string } }
-	}
-	containerPort struct {
-		Name          string
-		ContainerPort int
-	}
-	volumeMount struct {
-		Name, MountPath, SubPath string
-		ReadOnly                 bool
-	}
-	volume struct {
-		volumeSource
-		Name                  string
-		EmptyDir              *struct{}
-		PersistentVolumeClaim *struct{ ClaimName string }
-		Projected             struct{ Sources []volumeSource }
-	}
-	volumeSource struct {
-		ConfigMap, Secret   *struct{ Name, SecretName string }
-		ServiceAccountToken *struct{ Path string }
-	}
 )
 
 // kubelet runs the pods of a Prometheus object. Each container has its own file system, with the pod's volumes at their real paths,
@@ -293,13 +249,4 @@ func (k *kubelet) probe(s *sandbox) {
 		s.ready = ready
 		require.NoError(k.t, k.setRunning(s.Metadata.Name, s.ip, ready))
 	}
-}
-
-// childOf returns the ID of the process in a container.
-func childOf(t *testing.T, p *process) int {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%[1]d/task/%[1]d/children", p.cmd.Process.Pid))
-	require.NoError(t, err)
-	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	require.NoError(t, err)
-	return pid
 }

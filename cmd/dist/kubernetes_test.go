@@ -4,15 +4,12 @@ package main
 
 import (
 	"net/http"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 )
-
-const exampleManifests = "../../docs/examples/kubernetes/"
 
 // The API server accepts the chart with the fewest and the most values, and the controllers create all pods at once.
 func TestChart(t *testing.T) {
@@ -52,14 +49,4 @@ func TestChart(t *testing.T) {
 	}
 	require.Contains(t, command(t, "env", "CGO_ENABLED=0", "go", "-C", "../..", "run", "-trimpath", "./cmd/barograph", // As other tests have compiled it.
 		"check", "config", filepath.Join(dir, "barograph.yml")), "is valid")
-}
-
-// The example manifests are what the chart renders. `make dist-manifests` writes them.
-func TestChartGivesTheExamples(t *testing.T) {
-	dir := t.TempDir()
-	command(t, "env", "HELM="+filepath.Join(kubernetesTools(t), "helm"), "./render-manifests", dir)
-	command(t, "diff", "-r", exampleManifests, dir)
-	text, err := os.ReadFile(exampleManifests + "statefulset.yaml")
-	require.NoError(t, err)
-	require.Contains(t, string(text), "--cluster.name=$(NAMESPACE)\n", "existing clusters have this name")
 }

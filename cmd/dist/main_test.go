@@ -1,5 +1,3 @@
-//go:build dist
-
 package main
 
 import (
@@ -9,9 +7,11 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -158,4 +158,28 @@ func stillAnswers(t *testing.T, addr string) {
 	eventually(t, time.Minute, "the node has the sample that was stored", func() bool {
 		return strings.Contains(get(fmt.Sprintf("http://%s/api/v1/query?query=last_over_time(kept[1h])", addr)), `"42"`)
 	})
+}
+
+func write(t *testing.T, path, text string) {
+	t.Helper()
+	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+}
+
+// childOf returns the ID of the process in a container.
+func childOf(t *testing.T, p *process) int {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%[1]d/task/%[1]d/children", p.cmd.Process.Pid))
+	require.NoError(t, err)
+	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	require.NoError(t, err)
+	return pid
+}
+
+func query(expr string) string { return "/api/v1/query?query=" + url.QueryEscape(expr) }
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	return string(text)
 }

@@ -6,19 +6,14 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"io"
 	"maps"
-	"net"
 	"net/http"
-	"net/http/httptest"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -34,7 +29,6 @@ var (
 )
 
 const (
-	stackValues    = "../../docs/examples/kube-prometheus-stack.values.yaml"
 	scrapeInterval = 2 * time.Second
 	// The API server rejects loopback addresses in endpoints. These have an address for documentation, which relabelling replaces.
 	endpointIP = "192.0.2.1"
@@ -51,40 +45,6 @@ func barographProgram(t *testing.T) string {
 	path, err := filepath.Abs(*barographPath)
 	require.NoError(t, err)
 	return path
-}
-
-// requestLog is a server that records its requests.
-type requestLog struct {
-	port int
-	mu   sync.Mutex
-	seen []request
-}
-
-type request struct {
-	at                time.Time
-	path, agent, body string
-}
-
-// newRequestLog starts a server that is a target with one series on any path, and a webhook.
-func newRequestLog(t *testing.T) *requestLog {
-	l := &requestLog{}
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.seen = append(l.seen, request{time.Now(), r.URL.Path, r.UserAgent(), string(body)})
-		w.Header().Set("Content-Type", "text/plain; version=0.0.4")
-		fmt.Fprintln(w, "queue_length 7")
-	}))
-	t.Cleanup(s.Close)
-	l.port = s.Listener.Addr().(*net.TCPAddr).Port
-	return l
-}
-
-func (l *requestLog) to(path string, since time.Time) []request {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(l.seen), func(r request) bool { return r.path != path || r.at.Before(since) })
 }
 
 // stack is prometheus-operator with one Prometheus object.
@@ -212,8 +172,6 @@ func (s *stack) allSay(what, path, text string, has bool) {
 		return len(s.pods) == 3
 	})
 }
-
-func query(expr string) string { return "/api/v1/query?query=" + url.QueryEscape(expr) }
 
 // movesFromPrometheus follows the manual's steps for a volume that has the data of a Prometheus.
 func (s *stack) movesFromPrometheus() {

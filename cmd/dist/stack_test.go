@@ -8,6 +8,24 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
+const stackValues = "../../docs/examples/kube-prometheus-stack.values.yaml"
+
+// Our values come last, so they replace the user's. They must leave the resources alone, and the manual must name their lists.
+func TestStackValuesKeepUserSettings(t *testing.T) {
+	values := parseYAML(t, readFile(t, stackValues))
+	spec := field(values, "prometheus.prometheusSpec").(object)
+	require.NotContains(t, spec, "resources")
+
+	instructions := manualSection(t, "Install or move")
+	for _, section := range []object{values, values["prometheus"].(object), spec} {
+		for key, value := range section {
+			if _, isList := value.([]any); isList {
+				require.Regexp(t, "(?m)^- .*`"+key+"`", instructions)
+			}
+		}
+	}
+}
+
 // Helm can't include a file in another chart's values, so they have a copy of our alerts.
 func TestStackValuesHaveOurAlerts(t *testing.T) {
 	read := func(name string, into any) {

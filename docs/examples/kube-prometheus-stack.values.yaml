@@ -1,4 +1,5 @@
 # Values for the chart kube-prometheus-stack that replace its Prometheus with a Barograph cluster. See docs/kubernetes.md.
+# Helm does not merge lists. If you have configMaps, additionalArgs, containers or extraManifests, copy their entries into this file.
 prometheus:
   podDisruptionBudget:
     enabled: true
@@ -23,12 +24,10 @@ prometheus:
           resources:
             requests:
               storage: 100Gi
-    resources: # A node derives its memory budget from the limit.
-      requests:
-        cpu: 500m
-        memory: 2Gi
-      limits:
-        memory: 2Gi
+    # A node derives its memory budget from the limit. If your own values have none, set one:
+    # resources:
+    #   requests: {cpu: 500m, memory: 2Gi}
+    #   limits: {memory: 2Gi}
     configMaps: [barograph]
     additionalArgs:
       - {name: cluster.name, value: $(NAMESPACE)}
@@ -42,6 +41,10 @@ prometheus:
           - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
           - {name: BAROGRAPH_URL, value: "http://localhost:9090"} # For the commands of kubectl exec.
           - {name: BAROGRAPH_REPLACE_BY_NAME, value: "true"} # A pod with an empty volume takes the place of its predecessor.
+          - {name: TMPDIR, value: /prometheus} # Imports need a temporary file, and only the volume is writable.
+        lifecycle: # Remove this before Kubernetes 1.30.
+          preStop: # Gives Kubernetes time to route clients to other pods before the node shuts down.
+            sleep: {seconds: 5}
         # A rolling update waits until the node has caught up on the samples that it missed. An empty volume may take hours to fill.
         startupProbe:
           httpGet:

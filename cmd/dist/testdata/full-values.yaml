@@ -1,6 +1,6 @@
 image: {repository: registry.example.org/barograph, tag: latest, pullSecrets: [registry]}
 replicas: 6
-zones: {enabled: true}
+zones: {enabled: true, skipVersionCheck: true}
 persistence: {size: 1Ti, storageClass: fast}
 retention: 30d,5m:1y
 adminAPI: true
@@ -18,3 +18,22 @@ serviceAccountAnnotations: {a: b}
 extraArgs: [--log.format=json]
 nodeSelector: {pool: monitoring}
 tolerations: [{key: monitoring, operator: Exists}]
+alertmanager:
+  config: {route: {receiver: nobody}, receivers: [{name: nobody}], templates: ['*.tmpl']}
+  templates: {title.tmpl: '{{ define "title" }}Alert{{ end }}'}
+  secretName: receivers
+dashboards: {files: {shop.json: '{"title": "Shop"}'}, configMaps: [team-dashboards]}
+secrets: [ca.example.org]
+otlpGRPC: {enabled: true}
+push: {enabled: true}
+disruptionBudget: {unhealthyPodEvictionPolicy: AlwaysAllow}
+podSecurityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
+securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+probeScheme: HTTPS
+podAnnotations: {of: pod}
+serviceAnnotations: {of: service}
+extraEnv: [{name: TMPDIR, value: /scratch}]
+extraEnvFrom: [{configMapRef: {name: proxy}}]
+extraVolumes: [{name: scratch, emptyDir: {}}]
+extraVolumeMounts: [{name: scratch, mountPath: /scratch}]
+priorityClassName: system-cluster-critical

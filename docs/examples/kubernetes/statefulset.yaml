@@ -55,6 +55,8 @@ spec:
                   fieldPath: metadata.namespace
             - name: BAROGRAPH_REPLACE_BY_NAME # A pod with an empty volume takes the place of its predecessor.
               value: "true"
+            - name: TMPDIR # Imports need a temporary file, and only the volume is writable.
+              value: /data
           ports:
             - name: http
               containerPort: 11013
@@ -71,6 +73,7 @@ spec:
             httpGet:
               path: /-/ready?caught_up=true
               port: http
+              scheme: HTTP
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 17280 # 24 hours: an empty volume may take hours to fill. Copying resumes after a restart.
@@ -78,11 +81,13 @@ spec:
             httpGet:
               path: /-/ready
               port: http
+              scheme: HTTP
             periodSeconds: 5
           livenessProbe:
             httpGet:
               path: /-/healthy
               port: http
+              scheme: HTTP
             timeoutSeconds: 10
             failureThreshold: 12
           lifecycle:

@@ -8,11 +8,14 @@
 app.kubernetes.io/name: {{ include "barograph.name" . }}
 {{- end }}
 
-{{/* The configuration file: config, with the users, the backup and the rule files added. */}}
+{{/* The configuration file: config, with the users, the backup, the dashboards and the rule files added. */}}
 {{- define "barograph.config" -}}
 {{- $config := deepCopy .Values.config }}
 {{- with .Values.users }}{{ $_ := mergeOverwrite $config (dict "barograph" (dict "access" (dict "users" .))) }}{{ end }}
 {{- with .Values.backup.url }}{{ $_ := mergeOverwrite $config (dict "barograph" (dict "backup" (dict "url" .))) }}{{ end }}
+{{- if or (.Values.dashboards).files (.Values.dashboards).configMaps }}
+{{- $_ := mergeOverwrite $config (dict "barograph" (dict "ui" (dict "dashboards" "/etc/barograph-dashboards"))) }}
+{{- end }}
 {{- if .Values.rules }}{{ $_ := set $config "rule_files" (append (default list $config.rule_files) "rules-*.yml") }}{{ end }}
 {{- toYaml $config }}
 {{- end }}

@@ -3,12 +3,24 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "barograph.name" . }}
+  {{- with .Values.serviceAnnotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   selector:
     {{ include "barograph.labels" . }}
   ports:
     - name: http
       port: 11013
+    {{- if (.Values.otlpGRPC).enabled }}
+    - name: grpc-otlp
+      port: 4317
+    {{- end }}
+    {{- if (.Values.push).enabled }}
+    - name: http-push
+      port: 9091
+    {{- end }}
 ---
 # The headless service for traffic between nodes, which must be able to find each other before they are ready.
 apiVersion: v1
@@ -37,6 +49,9 @@ metadata:
   name: {{ include "barograph.name" . }}
 spec:
   maxUnavailable: 1
+  {{- with .Values.disruptionBudget.unhealthyPodEvictionPolicy }}
+  unhealthyPodEvictionPolicy: {{ . }}
+  {{- end }}
   selector:
     matchLabels:
       {{ include "barograph.labels" . }}

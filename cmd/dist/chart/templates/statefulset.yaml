@@ -1,6 +1,17 @@
 {{- if ne (empty .Values.clusterTLS.secretName) (empty .Values.clusterTLS.gossipSecretName) }}
 {{- fail "set both clusterTLS.secretName and clusterTLS.gossipSecretName, or neither" }}
 {{- end }}
+{{- if and .Values.zones.enabled (not .Values.zones.skipVersionCheck) (semverCompare "<1.35.0-0" .Capabilities.KubeVersion.Version) }}
+{{- fail "zones.enabled needs Kubernetes 1.35, which gives pods the label topology.kubernetes.io/zone; if yours get it in another way, set zones.skipVersionCheck" }}
+{{- end }}
+{{- /* With --reuse-values, Helm leaves out the defaults that the installed chart lacked. Parentheses allow for a missing section. */}}
+{{- $alertmanager := or (.Values.alertmanager).config (.Values.alertmanager).secretName }}
+{{- $dashboards := default list (.Values.dashboards).configMaps }}
+{{- if (.Values.dashboards).files }}
+{{- $dashboards = append $dashboards (printf "%s-dashboard-files" (include "barograph.name" .)) }}
+{{- end }}
+{{- $extraEnv := dict }}
+{{- range .Values.extraEnv }}{{ $_ := set $extraEnv .name true }}{{ end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -16,6 +27,10 @@ spec:
     metadata:
       labels:
         {{ include "barograph.labels" . }}
+      {{- with .Values.podAnnotations }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
     spec:
       terminationGracePeriodSeconds: 60
       serviceAccountName: {{ include "barograph.name" . }}
@@ -24,6 +39,9 @@ spec:
         {{- range . }}
         - name: {{ quote . }}
         {{- end }}
+      {{- end }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
       {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector:
@@ -34,6 +52,9 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
       securityContext:
+        {{- with .Values.podSecurityContext }}
+        {{- toYaml . | nindent 8 }}
+        {{- else }}
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
@@ -41,6 +62,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
+        {{- end }}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -76,6 +98,15 @@ spec:
             - --cluster.tls-ca-file=/etc/barograph-tls/ca.crt
             - --cluster.gossip-key-file=/etc/barograph-tls/keys
             {{- end }}
+            {{- if $alertmanager }}
+            - --alertmanager.config.file=/etc/barograph-alertmanager/alertmanager.yml
+            {{- end }}
+            {{- if (.Values.otlpGRPC).enabled }}
+            - --otlp.grpc.listen-address=:4317
+            {{- end }}
+            {{- if (.Values.push).enabled }}
+            - --push.listen-address=:9091
+            {{- end }}
             {{- if .Values.adminAPI }}
             - --web.enable-admin-api
             {{- end }}
@@ -94,20 +125,40 @@ spec:
                   fieldPath: metadata.namespace
             - name: BAROGRAPH_REPLACE_BY_NAME # A pod with an empty volume takes the place of its predecessor.
               value: "true"
+            {{- if not $extraEnv.TMPDIR }}
+            - name: TMPDIR # Imports need a temporary file, and only the volume is writable.
+              value: /data
+            {{- end }}
             {{- if .Values.zones.enabled }}
             - name: ZONE
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['topology.kubernetes.io/zone']
             {{- end }}
-          {{- with .Values.backup.secretName }}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          {{- if or .Values.backup.secretName .Values.extraEnvFrom }}
           envFrom:
+            {{- with .Values.backup.secretName }}
             - secretRef:
                 name: {{ quote . }}
+            {{- end }}
+            {{- with .Values.extraEnvFrom }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           {{- end }}
           ports:
             - name: http
               containerPort: 11013
+            {{- if (.Values.otlpGRPC).enabled }}
+            - name: grpc-otlp
+              containerPort: 4317
+            {{- end }}
+            {{- if (.Values.push).enabled }}
+            - name: http-push
+              containerPort: 9091
+            {{- end }}
             - name: rpc
               containerPort: 11014
             - name: gossip
@@ -121,6 +172,7 @@ spec:
             httpGet:
               path: /-/ready?caught_up=true
               port: http
+              scheme: {{ default "HTTP" .Values.probeScheme }}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 17280 # 24 hours: an empty volume may take hours to fill. Copying resumes after a restart.
@@ -128,11 +180,13 @@ spec:
             httpGet:
               path: /-/ready
               port: http
+              scheme: {{ default "HTTP" .Values.probeScheme }}
             periodSeconds: 5
           livenessProbe:
             httpGet:
               path: /-/healthy
               port: http
+              scheme: {{ default "HTTP" .Values.probeScheme }}
             timeoutSeconds: 10
             failureThreshold: 12
           lifecycle:
@@ -142,10 +196,14 @@ spec:
           resources: # The node derives its own memory limit from the container's.
             {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
+            {{- with .Values.securityContext }}
+            {{- toYaml . | nindent 12 }}
+            {{- else }}
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
+            {{- end }}
           volumeMounts:
             - name: data
               mountPath: /data
@@ -154,6 +212,21 @@ spec:
             {{- if .Values.clusterTLS.secretName }}
             - name: tls
               mountPath: /etc/barograph-tls
+            {{- end }}
+            {{- if $alertmanager }}
+            - name: alertmanager
+              mountPath: /etc/barograph-alertmanager
+            {{- end }}
+            {{- range $i, $name := $dashboards }}
+            - name: dashboards-{{ $i }}
+              mountPath: /etc/barograph-dashboards/{{ $name }}
+            {{- end }}
+            {{- range $i, $name := .Values.secrets }}
+            - name: secret-{{ $i }}
+              mountPath: /etc/barograph-secrets/{{ $name }}
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
         - name: config
@@ -169,6 +242,33 @@ spec:
               - secret:
                   name: {{ quote .gossipSecretName }}
         {{- end }}
+        {{- end }}
+        {{- if $alertmanager }}
+        - name: alertmanager
+          projected:
+            sources:
+              {{- with .Values.alertmanager.secretName }}
+              - secret:
+                  name: {{ quote . }}
+              {{- end }}
+              {{- if or .Values.alertmanager.config .Values.alertmanager.templates }}
+              - secret:
+                  name: {{ include "barograph.name" . }}-alertmanager-files
+              {{- end }}
+        {{- end }}
+        {{- range $i, $name := $dashboards }}
+        - name: dashboards-{{ $i }}
+          configMap:
+            name: {{ quote $name }}
+            optional: true # A missing dashboard must not keep a node from starting.
+        {{- end }}
+        {{- range $i, $name := .Values.secrets }}
+        - name: secret-{{ $i }}
+          secret:
+            secretName: {{ quote $name }}
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
   volumeClaimTemplates:
     - metadata:
