@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
@@ -27,8 +28,11 @@ func (c *Cluster) CatchingUp() string {
 		return "this node has not reached a majority of the cluster. Start the other nodes, and check the network, the certificates and the gossip keys"
 	}
 	lacks := c.Lacks()
-	if lacks == "" || c.newcomerWaits() != "" || !c.hasDownNode() {
+	if lacks == "" || !c.hasDownNode() {
 		return lacks
+	}
+	if c.newcomerWaits() != "" {
+		return lacks + c.blockedCopies()
 	}
 	if slices.ContainsFunc(c.Gaps(), func(g PublishedGap) bool {
 		return g.Node == c.Self() && g.By != c.Self() && g.Maxt == math.MaxInt64 && c.Alive(g.By)
@@ -36,6 +40,16 @@ func (c *Cluster) CatchingUp() string {
 		return "other nodes are still delivering the samples that they have buffered for this node"
 	}
 	return ""
+}
+
+// blockedCopies returns a sentence to append if some shards can't be copied, because acknowledged samples may be on dead nodes only.
+func (c *Cluster) blockedCopies() string {
+	p := c.Placement()
+	if c.outlook(p).unreadable == 0 {
+		return ""
+	}
+	return ". Some shards have too few living replicas for that. Start the nodes that are down, or remove them if they are lost: " +
+		strings.Join(c.downNodes(p), ", ")
 }
 
 // hasDownNode reports whether a node of the placement has been down for downTimeout.
@@ -59,9 +73,11 @@ func (c *Cluster) reachMajority(ctx context.Context) {
 }
 
 func (c *Cluster) majorityAnswers(ctx context.Context) bool {
-	if !c.IsMajority(c.Alive) {
-		return false
-	}
+	return c.IsMajority(c.Alive) && c.IsMajority(c.Ping(ctx))
+}
+
+// Ping sends a request to all other nodes, and returns a function that reports whether a node has answered.
+func (c *Cluster) Ping(ctx context.Context) func(placement.NodeID) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	responses := peers.AskAll(ctx, peers.Others(c), func(ctx context.Context, id placement.NodeID) ([]byte, error) {
@@ -71,5 +87,5 @@ func (c *Cluster) majorityAnswers(ctx context.Context) bool {
 	for _, r := range responses {
 		answered[r.Node] = r.Err == nil
 	}
-	return c.IsMajority(func(id placement.NodeID) bool { return answered[id] })
+	return func(id placement.NodeID) bool { return answered[id] }
 }

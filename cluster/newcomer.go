@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/barograph-db/barograph/cluster/consensus"
 	"github.com/barograph-db/barograph/cluster/durable"
@@ -26,20 +27,49 @@ func (c *Cluster) newcomerPath() string { return c.opts.FS.PathJoin(c.opts.Dir, 
 
 // openNewcomer finds out whether this node is a newcomer.
 func (c *Cluster) openNewcomer() error {
-	if c.isNew && !c.opts.HasSamples {
-		if err := durable.Replace(c.opts.FS, c.newcomerPath(), nil); err != nil {
-			return fmt.Errorf("mark the data directory as new: %w", err)
-		}
+	_, err := c.opts.FS.Stat(c.newcomerPath())
+	switch {
+	case !errors.Is(err, os.ErrNotExist):
+		return c.actAsNewcomer()
+	case c.isNew && !c.opts.HasSamples:
+		return c.becomeNewcomer()
 	}
-	if _, err := c.opts.FS.Stat(c.newcomerPath()); errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
+	return nil
+}
 
+func (c *Cluster) becomeNewcomer() error {
+	if err := durable.Replace(c.opts.FS, c.newcomerPath(), nil); err != nil {
+		return fmt.Errorf("mark the data directory as new: %w", err)
+	}
+	return c.actAsNewcomer()
+}
+
+func (c *Cluster) actAsNewcomer() error {
 	c.newcomer.Store(true)
 	if !c.opts.ReplaceByName {
 		return nil
 	}
 	return c.pool.Publish(replacesKey, []byte{1})
+}
+
+// noticeReturn makes this node a newcomer again if it runs on an old volume that had been replaced. That is as good as empty.
+func (c *Cluster) noticeReturn() {
+	p := c.Placement()
+	if p == nil || c.newcomer.Load() {
+		return
+	}
+	hasDeadNamesake := slices.ContainsFunc(p.Nodes, func(n placement.Node) bool {
+		return n.ID != c.Self() && n.Name == c.opts.Node.Name && !c.Alive(n.ID)
+	})
+	if !hasDeadNamesake {
+		return
+	}
+	if held, filling := p.Holding(c.Self()); filling == 0 || held > filling {
+		return
+	}
+	if err := c.becomeNewcomer(); err != nil {
+		c.opts.Logger.Warn("Could not record that this node has to copy all its shards; retrying", "err", err)
+	}
 }
 
 // settleNewcomer makes a newcomer an ordinary member when it has nothing left to wait for.
@@ -67,9 +97,11 @@ func (c *Cluster) newcomerWaits() string {
 		return notPlaced
 	}
 	o := c.outlook(p)
+	_, led := c.Leader()
 	return arrival{
 		self: c.Self(), placement: p, moves: slices.Concat(o.moving, o.left), alive: c.Alive,
 		voters: voters(c.group.Servers()), votersAppointed: c.votersAppointed(),
+		informed: led && time.Since(c.started) >= downTimeout,
 	}.waits()
 }
 
@@ -83,6 +115,8 @@ type arrival struct {
 	alive           func(placement.NodeID) bool
 	voters          []consensus.Server
 	votersAppointed bool
+	// informed is set if the nodes that seem dead are so. After a start or in a partition, they may just not have been heard.
+	informed bool
 }
 
 func (a arrival) waits() string {
@@ -124,6 +158,9 @@ func (a arrival) awaits(m placement.Move) bool {
 		if a.alive(r.Node) {
 			living++
 		}
+	}
+	if !a.informed {
+		return m.To == a.self || living < a.placement.Factor
 	}
 	return living > 0 && (m.To == a.self || a.alive(m.To) && living < a.placement.Factor)
 }

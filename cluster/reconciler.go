@@ -107,6 +107,7 @@ func (c *Cluster) act(list []gossip.Member) observation {
 	if now.placement == nil {
 		return observation{agreed: now, members: members}
 	}
+	c.noticeReturn()
 	c.settleNewcomer()
 	sound, settled := c.sound(time.Now(), now.placement)
 	if settled {

@@ -44,7 +44,7 @@ func (c *Cluster) Recover(ctx context.Context, o RecoverOptions) (losses []strin
 		return nil, ErrNoCluster
 	}
 	halted := c.haltedNodes()
-	down, quorum := c.checkVoters(halted)
+	down, quorum := c.checkVoters(ctx, halted)
 	if quorum {
 		return nil, ErrQuorum
 	}
@@ -94,14 +94,16 @@ func RecoverStandalone(g *consensus.Group, fs vfs.FS, dir string, o RecoverOptio
 	return losses, recovery.Request{At: time.Now(), Addr: servers[0].Addr, Reset: o.Reset}.Save(fs, dir)
 }
 
-// checkVoters returns the names of the voters that are down, and whether the group can go on without them and the halted ones.
-func (c *Cluster) checkVoters(halted map[placement.NodeID]string) (down []string, quorum bool) {
+// checkVoters returns the names of the voters that are down, and whether the group can go on without them, the halted ones,
+// and those that have lost their logs.
+func (c *Cluster) checkVoters(ctx context.Context, halted map[placement.NodeID]string) (down []string, quorum bool) {
 	all, working := voters(c.group.Servers()), 0
+	withoutLog := c.group.WithoutLog(ctx, all)
 	for _, s := range all {
 		switch {
 		case !c.Alive(s.ID):
 			down = append(down, c.name(s.ID))
-		case halted[s.ID] == "":
+		case halted[s.ID] == "" && !withoutLog[s.ID]:
 			working++
 		}
 	}
@@ -155,6 +157,9 @@ func unconfirmed(down, losses []string) error {
 			"and none of them runs anywhere, %s. Changes that they committed without this node are lost", ErrUnconfirmed, strings.Join(down, ", "), confirm)
 	}
 	sentences := append([]string{"It would keep all samples."}, losses...)
+	if len(losses) == 0 {
+		sentences = append(sentences, "Changes that the other voters committed without this node are lost.")
+	}
 	if len(down) > 0 {
 		sentences = append(sentences, "If you can, first start the nodes that are down, which may have newer state: "+strings.Join(down, ", ")+".")
 	}

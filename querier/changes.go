@@ -145,7 +145,7 @@ func (r ShardReader) Read(ctx context.Context, shards *series.ShardSet, mint, ma
 		set, err = r.engine.local.Select(ctx, series.Selector{Mint: mint, Maxt: maxt, Shards: shards})
 		return set, nil, err
 	}
-	set, err = r.Copy(ctx, shards, mint, maxt)
+	set, err = r.copyWithout(ctx, shards, mint, maxt, onNoReplica)
 	var lacks *fanout.MissingError
 	if !errors.As(err, &lacks) {
 		return set, nil, err
@@ -161,6 +161,6 @@ func (r ShardReader) Read(ctx context.Context, shards *series.ShardSet, mint, ma
 	if rest == nil {
 		return nil, missing, nil
 	}
-	set, err = r.Copy(ctx, rest, mint, maxt)
+	set, err = r.copyWithout(ctx, rest, mint, maxt, onNoReplica)
 	return set, missing, err
 }

@@ -257,6 +257,15 @@ func (g *Group) Furthest(ctx context.Context, servers []Server) (Server, error) 
 	return best, nil
 }
 
+// WithoutLog returns those of the other servers that answer, and have no log.
+func (g *Group) WithoutLog(ctx context.Context, servers []Server) map[placement.NodeID]bool {
+	ctx, cancel := context.WithTimeout(ctx, g.opts.HeartbeatTimeout)
+	defer cancel()
+	empty := map[placement.NodeID]bool{}
+	g.askAll(ctx, servers, func(s Server, p reach) { empty[s.ID] = p.last == 0 })
+	return empty
+}
+
 // askAll asks all other servers concurrently for their reach, and calls f for each answer, one at a time.
 func (g *Group) askAll(ctx context.Context, servers []Server, f func(Server, reach)) {
 	var wg sync.WaitGroup

@@ -44,7 +44,8 @@
 // is to be demoted transfers the leadership, and the next leader continues.
 //
 // A voter compares only the logs when a candidate asks for its vote. It does not check whether the candidate is a
-// voter: it may not have heard of the promotion yet.
+// voter: it may not have heard of the promotion yet. A voter without a log has lost it, and abstains: it could elect a node that
+// lacks committed entries.
 //
 // When most voters are lost for good, Rebootstrap replaces the group by a new one, with one of the remaining nodes as its
 // only voter. The new group and nodes of the old one do not talk to each other until those have discarded their Raft

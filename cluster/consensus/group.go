@@ -72,6 +72,7 @@ func Open(o Options) (*Group, error) {
 	g.mu.next = make(chan struct{})
 	g.layer = newLayer(&g.opts, g.dial)
 	g.layer.meet = g.meet
+	g.layer.abstains = g.Empty
 	g.layer.halted = func() bool { return g.Halted() != nil }
 	g.layer.bootstrapID = func() (bootstrapID, error) { return g.store.bootstrapID(bootstrapIDKey) }
 	g.disk = diskfull.New(o.FS, g.stall)
@@ -223,7 +224,7 @@ func (g *Group) patience(c <-chan struct{}) {
 	}
 }
 
-// Bootstrap creates the Raft group with these servers; this node must be a voter. Several nodes may call it if they
+// Bootstrap creates the Raft group with these servers; this node must be a voter. Most voters must call it, and
 // pass the same servers. It may be called before Run or while Run runs.
 func (g *Group) Bootstrap(servers []Server) error {
 	if err := validServers(servers); err != nil {

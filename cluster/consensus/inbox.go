@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"errors"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -15,7 +16,18 @@ type inbox struct {
 	requests chan raft.RPC
 	ended    <-chan struct{}
 	term     func() (uint64, error) // returns the term on disk
+	abstains func() bool            // may be nil
 	patience time.Duration          // how long a heartbeat waits for the main goroutine
+}
+
+var errLogLost = errors.New("this node has lost its Raft log, and does not vote until a leader has sent it")
+
+func asksForVote(rpc raft.RPC) bool {
+	switch rpc.Command.(type) {
+	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest:
+		return true
+	}
+	return false
 }
 
 // forward passes on requests until the group ends.
@@ -23,6 +35,10 @@ func (in *inbox) forward(from <-chan raft.RPC) {
 	for {
 		select {
 		case rpc := <-from:
+			if asksForVote(rpc) && in.abstains != nil && in.abstains() {
+				rpc.Respond(nil, errLogLost)
+				continue
+			}
 			in.pass(rpc, nil)
 		case <-in.ended:
 			return

@@ -323,8 +323,10 @@ func (r *testCluster) bootstrap(n int) *node {
 		r.start(i)
 		servers = append(servers, Server{ID: id(i), Addr: addr(i), Voter: true})
 	}
-	until(r.t, "Raft to run", func() bool { return r.nodes[1].raft.Load() != nil })
-	require.NoError(r.t, r.nodes[1].Bootstrap(servers))
+	for i := 1; i <= n; i++ {
+		until(r.t, "Raft to run", func() bool { return r.nodes[i].raft.Load() != nil })
+		require.NoError(r.t, r.nodes[i].Bootstrap(servers))
+	}
 	return r.leader()
 }
 

@@ -26,6 +26,7 @@ type layer struct {
 	bootstrapID func() (bootstrapID, error) // returns the founding of this node
 	meet        func(bootstrapID) error     // checks the founding of another node
 	halted      func() bool                 // reports whether only handshakes are allowed
+	abstains    func() bool                 // reports whether this node must not vote
 
 	ctx    context.Context // done when dials must stop
 	cancel context.CancelFunc
@@ -239,7 +240,7 @@ func (l *layer) transport(c *raft.Config, term func() (uint64, error)) transport
 		MaxRPCsInFlight: 1,
 		Timeout:         ioTimeout,
 	})
-	in := &inbox{requests: make(chan raft.RPC), ended: l.ctx.Done(), term: term, patience: c.HeartbeatTimeout / 50}
+	in := &inbox{requests: make(chan raft.RPC), ended: l.ctx.Done(), term: term, abstains: l.abstains, patience: c.HeartbeatTimeout / 50}
 	network.SetHeartbeatHandler(in.heartbeat)
 	l.served.Go(func() { in.forward(network.Consumer()) })
 	return transport{NetworkTransport: network, pause: c.HeartbeatTimeout * 4 / 10, ended: l.ctx.Done(), responses: answers, inbox: in}

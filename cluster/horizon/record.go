@@ -17,6 +17,8 @@ type record struct {
 	Version int `json:"version"`
 	// Before is the horizon of all the node's replicas, in Unix ms.
 	Before int64 `json:"before"`
+	// Unrecorded is the time before which an earlier release may have dropped samples; 0 if there is none.
+	Unrecorded int64 `json:"unrecorded,omitempty"`
 	// Copied is the horizon of the replicas that were not whole when they were copied to the node.
 	Copied cut `json:"copied,omitzero"`
 	// Loss has the losses that are not acknowledged, and Acknowledged is the epoch of the last one that is.

@@ -28,7 +28,7 @@ type survey struct {
 	// holders are the nodes with complete replicas.
 	holders map[placement.NodeID]bool
 	alive   func(placement.NodeID) bool
-	// announced lacks the nodes of earlier releases, and those that have been down for long.
+	// announced lacks the nodes of earlier releases, those that were shut down, and those that have been dead for long.
 	announced map[placement.NodeID]*announcement
 	// retained is the start of the oldest day within this node's retention time.
 	retained int64
@@ -80,6 +80,9 @@ func (s *survey) next(r record) record {
 	if exact && r.Before <= oldest {
 		r.Before = none
 	}
+	if exact && r.Unrecorded <= oldest {
+		r.Unrecorded = 0
+	}
 	if exact && r.Copied.Before <= oldest {
 		r.Copied = cut{}
 	}
@@ -127,8 +130,8 @@ func (s *survey) bestHorizon(shard series.Shard) int64 {
 // gaps returns the times between the oldest sample in the cluster and each horizon.
 func (s *survey) gaps() (gaps []placement.Gap) {
 	oldest, _ := s.oldest()
-	add := func(id placement.NodeID, shards *series.ShardSet, before int64) {
-		gaps = append(gaps, placement.Gap{Node: id, Shards: shards, Span: series.Span{Mint: oldest, Maxt: before - 1}, Kind: placement.Expired})
+	add := func(id placement.NodeID, shards *series.ShardSet, before int64, kind placement.GapKind) {
+		gaps = append(gaps, placement.Gap{Node: id, Shards: shards, Span: series.Span{Mint: oldest, Maxt: before - 1}, Kind: kind})
 	}
 	for _, n := range s.placement.Nodes {
 		a := s.announced[n.ID]
@@ -136,11 +139,50 @@ func (s *survey) gaps() (gaps []placement.Gap) {
 			continue
 		}
 		if a.Before > oldest {
-			add(n.ID, nil, a.Before)
+			add(n.ID, nil, a.Before, placement.Expired)
+		}
+		if a.Unrecorded != 0 && s.knowsOfSamplesBefore(a.Unrecorded) && a.Unrecorded > oldest {
+			add(n.ID, nil, a.Unrecorded, placement.MayHaveExpired)
 		}
 		if a.Copied.Shards != nil && a.Copied.Before > oldest {
-			add(n.ID, a.Copied.Shards.set(s.placement.Bits), a.Copied.Before)
+			add(n.ID, a.Copied.Shards.set(s.placement.Bits), a.Copied.Before, placement.Expired)
 		}
 	}
 	return gaps
+}
+
+func (s *survey) knowsOfSamplesBefore(t int64) bool {
+	for _, a := range s.announced {
+		if a.Oldest < t {
+			return true
+		}
+	}
+	return false
+}
+
+// keptOnlyBy returns the shards in which a node has samples that the other replicas have dropped, and the end of those.
+func (s *survey) keptOnlyBy(id placement.NodeID) (only cut) {
+	own := s.announced[id]
+	if own == nil { // It may have anything within the retention.
+		own = &announcement{record{Before: none}, s.retained}
+	}
+	for i := range s.placement.Shards {
+		shard := series.Shard(i)
+		complete, _ := s.placement.Replicas(shard)
+		holds, others := false, int64(math.MaxInt64)
+		for _, r := range complete {
+			switch a := s.announced[r.Node]; {
+			case r.Node == id:
+				holds = true
+			case a == nil:
+				others = none
+			default:
+				others = min(others, a.horizon(shard))
+			}
+		}
+		if holds && len(complete) > 1 && others > max(own.Oldest, own.horizon(shard), s.retained) {
+			only = cut{Shards: only.Shards.union(bitmapOf(shard)), Before: max(only.Before, others)}
+		}
+	}
+	return only
 }

@@ -63,6 +63,8 @@ type Tracker struct {
 		// noticed is the horizon that MayDrop has published at noticedAt.
 		noticed   int64
 		noticedAt time.Time
+		// last is the latest survey, if any.
+		last *survey
 
 		// The remaining fields cache the costly parts of a survey.
 		placement *placement.Placement
@@ -81,8 +83,12 @@ func Open(opts Options) *Tracker {
 	t.saved = durable.Encode(r)
 
 	// Without a record, anything before the oldest part may have been dropped to free space.
-	if oldest := opts.Oldest(); oldest != math.MaxInt64 && (err != nil || opts.JustUpgraded && opts.SizeLimited) {
+	switch oldest := opts.Oldest(); {
+	case oldest == math.MaxInt64:
+	case err != nil || opts.JustUpgraded && opts.SizeLimited:
 		r.Before = max(r.Before, floor(oldest, slot))
+	case opts.JustUpgraded: // It may have had a limit, but more likely its shards had no older samples.
+		r.Unrecorded = floor(oldest, slot)
 	}
 	t.mu.record = r
 	_ = t.sync() // Run tries again, and logs the error.
@@ -165,6 +171,7 @@ func (t *Tracker) withSurvey(f func(*record, *survey)) {
 	}
 	t.mu.decoded = decoded
 	s.announced[s.self] = &announcement{t.mu.record, oldest}
+	t.mu.last = s
 	f(&t.mu.record, s)
 }
 
@@ -235,11 +242,24 @@ func (t *Tracker) Copied(shards *series.ShardSet, mint int64) error {
 	return t.sync()
 }
 
-// Lost records that the node which an epoch has removed may have had the last copy of samples in some shards. It does not block.
-func (t *Tracker) Lost(epoch uint64, shards []series.Shard) {
+// Removed records what may have been lost with a node that an epoch has removed from a placement. It does not block.
+func (t *Tracker) Removed(id placement.NodeID, from *placement.Placement, epoch uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.mu.record.mergeLoss(loss{cut{bitmapOf(shards...), time.Now().UnixMilli()}, epoch}, 0)
+
+	// Under a size limit, the node would soon have dropped the same days as the others.
+	var lost cut
+	if t.mu.last != nil && !t.opts.SizeLimited {
+		lost = t.mu.last.keptOnlyBy(id)
+	}
+	if shards := from.ShardsRelyingOn(id); len(shards) > 0 {
+		lost = cut{Shards: lost.Shards.union(bitmapOf(shards...)), Before: time.Now().UnixMilli()}
+	}
+
+	if lost.Shards != nil {
+		lost.Before = max(lost.Before, t.mu.record.Loss.Before)
+		t.mu.record.mergeLoss(loss{lost, epoch}, 0)
+	}
 }
 
 // Acknowledge ends the warnings about the losses so far, on all nodes. It may be repeated.

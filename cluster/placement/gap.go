@@ -26,4 +26,7 @@ const (
 	HasDeleted
 	// Expired means that the retention of the node has dropped or skipped samples, which no repair will bring back.
 	Expired
+	// MayHaveExpired means that the node has no samples of that time, and no record of whether it ever had. Other replicas are
+	// preferred, but if none has samples either, nothing counts as missing.
+	MayHaveExpired
 )

@@ -1,6 +1,10 @@
 package recovery
 
-import "github.com/barograph-db/barograph/cluster/consensus"
+import (
+	"slices"
+
+	"github.com/barograph-db/barograph/cluster/consensus"
+)
 
 // consequences says what goes with each state. The placement and the version have no entry, since each node has a copy of them.
 var consequences = map[string]string{
@@ -35,5 +39,13 @@ func Losses(states []string) (losses []string) {
 			losses = append(losses, text)
 		}
 	}
+	if slices.ContainsFunc(states, isBackedUp) {
+		losses = append(losses, "Later backups and a standby follow this loss. Restore with --as-of and a time before the recovery, "+
+			"or first save the rule groups and silences of the standby.")
+	}
 	return losses
+}
+
+func isBackedUp(state string) bool {
+	return state == "alertmanager" || state == "pushed" || state == "rules"
 }

@@ -41,13 +41,15 @@ type Cluster interface {
 	Group() *consensus.Group
 }
 
-// Options of a Finalizer. All but Manual and Nodes are required.
+// Options of a Finalizer. All but Manual, Nodes and Ping are required.
 type Options struct {
 	Cluster Cluster
 	// Name of the cluster; empty on a standalone node.
 	Name string
 	// Nodes returns the nodes that must be upgraded; by default only this one.
 	Nodes func() []Node
+	// Ping returns a function that reports whether a node has just answered a request.
+	Ping func(context.Context) func(placement.NodeID) bool
 	// Tenure is that of this release on this node.
 	Tenure Tenure
 	// Manual turns the automatic finalization off, for the whole cluster.
@@ -113,6 +115,9 @@ func (f *Finalizer) Finalize(ctx context.Context) error {
 	if status.Finalized {
 		return nil
 	}
+	if len(status.WaitingFor) == 0 {
+		status.WaitingFor = f.unresponsive(ctx)
+	}
 	if len(status.WaitingFor) > 0 {
 		return fmt.Errorf("%w, because these nodes are down or run an earlier release: %s. Start or upgrade them, "+
 			"or remove them if they are permanently lost", ErrNotReady, strings.Join(status.WaitingFor, ", "))
@@ -129,6 +134,20 @@ func (f *Finalizer) Finalize(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// unresponsive returns the names of the nodes that do not answer. Gossip takes some seconds to notice a crash.
+func (f *Finalizer) unresponsive(ctx context.Context) (names []string) {
+	if f.opts.Ping == nil {
+		return nil
+	}
+	answered := f.opts.Ping(ctx)
+	for _, n := range f.opts.Cluster.Placement().Nodes {
+		if !answered(n.ID) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
 }
 
 func (f *Finalizer) commit(ctx context.Context) error {
@@ -217,7 +236,7 @@ func (f *Finalizer) finalizeIfDue(ctx context.Context) error {
 	// A new standalone node is finalized before Raft has the number, and so is a cluster after a recovery.
 	status := f.Status()
 	trialOver := !status.FinalizesAt.IsZero() && time.Now().After(status.FinalizesAt) && time.Since(f.started) >= minUptime
-	if !status.Finalized && !trialOver {
+	if !status.Finalized && (!trialOver || len(f.unresponsive(ctx)) > 0) {
 		return nil
 	}
 	return f.commit(ctx)

@@ -188,6 +188,9 @@ func (c *clusterClient) printWarnings(s streams) {
 // act has the cluster do something that concerns no single node.
 func (c *clusterClient) act(s streams, action, done string) error {
 	if err := c.do(context.Background(), http.MethodPost, "cluster/"+action, nil, nil); err != nil {
+		if errors.As(err, new(*standaloneError)) && c.do(context.Background(), http.MethodGet, "cluster/status", nil, nil) == nil {
+			return fmt.Errorf("that node does not offer cluster %s; it may run an earlier release", action)
+		}
 		return err
 	}
 	_, err := fmt.Fprintln(s.out, done)

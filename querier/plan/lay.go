@@ -123,7 +123,7 @@ func (y *layer) shard(s series.Shard) {
 				forgot: y.gapsOf(int(i), s, func(g *placement.Gap) bool {
 					return g.Kind == placement.LostAcknowledged || g.Kind == placement.Expired
 				}),
-				expired: y.gapsOf(int(i), s, func(g *placement.Gap) bool { return g.Kind == placement.Expired }),
+				expired: y.gapsOf(int(i), s, isExpired),
 				stale:   y.gapsOf(int(i), s, func(g *placement.Gap) bool { return g.Kind == placement.HasDeleted }),
 			})
 		}
@@ -157,7 +157,7 @@ func (y *layer) shard(s series.Shard) {
 			switch {
 			case y.suffice(s, some, t):
 			case y.hasExpired(s, some, t):
-				y.miss(s, t.mint, t.maxt, whyExpired)
+				y.miss(s, t.mint, t.maxt, y.whyExpired(s, t))
 			case slices.ContainsFunc(some, func(r replica) bool { return !free(r.forgot, t) }):
 				y.miss(s, t.mint, t.maxt, fmt.Sprintf("the reachable replicas have lost samples; %d without losses are needed", enough))
 			default:
@@ -168,8 +168,24 @@ func (y *layer) shard(s series.Shard) {
 	}
 }
 
-// whyExpired is the only reason of a layer that is permanent.
-const whyExpired = "the retention or the size limit of the reachable replicas has deleted samples"
+// The reasons of a layer that are permanent.
+const (
+	expiredEverywhere = "the retention or the size limit of the reachable replicas has deleted samples"
+	expiredUnlessDown = expiredEverywhere + " that a node which is down may still have"
+)
+
+func isExpired(g *placement.Gap) bool { return g.Kind == placement.Expired }
+
+// whyExpired returns the reason why a stretch is missing that the reachable replicas have dropped.
+func (y *layer) whyExpired(s series.Shard, t timeRange) string {
+	covers := func(gap timeRange) bool { return gap.mint <= t.mint && t.maxt <= gap.maxt }
+	for _, node := range y.whole[s] {
+		if y.out[node] && !slices.ContainsFunc(y.gapsOf(int(node), s, isExpired), covers) {
+			return expiredUnlessDown
+		}
+	}
+	return expiredEverywhere
+}
 
 // hasExpired reports whether retention is the reason why some replicas do not suffice: it has affected all of them, or there is no
 // other replica to wait for.
@@ -387,7 +403,8 @@ func (y *layer) miss(s series.Shard, mint, maxt int64, why string) {
 		i = len(y.missing)
 		y.byMiss[key] = i
 		y.missing = append(y.missing, Missing{
-			Shards: &series.ShardSet{Bits: y.placement.Bits}, Mint: mint, Maxt: maxt, Why: why, Permanent: why == whyExpired,
+			Shards: &series.ShardSet{Bits: y.placement.Bits}, Mint: mint, Maxt: maxt, Why: why,
+			Permanent: why == expiredEverywhere || why == expiredUnlessDown, OnDownNode: why == expiredUnlessDown,
 		})
 	}
 	y.missing[i].Shards.Add(s)

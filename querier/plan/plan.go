@@ -70,6 +70,8 @@ type Missing struct {
 	Why string
 	// Permanent is set if the samples were dropped or lost. Waiting would not help, so it is a warning and not an error.
 	Permanent bool
+	// OnDownNode is set together with Permanent if a replica that can't be reached may still have the samples.
+	OnDownNode bool
 }
 
 // Temporary returns the entries of a list that are not permanent.

@@ -49,6 +49,9 @@ func (p Plan) String() string {
 
 // String prints the shards and times that are missing.
 func (m Missing) String() string {
+	if m.Permanent && m.Mint < 0 { // The request has no start.
+		return fmt.Sprintf("shards %s until %s: %s", Shards(m.Shards), formatTime(m.Maxt), m.Why)
+	}
 	return fmt.Sprintf("shards %s from %s to %s: %s", Shards(m.Shards), formatTime(m.Mint), formatTime(m.Maxt), m.Why)
 }
 

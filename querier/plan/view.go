@@ -131,7 +131,7 @@ func (v View) Lacks(shards *series.ShardSet, mint, maxt int64) (lack placement.G
 
 // matters reports whether a replica with this gap can't answer alone for one of the shards.
 func (l *layout) matters(g *placement.Gap, shards *series.ShardSet) bool {
-	if g.Kind == placement.HasDeleted || g.Kind == placement.Expired { // Horizons are announced in advance.
+	if g.Kind == placement.HasDeleted || g.Kind == placement.Expired || g.Kind == placement.MayHaveExpired { // Horizons are announced in advance.
 		return false
 	}
 	for s := range l.placement.Shards {

@@ -17,7 +17,7 @@ func (r *member) openHorizon() {
 		SizeLimited: n.retention.MaxBytes() > 0, JustUpgraded: n.tenure.FirstStart,
 		Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Logger: n.logger,
 	})
-	r.cluster.OnLoss(r.horizon.Lost)
+	r.cluster.OnRemoval(r.horizon.Removed)
 }
 
 // mayDrop is storage.Options.MayDrop.

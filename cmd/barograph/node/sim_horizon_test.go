@@ -11,17 +11,20 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func TestReplicasThatLackData(t *testing.T) {
 	testenv.NoRace(t)
 	runOperations(t, map[string]operation{
-		"one replica":        {4, 3, (*simulation).oneReplicaDropsADay},
-		"before the upgrade": {3, 3, (*simulation).dayDroppedBeforeUpgrade},
-		"last replica":       {3, 1, (*simulation).lastReplicaDropsADay},
-		"short retention":    {3, 3, (*simulation).newcomerSkipsADay},
-		"removed":            {3, 1, (*simulation).lastReplicaIsRemoved},
+		"one replica":                 {4, 3, (*simulation).oneReplicaDropsADay},
+		"before the upgrade":          {3, 3, func(m *simulation) { m.dayDroppedBeforeUpgrade("1B") }},
+		"limit lifted at the upgrade": {3, 3, func(m *simulation) { m.dayDroppedBeforeUpgrade("0") }},
+		"whole replica is down":       {3, 3, (*simulation).wholeReplicaIsDown},
+		"last replica":                {3, 1, (*simulation).lastReplicaDropsADay},
+		"short retention":             {3, 3, (*simulation).newcomerSkipsADay},
+		"removed":                     {3, 1, (*simulation).lastReplicaIsRemoved},
 	})
 }
 
@@ -96,13 +99,14 @@ func (m *simulation) oneReplicaDropsADay() {
 	m.requireWholeSum(old)
 }
 
-func (m *simulation) dayDroppedBeforeUpgrade() {
+func (m *simulation) dayDroppedBeforeUpgrade(laterLimit string) {
 	m.restartAs(protocol.Release040, 0)
 	old, limited := m.fillTwoDays(), m.nodes[0]
 	m.dropOldDay(limited, func() {})
 	m.stop(limited)
 	require.NoError(m.t, limited.mem.Remove(filepath.Join(limited.cfg.Storage.Path, "horizon")))
 
+	m.configure(limited, "retention: {size: "+laterLimit+"}")
 	m.restartAs(protocol.Current, 0)
 	m.requireWholeSum(old)
 }
@@ -177,4 +181,32 @@ func (m *simulation) lastReplicaIsRemoved() {
 	for _, body := range m.sumsAt(old) {
 		require.NotContains(m.t, body, "warnings")
 	}
+}
+
+func (m *simulation) wholeReplicaIsDown() {
+	m.startReady()
+	old, whole := m.fillTwoDays(), m.nodes[2]
+	for _, n := range m.nodes[:2] {
+		m.dropOldDay(n, func() {})
+		m.stop(n)
+		m.configure(n, "retention: {size: 0}")
+		m.startReady()
+	}
+	m.stop(whole)
+	time.Sleep(10 * time.Second)
+
+	// Backups and standbys read in this way.
+	all := &series.ShardSet{}
+	all.Add(0)
+	reader := m.nodes[0].running().node.membership.Load().engine.Shards()
+	_, missing, err := reader.Read(m.t.Context(), all, old.UnixMilli(), old.UnixMilli())
+	require.NoError(m.t, err)
+	require.Equal(m.t, all, missing)
+
+	m.startReady()
+	whole.cfg.Cluster.ReplaceByName = true
+	m.replaceVolume(whole)
+	m.requireProbe(whole)
+	m.requireWarning(old, "a node that was removed may have had the last copy")
+	m.requireWholeSum(old.Add(72 * time.Hour))
 }

@@ -19,6 +19,7 @@ func TestRaftRecovery(t *testing.T) {
 	runOperations(t, map[string]operation{
 		"bad entry":  {3, 3, (*simulation).recoverFromBadEntries},
 		"log gone":   {3, 3, (*simulation).recoverWithoutLog},
+		"stale log":  {3, 3, (*simulation).recoverFromStaleLog},
 		"standalone": {1, 1, (*simulation).recoverStandalone},
 	})
 }
@@ -150,4 +151,30 @@ func (m *simulation) recoverStandalone() {
 	time.Sleep(time.Minute)
 	m.requireWritten(map[string]int{"anew": 2})
 	m.expect("the recovery", someSeries, n)
+}
+
+// The only log that is left lacks a rule group. Losing that is the operator's decision.
+func (m *simulation) recoverFromStaleLog() {
+	m.startReady()
+	m.setRule("kept", 1)
+	time.Sleep(time.Second)
+	all, stale := m.nodes, m.nodes[2]
+	m.stop(stale)
+	m.nodes = all[:2]
+	time.Sleep(15 * time.Second)
+	m.setRule("missed", 2)
+	m.stopEach()
+	for _, n := range m.nodes {
+		require.NoError(m.t, n.mem.RemoveAll(filepath.Join(n.cfg.Storage.Path, "raft")))
+	}
+
+	m.nodes = all
+	m.startServing(all...)
+	time.Sleep(time.Minute)
+	require.Contains(m.t, m.clusterCommand(stale, "recover", http.StatusUnprocessableEntity), "committed without this node are lost")
+	chosen, _ := m.requestRecovery("")
+	require.Same(m.t, stale, chosen)
+	m.stop(chosen)
+	m.startReady()
+	require.Contains(m.t, m.bodyOf(all[0], "/config/v1/rules"), "kept")
 }

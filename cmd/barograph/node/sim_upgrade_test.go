@@ -56,6 +56,10 @@ func (m *simulation) trialWithNodeDown() {
 	m.clusterCommand(all[1], "finalize", http.StatusUnprocessableEntity)
 	m.restartAll(func(n *simNode) { n.cfg.protocol = protocol.Current })
 	require.Contains(m.t, m.problemsOf(all[1]), "barograph cluster finalize")
+
+	m.kill(m.faults, 0, all[0]) // Gossip does not know that yet.
+	require.Contains(m.t, m.clusterCommand(all[1], "finalize", http.StatusUnprocessableEntity), "n0")
+	m.startReady()
 	for _, n := range all {
 		m.clusterCommand(n, "finalize", http.StatusOK)
 		require.Equal(m.t, upgrade.Status{Version: "0.5.0", Finalized: true}, upgradeOf(n))

@@ -60,6 +60,7 @@ func (s *stack) runFinalizer(c *scope) error {
 	}
 	if s.member != nil {
 		opts.Nodes = s.member.cluster.Releases
+		opts.Ping = s.member.cluster.Ping
 	}
 	finalizer := upgrade.New(opts)
 	s.finalizer.Store(finalizer)

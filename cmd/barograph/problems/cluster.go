@@ -150,7 +150,7 @@ func (l *list) voters() {
 	case slices.ContainsFunc(s.Nodes, isHalted):
 		p.Mend = "A replicated state has failed. See the problem " + raftStateFailed + "."
 	case voters == 0:
-		p.Mend = l.throughAdmin("This node has lost its raft/ directory. If no other node has one, this command explains how to recover")
+		p.Mend = l.throughAdmin("This node has lost its raft/ directory, and does not vote. Start any nodes that are down. If that does not help, this command explains how to recover")
 		p.Command = l.clusterCommand("recover")
 	case len(down) > 0 && voters-len(down) <= voters/2:
 		p.Text = fmt.Sprintf("The Raft group has no quorum, with %d of its %d voters down. ", len(down), voters) + strings.TrimPrefix(p.Text, noLeader)

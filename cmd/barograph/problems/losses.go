@@ -12,11 +12,11 @@ func (l *list) losses() {
 	if l.Lost.Shards == nil {
 		return
 	}
-	removed := time.UnixMilli(l.Lost.Before).UTC()
+	before := time.UnixMilli(l.Lost.Before).UTC()
 	l.add(Problem{
-		ID: samplesLost, Since: removed,
+		ID: samplesLost,
 		Text: fmt.Sprintf("A node that was removed may have had the last copy of some samples in %s. Queries for times before %s have a warning.",
-			l.some(l.Lost.Shards.Len()), timeText(removed)),
+			l.some(l.Lost.Shards.Len()), timeText(before)),
 		Mend:    l.throughAdmin("Restore a backup, or import the node's data directory if it still exists. Then end the warnings"),
 		Command: l.clusterCommand("acknowledge-loss"),
 	})

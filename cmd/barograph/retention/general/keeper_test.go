@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 // machine is a disk of 100 GiB, and a Store on it whose oldest sample is 90 days old.
@@ -67,7 +67,7 @@ func (m *machine) run(d time.Duration, args, file string) string {
 }
 
 func TestWaitSurvivesRestarts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := newMachine(t)
 		m.run(0, timeFlag+"1y", "")
 		require.Equal(t, "1y; 10d in 14h", m.run(10*time.Hour, timeFlag+"10d", ""))
@@ -80,7 +80,7 @@ func TestWaitSurvivesRestarts(t *testing.T) {
 }
 
 func TestFullDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := newMachine(t)
 		m.run(0, timeFlag+"1y", "")
 		m.full.Store(true)
