@@ -39,10 +39,15 @@ const (
 	RetentionRules  = Release040
 	Usage           = Release040
 
+	FairBudgets = Release050 // version 2 of the commands of the built-in Alertmanager
+
 	// Recorded is the first version that is committed to Raft, and Inferred the last one that takes effect without that.
 	Recorded = Release050
 	Inferred = Recorded - 1
 )
+
+// Finalize ends the message of a feature that waits for a version from Recorded on.
+const Finalize = "once the upgrade is finalized (barograph cluster finalize)"
 
 // ErrTooNew means that a cluster or a data directory needs a later release than this one.
 var ErrTooNew = errors.New("an upgrade to a later release has been finalized: start that release")

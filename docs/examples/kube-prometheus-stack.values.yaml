@@ -112,7 +112,8 @@ additionalPrometheusRulesMap:
               summary: '{{ or $labels.node $labels.instance }} is down'
           - alert: BarographWatchdog
             # Route this alert to a dead man's switch: a service that pages you when it stops arriving.
-            expr: vector(1) > 0
+            # It needs a fresh sample of a node's own metrics, so it also stops when nothing can be stored.
+            expr: count(last_over_time(barograph_node_ready[3m])) > 0
             labels: {severity: none}
             annotations:
               summary: This alert always fires to show that Barograph is evaluating rules and delivering alerts.

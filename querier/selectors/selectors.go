@@ -57,6 +57,9 @@ func (u Use) Pitfall() string {
 	if ofServer.MatchString(u.Metric()) {
 		return fmt.Sprintf("%s is a metric of Prometheus itself, which Barograph does not have; its own are called barograph_*.", u.Metric())
 	}
+	if strings.HasPrefix(u.Metric(), "alertmanager_") {
+		return fmt.Sprintf("%s exists only if you scrape an outside Alertmanager; the metrics of the built-in one are called barograph_alertmanager_*.", u.Metric())
+	}
 	for _, m := range u.Matchers {
 		if m.Name != model.BucketLabel && m.Name != model.QuantileLabel {
 			continue

@@ -1,25 +1,28 @@
 package alertmanager
 
 import (
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/barograph-db/barograph/cluster/protocol"
-	"github.com/barograph-db/barograph/ruler/alertmanager/robot"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
-// Alertmanager is one node's part in sending notifications. Call New, then Attach, and then Run and WatchLeader once each. Reload,
+// Alertmanager is one node's part in sending notifications. Call New, then Attach, and then Run and WatchAlarms once each. Reload,
 // Apply, Watched and Status may be called at any time.
 type Alertmanager struct {
-	opts    Options
-	metrics *metrics
-	started time.Time
-	limiter robot.Limiter
+	opts     Options
+	metrics  *metrics
+	started  time.Time
+	shared   *shared
+	patterns patterns
+	relays   *semaphore.Weighted
 
 	// Set by Attach.
 	cluster  Cluster
@@ -29,7 +32,9 @@ type Alertmanager struct {
 	changing sync.Mutex // held to replace setup
 	setup    atomic.Pointer[setup]
 	applied  chan struct{} // capacity 1: setup has changed
-	failing  atomic.Pointer[[]Failure]
+	troubles atomic.Pointer[troubles]
+	// refusedAlerts is about the budget of posted alerts, and otherOverflow about all others.
+	refusedAlerts, otherOverflow overflow
 
 	// shown is the board of the API.
 	shown struct {
@@ -46,27 +51,68 @@ type setup struct {
 	err    error
 }
 
-// New reads the configuration file. An error in it is logged, and reported by Status.
+// New reads the configuration file. If that has an error, which is logged and reported by Status, it reads the saved one.
 func New(opts Options) *Alertmanager {
 	opts.EnsureDefaults()
-	a := &Alertmanager{opts: opts, metrics: newMetrics(opts.Registerer), started: time.Now(), applied: make(chan struct{}, 1)}
+	a := &Alertmanager{opts: opts, metrics: newMetrics(opts.Registerer), shared: newShared(&opts), started: time.Now(), applied: make(chan struct{}, 1)}
+	a.relays = semaphore.NewWeighted(maxRelays)
 	a.setup.Store(&setup{})
 	a.Apply(Settings{})
-	if err := a.Reload(); err != nil {
-		opts.Logger.Error("The configuration of Alertmanager is invalid; this node sends no notifications until it is corrected and reloaded", "err", err)
+	a.shown.board = newBoard(a.setup.Load(), &a.patterns)
+
+	err := a.Reload()
+	if err == nil {
+		return a
 	}
+	saved, savedErr := loadSaved(&a.opts, a.shared)
+	if savedErr != nil {
+		opts.Logger.Error("The configuration of Alertmanager is invalid; this node sends no notifications until it is corrected and reloaded",
+			"err", err, "last_valid_one", savedErr)
+		return a
+	}
+	opts.Logger.Error("The configuration of Alertmanager is invalid; using the last valid one until it is corrected and reloaded", "err", err)
+	a.change(func(s *setup) { s.config = saved })
+	a.metrics.prepare(saved)
 	return a
 }
 
-// Attach connects the Alertmanager with its node. It starts nothing.
+// Attach connects the Alertmanager with its node, which must have locked its data directory. It starts nothing.
 func (a *Alertmanager) Attach(c Cluster) {
 	a.cluster, a.client = c, state.Client{State: c.State, Group: c.Peers}
+	a.handleRelays()
 	a.attached.Store(true)
+	a.save()
+}
+
+// save keeps the configuration in force for a start with an invalid one.
+func (a *Alertmanager) save() {
+	a.changing.Lock()
+	defer a.changing.Unlock()
+	c := a.setup.Load().config
+	if c == nil || a.opts.SavedFile == "" || !a.attached.Load() {
+		return
+	}
+	if err := c.sources.save(a.opts.SavedFile); err != nil {
+		a.opts.Logger.Warn("Could not save the configuration of Alertmanager; the next reload tries again", "err", err)
+	}
 }
 
 // Reload reads the configuration file again. After an error, the previous configuration stays in force.
-func (a *Alertmanager) Reload() error {
-	c, err := load(&a.opts, &a.limiter)
+func (a *Alertmanager) Reload() error { return a.adopt(load(&a.opts, a.shared, nil)) }
+
+// ReloadUnattended is Reload for a change that nobody has announced. It refuses a template that has become empty.
+func (a *Alertmanager) ReloadUnattended() error {
+	c, err := load(&a.opts, a.shared, nil)
+	if old := a.setup.Load().config; err == nil && old != nil {
+		if path := old.sources.emptied(c.sources); path != "" {
+			err = fmt.Errorf("an automatic reload does not apply %s, which has become empty; if that is intended, send SIGHUP or POST /-/reload", path)
+		}
+	}
+	return a.adopt(c, err)
+}
+
+// adopt records the result of a load, and returns its error.
+func (a *Alertmanager) adopt(c *Config, err error) error {
 	a.change(func(s *setup) {
 		if s.err = err; err == nil {
 			s.config = c
@@ -78,6 +124,7 @@ func (a *Alertmanager) Reload() error {
 	}
 	a.metrics.configOK.Set(1)
 	a.metrics.prepare(c)
+	a.save()
 	for _, w := range c.Warnings {
 		a.opts.Logger.Warn("A setting of Alertmanager is probably a mistake", "file", a.opts.File, "warning", w)
 	}
@@ -126,6 +173,16 @@ type Status struct {
 	Differs bool
 	// Failing has the integrations that keep failing, if this node is the dispatcher.
 	Failing []Failure
+	// Backlogs has those whose notifications wait for long, if this node is the dispatcher.
+	Backlogs []Backlog
+	// RefusedAlerts says why posted alerts have recently been refused for lack of room, and Overflow what else did not fit.
+	RefusedAlerts, Overflow string
+}
+
+// Backlog describes an integration that does not keep up.
+type Backlog struct {
+	Receiver, Integration string
+	Groups                int
 }
 
 // Failure describes an integration that keeps failing.
@@ -138,9 +195,9 @@ type Failure struct {
 // Status returns the current status.
 func (a *Alertmanager) Status() Status {
 	s := a.setup.Load()
-	status := Status{ConfigErr: s.err, HasConfig: s.config != nil}
-	if f := a.failing.Load(); f != nil {
-		status.Failing = *f
+	status := Status{ConfigErr: s.err, HasConfig: s.config != nil, RefusedAlerts: a.refusedAlerts.recent(), Overflow: a.otherOverflow.recent()}
+	if t := a.troubles.Load(); t != nil {
+		status.Failing, status.Backlogs = t.failing, t.backlogs
 	}
 	if a.attached.Load() && a.cluster.Peers.Placement() != nil {
 		d := a.client.Dispatcher()
@@ -148,4 +205,16 @@ func (a *Alertmanager) Status() Status {
 		status.Differs = s.config != nil && d.Config != "" && d.Config != s.config.digest && d.Node != a.cluster.Peers.Self().String()
 	}
 	return status
+}
+
+// RollbackSteps returns a sentence for each reason why release 0.4.0 would refuse the configuration, and send nothing.
+func (a *Alertmanager) RollbackSteps() []string {
+	switch s := a.setup.Load(); {
+	case s.config == nil:
+		return nil
+	case s.err != nil:
+		return []string{"Correct alertmanager.yml, because 0.4.0 does not fall back on the last valid one."}
+	default:
+		return s.config.rollbackSteps
+	}
 }

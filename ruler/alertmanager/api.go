@@ -239,6 +239,7 @@ func (a *Alertmanager) propose(r *request, cmd state.Command) (state.Result, err
 	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 	defer cancel()
 	result, err := a.client.Propose(ctx, cmd)
+	a.noteBudget(&cmd, result)
 	switch {
 	case err == nil || errors.Is(err, state.ErrUpgrading):
 		return result, err
@@ -265,9 +266,7 @@ func refusal(r state.Result) error {
 func (a *Alertmanager) look(f func(*board, *state.View) error) error {
 	a.shown.Lock()
 	defer a.shown.Unlock()
-	if s := a.setup.Load(); a.shown.board == nil || a.shown.setup != s {
-		a.shown.board = newBoard(s)
-	}
+	a.shown.setSetup(a.setup.Load())
 	view, _ := a.client.View()
 	a.shown.setAlerts(alertsOf(&view, nil), func(*item) {})
 	a.shown.setSilences(view.Silences, time.Now().UnixMilli())

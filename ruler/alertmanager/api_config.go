@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/alertmanager/config"
 	"github.com/prometheus/alertmanager/dispatch"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/common/version"
@@ -22,13 +23,10 @@ const libraryVersion = "0.35.1"
 var errNoConfig = failf(http.StatusServiceUnavailable, "this node has no valid configuration for Alertmanager")
 
 func (a *Alertmanager) getStatus(r *request) (any, error) {
-	s, original := a.setup.Load(), ""
-	if s.config != nil && (r.user == nil || r.user.Admin) {
-		original = s.config.file.String() // without secrets
-	}
+	s := a.setup.Load()
 	status := map[string]any{
 		"cluster": map[string]any{"status": "disabled", "peers": []named{}}, // Nodes share a state, but not by Alertmanager's gossip.
-		"config":  map[string]string{"original": original},
+		"config":  map[string]string{"original": s.config.textFor(r)},
 		"uptime":  timestamp(a.started.UnixMilli()),
 		"versionInfo": map[string]string{
 			"version": libraryVersion, "revision": version.GetRevision(), "branch": "barograph-" + version.Version,
@@ -44,6 +42,21 @@ func (a *Alertmanager) getStatus(r *request) (any, error) {
 		}
 	}
 	return status, nil
+}
+
+// textFor returns a valid file with as much as a user may see, since Grafana parses it. c may be nil.
+func (c *Config) textFor(r *request) string {
+	switch {
+	case c == nil || r.scoped(): // Routes and receivers may name other teams.
+		return "route:\n  receiver: default\nreceivers:\n- name: default\n"
+	case r.user == nil || r.user.Admin:
+		return c.file.String() // without secrets
+	}
+	shown := config.Config{Route: c.file.Route, MuteTimeIntervals: c.file.MuteTimeIntervals, TimeIntervals: c.file.TimeIntervals}
+	for _, receiver := range c.file.Receivers {
+		shown.Receivers = append(shown.Receivers, config.Receiver{Name: receiver.Name})
+	}
+	return shown.String()
 }
 
 type shownReceiver struct {

@@ -34,6 +34,8 @@ type posting struct {
 	bytes  int
 	alerts map[state.Hash]*state.Alert // of the batch
 	result state.Result
+	// full has the names for which there is no room, so that the rest of their storm does not go through Raft.
+	full map[model.LabelValue]bool
 }
 
 // postAlerts stores the valid alerts of a request, and reports the first of the others, as Alertmanager does.
@@ -53,7 +55,7 @@ func (a *Alertmanager) postAlerts(r *request) (any, error) {
 	if c := a.setup.Load().config; c != nil {
 		timeout = time.Duration(c.file.Global.ResolveTimeout)
 	}
-	p := &posting{Alertmanager: a, request: r, alerts: map[state.Hash]*state.Alert{}}
+	p := &posting{Alertmanager: a, request: r, alerts: map[state.Hash]*state.Alert{}, full: map[model.LabelValue]bool{}}
 	var raw json.RawMessage
 	count := 0
 	for dec.More() {
@@ -133,7 +135,7 @@ func (p *posting) add(a *state.Alert) error {
 	}
 	old := p.client.Posted(id)
 	switch {
-	case old == nil && !a.Resolved && p.result.Refusal == state.Full:
+	case old == nil && !a.Resolved && p.full[a.Labels[model.AlertNameLabel]]:
 		p.result.Refused++
 		return nil
 	case old != nil && !old.Resolved && !a.Resolved && (a.StartsAt == 0 || a.StartsAt >= old.StartsAt) &&
@@ -153,6 +155,9 @@ func (p *posting) commit() error {
 			return err
 		}
 		p.result.Add(result)
+		if result.Refusal == state.Full {
+			p.markFull()
+		}
 		p.batch = state.Command{}
 		for _, id := range result.Stale { // This node's state was behind.
 			p.batch.Post = append(p.batch.Post, p.alerts[id])
@@ -161,4 +166,17 @@ func (p *posting) commit() error {
 	clear(p.alerts)
 	p.bytes = 0
 	return nil
+}
+
+// markFull notes the names that have many alerts in a batch which did not fit.
+func (p *posting) markFull() {
+	const stormShare = 8
+	sizes := map[model.LabelValue]int{}
+	for _, a := range p.batch.Post {
+		name := a.Labels[model.AlertNameLabel]
+		sizes[name] += a.Size()
+		if sizes[name] > state.BatchBytes/stormShare {
+			p.full[name] = true
+		}
+	}
 }

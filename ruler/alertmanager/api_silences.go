@@ -232,6 +232,9 @@ func (a *Alertmanager) setSilence(r *request, s state.Silence, replaces string) 
 	}
 	a.cluster.Audit(r.Context(), slog.String("matchers", "{"+strings.Join(texts, ", ")+"}"),
 		slog.String("ends_at", time.UnixMilli(s.EndsAt).UTC().Format(time.RFC3339)), slog.String("replaces", replaces))
+	if err := a.checkPatternMemory(&s, replaces); err != nil {
+		return nil, err
+	}
 	began := time.Now().UnixMilli()
 	result, err := a.propose(r, state.Command{SetSilence: &state.SetSilence{Silence: s, Replaces: replaces}})
 	if err != nil {

@@ -115,7 +115,8 @@ func TestQuotaOfAnOwner(t *testing.T) {
 		for range 2 { // The second request renews those that were stored.
 			status, text := r.do("blue", http.MethodPost, "alerts", jsonOf(all))
 			require.Equal(r.t, http.StatusBadRequest, status)
-			require.Contains(r.t, text, `11 of 80 alerts were refused, and the others stored: the posted alerts of \"blue\" would exceed the limit of 4096 KiB`)
+			require.Contains(r.t, text, `20 of 80 alerts were refused, and the others stored: there are too many alerts named \"A\"`)
+			require.Contains(r.t, text, `the posted alerts of \"blue\" would exceed the limit of 4096 KiB`)
 		}
 		r.post("green", nil, "other alertname=B")
 		time.Sleep(15 * time.Second)
@@ -214,7 +215,7 @@ func TestTeams(t *testing.T) {
 
 		r.fire("unseen alertname=Outage")
 		require.Equal(r.t, []string{"0000000000000000"}, r.alert("blue", "blue").Status.InhibitedBy)
-		require.Contains(r.t, r.must("blue", http.MethodGet, "status", ""), `"original":""`)
+		require.Contains(r.t, r.must("blue", http.MethodGet, "status", ""), `"original":"route:\n  receiver: default\nreceivers:\n- name: default\n"`)
 
 		r.nodes[0].Apply(Settings{}) // The users are removed, so their silences and inhibitors have no effect.
 		require.Empty(r.t, r.alert("", "central").Status.SilencedBy)

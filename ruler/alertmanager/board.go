@@ -1,6 +1,7 @@
 package alertmanager
 
 import (
+	"fmt"
 	"iter"
 	"maps"
 	"slices"
@@ -12,16 +13,16 @@ import (
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/storage/scope"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // maxSilencedBy is the number of silences that are listed for one alert.
 const maxSilencedBy = 16
 
-// board has the alerts and silences of a view, and knows what mutes each alert under one setup. It is updated incrementally, and is
+// board has the alerts and silences of a view, and knows what mutes each alert under a setup. It is updated incrementally, and is
 // not safe for concurrent use: the dispatcher and the API each have their own.
 type board struct {
 	*setup
+	patterns *patterns
 	items    map[state.Hash]*item
 	silences map[string]*silence // the active ones
 	// activated has the active silences in the order of their numbers.
@@ -43,20 +44,54 @@ type item struct {
 	// silences are the matching ones among those numbered up to checked.
 	silences []*silence
 	checked  uint64
-	// lanes counts the lanes that have the alert.
-	lanes int
+	// lanes are those that have the alert.
+	lanes []*lane
 }
 
 // silence is an active silence on a board.
 type silence struct {
 	*state.Silence
 	number   uint64
-	matchers []*labels.Matcher
+	matchers *compiled
 	ended    bool
 }
 
-func newBoard(s *setup) *board {
-	return &board{setup: s, items: map[state.Hash]*item{}, silences: map[string]*silence{}}
+func newBoard(s *setup, p *patterns) *board {
+	return &board{setup: s, patterns: p, items: map[state.Hash]*item{}, silences: map[string]*silence{}}
+}
+
+// setSetup applies a reload. It keeps what does not depend on the setup, above all which silences match which alerts.
+func (b *board) setSetup(s *setup) {
+	old := b.setup
+	if s == old {
+		return
+	}
+	b.setup = s
+
+	// The owner of a silence may see other alerts now. setSilences activates it again.
+	b.activated = slices.DeleteFunc(b.activated, func(one *silence) bool {
+		one.ended = one.Owner != "" && old.rightsOf(one.Owner) != s.rightsOf(one.Owner)
+		if one.ended {
+			delete(b.silences, one.ID)
+		}
+		return one.ended
+	})
+
+	if s.config != old.config {
+		b.sources = nil
+		for _, it := range b.items {
+			b.classify(it)
+		}
+	}
+}
+
+// rightsOf returns a text that changes with the alerts that an owner sees.
+func (s *setup) rightsOf(owner string) string {
+	user, ok := s.User(owner)
+	if !ok {
+		return ""
+	}
+	return fmt.Sprintf("%q %q", user.Owners(), user.Scope.Key())
 }
 
 // setAlerts replaces the alerts, of which each ID must occur once. It calls changed for each alert that is new, has begun to fire
@@ -116,18 +151,25 @@ func alertsOf(v *state.View, newer map[state.Hash]*state.Alert) iter.Seq2[state.
 
 func (b *board) newItem(id state.Hash, a *state.Alert) *item {
 	it := &item{Alert: a, id: id, key: state.HashOf(a.Labels)}
+	b.classify(it)
+	return it
+}
+
+// classify finds the routes and the inhibition rules that match an alert.
+func (b *board) classify(it *item) {
 	if b.config == nil {
-		return it
+		return
 	}
-	it.routes = b.config.root.Match(a.Labels)
+	it.asSource, it.asTarget = nil, nil
+	it.routes = b.config.root.Match(it.Labels)
 	for i, rule := range b.config.inhibitors {
-		source, target := rule.SourceMatchers.Matches(a.Labels), rule.TargetMatchers.Matches(a.Labels)
+		source, target := rule.SourceMatchers.Matches(it.Labels), rule.TargetMatchers.Matches(it.Labels)
 		if !source && !target {
 			continue
 		}
 		equal := make(model.LabelSet, len(rule.Equal))
 		for name := range rule.Equal {
-			equal[name] = a.Labels[name]
+			equal[name] = it.Labels[name]
 		}
 		key := state.HashOf(equal) + state.Hash(i)
 		if source {
@@ -137,7 +179,6 @@ func (b *board) newItem(id state.Hash, a *state.Alert) *item {
 			it.asTarget = append(it.asTarget, key)
 		}
 	}
-	return it
 }
 
 // setSilences replaces the silences with those that are active at a time.
@@ -157,9 +198,7 @@ func (b *board) setSilences(all map[string]*state.Silence, now int64) {
 			continue
 		}
 		b.last++
-		b.silences[id] = &silence{Silence: s, number: b.last}
-		// An invalid silence, which only an import can bring, gets no matchers and so mutes nothing.
-		b.silences[id].matchers, _ = series.RestoreMatchers(s.Matchers)
+		b.silences[id] = &silence{Silence: s, number: b.last, matchers: b.patterns.of(s)}
 		b.activated = append(b.activated, b.silences[id])
 	}
 }
@@ -180,10 +219,10 @@ func (b *board) silencedBy(it *item) []*silence {
 }
 
 func (b *board) covers(s *silence, it *item) bool {
-	if len(s.matchers) == 0 || s.Alert != 0 && s.Alert != it.id {
+	if s.Alert != 0 && s.Alert != it.id {
 		return false
 	}
-	return b.ownerSees(s.Owner, it.Alert) && matches(s.matchers, it.Labels)
+	return b.ownerSees(s.Owner, it.Alert) && s.matchers.matches(it.Labels)
 }
 
 func matches(matchers []*labels.Matcher, ls model.LabelSet) bool {

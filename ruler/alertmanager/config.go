@@ -1,19 +1,17 @@
 package alertmanager
 
 import (
-	"bytes"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"hash"
+	htmltemplate "html/template"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	texttemplate "text/template"
 
 	"github.com/prometheus/alertmanager/config"
 	"github.com/prometheus/alertmanager/dispatch"
@@ -28,18 +26,24 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/ruler/alertmanager/robot"
-	"github.com/barograph-db/barograph/storage/textfile"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
-// maxFileBytes is the maximum size of alertmanager.yml and of each template file.
-const maxFileBytes = 16 << 20
+// shared is what all configurations of a node have in common.
+type shared struct {
+	limiter robot.Limiter
+	memory  *messageBudget
+}
+
+func newShared(opts *Options) *shared { return &shared{memory: newMessageBudget(opts.Memory)} }
 
 // Config is a valid alertmanager.yml with its templates. It is immutable.
 type Config struct {
 	// Warnings describe probable mistakes.
 	Warnings []string
 
+	shared     *shared
+	sources    *sources
 	file       *config.Config
 	digest     string
 	secrets    secrets
@@ -48,9 +52,13 @@ type Config struct {
 	inhibitors []*inhibit.InhibitRule
 	intervals  *timeinterval.Intervener
 	templates  *template.Template
-	receivers  map[string][]*integration
+	// textTemplates is the set within templates, to which robots add functions.
+	textTemplates *texttemplate.Template
+	receivers     map[string][]*integration
 	// receiverLabels has a set for each receiver.
 	receiverLabels map[string]model.LabelSet
+	// rollbackSteps name what release 0.4.0 would refuse.
+	rollbackSteps []string
 }
 
 // initMatchers makes the library's global parser accept UTF-8 label names, as Alertmanager does by default.
@@ -59,10 +67,11 @@ var initMatchers = sync.OnceFunc(func() { compat.InitFromFlags(slog.New(slog.Dis
 // Load reads and validates Options.File. Its errors name the file, and have no secrets.
 func Load(opts Options) (*Config, error) {
 	opts.EnsureDefaults()
-	return load(&opts, &robot.Limiter{})
+	return load(&opts, newShared(&opts), nil)
 }
 
-func load(opts *Options, limiter *robot.Limiter) (c *Config, err error) {
+// load builds a configuration from saved sources or, if that is nil, from the files.
+func load(opts *Options, sh *shared, saved *sources) (c *Config, err error) {
 	initMatchers()
 	var hidden secrets
 	defer func() {
@@ -78,34 +87,41 @@ func load(opts *Options, limiter *robot.Limiter) (c *Config, err error) {
 			c, err = nil, yamlfile.In(opts.File, errors.Join(all...))
 		}
 	}()
-	text, err := textfile.Read(opts.File, maxFileBytes)
-	if err != nil {
-		return nil, err
+
+	c = &Config{shared: sh, sources: saved, routeKeys: map[*dispatch.Route]string{}}
+	if saved == nil {
+		if c.sources, err = readSources(opts.File); err != nil {
+			return nil, err
+		}
 	}
-	dir, err := filepath.Abs(filepath.Dir(opts.File))
-	if err != nil {
-		return nil, err
-	}
-	doc, err := parseFile(text)
+	doc, err := parseFile(c.sources.Text)
 	if err != nil {
 		return nil, err
 	}
 	hidden = findSecrets(doc)
-	robots := findRobots(doc)
-	c = &Config{secrets: hidden, routeKeys: map[*dispatch.Route]string{}}
-	if c.file, err = decode(text, robots); err != nil {
+	c.secrets = hidden
+	lists := findIntegrationLists(doc)
+	if c.file, err = decode(c.sources.Text, lists); err != nil {
+		return nil, yamlfile.NameOddSpaces(c.sources.Text, err)
+	}
+	setDirectory(c.file, c.sources.Dir)
+
+	if saved == nil {
+		if c.Warnings, err = c.sources.readTemplates(c.file.Templates); err != nil {
+			return nil, err
+		}
+	}
+	if err := c.parseTemplates(opts); err != nil {
 		return nil, err
 	}
-	setDirectory(c.file, dir)
-	digest := sha256.New()
-	digest.Write(text)
-	if err := c.loadTemplates(opts, digest); err != nil {
-		return nil, err
-	}
-	c.digest = fmt.Sprintf("%.8x", digest.Sum(nil))
+	c.digest = c.sources.digest()
+
 	c.compile()
-	c.checkTemplateNames(doc)
-	return c, c.buildReceivers(opts, robots, dir, limiter)
+	if err := c.buildReceivers(opts, lists); err != nil {
+		return nil, err
+	}
+	c.lint(doc)
+	return c, nil
 }
 
 // parseFile returns the document of a file without aliases. It is empty if the file is.
@@ -135,20 +151,27 @@ func eachText(n *yaml.Node, key string, f func(key string, value *yaml.Node)) {
 	}
 }
 
-// robotList is a key such as wecom_configs in a receiver.
-type robotList struct {
+// integrationList is a key such as webhook_configs in a receiver.
+type integrationList struct {
 	receiver   int // its position
-	kind       robot.Kind
+	kind       string
 	key, value *yaml.Node
 }
 
-func findRobots(doc *yaml.Node) (lists []robotList) {
+func (l integrationList) hasRobots() bool { return isRobotKey(l.key.Value) }
+
+func isRobotKey(key string) bool {
+	kind, ok := strings.CutSuffix(key, "_configs")
+	return ok && slices.Contains(robot.Kinds, robot.Kind(kind))
+}
+
+func findIntegrationLists(doc *yaml.Node) (lists []integrationList) {
 	var top struct{ Receivers []yaml.Node }
 	_ = doc.Decode(&top) // The library reports a file of another shape.
 	for i, r := range top.Receivers {
 		for k := 0; r.Kind == yaml.MappingNode && k+1 < len(r.Content); k += 2 {
-			if kind, ok := strings.CutSuffix(r.Content[k].Value, "_configs"); ok && slices.Contains(robot.Kinds, robot.Kind(kind)) {
-				lists = append(lists, robotList{i, robot.Kind(kind), r.Content[k], r.Content[k+1]})
+			if kind, ok := strings.CutSuffix(r.Content[k].Value, "_configs"); ok {
+				lists = append(lists, integrationList{i, kind, r.Content[k], r.Content[k+1]})
 			}
 		}
 	}
@@ -158,7 +181,7 @@ func findRobots(doc *yaml.Node) (lists []robotList) {
 var unknownKey = regexp.MustCompile(`field (.+) not found in type \S+$`)
 
 // decode is config.Load, except that it accepts the keys of robots. Removing them from the text would shift the lines in errors.
-func decode(text []byte, robots []robotList) (*config.Config, error) {
+func decode(text []byte, lists []integrationList) (*config.Config, error) {
 	c, err := config.Load(string(text))
 	strict, ok := errors.AsType[*yamlv2.TypeError](err)
 	if !ok {
@@ -166,10 +189,10 @@ func decode(text []byte, robots []robotList) (*config.Config, error) {
 	}
 	var problems []error
 	for _, p := range strict.Errors {
-		isRobot := func(l robotList) bool {
-			return strings.HasPrefix(p, fmt.Sprintf("line %d: field %s not found", l.key.Line, l.key.Value))
+		isRobot := func(l integrationList) bool {
+			return l.hasRobots() && strings.HasPrefix(p, fmt.Sprintf("line %d: field %s not found", l.key.Line, l.key.Value))
 		}
-		if !slices.ContainsFunc(robots, isRobot) {
+		if !slices.ContainsFunc(lists, isRobot) {
 			problems = append(problems, errors.New(yamlfile.Plain(unknownKey.ReplaceAllString(p, `unknown key "$1"`))))
 		}
 	}
@@ -204,59 +227,26 @@ func setDirectory(c *config.Config, dir string) {
 	}
 }
 
-func (c *Config) loadTemplates(opts *Options, digest hash.Hash) (err error) {
-	if c.templates, err = template.FromGlobs(nil); err != nil {
+func (c *Config) parseTemplates(opts *Options) (err error) {
+	// The library can only name a template after its file if it reads that file itself.
+	var html *htmltemplate.Template
+	c.templates, err = template.FromGlobs(nil, func(t *texttemplate.Template, h *htmltemplate.Template) { c.textTemplates, html = t, h })
+	if err != nil {
 		return err
 	}
 	base := *opts.ExternalURL
 	base.Path, base.RawPath = strings.TrimRight(base.Path, "/"), ""
 	c.templates.ExternalURL = &base
-	for _, pattern := range c.file.Templates {
-		paths, err := filepath.Glob(pattern)
-		if err != nil {
-			return fmt.Errorf("templates: %s: %w", pattern, err)
-		}
-		if len(paths) == 0 {
-			c.Warnings = append(c.Warnings, fmt.Sprintf("templates: no file matches %s", pattern))
-		}
-		var converted []byte // The library reads only UTF-8.
-		for _, path := range paths {
-			text, err := textfile.Read(path, maxFileBytes)
-			if err != nil {
-				return fmt.Errorf("templates: %w", err)
-			}
-			digest.Write(text)
-			if raw, err := os.ReadFile(path); err == nil && !bytes.HasSuffix(raw, text) {
-				converted = append(converted, text...)
-			}
-		}
-		if err := c.templates.FromGlob(pattern); err != nil {
+
+	for _, t := range c.sources.Templates {
+		if _, err := c.textTemplates.New(filepath.Base(t.Path)).Parse(string(t.Text)); err != nil {
 			return err
 		}
-		if err := c.templates.Parse(bytes.NewReader(converted)); err != nil {
+		if _, err := html.New(filepath.Base(t.Path)).Parse(string(t.Text)); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-var templateCall = regexp.MustCompile(`\{\{-?\s*template\s+("[^"\\]*")`)
-
-// checkTemplateNames warns of calls of templates that are not defined, which would otherwise fail only when an alert fires.
-func (c *Config) checkTemplateNames(doc *yaml.Node) {
-	defined := map[string]bool{}
-	eachText(doc, "", func(_ string, value *yaml.Node) {
-		for _, call := range templateCall.FindAllStringSubmatch(value.Value, -1) {
-			name := call[1]
-			if _, checked := defined[name]; !checked {
-				_, err := c.templates.ExecuteTextString("{{ template "+name+" . }}", &template.Data{})
-				defined[name] = err == nil || !strings.HasSuffix(err.Error(), name+" not defined")
-			}
-			if !defined[name] && !strings.Contains(value.Value, "define "+name) {
-				c.Warnings = append(c.Warnings, fmt.Sprintf("line %d: the template %s is not defined", value.Line, name))
-			}
-		}
-	})
 }
 
 // compile prepares routes, inhibition rules and time intervals.

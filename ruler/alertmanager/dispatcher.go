@@ -46,12 +46,18 @@ type dispatcher struct {
 	finished chan *attempt
 }
 
-// dispatch runs a term until ctx ends or the node is replaced.
-func (a *Alertmanager) dispatch(ctx context.Context, term uint64) error {
-	d := &dispatcher{
+func (a *Alertmanager) newDispatcher(term uint64) *dispatcher {
+	s := a.setup.Load()
+	return &dispatcher{
+		board: newBoard(s, &a.patterns), rules: &ownAlerts{setup: s, alerting: a.cluster.Alerting},
 		Alertmanager: a, journal: newJournal(), term: term, stepTimeout: minStepTimeout,
 		lanes: map[state.Hash]*lane{}, outlets: map[address]*outlet{}, finished: make(chan *attempt),
 	}
+}
+
+// dispatch runs a term until ctx ends or the node is replaced.
+func (a *Alertmanager) dispatch(ctx context.Context, term uint64) error {
+	d := a.newDispatcher(term)
 	var sends sync.WaitGroup
 	defer sends.Wait()
 	sending, abort := context.WithCancel(context.WithoutCancel(ctx))
@@ -74,7 +80,7 @@ func (a *Alertmanager) dispatch(ctx context.Context, term uint64) error {
 				continue
 			}
 			sends.Go(func() {
-				at.outcome = at.config.send(sending, at.to, at.message)
+				at.outcome = a.perform(sending, at)
 				select {
 				case d.finished <- at:
 				case <-sending.Done():
@@ -163,6 +169,7 @@ func (d *dispatcher) propose(ctx context.Context, step *state.Step) error {
 		return errReplaced
 	case r.Refused > 0:
 		d.metrics.unsaved.Add(float64(r.Refused))
+		d.otherOverflow.note(r.Err)
 	}
 	for d.stepped = time.Now(); ; {
 		now, changed := d.client.Watch()

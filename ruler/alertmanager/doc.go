@@ -25,6 +25,9 @@
 //   - Before an attempt, the entry marks the alerts that it changes as uncertain. Whatever happens to the dispatcher, the next
 //     one then sends their current state. That is the one notification that a failover may repeat.
 //   - A resolved alert stays in the state until all of its lanes are done with it.
+//   - The lanes of an integration share an outlet, which chooses the node that sends (outlet.go, relay.go). Those of a robot are
+//     merged when they exceed its rate (merge.go).
+//   - A lane outlives a reload, even if its route does not, until it has sent the ends of its alerts (reload.go).
 //
 // # Owners
 //

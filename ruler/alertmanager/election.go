@@ -38,6 +38,7 @@ func (a *Alertmanager) rank(s *setup) int {
 
 // Run sends notifications whenever this node is the dispatcher, until ctx ends. It then lets the running ones finish, and hands over.
 func (a *Alertmanager) Run(ctx context.Context) error {
+	defer a.finishRelays(ctx)
 	var seen state.Dispatcher
 	for since := time.Now(); ctx.Err() == nil; backoff.Sleep(ctx, electionInterval) {
 		if d := a.client.Dispatcher(); d != seen {
@@ -57,7 +58,7 @@ func (a *Alertmanager) Run(ctx context.Context) error {
 		err = a.dispatch(ctx, seen.Term+1)
 		a.metrics.dispatching.Set(0)
 		a.metrics.alerts.Set(0)
-		a.failing.Store(nil)
+		a.troubles.Store(nil)
 		if errors.Is(err, errReplaced) {
 			a.opts.Logger.Info("Another node sends notifications from now on")
 		} else if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/alertmanager/notify"
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 )
 
@@ -18,17 +19,31 @@ type lane struct {
 	key    state.Hash // of its entry in the log
 	labels model.LabelSet
 	// routes has several if siblings have the same matchers and receiver, such as one for the day and one for the night. They share
-	// the log, as in Alertmanager. routes and to are nil from a reload until the lane has a member again.
-	routes  []*dispatch.Route
+	// the log, as in Alertmanager.
+	routes []*dispatch.Route
+	// config has the routes. It is an earlier one if they are gone, and the lane only sends the ends of its former members.
+	config  *Config
 	to      *integration
 	members map[state.Hash]*item
+	// former has the members that a reload has routed elsewhere. Only their ends are sent.
+	former map[state.Hash]bool
+	// name is the alert name of its first member.
+	name model.LabelValue
 	// next is when it is flushed. It is zero until the lane is scheduled.
 	next    time.Time
 	sending bool
+	// dueSince is when it became due, until the flush has an outcome.
+	dueSince time.Time
 
 	failures     int
 	failingSince time.Time
+	failedVia    placement.NodeID
 	err          string
+}
+
+// laneKey returns the key of a lane, and of its entry in the log.
+func laneKey(group model.LabelSet, routeKey string, to address) state.Hash {
+	return state.HashOf(group, routeKey, to.receiver, to.position)
 }
 
 // member is an alert of a lane at the moment of a flush.
@@ -148,10 +163,10 @@ func (l *lane) intervals() (wait, interval time.Duration) {
 }
 
 // active returns the route with the shortest repeat_interval among those that are not muted. If all are, it returns the first.
-func (l *lane) active(c *Config, now time.Time) (route *dispatch.Route, muted bool) {
+func (l *lane) active(now time.Time) (route *dispatch.Route, muted bool) {
 	route, muted = l.routes[0], true
 	for _, r := range l.routes {
-		if len(c.mutedBy(r, now)) == 0 && (muted || r.RouteOpts.RepeatInterval < route.RouteOpts.RepeatInterval) {
+		if len(l.config.mutedBy(r, now)) == 0 && (muted || r.RouteOpts.RepeatInterval < route.RouteOpts.RepeatInterval) {
 			route, muted = r, false
 		}
 	}
@@ -175,6 +190,10 @@ func (l *lane) schedule(e *state.Entry, now time.Time) {
 func (l *lane) remove(it *item) {
 	if l.members[it.id] == it {
 		delete(l.members, it.id)
-		it.lanes--
+		delete(l.former, it.id)
+		it.lanes = slices.DeleteFunc(it.lanes, func(other *lane) bool { return other == l })
 	}
 }
+
+// succeeded schedules the next regular flush.
+func (l *lane) succeeded(next time.Time) { l.next, l.dueSince, l.failures = next, time.Time{}, 0 }

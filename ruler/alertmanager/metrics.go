@@ -12,7 +12,7 @@ import (
 type metrics struct {
 	dispatching, alerts, configOK prometheus.Gauge
 	notifications, refused        *prometheus.CounterVec
-	unsaved                       prometheus.Counter
+	unsaved, evicted, relayed     prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -30,6 +30,12 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		refused: f.NewCounterVec(prometheus.CounterOpts{
 			Name: prefix + "refused_total", Help: "Posted alerts and silences that were invalid or beyond a limit.",
 		}, []string{"kind"}),
+		evicted: f.NewCounter(prometheus.CounterOpts{
+			Name: prefix + "evicted_total", Help: "Resolved alerts that gave way to firing ones before all receivers had their ends.",
+		}),
+		relayed: f.NewCounter(prometheus.CounterOpts{
+			Name: prefix + "relayed_total", Help: "Notifications that another node has sent for this one.",
+		}),
 		unsaved: f.NewCounter(prometheus.CounterOpts{
 			Name: prefix + "unsaved_total", Help: "Alerts of rules and entries of the notification log that did not fit into the replicated state.",
 		}),

@@ -25,6 +25,10 @@ type Options struct {
 	ExternalURL *url.URL
 	// Grace is how long posted alerts outlast their expiry after a failover or an outage; default 5 minutes.
 	Grace time.Duration
+	// SavedFile is where the last valid configuration is kept. If it is empty, none is.
+	SavedFile string
+	// Memory is that of the node, in bytes; default 4 GiB.
+	Memory int64
 	// Dial connects to the receivers that use HTTP; default a net.Dialer's.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
@@ -32,13 +36,19 @@ type Options struct {
 	Registerer prometheus.Registerer // nil leaves metrics unregistered
 }
 
+// dialTimeout lets another node try soon if a firewall drops the packets of this one.
+const dialTimeout = 20 * time.Second
+
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
 	if o.Grace == 0 {
 		o.Grace = 5 * time.Minute
 	}
+	if o.Memory == 0 {
+		o.Memory = 4 << 30
+	}
 	if o.Dial == nil {
-		o.Dial = (&net.Dialer{}).DialContext
+		o.Dial = (&net.Dialer{Timeout: dialTimeout}).DialContext
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -66,6 +76,8 @@ type Cluster struct {
 	Alerting func(*ledger.Group) []ruler.Alerting
 	// Fit reports whether this node is a good dispatcher: it is not about to leave, and its clock is right.
 	Fit func() bool
+	// Alarms returns the problems that may keep rules from firing, and that this node is to announce.
+	Alarms func() []Alarm
 	// Account opens the account for the memory of a request. One that posts alerts must not have to compete with queries.
 	// take returns a *ruler.Passing if a retry may succeed.
 	Account func(ctx context.Context, alerts bool) (take func(bytes int64) error, release func())

@@ -1,12 +1,15 @@
 package alertmanager
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sort"
+	"strings"
 	"time"
 
 	"github.com/prometheus/alertmanager/alert"
@@ -17,6 +20,8 @@ import (
 	commonconfig "github.com/prometheus/common/config"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
+	"go.yaml.in/yaml/v3"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/barograph-db/barograph/ruler/alertmanager/robot"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
@@ -30,14 +35,21 @@ const (
 	abandonTimeout = 10 * time.Minute
 )
 
-// addedKey is the key of message.added in a context.
-type addedKey struct{}
+// messageKey is the key of the *message in a context.
+type messageKey struct{}
 
 // integration is one entry of a receiver, such as its second webhook.
 type integration struct {
 	notify.Integration
 	address
 	maxSends int
+	// robot is nil for the integrations of the library.
+	robot *robot.Robot
+	// settings has its entry in the file, by which a reload recognizes it.
+	settings  string
+	templates []templateText
+	// memory is its share of the messageBudget.
+	memory *semaphore.Weighted
 }
 
 // address identifies an integration across reloads and nodes.
@@ -46,31 +58,74 @@ type address struct {
 	position string // such as webhook[1]
 }
 
-func (c *Config) buildReceivers(opts *Options, robots []robotList, dir string, limiter *robot.Limiter) error {
+func (a address) compare(b address) int {
+	return cmp.Or(cmp.Compare(a.receiver, b.receiver), cmp.Compare(a.position, b.position))
+}
+
+// integration returns the one at an address, or nil.
+func (c *Config) integration(at address) *integration {
+	for _, to := range c.receivers[at.receiver] {
+		if to.address == at {
+			return to
+		}
+	}
+	return nil
+}
+
+func (c *Config) addIntegration(receiver string, in notify.Integration) *integration {
+	to := &integration{Integration: in, address: address{receiver, in.String()}, maxSends: maxSends, memory: semaphore.NewWeighted(c.shared.memory.share)}
+	c.receivers[receiver] = append(c.receivers[receiver], to)
+	return to
+}
+
+func (c *Config) buildReceivers(opts *Options, lists []integrationList) error {
 	// The library can't close idle connections, which every reload would leave behind.
 	client := []commonconfig.HTTPClientOption{commonconfig.WithDialContextFunc(opts.Dial), commonconfig.WithKeepAlivesDisabled()}
 	c.receivers, c.receiverLabels = map[string][]*integration{}, map[string]model.LabelSet{}
-	add := func(name string, built []notify.Integration, concurrency int) {
-		list := c.receivers[name]
-		for _, in := range built {
-			list = append(list, &integration{in, address{name, in.String()}, concurrency})
-		}
-		c.receivers[name] = list
-	}
+	used := map[string]bool{}
+	c.root.Walk(func(r *dispatch.Route) { used[r.RouteOpts.Receiver] = true })
+
 	var problems []error
 	for _, r := range c.file.Receivers {
-		c.receiverLabels[r.Name] = labelSet(labels.FromMap(r.Labels))
+		c.receivers[r.Name], c.receiverLabels[r.Name] = nil, labelSet(labels.FromMap(r.Labels))
 		built, err := receiver.BuildReceiverIntegrations(r, c.templates, opts.Logger.With("receiver", r.Name), client...)
-		if add(r.Name, built, maxSends); err != nil {
+		for _, in := range built {
+			c.addIntegration(r.Name, in)
+		}
+		switch {
+		case err != nil && used[r.Name]:
 			problems = append(problems, fmt.Errorf("receiver %q: %w", r.Name, err))
+		case err != nil: // Alertmanager does not build it at all.
+			c.warn("receiver %q, which no route uses: %v", r.Name, err)
+			c.addRollbackStep(fmt.Sprintf("Correct or remove the receiver %q in alertmanager.yml, because 0.4.0 refuses it.", r.Name))
 		}
 	}
-	for _, list := range robots {
-		built, err := c.buildRobots(list, dir, limiter, client)
-		add(c.file.Receivers[list.receiver].Name, built, 1) // One at a time, so that the oldest goes first at the rate limit.
-		problems = append(problems, err)
+
+	for _, list := range lists {
+		if list.hasRobots() {
+			problems = append(problems, c.buildRobots(list, opts.Logger, client))
+		}
+		for i, entry := range list.value.Content {
+			if to := c.integration(address{c.file.Receivers[list.receiver].Name, fmt.Sprintf("%s[%d]", list.kind, i)}); to != nil {
+				to.settings, to.templates = settingsOf(entry), append(findTemplates(entry), c.redefinedDefaults(list, i)...)
+			}
+		}
 	}
 	return errors.Join(problems...)
+}
+
+func (c *Config) addRollbackStep(step string) {
+	if !slices.Contains(c.rollbackSteps, step) {
+		c.rollbackSteps = append(c.rollbackSteps, step)
+	}
+}
+
+// settingsOf returns a text that is equal for entries with the same keys and values, however they are formatted.
+func settingsOf(entry *yaml.Node) string {
+	var pairs []string
+	eachText(entry, "", func(key string, value *yaml.Node) { pairs = append(pairs, key+"="+value.Value) })
+	slices.Sort(pairs)
+	return strings.Join(pairs, "\x00")
 }
 
 // message is the content of a notification.
@@ -82,6 +137,8 @@ type message struct {
 	reason      notify.NotifyReason
 	alerts      []*state.Alert
 	added       state.Set // see plan
+	// summary is the first line of a message that merges groups.
+	summary string
 	// data is state.Entry.Data.
 	data    []byte
 	timeout time.Duration
@@ -111,9 +168,15 @@ var threadKeys = []string{"threadTs", "channelId"}
 
 // send makes one attempt.
 func (c *Config) send(ctx context.Context, to *integration, m *message) outcome {
+	release, err := c.shared.memory.reserve(ctx, to, m)
+	if err != nil {
+		return outcome{err: err, text: "other large messages have not been sent yet", retry: true}
+	}
+	defer release()
+
 	waiting, stop := context.WithTimeout(ctx, m.timeout+abandonTimeout)
 	defer stop()
-	ctx, cancel := context.WithTimeout(context.WithValue(ctx, addedKey{}, m.added), m.timeout)
+	ctx, cancel := context.WithTimeout(context.WithValue(ctx, messageKey{}, m), m.timeout)
 	defer cancel()
 	store, kept := nflog.NewStore(nil), map[string]string{}
 	_ = json.Unmarshal(m.data, &kept) // Without valid data, a new thread begins.
@@ -132,6 +195,10 @@ func (c *Config) send(ctx context.Context, to *integration, m *message) outcome 
 				done <- notify.Unrecoverable(fmt.Errorf("the integration has failed: %v", p), notify.DefaultReason)
 			}
 		}()
+		if err := c.tryTemplates(ctx, to, alerts); err != nil {
+			done <- notify.Unrecoverable(err, notify.DefaultReason)
+			return
+		}
 		done <- to.Notify(ctx, alerts...)
 	}()
 	select {
@@ -152,6 +219,23 @@ func (c *Config) send(ctx context.Context, to *integration, m *message) outcome 
 	}
 	data, _ := json.Marshal(kept) // Strings can always be encoded.
 	return outcome{data: data}
+}
+
+// ignoreTemplateErrors are the integrations of the library that would send an empty or cut-off text, and report success.
+var ignoreTemplateErrors = []string{"slack", "webex", "sns", "opsgenie", "mattermost"}
+
+// tryTemplates returns the error that such an integration would ignore.
+func (c *Config) tryTemplates(ctx context.Context, to *integration, alerts []*alert.Alert) error {
+	if !slices.Contains(ignoreTemplateErrors, to.Name()) {
+		return nil
+	}
+	data := notify.GetTemplateData(ctx, c.templates, alerts, slog.New(slog.DiscardHandler))
+	for _, t := range to.templates {
+		if err := c.try(t, data); err != nil {
+			return fmt.Errorf("expand %s: %w", t.key, err)
+		}
+	}
+	return nil
 }
 
 // libraryAlerts converts and sorts alerts. The library takes an alert for resolved if its end is in the past.

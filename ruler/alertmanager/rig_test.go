@@ -25,6 +25,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/cluster/simnet"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alert"
@@ -44,13 +45,16 @@ receivers: [{name: hook, webhook_configs: [{url: 'http://hooks/hook'}]}]
 
 // rig is a cluster in a bubble. Its nodes share one state instead of replicating it, and all receivers are one server.
 type rig struct {
-	t      *testing.T
-	began  time.Time
-	net    *simnet.Network
-	file   string
-	state  *state.State
-	ledger *ledger.State
-	nodes  []*rigNode
+	t     testing.TB
+	began time.Time
+	net   *simnet.Network
+	file  string
+	// savedFile and memory are the options of the nodes that start from now on.
+	savedFile string
+	memory    int64
+	state     *state.State
+	ledger    *ledger.State
+	nodes     []*rigNode
 	// noQuorum makes all proposals fail, and outdated takes the support of the protocol from a node.
 	noQuorum, outdated atomic.Bool
 
@@ -59,6 +63,7 @@ type rig struct {
 		rules    []ruler.Alerting
 		edits    int
 		received []received
+		relays   map[placement.NodeID]*rigNode // the nodes that run
 		respond  func(w http.ResponseWriter, r *http.Request) (delivered bool)
 	}
 }
@@ -72,10 +77,13 @@ type received struct {
 type rigNode struct {
 	*Alertmanager
 	peers.Peers
-	rig     *rig
-	id      placement.NodeID
-	dead    atomic.Bool
-	unfit   atomic.Bool
+	rig   *rig
+	id    placement.NodeID
+	dead  atomic.Bool
+	unfit atomic.Bool
+	// blocked is the host that the node can't reach.
+	blocked atomic.Value
+	alarms  atomic.Value
 	handler http.Handler
 	stop    func()
 }
@@ -97,6 +105,7 @@ func inRig(t *testing.T, config string, test func(*rig)) {
 			_ = server.Close()
 			serving.Wait()
 		}()
+		r.mu.relays = map[placement.NodeID]*rigNode{}
 		r.configure(config)
 		r.start()
 		time.Sleep(time.Second)
@@ -119,12 +128,15 @@ func rigUser(owner string) (*scope.User, bool) { return rigUsers[owner], rigUser
 func (r *rig) start() *rigNode {
 	n := &rigNode{rig: r, id: placement.NodeID{byte(len(r.nodes) + 1)}}
 	n.Alertmanager = New(Options{
-		File: r.file, ExternalURL: &url.URL{Scheme: "http", Host: "barograph", Path: "/"},
+		File: r.file, SavedFile: r.savedFile, Memory: r.memory, ExternalURL: &url.URL{Scheme: "http", Host: "barograph", Path: "/"},
 		Dial: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			if n.dead.Load() {
 				return nil, errors.New("the node is dead")
 			}
-			_, port, _ := net.SplitHostPort(addr)
+			host, port, _ := net.SplitHostPort(addr)
+			if n.blocked.Load() == host {
+				return nil, errors.New("no route to host")
+			}
 			return r.net.Host("node").Dial(ctx, net.JoinHostPort(r.net.Host("hooks").IP().String(), port))
 		},
 	})
@@ -139,6 +151,10 @@ func (r *rig) start() *rigNode {
 		Account: func(context.Context, bool) (func(int64) error, func()) {
 			return func(int64) error { return nil }, func() {}
 		},
+		Alarms: func() []Alarm {
+			alarms, _ := n.alarms.Load().([]Alarm)
+			return alarms
+		},
 		Audit: func(context.Context, ...slog.Attr) {},
 	})
 	mux := http.NewServeMux()
@@ -148,10 +164,11 @@ func (r *rig) start() *rigNode {
 	ctx, cancel := context.WithCancel(context.Background())
 	var tasks sync.WaitGroup
 	tasks.Go(func() { _ = n.Run(ctx) })
-	tasks.Go(func() { _ = n.WatchLeader(ctx) })
+	tasks.Go(func() { _ = n.WatchAlarms(ctx) })
 	n.handler, n.stop = mux, func() {
 		cancel()
 		tasks.Wait()
+		n.dead.Store(true)
 	}
 	r.nodes = append(r.nodes, n)
 	return n
@@ -164,7 +181,34 @@ func (n *rigNode) Leader() (placement.NodeID, bool) {
 }
 
 func (*rigNode) Placement() *placement.Placement {
-	return &placement.Placement{Nodes: make([]placement.Node, 3)}
+	return &placement.Placement{Nodes: []placement.Node{{ID: placement.NodeID{1}}, {ID: placement.NodeID{2}}, {ID: placement.NodeID{3}}}}
+}
+
+func (*rigNode) Changed() <-chan struct{} { return nil }
+
+func (n *rigNode) Handle(rpc.Method, rpc.Handler) {
+	n.rig.mu.Lock()
+	defer n.rig.mu.Unlock()
+	n.rig.mu.relays[n.id] = n
+}
+
+func (n *rigNode) peer(id placement.NodeID) *rigNode {
+	n.rig.mu.Lock()
+	defer n.rig.mu.Unlock()
+	return n.rig.mu.relays[id]
+}
+
+func (n *rigNode) Alive(id placement.NodeID) bool {
+	return !n.dead.Load() && n.peer(id) != nil && !n.peer(id).dead.Load()
+}
+
+func (n *rigNode) Call(ctx context.Context, to placement.NodeID, _ string, body []byte) ([]byte, error) {
+	var request relayRequest
+	if err := json.Unmarshal(body, &request); err != nil {
+		return nil, err
+	}
+	response, err := n.peer(to).serveRelay(ctx, request)
+	return []byte(jsonOf(response)), err
 }
 
 func (n *rigNode) Propose(ctx context.Context, _ string, command []byte) ([]byte, error) {
@@ -200,6 +244,11 @@ func failWith(status int) func(http.ResponseWriter, *http.Request) bool {
 		w.WriteHeader(status)
 		return false
 	}
+}
+
+func hang(_ http.ResponseWriter, req *http.Request) bool {
+	<-req.Context().Done()
+	return false
 }
 
 // take returns what was received since the last call.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/prometheus/alertmanager/alert"
 	"github.com/prometheus/alertmanager/notify"
-	"github.com/prometheus/alertmanager/template"
 	commonconfig "github.com/prometheus/common/config"
 
 	"github.com/barograph-db/barograph/ruler/alertmanager/robot"
@@ -38,30 +37,39 @@ const (
 
 // robotNotifier adapts a robot to the library.
 type robotNotifier struct {
-	robot     *robot.Robot
-	config    robot.Config
-	templates *template.Template
+	robot  *robot.Robot
+	config robot.Config
+	owner  *Config
+	logger *slog.Logger
 }
 
-func (c *Config) buildRobots(list robotList, dir string, limiter *robot.Limiter, opts []commonconfig.HTTPClientOption) (all []notify.Integration, _ error) {
+func (c *Config) buildRobots(list integrationList, logger *slog.Logger, opts []commonconfig.HTTPClientOption) error {
+	dir, receiver := c.sources.Dir, c.file.Receivers[list.receiver].Name
 	var entries []robot.Config
 	if err := yamlfile.Strict(list.value, &entries); err != nil {
-		return nil, err
+		return err
 	}
 	for i, e := range entries {
 		e.URLFile, e.SecretFile = commonconfig.JoinDir(dir, e.URLFile), commonconfig.JoinDir(dir, e.SecretFile)
 		e.HTTPConfig.SetDirectory(dir)
-		n := &robotNotifier{config: e, templates: c.templates}
-		client, err := commonconfig.NewClientFromConfig(*cmp.Or(e.HTTPConfig, c.file.Global.HTTPConfig), string(list.kind), opts...)
+		n := &robotNotifier{config: e, owner: c, logger: logger.With("receiver", receiver)}
+		client, err := commonconfig.NewClientFromConfig(*cmp.Or(e.HTTPConfig, c.file.Global.HTTPConfig), list.kind, opts...)
 		if err == nil {
-			n.robot, err = robot.New(list.kind, e, client, limiter)
+			n.robot, err = robot.New(robot.Kind(list.kind), e, client, &c.shared.limiter)
 		}
 		if err = cmp.Or(err, checkSyntax("title", e.Title), checkSyntax("text", e.Text)); err != nil {
-			return nil, yamlfile.At(list.value.Content[i], "%s: %v", list.key.Value, err)
+			return yamlfile.At(list.value.Content[i], "%s: %v", list.key.Value, err)
 		}
-		all = append(all, notify.NewIntegration(n, n, string(list.kind), i, c.file.Receivers[list.receiver].Name))
+
+		to := c.addIntegration(receiver, notify.NewIntegration(n, n, list.kind, i, receiver))
+		to.robot, to.maxSends = n.robot, 1 // One at a time, so that the most urgent goes first at the rate limit.
+		for pair := range slices.Chunk(list.value.Content[i].Content, 2) {
+			if key := pair[0].Value; key == "timeout" || strings.HasPrefix(key, "at_") {
+				c.addRollbackStep("Remove the key " + key + " from the robots in alertmanager.yml, because 0.4.0 refuses it.")
+			}
+		}
 	}
-	return all, nil
+	return nil
 }
 
 func checkSyntax(name, text string) error {
@@ -78,8 +86,15 @@ func (n *robotNotifier) SendResolved() bool {
 
 // Notify implements notify.Notifier.
 func (n *robotNotifier) Notify(ctx context.Context, alerts ...*alert.Alert) notify.NotifyVerdict {
-	added, _ := ctx.Value(addedKey{}).(state.Set)
-	m, err := n.compose(escaped(notify.GetTemplateData(ctx, n.templates, changesFirst(alerts, added), slog.New(slog.DiscardHandler))))
+	sent, _ := ctx.Value(messageKey{}).(*message)
+	data := notify.GetTemplateData(ctx, n.owner.templates, changesFirst(alerts, sent.added), slog.New(slog.DiscardHandler))
+	e, summary := newExpander(n.owner.textTemplates, data), robot.Escape(sent.summary)
+
+	m, err := n.compose(e, n.config, summary)
+	if err != nil { // The alert matters more than its looks.
+		n.logger.Error("The template of a robot has failed; sending the default text", "err", err)
+		m, err = n.compose(e, robot.Config{}, strings.TrimSpace("The template of this message has failed; see the log. "+summary))
+	}
 	if err != nil {
 		return notify.Unrecoverable(err, notify.DefaultReason)
 	}
@@ -89,23 +104,26 @@ func (n *robotNotifier) Notify(ctx context.Context, alerts ...*alert.Alert) noti
 	return notify.Success()
 }
 
-func (n *robotNotifier) compose(data *template.Data) (robot.Message, error) {
-	title, err := n.templates.ExecuteTextString(cmp.Or(n.config.Title, robotTitle), data)
-	link, linkErr := n.templates.ExecuteTextString(robotLink, data)
+// compose builds a message from the templates of a configuration. A preface, if any, is its first paragraph.
+func (n *robotNotifier) compose(e *expander, c robot.Config, preface string) (robot.Message, error) {
+	all := len(e.data.Alerts)
+	title, err := e.expand(cmp.Or(c.Title, robotTitle), all)
+	link, linkErr := e.expand(robotLink, all)
 	if err := errors.Join(err, linkErr); err != nil {
 		return robot.Message{}, err
 	}
-	return n.robot.Compose(title, len(data.Alerts), func(shown int) (string, error) {
-		some := *data
-		some.Alerts = data.Alerts[:shown]
-		text, err := n.templates.ExecuteTextString(cmp.Or(n.config.Text, robotText), &some)
+	if preface != "" {
+		preface += "\n\n"
+	}
+	return n.robot.Compose(title, all, func(shown int) (string, error) {
+		text, err := e.expand(cmp.Or(c.Text, robotText), shown)
 		switch {
-		case n.config.Text == "":
-			return title + text + "\n\n" + link, err
+		case c.Text == "":
+			text = title + text + "\n\n" + link
 		case strings.TrimSpace(text) == "": // The services reject that. Many templates forget resolved alerts.
-			return title, err
+			text = title
 		}
-		return text, err
+		return preface + text, err
 	})
 }
 
@@ -123,24 +141,4 @@ func changesFirst(alerts []*alert.Alert, added state.Set) []*alert.Alert {
 		}
 	}
 	return slices.Concat(fresh, resolved, rest)
-}
-
-// escaped makes the texts of alerts harmless.
-func escaped(d *template.Data) *template.Data {
-	escape := func(sets ...*template.KV) {
-		for _, set := range sets {
-			safe := make(template.KV, len(*set))
-			for name, value := range *set {
-				safe[robot.Escape(name)] = robot.Escape(value)
-			}
-			*set = safe
-		}
-	}
-	escape(&d.GroupLabels, &d.CommonLabels, &d.CommonAnnotations, &d.RouteLabels)
-	for i := range d.Alerts {
-		a := &d.Alerts[i]
-		escape(&a.Labels, &a.Annotations)
-		a.GeneratorURL = robot.Escape(a.GeneratorURL)
-	}
-	return d
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +17,7 @@ func withReceiver(integrations string) string {
 }
 
 // textOf returns the text of any robot's message.
-func textOf(t *testing.T, m received) string {
+func textOf(t testing.TB, m received) string {
 	var body struct{ Markdown, Content map[string]string }
 	require.NoError(t, json.Unmarshal([]byte(m.body), &body))
 	return body.Markdown["content"] + body.Markdown["text"] + body.Content["text"]
@@ -104,14 +105,90 @@ receivers: [{name: a, wecom_configs: &robot [{url: 'http://hooks/a'}]}, {name: b
 		r.respondWith(answer(`{"errcode":0}`))
 		for i := range 100 {
 			r.fire(fmt.Sprint(i))
+			time.Sleep(time.Second)
 		}
 		time.Sleep(2 * time.Minute)
 		require.NoError(r.t, r.nodes[0].Reload())
 		time.Sleep(3 * time.Minute)
 		got := r.take()
-		require.Len(r.t, got, 100)
+		groups := 0
+		for _, m := range got {
+			merged := 1
+			_, _ = fmt.Sscanf(textOf(r.t, m), "%d groups in one message", &merged) // Other messages have one group.
+			groups += merged
+		}
+		require.Equal(r.t, 100, groups)
 		for i := range got[20:] {
 			require.Greater(r.t, got[i+20].at-got[i].at, time.Minute)
 		}
 	})
+}
+
+// dingTalkByID has a group for each alert.
+func dingTalkByID(keys string) string {
+	return strings.Replace(withReceiver("dingtalk_configs: [{url: 'http://hooks/a', "+keys+"}]"), "[alertname]", "[id]", 1)
+}
+
+func numbered(count int) (alerts []string) {
+	for i := range count {
+		alerts = append(alerts, fmt.Sprint(i))
+	}
+	return alerts
+}
+
+func TestRareAlertPassesAStorm(t *testing.T) {
+	inRig(t, dingTalkByID(""), func(r *rig) {
+		r.respondWith(answer(`{"errcode":0}`))
+		r.fire(append(numbered(300), "rare alertname=Rare")...)
+		time.Sleep(15 * time.Second)
+		got := r.take()
+		require.Len(r.t, got, 2)
+		require.Contains(r.t, textOf(r.t, got[0]), "alertname=Rare")
+		require.Contains(r.t, textOf(r.t, got[1]), "300 groups in one message, because of the rate limit: A (300)")
+	})
+}
+
+func TestHangingRequestOfARobot(t *testing.T) {
+	inRig(t, dingTalkByID(""), func(r *rig) {
+		r.respondWith(hang)
+		r.fire("a")
+		time.Sleep(11 * time.Second)
+		r.respondWith(answer(`{"errcode":0}`))
+		r.fire("b")
+		time.Sleep(20 * time.Second)
+		require.Len(r.t, r.take(), 2)
+	})
+}
+
+func TestRetriesLeaveTheRateToFirstAttempts(t *testing.T) {
+	inRig(t, dingTalkByID(""), func(r *rig) {
+		r.respondWith(answer(`{"errcode":310000,"errmsg":"keywords not in content"}`))
+		r.fire(numbered(10)...)
+		time.Sleep(3 * time.Minute)
+		r.fire("new")
+		time.Sleep(11 * time.Second)
+		require.True(r.t, slices.ContainsFunc(r.take(), func(m received) bool { return strings.Contains(m.body, "id=new") }))
+	})
+}
+
+func TestRobotSettings(t *testing.T) {
+	for name, c := range map[string]struct{ keys, text, body string }{
+		"mentions": {
+			"text: hello, at_mobiles: ['138'], at_user_ids: [li]", "hello\n\n@138 @li", `"at":{"atMobiles":["138"],"atUserIds":["li"],"isAtAll":false}`,
+		},
+		"link":       {keys: `text: '{{ printf "id=%s" .CommonLabels.id | urlquery }}'`, text: "id%3Drabbit%40mq"},
+		"comparison": {keys: `text: '{{ eq .CommonLabels.id "rabbit@mq" }} {{ match "@" .CommonLabels.id }} {{ ne (len .Alerts) 1 }}'`, text: "true true false"},
+		"failure":    {`text: 'cut {{ .Annotations.summary }}'`, "The template of this message has failed", "alertname=A"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inRig(t, dingTalkByID(c.keys), func(r *rig) {
+				r.respondWith(answer(`{"errcode":0}`))
+				r.fire("rabbit@mq")
+				time.Sleep(15 * time.Second)
+				got := r.take()[0]
+				require.Contains(r.t, textOf(r.t, got), c.text)
+				require.Contains(r.t, got.body, c.body)
+			})
+		})
+	}
 }

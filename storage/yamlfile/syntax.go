@@ -2,6 +2,7 @@ package yamlfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"regexp"
 	"sort"
@@ -232,6 +233,21 @@ func closing(text string) int {
 		}
 	}
 	return 0
+}
+
+// NameOddSpaces adds to the errors of another decoder that their lines have a character which only looks like a space.
+func NameOddSpaces(text []byte, err error) error {
+	lines := strings.Split(string(text), "\n")
+	var all []error
+	for _, e := range Errors(err) {
+		if e.Line > 0 && e.Line <= len(lines) {
+			if name, found := oddSpace(lines[e.Line-1]); found {
+				e.Text += "; the line has a " + name
+			}
+		}
+		all = append(all, e)
+	}
+	return errors.Join(all...)
 }
 
 // oddSpace finds an invisible or space-like character that YAML does not accept as a space.

@@ -68,6 +68,7 @@ type File struct {
 	hasBackup bool
 
 	// What load has read.
+	jobFiles    map[string]bool // see findJobFiles
 	missing     []kinds.Missing // kinds of service discovery that the file uses and this build lacks
 	jobs        []*job.Config   // without those that use such a kind
 	otlp        otlp.Settings

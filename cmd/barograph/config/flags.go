@@ -23,6 +23,8 @@ type Flags struct {
 	BarographFile string
 	// AlertmanagerFile is the path of alertmanager.yml; empty turns the built-in Alertmanager off.
 	AlertmanagerFile string
+	// TrustedOrigins are the web pages that may use its API.
+	TrustedOrigins Origins
 	// AutoReload reloads the configuration when its files change, which is checked every AutoReloadInterval.
 	AutoReload         bool
 	AutoReloadInterval Duration
@@ -158,6 +160,8 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		PlaceHolder("FILE").StringVar(&c.BarographFile)
 	cmd.Flag("alertmanager.config.file", "Send notifications with the built-in Alertmanager, configured by this file in the format of alertmanager.yml.").
 		PlaceHolder("FILE").StringVar(&c.AlertmanagerFile)
+	cmd.Flag("alertmanager.trusted-origin", "Origin of a web page that may use the API of the built-in Alertmanager, such as http://karma.example.org:8080. Can be repeated.").
+		PlaceHolder("ORIGIN").SetValue(&c.TrustedOrigins)
 	cmd.Flag("config.auto-reload", "Reload the configuration when it changes, or a rule file or secret that it names.").
 		BoolVar(&c.AutoReload)
 	cmd.Flag("config.auto-reload-interval", "How often --config.auto-reload checks the files.").

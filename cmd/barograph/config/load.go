@@ -76,6 +76,7 @@ func (r fileReader) jobs(f *File, path string) (err error) {
 	if f.jobs, err = job.Parse(f.ScrapeConfigs.node, f.ScrapeConfigFiles, f.dir, r.jobDefaults(f)); err != nil {
 		return fileError(path, err)
 	}
+	f.jobFiles = f.findJobFiles()
 	for _, c := range f.jobs {
 		f.missing = append(f.missing, c.Missing()...)
 	}

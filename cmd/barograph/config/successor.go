@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 
+	commonconfig "github.com/prometheus/common/config"
 	"go.yaml.in/yaml/v2"
 
 	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 // OpenOnPurpose is the advice for a node that has had users, and whose file lacks them.
@@ -91,10 +94,29 @@ func (f *File) emptied(next *File) string {
 	case next.own.empty && !f.own.empty:
 		return f.own.path
 	}
+	for path, empty := range next.jobFiles {
+		if wasEmpty, known := f.jobFiles[path]; empty && known && !wasEmpty {
+			return path
+		}
+	}
 	for _, file := range f.rules { // An empty list of groups is deliberate.
 		if info, err := os.Stat(file.Path); err == nil && info.Size() == 0 && len(file.Groups) > 0 {
 			return file.Path
 		}
 	}
 	return ""
+}
+
+// findJobFiles returns the files of scrape_config_files, and whether each has nothing but comments.
+func (f *File) findJobFiles() map[string]bool {
+	files := map[string]bool{}
+	for _, pattern := range f.ScrapeConfigFiles {
+		paths, _ := filepath.Glob(commonconfig.JoinDir(f.dir, pattern)) // Parsing the jobs reports these errors.
+		for _, path := range paths {
+			var keys map[string]any
+			text, err := textfile.Read(path, maxFileBytes)
+			files[path] = err == nil && yaml.Unmarshal(text, &keys) == nil && len(keys) == 0
+		}
+	}
+	return files
 }

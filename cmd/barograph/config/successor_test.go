@@ -84,7 +84,8 @@ func TestUnattendedReload(t *testing.T) {
 		return "barograph: {access: {users: [{name: a, roles: [read], token_sha256: " + strings.Repeat("a", 64) + scope + "}]}}"
 	}
 	files := map[string]string{
-		"main.yml": "rule_files: [a.rules]", "own.yml": users(", scope: {labels: {team: a, dc: b}}"),
+		"jobs.yml": "scrape_configs: [{job_name: a}]",
+		"main.yml": "{rule_files: [a.rules], scrape_config_files: [jobs.yml]}", "own.yml": users(", scope: {labels: {team: a, dc: b}}"),
 		"a.rules": "groups: [{name: g, rules: [{record: a, expr: '1'}]}]",
 	}
 	for _, tc := range []struct{ file, text, want string }{
@@ -96,6 +97,8 @@ func TestUnattendedReload(t *testing.T) {
 		{"main.yml", "rule_files: []", ""},
 		{"a.rules", "", "a.rules, which has become empty"},
 		{"a.rules", "groups: []", ""},
+		{"jobs.yml", "# generated\n", "jobs.yml, which has become empty"},
+		{"jobs.yml", "scrape_configs: []", ""},
 	} {
 		t.Chdir(t.TempDir())
 		load := func(files map[string]string) *File {

@@ -4,9 +4,12 @@ package config
 const FinalizeManually = "manual"
 
 // RollbackSteps names the flags that the previous release refuses.
-func (c *ClusterFlags) RollbackSteps() []string {
-	if c.Finalize == "" {
-		return nil
+func (c *Flags) RollbackSteps() (steps []string) {
+	if c.Cluster.Finalize != "" {
+		steps = append(steps, "Start 0.4.0 without --cluster.finalize, which it does not know.")
 	}
-	return []string{"Start 0.4.0 without --cluster.finalize, which it does not know."}
+	if len(c.TrustedOrigins) > 0 {
+		steps = append(steps, "Start 0.4.0 without --alertmanager.trusted-origin, which it does not know.")
+	}
+	return steps
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"net"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -28,7 +29,7 @@ func (n *Node) newAlertmanager() {
 	}
 	n.alertmanager = alertmanager.New(alertmanager.Options{
 		File: n.cfg.AlertmanagerFile, ExternalURL: n.external, Grace: time.Duration(n.cfg.Rules.Grace), Dial: n.cfg.dial(),
-		Logger: n.logger, Registerer: n.registry,
+		SavedFile: filepath.Join(n.cfg.Storage.Path, "alertmanager-config"), Memory: int64(n.memory), Logger: n.logger, Registerer: n.registry,
 	})
 	n.monitor.WatchAlertmanager(n.alertmanager.Status)
 }
@@ -38,7 +39,7 @@ func (s *stack) alertingState() state.Client {
 	return state.Client{State: s.states.alerting, Group: s.peers}
 }
 
-// openAlertmanager adds API v2, and watches for a missing leader, which would keep the node from joining.
+// openAlertmanager adds API v2, and watches for alarms such as a missing leader, which would keep the node from joining.
 func (s *stack) openAlertmanager(c *scope) error {
 	if s.alertmanager == nil {
 		return nil
@@ -52,13 +53,13 @@ func (s *stack) openAlertmanager(c *scope) error {
 			_, account := s.engine.Account(querier.AskedBy(ctx, querier.Asker{Rule: alerts}))
 			return func(n int64) error { return limitError(account.Take(n, "alerts and silences")) }, account.Close
 		},
-		Audit: audit.Describe,
+		Alarms: s.monitor.Alarms, Audit: audit.Describe,
 	})
 	for _, api := range s.alertmanager.Routes() {
 		s.routes = append(s.routes, route{api.Pattern, s.limitBody(api.Handler)})
 	}
 	if !s.isStandby {
-		c.run(s.alertmanager.WatchLeader)
+		c.run(s.alertmanager.WatchAlarms)
 	}
 	return nil
 }

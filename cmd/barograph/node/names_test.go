@@ -21,6 +21,7 @@ import (
 // list lacks, add it here.
 var rareFiles = []string{
 	"build/Nd-N-N-N.sst", "build/Nh-N-N-N.sst", "build/Nm-N-N-N.sst", "had-users", "had-users.new", "new-data", "new-data.new",
+	"alertmanager-config", "alertmanager-config.new",
 	"horizon", "horizon.new", "role.json", "role.json.new", "scopes", "scopes.new", "snapshots", "store/snapshot",
 	"snapshots/TIME-RANDOM/catalog", "snapshots/TIME-RANDOM/catalog.new", "snapshots/TIME-RANDOM/snapshot.json", "snapshots/TIME-RANDOM/snapshot.json.new",
 }
@@ -33,6 +34,7 @@ func TestGoldenNames(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) { newNames(t, &names).run() })
 	names.add(fileNames, rareFiles...)
 	names.add(gossipNames, "halted", "replaces", "upgrade") // These are rare too.
+	names.add(methodNames, "alertmanager.send")
 	var b strings.Builder
 	for _, heading := range []string{methodNames, connectionNames, stateNames, gossipNames, fileNames} {
 		require.NotEmpty(t, names.list(heading), heading)

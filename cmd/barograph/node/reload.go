@@ -73,7 +73,11 @@ func (n *Node) reloadFiles(kind reloadKind) (changed []string, err error) {
 	if n.alertmanager == nil {
 		return changed, err
 	}
-	if failed := n.alertmanager.Reload(); failed != nil {
+	reload := n.alertmanager.ReloadUnattended
+	if kind == requested {
+		reload = n.alertmanager.Reload
+	}
+	if failed := reload(); failed != nil {
 		if kind != retried {
 			n.logger.Error("Could not reload the configuration of Alertmanager; the previous one stays in force", "err", failed)
 		}

@@ -15,5 +15,9 @@ func (s *stack) runGeneralRetention(c *scope) error {
 
 // rollbackSteps returns a sentence for each setting that must change on this node before release 0.4.0 is started again.
 func (n *Node) rollbackSteps() []string {
-	return slices.Concat(n.retention.RollbackSteps(), n.file.Load().Barograph.Access.RollbackSteps(), n.cfg.Cluster.RollbackSteps())
+	steps := slices.Concat(n.retention.RollbackSteps(), n.file.Load().Barograph.Access.RollbackSteps(), n.cfg.RollbackSteps())
+	if n.alertmanager != nil {
+		steps = append(steps, n.alertmanager.RollbackSteps()...)
+	}
+	return steps
 }

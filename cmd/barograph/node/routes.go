@@ -138,7 +138,7 @@ func effectOf(pattern string) access.Effect {
 
 // root serves the routes of the moment.
 func (n *Node) root() http.Handler {
-	return n.prefixed(http.HandlerFunc(n.regional))
+	return n.prefixed(server.TrustOrigins(n.cfg.TrustedOrigins, "/api/v2/", http.HandlerFunc(n.regional)))
 }
 
 // prefixed serves a handler at /, under /prometheus and under --web.route-prefix.

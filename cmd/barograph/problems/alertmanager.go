@@ -15,6 +15,9 @@ const (
 	alertmanagerWaits   = "alertmanager-waits"
 	alertmanagerDiffers = "alertmanager-differs"
 	receiverFails       = "receiver-fails"
+	receiverBacklog     = "receiver-backlog"
+	alertsRefused       = "alerts-refused"
+	alertmanagerFull    = "alertmanager-full"
 	notificationsOff    = "notifications-off"
 )
 
@@ -46,6 +49,15 @@ func notificationConditions(c *nodeState) (all []cluster.HealthCondition) {
 	for _, f := range s.Failing[:min(len(s.Failing), maxFailingReceivers)] {
 		add(receiverFails, len(s.Failing), fmt.Sprintf("%s of the receiver %.64q\n%s", f.Integration, f.Receiver, f.Err))
 	}
+	for _, b := range s.Backlogs[:min(len(s.Backlogs), maxFailingReceivers)] {
+		add(receiverBacklog, b.Groups, fmt.Sprintf("%s of the receiver %.64q", b.Integration, b.Receiver))
+	}
+	if s.RefusedAlerts != "" {
+		add(alertsRefused, 0, s.RefusedAlerts)
+	}
+	if s.Overflow != "" {
+		add(alertmanagerFull, 0, s.Overflow)
+	}
 	if c.notificationsOff {
 		add(notificationsOff, 0, "")
 	}
@@ -62,7 +74,7 @@ func describeAlertmanagerConfig(_ *list, n *cluster.NodeStatus, s Condition) Pro
 		Command: fmt.Sprintf("barograph check alertmanager %s && kill -HUP %d", Quote(file), s.Count),
 	}
 	if kept == "kept" {
-		p.Text = fmt.Sprintf("%s keeps its old configuration for Alertmanager until it restarts, because the new one has an error: %s", n.Name, why)
+		p.Text = fmt.Sprintf("%s uses its last valid configuration for Alertmanager, because the new one has an error: %s", n.Name, why)
 	}
 	return p
 }
@@ -92,6 +104,28 @@ func describeReceiverFails(_ *list, n *cluster.NodeStatus, s Condition) Problem 
 		p.Mend += fmt.Sprintf(" In all, %d integrations are failing.", s.Count)
 	}
 	return p
+}
+
+// describeReceiverBacklog takes the integration as Text, and the number of groups as Count.
+func describeReceiverBacklog(_ *list, _ *cluster.NodeStatus, s Condition) Problem {
+	return Problem{
+		Text: fmt.Sprintf("Notifications to %s are more than 90 seconds late. Groups waiting: %d.", s.Text, s.Count),
+		Mend: "Check whether the receiver responds. If there is a storm, silence it, or give its route a coarser group_by.",
+	}
+}
+
+func describeAlertsRefused(_ *list, n *cluster.NodeStatus, s Condition) Problem {
+	return Problem{
+		Text: fmt.Sprintf("%s has refused posted alerts in the last 15 minutes, so nobody was notified of them: %s.", n.Name, s.Text),
+		Mend: "Aggregate the rule that fires so many alerts, or give its group a limit. The Notifications page lists the alerts.",
+	}
+}
+
+func describeAlertmanagerFull(_ *list, n *cluster.NodeStatus, s Condition) Problem {
+	return Problem{
+		Text: fmt.Sprintf("The built-in Alertmanager of %s has run out of room in the last 15 minutes: %s. Firing alerts are still notified.", n.Name, s.Text),
+		Mend: "End the silences that are no longer needed, and aggregate rules that fire thousands of alerts.",
+	}
 }
 
 func describeNotificationsOff(_ *list, n *cluster.NodeStatus, _ Condition) Problem {

@@ -35,6 +35,9 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	alertmanagerWaits:   describeAlertmanagerWaits,
 	alertmanagerDiffers: describeAlertmanagerDiffers,
 	receiverFails:       describeReceiverFails,
+	receiverBacklog:     describeReceiverBacklog,
+	alertsRefused:       describeAlertsRefused,
+	alertmanagerFull:    describeAlertmanagerFull,
 	notificationsOff:    describeNotificationsOff,
 
 	"node-stopping": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {

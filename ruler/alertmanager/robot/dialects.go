@@ -71,6 +71,13 @@ var dialects = map[Kind]dialect{
 	},
 }
 
+// mentions is the object "at" of DingTalk.
+type mentions struct {
+	Mobiles []string `json:"atMobiles,omitempty"`
+	UserIDs []string `json:"atUserIds,omitempty"`
+	All     bool     `json:"isAtAll"`
+}
+
 // fitsBody reports whether the body of a request with the message stays below 20,000 bytes.
 func fitsBody(m Message) bool {
 	const envelope = 200

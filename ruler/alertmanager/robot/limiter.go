@@ -33,3 +33,16 @@ func (l *Limiter) take(url string, rates []rate, now time.Time) (wait time.Durat
 	}
 	return wait
 }
+
+// available returns how many more requests a rate allows now.
+func (l *Limiter) available(url string, r rate, now time.Time) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	left := r.requests
+	for _, at := range l.mu.sent[url] {
+		if now.Sub(at) < r.period {
+			left--
+		}
+	}
+	return max(left, 0)
+}

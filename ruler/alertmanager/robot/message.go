@@ -3,6 +3,7 @@ package robot
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"sort"
 	"strings"
 	"unicode"
@@ -46,7 +47,7 @@ func (r *Robot) Compose(title string, alerts int, render func(n int) (string, er
 		if shown < alerts {
 			text += fmt.Sprintf("\n\n… and %d more", alerts-shown)
 		}
-		return Message{m.Title, text}
+		return Message{m.Title, r.withMentions(text)}
 	}
 	try := func(n int) (text string) {
 		if err == nil {
@@ -56,14 +57,32 @@ func (r *Robot) Compose(title string, alerts int, render func(n int) (string, er
 	}
 	shown := min(alerts, maxAlerts)
 	text := try(shown)
-	if !r.dialect.fits(with(text, shown)) {
-		shown = max(1, sort.Search(shown-1, func(i int) bool { return !r.dialect.fits(with(try(i+1), i+1)) }))
+	if !r.fits(with(text, shown)) {
+		shown = max(1, sort.Search(shown-1, func(i int) bool { return !r.fits(with(try(i+1), i+1)) }))
 		text = try(shown)
 	}
-	if !r.dialect.fits(with(text, shown)) {
-		text = cut(text, sort.Search(len(text), func(n int) bool { return !r.dialect.fits(with(cut(text, n+1), shown)) }))
+	if !r.fits(with(text, shown)) {
+		text = cut(text, sort.Search(len(text), func(n int) bool { return !r.fits(with(cut(text, n+1), shown)) }))
 	}
 	return with(text, shown), err
+}
+
+// people returns those whom the robot mentions one by one.
+func (r *Robot) people() []string { return slices.Concat(r.config.AtMobiles, r.config.AtUserIDs) }
+
+// withMentions appends the people that a text lacks. DingTalk alerts only those who are in both the text and the object "at".
+func (r *Robot) withMentions(text string) string {
+	missing := slices.DeleteFunc(r.people(), func(person string) bool { return strings.Contains(text, "@"+person) })
+	if len(missing) == 0 {
+		return text
+	}
+	return text + "\n\n@" + strings.Join(missing, " @")
+}
+
+// fits reports whether the service accepts a message, together with the list of its mentions.
+func (r *Robot) fits(m Message) bool {
+	m.Text += strings.Join(r.people(), `","`)
+	return r.dialect.fits(m)
 }
 
 // cut shortens a text to some bytes and an ellipsis, between two characters.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/prometheus/common/config"
+	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/storage/secretfile"
 )
@@ -30,7 +31,17 @@ type Config struct {
 	// SendResolved is true by default.
 	SendResolved *bool                    `yaml:"send_resolved"`
 	HTTPConfig   *config.HTTPClientConfig `yaml:"http_config"`
+	// Timeout limits a request; default 10 seconds, since the robot's other messages wait meanwhile.
+	Timeout model.Duration `yaml:"timeout"`
+	// The people whom DingTalk alerts.
+	AtMobiles []string `yaml:"at_mobiles"`
+	AtUserIDs []string `yaml:"at_user_ids"`
+	AtAll     bool     `yaml:"at_all"`
 }
+
+const defaultTimeout = 10 * time.Second
+
+func (c *Config) mentions() bool { return len(c.AtMobiles)+len(c.AtUserIDs) > 0 || c.AtAll }
 
 // Robot posts to one group. It is safe for concurrent use.
 type Robot struct {
@@ -50,6 +61,8 @@ func New(kind Kind, c Config, client *http.Client, limiter *Limiter) (*Robot, er
 		return nil, errors.New("at most one of secret and secret_file may be set")
 	case (c.Secret != "" || c.SecretFile != "") && r.dialect.sign == nil:
 		return nil, errors.New("this kind of robot has no signatures, so remove the secret; its key is part of the URL")
+	case c.mentions() && kind != DingTalk:
+		return nil, errors.New("only DingTalk has at_mobiles, at_user_ids and at_all; mention people in the text instead")
 	case c.URL != "":
 		if _, err := parseURL(string(c.URL)); err != nil {
 			return nil, err
@@ -78,6 +91,25 @@ type RateError struct{ Wait time.Duration }
 
 func (*RateError) Error() string { return "the robot has reached the rate limit of its service" }
 
+// limiterKey identifies the robot, also on a node that lacks its url_file.
+func (r *Robot) limiterKey() string {
+	address, _ := readSecret(r.config.URL, r.config.URLFile)
+	return cmp.Or(address, r.config.URLFile)
+}
+
+// Available returns how many more messages the service accepts within its longest period.
+func (r *Robot) Available() int {
+	return r.limiter.available(r.limiterKey(), r.dialect.rates[0], time.Now())
+}
+
+// Reserve counts a message towards the rate, or returns a *RateError. Send does so itself.
+func (r *Robot) Reserve() error {
+	if wait := r.limiter.take(r.limiterKey(), r.dialect.rates, time.Now()); wait > 0 {
+		return &RateError{wait}
+	}
+	return nil
+}
+
 // Send posts a message. Any error may be temporary: the services use the same codes for causes that pass and that don't.
 func (r *Robot) Send(ctx context.Context, m Message) error {
 	address, err := readSecret(r.config.URL, r.config.URLFile)
@@ -92,10 +124,16 @@ func (r *Robot) Send(ctx context.Context, m Message) error {
 	if err != nil {
 		return err
 	}
-	if wait := r.limiter.take(u.String(), r.dialect.rates, time.Now()); wait > 0 {
-		return &RateError{wait}
+	if err := r.Reserve(); err != nil {
+		return err
 	}
+
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(r.config.Timeout), defaultTimeout))
+	defer cancel()
 	body, query := r.dialect.body(m), u.Query()
+	if c := &r.config; c.mentions() {
+		body["at"] = mentions{c.AtMobiles, c.AtUserIDs, c.AtAll}
+	}
 	if secret != "" {
 		r.dialect.sign(secret, time.Now(), query, body)
 		u.RawQuery = query.Encode()

@@ -16,6 +16,7 @@ var errAlert = errors.New("a posted alert must have labels, and no rule")
 
 func (c *contents) post(alerts []*Alert, now int64, r *Result) {
 	var resolved []Hash
+	ended := evictor{c, map[string][]Hash{}}
 	for _, a := range alerts {
 		if len(a.Labels) == 0 || a.Rule != "" {
 			r.refuse(Invalid, errAlert)
@@ -33,7 +34,11 @@ func (c *contents) post(alerts []*Alert, now int64, r *Result) {
 		if continues {
 			a.Since, a.StartsAt = old.Since, min(a.StartsAt, old.StartsAt)
 		}
-		err := c.posted.put(id, a)
+		err := c.putAlert(id, a)
+		for err != nil && c.fair && !continues && ended.evictFor(a) {
+			r.Evicted++
+			err = c.putAlert(id, a)
+		}
 		if err != nil && continues { // A full budget must neither expire an alert nor keep it firing.
 			a.Annotations, a.GeneratorURL = old.Annotations, old.GeneratorURL
 			c.posted.set(id, a)
@@ -91,7 +96,7 @@ func (c *contents) copyOwn(a *Alert, r *Result) {
 	}
 	id := a.ID()
 	old := c.own.rows[id]
-	if err := c.own.put(id, a); err != nil && old != nil {
+	if err := c.putAlert(id, a); err != nil && old != nil {
 		a.Rule, a.Before, a.Annotations, a.GeneratorURL = old.Rule, old.Before, old.Annotations, old.GeneratorURL
 		c.own.set(id, a)
 	} else if err != nil {

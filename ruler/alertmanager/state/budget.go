@@ -53,12 +53,16 @@ func (a *Alert) Size() int {
 }
 
 // Size returns what the silence takes of its budget.
-func (s *Silence) Size() int {
+func (s *Silence) Size() int { return s.textSize() + min(s.patternSize(), SilenceBytes) }
+
+func (s *Silence) patternSize() int { return min(max(s.RegexBytes, 0), PatternBytes) }
+
+func (s *Silence) textSize() int {
 	n := silenceBytes + textSize(s.ID) + textSize(s.Owner) + textSize(s.CreatedBy) + textSize(s.Comment) + labelsSize(s.Annotations)
 	for _, m := range s.Matchers {
 		n += matcherBytes + textSize(m.Name) + textSize(m.Value)
 	}
-	return n + min(max(s.RegexBytes, 0), SilenceBytes)
+	return n
 }
 
 // Size returns what the entry takes of its budget.
@@ -82,21 +86,32 @@ type record interface {
 	owner() string
 }
 
-// table has the records of one kind, within their budget. One owner may use a quarter of it, and all owners together three
-// quarters, so that they can't crowd out each other or the users without a scope.
-type table[K Hash | string, R record] struct {
+// usage is what records take of a budget. One owner may use a quarter of it, and all owners together three quarters, so that they
+// can't crowd out each other or the users without a scope.
+type usage struct {
 	what   string // in errors
 	budget int
-	rows   map[K]R
 	used   int
 	owned  int
 	shares map[string]int
+}
+
+func newUsage(what string, budget int) usage {
+	return usage{what: what, budget: budget, shares: map[string]int{}}
+}
+
+// table has the records of one kind, within their budget.
+type table[K Hash | string, R record] struct {
+	usage
+	rows map[K]R
+	// track is called with 1 for each record that is added, and with -1 for each that is removed.
+	track func(r R, sign int)
 	// shared is set while a reader has rows, which must then be copied before a change.
 	shared bool
 }
 
 func newTable[K Hash | string, R record](what string, budget int) table[K, R] {
-	return table[K, R]{what: what, budget: budget, rows: map[K]R{}, shares: map[string]int{}}
+	return table[K, R]{usage: newUsage(what, budget), rows: map[K]R{}, track: func(R, int) {}}
 }
 
 // read returns the rows, which never change afterwards.
@@ -115,17 +130,22 @@ func (t *table[K, R]) sorted() []R {
 }
 
 // room returns an error unless an owner may use more bytes.
-func (t *table[K, R]) room(owner string, bytes int) error {
+func (u *usage) room(owner string, bytes int) error {
 	switch {
 	case bytes <= 0:
-	case owner != "" && t.shares[owner]+bytes > t.budget/4:
-		return fmt.Errorf("the %s of %q would exceed the limit of %d KiB for each owner", t.what, owner, t.budget/4>>10)
-	case owner != "" && t.owned+bytes > t.budget/4*3:
-		return fmt.Errorf("the %s of all users with a scope would exceed their limit of %d KiB", t.what, t.budget/4*3>>10)
-	case t.used+bytes > t.budget:
-		return fmt.Errorf("all %s together would exceed the limit of %d KiB", t.what, t.budget>>10)
+	case u.exceedsShare(owner, bytes):
+		return fmt.Errorf("the %s of %q would exceed the limit of %d KiB for each owner", u.what, owner, u.budget/4>>10)
+	case owner != "" && u.owned+bytes > u.budget/4*3:
+		return fmt.Errorf("the %s of all users with a scope would exceed their limit of %d KiB", u.what, u.budget/4*3>>10)
+	case u.used+bytes > u.budget:
+		return fmt.Errorf("all %s together would exceed the limit of %d KiB", u.what, u.budget>>10)
 	}
 	return nil
+}
+
+// exceedsShare reports whether more bytes would exceed the limit of one owner.
+func (u *usage) exceedsShare(owner string, bytes int) bool {
+	return owner != "" && u.shares[owner]+bytes > u.budget/4
 }
 
 // growth returns how many more bytes a record takes than the one that it would replace.
@@ -151,6 +171,7 @@ func (t *table[K, R]) set(k K, r R) {
 	t.unshare()
 	t.rows[k] = r
 	t.charge(r.owner(), r.Size())
+	t.track(r, 1)
 }
 
 func (t *table[K, R]) remove(k K) {
@@ -158,6 +179,7 @@ func (t *table[K, R]) remove(k K) {
 		t.unshare()
 		delete(t.rows, k)
 		t.charge(old.owner(), -old.Size())
+		t.track(old, -1)
 	}
 }
 
@@ -167,13 +189,13 @@ func (t *table[K, R]) unshare() {
 	}
 }
 
-func (t *table[K, R]) charge(owner string, bytes int) {
-	t.used += bytes
+func (u *usage) charge(owner string, bytes int) {
+	u.used += bytes
 	if owner == "" {
 		return
 	}
-	t.owned += bytes
-	if t.shares[owner] += bytes; t.shares[owner] == 0 {
-		delete(t.shares, owner)
+	u.owned += bytes
+	if u.shares[owner] += bytes; u.shares[owner] == 0 {
+		delete(u.shares, owner)
 	}
 }

@@ -41,11 +41,18 @@ func (c Client) Propose(ctx context.Context, cmd Command) (Result, error) {
 		return Result{}, ErrUpgrading
 	}
 	cmd.Now = time.Now().UnixMilli()
+	if c.Group.AllSupport(protocol.FairBudgets) {
+		cmd.Version = fairVersion
+	}
 	result, err := c.Group.Propose(ctx, Name, cmd.Encode())
 	if err != nil {
 		return Result{}, err
 	}
-	return DecodeResult(result)
+	r, err := DecodeResult(result)
+	if r.Refusal == Full && cmd.Version != fairVersion {
+		r.Err += "; there is more room " + protocol.Finalize
+	}
+	return r, err
 }
 
 // Export returns the encoded records of the state, by their keys.

@@ -8,8 +8,12 @@ import (
 	"slices"
 )
 
-// version is that of commands and snapshots.
-const version = 1
+const (
+	// version is that of snapshots, and of the first commands.
+	version = 1
+	// fairVersion is that of the commands to which the budgets in fair.go apply. They have the same fields.
+	fairVersion = 2
+)
 
 // Command is a change of the state. Apart from Now, it has Post and Renew, or one of the other fields.
 type Command struct {
@@ -104,6 +108,8 @@ type Result struct {
 	// Refused counts the records that were left out, and Skipped those of an Import that were there already.
 	Refused int `json:"refused,omitempty"`
 	Skipped int `json:"skipped,omitempty"`
+	// Evicted counts the resolved alerts that made room for firing ones before their ends were sent.
+	Evicted int `json:"evicted,omitempty"`
 	// Stale has the IDs of the renewals that did not apply. These alerts must be posted in full.
 	Stale Set `json:"stale,omitempty"`
 	// SilenceID is that of the silence that was set.
@@ -118,7 +124,7 @@ func (r *Result) refuse(kind Refusal, err error) {
 
 // Encode returns the command for a proposal.
 func (c Command) Encode() []byte {
-	c.Version = version
+	c.Version = max(c.Version, version)
 	return encode(c)
 }
 
@@ -134,7 +140,7 @@ func decodeCommand(b []byte) (c Command, err error) {
 	if err := json.Unmarshal(b, &c); err != nil {
 		return c, err
 	}
-	if c.Version != version {
+	if c.Version != version && c.Version != fairVersion {
 		return c, versionError(c.Version)
 	}
 	if s := c.Step; slices.Contains(c.Post, nil) || s != nil && (slices.Contains(s.Own, nil) || slices.Contains(s.Log, nil) || slices.Contains(s.History, nil)) {
@@ -144,7 +150,7 @@ func decodeCommand(b []byte) (c Command, err error) {
 }
 
 func versionError(v int) error {
-	return fmt.Errorf("the state of Alertmanager has version %d, but this node knows only version %d", v, version)
+	return fmt.Errorf("the state of Alertmanager has version %d, which this node does not know", v)
 }
 
 // encode does not escape HTML, which would make texts up to six times as long.

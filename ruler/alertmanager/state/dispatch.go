@@ -60,11 +60,17 @@ func (c *contents) addHistory(added []*Notification) {
 	}
 	all := slices.Concat(c.history, added)
 	later := make(map[Hash]*Notification, len(added))
-	kept, size := len(all), 0
+	kept, size, failures := len(all), 0, 0
 	for _, n := range slices.Backward(all) {
 		next := later[n.Key]
 		if later[n.Key] = n; next != nil && next.Err == n.Err && (next.At == n.At || n.Err != "") {
 			continue
+		}
+		if n.Err != "" && c.fair {
+			failures += n.Size()
+			if failures > HistoryBytes/2 {
+				continue
+			}
 		}
 		if size += n.Size(); size > HistoryBytes {
 			break

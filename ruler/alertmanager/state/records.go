@@ -99,19 +99,20 @@ func (c *contents) importRecords(im *Import, res *Result) {
 			if r.Alert.Rule == "" && !r.Alert.Resolved {
 				r.Alert.EndsAt = im.ExpireAt
 			}
-			c.tableOf(r.Alert).add(r.Alert.ID(), r.Alert, im.Mirror, res)
+			id, t := r.Alert.ID(), c.tableOf(r.Alert)
+			im.add(t.rows[id] != nil, res, func() error { return t.put(id, r.Alert) })
 		case r.Silence != nil:
-			c.silences.add(r.Silence.ID, r.Silence, im.Mirror, res)
+			im.add(c.silences.rows[r.Silence.ID] != nil, res, func() error { return c.putSilence(r.Silence.ID, r.Silence) })
 		default:
-			c.log.add(r.Entry.Key, r.Entry, im.Mirror, res)
+			im.add(c.log.rows[r.Entry.Key] != nil, res, func() error { return c.log.put(r.Entry.Key, r.Entry) })
 		}
 	}
 }
 
-func (t *table[K, R]) add(k K, r R, replace bool, res *Result) {
-	if _, exists := t.rows[k]; exists && !replace {
+func (im *Import) add(exists bool, res *Result, put func() error) {
+	if exists && !im.Mirror {
 		res.Skipped++
-	} else if err := t.put(k, r); err != nil {
+	} else if err := put(); err != nil {
 		res.refuse(Full, err)
 	}
 }

@@ -73,23 +73,23 @@ func (s *Silence) canBecome(next *Silence, now int64) bool {
 // makeRoom removes silences that have ended until a new one fits: first those of its owner, and the oldest first.
 func (c *contents) makeRoom(s *Silence, now int64) error {
 	t := &c.silences
-	growth := t.growth(s.ID, s)
-	if t.room(s.Owner, growth) == nil {
+	demands := c.demands(s)
+	if roomFor(s.Owner, demands) == nil {
 		return nil
 	}
 	ended := slices.DeleteFunc(t.sorted(), func(old *Silence) bool { return old.EndsAt > now })
 	slices.SortStableFunc(ended, func(a, b *Silence) int { return cmp.Compare(a.EndsAt, b.EndsAt) })
 	for _, own := range []bool{true, false} {
-		if !own && s.Owner != "" && t.shares[s.Owner]+growth > t.budget/4 {
+		if !own && slices.ContainsFunc(demands, func(d demand) bool { return d.of.exceedsShare(s.Owner, d.bytes) }) {
 			break // The silences of others take nothing from this owner's share.
 		}
 		for _, old := range ended {
-			if (old.Owner == s.Owner) == own && t.room(s.Owner, growth) != nil {
+			if (old.Owner == s.Owner) == own && roomFor(s.Owner, demands) != nil {
 				t.remove(old.ID)
 			}
 		}
 	}
-	return t.room(s.Owner, growth)
+	return roomFor(s.Owner, demands)
 }
 
 func (c *contents) endSilence(s *Silence, now int64) {

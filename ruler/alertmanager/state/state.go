@@ -27,13 +27,20 @@ type contents struct {
 	silences    table[string, *Silence]
 	log         table[Hash, *Entry]
 	history     []*Notification // the oldest first; its elements are never overwritten
+
+	// fair is set if the command that is being applied has fairVersion. The remaining fields are for such commands.
+	fair                   bool
+	postedNames, ownNames  nameUsage
+	silenceTexts, patterns *usage
 }
 
 func newContents() contents {
-	return contents{
+	c := contents{
 		posted: newTable[Hash, *Alert]("posted alerts", PostedBytes), own: newTable[Hash, *Alert]("copies of alerts", OwnBytes),
 		silences: newTable[string, *Silence]("silences", SilenceBytes), log: newTable[Hash, *Entry]("entries of the notification log", LogBytes),
 	}
+	c.trackFairBudgets()
+	return c
 }
 
 // New returns an empty state.
@@ -85,6 +92,18 @@ func (s *State) Silence(id string) *Silence {
 	return s.mu.silences.rows[id]
 }
 
+// PatternBytes returns the memory that the patterns of the silences take once they are compiled, if they end after a time.
+func (s *State) PatternBytes(after int64) (bytes int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, silence := range s.mu.silences.rows {
+		if silence.EndsAt > after {
+			bytes += silence.patternSize()
+		}
+	}
+	return bytes
+}
+
 // Posted returns a posted alert, or nil. It is as cheap as Dispatcher.
 func (s *State) Posted(id Hash) *Alert {
 	s.mu.Lock()
@@ -97,7 +116,7 @@ func (*State) Reads(command []byte) error {
 	var c struct {
 		Version int `json:"version"`
 	}
-	if json.Unmarshal(command, &c) == nil && c.Version > version {
+	if json.Unmarshal(command, &c) == nil && c.Version > fairVersion {
 		return versionError(c.Version)
 	}
 	return nil // Apply refuses what no version can read.
@@ -113,6 +132,7 @@ func (s *State) Apply(command []byte) []byte {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.mu.fair = cmd.Version >= fairVersion
 	switch c := &s.mu.contents; {
 	case cmd.SetSilence != nil:
 		c.setSilence(cmd.SetSilence, cmd.Now, &r)

@@ -22,13 +22,15 @@ type machine struct {
 	*State
 	t   *testing.T
 	now int64
+	// version is that of its commands.
+	version int
 }
 
-func newMachine(t *testing.T) *machine { return &machine{New(), t, 100 * minute} }
+func newMachine(t *testing.T) *machine { return &machine{New(), t, 100 * minute, version} }
 
 func (m *machine) do(c Command) Result {
 	m.t.Helper()
-	c.Now = m.now
+	c.Now, c.Version = m.now, m.version
 	require.NoError(m.t, m.Reads(c.Encode()))
 	r, err := DecodeResult(m.Apply(c.Encode()))
 	require.NoError(m.t, err)
@@ -345,7 +347,7 @@ func TestVersion1(t *testing.T) {
 	}
 	require.Equal(t, string(want), string(m.snapshot()))
 
-	require.ErrorContains(t, m.Reads([]byte(`{"version":2}`)), "version 2")
+	require.ErrorContains(t, m.Reads([]byte(`{"version":3}`)), "version 3")
 	for _, bad := range []string{`{"version":2}`, `{}`, `{"version":1,"log":[null]}`, `{"version":1,"log":[{"firing":"AAAA"}]}`, `{"version":1`} {
 		require.Error(t, m.Restore([]byte(bad)), bad)
 	}

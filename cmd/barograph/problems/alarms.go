@@ -1,0 +1,43 @@
+package problems
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/ruler/alertmanager"
+)
+
+// impairing has the problems that may keep rules from firing, including the rule that would report them.
+var impairing = []string{"writes-fail", "queries-fail", raftStateFailed, "log-failed", "disk-full", "disk-waiting"}
+
+// maxAnnouncers is how many nodes announce a problem of the whole cluster. They can't agree on one, and one may reach no receiver.
+const maxAnnouncers = 3
+
+// Alarms returns the problems that this node must send directly: its own, and those of the cluster if it is among the announcers.
+func (m *Monitor) Alarms() (alarms []alertmanager.Alarm) {
+	list := m.list.Load()
+	if list == nil {
+		return nil
+	}
+	for _, p := range *list {
+		if p.Severity != Critical || !slices.Contains(impairing, p.ID) {
+			continue
+		}
+		if p.Node == m.opts.Flags.Name || p.Node == "" && m.announces() {
+			p = p.At(m.opts.ExternalURL)
+			alarms = append(alarms, alertmanager.Alarm{ID: p.ID, Node: p.Node, Text: p.Text, Advice: strings.TrimSpace(p.Mend + " " + p.Command)})
+		}
+	}
+	return alarms
+}
+
+// announces reports whether this node is among the living nodes with the lowest IDs.
+func (m *Monitor) announces() bool {
+	member := m.member.Load()
+	if member == nil {
+		return true
+	}
+	others := peers.Others(member.Cluster) // sorted by ID
+	return len(others) < maxAnnouncers || member.Cluster.Self().Compare(others[maxAnnouncers-1]) < 0
+}

@@ -1,0 +1,21 @@
+package problems
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/ruler/alertmanager"
+)
+
+func TestAlarms(t *testing.T) {
+	m := &Monitor{opts: Options{Flags: &config.Flags{Name: "a"}}}
+	m.list.Store(&[]Problem{
+		{ID: "disk-full", Node: "a", Severity: Critical, Text: "The disk is full.", Mend: "Enlarge it."},
+		{ID: "disk-full", Node: "b", Severity: Critical},
+		{ID: "writes-fail", Severity: Critical},
+		{ID: "scrapes-fail", Node: "a", Severity: Critical},
+	})
+	require.Equal(t, []alertmanager.Alarm{{ID: "disk-full", Node: "a", Text: "The disk is full.", Advice: "Enlarge it."}, {ID: "writes-fail"}}, m.Alarms())
+}

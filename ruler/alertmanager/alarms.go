@@ -1,0 +1,145 @@
+package alertmanager
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+	"github.com/barograph-db/barograph/storage/backoff"
+)
+
+// An alarm must not depend on what has failed, so it needs neither the storage, nor rules, nor Raft.
+
+const (
+	noLeaderAlert, impairedAlert = "BarographNoLeader", "BarographAlertingImpaired"
+	// noLeaderTimeout and impairedTimeout are how long their causes must have lasted.
+	noLeaderTimeout, impairedTimeout = 5 * time.Minute, time.Minute
+	// alarmInterval is how often an alarm may be sent, and alarmCheckInterval how often its cause is checked.
+	alarmInterval, alarmCheckInterval = time.Hour, 10 * time.Second
+)
+
+// Alarm is a problem that may keep rules from firing.
+type Alarm struct {
+	// ID is that of the problem. Node is empty if it concerns the whole cluster.
+	ID, Node string
+	// Text describes it, and Advice says what to do.
+	Text, Advice string
+}
+
+// alarmKey has the labels that tell alarms apart.
+type alarmKey struct{ name, id, node string }
+
+// cause is the reason for an alarm.
+type cause struct {
+	timeout     time.Duration
+	annotations model.LabelSet
+}
+
+// alarmState is the progress of an alarm.
+type alarmState struct {
+	since, sent        time.Time // since is zero while there is no cause
+	pending, delivered []direct
+}
+
+func (a *Alertmanager) causes() map[alarmKey]cause {
+	causes := map[alarmKey]cause{}
+	if _, hasLeader := a.cluster.Peers.Leader(); !hasLeader {
+		causes[alarmKey{name: noLeaderAlert, node: a.cluster.NodeName}] = cause{noLeaderTimeout, model.LabelSet{
+			"summary":     model.LabelValue("The Barograph node " + a.cluster.NodeName + " has no Raft leader"),
+			"description": "Unless a majority of the voters can reach each other, no rules are evaluated and no other notifications are sent.",
+		}}
+	}
+	for _, alarm := range a.cluster.Alarms() {
+		causes[alarmKey{impairedAlert, alarm.ID, alarm.Node}] = cause{impairedTimeout, model.LabelSet{
+			"summary":     model.LabelValue(alarm.Text),
+			"description": model.LabelValue("Other alerts may not fire meanwhile. " + alarm.Advice),
+		}}
+	}
+	return causes
+}
+
+// WatchAlarms sends alarms while their causes last, and their ends afterwards, until ctx ends. It must run before the node has
+// joined its cluster, which may never happen without a leader.
+func (a *Alertmanager) WatchAlarms(ctx context.Context) error {
+	alarms := map[alarmKey]*alarmState{}
+	for backoff.Sleep(ctx, alarmCheckInterval) {
+		s, causes := a.setup.Load(), a.causes()
+		for key := range causes {
+			if alarms[key] == nil {
+				alarms[key] = &alarmState{}
+			}
+		}
+		for key, alarm := range alarms {
+			if c, lasts := causes[key]; lasts {
+				a.raise(ctx, s, alarm, key.alert(s, c), c.timeout)
+				continue
+			}
+			if !s.Off {
+				a.sendAll(ctx, ends(alarm.delivered))
+			}
+			*alarm = alarmState{sent: alarm.sent}
+			if key.name == impairedAlert { // Its end has been sent, so nobody would know if the disk filled up again.
+				delete(alarms, key)
+			}
+		}
+	}
+	return nil
+}
+
+// alert returns the alert of an alarm. It has no labels if relabelling drops it.
+func (k alarmKey) alert(s *setup, c cause) *state.Alert {
+	ls := labels.FromStrings(labels.AlertName, k.name, "severity", "critical", "id", k.id, "node", k.node).WithoutEmpty()
+	return &state.Alert{Labels: labelSet(s.Relabel(ls)), Annotations: c.annotations}
+}
+
+// raise sends an alarm if it is due, and repeats the attempts that have failed.
+func (a *Alertmanager) raise(ctx context.Context, s *setup, alarm *alarmState, alert *state.Alert, timeout time.Duration) {
+	if alarm.since.IsZero() {
+		alarm.since = time.Now().Add(-alarmCheckInterval)
+	}
+	if s.Off || s.config == nil || time.Since(alarm.since) < timeout {
+		return
+	}
+	if alarm.sent.IsZero() || time.Since(alarm.sent) >= alarmInterval {
+		alert.StartsAt, alert.GeneratorURL = alarm.since.UnixMilli(), s.config.templates.ExternalURL.String()
+		if alarm.pending = a.routeAlarm(s, alert); len(alarm.pending) > 0 {
+			alarm.sent, alarm.delivered = time.Now(), nil
+		}
+	}
+
+	attempted := alarm.pending
+	alarm.pending = nil
+	for i, o := range a.sendAll(ctx, attempted) {
+		if o.err == nil {
+			alarm.delivered, alarm.sent = append(alarm.delivered, attempted[i]), time.Now()
+			continue
+		}
+		a.opts.Logger.Error("Could not send a built-in alert", "alert", alert.Labels.String(), "receiver", attempted[i].to.receiver, "err", o.text)
+		if o.retry {
+			alarm.pending = append(alarm.pending, attempted[i])
+		}
+	}
+}
+
+// routeAlarm returns the notifications of an alarm. Silences and mute times apply, but no inhibitors, since these may not resolve now.
+func (a *Alertmanager) routeAlarm(s *setup, alert *state.Alert) []direct {
+	b, now := newBoard(s, &a.patterns), time.Now()
+	view, _ := a.client.View()
+	b.setSilences(view.Silences, now.UnixMilli())
+	it := b.newItem(alert.ID(), alert)
+	if len(alert.Labels) == 0 || len(b.silencedBy(it)) > 0 {
+		return nil
+	}
+	byReceiver := map[string][]direct{}
+	for _, r := range it.routes {
+		if len(s.config.mutedBy(r, now)) == 0 {
+			byReceiver[r.RouteOpts.Receiver] = s.config.directs(r.RouteOpts.Receiver, groupLabels(r, alert.Labels), alert)
+		}
+	}
+	return slices.Concat(slices.Collect(maps.Values(byReceiver))...)
+}

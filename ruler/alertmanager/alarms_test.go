@@ -1,0 +1,21 @@
+package alertmanager
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAlarmNeedsNoQuorum(t *testing.T) {
+	inRig(t, basic, func(r *rig) {
+		r.noQuorum.Store(true)
+		for range 2 {
+			r.nodes[0].alarms.Store([]Alarm{{ID: "disk-full", Node: "a", Text: "The disk is full."}})
+			r.expect(50 * time.Second)
+			require.Contains(r.t, r.expect(time.Minute, "disk-full+")[0].body, impairedAlert)
+			r.nodes[0].alarms.Store([]Alarm{})
+			r.expect(20*time.Second, "disk-full-")
+		}
+	})
+}

@@ -1,0 +1,135 @@
+package alertmanager
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/ruler/alertmanager/robot"
+	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+	"github.com/barograph-db/barograph/storage/backoff"
+)
+
+var retryBackoff = backoff.Policy{Initial: time.Second, Max: 30 * time.Second, Jitter: 0.25}
+
+// attempt is a message that is being sent. It has one flush, or several that were merged for a robot.
+type attempt struct {
+	flushes []*flush
+	config  *Config
+	to      *integration
+	outlet  *outlet
+	via     placement.NodeID
+	message *message
+	began   time.Time
+	outcome outcome
+}
+
+// begin adds an attempt to a round. The flushes must have the same integration.
+func (d *dispatcher) begin(r *round, flushes ...*flush) {
+	to := flushes[0].lane.to
+	out := d.outlet(to.address)
+	at := &attempt{flushes: flushes, config: d.board.config, to: to, outlet: out, via: out.via, message: merge(flushes), began: r.now}
+	if !out.patient {
+		at.message.timeout = min(at.message.timeout, firstTimeout)
+	}
+	for _, f := range flushes {
+		d.setEntry(f.during)
+		f.lane.sending = true
+	}
+	out.running++
+	d.running++
+	r.attempts = append(r.attempts, at)
+}
+
+// perform makes an attempt. It runs in a goroutine of its own.
+func (a *Alertmanager) perform(ctx context.Context, at *attempt) outcome {
+	if at.via == a.cluster.Peers.Self() {
+		return at.config.send(ctx, at.to, at.message)
+	}
+	return a.relay(ctx, at)
+}
+
+// withdraw releases the lanes of an attempt.
+func (d *dispatcher) withdraw(at *attempt) {
+	for _, f := range at.flushes {
+		f.lane.sending = false
+	}
+	at.outlet.running--
+	d.running--
+}
+
+// finish records the outcome of an attempt.
+func (d *dispatcher) finish(at *attempt) {
+	d.withdraw(at)
+	o, now := at.outcome, time.Now()
+	if errors.Is(o.err, errDeclined) { // That says nothing about the receiver, and the lanes stay due.
+		at.outlet.passOn(at.via, d.senders())
+		return
+	}
+
+	d.metrics.count(at.to, o.err)
+	for _, f := range at.flushes {
+		d.history = append(d.history, &state.Notification{
+			Key: f.lane.key, At: now.UnixMilli(), Receiver: at.to.receiver, Integration: at.to.position, GroupLabels: f.lane.labels,
+			Firing: f.firing, Resolved: f.resolved, Err: o.text,
+		})
+	}
+
+	switch limited, isLimited := errors.AsType[*robot.RateError](o.err); {
+	case isLimited:
+		at.outlet.blocked = now.Add(limited.Wait)
+	case o.err == nil:
+		d.succeed(at, now)
+	default:
+		d.fail(at, now)
+	}
+}
+
+func (d *dispatcher) succeed(at *attempt, now time.Time) {
+	for _, f := range at.flushes {
+		f.after.Data = at.outcome.data
+		d.complete(f)
+	}
+	if at.via != d.cluster.Peers.Self() {
+		d.metrics.relayed.Inc()
+	}
+	if !at.outlet.succeeded(at, now) {
+		return
+	}
+
+	d.opts.Logger.Warn("Notifications go through another node than before, which reaches the receiver",
+		"receiver", at.to.receiver, "integration", at.to.position, "node", peers.Name(d.cluster.Peers, at.via))
+	for _, l := range d.lanes {
+		if l.to.address == at.to.address && l.failures > 0 && l.failedVia != at.via {
+			l.next = now
+		}
+	}
+}
+
+func (d *dispatcher) fail(at *attempt, now time.Time) {
+	o := at.outcome
+	untried := at.outlet.failed(at, now, d.senders())
+	for i, f := range at.flushes {
+		l := f.lane
+		if l.failures == 0 {
+			l.failingSince, l.err = at.began, ""
+		}
+		if l.err != o.text && i == 0 {
+			d.opts.Logger.Error("Could not send a notification; retrying", "receiver", at.to.receiver, "integration", at.to.position,
+				"group", l.labels.String(), "node", peers.Name(d.cluster.Peers, at.via), "err", o.text)
+		}
+		l.failures++
+		l.err, l.failedVia, l.dueSince = o.text, at.via, time.Time{}
+
+		switch {
+		case untried:
+			l.next = now
+		case o.retry:
+			l.next = now.Add(max(retryBackoff.Delay(l.failures), min(o.delay, time.Hour)))
+		default:
+			l.next = f.next
+		}
+	}
+}
