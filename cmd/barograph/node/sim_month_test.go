@@ -29,7 +29,7 @@ var failedMonths = []uint64{}
 // shortMonth is the schedule that runs by default. It has every procedure and slip.
 const shortMonth = "upgrade roll-back upgrade omit-retention lose-node restart days back-up return-node finalize+twice " +
 	"limit-size add+crash wait mistype-retention drain+twice lift-limit replace-volumes empty-file change-retention " +
-	"lose-node+crash replace-node days restore+twice"
+	"hang-receiver storm block-receiver break-routes lose-node+crash replace-node days restore+twice"
 
 // monthLimit is how long a month may take on a slow machine, in real time.
 const monthLimit = 15 * time.Minute

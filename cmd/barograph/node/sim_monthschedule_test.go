@@ -41,6 +41,10 @@ var procedures = []procedure{
 	{name: "back-up", weight: 2, run: func(m *month) { m.backUp() }},
 	{name: "change-retention", weight: 3, run: (*month).changeRetention, possible: plannedState.upgraded},
 	{name: "omit-retention", weight: 2, run: (*month).omitRetention, possible: plannedState.upgraded, lingers: true},
+	{name: "block-receiver", weight: 2, run: (*month).blockReceiver, possible: plannedState.upgraded},
+	{name: "hang-receiver", weight: 2, run: (*month).hangReceiver, possible: plannedState.upgraded},
+	{name: "storm", weight: 2, run: (*month).alertStorm, possible: plannedState.upgraded},
+	{name: "break-routes", weight: 2, run: (*month).breakRoutes, possible: plannedState.upgraded},
 	{name: "empty-file", weight: 2, run: (*month).emptyFile, possible: plannedState.upgraded},
 	{name: "mistype-retention", weight: 2, run: (*month).mistypeRetention, possible: plannedState.upgraded, lingers: true},
 	{

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"math"
 	"math/rand/v2"
 	"net/http"
@@ -49,6 +50,11 @@ func (m *simulation) newWebhook() *simWebhook {
 			GroupLabels         struct{ Alertname string }
 		}
 		if json.NewDecoder(r.Body).Decode(&n) != nil {
+			return
+		}
+		if r.URL.Path == "/hang" {
+			_, _ = io.Copy(io.Discard, r.Body) // Only then does the server notice that the client has given up.
+			<-r.Context().Done()
 			return
 		}
 		m.note("notification from %s: %s is %s", n.ExternalURL, n.GroupLabels.Alertname, n.Status)
