@@ -44,6 +44,8 @@ type cause struct {
 type alarmState struct {
 	since, sent        time.Time // since is zero while there is no cause
 	pending, delivered []direct
+	// ending has the ends that are still to be sent.
+	ending []direct
 }
 
 func (a *Alertmanager) causes() map[alarmKey]cause {
@@ -79,11 +81,8 @@ func (a *Alertmanager) WatchAlarms(ctx context.Context) error {
 				a.raise(ctx, s, alarm, key.alert(s, c), c.timeout)
 				continue
 			}
-			if !s.Off {
-				a.sendAll(ctx, ends(alarm.delivered))
-			}
-			*alarm = alarmState{sent: alarm.sent}
-			if key.name == impairedAlert { // Its end has been sent, so nobody would know if the disk filled up again.
+			a.end(ctx, s, alarm)
+			if key.name == impairedAlert && len(alarm.ending) == 0 { // Its end has been sent, so nobody would know if the disk filled up again.
 				delete(alarms, key)
 			}
 		}
@@ -112,18 +111,51 @@ func (a *Alertmanager) raise(ctx context.Context, s *setup, alarm *alarmState, a
 		}
 	}
 
-	attempted := alarm.pending
-	alarm.pending = nil
-	for i, o := range a.sendAll(ctx, attempted) {
-		if o.err == nil {
-			alarm.delivered, alarm.sent = append(alarm.delivered, attempted[i]), time.Now()
-			continue
+	delivered, failed := a.deliver(ctx, s, alarm.pending)
+	alarm.pending = failed
+	if len(delivered) > 0 {
+		alarm.delivered, alarm.sent = append(alarm.delivered, delivered...), time.Now()
+	}
+}
+
+// end sends the end of an alarm whose cause is gone, for up to about an hour.
+func (a *Alertmanager) end(ctx context.Context, s *setup, alarm *alarmState) {
+	const maxAttempts = int(alarmInterval / alarmCheckInterval)
+	due := slices.Concat(alarm.ending, ends(alarm.delivered))
+	*alarm = alarmState{sent: alarm.sent}
+	if !s.Off {
+		_, alarm.ending = a.deliver(ctx, s, slices.DeleteFunc(due, func(d direct) bool { return d.failures >= maxAttempts }))
+	}
+	if len(alarm.ending) > 0 { // If the cause returns, some receivers may believe that it is over.
+		alarm.sent = time.Time{}
+	}
+}
+
+// deliver makes one attempt for each notification. Any error is worth a retry, since another node or a reload may not have it.
+func (a *Alertmanager) deliver(ctx context.Context, s *setup, all []direct) (delivered, failed []direct) {
+	var current []direct
+	for _, d := range all {
+		if d.config != s.config {
+			d.config, d.to = s.config, successors(d.config, s.config)[d.to.address]
 		}
-		a.opts.Logger.Error("Could not send a built-in alert", "alert", alert.Labels.String(), "receiver", attempted[i].to.receiver, "err", o.text)
-		if o.retry {
-			alarm.pending = append(alarm.pending, attempted[i])
+		if d.to != nil {
+			current = append(current, d)
 		}
 	}
+
+	for i, o := range a.sendAll(ctx, current) {
+		d := current[i]
+		if o.err == nil {
+			delivered = append(delivered, d)
+			continue
+		}
+		if d.failures == 0 {
+			a.opts.Logger.Error("Could not send a built-in alert; retrying", "alert", d.message.alerts[0].Labels.String(), "receiver", d.to.receiver, "err", o.text)
+		}
+		d.failures++
+		failed = append(failed, d)
+	}
+	return delivered, failed
 }
 
 // routeAlarm returns the notifications of an alarm. Silences and mute times apply, but no inhibitors, since these may not resolve now.

@@ -19,3 +19,15 @@ func TestAlarmNeedsNoQuorum(t *testing.T) {
 		}
 	})
 }
+
+func TestAlarmAndItsEndAreRetriedThroughOtherNodes(t *testing.T) {
+	inRig(t, basic, func(r *rig) {
+		r.start()
+		r.nodes[0].forbidden.Store(true)
+		r.nodes[0].alarms.Store([]Alarm{{ID: "disk-full"}})
+		r.expect(90*time.Second, "disk-full+")
+		r.reload(basic)
+		r.nodes[0].alarms.Store([]Alarm{})
+		r.expect(time.Hour, "disk-full-")
+	})
+}

@@ -49,6 +49,8 @@ type setup struct {
 	// config is nil until the file has been valid. err is the error of the last attempt to load it.
 	config *Config
 	err    error
+	// errChanged is when the files have last become invalid, or valid again.
+	errChanged time.Time
 }
 
 // New reads the configuration file. If that has an error, which is logged and reported by Status, it reads the saved one.
@@ -60,11 +62,14 @@ func New(opts Options) *Alertmanager {
 	a.Apply(Settings{})
 	a.shown.board = newBoard(a.setup.Load(), &a.patterns)
 
-	err := a.Reload()
+	saved, savedErr := loadSaved(&a.opts, a.shared)
+	c, err := load(&a.opts, a.shared, nil)
 	if err == nil {
+		err = saved.checkSuccessor(c)
+	}
+	if a.adopt(c, err) == nil {
 		return a
 	}
-	saved, savedErr := loadSaved(&a.opts, a.shared)
 	if savedErr != nil {
 		opts.Logger.Error("The configuration of Alertmanager is invalid; this node sends no notifications until it is corrected and reloaded",
 			"err", err, "last_valid_one", savedErr)
@@ -100,12 +105,13 @@ func (a *Alertmanager) save() {
 // Reload reads the configuration file again. After an error, the previous configuration stays in force.
 func (a *Alertmanager) Reload() error { return a.adopt(load(&a.opts, a.shared, nil)) }
 
-// ReloadUnattended is Reload for a change that nobody has announced. It refuses a template that has become empty.
+// ReloadUnattended is Reload for a change that nobody has announced. It refuses a template file that has been lost.
 func (a *Alertmanager) ReloadUnattended() error {
 	c, err := load(&a.opts, a.shared, nil)
 	if old := a.setup.Load().config; err == nil && old != nil {
+		err = old.checkSuccessor(c)
 		if path := old.sources.emptied(c.sources); path != "" {
-			err = fmt.Errorf("an automatic reload does not apply %s, which has become empty; if that is intended, send SIGHUP or POST /-/reload", path)
+			err = fmt.Errorf("an automatic reload does not apply %s, which has become empty; %s", path, ifIntended)
 		}
 	}
 	return a.adopt(c, err)
@@ -114,6 +120,9 @@ func (a *Alertmanager) ReloadUnattended() error {
 // adopt records the result of a load, and returns its error.
 func (a *Alertmanager) adopt(c *Config, err error) error {
 	a.change(func(s *setup) {
+		if s.config != nil && (err == nil) != (s.err == nil) {
+			s.errChanged = time.Now()
+		}
 		if s.err = err; err == nil {
 			s.config = c
 		}

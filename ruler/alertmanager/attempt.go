@@ -28,11 +28,12 @@ type attempt struct {
 
 // begin adds an attempt to a round. The flushes must have the same integration.
 func (d *dispatcher) begin(r *round, flushes ...*flush) {
-	to := flushes[0].lane.to
-	out := d.outlet(to.address)
-	at := &attempt{flushes: flushes, config: d.board.config, to: to, outlet: out, via: out.via, message: merge(flushes), began: r.now}
-	if !out.patient {
-		at.message.timeout = min(at.message.timeout, firstTimeout)
+	first := flushes[0].lane
+	out := d.outlet(first.to.address)
+	at := &attempt{flushes: flushes, config: d.board.config, to: first.to, outlet: out, message: merge(flushes), began: r.now}
+	at.via, _ = out.sender(first, d.senders()) // This node tries again if the remaining ones have died.
+	if !out.patientWith(first) {
+		at.message.timeout, at.message.impatient = min(at.message.timeout, firstTimeout), true
 	}
 	for _, f := range flushes {
 		d.setEntry(f.during)
@@ -64,13 +65,16 @@ func (d *dispatcher) withdraw(at *attempt) {
 func (d *dispatcher) finish(at *attempt) {
 	d.withdraw(at)
 	o, now := at.outcome, time.Now()
-	if errors.Is(o.err, errDeclined) { // That says nothing about the receiver, and the lanes stay due.
-		at.outlet.passOn(at.via, d.senders())
+	if errors.Is(o.err, errDeclined) { // That says nothing about the receiver.
+		d.scheduleRetries(at, now)
 		return
 	}
 
 	d.metrics.count(at.to, o.err)
 	for _, f := range at.flushes {
+		if o.err != nil && f.lane.passes.probing() {
+			continue
+		}
 		d.history = append(d.history, &state.Notification{
 			Key: f.lane.key, At: now.UnixMilli(), Receiver: at.to.receiver, Integration: at.to.position, GroupLabels: f.lane.labels,
 			Firing: f.firing, Resolved: f.resolved, Err: o.text,
@@ -102,34 +106,61 @@ func (d *dispatcher) succeed(at *attempt, now time.Time) {
 	d.opts.Logger.Warn("Notifications go through another node than before, which reaches the receiver",
 		"receiver", at.to.receiver, "integration", at.to.position, "node", peers.Name(d.cluster.Peers, at.via))
 	for _, l := range d.lanes {
-		if l.to.address == at.to.address && l.failures > 0 && l.failedVia != at.via {
-			l.next = now
+		if l.to.address == at.to.address && l.failures > 0 {
+			l.next, l.passes.tried = now, nil
 		}
 	}
 }
 
 func (d *dispatcher) fail(at *attempt, now time.Time) {
 	o := at.outcome
-	untried := at.outlet.failed(at, now, d.senders())
+	timedOut := now.Sub(at.began) >= firstTimeout
+	at.outlet.slow = at.outlet.slow && !timedOut
+	if at.to.robot != nil {
+		at.outlet.retriesBlocked = now.Add(robotRetryInterval)
+	}
+
 	for i, f := range at.flushes {
 		l := f.lane
 		if l.failures == 0 {
 			l.failingSince, l.err = at.began, ""
 		}
-		if l.err != o.text && i == 0 {
+		if l.err != o.text && i == 0 && !l.passes.probing() {
 			d.opts.Logger.Error("Could not send a notification; retrying", "receiver", at.to.receiver, "integration", at.to.position,
 				"group", l.labels.String(), "node", peers.Name(d.cluster.Peers, at.via), "err", o.text)
 		}
 		l.failures++
-		l.err, l.failedVia, l.dueSince = o.text, at.via, time.Time{}
+		l.dueSince = time.Time{}
+		if !l.passes.probing() {
+			l.err = o.text
+		}
+		l.passes.temporary = l.passes.temporary || o.retry
+		l.passes.timedOut = l.passes.timedOut || timedOut
+	}
+	d.scheduleRetries(at, now)
+}
 
-		switch {
-		case untried:
+// scheduleRetries has the next node try at once, or else begins the pause between two passes.
+func (d *dispatcher) scheduleRetries(at *attempt, now time.Time) {
+	senders := d.senders()
+	requested := min(at.outcome.delay, time.Hour) // A receiver that asks for a pause has been reached.
+	if requested == 0 {
+		at.outlet.passOn(at.via, senders)
+	}
+
+	for _, f := range at.flushes {
+		l := f.lane
+		l.passes.tried = append(l.passes.tried, at.via)
+		if _, more := at.outlet.sender(l, senders); more && requested == 0 {
 			l.next = now
-		case o.retry:
-			l.next = now.Add(max(retryBackoff.Delay(l.failures), min(o.delay, time.Hour)))
-		default:
-			l.next = f.next
+			continue
+		}
+
+		l.passes.done++
+		l.passes.tried = nil
+		l.next = f.next
+		if l.passes.temporary {
+			l.next = now.Add(max(retryBackoff.Delay(l.passes.done), requested))
 		}
 	}
 }

@@ -3,6 +3,7 @@ package alertmanager
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -101,8 +102,13 @@ func (b *messageBudget) reserve(ctx context.Context, to *integration, m *message
 		to.memory.Release(bytes)
 		return nil, err
 	}
+
+	// Building takes most of the memory. Receivers that hang afterwards must not keep the others waiting for long.
+	releaseShared := sync.OnceFunc(func() { b.all.Release(bytes) })
+	timer := time.AfterFunc(firstTimeout, releaseShared)
 	return func() {
-		b.all.Release(bytes)
+		timer.Stop()
+		releaseShared()
 		to.memory.Release(bytes)
 	}, nil
 }

@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/semaphore"
 
+	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -78,11 +81,25 @@ func TestPatternsOnASmallNode(t *testing.T) {
 
 func TestTenThousandSilencesWithPatterns(t *testing.T) {
 	testenv.NoRace(t)
+	testenv.Slow(t)
 	inRig(t, basic, func(r *rig) {
 		for i := range 10_000 {
 			r.must("", http.MethodPost, "silences", patternSilence(i))
 		}
 		r.fire("muted instance=10.249.7.11:9100", "a instance=10.40.0.1:9100")
 		r.expect(15*time.Second, "a+")
+	})
+}
+
+func TestHangingReceiversLeaveMemoryToOthers(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		budget, began := newMessageBudget(1<<20), time.Now()
+		large := &message{alerts: []*state.Alert{{GeneratorURL: strings.Repeat("x", 1<<20)}}}
+		for range 3 {
+			release, err := budget.reserve(t.Context(), &integration{memory: semaphore.NewWeighted(budget.share)}, large)
+			require.NoError(t, err)
+			t.Cleanup(release)
+		}
+		require.Equal(t, firstTimeout, time.Since(began))
 	})
 }

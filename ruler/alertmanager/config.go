@@ -57,6 +57,8 @@ type Config struct {
 	receivers     map[string][]*integration
 	// receiverLabels has a set for each receiver.
 	receiverLabels map[string]model.LabelSet
+	// failingTemplates counts the warnings about templates.
+	failingTemplates int
 	// rollbackSteps name what release 0.4.0 would refuse.
 	rollbackSteps []string
 }

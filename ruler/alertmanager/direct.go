@@ -2,6 +2,7 @@ package alertmanager
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -9,6 +10,8 @@ import (
 	"github.com/prometheus/alertmanager/notify"
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 )
 
@@ -25,13 +28,15 @@ type direct struct {
 	config  *Config
 	to      *integration
 	message *message
+	// failures counts its attempts so far.
+	failures int
 }
 
 // directs returns the notifications of an alert for one receiver. Their group key is unlike that of any route's group, since pagers
 // would otherwise mix the alert up with that group's incident.
 func (c *Config) directs(receiver string, group model.LabelSet, a *state.Alert) (all []direct) {
 	for _, to := range c.receivers[receiver] {
-		all = append(all, direct{c, to, &message{
+		all = append(all, direct{config: c, to: to, message: &message{
 			groupKey: fmt.Sprintf("barograph:%s", a.Labels), groupLabels: group, reason: notify.ReasonFirstNotification,
 			alerts: []*state.Alert{a}, timeout: directTimeout,
 		}})
@@ -47,12 +52,24 @@ func (a *Alertmanager) sendAll(ctx context.Context, all []direct) []outcome {
 	var sends sync.WaitGroup
 	for i, d := range all {
 		sends.Go(func() {
-			outcomes[i] = d.config.send(ctx, d.to, d.message)
-			a.metrics.count(d.to, outcomes[i].err)
+			outcomes[i] = a.perform(ctx, &attempt{config: d.config, to: d.to, message: d.message, via: a.senderOf(d)})
+			if !errors.Is(outcomes[i].err, errDeclined) {
+				a.metrics.count(d.to, outcomes[i].err)
+			}
 		})
 	}
 	sends.Wait()
 	return outcomes
+}
+
+// senderOf returns the node for the next attempt: this one and, every other time, each of the others in turn.
+func (a *Alertmanager) senderOf(d direct) placement.NodeID {
+	if d.failures%2 == 1 && a.cluster.Peers.Placement() != nil {
+		if others := peers.Others(a.cluster.Peers); len(others) > 0 {
+			return others[d.failures/2%len(others)]
+		}
+	}
+	return a.cluster.Peers.Self()
 }
 
 // ends returns the notifications that resolve delivered ones.
@@ -61,7 +78,7 @@ func ends(delivered []direct) (all []direct) {
 		m, alert := *d.message, *d.message.alerts[0]
 		alert.Resolved, alert.EndsAt = true, time.Now().UnixMilli()
 		if m.alerts, m.reason = []*state.Alert{&alert}, notify.ReasonAllAlertsResolved; d.to.SendResolved() {
-			all = append(all, direct{d.config, d.to, &m})
+			all = append(all, direct{config: d.config, to: d.to, message: &m})
 		}
 	}
 	return all

@@ -17,6 +17,8 @@ const (
 	takeoverTimeout = 8 * time.Second
 	// electionInterval is how often the other nodes check that.
 	electionInterval = 250 * time.Millisecond
+	// rolloutTimeout is how long a mistake in the files, or its correction, may take to reach all nodes without a takeover.
+	rolloutTimeout = 45 * time.Second
 )
 
 // The ranks of dispatchers. One that sends nothing still keeps the alerts current, if there is no better one.
@@ -30,10 +32,18 @@ func (a *Alertmanager) rank(s *setup) int {
 	switch {
 	case s.Off:
 		return rankOff
-	case !a.cluster.Fit():
+	case !a.cluster.Fit(), s.err != nil && time.Since(s.errChanged) >= rolloutTimeout: // Others may have a newer file.
 		return rankUnfit
 	}
 	return rankFit
+}
+
+// claimRank is the rank with which this node challenges a dispatcher.
+func (a *Alertmanager) claimRank(s *setup) int {
+	if time.Since(s.errChanged) < rolloutTimeout {
+		return max(a.rank(s), rankUnfit)
+	}
+	return a.rank(s)
 }
 
 // Run sends notifications whenever this node is the dispatcher, until ctx ends. It then lets the running ones finish, and hands over.
@@ -45,7 +55,7 @@ func (a *Alertmanager) Run(ctx context.Context) error {
 			seen, since = d, time.Now()
 		}
 		s := a.setup.Load()
-		if s.config == nil || time.Since(since) < a.patience(seen, a.rank(s)) {
+		if s.config == nil || time.Since(since) < a.patience(seen, a.claimRank(s)) {
 			continue
 		}
 		attempt, cancel := context.WithTimeout(ctx, minStepTimeout)

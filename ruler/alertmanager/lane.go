@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/alertmanager/notify"
 	"github.com/prometheus/common/model"
 
-	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 )
 
@@ -37,7 +36,7 @@ type lane struct {
 
 	failures     int
 	failingSince time.Time
-	failedVia    placement.NodeID
+	passes       passes
 	err          string
 }
 
@@ -196,4 +195,7 @@ func (l *lane) remove(it *item) {
 }
 
 // succeeded schedules the next regular flush.
-func (l *lane) succeeded(next time.Time) { l.next, l.dueSince, l.failures = next, time.Time{}, 0 }
+func (l *lane) succeeded(next time.Time) {
+	l.next, l.dueSince = next, time.Time{}
+	l.failures, l.passes = 0, passes{}
+}

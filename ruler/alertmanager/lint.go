@@ -88,6 +88,7 @@ func (c *Config) warn(format string, args ...any) {
 // lint warns of mistakes that would otherwise show only when an alert fires. They are no errors, since a real alert may differ
 // from the sample, and a file may appear later.
 func (c *Config) lint(doc *yaml.Node) {
+	before := len(c.Warnings)
 	firing, resolved := c.sampleData(false), c.sampleData(true)
 	reported := c.checkTemplateNames(doc)
 	type trial struct {
@@ -120,6 +121,7 @@ func (c *Config) lint(doc *yaml.Node) {
 			}
 		}
 	})
+	c.failingTemplates = len(c.Warnings) - before
 	c.checkFiles(doc, "")
 }
 
@@ -191,5 +193,8 @@ func (c *Config) checkFile(key string, path *yaml.Node, dir string) {
 		c.warn("line %d: %s: %v", path.Line, key, err)
 		return
 	}
-	f.Close()
+	defer f.Close()
+	if info, err := f.Stat(); err == nil && (info.IsDir() || info.Mode().IsRegular() && info.Size() == 0) {
+		c.warn("line %d: %s: %s is empty, or a directory", path.Line, key, f.Name())
+	}
 }

@@ -20,6 +20,7 @@ func TestMistakesLoadWithAWarning(t *testing.T) {
 		"redefined default": {slack(""), `{{ define "slack.default.text" }}{{ .Labels }}{{ end }}`, "text fails for a sample alert"},
 		"GBK":               {basic, "\xb8\xe6\xbe\xaf", "is not in UTF-8"},
 		"missing file":      {config: withReceiver("wecom_configs: [{url_file: gone}]"), warning: "gone: no such file"},
+		"empty file":        {config: withReceiver("wecom_configs: [{url_file: a.tmpl}]"), warning: "a.tmpl is empty"},
 		"unused receiver": {
 			config:  withReceiver("}, {name: unused, webhook_configs: [{url: 'http://h/', http_config: {tls_config: {ca_file: gone}}}]"),
 			warning: "which no route uses",

@@ -12,13 +12,24 @@ import (
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 )
 
-// maxMergedNames is how many alert names one message may merge. Its summary lists them all.
-const maxMergedNames = 10
+const (
+	// maxMergedNames is how many alert names one message may merge. Its summary lists them all.
+	maxMergedNames = 10
+	// spareMessages is the part of a robot's rate that a storm leaves to the alerts which come after it.
+	spareMessages = 5
+)
+
+// mergedGroup is one of the groups in a message.
+type mergedGroup struct {
+	Labels      model.LabelSet `json:"labels,omitempty"`
+	RouteLabels model.LabelSet `json:"routeLabels,omitempty"`
+	Alerts      int            `json:"alerts"`
+}
 
 // nextForRobot returns the flushes of a robot's next message, given those that wait, the most urgent first, and the number of
 // messages that its rate still allows.
 //
-// If that is too few, groups with the same alert name are merged, so that a storm takes one message and hides no other alert.
+// If that is too few, groups with the same alert name are merged, so that a storm fits into the rate and hides no other alert.
 // Different names share a message only if there are too many of these, too.
 func nextForRobot(waiting []*flush, available int) []*flush {
 	// The robot may refuse a retry again, and a first attempt with it.
@@ -35,8 +46,11 @@ func nextForRobot(waiting []*flush, available int) []*flush {
 			rank[f.lane.name] = len(rank)
 		}
 	}
-	names := min(max(len(rank)/available, 1), maxMergedNames)
-	return slices.DeleteFunc(waiting, func(f *flush) bool { return rank[f.lane.name] >= names })
+	messages := max(available-spareMessages, 1)
+	groups := (len(waiting) + messages - 1) / messages
+	names := min(max(len(rank)/messages, 1), maxMergedNames)
+	waiting = slices.DeleteFunc(waiting, func(f *flush) bool { return rank[f.lane.name] >= names })
+	return waiting[:min(groups, len(waiting))]
 }
 
 // merge returns one message for some flushes.
@@ -51,11 +65,19 @@ func merge(flushes []*flush) *message {
 	for _, f := range flushes {
 		maps.DeleteFunc(merged.groupLabels, func(name model.LabelName, value model.LabelValue) bool { return f.lane.labels[name] != value })
 		merged.alerts = append(merged.alerts, f.alerts...)
+		merged.merged = append(merged.merged, mergedGroup{f.lane.labels, f.message.routeLabels, len(f.alerts)})
 		added = append(added, f.added...)
 	}
 	merged.added = state.NewSet(added)
-	merged.summary = fmt.Sprintf("%d groups in one message, because of the rate limit: %s", len(flushes), countNames(merged.alerts))
 	return &merged
+}
+
+// summary returns the first line of a message that merges groups, and otherwise nothing.
+func (m *message) summary() string {
+	if len(m.merged) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d groups in one message, because of the rate limit: %s", len(m.merged), countNames(m.alerts))
 }
 
 // countNames lists the names of alerts with their numbers, the rarest first.

@@ -11,8 +11,8 @@ import (
 const (
 	// firstTimeout limits an attempt until every node has tried, so that a request which hangs does not cost a whole group_interval.
 	firstTimeout = time.Minute
-	// slowFailure is how long an attempt may take to fail, and still be repeated on the same node.
-	slowFailure = 5 * time.Second
+	// laterPassNodes is how many nodes try in each pass but the first, so that a receiver which is down is not flooded.
+	laterPassNodes = 2
 	// robotRetryInterval is the pause before a retry after a robot has failed. It leaves most of the rate to first attempts.
 	robotRetryInterval = 5 * time.Second
 )
@@ -23,13 +23,25 @@ type outlet struct {
 	// blocked is when its robot is within the rate limit again, and retriesBlocked when the robot may get a retry.
 	blocked, retriesBlocked time.Time
 
-	// via is the node that sends, and worked the last one that has succeeded. The dispatcher stays the same.
+	// worked is the last node that has succeeded. via makes first attempts: the same node, or its successors after failures.
 	via, worked placement.NodeID
-	// failures counts the attempts through via that have failed in a row, and tried the nodes that have been passed over.
-	failures, tried int
-	// patient is set if attempts get their full timeout: the receiver is slow, or has timed out for every node.
-	patient bool
+	// slow is set if the last success took so long that attempts get their full timeout.
+	slow bool
 }
+
+// passes is the state of a lane whose flush has not succeeded yet. In a pass, nodes try one after the other without a pause.
+type passes struct {
+	done int
+	// tried has the nodes of the current pass.
+	tried []placement.NodeID
+	// temporary is set once any node has had an error that may pass. The others may just lack the permission to send.
+	temporary bool
+	timedOut  bool
+}
+
+// probing reports whether the attempt only checks a node again that has failed before. Its error is not recorded, since it would
+// alternate with that of the usual sender.
+func (p *passes) probing() bool { return p.done > 0 && len(p.tried) > 0 }
 
 func (d *dispatcher) outlet(to address) *outlet {
 	if d.outlets[to] == nil {
@@ -52,12 +64,33 @@ func (o *outlet) blockedUntil(l *lane) time.Time {
 	return o.blocked
 }
 
-// passOn lets the node after another one send, unless that has already happened.
+// sender returns the node for a lane's next attempt, and false if its pass is over.
+func (o *outlet) sender(l *lane, senders []placement.NodeID) (placement.NodeID, bool) {
+	if l.passes.done > 0 && len(l.passes.tried) >= laterPassNodes {
+		return senders[0], false
+	}
+	preferred := []placement.NodeID{o.worked, o.via}
+	if l.failures == 0 {
+		preferred = []placement.NodeID{o.via, o.worked}
+	}
+	for _, id := range append(preferred, senders...) {
+		if slices.Contains(senders, id) && !slices.Contains(l.passes.tried, id) {
+			return id, true
+		}
+	}
+	return senders[0], false
+}
+
+// patientWith reports whether a lane's next attempt gets its full timeout. A receiver that has timed out for all nodes may only be
+// slow, and can show that in every other pass.
+func (o *outlet) patientWith(l *lane) bool {
+	return o.slow || l.passes.timedOut && l.passes.done%2 == 1 && len(l.passes.tried) == 0
+}
+
+// passOn lets the node after another one make first attempts, unless that has already happened.
 func (o *outlet) passOn(from placement.NodeID, senders []placement.NodeID) {
-	if o.via == from {
+	if o.via == from || !slices.Contains(senders, o.via) {
 		o.via = senders[(slices.Index(senders, from)+1)%len(senders)]
-		o.failures = 0
-		o.tried++
 	}
 }
 
@@ -65,32 +98,6 @@ func (o *outlet) passOn(from placement.NodeID, senders []placement.NodeID) {
 func (o *outlet) succeeded(at *attempt, now time.Time) (moved bool) {
 	moved = o.worked != at.via
 	o.via, o.worked = at.via, at.via
-	o.failures, o.tried = 0, 0
-	o.patient = now.Sub(at.began) > firstTimeout/2
+	o.slow = now.Sub(at.began) > firstTimeout/2
 	return moved
-}
-
-// failed records a failure, and reports whether its lanes should try another node at once. Only the attempt that finds a node
-// failing goes ahead, so that a receiver which is down does not get every group from every node.
-func (o *outlet) failed(at *attempt, now time.Time, senders []placement.NodeID) (tryAnother bool) {
-	if at.to.robot != nil {
-		o.retriesBlocked = now.Add(robotRetryInterval)
-	}
-	switch {
-	case at.outcome.delay > 0: // The receiver has been reached, and asks for a pause.
-		return false
-	case at.via != o.via:
-		return o.tried == 0 // Another node has succeeded meanwhile.
-	}
-
-	took := now.Sub(at.began)
-	o.failures++
-	if o.failures == 1 && at.outcome.retry && took < slowFailure {
-		return false
-	}
-	o.passOn(at.via, senders)
-
-	// A receiver that needs long gets every other attempt to show that, in case it hangs instead.
-	o.patient = o.tried >= len(senders) && took >= firstTimeout && !o.patient
-	return o.tried < len(senders)
 }

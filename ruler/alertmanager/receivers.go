@@ -3,6 +3,7 @@ package alertmanager
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -30,8 +31,8 @@ import (
 const (
 	// maxSends is the number of concurrent notifications for each integration.
 	maxSends = 128
-	// abandonTimeout is how long an attempt may overrun its timeout. The integration for mail ignores that once it has a
-	// connection, and can't be interrupted: a retry beside it would deliver the message twice.
+	// abandonTimeout is how long a patient attempt may overrun its timeout. The integration for mail ignores that once it has a
+	// connection, and can't be interrupted: a retry beside it may deliver the message twice.
 	abandonTimeout = 10 * time.Minute
 )
 
@@ -45,7 +46,7 @@ type integration struct {
 	maxSends int
 	// robot is nil for the integrations of the library.
 	robot *robot.Robot
-	// settings has its entry in the file, by which a reload recognizes it.
+	// settings is the digest of its entry in the file, by which a reload or another node recognizes it.
 	settings  string
 	templates []templateText
 	// memory is its share of the messageBudget.
@@ -120,12 +121,12 @@ func (c *Config) addRollbackStep(step string) {
 	}
 }
 
-// settingsOf returns a text that is equal for entries with the same keys and values, however they are formatted.
+// settingsOf returns a digest that is equal for entries with the same keys and values, however they are formatted.
 func settingsOf(entry *yaml.Node) string {
 	var pairs []string
 	eachText(entry, "", func(key string, value *yaml.Node) { pairs = append(pairs, key+"="+value.Value) })
 	slices.Sort(pairs)
-	return strings.Join(pairs, "\x00")
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(pairs, "\x00"))))
 }
 
 // message is the content of a notification.
@@ -137,11 +138,13 @@ type message struct {
 	reason      notify.NotifyReason
 	alerts      []*state.Alert
 	added       state.Set // see plan
-	// summary is the first line of a message that merges groups.
-	summary string
+	// merged is set if the alerts are those of several groups, in this order.
+	merged []mergedGroup
 	// data is state.Entry.Data.
 	data    []byte
 	timeout time.Duration
+	// impatient is set if the attempt is abandoned after firstTimeout, even if it can't be interrupted.
+	impatient bool
 }
 
 // newMessage returns the message of a group, without alerts.
@@ -174,7 +177,11 @@ func (c *Config) send(ctx context.Context, to *integration, m *message) outcome 
 	}
 	defer release()
 
-	waiting, stop := context.WithTimeout(ctx, m.timeout+abandonTimeout)
+	limit := m.timeout + abandonTimeout
+	if m.impatient {
+		limit = firstTimeout + time.Second // An integration that notices its timeout has a better error.
+	}
+	waiting, stop := context.WithTimeout(ctx, limit)
 	defer stop()
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, messageKey{}, m), m.timeout)
 	defer cancel()

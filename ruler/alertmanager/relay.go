@@ -32,14 +32,16 @@ var errDeclined = errors.New("the node did not try to send")
 
 type relayRequest struct {
 	Receiver    string              `json:"receiver"`
-	Integration string              `json:"integration"`
+	Kind        string              `json:"kind"`
+	Settings    string              `json:"settings"`
 	GroupKey    string              `json:"groupKey"`
 	GroupLabels model.LabelSet      `json:"groupLabels,omitempty"`
 	RouteLabels model.LabelSet      `json:"routeLabels,omitempty"`
 	Reason      notify.NotifyReason `json:"reason"`
 	Alerts      []*state.Alert      `json:"alerts"`
 	Added       state.Set           `json:"added,omitempty"`
-	Summary     string              `json:"summary,omitempty"`
+	Merged      []mergedGroup       `json:"merged,omitempty"`
+	Impatient   bool                `json:"impatient,omitempty"`
 	Data        []byte              `json:"data,omitempty"`
 	Timeout     time.Duration       `json:"timeout"`
 }
@@ -73,8 +75,9 @@ func (a *Alertmanager) relay(ctx context.Context, at *attempt) outcome {
 	ctx, cancel := context.WithTimeout(ctx, m.timeout+abandonTimeout)
 	defer cancel()
 	request := relayRequest{
-		Receiver: at.to.receiver, Integration: at.to.position, GroupKey: m.groupKey, GroupLabels: m.groupLabels, RouteLabels: m.routeLabels,
-		Reason: m.reason, Alerts: m.alerts, Added: m.added, Summary: m.summary, Data: m.data, Timeout: m.timeout,
+		Receiver: at.to.receiver, Kind: at.to.Name(), Settings: at.to.settings,
+		GroupKey: m.groupKey, GroupLabels: m.groupLabels, RouteLabels: m.routeLabels,
+		Reason: m.reason, Alerts: m.alerts, Added: m.added, Merged: m.merged, Impatient: m.impatient, Data: m.data, Timeout: m.timeout,
 	}
 	var response relayResponse
 	if err := peers.CallJSON(ctx, a.cluster.Peers, at.via, relayMethod, request, &response); err != nil {
@@ -91,15 +94,18 @@ func (a *Alertmanager) serveRelay(ctx context.Context, r relayRequest) (relayRes
 	if s.Off || s.config == nil || slices.Contains(r.Alerts, nil) {
 		return relayResponse{}, errDeclined
 	}
-	to := s.config.integration(address{r.Receiver, r.Integration})
-	if to == nil || !a.relays.TryAcquire(1) {
+
+	// During a rollout, the same position may mean another integration on this node.
+	integrations := s.config.receivers[r.Receiver]
+	i := slices.IndexFunc(integrations, func(to *integration) bool { return to.Name() == r.Kind && to.settings == r.Settings })
+	if i < 0 || !a.relays.TryAcquire(1) {
 		return relayResponse{}, errDeclined
 	}
 	defer a.relays.Release(1)
 
-	o := s.config.send(ctx, to, &message{
+	o := s.config.send(ctx, integrations[i], &message{
 		groupKey: r.GroupKey, groupLabels: r.GroupLabels, routeLabels: r.RouteLabels, reason: r.Reason, alerts: r.Alerts, added: r.Added,
-		summary: r.Summary, data: r.Data, timeout: r.Timeout,
+		merged: r.Merged, impatient: r.Impatient, data: r.Data, timeout: r.Timeout,
 	})
 	if limited, ok := errors.AsType[*robot.RateError](o.err); ok {
 		o.delay = limited.Wait

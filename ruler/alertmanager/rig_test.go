@@ -83,9 +83,11 @@ type rigNode struct {
 	unfit atomic.Bool
 	// blocked is the host that the node can't reach.
 	blocked atomic.Value
-	alarms  atomic.Value
-	handler http.Handler
-	stop    func()
+	// forbidden makes all receivers respond to the node with 403.
+	forbidden atomic.Bool
+	alarms    atomic.Value
+	handler   http.Handler
+	stop      func()
 }
 
 // inRig runs a test with one node.
@@ -137,7 +139,11 @@ func (r *rig) start() *rigNode {
 			if n.blocked.Load() == host {
 				return nil, errors.New("no route to host")
 			}
-			return r.net.Host("node").Dial(ctx, net.JoinHostPort(r.net.Host("hooks").IP().String(), port))
+			from := "node"
+			if n.forbidden.Load() {
+				from = "stranger"
+			}
+			return r.net.Host(from).Dial(ctx, net.JoinHostPort(r.net.Host("hooks").IP().String(), port))
 		},
 	})
 	n.Apply(Settings{User: rigUser})
@@ -223,6 +229,10 @@ func (n *rigNode) dispatches() bool { return n.rig.state.Dispatcher().Node == n.
 
 func (r *rig) receive(w http.ResponseWriter, req *http.Request) {
 	body, _ := io.ReadAll(req.Body)
+	if from, _, _ := net.SplitHostPort(req.RemoteAddr); from == r.net.Host("stranger").IP().String() {
+		w.WriteHeader(http.StatusForbidden)
+		return
+	}
 	r.mu.Lock()
 	respond, at := r.mu.respond, time.Since(r.began)
 	r.mu.Unlock()

@@ -37,10 +37,11 @@ const (
 
 // robotNotifier adapts a robot to the library.
 type robotNotifier struct {
-	robot  *robot.Robot
-	config robot.Config
-	owner  *Config
-	logger *slog.Logger
+	robot    *robot.Robot
+	config   robot.Config
+	owner    *Config
+	receiver string
+	logger   *slog.Logger
 }
 
 func (c *Config) buildRobots(list integrationList, logger *slog.Logger, opts []commonconfig.HTTPClientOption) error {
@@ -52,7 +53,7 @@ func (c *Config) buildRobots(list integrationList, logger *slog.Logger, opts []c
 	for i, e := range entries {
 		e.URLFile, e.SecretFile = commonconfig.JoinDir(dir, e.URLFile), commonconfig.JoinDir(dir, e.SecretFile)
 		e.HTTPConfig.SetDirectory(dir)
-		n := &robotNotifier{config: e, owner: c, logger: logger.With("receiver", receiver)}
+		n := &robotNotifier{config: e, owner: c, receiver: receiver, logger: logger.With("receiver", receiver)}
 		client, err := commonconfig.NewClientFromConfig(*cmp.Or(e.HTTPConfig, c.file.Global.HTTPConfig), list.kind, opts...)
 		if err == nil {
 			n.robot, err = robot.New(robot.Kind(list.kind), e, client, &c.shared.limiter)
@@ -88,12 +89,20 @@ func (n *robotNotifier) SendResolved() bool {
 func (n *robotNotifier) Notify(ctx context.Context, alerts ...*alert.Alert) notify.NotifyVerdict {
 	sent, _ := ctx.Value(messageKey{}).(*message)
 	data := notify.GetTemplateData(ctx, n.owner.templates, changesFirst(alerts, sent.added), slog.New(slog.DiscardHandler))
-	e, summary := newExpander(n.owner.textTemplates, data), robot.Escape(sent.summary)
+	whole, summary := newExpander(n.owner.textTemplates, data), robot.Escape(sent.summary())
+	groups := []*expander{whole}
+	if len(sent.merged) > 0 && n.config.Text != "" {
+		groups = n.split(sent)
+	}
 
-	m, err := n.compose(e, n.config, summary)
+	m, err := n.compose(whole, groups, n.config, summary)
 	if err != nil { // The alert matters more than its looks.
 		n.logger.Error("The template of a robot has failed; sending the default text", "err", err)
-		m, err = n.compose(e, robot.Config{}, strings.TrimSpace("The template of this message has failed; see the log. "+summary))
+		fallback := robot.Config{Title: n.config.Title} // It may have the keyword that the robot requires.
+		if _, err := whole.expand(fallback.Title, len(alerts)); err != nil {
+			fallback.Title = ""
+		}
+		m, err = n.compose(whole, []*expander{whole}, fallback, strings.TrimSpace("The template of this message has failed; see the log. "+summary))
 	}
 	if err != nil {
 		return notify.Unrecoverable(err, notify.DefaultReason)
@@ -104,8 +113,36 @@ func (n *robotNotifier) Notify(ctx context.Context, alerts ...*alert.Alert) noti
 	return notify.Success()
 }
 
+// split returns an expander for each group of a merged message. Templates rely on what the alerts of a group have in common.
+func (n *robotNotifier) split(m *message) (groups []*expander) {
+	rest := m.alerts
+	for _, g := range m.merged {
+		alerts := changesFirst(libraryAlerts(rest[:g.Alerts]), m.added)
+		rest = rest[g.Alerts:]
+		routeLabels := n.owner.expandRouteLabels(n.receiver, &message{groupLabels: g.Labels, routeLabels: g.RouteLabels, reason: m.reason}, alerts)
+		data := n.owner.templates.Data(n.receiver, g.Labels, routeLabels, m.reason.String(), alerts...)
+		groups = append(groups, newExpander(n.owner.textTemplates, data))
+	}
+	return groups
+}
+
+// expandGroups expands a template for one group after the other, until it has had some alerts.
+func expandGroups(groups []*expander, template string, alerts int) (string, error) {
+	var texts []string
+	for i := 0; i < len(groups) && alerts > 0; i++ {
+		shown := min(alerts, len(groups[i].data.Alerts))
+		text, err := groups[i].expand(template, shown)
+		if err != nil {
+			return "", err
+		}
+		texts = append(texts, text)
+		alerts -= shown
+	}
+	return strings.Join(texts, "\n\n"), nil
+}
+
 // compose builds a message from the templates of a configuration. A preface, if any, is its first paragraph.
-func (n *robotNotifier) compose(e *expander, c robot.Config, preface string) (robot.Message, error) {
+func (n *robotNotifier) compose(e *expander, groups []*expander, c robot.Config, preface string) (robot.Message, error) {
 	all := len(e.data.Alerts)
 	title, err := e.expand(cmp.Or(c.Title, robotTitle), all)
 	link, linkErr := e.expand(robotLink, all)
@@ -116,7 +153,7 @@ func (n *robotNotifier) compose(e *expander, c robot.Config, preface string) (ro
 		preface += "\n\n"
 	}
 	return n.robot.Compose(title, all, func(shown int) (string, error) {
-		text, err := e.expand(cmp.Or(c.Text, robotText), shown)
+		text, err := expandGroups(groups, cmp.Or(c.Text, robotText), shown)
 		switch {
 		case c.Text == "":
 			text = title + text + "\n\n" + link

@@ -137,14 +137,20 @@ func numbered(count int) (alerts []string) {
 }
 
 func TestRareAlertPassesAStorm(t *testing.T) {
-	inRig(t, dingTalkByID(""), func(r *rig) {
+	inRig(t, dingTalkByID("text: 'host {{ .GroupLabels.id }}/{{ .CommonLabels.id }};'"), func(r *rig) {
 		r.respondWith(answer(`{"errcode":0}`))
 		r.fire(append(numbered(300), "rare alertname=Rare")...)
-		time.Sleep(15 * time.Second)
-		got := r.take()
-		require.Len(r.t, got, 2)
-		require.Contains(r.t, textOf(r.t, got[0]), "alertname=Rare")
-		require.Contains(r.t, textOf(r.t, got[1]), "300 groups in one message, because of the rate limit: A (300)")
+		time.Sleep(20 * time.Second)
+		var texts []string
+		for _, m := range r.take() {
+			texts = append(texts, textOf(r.t, m))
+		}
+		require.Len(r.t, texts, 20-spareMessages)
+		require.Equal(r.t, "host rare/rare;", texts[0])
+		require.Contains(r.t, texts[1], "22 groups in one message, because of the rate limit: A (22)")
+		for _, id := range numbered(300) {
+			require.Contains(r.t, strings.Join(texts, ""), "host "+id+"/"+id+";")
+		}
 	})
 }
 
@@ -174,11 +180,11 @@ func TestRetriesLeaveTheRateToFirstAttempts(t *testing.T) {
 func TestRobotSettings(t *testing.T) {
 	for name, c := range map[string]struct{ keys, text, body string }{
 		"mentions": {
-			"text: hello, at_mobiles: ['138'], at_user_ids: [li]", "hello\n\n@138 @li", `"at":{"atMobiles":["138"],"atUserIds":["li"],"isAtAll":false}`,
+			"text: hello @lisi, at_mobiles: ['138'], at_user_ids: [li]", "hello @lisi\n\n@138 @li", `"at":{"atMobiles":["138"],"atUserIds":["li"],"isAtAll":false}`,
 		},
 		"link":       {keys: `text: '{{ printf "id=%s" .CommonLabels.id | urlquery }}'`, text: "id%3Drabbit%40mq"},
 		"comparison": {keys: `text: '{{ eq .CommonLabels.id "rabbit@mq" }} {{ match "@" .CommonLabels.id }} {{ ne (len .Alerts) 1 }}'`, text: "true true false"},
-		"failure":    {`text: 'cut {{ .Annotations.summary }}'`, "The template of this message has failed", "alertname=A"},
+		"failure":    {`title: keyword, text: 'cut {{ .Annotations.summary }}'`, "has failed; see the log.\n\nkeyword", "alertname=A"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inRig(t, dingTalkByID(c.keys), func(r *rig) {
@@ -190,5 +196,12 @@ func TestRobotSettings(t *testing.T) {
 				require.Contains(r.t, got.body, c.body)
 			})
 		})
+	}
+}
+
+func TestInvalidMentions(t *testing.T) {
+	for _, entry := range []string{"", "138,139", "@138", "{{.CommonLabels.owner}}"} {
+		_, err := loadFiles(t, map[string]string{"alertmanager.yml": dingTalkByID("at_mobiles: ['" + entry + "']")})
+		require.ErrorContains(t, err, "must be one number or ID", entry)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/barograph-db/barograph/cluster/durable"
@@ -15,6 +16,7 @@ import (
 
 const (
 	savedVersion = 1
+	ifIntended   = "if that is intended, send SIGHUP or POST /-/reload"
 	// maxFileBytes is the maximum size of alertmanager.yml and of each template file.
 	maxFileBytes = 16 << 20
 )
@@ -31,6 +33,8 @@ type templateFile struct {
 	Path string `json:"path"`
 	Text []byte `json:"text"`
 }
+
+func (t templateFile) empty() bool { return len(bytes.TrimSpace(t.Text)) == 0 }
 
 // readSources reads alertmanager.yml, without its templates.
 func readSources(path string) (*sources, error) {
@@ -80,14 +84,28 @@ func (s *sources) digest() string {
 func (s *sources) emptied(next *sources) string {
 	filled := map[string]bool{}
 	for _, t := range s.Templates {
-		filled[t.Path] = len(bytes.TrimSpace(t.Text)) > 0
+		filled[t.Path] = !t.empty()
 	}
 	for _, t := range next.Templates {
-		if filled[t.Path] && len(bytes.TrimSpace(t.Text)) == 0 {
+		if filled[t.Path] && t.empty() {
 			return t.Path
 		}
 	}
 	return ""
+}
+
+// checkSuccessor returns an error if the next configuration has lost a template file that it needs. c may be nil.
+func (c *Config) checkSuccessor(next *Config) error {
+	if c == nil || next.failingTemplates <= c.failingTemplates {
+		return nil
+	}
+	for _, old := range c.sources.Templates {
+		remains := func(t templateFile) bool { return t.Path == old.Path && !t.empty() }
+		if !old.empty() && !slices.ContainsFunc(next.sources.Templates, remains) {
+			return fmt.Errorf("%s is gone or empty, and templates fail without it; %s", old.Path, ifIntended)
+		}
+	}
+	return nil
 }
 
 // save replaces a file that only this user can read, since the texts may have secrets.

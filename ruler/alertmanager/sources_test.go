@@ -58,3 +58,22 @@ func TestAutomaticReloadOfAnEmptiedTemplate(t *testing.T) {
 		require.NoError(r.t, r.nodes[0].Reload())
 	})
 }
+
+func TestLostTemplateFile(t *testing.T) {
+	saved := filepath.Join(t.TempDir(), "saved")
+	inRig(t, withTemplate, func(r *rig) {
+		r.nodes[0].stop()
+		r.savedFile = saved
+		r.writeTemplate(`{{ define "text" }}kept{{ end }}`)
+		n := r.start()
+		require.NoError(r.t, os.Remove(filepath.Join(filepath.Dir(r.file), "text.tmpl")))
+		require.ErrorContains(r.t, n.ReloadUnattended(), "text.tmpl is gone or empty")
+		n.stop()
+
+		n = r.start()
+		require.Error(r.t, n.Status().ConfigErr)
+		r.requireText("kept")
+		r.configure(basic)
+		require.NoError(r.t, n.ReloadUnattended(), "nothing needs it any more")
+	})
+}

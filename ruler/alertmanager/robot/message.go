@@ -72,7 +72,8 @@ func (r *Robot) people() []string { return slices.Concat(r.config.AtMobiles, r.c
 
 // withMentions appends the people that a text lacks. DingTalk alerts only those who are in both the text and the object "at".
 func (r *Robot) withMentions(text string) string {
-	missing := slices.DeleteFunc(r.people(), func(person string) bool { return strings.Contains(text, "@"+person) })
+	words := strings.Fields(text)
+	missing := slices.DeleteFunc(r.people(), func(person string) bool { return slices.Contains(words, "@"+person) })
 	if len(missing) == 0 {
 		return text
 	}

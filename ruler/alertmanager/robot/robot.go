@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,6 +64,8 @@ func New(kind Kind, c Config, client *http.Client, limiter *Limiter) (*Robot, er
 		return nil, errors.New("this kind of robot has no signatures, so remove the secret; its key is part of the URL")
 	case c.mentions() && kind != DingTalk:
 		return nil, errors.New("only DingTalk has at_mobiles, at_user_ids and at_all; mention people in the text instead")
+	case slices.ContainsFunc(r.people(), func(person string) bool { return person == "" || strings.ContainsAny(person, " ,，@{") }):
+		return nil, errors.New("each entry of at_mobiles and at_user_ids must be one number or ID, without @; they are not templates")
 	case c.URL != "":
 		if _, err := parseURL(string(c.URL)); err != nil {
 			return nil, err

@@ -18,9 +18,10 @@ import (
 // Commands of the first version must keep their effect, because they are replayed, and because release 0.4.0 applies them too.
 
 const (
-	// SilenceTextBytes and PatternBytes take the place of SilenceBytes.
+	// SilenceTextBytes takes the place of SilenceBytes.
 	SilenceTextBytes = 8 << 20
-	PatternBytes     = 256 << 20
+	// PatternBytes is the budget of compiled patterns.
+	PatternBytes = 256 << 20
 	// stormBytes is the size from which the alerts of one name count as a storm.
 	stormBytes = 64 << 10
 )
