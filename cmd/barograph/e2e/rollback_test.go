@@ -35,6 +35,7 @@ func TestRollbackToPreviousRelease(t *testing.T) {
 			beside(t)
 			r := newRollback(t, size, previous)
 			first := r.nodes[0]
+			r.importText(first, fmt.Sprintf("temperature{instance=\"0\"} 20 %d\n", time.Now().Add(-time.Minute).UnixMilli()))
 			r.addState()
 			r.work()
 
@@ -110,7 +111,7 @@ func (r *rollback) work() {
 func (r *rollback) requireRestorable(program string) {
 	target := &region{t: r.t, dir: r.t.TempDir(), program: program, nodes: []*regionNode{{name: "restored", web: loopback.Address()}}}
 	target.start()
-	out, err := exec.Command(program, "restore", "--url=http://"+target.nodes[0].web, r.backup.URL).CombinedOutput()
+	out, err := exec.Command(program, "restore", "--url=http://"+target.nodes[0].web, "--from="+r.backup.URL).CombinedOutput()
 	require.NoError(r.t, err, "%s", out)
 	target.allReturn(map[string]int{countTrial: r.written})
 	target.killAll()

@@ -39,7 +39,7 @@ func TestErrorInAlertmanagerFile(t *testing.T) {
 	put(t, cfg, filepath.Base(cfg.ConfigFile), "barograph: {notifications: {enabled: false}}")
 	require.ErrorContains(t, r.node.Reload(), "configuration of Alertmanager")
 	r.problem("notifications-off")
-	require.Contains(t, r.problem("alertmanager-config").Text, "keeps its old configuration")
+	require.Contains(t, r.problem("alertmanager-config").Text, "uses its last valid configuration")
 	_, text := r.do(http.MethodGet, "/api/v2/receivers", "")
 	require.Contains(t, text, `"name":"none"`)
 }
