@@ -34,7 +34,11 @@ func TestExamples(t *testing.T) {
 	require.Len(t, tests, 4)
 	code, out, errOut := do(append([]string{"check", "rules"}, rest...)...)
 	require.Equal(t, 0, code, errOut)
-	require.NotContains(t, out, "warning")
+	for line := range strings.Lines(out) {
+		if strings.Contains(line, "warning") { // These rules are meant for outside Alertmanagers.
+			require.Regexp(t, `/alertmanager\.alerts\.yml: .* exists only if you scrape an outside Alertmanager`, line)
+		}
+	}
 	code, out, errOut = do(append([]string{"rules", "test"}, tests...)...)
 	require.Equal(t, 0, code, out+errOut)
 	require.NotContains(t, errOut, "WARNING")

@@ -13,6 +13,7 @@ func TestPitfalls(t *testing.T) {
 	for selector, want := range map[string]string{
 		`prometheus_tsdb_head_series`:      "a metric of Prometheus itself",
 		`{__name__="prometheus_ready"}`:    "a metric of Prometheus itself",
+		`alertmanager_alerts`:              "barograph_alertmanager_*",
 		`prometheus_operator_ready`:        "",
 		`a_bucket{le="1"}`:                 `le="1" does not match scraped series, which have le="1.0"; write le=~"1(\\.0)?"`,
 		`a{quantile="0"}`:                  `quantile="0.0"`,

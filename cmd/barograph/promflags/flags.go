@@ -61,7 +61,7 @@ var switches = []string{
 // find returns the entry for a flag, which may be negated with "no-".
 func find(name string) (flag, bool) {
 	name = strings.TrimPrefix(name, "no-")
-	if name == "alertmanager.config.file" { // Our own, although it has a prefix of Prometheus' flags.
+	if name == "alertmanager.config.file" || name == "alertmanager.trusted-origin" { // Our own, although they have a prefix of Prometheus' flags.
 		return flag{}, false
 	}
 	for _, f := range flags {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -89,7 +90,7 @@ func (d directory) path(name string) string { return d.fs.PathJoin(d.root, name)
 func (d directory) load() (record, trust, error) {
 	var r record
 	text, err := durable.Read(d.fs, d.path(recordFile), maxRecordBytes)
-	if errors.Is(err, os.ErrNotExist) {
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // The storage reports a path that is no directory.
 		return r, missing, nil
 	}
 	if err == nil {
