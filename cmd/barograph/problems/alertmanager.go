@@ -107,9 +107,9 @@ func describeReceiverFails(_ *list, n *cluster.NodeStatus, s Condition) Problem 
 }
 
 // describeReceiverBacklog takes the integration as Text, and the number of groups as Count.
-func describeReceiverBacklog(_ *list, _ *cluster.NodeStatus, s Condition) Problem {
+func describeReceiverBacklog(_ *list, n *cluster.NodeStatus, s Condition) Problem {
 	return Problem{
-		Text: fmt.Sprintf("Notifications to %s are more than 90 seconds late. Groups waiting: %d.", s.Text, s.Count),
+		Text: fmt.Sprintf("Notifications from %s to %s are more than 90 seconds late. Groups waiting: %d.", n.Name, s.Text, s.Count),
 		Mend: "Check whether the receiver responds. If there is a storm, silence it, or give its route a coarser group_by.",
 	}
 }
