@@ -49,13 +49,12 @@ func (a *Alertmanager) claimRank(s *setup) int {
 // Run sends notifications whenever this node is the dispatcher, until ctx ends. It then lets the running ones finish, and hands over.
 func (a *Alertmanager) Run(ctx context.Context) error {
 	defer a.finishRelays(ctx)
-	var seen state.Dispatcher
-	for since := time.Now(); ctx.Err() == nil; backoff.Sleep(ctx, electionInterval) {
-		if d := a.client.Dispatcher(); d != seen {
-			seen, since = d, time.Now()
-		}
+	for watch := (liveness{since: time.Now()}); ctx.Err() == nil; backoff.Sleep(ctx, electionInterval) {
+		seen := a.client.Dispatcher()
+		leader, _ := a.cluster.Peers.Leader()
+		watch.observe(seen, leader, time.Now())
 		s := a.setup.Load()
-		if s.config == nil || time.Since(since) < a.patience(seen, a.claimRank(s)) {
+		if s.config == nil || time.Since(watch.since) < a.patience(seen, a.claimRank(s)) {
 			continue
 		}
 		attempt, cancel := context.WithTimeout(ctx, minStepTimeout)
