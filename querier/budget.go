@@ -12,7 +12,15 @@ type pool struct {
 	max     int64
 	metrics *metrics
 	used    atomic.Int64
+	// released is the sum of all bytes that were given back.
+	released atomic.Int64
 }
+
+// UsedBytes returns the sum of all memory that requests have used and released, including rules and requests of other nodes.
+func (e *Engine) UsedBytes() int64 { return e.memory.released.Load() }
+
+// MaxBytes returns how much memory all requests may hold at once.
+func (e *Engine) MaxBytes() int64 { return e.memory.max }
 
 // Account counts the bytes and series that one query, or another request, holds. Bytes are taken before they are
 // allocated, and all are released at the end.
@@ -78,6 +86,7 @@ func (a *Account) give(bytes, series int64) {
 // release returns bytes to the node.
 func (a *Account) release(bytes int64) {
 	a.pool.used.Add(-bytes)
+	a.pool.released.Add(bytes)
 	if a.consumer != nil {
 		a.consumer.bytes.Add(-bytes)
 	}

@@ -51,7 +51,16 @@ func (m Memory) LimitQueries(o *querier.Options) {
 	if o.MaxBytes > 0 {
 		setDefault(&o.MaxQueryBytes, o.MaxBytes/2)
 	}
-	setDefault(&o.MaxMemory, int64(m)/5*4)
+	setDefault(&o.MaxMemory, m.MaxHeap(0))
+}
+
+// MaxHeap returns how large queries may make the heap: four fifths of the memory, or query.max_memory if that is set and lower.
+func (m Memory) MaxHeap(maxMemory int64) int64 {
+	heap := int64(m) / 5 * 4
+	if maxMemory > 0 {
+		return min(heap, maxMemory)
+	}
+	return heap
 }
 
 // seriesBytes is the memory for an active series, with its open chunk and its entry in the index.

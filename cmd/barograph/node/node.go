@@ -21,6 +21,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/upgrade"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/gctuner"
 	"github.com/barograph-db/barograph/cmd/barograph/page"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/retention/general"
@@ -73,7 +74,7 @@ type Node struct {
 	hadUsers   bool           // see usersFile; guarded by reload
 	scopes     *access.Scopes // guarded by reload
 	requested  atomic.Uint64  // reloads that were not automatic
-	collector  collector
+	collector  gctuner.Tuner
 	file       atomic.Pointer[config.File]
 	loaded     atomic.Pointer[time.Time]
 	ruling     atomic.Pointer[ruling] // nil before the storage is open
@@ -223,7 +224,7 @@ func (n *Node) Run(ctx context.Context) error {
 
 	adapting, stopAdapting := context.WithCancel(ctx)
 	defer stopAdapting()
-	serving.Go(func() { n.collector.run(adapting) })
+	serving.Go(func() { n.collector.Run(adapting) })
 	serving.Go(func() { n.monitor.Run(adapting) })
 	serving.Go(func() { n.guard.Run(adapting) })
 	if n.cfg.AutoReload && !n.locked {

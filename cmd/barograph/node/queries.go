@@ -10,6 +10,7 @@ import (
 	"github.com/oklog/ulid/v2"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cmd/barograph/gctuner"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage"
@@ -34,6 +35,7 @@ func (s *stack) openQueryPath(c *scope) (err error) {
 		return err
 	}
 	c.onStop(s.engine.Close)
+	s.collector.Follow(gctuner.Queries{Used: s.engine.UsedBytes, MaxBytes: s.engine.MaxBytes(), MaxHeap: s.memory.MaxHeap(opts.MaxMemory)})
 	served := s.apiOptions()
 	served.OnRead, served.Usage = counter.Record, s.reportUsage(counter)
 	queries, err := api.New(served)

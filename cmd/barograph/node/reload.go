@@ -132,7 +132,7 @@ func (n *Node) apply(f *config.File) {
 	for _, apply := range n.onReload {
 		apply(f)
 	}
-	n.collector.set(f.Runtime.GoGC)
+	n.collector.Set(f.Runtime.GoGC)
 	if l := n.cfg.LogLevel; l != nil && f.Runtime.LogLevel != "" {
 		_ = l.Set(f.Runtime.LogLevel) // The level was validated when the file was loaded.
 	}
