@@ -99,7 +99,7 @@ func waitedFor(o ledger.Outage, at, now int64) int64 {
 func (u *runner) recordDeferred(ctx, all context.Context) bool {
 	at := u.firstCovered(u.group.Next(u.deferred-1), rules.Recording)
 	e := u.evaluation(at)
-	defer e.release()
+	defer u.finish(e)
 	e.coverage.noAlerts = true
 	if at <= u.at {
 		if !u.awaitRecorded(ctx, at) || !u.evaluateInTurn(ctx, e) {

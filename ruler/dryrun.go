@@ -109,8 +109,8 @@ func (d *DryRun) Close() { d.memory.ShrinkTo(0) }
 // Step returns the pending and firing alerts after the evaluation at a timestamp, given its result and the previous alerts. It
 // also returns what the evaluation found. The scope is that of ctx. After an error the previous alerts stay in effect.
 func (d *DryRun) Step(ctx context.Context, at int64, vector promql.Vector, before []*alert.Alert) ([]*alert.Alert, []alert.Found, error) {
-	if len(vector) > d.ruler.opts.MaxSeries {
-		return nil, nil, d.ruler.tooManySeries(vector)
+	if len(vector) > d.ruler.opts.MaxAlerts {
+		return nil, nil, d.ruler.tooManyAlerts(vector)
 	}
 	found, err := d.find(ctx, at, vector)
 	if err != nil {

@@ -45,8 +45,10 @@ type evaluation struct {
 	// continues is the time up to which another cluster has evaluated the group before; 0 if none has.
 	continues int64
 
-	// held counts the labels and annotations of all rules. Whoever has called run releases it.
+	// held counts the labels and annotations of all alerts. Whoever has called run releases it.
 	held alert.Memory
+	// account counts the series of recording rules, which outlive the evaluation.
+	account *seriesAccount
 
 	waiting []result
 	waits   int             // number of these samples
@@ -69,11 +71,11 @@ type evaluation struct {
 // result is the result of a rule.
 type result struct {
 	rule    *rules.Rule
-	place   int                      // index of the rule, in the group and in out.Rules
-	samples []Sample                 // including stale markers of series that ended
-	series  map[string]labels.Labels // by label bytes
-	alerts  []*alert.Alert           // of an alerting rule
-	whole   bool                     // the rule has a result, even if parts of it failed
+	place   int      // index of the rule, in the group and in out.Rules
+	samples []Sample // including stale markers of series that ended
+	series  seriesSet
+	alerts  []*alert.Alert // of an alerting rule
+	whole   bool           // the rule has a result, even if parts of it failed
 }
 
 // retryBackoff is the delay before a failed query, write or proposal is retried.
@@ -86,7 +88,7 @@ const maxWaiting = 5000
 func (e *evaluation) run(ctx context.Context) {
 	began := time.Now()
 	e.until, e.held.Account = began.Add(e.opts.Patience), e.opts.Memory(ctx, false)
-	e.after = memory{alerts: map[rules.ID][]*alert.Alert{}, series: map[rules.ID]map[string]labels.Labels{}, unwritten: map[rules.ID]bool{}}
+	e.after = memory{alerts: map[rules.ID][]*alert.Alert{}, series: map[rules.ID]seriesSet{}, unwritten: map[rules.ID]bool{}}
 	e.after.continues = map[rules.ID]int64{}
 	e.due = map[rules.ID][]Notice{}
 	e.names = map[string]bool{}
@@ -261,8 +263,8 @@ func (e *evaluation) find(ctx context.Context, res *result) error {
 	switch {
 	case err != nil:
 		return err
-	case len(vector) > e.opts.MaxSeries:
-		return e.tooManySeries(vector)
+	case r.Kind == rules.Alerting && len(vector) > e.opts.MaxAlerts:
+		return e.tooManyAlerts(vector)
 	case r.Kind == rules.Alerting:
 		lacking, err = e.alerting(ctx, res, vector)
 	default:
@@ -271,8 +273,8 @@ func (e *evaluation) find(ctx context.Context, res *result) error {
 	if err != nil {
 		return err
 	}
-	for key, ls := range e.before.series[r.ID] {
-		if _, ok := res.series[key]; !ok && e.scope().Contains(ls.Get) {
+	for ls := range e.before.series[r.ID].all {
+		if _, ok := res.series.all[ls]; !ok && e.scope().Contains(ls.Get) {
 			res.samples = append(res.samples, Sample{Labels: ls, At: e.looks(), Value: staleMarker})
 		}
 	}
@@ -280,8 +282,8 @@ func (e *evaluation) find(ctx context.Context, res *result) error {
 	return lacking
 }
 
-func (r *Ruler) tooManySeries(vector promql.Vector) error {
-	return fmt.Errorf("exceeded the limit of %d series for any rule with %d series", r.opts.MaxSeries, len(vector))
+func (r *Ruler) tooManyAlerts(vector promql.Vector) error {
+	return fmt.Errorf("exceeded the limit of %d series for an alerting rule with %d series", r.opts.MaxAlerts, len(vector))
 }
 
 // write writes the waiting samples: all at once, or, if some are rejected, rule by rule.
@@ -331,8 +333,8 @@ func (e *evaluation) append(ctx context.Context, samples []Sample) error {
 // settle accepts the result of a rule after it was written.
 func (e *evaluation) settle(res *result) {
 	id := res.rule.ID
-	e.out.Rules[res.place].Series = len(res.series)
-	e.samples += len(res.series)
+	e.out.Rules[res.place].Series = len(res.series.all)
+	e.samples += len(res.series.all)
 	e.after.series[id] = res.series
 	if len(res.samples) == 0 && e.before.unwritten[id] { // There is nothing new to tell whether writes work.
 		e.after.unwritten[id] = true
@@ -359,20 +361,17 @@ func (e *evaluation) ruleSeconds() (sum float64) {
 // looks is the timestamp of the queries and of the samples.
 func (e *evaluation) looks() int64 { return e.at - e.group.QueryOffset.Milliseconds() }
 
-// usualRuleLabels is how many bytes a recording rule may add to a series without being charged for them. The limits on series
-// cover that much.
-const usualRuleLabels = 256
-
 // recorded returns the samples and the series of a recording rule.
-func (e *evaluation) recorded(r *rules.Rule, vector promql.Vector) ([]Sample, map[string]labels.Labels, error) {
+func (e *evaluation) recorded(r *rules.Rule, vector promql.Vector) ([]Sample, seriesSet, error) {
 	if e.group.Limit > 0 && len(vector) > e.group.Limit {
-		return nil, nil, fmt.Errorf("exceeded limit of %d with %d series", e.group.Limit, len(vector))
+		return nil, seriesSet{}, fmt.Errorf("exceeded limit of %d with %d series", e.group.Limit, len(vector))
 	}
-	// Each series gets a copy of the name and the labels, and so does its key.
-	added := max(0, int64(len(r.Name))+int64(r.Labels.ByteSize())-usualRuleLabels)
-	if err := e.held.Take(2 * added * int64(len(vector))); err != nil {
-		return nil, nil, err
+
+	before, bytes := e.before.series[r.ID], recordedBytes(r, e.scope(), vector)
+	if err := e.account.grow(e.user, bytes-before.bytes); err != nil {
+		return nil, seriesSet{}, fmt.Errorf("not enough memory to record %d series of %d bytes in all: %w", len(vector), bytes, err)
 	}
+
 	samples := make([]Sample, len(vector))
 	b := labels.NewBuilder(labels.EmptyLabels())
 	for i, s := range vector {
@@ -381,13 +380,17 @@ func (e *evaluation) recorded(r *rules.Rule, vector promql.Vector) ([]Sample, ma
 		r.Labels.Range(func(l labels.Label) { b.Set(l.Name, l.Value) })
 		ls, err := e.scope().ForceLabels(b.Labels())
 		if err != nil {
-			return nil, nil, outOfScope("series", ls, err)
+			return nil, seriesSet{}, outOfScope("series", ls, err)
+		}
+		if known, ok := before.all[ls]; ok { // Both sets exist until the evaluation is committed.
+			ls = known
 		}
 		samples[i] = Sample{Labels: ls, At: e.looks(), Value: s.F, Histogram: s.H}
 	}
 	series := seriesOf(samples)
-	if len(series) < len(samples) {
-		return nil, nil, errSameSeries
+	series.bytes = bytes
+	if len(series.all) < len(samples) {
+		return nil, seriesSet{}, errSameSeries
 	}
 	return samples, series, nil
 }

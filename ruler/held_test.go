@@ -30,7 +30,7 @@ func (r *room) Take(n int64) error {
 
 func (r *room) Give(n int64) { *r += room(n) }
 
-// The rules of a group share one account. A rule that does not fit fails alone, and alerts fire without their annotations.
+// The alerting rules of a group share one account. A rule that does not fit fails alone, and alerts fire without their annotations.
 func TestEvaluationHasOneAccount(t *testing.T) {
 	g, err := rules.Parse("", rules.Text{Name: "g", YAML: strings.ReplaceAll(`
 name: g
@@ -38,7 +38,6 @@ rules:
 - {alert: Fits, expr: x, labels: {a: LONG}}
 - {alert: Labels, expr: x, labels: {a: LONG}}
 - {alert: Annotations, expr: x, annotations: {a: LONG, b: LONG}}
-- {record: recorded, expr: x, labels: {a: LONG}}
 - {alert: Small, expr: x, annotations: {a: b}}`, "LONG", strings.Repeat("x", 60_000))}, rules.Options{})
 	require.NoError(t, err)
 	const size = 400_000
@@ -53,8 +52,8 @@ rules:
 		require.ErrorContains(t, e, "the account is full")
 		failed = append(failed, e.Rule.Name)
 	}
-	require.Equal(t, []string{"Labels", "Annotations", "recorded"}, failed)
-	for i, alerts := range []int{1, 0, 1, 0, 1} {
+	require.Equal(t, []string{"Labels", "Annotations"}, failed)
+	for i, alerts := range []int{1, 0, 1, 1} {
 		require.Len(t, s.Alerts(g.Rules[i].ID), alerts, g.Rules[i].Name)
 	}
 	require.EqualValues(t, size, left)

@@ -3,8 +3,6 @@ package ruler
 import (
 	"maps"
 
-	"github.com/prometheus/prometheus/model/labels"
-
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
@@ -13,8 +11,8 @@ import (
 // memory is the state that one evaluation of a group passes to the next.
 type memory struct {
 	alerts map[rules.ID][]*alert.Alert
-	// series has the series that each rule wrote, by label bytes: those that end are marked stale.
-	series map[rules.ID]map[string]labels.Labels
+	// series has the series that each rule wrote: those that end are marked stale.
+	series map[rules.ID]seriesSet
 	// unwritten are rules whose last samples could not be written despite retries, in groups with alerts.
 	unwritten map[rules.ID]bool
 	// continues has ledger.Report.Continues, where it is set.
@@ -24,7 +22,7 @@ type memory struct {
 // remember returns the memory for the first evaluation by a new runner. before is the runner of the group's previous text,
 // if it ran on this node.
 func (r *Ruler) remember(g *ledger.Group, before *runner) memory {
-	m := memory{alerts: maps.Clone(g.Alerts), series: map[rules.ID]map[string]labels.Labels{}, continues: continuing(g)}
+	m := memory{alerts: maps.Clone(g.Alerts), series: map[rules.ID]seriesSet{}, continues: continuing(g)}
 	if before != nil {
 		m.series, m.unwritten = before.memory.series, before.memory.unwritten
 	}
@@ -40,14 +38,4 @@ func continuing(g *ledger.Group) map[rules.ID]int64 {
 		}
 	}
 	return all
-}
-
-// seriesOf returns the series of the samples by label bytes.
-func seriesOf(samples []Sample) map[string]labels.Labels {
-	series := make(map[string]labels.Labels, len(samples))
-	var buf [1024]byte
-	for _, s := range samples {
-		series[string(s.Labels.Bytes(buf[:]))] = s.Labels
-	}
-	return series
 }

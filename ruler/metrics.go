@@ -30,6 +30,8 @@ type metrics struct {
 	took         prometheus.Histogram
 	lateness     prometheus.Histogram
 
+	seriesBytes prometheus.Gauge
+	seriesLimit prometheus.Gauge
 	retries     prometheus.Counter
 	proposals   *prometheus.CounterVec
 	batch       prometheus.Histogram
@@ -68,6 +70,14 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		lateness: histogram("barograph_rule_group_lateness_seconds", "Delay of group evaluations. An evaluation is due 8 s after its timestamp, when "+
 			"samples have arrived.",
 			[]float64{0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800}),
+		seriesBytes: f.NewGauge(prometheus.GaugeOpts{
+			Name: "barograph_rule_series_bytes",
+			Help: "Memory for the series of the recording rules that this node evaluates.",
+		}),
+		seriesLimit: f.NewGauge(prometheus.GaugeOpts{
+			Name: "barograph_rule_series_limit_bytes",
+			Help: "Limit of barograph_rule_series_bytes. A recording rule that would exceed it fails.",
+		}),
 		retries: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_rule_evaluation_retries_total",
 			Help: "Retries of rule evaluations after a temporary error, such as unreachable shards.",

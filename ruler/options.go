@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net/url"
 	"strings"
 	"time"
@@ -116,8 +117,10 @@ type Options struct {
 	Patience time.Duration
 	// Concurrency is the number of local groups evaluated concurrently, and separately that of global ones; default 16.
 	Concurrency int
-	// MaxSeries limits the result of any rule, in addition to the limit of its group; default 100,000.
-	MaxSeries int
+	// MaxAlerts limits the result of an alerting rule, in addition to the limit of its group; default 100,000.
+	MaxAlerts int
+	// MaxRecordedBytes limits the memory for the series of all recording rules on this node. By default there is no limit.
+	MaxRecordedBytes int64
 	// Templates limits the expansion of labels and annotations.
 	Templates alert.TemplateLimits
 
@@ -166,8 +169,11 @@ func (o *Options) EnsureDefaults() {
 	if o.Concurrency == 0 {
 		o.Concurrency = 16
 	}
-	if o.MaxSeries == 0 {
-		o.MaxSeries = 100_000
+	if o.MaxAlerts == 0 {
+		o.MaxAlerts = 100_000
+	}
+	if o.MaxRecordedBytes == 0 {
+		o.MaxRecordedBytes = math.MaxInt64
 	}
 	if o.ExternalURL == nil {
 		o.ExternalURL = &url.URL{}
@@ -189,7 +195,7 @@ func (o *Options) Validate() error {
 		return errors.New("a required function is missing")
 	case o.Resend < 0 || o.CatchUp < 0 || o.Grace < 0 || o.Timeout < 0 || o.Patience < 0:
 		return errors.New("times must not be negative")
-	case o.Concurrency < 1 || o.MaxSeries < 1:
+	case o.Concurrency < 1 || o.MaxAlerts < 1 || o.MaxRecordedBytes < 1:
 		return errors.New("limits must be positive")
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 type Ruler struct {
 	opts    Options
 	metrics *metrics
+	budget  *seriesBudget
 	// Global groups have turns of their own, so that a slow link delays no local group.
 	turns, globalTurns chan struct{}
 	busy               busy
@@ -62,6 +63,7 @@ func New(opts Options, s Settings) (*Ruler, error) {
 		proposals: make(chan proposal, maxBatch), applied: make(chan struct{}, 1), filesApplied: make(chan struct{}, 1), parsed: map[text]*parsed{},
 		globalTurns: make(chan struct{}, opts.Concurrency), shares: map[shareKey]chan struct{}{},
 	}
+	r.budget = newSeriesBudget(opts.MaxRecordedBytes, r.metrics)
 	r.Apply(s)
 	return r, nil
 }
@@ -114,6 +116,9 @@ func (r *Ruler) follow(ctx context.Context) {
 				ended.Go(func() {
 					<-u.done
 					r.metrics.forget(key)
+					if u.last != nil {
+						u.last.account.close()
+					}
 				})
 			}
 		}

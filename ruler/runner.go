@@ -29,12 +29,13 @@ type runner struct {
 	edit   uint64
 	fresh  bool // the last evaluation was by another node, or by this one before a restart
 
-	at     int64 // last committed timestamp, 0 for none
-	since  int64 // time after which timestamps begin
-	backup int64 // see ledger.Group.Restored
-	memory memory
-	told   time.Time // when resend last repeated the alerts
-	hold   time.Time // alerts that are not found are kept until then
+	at      int64 // last committed timestamp, 0 for none
+	since   int64 // time after which timestamps begin
+	backup  int64 // see ledger.Group.Restored
+	memory  memory
+	account *seriesAccount // of memory.series
+	told    time.Time      // when resend last repeated the alerts
+	hold    time.Time      // alerts that are not found are kept until then
 	// slow is the total duration of the latest evaluations in a row that each took longer than the interval.
 	slow time.Duration
 
@@ -60,9 +61,12 @@ func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 		expand:     r.expander(p.group, p.settings.ExternalLabels),
 		labelCheck: labelCheck{label: p.settings.RegionLabel, warned: map[rules.ID]bool{}},
 		memory:     r.remember(g, before),
+		account:    &seriesAccount{budget: r.budget},
 	}
 	if before != nil {
 		u.hold, u.forced, u.relabelled = before.hold, before.forced, before.relabelled
+		u.account = before.account
+		u.account.keep(u.group.Rules, u.memory.series) // Removed rules make room for new ones.
 	}
 	if t := &r.opts.Takeover; t.concerns(u.at, u.since) { // What the ledger may have is of a time before the other cluster.
 		u.since, u.deferred, u.memory.alerts = max(u.since, t.At), 0, map[rules.ID][]*alert.Alert{}
@@ -115,7 +119,8 @@ func (u *runner) run(ctx, all context.Context) {
 			}
 		}
 		committed := u.evaluateInTurn(ctx, e) && u.commit(all, e)
-		if e.release(); !committed {
+		u.finish(e)
+		if !committed {
 			return
 		}
 		if u.fresh { // Not earlier: a node that was away may wrongly consider itself responsible.
@@ -123,6 +128,12 @@ func (u *runner) run(ctx, all context.Context) {
 			u.fresh = false
 		}
 	}
+}
+
+// finish releases the memory of an evaluation that was committed or abandoned, except for the series that the next one needs.
+func (u *runner) finish(e *evaluation) {
+	e.release()
+	u.account.keep(u.group.Rules, u.memory.series)
 }
 
 // catchUp continues from the ledger if that has advanced: a node that has just started may have begun before it had applied
@@ -237,7 +248,7 @@ func (u *runner) continues() int64 {
 func (u *runner) evaluation(at int64) *evaluation {
 	return &evaluation{
 		Ruler: u.Ruler, group: u.group, counts: u.metrics.group(u.group.Key), expand: u.expand, at: at, since: u.since, before: u.memory,
-		coverage: u.coverage(at, time.Now().Before(u.hold)), continues: u.continues(), share: u.share(u.group),
+		coverage: u.coverage(at, time.Now().Before(u.hold)), continues: u.continues(), share: u.share(u.group), account: u.account,
 		out: ledger.Evaluated{Owner: u.group.Owner, Namespace: u.group.Key.Namespace, Name: u.group.Key.Name, Lease: u.lease, Edit: u.edit},
 	}
 }

@@ -17,8 +17,8 @@ func (u *runner) recall(ctx context.Context, owner *scope.User) {
 	if u.deferred != 0 {
 		e.at = u.group.At(u.deferred - 1)
 	}
-	e.user, e.held.Account = owner, u.opts.Memory(ctx, false)
-	defer e.release()
+	e.user = owner
+	defer u.finish(e)
 	query, missing := u.queryOf(u.group), false
 	for i := range u.group.Rules {
 		r := &u.group.Rules[i]

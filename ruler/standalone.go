@@ -7,17 +7,17 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/ruler/alert"
-	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
 )
 
 // Standalone evaluates one group without a cluster: nothing is replicated or sent, and alerts are only in memory. Unit tests of
 // rules use it, so that they run the same code as nodes. It is not safe for concurrent use.
 type Standalone struct {
-	ruler  *Ruler
-	group  *rules.Group
-	expand *alert.Expander
-	before memory
+	ruler   *Ruler
+	group   *rules.Group
+	expand  *alert.Expander
+	before  memory
+	account *seriesAccount
 }
 
 // NewStandalone returns a Standalone that has evaluated nothing yet. Of the options it needs Query and Append, and ignores those that
@@ -26,7 +26,8 @@ func NewStandalone(g *rules.Group, external labels.Labels, opts Options) *Standa
 	opts.EnsureDefaults()
 	opts.Templates.EnsureDefaults()
 	r := &Ruler{opts: opts, metrics: newMetrics(opts.Registerer), turns: make(chan struct{}, 1)}
-	return &Standalone{ruler: r, group: g, expand: r.expander(g, external)}
+	account := &seriesAccount{budget: newSeriesBudget(opts.MaxRecordedBytes, r.metrics)}
+	return &Standalone{ruler: r, group: g, expand: r.expander(g, external), account: account}
 }
 
 // RuleError says why a rule could not be evaluated.
@@ -40,13 +41,14 @@ func (e *RuleError) Error() string { return fmt.Sprintf("rule %s: %s", e.Rule.Na
 // Evaluate evaluates the group at a time in Unix milliseconds, which must be after the previous one. A rule with an error
 // keeps its state.
 func (s *Standalone) Evaluate(ctx context.Context, at int64) (failed []*RuleError) {
-	e := &evaluation{Ruler: s.ruler, group: s.group, counts: s.ruler.metrics.group(s.group.Key), expand: s.expand, at: at, before: s.before, out: ledger.Evaluated{}}
+	e := &evaluation{Ruler: s.ruler, group: s.group, counts: s.ruler.metrics.group(s.group.Key), expand: s.expand, at: at, before: s.before, account: s.account}
 	if e.enter(ctx) {
 		defer e.leave()
 	}
 	defer e.release()
 	e.run(ctx)
 	s.before = e.after
+	s.account.keep(s.group.Rules, s.before.series)
 	for i, report := range e.out.Rules {
 		if report.Err != "" {
 			failed = append(failed, &RuleError{Rule: &s.group.Rules[i], Text: report.Err})

@@ -46,7 +46,7 @@ func (s *stack) openRules(*scope) (err error) {
 		User:  func(owner string) (*userscope.User, bool) { return s.file.Load().Users().RuleOwner(owner) },
 		Query: ruleQuery(s.engine), Last: ruleLast(s.engine), Account: ruleAccounts(s.engine), Uploaded: audit.NameGroup,
 		Memory: ruleMemories(s.engine), Templates: alert.TemplateLimits{Regex: s.engine.RegexLimits()},
-		QueryGlobal: s.globalRuleQuery, HasLabel: ruleHasLabel(s.engine),
+		QueryGlobal: s.globalRuleQuery, HasLabel: ruleHasLabel(s.engine), MaxRecordedBytes: s.engine.MaxBytes(),
 		Append: newRuleAppender(s.appender).append, Notify: s.notify, Log: s.arrivals.Log,
 		ExternalURL: s.external, Resend: time.Duration(c.ResendDelay), CatchUp: time.Duration(c.CatchUp),
 		Grace: time.Duration(c.Grace), GraceIsLimit: c.GraceGiven,
