@@ -28,6 +28,10 @@ func (e *Engine) Over(c Cluster) *Engine {
 	return o
 }
 
+// OnRestart sets a function that is called before a query that has waited for memory starts again. It must be set before the
+// first query.
+func (e *Engine) OnRestart(f func()) { e.onRestart = f }
+
 // Timeout returns Options.Timeout.
 func (e *Engine) Timeout() time.Duration { return e.opts.Timeout }
 

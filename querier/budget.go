@@ -14,6 +14,13 @@ type pool struct {
 	used    atomic.Int64
 	// released is the sum of all bytes that were given back.
 	released atomic.Int64
+	waitlist *waitlist
+}
+
+// countRejection counts a request that has failed for lack of shared memory.
+func (p *pool) countRejection(c *consumer) {
+	p.metrics.limits.WithLabelValues(string(limitBytes)).Inc()
+	c.reject()
 }
 
 // UsedBytes returns the sum of all memory that requests have used and released, including rules and requests of other nodes.
@@ -23,11 +30,15 @@ func (e *Engine) UsedBytes() int64 { return e.memory.released.Load() }
 func (e *Engine) MaxBytes() int64 { return e.memory.max }
 
 // Account counts the bytes and series that one query, or another request, holds. Bytes are taken before they are
-// allocated, and all are released at the end.
+// allocated, and all are released at the end. It is safe for concurrent use.
 type Account struct {
 	pool *pool
 	// consumer is nil for clients without a user. It only changes while nothing is held.
 	consumer *consumer
+	// execution is nil unless the account belongs to a query that can start again.
+	execution *execution
+	// exceeded is set once a limit of the account was counted in the metrics.
+	exceeded atomic.Bool
 	max      int64
 	used     atomic.Int64
 	series   atomic.Int64
@@ -39,7 +50,7 @@ type Account struct {
 
 // account opens the account of a request.
 func (e *Engine) account(ctx context.Context) *Account {
-	return &Account{pool: e.memory, consumer: e.metrics.consumers.of(ctx), max: e.opts.MaxQueryBytes}
+	return &Account{pool: e.memory, consumer: e.metrics.consumers.of(ctx), execution: e.executionOf(ctx), max: e.opts.MaxQueryBytes}
 }
 
 // Take takes n bytes. If that exceeds a limit it takes none, and returns an error with what is being read. A nil
@@ -50,23 +61,55 @@ func (a *Account) Take(n int64, what string) error {
 	}
 	if used := a.used.Add(n); used > a.max {
 		a.used.Add(-n)
-		return a.pool.metrics.limited(Execution, limitQueryBytes, a.max, "the query exceeds its memory limit while reading %s", what)
+		return a.limited(limitQueryBytes, a.max, "the query exceeds its memory limit while reading %s", what)
 	}
-	used, own := a.pool.used.Add(n), int64(0)
-	if a.consumer != nil {
-		own = a.consumer.bytes.Add(n)
-	}
-	if used <= a.pool.max && withinShare(own, a.pool.max-used) {
+
+	p := a.pool
+	after := a.add(n)
+	free := p.max - after.node
+	inShare := withinShare(after.consumer, free)
+	if free >= 0 && inShare && (a.execution == nil || p.waitlist.allows(a.execution, after.query, free)) {
 		return nil
 	}
-	a.give(n, 0)
-	a.consumer.reject()
-	if used <= a.pool.max {
-		return a.pool.metrics.limited(TooMany, limitBytes, a.pool.max,
-			"the queries of this user together exceed its share of the node's memory limit while reading %s", what)
+	a.used.Add(-n)
+	a.add(-n)
+
+	// Rules without an owner have a share too, but it is no user's quota.
+	isUser := a.consumer != nil && a.consumer.user != ""
+	quota := isUser && (free >= 0 && !inShare || !a.consumer.fits(after.consumer, p.max))
+	text := "all queries of this node together exceed their memory limit while reading %s"
+	if quota {
+		text = "the queries of this user together exceed its share of the node's memory limit while reading %s"
 	}
-	return a.pool.metrics.limited(TooMany, limitBytes, a.pool.max,
-		"all queries of this node together exceed their memory limit while reading %s", what)
+	err := limitError(TooMany, limitBytes, p.max, text, what)
+	if a.execution != nil {
+		return &shortageError{err: err, need: after.query, quota: quota}
+	}
+	p.countRejection(a.consumer)
+	return err
+}
+
+// totals has the bytes that an account's node, consumer and execution hold.
+type totals struct{ node, consumer, query int64 }
+
+// add changes the totals that the account counts towards, and returns them.
+func (a *Account) add(n int64) totals {
+	t := totals{node: a.pool.used.Add(n)}
+	if a.consumer != nil {
+		t.consumer = a.consumer.bytes.Add(n)
+	}
+	if a.execution != nil {
+		t.query = a.execution.held.Add(n)
+	}
+	return t
+}
+
+// limited returns the error for a limit of the account. It is counted once, however many goroutines run into it.
+func (a *Account) limited(l limitName, value int64, format string, args ...any) error {
+	if a.exceeded.Swap(true) {
+		return limitError(Execution, l, value, format, args...)
+	}
+	return a.pool.metrics.limited(Execution, l, value, format, args...)
 }
 
 // Give releases n of the bytes that were taken.
@@ -85,11 +128,8 @@ func (a *Account) give(bytes, series int64) {
 
 // release returns bytes to the node.
 func (a *Account) release(bytes int64) {
-	a.pool.used.Add(-bytes)
+	a.add(-bytes)
 	a.pool.released.Add(bytes)
-	if a.consumer != nil {
-		a.consumer.bytes.Add(-bytes)
-	}
 }
 
 // see counts the samples of a series that was read.
@@ -110,7 +150,7 @@ func (a *Account) count(series int64, limit int, selector string) error {
 }
 
 func (a *Account) tooManySeries(limit int, selector string) error {
-	return a.pool.metrics.limited(Execution, limitSeries, int64(limit), "the query matches too many series while reading %s", selector)
+	return a.limited(limitSeries, int64(limit), "the query matches too many series while reading %s", selector)
 }
 
 // settle replaces all that was taken so far by n bytes.

@@ -21,15 +21,15 @@ import (
 
 // cachedRange is a range query whose steps may be cached.
 type cachedRange struct {
-	engine *Engine
-	text   string
-	opts   QueryOptions
-	ends   time.Time // deadline of the query
-	key    cache.Key
-	want   cache.Steps
-	entry  *cache.Entry // the cached entry; it has no steps if there was none
-	view   plan.View
-	read   *fanout.Origins // the nodes that computed steps were read from
+	engine    *Engine
+	text      string
+	opts      QueryOptions
+	execution *execution
+	key       cache.Key
+	want      cache.Steps
+	entry     *cache.Entry // the cached entry; it has no steps if there was none
+	view      plan.View
+	read      *fanout.Origins // the nodes that computed steps were read from
 }
 
 // cacheable returns nil if the query can't use the cache.
@@ -37,17 +37,19 @@ func (e *Engine) cacheable(ctx context.Context, text string, w Window, opts Quer
 	if e.results == nil {
 		return nil
 	}
-	a := &cachedRange{engine: e, text: text, opts: opts}
+	a := &cachedRange{engine: e, text: text, opts: opts, execution: e.executionOf(ctx)}
 	if opts.NoCache || opts.NoPushDown || opts.Explain || opts.PerStepStats || !a.place(w, scope.Of(ctx)) || !a.open(ctx) {
-		e.results.Count(cache.Uncacheable)
+		a.count(cache.Uncacheable)
 		return nil
 	}
-	timeout := e.opts.Timeout
-	if opts.Timeout > 0 {
-		timeout = min(timeout, opts.Timeout)
-	}
-	a.ends = time.Now().Add(timeout)
 	return a
+}
+
+// count counts how the cache has served the query, unless an earlier attempt was counted.
+func (a *cachedRange) count(outcome cache.Outcome) {
+	if !a.execution.restarted {
+		a.engine.results.Count(outcome)
+	}
 }
 
 // place sets the key and the steps. Some functions depend on whether there is only one step, so such queries are not
@@ -82,6 +84,8 @@ func (a *cachedRange) open(ctx context.Context) bool {
 	if a.entry = a.engine.results.Get(a.key); a.entry != nil {
 		return true
 	}
+	ctx, account := a.engine.Account(ctx) // The account of the request would still hold this while the query waits.
+	defer account.Close()
 	expr, err := a.engine.ParseExpr(ctx, a.text)
 	if err != nil {
 		return false
@@ -94,12 +98,13 @@ func (a *cachedRange) open(ctx context.Context) bool {
 // run uses the cached steps that are still valid, and computes the others.
 func (a *cachedRange) run(ctx context.Context) (*Result, error) {
 	e := a.engine
-	e.opts.OnRead(ctx, a.entry.Reads)
-	a.opts.counted = true
+	if a.execution.firstRead() {
+		e.opts.OnRead(ctx, a.entry.Reads)
+	}
 	a.view = e.view()
 	now, changed, ok := e.moments(ctx, a.view, a.entry.Stamps)
 	if !ok {
-		e.results.Count(cache.Unknown)
+		a.count(cache.Unknown)
 		return a.compute(ctx, a.want)
 	}
 	if a.entry.Stamps.View != now.View {
@@ -113,28 +118,28 @@ func (a *cachedRange) run(ctx context.Context) (*Result, error) {
 	for _, steps := range missing {
 		computed += steps.Len()
 	}
-	e.results.CountSteps(a.want.Len()-computed, computed, gone)
+	if !a.execution.restarted {
+		e.results.CountSteps(a.want.Len()-computed, computed, gone)
+	}
 	switch computed {
 	case 0:
-		e.results.Count(cache.Hit)
+		a.count(cache.Hit)
 	case a.want.Len():
-		e.results.Count(cache.Miss)
+		a.count(cache.Miss)
 		return a.first(ctx, entry)
 	default:
-		e.results.Count(cache.Partial)
+		a.count(cache.Partial)
 	}
 	return a.rest(ctx, entry, missing)
 }
 
-// compute evaluates some steps within the remaining time.
+// compute evaluates some steps.
 func (a *cachedRange) compute(ctx context.Context, steps cache.Steps) (*Result, error) {
-	opts := a.opts
-	opts.Timeout = max(time.Until(a.ends), time.Millisecond)
 	w := Window{
 		Start: time.UnixMilli(a.key.Time(steps.First)), End: time.UnixMilli(a.key.Time(steps.Last)),
 		Step: time.Duration(a.key.Step) * time.Millisecond,
 	}
-	return a.engine.compute(ctx, a.text, w, opts)
+	return a.engine.compute(ctx, a.text, w, a.opts)
 }
 
 // first computes all steps, and caches a copy.

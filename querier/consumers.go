@@ -35,6 +35,19 @@ const shareRatio = 3
 // withinShare reports whether a consumer may hold so much of a resource of which so much then remains free.
 func withinShare(held, free int64) bool { return (held+shareRatio-1)/shareRatio <= free }
 
+// fits reports whether the consumer may hold n bytes in all, if the others leave so much room.
+func (c *consumer) fits(n, room int64) bool {
+	return n <= room && (c == nil || withinShare(n, room-n))
+}
+
+// roomFor returns how much memory must be free for the consumer to take n more bytes within its share.
+func (c *consumer) roomFor(n int64) int64 {
+	if c == nil {
+		return n
+	}
+	return n + (c.bytes.Load()+n+shareRatio-1)/shareRatio
+}
+
 // reject counts a request that the queue or the memory had no room for.
 func (c *consumer) reject() {
 	if c != nil {

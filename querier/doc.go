@@ -34,6 +34,7 @@
 //   - Series, bytes and samples while the query runs. Bytes are taken from the account of the query and from that of the node before
 //     they are allocated, and released when the query ends. promql does not take its own memory from the account. So each series
 //     also takes the memory that promql will need for it: the weight of its selector.
+//     A query that lacks only memory that other requests hold releases everything, waits, and starts again (waitlist.go).
 //   - The memory of the process. If it runs short, the query that holds most is cancelled.
 //   - The time, including the queue. The context is checked while series are selected, merged and read.
 //

@@ -47,6 +47,8 @@ type Engine struct {
 	metrics *metrics
 	results *cache.Cache // nil if there is no cache
 	silence silence      // nodes that did not answer about changes
+
+	onRestart func() // may be nil
 }
 
 var _ promql.QueryEngine = (*Engine)(nil)
@@ -68,7 +70,7 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 	if opts.CacheBytes > 0 {
 		e.results = cache.New(opts.CacheBytes, opts.Registerer)
 	}
-	e.memory = &pool{max: opts.MaxBytes, metrics: e.metrics}
+	e.memory = &pool{max: opts.MaxBytes, metrics: e.metrics, waitlist: newWaitlist(&opts)}
 	e.watch = newWatch(opts.MaxMemory, e.metrics)
 	e.running, e.helpers = newRunning(), &eval.Helpers{}
 	e.gate = newGate(opts.MaxConcurrency, opts.MaxQueued, e.metrics)
@@ -152,8 +154,6 @@ type QueryOptions struct {
 	NoPushDown bool
 	// Limit is how many series the result may have; 0 means no limit. Result.Total has the number without the limit.
 	Limit int
-
-	counted bool // Options.OnRead has been called
 }
 
 // Window has the times of a range query.
@@ -189,10 +189,9 @@ func (e *Engine) Instant(ctx context.Context, expr string, t time.Time, opts Que
 	if opts.Plan {
 		return e.plan(ctx, opts, build)
 	}
-	res, err := e.run(ctx, opts, build)
-	if err == nil {
-		res, err = e.limit(ctx, res, opts.Limit)
-	}
+	res, err := e.execute(ctx, &subject{text: expr, start: t, end: t}, opts, func(ctx context.Context) (*Result, error) {
+		return e.run(ctx, opts, build)
+	})
 	return e.finish(ctx, instant, Finished{Query: expr, Start: t, End: t, Took: time.Since(begin), Err: err}, res)
 }
 
@@ -203,14 +202,13 @@ func (e *Engine) Range(ctx context.Context, expr string, w Window, opts QueryOpt
 	if opts.Plan {
 		return e.plan(ctx, opts, e.ranged(ctx, expr, w))
 	}
-	if a := e.cacheable(ctx, expr, w, opts); a != nil {
-		res, err = a.run(ctx)
-	} else {
-		res, err = e.compute(ctx, expr, w, opts)
-	}
-	if err == nil {
-		res, err = e.limit(ctx, res, opts.Limit)
-	}
+	about := &subject{text: expr, start: w.Start, end: w.End, step: w.Step}
+	res, err = e.execute(ctx, about, opts, func(ctx context.Context) (*Result, error) {
+		if a := e.cacheable(ctx, expr, w, opts); a != nil {
+			return a.run(ctx)
+		}
+		return e.compute(ctx, expr, w, opts)
+	})
 	return e.finish(ctx, ranged, Finished{Query: expr, Start: w.Start, End: w.End, Step: w.Step, Took: time.Since(begin), Err: err}, res)
 }
 
@@ -243,9 +241,6 @@ func (e *Engine) begin(ctx context.Context, opts QueryOptions, build builder) (*
 		return nil, err
 	}
 	q := built.(*query)
-	if opts.Timeout > 0 {
-		q.timeout = min(q.timeout, opts.Timeout)
-	}
 	if err := own.account.Take(q.steps*stepBytes, "the steps of its subqueries"); err != nil {
 		q.Close()
 		return nil, err
@@ -257,15 +252,18 @@ func (e *Engine) begin(ctx context.Context, opts QueryOptions, build builder) (*
 	return q, nil
 }
 
+// run evaluates a query, or some of its steps, for the execution in ctx.
 func (e *Engine) run(ctx context.Context, opts QueryOptions, build builder) (*Result, error) {
 	q, err := e.begin(ctx, opts, build)
 	if err != nil {
 		return nil, err
 	}
-	if s, ok := q.Statement().(*parser.EvalStmt); ok && !opts.counted && !leaf.IsForRule(ctx) {
+	x := e.executionOf(ctx)
+	x.current.Store(q.source.account)
+	if s, ok := q.Statement().(*parser.EvalStmt); ok && !leaf.IsForRule(ctx) && x.firstRead() {
 		e.opts.OnRead(ctx, selectors.Reads(s.Expr))
 	}
-	res := q.exec(ctx)
+	res := q.exec(ctx, &x.job)
 	explanation := q.source.trace.Finish()
 	if explanation != nil {
 		explanation.NoPushDown = opts.NoPushDown
@@ -314,7 +312,7 @@ func (e *Engine) prepare(ctx context.Context, expr string, source promstorage.Qu
 	if err != nil {
 		return nil, err
 	}
-	q := &query{engine: e, text: expr, user: scope.UserOf(ctx), timeout: e.opts.Timeout}
+	q := &query{engine: e, text: expr, user: scope.UserOf(ctx)}
 	if err := e.active.refuse(q.recorded(), time.Now()); err != nil {
 		return nil, err
 	}

@@ -68,10 +68,26 @@ func (e *LimitError) Error() string {
 // limited returns a LimitError, and counts it. Its key is query.<name>, and its ID err-barograph-query-<name>.
 func (m *metrics) limited(kind Kind, l limitName, value int64, format string, args ...any) error {
 	m.limits.WithLabelValues(string(l)).Inc()
+	return limitError(kind, l, value, format, args...)
+}
+
+// limitError returns a LimitError without counting it.
+func limitError(kind Kind, l limitName, value int64, format string, args ...any) error {
 	return &Error{Kind: kind, Err: &LimitError{
 		ID: l.id(), Key: l.key(), Limit: value, Text: fmt.Sprintf(format, args...),
 	}}
 }
+
+// shortageError means that an attempt at a query has run out of shared memory. It is counted only if the query fails with it.
+type shortageError struct {
+	err   error
+	need  int64 // bytes that the query would have held
+	quota bool  // Its user has exceeded its share, so it does not start again.
+}
+
+func (e *shortageError) Error() string { return e.err.Error() }
+
+func (e *shortageError) Unwrap() error { return e.err }
 
 func badData(format string, args ...any) error {
 	return &Error{Kind: BadData, Err: fmt.Errorf(format, args...)}

@@ -18,6 +18,7 @@ type metrics struct {
 	queries  *prometheus.CounterVec
 	duration *prometheus.HistogramVec
 	limits   *prometheus.CounterVec
+	restarts prometheus.Counter
 	series   prometheus.Counter
 	bytes    prometheus.Counter
 	columnar *prometheus.CounterVec
@@ -68,6 +69,10 @@ func newMetrics(reg prometheus.Registerer, e *Engine) *metrics {
 			Name: "barograph_querier_limit_hits_total",
 			Help: "Queries that hit a limit, by limit.",
 		}, []string{"limit"}),
+		restarts: f.NewCounter(prometheus.CounterOpts{
+			Name: "barograph_querier_restarts_total",
+			Help: "Times a query started again after waiting for memory that other requests held.",
+		}),
 		series: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_querier_read_series_total",
 			Help: "Series that queries have read.",

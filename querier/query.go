@@ -22,8 +22,7 @@ type query struct {
 	engine  *Engine
 	text    string
 	user    *scope.User // for whom it was prepared
-	timeout time.Duration
-	steps   int64 // steps of its subqueries
+	steps   int64       // steps of its subqueries
 	waited  time.Duration
 	source  *queryable  // nil if the series come from another Queryable
 	owner   bool        // the query must close the source's account
@@ -38,7 +37,18 @@ func (q *query) Exec(ctx context.Context) *promql.Result {
 	} else if q.columns != nil {
 		q.columns.mode.Scope = scope.Of(ctx)
 	}
-	res := q.exec(ctx)
+
+	own := &job{began: time.Now()}
+	own.subject.Store(subjectOf(q.text, q.Query))
+	if q.source != nil {
+		own.account = q.source.account
+	}
+	ctx = q.engine.running.enter(ctx, own)
+	defer q.engine.running.leave(own)
+	ctx, cancel := context.WithTimeout(ctx, q.engine.opts.Timeout)
+	defer cancel()
+
+	res := q.exec(ctx, own)
 	res.Err = Conceal(ctx, res.Err)
 	return res
 }
@@ -52,21 +62,12 @@ func (q *query) recorded() string {
 	return q.text
 }
 
-// exec is Exec for the context with which the query was prepared. Its errors have all details.
-func (q *query) exec(ctx context.Context) *promql.Result {
+// exec waits for a slot and evaluates the query as part of a job, whose context it gets. Its errors have all details.
+func (q *query) exec(ctx context.Context, own *job) *promql.Result {
 	e := q.engine
-	came := time.Now()
-	own := &job{began: came}
-	own.subject.Store(subjectOf(q.text, q.Query))
-	if q.source != nil {
-		own.account = q.source.account
-	}
-	ctx = e.running.enter(ctx, own)
-	defer e.running.leave(own)
-	ctx, cancel := context.WithTimeout(ctx, q.timeout)
-	defer cancel()
+	own.turn.Store(false)
 	slot, err := e.gate.enter(ctx)
-	q.waited = time.Since(came)
+	q.waited = time.Since(own.began)
 	if err != nil {
 		return &promql.Result{Err: e.explain(because(ctx, err))}
 	}

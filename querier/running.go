@@ -57,7 +57,7 @@ func UserName(u *scope.User) string {
 	return cmp.Or(u.Owner(), u.Name)
 }
 
-// Running is a query that runs or waits in the queue, or a request of another node.
+// Running is a query that runs or waits for a slot or for memory, or a request of another node.
 type Running struct {
 	// ID is unique in the cluster.
 	ID string
@@ -78,7 +78,7 @@ type Running struct {
 // shownText is how many bytes of an expression are shown.
 const shownText = 4096
 
-// running has all running and waiting queries. The gates limit their number.
+// running has all running and waiting queries. The gates and the waitlist limit their number.
 type running struct {
 	first uint64 // makes IDs different after a restart, and on other nodes
 	mu    struct {
@@ -90,15 +90,16 @@ type running struct {
 
 // job is one of them. Its text is only created when it is shown.
 type job struct {
-	number  uint64
-	place   int // position in the order of arrival
-	asker   Asker
-	user    *scope.User
-	began   time.Time
-	account *Account
-	subject atomic.Pointer[subject]
-	turn    atomic.Bool // It no longer waits.
-	stop    context.CancelCauseFunc
+	number    uint64
+	place     int // position in the order of arrival
+	asker     Asker
+	user      *scope.User
+	began     time.Time
+	account   *Account
+	execution *execution // instead of an account
+	subject   atomic.Pointer[subject]
+	turn      atomic.Bool // It no longer waits.
+	stop      context.CancelCauseFunc
 }
 
 // subject has the text and times of a job. For a request of another node, it is only known when the request no longer
@@ -164,10 +165,30 @@ func (j *job) show() Running {
 	if len(shown.Query) > shownText {
 		shown.Query = strings.ToValidUTF8(shown.Query[:shownText], "") + "..."
 	}
-	if j.account != nil {
-		shown.Samples, shown.Bytes = j.account.samples.Load(), j.account.used.Load()
+	if a := j.currentAccount(); a != nil {
+		shown.Samples, shown.Bytes = a.samples.Load(), a.used.Load()
 	}
 	return shown
+}
+
+// currentAccount returns the account of what the job evaluates, or nil.
+func (j *job) currentAccount() *Account {
+	if j.execution != nil {
+		return j.execution.current.Load()
+	}
+	return j.account
+}
+
+// heldBytes returns the memory of all jobs. Results that are being sent to clients are not part of it.
+func (r *running) heldBytes() (bytes int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, j := range r.mu.all {
+		if a := j.currentAccount(); a != nil {
+			bytes += a.used.Load()
+		}
+	}
+	return bytes
 }
 
 // Running returns all running and waiting queries of this node, the oldest first.

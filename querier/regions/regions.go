@@ -157,6 +157,7 @@ func (r *Regions) prepare(q *Request, e *querier.Engine, members []*member) {
 		}
 	}
 	q.Engine = e.Over(q.cluster(r.opts.Region, e.Whole()))
+	q.OnRestart(q.restart)
 }
 
 // namesOf lists the names of members.

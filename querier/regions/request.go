@@ -84,11 +84,25 @@ func (q *Request) Again() bool {
 	defer q.mu.Unlock()
 	again := q.mu.again && !q.mu.failed
 	q.mu.again = false
+	for _, m := range q.members {
+		m.used = false
+	}
+	q.restartLocked()
+	return again
+}
+
+// restart renews the limits on bytes and on each region's time, since the same series are about to be read again.
+func (q *Request) restart() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.restartLocked()
+}
+
+func (q *Request) restartLocked() {
 	q.received.Store(0)
 	for _, m := range q.members {
-		m.used, m.waited = false, 0
+		m.waited = 0
 	}
-	return again
 }
 
 func (q *Request) warn(err error) {

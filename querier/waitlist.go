@@ -1,0 +1,159 @@
+package querier
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// waitlist has the queries that have run out of shared memory, until they end: those of rules first, and then the oldest.
+//
+// Queries that waited while holding memory or a slot could block each other, so they release everything and start again. That
+// alone would let them collide forever. So each one claims twice what it had reached, and starts when that much is free. A
+// query that ranks behind it, on the list or not, cannot take what is claimed, and joins the list instead. The first query
+// therefore gets about twice as far with each attempt.
+//
+// A claim is not held memory. It does not affect small queries, nor requests that cannot wait, such as those of other nodes.
+type waitlist struct {
+	// maxLength does not apply to rules, whose number the ruler limits.
+	maxLength int
+	// smallBytes is how much a query may take regardless of claims.
+	smallBytes int64
+	// length lets queries skip the lock while the list is empty.
+	length atomic.Int64
+
+	mu struct {
+		sync.RWMutex
+		queries []*execution
+	}
+}
+
+const (
+	// smallShare is the inverse of the share of the memory that small queries hold if they fill all slots.
+	smallShare = 8
+	// memoryPollInterval is how often a waiting query looks for room. Polling keeps locks out of the release of memory, and
+	// limits the rate of restarts.
+	memoryPollInterval = 20 * time.Millisecond
+	// claimInterval is how long a query waits for its whole claim, and how often it reviews the claim afterwards.
+	claimInterval = time.Second
+)
+
+func newWaitlist(o *Options) *waitlist {
+	return &waitlist{maxLength: o.MaxQueued, smallBytes: o.MaxBytes / smallShare / int64(o.MaxConcurrency)}
+}
+
+// outranks reports whether x gets memory before another query.
+func (x *execution) outranks(other *execution) bool {
+	if x.job.asker.Rule != other.job.asker.Rule {
+		return x.job.asker.Rule
+	}
+	return int64(x.job.number-other.job.number) < 0 // The numbers may wrap around.
+}
+
+// join adds a query unless it is on the list. It returns false if the list, or the user's share of it, is full.
+func (w *waitlist) join(x *execution) bool {
+	if x.restarted {
+		return true
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	place, own := 0, int64(0)
+	for _, other := range w.mu.queries {
+		if other.outranks(x) {
+			place++
+		}
+		if x.consumer != nil && other.consumer == x.consumer {
+			own++
+		}
+	}
+	left := int64(w.maxLength - len(w.mu.queries))
+	full := left <= 0 || own > 0 && !withinShare(own+1, left-1)
+	if full && !x.job.asker.Rule {
+		return false
+	}
+
+	w.mu.queries = slices.Insert(w.mu.queries, place, x)
+	w.length.Add(1)
+	x.restarted = true
+	return true
+}
+
+// leave removes a query if it is on the list.
+func (w *waitlist) leave(x *execution) {
+	if !x.restarted {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.mu.queries = slices.DeleteFunc(w.mu.queries, func(other *execution) bool { return other == x })
+	w.length.Add(-1)
+}
+
+// allows reports whether the claims ahead of a query can still be met if it holds so many bytes, and so many remain free.
+func (w *waitlist) allows(x *execution, held, free int64) bool {
+	if held <= w.smallBytes || w.length.Load() == 0 {
+		return true
+	}
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	for _, other := range w.mu.queries {
+		if free < 0 || !other.outranks(x) {
+			break
+		}
+		if open := other.claim.Load() - other.held.Load(); open > 0 {
+			free -= other.consumer.roomFor(open)
+		}
+	}
+	return free >= 0
+}
+
+// awaitMemory waits until a query that needs at least so many bytes can start again. It returns false if the query can never
+// fit, if too many are waiting, or when ctx ends.
+func (e *Engine) awaitMemory(ctx context.Context, x *execution, need int64) bool {
+	p := e.memory
+	alone := need
+	if request := AccountOf(ctx); request != nil {
+		alone += request.used.Load()
+	}
+	if !x.consumer.fits(alone, p.max) || !p.waitlist.join(x) {
+		return false
+	}
+	x.job.turn.Store(false)
+
+	claim := 2 * need
+	if need <= e.opts.MaxQueryBytes { // A query that uses the cache has several accounts, and may need more.
+		claim = min(claim, e.opts.MaxQueryBytes)
+	}
+	x.claim.Store(claim)
+
+	poll, review := time.NewTicker(memoryPollInterval), time.NewTicker(claimInterval)
+	defer poll.Stop()
+	defer review.Stop()
+	for want := claim; ; {
+		select {
+		case <-ctx.Done():
+			return false
+
+		case <-poll.C:
+			free := p.max - p.used.Load()
+			if x.consumer.roomFor(want) <= free && p.waitlist.allows(x, want, free-want) {
+				x.claim.Store(claim)
+				return true
+			}
+
+		case <-review.C:
+			// The claim is a guess, and that much may never be free.
+			want = need
+
+			// If the memory is held by responses to slow clients, for example, holding up other queries gains nothing.
+			if x.consumer.fits(need, p.max-p.used.Load()+e.running.heldBytes()) {
+				x.claim.Store(claim)
+			} else {
+				x.claim.Store(0)
+			}
+		}
+	}
+}
