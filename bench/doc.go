@@ -16,6 +16,15 @@
 // scrapes get timestamps of the last minutes. Barograph's memory and log depend on the number of samples, and not on the
 // time between them. "hours" flushes when two of its three hours have arrived.
 //
+// The scenario "kubernetes" runs the queries of package workload on the data of package kube. All targets run side by side, also
+// with -clusters, and get each query in turn:
+//
+//	SLO series ──► compact ──► all series ──► wait until idle ──► compare answers ──► [rounds of all queries]
+//
+// The scenario "long-windows" writes a month of counters into a data directory once. Each query gets a node with a copy of it:
+//
+//	copy ──► today's samples ──► flush, restart ──► the last minutes ──► [query]
+//
 // With -clusters, bench compares clusters of Barograph with each other. The clusters of all layouts run side by side
 // and are loaded in turns:
 //

@@ -50,7 +50,7 @@ func run() error {
 	)
 	flag.StringVar(&barograph, "barograph", "bin/barograph", "path of the barograph binary")
 	flag.StringVar(&targetList, "targets", "barograph,prometheus,victoria-metrics", "servers to measure; prometheus and victoria-metrics are looked up in PATH")
-	flag.StringVar(&list, "scenarios", "steady,million,backfill,day,labels,restart", "what to do with them; there is also hours, which takes half an hour")
+	flag.StringVar(&list, "scenarios", "steady,million,backfill,day,labels,restart", "what to do with them; there are also kubernetes, long-windows, and hours, which takes half an hour")
 	flag.StringVar(&clusters, "clusters", "", "measure clusters in place of peers, with the data of the first scenario: NODESxREPLICAS,...; with 0 replicas the nodes are of no cluster")
 	flag.StringVar(&baseline, "baseline", "", "path of another barograph binary to compare with, in the scenarios, with -clusters, -soak, -overload and -remote-write=cpu")
 	flag.BoolVar(&c.spread, "measure", false, "of clusters, also measure queries with push-down and without, and how shards move to a node that joins")
@@ -60,6 +60,7 @@ func run() error {
 	flag.DurationVar(&scale.readyTimeout, "scale-ready-timeout", 2*time.Minute, "time after which a cluster is reported as not ready")
 	flag.StringVar(&scale.victoria, "scale-victoria", "", "directory with the vmstorage and vminsert programs of VictoriaMetrics, to measure their cluster instead")
 	flag.StringVar(&scale.profiles, "scale-profiles", "", "directory for CPU profiles of one node of each cluster, under load and idle")
+	c.kubernetes.register()
 	soak.register()
 	overload.register()
 	flag.BoolVar(&ofVariables, "variables", false, "measure what dashboards ask for their variables and with them, in place of scenarios, and also of -clusters")
@@ -134,11 +135,14 @@ func run() error {
 		defer os.RemoveAll(dir)
 		c.dir = dir
 	}
+	if err := os.MkdirAll(c.dir, 0o755); err != nil {
+		return err
+	}
 	binary, err := filepath.Abs(barograph)
 	if err != nil {
 		return err
 	}
-	if sizes != "" || soak.enabled || overload.enabled || ofBackups != "" || ofRemoteWrite != "" {
+	if sizes != "" || soak.enabled || overload.enabled || ofBackups != "" || ofRemoteWrite != "" || list == "long-windows" {
 		targetList = "barograph"
 	}
 	if c.targets, err = targets(binary, strings.Split(targetList, ",")); err != nil {
@@ -200,8 +204,5 @@ func run() error {
 	if ofVariables {
 		return c.runVariables(ctx, os.Stdout, all, runs)
 	}
-	if len(all) > 0 {
-		return c.runClusters(ctx, os.Stdout, &chosen[0], all, runs)
-	}
-	return c.run(ctx, os.Stdout, chosen, runs)
+	return c.runScenarios(ctx, os.Stdout, chosen, all, runs)
 }

@@ -20,6 +20,8 @@ type config struct {
 	repeat   int
 	spread   bool // for clusters: also measure push-down and a node that joins
 	dir      string
+
+	kubernetes kubernetesOptions
 }
 
 // result has the measurements of one target in one scenario.

@@ -84,20 +84,10 @@ func importMonth(b *testing.B, db *storage.DB, begin, end time.Time) {
 		}
 		day := slices.Clone(all)
 		slices.SortFunc(day, func(a, b chunk.Series) int { return series.Compare(a.Fingerprint, a.Labels, b.Fingerprint, b.Labels) })
-		_, err := db.Import(b.Context(), &given{all: day})
+		_, err := db.Import(b.Context(), &seriesList{all: day})
 		require.NoError(b, err)
 	}
 }
-
-type given struct {
-	all  []chunk.Series
-	next int
-}
-
-func (s *given) Next() bool       { s.next++; return s.next <= len(s.all) }
-func (s *given) At() chunk.Series { return s.all[s.next-1] }
-func (s *given) Err() error       { return nil }
-func (s *given) Close() error     { return nil }
 
 // partBytes returns the size of all parts in a data directory that nobody uses.
 func partBytes(b *testing.B, dir string) (bytes int64) {

@@ -58,12 +58,26 @@ type queryResponse struct {
 	Status string
 	Error  string
 	Data   struct {
-		Result []struct {
-			Metric map[string]string
-			Values [][2]any
-			Value  [2]any
-		}
+		ResultType string
+		Result     json.RawMessage
 	}
+}
+
+type responseSeries struct {
+	Metric map[string]string
+	Values [][2]any
+	Value  [2]any
+}
+
+// series decodes the result. A scalar becomes a series without labels.
+func (r *queryResponse) series() (all []responseSeries, err error) {
+	if r.Data.ResultType == "scalar" {
+		all = make([]responseSeries, 1)
+		err = json.Unmarshal(r.Data.Result, &all[0].Value)
+	} else {
+		err = json.Unmarshal(r.Data.Result, &all)
+	}
+	return all, err
 }
 
 const (
@@ -89,12 +103,21 @@ func (s *server) query(ctx context.Context, path string, form url.Values) (query
 	if err != nil {
 		return nil, err
 	}
+	return decodeAnswer(code, body)
+}
+
+func decodeAnswer(code int, body []byte) (queryResult, error) {
 	var r queryResponse
 	if err := json.Unmarshal(body, &r); err != nil || r.Status != "success" {
 		return nil, fmt.Errorf("status %d: %.300s", code, body)
 	}
+	all, err := r.series()
+	if err != nil {
+		return nil, fmt.Errorf("decode the result: %w", err)
+	}
+
 	a := queryResult{}
-	for _, res := range r.Data.Result {
+	for _, res := range all {
 		points := map[int64]float64{}
 		if res.Value[0] != nil {
 			res.Values = append(res.Values, res.Value)

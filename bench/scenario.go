@@ -1,7 +1,9 @@
 package main
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 )
@@ -35,6 +37,9 @@ type scenario struct {
 	kill time.Duration
 	// killLoaded kills the server after the whole load.
 	killLoaded bool
+
+	// run is set for a scenario that has its own data, measurements and table.
+	run func(c *config, ctx context.Context, out io.Writer, s *scenario, clusters []layout) error
 }
 
 // window is a time range that ends with the last sample.
@@ -76,6 +81,38 @@ var scenarios = []scenario{
 		// the memory of series with two hours of samples each
 		name: "hours", span: 3 * time.Hour, recent: true, flushAfter: 2 * time.Hour, plan: plan{series: 1_000_000, perSeries: 1},
 	},
+	{
+		// the rules and dashboards of a Kubernetes cluster
+		name: "kubernetes", span: 3 * time.Hour, run: (*config).runKubernetes,
+	},
+	{
+		// rules that read a month of raw samples
+		name: "long-windows", span: 30 * oneDay, plan: plan{series: 5000}, run: (*config).runLongWindows,
+	},
+}
+
+// runScenarios runs the scenarios that have their own tables, and then those that share one.
+func (c *config) runScenarios(ctx context.Context, out io.Writer, chosen []scenario, clusters []layout, runs int) error {
+	var shared []scenario
+	for _, s := range chosen {
+		if s.run == nil {
+			shared = append(shared, s)
+			continue
+		}
+		for range runs {
+			if err := s.run(c, ctx, out, &s, clusters); err != nil {
+				return fmt.Errorf("%s: %w", s.name, err)
+			}
+		}
+	}
+
+	switch {
+	case len(shared) == 0:
+		return nil
+	case len(clusters) > 0:
+		return c.runClusters(ctx, out, &shared[0], clusters, runs)
+	}
+	return c.run(ctx, out, shared, runs)
 }
 
 // choose returns the scenarios of a comma-separated list of names.

@@ -149,6 +149,7 @@ func refusal(from, to string) string {
 	case to == "cmd/barograph/node" && from != "cmd/barograph":
 		return "only the command starts a node"
 	case other == folder:
+	case from == "bench" && to == "storage": // It writes data directories for the nodes that it starts.
 	case !slices.Contains(layers[folder], other):
 		return "nothing in " + folder + " may import from " + other
 	case folder != "cmd" && to == other:
