@@ -63,8 +63,10 @@ func (p *pair) write(t *testing.T, jobs string) {
 
 func ofGone(line string) bool { return strings.Contains(line, `job="gone"`) }
 
+func ofSlower(line string) bool { return strings.Contains(line, `job="slower"`) }
+
 // await waits until both sides have series in the given states. Then all states must be equal, except for those of the
-// job "gone".
+// jobs "gone" and "slower", which TestReload checks for the node alone.
 func (p *pair) await(t *testing.T, lines ...string) {
 	t.Helper()
 	var want, got []string
@@ -74,11 +76,14 @@ func (p *pair) await(t *testing.T, lines ...string) {
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(200 * time.Millisecond) {
 		want, got = state(p.peer.recorder.all()), state(p.ours.read(t))
 		want, got = slices.DeleteFunc(want, ofGone), slices.DeleteFunc(got, ofGone)
+		want, got = slices.DeleteFunc(want, ofSlower), slices.DeleteFunc(got, ofSlower)
 		if reached(want) && slices.Equal(want, got) {
 			return
 		}
 	}
-	require.Subset(t, want, lines, "Prometheus")
+	for _, line := range lines {
+		require.True(t, slices.Contains(want, line), "Prometheus lacks %s, and has:\n%s", line, strings.Join(want, "\n"))
+	}
 	require.Equal(t, strings.Join(want, "\n"), strings.Join(got, "\n"))
 }
 
@@ -91,8 +96,15 @@ func TestReload(t *testing.T) {
 	}
 	before := job("same", "") + job("gone", "") + job("slower", "") + job("dropping", "") + job("labels", "")
 	p := startPair(t, before)
-	p.await(t, `{__name__="a", instance="i", job="labels", x="1"} goes on, gaps: 0`)
-	eventually(t, hang, "the node has scraped the job that will be gone", func() bool { return slices.ContainsFunc(state(p.ours.read(t)), ofGone) })
+	p.await(t,
+		`{__name__="a", instance="i", job="same", x="1"} goes on, gaps: 0`,
+		`{__name__="a", instance="i", job="dropping", x="1"} goes on, gaps: 0`,
+		`{__name__="a", instance="i", job="labels", x="1"} goes on, gaps: 0`,
+	)
+	eventually(t, hang, "the node has scraped the other jobs", func() bool {
+		lines := state(p.ours.read(t))
+		return slices.ContainsFunc(lines, ofGone) && slices.ContainsFunc(lines, ofSlower)
+	})
 
 	p.write(t, job("same", "")+job("slower", "  scrape_interval: 2s\n")+
 		job("dropping", "  metric_relabel_configs: [{source_labels: [__name__], regex: b, action: drop}, {regex: x, action: labeldrop}]\n")+
@@ -101,7 +113,6 @@ func TestReload(t *testing.T) {
 	require.NoError(t, p.ours.Reload())
 	p.await(t,
 		`{__name__="a", instance="i", job="same", x="1"} goes on, gaps: 0`,
-		`{__name__="a", instance="i", job="slower", x="1"} goes on, gaps: 0`,
 		`{__name__="a", instance="i", job="dropping", x="1"} has ended, gaps: 0`,
 		`{__name__="a", instance="i", job="dropping"} goes on, gaps: 0`,
 		`{__name__="b", instance="i", job="dropping"} has ended, gaps: 0`,
@@ -109,10 +120,24 @@ func TestReload(t *testing.T) {
 		`{__name__="b", instance="j", job="labels"} goes on, gaps: 0`,
 		`{__name__="b", instance="i", job="new"} goes on, gaps: 0`,
 	)
+
 	// Prometheus leaves the series of a removed job to the lookback.
-	eventually(t, hang, "the series of the job that is gone have ended", func() bool {
-		left := slices.DeleteFunc(state(p.ours.read(t)), func(line string) bool { return !ofGone(line) })
-		return len(left) == 7 && !slices.ContainsFunc(left, func(line string) bool { return !strings.HasSuffix(line, "has ended, gaps: 0") })
+	p.awaitNode(t, ofGone, "has ended, gaps: 0")
+
+	// Prometheus replaces a target whose interval has changed. If the old one is scraped between the reload and the next
+	// round of service discovery, its stale markers can land between two scrapes of the new one. A node never leaves that gap.
+	p.awaitNode(t, ofSlower, "goes on, gaps: 0")
+}
+
+// awaitNode waits until all of the node's series of one job are in the given state.
+func (p *pair) awaitNode(t *testing.T, ofJob func(line string) bool, want string) {
+	t.Helper()
+	const seriesOfJob = 7 // two of the target, and five about the scrape
+
+	eventually(t, hang, "each series of the job "+want, func() bool {
+		lines := slices.DeleteFunc(state(p.ours.read(t)), func(line string) bool { return !ofJob(line) })
+		differs := func(line string) bool { return !strings.HasSuffix(line, want) }
+		return len(lines) == seriesOfJob && !slices.ContainsFunc(lines, differs)
 	})
 }
 
