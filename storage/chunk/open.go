@@ -45,8 +45,6 @@ const (
 	runBits  = 7
 	stepBits = 5
 	restBits = 34
-	// restZeros is the number of zeros before a rest that does not fit the width.
-	restZeros = 12
 )
 
 // Len returns the number of samples.
@@ -102,12 +100,12 @@ func (o *Open) append(t int64, v float64) {
 	if drift > 0 {
 		rest := int64(after) - int64(step)
 		u, k := uint64(rest<<1^rest>>63), uint(drift/4)
-		q := uint(min(u>>k, restZeros))
-		if x, n = (u&(1<<k-1)<<1|1)<<q, q+1+k; q == restZeros {
+		q := uint(min(u>>k, delta.RestZeros))
+		if x, n = (u&(1<<k-1)<<1|1)<<q, q+1+k; q == delta.RestZeros {
 			o.appendAny(t, v)
 			return
 		}
-		step, drift = afterRest(step, drift, u, rest)
+		step, drift = delta.AfterRest(step, drift, u, rest)
 	} else if o.n < 2 || after != step || mode.Quiet() {
 		o.appendAny(t, v)
 		return
@@ -228,22 +226,14 @@ func (o *Open) putNext(w *delta.Writer, after uint32, v float64, same bool) {
 	}
 	rest := int64(after) - int64(o.step)
 	u, k := uint64(rest<<1^rest>>63), uint(o.drift/4)
-	if q := uint(u >> k); q < restZeros {
+	if q := uint(u >> k); q < delta.RestZeros {
 		w.Put((u&(1<<k-1)<<1|1)<<q, q+1+k)
 	} else {
-		w.Put(0, restZeros)
+		w.Put(0, delta.RestZeros)
 		w.Put(u, restBits)
 	}
-	o.step, o.drift = afterRest(o.step, o.drift, u, rest)
+	o.step, o.drift = delta.AfterRest(o.step, o.drift, u, rest)
 	o.putFlagged(w, v, same)
-}
-
-// afterRest returns the step and the drift after a rest.
-func afterRest(step uint32, drift uint8, u uint64, rest int64) (uint32, uint8) {
-	if drift > 0 && (rest > int64(step/16) || -rest > int64(step/16)) {
-		step = uint32(int64(step) + rest)
-	}
-	return step, uint8(int(drift) + (4*bits.Len64(u)-int(drift))>>2)
 }
 
 // AppendRun appends samples as Append would, as long as their timestamps ascend and are before end, and returns the number
@@ -303,7 +293,7 @@ func (o *Open) snapshot(dst []byte, mint int64) (Chunk, []byte) {
 // or later. With raw, the chunk may be a Raw one, which has all samples.
 func (o *Open) SnapshotFrom(dst []byte, mint int64, raw bool) (Chunk, []byte) {
 	// Without drift the last sample came a step after the one before, and so did those of the run.
-	if o.n < 2 || o.drift > 0 || mint <= o.t-int64(o.step)*int64(o.run+1) {
+	if o.n < 2 || o.drift > 0 && mint < o.t || mint <= o.t-int64(o.step)*int64(o.run+1) {
 		if raw {
 			return o.Raw(dst)
 		}

@@ -46,7 +46,11 @@ func (d *openDecoder) all(n int) {
 	d.value()
 	d.add(int64(d.step))
 	for len(d.ts) > end {
-		d.steady()
+		if d.drift > 0 {
+			d.drifting(len(d.ts) - end)
+		} else {
+			d.steady()
+		}
 		if len(d.ts) > end {
 			d.next()
 		}
@@ -55,13 +59,18 @@ func (d *openDecoder) all(n int) {
 
 // steady reads the following samples as long as they come a step after the one before. A quiet series has none here.
 func (d *openDecoder) steady() {
-	if d.drift > 0 {
-		return
-	}
 	var n int
 	n, d.last, d.mode = d.mode.TakeRun(&d.r, d.last, d.vs)
 	fillLine(d.ts[:n], d.t+int64(d.step), int64(d.step))
 	d.t += int64(n) * int64(d.step)
+	d.ts, d.vs = d.ts[n:], d.vs[n:]
+}
+
+// drifting reads up to n of the following samples, as long as each has a timestamp of its own.
+func (d *openDecoder) drifting(n int) {
+	clock := delta.Clock{T: d.t, Step: d.step, Drift: d.drift}
+	n, d.last, d.mode = d.mode.TakeDriftingRun(&d.r, &clock, d.last, d.ts[:n], d.vs)
+	d.t, d.step, d.drift = clock.T, clock.Step, clock.Drift
 	d.ts, d.vs = d.ts[n:], d.vs[n:]
 }
 
@@ -107,16 +116,16 @@ func (d *openDecoder) next() {
 		}
 	}
 	k := uint(d.drift / 4)
-	q := d.r.Zeros(restZeros)
+	q := d.r.Zeros(delta.RestZeros)
 	u := uint64(q) << k
-	if q == restZeros {
+	if q == delta.RestZeros {
 		u = d.r.Few(restBits)
 	} else {
 		u |= d.r.Few(k)
 	}
 	rest := int64(u>>1) ^ -int64(u&1)
 	after := int64(d.step) + rest
-	d.step, d.drift = afterRest(d.step, d.drift, u, rest)
+	d.step, d.drift = delta.AfterRest(d.step, d.drift, u, rest)
 	d.value()
 	d.add(after)
 }

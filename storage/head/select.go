@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/bits"
 	"slices"
+	"sync"
 
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/index"
@@ -16,7 +17,7 @@ import (
 // copied.
 //
 // Series are read page by page, under the page's lock: the first pass measures their size and calls Take, the second copies
-// them.
+// them. Labels are added last, for many pages at once.
 func (h *Head) Select(sel series.Selector) ([]chunk.Series, error) {
 	generation := h.generation.Load() // A later series with the index of a match does not count.
 	ids, err := index.Select(h.matching(sel.Take), sel.Matchers)
@@ -24,7 +25,11 @@ func (h *Head) Select(sel series.Selector) ([]chunk.Series, error) {
 		return nil, err
 	}
 	g := h.newGather(sel)
-	g.generation = generation
+	g.generation, g.removals = generation, h.index.Removals()
+	if sel.Limit == 0 && sel.Shards == nil {
+		const maxExpected = 4096 // Memory is only taken for series that turn out to have samples.
+		g.found = make([]chunk.Series, 0, min(ids.GetCardinality(), maxExpected))
+	}
 	buf := make([]uint32, min(4*pageSeries, ids.GetCardinality()))
 	var ahead []uint32
 	for it := ids.ManyIterator(); ; {
@@ -32,6 +37,7 @@ func (h *Head) Select(sel series.Selector) ([]chunk.Series, error) {
 			if ahead = buf[:it.NextMany(buf)]; len(ahead) == 0 {
 				break
 			}
+			h.warm(ahead)
 		}
 		number := ahead[0] / pageSeries
 		n := 1
@@ -49,7 +55,54 @@ func (h *Head) Select(sel series.Selector) ([]chunk.Series, error) {
 		}
 		ahead = ahead[n:]
 	}
+	if err := g.addLabels(); err != nil {
+		return nil, err
+	}
 	return sorted(g.found), nil
+}
+
+// warm reads the cells of some series, so that the CPU fetches them together instead of one for each lock of a page.
+func (h *Head) warm(ids []uint32) {
+	for _, id := range ids {
+		if p := h.page(id); p != nil {
+			p.mu.cells[id%pageSeries].gate.Load()
+		}
+	}
+}
+
+var expanders = sync.Pool{New: func() any { return new(index.Expander) }}
+
+// addLabels sets the labels of the series that were found.
+func (g *gather) addLabels() error {
+	const batchSeries = 48 // Their labels mostly fit into a small allocation.
+	expander := expanders.Get().(*index.Expander)
+	defer expanders.Put(expander)
+
+	for from := 0; from < len(g.found); from += batchSeries {
+		to := min(from+batchSeries, len(g.found))
+		reader := g.head.index.Read()
+		size := expander.Load(reader, g.ids[from:to])
+		reader.Close()
+
+		if err := g.take(0); err != nil {
+			return err
+		}
+		if err := g.take(int64(size)); err != nil {
+			return err
+		}
+		room := make(series.Labels, size)
+		for i := range to - from {
+			ls := expander.AppendLabels(room[:0], i)
+			g.found[from+i].Labels, room = slices.Clip(ls), room[len(ls):]
+		}
+	}
+
+	// A series may have been removed since its chunks were read, and its index reused. It was empty by then, so its
+	// samples are in a part, or deleted.
+	if g.head.index.Removals() != g.removals {
+		g.found = slices.DeleteFunc(g.found, func(s chunk.Series) bool { return s.Labels.Fingerprint() != s.Fingerprint })
+	}
+	return nil
 }
 
 // sorted sorts found by series.Compare. Fingerprints are evenly distributed, so their highest bits put each series into a
@@ -84,9 +137,11 @@ type gather struct {
 	head       *Head
 	sel        series.Selector
 	generation uint32
+	removals   uint64 // of the index, before the first page was read
 	found      []chunk.Series
-	arena      []byte // for labels and open chunks
-	untaken    int    // bytes of arenas that Take was not called for yet
+	ids        []uint32 // of found
+	arena      []byte   // for labels and open chunks
+	untaken    int      // bytes of arenas that Take was not called for yet
 	builder    chunk.Builder
 	late       lateReader
 
@@ -142,13 +197,7 @@ func (g *gather) page(p *page, ids []uint32) error {
 			slab = g.appendChunks(slab, p, j)
 			s.Chunks = slab[from:len(slab):len(slab)]
 		}
-		g.room(512)
-		from = len(g.arena)
-		room := cap(g.arena)
-		g.arena = labels.AppendLabels(g.arena, id)
-		g.untaken += cap(g.arena) - room
-		s.Labels = g.arena[from:len(g.arena):len(g.arena)]
-		g.found = append(g.found, s)
+		g.found, g.ids = append(g.found, s), append(g.ids, id)
 		if err := g.takeArena(); err != nil {
 			return err
 		}
@@ -196,10 +245,8 @@ func (p *page) overlapsInMemory(j uint32, mint, maxt int64) bool {
 	if from, to, ok := p.openRange(j); ok && from <= maxt && to >= mint {
 		return true
 	}
-	for c := range p.closed(j) {
-		if c.overlaps(mint, maxt) {
-			return true
-		}
+	for range p.closedWithin(j, mint, maxt) {
+		return true
 	}
 	return p.hasLate(j, mint, maxt)
 }
@@ -218,11 +265,9 @@ func (g *gather) measure(p *page, ids []uint32) (size int64, chunks int, some bo
 		if g.sel.SkipChunks {
 			continue
 		}
-		for c := range p.closed(j) {
-			if c.overlaps(g.sel.Mint, g.sel.Maxt) {
-				chunks++
-				size += chunkBytes + int64(c.size())
-			}
+		for c := range p.closedWithin(j, g.sel.Mint, g.sel.Maxt) {
+			chunks++
+			size += chunkBytes + int64(c.size())
 		}
 		if p.mu.cells[j].open.Len() > 0 {
 			chunks++
@@ -252,16 +297,17 @@ func (g *gather) appendChunks(dst []chunk.Chunk, p *page, j uint32) []chunk.Chun
 		g.room(p.mu.cells[j].open.Size())
 		var c chunk.Chunk
 		if a := &p.mu.cells[j].open; a.Len() > 0 {
+			if g.sel.Latest && last <= maxt {
+				mint = last // The open chunk knows its last sample without being decoded.
+			}
 			c, g.arena = a.SnapshotFrom(g.arena, mint, g.sel.Raw)
 		} else {
 			c, g.arena = p.snapshot(j, g.arena)
 		}
 		dst = append(dst, c)
 	}
-	for c := range p.closed(j) {
-		if c.overlaps(mint, maxt) {
-			dst = append(dst, g.finished(c.stored()))
-		}
+	for c := range p.closedWithin(j, mint, maxt) {
+		dst = append(dst, g.finished(c.stored()))
 	}
 	for _, c := range g.spilled(j) {
 		dst = append(dst, g.finished(c))

@@ -20,7 +20,8 @@ type slabs struct {
 	list [][]byte
 	live int // bytes, including the trailers
 	dead int
-	lent bool // Readers may refer to them.
+	maxT int64 // No chunk ends later.
+	lent bool  // Readers may refer to them.
 }
 
 const (
@@ -53,6 +54,7 @@ func (s *slabs) put(before place, c chunk.Chunk) place {
 	b = binary.LittleEndian.AppendUint32(b, uint32(before))
 	s.list[last] = b
 	s.live += size
+	s.maxT = max(s.maxT, c.MaxT)
 	return place(last<<slabBits|(len(b)-1)%slabBytes) + 1
 }
 
@@ -125,6 +127,23 @@ func (p *page) closed(j uint32) func(yield func(closed) bool) {
 		for at := p.mu.newest[j]; at != 0; {
 			c := p.mu.slabs.at(at)
 			if !yield(c) {
+				return
+			}
+			at = c.before()
+		}
+	}
+}
+
+// closedWithin is closed for the chunks that overlap a time range.
+func (p *page) closedWithin(j uint32, mint, maxt int64) func(yield func(closed) bool) {
+	return func(yield func(closed) bool) {
+		// Each link of the list is a cache miss, and most queries begin after the page last closed a chunk.
+		if mint > p.mu.slabs.maxT {
+			return
+		}
+		for at := p.mu.newest[j]; at != 0; {
+			c := p.mu.slabs.at(at)
+			if c.overlaps(mint, maxt) && !yield(c) {
 				return
 			}
 			at = c.before()

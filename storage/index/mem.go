@@ -15,11 +15,12 @@ import (
 type Mem struct {
 	mu struct {
 		sync.RWMutex
-		all     postings
-		pairs   pairs
-		names   []name
-		numbers map[string]uint32 // number of each name
-		sets    sets
+		all      postings
+		pairs    pairs
+		names    []name
+		numbers  map[string]uint32 // number of each name
+		sets     sets
+		removals uint64 // calls of Remove
 		// See LabelBytes.
 		storedBytes, expandedBytes int64
 	}
@@ -139,6 +140,7 @@ func (m *Mem) pairLocked(label, value []byte) uint32 {
 func (m *Mem) Remove(ids *roaring.Bitmap) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.mu.removals++
 	poorer := map[uint32]bool{} // names that lost a value
 	for it := ids.Iterator(); it.HasNext(); {
 		id := it.Next()
@@ -169,6 +171,13 @@ func (m *Mem) Remove(ids *roaring.Bitmap) {
 		owner.ordered = nil
 		owner.removals++
 	}
+}
+
+// Removals returns a number that changes whenever series are removed.
+func (m *Mem) Removals() uint64 {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.mu.removals
 }
 
 // LabelBytes returns the size of the labels in the index, and their size if each series had its own copy.

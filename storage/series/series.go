@@ -107,6 +107,8 @@ type Selector struct {
 	Days bool
 	// Counters limits Days to parts whose windows of a day have the values before all counter resets of the selected series.
 	Counters bool
+	// Latest allows leaving out all samples of a series but its last one in the range.
+	Latest bool
 	// Raw allows chunk.Raw, which is quick to return and to read, but only by this process.
 	Raw bool
 	// SkipChunks returns only labels.
