@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,12 +15,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 
 	"github.com/barograph-db/barograph/querier/eval"
-	"github.com/barograph-db/barograph/querier/explain"
-	"github.com/barograph-db/barograph/querier/merge"
-	"github.com/barograph-db/barograph/querier/plan"
-	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/scope"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // vectorizer evaluates parts of a query over columns, and promql evaluates the rest. It replaces such a part by a
@@ -34,6 +29,15 @@ type vectorizer struct {
 	answer *eval.Result // result of the whole query, if all of it was evaluated
 	// Corrections of promql's statistics, which count the replacement series.
 	samples, newSamples, series int64
+
+	// These are for evaluating operands concurrently: see evaluateOperands.
+	concurrent bool
+	forks      atomic.Int32 // goroutines that are running
+	forked     atomic.Bool  // There has been one.
+
+	mu sync.Mutex // guards source.selectors while operands are evaluated, and leftOver
+	// leftOver has the results of the operands of nodes that were left to promql; nil for those that were left too.
+	leftOver map[*eval.Expr]*eval.Result
 }
 
 // columnar returns the vectorizer for a query, or nil if columns are disabled or can't be used.
@@ -60,6 +64,7 @@ func (e *Engine) mode(opts promql.QueryOpts, s *scope.Scope) eval.Mode {
 
 // rewrite evaluates the parts that it can, and replaces them in the expression of the query.
 func (v *vectorizer) rewrite(ctx context.Context) error {
+	defer v.source.trace.SortReads()
 	return v.each(func(x *eval.Expr, at parser.Expr, p eval.Params, repeat int64) (parser.Expr, error) {
 		return v.replace(ctx, x, at, p, repeat)
 	})
@@ -91,7 +96,7 @@ func (v *vectorizer) each(replace func(x *eval.Expr, at parser.Expr, p eval.Para
 		return replace(x, at, eval.Params{
 			Grid: g, Lookback: stmt.LookbackDelta.Milliseconds(),
 			Workers: runtime.GOMAXPROCS(0), Helpers: v.source.engine.helpers, MaxSamples: v.source.engine.opts.MaxSamples,
-			Points: at == v.root,
+			SkipConsumed: v.source.engine.opts.skipConsumed, Points: at == v.root,
 		}, int64(grid.Steps/g.Steps))
 	})
 }
@@ -112,9 +117,7 @@ func gridOf(s *parser.EvalStmt) (eval.Grid, bool) {
 // replace evaluates x and returns its replacement, or nil if promql must evaluate it. repeat is how often the query
 // evaluates the steps of x.
 func (v *vectorizer) replace(ctx context.Context, x *eval.Expr, at parser.Expr, p eval.Params, repeat int64) (parser.Expr, error) {
-	begin := time.Now()
-	res, err := v.evaluate(ctx, x, p)
-	v.source.trace.Evaluated(at, explain.Columns, errors.Is(err, eval.ErrFallback), time.Since(begin))
+	res, err := v.resultOf(ctx, x, p)
 	switch {
 	case errors.Is(err, eval.ErrFallback):
 		v.source.engine.metrics.columnar.WithLabelValues("left").Inc()
@@ -146,110 +149,6 @@ func (v *vectorizer) replace(ctx context.Context, x *eval.Expr, at parser.Expr, 
 	}, nil
 }
 
-// evaluate reads the series and evaluates x. In the end, only the result counts towards the account, or the selection
-// if promql must evaluate it.
-func (v *vectorizer) evaluate(ctx context.Context, x *eval.Expr, p eval.Params) (res *eval.Result, err error) {
-	work := tally{account: v.source.account, what: "the operands of an operation or a subquery"}
-	if ms := x.Matchers(); ms != nil {
-		work.what = selectorText(ms)
-	}
-	p.Take = work.take
-	v.source.selectors.forget(x.Matchers())
-	way := decide(x, p, v.source.engine.view(), v.source.fetch)
-	if way.by == explain.Nodes {
-		if res, err = v.push(ctx, x, p, way); errors.Is(err, eval.ErrFallback) {
-			way = byColumns(x, p, v.source.engine.view()) // The nodes may have changed.
-		}
-	}
-	if way.by == explain.Columns {
-		if way.sides == nil {
-			res, err = v.read(ctx, x, p, way.read, work.what)
-		} else {
-			res, err = v.over(ctx, x, way.sides, way.inner, p)
-		}
-	}
-	if err == nil {
-		err = work.account.Take(computedBytes(res), work.what)
-	}
-	work.give(0)
-	return res, err
-}
-
-// over evaluates the operands of x, and then x.
-func (v *vectorizer) over(ctx context.Context, x *eval.Expr, parts []*eval.Expr, inner, p eval.Params) (res *eval.Result, err error) {
-	done, err := v.evaluateAll(ctx, parts, inner)
-	if err == nil {
-		res, err = x.Over(ctx, done, p)
-	}
-	for _, r := range done {
-		series := int64(0)
-		if err != nil {
-			series = int64(r.Read) // promql counts them when it reads them.
-		}
-		v.source.account.give(computedBytes(r), series)
-	}
-	return res, err
-}
-
-// evaluateAll evaluates the parts, and returns the results so far if there is an error.
-func (v *vectorizer) evaluateAll(ctx context.Context, parts []*eval.Expr, p eval.Params) ([]*eval.Result, error) {
-	var done []*eval.Result
-	for _, x := range parts {
-		if p.Grid.Steps == 0 {
-			done = append(done, &eval.Result{Grid: p.Grid})
-			continue
-		}
-		r, err := v.evaluate(ctx, x, p)
-		if err != nil {
-			return done, err
-		}
-		done = append(done, r)
-	}
-	return done, nil
-}
-
-// read evaluates an expression that reads series. If it can't, it keeps the selected series for promql.
-func (v *vectorizer) read(ctx context.Context, x *eval.Expr, p eval.Params, readers plan.Plan, name string) (*eval.Result, error) {
-	e, ms := v.source.engine, x.Matchers()
-	read := tally{account: v.source.account, what: name}
-	var count, bytes int64
-	p.Hold = func(s chunk.Series) error {
-		count++
-		v.source.account.see(s)
-		for i := range s.Chunks {
-			bytes += int64(len(s.Chunks[i].Data))
-		}
-		return v.source.account.count(1, e.opts.MaxSeries, name)
-	}
-	sel := series.Selector{
-		Matchers: ms, Mint: readers.Mint, Maxt: readers.Maxt, Days: x.Days(p.Grid), Counters: x.Counters(), Take: read.take,
-		// Of equal chunks of several nodes one is dropped, but not if one is raw.
-		Raw: !slices.ContainsFunc(readers.Parts, func(p plan.Part) bool { return p.Merged }),
-	}
-	ctx, selection := v.source.trace.Read(ctx, readers, explain.Series)
-	sets, err := e.fanout.Select(ctx, readers, sel)
-	selection.Settle(false, err)
-	if err != nil {
-		return nil, e.storageError(err)
-	}
-	set := &recorder{SeriesSet: merge.Sets(sets)}
-	res, err := x.Run(ctx, set, p)
-	e.metrics.series.Add(float64(count))
-	e.metrics.bytes.Add(float64(bytes))
-	if errors.Is(err, eval.ErrFallback) {
-		v.source.account.give(0, count) // promql counts the series when it reads them.
-	}
-	if errors.Is(err, eval.ErrFallback) && len(ms) > 0 && !sel.Days { // promql does not know windows of a day.
-		v.source.selectors.of(ms[0]).selected = &selected{set: set.again(), mint: sel.Mint, maxt: sel.Maxt, taken: &read}
-		return nil, err
-	}
-	if closeErr := set.Close(); err == nil {
-		err = closeErr
-	}
-	read.give(0)
-	return res, err
-}
-
 // tally counts the bytes that it takes from an account.
 type tally struct {
 	account *Account
@@ -268,11 +167,24 @@ func (t *tally) take(n int64) error {
 // give releases all bytes that were taken, and a number of series.
 func (t *tally) give(series int64) { t.account.give(t.bytes.Swap(0), series) }
 
+// keepOnly leaves n bytes in the account in place of those that were taken, or none after an error.
+func (t *tally) keepOnly(n int64) error {
+	defer t.give(0)
+	if more := n - t.bytes.Load(); more > 0 {
+		if err := t.take(more); err != nil {
+			return err
+		}
+	}
+	t.bytes.Add(-n)
+	return nil
+}
+
 // computedBytes returns the memory of a result.
 func computedBytes(r *eval.Result) int64 {
-	const header, float = 64, 8
+	const header, float = 128, 8
 	n := int64(0)
-	for _, s := range r.Series {
+	for i := range r.Series {
+		s := &r.Series[i]
 		n += header + int64(len(s.Labels)) + int64(len(s.Floats))*float + int64(len(s.Points))*pointBytes
 		n += s.HistogramBytes()
 		for _, p := range s.HPoints {

@@ -1,6 +1,7 @@
 package querier
 
 import (
+	"context"
 	"slices"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -24,22 +25,17 @@ type way struct {
 	rest plan.Plan
 	// request is the request to the nodes. Only with Nodes.
 	request []byte
-
-	// sides are the operands of an expression that reads no series itself: both sides of an operation, or the
-	// expression in a subquery. Each is evaluated before, in its own way and at the steps of inner. Only with Columns.
-	sides []*eval.Expr
-	inner eval.Params
 }
 
-// decide returns the way that is tried first, given the state of the cluster in the view. With fetch, other nodes do
-// not evaluate anything. Both running queries and plans use it.
-func decide(x *eval.Expr, p eval.Params, v plan.View, fetch bool) way {
+// decide returns the way that is tried first, given the present state of the cluster. With fetch, other nodes do not
+// evaluate anything. Both running queries and plans use it.
+func (e *Engine) decide(ctx context.Context, x *eval.Expr, p eval.Params, fetch bool) way {
 	if !fetch {
-		if w, ok := byNodes(x, p, v); ok {
+		if w, ok := e.byNodes(ctx, x, p); ok {
 			return w
 		}
 	}
-	return byColumns(x, p, v)
+	return byColumns(x, p, e.view())
 }
 
 // maxPushedSelectors is the size of the largest expression that is sent to other nodes as a whole. The decision visits all of an
@@ -47,24 +43,35 @@ func decide(x *eval.Expr, p eval.Params, v plan.View, fetch bool) way {
 const maxPushedSelectors = 32
 
 // byNodes returns false if other nodes can't evaluate the expression, or if that has no advantage because this node has
-// a replica of all series or the partial results would not be smaller.
-func byNodes(x *eval.Expr, p eval.Params, v plan.View) (way, bool) {
-	if v.Standalone() || x.Selectors() > maxPushedSelectors || !x.Divisible() {
+// a replica of all series or the partial results would not be smaller. A selection that is too large to hold at once
+// also goes this way if it is all on this node, since only partial results can be computed in batches.
+func (e *Engine) byNodes(ctx context.Context, x *eval.Expr, p eval.Params) (way, bool) {
+	v := e.view()
+	if x.Selectors() > maxPushedSelectors || v.Standalone() && !x.ReadsLongRanges(p) || !x.Divisible() {
 		return way{}, false
 	}
 	read, rest := readBy(x.Selections(p), v).Delegate(leaf.MaxSources)
-	others := func(part plan.Part) bool { return !part.Reads(v.Self) }
-	if !slices.ContainsFunc(read.Parts, others) {
+	if !hasOtherNodes(read, v) && (e.own == nil || e.own.BatchBits(ctx, x, p) == 0) {
 		return way{}, false
 	}
 	request, ok := x.Request(p)
 	return way{by: explain.Nodes, read: read, rest: rest, request: request}, ok
 }
 
+// hasOtherNodes reports whether a plan has parts that this node does not read.
+func hasOtherNodes(p plan.Plan, v plan.View) bool {
+	return !v.Standalone() && slices.ContainsFunc(p.Parts, func(part plan.Part) bool { return !part.Reads(v.Self) })
+}
+
+// readsOtherNodes reports whether an expression needs the series of other nodes.
+func readsOtherNodes(x *eval.Expr, p eval.Params, v plan.View) bool {
+	return !v.Standalone() && hasOtherNodes(readBy(x.Selections(p), v), v)
+}
+
 // byColumns returns how this node evaluates the expression. It is also used after the nodes have failed.
 func byColumns(x *eval.Expr, p eval.Params, v plan.View) way {
 	w := way{by: explain.Columns}
-	if w.sides, w.inner = x.Inner(p); w.sides == nil {
+	if x.Scans() {
 		w.read = readBy(x.Selections(p), v)
 	}
 	return w

@@ -119,6 +119,17 @@ func TestNotes(t *testing.T) {
 	}
 }
 
+// The annotations of two expressions that were pushed down separately are merged in the order of the query.
+func TestNotesOfPushedOperands(t *testing.T) {
+	const oneReplica = 3 // the seed
+	d := newDifferential(t, oneReplica, true)
+	expr := "count(max_over_time(rate(gauge[5m])[3m:17s])) + count(increase(gauge[5m]))"
+	d.compareWith(request{expr: expr, ask: func(e *querier.Engine, opts querier.QueryOptions) (*querier.Result, error) {
+		return e.Instant(t.Context(), expr, time.UnixMilli(1_800_000), opts)
+	}}, false)
+	require.Positive(t, d.counted("barograph_querier_pushed_parts_total", "computed"))
+}
+
 // TestNamesMatched matches series by name, too. The results have no names, so two of them have the same labels.
 func TestNamesMatched(t *testing.T) {
 	d := newDifferential(t, 1, false)
@@ -140,6 +151,8 @@ type differential struct {
 	metrics *prometheus.Registry // of the first engine in columns
 	opts    querier.Options      // of all engines
 	user    *scope.User          // who queries the engines in columns
+	// ownChunks says that columns has the samples in other chunks, and so may select other series without any in the range.
+	ownChunks bool
 }
 
 func newDifferential(t *testing.T, seed uint64, clustered bool) *differential {
@@ -255,6 +268,12 @@ func (d *differential) request() request {
 	case 7, 8:
 		q.expr = d.aggregation(d.local())
 	}
+	return d.atRandomTimes(q.expr)
+}
+
+// atRandomTimes returns an instant query or a range query of an expression.
+func (d *differential) atRandomTimes(expr string) request {
+	q := request{expr: expr}
 	align := d.pickGrid()
 	start := (d.rng.Int64N(4_000_000) - 200_000) / align * align
 	if d.rng.IntN(3) == 0 {
@@ -346,6 +365,9 @@ func (d *differential) compareWith(q request, cached bool) {
 	}
 	require.Equal(d.t, want.Stats.Samples.TotalSamples, got.Stats.Samples.TotalSamples, where)
 	require.Equal(d.t, want.Stats.Samples.SamplesRead, got.Stats.Samples.SamplesRead, where)
+	if d.ownChunks {
+		return
+	}
 	// promql reads to the end of the query, which may lie beyond the last step.
 	require.LessOrEqual(d.t, got.Stats.Samples.TotalSeries, want.Stats.Samples.TotalSeries, where)
 }

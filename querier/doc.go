@@ -21,7 +21,8 @@
 // If possible, other nodes aggregate their own series: the request also goes through plan, fanout and leaf, and eval on
 // the other node computes its part. decide.go decides which nodes evaluate an expression, both for running queries and
 // for plans that are only shown (planned.go). If gaps leave no single replica with all samples of a shard, one replica
-// reads the others, merges their series and computes that part (replica.go).
+// reads the others, merges their series and computes that part (replica.go). Operands that need other nodes are
+// evaluated concurrently (operands.go), and long ranges in batches of series (package leaf).
 //
 // # Limits
 //

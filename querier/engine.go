@@ -35,6 +35,7 @@ type Engine struct {
 	view    func() plan.View
 	fanout  *fanout.Fanout
 	local   leaf.Node
+	own     *leaf.Leaf // the store below local; nil if there is none
 	memory  *pool
 	helpers *eval.Helpers
 	gate    *gate // for queries
@@ -63,9 +64,10 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 	e := &Engine{
 		opts:   opts,
 		view:   opts.view(),
-		local:  leaf.New(store),
+		own:    leaf.New(store).Within(opts.MaxQueryBytes),
 		parser: NewParser(opts.Features),
 	}
+	e.local = e.own
 	e.metrics = newMetrics(opts.Registerer, e)
 	if opts.CacheBytes > 0 {
 		e.results = cache.New(opts.CacheBytes, opts.Registerer)

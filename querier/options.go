@@ -44,7 +44,9 @@ type Options struct {
 
 	// MaxSamples is how many samples a query may hold at the same time. Default 50,000,000, or as many as fit into
 	// MaxQueryBytes.
-	MaxSamples int
+	// The default does not count the values that an aggregation has consumed.
+	MaxSamples   int
+	skipConsumed bool // MaxSamples is the default
 	// MaxSeries is how many series the selectors of a query may match together. The default is 1,000,000 on each node: series that
 	// other nodes aggregate count only there.
 	MaxSeries     int
@@ -169,6 +171,7 @@ func (o *Options) EnsureDefaults() {
 	}
 	limitDefault(&o.MaxQueryBytes, 1<<30)
 	limitDefault(&o.MaxBytes, 2<<30)
+	o.skipConsumed = o.skipConsumed || o.MaxSamples == 0
 	limitDefault(&o.MaxSamples, int(min(o.MaxQueryBytes/pointBytes, 50_000_000)))
 	o.seriesPerNode = o.seriesPerNode || o.MaxSeries == 0
 	limitDefault(&o.MaxSeries, 1_000_000)

@@ -27,7 +27,7 @@ func (e *Engine) plan(ctx context.Context, opts QueryOptions, build builder) (*R
 		}
 		p := planner{engine: e, fetch: opts.NoPushDown, plan: explain.NewPlan(q.text, e.view().Self, stmt)}
 		p.plan.NoPushDown = opts.NoPushDown
-		p.add(q.columns.parts(), unwrap(stmt.Expr))
+		p.add(ctx, q.columns.parts(), unwrap(stmt.Expr))
 		if res.Plan = p.plan; scope.Of(ctx) != nil {
 			res.Plan.HideNodes()
 		}
@@ -72,9 +72,9 @@ type planner struct {
 }
 
 // add adds the parts of a query. One of them may be the whole query.
-func (p *planner) add(parts []*found, root parser.Expr) {
+func (p *planner) add(ctx context.Context, parts []*found, root parser.Expr) {
 	for _, f := range parts {
-		t := p.task(f.expr, f.at, f.steps)
+		t := p.task(ctx, f.expr, f.at, f.steps)
 		if t == nil {
 			continue
 		}
@@ -92,14 +92,16 @@ func (p *planner) add(parts []*found, root parser.Expr) {
 }
 
 // task returns what vectorizer.evaluate would do with an expression, or nil if there are too many tasks.
-func (p *planner) task(x *eval.Expr, at parser.Expr, steps eval.Params) *explain.Task {
+func (p *planner) task(ctx context.Context, x *eval.Expr, at parser.Expr, steps eval.Params) *explain.Task {
 	if p.tasks >= maxTasks {
-		p.plan.MoreTasks++
+		p.plan.MoreTasks += x.Nodes()
 		return nil
 	}
 	p.tasks++
-	way := decide(x, steps, p.engine.view(), p.fetch)
+	way := p.engine.decide(ctx, x, steps, p.fetch)
 	t := explain.NewTask(at, way.by)
+	t.Operators = x.Operators()
+	operands, innerSteps := x.Operands(steps)
 	switch {
 	case way.by == explain.Nodes:
 		p.plan.Read(t, way.read, explain.Partials)
@@ -107,11 +109,11 @@ func (p *planner) task(x *eval.Expr, at parser.Expr, steps eval.Params) *explain
 			p.plan.Read(t, way.rest, explain.Series)
 		}
 		t.Or(explain.Columns)
-	case way.sides == nil:
+	case x.Scans():
 		p.plan.Read(t, way.read, explain.Series)
-	case way.inner.Grid.Steps > 0: // Otherwise there is nothing to evaluate.
-		for _, side := range way.sides {
-			if inner := p.task(side, side.Root(), way.inner); inner != nil {
+	case innerSteps.Grid.Steps > 0: // Otherwise there is nothing to evaluate.
+		for _, side := range operands {
+			if inner := p.task(ctx, side, side.Root(), innerSteps); inner != nil {
 				t.Inner = append(t.Inner, inner)
 			}
 		}

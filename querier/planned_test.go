@@ -85,7 +85,8 @@ func TestPlanReadsNothing(t *testing.T) {
 	const operands = 1000
 	r, err = e.Instant(context.Background(), "sum(up)"+strings.Repeat(" and sum(up)", operands-1), time.Unix(100, 0), querier.QueryOptions{Plan: true})
 	require.NoError(t, err)
-	require.Equal(t, operands, len(r.Plan.Tree.Inner)+r.Plan.MoreTasks)
+	listed := strings.Count(r.Plan.String(), "\ncolumns ")
+	require.Equal(t, 2*operands-1, listed+r.Plan.MoreTasks, "a task for each operand and each operation")
 	require.Less(t, len(r.Plan.String()), 1<<20)
 	r.Close()
 

@@ -3,7 +3,6 @@ package querier
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/barograph-db/barograph/querier/eval"
 	"github.com/barograph-db/barograph/querier/explain"
@@ -31,7 +30,6 @@ func (v *vectorizer) push(ctx context.Context, x *eval.Expr, params eval.Params,
 	}
 	sel := series.Selector{Matchers: w.read.Matchers, Take: d.held.take}
 	defer d.held.give(0)
-	begin := time.Now()
 	res, err := d.compute(ctx, sel, w)
 	counter, result := v.source.engine.metrics.pushed, "computed"
 	switch {
@@ -41,9 +39,6 @@ func (v *vectorizer) push(ctx context.Context, x *eval.Expr, params eval.Params,
 		result = "failed"
 	}
 	counter.WithLabelValues(result).Add(float64(len(w.read.Parts)))
-	if err == nil {
-		v.source.trace.Evaluated(x.Root(), explain.Nodes, false, time.Since(begin))
-	}
 	return res, err
 }
 

@@ -60,9 +60,12 @@ func (r replica) Partial(ctx context.Context, sel series.Selector, req leaf.Requ
 		defer mu.Unlock()
 		read.Join(source)
 	})
-	part, err := leaf.Over(reading, func(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
+
+	// Other nodes select whole shards, so a batch is no smaller.
+	batchBits := min(r.engine.own.BatchBits(ctx, req.Expr, req.Params), by.Sources[0].Shards.Bits)
+	part, err := leaf.OverBatches(reading, func(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
 		return r.selectSources(ctx, by, sel)
-	}, sel, req)
+	}, sel, req, batchBits)
 	if err != nil {
 		var reported *leaf.Failure
 		if ctx.Err() == nil && KindOf(err) == Timeout && !errors.As(err, &reported) {
@@ -84,9 +87,12 @@ func (r replica) selectSources(ctx context.Context, by leaf.Planned, sel series.
 	sets := make([]chunk.SeriesSet, len(by.Sources))
 	var all sync.WaitGroup
 	for i, s := range by.Sources {
-		sel := sel
-		sel.Shards, sel.Mint, sel.Maxt = s.Shards, max(s.Mint, sel.Mint), min(s.Maxt, sel.Maxt)
-		if sel.Mint > sel.Maxt {
+		sel, shards := sel, s.Shards
+		if sel.Shards != nil {
+			shards = shards.Intersect(sel.Shards)
+		}
+		sel.Shards, sel.Mint, sel.Maxt = shards, max(s.Mint, sel.Mint), min(s.Maxt, sel.Maxt)
+		if sel.Mint > sel.Maxt || shards.Len() == 0 {
 			continue
 		}
 		all.Go(func() {

@@ -84,6 +84,7 @@ func (e *Engine) computer(j *job) func(context.Context, []*labels.Matcher, *eval
 		account, name := j.account, selectorText(ms)+" "+servedName
 		j.subject.Store(computedFor(ms, p.Grid))
 		p.Workers, p.Helpers, p.MaxSamples = runtime.GOMAXPROCS(0), e.helpers, e.opts.MaxSamples
+		p.SkipConsumed = e.opts.skipConsumed
 		p.Hold = func(s chunk.Series) error {
 			account.see(s)
 			return account.count(1, e.opts.MaxSeries, name)

@@ -52,9 +52,9 @@ type splitDifferential struct {
 // their order.
 type parted struct{ equal, refused int }
 
-func (s *splitDifferential) counts(x *eval.Expr, p eval.Params) *parted {
+func (s *splitDifferential) counts(x *eval.Expr) *parted {
 	aggregation, ok := x.Root().(*parser.AggregateExpr)
-	if inner, _ := x.Inner(p); ok && inner == nil && aggregation.Op != parser.COUNT_VALUES {
+	if ok && x.Scans() && aggregation.Op != parser.COUNT_VALUES {
 		return &s.simple
 	}
 	return &s.composed
@@ -102,7 +102,7 @@ func (s *splitDifferential) compareParts(x *eval.Expr, g eval.Grid, where string
 		return
 	}
 	require.NoError(s.t, err, where)
-	count := s.counts(x, params)
+	count := s.counts(x)
 	request, ok := x.Append(nil)
 	require.True(s.t, ok, where)
 	var sets [][]*labels.Matcher
@@ -149,7 +149,7 @@ func (s *splitDifferential) compareParts(x *eval.Expr, g eval.Grid, where string
 // evaluate evaluates an expression over all series, like an engine.
 func (s *splitDifferential) evaluate(x *eval.Expr, p eval.Params) (*eval.Result, error) {
 	ctx := context.Background()
-	exprs, at := x.Inner(p)
+	exprs, at := x.Operands(p)
 	if exprs == nil {
 		return x.Run(ctx, queriertest.NewSeriesSet(s.selected(x.Selections(p)[0])...), p)
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/prometheus/util/annotations"
 
 	"github.com/barograph-db/barograph/querier/partial"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // aggregation combines the values of all series.
@@ -29,6 +28,32 @@ var ops = map[parser.ItemType]partial.Op{
 	parser.STDDEV: partial.Stddev, parser.STDVAR: partial.Stdvar,
 	parser.COUNT_VALUES: partial.CountValues,
 	parser.TOPK:         partial.TopK, parser.BOTTOMK: partial.BottomK, parser.QUANTILE: partial.Quantile,
+}
+
+func (p planner) planAggregation(n *parser.AggregateExpr) *Expr {
+	x := p.extensible(&n.Expr)
+	if x == nil || !x.matchAggregation(n) {
+		return nil
+	}
+	return x.named(n.Op.String())
+}
+
+// groupFilter returns the filter that leaves the labels of a series' group, or of its result if nothing is aggregated.
+func (x *Expr) groupFilter() labelFilter {
+	var f labelFilter
+	switch {
+	case x.without:
+		f = dropLabels(x.grouping, reservedNames)
+	case x.op != 0:
+		f = keepLabels(x.grouping)
+	}
+	if x.dropsName && !x.without {
+		f = f.without(reservedNames...)
+	}
+	if x.op == partial.CountValues {
+		f = f.without(x.label) // The counted value replaces it.
+	}
+	return f
 }
 
 // matchAggregation adds an aggregation to the expression. It returns false if only the engine can compute it.
@@ -55,7 +80,7 @@ func (x *Expr) matchAggregation(n *parser.AggregateExpr) bool {
 		}
 	}
 	// With delayed name removal, these series would still have the name that they are going to lose.
-	return !(x.keepsSeries() && x.mode.DelayedNames && x.dropsName())
+	return !(x.keepsSeries() && x.mode.DelayedNames && x.dropsName)
 }
 
 // keepsSeries reports whether the aggregation returns some of its series.
@@ -72,7 +97,7 @@ func (a *aggregation) aggregate(g Grid) (partial.Aggregate, bool) {
 	}
 	agg.Params = make([]float64, g.Steps)
 	for i := range agg.Params {
-		p := a.param.get(float64(g.Start+int64(i)*g.Step) / 1000)
+		p := a.param.atStep(g, i)
 		if a.keepsSeries() && !(p > math.MinInt64 && p < math.MaxInt64) {
 			return agg, false
 		}
@@ -123,16 +148,4 @@ func (a *aggregation) annotateNotes(notes partial.Notes, to *annotations.Annotat
 	if notes&partial.MismatchedBounds != 0 {
 		to.Add(annotations.NewMismatchedCustomBucketsHistogramsInfo(at, annotations.HistogramAgg))
 	}
-}
-
-// ownLabels returns the labels that a series keeps when TopK or BottomK returns it.
-func (x *Expr) ownLabels(ls series.Labels) series.Labels {
-	var own series.Labels
-	ls, _ = x.relabeled(ls)
-	for name, value := range ls.All() {
-		if !x.dropsName() || !reserved(name) {
-			own = series.AppendPair(own, name, value)
-		}
-	}
-	return own
 }

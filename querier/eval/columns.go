@@ -70,7 +70,6 @@ func rawFloats(c *chunk.Chunk) bool { return c.Enc.Float() && c.Enc != chunk.Win
 func (c *columns) load(chunks []chunk.Chunk, w *want) error {
 	c.times, c.values, c.spans = c.times[:0], c.values[:0], c.spans[:0]
 	c.rhythm = rhythm{}
-	numbers := true
 	for i := range chunks {
 		ch := &chunks[i]
 		if w.skips(ch) {
@@ -80,7 +79,6 @@ func (c *columns) load(chunks []chunk.Chunk, w *want) error {
 			return c.join(chunks, w)
 		}
 		c.rhythm.see(ch)
-		numbers = numbers && ch.HasNumbersOnly()
 	}
 	c.values = resized(c.values, c.rhythm.samples)[:0]
 	if c.rhythm.distance == 0 {
@@ -94,14 +92,54 @@ func (c *columns) load(chunks []chunk.Chunk, w *want) error {
 			return err
 		}
 	}
-	if w.stale || numbers {
+	if w.stale {
 		return nil
 	}
+	if found, err := c.findStale(); err != nil || !found {
+		return err
+	}
+
+	// Dropping a marker moves the samples after it, so no value can be read later.
 	if err := c.fill(nil, false); err != nil {
 		return err
 	}
 	c.dropStale()
 	return nil
+}
+
+// findStale reports whether there is a stale marker. It reads the values of only those chunks that can have one.
+func (c *columns) findStale() (found bool, err error) {
+	for i := range c.spans {
+		s := &c.spans[i]
+		if s.chunk != nil && s.chunk.HasNumbersOnly() {
+			continue
+		}
+		values := c.values[s.from:s.to]
+		if s.chunk != nil {
+			if s.rising, err = chunk.Values(values, *s.chunk, nil, 0); err != nil {
+				return false, err
+			}
+			s.chunk = nil
+		}
+		if firstStale(values) < len(values) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// firstStale returns the position of the first stale marker, or the number of values if there is none.
+func firstStale(v []float64) int {
+	first := 0
+	for ; first+4 <= len(v); first += 4 { // The sum of four values is NaN if one of them is.
+		if sum := (v[first] + v[first+1]) + (v[first+2] + v[first+3]); sum != sum {
+			break
+		}
+	}
+	for first < len(v) && !partial.IsAbsent(v[first]) {
+		first++
+	}
+	return first
 }
 
 // open reads a chunk, except values that can be read separately from the times.
@@ -181,15 +219,7 @@ func (c *columns) join(chunks []chunk.Chunk, w *want) error {
 
 // dropStale leaves out stale markers.
 func (c *columns) dropStale() {
-	first := 0
-	for v := c.values; first+4 <= len(v); first += 4 { // The sum of four values is NaN if one of them is.
-		if sum := (v[first] + v[first+1]) + (v[first+2] + v[first+3]); sum != sum {
-			break
-		}
-	}
-	for first < len(c.values) && !partial.IsAbsent(c.values[first]) {
-		first++
-	}
+	first := firstStale(c.values)
 	if first < len(c.values) {
 		c.spell()
 	}

@@ -33,9 +33,10 @@ func Decode(b []byte, sets [][]*labels.Matcher) (*Expr, error) {
 	if err := d.End(); err != nil {
 		return nil, err
 	}
-	x := match(root, Mode{
+	p := planner{once: true, mode: Mode{
 		DelayedNames: mode&modeDelayedNames != 0, StartTimes: mode&modeStartTimes != 0, TypeUnit: mode&modeTypeUnit != 0,
-	}, true)
+	}}
+	x := p.planPart(root)
 	if x == nil || !x.Divisible() {
 		return nil, ErrFallback
 	}

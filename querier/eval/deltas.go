@@ -29,8 +29,8 @@ var deltaFunctions = map[string]*function{
 }
 
 // knowsDeltas reports whether the expression has a definition for deltas.
-func (x *Expr) knowsDeltas() bool {
-	return x.selector != nil && x.call != nil && !x.function.current && deltas.Knows(x.call.Func.Name)
+func (x *scan) knowsDeltas() bool {
+	return x.call != nil && !x.function.current && deltas.Knows(x.call.Func.Name)
 }
 
 // pairTwins joins each series of deltas with the one that has the same labels without the mark. A sender has switched its
@@ -61,13 +61,13 @@ func (in *inputs) pairTwins() {
 }
 
 // evalDeltas returns the values of a series of deltas, in memory of their own. They stay valid until the next call.
-func (e *evaluator) evalDeltas(s *input) (values partial.Values, err error) {
-	name := e.expr.call.Func.Name
+func (e *scanCursor) evalDeltas(s *input) (values partial.Values, err error) {
+	name := e.scan.call.Func.Name
 	if e.deltas == nil {
-		x := *e.expr
-		x.function, x.kernel, x.mappings = deltaFunctions[name], deltaFunctions[name].kernel, nil
-		w := newWork(&x, e.params.Grid, e.params.Lookback)
-		e.deltas = &evaluator{run: e.run, expr: &x, want: e.want, work: w, steps: e.steps, floats: w.results}
+		x := *e.scan
+		x.function, x.kernel = deltaFunctions[name], deltaFunctions[name].kernel
+		e.deltas = newScanCursor(e.run, &x, e.want)
+		e.deltas.floats = make([]float64, len(e.floats))
 	}
 	d, own, perSecond := e.deltas, *s, deltas.PerSecond(name)
 	if s.mixed || perSecond {
@@ -84,7 +84,7 @@ func (e *evaluator) evalDeltas(s *input) (values partial.Values, err error) {
 		}
 	}
 	if s.mixed && d.mixed == nil {
-		d.mixed = newMixed(d.expr, e.params.Grid, e.params.Lookback, e.want)
+		d.mixed = newMixed(d.scan, e.params.Grid, e.params.Lookback, e.want)
 		d.mixed.call = deltas.Call(name)
 	}
 	values, err = d.evalSamples(&own)
@@ -94,7 +94,7 @@ func (e *evaluator) evalDeltas(s *input) (values partial.Values, err error) {
 
 // evalWithDeltas returns the values of a series of deltas, or of one with such a twin. Where both have a value, increases and
 // rates are added, and the instant rate is that of the deltas.
-func (e *evaluator) evalWithDeltas(s *input) (values partial.Values, err error) {
+func (e *scanCursor) evalWithDeltas(s *input) (values partial.Values, err error) {
 	if s.delta {
 		values, err = e.evalDeltas(s)
 		copy(e.floats, values.Floats)
@@ -113,7 +113,7 @@ func (e *evaluator) evalWithDeltas(s *input) (values partial.Values, err error) 
 		return values, err
 	}
 	s.points, s.floats = s.points+twin.points, s.floats || twin.floats
-	adds := !deltas.PerSecond(e.expr.call.Func.Name)
+	adds := !deltas.PerSecond(e.scan.call.Func.Name)
 	for i, v := range more.Floats {
 		if partial.IsAbsent(v) {
 			continue
@@ -139,7 +139,7 @@ func (e *evaluator) evalWithDeltas(s *input) (values partial.Values, err error) 
 
 // startsMatter reports whether using the start timestamps of a series may change the result, so that Prometheus' engine must
 // read it.
-func (x *Expr) startsMatter(s chunk.Series, w *want) bool {
+func (x *scan) startsMatter(s chunk.Series, w *want) bool {
 	has := func(c chunk.Chunk) bool { return !w.skips(&c) && (c.Unpacked() || c.PackedStarts()) }
 	return (x.function.falls || x.function.current) && slices.ContainsFunc(s.Chunks, has) &&
 		(!x.knowsDeltas() || !s.Labels.IsDelta()) && !chunk.SteadyStart(s.Chunks, w.mint)

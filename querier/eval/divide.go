@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/util/annotations"
 
 	"github.com/barograph-db/barograph/querier/partial"
@@ -40,18 +41,28 @@ type origin struct {
 
 // Divisible reports whether several nodes can compute the expression in parts.
 func (x *Expr) Divisible() bool {
+	if _, plain := x.root.(*parser.VectorSelector); plain {
+		return false // Other nodes send its series instead.
+	}
 	_, ok := x.origin()
 	return ok && !x.mode.onlyDownsampled
 }
 
 // origin returns the origin of the values before they are aggregated, or false if a value may come from several series.
 func (x *Expr) origin() (origin, bool) {
-	switch {
-	case x.subquery != nil:
-		return x.subquery.inner.single()
-	case x.join != nil:
-		return x.join.origin()
+	if slices.ContainsFunc(x.relabels, (*relabel).usesName) {
+		return origin{}, false // Part.Dropped would not tell which series may become equal.
 	}
+	switch op := x.operator.(type) {
+	case *scan:
+	case *subquery:
+		return x.operands[0].single()
+	case *join:
+		return op.origin(x.operands)
+	default:
+		return origin{}, false
+	}
+
 	o := origin{fixed: map[string]string{}}
 	for _, m := range x.Matchers() {
 		if m.Type == labels.MatchEqual {
@@ -69,9 +80,9 @@ func (x *Expr) single() (origin, bool) {
 	return x.origin()
 }
 
-func (j *join) origin() (origin, bool) {
-	left, ok := j.sides[0].single()
-	right, and := j.sides[1].single()
+func (j *join) origin(operands []*Expr) (origin, bool) {
+	left, ok := operands[0].single()
+	right, and := operands[1].single()
 	if !ok || !and || j.matching.On {
 		return origin{}, false
 	}
@@ -98,29 +109,56 @@ func (x *Expr) condenses(g Grid) bool {
 	switch x.op {
 	case 0:
 		filters := slices.ContainsFunc(x.mappings, func(m *mapping) bool { return m.keepsName })
-		return (x.join != nil || x.subquery != nil || filters) && (g.Steps <= few || g.Step >= sparse)
+		s, scans := x.operator.(*scan)
+		if scans && s.condenses(g) {
+			return true
+		}
+		return (!scans || filters) && (g.Steps <= few || g.Step >= sparse)
 	case partial.Quantile:
 		return g.Steps <= few
 	}
 	return true
 }
 
+// condenses reports whether it is a function of a range whose values are smaller than the samples that it reads.
+func (x *scan) condenses(g Grid) bool {
+	// A computed value takes up to eight bytes, and a stored sample about one. This is eight usual scrape intervals.
+	const timePerValue = int64(4 * time.Minute / time.Millisecond)
+	if x.function.current {
+		return false
+	}
+	mint, maxt := x.times(g, 0)
+	return g.Steps == 1 || (maxt-mint+1)/int64(g.Steps) >= timePerValue
+}
+
+// ReadsLongRanges reports whether the expression reduces so long a time to so few values that it is worth evaluating a
+// share of its series at a time, if they are many.
+func (x *Expr) ReadsLongRanges(p Params) bool {
+	long := 48 * time.Hour
+	if p.Grid.Steps <= few {
+		long = 6 * time.Hour
+	}
+	isLong := func(s Selection) bool { return s.Maxt-s.Mint+1 >= long.Milliseconds() }
+	return x.condenses(p.Grid) && slices.ContainsFunc(x.Selections(p), isLong)
+}
+
 // Selection is the series and times that one selector reads, in milliseconds.
 type Selection struct {
 	Matchers   []*labels.Matcher
 	Mint, Maxt int64
-	// Days and Counters are as in a series.Selector.
-	Days, Counters bool
+	// Days, Counters and Latest are as in a series.Selector.
+	Days, Counters, Latest bool
 }
 
 // Selections returns the selections of the expression, in the order of the query.
 func (x *Expr) Selections(p Params) []Selection {
-	exprs, inner := x.Inner(p)
-	if exprs == nil {
-		s := Selection{Matchers: x.Matchers(), Days: x.Days(p.Grid), Counters: x.Counters()}
-		s.Mint, s.Maxt = x.Times(p.Grid, p.Lookback)
+	if op, ok := x.operator.(*scan); ok {
+		s := Selection{Matchers: x.Matchers(), Days: op.wholeDays(p.Grid), Counters: op.function.counter}
+		s.Latest = op.function.current && p.Grid.Steps == 1
+		s.Mint, s.Maxt = op.times(p.Grid, p.Lookback)
 		return []Selection{s}
 	}
+	exprs, inner := x.Operands(p)
 	var all []Selection
 	for _, e := range exprs {
 		all = append(all, e.Selections(inner)...)
@@ -136,17 +174,7 @@ func (x *Expr) Part(ctx context.Context, sel Select, p Params) (*Part, error) {
 	p.Points = false
 	d := &division{sel: sel}
 	place := d.place()
-	exprs, at := x.Inner(p)
-	inner, err := d.inner(ctx, exprs, at)
-	if err != nil {
-		return nil, err
-	}
-	var r *run
-	if exprs == nil {
-		r, err = d.read(x, &p)
-	} else {
-		r, err = x.startOver(inner, &p)
-	}
+	r, err := d.prepare(ctx, x, p)
 	if err != nil {
 		return nil, err
 	}
@@ -154,20 +182,10 @@ func (x *Expr) Part(ctx context.Context, sel Select, p Params) (*Part, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	part.Annotations = x.placed(part.Annotations, place)
-	if exprs == nil {
-		return part, nil
-	}
-	c := x.counts(&p, inner)
-	part.Read, part.Samples, part.NewSamples, part.Steps = c.read, c.samples, c.fresh, Statistics{}
-	if p.PerStep {
-		part.Steps = c.steps
-	}
-	for _, i := range inner {
-		part.Annotations.Merge(i.Annotations)
-		part.Points += i.Count()
-		part.Bytes += i.bytes
-		part.Overlap += i.overlap
+	for _, operand := range r.operands {
+		part.Points += operand.Count()
 	}
 	return part, nil
 }
@@ -184,55 +202,43 @@ func (d *division) place() int {
 	return d.places - 1
 }
 
-func (d *division) read(x *Expr, p *Params) (*run, error) {
-	s := x.Selections(*p)[0]
-	set, err := d.sel(s)
-	if err != nil {
-		return nil, err
+// prepare returns the run of a node, with its selected series or the results of its operands.
+func (d *division) prepare(ctx context.Context, x *Expr, p Params) (r *run, err error) {
+	r = &run{expr: x, params: p, divided: true}
+	if x.Scans() {
+		r.set, err = d.sel(x.Selections(p)[0])
+		return r, err
 	}
-	return x.start(p, func() (*inputs, error) { return x.gather(set, p) })
-}
 
-func (d *division) inner(ctx context.Context, exprs []*Expr, p Params) ([]*Result, error) {
-	var all []*Result
-	for _, x := range exprs {
-		r, err := d.evaluate(ctx, x, p)
+	operands, inner := x.Operands(p)
+	_, joins := x.operator.(*join)
+	for _, operand := range operands {
+		res, err := d.evaluate(ctx, operand, inner, joins)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, r)
+		r.operands = append(r.operands, res)
 	}
-	return all, nil
+	return r, nil
 }
 
-func (d *division) evaluate(ctx context.Context, x *Expr, p Params) (*Result, error) {
+func (d *division) evaluate(ctx context.Context, x *Expr, p Params, joined bool) (*Result, error) {
 	place := d.place()
 	if p.Grid.Steps == 0 {
-		d.places += len(x.within()) - 1
+		d.places += x.Nodes() - 1
 		return &Result{Grid: p.Grid}, nil
 	}
 	if p.Grid.Validate() != nil {
 		return nil, ErrFallback
 	}
-	exprs, at := x.Inner(p)
-	inner, err := d.inner(ctx, exprs, at)
+	r, err := d.prepare(ctx, x, p)
 	if err != nil {
 		return nil, err
 	}
-	var res *Result
-	if exprs != nil {
-		res, err = x.Over(ctx, inner, p)
-	} else if r, failed := d.read(x, &p); failed == nil {
-		res, err = r.evaluate(ctx)
-	} else {
-		err = failed
-	}
+	r.joined = joined
+	res, err := r.evaluate(ctx)
 	if err != nil {
 		return nil, err
-	}
-	for _, i := range inner {
-		res.bytes += i.bytes
-		res.overlap += i.overlap
 	}
 	res.Annotations = x.placed(res.Annotations, place)
 	return res, nil
@@ -241,13 +247,8 @@ func (d *division) evaluate(ctx context.Context, x *Expr, p Params) (*Result, er
 // within returns the expression and all inner ones.
 func (x *Expr) within() []*Expr {
 	all := []*Expr{x}
-	switch {
-	case x.join != nil:
-		for _, side := range x.join.sides {
-			all = append(all, side.within()...)
-		}
-	case x.subquery != nil:
-		all = append(all, x.subquery.inner.within()...)
+	for _, operand := range x.operands {
+		all = append(all, operand.within()...)
 	}
 	return all
 }

@@ -18,6 +18,9 @@ func TestDivisible(t *testing.T) {
 		"sum(a) / sum(a)":                        false,
 		"a / a":                                  true,
 		"sum(rate(a[5m]) / rate(a[5m] offset 1w))": true,
+		"a and a":                                       false,
+		"sum(max by (x) (a))":                           false,
+		"histogram_quantile(0.5, a)":                    false,
 		"a / b":                                         false,
 		`a / {__name__=~"a"}`:                           false,
 		`{job="x"} / {job="x"}`:                         false,
@@ -63,6 +66,8 @@ func TestCondensed(t *testing.T) {
 		"a > 2":                 {true, false, true},
 		"max_over_time(a[1h:])": {true, false, true},
 		"rate(a[5m])":           {},
+		"increase(a[2h])":       {false, false, true},
+		"increase(a[30d])":      {true, true, true},
 	} {
 		x := aggregationOf(t, text, Mode{SubqueryStep: time.Minute})
 		for i, g := range []Grid{{Step: 1000, Steps: few}, {Step: 1000, Steps: few + 1}, {Step: sparse, Steps: few + 1}} {

@@ -1,19 +1,30 @@
-// Package eval evaluates most expressions that dashboards use, over columns of samples: functions of a range or of the
-// current value of each series, functions and operations on single values, operations between series, subqueries,
-// aggregations, and any combination of these.
+// Package eval evaluates most of PromQL over columns of samples. It plans an expression as a tree of nodes (Expr), in
+// which the result of any node can be an operand of any other:
 //
-//	sum by (job) (abs(rate(requests_total{code="500"}[5m])))
-//	  │            │    │           └ selector: reads these series
-//	  │            │    └ kernel: a column of samples in, one value for each step out
-//	  │            └ mapping: a value in, a value out
-//	  └ partial.Column: values of the series of a group in, one result for each step out
+//	sum by (node) (8 * rate(bytes_total[5m]) * on (pod) group_left (node) topk by (pod) (1, max by (pod, node) (pod_info)))
 //
-// The series are divided between all cores, those of a group together, so that few groups have to be merged. Each chunk
-// is decoded once, into columns that the next series reuses.
+//	join * | sum
+//	├─ select | rate | *
+//	└─ topk
+//	   └─ select | max
 //
-// In place of a selector, an expression may have inner expressions: the two sides of an operation between series, or
-// the inside of a subquery, which is evaluated at its own steps. The caller evaluates the expressions that Expr.Inner
-// returns first, and passes their results to Expr.Over.
+// A node begins with an operator, which produces series. Each operator is in a file with the method that plans it:
+//
+//	scan            a selector, with a function of its range or of its current value    scan.go
+//	subquery        a function of a range of its operand's values                        subquery.go
+//	join            arithmetic or a comparison between two operands                      join.go
+//	setOperation    and, or, unless                                                      set.go
+//	bucketQuantile  histogram_quantile of classic histograms                             buckets.go
+//	passThrough     the series of its operand, for whatever follows an aggregation       operator.go
+//	vector          the function vector                                                  operator.go
+//
+// Stages that need only one series at a time are a part of the same node, so that their inputs are never stored:
+// functions of a value (mapping.go), label_replace and label_join (relabel.go), and finally an aggregation.
+//
+// The caller walks the tree, since it decides where each node runs. It evaluates a scan with Expr.Run, and any other
+// node with Expr.Over, from the results of Expr.Operands. A run (run.go) first lists the labels of all series, and finds
+// their groups and duplicates. Then it divides the series between all cores, those of a group together, so that few
+// groups have to be merged (worker.go). Each chunk is decoded once, into columns that the next series reuses.
 //
 // # Computing on several nodes
 //
@@ -36,14 +47,14 @@
 //
 // Deltas have functions of their own (deltas.go), which package deltas defines.
 //
-// The rest is left to the engine. Some expressions are never matched: sets (and, or, unless), sorting, absent and
-// absent_over_time, labels that replace others, @ on a subquery, and arguments that depend on series. Others end with
-// ErrFallback, depending on their series:
+// The rest is left to the engine. Some expressions are never planned: sorting, scalar, absent and absent_over_time,
+// the functions of native histograms, @ on a subquery, and arguments that depend on series. Others end with ErrFallback,
+// depending on their series, and the engine then goes on from the results of their operands:
 //
 //   - start timestamps, where they matter;
 //   - with delayed name removal, no windows of old days, in everything but aggregations of a selector;
 //   - histograms in overlapping chunks, or in an expression that does more than aggregate them;
-//   - series that differ only in a name that a function drops;
-//   - operations between series that are not unique over all steps;
+//   - series with the same labels, or the same key in a join, at the same step, which is mostly an error;
+//   - buckets without a valid le label;
 //   - sums beyond the range of floats.
 package eval

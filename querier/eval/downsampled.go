@@ -55,17 +55,14 @@ const dayMillis = 24 * 3_600_000
 // longestInterval is the longest between two samples with which Grafana's $__rate_interval makes a range of days and an interval.
 const longestInterval = 60_000
 
-// Days reports whether windows of a day tell as much as others: the expression looks at whole days only.
-func (x *Expr) Days(g Grid) bool {
-	if x.selector == nil || x.function.current || x.function.windows == nil || x.function.sees == seesLastTwo {
+// wholeDays reports whether windows of a day tell as much as others: the expression looks at whole days only.
+func (x *scan) wholeDays(g Grid) bool {
+	if x.function.current || x.function.windows == nil || x.function.sees == seesLastTwo {
 		return false
 	}
 	return (g.Start-x.offset(g))%dayMillis == 0 && (g.Step%dayMillis == 0 || g.Steps == 1) &&
 		x.window >= dayMillis && x.window%dayMillis <= longestInterval
 }
-
-// Counters reports whether the expression needs the values before counter resets.
-func (x *Expr) Counters() bool { return x.selector != nil && x.function.counter }
 
 // stretches returns the parts of all ranges, such that each range consists of whole parts. The ranges end at ends, and are equally long.
 func stretches(ends []int64, window int64) []chunk.TimeRange {
@@ -144,8 +141,8 @@ func (f *downsampled) load(chunks []chunk.Chunk, ends, drops bool) (err error) {
 }
 
 // evalDownsampled computes the values of a series of which some days are downsampled.
-func (e *evaluator) evalDownsampled(s *input) (partial.Values, error) {
-	x, w := e.expr, e.work
+func (e *scanCursor) evalDownsampled(s *input) (partial.Values, error) {
+	x, w := e.scan, e.work
 	if x.function.current {
 		return e.currentOfDownsampled(s)
 	}
@@ -162,7 +159,7 @@ func (e *evaluator) evalDownsampled(s *input) (partial.Values, error) {
 	if err := w.fill(nil, false); err != nil {
 		return partial.Values{}, err
 	}
-	if err := w.eval(x, e.floats); err != nil { // Exact for steps that see samples only.
+	if err := w.eval(&x.windowFunction, e.floats); err != nil { // Exact for steps that see samples only.
 		return partial.Values{}, err
 	}
 	seen := f.eval(x, w, e.floats)
@@ -177,8 +174,8 @@ func (e *evaluator) evalDownsampled(s *input) (partial.Values, error) {
 }
 
 // currentOfDownsampled gives the last sample of each step, or an estimate of it.
-func (e *evaluator) currentOfDownsampled(s *input) (partial.Values, error) {
-	x, w := e.expr, e.work
+func (e *scanCursor) currentOfDownsampled(s *input) (partial.Values, error) {
+	x, w := e.scan, e.work
 	chunks, err := e.fill(s.chunks)
 	if err != nil {
 		return partial.Values{}, err
@@ -186,7 +183,7 @@ func (e *evaluator) currentOfDownsampled(s *input) (partial.Values, error) {
 	if err := w.join(chunks, &e.want); err != nil {
 		return partial.Values{}, err
 	}
-	if err := w.eval(x, e.floats); err != nil {
+	if err := w.eval(&x.windowFunction, e.floats); err != nil {
 		return partial.Values{}, err
 	}
 	if e.steps != nil {
@@ -196,17 +193,17 @@ func (e *evaluator) currentOfDownsampled(s *input) (partial.Values, error) {
 }
 
 // use returns how the expression reads series.
-func (e *evaluator) use() estimate.Use {
+func (e *scanCursor) use() estimate.Use {
 	w := e.work
 	u := estimate.Use{Need: estimate.Ends, Start: w.ends[0], Step: w.step, End: w.ends[len(w.ends)-1], Range: w.window}
-	if e.expr.function.current {
+	if e.scan.function.current {
 		u.Need = estimate.Latest
 	}
 	return u
 }
 
 // filler returns the Filler for the next series. The memory of the largest series is taken once.
-func (e *evaluator) filler() *estimate.Filler {
+func (e *scanCursor) filler() *estimate.Filler {
 	f := &e.downsampled
 	if f.filler == nil {
 		f.filler = &estimate.Filler{Use: e.use(), Take: func(n int64) error {
@@ -222,10 +219,10 @@ func (e *evaluator) filler() *estimate.Filler {
 }
 
 // fill adds estimates of the dropped samples that the steps need.
-func (e *evaluator) fill(chunks []chunk.Chunk) ([]chunk.Chunk, error) {
+func (e *scanCursor) fill(chunks []chunk.Chunk) ([]chunk.Chunk, error) {
 	f := &e.downsampled
 	chunks, width, err := e.filler().Fill(chunks)
-	if e.expr.function.current {
+	if e.scan.function.current {
 		f.cut = max(f.cut, width)
 	} else {
 		f.guessed = max(f.guessed, width)
@@ -235,8 +232,8 @@ func (e *evaluator) fill(chunks []chunk.Chunk) ([]chunk.Chunk, error) {
 
 // checkThinned marks the steps whose range has downsampled histograms. It removes their values if the function needs all
 // histograms, or all falls of a gauge.
-func (e *evaluator) checkThinned(s *input, values partial.Values) {
-	f, use := e.expr.function, e.use()
+func (e *scanCursor) checkThinned(s *input, values partial.Values) {
+	f, use := e.scan.function, e.use()
 	for i := range s.chunks {
 		c := &s.chunks[i]
 		mint, maxt := estimate.Extent(c)
@@ -280,7 +277,7 @@ func (m *mixed) hasGauge(mint, maxt int64) bool {
 }
 
 // eval computes the steps that see windows, and returns how many windows they see together.
-func (f *downsampled) eval(x *Expr, w *work, out []float64) (seen int64) {
+func (f *downsampled) eval(x *scan, w *work, out []float64) (seen int64) {
 	v, first, guesses := &f.view, 0, f.guesses
 	v.counter, v.ends, v.inside, v.guessed = x.function.counter, x.function.sees == seesEnds, false, false
 	v.interval = int64(math.Round(f.spacing))
@@ -325,9 +322,10 @@ func (f *downsampled) eval(x *Expr, w *work, out []float64) (seen int64) {
 	return seen
 }
 
-// annotate says what is not exact.
-func (f *downsampled) annotate(x *Expr, to *annotations.Annotations) {
-	add := func(err error) { to.Add(x.annotation(noteOf(err.Error(), err, 0))) }
+// annotateEstimates says what is not exact.
+func (e *scanCursor) annotateEstimates(to *annotations.Annotations) {
+	f, x := &e.downsampled, e.scan
+	add := func(err error) { to.Add(e.expr.annotation(noteOf(err.Error(), err, 0))) }
 	switch {
 	case f.cut > 0 && x.function.current:
 		add(estimate.SelectorInfo(f.cut))

@@ -68,8 +68,8 @@ func TestGoldenExpressions(t *testing.T) {
 		require.NoError(t, err, text)
 		mode.SubqueryStep = 0 // Each subquery has its own.
 		require.Equal(t, mode, got.mode)
-		if x.selector != nil {
-			require.Equal(t, x.selector.SkipHistogramBuckets, got.selector.SkipHistogramBuckets)
+		if s, ok := x.operator.(*scan); ok {
+			require.Equal(t, s.selector.SkipHistogramBuckets, got.operator.(*scan).selector.SkipHistogramBuckets)
 		}
 		p := Params{Grid: Grid{Start: 5_000_000, Step: 1000, Steps: 3}, Lookback: 300_000}
 		require.Equal(t, x.Selections(p), got.Selections(p), text)
@@ -145,13 +145,20 @@ func FuzzDecode(f *testing.F) {
 		more, _ := y.Append(nil)
 		require.Equal(t, again, more)
 		g := Grid{Start: farthest, Step: farthest / 2, Steps: 2}
-		if x.selector != nil {
-			mint, maxt := x.Times(g, longest)
+		if s, ok := x.operator.(*scan); ok {
+			mint, maxt := s.times(g, longest)
 			require.LessOrEqual(t, mint, maxt)
 		}
 		x.Selections(Params{Grid: g, Lookback: longest})
 		if _, ok := x.Request(Params{Grid: Grid{Start: 5, Step: 1, Steps: 2}}); ok {
-			newWork(x, g, 5)
+			for _, node := range x.within() {
+				switch op := node.operator.(type) {
+				case *scan:
+					newWork(&op.windowFunction, g, 5)
+				case *subquery:
+					newWork(&op.windowFunction, g, 5)
+				}
+			}
 		}
 	})
 }

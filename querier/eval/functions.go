@@ -1,12 +1,6 @@
 package eval
 
-import (
-	"time"
-
-	"github.com/prometheus/prometheus/promql/parser"
-
-	"github.com/barograph-db/barograph/storage/chunk"
-)
+import "github.com/barograph-db/barograph/storage/chunk"
 
 // kernel computes one value for each step from the samples in its window.
 type kernel func(w *work, out []float64)
@@ -101,61 +95,4 @@ var rangeFunctions = map[string]*function{
 	"quantile_over_time":           {with: quantileOverTime},
 	"predict_linear":               {with: predictLinear},
 	"double_exponential_smoothing": {with: doubleSmoothing},
-}
-
-// matchSelector matches a function over a selector, or a selector alone.
-func (x *Expr) matchSelector(e parser.Expr) bool {
-	switch n := e.(type) {
-	case *parser.VectorSelector:
-		x.selector, x.function, x.kernel = n, current, current.kernel
-	case *parser.Call:
-		if s, ok := onlyArg(n).(*parser.VectorSelector); ok && n.Func.Name == "timestamp" {
-			// With @, the engine ignores the selector's offset.
-			x.selector, x.function, x.kernel = s, timestamps, timestamps.kernel
-			return s.Timestamp == nil
-		}
-		return x.matchRange(n)
-	}
-	return x.selector != nil
-}
-
-func onlyArg(n *parser.Call) parser.Expr {
-	if len(n.Args) != 1 {
-		return nil
-	}
-	return n.Args[0]
-}
-
-// matchRange matches a function of one range and of constant numbers.
-func (x *Expr) matchRange(n *parser.Call) bool {
-	f := rangeFunctions[n.Func.Name]
-	if f == nil || f.counter && x.mode.TypeUnit {
-		return false
-	}
-	var numbers []float64
-	for _, arg := range n.Args {
-		if s, ok := arg.(*parser.SubqueryExpr); ok {
-			if !x.matchSubquery(s) {
-				return false
-			}
-			continue
-		}
-		if m, ok := arg.(*parser.MatrixSelector); ok {
-			if m.Range <= 0 || m.Range%time.Millisecond != 0 {
-				return false
-			}
-			x.selector, _ = m.VectorSelector.(*parser.VectorSelector)
-			x.window, x.seconds, x.arg = m.Range.Milliseconds(), m.Range.Seconds(), m
-			continue
-		}
-		number, ok := constants([]parser.Expr{arg})
-		if !ok {
-			return false
-		}
-		numbers = append(numbers, number...)
-	}
-	if x.call, x.function, x.kernel = n, f, f.kernel; f.with != nil {
-		x.kernel = f.with(numbers)
-	}
-	return (x.selector != nil || x.subquery != nil) && x.kernel != nil
 }

@@ -29,10 +29,12 @@ func hasHistograms(c *chunk.Chunk) bool {
 // takesHistograms reports whether series with histograms can be evaluated here. The kernels are the engine's own
 // functions; mappings are for floats only. If the engine would skip buckets, the counter-reset hints depend on how it
 // reads, but rates don't use them.
-func (x *Expr) takesHistograms() bool {
-	switch {
-	case len(x.mappings) > 0 || x.mode.StartTimes || x.op == partial.CountValues:
+func (x *scan) takesHistograms(r *run) bool {
+	switch node := r.expr; {
+	case len(node.mappings) > 0 || node.mode.StartTimes || node.op == partial.CountValues:
 		return false
+	case r.divided && node.op == 0:
+		return false // A part can have sums of histograms, but not those of single series.
 	case x.function.current:
 		return x.function == current
 	}
@@ -42,7 +44,7 @@ func (x *Expr) takesHistograms() bool {
 // mixed evaluates series with histograms, which may also have floats. It reads them sample by sample, and calls the
 // engine's functions, whose results are exact in all cases.
 type mixed struct {
-	expr     *Expr
+	scan     *scan
 	grid     Grid
 	lookback int64
 	want     want
@@ -70,9 +72,9 @@ type tally struct {
 
 func sizeOf(h *histogram.FloatHistogram) int64 { return int64((h.Size() + 8) / 16) }
 
-func newMixed(x *Expr, g Grid, lookback int64, w want) *mixed {
+func newMixed(x *scan, g Grid, lookback int64, w want) *mixed {
 	m := &mixed{
-		expr: x, grid: g, lookback: lookback, want: w,
+		scan: x, grid: g, lookback: lookback, want: w,
 		memo: promstorage.NewMemoizedEmptyIterator(lookback), builder: labels.NewScratchBuilder(8),
 		out: make([]*histogram.FloatHistogram, g.Steps),
 	}
@@ -96,11 +98,11 @@ func (m *mixed) eval(s *input, chunks []chunk.Chunk, out []float64, take func(in
 	m.chunks.Reset(chunks)
 	m.chunks.from = m.want.mint
 	var it chunkenc.Iterator = &m.chunks
-	if m.expr.selector.SkipHistogramBuckets {
+	if m.scan.selector.SkipHistogramBuckets {
 		it = promql.NewHistogramStatsIterator(it)
 	}
 	var err error
-	if m.expr.function.current {
+	if m.scan.function.current {
 		m.current(it, out)
 		err = it.Err()
 	} else if err = m.read(it, take); err == nil {
@@ -114,7 +116,7 @@ func (m *mixed) eval(s *input, chunks []chunk.Chunk, out []float64, take func(in
 			s.floats = true
 		}
 	}
-	if m.expr.function.current {
+	if m.scan.function.current {
 		m.samples, m.reads = m.points, m.points
 	}
 	return partial.Values{Floats: out, Histograms: m.out}, err
@@ -124,7 +126,7 @@ func (m *mixed) eval(s *input, chunks []chunk.Chunk, out []float64, take func(in
 func (m *mixed) current(it chunkenc.Iterator, out []float64) {
 	m.memo.Reset(it)
 	for i := range out {
-		at := m.grid.Start + int64(i)*m.grid.Step - m.expr.offset(m.grid)
+		at := m.grid.Start + int64(i)*m.grid.Step - m.scan.offset(m.grid)
 		var t int64
 		var v float64
 		var h *histogram.FloatHistogram
@@ -212,8 +214,8 @@ func (m *mixed) apply(s *input, out []float64) {
 	nextF, nextH := 0, 0
 	for i := range out {
 		m.helper.Ts = m.grid.Start + int64(i)*m.grid.Step
-		end := m.helper.Ts - m.expr.offset(m.grid)
-		begin := end - m.expr.window
+		end := m.helper.Ts - m.scan.offset(m.grid)
+		begin := end - m.scan.window
 		for len(floats) > 0 && floats[0].T <= begin {
 			floats, nextF = floats[1:], nextF-1
 		}

@@ -10,204 +10,242 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// join is an operation between the series of two sides. Both sides are evaluated first. Then their series are paired by
-// the labels that the operation compares, and each pair is evaluated like a selected series.
+// join is the operator of arithmetic and comparisons between two vectors. It pairs each series of the "many" side with
+// the series of the "one" side that has the same key.
 //
-// The engine pairs series at each step. If two series of a side that must be unique have the same labels, only the
-// engine can tell whether both have a value at the same step, so the join is left to it.
+// A key must be unique on that side only at each step. A pod that has moved has two series, one after the other, and
+// with group_left (node) these give two results. If a step has two partners, the join is left to Prometheus' engine,
+// which reports the error.
 type join struct {
-	sides     []*Expr
-	matching  *parser.VectorMatching
-	do        func(l, r float64) float64 // Absent drops the value
-	keepsName bool
-	selectors int // on both sides
+	matching *parser.VectorMatching
+	do       func(l, r float64) float64 // Absent drops the value.
+	filters  bool                       // It is a comparison without bool, which also keeps the metric name.
 }
 
-// Selectors returns the number of selectors in the expression.
-func (x *Expr) Selectors() int {
-	switch {
-	case x.subquery != nil:
-		return x.subquery.inner.Selectors()
-	case x.join != nil:
-		return x.join.selectors
-	}
-	return 1
-}
-
-// joined is the function of joins.
-var joined = &function{keepsName: true, current: true}
-
-// matchJoin returns nil if the operation can't be evaluated here, as with sets.
-func matchJoin(n *parser.BinaryExpr, mode Mode, once bool) *Expr {
+func (p planner) planJoin(n *parser.BinaryExpr) *Expr {
 	m := n.VectorMatching
-	if m == nil || m.Card == parser.CardManyToMany || m.FillValues.LHS != nil || m.FillValues.RHS != nil || mode.DelayedNames {
+	if m == nil || m.FillValues.LHS != nil || m.FillValues.RHS != nil || p.mode.DelayedNames {
 		return nil
 	}
-	j := &join{matching: m}
-	if f := arithmetic[n.Op]; f != nil {
-		j.do = f
-	} else if holds := comparisons[n.Op]; holds != nil {
-		j.do, j.keepsName = comparison(holds, n.ReturnBool), !n.ReturnBool
-	} else {
+	j := &join{matching: m, do: arithmetic[n.Op]}
+	if holds := comparisons[n.Op]; holds != nil {
+		j.do, j.filters = comparison(holds, n.ReturnBool), !n.ReturnBool
+	}
+	if j.do == nil {
 		return nil
 	}
-	for _, e := range []parser.Expr{n.LHS, n.RHS} {
-		side := matchSide(e, mode, once)
-		if side == nil {
-			return nil
-		}
-		side.paired = true
-		j.sides, j.selectors = append(j.sides, side), j.selectors+side.Selectors()
+
+	x := p.binary(j, n)
+	if x == nil {
+		return nil
 	}
-	return &Expr{mode: mode, function: joined, join: j}
+	return x.named("join " + n.Op.String())
 }
 
-// matchSide matches every expression that can be evaluated here.
-func matchSide(e parser.Expr, mode Mode, once bool) *Expr {
-	switch n := e.(type) {
-	case *parser.ParenExpr:
-		return matchSide(n.Expr, mode, once)
-	case *parser.AggregateExpr:
-		return match(n, mode, once)
+// resultFilter returns the filter for the labels that a result takes from the "many" side.
+func (j *join) resultFilter() labelFilter {
+	var f labelFilter
+	switch m := j.matching; {
+	case m.Card != parser.CardOneToOne:
+		f = dropLabels(m.Include)
+	case m.On:
+		f = keepLabels(m.MatchingLabels)
+	default:
+		f = dropLabels(m.MatchingLabels)
 	}
-	return matchSeries(e, mode, once)
+	if j.filters {
+		return f
+	}
+	return f.without(reservedNames...)
 }
 
-// pair finds the pairs of series.
-func (x *Expr) pair(left, right *Result, p *Params) (*inputs, error) {
-	card := x.join.matching.Card
-	many, one := left.Series, right.Series
-	if card == parser.CardOneToMany {
-		many, one = one, many
+// pairing is a join in progress. An input has its series of the "many" side in from, and its partner in with.
+type pairing struct {
+	*join
+	run       *run
+	many, one []Series
+	index     *matchIndex
+
+	// partners has, for the keys with several series, the partner at each step that has one. Of those that give a
+	// result the same labels, the first stands for all.
+	partners map[int32][]int32
+	// lastPair has the latest pair of each series of the "one" side: its place in the list, plus one.
+	lastPair []int32
+
+	fromMany, fromOne     labelFilter
+	own, included, result series.Labels // scratch space
+}
+
+func (j *join) open(r *run) (func() cursor, error) {
+	p := &pairing{join: j, run: r, many: r.operands[0].Series, one: r.operands[1].Series}
+	if j.matching.Card == parser.CardOneToMany {
+		p.many, p.one = p.one, p.many
 	}
-	index, err := x.join.index(one, p)
-	if err != nil {
+	if len(p.many) == 0 || len(p.one) == 0 {
+		return sharedCursor(r, p.values), nil
+	}
+	p.fromMany, p.fromOne = j.resultFilter(), keepLabels(j.matching.Include)
+	p.lastPair = make([]int32, len(p.one))
+
+	var err error
+	if p.index, err = newMatchIndex(r, p.one, j.matching); err != nil {
 		return nil, err
 	}
-	in := &inputs{}
-	g := grouper{expr: x, index: map[string]int32{}}
-	used := make([]bool, len(one))
-	var key series.Labels
-	for i := range many {
-		if many[i].Histograms != nil {
-			return nil, ErrFallback
-		}
-		key = x.join.appendKey(key[:0], many[i].Labels)
-		at, ok := index[string(key)]
-		if !ok {
-			continue
-		}
-		if card == parser.CardOneToOne && used[at] {
-			return nil, ErrFallback
-		}
-		used[at] = true
-		labels := x.join.labels(many[i].Labels, one[at].Labels)
-		if err := p.Take(inputBytes + groupBytes + 3*int64(len(labels))); err != nil {
-			return nil, err
-		}
-		s := input{labels: labels, origin: many[i].origin, group: g.group(labels), sides: [2]int32{int32(i), at}}
-		if card == parser.CardOneToMany {
-			s.sides = [2]int32{at, int32(i)}
-		}
-		in.list = append(in.list, s)
-	}
-	in.groups = g.groups
-	in.heed(&g, left, right)
-	if g.mixes(in.list) || !x.join.unique() && hasTwins(in.list, nil) {
+	if p.index.collided {
 		return nil, ErrFallback
 	}
-	return in, nil
-}
+	if err := p.findPartners(); err != nil {
+		return nil, err
+	}
 
-// unique reports whether no two results can have the same labels. One-to-one pairs differ in the compared labels, but
-// results may lack some of these.
-func (j *join) unique() bool {
-	drops := j.matching.On && !j.keepsName && slices.ContainsFunc(j.matching.MatchingLabels, reserved[string])
-	return j.matching.Card == parser.CardOneToOne && !drops
-}
-
-// index returns the series of the side that must be unique, by the compared labels.
-func (j *join) index(one []Series, p *Params) (map[string]int32, error) {
-	index := make(map[string]int32, len(one))
-	for i := range one {
-		key := j.appendKey(nil, one[i].Labels)
-		if err := p.Take(groupBytes + int64(len(key))); err != nil {
+	// One-to-one results differ in their keys, unless the name is a part of the key and is dropped.
+	r.mayRepeat = j.matching.Card != parser.CardOneToOne || slices.ContainsFunc(j.matching.MatchingLabels, reserved[string])
+	if err := r.expect(len(p.many)); err != nil {
+		return nil, err
+	}
+	for i := range p.many {
+		if err := p.pair(int32(i)); err != nil {
 			return nil, err
 		}
-		if _, twice := index[string(key)]; twice || one[i].Histograms != nil {
-			return nil, ErrFallback
-		}
-		index[string(key)] = int32(i)
 	}
-	return index, nil
+	return sharedCursor(r, p.values), nil
 }
 
-// appendKey appends the compared labels.
-func (j *join) appendKey(dst, ls series.Labels) series.Labels {
-	for name, value := range ls.All() {
-		if j.lists(name) == j.matching.On && (j.matching.On || !reserved(name)) {
-			dst = series.AppendPair(dst, name, value)
-		}
+// findPartners fills p.partners. Without included labels, it does not matter which series of a key has the value.
+func (p *pairing) findPartners() error {
+	if len(p.matching.Include) == 0 {
+		return nil
 	}
-	return dst
-}
-
-func (j *join) lists(name []byte) bool { return contains(j.matching.MatchingLabels, name) }
-
-func contains(names []string, name []byte) bool {
-	return slices.ContainsFunc(names, func(s string) bool { return s == string(name) })
-}
-
-// labels returns the labels of a pair's result.
-func (j *join) labels(many, one series.Labels) series.Labels {
-	type pair struct{ name, value []byte }
-	var pairs []pair
-	for name, value := range many.All() {
-		switch {
-		case reserved(name) && !j.keepsName:
-		case j.matching.Card == parser.CardOneToOne && j.lists(name) != j.matching.On:
-		case contains(j.matching.Include, name):
-		default:
-			pairs = append(pairs, pair{name, value})
-		}
+	type variant struct {
+		key      int32
+		included string
 	}
-	if include := j.matching.Include; len(include) > 0 {
-		for name, value := range one.All() {
-			if contains(include, name) {
-				pairs = append(pairs, pair{name, value})
+	firsts := map[variant]int32{}
+	p.partners = map[int32][]int32{}
+
+	for i, key := range p.index.groupOf {
+		if p.index.groups[key].size == 1 {
+			continue
+		}
+		s := &p.one[i]
+		p.included = p.fromOne.appendTo(p.included[:0], s.Labels)
+		if err := p.run.params.Take(labelSetBytes + int64(len(p.included)+4*len(s.Floats))); err != nil {
+			return err
+		}
+
+		v := variant{key, string(p.included)}
+		first, known := firsts[v]
+		if !known {
+			first = int32(i)
+			firsts[v] = first
+		}
+		partners := p.partners[key]
+		if partners == nil {
+			partners = make([]int32, len(s.Floats))
+			p.partners[key] = partners
+		}
+		for step, value := range s.Floats {
+			if !partial.IsAbsent(value) {
+				partners[step] = first
 			}
 		}
-		slices.SortFunc(pairs, func(a, b pair) int { return bytes.Compare(a.name, b.name) })
 	}
-	var out series.Labels
-	for _, p := range pairs {
-		out = series.AppendPair(out, p.name, p.value)
-	}
-	return out
+	return nil
 }
 
-// evalPair computes the values of a pair.
-func (e *evaluator) evalPair(s *input) (partial.Values, error) {
-	left, right := e.sides[0].Series[s.sides[0]].Floats, e.sides[1].Series[s.sides[1]].Floats
+// pair adds the results of a series of the "many" side.
+func (p *pairing) pair(many int32) error {
+	key, found := p.index.find(p.many[many].Labels)
+	if !found {
+		return p.run.interrupted()
+	}
+	group, partners := &p.index.groups[key], p.partners[key]
+	if partners == nil {
+		return p.add(many, group.first)
+	}
+
+	before := int32(len(p.run.list))
+	for step, value := range p.many[many].Floats {
+		if partial.IsAbsent(value) || partial.IsAbsent(group.values[step]) || p.lastPair[partners[step]] > before {
+			continue
+		}
+		if err := p.add(many, partners[step]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// add adds the result of a pair.
+func (p *pairing) add(many, one int32) error {
+	r := p.run
+	p.own = p.fromMany.appendTo(p.own[:0], p.many[many].Labels)
+	p.included = p.fromOne.appendTo(p.included[:0], p.one[one].Labels)
+	p.result = appendMerged(p.result[:0], p.own, p.included)
+
+	// In a one-to-one join, two series may share a partner only at different steps. That is checked for duplicates,
+	// which they are unless they keep different names.
+	if last := p.lastPair[one]; last > 0 && p.matching.Card == parser.CardOneToOne {
+		if !bytes.Equal(r.list[last-1].labels, p.result) {
+			return ErrFallback
+		}
+		r.mayRepeat = true
+	}
+	p.lastPair[one] = int32(len(r.list)) + 1
+
+	ls := p.many[many].Labels
+	if !bytes.Equal(ls, p.result) {
+		var err error
+		if ls, err = r.arena.clone(p.result); err != nil {
+			return err
+		}
+	}
+	return r.add(input{labels: ls, origin: p.many[many].origin, from: many, with: one})
+}
+
+// values computes the values of a pair.
+func (p *pairing) values(s *input, out []float64) error {
+	if p.filters && s.next != 0 && !s.duplicate && p.matchesTwice(s, out) {
+		return ErrFallback
+	}
+	p.apply(p.do, s, out)
+	return nil
+}
+
+// matchesTwice reports whether two duplicates of a pair have operands at the same step. That is an error even if the
+// comparison drops their values.
+func (p *pairing) matchesTwice(s *input, scratch []float64) bool {
+	mark := func(_, _ float64) float64 { return 1 }
+	matched := make([]float64, len(scratch))
+	p.apply(mark, s, matched)
+	for s.next != 0 {
+		s = &p.run.list[s.next]
+		p.apply(mark, s, scratch)
+		if overlay(matched, scratch) {
+			return true
+		}
+	}
+	return false
+}
+
+// apply calls do at each step at which both series of a pair have a value.
+func (p *pairing) apply(do func(l, r float64) float64, s *input, out []float64) {
+	key := p.index.groupOf[s.with]
+	left, right := p.many[s.from].Floats, p.index.groups[key].values
+	if p.matching.Card == parser.CardOneToMany {
+		left, right = right, left
+	}
+
 	for i, l := range left {
-		r := right[i]
-		if partial.IsAbsent(l) || partial.IsAbsent(r) {
-			e.floats[i] = partial.Absent
+		if r := right[i]; partial.IsAbsent(l) || partial.IsAbsent(r) {
+			out[i] = partial.Absent
 		} else {
-			e.floats[i] = e.expr.join.do(l, r)
+			out[i] = do(l, r)
 		}
 	}
-	s.points = present(e.floats)
-	return partial.Values{Floats: e.floats}, e.tally(tally{points: int64(s.points)})
-}
-
-// present returns how many steps have a value.
-func present(values []float64) int32 {
-	n := int32(0)
-	for _, v := range values {
-		if !partial.IsAbsent(v) {
-			n++
+	for i, partner := range p.partners[key] {
+		if partner != s.with {
+			out[i] = partial.Absent
 		}
 	}
-	return n
 }

@@ -15,6 +15,7 @@ type mapping struct {
 	do        func(v, number float64) float64 // Absent leaves the value out.
 	number    number
 	keepsName bool
+	name      string // of the function or the operator
 }
 
 // apply changes the values in place. numbers has a number for each step, or is nil if it is constant.
@@ -31,12 +32,22 @@ func (m *mapping) apply(vs, numbers []float64) {
 	}
 }
 
+func (p planner) planMapping(m *mapping, arg *parser.Expr) *Expr {
+	x := p.extensible(arg)
+	if x == nil {
+		return nil
+	}
+	x.mappings = append(x.mappings, m)
+	x.dropsName = x.dropsName || !m.keepsName
+	return x.named(m.name)
+}
+
 // matchMapping returns the mapping and its argument, or nil if the expression is none.
-func matchMapping(e parser.Expr) (*mapping, parser.Expr) {
+func matchMapping(e parser.Expr) (*mapping, *parser.Expr) {
 	switch n := e.(type) {
 	case *parser.UnaryExpr:
 		if n.Op == parser.SUB {
-			return &mapping{do: func(v, _ float64) float64 { return -v }}, n.Expr
+			return &mapping{name: "-", do: func(v, _ float64) float64 { return -v }}, &n.Expr
 		}
 	case *parser.BinaryExpr:
 		return matchOperation(n)
@@ -66,17 +77,17 @@ var comparisons = map[parser.ItemType]func(a, b float64) bool{
 }
 
 // matchOperation matches an arithmetic operation or a comparison with a number on one side.
-func matchOperation(n *parser.BinaryExpr) (*mapping, parser.Expr) {
+func matchOperation(n *parser.BinaryExpr) (*mapping, *parser.Expr) {
 	number, right := matchNumber(n.RHS)
-	side := n.LHS
+	side := &n.LHS
 	if !right {
 		var left bool
 		if number, left = matchNumber(n.LHS); !left {
 			return nil, nil
 		}
-		side = n.RHS
+		side = &n.RHS
 	}
-	m := &mapping{number: number}
+	m := &mapping{name: n.Op.String(), number: number}
 	if f := arithmetic[n.Op]; f != nil {
 		if m.do = f; !right {
 			m.do = func(v, number float64) float64 { return f(number, v) }
@@ -149,12 +160,12 @@ func sign(v float64) float64 {
 }
 
 // matchCall matches a function of one vector and constants.
-func matchCall(n *parser.Call) (*mapping, parser.Expr) {
+func matchCall(n *parser.Call) (*mapping, *parser.Expr) {
 	if len(n.Args) == 0 {
 		return nil, nil
 	}
 	if f := valueFunctions[n.Func.Name]; f != nil {
-		return &mapping{do: func(v, _ float64) float64 { return f(v) }}, n.Args[0]
+		return &mapping{name: n.Func.Name, do: func(v, _ float64) float64 { return f(v) }}, &n.Args[0]
 	}
 	numbers, ok := constants(n.Args[1:])
 	if !ok {
@@ -167,7 +178,7 @@ func matchCall(n *parser.Call) (*mapping, parser.Expr) {
 		if len(numbers) > 0 {
 			inverse = 1 / numbers[0]
 		}
-		return &mapping{do: func(v, _ float64) float64 { return math.Floor(float64(v*inverse)+0.5) / inverse }}, n.Args[0]
+		return &mapping{name: n.Func.Name, do: func(v, _ float64) float64 { return math.Floor(float64(v*inverse)+0.5) / inverse }}, &n.Args[0]
 	case "clamp":
 		low, high = numbers[0], numbers[1]
 	case "clamp_min":
@@ -180,7 +191,7 @@ func matchCall(n *parser.Call) (*mapping, parser.Expr) {
 	if high < low {
 		return nil, nil // The result is empty.
 	}
-	return &mapping{do: func(v, _ float64) float64 { return math.Max(low, math.Min(high, v)) }}, n.Args[0]
+	return &mapping{name: n.Func.Name, do: func(v, _ float64) float64 { return math.Max(low, math.Min(high, v)) }}, &n.Args[0]
 }
 
 // constants returns the values of expressions that are constant numbers.
@@ -197,7 +208,8 @@ func constants(es []parser.Expr) ([]float64, bool) {
 }
 
 // applyMappings reports whether any value is left.
-func (w *work) applyMappings(x *Expr, values []float64) bool {
+func (w *worker) applyMappings(values []float64) bool {
+	x := w.expr
 	for i := range x.mappings {
 		x.mappings[i].apply(values, w.numbers[i])
 	}

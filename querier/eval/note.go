@@ -49,15 +49,19 @@ func (x *Expr) Annotate(notes []Note) (annotations.Annotations, bool) {
 	return out, true
 }
 
+// forgetPlaces is called once all parts of an expression are merged. Places only order the annotations of one expression.
+func forgetPlaces(all annotations.Annotations) {
+	for _, err := range all {
+		if a, ok := errors.AsType[*annotation](err); ok {
+			a.place = 0
+		}
+	}
+}
+
 func (x *Expr) annotation(n Note) *annotation {
-	a := &annotation{text: n.Text, level: annotations.PromQLWarning, place: n.Place}
+	a := &annotation{text: n.Text, level: annotations.PromQLWarning, place: n.Place, at: x.position}
 	if n.Info {
 		a.level = annotations.PromQLInfo
-	}
-	if x.arg != nil {
-		a.at = x.arg.PositionRange()
-	} else if x.selector != nil {
-		a.at = x.selector.PositionRange()
 	}
 	return a
 }

@@ -20,6 +20,11 @@ func (n number) get(seconds float64) float64 {
 	return n.value
 }
 
+// atStep returns the value at a step of the grid.
+func (n number) atStep(g Grid, step int) float64 {
+	return n.get(float64(g.Start+int64(step)*g.Step) / 1000)
+}
+
 // column returns the value at each step, nil if it is constant.
 func (n number) column(g Grid) []float64 {
 	if n.at == nil {
@@ -27,7 +32,7 @@ func (n number) column(g Grid) []float64 {
 	}
 	out := make([]float64, g.Steps)
 	for i := range out {
-		out[i] = n.at(float64(g.Start+int64(i)*g.Step) / 1000)
+		out[i] = n.atStep(g, i)
 	}
 	return out
 }
@@ -58,6 +63,9 @@ func matchNumber(e parser.Expr) (number, bool) {
 		f := arithmetic[n.Op]
 		if holds := comparisons[n.Op]; holds != nil {
 			f = func(a, b float64) float64 { return toNumber(holds(a, b)) }
+		}
+		if n.VectorMatching != nil {
+			break // Both sides are vectors.
 		}
 		a, okA := matchNumber(n.LHS)
 		b, okB := matchNumber(n.RHS)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/util/annotations"
 
 	"github.com/barograph-db/barograph/querier/partial"
@@ -31,9 +30,6 @@ type Part struct {
 	// Overlap is the time of all workers together, minus the elapsed time.
 	Overlap time.Duration
 }
-
-// Root returns the node of the query that x evaluates.
-func (x *Expr) Root() parser.Expr { return x.root }
 
 // Request returns the expression's encoding for other nodes. It returns false if they can't compute parts, or if the
 // parts would be no smaller than the series.
@@ -65,40 +61,66 @@ func (x *Expr) Finish(params Params, parts ...*Part) (*Result, error) {
 	switch {
 	case !ok || params.PerStep && len(all.Steps.Samples) != params.Grid.Steps:
 		return nil, ErrFallback
-	case all.Points > int64(params.MaxSamples):
+	case all.Points > int64(params.MaxSamples) && !x.skipsConsumed(&params):
 		return nil, ErrTooManySamples
 	}
 	set, ok := mergeSets(parts)
 	if !ok || set.Op != x.operation() || set.Steps != params.Grid.Steps {
 		return nil, ErrFallback
 	}
-	res := &Result{Grid: params.Grid}
-	res.Annotations, res.Read, res.Samples, res.NewSamples = all.Annotations, all.Read, all.Samples, all.NewSamples
-	if params.PerStep {
-		res.steps = all.Steps
+
+	res := newResult(params.Grid, &all)
+	forgetPlaces(res.Annotations)
+	if err := x.finishGroups(set, &params, res); err != nil {
+		return nil, err
 	}
-	x.annotateParams(set.Params, &res.Annotations)
-	for _, group := range set.Groups {
-		results, notes, ok := group.Column.Finish()
-		if !ok {
-			return nil, ErrFallback
-		}
-		x.annotateNotes(notes, &res.Annotations)
-		for _, one := range results {
-			labels := group.Labels
-			switch {
-			case x.keepsSeries():
-				labels = x.ownLabels(one.Labels)
-			case x.op == partial.CountValues:
-				labels = withLabel(labels, x.label, one.Value)
-			}
-			res.add(labels, one.Values)
-		}
+	if res.count > int64(params.MaxSamples) {
+		return nil, ErrTooManySamples
 	}
 	if params.Points {
 		res.draw()
 	}
 	return res, nil
+}
+
+// finishGroups adds the series and annotations of all groups to a result.
+func (x *Expr) finishGroups(set *partial.Set, p *Params, res *Result) (err error) {
+	x.annotateParams(set.Params, &res.Annotations)
+	res.Series = make([]Series, 0, len(set.Groups))
+
+	// Any of the tied series is right. A tie between parts is worth reading all series together, so that the answer
+	// does not depend on their placement, unless these may not fit into memory.
+	anyTied := x.keepsSeries() && x.Divisible() && x.ReadsLongRanges(*p)
+
+	arena, relabeler := labelArena{take: p.Take}, relabeler{relabels: x.relabels, take: p.Take}
+	var scratch series.Labels
+	for _, group := range set.Groups {
+		if anyTied {
+			group.Column.AcceptTies()
+		}
+		results, notes, ok := group.Column.Finish()
+		if !ok {
+			return ErrFallback
+		}
+		x.annotateNotes(notes, &res.Annotations)
+
+		for _, one := range results {
+			labels := group.Labels
+			switch {
+			case x.keepsSeries():
+				if scratch, err = x.appendOwnLabels(scratch[:0], one.Labels, &relabeler); err != nil {
+					return err
+				}
+				if labels, err = arena.clone(scratch); err != nil {
+					return err
+				}
+			case x.op == partial.CountValues:
+				labels = appendWithLabel(nil, labels, []byte(x.label), []byte(one.Value))
+			}
+			res.add(labels, one.Values)
+		}
+	}
+	return nil
 }
 
 // mayBeTwins reports whether series of different parts may become equal by dropping labels.
@@ -119,6 +141,9 @@ func mayBeTwins(parts []*Part) bool {
 // part evaluates the aggregation. Workers may share groups. If the order of series then changes more than the last
 // bits, it evaluates again with one worker for each group.
 func (r *run) part(ctx context.Context) (*Part, error) {
+	if err := r.open(ctx); err != nil {
+		return nil, err
+	}
 	if r.expr.op == 0 {
 		return r.each(ctx)
 	}
@@ -129,8 +154,6 @@ func (r *run) part(ctx context.Context) (*Part, error) {
 			r.list[i].points, r.list[i].floats = 0, false
 		}
 		r.points.Store(0)
-		r.samples.Store(0)
-		r.reads.Store(0)
 		p, err = r.try(ctx)
 	}
 	return p, err
@@ -143,7 +166,7 @@ func (r *run) try(ctx context.Context) (*Part, error) {
 		return nil, err
 	}
 	part := r.newPart()
-	columns := make([]*partial.Column, len(r.groups))
+	columns := make([]*partial.Column, len(r.groups.list))
 	for _, p := range r.pieces {
 		for _, d := range p.groups {
 			if c := columns[d.group]; c == nil {
@@ -153,7 +176,8 @@ func (r *run) try(ctx context.Context) (*Part, error) {
 			}
 		}
 	}
-	for _, s := range r.list {
+	for i := range r.list {
+		s := &r.list[i]
 		c := columns[s.group]
 		if !s.kept || c == nil {
 			continue
@@ -163,7 +187,7 @@ func (r *run) try(ctx context.Context) (*Part, error) {
 		}
 		columns[s.group] = nil // Once is enough.
 		part.Set.Groups = append(part.Set.Groups, partial.GroupColumn{
-			Labels: r.groups[s.group], First: s.origin, Column: c,
+			Labels: r.groups.list[s.group], First: s.origin, Column: c,
 		})
 	}
 	return part, nil
@@ -171,18 +195,8 @@ func (r *run) try(ctx context.Context) (*Part, error) {
 
 // newPart returns a part without its groups.
 func (r *run) newPart() *Part {
-	part := &Part{
-		Set: &partial.Set{Aggregate: r.agg}, Read: len(r.list),
-		Samples: r.samples.Load(), NewSamples: r.reads.Load(), Points: r.points.Load(), Bytes: r.bytes,
-		Dropped: r.dropped, Differ: r.differ, Overlap: time.Duration(r.overlap.Load()),
-	}
-	if r.params.PerStep {
-		part.Steps = r.perStep()
-	}
-	for _, p := range r.pieces {
-		part.Annotations.Merge(p.annos)
-	}
-	r.annotate(&part.Annotations)
+	part := r.summary()
+	part.Set = &partial.Set{Aggregate: r.agg, Groups: make([]partial.GroupColumn, 0, len(r.groups.list))}
 	return part
 }
 
@@ -192,16 +206,13 @@ func (r *run) each(ctx context.Context) (*Part, error) {
 		return nil, err
 	}
 	part := r.newPart()
-	for _, s := range r.list {
-		found := &r.found[s.group]
-		switch {
-		case !s.kept:
+	for i := range r.list {
+		s := &r.list[i]
+		if !s.kept {
 			continue
-		case found.Histograms != nil:
-			return nil, ErrFallback
 		}
 		part.Set.Groups = append(part.Set.Groups, partial.GroupColumn{
-			Labels: r.groups[s.group], First: s.origin, Column: r.agg.Of(found.Floats),
+			Labels: r.groups.list[s.group], First: s.origin, Column: r.agg.Of(r.found[s.group].Floats),
 		})
 	}
 	return part, nil

@@ -63,7 +63,7 @@ func TestPicksAreEnough(t *testing.T) {
 			current, timestamps, rangeFunctions["rate"], rangeFunctions["delta"], rangeFunctions["irate"],
 			rangeFunctions["first_over_time"], rangeFunctions["count_over_time"], rangeFunctions["last_over_time"],
 		}[rng.IntN(8)]
-		x := &Expr{function: f, kernel: f.kernel, window: 15 + rng.Int64N(700), seconds: 1}
+		x := &windowFunction{function: f, kernel: f.kernel, window: 15 + rng.Int64N(700), seconds: 1}
 		eval := func(chunks []chunk.Chunk) []float64 {
 			w := newTestWork(x, g)
 			want := want{mint: g.Start - x.window + 1, maxt: g.Start + g.Step*int64(g.Steps-1), stale: f.current}
@@ -83,7 +83,7 @@ func TestPicksAreEnough(t *testing.T) {
 }
 
 // newTestWork is newWork for an expression without a selector.
-func newTestWork(x *Expr, g Grid) *work {
+func newTestWork(x *windowFunction, g Grid) *work {
 	w := &work{
 		lo: make([]int32, g.Steps), hi: make([]int32, g.Steps), ends: make([]int64, g.Steps),
 		step: g.Step, window: x.window, seconds: x.seconds,

@@ -1,8 +1,9 @@
 package eval
 
 import (
+	"bytes"
 	"regexp"
-	"strings"
+	"slices"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/promql/parser"
@@ -10,93 +11,147 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// relabel adds a new label to each series: label_replace and label_join, if no series has the label yet. Different
-// series then stay different, on whichever nodes they are. Replacing an existing label may make several series equal,
-// so that is left to the engine, which has all of them.
+// relabel sets a label of each series: it is label_replace or label_join.
 type relabel struct {
-	name string
-	// value returns the new label's value; empty adds none.
-	value func(series.Labels) string
+	target  string
+	sources []string
+	text    []byte         // the replacement of label_replace, or the separator of label_join
+	regex   *regexp.Regexp // nil for label_join
+	// capturesAll says that the regular expression is (.*), by far the most common one, and need not be run.
+	capturesAll bool
 }
 
-// matchRelabel returns the relabel and its argument, or nil if the expression is none. Reserved labels are left to the
-// engine, since functions may or may not have dropped them yet.
-func matchRelabel(e parser.Expr) (*relabel, parser.Expr) {
-	n, ok := e.(*parser.Call)
-	if !ok || n.Func.Name != "label_replace" && n.Func.Name != "label_join" {
-		return nil, nil
+func (p planner) planRelabel(n *parser.Call) *Expr {
+	x := p.extensible(&n.Args[0])
+	if x == nil {
+		return nil
 	}
-	texts := make([]string, len(n.Args)-1)
-	for i, arg := range n.Args[1:] {
-		if p, ok := arg.(*parser.ParenExpr); ok {
-			arg = p.Expr
+	r := newRelabel(n)
+	if r == nil {
+		return nil
+	}
+
+	// A node drops names after its relabels. So if the name matters and is already due to be dropped, the node ends.
+	if r.usesName() && x.dropsName {
+		x = p.above(x)
+		if x == nil {
+			return nil
 		}
-		s, ok := arg.(*parser.StringLiteral)
+	}
+	x.relabels = append(x.relabels, r)
+	return x.named(n.Func.Name)
+}
+
+// newRelabel returns nil for arguments that Prometheus' engine rejects, and for reserved labels other than the name.
+func newRelabel(n *parser.Call) *relabel {
+	var args []string
+	for _, arg := range n.Args[1:] {
+		literal, ok := arg.(*parser.StringLiteral)
 		if !ok {
-			return nil, nil
+			return nil
 		}
-		texts[i] = s.Val
+		args = append(args, literal.Val)
 	}
-	r, from := &relabel{name: texts[0]}, texts[2:]
-	if n.Func.Name == "label_join" {
-		r.value = func(ls series.Labels) string { return joinValues(ls, from, texts[1]) }
-	} else {
-		from = texts[2:3]
-		regex, err := regexp.Compile("^(?s:" + texts[3] + ")$")
+
+	r := &relabel{target: args[0], text: []byte(args[1]), sources: args[2:]}
+	invalid := func(name string) bool { return !model.UTF8Validation.IsValidLabelName(name) }
+	if n.Func.Name == "label_replace" {
+		regex, err := regexp.Compile("^(?s:" + args[3] + ")$")
 		if err != nil {
-			return nil, nil // The engine returns the error, as for the names below.
+			return nil
 		}
-		r.value = func(ls series.Labels) string { return replaced(string(ls.Get(from[0])), regex, texts[1]) }
+		r.sources, r.regex, r.capturesAll = args[2:3], regex, args[3] == "(.*)"
+	} else if slices.ContainsFunc(r.sources, invalid) {
+		return nil
 	}
-	for _, name := range append([]string{r.name}, from...) {
-		if reserved(name) || !model.UTF8Validation.IsValidLabelName(name) {
-			return nil, nil
-		}
+
+	metadata := func(name string) bool { return reserved(name) && name != model.MetricNameLabel }
+	if invalid(r.target) || metadata(r.target) || slices.ContainsFunc(r.sources, metadata) {
+		return nil
 	}
-	return r, n.Args[0]
+	return r
 }
 
-func joinValues(ls series.Labels, names []string, separator string) string {
-	values := make([]string, len(names))
-	for i, name := range names {
-		values[i] = string(ls.Get(name))
-	}
-	return strings.Join(values, separator)
+// usesName reports whether it reads or sets the metric name.
+func (r *relabel) usesName() bool {
+	return r.target == model.MetricNameLabel || slices.Contains(r.sources, model.MetricNameLabel)
 }
 
-func replaced(value string, regex *regexp.Regexp, with string) string {
-	match := regex.FindStringSubmatchIndex(value)
+// maxLength returns a bound on the length of the new value.
+func (r *relabel) maxLength(ls series.Labels) int64 {
+	copies := int64(1)
+	if r.regex != nil {
+		copies = int64(bytes.Count(r.text, []byte("$")))
+	}
+	n := int64(0)
+	for _, source := range r.sources {
+		n += int64(len(r.text)) + copies*int64(len(ls.Get(source)))
+	}
+	return n
+}
+
+// appendValue appends the new value. It returns false if the label stays as it is.
+func (r *relabel) appendValue(dst []byte, ls series.Labels) ([]byte, bool) {
+	if r.regex == nil {
+		for i, source := range r.sources {
+			if i > 0 {
+				dst = append(dst, r.text...)
+			}
+			dst = append(dst, ls.Get(source)...)
+		}
+		return dst, true
+	}
+
+	value := ls.Get(r.sources[0])
+	match := []int{0, len(value), 0, len(value)}
+	if !r.capturesAll {
+		match = r.regex.FindSubmatchIndex(value)
+	}
 	if match == nil {
-		return ""
+		return dst, false
 	}
-	return string(regex.ExpandString(nil, with, value, match))
+	return r.regex.Expand(dst, r.text, value, match), true
 }
 
-// relabeled returns a series' labels after all relabels, or false if one would replace an existing label.
-func (x *Expr) relabeled(ls series.Labels) (series.Labels, bool) {
-	for _, r := range x.relabels {
-		if len(ls.Get(r.name)) > 0 {
-			return ls, false
-		}
-		ls = withLabel(ls, r.name, r.value(ls))
-	}
-	return ls, true
+// relabeler applies the relabels of a node to one series after the other.
+type relabeler struct {
+	relabels []*relabel
+	take     func(bytes int64) error
+	// interrupted is asked for each series, since a regular expression may take long. It may be nil.
+	interrupted func() error
+	// overwrote says that a series already had a label that was to be set. Only then can different series become equal.
+	overwrote bool
+
+	longest        int64 // the length of labels for which memory has been taken
+	value          []byte
+	current, spare series.Labels
 }
 
-// withLabel adds a new label; an empty value adds none.
-func withLabel(ls series.Labels, name, value string) series.Labels {
-	if value == "" {
-		return ls
-	}
-	var out series.Labels
-	for n, v := range ls.All() {
-		if value != "" && string(n) > name {
-			out, value = series.AppendPair(out, []byte(name), []byte(value)), ""
+// apply returns the new labels of a series, which are valid until the next call.
+func (r *relabeler) apply(ls series.Labels) (series.Labels, error) {
+	for _, step := range r.relabels {
+		if r.interrupted != nil {
+			if err := r.interrupted(); err != nil {
+				return nil, err
+			}
 		}
-		out = series.AppendPair(out, n, v)
+
+		// Nested calls can make a label grow exponentially, so its memory is taken first.
+		if length := int64(len(ls)+len(step.target)) + step.maxLength(ls); length > r.longest {
+			const buffers = 6 // three here and one of the caller, which grow beyond what they need
+			if err := r.take(buffers * (length - r.longest)); err != nil {
+				return nil, err
+			}
+			r.longest = length
+		}
+
+		r.overwrote = r.overwrote || len(ls.Get(step.target)) > 0
+		var changes bool
+		r.value, changes = step.appendValue(r.value[:0], ls)
+		if changes {
+			r.current, r.spare = appendWithLabel(r.spare[:0], ls, []byte(step.target), r.value), r.current
+			ls = r.current
+		}
 	}
-	if value != "" {
-		out = series.AppendPair(out, []byte(name), []byte(value))
-	}
-	return out
+	return ls, nil
 }

@@ -1,6 +1,10 @@
 package eval
 
-import "github.com/barograph-db/barograph/querier/partial"
+import (
+	"time"
+
+	"github.com/barograph-db/barograph/querier/partial"
+)
 
 // Statistics are Result.Samples and Result.NewSamples by step.
 type Statistics struct{ Samples, NewSamples []int64 }
@@ -25,7 +29,7 @@ func (s Statistics) sums() (samples, reads int64) {
 }
 
 // see adds the samples of one series: those of each window, or one where the function uses only the current value.
-func (s Statistics) see(x *Expr, w *work, values []float64) {
+func (s Statistics) see(x *scan, w *work, values []float64) {
 	before := int32(0)
 	for i := range s.Samples {
 		if x.function.current {
@@ -40,4 +44,47 @@ func (s Statistics) see(x *Expr, w *work, values []float64) {
 		s.NewSamples[i] += int64(hi - max(lo, before))
 		before = hi
 	}
+}
+
+// summary returns a part without a set: the statistics and annotations of the run, with those of its operands.
+func (r *run) summary() *Part {
+	part := &Part{
+		Points: r.points.Load(), Bytes: r.bytes, Dropped: r.dropped, Differ: r.differ, Overlap: time.Duration(r.overlap.Load()),
+	}
+	if r.set != nil {
+		part.Read = len(r.list)
+	}
+	if r.params.PerStep {
+		part.Steps = newStatistics(r.params.Grid.Steps)
+	}
+	addSamples := func(samples, reads int64, steps Statistics) {
+		part.Samples += samples
+		part.NewSamples += reads
+		if r.params.PerStep {
+			part.Steps.add(steps)
+		}
+	}
+
+	// Of annotations with the same text the last one is kept, so they are merged in the order of evaluation.
+	for _, operand := range r.operands {
+		part.Annotations.Merge(operand.Annotations)
+		part.Read += operand.Read
+		part.Bytes += operand.bytes
+		part.Overlap += operand.overlap
+		if s, ok := r.expr.operator.(*subquery); ok {
+			steps := s.consume(r.params.Grid, operand)
+			samples, reads := steps.sums()
+			addSamples(samples, reads, steps)
+		} else {
+			addSamples(operand.Samples, operand.NewSamples, operand.steps)
+		}
+	}
+	for _, p := range r.pieces {
+		part.Annotations.Merge(p.annos)
+		addSamples(p.samples, p.reads, p.steps)
+	}
+	if r.annotate != nil {
+		r.annotate(&part.Annotations)
+	}
+	return part
 }

@@ -1,44 +1,43 @@
 package eval
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/prometheus/prometheus/promql/parser"
+	"github.com/prometheus/prometheus/util/annotations"
 
 	"github.com/barograph-db/barograph/querier/partial"
 )
 
-// subquery is a range whose samples are the results of an expression at its own steps.
+// subquery is the operator of a function whose samples are the values of its operand, which has its own steps.
 type subquery struct {
-	inner        *Expr
-	step, offset int64
+	windowFunction
+	step int64
 }
 
-// matchSubquery makes the subquery the range of x's function.
-func (x *Expr) matchSubquery(n *parser.SubqueryExpr) bool {
-	if n.Timestamp != nil || n.Range <= 0 || x.mode.DelayedNames {
-		return false
+func (p planner) planSubquery(n *parser.SubqueryExpr, f windowFunction) *Expr {
+	step := cmp.Or(n.Step, p.mode.SubqueryStep).Milliseconds()
+	wholeMillis := n.Step%time.Millisecond == 0 && n.OriginalOffset%time.Millisecond == 0
+	if n.Timestamp != nil || p.mode.DelayedNames || step <= 0 || !wholeMillis {
+		return nil
 	}
-	s := &subquery{step: n.Step.Milliseconds(), offset: n.OriginalOffset.Milliseconds()}
-	if n.Step == 0 {
-		s.step = x.mode.SubqueryStep.Milliseconds()
+	operand := planner{mode: p.mode}.operand(&n.Expr)
+	if operand == nil {
+		return nil
 	}
-	if s.step <= 0 || n.Range%time.Millisecond+n.Step%time.Millisecond != 0 || n.OriginalOffset%time.Millisecond != 0 {
-		return false
-	}
-	if s.inner = matchSide(n.Expr, x.mode, false); s.inner == nil {
-		return false
-	}
-	x.subquery, x.window, x.seconds = s, n.Range.Milliseconds(), n.Range.Seconds()
-	x.arg = &parser.MatrixSelector{VectorSelector: &parser.VectorSelector{}} // The engine does not report a position here.
-	return true
+	f.shift = n.OriginalOffset.Milliseconds()
+
+	// As in the engine, its annotations have no position.
+	x := newExpr(&subquery{windowFunction: f, step: step}, p.mode, operand).named("subquery")
+	x.dropsName = !f.function.keepsName
+	return x
 }
 
 // innerGrid returns the steps at which the inside of the subquery is evaluated: multiples of its step. There may be
 // none.
-func (x *Expr) innerGrid(g Grid) Grid {
-	s := x.subquery
-	first, last := g.Start-s.offset-x.window, g.Start+int64(g.Steps-1)*g.Step-s.offset
+func (s *subquery) innerGrid(g Grid) Grid {
+	first, last := g.Start-s.shift-s.window, g.Start+int64(g.Steps-1)*g.Step-s.shift
 	start := first / s.step * s.step
 	if start <= first {
 		start += s.step
@@ -46,63 +45,59 @@ func (x *Expr) innerGrid(g Grid) Grid {
 	return Grid{Start: start, Step: s.step, Steps: int(floorDiv(last-start, s.step) + 1)}
 }
 
-// members returns the series of the subquery's result.
-func (x *Expr) members(inner *Result, p *Params) (*inputs, error) {
-	in := &inputs{most: inner.Grid.Steps}
-	g := grouper{expr: x, index: map[string]int32{}}
-	for i := range inner.Series {
-		s := &inner.Series[i]
-		if s.Histograms != nil {
-			return nil, ErrFallback
-		}
-		if err := p.Take(inputBytes + groupBytes + 2*int64(len(s.Labels))); err != nil {
-			return nil, err
-		}
-		in.list = append(in.list, input{labels: s.Labels, origin: s.origin, group: g.group(s.Labels), sides: [2]int32{int32(i)}})
+func (s *subquery) open(r *run) (func() cursor, error) {
+	r.most = r.operands[0].Grid.Steps
+	r.annotate = func(to *annotations.Annotations) { s.annotate(r, to) }
+	newCursor := func() cursor {
+		return &subqueryCursor{subquery: s, run: r, work: newWork(&s.windowFunction, r.params.Grid, r.params.Lookback)}
 	}
-	in.groups, in.named = g.groups, g.seen && !g.ambiguous
-	in.heed(&g, inner)
-	if g.mixes(in.list) {
-		return nil, ErrFallback
-	}
-	return in, nil
+	return newCursor, r.addAll(r.operands[0])
 }
 
-// evalMember computes the values of a series of a subquery.
-func (e *evaluator) evalMember(s *input) (partial.Values, error) {
-	inner, w := e.sides[0], e.work
+type subqueryCursor struct {
+	*subquery
+	run  *run
+	work *work
+}
+
+func (c *subqueryCursor) values(s *input, out []float64) (partial.Values, error) {
+	inner, w := c.run.operands[0], c.work
 	w.times, w.values, w.rhythm, w.spans = w.times[:0], w.values[:0], rhythm{}, w.spans[:0]
-	for i, v := range inner.Series[s.sides[0]].Floats {
+	for i, v := range inner.Series[s.from].Floats {
 		if !partial.IsAbsent(v) {
-			w.times, w.values = append(w.times, inner.Grid.Start+int64(i)*inner.Grid.Step), append(w.values, v)
+			w.times = append(w.times, inner.Grid.Start+int64(i)*inner.Grid.Step)
+			w.values = append(w.values, v)
 		}
 	}
-	if err := w.eval(e.expr, e.floats); err != nil {
+	if err := w.eval(&c.windowFunction, out); err != nil {
 		return partial.Values{}, err
 	}
-	s.points = present(e.floats)
+
+	s.points = present(out)
 	s.floats = s.points > 0
-	return partial.Values{Floats: e.floats}, e.tally(tally{points: int64(s.points), widest: int64(w.widest)})
+	return partial.Values{Floats: out}, c.run.checkSamples(tally{points: int64(s.points), widest: int64(w.widest)})
 }
+
+func (c *subqueryCursor) close(*piece) { c.work.release() }
 
 // consume returns the statistics of a subquery: each step counts the samples that the inner steps in its window have
 // read.
-func (x *Expr) consume(g Grid, inner *Result) Statistics {
+func (s *subquery) consume(g Grid, inner *Result) Statistics {
 	if g.Steps <= 1 {
 		return Statistics{Samples: []int64{inner.Samples}, NewSamples: []int64{inner.NewSamples}}
 	}
 	out := newStatistics(g.Steps)
-	at := func(i int) int64 { return inner.Grid.Start + int64(i)*inner.Grid.Step + x.subquery.offset }
+	at := func(i int) int64 { return inner.Grid.Start + int64(i)*inner.Grid.Step + s.shift }
 	lo, hi, sum := 0, 0, int64(0)
 	for i := range out.Samples {
 		end := g.Start + int64(i)*g.Step
 		for ; hi < len(inner.steps.Samples) && at(hi) <= end; hi++ {
 			sum += inner.steps.Samples[hi]
-			if at(hi) > end-x.window {
+			if at(hi) > end-s.window {
 				out.NewSamples[i] += inner.steps.NewSamples[hi]
 			}
 		}
-		for ; lo < hi && at(lo) <= end-x.window; lo++ {
+		for ; lo < hi && at(lo) <= end-s.window; lo++ {
 			sum -= inner.steps.Samples[lo]
 		}
 		out.Samples[i] = sum

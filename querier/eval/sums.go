@@ -83,8 +83,21 @@ func (w *work) summed(out []float64, of func(sum, n float64) float64, exact func
 	}
 }
 
+// finiteSum adds values to a sum without a branch. Unless something overflows or is NaN, which ok reports, the sum and
+// its rounding error are bit for bit those of chunk.Kahan.
+func finiteSum(sum float64, vs []float64) (_, lost float64, ok bool) {
+	for _, v := range vs {
+		sum, lost = addExactly(sum, v, lost)
+	}
+	return sum, lost, math.Abs(sum)+math.Abs(lost) <= math.MaxFloat64
+}
+
 // add returns the sum, computed as the engine does.
 func add(vs []float64) float64 {
+	if sum, lost, ok := finiteSum(0, vs); ok {
+		return sum + lost
+	}
+
 	var sum, comp float64
 	for _, v := range vs {
 		sum, comp = chunk.Kahan(v, sum, comp)
@@ -98,6 +111,11 @@ func add(vs []float64) float64 {
 // mean returns the sum divided by the number of values. If the sum exceeds the range of floats, it continues with a
 // running mean.
 func mean(vs []float64) float64 {
+	n := float64(len(vs))
+	if sum, lost, ok := finiteSum(vs[0], vs[1:]); ok {
+		return float64(sum/n) + float64(lost/n)
+	}
+
 	sum, comp := vs[0], 0.0
 	for i, v := range vs[1:] {
 		next, c := chunk.Kahan(v, sum, comp)
@@ -106,7 +124,6 @@ func mean(vs []float64) float64 {
 		}
 		sum, comp = next, c
 	}
-	n := float64(len(vs))
 	return float64(sum/n) + float64(comp/n)
 }
 

@@ -2,6 +2,7 @@ package eval
 
 import (
 	"math"
+	"slices"
 	"sync"
 
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -17,7 +18,6 @@ type work struct {
 	window    int64
 	offset    int64 // how long before its step a window ends
 	seconds   float64
-	numbers   [][]float64 // of each mapping
 	even      stepRange
 	seen      int64 // samples of all windows together
 	fresh     int64 // those that no earlier window has
@@ -28,7 +28,6 @@ type work struct {
 	sorted    []float64
 	abscissas []float64
 	sums      []float64
-	results   []float64 // the values of a series
 }
 
 // works are reused by later queries: a day of a single series takes 100 KB, and clearing that takes as long as a tenth of the
@@ -42,23 +41,14 @@ const keepValues = 64 << 10
 // keep their distance to the samples next to them.
 type stepRange struct{ from, to, stride int }
 
-// newWork returns the work for an expression. The caller must release it.
-func newWork(x *Expr, g Grid, lookback int64) *work {
-	w := works.Get().(*work)
-	w.results = resized(w.results, g.Steps)
-	w.numbers, w.even = nil, stepRange{}
-	w.step, w.window, w.offset, w.seconds = 0, 0, 0, 0
-	steps := 0
-	if x.join == nil {
-		steps = g.Steps
-		w.step, w.window, w.offset, w.seconds = g.Step, x.reach(lookback), x.offset(g), x.seconds
-	}
+// newWork returns the work for a function. The caller must release it.
+func newWork(f *windowFunction, g Grid, lookback int64) *work {
+	w, steps := works.Get().(*work), g.Steps
+	w.even = stepRange{}
+	w.step, w.window, w.offset, w.seconds = g.Step, f.reach(lookback), f.offset(g), f.seconds
 	w.lo, w.hi, w.ends = resized(w.lo, steps), resized(w.hi, steps), resized(w.ends, steps)
 	for i := range w.ends {
 		w.ends[i] = g.Start + int64(i)*g.Step - w.offset
-	}
-	for i := range x.mappings {
-		w.numbers = append(w.numbers, x.mappings[i].number.column(g))
 	}
 	return w
 }
@@ -73,7 +63,7 @@ func resized[T any](s []T, n int) []T {
 
 // release keeps the memory for later queries, but nothing of this one's series.
 func (w *work) release() {
-	if cap(w.values) > keepValues || cap(w.times) > keepValues || cap(w.results) > keepValues {
+	if cap(w.values) > keepValues || cap(w.times) > keepValues || cap(w.ends) > keepValues {
 		return
 	}
 	clear(w.spans[:cap(w.spans)])
@@ -118,12 +108,28 @@ func (w *work) measure(from, to int) {
 }
 
 func (w *work) placeEach() {
-	lo, hi, loStride, hiStride := 0, 0, 0, 0
-	for i, end := range w.ends {
-		nextLo, nextHi := upTo(w.times, lo, loStride, end-w.window), upTo(w.times, hi, hiStride, end)
-		loStride, hiStride = nextLo-lo, nextHi-hi
-		lo, hi = nextLo, nextHi
-		w.lo[i], w.hi[i] = int32(lo), int32(hi)
+	w.placeBorders(w.hi, 0)
+
+	// If the window is a multiple of the step, as Grafana's mostly are, it begins where an earlier one ends.
+	own := len(w.lo)
+	if w.window%w.step == 0 {
+		own = int(min(w.window/w.step, int64(own)))
+	}
+	w.placeBorders(w.lo[:own], w.window)
+	copy(w.lo[own:], w.hi)
+}
+
+// placeBorders counts, for the first steps, the samples up to some time before the end of the window.
+func (w *work) placeBorders(counts []int32, before int64) {
+	if len(counts) == 0 {
+		return
+	}
+	n, _ := slices.BinarySearch(w.times, w.ends[0]-before)
+	stride := 0
+	for i := range counts {
+		next := upTo(w.times, n, stride, w.ends[i]-before)
+		n, stride = next, next-n
+		counts[i] = int32(n)
 	}
 }
 
@@ -143,17 +149,21 @@ func upTo(times []int64, first, stride int, t int64) int {
 // constant number. Otherwise it returns false.
 func (w *work) placeEvenly() bool {
 	n, steps := len(w.values), len(w.ends)
-	if n < 2 || steps < 4 {
+	if n < 2 || steps < 4 && w.rhythm.distance == 0 {
 		return false
 	}
 	distance := w.rhythm.distance
 	if distance == 0 {
 		distance = evenDistance(w.times)
 	}
-	if distance == 0 || w.step%distance != 0 || w.step/distance > math.MaxInt32 {
+	step := w.step
+	if steps == 1 {
+		step = distance // The borders don't move, so any step will do.
+	}
+	if distance == 0 || step%distance != 0 || step/distance > math.MaxInt32 {
 		return false
 	}
-	stride := w.step / distance
+	stride := step / distance
 	// The number of samples up to the borders of the first window, if the series were endless.
 	first := w.at(0)
 	w.spread(floorDiv(w.ends[0]-w.window-first, distance)+1, floorDiv(w.ends[0]-first, distance)+1, stride)

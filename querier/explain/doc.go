@@ -6,7 +6,7 @@
 //	answered by a in 2.31ms, of which 4µs in the queue
 //
 //	engine  sum(rate(requests_total[5m])) / scalar(sort(up))
-//	nodes     sum(rate(requests_total[5m]))                   read 1, 1.69ms
+//	nodes     sum(rate(requests_total[5m]))                   select | rate | sum, read 1, 1.69ms
 //	engine    scalar(sort(up))
 //	engine      sort(up)
 //	engine        up                                          read 2

@@ -63,7 +63,7 @@ func FuzzUnits(f *testing.F) {
 func TestNil(t *testing.T) {
 	var trace *Trace
 	trace.Begin("up", plan.Node{}, nil, 0)
-	trace.Evaluated(nil, Columns, false, 1)
+	trace.Evaluated(nil, Columns, nil, 1)
 	ctx, read := trace.Read(context.Background(), plan.Plan{}, Series)
 	require.Nil(t, ReadOf(ctx))
 	read.Settle(true, errors.New("no"))
@@ -125,12 +125,11 @@ func TestTree(t *testing.T) {
 	stmt := statement(t, "sum(a) + max_over_time(sum(b)[1m:10s]) * (c + 1)")
 	trace.Begin("", plan.Node{}, stmt, 0)
 	plus := stmt.Expr.(*parser.BinaryExpr)
-	trace.Evaluated(plus, Columns, true, time.Second)
-	trace.Evaluated(plus.LHS, Nodes, false, time.Second)
-	trace.Evaluated(plus.LHS, Columns, false, 2*time.Second)
-	trace.Evaluated(plus.RHS, Columns, false, 3*time.Second)
+	trace.Left(plus)
+	trace.Evaluated(plus.LHS, Nodes, nil, 2*time.Second)
+	trace.Evaluated(plus.RHS, Columns, nil, 3*time.Second)
 	over := plus.RHS.(*parser.BinaryExpr).LHS.(*parser.Call)
-	trace.Evaluated(over.Args[0].(*parser.SubqueryExpr).Expr, Nodes, false, time.Second)
+	trace.Evaluated(over.Args[0].(*parser.SubqueryExpr).Expr, Nodes, nil, time.Second)
 	data, err := json.Marshal(trace.Finish().Tree)
 	require.NoError(t, err)
 	require.JSONEq(t, `{"expr":"sum(a) + max_over_time(sum(b)[1m:10s]) * (c + 1)","by":"engine","left":true,"inner":[

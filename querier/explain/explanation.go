@@ -18,7 +18,7 @@ type Explanation struct {
 	NoPushDown bool `json:"noPushDown,omitempty"`
 	// Tree is the expression with what evaluated each part.
 	Tree *Expr `json:"tree"`
-	// Reads are numbered from 1 in the order in which they began.
+	// Reads are numbered from 1 in the order of their selectors: first those of columns and nodes, then the engine's.
 	Reads []*Read `json:"reads"`
 	// MoreReads and MoreAsks are how many are not listed. Nodes counts them as well.
 	MoreReads int `json:"moreReads,omitempty"`
@@ -39,8 +39,12 @@ const (
 
 // Expr is an expression and what evaluated it. Inner expressions are listed only if they were evaluated separately.
 type Expr struct {
+	place int // of a selector: its number in the query, from 1
+
 	Text string `json:"expr"`
 	By   By     `json:"by"`
+	// Operators are the stages through which each series passes in columns or on nodes, such as select, rate and sum.
+	Operators []string `json:"operators,omitempty"`
 	// Left says that columns could not evaluate the series, and that the engine did.
 	Left bool `json:"left,omitempty"`
 	// Took is the time of columns and nodes, reading included.
@@ -58,7 +62,8 @@ const (
 
 // Read is a plan of package plan that was run.
 type Read struct {
-	trace *Trace
+	trace    *Trace
+	selector *Expr // nil if the query does not have it
 
 	Number   int    `json:"number"`
 	What     string `json:"what"`

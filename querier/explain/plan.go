@@ -16,10 +16,10 @@ import (
 //	planned by a, without reading samples
 //
 //	engine   topk(3, up) / on () group(down) + scalar(sort(avg(up)))
-//	columns    topk(3, up) / on () group(down)  else engine over topk(3, up), group(down)
-//	nodes        topk(3, up)                    read 1, else columns
-//	nodes        group(down)                    read 2, else columns
-//	nodes      avg(up)                          read 3, else columns, else engine
+//	columns    topk(3, up) / on () group(down)  join /, else engine over topk(3, up), group(down)
+//	nodes        topk(3, up)                    select | topk, read 1, else columns
+//	nodes        group(down)                    select | group, read 2, else columns
+//	nodes      avg(up)                          select | avg, read 3, else columns, else engine
 //
 //	read 1: partial results of {__name__="up"} from 2026-01-02T02:55:00.001Z to 2026-01-02T03:00:00Z at epoch 7
 //	  a  shards 0-7 of 16
@@ -39,7 +39,7 @@ type Plan struct {
 	NoPushDown bool `json:"noPushDown,omitempty"`
 	// Tree is the whole expression. Selectors that Prometheus' engine reads itself are not in it.
 	Tree *Task `json:"tree"`
-	// Reads are numbered from 1 in the order in which they would begin.
+	// Reads are numbered from 1 in the order of their selectors.
 	Reads []*Read `json:"reads"`
 	// MoreTasks is how many tasks are not listed.
 	MoreTasks int `json:"moreTasks,omitempty"`
@@ -49,9 +49,11 @@ type Plan struct {
 type Task struct {
 	Text string `json:"expr"`
 	By   By     `json:"by"`
+	// Operators are the stages through which each series passes in columns or on nodes, such as select, rate and sum.
+	Operators []string `json:"operators,omitempty"`
 	// Reads are the numbers of its reads.
 	Reads []int `json:"reads,omitempty"`
-	// Inner tasks are evaluated first, in this order, and the expression then uses their results.
+	// Inner tasks are evaluated first, and the expression then uses their results.
 	Inner []*Task `json:"inner,omitempty"`
 	// Else are the fallbacks, in this order, if By can't evaluate these samples. After the last one, or without any,
 	// the outer task falls back.
@@ -117,7 +119,7 @@ func (x *Plan) String() string {
 }
 
 func (t *Task) print(row func(...any), depth int) {
-	var notes []string
+	notes := operatorsText(t.Operators)
 	if len(t.Reads) > 0 {
 		notes = append(notes, readsText(t.Reads))
 	}

@@ -50,6 +50,14 @@ func head(b *strings.Builder, query string, start, end Time, step Seconds) {
 	}
 }
 
+// operatorsText returns the note that lists the operators of an expression, if it has any.
+func operatorsText(operators []string) []string {
+	if len(operators) == 0 {
+		return nil
+	}
+	return []string{clip(strings.Join(operators, " | "))}
+}
+
 func readsText(list []int) string {
 	numbers := make([]string, len(list))
 	for i, n := range list {
@@ -59,7 +67,7 @@ func readsText(list []int) string {
 }
 
 func (x *Expr) print(row func(...any), depth int) {
-	var notes []string
+	notes := operatorsText(x.Operators)
 	if x.Left {
 		notes = append(notes, "columns could not evaluate it")
 	}

@@ -73,16 +73,34 @@ func (t *Trace) Begin(query string, self plan.Node, stmt *parser.EvalStmt, waite
 	})
 }
 
-// Evaluated records what evaluated an expression, and how long that took. left says that columns tried it and could
-// not.
-func (t *Trace) Evaluated(e parser.Expr, by By, left bool, took time.Duration) {
+// Evaluated records what evaluated an expression, with which operators, and how long that took.
+func (t *Trace) Evaluated(e parser.Expr, by By, operators []string, took time.Duration) {
+	t.changeExpr(e, func(x *Expr) { x.By, x.Operators, x.Took = by, operators, Seconds(took) })
+}
+
+// Left records that columns tried an expression, and could not evaluate it.
+func (t *Trace) Left(e parser.Expr) {
+	t.changeExpr(e, func(x *Expr) { x.Left = true })
+}
+
+// Discarded records that the result of an expression was not used.
+func (t *Trace) Discarded(e parser.Expr) { t.changeExpr(e, (*Expr).discard) }
+
+func (t *Trace) changeExpr(e parser.Expr, do func(*Expr)) {
 	t.change(func(*Explanation) {
-		switch x := t.mu.exprs[e]; {
-		case x == nil:
-		case left:
-			x.Left = true
-		default:
-			x.By, x.Took = cmp.Or(x.By, by), Seconds(took)
+		if x := t.mu.exprs[e]; x != nil {
+			do(x)
+		}
+	})
+}
+
+// SortReads numbers the reads so far in the order of their selectors. Concurrent operands begin theirs in any order.
+func (t *Trace) SortReads() {
+	place := func(r *Read) int { return cmp.Or(r.selector, &Expr{}).place }
+	t.change(func(x *Explanation) {
+		slices.SortStableFunc(x.Reads, func(a, b *Read) int { return cmp.Compare(place(a), place(b)) })
+		for i, r := range x.Reads {
+			r.Number = i + 1
 		}
 	})
 }
@@ -99,9 +117,8 @@ func (t *Trace) Read(ctx context.Context, p plan.Plan, what string) (context.Con
 		}
 		x.Reads = append(x.Reads, r)
 		r.list(p)
-		if len(p.Matchers) > 0 && t.mu.selectors[p.Matchers[0]] != nil {
-			at := t.mu.selectors[p.Matchers[0]]
-			at.Reads = append(at.Reads, r.Number)
+		if len(p.Matchers) > 0 {
+			r.selector = t.mu.selectors[p.Matchers[0]]
 		}
 	})
 	if r == nil {
@@ -288,6 +305,9 @@ func (t *Trace) Finish() *Explanation {
 	x := t.mu.x
 	t.mu.x = nil
 	for _, r := range x.Reads {
+		if r.selector != nil {
+			r.selector.Reads = append(r.selector.Reads, r.Number)
+		}
 		for _, p := range r.Parts {
 			for _, k := range p.Asks {
 				if k.Took == 0 { // Its answer was not waited for.

@@ -41,6 +41,15 @@ func (t *Trace) grow(e parser.Expr) *Expr {
 func (t *Trace) selects(s *parser.VectorSelector, x *Expr) {
 	if len(s.LabelMatchers) > 0 {
 		t.mu.selectors[s.LabelMatchers[0]] = x
+		x.place = len(t.mu.selectors)
+	}
+}
+
+// discard forgets what evaluated the expression and its inner ones.
+func (x *Expr) discard() {
+	x.By, x.Operators, x.Took = "", nil, 0
+	for _, inner := range x.Inner {
+		inner.discard()
 	}
 }
 

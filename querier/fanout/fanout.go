@@ -72,6 +72,10 @@ func (f *Fanout) Select(ctx context.Context, p plan.Plan, sel series.Selector) (
 func (f *Fanout) Partial(ctx context.Context, p plan.Plan, sel series.Selector,
 	ask func(context.Context, leaf.Node, series.Selector) (*leaf.Partial, error),
 ) (results []*leaf.Partial, unmerged []plan.Part, err error) {
+	if p.Standalone() {
+		results, err = alone(ctx, f, &p, sel, ask)
+		return results, nil, err
+	}
 	a := &fanoutCall[*leaf.Partial]{
 		fanout: f, plan: &p, sel: sel, method: forPartials, do: ask, drop: func(*leaf.Partial) {}, whole: true,
 	}

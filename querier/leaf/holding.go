@@ -43,7 +43,14 @@ func (h *holding) Partial(ctx context.Context, sel series.Selector, req Request)
 	if err := h.check(ctx, sel); err != nil {
 		return nil, err
 	}
-	return h.Node.Partial(ctx, sel, req)
+	part, err := h.Node.Partial(ctx, sel, req)
+	if err == nil && part.batched {
+		err = h.check(ctx, sel) // The node may have given up a shard before its batch was selected.
+	}
+	if err != nil {
+		return nil, err
+	}
+	return part, nil
 }
 
 // LabelNames is the node's LabelNames.

@@ -95,13 +95,18 @@ type Partial struct {
 	Received int64
 	// Elsewhere is how many of the series that were read were aggregated by other nodes.
 	Elsewhere int
+
+	batched bool // Its series were selected in batches.
 }
 
 // Leaf answers from a Store. It stops when the context ends.
-type Leaf struct{ store Store }
+type Leaf struct {
+	store      Store
+	batchBytes int64
+}
 
 // New returns a Leaf over store.
-func New(store Store) *Leaf { return &Leaf{store: store} }
+func New(store Store) *Leaf { return &Leaf{store: store, batchBytes: maxBatchBytes} }
 
 // Select returns the series that match; the set stops with the context.
 func (l *Leaf) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
@@ -121,7 +126,7 @@ func (l *Leaf) Partial(ctx context.Context, sel series.Selector, req Request) (*
 	see := ObserverOf(ctx)
 	ctx = Observe(ctx, func(r Reading) { read.Join(r) })
 	sel.Raw = true
-	part, err := Over(ctx, l.Select, sel, req)
+	part, err := OverBatches(ctx, l.Select, sel, req, l.BatchBits(ctx, req.Expr, req.Params))
 	if err != nil {
 		return nil, err
 	}

@@ -26,6 +26,7 @@ func Over(
 	p.Take = sel.Take
 	part, err := req.Expr.Part(ctx, func(s eval.Selection) (chunk.SeriesSet, error) {
 		sel.Matchers, sel.Mint, sel.Maxt, sel.Days, sel.Counters = s.Matchers, s.Mint, s.Maxt, s.Days, s.Counters
+		sel.Latest = s.Latest
 		set, err := read(ctx, sel)
 		if err != nil {
 			return nil, err

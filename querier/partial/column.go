@@ -3,6 +3,7 @@ package partial
 import (
 	"math"
 	"slices"
+	"unsafe"
 
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/value"
@@ -102,7 +103,7 @@ type Column struct {
 	counts []float64 // Avg, Stddev and Stdvar.
 
 	histograms []total         // Sum and Avg, once there was one.
-	tops       []top           // TopK and BottomK, for each step.
+	tops       []top           // TopK and BottomK, for each step. nil while values has the only series.
 	members    []series.Labels // The series in tops, in the order of series.
 	rows       [][]float64     // Quantile: all series that were added.
 	counted    counted         // CountValues.
@@ -118,13 +119,7 @@ type Column struct {
 func (a *Aggregate) New() *Column {
 	c := &Column{Aggregate: a}
 	switch a.Op {
-	case TopK, BottomK:
-		c.tops = make([]top, a.Steps)
-		for i := range c.tops {
-			c.tops[i] = top{left: Absent, bottom: a.Op == BottomK}
-		}
-		return c
-	case Quantile, CountValues:
+	case TopK, BottomK, Quantile, CountValues:
 		return c
 	case Sum:
 		c.comp = make([]float64, a.Steps)
@@ -364,4 +359,25 @@ func (c *Column) HasHistograms() bool { return c.histograms != nil }
 func (c *Column) Settled() bool {
 	tied := func(t top) bool { return t.tied() || c.Steps == 1 && t.drawn() }
 	return !c.refused && !(c.merged && slices.ContainsFunc(c.tops, tied))
+}
+
+// AcceptTies lets a column of TopK or BottomK finish even if merging has decided between equal values.
+func (c *Column) AcceptTies() { c.merged = false }
+
+// bytes returns the memory that the column has now.
+func (c *Column) bytes() int64 {
+	floats := len(c.values) + len(c.comp) + len(c.counts) + len(c.rows)*c.Steps
+	n := int64(unsafe.Sizeof(*c)) + 8*(int64(floats)+c.Cells())
+	for i := range c.tops {
+		n += topBytes + int64(cap(c.tops[i].entries))*entryBytes
+	}
+	for _, ls := range c.members {
+		n += sliceBytes + int64(len(ls))
+	}
+	for i := range c.histograms {
+		if sum := c.histograms[i].sum; sum != nil {
+			n += 2 * int64(sum.Size()) // with its rounding error
+		}
+	}
+	return n
 }

@@ -179,6 +179,7 @@ func (e *encoder) masked(dst []byte, mask, values []float64) []byte {
 // tops appends the series that are still among the first k, the entries of all steps as three columns, and the best
 // values left out.
 func (e *encoder) tops(dst []byte, c *Column) []byte {
+	c.buildHeaps()
 	members, number := c.living()
 	dst = binary.AppendUvarint(dst, uint64(len(members)))
 	for _, ls := range members {

@@ -21,15 +21,24 @@ type GroupColumn struct {
 	Column *Column
 }
 
-// Detach copies all labels, so that the set no longer refers to the memory of the series.
+// Detach copies the labels of the series that columns have kept, so that the set no longer refers to their memory.
 func (s *Set) Detach() {
 	for i := range s.Groups {
 		g := &s.Groups[i]
-		g.Labels = slices.Clone(g.Labels)
 		for j, ls := range g.Column.members {
 			g.Column.members[j] = slices.Clone(ls)
 		}
 	}
+}
+
+// Size returns the memory that the set has now.
+func (s *Set) Size() int64 {
+	const groupBytes = 128 // in the list, and in the index of Merge
+	n := int64(0)
+	for _, g := range s.Groups {
+		n += groupBytes + 2*int64(len(g.Labels)) + g.Column.bytes()
+	}
+	return n
 }
 
 // Merge merges all sets into the first. The series of each set come after those of the one before. Groups are sorted by

@@ -74,7 +74,8 @@ func (t *top) Pop() any {
 // add adds an entry if it is among the first k, and reports whether it is.
 func (t *top) add(e entry, k int) bool {
 	if len(t.entries) < k {
-		heap.Push(t, e)
+		t.entries = append(t.entries, e)
+		heap.Fix(t, len(t.entries)-1) // This is heap.Push without an allocation.
 		return true
 	}
 	worst := t.entries[0].value
@@ -114,7 +115,36 @@ func (t *top) drawn() bool {
 	return false
 }
 
+// addTop adds a series. The first one needs no heaps, and is often the only one: topk by (pod) (1, ...) is the usual way
+// to guard a join against the rare duplicate.
 func (c *Column) addTop(ls series.Labels, vs []float64) {
+	if c.tops == nil && c.values == nil {
+		c.members, c.values = []series.Labels{ls}, slices.Clone(vs)
+		return
+	}
+	c.buildHeaps()
+	c.addToHeaps(ls, vs)
+}
+
+// buildHeaps creates the heaps unless they exist, and adds the series that has been waiting.
+func (c *Column) buildHeaps() {
+	if c.tops != nil {
+		return
+	}
+	c.tops = make([]top, c.Steps)
+	firsts := make([]entry, c.Steps) // Each heap begins with room for one entry.
+	for i := range c.tops {
+		c.tops[i] = top{entries: firsts[i : i : i+1], left: Absent, bottom: c.Op == BottomK}
+	}
+
+	if c.values != nil {
+		ls, vs := c.members[0], c.values
+		c.members, c.values = nil, nil
+		c.addToHeaps(ls, vs)
+	}
+}
+
+func (c *Column) addToHeaps(ls series.Labels, vs []float64) {
 	member, known := int32(len(c.members)), false
 	bottom := c.Op == BottomK
 	for i, v := range vs {
@@ -133,6 +163,8 @@ func (c *Column) addTop(ls series.Labels, vs []float64) {
 }
 
 func (c *Column) mergeTops(other *Column) {
+	c.buildHeaps()
+	other.buildHeaps()
 	base := int32(len(c.members))
 	c.members = append(c.members, other.members...)
 	for i := range other.tops {
@@ -151,11 +183,18 @@ func (c *Column) mergeTops(other *Column) {
 // finishTops returns the series that are among the first k at some step. With a single step they are in the order of
 // their values, otherwise in the order of series.
 func (c *Column) finishTops() []Result {
+	if c.values != nil && !slices.ContainsFunc(c.Params, func(k float64) bool { return !(k >= 1) }) {
+		return []Result{{Labels: c.members[0], Values: Values{Floats: c.values}}}
+	}
+
+	c.buildHeaps()
 	rows := make([][]float64, len(c.members))
 	var order []int32
 	for i := range c.tops {
 		t := &c.tops[i]
-		sort.Sort(sort.Reverse(t))
+		if c.Steps == 1 {
+			sort.Sort(sort.Reverse(t))
+		}
 		for _, e := range t.entries {
 			if rows[e.member] == nil {
 				rows[e.member] = absent(c.Steps)

@@ -108,3 +108,19 @@ func (p *Plan) Replaceable(part Part) bool {
 	}
 	return slices.ContainsFunc(part.Sources, func(s Part) bool { return !needed[s.Node] })
 }
+
+// Within returns the plan for some of its shards; nil stands for all. It must have no delegated parts.
+func (p Plan) Within(shards *series.ShardSet) Plan {
+	if shards == nil {
+		return p
+	}
+	var parts []Part
+	for _, part := range p.Parts {
+		part.Shards = part.Shards.Intersect(shards)
+		if part.Shards.Len() > 0 {
+			parts = append(parts, part)
+		}
+	}
+	p.Parts = parts
+	return p
+}

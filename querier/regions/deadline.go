@@ -41,8 +41,36 @@ func (p patience) limit() time.Duration {
 	return max(min(timeout-p.waited, most), 0)
 }
 
-// patience returns the request's patience with one of the member's clusters.
-func (m *member) patience(ctx context.Context, other *region) patience {
+// stopwatch measures the time during which any answer is awaited. Waits that overlap count once.
+type stopwatch struct {
+	elapsed time.Duration // up to since
+	since   time.Time
+	waits   int
+}
+
+// start begins a wait, and returns the time so far.
+func (s *stopwatch) start(now time.Time) time.Duration {
+	s.advance(now)
+	s.waits++
+	return s.elapsed
+}
+
+func (s *stopwatch) stop(now time.Time) {
+	s.advance(now)
+	s.waits--
+}
+
+func (s *stopwatch) advance(now time.Time) {
+	if s.waits > 0 {
+		s.elapsed += now.Sub(s.since)
+	}
+	s.since = now
+}
+
+func (s *stopwatch) reset() { s.elapsed, s.since = 0, time.Now() }
+
+// beginWait starts the member's stopwatch, and returns the request's patience with one of its clusters.
+func (m *member) beginWait(ctx context.Context, other *region) patience {
 	q := m.request
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -54,7 +82,7 @@ func (m *member) patience(ctx context.Context, other *region) patience {
 		}
 		q.mu.began, q.mu.deadline = now, deadline
 	}
-	p := patience{timeout: other.Timeout, waited: m.waited, total: q.mu.deadline.Sub(q.mu.began), left: q.mu.deadline.Sub(now), partial: q.incomplete}
+	p := patience{timeout: other.Timeout, waited: m.waited.start(now), total: q.mu.deadline.Sub(q.mu.began), left: q.mu.deadline.Sub(now), partial: q.incomplete}
 	if p.timeout == 0 && q.rule != nil {
 		p.timeout = min(ruleTimeout, p.total)
 	}
@@ -64,7 +92,7 @@ func (m *member) patience(ctx context.Context, other *region) patience {
 // inTime sends a request to another region or its standby, and returns a lateError if the whole answer has not arrived by the
 // region's deadline. The value must not depend on the context.
 func inTime[T any](ctx context.Context, m *member, other *region, node leaf.Node, do call[T]) (value T, err error) {
-	p, begin := m.patience(ctx, other), time.Now()
+	p := m.beginWait(ctx, other)
 	late := &lateError{p.waited + p.limit()}
 	ctx, cancel := context.WithTimeoutCause(ctx, p.limit(), late)
 	defer cancel()
@@ -80,6 +108,6 @@ func inTime[T any](ctx context.Context, m *member, other *region, node leaf.Node
 	}
 	m.request.mu.Lock()
 	defer m.request.mu.Unlock()
-	m.waited += time.Since(begin)
+	m.waited.stop(time.Now())
 	return value, err
 }

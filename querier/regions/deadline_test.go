@@ -95,6 +95,31 @@ func TestSlowRegionsInTurn(t *testing.T) {
 	})
 }
 
+// Operands wait for a region at the same time, and that time counts once towards its deadline of 10s.
+func TestOperandsWaitTogether(t *testing.T) {
+	inWorld(t, querier.Options{Timeout: 20 * time.Second, MaxConcurrency: 8}, func(w *world) {
+		time.Sleep(time.Second) // The probes have ended.
+		w.slows("c", 3*time.Second)
+
+		// Six operands take one round trip, and the seventh another.
+		v, warnings, took := w.value(strings.Repeat("count(up) + ", 6) + "count(up)")
+		require.Equal(t, "[]", warnings)
+		require.Equal(t, 7*30.0, v)
+		require.Less(t, took, 7*time.Second)
+	})
+}
+
+// A region that one operand has had to leave out is in none, even if it answers another one afterwards.
+func TestLateAnswerOfRegionThatIsLeftOut(t *testing.T) {
+	inWorld(t, querier.Options{}, func(w *world) {
+		q := w.ask(All, true)
+		m := q.members[len(q.members)-1]
+		require.NoError(t, m.leave(&lateError{}))
+		m.answered(m.other.Load())
+		require.True(t, q.Again())
+	})
+}
+
 // TestStandbyOfSlowRegion has time of its own.
 func TestStandbyOfSlowRegion(t *testing.T) {
 	inWorld(t, querier.Options{}, func(w *world) {

@@ -33,10 +33,10 @@ type member struct {
 	waiting   bool // This region lacks samples for the time of a global rule.
 
 	// Guarded by the question's mutex:
-	lost   error         // why it is left out; nil if it is not
-	spare  *region       // is asked if other does not respond; nil if there is none
-	used   bool          // Something was read from it.
-	waited time.Duration // for the answers of other
+	lost   error     // why it is left out; nil if it is not
+	spare  *region   // is asked if other does not respond; nil if there is none
+	used   bool      // Something was read from it.
+	waited stopwatch // for the answers of other
 }
 
 // call sends one request to a node.
@@ -96,7 +96,8 @@ func (m *member) replaced(lost *region, why error) bool {
 		return false
 	}
 	m.other.Store(next)
-	m.spare, m.waited = nil, 0
+	m.spare = nil
+	m.waited.reset()
 	q.mu.again = q.mu.again || m.used
 	what := "its standby"
 	if next.copy != nil {
@@ -159,7 +160,9 @@ func (m *member) answered(by *region) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	m.used = true
-	q.mu.again = q.mu.again || m.other.Load() != by
+
+	// A concurrent operand may have had to do without it.
+	q.mu.again = q.mu.again || m.other.Load() != by || m.lost != nil
 }
 
 // remote returns the other region, or its copy, as a node. The matchers are for errors.

@@ -101,7 +101,7 @@ func (q *Request) restart() {
 func (q *Request) restartLocked() {
 	q.received.Store(0)
 	for _, m := range q.members {
-		m.waited = 0
+		m.waited.reset()
 	}
 }
 

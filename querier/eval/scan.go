@@ -1,0 +1,234 @@
+package eval
+
+import (
+	"slices"
+	"time"
+
+	"github.com/prometheus/prometheus/promql/parser"
+	"github.com/prometheus/prometheus/util/annotations"
+
+	"github.com/barograph-db/barograph/querier/deltas"
+	"github.com/barograph-db/barograph/querier/estimate"
+	"github.com/barograph-db/barograph/querier/partial"
+	"github.com/barograph-db/barograph/storage/chunk"
+)
+
+// scan is the operator at the leaves of a plan. It decodes the series of a selector, and applies a function to them.
+type scan struct {
+	windowFunction
+	selector *parser.VectorSelector
+}
+
+func (p planner) planScan(s *parser.VectorSelector, f windowFunction) *Expr {
+	if s.Anchored || s.Smoothed || s.OriginalOffset%time.Millisecond != 0 || s.Timestamp != nil && !p.once {
+		return nil
+	}
+	f.shift, f.at = s.OriginalOffset.Milliseconds(), s.Timestamp
+
+	x := newExpr(&scan{windowFunction: f, selector: s}, p.mode).named("select")
+	x.selectors, x.dropsName, x.position = 1, !f.function.keepsName, s.PositionRange()
+	return x
+}
+
+func (p planner) planTimestamp(n *parser.Call) *Expr {
+	s, ok := n.Args[0].(*parser.VectorSelector)
+	if !ok || s.Timestamp != nil { // With @, the engine ignores the selector's offset.
+		return nil
+	}
+	x := p.planScan(s, windowFunction{function: timestamps, kernel: timestamps.kernel})
+	if x == nil {
+		return nil
+	}
+	return x.named(n.Func.Name)
+}
+
+func (x *scan) open(r *run) (func() cursor, error) {
+	want := want{stale: x.function.current, histograms: x.takesHistograms(r)}
+	want.mint, want.maxt = x.times(r.params.Grid, r.params.Lookback)
+	if err := r.expect(chunk.Left(r.set)); err != nil {
+		return nil, err
+	}
+
+	lacksWindows := r.expr.mode.onlyDownsampled
+	for r.set.Next() {
+		s := r.set.At()
+		if err := r.params.Hold(s); err != nil {
+			return nil, err
+		}
+		if err := x.add(r, s, &want); err != nil {
+			return nil, err
+		}
+		lacksWindows = lacksWindows && !slices.ContainsFunc(s.Chunks, chunk.Chunk.Downsampled)
+	}
+	if err := r.set.Err(); err != nil {
+		return nil, err
+	}
+	if lacksWindows {
+		return nil, ErrFallback
+	}
+
+	if r.hasDeltas && r.differ && x.knowsDeltas() {
+		r.pairTwins()
+	}
+	r.annotate = func(to *annotations.Annotations) { x.annotate(r, to) }
+	return func() cursor { return newScanCursor(r, x, want) }, nil
+}
+
+// add finds out from the chunks of a series how it must be read, and adds it to the run.
+func (x *scan) add(r *run, s chunk.Series, want *want) (err error) {
+	if slices.ContainsFunc(s.Chunks, func(c chunk.Chunk) bool { return c.Enc == chunk.Thinned }) {
+		if s.Chunks, err = estimate.Settle(s.Chunks); err != nil {
+			return err
+		}
+	}
+	if r.expr.mode.StartTimes && x.startsMatter(s, want) {
+		return ErrFallback
+	}
+
+	in := input{labels: s.Labels, chunks: s.Chunks, origin: s.Fingerprint}
+	if s.Labels.IsDelta() {
+		r.hasDeltas, in.delta = true, x.knowsDeltas()
+	}
+	samples := 0
+	for i := range s.Chunks {
+		c := &s.Chunks[i]
+		switch {
+		case rawFloats(c) || want.skips(c):
+		case c.Enc == chunk.Windows:
+			in.downsampled = true
+		case want.histograms && hasHistograms(c):
+			in.mixed = true
+		default:
+			return ErrFallback
+		}
+		samples += c.Samples
+		r.bytes += int64(len(c.Data))
+	}
+	r.most = max(r.most, samples)
+
+	// If chunks overlap, the counter-reset hints of histograms depend on how the series is read: once, or step by step
+	// as the engine does.
+	if in.mixed && (in.downsampled || chunk.AnyOverlap(s.Chunks)) {
+		return ErrFallback
+	}
+	return r.add(in)
+}
+
+// annotate adds an info for deltas that were not used as such, and those of the function.
+func (x *scan) annotate(r *run, to *annotations.Annotations) {
+	if r.hasDeltas && !x.knowsDeltas() {
+		to.Add(r.expr.annotation(Note{Info: true, Text: deltas.Info().Error()}))
+	}
+	x.windowFunction.annotate(r, to)
+}
+
+// scanCursor evaluates selected series one after the other.
+type scanCursor struct {
+	*run
+	scan   *scan
+	want   want
+	work   *work
+	floats []float64 // for the values of the current series
+
+	deltas      *scanCursor // set by the first series of deltas
+	mixed       *mixed      // set by the first series with histograms
+	downsampled downsampled
+
+	samples, reads int64
+	steps          *Statistics // with Params.PerStep
+}
+
+func newScanCursor(r *run, x *scan, want want) *scanCursor {
+	e := &scanCursor{run: r, scan: x, want: want, work: newWork(&x.windowFunction, r.params.Grid, r.params.Lookback)}
+	if r.params.PerStep {
+		e.steps = new(newStatistics(r.params.Grid.Steps))
+	}
+	return e
+}
+
+func (e *scanCursor) values(s *input, out []float64) (partial.Values, error) {
+	e.floats = out
+	if s.delta || s.paired {
+		return e.evalWithDeltas(s)
+	}
+	return e.evalSamples(s)
+}
+
+func (e *scanCursor) close(to *piece) {
+	e.work.release()
+	to.samples += e.samples
+	to.reads += e.reads
+	if e.steps != nil {
+		to.steps.add(*e.steps)
+	}
+
+	if e.mixed != nil {
+		to.annos.Merge(e.mixed.annos)
+	}
+	e.annotateEstimates(&to.annos)
+	if e.deltas != nil {
+		e.deltas.close(to)
+	}
+}
+
+// evalSamples returns the values of a series, without regard to deltas.
+func (e *scanCursor) evalSamples(s *input) (partial.Values, error) {
+	switch {
+	case s.mixed && e.steps != nil:
+		return partial.Values{}, ErrFallback
+	case s.mixed:
+		return e.evalMixed(s)
+	case s.downsampled:
+		return e.evalDownsampled(s)
+	}
+	if err := e.work.load(s.chunks, &e.want); err != nil {
+		return partial.Values{}, err
+	}
+	if err := e.work.eval(&e.scan.windowFunction, e.floats); err != nil {
+		return partial.Values{}, err
+	}
+	if e.steps != nil {
+		e.steps.see(e.scan, e.work, e.floats)
+	}
+	return partial.Values{Floats: e.floats}, e.count(s, e.work, e.floats)
+}
+
+func (e *scanCursor) evalMixed(s *input) (partial.Values, error) {
+	if e.mixed == nil {
+		e.mixed = newMixed(e.scan, e.params.Grid, e.params.Lookback, e.want)
+	}
+	chunks, thinned := s.chunks, slices.ContainsFunc(s.chunks, chunk.Chunk.Downsampled)
+	if f := e.scan.function; thinned && (f.current || f.thinned) {
+		var err error
+		if chunks, err = e.fill(chunks); err != nil {
+			return partial.Values{}, err
+		}
+	}
+	values, err := e.mixed.eval(s, chunks, e.floats, e.params.Take)
+	if err == nil {
+		s.points = int32(e.mixed.points)
+		if thinned {
+			e.checkThinned(s, values)
+		}
+		err = e.tally(e.mixed.tally)
+	}
+	return values, err
+}
+
+// count adds the statistics of a series without histograms.
+func (e *scanCursor) count(s *input, w *work, values []float64) error {
+	s.points = present(values)
+	s.floats = s.points > 0
+	t := tally{points: int64(s.points), samples: int64(s.points), reads: int64(s.points)}
+	if !e.scan.function.current {
+		t.samples, t.reads, t.widest = w.seen, w.fresh, int64(w.widest)
+	}
+	return e.tally(t)
+}
+
+// tally adds to the statistics, and checks the limit on samples.
+func (e *scanCursor) tally(t tally) error {
+	e.samples += t.samples
+	e.reads += t.reads
+	return e.checkSamples(t)
+}

@@ -1,0 +1,106 @@
+package eval
+
+import (
+	"slices"
+
+	"github.com/prometheus/prometheus/promql/parser"
+
+	"github.com/barograph-db/barograph/querier/partial"
+)
+
+// setOperation is the operator of and, or and unless. Each keeps the values of one side at the steps at which the other
+// side has, or lacks, a matching series. "a or b" is all of a, followed by "b unless a".
+type setOperation struct {
+	op       parser.ItemType
+	matching *parser.VectorMatching
+}
+
+// These stand in input.with, in place of the number of a matchGroup.
+const (
+	unmatched = -1 // The series keeps all its values.
+	leftOfOr  = -2 // So does this one, which is from the side that is indexed.
+)
+
+func (p planner) planSet(n *parser.BinaryExpr) *Expr {
+	if p.mode.delaysNames() {
+		return nil
+	}
+	x := p.binary(&setOperation{op: n.Op, matching: n.VectorMatching}, n)
+	if x == nil {
+		return nil
+	}
+	return x.named(n.Op.String())
+}
+
+func (o *setOperation) open(r *run) (func() cursor, error) {
+	filtered, indexed := r.operands[0], r.operands[1]
+	if o.op == parser.LOR {
+		filtered, indexed = indexed, filtered
+		if err := r.addAll(indexed); err != nil {
+			return nil, err
+		}
+		for i := range r.list {
+			r.list[i].with = leftOfOr
+		}
+	}
+
+	var index *matchIndex
+	if len(filtered.Series) > 0 {
+		var err error
+		if index, err = newMatchIndex(r, indexed.Series, o.matching); err != nil {
+			return nil, err
+		}
+		if err := o.addFiltered(r, filtered.Series, index); err != nil {
+			return nil, err
+		}
+	}
+
+	return sharedCursor(r, func(s *input, out []float64) error {
+		switch s.with {
+		case leftOfOr:
+			copy(out, indexed.Series[s.from].Floats)
+		case unmatched:
+			copy(out, filtered.Series[s.from].Floats)
+		default:
+			copy(out, filtered.Series[s.from].Floats)
+			for i, match := range index.groups[s.with].values {
+				if !o.keeps(match) {
+					out[i] = partial.Absent
+				}
+			}
+		}
+		return nil
+	}), nil
+}
+
+// keeps reports whether a value stays, given the value of the other side's matching series at that step.
+func (o *setOperation) keeps(match float64) bool {
+	return partial.IsAbsent(match) != (o.op == parser.LAND)
+}
+
+// addFiltered adds the series that may keep some of their values.
+func (o *setOperation) addFiltered(r *run, side []Series, index *matchIndex) error {
+	if err := r.expect(len(side)); err != nil {
+		return err
+	}
+	for i := range side {
+		if err := r.interrupted(); err != nil {
+			return err
+		}
+		group, found := index.find(side[i].Labels)
+		switch {
+		case !found && o.op == parser.LAND:
+			continue
+		case !found:
+			group = unmatched
+		case !slices.ContainsFunc(index.groups[group].values, o.keeps):
+			continue
+		case o.op == parser.LOR:
+			r.mayRepeat = true // It fills the gaps of a series on the left, which may have the same labels.
+		}
+		if err := r.add(input{labels: side[i].Labels, from: int32(i), with: group}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

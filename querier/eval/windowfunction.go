@@ -1,0 +1,138 @@
+package eval
+
+import (
+	"strings"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/promql/parser"
+	"github.com/prometheus/prometheus/util/annotations"
+)
+
+// windowFunction is a function with the window that it sees at each step. A scan applies it to stored samples, and a
+// subquery to the values of its operand.
+type windowFunction struct {
+	function *function
+	kernel   kernel
+	call     *parser.Call // nil for the functions of an instant selector
+	window   int64        // in milliseconds
+	seconds  float64      // the same in seconds
+	shift    int64        // the offset modifier, in milliseconds
+	at       *int64       // the @ modifier
+}
+
+// planRangeFunction plans a function of one range or subquery, and of constant numbers.
+func (p planner) planRangeFunction(n *parser.Call) *Expr {
+	f := rangeFunctions[n.Func.Name]
+	if f == nil || f.counter && p.mode.TypeUnit {
+		return nil
+	}
+
+	var (
+		source  parser.Expr
+		window  time.Duration
+		scalars []parser.Expr
+	)
+	for _, arg := range n.Args {
+		switch arg := arg.(type) {
+		case *parser.SubqueryExpr:
+			source, window = arg, arg.Range
+		case *parser.MatrixSelector:
+			source, window = arg.VectorSelector, arg.Range
+		default:
+			scalars = append(scalars, arg)
+		}
+	}
+	numbers, constant := constants(scalars)
+	if !constant || window <= 0 || window%time.Millisecond != 0 {
+		return nil
+	}
+
+	w := windowFunction{function: f, kernel: f.kernel, call: n, window: window.Milliseconds(), seconds: window.Seconds()}
+	if f.with != nil {
+		w.kernel = f.with(numbers)
+	}
+	if w.kernel == nil {
+		return nil
+	}
+
+	var x *Expr
+	switch source := source.(type) {
+	case *parser.SubqueryExpr:
+		x = p.planSubquery(source, w)
+	case *parser.VectorSelector:
+		x = p.planScan(source, w)
+	}
+	if x == nil {
+		return nil
+	}
+	return x.named(n.Func.Name)
+}
+
+// offset returns how long before its step a window ends.
+func (f *windowFunction) offset(g Grid) int64 {
+	if f.at != nil {
+		return f.shift + g.Start - *f.at
+	}
+	return f.shift
+}
+
+// reach returns the length of a window.
+func (f *windowFunction) reach(lookback int64) int64 {
+	if f.function.current {
+		return lookback
+	}
+	return f.window
+}
+
+// times returns the times of the first and the last sample that the function may see.
+func (f *windowFunction) times(g Grid, lookback int64) (mint, maxt int64) {
+	first := g.Start - f.offset(g)
+	return first - f.reach(lookback) + 1, first + int64(g.Steps-1)*g.Step
+}
+
+// annotate adds an info for each metric that was used as a counter but does not look like one.
+func (f *windowFunction) annotate(r *run, to *annotations.Annotations) {
+	if !f.function.counter {
+		return
+	}
+	last := ""
+	for i := range r.list {
+		s := &r.list[i]
+		if !s.floats {
+			continue
+		}
+		name := s.labels.Get(model.MetricNameLabel)
+		if len(name) == 0 || string(name) == last {
+			continue
+		}
+
+		last = string(name)
+		if !looksLikeCounter(last) {
+			to.Add(annotations.NewPossibleNonCounterInfo(last, r.expr.position))
+		}
+		if r.named {
+			return
+		}
+	}
+}
+
+func looksLikeCounter(name string) bool {
+	for _, suffix := range []string{"_total", "_sum", "_count", "_bucket"} {
+		if strings.HasSuffix(name, suffix) {
+			return true
+		}
+	}
+	return false
+}
+
+// eval computes the values of the loaded series.
+func (w *work) eval(x *windowFunction, out []float64) error {
+	w.place()
+	f := x.function
+	if err := w.fill(w.pick(f.sees), f.counter); err != nil {
+		return err
+	}
+	x.kernel(w, out)
+	return nil
+}

@@ -1,0 +1,143 @@
+package eval
+
+import (
+	"context"
+	"slices"
+
+	"github.com/prometheus/prometheus/util/annotations"
+
+	"github.com/barograph-db/barograph/querier/partial"
+)
+
+// worker takes some of a run's series through all stages of the node.
+type worker struct {
+	*run
+	cursor  cursor
+	result  *piece
+	numbers [][]float64 // of each mapping: see mapping.apply
+	free    []float64   // begins with the room for the values of the next series
+	spare   []float64   // for the values of a duplicate
+}
+
+// piece is the result of one worker.
+type piece struct {
+	groups []done
+	points points
+	count  int64 // of the values in run.found
+
+	samples, reads int64
+	steps          Statistics
+	annos          annotations.Annotations
+}
+
+// done is a worker's partial result of one group.
+type done struct {
+	group  int32
+	column *partial.Column
+}
+
+// piece evaluates the series with these numbers.
+func (r *run) piece(ctx context.Context, order []int32) (*piece, error) {
+	w := worker{run: r, result: &piece{}}
+	if len(order) == 0 {
+		return w.result, nil
+	}
+	if r.params.PerStep {
+		w.result.steps = newStatistics(r.params.Grid.Steps)
+	}
+	for _, m := range r.expr.mappings {
+		w.numbers = append(w.numbers, m.number.column(r.params.Grid))
+	}
+	w.cursor = r.newCursor()
+	defer w.cursor.close(w.result)
+
+	for i, number := range order {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		if s := &r.list[number]; !s.duplicate {
+			if err := w.process(s, w.room(len(order)-i)); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return w.result, nil
+}
+
+// room returns memory for the values of the next series. If the result keeps them, it allocates for several of the
+// remaining series at once.
+func (w *worker) room(remaining int) []float64 {
+	const blockValues = 4 << 10
+	steps := w.params.Grid.Steps
+	if len(w.free) < steps {
+		count := 1
+		if w.expr.op == 0 && !w.params.Points {
+			count = min(remaining, max(blockValues/steps, 1))
+		}
+		w.free = make([]float64, count*steps)
+	}
+	return w.free[:steps:steps]
+}
+
+// process computes the values of a series, and adds them to the worker's result.
+func (w *worker) process(s *input, room []float64) error {
+	values, err := w.cursor.values(s, room)
+	if err != nil {
+		return err
+	}
+	if s.next != 0 {
+		if err := w.addDuplicates(s, values.Floats); err != nil {
+			return err
+		}
+	}
+
+	s.kept = s.points > 0 && (s.mixed || w.applyMappings(values.Floats))
+	if !s.kept {
+		return nil
+	}
+	if w.expr.op == 0 {
+		return w.keep(&w.found[s.group], values)
+	}
+
+	// The series of a group come one after the other.
+	groups := &w.result.groups
+	if n := len(*groups); n == 0 || (*groups)[n-1].group != s.group {
+		*groups = append(*groups, done{group: s.group, column: w.agg.New()})
+	}
+	return w.aggregate((*groups)[len(*groups)-1].column, s, values)
+}
+
+// keep stores values as a series of the result.
+func (w *worker) keep(to *Series, values partial.Values) error {
+	if values.Histograms != nil {
+		if err := w.params.Take(values.HistogramBytes()); err != nil {
+			return err
+		}
+	}
+
+	to.Values = values
+	if w.params.Points {
+		w.result.points.draw(to, w.params.Grid)
+	} else {
+		to.Histograms = slices.Clone(values.Histograms)
+		w.free = w.free[len(values.Floats):]
+	}
+	w.result.count += to.Count()
+	return nil
+}
+
+// aggregate adds a series to a column. With the first histograms, the column takes about as much memory as these, and the
+// same for their rounding errors.
+func (w *worker) aggregate(c *partial.Column, s *input, values partial.Values) error {
+	if values.Histograms != nil && !c.HasHistograms() {
+		if err := w.params.Take(2 * values.HistogramBytes()); err != nil {
+			return err
+		}
+	}
+	cells := c.Cells()
+	c.Add(s.labels, values)
+	if cells = c.Cells() - cells; cells > 0 {
+		return w.params.Take(2 * 8 * cells) // here, and where parts are merged
+	}
+	return nil
+}

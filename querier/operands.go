@@ -1,0 +1,244 @@
+package querier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/barograph-db/barograph/querier/eval"
+	"github.com/barograph-db/barograph/querier/explain"
+	"github.com/barograph-db/barograph/querier/merge"
+	"github.com/barograph-db/barograph/querier/plan"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// This file walks a plan of package eval: it evaluates each node after its operands, here or on the nodes that have the
+// series.
+
+// maxForks is how many operands of a query may be evaluated beside the first. A burn-rate rule has five or six
+// selectors, and each takes a place in the queue of the other nodes.
+const maxForks = 5
+
+// resultOf returns the result of a plan. If it is an operand of one that was left to promql, that is already known.
+func (v *vectorizer) resultOf(ctx context.Context, x *eval.Expr, p eval.Params) (*eval.Result, error) {
+	if res, known := v.leftOver[x]; known {
+		delete(v.leftOver, x)
+		if res == nil {
+			return nil, eval.ErrFallback
+		}
+		return res, nil
+	}
+
+	account := v.source.account
+	counted := account.series.Load()
+	v.concurrent = x.Selectors() > 1 && readsOtherNodes(x, p, v.source.engine.view())
+	v.forked.Store(false)
+	res, err := v.evaluate(ctx, x, p)
+
+	// Operands that don't fit into the query's memory together may fit one after the other.
+	if limit, ok := errors.AsType[*LimitError](err); ok && limit.ID == limitQueryBytes.id() && v.forked.Load() {
+		v.concurrent = false
+		account.series.Store(counted)
+		return v.evaluate(ctx, x, p)
+	}
+	return res, err
+}
+
+// evaluate evaluates a node. In the end, only its result counts towards the account or, if promql must evaluate it, its
+// selection or the results of its operands.
+func (v *vectorizer) evaluate(ctx context.Context, x *eval.Expr, p eval.Params) (res *eval.Result, err error) {
+	if p.Grid.Steps == 0 { // A subquery may have none.
+		return &eval.Result{Grid: p.Grid}, nil
+	}
+	e, begin := v.source.engine, time.Now()
+	work := tally{account: v.source.account, what: "the operands of an operation or a subquery"}
+	p.Take = work.take
+	if ms := x.Matchers(); ms != nil {
+		work.what = selectorText(ms)
+		v.mu.Lock()
+		v.source.selectors.forget(ms)
+		v.mu.Unlock()
+	}
+
+	way := e.decide(ctx, x, p, v.source.fetch)
+	if way.by == explain.Nodes {
+		res, err = v.push(ctx, x, p, way)
+		if errors.Is(err, eval.ErrFallback) {
+			work.give(0)
+			way = byColumns(x, p, e.view()) // The nodes may have changed.
+		}
+	}
+	switch {
+	case way.by == explain.Nodes:
+	case x.Scans():
+		res, err = v.read(ctx, x, p, way.read, work.what)
+	default:
+		res, err = v.over(ctx, x, p)
+	}
+
+	if errors.Is(err, eval.ErrFallback) {
+		v.source.trace.Left(x.Root())
+	}
+	if err != nil {
+		work.give(0)
+		return nil, err
+	}
+	v.source.trace.Evaluated(x.Root(), way.by, x.Operators(), time.Since(begin))
+	if err := work.keepOnly(computedBytes(res)); err != nil {
+		return nil, err
+	}
+	return res, nil
+}
+
+// over evaluates the operands of x, and then x.
+func (v *vectorizer) over(ctx context.Context, x *eval.Expr, p eval.Params) (res *eval.Result, err error) {
+	operands, inner := x.Operands(p)
+	results, err := v.evaluateOperands(ctx, operands, inner)
+	if err == nil {
+		res, err = x.Over(ctx, results, p)
+	}
+	if err == nil {
+		for _, r := range results {
+			v.source.account.give(computedBytes(r), 0)
+		}
+		return res, nil
+	}
+
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.leftOver == nil {
+		v.leftOver = map[*eval.Expr]*eval.Result{}
+	}
+	for i, operand := range operands {
+		v.leftOver[operand] = results[i]
+	}
+	if !errors.Is(err, eval.ErrFallback) || !x.SharesOperands() {
+		v.discardOperandsLocked(x, p)
+	}
+	return nil, err
+}
+
+// discardOperandsLocked releases the results that are left over below a node.
+func (v *vectorizer) discardOperandsLocked(x *eval.Expr, p eval.Params) {
+	operands, inner := x.Operands(p)
+	for _, operand := range operands {
+		res, known := v.leftOver[operand]
+		delete(v.leftOver, operand)
+		if res != nil {
+			v.source.account.give(computedBytes(res), int64(res.Read)) // The series are counted when they are read again.
+			v.source.trace.Discarded(operand.Root())
+		} else if known {
+			v.discardOperandsLocked(operand, inner)
+		}
+	}
+}
+
+// evaluateOperands returns the result of each operand, or nil for those without one. If they wait for other nodes, they
+// are evaluated concurrently. Either way the error is that of the first operand that fails, or else ErrFallback if one
+// is left to promql.
+func (v *vectorizer) evaluateOperands(ctx context.Context, operands []*eval.Expr, p eval.Params) ([]*eval.Result, error) {
+	results, errs := make([]*eval.Result, len(operands)), make([]error, len(operands))
+	failed := func(err error) bool { return err != nil && !errors.Is(err, eval.ErrFallback) }
+
+	if len(operands) == 2 && v.reserveFork() {
+		// A selection that is kept for promql goes on reading with this context, so only a failure or the end of the
+		// query may cancel it.
+		forkCtx, cancel := context.WithCancel(ctx)
+		context.AfterFunc(ctx, cancel)
+
+		var fork sync.WaitGroup
+		fork.Go(func() {
+			defer v.forks.Add(-1)
+			defer func() { // As in promql, a bug in the evaluation must not crash the node.
+				if p := recover(); p != nil {
+					errs[1] = fmt.Errorf("evaluate an operand: unexpected: %v\n%s", p, debug.Stack())
+				}
+			}()
+			results[1], errs[1] = v.evaluate(forkCtx, operands[1], p)
+		})
+		results[0], errs[0] = v.evaluate(ctx, operands[0], p)
+		if failed(errs[0]) {
+			cancel()
+		}
+		fork.Wait()
+	} else {
+		for i, operand := range operands {
+			results[i], errs[i] = v.evaluate(ctx, operand, p)
+			if failed(errs[i]) {
+				break
+			}
+		}
+	}
+
+	if i := slices.IndexFunc(errs, failed); i >= 0 {
+		return results, errs[i]
+	}
+	if slices.Contains(results, nil) {
+		return results, eval.ErrFallback
+	}
+	return results, nil
+}
+
+// reserveFork reports whether an operand may get a goroutine of its own, and counts it.
+func (v *vectorizer) reserveFork() bool {
+	if !v.concurrent {
+		return false
+	}
+	if v.forks.Add(1) > maxForks {
+		v.forks.Add(-1)
+		return false
+	}
+	v.forked.Store(true)
+	return true
+}
+
+// read evaluates an expression that reads series. If it can't, it keeps the selected series for promql.
+func (v *vectorizer) read(ctx context.Context, x *eval.Expr, p eval.Params, readers plan.Plan, name string) (*eval.Result, error) {
+	e, ms := v.source.engine, x.Matchers()
+	read := tally{account: v.source.account, what: name}
+	var count, bytes int64
+	p.Hold = func(s chunk.Series) error {
+		count++
+		v.source.account.see(s)
+		for i := range s.Chunks {
+			bytes += int64(len(s.Chunks[i].Data))
+		}
+		return v.source.account.count(1, e.opts.MaxSeries, name)
+	}
+	wanted := x.Selections(p)[0]
+	sel := series.Selector{
+		Matchers: ms, Mint: readers.Mint, Maxt: readers.Maxt, Take: read.take,
+		Days: wanted.Days, Counters: wanted.Counters, Latest: wanted.Latest,
+		// Of equal chunks of several nodes one is dropped, but not if one is raw.
+		Raw: !slices.ContainsFunc(readers.Parts, func(p plan.Part) bool { return p.Merged }),
+	}
+	ctx, selection := v.source.trace.Read(ctx, readers, explain.Series)
+	sets, err := e.fanout.Select(ctx, readers, sel)
+	selection.Settle(false, err)
+	if err != nil {
+		return nil, e.storageError(err)
+	}
+	set := &recorder{SeriesSet: merge.Sets(sets)}
+	res, err := x.Run(ctx, set, p)
+	e.metrics.series.Add(float64(count))
+	e.metrics.bytes.Add(float64(bytes))
+	if errors.Is(err, eval.ErrFallback) {
+		v.source.account.give(0, count) // promql counts the series when it reads them.
+	}
+	if errors.Is(err, eval.ErrFallback) && len(ms) > 0 && !sel.Days { // promql does not know windows of a day.
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		v.source.selectors.of(ms[0]).selected = &selected{set: set.again(), mint: sel.Mint, maxt: sel.Maxt, taken: &read}
+		return nil, err
+	}
+	if closeErr := set.Close(); err == nil {
+		err = closeErr
+	}
+	read.give(0)
+	return res, err
+}
