@@ -8,6 +8,8 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -75,13 +77,34 @@ func (c *config) runLongWindows(ctx context.Context, out io.Writer, s *scenario,
 			name := "`" + w.query.Expr + "`"
 			table.set(name+", CPU ms", "", column, figure(medianMillis(cost.cpu)))
 			table.set(name+", peak RSS, MiB", "", column, inMiB(cost.peak))
-			table.set(name+", peak RSS above the idle node's, MiB", "≤ 128", column, inMiB(cost.peak-cost.idle))
+			table.set(name+", peak RSS above the idle node's, MiB", "", column, inMiB(cost.peak-cost.idle))
+
+			needed, err := c.longWindowOnSmallNode(ctx, t, w)
+			if err != nil {
+				errs = append(errs, fmt.Errorf("%s: %s with %s: %w", column, w.query.Expr, smallNode, err))
+				continue
+			}
+			table.set(name+", the same with "+smallNode, "≤ 128", column, needed)
 		}
 	}
 
 	fmt.Fprintf(out, "\nlong-windows: %d series with a sample every %s.\n\n", data.series, counterInterval)
 	table.print(out)
 	return errors.Join(errs...)
+}
+
+// smallNode sets a memory budget of which a query may use 32 MiB. A node with more memory fills its caches, and collects
+// garbage less often, so its size does not show what the query needs.
+const smallNode = "GOMEMLIMIT=256MiB"
+
+// longWindowOnSmallNode returns by how many MiB a small node grows, or that it refuses the query.
+func (c *config) longWindowOnSmallNode(ctx context.Context, t target, w longWindow) (string, error) {
+	t.env = append(slices.Clip(t.env), smallNode)
+	cost, err := c.measureLongWindow(ctx, t, w)
+	if err != nil && strings.Contains(err.Error(), "err-barograph-query-max-") {
+		return "refused", nil
+	}
+	return inMiB(cost.peak - cost.idle), err
 }
 
 // measureLongWindow runs a query on a new node with its own copy of the data.
