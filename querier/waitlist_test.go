@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/querier/selectors"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 const (
@@ -31,7 +32,7 @@ type tightNode struct {
 }
 
 func onTightNode(t *testing.T, opts Options, test func(*testing.T, *tightNode)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store := &fakeStore{series: 1, samples: 10, onSelect: func(_ context.Context, sel series.Selector) error {
 			megabytes, err := strconv.Atoi(sel.Matchers[0].Value)
 			for i := 0; i < megabytes && err == nil; i++ {

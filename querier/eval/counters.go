@@ -20,6 +20,7 @@ func (w *work) extrapolated(out []float64, counter bool, seconds float64) {
 		return
 	}
 	x.each(out, 0, even.from+1)
+	x.extendTo(even.from)
 	firsts := w.values[w.lo[even.from]:]
 	lasts := w.values[w.hi[even.from]-1:]
 	rest, at, factor, short := out[even.from+1:even.to], even.stride, x.factor, x.short()
@@ -62,18 +63,27 @@ func (x *extrapolation) each(out []float64, from, to int) {
 			}
 			diff += x.values[m-1]
 		}
-		end := x.ends[i]
-		from, to := x.at(first), x.at(last)
-		t := timing{from - (end - x.window), to - from, end - to, last - first}
-		if t != x.timing {
-			x.timing = t
-			x.extend(x.seconds)
+		if diff == 0 { // Many counters stand still, and the factor takes six divisions if timestamps are irregular.
+			out[i] = diff
+			continue
 		}
+		x.extendTo(i)
 		factor := x.factor
 		if v := x.values[first]; x.counter && diff > 0 && v >= 0 && (v < diff || x.short()) {
 			factor = x.clamped(v, diff)
 		}
 		out[i] = diff * factor
+	}
+}
+
+// extendTo sets the extension for a step whose window has at least two samples.
+func (x *extrapolation) extendTo(step int) {
+	first, last, end := int(x.lo[step]), int(x.hi[step])-1, x.ends[step]
+	from, to := x.at(first), x.at(last)
+	t := timing{from - (end - x.window), to - from, end - to, last - first}
+	if t != x.timing {
+		x.timing = t
+		x.extend(x.seconds)
 	}
 }
 

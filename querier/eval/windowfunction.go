@@ -130,6 +130,9 @@ func looksLikeCounter(name string) bool {
 func (w *work) eval(x *windowFunction, out []float64) error {
 	w.place()
 	f := x.function
+	if !f.current {
+		w.measureAll()
+	}
 	if err := w.fill(w.pick(f.sees), f.counter); err != nil {
 		return err
 	}

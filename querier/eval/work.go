@@ -73,12 +73,16 @@ func (w *work) release() {
 
 // place finds the window of each step: the samples within (end - window, end].
 func (w *work) place() {
-	w.seen, w.fresh, w.widest = 0, 0, 0
 	w.even = stepRange{}
 	if !w.placeEvenly() {
 		w.spell()
 		w.placeEach()
 	}
+}
+
+// measureAll counts the samples of all windows, once they are placed.
+func (w *work) measureAll() {
+	w.seen, w.fresh, w.widest = 0, 0, 0
 	even := w.even
 	if even.to <= even.from {
 		w.measure(0, len(w.ends))

@@ -52,6 +52,7 @@ func TestEvenWindowsAreThoseOfEach(t *testing.T) {
 		s, each := w.even, *w
 		each.measure(0, len(w.ends))
 		w.place()
+		w.measureAll()
 		require.Equal(t, []int64{each.seen, each.fresh, int64(each.widest)}, []int64{w.seen, w.fresh, int64(w.widest)})
 		for i := s.from + 1; i < s.to; i++ {
 			require.EqualValues(t, s.stride, lo[i]-lo[i-1])
@@ -77,6 +78,7 @@ func TestSlidingIsEachWindow(t *testing.T) {
 			}
 		}
 		w.place()
+		w.measureAll()
 		for name, plain := range map[string]func(vs []float64) float64{
 			"sum_over_time": add, "avg_over_time": mean, "min_over_time": least, "max_over_time": most,
 		} {
