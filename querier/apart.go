@@ -22,7 +22,7 @@ func (e *Engine) Apart() *Engine {
 // and must not be closed.
 func (e *Engine) Over(c Cluster) *Engine {
 	o := e.share()
-	o.opts.Cluster, o.local, o.own = c, nil, nil
+	o.opts.Cluster, o.local = c, nil
 	o.view = o.opts.view()
 	o.fanout = fanout.New(fanout.Options{Reach: c.Reach, CatchUp: c.CatchUp})
 	return o
@@ -39,7 +39,7 @@ func (e *Engine) share() *Engine {
 	return &Engine{
 		opts: e.opts, promql: e.promql, parser: e.parser, view: e.view, fanout: e.fanout, local: e.local, memory: e.memory, helpers: e.helpers,
 		gate: e.gate, lookups: e.lookups, served: e.served, merges: e.merges, watch: e.watch, running: e.running, metrics: e.metrics,
-		own:    e.own,
+		forks: e.forks, own: e.own,
 		active: &activeFile{suspects: e.active.suspects}, // The slots of the file are for the queue of the first engine.
 	}
 }

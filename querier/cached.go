@@ -87,7 +87,7 @@ func (a *cachedRange) open(ctx context.Context) bool {
 	ctx, account := a.engine.Account(ctx) // The account of the request would still hold this while the query waits.
 	defer account.Close()
 	expr, err := a.engine.ParseExpr(ctx, a.text)
-	if err != nil {
+	if err != nil || a.engine.opts.has(featureDelayedNames) && cache.MayMixNames(expr) {
 		return false
 	}
 	reach, ok := cache.Analyse(expr, cache.Durations{Lookback: a.key.Lookback, SubqueryStep: a.key.SubqueryStep})

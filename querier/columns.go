@@ -32,8 +32,7 @@ type vectorizer struct {
 
 	// These are for evaluating operands concurrently: see evaluateOperands.
 	concurrent bool
-	forks      atomic.Int32 // goroutines that are running
-	forked     atomic.Bool  // There has been one.
+	forked     atomic.Bool // An operand has had a goroutine of its own.
 
 	mu sync.Mutex // guards source.selectors while operands are evaluated, and leftOver
 	// leftOver has the results of the operands of nodes that were left to promql; nil for those that were left too.

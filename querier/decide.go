@@ -50,12 +50,18 @@ func (e *Engine) byNodes(ctx context.Context, x *eval.Expr, p eval.Params) (way,
 	if x.Selectors() > maxPushedSelectors || v.Standalone() && !x.ReadsLongRanges(p) || !x.Divisible() {
 		return way{}, false
 	}
-	read, rest := readBy(x.Selections(p), v).Delegate(leaf.MaxSources)
-	if !hasOtherNodes(read, v) && (e.own == nil || e.own.BatchBits(ctx, x, p) == 0) {
+	w, ok := inParts(x, p, v)
+	return w, ok && (hasOtherNodes(w.read, v) || e.own.BatchBits(ctx, x, p) > 0)
+}
+
+// inParts returns how the nodes evaluate a divisible expression, even if this is the only one.
+func inParts(x *eval.Expr, p eval.Params, v plan.View) (way, bool) {
+	request, ok := x.Request(p)
+	if !ok {
 		return way{}, false
 	}
-	request, ok := x.Request(p)
-	return way{by: explain.Nodes, read: read, rest: rest, request: request}, ok
+	read, rest := readBy(x.Selections(p), v).Delegate(leaf.MaxSources)
+	return way{by: explain.Nodes, read: read, rest: rest, request: request}, true
 }
 
 // hasOtherNodes reports whether a plan has parts that this node does not read.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -35,7 +36,8 @@ type Engine struct {
 	view    func() plan.View
 	fanout  *fanout.Fanout
 	local   leaf.Node
-	own     *leaf.Leaf // the store below local; nil if there is none
+	own     *leaf.Leaf    // the store of this node
+	forks   *atomic.Int64 // operands that are being evaluated beside another one of their query
 	memory  *pool
 	helpers *eval.Helpers
 	gate    *gate // for queries
@@ -67,7 +69,7 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 		own:    leaf.New(store).Within(opts.MaxQueryBytes),
 		parser: NewParser(opts.Features),
 	}
-	e.local = e.own
+	e.local, e.forks = e.own, new(atomic.Int64)
 	e.metrics = newMetrics(opts.Registerer, e)
 	if opts.CacheBytes > 0 {
 		e.results = cache.New(opts.CacheBytes, opts.Registerer)

@@ -50,11 +50,8 @@ func (e *Engine) gather(ctx context.Context, g gathering) ([]*eval.Part, error) 
 	}
 	rest := g.way.rest
 	if rest.Parts = slices.Concat(rest.Parts, unmerged); len(rest.Parts) > 0 {
-		req, batchBits := request(), uint8(0)
-		if e.own != nil { // Other nodes select whole shards, so a batch is no smaller.
-			batchBits = min(e.own.BatchBits(ctx, req.Expr, req.Params), rest.Parts[0].Shards.Bits)
-		}
-		p, err := leaf.OverBatches(ctx, func(_ context.Context, sel series.Selector) (chunk.SeriesSet, error) {
+		// Other nodes select whole shards, so a batch is no smaller.
+		p, err := e.own.OverBatches(ctx, func(_ context.Context, sel series.Selector) (chunk.SeriesSet, error) {
 			p := rest.Within(sel.Shards)
 			p.Matchers, p.Others = sel.Matchers, nil
 			sel.Days, sel.Counters = false, false // Windows of a day can't be merged with the shorter ones of other replicas.
@@ -63,7 +60,7 @@ func (e *Engine) gather(ctx context.Context, g gathering) ([]*eval.Part, error) 
 				return nil, e.storageError(err)
 			}
 			return merge.Sets(sets), nil
-		}, g.sel, req, batchBits)
+		}, g.sel, request(), rest.Parts[0].Shards.Bits)
 		if err != nil {
 			return nil, err
 		}

@@ -39,13 +39,15 @@ func TestLongWindowsInBatches(t *testing.T) {
 	_, err := standalone.Instant(t.Context(), "sum(increase(m_total[12h]))", time.UnixMilli(end), querier.QueryOptions{NoPushDown: true})
 	require.ErrorContains(t, err, "max_query_bytes", "all chunks at once")
 
-	withGaps := queriertest.NewCluster(t, []leaf.Store{db, db}, 2, small)
+	unestimated := struct{ leaf.Store }{db} // as if the samples were in the head
+	withGaps := queriertest.NewCluster(t, []leaf.Store{db, unestimated}, 2, small)
 	withGaps.AddGap(0, interval, 2*interval)
 	withGaps.AddGap(1, 5*interval, 6*interval)
 	engines := map[string]*querier.Engine{
 		"standalone":          standalone,
+		"without an estimate": d.open(unestimated, small),
 		"all replicas here":   queriertest.NewCluster(t, []leaf.Store{db, db}, 2, small).Engines[0],
-		"other nodes":         queriertest.NewCluster(t, []leaf.Store{db, db}, 1, small).Engines[0],
+		"other nodes":         queriertest.NewCluster(t, []leaf.Store{db, unestimated}, 1, small).Engines[0],
 		"merged by a replica": withGaps.Engines[0],
 		"merged by the other": withGaps.Engines[1],
 	}

@@ -20,10 +20,6 @@ import (
 // This file walks a plan of package eval: it evaluates each node after its operands, here or on the nodes that have the
 // series.
 
-// maxForks is how many operands of a query may be evaluated beside the first. A burn-rate rule has five or six
-// selectors, and each takes a place in the queue of the other nodes.
-const maxForks = 5
-
 // resultOf returns the result of a plan. If it is an operand of one that was left to promql, that is already known.
 func (v *vectorizer) resultOf(ctx context.Context, x *eval.Expr, p eval.Params) (*eval.Result, error) {
 	if res, known := v.leftOver[x]; known {
@@ -34,19 +30,26 @@ func (v *vectorizer) resultOf(ctx context.Context, x *eval.Expr, p eval.Params) 
 		return res, nil
 	}
 
-	account := v.source.account
-	counted := account.series.Load()
 	v.concurrent = x.Selectors() > 1 && readsOtherNodes(x, p, v.source.engine.view())
 	v.forked.Store(false)
 	res, err := v.evaluate(ctx, x, p)
 
-	// Operands that don't fit into the query's memory together may fit one after the other.
-	if limit, ok := errors.AsType[*LimitError](err); ok && limit.ID == limitQueryBytes.id() && v.forked.Load() {
+	if v.forked.Load() && lacksRoom(err) {
 		v.concurrent = false
-		account.series.Store(counted)
 		return v.evaluate(ctx, x, p)
 	}
 	return res, err
+}
+
+// lacksRoom reports whether an evaluation has run out of memory or of places in a queue, on this node or another.
+// Operands that do so together may succeed one after the other.
+func lacksRoom(err error) bool {
+	return err != nil && (KindOf(err) == TooMany || exceedsQueryBytes(err))
+}
+
+func exceedsQueryBytes(err error) bool {
+	limit, ok := errors.AsType[*LimitError](err)
+	return ok && limit.ID == limitQueryBytes.id()
 }
 
 // evaluate evaluates a node. In the end, only its result counts towards the account or, if promql must evaluate it, its
@@ -55,7 +58,7 @@ func (v *vectorizer) evaluate(ctx context.Context, x *eval.Expr, p eval.Params) 
 	if p.Grid.Steps == 0 { // A subquery may have none.
 		return &eval.Result{Grid: p.Grid}, nil
 	}
-	e, begin := v.source.engine, time.Now()
+	begin := time.Now()
 	work := tally{account: v.source.account, what: "the operands of an operation or a subquery"}
 	p.Take = work.take
 	if ms := x.Matchers(); ms != nil {
@@ -65,22 +68,7 @@ func (v *vectorizer) evaluate(ctx context.Context, x *eval.Expr, p eval.Params) 
 		v.mu.Unlock()
 	}
 
-	way := e.decide(ctx, x, p, v.source.fetch)
-	if way.by == explain.Nodes {
-		res, err = v.push(ctx, x, p, way)
-		if errors.Is(err, eval.ErrFallback) {
-			work.give(0)
-			way = byColumns(x, p, e.view()) // The nodes may have changed.
-		}
-	}
-	switch {
-	case way.by == explain.Nodes:
-	case x.Scans():
-		res, err = v.read(ctx, x, p, way.read, work.what)
-	default:
-		res, err = v.over(ctx, x, p)
-	}
-
+	res, by, err := v.tryWays(ctx, x, p, &work)
 	if errors.Is(err, eval.ErrFallback) {
 		v.source.trace.Left(x.Root())
 	}
@@ -88,11 +76,48 @@ func (v *vectorizer) evaluate(ctx context.Context, x *eval.Expr, p eval.Params) 
 		work.give(0)
 		return nil, err
 	}
-	v.source.trace.Evaluated(x.Root(), way.by, x.Operators(), time.Since(begin))
+	v.source.trace.Evaluated(x.Root(), by, x.Operators(), time.Since(begin))
 	if err := work.keepOnly(computedBytes(res)); err != nil {
+		work.give(int64(res.Read))
 		return nil, err
 	}
 	return res, nil
+}
+
+// tryWays evaluates a node in the way that seems best and, if that fails for a reason that the other way avoids, in that.
+func (v *vectorizer) tryWays(ctx context.Context, x *eval.Expr, p eval.Params, work *tally) (*eval.Result, explain.By, error) {
+	e := v.source.engine
+	here := func(w way) (*eval.Result, error) {
+		if x.Scans() {
+			return v.read(ctx, x, p, w.read, work.what)
+		}
+		return v.over(ctx, x, p)
+	}
+
+	first := e.decide(ctx, x, p, v.source.fetch)
+	if first.by == explain.Nodes {
+		res, err := v.push(ctx, x, p, first)
+		if !errors.Is(err, eval.ErrFallback) {
+			return res, explain.Nodes, err
+		}
+		work.give(0)
+		res, err = here(byColumns(x, p, e.view())) // The nodes may have changed.
+		return res, explain.Columns, err
+	}
+
+	res, err := here(first)
+	if !exceedsQueryBytes(err) || v.source.fetch || x.Selectors() > maxPushedSelectors || !x.ReadsLongRanges(p) {
+		return res, explain.Columns, err
+	}
+
+	// A long range is larger than was estimated, and may fit in batches.
+	if batches, ok := inParts(x, p, e.view()); ok {
+		work.give(0)
+		if res, err := v.push(ctx, x, p, batches); !errors.Is(err, eval.ErrFallback) {
+			return res, explain.Nodes, err
+		}
+	}
+	return nil, explain.Columns, err
 }
 
 // over evaluates the operands of x, and then x.
@@ -153,7 +178,7 @@ func (v *vectorizer) evaluateOperands(ctx context.Context, operands []*eval.Expr
 
 		var fork sync.WaitGroup
 		fork.Go(func() {
-			defer v.forks.Add(-1)
+			defer v.source.engine.forks.Add(-1)
 			defer func() { // As in promql, a bug in the evaluation must not crash the node.
 				if p := recover(); p != nil {
 					errs[1] = fmt.Errorf("evaluate an operand: unexpected: %v\n%s", p, debug.Stack())
@@ -162,7 +187,7 @@ func (v *vectorizer) evaluateOperands(ctx context.Context, operands []*eval.Expr
 			results[1], errs[1] = v.evaluate(forkCtx, operands[1], p)
 		})
 		results[0], errs[0] = v.evaluate(ctx, operands[0], p)
-		if failed(errs[0]) {
+		if failed(errs[0]) && !lacksRoom(errs[0]) { // A second attempt must not find the first still running on other nodes.
 			cancel()
 		}
 		fork.Wait()
@@ -184,13 +209,15 @@ func (v *vectorizer) evaluateOperands(ctx context.Context, operands []*eval.Expr
 	return results, nil
 }
 
-// reserveFork reports whether an operand may get a goroutine of its own, and counts it.
+// reserveFork reports whether an operand may get a goroutine of its own, and counts it. Operands only use slots for
+// queries that are idle, so that a busy node sends the others no more requests than it has queries.
 func (v *vectorizer) reserveFork() bool {
 	if !v.concurrent {
 		return false
 	}
-	if v.forks.Add(1) > maxForks {
-		v.forks.Add(-1)
+	e := v.source.engine
+	if e.forks.Add(1) > int64(e.gate.slots-e.gate.running()) {
+		e.forks.Add(-1)
 		return false
 	}
 	v.forked.Store(true)
@@ -221,14 +248,15 @@ func (v *vectorizer) read(ctx context.Context, x *eval.Expr, p eval.Params, read
 	sets, err := e.fanout.Select(ctx, readers, sel)
 	selection.Settle(false, err)
 	if err != nil {
+		read.give(0)
 		return nil, e.storageError(err)
 	}
 	set := &recorder{SeriesSet: merge.Sets(sets)}
 	res, err := x.Run(ctx, set, p)
 	e.metrics.series.Add(float64(count))
 	e.metrics.bytes.Add(float64(bytes))
-	if errors.Is(err, eval.ErrFallback) {
-		v.source.account.give(0, count) // promql counts the series when it reads them.
+	if err != nil {
+		v.source.account.give(0, count) // The series are counted when they are read again.
 	}
 	if errors.Is(err, eval.ErrFallback) && len(ms) > 0 && !sel.Days { // promql does not know windows of a day.
 		v.mu.Lock()

@@ -82,11 +82,11 @@ func TestConcurrentOperandsAreLimited(t *testing.T) {
 			return nil
 		}}
 
-		r, err := overRemote(t, store, Options{}).Instant(t.Context(), "count(up)"+strings.Repeat(" + count(up)", 19), unix(300), QueryOptions{})
+		r, err := overRemote(t, store, Options{MaxConcurrency: 6}).Instant(t.Context(), "count(up)"+strings.Repeat(" + count(up)", 19), unix(300), QueryOptions{})
 		require.NoError(t, err)
 		defer r.Close()
 		require.Equal(t, 20*3.0, vectorOf(t, r)[0].F)
-		require.Equal(t, 1+maxForks, peak)
+		require.Equal(t, 6, peak)
 	})
 }
 
@@ -104,7 +104,7 @@ func TestFirstOperandGivesTheError(t *testing.T) {
 		}}
 
 		begin := time.Now()
-		_, err := overRemote(t, store, Options{}).Instant(t.Context(), "sum(slow) + sum(quick) + sum(hanging)", unix(300), QueryOptions{})
+		_, err := overRemote(t, store, Options{MaxConcurrency: 3}).Instant(t.Context(), "sum(slow) + sum(quick) + sum(hanging)", unix(300), QueryOptions{})
 		require.ErrorContains(t, err, "slow has failed")
 		require.Equal(t, time.Second, time.Since(begin))
 	})
@@ -123,6 +123,26 @@ func TestOperandsThatOnlyFitInTurn(t *testing.T) {
 		require.NoError(t, err)
 		defer r.Close()
 		require.Equal(t, 6.0, vectorOf(t, r)[0].F)
+	})
+}
+
+func TestOperandsThatOverflowAnotherNode(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var busy sync.Mutex
+		store := &fakeStore{series: 3, samples: 50, onSelect: func(context.Context, series.Selector) error {
+			if !busy.TryLock() {
+				return &leaf.Failure{Kind: uint8(TooMany), Elsewhere: true, Text: "the queue is full"}
+			}
+			defer busy.Unlock()
+			time.Sleep(time.Second)
+			return nil
+		}}
+
+		e := overRemote(t, store, Options{MaxConcurrency: 3})
+		r, err := e.Instant(t.Context(), "count(up) + count(up) + count(up)", unix(300), QueryOptions{})
+		require.NoError(t, err)
+		defer r.Close()
+		require.Equal(t, 9.0, vectorOf(t, r)[0].F)
 	})
 }
 

@@ -62,10 +62,9 @@ func (r replica) Partial(ctx context.Context, sel series.Selector, req leaf.Requ
 	})
 
 	// Other nodes select whole shards, so a batch is no smaller.
-	batchBits := min(r.engine.own.BatchBits(ctx, req.Expr, req.Params), by.Sources[0].Shards.Bits)
-	part, err := leaf.OverBatches(reading, func(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
+	part, err := r.engine.own.OverBatches(reading, func(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
 		return r.selectSources(ctx, by, sel)
-	}, sel, req, batchBits)
+	}, sel, req, by.Sources[0].Shards.Bits)
 	if err != nil {
 		var reported *leaf.Failure
 		if ctx.Err() == nil && KindOf(err) == Timeout && !errors.As(err, &reported) {

@@ -45,7 +45,11 @@ func (w whole) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet
 
 // Partial has the nodes compute their parts, if they can, and merges these.
 func (w whole) Partial(ctx context.Context, sel series.Selector, req leaf.Request) (*leaf.Partial, error) {
-	if way, ok := w.engine.byNodes(ctx, req.Expr, req.Params); ok {
+	way, ok := w.engine.byNodes(ctx, req.Expr, req.Params)
+	if !ok && req.Expr.ReadsLongRanges(req.Params) { // It may need batches, whatever the estimate says.
+		way, ok = inParts(req.Expr, req.Params, w.engine.view())
+	}
+	if ok {
 		part, err := w.together(ctx, sel, req, way)
 		if !errors.Is(err, eval.ErrFallback) && !errors.Is(err, fanout.ErrDivided) {
 			return part, w.engine.storageError(err)

@@ -79,6 +79,23 @@ func TestUsualShapesStayInColumns(t *testing.T) {
 	}
 }
 
+// With delayed name removal, the first step decides whether a series of "or" keeps its name. No later query may reuse that.
+func TestDelayedNamesOfUnionsAreNotCached(t *testing.T) {
+	d := newWorkloadDifferential(t, 1)
+	store, features := d.listStore(math.MinInt64), []string{"promql-delayed-name-removal"}
+	d.plain = d.open(store, querier.Options{Plain: true, Features: features})
+	d.again = d.plain
+	d.columns = []*querier.Engine{d.open(store, querier.Options{CacheBytes: 16 << 20, Features: features})}
+
+	const expr = "container_memory > 1 or -container_memory"
+	for _, start := range []int64{workloadMillis / 2, workloadMillis / 4} {
+		w := querier.Window{Start: time.UnixMilli(start), End: time.UnixMilli(workloadMillis), Step: time.Minute}
+		d.compareWith(request{expr: expr, ask: func(e *querier.Engine, opts querier.QueryOptions) (*querier.Result, error) {
+			return e.Range(t.Context(), expr, w, opts)
+		}}, true)
+	}
+}
+
 const queriesPerWorkload = 150
 
 type workloadDifferential struct {

@@ -101,6 +101,9 @@ func (db *DB) selectPart(
 	expired, span := policies.hiding(p), series.Span{Mint: m.MinT, Maxt: m.MaxT}
 	if sel.Days && p.days != nil && len(overlapping(stones, m.MinT, m.MaxT)) == 0 {
 		run, err := selectUnexpired(sel, expired, span, func(sel series.Selector) ([]chunk.Series, error) { return p.days.Select(db.store, sel) })
+		if err != nil && sel.Take != nil && sel.Take(0) != nil {
+			return nil, err // The caller has ended the selection.
+		}
 		if err != nil {
 			db.background("read windows of a day", err) // The part itself has the same.
 		} else if !sel.Counters || !lacksDrops(run) {

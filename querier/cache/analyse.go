@@ -37,6 +37,18 @@ func Analyse(expr parser.Expr, d Durations) (Reach, bool) {
 	return a.reach, a.ok && (a.reach.Moves || len(a.reach.Fixed) > 0)
 }
 
+// MayMixNames reports whether a series may be due to lose its name at some steps only, if names are removed late. The
+// engine then decides by the first step of the query, so that the steps are not independent.
+func MayMixNames(expr parser.Expr) (may bool) {
+	parser.Inspect(expr, func(node parser.Node, _ []parser.Node) error {
+		if n, ok := node.(*parser.BinaryExpr); ok && n.Op == parser.LOR {
+			may = true
+		}
+		return nil
+	})
+	return may
+}
+
 // window is the times of evaluation that an expression sees: relative to the step, or fixed.
 type window struct {
 	from, to int64

@@ -18,10 +18,7 @@ func (p planner) planPart(e parser.Expr) *Expr {
 	default:
 		return nil
 	}
-	if x := p.plan(e); x != nil && x.selectors > 0 {
-		return x
-	}
-	return nil
+	return p.plan(e)
 }
 
 // plan plans any expression that returns an instant vector.

@@ -35,10 +35,14 @@ type rewriter struct {
 
 // visit finds the largest parts of an expression.
 func (r rewriter) visit(e *parser.Expr) error {
-	if x := r.planPart(*e); x != nil {
-		return r.offer(x, e)
+	x := r.planPart(*e)
+	switch {
+	case x == nil:
+		return r.visitChildren(*e)
+	case x.selectors == 0:
+		return nil
 	}
-	return r.visitChildren(*e)
+	return r.offer(x, e)
 }
 
 // offer calls replace with x, and goes on with smaller parts if x is left to the engine.

@@ -2,8 +2,10 @@ package leaf
 
 import (
 	"context"
+	"errors"
 	"math/bits"
 	"sync"
+	"sync/atomic"
 
 	"github.com/barograph-db/barograph/querier/eval"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -16,7 +18,7 @@ import (
 
 const (
 	// These bound the estimated size of a batch's chunks. Each batch searches the index of every part again.
-	minBatchBytes, maxBatchBytes = 64 << 10, 32 << 20
+	minBatchBytes, maxBatchBytes = 256 << 10, 32 << 20
 	// batchesPerQuery is how many batches fit into the memory of a query. That leaves room for concurrent operands, and
 	// for series that are larger than estimated.
 	batchesPerQuery = 8
@@ -53,44 +55,72 @@ func (l *Leaf) BatchBits(ctx context.Context, x *eval.Expr, p eval.Params) uint8
 	return uint8(min(bits.Len64(uint64(total/l.batchBytes)), maxBatchBits))
 }
 
-// OverBatches is Over for 1<<batchBits batches, one after the other. It takes the memory of the largest batch and of
-// the merged result.
-func OverBatches(
-	ctx context.Context, read func(context.Context, series.Selector) (chunk.SeriesSet, error), sel series.Selector, req Request, batchBits uint8,
-) (*Partial, error) {
-	if batchBits == 0 || sel.Shards != nil && sel.Shards.Len() == 0 {
+// OverBatches is Over, but splits a long range into batches by up to maxBits bits of the fingerprints. It takes the memory
+// of the largest batch and of the merged result.
+func (l *Leaf) OverBatches(ctx context.Context, read Select, sel series.Selector, req Request, maxBits uint8) (*Partial, error) {
+	if !req.Expr.ReadsLongRanges(req.Params) || sel.Shards != nil && sel.Shards.Len() == 0 {
 		return Over(ctx, read, sel, req)
 	}
 
 	var merged *eval.Part
 	memory := &peakMemory{take: sel.Take}
-	for number := range 1 << batchBits {
+	sel.Take = memory.add
+	estimated := min(l.BatchBits(ctx, req.Expr, req.Params), maxBits)
+	for b := (batcher{bits: estimated, minBits: estimated, maxBits: maxBits, bytes: l.batchBytes}); !b.done(); {
 		batch := sel
-		batch.Take, batch.Shards = memory.add, &series.ShardSet{Bits: batchBits}
-		batch.Shards.Add(series.Shard(number))
-		if sel.Shards != nil {
-			batch.Shards = batch.Shards.Intersect(sel.Shards)
-		}
-		if batch.Shards.Len() == 0 {
+		batch.Shards = b.shards(sel.Shards)
+		if batch.Shards != nil && batch.Shards.Len() == 0 {
+			b.skip()
 			continue
 		}
 
-		part, err := Over(ctx, read, batch, req)
-		if err != nil {
-			return nil, err
-		}
-		if merged == nil {
-			merged = part.Part
-		} else if merged, err = eval.Together(merged, part.Part); err != nil {
-			return nil, err
+		limit := selectionLimit{max: b.limit()}
+		part, err := Over(ctx, limit.around(read), batch, req)
+		switch {
+		case limit.exceeded():
+			b.halve()
+		case err != nil || b.bits == 0:
+			return part, err
+		default:
+			b.advance(part.Read, limit.taken.Load())
+			if merged == nil {
+				merged = part.Part
+			} else if merged, err = eval.Together(merged, part.Part); err != nil {
+				return nil, err
+			}
 		}
 
 		memory.reset()
-		if err := memory.add(merged.Set.Size()); err != nil {
-			return nil, err
+		if merged != nil {
+			if err := memory.add(merged.Set.Size()); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return &Partial{Part: merged, batched: true}, nil
+}
+
+// selectionLimit ends the selections of a batch once they have taken too much memory.
+type selectionLimit struct {
+	max   int64
+	taken atomic.Int64
+}
+
+var errBatchTooLarge = errors.New("the batch of series is too large, and is divided")
+
+func (l *selectionLimit) exceeded() bool { return l.taken.Load() > l.max }
+
+func (l *selectionLimit) around(read Select) Select {
+	return func(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
+		take := sel.Take
+		sel.Take = func(n int64) error {
+			if l.taken.Add(n) > l.max {
+				return errBatchTooLarge
+			}
+			return take(n)
+		}
+		return read(ctx, sel)
+	}
 }
 
 // peakMemory takes only the memory that exceeds what was in use at some earlier time.

@@ -126,7 +126,7 @@ func (l *Leaf) Partial(ctx context.Context, sel series.Selector, req Request) (*
 	see := ObserverOf(ctx)
 	ctx = Observe(ctx, func(r Reading) { read.Join(r) })
 	sel.Raw = true
-	part, err := OverBatches(ctx, l.Select, sel, req, l.BatchBits(ctx, req.Expr, req.Params))
+	part, err := l.OverBatches(ctx, l.Select, sel, req, maxBatchBits)
 	if err != nil {
 		return nil, err
 	}

@@ -11,11 +11,12 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
+// Select returns the series of a selector, as Node.Select does.
+type Select func(context.Context, series.Selector) (chunk.SeriesSet, error)
+
 // Over computes an expression over the series that read returns, for a Node whose series come from elsewhere. The result
 // does not refer to their memory.
-func Over(
-	ctx context.Context, read func(context.Context, series.Selector) (chunk.SeriesSet, error), sel series.Selector, req Request,
-) (_ *Partial, err error) {
+func Over(ctx context.Context, read Select, sel series.Selector, req Request) (_ *Partial, err error) {
 	var sets []chunk.SeriesSet
 	defer func() {
 		for _, set := range sets {
@@ -45,9 +46,7 @@ func Over(
 const Newest = 2 * time.Hour
 
 // Count computes the statistics of the selected series from their labels, which read returns.
-func Count(
-	ctx context.Context, read func(context.Context, series.Selector) (chunk.SeriesSet, error), sel series.Selector,
-) (_ *cardinality.Counts, err error) {
+func Count(ctx context.Context, read Select, sel series.Selector) (_ *cardinality.Counts, err error) {
 	counter := cardinality.NewCounter(cardinality.Of(sel.Limit))
 	sel.Limit, sel.SkipChunks = 0, true
 	if sel.Mint == sel.Maxt {

@@ -97,7 +97,7 @@ func TestSlowRegionsInTurn(t *testing.T) {
 
 // Operands wait for a region at the same time, and that time counts once towards its deadline of 10s.
 func TestOperandsWaitTogether(t *testing.T) {
-	inWorld(t, querier.Options{Timeout: 20 * time.Second, MaxConcurrency: 8}, func(w *world) {
+	inWorld(t, querier.Options{Timeout: 20 * time.Second, MaxConcurrency: 6}, func(w *world) {
 		time.Sleep(time.Second) // The probes have ended.
 		w.slows("c", 3*time.Second)
 
