@@ -101,7 +101,7 @@ const smallNode = "GOMEMLIMIT=256MiB"
 func (c *config) longWindowOnSmallNode(ctx context.Context, t target, w longWindow) (string, error) {
 	t.env = append(slices.Clip(t.env), smallNode)
 	cost, err := c.measureLongWindow(ctx, t, w)
-	if err != nil && strings.Contains(err.Error(), "err-barograph-query-max-") {
+	if err != nil && strings.Contains(err.Error(), "exceeds its memory limit") {
 		return "refused", nil
 	}
 	return inMiB(cost.peak - cost.idle), err
