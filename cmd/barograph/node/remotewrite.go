@@ -16,9 +16,14 @@ import (
 )
 
 // openRemoteWrite builds the sender and its status route. It starts nothing.
-func (s *stack) openRemoteWrite(*scope) error {
+func (s *stack) openRemoteWrite(c *scope) error {
 	if !s.isStandby {
 		s.sender = sender.New(s.senderOptions())
+		// This follows the departure from the cluster, so it also saves what other nodes hand over while they all stop.
+		c.onStop(func() error {
+			s.sender.Close()
+			return nil
+		})
 	}
 	s.remoteWrite = sender.NewManager(s.sender, s.logger)
 	s.routes = append(s.routes, route{"GET /api/v1/status/remote_write", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -37,7 +42,7 @@ func (s *stack) senderOptions() sender.Options {
 		},
 		Metadata: engine.Metadata, Retention: s.retention.Raw, Client: client.Options{ClusterID: s.clusterID},
 		KeptFrom: func(now time.Time) int64 { return max(s.db.KeptFrom(now), s.db.Expiry().Latest()) },
-		Logger:   s.logger, Registerer: s.registry,
+		FS:       s.cfg.disk, Dir: s.cfg.Storage.Path, Logger: s.logger, Registerer: s.registry,
 	}
 	if s.member != nil {
 		opts.Now = s.member.cluster.Now

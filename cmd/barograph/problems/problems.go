@@ -148,6 +148,7 @@ var kinds = []kind{
 	{remoteWriteLate, Warning, later, 0},
 	{remoteWriteRejected, Warning, 0, 0},
 	{remoteWriteLost, Warning, 0, 0},
+	{remoteWriteUnconfirmed, Warning, 0, 0},
 	{remoteWriteUnusable, Warning, 0, 0},
 	{remoteWriteOff, Warning, 0, 0},
 	{"disk-low", Warning, 0, 0},

@@ -15,11 +15,12 @@ import (
 // The problems of remote write. Only remoteWriteUnusable is a condition, since nodes may have different files. Its Text is the
 // destination, a line feed and the error; its Count is the number of the node's unusable entries.
 const (
-	remoteWriteLate     = "remote-write-late"
-	remoteWriteRejected = "remote-write-rejected"
-	remoteWriteLost     = "remote-write-lost"
-	remoteWriteUnusable = "remote-write-unusable"
-	remoteWriteOff      = "remote-write-off"
+	remoteWriteLate        = "remote-write-late"
+	remoteWriteRejected    = "remote-write-rejected"
+	remoteWriteLost        = "remote-write-lost"
+	remoteWriteUnconfirmed = "remote-write-unconfirmed"
+	remoteWriteUnusable    = "remote-write-unusable"
+	remoteWriteOff         = "remote-write-off"
 )
 
 const (
@@ -94,16 +95,32 @@ func (l *list) remoteWrite() {
 }
 
 func (l *list) lostBacklog(loss sender.Loss) {
-	why, mend := "they left the retention before they were sent", "Bring the receiver back, or raise the retention."
-	if loss.Cause == sender.Removed {
-		why = "its entry was removed, renamed or turned off, or got another URL"
-		mend = "Give entries a name, so that they keep their backlog when other keys change."
-	}
 	date := func(t int64) string { return time.UnixMilli(t).UTC().Format(time.RFC3339) }
+	samples := fmt.Sprintf("samples from %s to %s", date(loss.Mint), date(loss.Maxt))
+
+	var id, what, mend string
+	switch loss.Cause {
+	case sender.Removed:
+		id = remoteWriteLost
+		what = "has given up " + samples + ", because its entry was removed, renamed or turned off, or got another URL"
+		mend = "Give entries a name, so that they keep their backlog when other keys change."
+	case sender.Unconfirmed:
+		id = remoteWriteUnconfirmed
+		what = "may have lost some " + samples + ". The receiver refused requests with repeated samples, and there were too many to send one by one"
+		mend = "Check the receiver for gaps in that time. To prevent this, use remote write 2.0, or let the receiver accept out-of-order samples."
+	case sender.Untracked:
+		id = remoteWriteUnconfirmed
+		what = "has lost track of the last writes before a crash or the loss of a disk. If those had " + samples + ", they were not sent"
+		mend = "If a writer was over ten minutes behind then, check the receiver for gaps in its series. Otherwise nothing is missing."
+	default:
+		id = remoteWriteLost
+		what = "has given up " + samples + ", because they left the retention before they were sent"
+		mend = "Bring the receiver back, or raise the retention."
+	}
+
 	l.add(Problem{
-		ID: remoteWriteLost, about: loss.Destination + " " + string(loss.Cause),
-		Text: fmt.Sprintf("Remote write to %s has given up samples from %s to %s, because %s.",
-			cmp.Or(loss.Destination, "a former destination"), date(loss.Mint), date(loss.Maxt), why),
+		ID: id, about: loss.Destination + " " + string(loss.Cause),
+		Text: fmt.Sprintf("Remote write to %s %s.", cmp.Or(loss.Destination, "a former destination"), what),
 		Mend: mend + " This problem ends an hour after the loss.",
 	})
 }

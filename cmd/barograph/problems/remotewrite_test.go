@@ -31,6 +31,12 @@ func TestRemoteWrite(t *testing.T) {
 	require.Equal(t, []string{"warning remote-write-lost "}, ids(k))
 	require.Contains(t, text(List(k)), "central has given up samples from 1970-01-01T00:00:00Z to 1970-01-01T01:00:00Z, because its entry")
 
+	for _, cause := range []sender.Cause{sender.Unconfirmed, sender.Untracked} {
+		k.RemoteWrite.Losses[0].Cause = cause
+		require.Equal(t, []string{"warning remote-write-unconfirmed "}, ids(k))
+		require.Contains(t, text(List(k)), "samples from 1970-01-01T00:00:00Z to 1970-01-01T01:00:00Z")
+	}
+
 	k.RemoteWrite = sender.Overview{Unconfirmed: true}
 	require.Equal(t, []string{"warning remote-write-off "}, ids(k))
 }

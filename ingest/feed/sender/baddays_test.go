@@ -12,13 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/changes"
+	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 var badDays = flag.Uint64("baddays.seeds", 8, "number of seeds of TestBadDays")
 
-// TestBadDays draws faults of the receiver, the nodes and the writers. In the end, each sample that the receiver lacks has
-// been counted as lost, or lies in a time range that was reported.
+// TestBadDays draws faults of the receiver, the nodes and the writers. In the end, each sample that the receiver lacks lies in a
+// time range that was reported, or was denied by the receiver or written out of order, and counted as lost.
 func TestBadDays(t *testing.T) {
 	for seed := range *badDays {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -41,14 +42,17 @@ type badDay struct {
 	// counted has the lost samples of the nodes' earlier lives, and reported all losses of time ranges.
 	counted  float64
 	reported []Loss
+	// skipped has the times of each series that lie behind a sample from the future.
+	skipped map[string][]series.Span
 }
 
 func (d *badDay) run() {
+	d.skipped = map[string][]series.Span{}
 	d.retention = 20 * time.Minute
 	d.startAll(d.config)
 	time.Sleep(time.Minute) // Samples from before the start of a destination are not due.
 	d.work(time.Minute)
-	faults := []func(){d.refuse, d.refuse, d.refuse, d.loseResponses, d.ageOut, d.failOver, d.crash, d.jumpAhead, d.move, d.freeSpace}
+	faults := []func(){d.refuse, d.refuse, d.refuse, d.loseResponses, d.ageOut, d.failOver, d.restartOne, d.crash, d.jumpAhead, d.move, d.freeSpace}
 	for range 12 {
 		i := d.random.IntN(len(faults))
 		d.t.Logf("%d: fault %d", now(), i)
@@ -66,8 +70,12 @@ func (d *badDay) run() {
 		d.stop(n)
 	}
 	missing := d.missing(d.reported)
-	d.t.Logf("%d samples are missing outside %d reports, and %.0f were counted", missing, len(d.reported), d.counted)
-	require.LessOrEqual(d.t, float64(missing), d.counted)
+	for _, s := range missing {
+		outOfOrder := slices.ContainsFunc(d.skipped[s.name], func(r series.Span) bool { return r.Mint <= s.t && s.t <= r.Maxt })
+		denied := locked(d.world, func() bool { return d.mu.denied[s] })
+		require.True(d.t, outOfOrder || denied, "%s at %d was lost without a reason", s.name, s.t)
+	}
+	require.LessOrEqual(d.t, float64(len(missing)), d.counted)
 }
 
 func (d *badDay) pick(of ...int) int { return of[d.random.IntN(len(of))] }
@@ -83,7 +91,7 @@ func (d *badDay) work(total time.Duration) {
 
 func (d *badDay) noteLosses() {
 	for _, l := range d.nodes[0].sender.Losses() {
-		if !slices.Contains(d.reported, l) {
+		if l.Cause != Untracked && !slices.Contains(d.reported, l) { // No writer is that far behind.
 			d.reported = append(d.reported, l)
 		}
 	}
@@ -124,6 +132,14 @@ func (d *badDay) failOver() {
 	leader.start(d.config)
 }
 
+func (d *badDay) restartOne() {
+	n := d.nodes[d.random.IntN(len(d.nodes))]
+	n.shutDown()
+	d.count(n)
+	d.work(time.Duration(d.random.IntN(20)) * time.Second)
+	n.start(d.config)
+}
+
 func (d *badDay) crash() {
 	for _, n := range d.nodes {
 		d.stop(n)
@@ -133,7 +149,11 @@ func (d *badDay) crash() {
 }
 
 // jumpAhead is a writer whose clock is wrong for a moment.
-func (d *badDay) jumpAhead() { d.write(fmt.Sprint("s", d.random.IntN(12)), now()+2*minute+7) }
+func (d *badDay) jumpAhead() {
+	name, future := fmt.Sprint("s", d.random.IntN(12)), now()+2*minute+7
+	d.write(name, future)
+	d.skipped[name] = append(d.skipped[name], series.Span{Mint: now() + 1, Maxt: future - 1})
+}
 
 // move changes the URL during an outage.
 func (d *badDay) move() {

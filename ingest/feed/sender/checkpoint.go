@@ -56,7 +56,8 @@ type queue struct {
 	Backlog feed.Backlog `json:"backlog,omitempty"`
 	// Sent is the newest timestamp that may have been sent.
 	Sent int64 `json:"sent"`
-	// Sending is the range of the task in flight, and Interrupted that of the last tasks that did not finish.
+	// Sending is the range of the task in flight, and Interrupted that of the last tasks that did not finish. Both serve
+	// only the workers of release 0.4.0 and earlier.
 	Sending     *series.Span `json:"sending,omitempty"`
 	Interrupted *series.Span `json:"interrupted,omitempty"`
 	// CaughtUp is the last time at which nothing was due.
@@ -86,14 +87,14 @@ func (c checkpoint) learn(r feed.Changed, now int64) (checkpoint, feed.Backlog) 
 		}
 	}
 	switch {
-	case !r.Complete && (r.Restarted || !r.Postponed):
+	case untracked(r):
 		due = due.With(feed.BacklogRange{Span: series.Span{Mint: c.Known - rewind, Maxt: now + ahead}, Unverified: feed.AllPartitions()})
 		// Writers move forward in time, so what is unknown probably follows what they wrote last.
 		add(series.Span{Mint: c.At, Maxt: now + ahead})
 		for _, s := range c.Recent {
 			add(series.Span{Mint: s.Mint, Maxt: min(s.Maxt+rewind, now+ahead)})
 		}
-	case r.Restarted || len(r.Unanswered) > c.Unanswered:
+	case anyRestarted(c.Stamps, r.Stamps) || len(r.Unanswered) > c.Unanswered:
 		// That node may have been read just before it received a write that other nodes had already reported.
 		for _, s := range c.Recent {
 			add(s)
@@ -107,6 +108,20 @@ func (c checkpoint) learn(r feed.Changed, now int64) (checkpoint, feed.Backlog) 
 		c.Recent = written
 	}
 	return c, due
+}
+
+// untracked reports whether writes are missing from a report for good. That takes a crash before the upgrade is finalized, or
+// damaged, lost or rolled-back disks.
+func untracked(r feed.Changed) bool { return !r.Complete && (r.Restarted || !r.Postponed) }
+
+// anyRestarted reports whether a node has restarted between two reports.
+func anyRestarted(before, after feed.Stamps) bool {
+	for id, old := range before {
+		if now, ok := after[id]; ok && now.Life != old.Life {
+			return true
+		}
+	}
+	return false
 }
 
 // union returns a bounded number of sorted, disjoint ranges that cover spans.

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/sender/client"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -28,12 +29,11 @@ const (
 
 var errDenied = errors.New("the backlog is kept, and one sample is tried each minute")
 
-// certainty says how likely it is that the receiver already has a sample. The samples of a series pass through these in order.
+// certainty says whether the receiver may already have a sample. The samples of a series pass through these in order.
 type certainty int
 
 const (
-	repeated certainty = iota
-	doubtful
+	doubtful certainty = iota
 	fresh
 )
 
@@ -52,6 +52,12 @@ type delivery struct {
 	scout bool
 	// unanswered is set if a request that has failed may have been applied.
 	unanswered atomic.Bool
+
+	// divisionTime is how long this task has divided refused requests.
+	divisionTime time.Duration
+	// held has the series of the batch whose doubts are left for a later task, and waiting the partitions of all such series.
+	held    map[*known]bool
+	waiting feed.Partitions
 }
 
 func newDelivery(to *destination, t task, now int64, abort context.CancelCauseFunc) *delivery {
@@ -75,7 +81,8 @@ func (d *delivery) failed(err error) {
 func (d *delivery) deliver(ctx context.Context, runs, wave []run) error {
 	d.progress()
 	limit := d.to.Config.Queue.MaxSamplesPerSend
-	for c := repeated; c <= fresh; c++ {
+	d.held = map[*known]bool{}
+	for c := doubtful; c <= fresh; c++ {
 		for {
 			wave = wave[:0]
 			for i := range runs {
@@ -92,7 +99,7 @@ func (d *delivery) deliver(ctx context.Context, runs, wave []run) error {
 			}
 			refused, err := d.sendAll(ctx, pack(wave, limit, c == doubtful), c)
 			if err == nil && len(refused) > 0 {
-				err = d.salvage(ctx, refused)
+				err = d.separate(ctx, refused)
 			}
 			if errors.Is(err, errDenied) {
 				return err
@@ -106,13 +113,13 @@ func (d *delivery) deliver(ctx context.Context, runs, wave []run) error {
 
 // count returns how many of a run's first samples have a certainty, if none has a lower one.
 func (d *delivery) count(r *run, c certainty) int {
+	if len(d.held) > 0 && d.held[r.known] {
+		return 0
+	}
 	if c == fresh {
 		return len(r.samples)
 	}
 	until := d.to.memory.parts[r.part()].doubtful
-	if c == repeated {
-		until = min(until, d.task.Unsent-1)
-	}
 	n := 0
 	for n < len(r.samples) && r.samples[n].T <= until {
 		n++
@@ -158,7 +165,7 @@ func pack(runs []run, limit int, apart bool) (requests [][]run) {
 	return requests
 }
 
-// sendAll sends requests concurrently. It returns the doubtful runs that the receiver may have refused because of other samples.
+// sendAll sends requests concurrently. It returns the runs that the receiver may have refused because of other samples.
 func (d *delivery) sendAll(ctx context.Context, requests [][]run, c certainty) (refused []run, err error) {
 	var mu sync.Mutex
 	all, ctx := errgroup.WithContext(ctx)
@@ -184,8 +191,8 @@ func (d *delivery) sendAll(ctx context.Context, requests [][]run, c certainty) (
 	return refused, err
 }
 
-// send sends one request, and records its samples as sent or dropped. If a doubtful request is refused as a whole, it records
-// nothing, and returns the response.
+// send sends one request, and records its samples as sent or dropped. If a request with several samples is refused as a whole,
+// possibly because of repeats, it records nothing, and returns the response.
 func (d *delivery) send(ctx context.Context, runs []run, c certainty) (refusal *client.Result, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -208,7 +215,8 @@ func (d *delivery) send(ctx context.Context, runs []run, c certainty) (refusal *
 		return nil, err
 	}
 	d.progress()
-	if response.Atomic && c == doubtful {
+	several := len(runs) > 1 || len(runs[0].samples) > 1
+	if response.Atomic && several && (c == doubtful || response.Repeated && response.Conflict) {
 		return &response, nil
 	}
 	d.to.counts.sent.Add(float64(response.Written))
@@ -231,7 +239,7 @@ func (d *delivery) drop(runs []run, c certainty, response client.Result) {
 	for _, r := range runs {
 		samples += len(r.samples)
 		sent := response.Repeated || c == doubtful && d.unanswered.Load() || r.samples[0].T <= d.to.memory.parts[r.part()].attempted
-		if c == repeated && response.Invalid || sent && response.Conflict && r.samples[0].T > d.task.Future {
+		if sent && response.Conflict && r.samples[0].T > d.task.Future {
 			repeats += len(r.samples)
 		}
 	}
@@ -244,7 +252,7 @@ func (d *delivery) drop(runs []run, c certainty, response client.Result) {
 // settle advances the last timestamps of runs.
 func (d *delivery) settle(runs []run) {
 	for _, r := range runs {
-		last := r.samples[len(r.samples)-1].T
+		last := r.last()
 		if last > d.now && r.skipped.Maxt < d.now {
 			i := slices.IndexFunc(r.samples, func(s client.Sample) bool { return s.T > d.now })
 			previous := max(r.sample, min(d.to.memory.parts[r.part()].doubtful, d.now))

@@ -12,12 +12,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/ingest/feed/sender/client"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // rejectionInterval is how often rejections are logged, and how long the last one is reported.
 const rejectionInterval = 5 * time.Minute
 
-var errReloaded = errors.New("the configuration of the destination has changed")
+var errRetired = errors.New("the destination has been reconfigured, or the node is stopping")
 
 // destination is an entry of remote_write on this node. A reload that changes the entry replaces it.
 type destination struct {
@@ -30,7 +31,7 @@ type destination struct {
 	counts *counts
 	// announce publishes the node's listings.
 	announce func()
-	// retired ends when the destination is replaced.
+	// retired ends when the destination is replaced, or the node stops.
 	retired context.Context
 	retire  context.CancelCauseFunc
 	// delivery is that of the running task.
@@ -41,6 +42,7 @@ type destination struct {
 		own                bool
 		failure, rejection string
 		rejectedAt         time.Time
+		unconfirmed        unconfirmed
 	}
 }
 
@@ -50,12 +52,15 @@ func (d *destination) listing() listing {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return listing{Since: d.since, Deadline: time.Duration(d.Config.Queue.BatchSendDeadline), Own: d.mu.own, Error: d.mu.failure, Rejection: d.mu.rejection}
+	return listing{
+		Since: d.since, Deadline: time.Duration(d.Config.Queue.BatchSendDeadline),
+		Own: d.mu.own, Error: d.mu.failure, Rejection: d.mu.rejection, Unconfirmed: d.mu.unconfirmed,
+	}
 }
 
 func (d *destination) close() {
 	if d.client != nil {
-		d.retire(errReloaded)
+		d.retire(errRetired)
 		d.client.Close()
 	}
 }
@@ -120,4 +125,31 @@ func (d *destination) rejected(samples int, why error) {
 func (d *destination) overtaken(samples int, metric string, by int64) {
 	d.lose(d.counts.overtaken, samples,
 		fmt.Errorf("they are older than a sample from the future (%s) of the metric %s", time.UnixMilli(by).UTC().Format(time.RFC3339), metric))
+}
+
+// unconfirmed records that samples were given up without proof that the receiver has them. The leader reports that as a Loss.
+func (d *destination) unconfirmed(samples int, times series.Span, now int64) {
+	d.counts.unconfirmed.Add(float64(samples))
+
+	d.mu.Lock()
+	before := d.mu.unconfirmed
+	if before.current(now) {
+		times = series.Span{Mint: min(times.Mint, before.Mint), Maxt: max(times.Maxt, before.Maxt)}
+	}
+	d.mu.unconfirmed = unconfirmed{Span: times, At: now}
+	d.mu.Unlock()
+
+	if !before.current(now) {
+		d.logger.Warn("Remote write has stopped dividing refused requests, because that delays current samples; the receiver may lack some samples",
+			"from", time.UnixMilli(times.Mint).UTC())
+		d.announce()
+	}
+}
+
+// handoverFailed records that positions could not be exchanged with a node.
+func (d *destination) handoverFailed(node string, err error) {
+	if d.Err == nil {
+		d.counts.failedHandovers.Inc()
+		d.logger.Info("Could not exchange the progress of remote write with a node; some samples may be sent twice", "node", node, "err", err)
+	}
 }

@@ -26,30 +26,37 @@
 // before the task's time range; it would be lost if the newer sample went first. So after each read the node asks which earlier
 // times were written meanwhile, and reads those too for the series that it is about to send.
 //
+// # Positions
+//
+// The last timestamp of a series is its position. A node that gets a partition fetches its positions from all other nodes. A node
+// that stops sends its positions to its successors, and saves them. An interrupted task starts no further request, but waits up
+// to three seconds for those in flight. It is then simply repeated, and finds only what is left.
+//
+// A position is a lower bound, and of two the higher one wins. So a handover that is late, repeated or incomplete never skips a
+// sample, and nobody has to know which node sent a partition last.
+//
 // # Repeats
 //
-// The last timestamps are only in memory. A node that takes a partition over, or has restarted, or has not seen the response
-// to a request, can't tell which samples the receiver has. It knows only the newest time that may have been sent, which the
-// leader commits before each task. Samples up to that time are doubtful, and travel in requests of their own, because Prometheus
-// discards a whole request of protocol 1.0 if one sample in it is out of order.
+// After a crash, a lost response, or a takeover from release 0.4.0, the receiver may be further than the positions say. A node
+// knows only the newest time that may have been sent, which the leader commits before each task. Samples up to that time are
+// doubtful, and travel in requests of their own, because Prometheus discards a whole request of protocol 1.0 if one sample in it
+// is out of order. It accepts a repeat of the last sample of a series, which is the usual case.
 //
-// Unverified requests may still mix repeats with new samples. These steps separate them, at a bounded cost:
+// A refused request may mix repeats with new samples. Its samples are sent again in time order, in layers that have one sample
+// of a series at most. A refused layer is divided into groups, and a refused group into single samples. There is no shortcut:
+// a refusal proves nothing about any one of several samples, and trying a newer sample first would shut out the older ones.
 //
-//  1. Requests never split a partition that fits into one, and doubtful requests never combine partitions. When an interrupted task
-//     is repeated, a request therefore has only samples that were delivered together, or not at all.
-//  2. The samples of rejected requests are sent again in time order, in layers that have one sample of a series at most.
-//  3. A rejected layer is bisected down to single timestamps, whose samples usually come from one scrape, and then down to single
-//     samples.
-//  4. When the budget for that is spent, a binary search finds the newest samples of the layer that are accepted.
-//
-// Times that are only due because a crash has erased the log of writes were almost certainly sent, and skip these steps. A clean
-// restart keeps that log.
+// Dividing has a limited rate. A task that runs out of time holds back only the series that are still in doubt, and postpones
+// their partitions. After two minutes of dividing, their current samples take precedence, and refused layers are given up as
+// unconfirmed. Even that loses nothing if all repeats are older than all new samples, since the layers with the last repeat of
+// each series are accepted.
 //
 // # Losses
 //
 // Whatever is given up is reported. A node counts the samples that the receiver refuses, and those that arrive after a sample
 // from the future has been sent for their series. A refused sample passes for a repeat only if it may have been sent before and
-// the receiver objects to its order. The leader records the backlogs that it drops unread in the cursor, as time ranges.
+// the receiver objects to the order of that very sample. The leader records time ranges in the cursor: those of backlogs that it
+// drops unread, of unconfirmed samples, and of writes that the nodes have lost track of.
 //
 // # Configuration
 //
@@ -57,4 +64,5 @@
 // backlog as long as any live node lists the destination, usable or not.
 //
 // Sender.Run may be called once, and Sender.Set not concurrently with itself. All other methods may be called concurrently.
+// Locks are taken in the order memory.turn, partition.turn, inbox.mu.
 package sender

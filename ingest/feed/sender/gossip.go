@@ -33,6 +33,8 @@ type listing struct {
 	Rejection string `json:"rejection,omitempty"`
 	// KeptFrom is set if the node has dropped samples within the retention, by a rule or to free space: it lacks some before that time.
 	KeptFrom int64 `json:"kept_from,omitempty"`
+	// Unconfirmed has the samples that the node has last given up without proof of delivery.
+	Unconfirmed unconfirmed `json:"unconfirmed,omitzero"`
 }
 
 // keyOf returns the short form of a destination's ID.

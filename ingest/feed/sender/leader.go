@@ -165,6 +165,7 @@ func (l *leader) learn(ctx context.Context, r *report) {
 	if l.dropQueues(); r == nil {
 		return
 	}
+	l.recordDoubts(r)
 	var due feed.Backlog
 	now := r.at
 	l.saved, due = l.saved.learn(r.Changed, now)

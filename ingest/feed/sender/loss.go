@@ -25,6 +25,12 @@ const (
 	Removed Cause = "removed"
 	// Expired means that the retention, by time, by size or by selector, has dropped the samples.
 	Expired Cause = "expired"
+	// Unconfirmed means that the receiver has refused requests with repeats, and that they were too many to divide. It may or may
+	// not have their other samples.
+	Unconfirmed Cause = "unconfirmed"
+	// Untracked means that the nodes no longer knew what had been written since the last report. The range has the timestamps
+	// that were not read again, which matter only if a writer was that far behind.
+	Untracked Cause = "untracked"
 )
 
 // Loss is a backlog that will not be sent. Times are in milliseconds.
@@ -37,6 +43,16 @@ type Loss struct {
 	// At is when it last grew.
 	At int64 `json:"at"`
 }
+
+// unconfirmed is how a node tells the leader of a loss with the cause Unconfirmed.
+type unconfirmed struct {
+	series.Span
+	// At is when it last grew.
+	At int64 `json:"at"`
+}
+
+// current reports whether a leader has to record the loss. That lasts long enough for an election.
+func (u unconfirmed) current(now int64) bool { return now-u.At < rejectionInterval.Milliseconds() }
 
 // Losses returns the losses of the last hour. They are the same on all nodes.
 func (s *Sender) Losses() []Loss { return recent(s.checkpoint().Lost, s.now()) }
@@ -54,14 +70,35 @@ func (l *leader) lose(q queue, cause Cause, lost series.Span) {
 	all := l.saved.Lost
 	if i := slices.IndexFunc(all, func(o Loss) bool { return o.Destination == q.Name && o.Cause == cause }); i >= 0 {
 		lost = series.Span{Mint: min(lost.Mint, all[i].Mint), Maxt: max(lost.Maxt, all[i].Maxt)}
-		if all = slices.Delete(all, i, i+1); cause == Expired {
+		all = slices.Delete(all, i, i+1)
+		if cause != Removed {
 			l.saved.Lost = append(all, Loss{q.Name, cause, lost, now})
 			return
 		}
 	}
-	l.opts.Logger.Error("Giving up samples that remote write has not delivered", "destination", q.Name, "cause", cause,
+	message := "Giving up samples that remote write has not delivered"
+	if cause == Unconfirmed || cause == Untracked {
+		message = "Giving up samples that remote write may not have delivered"
+	}
+	l.opts.Logger.Error(message, "destination", q.Name, "cause", cause,
 		"from", time.UnixMilli(lost.Mint).UTC(), "to", time.UnixMilli(lost.Maxt).UTC())
 	l.saved.Lost = append(all[max(len(all)-maxLosses+1, 0):], Loss{q.Name, cause, lost, now})
+}
+
+// recordDoubts records what may not reach the destinations: the samples that nodes have given up without proof of delivery, and
+// the writes that a report can't name. It must be called before the checkpoint learns the report.
+func (l *leader) recordDoubts(r *report) {
+	for key, q := range l.saved.Queues {
+		for _, listing := range l.listed[key] {
+			if listing.Unconfirmed.current(r.at) {
+				l.lose(q, Unconfirmed, listing.Unconfirmed.Span)
+			}
+		}
+		if untracked(r.Changed) {
+			oldest := max(q.Start, r.at-l.opts.Retention().Milliseconds())
+			l.lose(q, Untracked, series.Span{Mint: oldest, Maxt: l.saved.Known - rewind - 1})
+		}
+	}
 }
 
 // expire removes the times that have left the retention from a queue, and records them as lost. Times that a node has dropped

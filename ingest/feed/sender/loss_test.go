@@ -37,7 +37,7 @@ func TestNewSampleAmongRepeatsOfItsTimestamp(t *testing.T) {
 // A node takes over series that have many samples within a second, and the receiver is further ahead with some of them.
 func TestNewSamplesAfterManyRepeats(t *testing.T) {
 	const count = 20
-	for repeats, maxMissing := range map[int64]int{1000: 0, 5000: count / 2} { // Beyond the budget, the mixed timestamp is given up.
+	for _, repeats := range []int64{1000, 5000} {
 		bubble.Test(t, func(t *testing.T) {
 			w := newWorld(t, 1)
 			w.startAll(oneDestination)
@@ -58,7 +58,7 @@ func TestNewSamplesAfterManyRepeats(t *testing.T) {
 			}
 			w.nodes[0].start(oneDestination)
 			time.Sleep(time.Minute)
-			require.LessOrEqual(t, w.missing(nil), maxMissing, "after %d repeats", repeats)
+			require.Empty(t, w.missing(nil), "after %d repeats", repeats)
 		})
 	}
 }
@@ -99,9 +99,11 @@ func TestSamplesBehindOneFromTheFuture(t *testing.T) {
 			w.write(fmt.Sprint("s", i), now()+5*minute+500)
 		}
 		time.Sleep(10 * time.Second)
+		w.nodes[0].shutDown()
+		w.nodes[0].start(oneDestination)
 		w.scrape(4, time.Second, 6*time.Minute)
 		time.Sleep(7 * time.Second)
-		require.Equal(t, 3*290, w.missing(nil))
+		require.Len(t, w.missing(nil), 3*290)
 		require.EqualValues(t, 3*290, w.nodes[0].metric("dropped_samples_total", "out_of_order"))
 		require.Contains(t, w.nodes[0].status().Rejection, "from the future")
 	})
@@ -152,6 +154,25 @@ func TestDroppedBacklogIsReported(t *testing.T) {
 	}
 }
 
+func TestUntrackedWritesAreReported(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		w.startAll(oneDestination)
+		w.scrape(3, time.Minute, time.Hour)
+		n := w.nodes[0]
+		n.kill()
+		w.write("backlog", now()-30*minute)
+		n.restart(oneDestination)
+		time.Sleep(time.Minute)
+
+		losses := n.sender.Losses()
+		require.Len(t, losses, 1)
+		require.Equal(t, Untracked, losses[0].Cause)
+		require.Len(t, w.missing(nil), 1)
+		require.Empty(t, w.missing(losses))
+	})
+}
+
 func TestRateLimit(t *testing.T) {
 	limited := func(bool) int { return http.StatusTooManyRequests }
 	for keys, lost := range map[string][2]float64{"": {5, 0}, "retry_on_http_429: false": {5, 60}, "retry_on_http_429: true": {0, 0}} {
@@ -172,7 +193,7 @@ func TestRateLimit(t *testing.T) {
 					time.Sleep(30 * time.Second)
 					require.Equal(t, lost[i], w.nodes[0].metric("dropped_samples_total", "rejected")-before, outage)
 				}
-				require.EqualValues(t, lost[0]+lost[1], w.missing(nil))
+				require.Len(t, w.missing(nil), int(lost[0]+lost[1]))
 			})
 		})
 	}
@@ -195,7 +216,7 @@ func TestDeniedAccessKeepsTheBacklog(t *testing.T) {
 
 		w.respond(nil)
 		time.Sleep(90 * time.Second)
-		require.Equal(t, 10, w.missing(nil))
+		require.Len(t, w.missing(nil), 10)
 		require.EqualValues(t, 10, n.metric("dropped_samples_total", "rejected"))
 		require.Equal(t, Sending, n.status().State)
 	})

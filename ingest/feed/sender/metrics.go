@@ -13,15 +13,15 @@ type metrics struct {
 	status func() []Status
 	lag    *prometheus.Desc
 
-	sent, retried, dropped, bytes, failed, expired *prometheus.CounterVec
-	duration                                       *prometheus.HistogramVec
+	sent, retried, dropped, bytes, failed, expired, failedHandovers *prometheus.CounterVec
+	duration                                                        *prometheus.HistogramVec
 }
 
 // counts are the metrics of one destination.
 type counts struct {
-	sent, retried, bytes, failed, expired                                  prometheus.Counter
-	rejected, repeated, overtaken, relabelled, tooOld, unsupported, deltas prometheus.Counter
-	duration                                                               prometheus.Observer
+	sent, retried, bytes, failed, expired, failedHandovers                              prometheus.Counter
+	rejected, repeated, unconfirmed, overtaken, relabelled, tooOld, unsupported, deltas prometheus.Counter
+	duration                                                                            prometheus.Observer
 }
 
 func newMetrics(reg prometheus.Registerer, status func() []Status) *metrics {
@@ -35,11 +35,12 @@ func newMetrics(reg prometheus.Registerer, status func() []Status) *metrics {
 			[]string{destinationLabel}, nil),
 		sent:    counter("sent_samples_total", "Samples that the receiver has accepted from this node."),
 		retried: counter("retried_samples_total", "Samples in requests that this node has retried."),
-		dropped: counter("dropped_samples_total", "Samples that this node has given up on: rejected by the receiver, rejected as probable "+
-			"repeats, behind a sample from the future, dropped by relabelling, older than sample_age_limit, deltas, or native histograms that are not enabled.", "reason"),
-		bytes:   counter("sent_bytes_total", "Compressed bytes in this node's requests."),
-		failed:  counter("failed_requests_total", "Requests of this node that have failed."),
-		expired: counter("expired_seconds_total", "Length of the due time ranges that the retention dropped before they were sent. The leader counts them."),
+		dropped: counter("dropped_samples_total", "Samples that this node has given up on: rejected by the receiver, rejected as repeats, "+
+			"unconfirmed, behind a sample from the future, dropped by relabelling, older than sample_age_limit, deltas, or native histograms that are not enabled.", "reason"),
+		bytes:           counter("sent_bytes_total", "Compressed bytes in this node's requests."),
+		failed:          counter("failed_requests_total", "Requests of this node that have failed."),
+		expired:         counter("expired_seconds_total", "Length of the due time ranges that the retention dropped before they were sent. The leader counts them."),
+		failedHandovers: counter("failed_handovers_total", "Failures to exchange the last sent timestamps with another node. Samples may be repeated then."),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: prefix + "request_duration_seconds", Help: "Duration of this node's requests to the receiver.",
 			Buckets: []float64{.005, .025, .1, .5, 2.5, 10, 30},
@@ -54,6 +55,7 @@ func newMetrics(reg prometheus.Registerer, status func() []Status) *metrics {
 func (m *metrics) vectors() []*prometheus.MetricVec {
 	return []*prometheus.MetricVec{
 		m.sent.MetricVec, m.retried.MetricVec, m.dropped.MetricVec, m.bytes.MetricVec, m.failed.MetricVec, m.expired.MetricVec, m.duration.MetricVec,
+		m.failedHandovers.MetricVec,
 	}
 }
 
@@ -64,6 +66,7 @@ func (m *metrics) of(id string) *counts {
 		failed: m.failed.WithLabelValues(id), expired: m.expired.WithLabelValues(id), duration: m.duration.WithLabelValues(id),
 		rejected: dropped("rejected"), repeated: dropped("repeated"), relabelled: dropped("relabelled"),
 		overtaken: dropped("out_of_order"), tooOld: dropped("too_old"), unsupported: dropped("histogram"), deltas: dropped("delta"),
+		unconfirmed: dropped("unconfirmed"), failedHandovers: m.failedHandovers.WithLabelValues(id),
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/cluster/peers"
@@ -34,6 +35,9 @@ type Options struct {
 	Peers         peers.Peers
 	// State has the cursor. It must be registered as StateName.
 	State *Progress
+	// Dir is the data directory on FS.
+	FS  vfs.FS
+	Dir string
 	// Written reports the times that were written through the WAL since some stamps. It asks the replicas of shards, or all
 	// nodes if that is nil.
 	Written func(ctx context.Context, since map[placement.NodeID]changes.Stamp, shards *series.ShardSet) (feed.Changed, error)
@@ -50,7 +54,7 @@ type Options struct {
 
 	// Promotion is set if this cluster used to be a standby.
 	Promotion *Promotion
-	// Client has the options for all clients. The Sender sets OnAttempt, Behind and Logger.
+	// Client has the options for all clients. The Sender sets OnAttempt, Behind, Grace and Logger.
 	Client     client.Options
 	Now        func() time.Time      // the cluster's time; default time.Now
 	Logger     *slog.Logger          // nil discards logs

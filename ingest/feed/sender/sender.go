@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -31,18 +32,26 @@ type Sender struct {
 		sync.Mutex
 		configured   bool
 		destinations []*destination // replaced, never changed
-		published    map[string]listing
+		// memories are by the key of their destination. Before the first entries, they are those that were saved.
+		memories  map[string]*memory
+		published map[string]listing
 		// checkpoint was decoded from the cursor with that number.
 		checkpoint checkpoint
 		number     uint64
 	}
 }
 
-// New returns a Sender without destinations, and registers its method for other nodes.
+// New returns a Sender without destinations, and registers its methods for other nodes. It reads what Close has saved.
 func New(opts Options) *Sender {
 	opts.EnsureDefaults()
 	s := &Sender{opts: opts, wake: make(chan struct{}, 1)}
 	s.metrics = newMetrics(opts.Registerer, s.Status)
+	s.mu.memories = map[string]*memory{}
+	if err := s.load(); err != nil {
+		opts.Logger.Warn("Could not read which samples remote write has sent; some will be sent again", "file", s.savedPath(), "err", err)
+	}
+
+	s.handleHandovers()
 	opts.Peers.Handle(rpc.Method{Name: taskMethod}, peers.ServeJSON(s.work))
 	return s
 }
@@ -65,6 +74,7 @@ func (s *Sender) Set(entries []Entry) {
 	}
 	s.mu.Lock()
 	s.mu.destinations = all
+	maps.DeleteFunc(s.mu.memories, func(key string, _ *memory) bool { return find(all, key) == nil })
 	s.mu.Unlock()
 	for _, d := range old {
 		if !slices.Contains(all, d) {
@@ -90,16 +100,14 @@ func (s *Sender) open(e Entry, old *destination) *destination {
 		return old
 	}
 	d := &destination{Entry: e, key: keyOf(e.ID), since: s.now(), logger: s.opts.Logger.With("destination", e.ID), announce: s.publish}
-	if old != nil {
-		if d.memory = old.memory; old.Err == nil {
-			d.since = old.since
-		}
-	} else {
-		d.memory = newMemory()
+	d.memory = s.memoryOf(d.key)
+	if old != nil && old.Err == nil {
+		d.since = old.since
 	}
 	if d.Err == nil {
 		opts := s.opts.Client
 		opts.OnAttempt, opts.Behind, opts.Logger = d.attempted, d.behind, d.logger
+		opts.Grace = responseGrace
 		d.client, d.Err = client.New(e.Config, opts)
 	}
 	if d.Err != nil {
@@ -126,7 +134,7 @@ func find(all []*destination, key string) *destination {
 
 func (s *Sender) now() int64 { return s.opts.Now().UnixMilli() }
 
-// Run directs the sending whenever this node is the leader, until ctx ends.
+// Run directs the sending whenever this node is the leader, until ctx ends. It then hands its positions over to other nodes.
 func (s *Sender) Run(ctx context.Context) error {
 	for failing := false; ctx.Err() == nil; {
 		changed := s.opts.Peers.Changed()
@@ -151,6 +159,7 @@ func (s *Sender) Run(ctx context.Context) error {
 	for _, d := range s.destinations() {
 		d.close()
 	}
+	s.handOver(context.WithoutCancel(ctx))
 	return nil
 }
 
@@ -164,4 +173,21 @@ func (s *Sender) hasWork() bool {
 
 func (s *Sender) leads() bool {
 	return peers.IsLeader(s.opts.Peers) && s.opts.Peers.Placement() != nil && s.opts.Peers.AllSupport(protocol.RemoteWrite)
+}
+
+// memories returns the memory of each destination by its key.
+func (s *Sender) memories() map[string]*memory {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.mu.memories)
+}
+
+// memoryOf returns the memory of a destination, and creates it if there is none.
+func (s *Sender) memoryOf(key string) *memory {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mu.memories[key] == nil {
+		s.mu.memories[key] = newMemory(key)
+	}
+	return s.mu.memories[key]
 }

@@ -144,7 +144,7 @@ func TestRestartDuringATask(t *testing.T) {
 	}
 }
 
-func TestSeparatingRepeatsHasABudget(t *testing.T) {
+func TestInvalidSamplesAreNotTriedSingly(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		w.startAll(oneDestination)
@@ -161,13 +161,13 @@ func TestSeparatingRepeatsHasABudget(t *testing.T) {
 		requests := 0
 		w.respond(func(bool) int { requests++; return http.StatusBadRequest })
 		time.Sleep(time.Minute)
-		require.LessOrEqual(t, locked(w, func() int { return requests }), 1<<feed.PartitionBits+2*maxBisections+3*len(times))
+		require.LessOrEqual(t, locked(w, func() int { return requests }), 1<<feed.PartitionBits+len(times))
 		require.EqualValues(t, 8000, w.nodes[0].metric("dropped_samples_total", ""))
 		require.Less(t, w.nodes[0].status().Lag, 6*time.Second)
 	})
 }
 
-// The primary has sent most of the last ten minutes, which have too many timestamps to try each by itself.
+// The primary has sent most of the last ten minutes.
 func TestPromotion(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
@@ -368,7 +368,7 @@ func TestInactiveSeriesAreForgotten(t *testing.T) {
 		time.Sleep(time.Minute)
 		w.nodes[0].kill()
 		count := 0
-		for _, p := range w.nodes[0].sender.destinations()[0].memory.parts {
+		for _, p := range &w.nodes[0].sender.destinations()[0].memory.parts {
 			count += len(p.series)
 		}
 		require.Equal(t, 1, count)

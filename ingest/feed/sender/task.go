@@ -32,7 +32,8 @@ type task struct {
 	Start       int64        `json:"start"`
 	Sent        int64        `json:"sent"`
 	Interrupted *series.Span `json:"interrupted,omitempty"`
-	// Unsent is the first time that is known to have been written to since it was sent.
+	// Unsent is the first time that is known to have been written to since it was sent. Only nodes of release 0.4.0 and
+	// earlier use it, and Interrupted.
 	Unsent int64 `json:"unsent"`
 	// Future is that of the checkpoint.
 	Future int64 `json:"future,omitempty"`
@@ -43,7 +44,7 @@ type task struct {
 // result is the outcome of a task.
 type result struct {
 	Done feed.Partitions `json:"done"`
-	// Postponed are the partitions that can't be read at the moment, or that have many older samples to be sent first.
+	// Postponed are the partitions that can't be read at the moment, or that have older samples to be sent or confirmed first.
 	Postponed feed.Partitions `json:"postponed,omitzero"`
 }
 

@@ -38,6 +38,8 @@ type run struct {
 
 func (r run) part() series.Shard { return r.id.fingerprint.Shard(feed.PartitionBits) }
 
+func (r run) last() int64 { return r.samples[len(r.samples)-1].T }
+
 // worker carries out a task.
 type worker struct {
 	task
@@ -80,22 +82,32 @@ func (s *Sender) work(ctx context.Context, t task) (result, error) {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(d.retired, func() { cancel(errReloaded) })()
-	select {
-	case d.memory.turn <- struct{}{}:
-		defer func() { <-d.memory.turn }()
-	case <-ctx.Done():
-		return result{}, context.Cause(ctx)
+	defer context.AfterFunc(d.retired, func() { cancel(errRetired) })()
+	if err := d.memory.turn.lock(ctx); err != nil {
+		return result{}, err
 	}
+	defer d.memory.turn.unlock()
+
+	s.takeOver(ctx, d, t)
+	unlock := d.memory.lock(t.Partitions)
+	if d.retired.Err() != nil { // The positions may have been handed over already.
+		unlock()
+		return result{}, errRetired
+	}
+
 	d.memory.begin(t, d.client)
 	w := &worker{task: t, opts: &s.opts, to: d, now: s.now(), oldest: t.Start, buffers: &d.memory.buffers}
 	if limit := time.Duration(d.Config.Queue.SampleAgeLimit); limit > 0 {
 		w.oldest = max(w.oldest, w.now-limit.Milliseconds())
 	}
 	err := w.run(ctx)
-	if d.memory.failed = err != nil; err != nil { // Requests without a response may have been applied.
+	d.memory.failed = err != nil
+	if err != nil { // Requests without a response may have been applied.
 		d.memory.doubt(t.Partitions.Without(w.result.Done), min(t.Maxt, s.now()+minute), w.sends.unanswered.Load())
-	} else {
+	}
+	unlock()
+
+	if err == nil && w.sends.waiting.Empty() {
 		d.memory.sweep(time.Now())
 	}
 	if ctx.Err() == nil {
@@ -255,6 +267,8 @@ func (w *worker) flush(ctx context.Context, parts feed.Partitions) error {
 		if err := w.sends.deliver(ctx, runs, w.wave); err != nil {
 			return err
 		}
+		w.postpone(w.sends.waiting, errOvertaken)
+		parts = parts.Without(w.sends.waiting)
 	}
 	w.result.Done = w.result.Done.With(parts)
 	return nil
@@ -308,7 +322,7 @@ func (w *worker) filter(runs []run) []run {
 	var relabelled, old, histograms, deltas int
 	sendsHistograms, kept := w.to.Config.SendsHistograms(), runs[:0]
 	for _, r := range runs {
-		last := r.samples[len(r.samples)-1].T
+		last := r.last()
 		if r.delta {
 			deltas, r.samples = deltas+len(r.samples), nil
 			if w.opts.OmittedDeltas != nil {

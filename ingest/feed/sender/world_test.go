@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/klauspost/compress/snappy"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/model"
@@ -39,6 +40,11 @@ const oneDestination = `[{name: central, url: "http://receiver/write"}]`
 // samples are the timestamps of each metric name, sorted. A sample's value is its timestamp.
 type samples map[string][]int64
 
+type sample struct {
+	name string
+	t    int64
+}
+
 // world is a cluster in memory whose nodes all read the same samples, and a receiver. It runs in a bubble.
 type world struct {
 	t         *testing.T
@@ -48,6 +54,7 @@ type world struct {
 	retention time.Duration
 	keptFrom  atomic.Int64
 	promotion *Promotion
+	latency   atomic.Int64 // of the receiver's responses, in ns
 	conns     pipes
 
 	mu struct {
@@ -67,6 +74,7 @@ type world struct {
 		accepted, requests, refusals int
 		since                        int64 // Older samples are refused with the text tooOld.
 		tooOld                       string
+		denied                       map[sample]bool // The last request with the sample got a 4xx that was not about the order.
 		receivedExemplars            []int64
 		receivedMetadata             int
 	}
@@ -78,12 +86,13 @@ type testNode struct {
 	w        *world
 	index    int
 	registry *prometheus.Registry
-	stop     func()
+	disk     vfs.FS
+	stop     func(clean bool)
 
 	// Guarded by w.mu.
 	sender    *Sender
 	life      context.Context
-	handler   rpc.Handler
+	handlers  map[string]rpc.Handler
 	published []byte
 	cutOff    bool // from the receiver
 }
@@ -93,10 +102,11 @@ func nodeID(i int) placement.NodeID { return placement.NodeID{byte(i + 1)} }
 func newWorld(t *testing.T, nodes int) *world {
 	w := &world{t: t, state: NewProgress(), retention: 24 * time.Hour, conns: pipes{make(chan net.Conn), make(chan struct{})}}
 	w.mu.stored, w.mu.received, w.mu.log = samples{}, samples{}, changes.New()
+	w.mu.denied = map[sample]bool{}
 	var members []placement.Node
 	for i := range nodes {
 		members = append(members, placement.Node{ID: nodeID(i), Name: fmt.Sprint("n", i), Weight: 1})
-		w.nodes = append(w.nodes, &testNode{w: w, index: i})
+		w.nodes = append(w.nodes, &testNode{w: w, index: i, disk: vfs.NewMem(), handlers: map[string]rpc.Handler{}})
 	}
 	var err error
 	w.placement, err = placement.Bootstrap(8, min(nodes, 2), members)
@@ -162,7 +172,7 @@ func (n *testNode) start(config string) {
 	n.registry = prometheus.NewRegistry()
 	s := New(Options{
 		Peers: n, State: w.state, Written: w.written, Store: feed.Store{Read: w.read, Active: func() int { return 100 }},
-		Poller: func() feed.Poller { return &testPoller{w: w} },
+		FS: n.disk, Dir: "/", Poller: func() feed.Poller { return &testPoller{w: w} },
 		Exemplars: func(context.Context, int64, int64) ([]frame.ExemplarSeries, error) {
 			return locked(w, func() []frame.ExemplarSeries { return w.mu.exemplars }), nil
 		},
@@ -172,25 +182,36 @@ func (n *testNode) start(config string) {
 		KeptFrom:  func(time.Time) int64 { return w.keptFrom.Load() },
 		Retention: func() time.Duration { return w.retention }, Promotion: w.promotion, Client: client.Options{Dial: n.dial}, Registerer: n.registry,
 	})
-	ctx, cancel := context.WithCancel(context.Background())
-	w.edit(func() { n.sender, n.life, n.published = s, ctx, nil })
+	life, die := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(life)
+	w.edit(func() { n.sender, n.life, n.published = s, life, nil })
 	s.Set(entries(w.t, config))
 	done := make(chan error)
 	go func() { done <- s.Run(ctx) }()
-	n.stop = func() {
+	n.stop = func(clean bool) {
+		if !clean {
+			die()
+		}
 		cancel()
 		require.NoError(w.t, <-done)
-	}
-}
-
-func (n *testNode) kill() {
-	if n.stop != nil {
-		n.stop()
+		die()
+		if clean {
+			s.Close()
+		}
 		n.stop = nil
 	}
 }
 
-// restart restarts a single node after a crash, which erases its log of writes.
+// kill ends a node, which neither hands over nor saves anything.
+func (n *testNode) kill() {
+	if n.stop != nil {
+		n.stop(false)
+	}
+}
+
+func (n *testNode) shutDown() { n.stop(true) }
+
+// restart restarts a single node after a crash that erases its log of writes, as one before finalizing does.
 func (n *testNode) restart(config string) {
 	n.kill()
 	n.w.edit(func() { n.w.mu.log = changes.New() })
@@ -213,7 +234,7 @@ func (n *testNode) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 func (n *testNode) Self() placement.NodeID             { return nodeID(n.index) }
 func (n *testNode) Changed() <-chan struct{}           { return nil }
 func (n *testNode) Placement() *placement.Placement    { return n.w.placement }
-func (n *testNode) Handle(_ rpc.Method, h rpc.Handler) { n.w.edit(func() { n.handler = h }) }
+func (n *testNode) Handle(m rpc.Method, h rpc.Handler) { n.w.edit(func() { n.handlers[m.Name] = h }) }
 func (n *testNode) AllSupport(uint8) bool              { return locked(n.w, func() bool { return !n.w.mu.older }) }
 
 func (n *testNode) Alive(id placement.NodeID) bool {
@@ -250,14 +271,17 @@ func (m *message) Send(text []byte) error      { m.text = text; return nil }
 func (m *message) Recv([]byte) ([]byte, error) { return m.text, nil }
 func (m *message) CloseSend() error            { return nil }
 
-func (n *testNode) Call(ctx context.Context, to placement.NodeID, _ string, request []byte) ([]byte, error) {
+func (n *testNode) Call(ctx context.Context, to placement.NodeID, method string, request []byte) ([]byte, error) {
+	if !n.Alive(n.Self()) || !n.Alive(to) {
+		return nil, peers.ErrNoAddress
+	}
 	other := n.w.nodes[to[0]-1]
 	life := locked(n.w, func() context.Context { return other.life })
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(life, cancel)()
 	m := &message{request}
-	err := locked(n.w, func() rpc.Handler { return other.handler })(ctx, rpc.Identity{}, m)
+	err := locked(n.w, func() rpc.Handler { return other.handlers[method] })(ctx, rpc.Identity{}, m)
 	return m.text, errors.Join(err, life.Err())
 }
 
@@ -413,19 +437,32 @@ func (w *world) receive(out http.ResponseWriter, r *http.Request) {
 	if body, err = snappy.Decode(nil, body); err != nil || request.Unmarshal(body) != nil {
 		w.t.Error("the request can't be decoded")
 	}
+	defer time.Sleep(time.Duration(w.latency.Load()))
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.mu.requests++
-	status := func(applied bool) (replaced bool) {
+	status := http.StatusNoContent
+	refuse := func(text string, code int) {
+		http.Error(out, text, code)
+		status = code
+	}
+	defer func() {
+		for _, s := range request.Timeseries {
+			for _, p := range s.Samples {
+				w.mu.denied[sample{s.Labels[0].Value, p.Timestamp}] = status/100 == 4
+			}
+		}
+	}()
+	interfere := func(applied bool) (replaced bool) {
 		if w.mu.respond != nil {
 			if code := w.mu.respond(applied); code != 0 {
-				http.Error(out, "not now", code)
+				refuse("not now", code)
 				return true
 			}
 		}
 		return false
 	}
-	if status(false) {
+	if interfere(false) {
 		return
 	}
 	next, count := samples{}, 0
@@ -440,7 +477,7 @@ func (w *world) receive(out http.ResponseWriter, r *http.Request) {
 			case sample.Value != float64(sample.Timestamp):
 				w.t.Errorf("%s has the value %v at %d", name, sample.Value, sample.Timestamp)
 			case sample.Timestamp < w.mu.since:
-				http.Error(out, w.mu.tooOld, http.StatusBadRequest)
+				refuse(w.mu.tooOld, http.StatusBadRequest)
 				return
 			case len(had) == 0 || had[len(had)-1] < sample.Timestamp:
 				next[name] = append(had, sample.Timestamp)
@@ -457,7 +494,7 @@ func (w *world) receive(out http.ResponseWriter, r *http.Request) {
 	maps.Copy(w.mu.received, next)
 	w.mu.accepted += count
 	w.mu.receivedMetadata += len(request.Metadata)
-	status(true)
+	interfere(true)
 }
 
 func (w *world) respond(f func(applied bool) int) { w.edit(func() { w.mu.respond = f }) }
@@ -484,17 +521,17 @@ func (w *world) requireNoRepeats() {
 	require.Zero(w.t, locked(w, func() int { return w.mu.refusals }))
 }
 
-// missing returns how many stored samples the receiver lacks, apart from those in some losses.
-func (w *world) missing(losses []Loss) (n int) {
+// missing returns the stored samples that the receiver lacks, apart from those in some losses.
+func (w *world) missing(losses []Loss) (all []sample) {
 	w.edit(func() {
 		for name, times := range w.mu.stored {
 			for _, t := range times {
 				_, received := slices.BinarySearch(w.mu.received[name], t)
 				if !received && !slices.ContainsFunc(losses, func(l Loss) bool { return l.Mint <= t && t <= l.Maxt }) {
-					n++
+					all = append(all, sample{name, t})
 				}
 			}
 		}
 	})
-	return n
+	return all
 }

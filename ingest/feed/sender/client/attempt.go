@@ -17,6 +17,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/remotewrite"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 const (
@@ -33,7 +34,6 @@ type outcome struct {
 	err       error
 	retry     bool // err is temporary; otherwise it is a rejection
 	connected bool // the receiver may have seen the request
-	invalid   bool // see Result
 	atomic    bool // see Result
 	conflict  bool // see Result
 	denied    bool // see Result
@@ -68,8 +68,14 @@ type response struct {
 
 func (c *Client) post(parent context.Context, body []byte, retries int) (response, error) {
 	timeout := c.config.entry.RemoteTimeout
-	ctx, cancel := context.WithTimeout(parent, time.Duration(timeout))
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(parent), time.Duration(timeout))
 	defer cancel()
+	stop := context.AfterFunc(parent, func() {
+		backoff.Sleep(ctx, c.opts.Grace)
+		cancel()
+	})
+	defer stop()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.config.entry.URL, bytes.NewReader(body))
 	if err != nil {
 		return response{}, transportError(err)
@@ -147,7 +153,7 @@ func (r response) judge(c *Config, req *request, behind bool) outcome {
 	}
 	invalid := r.status == http.StatusBadRequest || r.status == http.StatusConflict
 	return outcome{
-		written: written, err: r.error(""), invalid: invalid, atomic: invalid && !counted, conflict: invalid && r.conflict(),
+		written: written, err: r.error(""), atomic: invalid && !counted, conflict: invalid && r.conflict(),
 		denied: r.status == http.StatusUnauthorized || r.status == http.StatusForbidden,
 	}
 }

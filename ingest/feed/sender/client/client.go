@@ -63,11 +63,9 @@ type Result struct {
 	Omitted int
 	// Rejection is set if the receiver has refused all or part of the request for good.
 	Rejection error
-	// Invalid is set if the rejection is about the samples (status 400 or 409), and not about the request or its sender.
-	Invalid bool
-	// Atomic implies Invalid. It is set if the receiver may have discarded the valid samples of the request too.
+	// Atomic is set if the receiver objects to samples (status 400 or 409), and may have discarded the valid ones too.
 	Atomic bool
-	// Conflict implies Invalid. It is set if the receiver objects to duplicates or to the order of samples, and not to their age.
+	// Conflict is set if the receiver objects to duplicates or to the order of samples, and not to their age.
 	Conflict bool
 	// Denied is set if the rejection has status 401 or 403.
 	Denied bool
@@ -179,7 +177,7 @@ func (c *Client) Send(ctx context.Context, runs iter.Seq[Run]) (Result, error) {
 			}
 			return Result{
 				Written: o.written, Omitted: req.omitted, Rejection: o.err, Repeated: repeated,
-				Invalid: o.invalid, Atomic: o.atomic, Conflict: o.conflict, Denied: o.denied,
+				Atomic: o.atomic, Conflict: o.conflict, Denied: o.denied,
 			}, nil
 		}
 		repeated = repeated || o.connected

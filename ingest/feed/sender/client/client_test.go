@@ -71,10 +71,10 @@ func TestResponses(t *testing.T) {
 	}{
 		"200":                    {"", respond(200, "ok"), Result{Written: 3}, ""},
 		"1.0 ignores counts":     {"", respond(204, "", samplesWritten, "0"), Result{Written: 3}, ""},
-		"400":                    {"", respond(400, "out of order\n", samplesWritten, "0"), Result{Invalid: true, Atomic: true, Conflict: true}, "400 Bad Request: out of order"},
-		"400 with an ID":         {"", respond(400, "err-sample-duplicate-timestamp"), Result{Invalid: true, Atomic: true, Conflict: true}, "400"},
-		"409 for the age":        {"", respond(409, "add 2 samples: out of bounds"), Result{Invalid: true, Atomic: true}, "409"},
-		"409":                    {"", respond(409, ""), Result{Invalid: true, Atomic: true, Conflict: true}, "409 Conflict"},
+		"400":                    {"", respond(400, "out of order\n", samplesWritten, "0"), Result{Atomic: true, Conflict: true}, "400 Bad Request: out of order"},
+		"400 with an ID":         {"", respond(400, "err-sample-duplicate-timestamp"), Result{Atomic: true, Conflict: true}, "400"},
+		"409 for the age":        {"", respond(409, "add 2 samples: out of bounds"), Result{Atomic: true}, "409"},
+		"409":                    {"", respond(409, ""), Result{Atomic: true, Conflict: true}, "409 Conflict"},
 		"401":                    {"", respond(401, ""), Result{Denied: true}, "401 Unauthorized"},
 		"429":                    {"", respond(429, ""), Result{}, "429"},
 		"429 retried":            {retry429, respond(429, ""), retried, ""},
@@ -88,8 +88,8 @@ func TestResponses(t *testing.T) {
 		"2.0 without counts":     {useV2, respond(204, ""), Result{}, "does not understand remote write 2.0"},
 		"2.0 with invalid count": {useV2, respond(204, "", samplesWritten, "-3"), Result{}, "does not understand remote write 2.0"},
 		"2.0 in part":            {useV2, respond(204, "", samplesWritten, "1"), Result{Written: 1}, "only 1 of 3"},
-		"2.0 and 400":            {useV2, respond(400, "", samplesWritten, "2"), Result{Written: 2, Invalid: true}, "400"},
-		"2.0 and plain 400":      {useV2, respond(400, ""), Result{Invalid: true, Atomic: true}, "400"},
+		"2.0 and 400":            {useV2, respond(400, "", samplesWritten, "2"), Result{Written: 2}, "400"},
+		"2.0 and plain 400":      {useV2, respond(400, ""), Result{Atomic: true}, "400"},
 		"2.0 and 415":            {useV2, respond(415, ""), Result{}, "set protobuf_message to prometheus.WriteRequest"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -239,7 +239,7 @@ func TestOwnCluster(t *testing.T) {
 	c := r.client(t, configOf(t, "", ""), Options{ClusterID: id})
 	res, err := c.Send(t.Context(), slices.Values(threeSamples(c)))
 	require.NoError(t, err)
-	require.True(t, res.Invalid)
+	require.True(t, res.Atomic)
 }
 
 func TestSamplesWaitForCredentials(t *testing.T) {

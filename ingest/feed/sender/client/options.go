@@ -16,6 +16,8 @@ type Options struct {
 	OnAttempt func(Attempt)
 	// Behind reports whether the requests carry a backlog. Status 429 is then retried, unless the entry forbids it.
 	Behind func() bool
+	// Grace is how long a request in flight may still take after its context has ended, so that the caller learns its outcome.
+	Grace time.Duration
 	// Dial opens connections; by default, over TCP.
 	Dial config.DialContextFunc
 	// Logger gets a warning about samples that the protocol can't carry. Failures are returned, not logged.
