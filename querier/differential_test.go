@@ -92,6 +92,25 @@ func TestDifferentialInCluster(t *testing.T) {
 	t.Logf("%d parts computed on the nodes that have their series, %d left", pushed, left)
 }
 
+// In these data sets, a series without values has the labels of a later one, once their names are dropped. That must not move
+// the later one up in the order, which decides ties.
+func TestOrderOfDuplicates(t *testing.T) {
+	for _, tc := range []struct {
+		seed uint64
+		expr string
+	}{
+		{1564743293284367206, `topk by (g, i) (3, quantile_over_time(0.5, {__name__=~"gauge|req_total"}[5m] @ 1000))`},
+		{4966978377311527894, `bottomk by (g) (2.9, quantile_over_time(0, {__name__=~".+_total"}[15s] @ 1000))`},
+		{14623553903765545188, `topk(3, stdvar without () (deriv({__name__=~".+_total"}[1m] @ 1305)))`},
+	} {
+		d := newDifferential(t, tc.seed, false)
+		d.compareWith(request{expr: tc.expr, ask: func(e *querier.Engine, opts querier.QueryOptions) (*querier.Result, error) {
+			return e.Instant(t.Context(), tc.expr, time.UnixMilli(0), opts)
+		}}, false)
+		require.Equal(t, 1, d.parts("computed"), tc.expr)
+	}
+}
+
 func TestNotes(t *testing.T) {
 	for name, tc := range map[string]struct {
 		seed  uint64

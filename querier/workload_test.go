@@ -50,6 +50,11 @@ func TestWorkloadDifferential(t *testing.T) {
 	}
 }
 
+// This seed has a label_replace that is left to promql, over a function that is exact only over columns.
+func TestRelabelledDownsampledSeriesStayExact(t *testing.T) {
+	newWorkloadDifferential(t, 7441260939396413698).compareDownsampled()
+}
+
 // The usual shapes need no fallback, although pods move and buckets are not always monotonic.
 func TestUsualShapesStayInColumns(t *testing.T) {
 	d := newWorkloadDifferential(t, 1)

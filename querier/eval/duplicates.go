@@ -52,6 +52,7 @@ func (r *run) linkDuplicates() error {
 		}
 		previous.next, s.duplicate = int32(i), true
 		latest[number] = int32(i)
+		r.scannedDuplicates = x.Scans()
 	}
 	return nil
 }

@@ -43,6 +43,9 @@ type inputs struct {
 
 	// mayRepeat says that the operator may have listed the same labels more than once.
 	mayRepeat bool
+	// scannedDuplicates says that a scan has duplicates. Any of them may turn out to have no values, and the first that has some
+	// takes its place in the order. So a single worker evaluates all series.
+	scannedDuplicates bool
 
 	hasDeltas bool
 	twins     map[string]*input // by the labels of the series in list: see pairTwins

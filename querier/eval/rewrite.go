@@ -54,6 +54,9 @@ func (r rewriter) offer(x *Expr, e *parser.Expr) error {
 	case replacement != nil:
 		*e = replacement
 		return nil
+	case x.Scans() && len(x.relabels) > 0:
+		// The new labels may be the only obstacle, and the engine could only estimate the rest from downsampled data.
+		return r.visitChildren(*e)
 	case x.Scans():
 		return nil
 	case !x.SharesOperands():

@@ -160,6 +160,9 @@ const (
 )
 
 func (r *run) workers() int {
+	if r.scannedDuplicates {
+		return 1
+	}
 	values := len(r.list) * max(r.most, r.params.Grid.Steps)
 	return max(1, min(r.params.Workers, len(r.list)/seriesPerWorker, values/valuesPerWorker))
 }

@@ -85,6 +85,10 @@ func (w *worker) process(s *input, room []float64) error {
 	if err != nil {
 		return err
 	}
+	if s.next != 0 && s.points == 0 && w.scannedDuplicates {
+		w.list[s.next].duplicate = false
+		s.next = 0
+	}
 	if s.next != 0 {
 		if err := w.addDuplicates(s, values.Floats); err != nil {
 			return err
