@@ -25,9 +25,9 @@ type Changed = changes.Survey[placement.NodeID]
 const changedWait = 5 * time.Second
 
 // ChangedSince asks all nodes for their changes. An acknowledged sample is on a quorum of replicas, so one node that does not
-// answer, or has restarted, hides nothing.
+// answer, or has lost its change log, hides nothing.
 func (r ShardReader) ChangedSince(ctx context.Context, before map[placement.NodeID]changes.Stamp) (Changed, error) {
-	return r.engine.since(ctx, leaf.ChangesOf, before, nil)
+	return r.engine.since(ctx, leaf.HistoryOf, survey{before: before, seesCopies: true}, nil)
 }
 
 // WrittenSince is like ChangedSince, but reports only samples that were appended through the WAL, except for hints, with a
@@ -38,7 +38,11 @@ func (r ShardReader) ChangedSince(ctx context.Context, before map[placement.Node
 // If shards is not nil, only their replicas are asked. Complete and Postponed then refer to these shards, and the returned
 // stamps of all other nodes are those of before.
 func (r ShardReader) WrittenSince(ctx context.Context, before map[placement.NodeID]changes.Stamp, shards *series.ShardSet) (Changed, error) {
-	return r.engine.since(ctx, leaf.WritesOf, before, shards)
+	writes := func(ctx context.Context, node any, since changes.Stamp) (changes.History, error) {
+		now, written, err := leaf.WritesOf(ctx, node, since)
+		return changes.History{Now: now, Added: written}, err
+	}
+	return r.engine.since(ctx, writes, survey{before: before}, shards)
 }
 
 // replicasOf returns the shards of the placement that overlap with a set, and their replicas. nil is all shards and nodes.
@@ -62,77 +66,51 @@ func replicasOf(p *placement.Placement, set *series.ShardSet) (shards []series.S
 	return shards, nodes
 }
 
+// logReader reads a change log of a node.
+type logReader func(ctx context.Context, node any, since changes.Stamp) (changes.History, error)
+
 // since reads a log of the live nodes that have some shards, or of all live nodes if set is nil.
-func (e *Engine) since(ctx context.Context, read leaf.LogReader, before map[placement.NodeID]changes.Stamp, set *series.ShardSet) (c Changed, err error) {
+func (e *Engine) since(ctx context.Context, read logReader, s survey, set *series.ShardSet) (Changed, error) {
 	nodes := e.view().Nodes()
-	var p *placement.Placement
 	if e.opts.Cluster.Placement != nil {
-		p = e.opts.Cluster.Placement()
+		s.placement = e.opts.Cluster.Placement()
 	}
-	var shards []series.Shard
-	var wanted map[placement.NodeID]bool
-	if p != nil {
-		if shards, wanted = replicasOf(p, set); set != nil {
-			nodes = slices.DeleteFunc(nodes, func(n plan.Node) bool { return !wanted[n.ID] })
-		}
+	if s.placement != nil {
+		s.shards, s.wanted = replicasOf(s.placement, set)
+		nodes = slices.DeleteFunc(nodes, func(n plan.Node) bool { return !s.wanted[n.ID] })
 	}
 	if len(nodes) == 0 {
 		return Changed{}, errors.New("no replica of the shards is alive")
 	}
-	answers := make([]moment, len(nodes))
+
+	histories := make([]changes.History, len(nodes))
+	errs := make([]error, len(nodes))
 	waiting, cancel := context.WithTimeout(ctx, changedWait)
 	defer cancel()
 	var all sync.WaitGroup
 	for i, n := range nodes {
-		all.Go(func() { answers[i] = e.moment(waiting, read, n, before[n.ID]) })
+		all.Go(func() {
+			node, err := e.reach(n)
+			if err == nil {
+				histories[i], err = read(waiting, node, s.stampOf(n.ID))
+			}
+			if err != nil {
+				errs[i] = fmt.Errorf("changes of %s: %w", n, err)
+			}
+		})
 	}
 	all.Wait()
-	c.Stamps = map[placement.NodeID]changes.Stamp{}
-	told, answered := map[placement.NodeID]bool{}, 0
-	for i, a := range answers {
-		id := nodes[i].ID
-		if a.err != nil {
-			err = errors.Join(err, fmt.Errorf("changes of %s: %w", nodes[i], a.err))
-			continue
-		}
-		answered++
-		c.Stamps[id] = a.stamp
-		if a.stamp.Life != before[id].Life {
-			_, known := before[id]
-			c.Restarted = c.Restarted || known
-			continue
-		}
-		told[id] = true
-		c.Spans = append(c.Spans, a.changed...)
-	}
-	if answered == 0 {
-		return Changed{}, errors.Join(err, ctx.Err())
-	}
-	if p == nil {
-		c.Complete = len(told) == len(nodes)
-		return c, nil
-	}
-	responded := func(id placement.NodeID) bool { _, ok := c.Stamps[id]; return ok }
-	for _, s := range shards {
-		c.Postponed = c.Postponed || !p.Suffice(s, responded)
-	}
-	for _, n := range p.Nodes {
-		if wanted[n.ID] && !responded(n.ID) {
-			c.Unanswered = append(c.Unanswered, n.ID)
+
+	responses := map[placement.NodeID]changes.History{}
+	for i, n := range nodes {
+		if errs[i] == nil {
+			responses[n.ID] = histories[i]
 		}
 	}
-	for id, stamp := range before {
-		if _, answered := c.Stamps[id]; !answered {
-			if _, ok := p.Node(id); ok {
-				c.Stamps[id], told[id] = stamp, true // It will tell.
-			}
-		}
+	if len(responses) == 0 {
+		return Changed{}, errors.Join(append(errs, ctx.Err())...)
 	}
-	c.Complete = true
-	for _, s := range shards {
-		c.Complete = c.Complete && p.Suffice(s, func(id placement.NodeID) bool { return told[id] })
-	}
-	return c, nil
+	return s.result(responses), nil
 }
 
 // Read returns every series of some shards as Copy does, also from a single node. It leaves out the shards that can't be

@@ -18,32 +18,25 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// changing is a store whose changes are recorded.
-type changing struct {
-	queriertest.Mem
-	log *changes.Log
-}
-
-func (c *changing) Changes(_ context.Context, since changes.Stamp) (changes.Stamp, []series.Span, error) {
-	now, spans := c.log.Since(since)
-	return now, spans, nil
-}
-
 // writing is a store whose writes are recorded.
 type writing struct {
 	queriertest.Mem
-	log *changes.WriteLog
+	log *changes.Journal
 }
 
 func (w *writing) Writes(_ context.Context, since changes.Stamp) (changes.Stamp, []series.Span, error) {
-	now, spans := w.log.Since(since)
+	now, spans := w.log.Writes(since)
 	return now, spans, nil
 }
 
-func (w *writing) write(times ...int64) {
-	b := changes.NewBatch(slices.Values(times))
-	w.log.Begin(b)
-	w.log.End(b, b)
+func (w *writing) History(_ context.Context, since changes.Stamp) (changes.History, error) {
+	return w.log.History(since), nil
+}
+
+func (w *writing) write(t int64) {
+	e := &changes.Entry{Cause: changes.Written, Spans: []series.Span{{Mint: t, Maxt: t}}}
+	w.log.Begin(e)
+	w.log.End(e, e.Spans)
 }
 
 // TestWrittenSince asks four nodes, of which the first three have shard 0 and the last three have shard 1.
@@ -52,7 +45,7 @@ func TestWrittenSince(t *testing.T) {
 	nodes := map[placement.NodeID]*writing{}
 	for i := range 4 {
 		p.Nodes = append(p.Nodes, queriertest.NewNode(i))
-		nodes[p.Nodes[i].ID] = &writing{log: changes.NewWriteLog()}
+		nodes[p.Nodes[i].ID] = &writing{log: changes.NewJournal(false)}
 	}
 	for i := range 3 {
 		p.Shards[0] = append(p.Shards[0], placement.Replica{Node: p.Nodes[i].ID})
@@ -109,7 +102,7 @@ func TestWrittenSince(t *testing.T) {
 // TestChangedSince asks three nodes with three replicas.
 func TestChangedSince(t *testing.T) {
 	ctx := context.Background()
-	nodes := []*changing{{log: changes.New()}, {log: changes.New()}, {log: changes.New()}}
+	nodes := []*writing{{log: changes.NewJournal(false)}, {log: changes.NewJournal(false)}, {log: changes.NewJournal(false)}}
 	p := &placement.Placement{Epoch: 1, Factor: 3, Nodes: []placement.Node{queriertest.NewNode(0), queriertest.NewNode(1), queriertest.NewNode(2)}}
 	p.Shards = [][]placement.Replica{{{Node: p.Nodes[0].ID}, {Node: p.Nodes[1].ID}, {Node: p.Nodes[2].ID}}}
 	silent := -1
@@ -138,23 +131,24 @@ func TestChangedSince(t *testing.T) {
 	first := ask(querier.Changed{})
 	require.False(t, first.Complete, "nothing is known")
 	require.False(t, first.Restarted)
-	nodes[1].log.Add(series.Span{Mint: 5, Maxt: 5})
+	nodes[1].write(5)
 	second := ask(first)
 	require.True(t, second.Complete)
 	require.Equal(t, []series.Span{{Mint: 0, Maxt: 9999}}, second.Spans)
 	require.Empty(t, ask(second).Spans)
 
 	silent = 1
-	nodes[1].log.Add(series.Span{Mint: 20_000, Maxt: 20_000})
-	nodes[2].log = changes.New()
+	nodes[1].write(20_000)
+	require.True(t, ask(second).Complete, "it will report later")
+	nodes[2].log = changes.NewJournal(false)
 	third := ask(second)
-	require.True(t, third.Complete, "it will tell, and another one knows as well")
+	require.False(t, third.Complete, "the silent node may lose its log too")
 	require.True(t, third.Restarted)
 	require.Equal(t, second.Stamps[p.Nodes[1].ID], third.Stamps[p.Nodes[1].ID])
 	silent = -1
 	require.Equal(t, []series.Span{{Mint: 20_000, Maxt: 29_999}}, ask(third).Spans)
 
-	nodes[1].log, nodes[2].log = changes.New(), changes.New()
+	nodes[1].log, nodes[2].log = changes.NewJournal(false), changes.NewJournal(false)
 	require.False(t, ask(third).Complete, "two may have acknowledged what the third lacks")
 
 	all := &series.ShardSet{}

@@ -70,9 +70,9 @@ func (e *Engine) moments(ctx context.Context, view plan.View, before cache.Stamp
 	defer cancel()
 	var all sync.WaitGroup
 	for i, n := range nodes[1:] {
-		all.Go(func() { answers[i+1] = e.moment(waiting, leaf.ChangesOf, n, before.Nodes[n.ID]) })
+		all.Go(func() { answers[i+1] = e.moment(waiting, n, before.Nodes[n.ID]) })
 	}
-	answers[0] = e.moment(waiting, leaf.ChangesOf, nodes[0], before.Nodes[nodes[0].ID])
+	answers[0] = e.moment(waiting, nodes[0], before.Nodes[nodes[0].ID])
 	all.Wait()
 	for i, a := range answers {
 		if a.err != nil {
@@ -94,11 +94,11 @@ type moment struct {
 	err     error
 }
 
-func (e *Engine) moment(ctx context.Context, read leaf.LogReader, n plan.Node, since changes.Stamp) (m moment) {
+func (e *Engine) moment(ctx context.Context, n plan.Node, since changes.Stamp) (m moment) {
 	node, err := e.reach(n)
 	if err != nil {
 		return moment{err: err}
 	}
-	m.stamp, m.changed, m.err = read(ctx, node, since)
+	m.stamp, m.changed, m.err = leaf.ChangesOf(ctx, node, since)
 	return m
 }

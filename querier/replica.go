@@ -43,6 +43,11 @@ func (r replica) Writes(ctx context.Context, since changes.Stamp) (changes.Stamp
 	return leaf.WritesOf(ctx, r.Node, since)
 }
 
+// History returns the history of the node's own storage.
+func (r replica) History(ctx context.Context, since changes.Stamp) (changes.History, error) {
+	return leaf.HistoryOf(ctx, r.Node, since)
+}
+
 // Partial evaluates an expression over the node's own series, or over the merged series of the plan's sources.
 //
 // It reads exactly these sources and does not plan for itself, since the node that asks may know of gaps that this one

@@ -59,7 +59,12 @@ func (db *DB) append(ctx context.Context, f *frame.Frame, applied func()) ([]fra
 		return nil, err
 	}
 	defer db.wal.Leave()
-	pos, rejected, err := db.apply(f)
+
+	entry := &changes.Entry{Cause: changes.Written, Spans: timesOf(f, nil)}
+	if f.Hint {
+		entry.Cause = changes.Added
+	}
+	pos, rejected, err := db.apply(f, entry)
 	if err != nil {
 		return nil, err
 	}
@@ -67,50 +72,31 @@ func (db *DB) append(ctx context.Context, f *frame.Frame, applied func()) ([]fra
 		db.spill()
 	}
 	applied()
-	return rejected, db.wal.Wait(ctx, pos)
+
+	if err := db.wal.Wait(ctx, pos); err != nil {
+		return nil, err
+	}
+	db.journal.Synced(entry)
+	return rejected, nil
 }
 
 // apply writes f to the log and to the head, atomically with respect to a cut of the log.
-func (db *DB) apply(f *frame.Frame) (wal.Pos, []frame.Rejected, error) {
+func (db *DB) apply(f *frame.Frame, entry *changes.Entry) (wal.Pos, []frame.Rejected, error) {
 	db.barrier.RLock()
 	defer db.barrier.RUnlock()
-	pos, err := db.log(f)
+	pos, err := db.logEntry(f, entry)
 	if err != nil {
+		db.journal.End(entry, nil)
 		return pos, nil, err
 	}
-	writes := db.writes.Load()
-	if writes == nil || f.Hint {
-		return pos, db.head.Append(f), nil
-	}
-	batch := batchOf(f, nil)
-	writes.Begin(batch)
-	rejected, stored := db.head.Append(f), batch
-	if len(rejected) > 0 {
-		stored = batchOf(f, rejected)
-	}
-	writes.End(batch, stored)
-	return pos, rejected, nil
-}
 
-// batchOf returns the times of the samples of f, except for the rejected ones, which must be in order.
-func batchOf(f *frame.Frame, rejected []frame.Rejected) *changes.Batch {
-	return changes.NewBatch(func(yield func(int64) bool) {
-		for i := range f.Samples() {
-			var t int64
-			switch {
-			case len(rejected) > 0 && rejected[0].Index == i:
-				rejected = rejected[1:]
-				continue
-			case i < len(f.Refs):
-				t = f.Times[i]
-			default:
-				t = f.Histograms[i-len(f.Refs)].T
-			}
-			if !yield(t) {
-				return
-			}
-		}
-	})
+	rejected := db.head.Append(f)
+	stored := entry.Spans
+	if len(rejected) > 0 {
+		stored = timesOf(f, rejected)
+	}
+	db.journal.End(entry, stored)
+	return pos, rejected, nil
 }
 
 // log writes f to the log. The encoder requires frames to be appended in the order of encoding, since a frame is encoded

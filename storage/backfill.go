@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
@@ -99,7 +100,7 @@ func (db *DB) newBackfill(info *ImportInfo, now time.Time) (*backfill, error) {
 	}
 	defer db.maintenance.Unlock()
 	b := &backfill{
-		db: db, out: db.newImporting(info), limit: compareBytes, pending: map[period][]chunk.Series{},
+		db: db, out: db.newImporting(info, changes.Added), limit: compareBytes, pending: map[period][]chunk.Series{},
 		policy: db.downsamplePolicy(nil, now.UnixMilli()), oldest: db.head.OldestSample(),
 	}
 	if len(b.policy.tiers) > 0 {

@@ -80,7 +80,6 @@ func TestWrites(t *testing.T) {
 	const at, hour = longAgo/1000*1000 + 500, 3_600_000
 	refs := define(t, db.DB, 2)
 	put(t, db.DB, row(refs, at-hour, 1))
-	require.Nil(t, db.writes.Load(), "nothing is recorded before the first call")
 	now, written, err := db.Writes(ctx, changes.Stamp{})
 	require.NoError(t, err)
 	require.Equal(t, []series.Span{series.Always()}, written)

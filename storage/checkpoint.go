@@ -76,11 +76,15 @@ func (db *DB) checkpoint(segment uint64, records func(emit func([]byte) error) e
 	size := int64(0)
 	var packed []byte
 	err := db.wal.Checkpoint(segment, func(emit func([]byte) error) error {
-		return records(func(record []byte) error {
+		err := records(func(record []byte) error {
 			packed = packer().EncodeAll(record, packed[:0])
 			size += int64(len(packed))
 			return emit(packed)
 		})
+		if err != nil {
+			return err
+		}
+		return db.checkpointJournal(emit)
 	})
 	if err != nil {
 		return fmt.Errorf("checkpoint at segment %d: %w", segment, err)

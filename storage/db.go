@@ -38,8 +38,12 @@ const (
 // absence of such a file tells its owner that one of those has run.
 const MarkerPrefix = buildDir + "/marker-"
 
-// KindFrame is the kind of WAL records that have a frame.
-const KindFrame wal.Kind = 1
+// The kinds of WAL records.
+const (
+	KindFrame     wal.Kind = 1 // a frame
+	KindChange    wal.Kind = 2 // a frame, followed by its entry in the change log
+	KindChangeLog wal.Kind = 3 // a snapshot of the change log
+)
 
 // DB is the storage of one node.
 type DB struct {
@@ -54,10 +58,7 @@ type DB struct {
 	head  *head.Head
 	// changes records changes of what a selection returns.
 	changes *changes.Log
-	// writes records the times of appended samples. It is nil until Writes is first called or a saved log is resumed.
-	writes atomic.Pointer[changes.WriteLog]
-	// followed is set once Writes has been called.
-	followed atomic.Bool
+	journal journal
 	// encoder encodes frames for the log.
 	encoder    *frame.Encoder
 	cache      *block.Cache
@@ -397,6 +398,7 @@ func (db *DB) beginMaintenance() error {
 func (db *DB) release() error {
 	var errs []error
 	if db.wal != nil {
+		db.logRewrites()
 		errs = append(errs, db.wal.Close())
 		db.saveWrites()
 	}

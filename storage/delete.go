@@ -226,6 +226,8 @@ func (db *DB) DeleteOnce(ctx context.Context, number uint64, mint, maxt int64, m
 		return fmt.Errorf("write tombstone: %w", err)
 	}
 	s := &tombstone{Mint: mint, Maxt: maxt, MaxSeq: db.maintenance.nextSeq - 1, Matchers: series.KeepMatchers(ms), matchers: ms}
+	end := db.beginRewrite(series.Span{Mint: mint, Maxt: maxt})
+	defer end()
 	if err := db.deletes.add(db.store, s, number); err != nil {
 		return err
 	}

@@ -44,6 +44,8 @@
 //     survives restarts and applies only to those parts, so that a shard that returns has only what was written or imported
 //     since. Its rows are deleted later: with tables that have nothing else, or when the part is rewritten by a seal or
 //     because much of it is hidden. Rows are excised only when no read is in progress that began before they were hidden.
+//   - Once the change log is durable, the WAL has an entry for each change: in the record of a frame, or synced before parts
+//     change. Each checkpoint has a snapshot of the change log.
 //   - A select never misses a sample: it reads the head first and the list of parts second, and a flush adds its parts to
 //     the list before the head drops the samples.
 //   - No record is acknowledged while the disk is nearly full. The reserve is left for flushes and checkpoints, which free

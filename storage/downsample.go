@@ -312,9 +312,13 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 	if err == nil {
 		err = db.mark(withWindows)
 	}
+	var rewritten []series.Span
+	if job.samples || job.width != width { // Else answers are what they were.
+		rewritten = append(rewritten, changed)
+	}
 	var folded *part
 	if err == nil {
-		folded, err = db.rewriteWith(ctx, old, keys.Part{Tier: tier, Start: job.start}, downsampleTo(job.width, &info.Ignored))
+		folded, err = db.rewriteWith(ctx, old, keys.Part{Tier: tier, Start: job.start}, downsampleTo(job.width, &info.Ignored), rewritten...)
 	}
 	if err != nil {
 		return fmt.Errorf("fold %s: %w", info.Day, err)
@@ -326,9 +330,7 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 		m := folded.Meta()
 		info.Series, info.Samples, info.BytesOut = m.Series, m.Samples, m.Bytes
 	}
-	if job.samples || job.width != width { // Else answers are what they were.
-		db.changes.Add(changed)
-	}
+	db.changes.Add(rewritten...)
 	db.metrics.folded(info)
 	if f := db.opts.Events.Folded; f != nil {
 		f(info)

@@ -65,6 +65,7 @@ func (db *DB) Maintain(ctx context.Context, now time.Time) {
 	}
 	defer db.maintenance.Unlock()
 	db.background("upgrade the log", db.upgradeLog())
+	db.maintainJournal()
 	s := db.state(now)
 	n := decide(s)
 	if n.flush || now.Sub(db.maintenance.flushedAt) >= settle {

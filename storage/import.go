@@ -9,6 +9,7 @@ import (
 	"unsafe"
 
 	"github.com/barograph-db/barograph/storage/block"
+	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
@@ -28,10 +29,14 @@ type ImportInfo struct {
 // Import stores samples from another node unchanged. They become parts at once, one for each day (UTC), even if that day is
 // sealed here, has just begun, or is in the head. Such a part is read together with all others of the day and merged by the
 // next seal, which drops duplicates, so a set may be imported again. When Import returns without an error the whole set is
-// on disk; after an error part of it may be. Import closes the set.
+// on disk; after an error part of it may be. Import closes the set. History reports its times as copied.
 func (db *DB) Import(ctx context.Context, set chunk.SeriesSet) (info ImportInfo, err error) {
+	return db.importSet(ctx, set, changes.Copied)
+}
+
+func (db *DB) importSet(ctx context.Context, set chunk.SeriesSet, cause changes.Cause) (info ImportInfo, err error) {
 	defer func() { err = errors.Join(err, set.Close()) }()
-	in := db.newImporting(&info)
+	in := db.newImporting(&info, cause)
 	for set.Next() {
 		if err := ctx.Err(); err != nil {
 			return info, err
@@ -55,6 +60,7 @@ func (db *DB) Import(ctx context.Context, set chunk.SeriesSet) (info ImportInfo,
 type importing struct {
 	db     *DB
 	info   *ImportInfo
+	cause  changes.Cause
 	parts  map[keys.Part]*importedPart // without sequence numbers
 	bytes  int64
 	format byte // what the data directory must be marked with
@@ -63,8 +69,8 @@ type importing struct {
 // importedPart has the series of a part that is yet to be written and, if it is downsampled, their one-day windows.
 type importedPart struct{ series, days []chunk.Series }
 
-func (db *DB) newImporting(info *ImportInfo) *importing {
-	return &importing{db: db, info: info, parts: map[keys.Part]*importedPart{}}
+func (db *DB) newImporting(info *ImportInfo, cause changes.Cause) *importing {
+	return &importing{db: db, info: info, cause: cause, parts: map[keys.Part]*importedPart{}}
 }
 
 // add adds a series to the raw parts of the days on which its chunks begin.
@@ -148,6 +154,11 @@ func (in *importing) write(ctx context.Context) error {
 	if err := db.mark(in.format); err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
+	end, err := db.beginChange(in.cause, in.spans()...)
+	defer end()
+	if err != nil {
+		return fmt.Errorf("import: %w", err)
+	}
 	builders, err := in.build(db.maintenance.nextSeq)
 	db.maintenance.nextSeq++
 	clear(in.parts)
@@ -173,6 +184,20 @@ func (in *importing) write(ctx context.Context) error {
 	in.info.Bytes += written.Bytes
 	db.metrics.imported.Add(float64(written.Samples))
 	return nil
+}
+
+// spans returns the time range of each collected part.
+func (in *importing) spans() (spans []series.Span) {
+	for name, p := range in.parts {
+		all := hull(p.series[0].Chunks)
+		for _, s := range p.series {
+			one := hull(s.Chunks)
+			all = chunk.Interval{MinT: min(all.MinT, one.MinT), MaxT: max(all.MaxT, one.MaxT)}
+		}
+		all = all.Widen(widths[name.Tier])
+		spans = append(spans, series.Span{Mint: all.MinT, Maxt: all.MaxT})
+	}
+	return spans
 }
 
 // build returns the builders of the collected parts, also after an error.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -21,7 +22,7 @@ func (db *DB) Mend(ctx context.Context, set chunk.SeriesSet, sel series.Selector
 	}
 	m := &missingSet{SeriesSet: set, own: own, sel: sel, compare: chunk.Comparison{Mint: sel.Mint, Maxt: sel.Maxt, MaxWidth: math.MaxInt64}}
 	m.more = own.Next()
-	info, err := db.Import(ctx, m)
+	info, err := db.importSet(ctx, m, changes.Added)
 	return info, errors.Join(err, own.Close())
 }
 

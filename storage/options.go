@@ -38,6 +38,9 @@ type Options struct {
 	// MayPackStarts reports whether floats with start timestamps may be written in the encoding of other floats, which releases
 	// up to 0.3 can't read; nil always allows it. Only those are downsampled.
 	MayPackStarts func() bool
+	// DurableChanges reports whether the WAL should keep what Writes and History report, which releases up to 0.4 can't read.
+	// Once it does, it goes on doing so. nil never asks for it.
+	DurableChanges func() bool
 	// MayDrop is asked when retention is about to drop samples from before a time. It returns the time before which they may be
 	// dropped now; the next maintenance asks again for the others. Nil allows everything.
 	MayDrop func(before int64) (allowed int64)

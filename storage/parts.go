@@ -113,3 +113,6 @@ func (l *partList) overlapping(mint, maxt int64) []*part {
 	}
 	return out
 }
+
+// span returns the times of the part's first and last sample.
+func (p *part) span() series.Span { return series.Span{Mint: p.Meta().MinT, Maxt: p.Meta().MaxT} }

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/barograph-db/barograph/storage/block"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // A damaged part fails every read of its time range. If its samples can be fetched from elsewhere, the caller quarantines it
@@ -65,9 +64,11 @@ func (db *DB) SetAside(name string) error {
 	defer db.maintenance.Unlock()
 	for _, p := range db.parts.snapshot() {
 		if p.Meta().Part.String() == name {
+			end := db.beginRewrite(p.span())
 			db.quarantinePart(p)
 			db.parts.replace([]*part{p}, nil)
-			db.changes.Add(series.Span{Mint: p.Meta().MinT, Maxt: p.Meta().MaxT})
+			db.changes.Add(p.span())
+			end()
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"sync"
 
+	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/head"
 	"github.com/barograph-db/barograph/storage/wal"
@@ -49,7 +50,9 @@ type recordFunc = func(segment uint64, kind wal.Kind, payload []byte) error
 func (db *DB) replay(ms flushCursors) (ReplayInfo, error) {
 	first, last := db.wal.Segments()
 	var stats wal.ReplayStats
+	var recovery changes.Recovery
 	info, err := db.load(db.head, ms, func(record recordFunc) (err error) {
+		record = db.recoverJournal(&recovery, record)
 		now := uint64(0)
 		stats, err = db.wal.Replay(func(segment uint64, kind wal.Kind, payload []byte) error {
 			if segment > now && segment >= first {
@@ -65,6 +68,7 @@ func (db *DB) replay(ms flushCursors) (ReplayInfo, error) {
 	if err != nil {
 		return info, err
 	}
+	db.openJournal(recovery.Finish(), stats.Damaged > 0)
 	db.maintenance.checkpointed = stats.Checkpoint
 	info.Segments, info.Records, info.Damaged = stats.Segments, stats.Records, stats.Damaged
 	info.Series = db.head.Stats().Series
@@ -77,7 +81,9 @@ func (db *DB) reread(into *head.Head) error {
 	if err != nil {
 		return err
 	}
-	_, err = db.load(into, db.parts.flushCursors(), func(record recordFunc) error { return db.wal.Reread(segment, record) })
+	_, err = db.load(into, db.parts.flushCursors(), func(record recordFunc) error {
+		return db.wal.Reread(segment, db.recoverJournal(&changes.Recovery{}, record))
+	})
 	return err
 }
 

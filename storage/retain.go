@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/storage/block"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // retained is a part as seen by expired and foldable.
@@ -171,7 +170,9 @@ func (db *DB) supersede(old []*part, successor *part) {
 			db.maintenance.gone = append(db.maintenance.gone, p.days.Meta().Part)
 		}
 		if successor == nil {
-			db.changes.Add(series.Span{Mint: p.Meta().MinT, Maxt: p.Meta().MaxT})
+			db.changes.Add(p.span())
+			end := db.beginRewrite(p.span()) // The part is still on disk.
+			end()
 		}
 	}
 }
@@ -185,5 +186,6 @@ func (db *DB) dropGone(ctx context.Context) error {
 		}
 		db.maintenance.gone = db.maintenance.gone[1:]
 	}
+	db.logRewrites()
 	return nil
 }

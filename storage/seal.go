@@ -10,6 +10,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/keys"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 const dayMillis = int64(24 * time.Hour / time.Millisecond)
@@ -213,7 +214,8 @@ func finisherOf(tier keys.Tier) finisher {
 }
 
 // rewriteWith is rewrite with a finisher, which must suit the tier of the new part.
-func (db *DB) rewriteWith(ctx context.Context, old []*part, as keys.Part, finish finisher) (*part, error) {
+// changed has the times in which selections will have other results.
+func (db *DB) rewriteWith(ctx context.Context, old []*part, as keys.Part, finish finisher, changed ...series.Span) (*part, error) {
 	if err := db.settleLog(old); err != nil {
 		return nil, err
 	}
@@ -238,6 +240,10 @@ func (db *DB) rewriteWith(ctx context.Context, old []*part, as keys.Part, finish
 	}
 	if err != nil {
 		return nil, err
+	}
+	if len(changed) > 0 { // Not before the merge, since an open entry holds back the stamps of readers.
+		end := db.beginRewrite(changed...)
+		defer end()
 	}
 	var successor *part
 	if any {

@@ -52,19 +52,20 @@ func (db *DB) packNextPart(ctx context.Context, done map[*part]bool) (bool, erro
 	if err := errors.Join(db.rewriteRoom(old, db.reserve()), db.mark(withStarts)); err != nil {
 		return false, fmt.Errorf("pack start timestamps: %w", err)
 	}
+	times := chunk.Interval{MinT: meta.MinT, MaxT: meta.MaxT}.Widen(widths[meta.Part.Tier])
+	changed := series.Span{Mint: times.MinT, Maxt: times.MaxT}
 	finish := finisherOf(meta.Part.Tier)
 	packed, err := db.rewriteWith(ctx, old, meta.Part, func(s chunk.Series) (_, _ []chunk.Chunk, err error) {
 		if s.Chunks, err = chunk.PackStarts(s.Chunks); err != nil {
 			return nil, nil, err
 		}
 		return finish(s)
-	})
+	}, changed)
 	if err != nil {
 		return false, fmt.Errorf("pack start timestamps: %w", err)
 	}
 	done[packed] = true
-	changed := chunk.Interval{MinT: meta.MinT, MaxT: meta.MaxT}.Widen(widths[meta.Part.Tier])
-	db.changes.Add(series.Span{Mint: changed.MinT, Maxt: changed.MaxT})
+	db.changes.Add(changed)
 	return true, db.dropGone(ctx)
 }
 

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -12,42 +11,21 @@ import (
 
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/diskfull"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
-// writesFile has the log of writes from a clean stop until the next start.
+// writesFile has the log of writes from a clean stop until the next start, while the journal is volatile.
 const writesFile = "writes"
-
-// Writes is like Changes, but reports only the times of samples that Append has accepted, with a resolution of one second.
-// Frames with Hint are left out. If a selection has returned a sample that was appended after the stamp since, a later call
-// reports the whole frame of that sample.
-//
-// Writes are recorded from the first call on, so a database whose writes nobody follows does not pay for them. Stamps stay
-// valid across Close and Open, but not across a crash.
-func (db *DB) Writes(_ context.Context, since changes.Stamp) (changes.Stamp, []series.Span, error) {
-	if db.closed.Load() {
-		return changes.Stamp{}, nil, ErrClosed
-	}
-	if db.writes.Load() == nil {
-		db.barrier.Lock() // Frames that are not recorded must be readable before the first stamp is returned.
-		db.writes.CompareAndSwap(nil, changes.NewWriteLog())
-		db.barrier.Unlock()
-	}
-	db.followed.Store(true)
-	now, written := db.writes.Load().Since(since)
-	return now, written, nil
-}
 
 // saveWrites saves the log of writes once the WAL is closed. If that fails, the next start merely looks like one after a crash.
 func (db *DB) saveWrites() {
-	if !db.followed.Load() {
+	if !db.journal.followed.Load() || db.journal.durable.Load() {
 		return
 	}
 	db.barrier.Lock()
 	defer db.barrier.Unlock()
 	f, err := db.opts.FS.Create(db.path(writesFile), vfs.WriteCategoryUnspecified)
 	if err == nil {
-		_, err = f.Write(db.writes.Load().Save())
+		_, err = f.Write(db.journal.SaveWrites())
 		err = errors.Join(err, f.Sync(), f.Close(), diskfull.SyncDir(db.opts.FS, db.dir))
 	}
 	if err != nil {
@@ -66,11 +44,11 @@ func (db *DB) resumeWrites() error {
 		saved, err = io.ReadAll(io.LimitReader(f, changes.MaxSavedBytes))
 		err = errors.Join(err, f.Close())
 	}
-	log, invalid := changes.ResumeWriteLog(saved, time.Now())
+	log, invalid := changes.ResumeWrites(saved, time.Now())
 	if err = errors.Join(err, invalid); err != nil {
 		db.background("read the log of writes", err)
 	}
-	db.writes.Store(log)
+	db.journal.Journal = log
 	if err := errors.Join(db.opts.FS.Remove(db.path(writesFile)), diskfull.SyncDir(db.opts.FS, db.dir)); err != nil {
 		return fmt.Errorf("remove the log of writes: %w", err)
 	}

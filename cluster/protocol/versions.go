@@ -40,6 +40,7 @@ const (
 	Usage           = Release040
 
 	FairBudgets = Release050 // version 2 of the commands of the built-in Alertmanager
+	ChangeLog   = Release050 // in the WAL, and the method leaf.history
 
 	// Recorded is the first version that is committed to Raft, and Inferred the last one that takes effect without that.
 	Recorded = Release050

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/head"
 	"github.com/barograph-db/barograph/storage/series"
@@ -36,6 +37,7 @@ type record struct {
 	Bytes  int64  `json:"bytes"`
 	Kind   string `json:"kind"`
 	*frameLine
+	Change     string `json:"change,omitempty"`
 	Generation uint64 `json:"generation,omitempty"`
 	Series     int    `json:"series,omitempty"` // in a checkpoint
 }
@@ -44,6 +46,9 @@ func (r record) String() string {
 	s := fmt.Sprintf("%d: %s, %d bytes", r.Offset, r.Kind, r.Bytes)
 	if r.frameLine != nil {
 		s += r.frameLine.String()
+	}
+	if r.Change != "" {
+		s += ", " + r.Change
 	}
 	if r.Generation > 0 {
 		s += fmt.Sprintf(", generation %d", r.Generation)
@@ -71,9 +76,14 @@ func (d *dump) dumpWAL(path string) error {
 			return d.printDamage(where, fmt.Errorf("%d bytes", e.Bytes))
 		case e.Kind == 0:
 			return d.print("record", record{Offset: e.Offset, Bytes: e.Bytes, Kind: "end"})
+		case e.Kind == storage.KindChangeLog, e.Kind == wal.KindCheckpoint && changes.IsSnapshot(e.Payload):
+			if err := new(changes.Recovery).Snapshot(e.Payload); err != nil {
+				return d.printDamage(where, err)
+			}
+			return d.print("record", record{Offset: e.Offset, Bytes: e.Bytes, Kind: "change log"})
 		case e.Kind == wal.KindCheckpoint:
 			return d.dumpCheckpointRecord(e, where)
-		case e.Kind == storage.KindFrame:
+		case e.Kind == storage.KindFrame, e.Kind == storage.KindChange:
 			return d.dumpFrame(e, where)
 		}
 		return d.printDamage(where, fmt.Errorf("record of unknown kind %d", e.Kind))
@@ -82,6 +92,16 @@ func (d *dump) dumpWAL(path string) error {
 }
 
 func (d *dump) dumpFrame(e wal.Entry, where string) error {
+	var change string
+	if e.Kind == storage.KindChange {
+		var entry changes.Entry
+		payload, err := changes.CutEntry(e.Payload, &entry)
+		if err != nil {
+			return d.printDamage(where, err)
+		}
+		e.Payload, change = payload, entry.String()
+	}
+
 	var f frame.Frame
 	switch err := d.frames.Decode(&f, e.Payload); {
 	case errors.Is(err, frame.ErrLost):
@@ -89,7 +109,7 @@ func (d *dump) dumpFrame(e wal.Entry, where string) error {
 	case err != nil:
 		return d.printDamage(where, err)
 	}
-	if err := d.print("record", record{Offset: e.Offset, Bytes: e.Bytes, Kind: "frame", frameLine: lineOf(&f)}); err != nil {
+	if err := d.print("record", record{Offset: e.Offset, Bytes: e.Bytes, Kind: "frame", frameLine: lineOf(&f), Change: change}); err != nil {
 		return err
 	}
 	return d.printFrame(&f)

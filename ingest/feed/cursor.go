@@ -43,28 +43,25 @@ type Retention struct {
 	Longest time.Duration
 }
 
-// Horizon has the times, in ms, before which a reader ignores changed and unverified samples.
-type Horizon struct{ Changed, Unverified int64 }
-
 // Advance returns the cursor after a report that was requested at some time. The slots that have settled since the last one
-// enter the backlog too.
-func (c Cursor) Advance(report Changes, at time.Time, h Horizon) Cursor {
+// enter the backlog too. Times before oldest are ignored.
+func (c Cursor) Advance(report Changes, at time.Time, oldest int64) Cursor {
 	newest := max(report.Now, at.UnixMilli()) + ahead.Milliseconds()
-	clip := func(s series.Span, from int64) series.Span {
-		return series.Span{Mint: max(s.Mint, from, h.Changed), Maxt: min(s.Maxt, newest)}
+	clip := func(s series.Span) series.Span {
+		return series.Span{Mint: max(s.Mint, oldest), Maxt: min(s.Maxt, newest)}
 	}
 	unverified := report.Unverified
 	if from, to := settledBefore(c.At), settledBefore(at.UnixMilli()); c.At != 0 && from < to {
 		unverified = append(slices.Clip(unverified), series.Span{Mint: from, Maxt: to - 1})
 	}
 	for _, s := range unverified {
-		c = c.Recheck(TimeRange{clip(s, h.Unverified), AllPartitions()})
+		c = c.Recheck(TimeRange{clip(s), AllPartitions()})
 	}
 	for _, s := range report.Changed {
-		c.Backlog = c.Backlog.With(BacklogRange{Span: clip(s, h.Changed), Changed: AllPartitions()})
+		c.Backlog = c.Backlog.With(BacklogRange{Span: clip(s), Changed: AllPartitions()})
 	}
 	c.Stamp, c.At = report.Stamp, at.UnixMilli()
-	c.Backlog = c.Backlog.From(h.Changed).Limit()
+	c.Backlog = c.Backlog.From(oldest).Limit()
 	return c
 }
 

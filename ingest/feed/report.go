@@ -11,9 +11,6 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// inTransit is how long a sample may take from its first replica to the others.
-const inTransit = 10 * time.Minute
-
 // Changed is what the change logs of all nodes have since some Stamps.
 type Changed = changes.Survey[placement.NodeID]
 
@@ -31,7 +28,9 @@ type Changes struct {
 type Report struct {
 	Changes
 	Deletions []Deletion
-	// Unknown is set if any time may have changed.
+	// Rewritten has the times in which samples were only removed or downsampled.
+	Rewritten []series.Span
+	// Unknown is set if any time may have changed. Unverified then covers all samples.
 	Unknown bool
 	// Postponed is set if changes of some shards may be missing, and come with a later report.
 	Postponed bool
@@ -59,14 +58,18 @@ func (r *Reporter) Report(ctx context.Context, since []byte) (Report, error) {
 		return Report{}, err
 	}
 	deletions, last := r.deleted(old)
-	c := Changes{Stamp: stamp{at: now, stamps: found.Stamps, deleted: last}.encode(), Now: now, Changed: changes.Join(found.Spans)}
-	switch {
-	case !found.Complete:
-		c.Unverified = []series.Span{{Mint: r.First(ctx), Maxt: math.MaxInt64}}
-	case found.Restarted:
-		c.Unverified = []series.Span{{Mint: old.at - inTransit.Milliseconds(), Maxt: math.MaxInt64}}
+	next := stamp{at: now, stamps: found.Stamps, deleted: last}
+	report := Report{
+		Changes:   Changes{Stamp: next.encode(), Now: now, Changed: changes.JoinClosest(found.Spans)},
+		Deletions: deletions, Rewritten: changes.JoinClosest(found.Rewritten), Postponed: found.Postponed,
 	}
-	return Report{Changes: c, Deletions: deletions, Unknown: !found.Complete, Postponed: found.Postponed}, nil
+
+	// One lost log is enough: its node may have been read just before it received samples that the others had already reported.
+	if !found.Complete || found.Restarted {
+		report.Unknown = true
+		report.Unverified = []series.Span{{Mint: r.First(ctx), Maxt: math.MaxInt64}}
+	}
+	return report, nil
 }
 
 // deleted returns the deletions since a stamp, and the number of the last one. A new reader has nothing to delete.

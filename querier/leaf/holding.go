@@ -94,3 +94,8 @@ func (h *holding) Changes(ctx context.Context, since changes.Stamp) (changes.Sta
 func (h *holding) Writes(ctx context.Context, since changes.Stamp) (changes.Stamp, []series.Span, error) {
 	return WritesOf(ctx, h.Node, since)
 }
+
+// History is the node's History, if it tracks it.
+func (h *holding) History(ctx context.Context, since changes.Stamp) (changes.History, error) {
+	return HistoryOf(ctx, h.Node, since)
+}

@@ -76,8 +76,20 @@ func WritesOf(ctx context.Context, node any, since changes.Stamp) (changes.Stamp
 	return w.Writes(ctx, since)
 }
 
-// LogReader is ChangesOf or WritesOf.
-type LogReader func(ctx context.Context, node any, since changes.Stamp) (changes.Stamp, []series.Span, error)
+// HistoryTracker is a node or a store that knows why its samples have changed.
+type HistoryTracker interface {
+	// History is like Changer.Changes, but keeps the causes apart, and its stamps may survive a restart.
+	History(ctx context.Context, since changes.Stamp) (changes.History, error)
+}
+
+// HistoryOf returns the history of a node or a store, or ErrUnchanging if it is not a HistoryTracker.
+func HistoryOf(ctx context.Context, node any, since changes.Stamp) (changes.History, error) {
+	h, ok := node.(HistoryTracker)
+	if !ok {
+		return changes.History{}, ErrUnchanging
+	}
+	return h.History(ctx, since)
+}
 
 // Request is an expression for a node to compute.
 type Request struct {
@@ -151,6 +163,14 @@ func (l *Leaf) Writes(ctx context.Context, since changes.Stamp) (changes.Stamp, 
 		return changes.Stamp{}, nil, err
 	}
 	return WritesOf(ctx, l.store, since)
+}
+
+// History returns the store's history, if it tracks it.
+func (l *Leaf) History(ctx context.Context, since changes.Stamp) (changes.History, error) {
+	if err := ctx.Err(); err != nil {
+		return changes.History{}, err
+	}
+	return HistoryOf(ctx, l.store, since)
 }
 
 // LabelNames returns the names of the labels of the series that match.

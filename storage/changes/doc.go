@@ -1,5 +1,5 @@
 // Package changes records which sample times of a store have changed since any moment of its life, in little memory. Caches
-// of query results use it for invalidation.
+// of query results use a Log for invalidation. Backups, standbys and outgoing remote write follow a Journal.
 //
 //	Add(span) ──► count 7 ─┐
 //	                       ▼
@@ -19,10 +19,24 @@
 //
 // A Log exists while its store is open. The stamp identifies this life, since nothing is known about changes before it.
 //
-// A WriteLog is a second log for outgoing remote write, which must see only the samples that arrive through the WAL. It has
-// one more ring, with buckets of one second. A batch is announced before it becomes readable and recorded afterwards, and
-// Since reports it in between. So a reader that has seen one sample of a batch learns the times of the whole batch. A
-// WriteLog can be saved and resumed, so that its life spans a clean restart.
+// # The journal
 //
-// Both logs are safe for concurrent use.
+// A Journal has such rings for each Cause of a change, and one with buckets of a second for writes. A change is an Entry:
+//
+//	Begin        it gets the next count, and is reported from now on
+//	AppendEntry  the store adds it to the WAL record of its samples
+//	End          all its samples are readable
+//	Synced       the record is on disk
+//
+// So a reader that has seen one sample of a frame learns the times of the whole frame. A stamp covers only entries that have ended
+// and are on disk. A crash therefore loses nothing that a stamp covers, and later entries get higher counts. Each checkpoint of the
+// WAL has a snapshot of the journal, and Recovery adds the entries that follow it.
+//
+// A disk that was rolled back uses counts again. So each start begins a new life, a stamp names the life of its count, and the
+// journal remembers where each life ended. A stamp of another life, or beyond the end of its own, is unknown: anything may have
+// changed since.
+//
+// A journal is volatile until Persist is called, because release 0.4.0 can't read these records. Its stamps stay valid then.
+//
+// Log and Journal are safe for concurrent use.
 package changes

@@ -25,6 +25,8 @@ const MaxSpans = 32
 const (
 	second = 1000
 	day    = 86_400 * second
+	// resolution is the width of the finest buckets, except for those of Journal.Writes.
+	resolution = 10 * second
 	// maxBuckets is the maximum number of buckets that a change updates; longer changes go to wider buckets.
 	maxBuckets = 32
 )
@@ -35,9 +37,14 @@ type Log struct {
 	mu   struct {
 		sync.Mutex
 		count uint64
-		rings []ring
-		rest  bucket
+		times timeline
 	}
+}
+
+// timeline has the count of the last change of each sample time.
+type timeline struct {
+	rings []ring // by increasing width
+	rest  bucket
 }
 
 // ring has buckets for the newest time ranges.
@@ -55,13 +62,17 @@ type bucket struct {
 
 // New returns an empty log with a new life.
 func New() *Log {
-	return newLog(newRing(10*second, 2048), newRing(300*second, 2048), newRing(day, 1024))
+	l := &Log{life: newLife()}
+	l.mu.times = newTimeline()
+	return l
 }
 
-func newLog(rings ...ring) *Log {
-	l := &Log{life: rand.Uint64() | 1}
-	l.mu.rings = rings
-	return l
+// newLife returns a random odd number. Even ones are left for the zero Stamp and for Origin.
+func newLife() uint64 { return rand.Uint64() | 1 }
+
+// newTimeline returns a timeline with the usual rings, after any finer ones.
+func newTimeline(finer ...ring) timeline {
+	return timeline{rings: append(finer, newRing(resolution, 2048), newRing(300*second, 2048), newRing(day, 1024))}
 }
 
 func newRing(width int64, buckets int) ring {
@@ -72,28 +83,28 @@ func newRing(width int64, buckets int) ring {
 func (l *Log) Add(spans ...Span) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.addLocked(spans)
+	l.mu.count++
+	l.mu.times.add(spans, l.mu.count)
 }
 
-func (l *Log) addLocked(spans []Span) {
-	l.mu.count++
+func (l *timeline) add(spans []Span, count uint64) {
 	for _, s := range spans {
 		if s.Mint <= s.Maxt {
-			l.noteLocked(0, s, l.mu.count)
+			l.note(0, s, count)
 		}
 	}
 }
 
-// noteLocked records a change in the ring with that number, or in a wider one.
-func (l *Log) noteLocked(number int, s series.Span, count uint64) {
-	if number == len(l.mu.rings) {
-		l.mu.rest.widen(s, count)
+// note records a change in the ring with that number, or in a wider one.
+func (l *timeline) note(number int, s series.Span, count uint64) {
+	if number == len(l.rings) {
+		l.rest.widen(s, count)
 		return
 	}
-	r := &l.mu.rings[number]
+	r := &l.rings[number]
 	first, last := r.number(s.Mint), r.number(s.Maxt)
 	if uint64(last-first) >= maxBuckets {
-		l.noteLocked(number+1, s, count)
+		l.note(number+1, s, count)
 		return
 	}
 	for n := first; n <= last; n++ {
@@ -101,10 +112,10 @@ func (l *Log) noteLocked(number int, s series.Span, count uint64) {
 		switch {
 		case at.count == 0 || at.Span == times:
 		case at.Mint > times.Mint: // The ring has moved on to newer times.
-			l.noteLocked(number+1, times, count)
+			l.note(number+1, times, count)
 			continue
 		default:
-			l.noteLocked(number+1, at.Span, at.count)
+			l.note(number+1, at.Span, at.count)
 			at.count = 0
 		}
 		at.Span, at.count = times, max(at.count, count)
@@ -145,12 +156,6 @@ func (r *ring) span(n int64) series.Span {
 func (l *Log) Since(since Stamp) (now Stamp, changed []series.Span) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now, changed = l.sinceLocked(since)
-	return now, Join(changed)
-}
-
-// sinceLocked is Since with ranges that may overlap, in any order.
-func (l *Log) sinceLocked(since Stamp) (now Stamp, changed []series.Span) {
 	now = Stamp{Life: l.life, Count: l.mu.count}
 	switch {
 	case since.Life != l.life:
@@ -158,21 +163,26 @@ func (l *Log) sinceLocked(since Stamp) (now Stamp, changed []series.Span) {
 	case since.Count == now.Count:
 		return now, nil
 	}
-	for i := range l.mu.rings {
-		r := &l.mu.rings[i]
-		if r.newest <= since.Count {
+	return now, Join(l.mu.times.after(since.Count))
+}
+
+// after returns the times with changes after a count. The ranges may overlap, and are in any order.
+func (l *timeline) after(count uint64) (changed []series.Span) {
+	for i := range l.rings {
+		r := &l.rings[i]
+		if r.newest <= count {
 			continue
 		}
 		for _, b := range r.buckets {
-			if b.count > since.Count {
+			if b.count > count {
 				changed = append(changed, b.Span)
 			}
 		}
 	}
-	if l.mu.rest.count > since.Count {
-		changed = append(changed, l.mu.rest.Span)
+	if l.rest.count > count {
+		changed = append(changed, l.rest.Span)
 	}
-	return now, changed
+	return changed
 }
 
 // Join sorts ranges and joins those that touch, and the oldest if there are too many. It reuses the slice.

@@ -6,11 +6,13 @@ import "github.com/barograph-db/barograph/storage/series"
 type Survey[ID comparable] struct {
 	// Stamps are the present ones. A node that did not answer keeps its old one, so that it is asked for the same again.
 	Stamps map[ID]Stamp
-	// Spans are the times in which samples have changed, in any order.
+	// Spans are the times in which samples were added, in any order.
 	Spans []series.Span
+	// Rewritten are the times in which samples were removed or downsampled, in any order.
+	Rewritten []series.Span
 	// Complete says that every sample acknowledged since lies in Spans, or will do so once a node answers again.
 	Complete bool
-	// Restarted says that a node no longer knows its changes.
+	// Restarted says that a node no longer knows its changes: it has restarted with a volatile journal, or lost data.
 	Restarted bool
 	// Postponed says that some shard has too few replicas that responded, so that its changes may be reported later.
 	Postponed bool

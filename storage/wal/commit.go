@@ -33,6 +33,9 @@ type Pos struct {
 	end   int // of the record in the batch
 }
 
+// Acknowledged reports whether Wait would return nil at once.
+func (p *Pos) Acknowledged() bool { return p.batch == nil || p.answered() && p.batch.err == nil }
+
 // spareBytes limits the buffer that is kept for the next batch after a batch that used less than a quarter of it, so that a
 // stalled disk does not cost memory permanently.
 const spareBytes = 4 << 20

@@ -79,7 +79,7 @@
 // there were. So a few writers that each wait for their record, such as connections, share each sync, and a single writer is
 // never delayed.
 //
-// Only the goroutine that has the turn (WAL.turn) may write: Run, Cut or Close. WAL.mu guards memory and is never held
+// Only the goroutine that has the turn (WAL.turn) may write: Run, Cut, Sync or Close. WAL.mu guards memory and is never held
 // during I/O. It may be locked while having the turn, not the other way round. WAL.checkpointing allows one checkpoint at a
 // time; checkpoints block nothing else. Reread reads the log while it is in use, and delays the removal of files.
 //

@@ -117,6 +117,20 @@ func (w *WAL) sync() error {
 	return err
 }
 
+// Sync puts all appended records on disk, in every mode, and also while Run is not running.
+func (w *WAL) Sync() error {
+	w.turn <- struct{}{}
+	defer func() { <-w.turn }()
+	if w.closed {
+		return ErrClosed
+	}
+	if err := w.commit(); err != nil {
+		notify(w.wake) // Run retries a full disk.
+		return err
+	}
+	return w.sync()
+}
+
 // drain stops accepting records and writes the accepted ones.
 func (w *WAL) drain() error {
 	w.end()

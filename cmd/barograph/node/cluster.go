@@ -510,6 +510,9 @@ func (r *member) querier() querier.Cluster {
 				return r.cluster.Open(ctx, n.ID, method)
 			})
 			remote.ReadsMarks = func() bool { return r.cluster.Supports(n.ID, protocol.MarkedQueries) }
+			remote.LacksHistory = func() bool {
+				return !r.cluster.AllSupport(protocol.ChangeLog) && !r.cluster.Supports(n.ID, protocol.ChangeLog)
+			}
 			return remote, nil
 		},
 	}

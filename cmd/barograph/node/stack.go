@@ -158,6 +158,7 @@ func (n *Node) storageOptions() storage.Options {
 		Retention:        time.Duration(config.UnlimitedRetention), // until the Keeper has seen the data
 		MayFold:          n.gate(protocol.Downsampling),
 		MayPackStarts:    n.gate(protocol.Deltas),
+		DurableChanges:   n.gate(protocol.ChangeLog),
 		MayDrop:          n.mayDrop,
 		OutOfOrderWindow: time.Duration(n.cfg.Storage.OutOfOrderWindow),
 		ClosedBytes:      n.cfg.ChunkMemory(n.memory),

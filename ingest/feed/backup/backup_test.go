@@ -12,12 +12,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
 	"github.com/barograph-db/barograph/storage/bundle"
+	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -156,40 +156,43 @@ func TestUnreadableShard(t *testing.T) {
 	})
 }
 
-// After a restart or a move, history is compared in a tenth of the time. Only what differs is uploaded.
-func TestDoubts(t *testing.T) {
-	for name, doubt := range map[string]func(*world){
-		"restart": (*world).forget,
-		"move": func(w *world) {
-			w.locked(func() {
-				p, err := w.mu.placement.Join(placement.Node{ID: nodeID(9), Name: "new", Weight: 1})
-				require.NoError(w.t, err)
-				w.mu.placement = p
-				w.mu.log.Add(series.Always())
-			})
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inWorld(t, 1, func(w *world) {
-				w.history(30*days, 6*time.Hour)
-				time.Sleep(4 * time.Hour)
-				w.startAll()
-				time.Sleep(time.Minute)
-				before := len(w.keys("data/"))
-				w.locked(func() { w.mu.readCost = time.Second })
-				w.write(time.Now().Add(-20 * days))
-				doubt(w)
-				time.Sleep(5 * time.Minute)
-				w.locked(func() { w.mu.reading = 0 })
-				time.Sleep(15 * time.Minute)
-				w.locked(func() { require.InDelta(w.t, 0.09, w.mu.reading.Minutes()/15, 0.02) })
-				require.True(w.t, w.newest().Complete)
-				time.Sleep(time.Hour)
-				w.requireCurrent()
-				require.Len(w.t, w.keys("data/"), before+1)
-			})
-		})
-	}
+// withSlowMonth backs up a month, makes reads slow, and writes late samples. It returns the number of data objects.
+func (w *world) withSlowMonth() int {
+	w.history(30*days, 6*time.Hour)
+	time.Sleep(4 * time.Hour)
+	w.startAll()
+	time.Sleep(time.Minute)
+	w.locked(func() { w.mu.readCost = time.Second })
+	w.write(time.Now().Add(-20 * days))
+	return len(w.keys("data/"))
+}
+
+// Without a change log, history is compared at full speed before a backup is complete. Only what differs is uploaded.
+func TestLostChangeLog(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		before := w.withSlowMonth()
+		w.forget()
+		time.Sleep(5*time.Minute + 30*time.Second)
+		require.False(w.t, w.newest().Complete)
+		time.Sleep(3 * time.Minute)
+		w.requireCurrent()
+		require.Len(w.t, w.keys("data/"), before+1)
+	})
+}
+
+// Rewritten history is compared in a tenth of the time, and late samples don't wait for that.
+func TestRewrites(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.withSlowMonth()
+		w.delete("unrelated", past(100*days, 0))
+		time.Sleep(time.Minute)
+		w.requireCurrent()
+
+		w.locked(func() { w.mu.reading = 0 })
+		time.Sleep(15 * time.Minute)
+		w.locked(func() { require.InDelta(w.t, 0.09, w.mu.reading.Minutes()/15, 0.02) })
+		w.requireCurrent()
+	})
 }
 
 // New samples don't wait for a long first backup, and another leader continues it.
@@ -270,7 +273,7 @@ func TestLossIsNotMirrored(t *testing.T) {
 			if restore {
 				w.locked(func() {
 					w.mu.samples = want
-					w.mu.log.Add(series.Always())
+					w.logLocked(changes.Added, past(100*days, 0))
 				})
 				w.now(0)
 				w.requireCurrent()

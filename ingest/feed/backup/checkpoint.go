@@ -22,10 +22,8 @@ type checkpoint struct {
 	// Pending has the keys of later manifests that may or may not have been stored.
 	Pending []string `json:"pending,omitempty"`
 	// Began is when the first backup was begun, and CompleteAt is that of the manifest.
-	Began      int64 `json:"began"`
-	CompleteAt int64 `json:"completeAt,omitempty"`
-	// Epoch is that of the placement in the last round, or 0 if shards were being copied then.
-	Epoch       uint64      `json:"epoch,omitempty"`
+	Began       int64       `json:"began"`
+	CompleteAt  int64       `json:"completeAt,omitempty"`
 	Renumbering renumbering `json:"renumbering,omitzero"`
 	// Reached is a time that the last round knew to have passed, even if its clock was ahead.
 	Reached int64 `json:"reached,omitempty"`

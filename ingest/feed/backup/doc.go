@@ -37,10 +37,11 @@
 //
 // # Doubts
 //
-// Nodes forget their changes when they restart. Moves and deletions report changes throughout the history, although the backup
-// lacks nothing. In these cases, times more than ten minutes before the last round are only in doubt. They are compared between
-// the rounds, for a tenth of the time, and never make a round incomplete. Consolidation runs the same way, for half of the
-// time. A round that an operator has requested does up to five seconds of both.
+// If a node has lost its change log, all times count as changed. Rounds compare them at full speed, and are incomplete until then.
+//
+// Deletions, downsampling and retention add no samples, so they never make a round incomplete. Their times are compared between
+// the rounds, for a tenth of the time. Consolidation runs the same way, for half of the time. A round that an operator has
+// requested does up to five seconds of both.
 //
 // # Deletions
 //
@@ -51,8 +52,8 @@
 //
 // A backup must not follow the cluster when that loses data. So a segment is only replaced in those partitions in which the
 // cluster still has its samples, or its series if they are downsampled. Otherwise it is retained beside the new segment, until
-// its samples are back, deleted or expired. Counts normally prove that nothing is lost. If they fall short, or a node has
-// restarted since the segment was read, its objects are downloaded and compared, without the samples that deletions match.
+// its samples are back, deleted or expired. Counts normally prove that nothing is lost. If they fall short, or the segment predates
+// the session or the loss of a change log, its objects are downloaded and compared, without the samples that deletions match.
 //
 // The bucket can lose objects too. The leader lists them in the first round of a session, in requested rounds, and hourly, and
 // replaces the segments that lack some. If the cluster lacks those samples as well, rounds are incomplete.

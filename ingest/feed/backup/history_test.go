@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
+	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -62,7 +63,7 @@ func TestRollback(t *testing.T) {
 
 			w.locked(func() {
 				w.mu.samples = want
-				w.mu.log.Add(series.Always())
+				w.logLocked(changes.Added, series.Always())
 			})
 			w.now(0)
 			require.Empty(w.t, w.now(0).Warnings)

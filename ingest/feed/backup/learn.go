@@ -11,14 +11,9 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// recent is how long before the last round a time counts as changed even if it is only unverified.
-const recent = 10 * minute
-
 // news is what a round learns when it begins.
 type news struct {
 	feed.Report
-	// moved is set if shards may have been copied between nodes since the last round.
-	moved bool
 	// lost has the times that the bucket has lost.
 	lost []series.Span
 	// first returns a time before which the cluster has no samples. It is costly.
@@ -27,41 +22,32 @@ type news struct {
 
 // learn adds the news, and the periods that have to be consolidated, to the backlog.
 func (c contents) learn(cursor feed.Cursor, n news, cal calendar) feed.Cursor {
-	certain := int64(math.MinInt64) // Later times are copied at once.
-	if cursor.At > cal.now+recent {
-		n.Unknown = n.Unknown || len(n.Unverified) > 0 // The clock was set back, so the times of doubts are wrong.
-	} else if cursor.At != 0 {
-		certain = cursor.At - recent
-	}
-	var changed []series.Span
-	doubtful := slices.Clone(n.Unverified)
+	changed, recheck := n.Changed, n.Rewritten
 	if n.Unknown {
-		doubtful = []series.Span{series.Always()} // including the times that the cluster has dropped
-	}
-	for _, s := range n.Changed {
-		if n.moved || slices.ContainsFunc(n.Deletions, func(d feed.Deletion) bool { return d.Overlaps(s) }) {
-			doubtful = append(doubtful, s)
-		} else {
-			changed = append(changed, s)
+		// The backup is incomplete until it has compared all times, including those that the cluster has dropped.
+		changed = []series.Span{series.Always()}
+		if cursor.At != 0 {
+			recheck = changed
 		}
 	}
+
 	earliest, asked := c.earliest(), false
-	clip := func(s series.Span, mint, maxt int64) series.Span {
+	clip := func(s series.Span) series.Span {
 		if s.Mint < earliest && !asked {
 			earliest, asked = min(earliest, n.first()), true
 		}
-		return series.Span{Mint: max(s.Mint, mint, earliest), Maxt: min(s.Maxt, maxt)}
+		return series.Span{Mint: max(s.Mint, earliest), Maxt: s.Maxt}
 	}
 	learned := feed.Changes{Stamp: n.Stamp, Now: cal.now, Changed: slices.Clone(n.lost)}
 	for _, s := range changed {
-		learned.Changed = append(learned.Changed, clip(s, math.MinInt64, math.MaxInt64))
+		learned.Changed = append(learned.Changed, clip(s))
 	}
-	for _, s := range doubtful {
-		learned.Changed = append(learned.Changed, clip(s, certain, math.MaxInt64))
-		learned.Unverified = append(learned.Unverified, clip(s, math.MinInt64, certain))
+	for _, s := range recheck {
+		learned.Unverified = append(learned.Unverified, clip(s))
 	}
+
 	// The backup drops samples only when the cluster no longer has them, so it ignores no times.
-	cursor = cursor.Advance(learned, time.UnixMilli(cal.now), feed.Horizon{Changed: math.MinInt64, Unverified: math.MinInt64})
+	cursor = cursor.Advance(learned, time.UnixMilli(cal.now), math.MinInt64)
 	for _, d := range n.Deletions {
 		for seg := range c.overlapping(d.Span) {
 			if seg.Retained != 0 { // The deletion may explain the loss.

@@ -31,7 +31,7 @@ func (c contents) nextChange(backlog []feed.BacklogRange, cal calendar) (job, bo
 	var period series.Span
 	var increment feed.TimeRange
 	var all feed.Partitions
-	settled := false
+	settled, unverified := false, false
 	for _, r := range slices.Backward(backlog) {
 		if r.Changed.Empty() {
 			continue
@@ -43,12 +43,16 @@ func (c contents) nextChange(backlog []feed.BacklogRange, cal calendar) (job, bo
 		if r.Maxt < period.Mint {
 			break
 		}
+		unverified = unverified || !r.Unverified.Empty()
 		if all = all.With(r.Changed); increment.Mint-r.Maxt < near {
 			increment.Mint, increment.Partitions = max(r.Mint, period.Mint), increment.Partitions.With(r.Changed)
 		}
 	}
 	if all.Empty() {
 		return job{}, false
+	}
+	if !settled && unverified { // An increment would not notice that samples are gone.
+		return job{feed.TimeRange{Span: period, Partitions: all}, true}, true
 	}
 	if !settled {
 		return job{TimeRange: increment}, true

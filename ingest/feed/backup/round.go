@@ -19,6 +19,8 @@ import (
 )
 
 const (
+	// recent is how long before the previous round the older times end.
+	recent = 10 * minute
 	// olderBudget is how long a round copies older times before it writes a manifest.
 	olderBudget = time.Minute
 	// doubtBudget is how long a requested round compares and consolidates.
@@ -107,13 +109,9 @@ func (s *session) begin(ctx context.Context, request *Request) (postponed bool, 
 	if n.Report, err = s.opts.Changes.Report(ctx, s.cursor.Stamp); err != nil {
 		return false, fmt.Errorf("ask the nodes for their changes: %w", err)
 	}
-	p := s.opts.Peers.Placement()
-	if n.moved, s.checkpoint.Epoch = p.Epoch != s.checkpoint.Epoch, p.Epoch; len(p.Copies()) > 0 {
-		s.checkpoint.Epoch = 0
-	}
 	lost := s.pruner.takeLost()
 	s.rewrite(func(key string) bool { return lost[key] })
-	if n.Unknown || len(n.Unverified) > 0 || len(s.trusted) > maxTrusted {
+	if n.Unknown || len(s.trusted) > maxTrusted {
 		clear(s.trusted)
 	}
 	maps.DeleteFunc(s.unshared, func(id placement.NodeID, _ bool) bool { return !s.opts.Peers.Alive(id) })

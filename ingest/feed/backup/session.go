@@ -56,7 +56,7 @@ type session struct {
 	// missing has the keys of the data objects that the bucket lacked when it was last listed, at the time audited.
 	missing map[string]bool
 	audited time.Time
-	// trusted has the segments that were read since the last restart of a node, by the keys of their first objects.
+	// trusted has the segments that were read since a node last lost its change log, by the keys of their first objects.
 	trusted map[string]bool
 	// unshared has the nodes that did not see the backup in their last task.
 	unshared map[placement.NodeID]bool

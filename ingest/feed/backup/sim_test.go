@@ -24,7 +24,7 @@ import (
 
 var (
 	badDaysSeed  = flag.Uint64("baddays.seed", 1, "first seed of TestBadDays")
-	badDaysSeeds = flag.Uint64("baddays.seeds", 4, "number of seeds of TestBadDays")
+	badDaysSeeds = flag.Uint64("baddays.seeds", 10, "number of seeds of TestBadDays")
 )
 
 // TestBadDays holds one invariant through random faults: a restore that succeeds has every sample of the complete backups up
@@ -161,13 +161,7 @@ func (s *badDays) note() {
 	}
 	// After a rollback, the checkpoint is that of an earlier backup.
 	if s.completeAt = status.CompleteAt; e.Complete && (len(s.promises) == 0 || e.Number > s.promises[len(s.promises)-1].Number) && s.wroteLast() {
-		copied := s.truth()
-		for _, r := range s.state.Cursor().Backlog { // Late samples among doubts are left to later backups.
-			for name := range copied {
-				deletion{name, r.Span}.from(copied)
-			}
-		}
-		s.due = s.due.with(copied)
+		s.due = s.due.with(s.truth())
 		s.promises = append(s.promises, promise{e, s.due.with(nil), len(s.deleted)})
 	}
 }

@@ -57,7 +57,7 @@ type world struct {
 	mu struct {
 		sync.Mutex
 		samples    samples
-		log        *changes.Log
+		log        *changes.Journal
 		placement  *placement.Placement
 		leader     int
 		keptFrom   int64
@@ -93,7 +93,7 @@ func newWorld(t *testing.T, nodes int) *world {
 	w.bucket, err = bucket.Open(bucket.Config{URL: "/backup", FS: w.fs})
 	require.NoError(t, err)
 	w.archive = archive.New(w.bucket, testCluster)
-	w.mu.samples, w.mu.log, w.mu.reads = samples{}, changes.New(), map[int]int{}
+	w.mu.samples, w.mu.log, w.mu.reads = samples{}, changes.NewJournal(false), map[int]int{}
 	var members []placement.Node
 	for i := range nodes {
 		members = append(members, placement.Node{ID: nodeID(i), Name: fmt.Sprint("n", i), Weight: 1})
@@ -212,10 +212,10 @@ func (n *testNode) Call(ctx context.Context, to placement.NodeID, method string,
 func (w *world) changed(_ context.Context, before map[placement.NodeID]changes.Stamp) (feed.Changed, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	now, spans := w.mu.log.Since(before[nodeID(0)])
-	c := feed.Changed{Stamps: map[placement.NodeID]changes.Stamp{nodeID(0): now}, Postponed: w.mu.postponed}
-	if c.Complete = now.Life == before[nodeID(0)].Life; c.Complete {
-		c.Spans = spans
+	h := w.mu.log.History(before[nodeID(0)])
+	c := feed.Changed{Stamps: map[placement.NodeID]changes.Stamp{nodeID(0): h.Now}, Postponed: w.mu.postponed}
+	if c.Complete = !changes.Unknown(h.Added); c.Complete {
+		c.Spans, c.Rewritten = h.Added, h.Rewritten
 	}
 	return c, nil
 }
@@ -274,13 +274,19 @@ func (s samples) add(name string, t int64) {
 	}
 }
 
+func (w *world) logLocked(cause changes.Cause, s series.Span) {
+	e := &changes.Entry{Cause: cause, Spans: []series.Span{s}}
+	w.mu.log.Begin(e)
+	w.mu.log.End(e, e.Spans)
+}
+
 // write writes a sample of each series.
 func (w *world) write(at time.Time) {
 	w.locked(func() {
 		for i := range testSeries {
 			w.mu.samples.add(seriesName(i), at.UnixMilli())
 		}
-		w.mu.log.Add(series.Span{Mint: at.UnixMilli(), Maxt: at.UnixMilli()})
+		w.logLocked(changes.Written, series.Span{Mint: at.UnixMilli(), Maxt: at.UnixMilli()})
 	})
 }
 
@@ -304,7 +310,7 @@ func (w *world) remove(name string, s series.Span) {
 	w.locked(func() {
 		w.mu.samples[name] = slices.DeleteFunc(w.mu.samples[name], func(t int64) bool { return s.Mint <= t && t <= s.Maxt })
 		maps.DeleteFunc(w.mu.samples, func(_ string, ts []int64) bool { return len(ts) == 0 })
-		w.mu.log.Add(s)
+		w.logLocked(changes.Rewritten, s)
 	})
 }
 
@@ -329,8 +335,8 @@ func (w *world) record(name string, s series.Span) {
 	require.Empty(w.t, w.deletions.Apply(feed.Record(w.clock(), d)))
 }
 
-// forget has the nodes forget their changes, as they do in a restart.
-func (w *world) forget() { w.locked(func() { w.mu.log = changes.New() }) }
+// forget has the nodes forget their changes, as they do in a restart before finalizing.
+func (w *world) forget() { w.locked(func() { w.mu.log = changes.NewJournal(false) }) }
 
 func (w *world) truth() samples {
 	w.mu.Lock()

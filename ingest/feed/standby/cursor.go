@@ -58,16 +58,10 @@ func (m Cursor) withDeltas() Cursor {
 // Learn returns the cursor after a response of the region to a request that was asked at some time.
 //
 // Changes count as far back as the standby keeps anything, since samples may be written for days that are downsampled. To
-// downsample a day changes it too; if the standby has done the same, a comparison finds nothing to read. Times that only may have
-// changed count from Stored on, except at first: otherwise each restart of the region would have years compared.
+// downsample a day changes it too; if the standby has done the same, a comparison finds nothing to read.
 func (m Cursor) Learn(c *wire.Changes, at time.Time, kept feed.Retention) Cursor {
-	oldest := at.Add(-kept.Longest).UnixMilli()
 	m.Stored = max(c.Oldest, at.Add(-kept.Samples).UnixMilli())
-	horizon := feed.Horizon{Changed: oldest, Unverified: m.Stored}
-	if m.At == 0 {
-		horizon.Unverified = oldest
-	}
-	m.Cursor = m.Advance(c.Changes, at, horizon)
+	m.Cursor = m.Advance(c.Changes, at, at.Add(-kept.Longest).UnixMilli())
 	return m
 }
 

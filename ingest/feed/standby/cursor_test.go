@@ -78,7 +78,7 @@ func TestNearTimes(t *testing.T) {
 	}, m.Newest())
 }
 
-// Samples that are written for downsampled days are owed, but a restart of the region does not make those days doubtful.
+// Samples that are written for downsampled days enter the backlog, also if the region has lost its change log.
 func TestChangesOfDownsampledDays(t *testing.T) {
 	const day = 24 * time.Hour
 	now := time.Unix(1e9, 0)
@@ -87,7 +87,10 @@ func TestChangesOfDownsampledDays(t *testing.T) {
 		Now: ago(0), Unverified: []series.Span{{Mint: math.MinInt64, Maxt: ago(40 * day)}},
 		Changed: []series.Span{{Mint: ago(400 * day), Maxt: ago(300 * day)}},
 	}}, now, feed.Retention{Samples: 30 * day, Longest: 365 * day})
-	require.Equal(t, feed.Backlog{{Span: series.Span{Mint: ago(365 * day), Maxt: ago(300 * day)}, Changed: feed.AllPartitions()}}, m.Backlog)
+	require.Equal(t, feed.Backlog{
+		{Span: series.Span{Mint: ago(365 * day), Maxt: ago(300 * day)}, Changed: feed.AllPartitions(), Unverified: feed.AllPartitions()},
+		{Span: series.Span{Mint: ago(300*day) + 1, Maxt: ago(40 * day)}, Unverified: feed.AllPartitions()},
+	}, m.Backlog)
 }
 
 // TestManyTimes are joined, and what is too old is forgotten.

@@ -28,8 +28,8 @@
 //
 // # Comparisons
 //
-// Older times may be reported although nothing has changed there: a region that is a single node has forgotten its
-// changes after a restart, and a node that receives copies of shards has changes in all of its history. So the standby
+// Older times may be reported although the standby lacks nothing there: the region has deleted or downsampled samples, or one of
+// its nodes has lost its change log, which puts all of the history in doubt. So the standby
 // compares digests first, one for each of 256 parts of the series and two hours, and reads only the parts that differ.
 // Where it has nothing it reads at once. A comparison costs the region as much as a query for all samples of the time, so
 // it has a tenth of the time for them, and no slot is compared more than once in 5 minutes.

@@ -176,7 +176,7 @@ func (f *Follower) changes(ctx context.Context, s *settings, since []byte) (*wir
 		event, err := a.Next()
 		switch {
 		case errors.Is(err, io.EOF) && changes != nil:
-			return changes, f.delete(ctx, changes, gone)
+			return changes, f.delete(ctx, gone)
 		case err != nil:
 			return nil, err
 		case event.Deleted != nil && changes == nil:
@@ -189,15 +189,12 @@ func (f *Follower) changes(ctx context.Context, s *settings, since []byte) (*wir
 	}
 }
 
-// delete carries out deletions of the region. These are changes, too: of the times that they concern, all else is only compared.
-func (f *Follower) delete(ctx context.Context, c *wire.Changes, gone []*feed.Deletion) error {
+// delete carries out deletions of the region.
+func (f *Follower) delete(ctx context.Context, gone []*feed.Deletion) error {
 	for _, d := range gone {
 		if err := f.opts.Delete(ctx, d); err != nil {
 			return fmt.Errorf("delete what was deleted in the region: %w", err)
 		}
-	}
-	if len(gone) > 0 {
-		c.Changed, c.Unverified = nil, append(c.Unverified, c.Changed...)
 	}
 	return nil
 }

@@ -25,6 +25,26 @@ func (r *Remote) Writes(ctx context.Context, since changes.Stamp) (changes.Stamp
 	return r.changes(ctx, methodWrites, since)
 }
 
+// historyLists is the number of items in a response to methodHistory: the added, the copied and the rewritten times.
+const historyLists = 3
+
+// History returns the node's changes by cause. An earlier release does not know the causes, so all its changes count as added.
+func (r *Remote) History(ctx context.Context, since changes.Stamp) (changes.History, error) {
+	if r.LacksHistory != nil && r.LacksHistory() {
+		now, changed, err := r.Changes(ctx, since)
+		return changes.History{Now: now, Added: changed}, err
+	}
+
+	all, err := ask(ctx, r, methodHistory, &request{since: since}, atMost(maxChangesResponse), tellings{})
+	switch {
+	case err != nil:
+		return changes.History{}, err
+	case len(all) != historyLists:
+		return changes.History{}, malformed("%d lists of changes instead of %d", len(all), historyLists)
+	}
+	return changes.History{Now: all[0].now, Added: all[0].spans, Copied: all[1].spans, Rewritten: all[2].spans}, nil
+}
+
 func (r *Remote) changes(ctx context.Context, method string, since changes.Stamp) (changes.Stamp, []series.Span, error) {
 	all, err := ask(ctx, r, method, &request{since: since}, atMost(maxChangesResponse), tellings{})
 	switch {
@@ -42,6 +62,14 @@ func (s *Server) changes(ctx context.Context, method string, body []byte, send *
 	if err != nil {
 		return 0, err
 	}
+	if method == methodHistory {
+		h, err := leaf.HistoryOf(ctx, s.opts.Node, req.since)
+		if err != nil {
+			return 0, err
+		}
+		return historyLists, sendList(send, []changesResponse{{h.Now, h.Added}, {h.Now, h.Copied}, {h.Now, h.Rewritten}}, tellings{})
+	}
+
 	read := leaf.ChangesOf
 	if method == methodWrites {
 		read = leaf.WritesOf

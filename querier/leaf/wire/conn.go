@@ -41,6 +41,7 @@ const (
 	methodMetadata  = "leaf.metadata"
 	methodChanges   = "leaf.changes"
 	methodWrites    = "leaf.writes"
+	methodHistory   = "leaf.history"
 
 	methodCardinality = "leaf.cardinality"
 	methodCount       = "leaf.count"

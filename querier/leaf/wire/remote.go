@@ -18,6 +18,8 @@ import (
 type Remote struct {
 	// ReadsMarks reports whether the node supports protocol.MarkedQueries. If it is nil, the requests of rules are sent without their mark.
 	ReadsMarks func() bool
+	// LacksHistory reports whether the node may run a release before 0.5.0. nil says that it does not.
+	LacksHistory func() bool
 
 	open Open
 }

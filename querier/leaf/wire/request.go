@@ -78,7 +78,7 @@ func appendRequest(dst []byte, method string, r *request) []byte {
 		for _, set := range r.sets[1:] {
 			dst = appendMatchers(dst, set)
 		}
-	case methodChanges, methodWrites:
+	case methodChanges, methodWrites, methodHistory:
 		dst = appendStamp(dst, r.since)
 	case methodExemplars:
 		dst = binary.AppendVarint(dst, r.selector.Mint)
@@ -196,7 +196,7 @@ func decodeRequest(method string, b []byte) (*request, error) {
 		for range d.Count(1) {
 			r.sets = append(r.sets, d.matchers())
 		}
-	case methodChanges, methodWrites:
+	case methodChanges, methodWrites, methodHistory:
 		r.since = d.stamp()
 	case methodExemplars:
 		r.selector.Mint, r.selector.Maxt = d.Varint(), d.Varint()

@@ -74,6 +74,7 @@ func (s *Server) Handlers() map[string]Handler {
 		methodMetadata:  (*call).metadata,
 		methodChanges:   nil, // See answer.
 		methodWrites:    nil,
+		methodHistory:   nil,
 
 		methodCardinality: (*call).cardinality,
 		methodCount:       (*call).cardinality,
@@ -166,7 +167,7 @@ func (s *Server) answer(ctx context.Context, method string, body []byte, do do, 
 	if err := ctx.Err(); err != nil {
 		return 0, 0, err
 	}
-	if method == methodChanges || method == methodWrites {
+	if method == methodChanges || method == methodWrites || method == methodHistory {
 		items, err = s.changes(ctx, method, body, send)
 		return items, 0, err
 	}

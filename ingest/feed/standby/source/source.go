@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
+	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
@@ -113,6 +114,9 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+
+	// A standby compares older times before it reads them, whatever has changed them.
+	report.Changed = changes.JoinClosest(append(report.Changed, report.Rewritten...))
 	if out.Changes(wire.Changes{Changes: report.Changes, Oldest: report.Now - s.opts.Retention().Milliseconds()}) == nil {
 		_ = out.End() // The standby has gone.
 	}

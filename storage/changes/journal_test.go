@@ -14,48 +14,54 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-func write(w *WriteLog, times ...int64) {
-	b := NewBatch(slices.Values(times))
-	w.Begin(b)
-	w.End(b, b)
+func entryOf(times ...int64) *Entry {
+	var c Times
+	c.Add(times...)
+	return &Entry{Cause: Written, Spans: c.Spans()}
 }
 
-func TestWriteLogReportsOpenBatches(t *testing.T) {
-	w := NewWriteLog()
-	before, _ := w.Since(Stamp{})
-	b := NewBatch(slices.Values([]int64{3_600_001, 0, 1999, 3_600_002}))
+func write(j *Journal, times ...int64) {
+	e := entryOf(times...)
+	j.Begin(e)
+	j.End(e, e.Spans)
+}
+
+func TestJournalReportsOpenBatches(t *testing.T) {
+	w := NewJournal(false)
+	before, _ := w.Writes(Stamp{})
+	b := entryOf(3_600_001, 0, 1999, 3_600_002)
 	want := []series.Span{{Mint: 0, Maxt: 1999}, {Mint: 3_600_000, Maxt: 3_600_999}}
 	w.Begin(b)
-	during, written := w.Since(before)
+	during, written := w.Writes(before)
 	require.Equal(t, want, written)
-	_, written = w.Since(during)
+	_, written = w.Writes(during)
 	require.Equal(t, want, written, "the stamp does not cover a batch that is not readable yet")
-	w.End(b, b)
-	after, written := w.Since(during)
+	w.End(b, b.Spans)
+	after, written := w.Writes(during)
 	require.Equal(t, want, written)
-	_, written = w.Since(after)
+	_, written = w.Writes(after)
 	require.Empty(t, written)
 }
 
-func TestWriteLogKeepsDistantTimesApart(t *testing.T) {
+func TestJournalKeepsDistantTimesApart(t *testing.T) {
 	const now = 1000 * day
 	times := []int64{now - day}
 	for i := range int64(3 * MaxSpans) {
 		times = append(times, now+3*second*i)
 	}
-	w := NewWriteLog()
-	before, _ := w.Since(Stamp{})
+	w := NewJournal(false)
+	before, _ := w.Writes(Stamp{})
 	write(w, times...)
-	_, written := w.Since(before)
+	_, written := w.Writes(before)
 	require.LessOrEqual(t, len(written), MaxSpans)
 	require.Equal(t, series.Span{Mint: now - day, Maxt: now - day + 999}, written[0])
 	require.Equal(t, int64(now), written[1].Mint)
 }
 
-func TestWriteLogMissesNothing(t *testing.T) {
+func TestJournalMissesNothing(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
-	w := NewWriteLog()
-	stamp, _ := w.Since(Stamp{})
+	w := NewJournal(false)
+	stamp, _ := w.Writes(Stamp{})
 	for range 200 {
 		var all []int64
 		for range 1 + rnd.IntN(4) {
@@ -67,7 +73,7 @@ func TestWriteLogMissesNothing(t *testing.T) {
 			all = append(all, times...)
 		}
 		var written []series.Span
-		stamp, written = w.Since(stamp)
+		stamp, written = w.Writes(stamp)
 		require.LessOrEqual(t, len(written), MaxSpans)
 		for _, at := range all {
 			require.True(t, slices.ContainsFunc(written, func(s series.Span) bool { return s.Mint <= at && at <= s.Maxt }), at)
@@ -75,26 +81,26 @@ func TestWriteLogMissesNothing(t *testing.T) {
 	}
 }
 
-func TestResumedWriteLog(t *testing.T) {
-	w := NewWriteLog()
+func TestResumedWrites(t *testing.T) {
+	w := NewJournal(false)
 	write(w, 0)
-	before, _ := w.Since(Stamp{})
+	before, _ := w.Writes(Stamp{})
 	for at := int64(1); at < 1e11; at *= 7 { // The oldest times move to wider buckets.
 		write(w, at, -at)
 	}
-	_, want := w.Since(before)
-	saved := w.Save()
+	_, want := w.Writes(before)
+	saved := w.SaveWrites()
 	write(w, 5) // This is lost when the disk is rolled back.
-	beyond, _ := w.Since(before)
+	beyond, _ := w.Writes(before)
 
-	resumed, err := ResumeWriteLog(saved, time.Unix(1, 0))
+	resumed, err := ResumeWrites(saved, time.Unix(1, 0))
 	require.NoError(t, err)
-	now, written := resumed.Since(before)
+	now, written := resumed.Writes(before)
 	require.Equal(t, before.Life, now.Life)
 	require.Equal(t, want, written)
 	write(resumed, 2e11)
 	for _, since := range []Stamp{now, beyond} {
-		_, written = resumed.Since(since)
+		_, written = resumed.Writes(since)
 		require.Equal(t, []series.Span{{Mint: 2e11, Maxt: 2e11 + 999}}, written)
 	}
 
@@ -102,21 +108,38 @@ func TestResumedWriteLog(t *testing.T) {
 		damaged := slices.Clone(saved)
 		damaged[i]++
 		for _, b := range [][]byte{damaged, saved[:i]} {
-			_, err := ResumeWriteLog(b, time.Time{})
+			_, err := ResumeWrites(b, time.Time{})
 			require.ErrorIs(t, err, errSaved)
 		}
 	}
 }
 
-func FuzzResumeWriteLog(f *testing.F) {
-	w := NewWriteLog()
+func FuzzResumeWrites(f *testing.F) {
+	w := NewJournal(false)
 	write(w, 0, 1e9)
-	saved := w.Save()
+	saved := w.SaveWrites()
 	f.Add(saved[:len(saved)-crc32.Size])
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if w, err := ResumeWriteLog(binary.LittleEndian.AppendUint32(body, crc32.ChecksumIEEE(body)), time.Unix(0, 0)); err == nil {
-			_, err = ResumeWriteLog(w.Save(), time.Unix(0, 0))
+		if w, err := ResumeWrites(binary.LittleEndian.AppendUint32(body, crc32.ChecksumIEEE(body)), time.Unix(0, 0)); err == nil {
+			_, err = ResumeWrites(w.SaveWrites(), time.Unix(0, 0))
 			require.NoError(t, err)
 		}
 	})
+}
+
+func BenchmarkWrite(b *testing.B) {
+	const samples, interval = 2000, 15 * second
+	for name, perSeries := range map[string]int64{"scrape": 1, "backlog": 20, "history": samples} {
+		b.Run(name, func(b *testing.B) {
+			var times []int64
+			for i := range int64(samples) {
+				times = append(times, i%perSeries*interval)
+			}
+			j := NewJournal(true)
+			for b.Loop() {
+				write(j, times...)
+			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/samples, "ns/sample")
+		})
+	}
 }

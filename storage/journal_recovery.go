@@ -1,0 +1,93 @@
+package storage
+
+import (
+	"math"
+
+	"github.com/barograph-db/barograph/storage/changes"
+	"github.com/barograph-db/barograph/storage/wal"
+)
+
+// recoverJournal returns a function that passes the journal's share of the WAL to r, and the head's share to next.
+func (db *DB) recoverJournal(r *changes.Recovery, next recordFunc) recordFunc {
+	return func(segment uint64, kind wal.Kind, payload []byte) error {
+		switch {
+		case kind == KindChangeLog, kind == wal.KindCheckpoint && changes.IsSnapshot(payload):
+			db.background("read the change log", r.Snapshot(payload))
+			return nil
+		case kind == KindChange:
+			frame, err := r.Entry(payload)
+			db.background("read the change log", err)
+			return next(segment, KindFrame, frame)
+		}
+		return next(segment, kind, payload)
+	}
+}
+
+// openJournal continues the journal that the replay has recovered, or else the one that resumeWrites has found. If the data
+// directory has lost anything, it begins a new one, so that readers compare their samples.
+func (db *DB) openJournal(recovered *changes.Journal, damagedWAL bool) {
+	restored, err := db.Restored()
+	storeReplaced := db.created || err != nil || !restored.IsZero()
+	_, lastSegment := db.wal.Segments()
+	walBehindStore := lastSegment+1 < db.parts.flushCursors().nextSegment()
+	intact := !damagedWAL && !storeReplaced && !walBehindStore
+
+	switch {
+	case intact && recovered != nil:
+		db.journal.Journal = recovered
+		db.journal.durable.Store(true)
+	case !intact || db.journal.Journal == nil:
+		empty := len(db.parts.snapshot()) == 0 && db.head.OldestSample() == math.MaxInt64
+		db.journal.Journal = changes.NewJournal(empty)
+	}
+	for _, p := range db.quarantine.parts {
+		db.journal.unlogged = append(db.journal.unlogged, p.span())
+	}
+
+	// The next start must not take the discarded journal for valid, even if the options no longer ask for a durable one.
+	if !intact && recovered != nil {
+		db.background("save the change log", db.persistJournal())
+	}
+	db.maintainJournal()
+}
+
+// maintainJournal makes the journal durable once that is allowed, and catches up after a full disk.
+func (db *DB) maintainJournal() {
+	// On a full disk, marking the format would wait for space, and hold up the maintenance that frees some.
+	if db.shouldPersistJournal() && db.storeRoom() == nil {
+		db.background("save the change log", db.persistJournal())
+	}
+	db.logRewrites()
+}
+
+func (db *DB) shouldPersistJournal() bool {
+	return !db.journal.durable.Load() && db.opts.DurableChanges != nil && db.opts.DurableChanges()
+}
+
+// persistJournal writes a volatile journal to the WAL, which keeps it from then on.
+func (db *DB) persistJournal() error {
+	// The mark keeps out earlier releases, which would change samples without recording it.
+	if err := db.mark(withChanges); err != nil {
+		return err
+	}
+
+	db.barrier.Lock()
+	_, err := db.wal.Append(KindChangeLog, db.journal.Snapshot())
+	if err == nil {
+		db.journal.Persist()
+		db.journal.durable.Store(true)
+	}
+	db.barrier.Unlock()
+	if err != nil {
+		return err
+	}
+	return db.wal.Sync()
+}
+
+// checkpointJournal adds a durable journal to a checkpoint. It must follow the records of the head.
+func (db *DB) checkpointJournal(emit func(record []byte) error) error {
+	if !db.journal.durable.Load() {
+		return nil
+	}
+	return emit(db.journal.Snapshot())
+}
