@@ -132,3 +132,20 @@ func TestWritesAcrossRestarts(t *testing.T) {
 	db = run(t, mem.CrashClone(vfs.CrashCloneCfg{}), Options{Retention: century})
 	require.Equal(t, []series.Span{series.Always()}, written(), "a crash")
 }
+
+func TestOutOfOrderCountsOnlyNewWrites(t *testing.T) {
+	fs := vfs.NewMem()
+	db := run(t, fs, Options{})
+	refs := define(t, db.DB, 3)
+	put(t, db.DB, row(refs, longAgo+10, 1))
+	put(t, db.DB, row(refs, longAgo+10, 1))
+	hint := row(refs, longAgo+5, 1)
+	hint.Hint = true
+	put(t, db.DB, hint)
+	require.Zero(t, db.OutOfOrder(), "retries and hints")
+
+	put(t, db.DB, row(refs, longAgo+7, 1))
+	require.EqualValues(t, len(refs), db.OutOfOrder())
+	db.stop()
+	require.Zero(t, run(t, fs, Options{}).OutOfOrder(), "the replay")
+}

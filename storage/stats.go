@@ -47,6 +47,9 @@ func (db *DB) DataBytes() int64 {
 // Active returns the number of series in the head.
 func (db *DB) Active() int { return db.head.Active() }
 
+// OutOfOrder returns how many samples have been appended behind the last one of their series since Open, apart from hints.
+func (db *DB) OutOfOrder() int64 { return db.head.OutOfOrder() }
+
 // ActiveWith returns the number of series in the head that have all the labels and belong to some shards; nil means all shards.
 func (db *DB) ActiveWith(ls series.Labels, shards *series.ShardSet) int {
 	return db.head.ActiveWith(ls, shards)

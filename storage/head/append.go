@@ -25,10 +25,16 @@ func (h *Head) Append(f *frame.Frame) []frame.Rejected {
 	b.floats(order)
 	b.histograms()
 	b.exemplars(h.alive)
+	if b.tally.late > 0 && !f.Hint {
+		h.outOfOrder.Add(b.tally.late)
+	}
 	rejected := b.finish()
 	h.metadata.put(f.Metadata)
 	return rejected
 }
+
+// OutOfOrder returns how many samples Append has stored behind the last one of their series, apart from hints.
+func (h *Head) OutOfOrder() int64 { return h.outOfOrder.Load() }
 
 // batch is the state of one call of Append or of a replay: the current slot, the counts so far, and scratch space. Batches
 // are reused.

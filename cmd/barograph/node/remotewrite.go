@@ -35,7 +35,7 @@ func (s *stack) openRemoteWrite(c *scope) error {
 func (s *stack) senderOptions() sender.Options {
 	engine := s.engine
 	opts := sender.Options{
-		Peers: s.peers, State: s.states.remoteWrite, Store: s.feedStore(), Poller: s.newPoller,
+		Peers: s.peers, State: s.states.remoteWrite, Store: s.feedStore(), Poller: s.newPoller, OutOfOrder: s.db.OutOfOrder,
 		Written: engine.Shards().WrittenSince, OmittedDeltas: s.metrics.omittedDeltas.WithLabelValues("remote_write").Inc,
 		Exemplars: func(ctx context.Context, mint, maxt int64) ([]frame.ExemplarSeries, error) {
 			return engine.Exemplars(ctx, mint, maxt, []*labels.Matcher{})

@@ -23,12 +23,14 @@ var errRetired = errors.New("the destination has been reconfigured, or the node 
 // destination is an entry of remote_write on this node. A reload that changes the entry replaces it.
 type destination struct {
 	Entry
-	key    string
-	since  int64          // see listing.Since
-	client *client.Client // nil if Err is set
-	memory *memory        // outlives reloads
-	logger *slog.Logger
-	counts *counts
+	key   string
+	since int64 // see listing.Since
+	// outOfOrderBase is Options.OutOfOrder at that time.
+	outOfOrderBase int64
+	client         *client.Client // nil if Err is set
+	memory         *memory        // outlives reloads
+	logger         *slog.Logger
+	counts         *counts
 	// announce publishes the node's listings.
 	announce func()
 	// retired ends when the destination is replaced, or the node stops.

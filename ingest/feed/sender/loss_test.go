@@ -173,6 +173,17 @@ func TestUntrackedWritesAreReported(t *testing.T) {
 	})
 }
 
+func TestOutOfOrderAppendsAreCountedFromTheStartOfADestination(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		w.outOfOrder.Add(100)
+		w.startAll(oneDestination)
+		w.outOfOrder.Add(3)
+		w.nodes[0].sender.Set(entries(t, strings.Replace(oneDestination, "/write", "/moved", 1)))
+		require.EqualValues(t, 3, w.nodes[0].metric("out_of_order_appends_total", ""))
+	})
+}
+
 func TestRateLimit(t *testing.T) {
 	limited := func(bool) int { return http.StatusTooManyRequests }
 	for keys, lost := range map[string][2]float64{"": {5, 0}, "retry_on_http_429: false": {5, 60}, "retry_on_http_429: true": {0, 0}} {

@@ -10,8 +10,8 @@ const destinationLabel = "destination"
 
 // metrics has series only for the destinations that can be used.
 type metrics struct {
-	status func() []Status
-	lag    *prometheus.Desc
+	sender          *Sender
+	lag, outOfOrder *prometheus.Desc
 
 	sent, retried, dropped, bytes, failed, expired, failedHandovers *prometheus.CounterVec
 	duration                                                        *prometheus.HistogramVec
@@ -24,13 +24,15 @@ type counts struct {
 	duration                                                                            prometheus.Observer
 }
 
-func newMetrics(reg prometheus.Registerer, status func() []Status) *metrics {
+func newMetrics(reg prometheus.Registerer, s *Sender) *metrics {
 	const prefix = "barograph_remote_write_"
 	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: prefix + name, Help: help}, append(labels, destinationLabel))
 	}
 	m := &metrics{
-		status: status,
+		sender: s,
+		outOfOrder: prometheus.NewDesc(prefix+"out_of_order_appends_total", "Samples that were written to this node out of order, and so may not "+
+			"have been forwarded. Each replica counts them.", []string{destinationLabel}, nil),
 		lag: prometheus.NewDesc(prefix+"lag_seconds", "Time for which the oldest sample that is due has been waiting. All nodes report the cluster's.",
 			[]string{destinationLabel}, nil),
 		sent:    counter("sent_samples_total", "Samples that the receiver has accepted from this node."),
@@ -90,6 +92,7 @@ func (c *counts) attempted(a client.Attempt) {
 // Describe implements prometheus.Collector.
 func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 	out <- m.lag
+	out <- m.outOfOrder
 	for _, v := range m.vectors() {
 		v.Describe(out)
 	}
@@ -97,7 +100,13 @@ func (m *metrics) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (m *metrics) Collect(out chan<- prometheus.Metric) {
-	for _, s := range m.status() {
+	for _, d := range m.sender.destinations() {
+		if d.Err == nil {
+			appends := m.sender.opts.OutOfOrder() - d.outOfOrderBase
+			out <- prometheus.MustNewConstMetric(m.outOfOrder, prometheus.CounterValue, float64(appends), d.ID)
+		}
+	}
+	for _, s := range m.sender.Status() {
 		if s.State != Unusable {
 			out <- prometheus.MustNewConstMetric(m.lag, prometheus.GaugeValue, s.Lag.Seconds(), s.ID)
 		}

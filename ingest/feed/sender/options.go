@@ -47,6 +47,8 @@ type Options struct {
 	// Exemplars returns all exemplars of the cluster in a time range, and Metadata the metadata of all metric families.
 	Exemplars func(ctx context.Context, mint, maxt int64) ([]frame.ExemplarSeries, error)
 	Metadata  func(ctx context.Context) ([]frame.Metadata, error)
+	// OutOfOrder returns how many samples have been written to this node behind the last one of their series.
+	OutOfOrder func() int64
 	// Retention returns how long the cluster keeps raw samples.
 	Retention func() time.Duration
 	// KeptFrom returns the time before which this node may have dropped samples: for their age, by a retention rule, or to free space.

@@ -45,7 +45,7 @@ type Sender struct {
 func New(opts Options) *Sender {
 	opts.EnsureDefaults()
 	s := &Sender{opts: opts, wake: make(chan struct{}, 1)}
-	s.metrics = newMetrics(opts.Registerer, s.Status)
+	s.metrics = newMetrics(opts.Registerer, s)
 	s.mu.memories = map[string]*memory{}
 	if err := s.load(); err != nil {
 		opts.Logger.Warn("Could not read which samples remote write has sent; some will be sent again", "file", s.savedPath(), "err", err)
@@ -101,8 +101,9 @@ func (s *Sender) open(e Entry, old *destination) *destination {
 	}
 	d := &destination{Entry: e, key: keyOf(e.ID), since: s.now(), logger: s.opts.Logger.With("destination", e.ID), announce: s.publish}
 	d.memory = s.memoryOf(d.key)
+	d.outOfOrderBase = s.opts.OutOfOrder()
 	if old != nil && old.Err == nil {
-		d.since = old.since
+		d.since, d.outOfOrderBase = old.since, old.outOfOrderBase
 	}
 	if d.Err == nil {
 		opts := s.opts.Client

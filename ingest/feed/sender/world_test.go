@@ -47,15 +47,16 @@ type sample struct {
 
 // world is a cluster in memory whose nodes all read the same samples, and a receiver. It runs in a bubble.
 type world struct {
-	t         *testing.T
-	nodes     []*testNode
-	state     *Progress
-	placement *placement.Placement
-	retention time.Duration
-	keptFrom  atomic.Int64
-	promotion *Promotion
-	latency   atomic.Int64 // of the receiver's responses, in ns
-	conns     pipes
+	t          *testing.T
+	nodes      []*testNode
+	state      *Progress
+	placement  *placement.Placement
+	retention  time.Duration
+	keptFrom   atomic.Int64
+	outOfOrder atomic.Int64
+	promotion  *Promotion
+	latency    atomic.Int64 // of the receiver's responses, in ns
+	conns      pipes
 
 	mu struct {
 		sync.Mutex
@@ -172,7 +173,7 @@ func (n *testNode) start(config string) {
 	n.registry = prometheus.NewRegistry()
 	s := New(Options{
 		Peers: n, State: w.state, Written: w.written, Store: feed.Store{Read: w.read, Active: func() int { return 100 }},
-		FS: n.disk, Dir: "/", Poller: func() feed.Poller { return &testPoller{w: w} },
+		FS: n.disk, Dir: "/", OutOfOrder: w.outOfOrder.Load, Poller: func() feed.Poller { return &testPoller{w: w} },
 		Exemplars: func(context.Context, int64, int64) ([]frame.ExemplarSeries, error) {
 			return locked(w, func() []frame.ExemplarSeries { return w.mu.exemplars }), nil
 		},
