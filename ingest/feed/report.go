@@ -11,6 +11,10 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
+// SettleTime is how long after a report every replica that may be read has its samples. A write is acknowledged, and may be
+// reported, before it has reached the last replica.
+const SettleTime = time.Second
+
 // Changed is what the change logs of all nodes have since some Stamps.
 type Changed = changes.Survey[placement.NodeID]
 

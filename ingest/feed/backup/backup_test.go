@@ -180,6 +180,19 @@ func TestLostChangeLog(t *testing.T) {
 	})
 }
 
+// A quorum has acknowledged a write just before the round, and the replica that is read gets it a moment later.
+func TestRoundWaitsForTheLastReplica(t *testing.T) {
+	inWorld(t, 3, func(w *world) {
+		w.backedUp()
+		at := time.Now().Add(-time.Minute).UnixMilli() + 1
+		w.locked(func() { w.logLocked(changes.Written, series.Span{Mint: at, Maxt: at}) })
+		time.AfterFunc(feed.SettleTime/2, func() { w.locked(func() { w.mu.samples.add("in_transit", at) }) })
+
+		require.True(w.t, w.now(0).Complete)
+		require.Contains(w.t, w.restored(math.MaxInt64), "in_transit")
+	})
+}
+
 // Rewritten history is compared in a tenth of the time, and late samples don't wait for that.
 func TestRewrites(t *testing.T) {
 	inWorld(t, 1, func(w *world) {

@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
+	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -109,6 +110,10 @@ func (s *session) begin(ctx context.Context, request *Request) (postponed bool, 
 	if n.Report, err = s.opts.Changes.Report(ctx, s.cursor.Stamp); err != nil {
 		return false, fmt.Errorf("ask the nodes for their changes: %w", err)
 	}
+	if len(n.Changed) > 0 && len(s.opts.Peers.Placement().Nodes) > 1 && !backoff.Sleep(ctx, feed.SettleTime) {
+		return false, ctx.Err()
+	}
+
 	lost := s.pruner.takeLost()
 	s.rewrite(func(key string) bool { return lost[key] })
 	if n.Unknown || len(s.trusted) > maxTrusted {

@@ -141,7 +141,7 @@ func (l *leader) settleTime() time.Duration {
 	if l.alone() {
 		return 0
 	}
-	return time.Second
+	return feed.SettleTime
 }
 
 func (l *leader) alone() bool { return len(l.opts.Peers.Placement().Nodes) == 1 }
