@@ -123,7 +123,8 @@ func (r ShardReader) Read(ctx context.Context, shards *series.ShardSet, mint, ma
 		set, err = r.engine.local.Select(ctx, series.Selector{Mint: mint, Maxt: maxt, Shards: shards})
 		return set, nil, err
 	}
-	set, err = r.copyWithout(ctx, shards, mint, maxt, onNoReplica)
+	p := plan.Make(plan.Query{Mint: mint, Maxt: maxt}, r.engine.view().WithBackfills())
+	set, err = r.copyWithout(ctx, p, shards, onNoReplica)
 	var lacks *fanout.MissingError
 	if !errors.As(err, &lacks) {
 		return set, nil, err
@@ -139,6 +140,6 @@ func (r ShardReader) Read(ctx context.Context, shards *series.ShardSet, mint, ma
 	if rest == nil {
 		return nil, missing, nil
 	}
-	set, err = r.copyWithout(ctx, rest, mint, maxt, onNoReplica)
+	set, err = r.copyWithout(ctx, p, rest, onNoReplica)
 	return set, missing, err
 }

@@ -32,7 +32,8 @@ func (r ShardReader) CopyFrom(ctx context.Context, n plan.Node, shards *series.S
 // of this node do not apply, but those of the other nodes do.
 func (r ShardReader) Copy(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, error) {
 	// A move must not wait for a dead node, which it may be replacing. The new replica inherits the horizon instead.
-	return r.copyWithout(ctx, shards, mint, maxt, func(m plan.Missing) bool { return m.Permanent })
+	p := plan.Make(plan.Query{Mint: mint, Maxt: maxt}, r.engine.view())
+	return r.copyWithout(ctx, p, shards, func(m plan.Missing) bool { return m.Permanent })
 }
 
 // onNoReplica reports whether waiting for missing samples would be in vain. Backups and standbys must wait for all others, since
@@ -40,9 +41,8 @@ func (r ShardReader) Copy(ctx context.Context, shards *series.ShardSet, mint, ma
 func onNoReplica(m plan.Missing) bool { return m.Permanent && !m.OnDownNode }
 
 // copyWithout fails if any samples are missing that are not dispensable.
-func (r ShardReader) copyWithout(ctx context.Context, shards *series.ShardSet, mint, maxt int64, dispensable func(plan.Missing) bool) (chunk.SeriesSet, error) {
-	p := plan.Make(plan.Query{Mint: mint, Maxt: maxt}, r.engine.view())
-	parts, missing := p.Instead(plan.Part{Shards: shards, Mint: mint, Maxt: maxt}, nil)
+func (r ShardReader) copyWithout(ctx context.Context, p plan.Plan, shards *series.ShardSet, dispensable func(plan.Missing) bool) (chunk.SeriesSet, error) {
+	parts, missing := p.Instead(plan.Part{Shards: shards, Mint: p.Mint, Maxt: p.Maxt}, nil)
 	if missing = slices.DeleteFunc(missing, dispensable); len(missing) > 0 {
 		return nil, &fanout.MissingError{Missing: missing}
 	}

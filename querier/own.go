@@ -7,7 +7,7 @@ import (
 
 // Local returns those of some shards that Copy would read from this node alone; nil if there are none.
 func (r ShardReader) Local(shards *series.ShardSet, mint, maxt int64) *series.ShardSet {
-	v := r.engine.view()
+	v := r.engine.view().WithBackfills()
 	if v.Standalone() {
 		return shards
 	}

@@ -111,6 +111,21 @@ func NewView(c Cluster) View {
 	return v
 }
 
+// WithBackfills returns the view in which a replica that has missed writes may lack samples of any age. Its gap begins an hour
+// before those writes, which does not cover a backfill. A query may show that late, but a reader of changes reads a time only once.
+func (v View) WithBackfills() View {
+	if v.layout == nil {
+		return v
+	}
+	for _, g := range slices.Concat(v.layout.gaps...) {
+		if g.Kind == placement.Missed {
+			g.Mint = math.MinInt64
+			v.layout = v.layout.with(g)
+		}
+	}
+	return v
+}
+
 // Lacks returns the gap of this node in some shards and times, and false if it has none. nil is all shards. Gaps
 // without acknowledged samples don't count.
 func (v View) Lacks(shards *series.ShardSet, mint, maxt int64) (lack placement.Gap, some bool) {
