@@ -115,6 +115,9 @@ func (db *DB) beginChange(cause changes.Cause, spans ...series.Span) (end func()
 	if err == nil {
 		err = db.wal.Sync()
 	}
+	if err == nil && cause != changes.Rewritten {
+		err = db.noteImport(e.Count())
+	}
 	if err != nil {
 		return end, fmt.Errorf("record the change: %w", db.writeError(err))
 	}

@@ -1,9 +1,14 @@
 package storage
 
 import (
+	"encoding/binary"
+	"errors"
 	"math"
 
+	"github.com/cockroachdb/pebble/v2"
+
 	"github.com/barograph-db/barograph/storage/changes"
+	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
@@ -29,7 +34,7 @@ func (db *DB) openJournal(recovered *changes.Journal, damagedWAL bool) {
 	restored, err := db.Restored()
 	storeReplaced := db.created || err != nil || !restored.IsZero()
 	_, lastSegment := db.wal.Segments()
-	walBehindStore := lastSegment+1 < db.parts.flushCursors().nextSegment()
+	walBehindStore := lastSegment+1 < db.parts.flushCursors().nextSegment() || recovered != nil && db.importedAfter(recovered.Count())
 	intact := !damagedWAL && !storeReplaced && !walBehindStore
 
 	switch {
@@ -49,6 +54,22 @@ func (db *DB) openJournal(recovered *changes.Journal, damagedWAL bool) {
 		db.background("save the change log", db.persistJournal())
 	}
 	db.maintainJournal()
+}
+
+// noteImport saves the count of an import's entry in the store. If the end of the WAL is then lost, that looks like a torn record,
+// but the imported samples are still there.
+func (db *DB) noteImport(count uint64) error {
+	return db.store.Set(keys.Imported(), binary.BigEndian.AppendUint64(nil, count), pebble.Sync)
+}
+
+// importedAfter reports whether the store may have an import whose entry comes after a count.
+func (db *DB) importedAfter(count uint64) bool {
+	value, closer, err := db.store.Get(keys.Imported())
+	if err != nil {
+		return !errors.Is(err, pebble.ErrNotFound)
+	}
+	defer closer.Close()
+	return len(value) != binary.Size(count) || binary.BigEndian.Uint64(value) > count
 }
 
 // maintainJournal makes the journal durable once that is allowed, and catches up after a full disk.
@@ -81,7 +102,10 @@ func (db *DB) persistJournal() error {
 	if err != nil {
 		return err
 	}
-	return db.wal.Sync()
+	if err := db.wal.Sync(); err != nil || !db.importedAfter(0) {
+		return err
+	}
+	return db.noteImport(0) // The count was that of a discarded journal.
 }
 
 // checkpointJournal adds a durable journal to a checkpoint. It must follow the records of the head.

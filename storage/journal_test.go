@@ -177,7 +177,7 @@ func flipLast(t *testing.T, fs vfs.FS, suffix, find string) {
 
 func TestJournalNoticesLosses(t *testing.T) {
 	const changeRecord = "\xf8\xb4\xfe\x02" // the marker and the kind
-	for _, loss := range []string{"rollback", "record", "last record", "checkpoint", "WAL", "store", "snapshot"} {
+	for _, loss := range []string{"rollback", "record", "last record", "record of an import", "checkpoint", "WAL", "store", "snapshot"} {
 		t.Run(loss, func(t *testing.T) {
 			disk := vfs.NewCrashableMem()
 			db := run(t, disk, durableOptions())
@@ -187,6 +187,11 @@ func TestJournalNoticesLosses(t *testing.T) {
 			earlier := disk.CrashClone(vfs.CrashCloneCfg{})
 			writeMinute(t, db, 1)
 			before := follow(t, db)
+			if loss == "record of an import" {
+				donor, _ := newDonor(t, []series.Labels{series.FromStrings("__name__", "m", "i", "a")}, midnight, midnight+testSlot)
+				_, err := db.Import(t.Context(), everythingOf(t, donor))
+				require.NoError(t, err)
+			}
 			if loss == "record" {
 				flipLast(t, disk, ".wal", changeRecord)
 				writeMinute(t, db, 2)
@@ -196,7 +201,7 @@ func TestJournalNoticesLosses(t *testing.T) {
 			switch loss {
 			case "rollback":
 				disk = earlier
-			case "last record":
+			case "last record", "record of an import":
 				flipLast(t, disk, ".wal", changeRecord)
 			case "checkpoint":
 				flipLast(t, disk, ".checkpoint", "BCHG")

@@ -54,6 +54,11 @@ func (d droppedLine) String() string {
 	return fmt.Sprintf("shard %d was dropped from parts below %d", d.Dropped, d.Before)
 }
 
+// importedLine is the count that the last import has in the change log.
+type importedLine struct {
+	Imported uint64 `json:"imported"`
+}
+
 // deletedLine is the last deletion in the cluster that the node has carried out.
 type deletedLine struct {
 	Deleted uint64 `json:"deleted"`
@@ -161,6 +166,8 @@ func (d *dump) dumpFacts(db *pebble.DB) error {
 			err = d.dumpDropped(v)
 		case bytes.Equal(it.Key(), keys.Deleted()) && len(v) == 8:
 			err = d.print("deleted", deletedLine{binary.BigEndian.Uint64(v)})
+		case bytes.Equal(it.Key(), keys.Imported()) && len(v) == 8:
+			err = d.print("imported", importedLine{binary.BigEndian.Uint64(v)})
 		case bytes.Equal(it.Key(), keys.Expiry()) && json.Valid(v):
 			err = d.print("expiry", expiryLine{bytes.Clone(v)})
 		case notStone == nil && json.Valid(v):

@@ -69,6 +69,9 @@ type Entry struct {
 	life uint64
 }
 
+// Count returns the number that Begin has given the entry.
+func (e *Entry) Count() uint64 { return e.count }
+
 func (e *Entry) String() string {
 	names := [causes]string{"written", "added", "copied", "rewritten"}
 	return fmt.Sprintf("change %d: %s %v", e.count, names[e.Cause], e.Spans)
@@ -91,6 +94,13 @@ func (j *Journal) Persist() {
 	defer j.mu.Unlock()
 	j.mu.durable = true
 	j.mu.synced = j.mu.count
+}
+
+// Count returns the count of the last entry.
+func (j *Journal) Count() uint64 {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.mu.count
 }
 
 // Begin announces a change before any of it becomes readable. Entries must be logged in the order of these calls.

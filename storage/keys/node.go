@@ -11,6 +11,7 @@ const (
 	tombstoneName = "tombstone/"
 	droppedName   = "dropped"
 	deletedName   = "deleted"
+	importedName  = "imported"
 	expiryName    = "expiry"
 )
 
@@ -24,6 +25,9 @@ func Dropped() []byte { return appendNode(droppedName) }
 
 // Deleted returns the key of the number of the last completed deletion.
 func Deleted() []byte { return appendNode(deletedName) }
+
+// Imported returns the key of the count that the last import has in the change log.
+func Imported() []byte { return appendNode(importedName) }
 
 // Expiry returns the key of the policies of retention by selector.
 func Expiry() []byte { return appendNode(expiryName) }
