@@ -71,7 +71,7 @@ func (d *badDay) run() {
 	}
 	missing := d.missing(d.reported)
 	for _, s := range missing {
-		outOfOrder := slices.ContainsFunc(d.skipped[s.name], func(r series.Span) bool { return r.Mint <= s.t && s.t <= r.Maxt })
+		outOfOrder := covers(d.skipped[s.name], s.t)
 		denied := locked(d.world, func() bool { return d.mu.denied[s] })
 		require.True(d.t, outOfOrder || denied, "%s at %d was lost without a reason", s.name, s.t)
 	}

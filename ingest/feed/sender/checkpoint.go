@@ -191,10 +191,23 @@ func (q queue) begin(skip feed.Partitions, now int64) (_ queue, t task, ok bool)
 		}
 	}
 	if ok {
+		t.Settled = q.settled(series.Span{Mint: t.Mint, Maxt: min(t.Maxt+maxGap, q.Sent)})
 		// A range may reach far into the future, where there is hardly ever a sample.
 		q.Sending, q.Sent = new(t.Span), max(q.Sent, min(t.Maxt, now+minute))
 	}
 	return q, t, ok
+}
+
+// settled returns the times of a range that are not due in any partition.
+func (q queue) settled(within series.Span) (spans []series.Span) {
+	rest := feed.Backlog{}.With(feed.BacklogRange{Span: within, Changed: feed.AllPartitions()})
+	for _, due := range q.Backlog {
+		rest = rest.Without(feed.TimeRange{Span: due.Span, Partitions: feed.AllPartitions()})
+	}
+	for _, r := range rest {
+		spans = append(spans, r.Span)
+	}
+	return spans
 }
 
 // lag returns for how long the oldest due sample has been waiting, at most. at is the time of the last report of writes.

@@ -43,6 +43,8 @@ type delivery struct {
 	task  task
 	now   int64 // at the start
 	abort context.CancelCauseFunc
+	// dropSettled is that of the worker.
+	dropSettled func(context.Context, []run) []run
 	// responded is the time of the last response or read, in ns since began.
 	began     time.Time
 	responded atomic.Int64
@@ -80,8 +82,24 @@ func (d *delivery) failed(err error) {
 // argument wave is scratch space.
 func (d *delivery) deliver(ctx context.Context, runs, wave []run) error {
 	d.progress()
-	limit := d.to.Config.Queue.MaxSamplesPerSend
 	d.held = map[*known]bool{}
+
+	// A backfill may have added far older samples. If the receiver refuses them for their age, that must not cost current ones.
+	var backfilled []run
+	for i := range runs {
+		r := &runs[i]
+		if n := r.countUpTo(d.task.Mint - maxRange); n > 0 {
+			backfilled = append(backfilled, r.cut(n))
+		}
+	}
+	if err := d.sendWaves(ctx, backfilled, wave); err != nil {
+		return err
+	}
+	return d.sendWaves(ctx, runs, wave)
+}
+
+func (d *delivery) sendWaves(ctx context.Context, runs, wave []run) error {
+	limit := d.to.Config.Queue.MaxSamplesPerSend
 	for c := doubtful; c <= fresh; c++ {
 		for {
 			wave = wave[:0]
@@ -99,7 +117,7 @@ func (d *delivery) deliver(ctx context.Context, runs, wave []run) error {
 			}
 			refused, err := d.sendAll(ctx, pack(wave, limit, c == doubtful), c)
 			if err == nil && len(refused) > 0 {
-				err = d.separate(ctx, refused)
+				err = d.separate(ctx, d.dropSettled(ctx, refused))
 			}
 			if errors.Is(err, errDenied) {
 				return err
@@ -119,7 +137,11 @@ func (d *delivery) count(r *run, c certainty) int {
 	if c == fresh {
 		return len(r.samples)
 	}
-	until := d.to.memory.parts[r.part()].doubtful
+	return r.countUpTo(d.to.memory.parts[r.part()].doubtful)
+}
+
+// countUpTo returns the number of samples up to a time.
+func (r *run) countUpTo(until int64) int {
 	n := 0
 	for n < len(r.samples) && r.samples[n].T <= until {
 		n++

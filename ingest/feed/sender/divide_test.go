@@ -6,16 +6,44 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
-// crashBeforeSlowReceiver restarts a node that has forgotten its positions. It has about 1,600 repeats to find, one at a time.
+// crashBeforeSlowReceiver restarts a node that has forgotten its positions. It is down for so long that no time between the
+// lagging and the punctual writer is settled, so it has about 1,600 repeats to find, one at a time.
 func crashBeforeSlowReceiver(t *testing.T, latency time.Duration) *world {
 	w := newLaggingWorld(t, 1)
 	w.nodes[0].kill()
+	w.scrapeWithLag(30 * time.Second)
 	w.latency.Store(int64(latency))
 	w.nodes[0].start(`[{name: central, url: "http://receiver/write", queue_config: {max_shards: 1}}]`)
 	return w
+}
+
+func TestLaggingWriterCastsNoDoubtOnPunctualSeries(t *testing.T) {
+	const punctual = 1000
+	for _, lag := range []int64{minute * 3 / 4, 2 * minute} {
+		bubble.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1)
+			w.startAll(oneDestination)
+			time.Sleep(3 * time.Minute)
+			write := func(scrapes int) {
+				for range scrapes {
+					w.scrape(punctual, 15*time.Second, 15*time.Second)
+					w.write("lagging", now()-lag)
+				}
+			}
+			write(10)
+			w.nodes[0].kill()
+			w.nodes[0].start(oneDestination)
+			write(10)
+
+			w.requireAll()
+			refusals := locked(w, func() int { return w.mu.refusals })
+			require.LessOrEqual(t, refusals, feed.AllPartitions().Len(), "at most one for each partition")
+		})
+	}
 }
 
 func TestDividingPausesForCurrentSamples(t *testing.T) {

@@ -42,7 +42,8 @@
 // doubtful, and travel in requests of their own, because Prometheus discards a whole request of protocol 1.0 if one sample in it
 // is out of order. It accepts a repeat of the last sample of a series, which is the usual case.
 //
-// A refused request may mix repeats with new samples. Its samples are sent again in time order, in layers that have one sample
+// A refused request may mix repeats with new samples. If a series has a later sample at a time that is not due, that one has
+// been sent, so its refused samples are repeats. The others are sent again in time order, in layers that have one sample
 // of a series at most. A refused layer is divided into groups, and a refused group into single samples. There is no shortcut:
 // a refusal proves nothing about any one of several samples, and trying a newer sample first would shut out the older ones.
 //

@@ -75,6 +75,22 @@ func TestWriteThatOvertakesATask(t *testing.T) {
 	})
 }
 
+func TestBackfillDuringATaskCostsNoCurrentSamples(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		w.startAll(oneDestination)
+		time.Sleep(3 * time.Hour)
+		at, tooOld := now(), now()-120*minute
+		w.edit(func() {
+			w.mu.since, w.mu.tooOld = at-60*minute, "out of bounds"
+			w.mu.onRead = func() { w.write("backfilled", tooOld, at) }
+		})
+		w.write("punctual", at)
+		time.Sleep(time.Minute)
+		require.Equal(t, []sample{{"backfilled", tooOld}}, w.missing(nil))
+	})
+}
+
 func TestOutageOfTheReceiver(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)

@@ -35,6 +35,8 @@ type task struct {
 	// Unsent is the first time that is known to have been written to since it was sent. Only nodes of release 0.4.0 and
 	// earlier use it, and Interrupted.
 	Unsent int64 `json:"unsent"`
+	// Settled has the times within and shortly after the range that have been sent, and were not due again at Stamps.
+	Settled []series.Span `json:"settled,omitempty"`
 	// Future is that of the checkpoint.
 	Future int64 `json:"future,omitempty"`
 	// Lag is that of the queue when the task was planned.

@@ -120,6 +120,7 @@ func (w *worker) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	w.sends = newDelivery(w.to, w.task, w.now, cancel)
+	w.sends.dropSettled = w.dropSettled
 	w.to.delivery.Store(w.sends)
 	defer w.to.delivery.Store(nil)
 	for piece := range w.opts.Store.Pieces(feed.TimeRange{Span: w.Span, Partitions: w.Partitions}) {
