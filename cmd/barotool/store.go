@@ -59,6 +59,8 @@ type importedLine struct {
 	Imported uint64 `json:"imported"`
 }
 
+func (i importedLine) String() string { return fmt.Sprintf("last import at change %d", i.Imported) }
+
 // deletedLine is the last deletion in the cluster that the node has carried out.
 type deletedLine struct {
 	Deleted uint64 `json:"deleted"`
