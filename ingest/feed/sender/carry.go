@@ -2,8 +2,11 @@ package sender
 
 import (
 	"context"
+	"encoding/json"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/durable"
+	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/backoff"
@@ -15,7 +18,7 @@ const carryTimeout = 10 * time.Second
 // Carry gives a new cluster the progress that this node had made when it was standalone, unless the cluster has its own. It
 // retries, and returns false if ctx has ended first.
 func (s *Sender) Carry(ctx context.Context, former *Progress) bool {
-	next := feed.Checkpointed{Cursor: feed.Cursor{Number: 1}, Checkpoint: former.Cursor().Checkpoint}
+	next := feed.Checkpointed{Cursor: feed.Cursor{Number: 1}, Checkpoint: inCluster(former.Cursor(), s.opts.Peers.Self())}
 	for len(next.Checkpoint) > 0 && s.opts.State.Cursor().Number == 0 && s.opts.Peers.AllSupport(protocol.RemoteWrite) {
 		attempt, cancel := context.WithTimeout(ctx, carryTimeout)
 		err := s.opts.State.Commit(attempt, s.opts.Peers.Propose, next)
@@ -29,4 +32,15 @@ func (s *Sender) Carry(ctx context.Context, former *Progress) bool {
 		}
 	}
 	return true
+}
+
+// inCluster returns the checkpoint of a standalone node with its stamp under the ID that the node has in its cluster.
+func inCluster(cursor feed.Checkpointed, self placement.NodeID) json.RawMessage {
+	c := checkpointOf(cursor)
+	stamp, ok := c.Stamps[placement.NodeID{}]
+	if !ok {
+		return cursor.Checkpoint
+	}
+	c.Stamps = feed.Stamps{self: stamp}
+	return durable.Encode(c)
 }

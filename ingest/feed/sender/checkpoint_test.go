@@ -70,6 +70,14 @@ func TestCheckpointFormat(t *testing.T) {
 	require.Empty(t, checkpointOf(feed.Checkpointed{Checkpoint: []byte(`{"stamps":"?"}`)}).Queues)
 }
 
+func TestStampOfAStandaloneNodeStaysValidInItsCluster(t *testing.T) {
+	text, err := json.Marshal(checkpoint{At: 9, Stamps: feed.Stamps{{}: {Life: 2, Count: 3}}})
+	require.NoError(t, err)
+	carried := checkpointOf(feed.Checkpointed{Checkpoint: inCluster(feed.Checkpointed{Checkpoint: text}, nodeID(0))})
+	require.Equal(t, feed.Stamps{nodeID(0): {Life: 2, Count: 3}}, carried.Stamps)
+	require.EqualValues(t, 9, carried.At)
+}
+
 // Whatever else is in a batch, a partition is cut at the same series as when it is sent apart.
 func TestPack(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))

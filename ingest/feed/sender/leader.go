@@ -51,6 +51,8 @@ type lane struct {
 	owned    map[placement.NodeID]feed.Partitions
 	avoided  map[placement.NodeID]time.Time // until when
 	listedAt time.Time
+	// used is set once a node has listed the destination in this term.
+	used bool
 }
 
 // report has the writes up to a time.
@@ -162,7 +164,8 @@ func (l *leader) ask(ctx context.Context) *report {
 // learn adds a report, which may be nil, to all queues, and adds and removes queues.
 func (l *leader) learn(ctx context.Context, r *report) {
 	l.saved.Lost = recent(l.saved.Lost, l.now())
-	if l.dropQueues(); r == nil {
+	l.dropQueues(r)
+	if r == nil {
 		return
 	}
 	l.recordDoubts(r)
@@ -180,18 +183,23 @@ func (l *leader) learn(ctx context.Context, r *report) {
 }
 
 // dropQueues removes the queues that no node lists, and those from before the last promotion.
-func (l *leader) dropQueues() {
+func (l *leader) dropQueues(r *report) {
 	outdated := l.opts.Promotion != nil && l.opts.Promotion.At != l.saved.Promoted
 	for key, lane := range l.lanes {
 		if len(l.listed[key]) > 0 {
-			lane.listedAt = time.Now()
+			lane.listedAt, lane.used = time.Now(), true
 		}
 		unlisted := len(l.listed[key]) == 0 && (l.alone() || time.Since(lane.listedAt) >= unlistedTimeout)
 		if unlisted || outdated {
 			if lane.cancel != nil {
 				lane.cancel()
 			}
-			if q := l.saved.Queues[key]; !outdated && len(q.Backlog) > 0 {
+			q := l.saved.Queues[key]
+			if !lane.used && r != nil { // It has gone at a restart, so the last writes before that were meant for it.
+				_, due := l.saved.learn(r.Changed, r.at)
+				q = q.with(due)
+			}
+			if !outdated && len(q.Backlog) > 0 {
 				l.lose(q, Removed, series.Span{Mint: q.Backlog[0].Mint, Maxt: l.now()})
 			} else {
 				l.opts.Logger.Info("Stopping remote write to a destination; later writes are not sent", "destination", q.Name,
@@ -227,6 +235,7 @@ func (l *leader) addQueues(ctx context.Context, now int64) {
 			q = promotedQueue(newest, promotion.At, now)
 		}
 		l.saved.Queues[key], l.lanes[key] = q, newLane()
+		l.lanes[key].used = true
 		if d := find(l.destinations(), key); d != nil {
 			d.logger.Info("Starting remote write to a new destination; older samples are not sent", "from", time.UnixMilli(q.Start).UTC())
 		}

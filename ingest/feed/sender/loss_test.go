@@ -154,6 +154,19 @@ func TestDroppedBacklogIsReported(t *testing.T) {
 	}
 }
 
+func TestStartWithoutTheDestinationReportsItsLastWrites(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newLaggingWorld(t, 1)
+		n := w.nodes[0]
+		w.scrapeWithLag(2 * time.Second)
+		n.shutDown()
+		n.start("[]")
+		time.Sleep(time.Second)
+		require.NotEmpty(t, w.missing(nil))
+		require.Empty(t, w.missing(n.sender.Losses()))
+	})
+}
+
 func TestUntrackedWritesAreReported(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
