@@ -32,8 +32,15 @@ func (r ShardReader) CopyFrom(ctx context.Context, n plan.Node, shards *series.S
 // of this node do not apply, but those of the other nodes do.
 func (r ShardReader) Copy(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, error) {
 	// A move must not wait for a dead node, which it may be replacing. The new replica inherits the horizon instead.
-	p := plan.Make(plan.Query{Mint: mint, Maxt: maxt}, r.engine.view())
-	return r.copyWithout(ctx, p, shards, func(m plan.Missing) bool { return m.Permanent })
+	permanent := func(m plan.Missing) bool { return m.Permanent }
+	query, view := plan.Query{Mint: mint, Maxt: maxt}, r.engine.view()
+
+	// Nor does it wait only because the live replicas may have missed a backfill.
+	set, err := r.copyWithout(ctx, plan.Make(query, view.WithBackfills()), shards, permanent)
+	if _, missing := errors.AsType[*fanout.MissingError](err); missing {
+		return r.copyWithout(ctx, plan.Make(query, view), shards, permanent)
+	}
+	return set, err
 }
 
 // onNoReplica reports whether waiting for missing samples would be in vain. Backups and standbys must wait for all others, since

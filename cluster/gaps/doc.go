@@ -58,7 +58,8 @@
 //
 // A node that is lost may come back, and write with its old placement. Once enough replicas reject such writes, none can be
 // acknowledged any more (Options.Fenced), and the gap is closed. What the node had buffered may never be delivered, so the gap
-// is handed over to repair (Options.Lost).
+// is handed over to repair (Options.Lost). It then covers all earlier times too, if this node has restarted since the last
+// confirmation or was waiting for hints.
 //
 // # Pauses and restarts
 //

@@ -283,6 +283,21 @@ func TestWithoutAFile(t *testing.T) {
 	})
 }
 
+// A node that has taken writes while this one was down is lost with its hints.
+func TestLostHintsMayHaveAnyAge(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(placement.Node{ID: nodeA}, placement.Node{ID: nodeB})
+		before := w.tracker(t, true)
+		before.Update()
+		before.Save()
+
+		time.Sleep(time.Minute)
+		w.placement = newWorld(placement.Node{ID: nodeA}, placement.Node{ID: nodeB, State: placement.Lost}).placement
+		w.tracker(t, false).Update()
+		require.Equal(t, []series.Span{{Mint: math.MinInt64, Maxt: time.Now().UnixMilli()}}, w.lost)
+	})
+}
+
 // Repair takes over the gap that a lost node leaves. The gap stays until repair has saved it.
 func TestLost(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

@@ -25,6 +25,8 @@ type state struct {
 	saved
 	// confirmed is the time of each node's last confirmation to this process.
 	confirmed map[placement.NodeID]time.Time
+	// hinting has the nodes that probably have hints for this one: they say so, or have not confirmed since it was down.
+	hinting map[placement.NodeID]bool
 	// stopped has Heartbeat.Stopped of each node's last confirmation.
 	stopped map[placement.NodeID][]placement.NodeID
 	// updated is the time of the last update; resumed is when the process started, or continued after a pause.
@@ -68,8 +70,12 @@ type observation struct {
 }
 
 func newState(s saved) state {
+	hinting := map[placement.NodeID]bool{}
+	for id := range s.peers {
+		hinting[id] = true
+	}
 	return state{
-		saved: s, since: math.MaxInt64,
+		saved: s, hinting: hinting, since: math.MaxInt64,
 		confirmed: map[placement.NodeID]time.Time{}, stopped: map[placement.NodeID][]placement.NodeID{},
 	}
 }
@@ -110,7 +116,7 @@ func (s *state) update(o observation) (changed bool) {
 		if !p.lost && !s.confirms(n.ID) {
 			if n.State == placement.Lost && o.fenced() {
 				p.lost = true
-				s.lose(o, p)
+				s.lose(o, id, p)
 				changed = true
 			} else {
 				since, shards = min(since, p.gap()), append(shards, shared...)
@@ -197,8 +203,10 @@ func (s *state) hear(o observation) {
 		case h.At.Before(s.resumed.Add(UpdateInterval)): // It may have been received long before it was read.
 		case h.Behind:
 			delete(s.confirmed, h.Node)
+			s.hinting[h.Node] = true
 		case h.Epoch >= o.placement.Fence && h.Epoch <= o.placement.Epoch && h.At.After(s.confirmed[h.Node]):
 			s.confirmed[h.Node], s.stopped[h.Node] = h.At, h.Stopped
+			delete(s.hinting, h.Node)
 		}
 	}
 }
@@ -222,12 +230,13 @@ func (s *state) remove(o observation) (removed bool, left int64) {
 				left = min(left, p.gap())
 				continue
 			}
-			s.lose(o, p)
+			s.lose(o, id, p)
 			removed = true
 		}
 		delete(s.peers, id)
 		delete(s.confirmed, id)
 		delete(s.stopped, id)
+		delete(s.hinting, id)
 	}
 	return removed, left
 }
@@ -239,8 +248,12 @@ func (p peer) gap() int64 {
 }
 
 // lose closes the gap because of a node, at the latest timestamp that it may have acknowledged.
-func (s *state) lose(o observation, p peer) {
-	s.lost = joined(append(s.lost, series.Span{Mint: p.gap(), Maxt: o.now.Add(o.maxAhead).UnixMilli()}), maxLost)
+func (s *state) lose(o observation, id placement.NodeID, p peer) {
+	mint := p.gap()
+	if s.hinting[id] { // The hints may have had a backfill of any age.
+		mint = math.MinInt64
+	}
+	s.lost = joined(append(s.lost, series.Span{Mint: mint, Maxt: o.now.Add(o.maxAhead).UnixMilli()}), maxLost)
 	s.unsaved = true
 }
 
