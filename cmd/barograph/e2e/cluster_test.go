@@ -177,23 +177,32 @@ func (r *region) text(n *regionNode, path string) string {
 // regionLoad writes batches with one timestamp each to any node that accepts them, and counts those that were
 // acknowledged.
 type regionLoad struct {
-	t       *testing.T
-	nodes   atomic.Pointer[[]*regionNode] // for writes and queries
-	pause   time.Duration                 // after each batch
-	step    time.Duration                 // between the timestamps of batches; at least a millisecond
-	patient bool                          // Writes wait for slow nodes instead of going to the next one.
-	sent    atomic.Int64                  // batches that may exist
-	acked   atomic.Int64                  // batches that must exist
-	failed  atomic.Int64                  // writes and queries without a good answer
-	refused time.Duration                 // the longest time in which no batch was accepted
-	first   int64                         // timestamp of the first batch, in milliseconds
+	t          *testing.T
+	nodes      atomic.Pointer[[]*regionNode] // for writes and queries
+	pause      time.Duration                 // after each batch
+	onClock    atomic.Bool                   // Batches get the current time, instead of the millisecond after the last batch.
+	standalone bool                          // Acknowledgements come from no quorum.
+	patient    bool                          // Writes wait for slow nodes instead of going to the next one.
+	sent       atomic.Int64                  // batches that may exist
+	acked      atomic.Int64                  // batches that must exist
+	failed     atomic.Int64                  // writes and queries without a good answer
+	refused    time.Duration                 // the longest time in which no batch was accepted
+	first      int64                         // timestamp of the first batch, in milliseconds
+
+	mu struct {
+		sync.Mutex
+		times []int64 // of the acknowledged batches
+	}
 }
 
 // run writes one batch after the other until ctx ends. If a node rejects a batch, it goes to the next node.
 func (l *regionLoad) run(ctx context.Context) {
 	s := &sender{id: 7}
-	for i := 0; ctx.Err() == nil; i++ {
-		body := s.request(l.first + int64(i)*max(1, l.step.Milliseconds()))
+	for i, at := 0, l.first; ctx.Err() == nil; i, at = i+1, at+1 {
+		if l.onClock.Load() {
+			at = max(at, time.Now().UnixMilli())
+		}
+		body := s.request(at)
 		l.sent.Add(1)
 		begin := time.Now()
 		for n := i; !l.write(l.node(n), body); n++ {
@@ -204,10 +213,31 @@ func (l *regionLoad) run(ctx context.Context) {
 				return
 			}
 		}
+		l.mu.Lock()
+		l.mu.times = append(l.mu.times, at)
+		l.mu.Unlock()
 		l.acked.Add(1)
 		l.refused = max(l.refused, time.Since(begin))
 		time.Sleep(l.pause)
 	}
+}
+
+// start runs the load until the returned function is called, which may be done more than once.
+func (l *regionLoad) start() (stop func()) {
+	ctx, cancel := context.WithCancel(l.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { l.run(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// acknowledged returns the samples that run has had acknowledged so far.
+func (l *regionLoad) acknowledged() sampleSet {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return sampleSet{metric: "kill_test", times: slices.Clone(l.mu.times)}
 }
 
 // node returns the node for a turn.
@@ -241,7 +271,7 @@ func (l *regionLoad) mustWrite(n *regionNode, body []byte) {
 
 func (l *regionLoad) writeWithin(timeout time.Duration, n *regionNode, body []byte) bool {
 	taken, mode := remoteWriteWithin(timeout, n.web, body)
-	if taken && mode != "quorum; wal=batch" {
+	if taken && !l.standalone && mode != "quorum; wal=batch" {
 		l.t.Errorf("an acknowledgement has the mode %q", mode)
 	}
 	return taken

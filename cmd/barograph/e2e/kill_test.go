@@ -37,7 +37,7 @@ func (s *sender) request(at int64) []byte {
 			Labels: []prompb.Label{
 				{Name: "__name__", Value: "kill_test"}, {Name: "sender", Value: fmt.Sprint(s.id)}, {Name: "series", Value: fmt.Sprint(i)},
 			},
-			Samples: []prompb.Sample{{Timestamp: at, Value: float64(at + int64(i))}},
+			Samples: []prompb.Sample{{Timestamp: at, Value: sampleValue(i, at)}},
 		})
 	}
 	return encodeWrite(&req)

@@ -18,22 +18,32 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
+
+// rollbackRetention keeps the samples of work raw.
+const rollbackRetention = "--storage.retention=5d,5m:60d"
 
 // rollback is a cluster or a standalone node that changes its release.
 type rollback struct {
 	*region
-	backup  bucket.Config
-	written int // samples of the metric "trial"
+	backup     bucket.Config
+	readers    *readers
+	load       *regionLoad
+	written    int // samples of the metric "trial"
+	backfilled sampleSet
+	backedUp   sampleSet // what the load had written before the last backup
 }
 
 // All nodes of release 0.4.0 are upgraded, work, flush and back up, and go back. Once the upgrade is finalized, that is refused.
+// The backup, a standby and a destination of remote write keep up throughout, and the first two get every backfill.
 func TestRollbackToPreviousRelease(t *testing.T) {
-	previous := release04.build(t)
+	prometheus, previous := testenv.Program(t, "prometheus"), release04.build(t)
 	for name, size := range map[string]int{"cluster": 3, "standalone": 1} {
 		t.Run(name, func(t *testing.T) {
 			beside(t)
-			r := newRollback(t, size, previous)
+			r := newRollback(t, size, previous, prometheus)
+			defer r.load.start()()
 			first := r.nodes[0]
 			r.importText(first, fmt.Sprintf("temperature{instance=\"0\"} 20 %d\n", time.Now().Add(-time.Minute).UnixMilli()))
 			r.addState()
@@ -47,29 +57,48 @@ func TestRollbackToPreviousRelease(t *testing.T) {
 			r.switchTo(previous)
 			r.work()
 
+			r.backfill()
 			again := time.Now()
 			r.switchTo(binary)
 			eventually(t, time.Minute, "the second trial lasts a whole day", func() bool { return r.trialEnd().After(again.Add(24 * time.Hour)) })
+			r.work()
+			r.requireRestorable(binary)
+
+			// The cursors of the readers are now from before the change log became durable.
+			r.backfill()
 			r.command(first, "finalize")
 			r.requireRefused(previous)
+			r.readers.startStandby(binary)
 			r.work()
+			r.requireRestorable(binary)
 		})
 	}
 }
 
-func newRollback(t *testing.T, size int, program string) *rollback {
+func newRollback(t *testing.T, size int, program, prometheus string) *rollback {
 	r := &rollback{region: planRegion(t, size), backup: bucket.Config{URL: "file://" + t.TempDir()}}
 	if size == 1 {
 		r.args, r.join = []string{"--web.enable-admin-api"}, nil
 		r.nodes = []*regionNode{{name: "standalone", web: loopback.Address()}}
 	}
 	r.program = program
-	r.configure(backupConfig(r.backup) + "  push: {interval: 1s}\n")
+	r.args = append(r.args, rollbackRetention)
+	r.backfilled.metric = "backfilled"
+	r.readers = newReaders(r.region, prometheus, rollbackRetention)
+
+	// Backups are rare, so that none comes between a backfill and the restart that follows.
+	r.configure(fmt.Sprintf("barograph: {backup: {url: %q, every: 1h}, push: {interval: 1s}}\n", r.backup.URL) + r.readers.remoteWriteConfig())
 	r.start()
+	r.readers.startStandby(program)
+	r.readers.awaitSending()
+
+	r.load = &regionLoad{t: t, pause: 500 * time.Millisecond, patient: true, standalone: size == 1}
+	r.load.nodes.Store(&r.nodes)
+	r.load.onClock.Store(true)
 	return r
 }
 
-// switchTo does a rolling restart with another program.
+// switchTo does a rolling restart with another program, and then restarts the standby with it.
 func (r *rollback) switchTo(program string) {
 	r.program = program
 	for _, n := range r.nodes {
@@ -79,11 +108,28 @@ func (r *rollback) switchTo(program string) {
 			return strings.HasPrefix(r.text(n, "/-/ready?whole=true"), "Barograph is ready") && r.whole()
 		})
 	}
+	r.readers.stopStandby()
+	r.readers.startStandby(program)
+}
+
+// backfill writes late samples and imports chunks, both within the raw retention and beyond it. It first stops the standby, which
+// is to learn of them only after a restart.
+func (r *rollback) backfill() {
+	r.readers.stopStandby()
+	n := r.nodes[0]
+	for _, age := range []time.Duration{3 * day, 20 * day} {
+		// Each sample has a window to itself, so downsampling keeps it.
+		written := time.Now().Add(-age - time.Duration(len(r.backfilled.times))*3*time.Hour)
+		imported := written.Add(-day)
+		r.backfilled.write(r.region, n, written.UnixMilli())
+		r.backfilled.importChunks(r.t, n, imported.UnixMilli())
+	}
 }
 
 const countTrial = "sum(count_over_time(trial[3d]))"
 
-// work leaves samples in parts, in the WAL and in a backup. It checks all samples so far, the rules and the pushed groups.
+// work leaves samples in parts, in the WAL and in a backup. It checks all samples so far, the rules, the pushed groups and the
+// readers.
 func (r *rollback) work() {
 	const series = 50
 	began := time.Now()
@@ -104,16 +150,24 @@ func (r *rollback) work() {
 	write(began)
 	r.allReturn(map[string]int{countTrial: r.written})
 	r.awaitState(began)
+
+	r.load.progress("with " + r.program)
+	r.backedUp = r.load.acknowledged()
 	r.backUp(r.backup)
+	r.readers.await(r.backedUp, "with "+r.program)
+	r.backfilled.await(r.t, r.readers.standby, "with "+r.program)
 }
 
 // requireRestorable has a program restore the last backup into a new node.
 func (r *rollback) requireRestorable(program string) {
 	target := &region{t: r.t, dir: r.t.TempDir(), program: program, nodes: []*regionNode{{name: "restored", web: loopback.Address()}}}
+	target.args = []string{rollbackRetention}
 	target.start()
 	out, err := exec.Command(program, "restore", "--url=http://"+target.nodes[0].web, "--from="+r.backup.URL).CombinedOutput()
 	require.NoError(r.t, err, "%s", out)
 	target.allReturn(map[string]int{countTrial: r.written})
+	r.backedUp.await(r.t, target.nodes[0], "after a restore")
+	r.backfilled.await(r.t, target.nodes[0], "after a restore")
 	target.killAll()
 }
 

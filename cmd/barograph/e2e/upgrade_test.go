@@ -7,9 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -18,7 +15,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -83,72 +79,55 @@ func (r *region) upgrade(n *regionNode, load *regionLoad) {
 func TestRollingUpgradeFromRelease(t *testing.T) {
 	prometheus, previous := testenv.Program(t, "prometheus"), release03.build(t)
 	beside(t)
-	dir, backup := t.TempDir(), bucket.Config{URL: "file://" + t.TempDir()}
-	in := func(name string) string { return filepath.Join(dir, name) }
-	receiver, standby := &regionNode{name: "the receiver", web: loopback.Address()}, &regionNode{name: "the standby", web: loopback.Address()}
-	require.NoError(t, os.WriteFile(in("prometheus.yml"), []byte("global: {}\n"), 0o600))
-	launch(t, "http://"+receiver.web+"/-/ready", in("prometheus.log"), prometheus, "--config.file="+in("prometheus.yml"),
-		"--storage.tsdb.path="+in("prometheus"), "--web.listen-address="+receiver.web, "--web.enable-remote-write-receiver")
-
+	backup := bucket.Config{URL: "file://" + t.TempDir()}
 	r := planZones(t, 3, backupRetention)
+	readers := newReaders(r, prometheus)
 	r.program = previous
-	r.configure(backupConfig(backup) + fmt.Sprintf("remote_write: [{url: 'http://%s/api/v1/write', queue_config: {batch_send_deadline: 1s}}]\n", receiver.web))
+	r.configure(backupConfig(backup) + readers.remoteWriteConfig())
 	r.start()
-	follow := fmt.Sprintf("barograph: {follow: {urls: ['http://%s', 'http://%s', 'http://%s'], every: 1s}}", r.nodes[0].web, r.nodes[1].web, r.nodes[2].web)
-	require.NoError(t, os.WriteFile(in("standby.yml"), []byte(follow), 0o600))
-	startStandby := func(program string) {
-		standby.process = launch(t, "http://"+standby.web+"/-/ready", in("standby.log"), program,
-			"serve", "--storage.path="+in("standby"), "--web.listen-address="+standby.web, "--config.file="+in("standby.yml"))
-	}
-	startStandby(previous)
-	eventually(t, time.Minute, "remote write has begun", func() bool { return len(now(t, newAPI(t, receiver.web), "up")) > 0 })
+	readers.startStandby(previous)
+	readers.awaitSending()
 
-	// A node that takes remote write over repeats whole seconds. If all batches had timestamps within one second, it would repeat them
-	// all, which is more than it can separate from new samples; see docs/limits.md.
-	const interval = 100 * time.Millisecond
-	load := &regionLoad{t: t, first: time.Now().UnixMilli(), pause: interval, step: interval, patient: true}
+	// The timestamps are a millisecond apart, and whole seconds become due. So a node that takes remote write over finds a few new
+	// samples among thousands that have been sent.
+	load := &regionLoad{t: t, first: time.Now().UnixMilli(), pause: 100 * time.Millisecond, patient: true}
 	load.nodes.Store(&r.nodes)
-	ctx, stop := context.WithCancel(t.Context())
-	var loading sync.WaitGroup
-	defer loading.Wait()
+	stop := load.start()
 	defer stop()
-	loading.Go(func() { load.run(ctx) })
-	defer func() { // This tells samples that remote write has given up from ones that it has not sent yet.
-		for i := 0; t.Failed() && i < len(r.nodes); i++ {
-			t.Log(r.nodes[i].name, regexp.MustCompile(`(?m)^barograph_remote_write_(dropped|lag).*`).FindAllString(r.metrics(r.nodes[i]), -1))
-		}
-	}()
 	awaitReaders := func(when string) {
-		acked := float64(load.acked.Load())
-		for _, n := range []*regionNode{standby, receiver} {
-			eventually(t, 2*time.Minute, n.name+" has the acknowledged samples "+when, func() bool {
-				got, err := load.count(t.Context(), n)
-				return err == nil && got >= acked
-			})
-		}
+		readers.await(load.acknowledged(), when)
 		r.backUp(backup)
+	}
+	upgrade := func(n *regionNode) {
+		r.upgrade(n, load)
+		awaitReaders("after the upgrade of " + n.name)
 	}
 	load.progress("before the upgrade")
 	awaitReaders("before the upgrade")
-	for i, n := range r.nodes {
-		r.upgrade(n, load)
-		awaitReaders("after the upgrade of " + n.name)
-		if i == 1 {
-			require.Zero(t, standby.terminate())
-			startStandby(binary)
-			load.progress("after the upgrade of the standby")
-			awaitReaders("after its own upgrade")
-		}
-	}
+	upgrade(r.nodes[0])
+
+	// The last node of the earlier release takes over once more. That binary drops samples after 1,250 repeats, so the load skips to
+	// a new second.
+	load.onClock.Store(true)
+	load.progress("in a new second")
+	load.onClock.Store(false)
+	awaitReaders("in a new second")
+	upgrade(r.nodes[1])
+
+	readers.stopStandby()
+	readers.startStandby(binary)
+	load.progress("after the upgrade of the standby")
+	awaitReaders("after the upgrade of the standby")
+	upgrade(r.nodes[2])
+
 	stop()
-	loading.Wait()
 	awaitReaders("in the end")
 	r.holds(load, 0)
 
 	r.killAll()
 	restored := newTarget(t, 1).nodes[0]
 	mustRun(t, backup, "restore", "--from="+backup.URL, "--url=http://"+restored.web)
-	require.GreaterOrEqual(t, firstCount(t, load, restored), float64(load.acked.Load()))
+	load.acknowledged().await(t, restored, "after a restore")
 }
 
 // A cluster of release 0.2.0 is upgraded under load, one node at a time, and then regrouped. No acknowledged sample is
