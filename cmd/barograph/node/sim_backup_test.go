@@ -120,7 +120,7 @@ func (m *simulation) verifyBackups(source *restore.Source) {
 		}
 		complete++
 		b, got := readBackup(m.t, clusters[0], e.Time, series.Always())
-		if wrong := m.ledger.compare(got.samples, math.MinInt64, math.MaxInt64, time.UnixMilli(b.Manifest.CompleteAt)); len(wrong) > 0 {
+		if wrong := m.ledger.compareBackup(got.samples, time.UnixMilli(b.Manifest.CompleteAt)); len(wrong) > 0 {
 			m.fail("the backup at %.3f:\n\t%s", time.UnixMilli(e.Time).Sub(m.began).Seconds(), strings.Join(head(wrong, 10), "\n\t"))
 		}
 	}

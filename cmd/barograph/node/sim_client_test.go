@@ -13,12 +13,17 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 const (
 	simSeries  = 40 // over 256 shards
 	simBatch   = 6  // samples
 	simLateMax = 40 * time.Second
+	// simBackfillMax is the greatest age of a backfill. It is within the raw retention of every simulation.
+	simBackfillMax = 20 * time.Hour
 	// seenAfter is how long after its acknowledgement a sample must be found.
 	seenAfter = time.Second
 )
@@ -74,6 +79,17 @@ func (l *books) batch(rng *rand.Rand, now time.Time) (number int, keys []sampleK
 	return l.mu.batches, keys, b.String()
 }
 
+// chunks returns the samples of a batch in the form in which they are imported.
+func (l *books) chunks(keys []sampleKey) (all []chunk.Series) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, key := range keys {
+		encoded, _ := chunk.EncodeFloats(nil, []int64{key.t}, []float64{l.mu.samples[key].value})
+		all = append(all, chunk.Series{Labels: series.FromStrings("__name__", "sim", "i", strconv.Itoa(key.series)), Chunks: []chunk.Chunk{encoded}})
+	}
+	return all
+}
+
 func (l *books) acknowledge(keys []sampleKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -85,6 +101,11 @@ func (l *books) acknowledge(keys []sampleKey) {
 
 // compare returns what is wrong with what was read of some times, at a moment.
 func (l *books) compare(got map[sampleKey]float64, mint, maxt int64, at time.Time) (wrong []string) {
+	return l.compareAcknowledged(got, series.Span{Mint: mint, Maxt: maxt}, at, seenAfter)
+}
+
+// compareAcknowledged demands the samples of a span that were acknowledged at least grace before a moment.
+func (l *books) compareAcknowledged(got map[sampleKey]float64, span series.Span, at time.Time, grace time.Duration) (wrong []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for k, v := range got {
@@ -96,7 +117,7 @@ func (l *books) compare(got map[sampleKey]float64, mint, maxt int64, at time.Tim
 		}
 	}
 	for k, s := range l.mu.samples {
-		if _, ok := got[k]; ok || s.acked.IsZero() || at.Sub(s.acked) < seenAfter || k.t < mint || k.t > maxt {
+		if _, ok := got[k]; ok || s.acked.IsZero() || at.Sub(s.acked) < grace || k.t < span.Mint || k.t > span.Maxt {
 			continue
 		}
 		wrong = append(wrong, fmt.Sprintf("series %d at %d is missing, acknowledged %s before (batch %d)", k.series, k.t, at.Sub(s.acked), s.batch))
@@ -105,28 +126,46 @@ func (l *books) compare(got map[sampleKey]float64, mint, maxt int64, at time.Tim
 	return wrong
 }
 
-// write sends batches through nodes by chance until ctx ends. One that is not taken is sent again, to
-// another node.
+// compareBackup returns what is wrong with the samples of a complete backup. Unlike a query, it must have even those that were
+// acknowledged in the last second before it began.
+func (l *books) compareBackup(got map[sampleKey]float64, began time.Time) (wrong []string) {
+	return l.compareAcknowledged(got, series.Always(), began, 0)
+}
+
+// write sends batches of current samples until ctx ends.
 func (f *fleet) write(ctx context.Context, rng *rand.Rand, l *books) {
 	for pause(ctx, time.Duration(rng.IntN(400))*time.Millisecond) {
-		number, keys, body := l.batch(rng, time.Now())
-		for range 3 {
-			n := f.nodes[rng.IntN(len(f.nodes))]
-			p := n.running()
-			if p == nil {
-				continue
-			}
-			limit, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-			w := p.do(limit, http.MethodPost, "/api/v1/import/prometheus", strings.NewReader(body))
-			cancel()
-			if w.Code == http.StatusOK && n.runs(p) {
-				l.acknowledge(keys)
-				f.note("batch %d acknowledged by %s", number, n.name)
-				break
-			}
-			if n.runs(p) && w.Code != http.StatusServiceUnavailable && w.Code != http.StatusOK {
-				f.fail("batch %d by %s: %d %s", number, n.name, w.Code, w.Body)
-			}
+		f.sendBatch(rng, l, time.Now())
+	}
+}
+
+// keepBackfilling sends batches that are hours late until ctx ends. They are sparse, so that a reader of the change log that has
+// missed one does not find it by way of the next.
+func (f *fleet) keepBackfilling(ctx context.Context, rng *rand.Rand, l *books) {
+	for pause(ctx, upTo(rng, 6*time.Second)) {
+		f.sendBatch(rng, l, time.Now().Add(-upTo(rng, simBackfillMax)))
+	}
+}
+
+// sendBatch sends a new batch to a random node, and retries it twice.
+func (f *fleet) sendBatch(rng *rand.Rand, l *books, at time.Time) {
+	number, keys, body := l.batch(rng, at)
+	for range 3 {
+		n := f.nodes[rng.IntN(len(f.nodes))]
+		p := n.running()
+		if p == nil {
+			continue
+		}
+		limit, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+		w := p.do(limit, http.MethodPost, "/api/v1/import/prometheus", strings.NewReader(body))
+		cancel()
+		if w.Code == http.StatusOK && n.runs(p) {
+			l.acknowledge(keys)
+			f.note("batch %d acknowledged by %s", number, n.name)
+			break
+		}
+		if n.runs(p) && w.Code != http.StatusServiceUnavailable && w.Code != http.StatusOK {
+			f.fail("batch %d by %s: %d %s", number, n.name, w.Code, w.Body)
 		}
 	}
 }

@@ -88,6 +88,7 @@ func (c *copied) run() {
 	ctx, stop := context.WithCancel(context.Background())
 	var clients sync.WaitGroup
 	clients.Go(func() { c.region.write(ctx, rand.New(rand.NewPCG(c.region.seed, 10)), c.region.ledger) })
+	clients.Go(func() { c.region.keepBackfilling(ctx, rand.New(rand.NewPCG(c.region.seed, 15)), c.region.ledger) })
 	for range 4 {
 		time.Sleep(time.Duration(5+c.rng.IntN(20)) * time.Second)
 		c.disturb()
@@ -99,8 +100,17 @@ func (c *copied) run() {
 		return
 	}
 	time.Sleep(time.Minute)
+	c.verify(c.copy.began.Add(-simLateMax))
+
+	// A standby compares each older time at most once in five minutes.
+	time.Sleep(5 * time.Minute)
+	c.verify(c.copy.began.Add(-simBackfillMax - simLateMax))
+}
+
+// verify checks that each node of the standby has the acknowledged samples from a time on.
+func (c *copied) verify(from time.Time) {
 	for _, n := range c.copy.nodes {
-		ok, wrong := c.copy.query(n.running(), c.region.ledger, time.Now(), time.Since(c.copy.began)+simLateMax)
+		ok, wrong := c.copy.query(n.running(), c.region.ledger, time.Now(), time.Since(from))
 		if !ok || len(wrong) > 0 {
 			c.copy.fail("%s, which answers: %t\n\t%s", n.name, ok, strings.Join(head(wrong, 20), "\n\t"))
 		}

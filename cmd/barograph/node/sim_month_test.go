@@ -24,11 +24,13 @@ var (
 )
 
 // failedMonths are the seeds that have found a fault.
-var failedMonths = []uint64{}
+var failedMonths = []uint64{
+	5, 9201, // Current samples shared a request with one that was too old for the receiver.
+}
 
 // shortMonth is the schedule that runs by default. It has every procedure and slip.
-const shortMonth = "upgrade roll-back upgrade omit-retention lose-node restart days back-up return-node finalize+twice " +
-	"limit-size add+crash wait mistype-retention drain+twice lift-limit replace-volumes empty-file change-retention " +
+const shortMonth = "upgrade roll-back upgrade omit-retention lose-node restart days back-up+delete return-node finalize+twice " +
+	"limit-size add+crash wait+delete mistype-retention drain+twice lift-limit replace-volumes empty-file change-retention " +
 	"hang-receiver storm block-receiver break-routes lose-node+crash replace-node days restore+twice"
 
 // monthLimit is how long a month may take on a slow machine, in real time.
@@ -75,11 +77,13 @@ func TestMonthOfOperations(t *testing.T) {
 // month is a cluster with its operator. The nodes of the fleet are the members that are meant to run.
 type month struct {
 	*simulation
-	step    monthStep // in progress
-	model   monthModel
-	load    monthLoad
-	webhook *simWebhook
-	backups vfs.FS
+	step      monthStep // in progress
+	model     monthModel
+	load      monthLoad
+	webhook   *simWebhook
+	backups   monthBackups
+	sending   monthSending
+	backfills *rand.Rand // apart from the choices of the steps
 
 	settings  nodeSettings // what the operator deploys
 	machines  int          // how many there have been
@@ -96,7 +100,8 @@ func newMonth(t *testing.T, seed uint64) *month {
 
 	m := &month{
 		simulation: &simulation{fleet: newFleet(t, seed, shape{}), seed: seed, ledger: newBooks(), faults: rng},
-		backups:    vfs.NewMem(),
+		backups:    monthBackups{disk: vfs.NewMem(), checked: map[string]bool{}},
+		backfills:  rand.New(rand.NewPCG(seed, 2)),
 		settings:   nodeSettings{protocol: previousProtocol, retention: firstRetention},
 		inFlag:     rng.IntN(2) == 0,
 	}
@@ -104,7 +109,8 @@ func newMonth(t *testing.T, seed uint64) *month {
 	m.model.retention = firstRetention
 	m.model.longestRetention = firstRetention
 	m.webhook = m.newWebhook()
-	require.NoError(t, m.backups.MkdirAll(monthBackupDir, 0o700))
+	m.sending.receiver = m.newReceiver("central")
+	require.NoError(t, m.backups.disk.MkdirAll(monthBackupDir, 0o700))
 	return m
 }
 
@@ -113,6 +119,7 @@ func (m *month) run(steps []monthStep) {
 		m.stopLoad()
 		m.end()
 		m.webhook.close()
+		m.sending.receiver.close()
 		m.report()
 	}()
 	m.note("schedule: %s", strings.Trim(fmt.Sprint(steps), "[]"))
@@ -128,10 +135,17 @@ func (m *month) run(steps []monthStep) {
 		m.step = step
 		m.faults = rand.New(rand.NewPCG(step.seed, 0))
 		m.model.expire()
+		if step.deletes {
+			m.deleteSeries()
+		}
 		step.run(m)
 		m.check()
 		m.checkUpgradeStatus()
 	}
+
+	m.backUp()
+	m.stopLoad()
+	m.checkSent()
 }
 
 // abortIfWrong ends the month after a failure, because the operator would not go on either.

@@ -40,6 +40,7 @@ func (m *month) check() {
 	m.checkPush(n)
 	m.checkNotifications()
 	m.await("the results of rules from "+n.name, serviceTimeout, func() error { return m.checkRecorded(n) })
+	m.checkBackups()
 	m.abortIfWrong()
 }
 

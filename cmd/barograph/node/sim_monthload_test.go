@@ -71,6 +71,27 @@ func (m *month) backfill(at time.Time) {
 	}
 }
 
+// backfillAtRandom adds one batch at a past time, either as a late write or as an import of chunks. It is called just before the
+// events that could make a node forget the change, or take it for one that adds no samples.
+func (m *month) backfillAtRandom() {
+	rng := rand.New(rand.NewPCG(m.backfills.Uint64(), 0))
+	at := time.Now().Add(-upTo(rng, maxLateness))
+	if rng.IntN(2) == 0 {
+		m.writeBatch(m.t.Context(), rng, at)
+		return
+	}
+
+	number, keys, _ := m.ledger.batch(rng, at)
+	m.retry(m.t.Context(), rng, fmt.Sprint("the import of batch ", number), func(n *simNode) error {
+		err := n.sendChunks(m.ledger.chunks(keys))
+		if err == nil {
+			m.ledger.acknowledge(keys)
+			m.note("batch %d imported by %s", number, n.name)
+		}
+		return err
+	})
+}
+
 // writeBallast fills some bytes of disk space at a past time. Random labels do that with less CPU time than samples.
 func (m *month) writeBallast(at time.Time, bytes int) {
 	noise := make([]byte, 1000)
@@ -101,11 +122,13 @@ func (m *month) startLoad() {
 		rng := m.forkRandom()
 		m.load.clients.Go(func() { client(ctx, rng) })
 	}
+	m.startOrderlyClients()
 }
 
 func (m *month) stopLoad() {
 	if m.load.cancel != nil {
 		m.load.cancel()
+		m.stopOrderlyClients()
 		m.load.clients.Wait()
 	}
 }

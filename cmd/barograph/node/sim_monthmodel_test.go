@@ -58,7 +58,7 @@ func (m *monthModel) expire() {
 
 // loseWritesSince releases the cluster from having the samples that came too late for a backup.
 func (m *monthModel) loseWritesSince(backedUp time.Time) {
-	m.release(func(_ sampleKey, s *sent) bool { return backedUp.Sub(s.acked) < seenAfter })
+	m.release(func(_ sampleKey, s *sent) bool { return s.acked.After(backedUp) })
 }
 
 // release treats samples like those that were never acknowledged: they may be missing, but not wrong.

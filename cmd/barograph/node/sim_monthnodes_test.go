@@ -47,7 +47,7 @@ func (m *month) newMachine(name string) *simNode {
 		n.cfg.Name = name
 	}
 
-	n.cfg.backupDisk = m.backups
+	n.cfg.backupDisk = m.backups.disk
 	n.cfg.Cluster = config.ClusterFlags{Name: "sim", Shards: monthShards, AdvertiseHost: m.net.Host(host).IP().String()}
 	if m.step.before.manualFinalize {
 		n.cfg.Cluster.Finalize = config.FinalizeManually
@@ -98,6 +98,7 @@ func (m *month) boot(n *simNode, s nodeSettings) {
 
 	text := fmt.Sprintf("barograph: {self_scrape: {enabled: false}, backup: {url: 'file://%s'}, retention: {%s}}",
 		monthBackupDir, strings.Join(retentionKeys, ", "))
+	text += "\n" + m.sending.config()
 	if s.emptyFile {
 		text = ""
 	}
@@ -121,6 +122,7 @@ func (m *month) halt(n *simNode) {
 
 // bounce halts a node, starts it again, and waits for its startup probe.
 func (m *month) bounce(n *simNode, s nodeSettings) {
+	m.backfillAtRandom()
 	if m.absent != nil { // Two nodes are down then, which a cluster need not tolerate.
 		m.model.beginOutage()
 		defer m.model.endOutage()

@@ -4,13 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/ingest/catalog"
-	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
 	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -56,6 +55,7 @@ func (m *month) finalize() {
 }
 
 func (m *month) addNode() {
+	m.backfillAtRandom()
 	n := m.newMachine("")
 	m.joinEmpty(n)
 	m.awaitWhole(n)
@@ -75,6 +75,7 @@ func (m *month) joinEmpty(n *simNode) {
 
 func (m *month) drainNode() {
 	n := m.byRole()[0]
+	m.backfillAtRandom()
 	m.command("/api/v1/cluster/drain?node="+n.cfg.Name, "")
 	m.interrupt(n)
 	m.await("the drain of "+n.name, procedureTimeout, func() error {
@@ -95,6 +96,7 @@ func (m *month) drainNode() {
 // flags, an empty disk and a new address, and the next follows as soon as the startup probe passes. Nobody runs a command.
 func (m *month) replaceVolumes() {
 	for _, old := range m.byRole() {
+		m.backfillAtRandom()
 		m.delist(old)
 		m.halt(old)
 		n := m.newMachine(old.cfg.Name)
@@ -106,6 +108,7 @@ func (m *month) replaceVolumes() {
 
 // loseMember leaves a node down until a later step returns or replaces it.
 func (m *month) loseMember() {
+	m.backfillAtRandom()
 	m.absent = m.byRole()[0]
 	m.delist(m.absent)
 	m.halt(m.absent)
@@ -126,6 +129,7 @@ func (m *month) returnMember() {
 
 // replaceMember gives up the node that is down. Its successor either has its name, or the operator removes it.
 func (m *month) replaceMember() {
+	m.backfillAtRandom()
 	name := m.absent.cfg.Name
 	if m.step.before.upgraded() && m.faults.IntN(2) == 0 {
 		m.joinEmpty(m.newMachine(name))
@@ -187,36 +191,25 @@ func (m *month) liftLimit() {
 	m.deploy()
 }
 
-// backUp runs `barograph backup now`, and checks that the backup has all that was acknowledged before.
-func (m *month) backUp() *restore.Backup {
-	began := time.Now()
-	n := m.byRole()[0]
-	m.await("a complete backup", procedureTimeout, func() error {
-		var response struct{ Data struct{ Complete bool } }
-		err := n.request(http.MethodPost, "/api/v1/admin/backup", "", &response)
-		if err == nil && !response.Data.Complete {
-			return errors.New("it is incomplete")
-		}
-		return err
-	})
-
-	store, err := bucket.Open(bucket.Config{URL: monthBackupDir, FS: m.backups})
-	m.must("open the backups", err)
-	clusters, err := restore.NewSource(store, restore.Options{}).Clusters(m.t.Context())
-	m.must("list the backups", err)
-	i := slices.IndexFunc(clusters, func(c *restore.Cluster) bool { return c.ID == n.member().cluster.ID().String() })
-	if i < 0 {
-		m.must("list the backups", errors.New("this cluster has none"))
+// deleteSeries deletes a series that has nothing to do with the backfill just before, over all time.
+func (m *month) deleteSeries() {
+	name := uniqueName("doomed")
+	var samples strings.Builder
+	for age := maxLateness; age > 0; age -= oneDay / 2 {
+		fmt.Fprintf(&samples, "%s 1 %d\n", name, time.Now().Add(-age).UnixMilli())
 	}
+	m.command("/api/v1/import/prometheus", samples.String())
 
-	backup, got := readBackup(m.t, clusters[i], math.MaxInt64, series.Always())
-	m.failAll("the backup", m.ledger.compare(got.samples, math.MinInt64, math.MaxInt64, began))
-	m.abortIfWrong()
-	return backup
+	m.backfillAtRandom()
+	m.command("/api/v1/admin/tsdb/delete_series?match[]="+name, "")
 }
 
 // restoreCluster loses all machines after a backup, and restores that into a new cluster.
 func (m *month) restoreCluster() {
+	// The backlog of remote write is not part of a backup.
+	m.stopOrderlyClients()
+	m.checkSent()
+
 	backedUp := time.Now()
 	backup := m.backUp()
 	m.stopLoad()
@@ -235,6 +228,7 @@ func (m *month) restoreCluster() {
 	m.must("plan the restore", err)
 	m.command(catalog.Path, string(plan.Catalog.Encode()))
 
+	m.backups.restored = time.Now()
 	m.model.noteShutdown(backedUp)
 	m.startLoad()
 }

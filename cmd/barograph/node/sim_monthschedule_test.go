@@ -179,12 +179,13 @@ type monthStep struct {
 	procedure
 	before, after plannedState
 
-	seed  uint64 // of its further choices
-	role  raftRole
-	days  int  // that pass, if it is daysPass
-	twice bool // The operator repeats each command.
-	crash bool // Nodes crash instead of stopping, and while their shards move.
-	hour  bool // The state in which it lingers lasts for more than an hour.
+	seed    uint64 // of its further choices
+	role    raftRole
+	days    int  // that pass, if it is daysPass
+	twice   bool // The operator repeats each command.
+	crash   bool // Nodes crash instead of stopping, and while their shards move.
+	hour    bool // The state in which it lingers lasts for more than an hour.
+	deletes bool // The operator first deletes a series.
 }
 
 // String returns the step as -month.steps takes it.
@@ -198,6 +199,9 @@ func (s monthStep) String() string {
 	}
 	if s.hour {
 		text += "+hour"
+	}
+	if s.deletes {
+		text += "+delete"
 	}
 	return text
 }
@@ -256,6 +260,7 @@ func drawSchedule(seed uint64) []monthStep {
 			step := p.add(p.draw())
 			step.twice = p.rng.IntN(3) == 0
 			step.crash = p.rng.IntN(3) == 0
+			step.deletes = step.seed%4 == 0
 		}
 		p.add(daysPass).days = visitDays[visit+1] - visitDays[visit]
 	}
@@ -279,12 +284,13 @@ func parseSchedule(t *testing.T, seed uint64, text string) []monthStep {
 		i := slices.IndexFunc(procedures, func(p procedure) bool { return p.name == name })
 		require.GreaterOrEqual(t, i, 0, "there is no procedure %q", name)
 		require.True(t, p.state.allows(procedures[i]), "%s is not possible in the state %+v", name, p.state)
-		require.Subset(t, []string{"twice", "crash", "hour"}, variants)
+		require.Subset(t, []string{"twice", "crash", "hour", "delete"}, variants)
 
 		step := p.add(procedures[i])
 		step.twice = slices.Contains(variants, "twice")
 		step.crash = slices.Contains(variants, "crash")
 		step.hour = slices.Contains(variants, "hour")
+		step.deletes = slices.Contains(variants, "delete")
 	}
 	require.NotEmpty(t, p.steps)
 	return p.steps

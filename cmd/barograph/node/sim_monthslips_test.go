@@ -17,9 +17,14 @@ func (m *month) omitRetention() {
 
 // emptyFile starts nodes with a configuration file that has been truncated.
 func (m *month) emptyFile() {
+	// The file has no destination either, and nothing is due to one that is not configured.
+	m.stopOrderlyClients()
+	m.checkSent()
+
 	s := m.settings
 	s.emptyFile = true
 	m.deployByMistake(s)
+	m.startOrderlyClients()
 }
 
 // mistypeRetention writes 6m for six months.

@@ -21,6 +21,7 @@ const (
 // skipDays lets days pass while all nodes are stopped, which costs nothing. Clients then deliver samples for those days. A
 // member that was down stays down.
 func (m *month) skipDays() {
+	m.backfillAtRandom()
 	stopped := time.Now()
 	m.stopLoad()
 	var stopping sync.WaitGroup
@@ -50,6 +51,7 @@ func (m *month) skipDays() {
 	}
 	m.enforceRetention()
 	m.checkExpired()
+	m.checkSent()
 }
 
 // linger stays in the present state until the retention has acted. One step of a month really waits for that.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,15 +66,22 @@ type strictReceiver struct {
 
 	mu struct {
 		sync.Mutex
-		down   bool
-		series map[string][]point
-		newest int64
+		down     bool
+		series   map[string][]point
+		newest   int64
+		refusals map[namedTime]string // the last refusal of each sample, which explains a failure
 		receiverCounts
 	}
 }
 
+type namedTime struct {
+	series string
+	t      int64
+}
+
 type receiverCounts struct {
 	stored, repeated, rejected int // samples
+	refusedRequests            int
 }
 
 // newReceiver starts a receiver on a host of its own. The caller closes it.
@@ -83,6 +91,7 @@ func (f *fleet) newReceiver(name string) *strictReceiver {
 	require.NoError(f.t, err)
 	r := &strictReceiver{fleet: f, name: name, url: fmt.Sprintf("http://%s:9090/api/v1/write", host.IP())}
 	r.mu.series = map[string][]point{}
+	r.mu.refusals = map[namedTime]string{}
 	r.server.Handler = r
 	r.served.Go(func() { _ = r.server.Serve(l) }) // It ends by being closed.
 	return r
@@ -137,11 +146,13 @@ func (r *strictReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 // storeLocked stores all samples of a request, or none.
 func (r *strictReceiver) storeLocked(all []prompb.TimeSeries) (err error) {
 	fresh, previous, samples := map[string][]point{}, map[string]int64{}, 0
+	var offered []namedTime
 	for i := range all {
 		name := seriesName(all[i].Labels)
 		stored := r.mu.series[name]
 		for _, p := range pointsOf(&all[i]) {
 			samples++
+			offered = append(offered, namedTime{name, p.t})
 			if t, ok := previous[name]; ok && p.t <= t {
 				r.fleet.fail("a request to %s has %s at %d after %d", r.name, name, p.t, t)
 			}
@@ -158,6 +169,11 @@ func (r *strictReceiver) storeLocked(all []prompb.TimeSeries) (err error) {
 	}
 	if err != nil {
 		r.mu.rejected += samples
+		r.mu.refusedRequests++
+		refusal := fmt.Sprintf("was refused at %.3f in a request of %d samples (%v)", time.Since(r.fleet.began).Seconds(), len(offered), err)
+		for _, sample := range offered {
+			r.mu.refusals[sample] = refusal
+		}
 		return err
 	}
 	for name, points := range fresh {
@@ -203,7 +219,8 @@ func (r *strictReceiver) compare(c *orderlyClient, from int64) (missing int, exa
 				stored = stored[1:]
 			case n < c.acked && t >= from:
 				if missing++; example == "" {
-					example = fmt.Sprintf("%s at %.3f", name, time.UnixMilli(t).Sub(r.fleet.began).Seconds())
+					fate := cmp.Or(r.mu.refusals[namedTime{name, t}], "was never sent")
+					example = fmt.Sprintf("%s at %.3f, which %s", name, time.UnixMilli(t).Sub(r.fleet.began).Seconds(), fate)
 				}
 			}
 		}
@@ -265,6 +282,8 @@ type orderlyClient struct {
 	interval time.Duration
 	lag      time.Duration // how long after its timestamp a sample is written
 	next     time.Time     // the timestamp of the next samples; the present if it is zero
+	// asText makes it import plain floats instead. After an outage, rules would wait minutes for a lagging sender of remote write.
+	asText bool
 
 	times []int64 // the timestamps that may have been written
 	acked int     // how many of them were acknowledged
@@ -279,10 +298,10 @@ func (c *orderlyClient) timeSeries(i int, times ...int64) prompb.TimeSeries {
 	for _, t := range times {
 		n := t / c.interval.Milliseconds()
 		v := float64(n%1000) + float64(i)/7
-		if i%10 < 2 && n%5 == 0 {
+		if !c.asText && i%10 < 2 && n%5 == 0 {
 			v = math.Float64frombits(value.StaleNaN)
 		}
-		if i%10 != 0 {
+		if c.asText || i%10 != 0 {
 			ts.Samples = append(ts.Samples, prompb.Sample{Timestamp: t, Value: v})
 			continue
 		}
@@ -297,33 +316,44 @@ func (c *orderlyClient) timeSeries(i int, times ...int64) prompb.TimeSeries {
 
 // start has the client write to the nodes until the returned function is called.
 func (c *orderlyClient) start(f *fleet, nodes []*simNode) (stop func()) {
-	if c.next.IsZero() {
-		c.next = time.Now().Add(time.Second - c.lag)
-	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() {
-		const maxPerRequest = 20 // samples of a series
-		for turn := 0; pause(ctx, max(time.Until(c.next.Add(c.lag)), 100*time.Millisecond)); turn++ {
-			for ; len(c.times)-c.acked < maxPerRequest && time.Since(c.next) >= c.lag; c.next = c.next.Add(c.interval) {
-				c.times = append(c.times, c.next.UnixMilli())
-			}
-			for ; c.write(f, nodes[turn%len(nodes)]) != nil; turn++ {
-				if !pause(ctx, time.Second) {
-					return
-				}
-			}
-			c.acked = len(c.times)
-		}
-	})
+	running.Go(func() { c.run(ctx, f, func() []*simNode { return nodes }) })
 	return func() {
 		cancel()
 		running.Wait()
 	}
 }
 
+// run writes to the targets in turn until ctx ends.
+func (c *orderlyClient) run(ctx context.Context, f *fleet, targets func() []*simNode) {
+	if c.next.IsZero() {
+		c.next = time.Now().Add(time.Second - c.lag)
+	}
+	target := func(turn int) *simNode {
+		nodes := targets()
+		return nodes[turn%len(nodes)]
+	}
+
+	const maxPerRequest = 20 // samples of a series
+	for turn := 0; pause(ctx, max(time.Until(c.next.Add(c.lag)), 100*time.Millisecond)); turn++ {
+		for ; len(c.times)-c.acked < maxPerRequest && time.Since(c.next) >= c.lag; c.next = c.next.Add(c.interval) {
+			c.times = append(c.times, c.next.UnixMilli())
+		}
+		for ; c.write(f, target(turn)) != nil; turn++ {
+			if !pause(ctx, time.Second) {
+				return
+			}
+		}
+		c.acked = len(c.times)
+	}
+}
+
 // write sends the samples that have not been acknowledged.
 func (c *orderlyClient) write(f *fleet, n *simNode) error {
+	if c.asText {
+		return c.importText(n)
+	}
 	p := n.running()
 	if p == nil {
 		return errors.New("connection refused")
@@ -349,6 +379,16 @@ func (c *orderlyClient) write(f *fleet, n *simNode) error {
 		return fmt.Errorf("status %d", w.Code)
 	}
 	return nil
+}
+
+func (c *orderlyClient) importText(n *simNode) error {
+	var text strings.Builder
+	for i := range c.series {
+		for _, s := range c.timeSeries(i, c.times[c.acked:]...).Samples {
+			fmt.Fprintf(&text, "%s{i=\"%d\"} %v %d\n", c.metric, i, s.Value, s.Timestamp)
+		}
+	}
+	return n.request(http.MethodPost, "/api/v1/import/prometheus", text.String(), nil)
 }
 
 // runFor has the client write to the nodes for a while.

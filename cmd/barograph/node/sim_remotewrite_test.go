@@ -35,6 +35,11 @@ var remoteWriteScenarios = map[string]struct {
 	"lagging":     {shape{nodes: 1}, (*sending).laggingClients},
 	"downsampled": {shape{nodes: 1}, (*sending).downsampledBacklog},
 	"footprint":   {shape{nodes: 1}, (*sending).footprint},
+
+	"clean restart at 15s":     {shape{nodes: 1}, wideLoad.restartTwice},
+	"clean restart at 250ms":   {shape{nodes: 1}, denseLoad.restartTwice},
+	"rolling restart at 15s":   {shape{nodes: 3, factor: 3}, wideLoad.restartTwice},
+	"rolling restart at 250ms": {shape{nodes: 3, factor: 3}, denseLoad.restartTwice},
 }
 
 // TestRemoteWrite has nodes send their samples to a receiver that is as strict as Prometheus.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -35,6 +34,15 @@ const (
 	simLimit = 5 * time.Minute
 )
 
+// failedSeeds are the seeds that have found a fault, by test. They run after the first seeds.
+var failedSeeds = map[string][]uint64{
+	"TestSimulation": {
+		1798423000199997075, // Remote write lost samples in a series of crashes.
+		9105, 9125,          // A backup read a replica that had missed a backfill.
+	},
+	"TestPushesUnderFaults": {1798383195618739941},
+}
+
 // TestSimulation has whole clusters live through faults: no sample that was acknowledged is lost, and
 // no query that is answered is wrong, and notifications keep their promises. Each seed has a process of its own, so that
 // several run at once.
@@ -47,31 +55,35 @@ func TestSimulation(t *testing.T) {
 	simulate(t, "TestSimulation", simSeeds, simLimit)
 }
 
-// simulate runs a test with the first seeds, or with new ones for the time of -sim.time, each in a process of its own.
-func simulate(t *testing.T, name string, seeds uint64, limit time.Duration) {
+// simulate runs a test with its first seeds and those that have failed before, or with new ones for the time of -sim.time. Each
+// seed has a process of its own.
+func simulate(t *testing.T, name string, first uint64, limit time.Duration) {
 	testenv.Slow(t) // The goroutines below cannot skip the test.
-	next, last := uint64(1), seeds
-	end := time.Now().Add(*simTime)
-	if *simTime > 0 {
-		next, last = uint64(time.Now().UnixNano()), math.MaxUint64
-	}
-	var mu sync.Mutex
-	var all sync.WaitGroup
+	seeds := make(chan uint64)
+	var workers sync.WaitGroup
 	for range max(2, runtime.GOMAXPROCS(0)/2) {
-		all.Go(func() {
-			for {
-				mu.Lock()
-				seed := next
-				next++
-				mu.Unlock()
-				if seed > last || *simTime > 0 && (time.Now().After(end) || t.Failed()) {
-					return
-				}
+		workers.Go(func() {
+			for seed := range seeds {
 				apart(t, name, limit, fmt.Sprint("-sim.seed=", seed))
 			}
 		})
 	}
-	all.Wait()
+	defer workers.Wait()
+	defer close(seeds)
+
+	if *simTime > 0 {
+		began := time.Now()
+		for seed := uint64(began.UnixNano()); time.Since(began) < *simTime && !t.Failed(); seed++ {
+			seeds <- seed
+		}
+		return
+	}
+	for i := range first {
+		seeds <- i + 1
+	}
+	for _, seed := range failedSeeds[name] {
+		seeds <- seed
+	}
 }
 
 // apart runs a test in a process of its own, with a flag, for so long at most. Such tests run beside each other: each keeps one processor busy.
@@ -182,6 +194,7 @@ func (m *simulation) run() {
 	for i := range uint64(3) {
 		clients.Go(func() { m.write(ctx, rand.New(rand.NewPCG(m.seed, 10+i)), m.ledger) })
 	}
+	clients.Go(func() { m.keepBackfilling(ctx, rand.New(rand.NewPCG(m.seed, 15)), m.ledger) })
 	clients.Go(func() { poster.run(ctx) })
 	var answers, refused int
 	clients.Go(func() { answers, refused = m.ask(ctx, rand.New(rand.NewPCG(m.seed, 20)), m.ledger) })
@@ -189,9 +202,11 @@ func (m *simulation) run() {
 		clients.Go(func() { m.askOld(ctx, rand.New(rand.NewPCG(m.seed, 30))) })
 	}
 	orderly := &orderlyClient{metric: "steady", series: 10, interval: 2 * time.Second}
+	lagging := &orderlyClient{metric: "lagging", series: 4, interval: 5 * time.Second, lag: 20 * time.Second, next: time.Now().Add(time.Second), asText: true}
 	if receiver != nil {
-		stopOrderly := orderly.start(m.fleet, m.nodes)
-		clients.Go(func() { <-ctx.Done(); stopOrderly() })
+		for _, c := range []*orderlyClient{orderly, lagging} {
+			clients.Go(func() { c.run(ctx, m.fleet, func() []*simNode { return all }) })
+		}
 	}
 	m.disturb()
 	m.heal()
@@ -213,6 +228,7 @@ func (m *simulation) run() {
 		m.verifyBackups(backups)
 		if receiver != nil {
 			receiver.await(orderly, m.began)
+			receiver.await(lagging, m.began)
 		}
 		if m.old != nil {
 			m.verifyOldDay()
@@ -237,7 +253,7 @@ func (m *simulation) settle(after string) bool {
 // verify reads everything from each node.
 func (m *simulation) verify() {
 	for _, n := range m.nodes {
-		ok, wrong := m.query(n.running(), m.ledger, time.Now(), time.Since(m.began)+simLateMax)
+		ok, wrong := m.query(n.running(), m.ledger, time.Now(), time.Since(m.began)+simBackfillMax+simLateMax)
 		if !ok {
 			m.fail("%s does not answer", n.name)
 		}
