@@ -184,7 +184,8 @@ func (r *rollback) requireRefused(program string) {
 	}
 	log, err := os.ReadFile(filepath.Join(r.dir, n.name+".log"))
 	require.NoError(r.t, err)
-	require.Contains(r.t, string(log), "unknown state")
+	// The storage is opened before the replicated state, but it may not have changed its format yet.
+	require.Regexp(r.t, `data directory has format \d+|unknown state`, string(log))
 
 	r.program = binary
 	r.launch(n)
