@@ -65,7 +65,8 @@ func TestStampsCoverOnlySyncedEntries(t *testing.T) {
 }
 
 func FuzzRecovery(f *testing.F) {
-	f.Add(exampleRecords())
+	snapshot, entry := exampleRecords()
+	f.Add(snapshot, entry)
 	f.Fuzz(func(t *testing.T, snapshot, entry []byte) {
 		var r Recovery
 		badSnapshot := r.Snapshot(snapshot)

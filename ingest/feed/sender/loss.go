@@ -76,11 +76,7 @@ func (l *leader) lose(q queue, cause Cause, lost series.Span) {
 			return
 		}
 	}
-	message := "Giving up samples that remote write has not delivered"
-	if cause == Unconfirmed || cause == Untracked {
-		message = "Giving up samples that remote write may not have delivered"
-	}
-	l.opts.Logger.Error(message, "destination", q.Name, "cause", cause,
+	l.opts.Logger.Error("Giving up samples whose delivery by remote write is not confirmed", "destination", q.Name, "cause", cause,
 		"from", time.UnixMilli(lost.Mint).UTC(), "to", time.UnixMilli(lost.Maxt).UTC())
 	l.saved.Lost = append(all[max(len(all)-maxLosses+1, 0):], Loss{q.Name, cause, lost, now})
 }

@@ -236,7 +236,8 @@ func (n *testNode) Self() placement.NodeID             { return nodeID(n.index) 
 func (n *testNode) Changed() <-chan struct{}           { return nil }
 func (n *testNode) Placement() *placement.Placement    { return n.w.placement }
 func (n *testNode) Handle(m rpc.Method, h rpc.Handler) { n.w.edit(func() { n.handlers[m.Name] = h }) }
-func (n *testNode) AllSupport(uint8) bool              { return locked(n.w, func() bool { return !n.w.mu.older }) }
+
+func (n *testNode) AllSupport(uint8) bool { return locked(n.w, func() bool { return !n.w.mu.older }) }
 
 func (n *testNode) Alive(id placement.NodeID) bool {
 	other := n.w.nodes[id[0]-1]
