@@ -151,7 +151,20 @@ func (g *Group) start() (r *raft.Raft, err error) {
 		return nil, errors.Join(err, g.failure.get(), t.Close())
 	}
 	g.raft.Store(r)
+	if g.opts.ElectAtOnce {
+		g.electAtOnce(r)
+	}
 	return r, nil
+}
+
+// electAtOnce shortens the heartbeat timeout by a trifle, which makes Raft check it immediately. A short timeout would do as well,
+// but would limit the lease, and so wake the leader many times a second.
+func (g *Group) electAtOnce(r *raft.Raft) {
+	config := r.ReloadableConfig()
+	config.HeartbeatTimeout--
+	if err := r.ReloadConfig(config); err != nil {
+		g.opts.Logger.Warn("Could not start the first Raft election early", "err", err)
+	}
 }
 
 var errRunBefore = errors.New("the Raft group has already run")

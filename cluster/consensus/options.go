@@ -72,6 +72,8 @@ type Options struct {
 	// HeartbeatTimeout, so that the old leader has stepped down before there is a new one. It must be more than the six
 	// tenths after which the leader sends something.
 	LeaderLease time.Duration
+	// ElectAtOnce starts the first election without waiting for a leader. It is for a group with one member.
+	ElectAtOnce bool
 	// CommitInterval is how late other nodes hear of a commit if no entry follows it; it may be twice that. Default 250
 	// ms. A shorter interval costs more messages when idle.
 	CommitInterval time.Duration

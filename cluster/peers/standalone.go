@@ -9,7 +9,6 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
@@ -74,8 +73,8 @@ func OpenStandalone(opts StandaloneOptions) (_ *Standalone, err error) {
 		Forward: func(context.Context, consensus.Server, []byte) ([]byte, error) {
 			return nil, fmt.Errorf("%w: %w", consensus.ErrNoLeader, errStandalone)
 		},
-		HeartbeatTimeout: 50 * time.Millisecond, // There are no other nodes whose messages could be late.
-		Logger:           slog.New(errorsOnly{opts.Logger.Handler()}), Registerer: opts.Registerer,
+		ElectAtOnce: true,
+		Logger:      slog.New(errorsOnly{opts.Logger.Handler()}), Registerer: opts.Registerer,
 	})
 	if err != nil {
 		return nil, err
