@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -81,7 +82,8 @@ func (s arrivalRecorder) Append(ctx context.Context, b *ingest.Batch) (ingest.Re
 	s.log.Came(now, newest, timesOf(b))
 	r, err := s.next.Append(ctx, b)
 	if !isImport(ctx) && (err != nil || r.Written != ingest.Counts{}) {
-		s.log.Follow(time.Now().UnixMilli(), err == nil, rangesOf(b))
+		ended := time.Now().UnixMilli()
+		s.log.Follow(ended, err == nil, rangesBefore(b, ended-arrival.Delay.Milliseconds()))
 	}
 	return r, err
 }
@@ -98,9 +100,14 @@ func (a importAppender) Append(ctx context.Context, b *ingest.Batch) (ingest.Res
 
 func isImport(ctx context.Context) bool { return ctx.Value(importKey{}) != nil }
 
-// rangesOf returns the range of timestamps of each run that has samples.
-func rangesOf(b *ingest.Batch) iter.Seq[arrival.Series] {
+// rangesBefore returns the range of timestamps of each run that ends before a time.
+func rangesBefore(b *ingest.Batch, before int64) iter.Seq[arrival.Series] {
 	return func(yield func(arrival.Series) bool) {
+		// This runs for minutes after each start, when nearly all batches are current.
+		if len(b.Histograms) == 0 && slices.Min(b.Times) >= before {
+			return
+		}
+
 		for i := range b.Runs {
 			run := &b.Runs[i]
 			s := arrival.Series{Key: run.Key.Lo, Oldest: math.MaxInt64, Newest: math.MinInt64}
@@ -110,7 +117,7 @@ func rangesOf(b *ingest.Batch) iter.Seq[arrival.Series] {
 			for j := run.Histograms.From; j < run.Histograms.To; j++ {
 				s.Oldest, s.Newest = min(s.Oldest, b.Histograms[j].T), max(s.Newest, b.Histograms[j].T)
 			}
-			if s.Oldest <= s.Newest && !yield(s) {
+			if s.Oldest <= s.Newest && s.Newest < before && !yield(s) {
 				return
 			}
 		}

@@ -37,7 +37,15 @@ func Handler() (http.Handler, error) {
 		}
 		text, err := built.ReadFile(name)
 		sum := sha256.Sum256(text)
-		files[strings.TrimPrefix(name, "built")] = file{text: text, zipped: sync.OnceValue(func() []byte { return zip(text) }), tag: `W/"` + hex.EncodeToString(sum[:12]) + `"`}
+		read := sync.OnceValue(func() []byte {
+			text, _ := built.ReadFile(name) // It has been read before.
+			return text
+		})
+		files[strings.TrimPrefix(name, "built")] = file{
+			text:   read,
+			zipped: sync.OnceValue(func() []byte { return zip(read()) }),
+			tag:    `W/"` + hex.EncodeToString(sum[:12]) + `"`,
+		}
 		return err
 	})
 	if err != nil {
@@ -57,7 +65,7 @@ func Handler() (http.Handler, error) {
 		w.Header().Set("Cache-Control", "no-cache")
 		w.Header().Set("ETag", f.tag)
 		w.Header().Set("Vary", "Accept-Encoding")
-		text := f.text
+		text := f.text()
 		if acceptsGzip(r.Header.Get("Accept-Encoding")) {
 			w.Header().Set("Content-Encoding", "gzip")
 			text = f.zipped()
@@ -66,10 +74,10 @@ func Handler() (http.Handler, error) {
 	}), nil
 }
 
-// file is one of the page's files. It is compressed at the first request. The tag is weak, since the file is sent with
-// and without compression.
+// file is one of the page's files. It is copied to memory and compressed at the first request. The tag is weak, since the
+// file is sent with and without compression.
 type file struct {
-	text   []byte
+	text   func() []byte
 	zipped func() []byte
 	tag    string
 }
