@@ -107,13 +107,12 @@ func (e *Encoder) Upgrade() {
 	e.forgetLocked()
 }
 
-// An epoch ends after this many bytes for each of its series, within limits. A frame depends on earlier ones of its epoch
+// An epoch ends after this many bytes for each of its series, or minEpoch. A frame depends on earlier ones of its epoch
 // only, so an epoch is the most that a damaged frame can make unreadable. A new epoch costs two or three bytes for each
 // series.
 const (
 	epochBytes = 64
 	minEpoch   = 1 << 20
-	maxEpoch   = 64 << 20
 )
 
 // Forget makes the next frame independent of earlier ones.
@@ -145,7 +144,7 @@ func (e *Encoder) Encode(f *Frame, write func(record []byte) error) error {
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if limit := epochBytes * basePage * (e.mu.base.used + e.mu.tracks.used); e.mu.written > min(max(limit, minEpoch), maxEpoch) {
+	if limit := epochBytes * basePage * (e.mu.base.used + e.mu.tracks.used); e.mu.written > max(limit, minEpoch) {
 		e.forgetLocked()
 	}
 	b := append(e.mu.record[:0], version, flags)

@@ -30,6 +30,9 @@ func (c *columns) encodeDeltas(w *delta.Writer, f *Frame, base *bases[tracksPage
 	page, number := (*tracksPage)(nil), ^uint32(0)
 	gen, genAt, run := uint32(0), 0, uint64(0)
 	for at, i := range c.order {
+		if at%readAhead == 0 {
+			c.warmInOrder(base, f, c.order[at:])
+		}
 		ref, v := f.Refs[i], f.Values[i]
 		index := ref.Index()
 		if index/basePage != number {
@@ -102,6 +105,9 @@ func (c *columns) decodeDeltas(f *Frame, gens reader, base *bases[tracksPage]) (
 	gen := uint32(0)
 	refs, values := f.Refs, f.Values[:len(f.Refs)]
 	for at, ref := range refs {
+		if at%readAhead == 0 {
+			c.warm(base, refs[at:])
+		}
 		index := uint32(ref)
 		if index/basePage != number {
 			page, number = base.page(index, &c.lone), index/basePage

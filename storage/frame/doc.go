@@ -91,7 +91,7 @@
 // is missing, the bases of its series are wrong from there on: the next frame that uses one of them fails the digest and is
 // rejected (ErrLost), and so are later frames that use a series of a rejected one. A new epoch does not depend on earlier
 // frames. An epoch ends at each cut of the log, when the log rejects a frame, and after 64 bytes for each series (at least 1
-// MiB, at most 64 MiB). Its number is random.
+// MiB). Its number is random.
 //
 // A frame has no checksum; records of the WAL and streams do. Decode rejects invalid input without reading or allocating
 // beyond its limits.

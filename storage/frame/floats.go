@@ -54,6 +54,8 @@ type columns struct {
 	runs  []byte  // unchanged samples of quiet series before each that changes
 	words []byte  // values
 	lone  tracksPage
+
+	warmed uint32 // Keeps the compiler from removing the reads of warm.
 }
 
 // survey has what one pass over the samples in their order tells.
