@@ -68,9 +68,7 @@ func (db *DB) append(ctx context.Context, f *frame.Frame, applied func()) ([]fra
 	if err != nil {
 		return nil, err
 	}
-	if db.head.SpillIsLate() {
-		db.spill()
-	}
+	db.helpSpill()
 	applied()
 
 	if err := db.wal.Wait(ctx, pos); err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	mathbits "math/bits"
+	"runtime"
 	"slices"
 
 	"github.com/barograph-db/barograph/storage/block"
@@ -21,32 +22,38 @@ func flushBits(series int, shardBits uint8) uint8 {
 	return min(uint8(max(mathbits.Len(uint(series/perRange)), least)), head.StripeBits, shardBits)
 }
 
+// encodingWorkers returns the number of goroutines that encode the series of a flush or a merge. All replicas do that at the same
+// time, so most cores are left to writes and queries.
+func encodingWorkers(series, cores int) int {
+	const minSeriesPerWorker = 8 << 10
+	share := min(max(cores/4, 2), cores)
+	return min(share, 1+series/minSeriesPerWorker)
+}
+
 // building is the state of a flush that writes tables.
 type building struct {
-	db       *DB
-	meta     block.Meta               // of each part, except for its start
-	builders map[int64]*block.Builder // by the start of their slot
-
-	// The series of the current range, which builders refer to.
-	bytes  slab[byte]
-	chunks slab[chunk.Chunk]
-
-	compacted, recoded []chunk.Chunk
-	data               []byte // of recoded
-
-	packStarts bool
-	format     byte // what the data directory must be marked with
+	db          *DB
+	meta        block.Meta               // of each part, except for its start
+	builders    map[int64]*block.Builder // by the start of their slot
+	recoders    []*recoder
+	interrupted func() error
+	format      byte // what the data directory must be marked with
 }
 
 // build adds the flushed series to a builder for each slot.
-func (db *DB) build(f *head.Flush, m flushCursor) (_ []*block.Builder, err error) {
-	b := building{db: db, packStarts: db.MayPackStarts(), builders: map[int64]*block.Builder{}, meta: block.Meta{
+func (db *DB) build(ctx context.Context, f *head.Flush, m flushCursor) (_ []*block.Builder, err error) {
+	b := building{db: db, interrupted: db.interruption(ctx), builders: map[int64]*block.Builder{}, meta: block.Meta{
 		Part:           keys.Part{Tier: keys.Raw, Seq: db.maintenance.nextSeq},
 		ShardBits:      db.opts.ShardBits,
 		FlushedBefore:  m.before,
 		FlushedSegment: m.segment,
 	}}
 	db.maintenance.nextSeq++
+	packStarts := db.MayPackStarts()
+	for range encodingWorkers(db.head.Active(), runtime.GOMAXPROCS(0)) {
+		b.recoders = append(b.recoders, &recoder{slot: db.opts.Slot.Milliseconds(), packStarts: packStarts, interrupted: b.interrupted})
+	}
+
 	width := flushBits(db.head.Active(), db.opts.ShardBits)
 	for shard := 0; shard < 1<<width && err == nil; shard++ {
 		shards := &series.ShardSet{Bits: width}
@@ -66,50 +73,32 @@ func (db *DB) build(f *head.Flush, m flushCursor) (_ []*block.Builder, err error
 	return builders, nil
 }
 
+// addShards writes one range of shards. The recoders share its series, so their number does not change the memory.
 func (b *building) addShards(f *head.Flush, shards *series.ShardSet) error {
-	if err := f.Series(shards, b.addSeries); err != nil {
+	var workers []func(chunk.Series) error
+	for _, r := range b.recoders {
+		r.reuse()
+		workers = append(workers, r.add)
+	}
+	if err := f.Series(shards, workers...); err != nil {
 		return err
+	}
+
+	// A builder sorts its series, so the part does not depend on which recoder got which.
+	for _, r := range b.recoders {
+		for _, s := range r.done {
+			if b.format == 0 && s.NewSince03() {
+				b.format = withStarts
+			}
+			if err := b.builder(floor(s.Chunks[0].MinT, r.slot)).Add(s); err != nil {
+				return err
+			}
+		}
 	}
 	for _, builder := range b.builders {
 		if err := builder.Spill(); err != nil {
 			return err
 		}
-	}
-	b.bytes.reuse()
-	b.chunks.reuse()
-	return nil
-}
-
-// addSeries adds a copy of a series to the builders of its chunks' slots.
-func (b *building) addSeries(s chunk.Series) (err error) {
-	slot, labels := b.db.opts.Slot.Milliseconds(), b.bytes.clone(s.Labels)
-	for chunks := s.Chunks; len(chunks) > 0; {
-		start := floor(chunks[0].MinT, slot)
-		n := 1
-		for n < len(chunks) && chunks[n].MinT < start+slot {
-			n++
-		}
-		if b.compacted, err = chunk.Compact(b.compacted[:0], chunks[:n]); err == nil && b.packStarts {
-			b.compacted, err = chunk.PackStarts(b.compacted)
-		}
-		if err != nil {
-			return fmt.Errorf("merge chunks of %s: %w", s.Labels, err)
-		}
-		if b.recoded, b.data, err = chunk.RecodeInto(b.recoded[:0], b.data[:0], b.compacted); err != nil {
-			return fmt.Errorf("encode chunks of %s: %w", s.Labels, err)
-		}
-		kept := b.chunks.clone(b.recoded)
-		for i := range kept {
-			kept[i].Data = b.bytes.clone(kept[i].Data)
-		}
-		flushed := chunk.Series{Fingerprint: s.Fingerprint, Labels: labels, Chunks: kept}
-		if b.format == 0 && flushed.NewSince03() {
-			b.format = withStarts
-		}
-		if err := b.builder(start).Add(flushed); err != nil {
-			return err
-		}
-		chunks = chunks[n:]
 	}
 	return nil
 }
@@ -119,40 +108,9 @@ func (b *building) builder(start int64) *block.Builder {
 	if b.builders[start] == nil {
 		b.meta.Part.Start = start
 		b.builders[start] = b.db.newBuilder(b.meta)
+		b.builders[start].InterruptWith(b.interrupted)
 	}
 	return b.builders[start]
-}
-
-// slab keeps copies of slices in blocks of memory that can be used again.
-type slab[T any] struct {
-	blocks [][]T
-	at     int // the block that is being filled
-}
-
-// slabLen is the length of a block. Long slices get memory of their own.
-const slabLen = 8 << 10
-
-func (s *slab[T]) clone(of []T) []T {
-	if len(of) > slabLen/4 {
-		return slices.Clone(of)
-	}
-	if s.at < len(s.blocks) && cap(s.blocks[s.at])-len(s.blocks[s.at]) < len(of) {
-		s.at++
-	}
-	if s.at == len(s.blocks) {
-		s.blocks = append(s.blocks, make([]T, 0, slabLen))
-	}
-	b := append(s.blocks[s.at], of...)
-	s.blocks[s.at] = b
-	return b[len(b)-len(of) : len(b) : len(b)]
-}
-
-// reuse gives up all copies.
-func (s *slab[T]) reuse() {
-	for i := range s.blocks {
-		s.blocks[i] = s.blocks[i][:0]
-	}
-	s.at = 0
 }
 
 // discard removes everything that builders have written.

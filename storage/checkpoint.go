@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"fmt"
 	"runtime"
 
@@ -56,27 +57,31 @@ func (db *DB) drawLine(before int64) error {
 }
 
 // checkpointLocked writes a checkpoint of the head and removes the log before it.
-func (db *DB) checkpointLocked() error {
+func (db *DB) checkpointLocked(ctx context.Context) error {
 	segment, err := db.cut()
 	if err != nil {
 		return err
 	}
-	return db.checkpoint(segment, db.head.Checkpoint)
+	return db.checkpoint(ctx, segment, db.head.Checkpoint)
 }
 
 // checkpointFromLine is checkpointLocked after the flush of the slots before the line.
-func (db *DB) checkpointFromLine() error {
+func (db *DB) checkpointFromLine(ctx context.Context) error {
 	l := db.maintenance.line
 	db.maintenance.line = line{}
-	return db.checkpoint(l.segment, db.head.CheckpointFromLine)
+	return db.checkpoint(ctx, l.segment, db.head.CheckpointFromLine)
 }
 
 // checkpoint writes records that replace the log before a segment.
-func (db *DB) checkpoint(segment uint64, records func(emit func([]byte) error) error) error {
+func (db *DB) checkpoint(ctx context.Context, segment uint64, records func(emit func([]byte) error) error) error {
 	size := int64(0)
 	var packed []byte
+	interrupted := db.interruption(ctx)
 	err := db.wal.Checkpoint(segment, func(emit func([]byte) error) error {
 		err := records(func(record []byte) error {
+			if err := interrupted(); err != nil {
+				return err
+			}
 			packed = packer().EncodeAll(record, packed[:0])
 			size += int64(len(packed))
 			return emit(packed)
@@ -123,7 +128,7 @@ func (l *loading) record(packed []byte, keep func(t int64) bool) {
 		if err != nil {
 			l.db.metrics.undecodable.Inc()
 		}
-		l.db.spill()
+		l.db.helpSpill()
 		l.buffers <- b
 		return nil
 	})

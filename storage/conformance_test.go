@@ -77,7 +77,7 @@ func (db *randomly) Flush(ctx context.Context) error {
 	case 4:
 		db.maintenance.Lock()
 		defer db.maintenance.Unlock()
-		return db.checkpointLocked()
+		return db.checkpointLocked(context.Background())
 	default:
 		at := storagetest.Base + db.r.Int64N(16*time.Hour.Milliseconds())
 		db.maintenance.Lock()

@@ -85,6 +85,7 @@ type DB struct {
 	mixedWidths atomic.Bool
 	// markedStarts says that the format has withStarts.
 	markedStarts atomic.Bool
+	interrupting atomic.Bool // see Interrupt
 	closed       atomic.Bool
 	// reading is read-locked while parts are read, and locked by Close.
 	reading sync.RWMutex
@@ -115,7 +116,10 @@ type DB struct {
 
 // Open opens the data directory dir, creating it if it is missing, and reads the log. Corruption is reported by
 // Options.Events and metrics and is no error. An error means that dir can't be used.
-func Open(dir string, opts Options) (_ *DB, err error) {
+func Open(dir string, opts Options) (*DB, error) { return OpenContext(context.Background(), dir, opts) }
+
+// OpenContext is Open, but stops reading the log when ctx ends, and returns its error.
+func OpenContext(ctx context.Context, dir string, opts Options) (_ *DB, err error) {
 	opts.EnsureDefaults()
 	if err := opts.Validate(); err != nil {
 		return nil, err
@@ -144,7 +148,7 @@ func Open(dir string, opts Options) (_ *DB, err error) {
 	if err := db.emptyBuildDir(); err != nil {
 		return nil, err
 	}
-	if err := db.openHead(); err != nil {
+	if err := db.openHead(ctx); err != nil {
 		return nil, err
 	}
 	if err := db.upgradeLog(); err != nil {
@@ -282,7 +286,7 @@ func (db *DB) tolerate(err error) error {
 	return nil
 }
 
-func (db *DB) openHead() error {
+func (db *DB) openHead(ctx context.Context) error {
 	begin := time.Now()
 	db.head = head.New(head.Options{
 		OutOfOrderWindow: milliseconds(db.opts.OutOfOrderWindow),
@@ -292,8 +296,9 @@ func (db *DB) openHead() error {
 			FS: db.opts.FS, Dir: db.path(buildDir), Bytes: db.opts.ClosedBytes, Paused: db.spillPaused,
 			Reread: db.reread, Restored: db.opts.Events.Restored,
 		},
-		Changes:    db.changes,
-		Registerer: db.opts.Registerer,
+		Changes:     db.changes,
+		Interrupted: db.interruption(context.Background()),
+		Registerer:  db.opts.Registerer,
 	})
 	marks := db.parts.flushCursors()
 	w, err := wal.Open(db.opts.FS, db.path(walDir), wal.Options{
@@ -307,7 +312,7 @@ func (db *DB) openHead() error {
 		return fmt.Errorf("open write-ahead log: %w", err)
 	}
 	db.wal = w
-	info, err := db.replay(marks)
+	info, err := db.replay(ctx, marks)
 	if err != nil {
 		return fmt.Errorf("read write-ahead log: %w", err)
 	}
@@ -331,6 +336,7 @@ func milliseconds(d time.Duration) int64 {
 func (db *DB) Run(ctx context.Context) error {
 	db.putOffFirstFlush(time.Now())
 	g, ctx := errgroup.WithContext(ctx)
+	defer context.AfterFunc(ctx, db.Interrupt)()
 	g.Go(func() error { return db.wal.Run(ctx) })
 	g.Go(func() error { return db.every(ctx, shrinkInterval, func() { db.head.Shrink(ctx) }) })
 	g.Go(func() error { return db.keepSpilling(ctx) })

@@ -218,8 +218,9 @@ func (db *DB) DeleteOnce(ctx context.Context, number uint64, mint, maxt int64, m
 	if number != 0 && number <= db.deletes.last() {
 		return nil
 	}
-	// What the head holds goes into parts, whose sequence then tells old samples from new ones.
-	if err := db.flushLocked(ctx, maxTime); err != nil {
+	// What the head holds goes into parts, whose sequence then tells old samples from new ones. That may take longer than a
+	// client waits, and its retries would never get further.
+	if err := db.flushLocked(context.WithoutCancel(ctx), maxTime); err != nil {
 		return fmt.Errorf("flush before delete: %w", err)
 	}
 	if err := db.storeRoom(); err != nil {
@@ -267,7 +268,7 @@ func (db *DB) CleanTombstones(ctx context.Context) error {
 	if len(stones) == 0 {
 		return nil
 	}
-	if err := db.forgetDeleted(stones); err != nil {
+	if err := db.forgetDeleted(ctx, stones); err != nil {
 		return err
 	}
 	for _, p := range db.parts.snapshot() {
@@ -285,7 +286,7 @@ func (db *DB) CleanTombstones(ctx context.Context) error {
 	return db.deletes.remove(db.store, stones)
 }
 
-func (db *DB) forgetDeleted(stones []*tombstone) error {
+func (db *DB) forgetDeleted(ctx context.Context, stones []*tombstone) error {
 	gone := 0
 	for _, s := range stones {
 		n, err := db.head.Forget(s.matchers)
@@ -295,7 +296,7 @@ func (db *DB) forgetDeleted(stones []*tombstone) error {
 		gone += n
 	}
 	if gone > 0 { // Otherwise they would be back after a restart.
-		db.background("checkpoint", db.checkpointLocked())
+		db.background("checkpoint", db.checkpointLocked(ctx))
 	}
 	return nil
 }

@@ -51,6 +51,12 @@
 //   - No record is acknowledged while the disk is nearly full. The reserve is left for flushes and checkpoints, which free
 //     space.
 //
+// # Long work
+//
+// Flushes and merges encode series on a quarter of the cores, and one goroutine writes the part. They, checkpoints and replays
+// check for an interruption at each series, row or record, and then leave nothing behind but what a crash would. A merge writes
+// the checkpoints that become due meanwhile.
+//
 // # Locks
 //
 // Locks are taken in this order: DB.maintenance (one flush, checkpoint, seal, deletion or snapshot at a time), DB.reading,

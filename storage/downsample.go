@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -340,6 +341,7 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 
 // downsampleTo is condense for windows of a width. It adds the number of samples that it leaves out to ignored.
 func downsampleTo(width int64, ignored *int64) finisher {
+	var counting sync.Mutex
 	return func(s chunk.Series) (out, days []chunk.Chunk, err error) {
 		chunks, err := chunk.Compact(make([]chunk.Chunk, 0, len(s.Chunks)), s.Chunks)
 		if err == nil && s.Labels.IsDelta() {
@@ -355,7 +357,9 @@ func downsampleTo(width int64, ignored *int64) finisher {
 		if err != nil {
 			return nil, nil, err
 		}
+		counting.Lock()
 		*ignored += n
+		counting.Unlock()
 		if s.Labels.IsDelta() {
 			chunk.DropWindowStarts(out)
 			chunk.DropWindowStarts(days)

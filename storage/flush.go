@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"math"
 	"time"
 )
@@ -60,7 +61,7 @@ func floor(t, unit int64) int64 {
 // Maintain does the maintenance that is due: flush, checkpoint, retention, sealing a day, folding days, freeing the space of
 // dropped shards and expired samples. Run calls it. Errors are reported by Options.Events, and retried at the next call.
 func (db *DB) Maintain(ctx context.Context, now time.Time) {
-	if db.beginMaintenance() != nil {
+	if db.interrupting.Load() || db.beginMaintenance() != nil {
 		return
 	}
 	defer db.maintenance.Unlock()
@@ -81,7 +82,7 @@ func (db *DB) Maintain(ctx context.Context, now time.Time) {
 		db.background("flush", err)
 		db.maintenance.flushedAt = now
 	} else if n.checkpoint {
-		db.background("checkpoint", db.checkpointLocked())
+		db.background("checkpoint", db.checkpointLocked(ctx))
 	}
 	db.observe(now)
 	db.background("retention", db.retainLocked(ctx, now))
@@ -128,8 +129,9 @@ const settle = 10 * time.Minute
 // long enough for a scrape target to return, short enough that churned series are gone within an hour of their flush.
 const quiet = 30 * time.Minute
 
+// background reports the failure of background work. An interruption is none.
 func (db *DB) background(what string, err error) {
-	if err == nil {
+	if err == nil || errors.Is(err, context.Canceled) {
 		return
 	}
 	db.metrics.failures.WithLabelValues(what).Inc()
@@ -185,7 +187,7 @@ func (db *DB) flushLocked(ctx context.Context, before int64) (err error) {
 			f.Abort()
 		}
 	}()
-	builders, err := db.build(f, flushCursor{before: before, segment: segment})
+	builders, err := db.build(ctx, f, flushCursor{before: before, segment: segment})
 	if err != nil {
 		return err
 	}
@@ -204,6 +206,6 @@ func (db *DB) flushLocked(ctx context.Context, before int64) (err error) {
 		fn(info)
 	}
 	// The flush counts even if the checkpoint fails, which only makes the next replay longer.
-	db.background("checkpoint", db.checkpointFromLine())
+	db.background("checkpoint", db.checkpointFromLine(ctx))
 	return nil
 }

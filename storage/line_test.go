@@ -62,7 +62,7 @@ func TestLine(t *testing.T) {
 	require.EqualValues(t, end+testSlot, drawn.before)
 	put(t, db.DB, row(refs, end+testSlot-1, 6))
 	db.maintenance.Lock()
-	require.NoError(t, db.checkpointLocked())
+	require.NoError(t, db.checkpointLocked(context.Background()))
 	db.maintenance.Unlock()
 	put(t, db.DB, row(refs, end+testSlot, 6))
 	db.Maintain(ctx, time.UnixMilli(end+testSlot+db.opts.Grace.Milliseconds()))

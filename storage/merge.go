@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"runtime"
 	"slices"
+	"time"
 
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -13,22 +14,33 @@ import (
 )
 
 // finisher turns the chunks of a series from several parts into those of one, and returns the windows of a day that belong to
-// them, if any.
+// them, if any. It may be called concurrently.
 type finisher func(chunk.Series) (chunks, days []chunk.Chunk, err error)
 
 // merge appends the series of all parts to the first builder, without deleted and expired samples, and reports whether there are any.
-// A second builder gets the same as windows of a day. It works on one series at a time, so its memory is that of the scan and the builders.
+// A second builder gets the same as windows of a day. It works on a few series at a time, so its memory is that of the scan and the builders.
 func (db *DB) merge(ctx context.Context, builders []*block.Builder, parts []*part, finish finisher) (any bool, err error) {
 	stones, scanned := db.deletes.all(), make([]*block.Part, len(parts))
 	expired := make([]expiry.History, len(parts))
+	series := 0
 	for i, p := range parts {
+		series = max(series, int(p.Meta().Series))
 		scanned[i], expired[i] = p.Part, db.policies.Load().hiding(p)
 	}
+	interrupted := db.interruption(ctx)
+	for _, b := range builders {
+		b.InterruptWith(interrupted)
+	}
+	checkpointIfDue := db.checkpointsDuringMerge(ctx)
+
+	batch := &mergeBatch{db: db, builders: builders, finish: finish, workers: encodingWorkers(series, runtime.GOMAXPROCS(0))}
 	var chunks []chunk.Chunk
 	err = block.Scan(db.store, scanned, func(pieces []block.Piece) error {
-		if err := ctx.Err(); err != nil {
+		if err := interrupted(); err != nil {
 			return err
 		}
+		checkpointIfDue()
+
 		chunks = chunks[:0]
 		for _, piece := range pieces {
 			p := parts[piece.Part]
@@ -49,32 +61,32 @@ func (db *DB) merge(ctx context.Context, builders []*block.Builder, parts []*par
 		s := pieces[0].Series
 		s.Chunks = chunks
 		slices.SortStableFunc(chunks, func(a, b chunk.Chunk) int { return cmp.Compare(a.MinT, b.MinT) })
-		added, err := db.mergeSeries(builders, s, finish)
-		any = any || added
-		return err
+		return batch.add(s)
 	})
 	if failed, ok := errors.AsType[*block.ScanError](err); ok {
 		err = db.readError("merge", parts[failed.Part], failed.Err)
 	}
-	return any, err
+	if err == nil {
+		err = batch.write()
+	}
+	return batch.written, err
 }
 
-// mergeSeries finishes a series and appends it to the builders. It reports whether any samples were left.
-func (db *DB) mergeSeries(builders []*block.Builder, s chunk.Series, finish finisher) (added bool, err error) {
-	days := s
-	if s.Chunks, days.Chunks, err = finish(s); err != nil {
-		if errors.Is(err, chunk.ErrCorrupt) {
-			db.metrics.corruptions.Inc()
+// checkpointCheckSeries is the number of merged series between two checks for a checkpoint.
+const checkpointCheckSeries = 1024
+
+// checkpointsDuringMerge returns a function that a merge calls for each series. It writes the checkpoints that become due, since
+// a merge excludes all other maintenance for minutes, and a restart would have to replay all the log of that time.
+func (db *DB) checkpointsDuringMerge(ctx context.Context) func() {
+	var merged int
+	var failure error // It is likely to repeat, so the next attempt waits for the end of the merge.
+	return func() {
+		merged++
+		if merged%checkpointCheckSeries == 0 && failure == nil && decide(db.state(time.Now())).checkpoint {
+			failure = db.checkpointLocked(ctx)
+			db.background("checkpoint", failure)
 		}
-		return false, fmt.Errorf("merge chunks of %s: %w", s.Labels, err)
 	}
-	if len(s.Chunks) == 0 {
-		return false, nil
-	}
-	if err := builders[0].Append(s); err != nil || len(builders) == 1 {
-		return true, err
-	}
-	return true, builders[1].Append(days)
 }
 
 // sealedSamples is the size up to which short chunks are joined. Longer chunks save at most 2 % of space, and a read of one

@@ -84,6 +84,8 @@ type Events struct {
 	WAL wal.Events
 	// Replaying is called before each segment of the log is replayed, with the progress so far.
 	Replaying func(read, all int)
+	// ReplayProgress is called about once a second during the replay.
+	ReplayProgress func(ReplayProgress)
 	// Replayed is called once, after the replay.
 	Replayed func(ReplayInfo)
 	// Flushed is called after each flush that wrote something.

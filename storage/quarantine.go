@@ -87,7 +87,7 @@ func (db *DB) DropAside(ctx context.Context, name string) error {
 	if p == nil {
 		return nil
 	}
-	if err := db.settleLog([]*part{p}); err != nil {
+	if err := db.settleLog(ctx, []*part{p}); err != nil {
 		db.quarantinePart(p)
 		return fmt.Errorf("drop damaged part %s: %w", name, err)
 	}

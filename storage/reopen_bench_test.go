@@ -66,7 +66,7 @@ func (c reopening) run(b *testing.B) {
 	logged, begin := db.wal.Bytes()-created, time.Now()
 	if c.checkpoint {
 		db.maintenance.Lock()
-		require.NoError(b, db.checkpointLocked())
+		require.NoError(b, db.checkpointLocked(context.Background()))
 		db.maintenance.Unlock()
 	}
 	took, size := time.Since(begin), db.maintenance.lastCheckpoint

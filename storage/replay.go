@@ -1,10 +1,12 @@
 package storage
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"runtime"
 	"sync"
+	"time"
 
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/frame"
@@ -47,11 +49,12 @@ func (ms flushCursors) keep(segment uint64) func(t int64) bool {
 type recordFunc = func(segment uint64, kind wal.Kind, payload []byte) error
 
 // replay reads the log into the head.
-func (db *DB) replay(ms flushCursors) (ReplayInfo, error) {
+func (db *DB) replay(ctx context.Context, ms flushCursors) (ReplayInfo, error) {
 	first, last := db.wal.Segments()
 	var stats wal.ReplayStats
 	var recovery changes.Recovery
-	info, err := db.load(db.head, ms, func(record recordFunc) (err error) {
+	meter := newReplayMeter(db.wal.ReplayBytes(), time.Now())
+	info, err := db.load(ctx, db.head, ms, func(record recordFunc) (err error) {
 		record = db.recoverJournal(&recovery, record)
 		now := uint64(0)
 		stats, err = db.wal.Replay(func(segment uint64, kind wal.Kind, payload []byte) error {
@@ -60,6 +63,9 @@ func (db *DB) replay(ms flushCursors) (ReplayInfo, error) {
 				if f := db.opts.Events.Replaying; f != nil {
 					f(int(segment-first), int(last-first+1))
 				}
+			}
+			if progress, due := meter.add(len(payload), kind == wal.KindCheckpoint, time.Now()); due && db.opts.Events.ReplayProgress != nil {
+				db.opts.Events.ReplayProgress(progress)
 			}
 			return record(segment, kind, payload)
 		})
@@ -81,7 +87,7 @@ func (db *DB) reread(into *head.Head) error {
 	if err != nil {
 		return err
 	}
-	_, err = db.load(into, db.parts.flushCursors(), func(record recordFunc) error {
+	_, err = db.load(context.Background(), into, db.parts.flushCursors(), func(record recordFunc) error {
 		return db.wal.Reread(segment, db.recoverJournal(&changes.Recovery{}, record))
 	})
 	return err
@@ -89,10 +95,24 @@ func (db *DB) reread(into *head.Head) error {
 
 // load adds the records that read delivers to a head: first those of the checkpoint, concurrently, since each has series of
 // its own, then the frames in order. It returns what was lost.
-func (db *DB) load(h *head.Head, ms flushCursors, read func(recordFunc) error) (info ReplayInfo, err error) {
+func (db *DB) load(ctx context.Context, h *head.Head, ms flushCursors, read func(recordFunc) error) (info ReplayInfo, err error) {
+	// The stages below spill only if this goroutine falls behind.
+	var spiller sync.WaitGroup
+	spilling, stopSpilling := context.WithCancel(ctx)
+	spiller.Go(func() { _ = db.keepSpilling(spilling) })
+	defer func() {
+		stopSpilling()
+		spiller.Wait()
+		db.spill()
+	}()
+
+	interrupted := db.interruption(ctx)
 	checkpoint := db.newLoading(h)
 	var frames *unpacking
 	err = read(func(segment uint64, kind wal.Kind, payload []byte) error {
+		if err := interrupted(); err != nil {
+			return err
+		}
 		switch kind {
 		case wal.KindCheckpoint:
 			checkpoint.record(payload, ms.keep(segment))
@@ -172,10 +192,13 @@ func (u *unpacking) record(segment uint64, payload []byte, keep func(t int64) bo
 	u.work <- p
 }
 
+// maxReplayWorkers is about as many as one goroutine can decode frames for. More would only take memory.
+const maxReplayWorkers = 8
+
 // complete completes the frames in order.
 func (u *unpacking) complete() {
 	decoder := frame.NewDecoder()
-	frames := u.head.NewReplay(runtime.GOMAXPROCS(0))
+	frames := u.head.NewReplay(min(runtime.GOMAXPROCS(0), maxReplayWorkers))
 	defer frames.Close()
 	for p := range u.ordered {
 		<-p.done
@@ -197,7 +220,7 @@ func (u *unpacking) complete() {
 			u.db.metrics.undecodable.Inc()
 		}
 		u.free <- p
-		u.db.spill()
+		u.db.helpSpill()
 	}
 }
 
@@ -207,6 +230,5 @@ func (u *unpacking) close() (lost int, from uint64) {
 	close(u.work)
 	close(u.ordered)
 	u.running.Wait()
-	u.db.spill()
 	return u.lost, u.lostFrom
 }

@@ -216,7 +216,7 @@ func finisherOf(tier keys.Tier) finisher {
 // rewriteWith is rewrite with a finisher, which must suit the tier of the new part.
 // changed has the times in which selections will have other results.
 func (db *DB) rewriteWith(ctx context.Context, old []*part, as keys.Part, finish finisher, changed ...series.Span) (*part, error) {
-	if err := db.settleLog(old); err != nil {
+	if err := db.settleLog(ctx, old); err != nil {
 		return nil, err
 	}
 	as.Seq = db.maintenance.nextSeq
@@ -258,10 +258,10 @@ func (db *DB) rewriteWith(ctx context.Context, old []*part, as keys.Part, finish
 }
 
 // settleLog ensures that the log has no samples that are in these parts, so that no replay needs their marks.
-func (db *DB) settleLog(parts []*part) error {
+func (db *DB) settleLog(ctx context.Context, parts []*part) error {
 	for _, p := range parts {
 		if p.Meta().FlushedSegment > db.maintenance.checkpointed {
-			return db.checkpointLocked()
+			return db.checkpointLocked(ctx)
 		}
 	}
 	return nil

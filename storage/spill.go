@@ -28,6 +28,13 @@ func (db *DB) spill() {
 	}
 }
 
+// helpSpill makes the caller spill, or wait for that, if chunks are closed faster than keepSpilling moves them.
+func (db *DB) helpSpill() {
+	if db.head.SpillIsLate() {
+		db.spill()
+	}
+}
+
 // keepSpilling spills whenever that is due, until ctx ends.
 func (db *DB) keepSpilling(ctx context.Context) error {
 	for {

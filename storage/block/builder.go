@@ -85,6 +85,9 @@ func NewBuilder(fs vfs.FS, dir string, db *pebble.DB, meta Meta) *Builder {
 	}
 }
 
+// InterruptWith makes the builder fail as soon as a function returns an error. It calls the function before each row.
+func (b *Builder) InterruptWith(interrupted func() error) { b.tables.interrupted = interrupted }
+
 // Add adds a series with its chunks, which must not change until Spill or Finish. Series may come in any order and more than
 // once.
 func (b *Builder) Add(s chunk.Series) error {

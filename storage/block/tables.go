@@ -24,6 +24,8 @@ type tables struct {
 	name   string // prefix of file names
 	format sstable.TableFormat
 	large  int64 // size from which cutLarge ends a table
+	// interrupted is called before each row, unless it is nil.
+	interrupted func() error
 
 	w     *sstable.Writer
 	paths []string
@@ -32,6 +34,11 @@ type tables struct {
 
 // set writes a row. Call cut between rows of different classes.
 func (t *tables) set(key, value []byte) error {
+	if t.interrupted != nil {
+		if err := t.interrupted(); err != nil {
+			return err
+		}
+	}
 	if t.w != nil && t.w.Raw().EstimatedSize() >= tableBytes {
 		if err := t.cut(); err != nil {
 			return err

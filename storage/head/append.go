@@ -41,7 +41,7 @@ func (h *Head) OutOfOrder() int64 { return h.outOfOrder.Load() }
 type batch struct {
 	head   *Head
 	frame  *frame.Frame
-	keep   func(t int64) bool // selects samples by time; nil selects all
+	keep   func(t int64) bool // selects the chunks of a checkpoint by time; nil selects all
 	oldest int64              // late samples before this are rejected
 	hasty  bool               // Full chunks are left for Shrink, and their memory is reused.
 	aside  bool               // Closed chunks are about to be flushed, which encodes them.
@@ -149,14 +149,22 @@ func (b *batch) floats(order []uint32) {
 // cache.
 const warmed = 64
 
-// warm reads the cell of each sample.
+// warm reads the cache lines of each sample: that of its page's lock, and both of its cell. The second also has the next cell's gate.
 func (b *batch) warm(order []uint32) {
 	pages := *b.head.pages.Load()
 	sum := uint32(0)
-	for _, i := range order {
-		n := b.frame.Refs[i].Index()
+
+	// The frame comes first, since the addresses of the cells depend on it.
+	f := b.frame
+	var indexes [warmed]uint32
+	for at, i := range order {
+		indexes[at] = f.Refs[i].Index()
+		sum += uint32(f.Times[i]) + uint32(math.Float64bits(f.Values[i]))
+	}
+	for _, n := range indexes[:len(order)] {
 		if page := n / pageSeries; int(page) < len(pages) && pages[page] != nil {
-			sum += pages[page].mu.cells[n%pageSeries].gate.Load()
+			p := pages[page]
+			sum += uint32(p.early) + p.mu.cells[n%pageSeries].gate.Load() + p.mu.cells[(n+1)%pageSeries].gate.Load()
 		}
 	}
 	b.sum = sum
@@ -191,15 +199,12 @@ func (b *batch) run(p *page, order []uint32) {
 	for at := 0; at < len(order); at++ {
 		i := order[at]
 		ref, t := refs[i], times[i]
-		if b.keep != nil && !b.keep(t) {
-			continue
-		}
 		j := ref.Index() % pageSeries
 		c := &p.mu.cells[j]
 		a := &c.open
 		if last := a.LastT(); c.gate.Load() == ref.Generation() && t > last && last >= b.start && t < b.end &&
 			uint(a.Len()-1) < uint(p.full(j)-1) && (len(starts) == 0 || starts[i] == 0) {
-			if end := at + longRun - 1; end < len(order) && refs[order[end]] == ref && b.keep == nil && len(starts) == 0 {
+			if end := at + longRun - 1; end < len(order) && refs[order[end]] == ref && len(starts) == 0 {
 				at += b.series(a, order[at:], p.full(j)) - 1
 				continue
 			}
@@ -244,9 +249,6 @@ func (b *batch) histograms() {
 
 func (b *batch) histogram(i int) {
 	hs := &b.frame.Histograms[i]
-	if b.keep != nil && !b.keep(hs.T) {
-		return
-	}
 	reason := frame.UnknownRef
 	if p := b.head.page(hs.Ref.Index()); p != nil {
 		p.mu.Lock()

@@ -17,6 +17,12 @@ func (h *Head) define(defs []frame.SeriesDef, settle func()) error {
 	if len(defs) == 0 {
 		return nil
 	}
+	// The records of a checkpoint are loaded concurrently, so this is done before the lock is taken.
+	fingerprints, err := fingerprintsOf(defs)
+	if err != nil {
+		return err
+	}
+
 	h.creation.Lock()
 	defer h.creation.Unlock()
 	var (
@@ -34,14 +40,8 @@ func (h *Head) define(defs []frame.SeriesDef, settle func()) error {
 	}
 	defer h.clearSeenLocked()
 	defer func() { h.metrics.created.Add(float64(made)) }()
-	for _, d := range defs {
-		if d.Ref.Generation() == 0 || d.Ref.Index() >= maxSeries {
-			return fmt.Errorf("define series %#x: not a reference", uint64(d.Ref))
-		}
-		if err := d.Labels.Validate(); err != nil {
-			return fmt.Errorf("define series %#x: %w", uint64(d.Ref), err)
-		}
-		fp := d.Labels.Fingerprint()
+	for i, d := range defs {
+		fp := fingerprints[i]
 		if h.only != nil && !h.only[fp] {
 			continue
 		}
@@ -61,6 +61,21 @@ func (h *Head) define(defs []frame.SeriesDef, settle func()) error {
 	}
 	publish()
 	return nil
+}
+
+// fingerprintsOf validates definitions, and returns their fingerprints.
+func fingerprintsOf(defs []frame.SeriesDef) ([]series.Fingerprint, error) {
+	all := make([]series.Fingerprint, len(defs))
+	for i, d := range defs {
+		if d.Ref.Generation() == 0 || d.Ref.Index() >= maxSeries {
+			return nil, fmt.Errorf("define series %#x: not a reference", uint64(d.Ref))
+		}
+		if err := d.Labels.Validate(); err != nil {
+			return nil, fmt.Errorf("define series %#x: %w", uint64(d.Ref), err)
+		}
+		all[i] = d.Labels.Fingerprint()
+	}
+	return all, nil
 }
 
 // makeRoomLocked prepares for a definition, and calls settle as define does. wanted is false if the series need not be published.

@@ -3,6 +3,9 @@ package head
 import (
 	"fmt"
 	"math"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/frame"
@@ -24,6 +27,9 @@ func (h *Head) StartFlush(before int64) *Flush {
 	b.aside = true
 	defer b.finish()
 	for _, p := range *h.pages.Load() {
+		if h.opts.Interrupted() != nil { // Series fails then.
+			break
+		}
 		if p == nil {
 			continue
 		}
@@ -83,20 +89,41 @@ func (b *batch) countSamples(mint, samples, bytes int64) {
 // Series calls fn for each series of the shards, nil meaning all, with samples to be flushed. Chunks are sorted by start,
 // each is within one slot, and they may be of encoding Raw. The series is valid during the call. Series stops at the first
 // error.
-func (f *Flush) Series(shards *series.ShardSet, fn func(chunk.Series) error) error {
+//
+// With several functions, each runs in a goroutine of its own, and gets some of the series.
+func (f *Flush) Series(shards *series.ShardSet, fns ...func(chunk.Series) error) error {
+	var nextPage atomic.Int64
+	var workers errgroup.Group
+	for _, fn := range fns {
+		workers.Go(func() error {
+			defer nextPage.Store(maxSeries / pageSeries) // After an error, the others take no further page.
+			return f.takePages(&nextPage, shards, fn)
+		})
+	}
+	return workers.Wait()
+}
+
+// takePages calls fn for the series of one page after the other, until none is left.
+func (f *Flush) takePages(next *atomic.Int64, shards *series.ShardSet, fn func(chunk.Series) error) error {
 	sel := everything
 	sel.Shards = shards
 	g := f.head.newGather(sel)
 	g.onlyFlushing = true
+
 	var chunks []chunk.Chunk
-	for number, p := range *f.head.pages.Load() {
-		if p == nil {
+	pages := *f.head.pages.Load()
+	for number := next.Add(1) - 1; number < int64(len(pages)); number = next.Add(1) - 1 {
+		err := f.head.opts.Interrupted()
+		if err != nil {
+			return err
+		}
+		if pages[number] == nil {
 			continue
 		}
+
 		g.found = g.found[:0]
 		g.reuse()
-		var err error
-		if chunks, err = g.flushed(chunks[:0], p, uint32(number)*pageSeries); err != nil {
+		if chunks, err = g.flushed(chunks[:0], pages[number], uint32(number)*pageSeries); err != nil {
 			return err
 		}
 		for _, s := range g.found {

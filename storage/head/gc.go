@@ -68,7 +68,7 @@ func (h *Head) removeLocked(idle []series.Ref) int {
 		h.generation.Add(1)
 	}
 	gone := 0
-	for len(idle) > 0 {
+	for len(idle) > 0 && h.opts.Interrupted() == nil {
 		n := min(len(idle), forgetBatch)
 		gone += h.forgetLocked(idle[:n])
 		idle = idle[n:]

@@ -27,6 +27,8 @@ type Options struct {
 	Spill SpillOptions
 	// Changes records the times of appended samples, once they can be selected; may be nil.
 	Changes *changes.Log
+	// Interrupted ends flushes and collections early if it returns an error, which it must then do for good; may be nil.
+	Interrupted func() error
 	// Registerer takes the metrics; may be nil.
 	Registerer prometheus.Registerer
 }
@@ -51,6 +53,9 @@ type SpillOptions struct {
 func (o *Options) EnsureDefaults() {
 	if o.SlotMillis == 0 {
 		o.SlotMillis = (2 * time.Hour).Milliseconds()
+	}
+	if o.Interrupted == nil {
+		o.Interrupted = func() error { return nil }
 	}
 	if o.MaxExemplars == 0 {
 		o.MaxExemplars = 100_000

@@ -2,7 +2,6 @@ package head
 
 import (
 	"fmt"
-	"iter"
 	"sync"
 	"sync/atomic"
 
@@ -27,12 +26,10 @@ type Replay struct {
 
 // group is some frames being processed by the workers.
 type group struct {
-	frames  []*replayed // Beyond the first n is memory for later ones.
-	n       int
-	floats  int      // their size
-	places  []uint32 // 0, 1, ... up to the longest frame
-	shelves []shelf  // by worker
-	left    atomic.Int32
+	frames []*replayed // Beyond the first n is memory for later ones.
+	n      int
+	floats int // their size
+	left   atomic.Int32
 }
 
 // replayed is a frame of a group.
@@ -41,7 +38,7 @@ type replayed struct {
 	keep func(t int64) bool
 }
 
-// Limits of a group. There are two, of some 15 MB each.
+// Limits of a group. There are two, of some 13 MB each, and the workers have a copy of one.
 const (
 	groupFloats = 512 << 10
 	groupFrames = 4096
@@ -52,12 +49,12 @@ const (
 // NewReplay begins a replay with that many workers. Close must be called.
 func (h *Head) NewReplay(workers int) *Replay {
 	r := &Replay{head: h, next: &replayed{}, free: make(chan *group, 2)}
-	r.filling = &group{shelves: make([]shelf, workers)}
-	r.free <- &group{shelves: make([]shelf, workers)}
+	r.filling = &group{}
+	r.free <- &group{}
 	for i := range workers {
 		work := make(chan *group, 1)
 		r.workers = append(r.workers, work)
-		r.running.Go(func() { r.work(i, work) })
+		r.running.Go(func() { r.work(&shelf{worker: uint32(i), workers: uint32(workers)}, work) })
 	}
 	return r
 }
@@ -92,7 +89,6 @@ func (r *Replay) Frame(fill func(*frame.Frame) error, keep func(t int64) bool) e
 		g.frames = append(g.frames, &replayed{})
 	}
 	g.frames[g.n], r.next = f, g.frames[g.n]
-	g.divide(uint16(g.n), len(*r.head.pages.Load()))
 	g.n++
 	g.floats += len(f.Refs) + histogramFloats*len(f.Histograms)
 	if g.floats >= groupFloats || g.n >= groupFrames {
@@ -128,31 +124,6 @@ func (r *Replay) settle() {
 	r.pending.Wait()
 }
 
-// divide assigns the samples of each page to its worker.
-func (g *group) divide(number uint16, pages int) {
-	f := g.frames[number]
-	for i := 0; i < len(f.Refs); {
-		page, from := f.Refs[i].Index()/pageSeries, i
-		for i++; i < len(f.Refs) && f.Refs[i].Index()/pageSeries == page; i++ {
-		}
-		g.shelve(page, pages, run{from: uint32(from), to: uint32(i), frame: number})
-	}
-	for i := range f.Histograms {
-		page := f.Histograms[i].Ref.Index() / pageSeries
-		g.shelve(page, pages, run{from: uint32(i), to: uint32(i + 1), frame: number, histograms: true})
-	}
-	for len(g.places) < len(f.Refs) {
-		g.places = append(g.places, uint32(len(g.places)))
-	}
-}
-
-// shelve skips samples whose page does not exist.
-func (g *group) shelve(page uint32, pages int, r run) {
-	if int(page) < pages {
-		g.shelves[page%uint32(len(g.shelves))].add(page, pages, r)
-	}
-}
-
 // dispatch hands the filled group to the workers, and begins the next one when it is free.
 func (r *Replay) dispatch() {
 	g := r.filling
@@ -168,35 +139,13 @@ func (r *Replay) dispatch() {
 	r.filling.n, r.filling.floats = 0, 0
 }
 
-func (r *Replay) work(i int, groups <-chan *group) {
+func (r *Replay) work(s *shelf, groups <-chan *group) {
 	for g := range groups {
-		b := r.head.newBatch(&g.frames[0].Frame)
-		b.hasty = true
-		for _, number := range g.shelves[i].used {
-			if p := r.head.page(number * pageSeries); p != nil {
-				b.replay(p, g, g.shelves[i].of(number))
-			}
-		}
-		b.finish()
-		g.shelves[i].clear()
+		s.fill(g.frames[:g.n], len(*r.head.pages.Load()))
+		s.appendTo(r.head)
 		if g.left.Add(-1) == 0 {
 			r.free <- g
 			r.pending.Done()
 		}
-	}
-}
-
-// replay appends the samples of a group for a page, in the order of the log.
-func (b *batch) replay(p *page, g *group, runs iter.Seq[run]) {
-	for run := range runs {
-		f := g.frames[run.frame]
-		b.frame, b.keep = &f.Frame, f.keep
-		if run.histograms {
-			b.histogram(int(run.from))
-			continue
-		}
-		p.mu.Lock()
-		b.run(p, g.places[run.from:run.to])
-		p.mu.Unlock()
 	}
 }

@@ -48,6 +48,17 @@ func (w *WAL) Replay(fn func(seg uint64, kind Kind, payload []byte) error) (Repl
 	return r.stats, nil
 }
 
+// ReplayBytes returns the size of the files that Replay reads.
+func (w *WAL) ReplayBytes() (size int64) {
+	if w.found.base != nil {
+		size = w.found.base.size
+	}
+	for _, s := range w.found.segments {
+		size += s.size
+	}
+	return size
+}
+
 // A replay is a call of Replay or Reread in progress.
 type replay struct {
 	dir        directory

@@ -1,0 +1,109 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/barograph-db/barograph/storage/block"
+	"github.com/barograph-db/barograph/storage/chunk"
+)
+
+const (
+	// mergeWorkerBytes is the memory of the series that a merge collects for each of its workers.
+	mergeWorkerBytes = 1 << 20
+	// timestampBytes is the memory of each sample of a chunk once its shared timestamps are decoded.
+	timestampBytes = 8
+)
+
+// mergeBatch collects the series of a merge, finishes them concurrently, and appends them to the builders in their order.
+type mergeBatch struct {
+	db       *DB
+	builders []*block.Builder
+	finish   finisher
+	workers  int
+	// written is set once a series has had samples left.
+	written bool
+
+	pending []mergedSeries
+	size    int64
+	bytes   slab[byte]
+	chunks  slab[chunk.Chunk]
+}
+
+// mergedSeries is a series with its windows of a day, once it is finished.
+type mergedSeries struct {
+	chunk.Series
+	days []chunk.Chunk
+}
+
+// add adds a copy of a series, and writes the batch if it is full.
+func (b *mergeBatch) add(s chunk.Series) error {
+	s.Labels, s.Chunks = b.bytes.clone(s.Labels), b.chunks.clone(s.Chunks)
+	for i := range s.Chunks {
+		c := &s.Chunks[i]
+		c.Data = b.bytes.clone(c.Data)
+		if c.Times != nil {
+			b.size += int64(c.Samples) * timestampBytes
+		}
+	}
+	b.pending = append(b.pending, mergedSeries{Series: s})
+
+	b.size += memoryOf(s)
+	if b.size < int64(b.workers)*mergeWorkerBytes {
+		return nil
+	}
+	return b.write()
+}
+
+// write finishes the pending series, and appends them to the builders.
+func (b *mergeBatch) write() error {
+	var taken atomic.Int64
+	var workers errgroup.Group
+	for range b.workers {
+		workers.Go(func() error { return b.finishSome(&taken) })
+	}
+	if err := workers.Wait(); err != nil {
+		if errors.Is(err, chunk.ErrCorrupt) {
+			b.db.metrics.corruptions.Inc()
+		}
+		return err
+	}
+
+	for _, s := range b.pending {
+		if err := b.append(s); err != nil {
+			return err
+		}
+	}
+
+	clear(b.pending)
+	b.pending, b.size = b.pending[:0], 0
+	b.bytes.reuse()
+	b.chunks.reuse()
+	return nil
+}
+
+// finishSome finishes one pending series after the other, until the workers have taken all.
+func (b *mergeBatch) finishSome(taken *atomic.Int64) (err error) {
+	for i := taken.Add(1) - 1; i < int64(len(b.pending)); i = taken.Add(1) - 1 {
+		s := &b.pending[i]
+		if s.Chunks, s.days, err = b.finish(s.Series); err != nil {
+			return fmt.Errorf("merge chunks of %s: %w", s.Labels, err)
+		}
+	}
+	return nil
+}
+
+func (b *mergeBatch) append(s mergedSeries) error {
+	if len(s.Chunks) == 0 {
+		return nil
+	}
+	b.written = true
+	if err := b.builders[0].Append(s.Series); err != nil || len(b.builders) == 1 {
+		return err
+	}
+	s.Chunks = s.days
+	return b.builders[1].Append(s.Series)
+}
