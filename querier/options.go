@@ -36,8 +36,8 @@ type Options struct {
 
 	// Timeout of a query, including its time in the queue. Default 2m.
 	Timeout time.Duration
-	// MaxConcurrency is how many queries run at the same time. The default is twice the number of cores, and from 4 to
-	// 20: more would not be faster, and would delay writes.
+	// MaxConcurrency is how many queries run at the same time. The default is twice the number of cores, and at least
+	// 4: more would not be faster, and would delay writes.
 	MaxConcurrency int
 	// MaxQueued is how many queries wait in the queue; more are rejected. Default 200.
 	MaxQueued int
@@ -183,7 +183,7 @@ func (o *Options) EnsureDefaults() {
 	limitDefault(&o.MaxSubquerySteps, 1_000_000)
 	limitDefault(&o.MaxSubqueryPoints, 1_000_000_000)
 	if o.MaxConcurrency == 0 {
-		o.MaxConcurrency = min(max(2*runtime.GOMAXPROCS(0), 4), 20)
+		o.MaxConcurrency = min(max(2*runtime.GOMAXPROCS(0), 4), maxSlots)
 	}
 	if o.MaxQueued == 0 {
 		o.MaxQueued = 200

@@ -169,8 +169,8 @@ type Query struct {
 	// MaxSamples is the most samples a query may hold at a time; default 50000000, or as many as fit max_query_bytes.
 	// --query.max-samples wins.
 	MaxSamples int `yaml:"max_samples,omitempty"`
-	// MaxConcurrency is the most queries that run at one time; default twice the cores, between 4 and
-	// 20. --query.max-concurrency wins.
+	// MaxConcurrency is the most queries that run at one time; default twice the cores, and at least
+	// 4. --query.max-concurrency wins.
 	MaxConcurrency int `yaml:"max_concurrency,omitempty"`
 	// MaxQueued is the most queries that wait for their turn; more are refused. Default 200.
 	MaxQueued int `yaml:"max_queued,omitempty"`
