@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/signal"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -17,6 +18,9 @@ import (
 
 	"github.com/barograph-db/barograph/cmd/barograph/node"
 )
+
+// One in mutexProfileFraction waits for a lock is recorded for /debug/pprof/mutex.
+const mutexProfileFraction = 1000
 
 func serveCommand(app *kingpin.Application) command {
 	clause := app.Command("serve", "Run a node.")
@@ -58,6 +62,8 @@ func serve(cfg node.Config) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
 	context.AfterFunc(ctx, stop)
+
+	runtime.SetMutexProfileFraction(mutexProfileFraction)
 
 	// The Go runtime does not manage all memory of a container, so its limit is lower.
 	if _, err := memlimit.Set(memlimit.WithRatio(0.9), memlimit.WithProvider(memlimit.FromCgroup)); err != nil {

@@ -86,6 +86,9 @@ type WALReplay struct {
 	Min     int `json:"min"`
 	Max     int `json:"max"`
 	Current int `json:"current"`
+	// Percent and RemainingSeconds are additions to Prometheus' response. They are set during a replay, from its first second on.
+	Percent          int `json:"percent,omitempty"`
+	RemainingSeconds int `json:"remainingSeconds,omitempty"`
 }
 
 const (

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/wal"
@@ -36,8 +37,10 @@ func (n *Node) storageEvents() storage.Events {
 					"segments_removed", c.SegmentsRemoved, "duration", c.Duration)
 			},
 		},
-		Replaying: func(read, all int) { n.replay.Store(&api.WALReplay{Max: all, Current: read}) },
+		Replaying:      func(read, all int) { n.replay.Store(&api.WALReplay{Max: all, Current: read}) },
+		ReplayProgress: func(p storage.ReplayProgress) { n.monitor.SetReplay(problems.Replay(p)) },
 		Replayed: func(r storage.ReplayInfo) {
+			n.monitor.EndReplay()
 			n.replay.Store(&api.WALReplay{Max: r.Segments, Current: r.Segments})
 			n.walDamaged.Store(r.Damaged > 0 || r.Lost > 0)
 			l.Info("Replayed the write-ahead log", "series", r.Series, "segments", r.Segments, "records", r.Records,

@@ -51,9 +51,11 @@ func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// waits returns the condition that a starting node waits for, as the end of a sentence. It returns "" if the node only
-// reads its own log.
+// waits returns the progress of a starting node, or the condition that it waits for, as the end of a sentence. It may be "".
 func (n *Node) waits() string {
+	if r := n.monitor.Replay(); r != nil {
+		return ": " + r.String()
+	}
 	if c := n.cluster(); c != nil {
 		if why := c.Waits(); why != "" {
 			return ": " + why

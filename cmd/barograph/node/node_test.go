@@ -21,6 +21,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/storage"
 )
 
 func TestMain(m *testing.M) {
@@ -290,6 +291,17 @@ func TestStarting(t *testing.T) {
 			require.Contains(t, w.Body.String(), `"memory":{"used":`)
 		}
 	}
+
+	n.storageEvents().ReplayProgress(storage.ReplayProgress{Percent: 40, Remaining: 90 * time.Second})
+	for path, want := range map[string]string{
+		"/-/ready":                 "it has replayed 40 % of its write-ahead log, and needs about 1m30s for the rest",
+		"/api/v1/status/walreplay": `"percent":40,"remainingSeconds":90`,
+	} {
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+		require.Contains(t, w.Body.String(), want)
+	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	require.NoError(t, n.Run(ctx), "a node that is stopped at once stops in order")

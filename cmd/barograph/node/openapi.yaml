@@ -1166,6 +1166,8 @@ paths:
                         min: {type: integer}
                         max: {type: integer}
                         current: {type: integer}
+                        percent: {type: integer, description: How much of the checkpoint and the log has been read. Only during the replay.}
+                        remainingSeconds: {type: integer, description: An estimate. Only during the replay.}
         default: {$ref: '#/components/responses/Error'}
   /api/v1/status/self_metrics:
     get:

@@ -126,10 +126,16 @@ func (s *stack) components() []component {
 }
 
 func (s *stack) openStorage(c *scope) (err error) {
-	if s.db, err = storage.Open(s.cfg.Storage.Path, s.storageOptions()); err != nil {
+	s.db, err = storage.OpenContext(c.shutdown, s.cfg.Storage.Path, s.storageOptions())
+	if errors.Is(err, context.Canceled) {
+		return errInterrupted
+	}
+	if err != nil {
 		return fmt.Errorf("--storage.path=%s: %w", s.cfg.Storage.Path, err)
 	}
 	c.onStop(s.db.Close)
+	// The storage stops last, but the components that stop before it may be waiting for a flush.
+	context.AfterFunc(c.shutdown, s.db.Interrupt)
 	s.retention.Open(s.db)
 	c.onStop(s.retention.Close)
 	if err := s.applyShardsFlag(s.db); err != nil {

@@ -100,10 +100,14 @@ func (n *Node) features() map[string]map[string]bool {
 }
 
 func (n *Node) walReplay() api.WALReplay {
-	if r := n.replay.Load(); r != nil {
-		return *r
+	var status api.WALReplay
+	if segments := n.replay.Load(); segments != nil {
+		status = *segments
 	}
-	return api.WALReplay{}
+	if r := n.monitor.Replay(); r != nil {
+		status.Percent, status.RemainingSeconds = r.Percent, int(r.Remaining.Seconds())
+	}
+	return status
 }
 
 // serveReplay answers while the node starts and the API is not there yet.

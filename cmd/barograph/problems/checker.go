@@ -43,7 +43,8 @@ func (c *checker) check(now time.Time) {
 			c.overlaps, c.overlap = g.Overlaps()
 		}
 	}
-	own, before := c.dated(now, slices.Concat(c.raftConditions(), conditionsOf(now, c.nodeState()), c.relabelConditions(now))), c.ownConditions()
+	conditions := slices.Concat(c.raftConditions(), conditionsOf(now, c.nodeState()), c.relabelConditions(now), c.startConditions())
+	own, before := c.dated(now, conditions), c.ownConditions()
 	c.conditions.Store(&own)
 	if !slices.EqualFunc(own, before, func(a, b cluster.HealthCondition) bool { return a.ID == b.ID }) { // Texts may contain numbers that change all the time.
 		signal(c.conditionsChanged)
@@ -129,6 +130,7 @@ func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 	o, m := &c.opts, c.member.Load()
 	k := Known{Status: c.status(), Standalone: o.Flags.Cluster.Name == "", Admin: o.Flags.Web.EnableAdminAPI, Rules: c.failingRules, Paused: c.paused, Now: now, Started: o.Started}
 	k.RemoteWrite = c.remoteWrite()
+	k.Replay = c.Replay()
 	if status := c.retentionStatus.Load(); status != nil && c.Phase() == Serving {
 		k.Retention = (*status)()
 	}

@@ -52,6 +52,10 @@ type Monitor struct {
 	retentionStatus   atomic.Pointer[func() retention.Status]
 	relabel           atomic.Pointer[relabelState]
 
+	replay       atomic.Pointer[Replay]
+	replayLogged time.Time
+	startTook    atomic.Int64 // in nanoseconds; 0 until the replay has ended
+
 	conditions atomic.Pointer[[]cluster.HealthCondition] // detected by this node, and published to the others
 	list       atomic.Pointer[[]Problem]
 

@@ -74,7 +74,9 @@ type Known struct {
 	// FollowInterval is barograph.follow.every.
 	FollowInterval time.Duration
 	RemoteWrite    sender.Overview
-	Retention      retention.Status
+	// Replay is nil unless this node is replaying its write-ahead log.
+	Replay    *Replay
+	Retention retention.Status
 }
 
 // Span is a time range. A zero time leaves that end open.
@@ -189,6 +191,7 @@ var kinds = []kind{
 	{"background-fails", Warning, 0, 0},
 	{"certificate-ends", Warning, 0, 0},
 	{"repair-late", Warning, 0, 0},
+	{slowStart, Warning, 0, 0},
 	{"node-starting", Info, 0, 0},
 	{"node-stopping", Info, 0, 0},
 	{"samples-missing", Info, later, 0},

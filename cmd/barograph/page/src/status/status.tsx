@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact'
 import { type Asked, Refusal, useAsk } from '../app/api'
 import { useSetting, utc } from '../app/settings'
-import { ago, showTime } from '../app/time'
+import { ago, showSpan, showTime } from '../app/time'
 import { ifAllowed, may } from '../app/user'
 import { Card, EmptyState } from '../ui/card'
 import { Meter } from '../ui/marks'
@@ -38,9 +38,8 @@ interface Alertmanagers {
   droppedAlertmanagers: { url: string }[]
 }
 interface Replay {
-  min: number
-  max: number
-  current: number
+  percent?: number
+  remainingSeconds?: number
 }
 
 const time = (text: string) => {
@@ -58,12 +57,12 @@ export function Status() {
   const { error } = may('api/v1/status/runtimeinfo') ? runtime : build
   const starts = error instanceof Refusal && error.status === 503
   const nodes = useAsk<{ waits?: string }>(starts ? ifAllowed('api/v1/status/nodes') : undefined, {}, 1000)
-  const log = replay.data
-  if (log && log.current < log.max)
+  const { percent = 0, remainingSeconds } = replay.data ?? {}
+  if (remainingSeconds)
     return (
       <Starting>
-        It has replayed {log.current} of {log.max} segments of its write-ahead log.
-        <Meter label="Replay of the write-ahead log" share={log.current / log.max} tone="info" />
+        It has replayed {percent} % of its write-ahead log, and needs about {showSpan(remainingSeconds * 1000, 2)} for the rest.
+        <Meter label="Replay of the write-ahead log" share={percent / 100} tone="info" />
       </Starting>
     )
   if (starts) return <Starting>{nodes.data?.waits && `It is not ready yet: ${nodes.data.waits}.`}</Starting>
