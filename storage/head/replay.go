@@ -2,6 +2,7 @@ package head
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -19,23 +20,17 @@ type Replay struct {
 	workers []chan *group
 	running sync.WaitGroup
 	pending sync.WaitGroup // groups in progress
-	next    *replayed      // to be filled
+	next    *frame.Frame   // to be filled
 	filling *group
 	free    chan *group
 }
 
 // group is some frames being processed by the workers.
 type group struct {
-	frames []*replayed // Beyond the first n is memory for later ones.
+	frames []*frame.Frame // Beyond the first n is memory for later ones.
 	n      int
 	floats int // their size
 	left   atomic.Int32
-}
-
-// replayed is a frame of a group.
-type replayed struct {
-	frame.Frame
-	keep func(t int64) bool
 }
 
 // Limits of a group. There are two, of some 13 MB each, and the workers have a copy of one.
@@ -48,7 +43,7 @@ const (
 
 // NewReplay begins a replay with that many workers. Close must be called.
 func (h *Head) NewReplay(workers int) *Replay {
-	r := &Replay{head: h, next: &replayed{}, free: make(chan *group, 2)}
+	r := &Replay{head: h, next: &frame.Frame{}, free: make(chan *group, 2)}
 	r.filling = &group{}
 	r.free <- &group{}
 	for i := range workers {
@@ -74,19 +69,21 @@ func (r *Replay) Close() {
 // bytes of the frame must be valid only during the call.
 func (r *Replay) Frame(fill func(*frame.Frame) error, keep func(t int64) bool) error {
 	f := r.next
-	if err := fill(&f.Frame); err != nil {
+	if err := fill(f); err != nil {
 		return err
 	}
-	if err := r.take(&f.Frame); err != nil {
+	if err := r.take(f); err != nil {
 		return err
+	}
+	if keep != nil {
+		keepSamples(f, keep)
 	}
 	if len(f.Refs)+len(f.Histograms) == 0 {
 		return nil
 	}
-	f.keep = keep
 	g := r.filling
 	if g.n == len(g.frames) {
-		g.frames = append(g.frames, &replayed{})
+		g.frames = append(g.frames, &frame.Frame{})
 	}
 	g.frames[g.n], r.next = f, g.frames[g.n]
 	g.n++
@@ -116,6 +113,24 @@ func (r *Replay) take(f *frame.Frame) error {
 	}
 	r.head.metadata.put(f.Metadata)
 	return nil
+}
+
+// keepSamples removes the unwanted samples from a frame.
+func keepSamples(f *frame.Frame, keep func(t int64) bool) {
+	n := 0
+	for i, t := range f.Times {
+		if !keep(t) {
+			continue
+		}
+		f.Refs[n], f.Times[n], f.Values[n] = f.Refs[i], t, f.Values[i]
+		if len(f.Starts) > 0 {
+			f.Starts[n] = f.Starts[i]
+		}
+		n++
+	}
+	f.Refs, f.Times, f.Values = f.Refs[:n], f.Times[:n], f.Values[:n]
+	f.Starts = f.Starts[:min(n, len(f.Starts))]
+	f.Histograms = slices.DeleteFunc(f.Histograms, func(h frame.Histogram) bool { return !keep(h.T) })
 }
 
 // settle waits until all frames up to now are appended.

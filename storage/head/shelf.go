@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/storage/frame"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // shelf has one worker's samples of a group of frames, sorted by page and then in the order of the log. Copying them there costs
@@ -18,11 +19,15 @@ type shelf struct {
 	floats frame.Frame
 	// ends has for each page the position after its last float.
 	ends       []uint32
+	usedPages  int // those with floats
 	histograms []shelvedHistogram
 
 	ascending []uint32 // 0, 1, ...
-	selected  []uint32
+	selected  []run
 }
+
+// run is a range of adjacent floats of one page in a frame.
+type run struct{ page, from, to uint32 }
 
 // shelvedHistogram is a histogram with its place among the floats.
 type shelvedHistogram struct {
@@ -31,8 +36,8 @@ type shelvedHistogram struct {
 	index        int
 }
 
-// fill replaces the samples. It skips those whose page does not exist, and those that are not to be kept.
-func (s *shelf) fill(frames []*replayed, pages int) {
+// fill replaces the samples. It skips those whose page does not exist.
+func (s *shelf) fill(frames []*frame.Frame, pages int) {
 	for page := uint32(len(s.owned)); page < uint32(pages); page++ {
 		s.owned = append(s.owned, 0)
 		if page%s.workers == s.worker {
@@ -45,15 +50,17 @@ func (s *shelf) fill(frames []*replayed, pages int) {
 	clear(s.ends)
 	hasStarts := false
 	for _, f := range frames {
-		for _, i := range s.selectFloats(f) {
-			s.ends[f.Refs[i].Index()/pageSeries]++
+		for _, r := range s.selectRuns(f.Refs) {
+			s.ends[r.page] += r.to - r.from
 		}
 		hasStarts = hasStarts || len(f.Starts) > 0
 	}
 	total := uint32(0)
+	s.usedPages = 0
 	for page, count := range s.ends {
 		s.ends[page] = total
 		total += count
+		s.usedPages += int(min(count, 1))
 	}
 
 	s.resize(int(total), hasStarts)
@@ -63,18 +70,21 @@ func (s *shelf) fill(frames []*replayed, pages int) {
 	slices.SortStableFunc(s.histograms, func(a, b shelvedHistogram) int { return cmp.Compare(a.page, b.page) })
 }
 
-// selectFloats returns the positions of the worker's floats in a frame, valid until the next call.
-func (s *shelf) selectFloats(f *replayed) []uint32 {
-	s.selected = resized(s.selected, len(f.Refs))
+// selectRuns returns the worker's floats of a frame, valid until the next call.
+func (s *shelf) selectRuns(refs []series.Ref) []run {
+	s.selected = resized(s.selected, len(refs))
 	selected, owned, n := s.selected, s.owned, 0
-	for i, ref := range f.Refs {
-		if page := int(ref.Index() / pageSeries); page < len(owned) {
-			selected[n] = uint32(i)
+	for from := 0; from < len(refs); {
+		page := refs[from].Index() / pageSeries
+		to := from + 1
+		for to < len(refs) && refs[to].Index()/pageSeries == page {
+			to++
+		}
+		if int(page) < len(owned) {
+			selected[n] = run{page: page, from: uint32(from), to: uint32(to)}
 			n += int(owned[page]) // A branch would be unpredictable.
 		}
-	}
-	if f.keep != nil {
-		return slices.DeleteFunc(selected[:n], func(i uint32) bool { return !f.keep(f.Times[i]) })
+		from = to
 	}
 	return selected[:n]
 }
@@ -95,23 +105,27 @@ func (s *shelf) resize(floats int, hasStarts bool) {
 }
 
 // add puts the samples of a frame behind the earlier ones of their pages.
-func (s *shelf) add(f *replayed) {
-	to := &s.floats
-	for _, i := range s.selectFloats(f) {
-		end := &s.ends[f.Refs[i].Index()/pageSeries]
-		at := *end
-		*end++
-		to.Refs[at], to.Times[at], to.Values[at] = f.Refs[i], f.Times[i], f.Values[i]
+func (s *shelf) add(f *frame.Frame) {
+	refs, times, values := s.floats.Refs, s.floats.Times, s.floats.Values
+	for _, r := range s.selectRuns(f.Refs) {
+		at := s.ends[r.page]
+		s.ends[r.page] += r.to - r.from
 		if len(f.Starts) > 0 {
-			to.Starts[at] = f.Starts[i]
+			copy(s.floats.Starts[at:], f.Starts[r.from:r.to])
 		}
+		if r.to == r.from+1 { // With scattered series, most runs are too short to pay for a call.
+			refs[at], times[at], values[at] = f.Refs[r.from], f.Times[r.from], f.Values[r.from]
+			continue
+		}
+		copy(refs[at:], f.Refs[r.from:r.to])
+		copy(times[at:], f.Times[r.from:r.to])
+		copy(values[at:], f.Values[r.from:r.to])
 	}
 
 	for i := range f.Histograms {
-		h := &f.Histograms[i]
-		page := h.Ref.Index() / pageSeries
-		if int(page) < len(s.owned) && s.owned[page] == 1 && (f.keep == nil || f.keep(h.T)) {
-			s.histograms = append(s.histograms, shelvedHistogram{page: page, before: s.ends[page], frame: &f.Frame, index: i})
+		page := f.Histograms[i].Ref.Index() / pageSeries
+		if int(page) < len(s.owned) && s.owned[page] == 1 {
+			s.histograms = append(s.histograms, shelvedHistogram{page: page, before: s.ends[page], frame: f, index: i})
 		}
 	}
 }
@@ -119,7 +133,8 @@ func (s *shelf) add(f *replayed) {
 // appendTo appends the samples to the head.
 func (s *shelf) appendTo(h *Head) {
 	b := h.newBatch(&s.floats)
-	b.hasty, b.scattered = true, true
+	b.hasty = true
+	b.scattered = len(s.floats.Refs) < s.usedPages*pageSeries // Otherwise most cells are in the cache.
 	defer b.finish()
 
 	from := uint32(0)
