@@ -61,7 +61,7 @@ func TestMonthOfOperations(t *testing.T) {
 	if len(seeds) == 0 {
 		t.Parallel()
 		apart(t, "TestMonthOfOperations", monthLimit, "-month.steps="+shortMonth)
-		return
+		seeds = failedMonths
 	}
 
 	var failed []uint64
