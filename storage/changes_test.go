@@ -125,6 +125,7 @@ func TestWritesAcrossRestarts(t *testing.T) {
 	}
 	put(t, db.DB, row(define(t, db.DB, 1), at, 1))
 	db.stop()
+	run(t, mem, Options{Retention: century}).stop() // Before anyone has read the log.
 	db = run(t, mem, Options{Retention: century})
 	put(t, db.DB, row(define(t, db.DB, 1), at+1000, 1))
 	require.Equal(t, []series.Span{{Mint: at, Maxt: at + 1999}}, written(), "a clean restart")

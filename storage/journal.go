@@ -17,7 +17,7 @@ type journal struct {
 	*changes.Journal
 	// durable says that entries go to the WAL. It is set under DB.maintenance and DB.barrier.
 	durable atomic.Bool
-	// followed is set once Writes has been called.
+	// followed is set once Writes has been called, or a saved log of writes has been resumed.
 	followed atomic.Bool
 	// unlogged has the rewritten times that a full disk has kept out of the WAL. DB.maintenance guards it.
 	unlogged []series.Span

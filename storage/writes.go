@@ -49,6 +49,7 @@ func (db *DB) resumeWrites() error {
 		db.background("read the log of writes", err)
 	}
 	db.journal.Journal = log
+	db.journal.followed.Store(err == nil) // The node may be stopped again before its reader is back.
 	if err := errors.Join(db.opts.FS.Remove(db.path(writesFile)), diskfull.SyncDir(db.opts.FS, db.dir)); err != nil {
 		return fmt.Errorf("remove the log of writes: %w", err)
 	}

@@ -179,7 +179,7 @@ func (d *Deleter) Run(ctx context.Context) error {
 		if len(pending) > 0 {
 			d.opts.GapsChanged() // Other nodes may have been faster.
 		}
-		if err := d.carryOut(ctx, pending, forgotten); err != nil && ctx.Err() == nil {
+		if err := d.carryOut(ctx, pending, forgotten); err != nil && ctx.Err() == nil && !errors.Is(err, context.Canceled) {
 			d.opts.Logger.Error("Could not carry out a deletion on this node; retrying", "err", err)
 		}
 		if len(pending) > 0 {
@@ -250,7 +250,7 @@ func (d *Deleter) forget(ctx context.Context, forgotten uint64) {
 // must be called at the start, before anything is copied to this node.
 func (d *Deleter) CatchUp(ctx context.Context) {
 	if _, forgotten, _ := d.opts.State.Pending(); d.opts.Done() < forgotten {
-		if err := d.drop(ctx, forgotten, true); err != nil {
+		if err := d.drop(ctx, forgotten, true); err != nil && !errors.Is(err, context.Canceled) {
 			d.opts.Logger.Error("Could not drop data that may have been deleted while this node was down", "err", err)
 		}
 	}

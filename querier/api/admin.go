@@ -67,13 +67,14 @@ func (a *API) downsample(r request) (response, error) {
 	return act(r, func(ctx context.Context) error { return a.opts.Admin.Downsample(ctx, rewrite) })
 }
 
-// act does f and answers with 204 when it is done.
+// act does f and answers with 204 when it is done. Only a shutdown interrupts f: behind a proxy with a short timeout, it would
+// otherwise never finish.
 func act(r request, f func(context.Context) error) (response, error) {
 	if f == nil {
 		return response{}, fail(notFound, errNotHere)
 	}
-	switch err := f(r.Context()); {
-	case errors.Is(err, ErrRefused):
+	switch err := f(context.WithoutCancel(r.Context())); {
+	case errors.Is(err, ErrRefused), errors.Is(err, context.Canceled):
 		return response{}, fail(unavailable, err)
 	case err != nil:
 		return response{}, fail(internal, err)

@@ -46,7 +46,7 @@ func (m *Monitor) Replay() *Replay { return m.replay.Load() }
 func (m *Monitor) startConditions() []cluster.HealthCondition {
 	flags := &m.opts.Flags.Cluster
 	took, hold := time.Duration(m.startTook.Load()), time.Duration(flags.HoldTime)
-	if flags.Name == "" || took <= hold/2 {
+	if flags.Name == "" || hold == 0 || took <= hold/2 {
 		return nil
 	}
 	return []cluster.HealthCondition{{ID: slowStart, Count: int64((took + time.Second - 1) / time.Second), Text: hold.String()}}
