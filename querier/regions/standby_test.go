@@ -1,6 +1,7 @@
 package regions
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -50,16 +51,18 @@ func TestCopyInstead(t *testing.T) {
 func TestCopyInHalfOfAQuery(t *testing.T) {
 	inWorld(t, querier.Options{}, func(w *world) {
 		w.copyOf("c")
-		asked := 0
+		var asked atomic.Int64
 		w.stores["c"].onSelect(func(sel series.Selector) {
-			if asked++; len(sel.Matchers) > 0 && sel.Matchers[0].Value == "load" {
+			asked.Add(1)
+			if len(sel.Matchers) > 0 && sel.Matchers[0].Value == "load" {
+				time.Sleep(100 * time.Millisecond) // Operands run concurrently. The fake clock lets the other one finish first.
 				w.net.Cut("c", "a")
 			}
 		})
 		v, warnings, _ := w.value("sum(up) - sum(load)")
 		require.Zero(t, v)
 		require.Contains(t, warnings, "its standby is asked")
-		require.GreaterOrEqual(t, asked, 4)
+		require.GreaterOrEqual(t, asked.Load(), int64(4))
 	})
 }
 
