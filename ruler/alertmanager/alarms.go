@@ -25,6 +25,8 @@ const (
 
 // Alarm is a problem that may keep rules from firing.
 type Alarm struct {
+	// Alert is the name of its alert, which is sent at once. If it is empty, BarographAlertingImpaired is sent after a minute.
+	Alert string
 	// ID is that of the problem. Node is empty if it concerns the whole cluster.
 	ID, Node string
 	// Text describes it, and Advice says what to do.
@@ -50,14 +52,18 @@ type alarmState struct {
 
 func (a *Alertmanager) causes() map[alarmKey]cause {
 	causes := map[alarmKey]cause{}
-	if _, hasLeader := a.cluster.Peers.Leader(); !hasLeader {
+	if _, hasLeader := a.cluster.Peers.Leader(); !hasLeader && !a.cluster.Standby {
 		causes[alarmKey{name: noLeaderAlert, node: a.cluster.NodeName}] = cause{noLeaderTimeout, model.LabelSet{
 			"summary":     model.LabelValue("The Barograph node " + a.cluster.NodeName + " has no Raft leader"),
 			"description": "Unless a majority of the voters can reach each other, no rules are evaluated and no other notifications are sent.",
 		}}
 	}
 	for _, alarm := range a.cluster.Alarms() {
-		causes[alarmKey{impairedAlert, alarm.ID, alarm.Node}] = cause{impairedTimeout, model.LabelSet{
+		name, timeout := impairedAlert, impairedTimeout
+		if alarm.Alert != "" {
+			name, timeout = alarm.Alert, 0
+		}
+		causes[alarmKey{name, alarm.ID, alarm.Node}] = cause{timeout, model.LabelSet{
 			"summary":     model.LabelValue(alarm.Text),
 			"description": model.LabelValue("Other alerts may not fire meanwhile. " + alarm.Advice),
 		}}
@@ -82,7 +88,7 @@ func (a *Alertmanager) WatchAlarms(ctx context.Context) error {
 				continue
 			}
 			a.end(ctx, s, alarm)
-			if key.name == impairedAlert && len(alarm.ending) == 0 { // Its end has been sent, so nobody would know if the disk filled up again.
+			if key.name != noLeaderAlert && len(alarm.ending) == 0 { // Its end has been sent, so nobody would know if the disk filled up again.
 				delete(alarms, key)
 			}
 		}

@@ -67,9 +67,11 @@ type Settings struct {
 
 // Cluster connects an Alertmanager with the rest of its node. All fields are required.
 type Cluster struct {
-	Peers  peers.Peers
-	State  *state.State
-	Ledger *ledger.State
+	// Standby is set if the node belongs to a standby, whose missing leader keeps no alert from being sent.
+	Standby bool
+	Peers   peers.Peers
+	State   *state.State
+	Ledger  *ledger.State
 	// NodeName is a label of the built-in alert.
 	NodeName string
 	// Alerting returns the alerting rules of a group of the ledger.
