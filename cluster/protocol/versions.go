@@ -41,6 +41,7 @@ const (
 
 	FairBudgets = Release050 // version 2 of the commands of the built-in Alertmanager
 	ChangeLog   = Release050 // in the WAL, and the method leaf.history
+	Sites       = Release050 // terms, the merging of two histories, and a standby that shares its work
 
 	// Recorded is the first version that is committed to Raft, and Inferred the last one that takes effect without that.
 	Recorded = Release050

@@ -43,6 +43,8 @@ type Cursor struct {
 	Replaced int64  `json:"replaced,omitempty"`
 	// Deltas says that the region has been asked for deltas too.
 	Deltas bool `json:"deltas,omitempty"`
+	// Site is zero until the upgrade to 0.5.0 is finalized.
+	Site Site `json:"site,omitzero"`
 }
 
 // withDeltas returns the cursor of a standby that takes deltas. The region has left them out so far, so its raw samples are
