@@ -3,6 +3,7 @@ package remote
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -16,6 +17,9 @@ const (
 	// maxErrorBytes is how much of the body of an error response is shown.
 	maxErrorBytes = 512
 )
+
+// ErrBusy is wrapped by the error for a response with status 429.
+var ErrBusy = errors.New("429 Too Many Requests")
 
 // Endpoint is an API that every node of a region serves. Its requests must be safe to repeat.
 type Endpoint struct {
@@ -69,6 +73,9 @@ func (e Endpoint) Post(ctx context.Context, client *http.Client, r Request) (*Re
 	}
 	if resp.StatusCode != http.StatusOK {
 		defer resp.Body.Close()
+		if resp.StatusCode == http.StatusTooManyRequests {
+			return nil, fmt.Errorf("%s answers %w: %s", req.URL.Redacted(), ErrBusy, e.explain(resp))
+		}
 		return nil, fmt.Errorf("%s answers %s: %s", req.URL.Redacted(), resp.Status, e.explain(resp))
 	}
 	return &Response{ReadCloser: resp.Body, Header: resp.Header, url: req.URL}, nil

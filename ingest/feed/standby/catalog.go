@@ -2,7 +2,6 @@ package standby
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
@@ -35,6 +34,9 @@ func (r *reading) mirrorGroups(ctx context.Context) {
 		return
 	}
 	err := r.mirror(ctx)
+	if err != nil && !wire.RejectsCatalog(err) {
+		r.mirrorErr = err
+	}
 	switch {
 	case ctx.Err() != nil:
 		return
@@ -58,14 +60,9 @@ func (r *reading) mirrorGroups(ctx context.Context) {
 // mirror fetches the buckets of the primary's catalog that differ from the standby's, and stores them.
 func (r *reading) mirror(ctx context.Context) error {
 	own := r.opts.Groups()
-	a, err := r.link.ask(ctx, &r.Settings, &wire.Request{Catalog: own.Digests()}, r.received)
+	header, changed, err := r.peer.catalogChanges(ctx, own)
 	if err != nil {
 		return err
-	}
-	header, changed, err := a.Catalog()
-	_ = a.Close() // All of it has been read.
-	if err != nil {
-		return fmt.Errorf("read the catalog of the primary: %w", err)
 	}
 	before := r.cursor
 	next, prune := before.withPrimary(header.ClusterID, time.Now())

@@ -2,14 +2,11 @@ package standby
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"time"
 
 	"github.com/barograph-db/barograph/ingest/feed"
-	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
 	"github.com/barograph-db/barograph/storage/backoff"
 )
 
@@ -38,7 +35,7 @@ func (r *reading) compare(ctx context.Context, s feed.TimeRange) (feed.Partition
 		return s.Partitions, nil
 	}
 	number := slotStart(s.Mint, slot)
-	if last := r.compared[number]; time.Since(last.at) < compareEvery {
+	if last := r.compared[number]; !r.target.Hurry && time.Since(last.at) < compareEvery {
 		rest := some.Without(last.differ) // It stays owed.
 		r.todo.Cursor = r.todo.Done(feed.TimeRange{Span: s.Span, Partitions: rest})
 		return s.Partitions.Without(rest), nil
@@ -58,25 +55,9 @@ func (r *reading) compare(ctx context.Context, s feed.TimeRange) (feed.Partition
 // digests asks the region for digests, and returns the parts that it could read.
 func (r *reading) digests(ctx context.Context, of feed.TimeRange) (*feed.Digests, feed.Partitions, error) {
 	begin := time.Now()
-	a, err := r.link.ask(ctx, &r.Settings, &wire.Request{Digest: &of}, r.received)
-	if err != nil {
-		return nil, feed.Partitions{}, err
+	d, readable, err := r.peer.Digests(ctx, of)
+	if err == nil && !r.target.Hurry && !backoff.Sleep(ctx, (compareShare-1)*time.Since(begin)) {
+		err = context.Cause(ctx)
 	}
-	defer a.Close()
-	event, err := a.Next()
-	if err == nil && event.Digests == nil {
-		err = errors.New("the answer of the region has no digests")
-	}
-	if err == nil {
-		if _, err = a.Next(); errors.Is(err, io.EOF) {
-			err = nil
-		}
-	}
-	if err != nil {
-		return nil, feed.Partitions{}, err
-	}
-	if !backoff.Sleep(ctx, (compareShare-1)*time.Since(begin)) {
-		return nil, feed.Partitions{}, context.Cause(ctx)
-	}
-	return event.Digests, event.Partitions.And(of.Partitions), nil
+	return d, readable, err
 }

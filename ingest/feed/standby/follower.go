@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/cluster/throttle"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/feed"
@@ -23,17 +24,17 @@ type Follower struct {
 	metrics  *metrics
 	settings atomic.Pointer[settings]
 	changed  chan struct{} // The settings have changed.
+	err      atomic.Pointer[error]
+	caughtUp atomic.Pointer[time.Time] // when the last round began that left nothing to do
 
 	// What follows belongs to Run.
-	link    link
-	session uint64
-	unpack  *wire.Unpacker
-	store   store
-	failing time.Time // since when the region can't be followed; zero if it can
-	told    bool      // It was logged that this node follows.
-	warned  map[ingest.Reason]time.Time
-	// proposed is the last cursor that the nodes could not agree upon. It is as true as one that they have.
-	proposed Cursor
+	failover remote.Failover
+	session  uint64
+	unpack   *wire.Unpacker
+	store    store
+	failing  time.Time // since when the region can't be followed; zero if it can
+	told     bool      // It was logged that this node follows.
+	warned   map[ingest.Reason]time.Time
 	compared map[int64]comparison // of older samples, by the start of their slot
 	// mirrorFails is set if the last attempt to replicate groups has failed. unsupported is when the primary last rejected it
 	// because of its release.
@@ -64,7 +65,7 @@ func New(opts Options) *Follower {
 	}
 	return &Follower{
 		opts: opts, metrics: newMetrics(opts.Registerer, opts.State), changed: make(chan struct{}, 1),
-		link: link{region: opts.Region, regex: opts.RegexLimits, header: opts.header}, unpack: wire.NewUnpacker(), session: rand.Uint64(),
+		unpack: wire.NewUnpacker(), session: rand.Uint64(),
 		warned: map[ingest.Reason]time.Time{}, compared: map[int64]comparison{}, store: store{to: opts.Appender, hasher: ingest.NewHasher()},
 	}
 }
@@ -86,20 +87,62 @@ func lag(m Cursor, now time.Time) float64 {
 	return max(now.Sub(time.UnixMilli(m.Until())).Seconds(), 0)
 }
 
+// CaughtUp reports whether a round that began on this node after since has read the whole backlog and mirrored the catalog.
+func (f *Follower) CaughtUp(since time.Time) bool {
+	began := f.caughtUp.Load()
+	return began != nil && began.After(since)
+}
+
+// Err returns the error of the last round on this node, or of its attempt to mirror the catalog.
+func (f *Follower) Err() error {
+	if err := f.err.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// currentTarget returns whom this node is to follow now.
+func (f *Follower) currentTarget(s *settings) (Target, error) {
+	switch {
+	case s == nil || !f.opts.Leads() || f.opts.State.Cursor().Promoted != 0:
+		return Target{}, ErrPaused
+	case f.opts.Target == nil:
+		return Target{URLs: s.URLs}, nil
+	}
+	return f.opts.Target()
+}
+
 // Run follows the region until ctx ends.
 func (f *Follower) Run(ctx context.Context) error {
+	var due time.Time
 	for {
 		wait := leadEvery
-		if s := f.settings.Load(); s != nil && f.opts.Leads() && f.opts.State.Cursor().Promoted == 0 {
-			begin := time.Now()
-			err := f.round(ctx, s, begin)
-			if ctx.Err() != nil {
-				return nil
+		s := f.settings.Load()
+		if target, err := f.currentTarget(s); !errors.Is(err, ErrPaused) {
+			if begin := time.Now(); target.Hurry || !begin.Before(due) {
+				r := &reading{Follower: f, settings: s, target: target, cursor: f.opts.State.Cursor()}
+				if err == nil {
+					err = r.round(ctx, begin)
+				}
+				if ctx.Err() != nil {
+					return nil
+				}
+				due = begin.Add(s.Every)
+				if errors.Is(err, feed.ErrOutdated) {
+					due = time.Now().Add(leadEvery / 10)
+					continue
+				}
+				if err != nil {
+					due = time.Now().Add(min(retryAfter, s.Every))
+				}
+				f.report(err)
+				err = errors.Join(err, r.mirrorErr)
+				f.err.Store(&err)
+				if err == nil && len(r.cursor.Backlog) == 0 {
+					f.caughtUp.Store(&begin)
+				}
 			}
-			f.report(err)
-			if wait = time.Until(begin.Add(s.Every)); err != nil {
-				wait = min(retryAfter, s.Every)
-			}
+			wait = min(wait, time.Until(due))
 		} else if f.told {
 			f.told = false
 			f.begin() // It frees the labels.
@@ -107,6 +150,7 @@ func (f *Follower) Run(ctx context.Context) error {
 		select {
 		case <-time.After(wait):
 		case <-f.changed:
+			due = time.Time{}
 		case <-ctx.Done():
 			return nil
 		}
@@ -135,16 +179,17 @@ func (f *Follower) report(err error) {
 }
 
 // round asks for changes, and copies what is owed until the next round is due.
-func (f *Follower) round(ctx context.Context, s *settings, begin time.Time) error {
-	r := reading{Follower: f, settings: s, cursor: f.opts.State.Cursor()}
-	if f.proposed.Number == r.cursor.Number+1 {
-		r.cursor = f.proposed
-		r.cursor.Number--
-	}
+func (r *reading) round(ctx context.Context, begin time.Time) error {
+	f, s := r.Follower, r.settings
+	r.peer = &Peer{opts: &f.opts, settings: s.Settings, takeover: r.target.Takeover, failover: &f.failover, throttle: s.throttle, received: f.received}
+	r.peer.settings.URLs = r.target.URLs
 	if takes := f.opts.TakesDeltas; takes != nil && takes() {
 		r.cursor = r.cursor.withDeltas()
 	}
-	changes, err := f.changes(ctx, s, r.cursor.Stamp)
+	changes, deletions, err := r.peer.Changes(ctx, r.cursor.Stamp)
+	if err == nil {
+		err = f.delete(ctx, deletions)
+	}
 	if err != nil {
 		return err
 	}
@@ -163,32 +208,6 @@ func (f *Follower) round(ctx context.Context, s *settings, begin time.Time) erro
 	return err
 }
 
-// changes asks the region what has changed, and deletes what was deleted there.
-func (f *Follower) changes(ctx context.Context, s *settings, since []byte) (*wire.Changes, error) {
-	a, err := f.link.ask(ctx, &s.Settings, &wire.Request{Cursor: since}, f.received)
-	if err != nil {
-		return nil, err
-	}
-	defer a.Close()
-	var changes *wire.Changes
-	var gone []*feed.Deletion
-	for {
-		event, err := a.Next()
-		switch {
-		case errors.Is(err, io.EOF) && changes != nil:
-			return changes, f.delete(ctx, gone)
-		case err != nil:
-			return nil, err
-		case event.Deleted != nil && changes == nil:
-			gone = append(gone, event.Deleted)
-		case event.Changes != nil && changes == nil:
-			changes = event.Changes
-		default:
-			return nil, errors.New("the answer of the region has no changes, or more than these")
-		}
-	}
-}
-
 // delete carries out deletions of the region.
 func (f *Follower) delete(ctx context.Context, gone []*feed.Deletion) error {
 	for _, d := range gone {
@@ -199,16 +218,16 @@ func (f *Follower) delete(ctx context.Context, gone []*feed.Deletion) error {
 	return nil
 }
 
-func (f *Follower) received(n int) error {
-	f.metrics.received.Add(float64(n))
-	return nil
-}
+func (f *Follower) received(n int) { f.metrics.received.Add(float64(n)) }
 
 // reading is the copying of one round.
 type reading struct {
 	*Follower
 	*settings
-	cursor Cursor
+	target    Target
+	peer      *Peer
+	mirrorErr error
+	cursor    Cursor
 	// todo is the cursor without what the region can't read at the moment.
 	todo Cursor
 }
@@ -220,7 +239,7 @@ func (r *reading) newest(ctx context.Context) error {
 		if len(stretches) == 0 {
 			return nil
 		}
-		if err := r.read(ctx, stretches, math.MaxInt64, r.received); err != nil {
+		if err := r.read(ctx, stretches, math.MaxInt64, nil); err != nil {
 			return err
 		}
 	}
@@ -228,10 +247,6 @@ func (r *reading) newest(ctx context.Context) error {
 
 // older copies older samples until some time, and reports whether there were some.
 func (r *reading) older(ctx context.Context, until time.Time) (some bool, err error) {
-	limited := func(n int) error {
-		_ = r.received(n)
-		return r.throttle.Take(ctx, n)
-	}
 	for time.Now().Before(until) {
 		s, ok := r.todo.Older()
 		stored := s.Maxt < r.cursor.Stored
@@ -244,11 +259,12 @@ func (r *reading) older(ctx context.Context, until time.Time) (some bool, err er
 		if some = true; s.Partitions.Empty() {
 			continue
 		}
-		read, most := r.read, uint64(float64(r.Rate)*responseTimeout.Seconds())
 		if stored {
-			read, most = r.readStored, min(most, maxStored)
+			err = r.readStored(ctx, s)
+		} else {
+			err = r.read(ctx, []feed.TimeRange{s}, r.peer.responseBytes(), r.throttle)
 		}
-		if err := read(ctx, []feed.TimeRange{s}, most, limited); err != nil {
+		if err != nil {
 			return some, err
 		}
 		if c, ok := r.compared[slotStart(s.Mint, slot)]; ok {
@@ -260,15 +276,15 @@ func (r *reading) older(ctx context.Context, until time.Time) (some bool, err er
 }
 
 // read copies some time ranges, or a part of them if they are larger than a response may be.
-func (r *reading) read(ctx context.Context, stretches []feed.TimeRange, most uint64, count func(int) error) (err error) {
+func (r *reading) read(ctx context.Context, stretches []feed.TimeRange, most uint64, limit *throttle.Throttle) (err error) {
 	defer func() {
 		if err != nil { // The region may have sent more than was received.
 			r.begin()
 		}
 	}()
-	a, err := r.link.ask(ctx, &r.Settings, &wire.Request{
+	a, err := r.peer.request(ctx, &wire.Request{
 		Session: r.session, Records: r.unpack.Records(), MaxBytes: most, TimeRanges: stretches,
-	}, count)
+	}, limit)
 	if err != nil {
 		return err
 	}

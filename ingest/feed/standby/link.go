@@ -6,29 +6,28 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/remote"
+	"github.com/barograph-db/barograph/cluster/throttle"
 	"github.com/barograph-db/barograph/ingest/feed/standby/source"
 	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
-	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
-// silence is how long the region may show no sign of life while its response is awaited.
-const silence = 10 * time.Second
+const (
+	// silence is how long the region may show no sign of life while its response is awaited.
+	silence = 10 * time.Second
+	// busyInterval is the mean time between attempts while the region's nodes respond with 429, and busyTimeout how long a
+	// request is repeated for that reason.
+	busyInterval = 200 * time.Millisecond
+	busyTimeout  = time.Minute
+)
 
 var endpoint = remote.Endpoint{
 	Path: source.Path, ConfigKey: "barograph.follow", Unsupported: "its release can't be followed, or the URL is wrong",
-}
-
-// link is the way to a region.
-type link struct {
-	region   string
-	failover remote.Failover
-	regex    series.RegexLimits
-	// header returns the header in which the standby describes itself.
-	header func() http.Header
 }
 
 // header tells the region who this standby is, and how far it has got.
@@ -48,22 +47,51 @@ type response struct {
 	io.Closer
 }
 
-// ask sends a request to one node after the other until one answers. count is called with the number of bytes whenever
-// some were received, and may wait.
-func (l *link) ask(ctx context.Context, s *Settings, q *wire.Request, count func(int) error) (*response, error) {
-	a, err := remote.Try(ctx, &l.failover, s.URLs, func(ctx context.Context, url string) (*response, error) {
-		return l.askNode(ctx, s.Client, remote.Request{URL: url, Header: l.header(), Body: q.Append(nil)}, count)
+// request sends a request, and repeats it while the region is busy. If limit is not nil, the response is read at its rate.
+func (p *Peer) request(ctx context.Context, q *wire.Request, limit *throttle.Throttle) (*response, error) {
+	began := time.Now()
+	for {
+		resp, err := p.tryURLs(ctx, q, limit)
+		if !errors.Is(err, remote.ErrBusy) || time.Since(began) > busyTimeout {
+			return resp, err
+		}
+		if !backoff.Sleep(ctx, busyInterval/2+rand.N(busyInterval)) {
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// tryURLs sends a request to one node after the other until one responds.
+func (p *Peer) tryURLs(ctx context.Context, q *wire.Request, limit *throttle.Throttle) (*response, error) {
+	if len(p.settings.URLs) == 0 {
+		return nil, errors.New("no URL of the primary is known")
+	}
+	header := p.opts.header()
+	if p.takeover {
+		header.Set(source.TakeoverHeader, "true")
+	}
+	count := func(bytes int) error {
+		p.received(bytes)
+		if limit == nil {
+			return nil
+		}
+		return limit.Take(ctx, bytes)
+	}
+
+	resp, err := remote.Try(ctx, p.failover, p.settings.URLs, func(ctx context.Context, url string) (*response, error) {
+		return p.post(ctx, remote.Request{URL: url, Header: header, Body: q.Append(nil)}, count)
 	})
 	if errs, ok := errors.AsType[remote.Errors](err); ok {
 		err = errors.Join(errs...)
 	}
-	return a, err
+	return resp, err
 }
 
-func (l *link) askNode(ctx context.Context, client *http.Client, req remote.Request, count func(int) error) (*response, error) {
+// post sends a request to one node. count is called whenever bytes have been received, and may wait.
+func (p *Peer) post(ctx context.Context, req remote.Request, count func(int) error) (*response, error) {
 	ctx, watchdog := remote.NewWatchdog(ctx, silence)
 	watchdog.Start()
-	resp, err := endpoint.Post(ctx, client, req)
+	resp, err := endpoint.Post(ctx, p.settings.Client, req)
 	watchdog.Stop()
 	if err != nil {
 		watchdog.Close()
@@ -71,14 +99,14 @@ func (l *link) askNode(ctx context.Context, client *http.Client, req remote.Requ
 	}
 	body := &watched{resp, watchdog, count}
 	r, name, err := wire.NewReader(body)
-	if err == nil && name != l.region {
-		err = fmt.Errorf("its --cluster.region is %q, and that of this standby is %q: a standby must have the name of its region", name, l.region)
+	if err == nil && name != p.opts.Region {
+		err = fmt.Errorf("its --cluster.region is %q, and that of this standby is %q: a standby must have the name of its region", name, p.opts.Region)
 	}
 	if err != nil {
 		_ = body.Close()
 		return nil, cmp.Or(watchdog.Err(), fmt.Errorf("%s: %w", resp.URL(), err))
 	}
-	r.RegexLimits = l.regex
+	r.RegexLimits = p.opts.RegexLimits
 	return &response{r, body}, nil
 }
 

@@ -2,6 +2,7 @@ package standby
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"time"
@@ -27,6 +28,9 @@ type Options struct {
 	Propose feed.Proposer
 	// Leads reports whether this node is the one that follows.
 	Leads func() bool
+	// Target is called on the leader, before each round and while it runs, and must not block. If it is nil, Settings.URLs are
+	// followed. ErrPaused pauses the follower, and any other error fails the round.
+	Target func() (Target, error)
 	// Appender writes to the nodes of the standby.
 	Appender ingest.Appender
 	// Delete deletes samples on all nodes of the standby.
@@ -48,6 +52,19 @@ type Options struct {
 
 	Logger     *slog.Logger          // nil discards logs
 	Registerer prometheus.Registerer // optional
+}
+
+// ErrPaused is returned by Options.Target while the standby must not follow anybody.
+var ErrPaused = errors.New("replication is paused")
+
+// Target says whom a standby follows at the moment, and how.
+type Target struct {
+	// URLs are those of Settings.URLs that belong to the primary.
+	URLs []string
+	// Hurry makes the standby poll every second, and compare without pauses. Settings.Rate still applies.
+	Hurry bool
+	// Takeover adds source.TakeoverHeader to all requests.
+	Takeover bool
 }
 
 // Settings say what is followed. They may change while a Follower runs.

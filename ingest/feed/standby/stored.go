@@ -9,6 +9,7 @@ import (
 	"slices"
 	"unsafe"
 
+	"github.com/barograph-db/barograph/cluster/throttle"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -22,41 +23,77 @@ const (
 	storedBatch = 16 << 20
 )
 
+var errNoProgress = errors.New("the primary has sent nothing of what was requested")
+
+// storedResponse is a response with series as the other site has stored them.
+type storedResponse struct {
+	blocks [][]byte
+	// read is what the blocks cover, and missing are the partitions that the other site can't read at the moment.
+	read    feed.TimeRange
+	missing feed.Partitions
+}
+
+// ReadStored reads one response of bounded size, within Settings.Rate, and calls store with sorted batches of its series. It
+// returns the partitions that are done: none, if the other site can't read any at the moment.
+func (p *Peer) ReadStored(ctx context.Context, of feed.TimeRange, store func([]chunk.Series) error) (done feed.Partitions, err error) {
+	stored, err := p.fetchStored(ctx, of)
+	if err != nil {
+		return feed.Partitions{}, err
+	}
+	if err := inBatches(wire.StoredIn(stored.blocks), stored.read, store); err != nil {
+		return feed.Partitions{}, err
+	}
+	return stored.read.Partitions, nil
+}
+
+// responseBytes returns the size of a response with older samples.
+func (p *Peer) responseBytes() uint64 {
+	return uint64(float64(cmp.Or(p.settings.Rate, throttle.DefaultRate)) * responseTimeout.Seconds())
+}
+
+// fetchStored reads some partitions of a time range into memory.
+func (p *Peer) fetchStored(ctx context.Context, of feed.TimeRange) (*storedResponse, error) {
+	q := &wire.Request{Stored: true, MaxBytes: min(p.responseBytes(), maxStored), TimeRanges: []feed.TimeRange{of}}
+	resp, err := p.request(ctx, q, p.throttle)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Close()
+
+	stored := &storedResponse{read: feed.TimeRange{Span: of.Span}}
+	for {
+		event, err := resp.Next()
+		switch {
+		case errors.Is(err, io.EOF) && stored.read.Partitions.With(stored.missing).Empty():
+			return nil, errNoProgress
+		case errors.Is(err, io.EOF):
+			return stored, nil
+		case err != nil:
+			return nil, fmt.Errorf("the response of the primary was cut off: %w", err)
+		case event.Record != nil:
+			stored.blocks = append(stored.blocks, slices.Clone(event.Record))
+		case event.Read != nil && event.Read.Missing:
+			stored.missing = stored.missing.With(event.Read.Partitions.And(of.Partitions))
+		case event.Read != nil:
+			stored.read.Partitions = stored.read.Partitions.With(event.Read.Partitions.And(of.Partitions))
+		}
+	}
+}
+
 // readStored copies a time range as the region has stored it, or a part of it.
-func (r *reading) readStored(ctx context.Context, stretches []feed.TimeRange, most uint64, count func(int) error) error {
-	a, err := r.link.ask(ctx, &r.Settings, &wire.Request{Stored: true, MaxBytes: most, TimeRanges: stretches}, count)
+func (r *reading) readStored(ctx context.Context, of feed.TimeRange) error {
+	stored, err := r.peer.fetchStored(ctx, of)
 	if err != nil {
 		return err
 	}
-	defer a.Close()
-	read := feed.TimeRange{Span: stretches[0].Span}
-	var missing feed.Partitions
-	var blocks [][]byte
-	for {
-		event, err := a.Next()
-		switch {
-		case errors.Is(err, io.EOF) && read.Partitions.With(missing).Empty():
-			return errors.New("the region has sent nothing of what it was asked for")
-		case errors.Is(err, io.EOF):
-			if len(blocks) > 0 {
-				if err := r.opts.Import(ctx, read, blocks); err != nil {
-					return fmt.Errorf("store old samples of the region: %w", err)
-				}
-			}
-			r.cursor.Cursor = r.cursor.Done(read)
-			read.Partitions = read.Partitions.With(missing)
-			r.todo.Cursor = r.todo.Done(read)
-			return nil
-		case err != nil:
-			return fmt.Errorf("the answer of the region was cut off: %w", err)
-		case event.Record != nil:
-			blocks = append(blocks, slices.Clone(event.Record))
-		case event.Read != nil && event.Read.Missing:
-			missing = missing.With(event.Read.Partitions)
-		case event.Read != nil:
-			read.Partitions = read.Partitions.With(event.Read.Partitions)
+	if len(stored.blocks) > 0 {
+		if err := r.opts.Import(ctx, stored.read, stored.blocks); err != nil {
+			return fmt.Errorf("store old samples of the region: %w", err)
 		}
 	}
+	r.cursor.Cursor = r.cursor.Done(stored.read)
+	r.todo.Cursor = r.todo.Done(stored.read).Done(feed.TimeRange{Span: of.Span, Partitions: stored.missing})
+	return nil
 }
 
 // inBatches calls store with sorted batches of what a set has of a time range, including the windows that reach into it.

@@ -23,6 +23,9 @@ import (
 // Path is where a node answers copies, below its URL.
 const Path = "/api/v1/region/follow"
 
+// TakeoverHeader marks the requests of a site that takes over, or has done so. A former primary serves only those.
+const TakeoverHeader = "Barograph-Takeover"
+
 // Options of a Source. All functions are needed.
 type Options struct {
 	// Region is the name of this region.

@@ -1,0 +1,128 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/barograph-db/barograph/cluster/remote"
+	"github.com/barograph-db/barograph/cluster/throttle"
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
+)
+
+// Peer sends requests to the change feed of another site. Its methods may be called concurrently.
+type Peer struct {
+	opts     *Options
+	settings Settings
+	takeover bool
+	failover *remote.Failover
+	throttle *throttle.Throttle
+	received func(bytes int)
+}
+
+// NewPeer returns a Peer for the URLs of the settings. With takeover, a former primary responds too.
+//
+// Of the options it needs Region and State, and for ReadStored also Store and Retention.
+func NewPeer(opts Options, s Settings, takeover bool) *Peer {
+	return &Peer{
+		opts: &opts, settings: s, takeover: takeover,
+		failover: &remote.Failover{}, throttle: throttle.New(s.Rate), received: func(int) {},
+	}
+}
+
+// Changes returns what has changed, and what users have deleted, since the stamp of an earlier response.
+func (p *Peer) Changes(ctx context.Context, stamp []byte) (*wire.Changes, []*feed.Deletion, error) {
+	resp, err := p.request(ctx, &wire.Request{Cursor: stamp}, nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer resp.Close()
+
+	var changes *wire.Changes
+	var deletions []*feed.Deletion
+	for {
+		event, err := resp.Next()
+		switch {
+		case errors.Is(err, io.EOF) && changes != nil:
+			return changes, deletions, nil
+		case err != nil:
+			return nil, nil, err
+		case event.Deleted != nil && changes == nil:
+			deletions = append(deletions, event.Deleted)
+		case event.Changes != nil && changes == nil:
+			changes = event.Changes
+		default:
+			return nil, nil, errors.New("unexpected frame in the changes of the primary")
+		}
+	}
+}
+
+// Digests returns the digests of a time range, and the partitions that the other site could read.
+func (p *Peer) Digests(ctx context.Context, of feed.TimeRange) (d *feed.Digests, readable feed.Partitions, err error) {
+	resp, err := p.request(ctx, &wire.Request{Digest: &of}, nil)
+	if err != nil {
+		return nil, feed.Partitions{}, err
+	}
+	defer resp.Close()
+
+	d, readable, err = resp.digests()
+	return d, readable.And(of.Partitions), err
+}
+
+// digests reads the whole response to a request for digests.
+func (r *response) digests() (*feed.Digests, feed.Partitions, error) {
+	event, err := r.Next()
+	if err != nil {
+		return nil, feed.Partitions{}, err
+	}
+	if event.Digests == nil {
+		return nil, feed.Partitions{}, errors.New("the response of the primary has no digests")
+	}
+	if _, err := r.Next(); err != nil && !errors.Is(err, io.EOF) {
+		return nil, feed.Partitions{}, err
+	}
+	return event.Digests, event.Partitions, nil
+}
+
+// Probe returns an error unless the other site serves its feed. It costs that site nothing, and works with every release.
+func (p *Peer) Probe(ctx context.Context) error {
+	resp, err := p.tryURLs(ctx, &wire.Request{Digest: &feed.TimeRange{}}, nil)
+	if errors.Is(err, remote.ErrBusy) {
+		return nil // It is serving other requests for the feed.
+	}
+	if err != nil {
+		return err
+	}
+	defer resp.Close()
+
+	_, _, err = resp.digests()
+	return err
+}
+
+// Catalog returns the whole catalog of the other site.
+func (p *Peer) Catalog(ctx context.Context) (*catalog.Catalog, error) {
+	empty := &catalog.Catalog{}
+	_, all, err := p.catalogChanges(ctx, empty)
+	if err == nil && all == nil {
+		return empty, nil
+	}
+	return all, err
+}
+
+// catalogChanges returns the buckets of the other site's catalog that differ from own, or nil if none does.
+func (p *Peer) catalogChanges(ctx context.Context, own *catalog.Catalog) (*wire.CatalogHeader, *catalog.Catalog, error) {
+	resp, err := p.request(ctx, &wire.Request{Catalog: own.Digests()}, nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer resp.Close()
+
+	header, changed, err := resp.Catalog()
+	if err != nil {
+		return nil, nil, fmt.Errorf("read the catalog of the primary: %w", err)
+	}
+	return header, changed, nil
+}
