@@ -218,9 +218,8 @@ func (db *DB) DeleteOnce(ctx context.Context, number uint64, mint, maxt int64, m
 	if number != 0 && number <= db.deletes.last() {
 		return nil
 	}
-	// What the head holds goes into parts, whose sequence then tells old samples from new ones. That may take longer than a
-	// client waits, and its retries would never get further.
-	if err := db.flushLocked(context.WithoutCancel(ctx), maxTime); err != nil {
+	// What the head holds goes into parts, whose sequence then tells old samples from new ones.
+	if err := db.flushLocked(ctx, maxTime); err != nil {
 		return fmt.Errorf("flush before delete: %w", err)
 	}
 	if err := db.storeRoom(); err != nil {

@@ -29,8 +29,7 @@ func (db *DB) Snapshot(ctx context.Context, skipHead bool) (string, error) {
 	defer db.maintenance.Unlock()
 	begun := time.Now()
 	if !skipHead {
-		// The flush may take longer than a client waits, and its retries would never get further.
-		if err := db.flushLocked(context.WithoutCancel(ctx), maxTime); err != nil {
+		if err := db.flushLocked(ctx, maxTime); err != nil {
 			return "", fmt.Errorf("flush before snapshot: %w", err)
 		}
 	}

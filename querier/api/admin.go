@@ -40,21 +40,23 @@ func (a *API) deleteSeries(r request) (response, error) {
 		// The storage rejects this, but would accept it with the scope's matchers.
 		return response{}, badParam("match[]", errors.New("delete needs at least one matcher"))
 	}
-	for _, ms := range sets {
-		if err := a.opts.Admin.Delete(r.Context(), mint, maxt, own.Restrict(ms)...); err != nil {
-			return response{}, fail(internal, err)
+	return a.act(r, func(ctx context.Context) error {
+		for _, ms := range sets {
+			if err := a.opts.Admin.Delete(ctx, mint, maxt, own.Restrict(ms)...); err != nil {
+				return err
+			}
 		}
-	}
-	return response{}, nil
+		return nil
+	})
 }
 
 func (a *API) cleanTombstones(r request) (response, error) {
-	return act(r, a.opts.Admin.CleanTombstones)
+	return a.act(r, a.opts.Admin.CleanTombstones)
 }
 
-func (a *API) flush(r request) (response, error) { return act(r, a.opts.Admin.Flush) }
+func (a *API) flush(r request) (response, error) { return a.act(r, a.opts.Admin.Flush) }
 
-func (a *API) seal(r request) (response, error) { return act(r, a.opts.Admin.Seal) }
+func (a *API) seal(r request) (response, error) { return a.act(r, a.opts.Admin.Seal) }
 
 func (a *API) downsample(r request) (response, error) {
 	if a.opts.Admin.Downsample == nil {
@@ -64,17 +66,24 @@ func (a *API) downsample(r request) (response, error) {
 	if err != nil {
 		return response{}, badParam("start_timestamps", err)
 	}
-	return act(r, func(ctx context.Context) error { return a.opts.Admin.Downsample(ctx, rewrite) })
+	return a.act(r, func(ctx context.Context) error { return a.opts.Admin.Downsample(ctx, rewrite) })
 }
 
 // act does f and answers with 204 when it is done. Only a shutdown interrupts f: behind a proxy with a short timeout, it would
 // otherwise never finish.
-func act(r request, f func(context.Context) error) (response, error) {
+func (a *API) act(r request, f func(context.Context) error) (response, error) {
 	if f == nil {
 		return response{}, fail(notFound, errNotHere)
 	}
-	switch err := f(context.WithoutCancel(r.Context())); {
-	case errors.Is(err, ErrRefused), errors.Is(err, context.Canceled):
+
+	ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
+	defer cancel()
+	defer context.AfterFunc(a.opts.Admin.Shutdown, cancel)()
+
+	switch err := f(ctx); {
+	case errors.Is(err, context.Canceled):
+		return response{}, failf(unavailable, "the node is stopping; repeat the request after its restart: %w", err)
+	case errors.Is(err, ErrRefused):
 		return response{}, fail(unavailable, err)
 	case err != nil:
 		return response{}, fail(internal, err)
@@ -93,9 +102,14 @@ func (a *API) snapshot(r request) (response, error) {
 			return response{}, badParam("skip_head", fmt.Errorf("unable to parse boolean: %w", err))
 		}
 	}
-	name, err := a.opts.Admin.Snapshot(r.Context(), skipHead)
+
+	var name string
+	_, err := a.act(r, func(ctx context.Context) (err error) {
+		name, err = a.opts.Admin.Snapshot(ctx, skipHead)
+		return err
+	})
 	if err != nil {
-		return response{}, failf(internal, "create snapshot: %w", err)
+		return response{}, failf(classify(err), "create snapshot: %w", err)
 	}
 	return response{data: map[string]string{"name": name}}, nil
 }

@@ -125,6 +125,8 @@ type Admin struct {
 	Downsample func(ctx context.Context, rewrite bool) error
 	// EndQuery cancels a query on any node, and reports whether it was found.
 	EndQuery func(ctx context.Context, id string) (bool, error)
+	// Shutdown ends when the node begins to stop, which cancels the actions in progress; by default never.
+	Shutdown context.Context
 }
 
 // EnsureDefaults replaces zero values.
@@ -137,6 +139,9 @@ func (o *Options) EnsureDefaults() {
 	setDefault(&o.MaxReadSamples, 50_000_000)
 	setDefault(&o.MaxReadFrameBytes, 1<<20)
 	setDefault(&o.MaxReads, 10)
+	if o.Admin.Shutdown == nil {
+		o.Admin.Shutdown = context.Background()
+	}
 	if o.ExternalLabels == nil {
 		o.ExternalLabels = labels.EmptyLabels
 	}

@@ -37,6 +37,7 @@ func (s *stack) openQueryPath(c *scope) (err error) {
 	c.onStop(s.engine.Close)
 	s.collector.Follow(gctuner.Queries{Used: s.engine.UsedBytes, MaxBytes: s.engine.MaxBytes(), MaxHeap: s.memory.MaxHeap(opts.MaxMemory)})
 	served := s.apiOptions()
+	served.Admin.Shutdown = c.shutdown
 	served.OnRead, served.Usage = counter.Record, s.reportUsage(counter)
 	queries, err := api.New(served)
 	if err != nil {
