@@ -95,6 +95,7 @@ func (db *DB) checkpoint(ctx context.Context, segment uint64, records func(emit 
 		return fmt.Errorf("checkpoint at segment %d: %w", segment, err)
 	}
 	db.maintenance.lastCheckpoint, db.maintenance.checkpointed = size, segment
+	db.maintenance.staleLog = false
 	return nil
 }
 

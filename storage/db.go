@@ -100,6 +100,7 @@ type DB struct {
 		clock           clock             // used for retention
 		lastCheckpoint  int64             // its size in bytes
 		checkpointed    uint64            // segment of the last checkpoint: the log begins there
+		staleLog        bool              // the start has found a log that may have flushed samples
 		line            line              // zero if there is none
 		gone            []keys.Part       // removed from the list, but still on disk
 		waits           map[int64]dayWait // by the start of the day

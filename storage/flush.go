@@ -30,6 +30,7 @@ type state struct {
 	logBytes       int64 // since the last checkpoint
 	lastCheckpoint int64 // bytes
 	checkpointMin  int64
+	staleLog       bool // the checkpoint after a flush may be missing
 }
 
 // decide returns the maintenance that is due. A slot is flushed after its end and the grace period. Later samples for it
@@ -38,7 +39,7 @@ type state struct {
 // next slot would end before the flush.
 func decide(s state) need {
 	ended := floor(s.now-s.grace, s.slot)
-	n := need{before: ended, checkpoint: s.logBytes > max(s.checkpointMin, s.lastCheckpoint)}
+	n := need{before: ended, checkpoint: s.staleLog || s.logBytes > max(s.checkpointMin, s.lastCheckpoint)}
 	if s.oldest < ended {
 		n.flush = ended > s.flushedBefore || s.lateBytes > s.lateLimit
 	}
@@ -152,6 +153,7 @@ func (db *DB) state(now time.Time) state {
 		logBytes:       db.wal.Bytes(),
 		lastCheckpoint: db.maintenance.lastCheckpoint,
 		checkpointMin:  db.opts.CheckpointBytes,
+		staleLog:       db.maintenance.staleLog,
 	}
 }
 

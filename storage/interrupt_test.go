@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
+	"github.com/barograph-db/barograph/storage/wal"
 )
 
 // tripwire is a context that calls a function when it is checked for the nth time.
@@ -122,6 +123,63 @@ func TestCrashAfterEachInterruptionOfAReplay(t *testing.T) {
 		require.Equal(t, want, readAll(t, again.DB), "step %d", step)
 		again.stop()
 	}
+}
+
+func TestInterruptEndsSpills(t *testing.T) {
+	s := newSpilledStore(t)
+	require.NoError(t, s.Flush(t.Context()))
+	s.Interrupt()
+	s.fill(t, 260, 520)
+
+	files, err := s.fs.List(s.path(buildDir))
+	require.NoError(t, err)
+	require.Empty(t, files)
+}
+
+func TestInterruptEndsTheSearchForDamage(t *testing.T) {
+	s := newSpilledStore(t)
+	s.damage(t, buildDir, ".chunks", 999)
+	_, before := s.wal.Segments()
+	s.Interrupt()
+
+	_, err := read(s.DB, longAgo, maxTime, equal("__name__", "m"))
+	require.ErrorIs(t, err, context.Canceled)
+	_, after := s.wal.Segments()
+	require.Equal(t, before, after, "the log is cut only after a complete search")
+}
+
+// checkpointsAfterStart starts a DB, maintains it twice, stops it, and returns the number of checkpoints that it has written.
+func checkpointsAfterStart(t *testing.T, fs vfs.FS, opts Options) (n int) {
+	opts.Events.WAL.Checkpointed = func(wal.CheckpointInfo) { n++ }
+	db := run(t, fs, opts)
+	defer db.stop()
+	for range 2 {
+		db.Maintain(t.Context(), time.UnixMilli(midnight))
+	}
+	return n
+}
+
+func TestStartRepeatsAnInterruptedCheckpoint(t *testing.T) {
+	fs := vfs.NewMem()
+	var db *running
+	db = run(t, fs, Options{Retention: century, Events: Events{Flushed: func(FlushInfo) { db.Interrupt() }}})
+	putTwoSlots(t, db.DB, 3)
+	require.NoError(t, db.Flush(t.Context()))
+	db.stop()
+
+	require.Equal(t, 1, checkpointsAfterStart(t, fs, Options{Retention: century}))
+	require.Zero(t, checkpointsAfterStart(t, fs, Options{Retention: century}))
+}
+
+func TestStartKeepsACheckpointThatIsLargerThanTheLog(t *testing.T) {
+	fs := vfs.NewMem()
+	opts := Options{Retention: century, CheckpointBytes: 1}
+	db := run(t, fs, opts)
+	putTwoSlots(t, db.DB, 5000)
+	require.NoError(t, db.checkpointLocked(t.Context()))
+	db.stop()
+
+	require.Zero(t, checkpointsAfterStart(t, fs, opts))
 }
 
 func TestMergeWritesDueCheckpoints(t *testing.T) {

@@ -22,9 +22,9 @@ type finisher func(chunk.Series) (chunks, days []chunk.Chunk, err error)
 func (db *DB) merge(ctx context.Context, builders []*block.Builder, parts []*part, finish finisher) (any bool, err error) {
 	stones, scanned := db.deletes.all(), make([]*block.Part, len(parts))
 	expired := make([]expiry.History, len(parts))
-	series := 0
+	maxSeries := 0
 	for i, p := range parts {
-		series = max(series, int(p.Meta().Series))
+		maxSeries = max(maxSeries, int(p.Meta().Series))
 		scanned[i], expired[i] = p.Part, db.policies.Load().hiding(p)
 	}
 	interrupted := db.interruption(ctx)
@@ -33,7 +33,7 @@ func (db *DB) merge(ctx context.Context, builders []*block.Builder, parts []*par
 	}
 	checkpointIfDue := db.checkpointsDuringMerge(ctx)
 
-	batch := &mergeBatch{db: db, builders: builders, finish: finish, workers: encodingWorkers(series, runtime.GOMAXPROCS(0))}
+	batch := &mergeBatch{db: db, builders: builders, finish: finish, workers: encodingWorkers(maxSeries, runtime.GOMAXPROCS(0))}
 	var chunks []chunk.Chunk
 	err = block.Scan(db.store, scanned, func(pieces []block.Piece) error {
 		if err := interrupted(); err != nil {

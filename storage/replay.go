@@ -53,7 +53,11 @@ func (db *DB) replay(ctx context.Context, ms flushCursors) (ReplayInfo, error) {
 	first, last := db.wal.Segments()
 	var stats wal.ReplayStats
 	var recovery changes.Recovery
-	meter := newReplayMeter(db.wal.ReplayBytes(), time.Now())
+	checkpointBytes, logBytes := db.wal.ReplayBytes()
+	meter := newReplayMeter(checkpointBytes, logBytes, time.Now())
+
+	// The head does not know ctx, and may be in a long spill when it ends.
+	stopWatching := context.AfterFunc(ctx, db.Interrupt)
 	info, err := db.load(ctx, db.head, ms, func(record recordFunc) (err error) {
 		record = db.recoverJournal(&recovery, record)
 		now := uint64(0)
@@ -71,11 +75,19 @@ func (db *DB) replay(ctx context.Context, ms flushCursors) (ReplayInfo, error) {
 		})
 		return err
 	})
+	if !stopWatching() {
+		return info, ctx.Err()
+	}
 	if err != nil {
 		return info, err
 	}
+
 	db.openJournal(recovery.Finish(), stats.Damaged > 0)
-	db.maintenance.checkpointed = stats.Checkpoint
+	db.maintenance.checkpointed, db.maintenance.lastCheckpoint = stats.Checkpoint, checkpointBytes
+	// A stop between a flush and its checkpoint leaves the flushed samples in the log, for each start to read again. A finished
+	// checkpoint from the line looks the same, but then the head is still small, and another one is cheap.
+	db.maintenance.staleLog = ms.keep(stats.Checkpoint) != nil
+
 	info.Segments, info.Records, info.Damaged = stats.Segments, stats.Records, stats.Damaged
 	info.Series = db.head.Stats().Series
 	return info, nil

@@ -27,7 +27,8 @@ type Options struct {
 	Spill SpillOptions
 	// Changes records the times of appended samples, once they can be selected; may be nil.
 	Changes *changes.Log
-	// Interrupted ends flushes and collections early if it returns an error, which it must then do for good; may be nil.
+	// Interrupted ends flushes, spills, restorations and collections early if it returns an error, which it must then do for
+	// good; may be nil.
 	Interrupted func() error
 	// Registerer takes the metrics; may be nil.
 	Registerer prometheus.Registerer

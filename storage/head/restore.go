@@ -82,7 +82,11 @@ func (h *Head) restore(p *page, cause *sheetError, byFlush bool) error {
 
 func (h *Head) restoreAll(cause error, flushing bool) error {
 	h.spiller.endFile() // It may be the damaged one.
-	for rest := h.findDamage(flushing); len(rest) > 0; {
+	rest, err := h.findDamage(flushing)
+	if err != nil {
+		return err
+	}
+	for len(rest) > 0 {
 		n, bytes := 1, rest[0].bytes
 		for ; n < len(rest) && bytes+rest[n].bytes <= restoreBytes; n++ {
 			bytes += rest[n].bytes
@@ -101,9 +105,12 @@ func (h *Head) restoreAll(cause error, flushing bool) error {
 }
 
 // findDamage reads all sheets that are being flushed, or all others, and returns those that fail.
-func (h *Head) findDamage(flushing bool) (all []damage) {
+func (h *Head) findDamage(flushing bool) (all []damage, _ error) {
 	var buf []byte
 	for number, p := range *h.pages.Load() {
+		if err := h.opts.Interrupted(); err != nil {
+			return nil, err
+		}
 		if p == nil {
 			continue
 		}
@@ -127,7 +134,7 @@ func (h *Head) findDamage(flushing bool) (all []damage) {
 			all = append(all, d)
 		}
 	}
-	return all
+	return all, nil
 }
 
 // intact reports whether all stripes of the sheet can be read from its file. buf is reused.

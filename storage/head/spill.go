@@ -93,7 +93,7 @@ func (h *Head) Spill() error {
 	if used > limit {
 		pages := *h.pages.Load()
 		for range pages {
-			if used <= limit/2 {
+			if used <= limit/2 || h.opts.Interrupted() != nil {
 				break
 			}
 			if p := pages[s.mu.next%len(pages)]; p != nil {

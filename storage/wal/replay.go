@@ -48,15 +48,15 @@ func (w *WAL) Replay(fn func(seg uint64, kind Kind, payload []byte) error) (Repl
 	return r.stats, nil
 }
 
-// ReplayBytes returns the size of the files that Replay reads.
-func (w *WAL) ReplayBytes() (size int64) {
+// ReplayBytes returns the sizes of the files that Replay reads.
+func (w *WAL) ReplayBytes() (checkpoint, segments int64) {
 	if w.found.base != nil {
-		size = w.found.base.size
+		checkpoint = w.found.base.size
 	}
 	for _, s := range w.found.segments {
-		size += s.size
+		segments += s.size
 	}
-	return size
+	return checkpoint, segments
 }
 
 // A replay is a call of Replay or Reread in progress.
