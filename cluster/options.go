@@ -21,6 +21,9 @@ import (
 	"github.com/barograph-db/barograph/cluster/upgrade"
 )
 
+// DefaultHold is the hold time if Options.Hold is zero.
+const DefaultHold = 5 * time.Minute
+
 // Options of a Cluster. Name, Node.ID, Node.Name and Dir are required.
 type Options struct {
 	// Name of the cluster. Nodes of clusters with different names ignore each other.
@@ -124,7 +127,7 @@ func (o *Options) EnsureDefaults() {
 		}
 	}
 	if o.Hold == 0 {
-		o.Hold = 5 * time.Minute
+		o.Hold = DefaultHold
 	}
 	if o.FS == nil {
 		o.FS = vfs.Default

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/wal"
@@ -38,7 +37,7 @@ func (n *Node) storageEvents() storage.Events {
 			},
 		},
 		Replaying:      func(read, all int) { n.replay.Store(&api.WALReplay{Max: all, Current: read}) },
-		ReplayProgress: func(p storage.ReplayProgress) { n.monitor.SetReplay(problems.Replay(p)) },
+		ReplayProgress: func(p storage.ReplayProgress) { n.monitor.SetReplay(p) },
 		Replayed: func(r storage.ReplayInfo) {
 			n.monitor.EndReplay()
 			n.replay.Store(&api.WALReplay{Max: r.Segments, Current: r.Segments})

@@ -54,7 +54,7 @@ func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 // waits returns the progress of a starting node, or the condition that it waits for, as the end of a sentence. It may be "".
 func (n *Node) waits() string {
 	if r := n.monitor.Replay(); r != nil {
-		return ": " + r.String()
+		return ": " + problems.DescribeReplay(r)
 	}
 	if c := n.cluster(); c != nil {
 		if why := c.Waits(); why != "" {

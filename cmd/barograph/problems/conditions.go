@@ -22,7 +22,7 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 		}
 		p := Problem{Text: n.Name + " is starting. It accepts no writes or queries until it is ready.", Mend: "Wait until it has replayed its write-ahead log."}
 		if l.Replay != nil { // It knows of no other node yet.
-			p.Text = fmt.Sprintf("%s is starting: %s. It accepts no writes or queries until it is ready.", n.Name, l.Replay)
+			p.Text = fmt.Sprintf("%s is starting: %s. It accepts no writes or queries until it is ready.", n.Name, DescribeReplay(l.Replay))
 		}
 		if why != "" {
 			p.Severity, p.Text, p.Mend = Warning, fmt.Sprintf("%s is not ready: %s.", n.Name, strings.TrimSuffix(why, ".")), "Resolve the condition that it is waiting for."

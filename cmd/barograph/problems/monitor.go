@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alertmanager"
 	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/storage"
 )
 
 const (
@@ -52,7 +53,7 @@ type Monitor struct {
 	retentionStatus   atomic.Pointer[func() retention.Status]
 	relabel           atomic.Pointer[relabelState]
 
-	replay       atomic.Pointer[Replay]
+	replay       atomic.Pointer[storage.ReplayProgress]
 	replayLogged time.Time
 	startTook    atomic.Int64 // in nanoseconds; 0 until the replay has ended
 

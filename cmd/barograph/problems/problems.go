@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/querier/plan"
+	"github.com/barograph-db/barograph/storage"
 )
 
 // Severity says how urgent a problem is.
@@ -75,7 +76,7 @@ type Known struct {
 	FollowInterval time.Duration
 	RemoteWrite    sender.Overview
 	// Replay is nil unless this node is replaying its write-ahead log.
-	Replay    *Replay
+	Replay    *storage.ReplayProgress
 	Retention retention.Status
 }
 

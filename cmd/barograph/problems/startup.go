@@ -1,10 +1,12 @@
 package problems
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/storage"
 )
 
 const (
@@ -14,18 +16,13 @@ const (
 	replayLogInterval = 10 * time.Second
 )
 
-// Replay is the progress of the replay of the write-ahead log.
-type Replay struct {
-	Percent   int
-	Remaining time.Duration
-}
-
-func (r Replay) String() string {
+// DescribeReplay returns the progress of a replay as the end of a sentence about its node.
+func DescribeReplay(r *storage.ReplayProgress) string {
 	return fmt.Sprintf("it has replayed %d %% of its write-ahead log, and needs about %s for the rest", r.Percent, r.Remaining)
 }
 
 // SetReplay records the progress of the replay, and logs it now and then. It must not be called concurrently.
-func (m *Monitor) SetReplay(r Replay) {
+func (m *Monitor) SetReplay(r storage.ReplayProgress) {
 	m.replay.Store(&r)
 	if now := time.Now(); now.Sub(m.replayLogged) >= replayLogInterval {
 		m.replayLogged = now
@@ -40,13 +37,13 @@ func (m *Monitor) EndReplay() {
 }
 
 // Replay returns the progress of the replay. It is nil afterwards, and until there is an estimate.
-func (m *Monitor) Replay() *Replay { return m.replay.Load() }
+func (m *Monitor) Replay() *storage.ReplayProgress { return m.replay.Load() }
 
 // startConditions reports a start that has come close to having the node's shards copied to other nodes.
 func (m *Monitor) startConditions() []cluster.HealthCondition {
 	flags := &m.opts.Flags.Cluster
-	took, hold := time.Duration(m.startTook.Load()), time.Duration(flags.HoldTime)
-	if flags.Name == "" || hold == 0 || took <= hold/2 {
+	took, hold := time.Duration(m.startTook.Load()), cmp.Or(time.Duration(flags.HoldTime), cluster.DefaultHold)
+	if flags.Name == "" || took <= hold/2 {
 		return nil
 	}
 	return []cluster.HealthCondition{{ID: slowStart, Count: int64((took + time.Second - 1) / time.Second), Text: hold.String()}}
