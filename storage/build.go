@@ -44,7 +44,7 @@ type building struct {
 func (db *DB) build(ctx context.Context, f *head.Flush, m flushCursor) (_ []*block.Builder, err error) {
 	b := building{db: db, interrupted: db.interruption(ctx), builders: map[int64]*block.Builder{}, meta: block.Meta{
 		Part:           keys.Part{Tier: keys.Raw, Seq: db.maintenance.nextSeq},
-		ShardBits:      db.opts.ShardBits,
+		ShardBits:      db.ShardBits(),
 		FlushedBefore:  m.before,
 		FlushedSegment: m.segment,
 	}}
@@ -54,7 +54,7 @@ func (db *DB) build(ctx context.Context, f *head.Flush, m flushCursor) (_ []*blo
 		b.recoders = append(b.recoders, &recoder{slot: db.opts.Slot.Milliseconds(), packStarts: packStarts, interrupted: b.interrupted})
 	}
 
-	width := flushBits(db.head.Active(), db.opts.ShardBits)
+	width := flushBits(db.head.Active(), db.ShardBits())
 	for shard := 0; shard < 1<<width && err == nil; shard++ {
 		shards := &series.ShardSet{Bits: width}
 		shards.Add(series.Shard(shard))

@@ -73,6 +73,8 @@ type DB struct {
 	policies atomic.Pointer[policies]
 	// retention is the one in force. That of opts is only the first.
 	retention atomic.Pointer[Retention]
+	// shardBits is that of the data directory. It is changed under the maintenance lock.
+	shardBits atomic.Uint32
 
 	full atomic.Bool // the disk is nearly full; writes are rejected
 	// spilling is locked until the outcome of a spill is known, so that writers who wait for it don't repeat a failed one.
@@ -255,7 +257,7 @@ func (db *DB) openStore() error {
 		if d, ok := days[m.Part]; ok {
 			p.days = block.Open(d, db.cache)
 		}
-		p.hide(db.maintenance.dropped.hides(m.Part.Seq, db.opts.ShardBits))
+		p.hide(db.maintenance.dropped.hides(m.Part.Seq, db.ShardBits()))
 		db.parts.add(p)
 		if m.FlushedBefore < maxTime {
 			db.maintenance.flushedBefore = max(db.maintenance.flushedBefore, m.FlushedBefore)

@@ -23,7 +23,7 @@ func (db *DB) Holdings(ctx context.Context) (Holdings, error) {
 		return Holdings{}, err
 	}
 	defer db.maintenance.Unlock()
-	h := Holdings{Shards: &series.ShardSet{Bits: db.opts.ShardBits}, Before: db.maintenance.nextSeq}
+	h := Holdings{Shards: &series.ShardSet{Bits: db.ShardBits()}, Before: db.maintenance.nextSeq}
 	for _, p := range db.parts.snapshot() {
 		if err := ctx.Err(); err != nil {
 			return h, err
@@ -56,7 +56,7 @@ func (db *DB) DropShards(ctx context.Context, shards *series.ShardSet, before ui
 		return err
 	}
 	d, n := maps.Clone(db.maintenance.dropped), 0
-	for s := range shards.Within(db.opts.ShardBits).All() {
+	for s := range shards.Within(db.ShardBits()).All() {
 		if before := min(before, db.maintenance.nextSeq); d[s] < before {
 			d[s] = before
 			n++
@@ -72,7 +72,7 @@ func (db *DB) DropShards(ctx context.Context, shards *series.ShardSet, before ui
 		return err
 	}
 	for _, p := range db.parts.snapshot() {
-		if hidden := d.hides(p.Meta().Part.Seq, db.opts.ShardBits); hidden != nil {
+		if hidden := d.hides(p.Meta().Part.Seq, db.ShardBits()); hidden != nil {
 			p.use.Lock() // Waits for readers; later ones see what is hidden.
 			p.hide(hidden)
 			p.use.Unlock()

@@ -99,13 +99,13 @@ func (db *DB) loadDropped() error {
 		return fmt.Errorf("read dropped shards: %w", err)
 	}
 	defer closer.Close()
-	db.maintenance.dropped, err = DecodeDropped(value, db.opts.ShardBits)
+	db.maintenance.dropped, err = DecodeDropped(value, db.ShardBits())
 	return err
 }
 
 // setDropped makes d effective, first on disk.
 func (db *DB) setDropped(d dropped) error {
-	if err := db.store.Set(keys.Dropped(), d.encode(db.opts.ShardBits), pebble.Sync); err != nil {
+	if err := db.store.Set(keys.Dropped(), d.encode(db.ShardBits()), pebble.Sync); err != nil {
 		return fmt.Errorf("write dropped shards: %w", err)
 	}
 	db.maintenance.dropped = d

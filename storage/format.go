@@ -32,7 +32,8 @@ func (db *DB) checkFormat() error {
 		if err := db.store.Set(keys.Format(), want, pebble.Sync); err != nil {
 			return fmt.Errorf("mark data directory: %w", err)
 		}
-		db.created, db.opts.ShardBits = true, want[1]
+		db.created = true
+		db.shardBits.Store(uint32(want[1]))
 		return nil
 	}
 	if err != nil {
@@ -49,7 +50,8 @@ func (db *DB) checkFormat() error {
 	case db.opts.ShardBits != 0 && got[1] != db.opts.ShardBits:
 		return fmt.Errorf("data directory was made with %d shard bits, not %d", got[1], db.opts.ShardBits)
 	}
-	db.maintenance.format, db.opts.ShardBits = got[0]-formatVersion, got[1]
+	db.maintenance.format = got[0] - formatVersion
+	db.shardBits.Store(uint32(got[1]))
 	db.mixedWidths.Store(db.maintenance.format&withWidths != 0)
 	db.markedStarts.Store(db.maintenance.format&withStarts != 0)
 	return nil
@@ -61,7 +63,7 @@ func (db *DB) mark(with byte) error {
 	if format == db.maintenance.format {
 		return nil
 	}
-	if err := db.store.Set(keys.Format(), []byte{formatVersion + format, db.opts.ShardBits}, pebble.Sync); err != nil {
+	if err := db.store.Set(keys.Format(), []byte{formatVersion + format, db.ShardBits()}, pebble.Sync); err != nil {
 		return fmt.Errorf("mark data directory: %w", err)
 	}
 	db.maintenance.format = format

@@ -204,7 +204,7 @@ func (in *importing) spans() (spans []series.Span) {
 func (in *importing) build(seq uint32) (builders []*block.Builder, err error) {
 	add := func(name keys.Part, all []chunk.Series) error {
 		// None of it is in the log, so the part has no mark.
-		b := in.db.newBuilder(block.Meta{Part: name, ShardBits: in.db.opts.ShardBits})
+		b := in.db.newBuilder(block.Meta{Part: name, ShardBits: in.db.ShardBits()})
 		builders = append(builders, b)
 		for _, s := range all {
 			if err := b.Add(s); err != nil {

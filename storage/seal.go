@@ -220,7 +220,7 @@ func (db *DB) rewriteWith(ctx context.Context, old []*part, as keys.Part, finish
 		return nil, err
 	}
 	as.Seq = db.maintenance.nextSeq
-	m := block.Meta{Part: as, ShardBits: db.opts.ShardBits}
+	m := block.Meta{Part: as, ShardBits: db.ShardBits()}
 	db.maintenance.nextSeq++
 	for _, p := range old {
 		m.Replaces = append(m.Replaces, p.Meta().Part)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/series"
@@ -27,6 +28,22 @@ func TestSetShardBits(t *testing.T) {
 	require.NoError(t, db.SetShardBits(10))
 	require.ErrorIs(t, db.SetShardBits(12), ErrShardsFixed)
 	require.Equal(t, want, readAll(t, db.DB))
+}
+
+// The calls of a starting node are made here from within a flush, so they would never return if they waited for it.
+func TestShardBitsDuringAFlush(t *testing.T) {
+	db := run(t, vfs.NewMem(), Options{Retention: century})
+	putTwoSlots(t, db.DB, 3)
+	require.NoError(t, db.Flush(t.Context()))
+	putTwoSlots(t, db.DB, 5)
+
+	duringFlush := newTripwire(t.Context(), 1, func() {
+		assert.EqualValues(t, DefaultShardBits, db.ShardBits())
+		assert.NoError(t, db.SetShardBits(DefaultShardBits))
+		assert.ErrorIs(t, db.SetShardBits(DefaultShardBits+1), ErrShardsFixed)
+	})
+	require.NoError(t, db.Flush(duringFlush))
+	require.True(t, duringFlush.tripped())
 }
 
 // A node gives up every other one of 1024 shards. That frees space only if its directory has as many.

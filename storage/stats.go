@@ -59,5 +59,5 @@ func (db *DB) ActiveWith(ls series.Labels, shards *series.ShardSet) int {
 // has the complete labels of one range of shards at a time.
 func (db *DB) LabelBytes() int64 {
 	stored, expanded := db.head.LabelBytes()
-	return stored + expanded>>flushBits(db.head.Active(), db.opts.ShardBits)
+	return stored + expanded>>flushBits(db.head.Active(), db.ShardBits())
 }
