@@ -89,7 +89,7 @@ func (p *Poller) page(g *gather, number uint32, at *page, chunks []chunk.Chunk, 
 	onlyOpen := before.closed.renew(at) < mint && len(g.loaded) == 0
 	for j := range uint32(pageSeries) {
 		cell, fp := &at.mu.cells[j], at.mu.fps[j]
-		if cell.gen == 0 || !g.sel.Shards.Has(fp) {
+		if !g.sel.Shards.Has(fp) || cell.gen == 0 { // In this order, a poll of a few shards does not load the other cells.
 			continue
 		}
 		s := polled{ref: series.MakeRef(number*pageSeries+j, cell.gen), Series: chunk.Series{Fingerprint: fp}, from: len(p.times), to: len(p.times)}

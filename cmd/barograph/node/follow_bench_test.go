@@ -39,14 +39,18 @@ func newScraped(b *testing.B, at time.Time) *scraped {
 }
 
 // startBench runs a node until the benchmark ends.
-func startBench(b *testing.B, text string) *Node {
+func startBench(b *testing.B, text string, changes ...func(*Config)) *Node {
 	dir := b.TempDir()
 	file := filepath.Join(dir, "barograph.yml")
 	require.NoError(b, os.WriteFile(file, []byte(text), 0o600))
-	n, err := New(Config{Flags: config.Flags{
+	cfg := Config{Flags: config.Flags{
 		ConfigFile: file, Name: "test", Storage: config.StorageFlags{Path: filepath.Join(dir, "data")},
 		Web: config.WebFlags{ListenAddresses: []string{"127.0.0.1:0"}},
-	}})
+	}}
+	for _, change := range changes {
+		change(&cfg)
+	}
+	n, err := New(cfg)
 	require.NoError(b, err)
 	ctx, stop := context.WithCancel(context.Background())
 	done := make(chan error, 1)

@@ -27,60 +27,73 @@ func (m Cursor) withPrimary(id string, now time.Time) (next Cursor, prune bool) 
 	return m, m.Replaced == 0 || now.Sub(time.UnixMilli(m.Replaced)) >= keepGroups
 }
 
-// mirrorGroups replicates rule groups and pushed groups. A failure is logged and counted, but does not stop the replication
-// of samples.
-func (r *reading) mirrorGroups(ctx context.Context) {
-	if time.Since(r.unsupported) < unsupportedInterval {
-		return
+// mirrorGroups fetches the buckets of the primary's catalog that differ from the standby's, and stores them. A failure to do so
+// is logged and counted, but does not stop the replication of samples. Only errors that end the round are returned.
+func (l *leader) mirrorGroups(ctx context.Context) error {
+	if time.Since(l.unsupported) < unsupportedInterval && !l.target.Hurry {
+		return nil
 	}
-	err := r.mirror(ctx)
-	if err != nil && !wire.RejectsCatalog(err) {
-		r.mirrorErr = err
+	own := l.opts.Groups()
+	header, changed, err := l.peer.catalogChanges(ctx, own)
+	if err != nil {
+		l.reportMirror(ctx, err)
+		return ctx.Err()
 	}
-	switch {
-	case ctx.Err() != nil:
-		return
-	case err == nil:
-		if r.mirrorFails {
-			r.opts.Logger.Info("Rule groups and pushed groups are replicated again")
-		}
-	case wire.RejectsCatalog(err):
-		if r.unsupported.IsZero() {
-			r.opts.Logger.Warn("The release of the primary does not send rule groups and pushed groups; upgrade it to replicate them", "region", r.opts.Region)
-		}
-		r.unsupported = time.Now()
-	case !r.mirrorFails:
-		r.opts.Logger.Warn("Could not replicate rule groups and pushed groups; retrying", "region", r.opts.Region, "err", err)
-	}
-	if r.mirrorFails = err != nil; r.mirrorFails {
-		r.metrics.mirrorFailures.Inc()
-	}
-}
 
-// mirror fetches the buckets of the primary's catalog that differ from the standby's, and stores them.
-func (r *reading) mirror(ctx context.Context) error {
-	own := r.opts.Groups()
-	header, changed, err := r.peer.catalogChanges(ctx, own)
+	prune, err := l.recordPrimary(ctx, header.ClusterID)
 	if err != nil {
 		return err
 	}
-	before := r.cursor
-	next, prune := before.withPrimary(header.ClusterID, time.Now())
-	if next.Primary != before.Primary {
-		if !prune {
-			r.opts.Logger.Warn("The cluster ID of the primary has changed; rule groups and pushed groups that the new primary lacks are kept on this standby for 24 hours",
-				"cluster_id", next.Primary, "former_cluster_id", before.Primary, "for", keepGroups)
-		}
-		r.cursor = next
-		if err := r.agree(ctx); err != nil {
-			r.cursor = before
-			return err
-		}
+	if l.paused() {
+		return ErrPaused
 	}
-	if changed == nil || r.opts.State.Cursor().Promoted != 0 {
-		return nil
+
+	if changed != nil {
+		limited, cancel := context.WithTimeout(ctx, mirrorTimeout)
+		defer cancel()
+		err = l.opts.Mirror(limited, own.Replace(header.Differing, changed), prune)
 	}
-	ctx, cancel := context.WithTimeout(ctx, mirrorTimeout)
-	defer cancel()
-	return r.opts.Mirror(ctx, own.Replace(header.Differing, changed), prune)
+	l.reportMirror(ctx, err)
+	return ctx.Err()
+}
+
+// recordPrimary commits the ID of the cluster that has responded, and reports whether groups that it lacks may be removed.
+func (l *leader) recordPrimary(ctx context.Context, id string) (prune bool, err error) {
+	former := l.plan.cursor.Primary
+	l.plan.cursor, prune = l.plan.cursor.withPrimary(id, time.Now())
+	if id == former {
+		return prune, nil
+	}
+	if !prune {
+		l.opts.Logger.Warn("The cluster ID of the primary has changed; rule groups and pushed groups that the new primary lacks are kept on this standby for 24 hours",
+			"cluster_id", id, "former_cluster_id", former, "for", keepGroups)
+	}
+	return prune, l.commit(ctx)
+}
+
+// reportMirror records the outcome of an attempt to mirror the catalog.
+func (l *leader) reportMirror(ctx context.Context, err error) {
+	if ctx.Err() != nil {
+		return
+	}
+	if err != nil {
+		l.metrics.mirrorFailures.Inc()
+	}
+
+	switch {
+	case err == nil:
+		if l.mirrorErr != nil || !l.unsupported.IsZero() {
+			l.opts.Logger.Info("Rule groups and pushed groups are replicated again")
+		}
+		l.unsupported = time.Time{}
+	case wire.RejectsCatalog(err):
+		if l.unsupported.IsZero() {
+			l.opts.Logger.Warn("The release of the primary does not send rule groups and pushed groups; upgrade it to replicate them", "region", l.opts.Region)
+		}
+		l.unsupported = time.Now()
+		err = nil // The standby has all that it can get.
+	case l.mirrorErr == nil:
+		l.opts.Logger.Warn("Could not replicate rule groups and pushed groups; retrying", "region", l.opts.Region, "err", err)
+	}
+	l.mirrorErr = err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
@@ -39,13 +40,29 @@ type Cluster struct {
 	state *State
 	local Importer
 	bulk  *bulk.Cluster // may be nil
+	// worker is nil until a Follower runs.
+	worker atomic.Pointer[worker]
 }
 
-// NewCluster registers the method for other nodes. local is nil unless this node belongs to a standby.
+// NewCluster registers the methods for other nodes. local is nil unless this node belongs to a standby.
 func NewCluster(p peers.Peers, state *State, local Importer) *Cluster {
 	c := &Cluster{peers: p, state: state, local: local}
 	p.Handle(rpc.Method{Name: importMethod, Class: rpc.Bulk, MaxMessage: wire.MaxBlock}, c.serveImport)
+	p.Handle(rpc.Method{Name: taskMethod}, peers.ServeJSON(c.serveTask))
 	return c
+}
+
+// serveTask carries out a task of the leader. Its error is part of the result, so that its progress is not lost.
+func (c *Cluster) serveTask(ctx context.Context, t task) (result, error) {
+	w := c.worker.Load()
+	if w == nil {
+		return result{}, errNotFollowing
+	}
+	r, err := w.do(ctx, t)
+	if err != nil {
+		r.Error = err.Error()
+	}
+	return r, nil
 }
 
 // ImportThrough makes a standby store old samples as an import does, which needs only a quorum of the replicas. Without it, and
@@ -57,6 +74,7 @@ func (c *Cluster) usesBulk() bool { return c.bulk != nil && c.bulk.Supported() }
 // Configure sets the options with which a Follower takes part in the cluster.
 func (c *Cluster) Configure(opts *Options) {
 	opts.State, opts.Propose, opts.Import, opts.Complete = c.state, c.propose, c.importBlocks, c.canImport
+	opts.cluster = c
 	opts.Leads = func() bool { return peers.IsLeader(c.peers) }
 }
 

@@ -3,61 +3,42 @@ package standby
 import (
 	"context"
 	"fmt"
-	"maps"
 	"time"
 
 	"github.com/barograph-db/barograph/ingest/feed"
-	"github.com/barograph-db/barograph/storage/backoff"
 )
 
-const (
-	// compareEvery is the time between two comparisons of a slot. Someone may write late samples all the time.
-	compareEvery = 5 * time.Minute
-	// compareShare is the part of the time for which the region works on comparisons.
-	compareShare = 10
-)
+// compareBudget is the time after which a comparison leaves the remaining partitions to the next task.
+const compareBudget = 500 * time.Millisecond
 
-// comparison is the last one of a slot.
-type comparison struct {
-	at     time.Time
-	differ feed.Partitions // that have not been read since
-}
+// compare finds out which partitions of a task have to be read. Their cost is not known beforehand, so it begins with one
+// piece, and doubles that while there is time.
+func (w *worker) compare(ctx context.Context, peer *Peer, t task) (r result, err error) {
+	rest, began := t.Ranges[0], time.Now()
+	for pieces := 1; !rest.Partitions.Empty() && time.Since(began) < compareBudget; pieces *= 2 {
+		batch := w.firstPieces(rest, pieces)
+		rest.Partitions = rest.Partitions.Without(batch.Partitions)
 
-// compare returns those parts of older samples that the standby must read: it has nothing of them, or not the same as the
-// region.
-func (r *reading) compare(ctx context.Context, s feed.TimeRange) (feed.Partitions, error) {
-	own, missing, err := r.opts.Store.Digests(ctx, s)
-	if err != nil {
-		return feed.Partitions{}, fmt.Errorf("read the samples of this standby: %w", err)
-	}
-	some := own.Some().With(missing).And(s.Partitions)
-	if some.Empty() {
-		return s.Partitions, nil
-	}
-	number := slotStart(s.Mint, slot)
-	if last := r.compared[number]; !r.target.Hurry && time.Since(last.at) < compareEvery {
-		rest := some.Without(last.differ) // It stays owed.
-		r.todo.Cursor = r.todo.Done(feed.TimeRange{Span: s.Span, Partitions: rest})
-		return s.Partitions.Without(rest), nil
-	}
-	maps.DeleteFunc(r.compared, func(_ int64, last comparison) bool { return time.Since(last.at) >= compareEvery })
-	theirs, known, err := r.digests(ctx, feed.TimeRange{Span: s.Span, Partitions: some})
-	if err != nil {
-		return feed.Partitions{}, err
-	}
-	differ := own.Differ(theirs).With(missing).And(known)
-	r.compared[number] = comparison{time.Now(), differ}
-	r.todo.Cursor = r.todo.Done(feed.TimeRange{Span: s.Span, Partitions: some.Without(differ)})
-	r.cursor.Cursor = r.cursor.Done(feed.TimeRange{Span: s.Span, Partitions: known.Without(differ)})
-	return s.Partitions.Without(some).With(differ), nil
-}
+		// Where the standby has nothing, reading costs the primary no more than a digest.
+		own, unreadable, err := w.opts.Store.Digests(ctx, batch)
+		if err != nil {
+			return r, fmt.Errorf("read the samples of this standby: %w", err)
+		}
+		occupied := own.Some().With(unreadable).And(batch.Partitions)
+		r.Differing = r.Differing.With(batch.Partitions.Without(occupied))
 
-// digests asks the region for digests, and returns the parts that it could read.
-func (r *reading) digests(ctx context.Context, of feed.TimeRange) (*feed.Digests, feed.Partitions, error) {
-	begin := time.Now()
-	d, readable, err := r.peer.Digests(ctx, of)
-	if err == nil && !r.target.Hurry && !backoff.Sleep(ctx, (compareShare-1)*time.Since(begin)) {
-		err = context.Cause(ctx)
+		if t.Kind == compareTask && !occupied.Empty() {
+			theirs, readable, took, err := peer.timedDigests(ctx, feed.TimeRange{Span: batch.Span, Partitions: occupied})
+			if err != nil {
+				return r, err
+			}
+			differing := own.Differ(theirs).With(unreadable).And(readable)
+			r.Differing = r.Differing.With(differing)
+			r.Done = appendRange(r.Done, feed.TimeRange{Span: batch.Span, Partitions: readable.Without(differing)})
+			r.Postponed = appendRange(r.Postponed, feed.TimeRange{Span: batch.Span, Partitions: occupied.Without(readable)})
+			r.PrimaryTime += took
+		}
+		r.Occupied = r.Occupied.With(occupied)
 	}
-	return d, readable, err
+	return r, nil
 }

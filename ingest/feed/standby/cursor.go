@@ -113,16 +113,6 @@ func (m Cursor) Older() (older feed.TimeRange, some bool) {
 	return older, some
 }
 
-// partsIn returns the backlog of a span.
-func (m Cursor) partsIn(s series.Span) (all feed.Partitions) {
-	for _, o := range m.Backlog {
-		if o.Overlaps(s) {
-			all = all.With(o.Partitions())
-		}
-	}
-	return all
-}
-
 // Until returns the time up to which the standby has the newest samples, in ms; 0 before it has any. Older ones may be missing.
 func (m Cursor) Until() int64 {
 	until := m.At

@@ -2,10 +2,10 @@
 // has changed, reads that, and writes it to itself as any client would. The region knows nothing of its standbys.
 //
 //	standby                                                     region (package source)
-//	Follower, on one node ── what has changed since the cursor? ─► any node
+//	the leader            ── what has changed since the cursor? ─► any node
 //	  │                   ◄── times, and the next cursor ─────────
 //	  │ Cursor.Learn: these times enter the backlog
-//	  │                   ── samples of these times, please ─────►
+//	each node, its share  ── samples of these times, please ─────►
 //	  │                   ◄── records (package wire) ─────────────
 //	  ├─► Appender: a quorum of the standby's nodes has them
 //	  │ Cursor.Done: they leave the backlog
@@ -22,7 +22,7 @@
 // # Order
 //
 // The last ten minutes come first, and as fast as the link allows. Everything older follows within Settings.Rate, the
-// newest first, in pieces. Between two pieces the standby asks for new changes when it is time, so that a long history never
+// newest first, in waves of small tasks. Rounds go on while a wave runs, so that neither a long history nor a comparison
 // delays the newest samples. What the region can't read at the moment stays in the backlog, and is asked for again at the next
 // round.
 //
@@ -38,8 +38,17 @@
 //
 // # Who follows
 //
-// The leader of the Raft group does. For a moment there may be two. Then both write the same samples, and only one cursor is
-// accepted: each has the number after the one that it follows from.
+// The leader of the Raft group owns the cursor, repeats deletions and mirrors the catalog. For a moment there may be two. Then
+// both have the same samples written, and only one cursor is accepted: each has the number after the one that it follows from.
+//
+// All nodes read, compare and store. The leader gives each partition to one of its replicas, and each node one URL of the region.
+// Both stay the same from round to round, since a node's session has the labels of its series. A node whose task fails is left
+// out for a while. Until the cluster supports protocol.Sites, the leader carries out all tasks itself.
+//
+//	leader ── plan: what is next? ── team: whose is it? ── task ─► worker, on each node ── Peer ─► region
+//
+// Three rules keep concurrent tasks correct. What changes while a task runs stays in the backlog, even if the task reports it as
+// done. A deletion waits for all tasks. A pause or a promotion cancels them.
 //
 // # What is copied
 //
@@ -49,7 +58,8 @@
 // What is older than the retention of samples, in the region or in the standby, can't be written as a client would: the region
 // may have downsampled it into windows. So it is copied as it is stored, day by day, and
 // imported by each node that is to have it (Options.Import). That is all history when a standby begins, and later what was
-// still in the backlog when the retention passed it, or is written to the region for such old days.
+// still in the backlog when the retention passed it, or is written to the region for such old days. The import leaves out windows
+// where the standby still keeps raw samples. The digests of such a day differ for good, but it leaves the backlog once it is read.
 //
 // What users delete in the region is deleted in the standby, before it reads what has changed.
 //

@@ -111,10 +111,14 @@ func TestOldSamples(t *testing.T) {
 
 // TestFaults has all kinds of faults, one after the other and together.
 func TestFaults(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				w := newWorld(t, seed)
+				w := newWorld(t, seed, func(w *world) {
+					if seed >= 4 {
+						sixNodes(w)
+					}
+				})
 				rng := rand.New(rand.NewPCG(seed, 2))
 				faults := []func(){
 					func() { w.set(func() { w.cut = !w.cut }) },

@@ -45,14 +45,25 @@ func (o *Options) header() http.Header {
 type response struct {
 	*wire.Reader
 	io.Closer
+	requested time.Time
 }
 
 // request sends a request, and repeats it while the region is busy. If limit is not nil, the response is read at its rate.
 func (p *Peer) request(ctx context.Context, q *wire.Request, limit *throttle.Throttle) (*response, error) {
+	// Another node would have to send all labels again, so a session waits for its own node first.
+	var patience time.Duration
+	if len(q.TimeRanges) > 0 && !q.Stored {
+		patience = p.settings.Every
+	}
+	return whileBusy(ctx, busyTimeout, func() (*response, error) { return p.tryURLs(ctx, q, limit, patience) })
+}
+
+// whileBusy repeats an attempt for some time, as long as it gets the status 429.
+func whileBusy(ctx context.Context, timeout time.Duration, attempt func() (*response, error)) (*response, error) {
 	began := time.Now()
 	for {
-		resp, err := p.tryURLs(ctx, q, limit)
-		if !errors.Is(err, remote.ErrBusy) || time.Since(began) > busyTimeout {
+		resp, err := attempt()
+		if !errors.Is(err, remote.ErrBusy) || time.Since(began) >= timeout {
 			return resp, err
 		}
 		if !backoff.Sleep(ctx, busyInterval/2+rand.N(busyInterval)) {
@@ -61,8 +72,8 @@ func (p *Peer) request(ctx context.Context, q *wire.Request, limit *throttle.Thr
 	}
 }
 
-// tryURLs sends a request to one node after the other until one responds.
-func (p *Peer) tryURLs(ctx context.Context, q *wire.Request, limit *throttle.Throttle) (*response, error) {
+// tryURLs sends a request to one node after the other until one responds. patience is how long it waits for a busy one.
+func (p *Peer) tryURLs(ctx context.Context, q *wire.Request, limit *throttle.Throttle, patience time.Duration) (*response, error) {
 	if len(p.settings.URLs) == 0 {
 		return nil, errors.New("no URL of the primary is known")
 	}
@@ -75,11 +86,17 @@ func (p *Peer) tryURLs(ctx context.Context, q *wire.Request, limit *throttle.Thr
 		if limit == nil {
 			return nil
 		}
+		p.throttled.Add(int64(bytes))
 		return limit.Take(ctx, bytes)
 	}
 
 	resp, err := remote.Try(ctx, p.failover, p.settings.URLs, func(ctx context.Context, url string) (*response, error) {
-		return p.post(ctx, remote.Request{URL: url, Header: header, Body: q.Append(nil)}, count)
+		req := remote.Request{URL: url, Header: header, Body: q.Append(nil)}
+		resp, err := whileBusy(ctx, patience, func() (*response, error) { return p.post(ctx, req, count) })
+		if err != nil && q.Session != 0 && q.Records == 0 {
+			q.Session = rand.Uint64() // That node may have begun the session all the same.
+		}
+		return resp, err
 	})
 	if errs, ok := errors.AsType[remote.Errors](err); ok {
 		err = errors.Join(errs...)
@@ -89,6 +106,7 @@ func (p *Peer) tryURLs(ctx context.Context, q *wire.Request, limit *throttle.Thr
 
 // post sends a request to one node. count is called whenever bytes have been received, and may wait.
 func (p *Peer) post(ctx context.Context, req remote.Request, count func(int) error) (*response, error) {
+	requested := time.Now()
 	ctx, watchdog := remote.NewWatchdog(ctx, silence)
 	watchdog.Start()
 	resp, err := endpoint.Post(ctx, p.settings.Client, req)
@@ -107,7 +125,7 @@ func (p *Peer) post(ctx context.Context, req remote.Request, count func(int) err
 		return nil, cmp.Or(watchdog.Err(), fmt.Errorf("%s: %w", resp.URL(), err))
 	}
 	r.RegexLimits = p.opts.RegexLimits
-	return &response{r, body}, nil
+	return &response{r, body, requested}, nil
 }
 
 // watched is a body that must go on arriving while it is read.

@@ -26,10 +26,10 @@ type Options struct {
 	// State has the cursor, and Propose a command for it.
 	State   *State
 	Propose feed.Proposer
-	// Leads reports whether this node is the one that follows.
+	// Leads reports whether this node owns the cursor and hands out the tasks.
 	Leads func() bool
-	// Target is called on the leader, before each round and while it runs, and must not block. If it is nil, Settings.URLs are
-	// followed. ErrPaused pauses the follower, and any other error fails the round.
+	// Target is called on the leader, before each round and while it runs, also concurrently. It must not block. If it is nil,
+	// Settings.URLs are followed. ErrPaused pauses the follower, and any other error fails the round.
 	Target func() (Target, error)
 	// Appender writes to the nodes of the standby.
 	Appender ingest.Appender
@@ -52,6 +52,9 @@ type Options struct {
 
 	Logger     *slog.Logger          // nil discards logs
 	Registerer prometheus.Registerer // optional
+
+	// cluster is set by Cluster.Configure. Without it, the leader carries out all tasks.
+	cluster *Cluster
 }
 
 // ErrPaused is returned by Options.Target while the standby must not follow anybody.
@@ -75,6 +78,6 @@ type Settings struct {
 	Client *http.Client
 	// Every is the time between two requests for changes.
 	Every time.Duration
-	// Rate limits how many bytes a second of older samples are received.
+	// Rate limits how many bytes a second of older samples all nodes together receive.
 	Rate int64
 }

@@ -1,10 +1,13 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
+	"time"
 
 	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/cluster/throttle"
@@ -21,12 +24,15 @@ type Peer struct {
 	failover *remote.Failover
 	throttle *throttle.Throttle
 	received func(bytes int)
+	// throttled counts the bytes that the rate applies to.
+	throttled atomic.Int64
 }
 
 // NewPeer returns a Peer for the URLs of the settings. With takeover, a former primary responds too.
 //
-// Of the options it needs Region and State, and for ReadStored also Store and Retention.
+// Of the options it needs Region and State.
 func NewPeer(opts Options, s Settings, takeover bool) *Peer {
+	s.Rate = cmp.Or(s.Rate, throttle.DefaultRate)
 	return &Peer{
 		opts: &opts, settings: s, takeover: takeover,
 		failover: &remote.Failover{}, throttle: throttle.New(s.Rate), received: func(int) {},
@@ -62,14 +68,20 @@ func (p *Peer) Changes(ctx context.Context, stamp []byte) (*wire.Changes, []*fee
 
 // Digests returns the digests of a time range, and the partitions that the other site could read.
 func (p *Peer) Digests(ctx context.Context, of feed.TimeRange) (d *feed.Digests, readable feed.Partitions, err error) {
+	d, readable, _, err = p.timedDigests(ctx, of)
+	return d, readable, err
+}
+
+// timedDigests also returns how long the response took, not counting attempts that have failed or found the site busy.
+func (p *Peer) timedDigests(ctx context.Context, of feed.TimeRange) (d *feed.Digests, readable feed.Partitions, took time.Duration, err error) {
 	resp, err := p.request(ctx, &wire.Request{Digest: &of}, nil)
 	if err != nil {
-		return nil, feed.Partitions{}, err
+		return nil, feed.Partitions{}, 0, err
 	}
 	defer resp.Close()
 
 	d, readable, err = resp.digests()
-	return d, readable.And(of.Partitions), err
+	return d, readable.And(of.Partitions), time.Since(resp.requested), err
 }
 
 // digests reads the whole response to a request for digests.
@@ -89,7 +101,7 @@ func (r *response) digests() (*feed.Digests, feed.Partitions, error) {
 
 // Probe returns an error unless the other site serves its feed. It costs that site nothing, and works with every release.
 func (p *Peer) Probe(ctx context.Context) error {
-	resp, err := p.tryURLs(ctx, &wire.Request{Digest: &feed.TimeRange{}}, nil)
+	resp, err := p.tryURLs(ctx, &wire.Request{Digest: &feed.TimeRange{}}, nil, 0)
 	if errors.Is(err, remote.ErrBusy) {
 		return nil // It is serving other requests for the feed.
 	}

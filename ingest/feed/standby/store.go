@@ -15,6 +15,8 @@ import (
 type store struct {
 	to     ingest.Appender
 	hasher *ingest.Hasher
+	// allowed is asked before each attempt to write.
+	allowed func(context.Context) error
 
 	labels []series.Labels // by number of the series, as all that follows
 	keys   []ingest.Key
@@ -24,11 +26,6 @@ type store struct {
 	frame *frame.Frame
 	runs  []ingest.Run
 	given []series.Ref
-}
-
-// begin forgets the series of the last session.
-func (s *store) begin() {
-	*s = store{to: s.to, hasher: s.hasher, runs: s.runs[:0], given: s.given[:0]}
 }
 
 const (
@@ -49,6 +46,9 @@ func (s *store) write(ctx context.Context, f *frame.Frame, labels []series.Label
 	}
 	s.labels, s.frame = labels, f
 	for end := time.Now().Add(againFor); ; {
+		if err := s.allowed(ctx); err != nil {
+			return nil, err
+		}
 		b := s.batch()
 		result, err := s.to.Append(ctx, b)
 		if err == nil {

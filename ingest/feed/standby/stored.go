@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 	"unsafe"
 
-	"github.com/barograph-db/barograph/cluster/throttle"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -17,6 +17,8 @@ import (
 )
 
 const (
+	// responseTimeout is how long a response with older samples takes, at Settings.Rate.
+	responseTimeout = 5 * time.Second
 	// maxStored is how many bytes of a response are in memory until they are imported.
 	maxStored = 64 << 20
 	// storedBatch is how many bytes of them are decompressed at a time.
@@ -46,14 +48,14 @@ func (p *Peer) ReadStored(ctx context.Context, of feed.TimeRange, store func([]c
 	return stored.read.Partitions, nil
 }
 
-// responseBytes returns the size of a response with older samples.
-func (p *Peer) responseBytes() uint64 {
-	return uint64(float64(cmp.Or(p.settings.Rate, throttle.DefaultRate)) * responseTimeout.Seconds())
+// bytesIn returns the size of a response that takes some time at Settings.Rate.
+func (p *Peer) bytesIn(d time.Duration) uint64 {
+	return max(uint64(float64(p.settings.Rate)*d.Seconds()), 1)
 }
 
 // fetchStored reads some partitions of a time range into memory.
 func (p *Peer) fetchStored(ctx context.Context, of feed.TimeRange) (*storedResponse, error) {
-	q := &wire.Request{Stored: true, MaxBytes: min(p.responseBytes(), maxStored), TimeRanges: []feed.TimeRange{of}}
+	q := &wire.Request{Stored: true, MaxBytes: min(p.bytesIn(responseTimeout), maxStored), TimeRanges: []feed.TimeRange{of}}
 	resp, err := p.request(ctx, q, p.throttle)
 	if err != nil {
 		return nil, err
@@ -80,20 +82,29 @@ func (p *Peer) fetchStored(ctx context.Context, of feed.TimeRange) (*storedRespo
 	}
 }
 
-// readStored copies a time range as the region has stored it, or a part of it.
-func (r *reading) readStored(ctx context.Context, of feed.TimeRange) error {
-	stored, err := r.peer.fetchStored(ctx, of)
+// importStored copies some partitions of a time range as the primary has stored them.
+func (w *worker) importStored(ctx context.Context, peer *Peer, of feed.TimeRange) (result, error) {
+	// A bulk import leaves out windows where the standby keeps raw samples. The method of release 0.2.0 may replace these, so
+	// such days wait until all nodes are upgraded.
+	keptRaw := time.Since(time.UnixMilli(of.Maxt)) < w.opts.Retention().Samples
+	if c := w.opts.cluster; keptRaw && c != nil && !c.usesBulk() {
+		return result{Postponed: []feed.TimeRange{of}}, nil
+	}
+
+	stored, err := peer.fetchStored(ctx, of)
 	if err != nil {
-		return err
+		return result{}, err
+	}
+	if err := w.mayStore(ctx); err != nil {
+		return result{}, err
 	}
 	if len(stored.blocks) > 0 {
-		if err := r.opts.Import(ctx, stored.read, stored.blocks); err != nil {
-			return fmt.Errorf("store old samples of the region: %w", err)
+		if err := w.opts.Import(ctx, stored.read, stored.blocks); err != nil {
+			return result{}, fmt.Errorf("store old samples of the region: %w", err)
 		}
 	}
-	r.cursor.Cursor = r.cursor.Done(stored.read)
-	r.todo.Cursor = r.todo.Done(stored.read).Done(feed.TimeRange{Span: of.Span, Partitions: stored.missing})
-	return nil
+	missing := feed.TimeRange{Span: of.Span, Partitions: stored.missing}
+	return result{Done: appendRange(nil, stored.read), Postponed: appendRange(nil, missing)}, nil
 }
 
 // inBatches calls store with sorted batches of what a set has of a time range, including the windows that reach into it.

@@ -8,9 +8,11 @@ import (
 	"math"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
@@ -31,15 +33,24 @@ import (
 
 // world has a region and its standby in memory, and a link between them.
 type world struct {
-	t      *testing.T
-	rng    *rand.Rand
-	region site
-	copy   site
-	log    *changes.Log
-	state  *State
-	source *source.Source
-	erased feed.Deletions
-	bytes  atomic.Int64 // that have crossed the link
+	t       *testing.T
+	rng     *rand.Rand
+	region  site
+	copy    site
+	log     *changes.Log
+	state   *State
+	sources map[string]*source.Source // by host
+	erased  feed.Deletions
+	bytes   atomic.Int64 // that have crossed the link
+
+	// These apply from the next start.
+	settings  Settings
+	size      int                                        // of the standby, in nodes
+	configure func(node int, opts *Options, s *Settings) // may be nil
+	followers []*Follower                                // The first one leads.
+	// afterRead is called when the region has read a time range, unless it is nil.
+	afterRead func(ctx context.Context, of feed.TimeRange)
+	pollers   atomic.Int64 // that the region has made
 
 	mu                  sync.Mutex
 	cut                 bool               // The link is cut.
@@ -129,13 +140,14 @@ func (w *oraclePoller) Poll(shards *series.ShardSet, mint, maxt int64, known fun
 	return own, set.Err()
 }
 
-func newWorld(t *testing.T, seed uint64) *world {
+// newWorld starts a world, after setup has changed it.
+func newWorld(t *testing.T, seed uint64, setup ...func(*world)) *world {
 	w := &world{
 		t: t, rng: rand.New(rand.NewPCG(seed, 1)), log: changes.New(), state: NewState(), kept: 6 * time.Hour,
 		region: site{storagetest.NewOracle(), map[string]series.Ref{}}, copy: site{storagetest.NewOracle(), map[string]series.Ref{}},
 		groups: &catalog.Catalog{}, mirrored: &catalog.Catalog{}, clusterID: "first",
 	}
-	w.source = source.New(source.Options{
+	opts := source.Options{
 		Groups: func(context.Context) (c *catalog.Catalog, err error) {
 			w.set(func() { c, err = w.groups, w.groupsErr })
 			return c, err
@@ -160,7 +172,10 @@ func newWorld(t *testing.T, seed uint64) *world {
 			},
 			First: func(context.Context) int64 { return math.MinInt64 },
 		},
-		Poller: func() feed.Poller { return &oraclePoller{w} },
+		Poller: func() feed.Poller {
+			w.pollers.Add(1)
+			return &oraclePoller{w}
+		},
 		Metadata: func(context.Context) ([]frame.Metadata, error) {
 			return []frame.Metadata{{Metric: "m", Type: "gauge"}}, nil
 		},
@@ -169,6 +184,9 @@ func newWorld(t *testing.T, seed uint64) *world {
 			return []frame.ExemplarSeries{{Labels: series.FromStrings("__name__", "m", "i", "1"), Exemplars: []frame.Exemplar{x}}}, nil
 		},
 		Store: feed.Store{Active: pieces, Read: func(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, *series.ShardSet, error) {
+			if w.afterRead != nil {
+				defer w.afterRead(ctx, feed.TimeRange{Span: series.Span{Mint: mint, Maxt: maxt}, Partitions: feed.PartitionsOf(shards)})
+			}
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			var missing *series.ShardSet
@@ -188,18 +206,24 @@ func newWorld(t *testing.T, seed uint64) *world {
 			set, err := w.region.Select(ctx, series.Selector{Mint: mint, Maxt: maxt, Shards: shards})
 			return set, missing, err
 		}},
-	})
+	}
+	w.sources = map[string]*source.Source{"sh-2": source.New(opts), "sh-3": source.New(opts)}
+	w.settings = Settings{URLs: []string{"http://sh-1", "http://sh-2"}, Client: &http.Client{Transport: w}, Every: time.Minute, Rate: 1 << 20}
+	w.size = 1
+	for _, change := range setup {
+		change(w)
+	}
 	w.start()
 	t.Cleanup(w.stop)
 	return w
 }
 
-// start starts a follower, as the next leader of the standby does.
+// start starts the nodes of the standby.
 func (w *world) start() {
 	writer, err := ingest.NewWriter(&w.copy, ingest.Options{MaxFuture: time.Hour})
 	require.NoError(w.t, err)
-	f := New(Options{
-		Region: "shanghai", State: w.state, Leads: func() bool { return true }, Retention: func() feed.Retention { return feed.Retention{Samples: w.kept, Longest: 6 * time.Hour} },
+	opts := Options{
+		Region: "shanghai", State: w.state, Retention: func() feed.Retention { return feed.Retention{Samples: w.kept, Longest: 6 * time.Hour} },
 		Complete: func() error { return nil },
 		Groups: func() (c *catalog.Catalog) {
 			w.set(func() { c = w.mirrored })
@@ -248,16 +272,33 @@ func (w *world) start() {
 			}
 			return w.state.Apply(command), nil
 		},
-	})
-	f.Set(Settings{URLs: []string{"http://sh-1", "http://sh-2"}, Client: &http.Client{Transport: w}, Every: time.Minute, Rate: 1 << 20})
+	}
+
 	ctx, cancel := context.WithCancel(context.Background())
-	w.life, w.ended = cancel, make(chan error, 1)
-	go func() { w.ended <- f.Run(ctx) }()
+	w.life, w.ended, w.followers = cancel, make(chan error, w.size), nil
+	for i, node := range newFakeNodes(w.t, w.size) {
+		opts, settings := opts, w.settings
+		opts.Leads = func() bool { return i == 0 }
+		opts.cluster = NewCluster(node, w.state, nil)
+		node.cluster = opts.cluster
+		if w.configure != nil {
+			w.configure(i, &opts, &settings)
+		}
+		f := New(opts)
+		f.Set(settings)
+		w.followers = append(w.followers, f)
+	}
+	for _, f := range slices.Backward(w.followers) {
+		synctest.Wait() // The leader finds the others running.
+		go func() { w.ended <- f.Run(ctx) }()
+	}
 }
 
 func (w *world) stop() {
 	w.life()
-	require.NoError(w.t, <-w.ended)
+	for range w.followers {
+		require.NoError(w.t, <-w.ended)
+	}
 }
 
 // set changes the world.
@@ -300,7 +341,7 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		w.source.ServeHTTP(out, r)
+		w.sources[r.URL.Host].ServeHTTP(out, r)
 		out.WriteHeader(http.StatusOK)
 		_ = to.Close()
 	}()

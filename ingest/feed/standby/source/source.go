@@ -32,7 +32,7 @@ type Options struct {
 	Region   string
 	Reporter *feed.Reporter
 	feed.Store
-	// Poller returns a new one for a session.
+	// Poller returns a new one for a standby.
 	Poller func() feed.Poller
 	// Metadata returns the metadata of all metric families, and Exemplars all exemplars in some time.
 	Metadata  func(ctx context.Context) ([]frame.Metadata, error)
@@ -84,12 +84,13 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	store := s.storeFor(s.standbys.record(r))
+	standby := s.standbys.record(r)
+	store := s.storeFor(standby)
 	select {
 	case s.turns <- struct{}{}:
 		defer func() { <-s.turns }()
 	default:
-		http.Error(w, fmt.Sprintf("this node already answers %d questions of copies", maxResponses), http.StatusTooManyRequests)
+		http.Error(w, fmt.Sprintf("this node is already serving %d requests of standbys", maxResponses), http.StatusTooManyRequests)
 		return
 	}
 	switch {
@@ -103,7 +104,7 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.stored(r.Context(), store, s.begin(w), q)
 		return
 	case len(q.TimeRanges) > 0:
-		s.samples(r.Context(), store, s.begin(w), q)
+		s.samples(r.Context(), standby, s.begin(w), q)
 		return
 	}
 	report, err := s.opts.Reporter.Report(r.Context(), q.Cursor)
@@ -154,15 +155,19 @@ func (s *Source) begin(w http.ResponseWriter) *wire.Writer {
 }
 
 // samples sends the samples of the request's time ranges.
-func (s *Source) samples(ctx context.Context, store store, out *wire.Writer, q *wire.Request) {
+func (s *Source) samples(ctx context.Context, to Standby, out *wire.Writer, q *wire.Request) {
 	x := s.sessions.take(q.Session, q.Records, time.Now())
 	if x == nil {
-		x = &session{packer: wire.NewPacker(), poller: s.opts.Poller(), began: time.Now()}
+		x = s.sessions.begin(to.ID, s.opts.Poller)
 		if out.Anew() != nil {
 			return
 		}
 	}
-	a := &response{Source: s, store: store, out: out, session: x, left: int64(min(q.MaxBytes, math.MaxInt64))}
+	for _, r := range q.TimeRanges {
+		x.partitions = x.partitions.With(r.Partitions)
+	}
+
+	a := &response{Source: s, store: s.storeFor(to), out: out, session: x, left: int64(min(q.MaxBytes, math.MaxInt64))}
 	stop := showLife(out)
 	err := a.send(ctx, q.TimeRanges)
 	if err == nil {
@@ -225,7 +230,7 @@ func showLife(out *wire.Writer) (stop func()) {
 	return remote.KeepAlive(keepAliveInterval, out.KeepAlive)
 }
 
-// describe sends the exemplars of some time ranges, and in the first answer of a session the metadata. What can't be read
+// describe sends the exemplars that the session's series have in some time ranges, and once the metadata. What can't be read
 // is left out.
 func (a *response) describe(ctx context.Context, stretches []feed.TimeRange) error {
 	all := stretches[0].Span
@@ -238,7 +243,9 @@ func (a *response) describe(ctx context.Context, stretches []feed.TimeRange) err
 			return err
 		}
 	}
-	if a.session.described {
+
+	// Metadata belongs to no partition. Only the node that reads the first one gets it.
+	if a.session.described || a.session.partitions.And(feed.OnePartition(0)).Empty() {
 		return ctx.Err()
 	}
 	metadata, err := a.opts.Metadata(ctx)
