@@ -303,8 +303,9 @@ func TestStarting(t *testing.T) {
 	}
 
 	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	require.NoError(t, n.Run(ctx), "a node that is stopped at once stops in order")
+	defer cancel()
+	n.cfg.opened = func(*storage.DB) { cancel() }
+	require.NoError(t, n.Run(ctx), "a node that is stopped right after its replay stops in order")
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/-/ready", nil))
 	require.Equal(t, http.StatusServiceUnavailable, w.Code)
@@ -312,6 +313,17 @@ func TestStarting(t *testing.T) {
 	h.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/api/v1/write", nil))
 	require.Equal(t, http.StatusServiceUnavailable, w.Code)
 	require.Contains(t, w.Body.String(), "err-barograph-stopping")
+}
+
+func TestStopBeforeTheReplayEnds(t *testing.T) {
+	cfg := testConfig(t, "")
+	cfg.opened = func(*storage.DB) { t.Error("the start has continued") }
+	n, err := New(cfg)
+	require.NoError(t, err)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	require.NoError(t, n.Run(ctx))
 }
 
 func TestNewErrors(t *testing.T) {
