@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"net"
 	"net/http"
 	"time"
@@ -58,6 +59,7 @@ func (s *stack) senderOptions() sender.Options {
 			}
 			return newest, err
 		}}
+		opts.Promotion.Handover = func() json.RawMessage { return s.states.standby.Cursor().Site.RemoteWrite }
 	}
 	return opts
 }

@@ -142,13 +142,6 @@ func newQueue(start, now int64) queue {
 	return q.with(feed.Backlog{{Span: series.Span{Mint: start, Maxt: now + ahead}, Changed: feed.AllPartitions()}})
 }
 
-// promotedQueue returns the queue of a former standby with its newest sample. The primary has sent an unknown part of them.
-func promotedQueue(newest, promoted, now int64) queue {
-	q := newQueue(newest-rewind, now)
-	q.Sent, q.CaughtUp = promoted, promoted
-	return q
-}
-
 // with adds due times.
 func (q queue) with(due feed.Backlog) queue {
 	for _, r := range due {

@@ -24,8 +24,6 @@ const (
 	unlistedTimeout = 30 * time.Second
 	// avoidTimeout is how long a node gets no tasks after it has failed, if other nodes are left.
 	avoidTimeout = 5 * time.Minute
-	// promotionWindow is how soon after a promotion a destination must be configured to continue where the primary stopped.
-	promotionWindow = 5 * minute
 )
 
 // leader directs the sending for one term. Only one goroutine uses it.
@@ -74,6 +72,9 @@ type outcome struct {
 func (s *Sender) lead(ctx context.Context, committed func()) error {
 	l := &leader{Sender: s, cursor: s.opts.State.Cursor(), lanes: map[string]*lane{}, finished: make(chan outcome)}
 	l.saved = checkpointOf(l.cursor)
+	if p := s.opts.Promotion; p != nil && p.At != l.saved.Promoted { // The other site has taken over these queues since.
+		l.saved = checkpoint{Queues: map[string]queue{}}
+	}
 	for key, q := range l.saved.Queues {
 		l.saved.Queues[key], l.lanes[key] = q.interrupt(), newLane()
 	}
@@ -182,15 +183,14 @@ func (l *leader) learn(ctx context.Context, r *report) {
 	l.addQueues(ctx, now)
 }
 
-// dropQueues removes the queues that no node lists, and those from before the last promotion.
+// dropQueues removes the queues that no node lists.
 func (l *leader) dropQueues(r *report) {
-	outdated := l.opts.Promotion != nil && l.opts.Promotion.At != l.saved.Promoted
 	for key, lane := range l.lanes {
 		if len(l.listed[key]) > 0 {
 			lane.listedAt, lane.used = time.Now(), true
 		}
 		unlisted := len(l.listed[key]) == 0 && (l.alone() || time.Since(lane.listedAt) >= unlistedTimeout)
-		if unlisted || outdated {
+		if unlisted {
 			if lane.cancel != nil {
 				lane.cancel()
 			}
@@ -199,7 +199,7 @@ func (l *leader) dropQueues(r *report) {
 				_, due := l.saved.learn(r.Changed, r.at)
 				q = q.with(due)
 			}
-			if !outdated && len(q.Backlog) > 0 {
+			if len(q.Backlog) > 0 {
 				l.lose(q, Removed, series.Span{Mint: q.Backlog[0].Mint, Maxt: l.now()})
 			} else {
 				l.opts.Logger.Info("Stopping remote write to a destination; later writes are not sent", "destination", q.Name,
@@ -213,10 +213,6 @@ func (l *leader) dropQueues(r *report) {
 
 // addQueues adds the queues of new destinations.
 func (l *leader) addQueues(ctx context.Context, now int64) {
-	promotion := l.opts.Promotion
-	if promotion != nil {
-		l.saved.Promoted = promotion.At
-	}
 	for key, all := range l.listed {
 		if l.lanes[key] != nil || len(all.usable()) == 0 {
 			continue
@@ -225,20 +221,19 @@ func (l *leader) addQueues(ctx context.Context, now int64) {
 		for _, id := range all.usable() {
 			start = min(start, all[id].Since)
 		}
-		q := newQueue(start, now)
-		if promotion != nil && start <= promotion.At+promotionWindow {
-			newest, err := promotion.Newest(ctx)
-			if err != nil {
-				l.opts.Logger.Warn("Could not find the newest replicated sample, from which remote write continues; retrying", "err", err)
-				continue
-			}
-			q = promotedQueue(newest, promotion.At, now)
+		q, err := l.initialQueue(ctx, key, start, now)
+		if err != nil {
+			l.opts.Logger.Warn("Could not find the newest replicated sample, from which remote write continues; retrying", "err", err)
+			continue
 		}
 		l.saved.Queues[key], l.lanes[key] = q, newLane()
 		l.lanes[key].used = true
 		if d := find(l.destinations(), key); d != nil {
 			d.logger.Info("Starting remote write to a new destination; older samples are not sent", "from", time.UnixMilli(q.Start).UTC())
 		}
+	}
+	if p := l.opts.Promotion; p != nil {
+		l.saved.Promoted = p.At
 	}
 }
 

@@ -63,14 +63,6 @@ type Options struct {
 	Registerer prometheus.Registerer // optional
 }
 
-// Promotion describes when a standby became the primary.
-type Promotion struct {
-	// At is the time of the promotion in ms. It must be the same on all nodes.
-	At int64
-	// Newest returns the timestamp of the newest sample that the standby had replicated.
-	Newest func(context.Context) (int64, error)
-}
-
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
 	if o.Now == nil {

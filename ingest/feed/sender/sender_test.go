@@ -1,7 +1,6 @@
 package sender
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -197,7 +196,7 @@ func TestPromotion(t *testing.T) {
 			}
 		}
 		time.Sleep(time.Hour)
-		w.promotion = &Promotion{At: now(), Newest: func(context.Context) (int64, error) { return newest, nil }}
+		w.promotion = promotion(newest, nil)
 		w.startAll(oneDestination)
 		w.requireAll()
 		require.Zero(t, w.nodes[0].metric("dropped_samples_total", "rejected"))
