@@ -26,6 +26,8 @@ func (r *Ruler) Alerting(g *ledger.Group) (all []Alerting) {
 	}
 	// A cluster that was a standby in between still has the alerts of its earlier time as the primary.
 	outdated := g.At < r.opts.Takeover.At
+	// It may not have inherited every alert, and finds the others only when their senders have arrived.
+	justPromoted := g.At < r.opts.Takeover.At+r.opts.Grace.Milliseconds()
 	for i := range group.Rules {
 		rule := &group.Rules[i]
 		if rule.Kind != rules.Alerting {
@@ -35,7 +37,7 @@ func (r *Ruler) Alerting(g *ledger.Group) (all []Alerting) {
 			return report.ID == rule.ID && report.Err == "" && report.Continues == 0
 		}
 		one := Alerting{
-			Name: rule.Name, Expr: rule.Query(), Undecided: outdated || g.At == 0 || g.Restored != 0 || !slices.ContainsFunc(g.Rules, decided),
+			Name: rule.Name, Expr: rule.Query(), Undecided: justPromoted || g.At == 0 || g.Restored != 0 || !slices.ContainsFunc(g.Rules, decided),
 		}
 		if !outdated {
 			one.Alerts = g.Alerts[rule.ID]

@@ -34,6 +34,9 @@ const (
 // withBacklog returns an outage that is not over, updated with a report about its samples.
 func withBacklog(now int64, o ledger.Outage, a arrival.Report, grace gracePeriod) ledger.Outage {
 	quiet := min(max(o.End-o.Begin, arrives.Milliseconds()), longestQuiet.Milliseconds())
+	if o.Promotion { // Senders may take a while to find this site, and one may be faster than another.
+		quiet = longestQuiet.Milliseconds()
+	}
 	complete := max(a.Last, o.End) + quiet // when the samples of the outage itself count as complete
 	until := backlogDeadline(o, a, quiet)
 	if o.Resumed != 0 { // The node that the backlog arrives at may be down.

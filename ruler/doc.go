@@ -49,8 +49,9 @@
 //
 // # Promotion and restore
 //
-// After a standby is promoted (Options.Takeover), and in a group that is restored from a backup (restore.go), the first
-// evaluation continues the alerts that ALERTS_FOR_STATE shows for the last moment of the other cluster.
+// A promoted standby (Options.Takeover) inherits the alerts of its former primary, and then proceeds as after an outage
+// (takeover.go). In a group that is restored from a backup (restore.go), the first evaluation continues the alerts that it finds,
+// from their samples of ALERTS_FOR_STATE at the time of the backup.
 //
 // # No duplicate and no false alerts
 //

@@ -44,6 +44,8 @@ type evaluation struct {
 	before   memory
 	// continues is the time up to which another cluster has evaluated the group before; 0 if none has.
 	continues int64
+	// inherits is set if the rules only take over the alerts of that cluster.
+	inherits bool
 
 	// held counts the labels and annotations of all alerts. Whoever has called run releases it.
 	held alert.Memory
@@ -95,6 +97,10 @@ func (e *evaluation) run(ctx context.Context) {
 	e.out.Rules = make([]ledger.Report, 0, len(e.group.Rules))
 	for i := range e.group.Rules {
 		r := &e.group.Rules[i]
+		if e.inherits {
+			e.inherit(ctx, r)
+			continue
+		}
 		if e.out.Paused {
 			e.skip(r)
 			continue
@@ -165,7 +171,9 @@ func (e *evaluation) rule(ctx context.Context, r *rules.Rule) {
 	began := time.Now()
 	e.after.alerts[r.ID], e.after.series[r.ID] = e.before.alerts[r.ID], e.before.series[r.ID]
 	if !e.coverage.has(r) {
-		e.out.Rules = append(e.out.Rules, ledger.Report{ID: r.ID})
+		report := ledger.Report{ID: r.ID}
+		e.continueLater(&report)
+		e.out.Rules = append(e.out.Rules, report)
 		e.tell(r, alert.Unknown(e.at, e.prior(r)))
 		return
 	}
@@ -184,7 +192,8 @@ func (e *evaluation) rule(ctx context.Context, r *rules.Rule) {
 	}
 	report := ledger.Report{ID: r.ID, Seconds: time.Since(began).Seconds(), ReadsDeltas: misreads.Load()}
 	if missing != "" {
-		e.noteMissing(&report, missing)
+		report.Missing = missing
+		e.continueLater(&report)
 	}
 	e.counts.evaluations.Inc()
 	e.metrics.duration.Observe(report.Seconds)
@@ -410,7 +419,7 @@ func (e *evaluation) alerting(ctx context.Context, res *result, vector promql.Ve
 		return nil, err
 	}
 	before := e.prior(r)
-	if e.continuesOf(r.ID) != 0 && r.For > 0 && len(found) > 0 {
+	if e.continuesOf(r.ID) != 0 && r.For > 0 && len(found) > 0 && len(before) == 0 {
 		if before, err = e.inherited(ctx, r, found); err != nil {
 			return nil, err
 		}
@@ -446,7 +455,8 @@ func (e *evaluation) inherited(ctx context.Context, r *rules.Rule, found []alert
 	for i, s := range vector {
 		since[i] = alert.Sample{Labels: s.Metric, Value: s.F}
 	}
-	return alert.Continue(r.Name, r.Labels, found, since, until, e.at), nil
+	step := alert.Rule{Away: e.coverage.away}
+	return step.Continue(r.Name, r.Labels, found, since, until, e.at), nil
 }
 
 // told returns the samples that expose the alerts of a rule.

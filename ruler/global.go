@@ -108,10 +108,10 @@ func (e *evaluation) blocked(ctx context.Context, index int) (ledger.Missing, er
 	return "", nil
 }
 
-// noteMissing records why a rule has no result. If this was to be its first evaluation after a promotion or a restore, the
+// continueLater is called for a rule without a result. If this was to be its first evaluation after a promotion or a restore, the
 // next one takes that place.
-func (e *evaluation) noteMissing(report *ledger.Report, why ledger.Missing) {
-	report.Missing, report.Continues = why, e.continuesOf(report.ID)
+func (e *evaluation) continueLater(report *ledger.Report) {
+	report.Continues = e.continuesOf(report.ID)
 	if report.Continues != 0 {
 		e.after.continues[report.ID] = report.Continues
 	}

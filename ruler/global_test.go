@@ -266,7 +266,9 @@ func TestTakeoverWhileARegionIsMissing(t *testing.T) {
 		now := time.Now()
 		series := labels.FromStrings("__name__", "ALERTS_FOR_STATE", "alertname", "A", "instance", "a")
 		require.NoError(t, w.append(t.Context(), []ruler.Sample{{Labels: series, At: now.UnixMilli(), Value: float64(now.Add(-2 * time.Hour).Unix())}}))
-		w.more = func(o *ruler.Options) { o.Takeover = ruler.Takeover{At: now.UnixMilli(), Until: now.UnixMilli()} }
+		w.more = func(o *ruler.Options) {
+			o.Last, o.Takeover = w.last, ruler.Takeover{At: now.UnixMilli(), Until: now.UnixMilli()}
+		}
 		w.cut.Store(true)
 		w.startAll()
 		time.Sleep(time.Minute)

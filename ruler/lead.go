@@ -133,5 +133,5 @@ func (r *Ruler) distribute(ctx context.Context, view *ledger.View, members []ass
 		return
 	}
 	r.metrics.assignments.Inc()
-	r.opts.Logger.Info("Assigned rule groups to other nodes", "groups", len(changes), "lease", a.Lease)
+	r.opts.Logger.Info("Assigned rule groups to nodes", "groups", len(changes), "lease", a.Lease)
 }

@@ -38,20 +38,6 @@ type Notice struct {
 	Expr                string
 }
 
-// Takeover is the moment when a cluster began to evaluate rules in place of another one. It is zero if there was none.
-type Takeover struct {
-	At    int64 // Unix milliseconds
-	Until int64 // the time up to which it has the other cluster's samples
-}
-
-// inheritance is how long after a takeover a group may first be assigned and still continue the other cluster's alerts.
-const inheritance = time.Hour
-
-// concerns reports whether a group continues the other cluster's alerts when it is evaluated next.
-func (t *Takeover) concerns(evaluated, since int64) bool {
-	return evaluated < t.At && since < t.At+inheritance.Milliseconds()
-}
-
 // Options of a Ruler. Self, Query, Append, Ledger, Propose, Members and Notify have no default.
 type Options struct {
 	// Self is this node's name among Members.
@@ -66,7 +52,7 @@ type Options struct {
 	// no warning about the region label.
 	HasLabel func(ctx context.Context, metric, label string) (bool, error)
 	// Last returns the last sample from mint to maxt of each series that has these labels, even if it is a stale marker. If
-	// it is nil, alerts do not continue from imported samples.
+	// it is nil, alerts do not continue from imported samples. A Takeover requires it.
 	Last func(ctx context.Context, with labels.Labels, mint, maxt int64) ([]Sample, error)
 	// Append writes samples. It returns an error if any of them is rejected.
 	Append func(ctx context.Context, samples []Sample) error

@@ -69,7 +69,7 @@ func (r *Ruler) watchArrivals(ctx context.Context) {
 				whole = now
 			}
 			if all || now.Sub(whole) > answers {
-				r.say(ctx, view.Waiting(), judge(time.Now().UnixMilli(), view, report, gracePeriod{r.opts.Grace, r.opts.GraceIsLimit}))
+				r.say(ctx, view.Waiting(), r.nextRecord(view, report))
 			}
 		}
 		select {
@@ -122,6 +122,15 @@ func (r *Ruler) say(ctx context.Context, waiting *ledger.Outage, c *ledger.Comma
 	}
 }
 
+// nextRecord is judge for a cluster that may just have been promoted.
+func (r *Ruler) nextRecord(v *ledger.View, a arrival.Report) *ledger.Command {
+	now := time.Now().UnixMilli()
+	if t := &r.opts.Takeover; t.unrecorded(v, now) {
+		return t.record(v, a)
+	}
+	return judge(now, v, a, gracePeriod{r.opts.Grace, r.opts.GraceIsLimit})
+}
+
 // judge returns what the leader has to record, nil if nothing.
 func judge(now int64, v *ledger.View, a arrival.Report, grace gracePeriod) *ledger.Command {
 	lived, waiting := v.Lived(now+setBack.Milliseconds()), v.Waiting()
@@ -133,6 +142,7 @@ func judge(now int64, v *ledger.View, a arrival.Report, grace gracePeriod) *ledg
 		o := ledger.Outage{Begin: lived, End: since}
 		if waiting != nil { // Nothing has been recorded since, and the same backlog is still to arrive.
 			o.Begin, o.Resumed, o.Mixed = min(o.Begin, waiting.Begin), waiting.Resumed, waiting.Mixed
+			o.Promotion = waiting.Promotion
 		}
 		if v.Alive.Quiet && a.Recent == 0 {
 			o.Over = max(now, since) // There are no senders, so none has buffered samples.
@@ -301,9 +311,11 @@ func coverageAt(outages []ledger.Outage, looks int64, grace time.Duration, quiet
 		s.away = append(s.away, alert.Span{From: o.Begin, To: o.End})
 		if looks > o.End {
 			long := o.End-o.Begin > outage.Milliseconds() // After a short outage lookback still finds the series.
-			if long && looks <= o.End+grace.Milliseconds() {
+			if (long || o.Promotion) && looks <= o.End+grace.Milliseconds() {
 				s.holdBefore = o.End
-				s.noAlerts = s.noAlerts || quiet // Some targets were not scraped yet, so absent() would return a false result.
+				// Some targets were not scraped yet, so absent() would return a false result.
+				unscraped := quiet || o.Promotion && looks <= o.End+outage.Milliseconds()
+				s.noAlerts = s.noAlerts || long && unscraped
 			}
 			continue
 		}

@@ -81,6 +81,9 @@ func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 // run evaluates until ctx ends. An evaluation that has finished by then is still committed and its alerts are sent, until
 // all ends: no other node would send them before they are due again.
 func (u *runner) run(ctx, all context.Context) {
+	if !u.takeOver(ctx, all) {
+		return
+	}
 	for u.await(ctx, u.mayRun) {
 		u.catchUp()
 		now := time.Now().UnixMilli()

@@ -44,7 +44,7 @@ func (r *Ruler) places(view *ledger.View) map[identity][]place {
 	all := map[identity][]place{}
 	add := func(g *ledger.Group, left bool) {
 		p := r.parse(g)
-		if p.err != nil || g.At == 0 {
+		if p.err != nil || g.At == 0 || g.At < r.opts.Takeover.At { // Another cluster has evaluated the rules since.
 			return
 		}
 		known := reported(g)

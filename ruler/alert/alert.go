@@ -46,7 +46,7 @@ type Alert struct {
 	ValidUntil      int64 // EndsAt of the last message to Alertmanager
 
 	// Gap is how many milliseconds since ActiveAt do not count toward `for`, since no server evaluated the rule. See
-	// Rule.Resume.
+	// Rule.Resume. Rule.Inherit may make it negative.
 	Gap int64
 }
 

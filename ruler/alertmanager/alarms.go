@@ -52,7 +52,7 @@ type alarmState struct {
 
 func (a *Alertmanager) causes() map[alarmKey]cause {
 	causes := map[alarmKey]cause{}
-	if _, hasLeader := a.cluster.Peers.Leader(); !hasLeader && !a.cluster.Standby {
+	if _, hasLeader := a.cluster.Peers.Leader(); !hasLeader {
 		causes[alarmKey{name: noLeaderAlert, node: a.cluster.NodeName}] = cause{noLeaderTimeout, model.LabelSet{
 			"summary":     model.LabelValue("The Barograph node " + a.cluster.NodeName + " has no Raft leader"),
 			"description": "Unless a majority of the voters can reach each other, no rules are evaluated and no other notifications are sent.",
@@ -93,7 +93,23 @@ func (a *Alertmanager) WatchAlarms(ctx context.Context) error {
 			}
 		}
 	}
+	if a.cluster.RoleChanged() {
+		a.endNamed(context.WithoutCancel(ctx), alarms)
+	}
 	return nil
+}
+
+// endNamed makes one attempt to send the ends of the alarms with a name of their own, which concern the role that the node is leaving.
+func (a *Alertmanager) endNamed(ctx context.Context, alarms map[alarmKey]*alarmState) {
+	const timeout = 5 * time.Second // It delays a promotion.
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	for key, alarm := range alarms {
+		if key.name != noLeaderAlert && key.name != impairedAlert {
+			a.end(ctx, a.setup.Load(), alarm)
+		}
+	}
 }
 
 // alert returns the alert of an alarm. It has no labels if relabelling drops it.

@@ -31,3 +31,15 @@ func TestAlarmAndItsEndAreRetriedThroughOtherNodes(t *testing.T) {
 		r.expect(time.Hour, "disk-full-")
 	})
 }
+
+func TestPromotionEndsTheAlarmOfAStandby(t *testing.T) {
+	for promoted, want := range map[bool][]string{true: {"primary-down-"}, false: nil} {
+		inRig(t, basic, func(r *rig) {
+			r.nodes[0].alarms.Store([]Alarm{{Alert: "BarographPrimaryDown", ID: "primary-down"}})
+			r.expect(time.Minute, "primary-down+")
+			r.nodes[0].promoted.Store(promoted)
+			r.nodes[0].stop()
+			r.expect(time.Second, want...)
+		})
+	}
+}

@@ -67,11 +67,9 @@ type Settings struct {
 
 // Cluster connects an Alertmanager with the rest of its node. All fields are required.
 type Cluster struct {
-	// Standby is set if the node belongs to a standby, whose missing leader keeps no alert from being sent.
-	Standby bool
-	Peers   peers.Peers
-	State   *state.State
-	Ledger  *ledger.State
+	Peers  peers.Peers
+	State  *state.State
+	Ledger *ledger.State
 	// NodeName is a label of the built-in alert.
 	NodeName string
 	// Alerting returns the alerting rules of a group of the ledger.
@@ -80,6 +78,8 @@ type Cluster struct {
 	Fit func() bool
 	// Alarms returns the problems that may keep rules from firing, and that this node is to announce.
 	Alarms func() []Alarm
+	// RoleChanged reports whether the node is stopping to start again in another role.
+	RoleChanged func() bool
 	// Account opens the account for the memory of a request. One that posts alerts must not have to compete with queries.
 	// take returns a *ruler.Passing if a retry may succeed.
 	Account func(ctx context.Context, alerts bool) (take func(bytes int64) error, release func())

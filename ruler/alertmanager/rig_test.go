@@ -76,6 +76,7 @@ type received struct {
 
 type rigNode struct {
 	*Alertmanager
+	promoted atomic.Bool
 	peers.Peers
 	rig   *rig
 	id    placement.NodeID
@@ -161,7 +162,8 @@ func (r *rig) start() *rigNode {
 			alarms, _ := n.alarms.Load().([]Alarm)
 			return alarms
 		},
-		Audit: func(context.Context, ...slog.Attr) {},
+		RoleChanged: n.promoted.Load,
+		Audit:       func(context.Context, ...slog.Attr) {},
 	})
 	mux := http.NewServeMux()
 	for _, route := range n.Routes() {

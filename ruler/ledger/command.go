@@ -134,7 +134,7 @@ type Report struct {
 	// ReadsDeltas is set for a rule that takes deltas for other samples. Older nodes ignore it.
 	ReadsDeltas bool `json:"deltas,omitempty"`
 
-	// Missing is set if a global rule has no result because of a missing region. Only global rules have the remaining fields.
+	// Missing is set if a global rule has no result because of a missing region. Only global rules have this field and the next.
 	Missing Missing `json:"missing,omitempty"`
 	// Resumed is the first timestamp after the last one that had Missing. The ledger sets it.
 	Resumed int64 `json:"resumed,omitempty"`

@@ -30,6 +30,8 @@ type Outage struct {
 	Until int64 `json:"until,omitempty"`
 	// Mixed is set if some nodes ignore Group.Deferred.
 	Mixed bool `json:"mixed,omitempty"`
+	// Promotion is set if the cluster was a standby before End. However short the outage, its senders have yet to find it.
+	Promotion bool `json:"promotion,omitempty"`
 }
 
 // Alive records until when nodes are known to have ingested samples, in Unix milliseconds.

@@ -117,7 +117,7 @@ func build(namespace string, raw rulefmt.RuleGroup, o Options) (*Group, error) {
 		}
 		g.Rules[i].Expr, g.Rules[i].text = expr, expr.String()
 		g.Rules[i].reads, g.Rules[i].needsAll = readsOf(&g.Rules[i]), needsAllSeries(expr)
-		if g.Rules[i].For > 0 {
+		if g.Rules[i].Kind == Alerting {
 			g.Rules[i].unfiltered = unfiltered(expr)
 		}
 	}

@@ -2,7 +2,7 @@ package rules
 
 import "github.com/prometheus/prometheus/promql/parser"
 
-// Unfiltered returns the expression of an alerting rule with `for`, changed to return all series that it has data for,
+// Unfiltered returns the expression of an alerting rule, changed to return all series that it has data for,
 // whether they meet its conditions or not. A series that is missing from both results lacks data; one that is only missing
 // from the rule's result is fine. Unfiltered is empty if the two cases can't be told apart this way.
 func (r *Rule) Unfiltered() string { return r.unfiltered }

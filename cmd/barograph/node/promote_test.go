@@ -17,7 +17,7 @@ import (
 // TestPromote has a copy take the place of its region, whose alerts go on, and become a copy again.
 func TestPromote(t *testing.T) {
 	region := startRegion(t, "shanghai", "barograph: {"+quiet+"}")
-	now := time.Now().Add(-10 * time.Second) // Rules look 8 seconds back, so that they need not wait for samples.
+	now := time.Now().Add(-30 * time.Second) // Rules look 8 seconds back, so that they need not wait for samples.
 	text := fmt.Sprintf("m 1 %d\nALERTS_FOR_STATE{alertname=\"Long\"} %d %d\n", now.UnixMilli(), now.Add(-time.Hour).Unix(), now.UnixMilli())
 	resp, _ := region.do(http.MethodPost, "/api/v1/import/prometheus", text)
 	require.Equal(t, http.StatusOK, resp.StatusCode)
@@ -26,6 +26,8 @@ func TestPromote(t *testing.T) {
 	require.NoError(t, os.WriteFile(rules, []byte("groups: [{name: g, interval: 1s, query_offset: 8s, rules: [{alert: Long, expr: m > 0, for: 59m}, {alert: New, expr: m > 0, for: 59m}]}]"), 0o600))
 	cfg := testConfig(t, fmt.Sprintf("rule_files: [%s]\nbarograph: {%s, follow: {urls: ['%s'], every: 1s}}", rules, quiet, region.url))
 	cfg.Cluster.Region, cfg.Web.EnableAdminAPI = "shanghai", true
+	require.NoError(t, cfg.Rules.Grace.Set("1s")) // There are no senders to wait for.
+	cfg.Rules.GraceGiven = true
 
 	ctx, stop := context.WithCancel(t.Context())
 	var done chan error

@@ -79,6 +79,11 @@ func (s *stack) awaitsSamples(at int64) bool {
 	return !s.isStandby && (r == nil || r.AwaitsSamples(at))
 }
 
+// forgetAlerts is called on a site that has become a standby, whose alerts the other site continues. It is idempotent.
+func (s *stack) forgetAlerts(ctx context.Context) error {
+	return errors.Join(s.ruling.Load().ForgetAlerts(ctx), s.alertingState().Unconfirm(ctx))
+}
+
 // ledgerVersion returns the newest version of the ledger that all nodes can read.
 func ledgerVersion(c peers.Peers) int {
 	switch {

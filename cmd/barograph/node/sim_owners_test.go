@@ -145,6 +145,7 @@ func TestOwnersOfRuleGroups(t *testing.T) {
 			require.Less(t, time.Since(began), 2*time.Minute)
 		}
 		require.Equal(t, both, second.alertsAs(""), "the alerts are not pending again")
+		time.Sleep(70 * time.Second) // Rules wait a minute for senders.
 
 		second.setUsers(strings.Replace(a, "team: a", "team: a, env: prod", 1))
 		time.Sleep(15 * time.Second)

@@ -145,7 +145,7 @@ func TestPromotedStandbyHasTheGroups(t *testing.T) {
 			require.Less(t, time.Since(began), 2*time.Minute)
 		}
 		require.Contains(t, second.call(http.MethodGet, "/api/v1/alerts", ""), `"state":"firing"`, "the alert is not pending again")
-		time.Sleep(20 * time.Second)
+		time.Sleep(80 * time.Second) // Rules wait a minute for senders.
 		want := map[string]int{
 			"rule_kept": 1, "rule_edited": 2, "rule_removed": 0, "rule_late": 1,
 			"push_kept": 1, "push_edited": 2, "push_removed": 0, "push_late": 1,

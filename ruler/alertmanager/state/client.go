@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,7 +92,7 @@ func (c Client) Mirror(ctx context.Context, exported map[string][]byte, prune bo
 	if _, err := c.send(ctx, extra, func(some []Record) *Import { return &Import{Remove: some} }); err != nil {
 		return fmt.Errorf("remove silences and alerts: %w", err)
 	}
-	r, err := c.send(ctx, changed, func(some []Record) *Import { return &Import{Records: some, Mirror: true} })
+	r, err := c.send(ctx, changed, replace)
 	if err == nil && r.Refused > 0 {
 		err = errors.New(r.Err)
 	}
@@ -100,6 +101,58 @@ func (c Client) Mirror(ctx context.Context, exported map[string][]byte, prune bo
 	}
 	return nil
 }
+
+// Merge adds the silences among the exported records of a site that was primary at the same time. Of two versions of a silence, the
+// later one wins. The alerts and the log of that site are left out, since this one has notified by its own. So are silences that
+// are invalid or do not fit, which must not hold up a merge for ever.
+func (c Client) Merge(ctx context.Context, exported map[string][]byte) error {
+	view, _ := c.View()
+	newer := map[string][]byte{}
+	for key, text := range exported {
+		if r, err := DecodeRecord(text); err == nil && r.Alert == nil && r.Silence != nil && view.lacks(r.Silence) {
+			newer[key] = text
+		}
+	}
+	if _, err := c.send(ctx, newer, replace); err != nil {
+		return fmt.Errorf("merge silences: %w", err)
+	}
+	return nil
+}
+
+// lacks reports whether another site's silence is new here, or was changed later than this site's version.
+func (v *View) lacks(theirs *Silence) bool {
+	if ours := v.Silences[theirs.ID]; ours != nil && ours.UpdatedAt >= theirs.UpdatedAt {
+		return false
+	}
+	if theirs.Alert == 0 {
+		return true
+	}
+
+	// An acknowledgement would mute the next occurrence of an alert that has ended here.
+	a := cmp.Or(v.Posted[theirs.Alert], v.Own[theirs.Alert])
+	return a != nil && !a.Resolved && a.StartsAt <= theirs.UpdatedAt
+}
+
+// Unconfirm makes all alerts count as those of another cluster, which page nobody until a rule or a sender confirms them.
+func (c Client) Unconfirm(ctx context.Context) error {
+	view, _ := c.View()
+	confirmed := map[string][]byte{}
+	for _, r := range view.Records() {
+		if r.Alert == nil {
+			continue
+		}
+		if id := r.Alert.ID(); cmp.Or(view.Posted[id], view.Own[id]).UpdatedAt != 0 {
+			confirmed[r.Key()] = r.Encode()
+		}
+	}
+	if _, err := c.send(ctx, confirmed, replace); err != nil {
+		return fmt.Errorf("mark alerts as unconfirmed: %w", err)
+	}
+	return nil
+}
+
+// replace returns the import of records that replace those with the same keys.
+func replace(records []Record) *Import { return &Import{Records: records, Mirror: true} }
 
 // send proposes records in batches, in the order of their keys.
 func (c Client) send(ctx context.Context, exported map[string][]byte, command func([]Record) *Import) (sum Result, _ error) {
