@@ -26,8 +26,11 @@ type tombstone struct {
 	Maxt     int64                `json:"maxt"`
 	MaxSeq   uint32               `json:"max_seq"`
 	Matchers []series.KeptMatcher `json:"matchers"`
+	// Corrections take the place of matchers in a tombstone of DB.Correct. The encoded form is dropped once it is on disk.
+	Corrections []byte `json:"corrections,omitempty"`
 
-	matchers []*labels.Matcher
+	matchers    []*labels.Matcher
+	corrections chunk.Corrections
 }
 
 // maxTombstones limits how many tombstones each select has to check; cleaning removes them.
@@ -61,6 +64,12 @@ func (ts *tombstones) load(store *pebble.DB) error {
 		var err error
 		if s.matchers, err = series.RestoreMatchers(s.Matchers); err != nil {
 			return fmt.Errorf("decode tombstone %x: %w", it.Key(), err)
+		}
+		if s.Corrections != nil {
+			if s.corrections, err = chunk.DecodeCorrections(s.Corrections); err != nil {
+				return fmt.Errorf("decode tombstone %x: %w", it.Key(), err)
+			}
+			s.Corrections = nil
 		}
 		ts.mu.stones = append(ts.mu.stones, s)
 		ts.mu.next = max(ts.mu.next, s.Seq+1)
@@ -127,6 +136,7 @@ func (ts *tombstones) add(store *pebble.DB, s *tombstone, number uint64) error {
 	if err != nil {
 		return fmt.Errorf("write tombstone: %w", err)
 	}
+	s.Corrections = nil
 	ts.mu.next++
 	ts.mu.stones = append(ts.mu.stones, s)
 	ts.mu.done = max(ts.mu.done, number)
@@ -172,7 +182,7 @@ func (ts *tombstones) remove(store *pebble.DB, stones []*tombstone) error {
 	return nil
 }
 
-// hideDeleted removes deleted samples from the series of a part.
+// hideDeleted removes deleted samples from the series of a part, and applies corrections in their order.
 func hideDeleted(run []chunk.Series, seq uint32, stones []*tombstone) ([]chunk.Series, error) {
 	if len(stones) == 0 {
 		return run, nil
@@ -181,7 +191,14 @@ func hideDeleted(run []chunk.Series, seq uint32, stones []*tombstone) ([]chunk.S
 	for _, s := range run {
 		var gone []chunk.Interval
 		for _, t := range stones {
-			if seq <= t.MaxSeq && s.Labels.Matches(t.matchers) {
+			switch {
+			case seq > t.MaxSeq:
+			case t.corrections != nil:
+				var err error
+				if s.Chunks, err = t.corrections.Apply(s); err != nil {
+					return nil, fmt.Errorf("correct samples of %s: %w", s.Labels, err)
+				}
+			case s.Labels.Matches(t.matchers):
 				gone = append(gone, chunk.Interval{MinT: t.Mint, MaxT: t.Maxt})
 			}
 		}
@@ -211,6 +228,11 @@ func (db *DB) DeleteOnce(ctx context.Context, number uint64, mint, maxt int64, m
 	if len(ms) == 0 {
 		return fmt.Errorf("delete needs at least one matcher")
 	}
+	return db.addTombstone(ctx, number, &tombstone{Mint: mint, Maxt: maxt, Matchers: series.KeepMatchers(ms), matchers: ms})
+}
+
+// addTombstone applies a tombstone to all samples that are stored now, unless the deletion with that number was carried out.
+func (db *DB) addTombstone(ctx context.Context, number uint64, s *tombstone) error {
 	if err := db.beginMaintenance(); err != nil {
 		return err
 	}
@@ -219,19 +241,29 @@ func (db *DB) DeleteOnce(ctx context.Context, number uint64, mint, maxt int64, m
 		return nil
 	}
 	// What the head holds goes into parts, whose sequence then tells old samples from new ones.
-	if err := db.flushLocked(ctx, maxTime); err != nil {
-		return fmt.Errorf("flush before delete: %w", err)
+	// Corrections come in long runs, so they flush only if they must.
+	if s.corrections == nil || db.head.OldestSample() <= s.Maxt {
+		if err := db.flushLocked(ctx, maxTime); err != nil {
+			return fmt.Errorf("flush before delete: %w", err)
+		}
 	}
 	if err := db.storeRoom(); err != nil {
 		return fmt.Errorf("write tombstone: %w", err)
 	}
-	s := &tombstone{Mint: mint, Maxt: maxt, MaxSeq: db.maintenance.nextSeq - 1, Matchers: series.KeepMatchers(ms), matchers: ms}
-	end := db.beginRewrite(series.Span{Mint: mint, Maxt: maxt})
+	if s.corrections != nil {
+		if err := db.mark(withCorrections); err != nil {
+			return err
+		}
+	}
+
+	s.MaxSeq = db.maintenance.nextSeq - 1
+	span := series.Span{Mint: s.Mint, Maxt: s.Maxt}
+	end := db.beginRewrite(span)
 	defer end()
 	if err := db.deletes.add(db.store, s, number); err != nil {
 		return err
 	}
-	db.changes.Add(series.Span{Mint: mint, Maxt: maxt})
+	db.changes.Add(span)
 	return nil
 }
 
@@ -288,6 +320,9 @@ func (db *DB) CleanTombstones(ctx context.Context) error {
 func (db *DB) forgetDeleted(ctx context.Context, stones []*tombstone) error {
 	gone := 0
 	for _, s := range stones {
+		if s.corrections != nil {
+			continue
+		}
 		n, err := db.head.Forget(s.matchers)
 		if err != nil {
 			return fmt.Errorf("remove deleted series from the head: %w", err)

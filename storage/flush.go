@@ -96,6 +96,9 @@ func (db *DB) Maintain(ctx context.Context, now time.Time) {
 	if err := db.downsampleDue(ctx, now); ctx.Err() == nil {
 		db.background("fold", err)
 	}
+	if err := db.dropAppliedCorrections(ctx); ctx.Err() == nil {
+		db.background("reclaim", err)
+	}
 	if err := db.reclaim(ctx, now); ctx.Err() == nil {
 		db.background("reclaim", err)
 	}

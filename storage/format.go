@@ -15,12 +15,13 @@ import (
 const (
 	formatVersion = 2
 	// These are added when such data is first stored.
-	withWindows  = 1  // folded days
-	withDeltas   = 2  // frames of version 3 in the log
-	withWidths   = 4  // downsampled histograms whose width is not that of their part's tier
-	withStarts   = 8  // packed start timestamps, series of deltas, or retention by selector
-	withChanges  = 16 // the change log in the WAL
-	newestFormat = formatVersion + withWindows + withDeltas + withWidths + withStarts + withChanges
+	withWindows     = 1  // folded days
+	withDeltas      = 2  // frames of version 3 in the log
+	withWidths      = 4  // downsampled histograms whose width is not that of their part's tier
+	withStarts      = 8  // packed start timestamps, series of deltas, or retention by selector
+	withChanges     = 16 // the change log in the WAL
+	withCorrections = 32 // tombstones with corrections
+	newestFormat    = formatVersion + withWindows + withDeltas + withWidths + withStarts + withChanges + withCorrections
 )
 
 // checkFormat rejects a directory with a newer format or another number of shards, and marks a new one. It sets the

@@ -120,7 +120,7 @@ func TestForeignDirectory(t *testing.T) {
 	require.NoError(t, db.store.Set(keys.Format(), []byte{newestFormat + 1, 8}, pebble.Sync))
 	db.stop()
 	_, err = Open("data", Options{FS: mem})
-	require.ErrorContains(t, err, "has format 34; this version reads 2 to 33")
+	require.ErrorContains(t, err, "has format 66; this version reads 2 to 65")
 }
 
 func write(t *testing.T, fs vfs.FS, path, text string) {

@@ -1,0 +1,188 @@
+package chunk
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+	"slices"
+	"sort"
+
+	"github.com/prometheus/prometheus/tsdb/chunkenc"
+
+	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// Correction erases some raw samples of one series, or gives them another value. It never adds a timestamp.
+type Correction struct {
+	Fingerprint series.Fingerprint
+	series.Span
+	// Step is at least 1. Only the samples at Mint, Mint+Step and so on are affected.
+	Step int64
+	// Value replaces the values of these samples; its timestamp is ignored. If it is nil, they are erased.
+	Value *series.Sample
+}
+
+// Corrections are sorted by fingerprint and time. The spans of one series do not overlap.
+type Corrections []Correction
+
+// Span returns the smallest span that contains all corrections.
+func (cs Corrections) Span() series.Span {
+	span := series.Span{Mint: math.MaxInt64, Maxt: math.MinInt64}
+	for _, c := range cs {
+		span = series.Span{Mint: min(span.Mint, c.Mint), Maxt: max(span.Maxt, c.Maxt)}
+	}
+	return span
+}
+
+// Apply returns the corrected chunks of a series, which it does not modify. Downsampled chunks stay as they are.
+func (cs Corrections) Apply(s Series) ([]Chunk, error) {
+	if len(cs) == 0 || s.Fingerprint < cs[0].Fingerprint || s.Fingerprint > cs[len(cs)-1].Fingerprint {
+		return s.Chunks, nil
+	}
+	cs = cs[sort.Search(len(cs), func(i int) bool { return cs[i].Fingerprint >= s.Fingerprint }):]
+	cs = cs[:sort.Search(len(cs), func(i int) bool { return cs[i].Fingerprint > s.Fingerprint })]
+	if len(cs) == 0 {
+		return s.Chunks, nil
+	}
+
+	out := make([]Chunk, 0, len(s.Chunks))
+	for _, c := range s.Chunks {
+		rest := cs.from(c.MinT)
+		if len(rest) == 0 || rest[0].Mint > c.MaxT || c.Downsampled() {
+			out = append(out, c)
+			continue
+		}
+		var err error
+		if out, err = rest.appendCorrected(out, c); err != nil {
+			return nil, err
+		}
+	}
+
+	// A chunk that has lost its first samples may now begin after its successor.
+	slices.SortStableFunc(out, byMinT)
+	return out, nil
+}
+
+// from skips the corrections of one series that end before t.
+func (cs Corrections) from(t int64) Corrections {
+	return cs[sort.Search(len(cs), func(i int) bool { return cs[i].Maxt >= t }):]
+}
+
+func (cs Corrections) appendCorrected(dst []Chunk, c Chunk) ([]Chunk, error) {
+	var b Builder
+	it := NewIterator([]Chunk{c})
+	for it.Next() != chunkenc.ValNone {
+		s := it.Sample()
+		cs = cs.from(s.T)
+		if len(cs) > 0 && cs[0].Mint <= s.T && (s.T-cs[0].Mint)%cs[0].Step == 0 {
+			if cs[0].Value == nil {
+				continue
+			}
+			s.V, s.H, s.FH = cs[0].Value.V, cs[0].Value.H, cs[0].Value.FH
+		}
+		if err := b.Append(s); err != nil {
+			return nil, err
+		}
+	}
+	if err := it.Err(); err != nil {
+		return nil, err
+	}
+	return appendLike(dst, b.Close(nil), c)
+}
+
+const correctionsVersion = 1
+
+// The kinds of values in encoded corrections.
+const (
+	noValue = iota
+	floatValue
+	histogramValue
+)
+
+var errCorrections = errors.New("malformed corrections")
+
+// Encode encodes corrections until the result has reached maxBytes, and returns how many it has. The format is described in
+// docs/formats/merge.md.
+func (cs Corrections) Encode(maxBytes int) (b []byte, n int, err error) {
+	b = []byte{correctionsVersion}
+	previous := int64(0)
+	for _, c := range cs {
+		b = binary.AppendUvarint(b, uint64(c.Fingerprint))
+		b = binary.AppendVarint(b, c.Mint-previous)
+		b = binary.AppendUvarint(b, uint64(c.Maxt-c.Mint))
+		b = binary.AppendUvarint(b, uint64(c.Step))
+		if b, err = appendCorrectedValue(b, c.Value); err != nil {
+			return nil, 0, err
+		}
+
+		previous = c.Mint
+		n++
+		if len(b) >= maxBytes {
+			break
+		}
+	}
+	return b, n, nil
+}
+
+func appendCorrectedValue(b []byte, v *series.Sample) ([]byte, error) {
+	if v == nil {
+		return append(b, noValue), nil
+	}
+	if v.Kind() == series.Float {
+		return binary.AppendUvarint(append(b, floatValue), math.Float64bits(v.V)), nil
+	}
+
+	var builder Builder
+	if err := builder.Append(series.Sample{H: v.H, FH: v.FH}); err != nil {
+		return nil, err
+	}
+	c := builder.Close(nil)[0]
+	return fields.AppendText(append(b, histogramValue, byte(c.Enc)), c.Data), nil
+}
+
+// DecodeCorrections is the inverse of Corrections.Encode.
+func DecodeCorrections(b []byte) (Corrections, error) {
+	r := fields.Of(b, errCorrections)
+	r.Version(correctionsVersion)
+
+	var cs Corrections
+	var previous Correction
+	for len(r.Rest) > 0 {
+		c := Correction{Fingerprint: series.Fingerprint(r.Uvarint())}
+		c.Mint = previous.Mint + r.Varint()
+		c.Maxt = c.Mint + int64(r.UpTo(math.MaxInt64))
+		c.Step = int64(r.UpTo(math.MaxInt64))
+		c.Value = readCorrectedValue(&r)
+
+		sorted := len(cs) == 0 || c.Fingerprint > previous.Fingerprint || c.Fingerprint == previous.Fingerprint && c.Mint > previous.Maxt
+		if !sorted || c.Step == 0 || c.Maxt < c.Mint {
+			r.Invalid()
+		}
+		cs = append(cs, c)
+		previous = c
+	}
+	if err := r.End(); err != nil {
+		return nil, err
+	}
+	return cs, nil
+}
+
+func readCorrectedValue(r *fields.Reader) *series.Sample {
+	switch r.Byte() {
+	case noValue:
+		return nil
+	case floatValue:
+		return &series.Sample{V: math.Float64frombits(r.Uvarint())}
+	case histogramValue:
+		c := Chunk{Enc: Encoding(r.Byte()), Samples: 1, Data: r.Text()}
+		if new(Verifier).Verify(c) != nil {
+			break
+		}
+		if it := NewIterator([]Chunk{c}); it.Next() != chunkenc.ValNone {
+			return new(it.Sample())
+		}
+	}
+	r.Invalid()
+	return nil
+}
