@@ -14,6 +14,7 @@ var consequences = map[string]string{
 	"deletions":    "Pending deletions are lost. Repeat those that were made while a node was down.",
 	"follow":       "The progress of a standby is lost, so it compares all samples with its primary.",
 	"ha":           "The elected replicas of HA pairs are lost, and are elected again.",
+	"merge":        "The count of merges with another site is lost, so standbys compare their samples again.",
 	"pushed":       "Pushed groups are lost until their next push. Their samples stay, and a backup has the groups.",
 	"remote_write": "The backlog of outgoing remote write is lost, so destinations never get the samples that were still due.",
 	"retention":    "The retention rules in force are lost. Those of the configuration are pending again.",

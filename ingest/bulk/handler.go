@@ -175,6 +175,11 @@ func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {
 	if err := limits.AdmitSamples(r.Context(), int(v.result.Samples)); err != nil {
 		return Result{}, err
 	}
+	if h.opts.Merge != nil && scope.Of(r.Context()) == nil {
+		if stored, err := h.opts.Merge(r.Context(), all); stored || err != nil {
+			return v.result, err
+		}
+	}
 	p := &payload{series: all, take: q.Take}
 	if v.relabelled { // The bundles of the replicas are larger than the request.
 		p.maxMemory = limits.Options().DecodedBytes / 2

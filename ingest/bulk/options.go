@@ -71,6 +71,9 @@ type HandlerOptions struct {
 	MaxFuture time.Duration
 	// Slowdown returns the factor by which imports should be slower now; nil means 1.
 	Slowdown func() int
+	// Merge may store the valid series of a request itself, if they can conflict with stored ones. It may be nil. Since it
+	// affects all users, it is not called for those with a scope.
+	Merge func(context.Context, []chunk.Series) (stored bool, err error)
 
 	Registerer prometheus.Registerer
 }

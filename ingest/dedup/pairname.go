@@ -1,6 +1,7 @@
 package dedup
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/barograph-db/barograph/ingest"
@@ -33,4 +34,15 @@ func splitPair(pair string) (prefix, cluster string) {
 func clusterOf(pair string) string {
 	_, cluster := splitPair(pair)
 	return cluster
+}
+
+// Clusters returns the name of the cluster label, and its sorted values in all known pairs.
+func (e *Elections) Clusters() (label string, values []string) {
+	e.table.mu.RLock()
+	defer e.table.mu.RUnlock()
+	for pair := range e.table.mu.pairs {
+		values = append(values, clusterOf(pair))
+	}
+	slices.Sort(values)
+	return e.opts.ClusterLabel, slices.Compact(values)
 }

@@ -66,6 +66,9 @@
 // A catalog has only the lists (catalog.go). A standby saves them, and after its promotion loads the groups as after a restart.
 // An import looks up the values at the time of the backup, which may be long ago, and stores them again under this view.
 //
+// Repeats lie on a grid of timestamps that pushes avoid. Package merge relies on that when two sites have both repeated a group,
+// and pauses the repeats while it corrects them (pause.go).
+//
 // # Who holds what
 //
 // Gateway.mu guards which groups there are, due.mu when they are looked at; both are held for moments. group.turn is held while samples of

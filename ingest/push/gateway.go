@@ -40,6 +40,11 @@ type Gateway struct {
 	kinds kinds
 	// epoch advances whenever another node may have changed groups. A group of an earlier epoch is reloaded from storage.
 	epoch atomic.Uint64
+	// revision has the result of Options.Paused for which the groups were last reloaded. Its lock comes before mu.
+	revision struct {
+		sync.Mutex
+		loaded uint64
+	}
 	plain bool // No group is packed: it changes nothing but what they cost.
 }
 

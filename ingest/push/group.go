@@ -159,12 +159,17 @@ func newGroup(g groups.Group, h *ingest.Hasher, v *view) *group {
 	return &group{key: g, turn: make(turn, 1), hash: g.Hash(), hasher: h, view: v, families: map[string]*family{}}
 }
 
-// time returns the timestamp for what happens now: later than all before, unless the clock was set back by more than a while.
-func (g *group) time(now, while int64) int64 {
-	if now <= g.newest && g.newest-now < while {
-		return g.newest + 1
+// time returns the timestamp for what happens now: later than all before, unless the clock was set back by more than the interval
+// of repeats. It is never one of their timestamps, so that package merge can tell real pushes from repeats.
+func (g *group) time(now, interval int64) int64 {
+	t := now
+	if now <= g.newest && g.newest-now < interval {
+		t = g.newest + 1
 	}
-	return now
+	if t%interval == groups.Phase(g.hash, interval) {
+		t++
+	}
+	return t
 }
 
 // find returns the member that a pushed series is stored as, a new one if there is none, and nil for a series that is not stored.
@@ -463,7 +468,7 @@ type schedule int64
 // interval and what the hash adds, so that groups are spread over it and any node finds the same times.
 func (s schedule) after(hash uint64, t int64) int64 {
 	i := int64(s)
-	phase := int64(hash % uint64(i))
+	phase := groups.Phase(hash, i)
 	k := (t - phase) / i
 	if at := k*i + phase; at > t {
 		return at

@@ -39,6 +39,9 @@ type Options struct {
 	// Confirm is called before groups are repeated or ended. It reports whether they were still this node's at the time of
 	// the call, and whether another node may have changed them since the last call. Nil: nobody else changes them.
 	Confirm func(context.Context) (ok, reload bool)
+	// Paused reports whether stored values are being corrected, during which no group is repeated or ended. Groups and lists
+	// are reloaded when the revision has changed. It may be nil.
+	Paused func() (paused bool, revision uint64)
 	// Others returns what Part does on the other nodes. Nil: there are none.
 	Others func(ctx context.Context, api bool) ([][]byte, error)
 	// RegexLimits apply to the scopes of groups, which may come from a catalog.

@@ -100,9 +100,12 @@ const (
 
 // Run stores groups again that nobody pushes, and ends what is to end, until ctx ends. Nothing ends with it: a restart goes on.
 func (g *Gateway) Run(ctx context.Context) error {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	if g.opts.Paused != nil {
+		watching.Go(func() { g.watchPauses(ctx) })
+	}
 	if g.opts.Mine != nil {
-		var watching sync.WaitGroup
-		defer watching.Wait()
 		watching.Go(func() { g.watch(ctx) })
 	}
 	for {
@@ -188,7 +191,7 @@ type repeated struct {
 // repeat does what is due now.
 func (g *Gateway) repeat(ctx context.Context, now int64) {
 	r := round{scopes: map[string]*scopeRound{}}
-	for ctx.Err() == nil {
+	for ctx.Err() == nil && !g.paused() {
 		one := g.due.take(now)
 		if one == nil {
 			break

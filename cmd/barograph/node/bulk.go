@@ -25,12 +25,13 @@ func (s *stack) openBulk(*scope) error {
 		opts.Member = bulkMember{s.member}
 	}
 	replicas := bulk.NewCluster(opts)
+	s.imports = replicas
 	s.replication.ImportThrough(replicas)
 	h := bulk.NewHandler(replicas, s.intake, bulk.HandlerOptions{
 		ClusterID: s.clusterID, Standby: s.isStandby, TakesDeltas: s.gate(protocol.Deltas), MaxFuture: time.Duration(s.options.Limits.FutureTolerance),
 		Retention: s.retention.Longest, RawRetention: s.retention.Raw,
 		RetentionText: func() string { return s.retention.InForce().Times().String() },
-		Expiry:        s.db.Expiry, Slowdown: s.admission.Slowdown, Registerer: s.registry,
+		Expiry:        s.db.Expiry, Slowdown: s.admission.Slowdown, Merge: s.mergeImport, Registerer: s.registry,
 	})
 	s.routes = append(s.routes,
 		route{"GET " + bulk.Path, http.HandlerFunc(h.ServeTarget)},

@@ -36,6 +36,20 @@ func (r *member) deleteSeries(ctx context.Context, mint, maxt int64, ms ...*labe
 	return r.deleter.Delete(ctx, deletions.Deletion{Mint: mint, Maxt: maxt, What: what})
 }
 
+// correction is a deletion that consists of encoded chunk.Corrections. It is the only kind that is a JSON object.
+type correction struct {
+	Corrections []byte `json:"corrections"`
+}
+
+// correctSamples applies encoded corrections on all nodes.
+func (r *member) correctSamples(ctx context.Context, span series.Span, encoded []byte) error {
+	what, err := json.Marshal(correction{encoded})
+	if err != nil {
+		return err
+	}
+	return r.deleter.Delete(ctx, deletions.Deletion{Mint: span.Mint, Maxt: span.Maxt, What: what})
+}
+
 // cleanTombstones frees the disk space of deleted samples on all nodes.
 func (r *member) cleanTombstones(ctx context.Context) error {
 	return r.deleter.Delete(ctx, deletions.Deletion{})
@@ -57,6 +71,12 @@ func (r *member) delete(ctx context.Context, d deletions.Deletion) error {
 			return err
 		}
 		return r.db.SetDeleted(d.Number)
+	}
+	if c := (correction{}); json.Unmarshal(d.What, &c) == nil {
+		if err := r.outbox.GiveUp(d.Mint, d.Maxt); err != nil {
+			return err
+		}
+		return r.db.Correct(ctx, d.Number, c.Corrections)
 	}
 	var kept []series.KeptMatcher
 	if err := json.Unmarshal(d.What, &kept); err != nil {

@@ -60,7 +60,7 @@ func ruleQuery(engine instantEngine) func(context.Context, string, int64) (promq
 
 // globalRuleQuery is the function with which global rules query.
 func (s *stack) globalRuleQuery(ctx context.Context, expr string, at int64, q ruler.GlobalQuery) (promql.Vector, error) {
-	vector, err := ruleQuery(s.globalEngine(q.Partial, q.Local))(ctx, expr, at)
+	vector, err := s.settledRuleQuery(s.globalEngine(q.Partial, q.Local))(ctx, expr, at)
 	if _, ok := errors.AsType[*regions.MissingError](err); ok {
 		err = &ruler.MissingRegionError{Err: err}
 	}

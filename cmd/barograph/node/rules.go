@@ -44,7 +44,7 @@ func (s *stack) openRules(*scope) (err error) {
 			return arrival.Gather(ctx, s.peers, from, to)
 		},
 		User:  func(owner string) (*userscope.User, bool) { return s.file.Load().Users().RuleOwner(owner) },
-		Query: ruleQuery(s.engine), Last: ruleLast(s.engine), Account: ruleAccounts(s.engine), Uploaded: audit.NameGroup,
+		Query: s.settledRuleQuery(s.engine), Last: ruleLast(s.engine), Account: ruleAccounts(s.engine), Uploaded: audit.NameGroup,
 		Memory: ruleMemories(s.engine), Templates: alert.TemplateLimits{Regex: s.engine.RegexLimits()},
 		QueryGlobal: s.globalRuleQuery, HasLabel: ruleHasLabel(s.engine), MaxRecordedBytes: s.engine.MaxBytes(),
 		Append: newRuleAppender(s.appender).append, Notify: s.notify, Log: s.arrivals.Log,

@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup"
@@ -25,6 +26,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/feed/standby/source"
 	"github.com/barograph-db/barograph/ingest/intake"
+	"github.com/barograph-db/barograph/ingest/merge"
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/ingest/relabeling"
@@ -62,6 +64,8 @@ type stack struct {
 	replication *standby.Cluster
 	changes     *feed.Reporter // nil on a standby
 	source      *source.Source // serves the changes to standbys; nil on a standby
+	imports     *bulk.Cluster
+	merger      *merge.Merger
 	catalogs    *catalog.Cluster
 	backup      *backup.Backup // nil on a standby
 	sender      *sender.Sender // nil on a standby
@@ -92,6 +96,7 @@ func (s *stack) components() []component {
 		{name: "chunk imports", start: s.openBulk},
 		{name: "catalog", start: s.openCatalog},
 		{name: "rules", start: s.openRules},
+		{name: "merging", start: s.openMerger},
 		{name: "Alertmanager", start: s.openAlertmanager},
 		{name: "backup", start: s.openBackup},
 		{name: "remote write", start: s.openRemoteWrite},

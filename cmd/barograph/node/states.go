@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed/backup"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/merge"
 	"github.com/barograph-db/barograph/querier/usage"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
@@ -32,12 +33,13 @@ type states struct {
 	alerting    *state.State // of the built-in Alertmanager
 	retention   *retention.State
 	usage       *usage.State
+	merge       *merge.State
 }
 
 func newStates() states {
 	return states{
 		rules: ledger.New(), standby: standby.NewState(), deletions: &feed.Deletions{}, backup: backup.NewState(), remoteWrite: sender.NewProgress(),
-		alerting: state.New(), retention: retention.NewState(), usage: &usage.State{},
+		alerting: state.New(), retention: retention.NewState(), usage: &usage.State{}, merge: &merge.State{},
 	}
 }
 
@@ -45,6 +47,7 @@ func (s states) byName() map[string]consensus.State {
 	return map[string]consensus.State{
 		ledger.Name: s.rules, standby.StateName: s.standby, feed.DeletionsName: s.deletions, backup.StateName: s.backup,
 		sender.StateName: s.remoteWrite, state.Name: s.alerting, retention.StateName: s.retention, usage.StateName: s.usage,
+		merge.StateName: s.merge,
 	}
 }
 

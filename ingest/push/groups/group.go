@@ -146,3 +146,6 @@ func ofPairs(own []pair) Group {
 	}
 	return Group(b)
 }
+
+// Phase returns how long after each multiple of an interval the group with a hash is repeated.
+func Phase(hash uint64, interval int64) int64 { return int64(hash % uint64(interval)) }

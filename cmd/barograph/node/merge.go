@@ -1,0 +1,91 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/prometheus/prometheus/promql"
+
+	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/ingest/merge"
+	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// openMerger prepares merging the history of another site into this one. It starts nothing.
+func (s *stack) openMerger(*scope) error {
+	opts := merge.Options{
+		Standby: s.isStandby, Describe: s.mergeProfile, Lists: s.pushLists(), Deletions: s.states.deletions.All,
+		Store: s.feedStore(), Import: s.imports.Import,
+		Correct: func(ctx context.Context, _ series.Span, encoded []byte) error { return s.db.Correct(ctx, 0, encoded) },
+		State:   s.states.merge, Propose: s.peers.Propose, Supported: s.gate(protocol.Sites), Logger: s.logger,
+	}
+	if s.member != nil {
+		opts.Correct = s.member.correctSamples
+	}
+	s.merger = merge.New(opts)
+	return nil
+}
+
+// mergeImport is bulk.HandlerOptions.Merge.
+func (s *stack) mergeImport(ctx context.Context, batch []chunk.Series) (stored bool, err error) {
+	if s.role.Promoted == 0 || s.role.Until == 0 {
+		return false, nil
+	}
+	return s.merger.Import(ctx, s.role.Until, batch)
+}
+
+// mergeProfile describes the samples that this site generates or elects.
+func (s *stack) mergeProfile() merge.Profile {
+	p := merge.Profile{PushInterval: time.Duration(s.file.Load().Barograph.Push.Interval).Milliseconds()}
+	if elections := s.pairs.Load(); elections != nil {
+		p.PairLabel, p.Pairs = elections.Clusters()
+	}
+
+	view, _ := s.states.rules.View()
+	for _, g := range view.Groups {
+		// A group that is paused or invalid has no results.
+		if parsed, _, err := s.ruling.Load().Group(g.Key); err == nil {
+			p.RuleGroups = append(p.RuleGroups, ruleResults(parsed, g.Since))
+		}
+	}
+
+	for _, o := range view.Outages {
+		p.Outages = append(p.Outages, series.Span{Mint: o.Begin, Maxt: o.End})
+	}
+	// The ledger forgets old outages, but the former primary may return at any time.
+	if s.role.Promoted != 0 && s.role.Until != 0 {
+		p.Outages = append(p.Outages, series.Span{Mint: 0, Maxt: s.role.Promoted})
+	}
+	return p
+}
+
+func ruleResults(g *rules.Group, since int64) merge.RuleGroup {
+	interval := g.Interval.Milliseconds()
+	phase := (g.Next(interval) - g.QueryOffset.Milliseconds()) % interval
+	results := merge.RuleGroup{Grid: merge.Grid{Interval: interval, Phase: phase}, Since: since}
+	for _, r := range g.Rules {
+		if r.Kind == rules.Alerting {
+			results.Alerts = append(results.Alerts, r.Name)
+		} else {
+			results.Records = append(results.Records, r.Name)
+		}
+	}
+	return results
+}
+
+var errMerging = errors.New("samples are being merged with those of another site")
+
+// settledRuleQuery is ruleQuery, but never sees samples that are half merged.
+func (s *stack) settledRuleQuery(engine instantEngine) func(context.Context, string, int64) (promql.Vector, error) {
+	query := ruleQuery(engine)
+	return func(ctx context.Context, expr string, at int64) (vector promql.Vector, err error) {
+		if !s.states.merge.BetweenPauses(ctx, func() { vector, err = query(ctx, expr, at) }) {
+			return nil, &ruler.Passing{Err: errMerging}
+		}
+		return vector, err
+	}
+}

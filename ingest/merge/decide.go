@@ -1,0 +1,148 @@
+package merge
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// edit turns this site's history of a series into the merged one.
+type edit struct {
+	corrections chunk.Corrections // without fingerprints
+	additions   history
+	tail        *tail // nil unless later samples may need corrections
+	// tentative says that older samples of this site might change the decision.
+	tentative bool
+
+	grids      grids
+	extendable bool // The last correction can grow without affecting a sample that stays.
+}
+
+// decider merges single series within a span. It does no I/O.
+type decider struct {
+	fork    Fork
+	span    series.Span
+	outages []series.Span // of the winner
+}
+
+// decide returns the edit for a series. theirs lies within the span, while own also has the samples around it.
+func (d decider) decide(c class, own, theirs history) *edit {
+	e := &edit{grids: c.repeats}
+	var merged history
+	if c.repeats != nil {
+		own = own.before(d.span.Maxt + 1)
+		r := d.newReplay(c, own, theirs)
+		merged = r.merge()
+		e.tail = d.tailAfter(r.push, own)
+		e.tentative = r.inferred || len(own.before(d.span.Mint)) < 2 // A single sample may be a stale marker.
+	} else {
+		merged = slices.Concat(union(own.before(d.fork.Since), theirs.before(d.fork.Since)), d.mergeExclusive(c, own, theirs).from(d.fork.Since))
+	}
+
+	for have, want := range zip(own.within(d.span), merged.within(d.span)) {
+		switch {
+		case have == nil:
+			e.additions = append(e.additions, *want)
+		case sameValue(have, want):
+			e.keep(have.T)
+		case want != nil && theirs.contains(want):
+			// One correction can erase a whole run, while each new value would need its own.
+			e.correct(have.T, nil)
+			e.additions = append(e.additions, *want)
+		default:
+			e.correct(have.T, want)
+		}
+	}
+	return e
+}
+
+func (d decider) newReplay(c class, own, theirs history) *pushReplay {
+	r := &pushReplay{grids: c.repeats, winner: own, loser: theirs, restores: c.restores, partial: d.forkIsOld() && !d.fork.imported}
+	if !d.fork.Wins {
+		// Earlier times have been merged, so this site's samples stand for the winner's.
+		r.winner, r.loser = slices.Concat(own.before(d.span.Mint), theirs), own
+	}
+	return r
+}
+
+// tailAfter returns the tail that follows the last push of the span, or nil if this site's later repeats are not affected.
+func (d decider) tailAfter(push *series.Sample, own history) *tail {
+	if push == nil || own.contains(push) {
+		return nil
+	}
+
+	for _, last := range slices.Backward(own) {
+		if sameValue(&last, push) {
+			break
+		}
+		if !last.Stale() {
+			return &tail{push: *push, outdated: last, wins: d.fork.Wins}
+		}
+	}
+	return nil
+}
+
+// mergeExclusive merges a series that may be the result of a rule, or come from an HA pair.
+func (d decider) mergeExclusive(c class, own, theirs history) history {
+	// In a pass, the loser sees only the winner's samples in the span. The winner must not use more, or they would disagree.
+	known := series.Always()
+	if !d.fork.imported {
+		known, own = d.span, own.within(d.span)
+	}
+	g := gapFill{winner: own, loser: theirs, known: known}
+	if !d.fork.Wins {
+		g.winner, g.loser = theirs, own
+	}
+
+	// A sender may write series with the name of a rule, but not with its timestamps.
+	evaluated := func(s series.Sample) bool { return c.rule.grids.intervalAt(s.T) != 0 }
+	switch {
+	case c.rule != nil && (slices.ContainsFunc(own, evaluated) || slices.ContainsFunc(theirs, evaluated)):
+		g.spacing = func(t int64) int64 { return cmp.Or(c.rule.grids.intervalAt(t), c.rule.grids.longestInterval()) }
+		if d.fork.Other.known() {
+			g.excluded = func(t int64) bool {
+				return t >= c.rule.since && !slices.ContainsFunc(d.outages, series.Span{Mint: t, Maxt: t}.Overlaps)
+			}
+		}
+	case c.paired:
+		spacing := commonSpacing(own, theirs)
+		g.spacing = func(int64) int64 { return spacing }
+	default:
+		return union(own, theirs)
+	}
+	return g.merge()
+}
+
+// keep notes that this site's next sample stays as it is.
+func (e *edit) keep(t int64) {
+	if e.reaches(t) {
+		e.extendable = false
+	}
+}
+
+// correct gives this site's next sample another value, or erases it if value is nil.
+func (e *edit) correct(t int64, value *series.Sample) {
+	if last := len(e.corrections) - 1; e.reaches(t) && sameValue(e.corrections[last].Value, value) {
+		e.corrections[last].Maxt = t
+		return
+	}
+
+	if value != nil {
+		value = new(*value) // Otherwise it would keep its whole history in memory.
+	}
+	// With the step of the grid, a correction passes over the real pushes between repeats.
+	step := max(1, e.grids.intervalAt(t))
+	e.corrections = append(e.corrections, chunk.Correction{Span: series.Span{Mint: t, Maxt: t}, Step: step, Value: value})
+	e.extendable = e.grids == nil || step > 1
+}
+
+// reaches reports whether the last correction can be extended to a sample at t.
+func (e *edit) reaches(t int64) bool {
+	if !e.extendable {
+		return false
+	}
+	last := e.corrections[len(e.corrections)-1]
+	return (t-last.Mint)%last.Step == 0
+}

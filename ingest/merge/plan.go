@@ -1,0 +1,233 @@
+package merge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// Times in milliseconds.
+const (
+	day = int64(24 * time.Hour / time.Millisecond)
+	// margin is how far around a span samples are read, to find the neighbours of those in it.
+	margin = 3 * maxSpacing
+	// maxForkAge is how long before a span the fork may be for pushes to be replayed from there. Beyond that, this site's last
+	// value before the span stands for them.
+	maxForkAge = 7 * day
+)
+
+var errUnreadable = errors.New("some shards have no replica that is up to date")
+
+// contested is a series, with the other site's chunks, whose histories can't just be joined.
+type contested struct {
+	chunk.Series
+	class class
+}
+
+// plan has the changes for many series.
+type plan struct {
+	corrections chunk.Corrections
+	additions   []chunk.Series
+	// reload says that a gateway may have an outdated value.
+	reload bool
+}
+
+// planner makes a plan.
+type planner struct {
+	decider
+	store feed.Store
+
+	plan        plan
+	tails       map[series.Fingerprint]*edit
+	own, theirs history // buffers
+}
+
+func (m *Merger) makePlan(ctx context.Context, d decider, all []contested) (*plan, error) {
+	p := &planner{decider: d, store: m.opts.Store, tails: map[series.Fingerprint]*edit{}}
+	if err := p.mergeSpan(ctx, all); err != nil {
+		return nil, err
+	}
+	if err := p.correctTails(ctx); err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(p.plan.corrections, func(a, b chunk.Correction) int { return cmp.Compare(a.Fingerprint, b.Fingerprint) })
+	return &p.plan, nil
+}
+
+// nearby returns the span of this site's samples that nearly always suffices to decide on a series.
+func (d decider) nearby(c class) series.Span {
+	return series.Span{Mint: d.span.Mint - margin - 2*c.repeats.longestInterval(), Maxt: d.span.Maxt + margin}
+}
+
+// needed returns the span of this site's samples that the decision may depend on.
+func (d decider) needed(c class) series.Span {
+	span := d.nearby(c)
+	if c.repeats != nil && !d.forkIsOld() {
+		span.Mint -= max(0, d.span.Mint-d.fork.Since)
+	}
+	return span
+}
+
+func (d decider) forkIsOld() bool { return d.span.Mint-d.fork.Since > maxForkAge }
+
+func (p *planner) mergeSpan(ctx context.Context, all []contested) error {
+	of := feed.TimeRange{Span: p.span}
+	pending := make(map[string]*contested, len(all))
+	for _, s := range all {
+		if earlier := pending[string(s.Labels)]; earlier != nil { // A long series may come in pieces.
+			s.Chunks = chunk.JoinSorted(earlier.Chunks, s.Chunks)
+		}
+		pending[string(s.Labels)] = &s
+
+		needed := p.needed(s.class)
+		of.Span = series.Span{Mint: min(of.Mint, needed.Mint), Maxt: max(of.Maxt, needed.Maxt)}
+		of.Partitions = of.Partitions.With(partitionOf(s.Fingerprint))
+	}
+
+	err := scan(ctx, p.store, of, func(own chunk.Series) error {
+		s := pending[string(own.Labels)]
+		if s == nil {
+			return nil
+		}
+		delete(pending, string(own.Labels))
+		return p.mergeSeries(s, own.Chunks)
+	})
+	if err != nil {
+		return err
+	}
+
+	// Only the other site has the rest.
+	for _, s := range pending {
+		if err := p.mergeSeries(s, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *planner) mergeSeries(s *contested, own []chunk.Chunk) (err error) {
+	if isDownsampled(own, p.span) || isDownsampled(s.Chunks, p.span) {
+		p.add(s.Series, s.Chunks)
+		return nil
+	}
+	if p.theirs, err = decode(p.theirs, s.Chunks, p.span); err != nil {
+		return fmt.Errorf("decode the other site's samples of %s: %w", s.Labels, err)
+	}
+
+	var e *edit
+	for _, span := range slices.Compact([]series.Span{p.nearby(s.class), p.needed(s.class)}) {
+		if p.own, err = decode(p.own, own, span); err != nil {
+			return fmt.Errorf("decode this site's samples of %s: %w", s.Labels, err)
+		}
+		e = p.decide(s.class, p.own, p.theirs)
+		if !e.tentative {
+			break
+		}
+	}
+
+	chunks, err := e.additions.encode()
+	if err != nil {
+		return fmt.Errorf("encode the merged samples of %s: %w", s.Labels, err)
+	}
+	e.additions = nil
+	p.add(s.Series, chunks)
+
+	p.tails[s.Fingerprint] = e
+	if e.tail == nil {
+		p.finish(s.Fingerprint)
+	}
+	return nil
+}
+
+func isDownsampled(chunks []chunk.Chunk, span series.Span) bool {
+	return slices.ContainsFunc(chunks, func(c chunk.Chunk) bool {
+		return c.Downsampled() && span.Overlaps(series.Span{Mint: c.MinT, Maxt: c.MaxT})
+	})
+}
+
+func (p *planner) add(s chunk.Series, chunks []chunk.Chunk) {
+	if len(chunks) > 0 {
+		s.Chunks = chunks
+		p.plan.additions = append(p.plan.additions, s)
+	}
+}
+
+// finish moves the corrections of a series to the plan.
+func (p *planner) finish(fp series.Fingerprint) {
+	for _, c := range p.tails[fp].corrections {
+		c.Fingerprint = fp
+		p.plan.corrections = append(p.plan.corrections, c)
+	}
+	delete(p.tails, fp)
+}
+
+// correctTails follows outdated repeats from the end of the span to the next push, or to the present. Most end soon, so it reads
+// little at first, and at most a day at a time.
+func (p *planner) correctTails(ctx context.Context) error {
+	of := feed.TimeRange{Span: p.span}
+	end := time.Now().UnixMilli() + maxSpacing // Other clocks may be ahead.
+	for length := margin; len(p.tails) > 0 && of.Maxt < end; length = min(4*length, day) {
+		of = feed.TimeRange{Span: series.Span{Mint: of.Maxt + 1, Maxt: of.Maxt + length}}
+		for fp := range p.tails {
+			of.Partitions = of.Partitions.With(partitionOf(fp))
+		}
+
+		err := scan(ctx, p.store, of, func(s chunk.Series) (err error) {
+			e := p.tails[s.Fingerprint]
+			if e == nil {
+				return nil
+			}
+			if p.own, err = decode(p.own, s.Chunks, of.Span); err != nil {
+				return fmt.Errorf("decode this site's samples of %s: %w", s.Labels, err)
+			}
+			e.correctTail(p.own)
+			if e.tail == nil {
+				p.finish(s.Fingerprint)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+
+	p.plan.reload = len(p.tails) > 0
+	for fp := range p.tails {
+		p.finish(fp)
+	}
+	return nil
+}
+
+func partitionOf(fp series.Fingerprint) feed.Partitions {
+	return feed.OnePartition(fp.Shard(feed.PartitionBits))
+}
+
+// scan calls visit with each series of a time range, which is valid during the call. It fails unless it can read all of them.
+func scan(ctx context.Context, store feed.Store, of feed.TimeRange, visit func(chunk.Series) error) error {
+	for piece := range store.Pieces(of) {
+		set, missing, err := store.Read(ctx, piece.Partitions.Shards(), piece.Mint, piece.Maxt)
+		if err != nil {
+			return fmt.Errorf("read this site's samples: %w", err)
+		}
+		if missing != nil {
+			err = fmt.Errorf("read this site's samples: %w", errUnreadable)
+		}
+		if set != nil {
+			for err == nil && set.Next() {
+				err = visit(set.At())
+			}
+			err = errors.Join(err, set.Err(), set.Close())
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
