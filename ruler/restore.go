@@ -81,6 +81,17 @@ func (r *Ruler) MirrorGroups(ctx context.Context, all []ledger.Source, prune boo
 	return rejected
 }
 
+// MirrorGroup is MirrorGroups for one group, which is removed if it has no text.
+func (r *Ruler) MirrorGroup(ctx context.Context, s ledger.Source) error {
+	if s.YAML != "" || s.Name == "" {
+		return r.MirrorGroups(ctx, []ledger.Source{s}, false)
+	}
+	if err := r.set(ctx, ledger.Set{Source: s}); !errors.Is(err, ErrNotFound) {
+		return err
+	}
+	return nil
+}
+
 // checkExprs returns an error if an expression of a group exceeds the limits of queries.
 func (r *Ruler) checkExprs(ctx context.Context, s ledger.Source) error {
 	if r.opts.Account == nil {

@@ -52,6 +52,15 @@ type Response struct {
 // URL returns the URL of the request, with any password redacted.
 func (r *Response) URL() string { return r.url.Redacted() }
 
+// StatusError is a response with another status than 200.
+type StatusError struct {
+	Code int
+	text string
+}
+
+// Error implements error.
+func (e *StatusError) Error() string { return e.text }
+
 // Post sends a request, and returns as soon as the header of the response has arrived. Any status but 200 is an error.
 func (e Endpoint) Post(ctx context.Context, client *http.Client, r Request) (*Response, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(r.URL, "/")+e.Path, bytes.NewReader(r.Body))
@@ -76,7 +85,7 @@ func (e Endpoint) Post(ctx context.Context, client *http.Client, r Request) (*Re
 		if resp.StatusCode == http.StatusTooManyRequests {
 			return nil, fmt.Errorf("%s answers %w: %s", req.URL.Redacted(), ErrBusy, e.explain(resp))
 		}
-		return nil, fmt.Errorf("%s answers %s: %s", req.URL.Redacted(), resp.Status, e.explain(resp))
+		return nil, &StatusError{resp.StatusCode, fmt.Sprintf("%s answers %s: %s", req.URL.Redacted(), resp.Status, e.explain(resp))}
 	}
 	return &Response{ReadCloser: resp.Body, Header: resp.Header, url: req.URL}, nil
 }

@@ -74,12 +74,6 @@ func clusterCommands(app *kingpin.Application) []command {
 	finalize := group.Command("finalize", "Finalize the upgrade of a cluster or a standalone node. Afterwards, it cannot be rolled back.")
 	c.register(finalize)
 
-	promote := group.Command("promote", "Fail over to a standby cluster, which then accepts writes and evaluates rules in place of its region.")
-	c.register(promote)
-
-	demote := group.Command("demote", "Turn a promoted cluster back into a standby that replicates its region.")
-	c.register(demote)
-
 	return []command{
 		{clause: status, run: c.showStatus},
 		{clause: acknowledge, run: func(s streams) error {
@@ -88,12 +82,8 @@ func clusterCommands(app *kingpin.Application) []command {
 		{clause: finalize, run: func(s streams) error {
 			return c.act(s, "finalize", "The upgrade is finalized. Earlier releases cannot run on this data any more.")
 		}},
-		{clause: promote, run: func(s streams) error {
-			return c.act(s, "promote", "This cluster is the region now. Its nodes start again, and then accept writes and evaluate rules.")
-		}},
-		{clause: demote, run: func(s streams) error {
-			return c.act(s, "demote", "This cluster is a standby again. Its nodes restart, and then follow the region.")
-		}},
+		newPromoteCommand(group, c),
+		newDemoteCommand(group, c),
 		{clause: drain, run: c.drain},
 		{clause: remove, run: func(s streams) error { return c.change(s, "remove", "%s is removed\n") }},
 		{clause: recovery, run: c.recover},

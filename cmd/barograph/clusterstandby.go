@@ -21,29 +21,67 @@ func (e *standaloneError) Error() string {
 	return fmt.Sprintf("the node at %s is not in a cluster: it was started without --cluster.name", e.url)
 }
 
-// status requests the status of the cluster, or that of a single node to which a cluster command applies: one that is a standby,
-// or whose upgrade is not finalized.
+// status requests the status of the cluster, or that of a standalone node.
 func (c *clusterClient) status(ctx context.Context, st *cluster.Status) error {
 	err := c.do(ctx, http.MethodGet, "cluster/status", nil, st)
 	if alone := (*standaloneError)(nil); !errors.As(err, &alone) {
 		return err
 	}
-	if c.do(ctx, http.MethodGet, "status/nodes", nil, st) == nil && (st.Standby != nil || st.Upgrade != nil && !st.Upgrade.Finalized) {
+	if c.do(ctx, http.MethodGet, "status/nodes", nil, st) == nil {
 		return nil
 	}
 	return err
 }
 
-// printStandby prints what a copy follows, and how far it is.
+// printStandby prints the role of a site with barograph.follow, and what it knows of the others.
 func printStandby(w io.Writer, s *cluster.Status, now time.Time) {
+	c := s.Standby
+	printRole(w, s, now)
+	for _, other := range c.Sites {
+		fmt.Fprintf(w, "The site at %s is %s.\n", escape(other.URL), roleText(other))
+	}
+	if line := phaseText(c); line != "" {
+		fmt.Fprintln(w, line)
+	} else if c.Error != "" && c.PrimaryDown == nil {
+		fmt.Fprintf(w, "The other site cannot be read: %s\n", escape(c.Error))
+	}
+	if c.Abandoned != "" {
+		fmt.Fprintf(w, "The last switch was abandoned, because %s.\n", escape(c.Abandoned))
+	}
+	for _, advice := range c.Advice {
+		fmt.Fprintln(w, escape(advice))
+	}
+}
+
+func roleText(other cluster.OtherSite) string {
+	switch {
+	case other.Drill:
+		return "in a drill"
+	case other.Primary:
+		return "a primary" + termText(other.Term)
+	}
+	return "a standby"
+}
+
+func termText(term uint64) string {
+	if term == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (term %d)", term)
+}
+
+func printRole(w io.Writer, s *cluster.Status, now time.Time) {
 	c := s.Standby
 	what, region := "cluster", escape(cmp.Or(c.Region, s.Region))
 	if s.Cluster == "" {
 		what = "node"
 	}
 	if !c.Promoted.IsZero() {
-		fmt.Fprintf(w, "This %s was a standby of region %s. It was promoted at %s.\n", what, region, c.Promoted.Format(time.RFC3339))
+		fmt.Fprintf(w, "This %s has been a primary of region %s since %s%s.\n", what, region, c.Promoted.Format(time.RFC3339), termText(c.Term))
 		return
+	}
+	if c.PrimaryDown != nil {
+		fmt.Fprintf(w, "The primary %s. If it is lost, run `barograph cluster promote` with the same --url.\n", escape(c.PrimaryDown.Describe()))
 	}
 	from := ""
 	if len(c.Follows) > 0 {
@@ -55,7 +93,7 @@ func printStandby(w io.Writer, s *cluster.Status, now time.Time) {
 	}
 	older := ""
 	if c.BacklogSeconds > 0 {
-		older = fmt.Sprintf(", and still has to read %s of older ones", backlogText(float64(c.BacklogSeconds)))
+		older = fmt.Sprintf(", and has yet to copy or compare %s of history", backlogText(float64(c.BacklogSeconds)))
 	}
 	fmt.Fprintf(w, "This %s is a standby of region %s%s. It has its samples up to %s (%s ago)%s.\n",
 		what, region, from, c.Until.Format(time.RFC3339), since(c.Until, now), older)

@@ -23,8 +23,8 @@ func TestStatusOfAStandby(t *testing.T) {
 	require.Contains(t, text(cluster.StandbyStatus{}), "This cluster is a standby of region shanghai, and has no samples of it yet.")
 	until := now.Add(-42 * time.Second)
 	require.Contains(t, text(cluster.StandbyStatus{Until: until}), "It has its samples up to 2026-01-02T03:03:23Z (42s ago).\n")
-	require.Contains(t, text(cluster.StandbyStatus{Until: until, BacklogSeconds: 5400}), "(42s ago), and still has to read 1h30m0s of older ones.\n")
-	require.Contains(t, text(cluster.StandbyStatus{Until: until, BacklogSeconds: 365 * 86400}), "read 365 days of older ones.\n")
+	require.Contains(t, text(cluster.StandbyStatus{Until: until, BacklogSeconds: 5400}), "(42s ago), and has yet to copy or compare 1h30m0s of history.\n")
+	require.Contains(t, text(cluster.StandbyStatus{Until: until, BacklogSeconds: 365 * 86400}), "compare 365 days of history.\n")
 }
 
 // TestStatusOfASingleNodeStandby has a node without a cluster, which is a copy.

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -43,6 +44,8 @@ func importCommand(app *kingpin.Application) command {
 		for _, path := range paths {
 			switch info, err := os.Stat(path); {
 			case err == nil && info.IsDir():
+			case err != nil && strings.Contains(path, "://"):
+				return errors.New("import: the argument is a URL, but must be a file or a directory; the server to import into goes in --url")
 			case len(paths) == 1 && dirs.used() == "":
 				return importFile(s, &t, upload{path: path, format: format, labels: extra})
 			case err != nil:
@@ -61,6 +64,9 @@ func importCommand(app *kingpin.Application) command {
 		return importDirs(s, &t, opts)
 	}}
 }
+
+// jsonStart matches an object's first key. In the text format, no colon follows a quoted name.
+var jsonStart = regexp.MustCompile(`^[\s\[]*\{\s*"[^"\\]*"\s*:`)
 
 // upload is a file that is sent to a server.
 type upload struct {
@@ -155,6 +161,9 @@ func importFile(s streams, t *target, u upload) error {
 	head, err := body.Peek(textfile.HeadBytes)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("import: %w", err)
+	}
+	if jsonStart.Match(head) {
+		return errors.New("import: the file is JSON; export the samples in Prometheus' text format or as OpenMetrics")
 	}
 	if compression := textfile.Compression(head); compression != "" {
 		req.Header.Set("Content-Encoding", compression)

@@ -87,7 +87,10 @@ func importGroups(s streams, t *target, text []byte) error {
 	var answer struct {
 		Data []map[string]json.RawMessage `json:"data"`
 	}
-	if err := json.Unmarshal(text, &answer); err != nil {
+	if err := json.Unmarshal(text, &answer); errors.As(err, new(*json.UnmarshalTypeError)) {
+		return errors.New("import: the file is the response of an API, but not that of a Pushgateway's /api/v1/metrics; " +
+			"query results cannot be imported, so import the server's data directory or a snapshot")
+	} else if err != nil {
 		return fmt.Errorf("import: read a Pushgateway's groups: %w", err)
 	}
 	base, err := t.base()

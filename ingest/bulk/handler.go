@@ -57,7 +57,7 @@ func (h *Handler) ServeTarget(w http.ResponseWriter, req *http.Request) {
 	switch {
 	case h.opts.Standby:
 		status = http.StatusConflict
-		r = failure[Target](status, "this node belongs to a standby, which stores only what its region has; import into the region itself")
+		r = failure[Target](status, "this node belongs to a standby, which stores only what its primary has; import into the primary")
 	case !h.cluster.Supported():
 		status = http.StatusNotImplemented
 		r = failure[Target](status, notUpgraded)

@@ -116,7 +116,7 @@ func (a *API) admit(r *http.Request, flags flag) error {
 			return fail(forbidden, err)
 		}
 		if !a.opts.Admin.Enabled {
-			return fail(forbidden, errors.New("admin APIs disabled"))
+			return fail(forbidden, errors.New("admin APIs disabled: start this node with --web.enable-admin-api"))
 		}
 	}
 	if flags&early == 0 && a.opts.Ready != nil && !a.opts.Ready() {

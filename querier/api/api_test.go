@@ -74,7 +74,7 @@ func TestAdminRefused(t *testing.T) {
 	for _, path := range []string{"tsdb/delete_series?match[]=up", "tsdb/clean_tombstones", "tsdb/snapshot", "storage/flush", "storage/seal", "storage/downsample"} {
 		resp := off.post(t, "POST", "/api/v1/admin/"+path)
 		require.Equal(t, 403, resp.StatusCode)
-		require.Equal(t, `{"status":"error","errorType":"unavailable","error":"admin APIs disabled"}`, resp.body)
+		require.Equal(t, `{"status":"error","errorType":"unavailable","error":"admin APIs disabled: start this node with --web.enable-admin-api"}`, resp.body)
 
 		name, _, _ := strings.Cut(path, "?")
 		req, err := http.NewRequest("POST", on.URL+"/api/v1/admin/"+name, strings.NewReader("match[]=up"))

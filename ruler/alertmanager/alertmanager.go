@@ -201,6 +201,14 @@ type Failure struct {
 	Err                   string
 }
 
+// ConfigDigest identifies the configuration in force. It is empty if there is none.
+func (a *Alertmanager) ConfigDigest() string {
+	if c := a.setup.Load().config; c != nil {
+		return c.digest
+	}
+	return ""
+}
+
 // Status returns the current status.
 func (a *Alertmanager) Status() Status {
 	s := a.setup.Load()

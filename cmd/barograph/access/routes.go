@@ -85,6 +85,7 @@ const bothPorts = MainPort | PushPort
 var table = []row{
 	{bothPorts, "GET", "/-/healthy", Public, Reads, scoped},
 	{bothPorts, "GET", "/-/ready", Public, Reads, scoped},
+	{MainPort, "GET", "/-/primary", Public, Reads, scoped},
 	{MainPort, "GET", "/health", Public, Reads, scoped},
 	{MainPort, "GET", "/ready", Public, Reads, scoped},
 	{MainPort, "GET", "/login", Public, Reads, scoped},
@@ -178,6 +179,7 @@ var table = []row{
 
 	{MainPort, "POST", "/api/v1/region", Copy, Reads, 0},
 	{MainPort, "POST", "/api/v1/region/follow", Copy, Reads, 0},
+	{MainPort, "POST", "/api/v1/region/site", Copy, Reads, 0},
 
 	{MainPort, "POST PUT", "/api/v1/admin/tsdb/delete_series", Admin, Stores, scoped | audited | api},
 	{MainPort, "POST PUT", "/api/v1/admin/tsdb/clean_tombstones", Admin, Changes, audited | api},
@@ -193,6 +195,7 @@ var table = []row{
 	{MainPort, "POST", "/api/v1/cluster/recover", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/cluster/acknowledge-loss", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/cluster/finalize", Admin, Changes, audited | inJSON},
+	{MainPort, "POST", "/api/v1/cluster/check-promotion", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/cluster/promote", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/cluster/demote", Admin, Changes, audited | inJSON},
 	{MainPort, "POST", "/api/v1/cluster/regroup", Admin, Changes, audited | inJSON},

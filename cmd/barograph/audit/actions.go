@@ -70,6 +70,7 @@ var actions = map[string]*action{
 	"POST /api/v1/cluster/regroup/pause":    {name: "pause_regroup"},
 	"POST /api/v1/cluster/acknowledge-loss": {name: "acknowledge_loss"},
 	"POST /api/v1/cluster/finalize":         {name: "finalize_upgrade"},
+	"POST /api/v1/cluster/check-promotion":  {name: "check_promotion"},
 	"POST /api/v1/cluster/promote":          {name: "promote"},
 	"POST /api/v1/cluster/demote":           {name: "demote"},
 

@@ -16,6 +16,8 @@ type Follow struct {
 	URLs       []string                    `yaml:"urls"`
 	Every      string                      `yaml:"every"`
 	Rate       string                      `yaml:"rate"`
+	StartAs    string                      `yaml:"start_as,omitempty"`
+	Archive    bool                        `yaml:"archive,omitempty"`
 	HTTPClient promconfig.HTTPClientConfig `yaml:",inline"`
 
 	every Duration
@@ -28,8 +30,11 @@ const (
 	minFollowInterval, maxFollowInterval = time.Second, time.Hour
 )
 
-// Follow returns barograph.follow, or nil if the file does not make the cluster a standby.
+// Follow returns barograph.follow, or nil if the file names no other site.
 func (f *File) Follow() *Follow { return f.follow }
+
+// StartsAsPrimary reports whether the site becomes the primary if it has no recorded role, and finds no other primary.
+func (c *Follow) StartsAsPrimary() bool { return c.StartAs == "primary" }
 
 // Interval returns the time between two requests for changes.
 func (c *Follow) Interval() time.Duration { return time.Duration(c.every) }
@@ -62,6 +67,12 @@ func (c *Follow) validate() error {
 	}
 	if c.rate <= 0 {
 		return errors.New("rate: it must be more than 0")
+	}
+	switch {
+	case c.StartAs != "" && c.StartAs != "standby" && !c.StartsAsPrimary():
+		return fmt.Errorf("start_as: %.40q is neither primary nor standby", c.StartAs)
+	case c.Archive && c.StartsAsPrimary():
+		return errors.New("an archive cannot have start_as: primary")
 	}
 	return c.HTTPClient.Validate()
 }

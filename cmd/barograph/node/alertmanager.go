@@ -60,9 +60,7 @@ func (s *stack) openAlertmanager(c *scope) error {
 	for _, api := range s.alertmanager.Routes() {
 		s.routes = append(s.routes, route{api.Pattern, s.limitBody(api.Handler)})
 	}
-	if !s.isStandby {
-		c.run(s.alertmanager.WatchAlarms)
-	}
+	c.run(s.alertmanager.WatchAlarms)
 	return nil
 }
 

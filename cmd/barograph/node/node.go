@@ -29,6 +29,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/admission"
 	"github.com/barograph-db/barograph/ingest/dedup"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/feed/standby/site"
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/ingest/otlp"
 	"github.com/barograph-db/barograph/ingest/scrape"
@@ -49,9 +50,9 @@ type Node struct {
 	metrics       *metrics
 	memory        config.Memory
 	discovery     *discover.Metrics
-	follows       bool         // The configuration has barograph.follow, so the node belongs to a standby unless that was promoted.
+	follows       bool         // The configuration has barograph.follow, so role says whether the node belongs to a standby.
 	role          standby.Role // if it follows
-	isStandby     bool         // The node belongs to a standby that has not been promoted.
+	isStandby     bool         // The node belongs to a standby, or to a primary that is handing over.
 	limits        *limit.Limiter
 	admission     *admission.Gate
 	trust         *trust.Store // nil on a standalone node
@@ -84,6 +85,7 @@ type Node struct {
 	membership atomic.Pointer[member]          // nil on a standalone node, and before the storage is open
 	scraper    atomic.Pointer[scrape.Scraper]  // nil before the storage is open
 	standby    atomic.Pointer[standby.State]   // nil without barograph.follow, and before the storage is open
+	site       atomic.Pointer[site.Site]       // nil before the storage is open
 
 	tenure        upgrade.Tenure
 	cachedVersion protocol.Cached                   // at the start
@@ -138,10 +140,9 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	n.options, n.follows = cfg.Override(file.Barograph), file.Follow() != nil
 	n.options.Retention.Retention = cfg.RetentionSettings(file).WithDefaults()
 	if n.follows {
-		if n.role, err = standby.ReadRole(n.cfg.disk, n.rolePath()); err != nil {
+		if err := n.readRole(file.Follow()); err != nil {
 			return nil, err
 		}
-		n.isStandby = n.role.Promoted == 0
 	}
 	if err := n.options.Validate(); err != nil {
 		return nil, err

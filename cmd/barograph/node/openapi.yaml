@@ -590,6 +590,21 @@ paths:
           content:
             application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}
         default: {$ref: '#/components/responses/TextError'}
+  /api/v1/region/site:
+    post:
+      tags: [read]
+      operationId: answerSite
+      summary: Tells another site of this region the role and term of this one. It changes nothing, and is for nodes only.
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {type: object}}
+      responses:
+        '200':
+          description: The status of the site.
+          content:
+            application/json: {schema: {type: object}}
+        default: {$ref: '#/components/responses/TextError'}
 
   /federate:
     get:
@@ -2038,15 +2053,41 @@ paths:
     post:
       tags: [cluster]
       operationId: promote
-      summary: Makes the copy of a region the region itself.
+      summary: Makes a standby the primary. If the primary is up, the standby catches up first.
+      parameters:
+      - {name: wait, in: query, schema: {type: boolean, default: true}, description: Respond only when the switch has ended.}
+      - {name: force, in: query, schema: {type: boolean}, description: Accept a shorter retention than that of the primary.}
+      - {name: now, in: query, schema: {type: boolean}, description: Do not catch up first.}
       responses:
         '200': {$ref: '#/components/responses/Done'}
+        default: {$ref: '#/components/responses/Error'}
+  /api/v1/cluster/check-promotion:
+    post:
+      tags: [cluster]
+      operationId: checkPromotion
+      summary: Says whether a failover to this standby would work, and changes nothing.
+      responses:
+        '200':
+          description: The result. There are no findings if the standby is ready.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  status: {const: success}
+                  data:
+                    type: object
+                    required: [lagSeconds, owedSeconds, findings]
+                    properties:
+                      lagSeconds: {type: integer}
+                      owedSeconds: {type: integer}
+                      findings: {type: array, items: {type: string}}
         default: {$ref: '#/components/responses/Error'}
   /api/v1/cluster/demote:
     post:
       tags: [cluster]
       operationId: demote
-      summary: Makes a promoted copy follow its region again.
+      summary: Makes a primary a standby, or cancels the promotion of a standby.
       responses:
         '200': {$ref: '#/components/responses/Done'}
         default: {$ref: '#/components/responses/Error'}
@@ -2086,6 +2127,14 @@ paths:
       parameters:
       - $ref: '#/components/parameters/whole'
       - $ref: '#/components/parameters/caughtUp'
+      responses:
+        '200': {$ref: '#/components/responses/Plain'}
+        default: {$ref: '#/components/responses/TextError'}
+  /-/primary:
+    get:
+      tags: [process]
+      operationId: primary
+      summary: Answers 200 while the node is ready and its site is the primary.
       responses:
         '200': {$ref: '#/components/responses/Plain'}
         default: {$ref: '#/components/responses/TextError'}
@@ -2986,7 +3035,34 @@ components:
             follows: {type: array, items: {type: string}, description: URLs at which it reads the region.}
             until: {type: string, format: date-time, description: It has the newest samples up to this time.}
             owedSeconds: {type: integer, description: Length of the older times that it still has to read.}
-            promoted: {type: string, format: date-time, description: It was promoted at this time.}
+            promoted: {type: string, format: date-time, description: It has been a primary since this time.}
+            term: {type: integer, description: 'The term of this primary, or the highest that this standby has seen.'}
+            drill: {type: boolean, description: No site yields to this primary.}
+            phase: {enum: [catching-up, taking-over, handing-over, restarting], description: The step of a switch that is under way.}
+            abandoned: {type: string, description: Why the last switch was not completed.}
+            unmerged: {type: boolean, description: A former primary has writes that its successor has not fetched.}
+            noPrimary: {type: boolean, description: All sites respond and none is the primary.}
+            error: {type: string, description: What keeps this node from reading the other site.}
+            advice: {type: array, items: {type: string}, description: What is outstanding or left to do after a promotion.}
+            sites:
+              type: array
+              description: The other sites that respond.
+              items:
+                type: object
+                properties:
+                  name: {type: string}
+                  url: {type: string}
+                  primary: {type: boolean}
+                  term: {type: integer}
+                  drill: {type: boolean}
+            primaryDown:
+              type: object
+              description: The primary is unreachable, or has stopped evaluating rules.
+              required: [since]
+              properties:
+                since: {type: string, format: date-time}
+                stalled: {type: boolean, description: It responds but evaluates no rules.}
+                error: {type: string, description: Why it is unreachable.}
         zones:
           type: array
           description: Failure domains, if there are several.

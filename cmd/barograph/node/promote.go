@@ -7,7 +7,10 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/feed/standby/site"
+	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // ErrRestart is returned by Run if the node must be started again, with the same Config: its cluster was a standby
@@ -18,54 +21,80 @@ var ErrRestart = errors.New("the node has to be started again")
 const (
 	roleFile = "role.json"
 	// roleInterval is how often a node checks whether the role of its cluster has changed.
-	roleInterval = time.Second
+	roleInterval = 500 * time.Millisecond
 )
 
 func (n *Node) rolePath() string { return n.cfg.disk.PathJoin(n.cfg.Storage.Path, roleFile) }
 
-// watchRole ends with ErrRestart when the nodes have agreed on another role.
+// readRole reads the role with which a node with barograph.follow starts.
+func (n *Node) readRole(follow *config.Follow) (err error) {
+	n.role, err = standby.ReadRole(n.cfg.disk, n.rolePath())
+	if n.role.Number == 0 && follow.StartsAsPrimary() { // This is confirmed before the node accepts writes.
+		n.role.First = n.started.UnixMilli()
+	}
+	n.isStandby = !n.role.IsPrimary()
+	return err
+}
+
+// watchRole keeps the role file up to date, and ends with ErrRestart when the node has to run in another role.
 func (n *Node) watchRole(ctx context.Context) error {
-	tick := time.NewTicker(roleInterval)
-	defer tick.Stop()
-	for logged := false; ; {
-		m := n.standby.Load().Cursor()
-		if next, differs := n.role.Next(m); differs {
-			err := next.Save(n.cfg.disk, n.rolePath())
-			if err == nil {
-				n.logger.Info("The role of this cluster has changed; starting this node again", "region", n.cfg.RegionName(), "standby", m.Promoted == 0)
-				return ErrRestart
-			}
-			if !logged {
-				n.logger.Error("Could not save the new role of this cluster; retrying", "standby", m.Promoted == 0, "err", err)
-				logged = true
-			}
+	saved, failing := n.role, false
+	for backoff.Sleep(ctx, roleInterval) {
+		next, differs := saved.Next(n.standby.Load().Cursor())
+		if !differs {
+			continue
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil
+		if err := next.Save(n.cfg.disk, n.rolePath()); err != nil {
+			if !failing {
+				n.logger.Error("Could not save the new role of this cluster; retrying", "standby", !next.IsPrimary(), "err", err)
+			}
+			failing = true
+			continue
+		}
+
+		saved, failing = next, false
+		if next.IsPrimary() != n.role.IsPrimary() || next.IsPrimary() && next.Promoted != n.role.Promoted {
+			n.logger.Info("The role of this cluster has changed; starting this node again", "region", n.cfg.RegionName(), "standby", !next.IsPrimary())
+			return ErrRestart
 		}
 	}
+	return nil
 }
 
 var errNotFollowing = errors.New("this cluster does not follow a region: barograph.follow is not in its configuration, or was not at the start")
 
 // roleRoutes change the role of a cluster with barograph.follow.
-func (s *stack) roleRoutes() []route {
-	handler := func(change func(context.Context) error) http.Handler {
-		return cluster.Change(s.cfg.Web.EnableAdminAPI, func(ctx context.Context, _ *http.Request) error {
+func (s *stack) roleRoutes(shutdown context.Context) []route {
+	own := s.site.Load()
+	change := func(do func(context.Context, *http.Request) error) http.Handler {
+		return cluster.Change(s.cfg.Web.EnableAdminAPI, func(ctx context.Context, r *http.Request) error {
 			if !s.follows {
 				return cluster.Refusal(errNotFollowing)
 			}
-			err := change(ctx)
-			if errors.Is(err, standby.ErrEmpty) {
-				return cluster.Refusal(err)
-			}
-			return err
+			return do(ctx, r)
 		})
 	}
+
+	promote := change(func(ctx context.Context, r *http.Request) error {
+		err := own.Promote(ctx, site.PromoteOptions{Force: r.FormValue("force") == "true", Now: r.FormValue("now") == "true"})
+		if err != nil || r.FormValue("wait") == "false" {
+			return err
+		}
+		ctx, cancel := context.WithCancel(r.Context()) // Catching up has no time limit.
+		defer cancel()
+		defer context.AfterFunc(shutdown, cancel)()
+		return own.AwaitPromotion(ctx)
+	})
+	demote := change(func(ctx context.Context, _ *http.Request) error { return own.Demote(ctx) })
+	check := cluster.Task(true, func(ctx context.Context) (any, error) {
+		if !s.follows {
+			return nil, cluster.Refusal(errNotFollowing)
+		}
+		return own.Check(ctx), nil
+	})
 	return []route{
-		{"POST /api/v1/cluster/promote", handler(s.replication.Promote)},
-		{"POST /api/v1/cluster/demote", handler(s.replication.Demote)},
+		{"POST /api/v1/cluster/promote", promote},
+		{"POST /api/v1/cluster/demote", demote},
+		{"POST /api/v1/cluster/check-promotion", check},
 	}
 }

@@ -36,6 +36,7 @@ func (n *Node) earlyRoutes() []route {
 		{"GET /-/healthy", f(healthy)},
 		{"GET /health", f(healthy)},
 		{"GET /-/ready", f(n.ready)},
+		{"GET /-/primary", f(n.servePrimary)},
 		{"GET /ready", f(n.ready)},
 		{"POST /-/reload", n.lifecycle(n.serveReload)},
 		{"PUT /-/reload", n.lifecycle(n.serveReload)},

@@ -10,12 +10,10 @@ import (
 	"github.com/barograph-db/barograph/ingest/scrape"
 )
 
-// runScraping scrapes the configuration file's targets.
-func (s *stack) runScraping(c *scope) error {
+func (s *stack) scrapeOptions() scrape.Options {
 	opts := scrape.Options{
 		Appender:          s.appender,
 		Now:               s.limits.Now,
-		Own:               s.pushPort.Recognize,
 		External:          s.external,
 		UserAgent:         "Barograph/" + version.Version,
 		StartTimes:        s.cfg.Feature("st-storage") || s.cfg.Feature("created-timestamp-zero-ingestion"),
@@ -34,6 +32,13 @@ func (s *stack) runScraping(c *scope) error {
 	if network := s.cfg.network; network != nil {
 		opts.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Dial(ctx, addr) }
 	}
+	return opts
+}
+
+// runScraping scrapes the configuration file's targets.
+func (s *stack) runScraping(c *scope) error {
+	opts := s.scrapeOptions()
+	opts.Own = s.pushPort.Recognize
 	m := s.member
 	if m != nil {
 		opts.Mine, opts.Changed = m.sharing.OwnsTarget, m.sharing.Update

@@ -61,7 +61,7 @@ func (s *stack) describeSnapshot() *catalog.Snapshot {
 func (s *stack) restoreSnapshot(c *scope, importer *catalog.Importer) error {
 	origin := s.catalogs.Origin()
 	// A promoted standby has everything from its primary, and a member of the snapshot's own cluster from the other nodes.
-	if s.follows || s.member != nil && origin.ClusterID() == s.clusterID() {
+	if s.role.Promoted != 0 || s.member != nil && origin.ClusterID() == s.clusterID() {
 		return origin.Discard()
 	}
 	s.monitor.WatchSnapshot(origin.Missing)

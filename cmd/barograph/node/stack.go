@@ -62,7 +62,7 @@ type stack struct {
 	dashboards  *dashboards.Library
 	regions     *regions.Regions
 	replication *standby.Cluster
-	changes     *feed.Reporter // nil on a standby
+	changes     *feed.Reporter
 	source      *source.Source // serves the changes to standbys; nil on a standby
 	imports     *bulk.Cluster
 	merger      *merge.Merger
@@ -100,6 +100,7 @@ func (s *stack) components() []component {
 		{name: "Alertmanager", start: s.openAlertmanager},
 		{name: "backup", start: s.openBackup},
 		{name: "remote write", start: s.openRemoteWrite},
+		{name: "site", start: s.openSite},
 		{name: "web UI", start: s.openUI},
 
 		{name: "cluster", start: s.join},
@@ -108,6 +109,8 @@ func (s *stack) components() []component {
 		{name: "upgrade", start: s.runFinalizer},
 		// The server runs from the first moment. It stops after the last write, and before anything that requests use.
 		{name: "HTTP server", start: s.shutDownServerOnStop},
+		// Before anything is written or sent, since another site may have become the primary.
+		{name: "other sites", start: s.runSite, producer: true},
 		// Before everything that writes samples, so that a new destination gets the first ones.
 		{name: "outgoing samples", start: s.runRemoteWrite, producer: true},
 	}

@@ -6,14 +6,12 @@ import (
 	"errors"
 	"math"
 	"net/http"
-	"net/url"
 	"slices"
 	"sort"
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 
-	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
@@ -28,7 +26,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// openReplication builds both sides of the replication to a standby, and the routes that change the cluster's role.
+// openReplication builds both sides of the replication to a standby.
 func (s *stack) openReplication(*scope) error {
 	var local standby.Importer
 	if s.isStandby {
@@ -38,7 +36,7 @@ func (s *stack) openReplication(*scope) error {
 		}
 	}
 	s.replication = standby.NewCluster(s.peers, s.states.standby, local)
-	s.routes = append(append(s.routes, s.replicationRoute()), s.roleRoutes()...)
+	s.routes = append(s.routes, s.replicationRoute())
 	if s.follows {
 		s.standby.Store(s.states.standby)
 		s.background = append(s.background, s.watchRole)
@@ -49,17 +47,12 @@ func (s *stack) openReplication(*scope) error {
 // replicationRoute returns the route from which the standbys of this region read.
 func (s *stack) replicationRoute() route {
 	pattern := "POST " + source.Path
-	if s.isStandby {
-		return route{pattern, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			http.Error(w, "this node belongs to a standby of the region, and a standby can't be followed", http.StatusConflict)
-		})}
-	}
 	engine := s.engine
 	s.changes = &feed.Reporter{
 		Changed: engine.Shards().ChangedSince, Deletions: s.states.deletions, Logger: s.logger,
 		First: func(ctx context.Context) int64 { return firstSample(ctx, engine, s.retention.Longest()) },
 	}
-	s.source = source.New(source.Options{
+	changes := source.New(source.Options{
 		Region: s.cfg.RegionName(), Reporter: s.changes, Metadata: engine.Metadata,
 		Store: s.feedStore(), Poller: s.newPoller,
 		Exemplars: func(ctx context.Context, mint, maxt int64) ([]frame.ExemplarSeries, error) {
@@ -68,7 +61,18 @@ func (s *stack) replicationRoute() route {
 		Groups: s.readGroups, ClusterID: s.clusterID, OmittedDeltas: s.metrics.omittedDeltas.WithLabelValues("standby").Inc,
 		Retention: s.retention.Raw, Logger: s.logger,
 	})
-	return route{pattern, s.limitBody(s.source)}
+	if !s.isStandby {
+		s.source = changes
+		return route{pattern, s.limitBody(changes)}
+	}
+
+	return route{pattern, s.limitBody(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get(source.TakeoverHeader) == "" || !s.site.Load().ServesSuccessor() {
+			http.Error(w, "this node belongs to a standby of the region, and a standby can't be followed", http.StatusConflict)
+			return
+		}
+		changes.ServeHTTP(w, r)
+	}))}
 }
 
 // poller polls the storage of this node for the shards that it would be read for.
@@ -91,50 +95,39 @@ func (p *poller) Poll(shards *series.ShardSet, mint, maxt int64, known func(seri
 	return own, nil
 }
 
-// runStandby replicates the region.
-func (s *stack) runStandby(c *scope) error {
+// followerOptions returns those that are known before the node has joined its cluster.
+func (s *stack) followerOptions() standby.Options {
 	opts := standby.Options{
 		Region: s.cfg.RegionName(), Appender: s.appender, Delete: func(ctx context.Context, d *feed.Deletion) error { return s.erase(ctx, d.Mint, d.Maxt, d.Matchers...) },
 		Store: s.feedStore(), Logger: s.logger, Registerer: s.registry,
-		ClusterID: s.clusterID(), Name: cmp.Or(s.cfg.Cluster.Name, s.cfg.Name), Groups: s.knownGroups, Mirror: s.mirrorGroups,
+		Name: cmp.Or(s.cfg.Cluster.Name, s.cfg.Name), Groups: s.knownGroups,
 		Retention:   s.feedRetention,
 		RegexLimits: s.engine.RegexLimits(), TakesDeltas: s.gate(protocol.Deltas),
 	}
 	s.replication.Configure(&opts)
-	f := standby.New(opts)
-	s.watchConfig(func(file *config.File) {
-		if c := file.Follow(); c != nil { // Otherwise the node is a standby until its restart.
-			f.Set(standby.Settings{
-				URLs: c.URLs, Client: s.regionClient(c.HTTPClient, "barograph.follow"), Every: c.Interval(), Rate: c.BytesPerSecond(),
-			})
-		}
-	})
-	c.run(f.Run)
-	return nil
+	return opts
 }
 
-// standbyStatus returns how far this cluster has replicated its region, or when it was promoted; nil if it has no barograph.follow.
-func (n *Node) standbyStatus() *cluster.StandbyStatus {
-	state := n.standby.Load()
-	if state == nil {
-		return nil
-	}
-	m := state.Cursor()
-	if !n.isStandby {
-		return &cluster.StandbyStatus{Region: n.cfg.RegionName(), Promoted: time.UnixMilli(n.role.Promoted).UTC()}
-	}
-	s := &cluster.StandbyStatus{Region: n.cfg.RegionName(), BacklogSeconds: int64(m.BacklogLength().Seconds())}
-	if c := n.file.Load().Follow(); c != nil {
-		for _, text := range c.URLs {
-			if u, err := url.Parse(text); err == nil {
-				s.Follows = append(s.Follows, u.Redacted())
-			}
+func (n *Node) followSettings(c *config.Follow) standby.Settings {
+	return standby.Settings{URLs: c.URLs, Client: n.regionClient(c.HTTPClient, "barograph.follow"), Every: c.Interval(), Rate: c.BytesPerSecond()}
+}
+
+// runStandby replicates the primary, and pages when that fails.
+func (s *stack) runStandby(c *scope) error {
+	own, opts := s.site.Load(), s.followerOptions()
+	opts.ClusterID, opts.Target, opts.Mirror = s.clusterID(), own.Target, own.Mirror
+	f := standby.New(opts)
+	own.Attach(f)
+	s.watchConfig(func(file *config.File) {
+		if follow := file.Follow(); follow != nil { // Otherwise the node is a standby until its restart.
+			f.Set(s.followSettings(follow))
 		}
-	}
-	if m.At != 0 {
-		s.Until = time.UnixMilli(m.Until()).UTC()
-	}
-	return s
+	})
+
+	c.run(f.Run)
+	c.run(s.notifier.Run)
+	c.run(func(ctx context.Context) error { return s.monitor.PageOutside(ctx, s.notifier.Send) })
+	return nil
 }
 
 // allowed replaces the routes that store something by refusals if the node belongs to a standby.
@@ -145,14 +138,18 @@ func (n *Node) allowed(routes []route) []route {
 	routes = slices.DeleteFunc(routes, func(r route) bool { return effectOf(r.pattern) == access.Stores })
 	for _, r := range access.Routes() {
 		if r.Port == access.MainPort && r.Effect == access.Stores {
-			routes = append(routes, route{r.Pattern, http.HandlerFunc(refuseWrite)})
+			routes = append(routes, route{r.Pattern, http.HandlerFunc(n.refuseWrite)})
 		}
 	}
 	return routes
 }
 
-func refuseWrite(w http.ResponseWriter, _ *http.Request) {
-	server.Unavailable(w, "copy", "This node belongs to a standby, which stores only what its region has. Write to the region itself.")
+func (n *Node) refuseWrite(w http.ResponseWriter, r *http.Request) {
+	text := "This node belongs to a standby, which accepts no writes. Write to the primary"
+	if url := n.site.Load().PrimaryURL(); url != "" && n.guard.MayReadStatus(r) {
+		text += " at " + url
+	}
+	server.Unavailable(w, "copy", text+".")
 }
 
 // eraser deletes the samples of matching series in a span of time.

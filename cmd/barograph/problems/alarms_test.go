@@ -5,12 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ruler/alertmanager"
 )
 
 func TestAlarms(t *testing.T) {
-	m := &Monitor{opts: Options{Flags: &config.Flags{Name: "a"}}}
+	m := &Monitor{opts: Options{Flags: &config.Flags{Name: "a"}, Standby: func() *cluster.StandbyStatus { return nil }}}
 	m.list.Store(&[]Problem{
 		{ID: "disk-full", Node: "a", Severity: Critical, Text: "The disk is full.", Mend: "Enlarge it."},
 		{ID: "disk-full", Node: "b", Severity: Critical},

@@ -136,6 +136,7 @@ func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 	}
 	if follow := o.File().Follow(); follow != nil {
 		k.FollowInterval = follow.Interval()
+		k.Archive = follow.Archive
 	}
 	for i := range k.Status.Nodes {
 		if s := &k.Status.Nodes[i]; s.ID == k.Status.Self {

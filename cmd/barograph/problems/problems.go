@@ -75,6 +75,8 @@ type Known struct {
 	// FollowInterval is barograph.follow.every.
 	FollowInterval time.Duration
 	RemoteWrite    sender.Overview
+	// Archive is barograph.follow.archive.
+	Archive bool
 	// Replay is nil unless this node is replaying its write-ahead log.
 	Replay    *storage.ReplayProgress
 	Retention retention.Status
@@ -115,6 +117,9 @@ var kinds = []kind{
 	{"log-failed", Critical, 0, 0},
 	{"disk-full", Critical, 0, 0},
 	{"disk-waiting", Critical, 0, soon},
+	{primaryDown, Critical, 0, 0},
+	{noPrimary, Critical, soon, 0},
+	{twoPrimaries, Critical, soon, 0},
 	{"node-dead", Critical, 0, 0},
 	{"node-incompatible", Critical, 0, 0},
 	{"rules-fail", Critical, 0, 0},
@@ -145,6 +150,8 @@ var kinds = []kind{
 	{samplesLost, Warning, 0, 0},
 	{regionDown, Warning, soon, soon},
 	{"standby-lags", Warning, later, 0},
+	{sitesUnmerged, Warning, 5 * time.Minute, 0},
+	{siteDrill, Warning, 0, 0},
 	{backupLate, Warning, later, 0},
 	{backupLoss, Warning, soon, 0},
 	{backupUnshared, Warning, soon, 0},

@@ -52,13 +52,16 @@ const (
 	maxLagIntervals = 3
 )
 
-// standby adds that this cluster is a standby and has fallen behind its region.
+// standby adds the problems of a site with barograph.follow.
 func (l *list) standby() {
 	c := l.Status.Standby
+	if c != nil {
+		l.sites(c)
+	}
 	if c == nil || !c.Promoted.IsZero() || l.Now.IsZero() {
 		return
 	}
-	until, text := c.Until, fmt.Sprintf("This standby has no samples of the region %s newer than %s. A failover now would lose the later ones.", c.Region, timeText(c.Until))
+	until, text := c.Until, fmt.Sprintf("This standby has no samples of the region %s newer than %s. Later ones are only on the primary.", c.Region, timeText(c.Until))
 	if until.IsZero() {
 		until, text = l.Started, fmt.Sprintf("This standby has not received any samples from the region %s.", c.Region)
 	}

@@ -83,9 +83,6 @@ func (c *Cluster) Promote(ctx context.Context) error {
 	return promote(ctx, c.state, c.propose, time.Now())
 }
 
-// Demote makes a promoted standby replicate its region again.
-func (c *Cluster) Demote(ctx context.Context) error { return demote(ctx, c.state, c.propose) }
-
 func (c *Cluster) propose(ctx context.Context, state string, command []byte) ([]byte, error) {
 	if !c.peers.AllSupport(protocol.Standbys) {
 		return nil, errOlderNodes

@@ -3,6 +3,7 @@ package standby
 import (
 	"context"
 	"errors"
+	"reflect"
 	"time"
 
 	"github.com/barograph-db/barograph/ingest/feed"
@@ -27,16 +28,6 @@ func promote(ctx context.Context, s *State, propose feed.Proposer, at time.Time)
 	})
 }
 
-// demote makes a promoted standby follow again. It compares all of its samples with those of the region, which may be another cluster now.
-func demote(ctx context.Context, s *State, propose feed.Proposer) error {
-	return change(ctx, s, propose, func(m Cursor) (Cursor, error) {
-		if m.Promoted == 0 {
-			return m, nil
-		}
-		return Cursor{Cursor: feed.Cursor{Number: m.Number + 1}}, nil
-	})
-}
-
 // change repeats a change until no other cursor is faster.
 func change(ctx context.Context, s *State, propose feed.Proposer, do func(Cursor) (Cursor, error)) error {
 	for {
@@ -52,4 +43,26 @@ func change(ctx context.Context, s *State, propose feed.Proposer, do func(Cursor
 			return ctx.Err()
 		}
 	}
+}
+
+// Change commits what edit makes of the cursor, unless that is the same. edit is called again if another cursor is faster.
+func (c *Cluster) Change(ctx context.Context, edit func(*Cursor) error) error {
+	var number uint64
+	err := change(ctx, c.state, c.propose, func(before Cursor) (Cursor, error) {
+		next := before
+		err := edit(&next)
+		if !reflect.DeepEqual(next, before) {
+			next.Number++
+		}
+		number = next.Number
+		return next, err
+	})
+
+	// A Raft follower applies the command a moment after the leader.
+	for err == nil && c.state.Cursor().Number < number {
+		if !backoff.Sleep(ctx, 10*time.Millisecond) {
+			err = ctx.Err()
+		}
+	}
+	return err
 }

@@ -2,7 +2,6 @@ package standby
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"time"
 
@@ -21,8 +20,7 @@ func TestPromote(t *testing.T) {
 			return s.Apply(proposed), nil
 		}
 		require.ErrorIs(t, promote(t.Context(), s, propose, at), ErrEmpty)
-		require.NoError(t, demote(t.Context(), s, propose))
-		require.Zero(t, proposals, "it is a copy already")
+		require.Zero(t, proposals)
 
 		followed := Cursor{Cursor: feed.Cursor{Number: 1, Stamp: []byte{1}, At: at.Add(-time.Minute).UnixMilli()}}
 		s.Apply(command(followed))
@@ -41,11 +39,6 @@ func TestPromote(t *testing.T) {
 		require.Equal(t, followed.At, m.Until(), "rules continue from then")
 		require.NoError(t, promote(t.Context(), s, propose, at.Add(time.Second)))
 		require.Equal(t, m, s.Cursor())
-
-		lost := errors.New("no leader")
-		require.ErrorIs(t, demote(t.Context(), s, func(context.Context, string, []byte) ([]byte, error) { return nil, lost }), lost)
-		require.NoError(t, demote(t.Context(), s, propose))
-		require.Equal(t, Cursor{Cursor: feed.Cursor{Number: m.Number + 1}}, s.Cursor(), "everything is compared again")
 	})
 }
 

@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -21,7 +22,15 @@ type Role struct {
 	// Promoted is when the standby became the region, in ms, or 0; and Until the time up to which it had the region's samples.
 	Promoted int64 `json:"promoted,omitempty"`
 	Until    int64 `json:"until,omitempty"`
+	// These repeat the fields of Site.
+	Term        uint64 `json:"term,omitempty"`
+	First       int64  `json:"first,omitempty"`
+	Drill       bool   `json:"drill,omitempty"`
+	HandingOver bool   `json:"handingOver,omitempty"`
 }
+
+// IsPrimary reports whether the node accepts writes.
+func (r Role) IsPrimary() bool { return (r.Promoted != 0 || r.First != 0) && !r.HandingOver }
 
 const (
 	roleVersion = 1
@@ -49,19 +58,34 @@ func ReadRole(fs vfs.FS, path string) (r Role, err error) {
 // Next returns the role after a cursor, and whether it is another one. Shortly after the start the cursor may be an old one, which
 // changes nothing.
 func (r Role) Next(m Cursor) (next Role, differs bool) {
-	if m.Number <= r.Number || m.Promoted == r.Promoted {
+	if m.Number <= r.Number {
 		return r, false
 	}
-	next = Role{Version: roleVersion, Number: m.Number, Promoted: m.Promoted}
-	if m.Promoted != 0 {
-		next.Until = m.Until()
+
+	next = r
+	next.Term, next.First, next.Drill = m.Site.Term, m.Site.First, m.Site.Drill
+	next.Promoted, next.HandingOver = m.Promoted, m.Site.Phase == HandingOver
+	if m.Promoted == 0 {
+		next.Until = 0
+	} else if m.Promoted != r.Promoted {
+		next.Until = cmp.Or(m.Site.Until, m.Until())
 	}
+	if next == r {
+		return r, false
+	}
+
+	next.Version, next.Number = roleVersion, m.Number
 	return next, true
 }
 
 // Cursor returns a cursor that keeps the role, for a cluster that has lost its own.
 func (r Role) Cursor() Cursor {
-	return Cursor{Cursor: feed.Cursor{Number: r.Number, At: r.Until}, Promoted: r.Promoted}
+	m := Cursor{Cursor: feed.Cursor{Number: r.Number, At: r.Until}, Promoted: r.Promoted}
+	m.Site = Site{Term: r.Term, First: r.First, Drill: r.Drill}
+	if r.HandingOver {
+		m.Site.Phase = HandingOver
+	}
+	return m
 }
 
 // Save writes the role to its file.

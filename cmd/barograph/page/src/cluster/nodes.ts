@@ -43,6 +43,11 @@ export interface Following {
   /** The length of the history that it still has to copy. */
   owedSeconds: number
   promoted?: string
+  /** The step of a switch that is under way. */
+  phase?: string
+  primaryDown?: { stalled?: boolean }
+  /** The other sites that respond. */
+  sites?: { url: string; primary: boolean; drill?: boolean }[]
 }
 
 /** Nodes is what one node knows of all. */

@@ -15,6 +15,12 @@ export function lagOf({ until }: Following): number | undefined {
   return ms > 0 ? (Date.now() - ms) / 1000 : undefined
 }
 
+function primaryState({ phase, primaryDown, sites }: Following): string {
+  if (phase) return `A switch is under way: ${phase.replace('-', ' ')}`
+  if (primaryDown?.stalled) return 'Evaluates no rules'
+  return sites?.some((site) => site.primary && !site.drill) ? 'Responding' : 'Not responding'
+}
+
 /** StandbyFacts says what this standby follows, and how far it has got. */
 export function StandbyFacts({ following }: { following: Following }) {
   useSetting(utc)
@@ -24,6 +30,7 @@ export function StandbyFacts({ following }: { following: Following }) {
       label="Standby"
       rows={[
         ['Primary region', following.region || 'Unnamed'],
+        ['Primary site', primaryState(following)],
         ['Follows', following.follows?.join(', ') || '–'],
         [
           'Lag',

@@ -1,0 +1,58 @@
+package config
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// SiteDigests returns digests of the settings that a standby should share with its primary, by their names. They cover neither
+// secrets, nor comments, nor the paths of rule files.
+func (f *File) SiteDigests() map[string]string {
+	var ruleGroups, jobs []string
+	for _, file := range f.rules {
+		for _, g := range file.Groups {
+			ruleGroups = append(ruleGroups, fmt.Sprint(file.Mode, digest(parsed([]byte(g.YAML)))))
+		}
+	}
+	for _, job := range f.jobs {
+		jobs = append(jobs, job.JobName)
+	}
+	slices.Sort(ruleGroups)
+	slices.Sort(jobs)
+
+	own := &f.Barograph
+	return map[string]string{
+		"the section global, which has the external labels": digest(f.Global),
+		"their rule files":                   digest(ruleGroups),
+		"their scrape jobs":                  digest([]any{f.ScrapeConfigs, jobs}),
+		"the section alerting":               digest(f.Alerting),
+		"remote_write":                       digest([]any{f.RemoteWrite, own.RemoteWrite}),
+		"receive_relabel_configs":            digest(f.Receive),
+		"the section otlp":                   digest(f.OTLP),
+		"barograph.limits":                   digest(own.Limits),
+		"barograph.ha":                       digest(own.HA),
+		"barograph.push":                     digest(own.Push),
+		"barograph.access":                   digest(own.Access),
+		"their retention rules":              digest(own.Retention.Rules),
+		"whether they have barograph.backup": digest(f.hasBackup),
+	}
+}
+
+// digest hashes the YAML of a value, regardless of its style and the order of its keys.
+func digest(v any) string {
+	text, _ := yaml.Marshal(v) // File.String marshals the same types.
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", parsed(text)))
+	return hex.EncodeToString(sum[:8])
+}
+
+// parsed returns YAML as maps and lists, or the text itself if it is invalid.
+func parsed(text []byte) (v any) {
+	if yaml.Unmarshal(text, &v) != nil {
+		return string(text)
+	}
+	return v
+}

@@ -1,0 +1,137 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/cmd/barograph/server"
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/feed/sender"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/feed/standby/site"
+	"github.com/barograph-db/barograph/ingest/push"
+	"github.com/barograph-db/barograph/ingest/scrape"
+	"github.com/barograph-db/barograph/ingest/scrape/job"
+	"github.com/barograph-db/barograph/storage/backoff"
+)
+
+// openSite builds this node's part in choosing the primary. It starts nothing.
+func (s *stack) openSite(*scope) error {
+	rules, follower := s.ruling.Load(), s.followerOptions()
+	own := site.New(site.Options{
+		Region: s.cfg.RegionName(), Name: cmp.Or(s.cfg.Cluster.Name, s.cfg.Name), ClusterID: s.clusterID, Follows: s.follows, Role: s.role,
+		Peers: s.peers, State: s.states.standby, Replication: s.replication, Sync: s.catalogs.Sync,
+		Connect: func(settings standby.Settings, takeover bool) *standby.Peer {
+			opts := follower
+			opts.ClusterID = s.clusterID()
+			return standby.NewPeer(opts, settings, takeover)
+		},
+
+		Stamp: s.feedStamp, Store: s.feedStore(), Retention: s.feedRetention, Merger: s.merger,
+		Deletions: s.states.deletions, Delete: follower.Delete,
+
+		Groups: s.knownGroups, Mirror: s.mirrorGroups,
+		SetRuleGroup:  func(ctx context.Context, g catalog.RuleGroup) error { return rules.MirrorGroup(ctx, ruleSource(g)) },
+		MergeSilences: s.alertingState().Merge, ForgetAlerts: s.forgetAlerts, RulesStalled: rules.Stalled,
+		RemoteWrite: func() json.RawMessage { return sender.Handover(s.states.remoteWrite) },
+
+		Configuration: s.siteDigests, CheckNode: s.checkAsPrimary, Logger: s.logger,
+	})
+	s.routes = append(s.routes, route{"POST " + site.Path, s.limitBody(own)})
+	s.site.Store(own)
+	return nil
+}
+
+// runSite watches the other sites. A node that finds its site replaced starts nothing else, and waits for its restart.
+func (s *stack) runSite(c *scope) error {
+	s.routes = append(s.routes, s.roleRoutes(c.shutdown)...)
+	if !s.follows {
+		return nil
+	}
+
+	own := s.site.Load()
+	s.watchConfig(func(file *config.File) {
+		if follow := file.Follow(); follow != nil { // Otherwise the last section holds until the restart.
+			own.Set(site.Settings{Settings: s.followSettings(follow), Silent: file.Barograph.Notifications.Off()})
+		}
+	})
+	for !s.isStandby && !own.Confirm(c.shutdown) {
+		if !backoff.Sleep(c.shutdown, time.Second) {
+			return errInterrupted
+		}
+	}
+	c.run(own.Run)
+	return nil
+}
+
+// feedStamp returns the present moment in this cluster's change feed.
+func (s *stack) feedStamp(ctx context.Context) ([]byte, error) {
+	reporter := *s.changes
+	reporter.First = func(context.Context) int64 { return 0 } // The changes themselves are of no interest.
+	report, err := reporter.Report(ctx, nil)
+	return report.Stamp, err
+}
+
+// standbyStatus describes the role of this site; nil if it has no barograph.follow.
+func (n *Node) standbyStatus() *cluster.StandbyStatus {
+	if own := n.site.Load(); own != nil && n.follows {
+		return own.Report()
+	}
+	return nil
+}
+
+// servePrimary answers 200 if senders should write to this node.
+func (n *Node) servePrimary(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case !n.Ready():
+		n.ready(w, r)
+	case n.site.Load().IsPrimary():
+		fmt.Fprintln(w, "Barograph is ready, and this site is the primary.")
+	default:
+		server.Unavailable(w, "copy", "This site is not the primary.")
+	}
+}
+
+func (s *stack) siteDigests() map[string]string {
+	const alertmanagerFile = "alertmanager.yml or its templates"
+	digests := s.file.Load().SiteDigests()
+	digests["the size limit of their retention"] = fmt.Sprint(s.retention.InForce().Limit())
+	digests[alertmanagerFile] = ""
+	if s.alertmanager != nil {
+		digests[alertmanagerFile] = s.alertmanager.ConfigDigest()
+	}
+	return digests
+}
+
+// checkAsPrimary implements site.Options.CheckNode.
+func (s *stack) checkAsPrimary(ctx context.Context) (findings []string) {
+	if !s.cfg.Web.EnableAdminAPI {
+		findings = append(findings, "This node lacks --web.enable-admin-api, so it would refuse the promotion.")
+	}
+	for _, address := range s.notifier.Check(ctx) {
+		findings = append(findings, "The Alertmanager at "+address+" does not accept alerts from this node.")
+	}
+
+	return append(findings, scrape.CheckTargets(ctx, s.scrapeOptions(), s.file.Load().Jobs(), s.isPushPort)...)
+}
+
+// isPushPort reports whether a target is this node's own push port, which is closed on a standby.
+func (n *Node) isPushPort(t *job.Target) bool {
+	u, err := url.Parse(t.URL)
+	if err != nil || !t.Loopback {
+		return false
+	}
+	if !n.cfg.PushAddressGiven() {
+		return u.Port() == push.DefaultPort
+	}
+	return slices.ContainsFunc(n.cfg.Push.ListenAddresses, func(address string) bool { return strings.HasSuffix(address, ":"+u.Port()) })
+}

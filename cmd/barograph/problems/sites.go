@@ -1,0 +1,72 @@
+package problems
+
+import (
+	"fmt"
+
+	"github.com/barograph-db/barograph/cluster"
+)
+
+const (
+	primaryDown   = "primary-down"
+	noPrimary     = "no-primary"
+	twoPrimaries  = "two-primaries"
+	sitesUnmerged = "sites-unmerged"
+	siteDrill     = "site-drill"
+)
+
+// sites adds what is wrong with the roles of the region's sites.
+func (l *list) sites(s *cluster.StandbyStatus) {
+	if s.PrimaryDown != nil && !l.Archive {
+		l.add(Problem{
+			ID: primaryDown, Since: s.PrimaryDown.Since,
+			Text:    fmt.Sprintf("The primary of the region %s %s. This standby evaluates no rules.", s.Region, s.PrimaryDown.Describe()),
+			Mend:    "Check the primary, the link to it, and barograph.follow. If the primary is lost, promote this standby:",
+			Command: l.clusterCommand("promote"),
+		})
+	}
+	if s.NoPrimary && !l.Archive {
+		l.add(Problem{
+			ID: noPrimary, Text: "Neither this site nor any under barograph.follow is the primary, so none of them accepts writes or evaluates rules.",
+			Mend:    "If the primary is another site, add its URLs. Otherwise promote the site that was the primary last. For this one:",
+			Command: l.clusterCommand("promote"),
+		})
+	}
+	if s.Unmerged {
+		l.add(Problem{
+			ID: sitesUnmerged, Text: "The primary has not yet fetched all writes of the former primary.",
+			Mend: "Keep the data of the former primary. Check that the primary reaches it through barograph.follow; the log of the primary's Raft leader shows any error.",
+		})
+	}
+	if !s.Promoted.IsZero() {
+		l.rivals(s)
+	}
+}
+
+// rivals adds the problems of a primary that is not the only one.
+func (l *list) rivals(s *cluster.StandbyStatus) {
+	if s.Drill {
+		l.add(Problem{
+			ID: siteDrill, Text: "This site was promoted as a drill. It does not replicate the primary, and would not page if that failed.",
+			Mend: "When the drill is over, demote this site, and then enable its notifications again:", Command: l.clusterCommand("demote"),
+		})
+	}
+
+	for _, other := range s.Sites {
+		switch {
+		case other.Drill:
+			l.add(Problem{
+				ID: siteDrill, about: other.URL, Text: fmt.Sprintf("The site at %s was promoted as a drill, and does not replicate this one.", other.URL),
+				Mend: "When the drill is over, run barograph cluster demote there.",
+			})
+		case other.Primary && !s.Drill:
+			l.add(Problem{
+				ID: twoPrimaries, about: other.URL,
+				Text: fmt.Sprintf("Both this site (term %d) and the one at %s (term %d) are primaries. They store different samples, and both send alerts.",
+					s.Term, other.URL, other.Term),
+				Mend: "The site with the lower term yields once it reaches the other through barograph.follow, if both have finalized the upgrade to 0.5.0. " +
+					"Otherwise demote one of them. For this one:",
+				Command: l.clusterCommand("demote"),
+			})
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package site
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/merge"
+)
+
+// Options connect a Site with the rest of its node. All are required.
+type Options struct {
+	// Region is the name that all sites share, and Name that of this cluster or standalone node.
+	Region, Name string
+	ClusterID    func() string
+	// Follows is set if the node was started with barograph.follow. Otherwise the Site only answers requests.
+	Follows bool
+	// Role is the one with which the node was started. If it is that of a primary without a number, it comes from start_as.
+	Role standby.Role
+
+	Peers       peers.Peers
+	State       *standby.State
+	Replication *standby.Cluster
+	// Sync waits until this node has applied what its cluster has committed.
+	Sync func(context.Context) error
+	// Connect returns a client for the change feed of another site.
+	Connect func(s standby.Settings, takeover bool) *standby.Peer
+
+	// Stamp returns the present moment in this cluster's change feed.
+	Stamp     func(context.Context) ([]byte, error)
+	Store     feed.Store
+	Retention func() feed.Retention
+	Merger    *merge.Merger
+	// Deletions are those of this cluster's users. Delete erases samples without adding to them.
+	Deletions *feed.Deletions
+	Delete    func(context.Context, *feed.Deletion) error
+
+	// Groups and Mirror are those of standby.Options.
+	Groups func() *catalog.Catalog
+	Mirror func(ctx context.Context, c *catalog.Catalog, prune bool) error
+	// SetRuleGroup stores a group of the rule API, or removes it if it has no definition.
+	SetRuleGroup func(context.Context, catalog.RuleGroup) error
+	// MergeSilences takes the silences from another site's Catalog.Alerting.
+	MergeSilences func(context.Context, map[string][]byte) error
+	// ForgetAlerts drops the alerts of a former primary.
+	ForgetAlerts func(context.Context) error
+	RulesStalled func() bool
+	// RemoteWrite returns what this cluster still has to send.
+	RemoteWrite func() json.RawMessage
+
+	// Configuration returns digests of the settings that should be the same at all sites, by their names.
+	Configuration func() map[string]string
+	// CheckNode returns what would keep this node from working as a primary, in sentences.
+	CheckNode func(context.Context) []string
+
+	Logger *slog.Logger
+}
+
+// Settings are the part of the configuration that a reload changes.
+type Settings struct {
+	standby.Settings
+	// Silent is set if notifications are disabled, which makes a promotion a drill.
+	Silent bool
+}

@@ -1,0 +1,60 @@
+package site
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// forkMargin covers rule results and repeats that were written after a fork with timestamps before it.
+const forkMargin = time.Minute
+
+// reconcile removes those samples of this standby that have lost against the primary's.
+func (s *Site) reconcile(ctx context.Context, primary *Status) error {
+	before := s.cursor().Site
+	wasPrimary := before.Diverged && before.Resigned != 0
+	if wasPrimary {
+		if err := s.opts.ForgetAlerts(ctx); err != nil {
+			return fmt.Errorf("forget the alerts of this site: %w", err)
+		}
+	}
+
+	p, err := s.newPass(ctx, primary)
+	if err != nil {
+		return err
+	}
+
+	// Only raw samples can be told apart.
+	now := time.Now()
+	raw := s.opts.Retention().Samples
+	if primary.RawRetention > 0 {
+		raw = min(raw, primary.RawRetention)
+	}
+	span := series.Span{Mint: max(p.fork.Since-forkMargin.Milliseconds(), now.Add(-raw).UnixMilli()), Maxt: now.UnixMilli()}
+	todo := feed.Backlog(nil).With(feed.BacklogRange{Span: span, Unverified: feed.AllPartitions()})
+	if err := p.over(ctx, todo, span.Mint, func(feed.TimeRange) error { return nil }); err != nil {
+		return err
+	}
+
+	return p.commit(ctx, func(m *standby.Cursor) {
+		m.Site.Diverged, m.Site.Revision = false, primary.Revision
+		if wasPrimary && (before.Drill || !primary.switches()) {
+			s.undoDeletions(m)
+		}
+	})
+}
+
+// undoDeletions has the follower copy again what was deleted here since the fork, because the primary will keep it.
+func (s *Site) undoDeletions(m *standby.Cursor) {
+	oldest := time.Now().Add(-s.opts.Retention().Longest).UnixMilli()
+	for _, d := range s.opts.Deletions.All() {
+		if d.At >= m.Site.Fork.Until {
+			m.Cursor = m.Recheck(feed.TimeRange{Span: series.Span{Mint: max(d.Mint, oldest), Maxt: d.Maxt}, Partitions: feed.AllPartitions()})
+			m.Backlog = m.Backlog.Limit()
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package site
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
+)
+
+// Report describes the role of this site for its operators. It must have barograph.follow.
+func (s *Site) Report() *cluster.StandbyStatus {
+	m, v := s.cursor(), s.watcher.view()
+	r := &cluster.StandbyStatus{
+		Region: s.opts.Region, Term: m.Site.Term, Phase: string(m.Site.Phase), Abandoned: m.Site.Abandoned,
+		Unmerged: m.Site.Resigned != 0, BacklogSeconds: int64(m.BacklogLength().Seconds()),
+	}
+	if m.IsPrimary() != s.writes() && r.Phase == "" {
+		r.Phase = cluster.Restarting
+	}
+	for _, text := range s.watcher.settings().URLs {
+		r.Follows = append(r.Follows, withoutCredentials(text))
+	}
+	for _, o := range v.sites {
+		r.Sites = append(r.Sites, cluster.OtherSite{Name: o.Name, URL: withoutCredentials(o.urls[0]), Primary: o.Primary, Term: o.Term, Drill: o.Primary && o.Drill})
+	}
+	if err := s.lastError(m, v); err != nil {
+		r.Error = err.Error()
+	}
+
+	if s.writes() {
+		r.Promoted = time.UnixMilli(cmp.Or(s.opts.Role.Promoted, s.opts.Role.First)).UTC()
+		r.Drill, r.Unmerged = m.Site.Drill, v.unmerged(m) != nil
+		r.Advice = s.advice(m, v)
+		return r
+	}
+
+	if m.At != 0 {
+		r.Until = time.UnixMilli(m.Until()).UTC()
+	}
+	r.PrimaryDown = s.health.current()
+	allKnown := v.err == nil && !v.pending
+	r.NoPrimary = allKnown && v.source(m) == nil && r.Phase == "" && !v.switching()
+	return r
+}
+
+// lastError returns what keeps this node from reading the other site.
+func (s *Site) lastError(m standby.Cursor, v view) error {
+	if err := s.mergeErr.Load(); err != nil {
+		return *err
+	}
+	if len(v.sites) == 0 || !s.writes() && v.source(m) == nil {
+		return v.err
+	}
+	if f := s.follower.Load(); f != nil && s.decides() {
+		return f.Err()
+	}
+	return nil
+}
+
+// PrimaryURL returns a URL of the site that this standby follows, or "".
+func (s *Site) PrimaryURL() string {
+	if primary := s.watcher.view().source(s.cursor()); primary != nil {
+		return withoutCredentials(primary.urls[0])
+	}
+	return ""
+}
+
+func withoutCredentials(text string) string {
+	u, err := url.Parse(text)
+	if err != nil {
+		return ""
+	}
+	return u.Redacted()
+}
+
+// ManualSteps are what is left to do after a promotion if either site cannot switch by itself.
+const ManualSteps = "Stop the former primary, run barograph import with its data directories, and start it with this site's URLs " +
+	"under barograph.follow. If it has ever been promoted, also run barograph cluster demote there."
+
+// advice returns what is left to do after a promotion, in sentences.
+func (s *Site) advice(m standby.Cursor, v view) (all []string) {
+	rival := v.primary()
+	switch {
+	case m.Promoted == 0:
+		return nil
+	case m.Site.Drill:
+		return []string{"This is a drill, because notifications were disabled at the promotion: no site is demoted, and /-/primary does not send writers here. " +
+			"End it with barograph cluster demote. To take over instead, enable notifications, and promote this site again."}
+	case !s.finalized():
+		return []string{"No site was demoted, and nothing is fetched from the former primary: sites do that " + protocol.Finalize + ".", ManualSteps}
+	case rival != nil && s.obstacle(rival) != "":
+		all = append(all, "The other site is still a primary, because "+s.obstacle(rival)+".", remedy(rival))
+	}
+
+	if m.Site.Outstanding {
+		text := fmt.Sprintf("Outstanding: what the former primary accepted after %s", time.UnixMilli(m.Site.Until).UTC().Format(time.RFC3339))
+		if backlog := m.BacklogLength().Round(time.Second); backlog > 0 {
+			text += fmt.Sprintf(", and %s of history that was still to be copied or compared", backlog)
+		}
+		all = append(all, text+". This site fetches that once the former primary runs with this site's URLs under barograph.follow. "+
+			"If its upgrade to 0.5.0 is not finalized, run barograph import with its data directories first.")
+	}
+	return all
+}
+
+// obstacle returns why a primary would not yield to this site, or "".
+func (s *Site) obstacle(primary *Status) string {
+	switch {
+	case primary.ID == "":
+		return "it runs a release before 0.5.0"
+	case !primary.Finalized:
+		return "its upgrade to 0.5.0 is not finalized"
+	case !primary.Follows:
+		return "it has no barograph.follow that names this site"
+	case !slices.Contains(primary.Reaches, s.opts.ClusterID()):
+		return "it has not reached this site through its barograph.follow"
+	case primary.Leaderless:
+		return "it has no Raft leader"
+	}
+	return ""
+}
+
+// remedy says how a primary with an obstacle becomes a standby.
+func remedy(primary *Status) string {
+	switch {
+	case !primary.Finalized:
+		return ManualSteps
+	case !primary.Follows:
+		return "Restart it with this site's URLs under barograph.follow."
+	}
+	return "It becomes a standby as soon as that has changed."
+}

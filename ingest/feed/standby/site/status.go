@@ -1,0 +1,151 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/merge"
+)
+
+// Path is where a node gives its Status to other sites.
+const Path = "/api/v1/region/site"
+
+const (
+	maxRequestBytes = 1 << 10
+	// writesMethod tells whether a node runs as a primary.
+	writesMethod  = "site.writes"
+	writesTimeout = 2 * time.Second
+)
+
+// request selects the larger parts of a Status.
+type request struct {
+	Details       bool `json:"details,omitempty"`
+	Configuration bool `json:"configuration,omitempty"`
+}
+
+// Status is what a site says about itself. docs/formats/follow.md describes it.
+type Status struct {
+	// ID is that of the cluster. It is empty for a primary of release 0.4.0 or earlier, of which nothing else is known.
+	ID     string `json:"id"`
+	Name   string `json:"name"`
+	Region string `json:"region"`
+	// Number is that of its cursor. The status with the highest one counts.
+	Number  uint64 `json:"number"`
+	Primary bool   `json:"primary"`
+	Term    uint64 `json:"term"`
+	Drill   bool   `json:"drill,omitempty"`
+
+	Finalized bool `json:"finalized"`
+	// Follows is set if it has barograph.follow. Reaches has the IDs of the sites that respond at those URLs, and Source that of
+	// the one which it has read last.
+	Follows bool     `json:"follows"`
+	Reaches []string `json:"reaches,omitempty"`
+	Source  string   `json:"source,omitempty"`
+
+	Leaderless   bool `json:"leaderless,omitempty"`
+	RulesStalled bool `json:"rulesStalled,omitempty"`
+
+	// PhaseAge is a duration, since the clocks of two sites may differ.
+	Phase    standby.Phase    `json:"phase,omitempty"`
+	PhaseAge time.Duration    `json:"phaseAge,omitempty"`
+	Partner  string           `json:"partner,omitempty"`
+	Resigned int64            `json:"resigned,omitempty"`
+	Merged   map[string]int64 `json:"merged,omitempty"`
+
+	RawRetention time.Duration `json:"rawRetention"`
+	Retention    time.Duration `json:"retention"`
+
+	Details
+	Configuration map[string]string `json:"configuration,omitempty"`
+
+	// urls are those at which the site has responded.
+	urls []string
+}
+
+// Details is the part of a Status that only decisions need.
+type Details struct {
+	Detailed bool `json:"detailed,omitempty"`
+	// ReadOnly is set once all living nodes of a former primary have stopped writing.
+	ReadOnly bool          `json:"readOnly,omitempty"`
+	Fork     standby.Fork  `json:"fork,omitzero"`
+	Profile  merge.Profile `json:"profile,omitzero"`
+	// Revision changes whenever the site has merged another history into its own.
+	Revision    uint64          `json:"revision,omitempty"`
+	RemoteWrite json.RawMessage `json:"remoteWrite,omitempty"`
+}
+
+// switches reports whether the site yields to higher terms, and fetches the writes of its predecessor.
+func (s *Status) switches() bool { return s.Finalized && s.Follows }
+
+// outranks reports whether the site has a better claim to be the primary than one with this term and ID.
+func (s *Status) outranks(term uint64, id string) bool {
+	return s.Term > 0 && !s.Drill && cmp.Or(cmp.Compare(s.Term, term), cmp.Compare(s.ID, id)) > 0
+}
+
+// ServeHTTP responds with the Status.
+func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var q request
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequestBytes)).Decode(&q); err != nil {
+		http.Error(w, "decode the request: "+err.Error(), http.StatusBadRequest)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(s.status(r.Context(), q)) // The other site has gone.
+}
+
+// statusOf returns the part of a Status that follows from the cursor.
+func statusOf(id string, m standby.Cursor, now time.Time) Status {
+	status := Status{
+		ID: id, Number: m.Number, Primary: m.IsPrimary(), Term: m.Site.Term, Drill: m.Site.Drill && m.Site.Phase != standby.TakingOver,
+		Source: m.Primary, Phase: m.Site.Phase, Partner: m.Site.Partner, Resigned: m.Site.Resigned, Merged: m.Site.Merged,
+	}
+	if m.Site.Phase != "" {
+		status.PhaseAge = now.Sub(time.UnixMilli(m.Site.PhaseSince))
+	}
+	return status
+}
+
+func (s *Site) status(ctx context.Context, q request) Status {
+	m := s.cursor()
+	status := statusOf(s.opts.ClusterID(), m, time.Now())
+	if !s.opts.Follows && !status.Primary { // Its section was removed, so what it has recorded no longer applies.
+		status = Status{ID: status.ID, Number: status.Number, Primary: true}
+	}
+	status.Name, status.Region = s.opts.Name, s.opts.Region
+	status.Finalized, status.Follows = s.finalized(), s.opts.Follows
+	for _, other := range s.watcher.view().sites {
+		status.Reaches = append(status.Reaches, other.ID)
+	}
+
+	_, hasLeader := s.opts.Peers.Leader()
+	status.Leaderless = !hasLeader
+	status.RulesStalled = s.writes() && s.opts.RulesStalled()
+	retention := s.opts.Retention()
+	status.RawRetention, status.Retention = retention.Samples, retention.Longest
+
+	if q.Details {
+		profile := s.opts.Merger.Profile()
+		status.Details = Details{
+			Detailed: true, ReadOnly: s.ServesSuccessor() && s.readOnly(ctx), Fork: m.Site.Fork,
+			Profile: profile, Revision: profile.Revision + m.Site.Merges, RemoteWrite: s.opts.RemoteWrite(),
+		}
+	}
+	if q.Configuration {
+		status.Configuration = s.opts.Configuration()
+	}
+	return status
+}
+
+// readOnly reports whether no living node of this cluster runs as a primary.
+func (s *Site) readOnly(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, writesTimeout)
+	defer cancel()
+	writes, err := peers.GatherJSON[bool](ctx, s.opts.Peers, writesMethod, struct{}{})
+	return err == nil && !s.writes() && !slices.Contains(writes, true)
+}
