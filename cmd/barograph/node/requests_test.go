@@ -70,6 +70,7 @@ var requests = []request{
 	{method: "POST", path: "/api/v1/read", contentType: "application/x-protobuf", body: string(snappy.Encode(nil, nil))},
 	{method: "POST", path: "/api/v1/region", contentType: "application/octet-stream", body: "?"},
 	{method: "POST", path: "/api/v1/region/follow", contentType: "application/octet-stream", body: "?"},
+	{method: "POST", path: "/api/v1/region/site", contentType: "application/json", body: "{}"},
 	{path: "/federate?match[]=up"},
 
 	{path: "/api/v1/rules"},
@@ -163,6 +164,7 @@ var requests = []request{
 	{method: "POST", path: "/api/v1/cluster/regroup/pause"},
 	{method: "POST", path: "/api/v1/cluster/acknowledge-loss"},
 	{method: "POST", path: "/api/v1/cluster/finalize"},
+	{method: "POST", path: "/api/v1/cluster/check-promotion"},
 	{method: "POST", path: "/api/v1/cluster/promote"},
 	{method: "POST", path: "/api/v1/cluster/demote"},
 
@@ -170,6 +172,7 @@ var requests = []request{
 	{path: "/health"},
 	{path: "/-/ready?whole=true"},
 	{path: "/-/ready?caught_up=true"},
+	{path: "/-/primary"},
 	{path: "/ready"},
 	{path: "/metrics"},
 	{method: "POST", path: "/-/reload"},
