@@ -108,6 +108,10 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	report, err := s.opts.Reporter.Report(r.Context(), q.Cursor)
+	if err == nil && report.Postponed && r.Header.Get(TakeoverHeader) != "" {
+		// A successor takes this report for the last one.
+		err = errors.New("too few nodes of the former primary can report their changes")
+	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
