@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/sitestatus"
 	"github.com/barograph-db/barograph/cluster/upgrade"
 )
 
@@ -47,66 +48,8 @@ type Status struct {
 	Upgrade *upgrade.Status `json:"upgrade,omitempty"`
 }
 
-// StandbyStatus describes the role of a site with barograph.follow, and the progress of its replication.
-type StandbyStatus struct {
-	// Region is the name of the region, and Follows has the URLs at which the standby reads it, without passwords.
-	Region  string   `json:"region"`
-	Follows []string `json:"follows,omitempty"`
-	// Until is the time up to which it has the newest samples; zero before it has any.
-	Until time.Time `json:"until,omitzero"`
-	// BacklogSeconds is the total length of the older time ranges that it still has to read.
-	BacklogSeconds int64 `json:"owedSeconds"`
-	// Promoted is when it became the primary; zero while it is a standby.
-	Promoted time.Time `json:"promoted,omitzero"`
-	// PrimaryDown is nil while the primary works, as far as this node knows.
-	PrimaryDown *PrimaryFailure `json:"primaryDown,omitempty"`
-	// NoPrimary is set if all sites respond, and none is the primary.
-	NoPrimary bool `json:"noPrimary,omitempty"`
-
-	// Term is that of this primary, or the highest one that this standby has seen. Drill is set if no site yields to it.
-	Term  uint64 `json:"term,omitempty"`
-	Drill bool   `json:"drill,omitempty"`
-	// Phase is the step of a switch that is under way, and Abandoned says why the last one was not completed.
-	Phase     string `json:"phase,omitempty"`
-	Abandoned string `json:"abandoned,omitempty"`
-	// Unmerged is set while a former primary has writes that its successor has not fetched.
-	Unmerged bool `json:"unmerged,omitempty"`
-	// Sites are the others that respond, and Error is what keeps this node from reading them.
-	Sites []OtherSite `json:"sites,omitempty"`
-	Error string      `json:"error,omitempty"`
-	// Advice says what is outstanding or left to do after a promotion.
-	Advice []string `json:"advice,omitempty"`
-}
-
-// Restarting is the phase in which the site has a new role, but this node still runs in the old one.
-const Restarting = "restarting"
-
-// OtherSite is a site that barograph.follow names.
-type OtherSite struct {
-	// Name is empty if it runs a release before 0.5.0.
-	Name    string `json:"name"`
-	URL     string `json:"url"`
-	Primary bool   `json:"primary"`
-	Term    uint64 `json:"term,omitempty"`
-	Drill   bool   `json:"drill,omitempty"`
-}
-
-// PrimaryFailure says why the primary of a standby can't be relied on to send alerts.
-type PrimaryFailure struct {
-	Since time.Time `json:"since"`
-	// Stalled is set if it responds, but has stopped evaluating rules. Otherwise Error says why it is unreachable.
-	Stalled bool   `json:"stalled,omitempty"`
-	Error   string `json:"error,omitempty"`
-}
-
-// Describe returns the failure as the predicate of a sentence.
-func (f *PrimaryFailure) Describe() string {
-	since := f.Since.Format(time.RFC3339)
-	if f.Stalled {
-		return "responds, but has not evaluated rules since at least " + since
-	}
-	return "has been unreachable since " + since + " (" + f.Error + ")"
-}
+// StandbyStatus describes the role of a site with barograph.follow.
+type StandbyStatus = sitestatus.Report
 
 // ZoneStatus describes a failure domain, and what would fail without it.
 type ZoneStatus struct {

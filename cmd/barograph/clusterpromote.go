@@ -15,6 +15,7 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/sitestatus"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/feed/standby/site"
 	"github.com/barograph-db/barograph/storage/backoff"
@@ -108,7 +109,7 @@ func phaseText(role *cluster.StandbyStatus) string {
 		return "Taking over: the primary stops accepting writes, and is read for the last time."
 	case standby.HandingOver:
 		return "Handing over: this site accepts no writes, and waits for the other one to take over."
-	case cluster.Restarting:
+	case sitestatus.Restarting:
 		return "The nodes are restarting in their new role."
 	}
 	return ""
@@ -179,7 +180,7 @@ func (c *clusterClient) demote(s streams) error {
 		return c.act(s, "demote", text)
 	}
 
-	i := slices.IndexFunc(role.Sites, func(o cluster.OtherSite) bool { return o.Primary })
+	i := slices.IndexFunc(role.Sites, func(o sitestatus.OtherSite) bool { return o.Primary })
 	switch {
 	case i < 0 && role.Term > 0:
 		text += "\nIt sees no primary at the moment. If there is none, run barograph cluster promote at the site that is to take over."

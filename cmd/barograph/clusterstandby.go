@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/sitestatus"
 )
 
 // standaloneError means that a node has no cluster.
@@ -53,7 +54,7 @@ func printStandby(w io.Writer, s *cluster.Status, now time.Time) {
 	}
 }
 
-func roleText(other cluster.OtherSite) string {
+func roleText(other sitestatus.OtherSite) string {
 	switch {
 	case other.Drill:
 		return "in a drill"

@@ -601,9 +601,9 @@ paths:
           application/json: {schema: {type: object}}
       responses:
         '200':
-          description: The status of the site.
+          description: The status of the site, as docs/formats/follow.md describes it.
           content:
-            application/json: {schema: {type: object}}
+            application/json: {schema: {type: object, patternProperties: {'.': {}}}}
         default: {$ref: '#/components/responses/TextError'}
 
   /federate:

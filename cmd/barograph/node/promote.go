@@ -77,6 +77,9 @@ func (s *stack) roleRoutes(shutdown context.Context) []route {
 
 	promote := change(func(ctx context.Context, r *http.Request) error {
 		err := own.Promote(ctx, site.PromoteOptions{Force: r.FormValue("force") == "true", Now: r.FormValue("now") == "true"})
+		if errors.As(err, new(site.RefusedError)) {
+			return cluster.Refusal(err)
+		}
 		if err != nil || r.FormValue("wait") == "false" {
 			return err
 		}

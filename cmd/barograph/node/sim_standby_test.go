@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -70,23 +71,35 @@ func (m *simulation) requireWritten(want map[string]int) {
 // changeRole promotes or demotes a cluster, and starts its nodes again, as the command does when they ask for it.
 func (m *simulation) changeRole(action string) {
 	m.t.Helper()
-	var before []*process
-	for _, n := range m.nodes {
-		before = append(before, n.take())
-	}
+	before := m.takeAll()
 	w := before[0].do(m.t.Context(), http.MethodPost, "/api/v1/cluster/"+action, nil)
-	for i, p := range before {
-		if w.Code != http.StatusOK {
+	if w.Code != http.StatusOK {
+		m.fail("%s: %s", action, w.Body)
+		for _, p := range before {
 			p.cancel()
 		}
+	}
+	m.restartInNewRole(before)
+	require.True(m.t, m.settle(action))
+}
+
+func (m *simulation) takeAll() (all []*process) {
+	for _, n := range m.nodes {
+		all = append(all, n.take())
+	}
+	return all
+}
+
+// restartInNewRole starts each node again when its process has ended.
+func (m *simulation) restartInNewRole(before []*process) {
+	for i, p := range before {
 		if err := <-p.done; !errors.Is(err, ErrRestart) {
-			m.fail("%s after %s: %v; %s", m.nodes[i].name, action, err, w.Body)
+			m.fail("%s does not restart: %v", m.nodes[i].name, err)
 		}
 		p.cancel()
 		m.net.Kill(m.nodes[i].name)
 		m.start(m.nodes[i])
 	}
-	require.True(m.t, m.settle(action))
 }
 
 func (m *simulation) configureAll(text string) {
@@ -161,8 +174,11 @@ func TestPromotedStandbyHasTheGroups(t *testing.T) {
 		first.startAll(first.nodes)
 		require.True(t, first.settle("the return as a standby"))
 		time.Sleep(20 * time.Second)
+		var yielding sync.WaitGroup
+		former := second.takeAll()
+		yielding.Go(func() { second.restartInNewRole(former) })
 		first.changeRole("promote")
-		second.changeRole("demote")
+		yielding.Wait()
 		time.Sleep(90 * time.Second) // After their outage, rules wait a minute for buffered samples.
 		first.requireWritten(want)
 

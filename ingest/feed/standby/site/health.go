@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/sitestatus"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 )
 
@@ -19,7 +19,7 @@ const (
 type health struct {
 	mu               sync.Mutex
 	missing, stalled stopwatch
-	failure          *cluster.PrimaryFailure
+	failure          *sitestatus.PrimaryFailure
 }
 
 func (h *health) observe(m standby.Cursor, v view, now time.Time) {
@@ -35,16 +35,16 @@ func (h *health) observe(m standby.Cursor, v view, now time.Time) {
 	polled := now.Sub(time.UnixMilli(m.At)).Abs() < unreachableTimeout
 	switch {
 	case missingFor >= unreachableTimeout && !polled:
-		h.failure = &cluster.PrimaryFailure{Since: h.missing.since.UTC(), Error: cmp.Or(v.err, errNoPrimary).Error()}
+		h.failure = &sitestatus.PrimaryFailure{Since: h.missing.since.UTC(), Error: cmp.Or(v.err, errNoPrimary).Error()}
 	case stalledFor >= stalledTimeout:
-		h.failure = &cluster.PrimaryFailure{Since: h.stalled.since.UTC(), Stalled: true}
+		h.failure = &sitestatus.PrimaryFailure{Since: h.stalled.since.UTC(), Stalled: true}
 	default:
 		h.failure = nil
 	}
 }
 
 // current returns the failure of the primary once it has lasted long enough to page somebody, or else nil.
-func (h *health) current() *cluster.PrimaryFailure {
+func (h *health) current() *sitestatus.PrimaryFailure {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.failure

@@ -9,7 +9,6 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/storage/backoff"
@@ -17,6 +16,9 @@ import (
 
 // stampTimeout limits how long a failing node delays a promotion.
 const stampTimeout = 3 * time.Second
+
+// RefusedError is an error that a repeated promotion would meet too.
+type RefusedError struct{ error }
 
 // PromoteOptions are the flags of a promotion.
 type PromoteOptions struct {
@@ -34,7 +36,7 @@ func (s *Site) Promote(ctx context.Context, o PromoteOptions) error {
 		}
 		err := s.opts.Replication.Promote(ctx)
 		if errors.Is(err, standby.ErrEmpty) {
-			return cluster.Refusal(err)
+			return RefusedError{err}
 		}
 		return err
 	}
@@ -43,7 +45,7 @@ func (s *Site) Promote(ctx context.Context, o PromoteOptions) error {
 	drill := s.watcher.settings().Silent
 	if primary := v.primary(); primary != nil && primary.switches() && !drill && !o.Force && s.cursor().Site.Phase == "" {
 		if shorter := s.shorterRetention(primary); shorter != "" {
-			return cluster.Refusal(fmt.Errorf("this site %s, so queries would lose history; to switch all the same, add --force", shorter))
+			return RefusedError{fmt.Errorf("this site %s, so queries would lose history; to switch all the same, add --force", shorter)}
 		}
 	}
 	return s.change(ctx, func(m *standby.Cursor) error { return s.begin(ctx, m, v, o, drill) })
@@ -55,7 +57,7 @@ func (s *Site) begin(ctx context.Context, m *standby.Cursor, v view, o PromoteOp
 	primary, former := v.source(*m), v.site(m.Primary)
 	switch {
 	case m.Site.Phase == standby.HandingOver:
-		return cluster.Refusal(errors.New("this site is handing over to another one; if that does not take over, this one resumes within minutes"))
+		return RefusedError{errors.New("this site is handing over to another one; if that does not take over, this one resumes within minutes")}
 
 	case m.IsPrimary():
 		// This settles a contest between two primaries, or turns a drill into a failover.
@@ -80,7 +82,7 @@ func (s *Site) begin(ctx context.Context, m *standby.Cursor, v view, o PromoteOp
 		m.Site.First, m.Site.Term = now, v.nextTerm(m.Site.Term)
 
 	default:
-		return cluster.Refusal(fmt.Errorf("%w; a first primary needs start_as: primary under barograph.follow, and a restart", standby.ErrEmpty))
+		return RefusedError{fmt.Errorf("%w; a first primary needs start_as: primary under barograph.follow, and a restart", standby.ErrEmpty)}
 	}
 	return nil
 }

@@ -7,26 +7,26 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/cluster/sitestatus"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 )
 
 // Report describes the role of this site for its operators. It must have barograph.follow.
-func (s *Site) Report() *cluster.StandbyStatus {
+func (s *Site) Report() *sitestatus.Report {
 	m, v := s.cursor(), s.watcher.view()
-	r := &cluster.StandbyStatus{
+	r := &sitestatus.Report{
 		Region: s.opts.Region, Term: m.Site.Term, Phase: string(m.Site.Phase), Abandoned: m.Site.Abandoned,
 		Unmerged: m.Site.Resigned != 0, BacklogSeconds: int64(m.BacklogLength().Seconds()),
 	}
 	if m.IsPrimary() != s.writes() && r.Phase == "" {
-		r.Phase = cluster.Restarting
+		r.Phase = sitestatus.Restarting
 	}
 	for _, text := range s.watcher.settings().URLs {
 		r.Follows = append(r.Follows, withoutCredentials(text))
 	}
 	for _, o := range v.sites {
-		r.Sites = append(r.Sites, cluster.OtherSite{Name: o.Name, URL: withoutCredentials(o.urls[0]), Primary: o.Primary, Term: o.Term, Drill: o.Primary && o.Drill})
+		r.Sites = append(r.Sites, sitestatus.OtherSite{Name: o.Name, URL: withoutCredentials(o.urls[0]), Primary: o.Primary, Term: o.Term, Drill: o.Primary && o.Drill})
 	}
 	if err := s.lastError(m, v); err != nil {
 		r.Error = err.Error()
