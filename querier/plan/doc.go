@@ -11,7 +11,7 @@
 // A shard is read from one replica that is complete, alive and without a gap in the query's times. Each node has its
 // own fixed order of preference: itself, then its zone, then the other zones (see rankNodes). So a plan needs about one
 // node for each replica set, and different nodes spread their queries over the replicas. A node that has just missed
-// its heartbeats is read only for samples that the others lack.
+// its heartbeats is read only for samples that the others lack. So is one that has yet to apply a deletion in the query's times.
 //
 // # Gaps
 //

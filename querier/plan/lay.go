@@ -128,7 +128,9 @@ func (y *layer) shard(s series.Shard) {
 			})
 		}
 	}
-	all = y.heard(s, all)
+	// A replica with deleted samples is also avoided for the times around them, since it returns whole chunks.
+	all = y.avoid(s, all, func(r replica) bool { return len(r.stale) > 0 })
+	all = y.avoid(s, all, func(r replica) bool { return y.silent[r.node] })
 	y.all = all
 	enough := y.placement.Enough(s)
 	switch {
@@ -199,13 +201,12 @@ func (y *layer) hasExpired(s series.Shard, some []replica, t timeRange) bool {
 	return expired == len(some) || expired > 0 && len(some) == len(y.whole[s])
 }
 
-// heard returns the replicas without silent ones, if the others have all samples together.
-func (y *layer) heard(s series.Shard, all []replica) []replica {
-	silent := func(r replica) bool { return y.silent[r.node] }
-	if !slices.ContainsFunc(all, silent) {
+// avoid returns the replicas without the unwanted ones, if the others have all samples together.
+func (y *layer) avoid(s series.Shard, all []replica, unwanted func(replica) bool) []replica {
+	if !slices.ContainsFunc(all, unwanted) {
 		return all
 	}
-	rest := slices.DeleteFunc(slices.Clone(all), silent)
+	rest := slices.DeleteFunc(slices.Clone(all), unwanted)
 	if len(rest) == 0 {
 		return all
 	}
