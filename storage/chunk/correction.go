@@ -69,17 +69,60 @@ func (cs Corrections) from(t int64) Corrections {
 	return cs[sort.Search(len(cs), func(i int) bool { return cs[i].Maxt >= t }):]
 }
 
+// advance skips the corrections of one series that end before t, and returns the one that affects t, if any.
+func (cs *Corrections) advance(t int64) *Correction {
+	for len(*cs) > 0 && (*cs)[0].Maxt < t {
+		*cs = (*cs)[1:]
+	}
+	if len(*cs) == 0 {
+		return nil
+	}
+	if c := &(*cs)[0]; c.Mint <= t && (t-c.Mint)%c.Step == 0 {
+		return c
+	}
+	return nil
+}
+
+// appendFloats is appendCorrected for plain floats, which need not be encoded one by one.
+func (cs Corrections) appendFloats(dst []Chunk, c Chunk) ([]Chunk, error) {
+	times, values, err := Decode(nil, nil, c)
+	if err != nil {
+		return nil, err
+	}
+
+	kept := 0
+	for i, t := range times {
+		times[kept], values[kept] = t, values[i]
+		if correction := cs.advance(t); correction != nil {
+			if correction.Value == nil {
+				continue
+			}
+			values[kept] = correction.Value.V
+		}
+		kept++
+	}
+	if kept == 0 {
+		return dst, nil
+	}
+	corrected, _ := EncodeFloats(nil, times[:kept], values[:kept])
+	return append(dst, corrected), nil
+}
+
 func (cs Corrections) appendCorrected(dst []Chunk, c Chunk) ([]Chunk, error) {
+	toHistogram := func(c Correction) bool { return c.Value != nil && c.Value.Kind() != series.Float }
+	if c.Enc == Decimal && !c.PackedStarts() && !slices.ContainsFunc(cs, toHistogram) {
+		return cs.appendFloats(dst, c)
+	}
+
 	var b Builder
 	it := NewIterator([]Chunk{c})
 	for it.Next() != chunkenc.ValNone {
 		s := it.Sample()
-		cs = cs.from(s.T)
-		if len(cs) > 0 && cs[0].Mint <= s.T && (s.T-cs[0].Mint)%cs[0].Step == 0 {
-			if cs[0].Value == nil {
+		if correction := cs.advance(s.T); correction != nil {
+			if correction.Value == nil {
 				continue
 			}
-			s.V, s.H, s.FH = cs[0].Value.V, cs[0].Value.H, cs[0].Value.FH
+			s.V, s.H, s.FH = correction.Value.V, correction.Value.H, correction.Value.FH
 		}
 		if err := b.Append(s); err != nil {
 			return nil, err
