@@ -173,17 +173,18 @@ func (m *Merger) mergeContested(ctx context.Context, d decider, all []contested)
 		return nil
 	}
 	return m.inTurn(ctx, func() error {
+		recent := d.span.Maxt > settledUntil()
 		p, err := m.makePlan(ctx, d, all)
 		if err != nil {
 			return err
 		}
-		if m.opts.Standby || len(p.corrections) == 0 && !p.reload {
+		if m.opts.Standby || len(p.corrections) == 0 && len(p.tails) == 0 {
 			return m.apply(ctx, p)
 		}
 
 		return m.duringPause(ctx, func(ctx context.Context) error {
-			// The gateways may have stored more outdated repeats since the plan was made.
-			if p.reload {
+			// The gateways may have stored more outdated repeats in the span since the plan was made.
+			if recent && len(p.tails) > 0 {
 				if p, err = m.makePlan(ctx, d, all); err != nil {
 					return err
 				}
@@ -208,6 +209,10 @@ func (m *Merger) inTurn(ctx context.Context, change func() error) error {
 }
 
 func (m *Merger) apply(ctx context.Context, p *plan) error {
+	if err := p.complete(ctx); err != nil {
+		return err
+	}
+
 	for rest := p.corrections; len(rest) > 0; {
 		encoded, n, err := rest.Encode(maxCorrectionBytes)
 		if err != nil {
@@ -222,7 +227,6 @@ func (m *Merger) apply(ctx context.Context, p *plan) error {
 		rest = rest[n:]
 	}
 
-	slices.SortFunc(p.additions, chunk.CompareSeries)
 	return m.importAll(ctx, p.additions)
 }
 

@@ -33,32 +33,43 @@ type contested struct {
 
 // plan has the changes for many series.
 type plan struct {
-	corrections chunk.Corrections
-	additions   []chunk.Series
-	// reload says that a gateway may have an outdated value.
-	reload bool
-}
-
-// planner makes a plan.
-type planner struct {
 	decider
 	store feed.Store
 
-	plan        plan
-	tails       map[series.Fingerprint]*edit
+	corrections chunk.Corrections
+	additions   []chunk.Series
+	// tails are the series whose outdated repeats may go on after followed. Their corrections are not yet among the others.
+	tails    map[series.Fingerprint]*edit
+	followed int64
+
 	own, theirs history // buffers
 }
 
+// makePlan plans all but the end of the tails, where gateways may still add repeats.
 func (m *Merger) makePlan(ctx context.Context, d decider, all []contested) (*plan, error) {
-	p := &planner{decider: d, store: m.opts.Store, tails: map[series.Fingerprint]*edit{}}
+	p := &plan{decider: d, store: m.opts.Store, tails: map[series.Fingerprint]*edit{}, followed: d.span.Maxt}
 	if err := p.mergeSpan(ctx, all); err != nil {
 		return nil, err
 	}
-	if err := p.correctTails(ctx); err != nil {
-		return nil, err
+	return p, p.followTails(ctx, settledUntil())
+}
+
+// settledUntil returns a time up to which no gateway stores repeats any more, although it backdates those that it has missed.
+func settledUntil() int64 { return time.Now().UnixMilli() - margin }
+
+// complete follows the tails to the present, and sorts the plan.
+func (p *plan) complete(ctx context.Context) error {
+	// Other clocks may be ahead.
+	if err := p.followTails(ctx, time.Now().UnixMilli()+maxSpacing); err != nil {
+		return err
 	}
-	slices.SortStableFunc(p.plan.corrections, func(a, b chunk.Correction) int { return cmp.Compare(a.Fingerprint, b.Fingerprint) })
-	return &p.plan, nil
+	for fp := range p.tails {
+		p.finish(fp)
+	}
+
+	slices.SortStableFunc(p.corrections, func(a, b chunk.Correction) int { return cmp.Compare(a.Fingerprint, b.Fingerprint) })
+	slices.SortFunc(p.additions, chunk.CompareSeries)
+	return nil
 }
 
 // nearby returns the span of this site's samples that nearly always suffices to decide on a series.
@@ -77,7 +88,7 @@ func (d decider) needed(c class) series.Span {
 
 func (d decider) forkIsOld() bool { return d.span.Mint-d.fork.Since > maxForkAge }
 
-func (p *planner) mergeSpan(ctx context.Context, all []contested) error {
+func (p *plan) mergeSpan(ctx context.Context, all []contested) error {
 	of := feed.TimeRange{Span: p.span}
 	pending := make(map[string]*contested, len(all))
 	for _, s := range all {
@@ -112,7 +123,7 @@ func (p *planner) mergeSpan(ctx context.Context, all []contested) error {
 	return nil
 }
 
-func (p *planner) mergeSeries(s *contested, own []chunk.Chunk) (err error) {
+func (p *plan) mergeSeries(s *contested, own []chunk.Chunk) (err error) {
 	if isDownsampled(own, p.span) || isDownsampled(s.Chunks, p.span) {
 		p.add(s.Series, s.Chunks)
 		return nil
@@ -152,29 +163,28 @@ func isDownsampled(chunks []chunk.Chunk, span series.Span) bool {
 	})
 }
 
-func (p *planner) add(s chunk.Series, chunks []chunk.Chunk) {
+func (p *plan) add(s chunk.Series, chunks []chunk.Chunk) {
 	if len(chunks) > 0 {
 		s.Chunks = chunks
-		p.plan.additions = append(p.plan.additions, s)
+		p.additions = append(p.additions, s)
 	}
 }
 
 // finish moves the corrections of a series to the plan.
-func (p *planner) finish(fp series.Fingerprint) {
+func (p *plan) finish(fp series.Fingerprint) {
 	for _, c := range p.tails[fp].corrections {
 		c.Fingerprint = fp
-		p.plan.corrections = append(p.plan.corrections, c)
+		p.corrections = append(p.corrections, c)
 	}
 	delete(p.tails, fp)
 }
 
-// correctTails follows outdated repeats from the end of the span to the next push, or to the present. Most end soon, so it reads
-// little at first, and at most a day at a time.
-func (p *planner) correctTails(ctx context.Context) error {
-	of := feed.TimeRange{Span: p.span}
-	end := time.Now().UnixMilli() + maxSpacing // Other clocks may be ahead.
-	for length := margin; len(p.tails) > 0 && of.Maxt < end; length = min(4*length, day) {
-		of = feed.TimeRange{Span: series.Span{Mint: of.Maxt + 1, Maxt: of.Maxt + length}}
+// followTails corrects outdated repeats up to the next push, or up to end. Most stop soon, so it reads little at first, and at most
+// a day at a time.
+func (p *plan) followTails(ctx context.Context, end int64) error {
+	for length := margin; len(p.tails) > 0 && p.followed < end; length = min(4*length, day) {
+		of := feed.TimeRange{Span: series.Span{Mint: p.followed + 1, Maxt: min(p.followed+length, end)}}
+		p.followed = of.Maxt
 		for fp := range p.tails {
 			of.Partitions = of.Partitions.With(partitionOf(fp))
 		}
@@ -196,11 +206,6 @@ func (p *planner) correctTails(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-	}
-
-	p.plan.reload = len(p.tails) > 0
-	for fp := range p.tails {
-		p.finish(fp)
 	}
 	return nil
 }
