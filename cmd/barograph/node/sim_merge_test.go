@@ -50,7 +50,6 @@ func TestImportIntoPromotedSite(t *testing.T) {
 
 		second.startAll(second.nodes)
 		require.True(t, second.settle("the loss of the primary"))
-		time.Sleep(30 * time.Second) // The nodes elect a leader, and find the primary unreachable.
 		second.changeRole("promote")
 		time.Sleep(30 * time.Second)
 		push(second, "moved_total", 120)

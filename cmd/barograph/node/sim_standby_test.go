@@ -92,14 +92,18 @@ func (m *simulation) takeAll() (all []*process) {
 
 // restartInNewRole starts each node again when its process has ended.
 func (m *simulation) restartInNewRole(before []*process) {
+	var all sync.WaitGroup
 	for i, p := range before {
-		if err := <-p.done; !errors.Is(err, ErrRestart) {
-			m.fail("%s does not restart: %v", m.nodes[i].name, err)
-		}
-		p.cancel()
-		m.net.Kill(m.nodes[i].name)
-		m.start(m.nodes[i])
+		all.Go(func() {
+			if err := <-p.done; !errors.Is(err, ErrRestart) {
+				m.fail("%s does not restart: %v", m.nodes[i].name, err)
+			}
+			p.cancel()
+			m.net.Kill(m.nodes[i].name)
+			m.start(m.nodes[i])
+		})
 	}
+	all.Wait()
 }
 
 func (m *simulation) configureAll(text string) {

@@ -45,24 +45,16 @@ func change(ctx context.Context, s *State, propose feed.Proposer, do func(Cursor
 	}
 }
 
-// Change commits what edit makes of the cursor, unless that is the same. edit is called again if another cursor is faster.
-func (c *Cluster) Change(ctx context.Context, edit func(*Cursor) error) error {
-	var number uint64
+// Change commits what edit makes of the cursor, unless that is the same, and returns the result. edit is called again if another
+// cursor is faster. This node may apply the result later.
+func (c *Cluster) Change(ctx context.Context, edit func(*Cursor) error) (next Cursor, _ error) {
 	err := change(ctx, c.state, c.propose, func(before Cursor) (Cursor, error) {
-		next := before
+		next = before
 		err := edit(&next)
 		if !reflect.DeepEqual(next, before) {
 			next.Number++
 		}
-		number = next.Number
 		return next, err
 	})
-
-	// A Raft follower applies the command a moment after the leader.
-	for err == nil && c.state.Cursor().Number < number {
-		if !backoff.Sleep(ctx, 10*time.Millisecond) {
-			err = ctx.Err()
-		}
-	}
-	return err
+	return next, err
 }

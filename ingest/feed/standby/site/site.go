@@ -20,7 +20,7 @@ const (
 	tickInterval = 500 * time.Millisecond
 	// startTimeout is how long a starting primary waits for each of its own cluster and the other sites.
 	startTimeout  = 3 * time.Second
-	commitTimeout = 10 * time.Second
+	commitTimeout = 30 * time.Second
 )
 
 var errNoPrimary = errors.New("none of the URLs in barograph.follow belongs to a primary, and a standby can't be followed")
@@ -32,6 +32,8 @@ type Site struct {
 	health   health
 	follower atomic.Pointer[standby.Follower] // nil on a primary
 	mergeErr atomic.Pointer[error]            // of the last attempt to fetch or reconcile; nil after a success
+	// committed is a cursor from this node that it has not applied yet. After a change of role, the leader may restart first.
+	committed atomic.Pointer[standby.Cursor]
 
 	// These belong to the goroutine that decides.
 	lost, yielded, stopped stopwatch
@@ -65,6 +67,9 @@ func (s *Site) decides() bool {
 // cursor returns the committed cursor, or what the node's role says if Raft is not that far.
 func (s *Site) cursor() standby.Cursor {
 	m := s.opts.State.Cursor()
+	if own := s.committed.Load(); own != nil && own.Number > m.Number {
+		m = *own
+	}
 	if m.Number == 0 || m.Number < s.opts.Role.Number {
 		return s.opts.Role.Cursor()
 	}
@@ -135,7 +140,11 @@ func (s *Site) replaced(m standby.Cursor, v view) bool {
 func (s *Site) change(ctx context.Context, edit func(*standby.Cursor) error) error {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	return s.opts.Replication.Change(ctx, edit)
+	next, err := s.opts.Replication.Change(ctx, edit)
+	if err == nil && next.Number > s.cursor().Number {
+		s.committed.Store(&next)
+	}
+	return err
 }
 
 // Run watches the other sites, and acts while this node is the leader, until ctx ends.
