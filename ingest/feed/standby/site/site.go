@@ -219,7 +219,7 @@ func (s *Site) advance(ctx context.Context, now *situation) error {
 		return nil
 	})
 	if err == nil && next.event != "" {
-		s.opts.Logger.Info(next.event, "term", s.cursor().Site.Term)
+		s.opts.Logger.Info("The state of this site has changed", "event", next.event, "term", s.cursor().Site.Term)
 	}
 	return err
 }
