@@ -39,7 +39,7 @@ func newPromoteCommand(group *kingpin.CmdClause, c *clusterClient) command {
 	clause := group.Command("promote", "Make a standby the primary. If the primary is up, the standby catches up first, and the two swap their roles.")
 	c.register(clause)
 	clause.Flag("check", "Change nothing, and say whether a failover would work. The exit code is 1 if there are findings.").BoolVar(&p.check)
-	clause.Flag("force", "Replace a live primary although this site has a shorter retention.").BoolVar(&c.force)
+	clause.Flag("force", "Replace a live primary although this site has a shorter retention, or promote a standby that has replicated nothing.").BoolVar(&c.force)
 	clause.Flag("now", "Do not catch up first. What is missing is fetched afterwards.").BoolVar(&p.now)
 	clause.Flag("wait", "Show the progress until the node accepts writes. With --no-wait, the switch runs in the background.").Default("true").BoolVar(&c.wait)
 	return command{clause: clause, run: p.run}
@@ -63,7 +63,7 @@ func (p *promotion) run(s streams) error {
 
 	st, err := p.awaitRole(ctx, func(role *cluster.StandbyStatus) (bool, error) {
 		if role.Phase == "" && role.Promoted.IsZero() && role.Abandoned != "" {
-			return false, fmt.Errorf("this site stays a standby, because %s; run the command again, with --now to skip catching up", role.Abandoned)
+			return false, fmt.Errorf("this site stays a standby, because %s; see barograph cluster status before you run the command again", role.Abandoned)
 		}
 		p.printProgress(s, role)
 		return role.Phase == "" && !role.Promoted.IsZero(), nil
@@ -94,6 +94,9 @@ func (p *promotion) printProgress(s streams, role *cluster.StandbyStatus) {
 func phaseText(role *cluster.StandbyStatus) string {
 	switch standby.Phase(role.Phase) {
 	case standby.CatchingUp:
+		if len(role.Sites) == 0 {
+			return "Catching up, but the primary does not respond. If it is lost, run the command again with --now."
+		}
 		text := "Catching up, while the primary still accepts writes."
 		if role.BacklogSeconds > 0 {
 			text += fmt.Sprintf(" Left to copy or compare: %s of history.", backlogText(float64(role.BacklogSeconds)))

@@ -89,7 +89,7 @@ func printRole(w io.Writer, s *cluster.Status, now time.Time) {
 		from = " (" + escape(strings.Join(c.Follows, ", ")) + ")"
 	}
 	if c.Until.IsZero() {
-		fmt.Fprintf(w, "This %s is a standby of region %s%s, and has no samples of it yet. If this persists, see its log for the reason.\n", what, region, from)
+		fmt.Fprintf(w, "This %s is a standby of region %s%s, and has not replicated any samples yet. If this persists, see its log for the reason.\n", what, region, from)
 		return
 	}
 	older := ""

@@ -3,11 +3,13 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/prometheus/prometheus/promql"
 
 	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/merge"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/rules"
@@ -18,7 +20,7 @@ import (
 // openMerger prepares merging the history of another site into this one. It starts nothing.
 func (s *stack) openMerger(*scope) error {
 	opts := merge.Options{
-		Standby: s.isStandby, Describe: s.mergeProfile, Lists: s.pushLists(), Deletions: s.states.deletions.All,
+		Standby: s.isStandby, Describe: s.mergeProfile, Lists: s.pushLists(), Deletions: s.lastingDeletions,
 		Store: s.feedStore(), Import: s.imports.Import,
 		Correct: func(ctx context.Context, _ series.Span, encoded []byte) error { return s.db.Correct(ctx, 0, encoded) },
 		State:   s.states.merge, Propose: s.peers.Propose, Supported: s.gate(protocol.Sites), Logger: s.logger,
@@ -28,6 +30,12 @@ func (s *stack) openMerger(*scope) error {
 	}
 	s.merger = merge.New(opts)
 	return nil
+}
+
+// lastingDeletions returns the deletions of this cluster's users, except for those of a drill that has become a failover.
+func (s *stack) lastingDeletions() []catalog.Deletion {
+	drillEnd := s.states.standby.Cursor().Site.Fork.DrillEnd
+	return slices.DeleteFunc(s.states.deletions.All(), func(d catalog.Deletion) bool { return d.At < drillEnd })
 }
 
 // mergeImport is bulk.HandlerOptions.Merge.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/feed/standby/site"
@@ -29,14 +31,15 @@ func (s *stack) openSite(*scope) error {
 	rules, follower := s.ruling.Load(), s.followerOptions()
 	own := site.New(site.Options{
 		Region: s.cfg.RegionName(), Name: cmp.Or(s.cfg.Cluster.Name, s.cfg.Name), ClusterID: s.clusterID, Follows: s.follows, Role: s.role,
-		Peers: s.peers, State: s.states.standby, Replication: s.replication, Sync: s.catalogs.Sync,
+		Standalone: s.member == nil, Peers: s.peers, State: s.states.standby, Replication: s.replication, Sync: s.catalogs.Sync,
 		Connect: func(settings standby.Settings, takeover bool) *standby.Peer {
 			opts := follower
 			opts.ClusterID = s.clusterID()
 			return standby.NewPeer(opts, settings, takeover)
 		},
 
-		Stamp: s.feedStamp, Store: s.feedStore(), Retention: s.feedRetention, Merger: s.merger,
+		Report: s.ownChanges, HasSamples: func() bool { return hasSamples(s.db) },
+		Store: s.feedStore(), Retention: s.feedRetention, Merger: s.merger,
 		Deletions: s.states.deletions, Delete: follower.Delete,
 
 		Groups: s.knownGroups, Mirror: s.mirrorGroups,
@@ -54,11 +57,13 @@ func (s *stack) openSite(*scope) error {
 // runSite watches the other sites. A node that finds its site replaced starts nothing else, and waits for its restart.
 func (s *stack) runSite(c *scope) error {
 	s.routes = append(s.routes, s.roleRoutes(c.shutdown)...)
+	own := s.site.Load()
 	if !s.follows {
+		c.run(own.RecordWrites)
 		return nil
 	}
 
-	own := s.site.Load()
+	c.run(s.restoreRole)
 	s.watchConfig(func(file *config.File) {
 		if follow := file.Follow(); follow != nil { // Otherwise the last section holds until the restart.
 			own.Set(site.Settings{Settings: s.followSettings(follow), Silent: file.Barograph.Notifications.Off()})
@@ -73,12 +78,21 @@ func (s *stack) runSite(c *scope) error {
 	return nil
 }
 
-// feedStamp returns the present moment in this cluster's change feed.
-func (s *stack) feedStamp(ctx context.Context) ([]byte, error) {
+// ownChanges reports this cluster's changes, without the search for its first sample.
+func (s *stack) ownChanges(ctx context.Context, since []byte) (feed.Report, error) {
 	reporter := *s.changes
-	reporter.First = func(context.Context) int64 { return 0 } // The changes themselves are of no interest.
-	report, err := reporter.Report(ctx, nil)
-	return report.Stamp, err
+	reporter.First = func(context.Context) int64 { return math.MinInt64 }
+	return reporter.Report(ctx, since)
+}
+
+// restoreRole ends with ErrRestart if the role file was ahead of the Raft state.
+func (s *stack) restoreRole(ctx context.Context) error {
+	role, restored := s.site.Load().RestoreRole(ctx)
+	if !restored {
+		return nil
+	}
+	s.logger.Info("The role of this site has been recorded anew; starting this node again", "standby", !role.IsPrimary())
+	return cmp.Or(role.Save(s.cfg.disk, s.rolePath()), ErrRestart)
 }
 
 // standbyStatus describes the role of this site; nil if it has no barograph.follow.

@@ -78,6 +78,13 @@ func (r Role) Next(m Cursor) (next Role, differs bool) {
 	return next, true
 }
 
+// RoleOf returns the role that a cursor records.
+func RoleOf(m Cursor) Role {
+	r, _ := Role{}.Next(m)
+	r.Version, r.Number = roleVersion, m.Number
+	return r
+}
+
 // Cursor returns a cursor that keeps the role, for a cluster that has lost its own.
 func (r Role) Cursor() Cursor {
 	m := Cursor{Cursor: feed.Cursor{Number: r.Number, At: r.Until}, Promoted: r.Promoted}

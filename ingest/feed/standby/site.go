@@ -70,6 +70,11 @@ type Fork struct {
 	From string `json:"from"`
 	// Stamp is that moment in the standby's own change feed.
 	Stamp []byte `json:"stamp,omitempty"`
+	// FromStamp is the standby's position in the primary's feed. A primary that does not know it may lack what the standby has,
+	// and compares its whole history. It is empty if that is known to be necessary.
+	FromStamp []byte `json:"fromStamp,omitempty"`
+	// DrillEnd is when a drill became a failover. Deletions before it are undone.
+	DrillEnd int64 `json:"drillEnd,omitempty"`
 	// RuleGroups has a hash of each rule group, by the hash of its name. It tells which site has changed a group since.
 	RuleGroups map[uint64]uint64 `json:"ruleGroups,omitempty"`
 }

@@ -22,6 +22,8 @@ const (
 	lostTimeout   = time.Minute
 	resumeTimeout = 2 * time.Minute
 	replayTimeout = 15 * time.Minute
+	// followTimeout is how long a former primary keeps its groups for a successor without barograph.follow.
+	followTimeout = 24 * time.Hour
 )
 
 // situation is everything beside the cursor on which the leader's next step depends.
@@ -100,12 +102,17 @@ func (s *situation) adoptFork(m *standby.Cursor) {
 		}
 	} else {
 		// As a further standby, this site may have missed changes that the new primary has copied.
-		all := series.Span{Mint: s.now.Add(-s.retention).UnixMilli(), Maxt: s.now.UnixMilli()}
-		m.Cursor = m.Recheck(feed.TimeRange{Span: all, Partitions: feed.AllPartitions()})
+		recheckAll(m, s.now, s.retention)
 	}
 	m.Stamp, m.Primary = fork.Stamp, other.ID
 	m.Site.Fork, m.Site.Adopted = fork, fork.At
 	m.Site.Diverged, m.Site.Merging = !m.IsPrimary(), standby.Merging{}
+}
+
+// recheckAll has the follower compare the whole history.
+func recheckAll(m *standby.Cursor, now time.Time, retention time.Duration) {
+	all := series.Span{Mint: now.Add(-retention).UnixMilli(), Maxt: now.UnixMilli()}
+	m.Cursor = m.Recheck(feed.TimeRange{Span: all, Partitions: feed.AllPartitions()})
 }
 
 func (s *situation) lead(m *standby.Cursor) step {
@@ -178,7 +185,9 @@ func (s *situation) follow(m *standby.Cursor) {
 	m.Site.Term = max(m.Site.Term, primary.Term)
 
 	fetched := primary.Merged[s.self] == m.Site.Resigned
-	if !m.Site.Diverged && (fetched || !primary.switches()) {
+	// A primary may get its barograph.follow later. That is not awaited after a drill, or if this site was demoted by hand.
+	awaited := primary.Finalized && !m.Site.Drill && m.Site.Fork.By != s.self && s.now.Sub(time.UnixMilli(m.Site.Resigned)) < followTimeout
+	if !m.Site.Diverged && (fetched || !primary.switches() && !awaited) {
 		m.Site.Resigned, m.Site.Drill = 0, false
 	}
 }

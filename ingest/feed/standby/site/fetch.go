@@ -36,7 +36,7 @@ func (s *Site) fetch(ctx context.Context, former *Status) error {
 		s.opts.Logger.Info("Fetching the last writes of the former primary", "site", former.Name)
 		began := time.Now()
 		if !former.Drill {
-			if err := p.applyChanges(ctx, m.Site.Fork, deletions); err != nil {
+			if err := p.applyChanges(ctx, m.Site.Fork, deletions, len(changes.Unverified) > 0); err != nil {
 				return err
 			}
 		}
@@ -63,8 +63,9 @@ func (s *Site) fetch(ctx context.Context, former *Status) error {
 	return p.finishFetch(ctx, former, deletions)
 }
 
-// applyChanges takes over the silences, rule groups and deletions of the former primary.
-func (p *pass) applyChanges(ctx context.Context, fork standby.Fork, deletions []*feed.Deletion) error {
+// applyChanges takes over the silences, rule groups and deletions of the former primary. If that has lost its change log, it may
+// have gone back in time, so only its new groups count.
+func (p *pass) applyChanges(ctx context.Context, fork standby.Fork, deletions []*feed.Deletion, lostLog bool) error {
 	if err := p.opts.MergeSilences(ctx, p.catalog.Alerting); err != nil {
 		return fmt.Errorf("store the silences of the former primary: %w", err)
 	}
@@ -74,6 +75,11 @@ func (p *pass) applyChanges(ctx context.Context, fork standby.Fork, deletions []
 		p.opts.Logger.Warn("Both sites have changed a rule group; discarding the version of the former primary", "group", g.String(), "discarded", g.Definition)
 	}
 	for _, g := range changes {
+		if _, existed := fork.RuleGroups[nameHash(g)]; existed && lostLog {
+			p.opts.Logger.Warn("The former primary has lost data, so its version of a rule group may be outdated; discarding it", "group", g.String(), "discarded", g.Definition)
+			continue
+		}
+		p.opts.Logger.Info("Applying a change of a rule group from the former primary", "group", g.String(), "removed", g.Definition == "")
 		if err := p.opts.SetRuleGroup(ctx, g); err != nil {
 			return fmt.Errorf("rule group %.200q of the former primary: %w", g, err)
 		}
@@ -111,7 +117,7 @@ func (p *pass) finishFetch(ctx context.Context, former *Status, deletions []*fee
 		maps.DeleteFunc(merged, func(_ string, resigned int64) bool { return time.Since(time.UnixMilli(resigned)) > mergedRetention })
 		merged[former.ID] = former.Resigned
 
-		m.Stamp = m.Site.Merging.Stamp
+		m.Stamp, m.Replaced = m.Site.Merging.Stamp, 0
 		m.Site.Merging, m.Site.Merged, m.Site.Outstanding = standby.Merging{}, merged, false
 		m.Site.Merges++
 	})

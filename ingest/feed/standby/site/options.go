@@ -17,6 +17,7 @@ type Options struct {
 	// Region is the name that all sites share, and Name that of this cluster or standalone node.
 	Region, Name string
 	ClusterID    func() string
+	Standalone   bool
 	// Follows is set if the node was started with barograph.follow. Otherwise the Site only answers requests.
 	Follows bool
 	// Role is the one with which the node was started. If it is that of a primary without a number, it comes from start_as.
@@ -30,11 +31,13 @@ type Options struct {
 	// Connect returns a client for the change feed of another site.
 	Connect func(s standby.Settings, takeover bool) *standby.Peer
 
-	// Stamp returns the present moment in this cluster's change feed.
-	Stamp     func(context.Context) ([]byte, error)
-	Store     feed.Store
-	Retention func() feed.Retention
-	Merger    *merge.Merger
+	// Report returns the changes of this cluster since a stamp.
+	Report func(ctx context.Context, since []byte) (feed.Report, error)
+	// HasSamples reports whether this node stores any.
+	HasSamples func() bool
+	Store      feed.Store
+	Retention  func() feed.Retention
+	Merger     *merge.Merger
 	// Deletions are those of this cluster's users. Delete erases samples without adding to them.
 	Deletions *feed.Deletions
 	Delete    func(context.Context, *feed.Deletion) error

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -22,7 +23,7 @@ type RefusedError struct{ error }
 
 // PromoteOptions are the flags of a promotion.
 type PromoteOptions struct {
-	// Force accepts a shorter retention than the primary's.
+	// Force accepts a shorter retention than the primary's, or a standby without samples.
 	Force bool
 	// Now skips catching up, as if the primary were down.
 	Now bool
@@ -41,7 +42,10 @@ func (s *Site) Promote(ctx context.Context, o PromoteOptions) error {
 		return err
 	}
 
-	v := s.watcher.refresh(ctx, probeInterval, request{Details: true})
+	v := s.watcher.refresh(ctx, probeInterval, request{Details: true, Configuration: true})
+	if primary := v.primary(); primary != nil && primary.PartlyFollows && !o.Now {
+		return RefusedError{errors.New("the primary cannot hand over, because " + s.obstacle(primary))}
+	}
 	drill := s.watcher.settings().Silent
 	if primary := v.primary(); primary != nil && primary.switches() && !drill && !o.Force && s.cursor().Site.Phase == "" {
 		if shorter := s.shorterRetention(primary); shorter != "" {
@@ -56,13 +60,20 @@ func (s *Site) begin(ctx context.Context, m *standby.Cursor, v view, o PromoteOp
 	now := time.Now().UnixMilli()
 	primary, former := v.source(*m), v.site(m.Primary)
 	switch {
+	case m.Site.Phase == standby.HandingOver && o.Now:
+		abandon(m, "barograph cluster promote --now has cancelled it")
+		m.Site.Term = v.nextTerm(m.Site.Term + 1) // The other site has the next term, even if it does not respond.
+
 	case m.Site.Phase == standby.HandingOver:
-		return RefusedError{errors.New("this site is handing over to another one; if that does not take over, this one resumes within minutes")}
+		return RefusedError{errors.New("this site is handing over to another one; if that does not take over, this one resumes within minutes, or at once with --now")}
 
 	case m.IsPrimary():
 		// This settles a contest between two primaries, or turns a drill into a failover.
 		if !drill && (m.Site.Drill || v.primary() != nil) {
-			m.Site.Term, m.Site.Drill = v.nextTerm(m.Site.Term), false
+			m.Site.Term = v.nextTerm(m.Site.Term)
+		}
+		if !drill && m.Site.Drill {
+			s.endDrill(ctx, m)
 		}
 
 	case m.Site.Phase != "" && !o.Now: // The switch is under way.
@@ -77,12 +88,12 @@ func (s *Site) begin(ctx context.Context, m *standby.Cursor, v view, o PromoteOp
 	case m.At != 0 || m.Site.Resigned != 0:
 		s.promote(ctx, m, v, promotion{drill: drill})
 
-	case s.writes() || v.find(func(o *Status) bool { return o.Source == s.opts.ClusterID() }) != nil:
+	case s.writes() || o.Force || v.find(func(o *Status) bool { return o.Source == s.opts.ClusterID() }) != nil:
 		// This is the first primary, which may have got barograph.follow without start_as.
 		m.Site.First, m.Site.Term = now, v.nextTerm(m.Site.Term)
 
 	default:
-		return RefusedError{fmt.Errorf("%w; a first primary needs start_as: primary under barograph.follow, and a restart", standby.ErrEmpty)}
+		return RefusedError{fmt.Errorf("%w; promote the site that has them, or add --force to make this one the primary all the same", standby.ErrEmpty)}
 	}
 	return nil
 }
@@ -115,14 +126,9 @@ func (s *Site) promote(ctx context.Context, m *standby.Cursor, v view, p promoti
 
 	// A site with unmerged writes keeps its earlier fork.
 	if m.Site.Resigned == 0 {
-		ctx, cancel := context.WithTimeout(ctx, stampTimeout)
-		defer cancel()
-		stamp, err := s.opts.Stamp(ctx)
-		if err != nil {
-			s.opts.Logger.Warn("Could not read this site's change feed; the other site will have to compare its whole history", "err", err)
-		}
-		m.Site.Fork = standby.Fork{
-			At: now, Until: until, By: s.opts.ClusterID(), From: m.Primary, Stamp: stamp, RuleGroups: hashRuleGroups(s.opts.Groups().RuleGroups),
+		m.Site.Fork = standby.Fork{At: now, Until: until, By: s.opts.ClusterID(), From: m.Primary, Stamp: s.stamp(ctx)}
+		if m.Replaced == 0 { // Otherwise it also has the data of an earlier primary.
+			m.Site.Fork.FromStamp, m.Site.Fork.RuleGroups = m.Stamp, hashRuleGroups(s.opts.Groups().RuleGroups)
 		}
 	}
 
@@ -136,6 +142,35 @@ func (s *Site) promote(ctx context.Context, m *standby.Cursor, v view, p promoti
 	m.Site.RemoteWrite = s.watcher.remoteWrite(m.Primary)
 	m.Site.Switch = standby.Switch{}
 	m.Site.Resigned, m.Site.Diverged = 0, false
+}
+
+// stamp returns the present moment in this site's change feed, or nil.
+func (s *Site) stamp(ctx context.Context) []byte {
+	ctx, cancel := context.WithTimeout(ctx, stampTimeout)
+	defer cancel()
+
+	report, err := s.opts.Report(ctx, nil)
+	if err != nil {
+		s.opts.Logger.Warn("Could not read this site's change feed; the other site will have to compare its whole history", "err", err)
+	}
+	return report.Stamp
+}
+
+// endDrill turns a drill into a failover. What the drill has deleted comes back with the former primary.
+func (s *Site) endDrill(ctx context.Context, m *standby.Cursor) {
+	m.Site.Drill = false
+	fork := &m.Site.Fork
+	if fork.By != s.opts.ClusterID() {
+		return
+	}
+
+	// The new stamp hides the drill's deletions from the other site, but also its writes.
+	fork.DrillEnd, fork.Stamp, fork.FromStamp = time.Now().UnixMilli(), s.stamp(ctx), nil
+	s.undoDeletions(m)
+
+	present := hashRuleGroups(s.opts.Groups().RuleGroups)
+	fork.RuleGroups = maps.Clone(fork.RuleGroups)
+	maps.DeleteFunc(fork.RuleGroups, func(name, _ uint64) bool { return present[name] == 0 })
 }
 
 // AwaitPromotion waits for the end of a planned switch, which goes on if ctx ends first.

@@ -40,7 +40,18 @@ func (s *Site) reconcile(ctx context.Context, primary *Status) error {
 		return err
 	}
 
+	// A site that has come back from an older copy of its disks lacks more than the time since the fork.
+	var own feed.Report
+	if wasPrimary && before.Fork.From == s.opts.ClusterID() {
+		if own, err = s.opts.Report(ctx, before.Fork.FromStamp); err != nil {
+			return fmt.Errorf("read the changes of this site: %w", err)
+		}
+	}
+
 	return p.commit(ctx, func(m *standby.Cursor) {
+		if own.Unknown {
+			recheckAll(m, now, s.opts.Retention().Longest)
+		}
 		m.Site.Diverged, m.Site.Revision = false, primary.Revision
 		if wasPrimary && (before.Drill || !primary.switches()) {
 			s.undoDeletions(m)

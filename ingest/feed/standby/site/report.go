@@ -111,6 +111,10 @@ func (s *Site) advice(m standby.Cursor, v view) (all []string) {
 // obstacle returns why a primary would not yield to this site, or "".
 func (s *Site) obstacle(primary *Status) string {
 	switch {
+	case primary.clone:
+		return "one site runs on a copy of the other's data directory, so both have the same cluster ID"
+	case primary.PartlyFollows:
+		return "only some of its nodes have been restarted with barograph.follow"
 	case primary.ID == "":
 		return "it runs a release before 0.5.0"
 	case !primary.Finalized:

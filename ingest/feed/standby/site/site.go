@@ -3,6 +3,7 @@ package site
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -17,9 +18,7 @@ import (
 )
 
 const (
-	tickInterval = 500 * time.Millisecond
-	// startTimeout is how long a starting primary waits for each of its own cluster and the other sites.
-	startTimeout  = 3 * time.Second
+	tickInterval  = 500 * time.Millisecond
 	commitTimeout = 30 * time.Second
 )
 
@@ -43,8 +42,11 @@ type Site struct {
 func New(opts Options) *Site {
 	s := &Site{opts: opts}
 	s.watcher.opts = &s.opts
+	if opts.Standalone {
+		s.watcher.instance = rand.Text()
+	}
 	opts.Peers.Handle(rpc.Method{Name: writesMethod, Class: rpc.Interactive, MaxMessage: maxRequestBytes},
-		peers.ServeJSON(func(context.Context, struct{}) (bool, error) { return s.writes(), nil }))
+		peers.ServeJSON(func(context.Context, struct{}) (nodeRole, error) { return nodeRole{s.writes(), opts.Follows}, nil }))
 	return s
 }
 
@@ -91,50 +93,6 @@ func (s *Site) IsPrimary() bool {
 func (s *Site) ServesSuccessor() bool {
 	m := s.cursor()
 	return m.Site.Phase == standby.HandingOver || m.Site.Resigned != 0
-}
-
-// Confirm asks the other sites before a node starts as a primary. It returns false if the site has become a standby instead, or
-// ctx has ended.
-func (s *Site) Confirm(ctx context.Context) bool {
-	syncing, cancel := context.WithTimeout(ctx, startTimeout)
-	_ = s.opts.Sync(syncing) // Without a Raft leader, the node's last role holds.
-	cancel()
-
-	for logged := false; s.cursor().IsPrimary(); logged = true {
-		v := s.watcher.refresh(ctx, startTimeout, request{Details: true})
-		if !s.replaced(s.cursor(), v) {
-			return ctx.Err() == nil
-		}
-
-		err := s.change(ctx, func(m *standby.Cursor) error {
-			switch {
-			case m.Number == 0:
-				m.Stamp = []byte{} // Any commit records the role of a standby.
-			case m.IsPrimary() && s.replaced(*m, v):
-				resign(m, time.Now())
-			}
-			return nil
-		})
-		if !logged {
-			s.opts.Logger.Info("Another site is the primary; this site becomes its standby", "site", v.primary().Name)
-		}
-		if (err != nil || s.cursor().IsPrimary()) && !backoff.Sleep(ctx, time.Second) {
-			break
-		}
-	}
-	return false
-}
-
-// replaced reports whether a starting primary has to give way.
-func (s *Site) replaced(m standby.Cursor, v view) bool {
-	other := v.primary()
-	if other == nil {
-		return false
-	}
-	if m.Number == 0 { // It is a primary only because of start_as.
-		return true
-	}
-	return s.finalized() && !other.Leaderless && other.outranks(m.Site.Term, s.opts.ClusterID())
 }
 
 func (s *Site) change(ctx context.Context, edit func(*standby.Cursor) error) error {

@@ -48,6 +48,11 @@ type Status struct {
 	Reaches []string `json:"reaches,omitempty"`
 	Source  string   `json:"source,omitempty"`
 
+	// PartlyFollows is set if only some of its nodes have barograph.follow. It comes only with Configuration.
+	PartlyFollows bool `json:"partlyFollows,omitempty"`
+	// Instance tells a standalone node from a copy of its data directory.
+	Instance string `json:"instance,omitempty"`
+
 	Leaderless   bool `json:"leaderless,omitempty"`
 	RulesStalled bool `json:"rulesStalled,omitempty"`
 
@@ -66,6 +71,8 @@ type Status struct {
 
 	// urls are those at which the site has responded.
 	urls []string
+	// clone is set if it has the ID of this site. It is then treated like an earlier release.
+	clone bool
 }
 
 // Details is the part of a Status that only decisions need.
@@ -117,7 +124,7 @@ func (s *Site) status(ctx context.Context, q request) Status {
 	if !s.opts.Follows && !status.Primary { // Its section was removed, so what it has recorded no longer applies.
 		status = Status{ID: status.ID, Number: status.Number, Primary: true}
 	}
-	status.Name, status.Region = s.opts.Name, s.opts.Region
+	status.Name, status.Region, status.Instance = s.opts.Name, s.opts.Region, s.watcher.instance
 	status.Finalized, status.Follows = s.finalized(), s.opts.Follows
 	for _, other := range s.watcher.view().sites {
 		status.Reaches = append(status.Reaches, other.ID)
@@ -138,14 +145,26 @@ func (s *Site) status(ctx context.Context, q request) Status {
 	}
 	if q.Configuration {
 		status.Configuration = s.opts.Configuration()
+		others, _ := s.otherNodes(ctx) // A silent node is a problem of its own.
+		status.PartlyFollows = slices.ContainsFunc(others, func(n nodeRole) bool { return n.Follows != s.opts.Follows })
 	}
 	return status
 }
 
 // readOnly reports whether no living node of this cluster runs as a primary.
 func (s *Site) readOnly(ctx context.Context) bool {
+	others, err := s.otherNodes(ctx)
+	return err == nil && !s.writes() && !slices.ContainsFunc(others, func(n nodeRole) bool { return n.Writes })
+}
+
+// nodeRole is how a node was started: as a primary, and with barograph.follow.
+type nodeRole struct {
+	Writes  bool `json:"writes"`
+	Follows bool `json:"follows"`
+}
+
+func (s *Site) otherNodes(ctx context.Context) ([]nodeRole, error) {
 	ctx, cancel := context.WithTimeout(ctx, writesTimeout)
 	defer cancel()
-	writes, err := peers.GatherJSON[bool](ctx, s.opts.Peers, writesMethod, struct{}{})
-	return err == nil && !s.writes() && !slices.Contains(writes, true)
+	return peers.GatherJSON[nodeRole](ctx, s.opts.Peers, writesMethod, struct{}{})
 }

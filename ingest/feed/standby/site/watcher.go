@@ -24,8 +24,9 @@ var endpoint = remote.Endpoint{Path: Path, ConfigKey: "barograph.follow", Unsupp
 
 // watcher asks the URLs of barograph.follow for their status. Each has its own pace, so that one that hangs delays no other.
 type watcher struct {
-	opts *Options
-	mu   struct {
+	opts     *Options
+	instance string // see Status
+	mu       struct {
 		sync.Mutex
 		settings Settings
 		probes   map[string]*probe // by URL
@@ -184,6 +185,8 @@ func (w *watcher) combine(urls []string, results []probe) (v view) {
 			v.pending = true
 		case r.status.ID != w.opts.ClusterID():
 			v.add(*r.status, urls[i])
+		case r.status.Name != w.opts.Name || r.status.Instance != w.instance:
+			v.add(Status{Name: r.status.Name, Primary: r.status.Primary, clone: true}, urls[i])
 		}
 	}
 	if len(errs) > 0 {
