@@ -130,6 +130,9 @@ func (s *situation) lead(m *standby.Cursor) step {
 		m.Site.Drill = false
 		return step{event: "The former primary has become a standby, so this site's promotion is no longer a drill"}
 	}
+	if former != nil && former.onlyMirrors(s.self) {
+		m.Site.Outstanding = false
+	}
 	if m.Site.Outstanding && former == nil && s.err == nil && !s.pending && len(s.sites) > 0 && s.site("") == nil {
 		m.Site.Outstanding = false
 		return step{event: "Another cluster has replaced the former primary; only an import of its data directories can recover its last writes"}
@@ -182,7 +185,9 @@ func (s *situation) follow(m *standby.Cursor) {
 	if primary == nil {
 		return
 	}
-	m.Site.Term = max(m.Site.Term, primary.Term)
+	if m.Site.Phase != standby.TakingOver { // That phase claims the term.
+		m.Site.Term = max(m.Site.Term, primary.Term)
+	}
 
 	fetched := primary.Merged[s.self] == m.Site.Resigned
 	// A primary may get its barograph.follow later. That is not awaited after a drill, or if this site was demoted by hand.
@@ -226,6 +231,8 @@ func (s *situation) takeOver(m *standby.Cursor) step {
 		return step{promote: s.lost(lostTimeout)}
 	case !partner.Primary:
 		return step{promote: s.caughtUp || s.yieldedFor > lastPollTimeout, complete: s.caughtUp}
+	case partner.Term >= m.Site.Term:
+		return abandon(m, "the primary has been promoted again")
 	case s.phaseAge(m) > yieldTimeout:
 		return abandon(m, "the primary has not handed over; check that it has a Raft leader, and reaches this site")
 	}

@@ -80,7 +80,7 @@ func TestHandingOver(t *testing.T) {
 }
 
 func TestStandbySwitches(t *testing.T) {
-	paired := Status{ID: "a", Primary: true, Term: 3, Finalized: true, Follows: true, Reaches: []string{"b"}}
+	paired := Status{ID: "a", Primary: true, Term: 2, Finalized: true, Follows: true, Reaches: []string{"b"}}
 	blind := paired
 	blind.Reaches = nil
 	stopped := Status{ID: "a", Term: 3, Phase: standby.HandingOver, Partner: "b"}
@@ -101,6 +101,8 @@ func TestStandbySwitches(t *testing.T) {
 		"the primary is lost early":  {from: catching, age: long},
 		"the primary is lost late":   {from: taking, age: long, promotes: true},
 		"the primary does not yield": {from: taking, others: []Status{paired}, age: long},
+		"it has yet to yield":        {from: taking, others: []Status{paired}, to: taking},
+		"it was promoted again":      {from: taking, others: []Status{{ID: "a", Primary: true, Term: 4}}},
 		"before the last poll":       {from: taking, others: []Status{stopped}, to: taking},
 		"after the last poll":        {from: taking, others: []Status{stopped}, caughtUp: true, promotes: true},
 		"a third site was faster":    {from: taking, others: []Status{stopped, {ID: "c", Primary: true, Term: 4}}, caughtUp: true},

@@ -135,10 +135,8 @@ func (s *Site) promote(ctx context.Context, m *standby.Cursor, v view, p promoti
 	if m.Site.Phase != standby.TakingOver {
 		m.Site.Term = v.nextTerm(m.Site.Term)
 	}
-	former := v.site(m.Primary)
-	idle := former != nil && !former.Primary && former.Source == s.opts.ClusterID() && former.Resigned == 0 && former.Phase == ""
 	m.Promoted, m.Site.Until = now, until
-	m.Site.Drill, m.Site.Outstanding = p.drill, !p.complete && !idle && m.At != 0
+	m.Site.Drill, m.Site.Outstanding = p.drill, !p.complete && m.At != 0
 	m.Site.RemoteWrite = s.watcher.remoteWrite(m.Primary)
 	m.Site.Switch = standby.Switch{}
 	m.Site.Resigned, m.Site.Diverged = 0, false

@@ -90,6 +90,11 @@ type Details struct {
 // switches reports whether the site yields to higher terms, and fetches the writes of its predecessor.
 func (s *Status) switches() bool { return s.Finalized && s.Follows }
 
+// onlyMirrors reports whether the site is a standby of the one with this ID, and has no writes of its own.
+func (s *Status) onlyMirrors(id string) bool {
+	return s.Finalized && !s.Primary && s.Source == id && s.Resigned == 0 && s.Phase == ""
+}
+
 // outranks reports whether the site has a better claim to be the primary than one with this term and ID.
 func (s *Status) outranks(term uint64, id string) bool {
 	return s.Term > 0 && !s.Drill && cmp.Or(cmp.Compare(s.Term, term), cmp.Compare(s.ID, id)) > 0
