@@ -20,6 +20,27 @@ func (n *Network) Heal(from, to string) {
 	n.setCutLocked(from, to, false)
 }
 
+// Block keeps one host from connecting to another, as a firewall does, and breaks their connections. Unlike after Cut, the other
+// host can still connect, and gets its responses. It lasts until the function that it returns is called.
+func (n *Network) Block(from, to string) (unblock func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	l := n.linkLocked(from, to)
+	l.blocked = true
+	for c := range n.mu.conns {
+		if c.out.link == l {
+			c.closeLocked(ErrKilled)
+		}
+	}
+
+	return func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		l.blocked = false
+		n.wakeAllLocked()
+	}
+}
+
 // Partition cuts all links between hosts of different groups in both directions, and heals all others. Hosts in no
 // group keep all their links.
 func (n *Network) Partition(groups ...[]string) {

@@ -42,7 +42,9 @@ type Network struct {
 type link struct {
 	settings
 	cut bool
-	rng *rand.Rand
+	// blocked is set if no connection can be opened in this direction.
+	blocked bool
+	rng     *rand.Rand
 }
 
 type settings struct {

@@ -53,6 +53,27 @@ func write(t *testing.T, c net.Conn, s string) {
 	require.Equal(t, len(s), n)
 }
 
+func TestBlockHasOneDirection(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		n, near, _ := pair(t)
+		dial := func(from, to string) error {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			_, err := n.Host(from).Dial(ctx, to+":80") // Nobody listens, so a host that is reached refuses.
+			return err
+		}
+
+		unblock := n.Block("a", "b")
+		_, err := near.Write([]byte("x"))
+		require.Error(t, err)
+		require.ErrorIs(t, dial("a", "b"), context.DeadlineExceeded)
+		require.ErrorIs(t, dial("b", "a"), syscall.ECONNREFUSED)
+
+		unblock()
+		require.ErrorIs(t, dial("a", "b"), syscall.ECONNREFUSED)
+	})
+}
+
 func TestStream(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n, near, far := pair(t)

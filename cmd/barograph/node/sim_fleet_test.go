@@ -63,6 +63,9 @@ type simNode struct {
 	names   *nameSet     // records the names that its processes use, unless it is nil
 	touched func(string) // hears of files and folders that processes make on the disk, unless it is nil
 
+	// restart is called when a process ends with ErrRestart. If it is nil, that is a failure.
+	restart func(*process)
+
 	mu struct {
 		sync.Mutex
 		process *process // nil: none runs
@@ -221,7 +224,9 @@ func (f *fleet) start(n *simNode) {
 	f.ended.Go(func() {
 		err := made.Run(ctx)
 		p.done <- err
-		if n.runs(p) {
+		if n.restart != nil && errors.Is(err, ErrRestart) {
+			n.restart(p)
+		} else if n.runs(p) {
 			f.fail("%s ended by itself: %v", n.name, err)
 		}
 	})

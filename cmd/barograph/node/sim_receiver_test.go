@@ -284,13 +284,19 @@ type orderlyClient struct {
 	next     time.Time     // the timestamp of the next samples; the present if it is zero
 	// asText makes it import plain floats instead. After an outage, rules would wait minutes for a lagging sender of remote write.
 	asText bool
+	// replica is its name in an HA pair, if it belongs to one.
+	replica string
 
 	times []int64 // the timestamps that may have been written
 	acked int     // how many of them were acknowledged
 }
 
 func (c *orderlyClient) labels(i int) []prompb.Label {
-	return []prompb.Label{{Name: "__name__", Value: c.metric}, {Name: "i", Value: fmt.Sprint(i)}}
+	ls := []prompb.Label{{Name: "__name__", Value: c.metric}}
+	if c.replica != "" {
+		ls = append(ls, prompb.Label{Name: "__replica__", Value: c.replica}, prompb.Label{Name: "cluster", Value: "pair"})
+	}
+	return append(ls, prompb.Label{Name: "i", Value: fmt.Sprint(i)})
 }
 
 func (c *orderlyClient) timeSeries(i int, times ...int64) prompb.TimeSeries {
