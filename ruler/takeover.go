@@ -6,8 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+
 	"github.com/barograph-db/barograph/ruler/arrival"
 	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/ruler/rules"
 )
 
 // A promoted standby has the samples of its former primary, but not the ledger. Two steps bring it into the state of a cluster that
@@ -15,7 +19,7 @@ import (
 //
 //  1. The leader records an outage that begins at the other cluster's last evaluations.
 //  2. Before a group waits for the samples of that outage, it commits the other cluster's alerts (inherit.go) in place of any
-//     that it has from an earlier time as the primary. Its recording rules are deferred from the beginning of the outage.
+//     that it has from an earlier time as the primary. Its recording rules are deferred from their last results on.
 
 // Takeover is the moment when a cluster began to evaluate rules in place of another one. It is zero if there was none.
 type Takeover struct {
@@ -92,16 +96,49 @@ func (u *runner) takeOver(ctx, all context.Context) bool {
 	e := u.evaluation(u.since)
 	defer u.finish(e)
 	e.inherits, e.before.alerts = true, g.Alerts
-	if u.records() {
-		e.out.Deferred = u.group.Next(max(t.evaluated(), e.at-u.opts.CatchUp.Milliseconds()))
-	}
-
 	if !e.enter(ctx) {
 		return false
 	}
-	e.run(u.authorize(ctx, e))
+	ctx = u.authorize(ctx, e)
+	e.run(ctx)
+	if u.records() && !e.out.Paused {
+		e.out.Deferred = u.group.Next(e.lastRecorded(ctx))
+	}
 	e.leave()
 	return ctx.Err() == nil && u.commit(all, e)
+}
+
+// lastRecorded returns the time after which the group's recording rules continue. The other cluster may have been behind, for
+// example because it was still waiting for senders, so this looks for their newest results.
+func (e *evaluation) lastRecorded(ctx context.Context) int64 {
+	t, offset, interval := &e.opts.Takeover, e.group.QueryOffset.Milliseconds(), e.group.Interval.Milliseconds()
+	oldest := e.at - e.opts.CatchUp.Milliseconds()
+	if t.evaluated() <= oldest {
+		return oldest
+	}
+
+	newest := int64(0)
+	for _, r := range e.group.Rules {
+		if r.Kind != rules.Recording || newest >= t.evaluated()-interval {
+			continue
+		}
+		err := e.patiently(ctx, e.until, func(ctx context.Context) error {
+			results, err := e.opts.Last(ctx, labels.FromStrings(model.MetricNameLabel, r.Name), oldest-offset, t.Until-offset)
+			for _, s := range results {
+				newest = max(newest, s.At+offset)
+			}
+			return err
+		})
+		if err != nil {
+			return t.evaluated()
+		}
+	}
+
+	if newest == 0 {
+		return t.evaluated()
+	}
+	// Newer samples may belong to an unfinished evaluation, or to another writer.
+	return min(newest, t.evaluated())
 }
 
 // mayTakeOver reports whether the ledger has the takeover and the group's current text. Rule files that the ledger rejects are

@@ -185,6 +185,8 @@ func TestSwitchLeavesNoHoleAndInheritsNoForeignAlert(t *testing.T) {
 		foreign := labels.FromStrings("__name__", "ALERTS_FOR_STATE", "alertname", "High", "instance", "a", "prometheus", "edge")
 		require.NoError(t, s.primary.append(t.Context(), []ruler.Sample{{Labels: foreign, At: time.Now().UnixMilli(), Value: float64(time.Now().Unix())}}))
 		s.failOver(time.Now(), 30*time.Second)
+		time.Sleep(40 * time.Second) // Its rules are still waiting.
+		s.failOver(time.Now(), time.Second)
 		time.Sleep(3 * time.Minute)
 
 		require.Equal(t, 1, alertsInLedger(s.primary))

@@ -136,6 +136,10 @@ func (s *Site) promote(ctx context.Context, m *standby.Cursor, v view, p promoti
 		m.Site.Term = v.nextTerm(m.Site.Term)
 	}
 	m.Promoted, m.Site.Until = now, until
+	if former := v.site(m.Primary); former != nil && former.Phase == standby.HandingOver {
+		// The outage began with its restart, which may have been minutes before the last poll.
+		m.Site.Until = min(until, now-former.PhaseAge.Milliseconds())
+	}
 	m.Site.Drill, m.Site.Outstanding = p.drill, !p.complete && m.At != 0
 	m.Site.RemoteWrite = s.watcher.remoteWrite(m.Primary)
 	m.Site.Switch = standby.Switch{}
