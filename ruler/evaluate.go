@@ -287,6 +287,9 @@ func (e *evaluation) find(ctx context.Context, res *result) error {
 			res.samples = append(res.samples, Sample{Labels: ls, At: e.looks(), Value: staleMarker})
 		}
 	}
+	if err := e.omitMerged(ctx, res); err != nil {
+		return err
+	}
 	res.whole = true
 	return lacking
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -16,6 +17,7 @@ import (
 // Ruler is the part of a node that evaluates rules. Call New, then Run once; the other methods are safe for concurrent use.
 type Ruler struct {
 	opts    Options
+	created time.Time
 	metrics *metrics
 	budget  *seriesBudget
 	// Global groups have turns of their own, so that a slow link delays no local group.
@@ -59,7 +61,7 @@ func New(opts Options, s Settings) (*Ruler, error) {
 		return nil, err
 	}
 	r := &Ruler{
-		opts: opts, metrics: newMetrics(opts.Registerer), turns: make(chan struct{}, opts.Concurrency),
+		opts: opts, created: time.Now(), metrics: newMetrics(opts.Registerer), turns: make(chan struct{}, opts.Concurrency),
 		proposals: make(chan proposal, maxBatch), applied: make(chan struct{}, 1), filesApplied: make(chan struct{}, 1), parsed: map[text]*parsed{},
 		globalTurns: make(chan struct{}, opts.Concurrency), shares: map[shareKey]chan struct{}{},
 	}

@@ -8,7 +8,8 @@ import (
 
 // Stalled reports whether the cluster has stopped evaluating rules, as far as this node knows.
 func (r *Ruler) Stalled() bool {
-	if !r.knowsOutages() {
+	// The ledger of a node that has just started still ends before the outage.
+	if !r.knowsOutages() || time.Since(r.created) < silent {
 		return false
 	}
 	view, _ := r.opts.Ledger.View()

@@ -8,7 +8,9 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/value"
 
+	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/arrival"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
@@ -139,6 +141,28 @@ func (e *evaluation) lastRecorded(ctx context.Context) int64 {
 	}
 	// Newer samples may belong to an unfinished evaluation, or to another writer.
 	return min(newest, t.evaluated())
+}
+
+// omitMerged removes the samples for the time of an outage whose series already have a result for that interval. The former primary
+// may have gone on evaluating, and its results may have been merged while this cluster was waiting for senders.
+func (e *evaluation) omitMerged(ctx context.Context, res *result) error {
+	madeUp := slices.ContainsFunc(e.coverage.away, func(s alert.Span) bool { return e.looks() <= s.To })
+	if e.opts.Takeover.At == 0 || !madeUp || len(res.samples) == 0 {
+		return nil
+	}
+
+	// Its timestamps differ from this cluster's by at most half an interval, while the previous evaluation is a whole one away.
+	radius := e.group.Interval.Milliseconds() / 2
+	stored, err := e.opts.Last(ctx, labels.FromStrings(model.MetricNameLabel, res.rule.Name), e.looks()-radius, e.looks()+radius)
+	if err != nil {
+		return err
+	}
+	merged := seriesOf(stored).all
+	res.samples = slices.DeleteFunc(res.samples, func(s Sample) bool {
+		_, found := merged[s.Labels]
+		return found && !value.IsStaleNaN(s.Value)
+	})
+	return nil
 }
 
 // mayTakeOver reports whether the ledger has the takeover and the group's current text. Rule files that the ledger rejects are

@@ -196,6 +196,41 @@ func TestSwitchLeavesNoHoleAndInheritsNoForeignAlert(t *testing.T) {
 	})
 }
 
+func TestMergedResultsAreNotRecordedAgain(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const name = `{__name__="y", instance="a"}`
+		s := newSites(t)
+		time.Sleep(time.Minute)
+		s.failOver(time.Now(), 50*time.Second)
+		time.Sleep(10 * time.Second)
+
+		// The former primary had gone on, at other timestamps.
+		want := s.primary.timestamps(name)
+		for _, delay := range []int64{13_000, 10_000, 10_000, 10_000} {
+			at := want[len(want)-1] + delay
+			want = append(want, at)
+			require.NoError(t, s.primary.append(t.Context(), []ruler.Sample{{Labels: labels.FromStrings("__name__", "y", "instance", "a"), At: at}}))
+		}
+		time.Sleep(2 * time.Minute)
+
+		want = append(want, want[len(want)-1]+7000)
+		require.Equal(t, want, s.primary.timestamps(name)[:len(want)])
+	})
+}
+
+// A site that seems stalled is replaced without catching up.
+func TestStartingNodeIsNotStalled(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newSites(t).primary
+		time.Sleep(time.Minute)
+		f.kill(0)
+		time.Sleep(time.Hour)
+		require.True(t, f.nodes[0].Stalled())
+		f.start(0)
+		require.False(t, f.nodes[0].Stalled())
+	})
+}
+
 func TestForgetAlerts(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newSites(t).primary
