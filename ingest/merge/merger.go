@@ -57,7 +57,7 @@ func (m *Merger) Profile() Profile {
 // conflict, with their memory, until Finish. Ranges must be merged from the oldest to the newest, and may be merged again.
 func (m *Merger) Merge(ctx context.Context, f Fork, of feed.TimeRange, batch []chunk.Series) (err error) {
 	p := m.takePending(of.Span)
-	if f.Wins {
+	if f.Wins || f.KeepsDeletions {
 		if batch, err = m.withoutDeleted(batch, f.Since, of.Span); err != nil {
 			return err
 		}

@@ -66,6 +66,8 @@ type Fork struct {
 	Since int64
 	// Wins says that this site stays primary.
 	Wins bool
+	// KeepsDeletions says that the winner has yet to apply the deletions of this site, so the merge must not undo them.
+	KeepsDeletions bool
 	// Other is zero if the other site publishes no profile.
 	Other Profile
 	// Groups are the pushed groups of the other site, if they are known.

@@ -116,6 +116,7 @@ func (n *Node) followSettings(c *config.Follow) standby.Settings {
 func (s *stack) runStandby(c *scope) error {
 	own, opts := s.site.Load(), s.followerOptions()
 	opts.ClusterID, opts.Target, opts.Mirror = s.clusterID(), own.Target, own.Mirror
+	opts.OwnDeletions = own.OwnDeletions
 	f := standby.New(opts)
 	own.Attach(f)
 	s.watchConfig(func(file *config.File) {

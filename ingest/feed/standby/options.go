@@ -35,6 +35,9 @@ type Options struct {
 	Appender ingest.Appender
 	// Delete deletes samples on all nodes of the standby.
 	Delete func(ctx context.Context, d *feed.Deletion) error
+	// OwnDeletions returns the deletions of a former primary that its successor has yet to apply. Their samples are not copied.
+	// It may be nil.
+	OwnDeletions func() []feed.Deletion
 	// Store reads what the standby has.
 	Store feed.Store
 	// Import stores the samples of some blocks as the region has stored them, on all nodes of the standby that are to have them.

@@ -132,6 +132,7 @@ func (w *worker) write(ctx context.Context, record []byte) error {
 	if err != nil {
 		return err
 	}
+	samples = withoutDeleted(samples, w.session.unpacker.Labels(), w.ownDeletions())
 	rejections, err := w.session.store.write(ctx, samples, w.session.unpacker.Labels())
 	if err != nil {
 		return fmt.Errorf("store samples of the region: %w", err)

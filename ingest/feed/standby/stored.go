@@ -91,6 +91,11 @@ func (w *worker) importStored(ctx context.Context, peer *Peer, of feed.TimeRange
 		return result{Postponed: []feed.TimeRange{of}}, nil
 	}
 
+	// Blocks are imported whole, so they wait until the primary has applied these deletions.
+	if slices.ContainsFunc(w.ownDeletions(), func(d feed.Deletion) bool { return d.Overlaps(of.Span) }) {
+		return result{Postponed: []feed.TimeRange{of}}, nil
+	}
+
 	stored, err := peer.fetchStored(ctx, of)
 	if err != nil {
 		return result{}, err

@@ -86,6 +86,7 @@ func (s *Site) newPass(ctx context.Context, other *Status) (*pass, error) {
 	state := s.cursor().Site
 	since := cmp.Or(state.Fork.Until, other.Fork.Until)
 	fork := merge.Fork{Since: since, Wins: s.writes(), Other: other.Profile, Groups: theirs.PushedGroups}
+	fork.KeepsDeletions = len(s.OwnDeletions()) > 0
 	return &pass{Site: s, peer: peer, catalog: theirs, fork: fork, adopted: state.Adopted}, nil
 }
 

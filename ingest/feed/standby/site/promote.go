@@ -168,7 +168,7 @@ func (s *Site) endDrill(ctx context.Context, m *standby.Cursor) {
 
 	// The new stamp hides the drill's deletions from the other site, but also its writes.
 	fork.DrillEnd, fork.Stamp, fork.FromStamp = time.Now().UnixMilli(), s.stamp(ctx), nil
-	s.undoDeletions(m)
+	s.recheckDeletions(m)
 
 	present := hashRuleGroups(s.opts.Groups().RuleGroups)
 	fork.RuleGroups = maps.Clone(fork.RuleGroups)

@@ -53,19 +53,5 @@ func (s *Site) reconcile(ctx context.Context, primary *Status) error {
 			recheckAll(m, now, s.opts.Retention().Longest)
 		}
 		m.Site.Diverged, m.Site.Revision = false, primary.Revision
-		if wasPrimary && (before.Drill || !primary.switches()) {
-			s.undoDeletions(m)
-		}
 	})
-}
-
-// undoDeletions has the follower copy again what was deleted here since the fork, because the primary will keep it.
-func (s *Site) undoDeletions(m *standby.Cursor) {
-	oldest := time.Now().Add(-s.opts.Retention().Longest).UnixMilli()
-	for _, d := range s.opts.Deletions.All() {
-		if d.At >= m.Site.Fork.Until {
-			m.Cursor = m.Recheck(feed.TimeRange{Span: series.Span{Mint: max(d.Mint, oldest), Maxt: d.Maxt}, Partitions: feed.AllPartitions()})
-			m.Backlog = m.Backlog.Limit()
-		}
-	}
 }

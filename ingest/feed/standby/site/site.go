@@ -169,7 +169,11 @@ func (s *Site) advance(ctx context.Context, now *situation) error {
 		if m.Number == 0 && s.writes() { // start_as takes effect.
 			m.Site.First, m.Site.Term = s.opts.Role.First, 1
 		}
+		unmerged := m.Site.Resigned != 0
 		next = now.decide(m)
+		if unmerged && m.Site.Resigned == 0 {
+			s.recheckDeletions(m)
+		}
 		if next.promote {
 			s.promote(ctx, m, now.view, promotion{drill: m.Site.AsDrill, complete: next.complete})
 			next.event = "This site has been promoted"
