@@ -28,6 +28,8 @@ const (
 type Deletion struct {
 	series.Span
 	Matchers []*labels.Matcher
+	// Replicated is set if a standby has repeated it for its primary. Only backups learn of it, when the site is promoted.
+	Replicated bool
 }
 
 // Deletions are the recent deletions of a cluster, for its readers. It implements consensus.State.
@@ -46,29 +48,30 @@ type list struct {
 
 // deleted is a command, and an entry of the list.
 type deleted struct {
-	Version  int                  `json:"version"`
-	At       int64                `json:"at"`
-	Mint     int64                `json:"mint"`
-	Maxt     int64                `json:"maxt"`
-	Matchers []series.KeptMatcher `json:"matchers"`
+	Version    int                  `json:"version"`
+	At         int64                `json:"at"`
+	Mint       int64                `json:"mint"`
+	Maxt       int64                `json:"maxt"`
+	Matchers   []series.KeptMatcher `json:"matchers"`
+	Replicated bool                 `json:"replicated,omitempty"`
 }
 
 // Record returns the command that adds a deletion.
 func Record(at time.Time, d Deletion) []byte {
-	text, err := json.Marshal(deleted{deletionsVersion, at.UnixMilli(), d.Mint, d.Maxt, series.KeepMatchers(d.Matchers)})
+	text, err := json.Marshal(deleted{deletionsVersion, at.UnixMilli(), d.Mint, d.Maxt, series.KeepMatchers(d.Matchers), d.Replicated})
 	if err != nil {
 		panic(err) // All of its types can be encoded.
 	}
 	return text
 }
 
-// Since returns the deletions after the one with a number, and the number of the last one. all is false if some are no longer known.
+// Since returns the own deletions after the one with a number, and the number of the last one. all is false if some are no longer known.
 func (s *Deletions) Since(number uint64) (recent []Deletion, last uint64, all bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	first := s.list.Last - uint64(len(s.list.Recent)) // the number before that of the first one in the list
 	for i, one := range s.list.Recent {
-		if first+uint64(i) < number {
+		if first+uint64(i) < number || one.Replicated {
 			continue
 		}
 		if ms, err := series.RestoreMatchers(one.Matchers); err == nil { // Apply has checked them.
@@ -86,12 +89,21 @@ func (s *Deletions) ContinueAfter(number uint64) {
 }
 
 // All returns the deletions that are still known, the oldest first.
-func (s *Deletions) All() []catalog.Deletion {
+func (s *Deletions) All() []catalog.Deletion { return s.known(true) }
+
+// Own is All without the replicated ones.
+func (s *Deletions) Own() []catalog.Deletion { return s.known(false) }
+
+func (s *Deletions) known(replicated bool) []catalog.Deletion {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := make([]catalog.Deletion, len(s.list.Recent))
+
+	all := make([]catalog.Deletion, 0, len(s.list.Recent))
 	for i, d := range s.list.Recent {
-		all[i] = catalog.Deletion{Number: s.list.Last - uint64(len(all)-1-i), At: d.At, Mint: d.Mint, Maxt: d.Maxt, Matchers: d.Matchers}
+		if replicated || !d.Replicated {
+			number := s.list.Last - uint64(len(s.list.Recent)-1-i)
+			all = append(all, catalog.Deletion{Number: number, At: d.At, Mint: d.Mint, Maxt: d.Maxt, Matchers: d.Matchers})
+		}
 	}
 	return all
 }
@@ -154,4 +166,10 @@ func (s *Deletions) Restore(snapshot []byte) error {
 	defer s.mu.Unlock()
 	s.list = l
 	return nil
+}
+
+// Correction says that a merge of two sites' histories has erased or changed samples of a time range, last at a time in ms.
+type Correction struct {
+	series.Span
+	At int64 `json:"at"`
 }

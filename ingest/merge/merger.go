@@ -219,7 +219,7 @@ func (m *Merger) apply(ctx context.Context, p *plan) error {
 			return fmt.Errorf("encode corrections: %w", err)
 		}
 		span := rest[:n].Span()
-		if err := m.opts.Correct(ctx, span, encoded); err != nil {
+		if err := m.correct(ctx, span, encoded); err != nil {
 			return fmt.Errorf("correct this site's samples: %w", err)
 		}
 		m.opts.Logger.Info("Corrected samples that the other site's history supersedes",

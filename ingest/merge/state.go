@@ -7,7 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/fields"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // StateName is the name of State in the replicated state of a cluster.
@@ -15,7 +17,7 @@ const StateName = "merge"
 
 const stateVersion = 1
 
-// State has the leases that pause rules and repeats. It implements consensus.State, and its zero value is ready.
+// State has the leases that pause rules and repeats, and the times of corrections. It implements consensus.State, and its zero value is ready.
 type State struct {
 	mu struct {
 		sync.Mutex
@@ -25,9 +27,10 @@ type State struct {
 
 // snapshot and command are described in docs/formats/merge.md.
 type snapshot struct {
-	Version  int              `json:"version"`
-	Revision uint64           `json:"revision"`
-	Leases   map[string]int64 `json:"leases,omitempty"` // when each holder's ends
+	Version     int               `json:"version"`
+	Revision    uint64            `json:"revision"`
+	Leases      map[string]int64  `json:"leases,omitempty"`      // when each holder's ends
+	Corrections []feed.Correction `json:"corrections,omitempty"` // read-only
 }
 
 type command struct {
@@ -35,6 +38,8 @@ type command struct {
 	Holder  string `json:"holder"`
 	At      int64  `json:"at"`
 	Until   int64  `json:"until"`
+	// Corrected makes it the record of a correction instead of a lease.
+	Corrected *series.Span `json:"corrected,omitempty"`
 }
 
 // Paused reports whether samples are being corrected, and returns a number that rises with each pause.
@@ -58,7 +63,7 @@ func (s *State) Reads(encoded []byte) error {
 	return nil
 }
 
-// Apply implements consensus.State: it sets a lease, and removes those that have ended.
+// Apply implements consensus.State: it records a correction, or sets a lease and removes those that have ended.
 func (s *State) Apply(encoded []byte) []byte {
 	var c command
 	if err := json.Unmarshal(encoded, &c); err != nil {
@@ -67,12 +72,17 @@ func (s *State) Apply(encoded []byte) []byte {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.mu.Version = stateVersion
+	if c.Corrected != nil {
+		s.mu.Corrections = withCorrection(s.mu.Corrections, feed.Correction{Span: *c.Corrected, At: c.At})
+		return nil
+	}
+
 	if s.mu.Leases == nil {
 		s.mu.Leases = map[string]int64{}
 	}
 	s.mu.Leases[c.Holder] = c.Until
 	maps.DeleteFunc(s.mu.Leases, func(_ string, until int64) bool { return until <= c.At })
-	s.mu.Version = stateVersion
 	s.mu.Revision++
 	return nil
 }
@@ -81,7 +91,7 @@ func (s *State) Apply(encoded []byte) []byte {
 func (s *State) Snapshot() ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.Revision == 0 {
+	if s.mu.Version == 0 {
 		return nil, nil
 	}
 	return json.Marshal(s.mu.snapshot)

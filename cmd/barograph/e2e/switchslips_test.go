@@ -149,3 +149,40 @@ func TestEmptySiteStartsFirst(t *testing.T) {
 	awaitAdded("history", b, a)
 	require.NotEqual(t, a.isPrimary(), b.isPrimary())
 }
+
+// After a failback, the backups of the first site take neither the other site's deletions nor its own superseded repeats for a loss.
+func TestBackupsAfterAFailback(t *testing.T) {
+	beside(t)
+	a, b := newSwitchSite(t, binary), newSwitchSite(t, binary)
+	bucket := "file://" + t.TempDir()
+	backup := fmt.Sprintf("backup: {url: %q}, push: {interval: 1s}, ", bucket)
+	a.start(backup + following("start_as: primary", b))
+	a.add("deleted")
+	a.send(http.MethodPut, "/metrics/job/j", "pushed_total 1\n")
+	b.start("push: {interval: 1s}, " + following("", a))
+	awaitAdded("deleted", b)
+
+	// Both are primaries for a while.
+	a.kill()
+	b.run(0, "cluster", "promote")
+	b.send(http.MethodPost, "/api/v1/admin/tsdb/delete_series?match[]=deleted", "")
+	b.send(http.MethodPut, "/metrics/job/j", "pushed_total 2\n")
+	pushed := time.Now().Unix()
+	a.start(backup)
+	eventually(t, time.Minute, "the old value is repeated", func() bool {
+		b.send(http.MethodPut, "/metrics/job/j", "pushed_total 2\n")
+		return a.has(fmt.Sprintf("timestamp(pushed_total) > %d", pushed+4))
+	})
+	a.run(0, "backup", "now")
+	a.kill()
+
+	a.start(backup + following("", b))
+	a.run(0, "cluster", "promote")
+	a.run(0, "backup", "now")
+
+	restored := newSwitchSite(t, binary)
+	restored.start("")
+	restored.run(0, "restore", "--from="+bucket)
+	require.False(t, restored.has("last_over_time(deleted[1d])"))
+	require.True(t, restored.has("changes(pushed_total[1h]) == 1"))
+}

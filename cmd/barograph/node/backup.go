@@ -22,8 +22,8 @@ func (s *stack) openBackup(*scope) error {
 	opts := backup.Options{
 		Peers: s.peers, State: s.states.backup, ClusterID: s.clusterID, Name: s.cfg.Name, Region: s.cfg.Cluster.Region,
 		Changes: s.changes, Store: s.feedStore(), Catalog: s.readCatalog,
-		Retention: s.feedRetention,
-		KeptFrom:  s.db.KeptFrom, Expired: s.states.retention.History, Slowdown: s.admission.Slowdown, Logger: s.logger, Registerer: s.registry,
+		Retention: s.feedRetention, Corrections: s.states.merge.Corrections,
+		KeptFrom: s.db.KeptFrom, Expired: s.states.retention.History, Slowdown: s.admission.Slowdown, Logger: s.logger, Registerer: s.registry,
 	}
 	if s.member != nil {
 		opts.Name, opts.Now = s.cfg.Cluster.Name, s.member.cluster.Now

@@ -35,7 +35,7 @@ func (s *stack) openMerger(*scope) error {
 // lastingDeletions returns the deletions of this cluster's users, except for those of a drill that has become a failover.
 func (s *stack) lastingDeletions() []catalog.Deletion {
 	drillEnd := s.states.standby.Cursor().Site.Fork.DrillEnd
-	return slices.DeleteFunc(s.states.deletions.All(), func(d catalog.Deletion) bool { return d.At < drillEnd })
+	return slices.DeleteFunc(s.states.deletions.Own(), func(d catalog.Deletion) bool { return d.At < drillEnd })
 }
 
 // mergeImport is bulk.HandlerOptions.Merge.

@@ -116,7 +116,7 @@ func (n *Node) followSettings(c *config.Follow) standby.Settings {
 func (s *stack) runStandby(c *scope) error {
 	own, opts := s.site.Load(), s.followerOptions()
 	opts.ClusterID, opts.Target, opts.Mirror = s.clusterID(), own.Target, own.Mirror
-	opts.OwnDeletions = own.OwnDeletions
+	opts.Delete, opts.OwnDeletions = s.replicateDeletion, own.OwnDeletions
 	f := standby.New(opts)
 	own.Attach(f)
 	s.watchConfig(func(file *config.File) {
@@ -163,6 +163,19 @@ func (s *stack) deleteSeries(ctx context.Context, mint, maxt int64, ms ...*label
 		return err
 	}
 	return s.replication.RecordDeletion(ctx, began, feed.Deletion{Span: series.Span{Mint: mint, Maxt: maxt}, Matchers: ms})
+}
+
+// replicateDeletion repeats a deletion of the primary. If this site has backups from its own time as the primary, it records the
+// deletion, since they would otherwise keep the samples as lost ones.
+func (s *stack) replicateDeletion(ctx context.Context, d *feed.Deletion) error {
+	began := time.Now()
+	if err := s.erase(ctx, d.Mint, d.Maxt, d.Matchers...); err != nil {
+		return err
+	}
+	if s.states.backup.Cursor().Number == 0 || !s.peers.AllSupport(protocol.Sites) {
+		return nil
+	}
+	return s.replication.RecordDeletion(ctx, began, feed.Deletion{Span: d.Span, Matchers: d.Matchers, Replicated: true})
 }
 
 // firstSample returns a time before which there are no samples, to the day.

@@ -30,9 +30,15 @@ type expectation struct {
 }
 
 // expect adds the expectations of the segments that a task replaces, and the deletions that may concern them.
-func (c contents) expect(t *task, deletions []catalog.Deletion, trusted map[string]bool) {
+func (c contents) expect(t *task, deletions []catalog.Deletion, corrections []feed.Correction, trusted map[string]bool) {
 	reflected := uint64(math.MaxUint64)
 	for seg := range c.overlapping(t.Span()) {
+		// A merge erases samples on purpose. If they were kept, a restore would bring back false counter resets.
+		outdates := func(c feed.Correction) bool { return c.At >= seg.ReadAt && c.Overlaps(seg.Span()) }
+		if seg.Retained == 0 && slices.ContainsFunc(corrections, outdates) {
+			continue
+		}
+
 		key, parts := seg.Objects[0].Key, seg.Partitions.And(t.Partitions)
 		e := expectation{
 			Key: key, Range: seg.Range, Newest: newest(seg), Objects: seg.Objects, Deleted: seg.Deleted,

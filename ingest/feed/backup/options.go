@@ -44,6 +44,8 @@ type Options struct {
 	KeptFrom func(now time.Time) int64
 	// Expired returns the policies of retention by selector; nil means none.
 	Expired func() expiry.History
+	// Corrections returns the recent ones; nil means none.
+	Corrections func() []feed.Correction
 	// Slowdown returns the factor by which consolidation and comparisons should be slower now; nil means 1.
 	Slowdown func() int
 
@@ -56,6 +58,9 @@ type Options struct {
 func (o *Options) EnsureDefaults() {
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.Corrections == nil {
+		o.Corrections = func() []feed.Correction { return nil }
 	}
 	if o.Expired == nil {
 		o.Expired = func() expiry.History { return nil }

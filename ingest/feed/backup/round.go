@@ -197,7 +197,7 @@ func (s *session) run(ctx context.Context, j job, budget time.Duration) (o outco
 	for id, t := range tasks {
 		t.Budget, t.Manifest, t.Time, t.Reached, t.Deleted = budget, s.checkpoint.Manifest, cal.now, cal.reached, deleted
 		if t.Replace {
-			s.contents.expect(&t, deletions, s.trusted)
+			s.contents.expect(&t, deletions, s.opts.Corrections(), s.trusted)
 		}
 		tasks[id] = t
 	}
