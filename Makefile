@@ -174,7 +174,7 @@ regions-test: go ## as root: cut links between data centres, kill nodes, promote
 	$(GO) test -tags invariants -count=1 -timeout 1h -run '^Test(CopyAtAnotherSite|RegionsOfAnEarlierBuild|RegionsWithOldData|RegionsFigures)$$' -v ./cmd/barograph/e2e/ -regions.series=20000
 
 crash: go ## run the crash and kill tests COUNT (10) times, and once at every operation on the disk
-	$(GO) test -tags invariants -count=$(COUNT) -run 'Crash|Kill|PowerLoss' $(SELECTED)
+	$(GO) test -tags invariants -timeout 1h -count=$(COUNT) -run 'Crash|Kill|PowerLoss' $(SELECTED)
 	$(GO) test -tags invariants -timeout 1h -run 'Crash|PowerLoss|Conformance' ./storage/ -thorough
 
 stress: go ## run the tests of PACKAGES COUNT (10) times in random order
