@@ -119,6 +119,7 @@ func expansiveRequests(g generator) map[string][]expansiveCase {
 		"/api/v1/region/follow": {{"count of time ranges", func() hostileRequest {
 			return plainBody("\x01\x04\x00" + string(binary.AppendUvarint(nil, 1<<40)))
 		}}},
+		"/api/v1/region/site": {{"nested arrays", func() hostileRequest { return plainBody(`{"details":` + strings.Repeat("[", 4<<20)) }}},
 		"/debug/pprof/symbol": {{"addresses", func() hostileRequest { return plainBody(strings.Repeat(codeAddress()+"+", 200_000)) }}},
 	}
 }
@@ -206,7 +207,8 @@ func commandRequests() map[string][]expansiveCase {
 	/-/reload /api/v1/admin/tsdb/clean_tombstones /api/v1/admin/tsdb/snapshot /api/v1/admin/storage/flush /api/v1/admin/storage/seal
 	/api/v1/admin/storage/downsample /api/v1/admin/backup /api/v1/admin/queries/end /api/v1/admin/retention/confirm
 	/api/v1/cluster/drain /api/v1/cluster/remove /api/v1/cluster/recover /api/v1/cluster/regroup /api/v1/cluster/regroup/pause
-	/api/v1/cluster/acknowledge-loss /api/v1/cluster/finalize /api/v1/cluster/promote /api/v1/cluster/demote`
+	/api/v1/cluster/acknowledge-loss /api/v1/cluster/finalize /api/v1/cluster/promote /api/v1/cluster/demote
+	/api/v1/cluster/check-promotion`
 	table := map[string][]expansiveCase{}
 	for path := range strings.FieldsSeq(commands) {
 		table[path] = []expansiveCase{{"many parameters", func() hostileRequest {
@@ -233,7 +235,7 @@ func crowdedReads() map[string][]expansiveCase {
 		onPushPort + "/{$}":                    "/",
 	}
 	for path := range strings.FieldsSeq(`
-		/-/healthy /-/ready /health /ready /metrics /login /api/v1/openapi.yaml /debug/pprof/ /debug/pprof/cmdline
+		/-/healthy /-/ready /-/primary /health /ready /metrics /login /api/v1/openapi.yaml /debug/pprof/ /debug/pprof/cmdline
 		/api/v1/targets /api/v1/scrape_pools /api/v1/rules /api/v1/alerts /api/v1/alertmanagers /config/v1/rules /api/v1/pushed_groups
 		/api/v1/features /api/v1/notifications /api/v1/notifications/live /api/v1/dashboards /api/v1/cluster/status
 		/api/v1/status/config /api/v1/status/flags /api/v1/status/runtimeinfo /api/v1/status/buildinfo /api/v1/status/tsdb/blocks
