@@ -59,7 +59,10 @@ func (s *stack) runSite(c *scope) error {
 	s.routes = append(s.routes, s.roleRoutes(c.shutdown)...)
 	own := s.site.Load()
 	if !s.follows {
-		c.run(own.RecordWrites)
+		if _, err := s.cfg.disk.Stat(s.rolePath()); err == nil || s.states.standby.Cursor().Number != 0 { // It has had the section.
+			own.RecordWrites(c.shutdown)
+		}
+		c.run(own.KeepRecordingWrites)
 		return nil
 	}
 

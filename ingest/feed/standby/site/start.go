@@ -95,23 +95,31 @@ func (s *Site) RestoreRole(ctx context.Context) (_ standby.Role, restored bool) 
 	return role, false
 }
 
-// RecordWrites runs on a node without barograph.follow. If the site is recorded as a standby, it notes that it now has writes of
-// its own, which the primary must fetch when the section is back.
-func (s *Site) RecordWrites(ctx context.Context) error {
-	for {
-		if m := s.opts.State.Cursor(); m.Number != 0 && s.finalized() {
-			err := s.change(ctx, func(m *standby.Cursor) error {
-				if !m.IsPrimary() {
-					resign(m, time.Now())
-				}
-				return nil
-			})
-			if err == nil {
-				return nil
-			}
-		}
-		if !backoff.Sleep(ctx, probeInterval) {
-			return nil
-		}
+// RecordWrites is called before a node without barograph.follow accepts writes. If the site is recorded as a standby, it notes that
+// it now has writes of its own, which the primary must fetch when the section is back. It does not wait long for a Raft leader.
+func (s *Site) RecordWrites(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	if s.opts.Sync(ctx) == nil {
+		s.tryRecordingWrites(ctx)
 	}
+}
+
+// KeepRecordingWrites repeats RecordWrites until there is a record, or ctx ends.
+func (s *Site) KeepRecordingWrites(ctx context.Context) error {
+	for !s.tryRecordingWrites(ctx) && backoff.Sleep(ctx, probeInterval) {
+	}
+	return nil
+}
+
+func (s *Site) tryRecordingWrites(ctx context.Context) (done bool) {
+	if s.opts.State.Cursor().Number == 0 || !s.finalized() {
+		return false
+	}
+	return s.change(ctx, func(m *standby.Cursor) error {
+		if !m.IsPrimary() {
+			resign(m, time.Now())
+		}
+		return nil
+	}) == nil
 }
