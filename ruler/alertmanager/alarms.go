@@ -59,13 +59,16 @@ func (a *Alertmanager) causes() map[alarmKey]cause {
 		}}
 	}
 	for _, alarm := range a.cluster.Alarms() {
-		name, timeout := impairedAlert, impairedTimeout
+		name, timeout, description := impairedAlert, impairedTimeout, "Other alerts may not fire meanwhile. "+alarm.Advice
 		if alarm.Alert != "" {
 			name, timeout = alarm.Alert, 0
 		}
+		if alarm.Alert != "" && a.cluster.Pair != nil { // This site's rules go on.
+			description = alarm.Advice
+		}
 		causes[alarmKey{name, alarm.ID, alarm.Node}] = cause{timeout, model.LabelSet{
 			"summary":     model.LabelValue(alarm.Text),
-			"description": model.LabelValue("Other alerts may not fire meanwhile. " + alarm.Advice),
+			"description": model.LabelValue(description),
 		}}
 	}
 	return causes

@@ -42,6 +42,9 @@ type dispatcher struct {
 	orphans map[state.Hash]time.Time
 	swept   time.Time
 
+	// other is nil unless the cluster is one of two active sites.
+	other *otherSite
+
 	running  int
 	finished chan *attempt
 }
@@ -62,6 +65,11 @@ func (a *Alertmanager) dispatch(ctx context.Context, term uint64) error {
 	defer sends.Wait()
 	sending, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
+	if pair := a.cluster.Pair; pair != nil {
+		d.other = newOtherSite(pair)
+		sends.Go(func() { d.other.watch(sending) })
+	}
+
 	for confirmed := false; ctx.Err() == nil; {
 		began := time.Now()
 		var due []*attempt
@@ -111,6 +119,7 @@ func (d *dispatcher) wait(ctx context.Context, wake time.Time, stateChanged, led
 	case <-stateChanged:
 	case <-ledgerChanged:
 	case <-d.applied:
+	case <-d.other.changes():
 	case <-ctx.Done():
 	}
 	d.collect()
@@ -145,6 +154,7 @@ func (d *dispatcher) commit(ctx context.Context, force bool) error {
 	for ; force || d.dirty() || self != d.published; force, d.published = false, self {
 		step, committed := d.next()
 		step.Config, step.Rank = self.Config, self.Rank
+		step.KeepSilences = d.other != nil && d.other.needsSilences
 		if err := d.propose(ctx, step); err != nil {
 			return err
 		}
@@ -199,5 +209,5 @@ func (d *dispatcher) handOver(ctx context.Context) error {
 	if err := d.commit(ctx, false); err != nil {
 		return err
 	}
-	return d.propose(ctx, &state.Step{Release: true})
+	return d.propose(ctx, &state.Step{Release: true, KeepSilences: d.other != nil})
 }

@@ -29,6 +29,12 @@
 //     merged when they exceed its rate (merge.go).
 //   - A lane outlives a reload, even if its route does not, until it has sent the ends of its alerts (reload.go).
 //
+// # Two active sites
+//
+// Each site has its own dispatcher and log, and reads the other's log (othersite.go). It adopts the notifications that it finds
+// there, as if it had sent them (adopt.go). The secondary holds its own back until the primary has had the time to send them
+// (hold.go).
+//
 // # Owners
 //
 // A user with a scope sees its own alerts, and those without an owner that are in its scope. Its silences and inhibitors affect

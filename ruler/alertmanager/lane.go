@@ -38,6 +38,11 @@ type lane struct {
 	failingSince time.Time
 	passes       passes
 	err          string
+
+	// These concern the other one of two active sites. disputed has the time since when an alert has been firing here, although
+	// that site has sent its end.
+	disputed map[state.Hash]time.Time
+	held     map[change]heldChange
 }
 
 // laneKey returns the key of a lane, and of its entry in the log.
@@ -60,8 +65,8 @@ type plan struct {
 	alerts []*state.Alert
 	// firing and resolved have the IDs of the alerts, for the history.
 	firing, resolved state.Set
-	// added has the keys of the alerts that are new to the receiver.
-	added state.Set
+	// added has the keys of the alerts that are new to the receiver, and ends those that it learns to be resolved.
+	added, ends state.Set
 	// during is the entry of the log while the outcome is unknown, and after is the one when the flush has succeeded.
 	during, after *state.Entry
 }
@@ -113,12 +118,22 @@ func decide(e *state.Entry, members []member, sendResolved bool, repeat time.Dur
 		if len(firing) == 0 && len(resolved) > 0 { // The group has ended unannounced, so its muted alerts count as new when they return.
 			p.after.Firing, p.after.Uncertain = nil, within(known, active)
 		}
+		keepShared(p.after, e)
 		return p
 	}
-	p.added = added
+	p.added, p.ends = added, ended
 	p.during = &state.Entry{Key: e.Key, At: e.At, Firing: without(e.Firing, ended), Uncertain: union(e.Uncertain, added, ended), Data: e.Data}
 	p.after = &state.Entry{Key: e.Key, At: now, Firing: firing, Uncertain: within(mutedFiring, known)}
+	keepShared(p.during, e)
+	keepShared(p.after, e)
 	return p
+}
+
+// keepShared gives an entry the shared alerts of its predecessor, as far as it has them.
+func keepShared(next, before *state.Entry) {
+	if len(before.Shared) > 0 {
+		next.Shared, next.SharedWith = within(before.Shared, union(next.Firing, next.Uncertain)), before.SharedWith
+	}
 }
 
 // compareMembers sorts by key. Among alerts with the same labels, the first one stands for all: it fires and is not muted if any does,
@@ -147,7 +162,8 @@ func within(s, other state.Set) state.Set {
 }
 
 func sameEntry(a, b *state.Entry) bool {
-	return a.At == b.At && slices.Equal(a.Firing, b.Firing) && slices.Equal(a.Uncertain, b.Uncertain) && slices.Equal(a.Data, b.Data)
+	return a.At == b.At && slices.Equal(a.Firing, b.Firing) && slices.Equal(a.Uncertain, b.Uncertain) && slices.Equal(a.Data, b.Data) &&
+		slices.Equal(a.Shared, b.Shared) && (len(a.Shared) == 0 || a.SharedWith == b.SharedWith)
 }
 
 func knows(e *state.Entry, key state.Hash) bool { return e.Firing.Has(key) || e.Uncertain.Has(key) }
@@ -197,5 +213,5 @@ func (l *lane) remove(it *item) {
 // succeeded schedules the next regular flush.
 func (l *lane) succeeded(next time.Time) {
 	l.next, l.dueSince = next, time.Time{}
-	l.failures, l.passes = 0, passes{}
+	l.failures, l.passes, l.held = 0, passes{}, nil
 }

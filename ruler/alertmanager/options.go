@@ -65,7 +65,7 @@ type Settings struct {
 	User func(owner string) (*scope.User, bool)
 }
 
-// Cluster connects an Alertmanager with the rest of its node. All fields are required.
+// Cluster connects an Alertmanager with the rest of its node. All fields but Pair are required.
 type Cluster struct {
 	Peers  peers.Peers
 	State  *state.State
@@ -85,4 +85,14 @@ type Cluster struct {
 	Account func(ctx context.Context, alerts bool) (take func(bytes int64) error, release func())
 	// Audit adds the subject of a request to its audit record.
 	Audit func(ctx context.Context, subject ...slog.Attr)
+	// Pair is nil unless the cluster is one of two active sites.
+	Pair Pair
+}
+
+// Pair is the other one of two active sites, which both have the alerts and the receivers.
+type Pair interface {
+	// Alerting returns the cluster IDs of both sites, and the exported records of the other one.
+	Alerting(context.Context) (own, other string, records map[string][]byte, _ error)
+	// NotifiesFirst reports whether this site sends its notifications without waiting for the other one.
+	NotifiesFirst() bool
 }

@@ -99,7 +99,7 @@ func (d *dispatcher) moveLanes(successors map[address]*integration) {
 			entry := *d.entry(l.key)
 			d.setEntry(&state.Entry{Key: l.key})
 			l.key = laneKey(l.labels, l.config.routeKeys[l.routes[0]], to.address)
-			entry.Key = l.key
+			entry.Key, entry.Shared = l.key, nil // The other site may still have it under the old key.
 			moved = append(moved, &entry)
 		}
 		if to.settings != l.to.settings && l.failures > 0 { // The edit may be the correction.

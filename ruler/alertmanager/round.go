@@ -49,6 +49,9 @@ func (d *dispatcher) read(now time.Time) (stateChanged, ledgerChanged <-chan str
 		d.board.setAlerts(alertsOf(&d.view, d.own), route)
 	}
 	d.board.setSilences(view.Silences, now.UnixMilli())
+	if d.other != nil {
+		d.readOtherSite(groups, now)
+	}
 	return stateChanged, ledgerChanged
 }
 
@@ -174,6 +177,9 @@ func (d *dispatcher) dueLanes(r *round) (due []*lane) {
 
 // prepare returns a flush if the lane has something to send. Otherwise it completes the flush, unless the round is out of time.
 func (d *dispatcher) prepare(l *lane, r *round) *flush {
+	if d.other != nil {
+		d.adoptLog(l, r.now)
+	}
 	now, entry, off := r.now, d.entry(l.key), d.board.Off
 	route, routeMuted := l.active(now)
 	if now.Sub(l.next) > time.Second { // It is late, so the rhythm begins anew.
@@ -186,7 +192,8 @@ func (d *dispatcher) prepare(l *lane, r *round) *flush {
 	for _, it := range l.members {
 		known, parted := knows(entry, it.key), l.former[it.id] && !it.Resolved
 		givenUp := now.UnixMilli()-it.EndsAt > giveUpTimeout.Milliseconds() && (off || l.failures > 0)
-		if parted && !known || it.Resolved && (off && !known || givenUp) {
+		sendsNoEnd := !known && (off || d.other != nil) // The other site may have sent it.
+		if parted && !known || it.Resolved && (sendsNoEnd || givenUp) {
 			l.remove(it)
 			continue
 		}
@@ -195,8 +202,12 @@ func (d *dispatcher) prepare(l *lane, r *round) *flush {
 		}
 
 		doubtful := !it.Resolved && (it.UpdatedAt == 0 || !d.rules.missing[it.id].IsZero())
-		members = append(members, member{it, routeMuted || parted || d.board.muted(it), doubtful})
-		if it.Resolved {
+		m := member{it, routeMuted || parted || d.board.muted(it), doubtful}
+		if d.other != nil {
+			m = d.other.reconsider(l, m, now)
+		}
+		members = append(members, m)
+		if m.Resolved {
 			f.ended = append(f.ended, it)
 		}
 	}
@@ -209,6 +220,9 @@ func (d *dispatcher) prepare(l *lane, r *round) *flush {
 	f.plan = decide(entry, members, l.to.SendResolved(), route.RouteOpts.RepeatInterval, l.next.UnixMilli())
 	if f.reason == notify.ReasonDoNotNotify {
 		d.complete(f)
+		return nil
+	}
+	if d.other != nil && d.other.postpone(f, entry, now) {
 		return nil
 	}
 	f.message = l.config.newMessage(route, l.labels)

@@ -67,7 +67,7 @@ func (s *Silence) textSize() int {
 
 // Size returns what the entry takes of its budget.
 func (e *Entry) Size() int {
-	return entryBytes + hashBytes*(len(e.Firing)+len(e.Uncertain)) + len(e.Data)*4/3
+	return entryBytes + hashBytes*(len(e.Firing)+len(e.Uncertain)+len(e.Shared)) + len(e.Data)*4/3
 }
 
 // Size returns what the notification takes of its budget.

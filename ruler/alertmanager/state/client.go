@@ -107,9 +107,32 @@ func (c Client) Mirror(ctx context.Context, exported map[string][]byte, prune bo
 // are invalid or do not fit, which must not hold up a merge for ever.
 func (c Client) Merge(ctx context.Context, exported map[string][]byte) error {
 	view, _ := c.View()
+	return c.takeSilences(ctx, exported, view.lacks)
+}
+
+// Share is Merge for two active sites, which do it all the time.
+func (c Client) Share(ctx context.Context, exported map[string][]byte) error {
+	view, _ := c.View()
+	now := time.Now().UnixMilli()
+	return c.takeSilences(ctx, exported, func(theirs *Silence) bool {
+		if ours := view.Silences[theirs.ID]; ours != nil {
+			return ours.UpdatedAt < theirs.UpdatedAt
+		}
+		if theirs.EndsAt <= now { // This site may have removed it already.
+			return false
+		}
+
+		// An acknowledgement waits for its alert, or it would mute the next occurrence.
+		acknowledged := cmp.Or(view.Posted[theirs.Alert], view.Own[theirs.Alert])
+		return theirs.Alert == 0 || acknowledged != nil && !acknowledged.Resolved
+	})
+}
+
+// takeSilences stores some of the silences among exported records.
+func (c Client) takeSilences(ctx context.Context, exported map[string][]byte, wanted func(*Silence) bool) error {
 	newer := map[string][]byte{}
 	for key, text := range exported {
-		if r, err := DecodeRecord(text); err == nil && r.Alert == nil && r.Silence != nil && view.lacks(r.Silence) {
+		if r, err := DecodeRecord(text); err == nil && r.Alert == nil && r.Silence != nil && wanted(r.Silence) {
 			newer[key] = text
 		}
 	}

@@ -78,6 +78,8 @@ type Step struct {
 	// Log replaces entries. One without alerts is removed.
 	Log     []*Entry        `json:"log,omitempty"`
 	History []*Notification `json:"history,omitempty"`
+	// KeepSilences keeps those that ended long ago, since another active site has yet to learn of their end.
+	KeepSilences bool `json:"keepSilences,omitempty"`
 	// Release ends the term, so that another node can take over at once.
 	Release bool `json:"release,omitempty"`
 }

@@ -49,7 +49,9 @@ func (c *contents) step(s *Step, now int64, r *Result) {
 		}
 	}
 	c.addHistory(s.History)
-	c.collectSilences(now)
+	if !s.KeepSilences {
+		c.collectSilences(now)
+	}
 }
 
 // addHistory appends notifications. Each replaces the last one of its group if that is the same one, or has failed in the same way,

@@ -131,6 +131,9 @@ type Entry struct {
 	// Uncertain has the alerts that the receiver may believe to fire: a notification about them was begun, or they are muted.
 	// Both their firing and their end are still to be sent.
 	Uncertain Set `json:"uncertain,omitempty"`
+	// Shared has those of these alerts that the log of another active site has had too. SharedWith is the hash of that site's ID.
+	Shared     Set  `json:"shared,omitempty"`
+	SharedWith Hash `json:"sharedWith,omitempty"`
 	// Data belongs to the integration, such as the thread of a Slack message.
 	Data []byte `json:"data,omitempty"`
 }

@@ -1,0 +1,115 @@
+package alertmanager
+
+import (
+	"time"
+
+	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+)
+
+// The log of each site says what its receivers know about the alerts that this site has seen. An alert passes from one log to the
+// other like this:
+//
+//	site A   sends it: firing                  sees B's entry: shared   sends its end: removed
+//	site B                     adopts it: shared                                              sees that A lacks it: removed
+//
+// The mark "shared" tells an alert whose end the other site has sent from one that it has never known. It also keeps an alert from
+// being adopted twice, which would swallow the notification of its next occurrence.
+
+// adoption has what adopt needs beside the two entries.
+type adoption struct {
+	// own and other are the hashes of the cluster IDs.
+	own, other state.Hash
+	// firing has the keys of the lane's alerts that fire at this site.
+	firing state.Set
+	// current is set if the other site's entry is recent.
+	current bool
+}
+
+// adopt returns an entry with the notifications that the other site has sent. The entry keeps the disputed alerts, which still fire
+// here although that site has sent their end.
+func (a adoption) adopt(own, theirs *state.Entry) (next *state.Entry, disputed state.Set) {
+	var announced state.Set
+	if a.current {
+		announced = without(within(theirs.Firing, a.firing), union(own.Firing, sharedWith(theirs, a.own)))
+	}
+	ended := without(sharedWith(own, a.other), union(theirs.Firing, theirs.Uncertain))
+	disputed = within(ended, a.firing)
+
+	next = &state.Entry{
+		Key: own.Key, At: own.At, Data: own.Data, SharedWith: a.other,
+		Firing: union(own.Firing, announced), Uncertain: without(own.Uncertain, announced), Shared: sharedWith(own, a.other),
+	}
+	if a.current {
+		next.Shared = union(next.Shared, within(theirs.Firing, union(next.Firing, next.Uncertain)))
+	}
+	forget(next, without(ended, disputed))
+
+	// A notification of the other site is no repeat of this site's unless it has all the alerts.
+	complete := len(without(without(next.Firing, disputed), theirs.Firing)) == 0
+	if theirs.At > next.At && len(next.Firing) > 0 && (complete || len(own.Firing) == 0) {
+		next.At, next.Data = theirs.At, theirs.Data
+	}
+	return next, disputed
+}
+
+// sharedWith returns the alerts that an entry shares with a site. It shares none with a site that has been rebuilt.
+func sharedWith(e *state.Entry, site state.Hash) state.Set {
+	if e.SharedWith != site {
+		return nil
+	}
+	return e.Shared
+}
+
+// forget removes alerts from an entry.
+func forget(e *state.Entry, keys state.Set) {
+	e.Firing, e.Uncertain, e.Shared = without(e.Firing, keys), without(e.Uncertain, keys), without(e.Shared, keys)
+}
+
+// adoptLog brings the entry of a lane up to date with the other site's.
+func (d *dispatcher) adoptLog(l *lane, now time.Time) {
+	log := d.other.log
+	if log.other == 0 {
+		return
+	}
+	a := adoption{own: log.own, other: log.other, current: log.current(now)}
+	for _, it := range l.members {
+		if !it.Resolved {
+			a.firing = append(a.firing, it.key)
+		}
+	}
+	a.firing = state.NewSet(a.firing)
+	next, disputed := a.adopt(d.entry(l.key), log.entry(l.key))
+
+	// Usually this site is merely an evaluation behind. If an alert goes on firing, the receiver has to learn of it again.
+	before := l.disputed
+	l.disputed = make(map[state.Hash]time.Time, len(disputed))
+	var confirmed state.Set
+	for _, key := range disputed {
+		switch since := before[key]; {
+		case since.IsZero() || d.other.recovering:
+			l.disputed[key] = now
+		case now.Sub(since) < siteTimeout:
+			l.disputed[key] = since
+		default:
+			confirmed = append(confirmed, key)
+		}
+	}
+	forget(next, confirmed)
+	d.setEntry(next)
+}
+
+// reconsider returns a member of a flush as the two sites see it together.
+func (o *otherSite) reconsider(l *lane, m member, now time.Time) member {
+	if _, disputed := l.disputed[m.key]; disputed && !m.Resolved {
+		m.muted = true
+	}
+
+	// The secondary leaves the end of an alert to the primary for as long as it fires there.
+	firesThere := o.log.current(now) && o.log.firing.Has(m.key) && knows(o.log.entry(l.key), m.key)
+	if m.Resolved && firesThere && !o.notifiesFirst() {
+		firing := *m.Alert
+		firing.Resolved, firing.EndsAt = false, 0
+		m.item, m.doubtful = &item{Alert: &firing, id: m.id, key: m.key}, true
+	}
+	return m
+}
