@@ -25,19 +25,26 @@ type decider struct {
 	fork    Fork
 	span    series.Span
 	outages []series.Span // of the winner
+	hole    *Hole         // nil unless only gaps are filled
 }
 
 // decide returns the edit for a series. theirs lies within the span, while own also has the samples around it.
 func (d decider) decide(c class, own, theirs history) *edit {
 	e := &edit{grids: c.repeats}
 	var merged history
-	if c.repeats != nil {
+	switch {
+	case c.repeats != nil:
+		if d.hole != nil {
+			theirs = missedPushes(c.repeats, own, theirs)
+		}
 		own = own.before(d.span.Maxt + 1)
 		r := d.newReplay(c, own, theirs)
 		merged = r.merge()
-		e.tail = d.tailAfter(r.push, own)
+		e.tail = d.tailAfter(cmp.Or(r.missedEnd, r.push), own)
 		e.tentative = r.inferred || len(own.before(d.span.Mint)) < 2 // A single sample may be a stale marker.
-	} else {
+	case d.hole != nil:
+		merged = fillGaps(own, theirs)
+	default:
 		merged = slices.Concat(union(own.before(d.fork.Since), theirs.before(d.fork.Since)), d.mergeExclusive(c, own, theirs).from(d.fork.Since))
 	}
 
@@ -60,6 +67,7 @@ func (d decider) decide(c class, own, theirs history) *edit {
 
 func (d decider) newReplay(c class, own, theirs history) *pushReplay {
 	r := &pushReplay{grids: c.repeats, winner: own, loser: theirs, restores: c.restores, partial: d.forkIsOld() && !d.fork.imported}
+	r.fills = d.hole != nil
 	if !d.fork.Wins {
 		// Earlier times have been merged, so this site's samples stand for the winner's.
 		r.winner, r.loser = slices.Concat(own.before(d.span.Mint), theirs), own
@@ -78,7 +86,7 @@ func (d decider) tailAfter(push *series.Sample, own history) *tail {
 			break
 		}
 		if !last.Stale() {
-			return &tail{push: *push, outdated: last, wins: d.fork.Wins}
+			return &tail{push: *push, outdated: last, wins: d.fork.Wins && !push.Stale()}
 		}
 	}
 	return nil

@@ -24,5 +24,9 @@
 // An import into a promoted site may be the directory of the former primary, so it is merged as a loser's history. But it may as
 // well restore lost samples, so deletions do not apply to it, and its rule results fill any gap.
 //
+// # Holes
+//
+// Of two active sites, neither is a loser. A site that was down takes the other's samples only where a series has a gap (fill.go).
+//
 // All methods may be called concurrently, but a node makes only one pass, with Merge and Finish, at a time.
 package merge

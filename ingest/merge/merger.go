@@ -112,12 +112,7 @@ func (m *Merger) storeUncontested(ctx context.Context, f Fork, span series.Span,
 		return nil, m.importAll(ctx, batch)
 	}
 
-	shards := &series.ShardSet{Bits: feed.PartitionBits}
-	for _, s := range batch {
-		shards.Add(s.Fingerprint.Shard(feed.PartitionBits))
-	}
-	classes := m.newClassifier(f, shards)
-
+	classes := m.newClassifier(f, shardsOf(batch))
 	var plain []chunk.Series
 	for _, s := range batch {
 		if c := classes.classOf(s); !c.ordinary() {

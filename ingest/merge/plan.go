@@ -123,12 +123,20 @@ func (p *plan) mergeSpan(ctx context.Context, all []contested) error {
 	return nil
 }
 
-func (p *plan) mergeSeries(s *contested, own []chunk.Chunk) (err error) {
-	if isDownsampled(own, p.span) || isDownsampled(s.Chunks, p.span) {
+func (p *plan) mergeSeries(s *contested, own []chunk.Chunk) error {
+	switch {
+	case p.hole != nil:
+		return p.fillSeries(s, own)
+	case isDownsampled(own, p.span) || isDownsampled(s.Chunks, p.span):
 		p.add(s.Series, s.Chunks)
 		return nil
 	}
-	if p.theirs, err = decode(p.theirs, s.Chunks, p.span); err != nil {
+	return p.mergeRaw(s, own, p.span)
+}
+
+// mergeRaw merges the raw samples that the other site has within a part of the span.
+func (p *plan) mergeRaw(s *contested, own []chunk.Chunk, within series.Span) (err error) {
+	if p.theirs, err = decode(p.theirs, s.Chunks, within); err != nil {
 		return fmt.Errorf("decode the other site's samples of %s: %w", s.Labels, err)
 	}
 

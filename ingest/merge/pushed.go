@@ -12,17 +12,20 @@ import (
 // right value, so that the series has no hole, unless the push is so recent that no repeat was due.
 //
 // The winner's stale markers end the series until its next push. The loser's stay only if the winner did not continue the series,
-// since a group expires at a site that its pushes don't reach.
+// since a group expires at a site that its pushes don't reach. If the winner was down, they end its repeats instead.
 type pushReplay struct {
 	grids         grids
 	winner, loser history
 	restores      bool // see class
 	partial       bool // The loser may have copied outdated repeats whose value neither history reaches back to.
+	fills         bool // The loser's history fills a Hole.
 
-	push     *series.Sample // the last real push, if one is known
-	value    *series.Sample // what a gateway would repeat
-	ended    bool
-	inferred bool // A sample on the grid was taken for a push.
+	push  *series.Sample // the last real push, if one is known
+	value *series.Sample // what a gateway would repeat
+	ended bool
+	// missedEnd is the stale marker after the last push, if it fills a hole.
+	missedEnd *series.Sample
+	inferred  bool // A sample on the grid was taken for a push.
 }
 
 func (r *pushReplay) merge() history {
@@ -39,8 +42,15 @@ func (r *pushReplay) merge() history {
 // next returns the merged value for the samples of one timestamp, or nil if there is none.
 func (r *pushReplay) next(w, l *series.Sample) *series.Sample {
 	if push := resolve(r.asPush(w), r.asPush(l)); push != nil {
-		r.push, r.value, r.ended = push, push, false
+		r.push, r.value, r.ended, r.missedEnd = push, push, false, nil
 		return push
+	}
+	if r.fills && l != nil && l.Stale() {
+		r.missedEnd = l
+		return l
+	}
+	if r.missedEnd != nil && (w == nil || !w.Stale()) {
+		return nil
 	}
 	if w == nil {
 		return r.nextOfLoser(l)

@@ -1,0 +1,129 @@
+package merge
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// leadIn is how far before a hole the other site's samples are read, in milliseconds.
+const leadIn = int64(2 * time.Minute / time.Millisecond)
+
+// Hole is a time range of at most a day in which an active site may lack samples that the other one has.
+type Hole struct {
+	series.Span
+	// Outage is the time in which this site was down. It is zero if the hole lies before the site's existence.
+	Outage series.Span
+	// OnlyPushed leaves out all series but those of this site's pushed groups.
+	OnlyPushed bool
+	// PushInterval is that of the other site's Profile.
+	PushInterval int64
+	// Local reports whether a series describes one site, although the other may have one with the same labels.
+	Local func(series.Labels) bool
+}
+
+func (h *Hole) followsOutage() bool { return h.Outage != series.Span{} }
+
+// Needed returns the time range of the other site's samples that Fill needs.
+func (h *Hole) Needed() series.Span {
+	if h.followsOutage() {
+		return series.Span{Mint: h.Mint - leadIn, Maxt: h.Maxt}
+	}
+	return h.Span
+}
+
+// Fill stores those samples of a sorted batch from the other site that fill gaps in this site's series. Of this site's samples it
+// changes only outdated repeats. The holes of one outage must be filled from the oldest to the newest, and may be filled again.
+func (m *Merger) Fill(ctx context.Context, h Hole, batch []chunk.Series) error {
+	const anyTime = 0
+	batch, err := m.withoutDeleted(batch, anyTime, h.Span)
+	if err != nil {
+		return err
+	}
+
+	fork := Fork{Since: h.Mint, Wins: true, Other: Profile{PushInterval: h.PushInterval}}
+	classes := m.newClassifier(fork, shardsOf(batch))
+	var wanted []contested
+	for _, s := range batch {
+		c := classes.classOf(s)
+		if c.repeats != nil || !h.OnlyPushed && !h.Local(s.Labels) {
+			wanted = append(wanted, contested{s, c})
+		}
+	}
+	return m.mergeContested(ctx, decider{fork: fork, span: h.Span, hole: &h}, wanted)
+}
+
+func shardsOf(batch []chunk.Series) *series.ShardSet {
+	shards := &series.ShardSet{Bits: feed.PartitionBits}
+	for _, s := range batch {
+		shards.Add(s.Fingerprint.Shard(feed.PartitionBits))
+	}
+	return shards
+}
+
+// fillSeries plans the changes for one series of a hole.
+func (p *plan) fillSeries(s *contested, own []chunk.Chunk) error {
+	nearby := p.nearby(s.class)
+	known := slices.ContainsFunc(own, func(c chunk.Chunk) bool { return nearby.Overlaps(series.Span{Mint: c.MinT, Maxt: c.MaxT}) })
+
+	// This site has not missed a series that it never got. It may have the same data under other labels, which would count twice.
+	if p.hole.followsOutage() && !known && s.class.repeats == nil && s.Chunks[0].MinT < p.span.Mint {
+		return nil
+	}
+
+	// Outside of its outage, this site evaluates the rules itself.
+	span := p.span
+	if s.class.rule != nil && p.hole.followsOutage() {
+		span = series.Span{Mint: max(span.Mint, p.hole.Outage.Mint+1), Maxt: min(span.Maxt, p.hole.Outage.Maxt)}
+	}
+	if span.Mint > span.Maxt {
+		return nil
+	}
+
+	if known && !isDownsampled(own, span) && !isDownsampled(s.Chunks, span) {
+		return p.mergeRaw(s, own, span)
+	}
+
+	// Windows do not show where their samples were, so whole chunks count.
+	taken := make([]chunk.Interval, len(own))
+	for i, c := range own {
+		taken[i] = chunk.Interval{MinT: c.MinT, MaxT: c.MaxT}
+	}
+	missed, err := chunk.Without(s.Chunks, taken)
+	if err == nil && p.hole.followsOutage() && !isDownsampled(missed, span) {
+		missed, err = chunk.Clip(missed, span.Mint, span.Maxt)
+	}
+	if err != nil {
+		return fmt.Errorf("decode the other site's samples of %s: %w", s.Labels, err)
+	}
+	p.add(s.Series, missed)
+	return nil
+}
+
+// fillGaps returns a history with those samples of another one that lie in its gaps.
+func fillGaps(own, theirs history) history {
+	spacing := commonSpacing(own, theirs)
+	return gapFill{winner: own, loser: theirs, known: series.Always(), spacing: func(int64) int64 { return spacing }}.merge()
+}
+
+// missedPushes returns the other site's history of a pushed series without the pushes that this site has received too. Each site
+// gives a push its own timestamp.
+func missedPushes(repeats grids, own, theirs history) history {
+	isRepeat := func(s series.Sample) bool { return !s.Stale() && repeats.intervalAt(s.T) != 0 }
+	pushes := func(h history) history {
+		return slices.DeleteFunc(slices.Clone(h), func(s series.Sample) bool { return s.Stale() || isRepeat(s) })
+	}
+
+	ownPushes := pushes(own)
+	spacing := repeats.longestInterval() // Between rare pushes, there are repeats to copy.
+	if common := commonSpacing(ownPushes, pushes(theirs)); common != 0 {
+		spacing = min(spacing, common)
+	}
+	g := gapFill{winner: ownPushes, known: series.Always(), spacing: func(int64) int64 { return spacing }}
+	return slices.DeleteFunc(slices.Clone(theirs), func(s series.Sample) bool { return g.covered(s.T) })
+}
