@@ -84,4 +84,7 @@
 // Senders may stay behind for much longer. For as long as their backlog gains on the present, no alert resolves, and recording
 // rules are deferred without losing a timestamp. Alerting rules that missing series cannot trigger are evaluated meanwhile: see
 // backlog.go.
+//
+// An active site copies the time of a long outage from the other site, including the results of rules. It evaluates only what is
+// still missing afterwards, and goes on with the present meanwhile: see makeup.go.
 package ruler

@@ -86,6 +86,10 @@ type Options struct {
 	// Takeover is set if this cluster has taken over from another one, whose alerts it continues.
 	Takeover Takeover
 
+	// Filled is nil unless another active site fills the holes of outages. It returns the end of the last outage whose hole is no
+	// longer waited for, and since when that is so, in Unix milliseconds.
+	Filled func() (end, since int64)
+
 	// ExternalURL is available in templates.
 	ExternalURL *url.URL
 

@@ -213,6 +213,12 @@ func (r *Ruler) AwaitsSamples(at int64) bool {
 	return slices.ContainsFunc(view.Outages, func(o ledger.Outage) bool { return o.End <= latest && lacksSamples(o, at) })
 }
 
+// Outages returns the recent outages of this cluster, and whether they are known up to now.
+func (r *Ruler) Outages() (_ []ledger.Outage, current bool) {
+	view, _ := r.opts.Ledger.View()
+	return view.Outages, r.isCurrent(view, time.Now().UnixMilli())
+}
+
 // lacksSamples reports whether a query at a time may lack samples because of an outage.
 func lacksSamples(o ledger.Outage, at int64) bool {
 	switch {
@@ -298,6 +304,7 @@ func (u *runner) coverage(at int64, hold bool) coverage {
 	view, _ := u.opts.Ledger.View()
 	s := coverageAt(u.outages(), at-u.group.QueryOffset.Milliseconds(), u.opts.Grace, view.Alive.Quiet)
 	s.hold = s.hold || hold
+	s.noRecords = s.noRecords || u.awaitsFill(at-u.group.QueryOffset.Milliseconds())
 	return s
 }
 

@@ -46,6 +46,9 @@ type runner struct {
 
 	labelCheck labelCheck
 
+	// madeUp is the time up to which outages are made up for after their holes were filled. It is 0 before that is known.
+	madeUp int64
+
 	deferred int64 // see ledger.Group.Deferred
 	// recorders is the result of inputGroups for the groups that shape identifies, and inputs has their progress.
 	recorders []*rules.Group
@@ -65,7 +68,7 @@ func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 	}
 	if before != nil {
 		u.hold, u.forced, u.relabelled = before.hold, before.forced, before.relabelled
-		u.account = before.account
+		u.account, u.madeUp = before.account, before.madeUp
 		u.account.keep(u.group.Rules, u.memory.series) // Removed rules make room for new ones.
 	}
 	if t := &r.opts.Takeover; t.concerns(u.at, u.since) { // What the ledger may have is of a time before the other cluster.
@@ -103,6 +106,9 @@ func (u *runner) run(ctx, all context.Context) {
 		at := u.firstCovered(first, rules.Alerting, rules.Recording)
 		if backlog != nil {
 			at = u.firstCovered(at, rules.Alerting)
+		}
+		if backlog == nil {
+			u.makeUp(ctx, u.due(u.group, at))
 		}
 		if !backoff.Sleep(ctx, time.Until(u.due(u.group, at))) || !u.awaitRecorded(ctx, at) {
 			return

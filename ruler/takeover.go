@@ -144,10 +144,11 @@ func (e *evaluation) lastRecorded(ctx context.Context) int64 {
 }
 
 // omitMerged removes the samples for the time of an outage whose series already have a result for that interval. The former primary
-// may have gone on evaluating, and its results may have been merged while this cluster was waiting for senders.
+// may have gone on evaluating, and its results may have been merged while this cluster was waiting for senders. Those of
+// another active site fill holes.
 func (e *evaluation) omitMerged(ctx context.Context, res *result) error {
 	madeUp := slices.ContainsFunc(e.coverage.away, func(s alert.Span) bool { return e.looks() <= s.To })
-	if e.opts.Takeover.At == 0 || !madeUp || len(res.samples) == 0 {
+	if e.opts.Takeover.At == 0 && e.opts.Filled == nil || !madeUp || len(res.samples) == 0 {
 		return nil
 	}
 
