@@ -155,12 +155,12 @@ func (x *exchange) post() (*remote.Response, error) {
 		if err != nil {
 			return nil, err
 		}
-		role := parseRole(resp.Header.Get(roleHeader))
+		role := roleIn(resp.Header)
 		g.role.Store(role)
 		switch {
 		case x.rule != nil && resp.Header.Get(waitingHeader) != "":
 			err = errWaiting
-		case x.rule != nil && role.copy && !x.incomplete:
+		case x.rule != nil && role.copy && !role.active && !x.incomplete:
 			err = errStandby
 		default:
 			return resp, nil

@@ -92,13 +92,17 @@ func (m *member) replaced(lost *region, why error) bool {
 		return true
 	}
 	next := m.spare
-	if next == nil || !q.incomplete || next.outage.Load() != nil {
+	if next == nil || !q.incomplete && !next.isActive() || next.outage.Load() != nil {
 		return false
 	}
 	m.other.Store(next)
 	m.spare = nil
 	m.waited.reset()
 	q.mu.again = q.mu.again || m.used
+	if next.isActive() { // Its answer is as good.
+		return true
+	}
+
 	what := "its standby"
 	if next.copy != nil {
 		what = "the cluster that it had replaced"

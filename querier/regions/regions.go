@@ -32,6 +32,8 @@ type Options struct {
 	Until func() time.Time
 	// Promoted is when this cluster became the region, if it was a copy before.
 	Promoted time.Time
+	// Active is set if this cluster is one of two active sites. It takes the place of Promoted, and says whether it is the secondary.
+	Active func() (promoted time.Time, secondary bool)
 	// Waiting reports whether this cluster lacks samples up to a time, in Unix milliseconds, because of an outage. It is then
 	// missing for global rules. Optional.
 	Waiting func(at int64) bool

@@ -1,6 +1,7 @@
 package regions
 
 import (
+	"net/http"
 	"strconv"
 	"strings"
 )
@@ -12,20 +13,47 @@ import (
 type role struct {
 	copy     bool  // It is a copy of the region.
 	promoted int64 // when it became the region, in ms, if it was a copy before
+	active   bool  // It receives all samples itself, so as a copy it lacks none.
 }
 
 const (
 	roleHeader   = "Barograph-Role"
 	roleCopy     = "copy"
 	rolePromoted = "promoted="
+	// activeHeader marks an active site. Earlier releases ignore it, and take a secondary for a standby.
+	activeHeader = "Barograph-Active"
 )
 
 func (o *Options) role() role {
-	r := role{copy: o.Until != nil}
-	if !o.Promoted.IsZero() {
-		r.promoted = o.Promoted.UnixMilli()
+	r, promoted := role{copy: o.Until != nil, active: o.Active != nil}, o.Promoted
+	if r.active {
+		promoted, r.copy = o.Active()
+	}
+	if !promoted.IsZero() {
+		r.promoted = promoted.UnixMilli()
 	}
 	return r
+}
+
+// addTo sets the headers of a response.
+func (r role) addTo(h http.Header) {
+	h.Set(roleHeader, r.String())
+	if r.active {
+		h.Set(activeHeader, "true")
+	}
+}
+
+// roleIn reads the headers of a response.
+func roleIn(h http.Header) *role {
+	r := parseRole(h.Get(roleHeader))
+	r.active = h.Get(activeHeader) != ""
+	return r
+}
+
+// isActive reports whether the cluster was one of two active sites when it last responded.
+func (g *region) isActive() bool {
+	r := g.role.Load()
+	return r != nil && r.active
 }
 
 // String returns the text for the header, which is empty for a region that never was a copy.
@@ -66,5 +94,5 @@ func (g *region) contested() bool {
 		return false
 	}
 	usual, other := g.role.Load(), g.copy.role.Load()
-	return usual != nil && other != nil && !usual.copy && !other.copy
+	return usual != nil && other != nil && !usual.copy && !other.copy && !(usual.active && other.active)
 }

@@ -46,7 +46,7 @@ func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, err.Error(), status)
 		return
 	}
-	w.Header().Set(roleHeader, r.opts.role().String())
+	r.opts.role().addTo(w.Header())
 	engine := r.engineFor(w, req)
 	if engine == nil {
 		return
