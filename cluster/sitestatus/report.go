@@ -31,6 +31,27 @@ type Report struct {
 	Error string      `json:"error,omitempty"`
 	// Advice says what is outstanding or left to do after a promotion.
 	Advice []string `json:"advice,omitempty"`
+
+	// Active is set with mode: active. The site is then the secondary unless Promoted is set, and BacklogSeconds is the length of
+	// its holes.
+	Active *Active `json:"active,omitempty"`
+}
+
+// Active describes one of two active sites.
+type Active struct {
+	// Notifies is set if this site sends notifications without waiting for the other one.
+	Notifies bool `json:"notifies"`
+	// OtherDown is nil while the other site works, as far as this node knows.
+	OtherDown *PrimaryFailure `json:"otherDown,omitempty"`
+	// Unfilled is set while the site has samples to copy from the other one.
+	Unfilled bool `json:"unfilled,omitempty"`
+	// Series and OtherSeries are estimates of the sites' active series. The latter is 0 if it is unknown.
+	Series      int `json:"series"`
+	OtherSeries int `json:"otherSeries,omitempty"`
+	// Differences names the settings in which the sites differ.
+	Differences []string `json:"differences,omitempty"`
+	// NotFinalized is set while this site shares nothing, because its upgrade to 0.5.0 is not finalized.
+	NotFinalized bool `json:"notFinalized,omitempty"`
 }
 
 // Restarting is the phase in which the site has a new role, but this node still runs in the old one.
@@ -44,9 +65,13 @@ type OtherSite struct {
 	Primary bool   `json:"primary"`
 	Term    uint64 `json:"term,omitempty"`
 	Drill   bool   `json:"drill,omitempty"`
+	// Active is set if it runs with mode: active, Silent if its notifications are disabled, and Reaches if it reads this site.
+	Active  bool `json:"active,omitempty"`
+	Silent  bool `json:"silent,omitempty"`
+	Reaches bool `json:"reaches,omitempty"`
 }
 
-// PrimaryFailure says why the primary of a standby can't be relied on to send alerts.
+// PrimaryFailure says why the primary of a standby, or the other active site, can't be relied on to send alerts.
 type PrimaryFailure struct {
 	Since time.Time `json:"since"`
 	// Stalled is set if it responds, but has stopped evaluating rules. Otherwise Error says why it is unreachable.

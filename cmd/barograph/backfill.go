@@ -63,6 +63,7 @@ func rulesBackfillCommand(parent *kingpin.CmdClause) command {
 const maxSteps = 10_000
 
 func (b *backfill) run(s streams) error {
+	defer b.remindOfOtherSite(s)
 	from, to, err := b.bounds(time.Now())
 	if err != nil {
 		return err

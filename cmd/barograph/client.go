@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/client_golang/api"
@@ -27,6 +28,8 @@ type target struct {
 	configFile string
 	tokenFile  string
 	tenant     string
+	// activeSite is set once a write has gone to one of two active sites.
+	activeSite atomic.Bool
 }
 
 // register defines the flags that name the server.
@@ -102,7 +105,7 @@ func (t *target) transport() (http.RoundTripper, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--http.config.file: %w", err)
 	}
-	return &credentialTransport{server: server, trusted: trusted, others: others, source: source, tenant: t.tenant}, nil
+	return siteWatcher{&credentialTransport{server: server, trusted: trusted, others: others, source: source, tenant: t.tenant}, t}, nil
 }
 
 // apiClient is Prometheus' client, which repeats a POST as a GET after a 403 because some proxies forbid POST. That is

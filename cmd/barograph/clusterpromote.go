@@ -36,7 +36,7 @@ type promotion struct {
 
 func newPromoteCommand(group *kingpin.CmdClause, c *clusterClient) command {
 	p := &promotion{clusterClient: c}
-	clause := group.Command("promote", "Make a standby the primary. If the primary is up, the standby catches up first, and the two swap their roles.")
+	clause := group.Command("promote", "Make a standby or an active secondary the primary. If the primary is up, a standby catches up first, and the two swap their roles.")
 	c.register(clause)
 	clause.Flag("check", "Change nothing, and say whether a failover would work. The exit code is 1 if there are findings.").BoolVar(&p.check)
 	clause.Flag("force", "Replace a live primary although this site has a shorter retention, or promote a standby that has replicated nothing.").BoolVar(&c.force)
@@ -109,6 +109,9 @@ func phaseText(role *cluster.StandbyStatus) string {
 		}
 		return text
 	case standby.TakingOver:
+		if role.Active != nil {
+			return "Taking over: the other site is about to become the secondary."
+		}
 		return "Taking over: the primary stops accepting writes, and is read for the last time."
 	case standby.HandingOver:
 		return "Handing over: this site accepts no writes, and waits for the other one to take over."
@@ -175,6 +178,9 @@ func (c *clusterClient) demote(s streams) error {
 	_ = c.do(context.Background(), http.MethodGet, "status/nodes", nil, &before) // It only adds to the message.
 
 	role := before.Standby
+	if role != nil && role.Active != nil {
+		return c.act(s, "demote", "This site is a secondary, and goes on working. Unless the other site is the primary, run barograph cluster promote there.")
+	}
 	if role != nil && role.Promoted.IsZero() {
 		return c.act(s, "demote", "This site is a standby, and no promotion is under way.")
 	}

@@ -43,7 +43,7 @@ func printStandby(w io.Writer, s *cluster.Status, now time.Time) {
 	}
 	if line := phaseText(c); line != "" {
 		fmt.Fprintln(w, line)
-	} else if c.Error != "" && c.PrimaryDown == nil {
+	} else if c.Error != "" && c.PrimaryDown == nil && (c.Active == nil || c.Active.OtherDown == nil) {
 		fmt.Fprintf(w, "The other site cannot be read: %s\n", escape(c.Error))
 	}
 	if c.Abandoned != "" {
@@ -58,6 +58,10 @@ func roleText(other sitestatus.OtherSite) string {
 	switch {
 	case other.Drill:
 		return "in a drill"
+	case other.Primary && other.Active:
+		return "the active primary" + termText(other.Term)
+	case other.Active:
+		return "an active secondary"
 	case other.Primary:
 		return "a primary" + termText(other.Term)
 	}
@@ -76,6 +80,10 @@ func printRole(w io.Writer, s *cluster.Status, now time.Time) {
 	what, region := "cluster", escape(cmp.Or(c.Region, s.Region))
 	if s.Cluster == "" {
 		what = "node"
+	}
+	if c.Active != nil {
+		printActiveRole(w, c, what, region)
+		return
 	}
 	if !c.Promoted.IsZero() {
 		fmt.Fprintf(w, "This %s has been a primary of region %s since %s%s.\n", what, region, c.Promoted.Format(time.RFC3339), termText(c.Term))

@@ -41,6 +41,7 @@ func importCommand(app *kingpin.Application) command {
 		"Use - for standard input. Instead of a file, give one or more directories: snapshots, Thanos blocks, or the data directories of stopped "+
 		"Barograph or Prometheus servers.").Required().StringsVar(&paths)
 	return command{clause: clause, run: func(s streams) error {
+		defer t.remindOfOtherSite(s)
 		for _, path := range paths {
 			switch info, err := os.Stat(path); {
 			case err == nil && info.IsDir():

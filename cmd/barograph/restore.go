@@ -126,6 +126,7 @@ func (c *restorer) cluster(s streams, store *backups, target string, asOf pointI
 }
 
 func (c *restorer) run(ctx context.Context, s streams) error {
+	defer c.target.remindOfOtherSite(s)
 	selection, err := c.selection()
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package feed
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,6 +31,8 @@ type Deletion struct {
 	Matchers []*labels.Matcher
 	// Replicated is set if a standby has repeated it for its primary. Only backups learn of it, when the site is promoted.
 	Replicated bool
+	// Mirrored is set if an active site has repeated it for the other one. All readers but that site learn of it.
+	Mirrored bool
 }
 
 // Deletions are the recent deletions of a cluster, for its readers. It implements consensus.State.
@@ -54,11 +57,12 @@ type deleted struct {
 	Maxt       int64                `json:"maxt"`
 	Matchers   []series.KeptMatcher `json:"matchers"`
 	Replicated bool                 `json:"replicated,omitempty"`
+	Mirrored   bool                 `json:"mirrored,omitempty"`
 }
 
 // Record returns the command that adds a deletion.
 func Record(at time.Time, d Deletion) []byte {
-	text, err := json.Marshal(deleted{deletionsVersion, at.UnixMilli(), d.Mint, d.Maxt, series.KeepMatchers(d.Matchers), d.Replicated})
+	text, err := json.Marshal(deleted{deletionsVersion, at.UnixMilli(), d.Mint, d.Maxt, series.KeepMatchers(d.Matchers), d.Replicated, d.Mirrored})
 	if err != nil {
 		panic(err) // All of its types can be encoded.
 	}
@@ -88,24 +92,48 @@ func (s *Deletions) ContinueAfter(number uint64) {
 	s.list = list{Version: deletionsVersion, Last: number}
 }
 
+// Last returns the number of the last deletion.
+func (s *Deletions) Last() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.list.Last
+}
+
 // All returns the deletions that are still known, the oldest first.
-func (s *Deletions) All() []catalog.Deletion { return s.known(true) }
+func (s *Deletions) All() []catalog.Deletion {
+	all, _ := s.known(func(deleted) bool { return true })
+	return all
+}
 
 // Own is All without the replicated ones.
-func (s *Deletions) Own() []catalog.Deletion { return s.known(false) }
+func (s *Deletions) Own() []catalog.Deletion {
+	own, _ := s.known(func(d deleted) bool { return !d.Replicated })
+	return own
+}
 
-func (s *Deletions) known(replicated bool) []catalog.Deletion {
+// Made returns up to limit of the deletions that users have made at this site after the one with a number. through is the number
+// after which the next call continues.
+func (s *Deletions) Made(after uint64, limit int) (made []catalog.Deletion, through uint64) {
+	made, last := s.known(func(d deleted) bool { return !d.Replicated && !d.Mirrored })
+	made = slices.DeleteFunc(made, func(d catalog.Deletion) bool { return d.Number <= after })
+	if len(made) > limit {
+		return made[:limit], made[limit-1].Number
+	}
+	return made, last
+}
+
+func (s *Deletions) known(wanted func(deleted) bool) (_ []catalog.Deletion, last uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	all := make([]catalog.Deletion, 0, len(s.list.Recent))
 	for i, d := range s.list.Recent {
-		if replicated || !d.Replicated {
+		if wanted(d) {
 			number := s.list.Last - uint64(len(s.list.Recent)-1-i)
 			all = append(all, catalog.Deletion{Number: number, At: d.At, Mint: d.Mint, Maxt: d.Maxt, Matchers: d.Matchers})
 		}
 	}
-	return all
+	return all, s.list.Last
 }
 
 // Reads implements consensus.State.

@@ -435,6 +435,7 @@ func RestartRequired(before, after *File) []string {
 	}{
 		{"barograph.ha", b.HA.fixed() != a.HA.fixed()},
 		{"barograph.follow, which makes a cluster a standby", b.Follow.IsZero() != a.Follow.IsZero()},
+		{"barograph.follow.mode", before.follow != nil && after.follow != nil && before.follow.IsActive() != after.follow.IsActive()},
 		{"barograph.query", b.Query != a.Query},
 		{"barograph.web", b.Web != a.Web},
 		{"barograph.limits.future_tolerance", b.Limits.FutureTolerance != a.Limits.FutureTolerance},

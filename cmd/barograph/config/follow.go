@@ -16,6 +16,7 @@ type Follow struct {
 	URLs       []string                    `yaml:"urls"`
 	Every      string                      `yaml:"every"`
 	Rate       string                      `yaml:"rate"`
+	Mode       string                      `yaml:"mode,omitempty"`
 	StartAs    string                      `yaml:"start_as,omitempty"`
 	Archive    bool                        `yaml:"archive,omitempty"`
 	HTTPClient promconfig.HTTPClientConfig `yaml:",inline"`
@@ -35,6 +36,9 @@ func (f *File) Follow() *Follow { return f.follow }
 
 // StartsAsPrimary reports whether the site becomes the primary if it has no recorded role, and finds no other primary.
 func (c *Follow) StartsAsPrimary() bool { return c.StartAs == "primary" }
+
+// IsActive reports whether the site scrapes, accepts writes and evaluates rules in either role. c may be nil.
+func (c *Follow) IsActive() bool { return c != nil && c.Mode == "active" }
 
 // Interval returns the time between two requests for changes.
 func (c *Follow) Interval() time.Duration { return time.Duration(c.every) }
@@ -69,7 +73,13 @@ func (c *Follow) validate() error {
 		return errors.New("rate: it must be more than 0")
 	}
 	switch {
-	case c.StartAs != "" && c.StartAs != "standby" && !c.StartsAsPrimary():
+	case c.Mode != "" && c.Mode != "standby" && !c.IsActive():
+		return fmt.Errorf("mode: %.40q is neither standby nor active", c.Mode)
+	case c.IsActive() && c.Archive:
+		return errors.New("an archive cannot have mode: active")
+	case c.IsActive() && c.StartAs != "" && c.StartAs != "secondary" && !c.StartsAsPrimary():
+		return fmt.Errorf("start_as: %.40q is neither primary nor secondary", c.StartAs)
+	case !c.IsActive() && c.StartAs != "" && c.StartAs != "standby" && !c.StartsAsPrimary():
 		return fmt.Errorf("start_as: %.40q is neither primary nor standby", c.StartAs)
 	case c.Archive && c.StartsAsPrimary():
 		return errors.New("an archive cannot have start_as: primary")

@@ -12,22 +12,16 @@ import (
 // SiteDigests returns digests of the settings that a standby should share with its primary, by their names. They cover neither
 // secrets, nor comments, nor the paths of rule files.
 func (f *File) SiteDigests() map[string]string {
-	var ruleGroups, jobs []string
-	for _, file := range f.rules {
-		for _, g := range file.Groups {
-			ruleGroups = append(ruleGroups, fmt.Sprint(file.Mode, digest(parsed([]byte(g.YAML)))))
-		}
-	}
+	var jobs []string
 	for _, job := range f.jobs {
 		jobs = append(jobs, job.JobName)
 	}
-	slices.Sort(ruleGroups)
 	slices.Sort(jobs)
 
 	own := &f.Barograph
 	return map[string]string{
 		"the section global, which has the external labels": digest(f.Global),
-		"their rule files":                   digest(ruleGroups),
+		"their rule files":                   f.rulesDigest(),
 		"their scrape jobs":                  digest([]any{f.ScrapeConfigs, jobs}),
 		"the section alerting":               digest(f.Alerting),
 		"remote_write":                       digest([]any{f.RemoteWrite, own.RemoteWrite}),
@@ -40,6 +34,22 @@ func (f *File) SiteDigests() map[string]string {
 		"their retention rules":              digest(own.Retention.Rules),
 		"whether they have barograph.backup": digest(f.hasBackup),
 	}
+}
+
+// ActiveDigests is SiteDigests for the settings on which two active sites must agree, or their alerts would differ.
+func (f *File) ActiveDigests() map[string]string {
+	return map[string]string{"their external labels": digest(f.ExternalLabels().Map()), "their rule files": f.rulesDigest()}
+}
+
+func (f *File) rulesDigest() string {
+	var groups []string
+	for _, file := range f.rules {
+		for _, g := range file.Groups {
+			groups = append(groups, fmt.Sprint(file.Mode, digest(parsed([]byte(g.YAML)))))
+		}
+	}
+	slices.Sort(groups)
+	return digest(groups)
 }
 
 // digest hashes the YAML of a value, regardless of its style and the order of its keys.

@@ -45,6 +45,10 @@ func (s *stack) openAlertmanager(c *scope) error {
 	if s.alertmanager == nil {
 		return nil
 	}
+	var pair alertmanager.Pair
+	if s.isActive {
+		pair = activePair{s.Node}
+	}
 	s.alertmanager.Attach(alertmanager.Cluster{
 		Peers: s.peers, State: s.states.alerting, Ledger: s.states.rules, NodeName: s.cfg.Name, Alerting: s.ruling.Load().Alerting,
 		Fit: func() bool {
@@ -55,7 +59,7 @@ func (s *stack) openAlertmanager(c *scope) error {
 			_, account := s.engine.Account(querier.AskedBy(ctx, querier.Asker{Rule: alerts}))
 			return func(n int64) error { return limitError(account.Take(n, "alerts and silences")) }, account.Close
 		},
-		Alarms: s.monitor.Alarms, Audit: audit.Describe,
+		Alarms: s.monitor.Alarms, Audit: audit.Describe, Pair: pair,
 	})
 	for _, api := range s.alertmanager.Routes() {
 		s.routes = append(s.routes, route{api.Pattern, s.limitBody(api.Handler)})

@@ -11,7 +11,10 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed/backup"
 )
 
-var errStandbyBackup = errors.New("this cluster is a standby, which writes no backups until it is promoted")
+var (
+	errStandbyBackup   = errors.New("this cluster is a standby, which writes no backups until it is promoted")
+	errSecondaryBackup = errors.New("this site is the secondary, and only the primary writes backups")
+)
 
 // openBackup prepares this node's part in the backup, and the route that requests one.
 func (s *stack) openBackup(*scope) error {
@@ -30,13 +33,13 @@ func (s *stack) openBackup(*scope) error {
 	}
 	s.backup = backup.New(opts)
 	s.monitor.WatchBackups(s.backup.LastError)
-	s.watchConfig(func(f *config.File) { s.backup.Set(s.backupSettings(f)) })
+	s.watchDuties(func(f *config.File) { s.backup.Set(s.backupSettings(f)) })
 	return nil
 }
 
 func (n *Node) backupSettings(f *config.File) *backup.Settings {
 	c := f.Backup()
-	if c == nil {
+	if c == nil || n.isSecondary() {
 		return nil
 	}
 	settings := &backup.Settings{Bucket: c.Bucket(os.Getenv), Interval: c.Interval(), Keep: c.Retention(), RegexLimits: f.DeletionLimits()}
@@ -58,6 +61,9 @@ func (s *stack) serveBackup(w http.ResponseWriter, r *http.Request) {
 func (s *stack) backUpNow(ctx context.Context, request backup.Request) (any, error) {
 	if s.isStandby {
 		return nil, cluster.Refusal(errStandbyBackup)
+	}
+	if s.isSecondary() {
+		return nil, cluster.Refusal(errSecondaryBackup)
 	}
 	summary, err := s.backup.Now(ctx, request)
 	if errors.Is(err, backup.ErrNotConfigured) {

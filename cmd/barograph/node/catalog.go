@@ -91,12 +91,16 @@ func (s *stack) pushLists() groups.Lists {
 
 // mirrorGroups gives a standby the rule groups, pushed groups and alerting records of its primary.
 func (s *stack) mirrorGroups(ctx context.Context, c *catalog.Catalog, prune bool) error {
-	sources := make([]ledger.Source, len(c.RuleGroups))
-	for i, g := range c.RuleGroups {
+	return errors.Join(s.ruling.Load().MirrorGroups(ctx, ruleSources(c.RuleGroups), prune), push.Mirror(ctx, s.pushLists(), c, prune),
+		s.alertingState().Mirror(ctx, c.Alerting, prune))
+}
+
+func ruleSources(all []catalog.RuleGroup) []ledger.Source {
+	sources := make([]ledger.Source, len(all))
+	for i, g := range all {
 		sources[i] = ruleSource(g)
 	}
-	return errors.Join(s.ruling.Load().MirrorGroups(ctx, sources, prune), push.Mirror(ctx, s.pushLists(), c, prune),
-		s.alertingState().Mirror(ctx, c.Alerting, prune))
+	return sources
 }
 
 func ruleSource(g catalog.RuleGroup) ledger.Source {
@@ -119,6 +123,9 @@ func (s *stack) serveCatalogImports(c *scope, gateway *push.Gateway) error {
 }
 
 func (s *stack) addRuleGroup(ctx context.Context, g catalog.RuleGroup, at int64) (catalog.Outcome, error) {
+	if s.isSecondary() { // It gets its groups from the primary.
+		return catalog.Outcome{Skipped: true}, nil
+	}
 	added, err := s.ruling.Load().RestoreGroup(ctx, ruleSource(g), at)
 	if invalid, ok := errors.AsType[*ruler.InvalidError](err); ok {
 		return catalog.Outcome{Rejected: invalid}, nil

@@ -40,10 +40,11 @@ func (s *stack) lastingDeletions() []catalog.Deletion {
 
 // mergeImport is bulk.HandlerOptions.Merge.
 func (s *stack) mergeImport(ctx context.Context, batch []chunk.Series) (stored bool, err error) {
-	if s.role.Promoted == 0 || s.role.Until == 0 {
+	t := s.takeover()
+	if t.At == 0 || t.Until == 0 {
 		return false, nil
 	}
-	return s.merger.Import(ctx, s.role.Until, batch)
+	return s.merger.Import(ctx, t.Until, batch)
 }
 
 // mergeProfile describes the samples that this site generates or elects.
@@ -65,8 +66,8 @@ func (s *stack) mergeProfile() merge.Profile {
 		p.Outages = append(p.Outages, series.Span{Mint: o.Begin, Maxt: o.End})
 	}
 	// The ledger forgets old outages, but the former primary may return at any time.
-	if s.role.Promoted != 0 && s.role.Until != 0 {
-		p.Outages = append(p.Outages, series.Span{Mint: 0, Maxt: s.role.Promoted})
+	if t := s.takeover(); t.At != 0 && t.Until != 0 {
+		p.Outages = append(p.Outages, series.Span{Mint: 0, Maxt: t.At})
 	}
 	return p
 }

@@ -53,6 +53,7 @@ type Node struct {
 	follows       bool         // The configuration has barograph.follow, so role says whether the node belongs to a standby.
 	role          standby.Role // if it follows
 	isStandby     bool         // The node belongs to a standby, or to a primary that is handing over.
+	isActive      bool         // The node belongs to one of two active sites, and works in either role.
 	limits        *limit.Limiter
 	admission     *admission.Gate
 	trust         *trust.Store // nil on a standalone node
@@ -81,6 +82,7 @@ type Node struct {
 	ruling     atomic.Pointer[ruling] // nil before the storage is open
 	notifier   *notify.Notifier
 	onReload   []func(*config.File)            // called with each new file; guarded by reload
+	duties     []func(*config.File)            // see watchDuties; guarded by reload
 	pairs      atomic.Pointer[dedup.Elections] // nil without HA deduplication, and before the storage is open
 	membership atomic.Pointer[member]          // nil on a standalone node, and before the storage is open
 	scraper    atomic.Pointer[scrape.Scraper]  // nil before the storage is open

@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/feed/standby/site"
+	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/storage/backoff"
 )
 
@@ -32,8 +33,17 @@ func (n *Node) readRole(follow *config.Follow) (err error) {
 	if n.role.Number == 0 && follow.StartsAsPrimary() { // This is confirmed before the node accepts writes.
 		n.role.First = n.started.UnixMilli()
 	}
-	n.isStandby = !n.role.IsPrimary()
+	n.isActive = follow.IsActive()
+	n.isStandby = !n.isActive && !n.role.IsPrimary()
 	return err
+}
+
+// takeover returns when this cluster took over the data of another one as its standby. It is zero if it has not.
+func (n *Node) takeover() ruler.Takeover {
+	if n.isActive {
+		return ruler.Takeover{}
+	}
+	return ruler.Takeover{At: n.role.Promoted, Until: n.role.Until}
 }
 
 // watchRole keeps the role file up to date, and ends with ErrRestart when the node has to run in another role.
@@ -53,7 +63,8 @@ func (n *Node) watchRole(ctx context.Context) error {
 		}
 
 		saved, failing = next, false
-		if next.IsPrimary() != n.role.IsPrimary() || next.IsPrimary() && next.Promoted != n.role.Promoted {
+		changed := next.IsPrimary() != n.role.IsPrimary() || next.IsPrimary() && next.Promoted != n.role.Promoted
+		if changed && !n.isActive {
 			n.logger.Info("The role of this cluster has changed; starting this node again", "region", n.cfg.RegionName(), "standby", !next.IsPrimary())
 			return ErrRestart
 		}

@@ -28,7 +28,7 @@ func (s *stack) runPushes(c *scope) error {
 	opts := push.Options{
 		Appender: s.appender, Intake: s.intake, Lists: s.pushFile,
 		Select: lastSamples(s.engine), Temporary: querier.Passes, Metadata: s.engine.Metadata, Logger: s.logger, Registerer: s.registry,
-		RegexLimits: s.engine.RegexLimits(), Paused: s.states.merge.Paused,
+		RegexLimits: s.engine.RegexLimits(), Paused: s.pushesPaused,
 		Account: func(ctx context.Context) push.Account {
 			_, account := s.engine.Account(ctx)
 			return account

@@ -23,6 +23,9 @@ func (s *stack) openRegions() func(names string, incomplete bool) (api.Regions, 
 	if s.role.Promoted != 0 {
 		opts.Promoted = time.UnixMilli(s.role.Promoted)
 	}
+	if s.isActive {
+		opts.Active = s.activeRole
+	}
 	if s.isStandby {
 		opts.Until = func() time.Time { return time.UnixMilli(s.states.standby.Cursor().Until()) }
 	}

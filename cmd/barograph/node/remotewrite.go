@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/feed/sender/client"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/storage/frame"
 )
 
@@ -51,17 +52,33 @@ func (s *stack) senderOptions() sender.Options {
 	if network := s.cfg.network; network != nil {
 		opts.Client.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Dial(ctx, addr) }
 	}
-	if role := s.role; s.follows && role.Promoted != 0 {
-		opts.Promotion = &sender.Promotion{At: role.Promoted, Newest: func(ctx context.Context) (int64, error) {
-			newest, ok, err := engine.Shards().Newest(ctx, time.Now().Add(-s.retention.Raw()).UnixMilli(), role.Until)
+	if s.follows {
+		opts.Promotion, opts.Secondary = s.senderPromotion, s.isSecondary
+	}
+	return opts
+}
+
+// senderPromotion implements sender.Options.Promotion.
+func (s *stack) senderPromotion() *sender.Promotion {
+	role := s.role
+	if s.isActive { // Its role changes without a restart.
+		role = standby.RoleOf(s.states.standby.Cursor())
+	}
+	if role.Promoted == 0 {
+		return nil
+	}
+
+	return &sender.Promotion{
+		At: role.Promoted,
+		Newest: func(ctx context.Context) (int64, error) {
+			newest, ok, err := s.engine.Shards().Newest(ctx, time.Now().Add(-s.retention.Raw()).UnixMilli(), role.Until)
 			if !ok {
 				newest = role.Until
 			}
 			return newest, err
-		}}
-		opts.Promotion.Handover = func() json.RawMessage { return s.states.standby.Cursor().Site.RemoteWrite }
+		},
+		Handover: func() json.RawMessage { return s.states.standby.Cursor().Site.RemoteWrite },
 	}
-	return opts
 }
 
 // runRemoteWrite applies remote_write, which needs the ID of the cluster, and sends.
@@ -72,7 +89,7 @@ func (s *stack) runRemoteWrite(c *scope) error {
 		}
 		c.run(s.sender.Run)
 	}
-	s.watchConfig(func(f *config.File) {
+	s.watchDuties(func(f *config.File) {
 		if c.ctx.Err() == nil {
 			s.remoteWrite.Set(sender.Settings{
 				Entries: f.RemoteWriteEntries, Enabled: f.Barograph.RemoteWrite.Enabled, Fresh: cluster.OriginOf(s.clusterUUID()) >= cluster.Release030,

@@ -83,6 +83,9 @@ func (n *Node) acknowledged(next http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header()["X-Barograph-Ack"] = mode
+		if n.isActive {
+			w.Header().Set(server.SiteHeader, server.ActiveSite)
+		}
 		next.ServeHTTP(w, r)
 	})
 }

@@ -51,7 +51,10 @@ func (s *stack) openRules(*scope) (err error) {
 		ExternalURL: s.external, Resend: time.Duration(c.ResendDelay), CatchUp: time.Duration(c.CatchUp),
 		Grace: time.Duration(c.Grace), GraceIsLimit: c.GraceGiven,
 		Concurrency: c.MaxConcurrentEvals, Timeout: time.Duration(s.options.Query.Timeout),
-		Takeover: ruler.Takeover{At: s.role.Promoted, Until: s.role.Until}, Logger: s.logger, Registerer: s.registry,
+		Takeover: s.takeover(), Logger: s.logger, Registerer: s.registry,
+	}
+	if s.isActive {
+		opts.Filled = func() (end, since int64) { return s.site.Load().Filled() }
 	}
 	if s.member != nil {
 		if r.former, err = s.formerStates(s.peers.Self()); err != nil {

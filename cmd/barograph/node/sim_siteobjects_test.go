@@ -92,19 +92,23 @@ func activeSilences(n *simNode) (map[string]string, error) {
 	return ids, err
 }
 
-// compareObjects checks that a node has exactly the rule groups, silences and series that it should.
-func (m *twoSites) compareObjects(n *simNode) error {
+// objectGroups returns the names of the rule groups of objects.
+func objectGroups(n *simNode) (names []string, _ error) {
 	var rules struct {
 		Data struct{ Groups []struct{ Name, File string } }
 	}
-	rulesErr := n.request(http.MethodGet, "/api/v1/rules", "", &rules)
-	var groups []string
+	err := n.request(http.MethodGet, "/api/v1/rules", "", &rules)
 	for _, g := range rules.Data.Groups {
 		if g.File == "objects" {
-			groups = append(groups, g.Name)
+			names = append(names, g.Name)
 		}
 	}
+	return names, err
+}
 
+// compareObjects checks that a node has exactly the rule groups, silences and series that it should.
+func (m *twoSites) compareObjects(n *simNode) error {
+	groups, rulesErr := objectGroups(n)
 	silences, silencesErr := activeSilences(n)
 	return errors.Join(
 		rulesErr, m.objects.compare("rule groups of "+n.name, groups),

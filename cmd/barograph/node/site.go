@@ -31,10 +31,10 @@ func (s *stack) openSite(*scope) error {
 	rules, follower := s.ruling.Load(), s.followerOptions()
 	own := site.New(site.Options{
 		Region: s.cfg.RegionName(), Name: cmp.Or(s.cfg.Cluster.Name, s.cfg.Name), ClusterID: s.clusterID, Follows: s.follows, Role: s.role,
-		Standalone: s.member == nil, Peers: s.peers, State: s.states.standby, Replication: s.replication, Sync: s.catalogs.Sync,
+		Active: s.activeOptions(), Standalone: s.member == nil, Peers: s.peers, State: s.states.standby, Replication: s.replication, Sync: s.catalogs.Sync,
 		Connect: func(settings standby.Settings, takeover bool) *standby.Peer {
 			opts := follower
-			opts.ClusterID = s.clusterID()
+			opts.ClusterID, opts.Active = s.clusterID(), s.isActive
 			return standby.NewPeer(opts, settings, takeover)
 		},
 
@@ -78,6 +78,10 @@ func (s *stack) runSite(c *scope) error {
 		}
 	}
 	c.run(own.Run)
+	if s.isActive {
+		c.run(s.applyDuties)
+		c.run(s.pageOutside)
+	}
 	return nil
 }
 
@@ -106,7 +110,7 @@ func (n *Node) standbyStatus() *cluster.StandbyStatus {
 	return nil
 }
 
-// servePrimary answers 200 if senders should write to this node.
+// servePrimary answers 200 on the ready nodes of the primary.
 func (n *Node) servePrimary(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case !n.Ready():
@@ -119,14 +123,22 @@ func (n *Node) servePrimary(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *stack) siteDigests() map[string]string {
-	const alertmanagerFile = "alertmanager.yml or its templates"
 	digests := s.file.Load().SiteDigests()
 	digests["the size limit of their retention"] = fmt.Sprint(s.retention.InForce().Limit())
+	return s.withAlertmanagerDigest(digests)
+}
+
+func (n *Node) withAlertmanagerDigest(digests map[string]string) map[string]string {
+	const alertmanagerFile = "alertmanager.yml or its templates"
 	digests[alertmanagerFile] = ""
-	if s.alertmanager != nil {
-		digests[alertmanagerFile] = s.alertmanager.ConfigDigest()
+	if n.alertmanager != nil {
+		digests[alertmanagerFile] = n.alertmanager.ConfigDigest()
 	}
 	return digests
+}
+
+func (n *Node) pageOutside(ctx context.Context) error {
+	return n.monitor.PageOutside(ctx, n.notifier.Send)
 }
 
 // checkAsPrimary implements site.Options.CheckNode.

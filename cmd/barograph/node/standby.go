@@ -127,12 +127,17 @@ func (s *stack) runStandby(c *scope) error {
 
 	c.run(f.Run)
 	c.run(s.notifier.Run)
-	c.run(func(ctx context.Context) error { return s.monitor.PageOutside(ctx, s.notifier.Send) })
+	c.run(s.pageOutside)
 	return nil
 }
 
 // allowed replaces the routes that store something by refusals if the node belongs to a standby.
 func (n *Node) allowed(routes []route) []route {
+	if n.isActive {
+		for i, r := range routes {
+			routes[i] = n.primaryOnly(r)
+		}
+	}
 	if !n.isStandby {
 		return routes
 	}
@@ -146,11 +151,15 @@ func (n *Node) allowed(routes []route) []route {
 }
 
 func (n *Node) refuseWrite(w http.ResponseWriter, r *http.Request) {
-	text := "This node belongs to a standby, which accepts no writes. Write to the primary"
+	server.Unavailable(w, "copy", "This node belongs to a standby, which accepts no writes. Write to the primary"+n.atPrimary(r)+".")
+}
+
+// atPrimary returns " at " and the URL of the primary, if that is known and the user may see it.
+func (n *Node) atPrimary(r *http.Request) string {
 	if url := n.site.Load().PrimaryURL(); url != "" && n.guard.MayReadStatus(r) {
-		text += " at " + url
+		return " at " + url
 	}
-	server.Unavailable(w, "copy", text+".")
+	return ""
 }
 
 // eraser deletes the samples of matching series in a span of time.

@@ -16,8 +16,9 @@ const maxAnnouncers = 3
 
 // Alarms returns the problems that this node must send directly: its own, and those of the cluster if it is among the announcers.
 func (m *Monitor) Alarms() (alarms []alertmanager.Alarm) {
-	if s := m.opts.Standby(); s != nil && s.Promoted.IsZero() { // It has no rules of its own.
-		return m.primaryAlarms()
+	alarms = m.siteAlarms()
+	if s := m.opts.Standby(); s != nil && s.Promoted.IsZero() && s.Active == nil { // It has no rules of its own.
+		return alarms
 	}
 
 	list := m.list.Load()

@@ -55,10 +55,16 @@ const (
 // standby adds the problems of a site with barograph.follow.
 func (l *list) standby() {
 	c := l.Status.Standby
-	if c != nil {
-		l.sites(c)
+	switch {
+	case c == nil:
+		return
+	case c.Active != nil:
+		l.activeSite(c)
+		return
 	}
-	if c == nil || !c.Promoted.IsZero() || l.Now.IsZero() {
+
+	l.sites(c)
+	if !c.Promoted.IsZero() || l.Now.IsZero() {
 		return
 	}
 	until, text := c.Until, fmt.Sprintf("This standby has no samples of the region %s newer than %s. Later ones are only on the primary.", c.Region, timeText(c.Until))

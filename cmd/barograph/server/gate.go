@@ -72,3 +72,6 @@ func (g *Gate) Close(timeout time.Duration) bool {
 		return false
 	}
 }
+
+// SiteHeader has the value ActiveSite in the responses to writes, if the node belongs to one of two active sites.
+const SiteHeader, ActiveSite = "X-Barograph-Site", "active"

@@ -141,10 +141,7 @@ func (b *Backup) LastError() string {
 
 func (b *Backup) now() int64 { return b.opts.Now().UnixMilli() }
 
-func (b *Backup) lastDeletion() uint64 {
-	_, last, _ := b.opts.Changes.Deletions.Since(^uint64(0))
-	return last
-}
+func (b *Backup) lastDeletion() uint64 { return b.opts.Changes.Deletions.Last() }
 
 // Run writes backups whenever this node is the leader, until ctx ends.
 func (b *Backup) Run(ctx context.Context) error {

@@ -29,10 +29,11 @@ const (
 // leader directs the sending for one term. Only one goroutine uses it.
 type leader struct {
 	*Sender
-	cursor feed.Checkpointed
-	saved  checkpoint
-	lanes  map[string]*lane // for each queue
-	listed map[string]listed
+	promotion *Promotion // nil if there was none
+	cursor    feed.Checkpointed
+	saved     checkpoint
+	lanes     map[string]*lane // for each queue
+	listed    map[string]listed
 
 	finished chan outcome
 	running  sync.WaitGroup
@@ -70,9 +71,9 @@ type outcome struct {
 // lead directs the sending until this node no longer leads, nothing is left to do, or a commit fails. It calls committed after
 // each commit.
 func (s *Sender) lead(ctx context.Context, committed func()) error {
-	l := &leader{Sender: s, cursor: s.opts.State.Cursor(), lanes: map[string]*lane{}, finished: make(chan outcome)}
+	l := &leader{Sender: s, promotion: s.opts.Promotion(), cursor: s.opts.State.Cursor(), lanes: map[string]*lane{}, finished: make(chan outcome)}
 	l.saved = checkpointOf(l.cursor)
-	if p := s.opts.Promotion; p != nil && p.At != l.saved.Promoted { // The other site has taken over these queues since.
+	if p := l.promotion; p != nil && p.At != l.saved.Promoted { // The other site has taken over these queues since.
 		l.saved = checkpoint{Queues: map[string]queue{}}
 	}
 	for key, q := range l.saved.Queues {
@@ -232,7 +233,7 @@ func (l *leader) addQueues(ctx context.Context, now int64) {
 			d.logger.Info("Starting remote write to a new destination; older samples are not sent", "from", time.UnixMilli(q.Start).UTC())
 		}
 	}
-	if p := l.opts.Promotion; p != nil {
+	if p := l.promotion; p != nil {
 		l.saved.Promoted = p.At
 	}
 }

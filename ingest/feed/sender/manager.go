@@ -57,7 +57,7 @@ func NewManager(s *Sender, logger *slog.Logger) *Manager {
 	return m
 }
 
-// Set applies new settings.
+// Set applies new settings. It must also be called when Options.Secondary has another result.
 func (m *Manager) Set(s Settings) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -106,7 +106,7 @@ func (m *Manager) applyLocked(entries []Entry) {
 		enabled = *m.settings.Enabled
 	}
 	m.entries = entries
-	if enabled && m.sender != nil {
+	if enabled && m.sender != nil && !m.sender.opts.Secondary() {
 		m.sender.Set(entries)
 		m.held.Store(nil)
 		return

@@ -54,8 +54,10 @@ type Options struct {
 	// KeptFrom returns the time before which this node may have dropped samples: for their age, by a retention rule, or to free space.
 	KeptFrom func(now time.Time) int64
 
-	// Promotion is set if this cluster used to be a standby.
-	Promotion *Promotion
+	// Promotion returns nil unless this cluster has taken over from another site. It may be nil.
+	Promotion func() *Promotion
+	// Secondary reports whether another active site sends in the place of this one. It may be nil.
+	Secondary func() bool
 	// Client has the options for all clients. The Sender sets OnAttempt, Behind, Grace and Logger.
 	Client     client.Options
 	Now        func() time.Time      // the cluster's time; default time.Now
@@ -65,6 +67,12 @@ type Options struct {
 
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
+	if o.Promotion == nil {
+		o.Promotion = func() *Promotion { return nil }
+	}
+	if o.Secondary == nil {
+		o.Secondary = func() bool { return false }
+	}
 	if o.Now == nil {
 		o.Now = time.Now
 	}

@@ -91,7 +91,7 @@ func (u unsent) queue(key string, promoted, now int64) queue {
 
 // initialQueue returns the queue of a destination that has been configured since start.
 func (l *leader) initialQueue(ctx context.Context, key string, start, now int64) (queue, error) {
-	p := l.opts.Promotion
+	p := l.promotion
 	if p == nil {
 		return newQueue(start, now), nil
 	}

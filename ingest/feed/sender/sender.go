@@ -173,7 +173,7 @@ func (s *Sender) hasWork() bool {
 }
 
 func (s *Sender) leads() bool {
-	return peers.IsLeader(s.opts.Peers) && s.opts.Peers.Placement() != nil && s.opts.Peers.AllSupport(protocol.RemoteWrite)
+	return peers.IsLeader(s.opts.Peers) && s.opts.Peers.Placement() != nil && s.opts.Peers.AllSupport(protocol.RemoteWrite) && !s.opts.Secondary()
 }
 
 // memories returns the memory of each destination by its key.

@@ -181,7 +181,7 @@ func (n *testNode) start(config string) {
 			return []frame.Metadata{{Metric: "s0", Type: "gauge", Help: "A series."}}, nil
 		},
 		KeptFrom:  func(time.Time) int64 { return w.keptFrom.Load() },
-		Retention: func() time.Duration { return w.retention }, Promotion: w.promotion, Client: client.Options{Dial: n.dial}, Registerer: n.registry,
+		Retention: func() time.Duration { return w.retention }, Promotion: func() *Promotion { return w.promotion }, Client: client.Options{Dial: n.dial}, Registerer: n.registry,
 	})
 	life, die := context.WithCancel(context.Background())
 	ctx, cancel := context.WithCancel(life)

@@ -21,6 +21,8 @@ type Options struct {
 	Region string
 	// ClusterID and Name identify the standby in the status of the region. They are optional.
 	ClusterID, Name string
+	// Active is set for a Peer of one of two active sites.
+	Active bool
 	// TakesDeltas reports whether all nodes of the standby know deltas and packed start timestamps; nil says that they do.
 	TakesDeltas func() bool
 	// State has the cursor, and Propose a command for it.

@@ -116,12 +116,20 @@ func (p *Peer) Probe(ctx context.Context) error {
 
 // Catalog returns the whole catalog of the other site.
 func (p *Peer) Catalog(ctx context.Context) (*catalog.Catalog, error) {
-	empty := &catalog.Catalog{}
-	_, all, err := p.catalogChanges(ctx, empty)
-	if err == nil && all == nil {
-		return empty, nil
-	}
+	_, all, err := p.UpdateCatalog(ctx, &catalog.Catalog{})
 	return all, err
+}
+
+// UpdateCatalog is Catalog for a caller that has an earlier one. It also returns the ID of the cluster that has responded.
+func (p *Peer) UpdateCatalog(ctx context.Context, known *catalog.Catalog) (clusterID string, _ *catalog.Catalog, _ error) {
+	header, changed, err := p.catalogChanges(ctx, known)
+	switch {
+	case err != nil:
+		return "", nil, err
+	case changed == nil:
+		return header.ClusterID, known, nil
+	}
+	return header.ClusterID, known.Replace(header.Differing, changed), nil
 }
 
 // catalogChanges returns the buckets of the other site's catalog that differ from own, or nil if none does.

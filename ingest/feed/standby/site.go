@@ -35,6 +35,9 @@ type Site struct {
 	Merging Merging          `json:"merging,omitzero"`
 	Merged  map[string]int64 `json:"merged,omitempty"`
 	Merges  uint64           `json:"merges,omitempty"`
+
+	// Pair is zero unless the site is one of two active ones.
+	Pair Pair `json:"pair,omitzero"`
 }
 
 // Phase is a step of a planned switch.

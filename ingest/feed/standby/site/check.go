@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
 )
 
 // Readiness says whether a failover to this site would work.
@@ -30,10 +31,36 @@ func (s *Site) Check(ctx context.Context) Readiness {
 	v := s.watcher.refresh(ctx, probeInterval, request{Details: true, Configuration: true})
 	m, settings := s.cursor(), s.watcher.settings()
 	if m.IsPrimary() {
-		r.add("This site is a primary. Run the check against the standby.")
+		r.add("This site is a primary. Run the check against the other site.")
 		return r
 	}
+	if s.active() {
+		r.BacklogSeconds = int64(m.Site.Pair.Missing().Seconds())
+	} else {
+		checkReplication(m, settings, &r)
+	}
 
+	if _, ok := s.opts.Peers.Leader(); !ok {
+		r.add("This site has no Raft leader, so it cannot be promoted.")
+	}
+	if !s.finalized() {
+		r.add("A promotion would neither catch up nor demote the primary. It does both %s.", protocol.Finalize)
+	}
+	if m.Site.Resigned != 0 {
+		r.add("The primary has not yet fetched this site's writes from the last switch.")
+	}
+
+	if primary := v.source(m); primary != nil {
+		s.compareWith(primary, &r)
+	} else {
+		r.add("The primary cannot be reached, so its configuration was not compared: %v.", cmp.Or(v.err, errNoPrimary))
+	}
+	r.Findings = append(r.Findings, s.opts.CheckNode(ctx)...)
+	return r
+}
+
+// checkReplication adds what a standby lacks, and what would make its promotion a drill.
+func checkReplication(m standby.Cursor, settings Settings, r *Readiness) {
 	if m.At == 0 {
 		r.add("This standby has no samples of its primary yet.")
 	} else {
@@ -47,26 +74,9 @@ func (s *Site) Check(ctx context.Context) Readiness {
 		}
 	}
 
-	if _, ok := s.opts.Peers.Leader(); !ok {
-		r.add("This standby has no Raft leader, so it cannot be promoted.")
-	}
-	if !s.finalized() {
-		r.add("A promotion would neither catch up nor demote the primary. It does both %s.", protocol.Finalize)
-	}
 	if settings.Silent {
 		r.add("Notifications are disabled, so a promotion would be a drill.")
 	}
-	if m.Site.Resigned != 0 {
-		r.add("The primary has not yet fetched this site's writes from the last switch.")
-	}
-
-	if primary := v.source(m); primary != nil {
-		s.compareWith(primary, &r)
-	} else {
-		r.add("The primary cannot be reached, so its configuration was not compared: %v.", cmp.Or(v.err, errNoPrimary))
-	}
-	r.Findings = append(r.Findings, s.opts.CheckNode(ctx)...)
-	return r
 }
 
 func (s *Site) compareWith(primary *Status, r *Readiness) {

@@ -36,6 +36,8 @@ type situation struct {
 	lostFor, yieldedFor time.Duration
 	// caughtUp is set if the follower has read everything: since the phase began or, when taking over, since the partner stopped.
 	caughtUp bool
+	// outages are those of an active site.
+	outages []Outage
 }
 
 // step is the outcome of a decision.
@@ -48,6 +50,9 @@ type step struct {
 
 // decide changes the cursor by the next step, if one is due.
 func (s *situation) decide(m *standby.Cursor) step {
+	if m.Site.Pair.Since != 0 {
+		deactivate(m, s.now)
+	}
 	s.adoptFork(m)
 	switch {
 	case m.Site.Phase == standby.HandingOver:
@@ -93,14 +98,20 @@ func (s *situation) adoptFork(m *standby.Cursor) {
 	}
 
 	fork := other.Fork
-	if fork.From == s.self {
+	switch {
+	case fork.From == s.self:
 		m.Cursor = feed.Cursor{Number: m.Number, At: fork.Until}
 		m.Deltas = true
 		// A primary without barograph.follow becomes a standby merely by getting that section.
 		if !m.IsPrimary() && m.Site.Phase != standby.HandingOver && m.Site.Resigned == 0 {
 			m.Site.Resigned = s.now.UnixMilli()
 		}
-	} else {
+	case other.Active:
+		// The two active sites have the same history, but not the same timestamps, which a comparison would mix.
+		missed := series.Span{Mint: m.Until() - forkMargin.Milliseconds(), Maxt: s.now.UnixMilli()}
+		missed.Mint = max(missed.Mint, s.now.Add(-s.retention).UnixMilli())
+		m.Cursor = m.Recheck(feed.TimeRange{Span: missed, Partitions: feed.AllPartitions()})
+	default:
 		// As a further standby, this site may have missed changes that the new primary has copied.
 		recheckAll(m, s.now, s.retention)
 	}

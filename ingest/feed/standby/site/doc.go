@@ -33,6 +33,17 @@
 // keeps its own groups until the primary has them. Afterwards all standbys reconcile once more, since they may have copied samples
 // that the primary has replaced. Every step can be repeated after a crash.
 //
+// # Two active sites
+//
+// With mode: active, both sites work all the time, and their roles change without a restart (active.go). The primary has the rule API,
+// backups and outgoing remote write, and notifies first. The leader of each site runs two loops:
+//
+//	share.go   every ten seconds: the other site's silences and deletions, and on the secondary its rule groups
+//	fill.go    after an outage: the samples of that time (holes.go), beginning with the values of pushed groups (prime.go)
+//
+// Nothing else crosses the link, and no write, query or rule waits for it. A primary that has resigned keeps its rule groups until
+// its successor has taken over their changes, as above, but no samples are merged.
+//
 // Until its upgrade to 0.5.0 is finalized, a site only watches the others.
 //
 // Site.Run may be called once. All other methods may be called concurrently.

@@ -70,19 +70,8 @@ func (p *pass) applyChanges(ctx context.Context, fork standby.Fork, deletions []
 		return fmt.Errorf("store the silences of the former primary: %w", err)
 	}
 
-	changes, conflicts := mergeRuleGroups(fork.RuleGroups, p.opts.Groups().RuleGroups, p.catalog.RuleGroups)
-	for _, g := range conflicts {
-		p.opts.Logger.Warn("Both sites have changed a rule group; discarding the version of the former primary", "group", g.String(), "discarded", g.Definition)
-	}
-	for _, g := range changes {
-		if _, existed := fork.RuleGroups[nameHash(g)]; existed && lostLog {
-			p.opts.Logger.Warn("The former primary has lost data, so its version of a rule group may be outdated; discarding it", "group", g.String(), "discarded", g.Definition)
-			continue
-		}
-		p.opts.Logger.Info("Applying a change of a rule group from the former primary", "group", g.String(), "removed", g.Definition == "")
-		if err := p.opts.SetRuleGroup(ctx, g); err != nil {
-			return fmt.Errorf("rule group %.200q of the former primary: %w", g, err)
-		}
+	if err := p.applyRuleGroups(ctx, fork, p.catalog.RuleGroups, lostLog); err != nil {
+		return err
 	}
 
 	for _, d := range deletions {
@@ -112,17 +101,21 @@ func (p *pass) finishFetch(ctx context.Context, former *Status, deletions []*fee
 	}
 
 	err := p.commit(ctx, func(m *standby.Cursor) {
-		merged := map[string]int64{}
-		maps.Copy(merged, m.Site.Merged)
-		maps.DeleteFunc(merged, func(_ string, resigned int64) bool { return time.Since(time.UnixMilli(resigned)) > mergedRetention })
-		merged[former.ID] = former.Resigned
-
 		m.Stamp, m.Replaced = m.Site.Merging.Stamp, 0
-		m.Site.Merging, m.Site.Merged, m.Site.Outstanding = standby.Merging{}, merged, false
+		m.Site.Merging, m.Site.Merged, m.Site.Outstanding = standby.Merging{}, withMerged(m.Site.Merged, former), false
 		m.Site.Merges++
 	})
 	if err == nil {
 		p.opts.Logger.Info("This site has all writes of the former primary", "site", former.Name)
 	}
 	return err
+}
+
+// withMerged returns standby.Site.Merged after the merge of a former primary.
+func withMerged(before map[string]int64, former *Status) map[string]int64 {
+	merged := map[string]int64{}
+	maps.Copy(merged, before)
+	maps.DeleteFunc(merged, func(_ string, resigned int64) bool { return time.Since(time.UnixMilli(resigned)) > mergedRetention })
+	merged[former.ID] = former.Resigned
+	return merged
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/barograph-db/barograph/ingest/catalog"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 )
 
@@ -51,6 +52,26 @@ func mergeRuleGroups(base map[uint64]uint64, own, theirs []catalog.RuleGroup) (c
 		}
 	}
 	return changes, conflicts
+}
+
+// applyRuleGroups applies the changes that a former primary has made since a fork. With onlyNew, it takes only the new groups.
+func (s *Site) applyRuleGroups(ctx context.Context, fork standby.Fork, theirs []catalog.RuleGroup, onlyNew bool) error {
+	changes, conflicts := mergeRuleGroups(fork.RuleGroups, s.opts.Groups().RuleGroups, theirs)
+	for _, g := range conflicts {
+		s.opts.Logger.Warn("Both sites have changed a rule group; discarding the version of the former primary", "group", g.String(), "discarded", g.Definition)
+	}
+
+	for _, g := range changes {
+		if _, existed := fork.RuleGroups[nameHash(g)]; existed && onlyNew {
+			s.opts.Logger.Warn("The former primary has lost data, so its version of a rule group may be outdated; discarding it", "group", g.String(), "discarded", g.Definition)
+			continue
+		}
+		s.opts.Logger.Info("Applying a change of a rule group from the former primary", "group", g.String(), "removed", g.Definition == "")
+		if err := s.opts.SetRuleGroup(ctx, g); err != nil {
+			return fmt.Errorf("rule group %.200q of the former primary: %w", g, err)
+		}
+	}
+	return nil
 }
 
 // Mirror implements standby.Options.Mirror. Until the primary has fetched this site's own groups, it changes none of them.

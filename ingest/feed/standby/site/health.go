@@ -15,7 +15,7 @@ const (
 	stalledTimeout     = time.Minute
 )
 
-// health tracks whether the primary of a standby works. Every node does that, so that paging needs no Raft leader.
+// health tracks whether the primary of a standby works, or the other one of two active sites. Every node does that, so that paging needs no Raft leader.
 type health struct {
 	mu               sync.Mutex
 	missing, stalled stopwatch
@@ -23,19 +23,38 @@ type health struct {
 }
 
 func (h *health) observe(m standby.Cursor, v view, now time.Time) {
+	h.update(probed{needed: !m.IsPrimary(), site: v.source(m), err: cmp.Or(v.err, errNoPrimary), lastRead: m.At}, now)
+}
+
+func (h *health) observeActive(m standby.Cursor, v view, now time.Time) {
+	// A site in another mode is a problem of its own.
+	other := cmp.Or(v.partner(), v.find(func(o *Status) bool { return o.Active || o.Primary || o.ID == m.Primary }))
+	needed := m.Primary != "" || !m.IsPrimary() || v.err != nil
+	h.update(probed{needed: needed, site: other, err: cmp.Or(v.err, errNoPartner), lastRead: m.Site.Pair.Seen}, now)
+}
+
+// probed is what a node knows about the site that it watches.
+type probed struct {
+	needed bool
+	// site is nil if it does not respond, and err then says why.
+	site *Status
+	err  error
+	// lastRead is when the leader has last read it, in ms.
+	lastRead int64
+}
+
+func (h *health) update(p probed, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	primary := v.source(m)
-	isStandby := !m.IsPrimary()
-	missingFor := h.missing.observe(isStandby && primary == nil, now)
-	stalledFor := h.stalled.observe(isStandby && primary != nil && primary.RulesStalled, now)
+	missingFor := h.missing.observe(p.needed && p.site == nil, now)
+	stalledFor := h.stalled.observe(p.needed && p.site != nil && p.site.RulesStalled, now)
 
-	// Replication shows that the primary is there, even if this node can't reach it.
-	polled := now.Sub(time.UnixMilli(m.At)).Abs() < unreachableTimeout
+	// Replication shows that the site is there, even if this node can't reach it.
+	polled := now.Sub(time.UnixMilli(p.lastRead)).Abs() < unreachableTimeout
 	switch {
 	case missingFor >= unreachableTimeout && !polled:
-		h.failure = &sitestatus.PrimaryFailure{Since: h.missing.since.UTC(), Error: cmp.Or(v.err, errNoPrimary).Error()}
+		h.failure = &sitestatus.PrimaryFailure{Since: h.missing.since.UTC(), Error: p.err.Error()}
 	case stalledFor >= stalledTimeout:
 		h.failure = &sitestatus.PrimaryFailure{Since: h.stalled.since.UTC(), Stalled: true}
 	default:

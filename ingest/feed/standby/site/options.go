@@ -5,6 +5,9 @@ import (
 	"encoding/json"
 	"log/slog"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/prometheus/model/labels"
+
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
@@ -12,7 +15,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/merge"
 )
 
-// Options connect a Site with the rest of its node. All are required.
+// Options connect a Site with the rest of its node. All but Active are required.
 type Options struct {
 	// Region is the name that all sites share, and Name that of this cluster or standalone node.
 	Region, Name string
@@ -22,6 +25,8 @@ type Options struct {
 	Follows bool
 	// Role is the one with which the node was started. If it is that of a primary without a number, it comes from start_as.
 	Role standby.Role
+	// Active is set if the node was started with mode: active. It then works in either role, and does not restart.
+	Active *ActiveOptions
 
 	Peers       peers.Peers
 	State       *standby.State
@@ -61,6 +66,27 @@ type Options struct {
 	CheckNode func(context.Context) []string
 
 	Logger *slog.Logger
+}
+
+// ActiveOptions are what one of two active sites needs in addition. All are required.
+type ActiveOptions struct {
+	// ShareSilences takes the silences from the other site's Catalog.Alerting.
+	ShareSilences func(context.Context, map[string][]byte) error
+	// MirrorRuleGroups stores groups of the rule API, and with prune removes all others.
+	MirrorRuleGroups func(_ context.Context, _ []catalog.RuleGroup, prune bool) error
+
+	// Outages returns the recent outages of this site in order, and whether the list is known to be up to date.
+	Outages func() (_ []Outage, current bool)
+	// SelfJob is the job label of a node's own metrics. LoopbackTargets returns the labels of the scrape targets on localhost.
+	SelfJob         string
+	LoopbackTargets func() []labels.Labels
+
+	// Digests returns digests of the settings that must be the same at both sites, by their names. It must be cheap.
+	Digests func() map[string]string
+	// Series returns about how many active series the site has, without its own metrics.
+	Series func() int
+
+	Registerer prometheus.Registerer
 }
 
 // Settings are the part of the configuration that a reload changes.

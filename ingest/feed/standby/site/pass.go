@@ -39,7 +39,7 @@ func (s *Site) runMerges(ctx context.Context) {
 
 func (s *Site) mergeIfDue(ctx context.Context) error {
 	m, v := s.cursor(), s.watcher.view()
-	if !s.mayMerge() || !v.detailed() || v.newFork(s.opts.ClusterID(), m) != nil {
+	if !s.mayMerge() || !v.detailed() || !s.active() && v.newFork(s.opts.ClusterID(), m) != nil {
 		return nil
 	}
 
@@ -71,10 +71,7 @@ type pass struct {
 }
 
 func (s *Site) newPass(ctx context.Context, other *Status) (*pass, error) {
-	settings := s.watcher.settings().Settings
-	settings.URLs = other.urls
-	peer := s.opts.Connect(settings, s.writes())
-
+	peer := s.connect(other)
 	theirs, err := peer.Catalog(ctx)
 	if err != nil && wire.RejectsCatalog(err) {
 		theirs, err = &catalog.Catalog{}, nil

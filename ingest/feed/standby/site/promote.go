@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/storage/backoff"
@@ -35,6 +36,9 @@ func (s *Site) Promote(ctx context.Context, o PromoteOptions) error {
 		if s.cursor().IsPrimary() {
 			return nil
 		}
+		if s.active() {
+			return RefusedError{errors.New("an active site can be promoted " + protocol.Finalize)}
+		}
 		err := s.opts.Replication.Promote(ctx)
 		if errors.Is(err, standby.ErrEmpty) {
 			return RefusedError{err}
@@ -43,6 +47,9 @@ func (s *Site) Promote(ctx context.Context, o PromoteOptions) error {
 	}
 
 	v := s.watcher.refresh(ctx, probeInterval, request{Details: true, Configuration: true})
+	if s.active() {
+		return s.promoteActive(ctx, v, o)
+	}
 	if primary := v.primary(); primary != nil && primary.PartlyFollows && !o.Now {
 		return RefusedError{errors.New("the primary cannot hand over, because " + s.obstacle(primary))}
 	}
@@ -195,7 +202,7 @@ func (s *Site) AwaitPromotion(ctx context.Context) error {
 // Demote makes this site a standby. On a standby, it cancels a planned switch.
 func (s *Site) Demote(ctx context.Context) error {
 	return s.change(ctx, func(m *standby.Cursor) error {
-		primary := m.IsPrimary() || m.Number == 0 && s.writes()
+		primary := m.IsPrimary() || m.Number == 0 && s.startedAsPrimary()
 		switch {
 		case primary && !s.finalized(): // It will compare all of its samples.
 			*m = standby.Cursor{Cursor: feed.Cursor{Number: m.Number, Stamp: []byte{}}}

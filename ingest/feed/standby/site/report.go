@@ -19,19 +19,26 @@ func (s *Site) Report() *sitestatus.Report {
 		Region: s.opts.Region, Term: m.Site.Term, Phase: string(m.Site.Phase), Abandoned: m.Site.Abandoned,
 		Unmerged: m.Site.Resigned != 0, BacklogSeconds: int64(m.BacklogLength().Seconds()),
 	}
-	if m.IsPrimary() != s.writes() && r.Phase == "" {
-		r.Phase = sitestatus.Restarting
-	}
 	for _, text := range s.watcher.settings().URLs {
 		r.Follows = append(r.Follows, withoutCredentials(text))
 	}
 	for _, o := range v.sites {
-		r.Sites = append(r.Sites, sitestatus.OtherSite{Name: o.Name, URL: withoutCredentials(o.urls[0]), Primary: o.Primary, Term: o.Term, Drill: o.Primary && o.Drill})
+		r.Sites = append(r.Sites, sitestatus.OtherSite{
+			Name: o.Name, URL: withoutCredentials(o.urls[0]), Primary: o.Primary, Term: o.Term, Drill: o.Primary && o.Drill,
+			Active: o.Active, Silent: o.Silent, Reaches: slices.Contains(o.Reaches, s.opts.ClusterID()),
+		})
 	}
 	if err := s.lastError(m, v); err != nil {
 		r.Error = err.Error()
 	}
 
+	if s.active() {
+		s.reportActive(r, m, v)
+		return r
+	}
+	if m.IsPrimary() != s.writes() && r.Phase == "" {
+		r.Phase = sitestatus.Restarting
+	}
 	if s.writes() {
 		r.Promoted = time.UnixMilli(cmp.Or(s.opts.Role.Promoted, s.opts.Role.First)).UTC()
 		r.Drill, r.Unmerged = m.Site.Drill, v.unmerged(m) != nil
@@ -43,15 +50,18 @@ func (s *Site) Report() *sitestatus.Report {
 		r.Until = time.UnixMilli(m.Until()).UTC()
 	}
 	r.PrimaryDown = s.health.current()
-	allKnown := v.err == nil && !v.pending
-	r.NoPrimary = allKnown && v.source(m) == nil && r.Phase == "" && !v.switching()
+	r.NoPrimary = r.Phase == "" && v.lacksPrimary(m)
 	return r
 }
 
 // lastError returns what keeps this node from reading the other site.
 func (s *Site) lastError(m standby.Cursor, v view) error {
-	if err := s.mergeErr.Load(); err != nil {
+	if err := cmp.Or(s.mergeErr.Load(), s.shareErr.Load(), s.fillErr.Load()); err != nil {
 		return *err
+	}
+	if s.active() && !v.pending {
+		_, err := s.partner()
+		return err
 	}
 	if len(v.sites) == 0 || !s.writes() && v.source(m) == nil {
 		return v.err

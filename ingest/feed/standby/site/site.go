@@ -34,14 +34,23 @@ type Site struct {
 	// committed is a cursor from this node that it has not applied yet. After a change of role, the leader may restart first.
 	committed atomic.Pointer[standby.Cursor]
 
+	// These are for an active site. The errors are like mergeErr.
+	created           time.Time
+	metrics           *metrics
+	lastCatalog       atomic.Pointer[partnerCatalog]
+	shareErr, fillErr atomic.Pointer[error]
+
 	// These belong to the goroutine that decides.
 	lost, yielded, stopped stopwatch
 }
 
 // New registers the method for other nodes.
 func New(opts Options) *Site {
-	s := &Site{opts: opts}
+	s := &Site{opts: opts, created: time.Now()}
 	s.watcher.opts = &s.opts
+	if s.active() {
+		s.metrics = newMetrics(opts.Active.Registerer, s)
+	}
 	if opts.Standalone {
 		s.watcher.instance = rand.Text()
 	}
@@ -56,8 +65,10 @@ func (s *Site) Set(settings Settings) { s.watcher.set(settings) }
 // Attach gives a standby's Site the follower, which must use Target and Mirror.
 func (s *Site) Attach(f *standby.Follower) { s.follower.Store(f) }
 
-// writes reports whether this node was started as a primary.
-func (s *Site) writes() bool { return !s.opts.Follows || s.opts.Role.IsPrimary() }
+func (s *Site) startedAsPrimary() bool { return !s.opts.Follows || s.opts.Role.IsPrimary() }
+
+// writes reports whether this node accepts writes.
+func (s *Site) writes() bool { return s.active() || s.startedAsPrimary() }
 
 func (s *Site) finalized() bool { return s.opts.Peers.AllSupport(protocol.Sites) }
 
@@ -78,7 +89,7 @@ func (s *Site) cursor() standby.Cursor {
 	return m
 }
 
-// IsPrimary reports whether senders should write to this node. Unlike its role, that needs no Raft quorum to change.
+// IsPrimary reports whether this node is to act as one of the primary. Unlike its role, that needs no Raft quorum to change.
 func (s *Site) IsPrimary() bool {
 	if !s.opts.Follows {
 		return true
@@ -111,13 +122,21 @@ func (s *Site) Run(ctx context.Context) error {
 	defer running.Wait()
 	running.Go(func() { s.runMerges(ctx) })
 	running.Go(func() { s.runSteps(ctx) })
+	if s.active() {
+		running.Go(func() { s.runSharing(ctx) })
+		running.Go(func() { s.runFills(ctx) })
+	}
 
 	for {
 		m, v, decides := s.cursor(), s.watcher.view(), s.decides()
-		s.health.observe(m, v, time.Now())
+		if s.active() {
+			s.health.observeActive(m, v, time.Now())
+		} else {
+			s.health.observe(m, v, time.Now())
+		}
 
 		interval := min(probeInterval, s.watcher.settings().Every)
-		if m.Site.Phase != "" || v.switching() || decides && !v.detailed() {
+		if m.Site.Phase != "" || v.switching() || s.active() && s.yielding(m, v) || decides && !v.detailed() {
 			interval = 0
 		}
 		s.watcher.startDue(ctx, &running, interval, request{Details: decides})
@@ -146,6 +165,9 @@ func (s *Site) runSteps(ctx context.Context) {
 func (s *Site) observe() *situation {
 	m := s.cursor()
 	now := &situation{view: s.watcher.view(), self: s.opts.ClusterID(), now: time.Now(), retention: s.opts.Retention().Longest}
+	if s.active() {
+		now.outages, _ = s.opts.Active.Outages()
+	}
 
 	switching := m.Site.Phase != ""
 	partner := now.site(m.Site.Partner)
@@ -166,9 +188,14 @@ func (s *Site) observe() *situation {
 func (s *Site) advance(ctx context.Context, now *situation) error {
 	var next step
 	err := s.change(ctx, func(m *standby.Cursor) error {
-		if m.Number == 0 && s.writes() { // start_as takes effect.
+		if m.Number == 0 && s.startedAsPrimary() { // start_as takes effect.
 			m.Site.First, m.Site.Term = s.opts.Role.First, 1
 		}
+		if s.active() {
+			next = now.decideActive(m)
+			return nil
+		}
+
 		unmerged := m.Site.Resigned != 0
 		next = now.decide(m)
 		if unmerged && m.Site.Resigned == 0 {

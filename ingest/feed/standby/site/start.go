@@ -11,8 +11,17 @@ import (
 // startTimeout is how long a starting primary waits for each of its own cluster and the other sites.
 const startTimeout = 3 * time.Second
 
-// Confirm asks the other sites before a node starts as a primary. It returns false if the node must not, and can then be called again.
+// Confirm asks the other sites before a node starts to accept writes. It returns false if the node must not, and can then be called
+// again. A node of an active site goes on in either role, unless it has yet to record that start_as does not apply.
 func (s *Site) Confirm(ctx context.Context) bool {
+	if s.confirmPrimary(ctx) {
+		return true
+	}
+	m := s.cursor()
+	return s.active() && ctx.Err() == nil && (m.Number != 0 || !m.IsPrimary())
+}
+
+func (s *Site) confirmPrimary(ctx context.Context) bool {
 	syncing, cancel := context.WithTimeout(ctx, startTimeout)
 	_ = s.opts.Sync(syncing) // Without a Raft leader, the node's last role holds.
 	cancel()
@@ -36,9 +45,9 @@ func (s *Site) Confirm(ctx context.Context) bool {
 		return nil
 	})
 	if err == nil {
-		s.opts.Logger.Info("This site starts as a standby", "reason", reason)
+		s.opts.Logger.Info("This site does not start as the primary", "reason", reason)
 	} else if ctx.Err() == nil {
-		s.opts.Logger.Warn("This site must become a standby, but could not record that; retrying", "reason", reason, "err", err)
+		s.opts.Logger.Warn("This site must give up the role of the primary, but could not record that; retrying", "reason", reason, "err", err)
 	}
 	return false
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/merge"
 )
@@ -27,6 +28,8 @@ const (
 type request struct {
 	Details       bool `json:"details,omitempty"`
 	Configuration bool `json:"configuration,omitempty"`
+	// DeletedAfter asks for the deletions after the one with this number.
+	DeletedAfter *uint64 `json:"deletedAfter,omitempty"`
 }
 
 // Status is what a site says about itself. docs/formats/follow.md describes it.
@@ -66,6 +69,17 @@ type Status struct {
 	RawRetention time.Duration `json:"rawRetention"`
 	Retention    time.Duration `json:"retention"`
 
+	// Silent is set if its notifications are disabled. LastDeletion is the number of its last deletion, and Deletions is nil unless
+	// the request asks for them.
+	Silent       bool       `json:"silent,omitempty"`
+	LastDeletion uint64     `json:"lastDeletion,omitempty"`
+	Deletions    *Deletions `json:"deletions,omitempty"`
+
+	// Active is set if it runs with mode: active. It then has the results of ActiveOptions.Series and ActiveOptions.Digests.
+	Active  bool              `json:"active,omitempty"`
+	Series  int               `json:"series,omitempty"`
+	Digests map[string]string `json:"digests,omitempty"`
+
 	Details
 	Configuration map[string]string `json:"configuration,omitempty"`
 
@@ -73,6 +87,12 @@ type Status struct {
 	urls []string
 	// clone is set if it has the ID of this site. It is then treated like an earlier release.
 	clone bool
+}
+
+// Deletions are those that users have made at a site, up to the one with the number Through.
+type Deletions struct {
+	List    []catalog.Deletion `json:"list,omitempty"`
+	Through uint64             `json:"through"`
 }
 
 // Details is the part of a Status that only decisions need.
@@ -140,6 +160,15 @@ func (s *Site) status(ctx context.Context, q request) Status {
 	status.RulesStalled = s.writes() && s.opts.RulesStalled()
 	retention := s.opts.Retention()
 	status.RawRetention, status.Retention = retention.Samples, retention.Longest
+
+	status.Silent, status.LastDeletion = s.watcher.settings().Silent, s.opts.Deletions.Last()
+	if q.DeletedAfter != nil && s.opts.Sync(ctx) == nil {
+		status.Deletions = &Deletions{}
+		status.Deletions.List, status.Deletions.Through = s.opts.Deletions.Made(*q.DeletedAfter, maxSharedDeletions)
+	}
+	if s.active() {
+		status.Active, status.Series, status.Digests = true, s.opts.Active.Series(), s.opts.Active.Digests()
+	}
 
 	if q.Details {
 		profile := s.opts.Merger.Profile()

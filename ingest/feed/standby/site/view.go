@@ -70,6 +70,11 @@ func (v view) switching() bool {
 	return v.find(func(s *Status) bool { return s.Phase != "" }) != nil
 }
 
+// lacksPrimary reports whether all other sites respond, and none is the primary or about to be.
+func (v view) lacksPrimary(m standby.Cursor) bool {
+	return v.err == nil && !v.pending && v.source(m) == nil && !v.switching()
+}
+
 // detailed reports whether the view suffices for decisions, which it does not right after this node has become the leader.
 func (v view) detailed() bool {
 	return v.find(func(s *Status) bool { return s.ID != "" && !s.Detailed }) == nil

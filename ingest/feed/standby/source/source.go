@@ -95,7 +95,7 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case q.Catalog != nil:
-		s.groups(r.Context(), w, q.Catalog)
+		s.groups(r.Context(), w, standby, q.Catalog)
 		return
 	case q.Digest != nil:
 		s.digests(r.Context(), store, s.begin(w), *q.Digest)
@@ -131,12 +131,16 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // groups sends the rule groups and pushed groups in the buckets that differ from those of a standby.
-func (s *Source) groups(ctx context.Context, w http.ResponseWriter, theirs *catalog.Digests) {
+func (s *Source) groups(ctx context.Context, w http.ResponseWriter, to Standby, theirs *catalog.Digests) {
 	c, err := s.opts.Groups(ctx)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
+	if to.Active {
+		c.PushedGroups, c.PushTarget = nil, nil
+	}
+
 	out := s.begin(w)
 	if out.Catalog(wire.CatalogHeader{ClusterID: s.opts.ClusterID(), Differing: c.Digests().Differing(theirs)}, c) == nil {
 		_ = out.End() // The standby has gone.

@@ -36,6 +36,8 @@ type Standby struct {
 	BacklogSeconds int64 `json:"backlogSeconds"`
 	// TakesDeltas says that all its nodes know deltas and packed start timestamps, which releases up to 0.3 do not.
 	TakesDeltas bool `json:"takesDeltas,omitempty"`
+	// Active is set for the other one of two active sites, which is not listed, and gets no pushed groups.
+	Active bool `json:"-"`
 	// LastSeen is set by the region.
 	LastSeen time.Time `json:"lastSeen"`
 }
@@ -45,6 +47,9 @@ func (s Standby) Header() http.Header {
 	v := url.Values{"id": {s.ID}, "name": {s.Name}, "backlog": {strconv.FormatInt(s.BacklogSeconds, 10)}}
 	if s.TakesDeltas {
 		v.Set("deltas", "true")
+	}
+	if s.Active {
+		v.Set("active", "true")
 	}
 	if !s.Until.IsZero() {
 		v.Set("until", s.Until.UTC().Format(time.RFC3339Nano))
@@ -59,7 +64,7 @@ func standbyOf(h http.Header, host string) Standby {
 		s := cmp.Or(v.Get(key), host)
 		return strings.Clone(strings.ToValidUTF8(s[:min(len(s), maxNameBytes)], "?"))
 	}
-	s := Standby{ID: text("id"), Name: text("name"), TakesDeltas: v.Get("deltas") == "true"}
+	s := Standby{ID: text("id"), Name: text("name"), TakesDeltas: v.Get("deltas") == "true", Active: v.Get("active") == "true"}
 	if until, err := time.Parse(time.RFC3339, v.Get("until")); err == nil && until.Unix() > 0 && until.UTC().Year() <= 9999 { // JSON has no later times.
 		s.Until = until.UTC()
 	}
@@ -86,6 +91,10 @@ func (l *standbys) record(r *http.Request) Standby {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if s.Active {
+		delete(l.byID, s.ID) // It may have been a standby before.
+		return s
+	}
 	if l.byID == nil {
 		l.byID = map[string]Standby{}
 	}

@@ -1,0 +1,51 @@
+package standby
+
+import (
+	"math"
+	"time"
+
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// Pair is what one of two active sites records. Package site changes it. Cursor.Primary is the ID of the other site, whatever its
+// role. Times are in ms.
+type Pair struct {
+	// Since is when the site began to receive samples of its own, and Seen when it last read the other site.
+	Since int64 `json:"since"`
+	Seen  int64 `json:"seen,omitempty"`
+	// Deleted is the number of the other site's last deletion that was repeated here.
+	Deleted uint64 `json:"deleted,omitempty"`
+
+	// Holes are the outages that are still to be filled, the oldest first. History is the time before the site's existence that is
+	// still to be copied, or nil. Both are read-only.
+	Holes   []Hole       `json:"holes,omitempty"`
+	History *series.Span `json:"history,omitempty"`
+
+	// These have the end of the last outage: that was added to Holes, after which the values of pushed groups were fetched, and
+	// for whose hole rules no longer wait. FilledAt is when Filled has changed.
+	Queued   int64 `json:"queued,omitempty"`
+	Primed   int64 `json:"primed,omitempty"`
+	Filled   int64 `json:"filled,omitempty"`
+	FilledAt int64 `json:"filledAt,omitempty"`
+}
+
+// UnknownStart is the start of Pair.History until the other site has said where its samples begin.
+const UnknownStart = math.MinInt64
+
+// Hole is an outage, and the part of it that has yet to be read.
+type Hole struct {
+	Outage series.Span `json:"outage"`
+	Left   series.Span `json:"left"`
+}
+
+// Missing returns the length of the time that is known to be still to be copied.
+func (p Pair) Missing() time.Duration {
+	var length int64
+	for _, h := range p.Holes {
+		length += h.Left.Maxt - h.Left.Mint
+	}
+	if h := p.History; h != nil && h.Mint != UnknownStart {
+		length += h.Maxt - h.Mint
+	}
+	return time.Duration(length) * time.Millisecond
+}

@@ -1,0 +1,216 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/merge"
+	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+const (
+	// fillPatience is how long recording rules wait for a hole while the other site cannot be read.
+	fillPatience = 2 * time.Minute
+	// deletionPatience is how long after a fill a deletion may be recorded that has begun before it.
+	deletionPatience = 2 * time.Minute
+)
+
+// filler copies what an active site has missed. A single goroutine uses it.
+type filler struct {
+	*Site
+	// current is the piece in progress, and left are its partitions that have not been read.
+	current piece
+	left    feed.Partitions
+	failing stopwatch
+
+	// stored covers what was filled recently, last at storedAt. deleted is the last deletion that has been checked against it.
+	stored   series.Span
+	storedAt time.Time
+	deleted  uint64
+}
+
+// runFills fills holes while this node leads, until ctx ends.
+func (s *Site) runFills(ctx context.Context) {
+	f := &filler{Site: s}
+	for backoff.Sleep(ctx, tickInterval) {
+		outages, current := s.opts.Active.Outages()
+		if !s.decides() || !current || s.cursor().Site.Pair.Since == 0 {
+			s.fillErr.Store(nil)
+			continue
+		}
+
+		err := errors.Join(f.deleteAgain(ctx), f.primeIfDue(ctx, outages), f.fillNext(ctx))
+		failingFor := f.failing.observe(err != nil, time.Now())
+		err = errors.Join(err, f.releaseRules(ctx, failingFor >= fillPatience))
+		if err == nil || ctx.Err() != nil {
+			s.fillErr.Store(nil)
+			continue
+		}
+
+		s.metrics.fillFailures.Inc()
+		if s.fillErr.Swap(&err) == nil {
+			s.opts.Logger.Warn("Could not copy missing samples from the other site; retrying", "err", err)
+		}
+		backoff.Sleep(ctx, probeInterval)
+	}
+}
+
+// fillNext copies the next piece, if one is due.
+func (f *filler) fillNext(ctx context.Context) error {
+	pair, now := f.cursor().Site.Pair, time.Now()
+	if _, due := nextPiece(pair, now, math.MinInt64); !due {
+		return nil
+	}
+	other, err := f.partner()
+	if err != nil {
+		return err
+	}
+	peer := f.connect(other)
+	if len(pair.Holes) == 0 && pair.History.Mint == standby.UnknownStart {
+		return f.findStart(ctx, peer)
+	}
+
+	next, due := nextPiece(pair, now, now.Add(-min(f.opts.Retention().Samples, other.RawRetention)).UnixMilli())
+	if !due {
+		return nil
+	}
+	if next != f.current {
+		if f.left, err = f.differing(ctx, peer, next); err != nil {
+			return err
+		}
+		f.current = next
+	}
+	if err := f.copy(ctx, peer, f.hole(next, other), &f.left); err != nil {
+		return fmt.Errorf("samples from %s on: %w", time.UnixMilli(next.Mint).UTC().Format(time.RFC3339), err)
+	}
+
+	f.current = piece{}
+	err = f.change(ctx, func(m *standby.Cursor) error {
+		removePiece(&m.Site.Pair, next)
+		return nil
+	})
+	if pair = f.cursor().Site.Pair; err == nil && len(pair.Holes) == 0 && pair.History == nil {
+		f.opts.Logger.Info("This site has copied all that it had missed from the other site")
+	}
+	return err
+}
+
+// findStart limits the history to the time for which the other site has samples, and this one keeps them.
+func (f *filler) findStart(ctx context.Context, peer *standby.Peer) error {
+	changes, _, err := peer.Changes(ctx, nil) // Without a stamp, all of its samples count as unverified.
+	if err != nil {
+		return fmt.Errorf("find the first sample of the other site: %w", err)
+	}
+	start := time.Now().Add(-f.opts.Retention().Longest).UnixMilli()
+	if len(changes.Unverified) == 1 {
+		start = max(start, changes.Unverified[0].Mint)
+	}
+
+	return f.change(ctx, func(m *standby.Cursor) error {
+		if h := m.Site.Pair.History; h != nil {
+			m.Site.Pair.History = &series.Span{Mint: min(start, h.Maxt), Maxt: h.Maxt}
+		}
+		return nil
+	})
+}
+
+// differing returns the partitions of a piece that have to be read. A former standby has nearly all of the history.
+func (f *filler) differing(ctx context.Context, peer *standby.Peer, p piece) (feed.Partitions, error) {
+	all := feed.TimeRange{Span: p.Span, Partitions: feed.AllPartitions()}
+	if p.outage != (series.Span{}) {
+		return all.Partitions, nil
+	}
+	own, _, err := f.opts.Store.Digests(ctx, all)
+	if err != nil || own.Some().Empty() {
+		return all.Partitions, err
+	}
+	theirs, readable, err := peer.Digests(ctx, all)
+	if err != nil {
+		return all.Partitions, err
+	}
+	return own.Differ(theirs).And(theirs.Some()).With(all.Partitions.Without(readable)), nil
+}
+
+func (f *filler) hole(p piece, other *Status) merge.Hole {
+	local := localSeries(f.opts.Active.SelfJob, f.opts.Active.LoopbackTargets(), other.urls)
+	return merge.Hole{Span: p.Span, Outage: p.outage, PushInterval: other.Profile.PushInterval, Local: local}
+}
+
+// copy fills some partitions of a hole, and removes those that are done from left.
+func (f *filler) copy(ctx context.Context, peer *standby.Peer, h merge.Hole, left *feed.Partitions) error {
+	for !left.Empty() {
+		if !f.decides() {
+			return errSuperseded
+		}
+		f.noteStored(h.Span)
+		read, err := peer.ReadStored(ctx, feed.TimeRange{Span: h.Needed(), Partitions: *left}, func(batch []chunk.Series) error {
+			return f.opts.Merger.Fill(ctx, h, batch)
+		})
+		f.storedAt = time.Now()
+		if err = errors.Join(err, f.deleteAgain(ctx)); err != nil {
+			return err
+		}
+		if read.Empty() {
+			return errUnreadable
+		}
+		*left = left.Without(read)
+	}
+	return nil
+}
+
+// noteStored is called before samples of a span are read and stored.
+func (f *filler) noteStored(span series.Span) {
+	if f.storedAt.IsZero() {
+		f.stored, f.deleted = span, f.opts.Deletions.Last()
+	}
+	f.stored = series.Span{Mint: min(f.stored.Mint, span.Mint), Maxt: max(f.stored.Maxt, span.Maxt)}
+}
+
+// deleteAgain repeats the deletions that may have run between the reading and the storing of samples.
+func (f *filler) deleteAgain(ctx context.Context) error {
+	if f.storedAt.IsZero() {
+		return nil
+	}
+	deletions, last, _ := f.opts.Deletions.Since(f.deleted)
+	for _, d := range deletions {
+		if !d.Overlaps(f.stored) {
+			continue
+		}
+		d.Span = series.Span{Mint: max(d.Mint, f.stored.Mint), Maxt: min(d.Maxt, f.stored.Maxt)}
+		if err := f.opts.Delete(ctx, &d); err != nil {
+			return fmt.Errorf("delete samples that were copied during their deletion: %w", err)
+		}
+	}
+
+	f.deleted = last
+	if time.Since(f.storedAt) >= deletionPatience {
+		f.storedAt = time.Time{}
+	}
+	return nil
+}
+
+// releaseRules lets recording rules make up for the outages, once their holes are filled or cannot be for now.
+func (f *filler) releaseRules(ctx context.Context, givenUp bool) error {
+	return f.change(ctx, func(m *standby.Cursor) error {
+		if p := &m.Site.Pair; p.Filled < p.Queued && (len(p.Holes) == 0 || givenUp) {
+			p.Filled, p.FilledAt = p.Queued, time.Now().UnixMilli()
+		}
+		return nil
+	})
+}
+
+// Filled implements ruler.Options.Filled.
+func (s *Site) Filled() (end, since int64) {
+	if now := time.Now().UnixMilli(); !s.finalized() { // Nothing is filled.
+		return now, now
+	}
+	pair := s.cursor().Site.Pair
+	return pair.Filled, pair.FilledAt
+}
