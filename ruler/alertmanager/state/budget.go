@@ -20,6 +20,8 @@ const (
 // The size of a record without its texts and sets.
 const (
 	alertBytes, silenceBytes, entryBytes, notificationBytes = 256, 288, 128, 192
+	// sharedBytes is what an entry of an active site adds to that.
+	sharedBytes = 48
 	// labelBytes and matcherBytes are the same for their elements.
 	labelBytes, matcherBytes = 6, 32
 	hashBytes                = 11
@@ -67,7 +69,11 @@ func (s *Silence) textSize() int {
 
 // Size returns what the entry takes of its budget.
 func (e *Entry) Size() int {
-	return entryBytes + hashBytes*(len(e.Firing)+len(e.Uncertain)+len(e.Shared)) + len(e.Data)*4/3
+	size := entryBytes + hashBytes*(len(e.Firing)+len(e.Uncertain)) + len(e.Data)*4/3
+	if e.SharedWith != 0 {
+		size += sharedBytes + hashBytes*len(e.Shared)
+	}
+	return size
 }
 
 // Size returns what the notification takes of its budget.

@@ -295,7 +295,8 @@ func TestSizesCoverTheEncoding(t *testing.T) {
 		for _, r := range []interface{ Size() int }{
 			&Alert{text, text, ls, ls, text, ls, n, n, true, n, n},
 			&Silence{text, text, []series.KeptMatcher{{Name: text, Value: text}}, n, n, n, text, text, ls, math.MaxUint64, -1},
-			&Entry{math.MaxUint64, n, set, set, []byte(text)},
+			&Entry{math.MaxUint64, n, set, set, nil, 0, []byte(text)},
+			&Entry{math.MaxUint64, n, set, set, set, math.MaxUint64, []byte(text)},
 			&Notification{math.MaxUint64, n, text, text, ls, set, set, text},
 		} {
 			require.Less(t, len(encode(r)), r.Size(), "%T", r)
