@@ -28,8 +28,8 @@ type target struct {
 	configFile string
 	tokenFile  string
 	tenant     string
-	// activeSite is set once a write has gone to one of two active sites.
-	activeSite atomic.Bool
+	// activeSite is set once a write has gone to one of two active sites. It is nil before there is a transport.
+	activeSite *atomic.Bool
 }
 
 // register defines the flags that name the server.
@@ -105,7 +105,12 @@ func (t *target) transport() (http.RoundTripper, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--http.config.file: %w", err)
 	}
-	return siteWatcher{&credentialTransport{server: server, trusted: trusted, others: others, source: source, tenant: t.tenant}, t}, nil
+
+	if t.activeSite == nil {
+		t.activeSite = new(atomic.Bool)
+	}
+	authorized := &credentialTransport{server: server, trusted: trusted, others: others, source: source, tenant: t.tenant}
+	return siteWatcher{next: authorized, active: t.activeSite}, nil
 }
 
 // apiClient is Prometheus' client, which repeats a POST as a GET after a 403 because some proxies forbid POST. That is

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
@@ -36,21 +37,21 @@ func printActiveRole(w io.Writer, c *cluster.StandbyStatus, what, region string)
 // siteWatcher notes whether a response comes from one of two active sites.
 type siteWatcher struct {
 	next   http.RoundTripper
-	target *target
+	active *atomic.Bool
 }
 
 // RoundTrip implements http.RoundTripper.
 func (w siteWatcher) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := w.next.RoundTrip(req)
 	if err == nil && resp.Header.Get(server.SiteHeader) == server.ActiveSite {
-		w.target.activeSite.Store(true)
+		w.active.Store(true)
 	}
 	return resp, err
 }
 
 // remindOfOtherSite is called by the commands that write old samples.
 func (t *target) remindOfOtherSite(s streams) {
-	if t.activeSite.Load() {
+	if t.activeSite != nil && t.activeSite.Load() {
 		fmt.Fprintf(s.err, "barograph: note: %s is one of two active sites, which do not copy imported samples from each other; "+
 			"run the same command with the --url of the other site\n", t.address())
 	}

@@ -39,7 +39,7 @@ func newPromoteCommand(group *kingpin.CmdClause, c *clusterClient) command {
 	clause := group.Command("promote", "Make a standby or an active secondary the primary. If the primary is up, a standby catches up first, and the two swap their roles.")
 	c.register(clause)
 	clause.Flag("check", "Change nothing, and say whether a failover would work. The exit code is 1 if there are findings.").BoolVar(&p.check)
-	clause.Flag("force", "Replace a live primary although this site has a shorter retention, or promote a standby that has replicated nothing.").BoolVar(&c.force)
+	clause.Flag("force", "Replace a live primary although this site has a shorter retention, promote a standby that has replicated nothing, or keep the role of a primary whose successor is down.").BoolVar(&c.force)
 	clause.Flag("now", "Do not catch up first. What is missing is fetched afterwards.").BoolVar(&p.now)
 	clause.Flag("wait", "Show the progress until the node accepts writes. With --no-wait, the switch runs in the background.").Default("true").BoolVar(&c.wait)
 	return command{clause: clause, run: p.run}
@@ -181,6 +181,9 @@ func (c *clusterClient) demote(s streams) error {
 	if role != nil && role.Active != nil {
 		return c.act(s, "demote", "This site is a secondary, and goes on working. Unless the other site is the primary, run barograph cluster promote there.")
 	}
+	if role != nil && (role.Phase == string(standby.CatchingUp) || role.Phase == string(standby.TakingOver)) {
+		return c.act(s, "demote", "The promotion is cancelled, and this site stays a standby. If the primary has stopped accepting writes, it resumes within two minutes.")
+	}
 	if role != nil && role.Promoted.IsZero() {
 		return c.act(s, "demote", "This site is a standby, and no promotion is under way.")
 	}
@@ -195,6 +198,8 @@ func (c *clusterClient) demote(s streams) error {
 		text += "\nIt sees no primary at the moment. If there is none, run barograph cluster promote at the site that is to take over."
 	case role.Drill:
 		text += "\nEnable its notifications again, so that it can page."
+	case role.Term != 0 && role.Sites[i].Term != 0 && !role.Sites[i].Reaches:
+		text += "\nThe primary does not reach this site. Unless its barograph.follow names this site, it will not fetch what only this site has accepted."
 	case role.Term == 0 || role.Sites[i].Term == 0:
 		text += "\nThe primary will not fetch what only this site has accepted. To recover those samples, import a snapshot of this site there."
 	}

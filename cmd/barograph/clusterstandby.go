@@ -12,6 +12,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/sitestatus"
+	"github.com/barograph-db/barograph/ingest/feed/standby"
 )
 
 // standaloneError means that a node has no cluster.
@@ -85,16 +86,20 @@ func printRole(w io.Writer, s *cluster.Status, now time.Time) {
 		printActiveRole(w, c, what, region)
 		return
 	}
+	if c.PrimaryDown != nil {
+		fmt.Fprintf(w, "The primary %s. If it is lost, run `barograph cluster promote` with the same --url.\n", escape(c.PrimaryDown.Describe()))
+	}
 	if !c.Promoted.IsZero() {
 		fmt.Fprintf(w, "This %s has been a primary of region %s since %s%s.\n", what, region, c.Promoted.Format(time.RFC3339), termText(c.Term))
 		return
 	}
-	if c.PrimaryDown != nil {
-		fmt.Fprintf(w, "The primary %s. If it is lost, run `barograph cluster promote` with the same --url.\n", escape(c.PrimaryDown.Describe()))
-	}
 	from := ""
 	if len(c.Follows) > 0 {
 		from = " (" + escape(strings.Join(c.Follows, ", ")) + ")"
+	}
+	if c.Until.IsZero() && (c.Unmerged || c.Phase == string(standby.HandingOver)) {
+		fmt.Fprintf(w, "This %s was a primary of region %s%s, and keeps all of its samples.\n", what, region, from)
+		return
 	}
 	if c.Until.IsZero() {
 		fmt.Fprintf(w, "This %s is a standby of region %s%s, and has not replicated any samples yet. If this persists, see its log for the reason.\n", what, region, from)

@@ -18,7 +18,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/loopback"
+	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/ingest/feed/standby/site"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
 )
 
@@ -86,6 +88,7 @@ barograph:
 		return w.Code == http.StatusOK
 	})
 	standby.New(standby.Options{State: standby.NewState(), Registerer: reg}) // Only copies have its metrics.
+	site.New(site.Options{Active: &site.ActiveOptions{Registerer: reg}, Peers: &peers.Standalone{}, State: standby.NewState()})
 	gathered, err := reg.Gather()
 	require.NoError(t, err)
 	cancel()

@@ -82,15 +82,16 @@ func (s *stack) roleRoutes(shutdown context.Context) []route {
 			if !s.follows {
 				return cluster.Refusal(errNotFollowing)
 			}
-			return do(ctx, r)
+			err := do(ctx, r)
+			if errors.As(err, new(site.RefusedError)) {
+				return cluster.Refusal(err)
+			}
+			return err
 		})
 	}
 
 	promote := change(func(ctx context.Context, r *http.Request) error {
 		err := own.Promote(ctx, site.PromoteOptions{Force: r.FormValue("force") == "true", Now: r.FormValue("now") == "true"})
-		if errors.As(err, new(site.RefusedError)) {
-			return cluster.Refusal(err)
-		}
 		if err != nil || r.FormValue("wait") == "false" {
 			return err
 		}

@@ -141,6 +141,7 @@ func activeProcedures() map[string]func(*activeSites) {
 		"failover":      (*activeSites).promoteDuringOutage,
 		"split":         (*activeSites).promoteDuringCut,
 		"lose-both":     (*activeSites).loseBoth,
+		"convert":       (*activeSites).convertSecondary,
 		"flap":          (*activeSites).flapLink,
 		"cut:both":      func(m *activeSites) { m.cutLink(m.sites()...) },
 	}

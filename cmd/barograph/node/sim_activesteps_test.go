@@ -152,11 +152,7 @@ func (m *activeSites) restartSite(s *simSite) {
 // rebuildSite replaces the disks of a site. If that was the primary, there is none until somebody promotes one.
 func (m *activeSites) rebuildSite(s *simSite) {
 	restart := m.goDown(s)
-	for _, n := range s.nodes {
-		n.mem = vfs.NewCrashableMem()
-		m.must("make the data directory", n.mem.MkdirAll(n.cfg.Storage.Path, 0o700))
-		syncAbove(m.t, n.mem, n.cfg.Storage.Path)
-	}
+	m.replaceDisks(s)
 	restart()
 	m.finishBatch(m.sites()...) // Pushed groups are not mirrored.
 	m.flip(atMostTwice)
@@ -170,6 +166,33 @@ func (m *activeSites) rebuildSite(s *simSite) {
 		})
 		m.promote(m.sites()[m.faults.IntN(2)])
 	}
+}
+
+func (m *activeSites) replaceDisks(s *simSite) {
+	for _, n := range s.nodes {
+		n.mem = vfs.NewCrashableMem()
+		m.must("make the data directory", n.mem.MkdirAll(n.cfg.Storage.Path, 0o700))
+		syncAbove(m.t, n.mem, n.cfg.Storage.Path)
+	}
+}
+
+// convertSecondary replaces the secondary with a standby, and later makes that active.
+func (m *activeSites) convertSecondary() {
+	s, stopped := m.standby, time.Now()
+	m.stopSite(s)
+	m.replaceDisks(s)
+	m.configure(s, notificationsOn)
+	m.startSite(s)
+	m.awaitStandby(s)
+	time.Sleep(m.between(3*time.Minute, 10*time.Minute))
+
+	m.stopSite(s)
+	m.configureActive(s)
+	m.startSite(s)
+	m.lost[s] = append(m.lost[s], period{stopped, time.Now()})
+	m.repeats++
+	m.finishBatch(m.sites()...)
+	m.flip(atMostTwice)
 }
 
 // promoteDuringOutage moves the duties of the primary while that is down.

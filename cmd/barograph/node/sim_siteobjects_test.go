@@ -59,11 +59,11 @@ func (m *twoSites) changeObjects(s *simSite) {
 }
 
 // changeObjectsUnseen is changeObjects at a primary that the other site will not read again before a merge.
-func (m *twoSites) changeObjectsUnseen() {
+func (m *twoSites) changeObjectsUnseen(s *simSite) {
 	if o := &m.objects; o.replicated > 0 {
 		o.surviving = append(o.surviving, o.names[0])
 	}
-	m.changeObjects(m.primary)
+	m.changeObjects(s)
 }
 
 // deleteSurvivingGroups does what a merge leaves to the user: it never ends a pushed group that the winner has been repeating.

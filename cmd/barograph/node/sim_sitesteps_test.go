@@ -28,6 +28,10 @@ func siteProcedures() map[string]func(*twoSites) {
 		"switch-twice":   (*twoSites).switchTwice,
 		"switch-backlog": (*twoSites).switchWithBacklog,
 		"drill":          (*twoSites).drill,
+		"drill-failover": (*twoSites).failOverAfterDrill,
+		"drill-demote":   (*twoSites).demotePrimaryInDrill,
+		"failover-alert": (*twoSites).failOverWithUnseenAlert,
+		"failover-both":  (*twoSites).loseBothInTurn,
 		"failover":       (*twoSites).failOverAndReturn,
 		"failover-days":  (*twoSites).returnAfterDays,
 		"failover-back":  (*twoSites).failBackAtOnce,
@@ -104,22 +108,21 @@ func (m *twoSites) switchWithBacklog() {
 // drill promotes the standby with notifications disabled. It gets no writes, so its rules see every sender vanish.
 func (m *twoSites) drill() {
 	m.configure(m.standby, notificationsOff)
-	m.post(m.standby, promotePath, "")
-	m.awaitStage(func(s standby.Site) bool { return s.Drill })
+	m.promoteAsDrill()
 	m.changeObjects(m.primary)
 	time.Sleep(m.between(time.Minute, 8*time.Minute))
 	if got := primaries(m.nodes); !slices.Equal(got, m.primary.nodes) {
 		m.fail("the primaries during a drill are %s", names(got))
 	}
 
-	m.post(m.standby, "/api/v1/cluster/demote", "")
+	m.post(m.standby, demotePath, "")
 	m.awaitStandby(m.standby)
 	m.configure(m.standby, notificationsOn)
 }
 
 // failOver loses the primary with some changes that the standby lacks. An alert then changes without its knowledge.
 func (m *twoSites) failOver() {
-	m.changeObjectsUnseen()
+	m.changeObjectsUnseen(m.primary)
 	crashed := time.Now()
 	m.crashSite(m.primary)
 
@@ -174,11 +177,11 @@ func (m *twoSites) crashOnReturn(victim *simSite) {
 func (m *twoSites) splitBrain(muted ...*simSite) {
 	heal := m.cut(muted...)
 	time.Sleep(m.between(10*time.Second, 3*time.Minute))
-	m.changeObjectsUnseen()
+	m.changeObjectsUnseen(m.primary)
 	m.promote(m.standby)
 	m.changeObjects(m.standby)
 	if slices.Contains(muted, m.primary) { // Otherwise it learns of the promotion, and yields.
-		m.changeObjectsUnseen()
+		m.changeObjectsUnseen(m.primary)
 	}
 	time.Sleep(m.between(10*time.Second, 7*time.Minute))
 	heal()

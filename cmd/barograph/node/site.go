@@ -44,7 +44,8 @@ func (s *stack) openSite(*scope) error {
 
 		Groups: s.knownGroups, Mirror: s.mirrorGroups,
 		SetRuleGroup:  func(ctx context.Context, g catalog.RuleGroup) error { return rules.MirrorGroup(ctx, ruleSource(g)) },
-		MergeSilences: s.alertingState().Merge, ForgetAlerts: s.forgetAlerts, RulesStalled: rules.Stalled,
+		MergeSilences: s.alertingState().Merge, InheritAlerts: s.alertingState().Inherit,
+		ForgetAlerts: s.forgetAlerts, RulesStalled: rules.Stalled,
 		RemoteWrite: func() json.RawMessage { return sender.Handover(s.states.remoteWrite) },
 
 		Configuration: s.siteDigests, CheckNode: s.checkAsPrimary, Logger: s.logger,
@@ -80,6 +81,8 @@ func (s *stack) runSite(c *scope) error {
 	c.run(own.Run)
 	if s.isActive {
 		c.run(s.applyDuties)
+	}
+	if s.isActive || !s.isStandby && s.role.Drill {
 		c.run(s.pageOutside)
 	}
 	return nil

@@ -153,6 +153,7 @@ var kinds = []kind{
 	{"standby-lags", Warning, later, 0},
 	{sitesUnmerged, Warning, 5 * time.Minute, 0},
 	{siteDrill, Warning, 0, 0},
+	{newPrimary, Warning, 0, 0},
 	{sitesDiffer, Warning, later, 0},
 	{siteStarved, Warning, 5 * time.Minute, 0},
 	{siteUnshared, Warning, 3 * time.Minute, 0},

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/sitestatus"
 )
 
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -112,6 +113,24 @@ func TestList(t *testing.T) {
 		{"promoted standby", func(k *Known, _, _ *cluster.NodeStatus) {
 			k.Now, k.Status.Standby = now, &cluster.StandbyStatus{Promoted: now.Add(-time.Hour)}
 		}, nil, ""},
+		{"lost primary of a drill", func(k *Known, _, _ *cluster.NodeStatus) {
+			k.Status.Standby = &cluster.StandbyStatus{Promoted: now, Drill: true, PrimaryDown: &sitestatus.PrimaryFailure{Since: now}}
+		}, []string{"critical primary-down ", "warning site-drill "}, "enable the notifications of this site, and promote it again"},
+		{"replaced primary", func(k *Known, _, _ *cluster.NodeStatus) {
+			k.Now, k.Status.Standby = now, &cluster.StandbyStatus{Until: now, KeepsGroupsUntil: now.Add(time.Hour)}
+		}, []string{"warning primary-replaced "}, "silences that it lacks at 2026-01-02 04:04:05 UTC"},
+		{"active secondary", func(k *Known, _, _ *cluster.NodeStatus) {
+			k.Now, k.Status.Standby = now, &cluster.StandbyStatus{Active: &sitestatus.Active{Series: 600, OtherSeries: 1000}}
+		}, nil, ""},
+		{"lost secondary", func(k *Known, _, _ *cluster.NodeStatus) {
+			k.Status.Standby = &cluster.StandbyStatus{Promoted: now, Error: "refused", Active: &sitestatus.Active{OtherDown: &sitestatus.PrimaryFailure{Since: now}}}
+		}, []string{"critical secondary-down "}, "This site goes on alone."},
+		{"active sites that differ", func(k *Known, _, _ *cluster.NodeStatus) {
+			k.Status.Standby = &cluster.StandbyStatus{Active: &sitestatus.Active{Differences: []string{"their rule files"}}}
+		}, []string{"warning sites-differ "}, "The two sites differ in their rule files."},
+		{"active site with few series", func(k *Known, _, _ *cluster.NodeStatus) {
+			k.Status.Standby = &cluster.StandbyStatus{Active: &sitestatus.Active{Series: 400, OtherSeries: 1000}}
+		}, []string{"warning site-lacks-series "}, "about 400 active series, and the other one about 1000"},
 		{"silent", func(k *Known, _, _ *cluster.NodeStatus) { k.Silent = []string{"id-3"} }, []string{"warning node-silent n3"}, "n3 is alive, but does not answer at n3:11014."},
 		{"silent since it starts", func(k *Known, _, n3 *cluster.NodeStatus) {
 			k.Silent, n3.Conditions = []string{"id-3"}, []Condition{{ID: "node-starting"}}

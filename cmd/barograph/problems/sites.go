@@ -12,16 +12,29 @@ const (
 	twoPrimaries  = "two-primaries"
 	sitesUnmerged = "sites-unmerged"
 	siteDrill     = "site-drill"
+	newPrimary    = "primary-replaced"
 )
 
 // sites adds what is wrong with the roles of the region's sites.
 func (l *list) sites(s *cluster.StandbyStatus) {
 	if s.PrimaryDown != nil && !l.Archive {
+		here, step := "This standby evaluates no rules.", "promote this standby:"
+		if s.Drill {
+			here, step = "This site is in a drill.", "enable the notifications of this site, and promote it again:"
+		}
 		l.add(Problem{
 			ID: primaryDown, Since: s.PrimaryDown.Since,
-			Text:    fmt.Sprintf("The primary of the region %s %s. This standby evaluates no rules.", s.Region, s.PrimaryDown.Describe()),
-			Mend:    "Check the primary, the link to it, and barograph.follow. If the primary is lost, promote this standby:",
+			Text:    fmt.Sprintf("The primary of the region %s %s. %s", s.Region, s.PrimaryDown.Describe(), here),
+			Mend:    "Check the primary, the link to it, and barograph.follow. If the primary is lost, " + step,
 			Command: l.clusterCommand("promote"),
+		})
+	}
+	if !s.KeepsGroupsUntil.IsZero() {
+		l.add(Problem{
+			ID: newPrimary,
+			Text: "Another cluster has replaced the primary, as after the loss of its disks. This standby will remove the groups and silences that it lacks at " +
+				timeText(s.KeepsGroupsUntil) + ".",
+			Mend: "If the new primary lacks the history, promote this standby before then:", Command: l.clusterCommand("promote"),
 		})
 	}
 	if s.NoPrimary && !l.Archive {
@@ -33,7 +46,7 @@ func (l *list) sites(s *cluster.StandbyStatus) {
 	}
 	if s.Unmerged {
 		l.add(Problem{
-			ID: sitesUnmerged, Text: "The primary has not yet fetched all writes of the former primary.",
+			ID: sitesUnmerged, Text: "The primary has not yet fetched all writes of the former primary. Until then, that site mirrors only new groups and silences.",
 			Mend: "Keep the data of the former primary. Check that the primary reaches it through barograph.follow; the log of the primary's Raft leader shows any error.",
 		})
 	}
@@ -46,7 +59,7 @@ func (l *list) sites(s *cluster.StandbyStatus) {
 func (l *list) rivals(s *cluster.StandbyStatus) {
 	if s.Drill {
 		l.add(Problem{
-			ID: siteDrill, Text: "This site was promoted as a drill. It does not replicate the primary, and would not page if that failed.",
+			ID: siteDrill, Text: "This site was promoted as a drill. It does not replicate the primary, and pages nobody while its notifications are disabled.",
 			Mend: "When the drill is over, demote this site, and then enable its notifications again:", Command: l.clusterCommand("demote"),
 		})
 	}

@@ -24,7 +24,15 @@ func (m Cursor) withPrimary(id string, now time.Time) (next Cursor, prune bool) 
 		m.Replaced = now.UnixMilli()
 	}
 	m.Primary = id
-	return m, m.Replaced == 0 || now.Sub(time.UnixMilli(m.Replaced)) >= keepGroups
+	return m, !now.Before(m.KeepsGroupsUntil())
+}
+
+// KeepsGroupsUntil returns the time before which the standby removes no groups. It is zero unless the primary has been replaced.
+func (m Cursor) KeepsGroupsUntil() time.Time {
+	if m.Replaced == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(m.Replaced).Add(keepGroups)
 }
 
 // mirrorGroups fetches the buckets of the primary's catalog that differ from the standby's, and stores them. A failure to do so

@@ -65,7 +65,7 @@ type Switch struct {
 
 // Fork describes the promotion of a standby that had nothing but its primary's data.
 type Fork struct {
-	// At is the time of the promotion, and Until the time up to which the standby had the primary's samples.
+	// At is the time of the promotion, or DrillEnd, and Until the time up to which the standby had the primary's samples.
 	At    int64 `json:"at"`
 	Until int64 `json:"until"`
 	// By is the cluster ID of the standby, and From that of the primary.

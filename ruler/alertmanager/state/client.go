@@ -103,8 +103,7 @@ func (c Client) Mirror(ctx context.Context, exported map[string][]byte, prune bo
 }
 
 // Merge adds the silences among the exported records of a site that was primary at the same time. Of two versions of a silence, the
-// later one wins. The alerts and the log of that site are left out, since this one has notified by its own. So are silences that
-// are invalid or do not fit, which must not hold up a merge for ever.
+// later one wins. Silences that are invalid or do not fit are left out, since they must not hold up a merge for ever.
 func (c Client) Merge(ctx context.Context, exported map[string][]byte) error {
 	view, _ := c.View()
 	return c.takeSilences(ctx, exported, view.lacks)

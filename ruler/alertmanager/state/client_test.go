@@ -47,3 +47,26 @@ func TestUnconfirm(t *testing.T) {
 	require.NoError(t, Client{m.State, m}.Unconfirm(t.Context()))
 	require.Zero(t, m.view().Posted[alert.ID()].UpdatedAt)
 }
+
+func TestInherit(t *testing.T) {
+	ours, theirs := newMachine(t), newMachine(t)
+	unseen, common, old, unsent := firing("", "unseen"), firing("", "common"), firing("", "old"), firing("", "unsent")
+	ours.post(common)
+	ours.step(Step{Log: []*Entry{{Key: 1, At: 5, Firing: Set{HashOf(common.Labels)}}}})
+	for _, a := range []*Alert{unseen, common, old, unsent} {
+		theirs.post(a)
+	}
+	theirs.step(Step{Log: []*Entry{
+		{Key: 1, At: 20, Firing: NewSet([]Hash{HashOf(unseen.Labels), HashOf(common.Labels)})},
+		{Key: 2, At: 5, Firing: Set{HashOf(old.Labels)}},
+	}})
+
+	for range 2 {
+		require.NoError(t, Client{ours.State, ours}.Inherit(t.Context(), theirs.Export(), 10))
+		view := ours.view()
+		require.Len(t, view.Posted, 2)
+		require.Zero(t, view.Posted[unseen.ID()].UpdatedAt, "it is unconfirmed")
+		require.NotZero(t, view.Posted[common.ID()].UpdatedAt)
+		require.Equal(t, map[Hash]*Entry{1: {Key: 1, At: 5, Firing: Set{HashOf(common.Labels)}, Uncertain: Set{HashOf(unseen.Labels)}}}, view.Log)
+	}
+}

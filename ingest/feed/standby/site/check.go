@@ -36,6 +36,9 @@ func (s *Site) Check(ctx context.Context) Readiness {
 	}
 	if s.active() {
 		r.BacklogSeconds = int64(m.Site.Pair.Missing().Seconds())
+		if len(m.Site.Pair.Holes) > 0 || m.Site.Pair.History != nil {
+			r.add("This site has yet to copy samples from the other one.")
+		}
 	} else {
 		checkReplication(m, settings, &r)
 	}

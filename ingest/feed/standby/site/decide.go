@@ -46,6 +46,8 @@ type step struct {
 	event string
 	// promote asks for the promotion, which needs I/O. complete says that the former primary has nothing else.
 	promote, complete bool
+	// endDrill asks to turn a drill into a failover, which needs I/O too.
+	endDrill bool
 }
 
 // decide changes the cursor by the next step, if one is due.
@@ -138,8 +140,7 @@ func (s *situation) lead(m *standby.Cursor) step {
 
 	former := s.site(m.Primary)
 	if m.Site.Drill && former != nil && !former.Primary && former.Phase == "" && s.primary() == nil {
-		m.Site.Drill = false
-		return step{event: "The former primary has become a standby, so this site's promotion is no longer a drill"}
+		return step{endDrill: true, event: "The former primary has become a standby, so this site's promotion is no longer a drill"}
 	}
 	if former != nil && former.onlyMirrors(s.self) {
 		m.Site.Outstanding = false
@@ -203,7 +204,8 @@ func (s *situation) follow(m *standby.Cursor) {
 	fetched := primary.Merged[s.self] == m.Site.Resigned
 	// A primary may get its barograph.follow later. That is not awaited after a drill, or if this site was demoted by hand.
 	awaited := primary.Finalized && !m.Site.Drill && m.Site.Fork.By != s.self && s.now.Sub(time.UnixMilli(m.Site.Resigned)) < followTimeout
-	if !m.Site.Diverged && (fetched || !primary.switches() && !awaited) {
+	fetches := primary.switches() && !primary.omits(s.self)
+	if !m.Site.Diverged && (fetched || !fetches && !awaited) {
 		m.Site.Resigned, m.Site.Drill = 0, false
 	}
 }

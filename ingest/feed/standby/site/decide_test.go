@@ -160,3 +160,28 @@ func TestPrimaryFailure(t *testing.T) {
 		}
 	}
 }
+
+func TestDemotedSiteWaitsOnlyForAPrimaryThatMayFetchItsWrites(t *testing.T) {
+	for name, c := range map[string]struct {
+		reaches    []string
+		all, waits bool
+	}{
+		"it names this site":         {reaches: []string{"b"}, all: true, waits: true},
+		"one of its URLs is silent":  {reaches: []string{"c"}, waits: true},
+		"it names only another site": {reaches: []string{"c"}, all: true},
+	} {
+		m := standby.Cursor{Primary: "a", Site: standby.Site{Resigned: noon.UnixMilli(), Fork: standby.Fork{By: "b"}}}
+		seeing(Status{ID: "a", Primary: true, Finalized: true, Follows: true, Reaches: c.reaches, ReachesAll: c.all}).decide(&m)
+		require.Equal(t, c.waits, m.Site.Resigned != 0, name)
+	}
+}
+
+func TestDrillWatchesThePrimary(t *testing.T) {
+	for _, drill := range []bool{false, true} {
+		var h health
+		m := standby.Cursor{Primary: "a", Promoted: 1, Site: standby.Site{Drill: drill}}
+		h.observe(m, view{err: errors.New("refused")}, noon)
+		h.observe(m, view{err: errors.New("refused")}, noon.Add(unreachableTimeout))
+		require.Equal(t, drill, h.current() != nil)
+	}
+}

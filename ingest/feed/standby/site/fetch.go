@@ -92,6 +92,12 @@ func (p *pass) finishFetch(ctx context.Context, former *Status, deletions []*fee
 		return fmt.Errorf("store the pushed groups of the former primary: %w", err)
 	}
 
+	if !former.Drill {
+		if err := p.opts.InheritAlerts(ctx, p.catalog.Alerting, p.fork.Since-forkMargin.Milliseconds()); err != nil {
+			return fmt.Errorf("store the alerts of the former primary: %w", err)
+		}
+	}
+
 	// The former primary repeats these like any standby. Any earlier, that would erase what it has received after a deletion.
 	began := time.UnixMilli(p.cursor().Site.Merging.Began)
 	for _, d := range deletions {

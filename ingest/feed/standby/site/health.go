@@ -23,7 +23,7 @@ type health struct {
 }
 
 func (h *health) observe(m standby.Cursor, v view, now time.Time) {
-	h.update(probed{needed: !m.IsPrimary(), site: v.source(m), err: cmp.Or(v.err, errNoPrimary), lastRead: m.At}, now)
+	h.update(probed{needed: !m.IsPrimary() || m.Site.Drill, site: v.source(m), err: cmp.Or(v.err, errNoPrimary), lastRead: m.At}, now)
 }
 
 func (h *health) observeActive(m standby.Cursor, v view, now time.Time) {

@@ -54,6 +54,8 @@ type Options struct {
 	SetRuleGroup func(context.Context, catalog.RuleGroup) error
 	// MergeSilences takes the silences from another site's Catalog.Alerting.
 	MergeSilences func(context.Context, map[string][]byte) error
+	// InheritAlerts takes the alerts from there that only that site has announced, since a time in ms.
+	InheritAlerts func(ctx context.Context, records map[string][]byte, since int64) error
 	// ForgetAlerts drops the alerts of a former primary.
 	ForgetAlerts func(context.Context) error
 	RulesStalled func() bool

@@ -16,15 +16,20 @@ import (
 	"github.com/barograph-db/barograph/storage/backoff"
 )
 
-// stampTimeout limits how long a failing node delays a promotion.
-const stampTimeout = 3 * time.Second
+const (
+	// stampTimeout limits how long a failing node delays a promotion.
+	stampTimeout = 3 * time.Second
+	// unseenTerms is how far a standby's term rises with a drill that becomes a failover.
+	unseenTerms = 2
+)
 
-// RefusedError is an error that a repeated promotion would meet too.
+// RefusedError is an error that a repeated promotion or demotion would meet too.
 type RefusedError struct{ error }
 
 // PromoteOptions are the flags of a promotion.
 type PromoteOptions struct {
-	// Force accepts a shorter retention than the primary's, or a standby without samples.
+	// Force accepts a shorter retention than the primary's, or a standby without samples. At a primary, it outranks the sites that
+	// do not respond.
 	Force bool
 	// Now skips catching up, as if the primary were down.
 	Now bool
@@ -76,7 +81,11 @@ func (s *Site) begin(ctx context.Context, m *standby.Cursor, v view, o PromoteOp
 
 	case m.IsPrimary():
 		// This settles a contest between two primaries, or turns a drill into a failover.
-		if !drill && (m.Site.Drill || v.primary() != nil) {
+		switch {
+		case drill:
+		case o.Force && v.err != nil: // A site that does not respond may have been promoted meanwhile.
+			m.Site.Term = v.nextTerm(m.Site.Term + unseenTerms)
+		case m.Site.Drill || v.primary() != nil:
 			m.Site.Term = v.nextTerm(m.Site.Term)
 		}
 		if !drill && m.Site.Drill {
@@ -131,6 +140,10 @@ func (s *Site) promote(ctx context.Context, m *standby.Cursor, v view, p promoti
 		until = m.Site.Resigned
 	}
 
+	if m.Site.Drill && !p.drill { // It was demoted after a drill, which the primary has not undone yet.
+		s.endDrill(ctx, m)
+	}
+
 	// A site with unmerged writes keeps its earlier fork.
 	if m.Site.Resigned == 0 {
 		m.Site.Fork = standby.Fork{At: now, Until: until, By: s.opts.ClusterID(), From: m.Primary, Stamp: s.stamp(ctx)}
@@ -175,6 +188,7 @@ func (s *Site) endDrill(ctx context.Context, m *standby.Cursor) {
 
 	// The new stamp hides the drill's deletions from the other site, but also its writes.
 	fork.DrillEnd, fork.Stamp, fork.FromStamp = time.Now().UnixMilli(), s.stamp(ctx), nil
+	fork.At = fork.DrillEnd // The other site may have adopted the old stamp.
 	s.recheckDeletions(m)
 
 	present := hashRuleGroups(s.opts.Groups().RuleGroups)
@@ -201,9 +215,14 @@ func (s *Site) AwaitPromotion(ctx context.Context) error {
 
 // Demote makes this site a standby. On a standby, it cancels a planned switch.
 func (s *Site) Demote(ctx context.Context) error {
+	v := s.watcher.view()
+	silentDrill := v.primary() == nil && v.find(func(o *Status) bool { return o.Primary && o.ownDrill && o.Silent }) != nil
 	return s.change(ctx, func(m *standby.Cursor) error {
 		primary := m.IsPrimary() || m.Number == 0 && s.startedAsPrimary()
 		switch {
+		case primary && !m.Site.Drill && silentDrill:
+			return RefusedError{errors.New("the other site is in a drill, with notifications disabled, so nobody would be paged; " +
+				"to end the drill, demote that site; to switch, enable its notifications, and promote it")}
 		case primary && !s.finalized(): // It will compare all of its samples.
 			*m = standby.Cursor{Cursor: feed.Cursor{Number: m.Number, Stamp: []byte{}}}
 		case primary || m.Site.Phase == standby.HandingOver:

@@ -43,6 +43,9 @@ func (s *Site) Report() *sitestatus.Report {
 		r.Promoted = time.UnixMilli(cmp.Or(s.opts.Role.Promoted, s.opts.Role.First)).UTC()
 		r.Drill, r.Unmerged = m.Site.Drill, v.unmerged(m) != nil
 		r.Advice = s.advice(m, v)
+		if r.Drill {
+			r.PrimaryDown = s.health.current()
+		}
 		return r
 	}
 
@@ -50,6 +53,9 @@ func (s *Site) Report() *sitestatus.Report {
 		r.Until = time.UnixMilli(m.Until()).UTC()
 	}
 	r.PrimaryDown = s.health.current()
+	if until := m.KeepsGroupsUntil(); until.After(time.Now()) {
+		r.KeepsGroupsUntil = until.UTC()
+	}
 	r.NoPrimary = r.Phase == "" && v.lacksPrimary(m)
 	return r
 }
@@ -104,7 +110,7 @@ func (s *Site) advice(m standby.Cursor, v view) (all []string) {
 	case !s.finalized():
 		return []string{"No site was demoted, and nothing is fetched from the former primary: sites do that " + protocol.Finalize + ".", ManualSteps}
 	case rival != nil && s.obstacle(rival) != "":
-		all = append(all, "The other site is still a primary, because "+s.obstacle(rival)+".", remedy(rival))
+		all = append(all, "The other site is still a primary, because "+s.obstacle(rival)+".", s.remedy(rival))
 	}
 
 	if m.Site.Outstanding {
@@ -131,6 +137,8 @@ func (s *Site) obstacle(primary *Status) string {
 		return "its upgrade to 0.5.0 is not finalized"
 	case !primary.Follows:
 		return "it has no barograph.follow that names this site"
+	case primary.omits(s.opts.ClusterID()):
+		return "its barograph.follow does not name this site"
 	case !slices.Contains(primary.Reaches, s.opts.ClusterID()):
 		return "it has not reached this site through its barograph.follow"
 	case primary.Leaderless:
@@ -140,12 +148,14 @@ func (s *Site) obstacle(primary *Status) string {
 }
 
 // remedy says how a primary with an obstacle becomes a standby.
-func remedy(primary *Status) string {
+func (s *Site) remedy(primary *Status) string {
 	switch {
 	case !primary.Finalized:
 		return ManualSteps
 	case !primary.Follows:
 		return "Restart it with this site's URLs under barograph.follow."
+	case primary.omits(s.opts.ClusterID()):
+		return "Add this site's URLs there, and reload. If this promotion was a mistake, run barograph cluster demote here."
 	}
 	return "It becomes a standby as soon as that has changed."
 }

@@ -201,6 +201,9 @@ func (s *Site) advance(ctx context.Context, now *situation) error {
 		if unmerged && m.Site.Resigned == 0 {
 			s.recheckDeletions(m)
 		}
+		if next.endDrill {
+			s.endDrill(ctx, m)
+		}
 		if next.promote {
 			s.promote(ctx, m, now.view, promotion{drill: m.Site.AsDrill, complete: next.complete})
 			next.event = "This site has been promoted"

@@ -50,6 +50,8 @@ type Status struct {
 	Follows bool     `json:"follows"`
 	Reaches []string `json:"reaches,omitempty"`
 	Source  string   `json:"source,omitempty"`
+	// ReachesAll is set if all of those URLs respond, so that it names no other sites.
+	ReachesAll bool `json:"reachesAll,omitempty"`
 
 	// PartlyFollows is set if only some of its nodes have barograph.follow. It comes only with Configuration.
 	PartlyFollows bool `json:"partlyFollows,omitempty"`
@@ -87,6 +89,8 @@ type Status struct {
 	urls []string
 	// clone is set if it has the ID of this site. It is then treated like an earlier release.
 	clone bool
+	// ownDrill is set if it was promoted as a drill while it followed this site.
+	ownDrill bool
 }
 
 // Deletions are those that users have made at a site, up to the one with the number Through.
@@ -109,6 +113,9 @@ type Details struct {
 
 // switches reports whether the site yields to higher terms, and fetches the writes of its predecessor.
 func (s *Status) switches() bool { return s.Finalized && s.Follows }
+
+// omits reports whether the site is known not to name the one with this ID.
+func (s *Status) omits(id string) bool { return s.ReachesAll && !slices.Contains(s.Reaches, id) }
 
 // onlyMirrors reports whether the site is a standby of the one with this ID, and has no writes of its own.
 func (s *Status) onlyMirrors(id string) bool {
@@ -151,9 +158,11 @@ func (s *Site) status(ctx context.Context, q request) Status {
 	}
 	status.Name, status.Region, status.Instance = s.opts.Name, s.opts.Region, s.watcher.instance
 	status.Finalized, status.Follows = s.finalized(), s.opts.Follows
-	for _, other := range s.watcher.view().sites {
+	v := s.watcher.view()
+	for _, other := range v.sites {
 		status.Reaches = append(status.Reaches, other.ID)
 	}
+	status.ReachesAll = len(v.sites) > 0 && v.err == nil && !v.pending
 
 	_, hasLeader := s.opts.Peers.Leader()
 	status.Leaderless = !hasLeader

@@ -40,12 +40,13 @@ func (v view) primary() (best *Status) {
 	return best
 }
 
-// source returns the site that a standby follows, or nil. It turns to a drill only if it has no other primary to wait for.
+// source returns the site that a standby follows, or nil. It turns to a drill only if it has no other primary to wait for. A
+// demoted primary waits until its standby has ended the drill, or it would repeat the drill's deletions.
 func (v view) source(m standby.Cursor) *Status {
 	if p := v.primary(); p != nil {
 		return p
 	}
-	return v.find(func(s *Status) bool { return s.Primary && (m.Primary == "" || m.Primary == s.ID) })
+	return v.find(func(s *Status) bool { return s.Primary && !s.ownDrill && (m.Primary == "" || m.Primary == s.ID) })
 }
 
 // successor returns the site to which a primary must yield, or nil. The status of one without a Raft leader may be outdated.

@@ -184,7 +184,9 @@ func (w *watcher) combine(urls []string, results []probe) (v view) {
 		case r.status == nil:
 			v.pending = true
 		case r.status.ID != w.opts.ClusterID():
-			v.add(*r.status, urls[i])
+			other := *r.status
+			other.ownDrill = other.Drill && other.Source == w.opts.ClusterID()
+			v.add(other, urls[i])
 		case r.status.Name != w.opts.Name || r.status.Instance != w.instance:
 			v.add(Status{Name: r.status.Name, Primary: r.status.Primary, clone: true}, urls[i])
 		}
