@@ -41,6 +41,8 @@ type activeLoad struct {
 	cancel  context.CancelFunc // nil before the start
 	running sync.WaitGroup
 	started time.Time
+	// stopQueues ends the remote write to a site.
+	stopQueues map[*simSite]func()
 	// batches counts the pushes of batch_done.
 	batches int
 }
@@ -76,20 +78,34 @@ func (m *activeSites) startLoad() {
 	load.cancel, load.started = cancel, time.Now()
 	m.finishBatch(m.sites()...)
 
-	first := time.Now().Add(time.Second)
-	for i, s := range m.sites() {
-		nodes := func() []*simNode { return s.nodes }
-		steady := &orderlyClient{metric: "steady", series: 3, interval: scrapeInterval, next: first}
-		load.running.Go(func() { steady.run(ctx, m.fleet, nodes) })
-		replica := &orderlyClient{metric: "paired", replica: s.name, series: 3, interval: scrapeInterval, next: first.Add(time.Duration(i) * scrapeInterval / 3)}
-		load.running.Go(func() { replica.run(ctx, m.fleet, nodes) })
-
+	load.stopQueues = map[*simSite]func(){}
+	for _, s := range m.sites() {
+		m.startQueues(s)
 		rng := m.forkRandom()
 		load.running.Go(func() { m.keepPushing(ctx, rng, s) })
 	}
 }
 
+// startQueues has the senders write to a site, from their next scrape on.
+func (m *activeSites) startQueues(s *simSite) {
+	next := m.load.started.Add(time.Since(m.load.started).Truncate(scrapeInterval) + scrapeInterval)
+	steady := &orderlyClient{metric: "steady", series: 3, interval: scrapeInterval, next: next}
+	replica := &orderlyClient{metric: "paired", replica: s.name, series: 3, interval: scrapeInterval, next: next}
+	if !s.first {
+		replica.next = next.Add(scrapeInterval / 3)
+	}
+
+	stopSteady, stopReplica := steady.start(m.fleet, s.nodes), replica.start(m.fleet, s.nodes)
+	m.load.stopQueues[s] = func() {
+		stopSteady()
+		stopReplica()
+	}
+}
+
 func (m *activeSites) stopLoad() {
+	for _, stop := range m.load.stopQueues {
+		stop()
+	}
 	if m.load.cancel != nil {
 		m.load.cancel()
 		m.load.running.Wait()

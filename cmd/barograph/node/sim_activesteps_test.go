@@ -179,6 +179,7 @@ func (m *activeSites) replaceDisks(s *simSite) {
 // convertSecondary replaces the secondary with a standby, and later makes that active.
 func (m *activeSites) convertSecondary() {
 	s, stopped := m.standby, time.Now()
+	m.load.stopQueues[s]()
 	m.stopSite(s)
 	m.replaceDisks(s)
 	m.configure(s, notificationsOn)
@@ -189,6 +190,7 @@ func (m *activeSites) convertSecondary() {
 	m.stopSite(s)
 	m.configureActive(s)
 	m.startSite(s)
+	m.startQueues(s)
 	m.lost[s] = append(m.lost[s], period{stopped, time.Now()})
 	m.repeats++
 	m.finishBatch(m.sites()...)
