@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/loopback"
 )
 
 // zipped returns text compressed with gzip.
@@ -72,4 +74,17 @@ func TestImportByContent(t *testing.T) {
 	code, _, errOut = do("import", "--url="+p.url, "")
 	require.Equal(t, 1, code)
 	require.Contains(t, errOut, "the file name is empty")
+}
+
+func TestImportRemindsOfTheOtherActiveSite(t *testing.T) {
+	dir := t.TempDir()
+	config, samples := filepath.Join(dir, "barograph.yml"), filepath.Join(dir, "samples.prom")
+	follow := fmt.Sprintf("barograph: {follow: {mode: active, urls: ['http://%s']}}", loopback.Address())
+	require.NoError(t, os.WriteFile(config, []byte(follow), 0o600))
+	require.NoError(t, os.WriteFile(samples, []byte("imported 1\n"), 0o600))
+	p := serving(t, t.TempDir(), "--config.file="+config)
+
+	code, _, stderr := do("import", "--url="+p.url, samples)
+	require.Zero(t, code, stderr)
+	require.Contains(t, stderr, "run the same command with the --url of the other site")
 }

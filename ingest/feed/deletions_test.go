@@ -63,3 +63,19 @@ func TestGoldenDeletions(t *testing.T) {
 	require.False(t, all)
 	require.Equal(t, uint64(maxDeletions+7), last)
 }
+
+func TestMadeLeavesOutRepeatedDeletions(t *testing.T) {
+	s := &Deletions{}
+	matchers := []*labels.Matcher{labels.MustNewMatcher(labels.MatchEqual, "__name__", "a")}
+	for _, d := range []Deletion{{}, {Mirrored: true}, {}, {}, {Replicated: true}} {
+		d.Matchers = matchers
+		require.Empty(t, s.Apply(Record(time.Now(), d)))
+	}
+
+	made, through := s.Made(0, 2)
+	require.Len(t, made, 2)
+	require.Equal(t, []uint64{1, 3, 3}, []uint64{made[0].Number, made[1].Number, through})
+	made, through = s.Made(through, 2)
+	require.Len(t, made, 1)
+	require.Equal(t, []uint64{4, 5}, []uint64{made[0].Number, through})
+}

@@ -114,3 +114,29 @@ func (w *world) copyOf(region string) {
 	})
 	time.Sleep(time.Second) // The probes have ended.
 }
+
+// TestActivePair counts two active sites once, and takes the secondary's answer for a complete one.
+func TestActivePair(t *testing.T) {
+	inWorld(t, querier.Options{}, func(w *world) {
+		w.copyOf("c")
+		for host, secondary := range map[string]bool{"c": false, "copy": true} {
+			opts := w.regions[host].opts
+			opts.Active = func() (time.Time, bool) { return time.Time{}, secondary }
+			w.current[host].Store(New(opts))
+		}
+		check := func() {
+			t.Helper()
+			v, warnings, _ := w.value("count(up)")
+			require.Equal(t, 30.0, v)
+			require.Equal(t, nothing, warnings)
+			w.counts(false, 30, "")
+		}
+		time.Sleep(probeUp + silence)
+		check()
+
+		w.net.Kill("c")
+		check()
+		time.Sleep(probeUp + silence)
+		check()
+	})
+}

@@ -40,6 +40,11 @@ func TestFollowInTheFile(t *testing.T) {
 		"{urls: ['http://a'], every: 2h}":  "every: 2h is not between 1s and 1h",
 		"{urls: ['http://a'], rate: 0}":    "rate: it must be more than 0",
 		"{urls: ['http://a'], rate: lots}": "rate",
+
+		"{urls: ['http://a'], mode: Active}":                    `mode: "Active" is neither standby nor active`,
+		"{urls: ['http://a'], mode: active, archive: true}":     "an archive cannot have mode: active",
+		"{urls: ['http://a'], mode: active, start_as: standby}": "neither primary nor secondary",
+		"{urls: ['http://a'], start_as: secondary}":             "neither primary nor standby",
 	} {
 		_, err := parseFile("f.yml", []byte("barograph: {follow: "+text+"}"))
 		require.ErrorContains(t, err, want, text)

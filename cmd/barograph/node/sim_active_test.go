@@ -90,17 +90,19 @@ func (m *activeSites) configureActive(s *simSite) {
 	m.must("write the rules", os.WriteFile(filepath.Join(filepath.Dir(file), "rules.yml"), []byte(activeRules), 0o600))
 }
 
+func (m *activeSites) shutDown() {
+	m.stopLoad()
+	m.stopSite(m.primary)
+	m.stopSite(m.standby)
+	m.end()
+	m.load.target.close()
+	m.webhook.close()
+	m.sending.receiver.close()
+	m.report()
+}
+
 func (m *activeSites) run(steps []string) {
-	defer func() {
-		m.stopLoad()
-		m.stopSite(m.primary)
-		m.stopSite(m.standby)
-		m.end()
-		m.load.target.close()
-		m.webhook.close()
-		m.sending.receiver.close()
-		m.report()
-	}()
+	defer m.shutDown()
 	m.note("schedule: %s", strings.Join(steps, " "))
 
 	m.startSite(m.primary)

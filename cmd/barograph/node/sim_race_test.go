@@ -10,6 +10,7 @@ func TestSimulationsForRaces(t *testing.T) {
 	for _, s := range []struct{ features, test, flag string }{
 		{"writes, queries, rules, remote write and downsampling", "TestSimulation", "-sim.seed=3"},
 		{"standby", "TestSimulatedCopy", "-sim.copy=1"},
+		{"active sites", "TestActiveSites", "-sites.steps=lose:primary promote"},
 		{"pushes", "TestPushesUnderFaults", "-sim.seed=2"},
 		{"scraping", "TestTargetsUnderFaults", "-sim.seed=1"},
 		{"moves", "TestSimulation", "-sim.seed=1"},

@@ -3,6 +3,7 @@ package state
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -69,4 +70,22 @@ func TestInherit(t *testing.T) {
 		require.NotZero(t, view.Posted[common.ID()].UpdatedAt)
 		require.Equal(t, map[Hash]*Entry{1: {Key: 1, At: 5, Firing: Set{HashOf(common.Labels)}, Uncertain: Set{HashOf(unseen.Labels)}}}, view.Log)
 	}
+}
+
+func TestShare(t *testing.T) {
+	ours, theirs := newMachine(t), newMachine(t)
+	ours.now, theirs.now = time.Now().UnixMilli(), time.Now().UnixMilli()
+	alert, acknowledgement := firing("", "A"), silenceOf("", "acknowledgement")
+	acknowledgement.Alert, acknowledgement.EndsAt = alert.ID(), ours.now+60*minute
+	alert.EndsAt = acknowledgement.EndsAt
+	theirs.post(alert)
+	require.Zero(t, theirs.silence(acknowledgement, "").Refused)
+
+	share := func() map[string]*Silence {
+		require.NoError(t, Client{ours.State, ours}.Share(t.Context(), theirs.Export()))
+		return ours.view().Silences
+	}
+	require.Empty(t, share(), "an acknowledgement waits for its alert")
+	ours.post(alert)
+	require.Contains(t, share(), "acknowledgement")
 }

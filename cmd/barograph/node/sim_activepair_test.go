@@ -1,0 +1,87 @@
+package node
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cmd/barograph/server"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+)
+
+// withIdlePair runs a test with two active standalone nodes that only scrape one target.
+func withIdlePair(t *testing.T, test func(*testing.T, *activeSites)) {
+	t.Helper()
+	bubble.Test(t, func(t *testing.T) {
+		const standaloneSeed = 1
+		m := newActiveSites(t, standaloneSeed)
+		defer m.shutDown()
+		for _, n := range m.nodes {
+			text, err := os.ReadFile(n.cfg.ConfigFile)
+			require.NoError(t, err)
+			withoutRemoteWrite := strings.Replace(string(text), m.sending.config(), "", 1)
+			require.NoError(t, os.WriteFile(n.cfg.ConfigFile, []byte(withoutRemoteWrite), 0o600))
+		}
+
+		m.startSite(m.primary)
+		m.startSite(m.standby)
+		m.awaitPair()
+		test(t, m)
+	})
+}
+
+func TestTrafficOfActiveSitesIsIndependentOfSeries(t *testing.T) {
+	withIdlePair(t, func(t *testing.T, m *activeSites) {
+		const groups, seriesPerGroup, span = 200, 100, 3 * time.Minute
+		sent := func() (sum uint64) {
+			for _, n := range m.nodes {
+				sum += m.net.Host(n.name).Sent().StreamBytes
+			}
+			return sum
+		}
+		measure := func() float64 {
+			time.Sleep(span) // Alerts about the absent load have fired by then.
+			before := sent()
+			time.Sleep(span)
+			return float64(sent()-before) / span.Seconds()
+		}
+		idle := measure()
+
+		var text strings.Builder
+		for i := range seriesPerGroup {
+			fmt.Fprintf(&text, "busy{i=\"%d\"} 1\n", i)
+		}
+		for i := range groups {
+			for _, n := range m.nodes {
+				require.NoError(t, n.request(http.MethodPut, fmt.Sprint("/metrics/job/busy", i), text.String(), nil))
+			}
+		}
+		busy := measure()
+
+		t.Logf("the sites send %.0f bytes per second when idle, and %.0f with %d series", idle, busy, groups*seriesPerGroup)
+		require.InEpsilon(t, idle, busy, 0.05)
+	})
+}
+
+func TestOnlyThePrimaryOfActiveSitesHasDuties(t *testing.T) {
+	withIdlePair(t, func(t *testing.T, m *activeSites) {
+		for range 2 {
+			primary, secondary := m.primary.nodes[0], m.standby.nodes[0]
+			require.NoError(t, primary.request(http.MethodPost, "/config/v1/rules/team", activeAPIRules, nil))
+			require.ErrorContains(t, secondary.request(http.MethodPost, "/config/v1/rules/team", activeAPIRules, nil), "only mirrors rule groups")
+			require.ErrorContains(t, primary.request(http.MethodPost, "/api/v1/admin/backup", "", nil), "barograph.backup")
+			require.ErrorContains(t, secondary.request(http.MethodPost, "/api/v1/admin/backup", "", nil), errSecondaryBackup.Error())
+
+			response := secondary.running().do(t.Context(), http.MethodPost, "/api/v1/import/prometheus", strings.NewReader("imported 1\n"))
+			require.Equal(t, server.ActiveSite, response.Header().Get(server.SiteHeader))
+
+			m.promote(m.standby)
+			m.awaitPair()
+		}
+	})
+}

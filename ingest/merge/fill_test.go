@@ -1,0 +1,64 @@
+package merge
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+)
+
+// holeAfter returns the hole of an outage that began at the minute 0.
+func holeAfter(minutes int64) Hole {
+	return Hole{
+		Span: series.Span{Mint: at(-1), Maxt: at(minutes + 1)}, Outage: series.Span{Mint: at(0), Maxt: at(minutes)},
+		PushInterval: interval, Local: func(ls series.Labels) bool { return string(ls.Get("job")) == "barograph" },
+	}
+}
+
+func (s *site) fill(other *site, h Hole) {
+	require.NoError(s.t, s.Fill(s.t.Context(), h, other.batch(h.Needed())))
+}
+
+func TestFill(t *testing.T) {
+	for name, c := range map[string]struct {
+		series            series.Labels
+		own, theirs, want string
+	}{
+		"the same timestamps":           {ordinary, "-4=1 0=2 16=6 20=7", "-4=1 0=2 4=3 8=4 12=5 16=6 20=7", "-4=1 0=2 4=3 8=4 12=5 16=6 20=7"},
+		"a backlog that has arrived":    {ordinary, "0=1 4=1 8=1 12=1 16=1", "-2=2 2=2 6=2 10=2 14=2", "0=1 4=1 8=1 12=1 16=1"},
+		"a series that began meanwhile": {ordinary, "", "4=1 8=2", "4=1 8=2"},
+		"a series of only that site":    {ordinary, "", "-2=1 2=1 6=1", ""},
+		"the site's own metrics":        {series.FromStrings("__name__", "up", "job", "barograph"), "0=1 16=1", "0=2 4=2 8=2 12=2", "0=1 16=1"},
+		"rule results":                  {recorded, "0=1 16=1", "0=2 4=2 8=2 12=2 16=2", "0=1 4=2 8=2 12=2 16=1"},
+		"an outdated repeat":            {pushed, "-1=10 16=10", "-1=10 5=20 12=20 16=20", "-1=10 5=20 12=20 16=20"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				own, other := newSite(t, true, c.series, parse(t, c.own)), newSite(t, true, c.series, parse(t, c.theirs))
+				for range 2 {
+					own.fill(other, holeAfter(15))
+					require.Equal(t, c.want, own.history().String())
+				}
+			})
+		})
+	}
+}
+
+func TestFillCopiesDownsampledHistory(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		own, other := newSite(t, true, ordinary, nil), newSite(t, true, ordinary, parse(t, "1=1 2=2 7=3 8=4 21=5"))
+		windows, err := chunk.Downsample(nil, other.stored.Chunks, 5*minute)
+		require.NoError(t, err)
+		other.stored.Chunks = windows
+
+		history := holeAfter(0)
+		history.Span, history.Outage = series.Span{Mint: at(-60), Maxt: at(60)}, series.Span{}
+		for range 2 {
+			own.fill(other, history)
+			require.Equal(t, windows, own.stored.Chunks)
+		}
+	})
+}
