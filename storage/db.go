@@ -63,6 +63,7 @@ type DB struct {
 	encoder    *frame.Encoder
 	cache      *block.Cache
 	created    bool // the store was created by this Open
+	replayed   bool // Open found series in the log
 	quarantine quarantine
 
 	// barrier makes writing a record and applying it to the head one step with respect to a cut of the log.
@@ -319,6 +320,7 @@ func (db *DB) openHead(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read write-ahead log: %w", err)
 	}
+	db.replayed = info.Series > 0
 	info.Duration = time.Since(begin)
 	if f := db.opts.Events.Replayed; f != nil {
 		f(info)

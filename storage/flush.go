@@ -108,11 +108,12 @@ func (db *DB) Maintain(ctx context.Context, now time.Time) {
 }
 
 // putOffFirstFlush makes a new store take slots that have ended before now as flushed. Who moves to Barograph sends old samples
-// first, which then wait for the end of a slot, or until there are many, as later ones do.
+// first, which then wait for the end of a slot, or until there are many, as later ones do. A store with series in
+// its log is not new, even without parts: otherwise a node that restarts often would never flush.
 func (db *DB) putOffFirstFlush(now time.Time) {
 	db.maintenance.Lock()
 	defer db.maintenance.Unlock()
-	if len(db.parts.snapshot()) == 0 {
+	if !db.replayed && len(db.parts.snapshot()) == 0 {
 		db.maintenance.flushedBefore = max(db.maintenance.flushedBefore, db.endedBefore(now))
 	}
 }

@@ -98,6 +98,18 @@ func TestFirstFlush(t *testing.T) {
 	db.putOffFirstFlush(now)
 	db.Maintain(ctx, now)
 	require.Len(t, db.parts.snapshot(), 2)
+
+	t.Run("restart before the first flush", func(t *testing.T) {
+		mem := vfs.NewMem()
+		db := run(t, mem, Options{Retention: century})
+		put(t, db.DB, row(define(t, db.DB, 10), longAgo, 1))
+		db.stop()
+
+		db = run(t, mem, Options{Retention: century})
+		db.putOffFirstFlush(now)
+		db.Maintain(ctx, now)
+		require.Len(t, db.parts.snapshot(), 1)
+	})
 }
 
 func TestMarksKeep(t *testing.T) {
