@@ -152,6 +152,7 @@ func OpenContext(ctx context.Context, dir string, opts Options) (_ *DB, err erro
 	if err := db.emptyBuildDir(); err != nil {
 		return nil, err
 	}
+	db.background("remove unfinished snapshots", db.removeUnfinishedSnapshots())
 	if err := db.openHead(ctx); err != nil {
 		return nil, err
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -206,7 +208,7 @@ func TestClosed(t *testing.T) {
 	require.ErrorIs(t, err, ErrClosed)
 	_, err = db.LabelValues(ctx, "a", series.Selector{})
 	require.ErrorIs(t, err, ErrClosed)
-	_, err = db.Snapshot(ctx, true)
+	_, err = db.Snapshot(ctx, true, nil)
 	require.ErrorIs(t, err, ErrClosed)
 	for what, err := range map[string]error{
 		"flush": db.Flush(ctx), "delete": db.Delete(ctx, 0, 1, equal("a", "b")), "clean": db.CleanTombstones(ctx),
@@ -214,6 +216,37 @@ func TestClosed(t *testing.T) {
 		require.ErrorIs(t, err, ErrClosed, what)
 	}
 	db.Maintain(ctx, time.Now())
+}
+
+// A snapshot is either complete and durable, or has no name of its own and is removed.
+func TestUnfinishedSnapshot(t *testing.T) {
+	mem := vfs.NewCrashableMem()
+	db := run(t, mem, Options{Retention: century})
+	put(t, db.DB, row(define(t, db.DB, 5), longAgo, 1))
+	snapshots := func(fs vfs.FS) []string {
+		names, err := fs.List(db.path(snapshotsDir))
+		require.NoError(t, err)
+		return names
+	}
+
+	first, err := db.Snapshot(t.Context(), false, nil)
+	require.NoError(t, err)
+	require.Equal(t, []string{first}, snapshots(mem.CrashClone(vfs.CrashCloneCfg{})), "after a power failure")
+
+	var killed vfs.FS
+	_, err = db.Snapshot(t.Context(), false, func(string) error {
+		killed = mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
+		return io.ErrShortWrite
+	})
+	require.ErrorIs(t, err, io.ErrShortWrite)
+	require.Equal(t, []string{first}, snapshots(mem), "after an error")
+
+	left := snapshots(killed)
+	slices.Sort(left)
+	require.Len(t, left, 2)
+	require.True(t, strings.HasPrefix(left[0], unfinishedPrefix), left)
+	run(t, killed, Options{Retention: century})
+	require.Equal(t, []string{first}, snapshots(killed), "after the next start")
 }
 
 // A snapshot is a data directory with all samples of the DB.
@@ -229,9 +262,9 @@ func TestSnapshot(t *testing.T) {
 	require.NoError(t, db.Delete(ctx, longAgo, longAgo+testSlot/2, equal("i", "1")))
 	put(t, db.DB, row(refs, longAgo+4*testSlot, 77))
 	whole, begun := readAll(t, db.DB), time.Now().Truncate(time.Second)
-	without, err := db.Snapshot(ctx, true)
+	without, err := db.Snapshot(ctx, true, nil)
 	require.NoError(t, err)
-	with, err := db.Snapshot(ctx, false)
+	with, err := db.Snapshot(ctx, false, nil)
 	require.NoError(t, err)
 	require.NotEqual(t, with, without)
 	require.Equal(t, whole, readAll(t, db.DB))

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -20,9 +21,15 @@ import (
 // restored from a snapshot is recognized as such.
 const madeFile = "snapshot"
 
+// unfinishedPrefix begins the name of a snapshot until it is complete. The dot hides it from a shell's snapshots/*.
+const unfinishedPrefix = ".tmp-"
+
 // Snapshot copies all data to a directory below snapshots/ and returns its name. The copy consists of hard links, so it is
 // cheap, and Open can use it as a data directory. With skipHead it leaves out samples that are not flushed yet.
-func (db *DB) Snapshot(ctx context.Context, skipHead bool) (string, error) {
+//
+// The directory gets its name only when it is complete. Before that, complete may add files to it, unless it is nil. It must
+// sync them, and must not call methods of the DB that do maintenance.
+func (db *DB) Snapshot(ctx context.Context, skipHead bool, complete func(dir string) error) (string, error) {
 	if err := db.beginMaintenance(); err != nil {
 		return "", err
 	}
@@ -38,18 +45,61 @@ func (db *DB) Snapshot(ctx context.Context, skipHead bool) (string, error) {
 		return "", fmt.Errorf("name snapshot: %w", err)
 	}
 	name := time.Now().UTC().Format("20060102T150405Z0700") + "-" + hex.EncodeToString(salt[:])
-	dir := db.path(snapshotsDir, name)
-	err := db.opts.FS.MkdirAll(dir, 0o755)
-	if err == nil {
-		err = db.store.Checkpoint(db.opts.FS.PathJoin(dir, storeDir), pebble.WithFlushedWAL())
+	dir := db.path(snapshotsDir, unfinishedPrefix+name)
+	err := db.writeSnapshot(dir, begun)
+	if err == nil && complete != nil {
+		err = complete(dir)
 	}
 	if err == nil {
-		err = writeMade(db.opts.FS, db.opts.FS.PathJoin(dir, storeDir), begun)
+		err = db.publishSnapshot(dir, name)
 	}
 	if err != nil {
 		return "", fmt.Errorf("write snapshot %s: %w", name, errors.Join(err, db.opts.FS.RemoveAll(dir)))
 	}
 	return name, nil
+}
+
+func (db *DB) writeSnapshot(dir string, begun time.Time) error {
+	fs := db.opts.FS
+	if err := fs.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	store := fs.PathJoin(dir, storeDir)
+	if err := db.store.Checkpoint(store, pebble.WithFlushedWAL()); err != nil {
+		return err
+	}
+	return writeMade(fs, store, begun)
+}
+
+// publishSnapshot durably gives the complete snapshot in dir its final name. If that fails, nothing is left under that name.
+func (db *DB) publishSnapshot(dir, name string) error {
+	fs, final := db.opts.FS, db.path(snapshotsDir, name)
+	if err := diskfull.SyncDir(fs, dir); err != nil {
+		return err
+	}
+	if err := fs.Rename(dir, final); err != nil {
+		return err
+	}
+
+	// The first snapshot has also created snapshots/.
+	if err := errors.Join(diskfull.SyncDir(fs, db.path(snapshotsDir)), diskfull.SyncDir(fs, db.dir)); err != nil {
+		return errors.Join(err, fs.Rename(final, dir))
+	}
+	return nil
+}
+
+// removeUnfinishedSnapshots removes the snapshots that a crash has interrupted.
+func (db *DB) removeUnfinishedSnapshots() error {
+	names, err := db.opts.FS.List(db.path(snapshotsDir))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	for _, name := range names {
+		if strings.HasPrefix(name, unfinishedPrefix) {
+			err = errors.Join(err, db.opts.FS.RemoveAll(db.path(snapshotsDir, name)))
+		}
+	}
+	return err
 }
 
 func writeMade(fs vfs.FS, store string, begun time.Time) error {

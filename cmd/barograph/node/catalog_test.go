@@ -20,6 +20,9 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
+// snapshotsDir is the directory in which the storage creates snapshots.
+const snapshotsDir = "snapshots"
+
 func snapshotName(t *testing.T, response string) string {
 	t.Helper()
 	var r struct{ Data struct{ Name string } }

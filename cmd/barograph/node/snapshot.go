@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -11,9 +9,6 @@ import (
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage/series"
 )
-
-// snapshotsDir is the directory in which the storage creates snapshots.
-const snapshotsDir = "snapshots"
 
 // snapshot creates a snapshot of this node's storage, and adds its description and the catalog.
 func (s *stack) snapshot(ctx context.Context, skipHead bool) (string, error) {
@@ -26,18 +21,11 @@ func (s *stack) snapshot(ctx context.Context, skipHead bool) (string, error) {
 		}
 	}
 	about := s.describeSnapshot()
-	name, err := s.db.Snapshot(ctx, skipHead)
-	if err != nil {
-		return "", err
-	}
-	p := s.peers.Placement() // A shard may have moved away meanwhile.
-	about.Shards = slices.DeleteFunc(about.Shards, func(shard int) bool { return !p.HoldsComplete(series.Shard(shard), s.peers.Self()) })
-	fs := s.cfg.disk
-	dir := fs.PathJoin(s.cfg.Storage.Path, snapshotsDir, name)
-	if err := catalog.WriteSnapshot(fs, dir, about, c); err != nil {
-		return "", fmt.Errorf("write snapshot %s: %w", name, errors.Join(err, fs.RemoveAll(dir)))
-	}
-	return name, nil
+	return s.db.Snapshot(ctx, skipHead, func(dir string) error {
+		p := s.peers.Placement() // A shard may have moved away meanwhile.
+		about.Shards = slices.DeleteFunc(about.Shards, func(shard int) bool { return !p.HoldsComplete(series.Shard(shard), s.peers.Self()) })
+		return catalog.WriteSnapshot(s.cfg.disk, dir, about, c)
+	})
 }
 
 func (s *stack) describeSnapshot() *catalog.Snapshot {
