@@ -64,6 +64,7 @@ type Node struct {
 	external      *url.URL // where the node is reached
 	listeners     []net.Listener
 	grpcListeners []net.Listener // of OTLP
+	drain         *server.Drain  // how long a stop still waits for requests
 	started       time.Time
 	// maxConnections is the limit of each HTTP server.
 	maxConnections int
@@ -173,6 +174,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 		}
 		return nil, err
 	}
+	n.drain = server.NewDrain(time.Duration(n.options.Web.DrainTimeout))
 	n.external = n.externalURL()
 	n.logs = n.newLogs()
 	n.monitor = problems.NewMonitor(problems.Options{
@@ -288,7 +290,7 @@ func (n *Node) instance() string {
 
 // newServer returns a server with the node's web configuration.
 func (n *Node) newServer(listeners []net.Listener, h http.Handler, grpc bool) *server.Server {
-	opts := server.Options{GRPC: grpc, Web: n.options.Web, WebConfigFile: n.cfg.Web.ConfigFile, Metrics: n.metrics.http, Logger: n.logger}
+	opts := server.Options{GRPC: grpc, Drain: n.drain, Web: n.options.Web, WebConfigFile: n.cfg.Web.ConfigFile, Metrics: n.metrics.http, Logger: n.logger}
 	opts.Web.MaxConnections = n.maxConnections
 	return server.New(listeners, h, opts)
 }

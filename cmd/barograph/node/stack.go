@@ -301,7 +301,7 @@ func (s *stack) serve(c *scope) error {
 	c.onStop(func() error {
 		s.logger.Info("Stopping")
 		s.setPhase(problems.Stopping)
-		if !s.writes.Close(time.Duration(s.options.Web.DrainTimeout)) {
+		if !s.writes.Close(s.drain.Remaining()) {
 			s.logger.Warn("Writes did not finish within the shutdown timeout; aborting them")
 		}
 		return nil

@@ -23,14 +23,16 @@ const (
 	maxHeaderBytes = 256 << 10
 )
 
-// Options of a Server. All but WebConfigFile and GRPC are required.
+// Options of a Server. All but WebConfigFile, GRPC and Drain are required.
 type Options struct {
 	// Web has the timeouts and the limit of connections.
 	Web config.Web
 	// WebConfigFile is the exporter-toolkit's file with TLS and users; empty means neither.
 	WebConfigFile string
 	// GRPC allows HTTP/2 without TLS.
-	GRPC    bool
+	GRPC bool
+	// Drain is shared with the other stages of a stop. By default, the server has Web.DrainTimeout to itself.
+	Drain   *Drain
 	Metrics *Metrics
 	Logger  *slog.Logger
 }
@@ -40,7 +42,7 @@ type Server struct {
 	listeners []net.Listener
 	servers   []*http.Server
 	webConfig string
-	drain     time.Duration
+	drain     *Drain
 	logger    *slog.Logger
 }
 
@@ -48,7 +50,10 @@ type Server struct {
 // handler when it begins to serve.
 func New(listeners []net.Listener, h http.Handler, opts Options) *Server {
 	w := opts.Web
-	s := &Server{webConfig: opts.WebConfigFile, drain: time.Duration(w.DrainTimeout), logger: opts.Logger}
+	s := &Server{webConfig: opts.WebConfigFile, drain: opts.Drain, logger: opts.Logger}
+	if s.drain == nil {
+		s.drain = NewDrain(time.Duration(w.DrainTimeout))
+	}
 	h = secure(h)
 	limit := newConnLimit(w.MaxConnections, opts.Metrics)
 	var protocols *http.Protocols
@@ -90,15 +95,15 @@ func (s *Server) Run(failed func(error)) {
 	wg.Wait()
 }
 
-// Shutdown closes the listeners and gives requests the drain timeout to end.
+// Shutdown closes the listeners and gives requests the rest of the drain timeout to end.
 func (s *Server) Shutdown() {
-	ctx, cancel := context.WithTimeout(context.Background(), s.drain)
+	ctx, cancel := context.WithTimeout(context.Background(), s.drain.Remaining())
 	defer cancel()
 	var wg sync.WaitGroup
 	for i, srv := range s.servers {
 		wg.Go(func() {
 			if srv.Shutdown(ctx) != nil {
-				s.logger.Warn("Requests did not finish within the shutdown timeout; closed their connections", "address", s.listeners[i].Addr(), "timeout", s.drain)
+				s.logger.Warn("Requests did not finish within the shutdown timeout; closed their connections", "address", s.listeners[i].Addr(), "timeout", s.drain.timeout)
 				_ = srv.Close() // Shutdown has already met any error.
 			}
 		})
