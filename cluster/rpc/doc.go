@@ -52,7 +52,7 @@
 // link without streams is only checked after 20 s of silence, so that it costs next to nothing.
 // After a failed dial, calls to the peer return Unavailable at once until the next attempt is due. A node that shuts
 // down sends bye to the nodes that have dialled it: it answers the requests that have arrived, ends idle streams with
-// Unavailable, and accepts no new ones.
+// Unavailable, and accepts no new ones. It closes a link without streams itself if the peer stays silent for about 1 s.
 //
 // All methods of a Transport may be called concurrently, but Handle and Raw only before Run. A stream may be used by
 // one sender and one receiver at the same time.

@@ -124,3 +124,18 @@ func TestCutWithinMessage(t *testing.T) {
 		s.Close()
 	}
 }
+
+// A frozen peer never closes its connection, which must not hold up the shutdown for the grace period.
+func TestEndWithFrozenCaller(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPipes()
+		a := pipeNode(t, p, 1)
+		frozen := caller(t, p)
+		go func() { _, _ = io.Copy(io.Discard, frozen) }() // Its kernel still accepts bytes.
+		synctest.Wait()
+
+		begin := time.Now()
+		a.end()
+		require.Less(t, time.Since(begin), 2*time.Second)
+	})
+}

@@ -369,7 +369,7 @@ func (l *link) keep() {
 	defer ticker.Stop()
 	var rounds uint64
 	var silent silence
-	var stalled int
+	var stalled, lingering int
 	var idle time.Duration
 	for {
 		select {
@@ -395,11 +395,20 @@ func (l *link) keep() {
 		if streams > 0 {
 			idle = 0
 		}
+
+		// After a bye, the peer closes the link once it has all responses. A frozen peer never does.
+		lingering++
+		if !l.ending.Load() || streams > 0 || writing || silent.periods == 0 {
+			lingering = 0
+		}
+
 		switch {
 		case silent.overdue >= missed:
 			l.fail(lostSilent, errorf(Unavailable, "%s: no heartbeat for %v", l.peer, l.t.opts.KeepAlive))
 		case stalled >= missed:
 			l.fail(lostStalled, errorf(Unavailable, "%s: it has read nothing for %v", l.peer, l.t.opts.KeepAlive))
+		case lingering >= lingerPeriods:
+			l.fail(notLost, errRetired)
 		case l.side == dialling && idle >= l.t.opts.Idle:
 			l.retire()
 		case silent.overdue >= asked:
@@ -414,6 +423,8 @@ const (
 	asked, missed = 2, 5
 	// unusedPeriods is how long a link without streams may be silent before a frame is expected: 20 s by default.
 	unusedPeriods = 40
+	// lingerPeriods is how long a node that shuts down keeps a link that is silent and has no streams: about 1 s by default.
+	lingerPeriods = 2
 )
 
 // silence tracks for how long a link has been waiting for a frame. No request depends on a link without streams, and a
