@@ -41,6 +41,8 @@ type Report struct {
 type Active struct {
 	// Notifies is set if this site sends notifications without waiting for the other one.
 	Notifies bool `json:"notifies"`
+	// Silent is set if its notifications are disabled.
+	Silent bool `json:"silent,omitempty"`
 	// OtherDown is nil while the other site works, as far as this node knows.
 	OtherDown *PrimaryFailure `json:"otherDown,omitempty"`
 	// Unfilled is set while the site has samples to copy from the other one.

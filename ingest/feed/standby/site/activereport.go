@@ -25,6 +25,7 @@ func (s *Site) reportActive(r *sitestatus.Report, m standby.Cursor, v view) {
 
 	r.Active = &sitestatus.Active{
 		Notifies:     !s.watcher.settings().Silent && (other == nil || other.RulesStalled || s.NotifiesFirst()),
+		Silent:       s.watcher.settings().Silent,
 		OtherDown:    s.health.current(),
 		Series:       s.opts.Active.Series(),
 		Unfilled:     len(pair.Holes) > 0 || pair.History != nil || s.unqueued(pair),
