@@ -34,7 +34,34 @@ export interface Node extends Needs {
   repair?: { gaps: number; days: number; bytes: number; secondsLeft?: number }
 }
 
-/** Following is a standby's own view of its progress. */
+/** OtherSite is a site that barograph.follow names. */
+export interface OtherSite {
+  name?: string
+  url: string
+  primary: boolean
+  drill?: boolean
+  /** It runs with mode: active. */
+  active?: boolean
+  /** Its notifications are disabled. */
+  silent?: boolean
+  /** It reads this site. */
+  reaches?: boolean
+}
+
+/** Active describes one of two active sites. */
+export interface Active {
+  /** This site sends notifications without waiting for the other one. */
+  notifies: boolean
+  /** Its notifications are disabled. */
+  silent?: boolean
+  otherDown?: { stalled?: boolean; error?: string }
+  /** It has samples to copy from the other site. */
+  unfilled?: boolean
+  /** It shares nothing until its upgrade is finalized. */
+  notFinalized?: boolean
+}
+
+/** Following is how a standby or an active site sees its role and its progress. */
 export interface Following {
   region: string
   follows?: string[]
@@ -47,7 +74,9 @@ export interface Following {
   phase?: string
   primaryDown?: { stalled?: boolean }
   /** The other sites that respond. */
-  sites?: { url: string; primary: boolean; drill?: boolean }[]
+  sites?: OtherSite[]
+  /** Set on an active site, which is the secondary unless it is promoted. */
+  active?: Active
 }
 
 /** Nodes is what one node knows of all. */
@@ -68,7 +97,7 @@ export interface Nodes {
   unwritable: number
   unreadable: number
   zones?: (Needs & { name: string })[]
-  /** Set on a standby, and on a former one, which has been promoted. */
+  /** Set on a standby, on a former one, which has been promoted, and on an active site. */
   copy?: Following
 }
 

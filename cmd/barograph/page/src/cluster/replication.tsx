@@ -10,10 +10,12 @@ import { nodeUrl, Snippet } from '../status/snippet'
 import { Card } from '../ui/card'
 import { Badge, type Tone } from '../ui/marks'
 import { format } from '../units/units'
+import { ActiveSites } from './active'
 import './cluster.css'
 import { useNodes } from './living'
+import { type Role, roleOf } from './sites'
 import { StandbyFacts, showBackfill, showLag } from './standby'
-import { backupState, standbyState } from './states'
+import { backupState, destinationState, standbyState } from './states'
 import { useTold } from './told'
 
 /** Link is the connection to another region or to its standby. */
@@ -72,16 +74,17 @@ const tones: Record<string, Tone> = {
   late: 'warn',
 }
 
-/** Replication shows where else the samples are: in standbys, backups, remote write destinations and other regions. */
+/** Replication shows where else the samples are: in another active site, standbys, backups, remote write destinations and other regions. */
 export function Replication() {
   useSetting(utc)
   const status = useAsk<Status>('api/v1/status/replication', {}, refreshInterval)
   const remote = useAsk<{ destinations: Destination[] }>('api/v1/status/remote_write', {}, refreshInterval)
   const following = useNodes(refreshInterval).data?.copy
-  const isStandby = !!following && !following.promoted
+  const role = roleOf(following)
   return (
     <div class="stack">
-      {isStandby && (
+      <ActiveSites following={following} />
+      {following && role === 'standby' && (
         <Card title="This standby" actions={<ProblemLink id="standby-lags" text="lagging" />}>
           <StandbyFacts following={following} />
         </Card>
@@ -92,16 +95,16 @@ export function Replication() {
             <Card title="Regions">
               <Regions regions={regions} />
             </Card>
-            {(!isStandby || standbys.length > 0) && (
+            {(!role || standbys.length > 0) && (
               <Card title="Standbys">
                 <Standbys standbys={standbys} />
               </Card>
             )}
             <Card title="Backups" actions={backup && <ProblemLink id="backup-late" text="late" />}>
-              {isStandby ? <p class="dim">A standby makes no backups until it is promoted.</p> : <Backups backup={backup} />}
+              <Backups backup={backup} role={role} />
             </Card>
             <Card title="Remote write" actions={<ProblemLink id="remote-write-late" text="late" />}>
-              <Loaded asked={remote}>{({ destinations }) => <Destinations destinations={destinations} />}</Loaded>
+              <Loaded asked={remote}>{({ destinations }) => <Destinations destinations={destinations} role={role} />}</Loaded>
             </Card>
           </div>
         )}
@@ -230,8 +233,10 @@ function Standbys({ standbys }: { standbys: Standby[] }) {
   )
 }
 
-function Backups({ backup }: { backup?: Backup }) {
+function Backups({ backup, role }: { backup?: Backup; role?: Role }) {
   const late = !!useTold().problems?.some((p) => p.id === 'backup-late')
+  if (role === 'standby') return <p class="dim">A standby makes no backups until it is promoted.</p>
+  if (role === 'secondary') return <p class="dim">The primary makes the backups. This site takes over if it is promoted.</p>
   if (!backup)
     return (
       <Setup title="Backups are not configured." example={'barograph:\n  backup:\n    url: s3://backups/prod'}>
@@ -256,7 +261,7 @@ function Backups({ backup }: { backup?: Backup }) {
   )
 }
 
-function Destinations({ destinations }: { destinations: Destination[] }) {
+function Destinations({ destinations, role }: { destinations: Destination[]; role?: Role }) {
   if (destinations.length === 0)
     return (
       <Setup title="No destinations are configured." example={'remote_write:\n  - url: https://metrics.example.org/api/v1/write'}>
@@ -269,7 +274,7 @@ function Destinations({ destinations }: { destinations: Destination[] }) {
         <tr key={d.name}>
           <Name name={d.name} address={d.url} errors={[d.lastError, d.lastRejection && `Last rejection: ${d.lastRejection}`]} />
           <td>
-            <Badge tone={tones[d.state]}>{d.state}</Badge>
+            <StateBadge state={destinationState(d.state, role)} />
           </td>
           <td data-name="Lag">{d.state === 'disabled' || d.state === 'standby' ? '–' : showLag(d.lagSeconds)}</td>
         </tr>

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { backupState, standbyState } from './states'
+import { backupState, destinationState, standbyState } from './states'
 
 const at = '2026-01-01T00:00:00Z'
 
@@ -19,4 +19,10 @@ test('an earlier complete backup does not hide a failure or a delay', () => {
   expect(backupState({ ...backup, lastError: 'access denied' }, true)).toBe('failing')
   expect(backupState({ ...backup, backlogSeconds: 1 }, false)).toBe('backfilling')
   expect(backupState({ backlogSeconds: 0 }, false)).toBe('pending')
+})
+
+test('the destinations of a secondary do not call it a standby', () => {
+  expect(destinationState('standby', 'secondary')).toBe('left to the primary')
+  expect(destinationState('disabled', 'secondary')).toBe('disabled')
+  expect(destinationState('standby', 'standby')).toBe('standby')
 })

@@ -1,3 +1,5 @@
+import type { Role } from './sites'
+
 // A primary does not know how often a standby polls it, so this allows for five times the default interval.
 const maxSilence = 5 * 60_000
 
@@ -15,3 +17,7 @@ export function backupState(b: { lastComplete?: string; lastError?: string; back
   if (b.backlogSeconds > 0) return 'backfilling'
   return b.lastComplete ? 'up to date' : 'pending'
 }
+
+/** destinationState names the state of a remote write destination. The API says "standby" on every site that leaves sending to its primary. */
+export const destinationState = (state: string, role?: Role): string =>
+  state === 'standby' && role === 'secondary' ? 'left to the primary' : state

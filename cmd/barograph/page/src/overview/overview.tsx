@@ -1,7 +1,9 @@
 import { useAsk } from '../app/api'
 import { Remarks } from '../app/parts'
 import { may, user } from '../app/user'
+import { ActiveSites } from '../cluster/active'
 import { useNodes } from '../cluster/living'
+import { roleOf } from '../cluster/sites'
 import { StandbyFacts } from '../cluster/standby'
 import { Card } from '../ui/card'
 import type { Figures } from './figures'
@@ -20,7 +22,7 @@ export function Overview() {
   const fresh = useFresh(figures)
   const seesCluster = may('api/v1/status/nodes')
   const standby = user.site?.standby
-  const following = nodes?.copy?.promoted ? undefined : nodes?.copy
+  const following = nodes?.copy
   return (
     <div class="stack">
       {error && (
@@ -35,7 +37,8 @@ export function Overview() {
         <div class="overview-body">
           {seesCluster && <Graphs nodes={nodes} />}
           <div class={`overview-cards ${seesCluster ? '' : 'scoped'}`}>
-            {following && (
+            <ActiveSites following={following} />
+            {following && roleOf(following) === 'standby' && (
               <Card title="This standby">
                 <StandbyFacts following={following} />
               </Card>
