@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/common/model"
+
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -13,6 +15,10 @@ import (
 
 // leadIn is how far before a hole the other site's samples are read, in milliseconds.
 const leadIn = int64(2 * time.Minute / time.Millisecond)
+
+// unevaluated is how far before an outage timestamps may not have been evaluated, in milliseconds. Rules run 8 s late, and the
+// results of the last ones were on their way.
+const unevaluated = int64(10 * time.Second / time.Millisecond)
 
 // Hole is a time range of at most a day in which an active site may lack samples that the other one has.
 type Hole struct {
@@ -28,6 +34,16 @@ type Hole struct {
 }
 
 func (h *Hole) followsOutage() bool { return h.Outage != series.Span{} }
+
+// skippedByRule returns the time for which this site has not evaluated the rule of a series. Recording rules catch up on the last
+// timestamps before an outage, but alerting rules resume at its end.
+func (h *Hole) skippedByRule(ls series.Labels) series.Span {
+	span := series.Span{Mint: h.Outage.Mint + 1, Maxt: h.Outage.Maxt}
+	if name := string(ls.Get(model.MetricNameLabel)); name == "ALERTS" || name == "ALERTS_FOR_STATE" {
+		span.Mint -= unevaluated
+	}
+	return span
+}
 
 // Needed returns the time range of the other site's samples that Fill needs.
 func (h *Hole) Needed() series.Span {
@@ -79,7 +95,8 @@ func (p *plan) fillSeries(s *contested, own []chunk.Chunk) error {
 	// Outside of its outage, this site evaluates the rules itself.
 	span := p.span
 	if s.class.rule != nil && p.hole.followsOutage() {
-		span = series.Span{Mint: max(span.Mint, p.hole.Outage.Mint+1), Maxt: min(span.Maxt, p.hole.Outage.Maxt)}
+		skipped := p.hole.skippedByRule(s.Labels)
+		span = series.Span{Mint: max(span.Mint, skipped.Mint), Maxt: min(span.Maxt, skipped.Maxt)}
 	}
 	if span.Mint > span.Maxt {
 		return nil
