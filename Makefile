@@ -42,7 +42,7 @@ RACE_ALL := BAROGRAPH_TEST_RACE=all $(GO) test -race -tags invariants,pebblegozs
 PAGE     := cmd/barograph/page
 
 .DEFAULT_GOAL := help
-.PHONY: help go build run test test-long check fmt lint page page-tour page-bench dashboard-notes browser generate tidy golden fuzz bench differential sim sim-long sim-month failover upgrade outage years backup-test remote-write-test regions-test crash stress cover clean
+.PHONY: help go build run test test-long check fmt lint page page-tour page-bench dashboard-notes browser generate tidy golden fuzz bench differential sim sim-long sim-month failover upgrade outage years backup-test remote-write-test regions-test active-sites crash stress cover clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -172,6 +172,9 @@ remote-write-test: go ## send to real receivers while nodes are killed, and simu
 regions-test: go ## as root: cut links between data centres, kill nodes, promote a standby, and measure it
 	$(GO) test -tags invariants -count=1 -timeout 20m -run '^TestGlobalRules$$' -v ./cmd/barograph/e2e/ -global.stop=2m
 	$(GO) test -tags invariants -count=1 -timeout 1h -run '^Test(CopyAtAnotherSite|RegionsOfAnEarlierBuild|RegionsWithOldData|RegionsFigures)$$' -v ./cmd/barograph/e2e/ -regions.series=20000
+
+active-sites: go ## as root: kill either of two active sites for 10 minutes, beside node_exporter, Flink and Prometheus
+	$(GO) test -tags invariants -count=1 -timeout 45m -run '^TestActiveSites$$' -v ./cmd/barograph/e2e/ -active.outage=10m $(ARGS)
 
 crash: go ## run the crash and kill tests COUNT (10) times, and once at every operation on the disk
 	$(GO) test -tags invariants -timeout 1h -count=$(COUNT) -run 'Crash|Kill|PowerLoss' $(SELECTED)

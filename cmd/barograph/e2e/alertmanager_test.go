@@ -38,6 +38,7 @@ type notification struct {
 	Labels           map[string]string
 	StartsAt, EndsAt time.Time
 	at               time.Time // time of its arrival
+	from             string    // address of its sender
 }
 
 func newWebhook(t *testing.T) *webhook {
@@ -52,7 +53,7 @@ func newWebhook(t *testing.T) *webhook {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		for _, a := range n.Alerts {
-			a.at = time.Now()
+			a.at, a.from = time.Now(), r.RemoteAddr
 			w.mu.heard = append(w.mu.heard, a)
 		}
 	}))

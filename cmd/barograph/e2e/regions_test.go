@@ -31,6 +31,11 @@ func apart(t *testing.T) {
 	if *regionsSeries == 0 {
 		t.Skip("takes minutes; see `make regions-test`")
 	}
+	reachSites(t)
+}
+
+// reachSites has the client reach the sites until the end of a test, which must not be parallel.
+func reachSites(t *testing.T) {
 	transport := client.Transport.(*http.Transport)
 	transport.DialContext = dialSites
 	t.Cleanup(func() {
