@@ -74,4 +74,7 @@ func (g *Gate) Close(timeout time.Duration) bool {
 }
 
 // SiteHeader has the value ActiveSite in the responses to writes, if the node belongs to one of two active sites.
-const SiteHeader, ActiveSite = "X-Barograph-Site", "active"
+const (
+	SiteHeader = "X-Barograph-Site"
+	ActiveSite = "active"
+)
