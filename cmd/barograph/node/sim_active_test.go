@@ -43,6 +43,9 @@ type activeSites struct {
 	groups []string
 	// seen has the number of each alert's notifications that have been checked.
 	seen map[string]int
+	// outstanding has the status of an alert's last change, if a second notification was allowed and has not come. A site keeps
+	// its alerts for five minutes after an outage.
+	outstanding map[string]string
 	// repeats is how often a site has died and returned. endedAt is when the group of ended_job was last deleted.
 	repeats int
 	endedAt time.Time
@@ -58,7 +61,7 @@ type notificationTiming struct{ wait, interval time.Duration }
 var notificationTimings = []notificationTiming{{30 * time.Second, 5 * time.Minute}, {time.Second, 2 * time.Second}, {10 * time.Second, time.Minute}}
 
 func newActiveSites(t *testing.T, seed uint64) *activeSites {
-	m := &activeSites{twoSites: newTwoSites(t, seed), seen: map[string]int{}, lost: map[*simSite][]period{}}
+	m := &activeSites{twoSites: newTwoSites(t, seed), seen: map[string]int{}, outstanding: map[string]string{}, lost: map[*simSite][]period{}}
 	m.timing = notificationTimings[seed%uint64(len(notificationTimings))]
 	m.note("notifications have the timing %+v", m.timing)
 

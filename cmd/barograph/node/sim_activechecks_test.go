@@ -25,18 +25,33 @@ func (m *activeSites) flip(most int) { m.expectPages("Odd", most, m.flipFlag()) 
 func (m *activeSites) expectPages(alert string, most int, status string) {
 	delay := max(m.timing.wait, m.timing.interval) + takeoverDeadline
 	m.await(fmt.Sprintf("%s to be %s", alert, status), delay+pageTimeout, func() error {
-		if pages := m.webhook.statuses(alert)[m.seen[alert]:]; !slices.Contains(pages, status) {
+		if pages := m.newPages(alert); !slices.Contains(pages, status) {
 			return fmt.Errorf("its new notifications are %v", pages)
 		}
 		return nil
 	})
 	time.Sleep(delay)
 
-	all := m.webhook.statuses(alert)
-	pages := all[m.seen[alert]:]
-	if m.seen[alert] = len(all); len(pages) > most || slices.ContainsFunc(pages, func(s string) bool { return s != status }) {
+	pages := m.newPages(alert)
+	m.seen[alert] += len(pages)
+	if len(pages) > most || slices.ContainsFunc(pages, func(s string) bool { return s != status }) {
 		m.fail("%s has become %s, but its new notifications are %v", alert, status, pages)
 	}
+	delete(m.outstanding, alert)
+	if len(pages) < most {
+		m.outstanding[alert] = status
+	}
+}
+
+// newPages returns the notifications of an alert that have not been checked, without the duplicate that may be outstanding.
+func (m *activeSites) newPages(alert string) []string {
+	pages := m.webhook.statuses(alert)[m.seen[alert]:]
+	if len(pages) > 0 && pages[0] == m.outstanding[alert] {
+		delete(m.outstanding, alert)
+		m.seen[alert]++
+		return pages[1:]
+	}
+	return pages
 }
 
 // checkPair checks all guarantees once both sites run and reach each other.
@@ -125,7 +140,7 @@ func (m *activeSites) valuesOf(n *simNode, expr string, at time.Time) (values []
 // checkQuiet checks that nothing was notified but what the steps have expected, and that no problem of the sites is left.
 func (m *activeSites) checkQuiet() {
 	for _, alert := range []string{"Odd", "OneSided", "Silenced", "Missing", "Reset", "BarographNoLeader"} {
-		if pages := m.webhook.statuses(alert)[m.seen[alert]:]; len(pages) > 0 {
+		if pages := m.newPages(alert); len(pages) > 0 {
 			m.fail("%s has not changed, but has the notifications %v", alert, pages)
 		}
 	}

@@ -215,7 +215,7 @@ func (s *Site) AwaitPromotion(ctx context.Context) error {
 
 // Demote makes this site a standby. On a standby, it cancels a planned switch.
 func (s *Site) Demote(ctx context.Context) error {
-	v := s.watcher.view()
+	v := s.watcher.refresh(ctx, startTimeout, request{Details: true})
 	silentDrill := v.primary() == nil && v.find(func(o *Status) bool { return o.Primary && o.ownDrill && o.Silent }) != nil
 	return s.change(ctx, func(m *standby.Cursor) error {
 		primary := m.IsPrimary() || m.Number == 0 && s.startedAsPrimary()
