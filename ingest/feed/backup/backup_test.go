@@ -279,6 +279,7 @@ func TestLossIsNotMirrored(t *testing.T) {
 			want[seriesName(3)] = w.truth()[seriesName(3)]
 			time.Sleep(days)
 			w.requireSame(want, w.restored(math.MaxInt64))
+			w.now(0) // The last scheduled round may have been nearly an interval ago.
 			reads := w.reads()
 			w.now(0)
 			require.Equal(w.t, reads, w.reads(), "retained segments are not compared again and again")
