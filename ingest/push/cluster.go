@@ -36,12 +36,14 @@ type Cluster struct {
 	peers   peers.Peers
 	sharing *share.Sharing
 	lists   replicatedLists
-	gateway atomic.Pointer[Gateway] // nil until the node accepts pushes
+	// isolated reports whether writes would reach only this node, and so miss their quorum.
+	isolated func() bool
+	gateway  atomic.Pointer[Gateway] // nil until the node accepts pushes
 }
 
 // NewCluster registers the methods for other nodes. They fail until Accept is called.
-func NewCluster(p peers.Peers, sharing *share.Sharing, state *lists.State) *Cluster {
-	c := &Cluster{peers: p, sharing: sharing, lists: newReplicatedLists(p, state)}
+func NewCluster(p peers.Peers, sharing *share.Sharing, state *lists.State, isolated func() bool) *Cluster {
+	c := &Cluster{peers: p, sharing: sharing, lists: newReplicatedLists(p, state), isolated: isolated}
 	p.Handle(rpc.Method{Name: forwardMethod, Class: rpc.Bulk, MaxMessage: maxResponseBytes}, c.serveForwarded)
 	p.Handle(rpc.Method{Name: groupsMethod, Class: rpc.Bulk}, c.serveGroups)
 	p.Handle(rpc.Method{Name: browseMethod, Class: rpc.Bulk, MaxMessage: maxPageBytes}, peers.ServeJSON(c.serveBrowse))

@@ -54,7 +54,7 @@
 //
 // Any node may accept a push or a DELETE while owners change, so what a node has in memory may be outdated. Run repeats and
 // ends nothing before Options.Confirm has confirmed the node's groups. If another node may have changed them, they are
-// reloaded from storage, as after a restart.
+// reloaded from storage, as after a restart. So is a group whose push has missed its quorum (unconfirmed.go).
 //
 // # After a restart
 //

@@ -103,7 +103,8 @@ func (g *Gateway) groupHash(r *http.Request) (uint64, bool) {
 // accept stores a push on this node, even if its client leaves meanwhile.
 func (c *Cluster) accept(w http.ResponseWriter, r *http.Request, key uint64) {
 	g := c.gateway.Load()
-	if !c.sharing.SeesMajority() {
+	// A push on this replica alone would be unknown to the next owner of the group, which would repeat older values after it.
+	if !c.sharing.SeesMajority() || c.isolated() {
 		q := g.opts.Intake.BeginPriority("push", w, r)
 		defer q.End()
 		q.Fail(&ingest.Error{Reason: ingest.StoreUnavailable, Err: errMinority})

@@ -58,7 +58,7 @@ func FuzzCalls(f *testing.F) {
 			p, state := handlers{byName: map[string]rpc.Handler{}}, lists.NewState()
 			sharing, err := share.NewSharing(share.Options{Peers: p, Lists: state})
 			require.NoError(w.t, err)
-			NewCluster(p, sharing, state).gateway.Store(w.Gateway)
+			NewCluster(p, sharing, state, func() bool { return false }).gateway.Store(w.Gateway)
 			sharing.Update()
 			for _, serve := range p.byName {
 				_ = serve(w.t.Context(), rpc.Identity{}, &fakeStream{in: [][]byte{first, second}})

@@ -344,6 +344,9 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 	list, putErr := listed()
 	if err != nil {
 		unclaim()
+		if g.mayBeStored(err) {
+			one.keepUnconfirmed(s, samples, t, saved)
+		}
 		one.rollback()
 		g.overlaps.update(one)
 		if list != nil {
@@ -392,9 +395,13 @@ func (g *Gateway) pushAlike(ctx context.Context, one *group, c *columns, now int
 	t, p := one.time(now, int64(g.every())), one.packed
 	p.fill(c, t, one.failed)
 	res, err := g.batcher.append(ctx, func(batch *exposition.Batch) { batch.AddColumn(p.column, c.stored, t) })
-	if err == nil {
+	switch {
+	case err == nil:
 		copy(p.values, c.stored)
 		p.stored, one.pushed, one.newest, one.acked = t, t, t, g.now()
+	case g.mayBeStored(err):
+		one.unconfirmed = new(exposition.Batch)
+		one.unconfirmed.AddColumn(p.column, c.stored, t)
 	}
 	return res, err
 }
@@ -470,6 +477,7 @@ func (g *Gateway) delete(ctx context.Context, key groups.Group, now int64) (err 
 // end stores stale markers for all series of a group. What can't be stored now is tried again, unless it is pushed until then.
 func (g *Gateway) end(ctx context.Context, one *group, t int64) error {
 	one.end(t)
+	one.unconfirmed = nil
 	g.overlaps.update(one)
 	batch := batches.Get().(*exposition.Batch)
 	defer put(batch)

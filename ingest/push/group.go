@@ -67,6 +67,8 @@ type group struct {
 	closing              bool  // some members may have an end
 
 	reading *reading // nil while nobody pushes
+	// unconfirmed has the samples of the last push that has missed its quorum, until they are stored. It is usually nil.
+	unconfirmed *exposition.Batch
 
 	plain  bool    // It is never packed.
 	packed *packed // has all of the members and families, unless nil

@@ -153,3 +153,27 @@ func TestNewLabelsSurviveAReload(t *testing.T) {
 			`{__name__="a", instance="db1", job="backup"} 0:1 2.2:x`, w.show(`"a"`))
 	})
 }
+
+// Some replicas may have a push that has missed its quorum. Its series must not fall back to their older values.
+func TestPushWithoutAQuorumIsNotFollowedByOlderValues(t *testing.T) {
+	for name, failing := range map[string]string{"like the last one": "a 2\n", "with a new series": "a 2\nb 1\n"} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, Settings{Interval: 10 * time.Second}, func(w *world) {
+				var o ownership
+				w.join(&o)
+				for range 2 {
+					require.Equal(t, 200, w.push("PUT", backup, "a 1\n"))
+					w.after(time.Second)
+				}
+
+				w.failWith(errors.New("no quorum"))
+				require.Equal(t, 503, w.push("PUT", backup, failing))
+				o.reload.Store(true)
+				w.after(15 * time.Second)
+				w.failWith(nil)
+				w.after(10 * time.Second)
+				require.Equal(t, `{__name__="a", instance="db1", job="backup"} 0:1 1:1 2:2 12.137:2 22.137:2`, w.show(`"a"`, `"b"`))
+			})
+		})
+	}
+}

@@ -224,6 +224,12 @@ func (g *Gateway) repeat(ctx context.Context, now int64) {
 // add adds what is due of a group to a round, which holds it from then on.
 func (g *Gateway) add(ctx context.Context, r *round, one *group, now int64) {
 	every := g.every()
+	if err := g.storeUnconfirmed(ctx, one); err != nil {
+		g.metrics.failures.Inc()
+		g.wake(one, now+retryAfter)
+		one.turn.end()
+		return
+	}
 	if err := g.ready(ctx, one); err != nil {
 		g.opts.Logger.Warn("The series of a pushed group can't be found at the moment; it is tried again", "group", one.key, "err", err)
 		g.wake(one, now+retryAfter)

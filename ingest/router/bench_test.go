@@ -44,6 +44,8 @@ func (sink) Send(_ *frame.Frame, done func([]frame.Rejected, error)) error {
 	return nil
 }
 
+func (sink) Down() bool { return false }
+
 func (sink) Slow(time.Duration) bool { return false }
 
 func (sink) Skip() error { return errSkipped }

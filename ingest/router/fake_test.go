@@ -164,6 +164,12 @@ func (p *peer) Slow(allowance time.Duration) bool {
 	return p.behind > time.Second+allowance
 }
 
+func (p *peer) Down() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.refuse != nil
+}
+
 func (p *peer) Skip() error { return errSkipped }
 
 func (p *peer) Send(f *frame.Frame, done func([]frame.Rejected, error)) error {

@@ -23,6 +23,8 @@ type Sender interface {
 	// Send returns: with the samples that the node rejected, which done may keep, or with an error if the node may lack f.
 	// done does not block.
 	Send(f *frame.Frame, done func([]frame.Rejected, error)) error
+	// Down reports whether Send would fail because there is no connection to the node.
+	Down() bool
 	// Slow reports whether the node is so far behind, even with an allowance, that writes should not wait for it.
 	Slow(allowance time.Duration) bool
 	// Skip is called instead of Send if the node is slow and the write does not need it. It returns the error for the frame.

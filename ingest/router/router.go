@@ -250,6 +250,39 @@ func (r *Router) replicate(ctx context.Context, f *frame.Frame) ([]frame.Rejecte
 	return nil, ingest.Errorf(ingest.StoreUnavailable, "the placement of shards changes too often")
 }
 
+// Isolated reports whether this node's writes need other replicas, and none of them can be reached.
+func (r *Router) Isolated() bool {
+	routes := r.routes.Load()
+	if routes == nil {
+		return false
+	}
+
+	nodes := routes.table.Placement().Nodes
+	var own, unreachable []uint16
+	for group := range uint16(routes.table.Groups()) {
+		if !routes.mine[group] {
+			continue
+		}
+		for _, node := range routes.table.Nodes(group) {
+			if int(node) == routes.self {
+				continue
+			}
+			if sender, ok := r.opts.Reach(nodes[node].ID); ok && !sender.Down() {
+				return false
+			}
+			unreachable = append(unreachable, node)
+		}
+		own = append(own, group)
+	}
+
+	var state quorum.State
+	state.Begin(routes.table)
+	for _, group := range own {
+		state.Use(group)
+	}
+	return !state.PossibleWithout(unreachable)
+}
+
 // maxTries is the maximum number of placements with which a write is attempted.
 const maxTries = 5
 

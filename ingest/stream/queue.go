@@ -92,6 +92,12 @@ func (q *queue) admitLocked(parts, bytes int) (err error) {
 	return err
 }
 
+func (q *queue) isDown() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.mu.state == down
+}
+
 // age returns for how long the oldest frame has been pending.
 func (q *queue) age() time.Duration {
 	q.mu.Lock()

@@ -87,6 +87,9 @@ func (s *Sender) Send(f *frame.Frame, done Done) error {
 	return nil
 }
 
+// Down reports whether frames are rejected because the peer can't be reached.
+func (s *Sender) Down() bool { return s.queue.isDown() }
+
 // Slow reports whether a frame has been unanswered for a second plus the allowance.
 func (s *Sender) Slow(allowance time.Duration) bool { return s.queue.age() > slowAfter+allowance }
 

@@ -130,7 +130,7 @@ func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common
 	}); err != nil {
 		return nil, err
 	}
-	r.pushes = push.NewCluster(r.cluster, r.sharing, pushed)
+	r.pushes = push.NewCluster(r.cluster, r.sharing, pushed, func() bool { return r.router.Isolated() })
 	kept := outbox.Options{
 		Dir: filepath.Join(n.cfg.Storage.Path, outboxDir), FS: n.cfg.disk, MaxBytes: int64(c.OutboxSize),
 		Logger: n.logger, Registerer: n.registry,
