@@ -85,6 +85,6 @@
 // rules are deferred without losing a timestamp. Alerting rules that missing series cannot trigger are evaluated meanwhile: see
 // backlog.go.
 //
-// An active site copies the time of a long outage from the other site, including the results of rules. It evaluates only what is
-// still missing afterwards, and goes on with the present meanwhile: see makeup.go.
+// An active site copies the time of a long outage from the other site, including the results of rules. Meanwhile it leaves the
+// rules that read this time to that site (othersite.go), and afterwards it records what is still missing (makeup.go).
 package ruler

@@ -46,6 +46,8 @@ type evaluation struct {
 	continues int64
 	// inherits is set if the rules only take over the alerts of that cluster.
 	inherits bool
+	// makesUp is set for a timestamp that an active site has skipped.
+	makesUp bool
 
 	// held counts the labels and annotations of all alerts. Whoever has called run releases it.
 	held alert.Memory
@@ -77,6 +79,7 @@ type result struct {
 	samples []Sample // including stale markers of series that ended
 	series  seriesSet
 	alerts  []*alert.Alert // of an alerting rule
+	found   []alert.Found  // by its expression; only an active site keeps them
 	whole   bool           // the rule has a result, even if parts of it failed
 }
 
@@ -174,7 +177,7 @@ func (e *evaluation) rule(ctx context.Context, r *rules.Rule) {
 		report := ledger.Report{ID: r.ID}
 		e.continueLater(&report)
 		e.out.Rules = append(e.out.Rules, report)
-		e.tell(r, alert.Unknown(e.at, e.prior(r)))
+		e.tell(r, alert.Unknown(e.at, e.prior(r)), nil)
 		return
 	}
 	res, held := result{rule: r, place: len(e.out.Rules)}, e.held.Held()
@@ -203,7 +206,7 @@ func (e *evaluation) rule(ctx context.Context, r *rules.Rule) {
 	}
 	if !res.whole { // Its alerts keep their state, but Alertmanagers would treat them as resolved after a while.
 		e.held.ShrinkTo(held)
-		e.tell(r, alert.Unknown(e.at, e.prior(r)))
+		e.tell(r, alert.Unknown(e.at, e.prior(r)), nil)
 		return
 	}
 	e.waiting = append(e.waiting, res)
@@ -313,7 +316,7 @@ func (e *evaluation) write(ctx context.Context) {
 		if !together {
 			if err := e.writeOne(ctx, res); err != nil {
 				e.failed(ctx, res.place, err)
-				e.tell(res.rule, res.alerts)
+				e.tell(res.rule, res.alerts, res.found)
 				continue
 			}
 		}
@@ -351,15 +354,21 @@ func (e *evaluation) settle(res *result) {
 	if len(res.samples) == 0 && e.before.unwritten[id] { // There is nothing new to tell whether writes work.
 		e.after.unwritten[id] = true
 	}
-	e.tell(res.rule, res.alerts)
+	e.tell(res.rule, res.alerts, res.found)
 }
 
 // tell accepts the alerts of a rule, and notes those to be sent.
-func (e *evaluation) tell(r *rules.Rule, alerts []*alert.Alert) {
-	if r.Kind == rules.Alerting {
-		after, due := alert.Due(e.sending(), alerts)
-		e.after.alerts[r.ID], e.due[r.ID] = after, notices(r, due)
+func (e *evaluation) tell(r *rules.Rule, alerts []*alert.Alert, found []alert.Found) {
+	if r.Kind != rules.Alerting {
+		return
 	}
+	var due []*alert.Alert
+	if e.opts.OtherSite != nil {
+		alerts, due = e.dueAtActiveSite(alerts, found)
+	} else {
+		alerts, due = alert.Due(e.sending(), alerts)
+	}
+	e.after.alerts[r.ID], e.due[r.ID] = alerts, notices(r, due)
 }
 
 // ruleSeconds returns the total duration of the rules.
@@ -428,8 +437,11 @@ func (e *evaluation) alerting(ctx context.Context, res *result, vector promql.Ve
 		}
 	}
 	step := alert.Rule{
-		For: r.For, KeepFiringFor: r.KeepFiringFor, Limit: e.group.Limit,
-		Hold: e.coverage.hold, HoldBefore: e.coverage.holdBefore, HoldFiring: e.coverage.backlog, Away: e.coverage.away,
+		For: r.For, KeepFiringFor: r.KeepFiringFor, Limit: e.group.Limit, Away: e.coverage.away,
+		Hold: e.coverage.hold, HoldBefore: e.coverage.holdBefore, HoldFiring: e.coverage.backlog || e.coverage.readsMissing(r),
+	}
+	if e.opts.OtherSite != nil {
+		res.found = found
 	}
 	if res.alerts, err = alert.Step(step, e.at, found, before); err != nil {
 		return nil, err

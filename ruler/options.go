@@ -86,9 +86,8 @@ type Options struct {
 	// Takeover is set if this cluster has taken over from another one, whose alerts it continues.
 	Takeover Takeover
 
-	// Filled is nil unless another active site fills the holes of outages. It returns the end of the last outage whose hole is no
-	// longer waited for, and since when that is so, in Unix milliseconds.
-	Filled func() (end, since int64)
+	// OtherSite is nil unless this cluster is one of two active sites.
+	OtherSite func() OtherSite
 
 	// ExternalURL is available in templates.
 	ExternalURL *url.URL

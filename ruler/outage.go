@@ -9,6 +9,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/arrival"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // An outage is a time in which no node could ingest samples. Senders deliver these samples later. Until then an evaluation
@@ -196,7 +197,8 @@ func (u *runner) mayRun(v *ledger.View, now time.Time) bool {
 }
 
 // AwaitsSamples reports whether this cluster lacks samples up to a time, in Unix milliseconds, because of an outage: its rules
-// are waiting for buffered samples, or none have arrived for that time. Global rules must then treat the region as missing.
+// are waiting for buffered samples, none have arrived for that time, or the other active site has yet to fill the hole. Global
+// rules must then ask that site, or treat the region as missing.
 //
 // It works on any node, and does not depend on whether there are groups or on their progress. A node that has just started
 // returns true until its ledger is up to date.
@@ -207,6 +209,9 @@ func (r *Ruler) AwaitsSamples(at int64) bool {
 	}
 	view, _ := r.opts.Ledger.View()
 	if !r.isCurrent(view, now) {
+		return true
+	}
+	if other := r.otherSite(); other.Covers && len(other.unfilled(view.Outages)) > 0 {
 		return true
 	}
 	latest := now + setBack.Milliseconds()
@@ -275,10 +280,14 @@ type coverage struct {
 	// backlog is set while senders are behind. It keeps firing alerts, and leaves out the rules that missing series would affect.
 	backlog bool
 	away    []alert.Span // outages, in which no alert could be evaluated
+
+	// looks is the time of the queries. missing has the times for which the other active site stands in.
+	looks   int64
+	missing []series.Span
 }
 
 func (s *coverage) has(r *rules.Rule) bool {
-	if s.backlog && !firesEarly(*r) {
+	if !firesEarly(*r) && (s.backlog || s.readsMissing(r)) {
 		return false
 	}
 	if r.Kind == rules.Alerting {
@@ -302,15 +311,19 @@ func (r *Ruler) outages() (past []ledger.Outage) {
 // coverage returns the coverage of an evaluation. hold is used if the ledger does not record outages.
 func (u *runner) coverage(at int64, hold bool) coverage {
 	view, _ := u.opts.Ledger.View()
-	s := coverageAt(u.outages(), at-u.group.QueryOffset.Milliseconds(), u.opts.Grace, view.Alive.Quiet)
+	outages := u.outages()
+	s := coverageAt(outages, at-u.group.QueryOffset.Milliseconds(), u.opts.Grace, view.Alive.Quiet)
 	s.hold = s.hold || hold
-	s.noRecords = s.noRecords || u.awaitsFill(at-u.group.QueryOffset.Milliseconds())
+	if u.opts.OtherSite != nil {
+		u.opts.OtherSite().adjust(&s, outages)
+	}
 	return s
 }
 
 // coverageAt returns the coverage of an evaluation that queries at a time. If nothing arrives from outside, all series come from
 // our own scrapes, which find them again, or not, within a minute.
 func coverageAt(outages []ledger.Outage, looks int64, grace time.Duration, quiet bool) (s coverage) {
+	s.looks = looks
 	if quiet {
 		grace = min(grace, outage)
 	}

@@ -46,7 +46,7 @@ type runner struct {
 
 	labelCheck labelCheck
 
-	// madeUp is the time up to which outages are made up for after their holes were filled. It is 0 before that is known.
+	// madeUp is the time up to which skipped timestamps have been made up for at an active site. It is 0 before that is known.
 	madeUp int64
 
 	deferred int64 // see ledger.Group.Deferred
@@ -189,12 +189,13 @@ func (r *Ruler) due(g *rules.Group, at int64) time.Time {
 // tellAgain repeats the alerts of the ledger, since the previous node may have died before it sent them.
 func (u *runner) tellAgain() {
 	s := alert.Sending{At: u.at, Now: time.Now().UnixMilli(), Interval: u.group.Interval, Resend: u.opts.Resend}
+	covered, outages := u.otherSite().Covers, u.outages()
 	var all []Notice
 	for i := range u.group.Rules {
 		r := &u.group.Rules[i]
 		var told []*alert.Alert
 		for _, a := range u.memory.alerts[r.ID] {
-			if a.LastSentAt != 0 {
+			if a.LastSentAt != 0 && !(covered && Unconfirmed(a, outages)) {
 				again := *a
 				again.ValidUntil = s.Valid()
 				told = append(told, &again)

@@ -147,8 +147,8 @@ func (e *evaluation) lastRecorded(ctx context.Context) int64 {
 // may have gone on evaluating, and its results may have been merged while this cluster was waiting for senders. Those of
 // another active site fill holes.
 func (e *evaluation) omitMerged(ctx context.Context, res *result) error {
-	madeUp := slices.ContainsFunc(e.coverage.away, func(s alert.Span) bool { return e.looks() <= s.To })
-	if e.opts.Takeover.At == 0 && e.opts.Filled == nil || !madeUp || len(res.samples) == 0 {
+	madeUp := e.makesUp || slices.ContainsFunc(e.coverage.away, func(s alert.Span) bool { return e.looks() <= s.To })
+	if e.opts.Takeover.At == 0 && e.opts.OtherSite == nil || !madeUp || len(res.samples) == 0 {
 		return nil
 	}
 

@@ -36,11 +36,11 @@ type Hole struct {
 func (h *Hole) followsOutage() bool { return h.Outage != series.Span{} }
 
 // skippedByRule returns the time for which this site has not evaluated the rule of a series. Recording rules catch up on the last
-// timestamps before an outage, but alerting rules resume at its end.
+// timestamps before an outage and on those after it, but alerting rules resume only when the targets have been scraped.
 func (h *Hole) skippedByRule(ls series.Labels) series.Span {
 	span := series.Span{Mint: h.Outage.Mint + 1, Maxt: h.Outage.Maxt}
 	if name := string(ls.Get(model.MetricNameLabel)); name == "ALERTS" || name == "ALERTS_FOR_STATE" {
-		span.Mint -= unevaluated
+		span = series.Span{Mint: span.Mint - unevaluated, Maxt: h.Maxt}
 	}
 	return span
 }

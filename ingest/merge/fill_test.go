@@ -76,7 +76,7 @@ func TestFillOfTheLastEvaluationBeforeAnOutage(t *testing.T) {
 		series series.Labels
 		want   string
 	}{
-		"an alert is copied":                    {alerts, "0=1 1=1 2=1 3=2 4=2 5=2 6=2"},
+		"an alert is copied":                    {alerts, "0=1 1=1 2=1 3=2 4=2 5=2 6=2 7=2"},
 		"a recording rule is evaluated instead": {recorded, "0=1 1=1 2=1 4=2 5=2 6=2"},
 	} {
 		t.Run(name, func(t *testing.T) {

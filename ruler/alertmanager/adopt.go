@@ -3,6 +3,7 @@ package alertmanager
 import (
 	"time"
 
+	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 )
 
@@ -72,9 +73,11 @@ func (d *dispatcher) adoptLog(l *lane, now time.Time) {
 		return
 	}
 	a := adoption{own: log.own, other: log.other, current: log.current(now)}
+	seen := map[state.Hash]bool{}
 	for _, it := range l.members {
 		if !it.Resolved {
 			a.firing = append(a.firing, it.key)
+			seen[it.key] = seen[it.key] || !d.onlyKept(it, now)
 		}
 	}
 	a.firing = state.NewSet(a.firing)
@@ -86,7 +89,7 @@ func (d *dispatcher) adoptLog(l *lane, now time.Time) {
 	var confirmed state.Set
 	for _, key := range disputed {
 		switch since := before[key]; {
-		case since.IsZero() || d.other.recovering:
+		case since.IsZero() || !seen[key]:
 			l.disputed[key] = now
 		case now.Sub(since) < siteTimeout:
 			l.disputed[key] = since
@@ -96,6 +99,15 @@ func (d *dispatcher) adoptLog(l *lane, now time.Time) {
 	}
 	forget(next, confirmed)
 	d.setEntry(next)
+}
+
+// onlyKept reports whether an alert may be firing only because it is kept through an outage of this site.
+func (d *dispatcher) onlyKept(it *item, now time.Time) bool {
+	if it.Rule == "" {
+		return now.Sub(d.inTouch) < d.opts.Grace && it.UpdatedAt < d.inTouch.UnixMilli()
+	}
+	own, known := d.rules.alerts[it.id]
+	return !known || ruler.Unconfirmed(own.source, d.other.outages)
 }
 
 // reconsider returns a member of a flush as the two sites see it together.

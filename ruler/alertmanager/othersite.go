@@ -32,8 +32,8 @@ type otherSite struct {
 	log *siteLog
 	// needsSilences is set if the other site may not know that some silences have ended.
 	needsSilences bool
-	// recovering is set while alerts may be firing here only because they are kept through an outage.
-	recovering bool
+	// outages are this site's.
+	outages []ledger.Outage
 }
 
 // siteLog is the state of the other site at one moment. It is immutable.
@@ -125,11 +125,7 @@ func (l *siteLog) current(now time.Time) bool {
 // readOtherSite begins a round with the newest log of the other site.
 func (d *dispatcher) readOtherSite(rules *ledger.View, now time.Time) {
 	o := d.other
-	resumed := d.inTouch
-	if n := len(rules.Outages); n > 0 && rules.Outages[n-1].Over > resumed.UnixMilli() {
-		resumed = time.UnixMilli(rules.Outages[n-1].Over)
-	}
-	o.recovering = rules.Waiting() != nil || now.Sub(resumed) < d.opts.Grace
+	o.outages = rules.Outages
 
 	latest := o.latest.Load()
 	if latest == o.log {

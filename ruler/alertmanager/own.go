@@ -40,6 +40,8 @@ type ownAlert struct {
 	*state.Alert
 	id    state.Hash
 	phase alert.State
+	// source is the alert in the ledger.
+	source *alert.Alert
 }
 
 type ruleName struct{ owner, name string }
@@ -94,7 +96,7 @@ func (o *ownAlerts) convert(g *ledger.Group) *ownGroup {
 				Owner: g.Key.Owner, Rule: rule.Name, Labels: labelSet(sent), Annotations: labelSet(a.Annotations), GeneratorURL: link,
 				Before: changedLabels(a.Labels, sent), StartsAt: a.FiredAt, EndsAt: a.ResolvedAt,
 			}
-			out.alerts = append(out.alerts, ownAlert{one, one.ID(), a.State})
+			out.alerts = append(out.alerts, ownAlert{one, one.ID(), a.State, a})
 		}
 	}
 	return out

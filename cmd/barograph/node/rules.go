@@ -54,7 +54,7 @@ func (s *stack) openRules(*scope) (err error) {
 		Takeover: s.takeover(), Logger: s.logger, Registerer: s.registry,
 	}
 	if s.isActive {
-		opts.Filled = func() (end, since int64) { return s.site.Load().Filled() }
+		opts.OtherSite = func() ruler.OtherSite { return ruler.OtherSite(s.site.Load().Coverage()) }
 	}
 	if s.member != nil {
 		if r.former, err = s.formerStates(s.peers.Self()); err != nil {

@@ -49,9 +49,10 @@ type activeSites struct {
 	// repeats is how often a site has died and returned. endedAt is when the group of ended_job was last deleted.
 	repeats int
 	endedAt time.Time
-	// holes are the periods in which neither site ran, and lost has those of each site.
+	// holes are the periods in which neither site ran.
 	holes []period
-	lost  map[*simSite][]period
+	// restarts are the periods after which rules do not wait for a fill: short outages, and returns without a link.
+	restarts []period
 }
 
 // notificationTiming has the settings of the route.
@@ -61,7 +62,7 @@ type notificationTiming struct{ wait, interval time.Duration }
 var notificationTimings = []notificationTiming{{30 * time.Second, 5 * time.Minute}, {time.Second, 2 * time.Second}, {10 * time.Second, time.Minute}}
 
 func newActiveSites(t *testing.T, seed uint64) *activeSites {
-	m := &activeSites{twoSites: newTwoSites(t, seed), seen: map[string]int{}, outstanding: map[string]string{}, lost: map[*simSite][]period{}}
+	m := &activeSites{twoSites: newTwoSites(t, seed), seen: map[string]int{}, outstanding: map[string]string{}}
 	m.timing = notificationTimings[seed%uint64(len(notificationTimings))]
 	m.note("notifications have the timing %+v", m.timing)
 

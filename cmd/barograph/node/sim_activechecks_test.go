@@ -108,8 +108,18 @@ func (m *activeSites) checkSeries(n *simNode, p period) {
 	// A rule that was evaluated before the fill would have missed the scraped series.
 	for _, s := range m.samplesOf(n, "inputs", p) {
 		dark := slices.ContainsFunc(m.holes, func(h period) bool { return s.Timestamp.Time().After(h.from) && s.Timestamp.Time().Before(h.to) })
-		if s.Value != 2 && !dark && !m.justReturned(s.Timestamp.Time()) {
+		if s.Value != 2 && !dark {
 			m.fail("inputs is %v at %.3f on %s", s.Value, m.elapsed(s.Timestamp), n.name)
+		}
+	}
+
+	// So would one with a range that reaches into the hole. Where the sites' samples meet, one may be missing.
+	const window = 2 * time.Minute
+	for _, s := range m.samplesOf(n, "scrapes", period{p.from.Add(window), p.to.Add(window)}) {
+		at := s.Timestamp.Time()
+		inWindow := func(gap period) bool { return at.After(gap.from) && at.Before(gap.to.Add(window)) }
+		if !slices.ContainsFunc(slices.Concat(m.holes, m.restarts), inWindow) && int(s.Value) < int(window/scrapeInterval)-2 {
+			m.fail("scrapes is %v at %.3f on %s", s.Value, m.elapsed(s.Timestamp), n.name)
 		}
 	}
 
@@ -119,13 +129,6 @@ func (m *activeSites) checkSeries(n *simNode, p period) {
 			m.fail("%s has %v samples of a group after its deletion", n.name, got)
 		}
 	}
-}
-
-// justReturned reports whether a site may not have scraped its target yet. The rebuilt other site has copied its results.
-func (m *activeSites) justReturned(at time.Time) bool {
-	return slices.ContainsFunc(slices.Concat(slices.Collect(maps.Values(m.lost))...), func(p period) bool {
-		return at.After(p.to) && at.Before(p.to.Add(serviceTimeout))
-	})
 }
 
 func (m *activeSites) valuesOf(n *simNode, expr string, at time.Time) (values []float64) {

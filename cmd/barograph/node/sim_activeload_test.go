@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// Only Odd and OneSided may change. Each of the other alerts would show a false reset, a gap, or a sum of two sites' samples.
+	// Only Odd and OneSided may change. Missing and Reset would show a false reset, a gap, or a sum of two sites' samples.
 	activeRules = `
 groups:
 - name: file
@@ -20,7 +20,9 @@ groups:
   - {record: ruled, expr: time()}
   - {record: inputs, expr: 'count({__name__=~"scraped_total|steady", i="2"})'}
   - {alert: Missing, expr: 'absent_over_time(steady[90s]) or absent_over_time(scraped_total[90s]) or absent(batch_done)', for: 30s}
+  - {record: scrapes, expr: 'count_over_time(scraped_total[2m])'}
   - {alert: Reset, expr: 'resets(records_total[5m]) > 0 or resets(batch_done[5m]) > 0 or resets(scraped_total[5m]) > 0'}
+  - {alert: FromTheStart, expr: vector(1)}
   - {alert: Odd, expr: flag % 2 == 1}
   - {alert: OneSided, expr: one_sided == 1}
 `

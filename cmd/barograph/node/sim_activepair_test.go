@@ -85,3 +85,30 @@ func TestOnlyThePrimaryOfActiveSitesHasDuties(t *testing.T) {
 		}
 	})
 }
+
+// The secondary has missed the end of an alert, which begins again when the primary is gone.
+func TestAlertThatEndedDuringAnOutageFiresAgain(t *testing.T) {
+	for _, outage := range []time.Duration{time.Minute, 5 * time.Minute} {
+		withIdlePair(t, func(t *testing.T, m *activeSites) {
+			m.flip(exactlyOnce)
+			m.crashSite(m.standby)
+			m.flipFlag()
+			time.Sleep(outage)
+			require.Equal(t, []string{"firing", "resolved"}, m.webhook.statuses("Odd"))
+
+			m.startSite(m.standby)
+			time.Sleep(sharingDelay)
+			m.crashSite(m.primary)
+			m.flipFlag()
+			time.Sleep(time.Minute + detectionDelay + takeoverDeadline) // Rules resume after a minute.
+			require.Equal(t, []string{"firing", "resolved", "firing"}, m.webhook.statuses("Odd"))
+		})
+	}
+}
+
+func TestNewActiveSitesNotifyOnce(t *testing.T) {
+	withIdlePair(t, func(t *testing.T, m *activeSites) {
+		time.Sleep(5 * time.Minute)
+		require.Equal(t, []string{"firing"}, m.webhook.statuses("FromTheStart"))
+	})
+}

@@ -104,7 +104,6 @@ func (m *activeSites) goDown(s *simSite) (restart func()) {
 	}
 
 	return func() {
-		m.lost[s] = append(m.lost[s], period{crashed, time.Now()})
 		m.endedAt = ended
 		m.repeats++
 		m.startSite(s)
@@ -115,16 +114,16 @@ func (m *activeSites) loseSite(s *simSite) { m.goDown(s)() }
 
 // returnWithoutLink lets a site return while it can't reach the other one. Its pushed groups have their old values until then.
 func (m *activeSites) returnWithoutLink(s *simSite) {
-	crashed := time.Now()
 	m.crashSite(s)
 	time.Sleep(m.between(2*time.Minute, 10*time.Minute))
 	m.changeShared(s.other)
 
 	heal := m.cut(m.sites()...)
+	returned := time.Now()
 	m.startSite(s)
-	m.lost[s] = append(m.lost[s], period{crashed, time.Now()})
 	time.Sleep(m.between(10*time.Second, 90*time.Second))
 	heal()
+	m.restarts = append(m.restarts, period{returned, time.Now()})
 	m.repeats++
 }
 
@@ -134,17 +133,26 @@ func (m *activeSites) crashWhileFilling(s *simSite) {
 	time.Sleep(m.between(time.Second, 90*time.Second))
 	crashed := time.Now()
 	m.powerCut(s)
-	m.lost[s] = append(m.lost[s], period{crashed, time.Now()})
+	m.noteRestart(crashed)
 	m.repeats++
+}
+
+// noteRestart records an outage that has just ended, if it was short.
+func (m *activeSites) noteRestart(began time.Time) {
+	if time.Since(began) <= 70*time.Second {
+		m.restarts = append(m.restarts, period{began, time.Now().Add(scrapeInterval)})
+	}
 }
 
 // restartSite is too short an outage for anybody to be paged.
 func (m *activeSites) restartSite(s *simSite) {
 	status := m.flipFlag()
 	time.Sleep(m.between(0, detectionDelay))
+	stopped := time.Now()
 	m.stopSite(s)
 	time.Sleep(m.between(time.Second, 50*time.Second))
 	m.startSite(s)
+	m.noteRestart(stopped)
 	m.expectPages("Odd", atMostTwice, status)
 	m.repeats++
 }
@@ -178,7 +186,7 @@ func (m *activeSites) replaceDisks(s *simSite) {
 
 // convertSecondary replaces the secondary with a standby, and later makes that active.
 func (m *activeSites) convertSecondary() {
-	s, stopped := m.standby, time.Now()
+	s := m.standby
 	m.load.stopQueues[s]()
 	m.stopSite(s)
 	m.replaceDisks(s)
@@ -191,7 +199,6 @@ func (m *activeSites) convertSecondary() {
 	m.configureActive(s)
 	m.startSite(s)
 	m.startQueues(s)
-	m.lost[s] = append(m.lost[s], period{stopped, time.Now()})
 	m.repeats++
 	m.finishBatch(m.sites()...)
 	m.flip(atMostTwice)
@@ -218,7 +225,6 @@ func (m *activeSites) promoteDuringCut() {
 // loseBoth leaves a time for which only the senders have samples.
 func (m *activeSites) loseBoth() {
 	first := m.sites()[m.faults.IntN(2)]
-	crashed := time.Now()
 	m.crashSite(first)
 	time.Sleep(m.between(time.Second, 90*time.Second))
 
@@ -231,9 +237,6 @@ func (m *activeSites) loseBoth() {
 	time.Sleep(m.between(time.Second, time.Minute))
 	m.startSite(returns.other)
 
-	for _, s := range m.sites() {
-		m.lost[s] = append(m.lost[s], period{crashed, time.Now()})
-	}
 	m.repeats += 2
 }
 

@@ -22,11 +22,14 @@ type Pair struct {
 	History *series.Span `json:"history,omitempty"`
 
 	// These have the end of the last outage: that was added to Holes, after which the values of pushed groups were fetched, and
-	// for whose hole rules no longer wait. FilledAt is when Filled has changed.
-	Queued   int64 `json:"queued,omitempty"`
-	Primed   int64 `json:"primed,omitempty"`
-	Filled   int64 `json:"filled,omitempty"`
-	FilledAt int64 `json:"filledAt,omitempty"`
+	// for whose hole rules no longer wait.
+	Queued int64 `json:"queued,omitempty"`
+	Primed int64 `json:"primed,omitempty"`
+	Filled int64 `json:"filled,omitempty"`
+
+	// The site last lacked samples from Incomplete until FilledAt.
+	Incomplete int64 `json:"incomplete,omitempty"`
+	FilledAt   int64 `json:"filledAt,omitempty"`
 }
 
 // UnknownStart is the start of Pair.History until the other site has said where its samples begin.
@@ -44,7 +47,11 @@ func (p Pair) Missing() time.Duration {
 	for _, h := range p.Holes {
 		length += h.Left.Maxt - h.Left.Mint
 	}
-	if h := p.History; h != nil && h.Mint != UnknownStart {
+	switch h := p.History; {
+	case h == nil:
+	case h.Mint == UnknownStart:
+		length += h.Maxt - p.Since
+	default:
 		length += h.Maxt - h.Mint
 	}
 	return time.Duration(length) * time.Millisecond

@@ -13,8 +13,10 @@ import (
 )
 
 var (
-	errNoPartner = errors.New("none of the URLs in barograph.follow belongs to an active site that has finalized its upgrade to 0.5.0")
-	errThirdSite = errors.New("barograph.follow names more than one other active site, but a region can have only two")
+	errOwnURLs      = errors.New("the URLs in barograph.follow lead only to this site itself")
+	errNotActive    = errors.New("the site at the URLs in barograph.follow runs without mode: active")
+	errNotFinalized = errors.New("both sites must have finalized their upgrade to 0.5.0")
+	errThirdSite    = errors.New("barograph.follow names more than one other active site, but a region can have only two")
 )
 
 // active reports whether this site is one of two active ones.
@@ -28,13 +30,27 @@ func (v view) partner() *Status {
 	return v.find(func(o *Status) bool { return o.Active && o.Finalized })
 }
 
+func (v view) whyNoPartner() error {
+	switch {
+	case v.err != nil:
+		return v.err
+	case v.pending:
+		return errors.New("the other site has not responded yet")
+	case len(v.sites) == 0:
+		return errOwnURLs
+	case v.find(func(o *Status) bool { return o.Active || o.Primary }) == nil:
+		return errNotActive
+	}
+	return errNotFinalized
+}
+
 // partner returns the other active site, or why there is none.
 func (s *Site) partner() (*Status, error) {
 	v := s.watcher.view()
 	other := v.partner()
 	switch {
 	case other == nil || !s.finalized():
-		return nil, cmp.Or(v.err, errNoPartner)
+		return nil, v.whyNoPartner()
 	case v.find(func(o *Status) bool { return o.Active && o != other }) != nil:
 		return nil, errThirdSite
 	}
@@ -98,7 +114,7 @@ func (s *situation) decideActive(m *standby.Cursor) step {
 func activate(m *standby.Cursor, now time.Time) {
 	started := now.UnixMilli()
 	pair := standby.Pair{
-		Since: started, Queued: started, Filled: started,
+		Since: started, Queued: started, Filled: started, Incomplete: started,
 		History: &series.Span{Mint: standby.UnknownStart, Maxt: started + holeMargin.Milliseconds()},
 	}
 	if !m.IsPrimary() && m.At != 0 { // As a standby, it has repeated the deletions up to then.

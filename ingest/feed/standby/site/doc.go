@@ -41,7 +41,10 @@
 //	share.go   every ten seconds: the other site's silences and deletions, and on the secondary its rule groups
 //	fill.go    after an outage: the samples of that time (holes.go), beginning with the values of pushed groups (prime.go)
 //
-// Nothing else crosses the link, and no write, query or rule waits for it. A primary that has resigned keeps its rule groups until
+// Nothing else crosses the link, and no write or query waits for it. Rules that read a hole are left to the other site only while
+// that responds (coverage.go).
+//
+// A primary that has resigned keeps its rule groups until
 // its successor has taken over their changes, as above, but no samples are merged.
 //
 // Until its upgrade to 0.5.0 is finalized, a site only watches the others.

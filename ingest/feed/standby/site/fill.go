@@ -93,7 +93,11 @@ func (f *filler) fillNext(ctx context.Context) error {
 
 	f.current = piece{}
 	err = f.change(ctx, func(m *standby.Cursor) error {
-		removePiece(&m.Site.Pair, next)
+		p := &m.Site.Pair
+		removePiece(p, next)
+		if len(p.Holes) == 0 && p.History == nil {
+			p.FilledAt = time.Now().UnixMilli()
+		}
 		return nil
 	})
 	if pair = f.cursor().Site.Pair; err == nil && len(pair.Holes) == 0 && pair.History == nil {
@@ -204,13 +208,4 @@ func (f *filler) releaseRules(ctx context.Context, givenUp bool) error {
 		}
 		return nil
 	})
-}
-
-// Filled implements ruler.Options.Filled.
-func (s *Site) Filled() (end, since int64) {
-	if now := time.Now().UnixMilli(); !s.finalized() { // Nothing is filled.
-		return now, now
-	}
-	pair := s.cursor().Site.Pair
-	return pair.Filled, pair.FilledAt
 }

@@ -30,7 +30,7 @@ func (h *health) observeActive(m standby.Cursor, v view, now time.Time) {
 	// A site in another mode is a problem of its own.
 	other := cmp.Or(v.partner(), v.find(func(o *Status) bool { return o.Active || o.Primary || o.ID == m.Primary }))
 	needed := m.Primary != "" || !m.IsPrimary() || v.err != nil
-	h.update(probed{needed: needed, site: other, err: cmp.Or(v.err, errNoPartner), lastRead: m.Site.Pair.Seen}, now)
+	h.update(probed{needed: needed, site: other, err: v.whyNoPartner(), lastRead: m.Site.Pair.Seen}, now)
 }
 
 // probed is what a node knows about the site that it watches.

@@ -15,6 +15,8 @@ const (
 	holeMargin = time.Minute
 	// holeSettleTime is how long after the end of a hole both sites have stored its samples.
 	holeSettleTime = 10 * time.Second
+	// makeUpTime is how long after a fill recording rules may still be making up for the timestamps that they have skipped.
+	makeUpTime = 15 * time.Minute
 	// maxHoles is the number of holes that are recorded. A further outage extends the last one.
 	maxHoles = 64
 
@@ -33,6 +35,9 @@ func queueHoles(p *standby.Pair, outages []Outage, now time.Time, retention time
 	for _, o := range outages {
 		if !o.Over || o.Maxt <= p.Queued || o.Maxt > now.UnixMilli() {
 			continue
+		}
+		if p.Filled >= p.Queued && p.History == nil && o.Mint-p.FilledAt > makeUpTime.Milliseconds() {
+			p.Incomplete = o.Mint
 		}
 		p.Queued = o.Maxt
 		hole := standby.Hole{Outage: o.Span, Left: series.Span{Mint: o.Mint - holeMargin.Milliseconds(), Maxt: o.Maxt + holeMargin.Milliseconds()}}

@@ -81,6 +81,9 @@ type Status struct {
 	Active  bool              `json:"active,omitempty"`
 	Series  int               `json:"series,omitempty"`
 	Digests map[string]string `json:"digests,omitempty"`
+	// Unfilled is set if an active site has samples to copy. UpSince is the end of its last outage, in ms.
+	Unfilled bool  `json:"unfilled,omitempty"`
+	UpSince  int64 `json:"upSince,omitempty"`
 
 	Details
 	Configuration map[string]string `json:"configuration,omitempty"`
@@ -177,6 +180,7 @@ func (s *Site) status(ctx context.Context, q request) Status {
 	}
 	if s.active() {
 		status.Active, status.Series, status.Digests = true, s.opts.Active.Series(), s.opts.Active.Digests()
+		s.describeCoverage(&status, m)
 	}
 
 	if q.Details {

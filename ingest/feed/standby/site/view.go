@@ -66,6 +66,13 @@ func (v view) nextTerm(own uint64) uint64 {
 	return highest + 1
 }
 
+// hasActivePair reports whether an active site responds whose partner is not this one.
+func (v view) hasActivePair(self string) bool {
+	return v.find(func(s *Status) bool {
+		return s.Active && s.Source != "" && s.Source != self && !slices.Contains(s.Reaches, self)
+	}) != nil
+}
+
 // switching reports whether another site is in a planned switch.
 func (v view) switching() bool {
 	return v.find(func(s *Status) bool { return s.Phase != "" }) != nil

@@ -1,0 +1,148 @@
+package ruler_test
+
+import (
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prometheus/prometheus/promql"
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+)
+
+const activeRules = `
+- name: active
+  interval: 15s
+  rules:
+  - {record: seen, expr: 'sum(increase(x[10m]))'}
+  - {alert: Sparse, expr: 'count_over_time(x[10m]) < 30'}
+  - {alert: Busy, expr: 'rate(x[10m]) > 1'}
+  - {alert: Ended, expr: ended}
+  - {alert: New, expr: new}
+`
+
+// activeSite is a standalone node that has just returned from an outage. The alert Ended has ended meanwhile.
+type activeSite struct {
+	*fleet
+	other       atomic.Pointer[ruler.OtherSite]
+	death, back time.Time
+	// hole is set while range queries lack the samples of the outage.
+	hole, ended, begun atomic.Bool
+}
+
+func returnFromOutage(t *testing.T, covered bool) *activeSite {
+	t.Helper()
+	s := &activeSite{fleet: newFleet(t, 1, activeRules)}
+	s.other.Store(&ruler.OtherSite{Covers: covered})
+	s.edit = func(o *ruler.Options) {
+		o.Last, o.OtherSite = s.last, func() ruler.OtherSite { return *s.other.Load() }
+	}
+
+	choose := func(flag *atomic.Bool, set, unset promql.Vector) func(int64) (promql.Vector, error) {
+		return func(int64) (promql.Vector, error) {
+			if flag.Load() {
+				return set, nil
+			}
+			return unset, nil
+		}
+	}
+	s.answers["sum(increase(x[10m]))"] = choose(&s.hole, one(1), one(10))
+	s.answers["count_over_time(x[10m]) < 30"] = choose(&s.hole, one(1), nil)
+	s.answers["rate(x[10m]) > 1"] = choose(&s.hole, nil, one(2))
+	s.answers["ended"] = choose(&s.ended, nil, one(1))
+	s.answers["new"] = choose(&s.begun, one(1), nil)
+
+	s.startAll()
+	time.Sleep(3 * time.Minute)
+	s.kill(0)
+	s.death = time.Now()
+	time.Sleep(8 * time.Minute)
+
+	s.hole.Store(true)
+	s.ended.Store(true)
+	s.back = time.Now()
+	s.startAll()
+	return s
+}
+
+func (s *activeSite) fill() {
+	s.hole.Store(false)
+	now := time.Now().UnixMilli()
+	s.other.Store(&ruler.OtherSite{Covers: true, Filled: now, Incomplete: series.Span{Mint: s.death.UnixMilli(), Maxt: now}})
+}
+
+// sentSinceReturn counts the notices of an alert.
+func (s *activeSite) sentSinceReturn(name string) (firing, resolved int) {
+	for _, n := range s.told(name) {
+		switch {
+		case n.at.Before(s.back):
+		case n.EndsAt > n.at.UnixMilli():
+			firing++
+		default:
+			resolved++
+		}
+	}
+	return firing, resolved
+}
+
+func TestRulesThatReadAHoleAreLeftToTheOtherSite(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := returnFromOutage(t, true)
+		s.begun.Store(true)
+		time.Sleep(8 * time.Minute) // That is longer than the grace period.
+		require.NotEmpty(t, s.told("New"), "other alerts do not wait for the fill")
+
+		s.fill()
+		time.Sleep(time.Minute)
+		require.Empty(t, s.told("Sparse"))
+		firing, resolved := s.sentSinceReturn("Busy")
+		require.Positive(t, firing)
+		require.Zero(t, resolved)
+		firing, resolved = s.sentSinceReturn("Ended")
+		require.Zero(t, firing, "the other site has sent its end")
+		require.Positive(t, resolved)
+
+		times := slices.DeleteFunc(s.timestamps(seenSeries), func(at int64) bool { return at < s.back.UnixMilli() })
+		require.Less(t, times[0], s.back.Add(15*time.Second).UnixMilli())
+		for i, at := range times {
+			require.Equal(t, times[0]+int64(i)*15_000, at)
+			require.Equal(t, []float64{10}, s.written[seenSeries][at])
+		}
+	})
+}
+
+func TestAlertsAreNotHeldAfterAFill(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := returnFromOutage(t, true)
+		time.Sleep(80 * time.Second)
+		s.fill()
+		time.Sleep(30 * time.Second)
+		_, resolved := s.sentSinceReturn("Ended")
+		require.Equal(t, 1, resolved)
+	})
+}
+
+func TestSiteThatIsAloneEvaluatesAllRules(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := returnFromOutage(t, false)
+		time.Sleep(2 * time.Minute)
+		require.NotEmpty(t, s.told("Sparse"))
+		firing, resolved := s.sentSinceReturn("Ended")
+		require.Positive(t, firing, "it may only lack its series")
+		require.Zero(t, resolved)
+	})
+}
+
+func TestGlobalRulesAvoidASiteWithAHole(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := returnFromOutage(t, true)
+		time.Sleep(3 * time.Minute)
+		require.True(t, s.nodes[0].AwaitsSamples(time.Now().UnixMilli()))
+		s.fill()
+		require.False(t, s.nodes[0].AwaitsSamples(time.Now().UnixMilli()))
+	})
+}
