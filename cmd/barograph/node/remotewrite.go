@@ -69,7 +69,7 @@ func (s *stack) senderPromotion() *sender.Promotion {
 	}
 
 	return &sender.Promotion{
-		At: role.Promoted,
+		At: role.Promoted, Active: s.isActive,
 		Newest: func(ctx context.Context) (int64, error) {
 			newest, ok, err := s.engine.Shards().Newest(ctx, time.Now().Add(-s.retention.Raw()).UnixMilli(), role.Until)
 			if !ok {

@@ -23,6 +23,8 @@ const (
 type Promotion struct {
 	// At is the time of the promotion in ms. It must be the same on all nodes.
 	At int64
+	// Active is set if the site has samples of its own, whose timestamps may differ from those of the former primary.
+	Active bool
 	// Newest returns the timestamp of the newest sample that the standby had replicated.
 	Newest func(context.Context) (int64, error)
 	// Handover returns the last result of the function Handover at the former primary, or nil if that is unknown.
@@ -71,18 +73,27 @@ func (p *Promotion) unsent() (u unsent) {
 	return u
 }
 
+// overlap returns how far before the former primary's last report sending resumes. A standby repeats the same samples, but those of
+// an active site would be stored beside them.
+func (p *Promotion) overlap() int64 {
+	if p.Active {
+		return maxSkew
+	}
+	return rewind
+}
+
 // queue continues one of the former primary's queues.
-func (u unsent) queue(key string, promoted, now int64) queue {
+func (u unsent) queue(key string, p *Promotion, now int64) queue {
 	former := u.Queues[key]
 
 	// The writes after its last report are unknown. They are recent, or follow what lagging writers wrote last.
-	due := append([]series.Span{{Mint: u.Known - rewind, Maxt: now + ahead}}, former.Due...)
+	due := append([]series.Span{{Mint: u.Known - p.overlap(), Maxt: now + ahead}}, former.Due...)
 	for _, s := range u.Recent {
 		due = append(due, series.Span{Mint: s.Mint, Maxt: min(s.Maxt+rewind, now+ahead)})
 	}
 
 	// It may have sent any part of that before it stopped.
-	q := queue{Start: former.Start, Sent: promoted, CaughtUp: former.CaughtUp}
+	q := queue{Start: former.Start, Sent: p.At, CaughtUp: former.CaughtUp}
 	for _, s := range due {
 		q = q.with(feed.Backlog{{Span: s, Changed: feed.AllPartitions()}})
 	}
@@ -106,7 +117,7 @@ func (l *leader) initialQueue(ctx context.Context, key string, start, now int64)
 	case start > p.At+window:
 		return newQueue(start, now), nil
 	case handedOver:
-		return former.queue(key, p.At, now), nil
+		return former.queue(key, p, now), nil
 	}
 
 	// The primary has sent an unknown part of the newest samples.

@@ -61,11 +61,13 @@ func TestBacklogMovesBetweenSites(t *testing.T) {
 func TestHandoverFormat(t *testing.T) {
 	const stored = `{"version":1,"known":9000000,"recent":[{"Mint":5000000,"Maxt":5001000}],
 		"queues":{"k":{"start":1000,"caught_up":2000,"due":[{"Mint":2000,"Maxt":3000}]}}}`
-	var starts []int64
-	for _, r := range promotion(0, []byte(stored)).unsent().queue("k", 9_000_000, 9_000_000).Backlog {
-		starts = append(starts, r.Mint)
+	for active, overlap := range map[bool]int64{false: rewind, true: maxSkew} {
+		var starts []int64
+		for _, r := range promotion(0, []byte(stored)).unsent().queue("k", &Promotion{At: 9_000_000, Active: active}, 9_000_000).Backlog {
+			starts = append(starts, r.Mint)
+		}
+		require.Equal(t, []int64{2000, 5_000_000, 9_000_000 - overlap}, starts)
 	}
-	require.Equal(t, []int64{2000, 5_000_000, 9_000_000 - rewind}, starts)
 
 	for _, unreadable := range []string{"", "[", `{"version":2,"queues":{"k":{}}}`} {
 		require.Empty(t, promotion(0, []byte(unreadable)).unsent().Queues)
