@@ -96,8 +96,10 @@ func (e Endpoint) explain(resp *http.Response) string {
 	switch resp.StatusCode {
 	case http.StatusNotFound, http.StatusMethodNotAllowed:
 		return e.Unsupported
-	case http.StatusUnauthorized, http.StatusForbidden:
+	case http.StatusUnauthorized:
 		return "check the user and password in " + e.ConfigKey
+	case http.StatusForbidden:
+		return "check the user and password in " + e.ConfigKey + ", and that user's role"
 	}
 	return strings.ToValidUTF8(strings.TrimSpace(string(text)), "?")
 }

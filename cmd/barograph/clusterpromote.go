@@ -156,7 +156,10 @@ func (p *promotion) runCheck(ctx context.Context, s streams) error {
 		return err
 	}
 
-	fmt.Fprintf(s.out, "Lag: %s. Backlog: %s of history.\n", time.Duration(r.LagSeconds)*time.Second, backlogText(float64(r.BacklogSeconds)))
+	if !r.Active {
+		fmt.Fprintf(s.out, "Lag: %s. ", time.Duration(r.LagSeconds)*time.Second)
+	}
+	fmt.Fprintf(s.out, "Backlog: %s of history.\n", backlogText(float64(r.BacklogSeconds)))
 	for _, finding := range r.Findings {
 		fmt.Fprintln(s.out, "-", escape(finding))
 	}

@@ -115,7 +115,8 @@ func (n *Node) primaryOnly(r route) route {
 	}
 	return route{r.pattern, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if n.isSecondary() {
-			server.Unavailable(w, "copy", "This site is the secondary, which only mirrors rule groups. Change them on the primary"+n.atPrimary(req)+".")
+			server.Unavailable(w, "copy", "This site is the secondary, which only mirrors rule groups. Change them on the primary"+n.atPrimary(req)+
+				", or promote this site if there is none.")
 			return
 		}
 		r.handler.ServeHTTP(w, req)

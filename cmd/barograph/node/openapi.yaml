@@ -2081,6 +2081,7 @@ paths:
                     properties:
                       lagSeconds: {type: integer}
                       owedSeconds: {type: integer}
+                      active: {type: boolean, description: 'It is an active site, which has no lag.'}
                       findings: {type: array, items: {type: string}}
         default: {$ref: '#/components/responses/Error'}
   /api/v1/cluster/demote:

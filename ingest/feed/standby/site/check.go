@@ -17,6 +17,8 @@ type Readiness struct {
 	// LagSeconds is the age of the newest samples, and BacklogSeconds the length of the history that is still to be read.
 	LagSeconds     int64 `json:"lagSeconds"`
 	BacklogSeconds int64 `json:"owedSeconds"`
+	// Active is set for an active site, which has no lag.
+	Active bool `json:"active,omitempty"`
 	// Findings are sentences about what would be missing or different. There are none if the site is ready.
 	Findings []string `json:"findings"`
 }
@@ -35,7 +37,7 @@ func (s *Site) Check(ctx context.Context) Readiness {
 		return r
 	}
 	if s.active() {
-		r.BacklogSeconds = int64(m.Site.Pair.Missing().Seconds())
+		r.Active, r.BacklogSeconds = true, int64(m.Site.Pair.Missing().Seconds())
 		if len(m.Site.Pair.Holes) > 0 || m.Site.Pair.History != nil {
 			r.add("This site has yet to copy samples from the other one.")
 		}

@@ -185,3 +185,15 @@ func TestDrillWatchesThePrimary(t *testing.T) {
 		require.Equal(t, drill, h.current() != nil)
 	}
 }
+
+func TestWhyAnActiveSiteHasNoPartner(t *testing.T) {
+	require.Equal(t, errOwnURLs, view{}.whyNoPartner())
+	require.Equal(t, errNotActive, view{sites: []*Status{{Finalized: true}}}.whyNoPartner())
+	require.Equal(t, errNotFinalized, view{sites: []*Status{{Active: true}}}.whyNoPartner())
+}
+
+func TestFurtherStandbyRecognizesAnActivePair(t *testing.T) {
+	secondary := &Status{ID: "b", Active: true, Source: "a"}
+	require.True(t, view{sites: []*Status{secondary}}.hasActivePair("c"))
+	require.False(t, view{sites: []*Status{secondary}}.hasActivePair("a"), "its partner has yet to get mode: active")
+}

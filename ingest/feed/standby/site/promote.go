@@ -59,6 +59,9 @@ func (s *Site) Promote(ctx context.Context, o PromoteOptions) error {
 		return RefusedError{errors.New("the primary cannot hand over, because " + s.obstacle(primary))}
 	}
 	drill := s.watcher.settings().Silent
+	if !drill && !o.Force && !s.cursor().IsPrimary() && v.hasActivePair(s.opts.ClusterID()) {
+		return RefusedError{errors.New("the region has two active sites, which would not yield to this standby; promote the secondary, or add --force")}
+	}
 	if primary := v.primary(); primary != nil && primary.switches() && !drill && !o.Force && s.cursor().Site.Phase == "" {
 		if shorter := s.shorterRetention(primary); shorter != "" {
 			return RefusedError{fmt.Errorf("this site %s, so queries would lose history; to switch all the same, add --force", shorter)}
