@@ -28,6 +28,9 @@ type target struct {
 	configFile string
 	tokenFile  string
 	tenant     string
+	// isSource is set for a server other than the node; see registerSource. Only that one has headers.
+	isSource bool
+	headers  []string
 	// activeSite is set once a write has gone to one of two active sites. It is nil before there is a transport.
 	activeSite *atomic.Bool
 }
@@ -53,13 +56,16 @@ func (t *target) parseURL() (*url.URL, *url.Userinfo, error) {
 	u, err := url.Parse(strings.TrimRight(t.url, "/"))
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
 		source, text := "--url", t.url
-		if text != "" && text == os.Getenv(envURL) {
+		example := "http://localhost:11013"
+		if t.isSource {
+			source, example = "the source", "http://prometheus:9090"
+		} else if text != "" && text == os.Getenv(envURL) {
 			source = envURL
 		}
 		if at := strings.LastIndex(text, "@"); at >= 0 {
 			text = "<secret>" + text[at:]
 		}
-		return nil, nil, fmt.Errorf("%s: %q is not the address of a server (like http://localhost:11013)", source, text)
+		return nil, nil, fmt.Errorf("%s: %q is not the address of a server (like %s)", source, text, example)
 	}
 	user := u.User
 	u.User = nil
@@ -89,27 +95,33 @@ func (t *target) transport() (http.RoundTripper, error) {
 					err = yamlfile.In(t.configFile, why)
 				}
 			}
-			return nil, fmt.Errorf("--http.config.file: %w", err)
+			return nil, fmt.Errorf("%s: %w", t.flag("http.config.file"), err)
 		}
 	}
 	source, err := t.addCredentials(cfg, inURL)
 	if err != nil {
 		return nil, err
 	}
+	if err := t.addHeaders(cfg); err != nil {
+		return nil, err
+	}
 	agent := config.WithUserAgent(version.ComponentUserAgent("barograph"))
 	trusted, err := secretfile.NewClient(*cfg, "barograph", agent)
 	if err != nil {
-		return nil, fmt.Errorf("--http.config.file: %w", err)
+		return nil, fmt.Errorf("%s: %w", t.flag("http.config.file"), err)
 	}
 	others, err := secretfile.NewClient(withoutCredentials(*cfg), "barograph", agent, config.WithKeepAlivesDisabled())
 	if err != nil {
-		return nil, fmt.Errorf("--http.config.file: %w", err)
+		return nil, fmt.Errorf("%s: %w", t.flag("http.config.file"), err)
 	}
 
+	authorized := &credentialTransport{server: server, trusted: trusted, others: others, source: source, tenant: t.tenant, env: t.env(), foreign: t.isSource}
+	if t.isSource {
+		return authorized, nil
+	}
 	if t.activeSite == nil {
 		t.activeSite = new(atomic.Bool)
 	}
-	authorized := &credentialTransport{server: server, trusted: trusted, others: others, source: source, tenant: t.tenant}
 	return siteWatcher{next: authorized, active: t.activeSite}, nil
 }
 

@@ -24,35 +24,46 @@ const (
 	envTenant    = "BAROGRAPH_TENANT"
 )
 
+// credentialEnv has the names of the environment variables with the credentials for one server.
+type credentialEnv struct{ token, tokenFile, user, password string }
+
+func (t *target) env() credentialEnv {
+	if t.isSource {
+		return credentialEnv{"BAROGRAPH_SOURCE_TOKEN", "BAROGRAPH_SOURCE_TOKEN_FILE", "BAROGRAPH_SOURCE_USER", "BAROGRAPH_SOURCE_PASSWORD"}
+	}
+	return credentialEnv{envToken, envTokenFile, envUser, envPassword}
+}
+
 // addCredentials puts the credentials with the highest precedence into c, and returns where they are from, or "" if
 // there are none. inURL is the user of the server's URL, if it has one.
 func (t *target) addCredentials(c *config.HTTPClientConfig, inURL *url.Userinfo) (source string, err error) {
 	configured := c.BasicAuth != nil || c.Authorization != nil || c.OAuth2 != nil
-	urlFlag := t.url != os.Getenv(envURL)
-	token, tokenFile := os.Getenv(envToken), os.Getenv(envTokenFile)
-	user, password := os.Getenv(envUser), os.Getenv(envPassword)
+	env := t.env()
+	urlFlag := t.isSource || t.url != os.Getenv(envURL)
+	token, tokenFile := os.Getenv(env.token), os.Getenv(env.tokenFile)
+	user, password := os.Getenv(env.user), os.Getenv(env.password)
 	var (
 		bearer *config.Authorization
 		basic  *config.BasicAuth
 	)
 	switch {
 	case t.tokenFile != "":
-		source, bearer = "--token-file", &config.Authorization{Type: "Bearer", CredentialsFile: t.tokenFile}
+		source, bearer = t.flag("token-file"), &config.Authorization{Type: "Bearer", CredentialsFile: t.tokenFile}
 	case inURL != nil && (urlFlag || !configured):
 		password, _ = inURL.Password()
 		source, basic = "the URL", &config.BasicAuth{Username: inURL.Username(), Password: config.Secret(password)}
 	case configured:
-		return "--http.config.file", nil
+		return t.flag("http.config.file"), nil
 	case token != "" && tokenFile != "", token+tokenFile != "" && user+password != "":
-		return "", fmt.Errorf("set only one of %s, %s, and %s with %s", envToken, envTokenFile, envUser, envPassword)
+		return "", fmt.Errorf("set only one of %s, %s, and %s with %s", env.token, env.tokenFile, env.user, env.password)
 	case token != "":
-		source, bearer = envToken, &config.Authorization{Type: "Bearer", Credentials: config.Secret(strings.TrimSpace(token))}
+		source, bearer = env.token, &config.Authorization{Type: "Bearer", Credentials: config.Secret(strings.TrimSpace(token))}
 	case tokenFile != "":
-		source, bearer = envTokenFile, &config.Authorization{Type: "Bearer", CredentialsFile: tokenFile}
+		source, bearer = env.tokenFile, &config.Authorization{Type: "Bearer", CredentialsFile: tokenFile}
 	case user != "" && password != "":
-		source, basic = envUser+" and "+envPassword, &config.BasicAuth{Username: user, Password: config.Secret(password)}
+		source, basic = env.user+" and "+env.password, &config.BasicAuth{Username: user, Password: config.Secret(password)}
 	case user != "" || password != "":
-		return "", fmt.Errorf("set both %s and %s, or neither", envUser, envPassword)
+		return "", fmt.Errorf("set both %s and %s, or neither", env.user, env.password)
 	}
 	if bearer != nil && bearer.CredentialsFile != "" {
 		// The error leaves out the name, in case the token itself was given by mistake.
@@ -77,16 +88,20 @@ type credentialTransport struct {
 	trusted, others *http.Client // only their transports are used
 	source          string       // of the credentials
 	tenant          string
+	env             credentialEnv
+	foreign         bool // The server need not be Barograph.
 }
 
 // RoundTrip implements http.RoundTripper.
 func (t *credentialTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	next, remedy := t.trusted, "check the credentials in "+t.source
 	switch {
+	case !sameServer(t.server, req.URL) && t.foreign:
+		next, remedy = t.others, fmt.Sprintf("the request was redirected to %s://%s without credentials; name that server instead", req.URL.Scheme, req.URL.Host)
 	case !sameServer(t.server, req.URL):
 		next, remedy = t.others, fmt.Sprintf("the request was redirected to %s://%s without credentials; set --url to that server", req.URL.Scheme, req.URL.Host)
 	case t.source == "":
-		remedy = fmt.Sprintf("set %s, %s, or %s and %s", envToken, envTokenFile, envUser, envPassword)
+		remedy = fmt.Sprintf("set %s, %s, or %s and %s", t.env.token, t.env.tokenFile, t.env.user, t.env.password)
 	}
 	if t.tenant != "" && next == t.trusted {
 		req = req.Clone(req.Context())
