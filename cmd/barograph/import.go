@@ -11,12 +11,12 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
 
+	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
@@ -24,50 +24,55 @@ import (
 const maxReply = 64 << 10
 
 func importCommand(app *kingpin.Application) command {
-	clause := app.Command("import", "Import samples from a file in the Prometheus text format or OpenMetrics, or from Barograph or Prometheus data directories.")
+	clause := app.Command("import", "Import samples from a file in the Prometheus text format or OpenMetrics, from Barograph or Prometheus data directories, or from a running server.")
 	var (
 		t      target
 		paths  []string
 		format string
 		extra  []string
 		dirs   dirFlags
+		from   urlFlags
 	)
 	t.register(clause)
 	clause.Flag("format", "Format of the file: auto, text or openmetrics. With auto, a name with .om or .openmetrics means OpenMetrics, and otherwise the content decides.").
 		Default("auto").EnumVar(&format, "auto", "text", "openmetrics")
 	clause.Flag("label", "Label to add to every series. Can be repeated.").PlaceHolder("NAME=VALUE").StringsVar(&extra)
 	dirs.register(clause)
+	from.register(clause)
 	clause.Arg("file", "File to import, optionally compressed with gzip or zstd, or a Pushgateway's response to GET /api/v1/metrics, to push its groups. "+
 		"Use - for standard input. Instead of a file, give one or more directories: snapshots, Thanos blocks, or the data directories of stopped "+
-		"Barograph or Prometheus servers.").Required().StringsVar(&paths)
+		"Barograph or Prometheus servers. Or give the URL of a running Prometheus, Mimir, Cortex or VictoriaMetrics.").Required().StringsVar(&paths)
 	return command{clause: clause, run: func(s streams) error {
 		defer t.remindOfOtherSite(s)
-		for _, path := range paths {
-			switch info, err := os.Stat(path); {
-			case err == nil && info.IsDir():
-			case err != nil && strings.Contains(path, "://"):
-				return errors.New("import: the argument is a URL, but must be a file or a directory; the server to import into goes in --url")
-			case len(paths) == 1 && dirs.used() == "":
-				return importFile(s, &t, upload{path: path, format: format, labels: extra})
-			case err != nil:
+		kind, err := kindOfInput(paths)
+		switch {
+		case err != nil:
+			return fmt.Errorf("import: %w", err)
+		case kind != urlInput && from.used() != "":
+			return fmt.Errorf("--%s works only with the URL of a running server", from.used())
+		case kind == urlInput && dirs.usedWithoutURL() != "":
+			return fmt.Errorf("--%s works only with data directories", dirs.usedWithoutURL())
+		case kind == fileInput && dirs.used() != "":
+			if _, err := os.Stat(paths[0]); err != nil && paths[0] != "-" {
 				return fmt.Errorf("import: %w", err)
-			case len(paths) > 1:
-				return fmt.Errorf("import: %s is not a directory; files are imported one at a time", path)
-			default:
-				return fmt.Errorf("--%s works only with data directories", dirs.used())
 			}
+			return fmt.Errorf("--%s works only with data directories or a URL", dirs.used())
+		case kind == fileInput:
+			return importFile(s, &t, upload{path: paths[0], format: format, labels: extra})
 		}
+
 		opts, err := dirs.options(extra)
 		if err != nil {
 			return err
 		}
-		opts.Paths = paths
+		if kind == dirInput {
+			opts.Paths = paths
+		} else if opts.Source, err = from.options(paths[0]); err != nil {
+			return err
+		}
 		return importDirs(s, &t, opts)
 	}}
 }
-
-// jsonStart matches an object's first key. In the text format, no colon follows a quoted name.
-var jsonStart = regexp.MustCompile(`^[\s\[]*\{\s*"[^"\\]*"\s*:`)
 
 // upload is a file that is sent to a server.
 type upload struct {
@@ -144,7 +149,7 @@ func importFile(s streams, t *target, u upload) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	p := &progress{r: file, total: size, start: time.Now()}
-	body := bufio.NewReaderSize(p, groupsHead)
+	body := bufio.NewReader(p)
 	if start, _ := body.Peek(groupsHead); isGroups(start) && u.format == "auto" {
 		if len(u.labels) > 0 {
 			return errors.New("--label does not work with the groups of a Pushgateway")
@@ -163,8 +168,8 @@ func importFile(s streams, t *target, u upload) error {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("import: %w", err)
 	}
-	if jsonStart.Match(head) {
-		return errors.New("import: the file is JSON; export the samples in Prometheus' text format or as OpenMetrics")
+	if err := checkFileStart(body); err != nil {
+		return fmt.Errorf("import: %w", err)
 	}
 	if compression := textfile.Compression(head); compression != "" {
 		req.Header.Set("Content-Encoding", compression)
@@ -173,24 +178,48 @@ func importFile(s streams, t *target, u upload) error {
 	if err != nil {
 		return err
 	}
+	client := &http.Client{Transport: rt}
+	old, err := divertOld(req, t, client, u)
+	if err != nil {
+		return err
+	}
+
 	endBar := p.show(s.err)
-	resp, err := (&http.Client{Transport: rt}).Do(req)
+	resp, reply, err := postText(client, req)
 	endBar()
+	var chunks bulk.Result
+	if old != nil {
+		defer limitClientMemory()()
+		var oldErr error
+		chunks, oldErr = old.finish(ctx, s)
+		if err == nil && (resp.StatusCode/100 == 2 || !errors.Is(oldErr, errEndedEarly)) {
+			err = oldErr
+		}
+	}
 	if err != nil {
 		if ctx.Err() != nil {
 			return errors.New("import: interrupted; some samples may be stored already; it is safe to run the import again")
 		}
 		return fmt.Errorf("import: %w", err)
 	}
-	defer resp.Body.Close()
-	reply, err := io.ReadAll(io.LimitReader(resp.Body, maxReply))
-	if err != nil {
-		return fmt.Errorf("import: read the answer: %w", err)
-	}
 	if !denied(resp.StatusCode) {
 		fmt.Fprintf(s.out, "sent %s in %s\n", size10(p.sent.Load()), time.Since(p.start).Round(time.Millisecond))
 	}
-	return reportImport(s, resp, reply)
+	return reportImport(s, resp, reply, chunks)
+}
+
+// postText sends the request of an upload, and returns the response with its body.
+func postText(client *http.Client, req *http.Request) (*http.Response, []byte, error) {
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer resp.Body.Close()
+	reply, err := io.ReadAll(io.LimitReader(resp.Body, maxReply))
+	if err != nil {
+		return nil, nil, fmt.Errorf("read the answer: %w", err)
+	}
+	return resp, reply, nil
 }
 
 // importReply is the server's response to an import.
@@ -208,19 +237,24 @@ type importReply struct {
 	} `json:"data"`
 }
 
-// reportImport prints how many samples were stored and rejected, and fails if the server reports an error.
-func reportImport(s streams, resp *http.Response, reply []byte) error {
+// reportImport prints how many samples were stored and rejected, as text and as chunks, and fails if the server reports an error.
+func reportImport(s streams, resp *http.Response, reply []byte, chunks bulk.Result) error {
 	var r importReply
 	if err := json.Unmarshal(reply, &r); err != nil {
 		return fmt.Errorf("import: the server answered %s: %s", resp.Status, strings.TrimSpace(string(reply)))
 	}
-	fmt.Fprintf(s.out, "stored %s of %s\n", counted(r.Data.Samples, "sample"), counted(r.Data.Lines, "line"))
+	fmt.Fprintf(s.out, "stored %s of %s\n", counted(r.Data.Samples+chunks.Samples, "sample"), counted(r.Data.Lines, "line"))
 	told := false // in the list already
 	for _, rej := range r.Data.Rejected {
 		told = told || strings.Contains(r.Error, rej.First)
 		fmt.Fprintf(s.err, "barograph: the server rejected %d samples: %s: %s: %s\n", rej.Samples, rej.ID, rej.Message, rej.First)
 	}
+	for _, rej := range chunks.Rejected {
+		fmt.Fprintf(s.err, "barograph: the server rejected %d samples: %s: %s: %s\n", rej.Samples, rej.ID, rej.Message, rej.First)
+	}
 	switch {
+	case resp.StatusCode/100 == 2 && len(chunks.Rejected) > 0:
+		return errors.New("import: the server has rejected some samples")
 	case resp.StatusCode/100 == 2:
 		return nil
 	case told:

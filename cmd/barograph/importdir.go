@@ -21,7 +21,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// dirFlags are the flags of import that apply only to data directories.
+// dirFlags are the flags of import that apply to data directories, and mostly to running servers too.
 type dirFlags struct {
 	drop                       []string
 	start, end, resume         string
@@ -31,26 +31,23 @@ type dirFlags struct {
 }
 
 func (f *dirFlags) register(clause *kingpin.CmdClause) {
-	clause.Flag("drop-label", "For directories: label to remove from every series. Series that become identical are merged. Can be repeated.").
+	clause.Flag("drop-label", "For directories and URLs: label to remove from every series. Series that become identical are merged. Can be repeated.").
 		PlaceHolder("NAME").StringsVar(&f.drop)
 	clause.Flag("tenant-label", "For Mimir and Cortex buckets: label that gets the tenant of each block.").PlaceHolder("NAME").StringVar(&f.tenantLabel)
 	clause.Flag("export-labels", "For Thanos buckets: let external labels replace those of a series, and keep these with the prefix exported_.").
 		BoolVar(&f.exportLabels)
 	clause.Flag("merge-sources", "For directories: merge identical series of different tenants or servers.").BoolVar(&f.mergeSources)
-	clause.Flag("keep-bounds", "For Prometheus directories: keep the values of le and quantile as they are, instead of spelling them as the server does.").
+	clause.Flag("keep-bounds", "For Prometheus directories and URLs: keep the values of le and quantile as they are, instead of spelling them as the server does.").
 		BoolVar(&f.keepBounds)
-	clause.Flag("start", "For directories: import only samples from this time on (RFC 3339 or Unix seconds).").PlaceHolder("TIME").StringVar(&f.start)
-	clause.Flag("end", "For directories: import only samples up to this time (RFC 3339 or Unix seconds).").PlaceHolder("TIME").StringVar(&f.end)
-	clause.Flag("resume", "For directories: continue an interrupted import, at the time that it printed.").PlaceHolder("TIME").StringVar(&f.resume)
+	clause.Flag("start", "For directories and URLs: import only samples from this time on (RFC 3339 or Unix seconds).").PlaceHolder("TIME").StringVar(&f.start)
+	clause.Flag("end", "For directories and URLs: import only samples up to this time (RFC 3339 or Unix seconds).").PlaceHolder("TIME").StringVar(&f.end)
+	clause.Flag("resume", "For directories and URLs: continue an interrupted import, at the time that it printed.").PlaceHolder("TIME").StringVar(&f.resume)
 	clause.Flag("samples-only", "For snapshots: leave out rule groups and pushed groups.").BoolVar(&f.samplesOnly)
 }
 
 // used returns the name of a flag that is set, or "".
 func (f *dirFlags) used() string {
-	for _, flag := range []struct {
-		name string
-		set  bool
-	}{
+	return firstSet([]namedFlag{
 		{"drop-label", len(f.drop) > 0},
 		{"tenant-label", f.tenantLabel != ""},
 		{"export-labels", f.exportLabels},
@@ -60,7 +57,23 @@ func (f *dirFlags) used() string {
 		{"end", f.end != ""},
 		{"resume", f.resume != ""},
 		{"samples-only", f.samplesOnly},
-	} {
+	})
+}
+
+// usedWithoutURL returns the name of a flag that is set and means nothing for a running server, or "".
+func (f *dirFlags) usedWithoutURL() string {
+	return firstSet([]namedFlag{
+		{"tenant-label", f.tenantLabel != ""}, {"export-labels", f.exportLabels}, {"merge-sources", f.mergeSources}, {"samples-only", f.samplesOnly},
+	})
+}
+
+type namedFlag struct {
+	name string
+	set  bool
+}
+
+func firstSet(flags []namedFlag) string {
+	for _, flag := range flags {
 		if flag.set {
 			return flag.name
 		}
@@ -129,7 +142,7 @@ func (f *dirFlags) options(extra []string) (o dirimport.Options, _ error) {
 	return o, nil
 }
 
-// importDirs sends the data directories of Barograph or Prometheus in opts.Paths.
+// importDirs sends the data directories of Barograph or Prometheus in opts.Paths, or the samples of opts.Source.
 func importDirs(s streams, t *target, opts dirimport.Options) (err error) {
 	if opts.Server, err = importServer(t); err != nil {
 		return err

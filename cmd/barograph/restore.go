@@ -14,6 +14,7 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql/parser"
 
 	"github.com/barograph-db/barograph/ingest"
@@ -78,14 +79,20 @@ func (c *restorer) selection() (s restore.Selection, err error) {
 	if s.Span.Maxt < s.Span.Mint {
 		return s, errors.New("--end is before --start")
 	}
-	for _, text := range c.match {
+	s.Selectors, err = parseSelectors(c.match)
+	return s, err
+}
+
+// parseSelectors reads the values of --match.
+func parseSelectors(texts []string) (selectors [][]*labels.Matcher, _ error) {
+	for _, text := range texts {
 		matchers, err := parser.NewParser(parser.Options{}).ParseMetricSelector(text)
 		if err != nil {
-			return s, fmt.Errorf(`--match: %q is not a series selector (like up{job="node"}): %w`, text, err)
+			return nil, fmt.Errorf(`--match: %q is not a series selector (like up{job="node"}): %w`, text, err)
 		}
-		s.Selectors = append(s.Selectors, matchers)
+		selectors = append(selectors, matchers)
 	}
-	return s, nil
+	return selectors, nil
 }
 
 // connect asks the target what it accepts.

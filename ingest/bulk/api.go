@@ -27,6 +27,8 @@ type Target struct {
 	Rules expiry.Rules `json:"rules,omitempty"`
 	// MaxBodyBytes is the maximum size of a request body.
 	MaxBodyBytes int64 `json:"maxBodyBytes"`
+	// TextAsChunks is set if the samples of a text import may be sent as chunks, with the same result.
+	TextAsChunks bool `json:"textAsChunks,omitempty"`
 }
 
 // Result counts the samples of an import. A window counts with its first and its last sample.

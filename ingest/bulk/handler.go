@@ -67,6 +67,7 @@ func (h *Handler) ServeTarget(w http.ResponseWriter, req *http.Request) {
 		r.Data = &Target{
 			ClusterID: h.opts.ClusterID(), Oldest: accepted.Mint, Newest: accepted.Maxt, OldestRaw: now.Add(-h.opts.RawRetention()).UnixMilli(),
 			Retention: h.opts.RetentionText(), MaxBodyBytes: min(h.in.Limits().Options().BodyBytes, bundle.MaxBytes),
+			TextAsChunks: h.opts.TextAsChunks != nil && h.opts.TextAsChunks(),
 		}
 		if scope.Of(req.Context()) == nil {
 			r.Data.Rules = h.opts.Expiry().Rules

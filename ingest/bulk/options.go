@@ -58,6 +58,8 @@ func (standalone) AfterDeletion(_ context.Context, _ uint64, f func(uint64) erro
 type HandlerOptions struct {
 	// TakesDeltas reports whether all nodes know deltas and packed start timestamps; nil says that they do.
 	TakesDeltas func() bool
+	// TextAsChunks returns Target.TextAsChunks; nil means false.
+	TextAsChunks func() bool
 	// ClusterID returns the ID of the cluster.
 	ClusterID func() string
 	// Standby says that the node belongs to a standby, which accepts no imports.

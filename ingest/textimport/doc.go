@@ -18,4 +18,6 @@
 //   - The values of le and quantile are normalised under TYPE histogram and summary, as a scrape does.
 //
 // The response is JSON with the counts of written items, and of rejected ones by reason.
+//
+// `barograph import` uses the same parser to take old samples out of a text, which it sends as chunks (filter.go).
 package textimport

@@ -112,7 +112,7 @@ func (h *Handler) run(q *intake.Request, w http.ResponseWriter, r *http.Request,
 	if limits.LabelsPerSeries > 0 && len(extra) > limits.LabelsPerSeries {
 		return ingest.Errorf(ingest.TooManyLabels, "%d extra_label parameters, the limit is %d", len(extra), limits.LabelsPerSeries)
 	}
-	im.long.limit = limits.RequestBytes
+	im.long.limit, im.placeholders = limits.RequestBytes, r.URL.Query().Get(PlaceholdersParam) == "true"
 	if err := im.extraLabels(extra); err != nil {
 		return err
 	}

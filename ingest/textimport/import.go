@@ -33,15 +33,16 @@ const (
 
 // importer is an import in progress. It is the Labeler of its batches.
 type importer struct {
-	next        ingest.Appender
-	hash        *ingest.Hasher
-	buf         []byte // of pieceBytes, for the pieces
-	openMetrics bool
-	unsaid      bool // openMetrics must be detected from the text
-	now         int64
-	extra       []series.Pair
-	extraKey    ingest.Key
-	long        longLabels
+	next         ingest.Appender
+	hash         *ingest.Hasher
+	buf          []byte // of pieceBytes, for the pieces
+	openMetrics  bool
+	unsaid       bool // openMetrics must be detected from the text
+	placeholders bool // see PlaceholdersParam
+	now          int64
+	extra        []series.Pair
+	extraKey     ingest.Key
+	long         longLabels
 
 	batch  ingest.Batch
 	source []sourceLine // for each run
@@ -204,6 +205,9 @@ func (im *importer) one(line []byte) error {
 		return errAfterEOF
 	}
 	line = bytes.TrimSuffix(line, []byte{'\r'})
+	if im.placeholders && string(line) == placeholder {
+		return nil
+	}
 	if !im.openMetrics {
 		line = bytes.TrimLeft(line, " \t")
 		if len(line) == 0 {
@@ -358,7 +362,16 @@ func (im *importer) describe() {
 
 // AppendPairs implements ingest.Labeler.
 func (im *importer) AppendPairs(dst []series.Pair, run int) ([]series.Pair, error) {
-	src := &im.source[run]
+	start := len(dst)
+	dst, err := im.appendPairs(dst, &im.source[run])
+	if err != nil {
+		return dst, err
+	}
+	return dst, im.long.add(im.hash, dst[start:])
+}
+
+// appendPairs appends the labels of a line's series.
+func (im *importer) appendPairs(dst []series.Pair, src *sourceLine) ([]series.Pair, error) {
 	start := len(dst)
 	name, at := metricName(src.text)
 	if name != nil {
@@ -379,7 +392,7 @@ func (im *importer) AppendPairs(dst []series.Pair, run int) ([]series.Pair, erro
 	for _, e := range im.extra {
 		dst = append(drop(dst, start, e.Name), e)
 	}
-	return dst, im.long.add(im.hash, dst[start:])
+	return dst, nil
 }
 
 // drop removes the label from dst[start:].

@@ -44,26 +44,37 @@ func Read(path string, limit int64) ([]byte, error) {
 // Decode is like Read, for bytes in memory.
 func Decode(b []byte, limit int64) ([]byte, error) { return read(bytes.NewReader(b), limit) }
 
-func read(r io.Reader, limit int64) ([]byte, error) {
-	raw := bufio.NewReader(r)
+// Decompress returns the content of r, which may be compressed with gzip or zstd. release is never nil.
+func Decompress(r io.Reader) (plain io.Reader, release func(), _ error) {
+	raw, nothing := bufio.NewReader(r), func() {}
 	head, err := raw.Peek(HeadBytes)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, err
+		return nil, nothing, err
 	}
-	var plain io.Reader = raw
+
 	switch Compression(head) {
 	case Gzip:
-		if plain, err = gzip.NewReader(raw); err != nil {
-			return nil, fmt.Errorf("decompress gzip: %w", err)
+		z, err := gzip.NewReader(raw)
+		if err != nil {
+			return nil, nothing, fmt.Errorf("decompress gzip: %w", err)
 		}
+		return z, nothing, nil
 	case Zstd:
 		z, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(zstdWindow))
 		if err != nil {
-			return nil, fmt.Errorf("decompress zstd: %w", err)
+			return nil, nothing, fmt.Errorf("decompress zstd: %w", err)
 		}
-		defer z.Close()
-		plain = z
+		return z, z.Close, nil
 	}
+	return raw, nothing, nil
+}
+
+func read(r io.Reader, limit int64) ([]byte, error) {
+	plain, release, err := Decompress(r)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	text, err := io.ReadAll(io.LimitReader(NewReader(plain), limit+1))
 	if err == nil && int64(len(text)) > limit {
 		err = fmt.Errorf("the file has more than %d bytes", limit)

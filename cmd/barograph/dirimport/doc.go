@@ -1,8 +1,8 @@
 // Package dirimport sends the data directories of Prometheus and Barograph to a running server. It implements
-// `barograph import DIRECTORY...`.
+// `barograph import DIRECTORY...`, and `barograph import URL`, which copies from another running server in the same way.
 //
 //	Prometheus blocks, WAL ── promdata ──┐                   ┌─► bulk.Sender    chunks and windows, as they are stored
-//	                                     ├─ relabel ─ merge ─┤
+//	a running server ─────── urlsource ──┼─ relabel ─ merge ─┤
 //	Barograph store ── storage.DB ───────┘                   └─► remote write   if the server is too old for that
 //
 // All directories are read together, one time range after another. A range is a day (UTC), or a month that a Barograph
@@ -23,5 +23,6 @@
 // them. Data that cannot be read or is rejected does not stop the import: it is listed in the error at the end.
 //
 // Nothing is written to the directories. Large write-ahead logs of Prometheus, and Barograph stores whose labels are
-// changed, are sorted through a temporary file.
+// changed, are sorted through a temporary file. So is each day of a running server (url.go), and so are the old samples of a text
+// import (text.go).
 package dirimport

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cmd/barograph/promdata"
+	"github.com/barograph-db/barograph/cmd/barograph/urlsource"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage/backoff"
@@ -38,6 +39,7 @@ type importer struct {
 	stores     []*store
 	snapshots  []*catalog.Snapshot
 	catalogs   []*catalog.Catalog
+	source     *urlsource.Source // nil unless the samples come from a running server
 
 	client *bulk.Client // nil if the server accepts only remote write
 	target bulk.Target
@@ -124,6 +126,9 @@ func (im *importer) prepare(ctx context.Context) ([]extent, error) {
 	default:
 		im.client, im.target = client, target
 	}
+	if im.Source != nil {
+		return im.openSource(ctx)
+	}
 	im.reportSkippedBlocks()
 	im.warnOfMissingShards()
 	all, err := im.load(ctx)
@@ -153,9 +158,13 @@ func (im *importer) applyRetention(all []extent) []extent {
 		all = within(all, series.Span{Mint: t.Oldest, Maxt: math.MaxInt64})
 	}
 	if slices.ContainsFunc(all, func(e extent) bool { return !e.downsampled && e.Mint < t.OldestRaw }) {
-		fmt.Fprintf(im.Out, "The server's retention (%s) keeps the samples before %s only in downsampled form.\n", t.Retention, date(t.OldestRaw))
+		im.mentionDownsampling()
 	}
 	return all
+}
+
+func (im *importer) mentionDownsampling() {
+	fmt.Fprintf(im.Out, "The server's retention (%s) keeps the samples before %s only in downsampled form.\n", im.target.Retention, date(im.target.OldestRaw))
 }
 
 // send sends the samples, and everything that belongs to them.
@@ -194,8 +203,12 @@ func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
 		slices.Reverse(ranges)
 	}
 	progress, endBar := im.Progress(total(extents).samples)
+	due := slices.Values(ranges)
+	if im.source != nil {
+		due = im.whileSourceHasSamples(ctx, ranges, func() int64 { return to.Result().Samples })
+	}
 	var err error
-	for _, span := range ranges {
+	for span := range due {
 		if err = im.sendRange(ctx, to, span, progress); err != nil {
 			break
 		}
@@ -209,6 +222,12 @@ func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
 	endBar()
 	result := to.Result()
 	fmt.Fprintf(im.Out, "sent %d samples in %s\n", result.Samples, time.Since(im.began).Round(time.Millisecond))
+	if im.source != nil && im.source.Duplicates() > 0 {
+		fmt.Fprintf(im.Out, "The source has several samples for some timestamps. One of each is kept, and %d are left out.\n", im.source.Duplicates())
+	}
+	if im.source != nil && err == nil && result.Samples == 0 && im.Resume == nil {
+		im.warn("the source has returned no samples; check --match, --start, --end and --source.tenant")
+	}
 	for _, r := range result.Rejected {
 		im.losses.add("%s that the server rejected: %s: %s: %s", counted(r.Samples, "sample"), r.ID, r.Message, r.First)
 	}

@@ -9,13 +9,18 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cmd/barograph/urlsource"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Options configure an import. Paths and Server are required.
+const defaultBufferBytes = 48 << 20
+
+// Options configure an import. Server is required, and either Paths or Source.
 type Options struct {
 	// Paths are data directories, snapshots or single blocks.
-	Paths  []string
+	Paths []string
+	// Source is a running server to copy from. Its Warn and Lost are ignored.
+	Source *urlsource.Options
 	Server Server
 
 	// Span limits the import to a time range. Nil means all times.
@@ -40,7 +45,7 @@ type Options struct {
 
 	// Out receives the results, and Err the warnings. By default, both are discarded.
 	Out, Err io.Writer
-	// Progress is called once, with the estimated number of samples to read. The import passes the samples that it has
+	// Progress is called once, with the estimated number of samples to read, or 0 if that is unknown. The import passes the samples that it has
 	// read to add, and calls end before it prints the result. Warnings may be printed in between. It may be nil.
 	Progress func(total int64) (add func(samples int64), end func())
 
@@ -60,7 +65,7 @@ func (o *Options) ensureDefaults() {
 		o.Progress = func(int64) (func(int64), func()) { return func(int64) {}, func() {} }
 	}
 	if o.BufferBytes == 0 {
-		o.BufferBytes = 48 << 20
+		o.BufferBytes = defaultBufferBytes
 	}
 }
 

@@ -3,10 +3,14 @@ package dirimport
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
+	"slices"
+	"sync"
 
 	"github.com/barograph-db/barograph/cmd/barograph/spool"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // sortBits is the number of top bits of a fingerprint that select its bucket.
@@ -14,46 +18,66 @@ const sortBits = 8
 
 // sorter sorts more series than fit in memory. A bucket has bundles, each after its length in four bytes.
 type sorter struct {
-	buckets [1 << sortBits]*spool.Bucket
-	writer  bundle.Writer
-	buf     []byte
+	spool   *spool.Spool
+	buckets map[series.Shard]*spool.Bucket
 }
 
 func newSorter(sp *spool.Spool) *sorter {
-	s := &sorter{}
-	for i := range s.buckets {
-		s.buckets[i] = sp.NewBucket()
-	}
-	return s
+	return &sorter{spool: sp, buckets: map[series.Shard]*spool.Bucket{}}
 }
+
+// encoder has the memory for adding to a sorter. A text import has a sorter for each day, so they share it.
+type encoder struct {
+	writer bundle.Writer
+	buf    []byte
+}
+
+var encoders = sync.Pool{New: func() any { return new(encoder) }}
 
 // add adds sorted series.
 func (s *sorter) add(all []chunk.Series) error {
+	e := encoders.Get().(*encoder)
 	for i, one := range all {
 		bucket := one.Fingerprint.Shard(sortBits)
+		if s.buckets[bucket] == nil {
+			s.buckets[bucket] = s.spool.NewBucket()
+		}
 		last := i+1 == len(all) || all[i+1].Fingerprint.Shard(sortBits) != bucket
 		parts := bundle.Split(one)
 		for _, part := range parts {
-			if err := s.writer.Add(part); err != nil {
+			if err := e.writer.Add(part); err != nil {
 				return fmt.Errorf("sort %s: %w", one.Labels, err)
 			}
-			if last || len(parts) > 1 || s.writer.Full() {
-				s.buf = s.writer.Finish(append(s.buf[:0], 0, 0, 0, 0))
-				binary.BigEndian.PutUint32(s.buf, uint32(len(s.buf)-4))
-				if err := s.buckets[bucket].Append(s.buf); err != nil {
+			if last || len(parts) > 1 || e.writer.Full() {
+				e.buf = e.writer.Finish(append(e.buf[:0], 0, 0, 0, 0))
+				binary.BigEndian.PutUint32(e.buf, uint32(len(e.buf)-4))
+				if err := s.buckets[bucket].Append(e.buf); err != nil {
 					return err
 				}
 			}
 		}
 	}
+	encoders.Put(e) // After an error it may have a part of a bundle.
 	return nil
+}
+
+// readWith is read, after adding series in any order. If these are all, they are only sorted.
+func (s *sorter) readWith(last []chunk.Series, each func([]chunk.Series) error) error {
+	last = chunk.JoinSeries(last)
+	if len(s.buckets) == 0 {
+		return each(last)
+	}
+	if err := s.add(last); err != nil {
+		return err
+	}
+	return s.read(each)
 }
 
 // read passes on the sorted series of one bucket after another.
 func (s *sorter) read(each func([]chunk.Series) error) error {
-	for _, b := range s.buckets {
+	for _, bucket := range slices.Sorted(maps.Keys(s.buckets)) {
 		var all []chunk.Series
-		for block, err := range b.Blocks() {
+		for block, err := range s.buckets[bucket].Blocks() {
 			if err != nil {
 				return err
 			}

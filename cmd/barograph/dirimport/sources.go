@@ -103,6 +103,9 @@ func (im *importer) relabelPrometheus(ctx context.Context) func(labels.Labels) (
 
 // read returns the series that the directories have in a time range.
 func (im *importer) read(ctx context.Context, span series.Span) (runs []input) {
+	if im.source != nil {
+		return []input{{run: im.readSource(ctx, span)}}
+	}
 	for _, r := range im.readers {
 		runs = append(runs, im.inputs(r.Read(ctx, span))...)
 	}

@@ -31,7 +31,7 @@ func (s *stack) openBulk(*scope) error {
 		ClusterID: s.clusterID, Standby: s.isStandby, TakesDeltas: s.gate(protocol.Deltas), MaxFuture: time.Duration(s.options.Limits.FutureTolerance),
 		Retention: s.retention.Longest, RawRetention: s.retention.Raw,
 		RetentionText: func() string { return s.retention.InForce().Times().String() },
-		Expiry:        s.db.Expiry, Slowdown: s.admission.Slowdown, Merge: s.mergeImport, Registerer: s.registry,
+		Expiry:        s.db.Expiry, Slowdown: s.admission.Slowdown, Merge: s.mergeImport, TextAsChunks: s.textAsChunks, Registerer: s.registry,
 	})
 	s.routes = append(s.routes,
 		route{"GET " + bulk.Path, http.HandlerFunc(h.ServeTarget)},
@@ -59,4 +59,10 @@ func (m bulkMember) LastDeletion() uint64 { return m.deleter.Last() }
 
 func (m bulkMember) AfterDeletion(ctx context.Context, number uint64, f func(last uint64) error) error {
 	return m.deleter.After(ctx, number, f)
+}
+
+// textAsChunks reports whether nothing happens to received samples that imported chunks would bypass.
+func (s *stack) textAsChunks() bool {
+	f := s.file.Load()
+	return f.RemoteWrite.IsZero() && len(f.ReceiveRules()) == 0 && !s.options.HA.Enabled && s.cfg.Storage.OutOfOrderWindow == 0
 }

@@ -404,6 +404,7 @@ paths:
                       oldestRaw: {type: integer, description: Older samples are downsampled.}
                       retention: {type: string}
                       maxBodyBytes: {type: integer}
+                      textAsChunks: {type: boolean, description: The samples of a text import may be sent as chunks.}
         default: {$ref: '#/components/responses/Error'}
     post:
       tags: [write]
@@ -459,6 +460,8 @@ paths:
       tags: [write]
       operationId: importText
       summary: Imports samples in the text format or OpenMetrics.
+      parameters:
+      - {name: placeholders, in: query, description: 'Skip lines that are only `#`, also in OpenMetrics.', schema: {type: boolean}}
       requestBody:
         required: true
         content:

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/prometheus/prometheus/storage"
+	"github.com/prometheus/prometheus/tsdb/chunkenc"
 	"github.com/prometheus/prometheus/tsdb/chunks"
 	"github.com/prometheus/prometheus/tsdb/tombstones"
 
@@ -34,7 +35,7 @@ type blockReader struct {
 	deleted  tombstones.Reader
 	order    []seriesRef // by fingerprint
 	segments map[int]*file
-	checker  checker
+	checker  Converter
 }
 
 // seriesRef locates a series in the index, and in time.
@@ -131,7 +132,7 @@ func (b *blockReader) close() {
 	for _, f := range b.segments {
 		f.close()
 	}
-	b.index, b.deleted, b.order, b.segments, b.checker = nil, nil, nil, nil, checker{}
+	b.index, b.deleted, b.order, b.segments, b.checker = nil, nil, nil, nil, Converter{}
 }
 
 func (b *blockReader) read(ctx context.Context, span series.Span) iter.Seq2[chunk.Series, error] {
@@ -211,5 +212,5 @@ func (b *blockReader) chunk(m chunks.Meta, last chunks.ChunkRef) (_ chunk.Chunk,
 	if err != nil {
 		return chunk.Chunk{}, err
 	}
-	return b.checker.convert(section, m)
+	return b.checker.Convert(chunkenc.Encoding(section[0]), section[1:], m)
 }

@@ -9,24 +9,24 @@ import (
 	"github.com/barograph-db/barograph/storage/chunk"
 )
 
-// checker converts the chunks of a block. It is reused for its memory.
-type checker struct {
+// Converter converts the chunks of Prometheus. It is reused for its memory, and its zero value is ready.
+type Converter struct {
 	times    []int64
 	values   []float64
 	iterator chunk.Iterator
 }
 
-// convert returns a chunk, given as its encoding and its data, once it is known to decode. The data is not copied:
+// Convert returns a chunk once it is known to decode. The data is not copied:
 // Barograph has the same formats, under other numbers.
-func (k *checker) convert(section []byte, m chunks.Meta) (chunk.Chunk, error) {
-	c := chunk.Chunk{MinT: m.MinTime, MaxT: m.MaxTime, Data: section[1:]}
+func (k *Converter) Convert(encoding chunkenc.Encoding, data []byte, m chunks.Meta) (chunk.Chunk, error) {
+	c := chunk.Chunk{MinT: m.MinTime, MaxT: m.MaxTime, Data: data}
 	for enc := chunk.XOR; enc <= chunk.FloatHistogramST; enc++ {
-		if enc.Library() == chunkenc.Encoding(section[0]) {
+		if enc.Library() == encoding {
 			c.Enc = enc
 		}
 	}
 	if c.Enc == chunk.None {
-		return c, fmt.Errorf("unknown encoding %d", section[0])
+		return c, fmt.Errorf("unknown encoding %d", encoding)
 	}
 	if len(c.Data) < 2 {
 		return c, fmt.Errorf("it has only %d bytes", len(c.Data))
@@ -53,7 +53,7 @@ func (k *checker) convert(section []byte, m chunks.Meta) (chunk.Chunk, error) {
 	return c, err
 }
 
-func (k *checker) check(c chunk.Chunk) (err error) {
+func (k *Converter) check(c chunk.Chunk) (err error) {
 	if c.Enc == chunk.XOR {
 		k.times, k.values, err = chunk.Decode(k.times[:0], k.values[:0], c)
 		return err

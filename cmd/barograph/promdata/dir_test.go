@@ -380,11 +380,10 @@ func TestChunkNarrowerThanItsIndexEntry(t *testing.T) {
 		require.NoError(t, b.Append(series.Sample{T: at, V: 1}))
 	}
 	want := b.Close(nil)[0]
-	section := append([]byte{byte(chunkenc.EncXOR)}, want.Data...)
-	got, err := new(checker).convert(section, chunks.Meta{MinTime: 10, MaxTime: 40})
+	got, err := new(Converter).Convert(chunkenc.EncXOR, want.Data, chunks.Meta{MinTime: 10, MaxTime: 40})
 	require.NoError(t, err)
 	require.Equal(t, want, got)
-	_, err = new(checker).convert(section, chunks.Meta{MinTime: 25, MaxTime: 40})
+	_, err = new(Converter).Convert(chunkenc.EncXOR, want.Data, chunks.Meta{MinTime: 25, MaxTime: 40})
 	require.ErrorIs(t, err, chunk.ErrCorrupt)
 }
 

@@ -1,0 +1,142 @@
+package dirimport
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/barograph-db/barograph/cmd/barograph/spool"
+	"github.com/barograph-db/barograph/ingest/bulk"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// sampleBytes is the memory of a collected sample, with the room that its slice has to grow.
+const sampleBytes = 60
+
+// OldSamples collects the samples of a text import that are sent as chunks. As text, they would cost the server a part on disk for
+// every two hours that they span. It must be closed.
+type OldSamples struct {
+	spool *spool.Spool
+	days  map[series.Span]*sorter
+
+	collected map[string]*[]series.Sample // by labels
+	bytes     int
+	limit     int
+}
+
+// OldSpan returns the times whose samples are better sent to a server as chunks, or false if it needs all of them as text.
+func OldSpan(t bulk.Target, now time.Time) (series.Span, bool) {
+	// Later samples join those that the server has yet to merge into whole days.
+	yesterday := dayOf(now.UnixMilli() - dayMillis)
+	span := series.Span{Mint: t.Oldest, Maxt: yesterday.Mint - 1}
+	return span, t.TextAsChunks && span.Mint <= span.Maxt
+}
+
+// NewOldSamples returns an empty collection. See Options.BufferBytes.
+func NewOldSamples(bufferBytes int) *OldSamples {
+	limit := cmp.Or(bufferBytes, defaultBufferBytes)
+	return &OldSamples{spool: spool.New(limit), days: map[series.Span]*sorter{}, collected: map[string]*[]series.Sample{}, limit: limit}
+}
+
+// Add adds a sample. It copies the labels.
+func (o *OldSamples) Add(ls series.Labels, s series.Sample) error {
+	samples := o.collected[string(ls)]
+	if samples == nil {
+		samples = new([]series.Sample)
+		o.collected[string(ls)] = samples
+		o.bytes += 2 * memoryOf(chunk.Series{Labels: ls})
+	}
+	*samples = append(*samples, s)
+
+	o.bytes += sampleBytes
+	if o.bytes < o.limit {
+		return nil
+	}
+	days, err := o.encode()
+	if err != nil {
+		return err
+	}
+	for day, all := range days {
+		if err := o.sorterOf(day).add(chunk.JoinSeries(all)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// encode turns the collected samples into chunks, by day.
+func (o *OldSamples) encode() (map[series.Span][]chunk.Series, error) {
+	days := map[series.Span][]chunk.Series{}
+	for key, collected := range o.collected {
+		ls, samples := series.Labels(key), *collected
+		slices.SortFunc(samples, func(a, b series.Sample) int { return cmp.Compare(a.T, b.T) })
+
+		for len(samples) > 0 {
+			day := dayOf(samples[0].T)
+			n, _ := slices.BinarySearchFunc(samples, day.Maxt+1, func(s series.Sample, t int64) int { return cmp.Compare(s.T, t) })
+			chunks, err := chunk.FromSamples(samples[:n])
+			if err != nil {
+				return nil, err
+			}
+			days[day] = append(days[day], chunk.Series{Fingerprint: ls.Fingerprint(), Labels: ls, Chunks: chunks})
+			samples = samples[n:]
+		}
+	}
+	clear(o.collected)
+	o.bytes = 0
+	return days, nil
+}
+
+func (o *OldSamples) sorterOf(day series.Span) *sorter {
+	if o.days[day] == nil {
+		o.days[day] = newSorter(o.spool)
+	}
+	return o.days[day]
+}
+
+// Send sends all samples. Small days share a request.
+func (o *OldSamples) Send(ctx context.Context, to *bulk.Client, opts bulk.SenderOptions) (bulk.Result, error) {
+	sender := to.NewSender(ctx, opts)
+	defer sender.Close()
+
+	err := o.each(sender.Add)
+	if err == nil {
+		err = sender.Flush()
+	}
+	return sender.Result(), err
+}
+
+// each visits the newest day first, and within a day each series once.
+func (o *OldSamples) each(visit func(chunk.Series) error) error {
+	last, err := o.encode()
+	if err != nil {
+		return err
+	}
+	for day := range last {
+		o.sorterOf(day)
+	}
+
+	visitAll := func(all []chunk.Series) (err error) {
+		for _, s := range all {
+			if s.Chunks, err = compact(s.Chunks); err != nil {
+				return err
+			}
+			if err := visit(s); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	for _, day := range slices.SortedFunc(maps.Keys(o.days), func(a, b series.Span) int { return cmp.Compare(b.Mint, a.Mint) }) {
+		if err := o.days[day].readWith(last[day], visitAll); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Close frees the temporary file.
+func (o *OldSamples) Close() error { return o.spool.Close() }

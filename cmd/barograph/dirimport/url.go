@@ -1,0 +1,133 @@
+package dirimport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/cmd/barograph/spool"
+	"github.com/barograph-db/barograph/cmd/barograph/urlsource"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// openSource connects to the running server, and says what will be left out. It returns the time range to copy.
+func (im *importer) openSource(ctx context.Context) ([]extent, error) {
+	if im.client == nil {
+		return nil, errors.New("the server does not accept chunks, which an import from a URL needs; upgrade all its nodes to Barograph 0.3.0 or later")
+	}
+	opts := *im.Source
+	opts.Warn, opts.Lost = func(text string) { im.warn("%s", text) }, im.losses.addUnreadable
+	var err error
+	if im.source, err = urlsource.Open(ctx, opts); err != nil {
+		return nil, err
+	}
+
+	fmt.Fprintf(im.Out, "Reading %s.\n", im.source)
+	if removed := im.source.RemovedLabels(); !removed.IsEmpty() {
+		fmt.Fprintf(im.Out, "Its external labels %s are removed; --keep-external-labels keeps them.\n", oneLine(removed.String()))
+	}
+
+	span := im.span.Intersect(series.Span{Mint: 0, Maxt: im.began.UnixMilli()})
+	if tooOld := (series.Span{Mint: span.Mint, Maxt: min(span.Maxt, im.target.Oldest-1)}); tooOld.Mint <= tooOld.Maxt {
+		im.reportTooOld(ctx, tooOld)
+		span.Mint = im.target.Oldest
+	}
+	if span.Mint > span.Maxt {
+		return nil, nil
+	}
+	return []extent{{Span: span}}, nil
+}
+
+// reportTooOld counts it as a loss if the source has samples from before the server's retention.
+func (im *importer) reportTooOld(ctx context.Context, span series.Span) {
+	what := fmt.Sprintf("samples before %s, which are older than the server's retention (%s)", date(im.target.Oldest), im.target.Retention)
+	switch some, err := im.source.HasSamples(ctx, span); {
+	case err != nil:
+		im.warn("cannot check whether the source has %s: %v", what, err)
+	case some:
+		im.warn("skipping %s", what)
+		im.losses.add("%s. Raise its --storage.retention and import them with --end=%s, or leave them out with --start", what, flagTime(dayOf(span.Maxt).Maxt))
+	}
+}
+
+// whileSourceHasSamples yields days from the newest to the oldest, and ends at the beginning of the source's history. sent returns the
+// number of samples so far.
+func (im *importer) whileSourceHasSamples(ctx context.Context, days []series.Span, sent func() int64) iter.Seq[series.Span] {
+	return func(yield func(series.Span) bool) {
+		inGap, mentioned := false, false
+		for i, day := range days {
+			before := sent()
+			if !yield(day) {
+				return
+			}
+
+			if sent() > before {
+				inGap = false
+				if !mentioned && day.Mint < im.target.OldestRaw {
+					mentioned = true
+					im.mentionDownsampling()
+				}
+				continue
+			}
+
+			// Asking for all earlier times is cheap only if there is nothing, so it is done once for each gap.
+			if !inGap && i < len(days)-1 {
+				some, err := im.source.HasSamples(ctx, series.Span{Mint: days[len(days)-1].Mint, Maxt: day.Mint - 1})
+				if err == nil && !some {
+					return
+				}
+			}
+			inGap = true
+		}
+	}
+}
+
+// readSource returns the series that the running server has in a time range. It yields none until it has them all.
+func (im *importer) readSource(ctx context.Context, span series.Span) run {
+	return flatten(func(each func([]chunk.Series) error) (err error) {
+		sp := spool.New(im.BufferBytes)
+		defer func() { err = errors.Join(err, sp.Close()) }()
+		sorter, relabel := newSorter(sp), im.relabelPrometheus(ctx)
+
+		var pending []chunk.Series
+		pendingBytes := 0
+		err = im.source.Read(ctx, span, func(ls labels.Labels, chunks []chunk.Chunk) error {
+			ls, err := relabel(ls)
+			if err != nil {
+				return err
+			}
+			one := chunk.Series{Labels: series.FromLabels(nil, ls), Chunks: chunks}
+			if err := one.Labels.Validate(); err != nil {
+				im.losses.addUnreadable(fmt.Errorf("%s: %w", ls, err))
+				return nil
+			}
+			one.Fingerprint = one.Labels.Fingerprint()
+
+			pending, pendingBytes = append(pending, one), pendingBytes+memoryOf(one)
+			if pendingBytes < im.BufferBytes/2 {
+				return nil
+			}
+			err = sorter.add(chunk.JoinSeries(pending))
+			pending, pendingBytes = nil, 0
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		return sorter.readWith(pending, each)
+	})
+}
+
+// memoryOf estimates the memory of a series in bytes.
+func memoryOf(s chunk.Series) int {
+	const seriesBytes, chunkBytes = 80, 64
+	size := seriesBytes + len(s.Labels)
+	for _, c := range s.Chunks {
+		size += chunkBytes + cap(c.Data)
+	}
+	return size
+}

@@ -1,0 +1,128 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/barograph-db/barograph/cmd/barograph/dirimport"
+	"github.com/barograph-db/barograph/ingest/bulk"
+	"github.com/barograph-db/barograph/ingest/textimport"
+	"github.com/barograph-db/barograph/storage/textfile"
+)
+
+var errEndedEarly = errors.New("the upload has ended early, so the samples from before yesterday were not sent")
+
+// oldText takes the old samples out of a text while that is uploaded, and sends them as chunks afterwards.
+type oldText struct {
+	client  *bulk.Client
+	samples *dirimport.OldSamples
+	rest    *io.PipeReader
+	// filtered receives the outcome of reading the text.
+	filtered chan error
+}
+
+// divertOld changes the request of an upload if its text begins with old samples that the server takes as chunks. Otherwise it
+// returns nil, and the request sends the file as it is.
+func divertOld(req *http.Request, t *target, client *http.Client, u upload) (*oldText, error) {
+	base, err := t.base()
+	if err != nil {
+		return nil, err
+	}
+	chunks := bulk.NewClient(base, client)
+	accepted, err := chunks.Describe(req.Context())
+	span, allowed := dirimport.OldSpan(accepted, time.Now())
+	if err != nil || !allowed {
+		return nil, nil //nolint:nilerr // The upload will meet the same error, or the server is too old.
+	}
+
+	// What is read to decide that must be sent too if the answer is no.
+	file := req.Body
+	seen := &recorder{from: file}
+	var filter *textimport.Filter
+	text, closeText, err := textfile.Decompress(seen)
+	if err == nil {
+		filter, err = textimport.NewFilter(textfile.NewReader(text), u.contentType(), u.labels, span)
+	}
+	if err != nil || !filter.Worthwhile() {
+		closeText()
+		req.Body = io.NopCloser(io.MultiReader(&seen.copied, file))
+		return nil, nil //nolint:nilerr // The server reports what is wrong with the file.
+	}
+	seen.stopped = true
+
+	u.format = "text"
+	if filter.OpenMetrics() {
+		u.format = "openmetrics"
+	}
+	query := req.URL.Query()
+	query.Set(textimport.PlaceholdersParam, "true")
+	req.URL.RawQuery = query.Encode()
+	req.Header.Set("Content-Type", u.contentType())
+	req.Header.Set("Content-Encoding", textfile.Zstd)
+
+	rest, pipe := io.Pipe()
+	req.Body, req.ContentLength = rest, -1
+	o := &oldText{client: chunks, samples: dirimport.NewOldSamples(0), rest: rest, filtered: make(chan error, 1)}
+	go func() {
+		defer closeText()
+		err := o.filter(filter, pipe)
+		pipe.CloseWithError(err)
+		o.filtered <- err
+	}()
+	return o, nil
+}
+
+func (o *oldText) filter(f *textimport.Filter, to io.Writer) error {
+	compressed, err := zstd.NewWriter(to, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20))
+	if err != nil {
+		return err
+	}
+	if err := f.Run(compressed, o.samples.Add); err != nil {
+		return err
+	}
+	return compressed.Close()
+}
+
+// finish sends the old samples if the whole text has been read, and frees them. The upload must have ended.
+func (o *oldText) finish(ctx context.Context, s streams) (result bulk.Result, err error) {
+	o.rest.Close()
+	select {
+	case err = <-o.filtered:
+	case <-ctx.Done(): // The standard input may never end.
+		return result, context.Cause(ctx)
+	}
+	defer func() { err = errors.Join(err, o.samples.Close()) }()
+	if errors.Is(err, io.ErrClosedPipe) {
+		return result, errEndedEarly
+	}
+	if err != nil {
+		return result, err
+	}
+
+	p := &progress{total: -1, start: time.Now(), text: func(n int64) string { return fmt.Sprint(n, " samples") }}
+	defer p.show(s.err)()
+	return o.samples.Send(ctx, o.client, bulk.SenderOptions{Progress: func(n int64) { p.sent.Add(n) }})
+}
+
+// recorder keeps what is read through it, until it is stopped.
+type recorder struct {
+	from    io.Reader
+	copied  bytes.Buffer
+	stopped bool
+}
+
+// Read implements io.Reader.
+func (r *recorder) Read(p []byte) (int, error) {
+	n, err := r.from.Read(p)
+	if !r.stopped {
+		r.copied.Write(p[:n])
+	}
+	return n, err
+}

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/alecthomas/kingpin/v2"
+	"github.com/alecthomas/units"
+
+	"github.com/barograph-db/barograph/cmd/barograph/urlsource"
+)
+
+// urlFlags are the flags of import that apply only to a running server.
+type urlFlags struct {
+	source       target
+	match        []string
+	rate         units.Base2Bytes
+	keepExternal bool
+}
+
+func (f *urlFlags) register(clause *kingpin.CmdClause) {
+	clause.Flag("match", "For a URL: import only the series that match this selector. Can be repeated.").PlaceHolder("SELECTOR").StringsVar(&f.match)
+	clause.Flag("rate", "For a URL: bytes per second to read from the source, such as 10MiB. Default: no limit.").PlaceHolder("BYTES").BytesVar(&f.rate)
+	clause.Flag("keep-external-labels", "For a URL: keep the external labels that Prometheus adds to its series.").BoolVar(&f.keepExternal)
+	f.source.registerSource(clause)
+}
+
+// used returns the name of a flag that is set, or "".
+func (f *urlFlags) used() string {
+	return firstSet([]namedFlag{
+		{"match", len(f.match) > 0},
+		{"rate", f.rate != 0},
+		{"keep-external-labels", f.keepExternal},
+		{"source.token-file", f.source.tokenFile != ""},
+		{"source.tenant", f.source.tenant != ""},
+		{"source.header", len(f.source.headers) > 0},
+		{"source.http.config.file", f.source.configFile != ""},
+	})
+}
+
+// options validates the flags for the source at an address.
+func (f *urlFlags) options(address string) (*urlsource.Options, error) {
+	if f.rate < 0 {
+		return nil, fmt.Errorf("--rate: %s is negative", f.rate)
+	}
+	selectors, err := parseSelectors(f.match)
+	if err != nil {
+		return nil, err
+	}
+
+	f.source.url = address
+	base, err := f.source.base()
+	if err != nil {
+		return nil, err
+	}
+	transport, err := f.source.transport()
+	if err != nil {
+		return nil, err
+	}
+	return &urlsource.Options{
+		URL: base, Client: &http.Client{Transport: transport},
+		Selectors: selectors, KeepExternalLabels: f.keepExternal, BytesPerSecond: int64(f.rate),
+	}, nil
+}

@@ -1,0 +1,161 @@
+package urlsource
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/barograph-db/barograph/storage/backoff"
+)
+
+const (
+	// maxErrorBytes is how much of an error response is read, and maxShownBytes how much of that is shown.
+	maxErrorBytes = 64 << 10
+	maxShownBytes = 500
+	// maxListBytes limits a response with label names, label values or the configuration.
+	maxListBytes = 32 << 20
+)
+
+var errIdle = fmt.Errorf("%w: the source has sent nothing for too long", errCut)
+
+// request is one call of the source's API. It is a GET unless it has a body.
+type request struct {
+	path   string
+	query  url.Values
+	header http.Header
+	body   []byte
+}
+
+// do sends a request, and passes a response with status 200 to read.
+func (s *Source) do(ctx context.Context, r request, read func(http.Header, io.Reader) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	idle := time.AfterFunc(s.opts.IdleTimeout, func() { cancel(errIdle) })
+	defer idle.Stop()
+
+	address := s.opts.URL.JoinPath(r.path)
+	query := address.Query()
+	for name, values := range r.query {
+		query[name] = values
+	}
+	address.RawQuery = query.Encode()
+	method := http.MethodGet
+	if r.body != nil {
+		method = http.MethodPost
+	}
+	req, err := http.NewRequestWithContext(ctx, method, address.String(), bytes.NewReader(r.body))
+	if err != nil {
+		return permanentError{err}
+	}
+	if r.header != nil {
+		req.Header = r.header.Clone()
+	}
+
+	resp, err := s.opts.Client.Do(req)
+	if err != nil {
+		if cause := context.Cause(ctx); cause != nil {
+			return cause
+		}
+		return errors.Unwrap(err) // The URL may be long.
+	}
+	defer resp.Body.Close()
+
+	switch {
+	case resp.StatusCode != http.StatusOK:
+		return refusalOf(resp)
+	case resp.ProtoMajor < 2 && resp.ContentLength < 0 && !resp.Uncompressed && !slices.Contains(resp.TransferEncoding, "chunked"):
+		return errUnframed
+	}
+	idle.Stop()
+	return read(resp.Header, &body{ctx: ctx, source: s, from: resp.Body, idle: idle})
+}
+
+func refusalOf(resp *http.Response) error {
+	raw, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes)) // The status is reported even without it.
+	var answer struct{ Error string }
+	if json.Unmarshal(raw, &answer) != nil || answer.Error == "" {
+		answer.Error = string(raw)
+	}
+
+	// VictoriaMetrics repeats the request first, and gives the reason last.
+	text := strings.Join(strings.Fields(answer.Error), " ")
+	if len(text) > maxShownBytes {
+		text = "..." + text[len(text)-maxShownBytes:]
+	}
+	seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After"))
+	return &statusError{status: resp.StatusCode, text: strings.ToValidUTF8(text, ""), retryAfter: time.Duration(min(seconds, 60)) * time.Second}
+}
+
+// body reads a response at the allowed rate. Its errors other than io.EOF are errCut.
+type body struct {
+	ctx    context.Context
+	source *Source
+	from   io.Reader
+	idle   *time.Timer
+}
+
+// Read implements io.Reader.
+func (b *body) Read(p []byte) (int, error) {
+	b.idle.Reset(b.source.opts.IdleTimeout)
+	n, err := b.from.Read(p)
+	b.idle.Stop()
+	b.source.pace(b.ctx, n)
+
+	switch {
+	case err == nil || errors.Is(err, io.EOF):
+		return n, err
+	case b.ctx.Err() != nil:
+		return n, context.Cause(b.ctx)
+	}
+	// The cause is only text, or io.ErrUnexpectedEOF would pass for the end of a body that is too short.
+	return n, fmt.Errorf("%w: %s", errCut, err.Error())
+}
+
+// pace waits for as long as some bytes take at the allowed rate.
+func (s *Source) pace(ctx context.Context, bytes int) {
+	if s.opts.BytesPerSecond <= 0 {
+		return
+	}
+	const burst = 100 * time.Millisecond // Timers are too coarse to wait for each read.
+	if earliest := time.Now().Add(-burst); s.paced.Before(earliest) {
+		s.paced = earliest
+	}
+	s.paced = s.paced.Add(time.Duration(int64(bytes) * int64(time.Second) / s.opts.BytesPerSecond))
+	backoff.Sleep(ctx, max(0, time.Until(s.paced)))
+}
+
+// getData decodes the field data of a response of the Prometheus API.
+func (s *Source) getData(ctx context.Context, path string, query url.Values, data any) error {
+	return s.retrying(ctx, func() error {
+		return s.do(ctx, request{path: path, query: query}, func(_ http.Header, from io.Reader) error {
+			text, err := readAtMost(from, maxListBytes)
+			if err != nil {
+				return err
+			}
+			if err := json.Unmarshal(text, &struct{ Data any }{data}); err != nil {
+				return permanentError{fmt.Errorf("decode the response of %s: %w", path, err)}
+			}
+			return nil
+		})
+	})
+}
+
+func readAtMost(from io.Reader, limit int) ([]byte, error) {
+	all, err := io.ReadAll(io.LimitReader(from, int64(limit)+1))
+	if err == nil && len(all) > limit {
+		err = fmt.Errorf("%w: it has more than %d MiB", errTooLarge, limit>>20)
+	}
+	return all, err
+}
+
+// seconds formats a timestamp for the API.
+func seconds(t int64) string { return strconv.FormatFloat(float64(t)/1000, 'f', 3, 64) }

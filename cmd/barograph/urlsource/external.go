@@ -1,0 +1,80 @@
+package urlsource
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+
+	"github.com/prometheus/prometheus/model/labels"
+	"go.yaml.in/yaml/v3"
+)
+
+// findExternalLabels arranges for the source's external labels to be removed. Mimir and Cortex have none, and no configuration to
+// ask for.
+func (s *Source) findExternalLabels(ctx context.Context) error {
+	var status struct{ YAML string }
+	err := s.getData(ctx, "/api/v1/status/config", nil, &status)
+	if refusal, ok := errors.AsType[*statusError](err); ok && refusal.status == http.StatusNotFound {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	var config struct {
+		Global struct {
+			ExternalLabels map[string]string `yaml:"external_labels"`
+		}
+	}
+	if err := yaml.Unmarshal([]byte(status.YAML), &config); err != nil {
+		return fmt.Errorf("parse its configuration: %w", err)
+	}
+	external := config.Global.ExternalLabels
+	maps.DeleteFunc(external, func(_, value string) bool { return value == "" })
+	s.external = labels.FromMap(external)
+
+	var stored []string
+	if len(external) > 0 {
+		if err := s.getData(ctx, "/api/v1/labels", nil, &stored); err != nil {
+			return err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(external)) {
+		var next []selection
+		for _, sel := range s.selections {
+			next = append(next, sel.separate(labels.Label{Name: name, Value: external[name]}, slices.Contains(stored, name))...)
+		}
+		s.selections = next
+	}
+	return nil
+}
+
+// separate marks an external label for removal. If some series have a label of that name themselves, a response does not show
+// which, so those become a selection of their own.
+func (s selection) separate(external labels.Label, alsoStored bool) []selection {
+	lacking := selection{matchers: s.matchers, external: append(slices.Clip(s.external), external.Name)}
+	if !alsoStored {
+		return []selection{lacking}
+	}
+
+	// Prometheus takes an equality with the external value to mean the series that lack the label.
+	having := s.with(labels.MustNewMatcher(labels.MatchNotEqual, external.Name, ""))
+	for i, m := range having.matchers {
+		if m.Type == labels.MatchEqual && m.Name == external.Name && m.Value == external.Value {
+			having.matchers[i] = labels.MustNewMatcher(labels.MatchRegexp, m.Name, regexp.QuoteMeta(m.Value))
+		}
+	}
+	return []selection{lacking.with(labels.MustNewMatcher(labels.MatchEqual, external.Name, "")), having}
+}
+
+// withoutExternal returns the labels of a series of the selection as the source has stored them.
+func (s selection) withoutExternal(ls labels.Labels) labels.Labels {
+	if len(s.external) == 0 {
+		return ls
+	}
+	return labels.NewBuilder(ls).Del(s.external...).Labels()
+}

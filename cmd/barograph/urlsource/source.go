@@ -1,0 +1,270 @@
+package urlsource
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/cmd/barograph/promdata"
+	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+const (
+	// A window is halved down to usualWindow before a selection is divided, and down to minWindow if that is impossible.
+	maxWindow   = int64(24 * time.Hour / time.Millisecond)
+	usualWindow = int64(time.Hour / time.Millisecond)
+	minWindow   = int64(time.Minute / time.Millisecond)
+
+	// cutsBeforeDividing is how often in a row a request must have been cut off before it counts as too large.
+	cutsBeforeDividing = 3
+	// startupTimeout takes the place of Options.RetryTimeout until the source has responded, since its URL may be wrong.
+	startupTimeout = 10 * time.Second
+	// warningInterval limits the warnings about retries.
+	warningInterval = 30 * time.Second
+)
+
+var retryBackoff = backoff.Policy{Initial: 100 * time.Millisecond, Max: 10 * time.Second, Jitter: 0.25}
+
+// Visitor is called with a part of a series. It may keep the labels and the chunks.
+type Visitor = func(labels.Labels, []chunk.Chunk) error
+
+// query is what one request asks for.
+type query struct {
+	matchers []*labels.Matcher
+	span     series.Span
+	// probe says that only the first series is needed.
+	probe bool
+}
+
+// Source is a running server.
+type Source struct {
+	opts Options
+	// fetch makes one request by the source's protocol, which has this name.
+	fetch    func(context.Context, query, Visitor) error
+	protocol string
+	external labels.Labels // those that are removed
+
+	selections []selection
+	window     int64
+
+	converter     promdata.Converter
+	lines         *bufio.Reader
+	duplicates    int64
+	retryTimeout  time.Duration
+	paced, warned time.Time
+}
+
+// Open finds out how a server can be read.
+func Open(ctx context.Context, opts Options) (*Source, error) {
+	opts.ensureDefaults()
+	prefix := *opts.URL
+	for _, endpoint := range []string{readPath, exportPath} {
+		prefix.Path, prefix.RawPath = strings.TrimSuffix(prefix.Path, endpoint), strings.TrimSuffix(prefix.RawPath, endpoint)
+	}
+	opts.URL = &prefix
+
+	s := &Source{opts: opts, window: maxWindow, retryTimeout: min(startupTimeout, opts.RetryTimeout)}
+	for _, matchers := range opts.Selectors {
+		s.selections = append(s.selections, selection{matchers: matchers})
+	}
+	if err := s.detect(ctx); err != nil {
+		return nil, fmt.Errorf("the source %s: %w", opts.URL.Redacted(), err)
+	}
+
+	s.retryTimeout = opts.RetryTimeout
+	if s.protocol == remoteRead && !opts.KeepExternalLabels {
+		if err := s.findExternalLabels(ctx); err != nil {
+			return nil, fmt.Errorf("read the external labels of the source (--keep-external-labels skips this): %w", err)
+		}
+	}
+	return s, nil
+}
+
+// detect chooses the protocol, by asking for a series that does not exist.
+func (s *Source) detect(ctx context.Context) error {
+	now := time.Now().UnixMilli()
+	nothing := query{matchers: []*labels.Matcher{labels.MustNewMatcher(labels.MatchEqual, nameLabel, "barograph_import_probe")}, span: series.Span{Mint: now - 1, Maxt: now}}
+	try := func(name string, fetch func(context.Context, query, Visitor) error) error {
+		s.protocol, s.fetch = name, fetch
+		return s.retrying(ctx, func() error { return fetch(ctx, nothing, func(labels.Labels, []chunk.Chunk) error { return nil }) })
+	}
+
+	readErr := try(remoteRead, s.read)
+	if readErr == nil || remedyFor(readErr) != giveUp || errors.Is(readErr, errUnframed) {
+		return readErr
+	}
+	exportErr := try(exportAPI, s.export)
+	if exportErr == nil || errors.Is(exportErr, errUnframed) {
+		return exportErr
+	}
+
+	for _, err := range []error{readErr, exportErr} {
+		refusal, refused := errors.AsType[*statusError](err)
+		if refused && (refusal.status == http.StatusUnauthorized || refusal.status == http.StatusForbidden) {
+			return err
+		}
+	}
+	return fmt.Errorf("it has neither remote read nor the export API of VictoriaMetrics. Give the URL as Grafana has it: that of Mimir or Cortex "+
+		"ends in /prometheus, and that of a VictoriaMetrics cluster in /select/TENANT/prometheus\n  %s: %w\n  %s: %w", readPath, readErr, exportPath, exportErr)
+}
+
+// String says how the source is read.
+func (s *Source) String() string { return s.opts.URL.Redacted() + " by " + s.protocol }
+
+// RemovedLabels returns the external labels that are removed from the series.
+func (s *Source) RemovedLabels() labels.Labels { return s.external }
+
+// Duplicates returns the number of samples that were dropped because their series had another one with the same timestamp.
+func (s *Source) Duplicates() int64 { return s.duplicates }
+
+// errFound ends a probe.
+var errFound = permanentError{errors.New("there are samples")}
+
+// HasSamples reports whether the source has any samples in a time range. It fails if the source refuses a range that long.
+func (s *Source) HasSamples(ctx context.Context, span series.Span) (bool, error) {
+	for _, matchers := range s.opts.Selectors {
+		err := s.retryOrDivide(ctx, true, func() error {
+			return s.fetch(ctx, query{matchers: matchers, span: span, probe: true}, func(labels.Labels, []chunk.Chunk) error { return errFound })
+		})
+		if errors.Is(err, errFound) {
+			return true, nil
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+// Read passes on all samples of a time range, in any order. A sample may come more than once.
+func (s *Source) Read(ctx context.Context, span series.Span, visit Visitor) error {
+	s.window = min(2*s.window, maxWindow) // The last time may have been a busy one.
+
+	for i, from := 0, span.Mint; i < len(s.selections); {
+		part := series.Span{Mint: from, Maxt: min(span.Maxt, from+s.window-1)}
+		divided, err := s.readOrDivide(ctx, i, part, visit)
+		switch {
+		case err != nil:
+			return fmt.Errorf("read %.300s from the source: %w", s.selections[i], err)
+		case divided: // The second half of a selection starts over, which only repeats samples.
+		case part.Maxt < span.Maxt:
+			from = part.Maxt + 1
+		default:
+			i, from = i+1, span.Mint
+		}
+	}
+	return nil
+}
+
+// readOrDivide reads a window of a selection, or finds that this has to be done in smaller requests.
+func (s *Source) readOrDivide(ctx context.Context, i int, span series.Span, visit Visitor) (divided bool, _ error) {
+	attempt := func() error { return s.readPart(ctx, s.selections[i], span, visit) }
+	failure := s.retryOrDivide(ctx, true, attempt)
+	if failure == nil || ctx.Err() != nil || errors.Is(failure, errGivenUp) || remedyFor(failure) == giveUp {
+		return false, failure
+	}
+
+	remedy := remedyFor(failure)
+	switch divided, err := s.divide(ctx, i, span, remedy); {
+	case err != nil:
+		return false, fmt.Errorf("%w; the request cannot be divided: %w", failure, err)
+	case divided:
+		return true, nil
+	case remedy == retryOrDivide:
+		return false, s.retrying(ctx, attempt)
+	}
+	return false, fmt.Errorf("%w; the request cannot be divided further", failure)
+}
+
+// readPart makes one request.
+func (s *Source) readPart(ctx context.Context, sel selection, span series.Span, visit Visitor) error {
+	return s.fetch(ctx, query{matchers: sel.matchers, span: span}, func(ls labels.Labels, chunks []chunk.Chunk) error {
+		// Mimir returns whole chunks.
+		chunks, err := chunk.Clip(chunks, span.Mint, span.Maxt)
+		if err == nil && len(chunks) > 0 {
+			err = visit(sel.withoutExternal(ls), chunks)
+		}
+		if err != nil {
+			return permanentError{err}
+		}
+		return nil
+	})
+}
+
+// divide makes the requests for a selection smaller than one that has failed, and reports whether that was possible.
+func (s *Source) divide(ctx context.Context, i int, span series.Span, r remedy) (bool, error) {
+	length := span.Maxt - span.Mint + 1
+	if r == divideSeries || length <= usualWindow {
+		halves, err := s.halves(ctx, s.selections[i], span)
+		if err != nil {
+			return false, err
+		}
+		if halves != nil {
+			s.selections = slices.Replace(s.selections, i, i+1, halves...)
+			return true, nil
+		}
+	}
+
+	if length <= minWindow {
+		return false, nil
+	}
+	s.window = (length + 1) / 2
+	return true, nil
+}
+
+var errGivenUp = errors.New("giving up")
+
+// retrying repeats an attempt until it succeeds, or fails for a reason that is not temporary.
+func (s *Source) retrying(ctx context.Context, attempt func() error) error {
+	return s.retryOrDivide(ctx, false, attempt)
+}
+
+// retryOrDivide is like retrying. If the request is divisible, it soon returns the error of one that keeps being cut off.
+func (s *Source) retryOrDivide(ctx context.Context, divisible bool, attempt func() error) error {
+	var deadline time.Time
+	for failures, cuts := 1, 0; ; failures++ {
+		err := attempt()
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+
+		switch remedyFor(err) {
+		case retry:
+		case retryOrDivide:
+			cuts++
+			if divisible && cuts >= cutsBeforeDividing {
+				return err
+			}
+		default:
+			return err
+		}
+
+		if failures == 1 {
+			deadline = time.Now().Add(s.retryTimeout)
+		}
+		if !time.Now().Before(deadline) {
+			return fmt.Errorf("%w after %d attempts: %w", errGivenUp, failures, err)
+		}
+		if time.Since(s.warned) >= warningInterval {
+			s.warned = time.Now()
+			s.opts.Warn(fmt.Sprintf("retrying a request to the source: %v", err))
+		}
+
+		wait := retryBackoff.Delay(failures)
+		if refusal, ok := errors.AsType[*statusError](err); ok {
+			wait = max(wait, refusal.retryAfter)
+		}
+		if !backoff.Sleep(ctx, min(wait, time.Until(deadline))) {
+			return context.Cause(ctx)
+		}
+	}
+}

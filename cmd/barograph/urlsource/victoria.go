@@ -1,0 +1,154 @@
+package urlsource
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/value"
+
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+const (
+	exportAPI  = "the export API of VictoriaMetrics"
+	exportPath = "/api/v1/export"
+
+	// rowsPerLine is the number of samples in a line that the source is asked for.
+	rowsPerLine = 10_000
+	// maxLineBytes leaves room for that many values of 300 digits, since exponents are written out.
+	maxLineBytes = 4 << 20
+)
+
+var (
+	staleMarker = math.Float64frombits(value.StaleNaN)
+	errBadLine  = errors.New("it is not a series of an export")
+)
+
+// export makes one request to VictoriaMetrics.
+func (s *Source) export(ctx context.Context, q query, visit Visitor) error {
+	// Its times are floats, which may be rounded to the neighbouring millisecond. The caller clips the samples.
+	slack := int64(1)
+	if q.probe {
+		slack = 0
+	}
+	form := url.Values{
+		"match[]": {selector(q.matchers)}, "start": {seconds(max(q.span.Mint-slack, 0))}, "end": {seconds(q.span.Maxt + slack)},
+		"max_rows_per_line": {strconv.Itoa(rowsPerLine)}, "deny_partial_response": {"1"},
+	}
+	if q.probe {
+		form.Set("reduce_mem_usage", "1") // It then responds before it has read everything, but does not deduplicate.
+	}
+
+	header := http.Header{"Content-Type": {"application/x-www-form-urlencoded"}, "Accept-Encoding": {"gzip"}}
+	return s.do(ctx, request{path: exportPath, header: header, body: []byte(form.Encode())}, func(h http.Header, from io.Reader) error {
+		if kind := h.Get("Content-Type"); !strings.HasPrefix(kind, "application/stream+json") {
+			return permanentError{fmt.Errorf("the response has the content type %q", kind)}
+		}
+		if h.Get("Content-Encoding") != "gzip" {
+			return s.decodeLines(from, visit)
+		}
+
+		text, err := gzip.NewReader(from)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("%w: %w", errCut, err)
+		}
+		return s.decodeLines(text, visit)
+	})
+}
+
+// decodeLines reads an export, which has a part of a series in each line.
+func (s *Source) decodeLines(from io.Reader, visit Visitor) error {
+	if s.lines == nil {
+		s.lines = bufio.NewReaderSize(nil, maxLineBytes)
+	}
+	s.lines.Reset(from)
+
+	var samples []series.Sample
+	for {
+		line, err := s.lines.ReadSlice('\n')
+		switch {
+		case errors.Is(err, io.EOF) && len(line) == 0:
+			return nil
+		case errors.Is(err, bufio.ErrBufferFull):
+			return fmt.Errorf("%w: a line has more than %d bytes", errTooLarge, maxLineBytes)
+		case err != nil:
+			return fmt.Errorf("%w: it ends within a line: %w", errCut, err)
+		}
+
+		// The text of a late error follows the lines.
+		var ls labels.Labels
+		ls, samples, err = parseLine(line, samples[:0])
+		if err != nil {
+			return fmt.Errorf("%w: %w: %q", errCut, err, line[max(0, len(line)-maxShownBytes):])
+		}
+		if !utf8.Valid(line) { // JSON has no way to say what the labels are.
+			s.opts.Lost(fmt.Errorf("%s has labels that are not UTF-8", ls))
+			continue
+		}
+		if err := s.visitSamples(ls, samples, visit); err != nil {
+			return err
+		}
+	}
+}
+
+// parseLine appends the samples of a line to dst. It is not always JSON: older releases write NaN and +Inf without quotes.
+//
+//	{"metric":{"__name__":"up"},"values":[1,null],"timestamps":[1000,2000]}
+func parseLine(line []byte, dst []series.Sample) (labels.Labels, []series.Sample, error) {
+	// A quote within a label is escaped, so these separators cannot occur there.
+	const valuesStart, timestampsStart = `,"values":[`, `],"timestamps":[`
+	rest, begins := bytes.CutPrefix(line, []byte(`{"metric":`))
+	rest, ends := bytes.CutSuffix(bytes.TrimSpace(rest), []byte("]}"))
+	at := bytes.Index(rest, []byte(valuesStart))
+	if !begins || !ends || at < 0 {
+		return labels.EmptyLabels(), dst, errBadLine
+	}
+	values, timestamps, found := bytes.Cut(rest[at+len(valuesStart):], []byte(timestampsStart))
+
+	var metric map[string]string
+	if !found || json.Unmarshal(rest[:at], &metric) != nil {
+		return labels.EmptyLabels(), dst, errBadLine
+	}
+
+	for len(values) > 0 || len(timestamps) > 0 {
+		var valueText, timeText []byte
+		valueText, values, _ = bytes.Cut(values, []byte{','})
+		timeText, timestamps, _ = bytes.Cut(timestamps, []byte{','})
+		v, valueErr := parseValue(valueText)
+		t, timeErr := strconv.ParseInt(string(timeText), 10, 64)
+		if valueErr != nil || timeErr != nil {
+			return labels.EmptyLabels(), dst, errBadLine
+		}
+		dst = append(dst, series.Sample{T: t, V: v})
+	}
+	return labels.FromMap(metric).WithoutEmpty(), dst, nil
+}
+
+// parseValue reads a sample's value. The only NaN that VictoriaMetrics stores is the stale marker.
+func parseValue(text []byte) (float64, error) {
+	switch string(text) {
+	case "null", "NaN", `"NaN"`:
+		return staleMarker, nil
+	case `"Infinity"`:
+		return math.Inf(1), nil
+	case `"-Infinity"`:
+		return math.Inf(-1), nil
+	}
+	return strconv.ParseFloat(string(text), 64)
+}

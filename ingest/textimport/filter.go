@@ -1,0 +1,152 @@
+package textimport
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"io"
+
+	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+const (
+	// PlaceholdersParam, if it is "true", makes the server skip lines that are a placeholder. They keep the numbers of the others.
+	PlaceholdersParam = "placeholders"
+	placeholder       = "#"
+)
+
+// Filter takes the samples of a time range out of a text, for a client that sends those as chunks. It leaves every line that it
+// cannot take as it is, so that the server reports the errors.
+type Filter struct {
+	text  *bufio.Reader
+	span  series.Span
+	state importer // only for the format, the type of the current family and the extra labels
+	// anyTaken is set if the first piece has a sample in the span.
+	anyTaken bool
+}
+
+// NewFilter reads the first piece of a text in UTF-8. The content type and the extra labels are those of the request.
+func NewFilter(text io.Reader, contentType string, extraLabels []string, span series.Span) (*Filter, error) {
+	f := &Filter{text: bufio.NewReaderSize(text, pieceBytes), span: span, state: importer{hash: ingest.NewHasher()}}
+	if err := f.state.extraLabels(extraLabels); err != nil {
+		return nil, err
+	}
+	var err error
+	if f.state.openMetrics, f.state.unsaid, err = isOpenMetrics(contentType); err != nil {
+		return nil, err
+	}
+
+	piece, err := f.text.Peek(pieceBytes)
+	whole := errors.Is(err, io.EOF)
+	if err != nil && !whole {
+		return nil, err
+	}
+	if !whole {
+		piece = piece[:bytes.LastIndexByte(piece, '\n')+1]
+	}
+	if f.state.unsaid {
+		f.state.openMetrics = looksOpenMetrics(piece, whole)
+	}
+
+	for line := range bytes.Lines(piece) {
+		if _, _, f.anyTaken = f.parse(f.trim(line)); f.anyTaken {
+			break
+		}
+	}
+	return f, nil
+}
+
+// OpenMetrics reports the format of the text.
+func (f *Filter) OpenMetrics() bool { return f.state.openMetrics }
+
+// Worthwhile reports whether the text has a sample in the time range near its beginning.
+func (f *Filter) Worthwhile() bool { return f.anyTaken }
+
+// Run passes the samples in the time range to take, and copies the rest of the text, with a placeholder for each of their lines.
+// The labels are valid during the call.
+func (f *Filter) Run(rest io.Writer, take func(series.Labels, series.Sample) error) error {
+	out := bufio.NewWriter(rest)
+	var last seriesText
+	for continued := false; ; {
+		line, readErr := f.text.ReadSlice('\n')
+		tooLong := errors.Is(readErr, bufio.ErrBufferFull)
+		if readErr != nil && !tooLong && !errors.Is(readErr, io.EOF) {
+			return readErr
+		}
+
+		if !continued && !tooLong && !f.state.ended {
+			taken, err := f.takeLine(f.trim(line), &last, take)
+			if err != nil {
+				return err
+			}
+			if taken {
+				line = []byte(placeholder + "\n")
+			}
+		}
+		continued = tooLong
+
+		if _, err := out.Write(line); err != nil {
+			return err
+		}
+		if errors.Is(readErr, io.EOF) {
+			return out.Flush()
+		}
+	}
+}
+
+// seriesText has the labels of the last series, which an export repeats for many lines.
+type seriesText struct {
+	text   []byte
+	labels series.Labels
+}
+
+func (f *Filter) takeLine(line []byte, last *seriesText, take func(series.Labels, series.Sample) error) (bool, error) {
+	im := &f.state
+	if len(line) > 0 && line[0] == '#' {
+		_ = im.comment(line) // The server reports it.
+		im.batch.Reset()
+		last.text = last.text[:0] // Its type may have changed.
+		return false, nil
+	}
+
+	text, s, ok := f.parse(line)
+	if !ok {
+		return false, nil
+	}
+	if !bytes.Equal(text, last.text) {
+		last.text = last.text[:0]
+		var err error
+		if im.pairs, err = im.appendPairs(im.pairs[:0], &sourceLine{text: text, kind: im.kind}); err != nil {
+			return false, nil //nolint:nilerr // The server reports it.
+		}
+		if last.labels, err = series.FromPairs(last.labels[:0], im.pairs); err != nil || last.labels.Validate() != nil {
+			return false, nil //nolint:nilerr // Likewise.
+		}
+		last.text = append(last.text, text...)
+	}
+	return true, take(last.labels, series.Sample{T: s.t, V: s.v})
+}
+
+func (f *Filter) trim(line []byte) []byte {
+	line = bytes.TrimSuffix(bytes.TrimSuffix(line, []byte{'\n'}), []byte{'\r'})
+	if !f.state.openMetrics {
+		line = bytes.TrimLeft(line, " \t")
+	}
+	return line
+}
+
+// parse returns the series and the sample of a line, and whether that is one to take. Chunks cannot carry an exemplar.
+func (f *Filter) parse(line []byte) (text []byte, _ sample, ok bool) {
+	if len(line) == 0 || line[0] == '#' {
+		return nil, sample{}, false
+	}
+	end, err := seriesEnd(line, f.state.openMetrics)
+	if err != nil {
+		return nil, sample{}, false
+	}
+	s, err := parseSample(line[end:], f.state.openMetrics)
+	inSpan := s.timed && f.span.Mint <= s.t && s.t <= f.span.Maxt
+	wrongUnit := !f.state.openMetrics && inSeconds(s.t)
+	return line[:end], s, err == nil && inSpan && !wrongUnit && len(s.exemplar) == 0
+}
