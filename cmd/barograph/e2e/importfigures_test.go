@@ -6,10 +6,11 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -53,7 +54,7 @@ func TestImportFigures(t *testing.T) {
 	victoria := loopback.Address()
 	launch(t, "http://"+victoria+"/health", filepath.Join(dir, "victoria.log"), testenv.Program(t, "victoria-metrics"),
 		"-storageDataPath="+filepath.Join(dir, "victoria"), "-httpListenAddr="+victoria, "-retentionPeriod=10y", "-search.maxExportSeries=10000000")
-	fillVictoria(t, victoria)
+	fillVictoria(t, victoria, samples)
 	measureImport(t, "VictoriaMetrics", samples, baseline, "http://"+victoria)
 }
 
@@ -100,7 +101,7 @@ func writeHistory(t *testing.T, dir string) (samples int) {
 	return samples
 }
 
-func fillVictoria(t *testing.T, addr string) {
+func fillVictoria(t *testing.T, addr string, samples int) {
 	const maxBodyBytes = 8 << 20
 	var body bytes.Buffer
 	post := func(path string) {
@@ -122,10 +123,22 @@ func fillVictoria(t *testing.T, addr string) {
 	post("/api/v1/import")
 	eventually(t, time.Minute, "VictoriaMetrics has all samples", func() bool {
 		post("/internal/force_flush")
-		last, times, _ := historyOf(*importSeries-1, importedDays()[*importDays-1])
-		return len(valuesAt(t, addr, fmt.Sprintf("last_over_time(%s[1d])", last), time.UnixMilli(slices.Max(times)))) > 0
+		resp, err := client.Get("http://" + addr + "/metrics")
+		require.NoError(t, err)
+		defer resp.Body.Close()
+		metrics, err := io.ReadAll(resp.Body)
+		require.NoError(t, err)
+
+		stored := 0
+		for _, match := range storedRows.FindAllSubmatch(metrics, -1) {
+			rows, _ := strconv.Atoi(string(match[1]))
+			stored += rows
+		}
+		return stored == samples && bytes.Contains(metrics, []byte(`vm_pending_rows{type="indexdb"} 0`))
 	})
 }
+
+var storedRows = regexp.MustCompile(`(?m)^vm_rows\{type="storage/\w+"\} (\d+)$`)
 
 // measureImport imports into an empty node, logs the figures, and returns the CPU time of the command and the node together.
 func measureImport(t *testing.T, name string, samples int, baseline time.Duration, source string) time.Duration {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 const (
@@ -69,18 +70,34 @@ func (s *Source) do(ctx context.Context, r request, read func(http.Header, io.Re
 	}
 	defer resp.Body.Close()
 
+	idle.Stop()
+	content, err := decompress(resp.Header, &body{ctx: ctx, source: s, from: resp.Body, idle: idle})
 	switch {
+	case err != nil:
+		return fmt.Errorf("%w: %w", errCut, err)
 	case resp.StatusCode != http.StatusOK:
-		return refusalOf(resp)
+		return refusalOf(resp, content)
 	case resp.ProtoMajor < 2 && resp.ContentLength < 0 && !resp.Uncompressed && !slices.Contains(resp.TransferEncoding, "chunked"):
 		return errUnframed
 	}
-	idle.Stop()
-	return read(resp.Header, &body{ctx: ctx, source: s, from: resp.Body, idle: idle})
+	return read(resp.Header, content)
 }
 
-func refusalOf(resp *http.Response) error {
-	raw, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes)) // The status is reported even without it.
+// decompress returns the content of a body that may be compressed with gzip. The text of a denial has been replaced by then, so the
+// header alone does not tell.
+func decompress(h http.Header, from io.Reader) (io.Reader, error) {
+	if h.Get("Content-Encoding") != "gzip" {
+		return from, nil
+	}
+	content, _, err := textfile.Decompress(from) // Only zstd has anything to release.
+	return content, err
+}
+
+func refusalOf(resp *http.Response, content io.Reader) error {
+	raw, err := io.ReadAll(io.LimitReader(content, maxErrorBytes))
+	if err != nil && resp.StatusCode != http.StatusNotFound { // Its text may name a limit.
+		return fmt.Errorf("%w: it has the status %s: %w", errCut, resp.Status, err)
+	}
 	var answer struct{ Error string }
 	if json.Unmarshal(raw, &answer) != nil || answer.Error == "" {
 		answer.Error = string(raw)

@@ -41,8 +41,6 @@ type Visitor = func(labels.Labels, []chunk.Chunk) error
 type query struct {
 	matchers []*labels.Matcher
 	span     series.Span
-	// probe says that only the first series is needed.
-	probe bool
 }
 
 // Source is a running server.
@@ -131,18 +129,27 @@ var errFound = permanentError{errors.New("there are samples")}
 
 // HasSamples reports whether the source has any samples in a time range. It fails if the source refuses a range that long.
 func (s *Source) HasSamples(ctx context.Context, span series.Span) (bool, error) {
+	probe := s.readsAny
+	if s.protocol == exportAPI {
+		probe = s.indexHasSeries
+	}
 	for _, matchers := range s.opts.Selectors {
-		err := s.retryOrDivide(ctx, true, func() error {
-			return s.fetch(ctx, query{matchers: matchers, span: span, probe: true}, func(labels.Labels, []chunk.Chunk) error { return errFound })
-		})
-		if errors.Is(err, errFound) {
-			return true, nil
-		}
-		if err != nil {
-			return false, err
+		if some, err := probe(ctx, matchers, span); some || err != nil {
+			return some, err
 		}
 	}
 	return false, nil
+}
+
+// readsAny reads a time range up to its first series.
+func (s *Source) readsAny(ctx context.Context, matchers []*labels.Matcher, span series.Span) (bool, error) {
+	err := s.retryOrDivide(ctx, true, func() error {
+		return s.fetch(ctx, query{matchers: matchers, span: span}, func(labels.Labels, []chunk.Chunk) error { return errFound })
+	})
+	if errors.Is(err, errFound) {
+		return true, nil
+	}
+	return false, err
 }
 
 // Read passes on all samples of a time range, in any order. A sample may come more than once.

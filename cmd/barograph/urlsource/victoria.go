@@ -15,7 +15,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/klauspost/compress/gzip"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/value"
 
@@ -37,19 +36,14 @@ var (
 	errBadLine  = errors.New("it is not a series of an export")
 )
 
-// export makes one request to VictoriaMetrics.
+// export makes one request to VictoriaMetrics. It must not set reduce_mem_usage: in release 1.79, such a request corrupts the
+// samples of other exports that run at the same time.
 func (s *Source) export(ctx context.Context, q query, visit Visitor) error {
 	// Its times are floats, which may be rounded to the neighbouring millisecond. The caller clips the samples.
-	slack := int64(1)
-	if q.probe {
-		slack = 0
-	}
+	const slack = 1
 	form := url.Values{
 		"match[]": {selector(q.matchers)}, "start": {seconds(max(q.span.Mint-slack, 0))}, "end": {seconds(q.span.Maxt + slack)},
 		"max_rows_per_line": {strconv.Itoa(rowsPerLine)}, "deny_partial_response": {"1"},
-	}
-	if q.probe {
-		form.Set("reduce_mem_usage", "1") // It then responds before it has read everything, but does not deduplicate.
 	}
 
 	header := http.Header{"Content-Type": {"application/x-www-form-urlencoded"}, "Accept-Encoding": {"gzip"}}
@@ -57,19 +51,27 @@ func (s *Source) export(ctx context.Context, q query, visit Visitor) error {
 		if kind := h.Get("Content-Type"); !strings.HasPrefix(kind, "application/stream+json") {
 			return permanentError{fmt.Errorf("the response has the content type %q", kind)}
 		}
-		if h.Get("Content-Encoding") != "gzip" {
-			return s.decodeLines(from, visit)
-		}
+		return s.decodeLines(from, visit)
+	})
+}
 
-		text, err := gzip.NewReader(from)
-		if errors.Is(err, io.EOF) {
-			return nil
+// indexHasSeries reports whether VictoriaMetrics lists a series for a time range, within the ten years before its end. An export of
+// such a range would read all of it before it responds.
+func (s *Source) indexHasSeries(ctx context.Context, matchers []*labels.Matcher, span series.Span) (bool, error) {
+	// For more than 40 days, it uses an index that knows no times.
+	const step, searched = 32 * maxWindow, 10 * 365 * maxWindow
+	for end := span.Maxt; end >= max(span.Mint, span.Maxt-searched); end -= step {
+		params := url.Values{"match[]": {selector(matchers)}, "start": {seconds(max(span.Mint, end-step+1))}, "end": {seconds(end)}, "limit": {"1"}}
+		var found []struct{}
+		err := s.getData(ctx, "/api/v1/series", params, &found)
+		if len(found) > 0 || errors.Is(err, errTooLarge) || err != nil && remedyFor(err) == divideSeries {
+			return true, nil
 		}
 		if err != nil {
-			return fmt.Errorf("%w: %w", errCut, err)
+			return false, err
 		}
-		return s.decodeLines(text, visit)
-	})
+	}
+	return false, nil
 }
 
 // decodeLines reads an export, which has a part of a series in each line.
