@@ -133,8 +133,8 @@ func parseLine(line []byte, dst []series.Sample) (labels.Labels, []series.Sample
 		valueText, values, _ = bytes.Cut(values, []byte{','})
 		timeText, timestamps, _ = bytes.Cut(timestamps, []byte{','})
 		v, valueErr := parseValue(valueText)
-		t, timeErr := strconv.ParseInt(string(timeText), 10, 64)
-		if valueErr != nil || timeErr != nil {
+		t, isTime := parseDigits(timeText)
+		if valueErr != nil || !isTime {
 			return labels.EmptyLabels(), dst, errBadLine
 		}
 		dst = append(dst, series.Sample{T: t, V: v})
@@ -144,6 +144,9 @@ func parseLine(line []byte, dst []series.Sample) (labels.Labels, []series.Sample
 
 // parseValue reads a sample's value. The only NaN that VictoriaMetrics stores is the stale marker.
 func parseValue(text []byte) (float64, error) {
+	if n, ok := parseDigits(text); ok {
+		return float64(n), nil
+	}
 	switch string(text) {
 	case "null", "NaN", `"NaN"`:
 		return staleMarker, nil
@@ -153,4 +156,16 @@ func parseValue(text []byte) (float64, error) {
 		return math.Inf(-1), nil
 	}
 	return strconv.ParseFloat(string(text), 64)
+}
+
+// parseDigits reads a number that is not negative, several times faster than package strconv.
+func parseDigits(text []byte) (n int64, ok bool) {
+	const maxDigits = 18 // They cannot overflow.
+	for _, c := range text {
+		if c < '0' || c > '9' {
+			return 0, false
+		}
+		n = 10*n + int64(c-'0')
+	}
+	return n, len(text) > 0 && len(text) <= maxDigits
 }
