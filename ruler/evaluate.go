@@ -438,12 +438,17 @@ func (e *evaluation) alerting(ctx context.Context, res *result, vector promql.Ve
 	}
 	step := alert.Rule{
 		For: r.For, KeepFiringFor: r.KeepFiringFor, Limit: e.group.Limit, Away: e.coverage.away,
-		Hold: e.coverage.hold, HoldBefore: e.coverage.holdBefore, HoldFiring: e.coverage.backlog || e.coverage.readsMissing(r),
+		Hold: e.coverage.hold, HoldBefore: e.coverage.holdBefore, HoldFiring: e.coverage.backlog,
+	}
+	current := found
+	if e.coverage.readsMissing(r) {
+		step.HoldFiring, step.HoldBefore = true, lastEnd(e.outages())
+		current = withoutEarlier(found, before, step.HoldBefore)
 	}
 	if e.opts.OtherSite != nil {
-		res.found = found
+		res.found = current
 	}
-	if res.alerts, err = alert.Step(step, e.at, found, before); err != nil {
+	if res.alerts, err = alert.Step(step, e.at, current, before); err != nil {
 		return nil, err
 	}
 	if err := e.resume(ctx, r, step, vector, found, res.alerts); err != nil { // The next evaluation tries again.

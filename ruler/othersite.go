@@ -19,8 +19,9 @@ import (
 //
 //	recording rule                          skipped, and made up for later (makeup.go)
 //	alert that missing series can trigger   skipped
-//	any other alert                         fires, but does not resolve
+//	any other alert                         can begin, but none ends, and those from before the outage stay as they are
 //
+// The results of recording rules are missing too then, so the same goes for every rule that reads them.
 // As soon as the other site stops responding, all rules run on the samples that are there.
 
 // lookback is how far an instant selector is assumed to look back.
@@ -28,9 +29,10 @@ const lookback = 5 * time.Minute
 
 // OtherSite is what an active site knows about the other one. Times are in Unix milliseconds.
 type OtherSite struct {
-	// Covers is set if it has all samples, evaluates rules and notifies. UpSince is the end of its last outage.
-	Covers  bool
-	UpSince int64
+	// Notifies is set if it evaluates rules and sends alerts, and Covers if it also has all samples. UpSince is the end of its last
+	// outage.
+	Notifies, Covers bool
+	UpSince          int64
 
 	// History is the time before this site's existence that has yet to be copied, or nil.
 	History *series.Span
@@ -67,37 +69,97 @@ func (s OtherSite) unfilled(outages []ledger.Outage) (holes []series.Span) {
 	return holes
 }
 
-// adjust changes the coverage of an evaluation at an active site.
-func (s OtherSite) adjust(c *coverage, outages []ledger.Outage) {
+// missing returns the times that this site lacks, and for which the other one stands in.
+func (s OtherSite) missing(outages []ledger.Outage) []series.Span {
+	if !s.Covers {
+		return nil
+	}
+	all := s.unfilled(outages)
+	if s.History != nil {
+		all = append(all, *s.History)
+	}
+	return all
+}
+
+// outlasted reports whether the other site is sending the alerts that it has evaluated through this site's last outage.
+func (s OtherSite) outlasted(outages []ledger.Outage) bool {
+	return s.Notifies && s.UpSince < lastEnd(outages)
+}
+
+// lastEnd returns the end of the last outage, or 0.
+func lastEnd(outages []ledger.Outage) int64 {
+	if len(outages) == 0 {
+		return 0
+	}
+	return outages[len(outages)-1].End
+}
+
+// leaveToOtherSite changes the coverage of an evaluation at an active site.
+func (u *runner) leaveToOtherSite(c *coverage, outages []ledger.Outage) {
 	for _, o := range outages {
 		if hole := holeOf(o); leavesHole(o) && hole.Mint <= c.looks && c.looks <= hole.Maxt {
 			c.noRecords, c.noAlerts = true, true
 		}
 	}
-	if !s.Covers {
-		return
+
+	other := u.opts.OtherSite()
+	c.missing = other.missing(outages)
+	if len(c.missing) > 0 {
+		u.lacked = time.Now()
+		if u.group.Mode.IsGlobal() { // This region counts as missing.
+			c.noRecords, c.noAlerts = true, true
+		}
 	}
 
-	c.missing = s.unfilled(outages)
-	if s.History != nil {
-		c.missing = append(c.missing, *s.History)
+	// After a fill, other groups take a moment to record again.
+	if other.Covers && time.Since(u.lacked) < outage {
+		c.unrecorded = u.recordedMetrics()
 	}
 
 	// With the other site's samples of the last minute, lookback finds every series that has not ended.
-	if c.holdBefore <= s.Filled && s.UpSince < c.holdBefore-outage.Milliseconds() {
+	if other.Covers && c.holdBefore <= other.Filled && other.UpSince < c.holdBefore-outage.Milliseconds() {
 		c.holdBefore = 0
 	}
 }
 
-// readsMissing reports whether a rule reads a time that has yet to be copied from the other site.
+// recordedMetrics returns the names of all recorded metrics that the group may read.
+func (u *runner) recordedMetrics() map[string]bool {
+	names := map[string]bool{}
+	for _, g := range append([]*rules.Group{u.group}, u.inputGroups()...) {
+		for i := range g.Rules {
+			if r := &g.Rules[i]; r.Kind == rules.Recording {
+				names[r.Name] = true
+			}
+		}
+	}
+	return names
+}
+
+// readsMissing reports whether a rule reads samples that have yet to be copied from the other site, or to be recorded.
 func (c *coverage) readsMissing(r *rules.Rule) bool {
+	// Once nothing is missing, a recording rule that is skipped would not be made up for.
+	maySkip := r.Kind == rules.Alerting || len(c.missing) > 0
+	if maySkip && len(c.unrecorded) > 0 && r.Reads(c.unrecorded) {
+		return true
+	}
 	if len(c.missing) == 0 {
 		return false
 	}
+
 	at := time.UnixMilli(c.looks)
 	mint, maxt := promql.FindMinMaxTime(&parser.EvalStmt{Expr: r.Expr, Start: at, End: at, LookbackDelta: lookback})
 	readsNothing := maxt == 0
 	return !readsNothing && slices.ContainsFunc(c.missing, series.Span{Mint: mint, Maxt: maxt}.Overlaps)
+}
+
+// withoutEarlier returns what a rule has found, without the alerts that were active before a time. Across a hole, lookback finds
+// the values that their series had back then.
+func withoutEarlier(found []alert.Found, alerts []*alert.Alert, t int64) []alert.Found {
+	earlier := map[labels.Labels]bool{}
+	for _, a := range alerts {
+		earlier[a.Labels] = a.State != alert.Inactive && a.ActiveAt < t
+	}
+	return slices.DeleteFunc(slices.Clone(found), func(f alert.Found) bool { return earlier[f.Labels] })
 }
 
 // An alert that was firing before an outage may have ended meanwhile, and the other site may have sent its end. So it counts as
@@ -105,7 +167,7 @@ func (c *coverage) readsMissing(r *rules.Rule) bool {
 
 // Unconfirmed reports whether a firing alert of an active site has not been found since the last outage.
 func Unconfirmed(a *alert.Alert, outages []ledger.Outage) bool {
-	return a.State == alert.Firing && len(outages) > 0 && a.LastSentAt != 0 && a.LastSentAt <= outages[len(outages)-1].End
+	return a.State == alert.Firing && a.LastSentAt != 0 && a.LastSentAt <= lastEnd(outages)
 }
 
 // dueAtActiveSite is alert.Due for an active site. It repeats unconfirmed alerts only if the other site does not.
@@ -129,7 +191,7 @@ func (e *evaluation) dueAtActiveSite(alerts []*alert.Alert, found []alert.Found)
 	}
 
 	after, _ = alert.Due(e.sending(), confirming)
-	covered := e.otherSite().Covers
+	covered := e.otherSite().outlasted(outages)
 	for i, a := range confirming {
 		kept := Unconfirmed(a, outages) && !isFound[a.Labels]
 		if after[i] != a && !(kept && covered) {

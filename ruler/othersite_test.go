@@ -23,6 +23,8 @@ const activeRules = `
   - {alert: Busy, expr: 'rate(x[10m]) > 1'}
   - {alert: Ended, expr: ended}
   - {alert: New, expr: new}
+  - {alert: Lingering, expr: lingering}
+  - {alert: Unrecorded, expr: 'absent_over_time(seen[1m])', for: 30s}
 `
 
 // activeSite is a standalone node that has just returned from an outage. The alert Ended has ended meanwhile.
@@ -37,7 +39,7 @@ type activeSite struct {
 func returnFromOutage(t *testing.T, covered bool) *activeSite {
 	t.Helper()
 	s := &activeSite{fleet: newFleet(t, 1, activeRules)}
-	s.other.Store(&ruler.OtherSite{Covers: covered})
+	s.other.Store(&ruler.OtherSite{Notifies: covered, Covers: covered})
 	s.edit = func(o *ruler.Options) {
 		o.Last, o.OtherSite = s.last, func() ruler.OtherSite { return *s.other.Load() }
 	}
@@ -54,6 +56,19 @@ func returnFromOutage(t *testing.T, covered bool) *activeSite {
 	s.answers["count_over_time(x[10m]) < 30"] = choose(&s.hole, one(1), nil)
 	s.answers["rate(x[10m]) > 1"] = choose(&s.hole, nil, one(2))
 	s.answers["ended"] = choose(&s.ended, nil, one(1))
+	s.answers["lingering"] = func(at int64) (promql.Vector, error) {
+		// Its stale marker is in the hole, so only the end of the lookback ends it before the fill.
+		if s.ended.Load() && (!s.hole.Load() || at > s.back.Add(lookback).UnixMilli()) {
+			return nil, nil
+		}
+		return one(1), nil
+	}
+	s.answers["absent_over_time(seen[1m])"] = func(at int64) (promql.Vector, error) {
+		if slices.ContainsFunc(s.timestamps(seenSeries), func(t int64) bool { return at-time.Minute.Milliseconds() < t && t <= at }) {
+			return nil, nil
+		}
+		return one(1), nil
+	}
 	s.answers["new"] = choose(&s.begun, one(1), nil)
 
 	s.startAll()
@@ -72,7 +87,7 @@ func returnFromOutage(t *testing.T, covered bool) *activeSite {
 func (s *activeSite) fill() {
 	s.hole.Store(false)
 	now := time.Now().UnixMilli()
-	s.other.Store(&ruler.OtherSite{Covers: true, Filled: now, Incomplete: series.Span{Mint: s.death.UnixMilli(), Maxt: now}})
+	s.other.Store(&ruler.OtherSite{Notifies: true, Covers: true, Filled: now, Incomplete: series.Span{Mint: s.death.UnixMilli(), Maxt: now}})
 }
 
 // sentSinceReturn counts the notices of an alert.
@@ -99,12 +114,15 @@ func TestRulesThatReadAHoleAreLeftToTheOtherSite(t *testing.T) {
 		s.fill()
 		time.Sleep(time.Minute)
 		require.Empty(t, s.told("Sparse"))
+		require.Empty(t, s.told("Unrecorded"))
 		firing, resolved := s.sentSinceReturn("Busy")
 		require.Positive(t, firing)
 		require.Zero(t, resolved)
-		firing, resolved = s.sentSinceReturn("Ended")
-		require.Zero(t, firing, "the other site has sent its end")
-		require.Positive(t, resolved)
+		for _, name := range []string{"Ended", "Lingering"} {
+			firing, resolved = s.sentSinceReturn(name)
+			require.Zero(t, firing, "the other site has sent the end of %s", name)
+			require.Positive(t, resolved)
+		}
 
 		times := slices.DeleteFunc(s.timestamps(seenSeries), func(at int64) bool { return at < s.back.UnixMilli() })
 		require.Less(t, times[0], s.back.Add(15*time.Second).UnixMilli())
@@ -144,5 +162,20 @@ func TestGlobalRulesAvoidASiteWithAHole(t *testing.T) {
 		require.True(t, s.nodes[0].AwaitsSamples(time.Now().UnixMilli()))
 		s.fill()
 		require.False(t, s.nodes[0].AwaitsSamples(time.Now().UnixMilli()))
+
+		rebuilt := *s.other.Load()
+		rebuilt.History = &series.Span{Maxt: s.death.UnixMilli()}
+		s.other.Store(&rebuilt)
+		require.True(t, s.nodes[0].AwaitsSamples(time.Now().UnixMilli()))
+	})
+}
+
+func TestEndedAlertsAreNotRepeatedWhileTheOtherSiteFillsAHoleToo(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := returnFromOutage(t, true)
+		s.other.Store(&ruler.OtherSite{Notifies: true, UpSince: s.death.UnixMilli()})
+		time.Sleep(2 * time.Minute)
+		firing, _ := s.sentSinceReturn("Ended")
+		require.Zero(t, firing)
 	})
 }

@@ -197,7 +197,7 @@ func (u *runner) mayRun(v *ledger.View, now time.Time) bool {
 }
 
 // AwaitsSamples reports whether this cluster lacks samples up to a time, in Unix milliseconds, because of an outage: its rules
-// are waiting for buffered samples, none have arrived for that time, or the other active site has yet to fill the hole. Global
+// are waiting for buffered samples, none have arrived for that time, or it has yet to copy samples from the other active site. Global
 // rules must then ask that site, or treat the region as missing.
 //
 // It works on any node, and does not depend on whether there are groups or on their progress. A node that has just started
@@ -211,7 +211,7 @@ func (r *Ruler) AwaitsSamples(at int64) bool {
 	if !r.isCurrent(view, now) {
 		return true
 	}
-	if other := r.otherSite(); other.Covers && len(other.unfilled(view.Outages)) > 0 {
+	if len(r.otherSite().missing(view.Outages)) > 0 {
 		return true
 	}
 	latest := now + setBack.Milliseconds()
@@ -284,6 +284,8 @@ type coverage struct {
 	// looks is the time of the queries. missing has the times for which the other active site stands in.
 	looks   int64
 	missing []series.Span
+	// unrecorded has the metrics whose recording rules may have been skipped for that reason.
+	unrecorded map[string]bool
 }
 
 func (s *coverage) has(r *rules.Rule) bool {
@@ -315,7 +317,7 @@ func (u *runner) coverage(at int64, hold bool) coverage {
 	s := coverageAt(outages, at-u.group.QueryOffset.Milliseconds(), u.opts.Grace, view.Alive.Quiet)
 	s.hold = s.hold || hold
 	if u.opts.OtherSite != nil {
-		u.opts.OtherSite().adjust(&s, outages)
+		u.leaveToOtherSite(&s, outages)
 	}
 	return s
 }

@@ -48,6 +48,8 @@ type runner struct {
 
 	// madeUp is the time up to which skipped timestamps have been made up for at an active site. It is 0 before that is known.
 	madeUp int64
+	// lacked is when an evaluation last found that such a site has samples to copy.
+	lacked time.Time
 
 	deferred int64 // see ledger.Group.Deferred
 	// recorders is the result of inputGroups for the groups that shape identifies, and inputs has their progress.
@@ -68,7 +70,7 @@ func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 	}
 	if before != nil {
 		u.hold, u.forced, u.relabelled = before.hold, before.forced, before.relabelled
-		u.account, u.madeUp = before.account, before.madeUp
+		u.account, u.madeUp, u.lacked = before.account, before.madeUp, before.lacked
 		u.account.keep(u.group.Rules, u.memory.series) // Removed rules make room for new ones.
 	}
 	if t := &r.opts.Takeover; t.concerns(u.at, u.since) { // What the ledger may have is of a time before the other cluster.
@@ -189,7 +191,8 @@ func (r *Ruler) due(g *rules.Group, at int64) time.Time {
 // tellAgain repeats the alerts of the ledger, since the previous node may have died before it sent them.
 func (u *runner) tellAgain() {
 	s := alert.Sending{At: u.at, Now: time.Now().UnixMilli(), Interval: u.group.Interval, Resend: u.opts.Resend}
-	covered, outages := u.otherSite().Covers, u.outages()
+	outages := u.outages()
+	covered := u.otherSite().outlasted(outages)
 	var all []Notice
 	for i := range u.group.Rules {
 		r := &u.group.Rules[i]

@@ -99,7 +99,7 @@ func (e Endpoint) explain(resp *http.Response) string {
 	case http.StatusUnauthorized:
 		return "check the user and password in " + e.ConfigKey
 	case http.StatusForbidden:
-		return "check the user and password in " + e.ConfigKey + ", and that user's role"
+		return "check that the user in " + e.ConfigKey + " has the role copy"
 	}
 	return strings.ToValidUTF8(strings.TrimSpace(string(text)), "?")
 }

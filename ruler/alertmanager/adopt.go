@@ -89,9 +89,9 @@ func (d *dispatcher) adoptLog(l *lane, now time.Time) {
 	var confirmed state.Set
 	for _, key := range disputed {
 		switch since := before[key]; {
-		case since.IsZero() || !seen[key]:
+		case since.IsZero():
 			l.disputed[key] = now
-		case now.Sub(since) < siteTimeout:
+		case now.Sub(since) < siteTimeout || !seen[key]:
 			l.disputed[key] = since
 		default:
 			confirmed = append(confirmed, key)

@@ -100,7 +100,7 @@ func TestAlertThatEndedDuringAnOutageFiresAgain(t *testing.T) {
 			time.Sleep(sharingDelay)
 			m.crashSite(m.primary)
 			m.flipFlag()
-			time.Sleep(time.Minute + detectionDelay + takeoverDeadline) // Rules resume after a minute.
+			time.Sleep(takeoverDeadline + m.timing.interval)
 			require.Equal(t, []string{"firing", "resolved", "firing"}, m.webhook.statuses("Odd"))
 		})
 	}

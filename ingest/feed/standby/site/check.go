@@ -45,6 +45,9 @@ func (s *Site) Check(ctx context.Context) Readiness {
 		checkReplication(m, settings, &r)
 	}
 
+	if !s.active() && v.hasActivePair(s.opts.ClusterID()) {
+		r.add("The region has two active sites, so a promotion of this standby would be refused. Promote the secondary instead.")
+	}
 	if _, ok := s.opts.Peers.Leader(); !ok {
 		r.add("This site has no Raft leader, so it cannot be promoted.")
 	}

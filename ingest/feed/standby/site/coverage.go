@@ -7,13 +7,16 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
+// bridged is the length of an outage up to which rules do not wait for its hole. Package ruler has the same.
+const bridged = 70 * time.Second
+
 // Coverage is what the rules of an active site need to know about both sites. It has the fields of ruler.OtherSite.
 type Coverage struct {
-	Covers     bool
-	UpSince    int64
-	History    *series.Span
-	Filled     int64
-	Incomplete series.Span
+	Notifies, Covers bool
+	UpSince          int64
+	History          *series.Span
+	Filled           int64
+	Incomplete       series.Span
 }
 
 // Coverage implements ruler.Options.OtherSite.
@@ -25,13 +28,13 @@ func (s *Site) Coverage() Coverage {
 	m, v := s.cursor(), s.watcher.view()
 	pair := m.Site.Pair
 	c := Coverage{History: missingHistory(m), Filled: pair.Filled, Incomplete: series.Span{Mint: pair.Incomplete, Maxt: pair.FilledAt}}
-	givenUp := len(pair.Holes) > 0 && pair.Filled >= pair.Queued
 	switch other := v.partner(); {
-	case givenUp:
 	case other != nil:
-		c.Covers, c.UpSince = !other.Unfilled && !other.Leaderless && !other.RulesStalled && !other.Silent, other.UpSince
+		givenUp := len(pair.Holes) > 0 && pair.Filled >= pair.Queued
+		c.Notifies, c.UpSince = !other.Leaderless && !other.RulesStalled && !other.Silent, other.UpSince
+		c.Covers = c.Notifies && !other.Unfilled && !givenUp
 	case v.pending: // This node has just started, and will know in a moment.
-		c.Covers, c.UpSince = true, time.Now().UnixMilli()
+		c.Notifies, c.Covers = true, true
 	}
 	return c
 }
@@ -51,9 +54,10 @@ func missingHistory(m standby.Cursor) *series.Span {
 
 // describeCoverage adds what the other site's Coverage needs to the status of this one.
 func (s *Site) describeCoverage(status *Status, m standby.Cursor) {
-	pair := m.Site.Pair
-	status.Unfilled = len(pair.Holes) > 0 || s.unqueued(pair) || missingHistory(m) != nil
-	if outages, _ := s.opts.Active.Outages(); len(outages) > 0 {
-		status.UpSince = outages[len(outages)-1].Maxt
+	outages, current := s.opts.Active.Outages()
+	status.Unfilled = !current || missingHistory(m) != nil
+	for _, o := range outages {
+		status.Unfilled = status.Unfilled || o.Maxt > m.Site.Pair.Filled && o.Maxt-o.Mint > bridged.Milliseconds()
+		status.UpSince = o.Maxt
 	}
 }

@@ -81,7 +81,7 @@ type Status struct {
 	Active  bool              `json:"active,omitempty"`
 	Series  int               `json:"series,omitempty"`
 	Digests map[string]string `json:"digests,omitempty"`
-	// Unfilled is set if an active site has samples to copy. UpSince is the end of its last outage, in ms.
+	// Unfilled is set if an active site lacks samples that its rules need. UpSince is the end of its last outage, in ms.
 	Unfilled bool  `json:"unfilled,omitempty"`
 	UpSince  int64 `json:"upSince,omitempty"`
 
