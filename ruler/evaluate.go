@@ -364,7 +364,7 @@ func (e *evaluation) tell(r *rules.Rule, alerts []*alert.Alert, found []alert.Fo
 	}
 	var due []*alert.Alert
 	if e.opts.OtherSite != nil {
-		alerts, due = e.dueAtActiveSite(alerts, found)
+		alerts, due = e.dueAtActiveSite(r, alerts, found)
 	} else {
 		alerts, due = alert.Due(e.sending(), alerts)
 	}

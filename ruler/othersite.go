@@ -21,7 +21,7 @@ import (
 //	alert that missing series can trigger   skipped
 //	any other alert                         can begin, but none ends, and those from before the outage stay as they are
 //
-// The results of recording rules are missing too then, so the same goes for every rule that reads them.
+// The results of recording rules are missing too then, so every rule that reads them is skipped.
 // As soon as the other site stops responding, all rules run on the samples that are there.
 
 // lookback is how far an instant selector is assumed to look back.
@@ -135,17 +135,19 @@ func (u *runner) recordedMetrics() map[string]bool {
 	return names
 }
 
-// readsMissing reports whether a rule reads samples that have yet to be copied from the other site, or to be recorded.
-func (c *coverage) readsMissing(r *rules.Rule) bool {
+// leaves reports whether only the other site evaluates a rule.
+func (c *coverage) leaves(r *rules.Rule) bool {
 	// Once nothing is missing, a recording rule that is skipped would not be made up for.
 	maySkip := r.Kind == rules.Alerting || len(c.missing) > 0
-	if maySkip && len(c.unrecorded) > 0 && r.Reads(c.unrecorded) {
-		return true
-	}
+	readsUnrecorded := maySkip && len(c.unrecorded) > 0 && r.Reads(c.unrecorded)
+	return readsUnrecorded || !firesEarly(*r) && c.readsMissing(r)
+}
+
+// readsMissing reports whether a rule reads a time that has yet to be copied from the other site.
+func (c *coverage) readsMissing(r *rules.Rule) bool {
 	if len(c.missing) == 0 {
 		return false
 	}
-
 	at := time.UnixMilli(c.looks)
 	mint, maxt := promql.FindMinMaxTime(&parser.EvalStmt{Expr: r.Expr, Start: at, End: at, LookbackDelta: lookback})
 	readsNothing := maxt == 0
@@ -162,18 +164,20 @@ func withoutEarlier(found []alert.Found, alerts []*alert.Alert, t int64) []alert
 	return slices.DeleteFunc(slices.Clone(found), func(f alert.Found) bool { return earlier[f.Labels] })
 }
 
-// An alert that was firing before an outage may have ended meanwhile, and the other site may have sent its end. So it counts as
-// unconfirmed until an evaluation finds it, and only then is it marked as sent. The built-in Alertmanager relies on that mark too.
+// An alert that an active site merely keeps, through an outage or a fill, may have ended, and the other site may have sent its end.
+// So it is marked as sent only by an evaluation that finds it. The built-in Alertmanager relies on that mark too.
 
-// Unconfirmed reports whether a firing alert of an active site has not been found since the last outage.
-func Unconfirmed(a *alert.Alert, outages []ledger.Outage) bool {
+// unconfirmed reports whether a firing alert of an active site has not been found since the last outage.
+func unconfirmed(a *alert.Alert, outages []ledger.Outage) bool {
 	return a.State == alert.Firing && a.LastSentAt != 0 && a.LastSentAt <= lastEnd(outages)
 }
 
-// dueAtActiveSite is alert.Due for an active site. It repeats unconfirmed alerts only if the other site does not.
-func (e *evaluation) dueAtActiveSite(alerts []*alert.Alert, found []alert.Found) (after, due []*alert.Alert) {
+// dueAtActiveSite is alert.Due for an active site. It repeats the alerts that are merely kept only if the other site is not sending
+// its own.
+func (e *evaluation) dueAtActiveSite(r *rules.Rule, alerts []*alert.Alert, found []alert.Found) (after, due []*alert.Alert) {
 	outages := e.outages()
-	if !slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return Unconfirmed(a, outages) }) {
+	left := e.coverage.leaves(r) || e.coverage.readsMissing(r)
+	if !left && !slices.ContainsFunc(alerts, func(a *alert.Alert) bool { return unconfirmed(a, outages) }) {
 		return alert.Due(e.sending(), alerts)
 	}
 
@@ -183,7 +187,7 @@ func (e *evaluation) dueAtActiveSite(alerts []*alert.Alert, found []alert.Found)
 	}
 	confirming := slices.Clone(alerts)
 	for i, a := range alerts {
-		if Unconfirmed(a, outages) && isFound[a.Labels] {
+		if unconfirmed(a, outages) && isFound[a.Labels] {
 			expired := *a
 			expired.ValidUntil = 0 // This makes it due.
 			confirming[i] = &expired
@@ -191,10 +195,10 @@ func (e *evaluation) dueAtActiveSite(alerts []*alert.Alert, found []alert.Found)
 	}
 
 	after, _ = alert.Due(e.sending(), confirming)
-	covered := e.otherSite().outlasted(outages)
+	otherSends := left || e.otherSite().outlasted(outages)
 	for i, a := range confirming {
-		kept := Unconfirmed(a, outages) && !isFound[a.Labels]
-		if after[i] != a && !(kept && covered) {
+		kept := a.State == alert.Firing && !isFound[a.Labels] && (left || unconfirmed(a, outages))
+		if after[i] != a && (!kept || !otherSends) {
 			due = append(due, after[i])
 		}
 		if kept {

@@ -179,3 +179,17 @@ func TestEndedAlertsAreNotRepeatedWhileTheOtherSiteFillsAHoleToo(t *testing.T) {
 		require.Zero(t, firing)
 	})
 }
+
+func TestAlertThatIsHeldDuringAFillIsNotRepeated(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := returnFromOutage(t, true)
+		s.begun.Store(true)
+		time.Sleep(90 * time.Second)
+		s.begun.Store(false)
+		sent := len(s.told("New"))
+		require.Positive(t, sent)
+
+		time.Sleep(3 * time.Minute)
+		require.Len(t, s.told("New"), sent, "the other site has sent its end")
+	})
+}

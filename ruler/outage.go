@@ -289,7 +289,7 @@ type coverage struct {
 }
 
 func (s *coverage) has(r *rules.Rule) bool {
-	if !firesEarly(*r) && (s.backlog || s.readsMissing(r)) {
+	if s.backlog && !firesEarly(*r) || s.leaves(r) {
 		return false
 	}
 	if r.Kind == rules.Alerting {

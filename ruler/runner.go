@@ -198,7 +198,7 @@ func (u *runner) tellAgain() {
 		r := &u.group.Rules[i]
 		var told []*alert.Alert
 		for _, a := range u.memory.alerts[r.ID] {
-			if a.LastSentAt != 0 && !(covered && Unconfirmed(a, outages)) {
+			if a.LastSentAt != 0 && (!covered || !unconfirmed(a, outages)) {
 				again := *a
 				again.ValidUntil = s.Valid()
 				told = append(told, &again)

@@ -3,7 +3,6 @@ package alertmanager
 import (
 	"time"
 
-	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 )
 
@@ -73,11 +72,11 @@ func (d *dispatcher) adoptLog(l *lane, now time.Time) {
 		return
 	}
 	a := adoption{own: log.own, other: log.other, current: log.current(now)}
-	seen := map[state.Hash]bool{}
+	confirmedAt := map[state.Hash]int64{}
 	for _, it := range l.members {
 		if !it.Resolved {
 			a.firing = append(a.firing, it.key)
-			seen[it.key] = seen[it.key] || !d.onlyKept(it, now)
+			confirmedAt[it.key] = max(confirmedAt[it.key], d.confirmedAt(it, now))
 		}
 	}
 	a.firing = state.NewSet(a.firing)
@@ -91,7 +90,7 @@ func (d *dispatcher) adoptLog(l *lane, now time.Time) {
 		switch since := before[key]; {
 		case since.IsZero():
 			l.disputed[key] = now
-		case now.Sub(since) < siteTimeout || !seen[key]:
+		case now.Sub(since) < siteTimeout || confirmedAt[key] < since.UnixMilli():
 			l.disputed[key] = since
 		default:
 			confirmed = append(confirmed, key)
@@ -101,13 +100,16 @@ func (d *dispatcher) adoptLog(l *lane, now time.Time) {
 	d.setEntry(next)
 }
 
-// onlyKept reports whether an alert may be firing only because it is kept through an outage of this site.
-func (d *dispatcher) onlyKept(it *item, now time.Time) bool {
-	if it.Rule == "" {
-		return now.Sub(d.inTouch) < d.opts.Grace && it.UpdatedAt < d.inTouch.UnixMilli()
+// confirmedAt returns when an alert was last known to fire, in milliseconds. It may merely be kept since, through an outage of this
+// site or the fill of its hole.
+func (d *dispatcher) confirmedAt(it *item, now time.Time) int64 {
+	if it.Rule != "" {
+		return d.rules.alerts[it.id].sentAt
 	}
-	own, known := d.rules.alerts[it.id]
-	return !known || ruler.Unconfirmed(own.source, d.other.outages)
+	if now.Sub(d.inTouch) < d.opts.Grace && it.UpdatedAt < d.inTouch.UnixMilli() {
+		return it.UpdatedAt
+	}
+	return now.UnixMilli()
 }
 
 // reconsider returns a member of a flush as the two sites see it together.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
-	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/storage/backoff"
 )
 
@@ -32,8 +31,6 @@ type otherSite struct {
 	log *siteLog
 	// needsSilences is set if the other site may not know that some silences have ended.
 	needsSilences bool
-	// outages are this site's.
-	outages []ledger.Outage
 }
 
 // siteLog is the state of the other site at one moment. It is immutable.
@@ -123,10 +120,8 @@ func (l *siteLog) current(now time.Time) bool {
 }
 
 // readOtherSite begins a round with the newest log of the other site.
-func (d *dispatcher) readOtherSite(rules *ledger.View, now time.Time) {
+func (d *dispatcher) readOtherSite(now time.Time) {
 	o := d.other
-	o.outages = rules.Outages
-
 	latest := o.latest.Load()
 	if latest == o.log {
 		return

@@ -40,8 +40,8 @@ type ownAlert struct {
 	*state.Alert
 	id    state.Hash
 	phase alert.State
-	// source is the alert in the ledger.
-	source *alert.Alert
+	// sentAt is the timestamp of an evaluation that has found it, at most a resend delay before the last one.
+	sentAt int64
 }
 
 type ruleName struct{ owner, name string }
@@ -96,7 +96,7 @@ func (o *ownAlerts) convert(g *ledger.Group) *ownGroup {
 				Owner: g.Key.Owner, Rule: rule.Name, Labels: labelSet(sent), Annotations: labelSet(a.Annotations), GeneratorURL: link,
 				Before: changedLabels(a.Labels, sent), StartsAt: a.FiredAt, EndsAt: a.ResolvedAt,
 			}
-			out.alerts = append(out.alerts, ownAlert{one, one.ID(), a.State, a})
+			out.alerts = append(out.alerts, ownAlert{one, one.ID(), a.State, a.LastSentAt})
 		}
 	}
 	return out

@@ -50,7 +50,7 @@ func (d *dispatcher) read(now time.Time) (stateChanged, ledgerChanged <-chan str
 	}
 	d.board.setSilences(view.Silences, now.UnixMilli())
 	if d.other != nil {
-		d.readOtherSite(groups, now)
+		d.readOtherSite(now)
 	}
 	return stateChanged, ledgerChanged
 }
