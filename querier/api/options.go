@@ -35,6 +35,7 @@ type Engine interface {
 	NewQueue(slots int) querier.Queue
 
 	Queryable() promstorage.SampleAndChunkQueryable
+	Export(ctx context.Context, req querier.ExportRequest) ([]byte, error)
 	Newest(ctx context.Context, mint, maxt int64, ms []*labels.Matcher) (int64, bool, error)
 	Exemplars(ctx context.Context, mint, maxt int64, ms ...[]*labels.Matcher) ([]frame.ExemplarSeries, error)
 	Metadata(ctx context.Context) ([]frame.Metadata, error)
@@ -96,7 +97,7 @@ type Options struct {
 	MaxReadSamples int
 	// MaxReadFrameBytes is the size at which a streamed series is split into frames; default 1 MiB, as in Prometheus.
 	MaxReadFrameBytes int
-	// MaxReads is how many remote reads run at once; default 10, as in Prometheus. Others wait.
+	// MaxReads is how many remote reads and exports run at once; default 10, as in Prometheus. Others wait.
 	MaxReads int
 
 	Logger     *slog.Logger

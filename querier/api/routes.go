@@ -93,6 +93,7 @@ func (a *API) Routes() []Route {
 	return append(routes,
 		Route{http.MethodPost, "/api/v1/read", a.edge("read", 0, http.HandlerFunc(a.read))},
 		Route{http.MethodOptions, "/api/v1/read", http.HandlerFunc(noContent)},
+		Route{http.MethodGet, ExportPath, a.edge("export", 0, http.HandlerFunc(a.export))},
 		Route{http.MethodGet, "/federate", a.edge("federate", 0, http.HandlerFunc(a.federate))},
 	)
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/barograph-db/barograph/storage/series"
@@ -116,7 +117,7 @@ func (p Plan) Within(shards *series.ShardSet) Plan {
 	}
 	var parts []Part
 	for _, part := range p.Parts {
-		part.Shards = part.Shards.Intersect(shards)
+		part.Shards = cmp.Or(part.Shards, shards).Intersect(shards) // The part of a standalone node has nil.
 		if part.Shards.Len() > 0 {
 			parts = append(parts, part)
 		}

@@ -105,6 +105,7 @@ var table = []row{
 	{MainPort, "GET", "/api/v1/label/{name}/values", Read, Reads, scoped | api},
 	{MainPort, "GET", "/api/v1/metadata", Read, Reads, scoped | api},
 	{MainPort, "POST", "/api/v1/read", Read, Reads, scoped | options},
+	{MainPort, "GET", "/api/v1/export/chunks", Read, Reads, scoped},
 	{MainPort, "GET", "/federate", Read, Reads, scoped},
 	{MainPort, "GET", "/api/v1/rules", Read, Reads, scoped | api},
 	{MainPort, "POST", "/api/v1/rules/backtest", Read, Reads, scoped | inJSON},

@@ -72,6 +72,7 @@ func expansiveRequests(g generator) map[string][]expansiveCase {
 		"/api/v1/labels":                   g.selectors(http.MethodPost, "", "match[]"),
 		"/api/v1/label/{name}/values":      g.selectors(http.MethodGet, "/api/v1/label/a/values", "match[]"),
 		"/federate":                        g.selectors(http.MethodGet, "", "match[]"),
+		"/api/v1/export/chunks":            g.selectors(http.MethodGet, "", "match[]"),
 		"/api/v1/rules":                    g.selectors(http.MethodGet, "", "match[]"),
 		"/api/v1/targets/metadata":         g.selectors(http.MethodGet, "", "match_target"),
 		"/api/v1/admin/tsdb/delete_series": g.selectors(http.MethodPost, "", "match[]"),

@@ -20,11 +20,15 @@ import (
 
 	"github.com/golang/snappy"
 	"github.com/prometheus/prometheus/prompb"
+	"github.com/prometheus/prometheus/tsdb/chunkenc"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest/push"
+	"github.com/barograph-db/barograph/querier/api"
+	"github.com/barograph-db/barograph/storage/bundle"
+	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -198,10 +202,25 @@ func (m *isolation) call(ctx context.Context, n *simNode, user string, c routeCa
 	if err == nil && resp.Header.Get("Content-Encoding") == "snappy" {
 		data, err = snappy.Decode(nil, data)
 	}
+	if err == nil && resp.Header.Get(api.ChecksumHeader) != "" {
+		data, err = bundleText(data)
+	}
 	if err != nil {
 		return 0, nil, err.Error()
 	}
 	return resp.StatusCode, resp.Header, string(data)
+}
+
+// bundleText returns the samples of a bundle as text, in which markers can be found.
+func bundleText(body []byte) (text []byte, _ error) {
+	all, err := bundle.Decode(body, nil)
+	for _, s := range all {
+		for it := chunk.NewIterator(s.Chunks); it.Next() != chunkenc.ValNone; {
+			sample := it.Sample()
+			text = fmt.Appendln(text, s.Labels, sample.T, sample.V)
+		}
+	}
+	return text, err
 }
 
 func (m *isolation) mustWrite(n *simNode, user string, c routeCall) {
@@ -265,7 +284,7 @@ func (m *isolation) showMarkers(reading []routeCall) {
 		"GET /api/v1/query", "POST /api/v1/query", "GET /api/v1/query_range", "GET /api/v1/query_exemplars", "GET /api/v1/series",
 		"GET /api/v1/labels", "GET /api/v1/label/{name}/values", "GET /api/v1/metadata", "POST /api/v1/read", "GET /federate",
 		"GET /api/v1/rules", "GET /api/v1/alerts", "GET /api/v1/status/tsdb", "GET /api/v1/status/empty", "GET /api/v1/status/usage",
-		"GET /api/v1/pushed_groups/series", "POST /api/v1/rules/backtest",
+		"GET /api/v1/pushed_groups/series", "POST /api/v1/rules/backtest", "GET /api/v1/export/chunks",
 		"GET /config/v1/rules", "GET /config/v1/rules/{namespace}", "GET /config/v1/rules/{namespace}/{group}",
 		"GET /api/v2/alerts", "GET /api/v2/alerts/groups", "GET /api/v2/silences", "GET /api/v2/history",
 	} {

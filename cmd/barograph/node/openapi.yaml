@@ -559,6 +559,27 @@ paths:
               schema: {type: string, contentMediaType: application/x-streamed-protobuf}
         default: {$ref: '#/components/responses/TextError'}
 
+  /api/v1/export/chunks:
+    get:
+      tags: [read]
+      operationId: exportChunks
+      summary: Returns series with their stored chunks and downsampled windows, for `barograph export`.
+      parameters:
+      - $ref: '#/components/parameters/match'
+      - $ref: '#/components/parameters/start'
+      - $ref: '#/components/parameters/end'
+      - {name: shards, in: query, description: Into how many shards the series are divided. A power of two., schema: {type: integer, minimum: 1, maximum: 65536, default: 1}}
+      - {name: shard, in: query, description: Which of these shards is returned., schema: {type: integer, minimum: 0, default: 0}}
+      responses:
+        '200':
+          description: One bundle. If the series do not fit into one, the status is 422.
+          headers:
+            X-Barograph-Checksum: {description: The CRC-32C of the body in hexadecimal., schema: {type: string}}
+            X-Barograph-Missing: {description: Present if samples of the time range have been lost., schema: {type: string}}
+          content:
+            application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}
+        default: {$ref: '#/components/responses/TextError'}
+
   /api/v1/region:
     post:
       tags: [read]

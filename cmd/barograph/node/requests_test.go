@@ -72,6 +72,8 @@ var requests = []request{
 	{method: "POST", path: "/api/v1/region/follow", contentType: "application/octet-stream", body: "?"},
 	{method: "POST", path: "/api/v1/region/site", contentType: "application/json", body: "{}"},
 	{path: "/federate?match[]=up"},
+	{path: "/api/v1/export/chunks?match[]=up&shard=1&shards=2"},
+	{path: "/api/v1/export/chunks?shards=3"},
 
 	{path: "/api/v1/rules"},
 	{path: "/api/v1/rules?type=alert&rule_name[]=a&group_limit=1&exclude_alerts=true"},
