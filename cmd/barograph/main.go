@@ -51,6 +51,7 @@ func newApp(s streams) (*kingpin.Application, []command) {
 		checkRulesCommand(app),
 		checkDashboardsCommand(app),
 		importCommand(app),
+		exportCommand(app),
 		restoreCommand(app),
 		queryInstantCommand(app),
 		queryRangeCommand(app),

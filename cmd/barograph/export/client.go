@@ -1,0 +1,198 @@
+package export
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/barograph-db/barograph/querier/api"
+	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/bundle"
+	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+const (
+	// maxAttempts is how often a request is sent. With the default delays, that outlasts two minutes of downtime.
+	maxAttempts = 9
+	// requestTimeout leaves time for the server's queue, for its query timeout, and for a slow link.
+	requestTimeout = 10 * time.Minute
+)
+
+// client reads from the server.
+type client struct{ opts *Options }
+
+// statusError is a response with another status than 200.
+type statusError struct {
+	status int
+	text   string
+}
+
+func (e *statusError) Error() string {
+	return fmt.Sprintf("the server responded with status %d: %s", e.status, e.text)
+}
+
+// hasStatus reports whether an error is a response with that status.
+func hasStatus(err error, status int) bool {
+	refusal, ok := errors.AsType[*statusError](err)
+	return ok && refusal.status == status
+}
+
+// get sends a request once, and returns the whole response.
+func (c client) get(ctx context.Context, path string, query url.Values) (http.Header, []byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
+	address := c.opts.URL.JoinPath(path)
+	address.RawQuery = query.Encode()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	resp, err := c.opts.Client.Do(req)
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		err = failed.Err // The URL with its parameters is too long for a message.
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	defer func() { _ = resp.Body.Close() }()
+
+	body, err := io.ReadAll(io.LimitReader(resp.Body, bundle.MaxBytes+1))
+	switch {
+	case resp.StatusCode != http.StatusOK:
+		return nil, nil, &statusError{status: resp.StatusCode, text: fmt.Sprintf("%.500s", strings.TrimSpace(string(body)))}
+	case err != nil:
+		return nil, nil, fmt.Errorf("read the response: %w", err)
+	case len(body) > bundle.MaxBytes:
+		return nil, nil, fmt.Errorf("the response is larger than %d MiB", bundle.MaxBytes>>20)
+	}
+	return resp.Header, body, nil
+}
+
+// getJSON sends a request once, and decodes the data of its response.
+func (c client) getJSON(ctx context.Context, path string, query url.Values, data any) error {
+	_, body, err := c.get(ctx, path, query)
+	if err != nil {
+		return err
+	}
+	response := struct {
+		Status string
+		Data   any
+	}{Data: data}
+	if err := json.Unmarshal(body, &response); err != nil || response.Status != "success" {
+		return fmt.Errorf("unexpected response from %s: %.100q", path, body)
+	}
+	return nil
+}
+
+// retry repeats a request until it succeeds, the server refuses it for good, or the attempts are used up.
+func (c client) retry(ctx context.Context, request func() error) error {
+	for attempt := 1; ; attempt++ {
+		err := request()
+		if err == nil || ctx.Err() != nil || attempt == maxAttempts {
+			return err
+		}
+		refusal, ok := errors.AsType[*statusError](err)
+		if ok && refusal.status < http.StatusInternalServerError && refusal.status != http.StatusTooManyRequests {
+			return err
+		}
+
+		delay := c.opts.Retry.Delay(attempt)
+		fmt.Fprintf(c.opts.Out, "retrying in %s: %v\n", delay, err)
+		if !backoff.Sleep(ctx, delay) {
+			return ctx.Err()
+		}
+	}
+}
+
+// userStatus is what the server says about the user, and about its retention.
+type userStatus struct {
+	Name, Scope string
+	Retention   struct {
+		RawSeconds float64
+		Tiers      []struct{}
+	}
+}
+
+// user returns the status of the user. It does not retry, so that a wrong URL is reported at once.
+func (c client) user(ctx context.Context) (userStatus, error) {
+	var status userStatus
+	err := c.getJSON(ctx, "/api/v1/status/user", nil, &status)
+	if hasStatus(err, http.StatusNotFound) {
+		err = errors.New("this is not a Barograph node; check --url")
+	}
+	if err != nil {
+		return status, fmt.Errorf("%s: %w", c.opts.URL, err)
+	}
+	return status, nil
+}
+
+// oldestDay returns the beginning of the first day on which the user may have samples, or of the day that contains maxt.
+func (c client) oldestDay(ctx context.Context, maxt int64) (int64, error) {
+	// No retention reaches back to the year 1600.
+	const earliestDay = -135_000
+
+	// The labels of all series up to a time can only grow with that time, so the first day with any is found by bisection.
+	dayMillis := day.Milliseconds()
+	low, high := int64(earliestDay), series.Aligned(maxt, dayMillis).Mint/dayMillis
+	for low < high {
+		middle := low + (high-low)/2
+		query := url.Values{"end": {timeParameter((middle+1)*dayMillis - 1)}, "limit": {"1"}}
+		var names []string
+		if err := c.retry(ctx, func() error { return c.getJSON(ctx, "/api/v1/labels", query, &names) }); err != nil {
+			return 0, fmt.Errorf("find the oldest samples: %w", err)
+		}
+		if len(names) > 0 {
+			high = middle
+		} else {
+			low = middle + 1
+		}
+	}
+	return low * dayMillis, nil
+}
+
+// page is the series of one shard and time range.
+type page struct {
+	series []chunk.Series
+	// missing is the server's reason if samples have been lost.
+	missing string
+}
+
+// page returns the selected series of width smallest shards, beginning with the first.
+func (c client) page(ctx context.Context, span series.Span, first, width int) (page, error) {
+	query := url.Values{
+		"match[]": c.opts.Selectors,
+		"start":   {timeParameter(span.Mint)},
+		"end":     {timeParameter(span.Maxt)},
+		"shard":   {strconv.Itoa(first / width)},
+		"shards":  {strconv.Itoa(api.MaxExportShards / width)},
+	}
+	var p page
+	err := c.retry(ctx, func() error {
+		header, body, err := c.get(ctx, api.ExportPath, query)
+		if err != nil {
+			return err
+		}
+		// A proxy may turn a cut response into one that is framed correctly.
+		if header.Get(api.ChecksumHeader) != api.Checksum(body) {
+			return fmt.Errorf("the response is incomplete or damaged: it does not match its header %s", api.ChecksumHeader)
+		}
+		p.missing = header.Get(api.MissingHeader)
+		p.series, err = bundle.Decode(body, nil)
+		return err
+	})
+	if hasStatus(err, http.StatusNotFound) {
+		err = fmt.Errorf("the server has no %s; upgrade it to the release of this command", api.ExportPath)
+	}
+	return p, err
+}
+
+func timeParameter(t int64) string { return time.UnixMilli(t).UTC().Format(time.RFC3339Nano) }
