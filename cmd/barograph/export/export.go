@@ -66,7 +66,7 @@ func Run(ctx context.Context, opts Options) error {
 			if ctx.Err() != nil {
 				err = errors.New("interrupted")
 			}
-			return fmt.Errorf("%w\nThe export is incomplete from %s on. Run the same command again to continue it", err, timeParameter(period.Mint))
+			return fmt.Errorf("%w\nThe export is incomplete from %s on. The same command continues there", err, timeParameter(period.Mint))
 		}
 	}
 
