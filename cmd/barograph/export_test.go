@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/golang/snappy"
-	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/value"
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/prometheus/prometheus/tsdb/tsdbutil"
@@ -58,7 +57,7 @@ func prometheusOn(t *testing.T, dir string) *process {
 // rawSamples returns all samples of a node in the encoding of remote read, which has the bits of each value.
 func (p *process) rawSamples() []byte {
 	p.t.Helper()
-	all := &prompb.LabelMatcher{Type: prompb.LabelMatcher_RE, Name: labels.MetricName, Value: ".+"}
+	all := &prompb.LabelMatcher{Type: prompb.LabelMatcher_RE, Name: "__name__", Value: ".+"}
 	request, err := (&prompb.ReadRequest{Queries: []*prompb.Query{{EndTimestampMs: time.Now().UnixMilli(), Matchers: []*prompb.LabelMatcher{all}}}}).Marshal()
 	require.NoError(p.t, err)
 	resp, err := p.client.Post(p.url+"/api/v1/read", "application/x-protobuf", bytes.NewReader(snappy.Encode(nil, request)))

@@ -75,7 +75,7 @@ func (s *store) LabelNames(ctx context.Context, sel series.Selector) ([]string, 
 	if err != nil || !set.Next() {
 		return nil, err
 	}
-	return []string{labels.MetricName}, nil
+	return []string{"__name__"}, nil
 }
 
 // every returns samples at an interval from the first day on. The value is a function of the sample's number.
@@ -154,7 +154,7 @@ func readBlocks(t *testing.T, dir string) map[string][]series.Sample {
 		require.NoError(t, err)
 
 		count := 0
-		set := q.Select(t.Context(), true, nil, labels.MustNewMatcher(labels.MatchRegexp, labels.MetricName, ".+"))
+		set := q.Select(t.Context(), true, nil, labels.MustNewMatcher(labels.MatchRegexp, "__name__", ".+"))
 		for set.Next() {
 			name := series.FromLabels(nil, set.At().Labels()).String()
 			samples := samplesOf(t, set.At())
@@ -200,4 +200,4 @@ func requireSamples(t *testing.T, want, got []series.Sample, name string) {
 	}
 }
 
-func metric(name string) series.Labels { return series.FromStrings(labels.MetricName, name) }
+func metric(name string) series.Labels { return series.FromStrings("__name__", name) }
