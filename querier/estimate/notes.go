@@ -15,6 +15,18 @@ const subject = "old samples are downsampled"
 // IsNote reports whether an annotation is one of those below.
 func IsNote(err error) bool { return strings.Contains(err.Error(), subject) }
 
+// ParseNote reports whether the text of an annotation is one of those below. It also returns the width of the windows in
+// milliseconds, or 0 for a warning, which names none.
+func ParseNote(text string) (width int64, ok bool) {
+	_, rest, ok := strings.Cut(text, subject)
+	rest = strings.TrimPrefix(rest, " to windows of ")
+	rest, _, _ = strings.Cut(rest, ",")
+	if window, err := model.ParseDuration(rest); err == nil {
+		width = time.Duration(window).Milliseconds()
+	}
+	return width, ok
+}
+
 func info(width int64, format string, args ...any) error {
 	window := model.Duration(time.Duration(width) * time.Millisecond)
 	return fmt.Errorf("%w: %s to windows of %s, %s", annotations.PromQLInfo, subject, window, fmt.Sprintf(format, args...))
