@@ -52,6 +52,7 @@ func newApp(s streams) (*kingpin.Application, []command) {
 		checkDashboardsCommand(app),
 		importCommand(app),
 		restoreCommand(app),
+		compareCommand(app),
 		queryInstantCommand(app),
 		queryRangeCommand(app),
 		tokenCommand(app),

@@ -1,0 +1,168 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/alecthomas/kingpin/v2"
+	"github.com/prometheus/prometheus/promql/parser"
+
+	"github.com/barograph-db/barograph/cmd/barograph/compare"
+	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/querier/selectors"
+	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/textfile"
+)
+
+// compareFlags is the command line of compare.
+type compareFlags struct {
+	node, source        target
+	start, end          string
+	match, labels, drop []string
+	rules, dashboards   []string
+	points              int
+	format              string
+	features            *[]string
+}
+
+func compareCommand(app *kingpin.Application) command {
+	clause := app.Command("compare", "Compare the samples and query results of Barograph with those of another server, and exit with status 1 if they differ.")
+	f := &compareFlags{}
+	f.node.register(clause)
+	f.source.registerSource(clause)
+	clause.Flag("start", "Compare from this time on (RFC 3339 or Unix seconds). Default: the source's oldest sample.").PlaceHolder("TIME").StringVar(&f.start)
+	clause.Flag("end", "Compare up to this time. Default: five minutes ago, since newer samples may still be on their way.").PlaceHolder("TIME").StringVar(&f.end)
+	clause.Flag("match", "Compare only the samples of the source's series that match this selector. Can be repeated.").PlaceHolder("SELECTOR").StringsVar(&f.match)
+	clause.Flag("label", "Label that the import has added to every series. Can be repeated.").PlaceHolder("NAME=VALUE").StringsVar(&f.labels)
+	clause.Flag("drop-label", "Label that the import has removed from every series. Can be repeated.").PlaceHolder("NAME").StringsVar(&f.drop)
+	clause.Flag("rules", "Rule file whose queries are compared too. Can be repeated.").PlaceHolder("FILE").StringsVar(&f.rules)
+	clause.Flag("dashboard", "Grafana dashboard whose queries are compared too. Can be repeated.").PlaceHolder("FILE").StringsVar(&f.dashboards)
+	clause.Flag("points", "Number of instants at which each query is evaluated.").Default(fmt.Sprint(compare.DefaultPoints)).IntVar(&f.points)
+	clause.Flag("format", "Output format: text or json.").Default("text").EnumVar(&f.format, "text", "json")
+	f.features = featureFlag(clause)
+	clause.Arg("source", "URL of the other server, without /api/v1: Prometheus, Mimir, VictoriaMetrics or Barograph.").Required().StringVar(&f.source.url)
+	return command{clause: clause, run: f.run}
+}
+
+func (f *compareFlags) run(s streams) error {
+	opts, err := f.options()
+	if err != nil {
+		return err
+	}
+	defer opts.Source.Client.CloseIdleConnections()
+	defer opts.Barograph.Client.CloseIdleConnections()
+
+	printer := compare.NewJSONPrinter(s.out)
+	if f.format == "text" {
+		printer = compare.NewTextPrinter(aboveBar{s.out})
+	}
+	if f.format == "text" || !isTerminal(s.out) { // A bar would overwrite the unfinished lines of JSON.
+		opts.Progress = func(total int64) (func(int64), func()) {
+			p := &progress{total: total, start: time.Now(), text: func(n int64) string { return fmt.Sprint(n, " days and queries") }}
+			return func(n int64) { p.sent.Add(n) }, p.show(s.err)
+		}
+	}
+
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	defer limitClientMemory()()
+	summary, err := compare.Run(ctx, opts, printer)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return errors.New("compare: interrupted")
+	case err != nil:
+		return fmt.Errorf("compare: %w", err)
+	case !summary.Agree:
+		return errSilent
+	}
+	return nil
+}
+
+// options validates the flags, and reads the files that they name.
+func (f *compareFlags) options() (o compare.Options, err error) {
+	// The flags that describe the import are validated as the import does.
+	imported, err := (&dirFlags{drop: f.drop, start: f.start, end: f.end}).options(f.labels)
+	if err != nil {
+		return o, err
+	}
+	o.Labels, o.DropLabels = imported.Labels, imported.DropLabels
+	if f.start != "" {
+		o.Start = time.UnixMilli(imported.Span.Mint)
+	}
+	if f.end != "" {
+		o.End = time.UnixMilli(imported.Span.Maxt)
+	}
+
+	if f.points < 1 {
+		return o, errors.New("--points must be at least 1")
+	}
+	o.Points, o.Parser = f.points, querier.NewParser(*f.features)
+	for _, text := range f.match {
+		matchers, err := o.Parser.ParseMetricSelector(text)
+		if err != nil {
+			return o, fmt.Errorf("--match: %q: %w", text, err)
+		}
+		o.Match = append(o.Match, matchers)
+	}
+	if o.Queries, err = f.queries(o.Parser); err != nil {
+		return o, err
+	}
+
+	if o.Source, err = comparedServer(&f.source); err != nil {
+		return o, err
+	}
+	o.Barograph, err = comparedServer(&f.node)
+	return o, err
+}
+
+// queries returns those of the rule files and dashboards.
+func (f *compareFlags) queries(p parser.Parser) (all []compare.Query, _ error) {
+	for _, path := range f.rules {
+		groups, err := readRuleFile(path, path, rules.Options{Parser: p})
+		if err != nil {
+			return nil, fmt.Errorf("--rules: %w", err)
+		}
+		for _, g := range groups {
+			for i := range g.Rules {
+				all = append(all, compare.Query{Where: path + ": rule " + g.Rules[i].Name, Text: g.Rules[i].Query()})
+			}
+		}
+	}
+
+	for _, path := range f.dashboards {
+		text, err := textfile.Read(path, maxDashboardBytes)
+		if err != nil {
+			return nil, fmt.Errorf("--dashboard: %w", err)
+		}
+		queries, err := selectors.DashboardQueries(text, p)
+		if err != nil {
+			return nil, fmt.Errorf("--dashboard: %s: %w", path, err)
+		}
+		if len(queries) == 0 {
+			all = append(all, compare.Query{Where: path, Skipped: "the dashboard has no PromQL queries"})
+		}
+		for _, q := range queries {
+			query := compare.Query{Where: path + ": " + q.Where, Text: q.Text}
+			if q.Err != nil {
+				query.Skipped = "skipped, because " + q.Err.Error()
+			}
+			all = append(all, query)
+		}
+	}
+	return all, nil
+}
+
+func comparedServer(t *target) (compare.Server, error) {
+	transport, err := t.transport()
+	if err != nil {
+		return compare.Server{}, err
+	}
+	base, err := t.base()
+	return compare.Server{URL: base, Client: &http.Client{Transport: transport}}, err
+}

@@ -1,0 +1,228 @@
+package compare
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/promql/parser"
+
+	"github.com/barograph-db/barograph/querier/selectors"
+)
+
+// instants returns up to n times that are spread evenly over a span, the newest first. Times that are an hour or more apart are
+// whole hours, at which downsampled data gives exact results.
+func instants(over span, n int) []int64 {
+	step := max(1, over.length()/int64(n))
+	var times []int64
+	for t := over.maxt; over.contains(t) && len(times) < n; t -= step {
+		if step >= hour {
+			times = append(times, t-t%hour)
+		} else {
+			times = append(times, t)
+		}
+	}
+	return times
+}
+
+// compareQuery compares a query at each instant, up to the first that fails. It returns one finding for each reason.
+func (c *comparison) compareQuery(ctx context.Context, query Query) ([]Finding, error) {
+	about := Finding{Status: Unchecked, Where: query.Where, Query: query.Text}
+	if query.Skipped != "" {
+		about.Detail = query.Skipped
+		return []Finding{about}, nil
+	}
+	expr, err := c.opts.Parser.ParseExpr(query.Text)
+	if err != nil {
+		about.Detail = err.Error()
+		return []Finding{about}, nil
+	}
+
+	var findings []Finding
+	for _, t := range instants(c.span, c.opts.Points) {
+		about.Time = utc(t)
+		q := question{text: query.Text, expr: expr, t: t, change: func(ms selector) selector { return ms }}
+		m, v, err := c.compareAnswers(ctx, q)
+		switch {
+		case isFatal(err):
+			return nil, err
+		case err != nil:
+			about.Detail = err.Error()
+			return append(findings, about), nil
+		case v.problem != "":
+			about.Status, about.Detail, about.Series, about.Examples = Unexplained, v.problem, m.series, m.examples
+			return append(findings, about), nil
+		}
+
+		for _, reason := range v.reasons {
+			if slices.ContainsFunc(findings, func(f Finding) bool { return f.Reason == reason }) {
+				continue
+			}
+			f := about
+			f.Status, f.Reason, f.Series, f.Examples = Expected, reason, m.series, m.examples
+			if reason == BoundSpelling && m.series > 0 {
+				f.Detail = spellingAdvice(expr)
+			}
+			findings = append(findings, f)
+		}
+	}
+	return findings, nil
+}
+
+// spellingAdvice says how to change a query that selects a bound by a spelling that Barograph does not have.
+func spellingAdvice(expr parser.Expr) string {
+	for _, use := range selectors.In("", expr) {
+		onBounds := slices.DeleteFunc(slices.Clone(use.Matchers), func(m *labels.Matcher) bool { return !slices.Contains(boundLabels, m.Name) })
+		if advice := (selectors.Use{Matchers: onBounds}).Pitfall(); advice != "" {
+			return advice
+		}
+	}
+	return ""
+}
+
+// compareAnswers asks both servers a question, and explains any difference.
+func (c *comparison) compareAnswers(ctx context.Context, q question) (mismatch, verdict, error) {
+	m, err := c.ask(ctx, q)
+	if err != nil {
+		return m, verdict{}, err
+	}
+	if m.series == 0 {
+		return m, verdict{reasons: slices.Sorted(maps.Keys(m.reasons))}, nil
+	}
+
+	// Nothing explains a difference if the samples behind it differ.
+	data, err := c.compareInputs(ctx, q, c.span)
+	if err != nil || data.problem != "" {
+		return m, data, err
+	}
+	reasons, err := c.explain(ctx, q, m, data.reasons)
+	if len(reasons) == 0 {
+		return m, verdict{problem: "the results differ, although both servers have the same samples; stale markers or the lookback period may differ"}, err
+	}
+	return m, verdict{reasons: reasons}, err
+}
+
+// explain returns the reasons for a mismatch whose inputs differ only for the given reasons, or nil if it finds none.
+func (c *comparison) explain(ctx context.Context, q question, m mismatch, ofInputs []Reason) ([]Reason, error) {
+	// Some causes can be removed from the query. The answers then have to agree, or to differ for a further reason.
+	var removed []Reason
+	for _, cause := range []struct {
+		reason Reason
+		remove func(selector) selector
+	}{{OwnMetrics, withoutOwnMetrics}, {BoundSpelling, anySpelling}} {
+		if !slices.Contains(ofInputs, cause.reason) {
+			continue
+		}
+		q = q.with(cause.remove)
+		rest, err := c.ask(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		if rest.series != m.series || !slices.Equal(rest.examples, m.examples) {
+			removed = append(removed, cause.reason)
+		}
+		if rest.series == 0 {
+			return removed, nil
+		}
+		m = rest
+	}
+
+	reason, err := c.explainEvaluation(ctx, q, m, ofInputs)
+	if err != nil || reason == "" {
+		return nil, err
+	}
+	return append(removed, reason), nil
+}
+
+func withoutOwnMetrics(ms selector) selector {
+	return append(slices.Clone(ms), labels.MustNewMatcher(labels.MatchNotEqual, model.JobLabel, ownJob))
+}
+
+// explainEvaluation returns why the servers compute different results from equivalent samples, or "".
+func (c *comparison) explainEvaluation(ctx context.Context, q question, m mismatch, ofInputs []Reason) (Reason, error) {
+	if c.source.closedRanges {
+		// A millisecond earlier, what was at the start of a range is inside it for both servers. That can make Barograph's
+		// answer an estimate, so the source is also asked a millisecond later, when it is outside for both.
+		earlier, later := q, q
+		earlier.t--
+		later.sourceDelay = 1
+		for _, shifted := range []question{earlier, later} {
+			rest, err := c.ask(ctx, shifted)
+			if err != nil {
+				return "", err
+			}
+			if rest.series == 0 {
+				return RangeBoundary, nil
+			}
+			m.otherValues = m.otherValues && rest.otherValues
+		}
+	}
+
+	for _, outside := range []span{{math.MinInt64, c.span.mint - 1}, {c.span.maxt + 1, math.MaxInt64}} {
+		data, err := c.compareInputs(ctx, q, outside)
+		if err != nil {
+			return "", err
+		}
+		if data.problem != "" {
+			return OutsideRange, nil
+		}
+	}
+
+	switch {
+	case m.downsampled:
+		return Downsampled, nil
+	case c.source.victoria && m.onlyNaN == m.series:
+		return NaNValues, nil
+	case c.source.victoria && contains(q.expr, differsInMetricsQL):
+		return MetricsQL, nil
+	case !m.otherValues && contains(q.expr, choosesAmongTies):
+		return Ties, nil
+	}
+
+	// For these reasons, the servers evaluate different samples although none is missing.
+	for _, reason := range []Reason{MergedSeries, DuplicateTimestamps, NaNValues} {
+		if slices.Contains(ofInputs, reason) {
+			return reason, nil
+		}
+	}
+	return "", nil
+}
+
+// compareInputs compares the samples that a query reads within a time range. It stops at the first problem.
+func (c *comparison) compareInputs(ctx context.Context, q question, within span) (verdict, error) {
+	reasons := map[Reason]bool{}
+	for _, in := range inputs(q.expr, q.t) {
+		for over := range in.span.intersect(within).days() {
+			metrics, err := c.inputMetrics(ctx, selection{selectors: in.selectors, span: over})
+			if err != nil {
+				return verdict{}, err
+			}
+
+			for _, metric := range metrics {
+				var o outcome
+				if err := c.compareMetric(ctx, metric, selection{selectors: forMetric(in.selectors, metric), span: over}, &o); err != nil {
+					return verdict{}, fmt.Errorf("the results differ; compare the samples of %s: %w", metricText(metric), err)
+				}
+				if o.unexplained > 0 {
+					return verdict{problem: "it reads " + o.examples[0]}, nil
+				}
+				for reason := range o.expected {
+					reasons[reason] = true
+				}
+			}
+		}
+	}
+	return verdict{reasons: slices.Collect(maps.Keys(reasons))}, nil
+}
+
+// inputMetrics returns the metrics of a selection with one selector. Most selectors name theirs, which saves a lookup.
+func (c *comparison) inputMetrics(ctx context.Context, s selection) ([]string, error) {
+	if metric := (selectors.Use{Matchers: s.selectors[0]}).Metric(); metric != "" && s.allows(model.MetricNameLabel, metric) {
+		return []string{metric}, nil
+	}
+	return c.metricNames(ctx, s)
+}
