@@ -99,22 +99,40 @@ func (c *comparison) compareAnswers(ctx context.Context, q question) (mismatch, 
 	if err != nil || data.problem != "" {
 		return m, data, err
 	}
-	reasons, err := c.explain(ctx, q, m, data.reasons)
+	read := inputEvidence{reasons: data.reasons}
+	for _, outside := range []span{{math.MinInt64, c.span.mint - 1}, {c.span.maxt + 1, math.MaxInt64}} {
+		data, err := c.compareInputs(ctx, q, outside)
+		if err != nil {
+			return m, verdict{}, err
+		}
+		read.reasons = append(read.reasons, data.reasons...)
+		read.differOutside = read.differOutside || data.problem != ""
+	}
+
+	reasons, err := c.explain(ctx, q, m, read)
 	if len(reasons) == 0 {
 		return m, verdict{problem: "the results differ, although both servers have the same samples; stale markers or the lookback period may differ"}, err
 	}
 	return m, verdict{reasons: reasons}, err
 }
 
-// explain returns the reasons for a mismatch whose inputs differ only for the given reasons, or nil if it finds none.
-func (c *comparison) explain(ctx context.Context, q question, m mismatch, ofInputs []Reason) ([]Reason, error) {
+// inputEvidence describes the samples that a query reads, of which none is missing within the compared time range.
+type inputEvidence struct {
+	// reasons are those of their expected differences.
+	reasons []Reason
+	// differOutside is set if they have other differences before or after that range.
+	differOutside bool
+}
+
+// explain returns the reasons for a mismatch, or nil if it finds none.
+func (c *comparison) explain(ctx context.Context, q question, m mismatch, read inputEvidence) ([]Reason, error) {
 	// Some causes can be removed from the query. The answers then have to agree, or to differ for a further reason.
 	var removed []Reason
 	for _, cause := range []struct {
 		reason Reason
 		remove func(selector) selector
 	}{{OwnMetrics, withoutOwnMetrics}, {BoundSpelling, anySpelling}} {
-		if !slices.Contains(ofInputs, cause.reason) {
+		if !slices.Contains(read.reasons, cause.reason) {
 			continue
 		}
 		q = q.with(cause.remove)
@@ -131,7 +149,7 @@ func (c *comparison) explain(ctx context.Context, q question, m mismatch, ofInpu
 		m = rest
 	}
 
-	reason, err := c.explainEvaluation(ctx, q, m, ofInputs)
+	reason, err := c.explainEvaluation(ctx, q, m, read)
 	if err != nil || reason == "" {
 		return nil, err
 	}
@@ -143,7 +161,7 @@ func withoutOwnMetrics(ms selector) selector {
 }
 
 // explainEvaluation returns why the servers compute different results from equivalent samples, or "".
-func (c *comparison) explainEvaluation(ctx context.Context, q question, m mismatch, ofInputs []Reason) (Reason, error) {
+func (c *comparison) explainEvaluation(ctx context.Context, q question, m mismatch, read inputEvidence) (Reason, error) {
 	if c.source.closedRanges {
 		// A millisecond earlier, what was at the start of a range is inside it for both servers. That can make Barograph's
 		// answer an estimate, so the source is also asked a millisecond later, when it is outside for both.
@@ -162,17 +180,9 @@ func (c *comparison) explainEvaluation(ctx context.Context, q question, m mismat
 		}
 	}
 
-	for _, outside := range []span{{math.MinInt64, c.span.mint - 1}, {c.span.maxt + 1, math.MaxInt64}} {
-		data, err := c.compareInputs(ctx, q, outside)
-		if err != nil {
-			return "", err
-		}
-		if data.problem != "" {
-			return OutsideRange, nil
-		}
-	}
-
 	switch {
+	case read.differOutside:
+		return OutsideRange, nil
 	case m.downsampled:
 		return Downsampled, nil
 	case c.source.victoria && m.onlyNaN == m.series:
@@ -185,7 +195,7 @@ func (c *comparison) explainEvaluation(ctx context.Context, q question, m mismat
 
 	// For these reasons, the servers evaluate different samples although none is missing.
 	for _, reason := range []Reason{MergedSeries, DuplicateTimestamps, NaNValues} {
-		if slices.Contains(ofInputs, reason) {
+		if slices.Contains(read.reasons, reason) {
 			return reason, nil
 		}
 	}

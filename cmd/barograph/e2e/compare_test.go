@@ -270,6 +270,7 @@ func TestCompareRecentSeconds(t *testing.T) {
 		s.write(s.source, s.history("1")...)
 		s.write(s.node, s.history("1")...)
 		s.run(0, s.everything()...).requireReasons(t, compare.OwnMetrics)
+		s.run(0, s.between(end, end, "--rules="+s.file("rules.yml"))...) // The queries read own metrics from before the start.
 
 		s.delete(`up{instance="a"}`, s.start.Add(-time.Second), s.end.Add(time.Second))
 		require.Equal(t, []string{"up"}, s.run(1, s.between(end.Add(-3*time.Second), end)...).unexplained())
@@ -291,10 +292,26 @@ func TestCompareRelabelledImport(t *testing.T) {
 	s.run(1, append(flags, "--label=site=west", "--drop-label=replica")...)
 }
 
+func TestComparePartialImport(t *testing.T) {
+	beside(t)
+	s := startCompared(t, "prometheus")
+	s.write(s.source, s.series(noisyCounter, "requests_total"))
+	imported := s.series(noisyCounter, "requests_total")
+	const skipped = 7 // The import begins in the middle of a window.
+	imported.Samples = imported.Samples[skipped:]
+	s.write(s.node, imported)
+
+	start := s.start.Add(skipped * comparedInterval)
+	s.run(0, s.between(start, start.Add(time.Minute), "--rules="+s.file("rules.yml"))...).requireReasons(t, compare.OutsideRange)
+	postTo(t, s.node, "/api/v1/admin/storage/downsample")
+	s.run(0, s.between(start, s.end.Add(-time.Minute))...).requireReasons(t, compare.Downsampled)
+	s.run(1, s.between(start.Add(-comparedInterval), s.end)...)
+}
+
 // Prometheus refuses a day of a single series here, and VictoriaMetrics more than a few series.
 func TestCompareDividesLargeQueries(t *testing.T) {
-	const instances = 40
-	limits := map[string]string{"prometheus": "--query.max-samples=200", "victoria-metrics": "-search.maxUniqueTimeseries=20"}
+	const instances = 16
+	limits := map[string]string{"prometheus": "--query.max-samples=200", "victoria-metrics": "-search.maxUniqueTimeseries=10"}
 	eachSource(t, func(t *testing.T, program string) {
 		s := startCompared(t, program, limits[program])
 		all := []prompb.TimeSeries{s.series(noisyCounter, "requests_total"), s.series(noisyCounter, "requests_total", "instance", oddValue)}
