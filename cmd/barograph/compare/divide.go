@@ -17,6 +17,8 @@ const (
 	// maxParts is the number of parts of one division, and maxDivisions how often a part may be divided again.
 	maxParts     = 16
 	maxDivisions = 12
+	// cheapDivisions is how many of the first divisions prefer a label with few values.
+	cheapDivisions = 2
 	// maxSampledValues is the size of the sample of a label's values from which the boundaries of parts are chosen.
 	maxSampledValues = 1024
 	// maxBoundaryBytes limits the prefix of a value that can be a boundary, and with it the size of its regular expression.
@@ -63,7 +65,7 @@ func (c *comparison) inBarograph(s selection) selection {
 	return moved
 }
 
-// divide returns matchers that partition a selection by the usable label with the most values, or nil if no label can divide it.
+// divide returns matchers that partition a selection by one of the usable labels, or nil if no label can divide it.
 func (c *comparison) divide(ctx context.Context, s selection, usable func(label string) bool) ([]selector, error) {
 	if s.divisions == maxDivisions {
 		return nil, nil
@@ -92,11 +94,21 @@ func (c *comparison) divide(ctx context.Context, s selection, usable func(label 
 		if err != nil {
 			return nil, err
 		}
-		if values.estimate() > best.estimate() {
+		if dividesBetter(values.estimate(), best.estimate(), s.divisions) {
 			best = values
 		}
 	}
 	return best.partition(), nil
+}
+
+// dividesBetter reports whether a label with n values is a better choice than one with best values. A server matches each value
+// of the label against the boundaries, so just enough values are cheapest. But most series may share one of these, and the label
+// with the most values is therefore chosen for a part that is still too large after a few divisions.
+func dividesBetter(n, best, divisions int) bool {
+	if divisions < cheapDivisions && min(n, best) >= maxParts {
+		return n < best
+	}
+	return n > best
 }
 
 func (c *comparison) lookUpInBoth(ctx context.Context, label string, s selection, visit func(string) error) error {

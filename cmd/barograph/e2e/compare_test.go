@@ -332,10 +332,15 @@ func TestCompareDividesLargeQueries(t *testing.T) {
 	})
 }
 
-// BenchmarkCompareMemory reports the peak memory of the command at a million series, for one day and for ten. The series are in
-// four metrics, so that all workers have large results at once. One node serves as both servers.
+// BenchmarkCompareMemory reports the peak memory of the command at a million series, for one day and for ten. Twelve metrics are
+// just small enough for one request, so that all workers have large results at once. The remaining series are in one metric, which
+// has to be divided. One node serves as both servers.
 func BenchmarkCompareMemory(b *testing.B) {
-	const metrics, seriesPerMetric, seriesPerRequest, days = 4, 250_000, 10_000, 10
+	const (
+		allSeries, seriesPerRequest  = 1_000_000, 10_000
+		smallMetrics, seriesPerSmall = 12, 36_000
+		days                         = 10
+	)
 	dir, addr := b.TempDir(), loopback.Address()
 	node := exec.Command(binary, "serve", "--storage.path="+dir, "--web.listen-address="+addr)
 	require.NoError(b, node.Start())
@@ -351,9 +356,10 @@ func BenchmarkCompareMemory(b *testing.B) {
 		samples = append(samples, prompb.Sample{Timestamp: end.AddDate(0, 0, day-days).Add(time.Hour).UnixMilli(), Value: 1})
 	}
 	var request prompb.WriteRequest
-	for i := range metrics * seriesPerMetric {
-		ls := labels.FromStrings("__name__", fmt.Sprint("metric_", i%metrics), "job", "kubernetes-pods", "namespace", fmt.Sprint("namespace-", i%101),
-			"pod", fmt.Sprint("deployment-5d78c9869d-", i/metrics), "image", "registry.example/"+strings.Repeat("x", 40))
+	for i := range allSeries {
+		metric := fmt.Sprint("metric_", min(i/seriesPerSmall, smallMetrics))
+		ls := labels.FromStrings("__name__", metric, "job", "kubernetes-pods", "namespace", fmt.Sprint("namespace-", i%101),
+			"pod", fmt.Sprint("deployment-5d78c9869d-", i), "image", "registry.example/"+strings.Repeat("x", 40))
 		request.Timeseries = append(request.Timeseries, prompb.TimeSeries{Labels: prompb.FromLabels(ls, nil), Samples: samples})
 		if len(request.Timeseries) == seriesPerRequest {
 			taken, _ := remoteWriteWithin(time.Minute, addr, encodeWrite(&request))
@@ -369,7 +375,7 @@ func BenchmarkCompareMemory(b *testing.B) {
 				cmd := exec.Command(binary, "compare", "--url=http://"+addr, "http://"+addr, "--start="+start.Format(time.RFC3339), "--end="+end.Format(time.RFC3339))
 				out, err := cmd.CombinedOutput()
 				require.NoError(b, err, "%s", out)
-				require.Contains(b, string(out), fmt.Sprintf("Source:    %d samples", n*metrics*seriesPerMetric))
+				require.Contains(b, string(out), fmt.Sprintf("Source:    %d samples", n*allSeries))
 				b.ReportMetric(float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss)/1024, "peak-MiB")
 			}
 		})
