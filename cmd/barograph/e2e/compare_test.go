@@ -5,6 +5,7 @@ package e2e
 import (
 	"bytes"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"math"
 	"net/url"
@@ -60,7 +61,7 @@ type comparedServers struct {
 
 func startCompared(t *testing.T, program string, sourceArgs ...string) *comparedServers {
 	path := testenv.Program(t, program)
-	midnight := time.Now().UTC().Truncate(24 * time.Hour).AddDate(0, 0, -5)
+	midnight := time.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, -5)
 	s := &comparedServers{
 		t: t, source: loopback.Address(), node: loopback.Address(), victoria: program == "victoria-metrics",
 		start: midnight.Add(-2 * time.Hour), end: midnight.Add(2 * time.Hour),
@@ -332,15 +333,18 @@ func TestCompareDividesLargeQueries(t *testing.T) {
 	})
 }
 
+var comparedSeries = flag.Int("compare.series", 1_000_000, "number of series in BenchmarkCompareMemory")
+
 // BenchmarkCompareMemory reports the peak memory of the command at a million series, for one day and for ten. Twelve metrics are
 // just small enough for one request, so that all workers have large results at once. The remaining series are in one metric, which
 // has to be divided. One node serves as both servers.
 func BenchmarkCompareMemory(b *testing.B) {
 	const (
-		allSeries, seriesPerRequest  = 1_000_000, 10_000
+		seriesPerRequest             = 10_000
 		smallMetrics, seriesPerSmall = 12, 36_000
 		days                         = 10
 	)
+	allSeries := *comparedSeries
 	dir, addr := b.TempDir(), loopback.Address()
 	node := exec.Command(binary, "serve", "--storage.path="+dir, "--web.listen-address="+addr)
 	require.NoError(b, node.Start())
@@ -361,7 +365,7 @@ func BenchmarkCompareMemory(b *testing.B) {
 		ls := labels.FromStrings("__name__", metric, "job", "kubernetes-pods", "namespace", fmt.Sprint("namespace-", i%101),
 			"pod", fmt.Sprint("deployment-5d78c9869d-", i), "image", "registry.example/"+strings.Repeat("x", 40))
 		request.Timeseries = append(request.Timeseries, prompb.TimeSeries{Labels: prompb.FromLabels(ls, nil), Samples: samples})
-		if len(request.Timeseries) == seriesPerRequest {
+		if len(request.Timeseries) == seriesPerRequest || i == allSeries-1 {
 			taken, _ := remoteWriteWithin(time.Minute, addr, encodeWrite(&request))
 			require.True(b, taken)
 			request.Timeseries = request.Timeseries[:0]
