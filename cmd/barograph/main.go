@@ -53,6 +53,7 @@ func newApp(s streams) (*kingpin.Application, []command) {
 		importCommand(app),
 		exportCommand(app),
 		restoreCommand(app),
+		compareCommand(app),
 		queryInstantCommand(app),
 		queryRangeCommand(app),
 		tokenCommand(app),
