@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/barograph-db/barograph/cmd/barograph/export"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
@@ -65,8 +66,11 @@ func kindOfInput(paths []string) (inputKind, error) {
 	return dirInput, nil
 }
 
-// checkDirectory rejects the data directory of VictoriaMetrics, and a snapshot or backup of one.
+// checkDirectory rejects an unfinished export, and the data directory of VictoriaMetrics or a snapshot of one.
 func checkDirectory(path string) error {
+	if export.Unfinished(path) {
+		return fmt.Errorf("the export in %s is unfinished; run barograph export again, or name the blocks in it to import them all the same", path)
+	}
 	has := func(name string) bool {
 		_, err := os.Stat(filepath.Join(path, name))
 		return err == nil

@@ -139,6 +139,8 @@ func TestImportNamesTheWrongKindOfInput(t *testing.T) {
 	for _, name := range []string{"data", "indexdb"} {
 		require.NoError(t, os.MkdirAll(filepath.Join(victoria, name), 0o700))
 	}
+	unfinished := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(unfinished, "barograph-export.json"), []byte(`{"version":1,"end":1000}`), 0o600))
 	const export = `{"metric":{"__name__":"up"},"values":[1],"timestamps":[1]}` + "\n"
 	webPage := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>Log in</html>") }))
 	defer webPage.Close()
@@ -152,6 +154,7 @@ func TestImportNamesTheWrongKindOfInput(t *testing.T) {
 		{"seems to be a JSON export of VictoriaMetrics", []string{file(export)}},
 		{"seems to be a JSON export of VictoriaMetrics", []string{file(zipped(t, export))}},
 		{"native export of VictoriaMetrics", []string{file(strings.Repeat("\x00", 16))}},
+		{"is unfinished; run barograph export again", []string{unfinished}},
 		{"the file is JSON", []string{file(`{"name":"up"}`)}},
 		{"the file is a web page", []string{file("<!DOCTYPE html>\n")}},
 		{"the file is an archive", []string{file(zipped(t, "data/"+strings.Repeat("\x00", 252)+"ustar"))}},

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 const (
@@ -146,4 +148,14 @@ func (m metricNames) String() string {
 		list += " and others"
 	}
 	return list
+}
+
+// Unfinished reports whether a directory has an export that was interrupted.
+func Unfinished(dir string) bool {
+	text, err := textfile.Read(filepath.Join(dir, stateName), maxStateBytes)
+	if err != nil {
+		return false
+	}
+	s, err := decodeState(text)
+	return err == nil && !s.complete()
 }

@@ -78,7 +78,7 @@ func (s *Source) halves(ctx context.Context, sel selection, span series.Span) ([
 		if err != nil {
 			return nil, err
 		}
-		values = slices.DeleteFunc(values, func(value string) bool { return value == "" || !utf8.ValidString(value) || !sel.admits(name, value) })
+		values = slices.DeleteFunc(values, func(value string) bool { return !canDivide(value) || !sel.admits(name, value) })
 		slices.Sort(values)
 		values = slices.Compact(values)
 		if len(values) < 2 {
@@ -109,6 +109,11 @@ func (s *Source) list(ctx context.Context, path string, sel selection, span seri
 	return all, err
 }
 
+// canDivide reports whether patternBelow takes a value. VictoriaMetrics 1.79 garbles ranges that begin with a character below the tab.
+func canDivide(value string) bool {
+	return value != "" && utf8.ValidString(value) && !strings.ContainsFunc(value, func(r rune) bool { return r <= '\t' })
+}
+
 // patternBelow returns a regular expression that matches lower, but not upper, and that splits all other values, except the empty
 // one, at one point in between. It returns false if the two have too long a common prefix.
 func patternBelow(lower, upper string) (string, bool) {
@@ -126,7 +131,7 @@ func patternBelow(lower, upper string) (string, bool) {
 	// At each position, a smaller value ends, has a smaller character, or has the same one and differs later.
 	pattern := ""
 	for i, r := range slices.Backward(pivot) {
-		smaller := fmt.Sprintf(`[^\x{%x}-\x{10ffff}](?s:.*)`, r)
+		smaller := fmt.Sprintf(`[\t-\x{%x}](?s:.*)`, r-1)
 		if pattern != "" {
 			smaller += "|" + regexp.QuoteMeta(string(r)) + pattern
 		}
