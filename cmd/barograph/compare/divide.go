@@ -3,14 +3,14 @@ package compare
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/cmd/barograph/valuerange"
 )
 
 const (
@@ -23,9 +23,6 @@ const (
 	maxSampledValues = 1024
 	// maxBoundaryBytes limits the prefix of a value that can be a boundary, and with it the size of its regular expression.
 	maxBoundaryBytes = 256
-	// lowestRune is the first character of a range in a regular expression. VictoriaMetrics garbles those below it. A boundary has
-	// only higher ones, so that whatever is below one boundary is also below the next.
-	lowestRune = 3
 	// maxLabelNames limits the labels that are considered for a division.
 	maxLabelNames = 1000
 	// minSpan is the time range, in milliseconds, below which a request is not divided by time.
@@ -129,7 +126,7 @@ func (s *valueSample) add(value string) {
 	if len(value) > maxBoundaryBytes {
 		value = strings.Clone(value[:maxBoundaryBytes])
 	}
-	if i := strings.IndexFunc(value, func(r rune) bool { return r <= lowestRune }); i >= 0 {
+	if i := strings.IndexFunc(value, func(r rune) bool { return r <= valuerange.LowestRune }); i >= 0 {
 		value = value[:i]
 	}
 	value = strings.ToValidUTF8(value, "")
@@ -166,22 +163,11 @@ func (s *valueSample) partition() []selector {
 
 	parts := make([]selector, min(maxParts, len(sorted)))
 	for i := 1; i < len(parts); i++ {
-		below := patternBelow(sorted[i*len(sorted)/len(parts)])
+		below := valuerange.Below(sorted[i*len(sorted)/len(parts)])
 		parts[i-1] = append(parts[i-1], labels.MustNewMatcher(labels.MatchRegexp, s.label, below))
 		parts[i] = append(parts[i], labels.MustNewMatcher(labels.MatchNotRegexp, s.label, below))
 	}
 	return parts
-}
-
-// patternBelow returns a regular expression for the strings that sort before a boundary, which must not be empty. Such a string
-// is empty, or begins with a lower character, or begins with the same character and has a rest that sorts before the boundary's.
-func patternBelow(boundary string) string {
-	first, size := utf8.DecodeRuneInString(boundary)
-	pattern := fmt.Sprintf(`[\x{%x}-\x{%x}](?s:.*)`, lowestRune, first-1)
-	if rest := boundary[size:]; rest != "" {
-		pattern += fmt.Sprintf(`|\x{%x}%s`, first, patternBelow(rest))
-	}
-	return "(?:" + pattern + ")?"
 }
 
 // inHalves calls fetch for a span. If that is too large, it does the same for each half, in the order of time.

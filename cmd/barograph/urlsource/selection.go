@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cmd/barograph/valuerange"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -20,8 +20,8 @@ const (
 	nameLabel = model.MetricNameLabel
 	// maxSelections bounds the number of requests for a window.
 	maxSelections = 10_000
-	// maxPivotRunes bounds the size of the matchers that divide a selection.
-	maxPivotRunes = 200
+	// maxBoundaryBytes bounds the size of the matchers that divide a selection.
+	maxBoundaryBytes = 200
 )
 
 // selection is a set of series that one request asks for.
@@ -109,36 +109,20 @@ func (s *Source) list(ctx context.Context, path string, sel selection, span seri
 	return all, err
 }
 
-// canDivide reports whether patternBelow takes a value. VictoriaMetrics 1.79 garbles ranges that begin with a character below the tab.
+// canDivide reports whether a value can be the source of a boundary.
 func canDivide(value string) bool {
-	return value != "" && utf8.ValidString(value) && !strings.ContainsFunc(value, func(r rune) bool { return r <= '\t' })
+	return value != "" && utf8.ValidString(value) && !strings.ContainsFunc(value, func(r rune) bool { return r <= valuerange.LowestRune })
 }
 
-// patternBelow returns a regular expression that matches lower, but not upper, and that splits all other values, except the empty
-// one, at one point in between. It returns false if the two have too long a common prefix.
+// patternBelow returns a regular expression that matches lower, but not upper, and that splits all other values at one point in
+// between. It returns false if the two have too long a common prefix.
 func patternBelow(lower, upper string) (string, bool) {
-	pivot := []rune(upper)
-	for n := range pivot {
-		if string(pivot[:n+1]) > lower {
-			pivot = pivot[:n+1]
+	boundary := upper
+	for end := range upper {
+		if upper[:end] > lower {
+			boundary = upper[:end]
 			break
 		}
 	}
-	if len(pivot) > maxPivotRunes {
-		return "", false
-	}
-
-	// At each position, a smaller value ends, has a smaller character, or has the same one and differs later.
-	pattern := ""
-	for i, r := range slices.Backward(pivot) {
-		smaller := fmt.Sprintf(`[\t-\x{%x}](?s:.*)`, r-1)
-		if pattern != "" {
-			smaller += "|" + regexp.QuoteMeta(string(r)) + pattern
-		}
-		pattern = "(?:" + smaller + ")"
-		if i > 0 {
-			pattern += "?"
-		}
-	}
-	return pattern, true
+	return valuerange.Below(boundary), len(boundary) <= maxBoundaryBytes
 }

@@ -189,7 +189,6 @@ func TestPatternSplitsValuesInOrder(t *testing.T) {
 		pattern, ok := patternBelow(lower, upper)
 		require.True(t, ok)
 		below := labels.MustNewMatcher(labels.MatchRegexp, "l", pattern)
-		require.False(t, below.Matches(""))
 		for _, value := range []string{lower, upper, word(), word(), word()} {
 			if value <= lower || value >= upper {
 				require.Equal(t, value <= lower, below.Matches(value), "%q against %q and %q: %s", value, lower, upper, pattern)
