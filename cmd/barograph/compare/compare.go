@@ -31,6 +31,7 @@ type comparison struct {
 	source, barograph *server
 	relabeling        relabeling
 	span              span
+	began             int64
 	printer           Printer
 	summary           Summary
 }
@@ -68,9 +69,13 @@ func (c *comparison) prepare(ctx context.Context, now int64) error {
 	if err := c.source.detectEngine(ctx, now); err != nil {
 		return err
 	}
-	if _, err := c.barograph.query(ctx, "vector(1)", now); err != nil {
+	if c.source.URL.String() == c.barograph.URL.String() {
+		return errors.New("the source is the same server as --url")
+	}
+	if err := c.barograph.checkIsBarograph(ctx); err != nil {
 		return err
 	}
+	c.began = now
 	c.relabeling = relabeling{set: c.opts.Labels, dropped: c.opts.DropLabels, external: c.source.externalLabels(ctx)}
 
 	c.span = span{c.opts.Start.UnixMilli(), c.opts.End.UnixMilli()}
@@ -207,6 +212,11 @@ func dayText(over span) string { return utc(over.mint).Format(time.DateOnly) }
 
 // metricNames returns the sorted names of the metrics that a selection may have in either server.
 func (c *comparison) metricNames(ctx context.Context, s selection) ([]string, error) {
+	// Prometheus 2 lists the series of out-of-order samples only for the time of its head.
+	if c.source.closedRanges {
+		s.span.maxt = max(s.span.maxt, c.began)
+	}
+
 	names, size := map[string]bool{}, 0
 	err := c.lookUpInBoth(ctx, model.MetricNameLabel, s, func(name string) error {
 		if names[name] || !s.allows(model.MetricNameLabel, name) {

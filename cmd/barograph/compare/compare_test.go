@@ -26,6 +26,8 @@ func oneSeries(t *testing.T, intercept func(http.ResponseWriter) bool) Server {
 			fmt.Fprint(w, `{"status":"success","data":["m"]}`)
 		case strings.HasSuffix(r.URL.Path, "/labels"):
 			fmt.Fprint(w, `{"status":"success","data":["__name__"]}`)
+		case strings.HasSuffix(r.URL.Path, "/status/user"):
+			fmt.Fprint(w, `{"status":"success","data":{}}`)
 		case query == "" || strings.HasPrefix(query, "label_set"):
 			http.Error(w, "unknown", http.StatusBadRequest)
 		case strings.HasPrefix(query, "count_over_time({") && intercept != nil && intercept(w):

@@ -53,6 +53,16 @@ func (r relabeling) identity(ls labels.Labels) labels.Labels {
 	return b.Labels()
 }
 
+// merges reports whether series of the source differ only in the labels that the user has had replaced.
+func (r relabeling) merges(series []*total) bool {
+	rest := func(t *total) labels.Labels {
+		b := labels.NewBuilder(t.labels).Del(r.dropped...)
+		r.set.Range(func(l labels.Label) { b.Del(l.Name) })
+		return b.Labels()
+	}
+	return !slices.ContainsFunc(series, func(t *total) bool { return !labels.Equal(rest(t), rest(series[0])) })
+}
+
 // key returns the identity as a key for maps.
 func (r relabeling) key(ls labels.Labels) string { return string(r.identity(ls).Bytes(nil)) }
 

@@ -31,11 +31,11 @@ type history struct {
 // history returns the raw samples of some series of a metric.
 func (s *server) history(ctx context.Context, metric string, ts []*total, over span) (history, error) {
 	var h history
-	size := 0
+	size, asked := 0, s.reach(over)
 	for _, t := range ts {
 		// Servers disagree on whether a range includes its start, so it begins early and the result is cut.
-		query := fmt.Sprintf("%s[%dms]", series.SelectorText(selectorOf(metric, t.labels)), over.length()+s.margin())
-		r, err := s.query(ctx, query, over.maxt)
+		query := fmt.Sprintf("%s[%dms]", series.SelectorText(selectorOf(metric, t.labels)), asked.length()+s.margin())
+		r, err := s.query(ctx, query, asked.maxt)
 		if err != nil {
 			return h, err
 		}
@@ -106,6 +106,9 @@ func (c *comparison) compareSamples(ctx context.Context, p *pair, over span) (ve
 		} else {
 			v = diffSamples(source.samples, barograph.samples, c.source.victoria)
 		}
+		if v.problem == "" && barograph.width == 0 && !source.duplicates && !c.relabeling.merges(p.source) {
+			v.problem = overwritten(source.samples, barograph.samples)
+		}
 		if source.duplicates {
 			v.reasons = append(v.reasons, DuplicateTimestamps)
 		}
@@ -124,6 +127,9 @@ func (c *comparison) compareSamples(ctx context.Context, p *pair, over span) (ve
 	// millisecond, so its count may be too high.
 	var claimed Count
 	claimed.add(p.source)
+	if c.source.reach(over) != over { // It may have counted the next millisecond too.
+		claimed.Samples -= int64(len(p.source))
+	}
 	countIsExact := !downsampled && (over.length() > 1 || !c.source.closedRanges)
 	if countIsExact && returned < claimed.Samples {
 		return all, errors.New("the source returns fewer samples than it counts")
@@ -132,6 +138,27 @@ func (c *comparison) compareSamples(ctx context.Context, p *pair, over span) (ve
 		all.reasons = append(all.reasons, MergedSeries)
 	}
 	return all, nil
+}
+
+// overwritten describes the samples that were lost because two series of the source have become one, or returns "".
+func overwritten(source, barograph []sample) string {
+	var lost occurrences
+	for len(source) > 0 {
+		var want []sample
+		want, source = cutAt(source, source[0].t)
+		if len(want) < 2 {
+			continue
+		}
+		first, _ := slices.BinarySearchFunc(barograph, want[0], byTime)
+		got, _ := cutAt(barograph[first:], want[0].t)
+		if slices.ContainsFunc(want, func(s sample) bool { return !s.isNaN() && !slices.ContainsFunc(got, s.sameValue) }) {
+			lost.add(want[0].t)
+		}
+	}
+	if lost.n == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the source has several such series, and Barograph has only one of their values in %s", lost)
 }
 
 // occurrences counts samples with one kind of problem.

@@ -76,6 +76,24 @@ func (s *server) detectEngine(ctx context.Context, now int64) error {
 	return nil
 }
 
+// checkIsBarograph fails for any other server, as when the two URLs are swapped.
+func (s *server) checkIsBarograph(ctx context.Context) error {
+	var user struct{}
+	_, err := s.call(ctx, request{http.MethodGet, "status/user", url.Values{}}, func(d *decoder) error { return d.json.Decode(&user) })
+	if errors.Is(err, errRefused) {
+		return fmt.Errorf("%s is not a Barograph node; --url names Barograph, and the argument the source", s.URL)
+	}
+	return err
+}
+
+// reach returns the range to ask for. VictoriaMetrics does not find a series that begins at the midnight at which a range ends.
+func (s *server) reach(over span) span {
+	if s.victoria && over.maxt%day == 0 {
+		over.maxt++
+	}
+	return over
+}
+
 // externalLabels returns the external labels in the server's configuration. Many servers do not show it, which is no error.
 func (s *server) externalLabels(ctx context.Context) labels.Labels {
 	var status struct{ YAML string }
@@ -123,6 +141,7 @@ func (s *server) query(ctx context.Context, query string, t int64) (result, erro
 
 // overTime applies a function to the samples in a span of the series that match any of the selectors.
 func (s *server) overTime(ctx context.Context, function string, selectors []selector, over span) (result, error) {
+	over = s.reach(over)
 	length := over.length()
 	if s.closedRanges {
 		length = max(1, length-1)
@@ -137,7 +156,7 @@ func (s *server) overTime(ctx context.Context, function string, selectors []sele
 // lookUp calls visit for each value of a label, or for each label name if label is "". The response may include series outside the
 // span. A retry starts over, so visit may see a value more than once.
 func (s *server) lookUp(ctx context.Context, label string, in selection, visit func(string) error) error {
-	params := url.Values{"start": {s.timeParam(in.span.mint)}, "end": {s.timeParam(in.span.maxt)}}
+	params := url.Values{"start": {s.timeParam(in.span.mint)}, "end": {s.timeParam(s.reach(in.span).maxt)}}
 	if !slices.ContainsFunc(in.selectors, func(ms selector) bool { return len(ms) == 0 }) {
 		for _, ms := range in.selectors {
 			params.Add("match[]", series.SelectorText(ms))

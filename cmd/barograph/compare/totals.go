@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/prometheus/common/model"
@@ -75,7 +76,11 @@ func (p *pair) agrees() bool {
 		return false
 	}
 	a, b := p.source[0], p.barograph[0]
-	return a.count == b.count && near(a.sum, b.sum) && !a.inexact && !b.inexact
+
+	// A sum hides one value among thousands, so it gets less tolerance than they do. One that is NaN or infinite says nothing.
+	const sumTolerance = tolerance / 100
+	sameSum := math.Abs(a.sum-b.sum) <= sumTolerance*math.Abs(a.sum) && !math.IsInf(a.sum, 0)
+	return a.count == b.count && sameSum && !a.inexact && !b.inexact
 }
 
 // isOwn reports whether the series is one of Barograph's own metrics.

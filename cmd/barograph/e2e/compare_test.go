@@ -66,7 +66,8 @@ func startCompared(t *testing.T, program string, sourceArgs ...string) *compared
 		t: t, source: loopback.Address(), node: loopback.Address(), victoria: program == "victoria-metrics",
 		start: midnight.Add(-2 * time.Hour), end: midnight.Add(2 * time.Hour),
 		dir: writeFiles(t, map[string]string{
-			"prometheus.yml": "global: {external_labels: {region: eu}}\n", "rules.yml": comparedRules, "dashboard.json": comparedDashboard,
+			"prometheus.yml": "global: {external_labels: {region: eu}}\nstorage: {tsdb: {out_of_order_time_window: 10d}}\n",
+			"rules.yml":      comparedRules, "dashboard.json": comparedDashboard,
 		}),
 	}
 
@@ -261,6 +262,53 @@ func TestCompareFindsMissingData(t *testing.T) {
 	})
 }
 
+func TestCompareIsNotFooledByEqualTotals(t *testing.T) {
+	beside(t)
+	s := startCompared(t, "prometheus")
+	withNaN := func(v float64) prompb.TimeSeries {
+		return s.series(func(i int) float64 { return []float64{math.NaN(), v}[min(i%100, 1)] }, "with_nan")
+	}
+	large := func(offset float64) prompb.TimeSeries {
+		ts := s.series(func(int) float64 { return 1.8e9 }, "large")
+		ts.Samples[7].Value += offset
+		return ts
+	}
+	// The source's external label is region="eu".
+	s.write(s.source, withNaN(1), large(0), s.series(alwaysOne, "twins"), s.series(noisyGauge, "twins", "region", "eu"))
+	s.write(s.node, withNaN(999), large(150), s.series(alwaysOne, "twins"))
+	require.Equal(t, []string{"large", "twins", "with_nan"}, s.run(1, s.between(s.start, s.end)...).unexplained())
+
+	for want, urls := range map[string][2]string{"is not a Barograph node": {s.source, s.node}, "the same server": {s.node, s.node}} {
+		out, err := exec.Command(binary, "compare", "--url=http://"+urls[0], "http://"+urls[1]).CombinedOutput()
+		require.Error(t, err)
+		require.Contains(t, string(out), want)
+	}
+}
+
+func TestCompareSeriesThatBeginsAtMidnight(t *testing.T) {
+	beside(t)
+	s := startCompared(t, "victoria-metrics")
+	whole := s.between(s.start, s.end)
+	s.start = s.end.Add(-2 * time.Hour)
+	s.write(s.source, s.series(noisyGauge, "backfilled"))
+	s.write(s.node, s.series(noisyGauge, "backfilled"))
+	s.run(0, whole...)
+
+	s.delete("backfilled", s.start, s.start)
+	require.Equal(t, []string{"backfilled"}, s.run(1, whole...).unexplained())
+}
+
+func TestCompareFindsOutOfOrderSamples(t *testing.T) {
+	beside(t)
+	s := startCompared(t, "prometheus")
+	late, current := s.series(noisyGauge, "late"), s.series(noisyGauge, "late")
+	current.Samples = []prompb.Sample{{Timestamp: time.Now().Add(-time.Hour).UnixMilli(), Value: 1}}
+	s.write(s.source, current)
+	s.write(s.source, late)
+	s.write(s.node, current)
+	require.Equal(t, []string{"late"}, s.run(1, s.between(s.start, time.Now())...).unexplained())
+}
+
 // The samples are newer than VictoriaMetrics' latency offset, and the node stores its own metrics at the same time.
 func TestCompareRecentSeconds(t *testing.T) {
 	eachSource(t, func(t *testing.T, program string) {
@@ -376,7 +424,7 @@ func BenchmarkCompareMemory(b *testing.B) {
 		b.Run(fmt.Sprint("days=", n), func(b *testing.B) {
 			for b.Loop() {
 				start := end.AddDate(0, 0, -n).Add(time.Second)
-				cmd := exec.Command(binary, "compare", "--url=http://"+addr, "http://"+addr, "--start="+start.Format(time.RFC3339), "--end="+end.Format(time.RFC3339))
+				cmd := exec.Command(binary, "compare", "--url=http://"+addr, "http://"+addr+"?as=source", "--start="+start.Format(time.RFC3339), "--end="+end.Format(time.RFC3339))
 				out, err := cmd.CombinedOutput()
 				require.NoError(b, err, "%s", out)
 				require.Contains(b, string(out), fmt.Sprintf("Source:    %d samples", n*allSeries))
