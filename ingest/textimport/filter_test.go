@@ -80,3 +80,14 @@ func FuzzFilter(f *testing.F) {
 		}
 	})
 }
+
+func TestLineThatIsCutOffIsNotStoredAsANewSample(t *testing.T) {
+	stored, rejected := importText(t, []byte("a 100 1600000000000\na 12"), false, false)
+	require.Len(t, stored, 1)
+	require.Contains(t, rejected, "line 2: the last line has neither")
+
+	for _, whole := range []string{"a 1\nb 2", "a 1 1600000000000\nb 2\n", "a 1 1600000000000\nb 2 1600000000000"} {
+		_, rejected = importText(t, []byte(whole), false, false)
+		require.Empty(t, rejected)
+	}
+}

@@ -75,6 +75,7 @@ var (
 		"(OpenMetrics has seconds, and ends with a line # EOF)")
 	errMillis     = errors.New("the timestamp is in milliseconds, and OpenMetrics has seconds")
 	errNoEOF      = errors.New("OpenMetrics must end with # EOF; what came before it is stored")
+	errCutOff     = errors.New("the last line has neither a timestamp, as all others do, nor a line feed; the file seems to be cut off")
 	errEmptyLine  = errors.New("the line is empty, which OpenMetrics does not allow")
 	errSpaceAtEnd = errors.New("the line ends in a space, which OpenMetrics does not allow")
 	errReturns    = errors.New("the lines end in carriage returns alone, and must end in line feeds")

@@ -54,8 +54,10 @@ type importer struct {
 	ended   bool  // found # EOF
 	spaced  bool  // found # EOF followed by spaces, which is rejected as a line
 	units   units // of the timestamps, in the text format
-	kind    model.MetricType
-	meta    frame.Metadata // metadata of the current family
+	// anyTimed and anyUntimed tell which samples there have been. unterminated is set while a line without a line feed is read.
+	anyTimed, anyUntimed, unterminated bool
+	kind                               model.MetricType
+	meta                               frame.Metadata // metadata of the current family
 	// metaNew is set if meta was not completely added to a batch yet.
 	metaNew bool
 	pairs   []series.Pair
@@ -123,8 +125,8 @@ func (im *importer) run(ctx context.Context, body io.Reader) error {
 // piece parses complete lines and writes their samples.
 func (im *importer) piece(ctx context.Context, b []byte) error {
 	for len(b) > 0 {
-		line, rest, _ := bytes.Cut(b, []byte{'\n'})
-		b = rest
+		line, rest, terminated := bytes.Cut(b, []byte{'\n'})
+		b, im.unterminated = rest, !terminated
 		im.line++
 		if err := im.one(line); err != nil {
 			im.refuse(ingest.BadLine, ingest.Counts{Samples: 1}, im.whole(err))
@@ -206,6 +208,7 @@ func (im *importer) one(line []byte) error {
 	}
 	line = bytes.TrimSuffix(line, []byte{'\r'})
 	if im.placeholders && string(line) == placeholder {
+		im.anyTimed = true
 		return nil
 	}
 	if !im.openMetrics {
@@ -243,6 +246,10 @@ func (im *importer) sample(line []byte) error {
 	if err != nil {
 		return err
 	}
+	if !s.timed && im.unterminated && im.anyTimed && !im.anyUntimed {
+		return errCutOff
+	}
+	im.anyTimed, im.anyUntimed = im.anyTimed || s.timed, im.anyUntimed || !s.timed
 	if !s.timed {
 		s.t = im.now
 	} else if !im.openMetrics {
