@@ -49,7 +49,11 @@ func openDirectory(path string) (*directory, *state, error) {
 		}
 	}
 	var err error
-	if d.lock, err = vfs.Default.Lock(filepath.Join(path, lockName)); err != nil {
+	d.lock, err = vfs.Default.Lock(filepath.Join(path, lockName))
+	if unwritable, ok := errors.AsType[*fs.PathError](err); ok && unwritable.Op == "open" {
+		return nil, nil, err
+	}
+	if err != nil {
 		return nil, nil, fmt.Errorf("lock %s (is another export writing to it?): %w", path, err)
 	}
 

@@ -78,6 +78,12 @@ func Open(ctx context.Context, opts Options) (*Source, error) {
 		return nil, fmt.Errorf("the source %s: %w", opts.URL.Redacted(), err)
 	}
 
+	// Only Barograph has this endpoint.
+	if s.protocol == remoteRead && s.getData(ctx, "/api/v1/status/user", nil, new(struct{})) == nil {
+		opts.Warn("the source is Barograph, whose remote read leaves out deltas, and has only two samples of each downsampled window; " +
+			"to keep everything, import a snapshot or restore a backup")
+	}
+
 	s.retryTimeout = opts.RetryTimeout
 	if s.protocol == remoteRead && !opts.KeepExternalLabels {
 		if err := s.findExternalLabels(ctx); err != nil {
