@@ -92,7 +92,7 @@ func (o *oldText) filter(f *textimport.Filter, to io.Writer) error {
 
 // finish sends the old samples if the whole text has been read, and frees them. The upload must have ended.
 func (o *oldText) finish(ctx context.Context, s streams) (result bulk.Result, err error) {
-	o.rest.Close()
+	_ = o.rest.Close() // It never fails.
 	select {
 	case err = <-o.filtered:
 	case <-ctx.Done(): // The standard input may never end.

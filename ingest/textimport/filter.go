@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// PlaceholdersParam, if it is "true", makes the server skip lines that are a placeholder. They keep the numbers of the others.
+	// PlaceholdersParam with the value "true" makes the server skip placeholder lines. They keep the numbers of the others.
 	PlaceholdersParam = "placeholders"
 	placeholder       = "#"
 )
