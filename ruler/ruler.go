@@ -3,6 +3,7 @@ package ruler
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -73,6 +74,7 @@ func New(opts Options, s Settings) (*Ruler, error) {
 // Apply changes the settings. Groups keep their state if their text stays the same.
 func (r *Ruler) Apply(s Settings) {
 	s.Rules.EnsureDefaults()
+	s.Files = slices.Clone(s.Files) // The caller may reuse its list.
 	r.settings.Store(&settings{Settings: s, digest: digest(s.Files)})
 	for _, c := range []chan struct{}{r.applied, r.filesApplied} {
 		select {
