@@ -36,11 +36,6 @@ func divertOld(req *http.Request, t *target, client *http.Client, u upload) (*ol
 		return nil, err
 	}
 	chunks := bulk.NewClient(base, client)
-	accepted, err := chunks.Describe(req.Context())
-	span, allowed := dirimport.OldSpan(accepted, time.Now())
-	if err != nil || !allowed {
-		return nil, nil //nolint:nilerr // The upload will meet the same error, or the server is too old.
-	}
 
 	// What is read to decide that must be sent too if the answer is no.
 	file := req.Body
@@ -48,14 +43,19 @@ func divertOld(req *http.Request, t *target, client *http.Client, u upload) (*ol
 	var filter *textimport.Filter
 	text, closeText, err := textfile.Decompress(seen)
 	if err == nil {
-		filter, err = textimport.NewFilter(textfile.NewReader(text), u.contentType(), u.labels, span)
+		filter, err = textimport.NewFilter(textfile.NewReader(text), u.contentType(), u.labels, dirimport.OldSpan(time.Now()))
 	}
-	if err != nil || !filter.Worthwhile() {
+	var accepted bulk.Target
+	if err == nil && filter.Worthwhile() {
+		accepted, err = chunks.Describe(req.Context())
+	}
+	if err != nil || !accepted.TextAsChunks {
 		closeText()
 		req.Body = io.NopCloser(io.MultiReader(&seen.copied, file))
-		return nil, nil //nolint:nilerr // The server reports what is wrong with the file.
+		return nil, nil //nolint:nilerr // The upload reports what is wrong with the file or the server.
 	}
 	seen.stopped = true
+	filter.KeepBefore(accepted.Oldest) // They are rejected with the numbers of their lines.
 
 	u.format = "text"
 	if filter.OpenMetrics() {

@@ -63,6 +63,9 @@ func (f *Filter) OpenMetrics() bool { return f.state.openMetrics }
 // Worthwhile reports whether the text has a sample in the time range near its beginning.
 func (f *Filter) Worthwhile() bool { return f.anyTaken }
 
+// KeepBefore leaves the samples before a time in the text.
+func (f *Filter) KeepBefore(t int64) { f.span.Mint = max(f.span.Mint, t) }
+
 // Run passes the samples in the time range to take, and copies the rest of the text, with a placeholder for each of their lines.
 // The labels are valid during the call.
 func (f *Filter) Run(rest io.Writer, take func(series.Labels, series.Sample) error) error {

@@ -27,12 +27,11 @@ type OldSamples struct {
 	limit     int
 }
 
-// OldSpan returns the times whose samples are better sent to a server as chunks, or false if it needs all of them as text.
-func OldSpan(t bulk.Target, now time.Time) (series.Span, bool) {
-	// Later samples join those that the server has yet to merge into whole days.
+// OldSpan returns the times whose samples are better sent as chunks. Later ones join those that the server has yet to merge into
+// whole days.
+func OldSpan(now time.Time) series.Span {
 	yesterday := dayOf(now.UnixMilli() - dayMillis)
-	span := series.Span{Mint: t.Oldest, Maxt: yesterday.Mint - 1}
-	return span, t.TextAsChunks && span.Mint <= span.Maxt
+	return series.Span{Mint: 0, Maxt: yesterday.Mint - 1}
 }
 
 // NewOldSamples returns an empty collection. See Options.BufferBytes.
