@@ -34,7 +34,7 @@ func TestClusterLacksNode(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "g.rules")
 	require.NoError(t, os.WriteFile(file, []byte(lackingRules), 0o644))
-	nodes := newCluster(t, 3, "rule_files: ['"+file+"']\nscrape_configs: [{job_name: away, static_configs: [{targets: ['"+freeAddr(t, newHost())+"']}]}]", "--web.route-prefix=/metrics-store")
+	nodes := newCluster(t, 3, "rule_files: ['"+file+"']\nscrape_configs: [{job_name: away, scrape_interval: 1s, static_configs: [{targets: ['"+freeAddr(t, newHost())+"']}]}]", "--web.route-prefix=/metrics-store")
 	nodes[2].kill()
 	t.Run("pages", func(t *testing.T) { pages(t, nodes[0].of(t)) })
 	t.Run("end query", func(t *testing.T) { endQuery(t, nodes[0].of(t), nodes[1].of(t)) })
@@ -45,7 +45,8 @@ func pages(t *testing.T, n *node) {
 	w := newTab(t, telephone)
 	w.open(n.url + "/overview")
 	w.shows("n3 is dead")
-	w.until(stat("Cluster health") + " === 'Critical' && " + stat("Failing targets") + " === '1'")
+	// A target on a loopback address is scraped by each of the two living nodes.
+	w.until(stat("Cluster health") + " === 'Critical' && " + stat("Failing targets") + " === '2'")
 	w.until("document.querySelector('[aria-label=\"Firing alerts\"] li')?.innerText.includes('NodeIsDown')")
 	w.until("document.querySelector('[aria-label=\"Failing targets\"] li')?.innerText.includes('connection refused')")
 	views := w.views(func(view) {
