@@ -64,8 +64,7 @@ func (f *compareFlags) run(s streams) error {
 	}
 	if f.format == "text" || !isTerminal(s.out) { // A bar would overwrite the unfinished lines of JSON.
 		opts.Progress = func(total int64) (func(int64), func()) {
-			p := &progress{total: total, start: time.Now(), text: func(n int64) string { return fmt.Sprint(n, " days and queries") }}
-			return func(n int64) { p.sent.Add(n) }, p.show(s.err)
+			return showCount(s, total, "days and queries")
 		}
 	}
 

@@ -149,8 +149,7 @@ func importDirs(s streams, t *target, opts dirimport.Options) (err error) {
 	}
 	opts.Out, opts.Err = s.out, aboveBar{s.err}
 	opts.Progress = func(total int64) (func(int64), func()) {
-		p := &progress{total: total, start: time.Now(), text: func(n int64) string { return fmt.Sprint(n, " samples") }}
-		return func(n int64) { p.sent.Add(n) }, p.show(s.err)
+		return showCount(s, total, "samples")
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

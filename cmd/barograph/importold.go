@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"time"
@@ -106,9 +105,9 @@ func (o *oldText) finish(ctx context.Context, s streams) (result bulk.Result, er
 		return result, err
 	}
 
-	p := &progress{total: -1, start: time.Now(), text: func(n int64) string { return fmt.Sprint(n, " samples") }}
-	defer p.show(s.err)()
-	return o.samples.Send(ctx, o.client, bulk.SenderOptions{Progress: func(n int64) { p.sent.Add(n) }})
+	add, finish := showCount(s, -1, "samples")
+	defer finish()
+	return o.samples.Send(ctx, o.client, bulk.SenderOptions{Progress: add})
 }
 
 // recorder keeps what is read through it, until it is stopped.

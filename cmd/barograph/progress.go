@@ -101,3 +101,9 @@ func size10(n int64) string {
 	}
 	return fmt.Sprintf("%.1f TB", v)
 }
+
+// showCount shows the progress of work that is counted in a unit, such as "samples". A total of -1 is unknown.
+func showCount(s streams, total int64, unit string) (add func(n int64), finish func()) {
+	p := &progress{total: total, start: time.Now(), text: func(n int64) string { return fmt.Sprint(n, " ", unit) }}
+	return func(n int64) { p.sent.Add(n) }, p.show(s.err)
+}
