@@ -182,7 +182,7 @@ func TestJournalNoticesLosses(t *testing.T) {
 			disk := vfs.NewCrashableMem()
 			db := run(t, disk, durableOptions())
 			writeMinute(t, db, 0)
-			snapshot, err := db.Snapshot(t.Context(), false, nil)
+			snapshot, err := db.Snapshot(t.Context(), false)
 			require.NoError(t, err)
 			earlier := disk.CrashClone(vfs.CrashCloneCfg{})
 			writeMinute(t, db, 1)
