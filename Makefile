@@ -29,6 +29,9 @@ MODULES  = $(patsubst ./%/go.mod,%,$(shell find . -name go.mod -mindepth 2 -not 
 # PACKAGES, or all packages of the main module.
 SELECTED = $(or $(PACKAGES),./...)
 
+# Lines that are older than this commit are exempt from the check of assignments in conditions.
+NEW_CODE_SINCE := 3f1dfd4a
+
 # The tests that `make check` runs.
 CHECKED := TestImportEdges|TestImportsOf(Node|Others)|TestDocs
 
@@ -44,8 +47,10 @@ PAGE     := cmd/barograph/page
 .DEFAULT_GOAL := help
 .PHONY: help go build run test test-long check fmt lint page page-tour page-bench dashboard-notes browser generate tidy golden fuzz bench differential sim sim-long sim-month failover upgrade outage years backup-test remote-write-test regions-test active-sites crash stress cover clean
 
+##@ Building and running
+
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } /^[a-z-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 go:
 	@command -v $(GO) >/dev/null || { echo "Go 1.26 or newer is needed to build Barograph: https://go.dev/dl/ (or set GO=/path/to/go)" >&2; exit 1; }
@@ -56,6 +61,11 @@ build: go ## build bin/barograph, with service discovery for Kubernetes; TAGS=al
 run: build ## build and start a node on :11013 with its data in ./data
 	bin/barograph serve --storage.path=data $(ARGS)
 
+clean: ## remove what was built; ./data stays
+	rm -rf bin coverage.out screenshots
+
+##@ Before a commit
+
 test: go ## run the main tests, or the quick ones of PACKAGES; needs only Go
 	@$(PURE) run ./cmd/runtests -short -checked='^($(CHECKED))' $(PACKAGES)
 
@@ -63,7 +73,8 @@ test-long: go ## run the other tests, and the race detector; PACKAGES selects so
 	@$(PURE) run ./cmd/runtests -long -checked='^($(CHECKED))' $(PACKAGES)
 	@$(if $(PACKAGES),,$(PURE) test -vet=off -tags enable_kubernetes_sd -run '^TestKubernetes$$' ./cluster/discover)
 
-check: go fmt-check lint ## check format, lint, go.mod, import edges, generated docs and the web UI
+check: go fmt-check lint ## check format, lint, types under all build tags, go.mod, import edges, generated docs and the web UI
+	$(PURE) run ./cmd/checkcode types
 	@# Only go.mod is compared: the lines of go.sum for tests of dependencies vary with the module proxy.
 	@if $(GO) mod tidy -e -diff 2>/dev/null | sed -n '/^diff current\/go.mod/,/^diff current\/go.sum/p' | grep .; then echo 'run `make tidy`' >&2; exit 1; fi
 	$(GO) mod verify
@@ -90,32 +101,7 @@ fmt: go ## format the code
 lint: go ## run the Go linters
 	$(LINT) run ./...
 	cd cmd/dist && $(LINT) run --build-tags dist ./...
-
-browser: go ## use the web UI in Chromium, Firefox and WebKit, as people do
-	cd $(PAGE)/browser && $(GO) test -tags invariants -timeout 30m . -args $(ARGS)
-
-page-bench: go ## measure how fast the web UI is in Chromium, and compare that with its budgets; needs an idle machine
-	$(PURE) -C $(PAGE)/browser test -count=1 -v -timeout 30m -run '^Test(FirstGraph|GraphOfManySeries|ManyMetrics|LongLists|Dashboards|Problems|DeadNodes)$$' . -args -budgets
-
-# VIEWS is a pattern of subtests, such as admin/alerts or /dashboard. FLINK=false, AXE=false, SCREENSHOTS= and PICTURES= leave parts out.
-page-tour: FLINK       ?= true
-page-tour: AXE         ?= true
-page-tour: SCREENSHOTS ?= screenshots
-page-tour: PICTURES    ?= docs/pictures
-page-tour: go page ## open every view with Flink and axe-core, and take screenshots and the manual's pictures
-	$(PURE) -C $(PAGE)/browser test -count=1 -v -timeout 60m -run '^Test(Tour|Notifications)$$/$(VIEWS)' . -args -tour.flink=$(FLINK) -tour.axe=$(AXE) \
-		-screenshots='$(abspath $(SCREENSHOTS))' -tour.pictures='$(abspath $(PICTURES))'
-
-dashboard-notes: go ## list what the web UI ignores in the dashboards of the folder DIR
-	@test -d '$(DIR)' || { echo 'usage: make dashboard-notes DIR=FOLDER' >&2; exit 2; }
-	$(PURE) -C $(PAGE)/browser test -count=1 -v -run '^TestDashboardNotes$$' . -args -dashboards='$(abspath $(DIR))'
-
-page: $(PAGE)/node_modules ## build the web UI from its sources; needs Node.js
-	cd $(PAGE) && npm run build
-
-$(PAGE)/node_modules: $(PAGE)/package-lock.json
-	cd $(PAGE) && npm ci --no-audit --no-fund
-	@touch $@
+	$(PURE) run ./cmd/checkcode assignments $(NEW_CODE_SINCE)
 
 generate: go ## write the docs that are made from the code
 	$(GO) test -count=1 -run TestDocs ./cmd/barograph/node/ ./cmd/barograph/access/ -golden
@@ -127,6 +113,39 @@ tidy: go ## tidy go.mod; a test of a dependency needs a module that is gone, hen
 golden: go ## rewrite the golden files of tests and nothing else; read the diff
 	$(GO) test -tags invariants -count=1 -run '^TestGolden' $$(grep -rl --include=*_test.go 'storagetest/golden"' . | xargs -n1 dirname | sort -u) -golden
 
+##@ The web UI
+
+page: $(PAGE)/node_modules ## build the web UI from its sources; needs Node.js
+	cd $(PAGE) && npm run build
+
+$(PAGE)/node_modules: $(PAGE)/package-lock.json
+	cd $(PAGE) && npm ci --no-audit --no-fund
+	@touch $@
+
+browser: go ## use the web UI in Chromium, Firefox and WebKit, as people do
+	cd $(PAGE)/browser && $(GO) test -tags invariants -timeout 30m . -args $(ARGS)
+
+# VIEWS is a pattern of subtests, such as admin/alerts or /dashboard. FLINK=false, AXE=false, SCREENSHOTS= and PICTURES= leave parts out.
+page-tour: FLINK       ?= true
+page-tour: AXE         ?= true
+page-tour: SCREENSHOTS ?= screenshots
+page-tour: PICTURES    ?= docs/pictures
+page-tour: go page ## open every view with Flink and axe-core, and take screenshots and the manual's pictures
+	$(PURE) -C $(PAGE)/browser test -count=1 -v -timeout 60m -run '^Test(Tour|Notifications)$$/$(VIEWS)' . -args -tour.flink=$(FLINK) -tour.axe=$(AXE) \
+		-screenshots='$(abspath $(SCREENSHOTS))' -tour.pictures='$(abspath $(PICTURES))'
+
+page-bench: go ## measure how fast the web UI is in Chromium, and compare that with its budgets; needs an idle machine
+	$(PURE) -C $(PAGE)/browser test -count=1 -v -timeout 30m -run '^Test(FirstGraph|GraphOfManySeries|ManyMetrics|LongLists|Dashboards|Problems|DeadNodes)$$' . -args -budgets
+
+dashboard-notes: go ## list what the web UI ignores in the dashboards of the folder DIR
+	@test -d '$(DIR)' || { echo 'usage: make dashboard-notes DIR=FOLDER' >&2; exit 2; }
+	$(PURE) -C $(PAGE)/browser test -count=1 -v -run '^TestDashboardNotes$$' . -args -dashboards='$(abspath $(DIR))'
+
+##@ Searching for faults
+
+stress: go ## run the tests of PACKAGES COUNT (10) times in random order
+	$(PURE) run ./cmd/runtests -short -long -count=$(COUNT) -shuffle=on -timeout=0 $(SELECTED)
+
 fuzz: go ## fuzz each target for FUZZTIME (30s)
 	@set -e; for f in $$(grep -rho --include=*_test.go '^func Fuzz[A-Za-z0-9_]*' . | awk '{print $$2}' | sort -u); do \
 		for d in $$(grep -rl --include=*_test.go "^func $$f(" . | xargs -n1 dirname | sort -u); do \
@@ -134,8 +153,9 @@ fuzz: go ## fuzz each target for FUZZTIME (30s)
 		done; \
 	done
 
-bench: build ## compare with the prometheus and victoria-metrics on the PATH, or those named in ARGS
-	$(GO) run ./bench $(ARGS)
+crash: go ## run the crash and kill tests COUNT (10) times, and once at every operation on the disk
+	$(GO) test -tags invariants -timeout 1h -count=$(COUNT) -run 'Crash|Kill|PowerLoss' $(SELECTED)
+	$(GO) test -tags invariants -timeout 1h -run 'Crash|PowerLoss|Conformance' ./storage/ -thorough
 
 differential: go ## compare new random queries with promql, in each way for DIFFTIME (1h)
 	$(GO) test -tags invariants -timeout 0 -run 'Differential|TestDownsampledProperties|TestCached(InCluster)?$$' -v ./querier/ -differential.seed=0 -differential.time=$(DIFFTIME)
@@ -149,6 +169,12 @@ sim-long: go ## simulate clusters under faults of new seeds, of each kind for SI
 
 sim-month: go ## simulate a month of operations with COUNT (10) new seeds and those that have failed before, and list the failures
 	$(PURE) test -count=1 -timeout 0 -run '^TestMonthOfOperations$$' -v ./cmd/barograph/node/ -month.fresh=$(COUNT) -month.failed $(ARGS)
+
+cover: go ## write coverage.out and print the total
+	$(GO) test -tags invariants -coverprofile=coverage.out -coverpkg=./... $(SELECTED)
+	$(GO) tool cover -func=coverage.out | tail -1
+
+##@ Long tests with real processes
 
 failover: go ## kill the process that evaluates rules every 20 s for 5 minutes
 	$(GO) test -tags invariants -count=1 -timeout 20m -run '^TestRulesOutliveProcesses$$' -v ./cmd/barograph/e2e/ -failover.kills=15 -failover.every=20s
@@ -176,28 +202,24 @@ regions-test: go ## as root: cut links between data centres, kill nodes, promote
 active-sites: go ## as root: kill either of two active sites for 10 minutes, beside node_exporter, Flink and Prometheus
 	$(GO) test -tags invariants -count=1 -timeout 45m -run '^TestActiveSites$$' -v ./cmd/barograph/e2e/ -active.outage=10m $(ARGS)
 
-crash: go ## run the crash and kill tests COUNT (10) times, and once at every operation on the disk
-	$(GO) test -tags invariants -timeout 1h -count=$(COUNT) -run 'Crash|Kill|PowerLoss' $(SELECTED)
-	$(GO) test -tags invariants -timeout 1h -run 'Crash|PowerLoss|Conformance' ./storage/ -thorough
+##@ Measuring
 
-stress: go ## run the tests of PACKAGES COUNT (10) times in random order
-	$(PURE) run ./cmd/runtests -short -long -count=$(COUNT) -shuffle=on -timeout=0 $(SELECTED)
+bench: build ## compare with the prometheus and victoria-metrics on the PATH, or those named in ARGS
+	$(GO) run ./bench $(ARGS)
 
-cover: go ## write coverage.out and print the total
-	$(GO) test -tags invariants -coverprofile=coverage.out -coverpkg=./... $(SELECTED)
-	$(GO) tool cover -func=coverage.out | tail -1
+##@ Packaging
 
 .PHONY: operator-test dist dist-test dist-dashboards dist-manifests dist-licences
 dist: go ## write all packages to bin/dist; ARGS='-platforms linux/amd64' writes fewer
 	cd cmd/dist && $(GO) run . -version '$(VERSION)' $(ARGS)
 
-operator-test: build ## let prometheus-operator run a cluster, with `operator` and `prometheus-config-reloader` from PATH
-	cmd/dist/install-tools kubernetes
-	cd cmd/dist && $(GO) test -tags dist -count=1 -timeout 30m -run '^Test(Operator|Discovery)' -v . -barograph=../../bin/barograph $(ARGS)
-
 dist-test: ## install and run what `make dist` has written; as root on Debian
 	cmd/dist/install-tools
 	cd cmd/dist && $(GO) test -tags dist -count=1 -timeout 60m -v ./...
+
+operator-test: build ## let prometheus-operator run a cluster, with `operator` and `prometheus-config-reloader` from PATH
+	cmd/dist/install-tools kubernetes
+	cd cmd/dist && $(GO) test -tags dist -count=1 -timeout 30m -run '^Test(Operator|Discovery)' -v . -barograph=../../bin/barograph $(ARGS)
 
 # Writes the dashboards of docs/grafana from their code.
 dist-dashboards: go
@@ -212,6 +234,3 @@ dist-licences: $(PAGE)/node_modules
 	cd $(PAGE) && node --input-type=module -e "import { build } from 'vite'; await build({ logLevel: 'warn', \
 		build: { outDir: 'node_modules/.licensed', emptyOutDir: true, license: { fileName: 'licences.md' } } })"
 	cp $(PAGE)/node_modules/.licensed/licences.md cmd/dist/files/page-licences.md
-
-clean: ## remove what was built; ./data stays
-	rm -rf bin coverage.out screenshots
