@@ -16,7 +16,7 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
-// manual returns README, changelog and all pages below docs, by their path from the root of the repository.
+// manual returns the pages in the root of the repository and below docs, by their path from that root.
 func manual(t *testing.T) map[string]string {
 	t.Helper()
 	root, pages := os.DirFS("../.."), map[string]string{}
@@ -27,6 +27,8 @@ func manual(t *testing.T) map[string]string {
 	}
 	read("README.md")
 	read("CHANGELOG.md")
+	read("CONTRIBUTING.md")
+	read("SECURITY.md")
 	require.NoError(t, fs.WalkDir(root, "docs", func(path string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() && strings.HasSuffix(path, ".md") {
 			read(path)
