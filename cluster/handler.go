@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/upgrade"
+	"github.com/barograph-db/barograph/storage/envelope"
 )
 
 // manager has the methods of Cluster that the handlers use.
@@ -63,7 +63,7 @@ func changeWithWarnings(admin bool, do func(context.Context, *http.Request) (war
 			respondError(w, err)
 			return
 		}
-		answer(w, http.StatusOK, envelope{Status: "success", Warnings: warnings})
+		envelope.Respond(w, nil, warnings...)
 	}))
 }
 
@@ -75,7 +75,7 @@ func Task(admin bool, do func(context.Context) (any, error)) http.Handler {
 		} else if data, err := do(r.Context()); err != nil {
 			respondError(w, err)
 		} else {
-			Respond(w, data)
+			envelope.Respond(w, data)
 		}
 	})
 }
@@ -97,7 +97,7 @@ func routes(m manager, admin bool) []Route {
 	change := func(do func(context.Context, *http.Request) error) http.Handler { return Change(admin, do) }
 	return []Route{
 		{"GET /api/v1/cluster/status", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			Respond(w, m.Status())
+			envelope.Respond(w, m.Status())
 		})},
 		{"POST /api/v1/cluster/drain", change(func(ctx context.Context, r *http.Request) error {
 			return m.Drain(ctx, r.FormValue("node"))
@@ -110,32 +110,12 @@ func routes(m manager, admin bool) []Route {
 			if plan, err := m.RegroupPlan(); err != nil {
 				respondError(w, err)
 			} else {
-				Respond(w, plan)
+				envelope.Respond(w, plan)
 			}
 		})},
 		{"POST /api/v1/cluster/regroup", change(func(ctx context.Context, _ *http.Request) error { return m.Regroup(ctx) })},
 		{"POST /api/v1/cluster/regroup/pause", change(func(ctx context.Context, _ *http.Request) error { return m.PauseRegroup(ctx) })},
 	}
-}
-
-type envelope struct {
-	Status    string   `json:"status"`
-	Data      any      `json:"data,omitempty"`
-	ErrorType string   `json:"errorType,omitempty"`
-	Error     string   `json:"error,omitempty"`
-	Warnings  []string `json:"warnings,omitempty"`
-}
-
-// Respond sends data in the format of Prometheus' API.
-func Respond(w http.ResponseWriter, data any, warnings ...string) {
-	answer(w, http.StatusOK, envelope{Status: "success", Data: data, Warnings: warnings})
-}
-
-func answer(w http.ResponseWriter, status int, e envelope) {
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("X-Content-Type-Options", "nosniff")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(e) // The client has disconnected.
 }
 
 func respondError(w http.ResponseWriter, err error) {
@@ -152,7 +132,7 @@ func respondError(w http.ResponseWriter, err error) {
 		errors.Is(err, placement.ErrNotUpgraded), errors.Is(err, placement.ErrNotRegrouping), errors.Is(err, upgrade.ErrNotReady):
 		status, kind = http.StatusUnprocessableEntity, "execution"
 	}
-	answer(w, status, envelope{Status: "error", ErrorType: kind, Error: err.Error()})
+	envelope.Refuse(w, status, kind, err)
 }
 
 // findNode returns the node with this ID, or with this name if only one has it.

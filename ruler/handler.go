@@ -3,7 +3,6 @@ package ruler
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -44,9 +44,11 @@ func (r *Ruler) Routes() []Route {
 				refuse(w, req, err)
 				return
 			}
-			w.Header().Set("Content-Type", "application/json")
-			w.WriteHeader(http.StatusAccepted)
-			_ = json.NewEncoder(w).Encode(map[string]any{"status": "success", "data": nil, "errorType": "", "error": ""}) // The client has gone.
+
+			// Unlike the other endpoints, this one sends the fields of an error even if they are empty.
+			accepted := envelope.Sorted(envelope.Success(nil))
+			accepted["errorType"], accepted["error"] = "", ""
+			envelope.Write(w, http.StatusAccepted, accepted)
 		}))
 	}
 	remove := change(func(ctx context.Context, owner string, req *http.Request, _ http.ResponseWriter) error {

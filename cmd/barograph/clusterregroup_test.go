@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/storage/envelope"
 )
 
 func TestRegroupCommand(t *testing.T) {
@@ -24,11 +25,11 @@ func TestRegroupCommand(t *testing.T) {
 		switch {
 		case r.Method == http.MethodPost:
 			posts = append(posts, r.URL.Path)
-			cluster.Respond(w, nil)
+			envelope.Respond(w, nil)
 		case r.URL.Path == "/api/v1/cluster/regroup" && upgraded:
-			cluster.Respond(w, plan)
+			envelope.Respond(w, plan)
 		case r.URL.Path == "/api/v1/cluster/status":
-			cluster.Respond(w, status)
+			envelope.Respond(w, status)
 		case r.URL.Path == "/-/healthy":
 			_, _ = w.Write([]byte("Barograph is healthy."))
 		default:

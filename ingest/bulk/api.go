@@ -93,11 +93,3 @@ func (r *Result) total() int64 {
 	}
 	return n
 }
-
-// response is the envelope of the HTTP API. Data is missing if the request has failed as a whole.
-type response[T any] struct {
-	Status    string `json:"status"`
-	Data      *T     `json:"data,omitempty"`
-	ErrorType string `json:"errorType,omitempty"`
-	Error     string `json:"error,omitempty"`
-}

@@ -16,6 +16,7 @@ import (
 	"unicode"
 
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/storage/envelope"
 )
 
 // ErrUnsupported is returned if the server has no endpoint for chunks, or some nodes of its cluster run an older release.
@@ -88,9 +89,9 @@ func call[T any](c *http.Client, req *http.Request) (data T, _ error) {
 	if err != nil {
 		return data, fmt.Errorf("read the response: %w", err)
 	}
-	var r response[T]
+	var r envelope.Of[*T] // Its data is missing if the request has failed as a whole.
 	if json.Unmarshal(body, &r) != nil {
-		r = response[T]{}
+		r = envelope.Of[*T]{}
 	}
 	failure := &statusError{status: resp.StatusCode, text: r.Error}
 	switch status := resp.StatusCode; {

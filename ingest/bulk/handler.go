@@ -2,7 +2,6 @@ package bulk
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"mime"
@@ -17,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
@@ -53,29 +53,27 @@ func NewHandler(c *Cluster, in *intake.Intake, opts HandlerOptions) *Handler {
 
 // ServeTarget responds to a GET request with the Target. It says nothing about stored data.
 func (h *Handler) ServeTarget(w http.ResponseWriter, req *http.Request) {
-	status, r := http.StatusOK, response[Target]{Status: "success"}
 	switch {
 	case h.opts.Standby:
-		status = http.StatusConflict
-		r = failure[Target](status, "this node belongs to a standby, which stores only what its primary has; import into the primary")
+		const text = "this node belongs to a standby, which stores only what its primary has; import into the primary"
+		envelope.Write(w, http.StatusConflict, failure(http.StatusConflict, text))
+		return
 	case !h.cluster.Supported():
-		status = http.StatusNotImplemented
-		r = failure[Target](status, notUpgraded)
-	default:
-		now := h.in.Limits().Now()
-		accepted := h.accepted(now, now)
-		r.Data = &Target{
-			ClusterID: h.opts.ClusterID(), Oldest: accepted.Mint, Newest: accepted.Maxt, OldestRaw: now.Add(-h.opts.RawRetention()).UnixMilli(),
-			Retention: h.opts.RetentionText(), MaxBodyBytes: min(h.in.Limits().Options().BodyBytes, bundle.MaxBytes),
-			TextAsChunks: h.opts.TextAsChunks != nil && h.opts.TextAsChunks(),
-		}
-		if scope.Of(req.Context()) == nil {
-			r.Data.Rules = h.opts.Expiry().Rules
-		}
+		envelope.Write(w, http.StatusNotImplemented, failure(http.StatusNotImplemented, notUpgraded))
+		return
 	}
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(r) // The client may be gone.
+
+	now := h.in.Limits().Now()
+	accepted := h.accepted(now, now)
+	target := Target{
+		ClusterID: h.opts.ClusterID(), Oldest: accepted.Mint, Newest: accepted.Maxt, OldestRaw: now.Add(-h.opts.RawRetention()).UnixMilli(),
+		Retention: h.opts.RetentionText(), MaxBodyBytes: min(h.in.Limits().Options().BodyBytes, bundle.MaxBytes),
+		TextAsChunks: h.opts.TextAsChunks != nil && h.opts.TextAsChunks(),
+	}
+	if scope.Of(req.Context()) == nil {
+		target.Rules = h.opts.Expiry().Rules
+	}
+	envelope.Write(w, http.StatusOK, envelope.Success(&target))
 }
 
 // ServeHTTP imports the bundle of a POST request.
@@ -93,7 +91,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := h.in.Begin("chunk_import", w, r)
 	defer q.End()
 	if !h.cluster.Supported() {
-		q.JSON(http.StatusNotImplemented, failure[Result](http.StatusNotImplemented, notUpgraded))
+		q.JSON(http.StatusNotImplemented, failure(http.StatusNotImplemented, notUpgraded))
 		return
 	}
 	var result Result
@@ -103,17 +101,17 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		e := ingest.AsError(err)
 		q.Refused(e)
-		q.JSON(e.Reason.Status(), failure[Result](e.Reason.Status(), e.Error()))
+		q.JSON(e.Reason.Status(), failure(e.Reason.Status(), e.Error()))
 		return
 	}
 	h.metrics.observe(&result)
 	if len(result.Rejected) == 0 {
 		result.Rejected = []Rejection{}
-		q.JSON(http.StatusOK, response[Result]{Status: "success", Data: &result})
+		q.JSON(http.StatusOK, envelope.Success(&result))
 		return
 	}
 	first := result.Rejected[0]
-	partial := failure[Result](http.StatusBadRequest, fmt.Sprintf("%s: %s: rejected %d samples; first: %s", first.ID, first.Message, first.Samples, first.First))
+	partial := failure(http.StatusBadRequest, fmt.Sprintf("%s: %s: rejected %d samples; first: %s", first.ID, first.Message, first.Samples, first.First))
 	partial.Data = &result
 	q.JSON(http.StatusBadRequest, partial)
 }
@@ -128,12 +126,11 @@ func (h *Handler) yield(ctx context.Context) {
 	}
 }
 
-func failure[T any](status int, text string) response[T] {
-	r := response[T]{Status: "error", ErrorType: "bad_data", Error: text}
+func failure(status int, text string) envelope.Response {
 	if status >= 500 || status == http.StatusConflict {
-		r.ErrorType = "unavailable"
+		return envelope.Failure("unavailable", text)
 	}
-	return r
+	return envelope.Failure("bad_data", text)
 }
 
 func (h *Handler) store(q *intake.Request, r *http.Request) (Result, error) {

@@ -25,13 +25,14 @@ import (
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 func resultOf(t testing.TB, w *httptest.ResponseRecorder) Result {
 	t.Helper()
-	var r response[Result]
+	var r envelope.Of[*Result]
 	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &r))
 	require.NotNil(t, r.Data, w.Body)
 	return *r.Data

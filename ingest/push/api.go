@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -48,7 +49,7 @@ func (g *Gateway) API(w http.ResponseWriter, r *http.Request) {
 		}
 		all = append(all, some...)
 	}
-	Respond(w, all)
+	respond(w, all)
 }
 
 // described is a list of the node's groups as JSON.
@@ -66,14 +67,9 @@ func (g *Gateway) described(ctx context.Context) ([]byte, error) {
 	return json.Marshal(list)
 }
 
-// Respond answers with data as the API of a Pushgateway does.
-func Respond(w http.ResponseWriter, data any, warnings ...string) {
-	body := map[string]any{"status": "success", "data": data}
-	if len(warnings) > 0 {
-		body["warnings"] = warnings
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(body) // The client may be gone.
+// respond answers with data as the API of a Pushgateway does.
+func respond(w http.ResponseWriter, data any, warnings ...string) {
+	envelope.Write(w, http.StatusOK, envelope.Sorted(envelope.Success(data, warnings...)))
 }
 
 // describeGroup reads what a group exposes as a Pushgateway does, which puts the buckets of a histogram together.

@@ -3,7 +3,6 @@ package push
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/ingest/push/groups"
+	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -113,7 +113,7 @@ func (b Browser) ServeGroups(w http.ResponseWriter, r *http.Request) {
 		Next   string         `json:"next,omitempty"`
 	}{Groups: []groupSummary{}}
 	if b.Gateway == nil {
-		Respond(w, page, "this node belongs to a standby, which accepts no pushes; the region itself lists the groups")
+		respond(w, page, "this node belongs to a standby, which accepts no pushes; the region itself lists the groups")
 		return
 	}
 	ctx, release := b.Gateway.accounted(r.Context())
@@ -137,10 +137,10 @@ func (b Browser) ServeGroups(w http.ResponseWriter, r *http.Request) {
 		page.Groups, page.Next = page.Groups[:q.Limit], page.Groups[q.Limit-1].Path
 	}
 	if missing != nil {
-		Respond(w, page, missing.Error())
+		respond(w, page, missing.Error())
 		return
 	}
-	Respond(w, page)
+	respond(w, page)
 }
 
 // ServeSeries serves /api/v1/pushed_groups/series.
@@ -169,7 +169,7 @@ func (b Browser) ServeSeries(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case len(parts) > 0:
 		p := slices.MaxFunc(parts, func(a, b browsed) int { return a.Groups[0].LastPush.Compare(b.Groups[0].LastPush) })
-		Respond(w, struct {
+		respond(w, struct {
 			Series []seriesSummary `json:"series"`
 			Total  int             `json:"total"`
 		}{append([]seriesSummary{}, p.Series...), p.Groups[0].Series})
@@ -201,10 +201,8 @@ func pageLimit(r *http.Request, missing int) (int, error) {
 	return n, nil
 }
 
-func respondError(w http.ResponseWriter, status int, kind string, err error) {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]string{"status": "error", "errorType": kind, "error": err.Error()}) // The client may be gone.
+func respondError(w http.ResponseWriter, status int, errorType string, err error) {
+	envelope.Write(w, status, envelope.Sorted(envelope.Failure(errorType, err.Error())))
 }
 
 // gather returns the responses of all nodes. The error says that some are missing, and why, unless the user has a scope.

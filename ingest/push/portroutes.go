@@ -52,7 +52,7 @@ Queries and the web UI are at <code>--web.listen-address</code>.</p>
 
 // serveStatus responds as a Pushgateway does.
 func (p *Port) serveStatus(w http.ResponseWriter, _ *http.Request) {
-	Respond(w, map[string]any{
+	respond(w, map[string]any{
 		"flags": p.opts.Flags, "start_time": p.opts.Started,
 		"build_information": map[string]string{
 			"version": version.Version, "revision": version.Revision, "branch": version.Branch,

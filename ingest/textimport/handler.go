@@ -11,6 +11,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
+	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
@@ -30,14 +31,7 @@ func New(next ingest.Appender, in *intake.Intake) *Handler {
 	return h
 }
 
-// response is the JSON response to an import.
-type response struct {
-	Status    string `json:"status"`
-	ErrorType string `json:"errorType,omitempty"`
-	Error     string `json:"error,omitempty"`
-	Data      data   `json:"data"`
-}
-
+// data is the data of the response to an import. A failure has it too.
 type data struct {
 	Lines     int64      `json:"lines"`
 	Samples   int        `json:"samples"`
@@ -66,32 +60,35 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	im := &importer{next: h.next, hash: h.hash, now: h.in.Limits().Now().UnixMilli()}
 	err := h.run(q, w, r, im)
-	a := response{Status: "success", Data: data{
+	counts := data{
 		Lines: im.line, Samples: im.result.Written.Samples, Exemplars: im.result.Written.Exemplars,
 		Metadata: im.result.Written.Metadata, Rejected: []rejected{},
-	}}
+	}
 	for _, rej := range im.result.Rejections {
-		a.Data.Rejected = append(a.Data.Rejected, rejected{
+		counts.Rejected = append(counts.Rejected, rejected{
 			ID: rej.Reason.ID(), Message: rej.Reason.Message(), First: rej.First,
 			Samples: rej.Counts.Samples, Exemplars: rej.Counts.Exemplars, Metadata: rej.Counts.Metadata,
 		})
 	}
-	status := im.result.Rejections.Status()
+
+	status, reason := im.result.Rejections.Status(), ""
 	if status != 0 {
 		worst, _ := im.result.Rejections.Worst()
-		a.Error = worst.String()
+		reason = worst.String()
 	}
 	if err != nil { // Everything written before is kept; the sender may retry.
 		e := ingest.AsError(err)
 		q.Refused(e)
-		status, a.Error = e.Reason.Status(), e.Error()
+		status, reason = e.Reason.Status(), e.Error()
 	}
 	if status == 0 {
-		q.JSON(http.StatusOK, a)
+		q.JSON(http.StatusOK, envelope.DataLast(envelope.Success(counts)))
 		return
 	}
-	a.Status, a.ErrorType = "error", errorType(status)
-	q.JSON(status, a)
+
+	failure := envelope.Failure(errorType(status), reason)
+	failure.Data = counts
+	q.JSON(status, envelope.DataLast(failure))
 }
 
 func errorType(status int) string {

@@ -29,6 +29,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/limit"
+	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
@@ -273,7 +274,7 @@ func TestExtraLabels(t *testing.T) {
 	}
 }
 
-func serve(t *testing.T, next ingest.Appender, o limit.Options, body []byte, url string, header ...string) (int, response, http.Header) {
+func serve(t *testing.T, next ingest.Appender, o limit.Options, body []byte, url string, header ...string) (int, envelope.Of[data], http.Header) {
 	t.Helper()
 	limits, err := limit.New(o, nil)
 	require.NoError(t, err)
@@ -283,7 +284,7 @@ func serve(t *testing.T, next ingest.Appender, o limit.Options, body []byte, url
 	}
 	w := httptest.NewRecorder()
 	New(next, intake.New(limits, nil)).ServeHTTP(w, r)
-	var a response
+	var a envelope.Of[data]
 	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &a), w.Body.String())
 	return w.Code, a, w.Header()
 }

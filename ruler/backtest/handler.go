@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -44,16 +45,11 @@ func New(opts Options) *Handler {
 	return h
 }
 
-// message is a line of a response.
-type message struct {
-	Status    string   `json:"status"`
-	Done      *int64   `json:"done,omitempty"`
-	Total     int64    `json:"total,omitempty"`
-	Data      *report  `json:"data,omitempty"`
-	ErrorType string   `json:"errorType,omitempty"`
-	Error     string   `json:"error,omitempty"`
-	Warnings  []string `json:"warnings,omitempty"`
-	Infos     []string `json:"infos,omitempty"`
+// progressLine is a line of a response other than the last, which is an envelope.
+type progressLine struct {
+	Status string `json:"status"`
+	Done   int64  `json:"done"`
+	Total  int64  `json:"total,omitempty"`
 }
 
 // stream writes the lines of a response.
@@ -62,12 +58,12 @@ type stream struct {
 	last time.Time // zero until the first line is written
 }
 
-func (s *stream) send(m message) error {
+func (s *stream) send(line any) error {
 	control := http.NewResponseController(s.w)
 	s.last = time.Now()
 	_ = control.SetWriteDeadline(s.last.Add(writeTimeout))       // Not all writers support deadlines.
 	defer func() { _ = control.SetWriteDeadline(time.Time{}) }() // The next line may take longer.
-	if err := json.NewEncoder(s.w).Encode(m); err != nil {
+	if err := json.NewEncoder(s.w).Encode(line); err != nil {
 		return err
 	}
 	if err := control.Flush(); !errors.Is(err, http.ErrNotSupported) {
@@ -91,7 +87,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 			}
 			w.WriteHeader(r.status)
 		}
-		_ = out.send(message{Status: "error", ErrorType: r.errorType, Error: r.Error()}) // The client has gone.
+		_ = out.send(envelope.Failure(r.errorType, r.Error())) // The client has gone.
 	}
 	h.metrics.requests.WithLabelValues(outcome).Inc()
 }
@@ -123,7 +119,7 @@ func (h *Handler) serve(out *stream, req *http.Request) (outcome string, err err
 	out.w.Header().Set("Content-Type", "application/x-ndjson")
 	out.w.Header().Set("X-Accel-Buffering", "no") // Or nginx would hold back the progress.
 	progress := func(done, total int64) {
-		if time.Since(out.last) >= progressInterval && out.send(message{Status: "running", Done: new(done), Total: total}) != nil {
+		if time.Since(out.last) >= progressInterval && out.send(progressLine{Status: "running", Done: done, Total: total}) != nil {
 			cancel()
 		}
 	}
@@ -136,7 +132,7 @@ func (h *Handler) serve(out *stream, req *http.Request) (outcome string, err err
 		return "", context.Cause(ctx)
 	case err != nil:
 		return "", err
-	case out.send(message{Status: "success", Data: result, Warnings: r.warnings, Infos: r.infos}) != nil:
+	case out.send(envelope.Response{Status: envelope.StatusSuccess, Data: result, Warnings: r.warnings, Infos: r.infos}) != nil:
 		return canceled, nil
 	case result.Truncated:
 		return limited, nil

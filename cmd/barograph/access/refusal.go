@@ -1,12 +1,13 @@
 package access
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/barograph-db/barograph/storage/envelope"
 )
 
 // reason is why a request is refused.
@@ -81,10 +82,10 @@ func (f *refusal) write(w http.ResponseWriter, r *http.Request, format format) {
 	}
 	kind := errorKinds[status]
 	switch {
-	case format == envelope:
-		writeJSON(w, status, map[string]any{"status": "error", "errorType": kind.errorType, "error": f.text})
+	case format == jsonEnvelope:
+		envelope.Write(w, status, envelope.Sorted(envelope.Failure(kind.errorType, f.text)))
 	case format == otlp && strings.HasPrefix(r.Header.Get("Content-Type"), "application/json"):
-		writeJSON(w, status, map[string]any{"code": kind.code, "message": f.text})
+		envelope.Write(w, status, map[string]any{"code": kind.code, "message": f.text})
 	case format == otlp: // A google.rpc.Status.
 		body := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), kind.code)
 		body = protowire.AppendString(protowire.AppendTag(body, 2, protowire.BytesType), f.text)
@@ -94,10 +95,4 @@ func (f *refusal) write(w http.ResponseWriter, r *http.Request, format format) {
 	default:
 		http.Error(w, f.text, status)
 	}
-}
-
-func writeJSON(w http.ResponseWriter, status int, body any) {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) // An error means that the client has closed the connection.
 }

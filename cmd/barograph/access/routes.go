@@ -37,7 +37,7 @@ type format uint8
 
 const (
 	plain format = iota
-	envelope
+	jsonEnvelope
 	otlp
 )
 
@@ -237,7 +237,7 @@ var routes = sync.OnceValue(func() (all []Route) {
 func (r row) routes(port Port) (all []Route) {
 	route := Route{Port: port, Roles: r.roles, Effect: r.effect, Scoped: r.flags&scoped != 0, Audited: r.flags&audited != 0}
 	if r.flags&inJSON != 0 {
-		route.format = envelope
+		route.format = jsonEnvelope
 	} else if r.flags&inOTLP != 0 {
 		route.format = otlp
 	}

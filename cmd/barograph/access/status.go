@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -62,7 +63,7 @@ func (g *Guard) ServeUser(w http.ResponseWriter, r *http.Request) {
 	if users := g.users.Load(); users != nil {
 		a, refused := g.authenticate(users, r)
 		if refused != nil {
-			g.refuse(w, r, envelope, refused)
+			g.refuse(w, r, jsonEnvelope, refused)
 			return
 		}
 		status, reach = users.status(a, r)
@@ -77,7 +78,7 @@ func (g *Guard) ServeUser(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	w.Header().Set("Cache-Control", "no-store")
-	writeJSON(w, http.StatusOK, map[string]any{"status": "success", "data": status})
+	envelope.Write(w, http.StatusOK, envelope.Sorted(envelope.Success(status)))
 }
 
 // status describes an account, which may be nil, and returns the scope of its request.

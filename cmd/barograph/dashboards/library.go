@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/docs/grafana"
+	"github.com/barograph-db/barograph/storage/envelope"
 )
 
 // Library serves the shipped dashboards and those of a folder.
@@ -164,16 +165,16 @@ func (l *Library) build(ctx context.Context, find func(*scan) ([]byte, error)) (
 	return http.StatusOK, body, release
 }
 
-func success(data any) []byte { return encode(map[string]any{"status": "success", "data": data}) }
+func success(data any) []byte { return encode(envelope.Success(data)) }
 
 func failure(errorType string, err error) []byte {
-	return encode(map[string]any{"status": "error", "errorType": errorType, "error": err.Error()})
+	return encode(envelope.Failure(errorType, err.Error()))
 }
 
-func encode(envelope map[string]any) []byte {
+func encode(r envelope.Response) []byte {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false) // That could make a dashboard six times as large.
-	_ = enc.Encode(envelope) // It has only texts, numbers and JSON that was parsed before.
+	enc.SetEscapeHTML(false)           // That could make a dashboard six times as large.
+	_ = enc.Encode(envelope.Sorted(r)) // It has only texts, numbers and JSON that was parsed before.
 	return b.Bytes()
 }

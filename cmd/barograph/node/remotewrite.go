@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/feed/sender/client"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/frame"
 )
 
@@ -29,7 +30,7 @@ func (s *stack) openRemoteWrite(c *scope) error {
 	}
 	s.remoteWrite = sender.NewManager(s.sender, s.logger)
 	s.routes = append(s.routes, route{"GET /api/v1/status/remote_write", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		cluster.Respond(w, s.remoteWrite.Overview().Response())
+		envelope.Respond(w, s.remoteWrite.Overview().Response())
 	})})
 	return nil
 }

@@ -12,10 +12,10 @@ import (
 
 	"github.com/prometheus/common/version"
 
-	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/api"
+	"github.com/barograph-db/barograph/storage/envelope"
 )
 
 // status returns the functions and values for the API's status pages.
@@ -111,4 +111,6 @@ func (n *Node) walReplay() api.WALReplay {
 }
 
 // serveReplay answers while the node starts and the API is not there yet.
-func (n *Node) serveReplay(w http.ResponseWriter, _ *http.Request) { cluster.Respond(w, n.walReplay()) }
+func (n *Node) serveReplay(w http.ResponseWriter, _ *http.Request) {
+	envelope.Respond(w, n.walReplay())
+}

@@ -7,11 +7,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/api"
+	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -120,7 +120,7 @@ func (o *Overview) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	warn("the active series could not be counted", seriesErr)
 	warn("the target counts are incomplete", targetsErr)
 	warn("the rules and alerts could not be counted", rulesErr)
-	cluster.Respond(w, f, warnings...)
+	envelope.Respond(w, f, warnings...)
 }
 
 // userRate returns the rate of the user in ctx, for all tenants that it reads.

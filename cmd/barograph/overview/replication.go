@@ -5,12 +5,12 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/feed/backup"
 	"github.com/barograph-db/barograph/ingest/feed/standby/source"
 	"github.com/barograph-db/barograph/querier/regions"
+	"github.com/barograph-db/barograph/storage/envelope"
 )
 
 const replicationMethod = "overview.Replication"
@@ -93,5 +93,5 @@ func (r *Replication) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		}
 		status.Standbys = append(status.Standbys, one)
 	}
-	cluster.Respond(w, status, warnings...)
+	envelope.Respond(w, status, warnings...)
 }

@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/querier/api"
+	"github.com/barograph-db/barograph/storage/envelope"
 )
 
 // problems returns the list, with commands for a URL of this node.
@@ -33,7 +33,7 @@ func (m *Monitor) urlFor(r *http.Request) string {
 
 // ServeProblems serves /api/v1/status/problems.
 func (m *Monitor) ServeProblems(w http.ResponseWriter, r *http.Request) {
-	cluster.Respond(w, struct {
+	envelope.Respond(w, struct {
 		Problems []Problem `json:"problems"`
 	}{m.problems(m.urlFor(r))})
 }
@@ -49,8 +49,8 @@ func (m *Monitor) Notifications() []api.Notification {
 
 // ServeNotifications serves /api/v1/notifications while the node starts and has no query API yet.
 func (m *Monitor) ServeNotifications(w http.ResponseWriter, _ *http.Request) {
-	cluster.Respond(w, m.Notifications())
+	envelope.Respond(w, m.Notifications())
 }
 
 // ServeNodes serves /api/v1/status/nodes.
-func (m *Monitor) ServeNodes(w http.ResponseWriter, _ *http.Request) { cluster.Respond(w, m.status()) }
+func (m *Monitor) ServeNodes(w http.ResponseWriter, _ *http.Request) { envelope.Respond(w, m.status()) }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/expiry"
 )
 
@@ -34,7 +35,7 @@ const (
 // Routes returns the routes of the API. admin says whether the admin API is enabled.
 func (k *Keeper) Routes(admin bool) []cluster.Route {
 	return []cluster.Route{
-		{Pattern: "GET " + StatusPath, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { cluster.Respond(w, k.Status()) })},
+		{Pattern: "GET " + StatusPath, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { envelope.Respond(w, k.Status()) })},
 		{Pattern: "POST " + PreviewPath, Handler: withForm(true, k.servePreview)},
 		{Pattern: "POST " + ConfirmPath, Handler: withForm(admin, k.serveConfirm)},
 	}
