@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/fields"
 )
 
@@ -114,13 +115,9 @@ func (v *NodeHealth) trim() {
 	}
 }
 
-// cut returns a text, or its beginning and an ellipsis if it is too long.
-func cut(s string, most int) string {
-	const more = "…"
-	if len(s) > most {
-		return strings.ToValidUTF8(s[:most-len(more)], "") + more
-	}
-	return strings.ToValidUTF8(s, "")
+// cut returns a text as valid UTF-8, or its beginning and an ellipsis if it is too long.
+func cut(s string, maxBytes int) string {
+	return strings.ToValidUTF8(excerpt.Within(s, maxBytes, "…"), "")
 }
 
 // append encodes the health; docs/formats/gossip.md describes the format.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -64,9 +65,6 @@ func Describe(pairs []series.Pair) string {
 
 // clipBytes shortens a name or value for an error.
 func clipBytes(b []byte) string {
-	const most = 64
-	if len(b) > most {
-		return strings.ToValidUTF8(string(b[:most]), "\uFFFD") + "..."
-	}
-	return string(b)
+	const maxBytes = 64
+	return excerpt.Head(b, maxBytes, "...")
 }

@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 // Rejection describes what was rejected for one reason.
@@ -130,12 +131,5 @@ func (r Rejection) String() string {
 
 // Clip shortens s for use in an error, and makes it valid UTF-8.
 func Clip(s string) string {
-	if len(s) > maxDetail {
-		cut := maxDetail
-		for cut > 0 && !utf8.RuneStart(s[cut]) {
-			cut--
-		}
-		s = s[:cut] + "..."
-	}
-	return strings.ToValidUTF8(s, "\uFFFD")
+	return strings.ToValidUTF8(excerpt.Head(s, maxDetail, "..."), "\uFFFD")
 }

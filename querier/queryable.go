@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -17,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/querier/merge"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -253,11 +253,7 @@ func (e *Engine) storageError(err error) error {
 
 func selectorText(ms []*labels.Matcher) string {
 	const longest = 512
-	text := plan.Selector(ms)
-	if len(text) > longest {
-		text = strings.ToValidUTF8(text[:longest], "") + "..."
-	}
-	return text
+	return excerpt.Head(plan.Selector(ms), longest, "...")
 }
 
 // lazySet opens a set when its first series is needed. So a query reads one selector after the other, and none that its

@@ -2,10 +2,10 @@ package querier
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -102,8 +102,5 @@ func (b *regexBudget) bytes(length, listed int) int64 {
 
 func clip(s string) string {
 	const longest = 64
-	if len(s) <= longest {
-		return s
-	}
-	return strings.ToValidUTF8(s[:longest], "") + "..."
+	return excerpt.Head(s, longest, "...")
 }

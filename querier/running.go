@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/querier/eval"
 	"github.com/barograph-db/barograph/querier/leaf"
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -162,9 +162,7 @@ func (j *job) show() Running {
 			shown.Query = selectorText(s.reads)
 		}
 	}
-	if len(shown.Query) > shownText {
-		shown.Query = strings.ToValidUTF8(shown.Query[:shownText], "") + "..."
-	}
+	shown.Query = excerpt.Head(shown.Query, shownText, "...")
 	if a := j.currentAccount(); a != nil {
 		shown.Samples, shown.Bytes = a.samples.Load(), a.used.Load()
 	}

@@ -9,6 +9,8 @@ import (
 	"strconv"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 // Kinds of requests between nodes.
@@ -72,8 +74,7 @@ func appendResponse(dst []byte, data []byte, err error) []byte {
 	}
 	dst = append(dst, version, byte(s))
 	if err != nil {
-		text := err.Error()
-		return append(dst, text[:min(len(text), maxResponseText)]...)
+		return append(dst, excerpt.Head(err.Error(), maxResponseText, "")...)
 	}
 	return append(dst, data...)
 }
@@ -90,7 +91,7 @@ func decodeResponse(response []byte) ([]byte, error) {
 	case d.Err() != nil:
 		return nil, fmt.Errorf("decode response: %w: %w", ErrLost, d.Err())
 	case s != statusOK:
-		return nil, fmt.Errorf("%w: %q", statuses[s].err, d.Rest[:min(len(d.Rest), maxResponseText)])
+		return nil, fmt.Errorf("%w: %q", statuses[s].err, excerpt.Head(d.Rest, maxResponseText, ""))
 	}
 	return d.Rest, nil
 }

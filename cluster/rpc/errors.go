@@ -5,7 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 // Code is the kind of error with which a request has ended.
@@ -90,16 +91,9 @@ func asError(err error) *Error {
 	return &Error{code, shorten(text)}
 }
 
-// shorten cuts a text after maxText bytes, between runes.
+// shorten returns at most maxText bytes of a text, as valid UTF-8.
 func shorten(text string) string {
-	if len(text) > maxText {
-		end := maxText
-		for end > 0 && !utf8.RuneStart(text[end]) {
-			end--
-		}
-		text = text[:end]
-	}
-	return strings.ToValidUTF8(text, "?")
+	return strings.ToValidUTF8(excerpt.Head(text, maxText, ""), "?")
 }
 
 func errorf(code Code, format string, args ...any) *Error {

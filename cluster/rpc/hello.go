@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/fields"
 )
 
@@ -189,7 +190,7 @@ func appendIdentity(dst []byte, id *Identity) []byte {
 
 // appendText appends the length and up to 255 bytes of a text.
 func appendText(dst []byte, text string) []byte {
-	text = text[:min(len(text), maxName)]
+	text = excerpt.Head(text, maxName, "")
 	return append(append(dst, byte(len(text))), text...)
 }
 

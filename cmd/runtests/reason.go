@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 // The limits of a reason.
@@ -28,8 +30,7 @@ func reason(output []string) string {
 	})
 	var b strings.Builder
 	for _, line := range lines[:min(len(lines), reasonLines)] {
-		text := []rune(strings.TrimSpace(line))
-		b.WriteString("\n    " + string(text[:min(len(text), reasonWidth)]))
+		b.WriteString("\n    " + excerpt.HeadRunes(strings.TrimSpace(line), reasonWidth, ""))
 	}
 	return b.String()
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/textparse"
+
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 // Rules are the settings for reading a source. They are never changed. The zero value accepts everything as it is
@@ -84,11 +86,8 @@ func (r *Rules) check(ls labels.Labels) error {
 
 // clip shortens a piece of text for an error message.
 func clip(s string) string {
-	const most = 300
-	if len(s) > most {
-		return s[:most] + "..."
-	}
-	return s
+	const maxBytes = 300
+	return excerpt.Head(s, maxBytes, "...")
 }
 
 // reduce reduces the resolution of a histogram until it is within the limits.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/protobuf"
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -154,7 +155,7 @@ func (d *decoder) pointLabels(m *metric, of *source) ([]layer, error) {
 }
 
 // clip shortens a text from the request for an error, without copying all of it.
-func clip(b []byte) string { return ingest.Clip(string(b[:min(len(b), 1<<10)])) }
+func clip(b []byte) string { return ingest.Clip(excerpt.Head(b, 1<<10, "")) }
 
 func formatBound(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
 

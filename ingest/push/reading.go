@@ -10,6 +10,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -265,9 +266,7 @@ func (g *group) complete(s *shape, places map[ingest.Key]int, index map[ingest.K
 func describe(err error) string {
 	const head, tail = 400, 200
 	text, _, more := strings.Cut(strings.TrimSpace(err.Error()), "\n")
-	if len(text) > head+tail {
-		text = strings.ToValidUTF8(text[:head]+" ... "+text[len(text)-tail:], "")
-	}
+	text = excerpt.Ends(text, head, tail, " ... ")
 	if more {
 		text += " (and more)"
 	}

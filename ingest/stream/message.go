@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/frame"
 )
@@ -212,7 +213,7 @@ func appendAck(dst []byte, a *ack) []byte {
 	dst = binary.AppendUvarint(dst, a.seq)
 	switch {
 	case a.code != 0:
-		text := a.text[:min(len(a.text), maxText)]
+		text := excerpt.Head(a.text, maxText, "")
 		dst = append(dst, ackRefused, byte(a.code))
 		dst = binary.AppendUvarint(dst, uint64(len(text)))
 		return append(dst, text...)

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/value"
 
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -368,7 +369,8 @@ func milliseconds(b []byte) (int64, error) {
 	return t, nil
 }
 
-func clip(b []byte) []byte { return b[:min(len(b), 64)] }
+// clip shortens a part of a line for an error.
+func clip(b []byte) string { return excerpt.Head(b, 64, "") }
 
 // parseComment parses a line that begins with #. word is empty for a plain comment.
 func parseComment(line []byte, openMetrics bool) (word string, name, text []byte, err error) {
@@ -426,7 +428,7 @@ func familyAndText(b []byte, openMetrics bool) (name, text []byte, err error) {
 
 // metricType parses the word after TYPE.
 func metricType(text []byte, openMetrics bool) (model.MetricType, error) {
-	switch t := model.MetricType(strings.TrimSpace(string(clip(text)))); t {
+	switch t := model.MetricType(strings.TrimSpace(clip(text))); t {
 	case model.MetricTypeCounter, model.MetricTypeGauge, model.MetricTypeHistogram, model.MetricTypeSummary:
 		return t, nil
 	case "untyped":

@@ -9,6 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/explain"
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -52,7 +53,7 @@ func NewRunningQuery(r querier.Running, node string, now time.Time) RunningQuery
 func client(r *http.Request) string {
 	const longest = 256
 	if by := r.Header.Get("X-Forwarded-For"); by != "" {
-		return r.RemoteAddr + " for " + by[:min(len(by), longest)]
+		return r.RemoteAddr + " for " + excerpt.Head(by, longest, "")
 	}
 	return r.RemoteAddr
 }

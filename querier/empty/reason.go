@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 // Cause is why a part of an expression returns nothing.
@@ -63,11 +65,7 @@ type Data interface {
 // short returns the text on one line, and cuts it if it is long.
 func short(text string) string {
 	const longest = 120
-	text = strings.Join(strings.Fields(text), " ")
-	if len(text) > longest {
-		text = strings.ToValidUTF8(text[:longest-3], "") + "..."
-	}
-	return text
+	return excerpt.Within(strings.Join(strings.Fields(text), " "), longest, "...")
 }
 
 func seconds(ms int64) float64 { return float64(ms) / 1000 }

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/querier/selectors"
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -37,9 +38,7 @@ type Reader struct {
 
 // add counts a reader. Its name is empty if the user may not see it.
 func (r *Readers) add(name string) {
-	if len(name) > maxNameBytes {
-		name = strings.ToValidUTF8(name[:maxNameBytes], "") + "…"
-	}
+	name = excerpt.Head(name, maxNameBytes, "…")
 	if r.Count++; name != "" && len(r.Names) < maxNames && !slices.Contains(r.Names, name) {
 		r.Names = append(r.Names, name)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/prometheus/template"
 
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -184,10 +185,7 @@ func (x *expansion) expand(ctx context.Context, text string, s *promql.Sample, d
 
 // shorten leaves out the middle of a long error, which quotes the template.
 func shorten(text string) string {
-	if len(text) <= maxErrorLength {
-		return text
-	}
-	return strings.ToValidUTF8(text[:maxErrorLength/2]+" ... "+text[len(text)-maxErrorLength/2:], "")
+	return excerpt.Ends(text, maxErrorLength/2, maxErrorLength/2, " ... ")
 }
 
 // query returns the function that answers the queries of one template.

@@ -3,11 +3,12 @@ package block
 import (
 	"bytes"
 	"errors"
-	"fmt"
+	"strconv"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/keys"
 )
 
@@ -190,4 +191,4 @@ func (s *source) names(fn func(name string) bool) error {
 }
 
 // clip shortens a name for an error message.
-func clip(name string) string { return fmt.Sprintf("%.64q", name) }
+func clip(name string) string { return strconv.Quote(excerpt.HeadRunes(name, 64, "")) }

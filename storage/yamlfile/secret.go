@@ -2,11 +2,12 @@ package yamlfile
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
+
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 // secretWords are parts of keys whose values may be secrets. The list hides too much rather than too little: values of
@@ -42,17 +43,14 @@ func (f *File) quoted(line int, why string) *Error {
 	if !utf8.ValidString(plain) {
 		plain, _ = charmap.Windows1252.NewDecoder().String(plain) // This encoding has a character for each byte.
 	}
-	text := []rune(strings.TrimSpace(plain))
-	if len(text) == 0 || f.secret(line) {
+	text := excerpt.HeadRunes(strings.TrimSpace(plain), maxQuoted, "…")
+	if text == "" || f.secret(line) {
 		return &Error{Line: line, Text: why}
 	}
-	if len(text) > maxQuoted {
-		text = append(text[:maxQuoted], '…')
+	if strings.Contains(text, "`") {
+		return &Error{Line: line, Text: fmt.Sprintf("%q: %s", text, why)}
 	}
-	if slices.Contains(text, '`') {
-		return &Error{Line: line, Text: fmt.Sprintf("%q: %s", string(text), why)}
-	}
-	return &Error{Line: line, Text: "`" + string(text) + "`: " + why}
+	return &Error{Line: line, Text: "`" + text + "`: " + why}
 }
 
 // secret reports whether a line may have a secret: because of a word in it, or because of a key above it.

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 // action describes the records of a route.
@@ -95,12 +97,7 @@ var (
 	narrow = bounds{values: 4, bytes: 256}
 )
 
-func (b bounds) clip(s string) string {
-	if len(s) <= b.bytes {
-		return s
-	}
-	return strings.ToValidUTF8(s[:b.bytes], "") + "…"
-}
+func (b bounds) clip(s string) string { return excerpt.Head(s, b.bytes, "…") }
 
 // subject returns what a request refers to.
 func (a *action) subject(x *exchange, b bounds) (attrs []slog.Attr) {

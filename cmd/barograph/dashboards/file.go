@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 // summary is what the list shows of a dashboard.
@@ -128,10 +130,6 @@ func uidOfFile(name string) string {
 	return fmt.Sprintf("%s-%08x", notInUID.ReplaceAllString(stem, "-"), crc32.ChecksumIEEE([]byte(name)))
 }
 
-func shorten(text string, limit int) string {
-	runes := []rune(strings.TrimSpace(text))
-	if len(runes) > limit {
-		return string(runes[:limit]) + "…"
-	}
-	return string(runes)
+func shorten(text string, maxRunes int) string {
+	return excerpt.HeadRunes(strings.TrimSpace(text), maxRunes, "…")
 }

@@ -2,13 +2,13 @@ package problems
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 // The problems of settings that suit separate Prometheus servers, but not the nodes of a cluster.
@@ -24,7 +24,7 @@ const maxLabelsText = 160
 func describeLabels(l labels.Labels) string {
 	text := l.String()
 	if len(text) > maxLabelsText {
-		return fmt.Sprintf("%s… (hash %x)", strings.ToValidUTF8(text[:maxLabelsText], ""), labels.StableHash(l))
+		return fmt.Sprintf("%s (hash %x)", excerpt.Head(text, maxLabelsText, "…"), labels.StableHash(l))
 	}
 	return text
 }

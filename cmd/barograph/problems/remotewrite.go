@@ -10,6 +10,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 // The problems of remote write. Only remoteWriteUnusable is a condition, since nodes may have different files. Its Text is the
@@ -45,9 +46,7 @@ func (m *Monitor) remoteWrite() sender.Overview {
 func remoteWriteConditions(r sender.Overview) (all []cluster.HealthCondition) {
 	unusable := slices.DeleteFunc(slices.Clone(r.Destinations), func(d sender.Status) bool { return d.State != sender.Unusable })
 	for _, d := range unusable[:min(len(unusable), maxUnusable)] {
-		if len(d.ID) > maxDestinationBytes {
-			d.ID = strings.ToValidUTF8(d.ID[:maxDestinationBytes], "") + "…"
-		}
+		d.ID = excerpt.Head(d.ID, maxDestinationBytes, "…")
 		all = append(all, cluster.HealthCondition{ID: remoteWriteUnusable, Count: int64(len(unusable)), Text: d.ID + "\n" + d.Error})
 	}
 	return all

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/util/stats"
 
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -63,10 +64,10 @@ type httpRequest struct {
 func encode(ctx context.Context, q Query, now time.Time) ([]byte, error) {
 	const layout = "2006-01-02T15:04:05.000Z07:00"
 	l := line{Time: now, Level: "INFO", Message: "promql query logged", Params: params{
-		Query: clip(q.Text, maxQueryBytes), Start: q.Start.UTC().Format(layout), End: q.End.UTC().Format(layout), Step: int64(q.Step / time.Second),
+		Query: excerpt.Head(q.Text, maxQueryBytes, "…"), Start: q.Start.UTC().Format(layout), End: q.End.UTC().Format(layout), Step: int64(q.Step / time.Second),
 	}}
 	if q.Err != nil {
-		l.Error = clip(q.Err.Error(), maxTextBytes)
+		l.Error = excerpt.Head(q.Err.Error(), maxTextBytes, "…")
 	}
 	if q.Stats == nil {
 		q.Stats = &stats.Statistics{Timers: stats.NewQueryTimers(), Samples: stats.NewQuerySamples(false)}
@@ -78,7 +79,7 @@ func encode(ctx context.Context, q Query, now time.Time) ([]byte, error) {
 	if q.Method != "" {
 		address, _, _ := strings.Cut(q.Client, " ")
 		host, _, _ := net.SplitHostPort(address) // It stays empty if the address has no port.
-		l.HTTPRequest = &httpRequest{ClientIP: host, Method: q.Method, Path: clip(q.Path, maxTextBytes)}
+		l.HTTPRequest = &httpRequest{ClientIP: host, Method: q.Method, Path: excerpt.Head(q.Path, maxTextBytes, "…")}
 	}
 	if origin, ok := ctx.Value(promql.QueryOrigin{}).(map[string]any); ok {
 		l.RuleGroup = origin["ruleGroup"]
@@ -91,11 +92,4 @@ func encode(ctx context.Context, q Query, now time.Time) ([]byte, error) {
 	enc.SetEscapeHTML(false) // Comparisons stay readable.
 	err := enc.Encode(l)
 	return b.Bytes(), err
-}
-
-func clip(s string, limit int) string {
-	if len(s) <= limit {
-		return s
-	}
-	return strings.ToValidUTF8(s[:limit], "") + "…"
 }

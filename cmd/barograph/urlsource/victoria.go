@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/value"
 
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -97,7 +98,7 @@ func (s *Source) decodeLines(from io.Reader, visit Visitor) error {
 		var ls labels.Labels
 		ls, samples, err = parseLine(line, samples[:0])
 		if err != nil {
-			return fmt.Errorf("%w: %w: %q", errCut, err, line[max(0, len(line)-maxShownBytes):])
+			return fmt.Errorf("%w: %w: %q", errCut, err, excerpt.Tail(line, maxShownBytes, ""))
 		}
 		if !utf8.Valid(line) { // JSON has no way to say what the labels are.
 			s.opts.Lost(fmt.Errorf("%s has labels that are not UTF-8", ls))

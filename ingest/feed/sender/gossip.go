@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 const (
@@ -44,14 +44,7 @@ func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
-	return shorten(err.Error(), maxErrorBytes)
-}
-
-func shorten(text string, limit int) string {
-	if len(text) > limit {
-		return strings.ToValidUTF8(text[:limit], "") + "…"
-	}
-	return text
+	return excerpt.Head(err.Error(), maxErrorBytes, "…")
 }
 
 // publish tells the other nodes about this node's destinations, if anything has changed.

@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -243,7 +244,7 @@ func (l *leader) plan() (planned []outcome) {
 	for key, q := range l.saved.Queues {
 		lane := l.lanes[key]
 		if d := find(l.destinations(), key); d != nil && d.Err == nil {
-			q.Name, q.Variant = shorten(d.ID, maxNameBytes), d.Variant
+			q.Name, q.Variant = excerpt.Head(d.ID, maxNameBytes, "…"), d.Variant
 		}
 		if len(q.Backlog) == 0 {
 			q.CaughtUp = l.saved.At

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -117,11 +118,8 @@ func decodeBase64(s string) (string, error) {
 
 // clip shortens a part of a URL for an error, which quotes it.
 func clip(s string) string {
-	const most = 200
-	if len(s) > most {
-		return s[:most] + "..."
-	}
-	return s
+	const maxBytes = 200
+	return excerpt.Head(s, maxBytes, "...")
 }
 
 // Of returns the group with these labels.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/barograph-db/barograph/querier/leaf"
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 // maxFailure is the most bytes of an error's text that are sent.
@@ -26,10 +27,7 @@ func appendFailure(dst []byte, f leaf.Failure) []byte {
 	if f.Fallback {
 		flags |= flagFallback
 	}
-	text := f.Text
-	if len(text) > maxFailure {
-		text = strings.ToValidUTF8(text[:maxFailure], "")
-	}
+	text := excerpt.Head(f.Text, maxFailure, "")
 	if f.Stale {
 		flags |= flagStale
 	}

@@ -7,6 +7,8 @@ import (
 	"sort"
 	"strings"
 	"unicode"
+
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 // Message is what a robot posts. Only DingTalk shows the title, in its list of chats.
@@ -86,10 +88,5 @@ func (r *Robot) fits(m Message) bool {
 	return r.dialect.fits(m)
 }
 
-// cut shortens a text to some bytes and an ellipsis, between two characters.
-func cut(text string, bytes int) string {
-	if len(text) <= bytes {
-		return text
-	}
-	return strings.ToValidUTF8(text[:bytes], "") + "…"
-}
+// cut shortens a text to some bytes and an ellipsis.
+func cut(text string, bytes int) string { return excerpt.Head(text, bytes, "…") }

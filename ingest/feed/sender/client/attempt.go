@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/remotewrite"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 const (
@@ -109,8 +110,7 @@ func transportError(err error) error {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
-	text := err.Error()
-	return errors.New(printable(text[:min(len(text), maxErrorBytes)]))
+	return errors.New(printable(excerpt.Head(err.Error(), maxErrorBytes, "")))
 }
 
 // printable returns s as one line of valid UTF-8 without control characters.

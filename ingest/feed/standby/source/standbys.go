@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 const (
@@ -62,7 +64,7 @@ func standbyOf(h http.Header, host string) Standby {
 	v, _ := url.ParseQuery(h.Get(standbyHeader))
 	text := func(key string) string {
 		s := cmp.Or(v.Get(key), host)
-		return strings.Clone(strings.ToValidUTF8(s[:min(len(s), maxNameBytes)], "?"))
+		return strings.Clone(strings.ToValidUTF8(excerpt.Head(s, maxNameBytes, ""), "?"))
 	}
 	s := Standby{ID: text("id"), Name: text("name"), TakesDeltas: v.Get("deltas") == "true", Active: v.Get("active") == "true"}
 	if until, err := time.Parse(time.RFC3339, v.Get("until")); err == nil && until.Unix() > 0 && until.UTC().Year() <= 9999 { // JSON has no later times.

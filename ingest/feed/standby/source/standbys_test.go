@@ -45,5 +45,6 @@ func TestInvalidStandbyHeader(t *testing.T) {
 		require.Equal(t, Standby{ID: "host", Name: "host"}, standbyOf(http.Header{standbyHeader: {text}}, "host"), text)
 	}
 	s := standbyOf(Standby{Name: "a" + strings.Repeat("ü", 1000)}.Header(), "host")
-	require.Equal(t, "a"+strings.Repeat("ü", maxNameBytes/2-1)+"?", s.Name)
+	require.Equal(t, "a"+strings.Repeat("ü", maxNameBytes/2-1), s.Name)
+	require.Equal(t, "a?", standbyOf(Standby{Name: "a\xff"}.Header(), "host").Name)
 }
