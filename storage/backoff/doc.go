@@ -1,4 +1,4 @@
-// Package backoff computes exponential delays between the attempts of an operation, and sleeps unless a context ends.
+// Package backoff retries operations, computes exponential delays between their attempts, and sleeps unless a context ends.
 //
 // It has no dependencies and lives under storage so that every other package may import it.
 package backoff
