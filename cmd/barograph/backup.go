@@ -6,10 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"os"
-	"os/signal"
 	"slices"
-	"syscall"
 	"text/tabwriter"
 	"time"
 
@@ -23,19 +20,6 @@ import (
 func backupCommands(app *kingpin.Application) []command {
 	group := app.Command("backup", "Trigger, list and verify backups.")
 	return []command{backupNowCommand(group), backupListCommand(group), backupCheckCommand(group)}
-}
-
-// interruptible returns a command's function whose context ends at SIGINT or SIGTERM. It then fails with the given message.
-func interruptible(run func(context.Context, streams) error, message string) func(streams) error {
-	return func(s streams) error {
-		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-		defer stop()
-		err := run(ctx, s)
-		if err != nil && ctx.Err() != nil {
-			return errors.New(message)
-		}
-		return err
-	}
 }
 
 // backupList is the command backup list.
@@ -257,7 +241,7 @@ func (c *backupCheck) run(ctx context.Context, s streams) error {
 	if err != nil {
 		return err
 	}
-	defer limitClientMemory()()
+	defer limitMemory(clientMemoryLimit)()
 	clusters, failed := eachBranch(s.err, clusters)
 	for _, cluster := range clusters {
 		if err := c.check(ctx, s, cluster, asOf); ctx.Err() != nil {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
-	"github.com/prometheus/client_golang/api"
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 
 	"github.com/barograph-db/barograph/querier"
@@ -112,18 +111,18 @@ func (c *selectorCheck) lookUp(selector string) (string, error) {
 	if why, ok := c.reasons[selector]; ok {
 		return why, nil
 	}
-	rt, err := c.transport()
+	client, err := c.client()
 	if err != nil {
 		return "", err
 	}
-	client, err := api.NewClient(api.Config{Address: c.address(), RoundTripper: rt})
+	queries, err := client.Prometheus()
 	if err != nil {
 		return "", err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), selectorTimeout)
 	defer cancel()
 	now, why := time.Now(), ""
-	found, _, _, err := v1.NewAPI(apiClient{client}).Series(ctx, []string{selector}, now.Add(-c.since), now, v1.WithLimit(1))
+	found, _, _, err := v1.NewAPI(queries).Series(ctx, []string{selector}, now.Add(-c.since), now, v1.WithLimit(1))
 	if err != nil {
 		return "", err
 	}

@@ -1,24 +1,16 @@
 package main
 
 import (
-	"bytes"
-	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"os"
 	"strings"
 	"sync/atomic"
 
 	"github.com/alecthomas/kingpin/v2"
-	"github.com/prometheus/client_golang/api"
-	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/config"
-	"github.com/prometheus/common/version"
 
-	"github.com/barograph-db/barograph/storage/secretfile"
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -31,7 +23,7 @@ type target struct {
 	// isSource is set for a server other than the node; see registerSource. Only that one has headers.
 	isSource bool
 	headers  []string
-	// activeSite is set once a write has gone to one of two active sites. It is nil before there is a transport.
+	// activeSite is set once a write has gone to one of two active sites. It is nil before there is a client.
 	activeSite *atomic.Bool
 }
 
@@ -80,12 +72,13 @@ func (t *target) address() string {
 	return "URL"
 }
 
-// transport sends requests with the user's credentials, and the settings of the configuration file.
-func (t *target) transport() (http.RoundTripper, error) {
+// client returns a client that has the user's credentials, and the settings of the configuration file.
+func (t *target) client() (*apiclient.Client, error) {
 	server, inURL, err := t.parseURL()
 	if err != nil {
 		return nil, err
 	}
+
 	cfg := &config.HTTPClientConfig{}
 	*cfg = config.DefaultHTTPClientConfig
 	if t.configFile != "" {
@@ -105,65 +98,25 @@ func (t *target) transport() (http.RoundTripper, error) {
 	if err := t.addHeaders(cfg); err != nil {
 		return nil, err
 	}
-	agent := config.WithUserAgent(version.ComponentUserAgent("barograph"))
-	trusted, err := secretfile.NewClient(*cfg, "barograph", agent)
+
+	opts := apiclient.Options{
+		URL: server, Config: *cfg, Tenant: t.tenant,
+		CredentialsRemedy: t.credentialsRemedy(source), RedirectRemedy: "set --url to that server",
+	}
+	if t.isSource {
+		opts.RedirectRemedy = "name that server instead"
+	}
+	client, err := apiclient.New(opts)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", t.flag("http.config.file"), err)
 	}
-	others, err := secretfile.NewClient(withoutCredentials(*cfg), "barograph", agent, config.WithKeepAlivesDisabled())
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", t.flag("http.config.file"), err)
+	if t.isSource {
+		return client, nil
 	}
 
-	authorized := &credentialTransport{server: server, trusted: trusted, others: others, source: source, tenant: t.tenant, env: t.env(), foreign: t.isSource}
-	if t.isSource {
-		return authorized, nil
-	}
 	if t.activeSite == nil {
 		t.activeSite = new(atomic.Bool)
 	}
-	return siteWatcher{next: authorized, active: t.activeSite}, nil
+	client.HTTP.Transport = siteWatcher{next: client.HTTP.Transport, active: t.activeSite}
+	return client, nil
 }
-
-// apiClient is Prometheus' client, which repeats a POST as a GET after a 403 because some proxies forbid POST. That is
-// pointless if the node has refused the user.
-type apiClient struct{ api.Client }
-
-// Do sends a request.
-func (c apiClient) Do(ctx context.Context, req *http.Request) (*http.Response, []byte, error) {
-	resp, body, err := c.Client.Do(ctx, req)
-	if err == nil && resp.StatusCode == http.StatusForbidden && bytes.HasSuffix(body, []byte(otherUserRemedy)) {
-		return nil, nil, &v1.Error{Type: v1.ErrClient, Msg: "client error: 403", Detail: string(body)}
-	}
-	return resp, body, err
-}
-
-// isDenied reports whether an error of Prometheus' client is a response with status 401 or 403.
-func isDenied(err error) bool {
-	refused, ok := errors.AsType[*v1.Error](err)
-	return ok && refused.Type == v1.ErrClient && (strings.HasSuffix(refused.Msg, " 401") || strings.HasSuffix(refused.Msg, " 403"))
-}
-
-// saidBy adds the server's own text to an error of Prometheus' client, which omits it for most statuses.
-func saidBy(err error) error {
-	var refused *v1.Error
-	if !errors.As(err, &refused) {
-		return err
-	}
-	var answer struct {
-		ErrorType, Error string
-	}
-	text := strings.TrimSpace(refused.Detail)
-	switch {
-	case text == "":
-		return fmt.Errorf("%s: %s", refused.Type, refused.Msg)
-	case json.Unmarshal([]byte(text), &answer) == nil && answer.Error != "":
-		return fmt.Errorf("%s: %s", answer.ErrorType, answer.Error)
-	case len(text) > maxSaid:
-		text = text[:maxSaid] + "..."
-	}
-	return fmt.Errorf("%s: %s", refused.Msg, text)
-}
-
-// maxSaid is how much is shown of a response that is not JSON, such as a proxy's error page.
-const maxSaid = 500

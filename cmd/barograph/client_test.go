@@ -101,7 +101,7 @@ func TestQueryShowsWhatTheServerSays(t *testing.T) {
 		{http.StatusServiceUnavailable, `{"status":"error","errorType":"unavailable","error":"3 shards can't be read"}`, "barograph: query: unavailable: 3 shards can't be read\n"},
 		{http.StatusTooManyRequests, `{"status":"error","errorType":"too_many","error":"wait"}`, "barograph: query: too_many: wait\n"},
 		{http.StatusBadGateway, "", "barograph: query: server_error: server error: 502\n"},
-		{http.StatusBadGateway, strings.Repeat("<p>", 1000), "barograph: query: server error: 502: " + strings.Repeat("<p>", 1000)[:maxSaid] + "...\n"},
+		{http.StatusBadGateway, strings.Repeat("<p>", 1000), "barograph: query: server error: 502: " + strings.Repeat("<p>", 1000)[:500] + "...\n"},
 		{http.StatusOK, "hello", "bad_response"},
 	} {
 		code, out, errOut := do("query", "instant", "--url="+answering(t, c.status, c.text, func(*http.Request) {}), "up")

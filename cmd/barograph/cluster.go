@@ -20,7 +20,9 @@ import (
 	"github.com/alecthomas/units"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
+	"github.com/barograph-db/barograph/storage/envelope"
 )
 
 // clusterClient requests the status of a cluster from a node.
@@ -91,52 +93,36 @@ func clusterCommands(app *kingpin.Application) []command {
 	}
 }
 
+// maxResponseBytes is how much of a response with a status or a report is read.
+const maxResponseBytes = 16 << 20
+
 // do sends a request to the API and decodes the response's data.
 func (c *clusterClient) do(ctx context.Context, method, path string, form url.Values, data any) error {
-	base, err := c.base()
+	client, err := c.client()
 	if err != nil {
 		return err
 	}
-	rt, err := c.transport()
-	if err != nil {
-		return err
-	}
-	req, err := http.NewRequestWithContext(ctx, method, base.JoinPath("/api/v1/", path).String(), strings.NewReader(form.Encode()))
-	if err != nil {
-		return err
-	}
-	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	client := &http.Client{Transport: rt, Timeout: time.Minute}
+	limits := apiclient.Limits{MaxBytes: maxResponseBytes}
 	if c.noTimeout {
-		client.Timeout = 0
+		limits.Timeout = apiclient.NoTimeout
 	}
-	resp, err := client.Do(req)
+	resp, err := client.Do(ctx, apiclient.Form(method, "/api/v1/"+path, form), limits)
 	if err != nil {
 		return err
 	}
-	defer resp.Body.Close()
-	const most = 16 << 20
-	var answer struct {
-		Status, Error string
-		Warnings      []string
-		Data          json.RawMessage
-	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, most))
-	if err != nil {
-		return err
-	}
-	if err := json.Unmarshal(body, &answer); err != nil {
-		if resp.StatusCode == http.StatusNotFound && lives(ctx, rt, base) {
-			return &standaloneError{base.String()}
-		}
-		if denied(resp.StatusCode) {
-			return deniedError{fmt.Errorf("%s answered %s: %s", base, resp.Status, body)}
-		}
-		return fmt.Errorf("%s answered %s: %.200q", base, resp.Status, body)
-	}
-	if answer.Status != "success" {
+
+	answer, err := apiclient.Decode[json.RawMessage](resp.Body)
+	switch {
+	case err != nil && resp.StatusCode == http.StatusNotFound && isBarograph(ctx, client):
+		return &standaloneError{client.URL.String()}
+	case err != nil && apiclient.Denied(resp.StatusCode):
+		return deniedError{fmt.Errorf("%s answered %s: %s", client.URL, resp.Status, resp.Body)}
+	case err != nil:
+		return fmt.Errorf("%s answered %s: %.200q", client.URL, resp.Status, resp.Body)
+	case answer.Status != envelope.StatusSuccess:
 		return errors.New(answer.Error)
 	}
+
 	c.warnings = answer.Warnings
 	if data == nil {
 		return nil
@@ -144,19 +130,10 @@ func (c *clusterClient) do(ctx context.Context, method, path string, form url.Va
 	return json.Unmarshal(answer.Data, data)
 }
 
-// lives reports whether a Barograph node responds at a URL.
-func lives(ctx context.Context, rt http.RoundTripper, base *url.URL) bool {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, base.JoinPath("/-/healthy").String(), nil)
-	if err != nil {
-		return false
-	}
-	resp, err := (&http.Client{Transport: rt, Timeout: time.Minute}).Do(req)
-	if err != nil {
-		return false
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, 100))
-	return err == nil && resp.StatusCode == http.StatusOK && strings.HasPrefix(string(text), "Barograph")
+// isBarograph reports whether a Barograph node responds to a client.
+func isBarograph(ctx context.Context, client *apiclient.Client) bool {
+	resp, err := client.Do(ctx, apiclient.Request{Path: "/-/healthy"}, apiclient.Limits{MaxBytes: 100})
+	return err == nil && resp.StatusCode == http.StatusOK && strings.HasPrefix(string(resp.Body), "Barograph")
 }
 
 func (c *clusterClient) change(s streams, action, done string) error {

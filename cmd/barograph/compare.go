@@ -1,13 +1,8 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
@@ -68,9 +63,8 @@ func (f *compareFlags) run(s streams) error {
 		}
 	}
 
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := transferContext(clientMemoryLimit)
 	defer stop()
-	defer limitClientMemory()()
 	summary, err := compare.Run(ctx, opts, printer)
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -158,10 +152,9 @@ func (f *compareFlags) queries(p parser.Parser) (all []compare.Query, _ error) {
 }
 
 func comparedServer(t *target) (compare.Server, error) {
-	transport, err := t.transport()
+	client, err := t.client()
 	if err != nil {
 		return compare.Server{}, err
 	}
-	base, err := t.base()
-	return compare.Server{URL: base, Client: &http.Client{Transport: transport}}, err
+	return compare.Server{URL: client.URL, Client: client.HTTP}, nil
 }

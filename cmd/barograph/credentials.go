@@ -1,12 +1,8 @@
 package main
 
 import (
-	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"net/url"
 	"os"
 	"strings"
@@ -75,85 +71,14 @@ func (t *target) addCredentials(c *config.HTTPClientConfig, inURL *url.Userinfo)
 	return source, nil
 }
 
-// withoutCredentials returns only those settings that are needed to reach a server.
-func withoutCredentials(c config.HTTPClientConfig) config.HTTPClientConfig {
-	c.Authorization, c.BasicAuth, c.OAuth2, c.HTTPHeaders = nil, nil, nil, nil
-	c.TLSConfig.Cert, c.TLSConfig.CertFile, c.TLSConfig.Key, c.TLSConfig.KeyFile = "", "", "", ""
-	return c
-}
-
-// credentialTransport sends credentials to one server only, and adds the remedy to that server's refusals.
-type credentialTransport struct {
-	server          *url.URL
-	trusted, others *http.Client // only their transports are used
-	source          string       // of the credentials
-	tenant          string
-	env             credentialEnv
-	foreign         bool // The server need not be Barograph.
-}
-
-// RoundTrip implements http.RoundTripper.
-func (t *credentialTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	next, remedy := t.trusted, "check the credentials in "+t.source
-	switch {
-	case !sameServer(t.server, req.URL) && t.foreign:
-		next, remedy = t.others, fmt.Sprintf("the request was redirected to %s://%s without credentials; name that server instead", req.URL.Scheme, req.URL.Host)
-	case !sameServer(t.server, req.URL):
-		next, remedy = t.others, fmt.Sprintf("the request was redirected to %s://%s without credentials; set --url to that server", req.URL.Scheme, req.URL.Host)
-	case t.source == "":
-		remedy = fmt.Sprintf("set %s, %s, or %s and %s", t.env.token, t.env.tokenFile, t.env.user, t.env.password)
+// credentialsRemedy says what to do if the server rejects the credentials. source is the result of addCredentials.
+func (t *target) credentialsRemedy(source string) string {
+	if source != "" {
+		return "check the credentials in " + source
 	}
-	if t.tenant != "" && next == t.trusted {
-		req = req.Clone(req.Context())
-		req.Header.Set("X-Scope-OrgID", t.tenant)
-	}
-	resp, err := next.Transport.RoundTrip(req)
-	if err == nil && denied(resp.StatusCode) {
-		explainDenial(resp, remedy)
-	}
-	return resp, err
+	env := t.env()
+	return fmt.Sprintf("set %s, %s, or %s and %s", env.token, env.tokenFile, env.user, env.password)
 }
 
-// CloseIdleConnections is called by the method of http.Client with that name.
-func (t *credentialTransport) CloseIdleConnections() { t.trusted.CloseIdleConnections() }
-
-// sameServer reports whether a URL has the scheme, host and port of the server, or is its upgrade from port 80 to HTTPS.
-func sameServer(server, u *url.URL) bool {
-	origin := func(u *url.URL) string {
-		return u.Scheme + ":" + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
-	}
-	return strings.EqualFold(server.Hostname(), u.Hostname()) &&
-		(origin(server) == origin(u) || origin(server) == "http:80" && origin(u) == "https:443")
-}
-
-// denied reports whether a status means that the same credentials would be refused again.
-func denied(status int) bool {
-	return status == http.StatusUnauthorized || status == http.StatusForbidden
-}
-
-// deniedError is a response for which denied is true.
+// deniedError is a response for which apiclient.Denied is true.
 type deniedError struct{ error }
-
-// otherUserRemedy ends the text of a response with status 403 whose cause is the user's roles or scope.
-const otherUserRemedy = " (use another user's credentials, or change this user in barograph.access)"
-
-// explainDenial replaces the body of a response by one line of text with the server's reason and the remedy. The commands
-// read responses through several libraries, and all of them show such a body.
-func explainDenial(resp *http.Response, remedy string) {
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxReply)) // The status is enough.
-	_ = resp.Body.Close()
-	var answer struct{ Error string }
-	if json.Unmarshal(body, &answer) != nil || answer.Error == "" {
-		answer.Error = string(body)
-	}
-	text := fmt.Sprintf("%.300s", strings.Join(strings.Fields(answer.Error), " "))
-	text = cmp.Or(text, http.StatusText(resp.StatusCode))
-	switch {
-	case resp.StatusCode == http.StatusUnauthorized:
-		text += " (" + remedy + ")"
-	case strings.Contains(text, "role") || strings.Contains(text, "scope"): // Other reasons, such as a missing flag, name their own remedy.
-		text += otherUserRemedy
-	}
-	resp.Header.Set("Content-Type", "text/plain; charset=utf-8")
-	resp.Body, resp.ContentLength = io.NopCloser(strings.NewReader(text)), int64(len(text))
-}

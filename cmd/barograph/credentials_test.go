@@ -3,7 +3,6 @@ package main
 import (
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -92,17 +91,6 @@ func TestRedirectDropsCredentials(t *testing.T) {
 	require.Equal(t, "Bearer secretkey", first.Load())
 	require.Equal(t, "", second.Load())
 	require.Contains(t, errOut, "redirected to "+other+" without credentials")
-
-	for pair, want := range map[[2]string]bool{
-		{"http://a", "https://A"}: true, {"https://a:443", "https://a"}: true,
-		{"https://a", "http://a"}: false, {"https://a", "https://b.a"}: false, {"https://a:1", "http://a:1"}: false,
-	} {
-		from, err := url.Parse(pair[0])
-		require.NoError(t, err)
-		to, err := url.Parse(pair[1])
-		require.NoError(t, err)
-		require.Equal(t, want, sameServer(from, to), pair)
-	}
 }
 
 func TestDenialIsOneLineAndNotRetried(t *testing.T) {

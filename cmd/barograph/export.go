@@ -1,13 +1,7 @@
 package main
 
 import (
-	"context"
 	"fmt"
-	"net/http"
-	"os"
-	"os/signal"
-	"runtime/debug"
-	"syscall"
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
@@ -49,21 +43,15 @@ func (c *exporter) run(s streams) (err error) {
 	if opts.End, err = parseExportTime("end", c.end); err != nil {
 		return err
 	}
-	if opts.URL, err = c.target.base(); err != nil {
-		return err
-	}
-	transport, err := c.target.transport()
+	client, err := c.target.client()
 	if err != nil {
 		return err
 	}
-	opts.Client = &http.Client{Transport: transport}
-	defer opts.Client.CloseIdleConnections()
+	defer client.HTTP.CloseIdleConnections()
+	opts.URL, opts.Client = client.URL, client.HTTP
 
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := transferContext(exportMemoryLimit)
 	defer stop()
-	before := debug.SetMemoryLimit(-1)
-	debug.SetMemoryLimit(min(before, exportMemoryLimit))
-	defer debug.SetMemoryLimit(before)
 
 	if err := export.Run(ctx, opts); err != nil {
 		return fmt.Errorf("export: %w", err)

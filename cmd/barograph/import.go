@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,12 +15,10 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
-
-// maxReply is how much of the server's response to an import is read.
-const maxReply = 64 << 10
 
 func importCommand(app *kingpin.Application) command {
 	clause := app.Command("import", "Import samples from a file in the Prometheus text format or OpenMetrics, from Barograph or Prometheus data directories, or from a running server.")
@@ -115,25 +112,24 @@ func remaining(f *os.File) int64 {
 
 // request returns the request that sends the file.
 func (u upload) request(ctx context.Context, t *target, body io.Reader, size int64) (*http.Request, error) {
-	addr, err := t.base()
+	base, err := t.base()
 	if err != nil {
 		return nil, err
 	}
-	addr = addr.JoinPath("/api/v1/import/prometheus")
-	q := addr.Query()
+	query := base.Query() // The server's URL may have extra labels too.
 	for _, l := range u.labels {
 		if name, value, ok := strings.Cut(l, "="); !ok || name == "" || value == "" {
 			return nil, fmt.Errorf("--label: %q is not name=value", l)
 		}
-		q.Add("extra_label", l)
+		query.Add("extra_label", l)
 	}
-	addr.RawQuery = q.Encode()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, addr.String(), body)
+
+	request := apiclient.Request{Method: http.MethodPost, Path: "/api/v1/import/prometheus", Query: query, Body: body, ContentType: u.contentType()}
+	req, err := request.Build(ctx, base)
 	if err != nil {
 		return nil, fmt.Errorf("import: %w", err)
 	}
 	req.ContentLength = size
-	req.Header.Set("Content-Type", u.contentType())
 	// Otherwise a server that rejects the credentials closes the connection during the upload, and its response is lost.
 	req.Header.Set("Expect", "100-continue")
 	return req, nil
@@ -174,25 +170,24 @@ func importFile(s streams, t *target, u upload) error {
 	if compression := textfile.Compression(head); compression != "" {
 		req.Header.Set("Content-Encoding", compression)
 	}
-	rt, err := t.transport()
+	client, err := t.client()
 	if err != nil {
 		return err
 	}
-	client := &http.Client{Transport: rt}
-	old, err := divertOld(req, t, client, u)
-	if err != nil {
-		return err
-	}
+	old := divertOld(req, client, u)
 
 	endBar := p.show(s.err)
-	resp, reply, err := postText(client, req)
+	resp, err := client.Send(req, apiclient.Limits{Timeout: apiclient.NoTimeout})
 	endBar()
+	if err != nil && resp != nil {
+		err = fmt.Errorf("read the answer: %w", err)
+	}
 	var chunks bulk.Result
 	if old != nil {
-		defer limitClientMemory()()
+		defer limitMemory(clientMemoryLimit)()
 		var oldErr error
 		chunks, oldErr = old.finish(ctx, s)
-		if err == nil && (resp.StatusCode/100 == 2 || !errors.Is(oldErr, errEndedEarly)) {
+		if err == nil && (resp.OK() || !errors.Is(oldErr, errEndedEarly)) {
 			err = oldErr
 		}
 	}
@@ -202,46 +197,29 @@ func importFile(s streams, t *target, u upload) error {
 		}
 		return fmt.Errorf("import: %w", err)
 	}
-	if !denied(resp.StatusCode) {
+	if !apiclient.Denied(resp.StatusCode) {
 		fmt.Fprintf(s.out, "sent %s in %s\n", size10(p.sent.Load()), time.Since(p.start).Round(time.Millisecond))
 	}
-	return reportImport(s, resp, reply, chunks)
+	return reportImport(s, resp, chunks)
 }
 
-// postText sends the request of an upload, and returns the response with its body.
-func postText(client *http.Client, req *http.Request) (*http.Response, []byte, error) {
-	resp, err := client.Do(req)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer resp.Body.Close()
-	reply, err := io.ReadAll(io.LimitReader(resp.Body, maxReply))
-	if err != nil {
-		return nil, nil, fmt.Errorf("read the answer: %w", err)
-	}
-	return resp, reply, nil
-}
-
-// importReply is the server's response to an import.
-type importReply struct {
-	Error string `json:"error"`
-	Data  struct {
-		Lines    int64 `json:"lines"`
-		Samples  int64 `json:"samples"`
-		Rejected []struct {
-			ID      string `json:"id"`
-			Message string `json:"message"`
-			Samples int64  `json:"samples"`
-			First   string `json:"first"`
-		} `json:"rejected"`
-	} `json:"data"`
+// importCounts is the data of the server's response to an import.
+type importCounts struct {
+	Lines    int64 `json:"lines"`
+	Samples  int64 `json:"samples"`
+	Rejected []struct {
+		ID      string `json:"id"`
+		Message string `json:"message"`
+		Samples int64  `json:"samples"`
+		First   string `json:"first"`
+	} `json:"rejected"`
 }
 
 // reportImport prints how many samples were stored and rejected, as text and as chunks, and fails if the server reports an error.
-func reportImport(s streams, resp *http.Response, reply []byte, chunks bulk.Result) error {
-	var r importReply
-	if err := json.Unmarshal(reply, &r); err != nil {
-		return fmt.Errorf("import: the server answered %s: %s", resp.Status, strings.TrimSpace(string(reply)))
+func reportImport(s streams, resp *apiclient.Response, chunks bulk.Result) error {
+	r, err := apiclient.Decode[importCounts](resp.Body)
+	if err != nil {
+		return fmt.Errorf("import: the server answered %s: %s", resp.Status, resp.Text())
 	}
 	fmt.Fprintf(s.out, "stored %s of %s\n", counted(r.Data.Samples+chunks.Samples, "sample"), counted(r.Data.Lines, "line"))
 	told := false // in the list already
@@ -253,9 +231,9 @@ func reportImport(s streams, resp *http.Response, reply []byte, chunks bulk.Resu
 		fmt.Fprintf(s.err, "barograph: the server rejected %d samples: %s: %s: %s\n", rej.Samples, rej.ID, rej.Message, rej.First)
 	}
 	switch {
-	case resp.StatusCode/100 == 2 && len(chunks.Rejected) > 0:
+	case resp.OK() && len(chunks.Rejected) > 0:
 		return errors.New("import: the server has rejected some samples")
-	case resp.StatusCode/100 == 2:
+	case resp.OK():
 		return nil
 	case told:
 		return fmt.Errorf("import: the server answered %s", resp.Status)

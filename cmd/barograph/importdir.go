@@ -5,11 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"os/signal"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
@@ -17,6 +14,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/cmd/barograph/dirimport"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -151,9 +149,8 @@ func importDirs(s streams, t *target, opts dirimport.Options) (err error) {
 	opts.Progress = func(total int64) (func(int64), func()) {
 		return showCount(s, total, "samples")
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := transferContext(clientMemoryLimit)
 	defer stop()
-	defer limitClientMemory()()
 	if err := dirimport.Run(ctx, opts); err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
@@ -182,9 +179,9 @@ func importServer(t *target) (dirimport.Server, error) {
 				values, _, _, err = node.api.LabelValues(ctx, name, []string{selector}, time.Time{}, time.Time{})
 				if refused, ok := errors.AsType[*v1.Error](err); ok && (refused.Type == v1.ErrClient || refused.Type == v1.ErrBadData) &&
 					!strings.HasSuffix(refused.Msg, fmt.Sprint(http.StatusTooManyRequests)) {
-					return lastingError{error: saidBy(err)}
+					return lastingError{error: apiclient.WithDetail(err)}
 				}
-				return saidBy(err)
+				return apiclient.WithDetail(err)
 			})
 			if errors.As(err, new(lastingError)) {
 				return nil, dirimport.RefusedError{Err: err}

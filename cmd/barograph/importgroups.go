@@ -18,12 +18,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
@@ -93,22 +93,17 @@ func importGroups(s streams, t *target, text []byte) error {
 	} else if err != nil {
 		return fmt.Errorf("import: read a Pushgateway's groups: %w", err)
 	}
-	base, err := t.base()
-	if err != nil {
-		return err
-	}
-	rt, err := t.transport()
+	client, err := t.client()
 	if err != nil {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	client := &http.Client{Transport: rt, Timeout: time.Minute}
 	pushed, newer, failed := 0, 0, 0
 	for _, members := range answer.Data {
 		g, err := groupOf(members)
 		if err == nil {
-			err = g.push(ctx, client, base)
+			err = g.push(ctx, client)
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -135,7 +130,7 @@ func importGroups(s streams, t *target, text []byte) error {
 }
 
 // push replaces the group on a server.
-func (g savedGroup) push(ctx context.Context, client *http.Client, base *url.URL) error {
+func (g savedGroup) push(ctx context.Context, client *apiclient.Client) error {
 	format := expfmt.NewFormat(expfmt.TypeProtoDelim)
 	var body bytes.Buffer
 	encoder := expfmt.NewEncoder(&body, format.WithEscapingScheme(model.NoEscaping))
@@ -144,29 +139,20 @@ func (g savedGroup) push(ctx context.Context, client *http.Client, base *url.URL
 			return err
 		}
 	}
-	addr := base.JoinPath(g.path()...)
-	query := addr.Query()
-	maps.Copy(query, g.times)
-	addr.RawQuery = query.Encode()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPut, addr.String(), &body)
-	if err != nil {
+
+	request := apiclient.Request{Method: http.MethodPut, Path: strings.Join(g.path(), "/"), Query: g.times, Body: &body, ContentType: string(format)}
+	resp, err := client.Do(ctx, request, apiclient.Limits{})
+	if resp == nil { // Otherwise the status is enough, even if the body could not be read.
 		return err
 	}
-	req.Header.Set("Content-Type", string(format))
-	resp, err := client.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	reply, _ := io.ReadAll(io.LimitReader(resp.Body, maxReply)) // The status is enough.
 	switch resp.StatusCode {
 	case http.StatusOK, http.StatusAccepted:
 		return nil
 	case http.StatusConflict:
 		return errPushedSince
 	}
-	err = fmt.Errorf("the server answered %s: %s", resp.Status, bytes.TrimSpace(reply))
-	if denied(resp.StatusCode) {
+	err = fmt.Errorf("the server answered %s: %s", resp.Status, resp.Text())
+	if apiclient.Denied(resp.StatusCode) {
 		return deniedError{err}
 	}
 	return err

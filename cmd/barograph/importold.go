@@ -10,6 +10,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/cmd/barograph/dirimport"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/textimport"
@@ -29,12 +30,8 @@ type oldText struct {
 
 // divertOld changes the request of an upload if its text begins with old samples that the server takes as chunks. Otherwise it
 // returns nil, and the request sends the file as it is.
-func divertOld(req *http.Request, t *target, client *http.Client, u upload) (*oldText, error) {
-	base, err := t.base()
-	if err != nil {
-		return nil, err
-	}
-	chunks := bulk.NewClient(base, client)
+func divertOld(req *http.Request, client *apiclient.Client, u upload) *oldText {
+	chunks := bulk.NewClient(client.URL, client.HTTP)
 
 	// What is read to decide that must be sent too if the answer is no.
 	file := req.Body
@@ -51,7 +48,7 @@ func divertOld(req *http.Request, t *target, client *http.Client, u upload) (*ol
 	if err != nil || !accepted.TextAsChunks {
 		closeText()
 		req.Body = io.NopCloser(io.MultiReader(&seen.copied, file))
-		return nil, nil //nolint:nilerr // The upload reports what is wrong with the file or the server.
+		return nil // The upload reports what is wrong with the file or the server.
 	}
 	seen.stopped = true
 	filter.KeepBefore(accepted.Oldest) // They are rejected with the numbers of their lines.
@@ -75,7 +72,7 @@ func divertOld(req *http.Request, t *target, client *http.Client, u upload) (*ol
 		pipe.CloseWithError(err)
 		o.filtered <- err
 	}()
-	return o, nil
+	return o
 }
 
 func (o *oldText) filter(f *textimport.Filter, to io.Writer) error {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net/http"
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/alecthomas/units"
@@ -49,16 +48,12 @@ func (f *urlFlags) options(address string) (*urlsource.Options, error) {
 	}
 
 	f.source.url = address
-	base, err := f.source.base()
-	if err != nil {
-		return nil, err
-	}
-	transport, err := f.source.transport()
+	client, err := f.source.client()
 	if err != nil {
 		return nil, err
 	}
 	return &urlsource.Options{
-		URL: base, Client: &http.Client{Transport: transport},
+		URL: client.URL, Client: client.HTTP,
 		Selectors: selectors, KeepExternalLabels: f.keepExternal, BytesPerSecond: int64(f.rate),
 	}, nil
 }

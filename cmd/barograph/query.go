@@ -14,6 +14,8 @@ import (
 	"github.com/prometheus/client_golang/api"
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
+
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 )
 
 // queryParams has the parameters that all query commands share.
@@ -81,19 +83,15 @@ func queryCommand(app *kingpin.Application) *kingpin.CmdClause {
 // ask sends the query and prints the result. Warnings, infos and the reasons for an empty result are written to the
 // standard error stream.
 func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v1.API) (model.Value, v1.Warnings, v1.Infos, error)) error {
-	base, err := q.target.base()
+	node, err := q.target.client()
 	if err != nil {
 		return err
 	}
-	rt, err := q.target.transport()
-	if err != nil {
-		return err
-	}
-	client, err := api.NewClient(api.Config{Address: base.String(), RoundTripper: rt})
+	client, err := node.Prometheus()
 	if err != nil {
 		return fmt.Errorf("--url: %w", err)
 	}
-	kept := &keptClient{Client: apiClient{client}}
+	kept := &keptClient{Client: client}
 	client = kept
 	explained := &explainedClient{Client: client, ask: "1"}
 	if q.plan {
@@ -116,7 +114,7 @@ func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v
 	if err != nil {
 		text, ok := kept.text()
 		if !ok {
-			return fmt.Errorf("query: %w", saidBy(err))
+			return fmt.Errorf("query: %w", apiclient.WithDetail(err))
 		}
 		value = text
 	}
@@ -124,7 +122,7 @@ func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v
 		return explained.printPlan(s, q.format)
 	}
 	if isEmpty(value) {
-		defer q.explainEmpty(ctx, s, kept.Client, when)
+		defer q.explainEmpty(ctx, s, node, when)
 	}
 	if q.explain {
 		return explained.print(s, value, q.format)
@@ -147,14 +145,12 @@ func (c *keptClient) Do(ctx context.Context, req *http.Request) (resp *http.Resp
 
 // text returns the result if it is a string, which Prometheus' client does not support.
 func (c *keptClient) text() (*model.String, bool) {
-	var answer struct {
-		Data struct {
-			ResultType string
-			Result     json.RawMessage
-		}
-	}
+	answer, err := apiclient.Decode[struct {
+		ResultType string
+		Result     json.RawMessage
+	}](c.body)
 	text := &model.String{}
-	ok := json.Unmarshal(c.body, &answer) == nil && answer.Data.ResultType == model.ValString.String() &&
+	ok := err == nil && answer.Data.ResultType == model.ValString.String() &&
 		json.Unmarshal(answer.Data.Result, text) == nil
 	return text, ok
 }

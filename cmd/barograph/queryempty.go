@@ -2,16 +2,16 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
 	"time"
 
-	"github.com/prometheus/client_golang/api"
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
+
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 )
 
 func isEmpty(v model.Value) bool {
@@ -25,35 +25,36 @@ func isEmpty(v model.Value) bool {
 }
 
 // explainEmpty prints why the result is empty. It prints nothing for other servers than Barograph, which can't tell.
-func (q *queryParams) explainEmpty(ctx context.Context, s streams, client api.Client, when v1.Range) {
+func (q *queryParams) explainEmpty(ctx context.Context, s streams, client *apiclient.Client, when v1.Range) {
 	for _, text := range emptyReasons(ctx, client, q.expr, when) {
 		fmt.Fprintf(s.err, "barograph: note: %s\n", escape(text))
 	}
 }
 
+// emptyReport is the data of a response of /api/v1/status/empty.
+type emptyReport struct {
+	Selectors []struct {
+		Text            string
+		Nearest, Values []string
+	}
+}
+
 // emptyReasons asks the server why a query returns nothing.
-func emptyReasons(ctx context.Context, client api.Client, expr string, when v1.Range) (texts []string) {
+func emptyReasons(ctx context.Context, client *apiclient.Client, expr string, when v1.Range) (texts []string) {
 	form := url.Values{"query": {expr}, "start": {when.Start.UTC().Format(time.RFC3339Nano)}, "end": {when.End.UTC().Format(time.RFC3339Nano)}}
 	if when.Step > 0 {
 		form.Set("step", fmt.Sprint(when.Step.Seconds()))
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, client.URL("/api/v1/status/empty", nil).String(), strings.NewReader(form.Encode()))
+	request := apiclient.Form(http.MethodPost, "/api/v1/status/empty", form)
+	resp, err := client.Do(ctx, request, apiclient.Limits{Timeout: apiclient.NoTimeout, MaxBytes: maxResponseBytes})
 	if err != nil {
 		return nil
 	}
-	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	_, body, err := client.Do(ctx, req)
-	var answer struct {
-		Data struct {
-			Selectors []struct {
-				Text            string
-				Nearest, Values []string
-			}
-		}
-	}
-	if err != nil || json.Unmarshal(body, &answer) != nil {
+	answer, err := apiclient.Decode[emptyReport](resp.Body)
+	if err != nil {
 		return nil
 	}
+
 	for _, r := range answer.Data.Selectors {
 		text := r.Text
 		if len(r.Nearest) > 0 {

@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net/http"
-	"net/url"
-	"runtime/debug"
 	"slices"
 	"time"
 
@@ -17,21 +14,12 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql/parser"
 
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
 )
-
-// clientMemoryLimit is the soft limit of the commands that read backups. They hold at most half of it.
-const clientMemoryLimit = 400 << 20
-
-// limitClientMemory lowers the soft memory limit of the process until the returned function is called.
-func limitClientMemory() (undo func()) {
-	before := debug.SetMemoryLimit(-1)
-	debug.SetMemoryLimit(min(before, clientMemoryLimit))
-	return func() { debug.SetMemoryLimit(before) }
-}
 
 // restorer is the command restore.
 type restorer struct {
@@ -46,9 +34,8 @@ type restorer struct {
 	dryRun      bool
 
 	// The connection to the target.
-	base *url.URL
-	http *http.Client
-	bulk *bulk.Client
+	client *apiclient.Client
+	bulk   *bulk.Client
 }
 
 func restoreCommand(app *kingpin.Application) command {
@@ -97,17 +84,12 @@ func parseSelectors(texts []string) (selectors [][]*labels.Matcher, _ error) {
 
 // connect asks the target what it accepts.
 func (c *restorer) connect(ctx context.Context) (t bulk.Target, err error) {
-	if c.base, err = c.target.base(); err != nil {
+	if c.client, err = c.target.client(); err != nil {
 		return t, err
 	}
-	rt, err := c.target.transport()
-	if err != nil {
-		return t, err
-	}
-	c.http = &http.Client{Transport: rt}
-	c.bulk = bulk.NewClient(c.base, c.http)
+	c.bulk = bulk.NewClient(c.client.URL, c.client.HTTP)
 	if t, err = c.bulk.Describe(ctx); err != nil {
-		return t, fmt.Errorf("the target %s: %w", c.base.Redacted(), err)
+		return t, fmt.Errorf("the target %s: %w", c.client.URL.Redacted(), err)
 	}
 	return t, nil
 }
@@ -148,8 +130,8 @@ func (c *restorer) run(ctx context.Context, s streams) error {
 	}
 	defer store.Close()
 	target, err := c.connect(ctx)
-	if c.http != nil {
-		defer c.http.CloseIdleConnections()
+	if c.client != nil {
+		defer c.client.HTTP.CloseIdleConnections()
 	}
 	if err != nil {
 		return err
@@ -168,7 +150,7 @@ func (c *restorer) run(ctx context.Context, s streams) error {
 	}
 
 	var missing []error // why the restore is incomplete
-	fmt.Fprintf(s.out, "Backup:   %s, %s\nTarget:   %s\n", clusterText(cluster), backupTime(backup.Manifest.Time), c.base.Redacted())
+	fmt.Fprintf(s.out, "Backup:   %s, %s\nTarget:   %s\n", clusterText(cluster), backupTime(backup.Manifest.Time), c.client.URL.Redacted())
 	printPlan(s.out, backup, plan, selection)
 	if len(plan.Deletions) > 0 {
 		fmt.Fprintln(s.out, "These deletions precede the backup. Their samples are left out, unless they were written again:")
@@ -256,7 +238,7 @@ func retentionError(b *restore.Backup) error {
 
 // sendSamples restores the samples. It returns the reasons why some are missing, and an error if it could not continue.
 func (c *restorer) sendSamples(ctx context.Context, s streams, plan *restore.Plan) (missing []error, _ error) {
-	defer limitClientMemory()()
+	defer limitMemory(clientMemoryLimit)()
 	sender := c.bulk.NewSender(ctx, bulk.SenderOptions{Retrying: warnOfRetries(s.err)})
 	defer sender.Close()
 	p := &progress{total: plan.Read.Samples, start: time.Now(), text: func(n int64) string { return counted(n, "sample") }}
@@ -290,7 +272,7 @@ func (c *restorer) sendSamples(ctx context.Context, s streams, plan *restore.Pla
 
 // sendCatalog restores metadata and groups. Its results are like those of sendSamples.
 func (c *restorer) sendCatalog(ctx context.Context, s streams, plan *restore.Plan) (missing []error, _ error) {
-	added, err := catalog.Send(ctx, c.http, c.base, plan.Catalog)
+	added, err := catalog.Send(ctx, c.client.HTTP, c.client.URL, plan.Catalog)
 	if err != nil {
 		return nil, err
 	}

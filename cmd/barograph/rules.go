@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -14,12 +13,12 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
-	"time"
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/prometheus/common/model"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/rules"
@@ -82,21 +81,17 @@ const maxRules = 256 << 20
 
 // do sends a request to the rule API. If there is no such group or namespace, found is false.
 func (c *rulesClient) do(method string, body []byte, path ...string) (answer []byte, found bool, err error) {
-	base, err := c.base()
+	client, err := c.client()
 	if err != nil {
 		return nil, false, err
 	}
-	rt, err := c.transport()
-	if err != nil {
-		return nil, false, err
-	}
+
 	for i, name := range path {
 		if name == "" || name == "." || name == ".." {
 			return nil, false, fmt.Errorf("%q can't be used in a URL", name)
 		}
 		path[i] = url.PathEscape(name)
 	}
-	addr := base.JoinPath(append([]string{"config", "v1", "rules"}, path...)...)
 	query := url.Values{}
 	if c.owner != "" {
 		query.Set("owner", c.owner)
@@ -105,30 +100,25 @@ func (c *rulesClient) do(method string, body []byte, path ...string) (answer []b
 		query.Set("global", strconv.FormatBool(c.global))
 		query.Set("partial_response", strconv.FormatBool(c.partial))
 	}
-	addr.RawQuery = query.Encode()
-	req, err := http.NewRequestWithContext(context.Background(), method, addr.String(), bytes.NewReader(body))
-	if err != nil {
-		return nil, false, err
+	request := apiclient.Request{
+		Method: method, Path: strings.Join(append([]string{"/config/v1/rules"}, path...), "/"), Query: query, Body: bytes.NewReader(body),
 	}
 	if body != nil {
-		req.Header.Set("Content-Type", "application/yaml")
+		request.ContentType = "application/yaml"
 	}
-	resp, err := (&http.Client{Transport: rt, Timeout: time.Minute}).Do(req)
+
+	resp, err := client.Do(context.Background(), request, apiclient.Limits{MaxBytes: maxRules})
 	if err != nil {
 		return nil, false, err
 	}
-	defer resp.Body.Close()
 	c.header = resp.Header
-	answer, err = io.ReadAll(io.LimitReader(resp.Body, maxRules))
 	switch {
-	case err != nil:
-		return nil, false, err
 	case resp.StatusCode == http.StatusNotFound:
 		return nil, false, nil
-	case resp.StatusCode/100 != 2:
-		return nil, false, fmt.Errorf("%s answered %s: %.1000s", base, resp.Status, strings.TrimSpace(string(answer)))
+	case !resp.OK():
+		return nil, false, fmt.Errorf("%s answered %s: %.1000s", client.URL, resp.Status, resp.Text())
 	}
-	return answer, true, nil
+	return resp.Body, true, nil
 }
 
 // listed is a group in the table.

@@ -2,7 +2,6 @@ package compare
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,20 +17,24 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/querier/estimate"
+	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
 const (
 	// requestTimeout is longer than the servers' default query timeouts, so that their own error normally comes first.
 	requestTimeout = 5 * time.Minute
-	// A temporary failure is retried after a delay that doubles each time, for about 25 seconds in all.
-	maxAttempts     = 10
-	firstRetryDelay = 50 * time.Millisecond
+	// maxAttempts is how often a request is sent that fails temporarily. With retryBackoff, that takes about 25 seconds.
+	maxAttempts = 10
 	// maxErrorBytes is how much of an error response is read, and maxErrorText how many of its characters are shown.
 	maxErrorBytes = 1 << 20
 	maxErrorText  = 400
 )
+
+var retryBackoff = backoff.Policy{Initial: 50 * time.Millisecond, Max: 15 * time.Second}
 
 // limitText matches the errors with which Prometheus, Mimir, VictoriaMetrics and Barograph refuse a request for its size.
 var limitText = regexp.MustCompile(`(?i)exceed|too many|too much|too large|not enough memory|more than \d|timed out|timeout|err-barograph-query-`)
@@ -197,23 +200,22 @@ func (s *server) call(ctx context.Context, r request, data func(*decoder) error)
 	if s.victoria {
 		r.params.Set("nocache", "1") // This also turns off the latency offset, which would move a recent query into the past.
 	}
-	for attempt, delay := 1, firstRetryDelay; ; attempt, delay = attempt+1, 2*delay {
-		e, err := s.attempt(ctx, r, data)
-		switch {
-		case err == nil:
-			return e, nil
-		case ctx.Err() != nil:
-			return e, ctx.Err()
-		case !errors.Is(err, errUnavailable) || attempt == maxAttempts:
-			return e, fmt.Errorf("ask %s at %s: %w", s.name, s.URL, err)
-		}
 
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
-			return e, ctx.Err()
-		}
+	var e envelope
+	attempt := func() (err error) {
+		e, err = s.attempt(ctx, r, data)
+		return err
 	}
+	err := backoff.Retry(ctx, attempt, func(failures int, err error) (time.Duration, error) {
+		if !errors.Is(err, errUnavailable) || failures == maxAttempts {
+			return 0, fmt.Errorf("ask %s at %s: %w", s.name, s.URL, err)
+		}
+		return retryBackoff.Delay(failures), nil
+	})
+	if err != nil && ctx.Err() != nil {
+		return e, ctx.Err()
+	}
+	return e, err
 }
 
 func (s *server) attempt(ctx context.Context, r request, data func(*decoder) error) (envelope, error) {
@@ -226,7 +228,7 @@ func (s *server) attempt(ctx context.Context, r request, data func(*decoder) err
 
 	resp, err := s.Client.Do(req)
 	if err != nil {
-		return envelope{}, connectionError(ctx, errors.Unwrap(err)) // The wrapper only adds the URL.
+		return envelope{}, connectionError(ctx, apiclient.WithoutURL(err))
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
@@ -250,25 +252,16 @@ func (s *server) attempt(ctx context.Context, r request, data func(*decoder) err
 }
 
 func (s *server) newRequest(ctx context.Context, r request) (*http.Request, error) {
-	address := s.URL.JoinPath("api/v1", r.path)
-	form := r.params.Encode()
-	var body io.Reader
-	switch {
-	case r.method == http.MethodPost:
-		body = strings.NewReader(form)
-	case address.RawQuery == "":
-		address.RawQuery = form
-	default:
-		address.RawQuery += "&" + form
+	call := apiclient.Request{
+		Method: r.method, Path: "/api/v1/" + r.path, ContentType: apiclient.FormType,
+		Header: http.Header{"Cache-Control": {"no-store"}}, // Mimir and Barograph then bypass their result caches.
 	}
-
-	req, err := http.NewRequestWithContext(ctx, r.method, address.String(), body)
-	if err != nil {
-		return nil, err
+	if r.method == http.MethodPost {
+		call.Body = strings.NewReader(r.params.Encode())
+	} else {
+		call.Query = r.params
 	}
-	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	req.Header.Set("Cache-Control", "no-store") // Mimir and Barograph then bypass their result caches.
-	return req, nil
+	return call.Build(ctx, s.URL)
 }
 
 // watchedReader remembers an error of the connection, which a JSON decoder does not tell apart from its own.
@@ -295,33 +288,27 @@ func connectionError(ctx context.Context, err error) error {
 
 // statusError classifies a response whose status is not 200.
 func statusError(resp *http.Response) error {
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes)) // The status is enough.
-	var reply struct{ Error string }
-	if json.Unmarshal(body, &reply) != nil || reply.Error == "" {
-		reply.Error = string(body)
-	}
+	body, _, _ := apiclient.ReadAtMost(resp.Body, maxErrorBytes) // The status is enough.
+	reason := apiclient.ErrorText(body)
 
 	kind := errRefused
 	switch status := resp.StatusCode; {
-	case status == http.StatusUnauthorized || status == http.StatusForbidden:
+	case apiclient.Denied(status):
 		kind = errDenied
 	case status == http.StatusTooManyRequests || status == http.StatusBadGateway:
 		kind = errUnavailable
-	case status == http.StatusGatewayTimeout || limitText.MatchString(reply.Error):
+	case status == http.StatusGatewayTimeout || limitText.MatchString(reason):
 		kind = errTooLarge
 	case status == http.StatusServiceUnavailable:
 		kind = errUnavailable
 	}
-	return fmt.Errorf("%w: status %d: %s", kind, resp.StatusCode, shorten(reply.Error))
+	return fmt.Errorf("%w: status %d: %s", kind, resp.StatusCode, shorten(reason))
 }
 
 // shorten makes one line of a server's message. It leaves out the middle of a long one, since the cause may follow the query.
 func shorten(message string) string {
-	text := []rune(strings.Join(strings.Fields(message), " "))
-	if len(text) <= maxErrorText {
-		return string(text)
-	}
-	return string(text[:maxErrorText/2]) + " ... " + string(text[len(text)-maxErrorText/2:])
+	line := strings.Join(strings.Fields(message), " ")
+	return excerpt.EndsRunes(line, maxErrorText/2, maxErrorText/2, " ... ")
 }
 
 // incomplete returns an error if the response may lack data. Warnings of the query engine do not mean that.

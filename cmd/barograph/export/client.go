@@ -5,17 +5,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 	"time"
 
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -50,31 +50,19 @@ func (c client) get(ctx context.Context, path string, query url.Values) (http.He
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
-	address := c.opts.URL.JoinPath(path)
-	address.RawQuery = query.Encode()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
-	if err != nil {
-		return nil, nil, err
-	}
-	resp, err := c.opts.Client.Do(req)
-	if failed, ok := errors.AsType[*url.Error](err); ok {
-		err = failed.Err // The URL with its parameters is too long for a message.
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	defer func() { _ = resp.Body.Close() }()
-
-	body, err := io.ReadAll(io.LimitReader(resp.Body, bundle.MaxBytes+1))
+	server := apiclient.Client{URL: c.opts.URL, HTTP: c.opts.Client}
+	resp, err := server.Do(ctx, apiclient.Request{Path: path, Query: query}, apiclient.Limits{Timeout: apiclient.NoTimeout, MaxBytes: bundle.MaxBytes})
 	switch {
+	case resp == nil:
+		return nil, nil, apiclient.WithoutURL(err)
 	case resp.StatusCode != http.StatusOK:
-		return nil, nil, &statusError{status: resp.StatusCode, text: fmt.Sprintf("%.500s", strings.TrimSpace(string(body)))}
+		return nil, nil, &statusError{status: resp.StatusCode, text: fmt.Sprintf("%.500s", resp.Text())}
 	case err != nil:
 		return nil, nil, fmt.Errorf("read the response: %w", err)
-	case len(body) > bundle.MaxBytes:
+	case resp.Truncated:
 		return nil, nil, fmt.Errorf("the response is larger than %d MiB", bundle.MaxBytes>>20)
 	}
-	return resp.Header, body, nil
+	return resp.Header, resp.Body, nil
 }
 
 // getJSON sends a request once, and decodes the data of its response.
@@ -83,11 +71,8 @@ func (c client) getJSON(ctx context.Context, path string, query url.Values, data
 	if err != nil {
 		return err
 	}
-	response := struct {
-		Status string
-		Data   any
-	}{Data: data}
-	if err := json.Unmarshal(body, &response); err != nil || response.Status != "success" {
+	response := envelope.Response{Data: data}
+	if err := json.Unmarshal(body, &response); err != nil || response.Status != envelope.StatusSuccess {
 		return fmt.Errorf("unexpected response from %s: %.100q", path, body)
 	}
 	return nil
@@ -95,22 +80,17 @@ func (c client) getJSON(ctx context.Context, path string, query url.Values, data
 
 // retry repeats a request until it succeeds, the server refuses it for good, or the attempts are used up.
 func (c client) retry(ctx context.Context, request func() error) error {
-	for attempt := 1; ; attempt++ {
-		err := request()
-		if err == nil || ctx.Err() != nil || attempt == maxAttempts {
-			return err
-		}
+	return backoff.Retry(ctx, request, func(failures int, err error) (time.Duration, error) {
 		refusal, ok := errors.AsType[*statusError](err)
-		if ok && refusal.status < http.StatusInternalServerError && refusal.status != http.StatusTooManyRequests {
-			return err
+		permanent := ok && refusal.status < http.StatusInternalServerError && refusal.status != http.StatusTooManyRequests
+		if permanent || failures == maxAttempts {
+			return 0, err
 		}
 
-		delay := c.opts.Retry.Delay(attempt)
+		delay := c.opts.Retry.Delay(failures)
 		fmt.Fprintf(c.opts.Out, "retrying in %s: %v\n", delay, err)
-		if !backoff.Sleep(ctx, delay) {
-			return ctx.Err()
-		}
-	}
+		return delay, nil
+	})
 }
 
 // userStatus is what the server says about the user, and about its retention.

@@ -14,7 +14,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
@@ -43,22 +45,13 @@ func (s *Source) do(ctx context.Context, r request, read func(http.Header, io.Re
 	idle := time.AfterFunc(s.opts.IdleTimeout, func() { cancel(errIdle) })
 	defer idle.Stop()
 
-	address := s.opts.URL.JoinPath(r.path)
-	query := address.Query()
-	for name, values := range r.query {
-		query[name] = values
-	}
-	address.RawQuery = query.Encode()
-	method := http.MethodGet
+	call := apiclient.Request{Path: r.path, Query: r.query, Header: r.header, Body: bytes.NewReader(r.body)}
 	if r.body != nil {
-		method = http.MethodPost
+		call.Method = http.MethodPost
 	}
-	req, err := http.NewRequestWithContext(ctx, method, address.String(), bytes.NewReader(r.body))
+	req, err := call.Build(ctx, s.opts.URL)
 	if err != nil {
 		return permanentError{err}
-	}
-	if r.header != nil {
-		req.Header = r.header.Clone()
 	}
 
 	resp, err := s.opts.Client.Do(req)
@@ -66,7 +59,7 @@ func (s *Source) do(ctx context.Context, r request, read func(http.Header, io.Re
 		if cause := context.Cause(ctx); cause != nil {
 			return cause
 		}
-		return errors.Unwrap(err) // The URL may be long.
+		return apiclient.WithoutURL(err)
 	}
 	defer resp.Body.Close()
 
@@ -94,20 +87,13 @@ func decompress(h http.Header, from io.Reader) (io.Reader, error) {
 }
 
 func refusalOf(resp *http.Response, content io.Reader) error {
-	raw, err := io.ReadAll(io.LimitReader(content, maxErrorBytes))
+	raw, _, err := apiclient.ReadAtMost(content, maxErrorBytes)
 	if err != nil && resp.StatusCode != http.StatusNotFound { // Its text may name a limit.
 		return fmt.Errorf("%w: it has the status %s: %w", errCut, resp.Status, err)
 	}
-	var answer struct{ Error string }
-	if json.Unmarshal(raw, &answer) != nil || answer.Error == "" {
-		answer.Error = string(raw)
-	}
 
 	// VictoriaMetrics repeats the request first, and gives the reason last.
-	text := strings.Join(strings.Fields(answer.Error), " ")
-	if len(text) > maxShownBytes {
-		text = "..." + text[len(text)-maxShownBytes:]
-	}
+	text := excerpt.Tail(apiclient.ErrorText(raw), maxShownBytes, "...")
 	seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After"))
 	return &statusError{status: resp.StatusCode, text: strings.ToValidUTF8(text, ""), retryAfter: time.Duration(min(seconds, 60)) * time.Second}
 }
@@ -167,8 +153,8 @@ func (s *Source) getData(ctx context.Context, path string, query url.Values, dat
 }
 
 func readAtMost(from io.Reader, limit int) ([]byte, error) {
-	all, err := io.ReadAll(io.LimitReader(from, int64(limit)+1))
-	if err == nil && len(all) > limit {
+	all, truncated, err := apiclient.ReadAtMost(from, limit)
+	if err == nil && truncated {
 		err = fmt.Errorf("%w: it has more than %d MiB", errTooLarge, limit>>20)
 	}
 	return all, err

@@ -244,28 +244,24 @@ func (s *Source) retrying(ctx context.Context, attempt func() error) error {
 // retryOrDivide is like retrying. If the request is divisible, it soon returns the error of one that keeps being cut off.
 func (s *Source) retryOrDivide(ctx context.Context, divisible bool, attempt func() error) error {
 	var deadline time.Time
-	for failures, cuts := 1, 0; ; failures++ {
-		err := attempt()
-		if err == nil || ctx.Err() != nil {
-			return err
-		}
-
+	cuts := 0
+	return backoff.Retry(ctx, attempt, func(failures int, err error) (time.Duration, error) {
 		switch remedyFor(err) {
 		case retry:
 		case retryOrDivide:
 			cuts++
 			if divisible && cuts >= cutsBeforeDividing {
-				return err
+				return 0, err
 			}
 		default:
-			return err
+			return 0, err
 		}
 
 		if failures == 1 {
 			deadline = time.Now().Add(s.retryTimeout)
 		}
 		if !time.Now().Before(deadline) {
-			return fmt.Errorf("%w after %d attempts: %w", errGivenUp, failures, err)
+			return 0, fmt.Errorf("%w after %d attempts: %w", errGivenUp, failures, err)
 		}
 		if time.Since(s.warned) >= warningInterval {
 			s.warned = time.Now()
@@ -276,8 +272,6 @@ func (s *Source) retryOrDivide(ctx context.Context, divisible bool, attempt func
 		if refusal, ok := errors.AsType[*statusError](err); ok {
 			wait = max(wait, refusal.retryAfter)
 		}
-		if !backoff.Sleep(ctx, min(wait, time.Until(deadline))) {
-			return context.Cause(ctx)
-		}
-	}
+		return min(wait, time.Until(deadline)), nil
+	})
 }
