@@ -41,7 +41,8 @@
 //
 // A rule that moves to another group or file or to the rule API, or whose group is renamed, is still the same rule if its
 // name, labels and expression are: its alerts continue there (statetransfer.go), and a new group continues after the last timestamp.
-// The series of a removed rule are marked stale by the leader two intervals after their last sample (removed.go).
+// The series of a removed rule are marked stale by the leader two intervals after their last sample (removed.go). If a
+// new rule has its name, as after a change of its labels, they end with the first evaluation of that rule (replaced.go).
 //
 // # Alerts of a former Prometheus
 //

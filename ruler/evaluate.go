@@ -48,6 +48,8 @@ type evaluation struct {
 	inherits bool
 	// makesUp is set for a timestamp that an active site has skipped.
 	makesUp bool
+	// replaced has the outputs in which new rules of the group replace removed ones.
+	replaced map[output]*replacement
 
 	// held counts the labels and annotations of all alerts. Whoever has called run releases it.
 	held alert.Memory
@@ -304,6 +306,8 @@ func (r *Ruler) tooManyAlerts(vector promql.Vector) error {
 // write writes the waiting samples: all at once, or, if some are rejected, rule by rule.
 func (e *evaluation) write(ctx context.Context) {
 	waiting := e.waiting
+	e.endReplaced(ctx, waiting)
+
 	all := make([]Sample, 0, e.waits)
 	e.waiting, e.waits = nil, 0
 	clear(e.names)

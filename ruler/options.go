@@ -52,7 +52,8 @@ type Options struct {
 	// no warning about the region label.
 	HasLabel func(ctx context.Context, metric, label string) (bool, error)
 	// Last returns the last sample from mint to maxt of each series that has these labels, even if it is a stale marker. If
-	// it is nil, alerts do not continue from imported samples. A Takeover requires it.
+	// it is nil, alerts do not continue from imported samples, and a new rule does not end the series of the one that it
+	// replaces. A Takeover requires it.
 	Last func(ctx context.Context, with labels.Labels, mint, maxt int64) ([]Sample, error)
 	// Append writes samples. It returns an error if any of them is rejected.
 	Append func(ctx context.Context, samples []Sample) error

@@ -165,11 +165,13 @@ func (r *Ruler) start(all context.Context, ended *sync.WaitGroup, g *ledger.Grou
 			r.transferState(ctx, from)
 		}
 		view, _ := r.opts.Ledger.View() // It has advanced since the previous runner was stopped.
-		g := view.Group(g.Key)
-		if p.err != nil || g == nil || g.Lease != u.lease || g.Edit != u.edit {
+		current := view.Group(g.Key)
+		if p.err != nil || current == nil || current.Lease != u.lease || current.Edit != u.edit {
 			return
 		}
-		u.last = r.newRunner(g, p, u.last)
+
+		u.last = r.newRunner(current, p, u.last)
+		u.last.added = outputsWithout(p.group, reported(g)) // After a state transfer, a rule no longer looks new.
 		u.last.run(ctx, all)
 	})
 	return u

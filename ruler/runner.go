@@ -46,6 +46,9 @@ type runner struct {
 
 	labelCheck labelCheck
 
+	// added has the outputs of the group's new rules, for as long as they may have to end the series of removed ones.
+	added map[output]bool
+
 	// madeUp is the time up to which skipped timestamps have been made up for at an active site. It is 0 before that is known.
 	madeUp int64
 	// lacked is when an evaluation last found that such a site has samples to copy.
@@ -276,6 +279,7 @@ func (u *runner) evaluate(ctx context.Context, e *evaluation) {
 		u.recall(ctx, e.user)
 		e.entered = e.busy.add(0) // Waiting is not part of the cost.
 	}
+	e.replaced = u.replacements()
 	e.run(ctx)
 	e.leave()
 	u.checkRegionLabel(ctx, e)
