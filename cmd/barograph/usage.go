@@ -23,7 +23,7 @@ func usageCommand(app *kingpin.Application) command {
 	clause := app.Command("usage", "List the metrics that nobody reads, with rules that drop them.")
 	c := &clusterClient{noTimeout: true}
 	c.register(clause)
-	window := clause.Flag("window", "How far back queries count.").Default("90d").String()
+	window := clause.Flag("window", "How far back queries count. No metric is unused until they have been counted for a day, or for a shorter window.").Default("90d").String()
 	limit := clause.Flag("limit", "Number of metrics to list. The rules drop all unused ones.").Default("50").Int()
 	format := clause.Flag("format", "Output format: table or json.").Default("table").Enum("table", "json")
 	return command{clause: clause, run: func(s streams) error {

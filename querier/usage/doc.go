@@ -14,7 +14,7 @@
 // A metric is called unused only if nothing can have read it. A selector without a name is kept as a pattern, and the report looks
 // up which metrics it matches. When a table is full, the oldest entries of its largest scope become one pattern that matches the
 // whole scope, so a limit costs knowledge, but never gives a wrong answer. For the same reason nothing is unused while a node does
-// not count, or does not respond.
+// not count, or does not respond, nor before queries have been counted for a day or for the whole window of the report.
 //
 // A node that crashes loses what it has counted since its last commit. It commits within a minute if that is news: a metric that
 // had not been queried for an hour.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/querier/selectors"
@@ -20,6 +21,8 @@ const (
 	DefaultWindow = 90 * 24 * time.Hour
 	// newFor is how long a metric counts as new.
 	newFor = 24 * time.Hour
+	// minCounted is how long queries must have been counted before a metric is called unused, unless the window is shorter.
+	minCounted = 24 * time.Hour
 	// reportBytes is about the memory for the tables of a report, and metricBytes that for each metric, without its name.
 	reportBytes = 8 * maxBytes
 	metricBytes = 1 << 10
@@ -81,7 +84,8 @@ func (r *Reporter) Report(ctx context.Context, window time.Duration, limit int) 
 	b.group(counts)
 	report, now := &Report{TotalMetrics: len(b.metrics), Metrics: []Metric{}}, r.Counter.opts.Now()
 	counted, since, complete := r.Counter.gather(ctx)
-	if report.Doubt = r.doubt(since, complete); since != 0 {
+	report.Doubt = r.doubt(since, complete)
+	if since != 0 {
 		report.Since = time.Unix(max(since, now.Add(-window).Unix()), 0).UTC()
 	}
 	recent := now.Add(-window).Truncate(time.Second) // Nodes count before the cluster begins to.
@@ -89,6 +93,7 @@ func (r *Reporter) Report(ctx context.Context, window time.Duration, limit int) 
 	if err := b.addReaders(ctx, report, now); err != nil {
 		return nil, err
 	}
+	report.Doubt = cmp.Or(report.Doubt, tooEarly(now.Sub(time.Unix(since, 0)), window))
 	older, err := r.Names(ctx, now.Add(-2*newFor).UnixMilli(), now.Add(-newFor).UnixMilli(), nil)
 	if err != nil {
 		return nil, err
@@ -129,6 +134,17 @@ func (r *Reporter) doubt(since int64, complete bool) string {
 		return "Some nodes are down, lag behind or did not respond, so the latest queries may be missing."
 	}
 	return ""
+}
+
+// tooEarly returns a doubt if queries have not been counted for long enough, and "" otherwise.
+func tooEarly(counted, window time.Duration) string {
+	if counted >= min(minCounted, window) {
+		return ""
+	}
+	if window < minCounted {
+		return fmt.Sprintf("Queries have been counted for less than the window of %s.", model.Duration(window))
+	}
+	return "Queries have been counted for less than a day."
 }
 
 func (b *builder) addReaders(ctx context.Context, report *Report, now time.Time) error {

@@ -96,7 +96,7 @@ func TestDroppingUnusedMetricsChangesNoResult(t *testing.T) {
 				return addr
 			}
 			report := func(addr string) (r usage.Report) {
-				text, err := exec.CommandContext(t.Context(), binary, "usage", "--url=http://"+addr, "--format=json").Output()
+				text, err := exec.CommandContext(t.Context(), binary, "usage", "--url=http://"+addr, "--format=json", "--window=1s").Output()
 				require.NoError(t, err)
 				require.NoError(t, json.Unmarshal(text, &r))
 				return r

@@ -42,6 +42,8 @@ type Config struct {
 	wrapStore func(gather.Store) gather.Store
 	// opened is called with the storage once it is open.
 	opened func(*storage.DB)
+	// seedStates is called with the empty replicated states, before they are restored.
+	seedStates func(states)
 	// stopped is called when Run returns.
 	stopped func(*Node)
 }

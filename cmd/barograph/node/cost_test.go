@@ -1,6 +1,7 @@
 package node
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -30,6 +31,17 @@ func (r *running) ok(method, path, body string, header ...string) string {
 	return text
 }
 
+// countingConfig is testConfig for a node that began to count queries a day ago.
+func countingConfig(t *testing.T, text string) Config {
+	t.Helper()
+	const version, commits, scopes = 1, 0, 0 // See docs/formats/usage.md.
+	command := append(binary.AppendVarint([]byte{version}, time.Now().Add(-24*time.Hour).Unix()), commits, scopes)
+
+	cfg := testConfig(t, text)
+	cfg.seedStates = func(s states) { s.usage.Apply(command) }
+	return cfg
+}
+
 // usage returns the report once the node counts, and its metrics by name.
 func (r *running) usage(header ...string) (usage.Report, map[string]usage.Metric) {
 	r.t.Helper()
@@ -48,7 +60,7 @@ func (r *running) usage(header ...string) (usage.Report, map[string]usage.Metric
 
 func TestWhatCountsAsUse(t *testing.T) {
 	t.Parallel()
-	cfg := testConfig(t, `
+	cfg := countingConfig(t, `
 rule_files: [rules.yml]
 remote_write: [{url: 'http://127.0.0.1:1/', write_relabel_configs: [{source_labels: [__name__], regex: forwarded, action: keep}]}]
 barograph: {self_scrape: {enabled: false}, ui: {dashboards: .}}`)
@@ -109,7 +121,7 @@ barograph: {self_scrape: {enabled: false}, ui: {dashboards: .}}`)
 
 func TestUsageCountsOtherRegions(t *testing.T) {
 	t.Parallel()
-	cfg := testConfig(t, noSelfScrape)
+	cfg := countingConfig(t, noSelfScrape)
 	cfg.Cluster.Region = "west"
 	west := start(t, cfg)
 	west.ok(http.MethodPost, "/api/v1/import/prometheus", "selected 1\nsummed 1\nlabelled{job=\"x\"} 1\nnever 1\n")
@@ -130,7 +142,7 @@ func TestUsageFollowsTheScope(t *testing.T) {
 	users := namedUsers(map[string]string{
 		"root": "roles: [admin, read]", "blue": "roles: [read, write], scope: {labels: {team: blue}}", "red": "roles: [read, write], scope: {labels: {team: red}}",
 	})
-	r := start(t, testConfig(t, users))
+	r := start(t, countingConfig(t, users))
 	as := func(user string) []string { return []string{"Authorization", "Bearer " + user} }
 	for _, team := range []string{"blue", "red"} {
 		r.ok(http.MethodPost, "/api/v1/import/prometheus", "shared 1\ncentral 1\n"+team+"_only 1\n", as(team)...)
@@ -228,15 +240,30 @@ func TestPendingRetentionRules(t *testing.T) {
 
 func TestNewMetricIsNotUnused(t *testing.T) {
 	t.Parallel()
-	r := start(t, testConfig(t, noSelfScrape))
+	r := start(t, countingConfig(t, noSelfScrape))
 	r.ok(http.MethodPost, "/api/v1/import/prometheus", fmt.Sprintf("old 1 %d\nold 1\nnew 1\n", time.Now().Add(-25*time.Hour).UnixMilli()))
 	_, metrics := r.usage()
 	require.Equal(t, []usage.Status{usage.Unused, usage.Unknown}, []usage.Status{metrics["old"].Status, metrics["new"].Status})
 }
 
+func TestNothingIsUnusedOnTheFirstDay(t *testing.T) {
+	t.Parallel()
+	r := start(t, testConfig(t, noSelfScrape))
+	r.ok(http.MethodPost, "/api/v1/import/prometheus", fmt.Sprintf("old 1 %d\nold 1\n", time.Now().Add(-25*time.Hour).UnixMilli()))
+
+	var answer struct{ Data usage.Report }
+	eventually(t, func() bool {
+		require.NoError(t, json.Unmarshal([]byte(r.ok(http.MethodGet, usage.Path, "")), &answer))
+		return !answer.Data.Since.IsZero()
+	})
+	require.Equal(t, "Queries have been counted for less than a day.", answer.Data.Doubt)
+	require.Equal(t, usage.Unknown, answer.Data.Metrics[0].Status)
+	require.Empty(t, answer.Data.Suggestions)
+}
+
 func TestNothingIsUnusedWhileADashboardIsBroken(t *testing.T) {
 	t.Parallel()
-	cfg := testConfig(t, "barograph: {self_scrape: {enabled: false}, ui: {dashboards: .}}")
+	cfg := countingConfig(t, "barograph: {self_scrape: {enabled: false}, ui: {dashboards: .}}")
 	r := start(t, cfg)
 	r.ok(http.MethodPost, "/api/v1/import/prometheus", "m 1\n")
 	_, metrics := r.usage()

@@ -387,7 +387,7 @@ func TestUsageInACluster(t *testing.T) {
 		m.call(http.MethodPost, "/api/v1/import/prometheus", "first 1\nsecond 1\nthird 1\nnever 1\n")
 		time.Sleep(2 * time.Second)
 		unused := func() (names []string) {
-			report, ok := data[usage.Report](m.nodes[2].running(), http.MethodGet, usage.Path)
+			report, ok := data[usage.Report](m.nodes[2].running(), http.MethodGet, usage.Path+"?window=5m")
 			require.True(t, ok)
 			require.EqualValues(t, 4, report.Series)
 			for _, metric := range report.Metrics {
@@ -403,6 +403,8 @@ func TestUsageInACluster(t *testing.T) {
 		require.Empty(t, unused())
 		m.restartAll(func(n *simNode) { n.cfg.protocol = 0 })
 		time.Sleep(2 * time.Second)
+		require.Empty(t, unused(), "queries have been counted for less than the window")
+		time.Sleep(5 * time.Minute)
 		query(m.nodes[0], "first")
 		require.Equal(t, []string{"never", "second", "third"}, unused())
 		query(m.nodes[1], "second")

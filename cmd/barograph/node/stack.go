@@ -188,6 +188,9 @@ func (s *stack) openPeers(c *scope) error {
 		return err
 	}
 	s.states = newStates()
+	if s.cfg.seedStates != nil {
+		s.cfg.seedStates(s.states)
+	}
 	if s.cfg.Cluster.Name == "" {
 		if s.standalone, err = s.openStandalone(id, s.states, s.standaloneVersion(created), s.registry); err != nil {
 			return err
