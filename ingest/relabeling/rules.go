@@ -96,11 +96,23 @@ func Pitfall(c *relabel.Config) string {
 	switch {
 	case (c.Action == relabel.Drop || c.Action == relabel.Keep) && len(c.SourceLabels) == 0:
 		return "has no source_labels, so it drops either all series or none"
+	case DropsAll(c):
+		return "has no regex, or one that matches any value, so it drops all series"
+	case c.Action == relabel.Keep && matchesAnything(c.Regex):
+		return "has no regex, or one that matches any value, so it keeps all series"
+	case c.Action == relabel.Drop && ofName(c) && slices.Contains([]string{".+", "(.+)"}, c.Regex.String()):
+		return "matches any metric name, so it drops all series"
 	case c.Action == relabel.LabelDrop && c.Regex.MatchString(model.MetricNameLabel), c.Action == relabel.LabelKeep && !c.Regex.MatchString(model.MetricNameLabel):
 		return "removes __name__, so all series are rejected"
 	}
 	return ""
 }
+
+// DropsAll reports whether a rule evidently drops whatever it is applied to, as one without a regex does.
+func DropsAll(c *relabel.Config) bool { return c.Action == relabel.Drop && matchesAnything(c.Regex) }
+
+// matchesAnything recognizes the default regular expression, with or without its parentheses.
+func matchesAnything(re relabel.Regexp) bool { return re.String() == "(.*)" || re.String() == ".*" }
 
 // Len returns the number of rules.
 func (r *Rules) Len() int { return len(r.configs) }

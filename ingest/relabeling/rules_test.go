@@ -107,6 +107,9 @@ func TestPitfall(t *testing.T) {
 	for rule, wrong := range map[string]bool{
 		`action: drop`: true, `action: keep, regex: a`: true, `action: labeldrop, regex: ".*"`: true, `action: labelkeep, regex: job`: true,
 		`action: labeldrop, regex: pod`: false, `action: drop, source_labels: [a], regex: b`: false,
+		`action: drop, source_labels: [a]`: true, `action: keep, source_labels: [a]`: true, `action: drop, source_labels: [a], regex: ".*"`: true,
+		`action: drop, source_labels: [__name__], regex: ".+"`: true, `action: drop, source_labels: [a], regex: ".+"`: false,
+		`action: drop, source_labels: [a], regex: ""`: false, `source_labels: [a], target_label: b`: false,
 	} {
 		require.Equal(t, wrong, Pitfall(parse(t, rule)[0]) != "", rule)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prometheus/prometheus/model/relabel"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/querier"
@@ -55,6 +56,24 @@ func (f *File) readRetentionRules() error {
 	return errors.Join(errs...)
 }
 
+// nullEntries returns the numbers of the entries of a list that are null, from 1. Decoding into structs leaves these out.
+func nullEntries(list []yaml.Node) (numbers []int) {
+	for i := range list {
+		if resolve(&list[i]).ShortTag() == "!!null" {
+			numbers = append(numbers, i+1)
+		}
+	}
+	return numbers
+}
+
+func (f *File) checkEmptyRetentionRules() error {
+	var errs []error
+	for _, number := range f.emptyRetentionRules {
+		errs = append(errs, fileError(f.own.path, f.own.locate(fmt.Errorf("%s: rule %d is empty", retentionRulesKey, number))))
+	}
+	return errors.Join(errs...)
+}
+
 // RetentionRules returns barograph.retention.rules.
 func (f *File) RetentionRules() expiry.Rules { return f.retentionRules }
 
@@ -76,10 +95,34 @@ func (f *File) costWarnings() (all []string) {
 			all = append(all, fmt.Sprintf("%s: rule %d %s", receiveKey, i+1, why))
 		}
 	}
+	for _, c := range f.jobs {
+		all = append(all, dropAllWarnings(fmt.Sprintf("job %q: relabel_configs", c.JobName), c.RelabelConfigs)...)
+		all = append(all, dropAllWarnings(fmt.Sprintf("job %q: metric_relabel_configs", c.JobName), c.MetricRelabelConfigs)...)
+	}
+	for _, c := range f.destinations {
+		all = append(all, dropAllWarnings("remote_write: write_relabel_configs", c.RelabelConfigs())...)
+	}
+	if f.alerting != nil {
+		all = append(all, dropAllWarnings("alerting: alert_relabel_configs", f.alerting.AlertRelabelConfigs)...)
+	}
+
+	for _, number := range f.emptyRetentionRules {
+		all = append(all, fmt.Sprintf("%s: rule %d is empty, and is ignored", retentionRulesKey, number))
+	}
 	for i, r := range f.retentionRules {
 		if f.retentionRules.Shadowed(i) {
 			all = append(all, fmt.Sprintf("%s: rule %d has no effect, because an earlier rule matches all series of %s; the first rule that matches wins",
 				retentionRulesKey, i+1, r.Selector()))
+		}
+	}
+	return all
+}
+
+// dropAllWarnings returns a warning for each rule in one of Prometheus' lists that drops everything.
+func dropAllWarnings(list string, rules []*relabel.Config) (all []string) {
+	for i, c := range rules {
+		if relabeling.DropsAll(c) {
+			all = append(all, fmt.Sprintf("%s: rule %d has no regex, or one that matches any value, so it drops everything", list, i+1))
 		}
 	}
 	return all

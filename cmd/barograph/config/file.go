@@ -64,6 +64,9 @@ type File struct {
 	tsdb           tsdbSection
 	retentionRules expiry.Rules
 	receive        []*relabel.Config
+	// emptyRetentionRules are the numbers of the null entries in barograph.retention.rules, from 1. A node skips them, because
+	// release 0.4.0 has loaded such files, but the check refuses them.
+	emptyRetentionRules []int
 	// hasBackup is set if barograph.backup is given, even without any keys.
 	hasBackup bool
 
@@ -187,8 +190,9 @@ func (f *File) parse(data []byte) (*yaml.Node, error) {
 		RuleFiles []yaml.Node `yaml:"rule_files"`
 		Barograph struct {
 			Retention struct {
-				Time *Duration
-				Size string
+				Time  *Duration
+				Size  string
+				Rules []yaml.Node
 			}
 			Backup *struct{}
 			Access yaml.Node
@@ -197,6 +201,7 @@ func (f *File) parse(data []byte) (*yaml.Node, error) {
 	_ = doc.Decode(&names) // It was decoded before.
 	f.written = writtenRetention{time: f.Barograph.Retention.Time, size: names.Barograph.Retention.Size}
 	f.written.zeroTime = names.Barograph.Retention.Time != nil && f.written.time == 0
+	f.emptyRetentionRules = nullEntries(names.Barograph.Retention.Rules)
 	f.hasBackup = names.Barograph.Backup != nil
 	f.Barograph.Access = access.Complete(f.Barograph.Access, &names.Barograph.Access)
 	f.RuleFiles = slices.DeleteFunc(f.RuleFiles, func(name string) bool { return name == "" })
@@ -370,6 +375,7 @@ func (f *File) CheckNamed() (warnings []string, err error) {
 	if f.noName {
 		errs = append(errs, errors.New("rule_files: an entry is empty"))
 	}
+	errs = append(errs, f.checkEmptyRetentionRules())
 	for _, m := range f.missing {
 		errs = append(errs, m.Err())
 	}

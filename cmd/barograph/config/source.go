@@ -82,7 +82,7 @@ func (f *File) addOwn(main, own source) error {
 		}
 	}
 	f.Barograph, f.hasBackup = second.Barograph, second.hasBackup
-	f.written = second.written
+	f.written, f.emptyRetentionRules = second.written, second.emptyRetentionRules
 	f.own, f.watched = own, append(f.watched, own.namedFiles()...)
 	return nil
 }
