@@ -90,6 +90,13 @@ func printPreview(w io.Writer, path string, p *retention.Preview) {
 		fmt.Fprintf(w, "%s: the retention rules delete nothing sooner, and take effect when all nodes have them:\n", path)
 	}
 	printRetentionRules(w, p.Rules, p.General)
+
+	for i, r := range p.Rules {
+		if r.MatchesNothing() {
+			fmt.Fprintf(w, "%s: warning: retention rule %d matches no series; check its selector, and note that stored series have no "+
+				"external labels, and that the first rule that matches wins\n", path, i+1)
+		}
+	}
 }
 
 // shorterRetention returns a warning if the settings keep less than a node does now, and "" otherwise.

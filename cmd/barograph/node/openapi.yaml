@@ -343,9 +343,11 @@ paths:
             schema: {type: string, contentMediaType: application/x-protobuf}
       responses:
         '204':
-          description: All samples are stored.
+          description: All samples are stored, unless relabeling has dropped them.
           headers:
             X-Barograph-Ack: {$ref: '#/components/headers/Ack'}
+            X-Barograph-Samples-Dropped: {$ref: '#/components/headers/Dropped'}
+            X-Barograph-Exemplars-Dropped: {$ref: '#/components/headers/Dropped'}
             X-Prometheus-Remote-Write-Samples-Written: {description: Only for 2.0., schema: {type: integer}}
             X-Prometheus-Remote-Write-Histograms-Written: {description: Only for 2.0., schema: {type: integer}}
             X-Prometheus-Remote-Write-Exemplars-Written: {description: Only for 2.0., schema: {type: integer}}
@@ -521,7 +523,7 @@ paths:
       description: Like a Pushgateway. The body is in the text format or protobuf.
       requestBody: {$ref: '#/components/requestBodies/Pushed'}
       responses:
-        '200': {$ref: '#/components/responses/Empty'}
+        '200': {$ref: '#/components/responses/Pushed'}
         default: {$ref: '#/components/responses/TextError'}
     post:
       tags: [write]
@@ -529,7 +531,7 @@ paths:
       summary: Replaces the metrics of a group that have the same names.
       requestBody: {$ref: '#/components/requestBodies/Pushed'}
       responses:
-        '200': {$ref: '#/components/responses/Empty'}
+        '200': {$ref: '#/components/responses/Pushed'}
         default: {$ref: '#/components/responses/TextError'}
     delete:
       tags: [write]
@@ -1108,7 +1110,7 @@ paths:
       operationId: statusUsage
       summary: Says which metrics are read, and suggests rules that drop the others.
       parameters:
-      - {name: window, in: query, description: 'How far back queries count. Default: 90d.', schema: {type: string}}
+      - {name: window, in: query, description: 'How far back queries count. No metric is unused until they have been counted for a day, or for a shorter window. Default: 90d.', schema: {type: string}}
       - {name: limit, in: query, description: 'Number of metrics to list. Default: 1000.', schema: {type: integer, minimum: 1, maximum: 50000}}
       responses:
         '200':
@@ -2243,6 +2245,7 @@ components:
 
   headers:
     Ack: {description: How the samples are stored, schema: {type: string}, example: quorum; wal=batch}
+    Dropped: {description: 'How many relabeling has dropped, if any.', schema: {type: integer}}
 
   parameters:
     filter: {name: filter, in: query, description: 'Matchers such as `job="api"`.', schema: {type: array, items: {type: string}}}
@@ -2356,6 +2359,11 @@ components:
               message: {type: string}
         text/plain: {schema: {type: string}}
     Empty: {description: Done.}
+    Pushed:
+      description: The group is stored.
+      headers:
+        X-Barograph-Ack: {$ref: '#/components/headers/Ack'}
+        X-Barograph-Samples-Dropped: {$ref: '#/components/headers/Dropped'}
     Plain:
       description: Text.
       content:
@@ -2925,6 +2933,13 @@ components:
               series: {type: integer}
               atLeast: {type: boolean}
               examples: {type: array, items: {type: string}}
+              matched:
+                type: object
+                description: The stored series for which this is the first rule that matches. Only a preview has it, once all nodes count them.
+                required: [series]
+                properties:
+                  series: {type: integer}
+                  atLeast: {type: boolean}
     RunningQuery:
       type: object
       required: [id, node, query, start, end, step, began, duration, waiting, samples, bytes, rule]
@@ -2970,6 +2985,7 @@ components:
           properties:
             lines: {type: integer, description: Lines that were read.}
             samples: {type: integer, description: 'Stored samples.'}
+            dropped: {type: integer, description: Samples that relabeling has dropped.}
             exemplars: {type: integer}
             metadata: {type: integer}
             rejected:

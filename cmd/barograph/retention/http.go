@@ -64,7 +64,7 @@ func (k *Keeper) servePreview(ctx context.Context, r *http.Request) (any, error)
 	if err != nil {
 		return nil, cluster.Refusal(err)
 	}
-	effects, err := k.preview(ctx, rules)
+	effects, err := k.preview(ctx, previewRequest{Policy: asOf(rules, k.opts.Now()), CountMatched: true})
 	if err != nil {
 		return nil, err
 	}

@@ -139,7 +139,7 @@ func (k *Keeper) lead(ctx context.Context, r record) (err error) {
 		}
 	case r.Pending != nil && r.Pending.Effects == nil && time.Since(k.previewed) > tickInterval:
 		p := *r.Pending
-		if p.Effects, err = k.preview(ctx, p.Rules); err != nil {
+		if p.Effects, err = k.preview(ctx, previewRequest{Policy: asOf(p.Rules, k.opts.Now())}); err != nil {
 			k.previewed = time.Now()
 		}
 		next.Pending = &p

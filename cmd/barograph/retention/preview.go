@@ -18,12 +18,14 @@ import (
 )
 
 const (
-	// previewMethod takes an expiry.Policy, and returns an Effect for each of its rules, both in JSON.
+	// previewMethod takes a previewRequest, and returns an Effect for each of its rules, both in JSON.
 	previewMethod   = "retention.preview"
 	maxPreviewBytes = 4 << 20
 	// previewBytes is how many bytes of labels a node reads for all rules together, and pieceBytes how many at once.
 	previewBytes = 2 << 30
 	pieceBytes   = 32 << 20
+	// matchBytes is how many more it reads to count the series that the rules match, for which a lower bound is enough.
+	matchBytes = previewBytes / 8
 	// A node first reads one of 1<<firstPieceBits ranges of series at a time, and smaller ones if they are too large.
 	firstPieceBits = 2
 	lastPieceBits  = 16
@@ -39,6 +41,37 @@ type Effect struct {
 	AtLeast bool  `json:"atLeast,omitempty"`
 	// Examples are the names of some of them.
 	Examples []string `json:"examples,omitempty"`
+	// Matched is only set in a Preview, and only if all nodes run a release that counts it.
+	Matched *Matched `json:"matched,omitempty"`
+}
+
+// Matched counts the stored series of any age for which a rule is the first that matches.
+type Matched struct {
+	Series  int64 `json:"series"`
+	AtLeast bool  `json:"atLeast,omitempty"`
+}
+
+// previewRequest asks a node for the effects of a policy.
+type previewRequest struct {
+	expiry.Policy
+	// CountMatched asks for Effect.Matched. Release 0.4.0 ignores it.
+	CountMatched bool `json:"countMatched,omitempty"`
+}
+
+// add adds the effect on another node.
+func (e *Effect) add(other Effect) {
+	e.Series += other.Series
+	e.AtLeast = e.AtLeast || other.AtLeast
+	for _, name := range other.Examples {
+		e.addExample(name)
+	}
+
+	if e.Matched == nil || other.Matched == nil {
+		e.Matched = nil
+		return
+	}
+	e.Matched.Series += other.Matched.Series
+	e.Matched.AtLeast = e.Matched.AtLeast || other.Matched.AtLeast
 }
 
 func (e *Effect) addExample(name string) {
@@ -54,48 +87,54 @@ func asOf(rules expiry.Rules, now time.Time) expiry.Policy {
 }
 
 // preview returns the effect of each rule on the whole cluster.
-func (k *Keeper) preview(ctx context.Context, rules expiry.Rules) (effects []Effect, err error) {
-	policy, own := asOf(rules, k.opts.Now()), make(chan error, 1)
+func (k *Keeper) preview(ctx context.Context, request previewRequest) (effects []Effect, err error) {
+	own := make(chan error, 1)
 	go func() {
 		var err error
-		effects, err = k.previewHere(ctx, policy)
+		effects, err = k.previewHere(ctx, request)
 		own <- err
 	}()
-	others, err := peers.GatherJSON[[]Effect](ctx, k.opts.Peers, previewMethod, policy)
+	others, err := peers.GatherJSON[[]Effect](ctx, k.opts.Peers, previewMethod, request)
 	if err = errors.Join(err, <-own); err != nil {
 		return nil, fmt.Errorf("preview the retention rules: %w", err)
 	}
 	for _, theirs := range others {
 		for i, e := range theirs[:min(len(theirs), len(effects))] {
-			effects[i].Series += e.Series
-			effects[i].AtLeast = effects[i].AtLeast || e.AtLeast
-			for _, name := range e.Examples {
-				effects[i].addExample(name)
-			}
+			effects[i].add(e)
 		}
 	}
 	return effects, nil
 }
 
 // previewHere returns the effect of each rule on this node's share of the series.
-func (k *Keeper) previewHere(ctx context.Context, policy expiry.Policy) ([]Effect, error) {
+func (k *Keeper) previewHere(ctx context.Context, request previewRequest) ([]Effect, error) {
 	select {
 	case k.previews <- struct{}{}:
 		defer func() { <-k.previews }()
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
+
 	own, complete := k.share()
-	effects := make([]Effect, len(policy.Rules))
+	effects := make([]Effect, len(request.Rules))
 	for i := range effects {
-		c := counter{store: k.opts.Store, policy: policy, rule: i, own: own, budget: previewBytes / int64(len(effects))}
-		for piece := 0; piece < 1<<firstPieceBits && !policy.Rules.Shadowed(i); piece++ {
-			if err := c.count(ctx, series.Shard(piece), firstPieceBits); err != nil {
-				return nil, err
-			}
+		expiring := counter{store: k.opts.Store, policy: request.Policy, rule: i, own: own, budget: previewBytes / int64(len(effects))}
+		if err := expiring.countAll(ctx); err != nil {
+			return nil, err
 		}
-		effects[i] = c.effect
-		effects[i].AtLeast = c.effect.AtLeast || !complete
+		effects[i] = expiring.effect
+		effects[i].AtLeast = expiring.effect.AtLeast || !complete
+		if !request.CountMatched {
+			continue
+		}
+
+		matching := counter{store: k.opts.Store, policy: request.Policy, rule: i, own: own, budget: matchBytes / int64(len(effects)), anyAge: true}
+		if err := matching.countAll(ctx); err != nil {
+			return nil, err
+		}
+
+		// Both counts may be incomplete, and the series that expire are among those that match.
+		effects[i].Matched = &Matched{Series: max(matching.effect.Series, expiring.effect.Series), AtLeast: matching.effect.AtLeast || !complete}
 	}
 	return effects, nil
 }
@@ -124,7 +163,21 @@ type counter struct {
 	rule   int
 	own    *series.ShardSet
 	budget int64 // bytes that it may still read
+	anyAge bool  // count series even if they have no samples before the cutoff
 	effect Effect
+}
+
+// countAll counts the series of all ranges.
+func (c *counter) countAll(ctx context.Context) error {
+	if c.policy.Rules.Shadowed(c.rule) {
+		return nil
+	}
+	for piece := range series.Shard(1 << firstPieceBits) {
+		if err := c.count(ctx, piece, firstPieceBits); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 var errPieceTooLarge = errors.New("too many series to read at once")
@@ -140,9 +193,14 @@ func (c *counter) count(ctx context.Context, piece series.Shard, bits uint8) err
 		c.effect.AtLeast = true
 		return nil
 	}
+
+	maxt := c.policy.CutoffOf(c.rule) - 1
+	if c.anyAge {
+		maxt = math.MaxInt64
+	}
 	var read atomic.Int64
 	set, err := c.store.Select(ctx, series.Selector{
-		Mint: math.MinInt64, Maxt: c.policy.CutoffOf(c.rule) - 1, Matchers: c.policy.Rules[c.rule].Matchers, Shards: shards, SkipChunks: true,
+		Mint: math.MinInt64, Maxt: maxt, Matchers: c.policy.Rules[c.rule].Matchers, Shards: shards, SkipChunks: true,
 		Take: func(bytes int64) error {
 			if read.Add(bytes) > pieceBytes && bits < lastPieceBits {
 				return errPieceTooLarge

@@ -50,8 +50,25 @@ type Rule struct {
 	Effect *Effect `json:"effect,omitempty"`
 }
 
-// String says what the rule expires. Users' text in it is quoted.
+// MatchesNothing reports whether the rule is known to apply to no stored series.
+func (r Rule) MatchesNothing() bool {
+	return r.Effect != nil && r.Effect.Matched != nil && *r.Effect.Matched == Matched{}
+}
+
+// String says what the rule expires, and how many series it matches if that is known. Users' text in it is quoted.
 func (r Rule) String() string {
+	switch {
+	case r.Effect == nil || r.Effect.Matched == nil:
+		return r.describeExpiry()
+	case r.MatchesNothing():
+		return fmt.Sprintf("%s keeps %s: it matches no series", r.Match, r.Keep)
+	case r.Effect.Matched.AtLeast:
+		return fmt.Sprintf("%s; it matches at least %d series", r.describeExpiry(), r.Effect.Matched.Series)
+	}
+	return fmt.Sprintf("%s; it matches %d series", r.describeExpiry(), r.Effect.Matched.Series)
+}
+
+func (r Rule) describeExpiry() string {
 	text, day := fmt.Sprintf("%s keeps %s", r.Match, r.Keep), r.Cutoff.Format(time.DateOnly)
 	switch e := r.Effect; {
 	case r.Cutoff.IsZero():
