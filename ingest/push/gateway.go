@@ -304,7 +304,9 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 			return ingest.Result{}, err
 		}
 		one.countDropped()
-		return g.pushAlike(ctx, one, c, now)
+		res, err := g.pushAlike(ctx, one, c, now)
+		res.Dropped.Samples = one.droppedSamples()
+		return res, err
 	}
 	one.reopen()
 	s, samples, same, err := one.read(b, names{g.settings.Load().UTF8Names})
@@ -373,6 +375,7 @@ func (g *Gateway) push(ctx context.Context, key groups.Group, b body, now int64,
 	}
 	one.acked = g.now()
 	one.taken(s, same)
+	res.Dropped.Samples = one.droppedSamples()
 	return res, nil
 }
 

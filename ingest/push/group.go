@@ -11,7 +11,6 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
 	"github.com/barograph-db/barograph/ingest/push/groups"
-	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -51,7 +50,7 @@ type group struct {
 
 	view *view
 	// dropped counts the series that each rule of the view drops, while a push is read; otherwise it is nil. lastDropped
-	// has them for the last push under this view.
+	// has them for the last push under this view. Those that the view's job drops are under relabeling.Kept.
 	dropped, lastDropped map[int]int
 	members              []*member // in the order in which they came
 	fresh                []member  // room for more
@@ -181,7 +180,7 @@ func (g *group) find(index map[ingest.Key]*member, pushed *exposition.Series) (*
 
 func (g *group) findIn(v *view, index map[ingest.Key]*member, pushed *exposition.Series) (*member, error) {
 	s, rule, err := v.outcome(g.hasher, pushed, g.scope)
-	if rule != relabeling.Kept && g.dropped != nil {
+	if s == nil && err == nil && g.dropped != nil {
 		g.dropped[rule]++
 	}
 	if s == nil || err != nil {

@@ -53,6 +53,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		q.Fail(err)
 		return
 	}
+	q.ReportDropped(res.Dropped)
 	if status := res.Rejections.Status(); status != 0 {
 		q.Text(status, res.Rejections.String())
 		return

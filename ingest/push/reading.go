@@ -10,6 +10,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/exposition"
+	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -135,7 +136,7 @@ func (g *group) read(b body, n names) (s *shape, samples *exposition.Samples, sa
 	if err = cmp.Or(r.violation, err); err != nil {
 		return nil, nil, false, err
 	}
-	if g.view.rules != nil {
+	if g.view.rules != nil || !g.view.plain() {
 		g.dropped = map[int]int{}
 	}
 	s, err = g.shape(samples, found, b.replaces)
@@ -157,8 +158,18 @@ func (g *group) read(b body, n names) (s *shape, samples *exposition.Samples, sa
 // countDropped counts the samples that relabeling drops of a push like the last one.
 func (g *group) countDropped() {
 	for rule, n := range g.lastDropped {
-		g.view.rules.Count(rule, n)
+		if rule != relabeling.Kept {
+			g.view.rules.Count(rule, n)
+		}
 	}
+}
+
+// droppedSamples returns how many samples all relabeling drops of a push like the last one.
+func (g *group) droppedSamples() (sum int) {
+	for _, n := range g.lastDropped {
+		sum += n
+	}
+	return sum
 }
 
 // holds reports whether a push of this shape needs no check: that of a post looked at the other families.

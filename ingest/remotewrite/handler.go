@@ -97,6 +97,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		q.Fail(err)
 		return
 	}
+	q.ReportDropped(res.Dropped)
 	if v == v2 {
 		// Samples that are left out on purpose count: Prometheus treats a response without any as a failure.
 		res.Written.Add(res.Deduplicated)

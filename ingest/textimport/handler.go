@@ -41,6 +41,7 @@ type response struct {
 type data struct {
 	Lines     int64      `json:"lines"`
 	Samples   int        `json:"samples"`
+	Dropped   int        `json:"dropped"` // samples, by relabeling
 	Exemplars int        `json:"exemplars"`
 	Metadata  int        `json:"metadata"`
 	Rejected  []rejected `json:"rejected"`
@@ -68,7 +69,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	err := h.run(q, w, r, im)
 	a := response{Status: "success", Data: data{
 		Lines: im.line, Samples: im.result.Written.Samples, Exemplars: im.result.Written.Exemplars,
-		Metadata: im.result.Written.Metadata, Rejected: []rejected{},
+		Metadata: im.result.Written.Metadata, Dropped: im.result.Dropped.Samples, Rejected: []rejected{},
 	}}
 	for _, rej := range im.result.Rejections {
 		a.Data.Rejected = append(a.Data.Rejected, rejected{

@@ -165,7 +165,7 @@ func (im *importer) flush(ctx context.Context) error {
 	res, err := im.append(ctx)
 	if err == nil {
 		im.result.Written.Add(res.Written)
-		im.result.Written.Add(res.Dropped)
+		im.result.Dropped.Add(res.Dropped)
 		im.result.Rejections.Merge(res.Rejections)
 	}
 	im.batch.Reset()

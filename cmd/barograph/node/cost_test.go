@@ -185,7 +185,7 @@ receive_relabel_configs:
 	resp, _ := r.do(http.MethodPost, "/api/v1/write", string(snappy.Encode(nil, v2)),
 		"Content-Type", "application/x-protobuf;proto=io.prometheus.write.v2.Request", "Content-Encoding", "snappy")
 	require.Equal(t, "2", resp.Header.Get("X-Prometheus-Remote-Write-Samples-Written"))
-	require.Contains(t, r.ok(http.MethodPost, "/api/v1/import/prometheus", "watched 1\nimported_m{pod=\"a\"} 1\nimported_m{pod=\"b\"} 1\n"), `"samples":3`)
+	require.Contains(t, r.ok(http.MethodPost, "/api/v1/import/prometheus", "watched 1\nimported_m{pod=\"a\"} 1\nimported_m{pod=\"b\"} 1\n"), `"samples":2,"dropped":1`)
 	gauge := func(name string) string {
 		return fmt.Sprintf(`{"name": %q, "gauge": {"dataPoints": [{"timeUnixNano": "%d000000", "asInt": "1"}]}}`, name, now)
 	}
