@@ -37,8 +37,8 @@ type backfill struct {
 	files      []string
 
 	node     *rulesNode
+	store    *resultStore
 	progress *progress
-	samples  int64
 	stderr   io.Writer
 	printed  map[string]bool // the notes about annotations
 }
@@ -68,15 +68,35 @@ func (b *backfill) run(s streams) error {
 	if err != nil {
 		return err
 	}
+	var step time.Duration
+	if b.step != "" {
+		if step, err = parseStep(b.step); err != nil {
+			return err
+		}
+	}
+
 	if b.node, err = newRulesNode(&b.target); err != nil {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	groups, err := b.groups(ctx, s)
+
+	config, err := b.node.config(ctx)
+	if errors.As(err, new(deniedError)) {
+		fmt.Fprintln(s.err, "barograph: note: this user may not read the server's configuration, so groups that do not set "+
+			"interval and query_offset get the defaults, 1m and 0s")
+	} else if err != nil {
+		return err
+	}
+	groups, err := b.groups(s, config, step)
 	if err != nil {
 		return err
 	}
+	if b.store, err = openResultStore(ctx, s, b.node, config, from); err != nil {
+		return err
+	}
+	defer b.store.close()
+
 	b.stderr, b.printed = s.err, map[string]bool{}
 	b.progress = &progress{start: time.Now(), text: func(n int64) string { return fmt.Sprint(n, " evaluations") }}
 	for _, g := range groups {
@@ -85,7 +105,11 @@ func (b *backfill) run(s streams) error {
 	endBar := b.progress.show(s.err)
 	reached, err := b.all(ctx, groups, from, to)
 	endBar()
-	fmt.Fprintf(s.out, "wrote %d samples of %d evaluations in %s\n", b.samples, b.progress.sent.Load(), time.Since(b.progress.start).Round(time.Millisecond))
+
+	fmt.Fprintf(s.out, "wrote %d samples of %d evaluations in %s\n", b.store.stored, b.progress.sent.Load(), time.Since(b.progress.start).Round(time.Millisecond))
+	if b.store.expired > 0 {
+		fmt.Fprintf(s.out, "skipped %s that the server's retention rules do not keep\n", counted(b.store.expired, "sample"))
+	}
 	if err != nil {
 		if ctx.Err() != nil {
 			err = errors.New("interrupted")
@@ -114,23 +138,15 @@ func (b *backfill) bounds(now time.Time) (from, to int64, err error) {
 	return start.UnixMilli(), end.UnixMilli(), nil
 }
 
-// groups reads the rule files as the server would, without alerting rules.
-func (b *backfill) groups(ctx context.Context, s streams) (out []*pastGroup, err error) {
-	var step time.Duration
-	if b.step != "" {
-		if step, err = parseStep(b.step); err != nil {
-			return nil, err
-		}
+// groups reads the rule files as the server would, without alerting rules. config is nil if the user may not read it. A step
+// other than 0 replaces the interval of all groups.
+func (b *backfill) groups(s streams, config *serverConfig, step time.Duration) (out []*pastGroup, err error) {
+	// The server checks the features itself.
+	o := rules.Options{Parser: querier.NewParser(querier.Features()), Interval: time.Minute}
+	if config != nil {
+		o.Interval, o.QueryOffset = time.Duration(config.Global.Interval), time.Duration(config.Global.Offset)
 	}
-	o := rules.Options{Parser: querier.NewParser(querier.Features())} // The server checks the features itself.
-	o.Interval, o.QueryOffset, err = b.node.ruleDefaults(ctx)
-	if errors.As(err, new(deniedError)) {
-		o.Interval = time.Minute
-		fmt.Fprintln(s.err, "barograph: note: this user may not read the server's configuration, so groups that do not set "+
-			"interval and query_offset get the defaults, 1m and 0s")
-	} else if err != nil {
-		return nil, err
-	}
+
 	for _, path := range b.files {
 		namespace := b.namespace
 		if namespace == "" {
@@ -223,11 +239,8 @@ func (b *backfill) rule(ctx context.Context, g *pastGroup, r *pastRule, from, un
 	if err != nil {
 		return err
 	}
-	if err := b.node.write(ctx, all); err != nil {
+	if err := b.store.write(ctx, all); err != nil {
 		return err
-	}
-	for _, s := range all {
-		b.samples += int64(len(s.Samples))
 	}
 	b.progress.sent.Add(steps)
 	return nil

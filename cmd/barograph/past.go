@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/prometheus/prompb"
 
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // pastGroup is a group that is evaluated over the past.
@@ -101,7 +102,7 @@ func (r *pastRule) named(m model.Metric) (string, []prompb.Label) {
 	for name, v := range m {
 		b.Set(string(name), string(v))
 	}
-	b.Set(model.MetricNameLabel, r.Name)
+	b.Set(model.MetricNameLabel, r.Name).Del(series.TemporalityLabel) // Resampled deltas do not add up.
 	r.Labels.Range(func(l labels.Label) { b.Set(l.Name, l.Value) })
 	ls := b.Labels()
 	var out []prompb.Label

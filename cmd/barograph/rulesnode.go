@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/klauspost/compress/s2"
@@ -18,6 +20,7 @@ import (
 	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/storage/backoff"
 )
 
@@ -26,8 +29,12 @@ import (
 type rulesNode struct {
 	api      v1.API
 	client   *http.Client
+	base     *url.URL
 	writeURL string
 	wait     time.Duration // before the first retry; it doubles with each one
+
+	// These count what the server's relabeling has dropped of all writes.
+	droppedSamples, droppedExemplars atomic.Int64
 }
 
 func newRulesNode(t *target) (*rulesNode, error) {
@@ -45,7 +52,7 @@ func newRulesNode(t *target) (*rulesNode, error) {
 	}
 	return &rulesNode{
 		api: v1.NewAPI(apiClient{client}), client: &http.Client{Transport: rt, Timeout: time.Minute},
-		writeURL: base.JoinPath("/api/v1/write").String(), wait: time.Second,
+		base: base, writeURL: base.JoinPath("/api/v1/write").String(), wait: time.Second,
 	}, nil
 }
 
@@ -106,11 +113,21 @@ func (n *rulesNode) query(ctx context.Context, expr string, r v1.Range) (result 
 	return result, err
 }
 
-// ruleDefaults returns the interval and the query offset for groups without their own. The error wraps a deniedError if
-// the user may not read the configuration.
-func (n *rulesNode) ruleDefaults(ctx context.Context) (interval, offset time.Duration, err error) {
+// serverConfig is what a backfill needs of the server's configuration.
+type serverConfig struct {
+	// Global has the interval and the query offset for groups without their own.
+	Global struct {
+		Interval model.Duration `yaml:"evaluation_interval"`
+		Offset   model.Duration `yaml:"rule_query_offset"`
+	}
+	ReceiveRules []yaml.Node `yaml:"receive_relabel_configs"`
+	RemoteWrite  []yaml.Node `yaml:"remote_write"`
+}
+
+// config returns the server's configuration. The error wraps a deniedError if the user may not read it.
+func (n *rulesNode) config(ctx context.Context) (*serverConfig, error) {
 	var config v1.ConfigResult
-	err = n.try(ctx, func(ctx context.Context) (err error) {
+	err := n.try(ctx, func(ctx context.Context) (err error) {
 		config, err = n.api.Config(ctx)
 		if isDenied(err) {
 			return lastingError{error: deniedError{saidBy(err)}}
@@ -121,19 +138,15 @@ func (n *rulesNode) ruleDefaults(ctx context.Context) (interval, offset time.Dur
 		}
 		return saidBy(err)
 	})
-	var c struct {
-		Global struct {
-			Interval model.Duration `yaml:"evaluation_interval"`
-			Offset   model.Duration `yaml:"rule_query_offset"`
-		}
-	}
+
+	var c serverConfig
 	if err == nil {
 		err = yaml.Unmarshal([]byte(config.YAML), &c)
 	}
 	if err != nil {
-		return 0, 0, fmt.Errorf("read the server's configuration: %w", err)
+		return nil, fmt.Errorf("read the server's configuration: %w", err)
 	}
-	return time.Duration(c.Global.Interval), time.Duration(c.Global.Offset), nil
+	return &c, nil
 }
 
 // maxSamplesSent is the most samples of one request.
@@ -189,6 +202,10 @@ func (n *rulesNode) post(ctx context.Context, header http.Header, body []byte) e
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxReply))
 	if err != nil {
 		return fmt.Errorf("write: %w", err)
+	}
+	if resp.StatusCode/100 == 2 || resp.StatusCode == http.StatusBadRequest { // Such a request is not sent again.
+		n.droppedSamples.Add(droppedCount(resp, intake.SamplesDroppedHeader))
+		n.droppedExemplars.Add(droppedCount(resp, intake.ExemplarsDroppedHeader))
 	}
 	if resp.StatusCode/100 == 2 {
 		return nil
