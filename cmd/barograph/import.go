@@ -226,8 +226,9 @@ func postText(client *http.Client, req *http.Request) (*http.Response, []byte, e
 type importReply struct {
 	Error string `json:"error"`
 	Data  struct {
-		Lines    int64 `json:"lines"`
-		Samples  int64 `json:"samples"`
+		Lines    int64  `json:"lines"`
+		Samples  int64  `json:"samples"`
+		Dropped  *int64 `json:"dropped"` // Release 0.4.0 omits it, and counts these samples as stored.
 		Rejected []struct {
 			ID      string `json:"id"`
 			Message string `json:"message"`
@@ -244,6 +245,11 @@ func reportImport(s streams, resp *http.Response, reply []byte, chunks bulk.Resu
 		return fmt.Errorf("import: the server answered %s: %s", resp.Status, strings.TrimSpace(string(reply)))
 	}
 	fmt.Fprintf(s.out, "stored %s of %s\n", counted(r.Data.Samples+chunks.Samples, "sample"), counted(r.Data.Lines, "line"))
+	if r.Data.Dropped != nil {
+		printDropped(s.out, *r.Data.Dropped, "sample")
+	} else if r.Data.Samples > 0 {
+		fmt.Fprintln(s.out, "this number includes any samples that relabeling dropped, since the server's release does not count them")
+	}
 	told := false // in the list already
 	for _, rej := range r.Data.Rejected {
 		told = told || strings.Contains(r.Error, rej.First)

@@ -143,10 +143,17 @@ func (f *dirFlags) options(extra []string) (o dirimport.Options, _ error) {
 }
 
 // importDirs sends the data directories of Barograph or Prometheus in opts.Paths, or the samples of opts.Source.
-func importDirs(s streams, t *target, opts dirimport.Options) (err error) {
-	if opts.Server, err = importServer(t); err != nil {
+func importDirs(s streams, t *target, opts dirimport.Options) error {
+	node, err := newRulesNode(t)
+	if err != nil {
 		return err
 	}
+	defer func() { // Chunks are not relabeled, but what is sent by remote write is.
+		printDropped(s.out, node.droppedSamples.Load(), "sample")
+		printDropped(s.out, node.droppedExemplars.Load(), "exemplar")
+	}()
+
+	opts.Server = importServer(node)
 	opts.Out, opts.Err = s.out, aboveBar{s.err}
 	opts.Progress = func(total int64) (func(int64), func()) {
 		return showCount(s, total, "samples")
@@ -161,14 +168,9 @@ func importDirs(s streams, t *target, opts dirimport.Options) (err error) {
 }
 
 // importServer adapts the command line's client to package dirimport.
-func importServer(t *target) (dirimport.Server, error) {
-	node, err := newRulesNode(t)
-	if err != nil {
-		return dirimport.Server{}, err
-	}
-	base, err := t.base()
+func importServer(node *rulesNode) dirimport.Server {
 	return dirimport.Server{
-		URL: base, Client: &http.Client{Transport: node.client.Transport},
+		URL: node.base, Client: &http.Client{Transport: node.client.Transport},
 		Write: func(ctx context.Context, request dirimport.WriteRequest) error {
 			err := node.send(ctx, request)
 			if lasting, ok := errors.AsType[lastingError](err); ok && lasting.status == http.StatusBadRequest {
@@ -194,5 +196,5 @@ func importServer(t *target) (dirimport.Server, error) {
 			}
 			return all, err
 		},
-	}, err
+	}
 }

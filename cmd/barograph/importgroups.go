@@ -24,6 +24,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
@@ -105,10 +106,11 @@ func importGroups(s streams, t *target, text []byte) error {
 	defer stop()
 	client := &http.Client{Transport: rt, Timeout: time.Minute}
 	pushed, newer, failed := 0, 0, 0
+	var dropped int64
 	for _, members := range answer.Data {
 		g, err := groupOf(members)
 		if err == nil {
-			err = g.push(ctx, client, base)
+			err = g.push(ctx, client, base, &dropped)
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -125,6 +127,7 @@ func importGroups(s streams, t *target, text []byte) error {
 		}
 	}
 	fmt.Fprintf(s.out, "pushed %d groups\n", pushed)
+	printDropped(s.out, dropped, "sample")
 	if newer > 0 {
 		fmt.Fprintf(s.out, "skipped %d groups that have a newer push on the server\n", newer)
 	}
@@ -134,8 +137,8 @@ func importGroups(s streams, t *target, text []byte) error {
 	return nil
 }
 
-// push replaces the group on a server.
-func (g savedGroup) push(ctx context.Context, client *http.Client, base *url.URL) error {
+// push replaces the group on a server. It adds the number of samples that relabeling has dropped to dropped.
+func (g savedGroup) push(ctx context.Context, client *http.Client, base *url.URL, dropped *int64) error {
 	format := expfmt.NewFormat(expfmt.TypeProtoDelim)
 	var body bytes.Buffer
 	encoder := expfmt.NewEncoder(&body, format.WithEscapingScheme(model.NoEscaping))
@@ -159,6 +162,7 @@ func (g savedGroup) push(ctx context.Context, client *http.Client, base *url.URL
 	}
 	defer resp.Body.Close()
 	reply, _ := io.ReadAll(io.LimitReader(resp.Body, maxReply)) // The status is enough.
+	*dropped += droppedCount(resp, intake.SamplesDroppedHeader)
 	switch resp.StatusCode {
 	case http.StatusOK, http.StatusAccepted:
 		return nil
