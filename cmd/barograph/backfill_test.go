@@ -212,9 +212,9 @@ func TestTryAgain(t *testing.T) {
 	one := []prompb.TimeSeries{{Samples: []prompb.Sample{{Value: 1}}}}
 	require.NoError(t, n.write(t.Context(), one))
 	require.Equal(t, int64(3), asked.Load())
-	n.writeURL += "\x00"
+	n.client.URL.Host += "\x00"
 	require.Error(t, n.write(t.Context(), one))
-	n.client.CloseIdleConnections()
+	n.client.HTTP.CloseIdleConnections()
 }
 
 func TestPastSeries(t *testing.T) {

@@ -205,8 +205,9 @@ func importFile(s streams, t *target, u upload) error {
 
 // importCounts is the data of the server's response to an import.
 type importCounts struct {
-	Lines    int64 `json:"lines"`
-	Samples  int64 `json:"samples"`
+	Lines    int64  `json:"lines"`
+	Samples  int64  `json:"samples"`
+	Dropped  *int64 `json:"dropped"` // Release 0.4.0 omits it, and counts these samples as stored.
 	Rejected []struct {
 		ID      string `json:"id"`
 		Message string `json:"message"`
@@ -222,6 +223,11 @@ func reportImport(s streams, resp *apiclient.Response, chunks bulk.Result) error
 		return fmt.Errorf("import: the server answered %s: %s", resp.Status, resp.Text())
 	}
 	fmt.Fprintf(s.out, "stored %s of %s\n", counted(r.Data.Samples+chunks.Samples, "sample"), counted(r.Data.Lines, "line"))
+	if r.Data.Dropped != nil {
+		printDropped(s.out, *r.Data.Dropped, "sample")
+	} else if r.Data.Samples > 0 {
+		fmt.Fprintln(s.out, "this number includes any samples that relabeling dropped, since the server's release does not count them")
+	}
 	told := false // in the list already
 	for _, rej := range r.Data.Rejected {
 		told = told || strings.Contains(r.Error, rej.First)

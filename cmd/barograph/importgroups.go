@@ -24,6 +24,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
@@ -100,10 +101,11 @@ func importGroups(s streams, t *target, text []byte) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	pushed, newer, failed := 0, 0, 0
+	var dropped int64
 	for _, members := range answer.Data {
 		g, err := groupOf(members)
 		if err == nil {
-			err = g.push(ctx, client)
+			err = g.push(ctx, client, &dropped)
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -120,6 +122,7 @@ func importGroups(s streams, t *target, text []byte) error {
 		}
 	}
 	fmt.Fprintf(s.out, "pushed %d groups\n", pushed)
+	printDropped(s.out, dropped, "sample")
 	if newer > 0 {
 		fmt.Fprintf(s.out, "skipped %d groups that have a newer push on the server\n", newer)
 	}
@@ -129,8 +132,8 @@ func importGroups(s streams, t *target, text []byte) error {
 	return nil
 }
 
-// push replaces the group on a server.
-func (g savedGroup) push(ctx context.Context, client *apiclient.Client) error {
+// push replaces the group on a server. It adds the number of samples that relabeling has dropped to dropped.
+func (g savedGroup) push(ctx context.Context, client *apiclient.Client, dropped *int64) error {
 	format := expfmt.NewFormat(expfmt.TypeProtoDelim)
 	var body bytes.Buffer
 	encoder := expfmt.NewEncoder(&body, format.WithEscapingScheme(model.NoEscaping))
@@ -145,6 +148,7 @@ func (g savedGroup) push(ctx context.Context, client *apiclient.Client) error {
 	if resp == nil { // Otherwise the status is enough, even if the body could not be read.
 		return err
 	}
+	*dropped += droppedCount(resp.Header, intake.SamplesDroppedHeader)
 	switch resp.StatusCode {
 	case http.StatusOK, http.StatusAccepted:
 		return nil

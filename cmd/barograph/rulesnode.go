@@ -5,48 +5,43 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/klauspost/compress/s2"
-	"github.com/prometheus/client_golang/api"
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/prompb"
 	writev2 "github.com/prometheus/prometheus/prompb/io/prometheus/write/v2"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // rulesNode is the server that rules are evaluated against. It is read by range queries, and written to by remote
 // write. Temporary errors are retried.
 type rulesNode struct {
-	api      v1.API
-	client   *http.Client
-	writeURL string
-	wait     time.Duration // before the first retry; it doubles with each one
+	api    v1.API
+	client *apiclient.Client
+	wait   time.Duration // before the first retry; it doubles with each one
+
+	// These count what the server's relabeling has dropped of all writes.
+	droppedSamples, droppedExemplars atomic.Int64
 }
 
 func newRulesNode(t *target) (*rulesNode, error) {
-	base, err := t.base()
+	client, err := t.client()
 	if err != nil {
 		return nil, err
 	}
-	rt, err := t.transport()
-	if err != nil {
-		return nil, err
-	}
-	client, err := api.NewClient(api.Config{Address: base.String(), RoundTripper: rt})
+	queries, err := client.Prometheus()
 	if err != nil {
 		return nil, fmt.Errorf("--url: %w", err)
 	}
-	return &rulesNode{
-		api: v1.NewAPI(apiClient{client}), client: &http.Client{Transport: rt, Timeout: time.Minute},
-		writeURL: base.JoinPath("/api/v1/write").String(), wait: time.Second,
-	}, nil
+	return &rulesNode{api: v1.NewAPI(queries), client: client, wait: time.Second}, nil
 }
 
 // lastingError is an error that would occur again.
@@ -64,16 +59,13 @@ const trials = 5
 // try calls do until it succeeds, fails permanently, or has failed too often.
 func (n *rulesNode) try(ctx context.Context, do func(context.Context) error) error {
 	delays := backoff.Policy{Initial: n.wait, Max: n.wait << trials}
-	for trial := 1; ; trial++ {
-		err := do(ctx)
-		var lasting lastingError
-		if err == nil || errors.As(err, &lasting) || trial == trials {
-			return err
+	attempt := func() error { return do(ctx) }
+	return backoff.Retry(ctx, attempt, func(failures int, err error) (time.Duration, error) {
+		if errors.As(err, new(lastingError)) || failures == trials {
+			return 0, err
 		}
-		if !backoff.Sleep(ctx, delays.Delay(trial)) {
-			return ctx.Err()
-		}
-	}
+		return delays.Delay(failures), nil
+	})
 }
 
 // rangeResult is the result of a range query, with its annotations.
@@ -88,8 +80,8 @@ func (n *rulesNode) query(ctx context.Context, expr string, r v1.Range) (result 
 		v, warnings, infos, err := n.api.QueryRange(ctx, expr, r)
 		var refused *v1.Error
 		if errors.As(err, &refused) {
-			err = fmt.Errorf("query: %w", saidBy(err))
-			if refused.Type == v1.ErrBadData || refused.Type == v1.ErrExec || isDenied(refused) {
+			err = fmt.Errorf("query: %w", apiclient.WithDetail(err))
+			if refused.Type == v1.ErrBadData || refused.Type == v1.ErrExec || apiclient.IsDenied(refused) {
 				return lastingError{error: err}
 			}
 		}
@@ -106,34 +98,40 @@ func (n *rulesNode) query(ctx context.Context, expr string, r v1.Range) (result 
 	return result, err
 }
 
-// ruleDefaults returns the interval and the query offset for groups without their own. The error wraps a deniedError if
-// the user may not read the configuration.
-func (n *rulesNode) ruleDefaults(ctx context.Context) (interval, offset time.Duration, err error) {
+// serverConfig is what a backfill needs of the server's configuration.
+type serverConfig struct {
+	// Global has the interval and the query offset for groups without their own.
+	Global struct {
+		Interval model.Duration `yaml:"evaluation_interval"`
+		Offset   model.Duration `yaml:"rule_query_offset"`
+	}
+	ReceiveRules []yaml.Node `yaml:"receive_relabel_configs"`
+	RemoteWrite  []yaml.Node `yaml:"remote_write"`
+}
+
+// config returns the server's configuration. The error wraps a deniedError if the user may not read it.
+func (n *rulesNode) config(ctx context.Context) (*serverConfig, error) {
 	var config v1.ConfigResult
-	err = n.try(ctx, func(ctx context.Context) (err error) {
+	err := n.try(ctx, func(ctx context.Context) (err error) {
 		config, err = n.api.Config(ctx)
-		if isDenied(err) {
-			return lastingError{error: deniedError{saidBy(err)}}
+		if apiclient.IsDenied(err) {
+			return lastingError{error: deniedError{apiclient.WithDetail(err)}}
 		}
 		var refused *v1.Error
 		if errors.As(err, &refused) && refused.Type == v1.ErrClient {
-			return lastingError{error: saidBy(err)}
+			return lastingError{error: apiclient.WithDetail(err)}
 		}
-		return saidBy(err)
+		return apiclient.WithDetail(err)
 	})
-	var c struct {
-		Global struct {
-			Interval model.Duration `yaml:"evaluation_interval"`
-			Offset   model.Duration `yaml:"rule_query_offset"`
-		}
-	}
+
+	var c serverConfig
 	if err == nil {
 		err = yaml.Unmarshal([]byte(config.YAML), &c)
 	}
 	if err != nil {
-		return 0, 0, fmt.Errorf("read the server's configuration: %w", err)
+		return nil, fmt.Errorf("read the server's configuration: %w", err)
 	}
-	return time.Duration(c.Global.Interval), time.Duration(c.Global.Offset), nil
+	return &c, nil
 }
 
 // maxSamplesSent is the most samples of one request.
@@ -176,24 +174,19 @@ func (n *rulesNode) send(ctx context.Context, request writeRequest) error {
 }
 
 func (n *rulesNode) post(ctx context.Context, header http.Header, body []byte) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, n.writeURL, bytes.NewReader(body))
-	if err != nil {
-		return lastingError{error: err}
-	}
-	req.Header = header
-	resp, err := n.client.Do(req)
+	request := apiclient.Request{Method: http.MethodPost, Path: "/api/v1/write", Header: header, Body: bytes.NewReader(body)}
+	resp, err := n.client.Do(ctx, request, apiclient.Limits{})
 	if err != nil {
 		return fmt.Errorf("write: %w", err)
 	}
-	defer resp.Body.Close()
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxReply))
-	if err != nil {
-		return fmt.Errorf("write: %w", err)
+	if resp.OK() || resp.StatusCode == http.StatusBadRequest { // Such a request is not sent again.
+		n.droppedSamples.Add(droppedCount(resp.Header, intake.SamplesDroppedHeader))
+		n.droppedExemplars.Add(droppedCount(resp.Header, intake.ExemplarsDroppedHeader))
 	}
-	if resp.StatusCode/100 == 2 {
+	if resp.OK() {
 		return nil
 	}
-	err = fmt.Errorf("write: the server answered %s: %s", resp.Status, strings.TrimSpace(string(answer)))
+	err = fmt.Errorf("write: the server answered %s: %s", resp.Status, resp.Text())
 	if resp.StatusCode/100 == 4 && resp.StatusCode != http.StatusTooManyRequests {
 		return lastingError{err, resp.StatusCode}
 	}

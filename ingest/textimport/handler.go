@@ -35,6 +35,7 @@ func New(next ingest.Appender, in *intake.Intake) *Handler {
 type data struct {
 	Lines     int64      `json:"lines"`
 	Samples   int        `json:"samples"`
+	Dropped   int        `json:"dropped"` // samples, by relabeling
 	Exemplars int        `json:"exemplars"`
 	Metadata  int        `json:"metadata"`
 	Rejected  []rejected `json:"rejected"`
@@ -62,7 +63,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	err := h.run(q, w, r, im)
 	counts := data{
 		Lines: im.line, Samples: im.result.Written.Samples, Exemplars: im.result.Written.Exemplars,
-		Metadata: im.result.Written.Metadata, Rejected: []rejected{},
+		Metadata: im.result.Written.Metadata, Dropped: im.result.Dropped.Samples, Rejected: []rejected{},
 	}
 	for _, rej := range im.result.Rejections {
 		counts.Rejected = append(counts.Rejected, rejected{

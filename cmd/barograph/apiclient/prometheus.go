@@ -25,15 +25,15 @@ func (c *Client) Prometheus() (api.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return PrometheusClient{client}, nil
+	return prometheusClient{client}, nil
 }
 
-// PrometheusClient stops Prometheus' library from repeating a POST as a GET after a 403, which it does because some proxies forbid
+// prometheusClient stops Prometheus' library from repeating a POST as a GET after a 403, which it does because some proxies forbid
 // POST. That is pointless if the node has refused the user.
-type PrometheusClient struct{ api.Client }
+type prometheusClient struct{ api.Client }
 
 // Do sends a request.
-func (c PrometheusClient) Do(ctx context.Context, req *http.Request) (*http.Response, []byte, error) {
+func (c prometheusClient) Do(ctx context.Context, req *http.Request) (*http.Response, []byte, error) {
 	resp, body, err := c.Client.Do(ctx, req)
 	if err == nil && resp.StatusCode == http.StatusForbidden && bytes.HasSuffix(body, []byte(otherUserRemedy)) {
 		return nil, nil, &v1.Error{Type: v1.ErrClient, Msg: "client error: 403", Detail: string(body)}
