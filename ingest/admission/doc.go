@@ -31,9 +31,14 @@
 // gets a fifth of the admitted samples. Within each class, users get equal numbers of samples, and each user's requests stay
 // in order.
 //
-// A request is refused with ingest.Overloaded after maxWait, which is short because Prometheus drops the samples that it cannot
-// flush within a minute when it reshards. Waiting requests hold memory. When that is scarce, each new one displaces the newest
-// request of the user who has the most waiting in the larger class.
+// # Refusals
+//
+// A request is refused with ingest.Overloaded after three seconds, or earlier if its context has a deadline (maxWait). The
+// answer has to arrive before the sender's timeout, on which some senders drop their samples. Waiting requests hold memory. When
+// that is scarce, each new one displaces the newest request of the user who has the most waiting in the larger class.
+//
+// A refused request has been decoded, which costs about a fifth as much as storing it. DelayRefusals therefore limits how often
+// a sender can be refused, whether or not it obeys Retry-After.
 //
 // All methods are safe for concurrent use.
 package admission

@@ -10,13 +10,17 @@ import (
 )
 
 const (
-	// maxWait is how long a request waits before it is refused, and retryAfter how long its sender should then pause.
-	maxWait, retryAfter = 5 * time.Second, 2 * time.Second
+	// senderTimeout is the shortest default timeout of common senders, that of the OpenTelemetry Collector.
+	senderTimeout = 5 * time.Second
+	// retryAfter is how long the sender of a request that has waited in vain should pause.
+	retryAfter = 2 * time.Second
+	// idleAfter is the time without writes after which the window returns to its initial size.
+	idleAfter = 5 * time.Second
 	// A peer may take longer by allowancePerWait times a wait on this node, up to maxAllowance.
 	allowancePerWait, maxAllowance = 4, 5 * time.Second
 	// Background work is slower by the factor slowdown until yieldFor after a request has waited.
 	slowdown, yieldFor = 10, time.Second
-	// The node counts as overloaded for overloadedFor after a request has waited for longWait, or was refused.
+	// The node counts as overloaded for overloadedFor after a request has waited for longWait, or in vain.
 	longWait, overloadedFor = time.Second, 10 * time.Second
 )
 
@@ -77,12 +81,16 @@ func (g *Gate) allowanceLocked() time.Duration {
 
 // Slowdown returns the factor by which background work should be slower now: 1, unless writes are waiting.
 func (g *Gate) Slowdown() int {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.queuedLocked() {
+	if g.queued() {
 		return slowdown
 	}
 	return 1
+}
+
+func (g *Gate) queued() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.queuedLocked()
 }
 
 // queuedLocked reports whether requests are waiting, or were a moment ago.
@@ -100,48 +108,73 @@ func (g *Gate) tryEnter(samples int) bool {
 	return true
 }
 
-// wait returns nil once w is admitted.
-func (g *Gate) wait(ctx context.Context, w *waiter) error {
-	began := time.Now()
-	w.verdict = make(chan bool, 1)
-	g.mu.Lock()
-	g.mu.queue.add(w)
-	if g.advanceLocked(); w.element != nil && g.opts.MemoryScarce() {
-		g.mu.queue.shed().verdict <- false
+// maxWait returns how long a request may wait from now on: three fifths of the time until its sender gives up. The rest is
+// for the write, if the request is admitted at the last moment, and for the network.
+func maxWait(ctx context.Context) time.Duration {
+	left := senderTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		left = min(left, max(time.Until(deadline), 0))
 	}
-	g.mu.Unlock()
+	return left * 3 / 5
+}
 
-	timeout := time.NewTimer(maxWait)
+// wait returns nil once w is admitted, and otherwise an error with the reason ingest.Overloaded.
+func (g *Gate) wait(ctx context.Context, w *waiter) error {
+	began, limit := time.Now(), maxWait(ctx)
+	g.enqueue(w)
+
+	timeout := time.NewTimer(limit)
 	defer timeout.Stop()
-	var admitted bool
+	var admitted, timedOut bool
 	select {
 	case admitted = <-w.verdict:
 	case <-timeout.C:
-		admitted = g.withdraw(w)
+		admitted, timedOut = g.withdraw(w), true
 	case <-ctx.Done():
-		if admitted = g.withdraw(w); !admitted {
-			return context.Cause(ctx)
-		}
+		admitted = g.withdraw(w)
 	}
+	g.recordWait(w.class, time.Since(began), admitted)
 
-	now := time.Now()
-	waited := now.Sub(began)
-	g.metrics.wait[w.class].Observe(waited.Seconds())
-	g.mu.Lock()
-	if g.mu.waited = now; !admitted || waited >= longWait {
-		g.mu.overloaded = now
-	}
-	g.mu.Unlock()
-	if admitted {
+	switch {
+	case admitted:
 		return nil
-	}
-	g.metrics.refused[w.class].Inc()
-	if waited < maxWait {
+	case ctx.Err() != nil:
+		g.metrics.abandoned[w.class].Inc()
+		return &ingest.Error{Reason: ingest.Overloaded, Detail: "the sender stopped waiting", Err: context.Cause(ctx)}
+	case timedOut:
+		g.metrics.refused[w.class].Inc()
+		err := ingest.Errorf(ingest.Overloaded, "the request has waited for %s", limit.Round(time.Millisecond))
+		err.RetryAfter = retryAfter
+		return err
+	default:
+		g.metrics.refused[w.class].Inc()
 		return ingest.Errorf(ingest.Overloaded, "waiting requests have used up their share of in_flight_bytes")
 	}
-	e := ingest.Errorf(ingest.Overloaded, "the request has waited for %s", maxWait)
-	e.RetryAfter = retryAfter
-	return e
+}
+
+// enqueue adds w to the queue. If w has to wait and memory is scarce, it refuses one request, which may be w itself.
+func (g *Gate) enqueue(w *waiter) {
+	w.verdict = make(chan bool, 1)
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.mu.queue.add(w)
+	g.advanceLocked()
+	if w.element != nil && g.opts.MemoryScarce() {
+		g.mu.queue.shed().verdict <- false
+	}
+}
+
+// recordWait records that a request has left the queue.
+func (g *Gate) recordWait(c class, waited time.Duration, admitted bool) {
+	g.metrics.wait[c].Observe(waited.Seconds())
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.mu.waited = time.Now()
+	if !admitted || waited >= longWait {
+		g.mu.overloaded = g.mu.waited
+	}
 }
 
 // withdraw takes w out of the queue, and reports whether it has been admitted meanwhile.
@@ -173,7 +206,7 @@ func (g *Gate) leave(samples int, began time.Time) {
 // advanceLocked adjusts the window if that is due, and admits the requests that fit.
 func (g *Gate) advanceLocked() {
 	if now := time.Now(); now.Sub(g.mu.adjusted) >= adjustInterval {
-		if now.Sub(g.mu.adjusted) > maxWait && g.mu.inFlight == 0 { // The node was idle.
+		if now.Sub(g.mu.adjusted) > idleAfter && g.mu.inFlight == 0 {
 			g.mu.window.size = g.mu.window.initial
 		}
 		g.mu.window.adjust(now, g.meter.delay(now), g.mu.inFlight, g.mu.interval)

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
@@ -230,27 +231,87 @@ func TestExemptWorkDoesNotStarveClients(t *testing.T) {
 	})
 }
 
-func TestRefusal(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		stuck, heard := make(chan struct{}), 0
-		a := Appender{Gate: New(Options{Window: 100}), Hear: func(context.Context, *ingest.Batch) { heard++ }}
-		a.Next = appendFunc(func(context.Context, *ingest.Batch) (ingest.Result, error) {
-			<-stuck
-			return ingest.Result{}, nil
-		})
-		go func() { _, _ = a.Append(t.Context(), batch(100, 0)) }()
-		synctest.Wait()
-		require.Zero(t, heard)
+// blocked returns an Appender whose window is taken by a write that lasts until the end of the test.
+func blocked(t *testing.T, opts Options) Appender {
+	t.Helper()
+	opts.Window = 100
+	a := Appender{Gate: New(opts)}
+	a.Next = appendFunc(func(context.Context, *ingest.Batch) (ingest.Result, error) {
+		<-t.Context().Done()
+		return ingest.Result{}, nil
+	})
 
-		began := time.Now()
-		_, err := a.Append(t.Context(), batch(100, 0))
-		require.Equal(t, maxWait, time.Since(began))
-		e := ingest.AsError(err)
-		require.Equal(t, ingest.Overloaded, e.Reason)
-		require.Equal(t, 503, e.Reason.Status())
-		require.Equal(t, retryAfter, e.RetryAfter)
-		require.Equal(t, 2, heard)
-		close(stuck)
+	var write sync.WaitGroup
+	write.Go(func() { _, _ = a.Append(t.Context(), batch(opts.Window, 0)) })
+	t.Cleanup(write.Wait)
+	synctest.Wait()
+	return a
+}
+
+// withTimeout returns a context of the test that has a timeout, unless that is 0.
+func withTimeout(t *testing.T, timeout time.Duration) context.Context {
+	t.Helper()
+	if timeout == 0 {
+		return t.Context()
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func TestRefusalPrecedesTheSendersTimeout(t *testing.T) {
+	for name, c := range map[string]struct{ timeout, wantWait time.Duration }{
+		"unknown timeout":       {wantWait: 3 * time.Second},
+		"long timeout":          {timeout: 30 * time.Second, wantWait: 3 * time.Second},
+		"the Collector's":       {timeout: 5 * time.Second, wantWait: 3 * time.Second},
+		"timeout of one second": {timeout: time.Second, wantWait: 600 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				a, heard := blocked(t, Options{}), 0
+				a.Hear = func(context.Context, *ingest.Batch) { heard++ }
+
+				began := time.Now()
+				_, err := a.Append(withTimeout(t, c.timeout), batch(100, 0))
+				require.Equal(t, c.wantWait, time.Since(began))
+
+				e := ingest.AsError(err)
+				require.Equal(t, ingest.Overloaded, e.Reason)
+				require.Equal(t, 503, e.Reason.Status())
+				require.Equal(t, retryAfter, e.RetryAfter)
+				require.Equal(t, 2, heard)
+				require.EqualValues(t, 1, testutil.ToFloat64(a.Gate.metrics.refused[current]))
+				require.Zero(t, testutil.ToFloat64(a.Gate.metrics.abandoned[current]))
+			})
+		})
+	}
+}
+
+func TestSenderThatGivesUpIsCounted(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const patience = 500 * time.Millisecond
+		reg := prometheus.NewRegistry()
+		a := blocked(t, Options{Registerer: reg})
+
+		// A sender over HTTP does not announce its timeout. It just disconnects.
+		ctx, disconnect := context.WithCancel(t.Context())
+		time.AfterFunc(patience, disconnect)
+		_, err := a.Append(ctx, batch(100, 0))
+		require.ErrorIs(t, err, context.Canceled)
+		require.Equal(t, ingest.Overloaded, ingest.AsError(err).Reason, "the user's rate limit is refunded only for this reason")
+
+		families, err := reg.Gather()
+		require.NoError(t, err)
+		totals := map[string]float64{}
+		for _, family := range families {
+			for _, m := range family.GetMetric() {
+				totals[family.GetName()] += m.GetCounter().GetValue() + m.GetGauge().GetValue() + m.GetHistogram().GetSampleSum()
+			}
+		}
+		require.EqualValues(t, 1, totals["barograph_admission_abandoned_total"])
+		require.EqualValues(t, 1, totals["barograph_admission_overloaded"])
+		require.Equal(t, patience.Seconds(), totals["barograph_admission_wait_seconds"])
+		require.Zero(t, totals["barograph_admission_refused_total"])
 	})
 }
 

@@ -8,8 +8,9 @@ import (
 )
 
 type metrics struct {
-	wait    [numClasses]prometheus.Observer
-	refused [numClasses]prometheus.Counter
+	wait      [numClasses]prometheus.Observer
+	refused   [numClasses]prometheus.Counter
+	abandoned [numClasses]prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer, g *Gate) *metrics {
@@ -29,7 +30,7 @@ func newMetrics(reg prometheus.Registerer, g *Gate) *metrics {
 		func() float64 { return float64(g.mu.queue.len) })
 	gauge("delay_seconds", "How long a write waits for this node's storage or for a core, without the disk's sync. The window shrinks above 0.2.",
 		func() float64 { return g.meter.delay(time.Now()).Seconds() })
-	gauge("overloaded", "1 if a write request has waited for a second, or was refused, in the last 10 seconds.", func() float64 {
+	gauge("overloaded", "1 if a write request has waited for a second, was refused, or was abandoned by its sender while it waited, in the last 10 seconds.", func() float64 {
 		if time.Since(g.mu.overloaded) < overloadedFor {
 			return 1
 		}
@@ -44,9 +45,14 @@ func newMetrics(reg prometheus.Registerer, g *Gate) *metrics {
 		Name: "barograph_admission_refused_total",
 		Help: "Write requests that were refused with 503 because the node is overloaded, by class.",
 	}, []string{"class"})
+	abandoned := f.NewCounterVec(prometheus.CounterOpts{
+		Name: "barograph_admission_abandoned_total",
+		Help: "Write requests whose sender timed out or disconnected while they waited for admission, by class.",
+	}, []string{"class"})
 	m := &metrics{}
 	for c := range numClasses {
 		m.wait[c], m.refused[c] = wait.WithLabelValues(c.String()), refused.WithLabelValues(c.String())
+		m.abandoned[c] = abandoned.WithLabelValues(c.String())
 	}
 	return m
 }

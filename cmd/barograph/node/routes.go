@@ -65,8 +65,8 @@ func (s *stack) writeRoutes(in *intake.Intake, a ingest.Appender, g *server.Gate
 	if e := s.pairs.Load(); e != nil {
 		write = e.Keep(write)
 	}
-	remote := g.Guard(s.acknowledged(write))
-	text := g.Guard(s.acknowledged(textimport.New(importAppender{a}, in)))
+	remote := g.Guard(s.acknowledged(s.admission.DelayRefusals(write)))
+	text := g.Guard(s.acknowledged(s.admission.DelayRefusals(textimport.New(importAppender{a}, in))))
 	return []route{
 		{"POST /api/v1/write", remote},
 		{"POST /api/v1/push", remote},

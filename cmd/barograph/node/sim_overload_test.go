@@ -4,13 +4,16 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/golang/snappy"
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
 
@@ -33,6 +36,7 @@ var overloadScenarios = map[string]struct {
 	"HA pair":         {3, (*simulation).pairWithBacklog},
 	"import":          {3, (*simulation).importUnderOverload},
 	"cost rules":      {3, (*simulation).costRulesUnderOverload},
+	"scarce memory":   {3, (*simulation).refusalsWithScarceMemory},
 }
 
 func setSlow(slow bool) func(*simNode) { return func(n *simNode) { n.store.slow.Store(slow) } }
@@ -224,6 +228,39 @@ func (m *simulation) importUnderOverload() {
 		m.fail("the import has failed, or was never refused: %d %s", w.Code, w.Body)
 	}
 	m.expectCount("sum(count_over_time(imported[2h]))", lines)
+}
+
+// refusalsWithScarceMemory checks that no route lets a sender repeat a refused request at once.
+func (m *simulation) refusalsWithScarceMemory() {
+	n := m.nodes[0]
+	limits := n.running().node.limits
+	for !limits.MemoryScarce() {
+		hold := limits.Hold()
+		require.NoError(m.t, hold.Grow(limits.Options().RequestBytes/8))
+		m.t.Cleanup(hold.Release)
+	}
+
+	var occupied sync.WaitGroup
+	defer occupied.Wait()
+	occupied.Go(func() { n.occupy(20 * time.Second) })
+	synctest.Wait()
+
+	written, err := m.flood.request(0).Marshal()
+	require.NoError(m.t, err)
+	for _, c := range []struct{ path, contentType, body string }{
+		{"/api/v1/write", "application/x-protobuf", string(snappy.Encode(nil, written))},
+		{"/api/v1/import/prometheus", "text/plain", "imported 1\n"},
+		{"/otlp/v1/metrics", "application/json", exported("usage")},
+	} {
+		r := httptest.NewRequestWithContext(m.t.Context(), http.MethodPost, c.path, strings.NewReader(c.body))
+		r.Header.Set("Content-Type", c.contentType)
+		w, began := httptest.NewRecorder(), time.Now()
+		n.running().handler.ServeHTTP(w, r)
+
+		require.Equal(m.t, http.StatusServiceUnavailable, w.Code, c.path)
+		require.Contains(m.t, w.Body.String(), "their share of in_flight_bytes", c.path)
+		require.Equal(m.t, 3*time.Second, time.Since(began), c.path)
+	}
 }
 
 // costRulesUnderOverload checks that relabeling and retention rules hold during a flood, and that retries count no dropped sample twice.
