@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// backupRun has the settings of -backup.
+// backupRun has the settings of "bench backup".
 type backupRun struct {
 	series int           // 0 for the default of each measurement
 	span   time.Duration // of the samples that are transferred
@@ -34,7 +34,7 @@ func (c *config) runBackup(ctx context.Context, out io.Writer, list string, r ba
 	all := map[string]func(context.Context, io.Writer, backupRun) error{
 		"cpu": c.measureBackupCPU, "transfer": c.measureTransfers, "age": c.measureBackupAge,
 	}
-	return measurements[backupRun]{flag: "backup", choices: "cpu, transfer or age", byName: all}.run(ctx, out, c.targets[0], list, r)
+	return measurements[backupRun]{choices: "cpu, transfer or age", byName: all}.run(ctx, out, c.targets[0], list, r)
 }
 
 // spanPlan returns the plan of a fleet that is scraped for a span of time.
@@ -287,7 +287,7 @@ func (c *config) measurePeriod(ctx context.Context, p plan) (cost periodCost, er
 // measureBackupAge writes in real time for two intervals, and watches the newest sample in the bucket.
 func (c *config) measureBackupAge(ctx context.Context, out io.Writer, r backupRun) error {
 	if r.every < 2*c.interval {
-		return fmt.Errorf("invalid -backup-every %s: must be at least twice the -interval", r.every)
+		return fmt.Errorf("invalid time between backups %s: must be at least twice the -interval", r.every)
 	}
 	p := c.spanPlan(r.seriesOr(100_000), time.Now(), 3*r.every+4*c.interval)
 	p.live, p.conns = true, 1

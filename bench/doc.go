@@ -1,4 +1,6 @@
-// Command bench compares Barograph with Prometheus and VictoriaMetrics. Each target gets the same remote-write
+// Command bench measures whole servers and clusters. "bench help" lists its commands, and "bench help COMMAND" their flags.
+//
+// The default command, "compare", compares Barograph with Prometheus and VictoriaMetrics. Each target gets the same remote-write
 // requests, then the same queries. Then it is killed under load and restarted. A run prints a Markdown table of the
 // servers' costs and their ratios.
 //
@@ -16,12 +18,12 @@
 // scrapes get timestamps of the last minutes. Barograph's memory and log depend on the number of samples, and not on the
 // time between them. "hours" flushes when two of its three hours have arrived.
 //
-// The scenario "kubernetes" runs the queries of package workload on the data of package kube. All targets run side by side, also
+// The command "kubernetes" runs the queries of package workload on the data of package kube. All targets run side by side, also
 // with -clusters, and get each query in turn:
 //
 //	SLO series ──► compact ──► all series ──► wait until idle ──► compare answers ──► [rounds of all queries]
 //
-// The scenario "long-windows" writes a month of counters into a data directory once. Each query gets a node with a copy of it:
+// The command "long-windows" writes a month of counters into a data directory once. Each query gets a node with a copy of it:
 //
 //	copy ──► today's samples ──► flush, restart ──► the last minutes ──► [query]
 //
@@ -38,7 +40,7 @@
 // as a peer. With -clusters, its clusters are loaded in turns with the others, so that even small differences in CPU time
 // show.
 //
-// With -scale, bench measures how costs grow with the size of a cluster. It runs one cluster after another, each with
+// The command "scale" measures how costs grow with the size of a cluster. It runs one cluster after another, each with
 // three replicas in three zones. For each node there are 10,000 series and two requests a second, which arrive at
 // random times and at random nodes, whether or not earlier ones have been answered:
 //
@@ -49,7 +51,7 @@
 // needs in addition in a larger cluster is charged to its series. The figures about placement are computed by package
 // placement as bench was built with it, and do not depend on -barograph.
 //
-// With -soak, bench measures peaks instead of averages. Series arrive in scattered order, and each round of scrapes is
+// The command "soak" measures peaks instead of averages. Series arrive in scattered order, and each round of scrapes is
 // sent as soon as the last one is acknowledged. Timestamps lie in the future, so that a node treats them as current and
 // only flushes when it is told to:
 //
@@ -61,31 +63,31 @@
 // Peak heaps come from the runtime's trace of garbage collections. After an absence, each replica's data is opened by a
 // standalone node, which must have every acknowledged sample.
 //
-// With -overload, senders replay a backlog. Like the shards of Prometheus' queue, each has its own series and one request in
-// flight, and retries it with a backoff or after Retry-After. Meanwhile the nodes scrape targets and evaluate a rule, and get
-// current writes and small queries. The overload ends when the senders disconnect:
+// In "overload", senders replay a backlog. Like the shards of Prometheus' queue, each has its own series and one request in
+// flight, and retries it. They obey Retry-After on one cluster, and ignore it on another. Meanwhile the nodes scrape targets and
+// evaluate a rule, and get current writes and small queries. The overload ends when the senders disconnect:
 //
 //	create the series ──► [16 senders] ──► [64 senders] ──► [1,000 senders] ──► [until latencies are normal] ──► count samples
 //
-// With -live, a million series arrive in real time, at a single node or a cluster:
+// In "live", a million series arrive in real time, at a single node or a cluster:
 //
 //	scrapes, spread evenly over ten seconds ──► [series are created] ──► [measured] ──► check that all samples are stored
 //
-// With -rules, three nodes and a Prometheus evaluate the same rules over the same data, which arrive in real time:
+// In "rules", three nodes and a Prometheus evaluate the same rules over the same data, which arrive in real time:
 //
 //	history, then scrapes as they are due ──► [idle] rules are loaded ──► [each group evaluated] ──► [measured]
 //
-// With -scrapes, a node and a Prometheus run side by side and scrape exporters with the same metrics. With -pushes, a
+// In "scrapes", a node and a Prometheus run side by side and scrape exporters with the same metrics. In "pushes", a
 // node receives groups as a Pushgateway does, and another node receives the same samples by remote write:
 //
 //	[each target or group a few times] ──► [measured] ──► check that all samples are stored
 //
-// With -backup, bench measures one node that backs up to a directory. "cpu" compares the cost of continuous backup with that
+// The command "backup" measures one node that backs up to a directory. "cpu" compares the cost of continuous backup with that
 // of ingestion, "age" watches the newest sample in the bucket in real time, and "transfer" runs the commands:
 //
 //	Prometheus blocks ──► [import] ──► seal, restart ──► [first backup] ──► [restore into an empty node]
 //
-// With -remote-write, bench measures one node that sends its samples to a receiver which only counts them. "cpu" runs it
+// The command "remote-write" measures one node that sends its samples to a receiver which only counts them. "cpu" runs it
 // beside Prometheus, both with and without a destination, and "latency" follows each sample from its acknowledgement to the
 // receiver. "catch-up" builds a backlog:
 //

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -26,13 +25,6 @@ type kubernetesOptions struct {
 	days    uint
 	folders string
 	details bool
-}
-
-func (o *kubernetesOptions) register() {
-	flag.IntVar(&o.pods, "kubernetes-pods", 600, "running pods in the scenario kubernetes")
-	flag.UintVar(&o.days, "kubernetes-days", 3, "days of the series that SLO rules read")
-	flag.StringVar(&o.folders, "kubernetes-queries", "", "run the rule files and Grafana dashboards in these folders instead of the built-in queries: FOLDER,...")
-	flag.BoolVar(&o.details, "kubernetes-details", false, "also print the CPU time of each query")
 }
 
 // database is a server or a cluster in the scenario "kubernetes", with its measurements.

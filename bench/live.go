@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// liveRun has the settings of -live.
+// liveRun has the settings of "bench live".
 type liveRun struct {
 	series int
 	span   time.Duration

@@ -9,7 +9,6 @@ import (
 
 // measurements are those that a flag selects from. R is the type of their settings.
 type measurements[R any] struct {
-	flag    string
 	choices string // their names, for an error message
 	byName  map[string]func(context.Context, io.Writer, R) error
 }
@@ -19,7 +18,7 @@ func (m measurements[R]) run(ctx context.Context, out io.Writer, of target, list
 	names := strings.Split(list, ",")
 	for _, name := range names {
 		if m.byName[name] == nil {
-			return fmt.Errorf("invalid -%s %q: must be %s", m.flag, name, m.choices)
+			return fmt.Errorf("invalid part %q: must be %s", name, m.choices)
 		}
 	}
 	fmt.Fprintf(out, "barograph %s\n", version(ctx, of))

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -17,20 +16,15 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// overloadRun has the settings of -overload.
+// overloadRun has the settings of "bench overload".
 type overloadRun struct {
-	enabled, upgrade bool
-	sizes            string
-	senders          int
-	span             time.Duration
-}
-
-func (r *overloadRun) register() {
-	flag.BoolVar(&r.enabled, "overload", false, "measure clusters to which far too many senders replay a backlog, in place of scenarios")
-	flag.StringVar(&r.sizes, "overload-nodes", "1,3,6,12", "sizes of the clusters; one node is standalone")
-	flag.IntVar(&r.senders, "overload-senders", 1000, "senders that each have one request in flight")
-	flag.DurationVar(&r.span, "overload-for", 30*time.Second, "duration of the overload")
-	flag.BoolVar(&r.upgrade, "overload-upgrade", false, "with -overload, only upgrade each cluster from -baseline, node by node, and count its samples")
+	upgrade    bool
+	memory     string // GOMEMLIMIT of each node; empty for the default
+	cores      string // that the nodes share; empty for all
+	sizes      string
+	retryAfter string
+	senders    int
+	span       time.Duration
 }
 
 const (
@@ -60,34 +54,62 @@ type overloadResult struct {
 }
 
 // throughput describes the acknowledged samples of a period.
-type throughput struct{ perSecond, cpuEach, inFlight float64 }
+type throughput struct{ perSecond, cpuEach, inFlight, requests float64 }
 
-// runOverload measures each size with the baseline and then with Barograph, and prints a table.
+// runOverload prints a table for each size of cluster and each kind of sender.
 func (c *config) runOverload(ctx context.Context, out io.Writer, r overloadRun) error {
-	if r.senders < slices.Max(calmSenders) || r.upgrade && len(c.baseline) == 0 {
-		return fmt.Errorf("-overload needs at least %d senders, and -overload-upgrade needs -baseline", slices.Max(calmSenders))
+	if r.senders < slices.Max(calmSenders) {
+		return fmt.Errorf("an overload needs at least %d senders", slices.Max(calmSenders))
 	}
-	binaries := slices.Concat(c.baseline, c.targets[:1])
+	if r.upgrade && len(c.baseline) == 0 {
+		return errors.New("an upgrade needs -baseline")
+	}
+	policies, err := parseRetryPolicies(r.retryAfter)
+	if err != nil {
+		return err
+	}
+
 	for text := range strings.SplitSeq(r.sizes, ",") {
 		nodes, err := strconv.Atoi(text)
 		if err != nil || nodes < 1 {
-			return fmt.Errorf("invalid -overload-nodes %q: must be a positive number", text)
+			return fmt.Errorf("invalid number of nodes %q: must be a positive number", text)
 		}
+
 		if r.upgrade {
-			if err := c.withOverloaded(ctx, r, c.baseline[0], nodes, func(o *overloaded) error { return o.upgrade(ctx, out, c.targets[0]) }); err != nil {
+			upgrade := func(o *overloaded) error {
+				o.load.policy = policies[0]
+				return o.upgrade(ctx, out, c.targets[0])
+			}
+			if err := c.withOverloaded(ctx, r, c.baseline[0], nodes, upgrade); err != nil {
 				return err
 			}
 			continue
 		}
-		results := make([]overloadResult, len(binaries))
-		for i, t := range binaries {
-			if err := c.withOverloaded(ctx, r, t, nodes, func(o *overloaded) error { return o.measure(ctx, &results[i]) }); err != nil {
-				return fmt.Errorf("%s, %d nodes: %w", t.name, nodes, err)
+		for _, policy := range policies {
+			if err := c.compareOverloads(ctx, out, r, nodes, policy); err != nil {
+				return err
 			}
 		}
-		fmt.Fprintf(out, "\nnodes: %d, senders: %d\n\n", nodes, r.senders)
-		printOverload(out, binaries, results)
 	}
+	return nil
+}
+
+// compareOverloads measures a new cluster of the baseline and then one of Barograph, and prints a table.
+func (c *config) compareOverloads(ctx context.Context, out io.Writer, r overloadRun, nodes int, policy retryPolicy) error {
+	binaries := slices.Concat(c.baseline, c.targets[:1])
+	results := make([]overloadResult, len(binaries))
+	for i, t := range binaries {
+		measure := func(o *overloaded) error {
+			o.load.policy = policy
+			return o.measure(ctx, &results[i])
+		}
+		if err := c.withOverloaded(ctx, r, t, nodes, measure); err != nil {
+			return fmt.Errorf("%s, %d nodes: %w", t.name, nodes, err)
+		}
+	}
+
+	fmt.Fprintf(out, "\nnodes: %d, senders: %d, which %s Retry-After\n\n", nodes, r.senders, policy)
+	printOverload(out, binaries, results)
 	return nil
 }
 
@@ -103,10 +125,11 @@ func printOverload(out io.Writer, binaries []target, results []overloadResult) {
 		set("the same under overload", "", "%.0f; %.0f ns", r.rate.perSecond, r.rate.cpuEach)
 		set("requests in flight under overload, on average", "", "%.0f", r.rate.inFlight)
 		set("rate under overload, beside the best rate", "≥ 85 %", "%.0f %%", 100*r.rate.perSecond/best.perSecond)
+		set("requests with a 503 for each accepted one", "", "%.2f", r.refusals/r.rate.requests)
 		set("a current write, and a small query, p90", "≤ 2 s each", "%.2f s; %.2f s", r.write.Seconds(), r.query.Seconds())
 		set("scrapes lost; rule evaluations over 10 s late; nodes declared dead", "0; 0; 0", "%d; %.0f; %.0f", r.scrapesLost, r.lateRules, r.dead)
 		set("time until latencies are normal", "≤ 5 s", "%.1f s", r.recovery.Seconds())
-		set("hinted frames; requests with a 503", "", "%.0f; %.0f", r.hints, r.refusals)
+		set("hinted frames", "", "%.0f", r.hints)
 		set("acknowledged samples that are missing", "0", "%d", r.missingSamples)
 	}
 	table.print(out)
@@ -138,6 +161,10 @@ func (c *config) withOverloaded(ctx context.Context, r overloadRun, t target, no
 	); err != nil {
 		return err
 	}
+	t.cores = r.cores
+	if r.memory != "" {
+		t.env = append(slices.Clip(t.env), "GOMEMLIMIT="+r.memory)
+	}
 	m := &members{plain: scaleTarget(t, dir), layout: layout{nodes, min(nodes, scaleReplicas)}, zones: scaleZones, dir: dir}
 	if nodes == 1 {
 		m.layout.factor = 0
@@ -168,7 +195,12 @@ func (o *overloaded) sendFor(ctx context.Context, senders int, span time.Duratio
 	after, err := cpuOf(o.nodes)
 	acked = o.load.acked.Load() - acked
 	inFlight = (o.load.inFlightSum.Load() - inFlight) * o.load.batch
-	return throughput{float64(acked) / span.Seconds(), ratio(int64(after-before), acked), ratio(inFlight, acked)}, err
+	return throughput{
+		perSecond: float64(acked) / span.Seconds(),
+		cpuEach:   ratio(int64(after-before), acked),
+		inFlight:  ratio(inFlight, acked),
+		requests:  ratio(acked, o.load.batch),
+	}, err
 }
 
 func (o *overloaded) measure(ctx context.Context, r *overloadResult) error {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/klauspost/compress/s2"
 	"github.com/prometheus/prometheus/prompb"
@@ -52,4 +53,17 @@ func TestSendersRetry(t *testing.T) {
 func TestSendersReportDroppedSamples(t *testing.T) {
 	s := serverOf(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTooManyRequests) })
 	require.ErrorContains(t, newSenders([]*server{s}, 1, 10, 1).run(t.Context(), 1, 1), "status 429")
+}
+
+func TestRetryPolicies(t *testing.T) {
+	const retryAfter, backoff = 2 * time.Second, time.Second
+	policies, err := parseRetryPolicies("obey,ignore")
+	require.NoError(t, err)
+	obey, ignore := policies[0], policies[1]
+	require.Equal(t, retryAfter, obey.delay(retryAfter, backoff))
+	require.Equal(t, backoff, obey.delay(0, backoff))
+	require.Equal(t, minBackoff, ignore.delay(retryAfter, backoff))
+
+	_, err = parseRetryPolicies("obey,")
+	require.ErrorContains(t, err, "must be obey or ignore")
 }

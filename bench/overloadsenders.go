@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,36 @@ const (
 	// minBackoff and maxBackoff are the defaults of Prometheus' queue.
 	minBackoff, maxBackoff = 30 * time.Millisecond, 5 * time.Second
 )
+
+// retryPolicy is what a sender does about Retry-After.
+type retryPolicy string
+
+const (
+	// obeyRetryAfter waits as long as the response says, as Prometheus does.
+	obeyRetryAfter retryPolicy = "obey"
+	// ignoreRetryAfter repeats a refused request after minBackoff, however often it has been refused.
+	ignoreRetryAfter retryPolicy = "ignore"
+)
+
+func parseRetryPolicies(list string) ([]retryPolicy, error) {
+	var policies []retryPolicy
+	for name := range strings.SplitSeq(list, ",") {
+		policy := retryPolicy(name)
+		if policy != obeyRetryAfter && policy != ignoreRetryAfter {
+			return nil, fmt.Errorf("invalid reaction to Retry-After %q: must be obey or ignore", name)
+		}
+		policies = append(policies, policy)
+	}
+	return policies, nil
+}
+
+// delay returns the time between a refusal and the next attempt. retryAfter is 0 if the response has no such header.
+func (p retryPolicy) delay(retryAfter, backoff time.Duration) time.Duration {
+	if p == ignoreRetryAfter {
+		return minBackoff
+	}
+	return cmp.Or(retryAfter, backoff)
+}
 
 // queueShard is a shard of a sender's queue: some series whose samples are sent in order, one request at a time.
 type queueShard struct {
@@ -48,6 +79,7 @@ func (q *queueShard) request(raw *[]byte, perSeries int) []byte {
 // senders deliver a backlog to a cluster whose nodes may be replaced.
 type senders struct {
 	nodes   []atomic.Pointer[server]
+	policy  retryPolicy
 	batch   int64            // samples in a request
 	shards  chan *queueShard // those without a request in flight
 	acked   atomic.Int64     // samples
@@ -119,8 +151,8 @@ func (s *senders) encode(q *queueShard) {
 	q.body = q.request(&buf, samplesPerSeries)
 }
 
-// deliver sends a request and retries it as Prometheus does. If a node is unreachable, it continues with the next one, as a load
-// balancer would.
+// deliver sends a request and retries it until it is acknowledged. If a node is unreachable, it continues with the next one,
+// as a load balancer would.
 func (s *senders) deliver(ctx context.Context, node *int, body []byte) error {
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		attempt, cancel := context.WithTimeout(ctx, writeTimeout)
@@ -137,7 +169,7 @@ func (s *senders) deliver(ctx context.Context, node *int, body []byte) error {
 			return fmt.Errorf("status %d, on which Prometheus drops the samples: %.300s", resp.code, resp.text)
 		default:
 			s.refused.Add(1)
-			wait = cmp.Or(resp.retryAfter, backoff)
+			wait = s.policy.delay(resp.retryAfter, backoff)
 		}
 		if !pause(ctx, wait) {
 			return ctx.Err()

@@ -58,6 +58,9 @@ func launch(t target, dir string) (*server, error) {
 	}
 	s := &server{target: t, dir: dir, addr: addr, log: log, done: make(chan struct{})}
 	s.cmd = exec.Command(t.binary, args...)
+	if t.cores != "" { // taskset replaces itself with the server, so the process ID is the server's.
+		s.cmd = exec.Command("taskset", append([]string{"-c", t.cores, t.binary}, args...)...)
+	}
 	s.cmd.Env = append(os.Environ(), t.env...)
 	s.cmd.Stdout, s.cmd.Stderr = log, log
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// pushRun has the settings of -pushes.
+// pushRun has the settings of "bench pushes".
 type pushRun struct {
 	groups   int
 	series   int // of each group

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// remoteWriteRun has the settings of -remote-write.
+// remoteWriteRun has the settings of "bench remote-write".
 type remoteWriteRun struct {
 	series  int
 	span    time.Duration // how long the CPU time and the latency are measured
@@ -31,7 +31,7 @@ func (c *config) runRemoteWrite(ctx context.Context, out io.Writer, list string,
 	all := map[string]func(context.Context, io.Writer, remoteWriteRun) error{
 		"cpu": c.measureSendingCPU, "latency": c.measureSendingLatency, "catch-up": c.measureCatchUp,
 	}
-	return measurements[remoteWriteRun]{flag: "remote-write", choices: "cpu, latency or catch-up", byName: all}.run(ctx, out, c.targets[0], list, r)
+	return measurements[remoteWriteRun]{choices: "cpu, latency or catch-up", byName: all}.run(ctx, out, c.targets[0], list, r)
 }
 
 // measureSendingCPU runs servers side by side that scrape the same metrics, each with and without a destination.

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// ruleRun has the settings of -rules.
+// ruleRun has the settings of "bench rules".
 type ruleRun struct {
 	groups   int
 	series   int

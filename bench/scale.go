@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// scaleRun has the settings of -scale.
+// scaleRun has the settings of "bench scale".
 type scaleRun struct {
 	sizes        []int
 	span         time.Duration // of the warm-up, and of the measured load

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// scaleRow is a row of the table that -scale prints.
+// scaleRow is a row of the table that "bench scale" prints.
 type scaleRow struct {
 	name string
 	// value returns false if the figure was not measured.

@@ -12,7 +12,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/loopback"
 )
 
-// measureVictoria puts the load of -scale on VictoriaMetrics' cluster version. A vmstorage and a vminsert process
+// measureVictoria puts the load of "bench scale" on VictoriaMetrics' cluster version. A vmstorage and a vminsert process
 // together count as one node.
 func (c *config) measureVictoria(ctx context.Context, r scaleRun, res *scaleResult) error {
 	dir, err := c.fresh("scale")

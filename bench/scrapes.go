@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// scrapeRun has the settings of -scrapes.
+// scrapeRun has the settings of "bench scrapes".
 type scrapeRun struct {
 	targets  int
 	series   int // of each target

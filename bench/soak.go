@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"slices"
@@ -14,9 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// soakRun has the settings of -soak.
+// soakRun has the settings of "bench soak".
 type soakRun struct {
-	enabled     bool
 	parts       string
 	away        string // durations
 	sealRounds  int
@@ -25,21 +23,13 @@ type soakRun struct {
 	span        time.Duration // of the part "rounds"; 0: three hours
 }
 
-func (r *soakRun) register() {
-	flag.BoolVar(&r.enabled, "soak", false, "measure the peaks of CPU time and memory, in place of scenarios")
-	flag.StringVar(&r.parts, "soak-parts", "rounds,away,seal", "what -soak measures: a list of rounds, away, seal and rolling, which needs 9 GB")
-	flag.StringVar(&r.away, "soak-away", "10m,1h", "times for which a replica is away")
-	flag.IntVar(&r.sealRounds, "soak-seal-rounds", 240, "samples of each series in the day that is sealed")
-	flag.Int64Var(&r.seriesBytes, "soak-series-bytes", 900, "limit of a node's resident memory in the rolling restart, in bytes per series")
-}
-
 const (
 	// soakSlot is the time range of a flushed part, and soakGrace the time after its end at which a node flushes it.
 	soakSlot, soakGrace = 2 * time.Hour, 10 * time.Minute
 	soakDay             = 24 * time.Hour
 )
 
-// soak is a run of -soak with one binary.
+// soak is a run of "bench soak" with one binary.
 type soak struct {
 	*config
 	soakRun
@@ -55,11 +45,11 @@ func (c *config) runSoak(ctx context.Context, out io.Writer, r soakRun) error {
 	names := strings.Split(r.parts, ",")
 	for _, name := range names {
 		if parts[name] == nil {
-			return fmt.Errorf("invalid -soak-parts %q: must be rounds, away, seal or rolling", name)
+			return fmt.Errorf("invalid part %q: must be rounds, away, seal or rolling", name)
 		}
 	}
 	if c.interval <= 0 || c.interval > soakGrace || c.batch < 1 {
-		return fmt.Errorf("-soak needs a positive -batch, and an -interval of at most %s", soakGrace)
+		return fmt.Errorf("a soak needs a positive -batch, and an -interval of at most %s", soakGrace)
 	}
 	var table figureTable
 	binaries := slices.Concat(c.baseline, c.targets[:1])
@@ -228,7 +218,7 @@ func (all roundCosts) dearest(flushing bool) (worst roundCost) {
 // measureSeals measures the heap of a seal with a tenth of the series, and with all of them.
 func (s *soak) measureSeals(ctx context.Context) error {
 	if s.sealRounds < 2 {
-		return fmt.Errorf("invalid -soak-seal-rounds %d: must be at least 2", s.sealRounds)
+		return fmt.Errorf("invalid number of rounds to seal %d: must be at least 2", s.sealRounds)
 	}
 	series := cmp.Or(s.series, 1_000_000)
 	if err := s.measureSeal(ctx, max(series/10, 1)); err != nil {

@@ -25,7 +25,7 @@ func (s *soak) measureAbsences(ctx context.Context) error {
 	for text := range strings.SplitSeq(s.away, ",") {
 		away, err := time.ParseDuration(text)
 		if err != nil || away < s.interval {
-			return fmt.Errorf("invalid -soak-away %q: must be a duration of at least one scrape interval", text)
+			return fmt.Errorf("invalid absence %q: must be a duration of at least one scrape interval", text)
 		}
 		if err := s.measureAbsence(ctx, text, int(away/s.interval)); err != nil {
 			return err

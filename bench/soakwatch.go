@@ -23,7 +23,7 @@ type watched struct {
 	killed    sync.Map // of *server to its peak RSS
 }
 
-// soakConfig lifts the limits that would reject the samples of -soak.
+// soakConfig lifts the limits that would reject the samples of "bench soak".
 const soakConfig = `barograph:
   self_scrape: {enabled: false}
   limits: {future_tolerance: 30d, active_series: -1, new_series_per_second: -1}

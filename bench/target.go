@@ -20,6 +20,7 @@ type target struct {
 	binary string
 	args   func(dir, addr string) ([]string, error)
 	env    []string // in addition to the benchmark's own
+	cores  string   // to which the process is confined, as a list for taskset; empty for no restriction
 	write  string   // path for remote write 1.0
 	ready  string   // path that returns 200 when the server is ready
 	query  url.Values

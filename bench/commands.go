@@ -1,0 +1,187 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+)
+
+// command is a subcommand.
+type command struct {
+	name, summary string
+	// shared are the flags of settings.sharedFlags that it reads, apart from commonFlags.
+	shared []string
+	// own defines the flags that no other command has. It may be nil.
+	own func(*settings, *flag.FlagSet)
+	run func(*settings, context.Context, io.Writer) error
+}
+
+// defaultCommand runs if the arguments select no other one.
+const defaultCommand = "compare"
+
+var commands = []*command{
+	{
+		name: defaultCommand, summary: "compare Barograph with other databases, or its clusters with each other, in several scenarios",
+		shared: []string{
+			"targets", "baseline", "scenarios", "clusters", "measure", "runs", "series", "span", "per-series", "kill-after",
+			"clients-for", "interval", "batch", "connections", "seed", "repeat",
+		},
+		run: func(s *settings, ctx context.Context, out io.Writer) error {
+			return s.compare(ctx, out, s.scenarioList)
+		},
+	},
+	{
+		name: "kubernetes", summary: "measure the rules and dashboards of a Kubernetes cluster",
+		shared: []string{"targets", "baseline", "clusters", "runs", "span", "seed", "repeat"},
+		own:    (*settings).kubernetesFlags,
+		run:    func(s *settings, ctx context.Context, out io.Writer) error { return s.compare(ctx, out, "kubernetes") },
+	},
+	{
+		name: "long-windows", summary: "measure rules that read a month of raw samples",
+		shared: []string{"baseline", "runs", "series", "span", "repeat"},
+		run: func(s *settings, ctx context.Context, out io.Writer) error {
+			return s.compare(ctx, out, "long-windows")
+		},
+	},
+	{
+		name: "variables", summary: "measure the queries for the variables of dashboards, and the queries that use them",
+		shared: []string{"targets", "clusters", "runs", "interval", "batch", "connections", "seed"},
+		run: func(s *settings, ctx context.Context, out io.Writer) error {
+			return s.runVariables(ctx, out, s.clusters, s.runs)
+		},
+	},
+	{
+		name: "live", summary: "measure a million series that arrive in real time, every ten seconds",
+		shared: []string{"targets", "clusters", "runs", "series", "batch", "connections", "seed"},
+		own:    (*settings).liveFlags,
+		run: func(s *settings, ctx context.Context, out io.Writer) error {
+			s.live.series = cmp.Or(s.series, 1_000_000)
+			return s.runLive(ctx, out, s.clusters, s.live, s.runs)
+		},
+	},
+	{
+		name: "rules", summary: "measure rules on three nodes and on a Prometheus",
+		shared: []string{"targets", "series", "interval", "batch", "seed"},
+		own:    (*settings).ruleFlags,
+		run: func(s *settings, ctx context.Context, out io.Writer) error {
+			s.rules.series = cmp.Or(s.series, 5000)
+			return s.runRules(ctx, out, s.rules)
+		},
+	},
+	{
+		name: "scrapes", summary: "measure scraping on a node beside a Prometheus",
+		shared: []string{"targets", "prometheus", "seed"},
+		own:    (*settings).scrapeFlags,
+		run: func(s *settings, ctx context.Context, out io.Writer) error {
+			s.scrapes.prometheus = s.prometheusPath
+			return s.runScrapes(ctx, out, s.scrapes)
+		},
+	},
+	{
+		name: "pushes", summary: "measure groups that are pushed as to a Pushgateway, beside the same samples by remote write",
+		shared: []string{"batch"},
+		own:    (*settings).pushFlags,
+		run:    func(s *settings, ctx context.Context, out io.Writer) error { return s.runPushes(ctx, out, s.pushes) },
+	},
+	{
+		name: "remote-write", summary: "measure sending by remote write",
+		shared: []string{"baseline", "prometheus", "series", "span", "interval", "batch", "connections", "seed"},
+		own:    (*settings).remoteWriteFlags,
+		run: func(s *settings, ctx context.Context, out io.Writer) error {
+			s.remoteWrite.series = cmp.Or(s.series, 100_000)
+			s.remoteWrite.backlog = cmp.Or(s.span, time.Hour)
+			s.remoteWrite.prometheus = s.prometheusPath
+			return s.runRemoteWrite(ctx, out, s.remoteWriteParts, s.remoteWrite)
+		},
+	},
+	{
+		name: "backup", summary: "measure backups, imports and restores",
+		shared: []string{"series", "span", "interval", "batch", "connections", "seed"},
+		own:    (*settings).backupFlags,
+		run: func(s *settings, ctx context.Context, out io.Writer) error {
+			s.backup.series, s.backup.span = s.series, s.span
+			return s.runBackup(ctx, out, s.backupParts, s.backup)
+		},
+	},
+	{
+		name: "scale", summary: "measure how costs grow with the size of a cluster",
+		shared: []string{"batch", "seed"},
+		own:    (*settings).scaleFlags,
+		run:    (*settings).compareSizes,
+	},
+	{
+		name: "soak", summary: "measure the peaks of CPU time and memory",
+		shared: []string{"baseline", "series", "span", "interval", "batch", "seed"},
+		own:    (*settings).soakFlags,
+		run: func(s *settings, ctx context.Context, out io.Writer) error {
+			s.soak.series, s.soak.span = s.series, s.span
+			return s.runSoak(ctx, out, s.soak)
+		},
+	},
+	{
+		name: "overload", summary: "measure clusters to which far too many senders replay a backlog",
+		shared: []string{"baseline", "batch", "seed"},
+		own:    (*settings).overloadFlags,
+		run: func(s *settings, ctx context.Context, out io.Writer) error {
+			return s.runOverload(ctx, out, s.overload)
+		},
+	},
+}
+
+// commandNamed returns nil if there is no such command.
+func commandNamed(name string) *command {
+	i := slices.IndexFunc(commands, func(c *command) bool { return c.name == name })
+	if i < 0 {
+		return nil
+	}
+	return commands[i]
+}
+
+// compare runs the scenarios in a comma-separated list.
+func (s *settings) compare(ctx context.Context, out io.Writer, list string) error {
+	chosen, err := choose(list)
+	if err != nil {
+		return err
+	}
+	for i := range chosen {
+		s.override(&chosen[i])
+	}
+	return s.runScenarios(ctx, out, chosen, s.clusters, s.runs)
+}
+
+// override replaces the values of a scenario that flags have set.
+func (s *settings) override(sc *scenario) {
+	if s.series > 0 {
+		sc.plan.series = s.series
+	}
+	if s.perSeries > 0 {
+		sc.plan.perSeries = s.perSeries
+	}
+	if s.span > 0 {
+		sc.span = s.span
+		sc.windows = slices.DeleteFunc(slices.Clone(sc.windows), func(w window) bool { return w.length > s.span })
+	}
+	if s.killAfter >= 0 && sc.kill > 0 {
+		sc.kill = s.killAfter
+	}
+	sc.killLoaded = sc.killLoaded && s.killAfter != 0
+	if s.clientsFor >= 0 && sc.clients > 0 {
+		sc.clients = s.clientsFor
+	}
+}
+
+// compareSizes runs the command "scale".
+func (s *settings) compareSizes(ctx context.Context, out io.Writer) (err error) {
+	s.scale.sizes, err = parseSizes(s.scaleSizes)
+	if err != nil {
+		return err
+	}
+	if !(s.scale.rate >= 0.01 && s.scale.rate <= 1000) {
+		return fmt.Errorf("invalid rate %g: must be between 0.01 and 1000", s.scale.rate)
+	}
+	return s.runScale(ctx, out, s.scale)
+}

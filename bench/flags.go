@@ -1,0 +1,132 @@
+package main
+
+import (
+	"flag"
+	"time"
+)
+
+// settings are the values of all flags.
+type settings struct {
+	config
+
+	binaryPath, baselinePath, prometheusPath string
+	targetList, scenarioList                 string
+	clusters                                 []layout
+	runs, series, perSeries                  int
+	span, killAfter, clientsFor              time.Duration
+
+	live             liveRun
+	rules            ruleRun
+	scrapes          scrapeRun
+	pushes           pushRun
+	remoteWrite      remoteWriteRun
+	remoteWriteParts string
+	backup           backupRun
+	backupParts      string
+	scale            scaleRun
+	scaleSizes       string
+	soak             soakRun
+	overload         overloadRun
+}
+
+// commonFlags are the shared flags that every command has.
+var commonFlags = []string{"barograph", "dir"}
+
+// sharedFlags defines the flags from which commands choose by name.
+func (s *settings) sharedFlags(fs *flag.FlagSet) {
+	fs.StringVar(&s.binaryPath, "barograph", "bin/barograph", "path of the barograph binary")
+	fs.StringVar(&s.dir, "dir", "", "folder for data; default a temporary one, removed at the end")
+	fs.StringVar(&s.baselinePath, "baseline", "", "path of another barograph binary to compare with")
+	fs.StringVar(&s.prometheusPath, "prometheus", "", "path of the Prometheus that scrapes; default one that is built from the module that Barograph uses, without service discovery")
+	fs.StringVar(&s.targetList, "targets", "barograph,prometheus,victoria-metrics", "servers to measure; prometheus and victoria-metrics are looked up in PATH")
+	fs.StringVar(&s.scenarioList, "scenarios", "steady,million,backfill,day,labels,restart", "scenarios to run, of which -clusters uses the first; there is also hours, which takes half an hour")
+	fs.Func("clusters", "clusters of Barograph to measure: `NODESxREPLICAS,...`; with 0 replicas the nodes are of no cluster", s.setClusters)
+	fs.BoolVar(&s.spread, "measure", false, "with -clusters, also measure queries with push-down and without, and how shards move to a node that joins")
+	fs.IntVar(&s.runs, "runs", 1, "times that all of it is done")
+	fs.IntVar(&s.series, "series", 0, "live series, instead of the measurement's own number")
+	fs.DurationVar(&s.span, "span", 0, "time that the samples span, instead of the measurement's own")
+	fs.IntVar(&s.perSeries, "per-series", 0, "samples of one series in a request, instead of the scenario's number")
+	fs.DurationVar(&s.killAfter, "kill-after", -1, "time under load before kill -9, instead of the scenario's; 0 is never")
+	fs.DurationVar(&s.clientsFor, "clients-for", -1, "time that clients ask side by side, instead of the scenario's; 0 leaves them out")
+	fs.DurationVar(&s.interval, "interval", 15*time.Second, "scrape interval")
+	fs.IntVar(&s.batch, "batch", 2000, "samples in a request")
+	fs.IntVar(&s.conns, "connections", 4, "connections that send")
+	fs.Uint64Var(&s.seed, "seed", 1, "seed of the data")
+	fs.IntVar(&s.repeat, "repeat", 2, "least times that each query is asked, after once to warm up; 0 asks none")
+}
+
+func (s *settings) setClusters(list string) (err error) {
+	s.clusters = nil
+	if list != "" {
+		s.clusters, err = layouts(list)
+	}
+	return err
+}
+
+func (s *settings) kubernetesFlags(fs *flag.FlagSet) {
+	fs.IntVar(&s.kubernetes.pods, "pods", 600, "running pods")
+	fs.UintVar(&s.kubernetes.days, "days", 3, "days of the series that SLO rules read")
+	fs.StringVar(&s.kubernetes.folders, "queries", "", "run the rule files and Grafana dashboards in these folders instead of the built-in queries: FOLDER,...")
+	fs.BoolVar(&s.kubernetes.details, "details", false, "also print the CPU time of each query")
+}
+
+func (s *settings) liveFlags(fs *flag.FlagSet) {
+	fs.DurationVar(&s.live.span, "for", 2*time.Minute, "time for which the series are measured")
+}
+
+func (s *settings) ruleFlags(fs *flag.FlagSet) {
+	fs.IntVar(&s.rules.groups, "groups", 1000, "groups of ten rules")
+	fs.DurationVar(&s.rules.interval, "group-interval", 30*time.Second, "interval of the groups")
+	fs.DurationVar(&s.rules.span, "for", 2*time.Minute, "time that rules are measured")
+}
+
+func (s *settings) scrapeFlags(fs *flag.FlagSet) {
+	fs.IntVar(&s.scrapes.targets, "exporters", 300, "exporters that are scraped")
+	fs.IntVar(&s.scrapes.series, "series", perMachine, "series of each exporter")
+	fs.DurationVar(&s.scrapes.interval, "interval", 5*time.Second, "time between scrapes of an exporter")
+	fs.DurationVar(&s.scrapes.span, "for", time.Minute, "time that scraping is measured")
+}
+
+func (s *settings) pushFlags(fs *flag.FlagSet) {
+	fs.IntVar(&s.pushes.groups, "groups", 10_000, "groups that are pushed")
+	fs.IntVar(&s.pushes.series, "series", 100, "series of each group, an even number")
+	fs.DurationVar(&s.pushes.interval, "interval", 10*time.Second, "time between pushes of a group")
+	fs.DurationVar(&s.pushes.span, "for", time.Minute, "time that pushing is measured")
+	fs.BoolVar(&s.pushes.reconnect, "reconnect", false, "open a connection for each push, in place of keeping them")
+}
+
+func (s *settings) remoteWriteFlags(fs *flag.FlagSet) {
+	fs.StringVar(&s.remoteWriteParts, "parts", "cpu,latency,catch-up", "what to measure: a list of cpu, latency and catch-up")
+	fs.DurationVar(&s.remoteWrite.span, "for", 2*time.Minute, "time that the CPU usage and the latency of sending are measured")
+}
+
+func (s *settings) backupFlags(fs *flag.FlagSet) {
+	fs.StringVar(&s.backupParts, "parts", "cpu,age,transfer", "what to measure: a list of cpu, age and transfer")
+	fs.DurationVar(&s.backup.every, "every", roundSpan, "time between backups while their age is measured")
+}
+
+func (s *settings) scaleFlags(fs *flag.FlagSet) {
+	fs.StringVar(&s.scaleSizes, "nodes", "3,24", "sizes of the clusters; ratios are relative to the first")
+	fs.DurationVar(&s.scale.span, "for", 30*time.Second, "time that the load is measured, after a warm-up of the same length")
+	fs.Float64Var(&s.scale.rate, "rate", 2, "requests per second and node; lower it if the machine can't carry the largest cluster")
+	fs.DurationVar(&s.scale.readyTimeout, "ready-timeout", 2*time.Minute, "time after which a cluster is reported as not ready")
+	fs.StringVar(&s.scale.victoria, "victoria", "", "directory with the vmstorage and vminsert programs of VictoriaMetrics, to measure their cluster instead")
+	fs.StringVar(&s.scale.profiles, "profiles", "", "directory for CPU profiles of one node of each cluster, under load and idle")
+}
+
+func (s *settings) soakFlags(fs *flag.FlagSet) {
+	fs.StringVar(&s.soak.parts, "parts", "rounds,away,seal", "what to measure: a list of rounds, away, seal and rolling, which needs 9 GB")
+	fs.StringVar(&s.soak.away, "away", "10m,1h", "times for which a replica is away")
+	fs.IntVar(&s.soak.sealRounds, "seal-rounds", 240, "samples of each series in the day that is sealed")
+	fs.Int64Var(&s.soak.seriesBytes, "series-bytes", 900, "limit of a node's resident memory in the rolling restart, in bytes per series")
+}
+
+func (s *settings) overloadFlags(fs *flag.FlagSet) {
+	fs.StringVar(&s.overload.sizes, "nodes", "1,3,6,12", "sizes of the clusters; one node is standalone")
+	fs.IntVar(&s.overload.senders, "senders", 1000, "senders that each have one request in flight")
+	fs.StringVar(&s.overload.retryAfter, "retry-after", "obey,ignore", "what senders do about Retry-After: a list of obey and ignore, each measured on a new cluster")
+	fs.DurationVar(&s.overload.span, "for", 30*time.Second, "duration of the overload")
+	fs.StringVar(&s.overload.memory, "memory", "", "GOMEMLIMIT of each node, such as 512MiB; with little memory, fewer requests wait and more are refused")
+	fs.StringVar(&s.overload.cores, "cores", "", "cores that all nodes share, as a list for taskset; default those of bench")
+	fs.BoolVar(&s.overload.upgrade, "upgrade", false, "only upgrade each cluster from -baseline, node by node, under the first kind of senders, and count its samples")
+}
