@@ -109,7 +109,7 @@ func (d *sender) run(ctx context.Context, s *server, warm *gate, interval time.D
 // rounds sends all parts in each of the given rounds.
 func (d *sender) rounds(ctx context.Context, s *server, from, to int, begin time.Time, interval time.Duration, sent *atomic.Int64) error {
 	g, ctx := errgroup.WithContext(ctx)
-	for w := range d.beside {
+	for w := range min(d.beside, d.parts) { // A goroutine without a part would never notice that ctx has ended.
 		g.Go(func() error {
 			for round := from; round < to; round++ {
 				for part := w; part < d.parts; part += d.beside {
