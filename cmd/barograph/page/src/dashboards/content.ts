@@ -1,6 +1,6 @@
 // Prepares the frames of a panel for drawing: transformations first, then overrides.
-import { type Styled, style } from './fields'
-import { type Frame, timeOf } from './frames'
+import { style } from './fields'
+import { type Frame, type Styled, timeOf } from './frames'
 import { inOption, type Scope } from './interpolate'
 import { join, merge } from './joins'
 import { mapTexts, number, object, objects } from './json'

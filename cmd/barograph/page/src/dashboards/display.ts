@@ -2,8 +2,7 @@
 import { extentOf } from '../chart/lines'
 import { format } from '../units/units'
 import { seriesColour } from './colours'
-import type { Styled } from './fields'
-import type { Cell } from './frames'
+import type { Cell, Styled } from './frames'
 import { at, type Json, matches, number, object, objects, own, pattern, text } from './json'
 
 function mappingResult(mapping: Json, value: Cell): unknown {

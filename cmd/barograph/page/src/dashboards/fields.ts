@@ -1,14 +1,10 @@
 // Gives each field its configuration: the panel's defaults, and the overrides that match it.
 import { display } from './display'
-import { type Cell, type Field, type Frame, fieldNamed, isNamed, reduce, timeOf } from './frames'
+import { type Cell, type Field, type Frame, fieldNamed, isNamed, reduce, type Styled, timeOf } from './frames'
 import { constant, inRegex, inText, type Names, type Scope } from './interpolate'
 import { at, type Json, matches, number, object, objects, text, texts } from './json'
 import type { Panel } from './model'
 import { labelOf } from './results'
-
-export interface Styled extends Field {
-  config: Json
-}
 
 const comparisons = new Map<string, (a: number, b: number) => boolean>([
   ['eq', (a, b) => a === b],

@@ -1,11 +1,11 @@
 // The panels that reduce each series to one value: stats, gauges and bar gauges.
 import { Meter, type Tone } from '../ui/marks'
+import type { BodyProps } from './body'
 import { toneOf } from './colours'
 import { shareOf, thresholdsOf } from './display'
 import { timeOf } from './frames'
 import { text } from './json'
 import { Linked } from './links'
-import type { BodyProps } from './panel'
 import { type Reduced, reducedOf } from './reduced'
 
 function figuresOf({ panel, frames, scope }: BodyProps) {

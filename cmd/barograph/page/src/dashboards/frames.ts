@@ -2,6 +2,7 @@
 // Responses become frames (results.ts), transformations reshape them, and overrides are applied last (fields.ts).
 import { calculate, titleOf } from '../chart/calculations'
 import type { Labels } from '../query/answer'
+import type { Json } from './json'
 
 /** Cell is null where there is no value. Times are in milliseconds. */
 export type Cell = number | string | null
@@ -17,6 +18,11 @@ export interface Field {
   /** Only the values of a time series have labels. */
   labels?: Labels
   values: Cell[]
+}
+
+/** Styled is a field with its configuration: the panel's defaults, and the overrides that match it. */
+export interface Styled extends Field {
+  config: Json
 }
 
 /** Frame has fields of equal length. */

@@ -6,9 +6,9 @@ import { stepsOf } from '../chart/lines'
 import type { Heat, Sheet } from '../chart/sheet'
 import { Swatch } from '../chart/tooltip'
 import { format } from '../units/units'
+import type { BodyProps } from './body'
 import { heatOf, timelineOf } from './heat'
 import { at, text } from './json'
-import type { BodyProps } from './panel'
 import { seriesOf, visible } from './series'
 
 function Rows({ heat, label, panel, plan, onZoom, children }: BodyProps & { heat: Heat; label: string; children: ComponentChildren }) {

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact'
 import { Icon } from '../ui/icon'
-import { type Spot, type Styled, withData } from './fields'
+import { type Spot, withData } from './fields'
+import type { Styled } from './frames'
 import { inText, type Names, type Scope } from './interpolate'
 import { objects, text } from './json'
 import type { Link } from './model'

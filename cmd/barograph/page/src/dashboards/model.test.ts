@@ -4,9 +4,9 @@ import { display } from './display'
 import { reduce } from './frames'
 import { constant } from './interpolate'
 import { layOut, maxPanels } from './layout'
-import { readDashboard } from './model'
 import { planOf } from './queries'
 import { Queue } from './queue'
+import { readDashboard } from './read'
 import { drawn, instant, panelOf } from './testing'
 
 const values = (count: number) => new Map([['v', { selected: Array.from({ length: count }, (_, i) => ({ text: `${i}`, value: `${i}` })) }]])

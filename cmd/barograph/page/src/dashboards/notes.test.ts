@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: this is Grafana's notation.
 import { expect, test } from 'vitest'
 import { constant, inQuery } from './interpolate'
-import { readDashboard } from './model'
+import { readDashboard } from './read'
 import { override, panelOf } from './testing'
 
 const field = (defaults: object) => ({ fieldConfig: { defaults } })

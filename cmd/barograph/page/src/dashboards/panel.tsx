@@ -8,11 +8,12 @@ import type { Range } from '../time/times'
 import { Popover } from '../ui/controls'
 import { Icon } from '../ui/icon'
 import type { Report } from './blank'
+import type { BodyProps } from './body'
 import { contentOf, type Drawable } from './content'
 import { display } from './display'
 import { BarGauges, Gauges, Stats } from './figures'
 import { Heatmap, Timeline } from './heatmap'
-import { inOption, inText, type Scope } from './interpolate'
+import { inOption, inText } from './interpolate'
 import { mapTexts, text } from './json'
 import type { Placed } from './layout'
 import { FileLink } from './links'
@@ -24,18 +25,6 @@ import { framesOf } from './results'
 import { requests } from './state'
 import { Table } from './table'
 import { TimeSeries } from './timeseries'
-
-/** BodyProps is what every kind of panel is drawn from. There is at least one frame. */
-export interface BodyProps {
-  panel: Panel
-  title: string
-  frames: Drawable['frames']
-  plan: Plan
-  scope: Scope
-  /** The colours of the series names in this dashboard. */
-  colours: Map<string, number>
-  onZoom(range: Range): void
-}
 
 const bodies = new Map<string, ComponentType<BodyProps>>(
   Object.entries({

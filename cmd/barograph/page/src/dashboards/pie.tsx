@@ -1,11 +1,11 @@
 import { colourOf, paintByName } from '../chart/colours'
 import { Swatch } from '../chart/tooltip'
 import { format } from '../units/units'
+import type { BodyProps } from './body'
 import { seriesColour } from './colours'
 import { colourMode } from './display'
 import { at } from './json'
 import { Linked } from './links'
-import type { BodyProps } from './panel'
 import { reducedOf } from './reduced'
 
 /** Pie always has a legend with values and shares, since a slice has no room for them. */

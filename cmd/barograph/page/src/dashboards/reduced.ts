@@ -1,8 +1,8 @@
 // The values of stats, gauges and pie charts: one for each field, or one for each row.
 import { unitOf } from '../chart/calculations'
 import { display, mapped, type Scale, type Shown, scalesOf } from './display'
-import { type Spot, type Styled, withData } from './fields'
-import { type Cell, type Frame, reduce, rowsOf } from './frames'
+import { type Spot, withData } from './fields'
+import { type Cell, type Frame, reduce, rowsOf, type Styled } from './frames'
 import { inRegex, inText, type Scope } from './interpolate'
 import { matches, number, object, text, texts } from './json'
 import type { Panel } from './model'

@@ -1,7 +1,6 @@
 // The fields that are drawn over time, and their values on the steps of a panel.
 import { stepsOf } from '../chart/lines'
-import type { Styled } from './fields'
-import { type Cell, type Field, type Frame, timeOf } from './frames'
+import { type Cell, type Field, type Frame, type Styled, timeOf } from './frames'
 import { at, number } from './json'
 import { maxSeries, type Plan, type Steps } from './queries'
 

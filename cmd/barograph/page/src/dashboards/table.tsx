@@ -1,13 +1,12 @@
 import { useMemo, useState } from 'preact/hooks'
 import { Meter } from '../ui/marks'
+import type { BodyProps } from './body'
 import { toneOf } from './colours'
 import { display, type Scale, scalesOf, shareOf } from './display'
-import type { Styled } from './fields'
-import { type Frame, rowsOf, sortRows } from './frames'
+import { type Frame, rowsOf, type Styled, sortRows } from './frames'
 import type { Scope } from './interpolate'
 import { at, type Json, number, objects, text } from './json'
 import { Linked } from './links'
-import type { BodyProps } from './panel'
 
 // The number of rows that are drawn at first, and added by the button below them.
 const pageSize = 100

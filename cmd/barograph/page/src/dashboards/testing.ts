@@ -2,12 +2,12 @@
 import type { Instant, Labels } from '../query/answer'
 import { contentOf } from './content'
 import { display, scalesOf } from './display'
-import type { Styled } from './fields'
-import { type Frame, rowsOf } from './frames'
+import { type Frame, rowsOf, type Styled } from './frames'
 import { constant } from './interpolate'
 import { at, type Json } from './json'
-import { type Panel, readDashboard } from './model'
+import type { Panel } from './model'
 import { planOf } from './queries'
+import { readDashboard } from './read'
 import { framesOf } from './results'
 
 export const panelOf = (json: unknown) => readDashboard({ panels: [json] }).rows[0]?.panels[0] as Panel

@@ -1,9 +1,9 @@
 import { useMemo } from 'preact/hooks'
 import { Chart } from '../chart/chart'
 import { colourOf, paintByName } from '../chart/colours'
+import type { BodyProps } from './body'
 import { legendOf, linesOf, thresholdLines } from './lines'
 import { Linked } from './links'
-import type { BodyProps } from './panel'
 import { seriesOf, visible } from './series'
 
 export function TimeSeries({ panel, title, frames, plan, scope, colours, onZoom }: BodyProps) {

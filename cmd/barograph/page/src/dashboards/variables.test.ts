@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: this is Grafana's syntax for variables.
 import { expect, test } from 'vitest'
 import { inQuery } from './interpolate'
-import { readDashboard } from './model'
+import { readDashboard } from './read'
 import { type Lookup, resolve } from './variables'
 
 const responses: Record<string, unknown> = {
