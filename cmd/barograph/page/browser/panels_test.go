@@ -64,6 +64,64 @@ func TestPanels(t *testing.T) {
 	w.until("document.querySelector('.dash-name h2').textContent === 'Machines'")
 }
 
+// The panels of testdata/crowded.json have less room than their content asks for, or hide a part of it.
+func TestCrowdedPanels(t *testing.T) {
+	t.Parallel()
+	folder, err := filepath.Abs("testdata")
+	require.NoError(t, err)
+	n := newNode(t, fmt.Sprintf("barograph: {ui: {dashboards: %q}}", folder))
+
+	var samples strings.Builder
+	written := time.Now().Add(-3 * time.Minute).UnixMilli()
+	for i, suffix := range []string{"aaaaa", "bbbbb", "ccccc", "ddddd"} {
+		fmt.Fprintf(&samples, "pod_load{pod=\"checkout-frontend-5d8f7c9b6d-%s\",zone=\"z%d\"} %d %d\n", suffix, i, i+1, written)
+	}
+	n.write(samples.String())
+
+	w := newTab(t, desk)
+	w.openUntil(n.url+"/dashboards?uid=crowded&from=now-10m&to=now", panelsSettled)
+	w.picture("crowded")
+	inPanel := func(title, selector, expression string) string {
+		return w.eval(fmt.Sprintf("[...%s.querySelectorAll(%q)].map((e) => %s).join(' ')", dashboardPanel(title), selector, expression))
+	}
+
+	w.run("long names keep the part that differs", func() {
+		const isWhole = "e.scrollWidth <= e.clientWidth && e.getBoundingClientRect().right <= e.parentElement.getBoundingClientRect().right"
+		require.Equal(w.t, "… -aaaaa … … -bbbbb … … -ccccc … … -ddddd …", inPanel("Long names", ".chart-parts > span", isWhole+" ? e.textContent : '…'"))
+	})
+
+	w.run("a hidden series stays in the legend", func() {
+		w.panelShows("Hidden", "used Max 1 limit Max 1k")
+		require.Equal(w.t, "true false", inPanel("Hidden", ".chart-name", "e.ariaPressed"))
+		require.Equal(w.t, "Hidden: graph of 1 series", inPanel("Hidden", ".graph-plot", "e.ariaLabel"))
+
+		for _, pressed := range []string{"false true", "true false"} {
+			w.click(".chart-name[aria-label=limit]")
+			w.painted()
+			require.Equal(w.t, pressed, inPanel("Hidden", ".chart-name", "e.ariaPressed"))
+		}
+
+		w.panelShows("Hidden slice", "used 3 75.0% free 1 25.0% total 4")
+	})
+
+	w.run("bar gauges fit", func() {
+		const overflow = "`${e.children.length} bars, overflow ${e.scrollWidth - e.clientWidth}x${e.scrollHeight - e.clientHeight}`"
+		for _, title := range []string{"Narrow bars", "Named bars", "Roomy bars"} {
+			require.Equal(w.t, "4 bars, overflow 0x0", inPanel(title, ".dash-bars", overflow), title)
+		}
+		require.Equal(w.t, "false", inPanel("Roomy bars", ".dash-bars", "e.matches('.is-tight')"), "names wrap where there is room")
+	})
+
+	w.run("columns have their widths", func() {
+		require.Equal(w.t, "90 200", inPanel("Widths", "th:is(:first-child, :last-child)", "e.offsetWidth"))
+		require.Equal(w.t, "checkout-frontend-5d8f7c9b6d-aaaaa", inPanel("Widths", "tr:first-child td:first-child", "e.title"))
+		require.Equal(w.t, "300 300 300", inPanel("Minimum widths", "th", "e.offsetWidth"))
+	})
+
+	require.Empty(t, w.eval("[...document.querySelectorAll('.dash-remark')].map((r) => r.title).join()"), "a panel has a note")
+	w.looks("crowded")
+}
+
 // TestDashboardNotes lists what the web UI ignores in each dashboard of a folder. It needs no data, so it lacks the notes that depend on it.
 func TestDashboardNotes(t *testing.T) {
 	if *dashboardFolder == "" {

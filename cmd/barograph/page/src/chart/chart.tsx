@@ -1,5 +1,5 @@
 import { useMemo, useState } from 'preact/hooks'
-import { chosen, everything } from './choice'
+import { type Choice, chosen, initialChoice } from './choice'
 import { Figure } from './figure'
 import { type ChartLine, type ChartThreshold, type LineStyle, layOut, styled } from './layout'
 import { Legend, type LegendOptions } from './legend'
@@ -27,12 +27,13 @@ export interface ChartProps extends LineStyle {
 
 /** Chart is a time series graph with its legend. It fills its parent, which must have a height. */
 export function Chart({ label, start, end, step, lines, thresholds = [], shades = [], legend = {}, onRange, ...defaults }: ChartProps) {
-  const [wanted, choose] = useState(everything)
+  const [wanted, choose] = useState<Choice>()
   const [marked, mark] = useState<string>()
   const times = useMemo(() => stepsOf(start, end, step), [start, end, step])
   const all = useMemo(() => styled(lines, defaults, times, step), [lines, times, JSON.stringify(defaults)])
+  const initial = useMemo(() => initialChoice(all), [all])
   // The lines that were chosen may be gone from newer data.
-  const choice = all.some((l) => chosen(wanted, l.key)) ? wanted : everything
+  const choice = wanted && all.some((l) => chosen(wanted, l.key)) ? wanted : initial
   const sheet = useMemo(
     () => layOut({ times, step, lines: all.filter((l) => chosen(choice, l.key)), defaults, thresholds, shades }),
     [all, choice, JSON.stringify([thresholds, shades])],
@@ -48,7 +49,7 @@ export function Chart({ label, start, end, step, lines, thresholds = [], shades 
           onRange={onRange}
         />
         {legend.mode !== 'hidden' && all.length > 0 && (
-          <Legend {...legend} lines={all} choice={choice} marked={marked} onChoose={choose} onMark={mark} />
+          <Legend {...legend} lines={all} choice={choice} initial={initial} marked={marked} onChoose={choose} onMark={mark} />
         )}
       </div>
     </div>

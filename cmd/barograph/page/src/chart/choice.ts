@@ -6,13 +6,18 @@ export interface Choice {
 
 export const everything: Choice = { only: false, keys: new Set() }
 
+/** initialChoice lets through all lines but the hidden ones. */
+export function initialChoice(lines: { key: string; hidden?: boolean }[]): Choice {
+  return { only: false, keys: new Set(lines.filter((l) => l.hidden).map((l) => l.key)) }
+}
+
 export function chosen(choice: Choice, key: string): boolean {
   return choice.keys.has(key) === choice.only
 }
 
-/** isolate shows one series alone, or all again if it is alone. */
-export function isolate(choice: Choice, key: string): Choice {
-  return choice.only && choice.keys.size === 1 && choice.keys.has(key) ? everything : { only: true, keys: new Set([key]) }
+/** isolate shows one series alone, or returns to the initial choice if it is alone. */
+export function isolate(choice: Choice, key: string, initial = everything): Choice {
+  return choice.only && choice.keys.size === 1 && choice.keys.has(key) ? initial : { only: true, keys: new Set([key]) }
 }
 
 /** toggle hides a series, or shows it again. */

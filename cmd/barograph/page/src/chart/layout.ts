@@ -42,6 +42,8 @@ export interface ChartLine extends LineStyle {
   axis?: 'left' | 'right'
   /** Values that are at most this far apart are connected, in milliseconds. By default, every missing value is a gap. */
   span?: number
+  /** The line is not drawn until the user chooses it in the legend. */
+  hidden?: boolean
   hideInLegend?: boolean
   /** Follows the name in the legend. */
   links?: ComponentChildren

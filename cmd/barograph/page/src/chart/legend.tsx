@@ -3,6 +3,7 @@ import { format } from '../units/units'
 import { calculate, titleOf, unitOf } from './calculations'
 import { type Choice, chosen, isolate, toggle } from './choice'
 import type { Styled } from './layout'
+import { type NamePart, splitNames } from './names'
 import { Swatch } from './tooltip'
 
 export interface LegendOptions {
@@ -19,6 +20,8 @@ export interface LegendOptions {
 interface LegendProps extends LegendOptions {
   lines: Styled[]
   choice: Choice
+  /** The choice to which a second click on a series returns. By default, that is all series. */
+  initial?: Choice
   marked?: string
   onChoose(choice: Choice): void
   onMark(key?: string): void
@@ -28,12 +31,15 @@ interface LegendProps extends LegendOptions {
 export const choiceHelp = 'Click to show only this series. Shift-click or press Space to hide it.'
 
 /** choiceHandlers returns the attributes of a button that isolates, hides and marks a series. */
-export function choiceHandlers(key: string, { choice, onChoose, onMark }: Pick<LegendProps, 'choice' | 'onChoose' | 'onMark'>) {
+export function choiceHandlers(
+  key: string,
+  { choice, initial, onChoose, onMark }: Pick<LegendProps, 'choice' | 'initial' | 'onChoose' | 'onMark'>,
+) {
   return {
     'aria-pressed': chosen(choice, key),
     onFocus: (e: FocusEvent) => (e.currentTarget as Element).matches(':focus-visible') && onMark(key),
     onBlur: () => onMark(),
-    onClick: (e: MouseEvent) => onChoose((e.ctrlKey || e.metaKey || e.shiftKey ? toggle : isolate)(choice, key)),
+    onClick: (e: MouseEvent) => onChoose(e.ctrlKey || e.metaKey || e.shiftKey ? toggle(choice, key) : isolate(choice, key, initial)),
     onKeyDown: (e: KeyboardEvent) => {
       if (e.key !== ' ') return
       e.preventDefault()
@@ -61,6 +67,7 @@ export function Legend(props: LegendProps) {
     return all.sort((a, b) => rank(a.values) - rank(b.values) || 0)
   }, [lines, ids.join(), order])
   const shown = whole ? rows : rows.slice(0, maxListed)
+  const parts = useMemo(() => splitNames(rows.map((row) => row.line.name)), [rows])
 
   const name = (line: Styled, i: number) => (
     <>
@@ -68,11 +75,12 @@ export function Legend(props: LegendProps) {
         type="button"
         class="chart-name"
         tabIndex={i ? -1 : 0}
+        aria-label={line.name}
         title={`${line.name}\n${choiceHelp}`}
         {...choiceHandlers(line.key, props)}
       >
         <Swatch colour={line.colour} />
-        <span>{line.name}</span>
+        <SplitName parts={parts[i] ?? []} />
       </button>
       {line.links}
     </>
@@ -136,6 +144,19 @@ export function Legend(props: LegendProps) {
         </button>
       )}
     </div>
+  )
+}
+
+/** SplitName is a name on one line. If it does not fit, the parts that are not kept are shortened first. */
+export function SplitName({ parts }: { parts: NamePart[] }) {
+  return (
+    <span class="chart-parts">
+      {parts.map(({ text, kept }, i) => (
+        <span key={i} class={kept ? 'is-kept' : undefined}>
+          {text}
+        </span>
+      ))}
+    </span>
   )
 }
 

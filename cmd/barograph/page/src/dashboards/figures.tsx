@@ -1,4 +1,7 @@
 // The panels that reduce each series to one value: stats, gauges and bar gauges.
+import { useLayoutEffect, useRef } from 'preact/hooks'
+import { SplitName } from '../chart/legend'
+import { splitNames } from '../chart/names'
 import { Meter, type Tone } from '../ui/marks'
 import type { BodyProps } from './body'
 import { toneOf } from './colours'
@@ -130,13 +133,37 @@ export function Gauges(props: BodyProps) {
   )
 }
 
+/** useTightLayout gives an element the class is-tight whenever its content would overflow without it. */
+function useTightLayout() {
+  const ref = useRef<HTMLDivElement>(null)
+  useLayoutEffect(() => {
+    const element = ref.current
+    if (!element) return
+    const fit = () => {
+      element.classList.remove('is-tight')
+      const overflows = element.scrollHeight > element.clientHeight || element.scrollWidth > element.clientWidth
+      element.classList.toggle('is-tight', overflows)
+    }
+
+    // An observer also reports the first size. The border box does not change when a scroll bar appears.
+    const observer = new ResizeObserver(fit)
+    observer.observe(element, { box: 'border-box' })
+    return () => observer.disconnect()
+  })
+  return ref
+}
+
 export function BarGauges(props: BodyProps) {
   const figures = figuresOf(props)
+  const names = splitNames(figures.map((f) => f.name))
+  const ref = useTightLayout()
   return (
-    <div class="dash-bars" {...scrollable(figures.length)}>
-      {figures.map((f) => (
+    <div class="dash-bars" ref={ref} {...scrollable(figures.length)}>
+      {figures.map((f, i) => (
         <div key={f.key} style={{ '--accent-fill': f.blend }}>
-          <Name name={f.name} />
+          <span class="dash-label" title={f.name}>
+            <SplitName parts={names[i] ?? []} />
+          </span>
           <Meter label={f.name} share={f.share} tone={(!f.blend && f.tone) || 'info'} />
           <Value figure={f} plain={!f.limit} />
         </div>

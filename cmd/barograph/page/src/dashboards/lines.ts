@@ -7,7 +7,7 @@ import { reduce } from './frames'
 import { at, number, object, objects, text, texts } from './json'
 import type { Panel } from './model'
 import type { Plan } from './queries'
-import { onSteps, type Series, spanOf, stepsFor, visible } from './series'
+import { charted, isHiddenFrom, onSteps, type Series, spanOf, stepsFor, visible } from './series'
 
 const stackOf = (s: Series) => (['normal', 'percent'] as const).find((mode) => mode === at(s.config, 'custom.stacking.mode'))
 const groupOf = (s: Series) => at(s.config, 'custom.stacking.group') ?? 'A'
@@ -33,7 +33,7 @@ function stacksOf(series: Series[]): { stackWith(s: Series): Series[]; isDrawn(s
   const stacks = new Map(series.map((s) => [s, stackOf(s) ? beside(s).filter((o) => groupOf(o) === groupOf(s)) : []]))
   const stackWith = (s: Series) => stacks.get(s) ?? []
   // An axis has one stack on each side of zero. It goes to the largest group; another group is usually a total that is drawn on top.
-  const largest = (s: Series) => beside(s).reduce((a, b) => (stackWith(b).length > stackWith(a).length ? b : a))
+  const largest = (s: Series) => beside(s).reduce((a, b) => (stackWith(b).length > stackWith(a).length ? b : a), beside(s)[0] ?? s)
   return { stackWith, isDrawn: (s) => !!stackOf(s) && groupOf(largest(s)) === groupOf(s) }
 }
 
@@ -53,9 +53,13 @@ function valuesOf(s: Series, plan: Plan): (number | null)[] {
   return values
 }
 
-/** linesOf returns a line for each of the visible series. */
+/** linesOf returns a line for each of the charted series. */
 export function linesOf(series: Series[], plan: Plan): ChartLine[] {
-  const [isRight, { isDrawn }] = [sidesOf(series), stacksOf(series)]
+  // A series that is only in the legend has no say in the axes and stacks.
+  const drawn = visible(series)
+  const isRight = sidesOf(drawn)
+  const { isDrawn } = stacksOf(drawn)
+
   return series.map((s): ChartLine => {
     const { config } = s
     const custom = object(config.custom)
@@ -78,19 +82,20 @@ export function linesOf(series: Series[], plan: Plan): ChartLine[] {
       stack: (isDrawn(s) && stackOf(s)) || 'none',
       shape: custom.drawStyle === 'bars' || custom.drawStyle === 'points' ? custom.drawStyle : 'line',
       // The light areas of many lines would only blur each other.
-      fill: fill === undefined || (series.length > 5 && !stackOf(s) && width !== 0 && fill <= 20) ? undefined : Math.min(fill / 100, 1),
+      fill: fill === undefined || (drawn.length > 5 && !stackOf(s) && width !== 0 && fill <= 20) ? undefined : Math.min(fill / 100, 1),
       width: width === 1 ? undefined : width && Math.min(width, 10),
       dash: dashed === 'dash' ? [6, 4] : dashed === 'dot' ? [2, 4] : undefined,
       axis: isRight(s) ? 'right' : 'left',
       axisLabel: text(custom.axisLabel) || undefined,
-      hideInLegend: at(custom, 'hideFrom.legend') === true,
+      hidden: !drawn.includes(s),
+      hideInLegend: isHiddenFrom(s, 'legend'),
     }
   })
 }
 
 /** graphNotes names what a chart cannot draw of these series. */
 export function graphNotes(all: Series[]): string[] {
-  const series = visible(all)
+  const series = visible(charted(all))
   const [isRight, { stackWith, isDrawn }] = [sidesOf(series), stacksOf(series)]
   const units = new Set(series.filter(isRight).map(unitOf))
   const byThreshold = (s: Series) => colourMode(s.config) === 'thresholds' && objects(at(s.config, 'thresholds.steps')).length > 1

@@ -39,9 +39,15 @@ test.each([
     'Ignored variable formats: a:lucene, __to:date:MMM. Unknown variables: __org.',
   ],
   [
-    { targets: [{ expr: 'a', instant: true, future: 1 }] },
-    'Ignored options: targets.future = 1. The instant query A is drawn over the whole range.',
+    { targets: [{ expr: 'a', instant: true, adhocFilters: [{ key: 'job', operator: '=', value: 'node' }] }] },
+    'Ignored options: targets.adhocFilters. The instant query A is drawn over the whole range.',
   ],
+  // Zabbix, CloudWatch and InfluxDB have left these options behind.
+  [
+    { targets: [{ expr: 'a', mode: 0, host: { filter: 'web' }, namespace: 'AWS/EC2', policy: 'default', format: 'short', scopes: [] }] },
+    '',
+  ],
+  [{ fieldConfig: { overrides: [override('byName', 'a', { color: '#56A64B' })] } }, ''],
   [{ targets: [{ hide: true }, { expr: 'a', datasource: { type: 'loki' } }] }, 'Ignored query B, which needs the data source loki.'],
   [{ transformations: [{ id: 'transpose' }, { id: 'limit', disabled: true }, { id: 'merge' }] }, 'Ignored transformations: transpose.'],
   [{ transformations: [{ id: 'calculateField', options: { mode: 'unary' } }] }, 'Ignored options: calculateField.mode = unary.'],

@@ -5,7 +5,7 @@ import { canReduce } from './frames'
 import { isFormat, mentions } from './interpolate'
 import { at, isPattern, type Json, object, objects, text, texts } from './json'
 import { oldKindOf } from './legacy'
-import { everyField, everyPanel, everyTarget, kinds, type Options, oldKinds, transformations } from './options'
+import { everyField, everyPanel, kinds, missingInTargets, type Options, oldKinds, transformations } from './options'
 
 /** Rules has the values that each path may have; an empty list allows any. It also has the paths that lead to those, without a list. */
 type Rules = Map<string, string[] | undefined>
@@ -114,7 +114,8 @@ export function panelNotes(saved: Json, p: Json): string[] {
   if (!kind) return []
   const { options, fieldConfig, ...rest } = p
   const [defaults, overrides] = [object(at(fieldConfig, 'defaults')), objects(at(fieldConfig, 'overrides'))]
-  const properties = overrides.flatMap((o) => objects(o.properties))
+  // Grafana only reads a colour that is an object with a mode. Some generators of dashboards write a string.
+  const properties = overrides.flatMap((o) => objects(o.properties)).filter(({ id, value }) => id !== 'color' || typeof value !== 'string')
   const settings = (id: string) => [
     at(defaults, id),
     ...properties.filter((property) => property.id === id).map((property) => property.value),
@@ -130,7 +131,7 @@ export function panelNotes(saved: Json, p: Json): string[] {
     : unlisted(rest, [everyPanel, p.type === 'heatmap' ? oldKinds.get('heatmap') : undefined])
   const ignored = [
     ...outer,
-    ...targets.flatMap((t) => unlisted(t, [everyTarget]).map((path) => `targets.${path}`)),
+    ...targets.flatMap((t) => missingInTargets.filter((key) => !isUnset(t[key])).map((key) => `targets.${key}`)),
     ...unlisted(options, [kind.options]),
     ...(p.type === 'text' ? [] : unlisted(defaults, [everyField, kind.field])),
     ...properties.flatMap(({ id, value }) => unlisted(value, [everyField, kind.field], text(id))),

@@ -16,13 +16,11 @@ export const everyPanel: Options = {
     editable error isNew $$hashKey`,
 }
 
-export const everyTarget: Options = {
-  implemented: `refId datasource expr legendFormat hide instant range interval intervalFactor format=time_series|table|heatmap`,
-  // The state of Grafana's query editor, and what other data sources have left behind.
-  cosmetic: `exemplar editorMode useBackend disableTextWrap fullMetaSearch includeNullMetadata step metric calculatedInterval key
-    datasourceErrors errors prometheusLink queryType requestId utcOffsetSec alias bucketAggs metrics dsType groupBy measurement policy
-    orderByTime query resultFormat select tags target timeField rawQuery $$hashKey`,
-}
+/**
+ * The options of a query that we lack, although Grafana's Prometheus data source reads them. Queries are the exception to the rule above:
+ * they keep the state of Grafana's editor, and the options of any data source that they once had, none of which has an effect.
+ */
+export const missingInTargets = ['adhocFilters', 'groupByKeys', 'scopes']
 
 /** The options of fields, in the defaults and in overrides. Value mappings and colours are checked by what they contain. */
 export const everyField: Options = {
@@ -73,10 +71,9 @@ export const kinds = new Map<string, { options: Options; field?: Options }>(
           'showHeader showTypeIcons cellHeight enablePagination frozenColumns maxRowHeight footer.{enablePagination,fields,reducer,countRows}',
       },
       field: {
-        implemented: `${hiding} custom.hidden custom.cellOptions.applyToRow custom.cellOptions.type=auto|color-text|color-background|gauge
+        implemented: `${hiding} custom.{hidden,width,minWidth} custom.cellOptions.applyToRow custom.cellOptions.type=auto|color-text|color-background|gauge
           custom.displayMode=auto|color-text|color-background|color-background-solid|basic|gradient-gauge|lcd-gauge`,
-        cosmetic:
-          'custom.{align,width,minWidth,filterable,inspect,wrapText,wrapHeaderText} custom.cellOptions.{mode,valueDisplayMode,wrapText}',
+        cosmetic: 'custom.{align,filterable,inspect,wrapText,wrapHeaderText} custom.cellOptions.{mode,valueDisplayMode,wrapText}',
       },
     },
     heatmap: {

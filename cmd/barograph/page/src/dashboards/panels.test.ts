@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { chosen, initialChoice, isolate } from '../chart/choice'
 import { layOut, styled } from '../chart/layout'
 import { stepsOf } from '../chart/lines'
 import type { Instant } from '../query/answer'
@@ -10,14 +11,14 @@ import { constant, inText, verbatim } from './interpolate'
 import type { Json } from './json'
 import { legendOf, linesOf, thresholdLines } from './lines'
 import { reducedOf } from './reduced'
-import { seriesOf, visible } from './series'
+import { charted, seriesOf, visible } from './series'
 import { drawn, instant, override, panelOf, range, tableOf } from './testing'
 import { isOutside, safeURL, urlOf } from './urls'
 
 function graph(json: Json, ...responses: Instant[]) {
   const { frames, plan, warnings } = drawn({ type: 'timeseries', ...json }, ...responses)
-  const series = visible(seriesOf(frames))
-  const [lines, thresholds, times] = [linesOf(series, plan), thresholdLines(series), stepsOf(plan.start, plan.end, plan.step)]
+  const series = charted(seriesOf(frames))
+  const [lines, thresholds, times] = [linesOf(series, plan), thresholdLines(visible(series)), stepsOf(plan.start, plan.end, plan.step)]
   const sheet = layOut({ times, step: plan.step, lines: styled(lines, {}, times, plan.step), defaults: {}, thresholds, shades: [] })
   return { series, lines, thresholds, sheet, warnings }
 }
@@ -52,13 +53,34 @@ test('stacks, signs and thresholds of a chart', () => {
   const overrides = [
     override('byName', 'total', { 'custom.stacking': { mode: 'normal', group: false } }),
     override('byName', 'out', { 'custom.transform': 'negative-Y' }),
-    override('byName', 'hidden', { 'custom.hideFrom': { viz: true } }),
+    override('byName', 'hidden', { 'custom.hideFrom': { viz: true, legend: true } }),
   ]
   const custom = { stacking: { mode: 'normal', group: 'A' }, thresholdsStyle: { mode: 'line' } }
   const defaults = { custom, thresholds: { steps: [{ color: 'green' }, { color: '#f00', value: 8 }] } }
   const { lines, thresholds, warnings } = graph({ fieldConfig: { defaults, overrides } }, ...named('total', 'a', 'b', 'out', 'hidden'))
   expect(lines.map((l) => `${l.negative ? '-' : ''}${l.name} ${l.stack}`)).toEqual(['total none', 'a normal', 'b normal', '-out normal'])
   expect([thresholds, warnings]).toEqual([[{ value: 8, colour: seriesColour('#f00') }], []])
+})
+
+test('a series that is hidden from the graph stays in the legend', () => {
+  const overrides = [
+    override('byName', 'limit', { 'custom.hideFrom': { viz: true, legend: false }, unit: 'bytes', 'custom.stacking.mode': 'normal' }),
+    override('byName', 'gone', { 'custom.hideFrom': { viz: true, legend: true } }),
+  ]
+  const { lines, warnings } = graph({ fieldConfig: { overrides } }, ...named('limit', 'gone', 'a', 'b'))
+  expect(lines).toMatchObject([
+    { name: 'limit', hidden: true, hideInLegend: false, axis: 'right' },
+    { name: 'a', hidden: false, axis: 'left' },
+    { name: 'b', hidden: false, axis: 'left' },
+  ])
+  expect(warnings).toEqual([])
+
+  // A click shows it alone, and a second click hides it again.
+  const initial = initialChoice(lines.map((l) => ({ ...l, key: l.name })))
+  const once = isolate(initial, 'limit', initial)
+  const twice = isolate(once, 'limit', initial)
+  const shown = [initial, once, twice].map((choice) => lines.filter((l) => chosen(choice, l.name)).map((l) => l.name))
+  expect(shown).toEqual([['a', 'b'], ['limit'], ['a', 'b']])
 })
 
 test('what a chart cannot draw is named', () => {

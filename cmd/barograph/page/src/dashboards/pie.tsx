@@ -4,13 +4,13 @@ import { format } from '../units/units'
 import type { BodyProps } from './body'
 import { seriesColour } from './colours'
 import { colourMode } from './display'
-import { at } from './json'
 import { Linked } from './links'
 import { reducedOf } from './reduced'
+import { isHiddenFrom } from './series'
 
 /** Pie always has a legend with values and shares, since a slice has no room for them. */
 export function Pie({ panel, title, frames, scope, colours }: BodyProps) {
-  const all = reducedOf(frames, panel, scope).filter((r) => at(r.field.config, 'custom.hideFrom.viz') !== true)
+  const all = reducedOf(frames, panel, scope)
   const painted = paintByName(
     all.map((r) => r.name),
     colours,
@@ -18,7 +18,7 @@ export function Pie({ panel, title, frames, scope, colours }: BodyProps) {
   const slices = all.map((r, i) => ({
     ...r,
     key: i,
-    size: Number.isFinite(r.value) ? Math.max(0, Number(r.value)) : 0,
+    size: Number.isFinite(r.value) && !isHiddenFrom(r.field, 'viz') ? Math.max(0, Number(r.value)) : 0,
     paint: ((colourMode(r.field.config) || r.mapped) && seriesColour(r.colour)) || colourOf(painted[i] ?? i),
   }))
   const { sort = 'desc', pieType } = panel.options
@@ -55,7 +55,7 @@ export function Pie({ panel, title, frames, scope, colours }: BodyProps) {
         <table>
           <tbody>
             {slices.map((s) => (
-              <tr key={s.key} hidden={at(s.field.config, 'custom.hideFrom.legend') === true}>
+              <tr key={s.key} hidden={isHiddenFrom(s.field, 'legend')} class={isHiddenFrom(s.field, 'viz') ? 'is-hidden' : undefined}>
                 <th scope="row">
                   <Swatch colour={s.paint} />{' '}
                   <Linked spot={s} scope={scope}>
@@ -63,7 +63,7 @@ export function Pie({ panel, title, frames, scope, colours }: BodyProps) {
                   </Linked>
                 </th>
                 <td class="number">{s.text}</td>
-                <td class="number dim">{total > 0 && format(s.size / total, 'percentunit', 1)}</td>
+                <td class="number dim">{total > 0 && !isHiddenFrom(s.field, 'viz') && format(s.size / total, 'percentunit', 1)}</td>
               </tr>
             ))}
           </tbody>

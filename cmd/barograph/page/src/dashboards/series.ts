@@ -18,10 +18,18 @@ export function seriesOf(frames: Frame<Styled>[], types: Field['type'][] = ['num
   })
 }
 
+export const isHiddenFrom = ({ config }: Styled, place: 'viz' | 'legend'): boolean => at(config, `custom.hideFrom.${place}`) === true
+
 /** visible leaves out the series that overrides hide, unless they hide all, and those beyond the limit. */
 export function visible(series: Series[]): Series[] {
-  const shown = series.filter((s) => at(s.config, 'custom.hideFrom.viz') !== true)
+  const shown = series.filter((s) => !isHiddenFrom(s, 'viz'))
   return (shown.length ? shown : series).slice(0, maxSeries)
+}
+
+/** charted returns the series of a graph: the visible ones, and those that are only in its legend. */
+export function charted(series: Series[]): Series[] {
+  const drawn = new Set(visible(series))
+  return series.filter((s) => drawn.has(s) || !isHiddenFrom(s, 'legend')).slice(0, maxSeries)
 }
 
 /** onSteps returns a value for each step. One that lies between two steps goes to the nearer. */

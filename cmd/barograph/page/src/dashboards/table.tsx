@@ -11,6 +11,10 @@ import { Linked } from './links'
 // The number of rows that are drawn at first, and added by the button below them.
 const pageSize = 100
 
+// The limits of a width that a dashboard sets, in pixels.
+const narrowest = 20
+const widest = 2000
+
 interface Column {
   field: Styled
   /** The position among all fields, which identifies the column. */
@@ -20,6 +24,15 @@ interface Column {
   cell: 'text' | 'background' | 'gauge' | undefined
   align: string
   hidden: boolean
+  /** In pixels. The columns without a width share the remaining space. */
+  width?: number
+  minWidth?: number
+}
+
+/** widthOf returns nothing for a width that is not set, or is zero. */
+function widthOf(setting: unknown): number | undefined {
+  const width = number(setting) ?? 0
+  return width > 0 ? Math.min(Math.max(width, narrowest), widest) : undefined
 }
 
 function columnsOf({ fields }: Frame<Styled>): Column[] {
@@ -29,9 +42,22 @@ function columnsOf({ fields }: Frame<Styled>): Column[] {
     const type = text(custom('cellOptions.type') ?? custom('displayMode')).replace('basic', 'gauge')
     const cell = (['text', 'background', 'gauge'] as const).find((word) => type.includes(word))
     const align = field.type === 'number' ? 'number' : ''
-    return { field, index, scale: scales[index] ?? { min: 0, max: 1 }, cell, align, hidden: !!(custom('hidden') || custom('hideFrom.viz')) }
+    return {
+      field,
+      index,
+      scale: scales[index] ?? { min: 0, max: 1 },
+      cell,
+      align,
+      hidden: !!(custom('hidden') || custom('hideFrom.viz')),
+      width: widthOf(custom('width')),
+      minWidth: widthOf(custom('minWidth')),
+    }
   })
 }
+
+/** The classes and the style that all cells of a column have. */
+const classOf = ({ align, width }: Column) => `${align} ${width ? 'is-sized' : ''}`
+const styleOf = ({ width, minWidth }: Column) => (width ? { '--width': `${width}px` } : { minWidth: minWidth && `${minWidth}px` })
 
 const shownIn = ({ field, scale }: Column, row: number) => display(field.values[row] ?? null, field.config, scale, field.type)
 
@@ -61,14 +87,21 @@ export function Table({ panel, title, frames, scope }: BodyProps) {
           ))}
         </select>
       )}
-      <table class="wide">
+      <table class={shown.every((c) => c.width) ? undefined : 'wide'}>
         <thead>
           <tr>
-            {shown.map(({ field, index, align }) => {
+            {shown.map((column) => {
+              const { field, index } = column
               const desc = sorting[0]?.field === field ? sorting[0].desc : undefined
               const next = { displayName: field.name, desc: desc === undefined ? field.type !== 'string' : !desc }
               return (
-                <th key={index} scope="col" class={align} aria-sort={desc === undefined ? undefined : desc ? 'descending' : 'ascending'}>
+                <th
+                  key={index}
+                  scope="col"
+                  class={classOf(column)}
+                  style={styleOf(column)}
+                  aria-sort={desc === undefined ? undefined : desc ? 'descending' : 'ascending'}
+                >
                   <button type="button" onClick={() => setOrder([next])}>
                     {field.name.trim() || <span class="unseen">Unnamed column</span>}
                     {desc !== undefined && <span aria-hidden="true">{desc ? '\u00a0▾' : '\u00a0▴'}</span>}
@@ -101,13 +134,15 @@ export function Table({ panel, title, frames, scope }: BodyProps) {
 }
 
 function Cell({ frame, column, row, scope }: { frame: Frame; column: Column; row: number; scope: Scope }) {
-  const { field, cell, scale, align } = column
+  const { field, cell, scale, width } = column
   const { text, colour, blend, threshold } = shownIn(column, row)
   const [value, tone] = [field.values[row] ?? null, blend && cell !== 'text' ? undefined : toneOf(colour)]
   const coloured = cell === 'text' ? tone : cell === 'background' && (tone || blend) && `filled ${tone ?? ''}`
-  const style = cell && blend && { '--accent-fill': blend, '--accent-back': `color-mix(in srgb, ${blend} 25%, transparent)` }
+  const accent = cell && blend && { '--accent-fill': blend, '--accent-back': `color-mix(in srgb, ${blend} 25%, transparent)` }
+  // A text may be cut off in a column with a width.
+  const title = (cell && tone && threshold) || (width && field.type !== 'number' ? text : undefined)
   return (
-    <td class={`${align} ${coloured || ''}`} style={style} title={cell && tone && threshold}>
+    <td class={`${classOf(column)} ${coloured || ''}`} style={{ ...styleOf(column), ...accent }} title={title}>
       {value === null && !text && <span class="dim">–</span>}
       {text && (
         <Linked spot={{ frame, field, row, value, text }} scope={scope}>

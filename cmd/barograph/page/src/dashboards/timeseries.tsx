@@ -4,10 +4,10 @@ import { colourOf, paintByName } from '../chart/colours'
 import type { BodyProps } from './body'
 import { legendOf, linesOf, thresholdLines } from './lines'
 import { Linked } from './links'
-import { seriesOf, visible } from './series'
+import { charted, seriesOf, visible } from './series'
 
 export function TimeSeries({ panel, title, frames, plan, scope, colours, onZoom }: BodyProps) {
-  const series = useMemo(() => visible(seriesOf(frames)), [frames])
+  const series = useMemo(() => charted(seriesOf(frames)), [frames])
   const lines = useMemo(() => {
     const painted = paintByName(
       series.map((s) => s.name),
@@ -23,7 +23,7 @@ export function TimeSeries({ panel, title, frames, plan, scope, colours, onZoom 
       end={plan.end}
       step={plan.step}
       lines={lines}
-      thresholds={thresholdLines(series)}
+      thresholds={thresholdLines(visible(series))}
       legend={legendOf(panel)}
       onRange={(start, end) => onZoom({ range: Math.max(1000, end - start), end })}
     />
