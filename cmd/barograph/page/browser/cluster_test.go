@@ -12,6 +12,8 @@ import (
 
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/loopback"
 )
 
 // rowOf returns an expression for a node's row on the cluster's page.
@@ -34,8 +36,25 @@ func TestClusterLacksNode(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "g.rules")
 	require.NoError(t, os.WriteFile(file, []byte(lackingRules), 0o644))
-	nodes := newCluster(t, 3, "rule_files: ['"+file+"']\nscrape_configs: [{job_name: away, scrape_interval: 1s, static_configs: [{targets: ['"+freeAddr(t, newHost())+"']}]}]", "--web.route-prefix=/metrics-store")
+	nodes := newCluster(t, 3, "rule_files: ['"+file+"']\nscrape_configs: [{job_name: away, scrape_interval: 1s, static_configs: [{targets: ['"+loopback.Address()+"']}]}]", "--web.route-prefix=/metrics-store")
+
+	// Until all replicas are complete, queries may fail without the third node, and leave errors in the console.
+	for _, n := range nodes {
+		n.whole()
+	}
 	nodes[2].kill()
+
+	// The overview requests its lists only once a minute, so it must not see the time before the others have taken over.
+	nodes[0].problem("node-dead", "n3")
+	eventually(t, patience, "the living nodes scrape the target and evaluate the rules", func() bool {
+		var figures struct {
+			Targets struct{ Down int }
+			Alerts  struct{ Firing int }
+		}
+		nodes[0].get("/api/v1/status/overview", nil, &figures)
+		return figures.Targets.Down == 2 && figures.Alerts.Firing > 0
+	})
+
 	t.Run("pages", func(t *testing.T) { pages(t, nodes[0].of(t)) })
 	t.Run("end query", func(t *testing.T) { endQuery(t, nodes[0].of(t), nodes[1].of(t)) })
 }
@@ -63,52 +82,42 @@ func pages(t *testing.T, n *node) {
 
 // A long query is listed on the page of another node, and ended there by keyboard. Its client gets the reason.
 func endQuery(t *testing.T, asked, other *node) {
-	// A node can end a query only between two series, so there are many, and each takes a fraction of a second.
+	// A node can end a query only between two series, so there are many. Together they take minutes, so the query
+	// does not finish by itself while the page is used.
 	many := make([]string, 60)
 	for i := range many {
 		many[i] = fmt.Sprintf(`label_replace(vector(1), "i", "%d", "", "")`, i)
 	}
 	form := url.Values{
 		"query": {"quantile_over_time(0.5, (" + strings.Join(many, " or ") + ")[20000000s:1000s])"},
-		"start": {"0"}, "end": {"300"}, "step": {"1"}, "timeout": {"60s"},
+		"start": {"0"}, "end": {"2400"}, "step": {"1"},
 	}
-	ended := make(chan string, 1)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, asked.url+"/api/v1/query_range?"+form.Encode(), nil)
+	require.NoError(t, err)
+	response := make(chan string, 1)
 	go func() {
-		defer close(ended)
-		// Repeat the query until it is ended. It may finish before the page lists it.
-		for t.Context().Err() == nil {
-			r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, asked.url+"/api/v1/query_range?"+form.Encode(), nil)
-			if err != nil {
-				ended <- err.Error()
-				return
-			}
-			resp, err := (&http.Client{Transport: client.Transport}).Do(r)
-			if err != nil {
-				ended <- err.Error()
-				return
-			}
-			var text strings.Builder
-			_ = resp.Write(&text)
-			resp.Body.Close()
-			if resp.StatusCode != http.StatusOK && !strings.Contains(text.String(), "timed out") {
-				ended <- text.String()
-				return
-			}
+		resp, err := (&http.Client{Transport: client.Transport}).Do(request) // The shared client has a timeout.
+		if err != nil {
+			response <- err.Error()
+			return
 		}
+		defer resp.Body.Close()
+
+		var text strings.Builder
+		_ = resp.Write(&text)
+		response <- text.String()
 	}()
+
 	w := newTab(t, telephone)
 	w.open(other.url + "/queries")
 	w.shows("quantile_over_time")
 	w.looks("queries")
-	w.tabTo(".queries-end")
+	w.tabTo(".queries-end[aria-label*=quantile_over_time]")
 	w.press(kb.Enter)
-	select {
-	case text := <-ended:
-		require.Contains(t, text, "the query was ended on request after")
-	case <-time.After(patience):
-		t.Fatal("the query was not ended")
-	}
-	w.shows("No queries are running.")
+	require.Contains(t, receive(t, response, "the query ends"), "the query was ended on request after")
+
+	// The list need not become empty, since rules are evaluated every second.
+	w.until("!document.querySelector('main').innerText.includes('quantile_over_time')")
 }
 
 // Draining a node can be followed until it may be stopped.

@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -104,7 +105,7 @@ func TestDashboards(t *testing.T) {
 	const queries = "performance.getEntriesByType('resource').filter((r) => r.name.includes('/api/v1/query')).map((r) => decodeURIComponent(r.name)).join()"
 
 	t.Run("machines", func(t *testing.T) {
-		// Other processes may delay one of three attempts.
+		// Other processes may delay it, so with -budgets the best of three attempts counts.
 		var w *tab
 		best, opening := time.Hour, budget{"opening the dashboard", time.Second}
 		for try := 0; try == 0 || try < 3 && opening.exceeded(best); try++ {
@@ -202,7 +203,7 @@ func TestOutsideDashboard(t *testing.T) {
 	}
 	text, err := os.ReadFile(*outsideDashboard)
 	require.NoError(t, err)
-	dir, addr := t.TempDir(), freeAddr(t, newHost())
+	dir, addr := t.TempDir(), loopback.Address()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "outside.json"), text, 0o644))
 	exporter := exec.CommandContext(t.Context(), testenv.Program(t, "prometheus-node-exporter", "node_exporter"),
 		"--web.listen-address="+addr, "--collector.processes", "--collector.interrupts", "--collector.tcpstat")

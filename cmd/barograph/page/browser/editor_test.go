@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -74,7 +74,7 @@ const (
 
 func startFirefox(t *testing.T) *session {
 	driver, browser := testenv.Program(t, "geckodriver"), testenv.Program(t, "firefox-esr", "firefox")
-	return startSession(t, exec.Command(driver, "--log=fatal"), "--port=%s", "moz:firefoxOptions", map[string]any{"binary": browser, "args": []string{"-headless"}})
+	return startSession(t, exec.Command(driver, "--log=fatal"), "moz:firefoxOptions", map[string]any{"binary": browser, "args": []string{"-headless"}})
 }
 
 func startWebKit(t *testing.T) *session {
@@ -86,7 +86,7 @@ func startWebKit(t *testing.T) *session {
 	cmd := exec.Command(driver)
 	// uPlot needs the browser's language, and C is none.
 	cmd.Env = append(os.Environ(), "LC_ALL=en_US.UTF-8", "DISPLAY="+startDisplay(t, display), "WEBKIT_DISABLE_COMPOSITING_MODE=1", "GDK_BACKEND=x11", "NO_AT_BRIDGE=1")
-	return startSession(t, cmd, "--port=%s", "webkitgtk:browserOptions", map[string]any{"binary": browsers[0], "args": []string{"--automation"}})
+	return startSession(t, cmd, "webkitgtk:browserOptions", map[string]any{"binary": browsers[0], "args": []string{"--automation"}})
 }
 
 // startDisplay starts a virtual display, and returns its name.
@@ -118,11 +118,11 @@ type session struct {
 }
 
 // startSession starts a driver on a free port. The driver starts the browser that the options name.
-func startSession(t *testing.T, driver *exec.Cmd, port, name string, options map[string]any) *session {
-	addr := freeAddr(t, "127.0.0.1")
-	_, number, err := net.SplitHostPort(addr)
+func startSession(t *testing.T, driver *exec.Cmd, name string, options map[string]any) *session {
+	addr := loopback.Address()
+	host, port, err := net.SplitHostPort(addr)
 	require.NoError(t, err)
-	driver.Args = append(driver.Args, fmt.Sprintf(port, number))
+	driver.Args = append(driver.Args, "--host="+host, "--port="+port)
 	startProcess(t, driver)
 	s := &session{t: t, url: "http://" + addr + "/session"}
 	eventually(t, time.Minute, driver.Path+" listens", func() bool {

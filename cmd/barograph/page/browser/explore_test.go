@@ -41,7 +41,7 @@ func cardinality(t *testing.T, n *node, day time.Time) {
 	require.Equal(t, `{job=~"shop|machine", __name__="http_requests_total"}`, w.eval("document.querySelector('input').value"))
 	const pairs = `document.querySelectorAll('table[aria-label="Series by label pair"] tbody tr').length`
 	w.until(pairs + " === 10")
-	w.eval(`document.querySelector('[aria-label="Show more: Series by label pair"]').click()`)
+	w.click(`[aria-label="Show more: Series by label pair"]`)
 	w.until(pairs + " === 30")
 	w.tabTo("tbody a[href*=host25]")
 	w.press(kb.Enter)

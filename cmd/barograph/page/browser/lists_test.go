@@ -17,6 +17,8 @@ import (
 	"github.com/chromedp/cdproto/performance"
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/loopback"
 )
 
 // rows returns the texts of a list's rows, with a space between cells.
@@ -134,7 +136,7 @@ barograph: {ui: {alertmanager_url: 'https://alertmanager.example/'}}
 	w.open(n.url + "/backtest?interval=2s&expr=" + url.QueryEscape("sum_over_time(vector(time())[1h:1s] @ end()) < 0"))
 	w.shows("Evaluating")
 	w.shows("evaluations")
-	w.click(".backtest-progress button")
+	w.clickAtOnce(".backtest-progress button")
 	w.shows("The backtest was cancelled.")
 	eventually(t, time.Minute, "the node has stopped the backtest", func() bool {
 		resp, err := client.Get(n.url + "/metrics")
@@ -230,7 +232,7 @@ var (
 // Thousands of rows are shown at once, the browser's search finds all of them, and typing stays fast.
 func TestLongLists(t *testing.T) {
 	t.Parallel()
-	addr := freeAddr(t, newHost()) // No server listens there.
+	addr := loopback.Address() // No server listens there.
 	var config, rules strings.Builder
 	config.WriteString("rule_files: ['*.rules']\nscrape_configs:\n- job_name: many\n  scrape_interval: 30s\n  static_configs:\n")
 	for i := range manyTargets {

@@ -8,7 +8,6 @@ import (
 	"io"
 	"log"
 	"mime"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -17,13 +16,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -111,14 +110,14 @@ func newCluster(t *testing.T, size int, config string, args ...string) []*node {
 // prepareCluster is newCluster without starting the nodes.
 func prepareCluster(t *testing.T, size int, config string, args ...string) []*node {
 	t.Helper()
-	gossip, host := make([]string, size), newHost()
+	gossip, host := make([]string, size), loopback.Host()
 	for i := range gossip {
-		gossip[i] = freeAddr(t, host)
+		gossip[i] = loopback.At(host)
 	}
 	nodes := make([]*node, size)
 	for i := range nodes {
 		nodes[i] = prepare(t, fmt.Sprint("n", i+1), config, append([]string{
-			"--cluster.name=" + t.Name(), "--cluster.advertise-host=" + host, "--cluster.gossip-address=" + gossip[i], "--cluster.rpc-address=" + freeAddr(t, host),
+			"--cluster.name=" + t.Name(), "--cluster.advertise-host=" + host, "--cluster.gossip-address=" + gossip[i], "--cluster.rpc-address=" + loopback.At(host),
 			"--cluster.join=" + strings.Join(gossip, ","), fmt.Sprint("--cluster.bootstrap-expect=", size),
 		}, args...)...)
 	}
@@ -139,7 +138,7 @@ func prepare(t *testing.T, name, config string, args ...string) *node {
 	t.Helper()
 	testenv.Program(t, programs...) // Without a browser there is nothing to test.
 	require.NoError(t, built(), "build barograph")
-	dir, addr := filepath.Join(t.TempDir(), name), freeAddr(t, newHost())
+	dir, addr := filepath.Join(t.TempDir(), name), loopback.Address()
 	require.NoError(t, os.MkdirAll(dir, 0o755))
 	file := filepath.Join(dir, "barograph.yml")
 	require.NoError(t, os.WriteFile(file, []byte(config), 0o644))
@@ -181,8 +180,19 @@ func (n *node) kill() {
 
 func (n *node) ready() {
 	n.t.Helper()
-	eventually(n.t, time.Minute, n.name+" is ready", func() bool {
-		resp, err := client.Get(n.url + "/-/ready")
+	n.awaitOK("/-/ready", n.name+" is ready")
+}
+
+// whole waits until the node has complete replicas, so that another node may stop.
+func (n *node) whole() {
+	n.t.Helper()
+	n.awaitOK("/-/ready?whole=true", n.name+" has complete replicas")
+}
+
+func (n *node) awaitOK(path, what string) {
+	n.t.Helper()
+	eventually(n.t, patience, what, func() bool {
+		resp, err := client.Get(n.url + path)
 		if err != nil {
 			return false
 		}
@@ -225,21 +235,15 @@ func (n *node) get(path string, form url.Values, to any) {
 	require.NoError(n.t, json.Unmarshal(answer.Data, to))
 }
 
-// hosts counts the addresses that newHost has returned.
-var hosts atomic.Uint32
-
-// newHost returns a loopback address that nothing else uses, so that a free port there stays free while a node is down.
-func newHost() string {
-	pid := os.Getpid()
-	return fmt.Sprintf("127.%d.%d.%d", 1+pid/254%254, 1+pid%254, 1+hosts.Add(1)%254)
-}
-
-func freeAddr(t *testing.T, host string) string {
+// receive waits for a value from a channel.
+func receive[T any](t *testing.T, from <-chan T, what string) (value T) {
 	t.Helper()
-	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
-	require.NoError(t, err)
-	defer l.Close()
-	return l.Addr().String()
+	select {
+	case value = <-from:
+	case <-time.After(patience):
+		t.Fatalf("not within %s: %s", patience, what)
+	}
+	return value
 }
 
 // eventually waits for a condition, and fails the test if it does not come true in time. It checks less and less often,

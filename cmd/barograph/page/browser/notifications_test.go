@@ -45,7 +45,7 @@ receivers:
 // choose clicks the link or button of the page with a text.
 func (w *tab) choose(text string) {
 	w.t.Helper()
-	w.until(fmt.Sprintf("[...document.querySelectorAll('main :is(a, button)')].some((e) => e.innerText === %q && (e.click(), true))", text))
+	w.clickText("main :is(a, button)", text)
 }
 
 // fill replaces the text of a field.

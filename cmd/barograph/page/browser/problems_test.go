@@ -18,19 +18,21 @@ import (
 
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/loopback"
 )
 
 // problem is an entry in the API's list of problems.
 type problem struct{ ID, Severity, Node, Text, Mend, Command string }
 
-const (
-	// named is the maximum time until an open page names a problem, and mended is the maximum time until a solved
-	// problem is gone.
-	named  = 15 * time.Second
-	mended = time.Minute
+// The budgets for the time until a problem is named, and until a solved problem is gone.
+var (
+	naming   = budget{"naming the problem", 15 * time.Second}
+	clearing = budget{"clearing the problem", time.Minute}
 )
 
-var naming = budget{"naming the problem", named}
+// recoveryPatience limits the wait for a cluster to recover from a problem.
+const recoveryPatience = 3 * time.Minute
 
 func (n *node) problems() []problem {
 	n.t.Helper()
@@ -40,9 +42,10 @@ func (n *node) problems() []problem {
 }
 
 // problem waits until the node reports a problem.
-func (n *node) problem(within time.Duration, id, of string) (found problem) {
+func (n *node) problem(id, of string) (found problem) {
 	n.t.Helper()
-	eventually(n.t, within, fmt.Sprintf("%s tells of %s of %q", n.name, id, of), func() bool {
+	began := time.Now()
+	eventually(n.t, patience, fmt.Sprintf("%s tells of %s of %q", n.name, id, of), func() bool {
 		for _, p := range n.problems() {
 			if p.ID == id && p.Node == of {
 				found = p
@@ -51,6 +54,7 @@ func (n *node) problem(within time.Duration, id, of string) (found problem) {
 		}
 		return false
 	})
+	naming.report(n.t, time.Since(began))
 	return found
 }
 
@@ -63,7 +67,7 @@ func (n *node) well() {
 			n.t.Logf("wrong: %+v", list)
 		}
 	}()
-	eventually(n.t, 3*time.Minute, "nothing is wrong any more", func() bool {
+	eventually(n.t, recoveryPatience, "nothing is wrong any more", func() bool {
 		list = slices.DeleteFunc(n.problems(), func(p problem) bool { return p.Severity == "info" })
 		return len(list) == 0
 	})
@@ -139,8 +143,8 @@ func TestProblems(t *testing.T) {
 	nodes[0].well()
 }
 
-// names checks that an open page names a problem in time. Nodes and pages poll each other, which a busy machine may
-// delay, so the best of three attempts counts. The problem is solved between attempts.
+// names checks that an open page names a problem. Nodes and pages poll each other, which a busy machine may delay, so
+// with -budgets the best of three attempts counts. The problem is solved between attempts.
 func (w *tab) names(text string, wrong, right func()) {
 	w.t.Helper()
 	for try := 1; ; try++ {
@@ -157,11 +161,13 @@ func (w *tab) names(text string, wrong, right func()) {
 }
 
 // gone waits until the node no longer reports a problem.
-func (n *node) gone(within time.Duration, id string) {
+func (n *node) gone(id string, b budget) {
 	n.t.Helper()
-	eventually(n.t, within, n.name+" does not tell of "+id, func() bool {
+	began := time.Now()
+	eventually(n.t, recoveryPatience, n.name+" does not tell of "+id, func() bool {
 		return !slices.ContainsFunc(n.problems(), func(p problem) bool { return p.ID == id })
 	})
+	b.report(n.t, time.Since(began))
 }
 
 // A disk becomes full. The page names the problem and the node, and once there is as much space as the page asks for,
@@ -185,7 +191,7 @@ func fullDisk(t *testing.T, nodes []*node, disk string) {
 		require.NoError(t, other.Truncate(0))
 	})
 	w.looks("disk-full")
-	p := n1.problem(0, "disk-full", "n2")
+	p := n1.problem("disk-full", "n2")
 	for _, n := range nodes { // This is what the problem's text says.
 		write, query := n.statuses()
 		require.Equal(t, n == n2, write == http.StatusServiceUnavailable, "%s answers %d", n.name, write)
@@ -199,7 +205,7 @@ func fullDisk(t *testing.T, nodes []*node, disk string) {
 	size, err := other.Seek(0, io.SeekEnd)
 	require.NoError(t, err)
 	require.NoError(t, other.Truncate(size-int64(mib)<<20+free()-1<<20))
-	n1.gone(mended, "disk-full")
+	n1.gone("disk-full", clearing)
 	require.NoError(t, os.Remove(file))
 }
 
@@ -212,10 +218,10 @@ func wrongClock(t *testing.T, nodes []*node, clock string) {
 		return func() { require.NoError(t, os.WriteFile(clock, []byte(ahead), 0o644)) }
 	}
 	w.names("The clock of n3 is 1h0m0s behind", set("-1h"), set("0s"))
-	require.Equal(t, "timedatectl set-ntp true", n1.problem(0, "clock-wrong", "n3").Command)
-	n3.problem(named, "clock-wrong", "n3")
+	require.Equal(t, "timedatectl set-ntp true", n1.problem("clock-wrong", "n3").Command)
+	n3.problem("clock-wrong", "n3")
 	set("0s")() // NTP does the same.
-	n1.gone(mended, "clock-wrong")
+	n1.gone("clock-wrong", clearing)
 }
 
 // A command on the page solves its problem when it is run unchanged, whatever the node's name.
@@ -224,26 +230,26 @@ func commands(t *testing.T, nodes []*node) {
 	file := filepath.Join(n2.dir, "barograph.yml")
 	require.NoError(t, os.WriteFile(file, []byte("global: {scrape_interval: soon}"), 0o644))
 	require.NoError(t, n2.cmd.Process.Signal(syscall.SIGHUP))
-	p := n1.problem(named, "config-refused", "n2")
+	p := n1.problem("config-refused", "n2")
 	w := newTab(t, telephone)
 	w.open(n1.url + "/problems")
 	w.shows(p.Command)
 	w.looks("problem-command")
 	require.NoError(t, os.WriteFile(file, nil, 0o644)) // The file is corrected.
 	shell(t, p.Command)
-	n1.gone(mended, "config-refused")
+	n1.gone("config-refused", clearing)
 
 	// A machine is lost for good. Its node has a name that is hard to quote.
 	host := argument(n1, "--cluster.advertise-host=")
 	odd := prepare(t, "it's $(odd)", "", "--cluster.name="+argument(n1, "--cluster.name="), "--cluster.join="+argument(n1, "--cluster.gossip-address="),
-		"--cluster.advertise-host="+host, "--cluster.gossip-address="+freeAddr(t, host), "--cluster.rpc-address="+freeAddr(t, host))
+		"--cluster.advertise-host="+host, "--cluster.gossip-address="+loopback.At(host), "--cluster.rpc-address="+loopback.At(host))
 	odd.start()
 	odd.ready()
 	odd.kill()
-	p = n1.problem(named, "node-dead", odd.name)
+	p = n1.problem("node-dead", odd.name)
 	require.Contains(t, p.Command, `'it'\''s $(odd)'`)
 	shell(t, p.Command)
-	n1.gone(named, "node-dead")
+	n1.gone("node-dead", budget{"forgetting a removed node", naming.most})
 }
 
 // One of three nodes dies, then a second one, whose page is open. The page names them and the consequences, links to a
@@ -270,7 +276,7 @@ func TestDeadNodes(t *testing.T) {
 	naming.report(t, time.Since(began))
 	w.shows("If any node stops now, writes and queries will fail")
 	w.looks("cluster-dead")
-	require.Equal(t, "critical", n1.problem(0, "node-dead", "n3").Severity)
+	require.Equal(t, "critical", n1.problem("node-dead", "n3").Severity)
 	write, query := n1.statuses()
 	require.Equal(t, []int{200, 200}, []int{write, query}, "writes and queries continue without the node")
 
@@ -292,18 +298,22 @@ func TestDeadNodes(t *testing.T) {
 	w.open(n1.url + "/problems")
 	w.shows("n2 is dead")
 	w.looks("problems")
-	n1.problem(0, "queries-fail", "")
-	n1.problem(named, "voters-no-leader", "")
+	n1.problem("queries-fail", "")
+	n1.problem("voters-no-leader", "")
 	write, query = n1.statuses()
 	require.Equal(t, []int{503, 503}, []int{write, query})
 	require.Contains(t, shell(t, "barograph cluster status --url="+n1.url), "Writes get 503")
 
 	n2.start()
-	eventually(t, mended, "one of the two is enough", func() bool {
+	began = time.Now()
+	eventually(t, recoveryPatience, "one of the two is enough", func() bool {
 		write, query = n1.statuses()
 		return write == http.StatusOK && query == http.StatusOK
 	})
-	eventually(t, named, "only one is dead", func() bool {
+	clearing.report(t, time.Since(began))
+
+	began = time.Now()
+	eventually(t, recoveryPatience, "only one is dead", func() bool {
 		for _, p := range n1.problems() {
 			if p.Severity == "critical" && p.ID != "node-dead" {
 				return false
@@ -311,6 +321,8 @@ func TestDeadNodes(t *testing.T) {
 		}
 		return true
 	})
+	budget{"clearing the consequences", naming.most}.report(t, time.Since(began))
+
 	n3.start()
 	n1.well()
 	w.shows("No problems detected.")

@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
@@ -27,12 +26,6 @@ const (
 	// inEditor checks whether the editor has the focus, as on a new page.
 	inEditor = "document.activeElement?.shadowRoot"
 )
-
-// clickButton clicks the button with this text as soon as it is enabled.
-func clickButton(w *tab, text string) {
-	w.t.Helper()
-	w.until(fmt.Sprintf("[...document.querySelectorAll('button:enabled')].some((b) => b.textContent === %q && (b.click(), true))", text))
-}
 
 // selectOption chooses an option of the list with this name.
 func selectOption(w *tab, name, value string) {
@@ -149,7 +142,7 @@ func queryAnswers(t *testing.T, n *node) {
 	w.forgive() // Invalid expressions are rejected, which the console reports.
 
 	w.open(n.url + "/query?g0.expr=many")
-	clickButton(w, "Show the 20 highest")
+	w.clickText("button:enabled", "Show the 20 highest")
 	w.until(tableRows + ".length === 20")
 	w.shows("699")
 
@@ -172,10 +165,12 @@ func queryAnswers(t *testing.T, n *node) {
 func queryIsEnded(t *testing.T, n *node) {
 	to, err := url.Parse(n.url)
 	require.NoError(t, err)
+	arrived := make(chan struct{}, 10)
 	ended := make(chan struct{}, 10)
 	proxy := httputil.NewSingleHostReverseProxy(to)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/api/v1/query_range" {
+			arrived <- struct{}{}
 			select {
 			case <-r.Context().Done():
 				ended <- struct{}{}
@@ -192,13 +187,10 @@ func queryIsEnded(t *testing.T, n *node) {
 	w.press("vector(1)")
 	w.press(kb.Enter)
 	w.until("document.querySelector('.query-line button').textContent === 'Cancel'")
+	receive(t, arrived, "the query arrives") // If it were cancelled before, the node would have nothing to notice.
 	w.press(kb.Escape)
 	w.shows("The query was cancelled.")
-	select {
-	case <-ended:
-	case <-time.After(patience):
-		t.Fatal("the node did not notice that the query was ended")
-	}
+	receive(t, ended, "the node notices that the query was ended")
 }
 
 // An empty answer has a reason, and a button corrects the expression.
@@ -328,7 +320,7 @@ func queryExport(t *testing.T, n *node) {
 	export := func(content string) [][]string {
 		w.eval("window.file = ''")
 		w.click("button[aria-label='More actions']")
-		clickButton(w, "Export "+content+" as CSV")
+		w.clickText("button:enabled", "Export "+content+" as CSV")
 		w.until("window.file")
 		require.Regexp(t, `^barograph-`+content+`-\d{8}T\d{6}Z\.csv$`, w.eval("window.fileName"))
 		records, err := csv.NewReader(strings.NewReader(w.eval("window.file"))).ReadAll()

@@ -24,7 +24,7 @@ import (
 // the processor's caches, and be traced with it.
 
 // A browser that has never loaded the page shows the first graph without a noticeable wait. Other processes may delay
-// one of three attempts.
+// it, so with -budgets the best of three attempts counts.
 func TestFirstGraph(t *testing.T) {
 	n := newNode(t, "")
 	first := budget{"the first graph", 500 * time.Millisecond}

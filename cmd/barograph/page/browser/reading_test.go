@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/loopback"
 )
 
 // TestReading has the tests that only read. They share a node, since it takes longer to start than most of them.
@@ -97,7 +99,7 @@ scrape_configs:
 - job_name: db
   static_configs: [{targets: ['db-1:80'], labels: {role: standby}}]
   relabel_configs: [{source_labels: [role], regex: primary, action: keep}]
-`, alertmanager.Listener.Addr(), freeAddr(t, newHost())), "--cluster.region=east")
+`, alertmanager.Listener.Addr(), loopback.Address()), "--cluster.region=east")
 	require.NoError(t, os.WriteFile(filepath.Join(n.dir, "some.rules"), []byte(readRules), 0o644))
 	n.start()
 	n.ready()

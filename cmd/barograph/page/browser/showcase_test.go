@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/cluster/trust/trusttest"
 	"github.com/barograph-db/barograph/cmd/barograph/e2e/flinktest"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
@@ -93,7 +94,7 @@ const showcaseAccess = `  access:
 
 // newShowcase returns when alerts fire, and a target has failed.
 func newShowcase(t *testing.T) showcase {
-	dir, host := t.TempDir(), newHost()
+	dir, host := t.TempDir(), loopback.Host()
 	for name, text := range map[string]string{
 		"rules.yml": showcaseRules, "ops": showcaseToken("ops"), "payments": showcaseToken("payments"),
 		"alertmanager.yml": "route: {receiver: none}\nreceivers: [{name: none}]\n",
@@ -101,7 +102,7 @@ func newShowcase(t *testing.T) showcase {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 	region := prepare(t, "iad-1", "", "--cluster.region=us-east")
-	exporter, alertmanager := freeAddr(t, newHost()), freeAddr(t, newHost())
+	exporter, alertmanager := loopback.Address(), loopback.Address()
 	background(t, exec.Command(testenv.Program(t, "prometheus-node-exporter", "node_exporter"), "--web.listen-address="+exporter,
 		"--web.disable-exporter-metrics", "--collector.disable-defaults", "--collector.uname", "--collector.stat", "--collector.cpu",
 		"--collector.loadavg", "--collector.meminfo", "--collector.filesystem", "--collector.diskstats", "--collector.netdev"))
@@ -114,12 +115,12 @@ func newShowcase(t *testing.T) showcase {
 	trust := trusttest.FilesIn(dir)
 	trusttest.NewCA(t, "showcase").Issue(trust, "node")
 	trusttest.Keys(t, trust.GossipKeys, "a")
-	gossip := []string{freeAddr(t, host), freeAddr(t, host), freeAddr(t, host)}
+	gossip := []string{loopback.At(host), loopback.At(host), loopback.At(host)}
 	var nodes []*node
 	for i, addr := range gossip {
 		nodes = append(nodes, prepare(t, fmt.Sprint("fra-", i+1), config+access,
 			"--cluster.name=production", "--cluster.region=eu-central", fmt.Sprintf("--cluster.zone=eu-central-%c", 'a'+i),
-			"--cluster.advertise-host="+host, "--cluster.gossip-address="+addr, "--cluster.rpc-address="+freeAddr(t, host),
+			"--cluster.advertise-host="+host, "--cluster.gossip-address="+addr, "--cluster.rpc-address="+loopback.At(host),
 			"--cluster.join="+strings.Join(gossip, ","), "--cluster.bootstrap-expect=3", "--cluster.gossip-key-file="+trust.GossipKeys,
 			"--cluster.tls-cert-file="+trust.Cert, "--cluster.tls-key-file="+trust.Key, "--cluster.tls-ca-file="+trust.CA,
 			"--web.route-prefix="+showcasePrefix))
@@ -231,7 +232,7 @@ func (s showcase) startFlink() {
 	t := s.t
 	home, err := flinktest.Home()
 	require.NoError(t, err)
-	lines, err := net.Listen("tcp", newHost()+":0")
+	lines, err := net.Listen("tcp", loopback.Host()+":0")
 	require.NoError(t, err)
 	t.Cleanup(func() { lines.Close() })
 	go func() {
@@ -247,7 +248,7 @@ func (s showcase) startFlink() {
 		}
 	}()
 	jobManager, taskManager, err := flinktest.Commands(flinktest.Options{
-		Java: testenv.Program(t, "java"), Home: home, Dir: t.TempDir(), RPC: freeAddr(t, newHost()), Lines: lines.Addr().String(), PushURL: s.url,
+		Java: testenv.Program(t, "java"), Home: home, Dir: t.TempDir(), RPC: loopback.Address(), Lines: lines.Addr().String(), PushURL: s.url,
 		Settings: []string{"execution.checkpointing.interval: 5s", flinktest.Reporter + "interval: 3 SECONDS", flinktest.Reporter + "jobName: flink"},
 	})
 	require.NoError(t, err)

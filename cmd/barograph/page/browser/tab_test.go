@@ -77,7 +77,7 @@ type tab struct {
 
 const (
 	// patience limits the wait for things that take a moment on an idle machine. It is no promise: promised times have
-	// limits of their own.
+	// budgets.
 	patience = time.Minute
 	// browserPatience limits expensive work of the browser itself: its start, and writing a trace.
 	browserPatience = 3 * time.Minute
@@ -109,6 +109,7 @@ func newTab(t *testing.T, width int64) *tab {
 	if *latency > 0 {
 		w.delayResponses(*latency)
 	}
+	w.countRequests() // This comes second, so that a delayed response counts as pending.
 	messages := chromedp.Console(ctx)
 	go w.hear(func(yield func(chromedp.ConsoleMessage) bool) {
 		for m, err := range messages {
@@ -146,6 +147,45 @@ func (w *tab) delayResponses(limit time.Duration) {
 		const send = fetch
 		window.fetch = (...args) => send(...args).finally(() => new Promise((done) => setTimeout(done, Math.random() * %d)))
 	}`, limit.Milliseconds())})
+}
+
+// countRequests makes each page count the responses, and the reads of their bodies, that it is waiting for.
+func (w *tab) countRequests() {
+	w.t.Helper()
+	call(w, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: `{
+		window.pendingRequests = 0
+		const count = (owner, method) => {
+			const original = owner[method]
+			owner[method] = function (...args) {
+				pendingRequests++
+				return original.apply(this, args).finally(() => pendingRequests--)
+			}
+		}
+		count(window, 'fetch')
+		count(Response.prototype, 'text')
+		count(ReadableStreamDefaultReader.prototype, 'read')
+	}`})
+}
+
+// answered waits until the page has drawn all responses. A response may lead to further requests, so several frames in a row
+// must have none.
+func (w *tab) answered() {
+	w.t.Helper()
+	w.await(`
+let quietFrames = 0
+const check = () => {
+	quietFrames = pendingRequests ? 0 : quietFrames + 1
+	if (quietFrames > 3) done()
+	else setTimeout(() => requestAnimationFrame(check), 20)
+}
+check()`)
+}
+
+// settled waits until all responses are shown, and no placeholder is left.
+func (w *tab) settled() {
+	w.t.Helper()
+	w.answered()
+	w.loaded()
 }
 
 // hear notes the errors of the page.
@@ -232,10 +272,28 @@ func (w *tab) shows(text string) {
 	w.until(fmt.Sprintf("document.body.innerText.includes(%q)", text))
 }
 
-// click clicks the first visible element of a CSS selector.
+// click clicks the first visible element of a CSS selector. It first waits for pending requests, since their responses may
+// move the element or take the focus from it.
 func (w *tab) click(selector string) {
 	w.t.Helper()
+	w.do(selector+" is visible", chromedp.WaitVisible(chromedp.CSS(selector)))
+	w.answered()
+	w.clickAtOnce(selector)
+}
+
+// clickAtOnce is click for a button that cancels a pending request.
+func (w *tab) clickAtOnce(selector string) {
+	w.t.Helper()
 	w.do(selector+" can be clicked on", chromedp.Click(chromedp.CSS(selector), chromedp.NodeVisible))
+}
+
+// clickText is click for the first element of a CSS selector that has this text.
+func (w *tab) clickText(selector, text string) {
+	w.t.Helper()
+	element := fmt.Sprintf("[...document.querySelectorAll(%q)].find((e) => e.innerText.trim() === %q)", selector, text)
+	w.until(element)
+	w.answered()
+	w.until("(" + element + ".click(), true)")
 }
 
 // view is a page that the header links to.
@@ -283,7 +341,7 @@ func (w *tab) loaded() {
 func (w *tab) prefer(option string) {
 	w.t.Helper()
 	w.click("button[aria-label=Preferences]")
-	w.until(fmt.Sprintf("[...document.querySelectorAll('header [role=dialog] button')].some((b) => b.innerText === %q && (b.click(), true))", option))
+	w.clickText("header [role=dialog] button", option)
 	w.click("button[aria-label=Preferences]")
 }
 

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 )
@@ -201,23 +200,10 @@ func TestTour(t *testing.T) {
 	})
 }
 
-// newTourTab opens a window that counts its unfinished requests.
+// newTourTab opens a window of the size that the tour's pictures have.
 func newTourTab(t *testing.T) *tab {
 	w := newTab(t, wide)
 	w.resize(wide, wideHeight)
-	call(w, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: `
-window.unfinished = 0
-const send = fetch
-window.fetch = async (...args) => {
-  unfinished++
-  try {
-    const response = await send(...args)
-    await response.clone().arrayBuffer()
-    return response
-  } finally {
-    unfinished--
-  }
-}`})
 	return w
 }
 
@@ -247,7 +233,7 @@ func (w *tab) visit(root string, at stop, texts []string) {
 	require.Equal(w.t, at.title, w.title())
 	content := "main"
 	if at.click != "" {
-		w.settled() // While the page loads, the button may move, and the editor may take the focus.
+		w.loaded() // The editor takes the focus when it has been loaded.
 		w.click(at.click)
 		content = "[role=dialog]"
 	}
@@ -259,16 +245,6 @@ func (w *tab) visit(root string, at stop, texts []string) {
 	}
 	w.settled()
 	require.Empty(w.t, w.eval("[...document.querySelectorAll('main [role=alert]')].map((e) => e.innerText)"), "the view shows errors")
-}
-
-// settled waits until all responses have arrived and are shown.
-func (w *tab) settled() {
-	w.t.Helper()
-	w.await(`
-let quiet = 0
-const check = () => (quiet = unfinished ? 0 : quiet + 1) > 3 ? done() : setTimeout(() => requestAnimationFrame(check), 20)
-check()`)
-	w.loaded()
 }
 
 func (w *tab) resize(width, height int64) {
