@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/barograph-db/barograph/cluster/consensus"
+	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -92,31 +93,24 @@ func TestStandalone(t *testing.T) {
 	})
 }
 
-// connected is a node that reaches the others by RPC. Node 5 is dead.
+// connected is a node that reaches the others by real RPC.
 type connected struct {
-	Peers
-	self      placement.NodeID
-	placement *placement.Placement
+	*peerstest.Node
 	transport *rpc.Transport
 	addresses map[placement.NodeID]string
 }
 
-func (c *connected) Self() placement.NodeID             { return c.self }
-func (c *connected) Placement() *placement.Placement    { return c.placement }
-func (*connected) Alive(node placement.NodeID) bool     { return node != id(5) }
 func (c *connected) Handle(m rpc.Method, h rpc.Handler) { c.transport.Handle(m, h) }
 
 func (c *connected) Open(ctx context.Context, to placement.NodeID, method string) (rpc.ClientStream, error) {
 	return c.transport.Open(ctx, rpc.Peer{ID: to, Addr: c.addresses[to]}, method)
 }
 
-func (*connected) Changed() <-chan struct{} { return nil }
-
 func (c *connected) Call(ctx context.Context, to placement.NodeID, method string, request []byte) ([]byte, error) {
 	return c.transport.Call(ctx, rpc.Peer{ID: to, Addr: c.addresses[to]}, method, request)
 }
 
-// Node 2 sends several messages, node 3 fails, and node 4 runs a release without the method.
+// Node 2 sends several messages, node 3 fails, node 4 runs a release without the method, and node 5 is down.
 func TestGather(t *testing.T) {
 	var nodes []placement.Node
 	for n := range byte(5) {
@@ -124,12 +118,13 @@ func TestGather(t *testing.T) {
 	}
 	p, err := placement.Bootstrap(4, 1, nodes)
 	require.NoError(t, err)
+	cluster := peerstest.New(p)
 	var all []*connected
 	addresses := map[placement.NodeID]string{}
 	for _, n := range nodes[:4] {
 		transport, err := rpc.New(rpc.Options{Identity: rpc.Identity{Cluster: "test", Name: n.Name, Node: n.ID}, Listen: "127.0.0.1:0"})
 		require.NoError(t, err)
-		c := &connected{self: n.ID, placement: p, transport: transport, addresses: addresses}
+		c := &connected{Node: cluster.Add(), transport: transport, addresses: addresses}
 		if n.ID != id(4) {
 			HandleList(c, "list", func(count int) ([]string, error) {
 				if n.ID == id(3) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -28,15 +29,15 @@ func hanging(ctx context.Context) error {
 
 // share returns the series of which a node has a replica.
 func share(p *placement.Placement, n *node, all []chunk.Series) []chunk.Series {
-	return slices.DeleteFunc(slices.Clone(all), func(s chunk.Series) bool { return !p.Holds(s.Fingerprint.Shard(p.Bits), n.id) })
+	return slices.DeleteFunc(slices.Clone(all), func(s chunk.Series) bool { return !p.Holds(s.Fingerprint.Shard(p.Bits), n.Self()) })
 }
 
 // grown returns the placement in which a spare node has begun to fill.
 func (w *world) grown(t *testing.T, spare int) *placement.Placement {
-	p, err := w.nodes[0].placement.Join(placedNode(spare))
+	p, err := w.nodes[0].Placement().Join(peerstest.Members(spare + 1)[spare])
 	require.NoError(t, err)
 	p = p.Next(16)
-	_, filling := p.Holding(w.nodes[spare].id)
+	_, filling := p.Holding(w.nodes[spare].Self())
 	require.Positive(t, filling)
 	return p
 }
@@ -45,7 +46,7 @@ func TestEachReplicaGetsItsSeries(t *testing.T) {
 	w, all := newWorld(t, 5, 1, limit.Options{}), fleet(100)
 	p := w.grown(t, 5)
 	for _, n := range w.nodes {
-		n.placement = p
+		n.SetPlacement(p)
 	}
 	require.Equal(t, http.StatusOK, w.nodes[0].post(t, encode(t, all...)).Code)
 	for _, n := range w.nodes {
@@ -66,29 +67,29 @@ func TestImportRespectsTheMemoryOfReplicas(t *testing.T) {
 
 func TestFailedReplicaGetsAGap(t *testing.T) {
 	for name, tc := range map[string]struct {
-		prepare   func(*world, *node)
+		prepare   func(*node)
 		takes     time.Duration
 		recorders int
 	}{
-		"down":    {func(_ *world, n *node) { n.down = true }, 0, 2},
-		"failing": {func(_ *world, n *node) { n.onStore = failing }, 0, 3},
-		"panic":   {func(_ *world, n *node) { n.onStore = func(context.Context) error { panic("bug") } }, 0, 3},
-		"slow":    {func(_ *world, n *node) { n.onStore = hanging }, storePatience, 3},
-		"dying": {func(w *world, n *node) {
+		"down":    {func(n *node) { n.SetDown(true) }, 0, 2},
+		"failing": {func(n *node) { n.onStore = failing }, 0, 3},
+		"panic":   {func(n *node) { n.onStore = func(context.Context) error { panic("bug") } }, 0, 3},
+		"slow":    {func(n *node) { n.onStore = hanging }, storePatience, 3},
+		"dying": {func(n *node) {
 			n.onStore = hanging
-			time.AfterFunc(time.Second, func() { w.change(func() { n.down = true }) })
+			time.AfterFunc(time.Second, func() { n.SetDown(true) })
 		}, time.Second, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				w, all, began := newWorld(t, 3, 0, limit.Options{}), fleet(20), time.Now()
 				bad := w.nodes[2]
-				tc.prepare(w, bad)
+				tc.prepare(bad)
 				require.Equal(t, http.StatusOK, w.nodes[0].post(t, encode(t, all...)).Code)
 				require.Equal(t, tc.takes, time.Since(began))
 				c := all[0].Chunks[0]
 				for _, n := range w.nodes[:tc.recorders] {
-					require.Equal(t, map[placement.NodeID]series.Span{bad.id: {Mint: c.MinT, Maxt: c.MaxT}}, n.losses)
+					require.Equal(t, map[placement.NodeID]series.Span{bad.Self(): {Mint: c.MinT, Maxt: c.MaxT}}, n.losses)
 				}
 			})
 		})
@@ -98,10 +99,11 @@ func TestFailedReplicaGetsAGap(t *testing.T) {
 func TestNoQuorum(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w, began := newWorld(t, 3, 0, limit.Options{}), time.Now()
-		w.nodes[0].onStore, w.nodes[1].onStore, w.nodes[2].down = hanging, failing, true
+		w.nodes[0].onStore, w.nodes[1].onStore = hanging, failing
+		w.nodes[2].SetDown(true)
 		got := w.nodes[0].post(t, encode(t, fleet(20)...))
 		require.Equal(t, http.StatusServiceUnavailable, got.Code)
-		require.Contains(t, got.Body.String(), "n1: disk error")
+		require.Contains(t, got.Body.String(), "n1: internal: disk error")
 		require.Contains(t, got.Body.String(), "n2: the node is down")
 		require.Zero(t, time.Since(began))
 
@@ -119,12 +121,12 @@ func TestNewerPlacement(t *testing.T) {
 			w, all := newWorld(t, 4, 1, limit.Options{}), fleet(100)
 			p, first, spare := w.grown(t, 4), w.nodes[1], w.nodes[4]
 			learn := func() error {
-				w.change(func() { first.placement = p })
+				first.SetPlacement(p)
 				return nil
 			}
 			switch when {
 			case "before":
-				first.placement = p
+				first.SetPlacement(p)
 			case "while storing":
 				first.onStore = func(context.Context) error { return learn() }
 			default:
@@ -162,7 +164,7 @@ func TestAttemptsAreLimited(t *testing.T) {
 		next := *n.Placement()
 		next.Epoch++
 		next.Fence = next.Epoch
-		w.change(func() { n.placement = &next })
+		n.SetPlacement(&next)
 		attempts++
 		return nil
 	}

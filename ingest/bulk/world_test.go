@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -18,9 +17,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/storage/bundle"
@@ -36,23 +34,18 @@ const testRetention = 30 * 24 * time.Hour
 type world struct {
 	sync.Mutex // guards the changing fields of all nodes
 	nodes      []*node
-	changed    chan struct{}
 }
 
 // node implements the Peers, the Member and the Store of one node.
 type node struct {
-	peers.Peers
+	*peerstest.Node
 	world   *world
-	id      placement.NodeID
-	methods map[string]rpc.Handler
 	limits  *limit.Limiter
 	handler *Handler
 
-	placement *placement.Placement
-	down      bool
-	deletion  uint64
-	samples   map[string]int // how often each sample was stored
-	losses    map[placement.NodeID]series.Span
+	deletion uint64
+	samples  map[string]int // how often each sample was stored
+	losses   map[placement.NodeID]series.Span
 	// onStore and onLoss are called first, without the lock; they may be nil.
 	onStore func(context.Context) error
 	onLoss  func() error
@@ -60,18 +53,12 @@ type node struct {
 
 // newWorld returns nodes with up to three replicas, followed by spare nodes that are not in the placement.
 func newWorld(t testing.TB, placed, spare int, limits limit.Options) *world {
-	w := &world{changed: make(chan struct{})}
-	var all []placement.Node
-	for i := range placed {
-		all = append(all, placedNode(i))
-	}
-	p, err := placement.Bootstrap(4, 3, all)
+	p, err := placement.Bootstrap(4, 3, peerstest.Members(placed))
 	require.NoError(t, err)
-	for i := range placed + spare {
-		n := &node{
-			world: w, id: placedNode(i).ID, methods: map[string]rpc.Handler{}, placement: p,
-			samples: map[string]int{}, losses: map[placement.NodeID]series.Span{},
-		}
+
+	w, cluster := &world{}, peerstest.New(p)
+	for range placed + spare {
+		n := &node{Node: cluster.Add(), world: w, samples: map[string]int{}, losses: map[placement.NodeID]series.Span{}}
 		n.limits, err = limit.New(limits, nil)
 		require.NoError(t, err)
 		c := NewCluster(ClusterOptions{Peers: n, Member: n, Store: n.store, Limits: n.limits, Logger: slog.New(slog.DiscardHandler)})
@@ -85,18 +72,12 @@ func newWorld(t testing.TB, placed, spare int, limits limit.Options) *world {
 	return w
 }
 
-func placedNode(i int) placement.Node {
-	return placement.Node{ID: placement.NodeID{byte(i + 1)}, Name: fmt.Sprint("n", i), Weight: 1}
-}
-
 func (w *world) node(id placement.NodeID) *node { return w.nodes[id[0]-1] }
 
 func (w *world) change(f func()) {
 	w.Lock()
 	defer w.Unlock()
 	f()
-	close(w.changed)
-	w.changed = make(chan struct{})
 }
 
 func locked[T any](w *world, f func() T) T {
@@ -105,22 +86,7 @@ func locked[T any](w *world, f func() T) T {
 	return f()
 }
 
-func (n *node) Self() placement.NodeID             { return n.id }
-func (n *node) AllSupport(uint8) bool              { return true }
-func (n *node) Handle(m rpc.Method, h rpc.Handler) { n.methods[m.Name] = h }
-func (n *node) LastDeletion() uint64               { return locked(n.world, func() uint64 { return n.deletion }) }
-
-func (n *node) Placement() *placement.Placement {
-	return locked(n.world, func() *placement.Placement { return n.placement })
-}
-
-func (n *node) Alive(id placement.NodeID) bool {
-	return locked(n.world, func() bool { return !n.world.node(id).down })
-}
-
-func (n *node) Changed() <-chan struct{} {
-	return locked(n.world, func() <-chan struct{} { return n.world.changed })
-}
+func (n *node) LastDeletion() uint64 { return locked(n.world, func() uint64 { return n.deletion }) }
 
 func (n *node) Joined() <-chan struct{} {
 	joined := make(chan struct{})
@@ -130,7 +96,7 @@ func (n *node) Joined() <-chan struct{} {
 
 func (n *node) CatchUp(_ context.Context, from placement.NodeID, epoch uint64) error {
 	if n.Placement().Epoch < epoch {
-		n.world.change(func() { n.placement = n.world.node(from).placement })
+		n.SetPlacement(n.world.node(from).Placement())
 	}
 	return nil
 }
@@ -176,45 +142,6 @@ func (n *node) store(ctx context.Context, all []chunk.Series) error {
 		}
 	})
 	return err
-}
-
-func (n *node) Open(ctx context.Context, to placement.NodeID, method string) (rpc.ClientStream, error) {
-	return &stream{serve: func(s rpc.Stream) error { return n.world.node(to).methods[method](ctx, rpc.Identity{Node: n.id}, s) }}, nil
-}
-
-func (n *node) Call(ctx context.Context, to placement.NodeID, method string, request []byte) ([]byte, error) {
-	s, _ := n.Open(ctx, to, method)
-	_ = s.Send(request)
-	return s.Recv(nil)
-}
-
-// stream runs its handler when the caller begins to receive.
-type stream struct {
-	in, out [][]byte
-	serve   func(rpc.Stream) error
-}
-
-func (s *stream) CloseSend() error { return nil }
-func (s *stream) Close()           {}
-
-func (s *stream) Send(msg []byte) error {
-	s.out = append(s.out, slices.Clone(msg))
-	return nil
-}
-
-func (s *stream) Recv([]byte) (msg []byte, _ error) {
-	if s.serve != nil {
-		other := &stream{in: s.out}
-		if err := s.serve(other); err != nil {
-			return nil, err
-		}
-		s.in, s.serve = other.out, nil
-	}
-	if len(s.in) == 0 {
-		return nil, io.EOF
-	}
-	msg, s.in = s.in[0], s.in[1:]
-	return msg, nil
 }
 
 func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -2,45 +2,15 @@ package push
 
 import (
 	"encoding/json"
-	"io"
 	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/peers"
-	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/ingest/share/lists"
 )
-
-// fakeStream receives some messages, and keeps those that are sent.
-type fakeStream struct{ in, out [][]byte }
-
-func (m *fakeStream) Send(b []byte) error { m.out = append(m.out, b); return nil }
-func (m *fakeStream) CloseSend() error    { return nil }
-
-func (m *fakeStream) Recv([]byte) (b []byte, _ error) {
-	if len(m.in) == 0 {
-		return nil, io.EOF
-	}
-	b, m.in = m.in[0], m.in[1:]
-	return b, nil
-}
-
-// handlers is a cluster of one node that only records its methods.
-type handlers struct {
-	peers.Peers
-	byName map[string]rpc.Handler
-}
-
-func (h handlers) Handle(m rpc.Method, serve rpc.Handler)    { h.byName[m.Name] = serve }
-func (handlers) Self() placement.NodeID                      { return placement.NodeID{1} }
-func (handlers) Placement() *placement.Placement             { return nil }
-func (handlers) IsMajority(func(placement.NodeID) bool) bool { return true }
-func (handlers) Applied() uint64                             { return 0 }
-func (handlers) Publish(string, []byte) error                { return nil }
 
 // FuzzCalls sends two messages to each method that other nodes call. A group that the call does not name stays as it is.
 func FuzzCalls(f *testing.F) {
@@ -55,13 +25,17 @@ func FuzzCalls(f *testing.F) {
 		inWorld(t, Settings{}, func(w *world) {
 			const other = "/metrics/job/a5e0b7c3d1f94268"
 			require.Equal(w.t, http.StatusOK, w.push(http.MethodPut, other, "kept 1\n"))
-			p, state := handlers{byName: map[string]rpc.Handler{}}, lists.NewState()
+			p, state := peerstest.New(nil).Add(), lists.NewState()
 			sharing, err := share.NewSharing(share.Options{Peers: p, Lists: state})
 			require.NoError(w.t, err)
 			NewCluster(p, sharing, state, func() bool { return false }).gateway.Store(w.Gateway)
 			sharing.Update()
-			for _, serve := range p.byName {
-				_ = serve(w.t.Context(), rpc.Identity{}, &fakeStream{in: [][]byte{first, second}})
+			for _, method := range p.Methods() {
+				s, err := p.Open(w.t.Context(), p.Self(), method)
+				require.NoError(w.t, err)
+				require.NoError(w.t, s.Send(first))
+				require.NoError(w.t, s.Send(second))
+				_, _ = s.Recv(nil) // The handler runs now, and may reject the messages.
 			}
 			text, err := w.Part(w.t.Context(), true)
 			require.NoError(w.t, err)

@@ -1,54 +1,42 @@
 package usage
 
 import (
-	"context"
 	"log/slog"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/querier/selectors"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
-// follower is one of two nodes that apply no command unless the test tells them to.
+// follower is a node that applies no command unless the test tells it to.
 type follower struct {
-	peers.Peers
-	id      placement.NodeID
-	other   *follower
-	leader  *State
+	*peerstest.Node
 	counter *Counter
 }
 
-func (f *follower) Self() placement.NodeID       { return f.id }
-func (*follower) Alive(placement.NodeID) bool    { return true }
-func (*follower) AllSupport(uint8) bool          { return true }
-func (*follower) Handle(rpc.Method, rpc.Handler) {}
+// newFollowers returns two nodes whose commands go to the state of a leader.
+func newFollowers(leader *State) (nodes []*follower) {
+	members := peerstest.Members(2)
+	cluster := peerstest.New(&placement.Placement{Nodes: members})
+	cluster.SetState(StateName, leader)
 
-func (f *follower) Placement() *placement.Placement {
-	return &placement.Placement{Nodes: []placement.Node{{ID: f.id}, {ID: f.other.id}}}
-}
-
-func (f *follower) Propose(_ context.Context, _ string, command []byte) ([]byte, error) {
-	return f.leader.Apply(command), nil
-}
-
-func (f *follower) Call(ctx context.Context, _ placement.NodeID, _ string, request []byte) ([]byte, error) {
-	return f.other.counter.serveRecent(ctx, rpc.Identity{}, request)
+	for range members {
+		n := &follower{Node: cluster.Add()}
+		n.counter = NewCounter(Options{Peers: n, State: &State{}, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
+		nodes = append(nodes, n)
+	}
+	return nodes
 }
 
 func TestReportWaitsForCommittedCounts(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		leader, up := &State{}, selectors.Read{Metric: "up"}
-		nodes := []*follower{{id: placement.NodeID{1}}, {id: placement.NodeID{2}}}
-		for i, n := range nodes {
-			n.other, n.leader = nodes[1-i], leader
-			n.counter = NewCounter(Options{Peers: n, State: &State{}, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
-		}
+		nodes := newFollowers(leader)
 		nodes[0].counter.Record(t.Context(), []selectors.Read{up})
 		require.True(t, nodes[0].counter.commit(t.Context(), commitTimeout, true))
 		for _, n := range nodes {

@@ -9,7 +9,7 @@ import (
 
 func TestAlarmNeedsNoQuorum(t *testing.T) {
 	inRig(t, basic, func(r *rig) {
-		r.noQuorum.Store(true)
+		r.cluster.SetQuorum(false)
 		for range 2 {
 			r.nodes[0].alarms.Store([]Alarm{{ID: "disk-full", Node: "a", Text: "The disk is full."}})
 			r.expect(50 * time.Second)

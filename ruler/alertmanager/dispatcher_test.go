@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
@@ -167,13 +168,13 @@ func TestCrashRepeatsOneNotification(t *testing.T) {
 		r.respondWith(slowly(3 * time.Second))
 		r.fire("a", "ended alertname=C")
 		time.Sleep(11 * time.Second)
-		r.nodes[0].dead.Store(true)
+		r.nodes[0].peer.SetDown(true)
 		r.resolve("ended alertname=C")
 		r.expect(3*time.Second, "a+", "ended+")
 		r.expect(12*time.Second, "a+", "ended-")
 		r.expect(time.Hour)
 
-		r.nodes[0].dead.Store(false) // It finds that it was replaced.
+		r.nodes[0].peer.SetDown(false) // It finds that it was replaced.
 		r.fire("late alertname=D")
 		r.expect(time.Hour, "late+")
 	})
@@ -226,9 +227,9 @@ func TestOwnAlertsFollowTheLedger(t *testing.T) {
 		r.setRules(r.rule(alert.Firing, "a", "b"), r.rule(alert.Inactive, "a"), r.rule(alert.Pending, "pending"))
 		got := r.expect(15*time.Second, "a+ b+")
 		require.Contains(r.t, got[0].body, `"generatorURL":"http://barograph/graph?g0.expr=up`)
-		r.noQuorum.Store(true)
+		r.cluster.SetQuorum(false)
 		r.expect(4 * time.Minute)
-		r.noQuorum.Store(false)
+		r.cluster.SetQuorum(true)
 		r.expect(time.Hour)
 
 		r.setRules() // The rule moves to another group.
@@ -270,9 +271,9 @@ func TestPostedAlertsExpire(t *testing.T) {
 		r.post("", valid(), "a")
 		r.expect(80*time.Second, "a+ b-")
 
-		r.noQuorum.Store(true)
+		r.cluster.SetQuorum(false)
 		r.expect(4 * time.Minute)
-		r.noQuorum.Store(false)
+		r.cluster.SetQuorum(true)
 		r.expect(4 * time.Minute)
 		require.Len(r.t, get[[]shownAlert](r, "", "alerts"), 1)
 		r.expect(3*time.Minute, "a-")
@@ -287,14 +288,14 @@ func TestOnlyAValidConfigurationDispatches(t *testing.T) {
 		r.expect(time.Minute)
 
 		r.configure(basic)
-		r.outdated.Store(true)
+		r.cluster.SetVersion(protocol.Alertmanager - 1)
 		valid := r.start()
 		r.expect(time.Minute)
 		require.True(r.t, valid.Status().Upgrading)
 		status, text := r.do("", http.MethodPost, "alerts", `[{"labels":{"a":"b"}}]`)
 		require.Equal(r.t, http.StatusServiceUnavailable, status)
 		require.Contains(r.t, text, "upgraded")
-		r.outdated.Store(false)
+		r.cluster.SetVersion(protocol.Current)
 		r.expect(2*time.Second, "a+")
 
 		r.configure("route: {}")
@@ -323,9 +324,9 @@ func TestOff(t *testing.T) {
 		require.Equal(r.t, http.StatusConflict, status)
 		r.expect(time.Minute)
 		require.Len(r.t, get[[]shownAlert](r, "", "alerts"), 1, "alerts are still shown")
-		r.noQuorum.Store(true)
+		r.cluster.SetQuorum(false)
 		r.expect(time.Hour)
-		r.noQuorum.Store(false)
+		r.cluster.SetQuorum(true)
 
 		r.start() // A node without the key takes over.
 		r.expect(2*time.Second, "a+ known-")
@@ -334,7 +335,7 @@ func TestOff(t *testing.T) {
 
 func TestAlertAboutTheMissingLeader(t *testing.T) {
 	inRig(t, basic, func(r *rig) {
-		r.noQuorum.Store(true)
+		r.cluster.SetQuorum(false)
 		r.respondWith(failWith(http.StatusBadGateway))
 		r.expect(6 * time.Minute)
 		r.respondWith(nil)
@@ -342,14 +343,14 @@ func TestAlertAboutTheMissingLeader(t *testing.T) {
 		require.Contains(r.t, got[0].body, `{"alertname":"BarographNoLeader","node":"n0","severity":"critical"}`)
 		r.expect(58 * time.Minute)
 		r.expect(2*time.Minute, "+")
-		r.noQuorum.Store(false)
+		r.cluster.SetQuorum(true)
 		r.expect(time.Minute, "-")
-		r.noQuorum.Store(true)
+		r.cluster.SetQuorum(false)
 		r.expect(50 * time.Minute)
-		r.noQuorum.Store(false)
+		r.cluster.SetQuorum(true)
 
 		r.silence("", "alertname", noLeaderAlert, 24*time.Hour)
-		r.noQuorum.Store(true)
+		r.cluster.SetQuorum(false)
 		r.expect(2 * time.Hour)
 	})
 }

@@ -4,17 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
-	"github.com/barograph-db/barograph/ruler/ledger"
 )
 
 func (r *rig) reload(config string) {
@@ -90,12 +87,11 @@ func TestIntegrationInheritsNothingWithAPosition(t *testing.T) {
 func BenchmarkReload(b *testing.B) {
 	for _, groups := range []int{500, 5000} {
 		b.Run(fmt.Sprintf("groups=%d/silences=%d", groups, groups/10), func(b *testing.B) {
-			r := &rig{t: b, file: filepath.Join(b.TempDir(), "alertmanager.yml"), state: state.New(), ledger: ledger.New()}
-			r.mu.relays = map[placement.NodeID]*rigNode{}
+			r := newRig(b)
 			r.configure(strings.Replace(basic, "[alertname]", "[id]", 1))
 			n := r.start()
 			n.stop() // The benchmark takes the place of its goroutines.
-			n.dead.Store(false)
+			n.peer.SetDown(false)
 			r.fire(numbered(groups)...)
 			for i := range groups / 10 {
 				r.silence("", "id", fmt.Sprintf("a%d.*|b%[1]d", i), time.Hour)

@@ -23,9 +23,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/cluster/simnet"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alert"
@@ -55,15 +54,13 @@ type rig struct {
 	state     *state.State
 	ledger    *ledger.State
 	nodes     []*rigNode
-	// noQuorum makes all proposals fail, and outdated takes the support of the protocol from a node.
-	noQuorum, outdated atomic.Bool
+	cluster   *peerstest.Cluster
 
 	mu struct {
 		sync.Mutex
 		rules    []ruler.Alerting
 		edits    int
 		received []received
-		relays   map[placement.NodeID]*rigNode // the nodes that run
 		respond  func(w http.ResponseWriter, r *http.Request) (delivered bool)
 	}
 }
@@ -77,11 +74,9 @@ type received struct {
 type rigNode struct {
 	*Alertmanager
 	promoted atomic.Bool
-	peers.Peers
-	rig   *rig
-	id    placement.NodeID
-	dead  atomic.Bool
-	unfit atomic.Bool
+	peer     *peerstest.Node
+	rig      *rig
+	unfit    atomic.Bool
 	// blocked is the host that the node can't reach.
 	blocked atomic.Value
 	// forbidden makes all receivers respond to the node with 403.
@@ -91,11 +86,22 @@ type rigNode struct {
 	stop      func()
 }
 
+// newRig returns a rig without nodes and without a network. Its placement has three nodes.
+func newRig(t testing.TB) *rig {
+	r := &rig{
+		t: t, file: filepath.Join(t.TempDir(), "alertmanager.yml"), state: state.New(), ledger: ledger.New(),
+		cluster: peerstest.New(&placement.Placement{Nodes: []placement.Node{{ID: peerstest.ID(0)}, {ID: peerstest.ID(1)}, {ID: peerstest.ID(2)}}}),
+	}
+	r.cluster.SetState(state.Name, r.state)
+	return r
+}
+
 // inRig runs a test with one node.
 func inRig(t *testing.T, config string, test func(*rig)) {
 	t.Helper()
 	bubble.Test(t, func(t *testing.T) {
-		r := &rig{t: t, began: time.Now(), net: simnet.New(1), file: filepath.Join(t.TempDir(), "alertmanager.yml"), state: state.New(), ledger: ledger.New()}
+		r := newRig(t)
+		r.began, r.net = time.Now(), simnet.New(1)
 		l, err := r.net.Host("hooks").Listen(t.Context(), ":80")
 		require.NoError(t, err)
 		server := &http.Server{Handler: http.HandlerFunc(r.receive)}
@@ -108,7 +114,6 @@ func inRig(t *testing.T, config string, test func(*rig)) {
 			_ = server.Close()
 			serving.Wait()
 		}()
-		r.mu.relays = map[placement.NodeID]*rigNode{}
 		r.configure(config)
 		r.start()
 		time.Sleep(time.Second)
@@ -129,11 +134,11 @@ func rigUser(owner string) (*scope.User, bool) { return rigUsers[owner], rigUser
 
 // start adds a node.
 func (r *rig) start() *rigNode {
-	n := &rigNode{rig: r, id: placement.NodeID{byte(len(r.nodes) + 1)}}
+	n := &rigNode{rig: r, peer: r.cluster.Add()}
 	n.Alertmanager = New(Options{
 		File: r.file, SavedFile: r.savedFile, Memory: r.memory, ExternalURL: &url.URL{Scheme: "http", Host: "barograph", Path: "/"},
 		Dial: func(ctx context.Context, _, addr string) (net.Conn, error) {
-			if n.dead.Load() {
+			if n.peer.Down() {
 				return nil, errors.New("the node is dead")
 			}
 			host, port, _ := net.SplitHostPort(addr)
@@ -149,7 +154,7 @@ func (r *rig) start() *rigNode {
 	})
 	n.Apply(Settings{User: rigUser})
 	n.Attach(Cluster{
-		Peers: n, State: r.state, Ledger: r.ledger, NodeName: fmt.Sprint("n", len(r.nodes)), Fit: func() bool { return !n.unfit.Load() },
+		Peers: n.peer, State: r.state, Ledger: r.ledger, NodeName: fmt.Sprint("n", len(r.nodes)), Fit: func() bool { return !n.unfit.Load() },
 		Alerting: func(*ledger.Group) []ruler.Alerting {
 			r.mu.Lock()
 			defer r.mu.Unlock()
@@ -176,58 +181,13 @@ func (r *rig) start() *rigNode {
 	n.handler, n.stop = mux, func() {
 		cancel()
 		tasks.Wait()
-		n.dead.Store(true)
+		n.peer.SetDown(true)
 	}
 	r.nodes = append(r.nodes, n)
 	return n
 }
 
-func (n *rigNode) Self() placement.NodeID { return n.id }
-func (n *rigNode) AllSupport(uint8) bool  { return !n.rig.outdated.Load() }
-func (n *rigNode) Leader() (placement.NodeID, bool) {
-	return placement.NodeID{1}, !n.rig.noQuorum.Load()
-}
-
-func (*rigNode) Placement() *placement.Placement {
-	return &placement.Placement{Nodes: []placement.Node{{ID: placement.NodeID{1}}, {ID: placement.NodeID{2}}, {ID: placement.NodeID{3}}}}
-}
-
-func (*rigNode) Changed() <-chan struct{} { return nil }
-
-func (n *rigNode) Handle(rpc.Method, rpc.Handler) {
-	n.rig.mu.Lock()
-	defer n.rig.mu.Unlock()
-	n.rig.mu.relays[n.id] = n
-}
-
-func (n *rigNode) peer(id placement.NodeID) *rigNode {
-	n.rig.mu.Lock()
-	defer n.rig.mu.Unlock()
-	return n.rig.mu.relays[id]
-}
-
-func (n *rigNode) Alive(id placement.NodeID) bool {
-	return !n.dead.Load() && n.peer(id) != nil && !n.peer(id).dead.Load()
-}
-
-func (n *rigNode) Call(ctx context.Context, to placement.NodeID, _ string, body []byte) ([]byte, error) {
-	var request relayRequest
-	if err := json.Unmarshal(body, &request); err != nil {
-		return nil, err
-	}
-	response, err := n.peer(to).serveRelay(ctx, request)
-	return []byte(jsonOf(response)), err
-}
-
-func (n *rigNode) Propose(ctx context.Context, _ string, command []byte) ([]byte, error) {
-	if n.rig.noQuorum.Load() || n.dead.Load() {
-		<-ctx.Done()
-		return nil, ctx.Err()
-	}
-	return n.rig.state.Apply(command), nil
-}
-
-func (n *rigNode) dispatches() bool { return n.rig.state.Dispatcher().Node == n.id.String() }
+func (n *rigNode) dispatches() bool { return n.rig.state.Dispatcher().Node == n.peer.Self().String() }
 
 func (r *rig) receive(w http.ResponseWriter, req *http.Request) {
 	body, _ := io.ReadAll(req.Body)

@@ -13,9 +13,9 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/gossip"
-	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/expiry"
@@ -29,29 +29,33 @@ func keepDev(days int) expiry.Rules {
 
 // world is a leader with one other node, and their storage.
 type world struct {
-	peers.Peers
 	*Keeper
-	t         *testing.T
-	state     *State
-	placement *placement.Placement
-	stop      func()
+	t     *testing.T
+	state *State
+	stop  func()
 
-	down, outdated atomic.Bool
-	ahead          atomic.Int64           // of the clock
-	theirs         atomic.Pointer[string] // the ID that the other node has published
-	policy         atomic.Pointer[expiry.Policy]
-	announced      atomic.Int64
+	cluster *peerstest.Cluster
+	// The other node has no Keeper: the test publishes for it.
+	leader, other *peerstest.Node
+
+	ahead     atomic.Int64 // of the clock
+	policy    atomic.Pointer[expiry.Policy]
+	announced atomic.Int64
 }
-
-var self, other = placement.NodeID{1}, placement.NodeID{2}
 
 func inWorld(t *testing.T, play func(*world)) {
 	bubble.Test(t, func(t *testing.T) {
-		p, err := placement.Bootstrap(0, 2, []placement.Node{{ID: self, Name: "a", Weight: 1}, {ID: other, Name: "b", Weight: 1}})
+		p, err := placement.Bootstrap(0, 2, []placement.Node{{ID: peerstest.ID(0), Name: "a", Weight: 1}, {ID: peerstest.ID(1), Name: "b", Weight: 1}})
 		require.NoError(t, err)
-		w := &world{t: t, state: NewState(), placement: p}
+
+		w := &world{t: t, state: NewState(), cluster: peerstest.New(p)}
 		w.policy.Store(&expiry.Policy{})
-		w.theirs.Store(new(expiry.Rules{}.ID()))
+		w.leader, w.other = w.cluster.Add(), w.cluster.Add()
+		w.other.Handle(rpc.Method{Name: previewMethod}, rpc.Unary(func(context.Context, rpc.Identity, []byte) ([]byte, error) {
+			return []byte(`[{"series":2,"examples":["b"]}]`), nil
+		}))
+		w.publishTheirs(expiry.Rules{}.ID())
+
 		time.Sleep(12 * time.Hour)
 		w.start(nil)
 		defer func() { w.stop() }()
@@ -60,8 +64,9 @@ func inWorld(t *testing.T, play func(*world)) {
 }
 
 func (w *world) start(rules expiry.Rules) {
+	w.cluster.SetState(StateName, w.state)
 	w.Keeper = New(Options{
-		Peers: w, State: w.state, Store: w, General: func() time.Duration { return 365 * expiry.Day }, Logger: slog.New(slog.DiscardHandler),
+		Peers: w.leader, State: w.state, Store: w, General: func() time.Duration { return 365 * expiry.Day }, Logger: slog.New(slog.DiscardHandler),
 		Now:      func() time.Time { return time.Now().Add(time.Duration(w.ahead.Load())) },
 		Announce: func(context.Context, int64) error { w.announced.Add(1); return nil },
 	})
@@ -88,7 +93,7 @@ func (w *world) restart(after time.Duration) {
 }
 
 func (w *world) configure(rules expiry.Rules) {
-	w.theirs.Store(new(rules.ID()))
+	w.publishTheirs(rules.ID())
 	w.Set(rules)
 	w.pass(time.Minute)
 }
@@ -111,25 +116,9 @@ func (w *world) confirm() {
 	w.pass(time.Second)
 }
 
-func (*world) Self() placement.NodeID            { return self }
-func (*world) Leader() (placement.NodeID, bool)  { return self, true }
-func (*world) Handle(rpc.Method, rpc.Handler)    {}
-func (*world) Publish(string, []byte) error      { return nil }
-func (*world) Changed() <-chan struct{}          { return nil }
-func (w *world) Placement() *placement.Placement { return w.placement }
-func (w *world) Alive(id placement.NodeID) bool  { return id == self || !w.down.Load() }
-func (w *world) AllSupport(uint8) bool           { return !w.outdated.Load() }
-
-func (w *world) Published(string) []gossip.Entry {
-	return []gossip.Entry{{Node: other, Value: []byte(*w.theirs.Load())}}
-}
-
-func (*world) Call(context.Context, placement.NodeID, string, []byte) ([]byte, error) {
-	return []byte(`[{"series":2,"examples":["b"]}]`), nil
-}
-
-func (w *world) Propose(_ context.Context, _ string, command []byte) ([]byte, error) {
-	return w.state.Apply(command), w.state.Reads(command)
+// publishTheirs makes the other node publish the ID of its rules.
+func (w *world) publishTheirs(id string) {
+	require.NoError(w.t, w.other.Publish(gossipKey, []byte(id)))
 }
 
 func (w *world) Expire(_ context.Context, h expiry.History) error {
@@ -195,28 +184,28 @@ func TestLongerRulesApplyAtOnce(t *testing.T) {
 
 func TestAllNodesMustAgree(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.outdated.Store(true)
+		w.cluster.SetVersion(protocol.RetentionRules - 1)
 		w.configure(keepDev(7))
 		require.Zero(w.t, w.state.record().Serial)
-		w.outdated.Store(false)
-		w.theirs.Store(new("another"))
+		w.cluster.SetVersion(protocol.Current)
+		w.publishTheirs("another")
 		w.pass(2 * expiry.Day)
 		require.Equal(w.t, []string{"b"}, w.Status().Differing)
 		require.Nil(w.t, w.Status().Pending)
 
-		w.down.Store(true)
+		w.other.SetDown(true)
 		w.pass(2 * expiry.Day)
 		require.Equal(w.t, []string{"b"}, w.Status().Pending.WaitsFor)
 		require.Equal(w.t, -1, w.kept())
 
-		w.down.Store(false)
+		w.other.SetDown(false)
 		w.configure(keepDev(7))
-		w.down.Store(true) // It has had the rules.
+		w.other.SetDown(true) // It has had the rules.
 		w.pass(Delay + 10*time.Minute)
 		require.Equal(w.t, 7, w.kept())
 
-		w.down.Store(false)
-		w.theirs.Store(new(keepDev(30).ID()))
+		w.other.SetDown(false)
+		w.publishTheirs(keepDev(30).ID())
 		w.pass(3 * expiry.Day)
 		require.Equal(w.t, 10, w.kept(), "nothing more expires while a node has longer rules")
 	})

@@ -88,7 +88,7 @@ func TestRandomEvents(t *testing.T) {
 							w.write(time.Now().Add(-from))
 							w.forget()
 						case 4:
-							w.locked(func() { w.mu.leader = n })
+							w.peers.SetLeader(n)
 						case 5:
 							w.nodes[n].kill()
 							w.live(10 * time.Minute)
@@ -223,7 +223,7 @@ func TestFailoverDuringFirstBackup(t *testing.T) {
 		require.Greater(w.t, s.backlog, 10*days)
 
 		w.nodes[0].kill()
-		w.locked(func() { w.mu.leader = 1 })
+		w.peers.SetLeader(1)
 		time.Sleep(time.Hour)
 		w.requireCurrent()
 		for _, d := range m.Days[1 : len(m.Days)-2] {
@@ -317,7 +317,7 @@ func TestDirectoryThatIsNotShared(t *testing.T) {
 		_, err := w.nodes[1].backup.Now(w.t.Context(), Request{})
 		require.ErrorIs(w.t, err, ErrNotConfigured)
 
-		w.locked(func() { w.mu.leader = 2 })
+		w.peers.SetLeader(2)
 		_, err = w.request(Request{})
 		require.ErrorIs(w.t, err, errVanished, "the next leader does not start over on its own disk")
 
@@ -338,7 +338,7 @@ func TestLostObjectsAreUploadedAgain(t *testing.T) {
 					w.now(0)
 					require.NoError(w.t, w.bucket.Delete(w.t.Context(), w.archive.Path(w.keys(dir)[0])))
 					if failover {
-						w.locked(func() { w.mu.leader = 1 })
+						w.peers.SetLeader(1)
 					}
 					time.Sleep(auditInterval + 20*time.Minute)
 					w.requireCurrent()
@@ -351,7 +351,7 @@ func TestLostObjectsAreUploadedAgain(t *testing.T) {
 func TestOlderNodesAndNewDestination(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		w.history(days, time.Hour)
-		w.locked(func() { w.mu.oldest = protocol.Backups - 1 })
+		w.peers.SetVersion(protocol.Backups - 1)
 		w.startAll()
 		time.Sleep(time.Hour)
 		require.Zero(w.t, w.state.Cursor().Number, "older nodes can't apply the command")
@@ -359,7 +359,7 @@ func TestOlderNodesAndNewDestination(t *testing.T) {
 		s, _ := w.nodes[0].backup.status()
 		require.Equal(w.t, time.Hour, s.age)
 
-		w.locked(func() { w.mu.oldest = 0 })
+		w.peers.SetVersion(protocol.Current)
 		time.Sleep(time.Minute)
 		w.requireCurrent()
 

@@ -23,8 +23,6 @@ type faults struct {
 	locked atomic.Pointer[string]
 	// hook is called before each operation.
 	hook atomic.Pointer[func(errorfs.Op)]
-	// deposed fails the next Raft command.
-	deposed atomic.Bool
 }
 
 func (f *faults) String() string { return "faults" }
@@ -123,16 +121,12 @@ func (s samples) with(other samples) samples {
 
 // request requests a round from the leader.
 func (w *world) request(r Request) (Summary, error) {
-	var leader int
-	w.locked(func() { leader = w.mu.leader })
-	return w.nodes[leader].backup.Now(w.t.Context(), r)
+	return w.nodes[w.peers.Leader()].backup.Now(w.t.Context(), r)
 }
 
 // status returns that of the leader.
 func (w *world) status() (s status) {
-	var leader int
-	w.locked(func() { leader = w.mu.leader })
-	s, _ = w.nodes[leader].backup.status()
+	s, _ = w.nodes[w.peers.Leader()].backup.status()
 	return s
 }
 

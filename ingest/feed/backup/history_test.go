@@ -35,9 +35,9 @@ func (w *world) backedUp() {
 // A cluster whose disks are rolled back continues from the newest backup, in either format. That keeps the samples which the
 // cluster lacks, although newer ones outnumber them, and although the cluster uses the numbers of deletions again.
 func TestRollback(t *testing.T) {
-	for _, oldest := range []uint8{0, protocol.Backups} {
+	for _, version := range []uint8{protocol.Current, protocol.Backups} {
 		inWorld(t, 2, func(w *world) {
-			w.locked(func() { w.mu.oldest = oldest })
+			w.peers.SetVersion(version)
 			w.backedUp()
 			w.delete(seriesName(0), past(2*days, 0))
 			old := w.copyDisk()
@@ -59,7 +59,7 @@ func TestRollback(t *testing.T) {
 			want := lost.with(w.truth())
 			w.requireSame(want, w.restored(math.MaxInt64))
 			require.NotNil(w.t, w.status().Loss)
-			require.Equal(w.t, oldest == 0, w.manifests().Last().Number > 0)
+			require.Equal(w.t, version == protocol.Current, w.manifests().Last().Number > 0)
 
 			w.locked(func() {
 				w.mu.samples = want
@@ -136,7 +136,7 @@ func TestManifestWithoutCursor(t *testing.T) {
 				close(arrive)
 				synctest.Wait()
 			}
-			w.locked(func() { w.mu.leader = 1 })
+			w.peers.SetLeader(1)
 			w.now(1)
 			if late {
 				close(arrive)
@@ -207,10 +207,12 @@ func TestBackupOfRelease030(t *testing.T) {
 		// The nodes are upgraded one by one, with the state that the release has left.
 		old, err := json.Marshal(map[string]any{"manifest": newest, "began": released[0].Time, "completeAt": m.CompleteAt, "epoch": 1})
 		require.NoError(w.t, err)
+		w.nodes[0].SetDown(false)
 		err = w.state.Commit(w.t.Context(), w.nodes[0].Propose, feed.Checkpointed{Cursor: feed.Cursor{Number: 1, At: m.CompleteAt}, Checkpoint: old})
 		require.NoError(w.t, err)
 		w.record(seriesName(2), deletion.Span)
-		w.locked(func() { w.mu.samples, w.mu.oldest = saved, protocol.Backups })
+		w.locked(func() { w.mu.samples = saved })
+		w.peers.SetVersion(protocol.Backups)
 		w.startAll()
 		for version := 1; version <= 2; version++ {
 			w.live(time.Minute)
@@ -218,7 +220,7 @@ func TestBackupOfRelease030(t *testing.T) {
 			w.requireCurrent()
 			require.Equal(w.t, version, w.newest().Version)
 			require.Equal(w.t, m.Days[0], w.newest().Days[0], "an unchanged day was copied again")
-			w.locked(func() { w.mu.oldest = 0 })
+			w.peers.SetVersion(protocol.Current)
 		}
 		require.Equal(w.t, released, w.cluster().Entries[:len(released)])
 		require.Len(w.t, w.restored(deletion.Before)[seriesName(2)], 5)

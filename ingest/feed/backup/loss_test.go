@@ -17,9 +17,9 @@ import (
 
 // A deletion excuses only the samples that it matches, also if it is carried out before the loss is noticed.
 func TestDeletionAfterALoss(t *testing.T) {
-	for _, oldest := range []uint8{0, protocol.Backups} {
+	for _, version := range []uint8{protocol.Current, protocol.Backups} {
 		inWorld(t, 2, func(w *world) {
-			w.locked(func() { w.mu.oldest = oldest })
+			w.peers.SetVersion(version)
 			w.backedUp()
 			w.delete(seriesName(0), past(3*days, days))
 			require.Empty(w.t, w.now(0).Warnings, "a deletion is no loss")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
@@ -50,7 +51,7 @@ func TestNodesShareTheReading(t *testing.T) {
 	for _, n := range []int{1, 3, 6, 24} {
 		var nodes []placement.Node
 		for i := range n {
-			nodes = append(nodes, placement.Node{ID: nodeID(i), Name: fmt.Sprint("n", i), Weight: 1})
+			nodes = append(nodes, placement.Node{ID: peerstest.ID(i), Name: fmt.Sprint("n", i), Weight: 1})
 		}
 		p, err := placement.Bootstrap(8, min(n, 3), nodes)
 		require.NoError(t, err)

@@ -86,8 +86,10 @@ func (s *badDays) run() {
 		{"late samples", func() { s.write(time.Now().Add(-s.ago())) }},
 		{"deletion", func() { s.deleteFrom(s.world) }},
 		{"restart", s.restart},
-		{"failover", func() { s.locked(func() { s.mu.leader = 1 - s.mu.leader }) }},
-		{"deposed leader", func() { s.faults.before(errorfs.OpRename, "manifests", func() { s.faults.deposed.Store(true) }) }},
+		{"failover", func() { s.peers.SetLeader(1 - s.peers.Leader()) }},
+		{"deposed leader", func() {
+			s.faults.before(errorfs.OpRename, "manifests", func() { s.peers.FailNextProposal(errors.New("leadership lost")) })
+		}},
 	}
 	while := func() {
 		for range 1 + s.rng.IntN(3) {

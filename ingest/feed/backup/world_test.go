@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -19,9 +18,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
@@ -44,6 +42,7 @@ type samples map[string][]int64
 type world struct {
 	t         *testing.T
 	nodes     []*testNode
+	peers     *peerstest.Cluster
 	state     *State
 	deletions feed.Deletions
 	fs        *vfs.MemFS
@@ -58,12 +57,9 @@ type world struct {
 		sync.Mutex
 		samples    samples
 		log        *changes.Journal
-		placement  *placement.Placement
-		leader     int
 		keptFrom   int64
 		unreadable feed.Partitions
 		postponed  bool
-		oldest     uint8 // the protocol of nodes that run an earlier release, or 0
 		// readCost is how long a read takes, and reading is the sum of that.
 		readCost, reading time.Duration
 		reads             map[int]int // by node
@@ -71,18 +67,14 @@ type world struct {
 	}
 }
 
-// testNode implements the part of peers.Peers that a Backup uses.
+// testNode is a node with a Backup. It is down until it is started.
 type testNode struct {
-	peers.Peers
-	w        *world
-	index    int
-	backup   *Backup
-	handlers map[string]rpc.Handler
-	stop     func()
-	down     bool // guarded by w.mu
+	*peerstest.Node
+	w      *world
+	index  int
+	backup *Backup
+	stop   func()
 }
-
-func nodeID(i int) placement.NodeID { return placement.NodeID{byte(i + 1)} }
 
 func newWorld(t *testing.T, nodes int) *world {
 	w := &world{t: t, state: NewState(), fs: vfs.NewMem(), retention: 800 * 24 * time.Hour}
@@ -94,13 +86,17 @@ func newWorld(t *testing.T, nodes int) *world {
 	require.NoError(t, err)
 	w.archive = archive.New(w.bucket, testCluster)
 	w.mu.samples, w.mu.log, w.mu.reads = samples{}, changes.NewJournal(false), map[int]int{}
-	var members []placement.Node
-	for i := range nodes {
-		members = append(members, placement.Node{ID: nodeID(i), Name: fmt.Sprint("n", i), Weight: 1})
-		w.nodes = append(w.nodes, &testNode{w: w, index: i, down: true})
-	}
-	w.mu.placement, err = placement.Bootstrap(8, min(nodes, 2), members)
+
+	p, err := placement.Bootstrap(8, min(nodes, 2), peerstest.Members(nodes))
 	require.NoError(t, err)
+	w.peers = peerstest.New(p)
+	w.peers.SetState(StateName, w.state)
+	for i := range nodes {
+		n := &testNode{Node: w.peers.Add(), w: w, index: i}
+		n.SetDown(true)
+		w.nodes = append(w.nodes, n)
+	}
+
 	t.Cleanup(func() {
 		for _, n := range w.nodes {
 			n.kill()
@@ -126,7 +122,7 @@ func (w *world) startAll() {
 
 func (n *testNode) start(settings Settings) {
 	w := n.w
-	n.handlers = map[string]rpc.Handler{}
+	n.Reset()
 	n.backup = New(Options{
 		Peers: n, State: w.state, ClusterID: func() string { return testCluster }, Name: "test",
 		Changes: &feed.Reporter{Changed: w.changed, First: w.first, Deletions: &w.deletions},
@@ -144,7 +140,7 @@ func (n *testNode) start(settings Settings) {
 		Retention: func() feed.Retention { return feed.Retention{Samples: w.retention, Longest: w.retention} }, Now: w.clock,
 	})
 	n.backup.Set(&settings)
-	w.locked(func() { n.down = false })
+	n.SetDown(false)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
 	go func() { done <- n.backup.Run(ctx) }()
@@ -156,64 +152,17 @@ func (n *testNode) start(settings Settings) {
 
 func (n *testNode) kill() {
 	if n.stop != nil {
-		n.w.locked(func() { n.down = true })
+		n.SetDown(true)
 		n.stop()
 		n.stop = nil
 	}
 }
 
-func (n *testNode) Self() placement.NodeID             { return nodeID(n.index) }
-func (n *testNode) Changed() <-chan struct{}           { return nil }
-func (n *testNode) Handle(m rpc.Method, h rpc.Handler) { n.handlers[m.Name] = h }
-
-func (n *testNode) Placement() (p *placement.Placement) {
-	n.w.locked(func() { p = n.w.mu.placement })
-	return p
-}
-
-func (n *testNode) AllSupport(version uint8) (all bool) {
-	n.w.locked(func() { all = n.w.mu.oldest == 0 || version <= n.w.mu.oldest })
-	return all
-}
-
-func (n *testNode) Alive(id placement.NodeID) (alive bool) {
-	n.w.locked(func() { alive = !n.w.nodes[id[0]-1].down })
-	return alive
-}
-
-func (n *testNode) Leader() (id placement.NodeID, _ bool) {
-	n.w.locked(func() { id = nodeID(n.w.mu.leader) })
-	return id, true
-}
-
-func (n *testNode) Propose(_ context.Context, _ string, command []byte) ([]byte, error) {
-	if n.w.faults.deposed.CompareAndSwap(true, false) {
-		return nil, errors.New("leadership lost")
-	}
-	return n.w.state.Apply(command), nil
-}
-
-// exchange is a stream with one message in each direction.
-type exchange struct{ request, response []byte }
-
-func (e *exchange) Send(msg []byte) error       { e.response = msg; return nil }
-func (e *exchange) Recv([]byte) ([]byte, error) { return e.request, nil }
-func (e *exchange) CloseSend() error            { return nil }
-
-func (n *testNode) Call(ctx context.Context, to placement.NodeID, method string, request []byte) ([]byte, error) {
-	if !n.Alive(to) {
-		return nil, errors.New("connection refused")
-	}
-	e := &exchange{request: request}
-	err := n.w.nodes[to[0]-1].handlers[method](ctx, rpc.Identity{}, e)
-	return e.response, err
-}
-
 func (w *world) changed(_ context.Context, before map[placement.NodeID]changes.Stamp) (feed.Changed, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	h := w.mu.log.History(before[nodeID(0)])
-	c := feed.Changed{Stamps: map[placement.NodeID]changes.Stamp{nodeID(0): h.Now}, Postponed: w.mu.postponed}
+	h := w.mu.log.History(before[peerstest.ID(0)])
+	c := feed.Changed{Stamps: map[placement.NodeID]changes.Stamp{peerstest.ID(0): h.Now}, Postponed: w.mu.postponed}
 	if c.Complete = !changes.Unknown(h.Added); c.Complete {
 		c.Spans, c.Rewritten = h.Added, h.Rewritten
 	}

@@ -125,9 +125,9 @@ func (d *badDay) loseResponses() {
 func (d *badDay) ageOut() { d.edit(func() { d.mu.since, d.mu.tooOld = now()-minute, "out of bounds" }) }
 
 func (d *badDay) failOver() {
-	leader := d.nodes[locked(d.world, func() int { return d.mu.leader })]
+	leader := d.nodes[d.cluster.Leader()]
 	d.stop(leader)
-	d.edit(func() { d.mu.leader = (d.mu.leader + 1) % len(d.nodes) })
+	d.cluster.SetLeader((d.cluster.Leader() + 1) % len(d.nodes))
 	d.work(time.Duration(d.random.IntN(20)) * time.Second)
 	leader.start(d.config)
 }

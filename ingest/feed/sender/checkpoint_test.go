@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/sender/client"
@@ -73,8 +74,8 @@ func TestCheckpointFormat(t *testing.T) {
 func TestStampOfAStandaloneNodeStaysValidInItsCluster(t *testing.T) {
 	text, err := json.Marshal(checkpoint{At: 9, Stamps: feed.Stamps{{}: {Life: 2, Count: 3}}})
 	require.NoError(t, err)
-	carried := checkpointOf(feed.Checkpointed{Checkpoint: inCluster(feed.Checkpointed{Checkpoint: text}, nodeID(0))})
-	require.Equal(t, feed.Stamps{nodeID(0): {Life: 2, Count: 3}}, carried.Stamps)
+	carried := checkpointOf(feed.Checkpointed{Checkpoint: inCluster(feed.Checkpointed{Checkpoint: text}, peerstest.ID(0))})
+	require.Equal(t, feed.Stamps{peerstest.ID(0): {Life: 2, Count: 3}}, carried.Stamps)
 	require.EqualValues(t, 9, carried.At)
 }
 
@@ -112,7 +113,7 @@ func TestPartitionsStayWithTheirNodes(t *testing.T) {
 	var members []placement.Node
 	var ids []placement.NodeID
 	for i := range 6 {
-		members, ids = append(members, placement.Node{ID: nodeID(i), Name: nodeID(i).String(), Weight: 1}), append(ids, nodeID(i))
+		members, ids = append(members, placement.Node{ID: peerstest.ID(i), Name: peerstest.ID(i).String(), Weight: 1}), append(ids, peerstest.ID(i))
 	}
 	p, err := placement.Bootstrap(8, 3, members)
 	require.NoError(t, err)

@@ -36,7 +36,7 @@ func TestCleanRestartsRepeatNothing(t *testing.T) {
 	rolling := func(w *world) {
 		for i, n := range w.nodes {
 			n.shutDown()
-			w.edit(func() { w.mu.leader = (i + 1) % len(w.nodes) })
+			w.cluster.SetLeader((i + 1) % len(w.nodes))
 			w.scrapeWithLag(8 * time.Second)
 			n.start(oneDestination)
 			w.scrapeWithLag(9 * time.Second)

@@ -256,6 +256,7 @@ func TestEntriesWithOneURL(t *testing.T) {
 		cursor := w.state.Cursor()
 		cursor.Checkpoint = fmt.Appendf(nil, `{"queues": {%q: {"start": %d, "sent": 0, "caught_up": 0}}}`, keyOf("http://receiver/write"), start)
 		cursor.Number++
+		n.SetDown(false)
 		require.NoError(t, w.state.Commit(t.Context(), n.Propose, cursor))
 		ids := func(config ...string) (all []string) {
 			n.restart("[" + strings.Join(config, ",") + "]")

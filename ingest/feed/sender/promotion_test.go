@@ -29,6 +29,7 @@ func TestBacklogMovesBetweenSites(t *testing.T) {
 			node.shutDown()
 			w.promotion = promotion(now(), Handover(w.state))
 			w.state, node.disk = site, vfs.NewMem()
+			w.cluster.SetState(StateName, site)
 			time.Sleep(downtime)
 			node.start(oneDestination)
 		}

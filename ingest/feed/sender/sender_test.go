@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -104,7 +105,7 @@ func TestOutageOfTheReceiver(t *testing.T) {
 		require.Positive(t, w.nodes[1].metric("retried_samples_total", ""))
 
 		w.nodes[0].kill()
-		w.edit(func() { w.mu.leader = 1 })
+		w.cluster.SetLeader(1)
 		w.scrape(30, 15*time.Second, 15*time.Minute)
 		w.respond(func(applied bool) int {
 			oldest, newest := now(), int64(0)
@@ -341,7 +342,7 @@ func TestTooManyEntries(t *testing.T) {
 func TestLeaderWithoutTheDestination(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
-		w.mu.older = true
+		w.cluster.SetVersion(protocol.RemoteWrite - 1)
 		w.nodes[1].start(oneDestination)
 		w.nodes[2].start("[]")
 		w.nodes[0].start("[]")
@@ -349,7 +350,7 @@ func TestLeaderWithoutTheDestination(t *testing.T) {
 		require.Equal(t, "sending begins when all nodes have been upgraded", w.nodes[1].status().Error)
 		require.Zero(t, w.state.Cursor().Number)
 
-		w.edit(func() { w.mu.older = false })
+		w.cluster.SetVersion(protocol.Current)
 		w.requireAll()
 		w.nodes[1].kill()
 		w.scrape(20, 5*time.Second, unlistedTimeout/2)

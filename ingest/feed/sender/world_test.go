@@ -23,10 +23,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/barograph-db/barograph/cluster/gossip"
-	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/sender/client"
 	"github.com/barograph-db/barograph/storage/changes"
@@ -50,7 +48,7 @@ type world struct {
 	t          *testing.T
 	nodes      []*testNode
 	state      *Progress
-	placement  *placement.Placement
+	cluster    *peerstest.Cluster
 	retention  time.Duration
 	keptFrom   atomic.Int64
 	outOfOrder atomic.Int64
@@ -62,8 +60,6 @@ type world struct {
 		sync.Mutex
 		stored     samples
 		log        *changes.Log
-		leader     int
-		older      bool // Some nodes run an earlier release.
 		unreadable feed.Partitions
 		reads      int
 		onRead     func() // is called once, before the next read
@@ -81,37 +77,34 @@ type world struct {
 	}
 }
 
-// testNode implements the part of peers.Peers that a Sender uses.
+// testNode is a node with a Sender. It is down until it is started.
 type testNode struct {
-	peers.Peers
+	*peerstest.Node
 	w        *world
-	index    int
 	registry *prometheus.Registry
 	disk     vfs.FS
 	stop     func(clean bool)
 
 	// Guarded by w.mu.
-	sender    *Sender
-	life      context.Context
-	handlers  map[string]rpc.Handler
-	published []byte
-	cutOff    bool // from the receiver
+	sender *Sender
+	cutOff bool // from the receiver
 }
-
-func nodeID(i int) placement.NodeID { return placement.NodeID{byte(i + 1)} }
 
 func newWorld(t *testing.T, nodes int) *world {
 	w := &world{t: t, state: NewProgress(), retention: 24 * time.Hour, conns: pipes{make(chan net.Conn), make(chan struct{})}}
 	w.mu.stored, w.mu.received, w.mu.log = samples{}, samples{}, changes.New()
 	w.mu.denied = map[sample]bool{}
-	var members []placement.Node
-	for i := range nodes {
-		members = append(members, placement.Node{ID: nodeID(i), Name: fmt.Sprint("n", i), Weight: 1})
-		w.nodes = append(w.nodes, &testNode{w: w, index: i, disk: vfs.NewMem(), handlers: map[string]rpc.Handler{}})
-	}
-	var err error
-	w.placement, err = placement.Bootstrap(8, min(nodes, 2), members)
+
+	p, err := placement.Bootstrap(8, min(nodes, 2), peerstest.Members(nodes))
 	require.NoError(t, err)
+	w.cluster = peerstest.New(p)
+	w.cluster.SetState(StateName, w.state)
+	for range nodes {
+		n := &testNode{Node: w.cluster.Add(), w: w, disk: vfs.NewMem()}
+		n.SetDown(true)
+		w.nodes = append(w.nodes, n)
+	}
+
 	server, served := &http.Server{Handler: http.HandlerFunc(w.receive)}, make(chan error)
 	go func() { served <- server.Serve(w.conns) }()
 	t.Cleanup(func() {
@@ -170,6 +163,7 @@ func entries(t *testing.T, config string) (all []Entry) {
 
 func (n *testNode) start(config string) {
 	w := n.w
+	n.Reset()
 	n.registry = prometheus.NewRegistry()
 	s := New(Options{
 		Peers: n, State: w.state, Written: w.written, Store: feed.Store{Read: w.read, Active: func() int { return 100 }},
@@ -183,19 +177,19 @@ func (n *testNode) start(config string) {
 		KeptFrom:  func(time.Time) int64 { return w.keptFrom.Load() },
 		Retention: func() time.Duration { return w.retention }, Promotion: func() *Promotion { return w.promotion }, Client: client.Options{Dial: n.dial}, Registerer: n.registry,
 	})
-	life, die := context.WithCancel(context.Background())
-	ctx, cancel := context.WithCancel(life)
-	w.edit(func() { n.sender, n.life, n.published = s, life, nil })
+	ctx, cancel := context.WithCancel(context.Background())
+	w.edit(func() { n.sender = s })
+	n.SetDown(false)
 	s.Set(entries(w.t, config))
 	done := make(chan error)
 	go func() { done <- s.Run(ctx) }()
 	n.stop = func(clean bool) {
 		if !clean {
-			die()
+			n.SetDown(true)
 		}
 		cancel()
 		require.NoError(w.t, <-done)
-		die()
+		n.SetDown(true)
 		if clean {
 			s.Close()
 		}
@@ -230,61 +224,6 @@ func (n *testNode) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-}
-
-func (n *testNode) Self() placement.NodeID             { return nodeID(n.index) }
-func (n *testNode) Changed() <-chan struct{}           { return nil }
-func (n *testNode) Placement() *placement.Placement    { return n.w.placement }
-func (n *testNode) Handle(m rpc.Method, h rpc.Handler) { n.w.edit(func() { n.handlers[m.Name] = h }) }
-
-func (n *testNode) AllSupport(uint8) bool { return locked(n.w, func() bool { return !n.w.mu.older }) }
-
-func (n *testNode) Alive(id placement.NodeID) bool {
-	other := n.w.nodes[id[0]-1]
-	return locked(n.w, func() bool { return other.life != nil && other.life.Err() == nil })
-}
-
-func (n *testNode) Leader() (placement.NodeID, bool) {
-	return nodeID(locked(n.w, func() int { return n.w.mu.leader })), true
-}
-
-func (n *testNode) Propose(_ context.Context, _ string, command []byte) ([]byte, error) {
-	return n.w.state.Apply(command), nil
-}
-
-func (n *testNode) Publish(_ string, value []byte) error {
-	n.w.edit(func() { n.published = value })
-	return nil
-}
-
-func (n *testNode) Published(string) (all []gossip.Entry) {
-	n.w.edit(func() {
-		for _, other := range n.w.nodes {
-			all = append(all, gossip.Entry{Node: other.Self(), Value: other.published})
-		}
-	})
-	return all
-}
-
-// message is a stream with one message in each direction.
-type message struct{ text []byte }
-
-func (m *message) Send(text []byte) error      { m.text = text; return nil }
-func (m *message) Recv([]byte) ([]byte, error) { return m.text, nil }
-func (m *message) CloseSend() error            { return nil }
-
-func (n *testNode) Call(ctx context.Context, to placement.NodeID, method string, request []byte) ([]byte, error) {
-	if !n.Alive(n.Self()) || !n.Alive(to) {
-		return nil, peers.ErrNoAddress
-	}
-	other := n.w.nodes[to[0]-1]
-	life := locked(n.w, func() context.Context { return other.life })
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(life, cancel)()
-	m := &message{request}
-	err := locked(n.w, func() rpc.Handler { return other.handlers[method] })(ctx, rpc.Identity{}, m)
-	return m.text, errors.Join(err, life.Err())
 }
 
 // metric returns the value of a metric for the only destination, and a reason if it has one.
@@ -335,9 +274,9 @@ func (w *world) scrape(count int, interval, total time.Duration) {
 func now() int64 { return time.Now().UnixMilli() }
 
 func (w *world) written(_ context.Context, since map[placement.NodeID]changes.Stamp, _ *series.ShardSet) (feed.Changed, error) {
-	before, known := since[nodeID(0)]
+	before, known := since[peerstest.ID(0)]
 	stamp, spans := locked(w, func() *changes.Log { return w.mu.log }).Since(before)
-	c := feed.Changed{Stamps: map[placement.NodeID]changes.Stamp{nodeID(0): stamp}, Spans: spans, Complete: true}
+	c := feed.Changed{Stamps: map[placement.NodeID]changes.Stamp{peerstest.ID(0): stamp}, Spans: spans, Complete: true}
 	if stamp.Life != before.Life {
 		c.Spans, c.Complete, c.Restarted = nil, false, known
 	}

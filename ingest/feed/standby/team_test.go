@@ -13,57 +13,24 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/cluster/placement"
-	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
-// fakeNode is a node of a standby that can send tasks to the others.
-type fakeNode struct {
-	peers.Peers
-	id        placement.NodeID
-	placement *placement.Placement
-	all       map[placement.NodeID]*fakeNode
-	cluster   *Cluster
-}
-
-func newFakeNodes(t *testing.T, size int) (nodes []*fakeNode) {
-	var members []placement.Node
-	for i := range size {
-		members = append(members, placement.Node{ID: placement.NodeID{byte(i + 1)}, Weight: 1})
-	}
-	p, err := placement.BootstrapGrouped(feed.PartitionBits, min(size, 3), members)
+// newFakeNodes returns the nodes of a standby.
+func newFakeNodes(t *testing.T, size int) (nodes []*peerstest.Node) {
+	p, err := placement.BootstrapGrouped(feed.PartitionBits, min(size, 3), peerstest.Members(size))
 	require.NoError(t, err)
 
-	all := map[placement.NodeID]*fakeNode{}
-	for _, m := range members {
-		all[m.ID] = &fakeNode{id: m.ID, placement: p, all: all}
-		nodes = append(nodes, all[m.ID])
+	cluster := peerstest.New(p)
+	for range size {
+		nodes = append(nodes, cluster.Add())
 	}
 	return nodes
-}
-
-func (n *fakeNode) Self() placement.NodeID          { return n.id }
-func (n *fakeNode) Placement() *placement.Placement { return n.placement }
-func (*fakeNode) Alive(placement.NodeID) bool       { return true }
-func (*fakeNode) AllSupport(uint8) bool             { return true }
-func (*fakeNode) Changed() <-chan struct{}          { return nil }
-func (*fakeNode) Handle(rpc.Method, rpc.Handler)    {}
-
-func (n *fakeNode) Call(ctx context.Context, to placement.NodeID, _ string, request []byte) ([]byte, error) {
-	var t task
-	if err := json.Unmarshal(request, &t); err != nil {
-		return nil, err
-	}
-	r, err := n.all[to].cluster.serveTask(ctx, t)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(r)
 }
 
 // sixNodes is the setup of a standby with six nodes, whose primary has two.
@@ -95,9 +62,9 @@ func TestPartitionsStayWithTheirReplicas(t *testing.T) {
 	nodes := newFakeNodes(t, 6)
 	var ids []placement.NodeID
 	for _, n := range nodes {
-		ids = append(ids, n.id)
+		ids = append(ids, n.Self())
 	}
-	p := nodes[0].placement
+	p := nodes[0].Placement()
 	before, after := divide(p, ids), divide(p, ids[1:])
 
 	var all feed.Partitions

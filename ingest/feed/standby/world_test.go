@@ -280,7 +280,6 @@ func (w *world) start() {
 		opts, settings := opts, w.settings
 		opts.Leads = func() bool { return i == 0 }
 		opts.cluster = NewCluster(node, w.state, nil)
-		node.cluster = opts.cluster
 		if w.configure != nil {
 			w.configure(i, &opts, &settings)
 		}

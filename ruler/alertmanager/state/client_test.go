@@ -1,17 +1,19 @@
 package state
 
 import (
-	"context"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 )
 
-func (*machine) AllSupport(uint8) bool { return true }
-
-func (m *machine) Propose(_ context.Context, _ string, command []byte) ([]byte, error) {
-	return m.Apply(command), nil
+// client returns a Client on the only node of a cluster that has the machine's state.
+func (m *machine) client() Client {
+	cluster := peerstest.New(nil)
+	cluster.SetState(Name, m.State)
+	return Client{State: m.State, Group: cluster.Add()}
 }
 
 func TestMergeTakesOnlyNewerSilences(t *testing.T) {
@@ -31,7 +33,7 @@ func TestMergeTakesOnlyNewerSilences(t *testing.T) {
 	require.Zero(t, theirs.silence(acknowledgement, "").Refused)
 	theirs.step(Step{Log: []*Entry{{Key: 1, Firing: Set{1}}}})
 
-	require.NoError(t, Client{ours.State, ours}.Merge(t.Context(), theirs.Export()))
+	require.NoError(t, ours.client().Merge(t.Context(), theirs.Export()))
 	active := map[string]bool{}
 	for id, s := range ours.view().Silences {
 		active[id] = s.EndsAt > ours.now
@@ -45,7 +47,7 @@ func TestUnconfirm(t *testing.T) {
 	m, alert := newMachine(t), firing("", "A")
 	m.post(alert)
 	require.NotZero(t, m.view().Posted[alert.ID()].UpdatedAt)
-	require.NoError(t, Client{m.State, m}.Unconfirm(t.Context()))
+	require.NoError(t, m.client().Unconfirm(t.Context()))
 	require.Zero(t, m.view().Posted[alert.ID()].UpdatedAt)
 }
 
@@ -63,7 +65,7 @@ func TestInherit(t *testing.T) {
 	}})
 
 	for range 2 {
-		require.NoError(t, Client{ours.State, ours}.Inherit(t.Context(), theirs.Export(), 10))
+		require.NoError(t, ours.client().Inherit(t.Context(), theirs.Export(), 10))
 		view := ours.view()
 		require.Len(t, view.Posted, 2)
 		require.Zero(t, view.Posted[unseen.ID()].UpdatedAt, "it is unconfirmed")
@@ -82,7 +84,7 @@ func TestShare(t *testing.T) {
 	require.Zero(t, theirs.silence(acknowledgement, "").Refused)
 
 	share := func() map[string]*Silence {
-		require.NoError(t, Client{ours.State, ours}.Share(t.Context(), theirs.Export()))
+		require.NoError(t, ours.client().Share(t.Context(), theirs.Export()))
 		return ours.view().Silences
 	}
 	require.Empty(t, share(), "an acknowledgement waits for its alert")
