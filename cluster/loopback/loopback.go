@@ -2,27 +2,42 @@ package loopback
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
-	"runtime"
+	"strconv"
 	"sync"
 	"sync/atomic"
-	"syscall"
+)
+
+// The ports end before 32768, where the ephemeral range of Linux begins.
+const (
+	firstPort = 27200
+	portCount = 5000
 )
 
 // hosts counts the calls of Host.
 var hosts atomic.Uint32
 
-// Host returns a loopback address that no other process uses. Of one process, the first 254 differ.
-func Host() string {
-	pid := os.Getpid()
-	host := fmt.Sprintf("127.%d.%d.%d", 1+pid/254%254, 1+pid%254, 1+hosts.Add(1)%254)
-	l, err := net.Listen("tcp", host+":0")
+// hasManyHosts reports whether servers can listen at other loopback addresses than 127.0.0.1.
+var hasManyHosts = sync.OnceValue(func() bool {
+	l, err := net.Listen("tcp", "127.0.0.2:0")
 	if err != nil {
-		return "127.0.0.1" // Some systems have no other.
+		return false
 	}
 	l.Close()
-	return host
+	return true
+})
+
+// Host returns a loopback address that no other process uses, or 127.0.0.1 if the system has no other. Of one process, the
+// first 254 differ.
+func Host() string {
+	if !hasManyHosts() {
+		return "127.0.0.1"
+	}
+
+	pid := os.Getpid()
+	return fmt.Sprintf("127.%d.%d.%d", 1+pid/254%254, 1+pid%254, 1+hosts.Add(1)%254)
 }
 
 // Address returns an address where a server can listen, with a host of its own.
@@ -31,45 +46,23 @@ func Address() string { return At(Host()) }
 // At returns another address at a host.
 func At(host string) string { return net.JoinHostPort(host, Port(host)) }
 
-// given has the addresses of ports that Port has returned, where maybe nothing listens yet.
-var given sync.Map
+// next has the next port of each host, as an offset from firstPort.
+var next = struct {
+	sync.Mutex
+	byHost map[string]int
+}{byHost: map[string]int{}}
 
-// Port returns a port that is free at a host for TCP and UDP, and that it has not returned before. It panics if there is
-// none.
+// Port returns the next port of a host, for TCP and UDP. A port is returned again only after 5,000 calls for that host.
 func Port(host string) string {
-	var err error
-	for range 100 {
-		var port string
-		if port, err = free(host); err != nil {
-			continue
-		}
-		if _, again := given.LoadOrStore(net.JoinHostPort(host, port), true); !again {
-			return port
-		}
-	}
-	panic(fmt.Sprintf("loopback: no port is free at %s for both TCP and UDP: %v", host, err))
-}
+	next.Lock()
+	defer next.Unlock()
 
-func free(host string) (string, error) {
-	// A child that is forked meanwhile would keep the port in use until it calls exec. On some other systems, package net takes
-	// this lock itself, and taking it twice can deadlock.
-	if runtime.GOOS == "linux" {
-		// Package os forks once without the lock, to test for pidfd support. Looking up a process completes that test.
-		if self, err := os.FindProcess(os.Getpid()); err == nil {
-			_ = self.Release()
-		}
-		syscall.ForkLock.RLock()
-		defer syscall.ForkLock.RUnlock()
+	// A random start keeps processes apart that have to share a host.
+	offset, known := next.byHost[host]
+	if !known {
+		offset = rand.IntN(portCount)
 	}
-	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
-	if err != nil {
-		return "", err
-	}
-	defer l.Close()
-	u, err := net.ListenPacket("udp", l.Addr().String())
-	if err != nil {
-		return "", err
-	}
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	return port, u.Close()
+
+	next.byHost[host] = (offset + 1) % portCount
+	return strconv.Itoa(firstPort + offset)
 }

@@ -2,27 +2,52 @@ package loopback
 
 import (
 	"net"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
-func TestAddresses(t *testing.T) {
-	require.NotEqual(t, Host(), Host())
-	host := Host()
-	seen := map[string]bool{}
-	for range 100 {
-		port := Port(host)
-		require.False(t, seen[port])
+// More addresses than there are hosts are in use at the same time, for TCP and UDP.
+func TestAddressesAreFree(t *testing.T) {
+	for range 300 {
+		addr := Address()
+
+		l, err := net.Listen("tcp", addr)
+		require.NoError(t, err)
+		t.Cleanup(func() { l.Close() })
+
+		u, err := net.ListenPacket("udp", addr)
+		require.NoError(t, err)
+		t.Cleanup(func() { u.Close() })
+	}
+}
+
+func TestHostsDiffer(t *testing.T) {
+	if !hasManyHosts() {
+		t.Skip("this system has only 127.0.0.1")
+	}
+
+	seen := map[string]bool{"127.0.0.1": true}
+	for range 254 {
+		host := Host()
+		require.True(t, net.ParseIP(host).IsLoopback(), host)
+		require.NotContains(t, seen, host)
+		seen[host] = true
+	}
+}
+
+func TestPortsStayBelowTheEphemeralRange(t *testing.T) {
+	const highestDefault, firstEphemeral = 19333, 32768 // The former is SeaweedFS's.
+
+	host, seen := Host(), map[int]bool{}
+	for range 2 * portCount {
+		port, err := strconv.Atoi(Port(host))
+		require.NoError(t, err)
+		require.Greater(t, port, highestDefault)
+		require.Less(t, port, firstEphemeral)
+
+		require.Equal(t, len(seen) == portCount, seen[port], "a port is repeated only when all have been used")
 		seen[port] = true
 	}
-	// Each is free for TCP and UDP.
-	addr := Address()
-	l, err := net.Listen("tcp", addr)
-	require.NoError(t, err)
-	defer l.Close()
-	u, err := net.ListenPacket("udp", addr)
-	require.NoError(t, err)
-	defer u.Close()
-	require.Panics(t, func() { Port("256.0.0.1") })
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cluster/loopback"
 )
 
 func filesWithPitfalls(t *testing.T) {
@@ -56,8 +58,8 @@ func TestCheckAsksANode(t *testing.T) {
 	_, out, _ = do("check", "dashboards", "--url="+s.URL, "board.json")
 	require.Contains(t, out, `panel "Took": upp matches no series.`)
 
-	s.Close()
-	code, _, errs = do("check", "rules", "--url="+s.URL, "a.rules")
+	unreachable := "http://" + loopback.Address()
+	code, _, errs = do("check", "rules", "--url="+unreachable, "a.rules")
 	require.Equal(t, 1, code)
-	require.Contains(t, errs, s.URL)
+	require.Contains(t, errs, unreachable)
 }

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/barograph-db/barograph/cluster/loopback"
 )
 
 // kubernetes is a real API server with its etcd. It has no machines, so no pod runs unless a test plays the kubelet.
@@ -35,9 +37,9 @@ func kubernetesTools(t *testing.T) string {
 }
 
 func startKubernetes(t *testing.T) *kubernetes {
-	k := &kubernetes{t: t, bin: kubernetesTools(t), dir: t.TempDir(), address: freeAddr(t)}
+	k := &kubernetes{t: t, bin: kubernetesTools(t), dir: t.TempDir(), address: loopback.At("127.0.0.1")}
 	k.client = &http.Client{Timeout: time.Minute, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true}}
-	store, peer := "http://"+freeAddr(t), "http://"+freeAddr(t)
+	store, peer := "http://"+loopback.Address(), "http://"+loopback.Address()
 	start(t, k.program("etcd", "--data-dir="+k.path("etcd"), "--listen-client-urls="+store, "--advertise-client-urls="+store,
 		"--listen-peer-urls="+peer, "--initial-advertise-peer-urls="+peer, "--initial-cluster=default="+peer))
 

@@ -41,7 +41,7 @@ scrape_configs:
   - {source_labels: [__meta_kubernetes_pod_label_app], regex: new, action: keep}
   - {source_labels: [__meta_kubernetes_pod_name], target_label: __metrics_path__, replacement: /$1}
   - {source_labels: [__meta_kubernetes_pod_name], target_label: instance}`)
-	servers, seed := []string{freeAddr(t)}, ""
+	servers, seed := []string{loopback.Address()}, ""
 	start(t, exec.Command(*prometheusPath, "--config.file="+k.path("prometheus.yml"), "--storage.tsdb.path="+t.TempDir(), "--web.listen-address="+servers[0]))
 	for i := range 3 {
 		host := loopback.Host()

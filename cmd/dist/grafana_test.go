@@ -20,6 +20,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/cmd/barograph/e2e/flinktest"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -115,7 +116,7 @@ func TestDashboardsHaveData(t *testing.T) {
 
 	alertmanager := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(alertmanager.Close)
-	machine, region, copied := freeAddr(t), freeAddr(t), freeAddr(t)
+	machine, region, copied := loopback.Address(), loopback.Address(), loopback.Address()
 	start(t, exec.Command(exporter, "--web.listen-address="+machine))
 	examples, err := filepath.Abs("../../docs/examples")
 	require.NoError(t, err)
@@ -131,13 +132,14 @@ barograph: {regions: [{name: shanghai, urls: ['http://%s'], copies: ['http://%s'
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "firing.yml"), []byte(`groups: [{name: firing, rules: [{alert: Firing, expr: vector(1)}]}]`), 0o644))
 
 	var web, gossip []string
+	host := loopback.Host()
 	for range 3 {
-		web, gossip = append(web, freeAddr(t)), append(gossip, freeAddr(t))
+		web, gossip = append(web, loopback.At(host)), append(gossip, loopback.At(host))
 	}
 	for i := range 3 {
 		start(t, exec.Command(found[0], "serve", "--node.name=n"+strconv.Itoa(i), "--storage.path="+filepath.Join(dir, strconv.Itoa(i)), "--config.file="+config,
 			"--web.listen-address="+web[i], "--cluster.name=dashboards", "--cluster.region=beijing", "--cluster.bootstrap-expect=3", "--cluster.join="+strings.Join(gossip, ","),
-			"--cluster.gossip-address="+gossip[i], "--cluster.rpc-address="+freeAddr(t)))
+			"--cluster.advertise-host="+host, "--cluster.gossip-address="+gossip[i], "--cluster.rpc-address="+loopback.At(host)))
 	}
 	for _, addr := range web {
 		eventually(t, 2*time.Minute, "all nodes are ready", func() bool { return get("http://"+addr+"/-/ready") != "" })
@@ -202,7 +204,7 @@ func startFlink(t *testing.T, java, home, dir, addr string) {
 		}
 	}()
 	jobManager, taskManager, err := flinktest.Commands(flinktest.Options{
-		Java: java, Home: home, Dir: dir, RPC: freeAddr(t), Lines: lines.Addr().String(), PushURL: "http://" + addr,
+		Java: java, Home: home, Dir: dir, RPC: loopback.Address(), Lines: lines.Addr().String(), PushURL: "http://" + addr,
 		Settings: []string{"execution.checkpointing.interval: 5s", flinktest.Reporter + "interval: 5 SECONDS", flinktest.Reporter + "jobName: flink"},
 	})
 	require.NoError(t, err)

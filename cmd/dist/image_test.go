@@ -25,6 +25,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -115,7 +116,7 @@ func TestImageRuns(t *testing.T) {
 		args = append(append(append(args, config.Config.Entrypoint...), config.Config.Cmd...), flags...)
 		return start(t, exec.Command("setpriv", args...))
 	}
-	addr := freeAddr(t)
+	addr := loopback.Address()
 	p := run("--web.listen-address=" + addr)
 	storesAndAnswers(t, addr)
 	p.signal(syscall.SIGKILL)

@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -128,15 +127,6 @@ func get(url string) string {
 		return ""
 	}
 	return string(body)
-}
-
-// freeAddr returns an address on this machine that is free.
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // storesAndAnswers waits until a node has a sample of its own, and stores one more.

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -74,7 +75,7 @@ func startStack(t *testing.T) *stack {
 	k.kubectl("apply", "--server-side", "-f", crdsOf(t, operator))
 	k.kubectl("wait", "--for=condition=established", "--all", "crd")
 	k.kubectl("apply", "-f", exampleManifests+"rbac.yaml")
-	cmd := exec.Command(operator, "--web.listen-address="+freeAddr(t))
+	cmd := exec.Command(operator, "--web.listen-address="+loopback.Address())
 	cmd.Env = []string{"KUBECONFIG=" + k.config}
 	start(t, cmd)
 
@@ -83,7 +84,7 @@ func startStack(t *testing.T) *stack {
 	write(t, k.path("alertmanager.yml"), fmt.Sprintf(`
 route: {receiver: log, group_wait: 0s, group_interval: 1s, group_by: ['...']}
 receivers: [{name: log, webhook_configs: [{url: 'http://127.0.0.1:%d/notified'}]}]`, s.log.port))
-	alertmanager := freeAddr(t)
+	alertmanager := loopback.At("127.0.0.1") // toLoopback sends alerts to that host.
 	start(t, exec.Command(testenv.Program(t, "prometheus-alertmanager"), "--config.file="+k.path("alertmanager.yml"),
 		"--storage.path="+k.path("alertmanager"), "--web.listen-address="+alertmanager, "--cluster.listen-address="))
 	_, port, _ := strings.Cut(alertmanager, ":")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -69,7 +70,7 @@ func testSystemPackage(t *testing.T, dir string, install, upgrade, remove func()
 	install()
 	require.Contains(t, command(t, "chroot", dir, "barograph", "--version"), "barograph, version ")
 	command(t, "chroot", dir, "barograph", "check", "config", "/etc/barograph/barograph.yml")
-	addr := freeAddr(t)
+	addr := loopback.Address()
 	p := start(t, serviceCommand(t, dir, "--web.listen-address="+addr))
 	storesAndAnswers(t, addr)
 	p.signal(syscall.SIGTERM)
@@ -145,7 +146,7 @@ func TestArm64(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, found, 1)
 	require.Contains(t, command(t, emulator, found[0], "--version"), "linux/arm64")
-	addr := freeAddr(t)
+	addr := loopback.Address()
 	p := start(t, exec.Command(emulator, found[0], "serve", "--storage.path="+t.TempDir(), "--web.listen-address="+addr))
 	storesAndAnswers(t, addr)
 	begin := time.Now()
