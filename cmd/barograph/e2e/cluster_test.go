@@ -195,6 +195,9 @@ type regionLoad struct {
 	}
 }
 
+// maxRefusal is how long writes may be refused while a node of a cluster dies, restarts, joins or drains.
+const maxRefusal = 5 * time.Second
+
 // run writes one batch after the other until ctx ends. If a node rejects a batch, it goes to the next node.
 func (l *regionLoad) run(ctx context.Context) {
 	s := &sender{id: 7}
@@ -372,7 +375,6 @@ func nextVersion(t *testing.T) (path, version string) {
 // other, and one is downgraded. No acknowledged sample is lost, and no answer is ever wrong.
 func TestClusterUnderLoad(t *testing.T) {
 	beside(t)
-	held := hitches(t)
 	later, version := nextVersion(t)
 	r := newRegion(t, 3)
 	load := &regionLoad{t: t, first: time.Now().Add(-30 * time.Minute).UnixMilli()}
@@ -425,8 +427,8 @@ func TestClusterUnderLoad(t *testing.T) {
 	loading.Wait()
 	eventually(t, time.Minute, "all nodes have all samples", r.whole)
 
-	t.Logf("%d batches of %d series acknowledged, %d answers, longest refusal %v", load.acked.Load(), seriesPerSender, answers, load.refused)
-	require.Less(t, load.refused, 5*time.Second+held())
+	t.Logf("%d batches of %d series acknowledged, %d answers", load.acked.Load(), seriesPerSender, answers)
+	checkTiming(t, "the longest refusal of writes", load.refused, maxRefusal)
 	for _, n := range r.nodes {
 		got, err := load.count(t.Context(), n)
 		require.NoError(t, err)

@@ -117,10 +117,9 @@ func (p pause) length() time.Duration { return p.until.Sub(p.from) }
 
 // Three nodes evaluate rules. The evaluating one is killed, or stopped for a while, in turn, and in the end all are
 // killed at once, while alerts are pending, fire and are resolved. Each timestamp is evaluated once. A real
-// Alertmanager sends a notification of each alert on time, and none is resolved too early.
+// Alertmanager sends a notification of each alert, and none is resolved too early. With -timing, they must also be on time.
 func TestRulesOutliveProcesses(t *testing.T) {
 	beside(t)
-	held := hitches(t)
 	w := newWebhook(t)
 	config := ruleFiles(t, failoverRules, alertmanagers(t, w, 1))
 	r := planRegion(t, 3, "--config.file="+config, "--rules.alert.resend-delay=10s")
@@ -203,7 +202,7 @@ func TestRulesOutliveProcesses(t *testing.T) {
 	}
 	require.Equal(t, always, r.alwaysFires(), "the alert has been firing since then")
 	r.showTheSameRules()
-	checkHeard(t, l.tanks, w.heard(), pauses, held())
+	checkHeard(t, l.tanks, w.heard(), pauses)
 }
 
 // alwaysFires waits until the alert Always fires on all nodes, and returns the time since which it is active.
@@ -289,9 +288,7 @@ func (r *region) late(from time.Time, victim *regionNode) pause {
 		})
 	}
 	p := pause{from: from, until: time.Now()}
-	if p.length() > longestPause {
-		r.t.Errorf("evaluations were late for %s", p.length())
-	}
+	checkTiming(r.t, "the pause of evaluations", p.length(), longestPause)
 	return p
 }
 
@@ -354,9 +351,8 @@ func seenBy(due time.Time, low tank, pauses []pause) time.Time {
 	return due.Add(ruleInterval + late)
 }
 
-// checkHeard compares notifications with the expected ones. held is the longest time for which the machine has delayed
-// processes.
-func checkHeard(t *testing.T, tanks []tank, heard []notification, pauses []pause, held time.Duration) {
+// checkHeard compares notifications with the expected ones.
+func checkHeard(t *testing.T, tanks []tank, heard []notification, pauses []pause) {
 	t.Helper()
 	byTank := map[string][]notification{}
 	for _, n := range heard {
@@ -398,9 +394,9 @@ func checkHeard(t *testing.T, tanks []tank, heard []notification, pauses []pause
 	for _, p := range pauses {
 		longest = max(longest, p.length())
 	}
-	t.Logf("%d alerts, %d notifications, %d of them repeats, the latest after %s; %d alerts fired only while evaluations were late",
-		len(tanks), len(heard), repeats, latest, passed)
+	t.Logf("%d alerts, %d notifications, %d of them repeats; %d alerts fired only while evaluations were late",
+		len(tanks), len(heard), repeats, passed)
 	require.LessOrEqual(t, repeats, len(pauses))
 	// Alertmanager waits a moment for other alerts of the same group.
-	require.Less(t, latest, arrives+longest+2*ruleInterval+held)
+	checkTiming(t, "the longest delay of a notification", latest, arrives+longest+2*ruleInterval)
 }

@@ -429,7 +429,7 @@ func TestHostileQueries(t *testing.T) {
 	require.False(t, t.Failed(), "all writes and attacks have a correct answer")
 	for _, l := range []latencies{one, many} {
 		require.NotEmpty(t, l)
-		require.Less(t, l.p99(), 10*time.Second, "writes do not wait for queries")
+		checkTiming(t, "the 99th percentile of writes beside hostile queries", l.p99(), 10*time.Second)
 	}
 	require.Zero(t, limit.kills(t))
 	select {

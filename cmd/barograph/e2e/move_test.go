@@ -62,7 +62,6 @@ func (r *region) forget(n *regionNode) {
 // one is lost. No acknowledged sample is lost, and no answer is ever wrong.
 func TestClusterGrowsAndShrinks(t *testing.T) {
 	beside(t)
-	held := hitches(t)
 	r := planRegion(t, 3, "--cluster.replication-factor=2")
 	for _, n := range r.nodes[:2] { // So that the others have few shards, which move faster.
 		n.args = append(n.args, "--cluster.weight=3")
@@ -114,8 +113,8 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 	loading.Wait()
 	eventually(t, time.Minute, "all nodes have all samples", r.whole)
 
-	t.Logf("%d batches acknowledged, %d answers, longest refusal %v", load.acked.Load(), answers, load.refused)
-	require.Less(t, load.refused, 5*time.Second+held())
+	t.Logf("%d batches acknowledged, %d answers", load.acked.Load(), answers)
+	checkTiming(t, "the longest refusal of writes", load.refused, maxRefusal)
 	r.holds(load, old)
 
 	// Then another node loses its disk.

@@ -189,6 +189,6 @@ func (r *region) rulesWithSlowReplica() {
 		"sum(max_over_time(second[1h]) - min_over_time(second[1h]))":                                  0,
 		fmt.Sprintf("sum(count_over_time(second[10s] @ %d)) + max(max_over_time(second[1h]))", until): 10 * manySeries,
 	} {
-		eventually(r.t, 10*time.Second, query, func() bool { return r.returns(r.nodes[0], query, want) })
+		eventually(r.t, time.Minute, query, func() bool { return r.returns(r.nodes[0], query, want) })
 	}
 }

@@ -256,7 +256,7 @@ func TestSameNotificationsAsAlertmanager(t *testing.T) {
 		for limit := time.Now().Add(20 * time.Second); time.Now().Before(limit); wait(t.Context(), 100*time.Millisecond) {
 			box.Lock()
 			want, got = slices.Sorted(slices.Values(box.messages["alertmanager"])), slices.Sorted(slices.Values(box.messages["barograph"]))
-			if len(want) == len(got) {
+			if slices.Equal(want, got) {
 				clear(box.messages)
 				limit = time.Time{}
 			}

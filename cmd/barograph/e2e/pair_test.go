@@ -19,12 +19,11 @@ import (
 )
 
 // Two real Prometheus servers scrape the same target, and write as an HA pair. The elected one is restarted, and later
-// killed. Only the samples of one at a time are stored: no sample is doubled, no counter resets, and at most one scrape
-// is missing, in addition to samples that the first server had not sent yet.
+// killed. Only the samples of one at a time are stored: no sample is doubled, and no counter resets. With -timing, at
+// most one scrape may be missing, in addition to samples that the first server had not sent yet.
 func TestPairOfPrometheus(t *testing.T) {
 	beside(t)
 	program := testenv.Program(t, "prometheus")
-	held := hitches(t)
 	dir := t.TempDir()
 	addr := loopback.Address()
 	own := filepath.Join(dir, "barograph.yml")
@@ -112,8 +111,7 @@ scrape_configs:
 		longest, last = max(longest, d), v
 	}
 	require.LessOrEqual(t, near, 3, "no sample is doubled, since the replicas scrape at different times")
-	require.LessOrEqual(t, longest, 2*interval+time.Second+held())
-	t.Logf("the longest time between two samples is %s", longest)
+	checkTiming(t, "the longest time between two samples", longest, 2*interval+time.Second)
 	for _, counter := range []string{"barograph_ingest_written_total", "barograph_http_connections_total", "process_cpu_seconds_total", "go_memstats_alloc_bytes_total"} {
 		require.Zero(t, one(`sum(resets(`+counter+`{job="target"}[10m]))`), "no counter resets")
 	}

@@ -8,12 +8,14 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	promv1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
 
@@ -30,6 +32,33 @@ groups:
   - {record: "a:b", expr: vector(1)}
   - {alert: Always, expr: vector(1), for: 4s}
 `, name)
+}
+
+// awaitEvaluations waits until a node has exactly these groups, as sorted FILE/NAME, and has then evaluated movedRules for a span of
+// timestamps. That gives the groups which are gone the time to end their series, if they wrongly did.
+func awaitEvaluations(t *testing.T, a promv1.API, span time.Duration, groups ...string) {
+	t.Helper()
+	eventually(t, time.Minute, fmt.Sprint("the node has the groups ", groups), func() bool {
+		rules, err := a.Rules(t.Context(), nil)
+		var listed []string
+		for _, g := range rules.Groups {
+			listed = append(listed, filepath.Base(g.File)+"/"+g.Name)
+		}
+		slices.Sort(listed)
+		return err == nil && slices.Equal(listed, groups)
+	})
+
+	newest := func() (at time.Time) {
+		v, _, _, err := a.Query(t.Context(), "a:b[1h]", time.Now())
+		require.NoError(t, err)
+		for _, series := range v.(model.Matrix) {
+			at = series.Values[len(series.Values)-1].Timestamp.Time()
+		}
+		require.NotZero(t, at, "the recorded series exists")
+		return at
+	}
+	until := newest().Add(span)
+	eventually(t, time.Minute+span, "the rules are evaluated", func() bool { return !newest().Before(until) })
 }
 
 // Rules are renamed, and move between files and the API, with reloads and restarts. During all that their series exist,
@@ -62,9 +91,10 @@ func TestRulesMove(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600))
 	}
 	reload := func() { require.NoError(t, node.cmd.Process.Signal(syscall.SIGHUP)) }
+
 	write("rules.yml", movedRules("two"))
 	reload()
-	require.True(t, wait(ctx, 12*time.Second))
+	awaitEvaluations(t, a, 12*time.Second, "rules.yml/two")
 
 	node.terminate()
 	require.NoError(t, os.Rename(filepath.Join(dir, "rules.yml"), filepath.Join(dir, "others.yml")))
@@ -72,17 +102,19 @@ func TestRulesMove(t *testing.T) {
 	require.NoError(t, err)
 	write(filepath.Base(config), strings.Replace(string(text), "rules.yml", "others.yml", 1))
 	node = barograph(t, data, addr, "--config.file="+config)
-	require.True(t, wait(ctx, 12*time.Second))
+	awaitEvaluations(t, a, 12*time.Second, "others.yml/two")
 
 	_, group, _ := strings.Cut(movedRules("api"), "- ")
 	resp, err := client.Post("http://"+addr+"/config/v1/rules/team", "application/yaml", strings.NewReader("  "+group))
 	require.NoError(t, err)
 	resp.Body.Close()
 	require.Equal(t, http.StatusAccepted, resp.StatusCode)
-	require.True(t, wait(ctx, 5*time.Second))
+	awaitEvaluations(t, a, 5*time.Second, "others.yml/two", "team/api")
+
 	write("others.yml", "")
 	reload()
-	require.True(t, wait(ctx, 20*time.Second))
+	awaitEvaluations(t, a, 20*time.Second, "team/api")
+
 	stop()
 	asking.Wait()
 	require.Empty(t, gaps)
