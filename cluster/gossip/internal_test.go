@@ -266,6 +266,39 @@ func TestOptions(t *testing.T) {
 	}
 }
 
+// Each of nine nodes sends a new entry in eight packets, whether it has published or received it. With half as many, up to
+// 1 % of the deliveries would have to wait for an exchange of states.
+func TestEntriesAreRetransmitted(t *testing.T) {
+	const nodes, packetBytes = 9, 1400
+	newPool := func(id placement.NodeID) *Pool {
+		p, err := New(Options{Cluster: "c", Node: id, RPCAddr: ":1"})
+		require.NoError(t, err)
+		p.alive.Store(nodes)
+		return p
+	}
+	drain := func(p *Pool) (sent [][]byte) {
+		for {
+			packet := delegate{p}.GetBroadcasts(0, packetBytes)
+			if len(packet) == 0 {
+				return sent
+			}
+			sent = append(sent, packet...)
+		}
+	}
+
+	publisher, receiver := newPool(node(1)), newPool(node(2))
+	require.NoError(t, publisher.Publish("key", []byte("value")))
+	sent := drain(publisher)
+	require.Len(t, sent, 8)
+
+	// The receiver passes the entry on as often, however many copies it gets.
+	for _, message := range sent {
+		delegate{receiver}.NotifyMsg(message)
+	}
+	require.Len(t, receiver.Entries("key"), 1)
+	require.Equal(t, sent, drain(receiver))
+}
+
 func TestAdmit(t *testing.T) {
 	p, err := New(Options{Cluster: "c", Node: node(1), RPCAddr: ":1"})
 	require.NoError(t, err)

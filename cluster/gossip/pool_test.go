@@ -27,7 +27,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-var large = flag.Bool("large", false, "also measure clusters of 30 and 100 nodes, which takes a minute")
+var large = flag.Bool("large", false, "also measure clusters of 30 and 100 nodes, and how many entries miss a node, which takes a minute")
 
 // probesEnd is how long memberlist may still wait for an answer after its shutdown.
 const probesEnd = 10 * time.Second
@@ -366,8 +366,12 @@ func TestFacts(t *testing.T) {
 }
 
 // A node that no packet reaches learns of an entry only at an exchange of states, up to 15 s later. That must be rare.
+// The number of misses depends on memberlist's unseeded choices, so only TestEntriesAreRetransmitted runs by default.
 func TestFactsSpreadInPackets(t *testing.T) {
 	testenv.NoRace(t)
+	if !*large {
+		t.Skip("runs with -large")
+	}
 	bubble.Test(t, func(t *testing.T) {
 		f, missed := fleetOf(t, 9), 0
 		for round := range 200 {
