@@ -17,6 +17,7 @@ import (
 
 // A SIGHUP during the start causes a reload. systemd is notified when the port listens, even if the node is not ready.
 func TestHangupDuringStartAndNotify(t *testing.T) {
+	program := binary(t) // It can be built only in the directory of its sources.
 	t.Chdir(t.TempDir())
 	systemd, err := net.ListenPacket("unixgram", "@barograph-test-"+loopback.Address())
 	require.NoError(t, err)
@@ -26,7 +27,7 @@ func TestHangupDuringStartAndNotify(t *testing.T) {
 
 	addr, gossip := loopback.Address(), loopback.Address()
 	var log syncBuffer
-	cmd := exec.Command(binary(t), "serve", "--config.file=barograph.yml", "--storage.path="+filepath.Join(t.TempDir(), "data"),
+	cmd := exec.Command(program, "serve", "--config.file=barograph.yml", "--storage.path="+filepath.Join(t.TempDir(), "data"),
 		"--web.listen-address="+addr, "--cluster.name=test", "--cluster.bootstrap-expect=3", "--cluster.join="+gossip,
 		"--cluster.gossip-address="+gossip, "--cluster.rpc-address="+loopback.Address())
 	cmd.Env, cmd.Stderr = append(os.Environ(), "NOTIFY_SOCKET="+systemd.LocalAddr().String()), &log
