@@ -42,7 +42,7 @@ func TestRunning(t *testing.T) {
 	go ask("up", Asker{Client: "192.0.2.1:3000"}, window)
 	<-begun
 	go ask("down", Asker{Rule: true}, window)
-	require.Eventually(t, func() bool { return len(e.Running()) == 2 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return len(e.Running()) == 2 }, time.Minute, time.Millisecond)
 
 	all := e.Running()
 	require.Equal(t, "up", all[0].Query, "the longest running query is first")

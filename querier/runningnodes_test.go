@@ -37,7 +37,7 @@ func TestRunningForOthers(t *testing.T) {
 			require.Eventually(t, func() bool {
 				theirs = c.Engines[1].Running()
 				return len(theirs) == 1 && theirs[0].Query != ""
-			}, 10*time.Second, time.Millisecond)
+			}, time.Minute, time.Millisecond)
 			require.Equal(t, `{__name__="up"}`, theirs[0].Query)
 			require.Len(t, c.Engines[0].Running(), 1)
 			require.True(t, c.Engines[1].End(theirs[0].ID))

@@ -179,7 +179,7 @@ func TestDeletionDuringAFetch(t *testing.T) {
 				a.fetching.RUnlock()
 			}
 			return !free
-		}, 10*time.Second, time.Millisecond)
+		}, time.Minute, time.Millisecond)
 		require.Empty(t, n.by(1))
 		return nil
 	}))

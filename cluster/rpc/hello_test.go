@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/simnet"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
 )
 
@@ -213,23 +215,28 @@ func TestJudgeAnswer(t *testing.T) {
 }
 
 func TestHandshakeTakesTooLong(t *testing.T) {
-	a := startOpts(t, Options{Identity: identity(1), HandshakeTimeout: 50 * time.Millisecond, MaxConns: 2})
-	var conns []net.Conn
-	for range 3 {
-		conn, err := net.Dial("tcp", a.peer.Addr)
+	bubble.Test(t, func(t *testing.T) {
+		host := simnet.New(1).Host("nodes")
+		a := startOpts(t, Options{Identity: identity(1), Network: host, Listen: "nodes:0", HandshakeTimeout: 50 * time.Millisecond, MaxConns: 2})
+
+		var conns []net.Conn
+		for range 3 {
+			conn, err := host.Dial(t.Context(), a.peer.Addr)
+			require.NoError(t, err)
+			defer conn.Close()
+			conns = append(conns, conn)
+		}
+		for _, conn := range conns {
+			_, err := conn.Read(make([]byte, 1))
+			require.Error(t, err)
+		}
+		eventually(t, func() bool { return value(a.metrics.failed[accepting]) == 2 })
+		require.Equal(t, 1, value(a.metrics.limits[limitConns]))
+
+		b := startOpts(t, Options{Identity: identity(2), Network: host, Listen: "nodes:0"})
+		_, err := b.Call(soon(t), a.peer, "echo", nil)
 		require.NoError(t, err)
-		defer conn.Close()
-		conns = append(conns, conn)
-	}
-	for _, conn := range conns {
-		_, err := conn.Read(make([]byte, 1))
-		require.Error(t, err)
-	}
-	eventually(t, func() bool { return value(a.metrics.failed[accepting]) == 2 })
-	require.Equal(t, 1, value(a.metrics.limits[limitConns]))
-	b := start(t, 2)
-	_, err := b.Call(soon(t), a.peer, "echo", nil)
-	require.NoError(t, err)
+	})
 }
 
 func TestOptions(t *testing.T) {

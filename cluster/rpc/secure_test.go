@@ -10,8 +10,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/simnet"
 	"github.com/barograph-db/barograph/cluster/trust"
 	"github.com/barograph-db/barograph/cluster/trust/trusttest"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 // secureNode is a node with certificates, and its log.
@@ -31,8 +33,13 @@ func openTrust(t *testing.T, f trusttest.Files, name string) *trust.Store {
 
 // startSecure runs a node with a certificate of an authority, or without TLS if ca is nil.
 func startSecure(t *testing.T, n byte, ca *trusttest.CA, name string, edit ...func(*x509.Certificate)) *secureNode {
+	return startSecureWith(t, Options{}, n, ca, name, edit...)
+}
+
+// startSecureWith is startSecure with options for the network.
+func startSecureWith(t *testing.T, o Options, n byte, ca *trusttest.CA, name string, edit ...func(*x509.Certificate)) *secureNode {
 	s := &secureNode{said: &log{}, name: name}
-	o := Options{Identity: identity(n), Logger: slog.New(slog.NewTextHandler(s.said, nil))}
+	o.Identity, o.Logger = identity(n), slog.New(slog.NewTextHandler(s.said, nil))
 	if ca != nil {
 		s.files = trusttest.FilesIn(t.TempDir())
 		ca.Issue(s.files, identity(n).Name, edit...)
@@ -81,17 +88,20 @@ func TestMutualTLS(t *testing.T) {
 
 // A certificate that expires while its node runs is named in the errors of other nodes. A new certificate, or an
 // additional authority, is used from the next connection on.
-func TestRotation(t *testing.T) {
+func TestRotation(t *testing.T) { bubble.Test(t, testRotation) }
+
+func testRotation(t *testing.T) {
+	simulated := Options{Network: simnet.New(1).Host("nodes"), Listen: "nodes:0"}
 	old, fresh := trusttest.NewCA(t, "old"), trusttest.NewCA(t, "fresh")
 	end := time.Now().Truncate(time.Second).Add(2 * time.Second)
-	a := startSecure(t, 1, old, "", func(c *x509.Certificate) { c.NotAfter = end })
-	b, c := startSecure(t, 2, old, ""), startSecure(t, 3, old, "")
+	a := startSecureWith(t, simulated, 1, old, "", func(c *x509.Certificate) { c.NotAfter = end })
+	b, c := startSecureWith(t, simulated, 2, old, ""), startSecureWith(t, simulated, 3, old, "")
 	call := func(from, to *secureNode) error {
 		_, err := from.Call(soon(t), to.peer, "echo", nil)
 		return err
 	}
 	require.NoError(t, call(b, a))
-	<-time.After(time.Until(end) + time.Millisecond)
+	time.Sleep(time.Until(end) + time.Millisecond)
 	require.NoError(t, call(b, a), "the open connection stays")
 	err := call(c, a)
 	require.ErrorContains(t, err, `the certificate of "CN=a" (number 2) expired at `+end.UTC().Format(time.RFC3339))

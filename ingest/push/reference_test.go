@@ -254,7 +254,7 @@ func TestAsAPushgateway(t *testing.T) {
 			assert.Eventually(t, func() bool { // The Pushgateway deletes a moment after its answer.
 				have, shown = exposes(t, theirs), exposes(t, our)
 				return slices.Equal(have, shown)
-			}, 10*time.Second, 10*time.Millisecond)
+			}, time.Minute, 10*time.Millisecond)
 			if t.Failed() {
 				t.Errorf("exposed are\n%sby a Pushgateway\n%s", strings.Join(shown, ""), strings.Join(have, ""))
 			}

@@ -171,11 +171,3 @@ barograph: {limits: {active_series: 2000}}
 		return !strings.Contains(text, "alertmanager-fails") && !strings.Contains(text, "rules-fail") && !strings.Contains(text, "scrapes-fail")
 	})
 }
-
-// A node reports an unreachable Alertmanager even when there is no alert to send.
-func TestProblemOfSilentAlertmanager(t *testing.T) {
-	r := start(t, testConfig(t, "alerting: {alertmanagers: [{static_configs: [{targets: ['127.0.0.1:1']}]}]}"))
-	began := time.Now()
-	require.Contains(t, r.problem("alertmanager-fails").Text, "http://127.0.0.1:1/api/v2/alerts")
-	require.Less(t, time.Since(began), 15*time.Second)
-}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -61,8 +63,11 @@ func TestSlowClientsAreCutOff(t *testing.T) {
 		c := dial(t, r)
 		_, err := io.WriteString(c, request)
 		require.NoError(t, err)
-		_, err = io.Copy(io.Discard, c) // Read until the server closes the connection. At the deadline of dial, Copy returns an error.
-		require.NoError(t, err, name)
+
+		// Read until the server closes the connection. At the deadline of dial, Copy returns an error. The close is a reset if
+		// the timeout has passed before the server read the request.
+		_, err = io.Copy(io.Discard, c)
+		require.True(t, err == nil || errors.Is(err, syscall.ECONNRESET), "%s: %v", name, err)
 	}
 }
 

@@ -89,3 +89,21 @@ func (m *simulation) firing(n *simNode) (alerts []string) {
 	slices.Sort(alerts)
 	return alerts
 }
+
+// A node reports an unreachable Alertmanager within 15 seconds, even when there is no alert to send.
+func TestProblemOfSilentAlertmanager(t *testing.T) {
+	simulateCatalog(t, func(t *testing.T) {
+		s := newScenario(t, 1, 1)
+		n := s.nodes[0]
+		require.NoError(t, os.WriteFile(n.cfg.ConfigFile, []byte("alerting: {alertmanagers: [{static_configs: [{targets: ['nowhere:9093']}]}]}"), 0o600))
+
+		s.run(func(m *simulation) {
+			began := time.Now()
+			for !strings.Contains(m.problemsOf(n), `"alertmanager-fails"`) {
+				time.Sleep(100 * time.Millisecond)
+				require.Less(t, time.Since(began), 15*time.Second)
+			}
+			require.Contains(t, m.problemsOf(n), "http://nowhere:9093/api/v2/alerts")
+		})
+	})
+}

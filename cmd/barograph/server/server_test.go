@@ -1,7 +1,9 @@
 package server
 
 import (
+	"context"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/simnet"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
@@ -58,22 +61,36 @@ func TestMaxConnections(t *testing.T) {
 
 // A query may run for longer than the time limit for reading its body.
 func TestBodyDeadlineEndsWithTheBody(t *testing.T) {
-	s := httptest.NewServer(BodyDeadline(20*time.Millisecond, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body)
-		select {
-		case <-r.Context().Done():
-			w.WriteHeader(http.StatusInternalServerError)
-		case <-time.After(100 * time.Millisecond):
+	bubble.Test(t, func(t *testing.T) {
+		const deadline, query = 20 * time.Millisecond, 100 * time.Millisecond
+		handler := BodyDeadline(deadline, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			select {
+			case <-r.Context().Done():
+				w.WriteHeader(http.StatusInternalServerError)
+			case <-time.After(query):
+			}
+		}))
+
+		network := simnet.New(1)
+		l, err := network.Host("node").Listen(t.Context(), ":80")
+		require.NoError(t, err)
+		s := &httptest.Server{Listener: l, Config: &http.Server{Handler: handler}}
+		s.Start()
+		defer s.Close()
+
+		client := &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+			return network.Host("client").Dial(ctx, addr)
+		}}}
+		defer client.CloseIdleConnections()
+
+		for _, body := range []io.Reader{http.NoBody, io.LimitReader(zeros{}, 1000)} {
+			resp, err := client.Post("http://node", "text/plain", body)
+			require.NoError(t, err)
+			resp.Body.Close()
+			require.Equal(t, http.StatusOK, resp.StatusCode)
 		}
-	})))
-	defer s.Close()
-	resp, err := s.Client().Post(s.URL, "text/plain", http.NoBody)
-	require.NoError(t, err)
-	resp.Body.Close()
-	resp, err = s.Client().Post(s.URL, "text/plain", io.LimitReader(zeros{}, 1000))
-	require.NoError(t, err)
-	resp.Body.Close()
-	require.Equal(t, http.StatusOK, resp.StatusCode)
+	})
 }
 
 type zeros struct{}
