@@ -45,7 +45,7 @@ RACE_ALL := BAROGRAPH_TEST_RACE=all $(GO) test -race -tags invariants,pebblegozs
 PAGE     := cmd/barograph/page
 
 .DEFAULT_GOAL := help
-.PHONY: help go build run test test-long check fmt lint page page-tour page-bench dashboard-notes browser generate tidy golden fuzz bench differential sim sim-long sim-month failover upgrade outage years backup-test remote-write-test regions-test active-sites crash stress cover clean
+.PHONY: help go build run test test-long check fmt lint page page-tour page-bench dashboard-notes browser generate tidy golden fuzz bench timing differential sim sim-long sim-month failover upgrade outage years backup-test remote-write-test regions-test active-sites crash stress cover clean
 
 ##@ Building and running
 
@@ -177,7 +177,7 @@ cover: go ## write coverage.out and print the total
 ##@ Long tests with real processes
 
 failover: go ## kill the process that evaluates rules every 20 s for 5 minutes
-	$(GO) test -tags invariants -count=1 -timeout 20m -run '^TestRulesOutliveProcesses$$' -v ./cmd/barograph/e2e/ -failover.kills=15 -failover.every=20s
+	$(GO) test -tags invariants -count=1 -timeout 20m -run '^TestRulesOutliveProcesses$$' -v ./cmd/barograph/e2e/ -failover.kills=15 -failover.every=20s -timing
 
 upgrade: go ## upgrade 12 nodes of release 0.2.0 under load, one at a time, and regroup them
 	$(GO) test -tags invariants -count=1 -timeout 40m -run '^TestUpgradeAndRegroup$$' -v ./cmd/barograph/e2e/ -upgrade.nodes=12 $(ARGS)
@@ -206,6 +206,10 @@ active-sites: go ## as root: kill either of two active sites for 10 minutes, bes
 
 bench: build ## compare with the prometheus and victoria-metrics on the PATH, or those named in ARGS
 	$(GO) run ./bench $(ARGS)
+
+timing: go ## check the limits on real time of the end-to-end tests; needs an idle machine
+	$(GO) test -tags invariants -count=1 -timeout 20m -run '^Test(ClusterUnderLoad|ClusterGrowsAndShrinks|HostileQueries|PairOfPrometheus|RulesOutliveProcesses)$$' -v ./cmd/barograph/e2e/ -timing
+	$(GO) test -count=1 -run '^TestFactsSpreadInPackets$$' -v ./cluster/gossip/ -large
 
 ##@ Packaging
 
