@@ -118,7 +118,8 @@ type estimatedSet struct {
 	hide    func(series.Labels) series.Labels // nil outside of queries
 	filler  estimate.Filler
 	notes   *annotations.Annotations
-	noted   int64 // the width of the last info
+	noted   int64              // the width of the last info
+	check   *deltas.RangeCheck // set by the first series of deltas
 	at      chunk.Series
 	err     error
 }
@@ -144,6 +145,10 @@ func (s *estimatedSet) Next() bool {
 
 func (s *estimatedSet) prepareDeltas(chunks []chunk.Chunk) ([]chunk.Chunk, error) {
 	perSecond := deltas.PerSecond(s.reading.function)
+	if !perSecond {
+		s.checkRange(chunks)
+	}
+
 	s.filler.Use = s.reading.ranges
 	chunks, width, err := s.filler.Deltas(chunks, perSecond)
 	switch {
@@ -154,6 +159,18 @@ func (s *estimatedSet) prepareDeltas(chunks []chunk.Chunk) ([]chunk.Chunk, error
 		s.notes.Add(estimate.RangeInfo(width))
 	}
 	return chunks, err
+}
+
+// checkRange adds an info if the selector's range does not suit the interval of a series of deltas.
+func (s *estimatedSet) checkRange(chunks []chunk.Chunk) {
+	if s.check == nil {
+		r := &s.reading.ranges
+		lastStep := r.End - (r.End-r.Start)%r.Step
+		s.check = &deltas.RangeCheck{Range: r.Range, Mint: r.Start - r.Range + 1, Maxt: lastStep}
+	}
+	if s.check.Add(chunks) {
+		s.notes.Add(s.check.Info())
+	}
 }
 
 // At returns the series.

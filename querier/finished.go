@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/prometheus/prometheus/util/stats"
+
+	"github.com/barograph-db/barograph/querier/deltas"
 )
 
 // Finished is a query that has ended, for Options.OnQuery.
@@ -24,6 +26,10 @@ type Finished struct {
 
 // finish counts and reports a query that has ended, and returns its outcome as the caller may see it.
 func (e *Engine) finish(ctx context.Context, k queryKind, f Finished, res *Result) (*Result, error) {
+	if f.Err == nil {
+		res.Warnings = deltas.MergeRangeInfos(res.Warnings)
+	}
+
 	e.metrics.observe(k, f.Err, f.Took)
 	e.metrics.consumers.of(ctx).observe(f.Took)
 	if e.opts.OnQuery != nil {

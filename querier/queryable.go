@@ -265,7 +265,7 @@ func selectorText(ms []*labels.Matcher) string {
 type lazySet struct {
 	open  func() promstorage.SeriesSet
 	set   promstorage.SeriesSet
-	notes annotations.Annotations // about downsampled data
+	notes annotations.Annotations // about downsampled data and deltas
 }
 
 func (s *lazySet) Next() bool {

@@ -68,8 +68,12 @@ func (e *scanCursor) evalDeltas(s *input) (values partial.Values, err error) {
 		x.function, x.kernel = deltaFunctions[name], deltaFunctions[name].kernel
 		e.deltas = newScanCursor(e.run, &x, e.want)
 		e.deltas.floats = make([]float64, len(e.floats))
+		e.rangeCheck = &deltas.RangeCheck{Range: x.window, Mint: e.want.mint, Maxt: e.want.maxt}
 	}
 	d, own, perSecond := e.deltas, *s, deltas.PerSecond(name)
+	if !perSecond {
+		e.rangeCheck.Add(s.chunks)
+	}
 	if s.mixed || perSecond {
 		f := &d.downsampled
 		var width int64

@@ -130,8 +130,9 @@ type scanCursor struct {
 	work   *work
 	floats []float64 // for the values of the current series
 
-	deltas      *scanCursor // set by the first series of deltas
-	mixed       *mixed      // set by the first series with histograms
+	deltas      *scanCursor        // set by the first series of deltas
+	rangeCheck  *deltas.RangeCheck // set with deltas
+	mixed       *mixed             // set by the first series with histograms
 	downsampled downsampled
 
 	samples, reads int64
@@ -168,6 +169,9 @@ func (e *scanCursor) close(to *piece) {
 	e.annotateEstimates(&to.annos)
 	if e.deltas != nil {
 		e.deltas.close(to)
+		if info := e.rangeCheck.Info(); info != nil {
+			to.annos.Add(e.expr.annotation(Note{Info: true, Text: info.Error()}))
+		}
 	}
 }
 
