@@ -106,17 +106,21 @@ func (q *query) evaluate(ctx context.Context) *promql.Result {
 	if res := q.columns.result(); res != nil {
 		return res
 	}
-	if s, ok := q.Statement().(*parser.EvalStmt); ok && q.source != nil {
-		grid, _ := gridOf(s)
-		if err := q.source.account.Take(weigh(s.Expr, grid.Steps, q.source.selectors), "the labels that it creates"); err != nil {
-			return &promql.Result{Err: err}
-		}
-		noteReadings(s, q.engine.subqueryStep(), q.source.selectors)
-		deltas.Follow(s.Expr)
+
+	s, ok := q.Statement().(*parser.EvalStmt)
+	if !ok || q.source == nil {
+		return q.Query.Exec(ctx)
 	}
+	grid, _ := gridOf(s)
+	if err := q.source.account.Take(weigh(s.Expr, grid.Steps, q.source.selectors), "the labels that it creates"); err != nil {
+		return &promql.Result{Err: err}
+	}
+	noteReadings(s, q.engine.subqueryStep(), q.source.selectors)
+
+	hides := deltas.Follow(s.Expr, q.engine.opts.has(featureDelayedNames))
 	res := q.Query.Exec(ctx)
-	if q.source != nil {
-		q.source.selectors.reveal(res.Value)
+	if hides || q.source.selectors.readDeltas() {
+		deltas.Reveal(res)
 	}
 	return res
 }

@@ -2,7 +2,6 @@ package querier
 
 import (
 	"github.com/prometheus/prometheus/model/labels"
-	"github.com/prometheus/prometheus/promql/parser"
 
 	"github.com/barograph-db/barograph/querier/deltas"
 	"github.com/barograph-db/barograph/querier/eval"
@@ -27,14 +26,14 @@ type known struct {
 	deltas bool
 }
 
-// reveal restores the marks of deltas in a result of promql.
-func (s knownSelectors) reveal(result parser.Value) {
+// readDeltas reports whether promql has read a series of deltas.
+func (s knownSelectors) readDeltas() bool {
 	for _, k := range s {
 		if k.deltas {
-			deltas.Reveal(result)
-			return
+			return true
 		}
 	}
+	return false
 }
 
 // hide returns the labels of a series of deltas that promql reads for the selector with these matchers.

@@ -1,6 +1,8 @@
 package deltas
 
 import (
+	"errors"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,18 +20,33 @@ const hidden = "\xff" + series.Delta
 // Hide returns the labels of a series of deltas as Prometheus' engine must see them.
 func Hide(ls series.Labels) series.Labels {
 	var scratch labels.ScratchBuilder
-	b := labels.NewBuilder(ls.Labels(&scratch))
-	b.Del(series.TemporalityLabel).Set(model.MetricUnitLabel, b.Get(model.MetricUnitLabel)+hidden)
-	return series.FromLabels(nil, b.Labels())
+	return series.FromLabels(nil, hiddenIn(ls.Labels(&scratch)))
 }
 
-// Follow makes the label lists of an expression that name the mark also name the label in which it is hidden.
-func Follow(expr parser.Expr) {
+// hiddenIn moves the mark into the unit.
+func hiddenIn(ls labels.Labels) labels.Labels {
+	return labels.NewBuilder(ls).Del(series.TemporalityLabel).Set(model.MetricUnitLabel, ls.Get(model.MetricUnitLabel)+hidden).Labels()
+}
+
+// revealed moves the mark out of the unit, if it is there.
+func revealed(ls labels.Labels) labels.Labels {
+	unit, ok := strings.CutSuffix(ls.Get(model.MetricUnitLabel), hidden)
+	if !ok {
+		return ls
+	}
+	return labels.NewBuilder(ls).Set(model.MetricUnitLabel, unit).Set(series.TemporalityLabel, series.Delta).Labels()
+}
+
+// Follow adapts an expression to the hidden mark. Label lists that name the mark also name the label in which it is hidden, and
+// functions that read or create labels see the mark itself. It reports whether the result needs Reveal even if no series of deltas
+// is read.
+func Follow(expr parser.Expr, delayedNames bool) (hides bool) {
 	add := func(names *[]string) {
 		if slices.Contains(*names, series.TemporalityLabel) && !slices.Contains(*names, model.MetricUnitLabel) {
 			*names = append(slices.Clip(*names), model.MetricUnitLabel)
 		}
 	}
+	var calls []*parser.Call
 	parser.Inspect(expr, func(node parser.Node, _ []parser.Node) error {
 		switch n := node.(type) {
 		case *parser.AggregateExpr:
@@ -39,27 +56,51 @@ func Follow(expr parser.Expr) {
 				add(&m.MatchingLabels)
 				add(&m.Include)
 			}
+		case *parser.Call:
+			calls = append(calls, n)
 		}
 		return nil
 	})
-}
 
-// Reveal restores the marks in a result of Prometheus' engine.
-func Reveal(result parser.Value) {
-	reveal := func(ls *labels.Labels) {
-		if unit, ok := strings.CutSuffix(ls.Get(model.MetricUnitLabel), hidden); ok {
-			*ls = labels.NewBuilder(*ls).Set(model.MetricUnitLabel, unit).Set(series.TemporalityLabel, series.Delta).Labels()
+	// Calls are changed after the walk, which would otherwise meet each of them again inside its replacement.
+	for _, call := range calls {
+		if followCall(call, delayedNames) {
+			hides = true
 		}
 	}
-	switch v := result.(type) {
+	return hides
+}
+
+// Reveal restores the marks in a result of Prometheus' engine, or in its error.
+func Reveal(result *promql.Result) {
+	switch v := result.Value.(type) {
 	case promql.Vector:
 		for i := range v {
-			reveal(&v[i].Metric)
+			v[i].Metric = revealed(v[i].Metric)
 		}
 	case promql.Matrix:
 		for i := range v {
-			reveal(&v[i].Metric)
+			v[i].Metric = revealed(v[i].Metric)
 		}
 		slices.SortFunc(v, func(a, b promql.Series) int { return labels.Compare(a.Metric, b.Metric) })
 	}
+
+	if result.Err != nil {
+		result.Err = revealError(result.Err)
+	}
+}
+
+// printedMark matches a unit with the hidden mark, as the engine prints it. The group is the unit itself.
+var printedMark = regexp.MustCompile(model.MetricUnitLabel + `="((?:[^"\\]|\\.)*)\\xff` + series.Delta + `"`)
+
+// revealError restores the marks in an error that prints series, as those of vector matching do.
+func revealError(err error) error {
+	text := err.Error()
+	if !printedMark.MatchString(text) {
+		return err
+	}
+
+	const mark = series.TemporalityLabel + `="` + series.Delta + `"`
+	text = printedMark.ReplaceAllString(text, mark+", "+model.MetricUnitLabel+`="$1"`)
+	return errors.New(strings.ReplaceAll(text, mark+", "+model.MetricUnitLabel+`=""`, mark))
 }
