@@ -2,10 +2,12 @@ package otlp
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"strconv"
 	"strings"
@@ -68,6 +70,7 @@ func grpcCode(status int) int {
 // GRPC serves OTLP over gRPC. It turns each call into a request for Path on next, so users, limits and errors are those of HTTP.
 func GRPC(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		began := time.Now()
 		media, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
 		if r.ProtoMajor != 2 || r.Method != http.MethodPost || media != "application/grpc" && media != "application/grpc+proto" {
 			http.Error(w, "this port serves OTLP over gRPC; send OTLP over HTTP to "+Path+" on the node's main port", http.StatusUnsupportedMediaType)
@@ -75,6 +78,8 @@ func GRPC(next http.Handler) http.Handler {
 		}
 		w.Header().Set("Content-Type", "application/grpc")
 		w.Header().Set("Grpc-Accept-Encoding", "gzip,zstd,snappy")
+		// Some clients expect only gRPC's own headers, and others stop reading at this length, before the status in the trailer.
+		w.Header()["Content-Length"] = nil
 		if r.URL.Path != exportMethod {
 			failCall(w, codeUnimplemented, fmt.Sprintf("Barograph receives only metrics, not %q", ingest.Clip(r.URL.Path)), 0)
 			return
@@ -84,7 +89,16 @@ func GRPC(next http.Handler) http.Handler {
 			failCall(w, codeInvalidArgument, "the call has no gRPC message", 0)
 			return
 		}
-		inner := r.Clone(r.Context())
+
+		// With the client's deadline, later stages can answer while it is still waiting.
+		ctx := r.Context()
+		if timeout, ok := parseTimeout(r.Header.Get("Grpc-Timeout")); ok {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithDeadline(ctx, began.Add(timeout))
+			defer cancel()
+		}
+
+		inner := r.Clone(ctx)
 		inner.URL.Path, inner.URL.RawPath = Path, ""
 		inner.ContentLength = int64(binary.BigEndian.Uint32(prefix[1:]))
 		inner.Body = &callBody{r.Body, inner.ContentLength}
@@ -96,6 +110,25 @@ func GRPC(next http.Handler) http.Handler {
 		next.ServeHTTP(res, inner)
 		res.send(w)
 	})
+}
+
+// timeoutUnits are the units of the header grpc-timeout.
+var timeoutUnits = map[byte]time.Duration{
+	'H': time.Hour, 'M': time.Minute, 'S': time.Second, 'm': time.Millisecond, 'u': time.Microsecond, 'n': time.Nanosecond,
+}
+
+// parseTimeout parses the header grpc-timeout, which has a number and a unit. It returns false if the header is missing or invalid,
+// or too long for a Duration.
+func parseTimeout(header string) (time.Duration, bool) {
+	if header == "" {
+		return 0, false
+	}
+	unit, known := timeoutUnits[header[len(header)-1]]
+	n, err := strconv.ParseUint(header[:len(header)-1], 10, 32)
+	if !known || err != nil || time.Duration(n) > math.MaxInt64/unit {
+		return 0, false
+	}
+	return time.Duration(n) * unit, true
 }
 
 // callBody is the message of a call, as the body of a request.
@@ -184,6 +217,5 @@ func failCall(w http.ResponseWriter, code int, text string, retryAfter time.Dura
 		detail := nested(nested(nil, 1, []byte("type.googleapis.com/google.rpc.RetryInfo")), 2, nested(nil, 1, delay))
 		h.Set("Grpc-Status-Details-Bin", base64.RawStdEncoding.EncodeToString(nested(appendStatus(nil, code, text), 3, detail)))
 	}
-	h["Content-Length"] = nil // Some clients expect only gRPC's own headers.
 	w.WriteHeader(http.StatusOK)
 }

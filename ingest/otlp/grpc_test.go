@@ -8,8 +8,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 func TestGRPC(t *testing.T) {
@@ -57,4 +60,54 @@ func TestGRPC(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, code == codeUnavailable, strings.HasSuffix(string(details), "RetryInfo\x12\x04\x0a\x02\x08\x03"))
 	}
+}
+
+// emptyCall returns a call with an empty message.
+func emptyCall(t *testing.T, url string) *http.Request {
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url+exportMethod, strings.NewReader("\x00\x00\x00\x00\x00"))
+	require.NoError(t, err)
+	r.ProtoMajor = 2
+	r.Header.Set("Content-Type", "application/grpc")
+	return r
+}
+
+// A client that finds a Content-Length may stop reading before the trailer.
+func TestGRPCSuccessHasNoContentLength(t *testing.T) {
+	server := httptest.NewUnstartedServer(GRPC(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})))
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	defer server.Close()
+
+	resp, err := server.Client().Do(emptyCall(t, server.URL))
+	require.NoError(t, err)
+	_, err = io.ReadAll(resp.Body)
+	require.NoError(t, err)
+	require.NoError(t, resp.Body.Close())
+
+	require.NotContains(t, resp.Header, "Content-Length")
+	require.Equal(t, "0", resp.Trailer.Get("Grpc-Status"))
+}
+
+func TestGRPCTimeoutBecomesTheDeadline(t *testing.T) {
+	const none = time.Duration(-1)
+	bubble.Test(t, func(t *testing.T) {
+		for header, want := range map[string]time.Duration{
+			"2H": 2 * time.Hour, "3M": 3 * time.Minute, "5S": 5 * time.Second, "4950m": 4950 * time.Millisecond,
+			"4999871u": 4999871 * time.Microsecond, "7n": 7 * time.Nanosecond,
+			"": none, "S": none, "5": none, "5s": none, "-5S": none, "99999999H": none,
+		} {
+			var got time.Duration
+			next := func(_ http.ResponseWriter, r *http.Request) {
+				got = none
+				if deadline, ok := r.Context().Deadline(); ok {
+					got = time.Until(deadline)
+				}
+			}
+
+			r := emptyCall(t, "")
+			r.Header.Set("Grpc-Timeout", header)
+			GRPC(http.HandlerFunc(next)).ServeHTTP(httptest.NewRecorder(), r)
+			require.Equal(t, want, got, header)
+		}
+	})
 }
