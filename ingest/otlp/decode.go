@@ -1,6 +1,7 @@
 package otlp
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -12,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/protobuf"
 	"github.com/barograph-db/barograph/storage/frame"
+	userscope "github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -23,6 +25,7 @@ type decoder struct {
 	marks  []uint32
 	// writer is a hash of the writer's scope, and zero without one. It keeps the warnings and start times of scopes apart.
 	writer      uint64
+	userScope   *userscope.Scope // nil without one
 	takesDeltas bool
 	body        []byte
 	// side has copies of attributes that were not adjacent in the body.
@@ -36,10 +39,13 @@ type decoder struct {
 	points   int // number of data points so far
 	refused  int // how many of them the decoder rejected
 	warnings warnings
-	current  place // the data point that is being read
 
-	// The number of data points whose start time alternates or that overwrite a delta, and the first of them with its first run.
-	overwriting      int
+	// Whether the request has deltas, how many of them collide with another one, and the run of the first that does.
+	hasDeltas    bool
+	collisions   int
+	collidingRun int
+
+	// The number of data points whose start time alternates, and the first of them with its first run.
 	overlapping      int
 	overlappingPoint int32
 	overlappingRun   int
@@ -59,10 +65,15 @@ type place struct {
 
 // resource has the data of a ResourceMetrics message.
 type resource struct {
-	at          place // the Resource message
-	key         ingest.Key
-	first, last uint64 // range of its data points' timestamps, in nanoseconds
-	labels      *resourceLabels
+	at  place // the Resource message
+	key ingest.Key
+	// identity is like key, but covers only the attributes that become labels of metrics.
+	identity ingest.Key
+	// invalid says that the attributes can't be read, identified that they give a job or an instance, and described that
+	// there are others than the identifying ones.
+	invalid, identified, described bool
+	first, last                    uint64 // range of its data points' timestamps, in nanoseconds
+	labels                         *resourceLabels
 }
 
 // scope is an instrumentation library.
@@ -71,6 +82,7 @@ type scope struct {
 	at        place // the InstrumentationScope message
 	schemaURL []byte
 	key       ingest.Key
+	identity  ingest.Key // see resource.identity
 	labels    *scopeLabels
 }
 
@@ -80,8 +92,9 @@ type metric struct {
 	delta            bool
 	name, help, unit []byte
 	key              ingest.Key
-	family           string // set when first needed
-	err              error  // why there is no family
+	identity         ingest.Key // see resource.identity
+	family           string     // set when first needed
+	err              error      // why there is no family
 }
 
 // part identifies one of the series of a data point.
@@ -117,6 +130,7 @@ const (
 	metadataBytes  = int64(unsafe.Sizeof(frame.Metadata{}))
 	quantileBytes  = int64(unsafe.Sizeof(quantile{}))
 	layerBytes     = int64(unsafe.Sizeof(layer{}))
+	deltaBytes     = int64(unsafe.Sizeof(deltaRun{}) + 4*unsafe.Sizeof(storedDelta(0))) // A map has spare room.
 	memoryQuantum  = 256 << 10
 )
 
@@ -173,7 +187,8 @@ func (d *decoder) reset() {
 	d.scratch.reset()
 	d.translation, d.body, d.side, d.marks = nil, nil, d.side[:0], d.marks[:0]
 	d.resources, d.scopes, d.metrics, d.sources = d.resources[:0], d.scopes[:0], d.metrics[:0], d.sources[:0]
-	d.points, d.refused, d.warnings, d.overlapping, d.overwriting = 0, 0, nil, 0, 0
+	d.points, d.refused, d.warnings = 0, 0, nil
+	d.hasDeltas, d.collisions, d.overlapping = false, 0, 0
 	d.paid, d.spare = 0, 0
 }
 
@@ -226,6 +241,7 @@ func (d *decoder) resource(from, to int) error {
 		return fmt.Errorf("resource: %w", err)
 	}
 	r.key = d.hash.Mix(d.hash.Start(), d.hash.Sum(d.bytes(r.at)), ingest.Key{})
+	d.surveyAttributes(&r)
 	d.resources = append(d.resources, r)
 	if err := d.use(resourceBytes); err != nil {
 		return err
@@ -245,7 +261,7 @@ func (d *decoder) resource(from, to int) error {
 // scope reads the ScopeMetrics in body[from:to].
 func (d *decoder) scope(from, to int) error {
 	r := len(d.resources) - 1
-	s := scope{resource: int32(r), key: d.resources[r].key}
+	s := scope{resource: int32(r), key: d.resources[r].key, identity: d.resources[r].identity}
 	err := d.each(from, to, func(f protobuf.Field, _, end int) error {
 		if f.Num > 3 {
 			return nil
@@ -262,7 +278,9 @@ func (d *decoder) scope(from, to int) error {
 		return fmt.Errorf("scope: %w", err)
 	}
 	if d.settings.PromoteScopeMetadata {
-		s.key = d.hash.Mix(s.key, d.hash.Sum(d.bytes(s.at)), d.hash.Sum(s.schemaURL))
+		library, schemaURL := d.hash.Sum(d.bytes(s.at)), d.hash.Sum(s.schemaURL)
+		s.key = d.hash.Mix(s.key, library, schemaURL)
+		s.identity = d.hash.Mix(s.identity, library, schemaURL)
 	}
 	d.scopes = append(d.scopes, s)
 	if err := d.use(resourceBytes); err != nil {
@@ -307,6 +325,7 @@ type point struct {
 	stale      bool // the point has no value
 	attributes place
 	key        ingest.Key // hash of the metric and the attributes
+	identity   uint64     // like key, but see resource.identity
 }
 
 func milliseconds(ns uint64) int64 { return int64(ns) / int64(time.Millisecond) }
@@ -319,7 +338,7 @@ func (d *decoder) run(r ingest.Run, p *point, what part, bound float64) error {
 	b := &d.batch
 	r.Key = d.hash.Mix(p.key, d.parts[what], ingest.Key{})
 	if what == bucketPart || what == quantilePart {
-		r.Key = d.hash.Mix(r.Key, d.boundKey(bound), ingest.Key{})
+		r.Key = d.hash.Mix(r.Key, d.numberKey(math.Float64bits(bound)), ingest.Key{})
 	}
 	r.Floats.To, r.Histograms.To, r.Exemplars.To = uint32(len(b.Times)), uint32(len(b.Histograms)), uint32(len(b.Exemplars))
 	b.Runs = append(b.Runs, r)
@@ -329,11 +348,10 @@ func (d *decoder) run(r ingest.Run, p *point, what part, bound float64) error {
 	return d.use(runBytes)
 }
 
-func (d *decoder) boundKey(bound float64) ingest.Key {
+// numberKey hashes the bits of a number.
+func (d *decoder) numberKey(bits uint64) ingest.Key {
 	var b [8]byte
-	for i, bits := 0, math.Float64bits(bound); i < len(b); i++ {
-		b[i] = byte(bits >> (8 * i))
-	}
+	binary.LittleEndian.PutUint64(b[:], bits)
 	return d.hash.Sum(b[:])
 }
 
@@ -394,6 +412,9 @@ type scratch struct {
 	text      []byte // values that were converted to text; never overwritten
 	names     map[string]name
 	last      pointLabels
+	hashed    []series.Pair // the labels for labelHash
+	deltas    []deltaRun    // see findCollisions
+	stored    map[storedDelta]struct{}
 	widest    int // length of the largest list or map so far
 }
 
@@ -405,8 +426,10 @@ func (s *scratch) reset() {
 	s.last, s.widest = pointLabels{layers: s.last.layers[:0]}, 0
 	s.text = nil // Labels of the last request may refer to it.
 	clear(s.names)
+	clear(s.hashed[:cap(s.hashed)])
+	clear(s.stored)
 }
 
 func (s *scratch) size() int {
-	return max(cap(s.bounds), cap(s.counts), cap(s.quantiles), cap(s.exemplars), cap(s.pairs), cap(s.layers))
+	return max(cap(s.bounds), cap(s.counts), cap(s.quantiles), cap(s.exemplars), cap(s.pairs), cap(s.layers), cap(s.hashed), cap(s.deltas))
 }

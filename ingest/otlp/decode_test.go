@@ -166,7 +166,7 @@ func TestDeepAttributes(t *testing.T) {
 func TestAllocations(t *testing.T) {
 	d := newDecoder()
 	tr := newTranslation(DefaultSettings(), false)
-	body := corpus(1000, 1000)[0]
+	body := corpus(1000, 1000, cumulative)[0]
 	decode := func() { require.NoError(t, d.decode(tr, body)) }
 	decode()
 	require.Less(t, testing.AllocsPerRun(20, decode), 100.0, "one allocation or two for each of 50 metrics")
@@ -198,7 +198,7 @@ func FuzzDecode(f *testing.F) {
 }
 
 // corpus returns requests with count series in all, and one sample in each.
-func corpus(count, perRequest int) (bodies [][]byte) {
+func corpus(count, perRequest int, when temporality) (bodies [][]byte) {
 	now := uint64(time.Now().UnixNano())
 	for from := 0; from < count; from += perRequest {
 		var metrics []byte
@@ -210,7 +210,7 @@ func corpus(count, perRequest int) (bodies [][]byte) {
 					attribute(7, "http.response.status_code", "200"), attribute(7, "network.protocol.version", "1.1"))...)
 			}
 			metrics = append(metrics, nested(2, nested(1, fmt.Appendf(nil, "http.server.requests%d", m/20%50)), nested(2, []byte("Requests.")),
-				nested(3, []byte("{request}")), nested(7, points, number(2, 2), number(3, 1)))...)
+				nested(3, []byte("{request}")), nested(7, points, number(2, uint64(when)), number(3, 1)))...)
 		}
 		bodies = append(bodies, nested(1, nested(1, attribute(1, "service.name", "shop")), nested(2, metrics)))
 	}
@@ -236,7 +236,7 @@ func perSample(b *testing.B, f func(i int)) {
 }
 
 func BenchmarkDecode(b *testing.B) {
-	bodies := corpus(100_000, perRequest)
+	bodies := corpus(100_000, perRequest, cumulative)
 	d := newDecoder()
 	tr := newTranslation(DefaultSettings(), false)
 	perSample(b, func(i int) {
@@ -248,18 +248,28 @@ func BenchmarkDecode(b *testing.B) {
 
 // BenchmarkPipeline measures everything from the body to the frame, with a store that does nothing.
 func BenchmarkPipeline(b *testing.B) {
-	for _, encoding := range []string{"identity", "gzip"} {
-		b.Run(encoding, func(b *testing.B) {
+	for _, c := range []struct {
+		name, encoding string
+		temporality    temporality
+		series         int
+	}{
+		{"identity", "identity", cumulative, 100_000},
+		{"gzip", "gzip", cumulative, 100_000},
+		{"deltas", "identity", delta, 100_000},
+		{"more deltas than the label cache holds", "identity", delta, 1_000_000},
+	} {
+		b.Run(c.name, func(b *testing.B) {
 			n := newNode(b, limit.Options{})
 			n.discard = true
-			bodies := corpus(100_000, perRequest)
+			n.handler.opts.Deltas = func() bool { return true }
+			bodies := corpus(c.series, perRequest, c.temporality)
 			send := func(body []byte) {
-				if w := n.post(string(body), "Content-Type", "application/x-protobuf", "Content-Encoding", encoding); w.Code != 200 {
+				if w := n.post(string(body), "Content-Type", "application/x-protobuf", "Content-Encoding", c.encoding); w.Code != 200 {
 					b.Fatal(w.Body)
 				}
 			}
 			for i := range bodies {
-				if encoding == "gzip" {
+				if c.encoding == "gzip" {
 					bodies[i] = zipped(b, bodies[i])
 				}
 				send(bodies[i]) // Creates the series.

@@ -25,7 +25,8 @@
 // Deltas are stored as they come, with the label series.TemporalityLabel. Nothing is added up, so a retry never counts twice.
 //
 // Data points are accepted out of order, so a sender gets no error if several processes write one series. The handler logs a
-// warning instead, when the start time of a series alternates, or a delta overwrites another (overlap.go).
+// warning instead, when the start time of a series alternates (overlap.go), or a delta overwrites another (collisions.go). The
+// latter is also in the response. It is the only check that builds labels of its own, and it caches their hashes.
 //
 // # Answers
 //

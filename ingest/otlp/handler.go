@@ -5,6 +5,7 @@ import (
 	"mime"
 	"net/http"
 	"reflect"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -106,6 +107,10 @@ func formatOf(contentType string) (format, error) {
 }
 
 func (h *Handler) store(q *intake.Request, r *http.Request, f format) (response, error) {
+	// This is the Collector's name for the framed format of Snappy, which Body recognizes by its first bytes.
+	if strings.EqualFold(r.Header.Get("Content-Encoding"), "x-snappy-framed") {
+		r.Header.Set("Content-Encoding", string(intake.Snappy))
+	}
 	enc, err := q.Encoding(intake.Identity, intake.Gzip, intake.Zstd, intake.Snappy)
 	if err != nil {
 		return response{}, err
@@ -116,7 +121,7 @@ func (h *Handler) store(q *intake.Request, r *http.Request, f format) (response,
 	}
 	d := h.decoders.Get().(*decoder)
 	defer func() {
-		d.take = nil
+		d.take, d.userScope = nil, nil
 		if d.reset(); d.small() {
 			h.decoders.Put(d)
 		}
@@ -133,8 +138,9 @@ func (h *Handler) store(q *intake.Request, r *http.Request, f format) (response,
 	}
 	t := h.translation.Load()
 	d.writer, d.takesDeltas = 0, h.opts.Deltas != nil && h.opts.Deltas()
-	if s := userscope.Of(r.Context()); s != nil {
-		d.writer = t.hash.Sum([]byte(s.Key())).Hi | 1
+	d.userScope = userscope.Of(r.Context())
+	if d.userScope != nil {
+		d.writer = t.hash.Sum([]byte(d.userScope.Key())).Hi | 1
 	}
 	if err := d.decode(t, body); err != nil {
 		d.seen.Unmark(d.marks)
@@ -145,7 +151,12 @@ func (h *Handler) store(q *intake.Request, r *http.Request, f format) (response,
 		d.seen.Unmark(d.marks)
 		return response{}, err
 	}
-	d.logOverlap(h.opts.Logger, time.Now())
+
+	// The steps after this one build some labels again, which repeats their warnings.
 	h.metrics.observe(d)
+
+	d.findCollisions()
+	h.metrics.observeCollisions(d.collisions)
+	d.logOverlap(h.opts.Logger, time.Now())
 	return d.response(&res), nil
 }

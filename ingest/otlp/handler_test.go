@@ -99,6 +99,11 @@ func TestFormats(t *testing.T) {
 	body := requestOf(gaugeOf("up"))
 	zstds, err := zstd.NewWriter(nil)
 	require.NoError(t, err)
+	var framed strings.Builder
+	frames := s2.NewWriter(&framed, s2.WriterSnappyCompat())
+	require.NoError(t, frames.EncodeBuffer([]byte(body)))
+	require.NoError(t, frames.Close())
+
 	for _, c := range []struct {
 		contentType, encoding, body string
 		status                      int
@@ -108,6 +113,7 @@ func TestFormats(t *testing.T) {
 		{"application/json; charset=utf-8", "gzip", string(zipped(t, []byte(body))), 200, "{}"},
 		{"Application/JSON", "zstd", string(zstds.EncodeAll([]byte(body), nil)), 200, "{}"},
 		{"application/json", "snappy", string(s2.EncodeSnappy(nil, []byte(body))), 200, "{}"},
+		{"application/json", "x-snappy-framed", framed.String(), 200, "{}"},
 		{"application/json", "lz4", body, 415, `\"lz4\" is none of [identity gzip zstd snappy]`},
 		{"application/json", "gzip", body, 400, "err-barograph-bad-compression"},
 		{"application/x-protobuf", "", toProtobuf(t, body), 200, ""},

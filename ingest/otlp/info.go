@@ -57,23 +57,36 @@ func (d *decoder) targetInfo(at int32) error {
 	return nil
 }
 
+// surveyAttributes sets the fields of a resource that summarize its attributes.
+func (d *decoder) surveyAttributes(r *resource) {
+	var err error
+	d.pairs, err = d.attributes(d.pairs[:0], d.bytes(r.at), resourceAttributes, d.mostResourceAttributes())
+	if err != nil {
+		r.invalid, r.identity = true, r.key
+		return
+	}
+
+	for _, p := range d.pairs {
+		identifies := slices.Contains(identifying, string(p.Name))
+		if !identifies {
+			r.described = true
+		} else if len(p.Value) > 0 && string(p.Name) != serviceNamespace {
+			r.identified = true
+		}
+		if identifies || d.promotes(p.Name) {
+			r.identity.Hi += d.pairHash(p)
+		}
+	}
+}
+
 // describesTarget reports whether a resource has further attributes besides the identifying ones, and a job or an instance.
 // It returns true for invalid resources, so that the error is reported with the series.
 func (d *decoder) describesTarget(r *resource) bool {
-	var err error
-	if d.pairs, err = d.attributes(d.pairs[:0], d.bytes(r.at), resourceAttributes, d.mostResourceAttributes()); err != nil {
+	if r.invalid {
 		return true
 	}
-	more, identified := false, false
-	for _, p := range d.pairs {
-		if !slices.Contains(identifying, string(p.Name)) {
-			more = true
-		} else if len(p.Value) > 0 && string(p.Name) != serviceNamespace {
-			identified = true
-		}
-	}
-	if !more || identified {
-		return more
+	if !r.described || r.identified {
+		return r.described
 	}
 	pairs, err := d.infoPairs(nil, r)
 	return err != nil || slices.ContainsFunc(pairs, func(p series.Pair) bool {

@@ -54,12 +54,17 @@ func (d *decoder) metric(from, to int) error {
 	name, unit := d.hash.Sum(m.name), d.hash.Sum(m.unit)
 	d.describe(&m, name, unit, points)
 	m.delta = when == delta && d.takesDeltas
-	m.key = d.hash.Mix(d.hash.Mix(d.scopes[m.scope].key, name, unit), ingest.Key{Hi: uint64(m.kind), Lo: uint64(m.kind)}, ingest.Key{})
+	s, kindKey := &d.scopes[m.scope], ingest.Key{Hi: uint64(m.kind), Lo: uint64(m.kind)}
+	m.key = d.hash.Mix(d.hash.Mix(s.key, name, unit), kindKey, ingest.Key{})
+	m.identity = d.hash.Mix(d.hash.Mix(s.identity, name, unit), kindKey, ingest.Key{})
+	size := metricBytes
 	if m.delta {
+		d.hasDeltas = true
+		size += int64(points) * deltaBytes
 		m.key = d.hash.Mix(m.key, d.hash.Sum([]byte(series.TemporalityLabel)), ingest.Key{})
 	}
 	d.metrics = append(d.metrics, m)
-	if err := d.use(metricBytes); err != nil || points == 0 {
+	if err := d.use(size); err != nil || points == 0 {
 		return err
 	}
 	if m.kind != gauge && m.kind != summary && when != cumulative && !m.delta {
@@ -204,7 +209,6 @@ func (r *resource) saw(ns uint64) {
 
 // point reads a data point of any kind.
 func (d *decoder) point(m *metric, from, to int) error {
-	d.current = place{from: uint32(from), to: uint32(to)}
 	switch m.kind {
 	case classic:
 		return d.histogram(m, from, to)
@@ -222,9 +226,10 @@ type header struct{ start, time, flags uint64 }
 // pointOf returns the point for a data point message.
 func (d *decoder) pointOf(m *metric, h header, attributes place) point {
 	d.resources[d.scopes[m.scope].resource].saw(h.time)
+	own := d.hash.Sum(d.bytes(attributes))
 	p := point{
 		t: milliseconds(h.time), st: milliseconds(h.start), stale: h.flags&staleFlag != 0,
-		attributes: attributes, key: d.hash.Mix(m.key, d.hash.Sum(d.bytes(attributes)), ingest.Key{}),
+		attributes: attributes, key: d.hash.Mix(m.key, own, ingest.Key{}), identity: d.hash.Mix(m.identity, own, ingest.Key{}).Hi,
 	}
 	d.watch(m, &p)
 	return p

@@ -18,9 +18,17 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	return m
 }
 
+// observeCollisions counts the deltas that were lost.
+func (m *metrics) observeCollisions(n int) {
+	if n > 0 {
+		m.warnings.WithLabelValues(string(overwritten)).Add(float64(n))
+	}
+}
+
+// observe counts all other warnings of a request.
 func (m *metrics) observe(d *decoder) {
 	if d.overlapping > 0 {
-		m.warnings.WithLabelValues(string(overlap)).Add(float64(d.overlapping - d.overwriting))
+		m.warnings.WithLabelValues(string(overlap)).Add(float64(d.overlapping))
 	}
 	for _, w := range d.warnings {
 		m.warnings.WithLabelValues(string(w.of)).Add(float64(w.count))

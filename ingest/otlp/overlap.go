@@ -15,7 +15,8 @@ import (
 
 // overlaps detects series that several processes write. Each process sends its own start time, so the start time of such a
 // series keeps going back, although the data points are newer than both. After a restart it only goes forward, and a late
-// data point of the old process is older than the new start time.
+// data point of the old process is older than the new start time. Series of deltas share the table, for the collisions between
+// requests (collisions.go).
 //
 // The table has a fixed size. Of the series that map to one slot, the one with the highest hash is watched. The hashes change
 // with each period of ten minutes, so every series gets a turn. Concurrent requests may lose an update, which only delays the
@@ -40,9 +41,9 @@ const (
 	overlapLogInterval = time.Minute
 )
 
-// slot returns the state of a data point's series, or nil if it is not watched. fresh says that the state was another's.
-func (o *overlaps) slot(p *point, writer, period uint64) (_ *watched, fresh bool) {
-	hash := (p.key.Hi ^ writer ^ period*0x9e3779b97f4a7c15) * 0xff51afd7ed558ccd
+// slot returns the state of the series with a hash, or nil if it is not watched. fresh says that the state was another's.
+func (o *overlaps) slot(id, writer, period uint64) (_ *watched, fresh bool) {
+	hash := (id ^ writer ^ period*0x9e3779b97f4a7c15) * 0xff51afd7ed558ccd
 	w := &o.slots[(hash>>ownerBits)%uint64(len(o.slots))]
 	me := period<<ownerBits | hash&(1<<ownerBits-1)
 	switch owner := w.owner.Load(); {
@@ -55,18 +56,23 @@ func (o *overlaps) slot(p *point, writer, period uint64) (_ *watched, fresh bool
 	return nil, false
 }
 
-// overwrites records a delta with the hash of its message, and reports whether the last one had its timestamp, but was different.
-// A retry is not.
+// overwrites records a delta with the hash of its content, unless a newer one is recorded. It reports whether the recorded one had
+// the same timestamp, but was different. A retry is not.
 func (w *watched) overwrites(t int64, content uint64, fresh bool) bool {
 	const timeBits = 1<<40 - 1 // Both share a word, so that concurrent requests never mix them.
 	mine := int64(content&^timeBits) | t&timeBits
+
+	// Requests may have several deltas of a series, of which the newest are then compared.
+	if !fresh && mine&timeBits < w.start.Load()&timeBits {
+		return false
+	}
 	last := w.start.Swap(mine)
 	return !fresh && last != mine && last&timeBits == mine&timeBits
 }
 
 // observe records a data point, and reports whether its start time has gone back repeatedly.
 func (o *overlaps) observe(p *point, writer, period uint64) bool {
-	w, fresh := o.slot(p, writer, period)
+	w, fresh := o.slot(p.identity, writer, period)
 	if fresh {
 		w.start.Store(p.st)
 		w.reversals.Store(0)
@@ -84,38 +90,37 @@ func (o *overlaps) observe(p *point, writer, period uint64) bool {
 
 // watch checks the start time of the current data point, before its runs are added.
 func (d *decoder) watch(m *metric, p *point) {
-	if m.delta {
-		w, fresh := d.overlaps.slot(p, d.writer, d.period)
-		if w == nil || !w.overwrites(p.t, d.hash.Sum(d.bytes(d.current)).Hi, fresh) {
-			return
-		}
-		d.overwriting++
-		d.warn(overwritten, p.key, func() string {
-			return "two different deltas of " + d.describeMetric(m) + " end in the same millisecond, so one of them is lost"
-		})
-	} else if p.st == 0 || m.kind == gauge || !d.overlaps.observe(p, d.writer, d.period) {
+	if m.delta || p.st == 0 || m.kind == gauge || !d.overlaps.observe(p, d.writer, d.period) {
 		return
 	}
-	if d.overlapping++; d.overlapping == 1 {
+	d.overlapping++
+	if d.overlapping == 1 {
 		d.overlappingRun, d.overlappingPoint = len(d.batch.Runs), int32(d.points)
 	}
 }
 
-// logOverlap warns of the first series in the request that several processes write, unless there was a warning recently.
+// logOverlap warns of a series in the request whose deltas collide or whose start time alternates, unless there was a warning
+// recently.
 func (d *decoder) logOverlap(logger *slog.Logger, now time.Time) {
-	if d.overlapping == 0 || d.overlappingRun == len(d.batch.Runs) || d.sources[d.overlappingRun].point != d.overlappingPoint {
-		return // There is none, or its data point was rejected.
+	run := d.collidingRun
+	if d.collisions == 0 {
+		run = d.overlappingRun
+		if d.overlapping == 0 || run == len(d.batch.Runs) || d.sources[run].point != d.overlappingPoint {
+			return // There is none, or its data point was rejected.
+		}
 	}
+
 	last := d.overlaps.logged.Load()
 	if now.Sub(time.Unix(last, 0)).Abs() < overlapLogInterval {
 		return
 	}
-	pairs, err := d.AppendPairs(nil, d.overlappingRun)
+	pairs, err := d.AppendPairs(nil, run)
 	if err != nil || !d.overlaps.logged.CompareAndSwap(last, now.Unix()) {
 		return
 	}
-	if d.metrics[d.sources[d.overlappingRun].of].delta {
-		logger.Warn("Two different OTLP deltas of a series end in the same millisecond, so one of them is lost. "+
+
+	if d.collisions > 0 {
+		logger.Warn("Two OTLP deltas of a series end in the same millisecond, so one of them is lost. "+
 			"If several processes write it, give each its own service.instance.id", "series", identityFirst(pairs))
 		return
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/limit"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
@@ -54,13 +53,47 @@ func TestAlternatingStartTimesAreLogged(t *testing.T) {
 	})
 }
 
+// Pods that differ only in a resource attribute write one series, unless that attribute is promoted.
+func TestAlternatingStartTimesOfDifferentResources(t *testing.T) {
+	for name, c := range map[string]struct {
+		promoted []string
+		logged   bool
+	}{
+		"not promoted": {logged: true},
+		"promoted":     {promoted: []string{"k8s.pod.name"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				n := newNode(t, limit.Options{})
+				var log strings.Builder
+				n.handler.opts.Logger = slog.New(slog.NewTextHandler(&log, nil))
+				settings := DefaultSettings()
+				settings.PromoteResourceAttributes = c.promoted
+				n.handler.Set(settings)
+
+				began := time.Now()
+				for range 4 {
+					for i, pod := range []string{"a", "b"} {
+						time.Sleep(10 * time.Second)
+						start := began.Add(time.Duration(i) * time.Second)
+						orders := fmt.Sprintf(`{"name": "orders", "sum": {"aggregationTemporality": 2,
+							"dataPoints": [{"startTimeUnixNano": "%d", %s, "asInt": 1}]}}`, start.UnixNano(), now())
+						require.Equal(t, "{}", n.post(resources(podResource(pod, library("", orders)))).Body.String())
+					}
+				}
+				require.Equal(t, c.logged, strings.Contains(log.String(), "alternates"))
+			})
+		})
+	}
+}
+
 // With more series than slots, shared ones are still found, and no others.
 func TestOverlapsAmongManySeries(t *testing.T) {
 	const all, shared = 100_000, 500
 	random := rand.New(rand.NewPCG(1, 2))
 	points := make([]point, all)
 	for i := range points {
-		points[i] = point{key: ingest.Key{Hi: random.Uint64()}, st: 10 + random.Int64N(1000), t: 2000}
+		points[i] = point{identity: random.Uint64(), st: 10 + random.Int64N(1000), t: 2000}
 	}
 	o, found := new(overlaps), map[int]bool{}
 	for round := range int64(7) {

@@ -29,8 +29,10 @@ func (d *decoder) response(res *ingest.Result) response {
 	if a.status == 0 || a.status == http.StatusBadRequest && (a.rejected < d.points || d.points == 0) {
 		a.status = http.StatusOK
 	}
-	if w := d.warnings.String(); w != "" {
-		a.text = strings.TrimPrefix(a.text+"\n"+w, "\n")
+	for _, w := range []string{d.collisionWarning(), d.warnings.String()} {
+		if w != "" {
+			a.text = strings.TrimPrefix(a.text+"\n"+w, "\n")
+		}
 	}
 	return a
 }

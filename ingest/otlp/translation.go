@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/otlptranslator"
@@ -30,6 +31,8 @@ type translation struct {
 	seen ingest.Seen
 	// overlaps has the start times of series.
 	overlaps overlaps
+	// labelCache returns the cache of label hashes, which the first delta allocates.
+	labelCache func() *labelCache
 }
 
 func newTranslation(s Settings, typeUnit bool) *translation {
@@ -39,6 +42,7 @@ func newTranslation(s Settings, typeUnit bool) *translation {
 		listed:  map[string]bool{},
 		hash:    ingest.NewHasher(),
 	}
+	t.labelCache = sync.OnceValue(func() *labelCache { return new(labelCache) })
 	t.labels = otlptranslator.LabelNamer{
 		UTF8Allowed:                 t.utf8,
 		UnderscoreLabelSanitization: s.LabelNameUnderscoreSanitization, //nolint:staticcheck // It is the only way to what prometheus.yml has a key for.
