@@ -239,16 +239,26 @@ func (n *Node) Run(ctx context.Context) error {
 		serving.Go(func() { n.trust.Run(adapting) })
 	}
 
-	err := runComponents(ctx, n.logger, (&stack{Node: n, server: srv}).components())
+	servers := []*server.Server{srv, grpc}
+	err := runComponents(ctx, n.logger, (&stack{Node: n, servers: servers}).components())
 	stopAdapting()
-	srv.Shutdown()  // Again, for the case that the storage did not open.
-	grpc.Shutdown() // Its calls have ended with the last write.
+	shutDown(servers) // Again, for the case that the storage did not open.
 	serving.Wait()
 	n.logger.Info("Stopped")
 	if n.cfg.stopped != nil {
 		n.cfg.stopped(n)
 	}
 	return err
+}
+
+// shutDown shuts servers down together, so that slow requests on one do not keep the clients of another from moving to other
+// nodes. A gRPC client keeps its connection until it gets the GOAWAY frame that this sends.
+func shutDown(servers []*server.Server) {
+	var wg sync.WaitGroup
+	for _, s := range servers {
+		wg.Go(s.Shutdown)
+	}
+	wg.Wait()
 }
 
 func (n *Node) setPhase(p problems.Phase) {

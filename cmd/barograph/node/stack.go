@@ -40,7 +40,7 @@ import (
 // stack is everything that a node builds on its storage. Each component fills in some fields for the later ones.
 type stack struct {
 	*Node
-	server *server.Server
+	servers []*server.Server // of the main port and of gRPC
 
 	db         *storage.DB
 	states     states
@@ -107,7 +107,7 @@ func (s *stack) components() []component {
 		{name: "retention", start: s.runGeneralRetention},
 		{name: "background work", start: s.runBackground},
 		{name: "upgrade", start: s.runFinalizer},
-		// The server runs from the first moment. It stops after the last write, and before anything that requests use.
+		// The servers run from the first moment. They stop after the last write, and before anything that requests use.
 		{name: "HTTP server", start: s.shutDownServerOnStop},
 		// Before anything is written or sent, since another site may have become the primary.
 		{name: "other sites", start: s.runSite, producer: true},
@@ -286,7 +286,7 @@ func (s *stack) runBackground(c *scope) error {
 
 func (s *stack) shutDownServerOnStop(c *scope) error {
 	c.onStop(func() error {
-		s.server.Shutdown()
+		shutDown(s.servers)
 		return nil
 	})
 	return nil
