@@ -24,10 +24,11 @@ type deltaRun struct {
 	labels uint64
 }
 
-// findCollisions counts the deltas of the request that collide with another one. Call it after the batch was appended.
-func (d *decoder) findCollisions() {
+// findCollisions counts the deltas of the request that collide with another one. Call it after the batch was appended. It
+// returns the number of deltas that the labelCache did not have.
+func (d *decoder) findCollisions() (cacheMisses int) {
 	if !d.hasDeltas {
-		return
+		return 0
 	}
 	if d.stored == nil {
 		d.stored = map[storedDelta]struct{}{}
@@ -50,6 +51,7 @@ func (d *decoder) findCollisions() {
 			continue
 		}
 		if r.labels == 0 {
+			cacheMisses++
 			r.labels, ok = d.labelHash(r.run)
 			if !ok {
 				continue
@@ -64,6 +66,7 @@ func (d *decoder) findCollisions() {
 			d.collided(r.run)
 		}
 	}
+	return cacheMisses
 }
 
 // scopedKey returns the key of a run in the labelCache. Users with different scopes give the same run different labels.

@@ -135,6 +135,7 @@ func TestCollisionsAmongManySeries(t *testing.T) {
 
 	n.post(body, "Content-Type", string(protobufFormat))
 	require.Zero(t, testutil.ToFloat64(counter))
+	require.Equal(t, count, int(testutil.ToFloat64(n.handler.metrics.labelCacheMisses)), "every series is new")
 
 	// Two messages in a row are one message with the resources of both.
 	w := n.post(body+body, "Content-Type", string(protobufFormat))

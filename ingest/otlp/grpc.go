@@ -17,6 +17,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/protobuf"
+	"github.com/barograph-db/barograph/storage/excerpt"
 )
 
 const (
@@ -197,7 +198,7 @@ func (r *recorded) send(w http.ResponseWriter) {
 
 // failCall ends a call with an error, in a response that has only headers.
 func failCall(w http.ResponseWriter, code int, text string, retryAfter time.Duration) {
-	text = strings.ToValidUTF8(text[:min(len(text), maxStatusBytes)], "")
+	text = strings.ToValidUTF8(excerpt.Head(text, maxStatusBytes, ""), "")
 	var escaped strings.Builder
 	for _, c := range []byte(text) {
 		if c < ' ' || c > '~' || c == '%' {

@@ -155,7 +155,8 @@ func (h *Handler) store(q *intake.Request, r *http.Request, f format) (response,
 	// The steps after this one build some labels again, which repeats their warnings.
 	h.metrics.observe(d)
 
-	d.findCollisions()
+	cacheMisses := d.findCollisions()
+	h.metrics.labelCacheMisses.Add(float64(cacheMisses))
 	h.metrics.observeCollisions(d.collisions)
 	d.logOverlap(h.opts.Logger, time.Now())
 	return d.response(&res), nil

@@ -5,7 +5,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-type metrics struct{ warnings *prometheus.CounterVec }
+type metrics struct {
+	warnings         *prometheus.CounterVec
+	labelCacheMisses prometheus.Counter
+}
 
 func newMetrics(reg prometheus.Registerer) *metrics {
 	m := &metrics{warnings: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
@@ -15,6 +18,11 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	for _, w := range []warning{emptyMetric, collision, sumOfNothing, infinite, overlap, overwritten} {
 		m.warnings.WithLabelValues(string(w))
 	}
+
+	m.labelCacheMisses = promauto.With(reg).NewCounter(prometheus.CounterOpts{
+		Name: "barograph_otlp_label_cache_misses_total",
+		Help: "Deltas whose labels had to be built to look for collisions, because their series was new or did not fit into the cache.",
+	})
 	return m
 }
 

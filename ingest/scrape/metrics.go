@@ -59,7 +59,7 @@ func newMetrics(reg prometheus.Registerer, o *Options) *metrics {
 	m := &metrics{
 		targets:     byJob("targets", "Scraped targets of the job, on all nodes."),
 		targetLimit: byJob("target_limit", "The job's target_limit; 0 if there is none."),
-		discovered:  byJob("discovered_targets", "Discovered targets of the job, before relabelling."),
+		discovered:  byJob("discovered_targets", "Discovered targets of the job, before relabeling."),
 		syncs:       histogram("sync_duration_seconds", "Time to build a job's targets from what discovery found.", []float64{.01, .1, 1, 10}),
 		syncFailures: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_scrape_pool_sync_failed_total",
@@ -71,7 +71,7 @@ func newMetrics(reg prometheus.Registerer, o *Options) *metrics {
 		exceeded: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_scrape_exceeded_limit_total", Help: "Scrapes that failed because of a limit, by the limit's configuration key, or memory.",
 		}, []string{"limit"}),
-		samples:     counter("samples_total", "Scraped samples after relabelling."),
+		samples:     counter("samples_total", "Scraped samples after relabeling."),
 		duplicates:  counter("samples_duplicate_total", "Samples dropped because the target exposed the same series twice."),
 		outOfOrder:  counter("samples_out_of_order_total", "Samples dropped because the target had exposed a newer timestamp for their series."),
 		memoryWaits: counter("memory_waits_total", "Times that a scrape waited for memory that other scrapes were using."),

@@ -887,7 +887,7 @@ paths:
     get:
       tags: [targets]
       operationId: relabelSteps
-      summary: Shows how each relabelling rule of a scrape pool changes some labels.
+      summary: Shows how each relabeling rule of a scrape pool changes some labels.
       parameters:
       - $ref: '#/components/parameters/scrapePool'
       - {name: labels, in: query, required: true, description: A JSON object., schema: {type: string}}
@@ -2525,7 +2525,7 @@ components:
         id: {type: string, description: 'Unlike the fingerprint, it differs between owners.'}
         owner: {type: string}
         rule: {type: string, description: 'It is missing for a posted alert.'}
-        labelsBefore: {type: object, additionalProperties: {type: string}, description: The values that external labels and relabelling have replaced.}
+        labelsBefore: {type: object, additionalProperties: {type: string}, description: The values that external labels and relabeling have replaced.}
     AlertGroup:
       type: object
       properties:
@@ -2753,7 +2753,7 @@ components:
       properties:
         discoveredLabels: {$ref: '#/components/schemas/Labels'}
         scrapePool: {type: string}
-        droppedBy: {type: string, description: 'The relabelling rule that dropped the target, and the value that it found.'}
+        droppedBy: {type: string, description: 'The relabeling rule that dropped the target, and the value that it found.'}
 
     RuntimeInfo:
       type: object

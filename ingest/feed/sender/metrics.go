@@ -38,7 +38,7 @@ func newMetrics(reg prometheus.Registerer, s *Sender) *metrics {
 		sent:    counter("sent_samples_total", "Samples that the receiver has accepted from this node."),
 		retried: counter("retried_samples_total", "Samples in requests that this node has retried."),
 		dropped: counter("dropped_samples_total", "Samples that this node has given up on: rejected by the receiver, rejected as repeats, "+
-			"unconfirmed, behind a sample from the future, dropped by relabelling, older than sample_age_limit, deltas, or native histograms that are not enabled.", "reason"),
+			"unconfirmed, behind a sample from the future, dropped by relabeling, older than sample_age_limit, deltas, or native histograms that are not enabled.", "reason"),
 		bytes:           counter("sent_bytes_total", "Compressed bytes in this node's requests."),
 		failed:          counter("failed_requests_total", "Requests of this node that have failed."),
 		expired:         counter("expired_seconds_total", "Length of the due time ranges that the retention dropped before they were sent. The leader counts them."),

@@ -100,7 +100,7 @@ export function Status() {
       <Part title="Alertmanagers" asked={receivers}>
         {(a) => [
           ['Active', <Addresses urls={a.activeAlertmanagers} />],
-          ['Dropped by relabelling', <Addresses urls={a.droppedAlertmanagers} />],
+          ['Dropped by relabeling', <Addresses urls={a.droppedAlertmanagers} />],
         ]}
       </Part>
     </div>

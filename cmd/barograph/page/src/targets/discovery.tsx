@@ -47,7 +47,7 @@ export function Discovery() {
                 <NoMatch title="No discovered targets match." param="state" />
               ) : (
                 <EmptyState icon="target" title="No targets have been discovered.">
-                  Targets from <code>scrape_configs</code> appear here with their labels before and after relabelling.
+                  Targets from <code>scrape_configs</code> appear here with their labels before and after relabeling.
                 </EmptyState>
               )}
               {found.length === 1 && <Relabelling of={found[0]!} />}
@@ -86,7 +86,7 @@ function Relabelling({ of }: { of: DiscoveredRow }) {
     <Loaded asked={asked}>
       {({ steps }) => (
         <>
-          <h2>Relabelling steps</h2>
+          <h2>Relabeling steps</h2>
           {steps.length ? (
             <ol class="targets-steps">
               {steps.map(({ rule, output, keep }, i) => {
@@ -123,7 +123,7 @@ export function Missing({ search, pool }: { search: string; pool: string }) {
         rows.length ? (
           <>
             <p class="notice">
-              No active targets match, but relabelling dropped these <a href={hrefTo('service-discovery', { search, ...(pool && { pool }) })}>discovered targets</a>:
+              No active targets match, but relabeling dropped these <a href={hrefTo('service-discovery', { search, ...(pool && { pool }) })}>discovered targets</a>:
             </p>
             <Rows label="Dropped targets" columns={columnsOf()} items={rows} keyOf={(r) => r.key} same={sameText} row={rowFor(rows)} />
           </>
