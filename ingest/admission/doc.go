@@ -33,8 +33,8 @@
 //
 // # Refusals
 //
-// A request is refused with ingest.Overloaded after three seconds, or earlier if its context has a deadline (maxWait). The
-// answer has to arrive before the sender's timeout, on which some senders drop their samples. Waiting requests hold memory. When
+// A request is refused with ingest.Overloaded after three seconds, or earlier if its decoding was slow or its context has a
+// deadline (maxWait). The answer has to arrive before the sender's timeout, on which some senders drop their samples. Waiting requests hold memory. When
 // that is scarce, each new one displaces the newest request of the user who has the most waiting in the larger class.
 //
 // A refused request has been decoded, which costs about a fifth as much as storing it. DelayRefusals therefore limits how often

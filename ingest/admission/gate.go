@@ -10,8 +10,6 @@ import (
 )
 
 const (
-	// senderTimeout is the shortest default timeout of common senders, that of the OpenTelemetry Collector.
-	senderTimeout = 5 * time.Second
 	// retryAfter is how long the sender of a request that has waited in vain should pause.
 	retryAfter = 2 * time.Second
 	// idleAfter is the time without writes after which the window returns to its initial size.
@@ -106,16 +104,6 @@ func (g *Gate) tryEnter(samples int) bool {
 	}
 	g.mu.inFlight += samples
 	return true
-}
-
-// maxWait returns how long a request may wait from now on: three fifths of the time until its sender gives up. The rest is
-// for the write, if the request is admitted at the last moment, and for the network.
-func maxWait(ctx context.Context) time.Duration {
-	left := senderTimeout
-	if deadline, ok := ctx.Deadline(); ok {
-		left = min(left, max(time.Until(deadline), 0))
-	}
-	return left * 3 / 5
 }
 
 // wait returns nil once w is admitted, and otherwise an error with the reason ingest.Overloaded.

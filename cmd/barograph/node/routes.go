@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/page"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/admission"
 	"github.com/barograph-db/barograph/ingest/intake"
 	"github.com/barograph-db/barograph/ingest/remotewrite"
 	"github.com/barograph-db/barograph/ingest/textimport"
@@ -65,7 +66,7 @@ func (s *stack) writeRoutes(in *intake.Intake, a ingest.Appender, g *server.Gate
 	if e := s.pairs.Load(); e != nil {
 		write = e.Keep(write)
 	}
-	remote := g.Guard(s.acknowledged(s.admission.DelayRefusals(write)))
+	remote := g.Guard(s.acknowledged(admission.WithArrival(s.admission.DelayRefusals(write))))
 	text := g.Guard(s.acknowledged(s.admission.DelayRefusals(textimport.New(importAppender{a}, in))))
 	return []route{
 		{"POST /api/v1/write", remote},

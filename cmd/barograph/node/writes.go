@@ -149,7 +149,7 @@ func (s *stack) openOTLP(*scope) error {
 		Registerer:        s.registry,
 	})
 	s.watchConfig(func(f *config.File) { h.Set(f.OTLPSettings()) })
-	metrics := s.writes.Guard(s.acknowledged(s.admission.DelayRefusals(h)))
+	metrics := s.writes.Guard(s.acknowledged(admission.WithArrival(s.admission.DelayRefusals(h))))
 	s.routes = append(s.routes, route{"POST /api/v1/otlp/v1/metrics", metrics}, route{"POST " + otlp.Path, metrics})
 	return nil
 }
