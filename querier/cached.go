@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/util/stats"
 
 	"github.com/barograph-db/barograph/querier/cache"
+	"github.com/barograph-db/barograph/querier/deltas"
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/querier/selectors"
@@ -165,8 +166,8 @@ func (a *cachedRange) keep(ctx context.Context, entry *cache.Entry, computed []c
 	stamps, worthwhile := a.stamps(entry, computed)
 	entry = entry.With(&a.key, a.want, computed...)
 	entry.Stamps = stamps
-	counts := slices.ContainsFunc(computed, func(c cache.Computed) bool { return countsSteps(c.Notes) })
-	if worthwhile && !counts && !fanout.Incomplete(ctx) {
+	tiedToRange := slices.ContainsFunc(computed, func(c cache.Computed) bool { return describesAllSteps(c.Notes) })
+	if worthwhile && !tiedToRange && !fanout.Incomplete(ctx) {
 		a.engine.results.Put(a.key, entry)
 	}
 	return entry
@@ -198,11 +199,11 @@ func (a *cachedRange) stamps(entry *cache.Entry, computed []cache.Computed) (_ c
 	return cache.Stamps{View: entry.Stamps.View, Nodes: nodes}, !refresh || !standIn || !added
 }
 
-// countsSteps reports whether an annotation mentions a number of steps. It would be wrong for a result that is combined
-// from parts.
-func countsSteps(notes annotations.Annotations) bool {
+// describesAllSteps reports whether an annotation mentions a number of steps, or an interval of deltas that only some of them may
+// have. It would be wrong for a result that has other steps, or is combined from parts.
+func describesAllSteps(notes annotations.Annotations) bool {
 	for _, n := range notes {
-		if errors.Is(n, annotations.HistogramQuantileForcedMonotonicityInfo) {
+		if errors.Is(n, annotations.HistogramQuantileForcedMonotonicityInfo) || deltas.IsRangeInfo(n.Error()) {
 			return true
 		}
 	}

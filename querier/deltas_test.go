@@ -3,6 +3,7 @@ package querier_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -89,7 +90,7 @@ func TestShortRangeOfDeltasGetsOneInfo(t *testing.T) {
 			"irate(minute_total[75s])":                              nil,
 			"rate(cumulative_total[75s])":                           nil,
 		} {
-			// The cache has none of the first query, all of the second, and a part of the third.
+			// The second query repeats the first, and the third overlaps it.
 			at := time.UnixMilli(0).Add(time.Hour + 30*time.Second)
 			for _, start := range []time.Time{at, at, at.Add(10 * time.Minute)} {
 				r, err := e.Range(t.Context(), expr, querier.Window{Start: start, End: start.Add(time.Hour), Step: time.Minute}, querier.QueryOptions{})
@@ -104,6 +105,26 @@ func TestShortRangeOfDeltasGetsOneInfo(t *testing.T) {
 			r.Close()
 		}
 	}
+}
+
+// A sender has changed its interval from a minute to 15 seconds. The info must not outlast the old one in the cache.
+func TestCacheKeepsNoInfoAboutAnEarlierInterval(t *testing.T) {
+	change := time.UnixMilli(0).Add(time.Hour)
+	before := slices.DeleteFunc(deltasEvery(time.Minute), func(s series.Sample) bool { return s.T > change.UnixMilli() })
+	after := slices.DeleteFunc(deltasEvery(15*time.Second), func(s series.Sample) bool { return s.ST < change.UnixMilli() })
+	db := openMemoryDB(t)
+	appendSamples(t, db, deltaLabels("events_total"), slices.Concat(before, after))
+	e := engineOver(t, db, querier.Options{CacheBytes: 16 << 20})
+
+	const expr = "rate(events_total[75s])"
+	notesFrom := func(start time.Time) []string {
+		r, err := e.Range(t.Context(), expr, querier.Window{Start: start, End: change.Add(time.Hour), Step: time.Minute}, querier.QueryOptions{})
+		require.NoError(t, err)
+		defer r.Close()
+		return notes(r, expr)
+	}
+	require.Len(t, notesFrom(change.Add(-30*time.Minute)), 1)
+	require.Empty(t, notesFrom(change.Add(30*time.Minute)))
 }
 
 // The distance of windows is not the interval of their sender.

@@ -86,24 +86,41 @@ func (c *RangeCheck) checkChunk(i int) {
 		}
 	}
 
-	interval := intervalOf(c.readLengths(chunks))
+	lengths, seen := c.readLengths(chunks)
+	if seen == 0 {
+		return
+	}
+
+	// The interval may have changed within these chunks, so it is measured at both ends of what the query sees.
+	oldestEnd := len(lengths) - max(seen-maxLengths, 0)
+	c.checkLengths(lengths[:oldestEnd])
+	if oldestEnd < len(lengths) {
+		c.checkLengths(lengths)
+	}
+}
+
+// checkLengths measures an interval from the last maxLengths of these, and compares it with the range.
+func (c *RangeCheck) checkLengths(lengths []int64) {
+	var sorted [maxLengths]int64
+	n := copy(sorted[:], lengths[max(len(lengths)-maxLengths, 0):])
+	interval := intervalOf(sorted[:n])
 	if interval == 0 || interval > maxInterval {
 		return
 	}
+
 	c.measured = interval
 	if c.Range/enoughIntervals < interval && !isMultiple(c.Range, interval) {
 		c.unsuitable = max(c.unsuitable, interval)
 	}
 }
 
-// readLengths returns how much time each of some consecutive points covers: the last ones up to the first maxLengths that the
-// query sees. It returns nothing if the query sees none. Corrupt chunks are reported when they are evaluated.
-func (c *RangeCheck) readLengths(chunks []chunk.Chunk) []int64 {
+// readLengths returns how much time each point up to Maxt covers, and how many of the last of them the query sees. Corrupt
+// chunks are reported when they are evaluated.
+func (c *RangeCheck) readLengths(chunks []chunk.Chunk) (lengths []int64, seen int) {
 	c.lengths = c.lengths[:0]
-	seen := 0
 	var previousT, previousST int64
 	c.points.Reset(chunks)
-	for n := 0; seen < maxLengths && c.points.Next() != chunkenc.ValNone && c.points.AtT() <= c.Maxt; n++ {
+	for n := 0; c.points.Next() != chunkenc.ValNone && c.points.AtT() <= c.Maxt; n++ {
 		// A point begins at the previous one if it has no start timestamp of its own.
 		t, st := c.points.AtT(), c.points.AtST()
 		switch {
@@ -118,11 +135,7 @@ func (c *RangeCheck) readLengths(chunks []chunk.Chunk) []int64 {
 			seen++
 		}
 	}
-
-	if seen == 0 {
-		return nil
-	}
-	return c.lengths[max(len(c.lengths)-maxLengths, 0):]
+	return c.lengths, seen
 }
 
 // intervalOf returns the interval of points with these lengths, or 0 if they are irregular. It sorts the lengths.
@@ -216,8 +229,11 @@ func parseRangeInfo(text string) (length, interval int64, ok bool) {
 	return length, interval, lengthErr == nil && intervalErr == nil && interval > 0
 }
 
-// MergeRangeInfos returns the annotations of a query with only one info of a RangeCheck, of which each selector, worker, node and
-// cached part may have added its own. It keeps the one with the longest interval, and of these the one with the shortest range.
+// IsRangeInfo reports whether the text of an annotation is the info of a RangeCheck.
+func IsRangeInfo(text string) bool { return rangeInfoPattern.MatchString(text) }
+
+// MergeRangeInfos returns the annotations of a query with only one info of a RangeCheck, of which each selector, worker and
+// node may have added its own. It keeps the one with the longest interval, and of these the one with the shortest range.
 // The argument is not changed.
 func MergeRangeInfos(all annotations.Annotations) annotations.Annotations {
 	var (

@@ -82,8 +82,9 @@ func TestRangeCheck(t *testing.T) {
 		"no starts, and idle":      {withStart(0, idle(repeated(200, minute))), 2 * minute, 0},
 		"a start that never moves": {withStart(1, repeated(200, minute)), 2 * minute, 0},
 
-		"slow at first": {points(slices.Concat(slices.Repeat([]int64{minute}, 130), slices.Repeat([]int64{5 * second}, 300))...), 75 * second, minute},
-		"slow at last":  {points(slices.Concat(slices.Repeat([]int64{5 * second}, 240), slices.Repeat([]int64{minute}, 30))...), 75 * second, minute},
+		"slow at first":         {points(slices.Concat(slices.Repeat([]int64{minute}, 130), slices.Repeat([]int64{5 * second}, 300))...), 75 * second, minute},
+		"slower within a chunk": {points(slices.Concat(slices.Repeat([]int64{10 * second}, 60), slices.Repeat([]int64{minute}, 25))...), 30 * second, minute},
+		"slow at last":          {points(slices.Concat(slices.Repeat([]int64{5 * second}, 240), slices.Repeat([]int64{minute}, 30))...), 75 * second, minute},
 	} {
 		check := RangeCheck{Range: c.length, Mint: 0, Maxt: 24 * hour}
 		require.Equal(t, c.interval != 0, check.Add(encode(t, c.samples)), name)
