@@ -1,8 +1,9 @@
 package otlp
 
 import (
-	"math"
+	"cmp"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 
 	"github.com/barograph-db/barograph/ingest"
@@ -22,6 +23,12 @@ type storedDelta uint64
 type deltaRun struct {
 	run    int
 	labels uint64
+}
+
+// deltaMessage says where in the body the data point with a number is.
+type deltaMessage struct {
+	point int32
+	at    place
 }
 
 // findCollisions counts the deltas of the request that collide with another one. Call it after the batch was appended. It
@@ -46,7 +53,7 @@ func (d *decoder) findCollisions() (cacheMisses int) {
 	}
 
 	for _, r := range d.deltas {
-		sample, ok := d.storedSample(&d.batch.Runs[r.run])
+		t, ok := d.storedTime(&d.batch.Runs[r.run])
 		if !ok {
 			continue
 		}
@@ -61,8 +68,8 @@ func (d *decoder) findCollisions() (cacheMisses int) {
 
 		// Within a request even equal deltas collide, because a retry is always another request.
 		before := len(d.stored)
-		d.stored[storedDelta(r.labels+uint64(sample.T))] = struct{}{}
-		if len(d.stored) == before || d.overwritesEarlier(r.run, r.labels, sample) {
+		d.stored[storedDelta(r.labels+uint64(t))] = struct{}{}
+		if len(d.stored) == before || d.overwritesEarlier(r.run, r.labels, t) {
 			d.collided(r.run)
 		}
 	}
@@ -75,40 +82,38 @@ func (d *decoder) scopedKey(run int) ingest.Key {
 	return ingest.Key{Hi: key.Hi ^ d.writer, Lo: key.Lo ^ d.writer}
 }
 
-// storedSample returns the sample of a run, unless it was rejected or deduplicated, or is a stale marker. The value of a
-// histogram is the total of its count and its sum.
-func (d *decoder) storedSample(r *ingest.Run) (s series.Sample, ok bool) {
+// storedTime returns the timestamp of a run's sample, unless it was rejected or deduplicated, or is a stale marker.
+func (d *decoder) storedTime(r *ingest.Run) (t int64, ok bool) {
 	b := &d.batch
+	var s series.Sample
 	switch {
 	case r.Refused:
-		return s, false
+		return 0, false
 	case r.Floats.Len() > 0:
-		s.T, s.V = b.Times[r.Floats.From], b.Values[r.Floats.From]
-		if len(b.Starts) > 0 {
-			s.ST = b.Starts[r.Floats.From]
-		}
-		return s, !s.Stale()
+		s = series.Sample{T: b.Times[r.Floats.From], V: b.Values[r.Floats.From]}
 	case r.Histograms.Len() > 0:
 		h := &b.Histograms[r.Histograms.From]
-		s = series.Sample{T: h.T, ST: h.ST, V: float64(h.H.Count) + h.H.Sum, H: h.H}
-		return s, !s.Stale()
+		s = series.Sample{T: h.T, H: h.H}
+	default:
+		return 0, false
 	}
-	return s, false
+	return s.T, !s.Stale()
 }
 
 // overwritesEarlier reports whether the sample of a run collides with one of an earlier request. It returns false if the series
 // is not watched.
-func (d *decoder) overwritesEarlier(run int, labels uint64, s series.Sample) bool {
+func (d *decoder) overwritesEarlier(run int, labels uint64, t int64) bool {
 	w, fresh := d.overlaps.slot(labels, d.writer, d.period)
 	if w == nil {
 		return false
 	}
 
-	// A retry has the same sample, and also the same resource, scope and attributes, whether they become labels or not.
-	library := &d.scopes[d.metrics[d.sources[run].of].scope]
-	sample := d.hash.Mix(d.numberKey(math.Float64bits(s.V)), d.numberKey(uint64(s.ST)), ingest.Key{})
-	content := d.hash.Mix(d.batch.Runs[run].Key, d.hash.Sum(d.bytes(library.at)), sample)
-	return w.overwrites(s.T, content.Hi, fresh)
+	// A retry has the same data point, and also the same resource and scope, whether they become labels or not.
+	from := &d.sources[run]
+	library := &d.scopes[d.metrics[from.of].scope]
+	i, _ := slices.BinarySearchFunc(d.deltaMessages, from.point, func(m deltaMessage, point int32) int { return cmp.Compare(m.point, point) })
+	content := d.hash.Mix(d.batch.Runs[run].Key, d.hash.Sum(d.bytes(library.at)), d.hash.Sum(d.bytes(d.deltaMessages[i].at)))
+	return w.overwrites(t, content.Hi, fresh)
 }
 
 // collided records that a delta is lost.

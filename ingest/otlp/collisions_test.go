@@ -87,6 +87,10 @@ func TestCollidingDeltas(t *testing.T) {
 			{name: "classic histograms", requests: []string{request(deltasOf("histogram", "h", buckets, buckets+`, "sum": 4`))}, lost: 1},
 			{name: "native histograms", requests: []string{request(deltasOf("exponentialHistogram", "h", `"count": 0`, `"count": 0`))}, lost: 1},
 			{name: "two values in two requests", requests: []string{request(orders(three)), request(orders(seven))}, lost: 1},
+			{name: "other buckets in two requests", lost: 1, requests: []string{
+				request(deltasOf("histogram", "h", buckets)),
+				request(deltasOf("histogram", "h", `"count": 3, "explicitBounds": [1, 2], "bucketCounts": [3, 0, 0]`)),
+			}},
 			{name: "two pods in two requests", requests: []string{resources(pod("a", orders(three))), resources(pod("b", orders(three)))}, lost: 1},
 			{name: "two pods with several points", requests: []string{resources(pod("a", threeMinutes)), resources(pod("b", threeMinutes))}, lost: 1},
 

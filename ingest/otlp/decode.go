@@ -44,6 +44,8 @@ type decoder struct {
 	hasDeltas    bool
 	collisions   int
 	collidingRun int
+	// deltaMessages has the data points that are deltas, in order.
+	deltaMessages []deltaMessage
 
 	// The number of data points whose start time alternates, and the first of them with its first run.
 	overlapping      int
@@ -130,7 +132,7 @@ const (
 	metadataBytes  = int64(unsafe.Sizeof(frame.Metadata{}))
 	quantileBytes  = int64(unsafe.Sizeof(quantile{}))
 	layerBytes     = int64(unsafe.Sizeof(layer{}))
-	deltaBytes     = int64(unsafe.Sizeof(deltaRun{}) + 4*unsafe.Sizeof(storedDelta(0))) // A map has spare room.
+	deltaBytes     = int64(unsafe.Sizeof(deltaRun{}) + unsafe.Sizeof(deltaMessage{}) + 4*unsafe.Sizeof(storedDelta(0))) // A map has spare room.
 	memoryQuantum  = 256 << 10
 )
 
@@ -189,6 +191,7 @@ func (d *decoder) reset() {
 	d.resources, d.scopes, d.metrics, d.sources = d.resources[:0], d.scopes[:0], d.metrics[:0], d.sources[:0]
 	d.points, d.refused, d.warnings = 0, 0, nil
 	d.hasDeltas, d.collisions, d.overlapping = false, 0, 0
+	d.deltaMessages = d.deltaMessages[:0]
 	d.paid, d.spare = 0, 0
 }
 
@@ -198,7 +201,8 @@ const maxPooled = 1 << 16
 // small reports whether the decoder is worth keeping.
 func (d *decoder) small() bool {
 	b := &d.batch
-	return max(cap(b.Runs), cap(b.Times), cap(b.Histograms), cap(b.Exemplars), cap(b.Metadata), cap(d.metrics), cap(d.side)/16, d.scratch.size()) <= maxPooled
+	batch := max(cap(b.Runs), cap(b.Times), cap(b.Histograms), cap(b.Exemplars), cap(b.Metadata))
+	return max(batch, cap(d.metrics), cap(d.deltaMessages), cap(d.side)/16, d.scratch.size()) <= maxPooled
 }
 
 // each calls do for all fields of the message in body[from:to], with their positions.

@@ -209,6 +209,10 @@ func (r *resource) saw(ns uint64) {
 
 // point reads a data point of any kind.
 func (d *decoder) point(m *metric, from, to int) error {
+	if m.delta {
+		d.deltaMessages = append(d.deltaMessages, deltaMessage{point: int32(d.points), at: place{from: uint32(from), to: uint32(to)}})
+	}
+
 	switch m.kind {
 	case classic:
 		return d.histogram(m, from, to)
