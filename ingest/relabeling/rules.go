@@ -91,29 +91,6 @@ func DropsName(configs []*relabel.Config, name string) int {
 	return Kept
 }
 
-// Pitfall says why a rule is probably a mistake. It returns "" for most.
-func Pitfall(c *relabel.Config) string {
-	switch {
-	case (c.Action == relabel.Drop || c.Action == relabel.Keep) && len(c.SourceLabels) == 0:
-		return "has no source_labels, so it drops either all series or none"
-	case DropsAll(c):
-		return "has no regex, or one that matches any value, so it drops all series"
-	case c.Action == relabel.Keep && matchesAnything(c.Regex):
-		return "has no regex, or one that matches any value, so it keeps all series"
-	case c.Action == relabel.Drop && ofName(c) && slices.Contains([]string{".+", "(.+)"}, c.Regex.String()):
-		return "matches any metric name, so it drops all series"
-	case c.Action == relabel.LabelDrop && c.Regex.MatchString(model.MetricNameLabel), c.Action == relabel.LabelKeep && !c.Regex.MatchString(model.MetricNameLabel):
-		return "removes __name__, so all series are rejected"
-	}
-	return ""
-}
-
-// DropsAll reports whether a rule evidently drops whatever it is applied to, as one without a regex does.
-func DropsAll(c *relabel.Config) bool { return c.Action == relabel.Drop && matchesAnything(c.Regex) }
-
-// matchesAnything recognizes the default regular expression, with or without its parentheses.
-func matchesAnything(re relabel.Regexp) bool { return re.String() == "(.*)" || re.String() == ".*" }
-
 // Len returns the number of rules.
 func (r *Rules) Len() int { return len(r.configs) }
 
@@ -163,6 +140,18 @@ func (r *Rules) Apply(ls series.Labels, s *Scratch) (changed series.Labels, drop
 		return nil, Kept
 	}
 	return s.out, Kept
+}
+
+// Preview returns the labels that Apply gives a series, or nil if it is dropped. Unlike Apply, it records nothing.
+func (r *Rules) Preview(ls series.Labels) series.Labels {
+	b := new(Scratch).begin(ls)
+	if !relabel.ProcessBuilder(b, r.configs...) {
+		return nil
+	}
+	if ls.IsDelta() {
+		b.Set(series.TemporalityLabel, series.Delta)
+	}
+	return series.FromLabels(nil, b.Labels())
 }
 
 func (s *Scratch) begin(ls series.Labels) *labels.Builder {

@@ -111,6 +111,6 @@ func TestPitfall(t *testing.T) {
 		`action: drop, source_labels: [__name__], regex: ".+"`: true, `action: drop, source_labels: [a], regex: ".+"`: false,
 		`action: drop, source_labels: [a], regex: ""`: false, `source_labels: [a], target_label: b`: false,
 	} {
-		require.Equal(t, wrong, Pitfall(parse(t, rule)[0]) != "", rule)
+		require.Equal(t, wrong, Pitfall(parse(t, rule)[0], Received) != "", rule)
 	}
 }

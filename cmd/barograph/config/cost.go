@@ -3,14 +3,18 @@ package config
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/relabel"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage/expiry"
+	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
 
@@ -90,26 +94,26 @@ func (f *File) CheckRetentionRules(general time.Duration) error {
 }
 
 func (f *File) costWarnings() (all []string) {
-	for i, c := range f.receive {
-		if why := relabeling.Pitfall(c); why != "" {
-			all = append(all, fmt.Sprintf("%s: rule %d %s", receiveKey, i+1, why))
-		}
-	}
+	all = pitfalls(receiveKey, f.receive, relabeling.Received)
 	for _, c := range f.jobs {
-		all = append(all, dropAllWarnings(fmt.Sprintf("job %q: relabel_configs", c.JobName), c.RelabelConfigs)...)
-		all = append(all, dropAllWarnings(fmt.Sprintf("job %q: metric_relabel_configs", c.JobName), c.MetricRelabelConfigs)...)
+		all = append(all, pitfalls(fmt.Sprintf("job %q: relabel_configs", c.JobName), c.RelabelConfigs, relabeling.TargetsOrAlerts)...)
+		all = append(all, pitfalls(fmt.Sprintf("job %q: metric_relabel_configs", c.JobName), c.MetricRelabelConfigs, relabeling.Series)...)
 	}
 	for _, c := range f.destinations {
-		all = append(all, dropAllWarnings("remote_write: write_relabel_configs", c.RelabelConfigs())...)
+		all = append(all, pitfalls("remote_write: write_relabel_configs", c.RelabelConfigs(), relabeling.Series)...)
 	}
 	if f.alerting != nil {
-		all = append(all, dropAllWarnings("alerting: alert_relabel_configs", f.alerting.AlertRelabelConfigs)...)
+		all = append(all, pitfalls("alerting: alert_relabel_configs", f.alerting.AlertRelabelConfigs, relabeling.TargetsOrAlerts)...)
 	}
 
 	for _, number := range f.emptyRetentionRules {
 		all = append(all, fmt.Sprintf("%s: rule %d is empty, and is ignored", retentionRulesKey, number))
 	}
 	for i, r := range f.retentionRules {
+		if i < len(f.retentionRules)-1 && matchesAllUnawares(r) {
+			all = append(all, fmt.Sprintf(`%s: rule %d matches all series, because %s also matches those without the label; ".+" requires a value`,
+				retentionRulesKey, i+1, r.Selector()))
+		}
 		if f.retentionRules.Shadowed(i) {
 			all = append(all, fmt.Sprintf("%s: rule %d has no effect, because an earlier rule matches all series of %s; the first rule that matches wins",
 				retentionRulesKey, i+1, r.Selector()))
@@ -118,11 +122,17 @@ func (f *File) costWarnings() (all []string) {
 	return all
 }
 
-// dropAllWarnings returns a warning for each rule in one of Prometheus' lists that drops everything.
-func dropAllWarnings(list string, rules []*relabel.Config) (all []string) {
+// matchesAllUnawares reports whether a rule matches all series, although it seems to select some by a label.
+func matchesAllUnawares(r expiry.Rule) bool {
+	byLabel := slices.ContainsFunc(r.Matchers, func(m *labels.Matcher) bool { return m.Name != model.MetricNameLabel })
+	return byLabel && series.Implies(nil, r.Matchers)
+}
+
+// pitfalls returns a warning for each rule of a list that is probably a mistake.
+func pitfalls(list string, rules []*relabel.Config, subject relabeling.Subject) (all []string) {
 	for i, c := range rules {
-		if relabeling.DropsAll(c) {
-			all = append(all, fmt.Sprintf("%s: rule %d has no regex, or one that matches any value, so it drops everything", list, i+1))
+		if why := relabeling.Pitfall(c, subject); why != "" {
+			all = append(all, fmt.Sprintf("%s: rule %d %s", list, i+1, why))
 		}
 	}
 	return all

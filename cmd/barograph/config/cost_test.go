@@ -1,6 +1,10 @@
 package config
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -40,4 +44,47 @@ func TestReceiveRulesInTheSecondFile(t *testing.T) {
 	require.Len(t, f.ReceiveRules(), 1)
 	_, err = checkTwo(t, rules, rules)
 	require.ErrorContains(t, err, "in the file of --config.file too")
+}
+
+func TestRulesThatMatchEverythingOrNothing(t *testing.T) {
+	const (
+		received = "receive_relabel_configs: [{%s}]"
+		scraped  = "scrape_configs: [{job_name: j, metric_relabel_configs: [{%s}]}]"
+		targets  = "scrape_configs: [{job_name: j, relabel_configs: [{%s}]}]"
+		kept     = "barograph: {retention: {rules: [{match: '%s', keep: 2d}, {match: up, keep: 9d}]}}"
+	)
+	for _, c := range []struct{ list, rule, want string }{
+		{received, `action: keep, source_labels: [__name__], regex: ""`, "so it drops all series"},
+		{scraped, `action: keep, source_labels: [__name__], regex: " "`, "so it drops all series"},
+		{received, `action: drop, source_labels: [__name__], regex: " "`, "so it drops nothing"},
+		{received, `action: keep, source_labels: [__meta_a, __meta_b], regex: a`, "reads only __meta_ labels"},
+		{targets, `action: keep, source_labels: [a], regex: "a|b\n"`, "ends with a line break"},
+		{scraped, `action: keep, source_labels: [a], regex: “a”`, "curly quotes"},
+		{received, `action: drop, source_labels: [env], regex: "dev|"`, "whatever lacks the label env"},
+		{targets, `action: drop, source_labels: [env], regex: "(dev||test)"`, "whatever lacks the label env"},
+		{scraped, `action: keep, regex: a`, "has no source_labels"},
+		{scraped, `action: labeldrop`, "removes __name__"},
+		{targets, `action: labeldrop`, "removes all labels"},
+		{kept, `{env=~".*"}`, "rule 1 matches all series"},
+
+		{targets, `action: keep, source_labels: [__meta_kubernetes_service_label_app], regex: (web);true`, ""},
+		{targets, `action: keep, source_labels: [__tmp_hash, __tmp_disable_sharding], regex: "0;|.+;.+"`, ""},
+		{targets, `action: drop, source_labels: [__meta_kubernetes_pod_phase], regex: (Failed|Succeeded)`, ""},
+		{targets, `action: labelkeep, regex: "__.*__|job"`, ""},
+		{targets, `action: labeldrop, regex: "__n.*"`, ""},
+		{scraped, `action: drop, source_labels: [id, pod], regex: ".+;"`, ""},
+		{scraped, `action: drop, source_labels: [container], regex: ""`, ""},
+		{scraped, `action: drop, source_labels: [env], regex: "dev(el|)"`, ""},
+		{kept, `{env=~".+"}`, ""},
+	} {
+		path := filepath.Join(t.TempDir(), "a.yml")
+		require.NoError(t, os.WriteFile(path, fmt.Appendf(nil, c.list, c.rule), 0o600))
+		f, err := CheckFile(path, "", nil)
+		require.NoError(t, err, c.rule)
+		if c.want == "" {
+			require.Empty(t, f.costWarnings(), c.rule)
+		} else {
+			require.Contains(t, strings.Join(f.costWarnings(), "\n"), c.want, c.rule)
+		}
+	}
 }
