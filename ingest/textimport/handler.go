@@ -11,13 +11,20 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/intake"
+	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/storage/envelope"
+	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/textfile"
 )
 
 // Handler serves imports.
 type Handler struct {
+	// Expiry returns the retention rules in force, and Relabeling the rules that the appender applies, if any. If both are set,
+	// samples that have already expired are rejected.
+	Expiry     func() expiry.Policy
+	Relabeling func() *relabeling.Rules
+
 	next    ingest.Appender
 	in      *intake.Intake
 	hash    *ingest.Hasher
@@ -60,6 +67,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	im := &importer{next: h.next, hash: h.hash, now: h.in.Limits().Now().UnixMilli()}
+	if h.Expiry != nil && h.Relabeling != nil {
+		im.retention = newRetention(r.Context(), h.Expiry(), h.Relabeling())
+	}
 	err := h.run(q, w, r, im)
 	counts := data{
 		Lines: im.line, Samples: im.result.Written.Samples, Exemplars: im.result.Written.Exemplars,

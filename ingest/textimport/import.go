@@ -43,6 +43,7 @@ type importer struct {
 	extra        []series.Pair
 	extraKey     ingest.Key
 	long         longLabels
+	retention    retention
 
 	batch  ingest.Batch
 	source []sourceLine // for each run
@@ -169,6 +170,7 @@ func (im *importer) flush(ctx context.Context) error {
 		im.result.Rejections.Merge(res.Rejections)
 	}
 	im.batch.Reset()
+	clear(im.retention.cutoffs)
 	clear(im.source)
 	im.source = im.source[:0]
 	if err != nil {
@@ -263,12 +265,19 @@ func (im *importer) sample(line []byte) error {
 			return errSeconds
 		}
 	}
+
+	key, src := im.key(line[:end]), sourceLine{text: line[:end], line: im.line, kind: im.kind}
+	if err := im.expired(key, &src, s.t); err != nil {
+		im.refuse(ingest.Expired, ingest.Counts{Samples: 1, Exemplars: min(len(s.exemplar), 1)}, err)
+		return nil
+	}
+
 	b := &im.batch
 	at := uint32(len(b.Times))
-	run := ingest.Run{Key: im.key(line[:end]), Floats: ingest.Span{From: at, To: at + 1}}
+	run := ingest.Run{Key: key, Floats: ingest.Span{From: at, To: at + 1}}
 	run.Exemplars.From = uint32(len(b.Exemplars))
 	b.Times, b.Values = append(b.Times, s.t), append(b.Values, s.v)
-	im.source = append(im.source, sourceLine{text: line[:end], line: im.line, kind: im.kind})
+	im.source = append(im.source, src)
 	if len(s.exemplar) > 0 {
 		im.exemplar(&s)
 	}

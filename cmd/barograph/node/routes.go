@@ -67,7 +67,11 @@ func (s *stack) writeRoutes(in *intake.Intake, a ingest.Appender, g *server.Gate
 		write = e.Keep(write)
 	}
 	remote := g.Guard(s.acknowledged(admission.WithArrival(s.admission.DelayRefusals(write))))
-	text := g.Guard(s.acknowledged(s.admission.DelayRefusals(textimport.New(importAppender{a}, in))))
+
+	importer := textimport.New(importAppender{a}, in)
+	importer.Expiry, importer.Relabeling = s.db.Expiry, s.relabeling
+	text := g.Guard(s.acknowledged(s.admission.DelayRefusals(importer)))
+
 	return []route{
 		{"POST /api/v1/write", remote},
 		{"POST /api/v1/push", remote},
