@@ -13,7 +13,9 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
+	"github.com/prometheus/prometheus/prompb"
 
+	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/ruler/rules"
 )
@@ -26,7 +28,7 @@ import (
 //	      │ rule 2: query, write   │ rule 2
 //
 // All rules are evaluated for one window before the next. So each rule finds the results of earlier rules, and all
-// results of earlier windows. It does not find what the rule itself or later rules write within the window.
+// results of earlier windows. It does not find what the rule itself or later rules write within the window: see inOrder.
 type backfill struct {
 	target
 	start, end string
@@ -59,6 +61,8 @@ func rulesBackfillCommand(parent *kingpin.CmdClause) command {
 	return command{clause: clause, run: b.run}
 }
 
+var errExpired = errors.New(ingest.Expired.ID() + ": some results are older than barograph.retention.rules keeps their series")
+
 // maxSteps is the most steps of one request; servers allow 11,000.
 const maxSteps = 10_000
 
@@ -78,6 +82,7 @@ func (b *backfill) run(s streams) error {
 	if b.node, err = newRulesNode(&b.target); err != nil {
 		return err
 	}
+	b.node.retrying = warnOfRetries(s.err)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 
@@ -92,6 +97,7 @@ func (b *backfill) run(s streams) error {
 	if err != nil {
 		return err
 	}
+	ordered := inOrder(s.err, groups)
 	if b.store, err = openResultStore(ctx, s, b.node, config, from); err != nil {
 		return err
 	}
@@ -103,18 +109,24 @@ func (b *backfill) run(s streams) error {
 		b.progress.total += int64(len(g.rules)) * g.steps(from, to)
 	}
 	endBar := b.progress.show(s.err)
-	reached, err := b.all(ctx, groups, from, to)
+	reached, err := b.all(ctx, ordered, from, to)
 	endBar()
 
 	fmt.Fprintf(s.out, "wrote %d samples of %d evaluations in %s\n", b.store.stored, b.progress.sent.Load(), time.Since(b.progress.start).Round(time.Millisecond))
 	if b.store.expired > 0 {
 		fmt.Fprintf(s.out, "skipped %s that the server's retention rules do not keep\n", counted(b.store.expired, "sample"))
 	}
+	if errors.Is(err, errExpired) {
+		return fmt.Errorf("backfill: %w", err)
+	}
 	if err != nil {
 		if ctx.Err() != nil {
 			err = errors.New("interrupted")
 		}
 		return fmt.Errorf("backfill: %w; continue with --start=%s", err, time.UnixMilli(reached).UTC().Format(time.RFC3339Nano))
+	}
+	if b.store.expired > 0 {
+		return fmt.Errorf("backfill: %w; the others are stored", errExpired)
 	}
 	return nil
 }
@@ -167,7 +179,7 @@ func (b *backfill) groups(s streams, config *serverConfig, step time.Duration) (
 				if r := &g.Rules[i]; r.Kind == rules.Alerting {
 					fmt.Fprintf(s.err, "barograph: note: %s: skipping the alerting rule %s\n", path, escape(r.Name))
 				} else {
-					past.rules = append(past.rules, &pastRule{Rule: r})
+					past.rules = append(past.rules, &pastRule{Rule: r, group: past})
 				}
 			}
 			b.window = min(b.window, maxSteps*g.Interval)
@@ -178,14 +190,12 @@ func (b *backfill) groups(s streams, config *serverConfig, step time.Duration) (
 }
 
 // all evaluates all windows in order. It returns the start of the window that it did not finish.
-func (b *backfill) all(ctx context.Context, groups []*pastGroup, from, to int64) (reached int64, err error) {
+func (b *backfill) all(ctx context.Context, ordered []*pastRule, from, to int64) (reached int64, err error) {
 	for ; from < to; from += b.window.Milliseconds() {
 		until := min(to, from+b.window.Milliseconds())
-		for _, g := range groups {
-			for _, r := range g.rules {
-				if err := b.rule(ctx, g, r, from, until); err != nil {
-					return from, fmt.Errorf("group %s, rule %s: %w", g.Name, r.Name, err)
-				}
+		for _, r := range ordered {
+			if err := b.rule(ctx, r, from, until); err != nil {
+				return from, fmt.Errorf("group %s, rule %s: %w", r.group.Name, r.Name, err)
 			}
 		}
 	}
@@ -220,15 +230,23 @@ func (b *backfill) annotations(r *pastRule, result rangeResult) error {
 }
 
 // rule evaluates a rule over a window and writes the results.
-func (b *backfill) rule(ctx context.Context, g *pastGroup, r *pastRule, from, until int64) error {
+func (b *backfill) rule(ctx context.Context, r *pastRule, from, until int64) error {
+	g := r.group
 	steps := g.steps(from, until)
 	if steps == 0 {
 		return nil
 	}
 	w := g.looks(from, until)
-	result, err := b.node.query(ctx, r.Expr.String(), v1.Range{
-		Start: time.UnixMilli(w.first), End: time.UnixMilli(w.last), Step: g.Interval,
-	})
+	if !r.begun {
+		r.begun = true
+
+		// If the evaluation before the start fails, there is nothing to continue, and the user may be skipping it.
+		if err := b.recall(ctx, r, w); err != nil && !errors.As(err, new(lastingError)) {
+			return err
+		}
+	}
+
+	result, err := b.evaluate(ctx, r, w)
 	if err != nil {
 		return err
 	}
@@ -239,9 +257,46 @@ func (b *backfill) rule(ctx context.Context, g *pastGroup, r *pastRule, from, un
 	if err != nil {
 		return err
 	}
+
+	expired := b.store.expired
 	if err := b.store.write(ctx, all); err != nil {
 		return err
 	}
 	b.progress.sent.Add(steps)
+
+	if b.store.expired > expired && r.reader != nil {
+		return fmt.Errorf("%w, so rule %s, which reads them, would record wrong values; choose a later --start, or lengthen the retention rule",
+			errExpired, r.reader.Name)
+	}
+	return nil
+}
+
+// evaluate returns the values that a rule has at the times of a window.
+func (b *backfill) evaluate(ctx context.Context, r *pastRule, w window) (rangeResult, error) {
+	if r.needsInstantQueries() {
+		return b.node.queryEach(ctx, r.Expr.String(), w)
+	}
+	return b.node.query(ctx, r.Expr.String(), v1.Range{Start: time.UnixMilli(w.first), End: time.UnixMilli(w.last), Step: r.group.Interval})
+}
+
+// recall finds the series that a rule had one step before its first window, so that those that end there get their stale
+// markers. If nothing was recorded at that time, there are none to end.
+func (b *backfill) recall(ctx context.Context, r *pastRule, first window) error {
+	t := first.first - first.step
+	before := window{t, t, first.step}
+	recorded, err := b.node.queryEach(ctx, fmt.Sprintf("count({__name__=%q})", r.Name), before)
+	if err != nil || len(recorded.matrix) == 0 {
+		return err
+	}
+
+	result, err := b.node.queryEach(ctx, r.Expr.String(), before)
+	if err != nil {
+		return err
+	}
+	r.there = map[string][]prompb.Label{}
+	for _, s := range result.matrix {
+		key, ls := r.named(s.Metric)
+		r.there[key] = ls
+	}
 	return nil
 }

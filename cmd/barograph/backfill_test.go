@@ -209,9 +209,12 @@ func TestTryAgain(t *testing.T) {
 	n, err := newRulesNode(&target{url: server.URL})
 	require.NoError(t, err)
 	n.wait = time.Millisecond
+	retries := 0
+	n.retrying = func(error) { retries++ }
 	one := []prompb.TimeSeries{{Samples: []prompb.Sample{{Value: 1}}}}
 	require.NoError(t, n.write(t.Context(), one))
 	require.Equal(t, int64(3), asked.Load())
+	require.Equal(t, 2, retries)
 	n.client.URL.Host += "\x00"
 	require.Error(t, n.write(t.Context(), one))
 	n.client.HTTP.CloseIdleConnections()
@@ -272,4 +275,33 @@ func TestPastSeries(t *testing.T) {
 	require.ErrorContains(t, err, "exceeded limit of 1")
 	_, err = r.series(window{10, 10, 10}, model.Matrix{{Histograms: []model.SampleHistogramPair{{}}}}, 0)
 	require.ErrorIs(t, err, errHistograms)
+}
+
+func TestBackfillStoresWhatItsRulesWould(t *testing.T) {
+	p := servingWithoutOwnMetrics(t, "")
+	start := time.Now().Add(-time.Hour).Truncate(time.Second)
+	at := func(minutes int) time.Time { return start.Add(time.Duration(minutes) * time.Minute) }
+	backfill := func(from, to int, groups string) string {
+		code, _, errOut := do("rules", "backfill", "--url="+p.url, "--namespace=n", "--step=1m",
+			fmt.Sprint("--start=", at(from).Unix()), fmt.Sprint("--end=", at(to).Unix()), fileWith(t, "groups: "+groups))
+		require.Zero(t, code, errOut)
+		return errOut
+	}
+
+	// The reader comes first, and its value depends on the end of the query.
+	require.Empty(t, backfill(0, 20, `[{name: top, rules: [{record: top, expr: base * 0 + 1}]},
+  {name: base, rules: [{record: base, expr: time()}, {record: pinned, expr: base @ end()}]}]`))
+	require.Contains(t, []string{"19", "20"}, p.valuesAt("count_over_time(top[2h])", at(20))[0], "either group may be first in a minute")
+	require.Len(t, p.seriesOf(t, "base", at(20), "2h"), 20)
+	require.Equal(t, p.seriesOf(t, "base", at(20), "2h"), p.seriesOf(t, "pinned", at(20), "2h"))
+
+	// The series ends where the second backfill begins.
+	ending := fmt.Sprintf("[{name: g, rules: [{record: ending, expr: vector(time()) < %d}]}]", at(10).Unix())
+	backfill(0, 10, ending)
+	require.NotEmpty(t, p.valuesAt("ending", at(12)))
+	backfill(10, 20, ending)
+	require.Empty(t, p.valuesAt("ending", at(12)))
+
+	require.Contains(t, backfill(0, 5, "[{name: g, rules: [{record: early, expr: late}, {record: late, expr: vector(1)}]}]"),
+		"warning: rule early reads late, which is not evaluated before it")
 }

@@ -61,6 +61,9 @@ func openResultStore(ctx context.Context, s streams, node *rulesNode, config *se
 
 // needsChunks reports whether the server may relabel or silently expire results of some age that it gets by remote write.
 func needsChunks(target bulk.Target, config *serverConfig, age time.Duration) bool {
+	if target.HidesRules && age > expiry.Day { // No rule keeps its series for less.
+		return true
+	}
 	if slices.ContainsFunc(target.Rules, func(r expiry.Rule) bool { return age > r.Keep() }) {
 		return true
 	}

@@ -45,6 +45,7 @@ func TestBackfillNeedsChunks(t *testing.T) {
 	require.False(t, needsChunks(bulk.Target{}, &serverConfig{}, expiry.Day), "the server has no relabeling rules")
 	require.False(t, needsChunks(bulk.Target{TextAsChunks: true}, nil, expiry.Day), "the server changes nothing that it receives")
 	require.True(t, needsChunks(bulk.Target{}, nil, expiry.Day), "the server may have relabeling rules")
+	require.True(t, needsChunks(bulk.Target{TextAsChunks: true, HidesRules: true}, nil, 2*expiry.Day), "a hidden rule may have expired results")
 	require.False(t, needsChunks(week, &serverConfig{}, 6*expiry.Day), "no result has expired")
 	require.True(t, needsChunks(week, &serverConfig{}, 8*expiry.Day), "some results may have expired")
 }

@@ -21,12 +21,14 @@ import (
 	"github.com/barograph-db/barograph/storage/backoff"
 )
 
-// rulesNode is the server that rules are evaluated against. It is read by range queries, and written to by remote
+// rulesNode is the server that rules are evaluated against. It is read by queries, and written to by remote
 // write. Temporary errors are retried.
 type rulesNode struct {
 	api    v1.API
 	client *apiclient.Client
 	wait   time.Duration // before the first retry; it doubles with each one
+	// retrying, if set, is told of each error that is retried.
+	retrying func(error)
 
 	// These count what the server's relabeling has dropped of all writes.
 	droppedSamples, droppedExemplars atomic.Int64
@@ -64,6 +66,9 @@ func (n *rulesNode) try(ctx context.Context, do func(context.Context) error) err
 		if errors.As(err, new(lastingError)) || failures == trials {
 			return 0, err
 		}
+		if n.retrying != nil && ctx.Err() == nil {
+			n.retrying(err)
+		}
 		return delays.Delay(failures), nil
 	})
 }
@@ -78,15 +83,8 @@ type rangeResult struct {
 func (n *rulesNode) query(ctx context.Context, expr string, r v1.Range) (result rangeResult, err error) {
 	err = n.try(ctx, func(ctx context.Context) error {
 		v, warnings, infos, err := n.api.QueryRange(ctx, expr, r)
-		var refused *v1.Error
-		if errors.As(err, &refused) {
-			err = fmt.Errorf("query: %w", apiclient.WithDetail(err))
-			if refused.Type == v1.ErrBadData || refused.Type == v1.ErrExec || apiclient.IsDenied(refused) {
-				return lastingError{error: err}
-			}
-		}
 		if err != nil {
-			return err
+			return queryError(err)
 		}
 		matrix, ok := v.(model.Matrix)
 		if !ok {
@@ -96,6 +94,65 @@ func (n *rulesNode) query(ctx context.Context, expr string, r v1.Range) (result 
 		return nil
 	})
 	return result, err
+}
+
+// queryError returns the error of a query, as a lastingError if it would occur again.
+func queryError(err error) error {
+	var refused *v1.Error
+	if !errors.As(err, &refused) {
+		return err
+	}
+
+	err = fmt.Errorf("query: %w", apiclient.WithDetail(err))
+	if refused.Type == v1.ErrBadData || refused.Type == v1.ErrExec || apiclient.IsDenied(refused) {
+		return lastingError{error: err}
+	}
+	return err
+}
+
+// queryEach evaluates an expression with one instant query for each time of a window.
+func (n *rulesNode) queryEach(ctx context.Context, expr string, w window) (rangeResult, error) {
+	var result rangeResult
+	streams := map[string]*model.SampleStream{}
+	for t := w.first; t <= w.last; t += w.step {
+		var vector model.Vector
+		err := n.try(ctx, func(ctx context.Context) error {
+			v, warnings, infos, err := n.api.Query(ctx, expr, time.UnixMilli(t))
+			if err != nil {
+				return queryError(err)
+			}
+			result.warnings, result.infos = append(result.warnings, warnings...), append(result.infos, infos...)
+			vector, err = asVector(v)
+			return err
+		})
+		if err != nil {
+			return rangeResult{}, err
+		}
+
+		for _, sample := range vector {
+			if sample.Histogram != nil {
+				return rangeResult{}, lastingError{error: errHistograms}
+			}
+			key := sample.Metric.String()
+			if streams[key] == nil {
+				streams[key] = &model.SampleStream{Metric: sample.Metric}
+				result.matrix = append(result.matrix, streams[key])
+			}
+			streams[key].Values = append(streams[key].Values, model.SamplePair{Timestamp: model.Time(t), Value: sample.Value})
+		}
+	}
+	return result, nil
+}
+
+// asVector returns the result of an instant query as a rule records it.
+func asVector(v model.Value) (model.Vector, error) {
+	switch v := v.(type) {
+	case model.Vector:
+		return v, nil
+	case *model.Scalar:
+		return model.Vector{{Value: v.Value}}, nil
+	}
+	return nil, lastingError{error: fmt.Errorf("query: the answer is a %s", v.Type())}
 }
 
 // serverConfig is what a backfill needs of the server's configuration.

@@ -25,6 +25,8 @@ type Target struct {
 	Retention string `json:"retention"`
 	// Rules are the retention rules in force. Users with a scope do not get them.
 	Rules expiry.Rules `json:"rules,omitempty"`
+	// HidesRules is set if there are retention rules, but the user does not get them.
+	HidesRules bool `json:"hidesRules,omitempty"`
 	// MaxBodyBytes is the maximum size of a request body.
 	MaxBodyBytes int64 `json:"maxBodyBytes"`
 	// TextAsChunks is set if the samples of a text import may be sent as chunks, with the same result.

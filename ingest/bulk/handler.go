@@ -70,8 +70,12 @@ func (h *Handler) ServeTarget(w http.ResponseWriter, req *http.Request) {
 		Retention: h.opts.RetentionText(), MaxBodyBytes: min(h.in.Limits().Options().BodyBytes, bundle.MaxBytes),
 		TextAsChunks: h.opts.TextAsChunks != nil && h.opts.TextAsChunks(),
 	}
+
+	rules := h.opts.Expiry().Rules
 	if scope.Of(req.Context()) == nil {
-		target.Rules = h.opts.Expiry().Rules
+		target.Rules = rules
+	} else {
+		target.HidesRules = len(rules) > 0
 	}
 	envelope.Write(w, http.StatusOK, envelope.Success(&target))
 }

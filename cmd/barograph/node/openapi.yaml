@@ -407,6 +407,7 @@ paths:
                       retention: {type: string}
                       maxBodyBytes: {type: integer}
                       textAsChunks: {type: boolean, description: The samples of a text import may be sent as chunks.}
+                      hidesRules: {type: boolean, description: There are retention rules that the user may not see.}
         default: {$ref: '#/components/responses/Error'}
     post:
       tags: [write]
