@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
+	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
+	"github.com/barograph-db/barograph/cmd/barograph/retention/general"
 	"github.com/barograph-db/barograph/ingest/relabeling"
 	"github.com/barograph-db/barograph/storage/yamlfile"
 )
@@ -118,9 +120,9 @@ func (c *configCheck) retention(s streams, path string, f *config.File) error {
 		fmt.Fprintf(s.out, "%s: warning: %s is %d without a unit, such as GB, so a node does not apply it\n", path, size.Name, int64(size.Value.Bytes))
 	}
 
-	general, given := settings.WithDefaults().Longest(), c.flags.Storage.Retention.Raw != 0
+	longest, given := settings.WithDefaults().Longest(), c.flags.Storage.Retention.Raw != 0
 	if !c.selectors.asks {
-		err := f.CheckRetentionRules(general)
+		err := f.CheckRetentionRules(longest)
 		if err != nil && !given {
 			fmt.Fprintf(s.err, "%s: note: if the nodes are started with --storage.retention, give it to this command too\n", path)
 		} else if err == nil && len(f.RetentionRules()) > 0 {
@@ -132,18 +134,19 @@ func (c *configCheck) retention(s streams, path string, f *config.File) error {
 	if err != nil {
 		return err
 	}
-	warning, err := shorterRetention(c.selectors.target, &settings)
+	inForce, err := retentionInForce(c.selectors.target)
 	if err != nil {
 		return err
 	}
-	if warning != "" {
+	if warning := shorterRetention(inForce, &settings); warning != "" {
 		fmt.Fprintf(s.out, "%s: warning: %s\n", path, warning)
 	}
 
 	if !given {
-		general = max(general, time.Duration(preview.General))
+		longest = max(longest, time.Duration(preview.General))
 	}
-	if err = f.CheckRetentionRules(general); err == nil {
+	if err = f.CheckRetentionRules(longest); err == nil {
+		preview.General = model.Duration(general.Longest(inForce.Times, &settings))
 		printPreview(s.out, path, preview)
 	}
 	return err

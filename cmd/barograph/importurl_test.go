@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -173,4 +174,20 @@ func TestImportNamesTheWrongKindOfInput(t *testing.T) {
 		require.Equal(t, 1, code, c.args)
 		require.Contains(t, errOut, c.want)
 	}
+}
+
+func TestImportSaysThatItRetries(t *testing.T) {
+	var asked atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/api/v1/import/chunks" && asked.Add(1) == 1 {
+			http.Error(w, "starting", http.StatusServiceUnavailable)
+			return
+		}
+		http.Error(w, "denied", http.StatusForbidden)
+	}))
+	defer server.Close()
+
+	code, _, errOut := do("import", "--url="+server.URL, server.URL+"/source")
+	require.Equal(t, 1, code)
+	require.Regexp(t, "warning: .*starting.*; retrying", errOut)
 }

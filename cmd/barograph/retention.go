@@ -99,17 +99,21 @@ func printPreview(w io.Writer, path string, p *retention.Preview) {
 	}
 }
 
-// shorterRetention returns a warning if the settings keep less than a node does now, and "" otherwise.
-func shorterRetention(t target, s *config.RetentionSettings) (string, error) {
+// retentionInForce asks a node for its general retention.
+func retentionInForce(t target) (config.RetentionConfirmation, error) {
+	var inForce config.RetentionConfirmation
 	var info struct{ StorageRetention string }
 	if err := (&clusterClient{target: t}).do(context.Background(), http.MethodGet, "status/runtimeinfo", nil, &info); err != nil {
-		return "", fmt.Errorf("read the retention of %s: %w", t.address(), err)
+		return inForce, fmt.Errorf("read the retention of %s: %w", t.address(), err)
 	}
-	var inForce config.RetentionConfirmation
 	if err := inForce.Set(strings.ReplaceAll(info.StorageRetention, " or ", ",")); err != nil {
-		return "", fmt.Errorf("read the retention of %s: %w", t.address(), err)
+		return inForce, fmt.Errorf("read the retention of %s: %w", t.address(), err)
 	}
+	return inForce, nil
+}
 
+// shorterRetention returns a warning if the settings keep less than a node does now, and "" otherwise.
+func shorterRetention(inForce config.RetentionConfirmation, s *config.RetentionSettings) string {
 	var changes []string
 	if general.Shortens(inForce.Times, s) {
 		times := config.RetentionTimes{Raw: s.Time.Winner.Value, Tiers: s.Tiers.Winner.Value}
@@ -123,5 +127,5 @@ func shorterRetention(t target, s *config.RetentionSettings) (string, error) {
 	if size != (config.RetentionSize{}) && !larger && !s.SizeLacksUnit {
 		changes = append(changes, fmt.Sprintf("the new retention size of %s deletes any data beyond it right after a restart", size))
 	}
-	return strings.Join(changes, "; "), nil
+	return strings.Join(changes, "; ")
 }

@@ -29,3 +29,12 @@ func TestPreviewCountsMatchedSeries(t *testing.T) {
 	require.Contains(t, out, "warning: retention rule 2 matches no series")
 	require.Equal(t, 1, strings.Count(out, "warning: retention rule"))
 }
+
+func TestPreviewShowsTheRetentionOfTheFile(t *testing.T) {
+	p := servingWithoutOwnMetrics(t, "", "--storage.retention=60d")
+	for setting, want := range map[string]string{"time: 2y, ": "2y", "": "60d"} {
+		code, out, errOut := do("check", "config", "--url="+p.url, fileWith(t, "barograph: {retention: {"+setting+"rules: [{match: up, keep: 7d}]}}"))
+		require.Zero(t, code, errOut)
+		require.Contains(t, out, "Series that match no rule are kept for "+want+".")
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -79,6 +80,9 @@ func rulesCommands(app *kingpin.Application) []command {
 // maxRules is how much of a response is read.
 const maxRules = 256 << 20
 
+// noSuchGroup tells the 404 of a rule API from that of a wrong URL.
+var noSuchGroup = regexp.MustCompile("(group|namespace) does not exist|no rule groups found")
+
 // do sends a request to the rule API. If there is no such group or namespace, found is false.
 func (c *rulesClient) do(method string, body []byte, path ...string) (answer []byte, found bool, err error) {
 	client, err := c.client()
@@ -113,7 +117,7 @@ func (c *rulesClient) do(method string, body []byte, path ...string) (answer []b
 	}
 	c.header = resp.Header
 	switch {
-	case resp.StatusCode == http.StatusNotFound:
+	case resp.StatusCode == http.StatusNotFound && (method == http.MethodPost || noSuchGroup.Match(resp.Body)):
 		return nil, false, nil
 	case !resp.OK():
 		return nil, false, fmt.Errorf("%s answered %s: %.1000s", client.URL, resp.Status, resp.Text())

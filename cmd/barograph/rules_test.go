@@ -173,3 +173,14 @@ b          clash  2      default   all (partial)
 c          clash  2      default   local
 `, out)
 }
+
+func TestRulesListWithAWrongPath(t *testing.T) {
+	p := servingWithoutOwnMetrics(t, "")
+	code, _, errOut := do("rules", "list", "--url="+p.url)
+	require.Zero(t, code, errOut)
+
+	code, out, errOut := do("rules", "list", "--url="+p.url+"/api/v1/write")
+	require.Equal(t, 1, code)
+	require.Empty(t, out)
+	require.Contains(t, errOut, "404")
+}

@@ -91,7 +91,7 @@ func readBy(m usage.Metric) string {
 	if m.Forwarded {
 		all = append(all, "remote write")
 	}
-	if m.New && len(all) == 0 {
+	if m.New && m.Status != usage.Used && len(all) == 0 {
 		return "nothing yet; it is new"
 	} else if len(all) == 0 {
 		return "-"

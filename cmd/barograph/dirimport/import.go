@@ -115,7 +115,13 @@ func (im *importer) prepare(ctx context.Context) ([]extent, error) {
 	}
 	client := bulk.NewClient(im.Server.URL, im.Server.Client)
 	target, err := client.Describe(ctx)
-	for n := 1; err != nil && bulk.Temporary(err) && n < describeAttempts && backoff.Sleep(ctx, describeBackoff.Delay(n)); n++ {
+	for n := 1; err != nil && bulk.Temporary(err) && n < describeAttempts && ctx.Err() == nil; n++ {
+		if n == 1 {
+			im.warn("%v; retrying", err)
+		}
+		if !backoff.Sleep(ctx, describeBackoff.Delay(n)) {
+			break
+		}
 		target, err = client.Describe(ctx)
 	}
 	switch {
@@ -225,7 +231,7 @@ func (im *importer) sendSamples(ctx context.Context, extents []extent) error {
 	if im.source != nil && im.source.Duplicates() > 0 {
 		fmt.Fprintf(im.Out, "The source has several samples for some timestamps. One of each is kept, and %d are left out.\n", im.source.Duplicates())
 	}
-	if im.source != nil && err == nil && result.Samples == 0 && im.Resume == nil {
+	if im.source != nil && err == nil && result.Samples == 0 && len(result.Rejected) == 0 && im.Resume == nil {
 		im.warn("the source has returned no samples; check --match, --start, --end and --source.tenant")
 	}
 	for _, r := range result.Rejected {

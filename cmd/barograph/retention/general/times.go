@@ -56,6 +56,12 @@ func Shortens(inForce config.RetentionTimes, s *config.RetentionSettings) bool {
 	return longer(inForce, wanted) != wanted
 }
 
+// Longest returns how long a node that keeps samples for some times would keep them in any form with these settings.
+func Longest(inForce config.RetentionTimes, s *config.RetentionSettings) time.Duration {
+	wanted := completed(written(s), inForce)
+	return config.Retention{Time: wanted.Raw, Tiers: wanted.Tiers}.Longest()
+}
+
 // written returns the times that the settings give. Those that are left out are zero.
 func written(s *config.RetentionSettings) times {
 	return times{Raw: s.Time.Winner.Value, Tiers: s.Tiers.Winner.Value}
