@@ -17,6 +17,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/ruler/backtest"
 	"github.com/barograph-db/barograph/ruler/rules"
 )
 
@@ -273,7 +274,7 @@ func (b *backfill) rule(ctx context.Context, r *pastRule, from, until int64) err
 
 // evaluate returns the values that a rule has at the times of a window.
 func (b *backfill) evaluate(ctx context.Context, r *pastRule, w window) (rangeResult, error) {
-	if r.needsInstantQueries() {
+	if backtest.NeedsInstantQueries(r.Expr) {
 		return b.node.queryEach(ctx, r.Expr.String(), w)
 	}
 	return b.node.query(ctx, r.Expr.String(), v1.Range{Start: time.UnixMilli(w.first), End: time.UnixMilli(w.last), Step: r.group.Interval})

@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/value"
 	"github.com/prometheus/prometheus/prompb"
-	"github.com/prometheus/prometheus/promql/parser"
 
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/series"
@@ -45,35 +44,6 @@ type pastRule struct {
 
 	begun bool
 	there map[string][]prompb.Label // by the text of their labels
-}
-
-// needsInstantQueries reports whether a range query may give the rule other values than its separate evaluations have.
-func (r *pastRule) needsInstantQueries() (needs bool) {
-	parser.Inspect(r.Expr, func(node parser.Node, _ []parser.Node) error {
-		needs = needs || dependsOnRange(node)
-		return nil
-	})
-	return needs
-}
-
-func dependsOnRange(node parser.Node) bool {
-	switch n := node.(type) {
-	case *parser.VectorSelector:
-		return n.StartOrEnd != 0 || n.OriginalOffsetExpr != nil
-	case *parser.MatrixSelector:
-		return n.RangeExpr != nil
-	case *parser.SubqueryExpr:
-		return n.StartOrEnd != 0 || n.OriginalOffsetExpr != nil || n.RangeExpr != nil || n.StepExpr != nil
-	case *parser.Call:
-		return slices.Contains([]string{"start", "end", "range", "step", "info"}, n.Func.Name)
-	case *parser.AggregateExpr:
-		switch n.Param.(type) {
-		case nil, *parser.NumberLiteral, *parser.StringLiteral:
-			return n.Op == parser.LIMITK // Its choice depends on the order of the series.
-		}
-		return true // The engine evaluates a parameter only once if the argument is the same at each step.
-	}
-	return false
 }
 
 var errHistograms = errors.New("it returns native histograms, which can't be backfilled: the query API does not return them in full")

@@ -53,7 +53,7 @@ func (h *Handler) newRun(ctx context.Context, p *plan, progress func(done, total
 		piece: firstPiece, maxPiece: maxPiece, total: p.steps,
 	}
 	r.dry = h.opts.Ruler.NewDryRun(ctx, &p.group, p.rule, r.templateQuery)
-	if stepwise(p.rule.Expr) {
+	if NeedsInstantQueries(p.rule.Expr) {
 		r.piece, r.maxPiece = 1, 1
 	}
 	return r

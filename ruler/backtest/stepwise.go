@@ -5,8 +5,8 @@ import "github.com/prometheus/prometheus/promql/parser"
 // rangeFunctions depend on the start, end or step of their query. So does info, which selects its series for the whole range.
 var rangeFunctions = map[string]bool{"start": true, "end": true, "range": true, "step": true, "info": true}
 
-// stepwise reports whether the steps of a range query may differ from instant queries at the same times.
-func stepwise(expr parser.Expr) (differs bool) {
+// NeedsInstantQueries reports whether the steps of a range query may differ from instant queries at the same times.
+func NeedsInstantQueries(expr parser.Expr) (differs bool) {
 	parser.Inspect(expr, func(node parser.Node, _ []parser.Node) error {
 		differs = differs || dependsOnRange(node)
 		return nil
