@@ -43,6 +43,7 @@
 // name, labels and expression are: its alerts continue there (statetransfer.go), and a new group continues after the last timestamp.
 // The series of a removed rule are marked stale by the leader two intervals after their last sample (removed.go). If a
 // new rule has its name, as after a change of its labels, they end with the first evaluation of that rule (replaced.go).
+// A new group with such a recording rule also continues after the last timestamp of the removed one.
 //
 // # Alerts of a former Prometheus
 //

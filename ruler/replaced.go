@@ -2,6 +2,7 @@ package ruler
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -13,9 +14,9 @@ import (
 	"github.com/barograph-db/barograph/ruler/rules"
 )
 
-// A rule whose labels have changed is a new rule with the name of a removed one. If the old series lasted until the leader ends them
-// (removed.go), queries would find both, and joins would fail. So the new rule writes their stale markers together with its own
-// samples. It finds them in the storage, since the old rule may have run in another group or on another node.
+// A rule whose labels or expression have changed is a new rule with the name of a removed one. If the old series lasted until the
+// leader ends them (removed.go), queries would find both, and joins would fail. So the new rule writes their stale markers together
+// with its own samples. It finds them in the storage, since the old rule may have run in another group or on another node.
 //
 // A marker must not interrupt a series that another rule continues. In case of doubt, a series is left to the leader.
 
@@ -48,17 +49,47 @@ func outputsWithout(g *rules.Group, omitted map[rules.ID]bool) map[output]bool {
 	return all
 }
 
+// sharedRules returns the rules that two groups have in common. The ID of a rule depends on its name and labels, and not on its
+// group. The expression counts too, since it may set labels.
+func sharedRules(a, b *rules.Group) map[rules.ID]bool {
+	queries := make(map[rules.ID]string, len(a.Rules))
+	for i := range a.Rules {
+		queries[a.Rules[i].ID] = a.Rules[i].Query()
+	}
+
+	shared := map[rules.ID]bool{}
+	for i := range b.Rules {
+		if r := &b.Rules[i]; queries[r.ID] == r.Query() {
+			shared[r.ID] = true
+		}
+	}
+	return shared
+}
+
+// addedOutputs returns the outputs of the rules that are new in a group since its last committed evaluation.
+func (r *Ruler) addedOutputs(view *ledger.View, g *ledger.Group, read *rules.Group) map[output]bool {
+	if g.At == 0 {
+		return outputsWithout(read, nil)
+	}
+
+	// Each text that the group has had since then may have written samples, even if it has committed nothing.
+	added := outputsWithout(read, reported(g))
+	for _, removed := range view.Removed {
+		if removed.Key != g.Key || removed.At != g.At {
+			continue
+		}
+		if p := r.parse(removed.Group); p.err == nil {
+			maps.Copy(added, outputsWithout(read, sharedRules(read, p.group)))
+		}
+	}
+	return added
+}
+
 // replacements returns the outputs in which new rules of the group replace removed ones. Once the leader has ended all series of
 // those, the rules no longer count as new.
 func (u *runner) replacements() map[output]*replacement {
 	if len(u.added) == 0 || u.opts.Last == nil {
 		return nil
-	}
-
-	// The ID of a rule depends on its name and labels, and not on its group. So a group that was only renamed replaces nothing.
-	current := make(map[rules.ID]bool, len(u.group.Rules))
-	for i := range u.group.Rules {
-		current[u.group.Rules[i].ID] = true
 	}
 
 	view, _ := u.opts.Ledger.View()
@@ -73,7 +104,7 @@ func (u *runner) replacements() map[output]*replacement {
 		}
 
 		oldest := min(removed.At, removed.Recorded()) - (p.group.QueryOffset + p.group.Interval + replacedLookback).Milliseconds()
-		for w := range outputsWithout(p.group, current) {
+		for w := range outputsWithout(p.group, sharedRules(u.group, p.group)) {
 			if !u.added[w] {
 				continue
 			}

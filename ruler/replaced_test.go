@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -99,6 +100,114 @@ func TestSeriesOfRulesWithNewLabels(t *testing.T) {
 				require.False(t, f.there(`asset_info{host="a", status="new"}`))
 				require.Equal(t, map[int]int{1: observed}, f.seriesCounts(`asset_info{host="a"}`, changed))
 				require.Equal(t, map[int]int{1: observed}, f.seriesCounts(`asset_info{host="b"}`, changed))
+			})
+		})
+	}
+}
+
+// statusGroup returns a group whose rule gets a status from its labels, or from its expression.
+func statusGroup(name, status string, inExpression bool) string {
+	if inExpression {
+		return groupOf(name, "5s", fmt.Sprintf("{record: asset_info, expr: %s}", status))
+	}
+	return groupOf(name, "5s", assetRule("a", status))
+}
+
+// statusFleet returns three nodes that have evaluated a group for over a minute. It calls written after each write.
+func statusFleet(t *testing.T, group string, written func([]ruler.Sample)) *fleet {
+	f := newFleet(t, 3)
+	f.files = []rules.Source{f.file("r.yml", group)}
+	f.answers["count"] = always(one1)
+	for _, status := range []string{"new", "tested"} {
+		f.answers[status] = always(promql.Vector{{Metric: labels.FromStrings("status", status), F: 1}})
+	}
+	f.edit = func(o *ruler.Options) {
+		o.Last = f.last
+		o.Append = func(ctx context.Context, samples []ruler.Sample) error {
+			defer written(samples)
+			return f.append(ctx, samples)
+		}
+	}
+
+	f.startAll()
+	time.Sleep(70 * time.Second)
+	return f
+}
+
+// A group that gets another name and other labels leaves neither a gap nor an overlap, and neither does undoing that.
+func TestRenameWithNewLabels(t *testing.T) {
+	for _, inExpression := range []bool{false, true} {
+		for _, undoAfter := range []time.Duration{0, 13 * time.Second, 20 * time.Second, time.Minute, 10 * time.Minute} {
+			t.Run(fmt.Sprintf("in expression %t, undone after %s", inExpression, undoAfter), func(t *testing.T) {
+				bubble.Test(t, func(t *testing.T) {
+					original := statusGroup("one", "new", inExpression)
+					f := statusFleet(t, original, func([]ruler.Sample) {})
+
+					changed := time.Now()
+					f.reload(f.file("r.yml", statusGroup("renamed", "tested", inExpression)))
+					if undoAfter > 0 {
+						time.Sleep(undoAfter)
+						f.reload(f.file("r.yml", original))
+					}
+					time.Sleep(time.Minute)
+
+					since := changed.Add(-20 * time.Second)
+					require.Equal(t, map[int]int{1: int(time.Since(since).Seconds())}, f.seriesCounts("asset_info", since))
+					require.Equal(t, undoAfter == 0, f.there(`asset_info{status="tested"}`))
+
+					// The rules run some seconds behind, so the first evaluation of the new one is for a time before the change.
+					found, err := f.stored(`asset_info{status="tested"}`, changed.Add(-2*time.Second).UnixMilli())
+					require.NoError(t, err)
+					require.Len(t, found, 1)
+				})
+			})
+		}
+	}
+}
+
+// A group that was missing catches up, although another group that records the same metric has been edited meanwhile.
+func TestMissingGroupCatchesUpBesideNamesake(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		missing, b := groupOf("one", "5s", assetRule("a", "new")), assetRule("b", "new")
+		edited := groupOf("two", "5s", b, "{record: other, expr: count}")
+		f := assetFleet(t, missing, groupOf("two", "5s", b))
+
+		f.reload(f.file("r.yml", groupOf("two", "5s", b)))
+		removed := time.Now()
+		time.Sleep(40 * time.Second)
+		f.reload(f.file("r.yml", edited))
+		time.Sleep(5 * time.Second)
+		f.reload(f.file("r.yml", missing, edited))
+		time.Sleep(time.Minute)
+
+		require.Equal(t, map[int]int{1: 85}, f.seriesCounts(`asset_info{host="a"}`, removed.Add(20*time.Second)))
+	})
+}
+
+// A change is undone after its first evaluation has been written, and before that is committed.
+func TestUndoOfUncommittedLabels(t *testing.T) {
+	for _, inExpression := range []bool{false, true} {
+		t.Run(fmt.Sprintf("in expression %t", inExpression), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				original, written := statusGroup("one", "new", inExpression), make(chan struct{})
+				var once sync.Once
+				f := statusFleet(t, original, func(samples []ruler.Sample) {
+					if samples[0].Labels.Get("status") == "tested" {
+						once.Do(func() {
+							close(written)
+							time.Sleep(time.Second)
+						})
+					}
+				})
+
+				changed := time.Now()
+				f.reload(f.file("r.yml", statusGroup("one", "tested", inExpression)))
+				<-written
+				f.reload(f.file("r.yml", original))
+				time.Sleep(time.Minute)
+
+				require.Zero(t, f.seriesCounts("asset_info", changed.Add(-20*time.Second))[2])
+				require.True(t, f.there(`asset_info{status="new"}`))
 			})
 		})
 	}

@@ -171,7 +171,7 @@ func (r *Ruler) start(all context.Context, ended *sync.WaitGroup, g *ledger.Grou
 		}
 
 		u.last = r.newRunner(current, p, u.last)
-		u.last.added = outputsWithout(p.group, reported(g)) // After a state transfer, a rule no longer looks new.
+		u.last.added = r.addedOutputs(view, g, p.group) // After a state transfer, a rule no longer looks new.
 		u.last.run(ctx, all)
 	})
 	return u

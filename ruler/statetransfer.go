@@ -32,6 +32,12 @@ func identityOf(g *ledger.Group, r *rules.Rule) identity {
 	return identity{r.Kind, g.Key.Owner, r.Name, r.Labels.String(), r.Query(), g.Mode.IsGlobal()}
 }
 
+// namesakes returns the key under which places lists the rules that have this name and are in no group any more.
+func (id identity) namesakes() identity {
+	id.labels, id.query = "", ""
+	return id
+}
+
 // place is where a rule is evaluated now or was evaluated last.
 type place struct {
 	group   *ledger.Group
@@ -41,20 +47,33 @@ type place struct {
 
 // places returns where each rule has been evaluated.
 func (r *Ruler) places(view *ledger.View) map[identity][]place {
-	all := map[identity][]place{}
+	all, current := map[identity][]place{}, map[identity]bool{}
 	add := func(g *ledger.Group, left bool) {
 		p := r.parse(g)
-		if p.err != nil || g.At == 0 || g.At < r.opts.Takeover.At { // Another cluster has evaluated the rules since.
+		if p.err != nil {
 			return
 		}
+
 		known := reported(g)
+		evaluated := g.At != 0 && g.At >= r.opts.Takeover.At // Otherwise another cluster may have evaluated the rules since.
 		for i := range p.group.Rules {
-			if rule := &p.group.Rules[i]; known[rule.ID] {
-				id := identityOf(g, rule)
-				all[id] = append(all[id], place{g, left, rule.ID})
+			rule := &p.group.Rules[i]
+			id := identityOf(g, rule)
+			if !left {
+				current[id] = true
+			}
+			if !evaluated || !known[rule.ID] {
+				continue
+			}
+
+			here := place{g, left, rule.ID}
+			all[id] = append(all[id], here)
+			if !current[id] {
+				all[id.namesakes()] = append(all[id.namesakes()], here)
 			}
 		}
 	}
+
 	for _, g := range view.Groups {
 		add(g, false)
 	}
@@ -97,6 +116,9 @@ type stateTransfer struct {
 	group *ledger.Group
 	read  *rules.Group
 	rules []ruleTransfer
+	// replaced has the removed rules with the names of the group's rules, if the group is new. They pass on no alerts, but the
+	// group continues after their last timestamp: an earlier start would double their series, and a later one would leave a gap.
+	replaced []place
 }
 
 type ruleTransfer struct {
@@ -115,15 +137,27 @@ func (r *Ruler) planStateTransfer(g *ledger.Group, p *parsed, places func() map[
 		if known[rule.ID] {
 			continue
 		}
-		if all := places()[identityOf(g, rule)]; len(all) > 0 {
-			last := slices.MaxFunc(all, func(a, b place) int { return cmp.Compare(a.group.At, b.group.At) })
-			h.rules = append(h.rules, ruleTransfer{rule.ID, last})
+
+		id := identityOf(g, rule)
+		same, namesakes := places()[id], places()[id.namesakes()]
+		if len(same) > 0 {
+			h.rules = append(h.rules, ruleTransfer{rule.ID, lastPlace(same)})
+		}
+
+		// An alerting rule that has never run is no reason to start in the past, since it could fire for a time before it existed.
+		continues := len(same) > 0 || rule.Kind == rules.Recording
+		if g.At == 0 && continues && len(namesakes) > 0 {
+			h.replaced = append(h.replaced, lastPlace(namesakes))
 		}
 	}
-	if len(h.rules) == 0 {
+	if len(h.rules)+len(h.replaced) == 0 {
 		return nil
 	}
 	return h
+}
+
+func lastPlace(all []place) place {
+	return slices.MaxFunc(all, func(a, b place) int { return cmp.Compare(a.group.At, b.group.At) })
 }
 
 // command makes the rules continue with their alerts, unless they were in no group for too long. A new group continues after
@@ -132,6 +166,20 @@ func (h *stateTransfer) command(outages []ledger.Outage, now int64) *ledger.Stat
 	g := h.group
 	c := &ledger.StateTransfer{Owner: g.Key.Owner, Namespace: g.Key.Namespace, Name: g.Key.Name, Edit: g.Edit}
 	alerts, begun, pauses := false, g.Begun(), withWaits(outages, now)
+	continueAfter := func(from *ledger.Group) {
+		if absence(pauses, h.read.Next(from.At), now) >= (h.read.Interval + seamless).Milliseconds() {
+			return
+		}
+		c.Since = max(c.Since, from.At)
+		begun = min(g.Begun(), c.Since)
+		if from.Deferred != 0 {
+			c.Deferred = min(from.Deferred, cmp.Or(c.Deferred, from.Deferred))
+		}
+	}
+
+	for _, one := range h.replaced {
+		continueAfter(one.group)
+	}
 	for _, one := range h.rules {
 		from := one.from.group
 		if absence(pauses, from.At, now) >= inheritable.Milliseconds() {
@@ -139,12 +187,8 @@ func (h *stateTransfer) command(outages []ledger.Outage, now int64) *ledger.Stat
 		}
 		c.Rules = append(c.Rules, ledger.RuleTransfer{Rule: one.rule, From: from.Edit, Of: one.from.rule, Later: from.At})
 		alerts = alerts || len(from.Alerts[one.from.rule]) > 0
-		if g.At == 0 && one.from.removed && absence(pauses, h.read.Next(from.At), now) < (h.read.Interval+seamless).Milliseconds() {
-			c.Since = max(c.Since, from.At)
-			begun = min(g.Begun(), c.Since)
-			if from.Deferred != 0 {
-				c.Deferred = min(from.Deferred, cmp.Or(c.Deferred, from.Deferred))
-			}
+		if g.At == 0 && one.from.removed {
+			continueAfter(from)
 		}
 	}
 	if !alerts && c.Since == 0 {
@@ -155,6 +199,14 @@ func (h *stateTransfer) command(outages []ledger.Outage, now int64) *ledger.Stat
 		c.Rules[i].Later = max(0, absence(outages, c.Rules[i].Later, before))
 	}
 	return c
+}
+
+// transferred reports whether a group shows the effect of a command, or has been evaluated too early for it to have one.
+func transferred(g *ledger.Group, c *ledger.StateTransfer) bool {
+	if len(c.Rules) > 0 {
+		return g.Has(c.Rules[0].Rule)
+	}
+	return g.At != 0 || g.Since != 0 && g.Since <= c.Since
 }
 
 // transferState commits the heritage, and returns once this node has applied it, or ctx has ended.
@@ -189,7 +241,7 @@ func (r *Ruler) transferState(ctx context.Context, h *stateTransfer) {
 	}
 	for {
 		view, changed := r.opts.Ledger.View()
-		if g := view.Group(key); g == nil || g.Edit != c.Edit || g.Has(c.Rules[0].Rule) {
+		if g := view.Group(key); g == nil || g.Edit != c.Edit || transferred(g, c) {
 			return
 		}
 		select {
