@@ -179,7 +179,10 @@ func (e *evaluation) endReplaced(ctx context.Context, results []result) {
 				delete(r.markers, ls)
 			}
 			for ls := range e.before.series[res.rule.ID].all {
-				delete(r.markers, ls)
+				// The rule's own marker has no effect if its former expression has written a value at this timestamp.
+				if r.markers[ls].At == e.looks() {
+					delete(r.markers, ls)
+				}
 			}
 			r.undecided = slices.DeleteFunc(r.undecided, func(other *rules.Rule) bool { return other == res.rule })
 			last[w] = res

@@ -213,6 +213,29 @@ func TestUndoOfUncommittedLabels(t *testing.T) {
 	}
 }
 
+// The expression changes after an evaluation has been written, and before that is committed. The new one repeats the timestamp.
+func TestNewExpressionAfterUncommittedEvaluation(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var armed atomic.Bool
+		written := make(chan struct{})
+		f := statusFleet(t, statusGroup("one", "new", true), func([]ruler.Sample) {
+			if armed.CompareAndSwap(true, false) {
+				close(written)
+				time.Sleep(time.Second)
+			}
+		})
+
+		armed.Store(true)
+		<-written
+		changed := time.Now()
+		f.reload(f.file("r.yml", statusGroup("one", "tested", true)))
+		time.Sleep(time.Minute)
+
+		require.Equal(t, map[int]int{1: 80}, f.seriesCounts("asset_info", changed.Add(-20*time.Second)))
+		require.True(t, f.there(`asset_info{status="tested"}`))
+	})
+}
+
 // If several groups get other names and labels at once, none ends the series of another before that has been evaluated.
 func TestAmbiguousReplacementsLeaveNoGap(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
