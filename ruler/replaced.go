@@ -26,7 +26,7 @@ const replacedLookback = 5 * time.Minute
 
 // replacement is the state of one evaluation for ending the series of an output that new rules have taken over.
 type replacement struct {
-	// former are the groups whose series end, and oldest is the time from which these are looked for.
+	// former are the groups whose series end, and oldest is the start of the time range that is searched for them.
 	former []*rules.Group
 	oldest int64
 	// undecided are the rules that may continue series: those of other groups, and those of this one that have no result yet.

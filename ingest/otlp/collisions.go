@@ -34,7 +34,7 @@ type deltaMessage struct {
 // findCollisions counts the deltas of the request that collide with another one. Call it after the batch was appended. It
 // returns the number of deltas that the labelCache did not have.
 func (d *decoder) findCollisions() (cacheMisses int) {
-	if !d.hasDeltas {
+	if len(d.deltaMessages) == 0 {
 		return 0
 	}
 	if d.stored == nil {

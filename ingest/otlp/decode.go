@@ -40,8 +40,7 @@ type decoder struct {
 	refused  int // how many of them the decoder rejected
 	warnings warnings
 
-	// Whether the request has deltas, how many of them collide with another one, and the run of the first that does.
-	hasDeltas    bool
+	// The number of deltas that collide with another one, and the run of the first that does.
 	collisions   int
 	collidingRun int
 	// deltaMessages has the data points that are deltas, in order.
@@ -190,7 +189,7 @@ func (d *decoder) reset() {
 	d.translation, d.body, d.side, d.marks = nil, nil, d.side[:0], d.marks[:0]
 	d.resources, d.scopes, d.metrics, d.sources = d.resources[:0], d.scopes[:0], d.metrics[:0], d.sources[:0]
 	d.points, d.refused, d.warnings = 0, 0, nil
-	d.hasDeltas, d.collisions, d.overlapping = false, 0, 0
+	d.collisions, d.overlapping = 0, 0
 	d.deltaMessages = d.deltaMessages[:0]
 	d.paid, d.spare = 0, 0
 }

@@ -59,7 +59,6 @@ func (d *decoder) metric(from, to int) error {
 	m.identity = d.hash.Mix(d.hash.Mix(s.identity, name, unit), kindKey, ingest.Key{})
 	size := metricBytes
 	if m.delta {
-		d.hasDeltas = true
 		size += int64(points) * deltaBytes
 		m.key = d.hash.Mix(m.key, d.hash.Sum([]byte(series.TemporalityLabel)), ingest.Key{})
 	}

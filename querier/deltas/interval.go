@@ -65,7 +65,7 @@ func (c *RangeCheck) Add(chunks []chunk.Chunk) (changed bool) {
 
 // checkChunk measures the interval of the series in one of its raw chunks, unless that would tell nothing new.
 func (c *RangeCheck) checkChunk(i int) {
-	// A chunk of a few points is looked at together with its neighbour.
+	// A chunk with few points is measured together with its neighbour.
 	first, last := i, i
 	if c.raw[i].Samples < maxLengths {
 		first, last = max(i-1, 0), min(i+1, len(c.raw)-1)
