@@ -111,6 +111,7 @@ func (a *cachedRange) run(ctx context.Context) (*Result, error) {
 	if a.entry.Stamps.View != now.View {
 		changed = []series.Span{series.Always()}
 	}
+	changed = slices.Concat(changed, e.opts.Unfilled()) // Steps that read these times are computed again, to get their warning.
 	entry, gone := a.entry.Current(&a.key, changed, now)
 	ctx, a.read = fanout.Track(ctx)
 	ctx, _ = fanout.WatchLosses(ctx) // Cached steps would lack the warning, even if this caller does not want it.

@@ -87,7 +87,7 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 	if opts.Cluster.View != nil {
 		e.local = replica{Node: e.local, engine: e}
 	}
-	e.fanout = fanout.New(fanout.Options{Reach: e.reach, CatchUp: opts.Cluster.CatchUp, Registerer: opts.Registerer})
+	e.fanout = fanout.New(fanout.Options{Reach: e.reach, CatchUp: opts.Cluster.CatchUp, Unfilled: opts.Unfilled, Registerer: opts.Registerer})
 	e.promql = promql.NewEngine(promql.EngineOpts{
 		Logger:                   opts.Logger,
 		MaxSamples:               opts.MaxSamples,

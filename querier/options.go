@@ -93,6 +93,9 @@ type Options struct {
 	OnRead func(context.Context, []selectors.Read)
 	// ExpiryStamp returns a number that changes when samples disappear without being reported as changed. Optional.
 	ExpiryStamp func() uint64
+	// Unfilled returns the time ranges that an active site has yet to copy from the other one, or all time if it does not know them.
+	// Requests that read them get a warning through WatchLosses. Optional.
+	Unfilled func() []series.Span
 
 	Logger     *slog.Logger          // nil discards logs
 	Registerer prometheus.Registerer // optional
@@ -168,6 +171,9 @@ func (o *Options) EnsureDefaults() {
 	}
 	if o.ExpiryStamp == nil {
 		o.ExpiryStamp = func() uint64 { return 0 }
+	}
+	if o.Unfilled == nil {
+		o.Unfilled = func() []series.Span { return nil }
 	}
 	limitDefault(&o.MaxQueryBytes, 1<<30)
 	limitDefault(&o.MaxBytes, 2<<30)

@@ -15,11 +15,11 @@ func AllowPartial(ctx context.Context) (_ context.Context, missing func() []erro
 	return ctx, warningsOf(ctx, m, briefTexts[Unavailable])
 }
 
-// WatchLosses is like AllowPartial, for samples that a retention has deleted on only some nodes, or that were lost with a node.
-// Results lack those with any context.
+// WatchLosses is like AllowPartial, for samples that a retention has deleted on only some nodes, that were lost with a node, or
+// that have yet to be copied from another site. Results lack those with any context.
 func WatchLosses(ctx context.Context) (_ context.Context, lost func() []error) {
 	ctx, m := fanout.WatchLosses(ctx)
-	return ctx, warningsOf(ctx, m, "some samples of that time have been deleted or lost")
+	return ctx, warningsOf(ctx, m, "some samples of that time have been deleted or lost, or have yet to be copied from another site")
 }
 
 // warningsOf returns a function that returns the warnings of m, or a brief one if the user has a scope.

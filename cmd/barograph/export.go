@@ -29,7 +29,7 @@ func exportCommand(app *kingpin.Application) command {
 		PlaceHolder("TIME").StringVar(&c.end)
 	clause.Flag("block-duration", "Time range of a block, in whole hours that divide a day.").Default("24h").DurationVar(&c.opts.BlockDuration)
 	clause.Flag("skip-aggregates", "Leave out the minimum, maximum, sum and count of downsampled data.").BoolVar(&c.opts.SkipAggregates)
-	clause.Flag("allow-missing", "Continue where the server reports that it has lost samples.").BoolVar(&c.opts.AllowMissing)
+	clause.Flag("allow-missing", "Continue where the server reports that it lacks samples.").BoolVar(&c.opts.AllowMissing)
 	clause.Arg("dir", "Directory for the blocks. It must be empty, or have an earlier run of the same export.").Required().StringVar(&c.opts.Dir)
 	return command{clause: clause, run: c.run}
 }

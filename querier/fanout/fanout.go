@@ -40,6 +40,7 @@ func New(opts Options) *Fanout {
 // Select runs a plan for series. It replaces the times and shards of sel by those of each part. It returns one set for
 // each part, and the caller closes them all.
 func (f *Fanout) Select(ctx context.Context, p plan.Plan, sel series.Selector) ([]chunk.SeriesSet, error) {
+	f.warnOfUnfilled(ctx, p.Query)
 	do := func(ctx context.Context, n leaf.Node, sel series.Selector) (chunk.SeriesSet, error) {
 		set, err := n.Select(ctx, sel)
 		if err != nil {
@@ -72,6 +73,7 @@ func (f *Fanout) Select(ctx context.Context, p plan.Plan, sel series.Selector) (
 func (f *Fanout) Partial(ctx context.Context, p plan.Plan, sel series.Selector,
 	ask func(context.Context, leaf.Node, series.Selector) (*leaf.Partial, error),
 ) (results []*leaf.Partial, unmerged []plan.Part, err error) {
+	f.warnOfUnfilled(ctx, p.Query)
 	if p.Standalone() {
 		results, err = alone(ctx, f, &p, sel, ask)
 		return results, nil, err
@@ -94,6 +96,7 @@ func (f *Fanout) Partial(ctx context.Context, p plan.Plan, sel series.Selector,
 
 // LabelNames runs the plan for label names; the result is sorted.
 func (f *Fanout) LabelNames(ctx context.Context, p plan.Plan, sel series.Selector) ([]string, error) {
+	f.warnOfUnfilled(ctx, p.Query)
 	return union(lists(ctx, f, &p, sel, forNames, func(ctx context.Context, n leaf.Node, sel series.Selector) ([]string, error) {
 		return n.LabelNames(ctx, sel)
 	}))
@@ -101,6 +104,7 @@ func (f *Fanout) LabelNames(ctx context.Context, p plan.Plan, sel series.Selecto
 
 // LabelValues runs the plan for the values of one label; the result is sorted.
 func (f *Fanout) LabelValues(ctx context.Context, p plan.Plan, name string, sel series.Selector) ([]string, error) {
+	f.warnOfUnfilled(ctx, p.Query)
 	return union(lists(ctx, f, &p, sel, forValues, func(ctx context.Context, n leaf.Node, sel series.Selector) ([]string, error) {
 		return n.LabelValues(ctx, name, sel)
 	}))

@@ -76,7 +76,8 @@ func newMissing() *Missing {
 
 type lossesKey struct{}
 
-// WatchLosses returns a context and a Missing that collects what answers lack permanently. That never fails a request.
+// WatchLosses returns a context and a Missing that collects the samples that no replica has: those that are lost, and those that
+// have yet to be copied from another site. They never fail a request.
 func WatchLosses(ctx context.Context) (context.Context, *Missing) {
 	if m := lossesOf(ctx); m != nil {
 		return ctx, m
@@ -120,13 +121,18 @@ func (m *Missing) accept(err error) bool {
 	if m == nil || !errors.As(err, &missing) {
 		return false
 	}
+	m.add("the answer is not complete: " + err.Error())
+	return true
+}
+
+// add records a warning, unless it is a duplicate or there are too many.
+func (m *Missing) add(warning string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if text := err.Error(); !m.mu.seen[text] && len(m.mu.all) < maxMissing {
-		m.mu.seen[text] = true
-		m.mu.all = append(m.mu.all, errors.New("the answer is not complete: "+text))
+	if !m.mu.seen[warning] && len(m.mu.all) < maxMissing {
+		m.mu.seen[warning] = true
+		m.mu.all = append(m.mu.all, errors.New(warning))
 	}
-	return true
 }
 
 func missingOf(ctx context.Context) *Missing {

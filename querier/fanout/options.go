@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/plan"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Options of a Fanout. Reach is needed.
@@ -17,6 +18,8 @@ type Options struct {
 	// CatchUp fetches the placement of an epoch, or a later one, from a node that has it, and returns its view within a
 	// bounded time. nil disables this.
 	CatchUp func(ctx context.Context, from plan.Node, epoch uint64) (plan.View, error)
+	// Unfilled returns the time ranges that an active site has yet to copy from the other one. Optional.
+	Unfilled func() []series.Span
 	// MinHedge and MaxHedge bound how long a node may take before others are asked as well. Defaults 20 ms and 500 ms.
 	MinHedge, MaxHedge time.Duration
 
@@ -25,6 +28,9 @@ type Options struct {
 
 // EnsureDefaults sets what is not set.
 func (o *Options) EnsureDefaults() {
+	if o.Unfilled == nil {
+		o.Unfilled = func() []series.Span { return nil }
+	}
 	if o.MinHedge == 0 {
 		o.MinHedge = 20 * time.Millisecond
 	}

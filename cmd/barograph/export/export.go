@@ -164,7 +164,7 @@ func (e *exporter) fetch(ctx context.Context, period series.Span) (_ []chunk.Ser
 		e.pager.succeeded()
 
 		if p.missing != "" && !e.opts.AllowMissing {
-			return nil, 0, fmt.Errorf("the server has lost samples: %s; add --allow-missing to export the remaining ones", p.missing)
+			return nil, 0, fmt.Errorf("the server lacks samples: %s; add --allow-missing to export the remaining ones", p.missing)
 		}
 		if e.state.Notes.Missing == "" {
 			e.state.Notes.Missing = p.missing

@@ -17,7 +17,7 @@ func (s *state) summary() string {
 		line("No samples were exported. Check the selectors, the time range and the user's scope.")
 	}
 	if s.Notes.Missing != "" {
-		line("The server had lost samples, which the export lacks too: %s", s.Notes.Missing)
+		line("The server lacked samples, which the export lacks too: %s", s.Notes.Missing)
 	}
 
 	if s.Notes.Downsampled {

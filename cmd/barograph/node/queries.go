@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/index"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // openQueryPath builds the query engine and Prometheus' HTTP API.
@@ -27,6 +28,9 @@ func (s *stack) openQueryPath(c *scope) (err error) {
 	counter := s.openUsage()
 	opts.OnQuery, opts.OnRead, opts.ExpiryStamp = s.logQuery, counter.Record, s.expiryStamp
 	opts.Logger, opts.Registerer = s.logger, s.registry
+	if s.isActive {
+		opts.Unfilled = func() []series.Span { return s.site.Load().Unfilled() }
+	}
 	s.erase = s.db.Delete
 	if m := s.member; m != nil {
 		opts.Cluster, s.erase = m.querier(), m.deleteSeries

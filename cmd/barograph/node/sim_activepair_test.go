@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cmd/barograph/server"
@@ -111,4 +113,49 @@ func TestNewActiveSitesNotifyOnce(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		require.Equal(t, []string{"firing"}, m.webhook.statuses("FromTheStart"))
 	})
+}
+
+// From its first response on, a site that has returned either has the samples of its outage or warns that it may lack them.
+func TestActiveSiteWarnsUntilItIsFilled(t *testing.T) {
+	for name, tc := range map[string]struct{ secondary, rebuilt bool }{
+		"primary":           {},
+		"secondary":         {secondary: true},
+		"rebuilt primary":   {rebuilt: true},
+		"rebuilt secondary": {secondary: true, rebuilt: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withIdlePair(t, func(t *testing.T, m *activeSites) {
+				lost := m.primary
+				if tc.secondary {
+					lost = m.standby
+				}
+				m.crashSite(lost)
+				time.Sleep(3 * time.Minute)
+
+				const expr = "count_over_time(scraped_total[2m])"
+				inOutage := time.Now().Add(-30 * time.Second)
+				want, err := evaluate[model.Vector](lost.other.nodes[0], expr, inOutage)
+				require.NoError(t, err)
+				require.Len(t, want, 1)
+
+				if tc.rebuilt {
+					m.replaceDisks(lost)
+				}
+				m.startSite(lost)
+				var got model.Vector
+				warned := false
+				for time.Since(inOutage) < procedureTimeout {
+					got, err = evaluate[model.Vector](lost.nodes[0], expr, inOutage)
+					if err == nil {
+						break
+					}
+					warned = warned || errors.Is(err, errWarning)
+					time.Sleep(50 * time.Millisecond)
+				}
+				require.NoError(t, err)
+				require.True(t, warned)
+				require.Equal(t, want, got)
+			})
+		})
+	}
 }

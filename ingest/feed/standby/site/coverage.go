@@ -39,6 +39,41 @@ func (s *Site) Coverage() Coverage {
 	return c
 }
 
+// Unfilled implements querier.Options.Unfilled.
+func (s *Site) Unfilled() []series.Span {
+	if !s.finalized() { // Nothing is filled.
+		return nil
+	}
+	outages, current := s.opts.Active.Outages()
+	if !current {
+		return []series.Span{series.Always()}
+	}
+	return unfilledSpans(s.cursor(), outages)
+}
+
+// unfilledSpans returns the time ranges that a site has yet to copy.
+func unfilledSpans(m standby.Cursor, outages []Outage) (spans []series.Span) {
+	pair := m.Site.Pair
+	if history := missingHistory(m); history != nil {
+		spans = append(spans, *history)
+	} else if pair.History != nil && pair.History.Maxt > pair.Since+holeMargin.Milliseconds() {
+		// Even the first primary lacks history after an outage that has outlasted its raw retention.
+		spans = append(spans, *pair.History)
+	}
+
+	for _, hole := range pair.Holes {
+		spans = append(spans, hole.Left)
+	}
+
+	// An outage becomes a hole only once the senders have delivered their backlog.
+	for _, o := range outages {
+		if o.Maxt > pair.Queued {
+			spans = append(spans, o.withMargins())
+		}
+	}
+	return spans
+}
+
 // missingHistory returns the time before its existence that a site lacks, or nil. One that was the primary when it became active
 // only compares its history.
 func missingHistory(m standby.Cursor) *series.Span {

@@ -30,6 +30,11 @@ type Outage struct {
 	Over bool
 }
 
+// withMargins returns the time range that is copied for the outage.
+func (o Outage) withMargins() series.Span {
+	return series.Span{Mint: o.Mint - holeMargin.Milliseconds(), Maxt: o.Maxt + holeMargin.Milliseconds()}
+}
+
 // queueHoles records the outages that have ended since the last call.
 func queueHoles(p *standby.Pair, outages []Outage, now time.Time, retention time.Duration) {
 	for _, o := range outages {
@@ -40,7 +45,7 @@ func queueHoles(p *standby.Pair, outages []Outage, now time.Time, retention time
 			p.Incomplete = o.Mint
 		}
 		p.Queued = o.Maxt
-		hole := standby.Hole{Outage: o.Span, Left: series.Span{Mint: o.Mint - holeMargin.Milliseconds(), Maxt: o.Maxt + holeMargin.Milliseconds()}}
+		hole := standby.Hole{Outage: o.Span, Left: o.withMargins()}
 
 		switch last := len(p.Holes) - 1; {
 		case hole.Left.Mint < now.Add(-retention).UnixMilli(): // Nothing is left that shows which series the site used to get.
