@@ -101,8 +101,9 @@ func LoadScopes(fs vfs.FS, dir string) *Scopes {
 	return r
 }
 
-// Restore gives the users whose scope is missing the recorded one. It must be called before s.Load. Both r and s may be nil.
-func (r *Scopes) Restore(s *Settings) error {
+// Restore gives the users whose scope is missing, or cut off by the end of the file, the recorded one. It must be called before
+// s.Load. Both r and s may be nil.
+func (r *Scopes) Restore(s *Settings, end FileEnd) error {
 	if r == nil || s.Disabled() {
 		return nil
 	}
@@ -112,12 +113,16 @@ func (r *Scopes) Restore(s *Settings) error {
 				"check that every user has the intended scope, and delete that file", u.name, r.path, r.damage)
 		}
 		recorded, ok := r.byUser[u.name]
-		if !ok || r.written[u.name] || !u.lacks(recorded) {
+		if !ok || r.written[u.name] {
+			continue
+		}
+		cutTenant := end.cutsTenant(u, recorded)
+		if !u.lacks(recorded) && !end.cutsScope(u, recorded) && !cutTenant {
 			continue
 		}
 
 		*u.scope = recorded.scope()
-		if *u.tenants == nil {
+		if *u.tenants == nil || cutTenant {
 			*u.tenants = recorded.Tenants
 		}
 		if s.TenantLabel == "" {
@@ -199,7 +204,7 @@ func (s *Settings) RollbackSteps() (steps []string) {
 // explain adds the origin of a restored scope to an error in a user's entry.
 func (s *Settings) explain(name string, err error) error {
 	if slices.Contains(s.restored, name) {
-		return fmt.Errorf("%w (its scope is missing, so the recorded one applies; `scope: all` lifts it)", err)
+		return fmt.Errorf("%w (its scope is missing or cut off, so the recorded one applies; `scope: all` lifts it)", err)
 	}
 	return err
 }

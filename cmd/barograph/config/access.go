@@ -20,7 +20,7 @@ func (f *File) Empty() bool { return f.own.empty }
 func (f *File) LacksAccess() bool { return f.Barograph.Access == nil }
 
 func (r fileReader) access(f *File) (err error) {
-	if err := r.scopes.Restore(f.Barograph.Access); err != nil {
+	if err := r.scopes.Restore(f.Barograph.Access, f.end()); err != nil {
 		return fileError(f.own.path, err)
 	}
 

@@ -29,6 +29,9 @@ func TestRecordedScopes(t *testing.T) {
 	const (
 		scoped     = payUser + payScope
 		otherScope = payUser + "        scope: {labels: {team: shop}}\n"
+		oneLabel   = payUser + "        scope:\n          labels:\n            team: pay\n"
+		twoLabels  = oneLabel + "            env: prod-eu\n"
+		shorter    = oneLabel + "            env: prod\n"
 		anonymous  = "barograph:\n  access:\n    anonymous:\n        roles: [read]\n"
 	)
 	for name, tc := range map[string]struct {
@@ -45,6 +48,12 @@ func TestRecordedScopes(t *testing.T) {
 		"scope beside tenants":      {starts: []string{scoped + payTenants, payUser + payTenants}, want: scoped + payTenants},
 		"replaced by tenants":       {starts: []string{scoped, payUser + payTenants}, want: payUser + payTenants},
 		"changed":                   {starts: []string{scoped, otherScope, payUser}, want: otherScope},
+		"cut off twice":             {starts: []string{twoLabels, oneLabel, oneLabel}, reloads: []string{oneLabel}, want: twoLabels},
+		"label removed on purpose":  {starts: []string{twoLabels, oneLabel + "# end"}, want: oneLabel + "# end"},
+		"removal confirmed":         {starts: []string{twoLabels, oneLabel}, reloads: []string{oneLabel + "# end"}, want: oneLabel + "# end"},
+		"label removed mid-file":    {starts: []string{twoLabels, oneLabel + "global: {}\n"}, want: oneLabel + "global: {}\n"},
+		"label added":               {starts: []string{oneLabel, twoLabels}, want: twoLabels},
+		"value shortened":           {starts: []string{twoLabels, shorter}, want: shorter},
 		"lifted":                    {starts: []string{scoped, payUser + allScope}, want: payUser + allScope},
 		"lifted for good":           {starts: []string{scoped, payUser + allScope, payUser}, want: payUser},
 		"lifted by a reload":        {starts: []string{scoped, payUser}, reloads: []string{payUser + allScope, payUser}, want: payUser},
@@ -72,6 +81,41 @@ func TestRecordedScopes(t *testing.T) {
 			require.NoError(t, err)
 			require.Empty(t, access.ChangedRights(want.Users(), inForce.Users()))
 			require.Equal(t, tc.want != files[len(files)-1], len(inForce.Barograph.Access.Restored()) > 0)
+		})
+	}
+}
+
+// Wherever a file is cut off within a user's restrictions, a start either fails or keeps them.
+func TestStartWithTruncatedScope(t *testing.T) {
+	const (
+		user    = "barograph:\n  access:\n    tenant_label: tenant\n    users:\n      - name: pay\n        certificate_name: pay\n        roles: [read]\n"
+		scope   = "        scope:\n"
+		forced  = "          labels:\n            team: pay-eu\n            env: prod\n"
+		match   = "          match: up{job=\"api\"}\n"
+		tenants = "        tenants:\n          - shop-eu\n"
+	)
+	for name, restrictions := range map[string]string{
+		"labels first":  scope + forced + match + tenants,
+		"match first":   scope + match + forced,
+		"tenants first": tenants + scope + forced,
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			scopes := access.LoadScopes(vfs.Default, dir)
+			whole, err := loadWithScopes(t, scopes, user+restrictions)
+			require.NoError(t, err)
+			scopes.Set(whole.Barograph.Access)
+			require.NoError(t, scopes.Save())
+
+			started := 0
+			for n := range len(restrictions) {
+				cut, err := loadWithScopes(t, access.LoadScopes(vfs.Default, dir), user+restrictions[:n])
+				if err == nil {
+					started++
+					require.Empty(t, access.ChangedRights(whole.Users(), cut.Users()), restrictions[:n])
+				}
+			}
+			require.Greater(t, started, 10)
 		})
 	}
 }

@@ -38,6 +38,14 @@ func (f *File) CheckSuccessor(next *File, hadUsers bool) error {
 	return nil
 }
 
+// end says where the file with the users ends.
+func (f *File) end() access.FileEnd {
+	if f.LacksAccess() {
+		return access.FileEnd{}
+	}
+	return access.FileEnd{User: unfinishedUser(f.own.text), MidLine: !bytes.HasSuffix(f.own.text, []byte("\n"))}
+}
+
 // finished matches a last line after which a user's entry does not go on: an unindented comment, or an entry in flow style.
 var finished = regexp.MustCompile(`(?:^|\n)(?:#| *- *\{).*\s*$`)
 

@@ -32,7 +32,7 @@ func (n *Node) openAccess(file *config.File) {
 		n.guard.Set(f.Users())
 		n.scopes.Set(f.Barograph.Access)
 		for _, name := range f.Barograph.Access.Restored() {
-			n.logger.Warn("The scope of a user is missing; keeping the recorded one", "user", name)
+			n.logger.Warn("The scope of a user is missing or cut off; keeping the recorded one", "user", name)
 		}
 		switch {
 		case n.locked:
