@@ -22,12 +22,14 @@ const (
 	memTableBytes = 1 << 20
 )
 
-// compression of all tables is zstd at level 1; level 3 saves 1 % for 50 % more time. Blocks of Gorilla chunks often shrink
+// compression of all rows is zstd at level 1; level 3 saves 1 % for 50 % more time. Blocks of Gorilla chunks often shrink
 // by less than Pebble's own profiles require, hence the low threshold.
 var compression = func() *sstable.CompressionProfile {
 	p := *sstable.BalancedCompression
 	p.Name = "Barograph"
-	p.OtherBlocks = p.DataBlocks
+	// A table's own index and properties are tiny. For zstd, Pebble would allocate a second encoder for each table, which takes
+	// half a megabyte per core.
+	p.OtherBlocks = sstable.SnappyCompression.OtherBlocks
 	p.MinReductionPercent = 3
 	p.AdaptiveReductionCutoffPercent = 0
 	return &p
