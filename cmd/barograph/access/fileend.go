@@ -32,7 +32,9 @@ func (e FileEnd) cutsScope(u restriction, r recordedScope) bool {
 			return false
 		}
 	}
-	return scope.Match == nil || r.Match != nil && e.couldLeave(*scope.Match, *r.Match)
+
+	// A selector may have several lines, so it can also be cut at the end of one.
+	return scope.Match == nil || r.Match != nil && strings.HasPrefix(*r.Match, strings.TrimSpace(*scope.Match))
 }
 
 // cutsTenant reports whether a user's last tenant is the beginning of the recorded one, and so names another tenant. A list that
@@ -49,5 +51,6 @@ func (e FileEnd) cutsTenant(u restriction, r recordedScope) bool {
 
 // couldLeave reports whether truncating the file could have left this much of a recorded value.
 func (e FileEnd) couldLeave(value, recorded string) bool {
-	return value == recorded || e.MidLine && strings.HasPrefix(recorded, value)
+	const halfCharacter = "\uFFFD" // in a file with the encoding UTF-16
+	return value == recorded || e.MidLine && strings.HasPrefix(recorded, strings.TrimSuffix(value, halfCharacter))
 }

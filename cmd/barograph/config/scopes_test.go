@@ -52,6 +52,7 @@ func TestRecordedScopes(t *testing.T) {
 		"label removed on purpose":  {starts: []string{twoLabels, oneLabel + "# end"}, want: oneLabel + "# end"},
 		"removal confirmed":         {starts: []string{twoLabels, oneLabel}, reloads: []string{oneLabel + "# end"}, want: oneLabel + "# end"},
 		"label removed mid-file":    {starts: []string{twoLabels, oneLabel + "global: {}\n"}, want: oneLabel + "global: {}\n"},
+		"half a character":          {starts: []string{twoLabels, oneLabel + "            env: prod\uFFFD"}, want: twoLabels},
 		"label added":               {starts: []string{oneLabel, twoLabels}, want: twoLabels},
 		"value shortened":           {starts: []string{twoLabels, shorter}, want: shorter},
 		"lifted":                    {starts: []string{scoped, payUser + allScope}, want: payUser + allScope},
@@ -97,6 +98,8 @@ func TestStartWithTruncatedScope(t *testing.T) {
 	for name, restrictions := range map[string]string{
 		"labels first":  scope + forced + match + tenants,
 		"match first":   scope + match + forced,
+		"commented out": scope + forced + "#            old: label\n" + match,
+		"folded match":  scope + "          match: >-\n            up\n            {job=\"api\"}\n",
 		"tenants first": tenants + scope + forced,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -28,9 +28,10 @@ func (f *File) CheckSuccessor(next *File, hadUsers bool) error {
 		return nil
 	}
 	isPrefix := len(next.own.text) < len(f.own.text) && bytes.HasPrefix(f.own.text, next.own.text)
+	unfinished := !finished.Match(next.own.text)
 	for _, name := range access.ChangedScopes(f.users, next.users) {
 		lifted := next.Barograph.Access.AllowsAll(name) && !f.Barograph.Access.AllowsAll(name)
-		if isPrefix || !lifted && access.LostMatchers(f.users, next.users, name) && unfinishedUser(next.own.text) == name {
+		if isPrefix || !lifted && access.LostMatchers(f.users, next.users, name) && unfinished && finalUser(next.own.text) == name {
 			return fmt.Errorf("the file seems to be cut off, which changes the scope of user %q; "+
 				"if that is intended, end the file with a comment that is not indented", name)
 		}
@@ -38,21 +39,26 @@ func (f *File) CheckSuccessor(next *File, hadUsers bool) error {
 	return nil
 }
 
+// confirmedEnd matches a last line that shows a file to be whole: the comment "# end", or an entry in flow style. A start has no
+// previous file to compare with, so any other comment may be a line of a scope that was commented out.
+var confirmedEnd = regexp.MustCompile(`(?i)(?:^|\n)(?:# *end| *- *\{.*)\s*$`)
+
 // end says where the file with the users ends.
 func (f *File) end() access.FileEnd {
-	if f.LacksAccess() {
+	text := f.own.text
+	if f.LacksAccess() || confirmedEnd.Match(text) {
 		return access.FileEnd{}
 	}
-	return access.FileEnd{User: unfinishedUser(f.own.text), MidLine: !bytes.HasSuffix(f.own.text, []byte("\n"))}
+	return access.FileEnd{User: finalUser(text), MidLine: !bytes.HasSuffix(text, []byte("\n"))}
 }
 
 // finished matches a last line after which a user's entry does not go on: an unindented comment, or an entry in flow style.
 var finished = regexp.MustCompile(`(?:^|\n)(?:#| *- *\{).*\s*$`)
 
-// unfinishedUser returns the name of the user in whose entry a file ends, if there is one.
-func unfinishedUser(text []byte) string {
+// finalUser returns the name of the user whose entry is the last thing in a file, if there is one.
+func finalUser(text []byte) string {
 	var root yaml.MapSlice
-	if finished.Match(text) || yaml.Unmarshal(text, &root) != nil {
+	if yaml.Unmarshal(text, &root) != nil {
 		return ""
 	}
 	last := func(mapping any, key string) any {

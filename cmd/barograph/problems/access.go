@@ -28,7 +28,7 @@ func describeScopeRecorded(_ *list, n *cluster.NodeStatus, s Condition) Problem 
 	return Problem{
 		Text: fmt.Sprintf("The configuration of %s lacks all or part of the scope or tenants of user %q, who keeps the recorded ones.%s", n.Name, s.Text, others(s.Count, "Other such users: %d.")),
 		Mend: "Restore the user's entry, or write `scope: all` to let the user see all series. " +
-			"If you have removed a part on purpose, end the file with a comment that is not indented. Then reload the node.",
+			"If you have removed a label or the selector on purpose, end the file with the line `# end`. Then reload the node.",
 	}
 }
 
