@@ -3,6 +3,7 @@ package querier
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/storage/scope"
@@ -19,16 +20,22 @@ func AllowPartial(ctx context.Context) (_ context.Context, missing func() []erro
 // that have yet to be copied from another site. Results lack those with any context.
 func WatchLosses(ctx context.Context) (_ context.Context, lost func() []error) {
 	ctx, m := fanout.WatchLosses(ctx)
-	return ctx, warningsOf(ctx, m, "some samples of that time have been deleted or lost, or have yet to be copied from another site")
+	return ctx, warningsOf(ctx, m, "some samples of that time have been deleted or lost")
 }
 
-// warningsOf returns a function that returns the warnings of m, or a brief one if the user has a scope.
+// warningsOf returns a function that returns the warnings of m. For a user with a scope, a brief one replaces those that name
+// shards or nodes.
 func warningsOf(ctx context.Context, m *fanout.Missing, brief string) func() []error {
 	return func() []error {
 		warnings := m.Warnings()
 		if len(warnings) == 0 || scope.Of(ctx) == nil {
 			return warnings
 		}
-		return []error{errors.New("the answer is not complete: " + brief)}
+
+		shown := slices.DeleteFunc(slices.Clone(warnings), func(w error) bool { return !errors.Is(w, fanout.ErrUnfilled) })
+		if len(shown) < len(warnings) {
+			shown = append(shown, errors.New("the answer is not complete: "+brief))
+		}
+		return shown
 	}
 }

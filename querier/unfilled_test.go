@@ -1,6 +1,7 @@
 package querier_test
 
 import (
+	"context"
 	"math"
 	"testing"
 	"time"
@@ -42,10 +43,10 @@ func TestWarningsOfUnfilledTimes(t *testing.T) {
 			require.NoError(t, err)
 			defer func() { require.NoError(t, engine.Close()) }()
 
-			// The repeats may come from the cache.
+			// The repeats may come from the cache. A user with a scope gets the same warning.
 			expect := func(want string) {
-				for range 3 {
-					ctx, warnings := querier.WatchLosses(t.Context())
+				for _, ctx := range []context.Context{t.Context(), t.Context(), t.Context(), within(t, `{team!="other"}`)} {
+					ctx, warnings := querier.WatchLosses(ctx)
 					result, err := engine.Range(ctx, tc.expr, window, querier.QueryOptions{})
 					require.NoError(t, err)
 					result.Close()

@@ -17,6 +17,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/ruler/backtest"
 	"github.com/barograph-db/barograph/ruler/rules"
 )
@@ -207,10 +208,10 @@ func (b *backfill) all(ctx context.Context, ordered []*pastRule, from, to int64)
 const maxNotes = 1000
 
 // annotations prints each distinct info and warning of a rule once. It fails if the result lacks values, which would be
-// recorded as a gap.
+// recorded as a gap, or if an active site has yet to copy the samples.
 func (b *backfill) annotations(r *pastRule, result rangeResult) error {
 	for _, text := range result.warnings {
-		if strings.Contains(text, "values are missing") {
+		if strings.Contains(text, "values are missing") || strings.Contains(text, fanout.ErrUnfilled.Error()) {
 			return fmt.Errorf("the result is incomplete: %s", escape(text))
 		}
 	}

@@ -179,6 +179,8 @@ func TestBackfillAnnotations(t *testing.T) {
 				annotations = `"warnings":["mixed types"],"infos":["old samples are downsampled","not a counter"]`
 			case 4:
 				annotations = `"warnings":["values are missing there"]`
+			case 5:
+				annotations = `"warnings":["the answer may be incomplete: this site has yet to copy samples"]`
 			}
 		}
 		fmt.Fprintf(w, `{"status":"success","data":{"resultType":"matrix","result":[{"metric":{},"values":[[1,"1"]]}]},%s}`, annotations)
@@ -195,6 +197,11 @@ barograph: note: rule r: mixed types
 barograph: note: rule r: not a counter
 barograph: backfill: group g, rule r: the result is incomplete: values are missing there; continue with --start=1970-01-01T03:00:00Z
 `, errOut)
+	require.EqualValues(t, 3, writes.Load())
+
+	code, _, errOut = do("rules", "backfill", "--url="+server.URL, "--start=0", "--end=18000", "--step=1m", "--window=1h", path)
+	require.Equal(t, 1, code)
+	require.Contains(t, errOut, "this site has yet to copy samples; continue with --start=1970-01-01T00:00:00Z")
 	require.EqualValues(t, 3, writes.Load())
 }
 

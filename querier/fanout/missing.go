@@ -121,17 +121,17 @@ func (m *Missing) accept(err error) bool {
 	if m == nil || !errors.As(err, &missing) {
 		return false
 	}
-	m.add("the answer is not complete: " + err.Error())
+	m.add(errors.New("the answer is not complete: " + err.Error()))
 	return true
 }
 
 // add records a warning, unless it is a duplicate or there are too many.
-func (m *Missing) add(warning string) {
+func (m *Missing) add(warning error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.mu.seen[warning] && len(m.mu.all) < maxMissing {
-		m.mu.seen[warning] = true
-		m.mu.all = append(m.mu.all, errors.New(warning))
+	if text := warning.Error(); !m.mu.seen[text] && len(m.mu.all) < maxMissing {
+		m.mu.seen[text] = true
+		m.mu.all = append(m.mu.all, warning)
 	}
 }
 

@@ -2,12 +2,17 @@ package fanout
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"math"
 	"time"
 
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage/series"
 )
+
+// ErrUnfilled begins the warnings about samples that have yet to be copied from the other site. They name neither shards nor nodes.
+var ErrUnfilled = errors.New("the answer may be incomplete")
 
 // warnOfUnfilled adds a warning for each time range of the query that this site has yet to copy from the other one. It must be called
 // before the samples are read, since the copy may finish in between.
@@ -18,7 +23,7 @@ func (f *Fanout) warnOfUnfilled(ctx context.Context, q plan.Query) {
 	}
 	for _, span := range f.opts.Unfilled() {
 		if span.Overlaps(series.Span{Mint: q.Mint, Maxt: q.Maxt}) {
-			warnings.add("the answer may be incomplete: " + describeUnfilled(span))
+			warnings.add(fmt.Errorf("%w: %s", ErrUnfilled, describeUnfilled(span)))
 		}
 	}
 }

@@ -117,10 +117,11 @@ func TestNewActiveSitesNotifyOnce(t *testing.T) {
 
 // From its first response on, a site that has returned either has the samples of its outage or warns that it may lack them.
 func TestActiveSiteWarnsUntilItIsFilled(t *testing.T) {
-	for name, tc := range map[string]struct{ secondary, rebuilt bool }{
+	for name, tc := range map[string]struct{ secondary, rebuilt, alone bool }{
 		"primary":           {},
 		"secondary":         {secondary: true},
 		"rebuilt primary":   {rebuilt: true},
+		"rebuilt alone":     {rebuilt: true, alone: true},
 		"rebuilt secondary": {secondary: true, rebuilt: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -141,7 +142,15 @@ func TestActiveSiteWarnsUntilItIsFilled(t *testing.T) {
 				if tc.rebuilt {
 					m.replaceDisks(lost)
 				}
-				m.startSite(lost)
+				if tc.alone { // The empty site becomes the primary.
+					m.crashSite(lost.other)
+					m.startSite(lost)
+					time.Sleep(time.Minute)
+					m.startSite(lost.other)
+				} else {
+					m.startSite(lost)
+				}
+
 				var got model.Vector
 				warned := false
 				for time.Since(inOutage) < procedureTimeout {

@@ -48,19 +48,19 @@ func (s *Site) Unfilled() []series.Span {
 	if !current {
 		return []series.Span{series.Always()}
 	}
-	return unfilledSpans(s.cursor(), outages)
+	return unfilledSpans(s.cursor().Site.Pair, outages)
 }
 
 // unfilledSpans returns the time ranges that a site has yet to copy.
-func unfilledSpans(m standby.Cursor, outages []Outage) (spans []series.Span) {
-	pair := m.Site.Pair
-	if history := missingHistory(m); history != nil {
-		spans = append(spans, *history)
-	} else if pair.History != nil && pair.History.Maxt > pair.Since+holeMargin.Milliseconds() {
-		// Even the first primary lacks history after an outage that has outlasted its raw retention.
-		spans = append(spans, *pair.History)
+func unfilledSpans(pair standby.Pair, outages []Outage) (spans []series.Span) {
+	if pair.Since == 0 { // It is about to be activated.
+		return []series.Span{series.Always()}
 	}
 
+	// That includes the first primary, which may have lost its disks while the other site was down.
+	if pair.History != nil {
+		spans = append(spans, *pair.History)
+	}
 	for _, hole := range pair.Holes {
 		spans = append(spans, hole.Left)
 	}

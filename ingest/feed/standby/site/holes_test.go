@@ -95,29 +95,14 @@ func TestLocalSeries(t *testing.T) {
 }
 
 func TestOutageIsUnfilledUntilItIsCopied(t *testing.T) {
-	for name, tc := range map[string]struct {
-		retention time.Duration
-		queued    series.Span
-	}{
-		"within the retention": {day, before(61*time.Minute, 49*time.Minute)},
-		"beyond the retention": {30 * time.Minute, series.Span{Mint: standby.UnknownStart, Maxt: noon.Add(-49 * time.Minute).UnixMilli()}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			started := noon.Add(-day)
-			m := standby.Cursor{Promoted: started.UnixMilli()}
-			pair := &m.Site.Pair
-			activate(&m, started)
-			require.Empty(t, unfilledSpans(m, nil), "the first primary only compares its history")
+	p := standby.Pair{Since: noon.Add(-day).UnixMilli()}
+	outages := []Outage{{Span: before(time.Hour, 50*time.Minute), Over: true}}
+	want := []series.Span{before(61*time.Minute, 49*time.Minute)}
+	require.Equal(t, want, unfilledSpans(p, outages))
 
-			outages := []Outage{{Span: before(time.Hour, 50*time.Minute), Over: true}}
-			require.Equal(t, []series.Span{before(61*time.Minute, 49*time.Minute)}, unfilledSpans(m, outages))
+	queueHoles(&p, outages, noon, day)
+	require.Equal(t, want, unfilledSpans(p, outages))
 
-			queueHoles(pair, outages, noon, tc.retention)
-			require.Equal(t, []series.Span{tc.queued}, unfilledSpans(m, outages))
-
-			pair.History.Mint = started.UnixMilli() // The other site has said where its samples begin.
-			drain(pair, math.MinInt64)
-			require.Empty(t, unfilledSpans(m, outages))
-		})
-	}
+	drain(&p, math.MinInt64)
+	require.Empty(t, unfilledSpans(p, outages))
 }
