@@ -219,7 +219,7 @@ dist: go ## write all packages to bin/dist; ARGS='-platforms linux/amd64' writes
 
 dist-test: ## install and run what `make dist` has written; as root on Debian
 	cmd/dist/install-tools
-	cd cmd/dist && $(GO) test -tags dist -count=1 -timeout 60m -v ./...
+	cd cmd/dist && PATH="$$PATH:$${XDG_CACHE_HOME:-$$HOME/.cache}/barograph/kubernetes/bin" $(GO) test -tags dist -count=1 -timeout 60m -v ./...
 
 operator-test: build ## let prometheus-operator run a cluster, with `operator` and `prometheus-config-reloader` from PATH
 	cmd/dist/install-tools kubernetes
