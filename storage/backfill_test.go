@@ -610,7 +610,8 @@ func TestBackfillIsMergedRarely(t *testing.T) {
 				for range requests {
 					name, all := fmt.Sprint("m", len(stored)), floats(c.day, c.day+dayMillis, step)
 					for i := range all {
-						all[i].V = float64(r.Int64N(1 << 40))
+						// Large random values make the first requests outweigh the fixed size of the later ones' tables.
+						all[i].V = float64(r.Int64N(1 << 50))
 					}
 					stored[name] = all
 					db.backfill(t, encoded(t, named(name), all, 0))
