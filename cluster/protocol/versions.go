@@ -12,9 +12,10 @@ const (
 	Release030 = 7
 	Release040 = 8
 	Release050 = 9
+	Release060 = 10
 
 	// Current is the version of this program.
-	Current = Release050
+	Current = Release060
 )
 
 // The version that each feature needs.
@@ -42,6 +43,9 @@ const (
 	FairBudgets = Release050 // version 2 of the commands of the built-in Alertmanager
 	ChangeLog   = Release050 // in the WAL, and the method leaf.history
 	Sites       = Release050 // terms, the merging of two histories, and a standby that shares its work
+
+	ResumableMoves = Release060 // the position within a time range in fill.json
+	SharedRepair   = Release060 // One replica compares old days for all.
 
 	// Recorded is the first version that is committed to Raft, and Inferred the last one that takes effect without that.
 	Recorded = Release050
@@ -82,6 +86,8 @@ func Release(version uint8) string {
 		return "0.4.0"
 	case version <= Release050:
 		return "0.5.0"
+	case version <= Release060:
+		return "0.6.0"
 	}
 	return fmt.Sprintf("protocol version %d", version)
 }

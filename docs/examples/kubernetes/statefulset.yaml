@@ -40,7 +40,7 @@ spec:
               app.kubernetes.io/name: barograph
       containers:
         - name: barograph
-          image: registry.example.org/barograph:0.5.0
+          image: registry.example.org/barograph:0.6.0
           args:
             - serve
             - --config.file=/etc/barograph/barograph.yml
