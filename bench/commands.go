@@ -130,6 +130,12 @@ var commands = []*command{
 			return s.runOverload(ctx, out, s.overload)
 		},
 	},
+	{
+		name: "aged", summary: "build a store with a long history, and measure moves, repair and other copies of it",
+		shared: []string{"seed"},
+		own:    (*settings).agedFlags,
+		run:    func(s *settings, ctx context.Context, out io.Writer) error { return s.runAged(ctx, out, s.aged) },
+	},
 }
 
 // commandNamed returns nil if there is no such command.

@@ -93,6 +93,12 @@
 //
 //	the receiver is down ──► [an hour of samples is written] ──► the receiver is back ──► [until it has all samples]
 //
+// The command "aged" imports the history of package aged into a data directory, which later runs with the same -dir reuse on the
+// same day. Each measurement starts new processes on a copy of it, and the drill runs beside writes and queries of old days:
+//
+//	copies   [a node joins, a site follows, a backup is restored, ...] ──► [the receiver merges] ──► compare digests
+//	drill    three nodes ──► add one, kill a sender ──► replace one, kill its successor ──► drain one; digests after each step
+//
 // A run also checks the results: each target must have all samples that it acknowledged, and its answers are compared
 // with Prometheus' answers.
 package main

@@ -27,6 +27,7 @@ type settings struct {
 	scaleSizes       string
 	soak             soakRun
 	overload         overloadRun
+	aged             agedRun
 }
 
 // commonFlags are the shared flags that every command has.
@@ -129,4 +130,18 @@ func (s *settings) overloadFlags(fs *flag.FlagSet) {
 	fs.StringVar(&s.overload.memory, "memory", "", "GOMEMLIMIT of each node, such as 512MiB; with little memory, fewer requests wait and more are refused")
 	fs.StringVar(&s.overload.cores, "cores", "", "cores that all nodes share, as a list for taskset; default those of bench")
 	fs.BoolVar(&s.overload.upgrade, "upgrade", false, "only upgrade each cluster from -baseline, node by node, under the first kind of senders, and count its samples")
+}
+
+func (s *settings) agedFlags(fs *flag.FlagSet) {
+	fs.StringVar(&s.aged.parts, "parts", "move,repair,standby,active,backup,restore,export", "copies to measure, or none to only build the store; there is also drill, which adds, replaces, drains and kills nodes")
+	fs.IntVar(&s.aged.history.Days, "days", 399, "age of the store")
+	fs.IntVar(&s.aged.history.RawDays, "raw-days", 30, "retention of raw samples; older ones are downsampled to 5 minutes")
+	fs.IntVar(&s.aged.history.Lasting, "lasting", 200, "series that exist all the time")
+	fs.IntVar(&s.aged.history.Pods, "pods", 50, "pods that start on each day, with three series each")
+	fs.DurationVar(&s.aged.history.PodLife, "pod-life", oneDay, "time for which a pod runs")
+	fs.DurationVar(&s.aged.history.Interval, "interval", time.Minute, "time between samples; above 75s they are too few to become windows")
+	fs.IntVar(&s.aged.shards, "shards", 256, "shards of the cluster; fewer move in less time")
+	fs.StringVar(&s.aged.memory, "memory", "1GiB", "GOMEMLIMIT of each node")
+	fs.StringVar(&s.aged.queryBytes, "max-query-bytes", "", "barograph.query.max_query_bytes of each node, such as 4MiB")
+	fs.DurationVar(&s.aged.timeout, "timeout", time.Hour, "time after which a part is given up")
 }

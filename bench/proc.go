@@ -118,6 +118,7 @@ func (s *server) kill() {
 // usage has the kernel's counters of a process.
 type usage struct {
 	cpu     time.Duration
+	read    int64 // bytes read from files, also from the page cache, and from sockets
 	written int64 // bytes written to disk
 	peakRSS int64 // bytes
 }
@@ -139,6 +140,10 @@ func (s *server) usage() (usage, error) {
 		u.cpu += time.Duration(ticks) * 10 * time.Millisecond
 	}
 	if u.written, err = procField(proc+"io", "write_bytes:"); err != nil {
+		return u, err
+	}
+	u.read, err = procField(proc+"io", "rchar:")
+	if err != nil {
 		return u, err
 	}
 	kib, err := procField(proc+"status", "VmHWM:")
