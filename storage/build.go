@@ -126,41 +126,63 @@ func (db *DB) newBuilder(m block.Meta) *block.Builder {
 
 // ingest ingests the tables of all builders into Pebble in one step. A builder of one-day windows must follow that of its part.
 func (db *DB) ingest(ctx context.Context, builders []*block.Builder) (FlushInfo, []*part, error) {
-	var (
-		info   FlushInfo
-		tables []string
-		parts  []*part
-	)
+	built, err := db.finishParts(builders)
+	if err == nil {
+		err = db.ingestBuilt(ctx, built)
+	}
+	if err != nil {
+		return FlushInfo{}, nil, err
+	}
+	return built.info, built.parts, nil
+}
+
+// builtParts are parts whose tables are complete, but not yet in Pebble.
+type builtParts struct {
+	parts  []*part
+	tables []string
+	info   FlushInfo
+}
+
+// finishParts is the first half of ingest, which writes the indexes and needs no lock. After an error no files are left.
+func (db *DB) finishParts(builders []*block.Builder) (builtParts, error) {
+	var built builtParts
+	for _, b := range builders {
+		paths, meta, err := b.Finish()
+		if err != nil {
+			discard(builders)
+			return builtParts{}, fmt.Errorf("write part %s: %w", meta.Part, err)
+		}
+
+		built.tables = append(built.tables, paths...)
+		built.info.Bytes += meta.Bytes
+		if meta.Part.Tier == keys.D1 {
+			built.parts[len(built.parts)-1].days = block.Open(meta, db.cache)
+			continue
+		}
+		built.parts = append(built.parts, db.newPart(meta))
+		built.info.Parts++
+		built.info.Series += meta.Series
+		built.info.Samples += meta.Samples
+	}
+	return built, nil
+}
+
+// ingestBuilt is the second half of ingest. It removes the tables from the build directory, also after an error.
+func (db *DB) ingestBuilt(ctx context.Context, built builtParts) error {
+	if len(built.parts) == 0 {
+		return nil
+	}
 	defer func() {
-		for _, t := range tables { // Pebble has its own links to the tables it ingested.
+		for _, t := range built.tables { // Pebble has its own links to the tables it ingested.
 			_ = db.opts.FS.Remove(t)
 		}
 	}()
-	for i, b := range builders {
-		paths, meta, err := b.Finish()
-		tables = append(tables, paths...)
-		if err != nil {
-			discard(builders[i+1:])
-			return info, nil, fmt.Errorf("write part %s: %w", meta.Part, err)
-		}
-		info.Bytes += meta.Bytes
-		if meta.Part.Tier == keys.D1 {
-			parts[len(parts)-1].days = block.Open(meta, db.cache)
-			continue
-		}
-		parts = append(parts, db.newPart(meta))
-		info.Parts++
-		info.Series += meta.Series
-		info.Samples += meta.Samples
-	}
-	if len(parts) == 0 {
-		return info, nil, nil
-	}
+
 	if err := db.storeRoom(); err != nil {
-		return info, nil, err
+		return err
 	}
-	if err := db.store.Ingest(ctx, tables); err != nil {
-		return info, nil, fmt.Errorf("ingest %d parts: %w", len(parts), err)
+	if err := db.store.Ingest(ctx, built.tables); err != nil {
+		return fmt.Errorf("ingest %d parts: %w", len(built.parts), err)
 	}
-	return info, parts, nil
+	return nil
 }

@@ -25,7 +25,7 @@ func (db *DB) Correct(ctx context.Context, number uint64, encoded []byte) error 
 }
 
 // dropAppliedCorrections removes the tombstones with corrections whose parts have all been rewritten or have expired. They can be
-// large, and no user knows that there is something to clean. The caller holds the maintenance lock.
+// large, and no user knows that there is something to clean. No rewrite may be in progress.
 func (db *DB) dropAppliedCorrections(ctx context.Context) error {
 	applied := slices.DeleteFunc(db.deletes.all(), func(s *tombstone) bool {
 		affected := func(p *part) bool { return p.Meta().Part.Seq <= s.MaxSeq }

@@ -93,9 +93,14 @@ type DB struct {
 	// reading is read-locked while parts are read, and locked by Close.
 	reading sync.RWMutex
 
-	// maintenance is locked by flushes, checkpoints, deletions and snapshots.
+	// rewriting is locked by long work: see withRewriting.
+	rewriting fifoLock
+	// maintenance is locked by short work, such as flushes, checkpoints, deletions, imports and snapshots.
 	maintenance struct {
-		sync.Mutex
+		fifoLock
+		running         *longWork         // nil unless long work has released the lock
+		maintainedAt    time.Time         // when scheduled short work last began, by the system clock
+		flushNeeds      int64             // more bytes than were free if the last flush lacked space; else 0
 		flushedBefore   int64             // slots that end at or before this time have been flushed
 		nextSeq         uint32            // of the next flush's parts
 		flushedAt       time.Time         // time of the last scheduled flush
@@ -129,6 +134,7 @@ func OpenContext(ctx context.Context, dir string, opts Options) (_ *DB, err erro
 		return nil, err
 	}
 	db := &DB{opts: opts, dir: dir, metrics: newMetrics(opts.Registerer), encoder: frame.NewEncoder(), changes: changes.New()}
+	db.rewriting, db.maintenance.fifoLock = newFIFOLock(), newFIFOLock()
 	db.keptFrom.Store(math.MinInt64)
 	db.maintenance.downsampleRetry, db.maintenance.imports = map[int64]int64{}, importBursts{}
 	db.retention.Store(opts.retention())
@@ -347,7 +353,8 @@ func (db *DB) Run(ctx context.Context) error {
 	g.Go(func() error { return db.every(ctx, shrinkInterval, func() { db.head.Shrink(ctx) }) })
 	g.Go(func() error { return db.keepSpilling(ctx) })
 	g.Go(func() error { return db.every(ctx, spaceInterval, db.checkSpace) })
-	g.Go(func() error { return db.every(ctx, maintainInterval, func() { db.Maintain(ctx, time.Now()) }) })
+	g.Go(func() error { return db.every(ctx, maintainInterval, func() { db.maintainAll(ctx, time.Now) }) })
+	g.Go(func() error { return db.every(ctx, maintainInterval, func() { db.maintainBesideRewrite(ctx) }) })
 	return g.Wait()
 }
 
@@ -380,6 +387,8 @@ func (db *DB) Close() error {
 	if db.closed.Swap(true) {
 		return ErrClosed
 	}
+	db.rewriting.Lock()
+	defer db.rewriting.Unlock()
 	db.maintenance.Lock()
 	defer db.maintenance.Unlock()
 	db.reading.Lock()
@@ -397,7 +406,7 @@ func (db *DB) beginRead() error {
 	return nil
 }
 
-// beginMaintenance excludes other maintenance and keeps everything open, until db.maintenance is unlocked.
+// beginMaintenance begins short work. Until db.maintenance is unlocked, everything stays open and nobody else changes the list of parts.
 func (db *DB) beginMaintenance() error {
 	db.maintenance.Lock()
 	if db.closed.Load() {

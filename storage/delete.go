@@ -33,6 +33,11 @@ type tombstone struct {
 	corrections chunk.Corrections
 }
 
+// reaches reports whether the tombstone applies to a part, and overlaps its time range.
+func (s *tombstone) reaches(m block.Meta) bool {
+	return m.Part.Seq <= s.MaxSeq && s.Mint <= m.MaxT && s.Maxt >= m.MinT
+}
+
 // maxTombstones limits how many tombstones each select has to check; cleaning removes them.
 const maxTombstones = 10_000
 
@@ -254,6 +259,8 @@ func (db *DB) addTombstone(ctx context.Context, number uint64, s *tombstone) err
 		if err := db.mark(withCorrections); err != nil {
 			return err
 		}
+		// Corrections do not apply to windows, so the old values would be back.
+		db.abandonIf(samplesCorrected, func(w *longWork) bool { return w.downsamples(s.Mint, s.Maxt) })
 	}
 
 	s.MaxSeq = db.maintenance.nextSeq - 1
@@ -291,25 +298,40 @@ func (db *DB) SetDeleted(number uint64) error {
 // CleanTombstones rewrites the parts that tombstones affect, without the deleted samples, and then removes the tombstones.
 // Matching series that have had no sample since leave the head, so that they no longer count as active.
 func (db *DB) CleanTombstones(ctx context.Context) error {
-	if err := db.beginMaintenance(); err != nil {
-		return err
+	if db.closed.Load() {
+		return ErrClosed
 	}
-	defer db.maintenance.Unlock()
 	stones := db.deletes.all()
 	if len(stones) == 0 {
 		return nil
 	}
-	if err := db.forgetDeleted(ctx, stones); err != nil {
+
+	// A rewrite in progress may be older than the tombstones, so its result must be in the list. Later ones leave their samples out.
+	var parts []*part
+	err := db.withRewriting(ctx, func() error {
+		parts = db.parts.snapshot()
+		return db.forgetDeleted(ctx, stones)
+	})
+	if err != nil {
 		return err
 	}
-	for _, p := range db.parts.snapshot() {
+
+	for _, p := range parts {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := db.cleanPart(ctx, p, stones); err != nil {
+		if !slices.ContainsFunc(stones, func(s *tombstone) bool { return s.reaches(p.Meta()) }) {
+			continue
+		}
+		if err := db.withRewriting(ctx, func() error { return db.cleanPart(ctx, p, stones) }); err != nil {
 			return fmt.Errorf("clean part %s: %w", p.Meta().Part, err)
 		}
 	}
+
+	if err := db.beginMaintenance(); err != nil {
+		return err
+	}
+	defer db.maintenance.Unlock()
 	// Otherwise the old part would be back after a restart.
 	if err := db.dropGone(ctx); err != nil {
 		return err
@@ -336,6 +358,9 @@ func (db *DB) forgetDeleted(ctx context.Context, stones []*tombstone) error {
 }
 
 func (db *DB) cleanPart(ctx context.Context, p *part, stones []*tombstone) error {
+	if !db.parts.contains(p) {
+		return nil
+	}
 	touched, err := db.touched(p, stones)
 	if err != nil || !touched {
 		return err
@@ -344,15 +369,17 @@ func (db *DB) cleanPart(ctx context.Context, p *part, stones []*tombstone) error
 	if err := db.rewriteRoom([]*part{p}, storeMargin); err != nil {
 		return err
 	}
-	_, err = db.rewrite(ctx, []*part{p}, p.Meta().Part)
-	return err
+	if _, err := db.rewrite(ctx, cleanupOf(p)); err != nil {
+		return err
+	}
+	return db.dropInputs(ctx)
 }
 
 // touched reports whether the part may have samples that tombstones hide.
 func (db *DB) touched(p *part, stones []*tombstone) (bool, error) {
 	m := p.Meta()
 	for _, s := range stones {
-		if m.Part.Seq > s.MaxSeq || s.Mint > m.MaxT || s.Maxt < m.MinT {
+		if !s.reaches(m) {
 			continue
 		}
 		sel := everything(m)

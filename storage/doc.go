@@ -54,13 +54,31 @@
 // # Long work
 //
 // Flushes and merges encode series on a quarter of the cores, and one goroutine writes the part. They, checkpoints and replays
-// check for an interruption at each series, row or record, and then leave nothing behind but what a crash would. A merge writes
-// the checkpoints that become due meanwhile.
+// check for an interruption at each series, row or record, and then leave nothing behind but what a crash would.
+//
+// A rewrite replaces parts by one: a seal, a downsampling, a monthly merge, or the removal of deleted, dropped or expired samples.
+// It can take hours, so it holds the maintenance lock only to begin and to install its result. Short work goes on beside it:
+// flushes, checkpoints, deletions, imports, snapshots and retention. Two rules keep removed samples from coming back:
+//
+//   - The result gets its sequence number at the beginning. So tombstones, dropped shards and retired policies that come later
+//     apply to it, as if it had existed since then. Parts that arrive meanwhile are left for the next rewrite.
+//   - Only one rewrite runs at a time, and those records are removed only once no part needs them, including a result that is
+//     being written. Likewise, hidden rows are excised only between rewrites.
+//
+// Where that is not enough, short work abandons the rewrite, and waits until it has stopped and its files are removed:
+//
+//   - Retention or quarantine removes an input.
+//   - Shards are dropped from an input by Holdings that are older than the result.
+//   - Samples that may become windows are corrected.
+//   - The size limit needs a day downsampled, while windows are being rewritten.
+//   - A flush lacks disk space, or less is free than the rewrite must leave. Only this counts as a failure, with a delay.
+//
+// None of these repeats by itself: each removes the cause, or is checked before the next attempt begins.
 //
 // # Locks
 //
-// Locks are taken in this order: DB.maintenance (one flush, checkpoint, seal, deletion or snapshot at a time), DB.reading,
-// DB.barrier, DB.parts.mu, part.use.
+// Locks are taken in this order: DB.rewriting (one piece of long work at a time), DB.maintenance (one piece of short work at a
+// time), DB.reading, DB.barrier, DB.parts.mu, part.use.
 //
 // All exported methods are safe for concurrent use. Call Run once, between Open and Close.
 package storage

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
@@ -211,17 +212,17 @@ func (db *DB) downsamplePolicy(parts []retained, now int64) downsamplePolicy {
 }
 
 // downsampleDue downsamples days and months that are due, until downsampleBudget is used up or one fails.
-func (db *DB) downsampleDue(ctx context.Context, now time.Time) error {
+func (db *DB) downsampleDue(ctx context.Context, now func() time.Time) error {
 	for begin := time.Now(); ; {
 		parts := retainedOf(db.parts.snapshot())
-		f := db.downsamplePolicy(parts, now.UnixMilli())
+		f := db.downsamplePolicy(parts, now().UnixMilli())
 		job, ok := f.next(parts)
 		if !ok {
 			break
 		}
 		if err := db.flushAndDownsample(ctx, job, now); err != nil {
-			if ctx.Err() == nil {
-				db.maintenance.downsampleRetry[job.start] = now.Add(downsampleRetry).UnixMilli()
+			if ctx.Err() == nil && !restartable(err) {
+				db.maintenance.downsampleRetry[job.start] = now().Add(downsampleRetry).UnixMilli()
 			}
 			return err
 		}
@@ -235,12 +236,12 @@ func (db *DB) downsampleDue(ctx context.Context, now time.Time) error {
 }
 
 // flushAndDownsample downsamples a day including its samples in the head, or a month.
-func (db *DB) flushAndDownsample(ctx context.Context, job downsampleJob, now time.Time) error {
+func (db *DB) flushAndDownsample(ctx context.Context, job downsampleJob, now func() time.Time) error {
 	if db.maintenance.raw[job.start].inHead {
-		if err := db.flushLocked(ctx, db.endedBefore(now)); err != nil {
+		if err := db.flushLocked(ctx, db.endedBefore(now())); err != nil {
 			return fmt.Errorf("flush before downsampling: %w", err)
 		}
-		db.observe(now)
+		db.observe(now())
 	}
 	if err := db.downsample(ctx, job); err != nil {
 		return err
@@ -248,13 +249,54 @@ func (db *DB) flushAndDownsample(ctx context.Context, job downsampleJob, now tim
 	if d, ok := db.maintenance.raw[job.start]; ok {
 		db.maintenance.raw[job.start] = rawDay{last: d.last} // Further samples begin a new wait.
 	}
-	db.observe(now)
+	db.observe(now())
 	return nil
 }
 
 // Downsample downsamples all days and months that are due, including their samples in the head. It trusts the clock, and does not
 // wait for more samples. It returns ErrNoWindows while Options.MayFold forbids it.
 func (db *DB) Downsample(ctx context.Context) error {
+	now := time.Now()
+	if err := db.flushDueDays(ctx, now); err != nil {
+		return err
+	}
+
+	var errs []error // An error in one day must not stop the others.
+	skipped, done := map[int64]int64{}, map[downsampleJob]bool{}
+	for ctx.Err() == nil {
+		var job downsampleJob
+		var due bool
+		err := db.withRewriting(ctx, func() error {
+			parts := retainedOf(db.parts.snapshot())
+			f := db.downsamplePolicy(parts, now.UnixMilli())
+			f.retry, f.raw, f.imports, f.onTrial = skipped, nil, nil, false
+			job, due = f.next(parts)
+			if !due {
+				return nil
+			}
+			if done[job] { // Its parts have arrived since. Following an import would never end.
+				skipped[job.start] = math.MaxInt64
+				return nil
+			}
+
+			takesAll := len(db.partsFrom(job.start, job.end)) < block.MaxReplaces
+			err := db.downsample(ctx, job)
+			done[job] = err == nil && takesAll
+			return err
+		})
+		if err != nil {
+			errs = append(errs, err)
+			skipped[job.start] = math.MaxInt64
+		}
+		if !due {
+			return errors.Join(errs...)
+		}
+	}
+	return ctx.Err()
+}
+
+// flushDueDays flushes the head if it has samples of days that are due for downsampling.
+func (db *DB) flushDueDays(ctx context.Context, now time.Time) error {
 	if err := db.beginMaintenance(); err != nil {
 		return err
 	}
@@ -262,27 +304,15 @@ func (db *DB) Downsample(ctx context.Context) error {
 	if !db.mayDownsample() {
 		return ErrNoWindows
 	}
-	now := time.Now()
-	if f := db.downsamplePolicy(nil, now.UnixMilli()); len(f.tiers) > 0 && floor(db.head.OldestSample(), dayMillis) <= f.passed-dayMillis {
-		if err := db.flushLocked(ctx, db.endedBefore(now)); err != nil {
-			return fmt.Errorf("flush before downsampling: %w", err)
-		}
+
+	f := db.downsamplePolicy(nil, now.UnixMilli())
+	if len(f.tiers) == 0 || floor(db.head.OldestSample(), dayMillis) > f.passed-dayMillis {
+		return nil
 	}
-	var errs []error // An error in one day must not stop the others.
-	failed := map[int64]int64{}
-	for ctx.Err() == nil {
-		parts := retainedOf(db.parts.snapshot())
-		f := db.downsamplePolicy(parts, now.UnixMilli())
-		f.retry, f.raw, f.imports, f.onTrial = failed, nil, nil, false
-		job, ok := f.next(parts)
-		if !ok {
-			return errors.Join(errs...)
-		}
-		if err := db.downsample(ctx, job); err != nil {
-			errs, failed[job.start] = append(errs, err), math.MaxInt64
-		}
+	if err := db.flushLocked(ctx, db.endedBefore(now)); err != nil {
+		return fmt.Errorf("flush before downsampling: %w", err)
 	}
-	return ctx.Err()
+	return nil
 }
 
 // downsample replaces the parts of a day or month by one with windows.
@@ -301,7 +331,7 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 		if width = max(width, widths[m.Part.Tier]); m.Part.Tier == keys.Raw {
 			need += m.Bytes / downsampledShare
 		} else {
-			need += m.Bytes
+			need += p.bytes()
 		}
 	}
 	tier, ok := tierOf(job.width)
@@ -319,7 +349,10 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 	}
 	var folded *part
 	if err == nil {
-		folded, err = db.rewriteWith(ctx, old, keys.Part{Tier: tier, Start: job.start}, downsampleTo(job.width, &info.Ignored), rewritten...)
+		folded, err = db.rewrite(ctx, rewriteJob{
+			inputs: old, as: keys.Part{Tier: tier, Start: job.start}, spare: storeMargin,
+			finish: downsampleTo(job.width, &info.Ignored), changed: rewritten,
+		})
 	}
 	if err != nil {
 		return fmt.Errorf("fold %s: %w", info.Day, err)
@@ -336,7 +369,7 @@ func (db *DB) downsample(ctx context.Context, job downsampleJob) error {
 	if f := db.opts.Events.Folded; f != nil {
 		f(info)
 	}
-	return db.dropGone(ctx)
+	return db.dropInputs(ctx)
 }
 
 // downsampleTo is condense for windows of a width. It adds the number of samples that it leaves out to ignored.

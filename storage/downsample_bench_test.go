@@ -38,7 +38,7 @@ func BenchmarkFold(b *testing.B) {
 				go func() {
 					defer close(done)
 					begin := cpuTime()
-					require.NoError(b, db.downsample(context.Background(), downsampleJob{midnight, midnight + dayMillis, windowWidth, true}))
+					require.NoError(b, runJob(context.Background(), db.DB, downsampleJob{midnight, midnight + dayMillis, windowWidth, true}))
 					spent += cpuTime() - begin
 				}()
 				for folding := true; folding; {

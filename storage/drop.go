@@ -68,6 +68,7 @@ func (db *DB) DropShards(ctx context.Context, shards *series.ShardSet, before ui
 	if err := db.storeRoom(); err != nil {
 		return fmt.Errorf("drop shards: %w", err)
 	}
+	db.abandonIf(shardsDropped, func(w *longWork) bool { return w.escapesDrop(before) })
 	if err := db.setDropped(d); err != nil {
 		return err
 	}
@@ -116,12 +117,15 @@ func (db *DB) reclaim(ctx context.Context, now time.Time) error {
 	}
 	var errs []error // An error in one part must not stop the others.
 	for _, p := range all {
-		if p.Hidden() == nil || p.reclaimed {
+		if p.Hidden() == nil || p.reclaimed || !db.parts.contains(p) { // It may have gone during a rewrite that failed.
 			continue
 		}
 		begin, start := time.Now(), floor(p.Meta().Part.Start, dayMillis)
 		settled := perDay[start] == 1 && now.UnixMilli() >= start+dayMillis+db.opts.SealAfter.Milliseconds()
 		info, err := db.reclaimPart(ctx, p, settled)
+		if restartable(err) {
+			return errors.Join(errs...)
+		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("part %s: %w", p.Meta().Part, err))
 		}
@@ -160,7 +164,7 @@ func (db *DB) reclaimPart(ctx context.Context, p *part, settled bool) (info Drop
 		return info, err
 	}
 	before := p.Meta().Bytes
-	successor, err := db.rewrite(ctx, []*part{p}, p.Meta().Part)
+	successor, err := db.rewrite(ctx, cleanupOf(p))
 	if err != nil {
 		return info, err
 	}
@@ -168,7 +172,7 @@ func (db *DB) reclaimPart(ctx context.Context, p *part, settled bool) (info Drop
 		info.Written = successor.Meta().Bytes
 	}
 	info.Freed += before - info.Written
-	return info, db.dropGone(ctx)
+	return info, db.dropInputs(ctx)
 }
 
 // emptied reports whether all samples of the part are hidden.

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"context"
-	"errors"
 	"math"
 	"time"
 )
@@ -59,54 +58,6 @@ func floor(t, unit int64) int64 {
 	return t - r
 }
 
-// Maintain does the maintenance that is due: flush, checkpoint, retention, sealing a day, folding days, freeing the space of
-// dropped shards and expired samples. Run calls it. Errors are reported by Options.Events, and retried at the next call.
-func (db *DB) Maintain(ctx context.Context, now time.Time) {
-	if db.interrupting.Load() || db.beginMaintenance() != nil {
-		return
-	}
-	defer db.maintenance.Unlock()
-	db.background("upgrade the log", db.upgradeLog())
-	db.maintainJournal()
-	s := db.state(now)
-	n := decide(s)
-	if n.flush || now.Sub(db.maintenance.flushedAt) >= settle {
-		db.forgetQuiet(now)
-	}
-	if n.line {
-		db.background("cut", db.drawLine(s.lastEnd()))
-	}
-	flushed := true
-	if n.flush {
-		err := db.flushLocked(ctx, n.before)
-		flushed = err == nil
-		db.background("flush", err)
-		db.maintenance.flushedAt = now
-	} else if n.checkpoint {
-		db.background("checkpoint", db.checkpointLocked(ctx))
-	}
-	db.observe(now)
-	db.background("retention", db.retainLocked(ctx, now))
-	if !flushed { // The day may lack samples, and would soon be sealed again.
-		return
-	}
-	if err := db.sealDue(ctx, now.UnixMilli()); ctx.Err() == nil {
-		db.background("seal", err)
-	}
-	if err := db.downsampleDue(ctx, now); ctx.Err() == nil {
-		db.background("fold", err)
-	}
-	if err := db.dropAppliedCorrections(ctx); ctx.Err() == nil {
-		db.background("reclaim", err)
-	}
-	if err := db.reclaim(ctx, now); ctx.Err() == nil {
-		db.background("reclaim", err)
-	}
-	if err := db.sweep(ctx, now); ctx.Err() == nil {
-		db.background("free expired samples", err)
-	}
-}
-
 // putOffFirstFlush makes a new store take slots that have ended before now as flushed. Who moves to Barograph sends old samples
 // first, which then wait for the end of a slot, or until there are many, as later ones do. A store with series in
 // its log is not new, even without parts: otherwise a node that restarts often would never flush.
@@ -133,17 +84,6 @@ const settle = 10 * time.Minute
 // quiet is the minimum time between two checks, and so the minimum time that a series stays in the head without samples:
 // long enough for a scrape target to return, short enough that churned series are gone within an hour of their flush.
 const quiet = 30 * time.Minute
-
-// background reports the failure of background work. An interruption is none.
-func (db *DB) background(what string, err error) {
-	if err == nil || errors.Is(err, context.Canceled) {
-		return
-	}
-	db.metrics.failures.WithLabelValues(what).Inc()
-	if f := db.opts.Events.Background; f != nil {
-		f(what, err)
-	}
-}
 
 func (db *DB) state(now time.Time) state {
 	ended := db.endedBefore(now)
@@ -175,9 +115,31 @@ func (db *DB) Flush(ctx context.Context) error {
 	return db.flushLocked(ctx, maxTime)
 }
 
-// flushLocked moves the samples before a time from the head into parts, one for each slot, and writes a checkpoint. After a
+// flushLocked is flushOnce, but takes the disk space of a rewrite in progress if it needs that.
+func (db *DB) flushLocked(ctx context.Context, before int64) error {
+	// A flush that did not fit without the rewrite gains nothing from abandoning it, and the rewrite may be what frees space.
+	if db.maintenance.running != nil {
+		if err := db.room(db.maintenance.flushNeeds); err != nil {
+			return err
+		}
+	}
+
+	err := db.flushOnce(ctx, before)
+	if lacksSpace(err) && db.abandonIf(spaceNeeded, (*longWork).writes) {
+		err = db.flushOnce(ctx, before)
+	}
+
+	db.maintenance.flushNeeds = 0
+	if lacksSpace(err) {
+		usage, _ := db.opts.FS.GetDiskUsage(db.dir) // If the disk does not report it, room ignores the result.
+		db.maintenance.flushNeeds = int64(usage.AvailBytes) + 1
+	}
+	return err
+}
+
+// flushOnce moves the samples before a time from the head into parts, one for each slot, and writes a checkpoint. After a
 // crash either all or none of the parts exist; if they do, their marks prevent a replay of their samples.
-func (db *DB) flushLocked(ctx context.Context, before int64) (err error) {
+func (db *DB) flushOnce(ctx context.Context, before int64) (err error) {
 	begin := time.Now()
 	segment, err := db.cut()
 	if err != nil {

@@ -3,8 +3,8 @@ package storage
 import "time"
 
 // A large import adds a part to a day or month with every request. Merging them whenever there are more than overlayParts would
-// rewrite the day again and again, at a cost that grows with the square of its size, while the import waits for the lock. So as
-// long as imports keep arriving, a day is merged only when it has doubled.
+// rewrite the day again and again, at a cost that grows with the square of its size. So as long as
+// imports keep arriving, a day is merged only when it has doubled.
 
 const (
 	// importWait is how long after the last import for a day no more are expected.

@@ -182,29 +182,6 @@ func TestStartKeepsACheckpointThatIsLargerThanTheLog(t *testing.T) {
 	require.Zero(t, checkpointsAfterStart(t, fs, opts))
 }
 
-func TestMergeWritesDueCheckpoints(t *testing.T) {
-	fs := vfs.NewMem()
-	opts := Options{Retention: century, CheckpointBytes: 1}
-	db := run(t, fs, opts)
-	putTwoSlots(t, db.DB, checkpointCheckSeries)
-	require.NoError(t, db.Flush(t.Context()))
-	before := db.maintenance.checkpointed
-
-	refs := define(t, db.DB, checkpointCheckSeries)
-	writeDuringMerge := newTripwire(t.Context(), 10, func() {
-		due := db.wal.Bytes() + db.maintenance.lastCheckpoint
-		for at := time.Now().UnixMilli(); db.wal.Bytes() <= due; at++ {
-			put(t, db.DB, row(refs, at, float64(at)))
-		}
-	})
-	require.NoError(t, db.Seal(writeDuringMerge))
-	require.Greater(t, db.maintenance.checkpointed, before)
-
-	want := readAll(t, db.DB)
-	db.stop()
-	require.Equal(t, want, readAll(t, run(t, fs, opts).DB))
-}
-
 func TestParallelFlushAndSealWriteTheSameParts(t *testing.T) {
 	testenv.Slow(t)
 	const series = 17_000

@@ -136,3 +136,8 @@ func read(db *DB, mint, maxt int64, ms ...*labels.Matcher) (map[string]written, 
 	}
 	return out, set.Close()
 }
+
+// runJob downsamples a day or merges a month, whether or not that is due.
+func runJob(ctx context.Context, db *DB, job downsampleJob) error {
+	return db.withRewriting(ctx, func() error { return db.downsample(ctx, job) })
+}

@@ -2,11 +2,9 @@ package storage
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"runtime"
 	"slices"
-	"time"
 
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -17,76 +15,84 @@ import (
 // them, if any. It may be called concurrently.
 type finisher func(chunk.Series) (chunks, days []chunk.Chunk, err error)
 
-// merge appends the series of all parts to the first builder, without deleted and expired samples, and reports whether there are any.
-// A second builder gets the same as windows of a day. It works on a few series at a time, so its memory is that of the scan and the builders.
-func (db *DB) merge(ctx context.Context, builders []*block.Builder, parts []*part, finish finisher) (any bool, err error) {
-	stones, scanned := db.deletes.all(), make([]*block.Part, len(parts))
-	expired := make([]expiry.History, len(parts))
-	maxSeries := 0
-	for i, p := range parts {
-		maxSeries = max(maxSeries, int(p.Meta().Series))
-		scanned[i], expired[i] = p.Part, db.policies.Load().hiding(p)
+// merge writes the series of several parts into one, without the samples that were deleted or had expired when it was created. It
+// works on a few series at a time, so its memory is that of the scan and the builders.
+type merge struct {
+	db       *DB
+	inputs   []*part
+	stones   []*tombstone
+	expired  []expiry.History // of each input
+	builders []*block.Builder
+	finish   finisher
+}
+
+// newMerge prepares the merge of a job. The caller holds the maintenance lock, which the merge itself does not need.
+func (db *DB) newMerge(job rewriteJob) *merge {
+	m := &merge{db: db, inputs: job.inputs, stones: db.deletes.all(), builders: db.resultBuilders(job), finish: job.finish}
+	if m.finish == nil {
+		m.finish = finisherOf(job.as.Tier)
 	}
-	interrupted := db.interruption(ctx)
-	for _, b := range builders {
+	for _, p := range job.inputs {
+		m.expired = append(m.expired, db.policies.Load().hiding(p))
+	}
+	return m
+}
+
+// run writes the tables of the new part, or nothing if no sample is left. After an error the builders must be discarded.
+func (m *merge) run(interrupted func() error) (builtParts, error) {
+	scanned, maxSeries := make([]*block.Part, len(m.inputs)), 0
+	for i, p := range m.inputs {
+		scanned[i] = p.Part
+		maxSeries = max(maxSeries, int(p.Meta().Series))
+	}
+	for _, b := range m.builders {
 		b.InterruptWith(interrupted)
 	}
-	checkpointIfDue := db.checkpointsDuringMerge(ctx)
 
-	batch := &mergeBatch{db: db, builders: builders, finish: finish, workers: encodingWorkers(maxSeries, runtime.GOMAXPROCS(0))}
+	batch := &mergeBatch{db: m.db, builders: m.builders, finish: m.finish, workers: encodingWorkers(maxSeries, runtime.GOMAXPROCS(0))}
 	var chunks []chunk.Chunk
-	err = block.Scan(db.store, scanned, func(pieces []block.Piece) error {
+	err := block.Scan(m.db.store, scanned, func(pieces []block.Piece) (err error) {
 		if err := interrupted(); err != nil {
 			return err
 		}
-		checkpointIfDue()
+		chunks, err = m.appendVisible(chunks[:0], pieces)
+		if err != nil || len(chunks) == 0 {
+			return err
+		}
 
-		chunks = chunks[:0]
-		for _, piece := range pieces {
-			p := parts[piece.Part]
-			left, err := hideDeleted([]chunk.Series{piece.Series}, p.Meta().Part.Seq, stones)
-			if err == nil {
-				left, err = hideExpired(left, expired[piece.Part])
-			}
-			if err != nil {
-				return db.readError("merge", p, err)
-			}
-			if len(left) > 0 {
-				chunks = append(chunks, left[0].Chunks...)
-			}
-		}
-		if len(chunks) == 0 {
-			return nil
-		}
 		s := pieces[0].Series
 		s.Chunks = chunks
 		slices.SortStableFunc(chunks, func(a, b chunk.Chunk) int { return cmp.Compare(a.MinT, b.MinT) })
 		return batch.add(s)
 	})
 	if failed, ok := errors.AsType[*block.ScanError](err); ok {
-		err = db.readError("merge", parts[failed.Part], failed.Err)
+		err = m.db.readError("merge", m.inputs[failed.Part], failed.Err)
 	}
 	if err == nil {
 		err = batch.write()
 	}
-	return batch.written, err
+	if err != nil || !batch.written {
+		return builtParts{}, err
+	}
+	return m.db.finishParts(m.builders)
 }
 
-// checkpointCheckSeries is the number of merged series between two checks for a checkpoint.
-const checkpointCheckSeries = 1024
-
-// checkpointsDuringMerge returns a function that a merge calls for each series. It writes the checkpoints that become due, since
-// a merge excludes all other maintenance for minutes, and a restart would have to replay all the log of that time.
-func (db *DB) checkpointsDuringMerge(ctx context.Context) func() {
-	var merged int
-	var failure error // It is likely to repeat, so the next attempt waits for the end of the merge.
-	return func() {
-		merged++
-		if merged%checkpointCheckSeries == 0 && failure == nil && decide(db.state(time.Now())).checkpoint {
-			failure = db.checkpointLocked(ctx)
-			db.background("checkpoint", failure)
+// appendVisible appends the chunks of the pieces of a series, without deleted and expired samples.
+func (m *merge) appendVisible(dst []chunk.Chunk, pieces []block.Piece) ([]chunk.Chunk, error) {
+	for _, piece := range pieces {
+		p := m.inputs[piece.Part]
+		left, err := hideDeleted([]chunk.Series{piece.Series}, p.Meta().Part.Seq, m.stones)
+		if err == nil {
+			left, err = hideExpired(left, m.expired[piece.Part])
+		}
+		if err != nil {
+			return nil, m.db.readError("merge", p, err)
+		}
+		if len(left) > 0 {
+			dst = append(dst, left[0].Chunks...)
 		}
 	}
+	return dst, nil
 }
 
 // sealedSamples is the size up to which short chunks are joined. Longer chunks save at most 2 % of space, and a read of one

@@ -103,7 +103,7 @@ func (l mergeLoad) merge(tb testing.TB, db *DB) block.Meta {
 	if l.tier == keys.Raw {
 		require.NoError(tb, db.Seal(tb.Context()))
 	} else {
-		require.NoError(tb, db.downsample(tb.Context(), downsampleJob{monthOf(midnight), monthEnd(midnight), windowWidth, false}))
+		require.NoError(tb, runJob(tb.Context(), db, downsampleJob{monthOf(midnight), monthEnd(midnight), windowWidth, false}))
 	}
 	parts := db.parts.snapshot()
 	require.Len(tb, parts, 1)

@@ -25,6 +25,7 @@ type metrics struct {
 	foldTime     prometheus.Histogram
 	foldedBytes  *prometheus.CounterVec
 	ignored      prometheus.Counter
+	abandoned    *prometheus.CounterVec
 	failures     *prometheus.CounterVec
 
 	dropped, droppedBytes, rewrittenBytes prometheus.Counter
@@ -32,7 +33,7 @@ type metrics struct {
 
 func newMetrics(reg prometheus.Registerer) *metrics {
 	f := promauto.With(reg)
-	return &metrics{
+	m := &metrics{
 		reg: reg,
 		refused: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_storage_refused_writes_total",
@@ -121,11 +122,19 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "barograph_storage_dropped_rewritten_bytes_total",
 			Help: "Size of the parts rewritten to reclaim the space of dropped shards.",
 		}),
+		abandoned: f.NewCounterVec(prometheus.CounterOpts{
+			Name: "barograph_storage_abandoned_rewrites_total",
+			Help: "Seals, downsamplings, merges and cleanups that gave way to other work and must begin again.",
+		}, []string{"reason"}),
 		failures: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_storage_background_failures_total",
 			Help: "Background tasks that failed and are retried: flushes, checkpoints, seals, downsampling (fold), drops and reclaims.",
 		}, []string{"what"}),
 	}
+	for _, reason := range []abandonReason{inputRemoved, shardsDropped, samplesCorrected, sizeExceeded, spaceNeeded} {
+		m.abandoned.WithLabelValues(string(reason))
+	}
+	return m
 }
 
 func (m *metrics) sealed(i SealInfo) {

@@ -69,6 +69,8 @@ func (l *partList) snapshot() []*part {
 	return l.mu.parts
 }
 
+func (l *partList) contains(p *part) bool { return slices.Contains(l.snapshot(), p) }
+
 func (l *partList) add(ps ...*part) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -64,6 +64,7 @@ func (db *DB) SetAside(name string) error {
 	defer db.maintenance.Unlock()
 	for _, p := range db.parts.snapshot() {
 		if p.Meta().Part.String() == name {
+			db.abandonReaderOf(p)
 			end := db.beginRewrite(p.span())
 			db.quarantinePart(p)
 			db.parts.replace([]*part{p}, nil)

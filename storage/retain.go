@@ -89,12 +89,15 @@ func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
 	}
 	excess := oversize(list, db.retention.Load().Bytes)
 	folding := db.downsamplePolicy(list, now.UnixMilli())
-	if job, ok := folding.next(list); ok && job.samples {
-		excess = 0 // Folding frees space and loses less.
+	if job, ok := folding.next(list); ok && job.samples && excess > 0 {
+		// Downsampling frees space and loses less. It can wait for the rewrite of a day, but not for that of a month.
+		excess = 0
+		db.abandonIf(sizeExceeded, (*longWork).rewritesOnlyWindows)
 	}
 	// A part that is only removed from the list would be back after a restart, so each is deleted at once.
 	for _, i := range db.allowed(list, expired(list, before, excess)) {
 		p := parts[i]
+		db.abandonReaderOf(p)
 		db.keptFrom.Store(max(db.keptFrom.Load(), p.Meta().MaxT+1))
 		db.supersede([]*part{p}, nil)
 		if err := db.dropGone(ctx); err != nil {
@@ -181,11 +184,18 @@ func (db *DB) supersede(old []*part, successor *part) {
 // are deleted. After an error the rest is left for the next call.
 func (db *DB) dropGone(ctx context.Context) error {
 	for len(db.maintenance.gone) > 0 {
-		if err := block.Drop(ctx, db.store, db.maintenance.gone[0]); err != nil {
+		if err := db.dropFirstGone(ctx); err != nil {
 			return err
 		}
-		db.maintenance.gone = db.maintenance.gone[1:]
 	}
 	db.logRewrites()
+	return nil
+}
+
+func (db *DB) dropFirstGone(ctx context.Context) error {
+	if err := block.Drop(ctx, db.store, db.maintenance.gone[0]); err != nil {
+		return err
+	}
+	db.maintenance.gone = db.maintenance.gone[1:]
 	return nil
 }

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/keys"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 const dayMillis = int64(24 * time.Hour / time.Millisecond)
@@ -118,7 +116,7 @@ func (db *DB) sealDue(ctx context.Context, now int64) error {
 
 // retryLater returns the result of sealing a day, and delays the next attempt if that has failed.
 func (db *DB) retryLater(ctx context.Context, start, now int64, err error) error {
-	if err != nil && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil && !restartable(err) {
 		w := db.maintenance.waits[start]
 		w.retry = now + sealRetry.Milliseconds()
 		db.maintenance.waits[start] = w
@@ -128,27 +126,42 @@ func (db *DB) retryLater(ctx context.Context, start, now int64, err error) error
 
 // Seal seals every day that has ended, including its samples in the head.
 func (db *DB) Seal(ctx context.Context) error {
-	if err := db.beginMaintenance(); err != nil {
-		return err
-	}
-	defer db.maintenance.Unlock()
 	now := time.Now().UnixMilli()
 	today := floor(now, dayMillis)
-	if db.head.OldestSample() < today {
-		if err := db.flushLocked(ctx, today); err != nil {
-			return fmt.Errorf("flush before seal: %w", err)
+	var days []day
+	err := db.withRewriting(ctx, func() error {
+		if db.head.OldestSample() < today {
+			if err := db.flushLocked(ctx, today); err != nil {
+				return fmt.Errorf("flush before seal: %w", err)
+			}
 		}
+		days = db.days(now)
+		return nil
+	})
+	if err != nil {
+		return err
 	}
+
 	var errs []error // An error in one day must not stop the others.
-	for _, d := range db.days(now) {
+	for _, d := range days {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		if d.parts > 1 && d.start < today {
-			errs = append(errs, db.mergeDay(ctx, d))
+			errs = append(errs, db.withRewriting(ctx, func() error { return db.sealDay(ctx, d.start) }))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// sealDay merges the parts that a day has now, if they are still several.
+func (db *DB) sealDay(ctx context.Context, start int64) error {
+	for _, d := range db.days(time.Now().UnixMilli()) {
+		if d.start == start && d.parts > 1 {
+			return db.mergeDay(ctx, d)
+		}
+	}
+	return nil
 }
 
 // mergeDay merges the parts of a day: a day that was folded stays so.
@@ -170,7 +183,7 @@ func (db *DB) sealParts(ctx context.Context, start int64, old []*part) error {
 	err := db.rewriteRoom(old, db.reserve())
 	var sealed *part
 	if err == nil {
-		sealed, err = db.rewrite(ctx, old, keys.Part{Tier: keys.Raw, Start: start})
+		sealed, err = db.rewrite(ctx, rewriteJob{inputs: old, as: keys.Part{Tier: keys.Raw, Start: start}, spare: db.reserve()})
 	}
 	if err != nil {
 		return fmt.Errorf("seal %s: %w", info.Day, err)
@@ -186,7 +199,7 @@ func (db *DB) sealParts(ctx context.Context, start int64, old []*part) error {
 	if f := db.opts.Events.Sealed; f != nil {
 		f(info)
 	}
-	return db.dropGone(ctx)
+	return db.dropInputs(ctx)
 }
 
 // partsFrom returns the parts that start in a range, as many as one can replace.
@@ -197,100 +210,4 @@ func (db *DB) partsFrom(start, end int64) (parts []*part) {
 		}
 	}
 	return parts
-}
-
-// rewrite replaces parts by one, whose number it assigns, with the same samples, without deleted ones and duplicates. It returns nil if no sample is
-// left. The new part names the old ones, so that after a crash either they or it count: see dropReplaced. The old parts are
-// still on disk when rewrite returns; dropGone deletes them.
-func (db *DB) rewrite(ctx context.Context, old []*part, as keys.Part) (*part, error) {
-	return db.rewriteWith(ctx, old, as, finisherOf(as.Tier))
-}
-
-func finisherOf(tier keys.Tier) finisher {
-	if tier == keys.Raw {
-		return condense
-	}
-	return downsampleTo(widths[tier], new(int64))
-}
-
-// rewriteWith is rewrite with a finisher, which must suit the tier of the new part.
-// changed has the times in which selections will have other results.
-func (db *DB) rewriteWith(ctx context.Context, old []*part, as keys.Part, finish finisher, changed ...series.Span) (*part, error) {
-	if err := db.settleLog(ctx, old); err != nil {
-		return nil, err
-	}
-	as.Seq = db.maintenance.nextSeq
-	m := block.Meta{Part: as, ShardBits: db.ShardBits()}
-	db.maintenance.nextSeq++
-	for _, p := range old {
-		m.Replaces = append(m.Replaces, p.Meta().Part)
-		// The log does not need their marks any more. The last mark is kept so that segment numbers keep growing.
-		if p.Meta().FlushedSegment >= m.FlushedSegment {
-			m.FlushedBefore, m.FlushedSegment = p.Meta().FlushedBefore, p.Meta().FlushedSegment
-		}
-	}
-	slices.SortFunc(m.Replaces, keys.Compare)
-	builders := []*block.Builder{db.newBuilder(m)}
-	if as.Tier != keys.Raw {
-		builders = append(builders, db.newBuilder(block.Meta{Part: daysOf(as), ShardBits: m.ShardBits}))
-	}
-	any, err := db.merge(ctx, builders, old, finish)
-	if err != nil || !any {
-		discard(builders)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if len(changed) > 0 { // Not before the merge, since an open entry holds back the stamps of readers.
-		end := db.beginRewrite(changed...)
-		defer end()
-	}
-	var successor *part
-	if any {
-		_, parts, err := db.ingest(ctx, builders)
-		if err != nil {
-			return nil, err
-		}
-		successor = parts[0]
-	}
-	db.supersede(old, successor)
-	return successor, nil
-}
-
-// settleLog ensures that the log has no samples that are in these parts, so that no replay needs their marks.
-func (db *DB) settleLog(ctx context.Context, parts []*part) error {
-	for _, p := range parts {
-		if p.Meta().FlushedSegment > db.maintenance.checkpointed {
-			return db.checkpointLocked(ctx)
-		}
-	}
-	return nil
-}
-
-// rewriteRoom returns an error if rewriting parts could leave less than spare bytes free.
-func (db *DB) rewriteRoom(old []*part, spare int64) error {
-	need := spare
-	for _, p := range old {
-		need += p.Meta().Bytes
-	}
-	return db.room(need)
-}
-
-// dropReplaced deletes parts that others have replaced but a crash left on disk, and returns the valid ones. Older parts are
-// deleted first: such a part may be the only one that says that an even older one is replaced.
-func (db *DB) dropReplaced(ctx context.Context, metas []block.Meta) ([]block.Meta, error) {
-	replaced := map[keys.Part]bool{}
-	for _, m := range metas {
-		for _, p := range m.Replaces {
-			replaced[p] = true
-		}
-	}
-	gone := func(m block.Meta) bool { return replaced[m.Part] }
-	for _, m := range metas {
-		if gone(m) {
-			db.maintenance.gone = append(db.maintenance.gone, m.Part)
-		}
-	}
-	slices.SortFunc(db.maintenance.gone, func(a, b keys.Part) int { return cmp.Compare(a.Seq, b.Seq) })
-	return slices.DeleteFunc(metas, gone), db.dropGone(ctx)
 }

@@ -1,7 +1,11 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
+	"syscall"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/barograph-db/barograph/storage/diskfull"
 )
@@ -63,4 +67,9 @@ func (db *DB) room(need int64) error {
 		return nil
 	}
 	return fmt.Errorf("%w: %d bytes are free, %d are needed", ErrFull, usage.AvailBytes, need)
+}
+
+// lacksSpace reports whether an error is due to a full disk.
+func lacksSpace(err error) bool {
+	return errors.Is(err, ErrFull) || vfs.IsNoSpaceError(err) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }

@@ -22,60 +22,78 @@ func (db *DB) MayPackStarts() bool {
 // PackStarts rewrites the parts with floats whose start timestamps are not packed. Where a day is downsampled already, that
 // downsamples them too. It returns ErrNoWindows while Options.MayPackStarts forbids it.
 func (db *DB) PackStarts(ctx context.Context) error {
+	if db.closed.Load() {
+		return ErrClosed
+	}
 	if !db.MayPackStarts() {
 		return ErrNoWindows
 	}
+
+	// Parts that are flushed or backfilled from now on are packed, but a merge may move the samples of an old part to a new one.
 	done := map[*part]bool{}
-	for { // Other maintenance takes its turn between two parts.
-		if more, err := db.packNextPart(ctx, done); err != nil || !more {
+	for _, listed := range db.parts.snapshot() {
+		err := db.withRewriting(ctx, func() error {
+			p := listed.acquire()
+			if p == nil {
+				return nil
+			}
+			p.release() // The maintenance lock keeps it.
+			if done[p] || !db.parts.contains(p) {
+				return nil
+			}
+
+			packed, err := db.packPart(ctx, p)
+			done[packed] = true
 			return err
+		})
+		if err != nil {
+			return fmt.Errorf("pack start timestamps: %w", err)
 		}
 	}
+	return nil
 }
 
-// packNextPart packs a part that is not done, and reports whether there was one.
-func (db *DB) packNextPart(ctx context.Context, done map[*part]bool) (bool, error) {
-	if err := db.beginMaintenance(); err != nil {
-		return false, err
+// packPart rewrites a part if it has unpacked start timestamps, and returns the part that has its samples then.
+func (db *DB) packPart(ctx context.Context, p *part) (*part, error) {
+	found, err := db.hasUnpacked(ctx, p)
+	if err != nil {
+		return nil, err
 	}
-	defer db.maintenance.Unlock()
-	parts := db.parts.snapshot()
-	i := slices.IndexFunc(parts, func(p *part) bool { return !done[p] })
-	if i < 0 {
-		return false, nil
+	if !found {
+		return p, nil
 	}
-	old, meta := parts[i:i+1], parts[i].Meta()
-	done[old[0]] = true
-	if found, err := db.hasUnpacked(ctx, old[0]); err != nil || !found {
-		return true, err
-	}
+
+	old, meta := []*part{p}, p.Meta()
 	if err := errors.Join(db.rewriteRoom(old, db.reserve()), db.mark(withStarts)); err != nil {
-		return false, fmt.Errorf("pack start timestamps: %w", err)
+		return nil, err
 	}
 	times := chunk.Interval{MinT: meta.MinT, MaxT: meta.MaxT}.Widen(widths[meta.Part.Tier])
 	changed := series.Span{Mint: times.MinT, Maxt: times.MaxT}
 	finish := finisherOf(meta.Part.Tier)
-	packed, err := db.rewriteWith(ctx, old, meta.Part, func(s chunk.Series) (_, _ []chunk.Chunk, err error) {
+	pack := func(s chunk.Series) (_, _ []chunk.Chunk, err error) {
 		if s.Chunks, err = chunk.PackStarts(s.Chunks); err != nil {
 			return nil, nil, err
 		}
 		return finish(s)
-	}, changed)
-	if err != nil {
-		return false, fmt.Errorf("pack start timestamps: %w", err)
 	}
-	done[packed] = true
+
+	packed, err := db.rewrite(ctx, rewriteJob{inputs: old, as: meta.Part, spare: db.reserve(), finish: pack, changed: []series.Span{changed}})
+	if err != nil {
+		return nil, err
+	}
 	db.changes.Add(changed)
-	return true, db.dropGone(ctx)
+	return packed, db.dropInputs(ctx)
 }
 
 func (db *DB) hasUnpacked(ctx context.Context, p *part) (bool, error) {
 	found := errors.New("found")
-	err := block.Scan(db.store, []*block.Part{p.Part}, func(pieces []block.Piece) error {
-		if slices.ContainsFunc(pieces[0].Series.Chunks, chunk.Chunk.Unpacked) {
-			return found
-		}
-		return ctx.Err()
+	err := db.runUnlocked(ctx, &longWork{inputs: []*part{p}}, func(interrupted func() error) error {
+		return block.Scan(db.store, []*block.Part{p.Part}, func(pieces []block.Piece) error {
+			if slices.ContainsFunc(pieces[0].Series.Chunks, chunk.Chunk.Unpacked) {
+				return found
+			}
+			return interrupted()
+		})
 	})
 	if errors.Is(err, found) {
 		return true, nil

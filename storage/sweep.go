@@ -56,9 +56,15 @@ func (db *DB) sweep(ctx context.Context, now time.Time) error {
 	for _, p := range db.parts.snapshot() {
 		begin := time.Now()
 		rewritten, err := db.sweepPart(ctx, p, ps)
+		if restartable(err) {
+			return errors.Join(errs...)
+		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("part %s: %w", p.Meta().Part, err))
 			round = time.Now()
+		}
+		if db.policies.Load() != ps { // The next round begins again with the new rules.
+			return errors.Join(errs...)
 		}
 		if rewritten || time.Since(round) >= sweepBudget {
 			db.maintenance.sweepAt = now.Add(reclaimPause * time.Since(begin))
@@ -81,27 +87,36 @@ func (db *DB) sweepPart(ctx context.Context, p *part, ps *policies) (rewritten b
 	if s := p.swept.Load(); s != nil && s.stage == stage {
 		return false, nil
 	}
-	h := ps.reaching(m)
-	past, err := db.latestCutoff(ctx, p, h.Past(), m.MinT)
-	if err != nil {
-		return false, err
+	if !db.parts.contains(p) { // It has gone while an earlier part was inspected.
+		return false, nil
 	}
-	if past <= m.MinT {
-		current, err := db.latestCutoff(ctx, p, h[len(h.Past()):], m.MaxT)
+
+	// An inspection reads the labels of all series that the rules match.
+	h := ps.reaching(m)
+	past, current := int64(expiry.Never), int64(expiry.Never)
+	if len(h) > 0 {
+		err = db.runUnlocked(ctx, &longWork{inputs: []*part{p}}, func(interrupted func() error) (err error) {
+			past, err = db.latestCutoff(interrupted, p, h.Past(), m.MinT)
+			if err == nil && past <= m.MinT {
+				current, err = db.latestCutoff(interrupted, p, h[len(h.Past()):], m.MaxT)
+			}
+			return err
+		})
 		if err != nil {
 			return false, err
 		}
-		if current <= m.MaxT {
-			p.swept.Store(&inspection{stage: stage, clean: current <= m.MinT})
-			return false, nil
-		}
 	}
+	if past <= m.MinT && current <= m.MaxT {
+		p.swept.Store(&inspection{stage: stage, clean: current <= m.MinT})
+		return false, nil
+	}
+
 	// This frees space, so it may use the reserve.
 	if err := db.rewriteRoom([]*part{p}, storeMargin); err != nil {
 		return false, err
 	}
 	freed := p.bytes()
-	successor, err := db.rewrite(ctx, []*part{p}, m.Part)
+	successor, err := db.rewrite(ctx, cleanupOf(p))
 	if err != nil {
 		return false, err
 	}
@@ -109,15 +124,15 @@ func (db *DB) sweepPart(ctx context.Context, p *part, ps *policies) (rewritten b
 		freed -= successor.bytes()
 	}
 	db.metrics.expiredBytes.Add(float64(max(freed, 0)))
-	return true, db.dropGone(ctx)
+	return true, db.dropInputs(ctx)
 }
 
 // latestCutoff returns the latest cutoff of the series in a part, if that is after its first sample. It stops at one that is
 // after enough.
-func (db *DB) latestCutoff(ctx context.Context, p *part, h expiry.History, enough int64) (int64, error) {
+func (db *DB) latestCutoff(interrupted func() error, p *part, h expiry.History, enough int64) (int64, error) {
 	m, latest := p.Meta(), int64(expiry.Never)
 	sel := everything(m)
-	sel.SkipChunks, sel.Take = true, func(int64) error { return ctx.Err() }
+	sel.SkipChunks, sel.Take = true, func(int64) error { return interrupted() }
 	pieces := slices.Collect(piecesOf(nil, min(uint8(mathbits.Len64(uint64(m.Series/countRun))), maxPieces)))
 	for _, policy := range h {
 		for i, rule := range policy.Rules {

@@ -1,0 +1,95 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// Maintain does the maintenance that is due: flush, checkpoint, retention, sealing a day, folding days, freeing the space of
+// dropped shards and expired samples. It first waits for a rewrite in progress. Run does the same on a schedule. Errors are reported
+// by Options.Events, and retried at the next call.
+func (db *DB) Maintain(ctx context.Context, now time.Time) {
+	db.maintainAll(ctx, func() time.Time { return now })
+}
+
+// maintainAll is Maintain with a clock, since hours may pass between its steps.
+func (db *DB) maintainAll(ctx context.Context, now func() time.Time) {
+	if db.interrupting.Load() {
+		return
+	}
+	report := func(what string, err error) {
+		if ctx.Err() == nil {
+			db.background(what, err)
+		}
+	}
+
+	// This fails only if ctx has ended or the DB is closed.
+	_ = db.withRewriting(ctx, func() error {
+		if flushed := db.maintainShort(ctx, now()); !flushed {
+			return nil // The day may lack samples, and would soon be sealed again.
+		}
+		report("seal", db.sealDue(ctx, now().UnixMilli()))
+		report("fold", db.downsampleDue(ctx, now))
+		report("reclaim", db.dropAppliedCorrections(ctx))
+		report("reclaim", db.reclaim(ctx, now()))
+		report("free expired samples", db.sweep(ctx, now()))
+		return nil
+	})
+}
+
+// maintainBesideRewrite does the short work that is due while maintainAll is busy with long work, or waits for it.
+func (db *DB) maintainBesideRewrite(ctx context.Context) {
+	if !db.rewriting.locked() || db.interrupting.Load() || db.beginMaintenance() != nil {
+		return
+	}
+	defer db.maintenance.Unlock()
+
+	// Both have the same interval, so maintainAll may just have done it.
+	if time.Since(db.maintenance.maintainedAt) >= maintainInterval/2 {
+		db.maintainShort(ctx, time.Now())
+	}
+}
+
+// maintainShort does the short work that is due. It returns false if a flush has failed.
+func (db *DB) maintainShort(ctx context.Context, now time.Time) (flushed bool) {
+	db.maintenance.maintainedAt = time.Now()
+	// Flushes and imports may have taken the space that a rewrite had counted on.
+	db.abandonIf(spaceNeeded, func(w *longWork) bool { return db.room(w.spare) != nil })
+	db.background("upgrade the log", db.upgradeLog())
+	db.maintainJournal()
+
+	s := db.state(now)
+	n := decide(s)
+	if n.flush || now.Sub(db.maintenance.flushedAt) >= settle {
+		db.forgetQuiet(now)
+	}
+	if n.line {
+		db.background("cut", db.drawLine(s.lastEnd()))
+	}
+
+	flushed = true
+	if n.flush {
+		err := db.flushLocked(ctx, n.before)
+		flushed = err == nil
+		db.background("flush", err)
+		db.maintenance.flushedAt = now
+	} else if n.checkpoint {
+		db.background("checkpoint", db.checkpointLocked(ctx))
+	}
+
+	db.observe(now)
+	db.background("retention", db.retainLocked(ctx, now))
+	return flushed
+}
+
+// background reports the failure of background work. An interruption is none, and neither is a rewrite that has to begin again.
+func (db *DB) background(what string, err error) {
+	if err == nil || errors.Is(err, context.Canceled) || restartable(err) {
+		return
+	}
+	db.metrics.failures.WithLabelValues(what).Inc()
+	if f := db.opts.Events.Background; f != nil {
+		f(what, err)
+	}
+}
