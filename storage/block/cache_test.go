@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/series"
@@ -56,6 +57,7 @@ func TestConcurrentSelects(t *testing.T) {
 				for i := range 5 {
 					sel := everything
 					sel.SkipChunks = (i+g)%2 == 0
+					sel.Matchers = []*labels.Matcher{labels.MustNewMatcher(labels.MatchNotEqual, "__name__", "")}
 					got, err := p.Select(db, sel)
 					if err != nil || len(got) != len(m) {
 						t.Error(len(got), err)

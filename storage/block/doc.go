@@ -74,7 +74,8 @@
 // All parts have the same order of series, so Scan merges any number of them one series at a time, and Builder.Append writes the
 // result in batches. An index that outgrows its share of memory is sorted externally, through scratch tables (see run). So the
 // memory of a merge does not follow the size of a shard or the number of series. What remains is a few bits for each series, and a
-// buffer for each scratch table.
+// buffer for each scratch table. Symbols that exceed their memory are loaded for one batch of series after the other (see
+// preloader), and so are those of the bulk selections of copies.
 //
 // # Cache
 //

@@ -39,3 +39,30 @@ func (p *Part) EstimateBytes(r pebble.Reader, sel series.Selector) (int64, error
 	share := float64(min(m.MaxT, sel.Maxt)-max(m.MinT, sel.Mint)+1) / float64(m.MaxT-m.MinT+1)
 	return int64(float64(matches) * perSeries * share), nil
 }
+
+// EstimateShards calls visit for each shard that is not hidden, with its first fingerprint, and about how much memory a bulk
+// selection of all its series would take. It reads only the header.
+func (p *Part) EstimateShards(r pebble.Reader, visit func(first series.Fingerprint, bytes int64)) error {
+	h, err := p.header(r)
+	if err != nil {
+		return err
+	}
+
+	// The memory besides chunk rows. A selection describes each series and chunk twice, since it joins those of all parts.
+	const (
+		labelBytes      = 32
+		samplesPerChunk = 480
+	)
+	chunks := h.Series + h.Samples/samplesPerChunk
+	total := h.ChunkBytes + int64(h.labels)*labelBytes + 2*(h.Series*entryBytes+chunks*chunkBytes)
+	perSeries := total / max(h.Series, 1)
+
+	hidden := p.Hidden()
+	for i, shard := range h.shards {
+		if hidden == nil || !hidden.Contains(shard) {
+			first, _ := shard.Fingerprints(h.ShardBits)
+			visit(first, int64(h.starts[i+1]-h.starts[i])*perSeries)
+		}
+	}
+	return nil
+}

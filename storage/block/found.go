@@ -34,6 +34,9 @@ const foundSection keys.Section = 0xfe
 
 // find returns the series from the cache, or searches for them.
 func (s *selection) find() error {
+	if s.isBulk() {
+		return s.search()
+	}
 	if s.sel.SkipChunks && s.sel.Limit > 0 {
 		return s.search() // The search stops at the limit.
 	}

@@ -3,7 +3,6 @@ package block
 import (
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -13,9 +12,7 @@ type labelReader struct {
 	part    *Part
 	reader  pebble.Reader
 	take    func(bytes int64) error // may be nil
-	symbols []*symbolBlock          // blocks read so far
-	// keep, unless it is nil, makes the reader bypass the cache, and says which blocks stay in symbols.
-	keep func(bytes int64) bool
+	symbols []*symbolBlock          // blocks read so far, or what a preloader has kept of them
 
 	rows  rowDecoder
 	block []byte // current block
@@ -33,6 +30,14 @@ func newLabelReader(p *Part, r pebble.Reader, h *header) *labelReader {
 // labels returns the labels of the series with this ordinal, whose label row is in block. Ordinals must ascend. The result
 // is valid until the next call.
 func (l *labelReader) labels(block []byte, ordinal uint32) (series.Labels, error) {
+	if err := l.seek(block, ordinal); err != nil {
+		return nil, err
+	}
+	return l.spell()
+}
+
+// seek decodes the label row of an ordinal.
+func (l *labelReader) seek(block []byte, ordinal uint32) error {
 	if first := ordinal - ordinal%rowsPerBlock; l.block == nil || l.next <= first {
 		l.block, l.next = block, first
 		l.rows.reset(block)
@@ -40,10 +45,10 @@ func (l *labelReader) labels(block []byte, ordinal uint32) (series.Labels, error
 	}
 	for ; l.next <= ordinal; l.next++ {
 		if err := l.rows.next(); err != nil {
-			return nil, l.part.readError("labels", err)
+			return l.part.readError("labels", err)
 		}
 	}
-	return l.spell()
+	return nil
 }
 
 // spell writes the current row as label bytes, keeping the labels that equal the previous ones.
@@ -80,11 +85,7 @@ func (l *labelReader) symbol(ref uint32) (string, error) {
 	b := l.symbols[n]
 	if b == nil {
 		var err error
-		if l.keep != nil {
-			b, err = readBlock(l.part, l.reader, keys.Symbols, n, "symbols", decodeSymbols)
-		} else {
-			b, err = l.part.symbolBlock(l.reader, n)
-		}
+		b, err = l.part.symbolBlock(l.reader, n)
 		if err != nil {
 			return "", err
 		}
@@ -93,11 +94,17 @@ func (l *labelReader) symbol(ref uint32) (string, error) {
 				return "", err
 			}
 		}
-		if l.keep == nil || l.keep(b.size()) {
-			l.symbols[n] = b
-		}
+		l.symbols[n] = b
 	}
-	s, ok := b.at(ref % symbolsPerBlock)
+
+	i := ref % symbolsPerBlock
+	if b.mask != nil {
+		if !b.mask.has(i) {
+			return "", l.part.readError("labels", decodeErrorf("symbol %d was not in the row when it was first read", ref))
+		}
+		i = b.mask.rank(i)
+	}
+	s, ok := b.at(i)
 	if !ok {
 		return "", l.part.readError("labels", decodeErrorf("there is no symbol %d", ref))
 	}

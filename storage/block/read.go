@@ -10,6 +10,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/keys"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 const (
@@ -23,11 +24,6 @@ const (
 
 // readLabels reads the labels of the picks, and keeps only those in the requested shards; with SkipChunks up to the limit.
 func (s *selection) readLabels() error {
-	rows, err := s.part.blocks(s.reader, keys.Labels)
-	if err != nil {
-		return err
-	}
-	defer rows.close()
 	shards, limit := s.sel.Shards, len(s.picks)
 	if shards != nil && shards.Bits <= s.header.ShardBits {
 		shards = nil // The ordinals already decided.
@@ -39,42 +35,39 @@ func (s *selection) readLabels() error {
 		return err
 	}
 	s.result = make([]chunk.Series, 0, limit)
-	text, kept := newLabelReader(s.part, s.reader, s.header), arena[byte]{take: s.take}
-	text.take = s.take
+	kept := arena[byte]{take: s.take}
 	kept.expect(limit * 128)
+
 	shard := 0
-	for i := 0; i < len(s.picks) && len(s.result) < limit; i++ {
-		if i%checkEvery == 0 {
-			if err := s.take(0); err != nil {
-				return err
-			}
-		}
-		p := s.picks[i]
+	err := s.eachLabels(s.picks, func(p pick, ls series.Labels) (bool, error) {
 		for p.ordinal >= s.header.starts[shard+1] {
 			shard++
 		}
-		row, err := rows.at(p.ordinal / rowsPerBlock)
-		if err != nil {
-			return err
-		}
-		ls, err := text.labels(row, p.ordinal)
-		if err != nil {
-			return err
-		}
 		fingerprint := ls.Fingerprint()
-		if fingerprint.Shard(s.header.ShardBits) != s.header.shards[shard] {
-			return s.part.readError("labels", decodeErrorf("series %d is in the wrong shard", p.ordinal))
+		if err := s.checkShard(p, fingerprint, s.header.shards[shard]); err != nil {
+			return false, err
 		}
 		if !shards.Has(fingerprint) {
-			continue
+			return true, nil
 		}
-		if ls, err = kept.clone(ls); err != nil {
-			return err
+
+		own, err := kept.clone(ls)
+		if err != nil {
+			return false, err
 		}
 		s.picks[len(s.result)] = p
-		s.result = append(s.result, chunk.Series{Fingerprint: fingerprint, Labels: ls})
-	}
+		s.result = append(s.result, chunk.Series{Fingerprint: fingerprint, Labels: own})
+		return len(s.result) < limit, nil
+	})
 	s.picks = s.picks[:len(s.result)]
+	return err
+}
+
+// checkShard returns an error unless the fingerprint of a pick belongs to the shard in which the part has it.
+func (s *selection) checkShard(p pick, fingerprint series.Fingerprint, shard series.Shard) error {
+	if fingerprint.Shard(s.header.ShardBits) != shard {
+		return s.part.readError("labels", decodeErrorf("series %d is in the wrong shard", p.ordinal))
+	}
 	return nil
 }
 
@@ -107,7 +100,7 @@ func (s *selection) readChunks() error {
 		p := s.picks[i]
 		if i == end {
 			end = s.near(i)
-			apart = end-i <= few
+			apart = end-i <= few && !s.isBulk()
 		}
 		row, err := s.chunkRow(rows, p.ordinal, apart)
 		if err != nil {

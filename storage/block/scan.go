@@ -17,9 +17,9 @@ const (
 	// scanAheadBytes is how much a scan reads ahead in all parts together, and maxPartAheadBytes how much in one of them.
 	scanAheadBytes    = 8 << 20
 	maxPartAheadBytes = 256 << 10
-	// scanIndexBytes limits the blocks of symbols and timestamps that a scan keeps. That is enough for about four million
-	// label values in all parts together. Further blocks are read whenever they are needed: a scan uses all blocks about equally
-	// often, so replacing one would gain nothing.
+	// scanIndexBytes limits the symbols and the blocks of timestamps that a scan keeps. Symbols get up to three quarters, and are
+	// loaded in batches beyond that. Further blocks of timestamps are read whenever they are needed: a scan uses all of them about
+	// equally often, so replacing one would gain nothing.
 	scanIndexBytes = 128 << 20
 )
 
@@ -73,9 +73,10 @@ func (s *scan) run(parts []*Part, visit func([]Piece) error) error {
 			scan: s, index: i, part: p, header: h, hidden: p.Hidden(),
 			text: newLabelReader(p, s.reader, h), times: map[uint32][]byte{},
 		}
-		c.text.keep = s.keep
 		s.cursors = append(s.cursors, c)
 	}
+	s.shareSymbolMemory()
+
 	var pieces []Piece
 	return join(s.cursors, func(equal []int) error {
 		pieces = pieces[:0]
@@ -90,7 +91,19 @@ func (s *scan) run(parts []*Part, visit func([]Piece) error) error {
 	})
 }
 
-// keep reports whether there is room for another block of the index, and accounts for it.
+// shareSymbolMemory divides the memory for symbols among the cursors, in proportion to the number that their parts have.
+func (s *scan) shareSymbolMemory() {
+	var total int64
+	for _, c := range s.cursors {
+		total += int64(c.header.symbols)
+	}
+	for _, c := range s.cursors {
+		c.symbols = newPreloader(c.text, s.indexLimit/4*3*int64(c.header.symbols)/max(total, 1))
+		s.indexBytes += c.symbols.limit
+	}
+}
+
+// keep reports whether there is room for another block of timestamps, and accounts for it.
 func (s *scan) keep(bytes int64) bool {
 	if s.indexBytes+bytes > s.indexLimit {
 		return false
@@ -109,6 +122,9 @@ type cursor struct {
 	hidden *series.ShardSet
 	text   *labelReader
 	times  map[uint32][]byte // encoded blocks of columns, by number
+
+	symbols *preloader
+	loaded  int // the number of unread series whose symbols are loaded
 
 	unread uint32        // the first ordinal that was not read ahead
 	buf    []byte        // labels and chunk row of consecutive series of one shard, each with its length
@@ -167,6 +183,13 @@ func (c *cursor) readUpTo(end uint32) error {
 	c.text.block = nil // It belonged to the last iterator.
 	c.ordinal, c.buf = c.unread, c.buf[:0]
 	for ; c.unread < end && len(c.buf) < c.scan.ahead; c.unread++ {
+		if c.loaded == 0 {
+			if err := c.loadSymbols(); err != nil {
+				return err
+			}
+		}
+		c.loaded--
+
 		block, err := blocks.at(c.unread / rowsPerBlock)
 		if err != nil {
 			return err
@@ -183,6 +206,31 @@ func (c *cursor) readUpTo(end uint32) error {
 	}
 	c.ahead = fields.Reader{Rest: c.buf}
 	return nil
+}
+
+// loadSymbols loads the symbols of the next batch of series.
+func (c *cursor) loadSymbols() (err error) {
+	h, isLast := c.header, false
+	c.loaded, err = c.symbols.load(func(yield func(uint32) bool) {
+		isLast = false
+		for i := h.shardAt(c.unread); i < len(h.shards); i++ {
+			if c.hidden != nil && c.hidden.Contains(h.shards[i]) {
+				continue
+			}
+			for ordinal := max(c.unread, h.starts[i]); ordinal < h.starts[i+1]; ordinal++ {
+				if !yield(ordinal) {
+					return
+				}
+			}
+		}
+		isLast = true
+	})
+
+	// Mostly the first batch is the last, and leaves much of its memory to timestamps.
+	if isLast {
+		c.scan.indexBytes -= c.symbols.limit - c.symbols.bytes
+	}
+	return err
 }
 
 // decode decodes the chunk row of the current series.

@@ -57,18 +57,22 @@ func TestScanAgainstSelect(t *testing.T) {
 				require.Equal(t, printSeries(want[p.Part][seen[p.Part]:][:1]), printSeries([]chunk.Series{p.Series}))
 				seen[p.Part]++
 			}
-			held, blocks := int64(0), 0
+			var held int64
 			for _, c := range s.cursors {
 				for _, b := range c.times {
-					held, blocks = held+int64(len(b)), blocks+1
+					held += int64(len(b))
 				}
+				symbols, bytes := 0, int64(0)
 				for _, b := range c.text.symbols {
 					if b != nil {
-						held, blocks = held+b.size(), blocks+1
+						symbols, bytes = symbols+len(b.ends), bytes+b.size()
 					}
 				}
+				if ofOneSeries := symbols <= 2*len(c.text.ends); !ofOneSeries {
+					held += bytes
+				}
 			}
-			require.True(t, blocks == 1 || held <= s.indexLimit)
+			require.LessOrEqual(t, held, s.indexLimit)
 			return nil
 		}))
 		for i := range parts {

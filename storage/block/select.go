@@ -61,6 +61,9 @@ func (s *selection) search() error {
 	if err := s.match(); err != nil || len(s.picks) == 0 {
 		return err
 	}
+	if err := s.narrow(); err != nil || len(s.picks) == 0 {
+		return err
+	}
 	if err := s.readLabels(); err != nil || len(s.picks) == 0 {
 		return err
 	}

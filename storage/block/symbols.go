@@ -2,6 +2,8 @@ package block
 
 import (
 	"encoding/binary"
+	"iter"
+	"math/bits"
 
 	"github.com/barograph-db/barograph/storage/fields"
 )
@@ -26,6 +28,36 @@ func appendSymbol(dst []byte, s string) []byte {
 type symbolBlock struct {
 	data string
 	ends []uint32 // end of each symbol in data; symbol i begins at the end of i-1
+	// mask says which symbols were kept; nil means all.
+	mask *symbolMask
+}
+
+// symbolMask has a bit for each symbol of a block.
+type symbolMask [symbolsPerBlock / 64]uint64
+
+func (m *symbolMask) add(i uint32) { m[i/64] |= 1 << (i % 64) }
+
+func (m *symbolMask) has(i uint32) bool { return m[i/64]&(1<<(i%64)) != 0 }
+
+// rank returns how many of the symbols before i are in the mask.
+func (m *symbolMask) rank(i uint32) uint32 {
+	n := bits.OnesCount64(m[i/64] & (1<<(i%64) - 1))
+	for _, word := range m[:i/64] {
+		n += bits.OnesCount64(word)
+	}
+	return uint32(n)
+}
+
+func (m *symbolMask) all() iter.Seq[uint32] {
+	return func(yield func(uint32) bool) {
+		for i, word := range m {
+			for ; word != 0; word &= word - 1 {
+				if !yield(uint32(i*64 + bits.TrailingZeros64(word))) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // decodeSymbols decodes a block. It keeps no reference to b.
@@ -42,7 +74,7 @@ func decodeSymbols(b []byte) (*symbolBlock, error) {
 	return s, nil
 }
 
-// at returns symbol i with its length prefix; false if there is none.
+// at returns the i-th symbol that the block has kept, with its length prefix; false if there is none.
 func (s *symbolBlock) at(i uint32) (string, bool) {
 	if i >= uint32(len(s.ends)) {
 		return "", false

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+	"unsafe"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2"
@@ -156,10 +157,11 @@ func (w *timesWriter) blocks(fn func(n int, b []byte) error) error {
 type timesBlock struct {
 	columns []*chunk.Times
 	bytes   int64
+	packed  int64 // the memory until any column is unpacked
 }
 
 func decodeTimesBlock(b []byte) (*timesBlock, error) {
-	t := &timesBlock{}
+	t := &timesBlock{packed: int64(len(b)) + timesPerBlock*int64(unsafe.Sizeof(chunk.Times{}))}
 	c := fields.Reader{Rest: b}
 	for len(c.Rest) > 0 {
 		column := c.Bytes(c.Uvarint())
@@ -211,7 +213,8 @@ func (t *timesReader) column(n uint32) (*chunk.Times, error) {
 		return nil, s.part.readError("times", decodeErrorf("there is no column %d", n))
 	}
 	c := t.last.columns[i]
-	if t.last.taken&(1<<i) == 0 && c.MinT() <= s.sel.Maxt && c.MaxT() >= s.sel.Mint {
+	willUnpack := !s.sel.Bulk && c.MinT() <= s.sel.Maxt && c.MaxT() >= s.sel.Mint
+	if willUnpack && t.last.taken&(1<<i) == 0 {
 		if err := s.take(c.Size()); err != nil {
 			return nil, err
 		}
@@ -226,6 +229,11 @@ func (t *timesReader) open(n uint32) error {
 		b, err := t.selection.part.timesBlock(t.selection.reader, n)
 		if err != nil {
 			return err
+		}
+		if t.selection.sel.Bulk {
+			if err := t.selection.take(b.packed); err != nil {
+				return err
+			}
 		}
 		o = &openTimes{timesBlock: b}
 		t.seen[n] = o

@@ -111,6 +111,9 @@ type Selector struct {
 	Latest bool
 	// Raw allows chunk.Raw, which is quick to return and to read, but only by this process.
 	Raw bool
+	// Bulk marks a selection of a copy, which is not repeated and passes chunks on as they are. Its series are not cached, and
+	// Take counts neither the index nor decoded timestamps.
+	Bulk bool
 	// SkipChunks returns only labels.
 	SkipChunks bool
 	// Limit is the maximum number of series; 0 means no limit. Which series are returned is unspecified.

@@ -1,0 +1,144 @@
+package block
+
+import (
+	"iter"
+	"slices"
+	"sort"
+
+	"github.com/barograph-db/barograph/storage/keys"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// A copy or a comparison reads a part in many selections, each of a range of fingerprints that may be far smaller than a shard.
+// Such a bulk selection is never repeated, and neither its memory nor its work should follow the size of the shard.
+
+// bulkSymbolBytes is the memory for the symbols of a bulk selection, which it needs only while it reads labels.
+const bulkSymbolBytes = 8 << 20
+
+func (s *selection) isBulk() bool { return s.sel.Bulk || len(s.sel.Matchers) == 0 }
+
+// eachLabels calls visit with the labels of each pick until it returns false. They are valid during the call.
+func (s *selection) eachLabels(picks []pick, visit func(pick, series.Labels) (more bool, err error)) error {
+	rows, err := s.part.blocks(s.reader, keys.Labels)
+	if err != nil {
+		return err
+	}
+	defer rows.close()
+
+	text := newLabelReader(s.part, s.reader, s.header)
+	text.take = s.take
+	symbols, unloaded := s.preloader(text), 0
+	for i, p := range picks {
+		if i%checkEvery == 0 {
+			if err := s.take(0); err != nil {
+				return err
+			}
+		}
+		if symbols != nil && i == unloaded {
+			n, err := symbols.load(ordinalsOf(picks[i:]))
+			if err != nil {
+				return err
+			}
+			unloaded += n
+		}
+
+		row, err := rows.at(p.ordinal / rowsPerBlock)
+		if err != nil {
+			return err
+		}
+		ls, err := text.labels(row, p.ordinal)
+		if err != nil {
+			return err
+		}
+		if more, err := visit(p, ls); err != nil || !more {
+			return err
+		}
+	}
+	return nil
+}
+
+// preloader returns nil unless this is a bulk selection.
+func (s *selection) preloader(text *labelReader) *preloader {
+	if !s.isBulk() {
+		return nil
+	}
+	symbols := newPreloader(text, bulkSymbolBytes)
+	symbols.useCache = s.part.cache.fits(int64(s.header.symbols) * typicalSymbolBytes)
+	return symbols
+}
+
+func ordinalsOf(picks []pick) iter.Seq[uint32] {
+	return func(yield func(uint32) bool) {
+		for _, p := range picks {
+			if !yield(p.ordinal) {
+				return
+			}
+		}
+	}
+}
+
+// prefixes has the highest 16 bits of the fingerprint of each series of a shard, by ordinal. A part does not store fingerprints,
+// so without these every selection of a fraction of the shard would read the labels of all its series.
+type prefixes []series.Shard
+
+func (p prefixes) size() int64 { return 2 * int64(len(p)) }
+
+// prefixSection is the section of prefixes in the cache; the index has no such section.
+const prefixSection keys.Section = 0xfb
+
+// narrow removes the picks that are in a requested shard of the part, but not in the requested fraction of it. It may leave some.
+func (s *selection) narrow() error {
+	h, wanted := s.header, s.sel.Shards
+	if !s.isBulk() || wanted == nil || wanted.Bits <= h.ShardBits {
+		return nil
+	}
+
+	kept, whole := s.picks[:0], wanted.Within(h.ShardBits)
+	for rest := s.picks; len(rest) > 0; {
+		i := h.shardAt(rest[0].ordinal)
+		first, end := h.starts[i], h.starts[i+1]
+		picks := rest[:sort.Search(len(rest), func(j int) bool { return rest[j].ordinal >= end })]
+		rest = rest[len(picks):]
+
+		// Where matchers have left few series, reading their labels is cheaper.
+		areFew := len(picks) < int(end-first)/4
+		if !whole.Contains(h.shards[i]) && !areFew {
+			known, err := s.prefixesOf(i)
+			if err != nil {
+				return err
+			}
+			picks = slices.DeleteFunc(picks, func(p pick) bool {
+				return !wanted.Contains(known[p.ordinal-first] >> (maxShardBits - wanted.Bits))
+			})
+		}
+		kept = append(kept, picks...)
+	}
+	s.picks = kept
+	return nil
+}
+
+// prefixesOf returns the prefixes of the header's shard i, through the cache.
+func (s *selection) prefixesOf(i int) (prefixes, error) {
+	h := s.header
+	key := cacheKey{part: h.Part, section: prefixSection, block: uint32(i)}
+	if known, ok := s.part.cache.get(key).(prefixes); ok {
+		return known, nil
+	}
+
+	all := make([]pick, h.starts[i+1]-h.starts[i])
+	for j := range all {
+		all[j].ordinal = h.starts[i] + uint32(j)
+	}
+	known := make(prefixes, 0, len(all))
+	err := s.eachLabels(all, func(p pick, ls series.Labels) (bool, error) {
+		fingerprint := ls.Fingerprint()
+		known = append(known, fingerprint.Shard(maxShardBits))
+		return true, s.checkShard(p, fingerprint, h.shards[i])
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	s.part.cache.put(key, known)
+	return known, nil
+}
