@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -45,7 +44,7 @@ const (
 //
 // The series must be sorted by series.Compare, and their chunks by MinT. Backfill neither modifies nor keeps them.
 func (db *DB) Backfill(ctx context.Context, all []chunk.Series) (info ImportInfo, err error) {
-	b, err := db.newBackfill(&info, time.Now())
+	b, err := db.newBackfill(&info, time.Now(), importRules())
 	if err != nil {
 		return info, err
 	}
@@ -77,8 +76,26 @@ func (f *downsamplePolicy) periodOf(t int64, months map[int64]month) period {
 	return p
 }
 
-// backfill is a call of Backfill in progress.
+// backfillRules are the differences between Backfill, Receive and Mend.
+type backfillRules struct {
+	cause changes.Cause
+	// within has the times that are stored.
+	within series.Span
+	// keepRaw stores raw samples as they are, even on days that are due for downsampling.
+	keepRaw bool
+	// maxWidth is the width up to which windows are stored beside finer samples, even if the retention does not prescribe it.
+	maxWidth int64
+	// take is called for the memory of this node's own samples. It may be nil.
+	take func(bytes int64) error
+}
+
+// importRules returns the rules of Backfill.
+func importRules() backfillRules { return backfillRules{cause: changes.Added, within: series.Always()} }
+
+// backfill is a call of Backfill, or a batch of Receive or Mend, in progress.
 type backfill struct {
+	backfillRules
+
 	db    *DB
 	out   *importing
 	limit int64 // compareBytes
@@ -94,13 +111,13 @@ type backfill struct {
 	pieces  []chunk.Chunk
 }
 
-func (db *DB) newBackfill(info *ImportInfo, now time.Time) (*backfill, error) {
+func (db *DB) newBackfill(info *ImportInfo, now time.Time, rules backfillRules) (*backfill, error) {
 	if err := db.beginMaintenance(); err != nil {
 		return nil, err
 	}
 	defer db.maintenance.Unlock()
 	b := &backfill{
-		db: db, out: db.newImporting(info, changes.Added), limit: compareBytes, pending: map[period][]chunk.Series{},
+		backfillRules: rules, db: db, out: db.newImporting(info, rules.cause), limit: compareBytes, pending: map[period][]chunk.Series{},
 		policy: db.downsamplePolicy(nil, now.UnixMilli()), oldest: db.head.OldestSample(),
 	}
 	if len(b.policy.tiers) > 0 {
@@ -182,7 +199,7 @@ var errTooMuch = errors.New("too many samples to compare at once")
 // compare collects what is missing of the series of one period. It reads this node's samples of as many series at a time as fit
 // into compareBytes, halving their number until they do.
 func (b *backfill) compare(ctx context.Context, p period, list []chunk.Series) error {
-	comparison := chunk.Comparison{Mint: math.MinInt64, Maxt: math.MaxInt64, MaxWidth: p.width}
+	comparison := chunk.Comparison{Mint: b.within.Mint, Maxt: b.within.Maxt, MaxWidth: max(p.width, b.maxWidth)}
 	defer func() { b.db.metrics.ignored.Add(float64(comparison.Ignored)) }()
 	for _, s := range list { // The pieces of overlapping chunks are out of order.
 		slices.SortStableFunc(s.Chunks, func(x, y chunk.Chunk) int { return cmp.Compare(x.MinT, y.MinT) })
@@ -226,10 +243,13 @@ func (b *backfill) own(ctx context.Context, p period, list []chunk.Series, limit
 		return nil, 0, nil
 	}
 	var used atomic.Int64
-	sel := series.Selector{Mint: span.MinT, Maxt: span.MaxT, Matchers: matchersOf(list), Shards: &series.ShardSet{Bits: maxShardBits}}
+	sel := series.Selector{Mint: span.MinT, Maxt: span.MaxT, Matchers: matchersOf(list), Shards: &series.ShardSet{Bits: maxShardBits}, Bulk: true}
 	sel.Take = func(bytes int64) error {
 		if used.Add(bytes) > limit && len(list) > 1 {
 			return errTooMuch
+		}
+		if b.take != nil {
+			return b.take(bytes)
 		}
 		return ctx.Err()
 	}
@@ -301,12 +321,12 @@ func (b *backfill) collect(ctx context.Context, p period, s chunk.Series, own []
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if len(own) > 0 {
+	if len(own) > 0 || b.within != series.Always() {
 		if s.Chunks, err = comparison.Missing(s.Chunks, own); err != nil {
 			return fmt.Errorf("compare samples of %s: %w", s.Labels, err)
 		}
 	}
-	if b.db.MayPackStarts() {
+	if !b.keepRaw && b.db.MayPackStarts() {
 		if s.Chunks, err = chunk.PackStarts(s.Chunks); err != nil {
 			return fmt.Errorf("encode chunks of %s: %w", s.Labels, err)
 		}
@@ -315,16 +335,35 @@ func (b *backfill) collect(ctx context.Context, p period, s chunk.Series, own []
 	case len(s.Chunks) == 0:
 	case p.width == 0:
 		err = b.out.add(s)
-	case interleaved(s.Chunks, own, p.width):
-		err = b.addRaw(s)
 	default:
-		tier, _ := tierOf(p.width)
-		err = b.out.addTo(keys.Part{Tier: tier, Start: p.start}, s, downsampleTo(p.width, &comparison.Ignored))
+		err = b.addDue(p, s, own, &comparison.Ignored)
 	}
 	if err == nil && b.out.bytes >= importBytes {
 		err = b.out.write(ctx)
 	}
 	return err
+}
+
+// addDue adds a series of a period that is due for downsampling.
+func (b *backfill) addDue(p period, s chunk.Series, own []chunk.Chunk, ignored *int64) error {
+	if interleaved(s.Chunks, own, p.width) {
+		return b.addRaw(s)
+	}
+
+	if b.keepRaw {
+		dense, others, err := splitDense(s.Chunks, p.width)
+		if err != nil {
+			return fmt.Errorf("import chunks of %s: %w", s.Labels, err)
+		}
+		s.Chunks = dense
+		if err := b.addRaw(s); err != nil || len(others) == 0 {
+			return err
+		}
+		s.Chunks = others
+	}
+
+	tier, _ := tierOf(p.width)
+	return b.out.addTo(keys.Part{Tier: tier, Start: p.start}, s, downsampleTo(p.width, ignored))
 }
 
 // interleaved reports whether raw samples of both lists may lie among each other in a window. Downsampling them apart would then

@@ -508,7 +508,7 @@ func TestBackfillInPieces(t *testing.T) {
 	}
 	db.backfill(t, own...)
 	var info ImportInfo
-	b, err := db.newBackfill(&info, time.Now())
+	b, err := db.newBackfill(&info, time.Now(), importRules())
 	require.NoError(t, err)
 	_, used, err := b.own(t.Context(), b.periodOf(midnight), theirs, compareBytes)
 	require.NoError(t, err)
@@ -532,7 +532,7 @@ func TestBackfillReadsOnlyItsSeries(t *testing.T) {
 		requests[i/2000] = append(requests[i/2000], one)
 	}
 	db.backfill(t, requests[0]...)
-	b, err := db.newBackfill(&ImportInfo{}, time.Now())
+	b, err := db.newBackfill(&ImportInfo{}, time.Now(), importRules())
 	require.NoError(t, err)
 	for i, want := range []int{2000, 0} {
 		own, _, err := b.own(t.Context(), b.periodOf(midnight), requests[i], compareBytes)

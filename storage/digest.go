@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	mathbits "math/bits"
 	"slices"
 
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
@@ -33,7 +31,7 @@ func (q *DigestQuery) Slots() int {
 
 // Digests returns a digest for each slot of each shard; those of the set's first shard come first. A digest depends only on
 // the samples that a reader would get: not on where they are stored or how they are encoded, and not on deleted ones. Only
-// some shards are in memory at a time.
+// some series are in memory at a time.
 func (db *DB) Digests(ctx context.Context, q DigestQuery) ([]series.Digest, error) {
 	if q.Shards == nil || q.Slot <= 0 || q.Maxt-q.Mint < 0 && q.Mint <= q.Maxt {
 		return nil, errors.New("a digest query needs shards, a slot and a time range")
@@ -48,51 +46,14 @@ func (db *DB) Digests(ctx context.Context, q DigestQuery) ([]series.Digest, erro
 		}
 	}
 	d.digests = make([]series.Digest, place*d.slots)
-	for _, shards := range db.pieces(q) {
-		if err := d.read(ctx, db, shards); err != nil {
-			return nil, fmt.Errorf("digest: %w", err)
-		}
+	if err := d.read(ctx, db); err != nil {
+		return nil, fmt.Errorf("digest: %w", err)
 	}
 	return d.digests, nil
 }
 
-const (
-	// digestBytes is the memory for selected series while digests are computed, unless one shard needs more.
-	digestBytes = 32 << 20
-	// selectedSeriesBytes is about what a selected series takes besides its closed chunks, mostly for its labels.
-	selectedSeriesBytes = 400
-)
-
-// digestBits returns n such that 1<<n ranges of shards have about digestBytes each.
-func digestBits(total int64, shardBits uint8) uint8 {
-	return min(shardBits, uint8(mathbits.Len64(uint64(total/digestBytes))))
-}
-
-// pieces divides the shards into sets that are read at once, of about digestBytes each.
-func (db *DB) pieces(q DigestQuery) (sets []*series.ShardSet) {
-	var total int64
-	if db.head.OldestSample() <= q.Maxt {
-		total = db.head.BytesBefore(math.MaxInt64) + int64(db.head.Active())*selectedSeriesBytes
-	}
-	for _, p := range db.parts.overlapping(q.Mint, q.Maxt) {
-		total += p.Meta().ChunkBytes + p.Meta().Series*selectedSeriesBytes
-	}
-	width := digestBits(total, q.Shards.Bits)
-	for piece := range 1 << width {
-		set := &series.ShardSet{Bits: q.Shards.Bits}
-		some := false
-		for n := piece << (q.Shards.Bits - width); n < (piece+1)<<(q.Shards.Bits-width); n++ {
-			if q.Shards.Contains(series.Shard(n)) {
-				set.Add(series.Shard(n))
-				some = true
-			}
-		}
-		if some {
-			sets = append(sets, set)
-		}
-	}
-	return sets
-}
+// digestBytes is the memory for selected series while digests are computed.
+const digestBytes = 32 << 20
 
 // digesting is a call of Digests in progress.
 type digesting struct {
@@ -104,11 +65,12 @@ type digesting struct {
 	iterator chunk.Iterator
 	times    []int64
 	values   []float64
+	windows  []chunk.Window
 }
 
-func (d *digesting) read(ctx context.Context, db *DB, shards *series.ShardSet) error {
-	set, err := db.Select(ctx, series.Selector{
-		Mint: d.query.Mint, Maxt: d.query.Maxt, Shards: shards, Take: func(int64) error { return ctx.Err() },
+func (d *digesting) read(ctx context.Context, db *DB) error {
+	set, err := chunk.Paged(d.query.Shards, func(left *series.ShardSet) (chunk.Page, error) {
+		return db.SelectPage(ctx, series.Selector{Mint: d.query.Mint, Maxt: d.query.Maxt, Shards: left}, digestBytes)
 	})
 	if err != nil {
 		return err
@@ -182,11 +144,12 @@ func (d *digesting) folded(slots []series.Digest, s chunk.Series) error {
 	for _, c := range chunks {
 		switch {
 		case c.Enc == chunk.Windows:
-			ws, err := chunk.AppendWindows(nil, c)
+			d.windows, err = chunk.AppendWindows(d.windows[:0], c)
 			if err != nil {
 				return err
 			}
-			for _, w := range ws {
+			for i := range d.windows {
+				w := &d.windows[i]
 				add(w.FirstT, w.First)
 				add(w.LastT, w.Last, w.Least, w.Most, float64(w.Count), float64(w.Changes), float64(w.Resets))
 			}

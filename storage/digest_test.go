@@ -163,7 +163,6 @@ func TestDigestsWithoutDeleted(t *testing.T) {
 	require.Equal(t, all, digests(t, db, dayStart, dayStart+dayMillis-1, 0))
 }
 
-// Only samples that are missing or win are imported.
 // Many series with few samples take more memory than their closed chunks suggest, in the head as well as in a part.
 func TestDigestsSelectFewSeriesAtOnce(t *testing.T) {
 	testenv.Slow(t)
@@ -172,13 +171,7 @@ func TestDigestsSelectFewSeriesAtOnce(t *testing.T) {
 	put(t, db, row(define(t, db, 200_000), dayStart, 1))
 	q := DigestQuery{Shards: allShards(8), Mint: dayStart, Maxt: dayStart + 1, Slot: testSlot}
 	for range 2 {
-		for _, shards := range db.pieces(q) {
-			var taken int64
-			set, err := db.Select(t.Context(), series.Selector{
-				Mint: q.Mint, Maxt: q.Maxt, Shards: shards, Take: func(bytes int64) error { taken += bytes; return nil },
-			})
-			require.NoError(t, err)
-			require.NoError(t, set.Close())
+		for _, taken := range pageSizes(t, db, series.Selector{Mint: q.Mint, Maxt: q.Maxt, Shards: q.Shards}, digestBytes) {
 			require.Positive(t, taken)
 			require.LessOrEqual(t, taken, int64(digestBytes))
 		}
@@ -186,6 +179,7 @@ func TestDigestsSelectFewSeriesAtOnce(t *testing.T) {
 	}
 }
 
+// Only samples that are missing or win are imported.
 func TestMend(t *testing.T) {
 	opts := Options{Retention: century}
 	whole, half := run(t, vfs.NewMem(), opts).DB, run(t, vfs.NewMem(), opts).DB

@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -353,7 +354,10 @@ func TestFoldMarksDirectory(t *testing.T) {
 
 // Folded replicas have equal digests, in whatever order their samples arrived. Repair copies missing samples as windows, and also
 // whole folded days.
-func TestFoldedReplicas(t *testing.T) {
+func TestFoldedReplicas(t *testing.T) { bubble.Test(t, foldedReplicas) }
+
+func foldedReplicas(t *testing.T) {
+	time.Sleep(time.Until(time.UnixMilli(midnight + 3*dayMillis))) // Mend places windows by the clock.
 	ctx := context.Background()
 	opts := Options{Retention: 24 * time.Hour, Tiers: fiveMinutes(year)}
 	whole, lacking, empty := run(t, vfs.NewMem(), opts), run(t, vfs.NewMem(), opts), run(t, vfs.NewMem(), opts)

@@ -31,12 +31,8 @@ type ImportInfo struct {
 // next seal, which drops duplicates, so a set may be imported again. When Import returns without an error the whole set is
 // on disk; after an error part of it may be. Import closes the set. History reports its times as copied.
 func (db *DB) Import(ctx context.Context, set chunk.SeriesSet) (info ImportInfo, err error) {
-	return db.importSet(ctx, set, changes.Copied)
-}
-
-func (db *DB) importSet(ctx context.Context, set chunk.SeriesSet, cause changes.Cause) (info ImportInfo, err error) {
 	defer func() { err = errors.Join(err, set.Close()) }()
-	in := db.newImporting(&info, cause)
+	in := db.newImporting(&info, changes.Copied)
 	for set.Next() {
 		if err := ctx.Err(); err != nil {
 			return info, err

@@ -5,72 +5,95 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
+	"time"
 
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Mend imports the samples of a set that are missing here, and those that win over the samples here (series.Resolve). The
-// set must have series of the selector's shards; samples outside of the selector's time range are ignored. The caller must
-// ensure that the set's source has carried out the same deletions as this node. This node's samples of the shards are in
-// memory, encoded, during the comparison; sel.Take limits them. Mend closes the set.
-func (db *DB) Mend(ctx context.Context, set chunk.SeriesSet, sel series.Selector) (ImportInfo, error) {
-	own, err := db.Select(ctx, sel)
+// Receive stores the series of a shard that moves to this node. Like Backfill, it stores only what is missing, puts the windows of
+// a month that is due into parts of that month, and never reduces the resolution of this node's own samples. Unlike Backfill, it
+// leaves raw samples as they are, since the rest of their windows may yet arrive from another replica.
+//
+// Its memory does not depend on the size of the set, which it closes. When it returns without an error the whole set is on disk;
+// after an error part of it may be, and the call can be repeated. History reports its times as copied.
+func (db *DB) Receive(ctx context.Context, set chunk.SeriesSet) (ImportInfo, error) {
+	info, err := db.receive(ctx, set, nil, backfillRules{cause: changes.Copied, within: series.Always(), keepRaw: true})
 	if err != nil {
-		return ImportInfo{}, errors.Join(fmt.Errorf("mend: %w", err), set.Close())
+		return info, fmt.Errorf("receive shards: %w", err)
 	}
-	m := &missingSet{SeriesSet: set, own: own, sel: sel, compare: chunk.Comparison{Mint: sel.Mint, Maxt: sel.Maxt, MaxWidth: math.MaxInt64}}
-	m.more = own.Next()
-	info, err := db.importSet(ctx, m, changes.Added)
-	return info, errors.Join(err, own.Close())
+	return info, nil
 }
 
-// missingSet is a set reduced to the samples that are missing here.
-type missingSet struct {
-	chunk.SeriesSet
-	own  chunk.SeriesSet
-	more bool // own is at a series
-	sel  series.Selector
-	left chunk.Series
-	err  error
-
-	compare chunk.Comparison
+// Mend is Receive for a repair: it imports the samples of a set that are missing here, and those that win over the samples here
+// (series.Resolve), whatever their resolution. It ignores what is outside of the selector's shards and time range. The caller must
+// ensure that the set's source has carried out the same deletions as this node. sel.Take is called for this node's samples that
+// the comparison reads. History reports the times as added.
+func (db *DB) Mend(ctx context.Context, set chunk.SeriesSet, sel series.Selector) (ImportInfo, error) {
+	info, err := db.receive(ctx, set, sel.Shards, backfillRules{
+		cause: changes.Added, within: series.Span{Mint: sel.Mint, Maxt: sel.Maxt}, keepRaw: true, maxWidth: math.MaxInt64, take: sel.Take,
+	})
+	if err != nil {
+		return info, fmt.Errorf("mend: %w", err)
+	}
+	return info, nil
 }
 
-func (m *missingSet) Next() bool {
-	for m.err == nil && m.SeriesSet.Next() {
-		s := m.SeriesSet.At()
-		if !m.sel.Shards.Has(s.Fingerprint) {
-			continue
+// receive backfills the series of some shards in batches of importBytes, and closes the set.
+func (db *DB) receive(ctx context.Context, set chunk.SeriesSet, shards *series.ShardSet, rules backfillRules) (info ImportInfo, err error) {
+	defer func() { err = errors.Join(err, set.Close()) }()
+
+	for isFull := true; isFull; {
+		var batch []chunk.Series
+		batch, isFull = nextBatch(set, shards)
+		if err := set.Err(); err != nil || len(batch) == 0 {
+			return info, err
 		}
-		chunks, err := m.compare.Missing(s.Chunks, m.ownChunks(s))
+
+		b, err := db.newBackfill(&info, time.Now(), rules)
 		if err != nil {
-			m.err = fmt.Errorf("compare samples of %s: %w", s.Labels, err)
-			return false
+			return info, err
 		}
-		if len(chunks) > 0 {
-			m.left = chunk.Series{Fingerprint: s.Fingerprint, Labels: s.Labels, Chunks: chunks}
-			return true
+		if err := b.run(ctx, batch); err != nil {
+			return info, err
 		}
 	}
-	return false
+	return info, nil
 }
 
-func (m *missingSet) At() chunk.Series { return m.left }
-
-func (m *missingSet) Err() error { return errors.Join(m.err, m.SeriesSet.Err(), m.own.Err()) }
-
-// ownChunks returns this node's chunks of a series. It must be called in the order of series.Compare.
-func (m *missingSet) ownChunks(s chunk.Series) []chunk.Chunk {
-	for ; m.more; m.more = m.own.Next() {
-		o := m.own.At()
-		switch c := series.Compare(o.Fingerprint, o.Labels, s.Fingerprint, s.Labels); {
-		case c == 0:
-			return o.Chunks
-		case c > 0:
-			return nil
+// nextBatch reads the series of some shards until they take importBytes, or the set ends.
+func nextBatch(set chunk.SeriesSet, shards *series.ShardSet) (batch []chunk.Series, isFull bool) {
+	var bytes int64
+	for bytes < importBytes && set.Next() {
+		if s := set.At(); shards.Has(s.Fingerprint) {
+			batch = append(batch, s)
+			bytes += memoryOf(s)
 		}
 	}
-	return nil
+	return batch, bytes >= importBytes
+}
+
+// splitDense separates the raw chunks that downsampling to a width would replace from the others. Samples that are too sparse to
+// form windows belong to the others, since a downsampled part has them as they are.
+func splitDense(chunks []chunk.Chunk, width int64) (dense, others []chunk.Chunk, err error) {
+	isRaw := func(c chunk.Chunk) bool { return !c.Downsampled() }
+	if !slices.ContainsFunc(chunks, isRaw) {
+		return nil, chunks, nil
+	}
+
+	raw, err := chunk.Compact(nil, slices.DeleteFunc(slices.Clone(chunks), chunk.Chunk.Downsampled))
+	if err != nil {
+		return nil, nil, err
+	}
+	downsampled, err := chunk.Downsample(nil, raw, width)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	if !slices.ContainsFunc(downsampled, chunk.Chunk.Downsampled) {
+		return nil, chunks, nil
+	}
+	return raw, slices.DeleteFunc(slices.Clone(chunks), isRaw), nil
 }

@@ -67,24 +67,6 @@ func TestSealable(t *testing.T) {
 	}
 }
 
-func TestDigestBits(t *testing.T) {
-	for _, c := range []struct {
-		total int64
-		bits  uint8
-		want  uint8
-	}{
-		{0, 8, 0},
-		{digestBytes - 1, 8, 0},
-		{digestBytes, 8, 1},
-		{3 * digestBytes, 8, 2},
-		{4 * digestBytes, 8, 3},
-		{math.MaxInt64, 8, 8},
-		{math.MaxInt64, 0, 0},
-	} {
-		require.Equal(t, c.want, digestBits(c.total, c.bits))
-	}
-}
-
 // fillDays writes days with late, conflicting and deleted samples. Each slot is flushed in at least two parts.
 func fillDays(t *testing.T, db *DB, days int64) {
 	t.Helper()
