@@ -120,7 +120,7 @@ func (r ShardReader) Read(ctx context.Context, shards *series.ShardSet, mint, ma
 		return nil, nil, errScoped
 	}
 	if r.engine.view().Standalone() {
-		set, err = r.engine.local.Select(ctx, series.Selector{Mint: mint, Maxt: maxt, Shards: shards})
+		set, err = r.read(ctx, plan.Node{ID: r.engine.opts.Cluster.Self}, series.Selector{Mint: mint, Maxt: maxt, Shards: shards}, 1)
 		return set, nil, err
 	}
 	p := plan.Make(plan.Query{Mint: mint, Maxt: maxt}, r.engine.view().WithBackfills())

@@ -37,6 +37,7 @@ type Engine struct {
 	fanout  *fanout.Fanout
 	local   leaf.Node
 	own     *leaf.Leaf    // the store of this node
+	pager   *pager        // the same for copies
 	forks   *atomic.Int64 // operands that are being evaluated beside another one of their query
 	memory  *pool
 	helpers *eval.Helpers
@@ -70,6 +71,7 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 		parser: NewParser(opts.Features),
 	}
 	e.local, e.forks = e.own, new(atomic.Int64)
+	e.pager = newPager(e.own, &opts)
 	e.metrics = newMetrics(opts.Registerer, e)
 	if opts.CacheBytes > 0 {
 		e.results = cache.New(opts.CacheBytes, opts.Registerer)
@@ -126,10 +128,14 @@ func NewParser(features []string) parser.Parser {
 
 // reach returns the interface to a node. For this node, that is a direct call.
 func (e *Engine) reach(n plan.Node) (leaf.Node, error) {
-	if e.opts.Cluster.Reach == nil || n.ID == e.opts.Cluster.Self {
+	if e.isSelf(n) {
 		return e.local, nil
 	}
 	return e.opts.Cluster.Reach(n)
+}
+
+func (e *Engine) isSelf(n plan.Node) bool {
+	return e.opts.Cluster.Reach == nil || n.ID == e.opts.Cluster.Self
 }
 
 // Close closes the record of running queries. None should be running.

@@ -59,6 +59,9 @@ type Options struct {
 	// MaxMemory is how much memory the whole process may use before the query that holds most is cancelled. Default: no
 	// limit.
 	MaxMemory int64
+	// CopyBytes is the memory in which this node reads its samples for all moves, repairs and readers of the change feed
+	// together. They wait for it, and the limits of queries do not apply to them. Default 256 MiB.
+	CopyBytes int64
 
 	// MaxLength is the maximum length of a query in bytes. Default 1 MiB.
 	MaxLength int
@@ -177,6 +180,7 @@ func (o *Options) EnsureDefaults() {
 	}
 	limitDefault(&o.MaxQueryBytes, 1<<30)
 	limitDefault(&o.MaxBytes, 2<<30)
+	limitDefault(&o.CopyBytes, 256<<20)
 	o.skipConsumed = o.skipConsumed || o.MaxSamples == 0
 	limitDefault(&o.MaxSamples, int(min(o.MaxQueryBytes/pointBytes, 50_000_000)))
 	o.seriesPerNode = o.seriesPerNode || o.MaxSeries == 0

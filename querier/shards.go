@@ -1,7 +1,8 @@
 package querier
 
 // ShardReader reads whole shards and their changes, for moves, repair and the change feed. It chooses replicas as a query does,
-// but its reads are not queries: they wait in no queue of this node, and its limits for queries do not apply.
+// but its reads are not queries: the limits of queries do not apply. Its sets fetch one page after the other, so they take little
+// memory however large they are, and are not a snapshot: later series may be read at a later time.
 type ShardReader struct{ engine *Engine }
 
 // Shards returns the reader of the engine's cluster.

@@ -15,7 +15,7 @@ import (
 
 // Memory is the number of bytes that the process should use at most; 0: unknown. Limits that are not set are shares of
 // it, so that they fit together: a quarter for queries, an eighth for writes in progress, half for series, and a little
-// for caches.
+// for caches and copies.
 type Memory int64
 
 // ProcessMemory returns GOMEMLIMIT, which is set from the control group's limit by default. Without either, it returns nine
@@ -44,6 +44,7 @@ const unlimited = 1 << 62
 // LimitQueries sets the memory limits of queries that are not set.
 func (m Memory) LimitQueries(o *querier.Options) {
 	setDefault(&o.CacheBytes, m.share(32, 256<<20)) // The cache has a size even if the memory is unknown.
+	setDefault(&o.CopyBytes, m.share(16, 256<<20))
 	if m == 0 {
 		return
 	}

@@ -42,6 +42,8 @@ const (
 	methodChanges   = "leaf.changes"
 	methodWrites    = "leaf.writes"
 	methodHistory   = "leaf.history"
+	methodPage      = "leaf.page"
+	methodExtents   = "leaf.extents"
 
 	methodCardinality = "leaf.cardinality"
 	methodCount       = "leaf.count"

@@ -41,7 +41,8 @@
 //	                                acknowledged samples in it
 //	                                | [uvarint epoch of the node's placement] if stale | [varint mint | varint maxt] of the gap | text
 //
-// Remote.Changes and Remote.Writes are answered without queueing, since that takes less time than a turn.
+// Remote.Changes and Remote.Writes are answered without queueing, since that takes less time than a turn. Requests of
+// copies (Remote.Page and Remote.Extents) bypass the limits of queries too: the leaf.Pager has its own budget.
 //
 // # Requests
 //
@@ -49,6 +50,8 @@
 //	partial   = text expression | varint start | uvarint step | uvarint steps | uvarint lookback
 //	          | per step u8 | selector | uvarint n | matchers...   expression: see package eval; n more selectors
 //	merge     = uvarint n | (16 bytes node ID | gaps u8 | varint mint | varint maxt | shards)... | partial
+//	page      = uvarint most bytes | selector, of which the times and shards are used
+//	extents   = selector, of which the times and shards are used
 //	names     = selector
 //	values    = text name | selector
 //	exemplars = varint mint | varint maxt | flags u8: 2 shards | [shards] | uvarint sets | matchers...
@@ -77,6 +80,8 @@
 //	                | uvarint bytes of chunks | flags u8: 1 dropped labels, 2 they differ | text labels
 //	                | uvarint n | (uvarint samples | uvarint new samples)... | uvarint n | (info u8 | uvarint place | text)...
 //	            head: set, see package partial                       in each batch but the first
+//	page      = head: uvarint prefix at which the page ends; further batches are those of select
+//	extents   = head: uvarint n | (varint mint | varint maxt | uvarint bytes)...
 //	strings   = head: uvarint n | (uvarint bytes shared with the one before | text of the rest)...   sorted
 //	exemplars = head: uvarint n | (text labels | uvarint n | (varint t | f64 le | text labels)...)...
 //	metadata  = head: uvarint n | (text metric | text type | text help | text unit)...

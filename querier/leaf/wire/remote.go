@@ -20,6 +20,8 @@ type Remote struct {
 	ReadsMarks func() bool
 	// LacksHistory reports whether the node may run a release before 0.5.0. nil says that it does not.
 	LacksHistory func() bool
+	// LacksPages reports whether the node may run a release before 0.6.0. nil says that it does not.
+	LacksPages func() bool
 
 	open Open
 }

@@ -36,6 +36,7 @@ type request struct {
 	lookback int64
 	perStep  bool // Statistics of each step are wanted.
 	since    changes.Stamp
+	maxBytes int64 // of a page
 }
 
 const (
@@ -56,8 +57,10 @@ func appendRequest(dst []byte, method string, r *request) []byte {
 		dst[len(dst)-1] |= flagRule
 	}
 	switch method {
-	case methodSelect, methodNames, methodCardinality, methodCount:
+	case methodSelect, methodNames, methodCardinality, methodCount, methodExtents:
 		return appendSelector(dst, r)
+	case methodPage:
+		return appendSelector(binary.AppendUvarint(dst, uint64(r.maxBytes)), r)
 	case methodValues:
 		return appendSelector(fields.AppendText(dst, r.name), r)
 	case methodMerge:
@@ -181,7 +184,10 @@ func decodeRequest(method string, b []byte) (*request, error) {
 	}
 	r := &request{by: leaf.Planned{Epoch: epoch, Gaps: flags&flagGaps != 0}, rule: flags&flagRule != 0}
 	switch method {
-	case methodSelect, methodNames, methodCardinality, methodCount:
+	case methodSelect, methodNames, methodCardinality, methodCount, methodExtents:
+		d.selector(r)
+	case methodPage:
+		r.maxBytes = int64(d.UpTo(math.MaxInt64))
 		d.selector(r)
 	case methodValues:
 		r.name = string(d.Text())

@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/storage/cardinality"
 	"github.com/barograph-db/barograph/storage/changes"
+	"github.com/barograph-db/barograph/storage/chunk"
 )
 
 // Limits are a node's limits for requests of other nodes.
@@ -44,6 +45,8 @@ type ServerOptions struct {
 	// MergeLimits apply to requests with sources (see leaf.Planned), which Node.Partial must then support. They need
 	// their own queue, since they wait for other nodes' Limits. If nil, the server has no handler for such requests.
 	MergeLimits Limits
+	// Pager serves copies, which Limits do not apply to. If nil, the server has no handlers for them.
+	Pager leaf.Pager
 	// Upgraded reports whether all clients can read the widths of downsampled histograms. If it is nil, none can.
 	Upgraded func() bool
 
@@ -75,6 +78,8 @@ func (s *Server) Handlers() map[string]Handler {
 		methodChanges:   nil, // See answer.
 		methodWrites:    nil,
 		methodHistory:   nil,
+		methodPage:      nil,
+		methodExtents:   nil,
 
 		methodCardinality: (*call).cardinality,
 		methodCount:       (*call).cardinality,
@@ -83,6 +88,10 @@ func (s *Server) Handlers() map[string]Handler {
 	}
 	if s.opts.MergeLimits == nil {
 		delete(all, methodMerge)
+	}
+	if s.opts.Pager == nil {
+		delete(all, methodPage)
+		delete(all, methodExtents)
 	}
 	return all
 }
@@ -171,6 +180,10 @@ func (s *Server) answer(ctx context.Context, method string, body []byte, do do, 
 		items, err = s.changes(ctx, method, body, send)
 		return items, 0, err
 	}
+	if method == methodPage || method == methodExtents {
+		items, err = s.serveCopy(ctx, method, body, send)
+		return items, 0, err
+	}
 	begin := time.Now()
 	limits := s.opts.Limits
 	if method == methodMerge {
@@ -206,7 +219,7 @@ func (s *Server) admitted(method string, body []byte, send *sender, admission *A
 	if err := admission.Take(sourceBytes * int64(len(req.by.Sources))); err != nil {
 		return nil, err
 	}
-	c := &call{request: req, sender: send, Admission: admission, node: s.opts.Node, widths: s.opts.Upgraded != nil && s.opts.Upgraded()}
+	c := &call{request: req, sender: send, Admission: admission, node: s.opts.Node, widths: s.sendsWidths()}
 	for _, set := range req.sets {
 		ms, err := admission.Matchers(set)
 		if err != nil {
@@ -221,6 +234,9 @@ func (s *Server) admitted(method string, body []byte, send *sender, admission *A
 	return c, nil
 }
 
+// sendsWidths reports whether all nodes can read the widths of downsampled histograms.
+func (s *Server) sendsWidths() bool { return s.opts.Upgraded != nil && s.opts.Upgraded() }
+
 func (c *call) selects(ctx context.Context) (items int, err error) {
 	set, err := c.node.Select(ctx, c.selector)
 	if err != nil {
@@ -232,8 +248,13 @@ func (c *call) selects(ctx context.Context) (items int, err error) {
 		}
 	}()
 	c.Worked()
-	rows := rowsEncoder{withWidths: c.widths}
-	flush := func() error { return rows.send(c.sender) }
+	return c.sendSeries(set, c.widths)
+}
+
+// sendSeries sends the series of a set in batches, and returns their number.
+func (s *sender) sendSeries(set chunk.SeriesSet, withWidths bool) (items int, err error) {
+	rows := rowsEncoder{withWidths: withWidths}
+	flush := func() error { return rows.send(s) }
 	for ; set.Next(); items++ {
 		if err := rows.add(set.At(), flush); err != nil {
 			return 0, err
