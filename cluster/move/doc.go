@@ -5,22 +5,26 @@
 //	epoch 41   this node is to get a replica         the nodes that write learn of it one by one
 //	           enough replicas know epoch 41         no write that misses this node can be acknowledged any more
 //	           12 seconds later                      earlier writes are on their replicas, or known as gaps
-//	           latest days ──copy──► oldest days     progress is saved after each stretch
+//	           latest days ──copy──► oldest days     progress is saved after each request
 //	           this node has no open gap             samples that it missed meanwhile were delivered
 //	epoch 42   Filled: the replica is complete       it is read, and counts for quorums
 //
 // # Batches
 //
-// A batch is all the shards that this node is to get when it starts copying. They are copied together, one time range of
-// time after the other, so that the samples of a day become one part on disk and not one per shard. Shards that are
+// A batch is all the shards that this node is to get when it starts copying. They are copied together, one time range
+// after the other, so that the samples of a small day become one part on disk and not one per shard. Shards that are
 // added meanwhile are the next batch. The placement limits their number.
 //
-// # Stretches
+// # Requests
 //
-// The latest samples are copied first, since the oldest ones may be deleted by retention before their turn. A time range
-// is one day at first. It is doubled if it had few samples, so that empty years cost nothing. It is halved if it had
-// many or could not be copied, since the other node may not have enough memory. A failed time range is copied again, which
-// does no harm.
+// The latest samples are copied first, since the oldest ones may be deleted by retention before their turn. A chunk is sent
+// whole with every time range that it overlaps, and spans days in a merged month. So time ranges follow the senders'
+// extents: a raw day, a merged month, or several small ones. A large one is divided by fingerprints into requests of about
+// requestBytes. The time ranges leave no gap between them, so extents that change meanwhile cost only bytes. A failed
+// request is copied again, which does no harm.
+//
+// A sender that runs a release before 0.6.0 reports no extents, and needs all of a request in memory. A time range is then
+// one day at first. It is doubled if it had few samples, and halved if it had many or could not be copied.
 //
 // # No write misses the new replica
 //
@@ -54,6 +58,7 @@
 //	replicas the shards of the batch, and the epochs in which their copies started
 //	before   samples before this time, in milliseconds, are still to be copied
 //	lost     samples that this node had missed before the copy started, and which the copy therefore has
+//	within   from its mint up to before, the series below its prefix are copied too; saved once 0.6.0 is finalized
 //
 // Run is called once. Nothing else of a Mover is to be called.
 package move

@@ -2,6 +2,7 @@ package move
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/barograph-db/barograph/storage/backoff"
@@ -62,7 +63,7 @@ func (m *Mover) report(p Progress) {
 type fill struct {
 	*Mover
 	state    *state
-	width    int64 // of the next time range
+	width    int64 // of the next time range, if the senders have no extents
 	failures int   // in a row
 	// settled is when copying may start; it is zero until enough nodes know the epoch.
 	settled        time.Time
@@ -151,30 +152,57 @@ func (f *fill) settle(ctx context.Context, changed <-chan struct{}) bool {
 	return left <= 0
 }
 
-// copy copies the next time range.
+// copy copies the next request.
 func (f *fill) copy(ctx context.Context, batch []replica) error {
+	shards := &series.ShardSet{Bits: f.opts.Placement().Bits}
+	for _, r := range batch {
+		shards.Add(r.Shard)
+	}
+	remaining := f.state.remaining(oldest(time.Now(), f.opts.maxAge()))
+	if remaining.Mint > remaining.Maxt {
+		return nil
+	}
+
+	extents, err := f.opts.Extents(ctx, shards, remaining)
+	if errors.Is(err, errors.ErrUnsupported) {
+		return f.copyByTime(ctx, shards)
+	}
+	if err != nil {
+		return err
+	}
+	return f.fetch(ctx, shards, f.state.nextRequest(shards, remaining, extents))
+}
+
+// copyByTime copies the next time range from senders that run a release before 0.6.0.
+func (f *fill) copyByTime(ctx context.Context, shards *series.ShardSet) error {
 	now := time.Now()
 	mint, maxt, ok := nextTimeRange(f.state.Before, oldest(now, f.opts.maxAge()), now.UnixMilli(), f.width)
 	if !ok {
 		return nil
 	}
-	p := f.opts.Placement()
-	s := TimeRange{Shards: &series.ShardSet{Bits: p.Bits}, Mint: mint, Maxt: maxt}
-	for _, r := range batch {
-		s.Shards.Add(r.Shard)
-	}
+
 	before := f.bytes
-	err := f.opts.Copy(ctx, s, func(bytes, samples int) error {
-		f.bytes, f.samples = f.bytes+int64(bytes), f.samples+int64(samples)
-		f.metrics.bytes.Add(float64(bytes))
-		f.metrics.samples.Add(float64(samples))
-		return f.opts.Throttle.Take(ctx, bytes)
-	})
+	err := f.fetch(ctx, shards, request{Span: series.Span{Mint: mint, Maxt: maxt}, end: series.Prefixes})
 	f.width = resize(f.width, f.bytes-before, err != nil)
-	if err != nil {
-		return err
+	return err
+}
+
+// fetch copies a request, and saves the progress.
+func (f *fill) fetch(ctx context.Context, shards *series.ShardSet, r request) error {
+	// No series may be left if the moves of the last shards were cancelled.
+	if selected := shards.Between(r.from, r.end); selected.Len() > 0 {
+		err := f.opts.Copy(ctx, TimeRange{Shards: selected, Mint: r.Mint, Maxt: r.Maxt}, func(bytes, samples int) error {
+			f.bytes, f.samples = f.bytes+int64(bytes), f.samples+int64(samples)
+			f.metrics.bytes.Add(float64(bytes))
+			f.metrics.samples.Add(float64(samples))
+			return f.opts.Throttle.Take(ctx, bytes)
+		})
+		if err != nil {
+			return err
+		}
 	}
-	f.state.Before = mint
+
+	f.state.advance(r)
 	return f.save(f.state)
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Options of a Mover. The functions, Self and Dir are required.
+// Options of a Mover. Self, Dir and the functions up to Report are required.
 type Options struct {
 	Self placement.NodeID
 	// Placement returns the present placement, or nil before there is one. Changed returns a channel that is closed
@@ -37,6 +37,11 @@ type Options struct {
 	// Report is called when the progress has changed.
 	Report func(Progress)
 
+	// Extents returns the time ranges in which the senders store some shards together, oldest first. If it is nil, or
+	// returns errors.ErrUnsupported, the senders need all of a request in memory, and it is divided only by time.
+	Extents func(ctx context.Context, shards *series.ShardSet, within series.Span) ([]series.Extent, error)
+	// MaySavePosition reports whether the progress within a time range may be saved, which 0.5.0 can't read. nil says no.
+	MaySavePosition func() bool
 	// Retention returns how old samples may be to be copied. At least one day is copied, also if it is nil.
 	Retention func() time.Duration
 	// Throttle limits the rate of copies; by default this Mover has its own.
@@ -65,6 +70,7 @@ type Gap struct {
 
 // TimeRange is a range of time in some shards that is copied at once. Mint and Maxt are inclusive, in milliseconds.
 type TimeRange struct {
+	// Shards may have more bits than the placement.
 	Shards     *series.ShardSet
 	Mint, Maxt int64
 }
@@ -80,6 +86,14 @@ type Progress struct {
 
 // EnsureDefaults replaces zero values.
 func (o *Options) EnsureDefaults() {
+	if o.Extents == nil {
+		o.Extents = func(context.Context, *series.ShardSet, series.Span) ([]series.Extent, error) {
+			return nil, errors.ErrUnsupported
+		}
+	}
+	if o.MaySavePosition == nil {
+		o.MaySavePosition = func() bool { return false }
+	}
 	if o.Throttle == nil {
 		o.Throttle = throttle.New(0)
 	}

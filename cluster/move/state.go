@@ -9,6 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 const (
@@ -23,6 +24,8 @@ type state struct {
 	Replicas []replica `json:"replicas"` // by shard
 	Before   int64     `json:"before"`
 	Lost     []Gap     `json:"lost,omitempty"`
+	// Within is nil unless some series of the next time range are copied.
+	Within *position `json:"within,omitempty"`
 }
 
 func decodeState(text []byte) (*state, error) {
@@ -35,6 +38,8 @@ func decodeState(text []byte) (*state, error) {
 		return nil, fmt.Errorf("decode the progress of a move: unknown version %d", s.Version)
 	case len(s.Replicas) > 1<<placement.MaxBits || !slices.IsSortedFunc(s.Replicas, byShard):
 		return nil, errors.New("decode the progress of a move: its shards are not in order")
+	case s.Within != nil && (s.Within.Mint >= s.Before || s.Within.Prefix < 0 || s.Within.Prefix >= series.Prefixes):
+		return nil, errors.New("decode the progress of a move: its position is invalid")
 	}
 	return s, nil
 }
@@ -55,7 +60,11 @@ func (m *Mover) load() (*state, error) {
 
 // save saves the progress atomically.
 func (m *Mover) save(s *state) error {
-	if err := durable.Replace(m.opts.FS, m.path(), durable.Encode(s)); err != nil {
+	saved := *s
+	if saved.Within != nil && !m.opts.MaySavePosition() {
+		saved.Within = nil
+	}
+	if err := durable.Replace(m.opts.FS, m.path(), durable.Encode(&saved)); err != nil {
 		return fmt.Errorf("save the progress of a move: %w", err)
 	}
 	return nil

@@ -44,6 +44,7 @@ const (
 	ChangeLog   = Release050 // in the WAL, and the method leaf.history
 	Sites       = Release050 // terms, the merging of two histories, and a standby that shares its work
 
+	PagedCopies    = Release060 // the methods leaf.page and leaf.extents, which only the sender must support
 	ResumableMoves = Release060 // the position within a time range in fill.json
 	SharedRepair   = Release060 // One replica compares old days for all.
 

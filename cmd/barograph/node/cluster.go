@@ -77,6 +77,7 @@ type member struct {
 	lacking   *gaps.Tracker
 	horizon   *horizon.Tracker
 	dropper   move.Dropper
+	dropping  chan struct{} // holds a value while shards are being dropped
 	deleter   *deletions.Deleter
 	view      atomic.Pointer[plan.View]
 	seen      atomic.Uint64  // number of changes that view includes
@@ -98,6 +99,7 @@ type member struct {
 func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common states) (_ *member, err error) {
 	c := n.cfg.Cluster
 	r := &member{node: n, db: db, throttle: throttle.NewYielding(int64(c.MoveRate), n.admission.Slowdown), pairs: dedup.NewTable()}
+	r.dropping = make(chan struct{}, 1)
 	deleted, pushed, all := deletions.NewState(), lists.NewState(), common.byName()
 	all[dedup.StateName], all[deletions.Name], all[lists.StateName] = r.pairs, deleted, pushed
 	r.mu.peers, r.peerEnded, r.placed = map[placement.NodeID]*peer{}, make(chan struct{}, 1), make(chan struct{})
@@ -510,9 +512,9 @@ func (r *member) querier() querier.Cluster {
 				return r.cluster.Open(ctx, n.ID, method)
 			})
 			remote.ReadsMarks = func() bool { return r.cluster.Supports(n.ID, protocol.MarkedQueries) }
-			remote.LacksHistory = func() bool {
-				return !r.cluster.AllSupport(protocol.ChangeLog) && !r.cluster.Supports(n.ID, protocol.ChangeLog)
-			}
+			mayLack := func(version uint8) bool { return !r.cluster.AllSupport(version) && !r.cluster.Supports(n.ID, version) }
+			remote.LacksHistory = func() bool { return mayLack(protocol.ChangeLog) }
+			remote.LacksPages = func() bool { return mayLack(protocol.PagedCopies) }
 			return remote, nil
 		},
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/move"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -19,18 +20,8 @@ func (r *member) newMover(engine *querier.Engine) (err error) {
 	c := r.cluster
 	r.mover, err = move.New(move.Options{
 		Self: c.Self(), Placement: c.Placement, Changed: c.Changed, Fenced: c.Fenced, Gaps: r.ownGaps, Filled: c.Filled,
-		Copy: func(ctx context.Context, s move.TimeRange, take move.Take) error {
-			return r.deleter.Fetch(placement.NodeID{}, func() error {
-				set, err := engine.Shards().Copy(ctx, s.Shards, s.Mint, s.Maxt)
-				if err != nil {
-					return err
-				}
-				if _, err = r.db.Import(ctx, &taken{SeriesSet: set, take: take}); err != nil {
-					return err
-				}
-				return r.horizon.Copied(s.Shards, s.Mint)
-			})
-		},
+		Copy: r.copyShards, Extents: engine.Shards().Extents,
+		MaySavePosition: func() bool { return c.AllSupport(protocol.ResumableMoves) },
 		Report: func(p move.Progress) {
 			f := cluster.Filling(p)
 			if err := c.PublishFilling(f); err != nil {
@@ -41,6 +32,29 @@ func (r *member) newMover(engine *querier.Engine) (err error) {
 		Dir: r.node.cfg.Storage.Path, FS: r.node.cfg.disk, Logger: r.node.logger, Registerer: r.node.registry,
 	})
 	return err
+}
+
+// copyShards copies a request of a move from other nodes.
+func (r *member) copyShards(ctx context.Context, s move.TimeRange, take move.Take) error {
+	// Samples that this node still has of a returning shard are not stored again, so a drop that was decided before its return
+	// must end first.
+	select {
+	case r.dropping <- struct{}{}:
+		<-r.dropping
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+
+	return r.deleter.Fetch(placement.NodeID{}, func() error {
+		set, err := r.engine.Shards().Copy(ctx, s.Shards, s.Mint, s.Maxt)
+		if err != nil {
+			return err
+		}
+		if _, err := r.db.Receive(ctx, &taken{SeriesSet: set, take: take}); err != nil {
+			return err
+		}
+		return r.horizon.Copied(s.Shards.Overlapping(r.cluster.Placement().Bits), s.Mint)
+	})
 }
 
 // ownGaps returns the times for which this node lacks samples, as reported by other nodes. They are alive and will
@@ -126,6 +140,9 @@ func (r *member) dropNext(ctx context.Context) error {
 		Held:  move.Holdings(held),
 	})
 	r.node.metrics.givenUp.Set(float64(r.dropper.Waiting()))
+
+	r.dropping <- struct{}{}
+	defer func() { <-r.dropping }()
 	if !ok || r.cluster.Placement() != p {
 		return nil
 	}
