@@ -17,8 +17,8 @@ type comparison struct {
 	*Repairer
 	placement *placement.Placement
 	request   DigestRequest
-	// look is set for a first look with wide slots: differences are not fetched yet.
-	look bool
+	// kind is that of the period. Differences in emptyDays are not fetched yet.
+	kind periodKind
 
 	met       met
 	here      []series.Digest
@@ -77,7 +77,7 @@ func (c *comparison) with(ctx context.Context, n placement.Node, shards []series
 	}
 	c.metrics.compared.Add(float64(len(here)))
 	c.some, c.different = c.some || some(there.digests), c.different || cells > 0
-	if cells > 0 && c.look {
+	if cells > 0 && c.kind == emptyDays {
 		return nil
 	}
 	if cells > 0 {
@@ -146,8 +146,14 @@ func (c *comparison) fetchParts(ctx context.Context, from placement.NodeID, q Di
 
 // fetch fetches the slots whose digests differ.
 func (c *comparison) fetch(ctx context.Context, from placement.NodeID, q DigestRequest, here, there []series.Digest) (fetched int64, err error) {
-	limit := newFetchLimit(c.placement, c.opts.Self, c.opts.ActiveSeries(), q.Shards.Bits)
-	for _, s := range fetches(q, here, there, limit) {
+	var ranges []TimeRange
+	if c.kind == mergedMonth {
+		ranges = monthFetches(q, here, there, fetchSamples)
+	} else {
+		ranges = fetches(q, here, there, newFetchLimit(c.placement, c.opts.Self, c.opts.ActiveSeries(), q.Shards.Bits))
+	}
+
+	for _, s := range ranges {
 		n, err := c.opts.Fetch(ctx, from, s, func(bytes int) error {
 			c.metrics.bytes.Add(float64(bytes))
 			return c.opts.Throttle.Take(ctx, bytes)

@@ -108,15 +108,39 @@ func (c *calendar) overdue(day int64) (times float64, never bool) {
 	if at, ok := c.tried[day]; ok && c.now-at < retryAfter.Milliseconds() || c.folds(day) {
 		return 0, false
 	}
-	every := pastEvery
-	if day > floor(c.now, dayMillis)/dayMillis-recentDays {
-		every = recentEvery
-	}
 	at, ok := comparedAt(c.compared, day)
 	if !ok {
 		return 1, true
 	}
-	return float64(c.now-at) / float64(every.Milliseconds()), false
+	return float64(c.now-at) / float64(c.interval(day).Milliseconds()), false
+}
+
+// interval returns how often a day is compared.
+func (c *calendar) interval(day int64) time.Duration {
+	if day > floor(c.now, dayMillis)/dayMillis-recentDays {
+		return recentEvery
+	}
+	return pastEvery
+}
+
+// times returns the time range of some days that may be compared.
+func (c *calendar) times(first, last int64) series.Span {
+	return series.Span{Mint: first * dayMillis, Maxt: min((last+1)*dayMillis, c.end()) - 1}
+}
+
+// around returns the days up to a month before and after a day that may be compared together with it, due or not.
+func (c *calendar) around(day int64) (first, last int64) {
+	const longestMonth = 31
+	oldest, newest := c.span()
+
+	first, last = day, day
+	for first > max(oldest, day-longestMonth) && !c.folds(first-1) {
+		first--
+	}
+	for last < min(newest, day+longestMonth) && !c.folds(last+1) {
+		last++
+	}
+	return first, last
 }
 
 // next returns the days to compare: one day, and days before it that are due too, up to most in all.

@@ -20,8 +20,15 @@
 //
 // Days are compared one after the other: first those that were never compared, the latest first, and then always the
 // most overdue one. The last two days are due every six hours, and all others every week. Samples younger than an hour
-// are skipped, since they may still be in transit. Comparisons use at most a tenth of one CPU core, and copies share a
-// rate limit with moves. Days without samples are compared many at once.
+// are skipped, since they may still be in transit. Each step is followed by a pause of nine times its length, up to a
+// minute, and copies share a rate limit with moves. Days without samples are compared many at once.
+//
+// A merged month is compared as a whole, with a slot for each day, because its rows hold all its days (see period). Only days
+// that differ are fetched.
+//
+// In a round, a node first asks one replica of each shard whether all replicas are equal. That checker reads them for the
+// first node that asks, and remembers the result for the others, so a pass reads each replica once. Digests are never kept:
+// reading is what finds corruption.
 //
 // # Gaps
 //
@@ -48,7 +55,7 @@
 // # Files and messages
 //
 // repair.json in the data directory has the gaps of this node and the times of comparisons. docs/formats/repair.md
-// describes it, and the messages of the methods repair.digest, repair.lost and repair.repaired.
+// describes it, and the messages of the methods repair.digest, repair.check, repair.lost and repair.repaired.
 //
 // Run may only be called once. All other methods may be called concurrently.
 package repair

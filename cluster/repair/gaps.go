@@ -170,8 +170,10 @@ func (r *Repairer) repairTimeRange(ctx context.Context, t task) error {
 	defer r.take(t, mint, maxt)()
 	var lacking error
 	for days := int64(1); maxt >= mint; { // The latest days are first.
-		begin := max(mint, floor(maxt, dayMillis)-(days-1)*dayMillis)
-		some, err := r.repairDays(ctx, begin, maxt, t.forgot, func(share float64) { r.come(mint, begin, maxt, share) })
+		due := series.Span{Mint: max(mint, floor(maxt, dayMillis)-(days-1)*dayMillis), Maxt: maxt}
+		next := r.layoutOf(ctx, r.opts.Placement(), due).lastPeriod(due, series.Span{Mint: mint, Maxt: maxt})
+		begin := next.Mint
+		some, err := r.repairPeriod(ctx, next, t.forgot, func(share float64) { r.come(mint, begin, maxt, share) })
 		switch {
 		case errors.Is(err, errDifferent):
 			days = 1
@@ -193,30 +195,25 @@ func (r *Repairer) repairTimeRange(ctx context.Context, t task) error {
 // errDifferent means that several days differ, and must be compared one by one.
 var errDifferent = errors.New("the replicas differ")
 
-// repairDays is repairTimeRange for up to one day, or for several days without samples. It reports whether any node has
-// samples, and calls done with the finished share after each step.
-func (r *Repairer) repairDays(ctx context.Context, mint, maxt int64, forgot bool, done func(share float64)) (some bool, err error) {
+// repairPeriod is repairTimeRange for one period. It reports whether any node has samples, and calls done with the finished
+// share after each step.
+func (r *Repairer) repairPeriod(ctx context.Context, of period, forgot bool, done func(share float64)) (some bool, err error) {
 	p := r.opts.Placement()
 	all, m := own(p, r.opts.Self), met{}
 	for left := all; len(left) > 0; {
-		q := DigestRequest{Mint: mint, Maxt: maxt, Slot: slotMillis}
-		many := maxt-mint >= dayMillis
-		if many {
-			q.Slot = dayMillis
-		}
-		n := min(len(left), r.round.shards, max(1, maxCells/q.slots()))
-		q.Shards = setOf(p.Bits, left[:n])
-		c := comparison{Repairer: r, placement: p, request: q, look: many, met: m}
+		q := r.nextStep(&of, p.Bits, left)
+		n := q.Shards.Len()
+		c := comparison{Repairer: r, placement: p, request: q, kind: of.kind, met: m}
 		begun := time.Now()
 		c.run(ctx)
 		if c.err != nil {
 			return false, c.err
 		}
-		if many && c.different {
+		if of.kind == emptyDays && c.different {
 			return true, errDifferent
 		}
 		some = some || c.some
-		r.round.resize(time.Since(begun))
+		r.stepped(&of, n, time.Since(begun))
 		left = left[n:]
 		done(1 - float64(len(left))/float64(len(all)))
 	}

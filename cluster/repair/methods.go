@@ -15,6 +15,7 @@ func (r *Repairer) Register(p peers.Peers) {
 		DigestMethod:   func(ctx context.Context, _ placement.NodeID, req []byte) ([]byte, error) { return r.Serve(ctx, req) },
 		LostMethod:     r.ServeLost,
 		RepairedMethod: r.ServeRepaired,
+		checkMethod:    r.serveCheck,
 	} {
 		p.Handle(rpc.Method{Name: name, Class: rpc.Bulk, MaxMessage: MaxMessage}, rpc.Unary(func(ctx context.Context, from rpc.Identity, req []byte) ([]byte, error) {
 			resp, err := serve(ctx, from.Node, req)

@@ -10,6 +10,7 @@ type metrics struct {
 	samples, bytes      prometheus.Counter
 	failures, closed    prometheus.Counter
 	answered, digesting prometheus.Counter
+	reused              prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer, passed, gaps func() float64) *metrics {
@@ -33,6 +34,7 @@ func newMetrics(reg prometheus.Registerer, passed, gaps func() float64) *metrics
 		failures:  counter("failures_total", "Comparisons and copies that failed; they are retried."),
 		closed:    counter("closed_gaps_total", "Gaps of this node closed by repair."),
 		answered:  counter("answered_total", "Checksums (digests) sent to other nodes for repair, one for each shard and time range."),
+		reused:    counter("reused_checks_total", "Time ranges of shards that a replica did not read again, because this node had recently found all replicas equal."),
 		digesting: counter("digest_seconds_total", "Time spent computing digests, for this node and for others."),
 	}
 }

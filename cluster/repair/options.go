@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -30,6 +31,12 @@ type Options struct {
 	// Downsampling returns the time range in which a day may have been downsampled on some replicas but not on others. A day
 	// counts if it ends in that range. The function may be nil.
 	Downsampling func(now time.Time) series.Span
+	// Extents returns the time ranges in which this node stores the selected shards together. MergedBefore returns the time
+	// before which the retention has months merged. Both may be nil.
+	Extents      func(context.Context, series.Selector) ([]series.Extent, error)
+	MergedBefore func(now time.Time) int64
+	// SharesChecks reports whether all nodes can compare the replicas of a shard for each other. nil says no.
+	SharesChecks func() bool
 	// ActiveSeries returns the number of this node's active series.
 	ActiveSeries func() int
 	// Digests computes digests of this node's samples.
@@ -70,6 +77,15 @@ type TimeRange struct {
 func (o *Options) EnsureDefaults() {
 	if o.Downsampling == nil {
 		o.Downsampling = func(time.Time) series.Span { return series.Span{Maxt: -1} }
+	}
+	if o.Extents == nil {
+		o.Extents = func(context.Context, series.Selector) ([]series.Extent, error) { return nil, nil }
+	}
+	if o.MergedBefore == nil {
+		o.MergedBefore = func(time.Time) int64 { return math.MinInt64 }
+	}
+	if o.SharesChecks == nil {
+		o.SharesChecks = func() bool { return false }
 	}
 	if o.Throttle == nil {
 		o.Throttle = throttle.New(0)

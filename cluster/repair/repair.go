@@ -26,6 +26,9 @@ type Repairer struct {
 	metrics *metrics
 	turn    chan struct{} // held while digests are computed
 	changed chan struct{}
+	started time.Time
+	// verdicts holds its only value unless a check is running.
+	verdicts chan verdicts
 
 	// Only used by Run.
 	round round
@@ -49,8 +52,9 @@ func New(opts Options) (*Repairer, error) {
 	}
 	r := &Repairer{
 		opts: opts, turn: make(chan struct{}, 1), changed: make(chan struct{}, 1),
-		round: newRound(), tried: map[task]attempt{},
+		round: newRound(), tried: map[task]attempt{}, started: time.Now(), verdicts: make(chan verdicts, 1),
 	}
+	r.verdicts <- verdicts{}
 	s, err := r.load()
 	if err != nil {
 		opts.Logger.Error("Could not read the state of repair; comparing all data again", "err", err)

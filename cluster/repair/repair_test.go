@@ -35,6 +35,8 @@ type world struct {
 	t         *testing.T
 	placement *placement.Placement
 	nodes     map[placement.NodeID]*member
+	// aged makes the nodes store everything before this month as merged months, and share their checks.
+	aged bool
 
 	mu      sync.Mutex
 	changed chan struct{}
@@ -56,6 +58,8 @@ type member struct {
 	lost    map[placement.NodeID]Loss
 	fetched int
 	dropped []string
+	read    map[sample]int // how often the row of each sample was read for digests
+	fetches []TimeRange
 }
 
 func newWorld(t *testing.T) *world {
@@ -99,6 +103,7 @@ func (m *member) start() {
 		KeptFrom:     func(now time.Time) int64 { return now.Add(-retention).UnixMilli() },
 		ActiveSeries: func() int { return 0 },
 		Digests:      m.digests,
+		Extents:      m.extents, MergedBefore: w.mergedBefore, SharesChecks: func() bool { return w.aged },
 		Call: func(ctx context.Context, to placement.NodeID, method string, req []byte) ([]byte, error) {
 			w.mu.Lock()
 			fail := w.nodes[to].fail
@@ -109,6 +114,8 @@ func (m *member) start() {
 				return nil, fail
 			case other == nil:
 				return nil, errors.New("it does not run")
+			case method == checkMethod:
+				return other.serveCheck(ctx, m.id, req)
 			case method == LostMethod:
 				return other.ServeLost(ctx, m.id, req)
 			case method == RepairedMethod:
@@ -160,6 +167,9 @@ func (m *member) digests(_ context.Context, q DigestRequest) ([]series.Digest, e
 	}
 	out := make([]series.Digest, len(place)*q.slots())
 	for s := range m.samples {
+		if m.read != nil && q.Shards.Has(s.fp) && m.world.extentOf(s).Overlaps(series.Span{Mint: q.Mint, Maxt: q.Maxt}) {
+			m.read[s]++
+		}
 		if s.t >= q.Mint && s.t <= q.Maxt && q.Shards.Has(s.fp) {
 			h := fnv.New64()
 			fmt.Fprint(h, s)
@@ -172,6 +182,7 @@ func (m *member) digests(_ context.Context, q DigestRequest) ([]series.Digest, e
 func (m *member) fetch(_ context.Context, from placement.NodeID, s TimeRange, take Take) (n int64, err error) {
 	m.world.mu.Lock()
 	defer m.world.mu.Unlock()
+	m.fetches = append(m.fetches, s)
 	for o := range m.world.nodes[from].samples {
 		if o.t >= s.Mint && o.t <= s.Maxt && s.Shards.Has(o.fp) {
 			m.fetched++

@@ -16,6 +16,7 @@ const (
 	DigestMethod   = "repair.digest"
 	LostMethod     = "repair.lost"
 	RepairedMethod = "repair.repaired"
+	checkMethod    = "repair.check"
 	MaxMessage     = 4 << 20
 )
 

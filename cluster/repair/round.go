@@ -21,10 +21,11 @@ const (
 
 // round is the progress of the comparison of some days.
 type round struct {
-	first, last int64 // days
+	period      period
+	first, last int64 // its days
+	interval    time.Duration
 	left        []series.Shard
-	begun       time.Time
-	end         int64 // end of the last day, in Unix ms
+	begun       time.Time // when the oldest comparison began that it relies on
 	failed      bool
 
 	shards int   // shards to compare at once
@@ -38,32 +39,42 @@ func newRound() round { return round{shards: 16, days: 1, tried: map[int64]int64
 // afterwards.
 func (r *Repairer) step(ctx context.Context, p *placement.Placement) time.Duration {
 	d := &r.round
-	if len(d.left) == 0 && !r.begin(p) {
+	if len(d.left) == 0 && !r.begin(ctx, p) {
 		return lookEvery
 	}
-	q := DigestRequest{Mint: d.first * dayMillis, Maxt: d.end - 1, Slot: slotMillis}
-	if d.last > d.first {
-		q.Slot = dayMillis
+	q := r.nextStep(&d.period, p.Bits, d.left)
+	n, begun := q.Shards.Len(), time.Now()
+	hasSamples := d.period.shardBytes > 0
+
+	// Only shards whose replicas are not known to be equal need a comparison by this node.
+	shards := d.left[:n]
+	if hasSamples && r.opts.SharesChecks() {
+		var checked time.Time
+		shards, checked = r.unconfirmed(ctx, p, q, d.interval/2)
+		q.Shards = setOf(p.Bits, shards)
+		if checked.Before(d.begun) {
+			d.begun = checked
+		}
 	}
-	n := min(len(d.left), d.shards, max(1, maxCells/q.slots()))
-	q.Shards = setOf(p.Bits, d.left[:n])
-	c := comparison{Repairer: r, placement: p, request: q, look: d.last > d.first, met: met{}}
-	begun := time.Now()
+	c := comparison{Repairer: r, placement: p, request: q, kind: d.period.kind, met: met{}, some: hasSamples}
 	c.run(ctx)
 	took := time.Since(begun)
+
 	if c.err != nil {
 		r.failed(ctx, "a day", c.err)
 	}
 	now := r.opts.Placement()
-	if c.err != nil || now == nil || now.Bits != p.Bits || !c.look && !c.met.all(now, r.opts.Self, r.opts.Alive, d.left[:n]) {
+	isValid := c.err == nil && now != nil && now.Bits == p.Bits
+	if !isValid || c.kind != emptyDays && !c.met.all(now, r.opts.Self, r.opts.Alive, shards) {
 		d.failed = true
 	}
+
 	d.left = d.left[n:]
-	d.resize(took)
+	r.stepped(&d.period, n, took)
 	if c.some {
 		d.days = 1
 	}
-	if c.look && c.different { // Compare the days one by one.
+	if c.kind == emptyDays && c.different { // Compare the days one by one.
 		d.left, d.days = nil, 1
 		return 0
 	}
@@ -77,16 +88,20 @@ func (r *Repairer) step(ctx context.Context, p *placement.Placement) time.Durati
 }
 
 // begin chooses the next days, and returns false if none are due.
-func (r *Repairer) begin(p *placement.Placement) bool {
+func (r *Repairer) begin(ctx context.Context, p *placement.Placement) bool {
 	d, now := &r.round, time.Now()
 	c := r.calendar(now)
 	c.tried = d.tried
-	var ok bool
-	if d.first, d.last, ok = c.next(d.days); !ok {
+	first, last, ok := c.next(d.days)
+	if !ok {
 		return false
 	}
+
+	due := c.times(first, last)
+	d.period = r.layoutOf(ctx, p, due).lastPeriod(due, c.times(c.around(last)))
+	d.first, d.last = d.period.Mint/dayMillis, floor(d.period.Maxt, dayMillis)/dayMillis
+	d.interval = c.interval(d.last)
 	d.left, d.begun, d.failed = own(p, r.opts.Self), now, false
-	d.end = min((d.last+1)*dayMillis, c.end())
 	if len(d.left) > 0 {
 		return true
 	}

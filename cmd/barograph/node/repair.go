@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/repair"
 	"github.com/barograph-db/barograph/ingest/outbox"
 	"github.com/barograph-db/barograph/querier/plan"
@@ -30,6 +31,7 @@ func (r *member) newRepairer(made bool) (err error) {
 	if r.repairer, err = repair.New(repair.Options{
 		Self: c.Self(), Placement: c.Placement, Changed: c.Changed, Alive: c.Alive, Reporters: r.reporters,
 		KeptFrom: r.db.KeptFrom, Downsampling: r.db.Folding, ActiveSeries: r.db.Active,
+		Extents: r.db.Extents, MergedBefore: r.db.MergedBefore, SharesChecks: func() bool { return c.AllSupport(protocol.SharedRepair) },
 		Digests: func(ctx context.Context, q repair.DigestRequest) ([]series.Digest, error) {
 			return r.db.Digests(ctx, storage.DigestQuery{Shards: q.Shards, Mint: q.Mint, Maxt: q.Maxt, Slot: q.Slot})
 		},
