@@ -95,7 +95,7 @@ func (f *fill) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := f.opts.Changed()
 		now := f.look()
-		f.tell(len(now.batch))
+		f.tell(now.batch)
 		var err error
 		switch decide(f.state, now, f.began(), f.copied()) {
 		case over:
@@ -152,12 +152,17 @@ func (f *fill) settle(ctx context.Context, changed <-chan struct{}) bool {
 	return left <= 0
 }
 
-// copy copies the next request.
-func (f *fill) copy(ctx context.Context, batch []replica) error {
+func (f *fill) shardSet(batch []replica) *series.ShardSet {
 	shards := &series.ShardSet{Bits: f.opts.Placement().Bits}
 	for _, r := range batch {
 		shards.Add(r.Shard)
 	}
+	return shards
+}
+
+// copy copies the next request.
+func (f *fill) copy(ctx context.Context, batch []replica) error {
+	shards := f.shardSet(batch)
 	remaining := f.state.remaining(oldest(time.Now(), f.opts.maxAge()))
 	if remaining.Mint > remaining.Maxt {
 		return nil
@@ -244,9 +249,10 @@ func (f *fill) pause(ctx context.Context, changed <-chan struct{}, d time.Durati
 	}
 }
 
-func (f *fill) tell(shards int) {
+func (f *fill) tell(batch []replica) {
 	now := time.Now()
-	p := Progress{Shards: shards, Bytes: f.bytes, Samples: f.samples}
-	p.DaysDone, p.DaysLeft = days(f.state.Before, oldest(now, f.opts.maxAge()), now.UnixMilli())
+	p := Progress{Shards: len(batch), Bytes: f.bytes, Samples: f.samples}
+	reached := f.state.reached(f.shardSet(batch), now.UnixMilli())
+	p.DaysDone, p.DaysLeft = days(reached, oldest(now, f.opts.maxAge()), now.UnixMilli())
 	f.report(p)
 }

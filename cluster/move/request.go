@@ -93,3 +93,16 @@ func endOfShare(shards *series.ShardSet, from, n int) (end int) {
 	}
 	return series.Prefixes
 }
+
+// reached returns how far back the copy of some shards has come. A time range of which only some series are copied counts in
+// proportion, since a month can take hours.
+func (s *state) reached(shards *series.ShardSet, now int64) int64 {
+	if s.Within == nil || shards.Len() == 0 {
+		return s.Before
+	}
+
+	prefixes := func(set *series.ShardSet) float64 { return float64(set.Len() << (series.PrefixBits - set.Bits)) }
+	share := prefixes(shards.Between(0, s.Within.Prefix)) / prefixes(shards)
+	end := min(s.Before, now)
+	return end - int64(share*float64(max(end-s.Within.Mint, 0)))
+}

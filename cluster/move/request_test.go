@@ -105,6 +105,21 @@ func TestMoveIsInterruptedWithinAMonth(t *testing.T) {
 	}
 }
 
+func TestProgressWithinAMonth(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newAgedWorld(t, true)
+		stop, _ := w.start()
+		w.wait("the move ends", func() bool { return len(w.filled) > 0 })
+		stop()
+
+		var daysLeft []int
+		for _, p := range w.told() {
+			daysLeft = append(daysLeft, p.DaysLeft)
+		}
+		require.Equal(t, []int{11, 9, 8, 7, 6, 5, 4, 3, 2, 1, 0}, slices.Compact(daysLeft))
+	})
+}
+
 func TestEndOfShare(t *testing.T) {
 	const width = series.Prefixes / 8
 	shards := &series.ShardSet{Bits: 3}
