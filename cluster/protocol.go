@@ -90,17 +90,27 @@ func (c *Cluster) required() rpc.Versions {
 	return rpc.Versions{Lowest: c.Version(), Highest: rpc.Supported.Highest}
 }
 
-// recordFirstVersion makes a new cluster start finalized, unless one of its nodes runs an earlier release, or this one brings the
-// samples of a standalone node that could still go back to one.
+// recordFirstVersion gives a new cluster the version of its oldest release, so it starts finalized unless its nodes differ.
 func (c *Cluster) recordFirstVersion(ctx context.Context, members []member) error {
-	if !allAnnounce(members, protocol.Current) || c.brings() && c.opts.Cached.Version < protocol.Current {
+	version := lowestAnnounced(members)
+	if c.brings() { // A standalone node that could still go back to an earlier release keeps that choice.
+		version = min(version, c.opts.Cached.Version)
+	}
+	if version < protocol.Recorded {
 		return nil
 	}
-	_, err := c.Propose(ctx, protocol.StateName, protocol.Command(protocol.Current))
+
+	_, err := c.Propose(ctx, protocol.StateName, protocol.Command(version))
 	return err
 }
 
-// allAnnounce reports whether all members that could form a cluster support a version.
-func allAnnounce(members []member, version uint8) bool {
-	return !slices.ContainsFunc(members, func(m member) bool { return m.alive && m.foreign == "" && m.protocol < version })
+// lowestAnnounced returns the version that all members that could form a cluster support.
+func lowestAnnounced(members []member) uint8 {
+	version := uint8(protocol.Current)
+	for _, m := range members {
+		if m.alive && m.foreign == "" {
+			version = min(version, m.protocol)
+		}
+	}
+	return version
 }

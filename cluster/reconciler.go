@@ -265,7 +265,7 @@ func (c *Cluster) bootstrap(ctx context.Context, members []member) {
 	c.addInitialNodes(ctx, with)
 	bits, _ := placement.BitsFor(c.opts.Shards) // Options.Validate has checked it.
 	create := placement.BootstrapGrouped
-	if !allAnnounce(members, protocol.Forwarding) {
+	if lowestAnnounced(members) < protocol.Forwarding {
 		create = placement.Bootstrap
 	}
 	first, err := create(bits, cmp.Or(c.opts.Factor, defaultFactor), with)

@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -41,11 +42,13 @@ type Cluster interface {
 	Group() *consensus.Group
 }
 
-// Options of a Finalizer. All but Manual, Nodes and Ping are required.
+// Options of a Finalizer. All but Protocol, Manual, Nodes and Ping are required.
 type Options struct {
 	Cluster Cluster
 	// Name of the cluster; empty on a standalone node.
 	Name string
+	// Protocol is the version of this release. Only tests set it, to act as an earlier one.
+	Protocol uint8
 	// Nodes returns the nodes that must be upgraded; by default only this one.
 	Nodes func() []Node
 	// Ping returns a function that reports whether a node has just answered a request.
@@ -80,9 +83,10 @@ type Finalizer struct {
 // New returns a Finalizer, and announces that this node is upgraded. The node must have joined its cluster.
 func New(opts Options) *Finalizer {
 	c := opts.Cluster
+	opts.Protocol = cmp.Or(opts.Protocol, protocol.Current)
 	if opts.Nodes == nil {
 		opts.Nodes = func() []Node {
-			return []Node{{ID: c.Self(), Name: peers.Name(c, c.Self()), Protocol: protocol.Current, Alive: true}}
+			return []Node{{ID: c.Self(), Name: peers.Name(c, c.Self()), Protocol: opts.Protocol, Alive: true}}
 		}
 	}
 	f := &Finalizer{opts: opts, started: time.Now(), cached: opts.Cached, since: opts.Tenure.Since}
@@ -90,15 +94,15 @@ func New(opts Options) *Finalizer {
 	return f
 }
 
-func (f *Finalizer) finalized() bool { return f.opts.Cluster.Version() >= protocol.Current }
+func (f *Finalizer) finalized() bool { return f.opts.Cluster.Version() >= f.opts.Protocol }
 
 // Status returns the state of the upgrade.
 func (f *Finalizer) Status() Status {
 	if f.finalized() {
-		return Status{Version: protocol.Release(protocol.Current), Finalized: true}
+		return Status{Version: protocol.Release(f.opts.Protocol), Finalized: true}
 	}
 
-	s := situation{version: f.opts.Cluster.Version(), nodes: f.opts.Nodes(), started: f.started}
+	s := situation{version: f.opts.Cluster.Version(), target: f.opts.Protocol, nodes: f.opts.Nodes(), started: f.started}
 	s.announcements = map[placement.NodeID]announcement{}
 	for _, entry := range f.opts.Cluster.Published(gossipKey) {
 		var a announcement
@@ -122,7 +126,7 @@ func (f *Finalizer) Finalize(ctx context.Context) error {
 		return fmt.Errorf("%w, because these nodes are down or run an earlier release: %s. Start or upgrade them, "+
 			"or remove them if they are permanently lost", ErrNotReady, strings.Join(status.WaitingFor, ", "))
 	}
-	if err := f.commit(ctx); err != nil {
+	if err := f.commit(ctx, f.opts.Protocol); err != nil {
 		return err
 	}
 
@@ -150,10 +154,10 @@ func (f *Finalizer) unresponsive(ctx context.Context) (names []string) {
 	return names
 }
 
-func (f *Finalizer) commit(ctx context.Context) error {
+func (f *Finalizer) commit(ctx context.Context, version uint8) error {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	if _, err := f.opts.Cluster.Propose(ctx, protocol.StateName, protocol.Command(protocol.Current)); err != nil {
+	if _, err := f.opts.Cluster.Propose(ctx, protocol.StateName, protocol.Command(version)); err != nil {
 		return fmt.Errorf("commit the version of the cluster: %w", err)
 	}
 	return nil
@@ -171,7 +175,7 @@ func (f *Finalizer) Run(ctx context.Context) error {
 		f.logStatus()
 
 		// Once the version is recorded everywhere, nothing changes before the next upgrade.
-		if f.cached.For(f.opts.Name) == protocol.Current && f.opts.Cluster.Group().Version() == protocol.Current {
+		if f.cached.For(f.opts.Name) == f.opts.Protocol && f.opts.Cluster.Group().Version() == f.opts.Protocol {
 			return nil
 		}
 		if !backoff.Sleep(ctx, checkInterval) {
@@ -187,7 +191,7 @@ func (f *Finalizer) announce() error {
 	}
 
 	// The trial also begins when the last old node is removed instead of upgraded.
-	older := slices.ContainsFunc(f.opts.Nodes(), func(n Node) bool { return n.Protocol != 0 && n.Protocol < protocol.Current })
+	older := slices.ContainsFunc(f.opts.Nodes(), func(n Node) bool { return n.Protocol != 0 && n.Protocol < f.opts.Protocol })
 	if f.sawOlder && !older {
 		f.since = time.Now()
 	}
@@ -229,17 +233,21 @@ func (f *Finalizer) saveVersion() error {
 }
 
 func (f *Finalizer) finalizeIfDue(ctx context.Context) error {
-	if !peers.IsLeader(f.opts.Cluster) || f.opts.Cluster.Group().Version() == protocol.Current {
+	if !peers.IsLeader(f.opts.Cluster) || f.opts.Cluster.Group().Version() == f.opts.Protocol {
 		return nil
 	}
 
-	// A new standalone node is finalized before Raft has the number, and so is a cluster after a recovery.
+	// A new standalone node has its version before Raft has the number, and so does a cluster after a recovery.
+	if version := f.opts.Cluster.Version(); version >= protocol.Recorded && version > f.opts.Cluster.Group().Version() {
+		return f.commit(ctx, version)
+	}
+
 	status := f.Status()
 	trialOver := !status.FinalizesAt.IsZero() && time.Now().After(status.FinalizesAt) && time.Since(f.started) >= minUptime
-	if !status.Finalized && (!trialOver || len(f.unresponsive(ctx)) > 0) {
+	if !trialOver || len(f.unresponsive(ctx)) > 0 {
 		return nil
 	}
-	return f.commit(ctx)
+	return f.commit(ctx, f.opts.Protocol)
 }
 
 // logStatus logs each change of the status. A node that starts finalized logs nothing.

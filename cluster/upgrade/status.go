@@ -70,7 +70,8 @@ type announcement struct {
 
 // situation is what the status of an upgrade that is not finalized depends on.
 type situation struct {
-	version       uint8
+	version       uint8 // in force
+	target        uint8 // of this release
 	nodes         []Node
 	announcements map[placement.NodeID]announcement
 	started       time.Time // of this process
@@ -82,7 +83,7 @@ func (s situation) status() Status {
 	nodesByStep := map[string][]string{}
 	for _, n := range s.nodes {
 		a, announced := s.announcements[n.ID]
-		upgraded := announced && n.Protocol >= protocol.Current
+		upgraded := announced && n.Protocol >= s.target
 		if !upgraded || !n.Alive {
 			status.WaitingFor = append(status.WaitingFor, n.Name)
 		}

@@ -30,10 +30,7 @@ func ReadTenure(fs vfs.FS, path string, protocol uint8) Tenure {
 	return t
 }
 
-// Save writes a tenure that has just begun.
+// Save writes the tenure.
 func (t Tenure) Save(fs vfs.FS, path string) error {
-	if !t.FirstStart {
-		return nil
-	}
 	return durable.Replace(fs, path, durable.Encode(t))
 }

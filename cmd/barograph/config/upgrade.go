@@ -3,7 +3,7 @@ package config
 // FinalizeManually is the value of --cluster.finalize with which an upgrade is only finalized on request.
 const FinalizeManually = "manual"
 
-// RollbackSteps names the flags that the previous release refuses.
+// RollbackSteps names the flags that release 0.4.0 refuses.
 func (c *Flags) RollbackSteps() (steps []string) {
 	if c.Cluster.Finalize != "" {
 		steps = append(steps, "Start 0.4.0 without --cluster.finalize, which it does not know.")

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -62,5 +63,5 @@ func (c *Config) EnsureDefaults() error {
 	return c.Flags.EnsureDefaults()
 }
 
-// actsAsEarlierRelease reports whether a test has lowered the node's protocol version.
-func (c *Config) actsAsEarlierRelease() bool { return c.protocol != 0 && c.protocol < protocol.Current }
+// release returns the node's protocol version, which a test may have lowered.
+func (c *Config) release() uint8 { return cmp.Or(c.protocol, protocol.Current) }

@@ -90,7 +90,9 @@ type Node struct {
 	standby    atomic.Pointer[standby.State]   // nil without barograph.follow, and before the storage is open
 	site       atomic.Pointer[site.Site]       // nil before the storage is open
 
-	tenure        upgrade.Tenure
+	tenure               upgrade.Tenure
+	afterUnmarkedRelease bool // No release from 0.5.0 on was the last to use the data directory.
+
 	cachedVersion protocol.Cached                   // at the start
 	versioned     atomic.Pointer[upgrade.Cluster]   // nil before the Raft group is open
 	finalizer     atomic.Pointer[upgrade.Finalizer] // nil before the node has joined its cluster

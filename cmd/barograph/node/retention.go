@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/protocol"
 )
 
 // runGeneralRetention keeps the general retention up to date, now that the node has joined its cluster.
@@ -13,8 +14,12 @@ func (s *stack) runGeneralRetention(c *scope) error {
 	return nil
 }
 
-// rollbackSteps returns a sentence for each setting that must change on this node before release 0.4.0 is started again.
-func (n *Node) rollbackSteps() []string {
+// rollbackSteps returns a sentence for each setting that must change on this node before it goes back to a protocol version.
+func (n *Node) rollbackSteps(to uint8) []string {
+	if to >= protocol.Release050 { // It treats all settings as this release does.
+		return nil
+	}
+
 	steps := slices.Concat(n.retention.RollbackSteps(), n.file.Load().Barograph.Access.RollbackSteps(), n.cfg.RollbackSteps())
 	if n.alertmanager != nil {
 		steps = append(steps, n.alertmanager.RollbackSteps()...)

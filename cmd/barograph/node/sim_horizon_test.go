@@ -21,6 +21,7 @@ func TestReplicasThatLackData(t *testing.T) {
 		"one replica":                 {4, 3, (*simulation).oneReplicaDropsADay},
 		"before the upgrade":          {3, 3, func(m *simulation) { m.dayDroppedBeforeUpgrade("1B") }},
 		"limit lifted at the upgrade": {3, 3, func(m *simulation) { m.dayDroppedBeforeUpgrade("0") }},
+		"unreached limit":             {3, 1, (*simulation).upgradeDropsNothing},
 		"whole replica is down":       {3, 3, (*simulation).wholeReplicaIsDown},
 		"last replica":                {3, 1, (*simulation).lastReplicaDropsADay},
 		"short retention":             {3, 3, (*simulation).newcomerSkipsADay},
@@ -109,6 +110,23 @@ func (m *simulation) dayDroppedBeforeUpgrade(laterLimit string) {
 	m.configure(limited, "retention: {size: "+laterLimit+"}")
 	m.restartAs(protocol.Current, 0)
 	m.requireWholeSum(old)
+}
+
+func (m *simulation) upgradeDropsNothing() {
+	for _, n := range m.nodes {
+		m.configure(n, "retention: {size: 100GB}")
+	}
+	m.restartAs(protocol.Release050, 0)
+
+	// Only one node has an old sample.
+	old := time.Now().Add(-5 * oneDay).Truncate(time.Minute)
+	m.put(m.nodes[0], time.Now(), 1)
+	require.True(m.t, m.send(m.nodes[0], fmt.Sprintln("some", someSeries, old.UnixMilli())))
+
+	for _, version := range []uint8{protocol.Current, protocol.Release050} {
+		m.restartAs(version, 0)
+		m.requireWholeSum(old)
+	}
 }
 
 func (m *simulation) lastReplicaDropsADay() {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"net/http"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -18,7 +19,10 @@ func TestUpgradeTrial(t *testing.T) {
 	runOperations(t, map[string]operation{
 		"node down":  {3, 3, (*simulation).trialWithNodeDown},
 		"automatic":  {3, 3, (*simulation).trialEndsAfterADay},
-		"standalone": {1, 1, (*simulation).trialOfStandaloneNode},
+		"standalone": {1, 1, func(m *simulation) { m.trialOfStandaloneNode(protocol.Release050) }},
+		"from 0.4.0": {1, 1, func(m *simulation) { m.trialOfStandaloneNode(protocol.Release040) }},
+		"new, mixed": {3, 3, (*simulation).newMixedCluster},
+		"recovery":   {3, 3, (*simulation).recoveryDuringTrial},
 		"new":        {2, 2, (*simulation).newNodesAreFinalized},
 	})
 }
@@ -67,7 +71,7 @@ func (m *simulation) trialWithNodeDown() {
 }
 
 func (m *simulation) trialEndsAfterADay() {
-	m.restartAs(protocol.Release040, 0)
+	m.restartAs(protocol.Release050, 0)
 	m.restartAs(protocol.Current, 0)
 	due := upgradeOf(m.nodes[0]).FinalizesAt
 	require.WithinDuration(m.t, time.Now().Add(24*time.Hour), due, time.Minute)
@@ -75,7 +79,7 @@ func (m *simulation) trialEndsAfterADay() {
 	m.restartAs(protocol.Current, 24*time.Hour-11*time.Minute)
 	time.Sleep(time.Until(due) - time.Second)
 	for _, n := range m.nodes {
-		require.Equal(m.t, upgrade.Status{Version: "0.4.0", FinalizesAt: due}, upgradeOf(n))
+		require.Equal(m.t, upgrade.Status{Version: "0.5.0", FinalizesAt: due}, upgradeOf(n))
 	}
 	time.Sleep(5 * time.Second)
 	for _, n := range m.nodes {
@@ -83,14 +87,14 @@ func (m *simulation) trialEndsAfterADay() {
 	}
 }
 
-func (m *simulation) trialOfStandaloneNode() {
+func (m *simulation) trialOfStandaloneNode(from uint8) {
 	const week = 7 * 24 * time.Hour
 	n := m.standaloneNode()
-	m.restartAs(protocol.Release040, 0)
+	m.restartAs(from, 0)
 	m.restartAs(protocol.Current, 0)
 
 	// The second attempt gets a whole day again.
-	m.restartAs(protocol.Release040, time.Hour)
+	m.restartAs(from, time.Hour)
 	m.restartAs(protocol.Current, week)
 	require.WithinDuration(m.t, time.Now().Add(24*time.Hour), upgradeOf(n).FinalizesAt, time.Minute)
 
@@ -98,7 +102,12 @@ func (m *simulation) trialOfStandaloneNode() {
 	m.restartAs(protocol.Current, week)
 	time.Sleep(11 * time.Minute)
 	require.False(m.t, upgradeOf(n).Finalized)
-	require.Contains(m.t, m.problemsOf(n), "without --cluster.finalize")
+	require.Contains(m.t, m.problemsOf(n), "roll back to "+protocol.Release(from))
+	if from == protocol.Release040 {
+		require.Contains(m.t, m.problemsOf(n), "without --cluster.finalize")
+	} else {
+		require.Empty(m.t, upgradeOf(n).RollbackSteps)
+	}
 
 	// One start without the flag can still be corrected.
 	n.cfg.Cluster.Finalize = ""
@@ -106,6 +115,28 @@ func (m *simulation) trialOfStandaloneNode() {
 	require.False(m.t, upgradeOf(n).Finalized)
 	time.Sleep(11 * time.Minute)
 	require.True(m.t, upgradeOf(n).Finalized)
+}
+
+// A new cluster has the features of its oldest release.
+func (m *simulation) newMixedCluster() {
+	m.nodes[2].cfg.protocol = protocol.Release050
+	m.startReady()
+	require.Equal(m.t, upgrade.Status{Version: "0.5.0", WaitingFor: []string{"n2"}}, upgradeOf(m.nodes[0]))
+}
+
+// Raft gets the version back that it has lost. Otherwise a node that joins later would turn the features of 0.5.0 off.
+func (m *simulation) recoveryDuringTrial() {
+	m.restartAs(protocol.Release050, 0)
+	m.stopEach()
+	for _, n := range m.nodes {
+		require.NoError(m.t, n.mem.RemoveAll(filepath.Join(n.cfg.Storage.Path, "raft")))
+	}
+	m.restartAs(protocol.Current, 0)
+
+	chosen, _ := m.requestRecovery("")
+	m.stop(chosen)
+	m.startReady()
+	require.True(m.t, m.eventually(time.Minute, func() bool { return chosen.member().cluster.Group().Version() == protocol.Release050 }))
 }
 
 func (m *simulation) newNodesAreFinalized() {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -13,17 +12,38 @@ import (
 	"github.com/barograph-db/barograph/storage"
 )
 
+const (
+	// tenureFile is deleted by every release when it opens its storage. A node reads it before that and writes it again
+	// afterwards, so it is there only if no other release has run in between.
+	tenureFile = "build/tenure"
+	// markerFile is deleted only by releases up to 0.4.0. It always names 0.5.0, because that release takes any other number for
+	// an upgrade from 0.4.0, and would report that samples may have been dropped.
+	markerFile = storage.MarkerPrefix + "release"
+)
+
 // readVersion refuses a data directory of a later release before anything is written to it.
 func (s *stack) readVersion(*scope) (err error) {
 	if s.cachedVersion, err = protocol.ReadCached(s.cfg.disk, s.cfg.Storage.Path); err != nil {
 		return fmt.Errorf("--storage.path=%s: %w", s.cfg.Storage.Path, err)
 	}
-	s.tenure = upgrade.ReadTenure(s.cfg.disk, s.tenurePath(), cmp.Or(s.cfg.protocol, protocol.Current))
+
+	fs, dir := s.cfg.disk, s.cfg.Storage.Path
+	s.tenure = upgrade.ReadTenure(fs, fs.PathJoin(dir, tenureFile), s.cfg.release())
+	s.afterUnmarkedRelease = upgrade.ReadTenure(fs, fs.PathJoin(dir, markerFile), s.marker().Protocol).FirstStart
 	return nil
 }
 
-func (n *Node) tenurePath() string {
-	return n.cfg.disk.PathJoin(n.cfg.Storage.Path, storage.MarkerPrefix+"release")
+// marker returns the content of markerFile.
+func (n *Node) marker() upgrade.Tenure {
+	return upgrade.Tenure{Protocol: min(n.tenure.Protocol, protocol.Release050), Since: n.tenure.Since}
+}
+
+func (n *Node) saveTenure() error {
+	fs, dir := n.cfg.disk, n.cfg.Storage.Path
+	if err := n.marker().Save(fs, fs.PathJoin(dir, markerFile)); err != nil {
+		return err
+	}
+	return n.tenure.Save(fs, fs.PathJoin(dir, tenureFile))
 }
 
 // gate returns a function that reports whether a protocol version is in force. It works before the Raft group is open.
@@ -39,24 +59,26 @@ func (n *Node) gate(version uint8) func() bool {
 
 // standaloneVersion returns the version that a standalone node starts with. A new one has no release to go back to.
 func (s *stack) standaloneVersion(created bool) uint8 {
-	if created && s.origin() != cluster.Inherited && !s.cfg.actsAsEarlierRelease() {
-		return protocol.Current
+	if created && s.origin() != cluster.Inherited && s.cfg.release() >= protocol.Recorded {
+		return s.cfg.release()
 	}
 	return s.cachedVersion.For("")
 }
 
 // runFinalizer follows the last upgrade, and finalizes it.
 func (s *stack) runFinalizer(c *scope) error {
-	if err := s.tenure.Save(s.cfg.disk, s.tenurePath()); err != nil {
+	if err := s.saveTenure(); err != nil {
 		s.logger.Warn("Could not record when this release was first started; the next start counts instead", "err", err)
 	}
-	if s.cfg.actsAsEarlierRelease() {
+	if s.cfg.release() < protocol.Recorded {
 		return nil
 	}
+
+	versioned := *s.versioned.Load()
 	opts := upgrade.Options{
-		Cluster: *s.versioned.Load(), Name: s.cfg.Cluster.Name, Manual: s.cfg.Cluster.Finalize == config.FinalizeManually,
-		RollbackSteps: s.rollbackSteps,
-		Dir:           s.cfg.Storage.Path, FS: s.cfg.disk, Cached: s.cachedVersion, Tenure: s.tenure, Logger: s.logger,
+		Cluster: versioned, Name: s.cfg.Cluster.Name, Manual: s.cfg.Cluster.Finalize == config.FinalizeManually,
+		Protocol: s.cfg.release(), RollbackSteps: func() []string { return s.rollbackSteps(versioned.Version()) },
+		Dir: s.cfg.Storage.Path, FS: s.cfg.disk, Cached: s.cachedVersion, Tenure: s.tenure, Logger: s.logger,
 	}
 	if s.member != nil {
 		opts.Nodes = s.member.cluster.Releases
