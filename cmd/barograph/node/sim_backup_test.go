@@ -49,11 +49,16 @@ type collected struct {
 	samples map[sampleKey]float64
 	raw     int // samples of other metrics
 	windows int
+	aged    agedBackup
 }
 
 func (c *collected) Flush() error { return nil }
 
 func (c *collected) Add(s chunk.Series) error {
+	if string(s.Labels.Get("__name__")) == "aged" {
+		return c.aged.add(s)
+	}
+
 	number := -1
 	for name, value := range s.Labels.All() {
 		if string(name) == "i" && strings.Contains(s.Labels.String(), `"sim"`) {
@@ -90,7 +95,7 @@ func readBackup(t *testing.T, c *restore.Cluster, asOf int64, span series.Span) 
 	require.NoError(t, err)
 	p, err := b.Plan(t.Context(), restore.Selection{Span: span}, math.MinInt64)
 	require.NoError(t, err)
-	got := &collected{samples: map[sampleKey]float64{}}
+	got := &collected{samples: map[sampleKey]float64{}, aged: agedBackup{}}
 	losses, err := p.Run(t.Context(), got, func(int64) {})
 	require.NoError(t, err)
 	require.Empty(t, append(losses, b.Losses...))

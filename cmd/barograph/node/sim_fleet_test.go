@@ -42,6 +42,8 @@ type fleet struct {
 	nodes []*simNode
 	ended sync.WaitGroup // processes that were killed and have not noticed it yet
 
+	sideFiles sync.Map // the names of those that sideFileGuard has checked
+
 	mu struct {
 		sync.Mutex
 		history []string
@@ -193,7 +195,8 @@ func (f *fleet) start(n *simNode) {
 	n.started = true
 	n.full.Store(false) // Whoever starts a node sees to it that it has room.
 	cfg := n.cfg
-	cfg.disk, cfg.network = n.disk(), f.net.Host(n.name)
+	guard := &sideFileGuard{FS: n.disk(), fleet: f}
+	cfg.disk, cfg.network = guard, f.net.Host(n.name)
 	if n.scarce {
 		cfg.disk = scarceDisk{cfg.disk}
 	}
@@ -216,6 +219,7 @@ func (f *fleet) start(n *simNode) {
 		f.fail("%s can't be made: %v", n.name, err)
 		return
 	}
+	guard.node = made
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &process{node: made, handler: made.root(), cancel: cancel, done: make(chan error, 1)}
 	n.mu.Lock()
@@ -318,6 +322,9 @@ func (n *simNode) setPaused(paused bool) {
 // do sends a request to a process.
 func (p *process) do(ctx context.Context, method, url string, body io.Reader) *httptest.ResponseRecorder {
 	r := httptest.NewRequestWithContext(ctx, method, url, body)
+	if password, ok := r.URL.User.Password(); ok {
+		r.SetBasicAuth(r.URL.User.Username(), password)
+	}
 	w := httptest.NewRecorder()
 	p.handler.ServeHTTP(w, r)
 	return w

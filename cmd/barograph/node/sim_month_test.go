@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -29,8 +30,8 @@ var failedMonths = []uint64{
 }
 
 // shortMonth is the schedule that runs by default. It has every procedure and slip.
-const shortMonth = "upgrade roll-back upgrade omit-retention lose-node restart days back-up+delete return-node finalize+twice " +
-	"limit-size add+crash wait+delete mistype-retention drain+twice lift-limit replace-volumes empty-file change-retention " +
+const shortMonth = "upgrade roll-back upgrade limit-size add+crash wait+delete mistype-retention drain+twice lift-limit " +
+	"omit-retention lose-node restart days back-up+delete return-node finalize+twice replace-volumes lose-store empty-file change-retention " +
 	"hang-receiver storm block-receiver break-routes lose-node+crash replace-node days restore+twice"
 
 // monthLimit is how long a month may take on a slow machine, in real time.
@@ -85,6 +86,11 @@ type month struct {
 	sending   monthSending
 	backfills *rand.Rand // apart from the choices of the steps
 
+	aged           *agedHistory  // nil unless isAged
+	extraRetention time.Duration // is added to each of monthRetentions
+	crossedMerge   bool          // The nodes have merged a month that was not due at first.
+
+	previous  uint8        // the protocol version before the upgrade
 	settings  nodeSettings // what the operator deploys
 	machines  int          // how many there have been
 	absent    *simNode     // the member that stays down, or nil
@@ -102,7 +108,8 @@ func newMonth(t *testing.T, seed uint64) *month {
 		simulation: &simulation{fleet: newFleet(t, seed, shape{}), seed: seed, ledger: newBooks(), faults: rng},
 		backups:    monthBackups{disk: vfs.NewMem(), checked: map[string]bool{}},
 		backfills:  rand.New(rand.NewPCG(seed, 2)),
-		settings:   nodeSettings{protocol: previousProtocol, retention: firstRetention},
+		settings:   nodeSettings{protocol: protocol.Release040, retention: firstRetention},
+		previous:   protocol.Release040,
 		inFlag:     rng.IntN(2) == 0,
 	}
 	m.model.ledger = m.ledger
@@ -125,6 +132,9 @@ func (m *month) run(steps []monthStep) {
 	m.note("schedule: %s", strings.Trim(fmt.Sprint(steps), "[]"))
 
 	m.step = steps[0]
+	if m.step.before.aged {
+		m.makeAged()
+	}
 	m.bootstrap()
 	m.install()
 	m.startLoad()
@@ -141,6 +151,11 @@ func (m *month) run(steps []monthStep) {
 		step.run(m)
 		m.check()
 		m.checkUpgradeStatus()
+	}
+
+	isWholeMonth := *monthSteps == "" || *monthSteps == shortMonth
+	if m.aged != nil && isWholeMonth && !m.crossedMerge {
+		m.fail("the month has crossed no monthly merge")
 	}
 
 	m.backUp()

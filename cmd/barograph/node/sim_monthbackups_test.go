@@ -65,6 +65,7 @@ func (m *month) checkBackups() {
 		subject := fmt.Sprintf("the backup that began at %.3f", began.Sub(m.began).Seconds())
 		m.note("%s has %d samples", subject, len(got.samples))
 		m.failAll(subject, m.ledger.compareBackup(got.samples, began))
+		m.checkAgedBackup(subject, got.aged, began)
 	}
 }
 

@@ -35,6 +35,7 @@ func (m *month) check() {
 	}
 	n := m.some(1)[0]
 	m.await("all samples from "+n.name, serviceTimeout, func() error { return m.checkSamples(n, m.model.kept()) })
+	m.checkAged()
 	m.abortIfWrong()
 
 	m.checkPush(n)
@@ -62,12 +63,17 @@ var errWarning = errors.New("the result has a warning")
 
 // evaluate runs an instant query. A result with warnings is returned together with errWarning.
 func evaluate[T model.Vector | model.Matrix](n *simNode, expr string, at time.Time) (T, error) {
+	return evaluateAs[T]("", n, expr, at)
+}
+
+// evaluateAs is evaluate with the credentials of a team.
+func evaluateAs[T model.Vector | model.Matrix](team string, n *simNode, expr string, at time.Time) (T, error) {
 	var response struct {
 		Warnings []string
 		Data     struct{ Result T }
 	}
 	form := url.Values{"query": {expr}, "time": {model.Time(at.UnixMilli()).String()}}
-	err := n.request(http.MethodGet, "/api/v1/query?"+form.Encode(), "", &response)
+	err := n.request(http.MethodGet, asTeam(team, "/api/v1/query?"+form.Encode()), "", &response)
 	if err == nil && len(response.Warnings) > 0 {
 		err = fmt.Errorf("%w: %q", errWarning, response.Warnings)
 	}
@@ -122,14 +128,17 @@ func (m *month) checkCount(n *simNode, p period) error {
 
 // checkExpired checks that the retention is enforced. Otherwise a cluster that never deletes would pass.
 func (m *month) checkExpired() {
-	// A day is deleted once all of it has expired.
-	expired := period{m.began.Add(-firstRetention), time.Now().Add(-m.model.longestRetention - oneDay)}
+	// A day or a merged month is deleted once all of it has expired.
+	expired := period{m.began.Add(-firstRetention - m.extraRetention), time.Now().Add(-m.model.longestRetention - oneDay)}
+	if m.aged != nil {
+		expired.to = startOfMonth(expired.to).Add(-time.Millisecond)
+	}
 	if !expired.from.Before(expired.to) {
 		return
 	}
 	for _, n := range m.nodes {
 		m.await("the retention on "+n.name, serviceTimeout, func() error {
-			matrix, err := evaluate[model.Matrix](n, expired.selector("sim"), expired.to)
+			matrix, err := evaluate[model.Matrix](n, expired.selector(`{__name__=~"sim|aged"}`), expired.to)
 			if len(matrix) > 0 {
 				return fmt.Errorf("%s still has samples in %s", matrix[0].Metric, expired)
 			}

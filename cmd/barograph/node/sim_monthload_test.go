@@ -56,6 +56,9 @@ func (m *month) install() {
 		m.backfill(time.Now().Add(-age))
 	}
 	m.flushAll()
+	if m.aged != nil {
+		m.writeAgedHistory()
+	}
 
 	nextYear := time.Now().AddDate(1, 0, 0).Format(time.RFC3339)
 	m.command("/api/v2/silences", fmt.Sprintf(`{"matchers":[{"name":"alertname","value":"Silenced"}],"endsAt":%q}`, nextYear))
@@ -174,6 +177,9 @@ func (m *month) keepQuerying(ctx context.Context, rng *rand.Rand) {
 			}
 			return m.checkSamples(n, p)
 		})
+		if m.aged != nil {
+			m.retry(ctx, rng, "a query of the history", func(n *simNode) error { return m.checkAgedQuery(n, m.drawAgedQuery(rng)) })
+		}
 	}
 }
 

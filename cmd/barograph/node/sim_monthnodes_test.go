@@ -13,12 +13,11 @@ import (
 
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 )
 
 const (
-	// previousProtocol makes a node act as release 0.4.0.
-	previousProtocol = 8
 	// monthShards move in two batches.
 	monthShards    = 64
 	monthBackupDir = "/backup"
@@ -35,6 +34,7 @@ type nodeSettings struct {
 	retention time.Duration // 0 leaves it out
 	confirmed bool          // A flag confirms the retention.
 	emptyFile bool
+	onlyUsers bool // The file has nothing but the users, without their scopes.
 }
 
 // newMachine returns a member with an empty disk and a new address. An empty name gives it a new name, too.
@@ -52,9 +52,22 @@ func (m *month) newMachine(name string) *simNode {
 	if m.step.before.manualFinalize {
 		n.cfg.Cluster.Finalize = config.FinalizeManually
 	}
+	if m.aged != nil {
+		n.cfg.Cluster.Zone = slices.MinFunc([]string{"a", "b", "c"}, func(x, y string) int { return m.zoneSize(x) - m.zoneSize(y) })
+	}
 	m.webhook.configure(n)
 	m.enlist(n)
 	return n
+}
+
+// zoneSize returns the number of nodes that are meant to run in a zone.
+func (m *month) zoneSize(zone string) (size int) {
+	for _, n := range m.nodes {
+		if n.cfg.Cluster.Zone == zone {
+			size++
+		}
+	}
+	return size
 }
 
 // enlist makes a node one of those that are meant to run, and that clients use.
@@ -72,41 +85,59 @@ func (m *month) delist(n *simNode) {
 // boot starts a node with the given settings.
 func (m *month) boot(n *simNode, s nodeSettings) {
 	n.cfg.protocol = s.protocol
-	n.cfg.Cluster.ReplaceByName = s.protocol != previousProtocol
+	n.cfg.Cluster.ReplaceByName = s.protocol != protocol.Release040
 	n.cfg.Cluster.Join = nil
 	for _, other := range m.nodes {
 		n.cfg.Cluster.Join = append(n.cfg.Cluster.Join, net.JoinHostPort(other.cfg.Cluster.AdvertiseHost, "11015"))
 	}
 
-	var retentionKeys []string
-	retention := model.Duration(s.retention).String()
-	n.cfg.Storage.Retention = config.RetentionTimes{}
-	switch {
-	case s.retention == 0:
-	case m.inFlag:
-		m.must("set the retention", n.cfg.Storage.Retention.Set(retention))
-	default:
-		retentionKeys = append(retentionKeys, "time: "+retention)
+	access := ""
+	if m.aged != nil {
+		access = monthAccess()
 	}
-	n.cfg.Storage.RetentionConfirm = config.RetentionConfirmation{}
-	if s.confirmed {
-		m.must("confirm the retention", n.cfg.Storage.RetentionConfirm.Set(retention))
-	}
-	if n == m.small {
-		retentionKeys = append(retentionKeys, "size: "+m.sizeLimit)
-	}
-
-	text := fmt.Sprintf("barograph: {self_scrape: {enabled: false}, backup: {url: 'file://%s'}, retention: {%s}}",
-		monthBackupDir, strings.Join(retentionKeys, ", "))
+	text := fmt.Sprintf("barograph: {self_scrape: {enabled: false}, backup: {url: 'file://%s'}, retention: {%s}, %s}",
+		monthBackupDir, m.setRetention(n, s), access)
 	text += "\n" + m.sending.config()
-	if s.emptyFile {
+	switch {
+	case s.emptyFile:
 		text = ""
+	case s.onlyUsers:
+		text = "barograph: {" + accessWithScopes("", "") + "}"
 	}
 	m.must("write the configuration", os.WriteFile(n.cfg.ConfigFile, []byte(text), 0o600))
 	m.start(n)
 	if n.running() == nil {
 		m.abortIfWrong()
 	}
+}
+
+// setRetention sets the flags of a node's retention, and returns the keys for its file.
+func (m *month) setRetention(n *simNode, s nodeSettings) string {
+	retention := model.Duration(s.retention).String()
+	inFile := "time: " + retention
+	if m.aged != nil && s.retention > agedRawRetention { // A mistyped one is taken for the raw retention.
+		raw := model.Duration(agedRawRetention)
+		inFile = fmt.Sprintf("time: %s, tiers: {5m: %s}", raw, retention)
+		retention = fmt.Sprintf("%s,5m:%s", raw, retention)
+	}
+
+	var keys []string
+	n.cfg.Storage.Retention = config.RetentionTimes{}
+	switch {
+	case s.retention == 0:
+	case m.inFlag:
+		m.must("set the retention", n.cfg.Storage.Retention.Set(retention))
+	default:
+		keys = append(keys, inFile)
+	}
+	n.cfg.Storage.RetentionConfirm = config.RetentionConfirmation{}
+	if s.confirmed {
+		m.must("confirm the retention", n.cfg.Storage.RetentionConfirm.Set(retention))
+	}
+	if n == m.small {
+		keys = append(keys, "size: "+m.sizeLimit)
+	}
+	return strings.Join(keys, ", ")
 }
 
 // halt stops a node, or cuts its power if the step says so.

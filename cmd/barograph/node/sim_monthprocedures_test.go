@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
 	"github.com/barograph-db/barograph/storage/series"
@@ -40,8 +41,10 @@ func (m *month) upgradeAll() {
 }
 
 func (m *month) rollBack() {
-	m.model.applyRetention(m.settings.retention) // The previous release does not wait.
-	m.settings.protocol = previousProtocol
+	if m.previous == protocol.Release040 { // It does not wait.
+		m.model.applyRetention(m.settings.retention)
+	}
+	m.settings.protocol = m.previous
 	m.deploy()
 }
 
@@ -74,7 +77,8 @@ func (m *month) joinEmpty(n *simNode) {
 }
 
 func (m *month) drainNode() {
-	n := m.byRole()[0]
+	// The manual asks for three zones or none, so the last node of a zone stays.
+	n := slices.DeleteFunc(m.byRole(), func(n *simNode) bool { return m.zoneSize(n.cfg.Cluster.Zone) == 1 })[0]
 	m.backfillAtRandom()
 	m.command("/api/v1/cluster/drain?node="+n.cfg.Name, "")
 	m.interrupt(n)
@@ -100,6 +104,7 @@ func (m *month) replaceVolumes() {
 		m.delist(old)
 		m.halt(old)
 		n := m.newMachine(old.cfg.Name)
+		n.cfg.Cluster.Zone = old.cfg.Cluster.Zone
 		n.cfg.Cluster.BootstrapExpect = minMembers
 		m.joinEmpty(n)
 	}
@@ -132,7 +137,9 @@ func (m *month) replaceMember() {
 	m.backfillAtRandom()
 	name := m.absent.cfg.Name
 	if m.step.before.upgraded() && m.faults.IntN(2) == 0 {
-		m.joinEmpty(m.newMachine(name))
+		n := m.newMachine(name)
+		n.cfg.Cluster.Zone = m.absent.cfg.Cluster.Zone
+		m.joinEmpty(n)
 	} else {
 		n := m.newMachine("")
 		m.bootEmpty(n)
@@ -146,8 +153,8 @@ func (m *month) replaceMember() {
 
 // changeRetention sets a longer or a shorter retention, and sometimes confirms it.
 func (m *month) changeRetention() {
-	choices := slices.DeleteFunc(slices.Clone(monthRetentions), func(d time.Duration) bool { return d == m.settings.retention })
-	m.settings.retention = choices[m.faults.IntN(len(choices))]
+	choices := slices.DeleteFunc(slices.Clone(monthRetentions), func(d time.Duration) bool { return d+m.extraRetention == m.settings.retention })
+	m.settings.retention = choices[m.faults.IntN(len(choices))] + m.extraRetention
 	s := m.settings
 	s.confirmed = m.faults.IntN(2) == 0
 	m.note("the retention becomes %d days; confirmed: %t", s.retention/oneDay, s.confirmed)
@@ -202,6 +209,9 @@ func (m *month) deleteSeries() {
 
 	m.backfillAtRandom()
 	m.command("/api/v1/admin/tsdb/delete_series?match[]="+name, "")
+	if m.aged != nil {
+		m.deleteAgedSeries()
+	}
 }
 
 // restoreCluster loses all machines after a backup, and restores that into a new cluster.

@@ -54,8 +54,8 @@ var procedures = []procedure{
 	},
 	{
 		name: "roll-back", weight: 8, run: (*month).rollBack,
-		// The previous release reads a replica as whole after a size limit has trimmed it.
-		possible: func(s plannedState) bool { return s.phase == onTrial && !s.trimmed },
+		// Release 0.4.0 reads a replica as whole after a size limit has trimmed it.
+		possible: func(s plannedState) bool { return s.phase == onTrial && (s.aged || !s.trimmed) },
 		effect:   func(s *plannedState) { s.phase = notUpgraded },
 	},
 	{
@@ -99,7 +99,7 @@ var procedures = []procedure{
 	},
 	{
 		name: "limit-size", weight: 3, run: (*month).limitSize,
-		possible: func(s plannedState) bool { return s.upgraded() && !s.nodeDown && !s.trimmed },
+		possible: func(s plannedState) bool { return s.upgraded() && s.allWhole() && !s.limitCoarsens },
 		effect:   func(s *plannedState) { s.limited, s.trimmed = true, true },
 	},
 	{
@@ -117,6 +117,10 @@ var procedures = []procedure{
 			}
 		},
 	},
+	{
+		name: "lose-store", weight: 4, run: (*month).loseStore,
+		possible: func(s plannedState) bool { return s.aged && s.allWhole() },
+	},
 	daysPass,
 }
 
@@ -124,6 +128,9 @@ var procedures = []procedure{
 var daysPass = procedure{
 	name: "days", run: (*month).skipDays,
 	effect: func(s *plannedState) {
+		if s.aged {
+			s.limited, s.limitCoarsens = false, true
+		}
 		if s.manualFinalize || s.phase == notUpgraded || s.phase == upgradeFinal {
 			return
 		}
@@ -151,7 +158,14 @@ type plannedState struct {
 	manualFinalize bool
 	limited        bool // A node has a size limit.
 	trimmed        bool // A node has had one. No other gets one then, because the last replica of a day could go.
+
+	aged bool
+	// limitCoarsens is set once a size limit would downsample days of the month itself. Late samples that overlap a window are
+	// ignored by design, so the model could no longer demand every sample.
+	limitCoarsens bool
 }
+
+func (s plannedState) allWhole() bool { return !s.nodeDown && !s.trimmed }
 
 func (s plannedState) upgraded() bool { return s.phase != notUpgraded }
 
@@ -216,7 +230,7 @@ type monthPlanner struct {
 func newMonthPlanner(seed uint64) *monthPlanner {
 	return &monthPlanner{
 		rng:   rand.New(rand.NewPCG(seed, 0)),
-		state: plannedState{members: minMembers, phase: notUpgraded, manualFinalize: seed%2 == 0},
+		state: plannedState{members: minMembers, phase: notUpgraded, manualFinalize: seed%2 == 0, aged: isAged(seed)},
 	}
 }
 

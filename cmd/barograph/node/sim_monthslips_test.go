@@ -1,7 +1,6 @@
 package node
 
 import (
-	"errors"
 	"net/http"
 	"time"
 )
@@ -23,6 +22,10 @@ func (m *month) emptyFile() {
 
 	s := m.settings
 	s.emptyFile = true
+	if m.aged != nil {
+		m.checkLocked(s)
+		s.emptyFile, s.onlyUsers = false, true
+	}
 	m.deployByMistake(s)
 	m.startOrderlyClients()
 }
@@ -49,7 +52,7 @@ func (m *month) finalizeTooEarly(n *simNode) {
 		if err == nil {
 			m.fail("%s has finalized the upgrade too early", n.name)
 		}
-		if refusal, ok := errors.AsType[*statusError](err); ok && refusal.code == http.StatusUnprocessableEntity {
+		if hasStatus(err, http.StatusUnprocessableEntity) {
 			return nil
 		}
 		return err

@@ -35,6 +35,10 @@ func (m *month) skipDays() {
 	m.model.applyRetention(m.settings.retention) // A shorter one has waited for its 24 hours.
 	m.model.noteShutdown(stopped)
 
+	if !m.step.after.limited {
+		m.sizeLimit = "0"
+	}
+
 	// Clients do not wait for the nodes to be ready.
 	m.model.beginOutage()
 	m.startLoad()
@@ -50,6 +54,7 @@ func (m *month) skipDays() {
 		m.backfill(at)
 	}
 	m.enforceRetention()
+	m.awaitMerges()
 	m.checkExpired()
 	m.checkSent()
 }
