@@ -1,8 +1,12 @@
 package storage
 
 import (
+	"slices"
+
 	"github.com/barograph-db/barograph/storage/block"
+	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/keys"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Beside each part with windows there is a small one that has the same as windows of a day, for queries of years at steps of
@@ -46,13 +50,23 @@ func (db *DB) splitDays(metas []block.Meta) (parts []block.Meta, days map[keys.P
 	return parts, days
 }
 
-// alone reports whether no other part has samples of the time of one.
-func alone(parts []*part, i int) bool {
+// alone reports whether no other part has samples of the time of one, and neither has the head.
+func alone(parts []*part, i int, oldestInHead int64) bool {
 	m := parts[i].Meta()
 	for j, p := range parts {
 		if o := p.Meta(); j != i && o.MinT <= m.MaxT && o.MaxT >= m.MinT {
 			return false
 		}
 	}
-	return true
+	return m.MaxT < oldestInHead
+}
+
+// daysSuffice reports whether selected windows of a day can stand in for the part's own. A tombstone would remove whole days of them.
+func daysSuffice(run []chunk.Series, sel series.Selector, stones []*tombstone) bool {
+	for _, s := range stones {
+		if slices.ContainsFunc(run, s.selects) {
+			return false
+		}
+	}
+	return !sel.Counters || !lacksDrops(run)
 }

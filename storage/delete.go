@@ -38,6 +38,24 @@ func (s *tombstone) reaches(m block.Meta) bool {
 	return m.Part.Seq <= s.MaxSeq && s.Mint <= m.MaxT && s.Maxt >= m.MinT
 }
 
+// reaching returns the tombstones that reach a part.
+func reaching(stones []*tombstone, m block.Meta) (out []*tombstone) {
+	for _, s := range stones {
+		if s.reaches(m) {
+			out = append(out, s)
+		}
+	}
+	return out
+}
+
+// selects reports whether the tombstone is meant for a series.
+func (s *tombstone) selects(one chunk.Series) bool {
+	if s.corrections != nil {
+		return s.corrections.Has(one.Fingerprint)
+	}
+	return one.Labels.Matches(s.matchers)
+}
+
 // maxTombstones limits how many tombstones each select has to check; cleaning removes them.
 const maxTombstones = 10_000
 
@@ -320,7 +338,7 @@ func (db *DB) CleanTombstones(ctx context.Context) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(stones, func(s *tombstone) bool { return s.reaches(p.Meta()) }) {
+		if len(reaching(stones, p.Meta())) == 0 {
 			continue
 		}
 		if err := db.withRewriting(ctx, func() error { return db.cleanPart(ctx, p, stones) }); err != nil {
@@ -378,10 +396,7 @@ func (db *DB) cleanPart(ctx context.Context, p *part, stones []*tombstone) error
 // touched reports whether the part may have samples that tombstones hide.
 func (db *DB) touched(p *part, stones []*tombstone) (bool, error) {
 	m := p.Meta()
-	for _, s := range stones {
-		if !s.reaches(m) {
-			continue
-		}
+	for _, s := range reaching(stones, m) {
 		sel := everything(m)
 		sel.Matchers, sel.SkipChunks, sel.Limit = s.matchers, true, 1
 		if run, err := p.Select(db.store, sel); err != nil || len(run) > 0 {

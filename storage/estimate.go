@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"slices"
 
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -15,7 +16,8 @@ func (db *DB) EstimateBytes(ctx context.Context, sel series.Selector) (int64, er
 	defer db.reading.RUnlock()
 
 	total := int64(0)
-	for _, listed := range db.parts.overlapping(sel.Mint, sel.Maxt) {
+	stones, parts, oldest := db.deletes.all(), db.parts.overlapping(sel.Mint, sel.Maxt), db.head.OldestSample()
+	for i, listed := range parts {
 		if err := ctx.Err(); err != nil {
 			return 0, err
 		}
@@ -24,11 +26,9 @@ func (db *DB) EstimateBytes(ctx context.Context, sel series.Selector) (int64, er
 			continue
 		}
 
-		source := p.Part
-		if sel.Days && p.days != nil {
-			source = p.days
-		}
-		n, err := source.EstimateBytes(db.store, sel)
+		sel := sel
+		sel.Days = sel.Days && alone(parts, i, oldest)
+		n, err := db.estimatePart(p, sel, stones)
 		p.release()
 		if err != nil {
 			return 0, err
@@ -36,4 +36,25 @@ func (db *DB) EstimateBytes(ctx context.Context, sel series.Selector) (int64, er
 		total += n
 	}
 	return total, nil
+}
+
+// estimatePart estimates what selectPart returns.
+func (db *DB) estimatePart(p *part, sel series.Selector, stones []*tombstone) (int64, error) {
+	if !sel.Days || p.days == nil {
+		return p.EstimateBytes(db.store, sel)
+	}
+
+	// Corrections have no matchers, and the index has no fingerprints. So they count for all series, which errs on the safe side.
+	for _, s := range reaching(stones, p.Meta()) {
+		both := everything(p.days.Meta())
+		both.Matchers, both.Take = slices.Concat(sel.Matchers, s.matchers), sel.Take
+		deleted, err := p.days.EstimateBytes(db.store, both)
+		if err != nil {
+			return 0, err
+		}
+		if deleted > 0 {
+			return p.EstimateBytes(db.store, sel)
+		}
+	}
+	return p.days.EstimateBytes(db.store, sel)
 }

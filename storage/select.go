@@ -60,7 +60,7 @@ func (db *DB) selectSeries(ctx context.Context, sel series.Selector, withHead bo
 			return nil, err
 		}
 		sel := sel
-		sel.Days = sel.Days && p.Meta().MaxT < oldest && alone(parts, i)
+		sel.Days = sel.Days && alone(parts, i, oldest)
 		run, err := db.selectPart(p, sel, stones, policies, read)
 		if err != nil {
 			return nil, err
@@ -98,22 +98,23 @@ func (db *DB) selectPart(
 		read[p] = true
 	}
 	m := p.Meta()
+	stones = reaching(stones, m)
 	expired, span := policies.hiding(p), series.Span{Mint: m.MinT, Maxt: m.MaxT}
-	if sel.Days && p.days != nil && len(overlapping(stones, m.MinT, m.MaxT)) == 0 {
+	if sel.Days && p.days != nil {
 		run, err := selectUnexpired(sel, expired, span, func(sel series.Selector) ([]chunk.Series, error) { return p.days.Select(db.store, sel) })
 		if err != nil && sel.Take != nil && sel.Take(0) != nil {
 			return nil, err // The caller has ended the selection.
 		}
 		if err != nil {
 			db.background("read windows of a day", err) // The part itself has the same.
-		} else if !sel.Counters || !lacksDrops(run) {
+		} else if daysSuffice(run, sel, stones) {
 			setWidths(run, m)
 			return run, nil
 		}
 	}
 	run, err := selectUnexpired(sel, expired, span, func(sel series.Selector) ([]chunk.Series, error) { return db.selectWindows(p.Part, sel) })
 	if err == nil {
-		run, err = hideDeleted(run, m.Part.Seq, overlapping(stones, m.MinT, m.MaxT))
+		run, err = hideDeleted(run, m.Part.Seq, stones)
 		setWidths(run, m)
 	}
 	if err != nil {

@@ -35,13 +35,21 @@ func (cs Corrections) Span() series.Span {
 	return span
 }
 
+// Has reports whether there are corrections for a series.
+func (cs Corrections) Has(fingerprint series.Fingerprint) bool { return len(cs.of(fingerprint)) > 0 }
+
+// of returns the corrections of a series.
+func (cs Corrections) of(fingerprint series.Fingerprint) Corrections {
+	if len(cs) == 0 || fingerprint < cs[0].Fingerprint || fingerprint > cs[len(cs)-1].Fingerprint {
+		return nil
+	}
+	cs = cs[sort.Search(len(cs), func(i int) bool { return cs[i].Fingerprint >= fingerprint }):]
+	return cs[:sort.Search(len(cs), func(i int) bool { return cs[i].Fingerprint > fingerprint })]
+}
+
 // Apply returns the corrected chunks of a series, which it does not modify. Downsampled chunks stay as they are.
 func (cs Corrections) Apply(s Series) ([]Chunk, error) {
-	if len(cs) == 0 || s.Fingerprint < cs[0].Fingerprint || s.Fingerprint > cs[len(cs)-1].Fingerprint {
-		return s.Chunks, nil
-	}
-	cs = cs[sort.Search(len(cs), func(i int) bool { return cs[i].Fingerprint >= s.Fingerprint }):]
-	cs = cs[:sort.Search(len(cs), func(i int) bool { return cs[i].Fingerprint > s.Fingerprint })]
+	cs = cs.of(s.Fingerprint)
 	if len(cs) == 0 {
 		return s.Chunks, nil
 	}
