@@ -21,6 +21,7 @@
 // With retention by selector (Expire), some series expire earlier. Their samples are hidden, and parts are rewritten without them.
 //
 // Seals, downsampling and monthly merges stream their parts series by series, so their memory does not follow the size of a day.
+// When a merged month is imported or rewritten, the windows of series that stay the same are not encoded again.
 //
 // Import, Mend and Backfill write parts directly. Import stores a set as it is, and Mend only what is missing of it. Backfill is
 // for restores and imports of history. It also stores only what is missing, and downsamples days that are due on the way in, into

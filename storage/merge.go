@@ -3,6 +3,7 @@ package storage
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"runtime"
 	"slices"
 
@@ -17,6 +18,9 @@ type finisher func(chunk.Series) (chunks, days []chunk.Chunk, err error)
 
 // merge writes the series of several parts into one, without the samples that were deleted or had expired when it was created. It
 // works on a few series at a time, so its memory is that of the scan and the builders.
+//
+// When a month is rewritten, most series are often in one input and unchanged: after a move, or a deletion of others. Decoding them
+// only to compute their windows of a day would be most of the work, so the merge also scans those, and copies both.
 type merge struct {
 	db       *DB
 	inputs   []*part
@@ -24,6 +28,8 @@ type merge struct {
 	expired  []expiry.History // of each input
 	builders []*block.Builder
 	finish   finisher
+	// copyable are the inputs whose windows of a day are scanned, after all inputs.
+	copyable []*part
 }
 
 // newMerge prepares the merge of a job. The caller holds the maintenance lock, which the merge itself does not need.
@@ -34,6 +40,13 @@ func (db *DB) newMerge(job rewriteJob) *merge {
 	}
 	for _, p := range job.inputs {
 		m.expired = append(m.expired, db.policies.Load().hiding(p))
+
+		// The series of a single day mostly have to be joined with others, so it would not pay to read their labels twice.
+		severalDays := p.Meta().MaxT-p.Meta().MinT >= dayMillis
+		hasDays := p.days != nil && !p.daysUnreadable
+		if severalDays && hasDays && p.Meta().Part.Tier == job.as.Tier && !job.recodes {
+			m.copyable = append(m.copyable, p)
+		}
 	}
 	return m
 }
@@ -45,6 +58,9 @@ func (m *merge) run(interrupted func() error) (builtParts, error) {
 		scanned[i] = p.Part
 		maxSeries = max(maxSeries, int(p.Meta().Series))
 	}
+	for _, p := range m.copyable {
+		scanned = append(scanned, p.days)
+	}
 	for _, b := range m.builders {
 		b.InterruptWith(interrupted)
 	}
@@ -55,6 +71,10 @@ func (m *merge) run(interrupted func() error) (builtParts, error) {
 		if err := interrupted(); err != nil {
 			return err
 		}
+		if m.unchanged(pieces) {
+			return batch.add(mergedSeries{Series: pieces[0].Series, days: pieces[1].Chunks, finished: true})
+		}
+
 		chunks, err = m.appendVisible(chunks[:0], pieces)
 		if err != nil || len(chunks) == 0 {
 			return err
@@ -63,10 +83,10 @@ func (m *merge) run(interrupted func() error) (builtParts, error) {
 		s := pieces[0].Series
 		s.Chunks = chunks
 		slices.SortStableFunc(chunks, func(a, b chunk.Chunk) int { return cmp.Compare(a.MinT, b.MinT) })
-		return batch.add(s)
+		return batch.add(mergedSeries{Series: s})
 	})
 	if failed, ok := errors.AsType[*block.ScanError](err); ok {
-		err = m.db.readError("merge", m.inputs[failed.Part], failed.Err)
+		err = m.scanError(failed)
 	}
 	if err == nil {
 		err = batch.write()
@@ -77,9 +97,34 @@ func (m *merge) run(interrupted func() error) (builtParts, error) {
 	return m.db.finishParts(m.builders)
 }
 
+// unchanged reports whether the pieces are a series of one input and its windows of a day, and nothing of it is hidden.
+func (m *merge) unchanged(pieces []block.Piece) bool {
+	n := len(m.inputs)
+	if len(pieces) != 2 || pieces[0].Part >= n || pieces[1].Part < n {
+		return false
+	}
+
+	s, p := pieces[0].Series, m.inputs[pieces[0].Part]
+	deleted := slices.ContainsFunc(m.stones, func(t *tombstone) bool { return p.Meta().Part.Seq <= t.MaxSeq && t.selects(s) })
+	expired := m.expired[pieces[0].Part].Cutoff(s.Labels) > p.Meta().MinT
+	return m.copyable[pieces[1].Part-n] == p && !deleted && !expired
+}
+
+// scanError reports a damaged input. Damage to its windows of a day loses nothing: the next attempt computes them again.
+func (m *merge) scanError(failed *block.ScanError) error {
+	if failed.Part < len(m.inputs) {
+		return m.db.readError("merge", m.inputs[failed.Part], failed.Err)
+	}
+	m.copyable[failed.Part-len(m.inputs)].daysUnreadable = true
+	return fmt.Errorf("read windows of a day: %w", failed.Err)
+}
+
 // appendVisible appends the chunks of the pieces of a series, without deleted and expired samples.
 func (m *merge) appendVisible(dst []chunk.Chunk, pieces []block.Piece) ([]chunk.Chunk, error) {
 	for _, piece := range pieces {
+		if piece.Part >= len(m.inputs) {
+			break // The rest are windows of a day.
+		}
 		p := m.inputs[piece.Part]
 		left, err := hideDeleted([]chunk.Series{piece.Series}, p.Meta().Part.Seq, m.stones)
 		if err == nil {

@@ -36,26 +36,37 @@ type mergeBatch struct {
 // mergedSeries is a series with its windows of a day, once it is finished.
 type mergedSeries struct {
 	chunk.Series
-	days []chunk.Chunk
+	days     []chunk.Chunk
+	finished bool // it was added with its windows of a day, and is written as it is
 }
 
 // add adds a copy of a series, and writes the batch if it is full.
-func (b *mergeBatch) add(s chunk.Series) error {
-	s.Labels, s.Chunks = b.bytes.clone(s.Labels), b.chunks.clone(s.Chunks)
-	for i := range s.Chunks {
-		c := &s.Chunks[i]
+func (b *mergeBatch) add(s mergedSeries) error {
+	s.Labels, s.Chunks = b.bytes.clone(s.Labels), b.cloneChunks(s.Chunks)
+	b.size += memoryOf(s.Series)
+	if s.finished {
+		s.days = b.cloneChunks(s.days)
+		b.size += memoryOf(chunk.Series{Chunks: s.days})
+	}
+	b.pending = append(b.pending, s)
+
+	if b.size < int64(b.workers)*mergeWorkerBytes {
+		return nil
+	}
+	return b.write()
+}
+
+// cloneChunks copies chunks, and accounts for their shared timestamps.
+func (b *mergeBatch) cloneChunks(chunks []chunk.Chunk) []chunk.Chunk {
+	chunks = b.chunks.clone(chunks)
+	for i := range chunks {
+		c := &chunks[i]
 		c.Data = b.bytes.clone(c.Data)
 		if c.Times != nil {
 			b.size += int64(c.Samples) * timestampBytes
 		}
 	}
-	b.pending = append(b.pending, mergedSeries{Series: s})
-
-	b.size += memoryOf(s)
-	if b.size < int64(b.workers)*mergeWorkerBytes {
-		return nil
-	}
-	return b.write()
+	return chunks
 }
 
 // write finishes the pending series, and appends them to the builders.
@@ -89,6 +100,9 @@ func (b *mergeBatch) write() error {
 func (b *mergeBatch) finishSome(taken *atomic.Int64) (err error) {
 	for i := taken.Add(1) - 1; i < int64(len(b.pending)); i = taken.Add(1) - 1 {
 		s := &b.pending[i]
+		if s.finished {
+			continue
+		}
 		if s.Chunks, s.days, err = b.finish(s.Series); err != nil {
 			return fmt.Errorf("merge chunks of %s: %w", s.Labels, err)
 		}

@@ -19,6 +19,8 @@ type rewriteJob struct {
 	spare int64
 	// finish must suit the tier; the default is that of finisherOf.
 	finish finisher
+	// recodes says that finish also changes series that are in a part of this tier already.
+	recodes bool
 	// changed has the times in which selections will have other results.
 	changed []series.Span
 }

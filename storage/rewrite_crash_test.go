@@ -293,9 +293,11 @@ func (s *busyStore) retainWith(r Retention) {
 	s.maintainShort(s.t.Context(), time.Now())
 }
 
+// ageOutFirstDay shortens the retention until the day on which the first part ends is dropped.
 func (s *busyStore) ageOutFirstDay() {
-	age := time.Since(time.UnixMilli(midnight + dayMillis))
-	s.removeParts(midnight+dayMillis, func() { s.retainWith(Retention{Raw: time.Hour, Tiers: fiveMinutes(age)}) })
+	end := floor(s.parts.snapshot()[0].Meta().MaxT, dayMillis) + dayMillis
+	age := time.Since(time.UnixMilli(end))
+	s.removeParts(end, func() { s.retainWith(Retention{Raw: time.Hour, Tiers: fiveMinutes(age)}) })
 }
 
 func (s *busyStore) exceedSize() {
@@ -373,6 +375,11 @@ var rewriteKinds = []rewriteKind{
 	{"seal", func(*busyStore) {}, func(ctx context.Context, db *DB) error { return db.Seal(ctx) }},
 	{"downsampling", func(*busyStore) {}, func(ctx context.Context, db *DB) error { return db.Downsample(ctx) }},
 	{"monthly merge", (*busyStore).downsampleDays, func(ctx context.Context, db *DB) error { return db.Downsample(ctx) }},
+	{"merge of a moved month", func(s *busyStore) {
+		require.NoError(s.t, s.Downsample(s.t.Context()))
+		s.dropSome()
+		s.backfill()
+	}, func(ctx context.Context, db *DB) error { return db.Downsample(ctx) }},
 	{"clean", func(s *busyStore) { s.sealed().deleteSome() }, func(ctx context.Context, db *DB) error { return db.CleanTombstones(ctx) }},
 	{"reclaim", func(s *busyStore) { s.sealed().dropSome() }, func(ctx context.Context, db *DB) error {
 		return db.withRewriting(ctx, func() error { return db.reclaim(ctx, time.Now()) })

@@ -77,7 +77,9 @@ func (db *DB) packPart(ctx context.Context, p *part) (*part, error) {
 		return finish(s)
 	}
 
-	packed, err := db.rewrite(ctx, rewriteJob{inputs: old, as: meta.Part, spare: db.reserve(), finish: pack, changed: []series.Span{changed}})
+	packed, err := db.rewrite(ctx, rewriteJob{
+		inputs: old, as: meta.Part, spare: db.reserve(), finish: pack, recodes: true, changed: []series.Span{changed},
+	})
 	if err != nil {
 		return nil, err
 	}

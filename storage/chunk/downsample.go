@@ -65,7 +65,7 @@ var downsamplers = sync.Pool{New: func() any { return &downsampler{encoder: &enc
 const leastSamples = 4
 
 // DownsampleTwice downsamples chunks to windows of a width as Downsample does, and these to wider ones. Windows that are
-// wider than width already keep their width, and so does what lies in them.
+// wider than width already keep their width, and so does what lies in them. Chunks that need no change are not encoded again.
 func DownsampleTwice(chunks []Chunk, width, wider int64) (narrow, wide []Chunk, err error) {
 	f := downsamplers.Get().(*downsampler)
 	defer downsamplers.Put(f)
@@ -73,6 +73,10 @@ func DownsampleTwice(chunks []Chunk, width, wider int64) (narrow, wide []Chunk, 
 }
 
 func (f *downsampler) downsampleTwice(chunks []Chunk, width, wider int64) (narrow, wide []Chunk, err error) {
+	if finalWindows(chunks, width) {
+		wide, err = f.widenChunks(chunks, width, wider)
+		return slices.Clone(chunks), wide, err
+	}
 	if Coarsest(chunks) > width {
 		if narrow, err = f.downsampleMixed(chunks, width); err == nil {
 			wide, err = f.downsampleChunks(nil, narrow, wider)
@@ -84,9 +88,33 @@ func (f *downsampler) downsampleTwice(chunks []Chunk, width, wider int64) (narro
 	wide = f.wide
 	f.wider, f.wide = 0, nil
 	if err == nil && (wide == nil || len(narrow) != 1 || narrow[0].Enc != Windows) {
-		wide, err = f.downsampleChunks(nil, narrow, wider)
+		wide, err = f.widenChunks(narrow, width, wider)
 	}
 	return narrow, wide, err
+}
+
+// finalWindows reports whether downsampling has nothing to do: the chunks have separate windows of that width, and are too long to
+// be worth joining. A full chunk keeps at least maxWindows samples, and the chunk of a single day has fewer.
+func finalWindows(chunks []Chunk, width int64) bool {
+	short := func(c Chunk) bool { return c.Samples < maxWindows }
+	return separateWindows(chunks, width) && !slices.ContainsFunc(chunks[:len(chunks)-1], short)
+}
+
+// separateWindows reports whether there are chunks, all with windows of a width, of which each begins after the previous one.
+func separateWindows(chunks []Chunk, width int64) bool {
+	if !validWidth(width) {
+		return false
+	}
+	for i, c := range chunks {
+		if c.Width() != width || i > 0 && c.MinT <= WindowEnd(chunks[i-1].MaxT, width) {
+			return false
+		}
+	}
+	return len(chunks) > 0
+}
+
+func validWidth(width int64) bool {
+	return width > 0 && width%minuteMillis == 0 && width <= maxWindowMinutes*minuteMillis
 }
 
 // Downsample appends to dst chunks that keep a Window in place of the floats in it. Windows are width milliseconds wide, and narrower
@@ -100,7 +128,7 @@ func Downsample(dst, chunks []Chunk, width int64) ([]Chunk, error) {
 }
 
 func (f *downsampler) downsampleChunks(dst, chunks []Chunk, width int64) ([]Chunk, error) {
-	if width <= 0 || width%minuteMillis != 0 || width > maxWindowMinutes*minuteMillis {
+	if !validWidth(width) {
 		return dst, fmt.Errorf("fold to windows of %d ms", width)
 	}
 	windows := map[int64][]Window{} // by width

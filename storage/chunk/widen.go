@@ -2,6 +2,36 @@ package chunk
 
 import "math"
 
+// widenChunks is downsampleChunks to wider windows, for chunks that are downsampled to a width already. Where it can, it widens the
+// columns of each chunk, so that only the few wide windows have to be converted to floats and joined.
+func (f *downsampler) widenChunks(chunks []Chunk, width, wider int64) ([]Chunk, error) {
+	if !separateWindows(chunks, width) || !validWidth(wider) || wider < width {
+		return f.downsampleChunks(nil, chunks, wider)
+	}
+
+	f.windows = f.windows[:0]
+	defer func() { clear(f.windows) }()
+	for _, c := range chunks {
+		err := f.unfold(c, needAll)
+		if err != nil {
+			return nil, err
+		}
+		if !c.PackedStarts() && f.widen(&f.whole, wider) {
+			widened := f.close(nil, &f.whole)
+			if len(chunks) == 1 {
+				return widened, nil
+			}
+			c = widened[0]
+		}
+
+		f.windows, err = AppendWindows(f.windows, c)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return encodeWindows(nil, joinWindows(f.windows, wider), wider), nil
+}
+
 // widen fills wide with the windows of a larger width that these make up. It reports whether it can: windows with stale markers
 // and with values that are no decimal numbers have to be joined one by one.
 func (f *windowColumns) widen(wide *windowColumns, width int64) bool {
