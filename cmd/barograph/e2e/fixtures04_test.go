@@ -34,7 +34,7 @@ var otlpHistoryQueries = []string{
 
 // retentionRules returns the line under the key barograph that has the fixture's retention rule, if the release knows these.
 func (r release) retentionRules() string {
-	if r != release04 {
+	if !r.since(release04) {
 		return ""
 	}
 	return "  retention: {rules: [{match: debug_level, keep: 2d}]}\n"
@@ -43,7 +43,7 @@ func (r release) retentionRules() string {
 // enableFeaturesOf adds the flags that the fixture of a release needs. Its result is set when a notification has arrived.
 func (r *region) enableFeaturesOf(rel release) (notified *atomic.Bool) {
 	notified = new(atomic.Bool)
-	if rel != release04 {
+	if !rel.since(release04) {
 		return notified
 	}
 	webhook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { notified.Store(true) }))

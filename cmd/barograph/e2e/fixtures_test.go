@@ -25,7 +25,7 @@ var writeFixtures = flag.Bool("fixtures.write", false, "build the releases whose
 
 // A fixture has the data directories of three nodes that were killed, of which the third has missed the last writes, or that of a
 // standalone node. From release 0.3.0 on, they also have downsampled days, pushed groups and a destination of remote write, and
-// come with their backup. fixtures04_test.go has what release 0.4.0 adds.
+// come with their backup. fixtures04_test.go and fixtures05_test.go have what later releases add.
 type fixture struct {
 	// Answers has the release's responses to requests for samples, by path.
 	Answers map[string]json.RawMessage
@@ -53,6 +53,9 @@ func (s fixtureSource) name() release {
 
 // plan returns nodes like those of the fixture, which have not been started.
 func (s fixtureSource) plan(t *testing.T, args ...string) *region {
+	if s.release.since(release05) {
+		args = append(args, "--cluster.region=home") // as at the other site
+	}
 	if !s.standalone {
 		return planRegion(t, 3, args...)
 	}
@@ -72,7 +75,14 @@ const (
 
 // A cluster that is started on the data directories of a release answers as that did, and so does one that its backup is restored into.
 func TestFixturesOfReleases(t *testing.T) {
-	sources := []fixtureSource{{release: release01}, {release: release03}, {release: release04}, {release: release04, standalone: true}}
+	sources := []fixtureSource{
+		{release: release01},
+		{release: release03},
+		{release: release04},
+		{release: release04, standalone: true},
+		{release: release05},
+		{release: release05, standalone: true},
+	}
 	for _, source := range sources {
 		if _, err := os.Stat(source.name().fixture()); err != nil && *writeFixtures {
 			source.write(t)
@@ -105,13 +115,21 @@ func TestFixturesOfReleases(t *testing.T) {
 				target.killAll()
 			}
 			restore()
+
+			settings := rel.retentionRules()
+			if rel.since(release05) {
+				settings += settingsOf05(loopback.Address(), "")
+			}
 			// A loaded group is first repeated up to an interval later.
-			r.configure(backupConfig(backup) + "  push: {interval: 1s}\n" + rel.retentionRules() + unreachable)
+			r.configure(backupConfig(backup) + "  push: {interval: 1s}\n" + settings + unreachable)
 			r.enableFeaturesOf(rel)
 			r.start()
 			f.check(r)
-			if rel == release04 {
+			if rel.since(release04) {
 				f.checkStatesOutsideBackups(r)
+			}
+			if rel.since(release05) {
+				r.checkRecordsOf05()
 			}
 			require.Regexp(t, `"state":"(sending|failing)"`, ask(t, r.nodes[0].web, "/api/v1/status/remote_write"), "it is enabled, but unreachable")
 			r.allReturn(map[string]int{"sum(batch_rows and timestamp(batch_rows) > time() - 60)": 7})
@@ -154,23 +172,36 @@ func (s fixtureSource) write(t *testing.T) {
 	for _, n := range r.nodes {
 		contents = append(contents, n.name)
 	}
+	r.program = rel.build(t)
+
+	settings := rel.retentionRules()
+	var former *switchSite
+	if rel.since(release05) {
+		former = r.startFormerPrimary()
+		settings += settingsOf05(former.addr, `scope: {labels: {instance: "1"}}`)
+		r.args = append(r.args, fixtureSizeLimit)
+	}
 	if rel == release01 {
 		r.configure("barograph: {self_scrape: {enabled: false}}")
 	} else {
 		require.NoError(t, os.Mkdir(filepath.Join(r.dir, "backup"), 0o755))
-		r.configure(fmt.Sprintf("barograph:\n  self_scrape: {enabled: false}\n  backup: {url: %q, every: 1h}\n", backup.URL) + rel.retentionRules() + unreachable)
-		r.args, contents = append(r.args, backupRetention), append(contents, "backup")
+		r.configure(fmt.Sprintf("barograph:\n  self_scrape: {enabled: false}\n  backup: {url: %q, every: 1h}\n", backup.URL) + settings + unreachable)
+		r.args, contents = append(r.args, longBackupRetention()), append(contents, "backup")
 	}
 	notified := r.enableFeaturesOf(rel)
-	r.program = rel.build(t)
 	r.start()
+	if rel.since(release05) {
+		r.takeOverFrom(former)
+		r.writeOldMonth(begin)
+	}
+
 	post := func(n *regionNode, path, body string) {
 		status, text := r.send(n, http.MethodPost, path, "text/plain", body)
 		require.Less(t, status, http.StatusMultipleChoices, text)
 	}
 	write := func(from, to int) {
 		r.writeHistory(begin, from, to)
-		if rel == release04 {
+		if rel.since(release04) {
 			r.writeOTLPHistory(begin, from, to)
 		}
 	}
@@ -190,7 +221,7 @@ func (s fixtureSource) write(t *testing.T) {
 		post(r.nodes[0], "/metrics/job/batch", fmt.Sprintf(backedUpPush, 7))
 	}
 	post(r.nodes[0], "/config/v1/rules/team", backedUpRules)
-	if rel == release04 {
+	if rel.since(release04) {
 		r.addStatesOf04(notified)
 		r.backUp(backup) // So the last one has a predecessor.
 	}
@@ -209,11 +240,14 @@ func (s fixtureSource) write(t *testing.T) {
 		`count_over_time(temperature[7d])`, `max_over_time(temperature[7d])`, `sum_over_time(requests_total[7d])`,
 		`histogram_count(sum_over_time(latency_seconds[1d]))`,
 	}
-	if rel == release04 {
+	if rel.since(release04) {
 		exprs = append(exprs, otlpHistoryQueries...)
 		f.Silences = json.RawMessage(ask(t, r.nodes[0].web, "/api/v2/silences"))
 		f.UsageSince = usageSince(t, r.nodes[0])
 		require.NotZero(t, f.UsageSince)
+	}
+	if rel.since(release05) {
+		exprs = append(exprs, mergedMonthQueries...)
 	}
 	for _, expr := range exprs {
 		path := fmt.Sprintf("/api/v1/query?time=%d&query=%s", begin.Unix(), url.QueryEscape(expr))

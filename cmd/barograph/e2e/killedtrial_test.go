@@ -14,11 +14,17 @@ import (
 	"github.com/barograph-db/barograph/cluster/loopback"
 )
 
-// Release 0.4.0 reads the parts, the checkpoint and the log of a node that was killed before its upgrade was finalized.
+// An earlier release reads the parts, the checkpoint and the log of a node that was killed before its upgrade was finalized.
 func TestRollbackAfterKill(t *testing.T) {
-	const series = 10_000 // enough for a parallel flush
-	previous := release04.build(t)
+	programs := map[string]string{"0.4.0": release04.build(t), "0.5.0": release05.build(t)}
 	beside(t)
+	for name, previous := range programs {
+		t.Run(name, func(t *testing.T) { rollBackAfterKill(t, previous) })
+	}
+}
+
+func rollBackAfterKill(t *testing.T, previous string) {
+	const series = 10_000 // enough for a parallel flush
 	r := planRegion(t, 1)
 	n := &regionNode{name: "standalone", web: loopback.Address()}
 	r.args, r.join, r.nodes = []string{"--web.enable-admin-api"}, nil, []*regionNode{n}

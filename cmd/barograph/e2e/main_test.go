@@ -23,6 +23,9 @@ import (
 // binary is the barograph under test, built once.
 var binary string
 
+// programDir is for the programs that several tests share.
+var programDir string
+
 func TestMain(m *testing.M) {
 	if addr := os.Getenv(writerEnv); addr != "" {
 		if err := writeSteadily(addr); err != nil {
@@ -40,6 +43,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+	programDir = dir
 	binary = os.Getenv(binaryEnv)
 	if binary == "" {
 		binary = filepath.Join(dir, "barograph")

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,12 +23,24 @@ const (
 	release02 release = "78e2dbf1" // Every node coordinates every shard.
 	release03 release = "02598222"
 	release04 release = "9feb50e2"
+	release05 release = "4e01a52f"
 )
+
+// since reports whether the release is the given one, or a later one.
+func (r release) since(first release) bool {
+	order := []release{release01, release02, release03, release04, release05}
+	return slices.Index(order, r) >= slices.Index(order, first)
+}
 
 // build builds the release from the repository's history, and returns the path of the program. It keeps all processors busy, so
 // tests call it before they run beside others.
 func (r release) build(t *testing.T) (path string) {
 	t.Helper()
+	path = filepath.Join(programDir, "barograph-"+string(r))
+	if _, err := os.Stat(path); err == nil { // An earlier test has built it.
+		return path
+	}
+
 	git := testenv.Program(t, "git")
 	top, err := exec.Command(git, "rev-parse", "--show-toplevel").Output()
 	if err == nil {
@@ -40,7 +53,6 @@ func (r release) build(t *testing.T) (path string) {
 	unpack := exec.Command("sh", "-c", `git -C "$0" archive "$1" | tar -x -C "$2"`, strings.TrimSpace(string(top)), string(r), dir)
 	out, err := unpack.CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	path = filepath.Join(t.TempDir(), "barograph")
 	build := exec.Command("nice", "go", "build", "-trimpath", "-ldflags=-s -w", "-o", path, "./cmd/barograph")
 	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
 	out, err = build.CombinedOutput()

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/loopback"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
@@ -35,14 +33,24 @@ type rollback struct {
 	backedUp   sampleSet // what the load had written before the last backup
 }
 
-// All nodes of release 0.4.0 are upgraded, work, flush and back up, and go back. Once the upgrade is finalized, that is refused.
+// All nodes of an earlier release are upgraded, work, flush and back up, and go back. Once the upgrade is finalized, that is refused.
 // The backup, a standby and a destination of remote write keep up throughout, and the first two get every backfill.
 func TestRollbackToPreviousRelease(t *testing.T) {
-	prometheus, previous := testenv.Program(t, "prometheus"), release04.build(t)
-	for name, size := range map[string]int{"cluster": 3, "standalone": 1} {
+	prometheus := testenv.Program(t, "prometheus")
+	for name, c := range map[string]struct {
+		size    int
+		from    release
+		version string
+	}{
+		"cluster":             {3, release05, "0.5.0"},
+		"standalone":          {1, release05, "0.5.0"},
+		"cluster of 0.4.0":    {3, release04, "0.4.0"},
+		"standalone of 0.4.0": {1, release04, "0.4.0"},
+	} {
 		t.Run(name, func(t *testing.T) {
+			previous := c.from.build(t)
 			beside(t)
-			r := newRollback(t, size, previous, prometheus)
+			r := newRollback(t, c.size, previous, prometheus)
 			defer r.load.start()()
 			first := r.nodes[0]
 			r.importText(first, fmt.Sprintf("temperature{instance=\"0\"} 20 %d\n", time.Now().Add(-time.Minute).UnixMilli()))
@@ -51,7 +59,7 @@ func TestRollbackToPreviousRelease(t *testing.T) {
 
 			r.switchTo(binary)
 			r.work()
-			require.Contains(t, r.command(first, "status"), "you can still roll back to 0.4.0")
+			require.Contains(t, r.command(first, "status"), "you can still roll back to "+c.version)
 
 			r.requireRestorable(previous)
 			r.switchTo(previous)
@@ -64,7 +72,7 @@ func TestRollbackToPreviousRelease(t *testing.T) {
 			r.work()
 			r.requireRestorable(binary)
 
-			// The cursors of the readers are now from before the change log became durable.
+			// After 0.4.0, the cursors of the readers are now from before the change log became durable.
 			r.backfill()
 			r.command(first, "finalize")
 			r.requireRefused(previous)
@@ -185,7 +193,7 @@ func (r *rollback) requireRefused(program string) {
 	log, err := os.ReadFile(filepath.Join(r.dir, n.name+".log"))
 	require.NoError(r.t, err)
 	// The storage is opened before the replicated state, but it may not have changed its format yet.
-	require.Regexp(r.t, `data directory has format \d+|unknown state`, string(log))
+	require.Regexp(r.t, `data directory has format \d+|unknown state|a later release has been finalized`, string(log))
 
 	r.program = binary
 	r.launch(n)
@@ -194,7 +202,5 @@ func (r *rollback) requireRefused(program string) {
 
 // trialEnd returns the time of the automatic finalization, or zero if there is none.
 func (r *rollback) trialEnd() time.Time {
-	var response struct{ Data cluster.Status }
-	require.NoError(r.t, json.Unmarshal([]byte(r.text(r.nodes[0], "/api/v1/status/nodes")), &response))
-	return response.Data.Upgrade.FinalizesAt
+	return nodesStatus(r.t, r.nodes[0]).Upgrade.FinalizesAt
 }
