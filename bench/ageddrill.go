@@ -220,14 +220,9 @@ func (d *drill) named(name string) *server {
 	return nodes[slices.IndexFunc(nodes, func(s *server) bool { return s.name == name })]
 }
 
-// command drains or removes a node. It retries, since the cluster may have to elect a leader, or to notice that the node is down.
+// command drains or removes a node.
 func (d *drill) command(ctx context.Context, verb string, s *server) error {
-	for began := time.Now(); ; {
-		err := post(ctx, "http://"+d.serving()[0].addr+"/api/v1/cluster/"+verb+"?node="+s.name)
-		if err == nil || time.Since(began) > time.Minute || !pause(ctx, time.Second) {
-			return err
-		}
-	}
+	return d.serving()[0].command(ctx, verb+"?node="+s.name)
 }
 
 // awaitCopy returns while a node is in the middle of a copy. It returns the sender that has sent the most during the wait.

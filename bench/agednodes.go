@@ -87,7 +87,23 @@ func (a *agedNodes) startSource(ctx context.Context, section string, flags ...st
 	if err := os.CopyFS(filepath.Join(a.scratch, sourceName), os.DirFS(a.dir)); err != nil {
 		return nil, err
 	}
-	return a.start(ctx, sourceName, section, flags...)
+	s, err := a.start(ctx, sourceName, section, flags...)
+	if err != nil {
+		return nil, err
+	}
+
+	// An earlier release may have built the store.
+	return s, s.command(ctx, "finalize")
+}
+
+// command changes the cluster. It retries, since that may have to elect a leader, or to notice that a node is down.
+func (s *server) command(ctx context.Context, path string) error {
+	for began := time.Now(); ; {
+		err := post(ctx, "http://"+s.addr+"/api/v1/cluster/"+path)
+		if err == nil || time.Since(began) > time.Minute || !pause(ctx, agedPollInterval) {
+			return err
+		}
+	}
 }
 
 // memberFlags returns the flags of the next member of the cluster. The first one bootstraps it.

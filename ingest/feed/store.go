@@ -16,6 +16,29 @@ type Store struct {
 	Read func(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, *series.ShardSet, error)
 	// Active returns the approximate number of active series.
 	Active func() int
+	// Paged reports whether the upgrade to 0.6.0 is finalized. Read then fetches a set page by page, however large it is. nil
+	// means false.
+	Paged func() bool
+}
+
+// IsPaged returns the result of Paged.
+func (s Store) IsPaged() bool { return s.Paged != nil && s.Paged() }
+
+// Between returns a Store that reads only the series from the first prefix to the last one, both included.
+func (s Store) Between(first, last Prefix) Store {
+	read := s.Read
+	s.Read = func(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, *series.ShardSet, error) {
+		wanted := shards.Between(int(first), int(last)+1)
+		if wanted.Len() == 0 {
+			return nil, nil, nil
+		}
+		set, missing, err := read(ctx, wanted, mint, maxt)
+		if missing != nil {
+			missing = missing.Overlapping(shards.Bits)
+		}
+		return set, missing, err
+	}
+	return s
 }
 
 // Visit is called with a series and its samples: chunks, or else times and values. Some may lie outside of what was asked for.

@@ -20,7 +20,7 @@ const leadIn = int64(2 * time.Minute / time.Millisecond)
 // results of the last ones were on their way.
 const unevaluated = int64(10 * time.Second / time.Millisecond)
 
-// Hole is a time range of at most a day in which an active site may lack samples that the other one has.
+// Hole is a time range of at most a day, or a downsampled month, in which an active site may lack samples that the other one has.
 type Hole struct {
 	series.Span
 	// Outage is the time in which this site was down. It is zero if the hole lies before the site's existence.

@@ -91,6 +91,7 @@ func (d decider) forkIsOld() bool { return d.span.Mint-d.fork.Since > maxForkAge
 func (p *plan) mergeSpan(ctx context.Context, all []contested) error {
 	of := feed.TimeRange{Span: p.span}
 	pending := make(map[string]*contested, len(all))
+	first, last := feed.LastPrefix, feed.Prefix(0)
 	for _, s := range all {
 		if earlier := pending[string(s.Labels)]; earlier != nil { // A long series may come in pieces.
 			s.Chunks = chunk.JoinSorted(earlier.Chunks, s.Chunks)
@@ -100,9 +101,11 @@ func (p *plan) mergeSpan(ctx context.Context, all []contested) error {
 		needed := p.needed(s.class)
 		of.Span = series.Span{Mint: min(of.Mint, needed.Mint), Maxt: max(of.Maxt, needed.Maxt)}
 		of.Partitions = of.Partitions.With(partitionOf(s.Fingerprint))
+		first, last = min(first, feed.PrefixOf(s.Fingerprint)), max(last, feed.PrefixOf(s.Fingerprint))
 	}
 
-	err := scan(ctx, p.store, of, func(own chunk.Series) error {
+	// A partition of a month arrives in many batches, and must not be read once for each.
+	err := scan(ctx, p.store.Between(first, last), of, func(own chunk.Series) error {
 		s := pending[string(own.Labels)]
 		if s == nil {
 			return nil

@@ -210,7 +210,7 @@ func firstSample(ctx context.Context, e *querier.Engine, longest time.Duration) 
 
 // feedStore is what the readers of the change feed read.
 func (s *stack) feedStore() feed.Store {
-	return feed.Store{Read: s.engine.Shards().Read, Active: s.db.Active}
+	return feed.Store{Read: s.engine.Shards().Read, Active: s.db.Active, Paged: s.gate(protocol.Release060)}
 }
 
 func (s *stack) feedRetention() feed.Retention {

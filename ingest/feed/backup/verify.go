@@ -63,7 +63,15 @@ func partOf(s chunk.Series) feed.Partitions {
 
 // lacking returns the partitions in which the cluster lacks samples of some series, which are sorted and lie within a range.
 func (c *copier) lacking(ctx context.Context, want []chunk.Series, within archive.Range) (parts feed.Partitions, _ error) {
-	reader := copier{task: task{Range: within}, read: c.read, metrics: c.metrics}
+	if len(want) == 0 {
+		return parts, nil
+	}
+
+	// A partition of a month has many objects, and must not be read once for each.
+	first, last := feed.PrefixOf(want[0].Fingerprint), feed.PrefixOf(want[len(want)-1].Fingerprint)
+	store := feed.Store{Read: c.read}.Between(first, last)
+
+	reader := copier{task: task{Range: within}, read: store.Read, metrics: c.metrics}
 	for _, s := range want {
 		reader.Partitions = reader.Partitions.With(partOf(s))
 	}

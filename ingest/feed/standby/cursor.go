@@ -92,7 +92,11 @@ func (m Cursor) Newest() (all []feed.TimeRange) {
 
 // Older returns the backlog of the newest slot before that time, from the first to the last sample. It returns false if
 // there is none.
-func (m Cursor) Older() (older feed.TimeRange, some bool) {
+func (m Cursor) Older() (older feed.TimeRange, some bool) { return m.older(false) }
+
+// older is like Older. With byMonth, a month that is copied as it is stored is a single slot. Its chunks span several days, so
+// reading it by the day would send each of them several times.
+func (m Cursor) older(byMonth bool) (older feed.TimeRange, some bool) {
 	from := m.At - recent.Milliseconds()
 	for _, o := range slices.Backward(m.Backlog) {
 		if o.Mint >= from {
@@ -100,12 +104,19 @@ func (m Cursor) Older() (older feed.TimeRange, some bool) {
 		}
 		if !some {
 			older.Maxt, some = min(o.Maxt, from-1), true
+			older.Mint = older.Maxt
 		}
 		first := max(slotStart(older.Maxt, slot), m.Stored)
 		if older.Maxt < m.Stored {
 			first = slotStart(older.Maxt, storedSlot)
 		}
-		if o.Maxt < first {
+		if month := series.MonthOf(older.Maxt); byMonth && month.Maxt < m.Stored {
+			first = month.Mint
+		}
+
+		// Two late samples are no reason to read the weeks between them.
+		distant := older.Mint-o.Maxt > storedSlot.Milliseconds()
+		if o.Maxt < first || distant {
 			break
 		}
 		older.Mint, older.Partitions = max(o.Mint, first), older.Partitions.With(o.Partitions())

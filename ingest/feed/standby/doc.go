@@ -56,10 +56,14 @@
 // time, and each hour all metadata. They come after the region's own elections of HA pairs, so the standby has none.
 //
 // What is older than the retention of samples, in the region or in the standby, can't be written as a client would: the region
-// may have downsampled it into windows. So it is copied as it is stored, day by day, and
+// may have downsampled it into windows. So it is copied as it is stored, and
 // imported by each node that is to have it (Options.Import). That is all history when a standby begins, and later what was
 // still in the backlog when the retention passed it, or is written to the region for such old days. The import leaves out windows
 // where the standby still keeps raw samples. The digests of such a day differ for good, but it leaves the backlog once it is read.
+//
+// A month that lies wholly in that time is copied at once, since the region keeps it in one part, with chunks of several days. It is
+// divided by series into pages, each of which is a short task. Until both sites have finalized 0.6.0 there are no pages, and it is
+// copied day by day.
 //
 // What users delete in the region is deleted in the standby, before it reads what has changed.
 //

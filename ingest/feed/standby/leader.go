@@ -128,6 +128,7 @@ func (l *leader) round(ctx context.Context) error {
 	for _, d := range deletions {
 		changes.Unverified = append(changes.Unverified, d.Span)
 	}
+	l.plan.paged = l.peer.servesPages.Load() && l.opts.Store.IsPaged()
 	retention := l.opts.Retention()
 	takesDeltas := l.opts.TakesDeltas != nil && l.opts.TakesDeltas()
 	l.plan.learn(func(c Cursor) Cursor {

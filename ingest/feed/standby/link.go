@@ -126,6 +126,7 @@ func (p *Peer) post(ctx context.Context, req remote.Request, count func(int) err
 		return nil, cmp.Or(watchdog.Err(), fmt.Errorf("%s: %w", resp.URL(), err))
 	}
 	r.RegexLimits = p.opts.RegexLimits
+	p.servesPages.Store(resp.Header.Get(source.PagesHeader) != "")
 	return &response{r, body, requested}, nil
 }
 

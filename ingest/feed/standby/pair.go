@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -20,6 +21,8 @@ type Pair struct {
 	// still to be copied, or nil. Both are read-only.
 	Holes   []Hole       `json:"holes,omitempty"`
 	History *series.Span `json:"history,omitempty"`
+	// Copied has the partitions that are done of the month with which History ends. It is zero until the upgrade to 0.6.0 is finalized.
+	Copied feed.TimeRange `json:"copied,omitzero"`
 
 	// These have the end of the last outage: that was added to Holes, after which the values of pushed groups were fetched, and
 	// for whose hole rules no longer wait.

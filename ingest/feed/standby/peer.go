@@ -26,6 +26,8 @@ type Peer struct {
 	received func(bytes int)
 	// throttled counts the bytes that the rate applies to.
 	throttled atomic.Int64
+	// servesPages is what the last response has said.
+	servesPages atomic.Bool
 }
 
 // NewPeer returns a Peer for the URLs of the settings. With takeover, a former primary responds too.
@@ -112,6 +114,12 @@ func (p *Peer) Probe(ctx context.Context) error {
 
 	_, _, err = resp.digests()
 	return err
+}
+
+// ServesPages asks the other site whether a Page may be Paged. That costs it nothing.
+func (p *Peer) ServesPages(ctx context.Context) (bool, error) {
+	_, _, err := p.Digests(ctx, feed.TimeRange{})
+	return p.servesPages.Load(), err
 }
 
 // Catalog returns the whole catalog of the other site.

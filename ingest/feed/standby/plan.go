@@ -14,7 +14,8 @@ const (
 	compareShare = 10
 )
 
-// plan decides what to do next about the backlog. Only its cursor is committed; losing the rest costs some comparisons.
+// plan decides what to do next about the backlog. Only its cursor is committed; losing the rest costs some comparisons, and
+// the pages of unfinished partitions.
 type plan struct {
 	cursor Cursor
 	// differing is the part of the backlog that has been compared, and has to be read.
@@ -24,6 +25,10 @@ type plan struct {
 	// running is the time range of the last step, and changed is what has changed in it since that step began.
 	running feed.TimeRange
 	changed feed.Backlog
+
+	// paged says that both sites support pages, so that old months can be copied whole.
+	paged      bool
+	unfinished unfinished
 
 	compared       map[int64]comparison // by the start of the slot
 	nextComparison time.Time
@@ -50,6 +55,7 @@ func (p *plan) learn(advance func(Cursor) Cursor) {
 	empty := p.cursor
 	empty.Backlog = nil
 	for _, r := range advance(empty).Backlog {
+		p.unfinished.noteChange(r)
 		r.Mint, r.Maxt = max(r.Mint, p.running.Mint), min(r.Maxt, p.running.Maxt)
 		p.changed = p.changed.With(r).Limit()
 	}
@@ -81,7 +87,7 @@ func (p *plan) newest() []feed.TimeRange { return p.due(p.cursor.Backlog).Newest
 // next begins the next step for the older backlog, newest first. It returns false if there is nothing to do now.
 func (p *plan) next(now time.Time, hurry, canImport bool) (step, bool) {
 	s, ok := p.nextToCompare(now, hurry)
-	if differing, some := p.due(p.differing).Older(); some && (!ok || differing.Maxt >= s.Mint) {
+	if differing, some := p.due(p.differing).older(p.paged); some && (!ok || differing.Maxt >= s.Mint) {
 		s, ok = step{copyTask, differing}, true
 	}
 
@@ -91,6 +97,7 @@ func (p *plan) next(now time.Time, hurry, canImport bool) (step, bool) {
 	}
 	if stored && s.kind == copyTask {
 		s.kind = importTask
+		p.unfinished.begin(s.Span)
 	}
 	p.running, p.changed = s.TimeRange, nil
 	return s, true
@@ -108,7 +115,7 @@ func (p *plan) nextToCompare(now time.Time, hurry bool) (step, bool) {
 		unknown.Cursor = unknown.Done(feed.TimeRange{Span: r.Span, Partitions: r.Partitions()})
 	}
 	for {
-		r, ok := unknown.Older()
+		r, ok := unknown.older(p.paged)
 		if !ok {
 			return step{}, false
 		}
@@ -149,6 +156,12 @@ func (p *plan) finish(s step, r result, now time.Time) {
 	// The task may have read the range before the changes that rounds have reported meanwhile.
 	for _, changed := range p.changed {
 		p.cursor.Backlog = p.cursor.Backlog.With(changed)
+	}
+
+	if s.kind == importTask {
+		for _, changed := range p.unfinished.advance(r) {
+			p.cursor.Backlog = p.cursor.Backlog.With(changed)
+		}
 	}
 
 	if r.Occupied.Empty() {

@@ -33,19 +33,57 @@ type storedResponse struct {
 	// read is what the blocks cover, and missing are the partitions that the other site can't read at the moment.
 	read    feed.TimeRange
 	missing feed.Partitions
+	// next is where the next page begins, or 0 if the blocks end with a partition.
+	next feed.Prefix
+}
+
+// touched returns the partitions that are read, and the one in which the page ends.
+func (r *storedResponse) touched() feed.TimeRange {
+	all := r.read
+	if r.next > 0 {
+		all.Partitions = all.Partitions.With(feed.OnePartition(r.next.Partition()))
+	}
+	return all
+}
+
+// Page selects stored series of the other site.
+type Page struct {
+	feed.TimeRange
+	// Paged lets a response end within a partition, for which the other site must serve pages. From is then where it begins: 0, or a
+	// prefix in the first partition.
+	Paged bool
+	From  feed.Prefix
 }
 
 // ReadStored reads one response of bounded size, within Settings.Rate, and calls store with sorted batches of its series. It
 // returns the partitions that are done: none, if the other site can't read any at the moment.
 func (p *Peer) ReadStored(ctx context.Context, of feed.TimeRange, store func([]chunk.Series) error) (done feed.Partitions, err error) {
-	stored, err := p.fetchStored(ctx, of)
+	rest, err := p.ReadPage(ctx, Page{TimeRange: of}, store)
+	return of.Partitions.Without(rest.Partitions), err
+}
+
+// ReadPage is like ReadStored, but returns what is left to read. That is the same page after an error, or if the other site can't
+// read any of it at the moment.
+func (p *Peer) ReadPage(ctx context.Context, page Page, store func([]chunk.Series) error) (rest Page, _ error) {
+	stored, err := p.fetchStored(ctx, page)
 	if err != nil {
-		return feed.Partitions{}, err
+		return page, err
 	}
-	if err := inBatches(wire.StoredIn(stored.blocks), stored.read, store); err != nil {
-		return feed.Partitions{}, err
+	if err := inBatches(wire.StoredIn(stored.blocks), stored.touched(), store); err != nil {
+		return page, err
 	}
-	return stored.read.Partitions, nil
+
+	rest = page
+	rest.Partitions = page.Partitions.Without(stored.read.Partitions)
+
+	// A prefix must not skip a partition that was unreadable.
+	switch first := rest.Partitions.First(1); {
+	case stored.next > 0 && first == feed.OnePartition(stored.next.Partition()):
+		rest.From = stored.next
+	case first != page.Partitions.First(1):
+		rest.From = 0
+	}
+	return rest, nil
 }
 
 // bytesIn returns the size of a response that takes some time at Settings.Rate.
@@ -54,8 +92,11 @@ func (p *Peer) bytesIn(d time.Duration) uint64 {
 }
 
 // fetchStored reads some partitions of a time range into memory.
-func (p *Peer) fetchStored(ctx context.Context, of feed.TimeRange) (*storedResponse, error) {
-	q := &wire.Request{Stored: true, MaxBytes: min(p.bytesIn(responseTimeout), maxStored), TimeRanges: []feed.TimeRange{of}}
+func (p *Peer) fetchStored(ctx context.Context, of Page) (*storedResponse, error) {
+	q := &wire.Request{
+		Stored: true, Paged: of.Paged, From: of.From,
+		MaxBytes: min(p.bytesIn(responseTimeout), maxStored), TimeRanges: []feed.TimeRange{of.TimeRange},
+	}
 	resp, err := p.request(ctx, q, p.throttle)
 	if err != nil {
 		return nil, err
@@ -66,7 +107,7 @@ func (p *Peer) fetchStored(ctx context.Context, of feed.TimeRange) (*storedRespo
 	for {
 		event, err := resp.Next()
 		switch {
-		case errors.Is(err, io.EOF) && stored.read.Partitions.With(stored.missing).Empty():
+		case errors.Is(err, io.EOF) && stored.touched().Partitions.With(stored.missing).Empty():
 			return nil, errNoProgress
 		case errors.Is(err, io.EOF):
 			return stored, nil
@@ -74,6 +115,8 @@ func (p *Peer) fetchStored(ctx context.Context, of feed.TimeRange) (*storedRespo
 			return nil, fmt.Errorf("the response of the primary was cut off: %w", err)
 		case event.Record != nil:
 			stored.blocks = append(stored.blocks, slices.Clone(event.Record))
+		case event.NextPage > of.From:
+			stored.next = event.NextPage
 		case event.Read != nil && event.Read.Missing:
 			stored.missing = stored.missing.With(event.Read.Partitions.And(of.Partitions))
 		case event.Read != nil:
@@ -83,7 +126,9 @@ func (p *Peer) fetchStored(ctx context.Context, of feed.TimeRange) (*storedRespo
 }
 
 // importStored copies some partitions of a time range as the primary has stored them.
-func (w *worker) importStored(ctx context.Context, peer *Peer, of feed.TimeRange) (result, error) {
+func (w *worker) importStored(ctx context.Context, peer *Peer, t task) (result, error) {
+	of := t.Ranges[0]
+
 	// A bulk import leaves out windows where the standby keeps raw samples. The method of release 0.2.0 may replace these, so
 	// such days wait until all nodes are upgraded.
 	keptRaw := time.Since(time.UnixMilli(of.Maxt)) < w.opts.Retention().Samples
@@ -96,7 +141,7 @@ func (w *worker) importStored(ctx context.Context, peer *Peer, of feed.TimeRange
 		return result{Postponed: []feed.TimeRange{of}}, nil
 	}
 
-	stored, err := peer.fetchStored(ctx, of)
+	stored, err := peer.fetchStored(ctx, Page{TimeRange: of, Paged: t.Paged, From: t.From})
 	if err != nil {
 		return result{}, err
 	}
@@ -104,12 +149,12 @@ func (w *worker) importStored(ctx context.Context, peer *Peer, of feed.TimeRange
 		return result{}, err
 	}
 	if len(stored.blocks) > 0 {
-		if err := w.opts.Import(ctx, stored.read, stored.blocks); err != nil {
+		if err := w.opts.Import(ctx, stored.touched(), stored.blocks); err != nil {
 			return result{}, fmt.Errorf("store old samples of the region: %w", err)
 		}
 	}
 	missing := feed.TimeRange{Span: of.Span, Partitions: stored.missing}
-	return result{Done: appendRange(nil, stored.read), Postponed: appendRange(nil, missing)}, nil
+	return result{Done: appendRange(nil, stored.read), Postponed: appendRange(nil, missing), Next: stored.next}, nil
 }
 
 // inBatches calls store with sorted batches of what a set has of a time range, including the windows that reach into it.

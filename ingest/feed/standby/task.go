@@ -35,6 +35,9 @@ type task struct {
 	Takeover bool     `json:"takeover,omitempty"`
 	// Rate is the task's share of Settings.Rate.
 	Rate int64 `json:"rate,omitempty"`
+	// Paged and From are those of the Page that an import reads.
+	Paged bool        `json:"paged,omitempty"`
+	From  feed.Prefix `json:"from,omitempty"`
 }
 
 // result is the outcome of a task. Its progress counts even if it has an error.
@@ -42,6 +45,8 @@ type result struct {
 	// Done is what a quorum of the standby now has, and Postponed what the primary can't read at the moment.
 	Done      []feed.TimeRange `json:"done,omitempty"`
 	Postponed []feed.TimeRange `json:"postponed,omitempty"`
+	// Next is where an import has ended within a partition. A quorum has that partition's series before it.
+	Next feed.Prefix `json:"next,omitempty"`
 	// Bytes were received for older samples.
 	Bytes int64 `json:"bytes,omitempty"`
 

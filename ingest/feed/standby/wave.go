@@ -46,6 +46,9 @@ func (l *leader) startWave(ctx context.Context, s step) {
 	}
 	for _, a := range tasks {
 		a.task.Rate = rate / int64(len(tasks))
+		if s.kind == importTask && l.plan.paged {
+			a.task.Paged, a.task.From = true, l.plan.unfinished.resumeAt(a.task.Ranges[0].Partitions)
+		}
 	}
 
 	ctx, cancel := context.WithCancel(ctx)

@@ -111,7 +111,7 @@ func (w *worker) dispatch(ctx context.Context, peer *Peer, t task) (result, erro
 		maxBytes := peer.bytesIn(min(responseTimeout, peer.settings.Every/4))
 		return w.readSamples(ctx, peer, []feed.TimeRange{of}, maxBytes, peer.throttle)
 	case importTask:
-		return w.importStored(ctx, peer, t.Ranges[0])
+		return w.importStored(ctx, peer, t)
 	}
 	return result{}, fmt.Errorf("unknown kind of task %q", t.Kind)
 }

@@ -40,6 +40,7 @@ type world struct {
 	log     *changes.Log
 	state   *State
 	sources map[string]*source.Source // by host
+	serves  *source.Options           // A setup may change them.
 	erased  feed.Deletions
 	bytes   atomic.Int64 // that have crossed the link
 
@@ -207,12 +208,13 @@ func newWorld(t *testing.T, seed uint64, setup ...func(*world)) *world {
 			return set, missing, err
 		}},
 	}
-	w.sources = map[string]*source.Source{"sh-2": source.New(opts), "sh-3": source.New(opts)}
+	w.serves = &opts
 	w.settings = Settings{URLs: []string{"http://sh-1", "http://sh-2"}, Client: &http.Client{Transport: w}, Every: time.Minute, Rate: 1 << 20}
 	w.size = 1
 	for _, change := range setup {
 		change(w)
 	}
+	w.sources = map[string]*source.Source{"sh-2": source.New(opts), "sh-3": source.New(opts)}
 	w.start()
 	t.Cleanup(w.stop)
 	return w
@@ -345,7 +347,7 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 		_ = to.Close()
 	}()
 	stop := context.AfterFunc(r.Context(), func() { _ = from.CloseWithError(r.Context().Err()) })
-	return &http.Response{StatusCode: <-out.begun, Body: body{from, func() { stop(); _ = from.Close(); <-done }}, Request: r}, nil
+	return &http.Response{StatusCode: <-out.begun, Header: out.header, Body: body{from, func() { stop(); _ = from.Close(); <-done }}, Request: r}, nil
 }
 
 type body struct {

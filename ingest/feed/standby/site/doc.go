@@ -39,7 +39,8 @@
 // backups and outgoing remote write, and notifies first. The leader of each site runs two loops:
 //
 //	share.go   every ten seconds: the other site's silences and deletions, and on the secondary its rule groups
-//	fill.go    after an outage: the samples of that time (holes.go), beginning with the values of pushed groups (prime.go)
+//	fill.go    after an outage: the samples of that time (holes.go), beginning with the values of pushed groups (prime.go);
+//	           at a new site: the history, of which downsampled months come in pages (month.go)
 //
 // Nothing else crosses the link, and no write or query waits for it. Rules that read a hole are left to the other site only while
 // that responds (coverage.go).

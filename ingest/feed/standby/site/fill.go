@@ -28,6 +28,8 @@ type filler struct {
 	// current is the piece in progress, and left are its partitions that have not been read.
 	current piece
 	left    feed.Partitions
+	// month is the progress in a month of the history. It survives the filling of an outage.
+	month   monthProgress
 	failing stopwatch
 
 	// stored covers what was filled recently, last at storedAt. deleted is the last deletion that has been checked against it.
@@ -77,7 +79,18 @@ func (f *filler) fillNext(ctx context.Context) error {
 		return f.findStart(ctx, peer)
 	}
 
-	next, due := nextPiece(pair, now, now.Add(-min(f.opts.Retention().Samples, other.RawRetention)).UnixMilli())
+	raw := now.Add(-min(f.opts.Retention().Samples, other.RawRetention)).UnixMilli()
+	if month, ok := nextMonth(pair, raw); ok && f.opts.Store.IsPaged() {
+		paged, err := peer.ServesPages(ctx)
+		if err != nil {
+			return err
+		}
+		if paged {
+			return f.fillMonth(ctx, peer, f.hole(piece{Span: month}, other))
+		}
+	}
+
+	next, due := nextPiece(pair, now, raw)
 	if !due {
 		return nil
 	}
@@ -92,15 +105,20 @@ func (f *filler) fillNext(ctx context.Context) error {
 	}
 
 	f.current = piece{}
-	err = f.change(ctx, func(m *standby.Cursor) error {
+	return f.finish(ctx, next)
+}
+
+// finish commits that a piece has been copied.
+func (f *filler) finish(ctx context.Context, done piece) error {
+	err := f.change(ctx, func(m *standby.Cursor) error {
 		p := &m.Site.Pair
-		removePiece(p, next)
+		removePiece(p, done)
 		if len(p.Holes) == 0 && p.History == nil {
 			p.FilledAt = time.Now().UnixMilli()
 		}
 		return nil
 	})
-	if pair = f.cursor().Site.Pair; err == nil && len(pair.Holes) == 0 && pair.History == nil {
+	if pair := f.cursor().Site.Pair; err == nil && len(pair.Holes) == 0 && pair.History == nil {
 		f.opts.Logger.Info("This site has copied all that it had missed from the other site")
 	}
 	return err
@@ -131,6 +149,11 @@ func (f *filler) differing(ctx context.Context, peer *standby.Peer, p piece) (fe
 	if p.outage != (series.Span{}) {
 		return all.Partitions, nil
 	}
+	return f.compare(ctx, peer, all)
+}
+
+// compare returns the partitions of a time range in which the other site may have samples that this one lacks.
+func (f *filler) compare(ctx context.Context, peer *standby.Peer, all feed.TimeRange) (feed.Partitions, error) {
 	own, _, err := f.opts.Store.Digests(ctx, all)
 	if err != nil || own.Some().Empty() {
 		return all.Partitions, err
@@ -150,23 +173,32 @@ func (f *filler) hole(p piece, other *Status) merge.Hole {
 // copy fills some partitions of a hole, and removes those that are done from left.
 func (f *filler) copy(ctx context.Context, peer *standby.Peer, h merge.Hole, left *feed.Partitions) error {
 	for !left.Empty() {
-		if !f.decides() {
-			return errSuperseded
-		}
-		f.noteStored(h.Span)
-		read, err := peer.ReadStored(ctx, feed.TimeRange{Span: h.Needed(), Partitions: *left}, func(batch []chunk.Series) error {
-			return f.opts.Merger.Fill(ctx, h, batch)
-		})
-		f.storedAt = time.Now()
-		if err = errors.Join(err, f.deleteAgain(ctx)); err != nil {
+		rest, err := f.copyPage(ctx, peer, h, standby.Page{TimeRange: feed.TimeRange{Span: h.Needed(), Partitions: *left}})
+		if err != nil {
 			return err
 		}
-		if read.Empty() {
-			return errUnreadable
-		}
-		*left = left.Without(read)
+		*left = rest.Partitions
 	}
 	return nil
+}
+
+// copyPage fills a hole with one response, and returns what is left to read.
+func (f *filler) copyPage(ctx context.Context, peer *standby.Peer, h merge.Hole, page standby.Page) (standby.Page, error) {
+	if !f.decides() {
+		return page, errSuperseded
+	}
+
+	f.noteStored(h.Span)
+	rest, err := peer.ReadPage(ctx, page, func(batch []chunk.Series) error { return f.opts.Merger.Fill(ctx, h, batch) })
+	f.storedAt = time.Now()
+	if err := errors.Join(err, f.deleteAgain(ctx)); err != nil {
+		return page, err
+	}
+
+	if rest == page {
+		return page, errUnreadable
+	}
+	return rest, nil
 }
 
 // noteStored is called before samples of a span are read and stored.

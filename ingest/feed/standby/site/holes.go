@@ -50,6 +50,7 @@ func queueHoles(p *standby.Pair, outages []Outage, now time.Time, retention time
 		switch last := len(p.Holes) - 1; {
 		case hole.Left.Mint < now.Add(-retention).UnixMilli(): // Nothing is left that shows which series the site used to get.
 			p.History = &series.Span{Mint: standby.UnknownStart, Maxt: hole.Left.Maxt}
+			p.Copied = feed.TimeRange{}
 		case len(p.Holes) >= maxHoles:
 			p.Holes = slices.Clone(p.Holes)
 			p.Holes[last].Outage.Maxt, p.Holes[last].Left.Maxt = hole.Outage.Maxt, hole.Left.Maxt
@@ -93,6 +94,7 @@ func removePiece(p *standby.Pair, done piece) {
 	if done.outage == (series.Span{}) {
 		if h := p.History; h != nil && h.Maxt == done.Maxt {
 			p.History = &series.Span{Mint: h.Mint, Maxt: done.Mint - 1}
+			p.Copied = feed.TimeRange{}
 			if done.Mint <= h.Mint {
 				p.History = nil
 			}

@@ -26,6 +26,9 @@ const Path = "/api/v1/region/follow"
 // TakeoverHeader marks the requests of a site that takes over, or has done so. A former primary serves only those.
 const TakeoverHeader = "Barograph-Takeover"
 
+// PagesHeader marks the responses of a site whose nodes all answer requests for pages (wire.Request.Paged).
+const PagesHeader = "Barograph-Pages"
+
 // Options of a Source. All functions are needed.
 type Options struct {
 	// Region is the name of this region.
@@ -150,6 +153,10 @@ func (s *Source) groups(ctx context.Context, w http.ResponseWriter, to Standby, 
 // begin begins a response.
 func (s *Source) begin(w http.ResponseWriter) *wire.Writer {
 	remote.SetStreamHeaders(w.Header())
+	if s.opts.IsPaged() {
+		w.Header().Set(PagesHeader, "true")
+	}
+
 	control := http.NewResponseController(w)
 	extend := func() { _ = control.SetWriteDeadline(time.Now().Add(sendTimeout)) } // Not all connections have deadlines.
 	extend()
@@ -189,7 +196,11 @@ func (s *Source) samples(ctx context.Context, to Standby, out *wire.Writer, q *w
 
 // stored sends the series of the request's time ranges with their chunks as they are stored.
 func (s *Source) stored(ctx context.Context, store store, out *wire.Writer, q *wire.Request) {
-	a := &response{Source: s, store: store, out: out, left: int64(min(q.MaxBytes, math.MaxInt64))}
+	if q.From > 0 {
+		store.Store = store.Between(q.From, feed.LastPrefix)
+	}
+
+	a := &response{Source: s, store: store, out: out, paged: q.Paged, left: int64(min(q.MaxBytes, math.MaxInt64))}
 	stop := showLife(out)
 	err := a.send(ctx, q.TimeRanges)
 	stop()
@@ -222,6 +233,7 @@ type response struct {
 	session *session    // nil for blocks
 	blocks  wire.Blocks // without a session
 	left    int64       // bytes
+	paged   bool        // It may end within a partition.
 }
 
 // pack sends the samples of a set.
@@ -299,9 +311,11 @@ func (a *response) piece(ctx context.Context, number int, p feed.TimeRange) erro
 	if lacking != nil {
 		missing = feed.PartitionsOf(lacking)
 	}
+
+	page := &pageSet{SeriesSet: set, full: func() bool { return a.paged && a.left <= 0 }}
 	if err == nil && set != nil {
 		var gone error
-		err = a.pack(set, p.Span, func(record []byte) error {
+		err = a.pack(page, p.Span, func(record []byte) error {
 			gone = a.record(record)
 			return gone
 		})
@@ -318,7 +332,18 @@ func (a *response) piece(ctx context.Context, number int, p feed.TimeRange) erro
 			"from", time.UnixMilli(p.Mint).UTC(), "to", time.UnixMilli(p.Maxt).UTC())
 		missing = p.Partitions
 	}
-	if read := p.Partitions.Without(missing); !read.Empty() {
+
+	read := p.Partitions.Without(missing)
+	if page.next > 0 {
+		// A prefix in a missing partition would skip the series that could not be read.
+		if !read.And(feed.OnePartition(page.next.Partition())).Empty() {
+			if err := a.out.NextPage(page.next); err != nil {
+				return err
+			}
+		}
+		read = read.And(page.next.Passed())
+	}
+	if !read.Empty() {
 		if err := a.out.Read(number, read, false); err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@
 //	         | 3 digests    range
 //	         | 4 stored     uvarint most bytes | uvarint n | range...
 //	         | 5 catalog    64 u64: the digests of the standby's groups, see catalog.Digests
+//	         | 6 page       uvarint most bytes | uvarint prefix | range
 //	range    = varint mint | uvarint maxt-mint | parts
 //	parts    = 32 bytes: a bit for each of 256 parts, the lowest first
 //
@@ -19,6 +20,7 @@
 //	         | 6 | parts | digest of each of them, the lowest first
 //	         | 7 | text deletion  before the changes: what users have deleted
 //	         | 8 | text cluster ID | u64 buckets that differ; if any do, records follow with the pieces of their catalog
+//	         | 9 | uvarint prefix   where the next page begins
 //	block    = zstd of series... each is | text labels | text row of chunks, see package chunk |
 //	deletion = varint mint | uvarint maxt-mint | uvarint n | (type u8 | text name | text value)...
 //	digest   = uvarint number of samples | [u64 sum, if there are some]      see series.Digest; a window has its first and last sample
@@ -28,6 +30,12 @@
 //
 // Times are in milliseconds, and both ends of a span are in it. Part n has the series whose fingerprints begin with the
 // byte n.
+//
+// # Pages
+//
+// A response to "stored" has whole parts. A page has the same blocks, but begins at a prefix, which is the first two bytes of a
+// fingerprint, and may end within a part. Frame 5 names a part when its last series has been sent. Only a region whose responses
+// have the header Barograph-Pages is asked for pages.
 //
 // # Sessions
 //

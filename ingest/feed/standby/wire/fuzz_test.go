@@ -28,6 +28,7 @@ func FuzzRequest(f *testing.F) {
 		{Cursor: []byte("cursor")},
 		{Session: 1, Records: 2, MaxBytes: 3, TimeRanges: []feed.TimeRange{someRange, someRange}},
 		{Stored: true, TimeRanges: []feed.TimeRange{someRange}},
+		{Stored: true, Paged: true, From: 0x0701, TimeRanges: []feed.TimeRange{someRange}},
 		{Digest: &someRange},
 		{Catalog: &catalog.Digests{1}},
 	} {
@@ -51,6 +52,7 @@ func FuzzResponse(f *testing.F) {
 	_, err := NewPacker().Pack(someSeries(), someRange.Span, w.Record)
 	require.NoError(f, errors.Join(err, w.Changes(Changes{Changes: feed.Changes{Stamp: []byte{1}, Changed: []series.Span{someRange.Span}}}), w.Anew(),
 		w.Deleted(feed.Deletion{Matchers: []*labels.Matcher{labels.MustNewMatcher(labels.MatchRegexp, "a", "b.*")}}),
+		w.NextPage(0x0701),
 		w.Read(1, someRange.Partitions, true), w.Digests(&feed.Digests{7: {Samples: 1, Sum: 2}}, someRange.Partitions), w.End()))
 	f.Add(samples.Bytes())
 	w = NewWriter(&withCatalog, func() error { return nil }, "east")

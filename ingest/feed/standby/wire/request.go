@@ -23,6 +23,7 @@ const (
 	askDigests = 3
 	askStored  = 4
 	askCatalog = 5
+	askPage    = 6
 )
 
 const (
@@ -61,6 +62,9 @@ type Request struct {
 	TimeRanges []feed.TimeRange
 	// Stored asks for series with their chunks as they are stored, in blocks. They belong to no session.
 	Stored bool
+	// Paged lets the response to a request for one stored time range end within a partition. It leaves out the series before From.
+	Paged bool
+	From  feed.Prefix
 
 	// Digest is the time range of which digests are wanted.
 	Digest *feed.TimeRange
@@ -88,6 +92,11 @@ func (q *Request) Append(dst []byte) []byte {
 	}
 	if len(q.TimeRanges) == 0 {
 		return fields.AppendText(append(dst, version, askChanges), q.Cursor)
+	}
+	if q.Paged {
+		dst = binary.AppendUvarint(append(dst, version, askPage), q.MaxBytes)
+		dst = binary.AppendUvarint(dst, uint64(q.From))
+		return AppendTimeRange(dst, q.TimeRanges[0])
 	}
 	if q.Stored {
 		dst = append(dst, version, askStored)
@@ -127,6 +136,11 @@ func DecodeRequest(b []byte) (*Request, error) {
 		for range n {
 			q.TimeRanges = append(q.TimeRanges, feed.TimeRange{Span: d.span(), Partitions: d.parts()})
 		}
+	case askPage:
+		q.Stored, q.Paged = true, true
+		q.MaxBytes = d.Uvarint()
+		q.From = d.prefix()
+		q.TimeRanges = []feed.TimeRange{{Span: d.span(), Partitions: d.parts()}}
 	case askDigests:
 		q.Digest = &feed.TimeRange{Span: d.span(), Partitions: d.parts()}
 	case askCatalog:
@@ -161,6 +175,14 @@ func (d *decoder) span() series.Span {
 		return series.Span{}
 	}
 	return series.Span{Mint: mint, Maxt: int64(uint64(mint) + width)}
+}
+
+func (d *decoder) prefix() feed.Prefix {
+	n := d.Uvarint()
+	if n >= series.Prefixes {
+		d.Failf("prefix %d", n)
+	}
+	return feed.Prefix(n)
 }
 
 func (d *decoder) parts() (p feed.Partitions) {

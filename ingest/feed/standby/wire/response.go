@@ -23,6 +23,7 @@ const (
 	frameDigests   = 6
 	frameDeleted   = 7
 	frameCatalog   = 8
+	frameNext      = 9
 )
 
 const (
@@ -120,6 +121,11 @@ func (w *Writer) Read(stretch int, parts feed.Partitions, missing bool) error {
 	})
 }
 
+// NextPage says that all series before a prefix were sent, unless their partitions are missing, and that more follow.
+func (w *Writer) NextPage(from feed.Prefix) error {
+	return w.write(func(dst []byte) []byte { return binary.AppendUvarint(append(dst, frameNext), uint64(from)) })
+}
+
 // Digests writes the digests of some parts.
 func (w *Writer) Digests(d *feed.Digests, parts feed.Partitions) error {
 	return w.write(func(dst []byte) []byte {
@@ -147,6 +153,8 @@ type Event struct {
 	// Record is valid until the next event.
 	Record []byte
 	Read   *Read
+	// NextPage is where the next page begins.
+	NextPage feed.Prefix
 	// Digests are those of Partitions.
 	Digests    *feed.Digests
 	Partitions feed.Partitions
@@ -213,6 +221,8 @@ func (r *Reader) Next() (Event, error) {
 			return Event{Record: record}, err
 		case frameRead:
 			return r.read()
+		case frameNext:
+			return r.nextPage()
 		case frameDigests:
 			return r.digests()
 		case frameCatalog:
@@ -287,6 +297,17 @@ func (r *Reader) read() (Event, error) {
 	}
 	d := decoder{fields.Of(b[:], errMalformed)}
 	return Event{Read: &Read{TimeRange: int(stretch), Partitions: d.parts(), Missing: d.Byte() != 0}}, d.End()
+}
+
+func (r *Reader) nextPage() (Event, error) {
+	n, err := binary.ReadUvarint(r.from)
+	if err != nil {
+		return Event{}, cut(err)
+	}
+	if n == 0 || n >= series.Prefixes {
+		return Event{}, malformed("prefix %d", n)
+	}
+	return Event{NextPage: feed.Prefix(n)}, nil
 }
 
 func (r *Reader) digests() (Event, error) {
