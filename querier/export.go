@@ -58,7 +58,7 @@ func (e *Engine) Export(ctx context.Context, req ExportRequest) ([]byte, error) 
 	}
 	var found []chunk.Series
 	for _, ms := range selectors {
-		sel := series.Selector{Mint: req.Mint, Maxt: req.Maxt, Matchers: scope.Of(ctx).Restrict(ms), Take: take}
+		sel := series.Selector{Mint: req.Mint, Maxt: req.Maxt, Matchers: scope.Of(ctx).Restrict(ms), Take: take, Bulk: true}
 		p := plan.Make(plan.Query{Matchers: sel.Matchers, Mint: sel.Mint, Maxt: sel.Maxt}, e.view())
 		sets, err := e.fanout.Select(ctx, p.Within(req.Shards), sel)
 		if err != nil {

@@ -19,6 +19,8 @@
 // A window of floats becomes its last sample, and the samples that a counter needs to keep its increase. Its minimum,
 // maximum, sum and count become samples of four other series (windows.go).
 //
+// The server keeps a downsampled month in one part. It is requested at once, and waits in a temporary file for its periods (month.go).
+//
 // # Resumption
 //
 // The file barograph-export.json has the parameters, the finished blocks, and the cursor behind the last of them. A block is

@@ -21,6 +21,11 @@ import (
 // value from which a counter continues.
 const widestWindow = time.Hour
 
+// withLeadIn returns the time range that is requested for a period.
+func withLeadIn(period series.Span) series.Span {
+	return series.Span{Mint: period.Mint - widestWindow.Milliseconds(), Maxt: period.Maxt}
+}
+
 // exporter is one run of an export.
 type exporter struct {
 	opts   *Options
@@ -31,6 +36,8 @@ type exporter struct {
 	state *state
 	// block is nil until there is a series for it.
 	block *blockWriter
+	// month is nil unless the cursor is in a downsampled month.
+	month *monthSpool
 }
 
 // Run exports everything that earlier runs in the same directory have not. It returns nil only if the export is complete.
@@ -60,6 +67,7 @@ func Run(ctx context.Context, opts Options) error {
 	}
 
 	defer e.discardBlock()
+	defer e.discardMonth()
 	for !e.state.complete() {
 		period := e.state.period(opts.BlockDuration)
 		if err := e.exportPeriod(ctx, period); err != nil {
@@ -115,6 +123,10 @@ func (e *exporter) resume(user userStatus) error {
 
 // exportPeriod exports the remaining series of the period at the cursor, and moves the cursor behind it.
 func (e *exporter) exportPeriod(ctx context.Context, period series.Span) error {
+	if err := e.spoolMonth(ctx); err != nil {
+		return err
+	}
+
 	c := &converter{
 		span: period, notes: &e.state.Notes,
 		skipAggregates: e.opts.SkipAggregates, aggregateAll: period.Maxt < e.state.AggregatesBefore,
@@ -147,29 +159,47 @@ func (e *exporter) exportPeriod(ctx context.Context, period series.Span) error {
 
 // fetch returns the series at the cursor, and how many of the smallest shards they cover.
 func (e *exporter) fetch(ctx context.Context, period series.Span) (_ []chunk.Series, width int, _ error) {
-	span := series.Span{Mint: period.Mint - widestWindow.Milliseconds(), Maxt: period.Maxt}
-	first := e.state.Cursor.Shard
+	if err := ctx.Err(); err != nil {
+		return nil, 0, err
+	}
+	spooled, width, err := e.month.read(period, e.state.Cursor.Shard)
+	if err != nil || width > 0 {
+		return spooled, width, err
+	}
+
+	p, width, err := e.request(ctx, withLeadIn(period), e.state.Cursor.Shard)
+	if hasStatus(err, http.StatusUnprocessableEntity) {
+		err = fmt.Errorf("%w; even the smallest shard is too large, so export to another directory with a shorter --block-duration", err)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+
+	if p.missing != "" && !e.opts.AllowMissing {
+		return nil, 0, fmt.Errorf("the server lacks samples: %s; add --allow-missing to export the remaining ones", p.missing)
+	}
+	e.noteMissing(p)
+	return p.series, width, nil
+}
+
+// request returns as many of the smallest shards as fit into a response, beginning with the first.
+func (e *exporter) request(ctx context.Context, span series.Span, first int) (_ page, width int, _ error) {
 	for {
 		width = e.pager.next(first)
 		p, err := e.client.page(ctx, span, first, width)
-		if hasStatus(err, http.StatusUnprocessableEntity) {
-			if e.pager.halve(width) {
-				continue
-			}
-			err = fmt.Errorf("%w; even the smallest shard is too large, so export to another directory with a shorter --block-duration", err)
+		if hasStatus(err, http.StatusUnprocessableEntity) && e.pager.halve(width) {
+			continue
 		}
-		if err != nil {
-			return nil, 0, err
+		if err == nil {
+			e.pager.succeeded()
 		}
-		e.pager.succeeded()
+		return p, width, err
+	}
+}
 
-		if p.missing != "" && !e.opts.AllowMissing {
-			return nil, 0, fmt.Errorf("the server lacks samples: %s; add --allow-missing to export the remaining ones", p.missing)
-		}
-		if e.state.Notes.Missing == "" {
-			e.state.Notes.Missing = p.missing
-		}
-		return p.series, width, nil
+func (e *exporter) noteMissing(p page) {
+	if e.state.Notes.Missing == "" {
+		e.state.Notes.Missing = p.missing
 	}
 }
 
