@@ -45,7 +45,7 @@ RACE_ALL := BAROGRAPH_TEST_RACE=all $(GO) test -race -tags invariants,pebblegozs
 PAGE     := cmd/barograph/page
 
 .DEFAULT_GOAL := help
-.PHONY: help go build run test test-long check fmt lint page page-tour page-bench dashboard-notes browser generate tidy golden fuzz bench timing differential sim sim-long sim-month failover upgrade outage years backup-test remote-write-test regions-test active-sites crash stress cover clean
+.PHONY: help go build run test test-long check fmt lint page page-tour page-bench dashboard-notes browser generate tidy golden fuzz bench aged-drill timing differential sim sim-long sim-month failover upgrade outage years backup-test remote-write-test regions-test active-sites crash stress cover clean
 
 ##@ Building and running
 
@@ -206,6 +206,9 @@ active-sites: go ## as root: kill either of two active sites for 10 minutes, bes
 
 bench: build ## compare with the prometheus and victoria-metrics on the PATH, or those named in ARGS
 	$(GO) run ./bench $(ARGS)
+
+aged-drill: build ## add, replace, drain and kill nodes that hold 399 days of a million series; ARGS are flags of bench aged
+	$(GO) run ./bench aged -parts drill -pods 835 -pod-life 30m -lasting 200 -max-query-bytes 4MiB -shards 64 $(ARGS)
 
 timing: go ## check the limits on real time of the end-to-end tests; needs an idle machine
 	$(GO) test -tags invariants -count=1 -timeout 20m -run '^Test(ClusterUnderLoad|ClusterGrowsAndShrinks|HostileQueries|PairOfPrometheus|RulesOutliveProcesses)$$' -v ./cmd/barograph/e2e/ -timing

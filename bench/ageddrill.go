@@ -225,29 +225,43 @@ func (d *drill) command(ctx context.Context, verb string, s *server) error {
 	return d.serving()[0].command(ctx, verb+"?node="+s.name)
 }
 
-// awaitCopy returns while a node is in the middle of a copy. It returns the sender that has sent the most during the wait.
+// awaitCopy returns while a node is in the middle of copying merged months. It returns the sender that has sent the most during the wait.
 func (d *drill) awaitCopy(ctx context.Context, receiver *server, senders []*server) (*server, error) {
 	before, err := sentBytes(ctx, senders)
 	if err != nil {
 		return nil, err
 	}
 
+	// Copies go from the newest day to the oldest. The retention adds up to two days without samples at their end.
+	mergedDays := 2.0
+	for _, period := range d.history.Periods() {
+		if days := (period.Maxt + 1 - period.Mint) / oneDay.Milliseconds(); days > 1 {
+			mergedDays += float64(days)
+		}
+	}
+
+	// copiedBefore is what the receiver had when its batch reached the merged months.
+	copiedBefore := 0.0
 	for pause(ctx, 50*time.Millisecond) {
 		m, err := receiver.metrics(ctx)
 		if err != nil {
 			return nil, err
 		}
 
-		// Copies go from the newest day to the oldest, so this is among the merged months.
-		leftDays := m["barograph_move_left_days"]
-		halfway := leftDays > 0 && leftDays <= float64(d.history.Days)/2
-		if halfway && m["barograph_move_bytes_total"] > 0 {
-			d.report("%s has copied %s MB, and has %.0f days of its batch left", receiver.name, figure(m["barograph_move_bytes_total"]/1e6), leftDays)
+		copied, leftDays := m["barograph_move_bytes_total"], m["barograph_move_left_days"]
+		if leftDays == 0 || leftDays > mergedDays {
+			copiedBefore = copied
+		}
+
+		// A batch has at most 32 shards.
+		batchBytes := d.bytes * min(1, 32/float64(d.shards))
+		if copied-copiedBefore > batchBytes/8 {
+			d.report("%s has copied %s MB, and has %.0f days of its batch left", receiver.name, figure(copied/1e6), leftDays)
 			after, err := sentBytes(ctx, senders)
 			return slices.MaxFunc(senders, func(a, b *server) int { return cmp.Compare(after[a]-before[a], after[b]-before[b]) }), err
 		}
 		if m["barograph_move_shards_total"] >= float64(d.shards)/2 {
-			return nil, errors.New("the copy has ended before it could be interrupted; use a larger store")
+			return nil, errors.New("the copy has ended before it could be interrupted; use a store with more merged months")
 		}
 	}
 	return nil, context.Cause(ctx)
