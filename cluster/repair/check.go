@@ -118,7 +118,7 @@ func (r *Repairer) unconfirmed(ctx context.Context, p *placement.Placement, q Di
 
 		response, err := r.askChecker(ctx, checker, request)
 		if err != nil {
-			r.opts.Logger.Debug("Another replica could not check some shards; comparing them here", "node", checker, "err", err)
+			r.opts.Logger.Debug("Could not check some shards for all replicas; comparing them for this node", "node", checker, "err", err)
 			continue
 		}
 		for i, s := range shards {
@@ -135,6 +135,9 @@ func (r *Repairer) askChecker(ctx context.Context, checker placement.NodeID, q c
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 
+	if checker == r.opts.Self {
+		return r.verdictsOn(ctx, q)
+	}
 	b, err := r.opts.Call(ctx, checker, checkMethod, q.encode())
 	if err != nil {
 		return checkResponse{}, err
@@ -144,28 +147,35 @@ func (r *Repairer) askChecker(ctx context.Context, checker placement.NodeID, q c
 
 var errOtherPlacement = errors.New("the node follows another placement")
 
-// serveCheck responds to a checkRequest. Requests take turns, so that those for the same shards share one check.
+// serveCheck responds to another node's checkRequest.
 func (r *Repairer) serveCheck(ctx context.Context, _ placement.NodeID, req []byte) ([]byte, error) {
-	arrived := time.Now()
 	q, err := decodeCheckRequest(req)
 	if err != nil {
 		return nil, err
 	}
+	response, err := r.verdictsOn(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	return response.encode(), nil
+}
 
+// verdictsOn checks the shards that have no recent verdict. Requests take turns, so that those for the same shards share one check.
+func (r *Repairer) verdictsOn(ctx context.Context, q checkRequest) (response checkResponse, err error) {
+	arrived := time.Now()
 	var known verdicts
 	select {
 	case known = <-r.verdicts:
 		defer func() { r.verdicts <- known }()
 	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+		return response, context.Cause(ctx)
 	}
 	p := r.opts.Placement()
 	if p == nil || p.Epoch != q.epoch || p.Bits != q.Shards.Bits {
-		return nil, errOtherPlacement
+		return response, errOtherPlacement
 	}
 	known.expire(p.Epoch, arrived)
 
-	var response checkResponse
 	span, unchecked := series.Span{Mint: q.Mint, Maxt: q.Maxt}, q.DigestRequest
 	unchecked.Shards = &series.ShardSet{Bits: p.Bits}
 	for s := range q.Shards.All() {
@@ -181,7 +191,7 @@ func (r *Repairer) serveCheck(ctx context.Context, _ placement.NodeID, req []byt
 	began := time.Now()
 	differ, err := r.check(ctx, p, unchecked)
 	if err != nil {
-		return nil, err
+		return response, err
 	}
 	for s := range q.Shards.All() {
 		response.equal = append(response.equal, !differ[s])
@@ -189,7 +199,7 @@ func (r *Repairer) serveCheck(ctx context.Context, _ placement.NodeID, req []byt
 			known.equal[verdictKey{span, s}] = began
 		}
 	}
-	return response.encode(), nil
+	return response, nil
 }
 
 // expire forgets the checks that are too old, or were made with other replicas.
@@ -212,7 +222,11 @@ func (r *Repairer) check(ctx context.Context, p *placement.Placement, q DigestRe
 		request := q
 		request.Shards = setOf(p.Bits, shards[i])
 		group.Go(func() (err error) {
-			responses[i], err = r.ask(ctx, n.ID, request)
+			if n.ID == r.opts.Self {
+				responses[i].digests, err = r.digests(ctx, request)
+			} else {
+				responses[i], err = r.ask(ctx, n.ID, request)
+			}
 			return err
 		})
 	}

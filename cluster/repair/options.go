@@ -41,7 +41,7 @@ type Options struct {
 	ActiveSeries func() int
 	// Digests computes digests of this node's samples.
 	Digests func(context.Context, DigestRequest) ([]series.Digest, error)
-	// Call sends a request to another node, or to this one, and returns the response.
+	// Call sends a request to another node, and returns the response.
 	Call func(ctx context.Context, to placement.NodeID, method string, req []byte) ([]byte, error)
 	// Lost returns which samples for another node this node has discarded, if any. Repaired is called when the other
 	// node has repaired the loss.

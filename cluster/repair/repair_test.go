@@ -110,6 +110,8 @@ func (m *member) start() {
 			w.mu.Unlock()
 			other := w.nodes[to].running.Load()
 			switch {
+			case to == m.id:
+				return nil, errors.New("a node called itself")
 			case fail != nil:
 				return nil, fail
 			case other == nil:
