@@ -514,7 +514,7 @@ func (r *member) querier() querier.Cluster {
 			remote.ReadsMarks = func() bool { return r.cluster.Supports(n.ID, protocol.MarkedQueries) }
 			mayLack := func(version uint8) bool { return !r.cluster.AllSupport(version) && !r.cluster.Supports(n.ID, version) }
 			remote.LacksHistory = func() bool { return mayLack(protocol.ChangeLog) }
-			remote.LacksPages = func() bool { return mayLack(protocol.PagedCopies) }
+			remote.ServesCopies = func() bool { return !mayLack(protocol.PagedCopies) }
 			return remote, nil
 		},
 	}

@@ -60,7 +60,7 @@
 //	stamp     = u64 life | uvarint count                         see package changes
 //	cardinality = selector, of which the shards and the limit are used
 //	count     = selector; if the node does not know this method, the client fetches the labels and counts them
-//	selector  = varint mint | varint maxt | flags u8: 1 labels only, 2 shards | uvarint limit | [shards] | matchers
+//	selector  = varint mint | varint maxt | flags u8: 1 labels only, 2 shards, 4 bulk | uvarint limit | [shards] | matchers
 //	shards    = bits u8 | a bit for each of 1<<bits shards, the lowest first
 //	matchers  = uvarint n | (type u8: 0 = 1 != 2 =~ 3 !~ | text name | text value)...
 //	text      = uvarint length | bytes

@@ -14,10 +14,12 @@ import (
 
 var _ leaf.Pager = (*Remote)(nil)
 
+func (r *Remote) servesCopies() bool { return r.ServesCopies != nil && r.ServesCopies() }
+
 // Page receives the whole page before it calls use. So a reader that is slow, or waits for another node, holds none of this
 // node's budget.
 func (r *Remote) Page(ctx context.Context, sel series.Selector, maxBytes int64, use func(chunk.Page) error) error {
-	if r.LacksPages != nil && r.LacksPages() {
+	if !r.servesCopies() {
 		return errors.ErrUnsupported
 	}
 	a, err := r.ask(ctx, methodPage, &request{selector: sel, sets: [][]Matcher{nil}, maxBytes: maxBytes}, nil)
@@ -66,7 +68,7 @@ func (a *response) pageEnd() (int, error) {
 
 // Extents returns the time ranges in which the node stores the shards together.
 func (r *Remote) Extents(ctx context.Context, sel series.Selector) ([]series.Extent, error) {
-	if r.LacksPages != nil && r.LacksPages() {
+	if !r.servesCopies() {
 		return nil, errors.ErrUnsupported
 	}
 	return ask(ctx, r, methodExtents, &request{selector: sel, sets: [][]Matcher{nil}}, atMost(maxUnaccounted), extents{})

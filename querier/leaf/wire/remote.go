@@ -20,8 +20,8 @@ type Remote struct {
 	ReadsMarks func() bool
 	// LacksHistory reports whether the node may run a release before 0.5.0. nil says that it does not.
 	LacksHistory func() bool
-	// LacksPages reports whether the node may run a release before 0.6.0. nil says that it does not.
-	LacksPages func() bool
+	// ServesCopies reports whether the node supports protocol.PagedCopies. nil says that it does not.
+	ServesCopies func() bool
 
 	open Open
 }
@@ -125,6 +125,7 @@ func (r *Remote) ask(ctx context.Context, method string, req *request, take func
 	}
 	s := sender{conn: conn}
 	req.by, req.rule = leaf.PlannedOf(ctx), leaf.IsForRule(ctx) && r.ReadsMarks != nil && r.ReadsMarks()
+	req.selector.Bulk = req.selector.Bulk && r.servesCopies()
 	if err := s.send(kindRequest, appendRequest(nil, method, req)); err != nil {
 		conn.Close()
 		return nil, because(ctx, err)

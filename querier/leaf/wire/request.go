@@ -42,6 +42,7 @@ type request struct {
 const (
 	flagLabelsOnly = 1 << iota
 	flagShards
+	flagBulk
 )
 
 const (
@@ -127,6 +128,9 @@ func appendSelector(dst []byte, r *request) []byte {
 	}
 	if sel.Shards != nil {
 		flags |= flagShards
+	}
+	if sel.Bulk {
+		flags |= flagBulk
 	}
 	dst = append(dst, flags)
 	dst = binary.AppendUvarint(dst, uint64(max(sel.Limit, 0)))
@@ -261,10 +265,11 @@ func (d *decoder) selector(r *request) {
 	sel := &r.selector
 	sel.Mint, sel.Maxt = d.Varint(), d.Varint()
 	flags := d.Byte()
-	if flags > flagLabelsOnly|flagShards {
+	if flags > flagLabelsOnly|flagShards|flagBulk {
 		d.Failf("flags %d", flags)
 	}
 	sel.SkipChunks = flags&flagLabelsOnly != 0
+	sel.Bulk = flags&flagBulk != 0
 	limit := d.Uvarint()
 	if limit > math.MaxInt {
 		d.Failf("limit %d", limit)
