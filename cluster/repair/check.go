@@ -117,8 +117,11 @@ func (r *Repairer) unconfirmed(ctx context.Context, p *placement.Placement, q Di
 		request.Shards = setOf(p.Bits, shards)
 
 		response, err := r.askChecker(ctx, checker, request)
+		if ctx.Err() != nil {
+			break
+		}
 		if err != nil {
-			r.opts.Logger.Debug("Could not check some shards for all replicas; comparing them for this node", "node", checker, "err", err)
+			r.opts.Logger.Info("Could not check some shards for all replicas; comparing them for this node", "node", checker, "err", err)
 			continue
 		}
 		for i, s := range shards {
