@@ -25,6 +25,7 @@ type metrics struct {
 	foldTime     prometheus.Histogram
 	foldedBytes  *prometheus.CounterVec
 	ignored      prometheus.Counter
+	mergeWait    prometheus.Counter
 	abandoned    *prometheus.CounterVec
 	failures     *prometheus.CounterVec
 
@@ -121,6 +122,10 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		rewrittenBytes: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_storage_dropped_rewritten_bytes_total",
 			Help: "Size of the parts rewritten to reclaim the space of dropped shards.",
+		}),
+		mergeWait: f.NewCounter(prometheus.CounterOpts{
+			Name: "barograph_storage_merge_wait_seconds_total",
+			Help: "Time for which shard moves have paused because too many parts were waiting to be merged.",
 		}),
 		abandoned: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_storage_abandoned_rewrites_total",

@@ -36,6 +36,10 @@ func (r *member) newMover(engine *querier.Engine) (err error) {
 
 // copyShards copies a request of a move from other nodes.
 func (r *member) copyShards(ctx context.Context, s move.TimeRange, take move.Take) error {
+	if err := r.db.WaitForMerges(ctx); err != nil {
+		return err
+	}
+
 	// Samples that this node still has of a returning shard are not stored again, so a drop that was decided before its return
 	// must end first.
 	select {
