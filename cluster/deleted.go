@@ -2,11 +2,16 @@ package cluster
 
 import (
 	"encoding/binary"
+	"maps"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 )
 
-const deletedKey = "deleted"
+const (
+	deletedKey = "deleted"
+	cleanedKey = "cleaned"
+)
 
 // PublishDeleted publishes up to which number this node has carried out deletions.
 func (c *Cluster) PublishDeleted(number uint64) error {
@@ -19,6 +24,19 @@ func (c *Cluster) PublishDeleted(number uint64) error {
 
 // Deleted returns up to which number each node has carried out deletions, and 0 if that is unknown.
 func (c *Cluster) Deleted() map[placement.NodeID]uint64 { return c.numbers(deletedKey) }
+
+// PublishCleaned publishes up to which deletion this node has finished the requests to clean tombstones.
+func (c *Cluster) PublishCleaned(number uint64) error {
+	return c.pool.Publish(cleanedKey, binary.AppendUvarint(nil, number))
+}
+
+// Cleaned returns what nodes have passed to PublishCleaned. It leaves out nodes that were rolled back to an earlier release, whose
+// entries stay in gossip but no longer advance.
+func (c *Cluster) Cleaned() map[placement.NodeID]uint64 {
+	cleaned := c.numbers(cleanedKey)
+	maps.DeleteFunc(cleaned, func(id placement.NodeID, _ uint64) bool { return !c.Supports(id, protocol.Release060) })
+	return cleaned
+}
 
 // numbers returns the number that each node has published under a key.
 func (c *Cluster) numbers(key string) map[placement.NodeID]uint64 {

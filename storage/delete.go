@@ -324,11 +324,15 @@ func (db *DB) CleanTombstones(ctx context.Context) error {
 		return nil
 	}
 
+	if err := db.forgetDeleted(ctx, stones); err != nil {
+		return err
+	}
+
 	// A rewrite in progress may be older than the tombstones, so its result must be in the list. Later ones leave their samples out.
 	var parts []*part
 	err := db.withRewriting(ctx, func() error {
 		parts = db.parts.snapshot()
-		return db.forgetDeleted(ctx, stones)
+		return nil
 	})
 	if err != nil {
 		return err
@@ -358,6 +362,11 @@ func (db *DB) CleanTombstones(ctx context.Context) error {
 }
 
 func (db *DB) forgetDeleted(ctx context.Context, stones []*tombstone) error {
+	if err := db.beginMaintenance(); err != nil {
+		return err
+	}
+	defer db.maintenance.Unlock()
+
 	gone := 0
 	for _, s := range stones {
 		if s.corrections != nil {

@@ -11,7 +11,7 @@ import (
 func Behind(p *placement.Placement, pending []Deletion, done func(placement.NodeID) uint64, alive func(placement.NodeID) bool) []placement.Gap {
 	var all []placement.Gap
 	for _, d := range pending {
-		if len(d.What) == 0 {
+		if d.isCleanup() {
 			continue
 		}
 		ahead := map[placement.NodeID]bool{}

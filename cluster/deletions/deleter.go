@@ -34,9 +34,10 @@ func New(opts Options) (*Deleter, error) {
 	return &Deleter{opts: opts}, nil
 }
 
-// Delete has all nodes carry out a deletion, and returns when the living ones have. The number of d is ignored.
+// Delete has all nodes carry out a deletion, and returns when the living ones have, or have finished a cleanup. The
+// number of d is ignored.
 func (d *Deleter) Delete(ctx context.Context, deletion Deletion) error {
-	if len(deletion.What) > 0 {
+	if !deletion.isCleanup() {
 		if deletion.Maxt = min(deletion.Maxt, time.Now().UnixMilli()); deletion.Mint > deletion.Maxt {
 			return nil
 		}
@@ -45,9 +46,14 @@ func (d *Deleter) Delete(ctx context.Context, deletion Deletion) error {
 	if err != nil {
 		return err
 	}
+
+	progress := d.done
+	if deletion.isCleanup() {
+		progress = d.finished
+	}
 	for {
 		changed := d.opts.Changed()
-		behind := d.behind(number)
+		behind := d.behind(number, progress())
 		if len(behind) == 0 {
 			return nil
 		}
@@ -73,8 +79,7 @@ func (d *Deleter) Submit(ctx context.Context, deletion Deletion) (uint64, error)
 }
 
 // behind returns the names of the living nodes that have not carried out a deletion.
-func (d *Deleter) behind(number uint64) (names []string) {
-	done := d.done()
+func (d *Deleter) behind(number uint64, done func(placement.NodeID) uint64) (names []string) {
 	for _, n := range d.opts.Placement().Nodes {
 		if done(n.ID) < number && d.opts.Alive(n.ID) {
 			names = append(names, n.Name)
@@ -161,7 +166,7 @@ func (d *Deleter) Fetch(from placement.NodeID, fetch func() error) error {
 		return errBehind
 	}
 	if from == (placement.NodeID{}) {
-		if len(d.behind(own)) > 0 {
+		if len(d.behind(own, d.done())) > 0 {
 			return errBehind
 		}
 	} else if d.done()(from) < own {
@@ -174,6 +179,12 @@ func (d *Deleter) Fetch(from placement.NodeID, fetch func() error) error {
 func (d *Deleter) Run(ctx context.Context) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
+
+	// Until its progress is published, others take this node for one that finishes a cleanup when it carries it out.
+	cleaner := cleaner{opts: &d.opts}
+	cleaner.advance(ctx, nil, 0)
+	defer cleaner.wait()
+
 	for {
 		pending, forgotten, changed := d.opts.State.Pending()
 		if len(pending) > 0 {
@@ -182,6 +193,7 @@ func (d *Deleter) Run(ctx context.Context) error {
 		if err := d.carryOut(ctx, pending, forgotten); err != nil && ctx.Err() == nil && !errors.Is(err, context.Canceled) {
 			d.opts.Logger.Error("Could not carry out a deletion on this node; retrying", "err", err)
 		}
+		cleaner.advance(ctx, pending, forgotten)
 		if len(pending) > 0 {
 			d.opts.GapsChanged()
 			d.forget(ctx, forgotten)
@@ -189,6 +201,8 @@ func (d *Deleter) Run(ctx context.Context) error {
 		select {
 		case <-changed:
 		case <-tick.C:
+		case err := <-cleaner.result:
+			cleaner.end(err)
 		case <-ctx.Done():
 			return nil
 		}
@@ -219,7 +233,7 @@ func (d *Deleter) carryOut(ctx context.Context, pending []Deletion, forgotten ui
 }
 
 func (d *Deleter) carryOutOne(ctx context.Context, deletion Deletion) error {
-	if len(deletion.What) > 0 {
+	if !deletion.isCleanup() {
 		d.fetching.Lock()
 		defer d.fetching.Unlock()
 	}
@@ -233,7 +247,7 @@ func (d *Deleter) forget(ctx context.Context, forgotten uint64) {
 	if p == nil || !known || leader != d.opts.Self {
 		return
 	}
-	settled := Settled(p, d.done())
+	settled := Settled(p, d.finished())
 	if settled <= forgotten {
 		return
 	}

@@ -23,6 +23,7 @@ type nodes struct {
 	t         *testing.T
 	state     *State
 	placement *placement.Placement
+	cleanups  map[int]*Cleanups
 
 	mu        sync.Mutex
 	changed   chan struct{}
@@ -71,7 +72,7 @@ func look[T any](n *nodes, f func() T) T {
 func (n *nodes) deleter(i int) (d *Deleter, stop func()) {
 	self := node(i)
 	d, err := New(Options{
-		Self: self, State: n.state,
+		Self: self, State: n.state, Cleanups: n.cleanups[i],
 		Propose: func(_ context.Context, state string, command []byte) ([]byte, error) {
 			require.Equal(n.t, Name, state)
 			return n.state.Apply(command), nil

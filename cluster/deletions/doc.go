@@ -31,6 +31,12 @@
 // A node that was declared lost does not learn of deletions that were removed from the list since. Its shards have been copied
 // to other nodes, so it drops all samples of the shards that it has no replica of any more: see CatchUp.
 //
+// # Cleanups
+//
+// A deletion without a selector frees the space of earlier ones, which can take a day. It changes no samples, so a node counts it
+// as carried out at once, does the work in the background, and publishes separately up to which number that is finished. Only the
+// request waits for that. The cleanup stays in the list until then, so that a node that restarts goes on with it.
+//
 // # Encoding
 //
 // Commands, results and snapshots are JSON with a version; docs/formats/deletions.md shows them.

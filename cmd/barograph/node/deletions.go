@@ -18,6 +18,7 @@ func (r *member) newDeleter(list *deletions.State) (err error) {
 		Self: c.Self(), State: list, Propose: c.Propose, Placement: c.Placement, Changed: c.Changed, Alive: c.Alive, Leader: c.Leader,
 		Published: c.Deleted, Publish: c.PublishDeleted,
 		Done: r.db.Deleted, Delete: r.delete, Drop: r.dropUndeleted,
+		Cleanups:    &deletions.Cleanups{Run: r.db.CleanTombstones, Publish: c.PublishCleaned, Published: c.Cleaned},
 		GapsChanged: func() { r.updateView(c.Placement()) },
 		Logger:      r.node.logger,
 	})
@@ -60,10 +61,7 @@ const expiredSamples = `"expired"`
 
 // delete carries out a deletion on this node.
 func (r *member) delete(ctx context.Context, d deletions.Deletion) error {
-	if len(d.What) == 0 {
-		if err := r.db.CleanTombstones(ctx); err != nil {
-			return err
-		}
+	if len(d.What) == 0 { // The Deleter runs the cleanup in the background.
 		return r.db.SetDeleted(d.Number)
 	}
 	if string(d.What) == expiredSamples {
