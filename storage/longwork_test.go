@@ -271,10 +271,14 @@ func TestShortWorkDuringAnInspection(t *testing.T) {
 				s.expireSeries(busySeries) // It does not exist, so the sweep would rewrite nothing, and forget the retired rules.
 				ctx := pauseAt(t, s.DB, 1, func() { work(s) })
 				ctx.inspections = true
+				listed := s.parts.snapshot()
 
 				require.NoError(t, s.withRewriting(ctx, func() error { return s.sweep(ctx, time.Now()) }))
 				require.NotNil(t, ctx.done)
 				ctx.wait()
+				for _, p := range listed {
+					require.False(t, p.gone && p.swept.Load() != nil, "part %s was read after its removal", p.Meta().Part)
+				}
 				s.verify()
 			})
 		})
