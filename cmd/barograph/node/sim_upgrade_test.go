@@ -22,6 +22,7 @@ func TestUpgradeTrial(t *testing.T) {
 		"standalone": {1, 1, func(m *simulation) { m.trialOfStandaloneNode(protocol.Release050) }},
 		"from 0.4.0": {1, 1, func(m *simulation) { m.trialOfStandaloneNode(protocol.Release040) }},
 		"new, mixed": {3, 3, (*simulation).newMixedCluster},
+		"converted":  {1, 1, (*simulation).convertedDuringTrial},
 		"recovery":   {3, 3, (*simulation).recoveryDuringTrial},
 		"new":        {2, 2, (*simulation).newNodesAreFinalized},
 	})
@@ -122,6 +123,18 @@ func (m *simulation) newMixedCluster() {
 	m.nodes[2].cfg.protocol = protocol.Release050
 	m.startReady()
 	require.Equal(m.t, upgrade.Status{Version: "0.5.0", WaitingFor: []string{"n2"}}, upgradeOf(m.nodes[0]))
+}
+
+// A standalone node that becomes a cluster keeps its version.
+func (m *simulation) convertedDuringTrial() {
+	clustered := m.nodes[0].cfg.Cluster
+	n := m.standaloneNode()
+	m.restartAs(protocol.Release050, 0)
+	m.put(n, time.Now(), 1)
+
+	n.cfg.Cluster = clustered
+	m.restartAs(protocol.Current, 0)
+	require.Equal(m.t, "0.5.0", upgradeOf(n).Version)
 }
 
 // Raft gets the version back that it has lost. Otherwise a node that joins later would turn the features of 0.5.0 off.
