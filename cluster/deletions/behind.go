@@ -46,17 +46,35 @@ func Behind(p *placement.Placement, pending []Deletion, done func(placement.Node
 	return all
 }
 
-// Settled returns the number of the last deletion that all nodes have carried out. Lost nodes do not count, since other
-// nodes have received their replicas.
+// Settled returns the number of the last deletion that all nodes have carried out. Lost nodes do not count once other
+// nodes have received all their replicas.
 func Settled(p *placement.Placement, done func(placement.NodeID) uint64) uint64 {
 	least, some := uint64(0), false
 	for _, n := range p.Nodes {
 		if n.State == placement.Lost {
-			continue
+			if replicas, _ := p.Holding(n.ID); replicas == 0 {
+				continue
+			}
 		}
 		if d := done(n.ID); !some || d < least {
 			least, some = d, true
 		}
 	}
 	return least
+}
+
+// forgettable returns the number of the last deletion that may be removed from the list.
+//
+// A lost node without replicas may return, and get its shards back before it has dropped their old samples, so the list waits
+// for it too. But it may also be gone for good, and must not block further deletions, so it may fill only half of the list.
+func forgettable(p *placement.Placement, pending []Deletion, done func(placement.NodeID) uint64) uint64 {
+	last := Settled(p, done)
+	if len(pending) >= MaxPending/2 || sizeOf(pending) >= MaxBytes/2 {
+		return last
+	}
+
+	for _, n := range p.Nodes {
+		last = min(last, done(n.ID))
+	}
+	return last
 }

@@ -196,7 +196,7 @@ func (d *Deleter) Run(ctx context.Context) error {
 		cleaner.advance(ctx, pending, forgotten)
 		if len(pending) > 0 {
 			d.opts.GapsChanged()
-			d.forget(ctx, forgotten)
+			d.forget(ctx, pending, forgotten)
 		}
 		select {
 		case <-changed:
@@ -241,13 +241,13 @@ func (d *Deleter) carryOutOne(ctx context.Context, deletion Deletion) error {
 }
 
 // forget removes the deletions from the list that all nodes have carried out, if this node is the leader.
-func (d *Deleter) forget(ctx context.Context, forgotten uint64) {
+func (d *Deleter) forget(ctx context.Context, pending []Deletion, forgotten uint64) {
 	p := d.opts.Placement()
 	leader, known := d.opts.Leader()
 	if p == nil || !known || leader != d.opts.Self {
 		return
 	}
-	settled := Settled(p, d.finished())
+	settled := forgettable(p, pending, d.finished())
 	if settled <= forgotten {
 		return
 	}

@@ -28,8 +28,8 @@
 // Nothing is fetched or imported while a deletion is being carried out. Only samples that are on their way to a replica at
 // that moment are stored as if they had been written later.
 //
-// A node that was declared lost does not learn of deletions that were removed from the list since. Its shards have been copied
-// to other nodes, so it drops all samples of the shards that it has no replica of any more: see CatchUp.
+// The list also waits for a node that was declared lost, unless that has no replicas left and the list is half full. Such a node
+// drops all samples of the shards that it has no replica of any more: see CatchUp.
 //
 // # Cleanups
 //

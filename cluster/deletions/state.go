@@ -149,11 +149,16 @@ func (d *data) apply(b []byte) result {
 	return result{Number: d.Forgotten}
 }
 
-func (d *data) add(one Deletion) result {
-	bytes := len(one.What)
-	for _, p := range d.Pending {
-		bytes += len(p.What)
+// sizeOf returns what counts against MaxBytes.
+func sizeOf(list []Deletion) (bytes int) {
+	for _, d := range list {
+		bytes += len(d.What)
 	}
+	return bytes
+}
+
+func (d *data) add(one Deletion) result {
+	bytes := sizeOf(d.Pending) + len(one.What)
 	if len(d.Pending) >= MaxPending || bytes > MaxBytes {
 		return result{Refused: fmt.Sprintf(
 			"there are %d deletions that not all nodes have carried out: remove nodes that are gone for good", len(d.Pending))}

@@ -6,8 +6,45 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
+
+func TestDeletionWhileANodeIsLost(t *testing.T) {
+	testenv.NoRace(t)
+	runOperations(t, map[string]operation{
+		"it keeps its replicas": {3, 3, (*simulation).deleteWhileLost},
+		"its shards have moved": {4, 3, (*simulation).deleteWhileLost},
+	})
+}
+
+func (m *simulation) deleteWhileLost() {
+	const holdTime, overTheMoves = 20 * time.Second, 2 * time.Minute
+	for _, n := range m.nodes {
+		n.cfg.Cluster.HoldTime = config.Duration(holdTime)
+		n.cfg.Cluster.Shards = monthShards
+	}
+	m.startReady()
+	lost := m.nodes[2]
+	m.put(lost, time.Now(), 1)
+	time.Sleep(seenAfter)
+	m.stop(lost)
+	time.Sleep(holdTime + overTheMoves)
+
+	m.admin(m.nodes[0], "delete_series?match[]=some")
+	time.Sleep(5 * time.Second) // The leader trims the list of deletions every second.
+	m.startReady()
+	m.expect("the return", 0, m.nodes...)
+
+	require.True(m.t, m.eventually(time.Minute, func() bool { return storageOf(lost).Deleted() > 0 }), "it learns of the deletion")
+	m.stop(lost)
+	require.Empty(m.t, m.held(lost))
+}
 
 // deleted has a node be away while samples are deleted: those that it had, and those that the others kept for
 // it. They are seen nowhere again, also not on its return; what is written after the deletion stays.
