@@ -30,6 +30,8 @@ const (
 
 // books are what was sent: every sample has a value of its own.
 type books struct {
+	onePerSeries bool // No batch has two samples of a series.
+
 	mu struct {
 		sync.Mutex
 		samples map[sampleKey]*sent
@@ -67,7 +69,8 @@ func (l *books) batch(rng *rand.Rand, now time.Time) (number int, keys []sampleK
 		if rng.IntN(8) == 0 {
 			key.t -= rng.Int64N(simLateMax.Milliseconds())
 		}
-		if l.mu.samples[key] != nil {
+		sameSeries := func(k sampleKey) bool { return k.series == key.series }
+		if l.mu.samples[key] != nil || l.onePerSeries && slices.ContainsFunc(keys, sameSeries) {
 			continue
 		}
 		l.mu.last++

@@ -40,6 +40,7 @@ func isAged(seed uint64) bool { return seed%11 != 5 }
 // makeAged changes the settings before the first node starts.
 func (m *month) makeAged() {
 	m.aged = newAgedHistory(m.began)
+	m.ledger.onePerSeries = true
 	m.previous = protocol.Release050
 	m.extraRetention = agedExtraRetention
 	m.settings = nodeSettings{protocol: m.previous, retention: firstRetention + m.extraRetention}

@@ -68,9 +68,14 @@ func (m *month) install() {
 
 // backfill writes samples of a past time.
 func (m *month) backfill(at time.Time) {
+	spacing := time.Minute
+	if m.aged != nil { // Each sample has a window to itself, so downsampling keeps it.
+		spacing = 2 * agedWindow
+	}
+
 	rng := m.forkRandom()
 	for i := range backfillBatches {
-		m.writeBatch(m.t.Context(), rng, at.Add(-time.Duration(i)*time.Minute))
+		m.writeBatch(m.t.Context(), rng, at.Add(-time.Duration(i)*spacing))
 	}
 }
 
