@@ -360,6 +360,7 @@ func (b *backfill) addDue(p period, s chunk.Series, own []chunk.Chunk, ignored *
 			return err
 		}
 		s.Chunks = others
+		ignored = new(int64) // Windows that overlap are those of two replicas, so nothing is lost.
 	}
 
 	tier, _ := tierOf(p.width)

@@ -1,7 +1,10 @@
 package storage
 
 import (
+	"context"
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/barograph-db/barograph/storage/block"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -69,4 +72,29 @@ func daysSuffice(run []chunk.Series, sel series.Selector, stones []*tombstone) b
 		}
 	}
 	return !sel.Counters || !lacksDrops(run)
+}
+
+// hasDays reports whether the part has windows of a day that can be read.
+func (p *part) hasDays() bool { return p.days != nil && !p.daysCorrupt.Load() }
+
+// rebuildDays rewrites one part whose windows of a day are corrupt, if there is any.
+func (db *DB) rebuildDays(ctx context.Context, now time.Time) error {
+	for _, p := range db.parts.snapshot() {
+		name := p.Meta().Part
+		if !p.daysCorrupt.Load() || now.UnixMilli() < db.maintenance.downsampleRetry[name.Start] {
+			continue
+		}
+
+		job := rewriteJob{inputs: []*part{p}, as: name, spare: db.reserve()}
+		err := db.rewriteRoom(job.inputs, job.spare)
+		if err == nil {
+			_, err = db.rewrite(ctx, job)
+		}
+		if err != nil {
+			db.maintenance.downsampleRetry[name.Start] = now.Add(downsampleRetry).UnixMilli()
+			return fmt.Errorf("rebuild the daily windows of part %s: %w", name, err)
+		}
+		return db.dropInputs(ctx)
+	}
+	return nil
 }

@@ -40,7 +40,7 @@ func (db *DB) EstimateBytes(ctx context.Context, sel series.Selector) (int64, er
 
 // estimatePart estimates what selectPart returns.
 func (db *DB) estimatePart(p *part, sel series.Selector, stones []*tombstone) (int64, error) {
-	if !sel.Days || p.days == nil {
+	if !sel.Days || !p.hasDays() {
 		return p.EstimateBytes(db.store, sel)
 	}
 

@@ -31,6 +31,7 @@ func (db *DB) maintainAll(ctx context.Context, now func() time.Time) {
 		}
 		report("seal", db.sealDue(ctx, now().UnixMilli()))
 		report("fold", db.downsampleDue(ctx, now))
+		report("fold", db.rebuildDays(ctx, now()))
 		report("reclaim", db.dropAppliedCorrections(ctx))
 		report("reclaim", db.reclaim(ctx, now()))
 		report("free expired samples", db.sweep(ctx, now()))

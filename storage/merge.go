@@ -43,8 +43,7 @@ func (db *DB) newMerge(job rewriteJob) *merge {
 
 		// The series of a single day mostly have to be joined with others, so it would not pay to read their labels twice.
 		severalDays := p.Meta().MaxT-p.Meta().MinT >= dayMillis
-		hasDays := p.days != nil && !p.daysUnreadable
-		if severalDays && hasDays && p.Meta().Part.Tier == job.as.Tier && !job.recodes {
+		if severalDays && p.hasDays() && p.Meta().Part.Tier == job.as.Tier && !job.recodes {
 			m.copyable = append(m.copyable, p)
 		}
 	}
@@ -115,7 +114,7 @@ func (m *merge) scanError(failed *block.ScanError) error {
 	if failed.Part < len(m.inputs) {
 		return m.db.readError("merge", m.inputs[failed.Part], failed.Err)
 	}
-	m.copyable[failed.Part-len(m.inputs)].daysUnreadable = true
+	m.copyable[failed.Part-len(m.inputs)].daysCorrupt.Store(true)
 	return fmt.Errorf("read windows of a day: %w", failed.Err)
 }
 

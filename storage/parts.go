@@ -15,8 +15,8 @@ type part struct {
 	*block.Part
 	// days has the same as windows of a day; nil if there is none.
 	days *block.Part
-	// daysUnreadable says that a merge has failed to read days. Guarded by DB.rewriting.
-	daysUnreadable bool
+	// daysCorrupt is set once days has been found corrupt. It is then not read any more, and the part is rewritten.
+	daysCorrupt atomic.Bool
 	// use is read-locked while the part is read, and locked to remove it.
 	use sync.RWMutex
 	// gone and successor are guarded by use.

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/barograph-db/barograph/storage/block"
+	"github.com/barograph-db/barograph/storage/keys"
 )
 
 // A damaged part fails every read of its time range. If its samples can be fetched from elsewhere, the caller quarantines it
@@ -29,7 +30,7 @@ func (db *DB) damaged(m block.Meta, err error) {
 	}
 }
 
-// unreadable quarantines the parts that List could not read. Whether they hold a slot or a day is unknown.
+// unreadable quarantines the parts that List could not read. Whether they hold a slot, a day or a month is unknown.
 func (db *DB) unreadable(err error) {
 	joined, ok := err.(interface{ Unwrap() []error })
 	if !ok {
@@ -42,6 +43,9 @@ func (db *DB) unreadable(err error) {
 		}
 		start := floor(bad.Part.Start, dayMillis)
 		m := block.Meta{Part: bad.Part, MinT: start, MaxT: start + dayMillis - 1}
+		if bad.Part.Tier != keys.Raw && start == monthOf(start) {
+			m.MaxT = monthEnd(start) - 1
+		}
 		db.quarantinePart(db.newPart(m))
 		db.damaged(m, err)
 	}

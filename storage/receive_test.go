@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -75,4 +76,18 @@ func TestMoveNeverCoarsensOwnSamples(t *testing.T) {
 	require.Equal(t, []keys.Tier{keys.Raw}, db.tiers())
 	requireSamples(t, own, samplesIn(t, db.chunks(t, ls), 0))
 	require.NotEmpty(t, windows(t, db.DB, december+hour+width, december+2*hour))
+}
+
+// While a node is down, a move reads two replicas, whose chunks may be cut differently.
+func TestWindowsOfTwoSendersAreNoLoss(t *testing.T) {
+	const width = 5 * 60_000
+	db := run(t, vfs.NewMem(), dueBy(december))
+	ls, all := named("twice"), floats(midnight+1000, midnight+4*hour, 15_000)
+	both := encoded(t, ls, all, width)
+	both.Chunks = append(both.Chunks, encoded(t, ls, between(all, midnight+hour, december), width).Chunks...)
+
+	_, err := db.Receive(t.Context(), chunk.SetOf([]chunk.Series{both}))
+	require.NoError(t, err)
+	requireAggregates(t, all, db.chunks(t, ls), width)
+	require.Zero(t, testutil.ToFloat64(db.metrics.ignored))
 }

@@ -100,13 +100,16 @@ func (db *DB) selectPart(
 	m := p.Meta()
 	stones = reaching(stones, m)
 	expired, span := policies.hiding(p), series.Span{Mint: m.MinT, Maxt: m.MaxT}
-	if sel.Days && p.days != nil {
+	if sel.Days && p.hasDays() {
 		run, err := selectUnexpired(sel, expired, span, func(sel series.Selector) ([]chunk.Series, error) { return p.days.Select(db.store, sel) })
 		if err != nil && sel.Take != nil && sel.Take(0) != nil {
 			return nil, err // The caller has ended the selection.
 		}
 		if err != nil {
 			db.background("read windows of a day", err) // The part itself has the same.
+			if errors.Is(err, block.ErrCorrupt) {
+				p.daysCorrupt.Store(true)
+			}
 		} else if daysSuffice(run, sel, stones) {
 			setWidths(run, m)
 			return run, nil

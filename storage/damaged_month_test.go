@@ -1,0 +1,51 @@
+package storage
+
+import (
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/keys"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+func TestCorruptHeaderOfAMonthIsReportedForAllItsDays(t *testing.T) {
+	var reported []series.Span
+	fs, opts := vfs.NewMem(), dueBy(december)
+	opts.Events.Damaged = func(d DamageInfo) { reported = append(reported, series.Span{Mint: d.Mint, Maxt: d.Maxt}) }
+	db := run(t, fs, opts)
+	db.backfill(t, encoded(t, named("lasting"), floats(midnight, december, 60_000), 0))
+
+	header := keys.AppendHeader(nil, db.parts.snapshot()[0].Meta().Part)
+	require.NoError(t, db.store.Set(header, []byte{255, 255, 255}, pebble.Sync))
+	db.stop()
+
+	run(t, fs, opts)
+	require.Equal(t, []series.Span{series.MonthOf(midnight)}, reported)
+}
+
+func TestCorruptDailyWindowsAreRebuilt(t *testing.T) {
+	failures := 0
+	opts := dueBy(december)
+	opts.Events.Background = func(string, error) { failures++ }
+	db, ls := run(t, vfs.NewMem(), opts), named("lasting")
+	db.backfill(t, encoded(t, ls, floats(midnight, december, 60_000), 0))
+	width := func() int64 {
+		found, err := db.selectSeries(t.Context(), series.Selector{Mint: midnight, Maxt: december, Days: true}, true)
+		require.NoError(t, err)
+		return found[0].Chunks[0].Width()
+	}
+
+	row := keys.AppendChunk(nil, db.parts.snapshot()[0].days.Meta().Part, ls.Fingerprint().Shard(db.ShardBits()), 0)
+	require.NoError(t, db.store.Set(row, []byte{255, 255, 255}, pebble.Sync))
+	for range 2 {
+		require.Equal(t, widths[keys.M5], width())
+	}
+
+	db.Maintain(t.Context(), time.Now())
+	require.Equal(t, dayMillis, width())
+	require.Equal(t, 1, failures)
+}
