@@ -108,6 +108,13 @@ func (r *Repairer) repairGap(ctx context.Context, t task, reported *reports) err
 		if !ok {
 			return nil
 		}
+
+		// The intact shards of a corrupt part would compare as equal, and then be deleted with it.
+		for _, part := range g.Parts {
+			if err := r.opts.Quarantine(part); err != nil {
+				return fmt.Errorf("quarantine part %s: %w", part, err)
+			}
+		}
 		if err := r.repairTimeRange(ctx, t); err != nil {
 			return err
 		}

@@ -23,6 +23,24 @@ func (w *world) mergedBefore(time.Time) int64 {
 	return math.MinInt64
 }
 
+// downsampling says that an aged world has downsampled the first three days of april.
+func (w *world) downsampling(time.Time) series.Span {
+	if w.aged {
+		return series.Span{Mint: april + 3*dayMillis + 1, Maxt: april + 3*dayMillis + hourMillis}
+	}
+	return series.Span{Maxt: -1}
+}
+
+func (m *member) quarantine(string) error {
+	m.world.change(func() {
+		if m.corrupt != nil {
+			m.lose(m.corrupt.Mint, m.corrupt.Maxt, 0)
+			m.corrupt = nil
+		}
+	})
+	return nil
+}
+
 func (w *world) extentOf(s sample) series.Span {
 	if w.aged && s.t < april {
 		return series.MonthOf(s.t)
@@ -116,6 +134,33 @@ func TestMonthIsFetchedOnlyWhereItDiffers(t *testing.T) {
 	}
 }
 
+func TestDownsampledDayIsFetchedAtOnce(t *testing.T) {
+	inAgedWorld(t, func(t *testing.T, w *world, one *member) {
+		day := series.Aligned(april+dayMillis, dayMillis)
+		one.lose(day.Mint, day.Maxt, 0)
+		defer w.startTogether()()
+		w.waitForPass()
+
+		require.True(t, w.same(node(1), node(2), math.MaxInt64))
+		require.Len(t, one.fetches, 1)
+	})
+}
+
+// Repair may see the gap of a corrupt part before the node has taken that part out of use.
+func TestCorruptPartIsNotCompared(t *testing.T) {
+	inAgedWorld(t, func(t *testing.T, w *world, one *member) {
+		march := series.MonthOf(april - 1)
+		one.corrupt = &march
+		defer w.startTogether()()
+		w.waitForPass()
+
+		require.NoError(t, one.Lacks(Gap{From: march.Mint, To: march.Maxt, Forgot: true, Parts: []string{"march"}}))
+		w.wait("the gap is closed", time.Hour, func() bool { return len(one.Gaps()) == 0 })
+		require.NoError(t, one.quarantine("march"))
+		require.True(t, w.same(node(1), node(2), math.MaxInt64))
+	})
+}
+
 // A node whose files were replaced while it was down must not rely on what the checker saw before.
 func TestRestartedNodeIsCheckedAgain(t *testing.T) {
 	inAgedWorld(t, func(t *testing.T, w *world, _ *member) {
@@ -167,7 +212,7 @@ func TestCheckerForgetsAndLimitsVerdicts(t *testing.T) {
 	})
 }
 
-func TestMonthFetchesAreDividedBySeries(t *testing.T) {
+func TestWindowFetchesAreDividedBySeries(t *testing.T) {
 	const days, maxSamples = 2, 100
 	q := DigestRequest{Shards: setOf(2, []series.Shard{0, 1, 2, 3}), Maxt: days*dayMillis - 1, Slot: dayMillis}
 	small, large := series.Digest{Samples: 20}, series.Digest{Samples: 90}
@@ -177,7 +222,7 @@ func TestMonthFetchesAreDividedBySeries(t *testing.T) {
 		{Shards: setOf(2, []series.Shard{0, 1}), Maxt: q.Maxt},
 		{Shards: setOf(3, []series.Shard{6}), Maxt: q.Maxt},
 		{Shards: setOf(3, []series.Shard{7}), Maxt: q.Maxt},
-	}, monthFetches(q, make([]series.Digest, len(there)), there, maxSamples))
+	}, windowFetches(q, make([]series.Digest, len(there)), there, maxSamples))
 }
 
 func someCheck() (checkRequest, checkResponse) {

@@ -50,6 +50,8 @@ type Options struct {
 	// Fetch copies the samples of a time range that another node has and this one lacks, and returns their number when
 	// they are on disk. It calls take before each further piece.
 	Fetch func(ctx context.Context, from placement.NodeID, s TimeRange, take Take) (samples int64, err error)
+	// Quarantine takes a corrupt part out of use, unless it is already. It is called before its gap is repaired, and may be nil.
+	Quarantine func(part string) error
 	// Closed is called when a gap with corrupt parts is repaired, before the gap is deleted from the file.
 	Closed func(context.Context, Gap) error
 
@@ -86,6 +88,9 @@ func (o *Options) EnsureDefaults() {
 	}
 	if o.SharesChecks == nil {
 		o.SharesChecks = func() bool { return false }
+	}
+	if o.Quarantine == nil {
+		o.Quarantine = func(string) error { return nil }
 	}
 	if o.Throttle == nil {
 		o.Throttle = throttle.New(0)

@@ -77,9 +77,9 @@ func (l layout) lastPeriod(due, allowed series.Span) period {
 	p := period{Span: series.Aligned(due.Maxt, dayMillis).Intersect(due), shards: 1}
 	isEmpty := func(t int64) bool { return !l.isMerged(t) && l.bytesIn(series.Aligned(t, dayMillis)) == 0 }
 
-	switch month := series.MonthOf(due.Maxt).Intersect(allowed); {
+	switch {
 	case l.isMerged(due.Maxt):
-		p.Span, p.kind = month, mergedMonth
+		p.Span, p.kind = series.MonthOf(due.Maxt).Intersect(allowed), mergedMonth
 	case isEmpty(due.Maxt):
 		for p.Mint > due.Mint && isEmpty(p.Mint-1) {
 			p.Mint, p.kind = max(p.Mint-dayMillis, due.Mint), emptyDays

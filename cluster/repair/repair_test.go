@@ -60,6 +60,7 @@ type member struct {
 	dropped []string
 	read    map[sample]int // how often the row of each sample was read for digests
 	fetches []TimeRange
+	corrupt *series.Span // the times of a corrupt part that is still in use
 }
 
 func newWorld(t *testing.T) *world {
@@ -139,7 +140,7 @@ func (m *member) start() {
 			}
 			return nil
 		},
-		Fetch: m.fetch,
+		Fetch: m.fetch, Quarantine: m.quarantine, Downsampling: w.downsampling,
 		Closed: func(_ context.Context, g Gap) error {
 			w.mu.Lock()
 			defer w.mu.Unlock()

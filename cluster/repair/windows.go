@@ -2,30 +2,30 @@ package repair
 
 import "github.com/barograph-db/barograph/storage/series"
 
-// monthFetches is fetches for a merged month, whose slots are days. Its chunks span several days, and are sent whole. So it keeps
-// consecutive days that differ together, and divides them by series instead, into fetches of about maxSamples.
-func monthFetches(q DigestRequest, here, there []series.Digest, maxSamples uint64) (out []TimeRange) {
-	shards, days := list(q.Shards), q.slots()
+// windowFetches is fetches for a downsampled day or month. Its chunks span several slots, and are sent whole. So it keeps
+// consecutive slots that differ together, and divides them by series instead, into fetches of about maxSamples.
+func windowFetches(q DigestRequest, here, there []series.Digest, maxSamples uint64) (out []TimeRange) {
+	shards, slots := list(q.Shards), q.slots()
 	differs := func(cell int) bool { return there[cell].Samples > 0 && there[cell] != here[cell] }
 
-	dayDiffers := make([]bool, days+1)
+	slotDiffers := make([]bool, slots+1)
 	for cell := range there {
-		dayDiffers[cell%days] = dayDiffers[cell%days] || differs(cell)
+		slotDiffers[cell%slots] = slotDiffers[cell%slots] || differs(cell)
 	}
 
-	for first := 0; first < days; first++ {
-		if !dayDiffers[first] {
+	for first := 0; first < slots; first++ {
+		if !slotDiffers[first] {
 			continue
 		}
 		end := first
-		for dayDiffers[end] {
+		for slotDiffers[end] {
 			end++
 		}
 
 		groups := shardGroups{bits: q.Shards.Bits, maxSamples: maxSamples}
 		for i, s := range shards {
 			needed, samples := false, uint64(0)
-			for cell := i*days + first; cell < i*days+end; cell++ {
+			for cell := i*slots + first; cell < i*slots+end; cell++ {
 				needed = needed || differs(cell)
 				samples += there[cell].Samples
 			}

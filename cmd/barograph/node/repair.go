@@ -42,7 +42,7 @@ func (r *member) newRepairer(made bool) (err error) {
 			return repair.Loss(l), ok && !r.deleter.IsBehind(id)
 		},
 		Repaired: func(id placement.NodeID, l repair.Loss) error { return r.outbox.Repaired(id, outbox.Loss(l)) },
-		Fetch:    r.fetch,
+		Fetch:    r.fetch, Quarantine: r.quarantine,
 		Closed: func(ctx context.Context, g repair.Gap) error {
 			var errs []error
 			for _, part := range g.Parts {
@@ -172,12 +172,17 @@ func (r *member) damaged(d storage.DamageInfo) {
 	if !known {
 		r.node.logger.Error("A part is corrupt; repair copies its samples from other nodes", "part", d.Part, "err", d.Err)
 		r.lacks(repair.Gap{From: d.Mint, To: d.Maxt, Forgot: true, Parts: []string{d.Part}})
-		r.publishGaps()
-		r.updateView(r.cluster.Placement())
 	}
-	if err := r.db.SetAside(d.Part); err != nil {
+	if err := r.quarantine(d.Part); err != nil {
 		r.node.logger.Error("Could not quarantine a corrupt part; queries still read it", "part", d.Part, "err", err)
 	}
+}
+
+// quarantine takes a corrupt part out of use. Its gap must be known first, or queries would lack its samples.
+func (r *member) quarantine(part string) error {
+	r.publishGaps()
+	r.updateView(r.cluster.Placement())
+	return r.db.SetAside(part)
 }
 
 // othersHold reports whether each complete replica of a node has another complete replica elsewhere.
