@@ -227,21 +227,12 @@ func (d *drill) command(ctx context.Context, verb string, s *server) error {
 
 // awaitCopy returns while a node is in the middle of copying merged months. It returns the sender that has sent the most during the wait.
 func (d *drill) awaitCopy(ctx context.Context, receiver *server, senders []*server) (*server, error) {
+	const maxBatchShards = 32
 	before, err := sentBytes(ctx, senders)
 	if err != nil {
 		return nil, err
 	}
 
-	// Copies go from the newest day to the oldest. The retention adds up to two days without samples at their end.
-	mergedDays := 2.0
-	for _, period := range d.history.Periods() {
-		if days := (period.Maxt + 1 - period.Mint) / oneDay.Milliseconds(); days > 1 {
-			mergedDays += float64(days)
-		}
-	}
-
-	// copiedBefore is what the receiver had when its batch reached the merged months.
-	copiedBefore := 0.0
 	for pause(ctx, 50*time.Millisecond) {
 		m, err := receiver.metrics(ctx)
 		if err != nil {
@@ -249,19 +240,16 @@ func (d *drill) awaitCopy(ctx context.Context, receiver *server, senders []*serv
 		}
 
 		copied, leftDays := m["barograph_move_bytes_total"], m["barograph_move_left_days"]
-		if leftDays == 0 || leftDays > mergedDays {
-			copiedBefore = copied
-		}
+		batchBytes := d.bytes * min(m["barograph_move_filling_shards"], maxBatchShards) / float64(d.shards)
 
-		// A batch has at most 32 shards.
-		batchBytes := d.bytes * min(1, 32/float64(d.shards))
-		if copied-copiedBefore > batchBytes/8 {
+		// A batch goes from the newest day to the oldest, so two thirds of its bytes reach into the merged months.
+		if leftDays > 0 && copied > batchBytes*2/3 {
 			d.report("%s has copied %s MB, and has %.0f days of its batch left", receiver.name, figure(copied/1e6), leftDays)
 			after, err := sentBytes(ctx, senders)
 			return slices.MaxFunc(senders, func(a, b *server) int { return cmp.Compare(after[a]-before[a], after[b]-before[b]) }), err
 		}
 		if m["barograph_move_shards_total"] >= float64(d.shards)/2 {
-			return nil, errors.New("the copy has ended before it could be interrupted; use a store with more merged months")
+			return nil, errors.New("the copy has ended before it could be interrupted; use a larger store")
 		}
 	}
 	return nil, context.Cause(ctx)

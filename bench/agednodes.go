@@ -19,6 +19,8 @@ import (
 const (
 	// sourceName is the name of the node that starts on a copy of the store.
 	sourceName = "n1"
+	// clusterNameFlag makes a node a member of the cluster.
+	clusterNameFlag = "--cluster.name=aged"
 	// agedPollInterval is long enough for polling to add little to the CPU time of a node.
 	agedPollInterval = 500 * time.Millisecond
 )
@@ -68,6 +70,11 @@ func (a *agedNodes) start(ctx context.Context, name, section string, flags ...st
 	t.args = func(dir, addr string) ([]string, error) {
 		args, err := a.target.args(dir, addr)
 		args = append(args, "--node.name="+name, "--config.file="+dir+".yml", "--storage.retention="+a.history.Retention(), "--cluster.region=aged")
+
+		// After a restart, even the first member has to find the others.
+		if slices.Contains(flags, clusterNameFlag) && len(a.gossip) > 1 {
+			args = append(args, "--cluster.join="+strings.Join(a.gossip, ","))
+		}
 		return append(args, flags...), err
 	}
 	return a.run(ctx, t)
@@ -110,15 +117,11 @@ func (s *server) command(ctx context.Context, path string) error {
 func (a *agedNodes) memberFlags() []string {
 	host := loopback.Host()
 	gossip := loopback.At(host)
-	flags := []string{
-		"--cluster.name=aged", fmt.Sprint("--cluster.shards=", a.shards), "--cluster.advertise-host=" + host,
+	a.gossip = append(a.gossip, gossip)
+	return []string{
+		clusterNameFlag, fmt.Sprint("--cluster.shards=", a.shards), "--cluster.advertise-host=" + host,
 		"--cluster.gossip-address=" + gossip, "--cluster.rpc-address=" + loopback.At(host),
 	}
-	if len(a.gossip) > 0 {
-		flags = append(flags, "--cluster.join="+strings.Join(a.gossip, ","))
-	}
-	a.gossip = append(a.gossip, gossip)
-	return flags
 }
 
 // startReplicas starts a cluster of three nodes, and waits until each has all of the store in merged parts.
