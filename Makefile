@@ -208,7 +208,7 @@ bench: build ## compare with the prometheus and victoria-metrics on the PATH, or
 	$(GO) run ./bench $(ARGS)
 
 aged-drill: build ## add, replace, drain and kill nodes that hold 399 days of a million series; ARGS are flags of bench aged
-	$(GO) run ./bench aged -parts drill -pods 835 -pod-life 30m -lasting 200 -max-query-bytes 4MiB -shards 64 $(ARGS)
+	$(GO) run ./bench aged -parts drill -pods 836 -pod-life 30m -lasting 200 -max-query-bytes 4MiB -shards 64 $(ARGS)
 
 timing: go ## check the limits on real time of the end-to-end tests; needs an idle machine
 	$(GO) test -tags invariants -count=1 -timeout 20m -run '^Test(ClusterUnderLoad|ClusterGrowsAndShrinks|HostileQueries|PairOfPrometheus|RulesOutliveProcesses)$$' -v ./cmd/barograph/e2e/ -timing

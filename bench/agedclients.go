@@ -130,14 +130,17 @@ func (c *drillClients) verifyWrites(ctx context.Context) error {
 	}
 
 	now := time.Now().UnixMilli()
-	q := fmt.Sprintf("sum(count_over_time(drill_writes_total[%dms]))", now-c.began.UnixMilli())
 	for _, s := range c.nodes() {
-		result, err := askAt(ctx, s, q, now)
-		if err != nil {
-			return fmt.Errorf("count the written samples at %s: %w", s.name, err)
-		}
-		if got, want := int(result[""][now]), c.writes*drillSeries; got != want {
-			return fmt.Errorf("%s returns %d of %d acknowledged samples", s.name, got, want)
+		// All series together might exceed a low -max-query-bytes.
+		for i := range drillSeries {
+			q := fmt.Sprintf(`sum(count_over_time(drill_writes_total{series="%d"}[%dms]))`, i, now-c.began.UnixMilli())
+			result, err := askAt(ctx, s, q, now)
+			if err != nil {
+				return fmt.Errorf("count the written samples at %s: %w", s.name, err)
+			}
+			if got := int(result[""][now]); got != c.writes {
+				return fmt.Errorf("%s returns %d of the %d acknowledged samples of series %d", s.name, got, c.writes, i)
+			}
 		}
 	}
 	return nil
