@@ -20,11 +20,13 @@ const (
 	drillHours = 12
 )
 
-// drillQueries read lasting series, and those of pods that start at midnight.
-var drillQueries = []string{
-	`rate(node_cpu_seconds_total{instance=~"worker-1?.:9100"}[15m])`,
-	`avg_over_time(node_memory_MemAvailable_bytes{instance=~"worker-1?.:9100"}[15m])`,
-	`sum by (pod) (max_over_time(container_memory_working_set_bytes{namespace="team-0",pod=~"service-0-.*"}[15m]))`,
+// drillQueries read some lasting series and a pod. They select few series, so that they fit into a low -max-query-bytes.
+func drillQueries(pod string) []string {
+	return []string{
+		`rate(node_cpu_seconds_total{instance=~"worker-1?.:9100"}[15m])`,
+		`avg_over_time(node_memory_MemAvailable_bytes{instance=~"worker-1?.:9100"}[15m])`,
+		fmt.Sprintf(`max_over_time(container_memory_working_set_bytes{pod=%q}[15m])`, pod),
+	}
 }
 
 // drillClients write current samples and query old ones, at each node in turn. write and query may run beside each other.
@@ -48,7 +50,7 @@ func newDrillClients(ctx context.Context, h aged.History, nodes func() []*server
 	c := &drillClients{nodes: nodes, began: time.Now()}
 	for i := range drillHours {
 		midnight := h.Span().Mint + int64(i*(h.Days-1)/(drillHours-1))*oneDay.Milliseconds()
-		for _, text := range drillQueries {
+		for _, text := range drillQueries(h.PodAt(midnight)) {
 			q := rangeQuery{query: text, from: midnight, to: midnight + time.Hour.Milliseconds(), step: 5 * time.Minute}
 			result, err := nodes()[0].query(ctx, rangePath, q.form())
 			if err != nil {

@@ -73,6 +73,11 @@ func (h History) sources(period series.Span) (all []source) {
 	return all
 }
 
+// PodAt returns the name of a pod that starts at a midnight (UTC).
+func (h History) PodAt(midnight int64) string {
+	return string(h.podSources(0, series.Span{Mint: midnight})[0].Labels.Get("pod"))
+}
+
 func (h History) podSources(pod int, life series.Span) []source {
 	generation := int(life.Mint / dayMillis)
 	target := source{life: life, machine: (pod + generation) % (h.Pods/podsPerMachine + 1)}
