@@ -58,6 +58,18 @@ func readBursts(t *testing.T, db *DB) bursts {
 	return found
 }
 
+// countWithDuplicates counts samples, raw or in windows, as often as they are stored.
+func countWithDuplicates(t *testing.T, db *DB) (total int64) {
+	found, err := db.selectSeries(t.Context(), series.Selector{Mint: math.MinInt64, Maxt: math.MaxInt64}, true)
+	require.NoError(t, err)
+	for _, s := range found {
+		n, err := floatSamples(s.Chunks)
+		require.NoError(t, err)
+		total += n
+	}
+	return total
+}
+
 // powerLoss is a disk that must have all bursts of least, and none beyond most.
 type powerLoss struct {
 	fs          *vfs.MemFS
@@ -333,6 +345,7 @@ func (s *busyStore) verify() {
 		again := run(s.t, loss.fs, busyOptions(s.t))
 		have := readBursts(s.t, again.DB)
 		requireBetween(s.t, loss.least, have, loss.most)
+		require.EqualValues(s.t, burstSamples*len(have), countWithDuplicates(s.t, again.DB), "inputs and result both count")
 		require.NoError(s.t, again.Seal(s.t.Context()))
 		require.Equal(s.t, have, readBursts(s.t, again.DB))
 		again.stop()
@@ -436,6 +449,7 @@ func stepsOf(t *testing.T, kind rewriteKind, seed uint64) (steps int) {
 
 // Each kind of short work happens during each kind of rewrite: at its first series, halfway, or at the last row of its index.
 func TestCrashOfRewritesBesideShortWork(t *testing.T) {
+	testenv.NoRace(t)
 	testenv.Slow(t)
 	const seed = 1
 	earlyDrop := shortWork{name: "drop of earlier holdings", run: func(s *busyStore) { s.dropFrom(s.early) }, abandons: shardsDropped}
@@ -468,6 +482,7 @@ func TestCrashOfRewritesBesideShortWork(t *testing.T) {
 
 // Random short work happens at random steps of a sequence of random rewrites.
 func TestCrashOfRandomRewritesBesideShortWork(t *testing.T) {
+	testenv.NoRace(t)
 	testenv.Slow(t)
 	const rounds, worksPerRound, meanSteps = 5, 3, 15
 	seeds := uint64(4)
