@@ -84,12 +84,12 @@ func (c *comparison) with(ctx context.Context, n placement.Node, shards []series
 		c.metrics.differing.Add(float64(cells))
 		fetched, err := c.fetchAll(ctx, n.ID, q, here, there.digests)
 		c.stale = fetched > 0
-		c.opts.Logger.Info("Repaired a difference between replicas", "node", n.Name,
-			"from", time.UnixMilli(q.Mint).UTC(), "to", time.UnixMilli(q.Maxt).UTC(), "slots", cells,
-			"samples_here", samples(here), "samples_there", samples(there.digests), "fetched", fetched)
 		if err != nil {
 			return err
 		}
+		c.opts.Logger.Info("Repaired a difference between replicas", "node", n.Name,
+			"from", time.UnixMilli(q.Mint).UTC(), "to", time.UnixMilli(q.Maxt).UTC(), "slots", cells,
+			"samples_here", samples(here), "samples_there", samples(there.digests), "fetched", fetched)
 	}
 	for _, s := range shards {
 		c.met[meeting{s, n.ID}] = !there.forgot
