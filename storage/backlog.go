@@ -6,14 +6,14 @@ import (
 )
 
 const (
-	// maxUnmergedParts is the backlog of merges at which shard moves pause. It is above maxImportedParts, so that a single
+	// maxUnmergedParts is the backlog of merges at which moves and imports pause. It is above maxImportedParts, so that a single
 	// day or month is merged before then.
 	maxUnmergedParts = 2 * maxImportedParts
 	// backlogInterval is how often a paused move checks the backlog.
 	backlogInterval = time.Second
 )
 
-// WaitForMerges waits while too many parts await merging and a rewrite is in progress. A shard move calls it before each request,
+// WaitForMerges waits while too many parts await merging and a rewrite is in progress. A move or an import calls it before each request,
 // since it can add parts faster than they are merged, and each costs memory and slows queries. It never waits for merges that are
 // not due or that fail. The caller must not hold up deletions meanwhile.
 func (db *DB) WaitForMerges(ctx context.Context) error {

@@ -27,7 +27,7 @@
 // for restores and imports of history. It also stores only what is missing, and downsamples days that are due on the way in, into
 // a part for each month. It never reduces the resolution of existing samples: windows for days that are not due lie in raw parts,
 // and windows that are wider than their part's tier keep their width without affecting other samples. While imports for a day
-// keep arriving, its parts are merged only when they have doubled its size. WaitForMerges keeps moves from outrunning merges.
+// keep arriving, its parts are merged only when they have doubled its size. WaitForMerges keeps them from outrunning merges.
 //
 // # Invariants
 //

@@ -125,7 +125,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}),
 		mergeWait: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_storage_merge_wait_seconds_total",
-			Help: "Time for which shard moves have paused because too many parts were waiting to be merged.",
+			Help: "Time for which shard moves and imports have paused because too many parts were waiting to be merged.",
 		}),
 		abandoned: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_storage_abandoned_rewrites_total",

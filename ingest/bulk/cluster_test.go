@@ -96,6 +96,15 @@ func TestFailedReplicaGetsAGap(t *testing.T) {
 	}
 }
 
+func TestImportWaitsForMerges(t *testing.T) {
+	c := &Cluster{opts: ClusterOptions{WaitForMerges: failing}}
+	err := c.storeLocal(t.Context(), order{}, func() ([]chunk.Series, error) {
+		t.Error("the bundle was loaded")
+		return nil, nil
+	})
+	require.ErrorIs(t, err, errDisk)
+}
+
 func TestNoQuorum(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w, began := newWorld(t, 3, 0, limit.Options{}), time.Now()

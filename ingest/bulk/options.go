@@ -22,6 +22,8 @@ type ClusterOptions struct {
 	Member Member
 	// Store durably stores the samples of sorted series that this node lacks. It does not modify them.
 	Store func(context.Context, []chunk.Series) error
+	// WaitForMerges returns when the storage has caught up enough to take more parts. It may be nil.
+	WaitForMerges func(context.Context) error
 	// Limits accounts for the memory of the bundles that other nodes send.
 	Limits *limit.Limiter
 

@@ -22,6 +22,11 @@ const (
 
 // storeLocal stores series on this node. load is called when there is memory for them.
 func (c *Cluster) storeLocal(ctx context.Context, o order, load func() ([]chunk.Series, error)) error {
+	if c.opts.WaitForMerges != nil {
+		if err := c.opts.WaitForMerges(ctx); err != nil {
+			return err
+		}
+	}
 	if err := c.awaitDeletions(ctx, o, func() error { return nil }); err != nil { // It need not hold a slot while it waits.
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 // openBulk builds the path of encoded chunks, from their route to the replicas.
 func (s *stack) openBulk(*scope) error {
 	opts := bulk.ClusterOptions{
-		Peers: s.peers, Limits: s.limits, Logger: s.logger, Registerer: s.registry,
+		Peers: s.peers, Limits: s.limits, WaitForMerges: s.db.WaitForMerges, Logger: s.logger, Registerer: s.registry,
 		Store: func(ctx context.Context, all []chunk.Series) error {
 			_, err := s.db.Backfill(ctx, all)
 			return err
