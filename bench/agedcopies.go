@@ -134,6 +134,12 @@ func (a *agedNodes) measureRepair(ctx context.Context) error {
 	}
 
 	for _, s := range nodes {
+		m, err := s.metrics(ctx)
+		if err != nil {
+			return err
+		}
+		progress("a replica has read %.0f rows of series", m["barograph_block_selected_rows_total"])
+
 		u, err := s.usage()
 		if err != nil {
 			return err
