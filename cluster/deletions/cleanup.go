@@ -84,7 +84,7 @@ func (c *cleaner) end(err error) {
 // wait waits for the cleanup in progress, whose context must have ended.
 func (c *cleaner) wait() {
 	if c.result != nil {
-		<-c.result
+		c.end(<-c.result)
 	}
 }
 
