@@ -21,7 +21,7 @@ import (
 
 const (
 	// checkTimeout is how long a checker may take, including its wait for the checks of other nodes.
-	checkTimeout = 5 * askTimeout
+	checkTimeout = 3 * askTimeout
 	// maxVerdictAge is the longest that a node relies on a check. Older ones belong to its previous pass.
 	maxVerdictAge = pastEvery / 2
 	// maxVerdicts limits the results that a checker remembers. Beyond that, it checks again for each replica.

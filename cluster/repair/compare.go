@@ -9,8 +9,9 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// askTimeout is how long another node may take to compute its digests.
-const askTimeout = 2 * time.Minute
+// askTimeout is how long another node may take to compute its digests. One shard of a merged month can have gigabytes, and a
+// node that stops responding fails the call much sooner.
+const askTimeout = 10 * time.Minute
 
 // comparison compares some shards of this node with the other replicas, for a time range.
 type comparison struct {
