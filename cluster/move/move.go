@@ -196,10 +196,19 @@ func (f *fill) copyByTime(ctx context.Context, shards *series.ShardSet) error {
 func (f *fill) fetch(ctx context.Context, shards *series.ShardSet, r request) error {
 	// No series may be left if the moves of the last shards were cancelled.
 	if selected := shards.Between(r.from, r.end); selected.Len() > 0 {
+		reported := time.Now()
 		err := f.opts.Copy(ctx, TimeRange{Shards: selected, Mint: r.Mint, Maxt: r.Maxt}, func(bytes, samples int) error {
 			f.bytes, f.samples = f.bytes+int64(bytes), f.samples+int64(samples)
 			f.metrics.bytes.Add(float64(bytes))
 			f.metrics.samples.Add(float64(samples))
+
+			// At a low rate, a single request takes minutes.
+			if time.Since(reported) >= lookEvery {
+				progress := f.progress
+				progress.Bytes, progress.Samples = f.bytes, f.samples
+				f.report(progress)
+				reported = time.Now()
+			}
 			return f.opts.Throttle.Take(ctx, bytes)
 		})
 		if err != nil {

@@ -79,6 +79,7 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 	loading.Go(func() { answers = load.ask(ctx) })
 
 	fourth := r.add()
+	fourth.args = append(fourth.args, "--cluster.move-rate=8KiB") // So that a copy lasts long enough to be seen.
 	r.launch(fourth)
 	r.ready(fourth)
 	nodes := r.nodes
