@@ -61,7 +61,8 @@ type Options struct {
 	MaxMemory int64
 	// CopyBytes is the memory in which this node reads its samples for all moves, repairs and readers of the change feed
 	// together. They wait for it, and the limits of queries do not apply to them. Default 256 MiB.
-	CopyBytes int64
+	// It is derived from the node's memory, and has no key.
+	CopyBytes int64 `yaml:"-"`
 
 	// MaxLength is the maximum length of a query in bytes. Default 1 MiB.
 	MaxLength int
