@@ -110,7 +110,7 @@ func TestShares(t *testing.T) {
 	q, l = querier.Options{}, limit.Options{}
 	Memory(0).LimitQueries(&q)
 	Memory(0).LimitWrites(&l)
-	require.Equal(t, querier.Options{CacheBytes: 256 * mib}, q)
+	require.Equal(t, querier.Options{CacheBytes: 256 * mib, CopyBytes: 256 * mib}, q)
 	l.EnsureDefaults()
 	require.Equal(t, 5_000_000, l.ActiveSeries)
 
