@@ -25,9 +25,11 @@ func (s *ShardSet) Between(from, end int) *ShardSet {
 		out.Bits++
 	}
 
-	shift := PrefixBits - out.Bits
-	for n := from >> shift; n < end>>shift; n++ {
-		if s.Contains(Shard(n >> (out.Bits - s.Bits))) {
+	shift, split := PrefixBits-out.Bits, out.Bits-s.Bits
+	for shard := range s.All() {
+		first := max(from>>shift, int(shard)<<split)
+		limit := min(end>>shift, (int(shard)+1)<<split)
+		for n := first; n < limit; n++ {
 			out.Add(Shard(n))
 		}
 	}
