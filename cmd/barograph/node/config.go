@@ -45,6 +45,8 @@ type Config struct {
 	opened func(*storage.DB)
 	// seedStates is called with the empty replicated states, before they are restored.
 	seedStates func(states)
+	// exit ends the process at once, without a shutdown, which would wait for a stalled disk; nil exits with status 1.
+	exit func(cause error)
 	// stopped is called when Run returns.
 	stopped func(*Node)
 }
