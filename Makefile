@@ -38,8 +38,11 @@ CHECKED := TestImportEdges|TestImportsOf(Node|Others)|TestDocs
 # The directories of the tests whose names start with $(1).
 tests-of = $$(grep -rlE --include=*_test.go --exclude-dir=node_modules '^func ($(1))' . | xargs -n1 dirname | sort -u)
 
+# Lets simulated time pass while a disk stalls under a mutex; see storage/storagetest/bubble.
+STALLS   := -ldflags=-checklinkname=0 -tags stalls
+
 # Also runs the tests that opt out of the race detector with testenv.NoRace.
-RACE_ALL := BAROGRAPH_TEST_RACE=all $(GO) test -race -tags invariants,pebblegozstd
+RACE_ALL := BAROGRAPH_TEST_RACE=all $(GO) test -race $(STALLS),invariants,pebblegozstd
 
 # The sources of the web UI. Its built files are in the repository.
 PAGE     := cmd/barograph/page
@@ -168,7 +171,7 @@ sim-long: go ## simulate clusters under faults of new seeds, of each kind for SI
 	$(RACE_ALL) -timeout 0 -run '^Test(Simulat(ion|edCopy)|FaultsInTwoZones|LargeCluster|(Two|Active)Sites|(Targets|Pushes)UnderFaults)$$' -v ./cmd/barograph/node/ -sim.time=$(SIMTIME)
 
 sim-month: go ## simulate a month of operations with COUNT (10) new seeds and those that have failed before, and list the failures
-	$(PURE) test -count=1 -timeout 0 -run '^TestMonthOfOperations$$' -v ./cmd/barograph/node/ -month.fresh=$(COUNT) -month.failed $(ARGS)
+	$(PURE) test $(STALLS) -count=1 -timeout 0 -run '^TestMonthOfOperations$$' -v ./cmd/barograph/node/ -month.fresh=$(COUNT) -month.failed $(ARGS)
 
 cover: go ## write coverage.out and print the total
 	$(GO) test -tags invariants -coverprofile=coverage.out -coverpkg=./... $(SELECTED)

@@ -13,7 +13,7 @@ import (
 // mainTagSets are the sets of build tags with which the main module is built and tested.
 var mainTagSets = []string{
 	"short",                        // make test
-	"invariants",                   // make test-long, without the race detector
+	"invariants,stalls",            // make test-long, without the race detector
 	"invariants,pebblegozstd,race", // make test-long, with it
 	"enable_kubernetes_sd",         // make build
 	"all_sd",                       // make build TAGS=all_sd

@@ -160,7 +160,8 @@ func goCommand(module string, m mode, verb string, args ...string) *exec.Cmd {
 	case plain:
 		flags = append(flags, "-tags=short") // Only test files have this constraint.
 	case invariants:
-		flags = append(flags, "-tags=invariants")
+		// Package bubble says why simulations of stalled disks need a tag and a flag.
+		flags = append(flags, "-tags=invariants,stalls", "-ldflags=-checklinkname=0")
 	case race:
 		// With pebblegozstd, Pebble uses the same zstd as in releases even with cgo, and no test binary needs the C linker.
 		flags, cgo = append(flags, "-tags=invariants,pebblegozstd", "-race"), "CGO_ENABLED=1"

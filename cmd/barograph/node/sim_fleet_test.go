@@ -65,6 +65,10 @@ type simNode struct {
 	names   *nameSet     // records the names that its processes use, unless it is nil
 	touched func(string) // hears of files and folders that processes make on the disk, unless it is nil
 
+	stall   diskStall
+	mayExit atomic.Bool  // Otherwise it is a failure if a process calls Config.exit.
+	exits   atomic.Int32 // how many processes have done so
+
 	// restart is called when a process ends with ErrRestart. If it is nil, that is a failure.
 	restart func(*process)
 
@@ -160,7 +164,9 @@ func (f *fleet) fail(format string, args ...any) {
 // disk is what a process of the node gets. When it is full, what is left is the reserve that the
 // outbox and consensus keep to: there is nothing for the samples, and the others can say so.
 func (n *simNode) disk() vfs.FS {
+	awaitDisk := n.stall.gate()
 	return simDisk{errorfs.Wrap(n.mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		awaitDisk(op.Kind)
 		for n.stuck.Load() && strings.Contains(op.Path, "doubts.json") {
 			time.Sleep(10 * time.Millisecond)
 		}
@@ -189,6 +195,14 @@ func (d simDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{TotalBytes: total, AvailBytes: total}, nil
 }
 
+// ReuseForWrite replaces that of errorfs, whose file would escape all faults.
+func (d simDisk) ReuseForWrite(oldName, newName string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if err := d.Rename(oldName, newName); err != nil {
+		return nil, err
+	}
+	return d.OpenReadWrite(newName, category)
+}
+
 // start starts a process on the node, which has none.
 func (f *fleet) start(n *simNode) {
 	f.note("start %s", n.name)
@@ -214,6 +228,8 @@ func (f *fleet) start(n *simNode) {
 		n.names.record(&cfg)
 	}
 	cfg.Logger = slog.New(slog.NewTextHandler(logLines{f, n.name}, nil))
+	p := &process{done: make(chan error, 1)}
+	cfg.exit = func(cause error) { f.exit(n, p, cause) }
 	made, err := New(cfg)
 	if err != nil {
 		f.fail("%s can't be made: %v", n.name, err)
@@ -221,7 +237,7 @@ func (f *fleet) start(n *simNode) {
 	}
 	guard.node = made
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &process{node: made, handler: made.root(), cancel: cancel, done: make(chan error, 1)}
+	p.node, p.handler, p.cancel = made, made.root(), cancel
 	n.mu.Lock()
 	n.mu.process = p
 	n.mu.Unlock()
@@ -289,6 +305,7 @@ func (f *fleet) kill(rng *rand.Rand, keep int, nodes ...*simNode) {
 	for _, n := range nodes {
 		f.net.Kill(n.name)
 		n.mem = n.mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: keep, RNG: rand.New(rand.NewPCG(rng.Uint64(), 1))})
+		n.stall.releaseKilled()
 	}
 	for _, p := range gone {
 		p.cancel()
@@ -378,6 +395,7 @@ func (f *fleet) settled() string {
 // end ends all processes, and returns when nothing of them is left.
 func (f *fleet) end() {
 	for _, n := range f.nodes {
+		n.stall.set(noStall)
 		if p := n.take(); p != nil {
 			p.cancel()
 		}
