@@ -149,7 +149,8 @@ func (w *tab) delayResponses(limit time.Duration) {
 	}`, limit.Milliseconds())})
 }
 
-// countRequests makes each page count the responses, and the reads of their bodies, that it is waiting for.
+// countRequests makes each page count the responses, and the reads of their bodies, that it is waiting for. It also
+// holds them back during a click.
 func (w *tab) countRequests() {
 	w.t.Helper()
 	call(w, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: `{
@@ -158,7 +159,7 @@ func (w *tab) countRequests() {
 			const original = owner[method]
 			owner[method] = function (...args) {
 				pendingRequests++
-				return original.apply(this, args).finally(() => pendingRequests--)
+				return original.apply(this, args).finally(() => window.clickInProgress).finally(() => pendingRequests--)
 			}
 		}
 		count(window, 'fetch')
@@ -284,7 +285,32 @@ func (w *tab) click(selector string) {
 // clickAtOnce is click for a button that cancels a pending request.
 func (w *tab) clickAtOnce(selector string) {
 	w.t.Helper()
-	w.do(selector+" can be clicked on", chromedp.Click(chromedp.CSS(selector), chromedp.NodeVisible))
+	w.do(selector+" can be clicked on", chromedp.MouseClickXY(w.aim(selector)))
+}
+
+// aim scrolls an element into view, and returns its centre. Responses are held back until the mouse button is released, since a
+// periodic one, such as that for the banner of problems, could move the element.
+//
+// The page itself measures. chromedp.Click uses DOM.getContentQuads, which between two frames may return an outdated
+// layout that was never painted, such as that of a query with both its plain field and the editor that replaces it.
+func (w *tab) aim(selector string) (x, y float64) {
+	w.t.Helper()
+	w.until(fmt.Sprintf(`(() => {
+		const element = document.querySelector(%q)
+		if (!element?.getClientRects().length) return false
+		window.clickInProgress = new Promise((done) => addEventListener('pointerup', () => setTimeout(done), { capture: true, once: true }))
+		element.scrollIntoViewIfNeeded()
+		return true
+	})()`, selector))
+	w.painted()
+
+	centre := w.eval(fmt.Sprintf(`(() => {
+		const { x, y, width, height } = document.querySelector(%q).getClientRects()[0]
+		return [x + width / 2, y + height / 2].join(' ')
+	})()`, selector))
+	_, err := fmt.Sscan(centre, &x, &y)
+	require.NoError(w.t, err)
+	return x, y
 }
 
 // clickText is click for the first element of a CSS selector that has this text.
