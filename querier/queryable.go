@@ -30,11 +30,16 @@ type queryable struct {
 	lookback time.Duration
 	// fetch reads series instead of partial results.
 	fetch bool
+	// allReplicas reads and merges the series of all reachable replicas.
+	allReplicas bool
 	// selectors of the query; nil if nothing is known about them.
 	selectors knownSelectors
 	// trace records the execution for an explanation; nil if there is none.
 	trace *explain.Trace
 }
+
+// AllReplicas is like Queryable, but merges all reachable replicas, so it also finds samples of writes that have failed.
+func (e *Engine) AllReplicas() promstorage.Queryable { return &queryable{engine: e, allReplicas: true} }
 
 // Querier returns a querier for samples.
 func (q *queryable) Querier(mint, maxt int64) (promstorage.Querier, error) {
@@ -128,6 +133,9 @@ func (q *labelQuerier) read(ctx context.Context, sorted bool, hints *promstorage
 		return set, opts, nil
 	}
 	p := plan.Make(plan.Query{Matchers: sel.Matchers, Mint: sel.Mint, Maxt: sel.Maxt}, q.engine.view())
+	if q.allReplicas {
+		p = p.Everywhere()
+	}
 	ctx, read := q.trace.Read(ctx, p, explain.Series)
 	sets, err := q.engine.fanout.Select(ctx, p, sel)
 	read.Settle(false, err)

@@ -32,6 +32,7 @@ type Group struct {
 
 	raft     atomic.Pointer[raft.Raft] // set while Run runs
 	halted   atomic.Pointer[StateError]
+	stuck    atomic.Bool
 	caughtUp atomic.Uint64 // the last term in which this node was the leader and had applied all earlier entries
 	changed  chan struct{} // for Changed
 	news     chan struct{} // wakes watch
@@ -171,7 +172,7 @@ var errRunBefore = errors.New("the Raft group has already run")
 
 // handOver transfers the leadership to another voter if there is one.
 func (g *Group) handOver(r *raft.Raft) {
-	if g.failure.get() != nil || g.Halted() != nil || r.State() != raft.Leader {
+	if g.failure.get() != nil || g.Halted() != nil || g.Stuck() || r.State() != raft.Leader {
 		return
 	}
 	voters := 0
@@ -290,7 +291,7 @@ func (g *Group) Servers() []Server {
 // Leader returns the leader, as far as this node knows.
 func (g *Group) Leader() (Server, bool) {
 	r := g.raft.Load()
-	if r == nil || g.Halted() != nil {
+	if r == nil || g.Halted() != nil || g.Stuck() {
 		return Server{}, false
 	}
 	_, id := r.LeaderWithID()

@@ -109,7 +109,7 @@ func (g *Group) apply(ctx context.Context, command []byte) ([]byte, error) {
 	}
 	done := make(chan response, 1)
 	err := g.spawn(func(r *raft.Raft) {
-		a := responseOf(r.Apply(command, untilDeadline(ctx)))
+		a := g.responseOf(r.Apply(command, untilDeadline(ctx)))
 		<-g.places // First, so that the caller can propose again as soon as it has the answer.
 		done <- a
 	})
@@ -131,8 +131,8 @@ type response struct {
 }
 
 // responseOf waits for the result of a command.
-func responseOf(f raft.ApplyFuture) response {
-	if err := f.Error(); err != nil {
+func (g *Group) responseOf(f raft.ApplyFuture) response {
+	if err := g.awaitCommit(f); err != nil {
 		return response{err: outcome(err)}
 	}
 	switch v := f.Response().(type) {

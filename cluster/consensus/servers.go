@@ -103,11 +103,8 @@ func (g *Group) resign(ctx context.Context, want []Server, v *view) error {
 	if to.ID == (placement.NodeID{}) {
 		return errors.New("transfer leadership: none of the new voters answers")
 	}
-	err := g.ask(ctx, func(r *raft.Raft) error {
-		return r.LeadershipTransferToServer(serverID(to.ID), address(to)).Error()
-	})
-	if err != nil {
-		return fmt.Errorf("transfer leadership to %s: %w", to.ID, notLeading(err))
+	if err := g.TransferLeadership(ctx, to); err != nil {
+		return err
 	}
 	return fmt.Errorf("%w any more: leadership was transferred to %s", ErrNotLeader, to.ID)
 }

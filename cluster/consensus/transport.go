@@ -34,8 +34,7 @@ type layer struct {
 	mu     struct {
 		sync.Mutex
 		stopped bool
-		stalled bool // the log waits for disk space
-		silent  bool // it has waited for longer than stallGrace
+		silence silence
 		conns   map[*conn]struct{}
 	}
 }
@@ -80,7 +79,7 @@ func (l *layer) Accept() (net.Conn, error) {
 	}
 }
 
-var errSilent = errors.New("the disk of this node is full")
+var errSilent = errors.New("the Raft log of this node makes no progress")
 
 // Dial implements raft.StreamLayer.
 func (l *layer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
@@ -106,7 +105,7 @@ func (l *layer) track(c net.Conn, served bool) (net.Conn, error) {
 	if !served && l.halted() {
 		return nil, errors.Join(errHalted, c.Close())
 	}
-	if l.mu.silent {
+	if l.mu.silence.silent() {
 		return nil, errors.Join(errSilent, c.Close())
 	}
 	tracked := &conn{Conn: c, layer: l, served: served, known: !served, heard: hearer{from: bufio.NewReader(c)}}

@@ -9,7 +9,10 @@ import (
 // Leading reports whether this node is the leader and has applied all earlier entries.
 func (g *Group) Leading() bool {
 	r := g.raft.Load()
-	return r != nil && g.Halted() == nil && r.State() == raft.Leader && g.caughtUp.Load() == r.CurrentTerm()
+	if r == nil || g.Halted() != nil || g.Stuck() {
+		return false
+	}
+	return r.State() == raft.Leader && g.caughtUp.Load() == r.CurrentTerm()
 }
 
 // Wake receives a value when the result of Leader, Leading or Servers may have changed. It must have only one
@@ -77,7 +80,7 @@ func (g *Group) watch(ctx context.Context, r *raft.Raft) {
 // calls catchUp again for the new one. The later term wins, in whichever order they end.
 func (g *Group) catchUp(term uint64) {
 	_ = g.spawn(func(r *raft.Raft) { // After the shutdown, the result does not matter.
-		if r.Barrier(0).Error() != nil {
+		if g.awaitCommit(r.Barrier(0)) != nil {
 			return
 		}
 		for had := g.caughtUp.Load(); had < term && !g.caughtUp.CompareAndSwap(had, term); {

@@ -134,7 +134,9 @@ func (*Standalone) Open(context.Context, placement.NodeID, string) (rpc.ClientSt
 }
 
 // Leader implements Peers. No other node can lead, so it does not wait for the election.
-func (s *Standalone) Leader() (placement.NodeID, bool) { return s.id, s.group.Halted() == nil }
+func (s *Standalone) Leader() (placement.NodeID, bool) {
+	return s.id, s.group.Halted() == nil && !s.group.Stuck()
+}
 
 // Propose implements Peers.
 func (s *Standalone) Propose(ctx context.Context, state string, command []byte) ([]byte, error) {

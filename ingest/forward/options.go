@@ -29,7 +29,7 @@ type Options struct {
 	// Call passes a request to Server.Serve on a node, and returns the response. That may be this node, if it has just become
 	// a replica. Call must not keep the request.
 	Call func(ctx context.Context, to placement.NodeID, request []byte) ([]byte, error)
-	// Healthy reports whether a node is alive and sends heartbeats.
+	// Healthy reports whether a node is alive, sends heartbeats and can store samples.
 	Healthy func(placement.NodeID) bool
 	// Allowance returns how much longer than usual a coordinator may take, because this node is slow too.
 	Allowance  func() time.Duration

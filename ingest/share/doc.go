@@ -19,7 +19,8 @@
 //	old owner  ──────────┴───────────┴── Keep ──┤ stops
 //
 // A node that shuts down announces it first, and continues until the others know (Sharing.UntilHandover). When a node dies,
-// other nodes take over only after gossip has detected it, which takes up to 4 s.
+// other nodes take over only after gossip has detected it, which takes up to 4 s. A node that can't store samples announces
+// the same as one that shuts down, for as long as a fit node takes its work (unfit.go).
 //
 // Groups of pushed metrics are different: only the owner assigns timestamps, so that they never go back. Pushes are
 // forwarded to the node that Owner returns. So each node publishes which nodes it sees, and a new node leaves groups to the

@@ -106,12 +106,9 @@ func (s *Sharing) describeJobsLocked(own *NodeState, now time.Time) {
 	own.Discovers = !slices.ContainsFunc(t.jobs, func(j Job) bool { return !t.discovers[j.Name] })
 }
 
-// shareTargetsLocked updates this node's share of the targets, and starts or stops its service discoveries. A node that
-// shuts down keeps its share to the end. statuses includes this node's own, and is modified.
+// shareTargetsLocked updates this node's share of the targets, and starts or stops its service discoveries.
+// statuses includes this node's own, and is modified.
 func (s *Sharing) shareTargetsLocked(nodes []Node, statuses map[placement.NodeID]NodeState, now time.Time) {
-	if !statuses[s.peers.Self()].Scrapes {
-		return
-	}
 	t := &s.scraping
 	targets := t.targets.Load().With(t.jobs, Cluster{Nodes: nodes, States: statuses, MaxScrapers: s.opts.MaxScrapers()}, now)
 	t.targets.Store(targets)

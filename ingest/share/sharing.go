@@ -154,6 +154,8 @@ func (s *Sharing) reconcile(now time.Time) (change *notification) {
 		s.describeJobsLocked(&own, now)
 	}
 	statuses, nodes := s.statusesLocked()
+	hasJobs := own.Scrapes
+	own = s.yield(own, nodes, statuses)
 	statuses[s.peers.Self()] = own
 	keepers, agreed := s.keepersLocked(statuses, nodes, now)
 	own.View = View(keepers)
@@ -168,7 +170,9 @@ func (s *Sharing) reconcile(now time.Time) (change *notification) {
 	s.groups.Store(shares)
 	s.majority.Store(s.peers.IsMajority(s.peers.Alive))
 	s.metrics.push.Set(float64(len(keepers)))
-	s.shareTargetsLocked(nodes, statuses, now) // Last, since it modifies statuses.
+	if hasJobs { // A node that shuts down keeps its share to the end.
+		s.shareTargetsLocked(nodes, statuses, now) // Last, since it modifies statuses.
+	}
 	return change
 }
 

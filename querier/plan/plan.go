@@ -164,7 +164,7 @@ func Once(parts []Part) []Part {
 }
 
 // Everywhere returns the plan with all reachable replicas read and merged. It is for exemplars, which are not copied to
-// new replicas. Nothing more is missing in it.
+// new replicas, and for samples of failed writes. Nothing more is missing in it.
 func (p Plan) Everywhere() Plan {
 	if p.layout == nil || p.Mint > p.Maxt {
 		return p

@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
-	"github.com/barograph-db/barograph/storage/backoff"
 )
 
 // An alarm must not depend on what has failed, so it needs neither the storage, nor rules, nor Raft.
@@ -31,6 +30,8 @@ type Alarm struct {
 	ID, Node string
 	// Text describes it, and Advice says what to do.
 	Text, Advice string
+	// Urgent has BarographAlertingImpaired sent at once.
+	Urgent bool
 }
 
 // alarmKey has the labels that tell alarms apart.
@@ -63,6 +64,9 @@ func (a *Alertmanager) causes() map[alarmKey]cause {
 		if alarm.Alert != "" {
 			name, timeout = alarm.Alert, 0
 		}
+		if alarm.Urgent {
+			timeout = 0
+		}
 		if alarm.Alert != "" && a.cluster.Pair != nil { // This site's rules go on.
 			description = alarm.Advice
 		}
@@ -77,29 +81,62 @@ func (a *Alertmanager) causes() map[alarmKey]cause {
 // WatchAlarms sends alarms while their causes last, and their ends afterwards, until ctx ends. It must run before the node has
 // joined its cluster, which may never happen without a leader.
 func (a *Alertmanager) WatchAlarms(ctx context.Context) error {
+	a.watchesAlarms.Store(true)
+	defer a.watchesAlarms.Store(false)
+
 	alarms := map[alarmKey]*alarmState{}
-	for backoff.Sleep(ctx, alarmCheckInterval) {
-		s, causes := a.setup.Load(), a.causes()
-		for key := range causes {
-			if alarms[key] == nil {
-				alarms[key] = &alarmState{}
-			}
-		}
-		for key, alarm := range alarms {
-			if c, lasts := causes[key]; lasts {
-				a.raise(ctx, s, alarm, key.alert(s, c), c.timeout)
-				continue
-			}
-			a.end(ctx, s, alarm)
-			if key.name != noLeaderAlert && len(alarm.ending) == 0 { // Its end has been sent, so nobody would know if the disk filled up again.
-				delete(alarms, key)
-			}
+	for ctx.Err() == nil {
+		select {
+		case <-time.After(alarmCheckInterval):
+			a.checkAlarms(ctx, alarms)
+		case done := <-a.alarmRequests:
+			a.checkAlarms(ctx, alarms)
+			close(done)
+		case <-ctx.Done():
 		}
 	}
 	if a.cluster.RoleChanged() {
 		a.endNamed(context.WithoutCancel(ctx), alarms)
 	}
 	return nil
+}
+
+// SendAlarms has WatchAlarms check the causes now, and waits for one attempt to send what is due.
+func (a *Alertmanager) SendAlarms(ctx context.Context) {
+	if !a.watchesAlarms.Load() {
+		return
+	}
+
+	done := make(chan struct{})
+	select {
+	case a.alarmRequests <- done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
+// checkAlarms raises the alarms that have a cause, and ends the others.
+func (a *Alertmanager) checkAlarms(ctx context.Context, alarms map[alarmKey]*alarmState) {
+	s, causes := a.setup.Load(), a.causes()
+	for key := range causes {
+		if alarms[key] == nil {
+			alarms[key] = &alarmState{}
+		}
+	}
+
+	for key, alarm := range alarms {
+		if c, lasts := causes[key]; lasts {
+			a.raise(ctx, s, alarm, key.alert(s, c), c.timeout)
+			continue
+		}
+		a.end(ctx, s, alarm)
+		if key.name != noLeaderAlert && len(alarm.ending) == 0 { // Its end has been sent, so nobody would know if the disk filled up again.
+			delete(alarms, key)
+		}
+	}
 }
 
 // endNamed makes one attempt to send the ends of the alarms with a name of their own, which concern the role that the node is leaving.

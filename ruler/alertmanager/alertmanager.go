@@ -29,6 +29,9 @@ type Alertmanager struct {
 	client   state.Client
 	attached atomic.Bool
 
+	watchesAlarms atomic.Bool
+	alarmRequests chan chan struct{} // from SendAlarms to WatchAlarms, which closes each when it is done
+
 	changing sync.Mutex // held to replace setup
 	setup    atomic.Pointer[setup]
 	applied  chan struct{} // capacity 1: setup has changed
@@ -58,6 +61,7 @@ func New(opts Options) *Alertmanager {
 	opts.EnsureDefaults()
 	a := &Alertmanager{opts: opts, metrics: newMetrics(opts.Registerer), shared: newShared(&opts), started: time.Now(), applied: make(chan struct{}, 1)}
 	a.relays = semaphore.NewWeighted(maxRelays)
+	a.alarmRequests = make(chan chan struct{})
 	a.setup.Store(&setup{})
 	a.Apply(Settings{})
 	a.shown.board = newBoard(a.setup.Load(), &a.patterns)

@@ -74,7 +74,7 @@ type Cluster struct {
 	NodeName string
 	// Alerting returns the alerting rules of a group of the ledger.
 	Alerting func(*ledger.Group) []ruler.Alerting
-	// Fit reports whether this node is a good dispatcher: it is not about to leave, and its clock is right.
+	// Fit reports whether this node is a good dispatcher: it is not about to leave, its disk is healthy, and its clock is right.
 	Fit func() bool
 	// Alarms returns the problems that may keep rules from firing, and that this node is to announce.
 	Alarms func() []Alarm

@@ -11,6 +11,7 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 
 	"github.com/barograph-db/barograph/cluster/trust"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
@@ -138,6 +139,8 @@ type ClusterFlags struct {
 	Shards int
 	// HoldTime is how long a dead node keeps its place; default 5m.
 	HoldTime Duration
+	// DiskStallTimeout is how long the disk may stall before the node exits; default 1m. 0 is never.
+	DiskStallTimeout OptionalDuration
 	// BootstrapExpect is how many nodes see each other before the region is founded.
 	BootstrapExpect int
 	// Certificates and keys by which nodes know each other; by default there are none.
@@ -226,6 +229,8 @@ func (c *Flags) Register(cmd *kingpin.CmdClause) {
 		PlaceHolder("N").IntVar(&c.Cluster.Shards)
 	cmd.Flag("cluster.hold-time", "How long a node may be down before other nodes take over its shards. Use the same value on all nodes.").
 		Default("5m").SetValue(&c.Cluster.HoldTime)
+	cmd.Flag("cluster.disk-stall-timeout", "How long the disk may stall before the node exits, provided that the other nodes can do without it. At least 20s; 0 disables the exit. Default: 1m.").
+		PlaceHolder("DURATION").SetValue(&c.Cluster.DiskStallTimeout)
 	cmd.Flag("cluster.bootstrap-expect", "Number of nodes that must discover each other before one of them bootstraps the cluster. Default: 1 without --cluster.join; with it, the node only joins an existing cluster.").
 		PlaceHolder("N").IntVar(&c.Cluster.BootstrapExpect)
 	cmd.Flag("cluster.tls-cert-file", "PEM certificate that the node presents to other nodes. Without it, traffic between nodes is not encrypted.").
@@ -309,6 +314,8 @@ func (c *Flags) Validate() error {
 		return errors.New("--rules.max-concurrent-evals must not be negative")
 	case c.Query.MaxConcurrency < 0:
 		return errors.New("--query.max-concurrency must not be negative")
+	case c.Cluster.DiskStallTimeout.Duration != 0 && c.Cluster.DiskStallTimeout.Duration < Duration(fitness.StalledAfter):
+		return fmt.Errorf("--cluster.disk-stall-timeout=%s: must be at least %s, or 0 to disable the exit", c.Cluster.DiskStallTimeout, fitness.StalledAfter)
 	case !validShards(c.Cluster.Shards):
 		return fmt.Errorf("--cluster.shards=%d: must be a power of two, at most %d", c.Cluster.Shards, maxShards)
 	case c.Cluster.Name == "" && (len(c.Cluster.Join) > 0 || c.Cluster.BootstrapExpect > 0):

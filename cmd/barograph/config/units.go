@@ -38,6 +38,34 @@ func (d *Duration) Set(s string) error {
 
 func (d Duration) String() string { return model.Duration(d).String() }
 
+// OptionalDuration is the value of a flag that distinguishes 0 from a missing value.
+type OptionalDuration struct {
+	Duration
+	Given bool
+}
+
+// Set parses the value of a flag.
+func (d *OptionalDuration) Set(s string) error {
+	d.Given = true
+	return d.Duration.Set(s)
+}
+
+// String returns "" for a missing value.
+func (d OptionalDuration) String() string {
+	if !d.Given {
+		return ""
+	}
+	return d.Duration.String()
+}
+
+// Or returns the duration, or a default if it is missing.
+func (d OptionalDuration) Or(fallback time.Duration) time.Duration {
+	if !d.Given {
+		return fallback
+	}
+	return time.Duration(d.Duration)
+}
+
 // Bytes is a size in powers of 1024: 512MB, 2GiB. For some fields 0 means that there is no limit.
 type Bytes int64
 

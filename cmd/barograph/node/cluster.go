@@ -124,11 +124,14 @@ func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common
 	}); err != nil {
 		return nil, fmt.Errorf("--cluster.name=%s: %w", c.Name, err)
 	}
+	if err := n.shareFitness(r.cluster); err != nil {
+		return nil, err
+	}
 	r.openHorizon()
 	common.rules.ReadByAll(func() int { return ledgerVersion(r.cluster) })
 	if r.sharing, err = share.NewSharing(share.Options{
 		Peers: r.cluster, Lists: pushed, MaxScrapers: func() int { return n.file.Load().Barograph.Scrape.Nodes },
-		Logger: n.logger, Registerer: n.registry,
+		Fit: n.fitness.Fit, Logger: n.logger, Registerer: n.registry,
 	}); err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ func (n *Node) storageEvents() storage.Events {
 			},
 			DiskFree: func() { l.Info("Disk space is available again; the write-ahead log accepts records") },
 			Failed: func(err error) {
-				l.Error("The write-ahead log has failed; all writes are rejected until the node is restarted", "err", err)
+				l.Error("The write-ahead log has failed; shutting down", "err", err)
 			},
 			Checkpointed: func(c wal.CheckpointInfo) {
 				l.Info("Wrote a checkpoint of the write-ahead log", "segment", c.Segment, "bytes", c.Bytes,

@@ -30,7 +30,7 @@ func (r *member) openForwarding() (err error) {
 	})
 	r.forwarder, err = forward.New(forward.Options{
 		Self: c.Self(), Placements: r.router, Allowance: r.node.admission.Allowance, Registerer: r.node.registry,
-		Healthy: func(id placement.NodeID) bool { return c.Alive(id) && !r.lacking.Silent(id) },
+		Healthy: func(id placement.NodeID) bool { return c.Alive(id) && !r.lacking.Silent(id) && r.node.fitness.Fit(id) },
 		Call:    coordinator.Register(c),
 	})
 	return err

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 )
@@ -15,7 +16,7 @@ func healthy(w http.ResponseWriter, _ *http.Request) {
 
 // ready answers 200 while the node accepts writes and queries. With whole=true the node must also have complete
 // replicas, so that another node may be stopped. caught_up=true is the same for startup probes, except that it does not
-// wait for a node that is down.
+// wait for a node that is down, and ignores that this one is unfit.
 func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 	// The details name other nodes. Callers who may not see them get the same status with a general text.
 	explain := func(general, detailed string) string {
@@ -30,6 +31,12 @@ func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 	case problems.Stopping:
 		server.Unavailable(w, "stopping", "Barograph is stopping.")
 	default:
+		if n.fitness.Withdrawn() && r.FormValue("caught_up") != "true" {
+			const general = "Barograph has left its work to other nodes"
+			server.Unavailable(w, "unfit", explain(general+".", fmt.Sprintf("%s, because %s.", general, n.fitness.Own())))
+			return
+		}
+
 		lacks := n.lacks()
 		if lacks != "" {
 			lacks = explain("Do not stop or replace another node yet.", lacks)
@@ -38,7 +45,10 @@ func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 			server.Unavailable(w, "starting", lacks)
 			return
 		}
-		if c := n.cluster(); c != nil && r.FormValue("caught_up") == "true" {
+
+		// If all disks are full, no node can catch up, and none would pass its startup probe.
+		canCatchUp := n.fitness.Own() == fitness.Fit || n.fitness.Own() == fitness.Recovering
+		if c := n.cluster(); c != nil && canCatchUp && r.FormValue("caught_up") == "true" {
 			if why := c.CatchingUp(); why != "" {
 				server.Unavailable(w, "starting", explain("Barograph is catching up.", "Barograph is catching up: "+why+"."))
 				return
@@ -48,6 +58,17 @@ func (n *Node) ready(w http.ResponseWriter, r *http.Request) {
 		if lacks != "" {
 			fmt.Fprintln(w, lacks)
 		}
+	}
+}
+
+// unlessWithdrawn makes another readiness check fail while the node is withdrawn.
+func (n *Node) unlessWithdrawn(check http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if n.fitness.Withdrawn() {
+			n.ready(w, r)
+			return
+		}
+		check(w, r)
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/gctuner"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
 	"github.com/barograph-db/barograph/cmd/barograph/page"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/retention/general"
@@ -47,6 +48,8 @@ type Node struct {
 	registry      prometheus.Registerer
 	gatherer      prometheus.Gatherer
 	monitor       *problems.Monitor
+	disk          *fitness.Disk // equals cfg.disk
+	fitness       *fitness.Monitor
 	metrics       *metrics
 	memory        config.Memory
 	discovery     *discover.Metrics
@@ -136,8 +139,10 @@ func newNode(cfg Config, all registry) (*Node, error) {
 		cfg: cfg, logger: cfg.Logger, registry: reg, gatherer: all, started: time.Now().UTC(), memory: config.ProcessMemory(), notifier: notifier,
 		discovery: discovery, damages: make(chan storage.DamageInfo, maxDamages),
 	}
-	n.retention = general.New(general.Options{FS: cfg.disk, Dir: cfg.Storage.Path, Cluster: cfg.Cluster.Name, Logger: n.logger})
-	n.scopes = access.LoadScopes(cfg.disk, cfg.Storage.Path)
+	n.disk = fitness.NewDisk(cfg.disk, n.sendAlarms)
+	n.cfg.disk = n.disk
+	n.retention = general.New(general.Options{FS: n.disk, Dir: cfg.Storage.Path, Cluster: cfg.Cluster.Name, Logger: n.logger})
+	n.scopes = access.LoadScopes(n.disk, cfg.Storage.Path)
 	file, alerting, err := n.loadFile()
 	if err != nil {
 		return nil, err
@@ -185,6 +190,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 		Upgrade: n.upgradeStatus,
 	})
 	n.monitor.WatchQueryLog(n.queryLog.Err)
+	n.newFitness()
 	n.newAlertmanager()
 	n.quitting, n.quit = context.WithCancel(context.Background())
 	n.cfg.LogFeatures(n.logger)
@@ -214,6 +220,7 @@ func (n *Node) Ready() bool { return n.monitor.Phase() == problems.Serving }
 // Run starts the parts, and stops them in the reverse order when ctx ends or one of them fails.
 // The order of stopping is the promise: a request that was let in finds all that it needs.
 func (n *Node) Run(ctx context.Context) error {
+	defer n.disk.Close()
 	defer n.startLogs()()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -304,5 +311,5 @@ func (n *Node) instance() string {
 func (n *Node) newServer(listeners []net.Listener, h http.Handler, grpc bool) *server.Server {
 	opts := server.Options{GRPC: grpc, Drain: n.drain, Web: n.options.Web, WebConfigFile: n.cfg.Web.ConfigFile, Metrics: n.metrics.http, Logger: n.logger}
 	opts.Web.MaxConnections = n.maxConnections
-	return server.New(listeners, h, opts)
+	return server.New(listeners, n.shedConnections(h), opts)
 }

@@ -125,6 +125,9 @@ func (s *stack) newPushServer(pushes []route) (*server.Server, error) {
 func (n *Node) pushPortRoutes(port *push.Port) []route {
 	routes := []route{{"PUT /-/quit", n.lifecycle(n.serveQuit)}, {"POST /-/quit", n.lifecycle(n.serveQuit)}}
 	for pattern, h := range port.Routes() {
+		if pattern == "GET /-/ready" {
+			h = n.unlessWithdrawn(h)
+		}
 		routes = append(routes, route{pattern, h})
 	}
 	return routes
@@ -144,7 +147,8 @@ func (n *Node) jobTargets(name string) (known []*job.Target, scrapes bool) {
 	return known, scrapes
 }
 
-// lastSamples reads the newest samples of series, for the gateway to go on with after a restart.
+// lastSamples reads the newest samples of series, for the gateway to go on with after a restart or a change of owner. It reads
+// all replicas, since a push that failed may be on only some, and repeats of older values after it would look like counter resets.
 func lastSamples(engine *querier.Engine) func(context.Context, int64, int64, series.Labels, func(push.Last)) error {
 	return func(ctx context.Context, mint, maxt int64, common series.Labels, each func(push.Last)) (err error) {
 		ctx, done, err := engine.Turn(ctx)
@@ -161,7 +165,7 @@ func lastSamples(engine *querier.Engine) func(context.Context, int64, int64, ser
 		if len(matchers) == 0 {
 			matchers = append(matchers, labels.MustNewMatcher(labels.MatchNotEqual, model.MetricNameLabel, ""))
 		}
-		q, err := engine.Queryable().Querier(mint, maxt)
+		q, err := engine.AllReplicas().Querier(mint, maxt)
 		if err != nil {
 			return err
 		}

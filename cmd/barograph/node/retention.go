@@ -16,11 +16,15 @@ func (s *stack) runGeneralRetention(c *scope) error {
 
 // rollbackSteps returns a sentence for each setting that must change on this node before it goes back to a protocol version.
 func (n *Node) rollbackSteps(to uint8) []string {
-	if to >= protocol.Release050 { // It treats all settings as this release does.
-		return nil
+	var steps []string
+	if to < protocol.Release060 && n.cfg.Cluster.DiskStallTimeout.Given {
+		steps = append(steps, "Start "+protocol.Release(to)+" without --cluster.disk-stall-timeout, which it does not know.")
+	}
+	if to >= protocol.Release050 {
+		return steps
 	}
 
-	steps := slices.Concat(n.retention.RollbackSteps(), n.file.Load().Barograph.Access.RollbackSteps(), n.cfg.RollbackSteps())
+	steps = slices.Concat(steps, n.retention.RollbackSteps(), n.file.Load().Barograph.Access.RollbackSteps(), n.cfg.RollbackSteps())
 	if n.alertmanager != nil {
 		steps = append(steps, n.alertmanager.RollbackSteps()...)
 	}

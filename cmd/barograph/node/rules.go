@@ -139,7 +139,7 @@ func (s *stack) ruleMembers() []assign.Member {
 	for i, n := range p.Nodes {
 		members[i] = assign.Member{
 			ID: n.ID.String(), Alive: n.State == placement.Active && s.peers.Alive(n.ID), Leading: n.ID == leader,
-			Stalled: slices.Contains(wrongClocks, n.ID),
+			Stalled: slices.Contains(wrongClocks, n.ID) || !s.fitness.Fit(n.ID),
 		}
 	}
 	return members

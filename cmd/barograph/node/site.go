@@ -116,7 +116,7 @@ func (n *Node) standbyStatus() *cluster.StandbyStatus {
 // servePrimary answers 200 on the ready nodes of the primary.
 func (n *Node) servePrimary(w http.ResponseWriter, r *http.Request) {
 	switch {
-	case !n.Ready():
+	case !n.Ready(), n.fitness.Withdrawn():
 		n.ready(w, r)
 	case n.site.Load().IsPrimary():
 		fmt.Fprintln(w, "Barograph is ready, and this site is the primary.")

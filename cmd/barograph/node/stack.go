@@ -83,6 +83,7 @@ func (s *stack) components() []component {
 		return []component{{name: "configuration", start: s.awaitUsers}}
 	}
 	list := []component{
+		{name: "disk checks", start: s.runFitness},
 		{name: "version", start: s.readVersion},
 		{name: "storage", start: s.openStorage},
 		{name: "access control", start: s.recordUsers},

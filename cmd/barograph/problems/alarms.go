@@ -8,8 +8,8 @@ import (
 	"github.com/barograph-db/barograph/ruler/alertmanager"
 )
 
-// impairing has the problems that may keep rules from firing, including the rule that would report them.
-var impairing = []string{"writes-fail", "queries-fail", raftStateFailed, "log-failed", "disk-full", "disk-waiting"}
+// impairing has the problems that may keep rules from firing, including the rule that would report them. See also diskAlarms.
+var impairing = []string{"writes-fail", "queries-fail", raftStateFailed, "disk-full", "disk-waiting"}
 
 // maxAnnouncers is how many nodes announce a problem of the whole cluster. They can't agree on one, and one may reach no receiver.
 const maxAnnouncers = 3
@@ -21,9 +21,10 @@ func (m *Monitor) Alarms() (alarms []alertmanager.Alarm) {
 		return alarms
 	}
 
+	alarms = append(alarms, m.diskAlarms()...)
 	list := m.list.Load()
 	if list == nil {
-		return nil
+		return alarms
 	}
 	for _, p := range *list {
 		if p.Severity != Critical || !slices.Contains(impairing, p.ID) {

@@ -143,6 +143,7 @@ func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 			s.Conditions = own // Gossip is a little behind.
 		}
 	}
+	c.addStalls(&k.Status)
 	switch {
 	case m == nil:
 		k.Status.Waits = "" // It replays its write-ahead log, as at every start.

@@ -47,10 +47,11 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	"node-stopping": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 		return Problem{Text: n.Name + " is shutting down. It rejects new writes.", Mend: "Start it again after its process has exited."}
 	},
-	"log-failed": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
+	diskStalled: describeDiskStalled,
+	logFailed: func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 		return Problem{
-			Text: fmt.Sprintf("%s rejects writes because a sync of its write-ahead log failed, and the state of the disk is uncertain. Queries continue.", n.Name),
-			Mend: "Repair or replace the disk, then restart the node. The kernel log shows disk errors:", Command: "dmesg --level=err,warn",
+			Text: fmt.Sprintf("%s is exiting because a sync of its write-ahead log failed, and the state of the disk is uncertain.", n.Name),
+			Mend: "Repair or replace the disk, then restart the node. The kernel log shows disk errors:", Command: kernelLog,
 		}
 	},
 	"disk-full": func(l *list, n *cluster.NodeStatus, s Condition) Problem { // Text: the directory; Count: bytes of free space at which writes resume

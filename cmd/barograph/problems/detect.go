@@ -102,7 +102,7 @@ func conditionsOf(now time.Time, c *nodeState) (conditions []cluster.HealthCondi
 		add("node-stopping", 0, "")
 	}
 	if c.metrics.on("wal_failed") {
-		add("log-failed", 0, "")
+		add(logFailed, 0, "")
 	}
 	conditions = append(conditions, diskConditions(c)...)
 	if c.missingShards != "" {

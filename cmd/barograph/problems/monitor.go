@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/consensus"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/push"
@@ -41,6 +42,7 @@ type Monitor struct {
 	scopesError   atomic.Pointer[error]  // of the last attempt to record the scopes
 	member        atomic.Pointer[Member] // nil on a standalone node
 	raft          atomic.Pointer[consensus.Group]
+	fitness       atomic.Pointer[fitness.Monitor]
 	scraper       atomic.Pointer[scrape.Scraper]
 	gateway       atomic.Pointer[push.Gateway]
 	rules         atomic.Pointer[ruleState]

@@ -1,0 +1,25 @@
+// Package fitness turns a node whose disk is full or stalled into an absent one, which the cluster already copes with.
+//
+//	Disk ── stalls ──┐             ┌── gossip ──> Fit: the others assign it no rules, and forward no writes to it
+//	                 ├──> Monitor ─┼── Fit: it gives up its targets, its pushed groups and dispatching
+//	Options.Full ────┘             ├── Withdrawn: it fails its readiness check
+//	                               └── it gives up Raft's leadership, and exits after a long stall
+//
+// A node is unfit while its disk is full or has stalled for StalledAfter, and for a minute afterwards. It stays a replica, and
+// answers queries.
+//
+// # A shared fault takes no node away
+//
+// All disks may fill up or stall together. So being unfit changes nothing by itself: each step requires fit, live nodes that
+// can do without this one, and is undone when there are none left. An exit can't be undone, and an idle peer may not have noticed
+// its own stall yet. So before a node exits, it has its peers write to their disks.
+//
+// Nodes of earlier releases count as fit.
+//
+// # Independence of the disk
+//
+// The Monitor's loop must go on while the disk hangs. It therefore takes no lock that is held during I/O, and does not log, since
+// the log may be on the same disk. Package problems reports what it finds.
+//
+// All methods may be called concurrently, Monitor.Join and Monitor.Run only once.
+package fitness

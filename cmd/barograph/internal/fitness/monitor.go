@@ -1,0 +1,148 @@
+package fitness
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster/consensus"
+	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/storage/backoff"
+)
+
+const (
+	// gossipKey has the State of a node that is unfit.
+	gossipKey = "unfit"
+
+	checkInterval = time.Second
+	// transferInterval is the time between two attempts to transfer the leadership. Raft refuses proposals during each.
+	transferInterval = 10 * time.Second
+	transferTimeout  = 3 * time.Second
+)
+
+// Monitor knows which nodes are fit, and withdraws this one while it is not.
+type Monitor struct {
+	opts    Options
+	metrics *metrics
+	cluster atomic.Pointer[Cluster] // nil on a standalone node, and until Join
+	view    atomic.Pointer[view]
+	probing sync.Mutex // held while this node's disk is probed
+
+	// The remaining fields belong to Run.
+	history     history
+	published   State
+	transferred time.Time
+}
+
+// view is the result of the last check.
+type view struct {
+	own       State
+	unfit     map[placement.NodeID]State // including this node
+	withdrawn bool
+}
+
+// NewMonitor returns the Monitor of a node that is fit.
+func NewMonitor(opts Options) *Monitor {
+	m := &Monitor{opts: opts, metrics: newMetrics(opts.Registerer)}
+	m.view.Store(&view{})
+	return m
+}
+
+// Join connects the Monitor to a cluster that is not running yet, and replaces what an earlier process has published.
+func (m *Monitor) Join(c Cluster) error {
+	c.Peers.Handle(rpc.Method{Name: probeMethod, MaxMessage: 1 << 10}, rpc.Unary(m.serveProbe))
+	if err := c.Peers.Publish(gossipKey, nil); err != nil {
+		return fmt.Errorf("publish the fitness of this node: %w", err)
+	}
+	m.cluster.Store(&c)
+	return nil
+}
+
+// Own returns the state of this node.
+func (m *Monitor) Own() State { return m.view.Load().own }
+
+// Unfit returns the live nodes of the cluster that are unfit. The map must not be changed.
+func (m *Monitor) Unfit() map[placement.NodeID]State { return m.view.Load().unfit }
+
+// Fit reports whether a node is not known to be unfit. A standalone node always counts as fit.
+func (m *Monitor) Fit(id placement.NodeID) bool { return m.Unfit()[id] == Fit }
+
+// Withdrawn reports whether clients should use other nodes: this one is unfit, and fit ones accept writes to all shards.
+func (m *Monitor) Withdrawn() bool { return m.view.Load().withdrawn }
+
+// Failure returns the error of a recent write or sync that has failed, or nil.
+func (m *Monitor) Failure() error { return m.opts.Disk.Failure() }
+
+// Run checks the disk until ctx ends or the node exits.
+func (m *Monitor) Run(ctx context.Context) {
+	for backoff.Sleep(ctx, checkInterval) {
+		stall := m.opts.Disk.stall()
+		own := m.history.observe(time.Now(), stall, m.opts.Full())
+		m.metrics.set(own, stall)
+
+		c := m.cluster.Load()
+		if c == nil || c.Peers.Placement() == nil {
+			m.view.Store(&view{own: own})
+			continue
+		}
+		usable := m.exchange(c, own)
+
+		// A stalled leader can't transfer anything, and would send heartbeats for ever.
+		c.Raft.SetStalled(own == Stalled && usable.hasQuorum(c.Raft.Servers()))
+		if own == Full || own == Recovering {
+			m.transferLeadership(ctx, c, usable)
+		}
+
+		if m.mustExit(ctx, c, usable) {
+			m.opts.Exit(fmt.Errorf("the disk of %s has stalled for %s", m.opts.Dir, stall.Round(time.Second)))
+			return
+		}
+	}
+}
+
+// exchange publishes the state of this node, and updates the view. It returns the nodes that are fit and alive.
+func (m *Monitor) exchange(c *Cluster, own State) (usable nodeSet) {
+	// After an error, the next check tries again.
+	if own != m.published && c.Peers.Publish(gossipKey, []byte{byte(own)}) == nil {
+		m.published = own
+	}
+
+	v := &view{own: own, unfit: map[placement.NodeID]State{}}
+	for _, e := range c.Peers.Published(gossipKey) {
+		saysUnfit := len(e.Value) > 0 && State(e.Value[0]) != Fit
+		if saysUnfit && e.Node != c.Peers.Self() && c.Peers.Alive(e.Node) && c.Reports(e.Node) {
+			v.unfit[e.Node] = State(e.Value[0])
+		}
+	}
+
+	usable = func(id placement.NodeID) bool { return v.unfit[id] == Fit && c.Peers.Alive(id) }
+	if own != Fit {
+		v.unfit[c.Peers.Self()] = own
+		v.withdrawn = usable.canWrite(c.Peers.Placement())
+	}
+	m.view.Store(v)
+	return usable
+}
+
+// transferLeadership passes the leadership to a usable voter, if this node has it.
+func (m *Monitor) transferLeadership(ctx context.Context, c *Cluster, usable nodeSet) {
+	if !peers.IsLeader(c.Peers) || time.Since(m.transferred) < transferInterval {
+		return
+	}
+	voters := slices.DeleteFunc(c.Raft.Servers(), func(s consensus.Server) bool { return !s.Voter || !usable(s.ID) })
+	if len(voters) == 0 {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	m.transferred = time.Now()
+	// Raft logs a failure. The choice is random, so that the next attempt may go to another voter.
+	_ = c.Raft.TransferLeadership(ctx, voters[rand.IntN(len(voters))])
+}
