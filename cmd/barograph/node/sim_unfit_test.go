@@ -106,11 +106,13 @@ func (w *ward) awaitNotification(within time.Duration, alert, status string) {
 	}), "%s is not %s after %s", alert, status, within)
 }
 
-// requireHandover breaks all targets at the start of a node's fault, and checks that the other nodes do its work.
+// requireHandover waits until a node has noticed its fault, breaks all targets, and checks that the other nodes do its work.
 func (w *ward) requireHandover(sick, well *simNode) {
 	w.t.Helper()
+	require.True(w.t, w.eventually(30*time.Second, sick.running().node.fitness.Withdrawn))
+
 	w.broken.Store(1)
-	w.awaitNotification(2*time.Minute, "Broken", "firing")
+	w.awaitNotification(90*time.Second, "Broken", "firing")
 	for i := range wardTargets {
 		response := w.send(well, http.MethodPut, fmt.Sprint("/metrics/job/j", i), "done 1\n")
 		require.Equal(w.t, http.StatusOK, response.Code, response.Body)
