@@ -79,6 +79,9 @@ func (d *Disk) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts .
 func (d *Disk) OpenDir(name string) (vfs.File, error) { return d.wrap(d.FS.OpenDir(name)) }
 
 func (d *Disk) wrap(f vfs.File, err error) (vfs.File, error) {
+	if errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EROFS) {
+		return nil, d.check(err)
+	}
 	if err != nil {
 		return nil, err
 	}
