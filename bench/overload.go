@@ -49,6 +49,7 @@ type overloadResult struct {
 	recovery        time.Duration
 	scrapesLost     int
 	lateRules, dead float64
+	unfit           float64
 	hints, refusals float64
 	missingSamples  int64
 }
@@ -128,6 +129,7 @@ func printOverload(out io.Writer, binaries []target, results []overloadResult) {
 		set("requests with a 503 for each accepted one", "", "%.2f", r.refusals/r.rate.requests)
 		set("a current write, and a small query, p90", "≤ 2 s each", "%.2f s; %.2f s", r.write.Seconds(), r.query.Seconds())
 		set("scrapes lost; rule evaluations over 10 s late; nodes declared dead", "0; 0; 0", "%d; %.0f; %.0f", r.scrapesLost, r.lateRules, r.dead)
+		set("nodes that were unfit in the last minute", "0", "%.0f", r.unfit)
 		set("time until latencies are normal", "≤ 5 s", "%.1f s", r.recovery.Seconds())
 		set("hinted frames", "", "%.0f", r.hints)
 		set("acknowledged samples that are missing", "0", "%d", r.missingSamples)
@@ -251,6 +253,7 @@ func (o *overloaded) measure(ctx context.Context, r *overloadResult) error {
 	r.lateRules = grown("barograph_rule_group_lateness_seconds_count") - grown(`barograph_rule_group_lateness_seconds_bucket{le="10"}`) +
 		grown("barograph_rule_group_iterations_missed_total")
 	r.dead, r.hints = grown("barograph_gossip_false_deaths_total"), grown("barograph_router_missed_frames_total")
+	r.unfit = after["barograph_node_unfit"]
 	span := o.span.Truncate(overloadInterval)
 	scrapes, err := valueAt(ctx, o.nodes[0], fmt.Sprintf(`sum(sum_over_time(up{job="node"}[%dms]))`, span.Milliseconds()), began.Add(span))
 	r.scrapesLost = overloadTargets*int(span/overloadInterval) - int(scrapes)
