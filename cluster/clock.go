@@ -6,28 +6,35 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/gossip"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // wrongClock is how far a clock may differ from most others before it counts as wrong.
-const wrongClock = 500 * time.Millisecond
+const wrongClock = wallclock.Tolerance
 
 // judge returns the median of some clocks, relative to one of them, and whether most of them are close to it.
 func judge(ahead []time.Duration) (median time.Duration, agree bool) {
+	median, agreeing := medianOf(ahead)
+	return median, agreeing > len(ahead)/2
+}
+
+// medianOf sorts the offsets of some clocks, and returns their median and how many are close to it.
+func medianOf(ahead []time.Duration) (median time.Duration, agreeing int) {
 	slices.Sort(ahead)
 	n := len(ahead)
 	median = (ahead[(n-1)/2] + ahead[n/2]) / 2
-	same := 0
 	for _, a := range ahead {
 		if (a - median).Abs() < wrongClock {
-			same++
+			agreeing++
 		}
 	}
-	return median, same > n/2
+	return median, agreeing
 }
 
 // clocks returns how far the clocks of this node and of other living ones are ahead of the median, and whether most
@@ -58,12 +65,13 @@ func (c *Cluster) WrongClocks() []placement.NodeID {
 	return wrong
 }
 
-// Now returns the time. If this node's clock is wrong, it uses the time on which most nodes agree.
-func (c *Cluster) Now() time.Time { return c.opts.Now().Add(-time.Duration(c.ahead.Load())) }
-
 // watchClock checks this node's clock, and logs once when it becomes wrong or right.
 func (c *Cluster) watchClock() {
 	all, agree := c.clocks()
+	if len(all) == 1 { // There is nothing to compare with.
+		return
+	}
+
 	ahead := all[c.Self()]
 	switch differs := ahead.Abs() > wrongClock; {
 	case differs && !c.reconciler.differs:
@@ -73,19 +81,16 @@ func (c *Cluster) watchClock() {
 		c.reconciler.differs = false
 		c.opts.Logger.Info("This node's clock agrees with those of other nodes again", "ahead_of_most", ahead)
 	}
-	switch {
-	case !c.reconciler.differs:
-		c.ahead.Store(0)
-	case agree: // Otherwise the previous correction remains.
-		c.ahead.Store(int64(ahead))
-	}
 }
 
-// After the clock is set, Now needs a second or two to compare it with the others. After a suspended machine resumes,
-// its clock may be late, and the node does not notice at first. So before an action that can't be undone, call Times,
-// which asks other nodes for the time.
+// After a suspended machine resumes, Now is late for a second or two. So before a sample is rejected for good, call Times, which
+// asks other nodes for the time.
+//
+// The response has the node's wall clock. If the request is not empty, the cluster's time follows, provided that it is confirmed.
+// Both are in Unix microseconds. Releases up to 0.5.0 send empty requests, and ignore the content of others.
 const (
 	timeMethod = "cluster.time"
+	timeBytes  = 8
 	// askedForTime is how many nodes are asked, and timeRequestTimeout is the time limit for their answers.
 	askedForTime       = 4
 	timeRequestTimeout = 500 * time.Millisecond
@@ -93,33 +98,25 @@ const (
 
 // ServeTime lets other nodes ask for the time by this node's clock. It must be called before Run.
 func (c *Cluster) ServeTime() {
-	c.rpc.Handle(rpc.Method{Name: timeMethod, MaxMessage: 1 << 10}, rpc.Unary(func(context.Context, rpc.Identity, []byte) ([]byte, error) {
-		return binary.BigEndian.AppendUint64(nil, uint64(c.opts.Now().UnixMicro())), nil
+	c.rpc.Handle(rpc.Method{Name: timeMethod, MaxMessage: 1 << 10}, rpc.Unary(func(_ context.Context, _ rpc.Identity, request []byte) ([]byte, error) {
+		response := binary.BigEndian.AppendUint64(nil, uint64(c.opts.Now().UnixMicro()))
+		if now, confirmed := c.opts.Clock.Confirmed(); confirmed && len(request) > 0 {
+			response = binary.BigEndian.AppendUint64(response, uint64(now.Time.UnixMicro()))
+		}
+		return response, nil
 	}))
 }
 
 // Times asks other living nodes for the time. The true time is between the results. They are equal if most nodes agree,
 // and far apart if no other node answers.
 func (c *Cluster) Times(ctx context.Context) (earliest, latest time.Time) {
-	ctx, cancel := context.WithTimeout(ctx, timeRequestTimeout)
-	defer cancel()
-	others := slices.DeleteFunc(c.pool.Members(), func(m gossip.Member) bool { return m.ID == c.Self() || m.State != gossip.Alive })
-	rand.Shuffle(len(others), func(i, k int) { others[i], others[k] = others[k], others[i] })
-	others = others[:min(len(others), askedForTime)]
-	answers := make(chan said, len(others))
-	for _, m := range others {
-		go func() { answers <- c.askClock(ctx, rpc.Peer{ID: m.ID, Addr: m.RPCAddr}) }()
-	}
-	list := make([]said, len(others))
-	for i := range others {
-		list[i] = <-answers
-	}
+	list := c.askClocks(ctx, c.liveOthers())
 	own := c.Now()
 	ahead, silent := []time.Duration{0}, false
 	for _, a := range list {
 		switch {
 		case a.err == nil:
-			ahead = append(ahead, a.now().Sub(own))
+			ahead = append(ahead, a.wall.Now().Sub(own))
 		case rpc.CodeOf(a.err) != rpc.NotFound: // Older versions do not have this method.
 			silent = true
 		}
@@ -134,24 +131,53 @@ func (c *Cluster) Times(ctx context.Context) (earliest, latest time.Time) {
 	return own.Add(slices.Min(ahead)), own.Add(slices.Max(ahead))
 }
 
-// said is the time that a node has reported, and when it did by this process' monotonic clock.
-type said struct {
-	time, at time.Time
-	err      error
+// liveOthers returns the other members that are alive.
+func (c *Cluster) liveOthers() []gossip.Member {
+	return slices.DeleteFunc(c.pool.Members(), func(m gossip.Member) bool { return m.ID == c.Self() || m.State != gossip.Alive })
 }
 
-// now returns the present time by that node's clock. It uses the monotonic clock for the time since, so it does not
-// matter if this node's clock is set.
-func (s said) now() time.Time { return s.time.Add(time.Since(s.at)) }
+// timeResponse is the outcome of a request for a node's time.
+type timeResponse struct {
+	wall        wallclock.Reading
+	clusterTime wallclock.Reading // only if confirmed
+	confirmed   bool
+	err         error
+}
 
-func (c *Cluster) askClock(ctx context.Context, to rpc.Peer) said {
+// askClocks asks a few of the members for their time. It shuffles the list.
+func (c *Cluster) askClocks(ctx context.Context, members []gossip.Member) []timeResponse {
+	ctx, cancel := context.WithTimeout(ctx, timeRequestTimeout)
+	defer cancel()
+	rand.Shuffle(len(members), func(i, k int) { members[i], members[k] = members[k], members[i] })
+
+	responses := make([]timeResponse, min(len(members), askedForTime))
+	var requests sync.WaitGroup
+	for i := range responses {
+		requests.Go(func() { responses[i] = c.askClock(ctx, rpc.Peer{ID: members[i].ID, Addr: members[i].RPCAddr}) })
+	}
+	requests.Wait()
+	return responses
+}
+
+func (c *Cluster) askClock(ctx context.Context, to rpc.Peer) timeResponse {
 	sent := time.Now()
-	answer, err := c.rpc.Call(ctx, to, timeMethod, nil)
-	if err == nil && len(answer) != 8 {
-		err = &rpc.Error{Code: rpc.Invalid, Text: "the time must have 8 bytes"}
+	body, err := c.rpc.Call(ctx, to, timeMethod, []byte{1})
+	trip := time.Since(sent)
+	switch {
+	case err != nil:
+		return timeResponse{err: err}
+	case trip > timeRequestTimeout: // The process was frozen, so the time is of an unknown moment.
+		return timeResponse{err: context.DeadlineExceeded}
+	case len(body) != timeBytes && len(body) != 2*timeBytes:
+		return timeResponse{err: &rpc.Error{Code: rpc.Invalid, Text: "the time must have 8 or 16 bytes"}}
 	}
-	if err != nil {
-		return said{err: err}
+
+	decode := func(b []byte) wallclock.Reading {
+		return wallclock.Reading{Time: time.UnixMicro(int64(binary.BigEndian.Uint64(b))), At: sent.Add(trip / 2)}
 	}
-	return said{time: time.UnixMicro(int64(binary.BigEndian.Uint64(answer))), at: sent.Add(time.Since(sent) / 2)}
+	r := timeResponse{wall: decode(body), confirmed: len(body) > timeBytes}
+	if r.confirmed {
+		r.clusterTime = decode(body[timeBytes:])
+	}
+	return r
 }

@@ -44,8 +44,7 @@ type Cluster struct {
 	cache      placementCache
 	reconciler reconciler
 	started    time.Time
-	isolated   atomic.Int64               // Unix ns from which Isolated is true, unless there is a leader before
-	ahead      atomic.Int64               // Nanoseconds by which this node's clock is ahead if it is wrong; otherwise 0.
+	isolated   atomic.Pointer[time.Time]  // from when Isolated is true, unless there is a leader before
 	recovers   atomic.Bool                // the Raft group will be replaced at the next start
 	health     atomic.Pointer[NodeHealth] // last published
 	// isNew is set if the data directory had no placement at the start, and awaitsVoters while Wait then waits for the voters.
@@ -194,7 +193,7 @@ const isolatedAtStart = 30 * time.Second
 // Isolated reports whether this node has had no leader, and reached no quorum of the voters, for so long that the
 // others may have continued without it, with placements and samples that it does not know. Or the others are all dead.
 func (c *Cluster) Isolated() bool {
-	if time.Now().UnixNano() <= c.isolated.Load() {
+	if from := c.isolated.Load(); from != nil && !time.Now().After(*from) {
 		return false
 	}
 	voters, away := 0, 0
@@ -270,8 +269,12 @@ const tellEvery = 10 * time.Second
 // may have replaced this node's replicas. So Wait first asks another node. If none answers, the node continues with the
 // saved placement. A new node also waits until the Raft group has its voters.
 func (c *Cluster) Wait(ctx context.Context) error {
-	if err := c.awaitPlace(ctx); err != nil || !c.isNew {
+	if err := c.awaitPlace(ctx); err != nil {
 		return err
+	}
+	c.syncTime(ctx) // Otherwise a node with a wrong clock would use it for its first second.
+	if !c.isNew {
+		return nil
 	}
 	return c.awaitVoters(ctx)
 }
@@ -312,7 +315,7 @@ func (c *Cluster) awaitPlace(ctx context.Context) error {
 // transfers the Raft leadership and closes the connections, in this order.
 func (c *Cluster) Run(ctx context.Context) error {
 	c.started = time.Now()
-	c.isolated.Store(c.started.Add(isolatedAtStart).UnixNano())
+	c.isolated.Store(new(c.started.Add(isolatedAtStart)))
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	calls := c.start(ctx, cancel, c.rpc.Run)

@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/cluster/trust"
 	"github.com/barograph-db/barograph/cluster/upgrade"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // DefaultHold is the hold time if Options.Hold is zero.
@@ -88,7 +89,9 @@ type Options struct {
 	// system's.
 	Dir string
 	FS  vfs.FS
-	// Now returns the time; default time.Now.
+	// Clock is kept at the cluster's time. It must read the same wall clock as Now; default a new one.
+	Clock *wallclock.Clock
+	// Now is the machine's wall clock; default time.Now.
 	Now func() time.Time
 	// Network connects the nodes; default the machine's network.
 	Network Network
@@ -131,6 +134,9 @@ func (o *Options) EnsureDefaults() {
 	}
 	if o.FS == nil {
 		o.FS = vfs.Default
+	}
+	if o.Clock == nil {
+		o.Clock = wallclock.New(o.Now)
 	}
 	if o.Now == nil {
 		o.Now = time.Now

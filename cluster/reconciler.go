@@ -53,6 +53,7 @@ func (c *Cluster) runReconciler(ctx context.Context) error {
 	defer leading.Wait()
 	leading.Go(func() { c.lead(ctx, latest) })
 	leading.Go(func() { c.reachMajority(ctx) })
+	leading.Go(func() { c.keepTime(ctx) })
 	for {
 		members := c.refresh()
 		o := c.act(members)
@@ -95,7 +96,7 @@ func (c *Cluster) act(list []gossip.Member) observation {
 	c.publishHalt()
 	c.watchClock()
 	if _, led := c.Leader(); led {
-		c.isolated.Store(time.Now().Add(c.opts.Hold).UnixNano())
+		c.isolated.Store(new(time.Now().Add(c.opts.Hold)))
 	}
 	now := c.register.get()
 	members := c.seen(list, now.placement)

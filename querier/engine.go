@@ -447,7 +447,7 @@ func (e *Engine) Cardinality(ctx context.Context, c Counted) (*cardinality.Count
 	account := AccountOf(ctx)
 	c.Matchers = scope.Of(ctx).Restrict(c.Matchers)
 	if c.Mint == 0 && c.Maxt == 0 {
-		c.Mint = time.Now().UnixMilli()
+		c.Mint = e.opts.Clock.Now().UnixMilli()
 		c.Maxt = c.Mint
 	}
 	q := plan.Query{Matchers: c.Matchers, Mint: c.Mint, Maxt: c.Maxt}

@@ -121,7 +121,7 @@ func (u *runner) recordDeferred(ctx, all context.Context) bool {
 // awaitRecorded waits until other groups have caught up to a timestamp after a backlog, if this one reads their results. Otherwise
 // it would overtake them and find these results missing. It gives up on a group that is stuck, and returns false when ctx has ended.
 func (u *runner) awaitRecorded(ctx context.Context, at int64) bool {
-	now := time.Now().UnixMilli()
+	now := u.opts.Clock.Now().UnixMilli()
 	if !slices.ContainsFunc(u.outages(), func(o ledger.Outage) bool { return o.Resumed != 0 && o.Over != 0 && waitedFor(o, at, now) > 0 }) {
 		return true
 	}

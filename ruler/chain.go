@@ -110,7 +110,7 @@ func (e *evaluation) awaitInputs(ctx context.Context, index int) {
 	for g := range groups {
 		for g.Key != e.group.Key && ctx.Err() == nil {
 			view, changed := e.opts.Ledger.View()
-			wait := time.Until(e.inputDeadline(view.Group(g.Key), g))
+			wait := e.opts.Clock.Until(e.inputDeadline(view.Group(g.Key), g))
 			if wait <= 0 {
 				break
 			}

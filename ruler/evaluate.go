@@ -230,7 +230,8 @@ func (e *evaluation) patiently(ctx context.Context, until time.Time, try func(co
 	for failures := 1; ; failures++ {
 		err := e.once(ctx, try)
 		wait := retryBackoff.Delay(failures)
-		if next := time.Now().Add(wait); !passes(err) || next.After(until) || missesRegion(err) && next.After(e.regionDeadline()) {
+		regionTimedOut := missesRegion(err) && e.opts.Clock.Until(e.regionDeadline()) < wait
+		if !passes(err) || time.Until(until) < wait || regionTimedOut {
 			return err
 		}
 		e.leave()
@@ -494,7 +495,7 @@ func (e *evaluation) told(r *rules.Rule, alerts []*alert.Alert) []Sample {
 }
 
 func (e *evaluation) sending() alert.Sending {
-	return alert.Sending{At: e.at, Now: time.Now().UnixMilli(), Interval: e.group.Interval, Resend: e.opts.Resend}
+	return alert.Sending{At: e.at, Now: e.opts.Clock.Now().UnixMilli(), Interval: e.group.Interval, Resend: e.opts.Resend}
 }
 
 // notices converts alerts to messages.

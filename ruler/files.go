@@ -56,7 +56,7 @@ func (r *Ruler) tellFiles(ctx context.Context) {
 					wait = upgradeInterval
 				}
 			}
-			if localOnly && !warned && r.isTold(view, time.Now().UnixMilli()) {
+			if localOnly && !warned && r.isTold(view, r.opts.Clock.Now().UnixMilli()) {
 				warned = true
 				r.opts.Logger.Warn("Global rules are not evaluated until all nodes of the cluster are upgraded")
 			}

@@ -76,7 +76,7 @@ func (u *runner) repeatAlerts(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		if view, _ := u.opts.Ledger.View(); u.mayRun(view, time.Now()) { // Otherwise another node may have the group.
+		if view, _ := u.opts.Ledger.View(); u.mayRun(view, u.opts.Clock.Now()) { // Otherwise another node may have the group.
 			u.tellAgain()
 		}
 	}

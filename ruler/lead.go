@@ -48,9 +48,9 @@ func (r *Ruler) lead(ctx context.Context) {
 		members := r.opts.Members()
 		if r.leads() {
 			if w == nil {
-				w = &watch{seen: map[rules.Key]progress{}, moved: map[string]time.Time{}, evened: time.Now()}
+				w = &watch{seen: map[rules.Key]progress{}, moved: map[string]time.Time{}, evened: r.opts.Clock.Now()}
 			}
-			r.distribute(ctx, view, w.stalls(r, view, members), w.mayEven(time.Now()))
+			r.distribute(ctx, view, w.stalls(r, view, members), w.mayEven(r.opts.Clock.Now()))
 		} else {
 			w = nil
 		}
@@ -73,7 +73,7 @@ func (w *watch) mayEven(now time.Time) bool {
 
 // stalls marks members that have not evaluated any of their overdue groups for long.
 func (w *watch) stalls(r *Ruler, view *ledger.View, members []assign.Member) []assign.Member {
-	now := time.Now()
+	now := r.opts.Clock.Now()
 	allowed := map[string]time.Duration{} // time without progress, for nodes with overdue groups
 	waiting := !r.goesOn(view, now.UnixMilli())
 	for _, g := range view.Groups {
@@ -120,7 +120,7 @@ func (r *Ruler) distribute(ctx context.Context, view *ledger.View, members []ass
 	for _, c := range changes {
 		byNode[c.Node] = append(byNode[c.Node], c.Key)
 	}
-	a := &ledger.Assign{Lease: view.Lease + 1, At: time.Now().UnixMilli()}
+	a := &ledger.Assign{Lease: view.Lease + 1, At: r.opts.Clock.Now().UnixMilli()}
 	for _, m := range members {
 		if keys := byNode[m.ID]; len(keys) > 0 {
 			a.Nodes = append(a.Nodes, ledger.Assignment{Node: m.ID, Groups: keys})

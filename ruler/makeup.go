@@ -23,14 +23,14 @@ func (u *runner) makeUp(ctx context.Context, due time.Time) {
 	if other.History != nil || len(other.unfilled(u.outages())) > 0 {
 		return
 	}
-	if u.madeUp == 0 && time.Since(time.UnixMilli(other.Incomplete.Maxt)) > makeUpWindow {
+	if u.madeUp == 0 && u.opts.Clock.Since(time.UnixMilli(other.Incomplete.Maxt)) > makeUpWindow {
 		u.madeUp = other.Incomplete.Maxt
 	}
 
 	offset := u.group.QueryOffset.Milliseconds()
 	from := max(u.madeUp, u.since-offset, other.Incomplete.Mint, other.Filled-u.opts.CatchUp.Milliseconds())
 	for at := u.group.Next(from + offset); at-offset <= other.Incomplete.Maxt && at <= u.at; at = u.group.Next(at) {
-		if !time.Now().Before(due) || !u.recordMissing(ctx, at) {
+		if !u.opts.Clock.Now().Before(due) || !u.recordMissing(ctx, at) {
 			return
 		}
 		u.madeUp = at - offset

@@ -21,6 +21,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/scope"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Sample is a sample written by a rule.
@@ -116,6 +117,9 @@ type Options struct {
 
 	Logger     *slog.Logger          // nil discards logs
 	Registerer prometheus.Registerer // nil leaves metrics unregistered
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 // Passing is a temporary error of Query or Append: the operation is retried.
@@ -143,7 +147,7 @@ func (o *Options) EnsureDefaults() {
 		}
 	}
 	if o.Log == nil {
-		o.Log = arrival.NewLog(time.Now().UnixMilli(), 2*o.Grace, o.CatchUp)
+		o.Log = arrival.NewLog(o.Clock.Now().UnixMilli(), 2*o.Grace, o.CatchUp)
 	}
 	if o.QueryGlobal == nil {
 		o.QueryGlobal = func(context.Context, string, int64, GlobalQuery) (promql.Vector, error) {

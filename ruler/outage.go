@@ -54,7 +54,7 @@ func (r *Ruler) watchArrivals(ctx context.Context) {
 	defer tick.Stop()
 	var asked, whole time.Time // last request to the nodes; last complete answer, or start of this leadership
 	for {
-		now := time.Now()
+		now := r.opts.Clock.Now()
 		r.opts.Log.Since(now.UnixMilli()) // This tells the log that the process runs.
 		view, _ := r.opts.Ledger.View()
 		switch {
@@ -86,7 +86,7 @@ func (r *Ruler) arrivals(ctx context.Context, o *ledger.Outage) (_ arrival.Repor
 	if o == nil {
 		o = &ledger.Outage{}
 	}
-	report, all := r.opts.Log.Report(time.Now().UnixMilli(), o.Begin, o.End), true
+	report, all := r.opts.Log.Report(r.opts.Clock.Now().UnixMilli(), o.Begin, o.End), true
 	if r.opts.Arrivals != nil {
 		var others []arrival.Report
 		others, all = r.opts.Arrivals(ctx, o.Begin, o.End)
@@ -125,7 +125,7 @@ func (r *Ruler) say(ctx context.Context, waiting *ledger.Outage, c *ledger.Comma
 
 // nextRecord is judge for a cluster that may just have been promoted.
 func (r *Ruler) nextRecord(v *ledger.View, a arrival.Report) *ledger.Command {
-	now := time.Now().UnixMilli()
+	now := r.opts.Clock.Now().UnixMilli()
 	if t := &r.opts.Takeover; t.unrecorded(v, now) {
 		return t.record(v, a)
 	}
@@ -203,7 +203,7 @@ func (u *runner) mayRun(v *ledger.View, now time.Time) bool {
 // It works on any node, and does not depend on whether there are groups or on their progress. A node that has just started
 // returns true until its ledger is up to date.
 func (r *Ruler) AwaitsSamples(at int64) bool {
-	now := time.Now().UnixMilli()
+	now := r.opts.Clock.Now().UnixMilli()
 	if !r.knowsOutages() { // Right after its start, a node may not know the versions of the others yet.
 		return now-r.opts.Log.Since(now) < outage.Milliseconds()
 	}
@@ -221,7 +221,7 @@ func (r *Ruler) AwaitsSamples(at int64) bool {
 // Outages returns the recent outages of this cluster, and whether they are known up to now.
 func (r *Ruler) Outages() (_ []ledger.Outage, current bool) {
 	view, _ := r.opts.Ledger.View()
-	return view.Outages, r.isCurrent(view, time.Now().UnixMilli())
+	return view.Outages, r.isCurrent(view, r.opts.Clock.Now().UnixMilli())
 }
 
 // lacksSamples reports whether a query at a time may lack samples because of an outage.
@@ -251,7 +251,7 @@ func (r *Ruler) isTold(v *ledger.View, now int64) bool {
 func (u *runner) await(ctx context.Context, holds func(*ledger.View, time.Time) bool) bool {
 	for {
 		view, changed := u.opts.Ledger.View()
-		now := time.Now()
+		now := u.opts.Clock.Now()
 		if holds(view, now) {
 			return ctx.Err() == nil
 		}
@@ -298,10 +298,10 @@ func (s *coverage) has(r *rules.Rule) bool {
 	return !s.noRecords
 }
 
-// outages returns the past outages, by this node's clock.
+// outages returns the past outages, by the cluster's time.
 func (r *Ruler) outages() (past []ledger.Outage) {
 	view, _ := r.opts.Ledger.View()
-	latest := time.Now().Add(setBack).UnixMilli()
+	latest := r.opts.Clock.Now().Add(setBack).UnixMilli()
 	for _, o := range view.Outages {
 		if o.End <= latest {
 			past = append(past, o)

@@ -56,7 +56,7 @@ func (u *runner) authorize(ctx context.Context, e *evaluation) context.Context {
 	}
 	forced := e.scope().Labels()
 	if u.forced != nil && !labels.Equal(*u.forced, forced) {
-		u.relabelled = time.Now().Add(relabelWait).UnixMilli()
+		u.relabelled = u.opts.Clock.Now().Add(relabelWait).UnixMilli()
 	}
 	u.forced = &forced
 	e.coverage.noAlerts = e.coverage.noAlerts || u.relabelled != 0 && e.looks() <= u.relabelled

@@ -69,7 +69,7 @@ func (r *Ruler) agree(ctx context.Context) {
 			case <-ctx.Done():
 				return
 			}
-			if time.Since(batch[0].due) < behind && !backoff.Sleep(ctx, company) {
+			if r.opts.Clock.Since(batch[0].due) < behind && !backoff.Sleep(ctx, company) {
 				return
 			}
 		}

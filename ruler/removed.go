@@ -60,7 +60,7 @@ func (r *Ruler) endSeries(ctx context.Context) {
 		c := &ledger.Settle{}
 		reached := sync.OnceValue(func() map[output]int64 { return r.reached(view) })
 		for _, l := range view.Removed {
-			age := time.Since(time.UnixMilli(l.At)).Abs()
+			age := r.opts.Clock.Since(time.UnixMilli(l.At)).Abs()
 			switch {
 			case l.Marked && age > inheritable, age > giveUpEnding:
 				c.Forget = append(c.Forget, l.Edit)
@@ -184,7 +184,7 @@ func (r *Ruler) markEnded(ctx context.Context, g *rules.Group, at int64, what ou
 	until := at - offset + 2*interval
 	early := func(until int64) bool {
 		by, ok := reached[what]
-		return ok && by < until || time.Since(time.UnixMilli(until+offset)) < inHand
+		return ok && by < until || r.opts.Clock.Since(time.UnixMilli(until+offset)) < inHand
 	}
 	if early(until) {
 		return false, nil
@@ -207,7 +207,7 @@ func (r *Ruler) markEnded(ctx context.Context, g *rules.Group, at int64, what ou
 	}
 	var markers []Sample
 	for t, series := range last {
-		now := time.Now().UnixMilli()
+		now := r.opts.Clock.Now().UnixMilli()
 		newer, err := r.opts.Query(ctx, fmt.Sprintf("count_over_time(%s[%dms])", what, now-t-1), now)
 		if err != nil {
 			return false, err

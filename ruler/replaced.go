@@ -211,7 +211,7 @@ func (e *evaluation) replacedMarkers(ctx context.Context, w output, r *replaceme
 	ctx, cancel := context.WithTimeout(ctx, e.opts.Timeout)
 	defer cancel()
 	with := labels.NewBuilder(labels.EmptyLabels()).Set(model.MetricNameLabel, w.metric).Set(labels.AlertName, w.alert).Labels()
-	stored, err := e.opts.Last(ctx, with, r.oldest, max(e.looks(), time.Now().UnixMilli()))
+	stored, err := e.opts.Last(ctx, with, r.oldest, max(e.looks(), e.opts.Clock.Now().UnixMilli()))
 	if err != nil {
 		e.opts.Logger.Debug("Could not look for the series of replaced rules", "group", e.group.Key.String(), "series", w.String(), "err", err)
 		return markers

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
@@ -29,7 +28,7 @@ func (r *Ruler) RestoreGroup(ctx context.Context, s ledger.Source, at int64) (ad
 	if group.Name != s.Name {
 		return false, &InvalidError{fmt.Errorf("its definition has the name %.200q", group.Name)}
 	}
-	if now := time.Now().UnixMilli(); at <= 0 || at > now {
+	if now := r.opts.Clock.Now().UnixMilli(); at <= 0 || at > now {
 		at = now
 	}
 	s.YAML = group.YAML

@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
@@ -42,7 +41,7 @@ type resumable struct {
 // resume gives the pending alerts of a rule the start that they had on another server, by replacing them in alerts. found
 // has the alerts of the elements of vector, in the same order.
 func (e *evaluation) resume(ctx context.Context, r *rules.Rule, step alert.Rule, vector promql.Vector, found []alert.Found, alerts []*alert.Alert) error {
-	first, oldest := e.group.Next(e.since), time.Now().Add(-inheritable).UnixMilli()
+	first, oldest := e.group.Next(e.since), e.opts.Clock.Now().Add(-inheritable).UnixMilli()
 	if e.opts.Last == nil || r.For == 0 || first <= oldest+1 || e.opts.Takeover.concerns(0, e.since) {
 		return nil
 	}

@@ -80,7 +80,7 @@ func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 		u.since, u.deferred, u.memory.alerts = max(u.since, t.At), 0, map[rules.ID][]*alert.Alert{}
 	}
 	u.fresh = before == nil || before.fresh || before.lease != g.Lease
-	if now := time.Now(); !r.knowsOutages() && g.At != 0 && now.Sub(time.UnixMilli(p.group.Next(g.At))) > outage {
+	if now := r.opts.Clock.Now(); !r.knowsOutages() && g.At != 0 && now.Sub(time.UnixMilli(p.group.Next(g.At))) > outage {
 		u.hold = now.Add(r.opts.Grace)
 	}
 	return u
@@ -94,7 +94,7 @@ func (u *runner) run(ctx, all context.Context) {
 	}
 	for u.await(ctx, u.mayRun) {
 		u.catchUp()
-		now := time.Now().UnixMilli()
+		now := u.opts.Clock.Now().UnixMilli()
 		back := max(u.at, u.since) > now+setBack.Milliseconds()
 		if back {
 			u.goBack(now)
@@ -115,13 +115,13 @@ func (u *runner) run(ctx, all context.Context) {
 		if backlog == nil {
 			u.makeUp(ctx, u.due(u.group, at))
 		}
-		if !backoff.Sleep(ctx, time.Until(u.due(u.group, at))) || !u.awaitRecorded(ctx, at) {
+		if !backoff.Sleep(ctx, u.opts.Clock.Until(u.due(u.group, at))) || !u.awaitRecorded(ctx, at) {
 			return
 		}
-		if time.Until(u.due(u.group, at)) > setBack { // The clock was just set back.
+		if u.opts.Clock.Until(u.due(u.group, at)) > setBack { // The clock was just set back.
 			continue
 		}
-		if view, _ := u.opts.Ledger.View(); !u.mayRun(view, time.Now()) || (view.Waiting() == nil) != (backlog == nil) {
+		if view, _ := u.opts.Ledger.View(); !u.mayRun(view, u.opts.Clock.Now()) || (view.Waiting() == nil) != (backlog == nil) {
 			continue // The process was suspended, or the backlog has arrived.
 		}
 		e := u.evaluation(at)
@@ -193,7 +193,7 @@ func (r *Ruler) due(g *rules.Group, at int64) time.Time {
 
 // tellAgain repeats the alerts of the ledger, since the previous node may have died before it sent them.
 func (u *runner) tellAgain() {
-	s := alert.Sending{At: u.at, Now: time.Now().UnixMilli(), Interval: u.group.Interval, Resend: u.opts.Resend}
+	s := alert.Sending{At: u.at, Now: u.opts.Clock.Now().UnixMilli(), Interval: u.group.Interval, Resend: u.opts.Resend}
 	outages := u.outages()
 	covered := u.otherSite().outlasted(outages)
 	var all []Notice
@@ -214,7 +214,7 @@ func (u *runner) tellAgain() {
 
 // resend repeats the alerts at the usual interval while the alerting rules are not evaluated.
 func (u *runner) resend() {
-	if now := time.Now(); now.Sub(u.told) >= u.opts.Resend {
+	if now := u.opts.Clock.Now(); now.Sub(u.told) >= u.opts.Resend {
 		u.tellAgain()
 		u.told = now
 	}
@@ -264,14 +264,14 @@ func (u *runner) continues() int64 {
 func (u *runner) evaluation(at int64) *evaluation {
 	return &evaluation{
 		Ruler: u.Ruler, group: u.group, counts: u.metrics.group(u.group.Key), expand: u.expand, at: at, since: u.since, before: u.memory,
-		coverage: u.coverage(at, time.Now().Before(u.hold)), continues: u.continues(), share: u.share(u.group), account: u.account,
+		coverage: u.coverage(at, u.opts.Clock.Now().Before(u.hold)), continues: u.continues(), share: u.share(u.group), account: u.account,
 		out: ledger.Evaluated{Owner: u.group.Owner, Namespace: u.group.Key.Namespace, Name: u.group.Key.Name, Lease: u.lease, Edit: u.edit},
 	}
 }
 
 // evaluate must be called with a turn, and ends it.
 func (u *runner) evaluate(ctx context.Context, e *evaluation) {
-	late := time.Since(u.due(u.group, e.at))
+	late := u.opts.Clock.Since(u.due(u.group, e.at))
 	ctx = promql.NewOriginContext(u.authorize(ctx, e), map[string]any{ // For the query log, as in Prometheus.
 		"ruleGroup": map[string]string{"file": u.group.Namespace, "name": u.group.Name},
 	})

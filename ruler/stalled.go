@@ -13,7 +13,7 @@ func (r *Ruler) Stalled() bool {
 		return false
 	}
 	view, _ := r.opts.Ledger.View()
-	return noProgress(time.Now().UnixMilli(), view, func(g *ledger.Group) (time.Duration, bool) {
+	return noProgress(r.opts.Clock.Now().UnixMilli(), view, func(g *ledger.Group) (time.Duration, bool) {
 		p := r.parse(g)
 		if p.err != nil {
 			return 0, false

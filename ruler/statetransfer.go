@@ -212,7 +212,7 @@ func transferred(g *ledger.Group, c *ledger.StateTransfer) bool {
 // transferState commits the heritage, and returns once this node has applied it, or ctx has ended.
 func (r *Ruler) transferState(ctx context.Context, h *stateTransfer) {
 	view, changed := r.opts.Ledger.View()
-	for r.knowsOutages() && !r.isTold(view, time.Now().UnixMilli()) { // An outage may just have ended.
+	for r.knowsOutages() && !r.isTold(view, r.opts.Clock.Now().UnixMilli()) { // An outage may just have ended.
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -220,7 +220,7 @@ func (r *Ruler) transferState(ctx context.Context, h *stateTransfer) {
 		}
 		view, changed = r.opts.Ledger.View()
 	}
-	c := h.command(view.Outages, time.Now().UnixMilli())
+	c := h.command(view.Outages, r.opts.Clock.Now().UnixMilli())
 	if c == nil {
 		return
 	}

@@ -44,7 +44,7 @@ const (
 //
 // The series must be sorted by series.Compare, and their chunks by MinT. Backfill neither modifies nor keeps them.
 func (db *DB) Backfill(ctx context.Context, all []chunk.Series) (info ImportInfo, err error) {
-	b, err := db.newBackfill(&info, time.Now(), importRules())
+	b, err := db.newBackfill(&info, db.opts.Clock.Now(), importRules())
 	if err != nil {
 		return info, err
 	}

@@ -346,14 +346,16 @@ func milliseconds(d time.Duration) int64 {
 // Run does all background work (commit, spill, flush, checkpoint, retention, checks of the disk) until ctx ends. It returns when
 // all of it has stopped and everything appended is on disk.
 func (db *DB) Run(ctx context.Context) error {
-	db.putOffFirstFlush(time.Now())
+	db.putOffFirstFlush(db.opts.Clock.Now())
 	g, ctx := errgroup.WithContext(ctx)
 	defer context.AfterFunc(ctx, db.Interrupt)()
 	g.Go(func() error { return db.wal.Run(ctx) })
 	g.Go(func() error { return db.every(ctx, shrinkInterval, func() { db.head.Shrink(ctx) }) })
 	g.Go(func() error { return db.keepSpilling(ctx) })
 	g.Go(func() error { return db.every(ctx, spaceInterval, db.checkSpace) })
-	g.Go(func() error { return db.every(ctx, maintainInterval, func() { db.maintainAll(ctx, time.Now) }) })
+	g.Go(func() error {
+		return db.every(ctx, maintainInterval, func() { db.maintainAll(ctx, db.opts.Clock.Now) })
+	})
 	g.Go(func() error { return db.every(ctx, maintainInterval, func() { db.maintainBesideRewrite(ctx) }) })
 	return g.Wait()
 }

@@ -58,6 +58,8 @@ func tierOf(width int64) (keys.Tier, bool) {
 type downsamplePolicy struct {
 	tiers []Tier
 	now   int64 // ms
+	// unproven is how far now is ahead of the time that has certainly been reached.
+	unproven int64
 	// Days that end by passed are downsampled for their age, and those that end by before to free space.
 	before, passed int64
 	retry          map[int64]int64 // time of the next attempt after a failure, by the start of the day or month
@@ -76,7 +78,7 @@ type downsampleJob struct {
 // widthAt returns the width of windows of which the last sample was made at a time.
 func (f *downsamplePolicy) widthAt(end int64) int64 {
 	for _, t := range f.tiers {
-		if f.now-end <= (t.Retention + downsampleAfter).Milliseconds() {
+		if f.now-f.unproven-end <= (t.Retention + downsampleAfter).Milliseconds() {
 			return t.Width.Milliseconds()
 		}
 	}
@@ -195,11 +197,25 @@ func (db *DB) mayDownsample() bool { return db.opts.MayFold == nil || db.opts.Ma
 
 // downsamplePolicy returns what may be downsampled now. If the parts take too much space that is any sealed day.
 func (db *DB) downsamplePolicy(parts []retained, now int64) downsamplePolicy {
+	f := db.trustingPolicy(parts, now)
+	f.unproven, f.onTrial = now-db.opts.Clock.Reached(time.UnixMilli(now)).UnixMilli(), db.clockOnTrial()
+
+	// The days that a jump makes look old are only guarded once observe has seen it.
+	if jumps, _ := db.opts.Clock.Jumps(); jumps != db.maintenance.clock.jumps {
+		f.passed = math.MinInt64
+	}
+	if f.passed != math.MinInt64 {
+		f.passed -= f.unproven
+	}
+	return f
+}
+
+// trustingPolicy is downsamplePolicy for a time that is known to be right.
+func (db *DB) trustingPolicy(parts []retained, now int64) downsamplePolicy {
 	r := db.retention.Load()
 	f := downsamplePolicy{
 		tiers: r.keeps(), now: now, before: math.MinInt64, passed: math.MinInt64,
 		retry: db.maintenance.downsampleRetry, raw: db.maintenance.raw, imports: db.maintenance.imports,
-		onTrial: !db.maintenance.clock.passed(),
 	}
 	if !db.mayDownsample() {
 		return f
@@ -256,7 +272,7 @@ func (db *DB) flushAndDownsample(ctx context.Context, job downsampleJob, now fun
 // Downsample downsamples all days and months that are due, including their samples in the head. It trusts the clock, and does not
 // wait for more samples. It returns ErrNoWindows while Options.MayFold forbids it.
 func (db *DB) Downsample(ctx context.Context) error {
-	now := time.Now()
+	now := db.opts.Clock.Now()
 	if err := db.flushDueDays(ctx, now); err != nil {
 		return err
 	}
@@ -268,8 +284,8 @@ func (db *DB) Downsample(ctx context.Context) error {
 		var due bool
 		err := db.withRewriting(ctx, func() error {
 			parts := retainedOf(db.parts.snapshot())
-			f := db.downsamplePolicy(parts, now.UnixMilli())
-			f.retry, f.raw, f.imports, f.onTrial = skipped, nil, nil, false
+			f := db.trustingPolicy(parts, now.UnixMilli())
+			f.retry, f.raw, f.imports = skipped, nil, nil
 			job, due = f.next(parts)
 			if !due {
 				return nil
@@ -305,7 +321,7 @@ func (db *DB) flushDueDays(ctx context.Context, now time.Time) error {
 		return ErrNoWindows
 	}
 
-	f := db.downsamplePolicy(nil, now.UnixMilli())
+	f := db.trustingPolicy(nil, now.UnixMilli())
 	if len(f.tiers) == 0 || floor(db.head.OldestSample(), dayMillis) > f.passed-dayMillis {
 		return nil
 	}

@@ -48,7 +48,7 @@ func (db *DB) maintainBesideRewrite(ctx context.Context) {
 
 	// Both have the same interval, so maintainAll may just have done it.
 	if time.Since(db.maintenance.maintainedAt) >= maintainInterval/2 {
-		db.maintainShort(ctx, time.Now())
+		db.maintainShort(ctx, db.opts.Clock.Now())
 	}
 }
 

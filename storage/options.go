@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/storage/wal"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Options of a DB. The zero value works.
@@ -18,6 +19,8 @@ type Options struct {
 	Registerer prometheus.Registerer
 	// Events are callbacks; each may be nil.
 	Events Events
+	// Clock decides when samples are flushed, downsampled and dropped; default the machine's clock, guarded against jumps.
+	Clock Clock
 
 	// WALSync says when a write is acknowledged; default wal.Batch: when it is on disk.
 	WALSync wal.Mode
@@ -155,6 +158,9 @@ type SealInfo struct {
 func (o *Options) EnsureDefaults() {
 	if o.FS == nil {
 		o.FS = vfs.Default
+	}
+	if o.Clock == nil {
+		o.Clock = wallclock.New(nil)
 	}
 	setDefault(&o.Retention, 30*24*time.Hour)
 	setDefault(&o.OutOfOrderWindow, -1)

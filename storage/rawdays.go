@@ -77,9 +77,7 @@ func (db *DB) countRaw() rawDays {
 
 // observe reads the clock, and notes which days have received samples since the last call.
 func (db *DB) observe(now time.Time) {
-	c := &db.maintenance.clock
-	since := c.since
-	c.trusted(now, set(c.seen, now))
-	db.maintenance.raw = db.maintenance.raw.update(db.countRaw(), now.UnixMilli(), !c.since.Equal(since))
+	newTrial := db.observeClock(now)
+	db.maintenance.raw = db.maintenance.raw.update(db.countRaw(), now.UnixMilli(), newTrial)
 	db.maintenance.imports.update(now.UnixMilli())
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
@@ -52,7 +51,7 @@ func (db *DB) receive(ctx context.Context, set chunk.SeriesSet, shards *series.S
 			return info, err
 		}
 
-		b, err := db.newBackfill(&info, time.Now(), rules)
+		b, err := db.newBackfill(&info, db.opts.Clock.Now(), rules)
 		if err != nil {
 			return info, err
 		}

@@ -51,32 +51,6 @@ func expired(parts []retained, before func(width int64) int64, excess int64) (go
 	return gone
 }
 
-// trial is how long the clock must run without being set before parts are dropped for their age. A machine that starts with
-// a wrong clock corrects it within minutes, and parts dropped by then would be lost.
-const trial = time.Hour
-
-// jump is the smallest change of the clock that restarts the trial.
-const jump = time.Minute
-
-// clock tells whether the system clock can be trusted. Its trial begins at the first reading, and again whenever the clock
-// is set.
-type clock struct{ seen, since time.Time }
-
-// trusted reports whether the clock has passed its trial. set is how far it was set since the last call.
-func (c *clock) trusted(now time.Time, set time.Duration) bool {
-	if c.since.IsZero() || set.Abs() > jump {
-		c.since = now
-	}
-	c.seen = now
-	return c.passed()
-}
-
-// passed is trusted at the last reading.
-func (c *clock) passed() bool { return !c.since.IsZero() && c.seen.Sub(c.since) >= trial }
-
-// set returns how far the clock was set between two readings: the difference in wall time minus the time that really passed.
-func set(from, to time.Time) time.Duration { return to.Round(0).Sub(from.Round(0)) - to.Sub(from) }
-
 func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
 	if err := db.dropGone(ctx); err != nil {
 		return err
@@ -84,8 +58,8 @@ func (db *DB) retainLocked(ctx context.Context, now time.Time) error {
 	parts := db.parts.snapshot()
 	list := retainedOf(parts)
 	before := func(int64) int64 { return math.MinInt64 }
-	if db.maintenance.clock.passed() {
-		before = db.expiry(now)
+	if !db.clockOnTrial() {
+		before = db.expiry(db.opts.Clock.Reached(now))
 	}
 	excess := oversize(list, db.retention.Load().Bytes)
 	folding := db.downsamplePolicy(list, now.UnixMilli())
@@ -126,7 +100,7 @@ func (db *DB) allowed(parts []retained, expired []int) []int {
 
 // OldestRetained returns the time of the oldest sample that retention may drop some day, or math.MaxInt64 if there is none.
 func (db *DB) OldestRetained() int64 {
-	oldest, before := db.head.OldestSample(), db.expiry(time.Now())
+	oldest, before := db.head.OldestSample(), db.expiry(db.opts.Clock.Now())
 	for _, p := range db.parts.snapshot() {
 		if m := p.Meta(); db.retention.Load().Bytes > 0 || before(widths[m.Part.Tier]) != math.MinInt64 {
 			oldest = min(oldest, m.MinT)
@@ -157,7 +131,7 @@ func (db *DB) expiry(now time.Time) func(width int64) int64 {
 // KeptFrom returns the time from which on retention has dropped nothing, whether for age or for size. Other nodes may have
 // more samples from before it.
 func (db *DB) KeptFrom(now time.Time) int64 {
-	return max(db.keptFrom.Load(), now.Add(-db.retention.Load().longest()).UnixMilli())
+	return max(db.keptFrom.Load(), db.opts.Clock.Reached(now).Add(-db.retention.Load().longest()).UnixMilli())
 }
 
 // supersede removes parts from the list. Their successor, if any, has their samples from now on, also for readers that

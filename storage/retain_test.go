@@ -101,26 +101,6 @@ func TestRetentionByTime(t *testing.T) {
 	require.Equal(t, want, readAll(t, db.DB), "dropped samples don't reappear")
 }
 
-// A clock that is years ahead for a while does not cause parts to be dropped.
-func TestClockOnTrial(t *testing.T) {
-	c, at := clock{}, time.UnixMilli(longAgo)
-	look := func(after, set time.Duration) bool {
-		at = at.Add(after)
-		return c.trusted(at, set)
-	}
-	require.False(t, look(0, 0))
-	require.False(t, look(trial-1, 0))
-	require.True(t, look(1, 0))
-	require.True(t, look(time.Minute, jump), "small steps, like those of NTP, don't matter")
-	for _, set := range []time.Duration{10 * 365 * 24 * time.Hour, -10 * 365 * 24 * time.Hour} {
-		require.False(t, look(time.Minute, set))
-		require.False(t, look(trial-1, 0))
-		require.True(t, look(1, 0))
-	}
-	now := time.Now()
-	require.Zero(t, set(now, now.Add(century)), "time passes without a step of the clock")
-}
-
 func TestRetentionBySize(t *testing.T) {
 	ctx := context.Background()
 	mem := vfs.NewMem()

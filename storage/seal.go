@@ -126,7 +126,7 @@ func (db *DB) retryLater(ctx context.Context, start, now int64, err error) error
 
 // Seal seals every day that has ended, including its samples in the head.
 func (db *DB) Seal(ctx context.Context) error {
-	now := time.Now().UnixMilli()
+	now := db.opts.Clock.Now().UnixMilli()
 	today := floor(now, dayMillis)
 	var days []day
 	err := db.withRewriting(ctx, func() error {
@@ -156,7 +156,7 @@ func (db *DB) Seal(ctx context.Context) error {
 
 // sealDay merges the parts that a day has now, if they are still several.
 func (db *DB) sealDay(ctx context.Context, start int64) error {
-	for _, d := range db.days(time.Now().UnixMilli()) {
+	for _, d := range db.days(db.opts.Clock.Now().UnixMilli()) {
 		if d.start == start && d.parts > 1 {
 			return db.mergeDay(ctx, d)
 		}

@@ -38,7 +38,7 @@ func New(opts Options) (*Deleter, error) {
 // number of d is ignored.
 func (d *Deleter) Delete(ctx context.Context, deletion Deletion) error {
 	if !deletion.isCleanup() {
-		if deletion.Maxt = min(deletion.Maxt, time.Now().UnixMilli()); deletion.Mint > deletion.Maxt {
+		if deletion.Maxt = min(deletion.Maxt, d.opts.Clock.Now().UnixMilli()); deletion.Mint > deletion.Maxt {
 			return nil
 		}
 	}

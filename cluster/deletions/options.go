@@ -7,6 +7,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Options of a Deleter. Only Cleanups and Logger are optional.
@@ -38,6 +39,9 @@ type Options struct {
 	GapsChanged func()
 
 	Logger *slog.Logger // nil discards logs
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 // EnsureDefaults replaces zero values.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Options of a Tracker. The functions, Self and Dir have no default.
@@ -33,6 +34,9 @@ type Options struct {
 	FS  vfs.FS
 
 	Logger *slog.Logger // nil discards logs
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 // Heartbeat is the latest message of another node.

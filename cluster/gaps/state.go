@@ -60,6 +60,7 @@ type peer struct {
 // observation is what a node knows of the others at some moment.
 type observation struct {
 	now        time.Time
+	correction time.Duration // how far the cluster's time is ahead of now
 	self       placement.NodeID
 	placement  *placement.Placement
 	writers    map[placement.NodeID][]series.Shard // see placement.Writers
@@ -67,6 +68,11 @@ type observation struct {
 	maxAhead   time.Duration
 	// fenced reports whether no write from before the fence of the placement can be acknowledged any more in this node's shards.
 	fenced func() bool
+}
+
+// timestamp returns the cluster's time at a moment of the monotonic clock, in Unix ms.
+func (o observation) timestamp(at time.Time) int64 {
+	return o.now.Add(at.Sub(o.now) + o.correction).UnixMilli()
 }
 
 func newState(s saved) state {
@@ -107,11 +113,11 @@ func (s *state) update(o observation) (changed bool) {
 		case !known:
 			p.confirmed = current
 		case p.lost && n.State != placement.Lost: // It is back.
-			p = peer{confirmed: o.now.UnixMilli()}
+			p = peer{confirmed: o.timestamp(o.now)}
 			s.unsaved = true
 		}
 		if at := s.confirmed[n.ID]; !at.IsZero() {
-			p.confirmed = at.UnixMilli() // Even if it is earlier: the clock may have been ahead.
+			p.confirmed = o.timestamp(at) // Even if it is earlier: the clock may have been ahead.
 		}
 		if !p.lost && !s.confirms(n.ID) {
 			if n.State == placement.Lost && o.fenced() {
@@ -131,7 +137,7 @@ func (s *state) update(o observation) (changed bool) {
 	slices.Sort(shards)
 	shards = slices.Compact(shards)
 	changed = changed || removed || since != s.since || !slices.Equal(shards, s.shards)
-	s.at, s.since, s.shards = o.now.UnixMilli(), since, shards
+	s.at, s.since, s.shards = o.timestamp(o.now), since, shards
 	if o.placement.Forwarding {
 		s.epoch = o.placement.Epoch
 	}
@@ -156,7 +162,7 @@ func (s *state) current(o observation) int64 {
 // skipped while its placement was out of date.
 func (s *state) missedRemoval(o observation, current int64) bool {
 	p := o.placement
-	return len(s.peers) > 0 && p.Removed > s.epoch && p.Epoch > s.epoch+1 && current <= o.now.Add(-silentAfter).UnixMilli()
+	return len(s.peers) > 0 && p.Removed > s.epoch && p.Epoch > s.epoch+1 && current <= o.timestamp(o.now.Add(-silentAfter))
 }
 
 // vouch renews the confirmation of each node that has said goodbye, for as long as the other replicas of its shards say that
@@ -253,7 +259,7 @@ func (s *state) lose(o observation, id placement.NodeID, p peer) {
 	if s.hinting[id] { // The hints may have had a backfill of any age.
 		mint = math.MinInt64
 	}
-	s.lost = joined(append(s.lost, series.Span{Mint: mint, Maxt: o.now.Add(o.maxAhead).UnixMilli()}), maxLost)
+	s.lost = joined(append(s.lost, series.Span{Mint: mint, Maxt: o.timestamp(o.now.Add(o.maxAhead))}), maxLost)
 	s.unsaved = true
 }
 

@@ -38,7 +38,7 @@ func New(opts Options) (*Tracker, error) {
 		return nil, err
 	}
 	t := &Tracker{opts: opts}
-	now := time.Now()
+	now := opts.Clock.Now()
 	s, err := t.load(now)
 	if err != nil {
 		opts.Logger.Error("Could not read which samples this node may lack; it counts as incomplete until all other nodes have answered", "err", err)
@@ -55,8 +55,10 @@ func (t *Tracker) Update() (changed bool) {
 	if p == nil {
 		return false
 	}
+	now := time.Now()
 	o := observation{
-		now: time.Now(), self: t.opts.Self, heartbeats: t.opts.Heartbeats(), maxAhead: t.opts.MaxAhead,
+		now: now, correction: t.opts.Clock.Since(now.Round(0)),
+		self: t.opts.Self, heartbeats: t.opts.Heartbeats(), maxAhead: t.opts.MaxAhead,
 		fenced: func() bool { return t.opts.Fenced(p.Fence, held(p, t.opts.Self)) },
 	}
 	t.mu.Lock()

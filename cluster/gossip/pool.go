@@ -62,7 +62,7 @@ type Pool struct {
 		unmet   map[placement.NodeID]time.Time
 		rivals  map[netip.AddrPort]rival
 		bulky   map[entryKey]Entry // Entries to relay in streams.
-		clocks  map[placement.NodeID]time.Duration
+		clocks  map[placement.NodeID]clockProbe
 		self    netip.AddrPort
 		leaving bool
 		// unreached has the addresses that did not answer in the last round of joining, and trying those of the current
@@ -106,7 +106,7 @@ func New(opts Options) (*Pool, error) {
 	p.queue.RetransmitMult = retransmitMult
 	p.queue.NumNodes = func() int { return int(p.alive.Load()) }
 	p.mu.members = map[placement.NodeID]Member{}
-	p.mu.clocks = map[placement.NodeID]time.Duration{}
+	p.mu.clocks = map[placement.NodeID]clockProbe{}
 	p.mu.entries = newEntryTable(opts.Node)
 	p.mu.unmet = map[placement.NodeID]time.Time{}
 	p.mu.rivals = map[netip.AddrPort]rival{}

@@ -32,6 +32,8 @@ type survey struct {
 	announced map[placement.NodeID]*announcement
 	// retained is the start of the oldest day within this node's retention time.
 	retained int64
+	// unsureOfDate is set until other nodes have confirmed the time from which retained follows.
+	unsureOfDate bool
 }
 
 func holdersOf(p *placement.Placement) map[placement.NodeID]bool {
@@ -71,7 +73,7 @@ func (s *survey) next(r record) record {
 	// Neither imports nor repair bring samples that are beyond this node's retention.
 	oldest, exact := s.oldest()
 	skipped := min(floor(s.announced[s.self].Oldest, day), s.retained)
-	if s.holders[s.self] && oldest < skipped {
+	if s.holders[s.self] && oldest < skipped && !s.unsureOfDate {
 		r.Before = max(r.Before, skipped)
 	}
 

@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 const (
@@ -28,7 +29,7 @@ const (
 	notice = 3 * time.Second
 )
 
-// Options of a Tracker. All but the flags are required.
+// Options of a Tracker. All but the flags and Clock are required.
 type Options struct {
 	Peers peers.Peers
 	// Oldest returns the time of the oldest sample that this node's retention applies to; math.MaxInt64 if there is none.
@@ -42,6 +43,9 @@ type Options struct {
 	Dir    string
 	FS     vfs.FS
 	Logger *slog.Logger
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 // Loss says that some shards may lack samples from before a time, in Unix ms. It is zero if none do.
@@ -148,14 +152,15 @@ func (t *Tracker) withSurvey(f func(*record, *survey)) {
 	if p == nil {
 		return
 	}
-	retained := floor(time.Now().Add(-t.opts.Retention()).UnixMilli(), day)
+	now, confirmed := t.opts.Clock.Confirmed()
+	retained := floor(t.opts.Clock.Reached(now.Time).Add(-t.opts.Retention()).UnixMilli(), day)
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if p != t.mu.placement {
 		t.mu.placement, t.mu.holders = p, holdersOf(p)
 	}
-	s := &survey{self: c.Self(), placement: p, holders: t.mu.holders, alive: c.Alive, retained: retained}
+	s := &survey{self: c.Self(), placement: p, holders: t.mu.holders, alive: c.Alive, retained: retained, unsureOfDate: !confirmed}
 	s.announced = make(map[placement.NodeID]*announcement, len(entries))
 
 	decoded := make(map[string]*announcement, len(entries))
@@ -253,7 +258,7 @@ func (t *Tracker) Removed(id placement.NodeID, from *placement.Placement, epoch 
 		lost = t.mu.last.keptOnlyBy(id)
 	}
 	if shards := from.ShardsRelyingOn(id); len(shards) > 0 {
-		lost = cut{Shards: lost.Shards.union(bitmapOf(shards...)), Before: time.Now().UnixMilli()}
+		lost = cut{Shards: lost.Shards.union(bitmapOf(shards...)), Before: t.opts.Clock.Now().UnixMilli()}
 	}
 
 	if lost.Shards != nil {

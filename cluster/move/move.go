@@ -134,7 +134,7 @@ func (f *fill) look() sight {
 func (f *fill) began() bool { return !f.settled.IsZero() || f.state.Before != everything }
 
 func (f *fill) copied() bool {
-	return f.state.Before <= oldest(time.Now(), f.opts.maxAge())
+	return f.state.Before <= f.oldestWanted()
 }
 
 // settle reports whether copying may start. If not, it waits for a while first.
@@ -163,7 +163,7 @@ func (f *fill) shardSet(batch []replica) *series.ShardSet {
 // copy copies the next request.
 func (f *fill) copy(ctx context.Context, batch []replica) error {
 	shards := f.shardSet(batch)
-	remaining := f.state.remaining(oldest(time.Now(), f.opts.maxAge()))
+	remaining := f.state.remaining(f.oldestWanted())
 	if remaining.Mint > remaining.Maxt {
 		return nil
 	}
@@ -180,8 +180,8 @@ func (f *fill) copy(ctx context.Context, batch []replica) error {
 
 // copyByTime copies the next time range from senders that run a release before 0.6.0.
 func (f *fill) copyByTime(ctx context.Context, shards *series.ShardSet) error {
-	now := time.Now()
-	mint, maxt, ok := nextTimeRange(f.state.Before, oldest(now, f.opts.maxAge()), now.UnixMilli(), f.width)
+	now := f.opts.Clock.Now()
+	mint, maxt, ok := nextTimeRange(f.state.Before, f.oldestWanted(), now.UnixMilli(), f.width)
 	if !ok {
 		return nil
 	}
@@ -259,9 +259,15 @@ func (f *fill) pause(ctx context.Context, changed <-chan struct{}, d time.Durati
 }
 
 func (f *fill) tell(batch []replica) {
-	now := time.Now()
+	now := f.opts.Clock.Now()
 	p := Progress{Shards: len(batch), Bytes: f.bytes, Samples: f.samples}
 	reached := f.state.reached(f.shardSet(batch), now.UnixMilli())
-	p.DaysDone, p.DaysLeft = days(reached, oldest(now, f.opts.maxAge()), now.UnixMilli())
+	p.DaysDone, p.DaysLeft = days(reached, f.oldestWanted(), now.UnixMilli())
 	f.report(p)
+}
+
+// oldestWanted returns the time from which on samples are copied, in Unix ms.
+func (f *fill) oldestWanted() int64 {
+	clock := f.opts.Clock
+	return oldest(clock.Reached(clock.Now()), f.opts.maxAge())
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/throttle"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Options of a Mover. Self, Dir and the functions up to Report are required.
@@ -57,6 +58,9 @@ type Options struct {
 
 	Logger     *slog.Logger          // nil drops it
 	Registerer prometheus.Registerer // nil drops it
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 // Take counts what is to be copied, and waits until the rate limit allows it.

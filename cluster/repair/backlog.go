@@ -23,7 +23,7 @@ type hand struct {
 
 // Backlog returns how much there is to repair.
 func (r *Repairer) Backlog() Backlog {
-	now := time.Now()
+	now := r.opts.Clock.Now()
 	kept := r.opts.KeptFrom(now)
 	r.mu.Lock()
 	defer r.mu.Unlock()

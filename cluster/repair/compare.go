@@ -148,7 +148,7 @@ func (c *comparison) fetchParts(ctx context.Context, from placement.NodeID, q Di
 // fetch fetches the slots whose digests differ.
 func (c *comparison) fetch(ctx context.Context, from placement.NodeID, q DigestRequest, here, there []series.Digest) (fetched int64, err error) {
 	var ranges []TimeRange
-	if c.kind == mergedMonth || q.Maxt < c.opts.Downsampling(time.Now()).Maxt {
+	if c.kind == mergedMonth || q.Maxt < c.opts.Downsampling(c.opts.Clock.Now()).Maxt {
 		ranges = windowFetches(q, here, there, fetchSamples)
 	} else {
 		ranges = fetches(q, here, there, newFetchLimit(c.placement, c.opts.Self, c.opts.ActiveSeries(), q.Shards.Bits))

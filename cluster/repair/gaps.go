@@ -172,7 +172,7 @@ var errNotEnough = errors.New("too few of the other replicas could be compared")
 // repairTimeRange copies everything that other replicas have of a time range, and returns nil if that is certain to be
 // complete. If too few replicas can be compared, it still copies what they have.
 func (r *Repairer) repairTimeRange(ctx context.Context, t task) error {
-	now := time.Now()
+	now := r.opts.Clock.Now()
 	mint, maxt := reach(t.from, t.to, r.opts.KeptFrom(now), now)
 	defer r.take(t, mint, maxt)()
 	var lacking error

@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/throttle"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Options of a Repairer. The functions, Self and Dir are required.
@@ -64,6 +65,9 @@ type Options struct {
 
 	Logger     *slog.Logger          // nil drops it
 	Registerer prometheus.Registerer // nil drops it
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 // Take counts bytes to copy, and waits until the rate limit allows them.

@@ -160,7 +160,7 @@ func (r *Repairer) calendar(now time.Time) calendar {
 
 // passed returns the value of the metric for the oldest comparison.
 func (r *Repairer) passed() float64 {
-	c := r.calendar(time.Now())
+	c := r.calendar(r.opts.Clock.Now())
 	if d, ok := c.pass(); ok {
 		return d.Seconds()
 	}

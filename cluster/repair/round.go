@@ -52,8 +52,8 @@ func (r *Repairer) step(ctx context.Context, p *placement.Placement) time.Durati
 		var checked time.Time
 		shards, checked = r.unconfirmed(ctx, p, q, d.interval/2)
 		q.Shards = setOf(p.Bits, shards)
-		if checked.Before(d.begun) {
-			d.begun = checked
+		if at := r.opts.Clock.Now().Add(-time.Since(checked)); at.Before(d.begun) {
+			d.begun = at
 		}
 	}
 	c := comparison{Repairer: r, placement: p, request: q, kind: d.period.kind, met: met{}, some: hasSamples}
@@ -89,7 +89,7 @@ func (r *Repairer) step(ctx context.Context, p *placement.Placement) time.Durati
 
 // begin chooses the next days, and returns false if none are due.
 func (r *Repairer) begin(ctx context.Context, p *placement.Placement) bool {
-	d, now := &r.round, time.Now()
+	d, now := &r.round, r.opts.Clock.Now()
 	c := r.calendar(now)
 	c.tried = d.tried
 	first, last, ok := c.next(d.days)
@@ -126,11 +126,11 @@ func (r *Repairer) finish(ctx context.Context) {
 	d := &r.round
 	if d.failed {
 		for day := d.first; day <= d.last; day++ {
-			d.tried[day] = time.Now().UnixMilli()
+			d.tried[day] = r.opts.Clock.Now().UnixMilli()
 		}
 		return
 	}
-	c := r.calendar(time.Now())
+	c := r.calendar(r.opts.Clock.Now())
 	oldest, _ := c.span()
 	for day := range d.tried {
 		if day >= d.first && day <= d.last || day < oldest {

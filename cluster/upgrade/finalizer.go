@@ -20,6 +20,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 const (
@@ -65,6 +66,9 @@ type Options struct {
 	FS     vfs.FS
 	Cached protocol.Cached
 	Logger *slog.Logger
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 // Finalizer finalizes an upgrade, and keeps the cached version up to date.
@@ -193,7 +197,7 @@ func (f *Finalizer) announce() error {
 	// The trial also begins when the last old node is removed instead of upgraded.
 	older := slices.ContainsFunc(f.opts.Nodes(), func(n Node) bool { return n.Protocol != 0 && n.Protocol < f.opts.Protocol })
 	if f.sawOlder && !older {
-		f.since = time.Now()
+		f.since = f.opts.Clock.Now()
 	}
 	f.sawOlder = older
 
@@ -243,7 +247,8 @@ func (f *Finalizer) finalizeIfDue(ctx context.Context) error {
 	}
 
 	status := f.Status()
-	trialOver := !status.FinalizesAt.IsZero() && time.Now().After(status.FinalizesAt) && time.Since(f.started) >= minUptime
+	reached := f.opts.Clock.Reached(f.opts.Clock.Now())
+	trialOver := !status.FinalizesAt.IsZero() && reached.After(status.FinalizesAt) && time.Since(f.started) >= minUptime
 	if !trialOver || len(f.unresponsive(ctx)) > 0 {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/storage/scope"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 const (
@@ -25,6 +26,9 @@ type Appender struct {
 	Hear func(context.Context, *ingest.Batch)
 	// Exempt reports whether a write bypasses the gate. It may be nil.
 	Exempt func(context.Context) bool
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 // Append implements ingest.Appender.
@@ -35,7 +39,7 @@ func (a Appender) Append(ctx context.Context, b *ingest.Batch) (ingest.Result, e
 	samples := requestSamples + b.Samples() + len(b.Exemplars) + len(b.Metadata)
 	if !a.Gate.tryEnter(samples) {
 		a.hear(ctx, b)
-		if err := a.Gate.wait(ctx, &waiter{class: classOf(b), user: userOf(ctx), samples: samples}); err != nil {
+		if err := a.Gate.wait(ctx, &waiter{class: a.classOf(b), user: userOf(ctx), samples: samples}); err != nil {
 			a.hear(ctx, b)
 			return ingest.Result{}, err
 		}
@@ -50,8 +54,8 @@ func (a Appender) hear(ctx context.Context, b *ingest.Batch) {
 	}
 }
 
-func classOf(b *ingest.Batch) class {
-	if b.Samples() > 0 && b.Newest() < time.Now().Add(-currentFor).UnixMilli() {
+func (a Appender) classOf(b *ingest.Batch) class {
+	if b.Samples() > 0 && b.Newest() < a.Clock.Now().Add(-currentFor).UnixMilli() {
 		return backlog
 	}
 	return current

@@ -167,14 +167,14 @@ func (e *Elections) undecided(s sender, t term) ingest.Verdict {
 		return ingest.Verdict{Known: true, Refused: why}
 	}
 	e.metrics.without.Inc()
-	e.noteLocked(s, time.Now().UnixMilli(), math.MaxInt64, math.MinInt64)
+	e.noteLocked(s, e.opts.Clock.Now().UnixMilli(), math.MaxInt64, math.MinInt64)
 	return ingest.Verdict{Known: true, After: t.after}
 }
 
 // look decides from the current state. If an election is necessary, wait performs it and reports whether to look again; wait
 // is nil if it failed a moment ago.
 func (e *Elections) look(s sender, owner string, set *Settings) (t term, act action, wait func(context.Context) bool) {
-	now := time.Now().UnixMilli()
+	now := e.opts.Clock.Now().UnixMilli()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	v := e.addViewLocked(s.pair)
@@ -206,7 +206,7 @@ func (e *Elections) mayStandLocked(s sender, v *view, t term) bool {
 	if t.seq != 0 && t.replica != s.replica && (e.mu.agreed.IsZero() || time.Since(e.mu.agreed) < slack) {
 		return false // Other nodes may have accepted samples of the elected replica without being able to report them.
 	}
-	now := time.Now().UnixMilli()
+	now := e.opts.Clock.Now().UnixMilli()
 	return now >= v.retry || v.retry > now+pause.Milliseconds()
 }
 
@@ -217,7 +217,7 @@ func (e *Elections) standLocked(s sender, v *view, t term, heard int64) func(con
 	v.busy = make(chan struct{})
 	c := command{elect: election{
 		pair: s.pair, replica: s.replica, seq: t.seq, at: heard, most: uint64(set.MaxClusters),
-		after: t.bound(v.newest, time.Now().UnixMilli(), (set.Update + slack).Milliseconds()),
+		after: t.bound(v.newest, e.opts.Clock.Now().UnixMilli(), (set.Update + slack).Milliseconds()),
 	}}
 	return func(ctx context.Context) bool { return e.elect(ctx, v, c) }
 }
@@ -319,7 +319,7 @@ func (e *Elections) elect(ctx context.Context, v *view, c command) bool {
 		v.ahead = t
 		return true
 	}
-	v.retry = time.Now().Add(pause).UnixMilli()
+	v.retry = e.opts.Clock.Now().Add(pause).UnixMilli()
 	if err == nil {
 		v.refused = ingest.Errorf(ingest.TooManyPairs, "pair %q", clusterOf(c.elect.pair))
 	}
@@ -354,7 +354,7 @@ func (e *Elections) Took(ctx context.Context, o ingest.Origin, b ingest.Outcome)
 	if !ok {
 		return
 	}
-	heard := time.Now().UnixMilli()
+	heard := e.opts.Clock.Now().UnixMilli()
 	ahead := heard + e.settings.Load().Failover.Milliseconds() // A replica whose clock is ahead must not delay its successor.
 	p := passageOf(ctx)
 	again := p != nil && p.again != nil

@@ -70,7 +70,7 @@ func (e *Elections) Keep(next http.Handler) http.Handler {
 		next.ServeHTTP(w, passing)
 		if len(p.left) > 0 && body.whole {
 			e.kept.add(&kept{
-				came: time.Now().UnixMilli(), user: nameOf(scope.UserOf(r.Context())), left: p.left, body: bytes.Clone(body.read),
+				came: e.opts.Clock.Now().UnixMilli(), user: nameOf(scope.UserOf(r.Context())), left: p.left, body: bytes.Clone(body.read),
 				header: http.Header{"Content-Type": r.Header["Content-Type"], "Content-Encoding": r.Header["Content-Encoding"]},
 			}, e.settings.Load().KeepBytes, e.metrics)
 		}
@@ -244,7 +244,7 @@ func (e *Elections) review(ctx context.Context) {
 
 // fate returns what to do with a part of a buffered request, and whether the term of its pair is over.
 func (e *Elections) fate(l leftOut, came int64) (f fate, over bool) {
-	set, now := e.settings.Load(), time.Now().UnixMilli()
+	set, now := e.settings.Load(), e.opts.Clock.Now().UnixMilli()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	v, t := e.viewLocked(l.pair)
@@ -254,7 +254,7 @@ func (e *Elections) fate(l leftOut, came int64) (f fate, over bool) {
 // stand proposes a replica that was heard more recently than the elected one. Waiting for the next request instead could
 // re-elect the old replica, which lacks the buffered samples. It returns false if the proposal failed.
 func (e *Elections) stand(ctx context.Context, s sender, heard int64) bool {
-	set, now := e.settings.Load(), time.Now().UnixMilli()
+	set, now := e.settings.Load(), e.opts.Clock.Now().UnixMilli()
 	e.mu.Lock()
 	v, t := e.viewLocked(s.pair)
 	if v.busy != nil || !e.mayStandLocked(s, v, t) || heard <= max(t.heard, v.heard) || !t.over(v.heard, now, set.Failover.Milliseconds()) {
@@ -309,7 +309,7 @@ func (e *Elections) judgeAgain(s sender, wanted []leftOut) ingest.Verdict {
 	defer e.mu.Unlock()
 	_, t := e.viewLocked(s.pair)
 	for _, l := range wanted {
-		if after, ok := t.wants(l, time.Now().UnixMilli()); ok && l.sender == s {
+		if after, ok := t.wants(l, e.opts.Clock.Now().UnixMilli()); ok && l.sender == s {
 			return ingest.Verdict{Known: true, After: after}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/storage/scope"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Options of Elections. Propose must be given.
@@ -27,6 +28,9 @@ type Options struct {
 
 	Logger     *slog.Logger          // nil discards logs
 	Registerer prometheus.Registerer // nil leaves metrics unregistered
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 // Settings can be changed at runtime.

@@ -55,7 +55,7 @@ func (e *Elections) tellOthers(ctx context.Context) {
 // dueNow returns the reports that are due. If the last proposal failed it always returns one, to test whether proposals work
 // again.
 func (e *Elections) dueNow() []hearing {
-	set, now := e.settings.Load(), time.Now().UnixMilli()
+	set, now := e.settings.Load(), e.opts.Clock.Now().UnixMilli()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	var hs []hearing

@@ -9,6 +9,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // SettleTime is how long after a report every replica that may be read has its samples. A write is acknowledged, and may be
@@ -48,6 +49,9 @@ type Reporter struct {
 	First     func(context.Context) int64
 	Deletions *Deletions
 	Logger    *slog.Logger // nil discards logs
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 // Report returns what has changed and what users have deleted since a stamp.
@@ -56,7 +60,7 @@ func (r *Reporter) Report(ctx context.Context, since []byte) (Report, error) {
 	if err != nil { // This is the first request, or the stamp is of another release. Everything may have changed.
 		old = stamp{}
 	}
-	now := time.Now().UnixMilli()
+	now := r.Clock.Now().UnixMilli()
 	found, err := r.Changed(ctx, old.stamps)
 	if err != nil {
 		return Report{}, err

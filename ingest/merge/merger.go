@@ -168,7 +168,7 @@ func (m *Merger) mergeContested(ctx context.Context, d decider, all []contested)
 		return nil
 	}
 	return m.inTurn(ctx, func() error {
-		recent := d.span.Maxt > settledUntil()
+		recent := d.span.Maxt > m.settledUntil()
 		p, err := m.makePlan(ctx, d, all)
 		if err != nil {
 			return err

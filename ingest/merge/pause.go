@@ -69,7 +69,7 @@ func (m *Merger) lease(ctx context.Context, holder string, d time.Duration) erro
 	ctx, cancel := context.WithTimeout(ctx, renewInterval)
 	defer cancel()
 
-	now := time.Now()
+	now := m.opts.State.Clock.Now()
 	encoded, err := json.Marshal(command{Version: stateVersion, Holder: holder, At: now.UnixMilli(), Until: now.Add(d).UnixMilli()})
 	if err == nil {
 		_, err = m.opts.Propose(ctx, StateName, encoded)

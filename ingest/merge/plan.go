@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Times in milliseconds.
@@ -35,6 +36,7 @@ type contested struct {
 type plan struct {
 	decider
 	store feed.Store
+	clock *wallclock.Clock
 
 	corrections chunk.Corrections
 	additions   []chunk.Series
@@ -47,20 +49,20 @@ type plan struct {
 
 // makePlan plans all but the end of the tails, where gateways may still add repeats.
 func (m *Merger) makePlan(ctx context.Context, d decider, all []contested) (*plan, error) {
-	p := &plan{decider: d, store: m.opts.Store, tails: map[series.Fingerprint]*edit{}, followed: d.span.Maxt}
+	p := &plan{decider: d, store: m.opts.Store, clock: m.opts.State.Clock, tails: map[series.Fingerprint]*edit{}, followed: d.span.Maxt}
 	if err := p.mergeSpan(ctx, all); err != nil {
 		return nil, err
 	}
-	return p, p.followTails(ctx, settledUntil())
+	return p, p.followTails(ctx, m.settledUntil())
 }
 
 // settledUntil returns a time up to which no gateway stores repeats any more, although it backdates those that it has missed.
-func settledUntil() int64 { return time.Now().UnixMilli() - margin }
+func (m *Merger) settledUntil() int64 { return m.opts.State.Clock.Now().UnixMilli() - margin }
 
 // complete follows the tails to the present, and sorts the plan.
 func (p *plan) complete(ctx context.Context) error {
 	// Other clocks may be ahead.
-	if err := p.followTails(ctx, time.Now().UnixMilli()+maxSpacing); err != nil {
+	if err := p.followTails(ctx, p.clock.Now().UnixMilli()+maxSpacing); err != nil {
 		return err
 	}
 	for fp := range p.tails {

@@ -45,7 +45,7 @@ func (m *Merger) correct(ctx context.Context, span series.Span, encoded []byte) 
 }
 
 func (m *Merger) record(ctx context.Context, span series.Span) error {
-	encoded, err := json.Marshal(command{Version: stateVersion, At: time.Now().UnixMilli(), Corrected: &span})
+	encoded, err := json.Marshal(command{Version: stateVersion, At: m.opts.State.Clock.Now().UnixMilli(), Corrected: &span})
 	if err == nil {
 		_, err = m.opts.Propose(ctx, StateName, encoded)
 	}

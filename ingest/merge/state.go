@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // StateName is the name of State in the replicated state of a cluster.
@@ -19,6 +20,9 @@ const stateVersion = 1
 
 // State has the leases that pause rules and repeats, and the times of corrections. It implements consensus.State, and its zero value is ready.
 type State struct {
+	// Clock has the cluster's time, for the State and its Merger; nil is the machine's clock.
+	Clock *wallclock.Clock
+
 	mu struct {
 		sync.Mutex
 		snapshot
@@ -48,7 +52,7 @@ func (s *State) Paused() (paused bool, revision uint64) {
 	defer s.mu.Unlock()
 	for _, until := range s.mu.Leases {
 		// A holder whose clock was far ahead must not stop the rules for that long.
-		left := time.Until(time.UnixMilli(until))
+		left := s.Clock.Until(time.UnixMilli(until))
 		paused = paused || left > 0 && left <= 2*leaseDuration
 	}
 	return paused, s.mu.Revision

@@ -122,7 +122,7 @@ func (s *Scraper) serve(ctx, late context.Context) {
 	defer timer.Stop()
 	before := s.opts.Now()
 	for ctx.Err() == nil {
-		now := s.opts.Now()
+		now := s.opts.Now().Round(0) // The monotonic clock is never set back.
 		if before.Sub(now) > time.Second {
 			s.opts.Logger.Info("The clock was set back; rescheduling all scrapes", "by", before.Sub(now))
 			s.mu.Lock()

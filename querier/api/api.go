@@ -148,6 +148,9 @@ func (a *API) envelope(e endpoint) http.Handler {
 			if caveat := a.opts.Caveat(); caveat != nil && e.flags&reads != 0 {
 				ans.warnings.Add(caveat)
 			}
+			if e.flags&reads != 0 && a.opts.Clock.Disputed() {
+				ans.warnings.Add(errTimeDisputed)
+			}
 			for _, warning := range lost() {
 				ans.warnings.Add(warning)
 			}

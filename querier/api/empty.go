@@ -15,7 +15,7 @@ import (
 
 // statusEmpty explains why a query returns nothing.
 func (a *API) statusEmpty(r request) (response, error) {
-	end, err := r.time("end", time.Now())
+	end, err := r.time("end", a.opts.Clock.Now())
 	if err != nil {
 		return response{}, err
 	}

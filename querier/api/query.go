@@ -17,7 +17,7 @@ func (a *API) query(r request) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	t, err := r.time("time", time.Now())
+	t, err := r.time("time", a.opts.Clock.Now())
 	if err != nil {
 		return response{}, err
 	}

@@ -31,7 +31,7 @@ func (a *API) checkSelectors(ctx context.Context, groups, all []RuleGroup) error
 		return err
 	}
 	defer done()
-	data, now := emptyData{engine: a.opts.Engine}, time.Now()
+	data, now := emptyData{engine: a.opts.Engine}, a.opts.Clock.Now()
 	mint, maxt := now.Add(-selectorWindow).UnixMilli(), now.UnixMilli()
 	names, err := data.LabelValues(ctx, model.MetricNameLabel, mint, maxt, nil)
 	if err != nil {

@@ -110,7 +110,7 @@ func (a *API) statusFlags(r request) (response, error) {
 
 func (a *API) statusRuntime(request) (response, error) {
 	if a.opts.Status.Runtime == nil {
-		return response{data: RuntimeInfo{ServerTime: time.Now().UTC()}}, nil
+		return response{data: RuntimeInfo{ServerTime: a.opts.Clock.Now().UTC()}}, nil
 	}
 	info, err := a.opts.Status.Runtime()
 	if err != nil {

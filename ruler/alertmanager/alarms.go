@@ -46,6 +46,7 @@ type cause struct {
 // alarmState is the progress of an alarm.
 type alarmState struct {
 	since, sent        time.Time // since is zero while there is no cause
+	startsAt           int64     // since by the cluster's time, in Unix ms
 	pending, delivered []direct
 	// ending has the ends that are still to be sent.
 	ending []direct
@@ -162,12 +163,13 @@ func (k alarmKey) alert(s *setup, c cause) *state.Alert {
 func (a *Alertmanager) raise(ctx context.Context, s *setup, alarm *alarmState, alert *state.Alert, timeout time.Duration) {
 	if alarm.since.IsZero() {
 		alarm.since = time.Now().Add(-alarmCheckInterval)
+		alarm.startsAt = a.opts.Clock.Now().Add(-alarmCheckInterval).UnixMilli()
 	}
 	if s.Off || s.config == nil || time.Since(alarm.since) < timeout {
 		return
 	}
 	if alarm.sent.IsZero() || time.Since(alarm.sent) >= alarmInterval {
-		alert.StartsAt, alert.GeneratorURL = alarm.since.UnixMilli(), s.config.templates.ExternalURL.String()
+		alert.StartsAt, alert.GeneratorURL = alarm.startsAt, s.config.templates.ExternalURL.String()
 		if alarm.pending = a.routeAlarm(s, alert); len(alarm.pending) > 0 {
 			alarm.sent, alarm.delivered = time.Now(), nil
 		}
@@ -183,7 +185,7 @@ func (a *Alertmanager) raise(ctx context.Context, s *setup, alarm *alarmState, a
 // end sends the end of an alarm whose cause is gone, for up to about an hour.
 func (a *Alertmanager) end(ctx context.Context, s *setup, alarm *alarmState) {
 	const maxAttempts = int(alarmInterval / alarmCheckInterval)
-	due := slices.Concat(alarm.ending, ends(alarm.delivered))
+	due := slices.Concat(alarm.ending, a.ends(alarm.delivered))
 	*alarm = alarmState{sent: alarm.sent}
 	if !s.Off {
 		_, alarm.ending = a.deliver(ctx, s, slices.DeleteFunc(due, func(d direct) bool { return d.failures >= maxAttempts }))
@@ -222,7 +224,7 @@ func (a *Alertmanager) deliver(ctx context.Context, s *setup, all []direct) (del
 
 // routeAlarm returns the notifications of an alarm. Silences and mute times apply, but no inhibitors, since these may not resolve now.
 func (a *Alertmanager) routeAlarm(s *setup, alert *state.Alert) []direct {
-	b, now := newBoard(s, &a.patterns), time.Now()
+	b, now := newBoard(s, &a.patterns), a.opts.Clock.Now()
 	view, _ := a.client.View()
 	b.setSilences(view.Silences, now.UnixMilli())
 	it := b.newItem(alert.ID(), alert)

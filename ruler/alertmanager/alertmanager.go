@@ -87,7 +87,7 @@ func New(opts Options) *Alertmanager {
 
 // Attach connects the Alertmanager with its node, which must have locked its data directory. It starts nothing.
 func (a *Alertmanager) Attach(c Cluster) {
-	a.cluster, a.client = c, state.Client{State: c.State, Group: c.Peers}
+	a.cluster, a.client = c, state.Client{State: c.State, Group: c.Peers, Clock: a.opts.Clock}
 	a.handleRelays()
 	a.attached.Store(true)
 	a.save()

@@ -269,7 +269,7 @@ func (a *Alertmanager) look(f func(*board, *state.View) error) error {
 	a.shown.setSetup(a.setup.Load())
 	view, _ := a.client.View()
 	a.shown.setAlerts(alertsOf(&view, nil), func(*item) {})
-	a.shown.setSilences(view.Silences, time.Now().UnixMilli())
+	a.shown.setSilences(view.Silences, a.opts.Clock.Now().UnixMilli())
 	return f(a.shown.board, &view)
 }
 

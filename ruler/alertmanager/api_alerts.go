@@ -96,7 +96,7 @@ func (a *Alertmanager) eachShown(r *request, f alertFilter, each func(*Config, *
 		return r.err
 	}
 	return a.look(func(b *board, _ *state.View) error {
-		now := time.Now()
+		now := a.opts.Clock.Now()
 		for _, it := range b.visible(r) {
 			routes := f.routes(b.config, it)
 			if len(routes) == 0 && (f.receiver != nil || len(f.receiverLabels) > 0) || !matches(f.matchers, it.Labels) {
@@ -199,7 +199,7 @@ func (a *Alertmanager) getGroups(r *request) (any, error) {
 		route  *dispatch.Route
 		labels state.Hash
 	}
-	groups, withMuted, now := map[groupKey]*shownGroup{}, r.flag("muted"), time.Now()
+	groups, withMuted, now := map[groupKey]*shownGroup{}, r.flag("muted"), a.opts.Clock.Now()
 	err := a.eachShown(r, r.alertFilter(), func(c *Config, shown *shownAlert, routes []*dispatch.Route) error {
 		for _, route := range routes {
 			ls, inGroup := groupLabels(route, shown.Labels), *shown

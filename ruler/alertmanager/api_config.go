@@ -5,7 +5,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/prometheus/alertmanager/config"
 	"github.com/prometheus/alertmanager/dispatch"
@@ -131,7 +130,7 @@ func (a *Alertmanager) getRoutes(r *request) (any, error) {
 		shown := shownRoute{
 			Path: []string{}, Receiver: c.showReceiver(o.Receiver), GroupLabels: groupLabels(route, alert.Labels),
 			GroupWait: model.Duration(o.GroupWait), GroupInterval: model.Duration(o.GroupInterval), RepeatInterval: model.Duration(o.RepeatInterval),
-			MutedBy: append([]string{}, c.mutedBy(route, time.Now())...),
+			MutedBy: append([]string{}, c.mutedBy(route, a.opts.Clock.Now())...),
 		}
 		if !r.scoped() { // The matchers may name other teams.
 			shown.Path = append(shown.Path, pathTo(c.root, route)...)
@@ -168,7 +167,7 @@ func (a *Alertmanager) testReceiver(r *request) (any, error) {
 		return nil, failf(http.StatusNotFound, "there is no receiver %.100q", in.Receiver)
 	}
 	alert := &state.Alert{
-		Labels: model.LabelSet{model.AlertNameLabel: testAlert}, StartsAt: time.Now().UnixMilli(), GeneratorURL: s.config.templates.ExternalURL.String(),
+		Labels: model.LabelSet{model.AlertNameLabel: testAlert}, StartsAt: a.opts.Clock.Now().UnixMilli(), GeneratorURL: s.config.templates.ExternalURL.String(),
 		Annotations: model.LabelSet{"summary": "This is a test notification from Barograph. No action is needed."},
 	}
 	type result struct {
@@ -183,6 +182,6 @@ func (a *Alertmanager) testReceiver(r *request) (any, error) {
 			delivered = append(delivered, all[i])
 		}
 	}
-	a.sendAll(r.Context(), ends(delivered))
+	a.sendAll(r.Context(), a.ends(delivered))
 	return results, nil
 }

@@ -63,7 +63,7 @@ func (a *Alertmanager) postAlerts(r *request) (any, error) {
 			return nil, cmp.Or(p.commit(), failf(http.StatusRequestEntityTooLarge, "the request has more than %d alerts; the rest was ignored", maxPostAlerts))
 		}
 		_ = dec.Decode(&raw) // The text is valid.
-		alert, err := r.readAlert(raw, timeout)
+		alert, err := r.readAlert(raw, a.opts.Clock.Now().UnixMilli(), timeout)
 		if err != nil {
 			p.result.Add(state.Result{Refusal: state.Invalid, Err: fmt.Sprintf("alert %d: %.300v", count, err), Refused: 1})
 		} else if err := p.add(alert); err != nil {
@@ -77,7 +77,7 @@ func (a *Alertmanager) postAlerts(r *request) (any, error) {
 	return nil, invalidf("%d of %d alerts were refused, and the others stored: %s", p.result.Refused, count, p.result.Err)
 }
 
-func (r *request) readAlert(raw []byte, resolveTimeout time.Duration) (*state.Alert, error) {
+func (r *request) readAlert(raw []byte, now int64, resolveTimeout time.Duration) (*state.Alert, error) {
 	if len(raw) > maxAlertBytes {
 		return nil, fmt.Errorf("it has %d bytes; the limit is %d", len(raw), maxAlertBytes)
 	}
@@ -91,7 +91,6 @@ func (r *request) readAlert(raw []byte, resolveTimeout time.Duration) (*state.Al
 		return nil, err
 	}
 	maps.DeleteFunc(in.Labels, func(_ model.LabelName, value model.LabelValue) bool { return value == "" })
-	now := time.Now().UnixMilli()
 	a := &state.Alert{
 		Owner: r.user.Owner(), Labels: in.Labels, Annotations: in.Annotations, GeneratorURL: in.GeneratorURL,
 		StartsAt: int64(in.StartsAt), EndsAt: cmp.Or(int64(in.EndsAt), now+resolveTimeout.Milliseconds()),

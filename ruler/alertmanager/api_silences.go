@@ -122,7 +122,7 @@ func (a *Alertmanager) visibleSilences(r *request) (all map[string]*state.Silenc
 // getSilences lists silences in Alertmanager's order: active ones by their end, pending ones by their start, and then the last expired.
 // A filter selects those that have each of its matchers.
 func (a *Alertmanager) getSilences(r *request) (any, error) {
-	filter, now := r.matchers("filter"), time.Now().UnixMilli()
+	filter, now := r.matchers("filter"), a.opts.Clock.Now().UnixMilli()
 	wanted := map[string]bool{"active": r.flag("active"), "pending": r.flag("pending"), "expired": r.flag("expired")}
 	if r.err != nil {
 		return nil, r.err
@@ -162,7 +162,7 @@ func (a *Alertmanager) getSilence(r *request) (any, error) {
 	if s == nil {
 		return nil, failf(http.StatusNotFound, "silence not found")
 	}
-	return r.showSilence(s, time.Now().UnixMilli()), nil
+	return r.showSilence(s, a.opts.Clock.Now().UnixMilli()), nil
 }
 
 func (a *Alertmanager) postSilence(r *request) (any, error) {
@@ -214,7 +214,7 @@ func (a *Alertmanager) acknowledge(r *request) (any, error) {
 	if !r.seesID(&view, id) {
 		return nil, failf(http.StatusNotFound, "no firing alert has that ID")
 	}
-	s := state.Silence{Alert: id, EndsAt: time.Now().Add(acknowledgementLifetime).UnixMilli(), CreatedBy: in.CreatedBy, Comment: cmp.Or(in.Comment, "Acknowledged")}
+	s := state.Silence{Alert: id, EndsAt: a.opts.Clock.Now().Add(acknowledgementLifetime).UnixMilli(), CreatedBy: in.CreatedBy, Comment: cmp.Or(in.Comment, "Acknowledged")}
 	ls := cmp.Or(view.Own[id], view.Posted[id]).Labels
 	for _, name := range slices.Sorted(maps.Keys(ls)) {
 		s.Matchers = append(s.Matchers, series.KeptMatcher{Name: string(name), Value: string(ls[name])})
@@ -235,7 +235,7 @@ func (a *Alertmanager) setSilence(r *request, s state.Silence, replaces string) 
 	if err := a.checkPatternMemory(&s, replaces); err != nil {
 		return nil, err
 	}
-	began := time.Now().UnixMilli()
+	began := a.opts.Clock.Now().UnixMilli()
 	result, err := a.propose(r, state.Command{SetSilence: &state.SetSilence{Silence: s, Replaces: replaces}})
 	if err != nil {
 		return nil, err
@@ -253,7 +253,7 @@ func (a *Alertmanager) deleteSilence(r *request) (any, error) {
 	id := r.PathValue("id")
 	result, err := a.propose(r, state.Command{ExpireSilence: &state.SilenceRef{ID: id, Owner: r.user.Owner()}})
 	if err = cmp.Or(err, refusal(result)); err == nil {
-		a.await(r.Context(), id, func(s *state.Silence) bool { return s.EndsAt <= time.Now().UnixMilli() })
+		a.await(r.Context(), id, func(s *state.Silence) bool { return s.EndsAt <= a.opts.Clock.Now().UnixMilli() })
 	}
 	return nil, err
 }

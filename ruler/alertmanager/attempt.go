@@ -64,7 +64,7 @@ func (d *dispatcher) withdraw(at *attempt) {
 // finish records the outcome of an attempt.
 func (d *dispatcher) finish(at *attempt) {
 	d.withdraw(at)
-	o, now := at.outcome, time.Now()
+	o, now := at.outcome, d.opts.Clock.Now()
 	if errors.Is(o.err, errDeclined) { // That says nothing about the receiver.
 		d.scheduleRetries(at, now)
 		return

@@ -49,10 +49,10 @@ func (a *Alertmanager) noteBudget(cmd *state.Command, r state.Result) {
 // checkPatternMemory refuses a silence whose patterns fit into the state's budget, but not into a node as small as this one.
 func (a *Alertmanager) checkPatternMemory(s *state.Silence, replaces string) error {
 	limit, growth := int(a.opts.Memory/2), s.RegexBytes
-	if old := a.client.Silence(replaces); old != nil && old.EndsAt > time.Now().UnixMilli() {
+	if old := a.client.Silence(replaces); old != nil && old.EndsAt > a.opts.Clock.Now().UnixMilli() {
 		growth -= old.RegexBytes
 	}
-	if growth <= 0 || limit >= state.PatternBytes || a.client.PatternBytes(time.Now().UnixMilli())+growth <= limit {
+	if growth <= 0 || limit >= state.PatternBytes || a.client.PatternBytes(a.opts.Clock.Now().UnixMilli())+growth <= limit {
 		return nil
 	}
 	text := fmt.Sprintf("the regular expressions of all silences would exceed the limit of %d KiB, which is half of this node's memory", limit>>10)

@@ -73,10 +73,10 @@ func (a *Alertmanager) senderOf(d direct) placement.NodeID {
 }
 
 // ends returns the notifications that resolve delivered ones.
-func ends(delivered []direct) (all []direct) {
+func (a *Alertmanager) ends(delivered []direct) (all []direct) {
 	for _, d := range delivered {
 		m, alert := *d.message, *d.message.alerts[0]
-		alert.Resolved, alert.EndsAt = true, time.Now().UnixMilli()
+		alert.Resolved, alert.EndsAt = true, a.opts.Clock.Now().UnixMilli()
 		if m.alerts, m.reason = []*state.Alert{&alert}, notify.ReasonAllAlertsResolved; d.to.SendResolved() {
 			all = append(all, direct{config: d.config, to: d.to, message: &m})
 		}

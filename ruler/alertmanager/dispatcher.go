@@ -66,12 +66,12 @@ func (a *Alertmanager) dispatch(ctx context.Context, term uint64) error {
 	sending, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
 	if pair := a.cluster.Pair; pair != nil {
-		d.other = newOtherSite(pair)
+		d.other = newOtherSite(pair, a.opts.Clock)
 		sends.Go(func() { d.other.watch(sending) })
 	}
 
 	for confirmed := false; ctx.Err() == nil; {
-		began := time.Now()
+		began := a.opts.Clock.Now()
 		var due []*attempt
 		wake, stateChanged, ledgerChanged := began, (<-chan struct{})(nil), (<-chan struct{})(nil)
 		if confirmed {
@@ -96,10 +96,10 @@ func (a *Alertmanager) dispatch(ctx context.Context, term uint64) error {
 			})
 		}
 		if !confirmed {
-			d.inTouch = time.Now()
+			d.inTouch = a.opts.Clock.Now()
 		}
 		confirmed = err == nil
-		backoff.Sleep(ctx, roundInterval-time.Since(began))
+		backoff.Sleep(ctx, min(roundInterval-a.opts.Clock.Since(began), roundInterval))
 		if confirmed = confirmed && d.wait(ctx, wake, stateChanged, ledgerChanged); !confirmed {
 			d.collect()
 		}
@@ -110,7 +110,7 @@ func (a *Alertmanager) dispatch(ctx context.Context, term uint64) error {
 // wait returns when there may be something to do. It returns false if the process has been suspended.
 func (d *dispatcher) wait(ctx context.Context, wake time.Time, stateChanged, ledgerChanged <-chan struct{}) bool {
 	began := time.Now()
-	timer := time.NewTimer(min(time.Until(wake), heartbeatInterval))
+	timer := time.NewTimer(min(d.opts.Clock.Until(wake), heartbeatInterval))
 	defer timer.Stop()
 	select {
 	case at := <-d.finished:
@@ -199,7 +199,7 @@ func (d *dispatcher) handOver(ctx context.Context) error {
 	draining, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	for d.running > 0 && draining.Err() == nil {
-		d.wait(draining, time.Now().Add(heartbeatInterval), nil, nil)
+		d.wait(draining, d.opts.Clock.Now().Add(heartbeatInterval), nil, nil)
 		if err := d.commit(draining, false); errors.Is(err, errReplaced) {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/storage/scope"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Options of an Alertmanager. Only File and ExternalURL are required.
@@ -34,6 +35,9 @@ type Options struct {
 
 	Logger     *slog.Logger          // nil discards logs
 	Registerer prometheus.Registerer // nil leaves metrics unregistered
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 // dialTimeout lets another node try soon if a firewall drops the packets of this one.

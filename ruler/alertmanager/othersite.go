@@ -7,6 +7,7 @@ import (
 
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 const (
@@ -23,6 +24,7 @@ const (
 // otherSite is what a dispatcher knows about the other one of two active sites. Only watch runs in a goroutine of its own.
 type otherSite struct {
 	pair    Pair
+	clock   *wallclock.Clock
 	began   time.Time
 	latest  atomic.Pointer[siteLog]
 	changed chan struct{} // capacity 1: latest has changed
@@ -47,8 +49,8 @@ type siteLog struct {
 	tried, wasFirst bool
 }
 
-func newOtherSite(pair Pair) *otherSite {
-	o := &otherSite{pair: pair, began: time.Now(), changed: make(chan struct{}, 1), needsSilences: true}
+func newOtherSite(pair Pair, clock *wallclock.Clock) *otherSite {
+	o := &otherSite{pair: pair, clock: clock, began: clock.Now(), changed: make(chan struct{}, 1), needsSilences: true}
 	o.log = &siteLog{fetched: o.began}
 	o.latest.Store(o.log)
 	return o
@@ -65,14 +67,14 @@ func (o *otherSite) changes() <-chan struct{} {
 // watch fetches the log until ctx ends. Its errors are those of the link, which the site reports.
 func (o *otherSite) watch(ctx context.Context) {
 	for {
-		began, first := time.Now(), o.pair.NotifiesFirst()
+		began, first := o.clock.Now(), o.pair.NotifiesFirst()
 		next, wait := *o.latest.Load(), logRetryInterval
 
 		limited, cancel := context.WithTimeout(ctx, siteTimeout)
 		own, other, records, err := o.pair.Alerting(limited)
 		cancel()
 		if err == nil {
-			next, wait = decodeSiteLog(records), logInterval-time.Since(began)
+			next, wait = decodeSiteLog(records), min(logInterval-o.clock.Since(began), logInterval)
 			next.own, next.other, next.fetched = state.HashOf(nil, own), state.HashOf(nil, other), began
 		}
 

@@ -103,7 +103,7 @@ func (d *dispatcher) moveLanes(successors map[address]*integration) {
 			moved = append(moved, &entry)
 		}
 		if to.settings != l.to.settings && l.failures > 0 { // The edit may be the correction.
-			l.next = time.Now()
+			l.next = d.opts.Clock.Now()
 		}
 		l.to, lanes[l.key] = to, l
 	}

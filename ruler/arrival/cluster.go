@@ -8,6 +8,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/rpc"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 const (
@@ -22,14 +23,17 @@ type request struct {
 	To   int64 `json:"to"`
 }
 
-// Serve registers the method with which other nodes request the report of a log.
-func Serve(p peers.Peers, log *Log) {
+// Serve is ServeWithClock for the machine's clock.
+func Serve(p peers.Peers, log *Log) { ServeWithClock(p, log, nil) }
+
+// ServeWithClock registers the method with which other nodes request the report of a log.
+func ServeWithClock(p peers.Peers, log *Log, clock *wallclock.Clock) {
 	p.Handle(rpc.Method{Name: reportMethod, MaxMessage: 1 << 10}, rpc.Unary(func(_ context.Context, _ rpc.Identity, text []byte) ([]byte, error) {
 		var r request
 		if err := json.Unmarshal(text, &r); err != nil {
 			return nil, &rpc.Error{Code: rpc.Invalid, Text: err.Error()}
 		}
-		return json.Marshal(log.Report(time.Now().UnixMilli(), r.From, r.To))
+		return json.Marshal(log.Report(clock.Now().UnixMilli(), r.From, r.To))
 	}))
 }
 

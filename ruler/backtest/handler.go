@@ -103,7 +103,7 @@ func (h *Handler) serve(out *stream, req *http.Request) (outcome string, err err
 		return "", err
 	}
 	defer release()
-	p, err := newPlan(req.Context(), h.opts.Ruler, req.Form, time.Now())
+	p, err := newPlan(req.Context(), h.opts.Ruler, req.Form, h.opts.Clock.Now())
 	if err != nil {
 		return "", err
 	}

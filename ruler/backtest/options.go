@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 
 	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Query is a range query, or an instant query if Start equals End. Times are in milliseconds.
@@ -60,6 +61,9 @@ type Options struct {
 	Timeout time.Duration
 
 	Registerer prometheus.Registerer // nil leaves metrics unregistered
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 // EnsureDefaults replaces zero values.

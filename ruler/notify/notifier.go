@@ -76,7 +76,7 @@ func New(opts Options) (*Notifier, error) {
 // Send queues alerts for all Alertmanagers. It does not block.
 func (n *Notifier) Send(alerts []Alert) {
 	r := n.routes.Load()
-	now := time.Now()
+	now := n.opts.Clock.Now()
 	var all []*entry
 	for _, a := range alerts {
 		if a, ok := relabelled(a, r.external, r.relabel); ok {

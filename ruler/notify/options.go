@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barograph-db/barograph/cluster/discover"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Options of a Notifier.
@@ -32,6 +33,9 @@ type Options struct {
 	Logger *slog.Logger
 	// Registerer takes the metrics; nil leaves them unregistered.
 	Registerer prometheus.Registerer
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 const (

@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // sender sends the queued alerts to one Alertmanager.
 type sender struct {
 	url     string
 	batch   int
+	clock   *wallclock.Clock
 	metrics *senderMetrics
 	logger  *slog.Logger
 	target  atomic.Pointer[target]
@@ -34,7 +36,7 @@ type sender struct {
 func newSender(url string, opts *Options, m *senderMetrics) *sender {
 	s := &sender{
 		url: url, batch: opts.BatchSize, metrics: m, logger: opts.Logger.With("alertmanager", url),
-		wake: make(chan struct{}, 1),
+		clock: opts.Clock, wake: make(chan struct{}, 1),
 	}
 	s.mu.queue = newQueue(opts.QueueSize)
 	return s
@@ -149,7 +151,7 @@ func (s *sender) take() (batch []*entry) {
 	defer s.mu.Unlock()
 	s.changeLocked(func(q *queue) {
 		var expired int
-		batch, expired = q.take(s.batch, time.Now())
+		batch, expired = q.take(s.batch, s.clock.Now())
 		s.metrics.dropped[dropExpired].Add(float64(expired))
 	})
 	return batch

@@ -29,7 +29,7 @@ func (n *Node) newAlertmanager() {
 		return
 	}
 	n.alertmanager = alertmanager.New(alertmanager.Options{
-		File: n.cfg.AlertmanagerFile, ExternalURL: n.external, Grace: time.Duration(n.cfg.Rules.Grace), Dial: n.cfg.dial(),
+		File: n.cfg.AlertmanagerFile, ExternalURL: n.external, Grace: time.Duration(n.cfg.Rules.Grace), Dial: n.cfg.dial(), Clock: n.clock,
 		SavedFile: filepath.Join(n.cfg.Storage.Path, "alertmanager-config"), Memory: int64(n.memory), Logger: n.logger, Registerer: n.registry,
 	})
 	n.monitor.WatchAlertmanager(n.alertmanager.Status)
@@ -37,7 +37,7 @@ func (n *Node) newAlertmanager() {
 
 // alertingState returns the state of the built-in Alertmanager, which nodes without one replicate and back up, too.
 func (s *stack) alertingState() state.Client {
-	return state.Client{State: s.states.alerting, Group: s.peers}
+	return state.Client{State: s.states.alerting, Group: s.peers, Clock: s.clock}
 }
 
 // openAlertmanager adds API v2, and watches for alarms such as a missing leader, which would keep the node from joining.

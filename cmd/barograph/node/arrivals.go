@@ -13,21 +13,24 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ruler/arrival"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // arrivals records the samples that arrive at this node, for the rules of all nodes.
 type arrivals struct {
 	*arrival.Log
-	late prometheus.Histogram
+	clock *wallclock.Clock
+	late  prometheus.Histogram
 }
 
 // history is the age from which on a batch counts as imported history.
 const history = time.Hour
 
-func newArrivals(c config.RulesFlags, reg prometheus.Registerer) *arrivals {
+func newArrivals(c config.RulesFlags, clock *wallclock.Clock, reg prometheus.Registerer) *arrivals {
 	grace := time.Duration(c.Grace)
 	a := &arrivals{
-		Log: arrival.NewLog(time.Now().UnixMilli(), max(2*grace, grace+time.Minute), max(time.Duration(c.CatchUp), time.Hour)),
+		Log:   arrival.NewLog(clock.Now().UnixMilli(), max(2*grace, grace+time.Minute), max(time.Duration(c.CatchUp), time.Hour)),
+		clock: clock,
 		late: promauto.With(reg).NewHistogram(prometheus.HistogramOpts{
 			Name:    "barograph_ingest_sample_lateness_seconds",
 			Help:    "Delay between the newest timestamp of a batch from a sender and its arrival. Rules wait 8 s for samples. Batches older than an hour do not count.",
@@ -54,9 +57,9 @@ func (t outcomeRecorder) Append(ctx context.Context, b *ingest.Batch) (ingest.Re
 	r, err := t.next.Append(ctx, b)
 	switch {
 	case err == nil:
-		t.log.Took(time.Now().UnixMilli(), true)
+		t.log.Took(t.log.clock.Now().UnixMilli(), true)
 	case ctx.Err() == nil && ingest.AsError(err).Reason == ingest.StoreUnavailable:
-		t.log.Took(time.Now().UnixMilli(), false)
+		t.log.Took(t.log.clock.Now().UnixMilli(), false)
 	}
 	return r, err
 }
@@ -75,14 +78,14 @@ func (s arrivalRecorder) Append(ctx context.Context, b *ingest.Batch) (ingest.Re
 	if b.Samples() == 0 {
 		return s.next.Append(ctx, b)
 	}
-	now, newest := time.Now().UnixMilli(), b.Newest()
+	now, newest := s.log.clock.Now().UnixMilli(), b.Newest()
 	if late := time.Duration(now-newest) * time.Millisecond; late < history {
 		s.log.late.Observe(max(0, late.Seconds()))
 	}
 	s.log.Came(now, newest, timesOf(b))
 	r, err := s.next.Append(ctx, b)
 	if !isImport(ctx) && (err != nil || r.Written != ingest.Counts{}) {
-		ended := time.Now().UnixMilli()
+		ended := s.log.clock.Now().UnixMilli()
 		s.log.Follow(ended, err == nil, rangesBefore(b, ended-arrival.Delay.Milliseconds()))
 	}
 	return r, err

@@ -23,13 +23,14 @@ func (s *stack) openBackup(*scope) error {
 		return nil
 	}
 	opts := backup.Options{
+		Now: s.clock.Now, Clock: s.clock,
 		Peers: s.peers, State: s.states.backup, ClusterID: s.clusterID, Name: s.cfg.Name, Region: s.cfg.Cluster.Region,
 		Changes: s.changes, Store: s.feedStore(), Catalog: s.readCatalog,
 		Retention: s.feedRetention, Corrections: s.states.merge.Corrections,
 		KeptFrom: s.db.KeptFrom, Expired: s.states.retention.History, Slowdown: s.admission.Slowdown, Logger: s.logger, Registerer: s.registry,
 	}
 	if s.member != nil {
-		opts.Name, opts.Now = s.cfg.Cluster.Name, s.member.cluster.Now
+		opts.Name = s.cfg.Cluster.Name
 	}
 	s.backup = backup.New(opts)
 	s.monitor.WatchBackups(s.backup.LastError)

@@ -65,7 +65,7 @@ func (s *stack) openClock() {
 		return
 	}
 	own, started := &ownClock{}, time.Now()
-	own.check(started, 0)
+	own.check(s.clock.Now(), 0)
 	s.background = append(s.background, func(ctx context.Context) error {
 		tick := time.NewTicker(ownClockInterval)
 		defer tick.Stop()
@@ -74,12 +74,12 @@ func (s *stack) openClock() {
 			case <-ctx.Done():
 				return nil
 			case <-tick.C:
-				own.check(time.Now(), time.Since(started))
+				own.check(s.clock.Now(), time.Since(started))
 			}
 		}
 	})
-	s.limits.SetClock(&clocks{now: time.Now, ask: func(context.Context) (earliest, latest time.Time) {
-		return own.times(time.Now(), time.Since(started))
+	s.limits.SetClock(&clocks{now: s.clock.Now, ask: func(context.Context) (earliest, latest time.Time) {
+		return own.times(s.clock.Now(), time.Since(started))
 	}})
 }
 

@@ -119,7 +119,7 @@ func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common
 		Upgrade:    n.upgradeStatus,
 		Cached:     n.cachedVersion,
 		HasSamples: hasSamples(db),
-		Trust:      n.trust, Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Now: n.cfg.clock, Network: n.cfg.network,
+		Trust:      n.trust, Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Now: n.cfg.clock, Clock: n.clock, Network: n.cfg.network,
 		Logger: n.logger, Registerer: n.registry,
 	}); err != nil {
 		return nil, fmt.Errorf("--cluster.name=%s: %w", c.Name, err)
@@ -199,7 +199,8 @@ func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common
 // newTracker creates the tracker of this node's gaps. made is true if the node has just got its ID.
 func (r *member) newTracker(made bool) (err error) {
 	r.lacking, err = gaps.New(gaps.Options{
-		Self: r.cluster.Self(), Placement: r.cluster.Placement, Fenced: r.cluster.Fenced,
+		Clock: r.node.clock,
+		Self:  r.cluster.Self(), Placement: r.cluster.Placement, Fenced: r.cluster.Fenced,
 		Heartbeats: func() []gaps.Heartbeat {
 			heard := r.beats.Received()
 			all := make([]gaps.Heartbeat, len(heard))
@@ -225,7 +226,7 @@ func (r *member) beginOutbox(made bool) error {
 	if p := r.cluster.Placement(); p != nil && !made {
 		all = append(p.Peers(r.cluster.Self()), r.cluster.Self())
 	}
-	latest := time.Now().Add(time.Duration(r.node.options.Limits.FutureTolerance))
+	latest := r.node.clock.Now().Add(time.Duration(r.node.options.Limits.FutureTolerance))
 	return r.outbox.Begin(all, math.MinInt64, latest.UnixMilli())
 }
 

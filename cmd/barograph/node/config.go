@@ -30,7 +30,7 @@ type Config struct {
 	disk    vfs.FS
 	segment int64            // bytes of a WAL segment; 0 is the default of the storage
 	network cluster.Network  // nil is the machine's
-	clock   func() time.Time // the time that the node reports to others and checks samples against; nil is the machine's
+	clock   func() time.Time // the wall clock; nil is the machine's
 	// backupDisk has the directory of backups, which all nodes share; nil is the machine's.
 	backupDisk vfs.FS
 	// protocol is the highest protocol version that the node announces; 0 is that of this program.

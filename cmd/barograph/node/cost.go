@@ -19,14 +19,6 @@ import (
 	"github.com/barograph-db/barograph/ruler"
 )
 
-// now returns the cluster's time.
-func (s *stack) now() time.Time {
-	if s.member != nil {
-		return s.member.cluster.Now()
-	}
-	return time.Now()
-}
-
 // relabelReceived keeps the Writer's rules those of the configuration.
 func (s *stack) relabelReceived(w *ingest.Writer) {
 	var inForce []*relabel.Config
@@ -42,7 +34,7 @@ func (s *stack) relabelReceived(w *ingest.Writer) {
 
 // openUsage returns the counter of what queries read.
 func (s *stack) openUsage() *usage.Counter {
-	c := usage.NewCounter(usage.Options{Peers: s.peers, State: s.states.usage, Now: s.now, Logger: s.logger, Registerer: s.registry})
+	c := usage.NewCounter(usage.Options{Peers: s.peers, State: s.states.usage, Now: s.clock.Now, Logger: s.logger, Registerer: s.registry})
 	if !s.isStandby { // It begins to count when it is promoted.
 		s.background = append(s.background, c.Run)
 	}
@@ -63,7 +55,7 @@ func (s *stack) reportUsage(c *usage.Counter) func(context.Context, time.Duratio
 // openRetention builds retention by selector.
 func (s *stack) openRetention(*scope) error {
 	opts := retention.Options{
-		Peers: s.peers, State: s.states.retention, Store: s.db, General: s.retention.Longest, Now: s.now, Logger: s.logger,
+		Peers: s.peers, State: s.states.retention, Store: s.db, General: s.retention.Longest, Now: s.clock.Now, Logger: s.logger,
 		ParseSelector: s.engine.ParseSelector,
 	}
 	if m := s.member; m != nil {

@@ -15,7 +15,8 @@ import (
 func (r *member) newDeleter(list *deletions.State) (err error) {
 	c := r.cluster
 	r.deleter, err = deletions.New(deletions.Options{
-		Self: c.Self(), State: list, Propose: c.Propose, Placement: c.Placement, Changed: c.Changed, Alive: c.Alive, Leader: c.Leader,
+		Clock: r.node.clock,
+		Self:  c.Self(), State: list, Propose: c.Propose, Placement: c.Placement, Changed: c.Changed, Alive: c.Alive, Leader: c.Leader,
 		Published: c.Deleted, Publish: c.PublishDeleted,
 		Done: r.db.Deleted, Delete: r.delete, Drop: r.dropUndeleted,
 		Cleanups:    &deletions.Cleanups{Run: r.db.CleanTombstones, Publish: c.PublishCleaned, Published: c.Cleaned},

@@ -15,7 +15,7 @@ func (r *member) openHorizon() {
 	r.horizon = horizon.Open(horizon.Options{
 		Peers: r.cluster, Oldest: r.db.OldestRetained, Retention: n.retention.Longest,
 		SizeLimited: n.retention.MaxBytes() > 0, JustUpgraded: n.afterUnmarkedRelease,
-		Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Logger: n.logger,
+		Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Clock: n.clock, Logger: n.logger,
 	})
 	r.cluster.OnRemoval(r.horizon.Removed)
 }

@@ -19,7 +19,8 @@ import (
 func (r *member) newMover(engine *querier.Engine) (err error) {
 	c := r.cluster
 	r.mover, err = move.New(move.Options{
-		Self: c.Self(), Placement: c.Placement, Changed: c.Changed, Fenced: c.Fenced, Gaps: r.ownGaps, Filled: c.Filled,
+		Clock: r.node.clock,
+		Self:  c.Self(), Placement: c.Placement, Changed: c.Changed, Fenced: c.Fenced, Gaps: r.ownGaps, Filled: c.Filled,
 		Copy: r.copyShards, Extents: engine.Shards().Extents,
 		MaySavePosition: func() bool { return c.AllSupport(protocol.ResumableMoves) },
 		Report: func(p move.Progress) {

@@ -38,6 +38,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/alertmanager"
 	"github.com/barograph-db/barograph/ruler/notify"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Node is one running process with one data directory.
@@ -45,6 +46,7 @@ type Node struct {
 	cfg           Config
 	options       config.Barograph // the settings at the start, with the flags applied
 	logger        *slog.Logger
+	clock         *wallclock.Clock // has the cluster's time
 	registry      prometheus.Registerer
 	gatherer      prometheus.Gatherer
 	monitor       *problems.Monitor
@@ -130,18 +132,19 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	}
 	reg := problems.NewRegistry(all)
 	discovery := discover.NewMetrics(reg)
-	alerts := notify.Options{UserAgent: "Barograph/" + version.Version, Dial: cfg.dial(), Discovery: discovery, Logger: cfg.Logger, Registerer: reg}
+	clock := wallclock.New(cfg.clock)
+	alerts := notify.Options{Clock: clock, UserAgent: "Barograph/" + version.Version, Dial: cfg.dial(), Discovery: discovery, Logger: cfg.Logger, Registerer: reg}
 	notifier, err := notify.New(alerts)
 	if err != nil {
 		return nil, err
 	}
 	n := &Node{
 		cfg: cfg, logger: cfg.Logger, registry: reg, gatherer: all, started: time.Now().UTC(), memory: config.ProcessMemory(), notifier: notifier,
-		discovery: discovery, damages: make(chan storage.DamageInfo, maxDamages),
+		clock: clock, discovery: discovery, damages: make(chan storage.DamageInfo, maxDamages),
 	}
 	n.disk = fitness.NewDisk(cfg.disk, n.sendAlarms)
 	n.cfg.disk = n.disk
-	n.retention = general.New(general.Options{FS: n.disk, Dir: cfg.Storage.Path, Cluster: cfg.Cluster.Name, Logger: n.logger})
+	n.retention = general.New(general.Options{FS: n.disk, Dir: cfg.Storage.Path, Cluster: cfg.Cluster.Name, Clock: clock, Logger: n.logger})
 	n.scopes = access.LoadScopes(n.disk, cfg.Storage.Path)
 	file, alerting, err := n.loadFile()
 	if err != nil {
@@ -187,7 +190,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	n.monitor = problems.NewMonitor(problems.Options{
 		Flags: &n.cfg.Flags, FS: cfg.disk, Registry: reg, ExternalURL: n.external.String(), Retention: n.retention.Status, Memory: n.memory,
 		Started: n.started, File: n.file.Load, Standby: n.standbyStatus, TargetFileErrors: discovery.FileErrors, CheckAlertmanagers: notifier.Check, Logger: n.logger,
-		Upgrade: n.upgradeStatus,
+		Upgrade: n.upgradeStatus, Clock: clock,
 	})
 	n.monitor.WatchQueryLog(n.queryLog.Err)
 	n.newFitness()

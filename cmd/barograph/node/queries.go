@@ -27,7 +27,7 @@ func (s *stack) openQueryPath(c *scope) (err error) {
 	opts.ActiveQueries = filepath.Join(s.cfg.Storage.Path, "active-queries")
 	counter := s.openUsage()
 	opts.OnQuery, opts.OnRead, opts.ExpiryStamp = s.logQuery, counter.Record, s.expiryStamp
-	opts.Logger, opts.Registerer = s.logger, s.registry
+	opts.Clock, opts.Logger, opts.Registerer = s.clock, s.logger, s.registry
 	if s.isActive {
 		opts.Unfilled = func() []series.Span { return s.site.Load().Unfilled() }
 	}
@@ -84,6 +84,7 @@ func (s *stack) apiOptions() api.Options {
 		Running:        running.Running,
 		Regions:        s.openRegions(),
 		LookbackDelta:  time.Duration(s.options.Query.LookbackDelta),
+		Clock:          s.clock,
 		Logger:         s.logger,
 		Registerer:     s.registry,
 	}

@@ -45,10 +45,7 @@ func (s *stack) senderOptions() sender.Options {
 		},
 		Metadata: engine.Metadata, Retention: s.retention.Raw, Client: client.Options{ClusterID: s.clusterID},
 		KeptFrom: func(now time.Time) int64 { return max(s.db.KeptFrom(now), s.db.Expiry().Latest()) },
-		FS:       s.cfg.disk, Dir: s.cfg.Storage.Path, Logger: s.logger, Registerer: s.registry,
-	}
-	if s.member != nil {
-		opts.Now = s.member.cluster.Now
+		FS:       s.cfg.disk, Dir: s.cfg.Storage.Path, Now: s.clock.Now, Logger: s.logger, Registerer: s.registry,
 	}
 	if network := s.cfg.network; network != nil {
 		opts.Client.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Dial(ctx, addr) }
@@ -72,7 +69,7 @@ func (s *stack) senderPromotion() *sender.Promotion {
 	return &sender.Promotion{
 		At: role.Promoted, Active: s.isActive,
 		Newest: func(ctx context.Context) (int64, error) {
-			newest, ok, err := s.engine.Shards().Newest(ctx, time.Now().Add(-s.retention.Raw()).UnixMilli(), role.Until)
+			newest, ok, err := s.engine.Shards().Newest(ctx, s.clock.Now().Add(-s.retention.Raw()).UnixMilli(), role.Until)
 			if !ok {
 				newest = role.Until
 			}

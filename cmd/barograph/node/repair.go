@@ -29,7 +29,8 @@ const (
 func (r *member) newRepairer(made bool) (err error) {
 	c := r.cluster
 	if r.repairer, err = repair.New(repair.Options{
-		Self: c.Self(), Placement: c.Placement, Changed: c.Changed, Alive: c.Alive, Reporters: r.reporters,
+		Clock: r.node.clock,
+		Self:  c.Self(), Placement: c.Placement, Changed: c.Changed, Alive: c.Alive, Reporters: r.reporters,
 		KeptFrom: r.db.KeptFrom, Downsampling: r.db.Folding, ActiveSeries: r.db.Active,
 		Extents: r.db.Extents, MergedBefore: r.db.MergedBefore, SharesChecks: func() bool { return c.AllSupport(protocol.SharedRepair) },
 		Digests: func(ctx context.Context, q repair.DigestRequest) ([]series.Digest, error) {

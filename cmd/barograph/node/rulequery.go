@@ -20,6 +20,7 @@ import (
 	"github.com/barograph-db/barograph/storage/frame"
 	userscope "github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // instantEngine evaluates instant queries, over this cluster or over all regions.
@@ -82,9 +83,9 @@ func ruleLast(engine *querier.Engine) func(context.Context, labels.Labels, int64
 const labelHorizon = time.Hour
 
 // ruleHasLabel returns the function with which the ruler finds out whether stored series have a label.
-func ruleHasLabel(engine *querier.Engine) func(ctx context.Context, metric, label string) (bool, error) {
+func ruleHasLabel(engine *querier.Engine, clock *wallclock.Clock) func(ctx context.Context, metric, label string) (bool, error) {
 	return func(ctx context.Context, metric, label string) (bool, error) {
-		now := time.Now()
+		now := clock.Now()
 		q, err := engine.Queryable().Querier(now.Add(-labelHorizon).UnixMilli(), now.UnixMilli())
 		if err != nil {
 			return false, err

@@ -46,12 +46,12 @@ func (s *stack) openRules(*scope) (err error) {
 		User:  func(owner string) (*userscope.User, bool) { return s.file.Load().Users().RuleOwner(owner) },
 		Query: s.settledRuleQuery(s.engine), Last: ruleLast(s.engine), Account: ruleAccounts(s.engine), Uploaded: audit.NameGroup,
 		Memory: ruleMemories(s.engine), Templates: alert.TemplateLimits{Regex: s.engine.RegexLimits()},
-		QueryGlobal: s.globalRuleQuery, HasLabel: ruleHasLabel(s.engine), MaxRecordedBytes: s.engine.MaxBytes(),
+		QueryGlobal: s.globalRuleQuery, HasLabel: ruleHasLabel(s.engine, s.clock), MaxRecordedBytes: s.engine.MaxBytes(),
 		Append: newRuleAppender(s.appender).append, Notify: s.notify, Log: s.arrivals.Log,
 		ExternalURL: s.external, Resend: time.Duration(c.ResendDelay), CatchUp: time.Duration(c.CatchUp),
 		Grace: time.Duration(c.Grace), GraceIsLimit: c.GraceGiven,
 		Concurrency: c.MaxConcurrentEvals, Timeout: time.Duration(s.options.Query.Timeout),
-		Takeover: s.takeover(), Logger: s.logger, Registerer: s.registry,
+		Takeover: s.takeover(), Clock: s.clock, Logger: s.logger, Registerer: s.registry,
 	}
 	if s.isActive {
 		opts.OtherSite = func() ruler.OtherSite { return ruler.OtherSite(s.site.Load().Coverage()) }
@@ -61,7 +61,7 @@ func (s *stack) openRules(*scope) (err error) {
 			return err
 		}
 	}
-	arrival.Serve(s.peers, s.arrivals.Log)
+	arrival.ServeWithClock(s.peers, s.arrivals.Log, s.clock)
 	if r.Ruler, err = ruler.New(opts, s.file.Load().RuleSettings()); err != nil {
 		return err
 	}

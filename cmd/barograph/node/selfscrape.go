@@ -80,7 +80,7 @@ func (s *selfScraper) stamp(ctx context.Context, now time.Time) (time.Time, erro
 // scrape gathers the metrics once, and appends them with the timestamp now, together with up and scrape_*. Series that
 // have disappeared since the last scrape get a stale marker.
 func (s *selfScraper) scrape(ctx context.Context, now time.Time) error {
-	begun := now
+	begun := time.Now()
 	now, err := s.stamp(ctx, now)
 	if err != nil {
 		return err
@@ -141,7 +141,7 @@ func (n *Node) selfScrapeLoop(ctx context.Context, s *selfScraper) {
 }
 
 func (n *Node) selfScrape(ctx context.Context, s *selfScraper) {
-	err := s.scrape(ctx, time.Now())
+	err := s.scrape(ctx, n.clock.Now())
 	if ctx.Err() != nil {
 		return
 	}

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/ingest/catalog"
@@ -32,7 +31,7 @@ func (s *stack) describeSnapshot() *catalog.Snapshot {
 	p, self := s.peers.Placement(), s.peers.Self()
 	about := &catalog.Snapshot{
 		ClusterID: s.clusterID(), ClusterName: s.cfg.Cluster.Name, NodeID: self.String(), NodeName: s.cfg.Name,
-		Time: time.Now().UTC(), ShardCount: len(p.Shards), Shards: catalog.Shards{},
+		Time: s.clock.Now().UTC(), ShardCount: len(p.Shards), Shards: catalog.Shards{},
 	}
 	for shard := range p.Shards {
 		if p.HoldsComplete(series.Shard(shard), self) {

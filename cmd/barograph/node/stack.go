@@ -168,6 +168,7 @@ func (n *Node) storageOptions() storage.Options {
 		FS:               n.cfg.disk,
 		Registerer:       n.registry,
 		Events:           n.storageEvents(),
+		Clock:            n.clock,
 		WALSync:          mode,
 		WALSegmentBytes:  n.cfg.segment,
 		Retention:        time.Duration(config.UnlimitedRetention), // until the Keeper has seen the data
@@ -189,6 +190,7 @@ func (s *stack) openPeers(c *scope) error {
 		return err
 	}
 	s.states = newStates()
+	s.states.merge.Clock = s.clock
 	if s.cfg.seedStates != nil {
 		s.cfg.seedStates(s.states)
 	}

@@ -36,6 +36,7 @@ func (s *stack) openReplication(*scope) error {
 		}
 	}
 	s.replication = standby.NewCluster(s.peers, s.states.standby, local)
+	s.replication.Clock = s.clock
 	s.routes = append(s.routes, s.replicationRoute())
 	if s.follows {
 		s.standby.Store(s.states.standby)
@@ -49,8 +50,9 @@ func (s *stack) replicationRoute() route {
 	pattern := "POST " + source.Path
 	engine := s.engine
 	s.changes = &feed.Reporter{
+		Clock:   s.clock,
 		Changed: engine.Shards().ChangedSince, Deletions: s.states.deletions, Logger: s.logger,
-		First: func(ctx context.Context) int64 { return firstSample(ctx, engine, s.retention.Longest()) },
+		First: func(ctx context.Context) int64 { return firstSample(ctx, engine, s.clock.Now(), s.retention.Longest()) },
 	}
 	changes := source.New(source.Options{
 		Region: s.cfg.RegionName(), Reporter: s.changes, Metadata: engine.Metadata,
@@ -98,6 +100,7 @@ func (p *poller) Poll(shards *series.ShardSet, mint, maxt int64, known func(seri
 // followerOptions returns those that are known before the node has joined its cluster.
 func (s *stack) followerOptions() standby.Options {
 	opts := standby.Options{
+		Clock:  s.clock,
 		Region: s.cfg.RegionName(), Appender: s.appender, Delete: func(ctx context.Context, d *feed.Deletion) error { return s.erase(ctx, d.Mint, d.Maxt, d.Matchers...) },
 		Store: s.feedStore(), Logger: s.logger, Registerer: s.registry,
 		Name: cmp.Or(s.cfg.Cluster.Name, s.cfg.Name), Groups: s.knownGroups,
@@ -167,7 +170,7 @@ type eraser func(ctx context.Context, mint, maxt int64, ms ...*labels.Matcher) e
 
 // deleteSeries deletes samples, and has the standbys of this region do the same.
 func (s *stack) deleteSeries(ctx context.Context, mint, maxt int64, ms ...*labels.Matcher) error {
-	began := time.Now() // A backup that is written during the deletion may already lack the samples.
+	began := s.clock.Now() // A backup that is written during the deletion may already lack the samples.
 	if err := s.erase(ctx, mint, maxt, ms...); err != nil {
 		return err
 	}
@@ -177,7 +180,7 @@ func (s *stack) deleteSeries(ctx context.Context, mint, maxt int64, ms ...*label
 // replicateDeletion repeats a deletion of the primary. If this site has backups from its own time as the primary, it records the
 // deletion, since they would otherwise keep the samples as lost ones.
 func (s *stack) replicateDeletion(ctx context.Context, d *feed.Deletion) error {
-	began := time.Now()
+	began := s.clock.Now()
 	if err := s.erase(ctx, d.Mint, d.Maxt, d.Matchers...); err != nil {
 		return err
 	}
@@ -188,9 +191,9 @@ func (s *stack) replicateDeletion(ctx context.Context, d *feed.Deletion) error {
 }
 
 // firstSample returns a time before which there are no samples, to the day.
-func firstSample(ctx context.Context, e *querier.Engine, longest time.Duration) int64 {
+func firstSample(ctx context.Context, e *querier.Engine, now time.Time, longest time.Duration) int64 {
 	const day = 24 * time.Hour
-	now, whole := time.Now(), e.Whole()
+	whole := e.Whole()
 	var failed error
 	days := sort.Search(int(longest/day)+1, func(n int) bool { // How many days back is there nothing more?
 		set, err := whole.Select(ctx, series.Selector{Mint: math.MinInt64, Maxt: now.Add(-time.Duration(n) * day).UnixMilli(), SkipChunks: true, Limit: 1})

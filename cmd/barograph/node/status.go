@@ -8,7 +8,6 @@ import (
 	gometrics "runtime/metrics"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/prometheus/common/version"
 
@@ -67,7 +66,7 @@ func (n *Node) runtimeInfo() (api.RuntimeInfo, error) {
 		StartTime:           n.started,
 		CWD:                 cwd,
 		Hostname:            host,
-		ServerTime:          time.Now().UTC(),
+		ServerTime:          n.clock.Now().UTC(),
 		ReloadConfigSuccess: !n.monitor.ReloadFailed(),
 		LastConfigTime:      *n.loaded.Load(),
 		CorruptionCount:     n.corruptions.Load(),

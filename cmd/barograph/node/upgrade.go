@@ -78,7 +78,7 @@ func (s *stack) runFinalizer(c *scope) error {
 	opts := upgrade.Options{
 		Cluster: versioned, Name: s.cfg.Cluster.Name, Manual: s.cfg.Cluster.Finalize == config.FinalizeManually,
 		Protocol: s.cfg.release(), RollbackSteps: func() []string { return s.rollbackSteps(versioned.Version()) },
-		Dir: s.cfg.Storage.Path, FS: s.cfg.disk, Cached: s.cachedVersion, Tenure: s.tenure, Logger: s.logger,
+		Dir: s.cfg.Storage.Path, FS: s.cfg.disk, Cached: s.cachedVersion, Tenure: s.tenure, Clock: s.clock, Logger: s.logger,
 	}
 	if s.member != nil {
 		opts.Nodes = s.member.cluster.Releases

@@ -25,7 +25,7 @@ const maxRegionClockSkew = time.Hour
 func (s *stack) openWritePath(*scope) error {
 	opts := ingest.Options{
 		MaxFuture:          time.Duration(s.options.Limits.FutureTolerance),
-		Now:                time.Now,
+		Now:                s.clock.Now,
 		Retention:          s.retention.Longest,
 		OutOfOrderWindow:   time.Duration(s.cfg.Storage.OutOfOrderWindow),
 		StartTimestampZero: s.cfg.Feature("created-timestamp-zero-ingestion"),
@@ -41,7 +41,7 @@ func (s *stack) openWritePath(*scope) error {
 	var store ingest.Store = unbatched{s.db, gather.New(s.storeOf(s.db), gather.Options{Delayed: s.admission.Observe})}
 	if m := s.member; m != nil {
 		room := opts.LabelRoom
-		store, opts.Forwarder, opts.Now = m.router, m.forwarder, m.cluster.Now
+		store, opts.Forwarder = m.router, m.forwarder
 		opts.LabelRoom = func() int64 { return room() - m.router.LabelBytes() }
 	}
 	s.openClock()
@@ -60,10 +60,10 @@ func (s *stack) openWritePath(*scope) error {
 		s.member.writer = writer
 	}
 	s.relabelReceived(writer)
-	s.arrivals = newArrivals(s.cfg.Rules, s.registry)
+	s.arrivals = newArrivals(s.cfg.Rules, s.clock, s.registry)
 	s.meter = overview.NewMeter()
 	s.appender = s.meter.Over(s.arrivals.over(s.limits.Over(writer)))
-	admitted := admission.Appender{Gate: s.admission, Next: s.appender, Hear: writer.Hear, Exempt: dedup.Replayed}
+	admitted := admission.Appender{Gate: s.admission, Next: s.appender, Hear: writer.Hear, Exempt: dedup.Replayed, Clock: s.clock}
 	s.clients = ingest.Received(s.limits.Throttle(s.arrivals.outside(admitted)))
 	s.intake = intake.New(s.limits, s.registry)
 	s.routes = append(s.routes, s.writeRoutes(s.intake, s.clients, &s.writes)...)
@@ -123,6 +123,7 @@ func (s *stack) openElections() (ingest.Elector, error) {
 		opts.Propose = file.Propose
 		s.background = append(s.background, file.Run)
 	}
+	opts.Clock = s.clock
 	e, err := dedup.New(table, opts)
 	if err != nil {
 		return nil, err

@@ -49,7 +49,7 @@ func (c *checker) check(now time.Time) {
 	if !slices.EqualFunc(own, before, func(a, b cluster.HealthCondition) bool { return a.ID == b.ID }) { // Texts may contain numbers that change all the time.
 		signal(c.conditionsChanged)
 	}
-	list := c.steady.Look(now, List(c.known(now, own)))
+	list := c.steady.Look(now, List(c.known(c.opts.Clock.Now(), own)))
 	mute(list, c.opts.File().Barograph.Problems.Mute)
 	c.list.Store(&list)
 	if c.Phase() == Serving { // The first self-scrape comes just before, and must not store what the node was waiting for.

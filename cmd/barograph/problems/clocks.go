@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/common/model"
+
 	"github.com/barograph-db/barograph/cluster"
 )
 
@@ -12,6 +14,18 @@ import (
 const clocksDiffer = time.Second
 
 const setClock = "timedatectl set-ntp true"
+
+// clockJumped is the condition of a forward jump that no other node has confirmed. Count: the minutes until it is believed.
+const clockJumped = "clock-jumped"
+
+func describeClockJumped(_ *list, n *cluster.NodeStatus, s Condition) Problem {
+	return Problem{
+		Text: fmt.Sprintf("The clock of %s has jumped ahead by more than an hour. In %s, the node begins to delete and downsample samples by the new date.",
+			n.Name, model.Duration(time.Duration(s.Count)*time.Minute)),
+		Mend:    "If the date is right, as after the machine was suspended, do nothing. Otherwise run this on the node's machine:",
+		Command: setClock,
+	}
+}
 
 // clocks adds nodes with a wrong clock, or clocks that differ.
 func (l *list) clocks() {

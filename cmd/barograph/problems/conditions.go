@@ -130,6 +130,7 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	retentionRecorded:     describeRetentionRecorded,
 	retentionShortened:    describeRetentionShortened,
 	retentionInvalid:      describeRetentionInvalid,
+	clockJumped:           describeClockJumped,
 	settingsUnrecorded:    describeSettingsUnrecorded,
 	scopeRecorded:         describeScopeRecorded,
 	relabelDropsUsed:      describeRelabelDropsUsed,

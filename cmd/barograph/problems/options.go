@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/share"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Options of a Monitor. All are required.
@@ -46,6 +47,9 @@ type Options struct {
 	CheckAlertmanagers func(context.Context) []string
 
 	Logger *slog.Logger
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 // Member has the parts of a cluster node that a Monitor reads.

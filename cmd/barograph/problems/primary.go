@@ -46,7 +46,7 @@ func (m *Monitor) PageOutside(ctx context.Context, send func([]notify.Alert)) er
 			continue
 		}
 		for _, alarm := range m.siteAlarms() {
-			now := time.Now()
+			now := m.opts.Clock.Now()
 			send([]notify.Alert{{
 				Labels:      labels.FromStrings(labels.AlertName, alarm.Alert, "severity", "critical", "id", alarm.ID),
 				Annotations: labels.FromStrings("summary", alarm.Text, "description", alarm.Advice),

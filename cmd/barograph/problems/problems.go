@@ -144,6 +144,7 @@ var kinds = []kind{
 	{accessWithoutTLS, Critical, 0, 0},
 	{"clock-wrong", Critical, 0, soon},
 	{"clocks-differ", Warning, soon, soon},
+	{clockJumped, Warning, 0, 0},
 	{"node-silent", Warning, soon, soon},
 	{"node-stopped", Warning, 0, 0},
 	{"node-outside", Warning, later, 0},

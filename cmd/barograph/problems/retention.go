@@ -43,6 +43,9 @@ func retentionConditions(s general.Status) (all []cluster.HealthCondition) {
 	if s.AfterRestart != (config.Retention{}) {
 		add(retentionNeedsRestart, s.AfterRestart.String(), 0)
 	}
+	if s.ClockProbation > 0 {
+		all = append(all, cluster.HealthCondition{ID: clockJumped, Count: max(int64(s.ClockProbation.Minutes()), 1)})
+	}
 
 	if s.Malformed != "" {
 		add(retentionInvalid, s.Malformed, 0)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 const (
@@ -22,9 +23,9 @@ type record struct {
 	Serial  uint64         `json:"serial"`
 	History expiry.History `json:"history,omitempty"`
 	// Announced is the number of the last policy that has its entry in the list of deletions.
-	Announced uint64   `json:"announced,omitempty"`
-	Pending   *pending `json:"pending,omitempty"`
-	Clock     clock    `json:"clock,omitzero"`
+	Announced uint64          `json:"announced,omitempty"`
+	Pending   *pending        `json:"pending,omitempty"`
+	Clock     wallclock.Bound `json:"clock,omitzero"`
 }
 
 // pending are rules that wait because they shorten the retention.
@@ -35,25 +36,6 @@ type pending struct {
 	Waited  time.Duration `json:"waited,omitempty"`
 	// Effects is nil until the leader has found out what will expire.
 	Effects []Effect `json:"effects,omitempty"`
-}
-
-// clock derives a time that has certainly been reached from a system clock that may be ahead. Times are in milliseconds.
-//
-// Reached and Claimed advance with the monotonic clock, and never pass the system clock. After Delay, Claimed counts as reached,
-// and the system clock makes a new claim. So Reached catches up within two days of an outage, and a clock that is ahead for less
-// than a day has no effect.
-type clock struct {
-	Reached int64         `json:"reached"`
-	Claimed int64         `json:"claimed"`
-	Age     time.Duration `json:"age"` // of the claim
-}
-
-func (c clock) advance(now int64, elapsed time.Duration) clock {
-	c = clock{min(now, c.Reached+elapsed.Milliseconds()), min(now, c.Claimed+elapsed.Milliseconds()), c.Age + elapsed}
-	if c.Age >= Delay {
-		return clock{Reached: c.Claimed, Claimed: now}
-	}
-	return c
 }
 
 // survey says which rules the nodes have, compared with this one.
@@ -77,8 +59,8 @@ type situation struct {
 // next returns the record that follows in a situation, which may be the same.
 func (r record) next(s situation) record {
 	current := r.History.Current()
-	if s.elapsed > 0 && r.Clock != (clock{}) {
-		r.Clock = r.Clock.advance(s.now, s.elapsed)
+	if s.elapsed > 0 && !r.Clock.IsZero() {
+		r.Clock = r.Clock.Advance(s.now, s.elapsed)
 	}
 	agreed := false
 	switch {
@@ -104,9 +86,9 @@ func (r record) next(s situation) record {
 	}
 	switch {
 	case r.Pending == nil && len(r.History.Current().Rules) == 0:
-		r.Clock = clock{}
-	case r.Clock == clock{}:
-		r.Clock = clock{Claimed: s.now}
+		r.Clock = wallclock.Bound{}
+	case r.Clock.IsZero():
+		r.Clock = wallclock.Bound{Claimed: s.now}
 	}
 	return r
 }
@@ -136,6 +118,6 @@ func enforce(h expiry.History, s situation, today int64) expiry.History {
 func (r record) confirmed(s situation) record {
 	p := *r.Pending
 	p.Waited = Delay
-	r.Pending, r.Clock = &p, clock{Reached: s.now, Claimed: s.now}
+	r.Pending, r.Clock = &p, wallclock.Bound{Reached: s.now, Claimed: s.now}
 	return r.next(s)
 }

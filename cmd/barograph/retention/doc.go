@@ -13,7 +13,7 @@
 // # Time
 //
 // Only the leader's monotonic clock measures how long something has lasted. It commits the sum every few minutes, so a restart or
-// a new leader makes a wait longer, never shorter. The date is believed only when the clock has kept to it for Delay: see clock.
+// a new leader makes a wait longer, never shorter. The date is believed only when the clock has kept to it for a day: see wallclock.Bound.
 //
 // # Nodes that are behind
 //

@@ -1,11 +1,15 @@
 package backup
 
-import "time"
+import (
+	"time"
+
+	"github.com/barograph-db/barograph/storage/wallclock"
+)
 
 const (
 	// clockSettles is how long the clock must run without a jump before it decides that anything has expired. A machine that
 	// starts with a wrong clock corrects it within minutes, and would have discarded every backup by then.
-	clockSettles = time.Hour
+	clockSettles = wallclock.Trial
 	// clockJump is the smallest change of the clock that counts as a jump, in milliseconds.
 	clockJump = minute
 )
@@ -33,4 +37,10 @@ func (c *clock) read(now int64) (reached int64, settled bool) {
 		c.trusted = offset
 	}
 	return min(now, c.trusted+elapsed), settled
+}
+
+// reached returns the time by which samples and backups expire, and whether the clock has settled.
+func (b *Backup) reached(now int64) (reached int64, settled bool) {
+	reached, settled = b.clock.read(now)
+	return b.opts.Clock.Reached(time.UnixMilli(reached)).UnixMilli(), settled
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
 	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // StateName is the name of the backup's cursor in the replicated state of a cluster.
@@ -52,6 +53,9 @@ type Options struct {
 	Now        func() time.Time      // the cluster's time; default time.Now
 	Logger     *slog.Logger          // nil discards logs
 	Registerer prometheus.Registerer // optional
+
+	// Clock says which time has certainly been reached after a jump; nil believes Now after an hour.
+	Clock *wallclock.Clock
 }
 
 // EnsureDefaults replaces zero values.

@@ -27,7 +27,7 @@ type pruner struct {
 
 // start begins to prune if that is due. It does not need a successful round, since the bucket may be full.
 func (p *pruner) start(ctx context.Context, s *session, keep time.Duration) {
-	now, settled := s.clock.read(s.now())
+	now, settled := s.reached(s.now())
 	if !settled || s.checkpoint.Forked || !p.since.IsZero() && time.Since(p.since) < pruneInterval || !p.busy.CompareAndSwap(false, true) {
 		return
 	}

@@ -43,7 +43,7 @@ var (
 
 func (s *session) calendar() calendar {
 	cal := calendar{now: s.now(), retention: s.opts.Retention()}
-	cal.reached, _ = s.clock.read(cal.now)
+	cal.reached, _ = s.reached(cal.now)
 	return cal
 }
 

@@ -68,7 +68,7 @@ func (l *leader) mirrorGroups(ctx context.Context) error {
 // recordPrimary commits the ID of the cluster that has responded, and reports whether groups that it lacks may be removed.
 func (l *leader) recordPrimary(ctx context.Context, id string) (prune bool, err error) {
 	former := l.plan.cursor.Primary
-	l.plan.cursor, prune = l.plan.cursor.withPrimary(id, time.Now())
+	l.plan.cursor, prune = l.plan.cursor.withPrimary(id, l.opts.Clock.Now())
 	if id == former {
 		return prune, nil
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 const (
@@ -36,6 +37,9 @@ type Importer func(context.Context, *wire.Stored, series.Selector) error
 // Cluster is the cluster half of replication. On a standby it has the nodes agree on State, and distributes old samples to their
 // replicas. In a region it records deletions for the standbys.
 type Cluster struct {
+	// Clock has the cluster's time; nil is the machine's clock. It must be set before the first use.
+	Clock *wallclock.Clock
+
 	peers peers.Peers
 	state *State
 	local Importer
@@ -80,7 +84,7 @@ func (c *Cluster) Configure(opts *Options) {
 
 // Promote makes the standby the region itself.
 func (c *Cluster) Promote(ctx context.Context) error {
-	return promote(ctx, c.state, c.propose, time.Now())
+	return promote(ctx, c.state, c.propose, c.Clock.Now())
 }
 
 func (c *Cluster) propose(ctx context.Context, state string, command []byte) ([]byte, error) {
@@ -93,7 +97,7 @@ func (c *Cluster) propose(ctx context.Context, state string, command []byte) ([]
 // RecordDeletion has the standbys of this region repeat a deletion that the region has carried out. began is a time before
 // any sample was deleted.
 func (c *Cluster) RecordDeletion(ctx context.Context, began time.Time, d feed.Deletion) error {
-	if d.Maxt = min(d.Maxt, time.Now().UnixMilli()); d.Mint > d.Maxt || !c.peers.AllSupport(protocol.Standbys) {
+	if d.Maxt = min(d.Maxt, c.Clock.Now().UnixMilli()); d.Mint > d.Maxt || !c.peers.AllSupport(protocol.Standbys) {
 		return nil
 	}
 	if _, err := c.peers.Propose(ctx, feed.DeletionsName, feed.Record(began, d)); err != nil {

@@ -42,6 +42,9 @@ type leader struct {
 	failingSince                 time.Time // zero while rounds succeed
 	announced                    bool      // It was logged that this node leads.
 	unsupported                  time.Time // when the primary last rejected a request for the catalog because of its release
+
+	// roundTime is began by the cluster's time.
+	roundTime time.Time
 }
 
 func newLeader(f *Follower) *leader {
@@ -67,7 +70,7 @@ func (l *leader) run(ctx context.Context) {
 		}
 
 		if l.roundIsDue(target) {
-			l.target, l.began = target, time.Now()
+			l.target, l.began, l.roundTime = target, time.Now(), l.opts.Clock.Now()
 			if err == nil {
 				err = l.round(ctx)
 			}
@@ -135,7 +138,7 @@ func (l *leader) round(ctx context.Context) error {
 		if takesDeltas {
 			c = c.withDeltas()
 		}
-		return c.Learn(changes, l.began, retention)
+		return c.Learn(changes, l.roundTime, retention)
 	})
 
 	// The cursor is committed after a failure too, since its backlog has what is left.
@@ -261,7 +264,7 @@ func (l *leader) publish() {
 	err := cmp.Or(l.roundErr, l.waveErr, l.mirrorErr)
 	l.err.Store(&err)
 	if err == nil && l.polled && !l.dirty && len(l.plan.cursor.Backlog) == 0 {
-		began := l.began
+		began := l.roundTime
 		l.caughtUp.Store(&began)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Options of a Follower. All but Logger and Registerer are needed.
@@ -60,6 +61,9 @@ type Options struct {
 
 	// cluster is set by Cluster.Configure. Without it, the leader carries out all tasks.
 	cluster *Cluster
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 // ErrPaused is returned by Options.Target while the standby must not follow anybody.

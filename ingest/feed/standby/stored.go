@@ -131,7 +131,7 @@ func (w *worker) importStored(ctx context.Context, peer *Peer, t task) (result, 
 
 	// A bulk import leaves out windows where the standby keeps raw samples. The method of release 0.2.0 may replace these, so
 	// such days wait until all nodes are upgraded.
-	keptRaw := time.Since(time.UnixMilli(of.Maxt)) < w.opts.Retention().Samples
+	keptRaw := w.opts.Clock.Since(time.UnixMilli(of.Maxt)) < w.opts.Retention().Samples
 	if c := w.opts.cluster; keptRaw && c != nil && !c.usesBulk() {
 		return result{Postponed: []feed.TimeRange{of}}, nil
 	}

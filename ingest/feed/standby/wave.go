@@ -27,7 +27,7 @@ func (l *leader) continueBacklog(ctx context.Context) {
 	if l.wave != nil || time.Now().Before(l.nextWave) {
 		return
 	}
-	if next, ok := l.plan.next(time.Now(), l.target.Hurry, l.opts.Complete() == nil); ok {
+	if next, ok := l.plan.next(l.opts.Clock.Now(), l.target.Hurry, l.opts.Complete() == nil); ok {
 		l.startWave(ctx, next)
 		return
 	}
@@ -89,7 +89,7 @@ func (l *leader) finishWave() {
 
 	var bytes int64
 	for _, a := range w.tasks {
-		l.plan.finish(w.step, a.result, time.Now())
+		l.plan.finish(w.step, a.result, l.opts.Clock.Now())
 		l.dirty = l.dirty || len(a.result.Done) > 0
 		bytes += a.result.Bytes
 	}

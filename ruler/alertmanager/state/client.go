@@ -12,6 +12,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 const (
@@ -34,6 +35,9 @@ type Group interface {
 type Client struct {
 	*State
 	Group Group
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 // Propose commits a command with the current time. After an error the command may still take effect.
@@ -41,7 +45,7 @@ func (c Client) Propose(ctx context.Context, cmd Command) (Result, error) {
 	if !c.Group.AllSupport(protocol.Alertmanager) {
 		return Result{}, ErrUpgrading
 	}
-	cmd.Now = time.Now().UnixMilli()
+	cmd.Now = c.Clock.Now().UnixMilli()
 	if c.Group.AllSupport(protocol.FairBudgets) {
 		cmd.Version = fairVersion
 	}
@@ -112,7 +116,7 @@ func (c Client) Merge(ctx context.Context, exported map[string][]byte) error {
 // Share is Merge for two active sites, which do it all the time.
 func (c Client) Share(ctx context.Context, exported map[string][]byte) error {
 	view, _ := c.View()
-	now := time.Now().UnixMilli()
+	now := c.Clock.Now().UnixMilli()
 	return c.takeSilences(ctx, exported, func(theirs *Silence) bool {
 		if ours := view.Silences[theirs.ID]; ours != nil {
 			return ours.UpdatedAt < theirs.UpdatedAt
@@ -192,7 +196,7 @@ func (c Client) send(ctx context.Context, exported map[string][]byte, command fu
 			continue
 		}
 		im := command(batch)
-		im.ExpireAt = time.Now().Add(importGrace).UnixMilli()
+		im.ExpireAt = c.Clock.Now().Add(importGrace).UnixMilli()
 		r, err := c.Propose(ctx, Command{Import: im})
 		if err != nil {
 			return sum, err

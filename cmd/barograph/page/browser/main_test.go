@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // binary is the barograph under test.
@@ -100,6 +102,7 @@ func build(dir string) error {
 	files := map[string]string{"worldoftest.go": world}
 	for _, change := range [][3]string{
 		{"cluster.go", "Now: n.cfg.clock", "Now: clockOfTest"},
+		{"node.go", "wallclock.New(cfg.clock)", "wallclock.New(clockOfTest)"},
 		{"config.go", "c.disk = vfs.Default", "c.disk = diskOfTest{vfs.Default}"},
 	} {
 		text, err := os.ReadFile(filepath.Join(folder, change[0]))

@@ -47,6 +47,9 @@ type Status struct {
 	AfterRestart config.Retention
 	// Malformed describes a setting that can't be used, and SaveError why the record can't be written.
 	Malformed, SaveError string
+
+	// ClockProbation is how long samples still expire by the date from before a jump of the clock; 0 if there was none.
+	ClockProbation time.Duration
 }
 
 // Pending is a shorter time that waits.

@@ -3,6 +3,7 @@ package general
 import (
 	"bytes"
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 const (
@@ -39,6 +41,9 @@ type Options struct {
 	// Cluster is the name of the node's cluster; empty on a standalone node.
 	Cluster string
 	Logger  *slog.Logger
+
+	// Clock is that of the storage. The Keeper carries its probation across restarts. Default a new one.
+	Clock *wallclock.Clock
 }
 
 // Keeper makes the decisions for a node, records them, and hands them to its storage.
@@ -57,6 +62,8 @@ type Keeper struct {
 		saved     []byte           // the encoding of the record on disk
 		marked    bool             // currentFile exists
 		announced []byte
+		decidedAt time.Time       // by the monotonic clock
+		probation wallclock.Bound // as it is on disk
 	}
 }
 
@@ -69,7 +76,12 @@ type outcome struct {
 
 // New reads the record. It must be called before the storage is opened, and writes nothing.
 func New(opts Options) *Keeper {
+	if opts.Clock == nil {
+		opts.Clock = wallclock.New(nil)
+	}
 	k := &Keeper{opts: opts, dir: directory{opts.FS, opts.Dir}}
+	k.resumeProbation()
+
 	r, trust, err := k.dir.load()
 	if err != nil {
 		opts.Logger.Error("Could not read the recorded retention; assuming that it had no limits", "file", k.dir.path(recordFile), "err", err)
@@ -110,7 +122,7 @@ func (k *Keeper) Open(store Store) {
 		k.mu.situation.trust = stale
 	}
 	k.mu.store = store
-	k.mu.situation.now = time.Now()
+	k.mu.decidedAt = time.Now()
 	k.updateLocked()
 }
 
@@ -118,6 +130,9 @@ func (k *Keeper) Open(store Store) {
 func (k *Keeper) Close() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if err := k.saveProbationLocked(); err != nil {
+		k.opts.Logger.Error("Could not record that the clock has jumped; check it before the next start", "err", err)
+	}
 	k.mu.store = nil
 	return nil
 }
@@ -188,7 +203,8 @@ func (k *Keeper) RuleLimit(s config.RetentionSettings) time.Duration {
 // updateLocked makes a decision, and carries it out.
 func (k *Keeper) updateLocked() {
 	s, now := &k.mu.situation, time.Now()
-	s.now, s.elapsed = now, now.Sub(s.now)
+	s.now, s.elapsed = k.opts.Clock.Now(), now.Sub(k.mu.decidedAt)
+	k.mu.decidedAt = now
 	s.data = k.mu.store.Extent()
 	if usage, err := k.opts.FS.GetDiskUsage(k.opts.Dir); err == nil {
 		s.diskBytes = int64(usage.TotalBytes)
@@ -207,7 +223,8 @@ func (k *Keeper) updateLocked() {
 	if err != nil {
 		k.opts.Logger.Error("Could not apply the retention", "retention", in, "err", err)
 	}
-	if err := k.saveLocked(); err != nil {
+	status.ClockProbation = k.probationLeft()
+	if err := errors.Join(k.saveLocked(), k.saveProbationLocked()); err != nil {
 		status.SaveError = err.Error()
 	}
 

@@ -150,7 +150,7 @@ func (s *Site) promoteActive(ctx context.Context, v view, o PromoteOptions) erro
 			return nil
 		}
 
-		now := time.Now().UnixMilli()
+		now := s.opts.Clock.Now().UnixMilli()
 		fork := standby.Fork{At: now, Until: now, By: s.opts.ClusterID(), From: m.Primary, Stamp: s.stamp(ctx), RuleGroups: m.Site.Fork.RuleGroups}
 		if m.Site.Resigned == 0 { // Otherwise some of its groups have not been the other site's.
 			fork.RuleGroups = hashRuleGroups(s.opts.Groups().RuleGroups)
@@ -166,6 +166,6 @@ func (s *Site) promoteActive(ctx context.Context, v view, o PromoteOptions) erro
 // yielding reports whether the former primary is about to learn of this active site's promotion.
 func (s *Site) yielding(m standby.Cursor, v view) bool {
 	rival := v.primary()
-	recent := time.Since(time.UnixMilli(m.Promoted)) < yieldWindow
+	recent := s.opts.Clock.Since(time.UnixMilli(m.Promoted)) < yieldWindow
 	return m.IsPrimary() && recent && rival != nil && rival.Term < m.Site.Term && slices.Contains(rival.Reaches, s.opts.ClusterID())
 }

@@ -42,7 +42,7 @@ func (s *Site) Check(ctx context.Context) Readiness {
 			r.add("This site has yet to copy samples from the other one.")
 		}
 	} else {
-		checkReplication(m, settings, &r)
+		s.checkReplication(m, settings, &r)
 	}
 
 	if !s.active() && v.hasActivePair(s.opts.ClusterID()) {
@@ -68,11 +68,11 @@ func (s *Site) Check(ctx context.Context) Readiness {
 }
 
 // checkReplication adds what a standby lacks, and what would make its promotion a drill.
-func checkReplication(m standby.Cursor, settings Settings, r *Readiness) {
+func (s *Site) checkReplication(m standby.Cursor, settings Settings, r *Readiness) {
 	if m.At == 0 {
 		r.add("This standby has no samples of its primary yet.")
 	} else {
-		lag := max(time.Since(time.UnixMilli(m.Until())), 0).Round(time.Second)
+		lag := max(s.opts.Clock.Since(time.UnixMilli(m.Until())), 0).Round(time.Second)
 		r.LagSeconds, r.BacklogSeconds = int64(lag.Seconds()), int64(m.BacklogLength().Seconds())
 		if lag > 2*settings.Every+probeInterval {
 			r.add("This standby lacks the samples of the last %s.", lag)

@@ -1,8 +1,6 @@
 package site
 
 import (
-	"time"
-
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/storage/series"
@@ -31,7 +29,7 @@ func (s *Site) deletionsSince(fork standby.Fork) []feed.Deletion {
 
 // recheckDeletions has the follower copy what was deleted here since the fork, as far as the primary keeps it after the merge.
 func (s *Site) recheckDeletions(m *standby.Cursor) {
-	oldest := time.Now().Add(-s.opts.Retention().Longest).UnixMilli()
+	oldest := s.opts.Clock.Now().Add(-s.opts.Retention().Longest).UnixMilli()
 	for _, d := range s.deletionsSince(m.Site.Fork) {
 		m.Cursor = m.Recheck(feed.TimeRange{Span: series.Span{Mint: max(d.Mint, oldest), Maxt: d.Maxt}, Partitions: feed.AllPartitions()})
 		m.Backlog = m.Backlog.Limit()

@@ -34,7 +34,7 @@ func (s *Site) fetch(ctx context.Context, former *Status) error {
 
 	if m.Site.Merging.Resigned != former.Resigned {
 		s.opts.Logger.Info("Fetching the last writes of the former primary", "site", former.Name)
-		began := time.Now()
+		began := s.opts.Clock.Now()
 		if !former.Drill {
 			if err := p.applyChanges(ctx, m.Site.Fork, deletions, len(changes.Unverified) > 0); err != nil {
 				return err
@@ -108,7 +108,7 @@ func (p *pass) finishFetch(ctx context.Context, former *Status, deletions []*fee
 
 	err := p.commit(ctx, func(m *standby.Cursor) {
 		m.Stamp, m.Replaced = m.Site.Merging.Stamp, 0
-		m.Site.Merging, m.Site.Merged, m.Site.Outstanding = standby.Merging{}, withMerged(m.Site.Merged, former), false
+		m.Site.Merging, m.Site.Merged, m.Site.Outstanding = standby.Merging{}, p.withMerged(m.Site.Merged, former), false
 		m.Site.Merges++
 	})
 	if err == nil {
@@ -118,10 +118,12 @@ func (p *pass) finishFetch(ctx context.Context, former *Status, deletions []*fee
 }
 
 // withMerged returns standby.Site.Merged after the merge of a former primary.
-func withMerged(before map[string]int64, former *Status) map[string]int64 {
+func (s *Site) withMerged(before map[string]int64, former *Status) map[string]int64 {
 	merged := map[string]int64{}
 	maps.Copy(merged, before)
-	maps.DeleteFunc(merged, func(_ string, resigned int64) bool { return time.Since(time.UnixMilli(resigned)) > mergedRetention })
+	maps.DeleteFunc(merged, func(_ string, resigned int64) bool {
+		return s.opts.Clock.Since(time.UnixMilli(resigned)) > mergedRetention
+	})
 	merged[former.ID] = former.Resigned
 	return merged
 }

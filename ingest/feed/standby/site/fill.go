@@ -66,7 +66,7 @@ func (s *Site) runFills(ctx context.Context) {
 
 // fillNext copies the next piece, if one is due.
 func (f *filler) fillNext(ctx context.Context) error {
-	pair, now := f.cursor().Site.Pair, time.Now()
+	pair, now := f.cursor().Site.Pair, f.opts.Clock.Now()
 	if _, due := nextPiece(pair, now, math.MinInt64); !due {
 		return nil
 	}
@@ -114,7 +114,7 @@ func (f *filler) finish(ctx context.Context, done piece) error {
 		p := &m.Site.Pair
 		removePiece(p, done)
 		if len(p.Holes) == 0 && p.History == nil {
-			p.FilledAt = time.Now().UnixMilli()
+			p.FilledAt = f.opts.Clock.Now().UnixMilli()
 		}
 		return nil
 	})
@@ -130,7 +130,7 @@ func (f *filler) findStart(ctx context.Context, peer *standby.Peer) error {
 	if err != nil {
 		return fmt.Errorf("find the first sample of the other site: %w", err)
 	}
-	start := time.Now().Add(-f.opts.Retention().Longest).UnixMilli()
+	start := f.opts.Clock.Now().Add(-f.opts.Retention().Longest).UnixMilli()
 	if len(changes.Unverified) == 1 {
 		start = max(start, changes.Unverified[0].Mint)
 	}
@@ -236,7 +236,7 @@ func (f *filler) deleteAgain(ctx context.Context) error {
 func (f *filler) releaseRules(ctx context.Context, givenUp bool) error {
 	return f.change(ctx, func(m *standby.Cursor) error {
 		if p := &m.Site.Pair; p.Filled < p.Queued && (len(p.Holes) == 0 || givenUp) {
-			p.Filled, p.FilledAt = p.Queued, time.Now().UnixMilli()
+			p.Filled, p.FilledAt = p.Queued, f.opts.Clock.Now().UnixMilli()
 		}
 		return nil
 	})

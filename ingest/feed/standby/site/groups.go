@@ -80,7 +80,7 @@ func (s *Site) Mirror(ctx context.Context, c *catalog.Catalog, prune bool) error
 	if state.Resigned == 0 || state.Drill {
 		return s.opts.Mirror(ctx, c, prune)
 	}
-	if time.Since(time.UnixMilli(state.Resigned)) < mergeGrace {
+	if s.opts.Clock.Since(time.UnixMilli(state.Resigned)) < mergeGrace {
 		return nil
 	}
 	return s.opts.Mirror(ctx, additions(c, s.opts.Groups(), state.Fork.RuleGroups), false)

@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/merge"
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Options connect a Site with the rest of its node. All but Active are required.
@@ -68,6 +69,9 @@ type Options struct {
 	CheckNode func(context.Context) []string
 
 	Logger *slog.Logger
+
+	// Clock has the cluster's time; nil is the machine's clock.
+	Clock *wallclock.Clock
 }
 
 // ActiveOptions are what one of two active sites needs in addition. All are required.

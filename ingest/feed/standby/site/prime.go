@@ -39,13 +39,13 @@ func (s *Site) HoldsRepeats() bool {
 	if !current { // There may have been one.
 		return time.Since(s.created) < primeTimeout
 	}
-	_, waiting := unprimed(s.cursor().Site.Pair, outages, time.Now())
+	_, waiting := unprimed(s.cursor().Site.Pair, outages, s.opts.Clock.Now())
 	return waiting
 }
 
 // primeIfDue makes one attempt to fetch the pushes of the last outage, and then lets the repeats go on.
 func (f *filler) primeIfDue(ctx context.Context, outages []Outage) error {
-	last, waiting := unprimed(f.cursor().Site.Pair, outages, time.Now())
+	last, waiting := unprimed(f.cursor().Site.Pair, outages, f.opts.Clock.Now())
 	if v := f.watcher.view(); !waiting || v.partner() == nil && v.pending {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (f *filler) prime(ctx context.Context, other *Status, o Outage) error {
 	ctx, cancel := context.WithDeadline(ctx, time.UnixMilli(o.Maxt).Add(primeTimeout))
 	defer cancel()
 
-	span := series.Span{Mint: max(o.Mint-holeMargin.Milliseconds(), o.Maxt-primeWindow.Milliseconds()), Maxt: time.Now().UnixMilli()}
+	span := series.Span{Mint: max(o.Mint-holeMargin.Milliseconds(), o.Maxt-primeWindow.Milliseconds()), Maxt: f.opts.Clock.Now().UnixMilli()}
 	hole := f.hole(piece{span, o.Span}, other)
 	hole.OnlyPushed = true
 

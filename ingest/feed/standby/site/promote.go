@@ -72,7 +72,7 @@ func (s *Site) Promote(ctx context.Context, o PromoteOptions) error {
 
 // begin takes the first step of a promotion.
 func (s *Site) begin(ctx context.Context, m *standby.Cursor, v view, o PromoteOptions, drill bool) error {
-	now := time.Now().UnixMilli()
+	now := s.opts.Clock.Now().UnixMilli()
 	primary, former := v.source(*m), v.site(m.Primary)
 	switch {
 	case m.Site.Phase == standby.HandingOver && o.Now:
@@ -137,7 +137,7 @@ type promotion struct {
 
 // promote turns the cursor of a standby into that of a primary.
 func (s *Site) promote(ctx context.Context, m *standby.Cursor, v view, p promotion) {
-	now := time.Now().UnixMilli()
+	now := s.opts.Clock.Now().UnixMilli()
 	until := m.Until()
 	if m.At < m.Site.Resigned { // It has not followed anybody since it was the primary itself.
 		until = m.Site.Resigned
@@ -190,7 +190,7 @@ func (s *Site) endDrill(ctx context.Context, m *standby.Cursor) {
 	}
 
 	// The new stamp hides the drill's deletions from the other site, but also its writes.
-	fork.DrillEnd, fork.Stamp, fork.FromStamp = time.Now().UnixMilli(), s.stamp(ctx), nil
+	fork.DrillEnd, fork.Stamp, fork.FromStamp = s.opts.Clock.Now().UnixMilli(), s.stamp(ctx), nil
 	fork.At = fork.DrillEnd // The other site may have adopted the old stamp.
 	s.recheckDeletions(m)
 
@@ -229,7 +229,7 @@ func (s *Site) Demote(ctx context.Context) error {
 		case primary && !s.finalized(): // It will compare all of its samples.
 			*m = standby.Cursor{Cursor: feed.Cursor{Number: m.Number, Stamp: []byte{}}}
 		case primary || m.Site.Phase == standby.HandingOver:
-			resign(m, time.Now())
+			resign(m, s.opts.Clock.Now())
 		case m.Site.Phase != "":
 			abandon(m, "barograph cluster demote has cancelled it")
 		}

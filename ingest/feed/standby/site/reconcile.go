@@ -29,7 +29,7 @@ func (s *Site) reconcile(ctx context.Context, primary *Status) error {
 	}
 
 	// Only raw samples can be told apart.
-	now := time.Now()
+	now := s.opts.Clock.Now()
 	raw := s.opts.Retention().Samples
 	if primary.RawRetention > 0 {
 		raw = min(raw, primary.RawRetention)

@@ -53,7 +53,7 @@ func (s *Site) Report() *sitestatus.Report {
 		r.Until = time.UnixMilli(m.Until()).UTC()
 	}
 	r.PrimaryDown = s.health.current()
-	if until := m.KeepsGroupsUntil(); until.After(time.Now()) {
+	if until := m.KeepsGroupsUntil(); until.After(s.opts.Clock.Now()) {
 		r.KeepsGroupsUntil = until.UTC()
 	}
 	r.NoPrimary = r.Phase == "" && v.lacksPrimary(m)

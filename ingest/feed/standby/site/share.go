@@ -110,7 +110,7 @@ func (s *Site) share(ctx context.Context, other *Status) error {
 // recordPartner commits that the other site has been read.
 func (s *Site) recordPartner(ctx context.Context, other *Status) error {
 	return s.change(ctx, func(m *standby.Cursor) error {
-		now := time.Now()
+		now := s.opts.Clock.Now()
 		if now.Sub(time.UnixMilli(m.Site.Pair.Seen)).Abs() >= seenInterval {
 			m.Site.Pair.Seen = now.UnixMilli()
 		}
@@ -145,7 +145,7 @@ func (s *Site) shareRuleGroups(ctx context.Context, other *Status, theirs *catal
 	case m.Site.Resigned == 0:
 		return mirror(ctx, theirs.RuleGroups, true)
 
-	case time.Since(time.UnixMilli(m.Site.Resigned)) >= mergeGrace:
+	case s.opts.Clock.Since(time.UnixMilli(m.Site.Resigned)) >= mergeGrace:
 		return mirror(ctx, additions(theirs, s.opts.Groups(), m.Site.Fork.RuleGroups).RuleGroups, false)
 	}
 	return nil
@@ -166,7 +166,7 @@ func (s *Site) takeRuleGroups(ctx context.Context, former *Status, theirs *catal
 		return err
 	}
 	return s.change(ctx, func(m *standby.Cursor) error {
-		m.Site.Merged = withMerged(m.Site.Merged, former)
+		m.Site.Merged = s.withMerged(m.Site.Merged, former)
 		return nil
 	})
 }
@@ -206,7 +206,7 @@ func (s *Site) repeatDeletion(ctx context.Context, d catalog.Deletion) error {
 	if err != nil {
 		return err
 	}
-	began := time.Now()
+	began := s.opts.Clock.Now()
 	deletion := feed.Deletion{Span: series.Span{Mint: d.Mint, Maxt: d.Maxt}, Matchers: matchers, Mirrored: true}
 	if err := s.opts.Delete(ctx, &deletion); err != nil {
 		return err

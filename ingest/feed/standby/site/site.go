@@ -130,9 +130,9 @@ func (s *Site) Run(ctx context.Context) error {
 	for {
 		m, v, decides := s.cursor(), s.watcher.view(), s.decides()
 		if s.active() {
-			s.health.observeActive(m, v, time.Now())
+			s.health.observeActive(m, v, s.opts.Clock.Now())
 		} else {
-			s.health.observe(m, v, time.Now())
+			s.health.observe(m, v, s.opts.Clock.Now())
 		}
 
 		interval := min(probeInterval, s.watcher.settings().Every)
@@ -164,7 +164,7 @@ func (s *Site) runSteps(ctx context.Context) {
 // observe returns the present situation.
 func (s *Site) observe() *situation {
 	m := s.cursor()
-	now := &situation{view: s.watcher.view(), self: s.opts.ClusterID(), now: time.Now(), retention: s.opts.Retention().Longest}
+	now := &situation{view: s.watcher.view(), self: s.opts.ClusterID(), now: s.opts.Clock.Now(), retention: s.opts.Retention().Longest}
 	if s.active() {
 		now.outages, _ = s.opts.Active.Outages()
 	}

@@ -40,7 +40,7 @@ func (s *Site) confirmPrimary(ctx context.Context) bool {
 		case m.Number == 0 && (!s.finalized() || !s.opts.HasSamples()):
 			recordStandby(m)
 		case m.Number == 0, m.IsPrimary() && s.objection(*m, v) != "":
-			resign(m, time.Now())
+			resign(m, s.opts.Clock.Now())
 		}
 		return nil
 	})
@@ -127,7 +127,7 @@ func (s *Site) tryRecordingWrites(ctx context.Context) (done bool) {
 	}
 	return s.change(ctx, func(m *standby.Cursor) error {
 		if !m.IsPrimary() {
-			resign(m, time.Now())
+			resign(m, s.opts.Clock.Now())
 		}
 		return nil
 	}) == nil

@@ -155,7 +155,7 @@ func statusOf(id string, m standby.Cursor, now time.Time) Status {
 
 func (s *Site) status(ctx context.Context, q request) Status {
 	m := s.cursor()
-	status := statusOf(s.opts.ClusterID(), m, time.Now())
+	status := statusOf(s.opts.ClusterID(), m, s.opts.Clock.Now())
 	if !s.opts.Follows && !status.Primary { // Its section was removed, so what it has recorded no longer applies.
 		status = Status{ID: status.ID, Number: status.Number, Primary: true}
 	}

@@ -1,0 +1,63 @@
+package general
+
+import (
+	"errors"
+	"os"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster/durable"
+	"github.com/barograph-db/barograph/storage/wallclock"
+)
+
+const (
+	// probationFile exists while a jump of the clock is on probation, so that a restart does not end the wait.
+	probationFile     = "clock-jump"
+	probationVersion  = 1
+	maxProbationBytes = 1 << 10
+)
+
+// resumeProbation hands a saved probation to the clock.
+func (k *Keeper) resumeProbation() {
+	path := k.dir.path(probationFile)
+	text, err := durable.Read(k.opts.FS, path, maxProbationBytes)
+	if errors.Is(err, os.ErrNotExist) {
+		return
+	}
+
+	var b wallclock.Bound
+	if err == nil {
+		err = durable.DecodeChecked(text, probationVersion, &b)
+	}
+	if err != nil {
+		k.opts.Logger.Error("Could not read how far the clock has jumped; no samples expire for a day", "file", path, "err", err)
+		b = wallclock.Bound{Claimed: k.opts.Clock.Now().UnixMilli()}
+	}
+	k.opts.Clock.Resume(b)
+	k.mu.probation = b
+}
+
+// saveProbationLocked records the start, the progress and the end of a probation.
+func (k *Keeper) saveProbationLocked() (err error) {
+	b, saved, path := k.opts.Clock.Bound(), k.mu.probation, k.dir.path(probationFile)
+	switch {
+	case b.IsZero() == saved.IsZero() && (b.Age-saved.Age).Abs() < saveInterval:
+		return nil
+	case b.IsZero():
+		err = k.opts.FS.Remove(path)
+	default:
+		err = durable.Replace(k.opts.FS, path, durable.EncodeChecked(probationVersion, b))
+	}
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	k.mu.probation = b
+	return nil
+}
+
+// probationLeft returns how long it takes until the date after a jump is believed, or 0 if it is.
+func (k *Keeper) probationLeft() time.Duration {
+	if b := k.opts.Clock.Bound(); !b.IsZero() {
+		return wallclock.Probation - b.Age
+	}
+	return 0
+}
