@@ -96,6 +96,7 @@ func New(opts Options) (*Cluster, error) {
 	if c.rpc, err = rpc.New(calls); err != nil {
 		return nil, err
 	}
+	listener, dial := c.rpc.Raw(raftKind)
 	_, port, _ := splitAddress(opts.RPCAddress) // Validate has checked it.
 	if c.pool, err = gossip.New(gossip.Options{
 		Cluster: opts.Name, Node: opts.Node.ID, Name: opts.Node.Name, Zone: opts.Node.Zone, Region: opts.Region,
@@ -103,6 +104,7 @@ func New(opts Options) (*Cluster, error) {
 		Protocol: opts.Protocol, LowestProtocol: rpc.Supported.Lowest,
 		RPCAddr: net.JoinHostPort(opts.AdvertiseHost, strconv.Itoa(port)),
 		Listen:  opts.GossipAddress, Advertise: opts.AdvertiseHost, Join: opts.Join, Keys: keys,
+		Remembered: c.loadAddresses(), Verify: verifyByHandshake(dial),
 		Now: opts.Now, Network: opts.Network, Logger: opts.Logger, Registerer: opts.Registerer,
 	}); err != nil {
 		return nil, err
@@ -110,7 +112,6 @@ func New(opts Options) (*Cluster, error) {
 	if err = c.openPlacementCache(); err != nil {
 		return nil, err
 	}
-	listener, dial := c.rpc.Raw(raftKind)
 	if c.group, err = consensus.Open(consensus.Options{
 		ID: opts.Node.ID, Dir: opts.FS.PathJoin(opts.Dir, raftDir), FS: opts.FS,
 		States:   c.states(),
@@ -322,6 +323,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	votes := c.start(ctx, cancel, c.group.Run)
 	words := c.start(ctx, cancel, c.pool.Run)
 	looks := c.start(ctx, cancel, c.runReconciler)
+	saver := c.start(ctx, cancel, c.saveAddresses)
 
 	<-ctx.Done()
 	cause := context.Cause(ctx)
@@ -333,7 +335,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 			c.opts.Logger.Warn("Could not announce shutdown to the cluster", "err", leave)
 		}
 	}
-	err = errors.Join(err, votes.end(), words.end(), calls.end(), c.group.Close())
+	err = errors.Join(err, votes.end(), words.end(), calls.end(), saver.end(), c.group.Close())
 	return err
 }
 

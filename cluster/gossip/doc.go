@@ -31,6 +31,9 @@
 // cluster that was split merge again when they can: through the addresses to join after any time, and through those of
 // dead members within a day.
 //
+// A node that restarts at the same address also contacts the nodes that it remembers ([Options.Remembered]), so it needs
+// no DNS. It first verifies the ID of each ([Options.Verify]), since the address may have passed to another cluster.
+//
 // # Two nodes with the same ID
 //
 // When a node joins, the others answer with the address at which they know it. If that is another address, there may be

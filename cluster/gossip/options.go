@@ -43,6 +43,10 @@ type Options struct {
 	// Join has gossip addresses of some other nodes, up to 64: HOST:PORT or dns+NAME[:PORT]. Names are resolved at each
 	// attempt. Without any, the node waits until others join it.
 	Join []string
+	// Remembered is what Pool.Addresses returned in this node's last run with the same Advertise. Optional.
+	Remembered Addresses
+	// Verify reports whether a remembered node still answers at its RPC address. It is required with Remembered.
+	Verify func(ctx context.Context, id placement.NodeID, rpcAddr netip.AddrPort) bool
 	// Keys encrypt gossip with AES-128, -192 or -256, depending on their length. The first key encrypts, and all
 	// decrypt. To replace a key, add the new one on all nodes, then put it first, then remove the old one. Without keys
 	// gossip is not encrypted.

@@ -118,6 +118,7 @@ func New(opts Options) (*Pool, error) {
 // Run takes part in gossip until ctx is done, or until another node with the same ID is found. It may only be called
 // once.
 func (p *Pool) Run(ctx context.Context) error {
+	p.resolveSelf(ctx)
 	t, err := newTransport(ctx, &p.opts, p.metrics, &p.extension)
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)
@@ -131,6 +132,10 @@ func (p *Pool) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return p.keepJoining(ctx, list) })
 	g.Go(func() error { return p.relay(ctx, list) })
+	g.Go(func() error {
+		p.rejoin(ctx, list)
+		return nil
+	})
 	g.Go(func() error {
 		<-ctx.Done()
 		p.stop(list) // The other goroutines wait for calls that this ends.
