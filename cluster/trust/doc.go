@@ -5,8 +5,8 @@
 //	                      ├─> material ┤
 //	gossip key file ──────┘            └── GossipKeys: package gossip
 //
-// Open and Reload read the files. They check all of them together, and then either use all or none: if Reload returns
-// an error, nothing has changed. New secrets apply to new connections, and existing ones remain.
+// Open and Reload read the files. The certificate, its key and the authority are checked together, and replaced all or
+// none. The gossip keys are independent of them. New secrets apply to new connections, and existing ones remain.
 //
 // # Certificates
 //

@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/barograph-db/barograph/storage/textfile"
@@ -22,27 +23,50 @@ type material struct {
 	keys [][]byte
 }
 
-// load reads the files, and checks that they match and are valid now.
-func load(o *Options, now time.Time) (*material, error) {
-	m := &material{}
-	if o.tls() {
-		if err := m.loadCertificates(o); err != nil {
-			return nil, err
-		}
-		if err := m.check(o, now); err != nil {
-			return nil, err
-		}
+// load reads the files, and checks that they match and are valid now. If the certificates or the gossip keys are invalid, it
+// returns an error together with material that has the previous ones in their place.
+func load(o *Options, previous material, now time.Time) (*material, error) {
+	m, certErr := loadTLS(o, now)
+	if certErr != nil {
+		m = previous
 	}
-	if o.GossipKeyFile != "" {
-		text, err := read("gossip keys", o.GossipKeyFile)
-		if err != nil {
-			return nil, err
-		}
-		if m.keys, err = parseKeys(text); err != nil {
-			return nil, fmt.Errorf("gossip keys %s: %w", o.GossipKeyFile, err)
-		}
+
+	keys, keysErr := loadGossipKeys(o)
+	if keysErr != nil {
+		keys = previous.keys
 	}
-	return m, nil
+	m.keys = keys
+	return &m, errors.Join(certErr, keysErr)
+}
+
+func loadTLS(o *Options, now time.Time) (material, error) {
+	var m material
+	if !o.tls() {
+		return m, nil
+	}
+	if err := m.loadCertificates(o); err != nil {
+		return m, err
+	}
+	return m, m.check(o, now)
+}
+
+func loadGossipKeys(o *Options) ([][]byte, error) {
+	if o.GossipKeyFile == "" {
+		return nil, nil
+	}
+	text, err := read("gossip keys", o.GossipKeyFile)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := parseKeys(text)
+	if err != nil {
+		return nil, fmt.Errorf("gossip keys %s: %w", o.GossipKeyFile, err)
+	}
+	return keys, nil
+}
+
+func (m *material) sameCertificates(other *material) bool {
+	return m.cert.Leaf.Equal(other.cert.Leaf) && slices.EqualFunc(m.cas, other.cas, (*x509.Certificate).Equal)
 }
 
 func read(what, path string) ([]byte, error) {

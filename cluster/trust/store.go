@@ -25,7 +25,7 @@ func Open(opts Options) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{opts: opts, renewed: make(chan struct{}, 1)}
-	m, err := load(&s.opts, time.Now())
+	m, err := load(&s.opts, material{}, time.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -34,20 +34,23 @@ func Open(opts Options) (*Store, error) {
 	return s, nil
 }
 
-// Reload reads the files again. After an error, nothing has changed.
+// Reload reads the files again. Invalid certificates don't hold up valid gossip keys, nor the other way round. For whichever is
+// invalid, the previous ones stay in use, and Reload returns an error.
 func (s *Store) Reload() error {
 	s.reload.Lock()
 	defer s.reload.Unlock()
-	m, err := load(&s.opts, time.Now())
-	if err != nil {
-		return err
-	}
+	previous := s.now.Load()
+	m, err := load(&s.opts, *previous, time.Now())
 	s.put(m)
-	select {
-	case s.renewed <- struct{}{}:
-	default:
+
+	// A failed reload is retried all the time, which must not repeat the daily warning.
+	if s.TLS() && !m.sameCertificates(previous) {
+		select {
+		case s.renewed <- struct{}{}:
+		default:
+		}
 	}
-	return nil
+	return err
 }
 
 func (s *Store) put(m *material) {

@@ -19,7 +19,8 @@ import (
 )
 
 // Reload is the node's response to SIGHUP. It reads the configuration file, certificates and keys again, and applies them. If
-// any has an error, nothing changes, and Reload returns the error. Independently of these, it reloads alertmanager.yml.
+// any has an error, the configuration stays as it is, and Reload returns the error. Valid certificates, gossip keys and
+// alertmanager.yml are applied in any case.
 func (n *Node) Reload() error {
 	changed, err := n.reloadFiles(requested)
 	n.audit.Signal(audit.Reload, "SIGHUP", changed, err)
@@ -94,9 +95,9 @@ func (n *Node) reloadConfig(kind reloadKind) (changed []string, err error) {
 	if err == nil && kind != requested {
 		err = n.file.Load().CheckUnattended(f)
 	}
-	if err == nil {
-		err = n.reloadTrust()
-	}
+
+	// Certificates expire, so their renewal must not wait until somebody corrects another file.
+	err = errors.Join(err, n.reloadTrust())
 	if err != nil {
 		n.metrics.reloadSuccessful.Set(0)
 		n.monitor.SetReloadError(err)

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"errors"
+
 	"github.com/barograph-db/barograph/cluster/trust"
 )
 
@@ -29,16 +31,14 @@ func (n *Node) setMember(m *member) error {
 	return m.cluster.ReloadKeys()
 }
 
-// reloadTrust reads the certificates and keys again. After an error the old ones stay in use.
+// reloadTrust reads the certificates and keys again. It applies those that are valid, even if it returns an error.
 func (n *Node) reloadTrust() error {
 	if n.trust == nil {
 		return nil
 	}
-	if err := n.trust.Reload(); err != nil {
-		return err
-	}
+	err := n.trust.Reload()
 	if c := n.cluster(); c != nil {
-		return c.ReloadKeys()
+		err = errors.Join(err, c.ReloadKeys())
 	}
-	return nil
+	return err
 }

@@ -48,7 +48,29 @@ func TestTrustErrors(t *testing.T) {
 	}
 }
 
-// If a reload finds an invalid certificate or key, it changes nothing, including settings in the configuration file.
+func TestRenewalBesideAnInvalidFile(t *testing.T) {
+	ca := trusttest.NewCA(t, "ours")
+	cfg, files := ofCluster(t, ca)
+	put(t, cfg, "barograph.yml", "rule_files: ['*.rules']")
+	r := start(t, cfg)
+	renew := func(days int, wantError string) {
+		t.Helper()
+		expiry := time.Now().AddDate(0, 0, days)
+		ca.Issue(files, "node", func(c *x509.Certificate) { c.NotAfter = expiry })
+		_, err := r.node.reloadFiles(automatic)
+		require.ErrorContains(t, err, wantError)
+		require.Equal(t, expiry.Unix(), r.node.trust.ServerTLS().Certificates[0].Leaf.NotAfter.Unix())
+	}
+
+	put(t, cfg, "typo.rules", "groups: [{name: g, rules: [{alert: A, expr: 'up =='}]}]")
+	renew(90, "typo.rules")
+
+	trusttest.Keys(t, files.GossipKeys, "bb")
+	renew(180, "is a duplicate")
+	require.Equal(t, byte('a'), r.node.trust.GossipKeys()[0][0])
+}
+
+// If a reload finds an invalid certificate or key, it does not apply the configuration file either.
 func TestTrustReload(t *testing.T) {
 	cfg, f := ofCluster(t, trusttest.NewCA(t, "ours"))
 	cfg.Web.EnableLifecycle = true
