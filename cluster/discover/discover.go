@@ -6,14 +6,12 @@ import (
 	"net"
 	"reflect"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/prometheus/common/config"
 	"github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/file"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
-	"k8s.io/klog/v2"
 
 	_ "github.com/barograph-db/barograph/cluster/discover/kinds" // needed to decode configurations
 	"github.com/barograph-db/barograph/storage/backoff"
@@ -24,6 +22,8 @@ import (
 type Options struct {
 	// Set names the user of the discovery, such as a job, in the log and in metrics.
 	Set string
+	// Jobs returns the scrape jobs that use the discovery at the moment, for Metrics.Failures. It is nil for Alertmanagers.
+	Jobs func() []string
 	// UserAgent of requests; default that of the library.
 	UserAgent string
 	// Dial connects to the source of targets, if the kind of discovery supports that; default a net.Dialer's.
@@ -37,10 +37,6 @@ type Options struct {
 // startBackoff is the delay after a failed start.
 var startBackoff = backoff.Policy{Initial: time.Second, Max: time.Minute}
 
-// kubernetesLog sets the log of Kubernetes' client, which is global. Some errors, such as a forbidden list of pods,
-// appear only there.
-var kubernetesLog sync.Once
-
 // New returns a discovery. It starts with Run, sends all groups that it finds first, and then changed groups. A group
 // without targets was removed.
 //
@@ -51,7 +47,7 @@ func New(c discovery.Config, o Options) discovery.Discoverer {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	if c.Name() == "kubernetes" {
-		kubernetesLog.Do(func() { klog.SetSlogLogger(o.Logger.With("discovery", c.Name())) })
+		kubernetes.setUp(o.Logger.With("discovery", c.Name()))
 	}
 	o.Logger = o.Logger.With("discovery", c.Name(), "config", o.Set)
 	if o.Metrics == nil {
@@ -60,29 +56,67 @@ func New(c discovery.Config, o Options) discovery.Discoverer {
 	if files, ok := c.(*file.SDConfig); ok {
 		return &targetFiles{patterns: files.Files, logger: o.Logger, metrics: o.Metrics, known: map[string]*targetFile{}}
 	}
-	return &starter{c, o}
+	return &starter{config: c, options: o, health: newHealth(c)}
 }
 
 // starter starts a discovery of the library. It retries, since a discovery may need files that don't exist yet.
 type starter struct {
 	config  discovery.Config
 	options Options
+	health  *health
 }
 
 // Run implements discovery.Discoverer.
 func (s *starter) Run(ctx context.Context, updates chan<- []*targetgroup.Group) {
 	metrics, end := s.options.Metrics.use(s.config, s.options.Set)
 	defer end()
+
+	// A library may take long to return, but its failure ends when it is no longer wanted.
+	untrack := s.options.Metrics.track(s)
+	context.AfterFunc(ctx, untrack)
+
 	for failures := 1; ; failures++ {
 		d, err := s.start(metrics)
 		if err == nil {
-			d.Run(ctx, updates)
+			s.health.resolved(startError)
+			s.forward(ctx, d, updates)
 			return
 		}
+		s.health.failed(startError, err.Error())
 		delay := startBackoff.Delay(failures)
-		s.options.Logger.Error("Could not start a service discovery; retrying", "err", err, "in", delay)
+		s.options.Logger.Error("Could not start a service discovery; retrying", "err", s.health.redactor.redact(err.Error()), "in", delay)
 		if !backoff.Sleep(ctx, delay) {
 			return
+		}
+	}
+}
+
+// forward runs a discovery, and notes each of its updates before it passes it on.
+func (s *starter) forward(ctx context.Context, d discovery.Discoverer, updates chan<- []*targetgroup.Group) {
+	ctx, end := kubernetes.track(ctx, s.health)
+	defer end()
+
+	found, stopped := make(chan []*targetgroup.Group), make(chan struct{})
+	go func() {
+		defer close(stopped)
+		d.Run(ctx, found)
+	}()
+
+	for {
+		select {
+		case <-stopped:
+			return
+		case groups, ok := <-found:
+			if !ok {
+				close(updates)
+				<-stopped
+				return
+			}
+			s.health.updated()
+			select {
+			case updates <- groups:
+			case <-ctx.Done():
+			}
 		}
 	}
 }
@@ -95,8 +129,9 @@ func (s *starter) start(metrics discovery.DiscovererMetrics) (discovery.Discover
 	if s.options.Dial != nil {
 		client = append(client, config.WithDialContextFunc(s.options.Dial))
 	}
+	logger := slog.New(errorLog{s.options.Logger.Handler(), s.health})
 	return s.withSecrets().NewDiscoverer(discovery.DiscovererOptions{
-		Logger: s.options.Logger, HTTPClientOptions: client, SetName: s.options.Set, Metrics: metrics,
+		Logger: logger, HTTPClientOptions: client, SetName: s.options.Set, Metrics: metrics,
 	})
 }
 

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/prometheus/prometheus/discovery"
@@ -18,8 +20,55 @@ import (
 const pod = `{"kind": "Pod", "apiVersion": "v1", "metadata": {"name": %q, "namespace": "default", "uid": %[1]q, "resourceVersion": "%d", "labels": {"app": "web"}},
 	"spec": {"containers": [{"name": "c", "ports": [{"containerPort": 8080}]}]}, "status": {"podIP": "10.0.0.%[2]d", "phase": "Running"}}`
 
-// Pods are found through an API server, and new ones as soon as they exist.
 func TestKubernetes(t *testing.T) {
+	t.Run("pods", kubernetesPods)
+	t.Run("failures", kubernetesFailures)
+}
+
+// The errors of Kubernetes' client are attributed to the right job, including those that it retries silently.
+func kubernetesFailures(t *testing.T) {
+	var repaired atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		refuse := func(code int) {
+			w.WriteHeader(code)
+			fmt.Fprintf(w, `{"kind": "Status", "apiVersion": "v1", "status": "Failure", "message": "pods are not for you", "code": %d}`, code)
+		}
+		switch {
+		case strings.Contains(r.URL.Path, "forbidden") && !repaired.Load():
+			refuse(http.StatusForbidden)
+		case strings.Contains(r.URL.Path, "throttled") && !repaired.Load():
+			refuse(http.StatusTooManyRequests)
+		case r.FormValue("sendInitialEvents") != "":
+			refuse(http.StatusUnprocessableEntity)
+		case r.FormValue("watch") == "":
+			fmt.Fprintf(w, `{"kind": "PodList", "apiVersion": "v1", "metadata": {"resourceVersion": "1"}, "items": [`+pod+`]}`, "a", 1)
+		default:
+			_ = http.NewResponseController(w).Flush() // The client may have left.
+			<-r.Context().Done()
+		}
+	}))
+	t.Cleanup(server.Close)
+
+	m := NewMetrics(nil)
+	for _, job := range []string{"forbidden", "healthy", "throttled"} {
+		c := parseConfig(t, fmt.Sprintf("kubernetes_sd_configs: [{role: pod, api_server: %q, namespaces: {names: [%s]}}]", server.URL, job))
+		d := New(c, Options{Metrics: m, Jobs: func() []string { return []string{job} }})
+		go Run(t.Context(), d, func([]*targetgroup.Group) {})
+	}
+
+	failures := awaitFailures(t, m, 2)
+	require.Equal(t, "forbidden", failures[0].Job)
+	require.Contains(t, failures[0].Reason, "pods are not for you")
+	require.Equal(t, "throttled", failures[1].Job)
+	require.Contains(t, failures[1].Reason, "429")
+
+	repaired.Store(true)
+	awaitFailures(t, m, 0)
+}
+
+// Pods are found through an API server, and new ones as soon as they exist.
+func kubernetesPods(t *testing.T) {
 	more := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")

@@ -10,7 +10,7 @@ import (
 )
 
 // Metrics are the libraries' metrics, for all running discoveries of the process. Their prefix is barograph_sd_ instead
-// of prometheus_sd_. Metrics also has the current errors of target files: see FileErrors.
+// of prometheus_sd_. Metrics also has the current errors: see Failures and FileErrors.
 type Metrics struct {
 	own        *prometheus.Registry
 	refresh    discovery.RefreshMetricsManager
@@ -18,8 +18,9 @@ type Metrics struct {
 
 	mu struct {
 		sync.Mutex
-		kinds map[string]*kindMetrics
-		files map[*targetFiles][]FileError
+		kinds   map[string]*kindMetrics
+		files   map[*targetFiles][]FileError
+		running map[*starter]bool
 	}
 }
 
@@ -38,6 +39,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	m.refresh = discovery.NewRefreshMetrics(m.own)
 	must(m.refresh.Register())
 	m.mu.kinds, m.mu.files = map[string]*kindMetrics{}, map[*targetFiles][]FileError{}
+	m.mu.running = map[*starter]bool{}
 	if reg != nil {
 		reg.MustRegister(m, m.fileErrors)
 	}

@@ -109,6 +109,7 @@ func (f *finder) begin(ctx context.Context, set string, c discovery.Config) *sea
 	}
 	o := f.options
 	o.Set = set
+	o.Jobs = func() []string { return f.jobsOf(s) }
 	ctx, s.stop = context.WithCancel(ctx)
 	f.running.Go(func() {
 		discover.Run(ctx, discover.New(c, o), func(groups []*targetgroup.Group) {
@@ -119,6 +120,18 @@ func (f *finder) begin(ctx context.Context, set string, c discovery.Config) *sea
 		})
 	})
 	return s
+}
+
+// jobsOf returns the jobs that share a search.
+func (f *finder) jobsOf(s *search) (jobs []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for name, searches := range f.mu.jobs {
+		if slices.Contains(searches, s) {
+			jobs = append(jobs, name)
+		}
+	}
+	return jobs
 }
 
 // found records an update.

@@ -194,6 +194,7 @@ func newNode(cfg Config, all registry) (*Node, error) {
 	})
 	n.monitor.WatchQueryLog(n.queryLog.Err)
 	n.newFitness()
+	n.monitor.WatchDiscovery(discovery.Failures)
 	n.newAlertmanager()
 	n.quitting, n.quit = context.WithCancel(context.Background())
 	n.cfg.LogFeatures(n.logger)

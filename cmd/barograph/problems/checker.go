@@ -15,6 +15,7 @@ type checker struct {
 	*Monitor
 	since  map[cluster.HealthCondition]time.Time
 	steady Steady
+	log    changeLog
 	// alertmanagers that did not respond to the last check.
 	alertmanagers []string
 	starvation    starvation
@@ -44,6 +45,7 @@ func (c *checker) check(now time.Time) {
 		}
 	}
 	conditions := slices.Concat(c.raftConditions(), conditionsOf(now, c.nodeState()), c.relabelConditions(now), c.startConditions())
+	conditions = append(conditions, c.failingDiscoveries()...) // Last, since gossip drops what exceeds its limit.
 	own, before := c.dated(now, conditions), c.ownConditions()
 	c.conditions.Store(&own)
 	if !slices.EqualFunc(own, before, func(a, b cluster.HealthCondition) bool { return a.ID == b.ID }) { // Texts may contain numbers that change all the time.
@@ -52,6 +54,7 @@ func (c *checker) check(now time.Time) {
 	list := c.steady.Look(now, List(c.known(c.opts.Clock.Now(), own)))
 	mute(list, c.opts.File().Barograph.Problems.Mute)
 	c.list.Store(&list)
+	c.log.update(c.opts.Logger, list)
 	if c.Phase() == Serving { // The first self-scrape comes just before, and must not store what the node was waiting for.
 		c.gauge.Set(list)
 	}

@@ -1,7 +1,7 @@
 // Package problems lists the problems of a node and its cluster, each with a way to fix it. The API, the web page and
 // `barograph cluster status` all show this list.
 //
-//	metrics, events ──> health conditions of each node ──gossip──> Known ──> List ──> Steady ──> API, page, command, Gauge
+//	metrics, events ──> health conditions of each node ──gossip──> Known ──> List ──> Steady ──> API, page, command, Gauge, log
 //	                    members, shards, clocks ─────────────────────^
 //
 // List is a pure function of plain values. Each kind of problem has an ID that stays the same from version to version, and is

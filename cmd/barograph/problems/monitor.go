@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/consensus"
+	"github.com/barograph-db/barograph/cluster/discover"
 	"github.com/barograph-db/barograph/cmd/barograph/internal/fitness"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
@@ -44,6 +45,7 @@ type Monitor struct {
 	raft          atomic.Pointer[consensus.Group]
 	fitness       atomic.Pointer[fitness.Monitor]
 	scraper       atomic.Pointer[scrape.Scraper]
+	discovery     atomic.Pointer[func() []discover.Failure]
 	gateway       atomic.Pointer[push.Gateway]
 	rules         atomic.Pointer[ruleState]
 	missing       atomic.Pointer[func() string]

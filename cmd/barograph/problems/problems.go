@@ -149,6 +149,7 @@ var kinds = []kind{
 	{"node-stopped", Warning, 0, 0},
 	{"node-outside", Warning, later, 0},
 	{"node-region", Warning, 0, 0},
+	{duplicateNodeName, Warning, soon, 0},
 	{"shards-thin", Warning, soon, 0},
 	{samplesLost, Warning, 0, 0},
 	{regionDown, Warning, soon, soon},
@@ -176,6 +177,7 @@ var kinds = []kind{
 	{alertmanagerFull, Warning, 0, 0},
 	{notificationsOff, Warning, 0, 0},
 	{limitUnusable, Warning, 0, 0},
+	{discoveryFails, Warning, 5 * time.Second, 0},
 	{"target-file-unreadable", Warning, 5 * time.Second, 0},
 	{queryLogFails, Warning, 0, 0},
 	{"duplicate-targets", Warning, 0, 0},
@@ -236,6 +238,7 @@ func List(k Known) []Problem {
 	l.losses()
 	l.voters()
 	l.nodes()
+	l.duplicateNames()
 	l.clocks()
 	l.versions()
 	l.upgrade()
@@ -245,6 +248,7 @@ func List(k Known) []Problem {
 	l.access()
 	l.rules()
 	l.pausedRules()
+	l.discoveries()
 	l.regions()
 	l.standby()
 	l.backups()
@@ -255,7 +259,8 @@ func List(k Known) []Problem {
 			continue
 		}
 		for _, s := range n.Conditions {
-			if s.ID != regionDown && !concernsBackups(s.ID) && s.ID != remoteWriteUnusable { // These concern the whole cluster.
+			clusterWide := s.ID == regionDown || s.ID == remoteWriteUnusable || s.ID == discoveryFails || concernsBackups(s.ID)
+			if !clusterWide {
 				l.condition(n, s)
 			}
 		}

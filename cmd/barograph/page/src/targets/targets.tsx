@@ -6,6 +6,7 @@ import { Rows, type Column, type Row } from '../app/rows'
 import { showSpan } from '../app/time'
 import { inCluster } from '../app/user'
 import { finder } from '../app/words'
+import { useTold } from '../cluster/told'
 import { took } from '../rules/rules'
 import { Snippet } from '../status/snippet'
 import { EmptyState } from '../ui/card'
@@ -32,8 +33,25 @@ const columnsOf = (): Column[] => [
   { title: 'Samples', width: '72px', number: true },
 ]
 
+const discoveryProblems = ['discovery-fails', 'discovery-not-built', 'target-file-unreadable']
+
 /** Targets lists what is scraped, and what relabelling dropped where a search finds nothing else. */
 export function Targets() {
+  // A job whose discovery fails may have no target that could show the error.
+  const failures = useTold().problems?.filter((p) => discoveryProblems.includes(p.id)) ?? []
+  return (
+    <>
+      {failures.map((p) => (
+        <p key={p.text} class="notice bad targets-failure">
+          {p.text}
+        </p>
+      ))}
+      <TargetList discoveryFails={failures.length > 0} />
+    </>
+  )
+}
+
+function TargetList({ discoveryFails }: { discoveryFails: boolean }) {
   const asked = useAsk<Answer>('api/v1/targets', { state: 'active', exclude_discovered_labels: true }, 15e3)
   const pool = usePool()
   const targets = asked.data?.activeTargets
@@ -49,7 +67,7 @@ export function Targets() {
             ) : rows.map((r) => r.text).some(finder(search)) ? (
               <NoMatch title="No targets match in this state." param="health" />
             ) : !search && !pool ? (
-              <NoTargets />
+              <NoTargets discoveryFails={discoveryFails} />
             ) : (
               <Missing search={search} pool={pool} />
             )
@@ -66,10 +84,11 @@ export const scrapeExample = `scrape_configs:
     static_configs:
       - targets: [localhost:9100]`
 
-/** NoTargets explains how to add a target, unless relabelling has dropped all of them. */
-function NoTargets() {
+/** NoTargets explains how to add a target, unless relabelling has dropped all of them or discovery fails. */
+function NoTargets({ discoveryFails }: { discoveryFails: boolean }) {
   const dropped = useAsk<Answer>('api/v1/targets', { state: 'dropped' })
   if (dropped.data?.droppedTargets.length) return <Missing search="" pool="" />
+  if (discoveryFails) return <EmptyState icon="target" title="No targets have been discovered." />
   return (
     <EmptyState icon="target" title="No targets are being scraped.">
       Add a job to the configuration file, as you would for Prometheus, and reload the node.
