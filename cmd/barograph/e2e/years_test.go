@@ -84,7 +84,7 @@ func impatient(t *testing.T, trial time.Duration) (path string) {
 	dir, storage := t.TempDir(), filepath.Join("..", "..", "..", "storage")
 	replaced := map[string]string{}
 	for file, constant := range map[string][2]string{
-		"retain.go":     {"const trial = time.Hour\n", fmt.Sprintf("const trial = time.Duration(%d)\n", trial)},
+		"clock.go":      {"const trial = wallclock.Trial\n", fmt.Sprintf("const trial = min(wallclock.Trial, %d)\n", trial)},
 		"db.go":         {"maintainInterval = 5 * time.Second\n", "maintainInterval = time.Second / 2\n"},
 		"downsample.go": {"downsampleBudget = time.Second\n", "downsampleBudget = 0\n"},
 		"rawdays.go":    {"quietWait = 10 * time.Minute\n", "quietWait = time.Second\n"},

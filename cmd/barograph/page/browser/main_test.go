@@ -10,8 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // binary is the barograph under test.
