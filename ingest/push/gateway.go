@@ -32,6 +32,7 @@ type Gateway struct {
 	overlaps overlaps
 	scopes   scopes
 	quotas   quotas
+	warned   atomic.Pointer[time.Time] // see retryLogger
 
 	mu struct {
 		sync.RWMutex

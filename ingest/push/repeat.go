@@ -3,6 +3,7 @@ package push
 import (
 	"container/heap"
 	"context"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -231,7 +232,7 @@ func (g *Gateway) add(ctx context.Context, r *round, one *group, now int64) {
 		return
 	}
 	if err := g.ready(ctx, one); err != nil {
-		g.opts.Logger.Warn("The series of a pushed group can't be found at the moment; it is tried again", "group", one.key, "err", err)
+		g.retryLogger().Warn("Could not read the series of a pushed group; retrying", "group", one.key, "err", err)
 		g.wake(one, now+retryAfter)
 		one.turn.end()
 		return
@@ -285,7 +286,7 @@ func (g *Gateway) writeScope(ctx context.Context, r *scopeRound, now int64) {
 		if _, err = r.batch.Append(onBehalfOf(ctx, r.scope), g.opts.Appender); err != nil {
 			g.metrics.failures.Inc()
 			if ctx.Err() == nil {
-				g.opts.Logger.Warn("Pushed series could not be stored again; it is tried again", "groups", len(r.groups), "err", err)
+				g.retryLogger().Warn("Could not repeat pushed series; retrying", "groups", len(r.groups), "err", err)
 			}
 		}
 		g.metrics.repeats.Add(float64(r.batch.Len()))
@@ -301,7 +302,7 @@ func (g *Gateway) writeScope(ctx context.Context, r *scopeRound, now int64) {
 		}
 		one.ended(one.ends)
 		if err := g.keep(ctx, one.group); err != nil && ctx.Err() == nil {
-			g.opts.Logger.Warn("What a restart needs to go on with a pushed group could not be written; it is tried again", "err", err)
+			g.retryLogger().Warn("Could not save the list of series of a pushed group; retrying", "err", err)
 		}
 		if !one.empty() {
 			g.wake(one.group, one.next(now, every))
@@ -320,4 +321,14 @@ func (g *Gateway) forget(ctx context.Context, one *group) {
 	}
 	defer one.turn.end()
 	g.drop(one)
+}
+
+// retryLogger returns the logger for a failure that is retried. It lets one message a minute through, since on a full disk every
+// group fails every second.
+func (g *Gateway) retryLogger() *slog.Logger {
+	last := g.warned.Load()
+	if last != nil && time.Since(*last) < time.Minute || !g.warned.CompareAndSwap(last, new(time.Now())) {
+		return slog.New(slog.DiscardHandler)
+	}
+	return g.opts.Logger
 }
