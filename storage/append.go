@@ -74,7 +74,7 @@ func (db *DB) append(ctx context.Context, f *frame.Frame, applied func()) ([]fra
 	if err := db.wal.Wait(ctx, pos); err != nil {
 		return nil, err
 	}
-	db.journal.Synced(entry)
+	db.journal.acknowledge(entry)
 	return rejected, nil
 }
 

@@ -127,7 +127,7 @@ func (l *loading) record(packed []byte, keep func(t int64) bool) {
 			err = l.head.LoadCheckpoint(b.record, keep)
 		}
 		if err != nil {
-			l.db.metrics.undecodable.Inc()
+			l.db.skipUndecodable()
 		}
 		l.db.helpSpill()
 		l.buffers <- b

@@ -65,6 +65,10 @@ type DB struct {
 	created    bool // the store was created by this Open
 	replayed   bool // Open found series in the log
 	quarantine quarantine
+	loss       Loss // the verdict of Open
+	generation generation
+	// undecodable is set if a record of the log had a valid checksum, but could not be decoded.
+	undecodable atomic.Bool
 
 	// barrier makes writing a record and applying it to the head one step with respect to a cut of the log.
 	barrier sync.RWMutex
@@ -135,6 +139,7 @@ func OpenContext(ctx context.Context, dir string, opts Options) (_ *DB, err erro
 	}
 	db := &DB{opts: opts, dir: dir, metrics: newMetrics(opts.Registerer), encoder: frame.NewEncoder(), changes: changes.New()}
 	db.rewriting, db.maintenance.fifoLock = newFIFOLock(), newFIFOLock()
+	db.journal.advanced = make(chan struct{}, 1)
 	db.keptFrom.Store(math.MinInt64)
 	db.maintenance.downsampleRetry, db.maintenance.imports = map[int64]int64{}, importBursts{}
 	db.retention.Store(opts.retention())
@@ -422,7 +427,11 @@ func (db *DB) release() error {
 	var errs []error
 	if db.wal != nil {
 		db.logRewrites()
-		errs = append(errs, db.wal.Close())
+		err := db.wal.Close()
+		if err == nil && db.closed.Load() { // An Open that has failed must leave the evidence of a loss.
+			db.recordCleanStop()
+		}
+		errs = append(errs, err)
 		db.saveWrites()
 	}
 	if db.head != nil {

@@ -173,6 +173,11 @@ func (db *DB) flushOnce(ctx context.Context, before int64) (err error) {
 	if fn := db.opts.Events.Flushed; fn != nil && info.Parts > 0 {
 		fn(info)
 	}
+
+	// The checkpoint makes the store the only place of these samples.
+	db.generation.due = db.generation.due || len(parts) > 0
+	db.advanceGeneration()
+
 	// The flush counts even if the checkpoint fails, which only makes the next replay longer.
 	db.background("checkpoint", db.checkpointFromLine(ctx))
 	return nil

@@ -21,6 +21,9 @@ type journal struct {
 	followed atomic.Bool
 	// unlogged has the rewritten times that a full disk has kept out of the WAL. DB.maintenance guards it.
 	unlogged []series.Span
+	// synced and advanced belong to DB.SyncedStamp and DB.StampAdvanced.
+	synced   atomic.Pointer[syncedStamp]
+	advanced chan struct{}
 
 	// last is the newest entry in the WAL.
 	last struct {
@@ -103,7 +106,12 @@ func (db *DB) logEntry(f *frame.Frame, e *changes.Entry) (pos wal.Pos, err error
 // must call end once the change is readable or has failed, also after an error.
 func (db *DB) beginChange(cause changes.Cause, spans ...series.Span) (end func(), err error) {
 	e := &changes.Entry{Cause: cause, Spans: changes.JoinClosest(spans)}
-	end = func() { db.journal.End(e, e.Spans) }
+	end = func() {
+		db.journal.End(e, e.Spans)
+		if cause != changes.Rewritten {
+			db.generation.due = true
+		}
+	}
 	if !db.journal.durable.Load() {
 		db.journal.Begin(e)
 		return end, nil
@@ -121,7 +129,7 @@ func (db *DB) beginChange(cause changes.Cause, spans ...series.Span) (end func()
 	if err != nil {
 		return end, fmt.Errorf("record the change: %w", db.writeError(err))
 	}
-	db.journal.Synced(e)
+	db.journal.acknowledge(e)
 	return end, nil
 }
 

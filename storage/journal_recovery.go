@@ -30,12 +30,8 @@ func (db *DB) recoverJournal(r *changes.Recovery, next recordFunc) recordFunc {
 
 // openJournal continues the journal that the replay has recovered, or else the one that resumeWrites has found. If the data
 // directory has lost anything, it begins a new one, so that readers compare their samples.
-func (db *DB) openJournal(recovered *changes.Journal, damagedWAL bool) {
-	restored, err := db.Restored()
-	storeReplaced := db.created || err != nil || !restored.IsZero()
-	_, lastSegment := db.wal.Segments()
-	walBehindStore := lastSegment+1 < db.parts.flushCursors().nextSegment() || recovered != nil && db.importedAfter(recovered.Count())
-	intact := !damagedWAL && !storeReplaced && !walBehindStore
+func (db *DB) openJournal(recovered *changes.Journal, loss Loss) {
+	intact := !loss.Synced() && !db.created
 
 	switch {
 	case intact && recovered != nil:
@@ -72,13 +68,14 @@ func (db *DB) importedAfter(count uint64) bool {
 	return len(value) != binary.Size(count) || binary.BigEndian.Uint64(value) > count
 }
 
-// maintainJournal makes the journal durable once that is allowed, and catches up after a full disk.
+// maintainJournal makes the journal durable once that is allowed, and catches up after imports and a full disk.
 func (db *DB) maintainJournal() {
 	// On a full disk, marking the format would wait for space, and hold up the maintenance that frees some.
 	if db.shouldPersistJournal() && db.storeRoom() == nil {
 		db.background("save the change log", db.persistJournal())
 	}
 	db.logRewrites()
+	db.advanceGeneration()
 }
 
 func (db *DB) shouldPersistJournal() bool {
@@ -87,6 +84,13 @@ func (db *DB) shouldPersistJournal() bool {
 
 // persistJournal writes a volatile journal to the WAL, which keeps it from then on.
 func (db *DB) persistJournal() error {
+	// A marked store without any segment counts as having lost its WAL.
+	if _, last := db.wal.Segments(); last == 0 {
+		if _, err := db.cut(); err != nil {
+			return err
+		}
+	}
+
 	// The mark keeps out earlier releases, which would change samples without recording it.
 	if err := db.mark(withChanges); err != nil {
 		return err

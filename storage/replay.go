@@ -82,7 +82,16 @@ func (db *DB) replay(ctx context.Context, ms flushCursors) (ReplayInfo, error) {
 		return info, err
 	}
 
-	db.openJournal(recovery.Finish(), stats.Damaged > 0)
+	// Without corruption, frames can only depend on missing ones if they have reached the disk before those, in a torn tail.
+	found := replayEvidence{
+		journal: recovery.Finish(),
+		corrupt: stats.Damaged > 0 || db.undecodable.Load(),
+		torn:    stats.TornBytes > 0 || info.Lost > 0,
+	}
+	loss := db.detectLoss(found)
+	db.recordLoss(loss)
+	db.openJournal(found.journal, loss)
+
 	db.maintenance.checkpointed, db.maintenance.lastCheckpoint = stats.Checkpoint, checkpointBytes
 	// A stop between a flush and its checkpoint leaves the flushed samples in the log, for each start to read again. A finished
 	// checkpoint from the line looks the same, but then the head is still small, and another one is cheap.
@@ -91,6 +100,12 @@ func (db *DB) replay(ctx context.Context, ms flushCursors) (ReplayInfo, error) {
 	info.Segments, info.Records, info.Damaged = stats.Segments, stats.Records, stats.Damaged
 	info.Series = db.head.Stats().Series
 	return info, nil
+}
+
+// skipUndecodable counts a record that has a valid checksum, but can't be decoded.
+func (db *DB) skipUndecodable() {
+	db.metrics.undecodable.Inc()
+	db.undecodable.Store(true)
 }
 
 // reread reads the log into another head, while the DB is in use.
@@ -229,7 +244,7 @@ func (u *unpacking) complete() {
 				u.lostFrom = p.segment
 			}
 		case err != nil: // The record has a valid checksum but can't be decoded. Later records are not affected.
-			u.db.metrics.undecodable.Inc()
+			u.db.skipUndecodable()
 		}
 		u.free <- p
 		u.db.helpSpill()

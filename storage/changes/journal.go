@@ -130,6 +130,20 @@ func (j *Journal) Synced(e *Entry) {
 	j.mu.synced = max(j.mu.synced, e.count)
 }
 
+// Acknowledged returns the stamp of the last entry that was passed to Synced, or recovered. The journal must be durable.
+func (j *Journal) Acknowledged() Stamp {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.stampLocked()
+}
+
+// Knows reports whether a stamp of Acknowledged or Writes is a moment in the past of this journal.
+func (j *Journal) Knows(s Stamp) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.knowsLocked(s)
+}
+
 // Writes returns the current stamp, and the seconds that were written after since, in order and disjoint. If since is unknown,
 // these are all times.
 func (j *Journal) Writes(since Stamp) (now Stamp, written []series.Span) {
