@@ -22,7 +22,8 @@ type Deleter struct {
 	opts Options
 	// fetching is locked for reading while samples are fetched from other nodes or imported, and for writing during a deletion.
 	fetching  sync.RWMutex
-	published uint64 // belongs to Run
+	published uint64   // belongs to Run
+	history   *history // nil without Options.Replay
 }
 
 // New returns a Deleter.
@@ -31,7 +32,12 @@ func New(opts Options) (*Deleter, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, err
 	}
-	return &Deleter{opts: opts}, nil
+
+	d := &Deleter{opts: opts}
+	if opts.Replay != nil {
+		d.serveHistory()
+	}
+	return d, nil
 }
 
 // Delete has all nodes carry out a deletion, and returns when the living ones have, or have finished a cleanup. The
@@ -104,18 +110,24 @@ func (d *Deleter) UpToDate(id placement.NodeID) bool { return d.done()(id) == d.
 
 // Gaps returns what must not be read of nodes that are behind.
 func (d *Deleter) Gaps(p *placement.Placement) []placement.Gap {
-	pending, known, _ := d.opts.State.Pending()
-	known += uint64(len(pending))
+	pending, forgotten, _ := d.opts.State.Pending()
+	known := forgotten + uint64(len(pending))
 	for _, number := range d.opts.Published() {
 		if number > known { // This node has yet to learn of a deletion.
 			pending = append(slices.Clip(pending), Everything(known+1))
 			break
 		}
 	}
+
+	// The times of deletions that have left the list are not known. A node that was rolled back has their samples again.
+	done := d.done()
+	if slices.ContainsFunc(p.Nodes, func(n placement.Node) bool { return done(n.ID) < forgotten && d.opts.Alive(n.ID) }) {
+		pending = append(slices.Clip(pending), Everything(forgotten))
+	}
 	if len(pending) == 0 {
 		return nil
 	}
-	return Behind(p, pending, d.done(), d.opts.Alive)
+	return Behind(p, pending, done, d.opts.Alive)
 }
 
 var errBehind = errors.New("a node has not carried out a deletion yet")
@@ -175,6 +187,17 @@ func (d *Deleter) Fetch(from placement.NodeID, fetch func() error) error {
 	return fetch()
 }
 
+// Announce publishes this node's progress. It must be called before the node joins its cluster: the others remember a higher
+// number if it was rolled back, and would copy deleted samples from it.
+func (d *Deleter) Announce() error {
+	if d.opts.Cleanups != nil { // Otherwise the next number would stand for its cleanups too.
+		if err := d.opts.Cleanups.Publish(0); err != nil {
+			return err
+		}
+	}
+	return d.opts.Publish(d.opts.Done())
+}
+
 // Run carries out deletions until ctx ends.
 func (d *Deleter) Run(ctx context.Context) error {
 	tick := time.NewTicker(interval)
@@ -211,7 +234,7 @@ func (d *Deleter) Run(ctx context.Context) error {
 
 func (d *Deleter) carryOut(ctx context.Context, pending []Deletion, forgotten uint64) error {
 	if d.opts.Done() < forgotten {
-		if err := d.drop(ctx, forgotten, false); err != nil {
+		if err := d.advanceTo(ctx, forgotten, false); err != nil {
 			return err
 		}
 	}
@@ -223,13 +246,16 @@ func (d *Deleter) carryOut(ctx context.Context, pending []Deletion, forgotten ui
 			return fmt.Errorf("deletion %d: %w", next.Number, err)
 		}
 	}
+
+	// Once the number is published, the deletions may leave the list. But a history that can't be saved must not hold them up.
+	unsaved := d.remember(pending)
 	if done := d.opts.Done(); done != d.published {
 		if err := d.opts.Publish(done); err != nil {
 			return err
 		}
 		d.published = done
 	}
-	return nil
+	return unsaved
 }
 
 func (d *Deleter) carryOutOne(ctx context.Context, deletion Deletion) error {
@@ -264,19 +290,31 @@ func (d *Deleter) forget(ctx context.Context, pending []Deletion, forgotten uint
 // must be called at the start, before anything is copied to this node.
 func (d *Deleter) CatchUp(ctx context.Context) {
 	if _, forgotten, _ := d.opts.State.Pending(); d.opts.Done() < forgotten {
-		if err := d.drop(ctx, forgotten, true); err != nil && !errors.Is(err, context.Canceled) {
+		if err := d.advanceTo(ctx, forgotten, true); err != nil && !errors.Is(err, context.Canceled) {
 			d.opts.Logger.Error("Could not drop data that may have been deleted while this node was down", "err", err)
 		}
 	}
 }
 
-func (d *Deleter) drop(ctx context.Context, forgotten uint64, starting bool) error {
-	if d.opts.Placement() == nil {
+// advanceTo brings this node up to the last deletion that has left the list.
+func (d *Deleter) advanceTo(ctx context.Context, forgotten uint64, starting bool) (err error) {
+	p := d.opts.Placement()
+	if p == nil {
 		return nil // Deletions come after the first placement.
 	}
+
+	// A starting node without complete replicas drops all its samples anyway.
+	replayed := false
+	if replicas, filling := p.Holding(d.opts.Self); !starting || replicas > filling {
+		replayed, err = d.replay(ctx, forgotten)
+		if err != nil {
+			return err
+		}
+	}
+
 	return d.opts.Drop(ctx, forgotten, func(onDisk *series.ShardSet) *series.ShardSet {
 		drop := superseded(d.opts.Placement(), d.opts.Self, onDisk, starting)
-		if kept := onDisk.Len() - drop.Len(); kept > 0 {
+		if kept := onDisk.Len() - drop.Len(); kept > 0 && !replayed {
 			d.opts.Logger.Warn("This node missed deletions that the cluster no longer has on record; deleted samples may reappear", "shards", kept)
 		}
 		return drop

@@ -31,6 +31,12 @@
 // The list also waits for a node that was declared lost, unless that has no replicas left and the list is half full. Such a node
 // drops all samples of the shards that it has no replica of any more: see CatchUp.
 //
+// # Nodes that were rolled back
+//
+// A node whose store is from an earlier time needs deletions that have left the list. So each node keeps a history of the last
+// ones that it has carried out, from which others replay them: see Replay. The history never goes beyond the node's own store, so
+// a rollback of all nodes does undo deletions.
+//
 // # Cleanups
 //
 // A deletion without a selector frees the space of earlier ones, which can take a day. It changes no samples, so a node counts it

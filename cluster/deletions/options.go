@@ -10,7 +10,7 @@ import (
 	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
-// Options of a Deleter. Only Cleanups and Logger are optional.
+// Options of a Deleter. Only Cleanups, Replay and Logger are optional.
 type Options struct {
 	Self placement.NodeID
 	// State is the list; Propose has all nodes apply a command to the state with that name.
@@ -33,6 +33,8 @@ type Options struct {
 	Delete func(context.Context, Deletion) error
 	// Cleanups frees space in the background, so that Delete only saves the number of a cleanup. If it is nil, Delete does both.
 	Cleanups *Cleanups
+	// Replay recovers the deletions that this node has missed, or lost in a rollback. If it is nil, they are skipped.
+	Replay *Replay
 	// Drop drops what is on disk of some shards, and saves the number. Of all shards that are on disk, choose returns these.
 	Drop func(ctx context.Context, number uint64, choose func(onDisk *series.ShardSet) *series.ShardSet) error
 	// GapsChanged is called when Gaps may return others than before.
