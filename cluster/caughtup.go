@@ -22,17 +22,19 @@ const downTimeout = 30 * time.Second
 // Every node must first reach a majority, and one that started empty must take its place (see newcomer.go). After that, it
 // equals Lacks while all nodes are up. While one is down, Lacks may never be empty: only that node can confirm that it
 // has no hints for this one, and repair may need it. The others must be able to enter service nevertheless, so then only
-// the hints of living nodes count.
+// what living nodes can give counts: their hints, and the samples that this node has lost.
 func (c *Cluster) CatchingUp() string {
 	if _, led := c.Leader(); !led && !c.reachedMajority.Load() {
 		return "this node has not reached a majority of the cluster. Start the other nodes, and check the network, the certificates and the gossip keys"
 	}
 	lacks := c.Lacks()
-	if lacks == "" || !c.hasDownNode() {
+	switch {
+	case lacks != "" && !c.hasDownNode():
 		return lacks
-	}
-	if c.newcomerWaits() != "" {
+	case lacks != "" && c.newcomerWaits() != "":
 		return lacks + c.blockedCopies()
+	case c.opts.Repairing != nil && c.opts.Repairing():
+		return "this node may have lost samples, and is comparing itself with the replicas that are up"
 	}
 	if slices.ContainsFunc(c.Gaps(), func(g PublishedGap) bool {
 		return g.Node == c.Self() && g.By != c.Self() && g.Maxt == math.MaxInt64 && c.Alive(g.By)

@@ -78,6 +78,8 @@ type Options struct {
 
 	// HasSamples is set if the data directory has samples. If it belongs to no cluster, no other node has them.
 	HasSamples bool
+	// Repairing reports whether this node may have lost samples that living nodes can give back. It may be nil.
+	Repairing func() bool
 
 	// States are further states to replicate with Raft, by name; see Cluster.Propose. All nodes must know a state
 	// before the first command for it.

@@ -37,13 +37,14 @@
 //
 //	missed   Another node has discarded samples that it had buffered for this one, a node that may have had some was lost, or
 //	         this node has missed an import. It still has all samples that it has acknowledged.
-//	forgot   A part or the log is corrupt, or the store was lost. This node has acknowledged samples, and no longer has them.
+//	forgot   A part or the log is corrupt, missing or outdated. This node has acknowledged samples, and no longer has them.
 //
 // Until a gap is closed, queries read other replicas for that time. The gap is closed when each shard was compared with
 // all other living replicas, and with so many that they must have every acknowledged sample: one more than the replicas
 // that may lack a sample after a write. A replica that missed samples counts, since others of the quorum have them. A
 // replica that forgot samples of that time does not count, and neither does this one if it did. If too few replicas are
-// left that count, the gap is closed when all were compared, since no node has more. While this node receives copies of
+// left that count, the gap is closed when all were compared, since no node has more. Unless one of them has no gap,
+// samples may then be lost for good, which is reported first (Options.Unrecoverable). While this node receives copies of
 // shards, it closes no gap, or those copies would have to start again.
 //
 // The digests may still differ afterwards: the other node may lack samples that this one has. It copies them itself.

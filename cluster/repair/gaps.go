@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -27,16 +28,19 @@ type task struct {
 	forgot   bool
 }
 
+func taskOf(g Gap) task { return task{from: g.From, to: g.To, forgot: g.Forgot} }
+
 // attempt has the times of the last attempt at a task.
 type attempt struct {
 	next  time.Time
 	count int // of attempts so far
+	alive int // the lowest number of living nodes since it began
 }
 
 // due returns the gaps to repair now, in order. It forgets attempts at gaps that no longer exist.
 func (r *Repairer) due(p *placement.Placement) (tasks []task) {
 	for _, g := range r.Gaps() {
-		tasks = append(tasks, task{from: g.From, to: g.To, forgot: g.Forgot})
+		tasks = append(tasks, taskOf(g))
 	}
 	tellers := r.opts.Reporters()
 	for _, n := range tellers {
@@ -44,19 +48,39 @@ func (r *Repairer) due(p *placement.Placement) (tasks []task) {
 			tasks = append(tasks, task{teller: n})
 		}
 	}
+
+	// A node that has returned may be the one that an attempt has lacked, so the pause ends.
+	for t, last := range r.tried {
+		alive := r.countAlive(p)
+		if !slices.Contains(tasks, t) || alive > last.alive {
+			delete(r.tried, t)
+			continue
+		}
+		last.alive = alive
+		r.tried[t] = last
+	}
+
 	r.mu.Lock()
 	r.mu.tellers = len(tellers)
+	maps.DeleteFunc(r.mu.blocked, func(t task, _ bool) bool { return r.tried[t].count == 0 })
 	r.mu.Unlock()
-	for t := range r.tried {
-		if !slices.Contains(tasks, t) {
-			delete(r.tried, t)
-		}
-	}
+
 	if fills(p, r.opts.Self) {
 		return nil
 	}
+
+	// If samples were deleted and then restored, an outdated store has them only until it carries out the deletion again.
 	now := time.Now()
-	return slices.DeleteFunc(tasks, func(t task) bool { return now.Before(r.tried[t].next) })
+	return slices.DeleteFunc(tasks, func(t task) bool { return now.Before(r.tried[t].next) || t.forgot && r.opts.Deleting() })
+}
+
+func (r *Repairer) countAlive(p *placement.Placement) (alive int) {
+	for i := range p.Nodes {
+		if r.opts.Alive(p.Nodes[i].ID) {
+			alive++
+		}
+	}
+	return alive
 }
 
 // repairGaps tries to repair the gaps that are due, and returns false if there are none.
@@ -67,16 +91,22 @@ func (r *Repairer) repairGaps(ctx context.Context, p *placement.Placement) bool 
 		if t.teller != (placement.NodeID{}) && reported.losses == nil { // This node's own gaps come first.
 			reported.losses = r.losses(ctx, tasks[i:])
 		}
-		begun := time.Now()
-		if err := r.repairGap(ctx, t, &reported); err != nil {
+
+		begun, alive := time.Now(), r.countAlive(p)
+		err := r.repairGap(ctx, t, &reported)
+		if err != nil {
 			r.failed(ctx, "a gap", err)
 		}
+		r.mu.Lock()
+		r.mu.blocked[t] = errors.Is(err, errNotEnough)
+		r.mu.Unlock()
+
 		if ctx.Err() != nil {
 			return true
 		}
 		count := r.tried[t].count + 1
 		wait := backoff.Policy{Initial: firstWait, Max: lastWait}.Delay(count)
-		r.tried[t] = attempt{time.Now().Add(max(wait, gapPause*time.Since(begun))), count}
+		r.tried[t] = attempt{time.Now().Add(max(wait, gapPause*time.Since(begun))), count, alive}
 	}
 	return len(tasks) > 0
 }
@@ -115,7 +145,10 @@ func (r *Repairer) repairGap(ctx context.Context, t task, reported *reports) err
 				return fmt.Errorf("quarantine part %s: %w", part, err)
 			}
 		}
-		if err := r.repairTimeRange(ctx, t); err != nil {
+		switch err := r.repairTimeRange(ctx, t); {
+		case errors.Is(err, errAllLost):
+			return r.writeOff(g)
+		case err != nil:
 			return err
 		}
 		return r.close(ctx, g)
@@ -155,7 +188,7 @@ func (r *Repairer) close(ctx context.Context, g Gap) error {
 			return err
 		}
 	}
-	r.closed(task{from: g.From, to: g.To, forgot: g.Forgot})
+	r.closed(taskOf(g))
 	return r.update(func(s *state) {
 		s.Gaps = slices.DeleteFunc(slices.Clone(s.Gaps), func(o Gap) bool { return equalGaps(o, g) })
 	})
@@ -169,6 +202,9 @@ func (r *Repairer) closed(t task) {
 
 var errNotEnough = errors.New("too few of the other replicas could be compared")
 
+// errAllLost means that no replica of any of this node's shards is certain to have the samples that it has lost.
+var errAllLost = errors.New("the other replicas have lost samples too")
+
 // repairTimeRange copies everything that other replicas have of a time range, and returns nil if that is certain to be
 // complete. If too few replicas can be compared, it still copies what they have.
 func (r *Repairer) repairTimeRange(ctx context.Context, t task) error {
@@ -176,11 +212,15 @@ func (r *Repairer) repairTimeRange(ctx context.Context, t task) error {
 	mint, maxt := reach(t.from, t.to, r.opts.KeptFrom(now), now)
 	defer r.take(t, mint, maxt)()
 	var lacking error
+	report := lossReport{Repairer: r}
 	for days := int64(1); maxt >= mint; { // The latest days are first.
 		due := series.Span{Mint: max(mint, floor(maxt, dayMillis)-(days-1)*dayMillis), Maxt: maxt}
 		next := r.layoutOf(ctx, r.opts.Placement(), due).lastPeriod(due, series.Span{Mint: mint, Maxt: maxt})
 		begin := next.Mint
-		some, err := r.repairPeriod(ctx, next, t.forgot, func(share float64) { r.come(mint, begin, maxt, share) })
+		m, some, err := r.repairPeriod(ctx, next, t.forgot, func(share float64) { r.come(mint, begin, maxt, share) })
+		if err == nil {
+			err = report.add(ctx, m, next.Span, t.forgot)
+		}
 		switch {
 		case errors.Is(err, errDifferent):
 			days = 1
@@ -189,6 +229,8 @@ func (r *Repairer) repairTimeRange(ctx context.Context, t task) error {
 			lacking = err
 		case err != nil:
 			return fmt.Errorf("%s: %w", time.UnixMilli(begin).UTC().Format(time.DateOnly), err)
+		case t.forgot && begin > mint && report.coversAll():
+			return errAllLost
 		}
 		days = min(2*days, maxDays)
 		if some {
@@ -202,9 +244,9 @@ func (r *Repairer) repairTimeRange(ctx context.Context, t task) error {
 // errDifferent means that several days differ, and must be compared one by one.
 var errDifferent = errors.New("the replicas differ")
 
-// repairPeriod is repairTimeRange for one period. It reports whether any node has samples, and calls done with the finished
-// share after each step.
-func (r *Repairer) repairPeriod(ctx context.Context, of period, forgot bool, done func(share float64)) (some bool, err error) {
+// repairPeriod is repairTimeRange for one period. It returns the comparisons and whether any node has samples, and calls done
+// with the finished share after each step.
+func (r *Repairer) repairPeriod(ctx context.Context, of period, forgot bool, done func(share float64)) (_ met, some bool, err error) {
 	p := r.opts.Placement()
 	all, m := own(p, r.opts.Self), met{}
 	for left := all; len(left) > 0; {
@@ -214,17 +256,17 @@ func (r *Repairer) repairPeriod(ctx context.Context, of period, forgot bool, don
 		begun := time.Now()
 		c.run(ctx)
 		if c.err != nil {
-			return false, c.err
+			return nil, false, c.err
 		}
 		if of.kind == emptyDays && c.different {
-			return true, errDifferent
+			return nil, true, errDifferent
 		}
 		some = some || c.some
 		r.stepped(&of, n, time.Since(begun))
 		left = left[n:]
 		done(1 - float64(len(left))/float64(len(all)))
 	}
-	return some, r.judge(m, all, forgot)
+	return m, some, r.judge(m, all, forgot)
 }
 
 // judge returns an error if the comparisons were not enough according to the present placement.
@@ -242,6 +284,5 @@ func (r *Repairer) judge(m met, compared []series.Shard, forgot bool) error {
 	case !m.all(now, r.opts.Self, everybody, shards):
 		return errNotEnough
 	}
-	r.opts.Logger.Error("Too many replicas have lost samples of the same time range; samples that none of them has are lost")
-	return nil
+	return nil // No node has more.
 }

@@ -55,6 +55,13 @@ type Options struct {
 	Quarantine func(part string) error
 	// Closed is called when a gap with corrupt parts is repaired, before the gap is deleted from the file.
 	Closed func(context.Context, Gap) error
+	// Deleting reports whether this node has yet to carry out a deletion. It may be nil.
+	Deleting func() bool
+	// Lacking returns the nodes that are known to lack samples of a time range. It may be nil.
+	Lacking func(series.Span) []placement.NodeID
+	// Unrecoverable is called if acknowledged samples up to maxt may be on no replica of some shards. Their gap stays until it
+	// returns nil. It may be nil.
+	Unrecoverable func(ctx context.Context, shards *series.ShardSet, maxt int64) error
 
 	// Throttle limits the rate of copies; by default this Repairer has its own.
 	Throttle *throttle.Throttle
@@ -95,6 +102,15 @@ func (o *Options) EnsureDefaults() {
 	}
 	if o.Quarantine == nil {
 		o.Quarantine = func(string) error { return nil }
+	}
+	if o.Deleting == nil {
+		o.Deleting = func() bool { return false }
+	}
+	if o.Lacking == nil {
+		o.Lacking = func(series.Span) []placement.NodeID { return nil }
+	}
+	if o.Unrecoverable == nil {
+		o.Unrecoverable = func(context.Context, *series.ShardSet, int64) error { return nil }
 	}
 	if o.Throttle == nil {
 		o.Throttle = throttle.New(0)

@@ -41,6 +41,8 @@ type Repairer struct {
 		state   *state
 		tellers int
 		hand    hand
+		// blocked has the tasks that have copied all that living replicas have, and wait for a dead one.
+		blocked map[task]bool
 	}
 }
 
@@ -60,7 +62,7 @@ func New(opts Options) (*Repairer, error) {
 		opts.Logger.Error("Could not read the state of repair; comparing all data again", "err", err)
 		s = &state{Version: stateVersion}
 	}
-	r.mu.state = s
+	r.mu.state, r.mu.blocked = s, map[task]bool{}
 	r.metrics = newMetrics(opts.Registerer, r.passed, r.countGaps)
 	return r, nil
 }
@@ -70,6 +72,18 @@ func (r *Repairer) Gaps() []Gap {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.mu.state.Gaps)
+}
+
+// Recovering reports whether this node has lost samples, and has yet to copy them from the replicas that are alive. It is false
+// while shards are copied to the node, because repair waits for those copies, which may in turn wait for a dead node.
+func (r *Repairer) Recovering() bool {
+	if p := r.opts.Placement(); p == nil || fills(p, r.opts.Self) {
+		return false
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.ContainsFunc(r.mu.state.Gaps, func(g Gap) bool { return g.Forgot && !r.mu.blocked[taskOf(g)] })
 }
 
 // Wake receives a value when Gaps change. It is for one reader; several changes may become one value.

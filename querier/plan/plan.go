@@ -91,7 +91,7 @@ func Make(q Query, v View) Plan {
 		if lost := v.layout.lost; lost.Shards != nil && q.Mint < lost.Before {
 			p.Missing = append(p.Missing, Missing{
 				Shards: lost.Shards, Mint: q.Mint, Maxt: min(q.Maxt, lost.Before-1), Permanent: true,
-				Why: "a node that was removed may have had the last copy of some samples",
+				Why: "replicas have lost data, or a node that was removed may have had the last copy of some samples",
 			})
 		}
 	}

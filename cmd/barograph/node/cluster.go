@@ -24,6 +24,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/repair"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/cluster/throttle"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/dedup"
@@ -75,6 +76,7 @@ type member struct {
 	throttle  *throttle.Throttle // shared by mover and repairer
 	engine    *querier.Engine    // set by serve
 	lacking   *gaps.Tracker
+	losses    *losses.Detector
 	horizon   *horizon.Tracker
 	dropper   move.Dropper
 	dropping  chan struct{} // holds a value while shards are being dropped
@@ -118,6 +120,7 @@ func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common
 		Standby:    n.standbyStatus,
 		Upgrade:    n.upgradeStatus,
 		Cached:     n.cachedVersion,
+		Repairing:  r.repairing,
 		HasSamples: hasSamples(db),
 		Trust:      n.trust, Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Now: n.cfg.clock, Clock: n.clock, Network: n.cfg.network,
 		Logger: n.logger, Registerer: n.registry,
@@ -190,7 +193,10 @@ func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common
 	if err = r.newDeleter(deleted); err != nil {
 		return nil, err
 	}
-	if err = r.newRepairer(made); err != nil {
+	if err := r.newRepairer(); err != nil {
+		return nil, err
+	}
+	if err := r.openLosses(made); err != nil {
 		return nil, err
 	}
 	return r, n.setMember(r)
@@ -300,9 +306,11 @@ func (r *member) run(ctx context.Context) error {
 	r.publishGaps() // Other nodes must get the saved gaps with this node's first gossip state.
 	run(ctx, r.cluster.Run)
 	run(ctx, r.follow)
+	run(ctx, r.losses.Run)
 	run(ctx, r.node.monitor.PublishHealth)
 	if err := r.cluster.Wait(ctx); err == nil {
 		r.adoptShards()
+		r.losses.Wait(ctx)
 		r.deleter.CatchUp(ctx)
 		r.updateView(r.cluster.Placement()) // The first query must know the gaps that other nodes have reported.
 		close(r.placed)
@@ -406,7 +414,8 @@ func (r *member) updateView(p *placement.Placement) {
 	defer r.seeing.Unlock()
 	changes := r.changes()
 	expired, lost := r.horizon.View()
-	gaps := slices.Concat(r.gaps(), r.forwarder.Gaps(), r.deleter.Gaps(p), expired)
+	unverified := r.losses.Gaps() // Read this first: it ends only after repair has got the gap of a loss.
+	gaps := slices.Concat(unverified, r.gaps(), r.forwarder.Gaps(), r.deleter.Gaps(p), expired)
 	for _, g := range r.cluster.Gaps() {
 		gaps = append(gaps, g.Gap)
 	}

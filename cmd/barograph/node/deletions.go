@@ -19,11 +19,17 @@ func (r *member) newDeleter(list *deletions.State) (err error) {
 		Self:  c.Self(), State: list, Propose: c.Propose, Placement: c.Placement, Changed: c.Changed, Alive: c.Alive, Leader: c.Leader,
 		Published: c.Deleted, Publish: c.PublishDeleted,
 		Done: r.db.Deleted, Delete: r.delete, Drop: r.dropUndeleted,
-		Cleanups:    &deletions.Cleanups{Run: r.db.CleanTombstones, Publish: c.PublishCleaned, Published: c.Cleaned},
+		Cleanups: &deletions.Cleanups{Run: r.db.CleanTombstones, Publish: c.PublishCleaned, Published: c.Cleaned},
+		Replay: &deletions.Replay{
+			Peers: c, Supports: r.isWitness, Empty: !hasSamples(r.db), Dir: r.node.cfg.Storage.Path, FS: r.node.cfg.disk,
+		},
 		GapsChanged: func() { r.updateView(c.Placement()) },
 		Logger:      r.node.logger,
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	return r.deleter.Announce()
 }
 
 // deleteSeries deletes samples on all nodes.

@@ -17,7 +17,6 @@ func (n *Node) storageEvents() storage.Events {
 	return storage.Events{
 		WAL: wal.Events{
 			TornTail: func(t wal.TornTail) {
-				n.walTorn.Store(true)
 				l.Warn(tornMessage, "segment", t.Segment, "offset", t.Offset, "bytes", t.Bytes)
 			},
 			Damaged: func(d wal.Damage) {
@@ -41,7 +40,6 @@ func (n *Node) storageEvents() storage.Events {
 		Replayed: func(r storage.ReplayInfo) {
 			n.monitor.EndReplay()
 			n.replay.Store(&api.WALReplay{Max: r.Segments, Current: r.Segments})
-			n.walDamaged.Store(r.Damaged > 0 || r.Lost > 0)
 			l.Info("Replayed the write-ahead log", "series", r.Series, "segments", r.Segments, "records", r.Records,
 				"damaged", r.Damaged, "lost", r.Lost, "lost_from_segment", r.LostFrom, "duration", r.Duration)
 		},

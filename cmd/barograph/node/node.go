@@ -105,8 +105,6 @@ type Node struct {
 	handler     atomic.Pointer[mux]
 	corruptions atomic.Int64
 	replay      atomic.Pointer[api.WALReplay] // how far reading the log has come; nil before it began
-	walDamaged  atomic.Bool                   // the replay found corrupt records
-	walTorn     atomic.Bool                   // the replay found an incomplete last record
 	damages     chan storage.DamageInfo
 
 	quitting context.Context

@@ -3,10 +3,8 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/cluster/protocol"
@@ -17,16 +15,11 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-const (
-	// maxDamages is the maximum number of reports from the storage that wait to be processed.
-	maxDamages = 64
-	// walReach is the time range of the samples that are in the log but not in parts yet, except for late samples.
-	walReach = 24 * time.Hour
-)
+// maxDamages is the maximum number of reports from the storage that wait to be processed.
+const maxDamages = 64
 
-// newRepairer creates the Repairer, which repairs the replicas of this node, and adds gaps for samples that the node
-// has lost. made is true if the node has just got its ID.
-func (r *member) newRepairer(made bool) (err error) {
+// newRepairer creates the Repairer, which repairs the replicas of this node.
+func (r *member) newRepairer() (err error) {
 	c := r.cluster
 	if r.repairer, err = repair.New(repair.Options{
 		Clock: r.node.clock,
@@ -43,7 +36,8 @@ func (r *member) newRepairer(made bool) (err error) {
 			return repair.Loss(l), ok && !r.deleter.IsBehind(id)
 		},
 		Repaired: func(id placement.NodeID, l repair.Loss) error { return r.outbox.Repaired(id, outbox.Loss(l)) },
-		Fetch:    r.fetch, Quarantine: r.quarantine,
+		Fetch:    r.fetch, Quarantine: r.quarantine, Lacking: r.lackingNodes, Unrecoverable: r.unrecoverable,
+		Deleting: func() bool { return r.deleter.IsBehind(c.Self()) },
 		Closed: func(ctx context.Context, g repair.Gap) error {
 			var errs []error
 			for _, part := range g.Parts {
@@ -62,41 +56,6 @@ func (r *member) newRepairer(made bool) (err error) {
 				return err
 			}
 		}
-	}
-	now := time.Now()
-	if r.db.Created() && !made { // The storage was deleted.
-		r.lacks(repair.Gap{From: math.MinInt64, To: now.UnixMilli(), Forgot: true})
-	}
-	switch logged := r.lacking.LastRun(); {
-	case r.node.walDamaged.Load():
-		r.lacks(repair.Gap{From: before(logged, walReach), To: now.UnixMilli(), Forgot: true})
-	case r.node.walTorn.Load() && !made:
-		// This is normal after a crash, and happens on all nodes if they lose power together. So the samples that this
-		// node has acknowledged still count as stored. The node compares them with other replicas at once, and until
-		// then queries read other replicas, too.
-		r.lacks(repair.Gap{From: before(logged, walReach), To: now.UnixMilli()})
-	}
-	return r.restored(now)
-}
-
-// before returns the time d before t, in Unix ms.
-func before(t int64, d time.Duration) int64 {
-	return max(t, math.MinInt64+d.Milliseconds()) - d.Milliseconds()
-}
-
-// restored adds gaps if the storage was restored from a snapshot: one for samples that were only in the log or were
-// written later, and one for late samples of earlier times.
-func (r *member) restored(now time.Time) error {
-	made, err := r.db.Restored()
-	if err == nil && !made.IsZero() && r.cluster.Placement() != nil {
-		since := made.Add(-walReach).UnixMilli()
-		err = errors.Join(
-			r.repairer.Lacks(repair.Gap{From: since, To: now.UnixMilli(), Forgot: true}),
-			r.repairer.Lacks(repair.Gap{From: math.MinInt64, To: since - 1}),
-		)
-	}
-	if err != nil {
-		return fmt.Errorf("schedule the repair of an incomplete snapshot: %w", err)
 	}
 	return nil
 }

@@ -134,6 +134,7 @@ func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 	k := Known{Status: c.status(), Standalone: o.Flags.Cluster.Name == "", Admin: o.Flags.Web.EnableAdminAPI, Rules: c.failingRules, Paused: c.paused, Now: now, Started: o.Started}
 	k.RemoteWrite = c.remoteWrite()
 	k.Replay = c.Replay()
+	k.StorageLoss = c.storageLoss()
 	if status := c.retentionStatus.Load(); status != nil && c.Phase() == Serving {
 		k.Retention = (*status)()
 	}

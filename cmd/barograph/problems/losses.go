@@ -2,20 +2,47 @@ package problems
 
 import (
 	"fmt"
+	"path/filepath"
 	"time"
+
+	"github.com/barograph-db/barograph/storage"
 )
 
 const samplesLost = "samples-lost"
 
-// losses adds that samples may have been lost with removed nodes.
+// StorageLoss is what the data directory of a standalone node has lost. In a cluster, repair takes care of that.
+type StorageLoss struct {
+	Cause storage.Loss
+	// File records the loss until the operator deletes it.
+	File string
+}
+
+func (c *checker) storageLoss() StorageLoss {
+	if c.opts.Flags.Cluster.Name != "" {
+		return StorageLoss{}
+	}
+	dir := c.opts.Flags.Storage.Path
+	return StorageLoss{Cause: storage.RecordedLoss(c.opts.FS, dir), File: absolute(filepath.Join(dir, storage.LossFile))}
+}
+
+// losses adds that samples may be lost for good.
 func (l *list) losses() {
+	if loss := l.StorageLoss; loss.Cause != storage.NoLoss {
+		l.add(Problem{
+			ID:      samplesLost,
+			Text:    fmt.Sprintf("This node may have lost samples: when it started, %s. Queries miss them without a warning.", loss.Cause),
+			Mend:    "Restore a backup, or accept the loss. Then delete its record:",
+			Command: "rm " + Quote(loss.File),
+		})
+	}
+
 	if l.Lost.Shards == nil {
 		return
 	}
 	before := time.UnixMilli(l.Lost.Before).UTC()
 	l.add(Problem{
 		ID: samplesLost,
-		Text: fmt.Sprintf("A node that was removed may have had the last copy of some samples in %s. Queries for times before %s have a warning.",
+		Text: fmt.Sprintf("A node that was removed or has lost data may have had the last copy of some samples in %s. Queries for times before %s have a warning.",
 			l.some(l.Lost.Shards.Len()), timeText(before)),
 		Mend:    l.throughAdmin("Restore a backup, or import the node's data directory if it still exists. Then end the warnings"),
 		Command: l.clusterCommand("acknowledge-loss"),

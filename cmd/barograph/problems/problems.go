@@ -60,8 +60,10 @@ type Known struct {
 	Standalone bool
 	// Unanswered is the time range for which queries fail; nil if none do.
 	Unanswered *Span
-	// Lost is zero unless samples were lost with removed nodes.
+	// Lost is zero unless samples were lost with removed nodes, or on too many replicas.
 	Lost plan.Loss
+	// StorageLoss is zero unless a standalone node has lost samples.
+	StorageLoss StorageLoss
 	// Silent are the IDs of nodes that are alive in gossip, but do not answer RPCs.
 	Silent []string
 	// Admin is true if the node serves the admin API.

@@ -1,0 +1,62 @@
+package node
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/barograph-db/barograph/cluster/horizon"
+	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
+	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// openLosses creates the detector of the samples that this node has lost. made is true if the node has just got its ID.
+func (r *member) openLosses(made bool) (err error) {
+	c, n := r.cluster, r.node
+	limits := ingest.Options{MaxFuture: time.Duration(n.options.Limits.FutureTolerance)}
+	limits.EnsureDefaults()
+
+	r.losses, err = losses.Open(losses.Options{
+		Peers: c, Supports: r.isWitness, IsNew: made,
+		DB: r.db, Outbox: r.outbox, Repairer: r.repairer,
+		GapsChanged: func() {
+			r.publishGaps()
+			r.updateView(c.Placement())
+		},
+		Now: c.Now, LastRun: r.lacking.LastRun(), MaxAhead: limits.MaxFuture,
+		Dir: n.cfg.Storage.Path, FS: n.cfg.disk, Logger: n.logger, Registerer: n.registry,
+	})
+	return err
+}
+
+// isWitness reports whether a node remembers stamps and deletions for others.
+func (r *member) isWitness(id placement.NodeID) bool {
+	return r.cluster.Supports(id, protocol.Witnesses)
+}
+
+// repairing is cluster.Options.Repairing.
+func (r *member) repairing() bool { return r.losses.Verifying() || r.repairer.Recovering() }
+
+// lackingNodes is repair.Options.Lacking.
+func (r *member) lackingNodes(span series.Span) (ids []placement.NodeID) {
+	for _, g := range r.cluster.Gaps() {
+		// A node that only misses heartbeats has such a gap, as all do for a moment after the start of another one.
+		isSuspected := g.By == g.Node && g.Maxt == math.MaxInt64
+		if !isSuspected && g.Mint <= span.Maxt && span.Mint <= g.Maxt {
+			ids = append(ids, g.Node)
+		}
+	}
+	return ids
+}
+
+// unrecoverable is repair.Options.Unrecoverable.
+func (r *member) unrecoverable(ctx context.Context, shards *series.ShardSet, maxt int64) error {
+	if r.losses.Restoring() {
+		return nil
+	}
+	before := min(maxt+1, r.cluster.Now().UnixMilli())
+	return r.horizon.Lost(ctx, horizon.Loss{Shards: shards, Before: before}, r.cluster.EpochAfter)
+}
