@@ -414,7 +414,7 @@ func (r *member) updateView(p *placement.Placement) {
 	defer r.seeing.Unlock()
 	changes := r.changes()
 	expired, lost := r.horizon.View()
-	unverified := r.losses.Gaps() // Read this first: it ends only after repair has got the gap of a loss.
+	unverified := r.unverifiedGaps() // Read this first: it ends only after repair has got the gap of a loss.
 	gaps := slices.Concat(unverified, r.gaps(), r.forwarder.Gaps(), r.deleter.Gaps(p), expired)
 	for _, g := range r.cluster.Gaps() {
 		gaps = append(gaps, g.Gap)

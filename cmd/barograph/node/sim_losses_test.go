@@ -241,6 +241,9 @@ func (m *losing) oldVolumeStartsFirst() {
 
 	m.startServing(n)
 	require.False(m.t, m.answers(n, m.late))
+	time.Sleep(30 * time.Second) // It is isolated by then.
+	require.Regexp(m.t, `"status":"success".*"warnings"`, m.countAt(n, m.late))
+
 	m.start(m.nodes[0])
 	m.startAndWatch(m.nodes[1])
 	m.requireWhole()
