@@ -72,6 +72,7 @@ type simAlertmanager struct {
 type simNotice struct {
 	Labels           map[string]string
 	StartsAt, EndsAt time.Time
+	arrived          time.Time
 	from             string
 	resolved         bool
 }
@@ -137,6 +138,7 @@ func (a *simAlertmanager) hear(w http.ResponseWriter, r *http.Request) {
 	defer a.mu.Unlock()
 	for _, n := range all {
 		n.from, n.resolved = host, !n.EndsAt.After(time.Now())
+		n.arrived = time.Now()
 		a.mu.heard = append(a.mu.heard, n)
 	}
 }
