@@ -41,13 +41,14 @@ const monthLimit = 15 * time.Minute
 // guarantees must hold in every state, not only once all is well again. docs/testing.md says how time passes.
 func TestMonthOfOperations(t *testing.T) {
 	testenv.NoRace(t)
+	bubble.NeedStalls(t)
 	if *simSeed != 0 || *monthSteps != "" {
 		seed := cmp.Or(*simSeed, 1)
 		steps := drawSchedule(seed)
 		if *monthSteps != "" {
 			steps = parseSchedule(t, seed, *monthSteps)
 		}
-		bubble.Test(t, func(t *testing.T) { newMonth(t, seed).run(steps) })
+		bubble.TestWithStalls(t, func(t *testing.T) { newMonth(t, seed).run(steps) })
 		return
 	}
 
@@ -56,8 +57,9 @@ func TestMonthOfOperations(t *testing.T) {
 	if *monthFailed {
 		seeds = slices.Clone(failedMonths)
 	}
-	for range *monthFresh {
-		seeds = append(seeds, 1+uint64(rand.Uint32()))
+	firstFresh := 1 + uint64(rand.Uint32())
+	for i := range uint64(*monthFresh) { // Consecutive seeds have different sicknesses.
+		seeds = append(seeds, firstFresh+i)
 	}
 	if len(seeds) == 0 {
 		t.Parallel()
@@ -84,6 +86,7 @@ type month struct {
 	webhook   *simWebhook
 	backups   monthBackups
 	sending   monthSending
+	canaries  *canaries  // nil except around a sickness
 	backfills *rand.Rand // apart from the choices of the steps
 
 	aged           *agedHistory  // nil unless isAged
@@ -123,8 +126,12 @@ func newMonth(t *testing.T, seed uint64) *month {
 
 func (m *month) run(steps []monthStep) {
 	defer func() {
+		for _, n := range m.nodes { // After a failure, clients may be waiting for a disk.
+			n.stall.set(noStall)
+		}
 		m.stopLoad()
 		m.end()
+		m.canaries.close()
 		m.webhook.close()
 		m.sending.receiver.close()
 		m.report()

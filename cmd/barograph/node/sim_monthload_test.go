@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -227,7 +228,15 @@ func (n *simNode) request(method, path, body string, result any) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	w := p.do(ctx, method, path, strings.NewReader(body))
+
+	// A client gives up even if the handler is stuck on a disk.
+	response := make(chan *httptest.ResponseRecorder, 1)
+	go func() { response <- p.do(ctx, method, path, strings.NewReader(body)) }()
+	var w *httptest.ResponseRecorder
+	select {
+	case w = <-response:
+	case <-ctx.Done():
+	}
 
 	switch {
 	case !n.runs(p):

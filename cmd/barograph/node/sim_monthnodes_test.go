@@ -47,6 +47,7 @@ func (m *month) newMachine(name string) *simNode {
 		n.cfg.Name = name
 	}
 
+	n.cfg.clock = func() time.Time { return time.Now().Add(time.Duration(n.clockOffset.Load())) }
 	n.cfg.backupDisk = m.backups.disk
 	n.cfg.Cluster = config.ClusterFlags{Name: "sim", Shards: monthShards, AdvertiseHost: m.net.Host(host).IP().String()}
 	if m.step.before.manualFinalize {
@@ -91,13 +92,21 @@ func (m *month) boot(n *simNode, s nodeSettings) {
 		n.cfg.Cluster.Join = append(n.cfg.Cluster.Join, net.JoinHostPort(other.cfg.Cluster.AdvertiseHost, "11015"))
 	}
 
+	m.writeConfig(n, s)
+	m.start(n)
+	if n.running() == nil {
+		m.abortIfWrong()
+	}
+}
+
+func (m *month) writeConfig(n *simNode, s nodeSettings) {
 	access := ""
 	if m.aged != nil {
 		access = monthAccess()
 	}
 	text := fmt.Sprintf("barograph: {self_scrape: {enabled: false}, backup: {url: 'file://%s'}, retention: {%s}, %s}",
 		monthBackupDir, m.setRetention(n, s), access)
-	text += "\n" + m.sending.config()
+	text += "\n" + m.sending.config() + "\n" + m.canaries.config()
 	switch {
 	case s.emptyFile:
 		text = ""
@@ -105,10 +114,6 @@ func (m *month) boot(n *simNode, s nodeSettings) {
 		text = "barograph: {" + accessWithScopes("", "") + "}"
 	}
 	m.must("write the configuration", os.WriteFile(n.cfg.ConfigFile, []byte(text), 0o600))
-	m.start(n)
-	if n.running() == nil {
-		m.abortIfWrong()
-	}
 }
 
 // setRetention sets the flags of a node's retention, and returns the keys for its file.

@@ -286,21 +286,22 @@ func drawSchedule(seed uint64) []monthStep {
 			break
 		}
 	}
-	return p.steps
+	return addSicknesses(seed, p.steps)
 }
 
 // parseSchedule returns the steps of a text like shortMonth. The seed decides what the text leaves open.
 func parseSchedule(t *testing.T, seed uint64, text string) []monthStep {
 	p := newMonthPlanner(seed)
+	known := slices.Concat(procedures, sicknesses)
 	for word := range strings.FieldsSeq(text) {
 		parts := strings.Split(word, "+")
 		name, variants := parts[0], parts[1:]
-		i := slices.IndexFunc(procedures, func(p procedure) bool { return p.name == name })
+		i := slices.IndexFunc(known, func(p procedure) bool { return p.name == name })
 		require.GreaterOrEqual(t, i, 0, "there is no procedure %q", name)
-		require.True(t, p.state.allows(procedures[i]), "%s is not possible in the state %+v", name, p.state)
+		require.True(t, p.state.allows(known[i]), "%s is not possible in the state %+v", name, p.state)
 		require.Subset(t, []string{"twice", "crash", "hour", "delete"}, variants)
 
-		step := p.add(procedures[i])
+		step := p.add(known[i])
 		step.twice = slices.Contains(variants, "twice")
 		step.crash = slices.Contains(variants, "crash")
 		step.hour = slices.Contains(variants, "hour")

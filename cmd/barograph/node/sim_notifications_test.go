@@ -35,7 +35,7 @@ type simWebhook struct {
 
 	mu struct {
 		sync.Mutex
-		statuses map[string][]string // by alertname
+		statuses map[string][]string // by alertname, and by alertname/note
 	}
 }
 
@@ -47,7 +47,7 @@ func (m *simulation) newWebhook() *simWebhook {
 	w.server.Handler = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var n struct {
 			Status, ExternalURL string
-			GroupLabels         struct{ Alertname string }
+			GroupLabels         struct{ Alertname, Note string }
 		}
 		if json.NewDecoder(r.Body).Decode(&n) != nil {
 			return
@@ -60,6 +60,10 @@ func (m *simulation) newWebhook() *simWebhook {
 		m.note("notification from %s: %s is %s", n.ExternalURL, n.GroupLabels.Alertname, n.Status)
 		w.mu.Lock()
 		w.mu.statuses[n.GroupLabels.Alertname] = append(w.mu.statuses[n.GroupLabels.Alertname], n.Status)
+		if n.GroupLabels.Note != "" {
+			group := n.GroupLabels.Alertname + "/" + n.GroupLabels.Note
+			w.mu.statuses[group] = append(w.mu.statuses[group], n.Status)
+		}
 		w.mu.Unlock()
 		pause(r.Context(), 500*time.Millisecond) // So that faults meet notifications that are not in the log yet.
 	})
@@ -87,6 +91,12 @@ func (w *simWebhook) statuses(name string) []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.mu.statuses[name])
+}
+
+func (w *simWebhook) forget(name string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.mu.statuses, name)
 }
 
 func postedAlert(name string, endsIn time.Duration) string {
