@@ -81,7 +81,8 @@
 //
 // While no node can ingest samples, senders buffer them. After such an outage evaluation waits until they have arrived. Then
 // recording rules are evaluated for the time of the outage, and alerting rules only from its end on: see outage.go. After an
-// outage of more than a minute an alert whose series is missing keeps its state for Options.Grace.
+// outage of more than a minute an alert whose series is missing keeps its state for Options.Grace. So it does while, and after, its
+// group can't write for that long (unwritable.go).
 //
 // Senders may stay behind for much longer. For as long as their backlog gains on the present, no alert resolves, and recording
 // rules are deferred without losing a timestamp. Alerting rules that missing series cannot trigger are evaluated meanwhile: see

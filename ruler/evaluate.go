@@ -67,6 +67,8 @@ type evaluation struct {
 	until   time.Time // deadline of retries
 	// missingRegion is the last error of a rule that lacked a region.
 	missingRegion error
+	// writeFailed is set if samples were given up after a temporary error.
+	writeFailed bool
 
 	share   chan struct{} // see Ruler.share
 	inside  bool          // it has a turn
@@ -337,6 +339,7 @@ func (e *evaluation) writeOne(ctx context.Context, res *result) error {
 		until = time.Time{}
 	}
 	err := e.patiently(ctx, until, func(ctx context.Context) error { return e.append(ctx, res.samples) })
+	e.writeFailed = e.writeFailed || passes(err)
 	if passes(err) && slices.ContainsFunc(e.group.Rules, func(r rules.Rule) bool { return r.Kind == rules.Alerting }) {
 		e.after.unwritten[id] = true
 	}

@@ -316,6 +316,7 @@ func (u *runner) coverage(at int64, hold bool) coverage {
 	outages := u.outages()
 	s := coverageAt(outages, at-u.group.QueryOffset.Milliseconds(), u.opts.Grace, view.Alive.Quiet)
 	s.hold = s.hold || hold
+	s.holdBefore = max(s.holdBefore, u.unwritable.holdBefore(at, u.opts.Grace))
 	if u.opts.OtherSite != nil {
 		u.leaveToOtherSite(&s, outages)
 	}

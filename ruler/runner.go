@@ -45,6 +45,7 @@ type runner struct {
 	relabelled int64
 
 	labelCheck labelCheck
+	unwritable unwritable
 
 	// added has the outputs of the group's new rules, for as long as they may have to end the series of removed ones.
 	added map[output]bool
@@ -74,6 +75,7 @@ func (r *Ruler) newRunner(g *ledger.Group, p *parsed, before *runner) *runner {
 	if before != nil {
 		u.hold, u.forced, u.relabelled = before.hold, before.forced, before.relabelled
 		u.account, u.madeUp, u.lacked = before.account, before.madeUp, before.lacked
+		u.unwritable = before.unwritable
 		u.account.keep(u.group.Rules, u.memory.series) // Removed rules make room for new ones.
 	}
 	if t := &r.opts.Takeover; t.concerns(u.at, u.since) { // What the ledger may have is of a time before the other cluster.
@@ -137,6 +139,7 @@ func (u *runner) run(ctx, all context.Context) {
 		if !committed {
 			return
 		}
+		u.unwritable.observe(at, e.writeFailed)
 		if u.fresh { // Not earlier: a node that was away may wrongly consider itself responsible.
 			u.tellAgain()
 			u.fresh = false

@@ -74,6 +74,44 @@ func TestAlertsThatCanNotBeWritten(t *testing.T) {
 	}
 }
 
+// While nothing can be stored, the series of an alert pass out of the lookback. It resolves only if they stay away afterwards.
+func TestAlertsOutlastFullDisks(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const lookback, grace = 5 * time.Minute, 5 * time.Minute
+		f := newFleet(t, 1, alerting)
+		var full, missing atomic.Bool
+		f.answers["down"] = func(at int64) (promql.Vector, error) {
+			if missing.Load() {
+				return nil, nil
+			}
+			return always(one(1))(at)
+		}
+		f.edit = func(o *ruler.Options) {
+			o.Append = func(ctx context.Context, samples []ruler.Sample) error {
+				if full.Load() {
+					return &ruler.Passing{Err: errors.New("the disk is full")}
+				}
+				return f.append(ctx, samples)
+			}
+		}
+		f.startAll()
+		time.Sleep(2 * time.Minute)
+		fired := time.Now()
+
+		full.Store(true)
+		time.Sleep(lookback)
+		missing.Store(true)
+		time.Sleep(2 * grace)
+		full.Store(false)
+		time.Sleep(grace - time.Minute)
+		f.toldOnTime("Down", fired)
+
+		time.Sleep(2 * time.Minute)
+		told := f.told("Down")
+		require.Less(t, told[len(told)-1].EndsAt, time.Now().UnixMilli(), "the alert is resolved after the grace period")
+	})
+}
+
 // The only group can't be evaluated for long: one node keeps trying, and repeats firing alerts.
 func TestOneGroupThatFails(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
