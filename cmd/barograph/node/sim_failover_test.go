@@ -26,8 +26,8 @@ groups:
   rules: [{alert: Tick, expr: 'count_values("at", vector(time())) and on() count(kept)'}]`
 
 	faultsPerFailoverSeed = 4
-	// maxFailoverDelay is how late an alert may be because a node has died.
-	maxFailoverDelay = 15 * time.Second
+	// maxFailoverDelay is 6 s until Raft misses the leader, 4 s for a second election after a split vote, and 1 s for the assignment.
+	maxFailoverDelay = 11 * time.Second
 )
 
 // TestRuleFailover measures how late the latest alert is when the node that evaluates rules is killed or frozen.
