@@ -232,7 +232,7 @@ func (l *layer) transport(c *raft.Config, term func() (uint64, error)) transport
 		ServerAddressProvider: l,
 		Logger:                c.Logger,
 		Stream:                l,
-		MaxPool:               2,
+		MaxPool:               maxIdleConns,
 		// 1 disables pipelines. A sender would block forever if the reader of its pipeline has ended, and Raft could
 		// not shut down. With a round trip of 1 ms, there are 1,000 proposals a second one after the other, and 8,000
 		// with 16 at once; with pipelines it would be 1,000 and 13,000.
@@ -289,17 +289,35 @@ func accepted(ask *raft.AppendEntriesRequest) *raft.AppendEntriesResponse {
 func (t transport) RequestVote(id raft.ServerID, at raft.ServerAddress, ask *raft.RequestVoteRequest, answer *raft.RequestVoteResponse) error {
 	anonymous := *ask
 	anonymous.ID = nil
-	return t.NetworkTransport.RequestVote(id, at, &anonymous, answer)
+	return t.skipStaleConns(func() error { return t.NetworkTransport.RequestVote(id, at, &anonymous, answer) })
 }
 
 // RequestPreVote implements raft.WithPreVote. Here the ID of a voter is required. If the other node rejects this node's
 // ID, RequestPreVote asks again with the other node's own ID.
 func (t transport) RequestPreVote(id raft.ServerID, at raft.ServerAddress, ask *raft.RequestPreVoteRequest, answer *raft.RequestPreVoteResponse) error {
-	err := t.NetworkTransport.RequestPreVote(id, at, ask, answer)
+	err := t.skipStaleConns(func() error { return t.NetworkTransport.RequestPreVote(id, at, ask, answer) })
 	if err != nil || answer.Granted || answer.Term > ask.Term {
 		return err
 	}
 	again := *ask
 	again.ID = []byte(id)
 	return t.NetworkTransport.RequestPreVote(id, at, &again, answer)
+}
+
+// maxIdleConns is how many connections to each node Raft keeps for its next requests.
+const maxIdleConns = 2
+
+// skipStaleConns repeats a request that fails quickly, until it has been tried on a new connection. A follower sends nothing
+// between elections, so its idle connections may lead to a process that has ended. Raft would count that as a refusal, and wait
+// for the next election. Asking for a vote twice is harmless.
+func (t transport) skipStaleConns(request func() error) error {
+	began := time.Now()
+	err := request()
+	for range maxIdleConns {
+		if err == nil || time.Since(began) > t.pause {
+			break
+		}
+		err = request()
+	}
+	return err
 }

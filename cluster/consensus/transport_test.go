@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"net"
+	"sync"
 	"testing"
 	"time"
 
@@ -21,7 +22,8 @@ func (r *testCluster) pose(n int, to *node) (_ transport, _ raft.RPCHeader, stop
 	l := newLayer(&o, func(ctx context.Context, _ raft.ServerID) (net.Conn, error) {
 		return host.dial(ctx, Server{Addr: to.host.addr})
 	})
-	l.bootstrapID, l.meet = to.layer.bootstrapID, func(bootstrapID) error { return nil }
+	l.bootstrapID = sync.OnceValues(to.layer.bootstrapID) // The node may restart.
+	l.meet = func(bootstrapID) error { return nil }
 	t := l.transport(o.config(), nil)
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(l.self), Addr: []byte(l.self)}
 	return t, header, func() { l.stop(); assert.NoError(r.t, t.Close()) }
@@ -74,4 +76,29 @@ func TestFollowerIsNotItsOwnLeader(t *testing.T) {
 	leader, known := leaderAfter(1)
 	require.False(t, known)
 	require.Zero(t, leader)
+}
+
+// The first request of an election reaches a voter that has restarted since the last one.
+func TestVoteRequestsAfterARestart(t *testing.T) {
+	r := newTestCluster(t)
+	voter := r.bootstrap(1)
+	defer r.stopAll()
+	candidate, header, stop := r.pose(2, voter)
+	defer stop()
+	candidate.pause = time.Hour // However slow the machine is, a failure counts as quick.
+	to := serverID(id(1))
+
+	preVote := func() error {
+		return candidate.RequestPreVote(to, "", &raft.RequestPreVoteRequest{RPCHeader: header, Term: 2}, &raft.RequestPreVoteResponse{})
+	}
+	vote := func() error {
+		return candidate.RequestVote(to, "", &raft.RequestVoteRequest{RPCHeader: header, Term: 2}, &raft.RequestVoteResponse{})
+	}
+	for _, request := range []func() error{preVote, vote} {
+		require.NoError(t, request())
+		voter.stop()
+		voter = r.start(1)
+		r.leader()
+		require.NoError(t, request())
+	}
 }
