@@ -29,9 +29,10 @@ var failedMonths = []uint64{
 	5, 9201, // Current samples shared a request with one that was too old for the receiver.
 }
 
-// shortMonth is the schedule that runs by default. It has every procedure and slip.
+// shortMonth is the schedule that runs by default. It has every procedure and slip, and a few sicknesses.
 const shortMonth = "upgrade roll-back upgrade limit-size add+crash wait+delete mistype-retention drain+twice lift-limit " +
 	"omit-retention lose-node restart days back-up+delete return-node finalize+twice replace-volumes lose-store empty-file change-retention " +
+	"stall-disk@leader fill-disk@follower set-clock@beside-dead revert-volume@all " +
 	"hang-receiver storm block-receiver break-routes lose-node+crash replace-node days restore+twice"
 
 // monthLimit is how long a month may take on a slow machine, in real time.
@@ -97,6 +98,7 @@ type month struct {
 	settings  nodeSettings // what the operator deploys
 	machines  int          // how many there have been
 	absent    *simNode     // the member that stays down, or nil
+	damaged   []*simNode   // those that have lost samples
 	small     *simNode     // the node that has had a size limit, or nil
 	sizeLimit string       // of that node
 	inFlag    bool         // The retention is set by its flag, and not in the file.

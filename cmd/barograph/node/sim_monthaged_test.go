@@ -198,6 +198,7 @@ func (m *month) loseStore() {
 	n := m.byRole()[0]
 	m.awaitWhole(n)
 	m.halt(n)
+	m.damaged = append(m.damaged, n)
 	for _, dir := range []string{"store", "wal"} {
 		m.must("delete "+dir, n.mem.RemoveAll(filepath.Join(n.cfg.Storage.Path, dir)))
 	}

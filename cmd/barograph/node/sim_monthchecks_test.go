@@ -36,6 +36,7 @@ func (m *month) check() {
 	n := m.some(1)[0]
 	m.await("all samples from "+n.name, serviceTimeout, func() error { return m.checkSamples(n, m.model.kept()) })
 	m.checkAged()
+	m.checkNoInventedLoss()
 	m.abortIfWrong()
 
 	m.checkPush(n)
@@ -179,7 +180,7 @@ func (m *month) checkNotifications() {
 			m.comparePages("Odd", m.model.pages),
 			m.comparePages("Always", []string{"firing"}),
 			m.comparePages("Silenced", nil),
-			m.comparePages("BarographNoLeader", nil),
+			m.comparePages(noLeaderAlarm, nil),
 		)
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
-	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -71,7 +70,8 @@ func (l dataLoss) strike(m *month, snapshots map[*simNode]*vfs.MemFS, nodes ...*
 	for _, n := range nodes {
 		m.note("FAULT: %s loses samples", n.name)
 		m.must("damage the disk of "+n.name, l.damage(n, snapshots[n]))
-		n.mem = cloneVolume(n.mem) // No later crash undoes the damage.
+		m.damaged = append(m.damaged, n)
+		syncAbove(m.t, n.mem, n.cfg.Storage.Path) // No later crash undoes the damage.
 		m.boot(n, m.settings)
 	}
 
@@ -82,6 +82,12 @@ func (l dataLoss) strike(m *month, snapshots map[*simNode]*vfs.MemFS, nodes ...*
 	}
 	for _, n := range nodes {
 		m.awaitProbe(n, startupProbe)
+		m.await("the report of the loss of "+n.name, serviceTimeout, func() error {
+			if !n.reportsLoss() {
+				return errors.New("it has noticed nothing")
+			}
+			return nil
+		})
 	}
 	m.checkNoWrongResult()
 	m.abortIfWrong()
@@ -110,17 +116,23 @@ func (l dataLoss) strikeAllAtOnce(m *month) {
 	m.endSickOutage(safeUntil)
 }
 
+func (n *simNode) reportsLoss() bool { return n.running().metric("barograph_repair_losses_total") > 0 }
+
+// checkNoInventedLoss checks that no node has taken a crash, an upgrade or a rollback for a loss.
+func (m *month) checkNoInventedLoss() {
+	for _, n := range m.nodes {
+		if !slices.Contains(m.damaged, n) && n.reportsLoss() {
+			m.fail("%s reports a loss, but has had none", n.name)
+		}
+	}
+}
+
 func (m *month) snapshotVolumes() map[*simNode]*vfs.MemFS {
 	snapshots := map[*simNode]*vfs.MemFS{}
 	for _, n := range m.nodes {
-		snapshots[n] = cloneVolume(n.mem)
+		snapshots[n] = n.mem.CrashClone(vfs.CrashCloneCfg{})
 	}
 	return snapshots
-}
-
-// cloneVolume returns a copy in which everything is synced.
-func cloneVolume(volume *vfs.MemFS) *vfs.MemFS {
-	return volume.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(0, 0))})
 }
 
 func deleteWAL(n *simNode, _ *vfs.MemFS) error {
@@ -183,5 +195,5 @@ func garbleSegment(disk vfs.FS, path string) error {
 		return err
 	}
 	_, err = file.WriteAt(segment, 0)
-	return err
+	return errors.Join(err, file.Sync())
 }
