@@ -52,8 +52,12 @@ var sicknesses = func() (all []procedure) {
 	for _, extent := range []faultExtent{onLeader, onFollower, besideDead, onAll} {
 		for _, fault := range faults {
 			all = append(all, procedure{
-				name:     fault.name + "@" + string(extent),
-				possible: func(s plannedState) bool { return s.upgraded() && s.allWhole() },
+				name: fault.name + "@" + string(extent),
+				possible: func(s plannedState) bool {
+					// Witnesses need the durable change log, which release 0.4.0 could not read after a rollback.
+					hasWitnesses := s.aged || s.phase == upgradeFinal
+					return s.upgraded() && s.allWhole() && (hasWitnesses || fault.name != "revert-volume")
+				},
 				run: func(m *month) {
 					m.awaitRest()
 					m.startCanaries()
