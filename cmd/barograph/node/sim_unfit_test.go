@@ -35,7 +35,6 @@ type ward struct {
 
 // simulateWard plays a scenario in a process of its own.
 func simulateWard(t *testing.T, stallTimeout config.OptionalDuration, play func(*ward)) {
-	testenv.NoRace(t)
 	bubble.NeedStalls(t)
 	if *simScenario == "" {
 		t.Parallel()
@@ -137,6 +136,7 @@ func (w *ward) requireRecovery() {
 }
 
 func TestFullNodeGivesUpItsWork(t *testing.T) {
+	testenv.NoRace(t)
 	simulateWard(t, config.OptionalDuration{}, func(w *ward) {
 		for range 2 {
 			sick, well := w.roles()
@@ -165,6 +165,7 @@ func TestFullNodeGivesUpItsWork(t *testing.T) {
 }
 
 func TestStalledLeaderExits(t *testing.T) {
+	testenv.NoRace(t)
 	simulateWard(t, config.OptionalDuration{}, func(w *ward) {
 		sick, well := w.roles()
 		sick.mayExit.Store(true)
@@ -179,6 +180,7 @@ func TestStalledLeaderExits(t *testing.T) {
 }
 
 func TestStalledNodeThatMustNotExit(t *testing.T) {
+	testenv.NoRace(t)
 	simulateWard(t, config.OptionalDuration{Given: true}, func(w *ward) {
 		for _, leads := range []bool{true, false} {
 			sick, well := w.roles()
@@ -199,6 +201,7 @@ func TestStalledNodeThatMustNotExit(t *testing.T) {
 }
 
 func TestAllDisksStall(t *testing.T) {
+	testenv.NoRace(t)
 	simulateWard(t, config.OptionalDuration{}, func(w *ward) {
 		for _, n := range w.nodes {
 			n.stall.set(stallSyncs)
@@ -218,6 +221,7 @@ func TestAllDisksStall(t *testing.T) {
 
 // A push that fails on its owner's full disk may have reached one other replica. The next owner must not repeat an older value.
 func TestNewOwnerFindsAFailedPush(t *testing.T) {
+	testenv.NoRace(t)
 	simulateWard(t, config.OptionalDuration{}, func(w *ward) {
 		push := func(value int) (failed int) {
 			for i := range wardTargets {
