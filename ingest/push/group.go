@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/prometheus/model/histogram"
 
@@ -47,6 +48,8 @@ type group struct {
 	scope *scope.Scope
 	// unloaded has the types and help texts of a group with a scope while it is reloaded, since storage does not have them.
 	unloaded map[string]kind
+	// unreadableSince is when its values first failed to load; it is zero once they have loaded.
+	unreadableSince time.Time
 
 	view *view
 	// dropped counts the series that each rule of the view drops, while a push is read; otherwise it is nil. lastDropped

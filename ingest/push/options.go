@@ -28,6 +28,8 @@ type Options struct {
 	// Select calls each for all series of storage that have these labels and samples between the times, both inclusive, with the
 	// newest of these.
 	Select func(ctx context.Context, mint, maxt int64, common series.Labels, each func(Last)) error
+	// AllowPartial returns a context with which Select reads what the reachable replicas have, even if some are missing. Optional.
+	AllowPartial func(context.Context) context.Context
 	// Temporary reports whether a retry may resolve an error of Select. If it is nil, all errors are temporary.
 	Temporary func(error) bool
 	// Metadata of all metrics. Optional.

@@ -39,7 +39,7 @@ func (g *Gateway) load(ctx context.Context, one *group) error {
 		one.list, one.unlisted = nil, true
 		return nil
 	}
-	found, err := g.look(ctx, list)
+	found, err := g.readValues(ctx, one, list)
 	if err != nil {
 		return fmt.Errorf("find the series of %s: %w", one.key, err)
 	}
@@ -66,6 +66,40 @@ func (g *Gateway) load(ctx context.Context, one *group) error {
 		one.pushed = one.newest
 	}
 	return nil
+}
+
+// partialReadDelay is how long a group waits for a complete read. That outlasts a restart, but not the lookback of queries.
+const partialReadDelay = time.Minute
+
+// readValues is look, but settles for an incomplete read if a complete one stays impossible, as while one replica is down and
+// another has lost samples. Otherwise the group would vanish from current queries without a warning, and its alerts would resolve.
+func (g *Gateway) readValues(ctx context.Context, one *group, l groups.List) (map[series.Fingerprint]Last, error) {
+	found, err := g.look(ctx, l)
+	if err == nil {
+		one.unreadableSince = time.Time{}
+		return found, nil
+	}
+	if one.unreadableSince.IsZero() {
+		one.unreadableSince = time.Now()
+	}
+	if g.opts.AllowPartial == nil || time.Since(one.unreadableSince) < partialReadDelay {
+		return nil, err
+	}
+
+	// A node that can't even read the present may be cut off, while others accept newer pushes.
+	now := g.now()
+	if g.opts.Select(ctx, now, now, l.Common, func(Last) {}) != nil {
+		return nil, err
+	}
+
+	// A series that is not found would be taken for ended.
+	found, partialErr := g.look(g.opts.AllowPartial(ctx), l)
+	if partialErr != nil || len(found) < len(l.Stay)+len(l.Ends) {
+		return nil, err
+	}
+	g.retryLogger().Warn("Repeating a pushed group from incomplete replicas, which may lack its last push", "group", one.key, "err", err)
+	one.unreadableSince = time.Time{}
+	return found, nil
 }
 
 // look finds the newest samples of a list's series.

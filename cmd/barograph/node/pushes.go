@@ -29,6 +29,10 @@ func (s *stack) runPushes(c *scope) error {
 		Appender: s.appender, Intake: s.intake, Lists: s.pushFile,
 		Select: lastSamples(s.engine), Temporary: querier.Passes, Metadata: s.engine.Metadata, Logger: s.logger, Registerer: s.registry,
 		RegexLimits: s.engine.RegexLimits(), Paused: s.pushesPaused,
+		AllowPartial: func(ctx context.Context) context.Context {
+			ctx, _ = querier.AllowPartial(ctx)
+			return ctx
+		},
 		Account: func(ctx context.Context) push.Account {
 			_, account := s.engine.Account(ctx)
 			return account
