@@ -32,7 +32,7 @@ var failedMonths = []uint64{
 // shortMonth is the schedule that runs by default. It has every procedure and slip, and a few sicknesses.
 const shortMonth = "upgrade roll-back upgrade limit-size add+crash wait+delete mistype-retention drain+twice lift-limit " +
 	"omit-retention lose-node restart days back-up+delete return-node finalize+twice replace-volumes lose-store empty-file change-retention " +
-	"stall-disk@leader fill-disk@follower set-clock@beside-dead revert-volume@all " +
+	"stall-disk@leader fill-disk@follower set-clock@all revert-volume@beside-dead " +
 	"hang-receiver storm block-receiver break-routes lose-node+crash replace-node days restore+twice"
 
 // monthLimit is how long a month may take on a slow machine, in real time.

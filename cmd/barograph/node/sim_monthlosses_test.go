@@ -40,6 +40,7 @@ func (l dataLoss) run(m *month, extent faultExtent) {
 	}
 
 	// The operator goes from node to node by the startup probe alone.
+	struck := time.Now()
 	for _, n := range m.chooseSick(extent) {
 		if extent == besideDead {
 			m.model.beginOutage()
@@ -48,6 +49,10 @@ func (l dataLoss) run(m *month, extent faultExtent) {
 	}
 
 	if extent == besideDead {
+		// While the loss is within the lookback, rules fail so slowly that their group skips timestamps. Only after that would
+		// pushed groups vanish if they were no longer repeated.
+		time.Sleep(overLookback)
+		m.model.noteShutdown(struck)
 		m.endure(m.checkNoWrongResult)
 		m.reviveDead()
 		m.model.endOutage()

@@ -10,6 +10,8 @@ import (
 const (
 	// overNotice is longer than a node waits between announcing its horizon and dropping samples.
 	overNotice = 5 * time.Second
+	// overLookback is long enough for a series without new samples to vanish from queries.
+	overLookback = 6 * time.Minute
 	// overHoldTime is long enough for the shards of a dead node to move to others.
 	overHoldTime = 6 * time.Minute
 	// overDropHold is long enough for nodes to drop the shards that have moved away.
