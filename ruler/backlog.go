@@ -45,8 +45,7 @@ func withBacklog(now int64, o ledger.Outage, a arrival.Report, grace gracePeriod
 	switch {
 	case now >= max(until, min(complete, o.End+grace.length.Milliseconds())),
 		grace.isLimit && now-o.End >= grace.length.Milliseconds(),
-		now-o.End >= max(grace.length.Milliseconds(), maxWaitRatio*(o.End-o.Begin+arrival.Lead.Milliseconds())),
-		o.End > now+setBack.Milliseconds():
+		now-o.End >= max(grace.length.Milliseconds(), maxWaitRatio*(o.End-o.Begin+arrival.Lead.Milliseconds())):
 		o.Over = now
 	case o.Resumed == 0 && a.Late >= min(complete, o.End+maxPause.Milliseconds()):
 		o.Resumed, o.Mixed = now, !a.Follows

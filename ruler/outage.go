@@ -134,6 +134,10 @@ func (r *Ruler) nextRecord(v *ledger.View, a arrival.Report) *ledger.Command {
 
 // judge returns what the leader has to record, nil if nothing.
 func judge(now int64, v *ledger.View, a arrival.Report, grace gracePeriod) *ledger.Command {
+	if slices.ContainsFunc(v.Outages, func(o ledger.Outage) bool { return o.EndsAfter(now) }) { // A heartbeat cuts it off.
+		return &ledger.Command{Alive: &ledger.Alive{At: now, Quiet: v.Alive.Quiet}}
+	}
+
 	lived, waiting := v.Lived(now+setBack.Milliseconds()), v.Waiting()
 	since := a.Since
 	if now-lived > silent.Milliseconds() {

@@ -68,9 +68,25 @@ func (v *View) Waiting() *Outage {
 	return nil
 }
 
-// live records a heartbeat.
+// EndsAfter reports whether an outage ends so long after a time that the clock must have been set back since.
+func (o Outage) EndsAfter(now int64) bool { return o.End > now+time.Minute.Milliseconds() }
+
+// live records a heartbeat, and cuts off the outages that a clock which was ahead has left in the future. They would absorb all
+// later ones. Releases up to 0.5.0 keep them, until their first heartbeat after an upgrade.
 func (s *State) live(a Alive) error {
 	s.alive = a
+
+	i := slices.IndexFunc(s.outages, func(o Outage) bool { return o.EndsAfter(a.At) })
+	if i < 0 {
+		return nil
+	}
+	first := s.outages[i]
+	s.outages = slices.Clone(s.outages[:i]) // A View may show the old ones.
+
+	// No samples have timestamps from the time in which the clock was ahead, so that remains an outage.
+	if first.Begin < a.At {
+		s.outages = append(s.outages, Outage{Begin: first.Begin, End: a.At, Promotion: first.Promotion})
+	}
 	return nil
 }
 

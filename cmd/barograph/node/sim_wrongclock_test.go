@@ -30,6 +30,7 @@ func TestWrongClocks(t *testing.T) {
 		"all":        {3, 3, withClocks(3*time.Hour, (*wrongClocks).allAreWrong)},
 		"disputed":   {3, 3, withClocks(beyondRetention, (*wrongClocks).nobodyKnows)},
 		"standalone": {1, 1, withClocks(beyondRetention, (*wrongClocks).standalone)},
+		"corrected":  {1, 1, withClocks(beyondRetention, (*wrongClocks).corrected)},
 	})
 }
 
@@ -217,4 +218,20 @@ func (m *wrongClocks) standalone() {
 	require.NotContains(m.t, m.problemsOf(n), "clock-jumped")
 	require.Contains(m.t, m.bodyOf(n, fmt.Sprint("/api/v1/query?query=sum(some)&time=", old.Unix()+1)), fmt.Sprintf(`,"%d"]`, someSeries))
 	m.requireWorks(n)
+}
+
+// A jump ahead looks like an outage, which lies in the future once the clock is corrected.
+func (m *wrongClocks) corrected() {
+	n := m.standaloneNode()
+	m.startReady()
+	m.requireWorks(n)
+
+	for _, lasts := range []time.Duration{5 * time.Second, 3 * time.Minute} {
+		m.set(m.by, n)
+		time.Sleep(lasts)
+		m.set(0, n)
+		m.requireWorks(n)
+		m.restartNode(n)
+		m.requireWorks(n)
+	}
 }
