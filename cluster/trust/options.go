@@ -5,6 +5,8 @@ import (
 	"log/slog"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
 // Options of a Store. With the zero value, nothing is encrypted.
@@ -16,6 +18,9 @@ type Options struct {
 	ServerName string
 	// GossipKeyFile has the gossip keys, one per line.
 	GossipKeyFile string
+
+	// Clock decides whether certificates are valid; nil is the machine's.
+	Clock *wallclock.Clock
 
 	Logger     *slog.Logger          // nil discards logs
 	Registerer prometheus.Registerer // optional

@@ -25,7 +25,7 @@ func Open(opts Options) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{opts: opts, renewed: make(chan struct{}, 1)}
-	m, err := load(&s.opts, material{}, time.Now())
+	m, err := load(&s.opts, material{}, s.opts.Clock.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (s *Store) Reload() error {
 	s.reload.Lock()
 	defer s.reload.Unlock()
 	previous := s.now.Load()
-	m, err := load(&s.opts, *previous, time.Now())
+	m, err := load(&s.opts, *previous, s.opts.Clock.Now())
 	s.put(m)
 
 	// A failed reload is retried all the time, which must not repeat the daily warning.
@@ -72,7 +72,7 @@ func (s *Store) ServerTLS() *tls.Config {
 	// crypto/tls verifies the client's certificate, and tells the client exactly what is wrong.
 	c.ClientAuth, c.ClientCAs = tls.RequireAndVerifyClientCert, m.pool
 	c.VerifyConnection = func(cs tls.ConnectionState) error {
-		return m.verify(cs.PeerCertificates, s.opts.ServerName, x509.ExtKeyUsageClientAuth, time.Now())
+		return m.verify(cs.PeerCertificates, s.opts.ServerName, x509.ExtKeyUsageClientAuth, s.opts.Clock.Now())
 	}
 	return c
 }
@@ -85,13 +85,14 @@ func (s *Store) ClientTLS() *tls.Config {
 	// VerifyConnection below checks everything except the address.
 	c.InsecureSkipVerify = true
 	c.VerifyConnection = func(cs tls.ConnectionState) error {
-		return m.verify(cs.PeerCertificates, s.opts.ServerName, x509.ExtKeyUsageServerAuth, time.Now())
+		return m.verify(cs.PeerCertificates, s.opts.ServerName, x509.ExtKeyUsageServerAuth, s.opts.Clock.Now())
 	}
 	return c
 }
 
 func (s *Store) config(m *material) *tls.Config {
 	return &tls.Config{
+		Time:                   s.opts.Clock.Now,
 		MinVersion:             tls.VersionTLS13,
 		Certificates:           []tls.Certificate{*m.cert},
 		SessionTicketsDisabled: true, // Each connection must be verified.
@@ -110,7 +111,7 @@ func (s *Store) Run(ctx context.Context) {
 		return
 	}
 	for {
-		timer := time.NewTimer(s.warn(time.Now()))
+		timer := time.NewTimer(s.warn(s.opts.Clock.Now()))
 		select {
 		case <-timer.C:
 		case <-s.renewed:

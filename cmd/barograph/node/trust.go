@@ -12,7 +12,7 @@ func (n *Node) openTrust() (err error) {
 		return nil
 	}
 	o := n.cfg.Cluster.Trust()
-	o.Logger, o.Registerer = n.logger, n.registry
+	o.Clock, o.Logger, o.Registerer = n.clock, n.logger, n.registry
 	if n.trust, err = trust.Open(o); err != nil {
 		return err
 	}
