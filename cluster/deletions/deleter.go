@@ -59,7 +59,13 @@ func (d *Deleter) Delete(ctx context.Context, deletion Deletion) error {
 	}
 	for {
 		changed := d.opts.Changed()
-		behind := d.behind(number, progress())
+		done := progress()
+		behind := d.behind(number, func(id placement.NodeID) uint64 {
+			if d.opts.Excused != nil && d.opts.Excused(id) {
+				return number
+			}
+			return done(id)
+		})
 		if len(behind) == 0 {
 			return nil
 		}

@@ -22,7 +22,9 @@ type Options struct {
 	Placement func() *placement.Placement
 	Changed   func() <-chan struct{}
 	Alive     func(placement.NodeID) bool
-	Leader    func() (id placement.NodeID, known bool)
+	// Excused reports whether a request need not wait for a live node, which then catches up like a dead one. Optional.
+	Excused func(placement.NodeID) bool
+	Leader  func() (id placement.NodeID, known bool)
 	// Published returns the number of the last deletion that each node has published; Publish publishes this node's.
 	Published func() map[placement.NodeID]uint64
 	Publish   func(number uint64) error

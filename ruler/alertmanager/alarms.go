@@ -54,13 +54,22 @@ type alarmState struct {
 
 func (a *Alertmanager) causes() map[alarmKey]cause {
 	causes := map[alarmKey]cause{}
-	if _, hasLeader := a.cluster.Peers.Leader(); !hasLeader {
+	alarms, hasLeader, hasPair := a.opts.StartupAlarms, true, false
+	if a.attached.Load() {
+		alarms, hasPair = a.cluster.Alarms, a.cluster.Pair != nil
+		_, hasLeader = a.cluster.Peers.Leader()
+	}
+	if alarms == nil {
+		return causes
+	}
+
+	if !hasLeader {
 		causes[alarmKey{name: noLeaderAlert, node: a.cluster.NodeName}] = cause{noLeaderTimeout, model.LabelSet{
 			"summary":     model.LabelValue("The Barograph node " + a.cluster.NodeName + " has no Raft leader"),
 			"description": "Unless a majority of the voters can reach each other, no rules are evaluated and no other notifications are sent.",
 		}}
 	}
-	for _, alarm := range a.cluster.Alarms() {
+	for _, alarm := range alarms() {
 		name, timeout, description := impairedAlert, impairedTimeout, "Other alerts may not fire meanwhile. "+alarm.Advice
 		if alarm.Alert != "" {
 			name, timeout = alarm.Alert, 0
@@ -68,7 +77,7 @@ func (a *Alertmanager) causes() map[alarmKey]cause {
 		if alarm.Urgent {
 			timeout = 0
 		}
-		if alarm.Alert != "" && a.cluster.Pair != nil { // This site's rules go on.
+		if alarm.Alert != "" && hasPair { // This site's rules go on.
 			description = alarm.Advice
 		}
 		causes[alarmKey{name, alarm.ID, alarm.Node}] = cause{timeout, model.LabelSet{
@@ -79,8 +88,8 @@ func (a *Alertmanager) causes() map[alarmKey]cause {
 	return causes
 }
 
-// WatchAlarms sends alarms while their causes last, and their ends afterwards, until ctx ends. It must run before the node has
-// joined its cluster, which may never happen without a leader.
+// WatchAlarms sends alarms while their causes last, and their ends afterwards, until ctx ends. It must run from the start of the
+// node, which may never open its storage, or join its cluster.
 func (a *Alertmanager) WatchAlarms(ctx context.Context) error {
 	a.watchesAlarms.Store(true)
 	defer a.watchesAlarms.Store(false)
@@ -96,7 +105,7 @@ func (a *Alertmanager) WatchAlarms(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
-	if a.cluster.RoleChanged() {
+	if a.attached.Load() && a.cluster.RoleChanged() {
 		a.endNamed(context.WithoutCancel(ctx), alarms)
 	}
 	return nil
@@ -225,8 +234,10 @@ func (a *Alertmanager) deliver(ctx context.Context, s *setup, all []direct) (del
 // routeAlarm returns the notifications of an alarm. Silences and mute times apply, but no inhibitors, since these may not resolve now.
 func (a *Alertmanager) routeAlarm(s *setup, alert *state.Alert) []direct {
 	b, now := newBoard(s, &a.patterns), a.opts.Clock.Now()
-	view, _ := a.client.View()
-	b.setSilences(view.Silences, now.UnixMilli())
+	if a.attached.Load() {
+		view, _ := a.client.View()
+		b.setSilences(view.Silences, now.UnixMilli())
+	}
 	it := b.newItem(alert.ID(), alert)
 	if len(alert.Labels) == 0 || len(b.silencedBy(it)) > 0 {
 		return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
-// Alertmanager is one node's part in sending notifications. Call New, then Attach, and then Run and WatchAlarms once each. Reload,
+// Alertmanager is one node's part in sending notifications. Call New, then Attach, and then Run. WatchAlarms (once), Reload,
 // Apply, Watched and Status may be called at any time.
 type Alertmanager struct {
 	opts     Options

@@ -46,7 +46,7 @@ func (d *dispatcher) begin(r *round, flushes ...*flush) {
 
 // perform makes an attempt. It runs in a goroutine of its own.
 func (a *Alertmanager) perform(ctx context.Context, at *attempt) outcome {
-	if at.via == a.cluster.Peers.Self() {
+	if at.via == (placement.NodeID{}) || at.via == a.cluster.Peers.Self() {
 		return at.config.send(ctx, at.to, at.message)
 	}
 	return a.relay(ctx, at)

@@ -64,6 +64,9 @@ func (a *Alertmanager) sendAll(ctx context.Context, all []direct) []outcome {
 
 // senderOf returns the node for the next attempt: this one and, every other time, each of the others in turn.
 func (a *Alertmanager) senderOf(d direct) placement.NodeID {
+	if !a.attached.Load() {
+		return placement.NodeID{} // This node does not know its ID yet.
+	}
 	if d.failures%2 == 1 && a.cluster.Peers.Placement() != nil {
 		if others := peers.Others(a.cluster.Peers); len(others) > 0 {
 			return others[d.failures/2%len(others)]

@@ -20,6 +20,8 @@ import (
 
 // Options of an Alertmanager. Only File and ExternalURL are required.
 type Options struct {
+	// StartupAlarms takes the place of Cluster.Alarms until Attach, which a full or stalled disk delays. Optional.
+	StartupAlarms func() []Alarm
 	// File is the path of alertmanager.yml.
 	File string
 	// ExternalURL is where links in notifications lead.

@@ -28,8 +28,13 @@ func (n *Node) newAlertmanager() {
 	if n.cfg.AlertmanagerFile == "" {
 		return
 	}
+	var startupAlarms func() []alertmanager.Alarm
+	if !n.isStandby { // It has no rules of its own.
+		startupAlarms = n.monitor.Alarms
+	}
 	n.alertmanager = alertmanager.New(alertmanager.Options{
-		File: n.cfg.AlertmanagerFile, ExternalURL: n.external, Grace: time.Duration(n.cfg.Rules.Grace), Dial: n.cfg.dial(), Clock: n.clock,
+		StartupAlarms: startupAlarms,
+		File:          n.cfg.AlertmanagerFile, ExternalURL: n.external, Grace: time.Duration(n.cfg.Rules.Grace), Dial: n.cfg.dial(), Clock: n.clock,
 		SavedFile: filepath.Join(n.cfg.Storage.Path, "alertmanager-config"), Memory: int64(n.memory), Logger: n.logger, Registerer: n.registry,
 	})
 	n.monitor.WatchAlertmanager(n.alertmanager.Status)
@@ -40,7 +45,7 @@ func (s *stack) alertingState() state.Client {
 	return state.Client{State: s.states.alerting, Group: s.peers, Clock: s.clock}
 }
 
-// openAlertmanager adds API v2, and watches for alarms such as a missing leader, which would keep the node from joining.
+// openAlertmanager adds API v2.
 func (s *stack) openAlertmanager(c *scope) error {
 	if s.alertmanager == nil {
 		return nil
@@ -64,7 +69,14 @@ func (s *stack) openAlertmanager(c *scope) error {
 	for _, api := range s.alertmanager.Routes() {
 		s.routes = append(s.routes, route{api.Pattern, s.limitBody(api.Handler)})
 	}
-	c.run(s.alertmanager.WatchAlarms)
+	return nil
+}
+
+// runAlarms comes before the storage, so that a node that can't start still says so.
+func (s *stack) runAlarms(c *scope) error {
+	if s.alertmanager != nil {
+		c.run(s.alertmanager.WatchAlarms)
+	}
 	return nil
 }
 

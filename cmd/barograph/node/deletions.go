@@ -17,6 +17,7 @@ func (r *member) newDeleter(list *deletions.State) (err error) {
 	r.deleter, err = deletions.New(deletions.Options{
 		Clock: r.node.clock,
 		Self:  c.Self(), State: list, Propose: c.Propose, Placement: c.Placement, Changed: c.Changed, Alive: c.Alive, Leader: c.Leader,
+		Excused:   r.node.fitness.Absent,
 		Published: c.Deleted, Publish: c.PublishDeleted,
 		Done: r.db.Deleted, Delete: r.delete, Drop: r.dropUndeleted,
 		Cleanups: &deletions.Cleanups{Run: r.db.CleanTombstones, Publish: c.PublishCleaned, Published: c.Cleaned},

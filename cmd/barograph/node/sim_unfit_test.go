@@ -173,9 +173,13 @@ func TestStalledLeaderExits(t *testing.T) {
 		w.requireHandover(sick, well)
 		require.True(w.t, w.eventually(time.Minute, func() bool { return sick.exits.Load() == 1 }))
 
-		sick.stall.set(noStall)
+		// The next process can't open its storage, and takes over the alarm.
+		sent := len(w.hook.statuses(impairedAlarm))
 		w.start(sick)
+		require.True(w.t, w.eventually(40*time.Second, func() bool { return len(w.hook.statuses(impairedAlarm)) > sent }))
+		sick.stall.set(noStall)
 		w.requireRecovery()
+		w.awaitNotification(time.Minute, impairedAlarm, "resolved")
 	})
 }
 
@@ -192,6 +196,8 @@ func TestStalledNodeThatMustNotExit(t *testing.T) {
 			time.Sleep(time.Minute)
 			w.requireStatus(sick, "/-/ready", http.StatusServiceUnavailable)
 			require.Contains(w.t, w.send(well, http.MethodGet, "/api/v1/status/problems", "").Body.String(), "The disk of "+sick.name+" has stalled")
+			deletion := w.send(well, http.MethodPost, "/api/v1/admin/tsdb/delete_series?match[]=done", "")
+			require.Equal(w.t, http.StatusNoContent, deletion.Code, deletion.Body)
 
 			sick.stall.set(noStall)
 			w.requireRecovery()

@@ -84,6 +84,7 @@ func (s *stack) components() []component {
 	}
 	list := []component{
 		{name: "disk checks", start: s.runFitness},
+		{name: "alarms", start: s.runAlarms},
 		{name: "version", start: s.readVersion},
 		{name: "storage", start: s.openStorage},
 		{name: "access control", start: s.recordUsers},

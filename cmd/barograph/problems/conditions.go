@@ -245,7 +245,7 @@ var describers = map[string]func(l *list, n *cluster.NodeStatus, s Condition) Pr
 	},
 	"outbox-given-up": func(_ *list, n *cluster.NodeStatus, _ Condition) Problem {
 		return Problem{
-			Text: n.Name + " has dropped the oldest hints for an unavailable node because its outbox was full.",
+			Text: n.Name + " has dropped hints for an unavailable node, because its outbox was full or series were deleted.",
 			Mend: "Start that node. Do not shut down any other node until it has fetched the missing samples from other replicas.",
 		}
 	},

@@ -51,11 +51,11 @@ func describeDiskStalled(l *list, n *cluster.NodeStatus, _ Condition) Problem {
 }
 
 func stallText(node string, standalone bool) string {
-	text := fmt.Sprintf("The disk of %s has stalled: a write or sync has been pending for more than %.0f seconds. ", node, fitness.StalledAfter.Seconds())
+	text := fmt.Sprintf("The disk of %s has stalled: its writes or syncs hang, or keep taking seconds. ", node)
 	if standalone {
 		return text + "Writes wait, and no rules are evaluated."
 	}
-	return text + "Nodes with healthy disks take over its work. If they can do without it, it exits after --cluster.disk-stall-timeout."
+	return text + "Nodes with healthy disks take over its work. If they can do without it, it exits once an operation has hung for --cluster.disk-stall-timeout."
 }
 
 // diskAlarms returns the alarms of a disk that has stalled or failed. They are urgent, since the node may be about to exit.

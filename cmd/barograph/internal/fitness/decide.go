@@ -41,9 +41,9 @@ func (s State) String() string {
 type history struct{ lastSick time.Time }
 
 // observe returns the state of a node, given the present condition of its disk.
-func (h *history) observe(now time.Time, stall time.Duration, full bool) State {
+func (h *history) observe(now time.Time, stalled, full bool) State {
 	switch {
-	case stall >= StalledAfter:
+	case stalled:
 		h.lastSick = now
 		return Stalled
 	case full:

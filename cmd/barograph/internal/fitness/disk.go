@@ -15,6 +15,9 @@ const (
 	maxReportGap = 3 * time.Second
 	// endedAfter is how long after its last report an operation is taken to have ended.
 	endedAfter = 5 * time.Second
+	// crawlingAfter is how long slow operations may follow each other before they count as a stall. Raft and the dispatcher
+	// need several syncs within their timeouts, so a leader whose syncs each take three seconds sends no alerts.
+	crawlingAfter = 2 * StalledAfter
 )
 
 // Disk is a file system that notices writes and syncs that stall or fail. Its files must be closed, and only one goroutine at a
@@ -26,8 +29,10 @@ type Disk struct {
 
 	mu struct {
 		sync.Mutex
-		slow    map[string]slowOperation // by path
-		failure failure
+		slow map[string]slowOperation // by path
+		// firstReport and lastReport delimit the latest run of reports without a pause of endedAfter.
+		firstReport, lastReport time.Time
+		failure                 failure
 	}
 }
 
@@ -55,6 +60,7 @@ func (d *Disk) recordSlow(info vfs.DiskSlowInfo) {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.extendRunLocked()
 	last := d.mu.slow[info.Path]
 	running := last.duration + min(time.Since(last.reported), maxReportGap)
 	d.mu.slow[info.Path] = slowOperation{duration: min(running, info.Duration), reported: time.Now()}
@@ -72,4 +78,31 @@ func (d *Disk) stall() (longest time.Duration) {
 		longest = max(longest, op.duration)
 	}
 	return longest
+}
+
+// timeSync calls a sync. Pebble samples too rarely to see all those of a few seconds.
+func (d *Disk) timeSync(sync func() error) error {
+	began := time.Now()
+	err := sync()
+	if time.Since(began) > slowAfter {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.extendRunLocked()
+	}
+	return err
+}
+
+// extendRunLocked notes that an operation is slow now.
+func (d *Disk) extendRunLocked() {
+	if time.Since(d.mu.lastReport) >= endedAfter {
+		d.mu.firstReport = time.Now()
+	}
+	d.mu.lastReport = time.Now()
+}
+
+// crawls reports whether some operation has been slow all the time for crawlingAfter.
+func (d *Disk) crawls() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return time.Since(d.mu.lastReport) < endedAfter && d.mu.lastReport.Sub(d.mu.firstReport) >= crawlingAfter
 }

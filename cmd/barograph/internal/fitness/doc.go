@@ -6,7 +6,7 @@
 //	                               └── it gives up Raft's leadership, and exits after a long stall
 //
 // A node is unfit while its disk is full or has stalled for StalledAfter, and for a minute afterwards. It stays a replica, and
-// answers queries.
+// answers queries. A long run of slow operations counts as a stall too, but never leads to an exit.
 //
 // # A shared fault takes no node away
 //

@@ -1,6 +1,7 @@
 package fitness
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -41,7 +42,8 @@ func probe(ctx context.Context, p peers.Peers) nodeSet {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	responses := peers.AskAll(ctx, peers.Others(p), func(ctx context.Context, id placement.NodeID) ([]byte, error) {
-		return p.Call(ctx, id, probeMethod, nil)
+		response, err := p.Call(ctx, id, probeMethod, nil)
+		return response, cmp.Or(err, ctx.Err()) // A late response proves nothing.
 	})
 
 	proven := map[placement.NodeID]bool{}

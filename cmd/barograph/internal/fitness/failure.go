@@ -105,9 +105,9 @@ func (f *file) WriteAt(p []byte, offset int64) (int, error) {
 	return n, f.disk.checkWrite(err)
 }
 
-func (f *file) Sync() error { return f.disk.check(f.File.Sync()) }
+func (f *file) Sync() error { return f.disk.check(f.disk.timeSync(f.File.Sync)) }
 
-func (f *file) SyncData() error { return f.disk.check(f.File.SyncData()) }
+func (f *file) SyncData() error { return f.disk.check(f.disk.timeSync(f.File.SyncData)) }
 
 func (f *file) SyncTo(length int64) (fullSync bool, err error) {
 	fullSync, err = f.File.SyncTo(length)

@@ -42,9 +42,10 @@ type Monitor struct {
 
 // view is the result of the last check.
 type view struct {
-	own       State
-	unfit     map[placement.NodeID]State // including this node
-	withdrawn bool
+	own   State
+	unfit map[placement.NodeID]State // including this node
+	// fitSuffice is set if there are no unfit nodes, or the fit ones accept writes to all shards.
+	fitSuffice bool
 }
 
 // NewMonitor returns the Monitor of a node that is fit.
@@ -74,7 +75,16 @@ func (m *Monitor) Unfit() map[placement.NodeID]State { return m.view.Load().unfi
 func (m *Monitor) Fit(id placement.NodeID) bool { return m.Unfit()[id] == Fit }
 
 // Withdrawn reports whether clients should use other nodes: this one is unfit, and fit ones accept writes to all shards.
-func (m *Monitor) Withdrawn() bool { return m.view.Load().withdrawn }
+func (m *Monitor) Withdrawn() bool {
+	v := m.view.Load()
+	return v.own != Fit && v.fitSuffice
+}
+
+// Absent is Withdrawn for any node of the cluster.
+func (m *Monitor) Absent(id placement.NodeID) bool {
+	v := m.view.Load()
+	return v.unfit[id] != Fit && v.fitSuffice
+}
 
 // Failure returns the error of a recent write or sync that has failed, or nil.
 func (m *Monitor) Failure() error { return m.opts.Disk.Failure() }
@@ -83,7 +93,7 @@ func (m *Monitor) Failure() error { return m.opts.Disk.Failure() }
 func (m *Monitor) Run(ctx context.Context) {
 	for backoff.Sleep(ctx, checkInterval) {
 		stall := m.opts.Disk.stall()
-		own := m.history.observe(time.Now(), stall, m.opts.Full())
+		own := m.history.observe(time.Now(), stall >= StalledAfter || m.opts.Disk.crawls(), m.opts.Full())
 		m.metrics.set(own, stall)
 
 		c := m.cluster.Load()
@@ -124,8 +134,8 @@ func (m *Monitor) exchange(c *Cluster, own State) (usable nodeSet) {
 	usable = func(id placement.NodeID) bool { return v.unfit[id] == Fit && c.Peers.Alive(id) }
 	if own != Fit {
 		v.unfit[c.Peers.Self()] = own
-		v.withdrawn = usable.canWrite(c.Peers.Placement())
 	}
+	v.fitSuffice = len(v.unfit) == 0 || usable.canWrite(c.Peers.Placement())
 	m.view.Store(v)
 	return usable
 }

@@ -36,6 +36,7 @@ type testNode struct {
 	peers *peerstest.Node
 
 	full, hangs, rolledBack atomic.Bool // faults
+	syncTime                atomic.Int64
 	silent, exited          atomic.Bool // effects
 }
 
@@ -69,6 +70,9 @@ func newRig(t *testing.T, replicas int, exitAfter time.Duration) *rig {
 	for range 3 {
 		n := &testNode{rig: r, peers: r.cluster.Add()}
 		disk := NewDisk(errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpFileSync {
+				time.Sleep(time.Duration(n.syncTime.Load()))
+			}
 			for op.Kind == errorfs.OpFileSync && n.hangs.Load() && t.Context().Err() == nil {
 				time.Sleep(time.Second)
 			}
@@ -179,6 +183,38 @@ func TestStalledDisk(t *testing.T) {
 				time.Sleep(recoveryTime + 2*noticed)
 				require.Equal(t, c.exits, sick.exited.Load())
 				require.False(t, r.nodes[1].exited.Load())
+			})
+		})
+	}
+}
+
+func TestSlowDisk(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		sync, pause time.Duration
+		want        State
+	}{
+		{name: "all syncs are slow", sync: 3 * time.Second, want: Stalled},
+		{name: "syncs in step with the health checks", sync: 2 * time.Second, want: Stalled},
+		{name: "all syncs just escape the limit", sync: 17 * time.Second, want: Stalled},
+		{name: "a slow sync now and then", sync: 10 * time.Second, pause: 10 * time.Second, want: Fit},
+		{name: "busy", sync: 900 * time.Millisecond, want: Fit},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newRig(t, 3, DefaultExitAfter).nodes[0]
+				n.syncTime.Store(int64(c.sync))
+				f, err := n.opts.Disk.Create("/wal", vfs.WriteCategoryUnspecified)
+				require.NoError(t, err)
+				defer f.Close()
+
+				for began := time.Now(); time.Since(began) < 5*time.Minute; time.Sleep(c.pause) {
+					require.NoError(t, f.Sync())
+					if time.Since(began) > crawlingAfter+noticed {
+						require.Equal(t, c.want, n.Own())
+					}
+				}
+				require.False(t, n.exited.Load())
 			})
 		})
 	}
