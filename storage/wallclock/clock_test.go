@@ -2,10 +2,11 @@ package wallclock
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 const day = 24 * time.Hour
@@ -17,7 +18,7 @@ type machine struct {
 }
 
 func onMachine(t *testing.T, test func(*testing.T, *machine)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := &machine{}
 		m.Clock = New(func() time.Time { return time.Now().Add(m.ahead) })
 		test(t, m)

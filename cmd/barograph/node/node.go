@@ -222,7 +222,7 @@ func (n *Node) Ready() bool { return n.monitor.Phase() == problems.Serving }
 // Run starts the parts, and stops them in the reverse order when ctx ends or one of them fails.
 // The order of stopping is the promise: a request that was let in finds all that it needs.
 func (n *Node) Run(ctx context.Context) error {
-	defer n.disk.Close()
+	defer func() { _ = n.disk.Close() }() // It only stops a goroutine.
 	defer n.startLogs()()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

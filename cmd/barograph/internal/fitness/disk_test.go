@@ -6,17 +6,18 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 func TestFrozenTimeIsNoStall(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		d := NewDisk(vfs.NewMem(), nil)
 		began := time.Now()
 		reportAfter := func(gap time.Duration) {
@@ -40,7 +41,7 @@ func TestFrozenTimeIsNoStall(t *testing.T) {
 }
 
 func TestFailureIsAnnouncedFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		failing := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 			return map[errorfs.OpKind]error{errorfs.OpFileWrite: syscall.ENOSPC, errorfs.OpFileSync: syscall.EIO}[op.Kind]
 		}))

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -17,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/peers/peerstest"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
 
 // noticed is enough time for all nodes to act on a change.
@@ -95,7 +95,7 @@ func newRig(t *testing.T, replicas int, exitAfter time.Duration) *rig {
 }
 
 func TestFullDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		r := newRig(t, 3, DefaultExitAfter)
 		sick, second, third := r.nodes[0], r.nodes[1], r.nodes[2]
 
@@ -154,7 +154,7 @@ func TestStalledDisk(t *testing.T) {
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				r := newRig(t, c.replicas, c.exitAfter)
 				sick := r.nodes[0]
 				sick.stall()
@@ -201,7 +201,7 @@ func TestSlowDisk(t *testing.T) {
 		{name: "busy", sync: 900 * time.Millisecond, want: Fit},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				n := newRig(t, 3, DefaultExitAfter).nodes[0]
 				n.syncTime.Store(int64(c.sync))
 				f, err := n.opts.Disk.Create("/wal", vfs.WriteCategoryUnspecified)
