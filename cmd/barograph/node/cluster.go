@@ -88,6 +88,9 @@ type member struct {
 	running   sync.WaitGroup // senders, deliveries and questions to other nodes
 	asking    atomic.Bool    // set while a node is asked for a newer placement
 
+	// wasIsolated is set once unverifiedGaps has left out the gaps.
+	wasIsolated atomic.Bool
+
 	mu struct {
 		sync.Mutex
 		peers map[placement.NodeID]*peer

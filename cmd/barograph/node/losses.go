@@ -42,6 +42,7 @@ func (r *member) isWitness(id placement.NodeID) bool {
 func (r *member) unverifiedGaps() []placement.Gap {
 	gaps := r.losses.Gaps()
 	if len(gaps) > 0 && r.node.Ready() && r.cluster.Isolated() && !r.losses.Verifying() {
+		r.wasIsolated.Store(true)
 		return nil
 	}
 	return gaps

@@ -98,7 +98,8 @@ var errIsolated = errors.New("this node can't reach most voters: the answer may 
 
 // caveat returns an error for answers of a node that is isolated, since the other nodes may accept writes without it.
 func (r *member) caveat() error {
-	if r.cluster.Isolated() {
+	// When the isolation ends, a query may still have the view without the gaps.
+	if r.cluster.Isolated() || r.wasIsolated.Load() && len(r.losses.Gaps()) > 0 {
 		return errIsolated
 	}
 	return nil

@@ -29,6 +29,7 @@ func TestLostSamples(t *testing.T) {
 	runOperations(t, map[string]operation{
 		"WAL of each node in turn":         on(3, 3, (*losing).walsInTurn),
 		"WAL, with a clock that is behind": on(3, 3, (*losing).walAndWrongClock),
+		"corrupt WAL, then a restart":      on(3, 3, (*losing).corruptWALCountsOnce),
 		"WAL of two nodes":                 on(3, 3, (*losing).twoWALs),
 		"WAL of all nodes":                 on(3, 3, (*losing).allWALs),
 		"WAL of a standalone node":         on(1, 1, (*losing).standaloneWAL),
@@ -89,11 +90,11 @@ func (m *losing) countAt(n *simNode, at time.Time) string {
 	return m.bodyOf(n, fmt.Sprintf("/api/v1/query?query=sum(count_over_time(some[1h]))&time=%d", at.Unix()+1))
 }
 
-// answers reports whether a node answers a query at all, and requires that the answer is right.
+// answers reports whether a node answers a query, other than as an isolated node, and requires that the answer is right.
 func (m *losing) answers(n *simNode, at time.Time) bool {
 	m.t.Helper()
 	body := m.countAt(n, at)
-	if !strings.Contains(body, `"status":"success"`) {
+	if !strings.Contains(body, `"status":"success"`) || strings.Contains(body, errIsolated.Error()) {
 		return false
 	}
 	require.Contains(m.t, body, fmt.Sprintf(`,"%d"]`, m.batches*someSeries), "%s at %s", n.name, at)
@@ -141,6 +142,21 @@ func (m *losing) walsInTurn() {
 		require.Equal(m.t, 1, m.lossesOf(n))
 	}
 	m.requireWhole()
+}
+
+func (m *losing) corruptWALCountsOnce() {
+	m.startReady()
+	n := m.nodes[2]
+	m.write(n)
+	m.stop(n)
+	require.NoError(m.t, garbleFrames(n, nil))
+
+	for _, losses := range []int{1, 0} {
+		m.startAndWatch(n)
+		m.requireWhole()
+		require.Equal(m.t, losses, m.lossesOf(n))
+		m.stop(n)
+	}
 }
 
 func (m *losing) walAndWrongClock() {

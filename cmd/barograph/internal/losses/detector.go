@@ -102,6 +102,18 @@ func (d *Detector) adoptVerdict(loss storage.Loss) error {
 	return d.opts.DB.ForgetLoss()
 }
 
+// replaceCorruptWAL flushes the head, which truncates the WAL. Otherwise each start until the next flush would take the same
+// corrupt records for a new loss.
+func (d *Detector) replaceCorruptWAL(ctx context.Context) {
+	if d.opts.DB.Loss() != storage.WALCorrupt {
+		return
+	}
+	err := d.opts.DB.Flush(ctx)
+	if err != nil && ctx.Err() == nil {
+		d.opts.Logger.Warn("Could not replace the corrupt write-ahead log; the next flush does that", "err", err)
+	}
+}
+
 // verify compares the stamp that a witness remembers with the storage. If it returns nil, the stamp may be replaced.
 func (d *Detector) verify(remembered stamp) error {
 	if remembered.Life == 0 || d.opts.DB.Knows(changes.Stamp{Life: remembered.Life, Count: remembered.Count}) {

@@ -57,6 +57,7 @@ func (d *Detector) Run(ctx context.Context) error {
 	e := &exchange{Detector: d, byID: map[placement.NodeID]*witness{}, responses: make(chan response)}
 	stamps := make(chan stamp)
 	e.running.Go(func() { d.keepSaving(ctx) })
+	e.running.Go(func() { d.replaceCorruptWAL(ctx) })
 	e.running.Go(func() { d.watchStamp(ctx, stamps) })
 	defer e.running.Wait()
 
