@@ -123,7 +123,8 @@ func (r ShardReader) Read(ctx context.Context, shards *series.ShardSet, mint, ma
 		set, err = r.read(ctx, plan.Node{ID: r.engine.opts.Cluster.Self}, series.Selector{Mint: mint, Maxt: maxt, Shards: shards}, 1)
 		return set, nil, err
 	}
-	p := plan.Make(plan.Query{Mint: mint, Maxt: maxt}, r.engine.view().WithBackfills())
+	// plan.Make would plan all shards, which is costly while replicas have gaps.
+	p := plan.Plan{Query: plan.Query{Mint: mint, Maxt: maxt}}.Over(r.engine.view().WithBackfills())
 	set, err = r.copyWithout(ctx, p, shards, onNoReplica)
 	var lacks *fanout.MissingError
 	if !errors.As(err, &lacks) {
