@@ -12,6 +12,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
@@ -33,6 +34,11 @@ func TestCancelledMove(t *testing.T) {
 			// The order of the IDs decides which replicas move first. Only moves out of the first zone are cancelled.
 			id := placement.NodeID{15: byte(i + 1)}
 			require.NoError(t, durable.Replace(n.mem, filepath.Join(n.cfg.Storage.Path, "node-id"), []byte(id.String())))
+
+			// A node that has an ID but no store has lost its samples.
+			db, err := storage.Open(n.cfg.Storage.Path, storage.Options{FS: n.mem})
+			require.NoError(t, err)
+			require.NoError(t, db.Close())
 		}
 		late := s.nodes[3]
 		s.nodes = s.nodes[:3]
