@@ -26,7 +26,7 @@ type reconciler struct {
 	sound     lasting                   // no node lacks samples
 	settled   lasting                   // and no node uses another placement for its writes than that of epoch
 	epoch     uint64
-	spread    string // saved list of the shards that are spread
+	spread    string // saved list of the shards that are spread; only keepFiles uses it
 	regions   string // logged nodes with another --cluster.region
 	// rest is the last input for which decide had nothing to do. It looks at all shards to find that out. Only the
 	// goroutine of lead uses it.
@@ -53,6 +53,7 @@ func (c *Cluster) runReconciler(ctx context.Context) error {
 	defer leading.Wait()
 	leading.Go(func() { c.lead(ctx, latest) })
 	leading.Go(func() { c.reachMajority(ctx) })
+	leading.Go(func() { c.keepFiles(ctx) })
 	leading.Go(func() { c.keepTime(ctx) })
 	for {
 		members := c.refresh()
@@ -83,6 +84,26 @@ func (c *Cluster) runReconciler(ctx context.Context) error {
 	}
 }
 
+// keepFiles updates the files of the cluster after each change, until ctx is done. It has its own goroutine, since a node whose
+// disk has stalled must still follow the members to hand over its work.
+func (c *Cluster) keepFiles(ctx context.Context) {
+	for {
+		changed := c.Changed()
+		c.reconsider()
+		c.keepSpread()
+		if c.register.get().placement != nil {
+			c.noticeReturn()
+			c.settleNewcomer()
+		}
+
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 // observation is the state of the cluster on which the leader decides.
 type observation struct {
 	agreed  agreed
@@ -90,9 +111,8 @@ type observation struct {
 	sound   bool
 }
 
-// act does what every node does after a change. It does not wait for other nodes.
+// act does what every node does after a change. It waits neither for other nodes nor for the disk.
 func (c *Cluster) act(list []gossip.Member) observation {
-	c.reconsider()
 	c.publishHalt()
 	c.watchClock()
 	if _, led := c.Leader(); led {
@@ -101,15 +121,12 @@ func (c *Cluster) act(list []gossip.Member) observation {
 	now := c.register.get()
 	members := c.seen(list, now.placement)
 	c.publishState()
-	c.keepSpread()
 	c.warnOfStrangers(now.clusterID, members)
 	c.warnOfSamples(now.placement, members)
 	c.warnOfRegions(members)
 	if now.placement == nil {
 		return observation{agreed: now, members: members}
 	}
-	c.noticeReturn()
-	c.settleNewcomer()
 	sound, settled := c.sound(time.Now(), now.placement)
 	if settled {
 		c.spread(now)

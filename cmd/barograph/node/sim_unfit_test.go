@@ -253,3 +253,26 @@ func TestNewOwnerFindsAFailedPush(t *testing.T) {
 		}
 	})
 }
+
+// A new placement makes a node write files, which must not keep it from noticing that it has to hand over its work.
+func TestStallBeforeTheSpreadIsSaved(t *testing.T) {
+	testenv.NoRace(t)
+	simulateWard(t, config.OptionalDuration{Given: true}, func(w *ward) {
+		sick, well := w.roles()
+		var armed atomic.Bool
+		sick.touched = func(path string) {
+			if strings.Contains(path, "/spread") && armed.Swap(false) {
+				sick.stall.set(stallWrites)
+			}
+		}
+		w.stop(sick)
+		w.start(sick)
+		require.True(w.t, w.settle("a restart"))
+
+		armed.Store(true)
+		c := well.running().node.cluster()
+		_, err := c.EpochAfter(w.t.Context(), c.Placement().Epoch)
+		require.NoError(w.t, err)
+		w.requireHandover(sick, well)
+	})
+}
