@@ -117,6 +117,12 @@ func TestSlipsWithSites(t *testing.T) {
 			plan := planRegion(t, 1)
 			b.args = append(plan.nodes[0].args, "--cluster.name=b")
 			b.start(following("", a))
+
+			// The new primary may have stopped before the old one has seen it take over.
+			eventually(t, time.Minute, "the handover has ended", func() bool {
+				status := a.get("/api/v1/status/nodes")
+				return status != "" && !strings.Contains(status, "handing-over")
+			})
 			a.run(0, "cluster", "promote")
 			require.False(t, b.isPrimary())
 		},
