@@ -64,8 +64,17 @@ func TestMonthOfOperations(t *testing.T) {
 	}
 	if len(seeds) == 0 {
 		t.Parallel()
-		apart(t, "TestMonthOfOperations", monthLimit, "-month.steps="+shortMonth)
-		seeds = failedMonths
+		flags := map[string]string{"short": "-month.steps=" + shortMonth}
+		for _, seed := range failedMonths {
+			flags[fmt.Sprint(seed)] = fmt.Sprint("-sim.seed=", seed)
+		}
+		for name, arg := range flags {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				apart(t, "TestMonthOfOperations", monthLimit, arg)
+			})
+		}
+		return
 	}
 
 	var failed []uint64
