@@ -19,12 +19,12 @@ const (
 // resumeProbation hands a saved probation to the clock.
 func (k *Keeper) resumeProbation() {
 	path := k.dir.path(probationFile)
-	text, err := durable.Read(k.opts.FS, path, maxProbationBytes)
-	if errors.Is(err, os.ErrNotExist) {
+	if _, err := k.opts.FS.Stat(path); err != nil { // The storage reports a data directory that is unusable.
 		return
 	}
 
 	var b wallclock.Bound
+	text, err := durable.Read(k.opts.FS, path, maxProbationBytes)
 	if err == nil {
 		err = durable.DecodeChecked(text, probationVersion, &b)
 	}
