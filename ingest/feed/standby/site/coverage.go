@@ -21,7 +21,8 @@ type Coverage struct {
 
 // Coverage implements ruler.Options.OtherSite.
 func (s *Site) Coverage() Coverage {
-	if now := s.opts.Clock.Now().UnixMilli(); !s.finalized() { // Nothing is filled.
+	now := s.opts.Clock.Now().UnixMilli()
+	if !s.finalized() { // Nothing is filled.
 		return Coverage{Filled: now, Incomplete: series.Span{Maxt: now}}
 	}
 
