@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -20,10 +21,12 @@ func TestLostSamples(t *testing.T) {
 	testenv.NoRace(t)
 	on := func(nodes, factor int, play func(*losing)) operation {
 		return operation{nodes, factor, func(m *simulation) {
+			l := &losing{simulation: m, late: time.Now().Add(-48 * time.Hour)}
 			for _, n := range m.nodes {
 				n.cfg.Cluster.Shards = monthShards
+				n.cfg.opened = func(db *storage.DB) { l.stores.Store(n, db) }
 			}
-			play(&losing{simulation: m, late: time.Now().Add(-48 * time.Hour)})
+			play(l)
 		}}
 	}
 	runOperations(t, map[string]operation{
@@ -50,6 +53,15 @@ type losing struct {
 	*simulation
 	late    time.Time // long before the times that any other gap covers
 	batches int       // that the cluster should have, each at the present and at late
+	stores  sync.Map  // the latest *storage.DB of each node
+}
+
+// startReady also waits for the durable change logs, which a new store gets at its first maintenance. Losses are detected by them.
+func (m *losing) startReady() {
+	m.simulation.startReady()
+	for _, db := range m.stores.Range {
+		require.True(m.t, m.eventually(time.Minute, func() bool { return db.(*storage.DB).SyncedStamp().Life != 0 }))
+	}
 }
 
 // write writes a current and a late batch through a node.
