@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -58,13 +59,15 @@ func (t *Transport) sayHello(c *conn, to Peer, purpose byte, kind string) (*hell
 	if purpose < byte(numClasses) {
 		h.window = windows[purpose]
 	}
-	if _, err := c.Write(appendHello(nil, &h)); err != nil {
+
+	// With TLS 1.3, a client may only learn now that the server does not trust its certificate. If the server has already
+	// closed the connection, the write fails, but the alert with the reason can still be read.
+	_, writeErr := c.Write(appendHello(nil, &h))
+	body, readErr := readPacket(c)
+	if err := cmp.Or(readErr, writeErr); err != nil {
 		return nil, t.distrusted(dialling, err)
 	}
-	body, err := readPacket(c)
-	if err != nil { // With TLS 1.3, a client may only learn now that the server does not trust its certificate.
-		return nil, t.distrusted(dialling, err)
-	}
+
 	a, err := decodeHelloResponse(body, t.speaks)
 	if err != nil {
 		return nil, err
