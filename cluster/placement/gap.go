@@ -29,4 +29,7 @@ const (
 	// MayHaveExpired means that the node has no samples of that time, and no record of whether it ever had. Other replicas are
 	// preferred, but if none has samples either, nothing counts as missing.
 	MayHaveExpired
+	// Unconfirmed means that a writer which is away may hold hints of any age for the node. It is planned like Missed, but if no
+	// other replica can help, the node is read with a warning.
+	Unconfirmed
 )
