@@ -178,11 +178,14 @@ func (db *DB) path(elem ...string) string {
 	return db.opts.FS.PathJoin(append([]string{db.dir}, elem...)...)
 }
 
-// makeDirs creates the directories and makes them durable.
+// dirMode keeps users other than the owner and its group from reading the data.
+const dirMode = 0o750
+
+// makeDirs creates the directories and makes them durable. Those that exist keep their modes.
 func (db *DB) makeDirs() error {
 	fs := db.opts.FS
 	for _, d := range []string{db.path(buildDir), db.path(storeDir), db.path(walDir)} {
-		if err := fs.MkdirAll(d, 0o755); err != nil {
+		if err := fs.MkdirAll(d, dirMode); err != nil {
 			return err
 		}
 	}

@@ -65,9 +65,16 @@ func (db *DB) SnapshotWith(ctx context.Context, skipHead bool, complete func(dir
 
 func (db *DB) writeSnapshot(dir string, begun time.Time) error {
 	fs := db.opts.FS
-	if err := fs.MkdirAll(dir, 0o755); err != nil {
+
+	// Whoever may read the store, such as a backup job, may read its snapshots, and nobody else.
+	original, err := fs.Stat(db.path(storeDir))
+	if err != nil {
 		return err
 	}
+	if err := fs.MkdirAll(dir, original.Mode().Perm()); err != nil {
+		return err
+	}
+
 	store := fs.PathJoin(dir, storeDir)
 	if err := db.store.Checkpoint(store, pebble.WithFlushedWAL()); err != nil {
 		return err

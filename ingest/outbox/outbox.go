@@ -82,6 +82,11 @@ func Open(opts Options) (*Outbox, error) {
 }
 
 func open(opts Options, disk *diskfull.FS, m *metrics) (*Outbox, error) {
+	// Pebble would create a directory that every user can read.
+	if err := disk.MkdirAll(opts.Dir, 0o750); err != nil {
+		return nil, err
+	}
+
 	log := logger{opts.Logger}
 	options := &pebble.Options{
 		FS:                 disk,
