@@ -96,6 +96,15 @@ func (s *switchSite) awaitPoll() {
 	eventually(s.t, time.Minute, "the standby has polled", func() bool { return strings.Contains(s.get("/api/v1/status/nodes"), `"until"`) })
 }
 
+// awaitRoles returns once two new sites have recorded their roles. Until then, a restart decides them anew.
+func awaitRoles(primary, standby *switchSite) {
+	primary.t.Helper()
+	eventually(primary.t, time.Minute, "start_as has taken effect", func() bool {
+		return strings.Contains(primary.get("/api/v1/status/nodes"), `"term":1`)
+	})
+	standby.awaitPoll()
+}
+
 // A failover, the old site's return and a failback take two commands, also the second time. An archive follows along.
 func TestSwitchingSites(t *testing.T) {
 	beside(t)
@@ -104,7 +113,7 @@ func TestSwitchingSites(t *testing.T) {
 	a.start(first)
 	b.start(following("", a))
 	archive.start(following("archive: true", a, b))
-	b.awaitPoll()
+	awaitRoles(a, b)
 
 	for round := range 2 {
 		stranded, last := fmt.Sprint("stranded_", round), fmt.Sprint("last_", round)

@@ -134,6 +134,7 @@ func TestSlipsWithSites(t *testing.T) {
 			a.add("history")
 			b.start(following("", a))
 			awaitAdded("history", b)
+			awaitRoles(a, b)
 
 			slip(t, a, b)
 			awaitAdded("history", a, b)
@@ -167,6 +168,7 @@ func TestBackupsAfterAFailback(t *testing.T) {
 	a.send(http.MethodPut, "/metrics/job/j", "pushed_total 1\n")
 	b.start("push: {interval: 1s}, " + following("", a))
 	awaitAdded("deleted", b)
+	awaitRoles(a, b)
 
 	// Both are primaries for a while.
 	a.kill()
