@@ -22,6 +22,7 @@ import (
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -552,15 +553,15 @@ func TestBackfillOfManyDays(t *testing.T) {
 
 // After a power loss at any operation a backfill can be repeated, and once it has returned nothing is lost.
 func TestBackfillCrashes(t *testing.T) {
-	disk, opts := crashable{vfs.NewCrashableMem(), &sync.Mutex{}}, dueBy(december)
+	disk, opts := crashfs.New(), dueBy(december)
 	var mu sync.Mutex
-	var crashes []*vfs.MemFS
+	var crashes []*crashfs.Disk
 	armed, r := false, rand.New(rand.NewPCG(1, 2))
 	db := run(t, errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if armed && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && (*thorough || r.IntN(3) == 0) {
-			crashes = append(crashes, disk.clone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50 * r.IntN(3), RNG: r}))
+			crashes = append(crashes, disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50 * r.IntN(3), RNG: r}))
 		}
 		return nil
 	})), opts)
@@ -575,7 +576,7 @@ func TestBackfillCrashes(t *testing.T) {
 	db.backfill(t, request)
 	arm(false)
 	require.NotEmpty(t, crashes)
-	for i, fs := range append(crashes, disk.clone(vfs.CrashCloneCfg{})) {
+	for i, fs := range append(crashes, disk.CrashClone(vfs.CrashCloneCfg{})) {
 		after := run(t, fs, opts)
 		require.Contains(t, [][]keys.Tier{nil, {keys.M5, keys.Raw}}, after.tiers())
 		if parts := after.parts.snapshot(); len(parts) > 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 )
 
 // TestChanges checks that everything that changes the result of a selection is reported, and nothing else.
@@ -113,7 +114,7 @@ func TestWrites(t *testing.T) {
 }
 
 func TestWritesAcrossRestarts(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	db := run(t, mem, Options{Retention: century})
 	const at = longAgo / 1000 * 1000
 	before, _, err := db.Writes(t.Context(), changes.Stamp{})

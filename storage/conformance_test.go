@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/barograph-db/barograph/storage/storagetest"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -33,7 +34,7 @@ func dbOpener() func(*testing.T, string) storagetest.Store {
 			if !*thorough && len(disks) == seeds && strings.Contains(t.Name(), "random") {
 				t.Skip("only with -thorough")
 			}
-			d = &disk{fs: vfs.NewCrashableMem(), r: rand.New(rand.NewPCG(uint64(len(disks)), 11))}
+			d = &disk{fs: crashfs.New(), r: rand.New(rand.NewPCG(uint64(len(disks)), 11))}
 			disks[dir] = d
 		}
 		return d.open(t)
@@ -42,7 +43,7 @@ func dbOpener() func(*testing.T, string) storagetest.Store {
 
 // disk has the files, which survive when a DB is closed or crashes.
 type disk struct {
-	fs *vfs.MemFS
+	fs *crashfs.Disk
 	r  *rand.Rand
 }
 

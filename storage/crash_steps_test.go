@@ -18,6 +18,7 @@ import (
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -36,37 +37,18 @@ type stepState struct {
 
 // crashed is a disk after a power loss.
 type crashed struct {
-	fs    *vfs.MemFS
+	fs    *crashfs.Disk
 	step  string
 	state *stepState
 	acked int // frames acknowledged by the concurrent writer
 	path  string
 }
 
-// crashable is a MemFS that can be cloned while files are linked: MemFS.Link locks twice, and deadlocks if CrashClone runs
-// in between.
-type crashable struct {
-	*vfs.MemFS
-	linking *sync.Mutex
-}
-
-func (c crashable) Link(from, to string) error {
-	c.linking.Lock()
-	defer c.linking.Unlock()
-	return c.MemFS.Link(from, to)
-}
-
-func (c crashable) clone(cfg vfs.CrashCloneCfg) *vfs.MemFS {
-	c.linking.Lock()
-	defer c.linking.Unlock()
-	return c.CrashClone(cfg)
-}
-
 // stepper writes, seals and drops some days, with a power loss at every disk operation, while another goroutine writes
 // samples of another day.
 type stepper struct {
 	t    *testing.T
-	disk crashable
+	disk *crashfs.Disk
 	db   *running
 	refs []series.Ref
 	wake chan struct{} // signals a disk operation outside the log
@@ -106,7 +88,7 @@ func (s *stepper) hook(op errorfs.Op) error {
 		return nil
 	}
 	s.mu.crashes = append(s.mu.crashes, crashed{
-		fs: s.disk.clone(vfs.CrashCloneCfg{
+		fs: s.disk.CrashClone(vfs.CrashCloneCfg{
 			UnsyncedDataPercent: []int{0, 50, 100}[s.mu.rng.IntN(3)], RNG: s.mu.rng,
 		}),
 		step: s.mu.step, state: s.mu.state, acked: s.mu.acked, path: op.Path,
@@ -238,7 +220,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 	ctx := context.Background()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
-	s := &stepper{t: t, disk: crashable{vfs.NewCrashableMem(), &sync.Mutex{}}, wake: make(chan struct{}, 1)}
+	s := &stepper{t: t, disk: crashfs.New(), wake: make(chan struct{}, 1)}
 	s.mu.rng = rand.New(rand.NewPCG(seed, 1))
 	const retention = 48 * time.Hour
 	s.db = run(t, errorfs.Wrap(s.disk, errorfs.InjectorFunc(s.hook)), Options{

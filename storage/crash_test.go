@@ -16,6 +16,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -60,12 +61,12 @@ func TestPowerLossAtEverySync(t *testing.T) {
 	)
 	for _, unsynced := range []int{0, 50} {
 		t.Run(fmt.Sprintf("unsynced=%d", unsynced), func(t *testing.T) {
-			mem := vfs.NewCrashableMem()
+			mem := crashfs.New()
 			rng := rand.New(rand.NewPCG(uint64(unsynced), 7))
 			lost := rand.New(rand.NewPCG(uint64(unsynced), 8)) // mu guards it
 			l := &ledger{}
 			type crash struct {
-				fs    *vfs.MemFS
+				fs    *crashfs.Disk
 				acked int64
 				at    errorfs.Op
 			}
@@ -144,7 +145,7 @@ func TestPowerLossAtEverySync(t *testing.T) {
 // Power is lost, and lost again while the log is replayed.
 func TestPowerLossDuringRecovery(t *testing.T) {
 	testenv.Slow(t)
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	db := run(t, mem, Options{WALSegmentBytes: 2 << 10})
 	ls := []series.Labels{series.FromStrings("__name__", "m")}
 	refs, err := db.Refs(context.Background(), nil, ls)
@@ -159,7 +160,7 @@ func TestPowerLossDuringRecovery(t *testing.T) {
 	}
 	after := mem.CrashClone(vfs.CrashCloneCfg{})
 	for range 3 {
-		var crashed atomic.Pointer[vfs.MemFS]
+		var crashed atomic.Pointer[crashfs.Disk]
 		disk := after
 		hook := errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -130,10 +131,10 @@ func TestPowerLossWhileCleaning(t *testing.T) {
 	testenv.Slow(t)
 	testenv.NoRace(t)
 	ctx := context.Background()
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	var armed bool
 	var mu sync.Mutex
-	var crashes []*vfs.MemFS
+	var crashes []*crashfs.Disk
 	hook := errorfs.InjectorFunc(func(op errorfs.Op) error {
 		switch op.Kind {
 		case errorfs.OpFileSync, errorfs.OpFileSyncData, errorfs.OpRename, errorfs.OpRemove, errorfs.OpLink:

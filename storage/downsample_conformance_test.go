@@ -8,9 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/barograph-db/barograph/storage/storagetest"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -27,7 +26,7 @@ func TestConformanceOfWindows(t *testing.T) {
 			if !*thorough && len(disks) == seeds {
 				t.Skip("only with -thorough")
 			}
-			d = &disk{fs: vfs.NewCrashableMem(), r: rand.New(rand.NewPCG(uint64(len(disks)), 12))}
+			d = &disk{fs: crashfs.New(), r: rand.New(rand.NewPCG(uint64(len(disks)), 12))}
 			disks[dir] = d
 		}
 		db := &downsamplingStore{t: t}

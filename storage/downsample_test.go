@@ -20,6 +20,7 @@ import (
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -287,15 +288,15 @@ func TestFoldedDayChanges(t *testing.T) {
 func TestFoldPowerLoss(t *testing.T) {
 	testenv.Slow(t)
 	testenv.NoRace(t)
-	disk := crashable{MemFS: vfs.NewCrashableMem(), linking: &sync.Mutex{}}
+	disk := crashfs.New()
 	var mu sync.Mutex
-	var crashes []*vfs.MemFS
+	var crashes []*crashfs.Disk
 	rng, watching := rand.New(rand.NewPCG(1, 1)), false
 	fs := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if watching && op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
-			crashes = append(crashes, disk.clone(vfs.CrashCloneCfg{UnsyncedDataPercent: rng.IntN(101), RNG: rng}))
+			crashes = append(crashes, disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rng.IntN(101), RNG: rng}))
 		}
 		return nil
 	}))

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -250,9 +251,9 @@ func TestPowerLossWhileDropping(t *testing.T) {
 	testenv.Slow(t)
 	testenv.NoRace(t)
 	ctx := t.Context()
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	type crash struct {
-		fs      *vfs.MemFS
+		fs      *crashfs.Disk
 		dropped bool
 	}
 	var (

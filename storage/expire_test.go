@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -71,7 +72,7 @@ func storedSamples(db *DB) (n int64) {
 // Policies change at random, also while the DB is not told of them, between writes, imports, rewrites and power losses.
 func TestExpiryAgainstAModel(t *testing.T) {
 	for seed := range uint64(20) {
-		rng, ctx, mem := rand.New(rand.NewPCG(seed, 54)), t.Context(), vfs.NewCrashableMem()
+		rng, ctx, mem := rand.New(rand.NewPCG(seed, 54)), t.Context(), crashfs.New()
 		db, model := run(t, mem, Options{Retention: century}), map[string]written{}
 		first := floor(longAgo, dayMillis)
 		var history expiry.History

@@ -18,6 +18,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -127,7 +128,7 @@ func TestFullDiskAtEveryWrite(t *testing.T) {
 
 func fullFrom(t *testing.T, o *outage) {
 	ctx := t.Context()
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	var failures atomic.Int64
 	opts := Options{
 		FS: errorfs.Wrap(mem, o), Retention: century, WALSegmentBytes: 2 << 10,
@@ -175,7 +176,7 @@ func fullFrom(t *testing.T, o *outage) {
 	require.NoError(t, db.Flush(ctx))
 	requireHas(t, db, 30, want)
 	r.stop()
-	for _, fs := range []*vfs.MemFS{crashed, mem} {
+	for _, fs := range []*crashfs.Disk{crashed, mem} {
 		opts.FS = fs
 		again, err := Open("data", opts)
 		require.NoError(t, err)
@@ -232,7 +233,7 @@ func TestStoreWaitsForRoom(t *testing.T) {
 	ctx := t.Context()
 	for n := int64(1); ; n++ {
 		s := &shortage{first: n}
-		mem := vfs.NewCrashableMem()
+		mem := crashfs.New()
 		var began, ended atomic.Int64
 		opts := Options{FS: errorfs.Wrap(mem, s), Retention: century, Events: Events{Waiting: func(waiting bool, err error) {
 			if waiting {
@@ -270,7 +271,7 @@ func TestStoreWaitsForRoom(t *testing.T) {
 // After a failed sync of the log no writes are accepted, and acknowledged samples exist after a restart.
 func TestFailedSync(t *testing.T) {
 	ctx := context.Background()
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	o := &outage{err: syscall.EIO, path: ".wal", kinds: map[errorfs.OpKind]bool{
 		errorfs.OpFileSync: true, errorfs.OpFileSyncData: true,
 	}}

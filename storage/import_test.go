@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -122,7 +123,7 @@ func importsOpener() func(*testing.T, string) storagetest.Store {
 				t.Skip("only with -thorough")
 			}
 			for i := range d {
-				d[i] = &disk{fs: vfs.NewCrashableMem(), r: rand.New(rand.NewPCG(uint64(len(disks)), uint64(20+i)))}
+				d[i] = &disk{fs: crashfs.New(), r: rand.New(rand.NewPCG(uint64(len(disks)), uint64(20+i)))}
 			}
 			disks[dir] = d
 		}

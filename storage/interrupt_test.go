@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 	"github.com/barograph-db/barograph/storage/wal"
 )
@@ -53,7 +54,7 @@ func TestCrashAfterEachInterruption(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			failures := 0
 			for step, tripped := 1, true; tripped; step++ {
-				fs := vfs.NewCrashableMem()
+				fs := crashfs.New()
 				opts := Options{Retention: century, ClosedBytes: 1}
 				opts.Events.Background = func(what string, err error) { t.Errorf("step %d: %s: %v", step, what, err) }
 				db := run(t, fs, opts)
@@ -98,7 +99,7 @@ func TestInterruptLeavesWritesAlone(t *testing.T) {
 }
 
 func TestCrashAfterEachInterruptionOfAReplay(t *testing.T) {
-	fs := vfs.NewCrashableMem()
+	fs := crashfs.New()
 	opts := Options{FS: fs, Retention: century, DurableChanges: func() bool { return true }}
 	db := run(t, fs, opts)
 	putTwoSlots(t, db.DB, 3)

@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -73,9 +74,9 @@ func sampleOfMinute(n int64) []chunk.Series {
 func TestJournalSurvivesEveryCrash(t *testing.T) {
 	testenv.NoRace(t)
 	ctx := t.Context()
-	disk := crashable{vfs.NewCrashableMem(), &sync.Mutex{}}
+	disk := crashfs.New()
 	type crash struct {
-		disk *vfs.MemFS
+		disk *crashfs.Disk
 		step int64
 	}
 	var (
@@ -92,7 +93,7 @@ func TestJournalSurvivesEveryCrash(t *testing.T) {
 			if strings.Contains(op.Path, walDir) {
 				cfg = vfs.CrashCloneCfg{UnsyncedDataPercent: 50 * rng.IntN(3), RNG: rng}
 			}
-			crashes = append(crashes, crash{disk.clone(cfg), int64(len(followers) - 1)})
+			crashes = append(crashes, crash{disk.CrashClone(cfg), int64(len(followers) - 1)})
 		}
 		return nil
 	}))
@@ -179,7 +180,7 @@ func TestJournalNoticesLosses(t *testing.T) {
 	const changeRecord = "\xf8\xb4\xfe\x02" // the marker and the kind
 	for _, loss := range []string{"rollback", "record", "last record", "record of an import", "checkpoint", "WAL", "store", "snapshot"} {
 		t.Run(loss, func(t *testing.T) {
-			disk := vfs.NewCrashableMem()
+			disk := crashfs.New()
 			db := run(t, disk, durableOptions())
 			writeMinute(t, db, 0)
 			snapshot, err := db.Snapshot(t.Context(), false)
@@ -231,7 +232,7 @@ func TestJournalNoticesLosses(t *testing.T) {
 func TestJournalBecomesDurable(t *testing.T) {
 	var finalized atomic.Bool
 	opts := Options{Retention: century, DurableChanges: finalized.Load}
-	disk := vfs.NewCrashableMem()
+	disk := crashfs.New()
 	db := run(t, disk, opts)
 	first := follow(t, db)
 	writeMinute(t, db, 0)
@@ -256,7 +257,7 @@ func TestJournalBecomesDurable(t *testing.T) {
 }
 
 func TestRetentionOnFullDiskIsRecorded(t *testing.T) {
-	disk := vfs.NewCrashableMem()
+	disk := crashfs.New()
 	var full atomic.Bool
 	db := run(t, errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if full.Load() && op.Kind == errorfs.OpFileWrite && strings.Contains(op.Path, walDir) {

@@ -11,11 +11,12 @@ import (
 
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
-func afterPowerLoss(disk *vfs.MemFS) *vfs.MemFS { return disk.CrashClone(vfs.CrashCloneCfg{}) }
+func afterPowerLoss(disk *crashfs.Disk) *crashfs.Disk { return disk.CrashClone(vfs.CrashCloneCfg{}) }
 
 func TestLossVerdict(t *testing.T) {
 	flush := func(t *testing.T, db *running) { require.NoError(t, db.Flush(t.Context())) }
@@ -47,7 +48,7 @@ func TestLossVerdict(t *testing.T) {
 		"undecodable frame":           {work: logGarbage, want: WALCorrupt},
 	} {
 		t.Run(name, func(t *testing.T) {
-			disk := vfs.NewCrashableMem()
+			disk := crashfs.New()
 			db := run(t, disk, durableOptions())
 			require.Equal(t, NoLoss, db.Loss())
 			writeMinute(t, db, 0)
@@ -92,8 +93,8 @@ func TestPowerLossInventsNoLoss(t *testing.T) {
 		t.Run(mode.String(), func(t *testing.T) {
 			var mu sync.Mutex
 			var stamp changes.Stamp
-			crashes := map[*vfs.MemFS]changes.Stamp{}
-			disk, opts := vfs.NewCrashableMem(), durableOptions()
+			crashes := map[*crashfs.Disk]changes.Stamp{}
+			disk, opts := crashfs.New(), durableOptions()
 			opts.WALSync = mode
 			db := run(t, errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 				if op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData {
@@ -127,7 +128,7 @@ func TestPowerLossInventsNoLoss(t *testing.T) {
 
 func TestUnsyncedWAL(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		disk, opts := vfs.NewCrashableMem(), durableOptions()
+		disk, opts := crashfs.New(), durableOptions()
 		opts.WALSync = wal.Off
 		db := run(t, disk, opts)
 		first := db.SyncedStamp()

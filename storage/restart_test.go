@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -26,8 +27,8 @@ import (
 // must not be replayed.
 func TestCrashBetweenIngestAndCheckpoint(t *testing.T) {
 	ctx := context.Background()
-	mem := vfs.NewCrashableMem()
-	var crashed *vfs.MemFS
+	mem := crashfs.New()
+	var crashed *crashfs.Disk
 	hook := errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind == errorfs.OpRename && strings.HasSuffix(op.Path, ".checkpoint") || crashed == nil &&
 			op.Kind == errorfs.OpCreate && strings.Contains(op.Path, "checkpoint") {
@@ -220,7 +221,7 @@ func TestClosed(t *testing.T) {
 
 // A snapshot is either complete and durable, or has no name of its own and is removed.
 func TestUnfinishedSnapshot(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	db := run(t, mem, Options{Retention: century})
 	put(t, db.DB, row(define(t, db.DB, 5), longAgo, 1))
 	snapshots := func(fs vfs.FS) []string {

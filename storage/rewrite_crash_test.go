@@ -20,6 +20,7 @@ import (
 	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -72,7 +73,7 @@ func countWithDuplicates(t *testing.T, db *DB) (total int64) {
 
 // powerLoss is a disk that must have all bursts of least, and none beyond most.
 type powerLoss struct {
-	fs          *vfs.MemFS
+	fs          *crashfs.Disk
 	least, most bursts
 }
 
@@ -80,7 +81,7 @@ type powerLoss struct {
 type busyStore struct {
 	*running
 	t    *testing.T
-	disk crashable
+	disk *crashfs.Disk
 	rng  *rand.Rand
 
 	want      bursts
@@ -101,7 +102,7 @@ type busyStore struct {
 func newBusyStore(t *testing.T, seed uint64) *busyStore {
 	time.Sleep(time.Until(time.UnixMilli(midnight + busyAgeDays*dayMillis)))
 	s := &busyStore{
-		t: t, disk: crashable{vfs.NewCrashableMem(), &sync.Mutex{}}, rng: rand.New(rand.NewPCG(seed, 1)),
+		t: t, disk: crashfs.New(), rng: rand.New(rand.NewPCG(seed, 1)),
 		want: bursts{}, snapshots: map[string]bursts{},
 	}
 	s.mu.rng = rand.New(rand.NewPCG(seed, 2))
@@ -132,7 +133,7 @@ func (s *busyStore) beforeOperation(op errorfs.Op) error {
 		return nil
 	}
 	if *thorough || s.mu.rng.IntN(oneIn) == 0 {
-		fs := s.disk.clone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50 * s.mu.rng.IntN(3), RNG: s.mu.rng})
+		fs := s.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50 * s.mu.rng.IntN(3), RNG: s.mu.rng})
 		s.mu.losses = append(s.mu.losses, powerLoss{fs, s.mu.least, s.mu.most})
 	}
 	return nil
@@ -334,7 +335,7 @@ func (s *busyStore) snapshot() {
 func (s *busyStore) verify() {
 	s.expect(s.want)
 	s.expectAfterPowerLoss(nil, nil)
-	losses := append(s.mu.losses, powerLoss{s.disk.clone(vfs.CrashCloneCfg{}), s.want, s.want})
+	losses := append(s.mu.losses, powerLoss{s.disk.CrashClone(vfs.CrashCloneCfg{}), s.want, s.want})
 
 	require.Empty(s.t, buildFiles(s.t, s.DB))
 	cleanUp(s.t, s.DB)

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/block"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -295,9 +296,9 @@ func TestPowerLossWhileSealing(t *testing.T) {
 	testenv.Slow(t)
 	testenv.NoRace(t)
 	ctx := context.Background()
-	mem := vfs.NewCrashableMem()
+	mem := crashfs.New()
 	type crash struct {
-		fs   *vfs.MemFS
+		fs   *crashfs.Disk
 		step int
 	}
 	var (

@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -53,7 +54,7 @@ func TestPowerLoss(t *testing.T) {
 				}()
 				after := map[int]vfs.FS{}
 				for n, x := range r.nodes {
-					after[n] = x.fs.(*vfs.MemFS).CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rng})
+					after[n] = x.fs.(*crashfs.Disk).CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rng})
 				}
 				cancel()
 				<-ended

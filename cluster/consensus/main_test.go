@@ -20,6 +20,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/diskfull"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -205,8 +206,8 @@ type node struct {
 }
 
 // newDisk returns a disk with the data directory.
-func newDisk() *vfs.MemFS {
-	fs := vfs.NewCrashableMem()
+func newDisk() *crashfs.Disk {
+	fs := crashfs.New()
 	if err := errors.Join(fs.MkdirAll("/data", 0o750), diskfull.SyncDir(fs, "/")); err != nil {
 		panic(err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/barograph-db/barograph/storage/keys"
 	"github.com/barograph-db/barograph/storage/series"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -93,10 +94,10 @@ func TestCrash(t *testing.T) {
 	for at := 0; ; at++ {
 		var (
 			c       = newCrashScript()
-			mem     = vfs.NewCrashableMem()
+			mem     = crashfs.New()
 			mu      sync.Mutex // guards the variables below, since Pebble also works in the background
 			ops     = 0
-			crashed []*vfs.MemFS
+			crashed []*crashfs.Disk
 			done    int
 		)
 		inject := errorfs.InjectorFunc(func(op errorfs.Op) error {

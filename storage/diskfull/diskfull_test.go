@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -194,7 +195,7 @@ func TestPowerLoss(t *testing.T) {
 	testenv.Slow(t)
 	rng := rand.New(rand.NewPCG(1, 1))
 	for seed := range 20 {
-		disk := vfs.NewCrashableMem()
+		disk := crashfs.New()
 		var acknowledged atomic.Int64
 		var after []func()
 		var mu sync.Mutex

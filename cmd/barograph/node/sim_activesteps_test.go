@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 )
 
 const (
@@ -178,7 +178,7 @@ func (m *activeSites) rebuildSite(s *simSite) {
 
 func (m *activeSites) replaceDisks(s *simSite) {
 	for _, n := range s.nodes {
-		n.mem = vfs.NewCrashableMem()
+		n.mem = crashfs.New()
 		m.must("make the data directory", n.mem.MkdirAll(n.cfg.Storage.Path, 0o700))
 		syncAbove(m.t, n.mem, n.cfg.Storage.Path)
 	}

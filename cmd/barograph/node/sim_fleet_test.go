@@ -28,6 +28,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/simnet"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 )
 
 // simSegment is the size of the log's files in a simulation: a file in memory is copied as a whole each time it is synced.
@@ -55,7 +56,7 @@ type fleet struct {
 type simNode struct {
 	name    string
 	cfg     Config
-	mem     *vfs.MemFS
+	mem     *crashfs.Disk
 	full    atomic.Bool  // the disk
 	stuck   atomic.Bool  // whoever saves the gaps of the node
 	mute    atomic.Bool  // consensus can write down nothing
@@ -123,7 +124,7 @@ func newFleet(t *testing.T, seed uint64, s shape) *fleet {
 
 // newSimNode returns a machine with an empty data directory beside its configuration file.
 func newSimNode(t *testing.T, name, configFile string) *simNode {
-	n := &simNode{name: name, mem: vfs.NewCrashableMem()}
+	n := &simNode{name: name, mem: crashfs.New()}
 	n.cfg = Config{Flags: config.Flags{ConfigFile: configFile, Name: name}, segment: simSegment}
 	n.cfg.Storage.Path = filepath.Join(filepath.Dir(configFile), name)
 	n.cfg.Storage.ChunkMemory = 1 << 10 // So chunks are spilled, too.

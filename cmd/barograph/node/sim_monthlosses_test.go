@@ -13,13 +13,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
 // A dataLoss takes samples from the disk of a node while it is down.
 type dataLoss struct {
 	// damage gets a snapshot of the node's volume from an earlier time.
-	damage func(n *simNode, snapshot *vfs.MemFS) error
+	damage func(n *simNode, snapshot *crashfs.Disk) error
 	// flushes is set if the damage costs only samples that have left the WAL.
 	flushes bool
 	// needsWitness is set if only another node can notice the damage.
@@ -67,7 +68,7 @@ func (l dataLoss) run(m *month, extent faultExtent) {
 }
 
 // strike halts some nodes, damages their disks, and starts them again. It keeps querying until they pass the startup probe.
-func (l dataLoss) strike(m *month, snapshots map[*simNode]*vfs.MemFS, nodes ...*simNode) {
+func (l dataLoss) strike(m *month, snapshots map[*simNode]*crashfs.Disk, nodes ...*simNode) {
 	for _, n := range nodes {
 		m.halt(n)
 	}
@@ -132,24 +133,24 @@ func (m *month) checkNoInventedLoss() {
 	}
 }
 
-func (m *month) snapshotVolumes() map[*simNode]*vfs.MemFS {
-	snapshots := map[*simNode]*vfs.MemFS{}
+func (m *month) snapshotVolumes() map[*simNode]*crashfs.Disk {
+	snapshots := map[*simNode]*crashfs.Disk{}
 	for _, n := range m.nodes {
 		snapshots[n] = n.mem.CrashClone(vfs.CrashCloneCfg{})
 	}
 	return snapshots
 }
 
-func deleteWAL(n *simNode, _ *vfs.MemFS) error {
+func deleteWAL(n *simNode, _ *crashfs.Disk) error {
 	return n.mem.RemoveAll(filepath.Join(n.cfg.Storage.Path, "wal"))
 }
 
-func revertVolume(n *simNode, snapshot *vfs.MemFS) error {
+func revertVolume(n *simNode, snapshot *crashfs.Disk) error {
 	n.mem = snapshot
 	return nil
 }
 
-func revertStore(n *simNode, snapshot *vfs.MemFS) error {
+func revertStore(n *simNode, snapshot *crashfs.Disk) error {
 	store := filepath.Join(n.cfg.Storage.Path, "store")
 	if err := n.mem.RemoveAll(store); err != nil {
 		return err
@@ -159,7 +160,7 @@ func revertStore(n *simNode, snapshot *vfs.MemFS) error {
 }
 
 // garbleFrames makes the frames of the WAL undecodable, while their records stay valid.
-func garbleFrames(n *simNode, _ *vfs.MemFS) error {
+func garbleFrames(n *simNode, _ *crashfs.Disk) error {
 	dir := filepath.Join(n.cfg.Storage.Path, "wal")
 	files, err := n.mem.List(dir)
 	for _, name := range files {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
+	"github.com/barograph-db/barograph/storage/storagetest/crashfs"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
@@ -96,7 +97,7 @@ func (f *fleet) exit(n *simNode, p *process, cause error) {
 func TestSimulatedStall(t *testing.T) {
 	testenv.NoRace(t)
 	bubble.TestWithStalls(t, func(t *testing.T) {
-		n := &simNode{mem: vfs.NewCrashableMem()}
+		n := &simNode{mem: crashfs.New()}
 		file, err := n.disk().Create("file", vfs.WriteCategoryUnspecified)
 		require.NoError(t, err)
 		defer file.Close()
