@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/querier/selectors"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -111,10 +112,14 @@ func (a *cachedRange) run(ctx context.Context) (*Result, error) {
 	if a.entry.Stamps.View != now.View {
 		changed = []series.Span{series.Always()}
 	}
-	changed = slices.Concat(changed, e.opts.Unfilled()) // Steps that read these times are computed again, to get their warning.
+
+	// Cached steps were complete. Those that no longer are must be computed again, to get their coverage.
+	for _, m := range e.fanout.Known(series.Always()).Missing {
+		changed = append(slices.Clip(changed), m.Span)
+	}
+
 	entry, gone := a.entry.Current(&a.key, changed, now)
 	ctx, a.read = fanout.Track(ctx)
-	ctx, _ = fanout.WatchLosses(ctx) // Cached steps would lack the warning, even if this caller does not want it.
 	missing := entry.Missing(a.want)
 	computed := int64(0)
 	for _, steps := range missing {
@@ -168,7 +173,8 @@ func (a *cachedRange) keep(ctx context.Context, entry *cache.Entry, computed []c
 	entry = entry.With(&a.key, a.want, computed...)
 	entry.Stamps = stamps
 	tiedToRange := slices.ContainsFunc(computed, func(c cache.Computed) bool { return describesAllSteps(c.Notes) })
-	if worthwhile && !tiedToRange && !fanout.Incomplete(ctx) {
+	covered := coverage.Cache.Check(coverage.Of(ctx)) == nil
+	if worthwhile && !tiedToRange && covered {
 		a.engine.results.Put(a.key, entry)
 	}
 	return entry

@@ -23,11 +23,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/querier"
-	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/queriertest"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
@@ -580,10 +580,10 @@ func TestCacheWithoutANode(t *testing.T) {
 	c.Kill(1)
 	_, err = ask(ctx)
 	require.Equal(t, querier.Unavailable, querier.KindOf(err), "without the node nobody knows whether the cached answer is still true")
-	allowed, missing := fanout.Allow(ctx)
+	allowed := coverage.Begin(ctx, coverage.PartialQuery)
 	part, err := ask(allowed)
 	require.NoError(t, err)
 	require.Less(t, part.(promql.Matrix)[0].Floats[0].F, 40.0)
-	require.NotEmpty(t, missing.Warnings())
+	require.NotEmpty(t, coverage.Of(allowed).Warnings())
 	require.EqualValues(t, 2, counter(t, reg, "barograph_result_cache_requests_total", "unknown"))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage/changes"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -113,19 +114,24 @@ func (e *Engine) since(ctx context.Context, read logReader, s survey, set *serie
 	return s.result(responses), nil
 }
 
-// Read returns every series of some shards as Copy does, also from a single node. It leaves out the shards that can't be
-// read, and returns them in missing; nil is none.
+// Read returns every series of some shards as Copy does, also from a single node. It leaves out the shards for which
+// coverage.Feed waits, and returns them in missing; nil is none. Engine.Coverage has what the others lack for good.
 func (r ShardReader) Read(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (set chunk.SeriesSet, missing *series.ShardSet, err error) {
 	if scope.Of(ctx) != nil {
 		return nil, nil, errScoped
 	}
+	if coverage.Feed.Check(r.engine.fanout.Known(series.Span{Mint: mint, Maxt: maxt})) != nil {
+		all := *shards
+		return nil, &all, nil
+	}
+
 	if r.engine.view().Standalone() {
 		set, err = r.read(ctx, plan.Node{ID: r.engine.opts.Cluster.Self}, series.Selector{Mint: mint, Maxt: maxt, Shards: shards}, 1)
 		return set, nil, err
 	}
 	// plan.Make would plan all shards, which is costly while replicas have gaps.
 	p := plan.Plan{Query: plan.Query{Mint: mint, Maxt: maxt}}.Over(r.engine.view().WithBackfills())
-	set, err = r.copyWithout(ctx, p, shards, onNoReplica)
+	set, err = r.copyWithout(ctx, p, shards, coverage.Feed)
 	var lacks *fanout.MissingError
 	if !errors.As(err, &lacks) {
 		return set, nil, err
@@ -141,6 +147,6 @@ func (r ShardReader) Read(ctx context.Context, shards *series.ShardSet, mint, ma
 	if rest == nil {
 		return nil, missing, nil
 	}
-	set, err = r.copyWithout(ctx, p, rest, onNoReplica)
+	set, err = r.copyWithout(ctx, p, rest, coverage.Feed)
 	return set, missing, err
 }

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/merge"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -22,27 +22,21 @@ func (r ShardReader) CopyFrom(ctx context.Context, n plan.Node, shards *series.S
 // Copy returns every series of some shards, from nodes with complete replicas. It is not a query. Nobody waits for it,
 // so it never asks a second node because the first one is slow.
 func (r ShardReader) Copy(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, error) {
-	// A move must not wait for a dead node, which it may be replacing. The new replica inherits the horizon instead.
-	permanent := func(m plan.Missing) bool { return m.Permanent }
 	query, view := plan.Query{Mint: mint, Maxt: maxt}, r.engine.view()
 
-	// Nor does it wait only because the live replicas may have missed a backfill.
-	set, err := r.copyWithout(ctx, plan.Make(query, view.WithBackfills()), shards, permanent)
+	// A move does not wait only because the live replicas may have missed a backfill.
+	set, err := r.copyWithout(ctx, plan.Make(query, view.WithBackfills()), shards, coverage.Move)
 	if _, missing := errors.AsType[*fanout.MissingError](err); missing {
-		return r.copyWithout(ctx, plan.Make(query, view), shards, permanent)
+		return r.copyWithout(ctx, plan.Make(query, view), shards, coverage.Move)
 	}
 	return set, err
 }
 
-// onNoReplica reports whether waiting for missing samples would be in vain. Backups and standbys must wait for all others, since
-// they would take a read without them for a deletion.
-func onNoReplica(m plan.Missing) bool { return m.Permanent && !m.OnDownNode }
-
-// copyWithout fails if any samples are missing that are not dispensable.
-func (r ShardReader) copyWithout(ctx context.Context, p plan.Plan, shards *series.ShardSet, dispensable func(plan.Missing) bool) (chunk.SeriesSet, error) {
+// copyWithout fails if any samples are missing that the policy does not accept.
+func (r ShardReader) copyWithout(ctx context.Context, p plan.Plan, shards *series.ShardSet, policy coverage.Policy) (chunk.SeriesSet, error) {
 	parts, missing := p.Instead(plan.Part{Shards: shards, Mint: p.Mint, Maxt: p.Maxt}, nil)
-	if missing = slices.DeleteFunc(missing, dispensable); len(missing) > 0 {
-		return nil, &fanout.MissingError{Missing: missing}
+	if refused := plan.Refused(policy, missing); len(refused) > 0 {
+		return nil, &fanout.MissingError{Missing: refused}
 	}
 	var sets []chunk.SeriesSet
 	for _, part := range parts {

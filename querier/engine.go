@@ -23,6 +23,7 @@ import (
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/querier/selectors"
 	"github.com/barograph-db/barograph/storage/cardinality"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
@@ -89,7 +90,9 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 	if opts.Cluster.View != nil {
 		e.local = replica{Node: e.local, engine: e}
 	}
-	e.fanout = fanout.New(fanout.Options{Reach: e.reach, CatchUp: opts.Cluster.CatchUp, Unfilled: opts.Unfilled, Registerer: opts.Registerer})
+	e.fanout = fanout.New(fanout.Options{
+		Reach: e.reach, CatchUp: opts.Cluster.CatchUp, Unfilled: opts.Unfilled, Missing: opts.Missing, Registerer: opts.Registerer,
+	})
 	e.promql = promql.NewEngine(promql.EngineOpts{
 		Logger:                   opts.Logger,
 		MaxSamples:               opts.MaxSamples,
@@ -146,6 +149,8 @@ func (e *Engine) Close() error {
 
 // QueryOptions of one query. The zero value is the engine's own options.
 type QueryOptions struct {
+	// Policy says which samples the result may lack. The default is the policy of the context's read; without one, it may lack none.
+	Policy coverage.Policy
 	// LookbackDelta replaces the engine's; 0 does not.
 	LookbackDelta time.Duration
 	// Timeout replaces the engine's if it is shorter; 0 does not.
@@ -175,6 +180,8 @@ type Window struct {
 // Result of a query. The value stays valid until Close.
 type Result struct {
 	Value parser.Value
+	// Coverage says what the value lacks.
+	Coverage coverage.Coverage
 	// Total is how many series the value had before it was limited.
 	Total    int
 	Warnings annotations.Annotations

@@ -10,6 +10,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/leaf"
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 // Kind says who caused an error, and what a client may do about it. The HTTP API has one table from kinds to statuses.
@@ -111,6 +112,8 @@ func KindOf(err error) Kind {
 		if errors.As(missing.Err, &remote) && Kind(remote.Kind) == TooMany {
 			return TooMany // All nodes are available.
 		}
+		return Unavailable
+	case errors.As(err, new(*coverage.Error)):
 		return Unavailable
 	case errors.As(err, &remote) && int(remote.Kind) < len(kindNames):
 		return Kind(remote.Kind)

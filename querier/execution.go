@@ -1,10 +1,13 @@
 package querier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
 	"time"
+
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 // execution is one call of Instant or Range, with all its attempts. The accounts that are opened with its context belong to it.
@@ -52,10 +55,12 @@ func (e *Engine) execute(ctx context.Context, about *subject, opts QueryOptions,
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
+	policy := cmp.Or(opts.Policy, coverage.PolicyOf(ctx))
 	need := int64(0)
 	for {
-		res, err := try(ctx)
+		res, covered, err := coverage.Read(ctx, policy, try)
 		if err == nil {
+			res.Coverage = covered
 			res, err = e.limit(ctx, res, opts.Limit)
 		}
 		short, ok := errors.AsType[*shortageError](err)

@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/querier/selectors"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/wallclock"
 )
@@ -99,8 +100,10 @@ type Options struct {
 	// ExpiryStamp returns a number that changes when samples disappear without being reported as changed. Optional.
 	ExpiryStamp func() uint64
 	// Unfilled returns the time ranges that an active site has yet to copy from the other one, or all time if it does not know them.
-	// Requests that read them get a warning through WatchLosses. Optional.
+	// Requests that read them have the cause coverage.Copying. Optional.
 	Unfilled func() []series.Span
+	// Missing returns what reads lack for other reasons that Cluster.View does not show. Every read calls it. Optional.
+	Missing func() []coverage.Missing
 
 	Logger     *slog.Logger          // nil discards logs
 	Registerer prometheus.Registerer // optional

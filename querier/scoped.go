@@ -12,6 +12,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier/fanout"
 	"github.com/barograph-db/barograph/querier/leaf"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/scope"
 )
@@ -56,7 +57,7 @@ func (e *Engine) metadataInScope(ctx context.Context, all []frame.Metadata) ([]f
 	}
 	q := (&queryable{engine: e}).labelQuerier(earliest, latest)
 	defer func() { _ = q.Close() }() // It has selected no series.
-	ctx, _ = fanout.Allow(ctx)
+	ctx = coverage.Begin(ctx, coverage.PartialQuery)
 	names, _, err := q.LabelValues(ctx, model.MetricNameLabel, nil)
 	if err != nil {
 		return nil, err

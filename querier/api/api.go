@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 // API answers Prometheus' HTTP API. Its handlers are reached through Routes or Register.
@@ -133,8 +135,6 @@ func (a *API) envelope(e endpoint) http.Handler {
 			a.respondError(w, r, err)
 			return
 		}
-		ctx, lost := querier.WatchLosses(req.Context())
-		req.Request = req.WithContext(ctx)
 		ans, err := a.handle(e, req)
 		if ans.done != nil {
 			defer ans.done()
@@ -145,22 +145,21 @@ func (a *API) envelope(e endpoint) http.Handler {
 		case ans.data == nil:
 			noContent(w, r)
 		default:
-			if caveat := a.opts.Caveat(); caveat != nil && e.flags&reads != 0 {
-				ans.warnings.Add(caveat)
-			}
 			if e.flags&reads != 0 && a.opts.Clock.Disputed() {
 				ans.warnings.Add(errTimeDisputed)
 			}
-			for _, warning := range lost() {
+			for _, warning := range ans.coverage.Annotations() {
 				ans.warnings.Add(warning)
+			}
+			if e.flags&reads != 0 || !ans.coverage.Complete() {
+				ans.coverage.SetHeaders(w.Header())
 			}
 			a.respond(w, r, ans)
 		}
 	})
 }
 
-// handle calls the handler. With partial_response the answer may lack data that no node has, and has warnings that name
-// it.
+// handle calls the handler, for this region or for those that the request names.
 func (a *API) handle(e endpoint, r request) (response, error) {
 	if e.flags&reads != 0 {
 		if ans, ok, err := a.handleRegions(e, r); ok {
@@ -168,18 +167,24 @@ func (a *API) handle(e endpoint, r request) (response, error) {
 		}
 	}
 	partial, err := r.boolean("partial_response")
-	switch {
-	case err != nil:
+	if err != nil {
 		return response{}, err
-	case !partial:
+	}
+	return a.withPolicy(e, r, queryPolicy(partial))
+}
+
+// withPolicy calls the handler as a read under a policy, and adds the coverage to its response.
+func (a *API) withPolicy(e endpoint, r request, policy coverage.Policy) (response, error) {
+	ans, covered, err := coverage.Read(r.Context(), policy, func(ctx context.Context) (response, error) {
+		if e.flags&reads != 0 {
+			if err := a.reportCaveat(ctx); err != nil {
+				return response{}, err
+			}
+		}
+		r.Request = r.WithContext(ctx)
 		return a.inTurn(e, r)
-	}
-	ctx, missing := querier.AllowPartial(r.Context())
-	r.Request = r.WithContext(ctx)
-	ans, err := a.inTurn(e, r)
-	for _, m := range missing() {
-		ans.warnings.Add(m)
-	}
+	})
+	ans.coverage = covered
 	return ans, err
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/empty"
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 // statusEmpty explains why a query returns nothing.
@@ -63,7 +64,7 @@ func (a *API) statusEmpty(r request) (response, error) {
 		})
 	}
 	// The query's own time range is read completely. Earlier samples may be missing, and a warning says so.
-	before, missing := querier.AllowPartial(ctx)
+	before := coverage.Begin(ctx, coverage.PartialQuery)
 	reasons, err := empty.Explain(before, emptyData{a.opts.Engine, evaluate}, text, expr, empty.Window{
 		Start: start.UnixMilli(), End: end.UnixMilli(), Step: step.Milliseconds(),
 	}, lookback.Milliseconds())
@@ -73,11 +74,7 @@ func (a *API) statusEmpty(r request) (response, error) {
 	if reasons == nil {
 		reasons = []empty.Reason{}
 	}
-	ans := response{data: map[string][]empty.Reason{"selectors": reasons}}
-	for _, m := range missing() {
-		ans.warnings.Add(m)
-	}
-	return ans, nil
+	return response{data: map[string][]empty.Reason{"selectors": reasons}}, nil
 }
 
 // emptyData answers package empty from the engine. The memory of each question is released with its answer.

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -18,7 +19,7 @@ const (
 	ExportPath = "/api/v1/export/chunks"
 	// ChecksumHeader has the Checksum of the body.
 	ChecksumHeader = "X-Barograph-Checksum"
-	// MissingHeader says why the body may lack samples that no retry would bring back.
+	// MissingHeader has the first warning of the coverage, if the body may lack samples.
 	MissingHeader = "X-Barograph-Missing"
 	// MaxExportShards is the largest number of shards into which a client may divide the series.
 	MaxExportShards = 1 << 16
@@ -51,21 +52,20 @@ func (a *API) exportTo(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer done()
 
-	ctx, lost := querier.WatchLosses(r.Context())
+	ctx := r.Context()
 	body, err := a.opts.Engine.Export(ctx, selection)
 	if err != nil {
 		return err
 	}
-	// A query would get this as a warning. An export is kept, so it waits until the node is sure to have everything.
-	if caveat := a.opts.Caveat(); caveat != nil {
-		return fail(unavailable, caveat)
+	if err := a.reportCaveat(ctx); err != nil {
+		return fail(unavailable, err)
 	}
 
 	header := w.Header()
 	header.Set("Content-Type", "application/octet-stream")
 	header.Set("Content-Length", strconv.Itoa(len(body)))
 	header.Set(ChecksumHeader, Checksum(body))
-	if warnings := lost(); len(warnings) > 0 {
+	if warnings := coverage.Of(ctx).Warnings(); len(warnings) > 0 {
 		header.Set(MissingHeader, fmt.Sprintf("%.500s", warnings[0]))
 	}
 	for part := range slices.Chunk(body, spillBytes) {

@@ -75,6 +75,8 @@ type Options struct {
 	Ready func() bool
 
 	// Caveat returns a warning for everything that is read at the moment, or nil.
+	//
+	// Deprecated: Use querier.Options.Missing, which reaches all readers.
 	Caveat func() error
 
 	// LookbackDelta is how far back federation looks for the last sample of a series; default 5 min. It should be the

@@ -59,6 +59,8 @@ func TestPartialResponse(t *testing.T) {
 
 		status, body = ask(target + "&partial_response=true")
 		require.Equal(t, http.StatusOK, status, body)
+		body, field, _ := strings.Cut(body, `"coverage":`)
+		require.Contains(t, field, `"cause":"unreachable"`)
 		require.Equal(t, 1, strings.Count(body, "the answer is not complete: "+missing), body)
 		require.Contains(t, body, `"warnings":[`)
 

@@ -66,16 +66,10 @@ func (a *API) handleRegions(e endpoint, r request) (ans response, ok bool, err e
 	if b == nil {
 		return response{}, err != nil, err
 	}
-	outer := r.Request
 	for {
-		ctx, missing := outer.Context(), func() []error { return nil }
-		if incomplete {
-			ctx, missing = querier.AllowPartial(ctx)
-		}
-		r.Request = outer.WithContext(ctx)
-		ans, err = b.inTurn(e, r)
+		ans, err = b.withPolicy(e, r, queryPolicy(incomplete))
 		if !regions.Again() {
-			for _, w := range append(missing(), regions.Warnings()...) {
+			for _, w := range regions.Warnings() {
 				ans.warnings.Add(w)
 			}
 			return ans, true, regions.Explain(err)

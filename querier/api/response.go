@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/prometheus/util/stats"
 
 	"github.com/barograph-db/barograph/querier/explain"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"
 )
 
@@ -26,6 +27,7 @@ type response struct {
 	// data is nil for 204 No Content, an encoder, or any value for encoding/json.
 	data     any
 	warnings annotations.Annotations
+	coverage coverage.Coverage
 	// query is the query's text, in which warnings name positions.
 	query string
 	// done is called after the data was written; it may be nil.
@@ -60,6 +62,9 @@ func (a response) write(b *body) error {
 		warnings, infos := a.warnings.AsStrings(a.query, maxAnnotations, maxAnnotations)
 		b.buf = appendNotes(b.buf, "warnings", warnings)
 		b.buf = appendNotes(b.buf, "infos", infos)
+	}
+	if !a.coverage.Complete() {
+		b.buf = append(append(b.buf, `,"coverage":`...), a.coverage.JSON()...)
 	}
 	b.buf = append(b.buf, '}')
 	return nil

@@ -1,6 +1,10 @@
 package api
 
-import "net/http"
+import (
+	"net/http"
+
+	"github.com/barograph-db/barograph/storage/coverage"
+)
 
 // Route is one URL.
 type Route struct {
@@ -91,10 +95,10 @@ func (a *API) Routes() []Route {
 		routes = append(routes, Route{http.MethodOptions, e.path, http.HandlerFunc(noContent)})
 	}
 	return append(routes,
-		Route{http.MethodPost, "/api/v1/read", a.edge("read", 0, http.HandlerFunc(a.read))},
+		Route{http.MethodPost, "/api/v1/read", a.edge("read", 0, covered(coverage.RemoteRead, a.read))},
 		Route{http.MethodOptions, "/api/v1/read", http.HandlerFunc(noContent)},
-		Route{http.MethodGet, ExportPath, a.edge("export", 0, http.HandlerFunc(a.export))},
-		Route{http.MethodGet, "/federate", a.edge("federate", 0, http.HandlerFunc(a.federate))},
+		Route{http.MethodGet, ExportPath, a.edge("export", 0, covered(coverage.ExportAPI, a.export))},
+		Route{http.MethodGet, "/federate", a.edge("federate", 0, covered(coverage.RemoteRead, a.federate))},
 	)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/querier/explain"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/plan"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -47,7 +48,7 @@ type fanoutCall[T any] struct {
 
 // all asks for every part, and returns the outcomes in the order of the parts.
 func (a *fanoutCall[T]) all(ctx context.Context) ([]Outcome[T], error) {
-	if err := lacking(ctx, a.plan.Missing, nil); err != nil {
+	if err := a.fanout.admit(ctx, a.plan); err != nil {
 		return nil, err
 	}
 	a.slots, a.newest = make(chan struct{}, maxAtOnce), newest{turn: make(chan struct{}, 1), plan: a.plan}
@@ -57,7 +58,7 @@ func (a *fanoutCall[T]) all(ctx context.Context) ([]Outcome[T], error) {
 		parts.Go(func() { out[i] = a.part(ctx, part) })
 	}
 	parts.Wait()
-	answered, err := settle(ctx, out)
+	answered, err := settle(out)
 	if err != nil {
 		for _, o := range answered {
 			a.discard(o.try, o.Values)
@@ -65,27 +66,6 @@ func (a *fanoutCall[T]) all(ctx context.Context) ([]Outcome[T], error) {
 		return nil, err
 	}
 	return answered, nil
-}
-
-// lacking returns an error that names what is missing, unless partial answers are allowed or it is missing for good.
-func lacking(ctx context.Context, missing []plan.Missing, cause error) error {
-	noteLosses(ctx, missing)
-	if missing = plan.Temporary(missing); len(missing) == 0 {
-		return nil
-	}
-	if cause != nil {
-		named := make([]plan.Missing, len(missing))
-		for i, m := range missing {
-			m.Why = cause.Error()
-			named[i] = m
-		}
-		missing = named
-	}
-	if err := (&MissingError{Missing: missing, Err: cause}); !missingOf(ctx).accept(err) {
-		return err
-	}
-	explain.ReadOf(ctx).Lacks(missing)
-	return nil
 }
 
 func (a *fanoutCall[T]) discard(t *try[T], values []T) {
@@ -252,12 +232,12 @@ func (a *fanoutCall[T]) replace(
 ) (p *plan.Plan, parts []plan.Part, err error) {
 	p, parts, missing := a.others(part, failed)
 	if tries >= maxTries {
-		parts, missing = nil, []plan.Missing{{Shards: part.Shards, Mint: part.Mint, Maxt: part.Maxt}}
+		parts, missing = nil, []plan.Missing{{Shards: part.Shards, Mint: part.Mint, Maxt: part.Maxt, Cause: coverage.Unreachable}}
 	}
 	if len(missing) > 0 {
 		a.fanout.metrics.missing.Inc()
 	}
-	if err := lacking(ctx, missing, cause); err != nil {
+	if err := reportMissing(ctx, missing, cause); err != nil {
 		return nil, nil, err
 	}
 	if a.divided(parts) {

@@ -23,8 +23,7 @@
 //
 // For the result cache, Track records the nodes whose answers were used, with the stamps that came with them.
 //
-// Every part ends with one Outcome, and settle looks at all of them. A missing part fails the whole question: no client
-// may get an incomplete answer without knowing it. If partial answers are allowed (Allow), the context's Missing
-// collects the shards and times that the answer lacks. An error that the question itself causes, such as a limit,
-// always fails it, and no other node is asked.
+// Every part ends with one Outcome, and settle looks at all of them. If samples are missing, the reader's policy decides
+// whether the request fails, or its coverage names them (package storage/coverage). An error that the request itself
+// causes, such as a limit, always fails it, and no other node is asked.
 package fanout

@@ -16,6 +16,7 @@ import (
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage/cardinality"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -40,7 +41,6 @@ func New(opts Options) *Fanout {
 // Select runs a plan for series. It replaces the times and shards of sel by those of each part. It returns one set for
 // each part, and the caller closes them all.
 func (f *Fanout) Select(ctx context.Context, p plan.Plan, sel series.Selector) ([]chunk.SeriesSet, error) {
-	f.warnOfUnfilled(ctx, p.Query)
 	do := func(ctx context.Context, n leaf.Node, sel series.Selector) (chunk.SeriesSet, error) {
 		set, err := n.Select(ctx, sel)
 		if err != nil {
@@ -73,7 +73,6 @@ func (f *Fanout) Select(ctx context.Context, p plan.Plan, sel series.Selector) (
 func (f *Fanout) Partial(ctx context.Context, p plan.Plan, sel series.Selector,
 	ask func(context.Context, leaf.Node, series.Selector) (*leaf.Partial, error),
 ) (results []*leaf.Partial, unmerged []plan.Part, err error) {
-	f.warnOfUnfilled(ctx, p.Query)
 	if p.Standalone() {
 		results, err = alone(ctx, f, &p, sel, ask)
 		return results, nil, err
@@ -96,7 +95,6 @@ func (f *Fanout) Partial(ctx context.Context, p plan.Plan, sel series.Selector,
 
 // LabelNames runs the plan for label names; the result is sorted.
 func (f *Fanout) LabelNames(ctx context.Context, p plan.Plan, sel series.Selector) ([]string, error) {
-	f.warnOfUnfilled(ctx, p.Query)
 	return union(lists(ctx, f, &p, sel, forNames, func(ctx context.Context, n leaf.Node, sel series.Selector) ([]string, error) {
 		return n.LabelNames(ctx, sel)
 	}))
@@ -104,7 +102,6 @@ func (f *Fanout) LabelNames(ctx context.Context, p plan.Plan, sel series.Selecto
 
 // LabelValues runs the plan for the values of one label; the result is sorted.
 func (f *Fanout) LabelValues(ctx context.Context, p plan.Plan, name string, sel series.Selector) ([]string, error) {
-	f.warnOfUnfilled(ctx, p.Query)
 	return union(lists(ctx, f, &p, sel, forValues, func(ctx context.Context, n leaf.Node, sel series.Selector) ([]string, error) {
 		return n.LabelValues(ctx, name, sel)
 	}))
@@ -175,6 +172,10 @@ func compareExemplars(a, b frame.Exemplar) int {
 // Metadata asks all nodes of the view for the metadata of metric families. Nodes that don't answer are left out, unless
 // none does.
 func (f *Fanout) Metadata(ctx context.Context, v plan.View) ([]frame.Metadata, error) {
+	// Metadata has neither shards nor times, so no other cause applies, and no reader relies on having all of it.
+	isolation := f.Known(series.Always()).Filter(func(m coverage.Missing) bool { return m.Cause == coverage.Isolated })
+	coverage.Note(ctx, isolation.Missing...)
+
 	nodes := v.Nodes()
 	found, errs := make([][]frame.Metadata, len(nodes)), make([]error, len(nodes))
 	var wait sync.WaitGroup
@@ -211,6 +212,10 @@ func alone[T any](ctx context.Context, f *Fanout, p *plan.Plan, sel series.Selec
 	if len(p.Parts) == 0 {
 		return nil, nil
 	}
+	if err := f.admit(ctx, p); err != nil {
+		return nil, err
+	}
+
 	part := &p.Parts[0]
 	node, err := f.opts.Reach(part.Node)
 	if err != nil {
@@ -254,8 +259,7 @@ func valuesOf[T any](out []Outcome[T]) []T {
 }
 
 // settle combines the outcomes: it returns those with an answer, or an error that says what is missing and why.
-func settle[T any](ctx context.Context, out []Outcome[T]) ([]Outcome[T], error) {
-	allowed := missingOf(ctx)
+func settle[T any](out []Outcome[T]) ([]Outcome[T], error) {
 	missing := &MissingError{}
 	var others []error
 	answered := out[:0:0]
@@ -267,7 +271,7 @@ func settle[T any](ctx context.Context, out []Outcome[T]) ([]Outcome[T], error) 
 			answered = append(answered, o)
 		case !errors.As(o.Err, &lacks):
 			others = append(others, &partError{o.Part, o.Err})
-		case !allowed.accept(o.Err):
+		default:
 			missing.Missing = append(missing.Missing, lacks.Missing...)
 			missing.Err = errors.Join(missing.Err, lacks.Err)
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -135,7 +136,7 @@ func (y *layer) shard(s series.Shard) {
 	enough := y.placement.Enough(s)
 	switch {
 	case len(all) == 0:
-		y.miss(s, y.mint, y.maxt, "no replica can be reached")
+		y.miss(s, times, coverage.Unreachable, "no replica can be reached")
 		return
 	case enough == 1: // Each replica has all acknowledged samples, except those it had and lost.
 		for i, r := range all {
@@ -159,34 +160,31 @@ func (y *layer) shard(s series.Shard) {
 			switch {
 			case y.suffice(s, some, t):
 			case y.hasExpired(s, some, t):
-				y.miss(s, t.mint, t.maxt, y.whyExpired(s, t))
+				y.missExpired(s, t)
 			case slices.ContainsFunc(some, func(r replica) bool { return !free(r.forgot, t) }):
-				y.miss(s, t.mint, t.maxt, fmt.Sprintf("the reachable replicas have lost samples; %d without losses are needed", enough))
+				y.miss(s, t, coverage.Unreachable, fmt.Sprintf("the reachable replicas have lost samples; %d without losses are needed", enough))
 			default:
-				y.miss(s, t.mint, t.maxt, fmt.Sprintf("the reachable replicas have gaps, and %d replicas are needed to fill them", enough))
+				y.miss(s, t, coverage.Unreachable, fmt.Sprintf("the reachable replicas have gaps, and %d replicas are needed to fill them", enough))
 			}
 		}
 		last = node
 	}
 }
 
-// The reasons of a layer that are permanent.
-const (
-	expiredEverywhere = "the retention or the size limit of the reachable replicas has deleted samples"
-	expiredUnlessDown = expiredEverywhere + " that a node which is down may still have"
-)
-
 func isExpired(g *placement.Gap) bool { return g.Kind == placement.Expired }
 
-// whyExpired returns the reason why a stretch is missing that the reachable replicas have dropped.
-func (y *layer) whyExpired(s series.Shard, t timeRange) string {
+// missExpired records that a stretch is missing because the reachable replicas have dropped it.
+func (y *layer) missExpired(s series.Shard, t timeRange) {
+	const why = "the retention or the size limit of the reachable replicas has deleted samples"
+
 	covers := func(gap timeRange) bool { return gap.mint <= t.mint && t.maxt <= gap.maxt }
 	for _, node := range y.whole[s] {
 		if y.out[node] && !slices.ContainsFunc(y.gapsOf(int(node), s, isExpired), covers) {
-			return expiredUnlessDown
+			y.miss(s, t, coverage.OnDownNode, why+" that a node which is down may still have")
+			return
 		}
 	}
-	return expiredEverywhere
+	y.miss(s, t, coverage.Dropped, why)
 }
 
 // hasExpired reports whether retention is the reason why some replicas do not suffice: it has affected all of them, or there is no
@@ -397,16 +395,13 @@ func (y *layer) add(s series.Shard, node int, t timeRange, merged, gaps bool) {
 	y.parts[i].Shards.Add(s)
 }
 
-func (y *layer) miss(s series.Shard, mint, maxt int64, why string) {
-	key := missKey{mint, maxt, why}
+func (y *layer) miss(s series.Shard, t timeRange, cause coverage.Cause, why string) {
+	key := missKey{t.mint, t.maxt, why}
 	i, ok := y.byMiss[key]
 	if !ok {
 		i = len(y.missing)
 		y.byMiss[key] = i
-		y.missing = append(y.missing, Missing{
-			Shards: &series.ShardSet{Bits: y.placement.Bits}, Mint: mint, Maxt: maxt, Why: why,
-			Permanent: why == expiredEverywhere || why == expiredUnlessDown, OnDownNode: why == expiredUnlessDown,
-		})
+		y.missing = append(y.missing, newMissing(&series.ShardSet{Bits: y.placement.Bits}, t, cause, why))
 	}
 	y.missing[i].Shards.Add(s)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -66,18 +67,42 @@ type Part struct {
 type Missing struct {
 	Shards     *series.ShardSet
 	Mint, Maxt int64
-	// Why there are not enough.
+	Cause      coverage.Cause
+	// Why has the details.
 	Why string
-	// Permanent is set if the samples were dropped or lost. Waiting would not help, so it is a warning and not an error.
+	// Permanent is set unless the replicas are unreachable.
+	//
+	// Deprecated: Use Cause.
 	Permanent bool
-	// OnDownNode is set together with Permanent if a replica that can't be reached may still have the samples.
+	// OnDownNode is set if a replica that can't be reached may still have the samples.
+	//
+	// Deprecated: Use Cause.
 	OnDownNode bool
 }
 
-// Temporary returns the entries of a list that are not permanent.
-func Temporary(missing []Missing) []Missing {
-	return slices.DeleteFunc(slices.Clone(missing), func(m Missing) bool { return m.Permanent })
+func newMissing(shards *series.ShardSet, t timeRange, cause coverage.Cause, why string) Missing {
+	return Missing{
+		Shards: shards, Mint: t.mint, Maxt: t.maxt, Cause: cause, Why: why,
+		Permanent: cause != coverage.Unreachable, OnDownNode: cause == coverage.OnDownNode,
+	}
 }
+
+// CoverageOf returns the coverage of a read without the missing shards and times.
+func CoverageOf(missing []Missing) coverage.Coverage {
+	entries := make([]coverage.Missing, len(missing))
+	for i, m := range missing {
+		entries[i] = coverage.Missing{Cause: m.Cause, Shards: m.Shards, Span: series.Span{Mint: m.Mint, Maxt: m.Maxt}, Reason: m.Why}
+	}
+	return coverage.Lacking(entries...)
+}
+
+// Refused returns the entries of a list that a policy does not accept.
+func Refused(policy coverage.Policy, missing []Missing) []Missing {
+	return slices.DeleteFunc(slices.Clone(missing), func(m Missing) bool { return policy.Accepts(m.Cause) })
+}
+
+// Temporary returns the entries of a list for which a query fails, and should be retried.
+func Temporary(missing []Missing) []Missing { return Refused(coverage.Query, missing) }
 
 // Make plans a query over the nodes of a view.
 func Make(q Query, v View) Plan {
@@ -89,10 +114,8 @@ func Make(q Query, v View) Plan {
 	default:
 		p.Parts, p.Missing = v.layout.query(q.Mint, q.Maxt)
 		if lost := v.layout.lost; lost.Shards != nil && q.Mint < lost.Before {
-			p.Missing = append(p.Missing, Missing{
-				Shards: lost.Shards, Mint: q.Mint, Maxt: min(q.Maxt, lost.Before-1), Permanent: true,
-				Why: "replicas have lost data, or a node that was removed may have had the last copy of some samples",
-			})
+			const why = "replicas have lost data, or a node that was removed may have had the last copy of some samples"
+			p.Missing = append(p.Missing, newMissing(lost.Shards, timeRange{q.Mint, min(q.Maxt, lost.Before-1)}, coverage.Lost, why))
 		}
 	}
 	return p
@@ -199,7 +222,7 @@ func (p Plan) Everywhere() Plan {
 // Instead plans a part anew without some nodes. The result has as many samples as the part, except what is missing.
 func (p *Plan) Instead(part Part, without []Node) ([]Part, []Missing) {
 	if p.layout == nil {
-		return nil, []Missing{{Shards: part.Shards, Mint: part.Mint, Maxt: part.Maxt, Why: "there is no other node"}}
+		return nil, []Missing{{Shards: part.Shards, Mint: part.Mint, Maxt: part.Maxt, Cause: coverage.Unreachable, Why: "there is no other node"}}
 	}
 	if bits := p.layout.placement.Bits; part.Shards != nil && part.Shards.Bits > bits {
 		part.Shards = part.Shards.Overlapping(bits) // The result has shards of the placement, so it may have more series.

@@ -3,12 +3,12 @@ package plan
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -49,7 +49,7 @@ func (p Plan) String() string {
 
 // String prints the shards and times that are missing.
 func (m Missing) String() string {
-	if m.Permanent && m.Mint < 0 { // The request has no start.
+	if coverage.Query.Accepts(m.Cause) && m.Mint < 0 { // The request has no start.
 		return fmt.Sprintf("shards %s until %s: %s", Shards(m.Shards), formatTime(m.Maxt), m.Why)
 	}
 	return fmt.Sprintf("shards %s from %s to %s: %s", Shards(m.Shards), formatTime(m.Mint), formatTime(m.Maxt), m.Why)
@@ -87,37 +87,5 @@ func Selector(ms []*labels.Matcher) string {
 
 func formatTime(t int64) string { return time.UnixMilli(t).UTC().Format("2006-01-02T15:04:05.999Z") }
 
-// maxRuns is the most runs of shards that are printed, to keep error messages short.
-const maxRuns = 32
-
 // Shards prints runs of shards: 0-3,7 of 16.
-func Shards(s *series.ShardSet) string {
-	if s == nil {
-		return "all"
-	}
-	shards := 1 << s.Bits
-	has := func(i int) bool { return i < shards && s.Contains(series.Shard(i)) }
-	var runs []string
-	for i := 0; i < shards; i++ {
-		if !has(i) {
-			continue
-		}
-		from := i
-		for has(i + 1) {
-			i++
-		}
-		if len(runs) == maxRuns {
-			runs = append(runs, "...")
-			break
-		}
-		if from == i {
-			runs = append(runs, strconv.Itoa(from))
-		} else {
-			runs = append(runs, fmt.Sprintf("%d-%d", from, i))
-		}
-	}
-	if len(runs) == 0 {
-		runs = append(runs, "none")
-	}
-	return fmt.Sprintf("%s of %d", strings.Join(runs, ","), shards)
-}
+func Shards(s *series.ShardSet) string { return coverage.FormatShards(s) }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/querier/leaf/wire"
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 const (
@@ -49,14 +51,16 @@ type exchange struct {
 	answer   frames
 	body     io.ReadCloser // nil before the answer began
 	ended    bool
+	typed    bool // The region sends frameCoverage.
 
-	count func(bytes int) error // is told of each message
-	warn  func(text string)     // is told what the answer lacks
+	count func(bytes int) error   // is told of each message
+	warn  func(text string)       // receives each warning
+	lacks func(coverage.Coverage) // receives what the answer lacks
 }
 
 // exchange prepares a question. Its context ends with ctx.
 func (g *region) exchange(ctx context.Context, q wireRequest) *exchange {
-	x := &exchange{wireRequest: q, to: g, count: func(int) error { return nil }, warn: func(string) {}}
+	x := &exchange{wireRequest: q, to: g, count: func(int) error { return nil }, warn: func(string) {}, lacks: func(coverage.Coverage) {}}
 	x.ctx, x.watchdog = remote.NewWatchdog(ctx, silence)
 	return x
 }
@@ -90,6 +94,15 @@ func (x *exchange) Recv(dst []byte) ([]byte, error) {
 			return text, x.count(len(text))
 		case kind == frameWarning:
 			x.warn(string(text))
+			if !x.typed {
+				x.lacks(coverage.FromWarnings(string(text)))
+			}
+		case kind == frameCoverage:
+			var c coverage.Coverage
+			if err := json.Unmarshal(text, &c); err != nil {
+				return nil, x.failed(fmt.Errorf("%w: %w", errMalformed, err))
+			}
+			x.lacks(c)
 		case kind == frameEnd:
 			x.ended = true
 			_, _ = x.answer.from.ReadByte() // The connection can be used again once it has met the end.
@@ -121,6 +134,7 @@ func (x *exchange) begin() error {
 		return err
 	}
 	x.body = body
+	x.typed = body.Header.Get(coverageHeader) != ""
 	x.answer = frames{bufio.NewReaderSize(x.watchdog.Reader(body), 64<<10)}
 	name, err := x.answer.open()
 	var other *versionError
@@ -146,7 +160,7 @@ func (x *exchange) Close() {
 // post sends the request to the region's nodes, and returns the first usable response that begins. A node that has just started
 // may be waiting although the rest of its region is not.
 func (x *exchange) post() (*remote.Response, error) {
-	g, body, header := x.to, x.wireRequest.append(nil), http.Header{deltasHeader: {"true"}}
+	g, body, header := x.to, x.wireRequest.append(nil), http.Header{deltasHeader: {"true"}, coverageHeader: {"true"}}
 	if x.rule != nil {
 		header.Set(ruleHeader, strconv.FormatInt(x.rule.at, 10))
 	}

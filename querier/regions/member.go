@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/storage/cardinality"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -33,10 +34,11 @@ type member struct {
 	waiting   bool // This region lacks samples for the time of a global rule.
 
 	// Guarded by the question's mutex:
-	lost   error     // why it is left out; nil if it is not
-	spare  *region   // is asked if other does not respond; nil if there is none
-	used   bool      // Something was read from it.
-	waited stopwatch // for the answers of other
+	lost    error              // why it is left out; nil if it is not
+	spare   *region            // is asked if other does not respond; nil if there is none
+	used    bool               // Something was read from it.
+	absence []coverage.Missing // set once it is left out or replaced
+	waited  stopwatch          // for the answers of other
 }
 
 // call sends one request to a node.
@@ -55,6 +57,8 @@ func ask[T any](ctx context.Context, m *member, sets [][]*labels.Matcher, do cal
 	if !slices.ContainsFunc(sets, func(ms []*labels.Matcher) bool { return !tag.selects(ms).none }) {
 		return nothing()
 	}
+
+	defer m.noteAbsence(ctx)
 	if left, err := m.left(); left {
 		if err != nil {
 			return value, fanout.Final(err)
@@ -111,7 +115,7 @@ func (m *member) replaced(lost *region, why error) bool {
 	if errors.Is(why, errWaiting) {
 		state = "lacks samples"
 	}
-	q.warnLocked(q.because(fmt.Sprintf("region %s %s, and %s is asked", m.name, state, what), why))
+	m.absentLocked(q.because(fmt.Sprintf("region %s %s, and %s is asked", m.name, state, what), why))
 	return true
 }
 
@@ -154,7 +158,7 @@ func (m *member) leave(why error) error {
 		return &Error{m.name, &querier.Error{Kind: querier.Unavailable, Err: why}}
 	}
 	q.mu.again = q.mu.again || m.used
-	q.warnLocked(q.because(fmt.Sprintf("the answer is not complete: region %s is left out", m.name), why))
+	m.absentLocked(q.because(fmt.Sprintf("the answer is not complete: region %s is left out", m.name), why))
 	return nil
 }
 
@@ -176,6 +180,7 @@ func (m *member) remote(other *region, ms []*labels.Matcher) leaf.Node {
 		x := other.exchange(ctx, wireRequest{method: method, label: q.label, incomplete: q.incomplete})
 		x.rule = q.rule
 		x.warn = func(text string) { q.passOn(m.name, text) }
+		x.lacks = func(c coverage.Coverage) { m.adopt(ctx, c) }
 		x.count = func(bytes int) error {
 			other.metrics.received.WithLabelValues(other.title).Add(float64(bytes))
 			if q.received.Add(int64(bytes)) <= maxSeriesBytes {

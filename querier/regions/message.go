@@ -15,10 +15,11 @@ const version = 1
 
 // The kinds of frames in a response.
 const (
-	frameSign    = 0
-	frameMessage = 1
-	frameWarning = 2
-	frameEnd     = 3
+	frameSign     = 0
+	frameMessage  = 1
+	frameWarning  = 2
+	frameEnd      = 3
+	frameCoverage = 4
 )
 
 const (
@@ -110,7 +111,7 @@ func (f frames) next(dst []byte) (kind byte, text []byte, err error) {
 	switch kind {
 	case frameSign, frameEnd:
 		return kind, nil, nil
-	case frameMessage, frameWarning:
+	case frameMessage, frameWarning, frameCoverage:
 		text, err = f.text(dst, maxFrame)
 		return kind, text, err
 	}

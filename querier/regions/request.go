@@ -62,12 +62,15 @@ func (q *Request) because(warning string, cause error) error {
 	return fmt.Errorf("%s: %w", warning, cause)
 }
 
-// passOn adds a warning of a region.
-func (q *Request) passOn(region, text string) {
+// passOn adds a warning of a region, and returns it as the user sees it.
+func (q *Request) passOn(region, text string) string {
 	if q.scoped && !strings.HasPrefix(text, fromStandby) && !strings.HasPrefix(text, mergedSeries) {
 		text = "the answer is not complete"
 	}
-	q.warn(fmt.Errorf("region %s: %s", region, text))
+
+	warning := fmt.Errorf("region %s: %s", region, text)
+	q.warn(warning)
+	return warning.Error()
 }
 
 // Warnings say which regions are not in the response, and what the others lack.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -32,46 +33,51 @@ type rule struct {
 type RuleEngine struct {
 	regions *Regions
 	queues  *querier.Engine
-	partial bool
+	policy  coverage.Policy
 	local   []string
 }
 
 // ForRules returns an engine for global rules. Series of the metrics named in local are read only from this cluster, with their
 // labels as stored. With partial, missing regions are left out or read from their standbys; otherwise the query fails.
 func (r *Regions) ForRules(partial bool, local []string) RuleEngine {
-	return RuleEngine{regions: r, queues: r.rules, partial: partial, local: local}
+	return RuleEngine{regions: r, queues: r.rules, policy: rulePolicy(partial), local: local}
 }
 
 // ForBacktests is like ForRules, but on this node its queries wait in the queue of clients.
 func (r *Regions) ForBacktests(partial bool, local []string) RuleEngine {
-	return RuleEngine{regions: r, queues: r.opts.Engine, partial: partial, local: local}
+	return RuleEngine{regions: r, queues: r.opts.Engine, policy: rulePolicy(partial), local: local}
 }
 
-// Instant is like querier.Engine.Instant. If the query fails for lack of regions, the error wraps a MissingError. The warnings of
-// a partial result say what it lacks.
+func rulePolicy(partial bool) coverage.Policy {
+	if partial {
+		return coverage.PartialRule
+	}
+	return coverage.Rule
+}
+
+// Instant is like querier.Engine.Instant, with the engine's own policy. If the query fails for lack of regions, the error wraps a
+// MissingError. The warnings of a result include those of its coverage.
 func (e RuleEngine) Instant(ctx context.Context, expr string, t time.Time, opts querier.QueryOptions) (*querier.Result, error) {
+	opts.Policy = e.policy
 	return e.run(ctx, t, func(ctx context.Context, q *Request) (*querier.Result, error) { return q.Instant(ctx, expr, t, opts) })
 }
 
 // Range is like Instant, for each step of a window.
 func (e RuleEngine) Range(ctx context.Context, expr string, w querier.Window, opts querier.QueryOptions) (*querier.Result, error) {
+	opts.Policy = e.policy
 	return e.run(ctx, w.End, func(ctx context.Context, q *Request) (*querier.Result, error) { return q.Range(ctx, expr, w, opts) })
 }
 
 // run runs a query whose last evaluation time is t.
 func (e RuleEngine) run(ctx context.Context, t time.Time, query func(context.Context, *Request) (*querier.Result, error)) (*querier.Result, error) {
 	r, k := e.regions, e.regions.known.Load()
-	q := &Request{label: k.label, incomplete: e.partial, rule: &rule{at: t.UnixMilli(), local: e.local}}
+	q := &Request{label: k.label, incomplete: e.policy.Accepts(coverage.RegionDown), rule: &rule{at: t.UnixMilli(), local: e.local}}
 	r.prepare(q, e.queues, r.members(q, k))
 	if err := q.Admit(scope.Of(ctx)); err != nil {
 		return nil, &querier.Error{Kind: querier.BadData, Err: err}
 	}
 	for {
-		pass, missing := ctx, func() []error { return nil }
-		if e.partial {
-			pass, missing = querier.AllowPartial(ctx)
-		}
-		res, err := query(pass, q)
+		res, err := query(ctx, q)
 		switch again := q.Again(); {
 		case again && err == nil:
 			res.Close()
@@ -79,7 +85,7 @@ func (e RuleEngine) run(ctx context.Context, t time.Time, query func(context.Con
 		case err != nil:
 			return nil, q.Explain(err)
 		default:
-			for _, w := range append(missing(), q.Warnings()...) {
+			for _, w := range append(res.Coverage.Annotations(), q.Warnings()...) {
 				res.Warnings.Add(w)
 			}
 			return res, nil

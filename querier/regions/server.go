@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/remote"
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/scope"
 )
@@ -21,8 +21,6 @@ const (
 	signEvery = 500 * time.Millisecond
 	// sendTimeout is how long another region may take to receive one frame.
 	sendTimeout = time.Minute
-	// fromStandby begins the warning of a standby.
-	fromStandby = "the response comes from its standby, which has samples up to "
 )
 
 // ServeHTTP answers another region, from the nodes of this one only.
@@ -58,11 +56,14 @@ func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, fmt.Sprintf("this node does not know the method %q", q.method), http.StatusBadRequest)
 		return
 	}
-	ctx, missing := querier.AskedBy(ctx, querier.Asker{Client: req.RemoteAddr, Rule: engine == r.rules}), func() []error { return nil }
-	if q.incomplete {
-		ctx, missing = querier.AllowPartial(ctx)
+
+	ctx = querier.AskedBy(ctx, querier.Asker{Client: req.RemoteAddr, Rule: engine == r.rules})
+	ctx = coverage.Begin(ctx, q.policy())
+	typed := req.Header.Get(coverageHeader) != ""
+	if typed {
+		w.Header().Set(coverageHeader, "true")
 	}
-	ctx, lost := querier.WatchLosses(ctx)
+
 	remote.SetStreamHeaders(w.Header())
 	out.buf = fields.AppendText(append(out.buf, version), r.opts.Region)
 	stop := remote.KeepAlive(signEvery, out.sign)
@@ -71,12 +72,8 @@ func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if err != nil {
 		return // The stream is broken, so the other region has gone or will find the answer cut off.
 	}
-	if r.opts.Until != nil {
-		out.warn(fromStandby + r.opts.Until().UTC().Format(time.RFC3339))
-	}
-	for _, m := range slices.Concat(missing(), lost()) {
-		out.warn(m.Error())
-	}
+
+	out.cover(r.standbyCoverage().Merge(coverage.Of(ctx)), typed)
 	out.buf = append(out.buf, frameEnd)
 	_ = out.flush() // As above.
 }

@@ -21,7 +21,7 @@ const (
 	RegionDown Cause = "region_down"
 )
 
-// causes are the columns of the table of policies.
+// causes are the columns of the table of policies. Their positions are stored, so a new cause goes at the end.
 var causes = [...]Cause{Unreachable, Isolated, Lost, Dropped, OnDownNode, Copying, RegionDown}
 
 // Causes returns all causes that this release knows.

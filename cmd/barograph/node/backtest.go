@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/querier/estimate"
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/backtest"
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 // backtestRoute returns the route that evaluates alerting rules over the past. A standby has it too.
@@ -46,15 +47,16 @@ func (s *stack) backtestQuery(ctx context.Context, q backtest.Query) (backtest.R
 		engine = s.regions.ForBacktests(q.Global.Partial, q.Global.Local)
 	}
 	if q.Start == q.End {
-		res, err = engine.Instant(ctx, q.Expr, window.Start, querier.QueryOptions{})
+		res, err = engine.Instant(ctx, q.Expr, window.Start, querier.QueryOptions{Policy: coverage.Query})
 	} else {
-		res, err = engine.Range(ctx, q.Expr, window, querier.QueryOptions{NoCache: true})
+		res, err = engine.Range(ctx, q.Expr, window, querier.QueryOptions{Policy: coverage.Query, NoCache: true})
 	}
 	if err != nil {
 		return backtest.Result{}, backtestError(querier.Conceal(ctx, err))
 	}
 	out := backtest.Result{Value: res.Value, Close: res.Close}
 	out.Warnings, out.Infos = res.Warnings.AsStrings(q.Expr, maxBacktestNotes, maxBacktestNotes)
+	out.Warnings = append(res.Coverage.Warnings(), out.Warnings...)
 	for _, note := range res.Warnings {
 		out.Downsampled = out.Downsampled || estimate.IsNote(note)
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -20,6 +21,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/push"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 	"github.com/barograph-db/barograph/querier"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -30,8 +32,7 @@ func (s *stack) runPushes(c *scope) error {
 		Select: lastSamples(s.engine), Temporary: querier.Passes, Metadata: s.engine.Metadata, Logger: s.logger, Registerer: s.registry,
 		RegexLimits: s.engine.RegexLimits(), Paused: s.pushesPaused,
 		AllowPartial: func(ctx context.Context) context.Context {
-			ctx, _ = querier.AllowPartial(ctx)
-			return ctx
+			return coverage.Begin(ctx, coverage.PartialQuery)
 		},
 		Account: func(ctx context.Context) push.Account {
 			_, account := s.engine.Account(ctx)
@@ -155,6 +156,7 @@ func (n *Node) jobTargets(name string) (known []*job.Target, scrapes bool) {
 // all replicas, since a push that failed may be on only some, and repeats of older values after it would look like counter resets.
 func lastSamples(engine *querier.Engine) func(context.Context, int64, int64, series.Labels, func(push.Last)) error {
 	return func(ctx context.Context, mint, maxt int64, common series.Labels, each func(push.Last)) (err error) {
+		ctx = coverage.Begin(ctx, cmp.Or(coverage.PolicyOf(ctx), coverage.Query))
 		ctx, done, err := engine.Turn(ctx)
 		if err != nil {
 			return err

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"path/filepath"
 	"time"
 
@@ -28,6 +27,7 @@ func (s *stack) openQueryPath(c *scope) (err error) {
 	counter := s.openUsage()
 	opts.OnQuery, opts.OnRead, opts.ExpiryStamp = s.logQuery, counter.Record, s.expiryStamp
 	opts.Clock, opts.Logger, opts.Registerer = s.clock, s.logger, s.registry
+	opts.Missing = s.missing
 	if s.isActive {
 		opts.Unfilled = func() []series.Span { return s.site.Load().Unfilled() }
 	}
@@ -89,20 +89,9 @@ func (s *stack) apiOptions() api.Options {
 		Registerer:     s.registry,
 	}
 	if m := s.member; m != nil {
-		opts.Store.Stats, opts.Admin.CleanTombstones, opts.Caveat = s.clusterStats, m.cleanTombstones, m.caveat
+		opts.Store.Stats, opts.Admin.CleanTombstones = s.clusterStats, m.cleanTombstones
 	}
 	return opts
-}
-
-var errIsolated = errors.New("this node can't reach most voters: the answer may lack samples that they have stored since")
-
-// caveat returns an error for answers of a node that is isolated, since the other nodes may accept writes without it.
-func (r *member) caveat() error {
-	// When the isolation ends, a query may still have the view without the gaps.
-	if r.cluster.Isolated() || r.wasIsolated.Load() && len(r.losses.Gaps()) > 0 {
-		return errIsolated
-	}
-	return nil
 }
 
 // clusterStats returns the statistics of the heads of all nodes.

@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/ingest/feed/sender/client"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/frame"
 )
@@ -41,7 +42,7 @@ func (s *stack) senderOptions() sender.Options {
 		Peers: s.peers, State: s.states.remoteWrite, Store: s.feedStore(), Poller: s.newPoller, OutOfOrder: s.db.OutOfOrder,
 		Written: engine.Shards().WrittenSince, OmittedDeltas: s.metrics.omittedDeltas.WithLabelValues("remote_write").Inc,
 		Exemplars: func(ctx context.Context, mint, maxt int64) ([]frame.ExemplarSeries, error) {
-			return engine.Exemplars(ctx, mint, maxt, []*labels.Matcher{})
+			return engine.Exemplars(coverage.Begin(ctx, coverage.Query), mint, maxt, []*labels.Matcher{})
 		},
 		Metadata: engine.Metadata, Retention: s.retention.Raw, Client: client.Options{ClusterID: s.clusterID},
 		KeptFrom: func(now time.Time) int64 { return max(s.db.KeptFrom(now), s.db.Expiry().Latest()) },

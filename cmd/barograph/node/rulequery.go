@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/querier/deltas"
 	"github.com/barograph-db/barograph/querier/regions"
 	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"
 	userscope "github.com/barograph-db/barograph/storage/scope"
 	"github.com/barograph-db/barograph/storage/series"
@@ -28,11 +29,11 @@ type instantEngine interface {
 	Instant(ctx context.Context, expr string, t time.Time, opts querier.QueryOptions) (*querier.Result, error)
 }
 
-// ruleQuery returns the function with which rules query. They query like clients, but never accept incomplete answers.
+// ruleQuery returns the function with which rules query.
 func ruleQuery(engine instantEngine) func(context.Context, string, int64) (promql.Vector, error) {
 	return func(ctx context.Context, expr string, at int64) (promql.Vector, error) {
 		ctx = querier.AskedBy(ctx, querier.Asker{Rule: true})
-		res, err := engine.Instant(ctx, expr, time.UnixMilli(at).UTC(), querier.QueryOptions{})
+		res, err := engine.Instant(ctx, expr, time.UnixMilli(at).UTC(), querier.QueryOptions{Policy: coverage.Rule})
 		if err != nil {
 			if querier.Passes(err) {
 				err = &ruler.Passing{Err: err}
@@ -72,6 +73,7 @@ func (s *stack) globalRuleQuery(ctx context.Context, expr string, at int64, q ru
 func ruleLast(engine *querier.Engine) func(context.Context, labels.Labels, int64, int64) ([]ruler.Sample, error) {
 	read := lastSamples(engine)
 	return func(ctx context.Context, with labels.Labels, mint, maxt int64) (samples []ruler.Sample, err error) {
+		ctx = coverage.Begin(ctx, coverage.Rule)
 		err = read(querier.AskedBy(ctx, querier.Asker{Rule: true}), mint, maxt, series.FromLabels(nil, with), func(s push.Last) {
 			samples = append(samples, ruler.Sample{Labels: s.Labels.Copy(), At: s.T, Value: s.V})
 		})
@@ -94,6 +96,7 @@ func ruleHasLabel(engine *querier.Engine, clock *wallclock.Clock) func(ctx conte
 		if metric != "" {
 			ms = append(ms, labels.MustNewMatcher(labels.MatchEqual, model.MetricNameLabel, metric))
 		}
+		ctx = coverage.Begin(ctx, coverage.Rule)
 		values, _, err := q.LabelValues(querier.AskedBy(ctx, querier.Asker{Rule: true}), label, &promstorage.LabelHints{Limit: 1}, ms...)
 		return len(values) > 0, errors.Join(err, q.Close())
 	}

@@ -106,7 +106,7 @@ func (m *losing) countAt(n *simNode, at time.Time) string {
 func (m *losing) answers(n *simNode, at time.Time) bool {
 	m.t.Helper()
 	body := m.countAt(n, at)
-	if !strings.Contains(body, `"status":"success"`) || strings.Contains(body, errIsolated.Error()) {
+	if !strings.Contains(body, `"status":"success"`) || strings.Contains(body, `"cause":"isolated"`) {
 		return false
 	}
 	require.Contains(m.t, body, fmt.Sprintf(`,"%d"]`, m.batches*someSeries), "%s at %s", n.name, at)

@@ -22,6 +22,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -58,7 +59,7 @@ func (s *stack) replicationRoute() route {
 		Region: s.cfg.RegionName(), Reporter: s.changes, Metadata: engine.Metadata,
 		Store: s.feedStore(), Poller: s.newPoller,
 		Exemplars: func(ctx context.Context, mint, maxt int64) ([]frame.ExemplarSeries, error) {
-			return engine.Exemplars(ctx, mint, maxt, []*labels.Matcher{})
+			return engine.Exemplars(coverage.Begin(ctx, coverage.Query), mint, maxt, []*labels.Matcher{})
 		},
 		Groups: s.readGroups, ClusterID: s.clusterID, OmittedDeltas: s.metrics.omittedDeltas.WithLabelValues("standby").Inc,
 		Retention: s.retention.Raw, Logger: s.logger,
@@ -193,6 +194,7 @@ func (s *stack) replicateDeletion(ctx context.Context, d *feed.Deletion) error {
 // firstSample returns a time before which there are no samples, to the day.
 func firstSample(ctx context.Context, e *querier.Engine, now time.Time, longest time.Duration) int64 {
 	const day = 24 * time.Hour
+	ctx = coverage.Begin(ctx, coverage.Feed)
 	whole := e.Whole()
 	var failed error
 	days := sort.Search(int(longest/day)+1, func(n int) bool { // How many days back is there nothing more?

@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/api"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/scope"
 )
@@ -159,7 +160,7 @@ func (o *Overview) countSeries(ctx context.Context) (uint64, error) {
 	defer done()
 	ctx, account := o.opts.Engine.Account(ctx)
 	defer account.Close()
-	counts, err := o.opts.Engine.Cardinality(ctx, querier.Counted{Ranking: 1})
+	counts, err := o.opts.Engine.Cardinality(coverage.Begin(ctx, coverage.Query), querier.Counted{Ranking: 1})
 	if err != nil {
 		return 0, err
 	}

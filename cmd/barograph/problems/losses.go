@@ -30,7 +30,7 @@ func (l *list) losses() {
 	if loss := l.StorageLoss; loss.Cause != storage.NoLoss {
 		l.add(Problem{
 			ID:      samplesLost,
-			Text:    fmt.Sprintf("This node may have lost samples: when it started, %s. Queries miss them without a warning.", loss.Cause),
+			Text:    fmt.Sprintf("This node may have lost samples: when it started, %s. Queries for earlier times have a warning.", loss.Cause),
 			Mend:    "Restore a backup, or accept the loss. Then delete its record:",
 			Command: "rm " + Quote(loss.File),
 		})
