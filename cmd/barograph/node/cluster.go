@@ -540,5 +540,6 @@ func (r *member) querier() querier.Cluster {
 func (r *member) watched() *problems.Member {
 	return &problems.Member{
 		Cluster: r.cluster, DB: r.db, Repairer: r.repairer, Sharing: r.sharing, Outbox: r.outbox, MaxHintBytes: r.room, Gaps: r.lacking, View: r.view.Load,
+		Horizon: r.horizon,
 	}
 }

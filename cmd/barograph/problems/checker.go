@@ -153,6 +153,7 @@ func (c *checker) known(now time.Time, own []cluster.HealthCondition) Known {
 		k.Status.Waits = "" // It replays its write-ahead log, as at every start.
 	case c.Phase() == Serving:
 		k.Unanswered, k.Silent = m.unanswered(now), m.Silent()
+		k.Shortfall = m.Horizon.Shortfall()
 		if view := m.View(); view != nil {
 			k.Lost = view.Lost()
 		}

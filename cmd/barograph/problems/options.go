@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/discover"
 	"github.com/barograph-db/barograph/cluster/gaps"
+	"github.com/barograph-db/barograph/cluster/horizon"
 	"github.com/barograph-db/barograph/cluster/repair"
 	"github.com/barograph-db/barograph/cluster/upgrade"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
@@ -63,6 +64,8 @@ type Member struct {
 	MaxHintBytes int64
 	// Gaps knows which nodes are silent.
 	Gaps *gaps.Tracker
+	// Horizon knows which days replicas have dropped.
+	Horizon *horizon.Tracker
 	// View returns the query planner's view of the cluster, or nil before there is one.
 	View func() *plan.View
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster"
+	"github.com/barograph-db/barograph/cluster/horizon"
 	"github.com/barograph-db/barograph/cmd/barograph/retention"
 	"github.com/barograph-db/barograph/ingest/feed/sender"
 	"github.com/barograph-db/barograph/querier/plan"
@@ -62,6 +63,8 @@ type Known struct {
 	Unanswered *Span
 	// Lost is zero unless samples were lost with removed nodes, or on too many replicas.
 	Lost plan.Loss
+	// Shortfall has the days that only some replicas still have.
+	Shortfall horizon.Shortfall
 	// StorageLoss is zero unless a standalone node has lost samples.
 	StorageLoss StorageLoss
 	// Silent are the IDs of nodes that are alive in gossip, but do not answer RPCs.
@@ -153,6 +156,7 @@ var kinds = []kind{
 	{"node-region", Warning, 0, 0},
 	{duplicateNodeName, Warning, soon, 0},
 	{"shards-thin", Warning, soon, 0},
+	{daysUnderReplicated, Warning, soon, 0},
 	{samplesLost, Warning, 0, 0},
 	{regionDown, Warning, soon, soon},
 	{"standby-lags", Warning, later, 0},
@@ -237,6 +241,7 @@ func List(k Known) []Problem {
 	l.look()
 	l.self()
 	l.shards()
+	l.underReplicatedDays()
 	l.losses()
 	l.voters()
 	l.nodes()
