@@ -60,6 +60,8 @@ type Cluster struct {
 		sync.Mutex
 		byNode map[placement.NodeID]decodedGaps
 	}
+	// lastUnconfirmed is the entry that PublishUnconfirmed has published last.
+	lastUnconfirmed atomic.Pointer[[]byte]
 
 	mu struct {
 		sync.Mutex

@@ -18,13 +18,22 @@ func (c Cluster) holds(ctx context.Context, by leaf.Planned, sel *series.Selecto
 	if err := c.holdsShards(ctx, by.Epoch, sel.Shards); err != nil || by.Epoch == 0 || by.Gaps {
 		return err
 	}
-	if g, ok := c.View().Lacks(sel.Shards, sel.Mint, sel.Maxt); ok {
-		return &leaf.Failure{
-			Kind: uint8(Internal), Elsewhere: true, Lacks: &leaf.Lack{Mint: g.Mint, Maxt: g.Maxt, Forgot: g.Kind == placement.LostAcknowledged},
-			Text: "the node may lack samples of that time",
-		}
+
+	g, ok := c.View().Lacks(sel.Shards, sel.Mint, sel.Maxt)
+	if !ok {
+		return nil
 	}
-	return nil
+	lack := &leaf.Lack{Mint: g.Mint, Maxt: g.Maxt, Forgot: g.Kind == placement.LostAcknowledged, Unconfirmed: g.Kind == placement.Unconfirmed}
+	if lack.Unconfirmed && !c.askerPlansUnconfirmed(ctx) { // A refusal could fail its query.
+		return nil
+	}
+	return &leaf.Failure{Kind: uint8(Internal), Elsewhere: true, Lacks: lack, Text: "the node may lack samples of that time"}
+}
+
+func (c Cluster) askerPlansUnconfirmed(ctx context.Context) bool {
+	asker := askerOf(ctx).Node
+	isLocal := asker == placement.NodeID{}
+	return isLocal || c.PlansUnconfirmed == nil || c.PlansUnconfirmed(asker)
 }
 
 func (c Cluster) holdsShards(ctx context.Context, epoch uint64, shards *series.ShardSet) error {

@@ -125,6 +125,8 @@ type Cluster struct {
 	// Placement returns the latest placement that this node knows, or nil before there is one. Other nodes are refused what this
 	// one does not hold by it. Without the function they are refused nothing.
 	Placement func() *placement.Placement
+	// PlansUnconfirmed reports whether the release of a node knows gaps of the kind placement.Unconfirmed. Default: all do.
+	PlansUnconfirmed func(placement.NodeID) bool
 }
 
 // view returns Cluster.View, or that of a single node.

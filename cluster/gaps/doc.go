@@ -20,6 +20,16 @@
 // The hour is for samples that arrive late. Other nodes learn of the gaps by gossip, and read other replicas for these times
 // (see package querier/plan). Until they have learned of them, this node refuses their queries.
 //
+// # Unconfirmed history
+//
+// An hour does not cover a backfill. A running writer publishes the real age of its hints, but that entry goes away with the
+// writer. So after a restart, or when a writer falls silent while it has hints for this node, all earlier times of their shared
+// shards are unconfirmed, until that writer confirms or is lost. Most such replicas lack nothing, so this is a weaker kind of gap
+// (Tracker.Unconfirmed): it steers reads and can cause a warning, but fails no query, and nothing waits for it.
+//
+// A replica that keeps running while it is cut off hears of no hints, and still assumes one hour. Otherwise every crash would
+// make all queries of history merge the surviving replicas.
+//
 // # Why the writers are enough
 //
 // The claim is that a replica b either has every sample of shard s that was acknowledged a second ago, or has a gap there.

@@ -2,6 +2,7 @@ package gaps
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -27,6 +28,8 @@ type state struct {
 	confirmed map[placement.NodeID]time.Time
 	// hinting has the nodes that probably have hints for this one: they say so, or have not confirmed since it was down.
 	hinting map[placement.NodeID]bool
+	// unknownHints has those of them whose hints may be of any age, because they or this node have been away since.
+	unknownHints map[placement.NodeID]bool
 	// stopped has Heartbeat.Stopped of each node's last confirmation.
 	stopped map[placement.NodeID][]placement.NodeID
 	// updated is the time of the last update; resumed is when the process started, or continued after a pause.
@@ -35,6 +38,8 @@ type state struct {
 	since int64
 	// shards are the shards of that gap, in ascending order; nil means all.
 	shards []series.Shard
+	// history is what the unknown hints add to that gap.
+	history history
 	// unsaved is set if the file lacks something that must survive a restart.
 	unsaved bool
 }
@@ -81,7 +86,7 @@ func newState(s saved) state {
 		hinting[id] = true
 	}
 	return state{
-		saved: s, hinting: hinting, since: math.MaxInt64,
+		saved: s, hinting: hinting, unknownHints: maps.Clone(hinting), since: math.MaxInt64,
 		confirmed: map[placement.NodeID]time.Time{}, stopped: map[placement.NodeID][]placement.NodeID{},
 	}
 }
@@ -99,6 +104,7 @@ func (s *state) update(o observation) (changed bool) {
 	}
 	s.updated = o.now
 	current := s.current(o)
+	wasAway := s.awaitsUnknownHints()
 	s.hear(o)
 	s.vouch(o)
 	if s.missedRemoval(o, current) {
@@ -112,6 +118,9 @@ func (s *state) update(o observation) (changed bool) {
 		switch {
 		case !known:
 			p.confirmed = current
+			if wasAway && !s.confirms(id) { // It may have joined and taken a backfill meanwhile.
+				s.hinting[id], s.unknownHints[id] = true, true
+			}
 		case p.lost && n.State != placement.Lost: // It is back.
 			p = peer{confirmed: o.timestamp(o.now)}
 			s.unsaved = true
@@ -136,7 +145,8 @@ func (s *state) update(o observation) (changed bool) {
 	}
 	slices.Sort(shards)
 	shards = slices.Compact(shards)
-	changed = changed || removed || since != s.since || !slices.Equal(shards, s.shards)
+	historyChanged := s.updateHistory(o)
+	changed = changed || removed || historyChanged || since != s.since || !slices.Equal(shards, s.shards)
 	s.at, s.since, s.shards = o.timestamp(o.now), since, shards
 	if o.placement.Forwarding {
 		s.epoch = o.placement.Epoch
@@ -213,6 +223,7 @@ func (s *state) hear(o observation) {
 		case h.Epoch >= o.placement.Fence && h.Epoch <= o.placement.Epoch && h.At.After(s.confirmed[h.Node]):
 			s.confirmed[h.Node], s.stopped[h.Node] = h.At, h.Stopped
 			delete(s.hinting, h.Node)
+			delete(s.unknownHints, h.Node)
 		}
 	}
 }
@@ -243,6 +254,7 @@ func (s *state) remove(o observation) (removed bool, left int64) {
 		delete(s.confirmed, id)
 		delete(s.stopped, id)
 		delete(s.hinting, id)
+		delete(s.unknownHints, id)
 	}
 	return removed, left
 }

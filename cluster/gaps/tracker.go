@@ -49,7 +49,7 @@ func New(opts Options) (*Tracker, error) {
 	return t, nil
 }
 
-// Update reads the latest heartbeats, and reports whether Gaps or Silent have changed.
+// Update reads the latest heartbeats, and reports whether Gaps, Unconfirmed or Silent have changed.
 func (t *Tracker) Update() (changed bool) {
 	p := t.opts.Placement()
 	if p == nil {
@@ -116,13 +116,21 @@ func (t *Tracker) Gaps() []placement.Gap {
 		all = append(all, placement.Gap{Node: t.opts.Self, Span: s})
 	}
 	if t.mu.shards != nil { // The open gap is the last one.
-		set := &series.ShardSet{Bits: t.mu.placement.Bits}
-		for _, s := range t.mu.shards {
-			set.Add(s)
-		}
-		all[len(all)-1].Shards = set
+		all[len(all)-1].Shards = t.shardSetLocked(t.mu.shards)
 	}
 	return all
+}
+
+// shardSetLocked converts a list of shards. In both forms, nil means all.
+func (t *Tracker) shardSetLocked(shards []series.Shard) *series.ShardSet {
+	if shards == nil {
+		return nil
+	}
+	set := &series.ShardSet{Bits: t.mu.placement.Bits}
+	for _, s := range shards {
+		set.Add(s)
+	}
+	return set
 }
 
 // LastRun returns when the previous process was last known to run, in Unix ms; math.MinInt64 if that is not known.

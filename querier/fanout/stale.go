@@ -52,8 +52,11 @@ func lackOf(err error, n plan.Node) *placement.Gap {
 		return nil
 	}
 	g := &placement.Gap{Node: n.ID, Span: series.Span{Mint: failure.Lacks.Mint, Maxt: failure.Lacks.Maxt}}
-	if failure.Lacks.Forgot {
+	switch {
+	case failure.Lacks.Forgot:
 		g.Kind = placement.LostAcknowledged
+	case failure.Lacks.Unconfirmed:
+		g.Kind = placement.Unconfirmed
 	}
 	return g
 }

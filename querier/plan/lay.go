@@ -140,7 +140,7 @@ func (y *layer) shard(s series.Shard) {
 		return
 	case enough == 1: // Each replica has all acknowledged samples, except those it had and lost.
 		for i, r := range all {
-			all[i].gaps = y.gapsOf(r.node, s, func(g *placement.Gap) bool { return g.Kind != placement.Missed })
+			all[i].gaps = y.gapsOf(r.node, s, func(g *placement.Gap) bool { return g.Kind != placement.Missed && !isUnconfirmed(g) })
 		}
 	}
 	if node := y.pick(all, times, -1); node >= 0 {
@@ -149,25 +149,35 @@ func (y *layer) shard(s series.Shard) {
 	}
 	last := -1
 	for _, t := range y.align(s, all, y.cut(all)) {
-		var node int
-		if node = y.pick(all, t, last); node >= 0 {
+		node := y.pick(all, t, last)
+		switch {
+		case node >= 0:
 			y.add(s, node, t, false, false)
-		} else {
-			some := y.current(s, all, t)
-			for _, r := range some {
-				y.add(s, r.node, t, len(some) > 1, true)
-			}
-			switch {
-			case y.suffice(s, some, t):
-			case y.hasExpired(s, some, t):
-				y.missExpired(s, t)
-			case slices.ContainsFunc(some, func(r replica) bool { return !free(r.forgot, t) }):
-				y.miss(s, t, coverage.Unreachable, fmt.Sprintf("the reachable replicas have lost samples; %d without losses are needed", enough))
-			default:
-				y.miss(s, t, coverage.Unreachable, fmt.Sprintf("the reachable replicas have gaps, and %d replicas are needed to fill them", enough))
-			}
+		case y.needsUnconfirmed(s, all, t):
+			y.readUnconfirmed(s, all, t)
+		default:
+			y.merge(s, all, t)
 		}
 		last = node
+	}
+}
+
+// merge plans a stretch in which every replica has a gap, and reports it as missing unless they suffice together.
+func (y *layer) merge(s series.Shard, all []replica, t timeRange) {
+	some := y.current(s, all, t)
+	for _, r := range some {
+		y.add(s, r.node, t, len(some) > 1, true)
+	}
+
+	enough := y.placement.Enough(s)
+	switch {
+	case y.suffice(s, some, t):
+	case y.hasExpired(s, some, t):
+		y.missExpired(s, t)
+	case slices.ContainsFunc(some, func(r replica) bool { return !free(r.forgot, t) }):
+		y.miss(s, t, coverage.Unreachable, fmt.Sprintf("the reachable replicas have lost samples; %d without losses are needed", enough))
+	default:
+		y.miss(s, t, coverage.Unreachable, fmt.Sprintf("the reachable replicas have gaps, and %d replicas are needed to fill them", enough))
 	}
 }
 

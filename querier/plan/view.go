@@ -127,19 +127,29 @@ func (v View) WithBackfills() View {
 }
 
 // Lacks returns the gap of this node in some shards and times, and false if it has none. nil is all shards. Gaps
-// without acknowledged samples don't count.
+// without acknowledged samples don't count. An unconfirmed gap is returned only if there is no other, which it must not widen.
 func (v View) Lacks(shards *series.ShardSet, mint, maxt int64) (lack placement.Gap, some bool) {
 	l := v.layout
 	if l == nil || l.self < 0 || !l.anyGap.overlaps(mint, maxt) {
 		return placement.Gap{}, false
 	}
-	var all span
+
+	var all, unconfirmed span
 	for i := range l.gaps[l.self] {
-		if g := &l.gaps[l.self][i]; g.Mint <= maxt && mint <= g.Maxt && l.matters(g, shards) {
+		g := &l.gaps[l.self][i]
+		switch {
+		case g.Mint > maxt || mint > g.Maxt || !l.matters(g, shards):
+		case isUnconfirmed(g):
+			unconfirmed = unconfirmed.with(max(g.Mint, mint), min(g.Maxt, maxt))
+		default:
 			all = all.with(max(g.Mint, mint), min(g.Maxt, maxt))
 			lack.Kind = max(lack.Kind, g.Kind) // Each is Missed or LostAcknowledged.
 		}
 	}
+	if !all.some && unconfirmed.some {
+		all, lack.Kind = unconfirmed, placement.Unconfirmed
+	}
+
 	lack.Node, lack.Mint, lack.Maxt = v.Self.ID, all.mint, all.maxt
 	return lack, all.some
 }

@@ -88,9 +88,6 @@ type member struct {
 	running   sync.WaitGroup // senders, deliveries and questions to other nodes
 	asking    atomic.Bool    // set while a node is asked for a newer placement
 
-	// wasIsolated is set once unverifiedGaps has left out the gaps.
-	wasIsolated atomic.Bool
-
 	mu struct {
 		sync.Mutex
 		peers map[placement.NodeID]*peer
@@ -417,8 +414,8 @@ func (r *member) updateView(p *placement.Placement) {
 	defer r.seeing.Unlock()
 	changes := r.changes()
 	expired, lost := r.horizon.View()
-	unverified := r.unverifiedGaps() // Read this first: it ends only after repair has got the gap of a loss.
-	gaps := slices.Concat(unverified, r.gaps(), r.forwarder.Gaps(), r.deleter.Gaps(p), expired)
+	unverified := r.losses.Gaps() // Read this first: it ends only after repair has got the gap of a loss.
+	gaps := slices.Concat(unverified, r.lacking.Unconfirmed(), r.gaps(), r.forwarder.Gaps(), r.deleter.Gaps(p), expired, r.cluster.Unconfirmed())
 	for _, g := range r.cluster.Gaps() {
 		gaps = append(gaps, g.Gap)
 	}
@@ -489,7 +486,7 @@ func (r *member) publishGaps() {
 func (r *member) tryPublishGaps() error {
 	r.gossiping.Lock()
 	defer r.gossiping.Unlock()
-	return r.cluster.PublishGaps(r.gaps())
+	return errors.Join(r.cluster.PublishUnconfirmed(r.lacking.Unconfirmed()), r.cluster.PublishGaps(r.gaps()))
 }
 
 // gaps returns the gaps that this node has found itself: its own, and those of the nodes for which it buffers samples.
@@ -522,7 +519,8 @@ func (r *member) querier() querier.Cluster {
 			r.updateView(r.cluster.Placement())
 			return *r.view.Load(), nil
 		},
-		Placement: r.cluster.Placement,
+		Placement:        r.cluster.Placement,
+		PlansUnconfirmed: func(id placement.NodeID) bool { return r.cluster.Supports(id, protocol.Release060) },
 		Reach: func(n plan.Node) (leaf.Node, error) {
 			remote := wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
 				return r.cluster.Open(ctx, n.ID, method)

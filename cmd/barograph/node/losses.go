@@ -37,17 +37,6 @@ func (r *member) isWitness(id placement.NodeID) bool {
 	return r.cluster.Supports(id, protocol.Witnesses)
 }
 
-// unverifiedGaps returns the gaps of this node until its peers have confirmed that it has lost nothing. An isolated node has none,
-// so that its history stays readable: all its answers have a warning.
-func (r *member) unverifiedGaps() []placement.Gap {
-	gaps := r.losses.Gaps()
-	if len(gaps) > 0 && r.node.Ready() && r.cluster.Isolated() && !r.losses.Verifying() {
-		r.wasIsolated.Store(true)
-		return nil
-	}
-	return gaps
-}
-
 // repairing is cluster.Options.Repairing.
 func (r *member) repairing() bool { return r.losses.Verifying() || r.repairer.Recovering() }
 

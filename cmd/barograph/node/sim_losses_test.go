@@ -102,11 +102,12 @@ func (m *losing) countAt(n *simNode, at time.Time) string {
 	return m.bodyOf(n, fmt.Sprintf("/api/v1/query?query=sum(count_over_time(some[1h]))&time=%d", at.Unix()+1))
 }
 
-// answers reports whether a node answers a query, other than as an isolated node, and requires that the answer is right.
+// answers reports whether a node answers a query, without a warning about absent peers, and requires that the answer is right.
 func (m *losing) answers(n *simNode, at time.Time) bool {
 	m.t.Helper()
 	body := m.countAt(n, at)
-	if !strings.Contains(body, `"status":"success"`) || strings.Contains(body, `"cause":"isolated"`) {
+	missesPeers := strings.Contains(body, `"cause":"isolated"`) || strings.Contains(body, `"cause":"on_down_node"`)
+	if !strings.Contains(body, `"status":"success"`) || missesPeers {
 		return false
 	}
 	require.Contains(m.t, body, fmt.Sprintf(`,"%d"]`, m.batches*someSeries), "%s at %s", n.name, at)
@@ -268,7 +269,7 @@ func (m *losing) oldVolumeStartsFirst() {
 	rollBack()
 
 	m.startServing(n)
-	require.False(m.t, m.answers(n, m.late))
+	require.Regexp(m.t, `"status":"success".*"warnings"`, m.countAt(n, m.late))
 	time.Sleep(30 * time.Second) // It is isolated by then.
 	require.Regexp(m.t, `"status":"success".*"warnings"`, m.countAt(n, m.late))
 

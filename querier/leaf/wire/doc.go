@@ -38,7 +38,7 @@
 //	                        and bytes of their chunks, µs in the queue, µs of work, and optionally the life and
 //	                        count of the node's stamp. A node of another version may leave some out, or have more
 //	            5 failure   kind u8 | flags u8: 1 ask another replica, 2 compute it yourself, 4 stale, 8 has a gap, 16 lost
-//	                                acknowledged samples in it
+//	                                acknowledged samples in it, 32 it is only unconfirmed (since 0.6.0)
 //	                                | [uvarint epoch of the node's placement] if stale | [varint mint | varint maxt] of the gap | text
 //
 // Remote.Changes and Remote.Writes are answered without queueing, since that takes less time than a turn. Requests of

@@ -17,6 +17,7 @@ const (
 	flagStale
 	flagLacks
 	flagForgot
+	flagUnconfirmed
 )
 
 func appendFailure(dst []byte, f leaf.Failure) []byte {
@@ -36,6 +37,9 @@ func appendFailure(dst []byte, f leaf.Failure) []byte {
 		if f.Lacks.Forgot {
 			flags |= flagForgot
 		}
+		if f.Lacks.Unconfirmed {
+			flags |= flagUnconfirmed
+		}
 	}
 	if dst = append(dst, f.Kind, flags); f.Stale {
 		dst = binary.AppendUvarint(dst, f.Epoch)
@@ -46,9 +50,14 @@ func appendFailure(dst []byte, f leaf.Failure) []byte {
 	return append(dst, text...)
 }
 
+func validFailureFlags(flags byte) bool {
+	describesGap := flags&(flagForgot|flagUnconfirmed) != 0
+	return flags < flagUnconfirmed<<1 && (flags&flagLacks != 0 || !describesGap)
+}
+
 // decodeFailure returns the *leaf.Failure, or an error if it is malformed.
 func decodeFailure(b []byte) error {
-	if len(b) < 2 || len(b) > 2+3*binary.MaxVarintLen64+maxFailure || b[1] >= flagForgot<<1 || b[1]&(flagLacks|flagForgot) == flagForgot {
+	if len(b) < 2 || len(b) > 2+3*binary.MaxVarintLen64+maxFailure || !validFailureFlags(b[1]) {
 		return malformed("failure of %d bytes", len(b))
 	}
 	f := &leaf.Failure{
@@ -59,7 +68,7 @@ func decodeFailure(b []byte) error {
 		f.Epoch = d.Uvarint()
 	}
 	if b[1]&flagLacks != 0 {
-		f.Lacks = &leaf.Lack{Mint: d.Varint(), Maxt: d.Varint(), Forgot: b[1]&flagForgot != 0}
+		f.Lacks = &leaf.Lack{Mint: d.Varint(), Maxt: d.Varint(), Forgot: b[1]&flagForgot != 0, Unconfirmed: b[1]&flagUnconfirmed != 0}
 	}
 	if d.Err() != nil {
 		return d.Err()

@@ -252,10 +252,10 @@ func (d *Detector) Gaps() []placement.Gap {
 		return nil
 	}
 
-	// Where every write needs all replicas, queries ignore missed samples. So one of two replicas still works without the other.
+	// The witnesses may stay down, and queries of history must not fail for so long.
 	kind := placement.LostAcknowledged
 	if d.waited.Load() {
-		kind = placement.Missed
+		kind = placement.Unconfirmed
 	}
 	return []placement.Gap{{Node: d.opts.Peers.Self(), Span: series.Always(), Kind: kind}}
 }

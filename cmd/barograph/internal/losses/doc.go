@@ -11,7 +11,7 @@
 //
 // A stamp is a position in the storage's change log that is on disk, so no crash makes it unknown. A witness gets a newer stamp only
 // after the gap for its last one is saved, so an interrupted start detects the loss again. Until its witnesses have responded, the
-// node does not answer for any time by itself (Detector.Gaps).
+// node does not answer for any time by itself without a warning (Detector.Gaps).
 //
 // # Incarnations
 //
