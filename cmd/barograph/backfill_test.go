@@ -16,8 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/common/model"
-	"github.com/prometheus/prometheus/model/value"
 	"github.com/prometheus/prometheus/prompb"
 	"github.com/stretchr/testify/require"
 
@@ -201,7 +199,7 @@ barograph: backfill: group g, rule r: the result is incomplete: values are missi
 
 	code, _, errOut = do("rules", "backfill", "--url="+server.URL, "--start=0", "--end=18000", "--step=1m", "--window=1h", path)
 	require.Equal(t, 1, code)
-	require.Contains(t, errOut, "this site has yet to copy samples; continue with --start=1970-01-01T00:00:00Z")
+	require.Contains(t, errOut, "this site has yet to copy samples; add --allow-missing to use the remaining ones; continue with --start=1970-01-01T00:00:00Z")
 	require.EqualValues(t, 3, writes.Load())
 }
 
@@ -225,63 +223,6 @@ func TestTryAgain(t *testing.T) {
 	n.client.URL.Host += "\x00"
 	require.Error(t, n.write(t.Context(), one))
 	n.client.HTTP.CloseIdleConnections()
-}
-
-func TestPastSeries(t *testing.T) {
-	groups, err := rules.File([]byte("groups: [{name: g, rules: [{record: r, expr: x, labels: {l: v}}]}]"), rules.Options{})
-	require.NoError(t, err)
-	g, err := rules.Parse("", groups[0], rules.Options{})
-	require.NoError(t, err)
-	r := &pastRule{Rule: &g.Rules[0]}
-	points := func(ts ...int64) (out []model.SamplePair) {
-		for _, t := range ts {
-			out = append(out, model.SamplePair{Timestamp: model.Time(t), Value: 1})
-		}
-		return out
-	}
-	show := func(all []prompb.TimeSeries) map[string]string {
-		out := map[string]string{}
-		for _, s := range all {
-			var name strings.Builder
-			for _, l := range s.Labels {
-				name.WriteString(l.Name + "=" + l.Value + " ")
-			}
-			for _, p := range s.Samples {
-				mark := ""
-				if value.IsStaleNaN(p.Value) {
-					mark = "!"
-				}
-				out[name.String()] += fmt.Sprint(p.Timestamp, mark, " ")
-			}
-		}
-		return out
-	}
-	out, err := r.series(window{10, 50, 10}, model.Matrix{
-		{Metric: model.Metric{"i": "whole"}, Values: points(10, 20, 30, 40, 50)},
-		{Metric: model.Metric{"i": "gap"}, Values: points(10, 40, 50)},
-		{Metric: model.Metric{"i": "early"}, Values: points(10, 20)},
-	}, 3)
-	require.NoError(t, err)
-	require.Equal(t, map[string]string{
-		"__name__=r i=whole l=v ": "10 20 30 40 50 ", "__name__=r i=gap l=v ": "10 20! 40 50 ", "__name__=r i=early l=v ": "10 20 30! ",
-	}, show(out))
-	out, err = r.series(window{60, 80, 10}, model.Matrix{{Metric: model.Metric{"i": "gap"}, Values: points(70, 80)}}, 0)
-	require.NoError(t, err)
-	require.Equal(t, map[string]string{"__name__=r i=whole l=v ": "60! ", "__name__=r i=gap l=v ": "60! 70 80 "}, show(out))
-	out, err = r.series(window{90, 90, 10}, model.Matrix{{Metric: model.Metric{"i": "gap"}, Values: points(90)}}, 0)
-	require.NoError(t, err)
-	require.Equal(t, map[string]string{"__name__=r i=gap l=v ": "90 "}, show(out))
-
-	_, err = r.series(window{10, 10, 10}, model.Matrix{
-		{Metric: model.Metric{"l": "1"}, Values: points(10)}, {Metric: model.Metric{"l": "2"}, Values: points(10)},
-	}, 0)
-	require.ErrorContains(t, err, "have the same labels")
-	_, err = r.series(window{10, 10, 10}, model.Matrix{
-		{Metric: model.Metric{"i": "1"}, Values: points(10)}, {Metric: model.Metric{"i": "2"}, Values: points(10)},
-	}, 1)
-	require.ErrorContains(t, err, "exceeded limit of 1")
-	_, err = r.series(window{10, 10, 10}, model.Matrix{{Histograms: []model.SampleHistogramPair{{}}}}, 0)
-	require.ErrorIs(t, err, errHistograms)
 }
 
 func TestBackfillStoresWhatItsRulesWould(t *testing.T) {

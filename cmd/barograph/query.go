@@ -5,17 +5,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
+	"io"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
-	"github.com/prometheus/client_golang/api"
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
 
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 // queryParams has the parameters that all query commands share.
@@ -91,7 +93,7 @@ func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v
 	if err != nil {
 		return fmt.Errorf("--url: %w", err)
 	}
-	kept := &keptClient{Client: client}
+	kept := &apiclient.Recorder{Client: client}
 	client = kept
 	explained := &explainedClient{Client: client, ask: "1"}
 	if q.plan {
@@ -112,12 +114,16 @@ func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v
 		fmt.Fprintf(s.err, "barograph: note: %s\n", escape(i))
 	}
 	if err != nil {
-		text, ok := kept.text()
+		text, ok := stringResult(kept.Body())
 		if !ok {
 			return fmt.Errorf("query: %w", apiclient.WithDetail(err))
 		}
 		value = text
 	}
+	if err := warnIfIncomplete(s.err, kept, warnings); err != nil {
+		return fmt.Errorf("query: %w", err)
+	}
+
 	if q.plan {
 		return explained.printPlan(s, q.format)
 	}
@@ -130,25 +136,31 @@ func (q *queryParams) ask(s streams, when v1.Range, send func(context.Context, v
 	return printValue(s.out, value, q.format)
 }
 
-// keptClient keeps the last response.
-type keptClient struct {
-	api.Client
-	body []byte
+// warnIfIncomplete names the causes for which the last response lacks samples. Its warnings have the details.
+func warnIfIncomplete(w io.Writer, last *apiclient.Recorder, warnings []string) error {
+	covered, err := last.Coverage(warnings)
+	if err == nil && !covered.Complete() {
+		fmt.Fprintf(w, "barograph: warning: the result may be incomplete (%s)\n", causesText(covered))
+	}
+	return err
 }
 
-// Do sends a request.
-func (c *keptClient) Do(ctx context.Context, req *http.Request) (resp *http.Response, body []byte, err error) {
-	resp, body, err = c.Client.Do(ctx, req)
-	c.body = body
-	return resp, body, err
+// causesText lists the distinct causes of a coverage.
+func causesText(covered coverage.Coverage) string {
+	var causes []string
+	for _, m := range covered.Missing {
+		causes = append(causes, string(m.Cause))
+	}
+	slices.Sort(causes)
+	return escape(strings.Join(slices.Compact(causes), ", "))
 }
 
-// text returns the result if it is a string, which Prometheus' client does not support.
-func (c *keptClient) text() (*model.String, bool) {
+// stringResult returns the result if it is a string, which Prometheus' client does not support.
+func stringResult(body []byte) (*model.String, bool) {
 	answer, err := apiclient.Decode[struct {
 		ResultType string
 		Result     json.RawMessage
-	}](c.body)
+	}](body)
 	text := &model.String{}
 	ok := err == nil && answer.Data.ResultType == model.ValString.String() &&
 		json.Unmarshal(answer.Data.Result, text) == nil

@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -96,6 +98,24 @@ func TestWhatCannotBeCheckedFails(t *testing.T) {
 		last := findings[len(findings)-1]
 		require.Equal(t, Unchecked, last.Status, want)
 		require.Contains(t, last.Detail, want)
+	}
+}
+
+func TestCoverageOverridesWarnings(t *testing.T) {
+	for name, tc := range map[string]struct {
+		covered  coverage.Coverage
+		warnings string
+	}{
+		"complete with a warning": {warnings: `["about something else"]`},
+		"incomplete without one":  {covered: coverage.Lacking(coverage.Missing{Cause: coverage.Lost}), warnings: "[]"},
+	} {
+		_, summary, err := compareWith(t, oneSeries(t, func(w http.ResponseWriter) bool {
+			tc.covered.SetHeaders(w.Header())
+			fmt.Fprintf(w, `{"status":"success","warnings":%s,"data":{"result":[{"metric":{},"value":[1,"1"]}]}}`, tc.warnings)
+			return true
+		}))
+		require.NoError(t, err, name)
+		require.Equal(t, tc.covered.Complete(), summary.Agree, name)
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 const (
@@ -67,6 +69,7 @@ type resultSeries struct {
 type envelope struct {
 	status          string
 	warnings, infos []string
+	coverage        coverage.Coverage
 	// partial is set by a VictoriaMetrics cluster that could not reach all nodes.
 	partial bool
 }
@@ -90,6 +93,8 @@ func decodeResponse(body io.Reader, data func(*decoder) error) (envelope, error)
 			return d.json.Decode(&e.status)
 		case "warnings":
 			return d.json.Decode(&e.warnings)
+		case "coverage":
+			return d.json.Decode(&e.coverage)
 		case "infos":
 			return d.json.Decode(&e.infos)
 		case "isPartial":

@@ -20,6 +20,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/querier/estimate"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/excerpt"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -240,7 +241,7 @@ func (s *server) attempt(ctx context.Context, r request, data func(*decoder) err
 	switch {
 	case err == nil:
 		_, _ = io.CopyN(io.Discard, body, maxErrorBytes) // A connection is reused only if the body was read to its end.
-		return e, e.incomplete()
+		return e, e.incomplete(resp.Header)
 	case errors.Is(err, errTooLarge):
 		return e, err
 	case body.err != nil:
@@ -311,8 +312,20 @@ func shorten(message string) string {
 	return excerpt.EndsRunes(line, maxErrorText/2, maxErrorText/2, " ... ")
 }
 
-// incomplete returns an error if the response may lack data. Warnings of the query engine do not mean that.
-func (e envelope) incomplete() error {
+// incomplete returns an error if the response may lack data.
+func (e envelope) incomplete(header http.Header) error {
+	covered, err := coverage.FromResponse(header, e.coverage, e.warnings)
+	if err != nil {
+		return err
+	}
+	if refusal := coverage.Command.Check(covered); refusal != nil {
+		return fmt.Errorf("the response may be incomplete: %s", shorten(refusal.Error()))
+	}
+	if header.Get(coverage.Header) != "" {
+		return nil
+	}
+
+	// Other servers report no coverage. Any of their warnings may be about missing data, except those of the query engine.
 	if e.partial {
 		return errors.New("the response is partial")
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/bundle"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -65,17 +66,17 @@ func (c client) get(ctx context.Context, path string, query url.Values) (http.He
 	return resp.Header, resp.Body, nil
 }
 
-// getJSON sends a request once, and decodes the data of its response.
-func (c client) getJSON(ctx context.Context, path string, query url.Values, data any) error {
-	_, body, err := c.get(ctx, path, query)
+// getJSON sends a request once, decodes the data of its response, and returns its coverage.
+func (c client) getJSON(ctx context.Context, path string, query url.Values, data any) (coverage.Coverage, error) {
+	header, body, err := c.get(ctx, path, query)
 	if err != nil {
-		return err
+		return coverage.Coverage{}, err
 	}
 	response := envelope.Response{Data: data}
 	if err := json.Unmarshal(body, &response); err != nil || response.Status != envelope.StatusSuccess {
-		return fmt.Errorf("unexpected response from %s: %.100q", path, body)
+		return coverage.Coverage{}, fmt.Errorf("unexpected response from %s: %.100q", path, body)
 	}
-	return nil
+	return apiclient.CoverageOf(header, body)
 }
 
 // retry repeats a request until it succeeds, the server refuses it for good, or the attempts are used up.
@@ -105,7 +106,7 @@ type userStatus struct {
 // user returns the status of the user. It does not retry, so that a wrong URL is reported at once.
 func (c client) user(ctx context.Context) (userStatus, error) {
 	var status userStatus
-	err := c.getJSON(ctx, "/api/v1/status/user", nil, &status)
+	_, err := c.getJSON(ctx, "/api/v1/status/user", nil, &status)
 	if hasStatus(err, http.StatusNotFound) {
 		err = errors.New("this is not a Barograph node; check --url")
 	}
@@ -116,7 +117,8 @@ func (c client) user(ctx context.Context) (userStatus, error) {
 }
 
 // oldestDay returns the beginning of the first day on which the user may have samples, or of the day that contains maxt.
-func (c client) oldestDay(ctx context.Context, maxt int64) (int64, error) {
+// earlier is the coverage of the time before, which may only seem to be empty.
+func (c client) oldestDay(ctx context.Context, maxt int64) (_ int64, earlier coverage.Coverage, _ error) {
 	// No retention reaches back to the year 1600.
 	const earliestDay = -135_000
 
@@ -127,23 +129,27 @@ func (c client) oldestDay(ctx context.Context, maxt int64) (int64, error) {
 		middle := low + (high-low)/2
 		query := url.Values{"end": {timeParameter((middle+1)*dayMillis - 1)}, "limit": {"1"}}
 		var names []string
-		if err := c.retry(ctx, func() error { return c.getJSON(ctx, "/api/v1/labels", query, &names) }); err != nil {
-			return 0, fmt.Errorf("find the oldest samples: %w", err)
+		var covered coverage.Coverage
+		err := c.retry(ctx, func() (err error) {
+			covered, err = c.getJSON(ctx, "/api/v1/labels", query, &names)
+			return err
+		})
+		if err != nil {
+			return 0, earlier, fmt.Errorf("find the oldest samples: %w", err)
 		}
 		if len(names) > 0 {
 			high = middle
 		} else {
-			low = middle + 1
+			low, earlier = middle+1, covered
 		}
 	}
-	return low * dayMillis, nil
+	return low * dayMillis, earlier, nil
 }
 
 // page is the series of one shard and time range.
 type page struct {
-	series []chunk.Series
-	// missing is the server's reason if samples have been lost.
-	missing string
+	series   []chunk.Series
+	coverage coverage.Coverage
 }
 
 // page returns the selected series of width smallest shards, beginning with the first.
@@ -165,7 +171,10 @@ func (c client) page(ctx context.Context, span series.Span, first, width int) (p
 		if header.Get(api.ChecksumHeader) != api.Checksum(body) {
 			return fmt.Errorf("the response is incomplete or damaged: it does not match its header %s", api.ChecksumHeader)
 		}
-		p.missing = header.Get(api.MissingHeader)
+		p.coverage, err = pageCoverage(header)
+		if err != nil {
+			return err
+		}
 		p.series, err = bundle.Decode(body, nil)
 		return err
 	})
@@ -173,6 +182,22 @@ func (c client) page(ctx context.Context, span series.Span, first, width int) (p
 		err = fmt.Errorf("the server has no %s; upgrade it to the release of this command", api.ExportPath)
 	}
 	return p, err
+}
+
+// pageCoverage returns the coverage of a response with chunks, with the server's reason as its first warning.
+func pageCoverage(header http.Header) (coverage.Coverage, error) {
+	covered, err := coverage.FromResponse(header, coverage.Coverage{}, nil)
+	reason := header.Get(api.MissingHeader)
+	if err != nil || reason == "" {
+		return covered, err
+	}
+
+	// Older servers send only the reason, and an export treats all of their causes like a loss.
+	if covered.Complete() {
+		covered = coverage.Lacking(coverage.Missing{Cause: coverage.Lost, Span: series.Always()})
+	}
+	covered.Missing[0].Warning = reason
+	return covered, nil
 }
 
 func timeParameter(t int64) string { return time.UnixMilli(t).UTC().Format(time.RFC3339Nano) }

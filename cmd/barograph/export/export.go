@@ -11,9 +11,11 @@ import (
 
 	promstorage "github.com/prometheus/prometheus/storage"
 
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/querier/merge"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -97,15 +99,25 @@ func (e *exporter) begin(ctx context.Context, user userStatus, now time.Time) er
 		s.AggregatesBefore = series.Aligned(rawFrom, day.Milliseconds()).Mint
 	}
 
-	var err error
-	if s.Cursor.Time, err = e.client.oldestDay(ctx, s.End); err != nil {
+	start := int64(math.MinInt64)
+	if !e.opts.Start.IsZero() {
+		start = e.opts.Start.UnixMilli()
+	}
+	oldest, earlier, err := e.client.oldestDay(ctx, s.End)
+	if err != nil {
 		return err
 	}
-	if !e.opts.Start.IsZero() {
-		s.Cursor.Time = max(s.Cursor.Time, e.opts.Start.UnixMilli())
+	s.Cursor.Time = max(start, oldest)
+	e.state = s
+
+	// The days before the oldest sample are never requested, so no page would report that they are missing.
+	if start < oldest {
+		skipped := earlier.Filter(func(m coverage.Missing) bool { return m.Maxt >= start })
+		if err := e.accept(skipped); err != nil {
+			return err
+		}
 	}
 
-	e.state = s
 	fmt.Fprintf(e.opts.Out, "exporting from %s to %s\n", timeParameter(s.Cursor.Time), timeParameter(s.End))
 	return e.dir.save(s)
 }
@@ -175,10 +187,9 @@ func (e *exporter) fetch(ctx context.Context, period series.Span) (_ []chunk.Ser
 		return nil, 0, err
 	}
 
-	if p.missing != "" && !e.opts.AllowMissing {
-		return nil, 0, fmt.Errorf("the server lacks samples: %s; add --allow-missing to export the remaining ones", p.missing)
+	if err := e.accept(p.coverage); err != nil {
+		return nil, 0, err
 	}
-	e.noteMissing(p)
 	return p.series, width, nil
 }
 
@@ -197,10 +208,15 @@ func (e *exporter) request(ctx context.Context, span series.Span, first int) (_ 
 	}
 }
 
-func (e *exporter) noteMissing(p page) {
-	if e.state.Notes.Missing == "" {
-		e.state.Notes.Missing = p.missing
+// accept returns an error if the export must not go on without what a response lacks, and otherwise notes that for the summary.
+func (e *exporter) accept(covered coverage.Coverage) error {
+	if err := apiclient.CheckCoverage(covered, e.opts.AllowMissing); err != nil {
+		return err
 	}
+	if e.state.Notes.Missing == "" {
+		e.state.Notes.Missing = fmt.Sprintf("%.500s", covered)
+	}
+	return nil
 }
 
 // addSeries adds what becomes of a stored series to the open block.

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/querier/api"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -219,6 +220,24 @@ func TestLostSamples(t *testing.T) {
 	require.NoError(t, Run(t.Context(), s.opts))
 	require.Equal(t, want, readBlocks(t, s.opts.Dir))
 	require.Contains(t, s.out.String(), "which the export lacks too: a node was removed")
+}
+
+func TestDaysMissingBeforeTheOldestSample(t *testing.T) {
+	data, want := fleet(t, 3)
+	s := serve(t, data, 1)
+	copiedFrom := firstDay.AddDate(0, 0, -10)
+	s.lookupLacks = coverage.Lacking(coverage.Missing{Cause: coverage.Copying, Span: series.Span{Mint: math.MinInt64, Maxt: copiedFrom.UnixMilli() - 1}})
+	require.ErrorContains(t, Run(t.Context(), s.opts), "add --allow-missing")
+
+	later := s.opts
+	later.Dir, later.Start = t.TempDir(), copiedFrom
+	require.NoError(t, Run(t.Context(), later))
+	require.NotContains(t, s.out.String(), "lacks")
+
+	s.opts.AllowMissing = true
+	require.NoError(t, Run(t.Context(), s.opts))
+	require.Equal(t, want, readBlocks(t, s.opts.Dir))
+	require.Contains(t, s.out.String(), "has yet to copy")
 }
 
 func TestUnsuitableDirectories(t *testing.T) {

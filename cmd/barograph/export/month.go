@@ -57,14 +57,13 @@ func (e *exporter) spoolMonth(ctx context.Context) error {
 		p, width, err := e.request(ctx, withLeadIn(e.month.span), first)
 
 		// The remaining series are requested period by period, which needs less memory, and shows which periods lack samples.
-		if hasStatus(err, http.StatusUnprocessableEntity) || p.missing != "" && !e.opts.AllowMissing {
+		if hasStatus(err, http.StatusUnprocessableEntity) || err == nil && e.accept(p.coverage) != nil {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
 
-		e.noteMissing(p)
 		if err := e.month.add(p.series, first, width); err != nil {
 			return fmt.Errorf("write %s: %w", file.Name(), err)
 		}

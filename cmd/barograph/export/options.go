@@ -34,7 +34,7 @@ type Options struct {
 	BlockDuration time.Duration
 	// SkipAggregates leaves out the minimum, maximum, sum and count of downsampled data.
 	SkipAggregates bool
-	// AllowMissing continues where the server reports lost samples.
+	// AllowMissing continues where the server reports that it lacks samples.
 	AllowMissing bool
 
 	// BlockMemory is the estimated memory in bytes at which a block is finished; default 192 MiB.

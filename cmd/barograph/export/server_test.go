@@ -27,6 +27,7 @@ import (
 	"github.com/barograph-db/barograph/querier/queriertest"
 	"github.com/barograph-db/barograph/storage/backoff"
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -95,6 +96,8 @@ type server struct {
 	user string
 	// intercept handles the requests for chunks if it is set.
 	intercept func(w http.ResponseWriter, r *http.Request, next http.Handler)
+	// lookupLacks is added to the responses with label names.
+	lookupLacks coverage.Coverage
 }
 
 func serve(t *testing.T, data *store, days int) *server {
@@ -113,6 +116,12 @@ func serve(t *testing.T, data *store, days int) *server {
 			fmt.Fprintf(w, `{"status": "success", "data": %s}`, s.user)
 		case r.URL.Path == api.ExportPath && s.intercept != nil:
 			s.intercept(w, r, mux)
+		case r.URL.Path == "/api/v1/labels":
+			response := httptest.NewRecorder()
+			r.Header.Del("Accept-Encoding")
+			mux.ServeHTTP(response, r)
+			s.lookupLacks.SetHeaders(w.Header())
+			_, _ = response.Body.WriteTo(w)
 		default:
 			mux.ServeHTTP(w, r)
 		}

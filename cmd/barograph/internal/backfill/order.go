@@ -1,8 +1,7 @@
-package main
+package backfill
 
 import (
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/prometheus/common/model"
@@ -12,7 +11,7 @@ import (
 
 // inOrder returns the rules of the groups so that each follows those whose results it reads, and sets their readers. As on a
 // server, a rule does not wait for later rules of its own group. It warns of each rule that will miss results.
-func inOrder(stderr io.Writer, groups []*pastGroup) []*pastRule {
+func inOrder(groups []*pastGroup, warn func(string)) []*pastRule {
 	var listed []*pastRule
 	for _, g := range groups {
 		listed = append(listed, g.rules...)
@@ -48,8 +47,8 @@ func inOrder(stderr io.Writer, groups []*pastGroup) []*pastRule {
 			}
 		}
 		if at := slices.IndexFunc(sources[i], func(j int) bool { return !placed[j] }); at >= 0 {
-			fmt.Fprintf(stderr, "warning: rule %s reads %s, which is not evaluated before it, so it misses the results within each --window; "+
-				"reorder the rules, or set --window to their interval\n", escape(r.Name), escape(listed[sources[i][at]].Name))
+			warn(fmt.Sprintf("rule %s reads %s, which is not evaluated before it, so it misses the results within each --window; "+
+				"reorder the rules, or set --window to their interval", r.Name, listed[sources[i][at]].Name))
 		}
 		placed[i] = true
 		ordered = append(ordered, r)

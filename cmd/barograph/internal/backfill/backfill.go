@@ -1,0 +1,192 @@
+package backfill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
+	"github.com/prometheus/prometheus/prompb"
+
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ruler/backtest"
+	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/coverage"
+)
+
+const (
+	// maxSteps is the most steps of one request; servers allow 11,000.
+	maxSteps = 10_000
+	// maxNotes is how many distinct annotations are printed. Some of them name label values, so there may be any number.
+	maxNotes = 1000
+)
+
+// ErrExpired means that the server does not keep some of the results.
+var ErrExpired = errors.New(ingest.Expired.ID() + ": some results are older than barograph.retention.rules keeps their series")
+
+// Backfill is one run of the command. It is not safe for concurrent use.
+type Backfill struct {
+	opts      Options
+	api       v1.API
+	responses *apiclient.Recorder
+	ordered   []*pastRule
+
+	noted    map[string]bool
+	coverage coverage.Coverage
+}
+
+// New puts the rules in order. It sends no request.
+func New(opts Options) (*Backfill, error) {
+	client, err := opts.Client.Prometheus()
+	if err != nil {
+		return nil, err
+	}
+
+	var groups []*pastGroup
+	for _, g := range opts.Groups {
+		past := &pastGroup{Group: g}
+		for i := range g.Rules {
+			if r := &g.Rules[i]; r.Kind != rules.Alerting {
+				past.rules = append(past.rules, &pastRule{Rule: r, group: past})
+			}
+		}
+		groups = append(groups, past)
+		opts.Window = min(opts.Window, maxSteps*g.Interval)
+	}
+
+	responses := &apiclient.Recorder{Client: client}
+	return &Backfill{
+		opts: opts, api: v1.NewAPI(responses), responses: responses,
+		ordered: inOrder(groups, opts.Warn), noted: map[string]bool{},
+	}, nil
+}
+
+// Evaluations returns the number of evaluations of all rules together.
+func (b *Backfill) Evaluations() (total int64) {
+	for _, r := range b.ordered {
+		total += r.group.steps(b.opts.From, b.opts.To)
+	}
+	return total
+}
+
+// Coverage returns what the stored results lack. That is nothing without Options.AllowMissing.
+func (b *Backfill) Coverage() coverage.Coverage { return b.coverage }
+
+// Run evaluates all windows in order. It returns the start of the window that it did not finish.
+func (b *Backfill) Run(ctx context.Context) (reached int64, err error) {
+	to, length := b.opts.To, b.opts.Window.Milliseconds()
+	for from := b.opts.From; from < to; from += length {
+		for _, r := range b.ordered {
+			if err := b.rule(ctx, r, from, min(to, from+length)); err != nil {
+				return from, fmt.Errorf("group %s, rule %s: %w", r.group.Name, r.Name, err)
+			}
+		}
+	}
+	return to, nil
+}
+
+// checkComplete returns an error for a result that must not be stored.
+func (b *Backfill) checkComplete(result rangeResult) error {
+	// The server has the samples, but they are downsampled, and the function needs raw ones.
+	for _, text := range result.warnings {
+		if strings.Contains(text, "values are missing") {
+			return fmt.Errorf("the result is incomplete: %s", strings.Join(strings.Fields(text), " "))
+		}
+	}
+	return apiclient.CheckCoverage(result.coverage, b.opts.AllowMissing)
+}
+
+// noteAnnotations passes on each distinct info and warning of a rule once.
+func (b *Backfill) noteAnnotations(r *pastRule, result rangeResult) {
+	for _, text := range slices.Concat(result.warnings, result.infos) {
+		note := fmt.Sprintf("rule %s: %s", r.Name, text)
+		if b.noted[note] || len(b.noted) > maxNotes {
+			continue
+		}
+
+		b.noted[note] = true
+		if len(b.noted) > maxNotes {
+			note = "further infos and warnings are not shown"
+		}
+		b.opts.Note(note)
+	}
+}
+
+// rule evaluates a rule over a window and writes the results.
+func (b *Backfill) rule(ctx context.Context, r *pastRule, from, until int64) error {
+	g := r.group
+	steps := g.steps(from, until)
+	if steps == 0 {
+		return nil
+	}
+	w := g.looks(from, until)
+	if !r.begun {
+		r.begun = true
+
+		// If the evaluation before the start fails, there is nothing to continue, and the user may be skipping it.
+		if err := b.recall(ctx, r, w); err != nil && !IsPermanent(err) {
+			return err
+		}
+	}
+
+	result, err := b.evaluate(ctx, r, w)
+	if err != nil {
+		return err
+	}
+	if err := b.checkComplete(result); err != nil {
+		return err
+	}
+	b.noteAnnotations(r, result)
+
+	all, err := r.series(w, result.matrix, g.Limit)
+	if err != nil {
+		return err
+	}
+
+	b.coverage = b.coverage.Merge(result.coverage)
+	expired, err := b.opts.Write(ctx, all)
+	if err != nil {
+		return err
+	}
+	b.opts.Progress(steps)
+
+	if expired && r.reader != nil {
+		return fmt.Errorf("%w, so rule %s, which reads them, would record wrong values; choose a later --start, or lengthen the retention rule",
+			ErrExpired, r.reader.Name)
+	}
+	return nil
+}
+
+// evaluate returns the values that a rule has at the times of a window.
+func (b *Backfill) evaluate(ctx context.Context, r *pastRule, w window) (rangeResult, error) {
+	if backtest.NeedsInstantQueries(r.Expr) {
+		return b.queryEach(ctx, r.Expr.String(), w)
+	}
+	return b.query(ctx, r.Expr.String(), v1.Range{Start: time.UnixMilli(w.first), End: time.UnixMilli(w.last), Step: r.group.Interval})
+}
+
+// recall finds the series that a rule had one step before its first window, so that those that end there get their stale
+// markers. If nothing was recorded at that time, there are none to end.
+func (b *Backfill) recall(ctx context.Context, r *pastRule, first window) error {
+	t := first.first - first.step
+	before := window{t, t, first.step}
+	recorded, err := b.queryEach(ctx, fmt.Sprintf("count({__name__=%q})", r.Name), before)
+	if err != nil || len(recorded.matrix) == 0 {
+		return err
+	}
+
+	result, err := b.queryEach(ctx, r.Expr.String(), before)
+	if err != nil {
+		return err
+	}
+	r.there = map[string][]prompb.Label{}
+	for _, s := range result.matrix {
+		key, ls := r.named(s.Metric)
+		r.there[key] = ls
+	}
+	return nil
+}

@@ -1,0 +1,34 @@
+package backfill
+
+import (
+	"context"
+	"time"
+
+	"github.com/prometheus/prometheus/prompb"
+
+	"github.com/barograph-db/barograph/cmd/barograph/apiclient"
+	"github.com/barograph-db/barograph/ruler/rules"
+)
+
+// Options of a backfill. All but AllowMissing are required.
+type Options struct {
+	// Client reaches the server that evaluates the queries.
+	Client *apiclient.Client
+	// Groups have the rules. Alerting rules are skipped.
+	Groups []*rules.Group
+	// From is inclusive and To exclusive, in Unix milliseconds.
+	From, To int64
+	// Window is the longest time range of a query.
+	Window time.Duration
+	// AllowMissing stores results for which the server lacks samples.
+	AllowMissing bool
+
+	// Retry sends a query, and may repeat it unless IsPermanent is true of its error.
+	Retry func(ctx context.Context, query func(context.Context) error) error
+	// Write returns when queries find the series. expired is set if the server does not keep all of their samples.
+	Write func(context.Context, []prompb.TimeSeries) (expired bool, _ error)
+	// Progress gets the number of evaluations that have been stored since its last call.
+	Progress func(evaluations int64)
+	// Warn gets the warnings about the order of the rules, and Note the server's annotations.
+	Warn, Note func(text string)
+}
