@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/envelope"
 	"github.com/barograph-db/barograph/storage/scope"
 )
@@ -50,6 +51,19 @@ type progressLine struct {
 	Status string `json:"status"`
 	Done   int64  `json:"done"`
 	Total  int64  `json:"total,omitempty"`
+}
+
+// resultLine is the last line of a successful response. The headers are sent too early to have the coverage.
+type resultLine struct {
+	envelope.Response
+	Coverage coverage.Coverage `json:"coverage,omitzero"`
+}
+
+func (r *run) lastLine(result any) resultLine {
+	line := resultLine{Response: envelope.Success(result), Coverage: r.coverage}
+	line.Warnings = append(r.coverage.Warnings(), r.warnings...)
+	line.Infos = r.infos
+	return line
 }
 
 // stream writes the lines of a response.
@@ -132,7 +146,7 @@ func (h *Handler) serve(out *stream, req *http.Request) (outcome string, err err
 		return "", context.Cause(ctx)
 	case err != nil:
 		return "", err
-	case out.send(envelope.Response{Status: envelope.StatusSuccess, Data: result, Warnings: r.warnings, Infos: r.infos}) != nil:
+	case out.send(r.lastLine(result)) != nil:
 		return canceled, nil
 	case result.Truncated:
 		return limited, nil

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 
 	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/wallclock"
 )
 
@@ -26,6 +27,8 @@ type Result struct {
 	Value           parser.Value
 	Close           func()
 	Warnings, Infos []string
+	// Coverage is what the value lacks. Its warnings are not among Warnings.
+	Coverage coverage.Coverage
 	// Downsampled is set if values are estimated or missing because of downsampling.
 	Downsampled bool
 }

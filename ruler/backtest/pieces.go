@@ -77,6 +77,7 @@ func (r *run) query(ctx context.Context, expr string, start, end int64) (Result,
 		switch {
 		case err == nil:
 			r.downsampled = r.downsampled || res.Downsampled
+			r.coverage = r.coverage.Merge(res.Coverage)
 			r.warnings.add(res.Warnings...)
 			r.infos.add(res.Infos...)
 			return res, nil

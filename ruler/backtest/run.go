@@ -12,6 +12,7 @@ import (
 
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alert"
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 const (
@@ -45,6 +46,7 @@ type run struct {
 	alerts          []*alert.Alert
 	downsampled     bool
 	warnings, infos notes
+	coverage        coverage.Coverage
 }
 
 func (h *Handler) newRun(ctx context.Context, p *plan, progress func(done, total int64)) *run {

@@ -54,9 +54,8 @@ func (s *stack) backtestQuery(ctx context.Context, q backtest.Query) (backtest.R
 	if err != nil {
 		return backtest.Result{}, backtestError(querier.Conceal(ctx, err))
 	}
-	out := backtest.Result{Value: res.Value, Close: res.Close}
+	out := backtest.Result{Value: res.Value, Close: res.Close, Coverage: res.Coverage}
 	out.Warnings, out.Infos = res.Warnings.AsStrings(q.Expr, maxBacktestNotes, maxBacktestNotes)
-	out.Warnings = append(res.Coverage.Warnings(), out.Warnings...)
 	for _, note := range res.Warnings {
 		out.Downsampled = out.Downsampled || estimate.IsNote(note)
 	}
