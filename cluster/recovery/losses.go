@@ -40,13 +40,14 @@ func Losses(states []string) (losses []string) {
 			losses = append(losses, text)
 		}
 	}
-	if slices.ContainsFunc(states, isBackedUp) {
-		losses = append(losses, "Later backups and a standby follow this loss. Restore with --as-of and a time before the recovery, "+
-			"or first save the rule groups and silences of the standby.")
+	if slices.ContainsFunc(states, IsMirrored) {
+		losses = append(losses, "Later backups follow this loss at once, and a standby after 24 hours if both sites run 0.6.0 or later. "+
+			"Restore with --as-of and a time before the recovery, or promote the standby.")
 	}
 	return losses
 }
 
-func isBackedUp(state string) bool {
+// IsMirrored reports whether backups and standbys have a copy of a state.
+func IsMirrored(state string) bool {
 	return state == "alertmanager" || state == "pushed" || state == "rules"
 }

@@ -15,7 +15,7 @@ type Report struct {
 	Promoted time.Time `json:"promoted,omitzero"`
 	// PrimaryDown is nil while the primary works, as far as this node knows.
 	PrimaryDown *PrimaryFailure `json:"primaryDown,omitempty"`
-	// KeepsGroupsUntil is set while the standby keeps the groups and silences of an earlier primary, which another cluster has replaced.
+	// KeepsGroupsUntil is set while the standby keeps the groups and silences that its primary has lost, with its disks or in a recovery.
 	KeepsGroupsUntil time.Time `json:"keepsGroupsUntil,omitzero"`
 	// NoPrimary is set if all sites respond, and none is the primary.
 	NoPrimary bool `json:"noPrimary,omitempty"`

@@ -47,6 +47,8 @@ type list struct {
 	// Last is the number of the last deletion: they are numbered from 1 on.
 	Last   uint64    `json:"last"`
 	Recent []deleted `json:"recent"`
+	// Recovered is when a recovery of the Raft group has last deleted groups or silences, in ms. Release 0.5.0 ignores it.
+	Recovered int64 `json:"recovered,omitempty"`
 }
 
 // deleted is a command, and an entry of the list.
@@ -89,7 +91,21 @@ func (s *Deletions) Since(number uint64) (recent []Deletion, last uint64, all bo
 func (s *Deletions) ContinueAfter(number uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.list = list{Version: deletionsVersion, Last: number}
+	s.list = list{Version: deletionsVersion, Last: number, Recovered: s.list.Recovered}
+}
+
+// RecordRecovery notes that a recovery has emptied a state that standbys mirror. It must be called before the Raft group runs.
+func (s *Deletions) RecordRecovery(at time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list.Version, s.list.Recovered = deletionsVersion, at.UnixMilli()
+}
+
+// Recovered returns the time of the last such recovery in ms, or 0.
+func (s *Deletions) Recovered() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.list.Recovered
 }
 
 // Last returns the number of the last deletion.
@@ -173,7 +189,7 @@ func (s *Deletions) Apply(command []byte) []byte {
 func (s *Deletions) Snapshot() ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.list.Last == 0 {
+	if s.list.Last == 0 && s.list.Recovered == 0 {
 		return nil, nil
 	}
 	return json.Marshal(s.list)

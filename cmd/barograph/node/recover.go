@@ -17,6 +17,12 @@ func (n *Node) reseed(s states, state string, r recovery.Request) {
 	case standby.StateName:
 		s.standby.Reseed(n.role.Cursor())
 	}
+
+	// Any other site gets its groups back from the primary.
+	isPrimary := !n.isActive && !n.isStandby || n.role.IsPrimary()
+	if isPrimary && recovery.IsMirrored(state) {
+		s.deletions.RecordRecovery(r.At)
+	}
 }
 
 // openStandaloneRecovery carries out a recovery that was requested before the start, and adds the route that requests one.

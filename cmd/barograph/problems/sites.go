@@ -32,9 +32,9 @@ func (l *list) sites(s *cluster.StandbyStatus) {
 	if !s.KeepsGroupsUntil.IsZero() {
 		l.add(Problem{
 			ID: newPrimary,
-			Text: "Another cluster has replaced the primary, as after the loss of its disks. This standby will remove the groups and silences that it lacks at " +
-				timeText(s.KeepsGroupsUntil) + ".",
-			Mend: "If the new primary lacks the history, promote this standby before then:", Command: l.clusterCommand("promote"),
+			Text: "Another cluster has replaced the primary, as after the loss of its disks, or a Raft recovery has emptied one of its states. " +
+				"This site will remove the groups and silences that it lacks at " + timeText(s.KeepsGroupsUntil) + ".",
+			Mend: "Before then, restore what the primary lacks from a backup, or promote this site:", Command: l.clusterCommand("promote"),
 		})
 	}
 	if s.NoPrimary && !l.Archive {

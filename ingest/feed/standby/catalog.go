@@ -9,7 +9,8 @@ import (
 
 const (
 	// keepGroups is how long a standby removes no groups after another cluster has appeared at the URLs of its primary. A
-	// primary that has lost its disks comes back empty, and the standby then has the only copy of its groups.
+	// primary that has lost its disks comes back empty, and the standby then has the only copy of its groups. The same
+	// goes for a primary whose Raft group was recovered without them.
 	keepGroups = 24 * time.Hour
 	// unsupportedInterval is how often a primary that sends no catalog is asked whether it has been upgraded.
 	unsupportedInterval = 10 * time.Minute
@@ -27,7 +28,19 @@ func (m Cursor) withPrimary(id string, now time.Time) (next Cursor, prune bool) 
 	return m, !now.Before(m.KeepsGroupsUntil())
 }
 
-// KeepsGroupsUntil returns the time before which the standby removes no groups. It is zero unless the primary has been replaced.
+// WithRecovery returns the cursor after the primary has sent its catalog with Peer.Recovered.
+func (m Cursor) WithRecovery(recovered int64, now time.Time) Cursor {
+	if recovered == 0 || recovered == m.Recovered {
+		return m
+	}
+	if m.Primary != "" { // A new standby has nothing from before the recovery.
+		m.Replaced = now.UnixMilli()
+	}
+	m.Recovered = recovered
+	return m
+}
+
+// KeepsGroupsUntil returns the time before which the standby removes no groups. It is zero unless Replaced is set.
 func (m Cursor) KeepsGroupsUntil() time.Time {
 	if m.Replaced == 0 {
 		return time.Time{}
@@ -67,14 +80,16 @@ func (l *leader) mirrorGroups(ctx context.Context) error {
 
 // recordPrimary commits the ID of the cluster that has responded, and reports whether groups that it lacks may be removed.
 func (l *leader) recordPrimary(ctx context.Context, id string) (prune bool, err error) {
-	former := l.plan.cursor.Primary
-	l.plan.cursor, prune = l.plan.cursor.withPrimary(id, l.opts.Clock.Now())
-	if id == former {
+	before, now := l.plan.cursor, l.opts.Clock.Now()
+	l.plan.cursor, prune = before.WithRecovery(l.peer.Recovered(), now).withPrimary(id, now)
+	switch {
+	case id == before.Primary && l.plan.cursor.Recovered == before.Recovered:
 		return prune, nil
-	}
-	if !prune {
+	case id == before.Primary:
+		l.opts.Logger.Warn("A Raft recovery has emptied a state of the primary; the groups and silences that it lacks are kept on this standby for 24 hours")
+	case !prune:
 		l.opts.Logger.Warn("The cluster ID of the primary has changed; rule groups and pushed groups that the new primary lacks are kept on this standby for 24 hours",
-			"cluster_id", id, "former_cluster_id", former, "for", keepGroups)
+			"cluster_id", id, "former_cluster_id", before.Primary, "for", keepGroups)
 	}
 	return prune, l.commit(ctx)
 }

@@ -38,9 +38,11 @@ type Cursor struct {
 	// Promoted is when the standby became the region itself, in ms; 0 while it is a standby.
 	Promoted int64 `json:"promoted,omitempty"`
 	// Primary is the ID of the cluster whose groups the standby mirrors. Replaced is when that cluster took the place of
-	// another one, in ms; 0 if it was the first.
+	// another one, or was found to have lost its groups in a recovery, in ms; 0 if neither has happened.
 	Primary  string `json:"primary,omitempty"`
 	Replaced int64  `json:"replaced,omitempty"`
+	// Recovered identifies the last such recovery.
+	Recovered int64 `json:"recovered,omitempty"`
 	// Deltas says that the region has been asked for deltas too.
 	Deltas bool `json:"deltas,omitempty"`
 	// Site is zero until the upgrade to 0.5.0 is finalized.

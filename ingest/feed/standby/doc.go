@@ -72,7 +72,8 @@
 // After the newest samples of each round, the standby sends the digests of its own groups (package catalog), and gets the
 // buckets that differ. It stores them where a primary has them, in Raft or in the files of a standalone node, but neither
 // evaluates nor repeats them until it is promoted. There is no cursor for this: whatever has failed still differs in the next
-// round. Groups that the primary lacks are removed, except for a day after another cluster has taken its place.
+// round. Groups that the primary lacks are removed, except for a day after another cluster has taken its place,
+// or a recovery of its Raft group has emptied them.
 //
 // # Taking over
 //

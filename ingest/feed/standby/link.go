@@ -46,6 +46,7 @@ func (o *Options) header() http.Header {
 type response struct {
 	*wire.Reader
 	io.Closer
+	header    http.Header
 	requested time.Time
 }
 
@@ -127,7 +128,7 @@ func (p *Peer) post(ctx context.Context, req remote.Request, count func(int) err
 	}
 	r.RegexLimits = p.opts.RegexLimits
 	p.servesPages.Store(resp.Header.Get(source.PagesHeader) != "")
-	return &response{r, body, requested}, nil
+	return &response{r, body, resp.Header, requested}, nil
 }
 
 // watched is a body that must go on arriving while it is read.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/throttle"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/ingest/feed/standby/source"
 	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
 )
 
@@ -28,6 +30,8 @@ type Peer struct {
 	throttled atomic.Int64
 	// servesPages is what the last response has said.
 	servesPages atomic.Bool
+	// recovered has come with the last catalog.
+	recovered atomic.Int64
 }
 
 // NewPeer returns a Peer for the URLs of the settings. With takeover, a former primary responds too.
@@ -152,5 +156,11 @@ func (p *Peer) catalogChanges(ctx context.Context, own *catalog.Catalog) (*wire.
 	if err != nil {
 		return nil, nil, fmt.Errorf("read the catalog of the primary: %w", err)
 	}
+
+	recovered, _ := strconv.ParseInt(resp.header.Get(source.RecoveredHeader), 10, 64) // It is 0 without the header.
+	p.recovered.Store(recovered)
 	return header, changed, nil
 }
+
+// Recovered identifies the last recovery that had emptied groups of the other site when its catalog was read; 0 is none.
+func (p *Peer) Recovered() int64 { return p.recovered.Load() }

@@ -152,7 +152,10 @@ func (s *Site) promoteActive(ctx context.Context, v view, o PromoteOptions) erro
 
 		now := s.opts.Clock.Now().UnixMilli()
 		fork := standby.Fork{At: now, Until: now, By: s.opts.ClusterID(), From: m.Primary, Stamp: s.stamp(ctx), RuleGroups: m.Site.Fork.RuleGroups}
-		if m.Site.Resigned == 0 { // Otherwise some of its groups have not been the other site's.
+		switch {
+		case s.keepsGroups(*m): // The groups that the other site has lost must not count as removed there.
+			fork.RuleGroups = nil
+		case m.Site.Resigned == 0: // Otherwise some of its groups have not been the other site's.
 			fork.RuleGroups = hashRuleGroups(s.opts.Groups().RuleGroups)
 		}
 

@@ -86,6 +86,11 @@ func (s *Site) Mirror(ctx context.Context, c *catalog.Catalog, prune bool) error
 	return s.opts.Mirror(ctx, additions(c, s.opts.Groups(), state.Fork.RuleGroups), false)
 }
 
+// keepsGroups reports whether this site keeps the groups that its primary has lost.
+func (s *Site) keepsGroups(m standby.Cursor) bool {
+	return !m.IsPrimary() && s.opts.Clock.Now().Before(m.KeepsGroupsUntil())
+}
+
 // additions returns the entries of the primary's catalog that this site lacks, and has not removed since the fork.
 func additions(theirs, own *catalog.Catalog, base map[uint64]uint64) *catalog.Catalog {
 	rules := hashRuleGroups(own.RuleGroups)

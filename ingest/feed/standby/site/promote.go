@@ -150,7 +150,7 @@ func (s *Site) promote(ctx context.Context, m *standby.Cursor, v view, p promoti
 	// A site with unmerged writes keeps its earlier fork.
 	if m.Site.Resigned == 0 {
 		m.Site.Fork = standby.Fork{At: now, Until: until, By: s.opts.ClusterID(), From: m.Primary, Stamp: s.stamp(ctx)}
-		if m.Replaced == 0 { // Otherwise it also has the data of an earlier primary.
+		if m.Replaced == 0 { // Otherwise it also has data that the primary has lost.
 			m.Site.Fork.FromStamp, m.Site.Fork.RuleGroups = m.Stamp, hashRuleGroups(s.opts.Groups().RuleGroups)
 		}
 	}

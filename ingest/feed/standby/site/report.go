@@ -31,6 +31,9 @@ func (s *Site) Report() *sitestatus.Report {
 	if err := s.lastError(m, v); err != nil {
 		r.Error = err.Error()
 	}
+	if s.keepsGroups(m) {
+		r.KeepsGroupsUntil = m.KeepsGroupsUntil().UTC()
+	}
 
 	if s.active() {
 		s.reportActive(r, m, v)
@@ -53,9 +56,6 @@ func (s *Site) Report() *sitestatus.Report {
 		r.Until = time.UnixMilli(m.Until()).UTC()
 	}
 	r.PrimaryDown = s.health.current()
-	if until := m.KeepsGroupsUntil(); until.After(s.opts.Clock.Now()) {
-		r.KeepsGroupsUntil = until.UTC()
-	}
 	r.NoPrimary = r.Phase == "" && v.lacksPrimary(m)
 	return r
 }

@@ -26,26 +26,30 @@ var errStalled = errors.New("the other site has stopped evaluating rules")
 
 // partnerCatalog is the last catalog of the other active site. It has no pushed groups.
 type partnerCatalog struct {
-	id string
+	id        string
+	recovered int64 // see standby.Peer.Recovered
 	*catalog.Catalog
 }
 
 // readCatalog returns the current catalog of the other active site. Only what has changed crosses the link.
-func (s *Site) readCatalog(ctx context.Context, other *Status) (*catalog.Catalog, error) {
+func (s *Site) readCatalog(ctx context.Context, other *Status) (*partnerCatalog, error) {
 	known := &catalog.Catalog{}
 	if last := s.lastCatalog.Load(); last != nil && last.id == other.ID {
 		known = last.Catalog
 	}
 
-	id, current, err := s.connect(other).UpdateCatalog(ctx, known)
+	peer := s.connect(other)
+	id, current, err := peer.UpdateCatalog(ctx, known)
 	if err != nil {
 		return nil, err
 	}
 	if id != other.ID {
 		return nil, errors.New("another cluster has taken the place of the other site")
 	}
-	s.lastCatalog.Store(&partnerCatalog{id, current})
-	return current, nil
+
+	theirs := &partnerCatalog{id: id, recovered: peer.Recovered(), Catalog: current}
+	s.lastCatalog.Store(theirs)
+	return theirs, nil
 }
 
 // Alerting implements alertmanager.Pair.
@@ -96,24 +100,25 @@ func (s *Site) share(ctx context.Context, other *Status) error {
 	if err != nil {
 		return fmt.Errorf("read the silences and rule groups of the other site: %w", err)
 	}
-	if err := s.recordPartner(ctx, other); err != nil {
+	if err := s.recordPartner(ctx, other, theirs.recovered); err != nil {
 		return err
 	}
 
 	return errors.Join(
 		s.opts.Active.ShareSilences(ctx, theirs.Alerting),
-		s.shareRuleGroups(ctx, other, theirs),
+		s.shareRuleGroups(ctx, other, theirs.Catalog),
 		s.repeatDeletions(ctx, other),
 	)
 }
 
 // recordPartner commits that the other site has been read.
-func (s *Site) recordPartner(ctx context.Context, other *Status) error {
+func (s *Site) recordPartner(ctx context.Context, other *Status, recovered int64) error {
 	return s.change(ctx, func(m *standby.Cursor) error {
 		now := s.opts.Clock.Now()
 		if now.Sub(time.UnixMilli(m.Site.Pair.Seen)).Abs() >= seenInterval {
 			m.Site.Pair.Seen = now.UnixMilli()
 		}
+		*m = m.WithRecovery(recovered, now)
 		if m.Primary == other.ID {
 			return nil
 		}
@@ -143,7 +148,7 @@ func (s *Site) shareRuleGroups(ctx context.Context, other *Status, theirs *catal
 		}
 
 	case m.Site.Resigned == 0:
-		return mirror(ctx, theirs.RuleGroups, true)
+		return mirror(ctx, theirs.RuleGroups, !s.keepsGroups(m))
 
 	case s.opts.Clock.Since(time.UnixMilli(m.Site.Resigned)) >= mergeGrace:
 		return mirror(ctx, additions(theirs, s.opts.Groups(), m.Site.Fork.RuleGroups).RuleGroups, false)

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/remote"
@@ -28,6 +29,9 @@ const TakeoverHeader = "Barograph-Takeover"
 
 // PagesHeader marks the responses of a site whose nodes all answer requests for pages (wire.Request.Paged).
 const PagesHeader = "Barograph-Pages"
+
+// RecoveredHeader comes with the catalog of a site whose groups a recovery has emptied. It has feed.Deletions.Recovered.
+const RecoveredHeader = "Barograph-Recovered"
 
 // Options of a Source. All functions are needed.
 type Options struct {
@@ -142,6 +146,9 @@ func (s *Source) groups(ctx context.Context, w http.ResponseWriter, to Standby, 
 	}
 	if to.Active {
 		c.PushedGroups, c.PushTarget = nil, nil
+	}
+	if at := s.opts.Reporter.Deletions.Recovered(); at != 0 {
+		w.Header().Set(RecoveredHeader, strconv.FormatInt(at, 10))
 	}
 
 	out := s.begin(w)
