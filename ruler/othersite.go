@@ -22,6 +22,7 @@ import (
 //	any other alert                         can begin, but none ends, and those from before the outage stay as they are
 //
 // The results of recording rules are missing too then, so every rule that reads them is skipped.
+// A rule that also reads a time which the other site lacks is not left to it.
 // As soon as the other site stops responding, all rules run on the samples that are there.
 
 // lookback is how far an instant selector is assumed to look back.
@@ -29,10 +30,12 @@ const lookback = 5 * time.Minute
 
 // OtherSite is what an active site knows about the other one. Times are in Unix milliseconds.
 type OtherSite struct {
-	// Notifies is set if it evaluates rules and sends alerts, and Covers if it also has all samples. UpSince is the end of its last
-	// outage.
+	// Notifies is set if it evaluates rules and sends alerts, and Covers if it also stands in for what this site lacks. UpSince is the
+	// end of its last outage.
 	Notifies, Covers bool
 	UpSince          int64
+	// LacksUntil is the time up to which it has samples to copy itself, or 0.
+	LacksUntil int64
 
 	// History is the time before this site's existence that has yet to be copied, or nil.
 	History *series.Span
@@ -50,8 +53,8 @@ func (r *Ruler) otherSite() OtherSite {
 	return r.opts.OtherSite()
 }
 
-// leavesHole reports whether an outage is too long for the lookback of queries to bridge it.
-func leavesHole(o ledger.Outage) bool { return o.End-o.Begin > continued.Milliseconds() }
+// breaksSeries reports whether an outage is too long for the lookback of queries to bridge it.
+func breaksSeries(o ledger.Outage) bool { return o.End-o.Begin > continued.Milliseconds() }
 
 // holeOf returns the time for which an outage leaves series without samples. It takes up to a minute until all targets have been
 // scraped again.
@@ -62,7 +65,7 @@ func holeOf(o ledger.Outage) series.Span {
 // unfilled returns the holes that are still waited for.
 func (s OtherSite) unfilled(outages []ledger.Outage) (holes []series.Span) {
 	for _, o := range outages {
-		if leavesHole(o) && o.End > s.Filled {
+		if o.End > s.Filled {
 			holes = append(holes, holeOf(o))
 		}
 	}
@@ -97,13 +100,13 @@ func lastEnd(outages []ledger.Outage) int64 {
 // leaveToOtherSite changes the coverage of an evaluation at an active site.
 func (u *runner) leaveToOtherSite(c *coverage, outages []ledger.Outage) {
 	for _, o := range outages {
-		if hole := holeOf(o); leavesHole(o) && hole.Mint <= c.looks && c.looks <= hole.Maxt {
+		if hole := holeOf(o); breaksSeries(o) && hole.Mint <= c.looks && c.looks <= hole.Maxt {
 			c.noRecords, c.noAlerts = true, true
 		}
 	}
 
 	other := u.opts.OtherSite()
-	c.missing = other.missing(outages)
+	c.missing, c.otherLacksUntil = other.missing(outages), other.LacksUntil
 	if len(c.missing) > 0 {
 		u.lacked = time.Now()
 		if u.group.Mode.IsGlobal() { // This region counts as missing.
@@ -139,19 +142,30 @@ func (u *runner) recordedMetrics() map[string]bool {
 func (c *coverage) leaves(r *rules.Rule) bool {
 	// Once nothing is missing, a recording rule that is skipped would not be made up for.
 	maySkip := r.Kind == rules.Alerting || len(c.missing) > 0
-	readsUnrecorded := maySkip && len(c.unrecorded) > 0 && r.Reads(c.unrecorded)
+	readsUnrecorded := maySkip && len(c.unrecorded) > 0 && r.Reads(c.unrecorded) && c.otherHasTimeOf(r)
 	return readsUnrecorded || !firesEarly(*r) && c.readsMissing(r)
 }
 
-// readsMissing reports whether a rule reads a time that has yet to be copied from the other site.
+// readsMissing reports whether a rule reads a time that this site lacks, and for which the other one stands in.
 func (c *coverage) readsMissing(r *rules.Rule) bool {
 	if len(c.missing) == 0 {
 		return false
 	}
+	read := c.timeOf(r)
+	readsNothing := read.Maxt == 0
+	return !readsNothing && slices.ContainsFunc(c.missing, read.Overlaps) && c.otherHasTimeOf(r)
+}
+
+// otherHasTimeOf reports whether the other site has all the time that a rule reads.
+func (c *coverage) otherHasTimeOf(r *rules.Rule) bool {
+	return c.otherLacksUntil == 0 || c.otherLacksUntil < c.timeOf(r).Mint
+}
+
+// timeOf returns the time range that a rule reads. It is zero for a rule without selectors.
+func (c *coverage) timeOf(r *rules.Rule) series.Span {
 	at := time.UnixMilli(c.looks)
 	mint, maxt := promql.FindMinMaxTime(&parser.EvalStmt{Expr: r.Expr, Start: at, End: at, LookbackDelta: lookback})
-	readsNothing := maxt == 0
-	return !readsNothing && slices.ContainsFunc(c.missing, series.Span{Mint: mint, Maxt: maxt}.Overlaps)
+	return series.Span{Mint: mint, Maxt: maxt}
 }
 
 // withoutEarlier returns what a rule has found, without the alerts that were active before a time. Across a hole, lookback finds

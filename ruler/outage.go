@@ -288,7 +288,9 @@ type coverage struct {
 	// looks is the time of the queries. missing has the times for which the other active site stands in.
 	looks   int64
 	missing []series.Span
-	// unrecorded has the metrics whose recording rules may have been skipped for that reason.
+	// otherLacksUntil is OtherSite.LacksUntil.
+	otherLacksUntil int64
+	// unrecorded has the metrics whose recording rules may have been skipped because of the missing times.
 	unrecorded map[string]bool
 }
 

@@ -1,19 +1,15 @@
 package site
 
 import (
-	"time"
-
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/storage/series"
 )
-
-// bridged is the length of an outage up to which rules do not wait for its hole. Package ruler has the same.
-const bridged = 70 * time.Second
 
 // Coverage is what the rules of an active site need to know about both sites. It has the fields of ruler.OtherSite.
 type Coverage struct {
 	Notifies, Covers bool
 	UpSince          int64
+	LacksUntil       int64
 	History          *series.Span
 	Filled           int64
 	Incomplete       series.Span
@@ -33,7 +29,9 @@ func (s *Site) Coverage() Coverage {
 	case other != nil:
 		givenUp := len(pair.Holes) > 0 && pair.Filled >= pair.Queued
 		c.Notifies, c.UpSince = !other.Leaderless && !other.RulesStalled && !other.Silent, other.UpSince
-		c.Covers = c.Notifies && !other.Unfilled && !givenUp
+		outages, _ := s.opts.Active.Outages()
+		c.Covers = c.Notifies && !givenUp && hasLastHole(other, pair, outages)
+		c.LacksUntil = other.UnfilledUntil
 	case v.pending: // This node has just started, and will know in a moment.
 		c.Notifies, c.Covers = true, true
 	}
@@ -91,9 +89,42 @@ func missingHistory(m standby.Cursor) *series.Span {
 // describeCoverage adds what the other site's Coverage needs to the status of this one.
 func (s *Site) describeCoverage(status *Status, m standby.Cursor) {
 	outages, current := s.opts.Active.Outages()
-	status.Unfilled = !current || missingHistory(m) != nil
-	for _, o := range outages {
-		status.Unfilled = status.Unfilled || o.Maxt > m.Site.Pair.Filled && o.Maxt-o.Mint > bridged.Milliseconds()
-		status.UpSince = o.Maxt
+	if len(outages) > 0 {
+		status.UpSince = outages[len(outages)-1].Maxt
 	}
+	if !current {
+		status.Unfilled = true
+		return
+	}
+	status.UnfilledUntil = unfilledUntil(m, outages)
+	status.Unfilled = status.UnfilledUntil != 0
+}
+
+// unfilledUntil returns the end of the newest time range that a site lacks, or 0 if it lacks none.
+func unfilledUntil(m standby.Cursor, outages []Outage) (until int64) {
+	if history := missingHistory(m); history != nil {
+		until = history.Maxt
+	}
+	for _, hole := range m.Site.Pair.Holes {
+		until = max(until, hole.Left.Maxt)
+	}
+	for _, o := range outages {
+		if o.Maxt > m.Site.Pair.Filled {
+			until = max(until, o.withMargins().Maxt)
+		}
+	}
+	return until
+}
+
+// hasLastHole reports whether the other site has the samples of this site's newest hole, and all later ones. If both sites lack
+// samples, that holds for at most one of them, so they never leave a rule to each other.
+func hasLastHole(other *Status, pair standby.Pair, outages []Outage) bool {
+	if !other.Unfilled {
+		return true
+	}
+	if other.UnfilledUntil == 0 || len(outages) == 0 {
+		return false
+	}
+	last := outages[len(outages)-1]
+	return last.Maxt > pair.Filled && other.UnfilledUntil < last.Mint
 }

@@ -43,7 +43,7 @@
 //	           at a new site: the history, of which downsampled months come in pages (month.go)
 //
 // Nothing else crosses the link, and no write or query waits for it. Rules that read a hole are left to the other site only while
-// that responds (coverage.go).
+// that has their time, evaluates rules and notifies (coverage.go).
 //
 // A primary that has resigned keeps its rule groups until
 // its successor has taken over their changes, as above, but no samples are merged.

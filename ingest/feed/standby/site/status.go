@@ -84,6 +84,8 @@ type Status struct {
 	// Unfilled is set if an active site lacks samples that its rules need. UpSince is the end of its last outage, in ms.
 	Unfilled bool  `json:"unfilled,omitempty"`
 	UpSince  int64 `json:"upSince,omitempty"`
+	// UnfilledUntil is the time after which such a site has all samples. It is 0 if it does not know, or runs release 0.5.0.
+	UnfilledUntil int64 `json:"unfilledUntil,omitempty"`
 
 	Details
 	Configuration map[string]string `json:"configuration,omitempty"`
