@@ -17,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/scope"
 	storedseries "github.com/barograph-db/barograph/storage/series"
 )
@@ -39,7 +40,7 @@ type evaluation struct {
 	expand   *alert.Expander
 	at       int64
 	since    int64 // time after which the group's timestamps begin
-	coverage coverage
+	coverage ruleCoverage
 	user     *scope.User // the group's owner; nil if it has none
 	before   memory
 	// continues is the time up to which another cluster has evaluated the group before; 0 if none has.
@@ -84,7 +85,8 @@ type result struct {
 	series  seriesSet
 	alerts  []*alert.Alert // of an alerting rule
 	found   []alert.Found  // by its expression; only an active site keeps them
-	whole   bool           // the rule has a result, even if parts of it failed
+	lacked  ledger.Lack
+	whole   bool // the rule has a result, even if parts of it failed
 }
 
 // retryBackoff is the delay before a failed query, write or proposal is retried.
@@ -178,7 +180,7 @@ func (e *evaluation) rule(ctx context.Context, r *rules.Rule) {
 	began := time.Now()
 	e.after.alerts[r.ID], e.after.series[r.ID] = e.before.alerts[r.ID], e.before.series[r.ID]
 	if !e.coverage.has(r) {
-		report := ledger.Report{ID: r.ID}
+		report := ledger.Report{ID: r.ID, Lacked: e.coverage.lackIfLeft(r)}
 		e.continueLater(&report)
 		e.out.Rules = append(e.out.Rules, report)
 		e.tell(r, alert.Unknown(e.at, e.prior(r)), nil)
@@ -191,13 +193,18 @@ func (e *evaluation) rule(ctx context.Context, r *rules.Rule) {
 		err = e.patiently(ctx, e.until, func(ctx context.Context) error {
 			res = result{rule: r, place: res.place}
 			e.held.ShrinkTo(held)
-			return e.find(ctx, &res)
+
+			// This collects the coverage of the expression, and of the queries in templates.
+			ctx = coverage.Begin(ctx, coverage.Rule)
+			err := e.find(ctx, &res)
+			res.lacked = ledger.LackOf(coverage.Of(ctx))
+			return err
 		})
 	}
 	if missesRegion(err) && !res.whole {
 		missing, e.missingRegion = ledger.MissingRegion, err
 	}
-	report := ledger.Report{ID: r.ID, Seconds: time.Since(began).Seconds(), ReadsDeltas: misreads.Load()}
+	report := ledger.Report{ID: r.ID, Seconds: time.Since(began).Seconds(), ReadsDeltas: misreads.Load(), Lacked: res.lacked}
 	if missing != "" {
 		report.Missing = missing
 		e.continueLater(&report)

@@ -72,13 +72,13 @@ func (w *world) add(mode rules.Mode, groups ...string) {
 }
 
 // rule returns the status of a rule, as the last node has it.
-func (w *world) rule(name string) ruler.RuleStatus {
-	for _, g := range w.nodes[len(w.nodes)-1].Status() {
+func (f *fleet) rule(name string) ruler.RuleStatus {
+	for _, g := range f.nodes[len(f.nodes)-1].Status() {
 		if i := slices.IndexFunc(g.Rules, func(r ruler.RuleStatus) bool { return r.Name == name }); i >= 0 {
 			return g.Rules[i]
 		}
 	}
-	require.FailNow(w.t, "no such rule", name)
+	require.FailNow(f.t, "no such rule", name)
 	return ruler.RuleStatus{}
 }
 

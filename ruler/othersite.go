@@ -11,6 +11,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -98,7 +99,7 @@ func lastEnd(outages []ledger.Outage) int64 {
 }
 
 // leaveToOtherSite changes the coverage of an evaluation at an active site.
-func (u *runner) leaveToOtherSite(c *coverage, outages []ledger.Outage) {
+func (u *runner) leaveToOtherSite(c *ruleCoverage, outages []ledger.Outage) {
 	for _, o := range outages {
 		if hole := holeOf(o); breaksSeries(o) && hole.Mint <= c.looks && c.looks <= hole.Maxt {
 			c.noRecords, c.noAlerts = true, true
@@ -139,15 +140,31 @@ func (u *runner) recordedMetrics() map[string]bool {
 }
 
 // leaves reports whether only the other site evaluates a rule.
-func (c *coverage) leaves(r *rules.Rule) bool {
+func (c *ruleCoverage) leaves(r *rules.Rule) bool {
 	// Once nothing is missing, a recording rule that is skipped would not be made up for.
 	maySkip := r.Kind == rules.Alerting || len(c.missing) > 0
 	readsUnrecorded := maySkip && len(c.unrecorded) > 0 && r.Reads(c.unrecorded) && c.otherHasTimeOf(r)
 	return readsUnrecorded || !firesEarly(*r) && c.readsMissing(r)
 }
 
+// lackIfLeft returns what a skipped rule lacks, if it is skipped because the other site evaluates it.
+func (c *ruleCoverage) lackIfLeft(r *rules.Rule) ledger.Lack {
+	skipsAll := c.noAlerts && c.noRecords
+	if !c.leaves(r) && (!skipsAll || len(c.missing) == 0) {
+		return ledger.Lack{}
+	}
+
+	var covered coverage.Coverage
+	for _, span := range c.missing {
+		covered.Missing = append(covered.Missing, coverage.Missing{Cause: coverage.Copying, Span: span})
+	}
+	lack := ledger.LackOf(covered)
+	lack.Left = true
+	return lack
+}
+
 // readsMissing reports whether a rule reads a time that this site lacks, and for which the other one stands in.
-func (c *coverage) readsMissing(r *rules.Rule) bool {
+func (c *ruleCoverage) readsMissing(r *rules.Rule) bool {
 	if len(c.missing) == 0 {
 		return false
 	}
@@ -157,12 +174,12 @@ func (c *coverage) readsMissing(r *rules.Rule) bool {
 }
 
 // otherHasTimeOf reports whether the other site has all the time that a rule reads.
-func (c *coverage) otherHasTimeOf(r *rules.Rule) bool {
+func (c *ruleCoverage) otherHasTimeOf(r *rules.Rule) bool {
 	return c.otherLacksUntil == 0 || c.otherLacksUntil < c.timeOf(r).Mint
 }
 
 // timeOf returns the time range that a rule reads. It is zero for a rule without selectors.
-func (c *coverage) timeOf(r *rules.Rule) series.Span {
+func (c *ruleCoverage) timeOf(r *rules.Rule) series.Span {
 	at := time.UnixMilli(c.looks)
 	mint, maxt := promql.FindMinMaxTime(&parser.EvalStmt{Expr: r.Expr, Start: at, End: at, LookbackDelta: lookback})
 	return series.Span{Mint: mint, Maxt: maxt}

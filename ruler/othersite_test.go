@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/ruler"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
 )
@@ -37,6 +38,11 @@ type activeSite struct {
 }
 
 func returnFromOutage(t *testing.T, covered bool) *activeSite {
+	t.Helper()
+	return returnAfter(t, 8*time.Minute, covered)
+}
+
+func returnAfter(t *testing.T, outage time.Duration, covered bool) *activeSite {
 	t.Helper()
 	s := &activeSite{fleet: newFleet(t, 1, activeRules)}
 	s.other.Store(&ruler.OtherSite{Notifies: covered, Covers: covered})
@@ -75,7 +81,7 @@ func returnFromOutage(t *testing.T, covered bool) *activeSite {
 	time.Sleep(3 * time.Minute)
 	s.kill(0)
 	s.death = time.Now()
-	time.Sleep(8 * time.Minute)
+	time.Sleep(outage)
 
 	s.hole.Store(true)
 	s.ended.Store(true)
@@ -192,4 +198,45 @@ func TestAlertThatIsHeldDuringAFillIsNotRepeated(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		require.Len(t, s.told("New"), sent, "the other site has sent its end")
 	})
+}
+
+func TestShortHoleIsLeftToTheOtherSite(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := returnAfter(t, 30*time.Second, true)
+		time.Sleep(3 * time.Minute)
+		require.Contains(t, s.rule("Sparse").Warning, "left to the other site")
+		require.True(t, s.rule("Sparse").Coverage.Has(coverage.Copying))
+
+		s.fill()
+		time.Sleep(time.Minute)
+		require.Empty(t, s.told("Sparse"))
+		require.Empty(t, s.rule("Sparse").Warning)
+
+		times := s.timestamps(seenSeries)
+		for i, at := range times {
+			require.Equal(t, times[0]+int64(i)*15_000, at)
+			if at > s.death.UnixMilli() {
+				require.Equal(t, []float64{10}, s.written[seenSeries][at])
+			}
+		}
+	})
+}
+
+func TestRuleIsLeftOnlyToASiteThatHasItsTime(t *testing.T) {
+	for name, tc := range map[string]struct {
+		otherLacksAgo time.Duration
+		evaluated     bool
+	}{
+		"before the range": {otherLacksAgo: time.Hour},
+		"within the range": {otherLacksAgo: 3 * time.Minute, evaluated: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				s := returnAfter(t, 30*time.Second, true)
+				s.other.Store(&ruler.OtherSite{Notifies: true, Covers: true, LacksUntil: s.back.Add(-tc.otherLacksAgo).UnixMilli()})
+				time.Sleep(3 * time.Minute)
+				require.Equal(t, tc.evaluated, len(s.told("Sparse")) > 0)
+			})
+		})
+	}
 }

@@ -274,8 +274,8 @@ func (u *runner) await(ctx context.Context, holds func(*ledger.View, time.Time) 
 	}
 }
 
-// coverage says which rules of a group are evaluated at a timestamp, and how. The zero value means all.
-type coverage struct {
+// ruleCoverage says which rules of a group are evaluated at a timestamp, and how. The zero value means all.
+type ruleCoverage struct {
 	noAlerts, noRecords bool
 	// hold keeps alerts that are not found.
 	hold bool
@@ -294,7 +294,7 @@ type coverage struct {
 	unrecorded map[string]bool
 }
 
-func (s *coverage) has(r *rules.Rule) bool {
+func (s *ruleCoverage) has(r *rules.Rule) bool {
 	if s.backlog && !firesEarly(*r) || s.leaves(r) {
 		return false
 	}
@@ -317,7 +317,7 @@ func (r *Ruler) outages() (past []ledger.Outage) {
 }
 
 // coverage returns the coverage of an evaluation. hold is used if the ledger does not record outages.
-func (u *runner) coverage(at int64, hold bool) coverage {
+func (u *runner) coverage(at int64, hold bool) ruleCoverage {
 	view, _ := u.opts.Ledger.View()
 	outages := u.outages()
 	s := coverageAt(outages, at-u.group.QueryOffset.Milliseconds(), u.opts.Grace, view.Alive.Quiet)
@@ -331,7 +331,7 @@ func (u *runner) coverage(at int64, hold bool) coverage {
 
 // coverageAt returns the coverage of an evaluation that queries at a time. If nothing arrives from outside, all series come from
 // our own scrapes, which find them again, or not, within a minute.
-func coverageAt(outages []ledger.Outage, looks int64, grace time.Duration, quiet bool) (s coverage) {
+func coverageAt(outages []ledger.Outage, looks int64, grace time.Duration, quiet bool) (s ruleCoverage) {
 	s.looks = looks
 	if quiet {
 		grace = min(grace, outage)

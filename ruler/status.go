@@ -1,6 +1,7 @@
 package ruler
 
 import (
+	"strings"
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -8,6 +9,7 @@ import (
 	"github.com/barograph-db/barograph/ruler/alert"
 	"github.com/barograph-db/barograph/ruler/ledger"
 	"github.com/barograph-db/barograph/ruler/rules"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -41,7 +43,9 @@ type RuleStatus struct {
 	Err       string // of the last evaluation, or of parsing the group on this node
 	// MissingRegion is set if a missing region is the cause of Err.
 	MissingRegion bool
-	// Warning describes a probable mistake in a rule that works.
+	// Coverage is that of the last evaluation, if it had no error.
+	Coverage coverage.Coverage
+	// Warning describes missing samples, or a probable mistake in a rule that works.
 	Warning string
 	Alerts  []*alert.Alert // pending and firing ones
 }
@@ -174,11 +178,7 @@ func (r *Ruler) groupStatus(g *ledger.Group, read *rules.Group, unread string, w
 		if report := reports[rule.ID]; report != nil && g.At != 0 && unread == "" {
 			out.Evaluated, out.Seconds, out.Err = true, report.Seconds, report.Err
 			out.MissingRegion = report.Missing != ""
-			if report.NoRegionLabel {
-				out.Warning = regionLabelWarning(r.settings.Load().RegionLabel)
-			} else if report.ReadsDeltas {
-				out.Warning = deltasWarning
-			}
+			out.Warning, out.Coverage = r.warningOf(report), report.Lacked.Coverage()
 		}
 		for _, a := range g.Alerts[rule.ID] {
 			if a.State != alert.Inactive && containsAlert(within, a.Labels) { // The scope may have changed since the evaluation.
@@ -187,4 +187,23 @@ func (r *Ruler) groupStatus(g *ledger.Group, read *rules.Group, unread string, w
 		}
 	}
 	return s
+}
+
+// warningOf returns RuleStatus.Warning.
+func (r *Ruler) warningOf(report *ledger.Report) string {
+	var sentences []string
+	switch {
+	case report.Lacked.Left:
+		sentences = append(sentences, "The last evaluation was left to the other site, because this site has yet to copy or record samples that the rule reads.")
+	case report.Lacked.Causes != 0:
+		sentences = append(sentences, "The last evaluation may lack samples ("+report.Lacked.Coverage().String()+").")
+	}
+
+	switch {
+	case report.NoRegionLabel:
+		sentences = append(sentences, regionLabelWarning(r.settings.Load().RegionLabel))
+	case report.ReadsDeltas:
+		sentences = append(sentences, deltasWarning)
+	}
+	return strings.Join(sentences, " ")
 }

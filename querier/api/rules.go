@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
@@ -50,7 +51,9 @@ type Rule struct {
 	// Health is "ok", "err" or "unknown".
 	Health    string `json:"health"`
 	LastError string `json:"lastError,omitempty"`
-	// Warning describes a probable mistake in a rule that has no error.
+	// Coverage says what the last evaluation lacked.
+	Coverage coverage.Coverage `json:"coverage,omitzero"`
+	// Warning describes missing samples, or a probable mistake in a rule that has no error.
 	Warning string `json:"warning,omitempty"`
 	// EvaluationTime in seconds.
 	EvaluationTime float64   `json:"evaluationTime"`

@@ -133,6 +133,8 @@ type Report struct {
 	NoRegionLabel bool `json:"warn,omitempty"`
 	// ReadsDeltas is set for a rule that takes deltas for other samples. Older nodes ignore it.
 	ReadsDeltas bool `json:"deltas,omitempty"`
+	// Lacked is kept only for a rule without Err, whose room it takes. Older nodes ignore it.
+	Lacked Lack `json:"lacked,omitzero"`
 
 	// Missing is set if a global rule has no result because of a missing region. Only global rules have this field and the next.
 	Missing Missing `json:"missing,omitempty"`
@@ -302,6 +304,9 @@ func (e *Evaluated) Clip() { e.clip(max(shortText, min(maxText, maxTexts/max(1, 
 func (e *Evaluated) clip(most int) {
 	for i := range e.Rules {
 		e.Rules[i].Err = clip(e.Rules[i].Err, most)
+		if e.Rules[i].Err != "" {
+			e.Rules[i].Lacked = Lack{}
+		}
 	}
 }
 

@@ -99,6 +99,9 @@ func (e *Evaluated) Size() int {
 	n := groupBytes + ownerSize(e.Owner) + quoted(e.Namespace) + quoted(e.Name)
 	for i := range e.Rules {
 		n += reportBytes + quoted(e.Rules[i].Err)
+		if e.Rules[i].Lacked != (Lack{}) {
+			n += shortText
+		}
 		if e.Rules[i].Missing != "" {
 			n += globalBytes
 		}

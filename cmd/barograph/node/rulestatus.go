@@ -46,7 +46,7 @@ func (n *Node) ruleGroups(ctx context.Context, owner string) ([]api.RuleGroup, e
 }
 
 func shownRule(r *ruler.RuleStatus, g *ruler.GroupStatus) api.Rule {
-	shown := api.Rule{Name: r.Name, Query: r.Query, Labels: r.Labels, Health: "unknown", LastError: r.Err, Warning: r.Warning}
+	shown := api.Rule{Name: r.Name, Query: r.Query, Labels: r.Labels, Health: "unknown", LastError: r.Err, Warning: r.Warning, Coverage: r.Coverage}
 	if r.Evaluated {
 		shown.Health, shown.EvaluationTime, shown.LastEvaluation = "ok", r.Seconds, g.Began.UTC()
 	}

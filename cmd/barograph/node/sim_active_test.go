@@ -51,7 +51,7 @@ type activeSites struct {
 	endedAt time.Time
 	// holes are the periods in which neither site ran.
 	holes []period
-	// restarts are the periods after which rules do not wait for a fill: short outages, and returns without a link.
+	// restarts are the periods after which rules do not wait for a fill: returns without a link.
 	restarts []period
 }
 

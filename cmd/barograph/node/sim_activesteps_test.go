@@ -131,28 +131,17 @@ func (m *activeSites) returnWithoutLink(s *simSite) {
 func (m *activeSites) crashWhileFilling(s *simSite) {
 	m.loseSite(s)
 	time.Sleep(m.between(time.Second, 90*time.Second))
-	crashed := time.Now()
 	m.powerCut(s)
-	m.noteRestart(crashed)
 	m.repeats++
-}
-
-// noteRestart records an outage that has just ended, if it was short.
-func (m *activeSites) noteRestart(began time.Time) {
-	if time.Since(began) <= 70*time.Second {
-		m.restarts = append(m.restarts, period{began, time.Now().Add(scrapeInterval)})
-	}
 }
 
 // restartSite is too short an outage for anybody to be paged.
 func (m *activeSites) restartSite(s *simSite) {
 	status := m.flipFlag()
 	time.Sleep(m.between(0, detectionDelay))
-	stopped := time.Now()
 	m.stopSite(s)
 	time.Sleep(m.between(time.Second, 50*time.Second))
 	m.startSite(s)
-	m.noteRestart(stopped)
 	m.expectPages("Odd", atMostTwice, status)
 	m.repeats++
 }
