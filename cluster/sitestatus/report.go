@@ -17,6 +17,8 @@ type Report struct {
 	PrimaryDown *PrimaryFailure `json:"primaryDown,omitempty"`
 	// KeepsGroupsUntil is set while the standby keeps the groups and silences that its primary has lost, with its disks or in a recovery.
 	KeepsGroupsUntil time.Time `json:"keepsGroupsUntil,omitzero"`
+	// LostUntil is set if the primary may have lost samples up to that time before this site could copy them.
+	LostUntil time.Time `json:"lostUntil,omitzero"`
 	// NoPrimary is set if all sites respond, and none is the primary.
 	NoPrimary bool `json:"noPrimary,omitempty"`
 

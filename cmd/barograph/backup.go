@@ -14,6 +14,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -123,6 +124,8 @@ func printHistory(w io.Writer, c *restore.Cluster, history []restore.Summary) er
 		case h.Err != nil:
 			fmt.Fprintf(tw, "%s\tunreadable\t-\t-\t-\t-\n", backupTime(h.Time))
 			continue
+		case h.Complete && !h.Coverage.Complete():
+			state = "partial"
 		case h.Complete:
 			state = "complete"
 		case h.Samples == 0: // A new node writes one while it is still starting.
@@ -156,6 +159,8 @@ type backupJSON struct {
 	Bytes   int64      `json:"bytes"`
 	Missing []spanJSON `json:"missing,omitempty"`
 	Error   string     `json:"error,omitempty"`
+
+	Coverage coverage.Coverage `json:"coverage,omitzero"`
 }
 
 type deletionJSON struct {
@@ -192,8 +197,9 @@ func newClusterJSON(c *restore.Cluster, history []restore.Summary, deletions []r
 	j := clusterJSON{ID: c.ID, Name: c.Name, Region: c.Region, Branch: c.Branch, Backups: []backupJSON{}, Deletions: []deletionJSON{}}
 	for _, h := range history {
 		b := backupJSON{
-			Time: backupTime(h.Time), Manifest: c.ID + "/" + h.Key, Complete: h.Complete && h.Err == nil, CompleteAt: optional(h.CompleteAt),
-			Samples: h.Samples, Bytes: h.Bytes,
+			Time: backupTime(h.Time), Manifest: c.ID + "/" + h.Key, CompleteAt: optional(h.CompleteAt),
+			Samples: h.Samples, Bytes: h.Bytes, Coverage: h.Coverage,
+			Complete: h.Complete && h.Err == nil && h.Coverage.Complete(),
 		}
 		if h.Samples > 0 {
 			b.spanJSON = newSpanJSON(h.Span)
@@ -261,6 +267,7 @@ func (c *backupCheck) check(ctx context.Context, s streams, cluster *restore.Clu
 	}
 	fmt.Fprintf(s.out, "Checking the backup of %s from %s.\n", clusterText(cluster), backupTime(b.Manifest.Time))
 	everComplete := printIncomplete(s.err, b.Manifest)
+	printRecordedLosses(s.err, b.Manifest.Coverage)
 	check, err := b.NewCheck(ctx, c.all)
 	if err != nil {
 		return err
@@ -290,6 +297,11 @@ func (c *backupCheck) check(ctx context.Context, s streams, cluster *restore.Clu
 		return fmt.Errorf("found %s; the backup from %s needs %d of them", counted(len(found), "bad object"), backupTime(b.Manifest.Time), needed)
 	case !everComplete:
 		return errors.New("all objects are intact, but no backup was ever complete")
+	case b.Manifest.Coverage.Has(coverage.Lost):
+		return fmt.Errorf("all objects are intact, but %w", errUnacknowledgedLoss)
+	case !b.Manifest.Coverage.Complete():
+		_, err = fmt.Fprintln(s.out, "All objects are intact.")
+		return err
 	}
 	_, err = fmt.Fprintln(s.out, "No problems were found.")
 	return err

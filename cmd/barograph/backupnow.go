@@ -11,6 +11,7 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 // backupResponse is the response to POST /api/v1/admin/backup.
@@ -22,6 +23,8 @@ type backupResponse struct {
 	UploadedBytes  int64     `json:"uploadedBytes"`
 	BacklogSeconds float64   `json:"backlogSeconds"`
 	Warnings       []string  `json:"warnings,omitempty"`
+
+	Coverage coverage.Coverage `json:"coverage,omitzero"`
 }
 
 func backupNowCommand(group *kingpin.CmdClause) command {
@@ -55,22 +58,40 @@ func (c *clusterClient) backUp(ctx context.Context, s streams, form url.Values) 
 			return err
 		}
 		uploaded += r.UploadedBytes
-		switch r.UploadedBytes = uploaded; {
-		case r.Complete && c.format == "json":
-			return printJSON(s.out, r)
-		case r.Complete:
-			for _, warning := range r.Warnings {
-				fmt.Fprintf(s.err, "warning: %s\n", escape(warning))
-			}
-			_, err := fmt.Fprintf(s.out, "The backup of cluster %s from %s is complete. It uploaded %s.\n",
-				escape(r.Cluster), backupTime(r.Time.UnixMilli()), size10(uploaded))
-			return err
+		if r.Complete {
+			r.UploadedBytes = uploaded
+			return c.reportBackup(s, r)
 		}
 		fmt.Fprintf(s.err, "Uploaded %s so far; %s of samples are left.\n", size10(uploaded), backlogText(r.BacklogSeconds))
 		if !backoff.Sleep(ctx, c.every) {
 			return ctx.Err()
 		}
 	}
+}
+
+// reportBackup prints the outcome of a round that has left nothing to copy.
+func (c *clusterClient) reportBackup(s streams, r backupResponse) error {
+	var lossErr error
+	if r.Coverage.Has(coverage.Lost) {
+		lossErr = errUnacknowledgedLoss
+	}
+	r.Complete = r.Coverage.Complete()
+	if c.format == "json" {
+		return errors.Join(printJSON(s.out, r), lossErr)
+	}
+
+	for _, warning := range r.Warnings {
+		fmt.Fprintf(s.err, "warning: %s\n", escape(warning))
+	}
+	printRecordedLosses(s.err, r.Coverage)
+
+	state := "is complete"
+	if !r.Complete {
+		state = "has all that the cluster still has"
+	}
+	_, err := fmt.Fprintf(s.out, "The backup of cluster %s from %s %s. It uploaded %s.\n",
+		escape(r.Cluster), backupTime(r.Time.UnixMilli()), state, size10(r.UploadedBytes))
+	return errors.Join(err, lossErr)
 }
 
 // backlogText prints the length of a backlog.

@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/bulk"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed/backup/restore"
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 // restorer is the command restore.
@@ -163,6 +164,11 @@ func (c *restorer) run(ctx context.Context, s streams) error {
 		!target.Rules.Shorten(backup.Manifest.RetentionRules, time.Duration(backup.Manifest.Retention)*time.Millisecond)
 	if !printIncomplete(s.err, backup.Manifest) {
 		missing = append(missing, errors.New("the cluster never completed a backup"))
+	}
+	lost := backup.Manifest.Coverage.Filter(func(m coverage.Missing) bool { return m.Overlaps(selection.Span) })
+	if !lost.Complete() {
+		printRecordedLosses(s.err, lost)
+		missing = append(missing, errors.New("the cluster had lost or deleted samples when it wrote the backup"))
 	}
 	if printLosses(s.err, backup.Losses); len(backup.Losses) > 0 {
 		missing = append(missing, errors.New("a manifest, the catalog or one of its deletions cannot be read"))

@@ -43,5 +43,8 @@
 // can't be read, and returns the others. Readers mostly want the last minute, in which finding the series takes longer than
 // reading them. A Poller avoids that for the series that this node has in memory.
 //
+// Backups and standbys wait for samples that a node which is down may still have. They go on without those that are gone for
+// good, and record Store.Losses.
+//
 // State and Deletions are safe for concurrent use. Partitions, Backlog and Cursor are values, whose methods return new ones.
 package feed

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/storage/chunk"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -14,6 +15,8 @@ import (
 type Store struct {
 	// Read returns the samples of some shards, and those shards that can't be read.
 	Read func(ctx context.Context, shards *series.ShardSet, mint, maxt int64) (chunk.SeriesSet, *series.ShardSet, error)
+	// Coverage returns what a read of all samples within the retention would lack at the moment. nil means nothing.
+	Coverage func() coverage.Coverage
 	// Active returns the approximate number of active series.
 	Active func() int
 	// Paged reports whether the upgrade to 0.6.0 is finalized. Read then fetches a set page by page, however large it is. nil

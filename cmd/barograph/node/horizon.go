@@ -1,11 +1,8 @@
 package node
 
 import (
-	"context"
 	"math"
-	"net/http"
 
-	"github.com/barograph-db/barograph/cluster"
 	"github.com/barograph-db/barograph/cluster/horizon"
 )
 
@@ -31,9 +28,7 @@ func (n *Node) mayDrop(before int64) (allowed int64) {
 	return math.MinInt64
 }
 
-func (r *member) acknowledgeLossRoute() route {
-	return route{"POST /api/v1/cluster/acknowledge-loss", cluster.Change(r.node.cfg.Web.EnableAdminAPI, func(context.Context, *http.Request) error {
-		defer r.updateView(r.cluster.Placement())
-		return r.horizon.Acknowledge()
-	})}
+func (r *member) acknowledgeLoss() error {
+	defer r.updateView(r.cluster.Placement())
+	return r.horizon.Acknowledge()
 }

@@ -2709,7 +2709,7 @@ components:
         labels: {$ref: '#/components/schemas/Labels'}
         health: {enum: [ok, err, unknown]}
         lastError: {type: string}
-        warning: {type: string, description: A probable mistake in the rule.}
+        warning: {type: string, description: 'Missing samples, or a probable mistake in the rule.'}
         evaluationTime: {type: number, description: Seconds.}
         lastEvaluation: {type: string, format: date-time}
         state: {enum: [inactive, pending, firing, unknown], description: 'This field and the following ones are only for alerting rules.'}
@@ -3083,6 +3083,8 @@ components:
             phase: {enum: [catching-up, taking-over, handing-over, restarting], description: The step of a switch that is under way.}
             abandoned: {type: string, description: Why the last switch was not completed.}
             unmerged: {type: boolean, description: A former primary has writes that its successor has not fetched.}
+            keepsGroupsUntil: {type: string, format: date-time, description: It keeps the groups that its primary has lost until this time.}
+            lostUntil: {type: string, format: date-time, description: Its present or former primary may have lost samples up to this time.}
             noPrimary: {type: boolean, description: All sites respond and none is the primary.}
             error: {type: string, description: What keeps this node from reading the other site.}
             advice: {type: array, items: {type: string}, description: What is outstanding or left to do after a promotion.}

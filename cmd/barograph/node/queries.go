@@ -13,6 +13,7 @@ import (
 	"github.com/barograph-db/barograph/querier"
 	"github.com/barograph-db/barograph/querier/api"
 	"github.com/barograph-db/barograph/storage"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/index"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -27,7 +28,7 @@ func (s *stack) openQueryPath(c *scope) (err error) {
 	counter := s.openUsage()
 	opts.OnQuery, opts.OnRead, opts.ExpiryStamp = s.logQuery, counter.Record, s.expiryStamp
 	opts.Clock, opts.Logger, opts.Registerer = s.clock, s.logger, s.registry
-	opts.Missing = s.missing
+	opts.Missing = func() []coverage.Missing { return append(s.inheritedLosses(), s.missing()...) }
 	if s.isActive {
 		opts.Unfilled = func() []series.Span { return s.site.Load().Unfilled() }
 	}

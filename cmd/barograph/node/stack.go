@@ -246,6 +246,9 @@ func (s *stack) clusterID() string { return s.clusterUUID().String() }
 // join returns when the node has its place in its cluster.
 func (s *stack) join(c *scope) error {
 	m := s.member
+	if m != nil || s.follows || len(s.inheritedLosses()) > 0 {
+		s.routes = append(s.routes, s.acknowledgeLossRoute())
+	}
 	if m == nil {
 		c.run(s.standalone.Run)
 		return nil
@@ -253,7 +256,6 @@ func (s *stack) join(c *scope) error {
 	if err := m.serve(s.engine); err != nil {
 		return err
 	}
-	s.routes = append(s.routes, m.acknowledgeLossRoute())
 	early := s.waitingRoutes()
 	for _, r := range m.cluster.Routes(s.cfg.Web.EnableAdminAPI) {
 		early = append(early, route{r.Pattern, r.Handler})

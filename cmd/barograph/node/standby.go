@@ -215,7 +215,13 @@ func firstSample(ctx context.Context, e *querier.Engine, now time.Time, longest 
 
 // feedStore is what the readers of the change feed read.
 func (s *stack) feedStore() feed.Store {
-	return feed.Store{Read: s.engine.Shards().Read, Active: s.db.Active, Paged: s.gate(protocol.Release060)}
+	return feed.Store{Read: s.engine.Shards().Read, Coverage: s.retainedCoverage, Active: s.db.Active, Paged: s.gate(protocol.Release060)}
+}
+
+// retainedCoverage is feed.Store.Coverage.
+func (s *stack) retainedCoverage() coverage.Coverage {
+	from := s.retainedFrom()
+	return s.engine.Coverage(math.MinInt64, math.MaxInt64).Filter(func(m coverage.Missing) bool { return m.Maxt >= from })
 }
 
 func (s *stack) feedRetention() feed.Retention {

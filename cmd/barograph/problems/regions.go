@@ -55,10 +55,11 @@ const (
 // standby adds the problems of a site with barograph.follow.
 func (l *list) standby() {
 	c := l.Status.Standby
-	switch {
-	case c == nil:
+	if c == nil {
 		return
-	case c.Active != nil:
+	}
+	l.primaryLosses(c)
+	if c.Active != nil {
 		l.activeSite(c)
 		return
 	}

@@ -29,14 +29,6 @@ func (l *list) sites(s *cluster.StandbyStatus) {
 			Command: l.clusterCommand("promote"),
 		})
 	}
-	if !s.KeepsGroupsUntil.IsZero() {
-		l.add(Problem{
-			ID: newPrimary,
-			Text: "Another cluster has replaced the primary, as after the loss of its disks, or a Raft recovery has emptied one of its states. " +
-				"This site will remove the groups and silences that it lacks at " + timeText(s.KeepsGroupsUntil) + ".",
-			Mend: "Before then, restore what the primary lacks from a backup, or promote this site:", Command: l.clusterCommand("promote"),
-		})
-	}
 	if s.NoPrimary && !l.Archive {
 		l.add(Problem{
 			ID: noPrimary, Text: "Neither this site nor any under barograph.follow is the primary, so none of them accepts writes or evaluates rules.",
@@ -80,5 +72,28 @@ func (l *list) rivals(s *cluster.StandbyStatus) {
 					"Otherwise give the site that is to yield that section, and run barograph cluster demote there.",
 			})
 		}
+	}
+}
+
+// primaryLosses adds what the primary of this site has lost.
+func (l *list) primaryLosses(s *cluster.StandbyStatus) {
+	if !s.KeepsGroupsUntil.IsZero() {
+		l.add(Problem{
+			ID: newPrimary,
+			Text: "Another cluster has replaced the primary, as after the loss of its disks, or a Raft recovery has emptied one of its states. " +
+				"This site will remove the groups and silences that it lacks at " + timeText(s.KeepsGroupsUntil) + ".",
+			Mend: "Before then, restore what the primary lacks from a backup, or promote this site:", Command: l.clusterCommand("promote"),
+		})
+	}
+
+	// A standby follows the acknowledgement of its primary, which reports the loss itself.
+	isStandby := s.Promoted.IsZero() && s.Active == nil
+	if !s.LostUntil.IsZero() && !isStandby {
+		l.add(Problem{
+			ID: samplesLost, about: "primary",
+			Text: "The former primary may have lost samples before this site could copy them. Queries for times before " +
+				timeText(s.LostUntil) + " have a warning.",
+			Mend: l.throughAdmin("Restore a backup, or accept the loss. Then end the warnings"), Command: l.clusterCommand("acknowledge-loss"),
+		})
 	}
 }

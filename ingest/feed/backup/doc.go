@@ -55,6 +55,8 @@
 // its samples are back, deleted or expired. Counts normally prove that nothing is lost. If they fall short, or the segment predates
 // the session or the loss of a change log, its objects are downloaded and compared, without the samples that deletions match.
 //
+// The cluster may also lose samples before they are copied. Each manifest records the losses of which its queries warn.
+//
 // The bucket can lose objects too. The leader lists them in the first round of a session, in requested rounds, and hourly, and
 // replaces the segments that lack some. If the cluster lacks those samples as well, rounds are incomplete.
 //

@@ -8,6 +8,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/protocol"
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 const (
@@ -43,6 +44,8 @@ type Summary struct {
 	UploadedBytes int64     `json:"uploadedBytes"`
 	// BacklogSeconds is the sample time that an incomplete round has left for the next one.
 	BacklogSeconds int64 `json:"backlogSeconds,omitempty"`
+	// Coverage is that of the manifest.
+	Coverage coverage.Coverage `json:"coverage,omitzero"`
 	// Warnings say what needs an operator's attention, although the backup was written.
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -51,6 +54,10 @@ func (s *session) summary() Summary {
 	summary := Summary{
 		Cluster: s.archive.Cluster(), Manifest: s.archive.Path(s.checkpoint.Manifest), Time: time.UnixMilli(s.last.Time).UTC(),
 		Complete: s.last.Complete, UploadedBytes: s.uploaded, BacklogSeconds: int64(backlog(s.cursor).Seconds()),
+		Coverage: s.last.Coverage,
+	}
+	if !summary.Coverage.Complete() { // Clients of release 0.5.0 show only warnings.
+		summary.Warnings = append(summary.Warnings, "the cluster lacks some samples for good, which a restore of this backup will report")
 	}
 	if r := s.checkpoint.Loss; r != nil {
 		summary.Warnings = append(summary.Warnings,

@@ -66,7 +66,7 @@ func (s *session) round(ctx context.Context, settings Settings, request *Request
 	if err != nil {
 		return err
 	}
-	m := archive.Manifest{CompleteAt: s.checkpoint.CompleteAt, Missing: uncopied(s.cursor)}
+	m := archive.Manifest{CompleteAt: s.checkpoint.CompleteAt, Missing: uncopied(s.cursor), Coverage: s.opts.Store.Losses()}
 	if postponed && problem == nil {
 		problem = errPostponed
 	}

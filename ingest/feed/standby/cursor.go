@@ -6,6 +6,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -43,6 +44,8 @@ type Cursor struct {
 	Replaced int64  `json:"replaced,omitempty"`
 	// Recovered identifies the last such recovery.
 	Recovered int64 `json:"recovered,omitempty"`
+	// Coverage has what the primary lacked for good at the last poll. It outlasts a promotion.
+	Coverage coverage.Coverage `json:"coverage,omitzero"`
 	// Deltas says that the region has been asked for deltas too.
 	Deltas bool `json:"deltas,omitempty"`
 	// Site is zero until the upgrade to 0.5.0 is finalized.

@@ -65,6 +65,8 @@
 // divided by series into pages, each of which is a short task. Until both sites have finalized 0.6.0 there are no pages, and it is
 // copied day by day.
 //
+// What the region has lost for good is recorded in the cursor, so that queries and backups of the standby report it too.
+//
 // What users delete in the region is deleted in the standby, before it reads what has changed.
 //
 // # Rule groups and pushed groups

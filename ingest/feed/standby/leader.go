@@ -140,6 +140,7 @@ func (l *leader) round(ctx context.Context) error {
 		}
 		return c.Learn(changes, l.roundTime, retention)
 	})
+	l.recordLosses()
 
 	// The cursor is committed after a failure too, since its backlog has what is left.
 	err = l.readNewest(ctx)

@@ -3,6 +3,7 @@ package standby
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby/source"
 	"github.com/barograph-db/barograph/ingest/feed/standby/wire"
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 // Peer sends requests to the change feed of another site. Its methods may be called concurrently.
@@ -30,6 +32,8 @@ type Peer struct {
 	throttled atomic.Int64
 	// servesPages is what the last response has said.
 	servesPages atomic.Bool
+	// losses have come with the last changes; nil if the other site has never sent any.
+	losses atomic.Pointer[coverage.Coverage]
 	// recovered has come with the last catalog.
 	recovered atomic.Int64
 }
@@ -52,6 +56,14 @@ func (p *Peer) Changes(ctx context.Context, stamp []byte) (*wire.Changes, []*fee
 		return nil, nil, err
 	}
 	defer resp.Close()
+
+	if summary := resp.header.Get(coverage.Header); summary != "" {
+		var lost coverage.Coverage
+		if err := json.Unmarshal([]byte(summary), &lost); err != nil {
+			return nil, nil, fmt.Errorf("parse the losses of the primary: %w", err)
+		}
+		p.losses.Store(&lost)
+	}
 
 	var changes *wire.Changes
 	var deletions []*feed.Deletion

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"github.com/barograph-db/barograph/ingest/feed"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/expiry"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -56,6 +57,9 @@ type Manifest struct {
 	CompleteAt int64 `json:"completeAt,omitempty"`
 	// Missing has the sample times with later changes that the backup may lack, in ascending order.
 	Missing []Range `json:"missing,omitempty"`
+	// Coverage has the samples that the cluster lacked for good, and that even a complete round could not copy. Release 0.5.0
+	// ignores it.
+	Coverage coverage.Coverage `json:"coverage,omitzero"`
 
 	// Catalog is zero if the cluster's catalog has not been read yet.
 	Catalog Ref `json:"catalog,omitzero"`

@@ -9,6 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest/feed/backup/archive"
 	"github.com/barograph-db/barograph/ingest/feed/backup/bucket"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -34,6 +35,7 @@ type Summary struct {
 	Contents
 	CompleteAt int64
 	Missing    []archive.Range
+	Coverage   coverage.Coverage
 }
 
 // History describes the newest n backups, the oldest first. It omits those that have been pruned since they were listed.
@@ -51,7 +53,7 @@ func (c *Cluster) History(ctx context.Context, n int) ([]Summary, error) {
 			} else if err != nil {
 				return err
 			}
-			all[i].CompleteAt, all[i].Missing = m.CompleteAt, m.Missing
+			all[i].CompleteAt, all[i].Missing, all[i].Coverage = m.CompleteAt, m.Missing, m.Coverage
 			for _, d := range m.Days {
 				all[i].add(d.Span(), d.Samples, d.Bytes)
 			}

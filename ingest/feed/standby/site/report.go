@@ -10,6 +10,7 @@ import (
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/sitestatus"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/storage/coverage"
 )
 
 // Report describes the role of this site for its operators. It must have barograph.follow.
@@ -33,6 +34,12 @@ func (s *Site) Report() *sitestatus.Report {
 	}
 	if s.keepsGroups(m) {
 		r.KeepsGroupsUntil = m.KeepsGroupsUntil().UTC()
+	}
+	retained := s.opts.Clock.Now().Add(-s.opts.Retention().Longest)
+	for _, loss := range m.InheritedLosses(retained.UnixMilli()).Missing {
+		if loss.Cause == coverage.Lost {
+			r.LostUntil = time.UnixMilli(min(loss.Maxt, s.opts.Clock.Now().UnixMilli())).UTC()
+		}
 	}
 
 	if s.active() {

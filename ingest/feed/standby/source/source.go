@@ -123,6 +123,8 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
+
+	s.opts.Losses().SetHeaders(w.Header())
 	out := s.begin(w)
 	for _, d := range report.Deletions {
 		if out.Deleted(d) != nil {
