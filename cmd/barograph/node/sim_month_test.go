@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -111,6 +112,8 @@ type month struct {
 	small     *simNode     // the node that has had a size limit, or nil
 	sizeLimit string       // of that node
 	inFlag    bool         // The retention is set by its flag, and not in the file.
+
+	stranded atomic.Pointer[strandedDays] // nil in any other state
 }
 
 func newMonth(t *testing.T, seed uint64) *month {
@@ -176,6 +179,7 @@ func (m *month) run(steps []monthStep) {
 		m.fail("the month has crossed no monthly merge")
 	}
 
+	m.unblockBackups()
 	m.backUp()
 	m.stopLoad()
 	m.checkSent()

@@ -76,7 +76,7 @@ func (m *month) writeAgedHistory() {
 
 	// Samples that are too sparse would stay raw even in a downsampled part.
 	oldest := m.aged.bursts[0]
-	matrix, err := evaluate[model.Matrix](m.nodes[0], oldest.selector(`aged{id="1"}`), oldest.to)
+	matrix, err := evaluateIn[model.Matrix](m, m.nodes[0], oldest.selector(`aged{id="1"}`), oldest.to)
 	m.must("read the oldest burst", err)
 	if len(matrix) != 1 || len(matrix[0].Values) != 2*int(burstLength/agedWindow) {
 		m.fail("the oldest burst does not consist of windows: %s", matrix)
@@ -158,13 +158,13 @@ func (m *month) checkAged() {
 func (m *month) checkAgedQuery(n *simNode, q agedQuery) error {
 	began := time.Now()
 	expr := fmt.Sprintf("%s(%s)", q.function.name, q.over.selector("aged"))
-	vector, err := evaluateAs[model.Vector](q.team, n, expr, q.over.to)
-	if err != nil {
+	var data struct{ Result model.Vector }
+	if err := m.read(n, q.team, instantQueryPath(expr, q.over.to), &data); err != nil {
 		return err
 	}
 
 	got := map[int]float64{}
-	for _, sample := range vector {
+	for _, sample := range data.Result {
 		id, err := strconv.Atoi(string(sample.Metric["id"]))
 		if _, twice := got[id]; twice || err != nil {
 			m.fail("%s returns a surplus series: %s", n.name, sample)

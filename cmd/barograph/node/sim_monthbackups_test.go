@@ -21,6 +21,15 @@ type monthBackups struct {
 	restored time.Time       // when the last restore ended
 }
 
+// requestBackup is backUp, unless backups may rightly wait. If one is listed as complete even then, checkBackups reads it.
+func (m *month) requestBackup() {
+	if !m.backupsMayWait() {
+		m.backUp()
+		return
+	}
+	m.note("a backup beside stranded days: %v", m.byRole()[0].request(http.MethodPost, "/api/v1/admin/backup", "", nil))
+}
+
 // backUp runs `barograph backup now`, and checks that the backup has all that was acknowledged before.
 func (m *month) backUp() *restore.Backup {
 	began := time.Now()

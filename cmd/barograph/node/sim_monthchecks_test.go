@@ -64,27 +64,32 @@ var errWarning = errors.New("the result has a warning")
 
 // evaluate runs an instant query. A result with warnings is returned together with errWarning.
 func evaluate[T model.Vector | model.Matrix](n *simNode, expr string, at time.Time) (T, error) {
-	return evaluateAs[T]("", n, expr, at)
-}
-
-// evaluateAs is evaluate with the credentials of a team.
-func evaluateAs[T model.Vector | model.Matrix](team string, n *simNode, expr string, at time.Time) (T, error) {
 	var response struct {
 		Warnings []string
 		Data     struct{ Result T }
 	}
-	form := url.Values{"query": {expr}, "time": {model.Time(at.UnixMilli()).String()}}
-	err := n.request(http.MethodGet, asTeam(team, "/api/v1/query?"+form.Encode()), "", &response)
+	err := n.request(http.MethodGet, instantQueryPath(expr, at), "", &response)
 	if err == nil && len(response.Warnings) > 0 {
 		err = fmt.Errorf("%w: %q", errWarning, response.Warnings)
 	}
 	return response.Data.Result, err
 }
 
+// evaluateIn is evaluate, but accepts what the stranded days of a month explain.
+func evaluateIn[T model.Vector | model.Matrix](m *month, n *simNode, expr string, at time.Time) (T, error) {
+	var data struct{ Result T }
+	err := m.read(n, "", instantQueryPath(expr, at), &data)
+	return data.Result, err
+}
+
+func instantQueryPath(expr string, at time.Time) string {
+	return "/api/v1/query?" + url.Values{"query": {expr}, "time": {model.Time(at.UnixMilli()).String()}}.Encode()
+}
+
 // checkSamples compares the samples of a period with those that were sent.
 func (m *month) checkSamples(n *simNode, p period) error {
 	began := time.Now()
-	matrix, err := evaluate[model.Matrix](n, p.selector("sim"), p.to)
+	matrix, err := evaluateIn[model.Matrix](m, n, p.selector("sim"), p.to)
 	if err != nil {
 		return err
 	}
@@ -112,7 +117,7 @@ func (m *month) checkSamples(n *simNode, p period) error {
 // checkCount checks an aggregation, which is pushed down to the replicas.
 func (m *month) checkCount(n *simNode, p period) error {
 	began := time.Now()
-	vector, err := evaluate[model.Vector](n, "sum(count_over_time("+p.selector("sim")+"))", p.to)
+	vector, err := evaluateIn[model.Vector](m, n, "sum(count_over_time("+p.selector("sim")+"))", p.to)
 	if err != nil {
 		return err
 	}
@@ -139,7 +144,7 @@ func (m *month) checkExpired() {
 	}
 	for _, n := range m.nodes {
 		m.await("the retention on "+n.name, serviceTimeout, func() error {
-			matrix, err := evaluate[model.Matrix](n, expired.selector(`{__name__=~"sim|aged"}`), expired.to)
+			matrix, err := evaluateIn[model.Matrix](m, n, expired.selector(`{__name__=~"sim|aged"}`), expired.to)
 			if len(matrix) > 0 {
 				return fmt.Errorf("%s still has samples in %s", matrix[0].Metric, expired)
 			}
@@ -156,7 +161,7 @@ func (m *month) checkPush(n *simNode) {
 	const twoRepeats = 2 * time.Minute
 	if m.model.pushed > 0 {
 		m.await("a repeat of the pushed value", twoRepeats, func() error {
-			vector, err := evaluate[model.Vector](n, fmt.Sprintf("last_over_time(pushed[%s])", twoRepeats), time.Now())
+			vector, err := evaluateIn[model.Vector](m, n, fmt.Sprintf("last_over_time(pushed[%s])", twoRepeats), time.Now())
 			if err == nil && (len(vector) != 1 || int(vector[0].Value) != m.model.pushed) {
 				return fmt.Errorf("the result is %q, but %d was pushed", vector, m.model.pushed)
 			}
@@ -200,7 +205,7 @@ func (m *month) comparePages(alert string, want []string) error {
 // checkRecorded checks that the recording rule has one right result for each timestamp at which there was a cluster.
 func (m *month) checkRecorded(n *simNode) error {
 	all := period{m.began, time.Now()}
-	matrix, err := evaluate[model.Matrix](n, all.selector("ruled"), all.to)
+	matrix, err := evaluateIn[model.Matrix](m, n, all.selector("ruled"), all.to)
 	if err != nil {
 		return err
 	}

@@ -101,20 +101,6 @@ func (m *month) backfillAtRandom() {
 	})
 }
 
-// writeBallast fills some bytes of disk space at a past time. Random labels do that with less CPU time than samples.
-func (m *month) writeBallast(at time.Time, bytes int) {
-	noise := make([]byte, 1000)
-	rng := m.forkRandom()
-	var body strings.Builder
-	for range bytes / len(noise) {
-		for i := range noise {
-			noise[i] = byte(rng.Uint32())
-		}
-		fmt.Fprintf(&body, "ballast{noise=\"%x\"} 1 %d\n", noise, at.UnixMilli())
-	}
-	m.command("/api/v1/import/prometheus", body.String())
-}
-
 func (m *month) flushAll() {
 	for _, n := range m.nodes {
 		m.must("flush", n.request(http.MethodPost, "/api/v1/admin/storage/flush", "", nil))

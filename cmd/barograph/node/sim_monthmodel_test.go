@@ -108,6 +108,12 @@ func (m *monthModel) endOutage() {
 	m.mu.outageEnd = time.Now()
 }
 
+func (m *monthModel) hadOutageSince(t time.Time) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.outage || m.mu.outageEnd.After(t)
+}
+
 // overdue reports whether a request that was first tried at some time should have succeeded by now.
 func (m *monthModel) overdue(began time.Time) bool {
 	m.mu.Lock()

@@ -93,6 +93,7 @@ func (m *month) boot(n *simNode, s nodeSettings) {
 	}
 
 	m.writeConfig(n, s)
+	m.noteStart()
 	m.start(n)
 	if n.running() == nil {
 		m.abortIfWrong()

@@ -116,6 +116,7 @@ func (m *month) loseMember() {
 	m.backfillAtRandom()
 	m.absent = m.byRole()[0]
 	m.delist(m.absent)
+	m.noteFailure()
 	m.halt(m.absent)
 	if m.faults.IntN(2) == 0 {
 		time.Sleep(overHoldTime)
@@ -130,6 +131,7 @@ func (m *month) returnMember() {
 	m.absent = nil
 	m.interrupt(n)
 	m.awaitRest()
+	m.stranded.Store(nil)
 }
 
 // replaceMember gives up the node that is down. Its successor either has its name, or the operator removes it.
@@ -149,6 +151,7 @@ func (m *month) replaceMember() {
 	}
 	m.absent = nil
 	m.awaitRest()
+	m.stranded.Store(nil)
 }
 
 // changeRetention sets a longer or a shorter retention, and sometimes confirms it.
@@ -171,19 +174,17 @@ func (m *month) changeRetention() {
 	m.checkExpired()
 }
 
-// limitSize gives one node a size limit that makes it drop the history from before the month. The model is not told, since the
-// other replicas have everything.
-//
-// The month itself fits. If the node also dropped the time since another went down, the third replica could not know what
-// those two had acknowledged, and would rightly refuse queries.
+// limitSize gives one node room for only half of its data. The model is not told, since the other replicas have everything.
 func (m *month) limitSize() {
-	const limit = 512 << 10
 	n := m.byRole()[0]
-	m.writeBallast(m.began.Add(-maxLateness-oneDay), limit*len(m.nodes)/2)
 	m.flushAll()
+	var size int64
+	for _, part := range storageOf(n).Stats(0).Parts {
+		size += part.Bytes
+	}
 
 	m.small = n
-	m.sizeLimit = fmt.Sprint(limit, "B")
+	m.sizeLimit = fmt.Sprint(size/2, "B")
 	m.restartInTurn([]*simNode{n}, m.settings)
 	m.await("the size limit of "+n.name, procedureTimeout, func() error {
 		if n.running().metric("barograph_storage_retained_parts_total") == 0 {
@@ -216,6 +217,8 @@ func (m *month) deleteSeries() {
 
 // restoreCluster loses all machines after a backup, and restores that into a new cluster.
 func (m *month) restoreCluster() {
+	m.unblockBackups()
+
 	// The backlog of remote write is not part of a backup.
 	m.stopOrderlyClients()
 	m.checkSent()
@@ -229,6 +232,7 @@ func (m *month) restoreCluster() {
 	m.model.applyRetention(m.settings.retention)
 
 	m.nodes, m.absent = nil, nil
+	m.stranded.Store(nil)
 	m.bootstrap()
 	m.restoreAll(backup)
 	if m.step.twice {

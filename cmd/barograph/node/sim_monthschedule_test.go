@@ -38,7 +38,7 @@ type procedure struct {
 var procedures = []procedure{
 	{name: "restart", weight: 2, run: (*month).deploy},
 	{name: "wait", weight: 1, run: func(*month) { time.Sleep(overDropHold) }},
-	{name: "back-up", weight: 2, run: func(m *month) { m.backUp() }},
+	{name: "back-up", weight: 2, run: (*month).requestBackup},
 	{name: "change-retention", weight: 3, run: (*month).changeRetention, possible: plannedState.upgraded},
 	{name: "omit-retention", weight: 2, run: (*month).omitRetention, possible: plannedState.upgraded, lingers: true},
 	{name: "block-receiver", weight: 2, run: (*month).blockReceiver, possible: plannedState.upgraded},

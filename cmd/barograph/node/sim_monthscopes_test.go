@@ -43,15 +43,12 @@ func (m *month) checkScopes(n *simNode) error {
 	kept := m.keptWindows()
 	list := fmt.Sprintf("/api/v1/label/team/values?start=%d&end=%d", kept.from.Unix(), kept.to.Unix())
 	for i, team := range monthTeams {
-		var response struct{ Data, Warnings []string }
-		if err := n.request(http.MethodGet, asTeam(team, list), "", &response); err != nil {
+		var listed []string
+		if err := m.read(n, team, list, &listed); err != nil {
 			return err
 		}
-		if len(response.Warnings) > 0 {
-			return fmt.Errorf("%w: %q", errWarning, response.Warnings)
-		}
-		if !slices.Equal(response.Data, []string{team}) {
-			m.fail("%s lists the teams %q for %s", n.name, response.Data, team)
+		if !slices.Equal(listed, []string{team}) {
+			m.fail("%s lists the teams %q for %s", n.name, listed, team)
 		}
 
 		err := n.request(http.MethodPost, asTeam(team, "/api/v1/import/prometheus"), fmt.Sprintf("intruder{team=%q} 1\n", teamOf(i+1)), nil)
