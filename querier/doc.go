@@ -24,6 +24,11 @@
 // reads the others, merges their series and computes that part (replica.go). Operands that need other nodes are
 // evaluated concurrently (operands.go), and long ranges in batches of series (package leaf).
 //
+// # Coverage
+//
+// A reader names its policy (package storage/coverage): in QueryOptions for Instant and Range, which return Result.Coverage, and
+// with coverage.Read around any other method. Without a policy, a read fails if any samples may be missing.
+//
 // # Limits
 //
 // Limits prevent a query from crashing the node. They are checked in this order:

@@ -20,7 +20,7 @@ type Missing struct {
 	Region string
 	// Reason has the details, and may name nodes. Optional.
 	Reason string
-	// Warning replaces the text that String would compose. It is shown to users with a scope too. Optional.
+	// Warning replaces the text that String would compose. Optional. If Region is set, users with a scope see it too.
 	Warning string
 }
 
@@ -82,9 +82,10 @@ func addByCause(list []Missing, m Missing) []Missing {
 		return append(list, m)
 	}
 
-	wide := Missing{Cause: m.Cause, Shards: union(list[i].Shards, m.Shards), Span: hull(list[i].Span, m.Span)}
+	wide := Missing{Cause: m.Cause, Span: hull(list[i].Span, m.Span)}
 	if list[i].Region == m.Region {
 		wide.Region = m.Region
+		wide.Shards = union(list[i].Shards, m.Shards) // Each region has its own shards.
 	}
 	if list[i].Reason == m.Reason {
 		wide.Reason = m.Reason

@@ -34,7 +34,7 @@ const (
 	Cache
 	// Rule is for the evaluation of rules.
 	Rule
-	// PartialRule is for global rules with partial_response.
+	// PartialRule is for global rules with partial_response, and their backtests.
 	PartialRule
 	// RemoteRead is for remote read and federation.
 	RemoteRead

@@ -88,6 +88,9 @@ func visible(ctx context.Context, missing []Missing) Coverage {
 	var brief []Missing
 	for _, m := range missing {
 		m.Shards, m.Reason = nil, ""
+		if m.Region == "" {
+			m.Warning = ""
+		}
 		if m.Cause != Copying {
 			m.Span = series.Always()
 		}

@@ -2609,6 +2609,27 @@ components:
         status: {const: success}
         warnings: {type: array, items: {type: string}}
         infos: {type: array, items: {type: string}}
+        coverage: {$ref: '#/components/schemas/Coverage'}
+    Coverage:
+      type: object
+      description: What a result may lack. The header `X-Barograph-Coverage` of a read has a summary in the same form.
+      required: [complete]
+      properties:
+        complete: {type: boolean}
+        missing:
+          type: array
+          items:
+            type: object
+            required: [cause, permanent]
+            properties:
+              cause: {enum: [unreachable, isolated, lost, dropped, on_down_node, copying, region_down]}
+              permanent: {type: boolean}
+              minTime: {type: integer, description: In Unix milliseconds. Absent if unbounded.}
+              maxTime: {type: integer, description: In Unix milliseconds. Absent if unbounded.}
+              shards: {type: array, items: {type: array, items: {type: integer}}, description: Inclusive ranges. Absent if any shard may be affected.}
+              shardCount: {type: integer}
+              region: {type: string}
+              warning: {type: string}
     Error:
       type: object
       required: [status, errorType, error]

@@ -227,8 +227,11 @@ func (m *losing) standaloneWAL() {
 		m.stop(n)
 		m.startReady()
 		require.Contains(m.t, m.problemsOf(n), "the write-ahead log was missing")
+		require.Contains(m.t, m.countAt(n, m.late), `"cause":"lost"`)
+		require.NotContains(m.t, m.countAt(n, time.Now().Add(2*time.Hour)), "warnings")
 	}
 	require.NoError(m.t, n.mem.Remove(filepath.Join(n.cfg.Storage.Path, storage.LossFile)))
+	require.NotContains(m.t, m.countAt(n, m.late), "warnings")
 	time.Sleep(time.Second)
 	require.NotContains(m.t, m.problemsOf(n), "samples-lost")
 }
