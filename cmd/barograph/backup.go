@@ -297,11 +297,9 @@ func (c *backupCheck) check(ctx context.Context, s streams, cluster *restore.Clu
 		return fmt.Errorf("found %s; the backup from %s needs %d of them", counted(len(found), "bad object"), backupTime(b.Manifest.Time), needed)
 	case !everComplete:
 		return errors.New("all objects are intact, but no backup was ever complete")
-	case b.Manifest.Coverage.Has(coverage.Lost):
-		return fmt.Errorf("all objects are intact, but %w", errUnacknowledgedLoss)
 	case !b.Manifest.Coverage.Complete():
 		_, err = fmt.Fprintln(s.out, "All objects are intact.")
-		return err
+		return errors.Join(err, recordedLossError(b.Manifest.Coverage))
 	}
 	_, err = fmt.Fprintln(s.out, "No problems were found.")
 	return err

@@ -15,7 +15,7 @@ import (
 
 func TestCommandsReportRecordedLosses(t *testing.T) {
 	const lostTime = "samples until 2026-01-01T00:00:00Z"
-	for cause, checkCode := range map[coverage.Cause]int{coverage.Lost: 1, coverage.Dropped: 0} {
+	for cause, checkCode := range map[coverage.Cause]int{coverage.Lost: 1, coverage.Copying: 1, coverage.Dropped: 0} {
 		t.Run(string(cause), func(t *testing.T) {
 			dir := t.TempDir()
 			b := writeBackups(t, dir, "ab12", "prod")

@@ -71,10 +71,7 @@ func (c *clusterClient) backUp(ctx context.Context, s streams, form url.Values) 
 
 // reportBackup prints the outcome of a round that has left nothing to copy.
 func (c *clusterClient) reportBackup(s streams, r backupResponse) error {
-	var lossErr error
-	if r.Coverage.Has(coverage.Lost) {
-		lossErr = errUnacknowledgedLoss
-	}
+	lossErr := recordedLossError(r.Coverage)
 	r.Complete = r.Coverage.Complete()
 	if c.format == "json" {
 		return errors.Join(printJSON(s.out, r), lossErr)
@@ -87,7 +84,7 @@ func (c *clusterClient) reportBackup(s streams, r backupResponse) error {
 
 	state := "is complete"
 	if !r.Complete {
-		state = "has all that the cluster still has"
+		state = "has all that the cluster has"
 	}
 	_, err := fmt.Fprintf(s.out, "The backup of cluster %s from %s %s. It uploaded %s.\n",
 		escape(r.Cluster), backupTime(r.Time.UnixMilli()), state, size10(r.UploadedBytes))

@@ -168,7 +168,7 @@ func (c *restorer) run(ctx context.Context, s streams) error {
 	lost := backup.Manifest.Coverage.Filter(func(m coverage.Missing) bool { return m.Overlaps(selection.Span) })
 	if !lost.Complete() {
 		printRecordedLosses(s.err, lost)
-		missing = append(missing, errors.New("the cluster had lost or deleted samples when it wrote the backup"))
+		missing = append(missing, errors.New("the cluster itself lacked samples when it wrote the backup"))
 	}
 	if printLosses(s.err, backup.Losses); len(backup.Losses) > 0 {
 		missing = append(missing, errors.New("a manifest, the catalog or one of its deletions cannot be read"))

@@ -44,7 +44,7 @@
 // reading them. A Poller avoids that for the series that this node has in memory.
 //
 // Backups and standbys wait for samples that a node which is down may still have. They go on without those that are gone for
-// good, and record Store.Losses.
+// good or are only at another site, and record Store.Losses.
 //
 // State and Deletions are safe for concurrent use. Partitions, Backlog and Cursor are values, whose methods return new ones.
 package feed

@@ -2,7 +2,7 @@ package feed
 
 import "github.com/barograph-db/barograph/storage/coverage"
 
-// Losses returns what readers must record, because the cluster lacks it for good. They cannot learn this from Read, since they
+// Losses returns what readers must record, because no node of the cluster has it. They cannot learn this from Read, since they
 // read only the times that have changed.
 func (s Store) Losses() coverage.Coverage {
 	if s.Coverage == nil {

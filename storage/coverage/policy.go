@@ -63,7 +63,7 @@ var table = [...][len(causes)]Action{
 	ExportAPI:    {Fail, Fail, Warn, Warn, Warn, Warn, Fail},
 	Command:      {Fail, Fail, Fail, Fail, Fail, Fail, Fail},
 	AllowMissing: {Fail, Warn, Warn, Warn, Warn, Warn, Warn},
-	Feed:         {Wait, Wait, Record, Record, Wait, Proceed, Wait},
+	Feed:         {Wait, Wait, Record, Record, Wait, Record, Wait},
 	Move:         {Wait, Wait, Proceed, Proceed, Proceed, Proceed, Wait},
 }
 

@@ -1933,6 +1933,7 @@ paths:
                       time: {type: string, format: date-time}
                       complete: {type: boolean}
                       uploadedBytes: {type: integer}
+                      coverage: {$ref: '#/components/schemas/Coverage'}
                       backlogSeconds: {type: integer}
                       warnings: {type: array, items: {type: string}}
         default: {$ref: '#/components/responses/Error'}
@@ -2731,6 +2732,7 @@ components:
         health: {enum: [ok, err, unknown]}
         lastError: {type: string}
         warning: {type: string, description: 'Missing samples, or a probable mistake in the rule.'}
+        coverage: {$ref: '#/components/schemas/Coverage'}
         evaluationTime: {type: number, description: Seconds.}
         lastEvaluation: {type: string, format: date-time}
         state: {enum: [inactive, pending, firing, unknown], description: 'This field and the following ones are only for alerting rules.'}

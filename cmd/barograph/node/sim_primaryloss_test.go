@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -55,7 +56,10 @@ func TestStandbyKeepsGroupsAfterRaftRecovery(t *testing.T) {
 
 		// The standby reads another node, which learns of the recovery only through Raft.
 		chosen, _ := m.requestRecovery("")
-		c.cut(true, standby.name, chosen.name)
+		others := slices.DeleteFunc(slices.Clone(m.nodes), func(n *simNode) bool { return n == chosen })
+		c.copy.stop(standby)
+		c.copy.follow(&simulation{fleet: &fleet{nodes: others}})
+		c.copy.startServing(standby)
 		m.stop(chosen)
 		m.startReady()
 

@@ -57,7 +57,7 @@ func (s *session) summary() Summary {
 		Coverage: s.last.Coverage,
 	}
 	if !summary.Coverage.Complete() { // Clients of release 0.5.0 show only warnings.
-		summary.Warnings = append(summary.Warnings, "the cluster lacks some samples for good, which a restore of this backup will report")
+		summary.Warnings = append(summary.Warnings, "the cluster lacks some samples, which a restore of this backup will report")
 	}
 	if r := s.checkpoint.Loss; r != nil {
 		summary.Warnings = append(summary.Warnings,

@@ -51,6 +51,7 @@ func (s *session) calendar() calendar {
 // request is nil unless an operator waits for it.
 func (s *session) round(ctx context.Context, settings Settings, request *Request) error {
 	s.uploaded, s.warned = 0, false
+	lacked := s.opts.Store.Losses() // What is filled in during this round is copied only by the next.
 	postponed, err := s.begin(ctx, request)
 	if err != nil {
 		return err
@@ -66,7 +67,7 @@ func (s *session) round(ctx context.Context, settings Settings, request *Request
 	if err != nil {
 		return err
 	}
-	m := archive.Manifest{CompleteAt: s.checkpoint.CompleteAt, Missing: uncopied(s.cursor), Coverage: s.opts.Store.Losses()}
+	m := archive.Manifest{CompleteAt: s.checkpoint.CompleteAt, Missing: uncopied(s.cursor), Coverage: lacked.Merge(s.opts.Store.Losses())}
 	if postponed && problem == nil {
 		problem = errPostponed
 	}

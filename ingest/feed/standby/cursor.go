@@ -44,7 +44,7 @@ type Cursor struct {
 	Replaced int64  `json:"replaced,omitempty"`
 	// Recovered identifies the last such recovery.
 	Recovered int64 `json:"recovered,omitempty"`
-	// Coverage has what the primary lacked for good at the last poll. It outlasts a promotion.
+	// Coverage has what the primary itself lacked at the last poll. It outlasts a promotion.
 	Coverage coverage.Coverage `json:"coverage,omitzero"`
 	// Deltas says that the region has been asked for deltas too.
 	Deltas bool `json:"deltas,omitempty"`

@@ -2,6 +2,8 @@ package standby
 
 import (
 	"context"
+	"math"
+	"slices"
 
 	"github.com/barograph-db/barograph/storage/coverage"
 )
@@ -40,5 +42,13 @@ func (l *leader) recordLosses() {
 	if lost.Has(coverage.Lost) && !l.plan.cursor.Coverage.Has(coverage.Lost) {
 		l.opts.Logger.Warn("The primary may have lost samples before this standby could copy them; queries here have a warning too")
 	}
-	l.plan.cursor.Coverage = *lost
+
+	// A primary that does not know its holes yet names all time, but cannot lack what is written after a promotion.
+	missing := slices.Clone(lost.Missing)
+	for i := range missing {
+		if missing[i].Maxt == math.MaxInt64 {
+			missing[i].Maxt = l.opts.Clock.Now().UnixMilli()
+		}
+	}
+	l.plan.cursor.Coverage = coverage.Coverage{Missing: missing}
 }

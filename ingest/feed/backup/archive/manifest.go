@@ -57,7 +57,7 @@ type Manifest struct {
 	CompleteAt int64 `json:"completeAt,omitempty"`
 	// Missing has the sample times with later changes that the backup may lack, in ascending order.
 	Missing []Range `json:"missing,omitempty"`
-	// Coverage has the samples that the cluster lacked for good, and that even a complete round could not copy. Release 0.5.0
+	// Coverage has the samples that the cluster itself lacked, and that even a complete round could not copy. Release 0.5.0
 	// ignores it.
 	Coverage coverage.Coverage `json:"coverage,omitzero"`
 

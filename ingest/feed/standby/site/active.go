@@ -9,6 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
+	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -120,6 +121,9 @@ func activate(m *standby.Cursor, now time.Time) {
 	if !m.IsPrimary() && m.At != 0 { // As a standby, it has repeated the deletions up to then.
 		pair.Since = m.At
 	}
+
+	// From now on, the site keeps track of what it has to copy.
+	m.Coverage = m.Coverage.Filter(func(missing coverage.Missing) bool { return missing.Cause.Permanent() })
 
 	m.Cursor = feed.Cursor{Number: m.Number, Stamp: []byte{}}
 	m.Site.Pair, m.Site.Switch, m.Site.Merging = pair, standby.Switch{}, standby.Merging{}

@@ -37,8 +37,8 @@ func (s *Site) Report() *sitestatus.Report {
 	}
 	retained := s.opts.Clock.Now().Add(-s.opts.Retention().Longest)
 	for _, loss := range m.InheritedLosses(retained.UnixMilli()).Missing {
-		if loss.Cause == coverage.Lost {
-			r.LostUntil = time.UnixMilli(min(loss.Maxt, s.opts.Clock.Now().UnixMilli())).UTC()
+		if end := time.UnixMilli(loss.Maxt).UTC(); loss.Cause != coverage.Dropped && end.After(r.LostUntil) {
+			r.LostUntil = end
 		}
 	}
 

@@ -114,6 +114,8 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.samples(r.Context(), standby, s.begin(w), q)
 		return
 	}
+
+	lacked := s.opts.Losses() // What is filled in from now on may come only with the next report.
 	report, err := s.opts.Reporter.Report(r.Context(), q.Cursor)
 	if err == nil && report.Postponed && r.Header.Get(TakeoverHeader) != "" {
 		// A successor takes this report for the last one.
@@ -124,7 +126,7 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	s.opts.Losses().SetHeaders(w.Header())
+	lacked.SetHeaders(w.Header())
 	out := s.begin(w)
 	for _, d := range report.Deletions {
 		if out.Deleted(d) != nil {
