@@ -348,3 +348,27 @@ func BenchmarkLabels(b *testing.B) {
 		}
 	}
 }
+
+func TestCopiesWithSharedTimestamps(t *testing.T) {
+	// replica returns three equal values, with a column of timestamps of its own.
+	replica := func(middle int64) chunk.SeriesSet {
+		values := []float64{1, 1, 1}
+		timed, _ := chunk.EncodeFloats(nil, []int64{0, middle, 100}, values)
+		column, err := timed.AppendTimes(nil)
+		require.NoError(t, err)
+
+		// The data of a regular chunk has no timestamps, so only the form in its first byte has to change.
+		const formMask, formShared = 15, 7
+		c, _ := chunk.EncodeFloats(nil, []int64{0, 50, 100}, values)
+		c.Data[0] = c.Data[0]&^formMask | formShared
+		c.Times, err = chunk.DecodeTimes(column)
+		require.NoError(t, err)
+		return queriertest.NewSeriesSet(chunk.Series{Labels: series.FromStrings("a", "b"), Chunks: []chunk.Chunk{c}})
+	}
+
+	for middle, want := range map[int64]int{30: 1, 70: 2} {
+		set := merge.Sets([]chunk.SeriesSet{replica(30), replica(middle)})
+		require.True(t, set.Next())
+		require.Len(t, set.At().Chunks, want)
+	}
+}

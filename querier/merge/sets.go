@@ -59,10 +59,22 @@ func join(a, b []chunk.Chunk) []chunk.Chunk {
 	if len(a) == 0 || len(b) == 0 {
 		return both // It is a or b itself.
 	}
-	return slices.CompactFunc(both, func(a, b chunk.Chunk) bool {
-		return a.MinT == b.MinT && a.MaxT == b.MaxT && a.Enc == b.Enc && a.Samples == b.Samples &&
-			a.Times == nil && b.Times == nil && bytes.Equal(a.Data, b.Data)
-	})
+	return slices.CompactFunc(both, identical)
+}
+
+func identical(a, b chunk.Chunk) bool {
+	sameHeader := a.MinT == b.MinT && a.MaxT == b.MaxT && a.Enc == b.Enc && a.Samples == b.Samples
+	if !sameHeader || !bytes.Equal(a.Data, b.Data) {
+		return false
+	}
+	if a.Times == b.Times {
+		return true
+	}
+
+	// Each replica has its own copy of a shared column of timestamps. A corrupt one is kept, so that its reader reports it.
+	timesA, errA := a.AppendTimes(nil)
+	timesB, errB := b.AppendTimes(nil)
+	return errA == nil && errB == nil && bytes.Equal(timesA, timesB)
 }
 
 func (m *merged) start() {
