@@ -2,6 +2,7 @@ package deltas
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -93,14 +94,22 @@ func Reveal(result *promql.Result) {
 // printedMark matches a unit with the hidden mark, as the engine prints it. The group is the unit itself.
 var printedMark = regexp.MustCompile(model.MetricUnitLabel + `="((?:[^"\\]|\\.)*)\\xff` + series.Delta + `"`)
 
-// revealError restores the marks in an error that prints series, as those of vector matching do.
+// sameLabelsText is the engine's error for series that differ only in labels that an expression drops. It has no type.
+const sameLabelsText = "vector cannot contain metrics with the same labelset"
+
+// revealError restores the marks in an error that prints series, as those of vector matching do. If the mark may be the cause of
+// the error, it adds what to do.
 func revealError(err error) error {
+	const mark = series.TemporalityLabel + `="` + series.Delta + `"`
 	text := err.Error()
+	if text == sameLabelsText {
+		return fmt.Errorf("%w; if a metric has both deltas and cumulative points, add the matcher %s or %s!=%q to its selector",
+			err, mark, series.TemporalityLabel, series.Delta)
+	}
 	if !printedMark.MatchString(text) {
 		return err
 	}
 
-	const mark = series.TemporalityLabel + `="` + series.Delta + `"`
 	text = printedMark.ReplaceAllString(text, mark+", "+model.MetricUnitLabel+`="$1"`)
 	return errors.New(strings.ReplaceAll(text, mark+", "+model.MetricUnitLabel+`=""`, mark))
 }
