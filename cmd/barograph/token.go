@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kingpin/v2"
+
+	"github.com/barograph-db/barograph/cmd/barograph/access"
 )
 
 // tokenPrefix lets people and secret scanners recognize a token.
@@ -29,8 +31,8 @@ func tokenCommand(app *kingpin.Application) command {
 		Command("new", "Generate a random token, and show the entry for barograph.access.users. No node is contacted.")
 	m := &tokenMaker{}
 	clause.Flag("file", "Write the token to this new file, which only its owner can read. Default: print the token.").PlaceHolder("FILE").StringVar(&m.file)
-	clause.Flag("role", "Role to show in the entry: read, write, rules, copy or admin. Can be repeated.").
-		Default("read").EnumsVar(&m.roles, "read", "write", "rules", "copy", "admin")
+	clause.Flag("role", "Role to show in the entry, one of "+strings.Join(access.RoleNames(), ", ")+". Can be repeated.").
+		Default("read").EnumsVar(&m.roles, access.RoleNames()...)
 	clause.Arg("name", "Name of the user to show in the entry.").Default("NAME").StringVar(&m.name)
 	return command{clause: clause, run: m.run}
 }

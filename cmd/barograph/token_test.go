@@ -37,3 +37,14 @@ func TestTokenNew(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, written, kept)
 }
+
+func TestTokenNewAcceptsEveryRole(t *testing.T) {
+	for _, role := range []string{"read", "write", "rules", "alerts", "silences", "copy", "admin"} {
+		code, _, errOut := do("token", "new", "--role="+role)
+		require.Zero(t, code, errOut)
+		require.Contains(t, errOut, "roles: ["+role+"]")
+	}
+
+	code, _, _ := do("token", "new", "--role=root")
+	require.Equal(t, 2, code)
+}

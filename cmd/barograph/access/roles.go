@@ -26,6 +26,9 @@ const (
 // roleNames are in the order of the bits.
 var roleNames = []string{"read", "write", "rules", "alerts", "silences", "copy", "admin"}
 
+// RoleNames returns the names of all roles.
+func RoleNames() []string { return allRoles.Names() }
+
 // Names returns the names of the roles. It is never nil.
 func (r Roles) Names() []string {
 	names := []string{}
