@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"reflect"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -58,17 +57,19 @@ func (s *Settings) restrictions() (all []restriction) {
 	return all
 }
 
-// lacks reports whether the user's entry is a recorded one with its scope, its tenants or both left out.
-func (u restriction) lacks(r recordedScope) bool {
-	switch scope, tenants := *u.scope, *u.tenants; {
-	case scope == nil && tenants == nil:
-		return true
-	case scope == nil: // Tenants that take the place of a scope are a new restriction.
-		return r.scope() != nil && r.Tenants != nil
-	case tenants == nil:
-		return r.Tenants != nil && reflect.DeepEqual(scope, r.scope())
+// lacksScope reports whether the user's entry leaves out a recorded scope.
+func (u restriction) lacksScope(r recordedScope) bool {
+	replacedByTenants := *u.tenants != nil && r.Tenants == nil
+	return *u.scope == nil && r.scope() != nil && !replacedByTenants
+}
+
+// lacksTenants reports whether the user's entry leaves out recorded tenants, and its scope neither lifts them nor sets their label.
+func (u restriction) lacksTenants(r recordedScope) bool {
+	if *u.tenants != nil || r.Tenants == nil {
+		return false
 	}
-	return false
+	scope := *u.scope
+	return scope == nil || !scope.isAll() && scope.Labels[r.TenantLabel] == ""
 }
 
 // Scopes is the record of each user's scope in a data directory. It includes users who were removed, since a file that is cut off
@@ -101,8 +102,8 @@ func LoadScopes(fs vfs.FS, dir string) *Scopes {
 	return r
 }
 
-// Restore gives the users whose scope is missing, or cut off by the end of the file, the recorded one. It must be called before
-// s.Load. Both r and s may be nil.
+// Restore gives the users whose scope or tenants are missing, or cut off by the end of the file, the recorded ones. It must be
+// called before s.Load. Both r and s may be nil.
 func (r *Scopes) Restore(s *Settings, end FileEnd) error {
 	if r == nil || s.Disabled() {
 		return nil
@@ -116,13 +117,17 @@ func (r *Scopes) Restore(s *Settings, end FileEnd) error {
 		if !ok || r.written[u.name] {
 			continue
 		}
-		cutTenant := end.cutsTenant(u, recorded)
-		if !u.lacks(recorded) && !end.cutsScope(u, recorded) && !cutTenant {
+
+		restoreScope := u.lacksScope(recorded) || end.cutsScope(u, recorded)
+		restoreTenants := u.lacksTenants(recorded) || end.cutsTenant(u, recorded)
+		if !restoreScope && !restoreTenants {
 			continue
 		}
 
-		*u.scope = recorded.scope()
-		if *u.tenants == nil || cutTenant {
+		if restoreScope {
+			*u.scope = recorded.scope()
+		}
+		if restoreTenants {
 			*u.tenants = recorded.Tenants
 		}
 		if s.TenantLabel == "" {

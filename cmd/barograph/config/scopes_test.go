@@ -29,6 +29,7 @@ func TestRecordedScopes(t *testing.T) {
 	const (
 		scoped     = payUser + payScope
 		otherScope = payUser + "        scope: {labels: {team: shop}}\n"
+		oneTenant  = payUser + "        scope: {labels: {tenant: a}}\n"
 		oneLabel   = payUser + "        scope:\n          labels:\n            team: pay\n"
 		twoLabels  = oneLabel + "            env: prod-eu\n"
 		shorter    = oneLabel + "            env: prod\n"
@@ -46,6 +47,11 @@ func TestRecordedScopes(t *testing.T) {
 		"tenants":                   {starts: []string{payUser + payTenants, payUser}, want: payUser + payTenants},
 		"tenants beside a scope":    {starts: []string{scoped + payTenants, scoped}, want: scoped + payTenants},
 		"scope beside tenants":      {starts: []string{scoped + payTenants, payUser + payTenants}, want: scoped + payTenants},
+		"tenants, scope changed":    {starts: []string{scoped + payTenants, otherScope, otherScope}, want: otherScope + payTenants},
+		"tenants, scope added":      {starts: []string{payUser + payTenants, scoped}, want: scoped + payTenants},
+		"tenants become a label":    {starts: []string{scoped + payTenants, oneTenant}, want: oneTenant},
+		"tenants lifted":            {starts: []string{scoped + payTenants, payUser + allScope}, want: payUser + allScope},
+		"tenants end at a reload":   {starts: []string{scoped + payTenants}, reloads: []string{otherScope + "# end"}, want: otherScope + "# end"},
 		"replaced by tenants":       {starts: []string{scoped, payUser + payTenants}, want: payUser + payTenants},
 		"changed":                   {starts: []string{scoped, otherScope, payUser}, want: otherScope},
 		"cut off twice":             {starts: []string{twoLabels, oneLabel, oneLabel}, reloads: []string{oneLabel}, want: twoLabels},
