@@ -295,6 +295,7 @@ func (c *clusterClient) print(ctx context.Context, w io.Writer, s *cluster.Statu
 		} else {
 			fmt.Fprintln(w, "This node is standalone.")
 		}
+		printFinalized(w, s)
 		printProblems(w, c.problems(ctx, s), time.Now())
 		return nil
 	}
@@ -365,9 +366,7 @@ func printStatus(w io.Writer, s *cluster.Status, wrong []problems.Problem, now t
 	if err := tw.Flush(); err != nil {
 		return err
 	}
-	if u := s.Upgrade; u != nil && u.Finalized { // Otherwise a problem has the details.
-		fmt.Fprintf(w, "\n%s\n", escape(u.String()))
-	}
+	printFinalized(w, s)
 	if err := printMoves(w, s); err != nil {
 		return err
 	}
@@ -383,6 +382,13 @@ func printStatus(w io.Writer, s *cluster.Status, wrong []problems.Problem, now t
 	}
 	printProblems(w, wrong, now)
 	return nil
+}
+
+// printFinalized says that the last upgrade is finalized. If it is not, a problem has the details.
+func printFinalized(w io.Writer, s *cluster.Status) {
+	if u := s.Upgrade; u != nil && u.Finalized {
+		fmt.Fprintf(w, "\n%s\n", escape(u.String()))
+	}
 }
 
 // printProblems prints each problem with its solution.

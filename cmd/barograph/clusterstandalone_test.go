@@ -34,6 +34,19 @@ func TestClusterCommandsWithoutCluster(t *testing.T) {
 	require.Contains(t, errs.String(), "404 Not Found")
 }
 
+func TestStatusOfAFinalizedStandaloneNode(t *testing.T) {
+	node := serving(t, t.TempDir())
+
+	code, out, errOut := do("cluster", "status", "--url="+node.url)
+	require.Zero(t, code, errOut)
+	require.Contains(t, out, "This node is standalone.")
+	require.Contains(t, out, "a rollback to an earlier release is not possible")
+
+	code, out, errOut = do("cluster", "status", "--format=json", "--url="+node.url)
+	require.Zero(t, code, errOut)
+	require.Contains(t, out, `"finalized": true`)
+}
+
 func TestNeverHeardOf(t *testing.T) {
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	s := someStatus(now)
