@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -50,6 +51,8 @@ type alarmState struct {
 	pending, delivered []direct
 	// ending has the ends that are still to be sent.
 	ending []direct
+	// heldUntil is the earliest end of an alarm from before the start, unless it has been sent again.
+	heldUntil time.Time
 }
 
 func (a *Alertmanager) causes() map[alarmKey]cause {
@@ -91,6 +94,14 @@ func (a *Alertmanager) causes() map[alarmKey]cause {
 // WatchAlarms sends alarms while their causes last, and their ends afterwards, until ctx ends. It must run from the start of the
 // node, which may never open its storage, or join its cluster.
 func (a *Alertmanager) WatchAlarms(ctx context.Context) error {
+	file := newAlarmFile(&a.opts)
+	var saving sync.WaitGroup
+	if a.opts.AlarmFile != "" {
+		saving.Go(file.run)
+	}
+	defer saving.Wait()
+	defer close(file.changed)
+
 	a.watchesAlarms.Store(true)
 	defer a.watchesAlarms.Store(false)
 
@@ -104,11 +115,21 @@ func (a *Alertmanager) WatchAlarms(ctx context.Context) error {
 			close(done)
 		case <-ctx.Done():
 		}
+		a.syncAlarms(file, alarms)
 	}
+
 	if a.attached.Load() && a.cluster.RoleChanged() {
 		a.endNamed(context.WithoutCancel(ctx), alarms)
+		a.syncAlarms(file, alarms)
 	}
 	return nil
+}
+
+// syncAlarms restores and saves the alarms, once the node has locked its data directory and knows its receivers.
+func (a *Alertmanager) syncAlarms(file *alarmFile, alarms map[alarmKey]*alarmState) {
+	if c := a.setup.Load().config; c != nil && a.attached.Load() {
+		file.sync(alarms, c)
+	}
 }
 
 // SendAlarms has WatchAlarms check the causes now, and waits for one attempt to send what is due.
@@ -131,17 +152,30 @@ func (a *Alertmanager) SendAlarms(ctx context.Context) {
 // checkAlarms raises the alarms that have a cause, and ends the others.
 func (a *Alertmanager) checkAlarms(ctx context.Context, alarms map[alarmKey]*alarmState) {
 	s, causes := a.setup.Load(), a.causes()
+	leaderless := false
 	for key := range causes {
+		leaderless = leaderless || key.name == noLeaderAlert
 		if alarms[key] == nil {
 			alarms[key] = &alarmState{}
 		}
 	}
 
 	for key, alarm := range alarms {
+		// The file names the integrations as the next start will find them.
+		alarm.delivered = latest(s.config, alarm.delivered)
+
 		if c, lasts := causes[key]; lasts {
 			a.raise(ctx, s, alarm, key.alert(s, c), c.timeout)
 			continue
 		}
+		if time.Now().Before(alarm.heldUntil) {
+			if leaderless { // The node may not have started the checks that would find the cause.
+				alarm.heldUntil = time.Now().Add(restoredAlarmHold)
+			}
+			alarm.since = time.Time{}
+			continue
+		}
+
 		a.end(ctx, s, alarm)
 		if key.name != noLeaderAlert && len(alarm.ending) == 0 { // Its end has been sent, so nobody would know if the disk filled up again.
 			delete(alarms, key)
@@ -179,15 +213,16 @@ func (a *Alertmanager) raise(ctx context.Context, s *setup, alarm *alarmState, a
 	}
 	if alarm.sent.IsZero() || time.Since(alarm.sent) >= alarmInterval {
 		alert.StartsAt, alert.GeneratorURL = alarm.startsAt, s.config.templates.ExternalURL.String()
-		if alarm.pending = a.routeAlarm(s, alert); len(alarm.pending) > 0 {
-			alarm.sent, alarm.delivered = time.Now(), nil
+		alarm.pending = a.routeAlarm(s, alert)
+		if len(alarm.pending) > 0 {
+			alarm.sent, alarm.heldUntil = time.Now(), time.Time{}
 		}
 	}
 
 	delivered, failed := a.deliver(ctx, s, alarm.pending)
 	alarm.pending = failed
 	if len(delivered) > 0 {
-		alarm.delivered, alarm.sent = append(alarm.delivered, delivered...), time.Now()
+		alarm.delivered, alarm.sent = latest(s.config, append(alarm.delivered, delivered...)), time.Now()
 	}
 }
 
@@ -206,16 +241,7 @@ func (a *Alertmanager) end(ctx context.Context, s *setup, alarm *alarmState) {
 
 // deliver makes one attempt for each notification. Any error is worth a retry, since another node or a reload may not have it.
 func (a *Alertmanager) deliver(ctx context.Context, s *setup, all []direct) (delivered, failed []direct) {
-	var current []direct
-	for _, d := range all {
-		if d.config != s.config {
-			d.config, d.to = s.config, successors(d.config, s.config)[d.to.address]
-		}
-		if d.to != nil {
-			current = append(current, d)
-		}
-	}
-
+	current := latest(s.config, all)
 	for i, o := range a.sendAll(ctx, current) {
 		d := current[i]
 		if o.err == nil {
@@ -229,6 +255,22 @@ func (a *Alertmanager) deliver(ctx context.Context, s *setup, all []direct) (del
 		failed = append(failed, d)
 	}
 	return delivered, failed
+}
+
+// latest moves notifications to the integrations of a configuration, and keeps the last one for each integration and alert.
+func latest(c *Config, all []direct) (kept []direct) {
+	for _, d := range all {
+		if d.config != c {
+			d.config, d.to = c, successors(d.config, c)[d.to.address]
+		}
+		if d.to == nil {
+			continue
+		}
+
+		superseded := func(earlier direct) bool { return earlier.to == d.to && earlier.message.groupKey == d.message.groupKey }
+		kept = append(slices.DeleteFunc(kept, superseded), d)
+	}
+	return kept
 }
 
 // routeAlarm returns the notifications of an alarm. Silences and mute times apply, but no inhibitors, since these may not resolve now.

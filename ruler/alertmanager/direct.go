@@ -32,16 +32,21 @@ type direct struct {
 	failures int
 }
 
-// directs returns the notifications of an alert for one receiver. Their group key is unlike that of any route's group, since pagers
-// would otherwise mix the alert up with that group's incident.
+// directs returns the notifications of an alert for one receiver.
 func (c *Config) directs(receiver string, group model.LabelSet, a *state.Alert) (all []direct) {
 	for _, to := range c.receivers[receiver] {
-		all = append(all, direct{config: c, to: to, message: &message{
-			groupKey: fmt.Sprintf("barograph:%s", a.Labels), groupLabels: group, reason: notify.ReasonFirstNotification,
-			alerts: []*state.Alert{a}, timeout: directTimeout,
-		}})
+		all = append(all, c.direct(to, group, a))
 	}
 	return all
+}
+
+// direct returns the notification of an alert for one integration. Its group key is unlike that of any route's group, since pagers
+// would otherwise mix the alert up with that group's incident.
+func (c *Config) direct(to *integration, group model.LabelSet, a *state.Alert) direct {
+	return direct{config: c, to: to, message: &message{
+		groupKey: fmt.Sprintf("barograph:%s", a.Labels), groupLabels: group, reason: notify.ReasonFirstNotification,
+		alerts: []*state.Alert{a}, timeout: directTimeout,
+	}}
 }
 
 // sendAll makes one attempt for each notification.

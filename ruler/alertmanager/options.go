@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -30,6 +31,10 @@ type Options struct {
 	Grace time.Duration
 	// SavedFile is where the last valid configuration is kept. If it is empty, none is.
 	SavedFile string
+	// AlarmFile is where alarms are kept until their ends are sent. If it is empty, a restart loses those ends.
+	AlarmFile string
+	// FS is the file system of AlarmFile; default the operating system's.
+	FS vfs.FS
 	// Memory is that of the node, in bytes; default 4 GiB.
 	Memory int64
 	// Dial connects to the receivers that use HTTP; default a net.Dialer's.
@@ -52,6 +57,9 @@ func (o *Options) EnsureDefaults() {
 	}
 	if o.Memory == 0 {
 		o.Memory = 4 << 30
+	}
+	if o.FS == nil {
+		o.FS = vfs.Default
 	}
 	if o.Dial == nil {
 		o.Dial = (&net.Dialer{Timeout: dialTimeout}).DialContext

@@ -1,6 +1,7 @@
 package alertmanager
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/require"
 
@@ -48,8 +50,9 @@ type rig struct {
 	began time.Time
 	net   *simnet.Network
 	file  string
-	// savedFile and memory are the options of the nodes that start from now on.
+	// savedFile, disk and memory are the options of the nodes that start from now on.
 	savedFile string
+	disk      vfs.FS // by default, each has an empty one
 	memory    int64
 	state     *state.State
 	ledger    *ledger.State
@@ -136,6 +139,7 @@ func rigUser(owner string) (*scope.User, bool) { return rigUsers[owner], rigUser
 func (r *rig) start() *rigNode {
 	n := &rigNode{rig: r, peer: r.cluster.Add()}
 	n.Alertmanager = New(Options{
+		FS: cmp.Or[vfs.FS](r.disk, vfs.NewMem()), AlarmFile: rigAlarmFile,
 		File: r.file, SavedFile: r.savedFile, Memory: r.memory, ExternalURL: &url.URL{Scheme: "http", Host: "barograph", Path: "/"},
 		Dial: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			if n.peer.Down() {

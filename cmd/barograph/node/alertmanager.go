@@ -36,6 +36,7 @@ func (n *Node) newAlertmanager() {
 		StartupAlarms: startupAlarms,
 		File:          n.cfg.AlertmanagerFile, ExternalURL: n.external, Grace: time.Duration(n.cfg.Rules.Grace), Dial: n.cfg.dial(), Clock: n.clock,
 		SavedFile: filepath.Join(n.cfg.Storage.Path, "alertmanager-config"), Memory: int64(n.memory), Logger: n.logger, Registerer: n.registry,
+		FS: n.disk, AlarmFile: n.disk.PathJoin(n.cfg.Storage.Path, "alarms"),
 	})
 	n.monitor.WatchAlertmanager(n.alertmanager.Status)
 }
