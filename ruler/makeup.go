@@ -2,16 +2,23 @@ package ruler
 
 import (
 	"context"
+	"slices"
 	"time"
+
+	"github.com/barograph-db/barograph/ruler/ledger"
+	"github.com/barograph-db/barograph/ruler/rules"
 )
 
 // The recording rules of an active site skip the time for which it lacks samples (othersite.go). Once these have been copied from
 // the other site, each group evaluates the skipped timestamps between its current evaluations, and stores the results that are
 // still missing.
 //
-// The ledger does not record that progress: doing it again changes nothing.
+// A stored result is never replaced, so a group must not overtake those whose results it reads. Each publishes its progress in the
+// ledger, and waits until its inputs have made up for their earlier timestamps. The earliest timestamp of all never waits, so groups
+// may also read each other.
 
-// makeUpWindow is how long after a fill a group that has moved to another node is still made up for there.
+// makeUpWindow is how long after a fill a group that has moved to another node is still made up for there. It also limits
+// the wait for inputs, which may be stuck, or on a node of release 0.5.0, which publishes no progress.
 const makeUpWindow = 15 * time.Minute
 
 // makeUp evaluates recording rules for the time in which samples were missing, until the next current evaluation is due.
@@ -27,14 +34,85 @@ func (u *runner) makeUp(ctx context.Context, due time.Time) {
 		u.madeUp = other.Incomplete.Maxt
 	}
 
+	defer u.publishMadeUp(ctx, other)
 	offset := u.group.QueryOffset.Milliseconds()
-	from := max(u.madeUp, u.since-offset, other.Incomplete.Mint, other.Filled-u.opts.CatchUp.Milliseconds())
-	for at := u.group.Next(from + offset); at-offset <= other.Incomplete.Maxt && at <= u.at; at = u.group.Next(at) {
-		if !u.opts.Clock.Now().Before(due) || !u.recordMissing(ctx, at) {
+	for {
+		at, skipped := u.nextSkipped(other, u.group, max(u.madeUp+offset, u.since))
+		if !skipped || at > u.at {
+			return
+		}
+
+		// From here on, the end of makeUpWindow no longer drops this timestamp.
+		u.madeUp = at - offset - 1
+		if !u.awaitMadeUp(ctx, other, at, due) || !u.recordMissing(ctx, at) {
 			return
 		}
 		u.madeUp = at - offset
 	}
+}
+
+// nextSkipped returns the next timestamp that a group has to make up for after a given one, if there is one.
+func (r *Ruler) nextSkipped(other OtherSite, g *rules.Group, after int64) (at int64, ok bool) {
+	offset := g.QueryOffset.Milliseconds()
+	oldest := max(other.Incomplete.Mint, other.Filled-r.opts.CatchUp.Milliseconds())
+	at = g.Next(max(after, oldest+offset))
+	return at, at-offset <= other.Incomplete.Maxt
+}
+
+// makesUpInOrder reports whether groups wait for their inputs. At a site that fills no holes yet, Incomplete has no beginning.
+func (r *Ruler) makesUpInOrder(other OtherSite) bool {
+	return other.Incomplete.Mint != 0 && r.opts.Clock.Since(time.UnixMilli(other.Incomplete.Maxt)) <= makeUpWindow
+}
+
+// awaitMadeUp waits until the inputs of the group have made up for their timestamps before at. It returns false when the next
+// current evaluation is due, or ctx has ended.
+func (u *runner) awaitMadeUp(ctx context.Context, other OtherSite, at int64, due time.Time) bool {
+	for published := false; ctx.Err() == nil && u.opts.Clock.Now().Before(due); published = true {
+		view, changed := u.opts.Ledger.View()
+		if !u.makesUpInOrder(other) || !u.inputIsBehind(view, other, at) {
+			return true
+		}
+
+		// That input may be waiting for this group.
+		if !published {
+			u.publishMadeUp(ctx, other)
+		}
+		select {
+		case <-changed:
+		case <-time.After(u.opts.Clock.Until(due)):
+		case <-ctx.Done():
+		}
+	}
+	return false
+}
+
+// inputIsBehind reports whether a group that this one reads has yet to make up for a timestamp before at.
+func (u *runner) inputIsBehind(view *ledger.View, other OtherSite, at int64) bool {
+	return slices.ContainsFunc(u.inputGroups(), func(input *rules.Group) bool {
+		g := view.Group(input.Key)
+		if g == nil {
+			return false
+		}
+		next, skipped := u.nextSkipped(other, input, max(g.MadeUp+input.QueryOffset.Milliseconds(), g.Since))
+		return skipped && next < at
+	})
+}
+
+// publishMadeUp brings the group's progress in the ledger up to date.
+func (u *runner) publishMadeUp(ctx context.Context, other OtherSite) {
+	if u.at == 0 || u.madeUp == 0 || !u.makesUpInOrder(other) {
+		return
+	}
+	key := u.group.Key
+	view, _ := u.opts.Ledger.View()
+	if g := view.Group(key); g == nil || g.MadeUp == u.madeUp {
+		return
+	}
+
+	// If this fails, it is tried again after the next evaluation.
+	_, _ = u.propose(ctx, time.Time{}, &ledger.Evaluated{
+		Owner: key.Owner, Namespace: key.Namespace, Name: key.Name, Lease: u.lease, Edit: u.edit, MadeUp: u.madeUp,
+	})
 }
 
 // recordMissing evaluates the recording rules for a skipped timestamp. It returns false when ctx has ended.

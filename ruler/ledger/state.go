@@ -191,6 +191,11 @@ func (s *State) evaluated(e *Evaluated) Verdict {
 		return Replaced
 	case g.Edit != e.Edit:
 		return Edited
+	case e.MadeUp != 0:
+		next := *g
+		next.MadeUp = e.MadeUp
+		s.put(k, &next)
+		return Done
 	case e.At == g.At && g.Deferred != 0 && (e.Deferred == 0 || e.Deferred > g.Deferred):
 		next := *g
 		next.Deferred = e.Deferred
@@ -294,6 +299,8 @@ type Record struct {
 	Restored int64 `json:"restored,omitempty"`
 	// Deferred needs none either, see Outage.Mixed.
 	Deferred int64 `json:"deferred,omitempty"`
+	// Nor does MadeUp. A node that ignores it makes up for its groups in any order.
+	MadeUp int64 `json:"made_up,omitempty"`
 
 	// Since version 3.
 	Paused bool `json:"paused,omitempty"`
@@ -304,7 +311,7 @@ func (g *Group) Record() *Record {
 	r := &Record{
 		Source: g.Source(), Origin: g.Origin, Edit: g.Edit,
 		Node: g.Node, Lease: g.Lease, Since: g.Since, At: g.At, Began: g.Began, Seconds: g.Seconds, Cost: g.Cost, Rules: g.Rules,
-		Restored: g.Restored, Deferred: g.Deferred, Paused: g.Paused,
+		Restored: g.Restored, Deferred: g.Deferred, MadeUp: g.MadeUp, Paused: g.Paused,
 	}
 	for id, alerts := range g.Alerts {
 		c, _ := Changes(nil, alerts)
@@ -319,7 +326,7 @@ func (r *Record) group() *Group {
 	g := &Group{
 		Key: r.Key(), Origin: r.Origin, YAML: r.YAML, Mode: r.Mode, Edit: r.Edit,
 		Node: r.Node, Lease: r.Lease, Since: r.Since, At: r.At, Began: r.Began, Seconds: r.Seconds, Cost: r.Cost, Rules: r.Rules,
-		Restored: r.Restored, Deferred: r.Deferred, Paused: r.Paused, Alerts: map[rules.ID][]*alert.Alert{},
+		Restored: r.Restored, Deferred: r.Deferred, MadeUp: r.MadeUp, Paused: r.Paused, Alerts: map[rules.ID][]*alert.Alert{},
 	}
 	for i := range r.Alerts {
 		g.Alerts[r.Alerts[i].Rule] = r.Alerts[i].with(nil)
