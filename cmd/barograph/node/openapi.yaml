@@ -580,6 +580,7 @@ paths:
         '200':
           description: One bundle. If the series do not fit into one, the status is 422.
           headers:
+            X-Barograph-Coverage: {description: A summary of the Coverage as JSON., schema: {type: string}}
             X-Barograph-Checksum: {description: The CRC-32C of the body in hexadecimal., schema: {type: string}}
             X-Barograph-Missing: {description: Present if samples of the time range have been lost., schema: {type: string}}
           content:
