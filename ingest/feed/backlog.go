@@ -66,15 +66,10 @@ func (b Backlog) From(mint int64) Backlog {
 	return b.Without(TimeRange{Span: series.Span{Mint: b[0].Mint, Maxt: mint - 1}, Partitions: AllPartitions()})
 }
 
-// Limit bounds the number of ranges by joining the closest ones, together with the time between them.
+// Limit bounds the number of ranges by joining neighbours, together with the time between them.
 func (b Backlog) Limit() Backlog {
 	for len(b) > MaxBacklog {
-		at := 0
-		for i := range len(b) - 1 {
-			if b[i+1].Mint-b[i].Maxt < b[at+1].Mint-b[at].Maxt {
-				at = i
-			}
-		}
+		at := b.bestJoin()
 		first, second := b[at], b[at+1]
 		b = slices.Concat(b[:at], b[at+1:])
 		b[at] = BacklogRange{
@@ -83,6 +78,25 @@ func (b Backlog) Limit() Backlog {
 		}
 	}
 	return b
+}
+
+// bestJoin returns the first of the two closest neighbours, and prefers those with the same partitions. A reader that finishes
+// some partitions of a part of a range splits it. Joining those two halves would undo its work each time.
+func (b Backlog) bestJoin() int {
+	alike := func(i int) bool { return b[i].Partitions() == b[i+1].Partitions() }
+	gap := func(i int) int64 { return b[i+1].Mint - b[i].Maxt }
+
+	best := 0
+	for i := range len(b) - 1 {
+		better := gap(i) < gap(best)
+		if alike(i) != alike(best) {
+			better = alike(i)
+		}
+		if better {
+			best = i
+		}
+	}
+	return best
 }
 
 // edit changes the partitions of a span.

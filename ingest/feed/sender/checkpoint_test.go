@@ -126,3 +126,25 @@ func TestPartitionsStayWithTheirNodes(t *testing.T) {
 	}
 	require.Equal(t, 256, total)
 }
+
+// The other partitions go on while one that can't be read has filled the backlog.
+func TestProgressWithAFullBacklog(t *testing.T) {
+	const hour = 60 * minute
+	unreadable := feed.OnePartition(0)
+	var q queue
+	for i := range int64(feed.MaxBacklog - 1) {
+		q = q.with(feed.Backlog{{Span: series.Span{Mint: i * hour, Maxt: i * hour}, Changed: unreadable}})
+	}
+	due := series.Span{Mint: 100 * hour, Maxt: 101*hour - 1}
+	q = q.with(feed.Backlog{{Span: due, Changed: feed.AllPartitions()}})
+
+	for want := due.Mint; want < due.Maxt; want += maxRange {
+		_, next, ok := q.begin(unreadable, due.Maxt)
+		require.True(t, ok)
+		require.Equal(t, want, next.Mint)
+		q.Backlog = q.Backlog.Without(feed.TimeRange{Span: next.Span, Partitions: next.Partitions}).Limit()
+	}
+
+	_, _, ok := q.begin(unreadable, due.Maxt)
+	require.False(t, ok)
+}
