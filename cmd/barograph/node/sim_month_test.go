@@ -28,6 +28,7 @@ var (
 // failedMonths are the seeds that have found a fault.
 var failedMonths = []uint64{
 	5, 9201, // Current samples shared a request with one that was too old for the receiver.
+	81059934, // Remote write repeated one task for ever while some shards were unreadable.
 }
 
 // shortMonth is the schedule that runs by default. It has every procedure and slip, and a few sicknesses.

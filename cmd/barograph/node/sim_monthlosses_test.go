@@ -55,6 +55,9 @@ func (l dataLoss) run(m *month, extent faultExtent) {
 		time.Sleep(overLookback)
 		m.model.noteShutdown(struck)
 		m.endure(m.checkNoWrongResult)
+		if m.step.hour {
+			m.sending.receiver.expectLateSamples()
+		}
 		m.reviveDead()
 		m.model.endOutage()
 		return

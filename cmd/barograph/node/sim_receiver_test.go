@@ -70,6 +70,9 @@ type strictReceiver struct {
 		series   map[string][]point
 		newest   int64
 		refusals map[namedTime]string // the last refusal of each sample, which explains a failure
+		// tooLate has the samples that were offered before lateUntil, but were out of bounds by then.
+		tooLate   map[namedTime]bool
+		lateUntil time.Time
 		receiverCounts
 	}
 }
@@ -92,6 +95,7 @@ func (f *fleet) newReceiver(name string) *strictReceiver {
 	r := &strictReceiver{fleet: f, name: name, url: fmt.Sprintf("http://%s:9090/api/v1/write", host.IP())}
 	r.mu.series = map[string][]point{}
 	r.mu.refusals = map[namedTime]string{}
+	r.mu.tooLate = map[namedTime]bool{}
 	r.server.Handler = r
 	r.served.Go(func() { _ = r.server.Serve(l) }) // It ends by being closed.
 	return r
@@ -107,6 +111,14 @@ func (r *strictReceiver) setDown(down bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.down = down
+}
+
+// expectLateSamples announces that some shards become readable again after over an hour, in which the others were sent. Their
+// oldest samples must still be offered, although the receiver can only reject them.
+func (r *strictReceiver) expectLateSamples() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.lateUntil = time.Now().Add(deliveryTimeout)
 }
 
 func (r *strictReceiver) counts() receiverCounts {
@@ -160,6 +172,9 @@ func (r *strictReceiver) storeLocked(all []prompb.TimeSeries) (err error) {
 			switch {
 			case p.t < r.mu.newest-time.Hour.Milliseconds():
 				err = fmt.Errorf("out of bounds: %s at %d", name, p.t)
+				if time.Now().Before(r.mu.lateUntil) {
+					r.mu.tooLate[namedTime{name, p.t}] = true
+				}
 			case len(stored) == 0 || p.t > stored[len(stored)-1].t:
 				fresh[name] = append(fresh[name], p)
 			case p != stored[len(stored)-1]:
@@ -217,7 +232,7 @@ func (r *strictReceiver) compare(c *orderlyClient, from int64) (missing int, exa
 					return 0, ""
 				}
 				stored = stored[1:]
-			case n < c.acked && t >= from:
+			case n < c.acked && t >= from && !r.mu.tooLate[namedTime{name, t}]:
 				if missing++; example == "" {
 					fate := cmp.Or(r.mu.refusals[namedTime{name, t}], "was never sent")
 					example = fmt.Sprintf("%s at %.3f, which %s", name, time.UnixMilli(t).Sub(r.fleet.began).Seconds(), fate)
