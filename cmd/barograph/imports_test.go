@@ -106,6 +106,7 @@ var allowedDespite = []string{
 
 // testOnly are packages that only tests import, and that may import what tests may.
 var testOnly = []string{
+	"cmd/barograph/internal/coveragetest",
 	"cluster/peers/peerstest", "cluster/simnet", "cluster/trust/trusttest", "cmd/barograph/access/oidc/oidctest", "cmd/barograph/e2e/flinktest",
 	"ingest/feed/backup/bucket/buckettest", "querier/queriertest", "storage/storagetest", "storage/storagetest/crashfs", "storage/storagetest/testenv",
 }
