@@ -145,9 +145,6 @@ func (a *API) envelope(e endpoint) http.Handler {
 		case ans.data == nil:
 			noContent(w, r)
 		default:
-			if e.flags&reads != 0 && a.opts.Clock.Disputed() {
-				ans.warnings.Add(errTimeDisputed)
-			}
 			for _, warning := range ans.coverage.Annotations() {
 				ans.warnings.Add(warning)
 			}

@@ -118,5 +118,3 @@ func plainError(w http.ResponseWriter, r *http.Request, err error) {
 	k.header(w.Header())
 	http.Error(w, visible(r, err).Error(), kinds[k].status)
 }
-
-var errTimeDisputed = errors.New("the clocks of the nodes differ, and too few agree to tell which is right: the result may lack recent samples")

@@ -98,10 +98,6 @@ func familyBytes(samples promql.Vector) int64 {
 // lastSamples returns the last sample of each series, sorted by name and labels. It leaves out series that end with a
 // stale marker, which no format can express. The samples are valid until closer is called.
 func (a *API) lastSamples(ctx context.Context, sets [][]*labels.Matcher) (last promql.Vector, closer func(), err error) {
-	if a.opts.Clock.Disputed() { // The formats have no place for a warning.
-		return nil, nil, fail(unavailable, errTimeDisputed)
-	}
-
 	ctx, done, err := a.opts.Engine.Turn(ctx)
 	if err != nil {
 		return nil, nil, err

@@ -11,7 +11,7 @@ import (
 )
 
 func TestCausesKeepTheirBits(t *testing.T) {
-	for bit, cause := range []coverage.Cause{"unreachable", "isolated", "lost", "dropped", "on_down_node", "copying", "region_down"} {
+	for bit, cause := range []coverage.Cause{"unreachable", "isolated", "lost", "dropped", "on_down_node", "copying", "region_down", "clock_disputed"} {
 		covered := coverage.Lacking(coverage.Missing{Cause: cause, Span: series.Span{Mint: 10, Maxt: 20}})
 		require.Equal(t, Lack{Causes: 1 << bit, Mint: 10, Maxt: 20}, LackOf(covered))
 		require.Equal(t, covered, LackOf(covered).Coverage())

@@ -19,10 +19,12 @@ const (
 	Copying Cause = "copying"
 	// RegionDown means that a region is left out, or that its standby has responded in its place.
 	RegionDown Cause = "region_down"
+	// ClockDisputed means that nothing tells which node has the right time, so current samples may have other timestamps.
+	ClockDisputed Cause = "clock_disputed"
 )
 
 // causes are the columns of the table of policies. Their positions are stored, so a new cause goes at the end.
-var causes = [...]Cause{Unreachable, Isolated, Lost, Dropped, OnDownNode, Copying, RegionDown}
+var causes = [...]Cause{Unreachable, Isolated, Lost, Dropped, OnDownNode, Copying, RegionDown, ClockDisputed}
 
 // Causes returns all causes that this release knows.
 func Causes() []Cause {

@@ -52,19 +52,19 @@ const (
 
 // table has the action of each policy for each cause.
 var table = [...][len(causes)]Action{
-	// Unreachable, Isolated, Lost, Dropped, OnDownNode, Copying, RegionDown.
-	0:            {Fail, Fail, Fail, Fail, Fail, Fail, Fail},
-	Query:        {Fail, Warn, Warn, Warn, Warn, Warn, Fail},
-	PartialQuery: {Warn, Warn, Warn, Warn, Warn, Warn, Warn},
-	Cache:        {Skip, Skip, Skip, Skip, Skip, Skip, Skip},
-	Rule:         {Fail, Warn, Warn, Warn, Warn, Defer, Fail},
-	PartialRule:  {Warn, Warn, Warn, Warn, Warn, Defer, Warn},
-	RemoteRead:   {Fail, Warn, Warn, Warn, Warn, Warn, Fail},
-	ExportAPI:    {Fail, Fail, Warn, Warn, Warn, Warn, Fail},
-	Command:      {Fail, Fail, Fail, Fail, Fail, Fail, Fail},
-	AllowMissing: {Fail, Warn, Warn, Warn, Warn, Warn, Warn},
-	Feed:         {Wait, Wait, Record, Record, Wait, Record, Wait},
-	Move:         {Wait, Wait, Proceed, Proceed, Proceed, Proceed, Wait},
+	// Unreachable, Isolated, Lost, Dropped, OnDownNode, Copying, RegionDown, ClockDisputed.
+	0:            {Fail, Fail, Fail, Fail, Fail, Fail, Fail, Fail},
+	Query:        {Fail, Warn, Warn, Warn, Warn, Warn, Fail, Warn},
+	PartialQuery: {Warn, Warn, Warn, Warn, Warn, Warn, Warn, Warn},
+	Cache:        {Skip, Skip, Skip, Skip, Skip, Skip, Skip, Skip},
+	Rule:         {Fail, Warn, Warn, Warn, Warn, Defer, Fail, Warn},
+	PartialRule:  {Warn, Warn, Warn, Warn, Warn, Defer, Warn, Warn},
+	RemoteRead:   {Fail, Warn, Warn, Warn, Warn, Warn, Fail, Warn},
+	ExportAPI:    {Fail, Fail, Warn, Warn, Warn, Warn, Fail, Warn},
+	Command:      {Fail, Fail, Fail, Fail, Fail, Fail, Fail, Fail},
+	AllowMissing: {Fail, Warn, Warn, Warn, Warn, Warn, Warn, Warn},
+	Feed:         {Wait, Wait, Record, Record, Wait, Record, Wait, Proceed},
+	Move:         {Wait, Wait, Proceed, Proceed, Proceed, Proceed, Wait, Proceed},
 }
 
 // Action returns what the reader does about a cause. A cause of a later release is treated like Unreachable.

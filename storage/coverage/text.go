@@ -59,6 +59,8 @@ func (m Missing) describe() string {
 	switch {
 	case m.Cause == Isolated:
 		return isolatedWarning
+	case m.Cause == ClockDisputed:
+		return maybeIncomplete + ": the clocks of the nodes differ, and too few agree to tell which is right"
 	case m.Cause == Copying:
 		return maybeIncomplete + ": " + describeCopying(m.Span)
 	case m.Reason == "":

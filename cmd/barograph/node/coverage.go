@@ -8,11 +8,16 @@ import (
 
 // missing is querier.Options.Missing.
 func (s *stack) missing() []coverage.Missing {
-	switch {
-	case s.member == nil:
+	if s.member == nil {
 		return losses.Standalone(s.db.Loss(), s.cfg.disk, s.cfg.Storage.Path)
-	case s.member.cluster.Isolated():
-		return []coverage.Missing{{Cause: coverage.Isolated, Span: series.Always()}}
 	}
-	return nil
+
+	var missing []coverage.Missing
+	if s.member.cluster.Isolated() {
+		missing = append(missing, coverage.Missing{Cause: coverage.Isolated, Span: series.Always()})
+	}
+	if s.clock.Disputed() {
+		missing = append(missing, coverage.Missing{Cause: coverage.ClockDisputed, Span: series.Always()})
+	}
+	return missing
 }

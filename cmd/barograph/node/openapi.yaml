@@ -2624,7 +2624,7 @@ components:
             type: object
             required: [cause, permanent]
             properties:
-              cause: {enum: [unreachable, isolated, lost, dropped, on_down_node, copying, region_down]}
+              cause: {enum: [unreachable, isolated, lost, dropped, on_down_node, copying, region_down, clock_disputed]}
               permanent: {type: boolean}
               minTime: {type: integer, description: In Unix milliseconds. Absent if unbounded.}
               maxTime: {type: integer, description: In Unix milliseconds. Absent if unbounded.}

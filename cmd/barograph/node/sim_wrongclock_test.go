@@ -191,7 +191,10 @@ func (m *wrongClocks) nobodyKnows() {
 	time.Sleep(10 * time.Second)
 	for _, n := range m.nodes[:2] {
 		require.Contains(m.t, m.bodyOf(n, "/api/v1/query?query=scraped"), "the clocks of the nodes differ")
-		require.Equal(m.t, http.StatusServiceUnavailable, n.running().do(m.t.Context(), http.MethodGet, "/federate?match[]=scraped", nil).Code)
+
+		federated := n.running().do(m.t.Context(), http.MethodGet, "/federate?match[]=scraped", nil)
+		require.Equal(m.t, http.StatusOK, federated.Code)
+		require.Contains(m.t, federated.Header().Get("X-Barograph-Coverage"), "clock_disputed")
 	}
 
 	m.startReady()
