@@ -26,6 +26,9 @@ import (
 // deliveryTimeout is how long a receiver may wait for its samples once nothing is wrong any more.
 const deliveryTimeout = 5 * time.Minute
 
+// longestTask is the longest time range that is sent at once. A sample that is too old must not take newer ones than that with it.
+const longestTask = 5 * time.Minute
+
 // point is a sample in a form that can be compared.
 type point struct {
 	t         int64
@@ -70,7 +73,7 @@ type strictReceiver struct {
 		series   map[string][]point
 		newest   int64
 		refusals map[namedTime]string // the last refusal of each sample, which explains a failure
-		// tooLate has the samples that were offered before lateUntil, but were out of bounds by then.
+		// tooLate has the samples that were offered before lateUntil, in a request that was out of bounds by then.
 		tooLate   map[namedTime]bool
 		lateUntil time.Time
 		receiverCounts
@@ -159,6 +162,7 @@ func (r *strictReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 func (r *strictReceiver) storeLocked(all []prompb.TimeSeries) (err error) {
 	fresh, previous, samples := map[string][]point{}, map[string]int64{}, 0
 	var offered []namedTime
+	lateBefore := int64(math.MinInt64)
 	for i := range all {
 		name := seriesName(all[i].Labels)
 		stored := r.mu.series[name]
@@ -173,7 +177,7 @@ func (r *strictReceiver) storeLocked(all []prompb.TimeSeries) (err error) {
 			case p.t < r.mu.newest-time.Hour.Milliseconds():
 				err = fmt.Errorf("out of bounds: %s at %d", name, p.t)
 				if time.Now().Before(r.mu.lateUntil) {
-					r.mu.tooLate[namedTime{name, p.t}] = true
+					lateBefore = max(lateBefore, p.t+longestTask.Milliseconds())
 				}
 			case len(stored) == 0 || p.t > stored[len(stored)-1].t:
 				fresh[name] = append(fresh[name], p)
@@ -188,6 +192,9 @@ func (r *strictReceiver) storeLocked(all []prompb.TimeSeries) (err error) {
 		refusal := fmt.Sprintf("was refused at %.3f in a request of %d samples (%v)", time.Since(r.fleet.began).Seconds(), len(offered), err)
 		for _, sample := range offered {
 			r.mu.refusals[sample] = refusal
+			if sample.t < lateBefore {
+				r.mu.tooLate[sample] = true
+			}
 		}
 		return err
 	}
