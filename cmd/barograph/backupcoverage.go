@@ -15,7 +15,8 @@ func recordedLossError(lost coverage.Coverage) error {
 		return errors.New("the cluster may have lost samples before they were backed up; " +
 			"restore what the backup has, and then acknowledge the loss as the problem samples-lost describes")
 	case lost.Has(coverage.Copying):
-		return errors.New("the backup lacks samples that only the other site had; make another one when they have been copied")
+		return errors.New("the backup lacks samples that only the other site had; make another one when they have been copied, " +
+			"or run barograph cluster acknowledge-loss if a failover has lost them")
 	}
 	return nil
 }

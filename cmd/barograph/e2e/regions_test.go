@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -141,6 +142,9 @@ func (h *hour) missing(t *testing.T, n *regionNode) int {
 	end := time.UnixMilli(h.first + (hourSamples-1)*hourInterval)
 	ask := func(expr string) (float64, bool) {
 		v, warnings, _, err := newAPI(t, n.web).Query(t.Context(), expr, end)
+
+		// When hints reach a restarted node of the primary, the standby warns of their times until it has compared them again.
+		warnings = slices.DeleteFunc(warnings, func(w string) bool { return strings.Contains(w, "has yet to copy") })
 		if err != nil || len(warnings) > 0 {
 			return 0, false
 		}

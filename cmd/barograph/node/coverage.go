@@ -21,3 +21,11 @@ func (s *stack) missing() []coverage.Missing {
 	}
 	return missing
 }
+
+// unfilled is querier.Options.Unfilled. The Site is built after the query engine.
+func (s *stack) unfilled() []series.Span {
+	if own := s.site.Load(); own != nil {
+		return own.Unfilled()
+	}
+	return nil
+}

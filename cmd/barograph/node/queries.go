@@ -15,7 +15,6 @@ import (
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/index"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // openQueryPath builds the query engine and Prometheus' HTTP API.
@@ -29,9 +28,7 @@ func (s *stack) openQueryPath(c *scope) (err error) {
 	opts.OnQuery, opts.OnRead, opts.ExpiryStamp = s.logQuery, counter.Record, s.expiryStamp
 	opts.Clock, opts.Logger, opts.Registerer = s.clock, s.logger, s.registry
 	opts.Missing = func() []coverage.Missing { return append(s.inheritedLosses(), s.missing()...) }
-	if s.isActive {
-		opts.Unfilled = func() []series.Span { return s.site.Load().Unfilled() }
-	}
+	opts.Unfilled = s.unfilled
 	s.erase = s.db.Delete
 	if m := s.member; m != nil {
 		opts.Cluster, s.erase = m.querier(), m.deleteSeries

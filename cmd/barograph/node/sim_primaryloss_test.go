@@ -92,6 +92,10 @@ func TestPromotedSecondaryUndoesRaftRecovery(t *testing.T) {
 		m.promote(m.standby)
 		m.awaitPair()
 		m.awaitBody(primary, "/config/v1/rules", "earlier")
+
+		m.promote(m.standby)
+		m.awaitPair()
+		require.NotContains(t, m.bodyOf(secondary, "/api/v1/status/problems"), "primary-replaced")
 	})
 }
 

@@ -89,11 +89,15 @@ func (l *list) primaryLosses(s *cluster.StandbyStatus) {
 	// A standby follows the acknowledgement of its primary, which reports the loss itself.
 	isStandby := s.Promoted.IsZero() && s.Active == nil
 	if !s.LostUntil.IsZero() && !isStandby {
+		cause, cure := "The other site may have lost samples", "Restore a backup, or accept the loss."
+		if s.Active == nil {
+			cause = "Samples of the former primary may have been lost or become unavailable"
+			cure = "If it still has them, start it with this site's URLs under barograph.follow. Otherwise restore a backup, or accept the loss."
+		}
 		l.add(Problem{
 			ID: samplesLost, about: "primary",
-			Text: "The former primary may have lost samples before this site could copy them. Queries for times before " +
-				timeText(s.LostUntil) + " have a warning.",
-			Mend: l.throughAdmin("Restore a backup, or accept the loss. Then end the warnings"), Command: l.clusterCommand("acknowledge-loss"),
+			Text: cause + " before this site could copy them. Queries for some times before " + timeText(s.LostUntil) + " have a warning.",
+			Mend: l.throughAdmin(cure + " Then end the warnings"), Command: l.clusterCommand("acknowledge-loss"),
 		})
 	}
 }

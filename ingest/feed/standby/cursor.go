@@ -44,7 +44,8 @@ type Cursor struct {
 	Replaced int64  `json:"replaced,omitempty"`
 	// Recovered identifies the last such recovery.
 	Recovered int64 `json:"recovered,omitempty"`
-	// Coverage has what the primary itself lacked at the last poll. It outlasts a promotion.
+	// Coverage has what the primary itself lacked at the last poll. It outlasts a promotion. At an active site, it has what the
+	// other one had lost of the times that were copied.
 	Coverage coverage.Coverage `json:"coverage,omitzero"`
 	// Deltas says that the region has been asked for deltas too.
 	Deltas bool `json:"deltas,omitempty"`
@@ -68,7 +69,7 @@ func (m Cursor) withDeltas() Cursor {
 // downsample a day changes it too; if the standby has done the same, a comparison finds nothing to read.
 func (m Cursor) Learn(c *wire.Changes, at time.Time, kept feed.Retention) Cursor {
 	m.Stored = max(c.Oldest, at.Add(-kept.Samples).UnixMilli())
-	m.Cursor = m.Advance(c.Changes, at, at.Add(-kept.Longest).UnixMilli())
+	m.Cursor = m.Advance(m.classify(c.Changes), at, at.Add(-kept.Longest).UnixMilli())
 	return m
 }
 

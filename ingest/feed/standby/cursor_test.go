@@ -84,12 +84,12 @@ func TestChangesOfDownsampledDays(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	ago := func(d time.Duration) int64 { return now.Add(-d).UnixMilli() }
 	m := Cursor{Cursor: feed.Cursor{At: ago(time.Second)}}.Learn(&wire.Changes{Oldest: ago(30 * day), Changes: feed.Changes{
-		Now: ago(0), Unverified: []series.Span{{Mint: math.MinInt64, Maxt: ago(40 * day)}},
-		Changed: []series.Span{{Mint: ago(400 * day), Maxt: ago(300 * day)}},
+		Now: ago(0), Unverified: []series.Span{{Mint: math.MinInt64, Maxt: ago(350 * day)}},
+		Changed: []series.Span{{Mint: ago(400 * day), Maxt: ago(360 * day)}, {Mint: ago(300 * day), Maxt: ago(40 * day)}},
 	}}, now, feed.Retention{Samples: 30 * day, Longest: 365 * day})
 	require.Equal(t, feed.Backlog{
-		{Span: series.Span{Mint: ago(365 * day), Maxt: ago(300 * day)}, Changed: feed.AllPartitions(), Unverified: feed.AllPartitions()},
-		{Span: series.Span{Mint: ago(300*day) + 1, Maxt: ago(40 * day)}, Unverified: feed.AllPartitions()},
+		{Span: series.Span{Mint: ago(365 * day), Maxt: ago(350 * day)}, Unverified: feed.AllPartitions()},
+		{Span: series.Span{Mint: ago(300 * day), Maxt: ago(40 * day)}, Unverified: feed.AllPartitions()},
 	}, m.Backlog)
 }
 

@@ -66,6 +66,7 @@
 // copied day by day.
 //
 // What the region has lost for good is recorded in the cursor, so that queries and backups of the standby report it too.
+// They also report the part of the backlog that is more than a routine comparison (Cursor.Uncopied).
 //
 // What users delete in the region is deleted in the standby, before it reads what has changed.
 //

@@ -6,10 +6,11 @@ import (
 	"slices"
 
 	"github.com/barograph-db/barograph/storage/coverage"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // inheritedReason explains the warnings of queries about Cursor.Coverage.
-const inheritedReason = "this site has copied that time from a primary that had lost or deleted some of its samples"
+const inheritedReason = "this site has copied that time from another site that had lost or deleted some of its samples"
 
 // InheritedLosses returns the samples from a time on that this site may lack, because its primary has lacked them.
 func (m Cursor) InheritedLosses(from int64) (lost coverage.Coverage) {
@@ -21,13 +22,39 @@ func (m Cursor) InheritedLosses(from int64) (lost coverage.Coverage) {
 	return lost
 }
 
+// WithLosses returns the cursor after a time range has been copied from a site with the given coverage.
+func (m Cursor) WithLosses(theirs coverage.Coverage, copied series.Span) Cursor {
+	var lost []coverage.Missing
+	for _, missing := range theirs.Missing {
+		if missing.Cause == coverage.Lost && missing.Overlaps(copied) {
+			lost = append(lost, coverage.Missing{Cause: coverage.Lost, Span: missing.Intersect(copied)})
+		}
+	}
+	if len(lost) == 0 {
+		return m
+	}
+
+	// Decoded entries have a text, which would keep adjacent ones from being joined.
+	for _, known := range m.Coverage.Missing {
+		lost = append(lost, coverage.Missing{Cause: known.Cause, Span: known.Span})
+	}
+	m.Coverage = coverage.Lacking(lost...)
+	return m
+}
+
 // AcknowledgeLosses forgets the inherited losses. A standby learns them again until its primary has acknowledged them.
+// A promoted site also stops warning of its backlog, but still fetches it if the former primary returns.
 func (c *Cluster) AcknowledgeLosses(ctx context.Context) error {
-	if c.state.Cursor().Coverage.Complete() { // This needs no quorum.
+	hasBacklog := func(m Cursor) bool { return m.Site.Outstanding && len(m.Uncopied(math.MinInt64)) > 0 }
+	if m := c.state.Cursor(); m.Coverage.Complete() && !hasBacklog(m) { // This needs no quorum.
 		return nil
 	}
+
 	_, err := c.Change(ctx, func(m *Cursor) error {
 		m.Coverage = coverage.Coverage{}
+		if hasBacklog(*m) {
+			m.Backlog = asUnverified(m.Backlog)
+		}
 		return nil
 	})
 	return err
@@ -36,9 +63,6 @@ func (c *Cluster) AcknowledgeLosses(ctx context.Context) error {
 // recordLosses adds the losses that the primary has sent with its changes to the next cursor.
 func (l *leader) recordLosses() {
 	lost := l.peer.losses.Load()
-	if lost == nil { // A node of an earlier release has responded.
-		return
-	}
 	if lost.Has(coverage.Lost) && !l.plan.cursor.Coverage.Has(coverage.Lost) {
 		l.opts.Logger.Warn("The primary may have lost samples before this standby could copy them; queries here have a warning too")
 	}

@@ -32,7 +32,7 @@ type Peer struct {
 	throttled atomic.Int64
 	// servesPages is what the last response has said.
 	servesPages atomic.Bool
-	// losses have come with the last changes; nil if the other site has never sent any.
+	// losses have come with the last changes.
 	losses atomic.Pointer[coverage.Coverage]
 	// recovered has come with the last catalog.
 	recovered atomic.Int64
@@ -57,13 +57,11 @@ func (p *Peer) Changes(ctx context.Context, stamp []byte) (*wire.Changes, []*fee
 	}
 	defer resp.Close()
 
-	if summary := resp.header.Get(coverage.Header); summary != "" {
-		var lost coverage.Coverage
-		if err := json.Unmarshal([]byte(summary), &lost); err != nil {
-			return nil, nil, fmt.Errorf("parse the losses of the primary: %w", err)
-		}
-		p.losses.Store(&lost)
+	lost, err := resp.losses()
+	if err != nil {
+		return nil, nil, err
 	}
+	p.losses.Store(&lost)
 
 	var changes *wire.Changes
 	var deletions []*feed.Deletion
@@ -82,6 +80,33 @@ func (p *Peer) Changes(ctx context.Context, stamp []byte) (*wire.Changes, []*fee
 			return nil, nil, errors.New("unexpected frame in the changes of the primary")
 		}
 	}
+}
+
+// Losses returns what the other site lacks itself.
+func (p *Peer) Losses(ctx context.Context) (coverage.Coverage, error) {
+	resp, err := p.request(ctx, &wire.Request{Digest: &feed.TimeRange{}}, nil)
+	if err != nil {
+		return coverage.Coverage{}, err
+	}
+	defer resp.Close()
+
+	if _, _, err := resp.digests(); err != nil {
+		return coverage.Coverage{}, err
+	}
+	return resp.losses()
+}
+
+// losses returns what the other site lacks itself. A release before 0.6.0 counts as complete, since it could never end a warning.
+func (r *response) losses() (coverage.Coverage, error) {
+	var lost coverage.Coverage
+	summary := r.header.Get(coverage.Header)
+	if summary == "" {
+		return lost, nil
+	}
+	if err := json.Unmarshal([]byte(summary), &lost); err != nil {
+		return lost, fmt.Errorf("parse the losses of the other site: %w", err)
+	}
+	return lost, nil
 }
 
 // Digests returns the digests of a time range, and the partitions that the other site could read.

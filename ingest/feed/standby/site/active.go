@@ -166,6 +166,7 @@ func (s *Site) promoteActive(ctx context.Context, v view, o PromoteOptions) erro
 		m.Promoted, m.Site.Term, m.Site.Fork = now, v.nextTerm(m.Site.Term), fork
 		m.Site.Until, m.Site.RemoteWrite = cmp.Or(m.Site.Pair.Seen, now), s.watcher.remoteWrite(m.Primary)
 		m.Site.Resigned, m.Site.Diverged = 0, false
+		m.Replaced = 0 // The other site now gets back the groups that it has lost.
 		return nil
 	})
 }

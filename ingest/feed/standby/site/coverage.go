@@ -40,6 +40,9 @@ func (s *Site) Coverage() Coverage {
 
 // Unfilled implements querier.Options.Unfilled.
 func (s *Site) Unfilled() []series.Span {
+	if !s.active() {
+		return s.uncopied()
+	}
 	if !s.finalized() { // Nothing is filled.
 		return nil
 	}
@@ -48,6 +51,26 @@ func (s *Site) Unfilled() []series.Span {
 		return []series.Span{series.Always()}
 	}
 	return unfilledSpans(s.cursor().Site.Pair, outages)
+}
+
+// uncopied is Unfilled for a standby or its primary.
+func (s *Site) uncopied() []series.Span {
+	m := s.opts.State.Cursor()
+	hasBeenPrimary := s.startedAsPrimary() || s.opts.Role.Number != 0 || s.ServesSuccessor()
+	switch {
+	case m.At == 0 && !hasBeenPrimary: // It has yet to reach its primary.
+		return []series.Span{series.Always()}
+	case len(m.Backlog) == 0:
+		return nil
+	case !s.opts.Follows && !m.Site.Outstanding: // It has left its primary without a promotion, and will copy nothing.
+		return nil
+	}
+	return m.Uncopied(s.retainedFrom())
+}
+
+// retainedFrom returns the start of the retention, in Unix milliseconds.
+func (s *Site) retainedFrom() int64 {
+	return s.opts.Clock.Now().Add(-s.opts.Retention().Longest).UnixMilli()
 }
 
 // unfilledSpans returns the time ranges that a site has yet to copy.

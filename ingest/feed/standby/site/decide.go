@@ -143,10 +143,10 @@ func (s *situation) lead(m *standby.Cursor) step {
 		return step{endDrill: true, event: "The former primary has become a standby, so this site's promotion is no longer a drill"}
 	}
 	if former != nil && former.onlyMirrors(s.self) {
-		m.Site.Outstanding = false
+		*m = m.WithoutOutstanding()
 	}
 	if m.Site.Outstanding && former == nil && s.err == nil && !s.pending && len(s.sites) > 0 && s.site("") == nil {
-		m.Site.Outstanding = false
+		*m = m.WithoutOutstanding()
 		return step{event: "Another cluster has replaced the former primary; only an import of its data directories can recover its last writes"}
 	}
 	return step{}

@@ -105,12 +105,18 @@ func (f *filler) fillNext(ctx context.Context) error {
 	}
 
 	f.current = piece{}
-	return f.finish(ctx, next)
+	return f.finish(ctx, peer, next)
 }
 
 // finish commits that a piece has been copied.
-func (f *filler) finish(ctx context.Context, done piece) error {
-	err := f.change(ctx, func(m *standby.Cursor) error {
+func (f *filler) finish(ctx context.Context, peer *standby.Peer, done piece) error {
+	lost, err := peer.Losses(ctx)
+	if err != nil {
+		return fmt.Errorf("read the losses of the other site: %w", err)
+	}
+
+	err = f.change(ctx, func(m *standby.Cursor) error {
+		*m = m.WithLosses(lost, done.Span)
 		p := &m.Site.Pair
 		removePiece(p, done)
 		if len(p.Holes) == 0 && p.History == nil {
@@ -135,8 +141,15 @@ func (f *filler) findStart(ctx context.Context, peer *standby.Peer) error {
 		start = max(start, changes.Unverified[0].Mint)
 	}
 
+	// Its samples may begin that late only because it has lost the earlier ones.
+	lost, err := peer.Losses(ctx)
+	if err != nil {
+		return fmt.Errorf("read the losses of the other site: %w", err)
+	}
+
 	return f.change(ctx, func(m *standby.Cursor) error {
 		if h := m.Site.Pair.History; h != nil {
+			*m = m.WithLosses(lost, series.Span{Mint: h.Mint, Maxt: min(start, h.Maxt)})
 			m.Site.Pair.History = &series.Span{Mint: min(start, h.Maxt), Maxt: h.Maxt}
 		}
 		return nil

@@ -56,7 +56,7 @@ func (f *filler) fillMonth(ctx context.Context, peer *standby.Peer, h merge.Hole
 
 	if m.left().Empty() {
 		*m = monthProgress{}
-		return f.finish(ctx, piece{Span: h.Span})
+		return f.finish(ctx, peer, piece{Span: h.Span})
 	}
 	return f.change(ctx, func(c *standby.Cursor) error {
 		c.Site.Pair.Copied = feed.TimeRange{Span: h.Span, Partitions: feed.AllPartitions().Without(m.left())}

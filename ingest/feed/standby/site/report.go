@@ -35,12 +35,7 @@ func (s *Site) Report() *sitestatus.Report {
 	if s.keepsGroups(m) {
 		r.KeepsGroupsUntil = m.KeepsGroupsUntil().UTC()
 	}
-	retained := s.opts.Clock.Now().Add(-s.opts.Retention().Longest)
-	for _, loss := range m.InheritedLosses(retained.UnixMilli()).Missing {
-		if end := time.UnixMilli(loss.Maxt).UTC(); loss.Cause != coverage.Dropped && end.After(r.LostUntil) {
-			r.LostUntil = end
-		}
-	}
+	r.LostUntil = s.lostUntil(m)
 
 	if s.active() {
 		s.reportActive(r, m, v)
@@ -65,6 +60,28 @@ func (s *Site) Report() *sitestatus.Report {
 	r.PrimaryDown = s.health.current()
 	r.NoPrimary = r.Phase == "" && v.lacksPrimary(m)
 	return r
+}
+
+// lostUntil returns the end of the warnings that may last until somebody acknowledges them, or zero if there are none.
+func (s *Site) lostUntil(m standby.Cursor) time.Time {
+	var ends []int64
+	for _, loss := range m.InheritedLosses(s.retainedFrom()).Missing {
+		if loss.Cause != coverage.Dropped {
+			ends = append(ends, loss.Maxt)
+		}
+	}
+
+	isMerging := m.Site.Merging.Resigned != 0 && s.watcher.view().unmerged(m) != nil
+	if m.Site.Outstanding && !isMerging {
+		for _, span := range m.Uncopied(s.retainedFrom()) {
+			ends = append(ends, span.Maxt)
+		}
+	}
+
+	if len(ends) == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(slices.Max(ends)).UTC()
 }
 
 // lastError returns what keeps this node from reading the other site.

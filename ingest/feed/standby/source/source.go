@@ -105,6 +105,9 @@ func (s *Source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.groups(r.Context(), w, standby, q.Catalog)
 		return
 	case q.Digest != nil:
+		if q.Digest.Partitions.Empty() { // The other site only wants the headers.
+			s.opts.Losses().SetHeaders(w.Header())
+		}
 		s.digests(r.Context(), store, s.begin(w), *q.Digest)
 		return
 	case q.Stored:
