@@ -70,7 +70,7 @@ func clusterCommands(app *kingpin.Application) []command {
 	recovery.Flag("lost-for-good", "Confirm that the unreachable voters are stopped and will never return, and accept the losses that the command lists without this flag.").BoolVar(&c.gone)
 	recovery.Flag("reset-state", "Empty the replicated state that the problem raft-state-failed names.").PlaceHolder("NAME").StringVar(&c.reset)
 
-	acknowledge := group.Command("acknowledge-loss", "Stop warning of samples that may have been lost with removed nodes.")
+	acknowledge := group.Command("acknowledge-loss", "Stop warning of samples that a cluster or a standalone node may have lost.")
 	c.register(acknowledge)
 
 	finalize := group.Command("finalize", "Finalize the upgrade of a cluster or a standalone node. Afterwards, it cannot be rolled back.")
@@ -79,7 +79,7 @@ func clusterCommands(app *kingpin.Application) []command {
 	return []command{
 		{clause: status, run: c.showStatus},
 		{clause: acknowledge, run: func(s streams) error {
-			return c.act(s, "acknowledge-loss", "Queries no longer warn of the nodes that have been removed so far.")
+			return c.act(s, "acknowledge-loss", "The losses so far are acknowledged, and queries no longer warn of them. A standby still reports those that its primary does.")
 		}},
 		{clause: finalize, run: func(s streams) error {
 			return c.act(s, "finalize", "The upgrade is finalized. Earlier releases cannot run on this data any more.")

@@ -78,6 +78,7 @@ type member struct {
 	lacking   *gaps.Tracker
 	losses    *losses.Detector
 	horizon   *horizon.Tracker
+	lastLoss  *losses.Latest
 	dropper   move.Dropper
 	dropping  chan struct{} // holds a value while shards are being dropped
 	deleter   *deletions.Deleter
@@ -98,9 +99,9 @@ type member struct {
 }
 
 // openMember prepares the node's part in its cluster. It starts nothing. made is true if the node has just got its ID.
-func (n *Node) openMember(db *storage.DB, id placement.NodeID, made bool, common states) (_ *member, err error) {
+func (n *Node) openMember(db *storage.DB, lastLoss *losses.Latest, id placement.NodeID, made bool, common states) (_ *member, err error) {
 	c := n.cfg.Cluster
-	r := &member{node: n, db: db, throttle: throttle.NewYielding(int64(c.MoveRate), n.admission.Slowdown), pairs: dedup.NewTable()}
+	r := &member{node: n, db: db, lastLoss: lastLoss, throttle: throttle.NewYielding(int64(c.MoveRate), n.admission.Slowdown), pairs: dedup.NewTable()}
 	r.dropping = make(chan struct{}, 1)
 	deleted, pushed, all := deletions.NewState(), lists.NewState(), common.byName()
 	all[dedup.StateName], all[deletions.Name], all[lists.StateName] = r.pairs, deleted, pushed
@@ -414,6 +415,7 @@ func (r *member) updateView(p *placement.Placement) {
 	defer r.seeing.Unlock()
 	changes := r.changes()
 	expired, lost := r.horizon.View()
+	r.lastLoss.ObserveCluster(lost, r.node.clock.Now())
 	unverified := r.losses.Gaps() // Read this first: it ends only after repair has got the gap of a loss.
 	gaps := slices.Concat(unverified, r.lacking.Unconfirmed(), r.gaps(), r.forwarder.Gaps(), r.deleter.Gaps(p), expired, r.cluster.Unconfirmed())
 	for _, g := range r.cluster.Gaps() {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/storage/coverage"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -9,7 +8,7 @@ import (
 // missing is querier.Options.Missing.
 func (s *stack) missing() []coverage.Missing {
 	if s.member == nil {
-		return losses.Standalone(s.db.Loss(), s.cfg.disk, s.cfg.Storage.Path)
+		return s.lastLoss.Standalone(s.db.Loss())
 	}
 
 	var missing []coverage.Missing

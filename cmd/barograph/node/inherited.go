@@ -22,14 +22,19 @@ func (s *stack) inheritedLosses() []coverage.Missing {
 	return cursor.InheritedLosses(s.retainedFrom()).Missing
 }
 
-// acknowledgeLossRoute ends the warnings about a cluster's own losses, and about inherited ones.
+// acknowledgeLossRoute ends the warnings about this site's own losses, and about inherited ones.
 func (s *stack) acknowledgeLossRoute() route {
 	return route{"POST /api/v1/cluster/acknowledge-loss", cluster.Change(s.cfg.Web.EnableAdminAPI, func(ctx context.Context, _ *http.Request) error {
-		if s.member != nil {
-			if err := s.member.acknowledgeLoss(); err != nil {
-				return err
-			}
+		if err := s.acknowledgeOwnLoss(); err != nil {
+			return err
 		}
 		return s.replication.AcknowledgeLosses(ctx)
 	})}
+}
+
+func (s *stack) acknowledgeOwnLoss() error {
+	if s.member == nil {
+		return s.db.ForgetLoss()
+	}
+	return s.member.acknowledgeLoss()
 }

@@ -2035,7 +2035,7 @@ paths:
     post:
       tags: [cluster]
       operationId: acknowledgeLoss
-      summary: Ends the warnings about samples that may have been lost with removed nodes.
+      summary: Ends the warnings about samples that may have been lost. Also available on a standalone node.
       responses:
         '200': {$ref: '#/components/responses/Done'}
         default: {$ref: '#/components/responses/Error'}

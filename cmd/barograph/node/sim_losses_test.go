@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/cluster/durable"
 	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/storage"
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
@@ -36,6 +37,7 @@ func TestLostSamples(t *testing.T) {
 		"WAL of two nodes":                 on(3, 3, (*losing).twoWALs),
 		"WAL of all nodes":                 on(3, 3, (*losing).allWALs),
 		"WAL of a standalone node":         on(1, 1, (*losing).standaloneWAL),
+		"two losses of a standalone node":  on(1, 1, (*losing).standaloneLosesTwice),
 		"old volume":                       on(3, 3, (*losing).oldVolume),
 		"old volume, two replicas":         on(3, 2, (*losing).oldVolume),
 		"old volume, restarted peers":      on(3, 3, (*losing).oldVolumeStartsFirst),
@@ -234,6 +236,38 @@ func (m *losing) standaloneWAL() {
 	require.NotContains(m.t, m.countAt(n, m.late), "warnings")
 	time.Sleep(time.Second)
 	require.NotContains(m.t, m.problemsOf(n), "samples-lost")
+}
+
+// A second loss extends the first one, but copying the data directory does not.
+func (m *losing) standaloneLosesTwice() {
+	n := m.standaloneNode()
+	m.startReady()
+	m.write(n)
+	m.deleteWALs(n)
+	m.startReady()
+
+	m.write(n)
+	afterFirstLoss := fmt.Sprintf("/api/v1/query?query=some[1s]&time=%d", time.Now().Unix()+1)
+	m.write(n)
+	m.stop(n)
+	path := filepath.Join(n.cfg.Storage.Path, storage.LossFile)
+	record, err := durable.Read(n.mem, path, 1<<10)
+	require.NoError(m.t, err)
+	require.NoError(m.t, durable.Replace(n.mem, path, record))
+	m.startReady()
+	require.Contains(m.t, m.countAt(n, m.late), `"cause":"lost"`)
+	require.NotContains(m.t, m.bodyOf(n, afterFirstLoss), "warnings")
+
+	m.write(n)
+	m.deleteWALs(n)
+	m.startReady()
+	require.Contains(m.t, m.bodyOf(n, afterFirstLoss), `"cause":"lost"`)
+	m.awaitBody(n, "/api/v1/status/problems", "cluster acknowledge-loss")
+
+	for range 2 { // The command may be repeated.
+		m.clusterCommand(n, "acknowledge-loss", http.StatusOK)
+		require.NotContains(m.t, m.countAt(n, m.late), "warnings")
+	}
 }
 
 // The same copy is put back twice. The second time, the node crashes as soon as it has noticed.

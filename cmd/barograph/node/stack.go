@@ -14,6 +14,7 @@ import (
 	"github.com/barograph-db/barograph/cmd/barograph/access"
 	"github.com/barograph-db/barograph/cmd/barograph/config"
 	"github.com/barograph-db/barograph/cmd/barograph/dashboards"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/losses"
 	"github.com/barograph-db/barograph/cmd/barograph/overview"
 	"github.com/barograph-db/barograph/cmd/barograph/problems"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
@@ -43,6 +44,7 @@ type stack struct {
 	servers []*server.Server // of the main port and of gRPC
 
 	db         *storage.DB
+	lastLoss   *losses.Latest
 	states     states
 	peers      peers.Peers       // member.cluster or standalone
 	member     *member           // nil on a standalone node
@@ -136,6 +138,7 @@ func (s *stack) components() []component {
 }
 
 func (s *stack) openStorage(c *scope) (err error) {
+	previousVerdict := losses.VerdictTime(s.cfg.disk, s.cfg.Storage.Path)
 	s.db, err = storage.OpenContext(c.shutdown, s.cfg.Storage.Path, s.storageOptions())
 	if errors.Is(err, context.Canceled) {
 		return errInterrupted
@@ -144,6 +147,12 @@ func (s *stack) openStorage(c *scope) (err error) {
 		return fmt.Errorf("--storage.path=%s: %w", s.cfg.Storage.Path, err)
 	}
 	c.onStop(s.db.Close)
+
+	s.lastLoss = losses.OpenLatest(s.cfg.disk, s.cfg.Storage.Path, s.logger)
+	if s.cfg.Cluster.Name == "" {
+		s.lastLoss.ObserveStandalone(previousVerdict, s.clock.Now())
+	}
+
 	// The storage stops last, but the components that stop before it may be waiting for a flush.
 	context.AfterFunc(c.shutdown, s.db.Interrupt)
 	s.retention.Open(s.db)
@@ -206,7 +215,7 @@ func (s *stack) openPeers(c *scope) error {
 		s.peers = s.standalone
 		s.versioned.Store(new(upgrade.Cluster(s.standalone)))
 	} else {
-		if s.member, err = s.openMember(s.db, id, created, s.states); err != nil {
+		if s.member, err = s.openMember(s.db, s.lastLoss, id, created, s.states); err != nil {
 			return err
 		}
 		s.peers, s.member.expired = s.member.cluster, s.states.retention.History
@@ -246,9 +255,7 @@ func (s *stack) clusterID() string { return s.clusterUUID().String() }
 // join returns when the node has its place in its cluster.
 func (s *stack) join(c *scope) error {
 	m := s.member
-	if m != nil || s.follows || len(s.inheritedLosses()) > 0 {
-		s.routes = append(s.routes, s.acknowledgeLossRoute())
-	}
+	s.routes = append(s.routes, s.acknowledgeLossRoute())
 	if m == nil {
 		c.run(s.standalone.Run)
 		return nil

@@ -121,6 +121,7 @@ func (s *stack) runStandby(c *scope) error {
 	own, opts := s.site.Load(), s.followerOptions()
 	opts.ClusterID, opts.Target, opts.Mirror = s.clusterID(), own.Target, own.Mirror
 	opts.Delete, opts.OwnDeletions = s.replicateDeletion, own.OwnDeletions
+	opts.LossNoticed = s.lastLoss.Noticed
 	f := standby.New(opts)
 	own.Attach(f)
 	s.watchConfig(func(file *config.File) {

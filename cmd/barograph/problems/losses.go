@@ -13,7 +13,7 @@ const samplesLost = "samples-lost"
 // StorageLoss is what the data directory of a standalone node has lost. In a cluster, repair takes care of that.
 type StorageLoss struct {
 	Cause storage.Loss
-	// File records the loss until the operator deletes it.
+	// File records the loss until the operator acknowledges it, or deletes the file.
 	File string
 }
 
@@ -25,26 +25,42 @@ func (c *checker) storageLoss() StorageLoss {
 	return StorageLoss{Cause: storage.RecordedLoss(c.opts.FS, dir), File: absolute(filepath.Join(dir, storage.LossFile))}
 }
 
+// lossRemedy returns how to get lost samples back. A standby accepts no restore or import.
+func (l *list) lossRemedy(onPrimary string) string {
+	s := l.Status.Standby
+	isStandby := s != nil && s.Promoted.IsZero() && s.Active == nil
+	if isStandby {
+		return "This standby copies the samples from its primary again. Wait until barograph cluster promote --check shows that it has caught up, with no backlog."
+	}
+	return onPrimary
+}
+
 // losses adds that samples may be lost for good.
 func (l *list) losses() {
 	if loss := l.StorageLoss; loss.Cause != storage.NoLoss {
-		l.add(Problem{
+		remedy := l.lossRemedy("Restore a backup, or accept the loss.")
+		p := Problem{
 			ID:      samplesLost,
 			Text:    fmt.Sprintf("This node may have lost samples: when it started, %s. Queries for earlier times have a warning.", loss.Cause),
-			Mend:    "Restore a backup, or accept the loss. Then delete its record:",
-			Command: "rm " + Quote(loss.File),
-		})
+			Mend:    remedy + " Then end the warnings:",
+			Command: l.clusterCommand("acknowledge-loss"),
+		}
+		if !l.Admin {
+			p.Command = "rm " + Quote(loss.File)
+		}
+		l.add(p)
 	}
 
 	if l.Lost.Shards == nil {
 		return
 	}
 	before := time.UnixMilli(l.Lost.Before).UTC()
+	remedy := l.lossRemedy("Restore a backup, or import the node's data directory if it still exists.")
 	l.add(Problem{
 		ID: samplesLost,
 		Text: fmt.Sprintf("A node that was removed or has lost data may have had the last copy of some samples in %s. Queries for times before %s have a warning.",
 			l.some(l.Lost.Shards.Len()), timeText(before)),
-		Mend:    l.throughAdmin("Restore a backup, or import the node's data directory if it still exists. Then end the warnings"),
+		Mend:    l.throughAdmin(remedy + " Then end the warnings"),
 		Command: l.clusterCommand("acknowledge-loss"),
 	})
 }

@@ -49,6 +49,8 @@ type Cursor struct {
 	Coverage coverage.Coverage `json:"coverage,omitzero"`
 	// Deltas says that the region has been asked for deltas too.
 	Deltas bool `json:"deltas,omitempty"`
+	// Rechecked is when the history last entered the backlog because this site had lost samples, in ms.
+	Rechecked int64 `json:"rechecked,omitempty"`
 	// Site is zero until the upgrade to 0.5.0 is finalized.
 	Site Site `json:"site,omitzero"`
 }

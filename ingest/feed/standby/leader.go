@@ -123,6 +123,10 @@ func (l *leader) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	rechecked, err := l.recheckAfterLoss(ctx, changes)
+	if err != nil {
+		return err
+	}
 	if err := l.delete(ctx, deletions); err != nil {
 		return err
 	}
@@ -138,6 +142,7 @@ func (l *leader) round(ctx context.Context) error {
 		if takesDeltas {
 			c = c.withDeltas()
 		}
+		c.Rechecked = rechecked
 		return c.Learn(changes, l.roundTime, retention)
 	})
 	l.recordLosses()

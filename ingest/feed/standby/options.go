@@ -43,6 +43,8 @@ type Options struct {
 	OwnDeletions func() []feed.Deletion
 	// Store reads what the standby has.
 	Store feed.Store
+	// LossNoticed returns when this node last noticed that its site has lost samples, in ms, or 0. It may be nil.
+	LossNoticed func() int64
 	// Import stores the samples of some blocks as the region has stored them, on all nodes of the standby that are to have them.
 	Import func(ctx context.Context, of feed.TimeRange, blocks [][]byte) error
 	// Complete returns an error if Import can't reach all nodes at the moment.

@@ -23,5 +23,9 @@
 // A rollback also loses the hints in the outbox. A stamp therefore names the nodes that were waiting for some, and these get a
 // gap too.
 //
-// docs/formats/losses.md describes the file and the messages. All methods but Run may be called concurrently.
+// # Losses that cannot be repaired
+//
+// Latest keeps their time, for the warnings of a standalone node, and for a standby, which then compares its history.
+//
+// docs/formats/losses.md describes the files and the messages. All methods but Run may be called concurrently.
 package losses

@@ -2,6 +2,7 @@ package losses
 
 import (
 	"math"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -10,20 +11,42 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
+// VerdictTime returns when the storage's record of a loss was last written, or zero if there is none. That is not the time of the
+// loss, since the data directory may have been copied.
+func VerdictTime(fs vfs.FS, dir string) time.Time {
+	info, err := fs.Stat(fs.PathJoin(dir, storage.LossFile))
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
+// ObserveStandalone records the verdict of a storage that has just been opened. previous is the VerdictTime from before that: the
+// storage rewrites its record only for a new loss.
+func (l *Latest) ObserveStandalone(previous, now time.Time) {
+	written := VerdictTime(l.fs, l.dir)
+	isKnown := written.Equal(previous) && l.record().Reported != extent{}
+	switch {
+	case written.IsZero():
+		l.observe(extent{}, now)
+	case !isKnown:
+		l.observe(extent{Before: now.UnixMilli()}, now)
+	}
+}
+
 // Standalone returns what the reads of a standalone node lack after a verdict of its storage: samples of any time before the start
-// that has noticed the loss. The operator accepts the loss by deleting its record.
-func Standalone(loss storage.Loss, fs vfs.FS, dir string) []coverage.Missing {
+// that has noticed the loss. Acknowledging the loss deletes the storage's record.
+func (l *Latest) Standalone(loss storage.Loss) []coverage.Missing {
 	if loss <= storage.SnapshotRestored { // These verdicts have no record.
 		return nil
 	}
-	record, err := fs.Stat(fs.PathJoin(dir, storage.LossFile))
-	if err != nil {
+	if VerdictTime(l.fs, l.dir).IsZero() {
 		return nil
 	}
 
 	return []coverage.Missing{{
 		Cause:  coverage.Lost,
-		Span:   series.Span{Mint: math.MinInt64, Maxt: record.ModTime().UnixMilli()},
+		Span:   series.Span{Mint: math.MinInt64, Maxt: l.Noticed()},
 		Reason: "this node may have had the last copy of some samples, and " + loss.String(),
 	}}
 }
