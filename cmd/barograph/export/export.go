@@ -42,7 +42,8 @@ type exporter struct {
 	month *monthSpool
 }
 
-// Run exports everything that earlier runs in the same directory have not. It returns nil only if the export is complete.
+// Run exports everything that earlier runs in the same directory have not. It returns nil only if the export is complete,
+// apart from what Options.AllowMissing accepts.
 func Run(ctx context.Context, opts Options) error {
 	opts.EnsureDefaults()
 	now := time.Now()
@@ -127,6 +128,10 @@ func (e *exporter) resume(user userStatus) error {
 	if difference := e.state.Parameters.difference(newParameters(e.opts, user)); difference != "" {
 		return fmt.Errorf("%s has another export, with %s; repeat its parameters, or use an empty directory", e.opts.Dir, difference)
 	}
+	if missing := e.state.Notes.Missing; missing != "" && !e.opts.AllowMissing {
+		return fmt.Errorf("the export in %s lacks samples: %s; add --allow-missing to keep it, or use an empty directory", e.opts.Dir, missing)
+	}
+
 	if !e.state.complete() {
 		fmt.Fprintf(e.opts.Out, "resuming at %s\n", timeParameter(e.state.Cursor.Time))
 	}

@@ -220,6 +220,14 @@ func TestLostSamples(t *testing.T) {
 	require.NoError(t, Run(t.Context(), s.opts))
 	require.Equal(t, want, readBlocks(t, s.opts.Dir))
 	require.Contains(t, s.out.String(), "which the export lacks too: a node was removed")
+	require.Contains(t, s.out.String(), "The export is partial")
+
+	// The export stays partial when the server no longer reports the loss.
+	s.intercept = nil
+	require.NoError(t, Run(t.Context(), s.opts))
+	s.opts.AllowMissing = false
+	require.ErrorContains(t, Run(t.Context(), s.opts), "a node was removed; add --allow-missing to keep it")
+	require.NotContains(t, s.out.String(), "is complete")
 }
 
 func TestDaysMissingBeforeTheOldestSample(t *testing.T) {

@@ -7,12 +7,16 @@ import (
 	"time"
 )
 
-// summary describes a complete export, and what it leaves out.
+// summary describes a finished export, and what it leaves out.
 func (s *state) summary() string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 
-	line("The export is complete up to %s. Blocks: %d, samples: %d.", timeParameter(s.End), len(s.Blocks), s.Samples)
+	outcome := "is complete"
+	if s.Notes.Missing != "" {
+		outcome = "is partial: it has what the server had"
+	}
+	line("The export %s up to %s. Blocks: %d, samples: %d.", outcome, timeParameter(s.End), len(s.Blocks), s.Samples)
 	if len(s.Blocks) == 0 {
 		line("No samples were exported. Check the selectors, the time range and the user's scope.")
 	}
