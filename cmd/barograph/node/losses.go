@@ -57,6 +57,8 @@ func (r *member) unrecoverable(ctx context.Context, shards *series.ShardSet, max
 	if r.losses.Restoring() {
 		return nil
 	}
+
+	r.lastLoss.Notice(r.cluster.Now())
 	before := min(maxt+1, r.cluster.Now().UnixMilli())
 	return r.horizon.Lost(ctx, horizon.Loss{Shards: shards, Before: before}, r.cluster.EpochAfter)
 }

@@ -87,7 +87,18 @@ func (l *Latest) observe(reported extent, now time.Time) {
 	if reported != (extent{}) {
 		l.mu.Noticed = now.UnixMilli()
 	}
+	l.saveLocked()
+}
 
+// Notice records a loss that this node has found itself. The cluster's report does not change if an earlier loss covers it.
+func (l *Latest) Notice(now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.Noticed = now.UnixMilli()
+	l.saveLocked()
+}
+
+func (l *Latest) saveLocked() {
 	text := durable.EncodeChecked(latestVersion, l.mu.latestRecord)
 	if err := durable.Replace(l.fs, l.fs.PathJoin(l.dir, latestFile), text); err != nil {
 		l.logger.Error("Could not save the time of the latest loss", "err", err)
