@@ -100,7 +100,8 @@ func (s *switchSite) awaitPoll() {
 func awaitRoles(primary, standby *switchSite) {
 	primary.t.Helper()
 	eventually(primary.t, time.Minute, "start_as has taken effect", func() bool {
-		return strings.Contains(primary.get("/api/v1/status/nodes"), `"term":1`)
+		_, err := os.Stat(filepath.Join(primary.data(), "role.json")) // It is written up to half a second after the commit.
+		return err == nil && strings.Contains(primary.get("/api/v1/status/nodes"), `"term":1`)
 	})
 	standby.awaitPoll()
 }
