@@ -264,6 +264,9 @@ func (d *differential) counted(name, result string) int {
 // the order of a map.
 func errorText(err error) string {
 	text, _, _ := strings.Cut(fmt.Sprint(err), " for the match group ")
+
+	// This advice depends on whether the part of the query that promql has evaluated reads deltas.
+	text, _, _ = strings.Cut(text, "; if a metric has both deltas and cumulative points")
 	return text
 }
 
