@@ -13,24 +13,42 @@ import (
 //
 // Losses are ordered and acknowledged by epochs of the placement, so this one needs an epoch after that of the last one.
 func (t *Tracker) Lost(ctx context.Context, lost Loss, epochAfter func(context.Context, uint64) (uint64, error)) error {
-	var last uint64
-	t.withSurvey(func(r *record, s *survey) {
-		*r = s.next(*r)
-		last = max(r.Loss.Epoch, r.Acknowledged)
-	})
-	epoch, err := epochAfter(ctx, last)
-	if err != nil {
-		return fmt.Errorf("number the loss: %w", err)
+	for {
+		known := t.merged()
+		epoch, err := epochAfter(ctx, max(known.Loss.Epoch, known.Acknowledged))
+		if err != nil {
+			return fmt.Errorf("number the loss: %w", err)
+		}
+		if err := t.publishLoss(lost, epoch); err != nil {
+			return err
+		}
+		if !backoff.Sleep(ctx, notice) {
+			return ctx.Err()
+		}
+
+		// Another node may have published a loss at the same time, whose earlier end has prevailed.
+		known = t.merged()
+		if known.Loss.Before >= lost.Before || known.Acknowledged >= epoch {
+			return nil
+		}
 	}
+}
+
+// merged returns the record with what the other nodes have published.
+func (t *Tracker) merged() record {
+	t.withSurvey(func(r *record, s *survey) { *r = s.next(*r) })
 
 	t.mu.Lock()
-	affected := cut{Shards: bitmapOf(slices.Collect(lost.Shards.All())...), Before: max(lost.Before, t.mu.record.Loss.Before)}
+	defer t.mu.Unlock()
+	return t.mu.record
+}
+
+func (t *Tracker) publishLoss(lost Loss, epoch uint64) error {
+	known := t.merged()
+	affected := cut{Shards: bitmapOf(slices.Collect(lost.Shards.All())...), Before: max(lost.Before, known.Loss.Before)}
+
+	t.mu.Lock()
 	t.mu.record.mergeLoss(loss{affected, epoch}, 0)
 	t.mu.Unlock()
-	if err := t.sync(); err != nil {
-		return err
-	}
-
-	backoff.Sleep(ctx, notice)
-	return ctx.Err()
+	return t.sync()
 }
