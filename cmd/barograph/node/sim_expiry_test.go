@@ -343,7 +343,13 @@ func ageAtRandom(t *testing.T, seed uint64) {
 	}
 	time.Sleep(2 * time.Minute) // Space is freed.
 	a.check("all faults", true)
+
+	// The standby warns of restored times until it has compared them, which it does every five minutes.
 	got, _, ok := aged(standby.nodes[0].running(), a.first())
+	for end := time.Now().Add(5 * time.Minute); !ok && time.Now().Before(end); {
+		time.Sleep(5 * time.Second)
+		got, _, ok = aged(standby.nodes[0].running(), a.first())
+	}
 	require.True(t, ok)
 	for k := range a.all {
 		_, has := got[k]
