@@ -25,7 +25,8 @@ import (
 //
 // The leader detects an outage by comparing the last heartbeat in the ledger, its own or an evaluation, with the times since
 // when the nodes can ingest. If any node could ingest all the time there was no outage: evaluations are late because of a
-// failover or a lost quorum, and all of them are made up for.
+// failover or a lost quorum, and all of them are made up for. But with the quorum, some shards may have become unwritable while
+// others still work. So if it was lost for minutes, one node whose writes kept failing is enough for an outage.
 
 const (
 	// asks is how often the leader asks the nodes which samples have arrived.
@@ -43,6 +44,8 @@ const (
 	// continued is how long after the start of an outage, which is the last heartbeat, the first sample may be that still
 	// continues the series: scrape intervals are up to a minute.
 	continued = signs + time.Minute
+	// unbridged is how long after the last heartbeat a series that could not be written may leave the lookback of queries.
+	unbridged = lookback - continued
 )
 
 // knowsOutages reports whether outages are recorded in the ledger, which is so once all nodes can read them.
@@ -142,6 +145,9 @@ func judge(now int64, v *ledger.View, a arrival.Report, grace gracePeriod) *ledg
 	since := a.Since
 	if now-lived > silent.Milliseconds() {
 		since = a.Able
+	}
+	if a.Failed-lived > unbridged.Milliseconds() {
+		since = max(since, a.Failed)
 	}
 	if lived != 0 && since > lived {
 		o := ledger.Outage{Begin: lived, End: since}

@@ -26,6 +26,7 @@ type Log struct {
 	since   int64 // the process has run without a pause since then
 	able    int64 // the node has been able to ingest since then
 	failing int64 // start of the current run of failed writes, 0 if the last write succeeded
+	failed  int64 // end of the last such run that was longer than trouble
 	beat    int64 // last sign that the process runs
 	recent  int64 // last arrival of a new sample, 0 for never
 	spans   [spans]span
@@ -101,7 +102,7 @@ func (l *Log) Took(now int64, ok bool) {
 		l.failing = now
 	case ok && l.failing != 0:
 		if l.fails(now) {
-			l.able, l.followed = now, nil
+			l.able, l.failed, l.followed = now, now, nil
 		}
 		l.failing = 0
 	}
@@ -135,13 +136,13 @@ func (l *Log) Report(now, from, to int64) Report {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.look(now)
-	r := Report{Since: l.since, Newest: l.since, Able: l.able, Recent: l.recent, Follows: true}
+	r := Report{Since: l.since, Newest: l.since, Able: l.able, Failed: min(l.failed, now), Recent: l.recent, Follows: true}
 	if from != 0 {
 		l.asked = now
 		r.Late, r.Gained = l.backlog(from)
 	}
 	if l.fails(now) {
-		r.Able = now
+		r.Able, r.Failed = now, now
 	}
 	for i := range l.spans {
 		s := &l.spans[i]
@@ -160,6 +161,8 @@ type Report struct {
 	Newest int64 `json:"newest"` // start of the process that started last
 	Able   int64 `json:"able"`   // start of the current period in which samples can be ingested
 	Recent int64 `json:"recent,omitempty"`
+	// Failed is the last time at which the writes of any node kept failing. Releases before 0.6.0 do not report it.
+	Failed int64 `json:"failed,omitempty"`
 	// Of the requested samples: the last arrival, and the oldest timestamp.
 	Last   int64 `json:"last,omitempty"`
 	Oldest int64 `json:"oldest,omitempty"`
@@ -173,7 +176,7 @@ type Report struct {
 // Merge combines two reports.
 func (r Report) Merge(o Report) Report {
 	return Report{
-		Since: min(r.Since, o.Since), Newest: max(r.Newest, o.Newest), Able: min(r.Able, o.Able),
+		Since: min(r.Since, o.Since), Newest: max(r.Newest, o.Newest), Able: min(r.Able, o.Able), Failed: max(r.Failed, o.Failed),
 		Recent: max(r.Recent, o.Recent), Last: max(r.Last, o.Last), Oldest: older(r.Oldest, o.Oldest),
 		Late: max(r.Late, o.Late), Gained: max(r.Gained, o.Gained), Follows: r.Follows && o.Follows,
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"math"
 	"slices"
@@ -55,10 +56,13 @@ type outcomeRecorder struct {
 // Append implements ingest.Appender.
 func (t outcomeRecorder) Append(ctx context.Context, b *ingest.Batch) (ingest.Result, error) {
 	r, err := t.next.Append(ctx, b)
+
+	// A timeout counts as a failure, since that is how writes to a stalled replica end.
+	cancelled := errors.Is(ctx.Err(), context.Canceled)
 	switch {
 	case err == nil:
 		t.log.Took(t.log.clock.Now().UnixMilli(), true)
-	case ctx.Err() == nil && ingest.AsError(err).Reason == ingest.StoreUnavailable:
+	case !cancelled && ingest.AsError(err).Reason == ingest.StoreUnavailable:
 		t.log.Took(t.log.clock.Now().UnixMilli(), false)
 	}
 	return r, err
