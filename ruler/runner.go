@@ -237,6 +237,11 @@ func (u *runner) next(now int64) int64 {
 	oldest := now - u.opts.CatchUp.Milliseconds()
 	for _, o := range u.outages() {
 		oldest -= waitedFor(o, next, now)
+
+		// An evaluation that the start of an outage has held up says nothing about the speed of the group.
+		if last <= min(o.End, o.Begin+silent.Milliseconds()) {
+			u.slow = 0
+		}
 	}
 	if next < oldest {
 		next = u.group.Next(oldest)
