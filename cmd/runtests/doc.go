@@ -11,9 +11,9 @@
 // functions with other libraries, and are included if no packages are named. Together the suites run every test, and none twice
 // with the race detector or twice without.
 //
-// Each package of each pass is one go command. They share a queue, longest first, so that the passes overlap and
-// processors stay busy while tests wait. Packages whose tests build a program run beside fewer others. Go's cache of
-// results is not used for tests that run the go command.
+// Each package of each pass is one go command, as is each of separateTests. They share a queue, longest first, so that the
+// passes overlap and processors stay busy while tests wait. Packages whose tests build a program run beside fewer others.
+// Go's cache of results is not used for tests that run the go command.
 //
 // The run fails if a test that was found in the sources reports no result. The summary at the end repeats the first
 // lines of each failure.

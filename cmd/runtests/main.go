@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -75,28 +74,6 @@ func run(suites []*suite, flags []string, out io.Writer) bool {
 		case <-done:
 			return r.summary()
 		}
-	}
-}
-
-// schedule calls do for each suite in order, as soon as enough slots are free. A suite in real time takes two of them.
-func schedule(suites []*suite, slots int, do func(*suite)) {
-	taken := make(chan struct{}, max(slots, 2))
-	var running sync.WaitGroup
-	defer running.Wait()
-	for _, s := range suites {
-		need := 1
-		if s.realTime {
-			need = 2
-		}
-		for range need {
-			taken <- struct{}{}
-		}
-		running.Go(func() {
-			do(s)
-			for range need {
-				<-taken
-			}
-		})
 	}
 }
 

@@ -163,18 +163,38 @@ func TestResultsOfBuildsAreNotCached(t *testing.T) {
 	require.Equal(t, 1, strings.Count(out.String(), "(cached)"), out.String())
 }
 
+func TestSeparateTestsRunLast(t *testing.T) {
+	root := module(t, map[string]string{
+		"large/norace_test.go": `func TestMonthOfOperations(t *testing.T) { testenv.Slow(t) }; func TestB(t *testing.T) {}`,
+		"small/norace_test.go": `func TestC(t *testing.T) {}`,
+	})
+	require.Equal(t, []string{
+		"m/large invariants [TestB]", "m/small invariants [TestC]", "m/large invariants [TestMonthOfOperations]",
+	}, describe(t, root, selection{long: true}))
+}
+
 func TestSuitesInRealTimeTakeTwoSlots(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		suites := []*suite{{pkg: "a"}, {pkg: "b", realTime: true}, {pkg: "c", realTime: true}, {pkg: "d"}, {pkg: "e"}, {pkg: "f"}, {pkg: "g"}}
+		suites := []*suite{ // The weights are durations in minutes.
+			{pkg: "a", weight: 1},
+			{pkg: "b", weight: 2},
+			{pkg: "c", weight: 10, realTime: true},
+			{pkg: "d", weight: 10, realTime: true},
+			{pkg: "e", weight: 3},
+			{pkg: "f", weight: 7},
+			{pkg: "g", weight: 1},
+		}
 		begin, started := time.Now(), map[string]int{}
 		var mu sync.Mutex
 		schedule(suites, 3, func(s *suite) {
 			mu.Lock()
 			started[s.pkg] = int(time.Since(begin) / time.Minute)
 			mu.Unlock()
-			time.Sleep(time.Minute)
+			time.Sleep(time.Duration(s.weight) * time.Minute)
 		})
-		require.Equal(t, map[string]int{"a": 0, "b": 0, "c": 1, "d": 1, "e": 2, "f": 2, "g": 2}, started)
+
+		// Nothing overtakes c, but e and f use the slot that is left while d waits for it.
+		require.Equal(t, map[string]int{"a": 0, "b": 0, "c": 1, "d": 11, "e": 2, "f": 5, "g": 12}, started)
 	})
 }
 

@@ -47,6 +47,10 @@ type suite struct {
 // slowWeight is the number of bytes of ordinary tests that take about as long as one slow test.
 const slowWeight = 50_000
 
+// separateTests take as long as a whole package, and keep all processors busy. Each is a suite with its own timeout, and runs
+// last so that it starves no other.
+var separateTests = []string{"TestMonthOfOperations"}
+
 // A selection says which tests to run.
 type selection struct {
 	// short selects the short suite, and long the rest.
@@ -121,19 +125,26 @@ func newPlan(root string, sel selection) (*plan, error) {
 	return p, nil
 }
 
-// add adds a suite, if it is selected and has tests.
+// add adds the suites for some tests of a package, if they are selected.
 func (p *plan) add(selected bool, module string, pkg listedPackage, m mode, found testFiles, tests []test) {
-	if !selected || len(tests) == 0 {
+	if !selected {
 		return
 	}
+
 	s := &suite{module: module, pkg: pkg.ImportPath, mode: m, weight: found.size, runsGo: found.runsGo, realTime: found.builds}
 	for _, t := range tests {
+		if slices.Contains(separateTests, t.name) {
+			p.suites = append(p.suites, &suite{module: module, pkg: s.pkg, mode: m, tests: []string{t.name}, runsGo: s.runsGo})
+			continue
+		}
 		s.tests = append(s.tests, t.name)
 		if t.slow {
 			s.weight += slowWeight
 		}
 	}
-	p.suites = append(p.suites, s)
+	if len(s.tests) > 0 {
+		p.suites = append(p.suites, s)
+	}
 }
 
 // nestedModules returns the directories of the modules below root.
