@@ -107,7 +107,8 @@ func (b *building) addShards(f *head.Flush, shards *series.ShardSet) error {
 func (b *building) builder(start int64) *block.Builder {
 	if b.builders[start] == nil {
 		b.meta.Part.Start = start
-		b.builders[start] = b.db.newBuilder(b.meta)
+		// A slot lies within one day and is soon sealed, so a summary would not pay.
+		b.builders[start] = block.NewBuilder(b.db.opts.FS, b.db.path(buildDir), b.db.store, b.meta)
 		b.builders[start].InterruptWith(b.interrupted)
 	}
 	return b.builders[start]
@@ -120,8 +121,13 @@ func discard(builders []*block.Builder) {
 	}
 }
 
+// newBuilder returns the builder of a part that is imported or rewritten.
 func (db *DB) newBuilder(m block.Meta) *block.Builder {
-	return block.NewBuilder(db.opts.FS, db.path(buildDir), db.store, m)
+	b := block.NewBuilder(db.opts.FS, db.path(buildDir), db.store, m)
+	if db.opts.MaySummarize == nil || db.opts.MaySummarize() {
+		b.Summarize()
+	}
+	return b
 }
 
 // ingest ingests the tables of all builders into Pebble in one step. A builder of one-day windows must follow that of its part.

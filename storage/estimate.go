@@ -7,8 +7,8 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// EstimateBytes returns about how much memory the chunks of a selection would take, whatever its shards. It reads only the
-// indexes of parts, and leaves out the head.
+// EstimateBytes returns about how much memory the series, labels and chunks of a selection would take, whatever its shards. It reads
+// only the indexes of parts, and leaves out the head.
 func (db *DB) EstimateBytes(ctx context.Context, sel series.Selector) (int64, error) {
 	if err := db.beginRead(); err != nil {
 		return 0, err

@@ -41,6 +41,9 @@ type Options struct {
 	// MayPackStarts reports whether floats with start timestamps may be written in the encoding of other floats, which releases
 	// up to 0.3 can't read; nil always allows it. Only those are downsampled.
 	MayPackStarts func() bool
+	// MaySummarize reports whether new parts may record which series they have on each day and with each label name, which releases
+	// up to 0.5 do not know; nil always allows it.
+	MaySummarize func() bool
 	// DurableChanges reports whether the WAL should keep what Writes and History report, which releases up to 0.4 can't read.
 	// Once it does, it goes on doing so. nil never asks for it.
 	DurableChanges func() bool

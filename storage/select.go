@@ -55,12 +55,16 @@ func (db *DB) selectSeries(ctx context.Context, sel series.Selector, withHead bo
 	}
 	read := map[*part]bool{} // successors that were read
 	parts, oldest := db.parts.overlapping(sel.Mint, sel.Maxt), db.head.OldestSample()
+	ahead := db.shareReadAhead(sel, parts)
 	for i, p := range parts {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
 		sel := sel
 		sel.Days = sel.Days && alone(parts, i, oldest)
+		if ahead != nil {
+			sel.ReadAhead = &ahead[i]
+		}
 		run, err := db.selectPart(p, sel, stones, policies, read)
 		if err != nil {
 			return nil, err
@@ -198,8 +202,8 @@ func (db *DB) Changes(_ context.Context, since changes.Stamp) (changes.Stamp, []
 	return now, changed, nil
 }
 
-// LabelNames returns the sorted label names of the matching series with samples in the time range. In a part that overlaps
-// the range all series count. sel.Limit limits the result.
+// LabelNames returns the sorted label names of the matching series with samples in the time range. Parts know at most the
+// days of a series, not its hours. sel.Limit limits the result.
 func (db *DB) LabelNames(ctx context.Context, sel series.Selector) ([]string, error) {
 	return db.labelQuery(ctx, sel, func(p *part) ([]string, error) {
 		return p.LabelNames(db.store, sel)
@@ -252,7 +256,10 @@ func (db *DB) labelQuery(ctx context.Context, sel series.Selector,
 func (db *DB) labelsOfParts(
 	ctx context.Context, all []string, parts []*part, list func(*part) ([]string, error),
 ) ([]string, error) {
-	for _, p := range parts {
+	// Where values come and go, joining each list with all before it would take quadratic time. So a list waits until those after it
+	// are half as long.
+	waiting := [][]string{all}
+	for i, p := range parts {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
@@ -260,9 +267,14 @@ func (db *DB) labelsOfParts(
 		if err != nil {
 			return nil, db.readError("labels of", p, err)
 		}
-		all = union(all, found)
+
+		n, isLast := len(waiting), i == len(parts)-1
+		for ; n > 0 && (isLast || len(waiting[n-1]) <= 2*len(found)); n-- {
+			found = union(waiting[n-1], found)
+		}
+		waiting = append(waiting[:n], found)
 	}
-	return all, nil
+	return waiting[0], nil
 }
 
 // union merges two sorted lists without duplicates, and modifies neither. Mostly the first has all elements of the second.

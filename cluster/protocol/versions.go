@@ -47,6 +47,7 @@ const (
 	PagedCopies    = Release060 // the methods leaf.page and leaf.extents, which only the sender must support
 	ResumableMoves = Release060 // the position within a time range in fill.json
 	SharedRepair   = Release060 // One replica compares old days for all.
+	PartSummaries  = Release060 // postings by day and by label name
 	Witnesses      = Release060 // the methods repair.stamp and deletions.history, which only the called node must support
 
 	// Recorded is the first version that is committed to Raft, and Inferred the last one that takes effect without that.

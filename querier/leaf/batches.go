@@ -17,11 +17,15 @@ import (
 // of fingerprints: storage selects those as it does shards, and they follow each other in the order of series.
 
 const (
-	// These bound the estimated size of a batch's chunks. Each batch searches the index of every part again.
+	// These bound the estimated size of a batch's labels and chunks. Each batch reads from every part again.
 	minBatchBytes, maxBatchBytes = 256 << 10, 32 << 20
 	// batchesPerQuery is how many batches fit into the memory of a query. That leaves room for concurrent operands, and
 	// for series that are larger than estimated.
 	batchesPerQuery = 8
+	// aheadPerQuery is the same for what the store keeps for the following batches.
+	aheadPerQuery = 4
+	// maxAheadBytes has room for the labels of some million containers.
+	maxAheadBytes = 1 << 30
 	// maxBatchBits allows 4096 batches, which are more bytes than a node reads within the timeout of a query.
 	maxBatchBits = 12
 )
@@ -33,7 +37,11 @@ type Estimator interface {
 
 // Within returns a Leaf whose batches suit the memory limit of a query.
 func (l *Leaf) Within(queryBytes int64) *Leaf {
-	return &Leaf{store: l.store, batchBytes: min(max(queryBytes/batchesPerQuery, minBatchBytes), maxBatchBytes)}
+	return &Leaf{
+		store:      l.store,
+		batchBytes: min(max(queryBytes/batchesPerQuery, minBatchBytes), maxBatchBytes),
+		aheadBytes: min(queryBytes/aheadPerQuery, maxAheadBytes),
+	}
 }
 
 // BatchBits returns the number of leading bits of a fingerprint by which the series of a divisible expression should be
@@ -56,11 +64,14 @@ func (l *Leaf) BatchBits(ctx context.Context, x *eval.Expr, p eval.Params) uint8
 }
 
 // OverBatches is Over, but splits a long range into batches by up to maxBits bits of the fingerprints. It takes the memory
-// of the largest batch and of the merged result.
+// of the largest batch, of what the store reads ahead, and of the merged result.
 func (l *Leaf) OverBatches(ctx context.Context, read Select, sel series.Selector, req Request, maxBits uint8) (*Partial, error) {
 	if !req.Expr.ReadsLongRanges(req.Params) || sel.Shards != nil && sel.Shards.Len() == 0 {
 		return Over(ctx, read, sel, req)
 	}
+
+	selectors := int64(max(len(req.Expr.Selections(req.Params)), 1))
+	ahead := &series.ReadAhead{Shards: sel.Shards, Bytes: l.aheadBytes / selectors, Take: sel.Take, State: &sync.Map{}}
 
 	var merged *eval.Part
 	memory := &peakMemory{take: sel.Take}
@@ -72,6 +83,9 @@ func (l *Leaf) OverBatches(ctx context.Context, read Select, sel series.Selector
 		if batch.Shards != nil && batch.Shards.Len() == 0 {
 			b.skip()
 			continue
+		}
+		if b.bits > 0 {
+			batch.ReadAhead = ahead
 		}
 
 		limit := selectionLimit{max: b.limit()}

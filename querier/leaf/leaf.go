@@ -115,10 +115,14 @@ type Partial struct {
 type Leaf struct {
 	store      Store
 	batchBytes int64
+	// aheadBytes is the memory in which the store may keep labels for the following batches of a query.
+	aheadBytes int64
 }
 
 // New returns a Leaf over store.
-func New(store Store) *Leaf { return &Leaf{store: store, batchBytes: maxBatchBytes} }
+func New(store Store) *Leaf {
+	return &Leaf{store: store, batchBytes: maxBatchBytes, aheadBytes: maxBatchBytes}
+}
 
 // Select returns the series that match; the set stops with the context.
 func (l *Leaf) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {

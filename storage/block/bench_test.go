@@ -72,7 +72,7 @@ func BenchmarkDrop(b *testing.B) {
 
 func BenchmarkPostings(b *testing.B) {
 	db, p := benchPart(b)
-	src, err := p.source(db)
+	src, err := p.source(db, nil)
 	require.NoError(b, err)
 	defer src.close()
 	for _, c := range [][2]string{{"job", "node"}, {"__name__", "node_cpu_seconds_total"}, {"instance", "10.0.0.7:9100"}} {

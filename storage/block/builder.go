@@ -34,7 +34,8 @@ type Builder struct {
 	copied  int     // bytes that Append has allocated for them
 	last    entry   // the last series that was spilled, without chunks
 	index   *collector
-	runs    []*run // the index of the series before those of the collector
+	runs    []*run      // the index of the series before those of the collector
+	summary *summarizer // nil unless Summarize was called
 	key     []byte
 	row     []byte
 
@@ -87,6 +88,10 @@ func NewBuilder(fs vfs.FS, dir string, db *pebble.DB, meta Meta) *Builder {
 
 // InterruptWith makes the builder fail as soon as a function returns an error. It calls the function before each row.
 func (b *Builder) InterruptWith(interrupted func() error) { b.tables.interrupted = interrupted }
+
+// Summarize makes the builder record which series the part has on each day and with each label name. It must be called before any
+// series is added.
+func (b *Builder) Summarize() { b.summary = newSummarizer() }
 
 // Add adds a series with its chunks, which must not change until Spill or Finish. Series may come in any order and more than
 // once.
@@ -212,6 +217,11 @@ func (b *Builder) writeIndex() (err error) {
 	if err := b.times.blocks(func(n int, block []byte) error { return w.block(keys.Times, n, block) }); err != nil {
 		return err
 	}
+	if b.summary != nil {
+		if err := b.summary.write(w, &h.Meta); err != nil {
+			return err
+		}
+	}
 	return b.tables.cut()
 }
 
@@ -272,6 +282,9 @@ func (b *Builder) spill() error {
 		}
 		if err := b.collect(e.labels); err != nil {
 			return err
+		}
+		if b.summary != nil {
+			b.summary.add(ordinal, e.labels, e.chunks)
 		}
 	}
 	last := &b.entries[len(b.entries)-1]

@@ -2,6 +2,7 @@ package block
 
 import (
 	"iter"
+	"math"
 	"slices"
 	"sort"
 
@@ -15,6 +16,10 @@ import (
 // bulkSymbolBytes is the memory for the symbols of a bulk selection, which it needs only while it reads labels.
 const bulkSymbolBytes = 8 << 20
 
+// pinnedSymbolBytes is the memory up to which other selections keep whole blocks of symbols, which they share with the cache. It is
+// not charged, since it hardly depends on the number of series. Beyond it, they keep only the symbols of their own series.
+const pinnedSymbolBytes = 8 << 20
+
 func (s *selection) isBulk() bool { return s.sel.Bulk || len(s.sel.Matchers) == 0 }
 
 // eachLabels calls visit with the labels of each pick until it returns false. They are valid during the call.
@@ -26,16 +31,29 @@ func (s *selection) eachLabels(picks []pick, visit func(pick, series.Labels) (mo
 	defer rows.close()
 
 	text := newLabelReader(s.part, s.reader, s.header)
-	text.take = s.take
-	symbols, unloaded := s.preloader(text), 0
+	ahead, err := s.symbolsAhead(picks)
+	if err != nil {
+		return err
+	}
+	copy(text.symbols, ahead)
+
+	var symbols *preloader
+	unloaded := 0
 	for i, p := range picks {
 		if i%checkEvery == 0 {
 			if err := s.take(0); err != nil {
 				return err
 			}
 		}
+		if symbols == nil && (s.isBulk() || text.pinned > pinnedSymbolBytes) {
+			symbols, unloaded = s.preloader(text), i
+		}
 		if symbols != nil && i == unloaded {
-			n, err := symbols.load(ordinalsOf(picks[i:]))
+			next := picks[i:]
+			if s.sel.SkipChunks && s.sel.Limit > 0 && s.sel.Shards == nil {
+				next = next[:min(len(next), s.sel.Limit)]
+			}
+			n, err := symbols.load(ordinalsOf(next))
 			if err != nil {
 				return err
 			}
@@ -57,12 +75,13 @@ func (s *selection) eachLabels(picks []pick, visit func(pick, series.Labels) (mo
 	return nil
 }
 
-// preloader returns nil unless this is a bulk selection.
+// preloader returns the preloader of a selection. That of a query reads each block once, and is charged for what it keeps.
 func (s *selection) preloader(text *labelReader) *preloader {
-	if !s.isBulk() {
-		return nil
-	}
 	symbols := newPreloader(text, bulkSymbolBytes)
+	if !s.isBulk() {
+		symbols = newPreloader(text, math.MaxInt32)
+		symbols.take = s.take
+	}
 	symbols.useCache = s.part.cache.fits(int64(s.header.symbols) * typicalSymbolBytes)
 	return symbols
 }

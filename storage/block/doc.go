@@ -15,6 +15,7 @@
 //	            symbols           number ──► string, sorted; 256 a block
 //	            label rows        ordinal ──► its labels by symbol numbers; 64 a block
 //	            postings          name, value ──► ordinals
+//	            summary           optional, with postings: day ──► ordinals, and name ──► ordinals
 //
 // A part exists if its header does. All tables of one or several parts are ingested in one step, and a drop first deletes
 // the index in one step, then the chunks. So a part exists completely or not at all. Chunk rows without a header are left by
@@ -69,6 +70,14 @@
 //
 //	repeat: uvarint len | column
 //
+// # Summary
+//
+// In a month, most series may live for only a day. Postings by day let selections, estimates and lists skip the others. Postings by
+// name answer matchers such as image!="", and lists of names, without going through the values. Both repeat what other rows
+// have, so a part that lacks them, or in which they are corrupt, gives the same samples.
+//
+//	version u8 (1) | uvarint bytes of all labels | uvarint days | uvarint series of all days together | uvarint names
+//
 // # Merging
 //
 // All parts have the same order of series, so Scan merges any number of them one series at a time, and Builder.Append writes the
@@ -79,9 +88,9 @@
 //
 // # Cache
 //
-// Besides decoded index rows, the cache has the series that selectors found, with their labels, the chunk rows of series
-// that are not adjacent, and requested lists of label names and values. Parts are immutable, and dashboards repeat the same
-// requests all day.
+// Besides decoded index rows, the cache has the ordinals that matchers select, the series that selectors found, with their labels,
+// the chunk rows of series that are not adjacent, and requested lists of label names and values. Parts are immutable, and
+// dashboards repeat the same requests all day.
 //
 // # Damage
 //

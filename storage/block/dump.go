@@ -51,7 +51,7 @@ func (p *Part) DumpIndex(r pebble.Reader, content bool, fn func(IndexRow) error)
 
 var sectionNames = map[keys.Section]string{
 	keys.Header: "header", keys.Symbols: "symbols", keys.Labels: "labels",
-	keys.Postings: "postings", keys.Times: "times",
+	keys.Postings: "postings", keys.Times: "times", keys.Summary: "summary", keys.Days: "days", keys.Names: "names",
 }
 
 func (row *IndexRow) describe(k keys.IndexKey, value []byte, content bool) {
@@ -67,16 +67,39 @@ func (row *IndexRow) describe(k keys.IndexKey, value []byte, content bool) {
 		lines, row.Err = labelLines(value, k.Block*rowsPerBlock)
 	case keys.Postings:
 		row.Name = fmt.Sprintf("%s=%q", k.Name, k.Value)
-		var b *roaring.Bitmap
-		if b, row.Err = decodePostings(value, math.MaxUint32); row.Err == nil {
-			lines = []string{runsOf(b)}
-		}
+		lines, row.Err = postingsLines(value)
 	case keys.Times:
 		lines, row.Err = timesLines(value, k.Block*timesPerBlock)
+	case keys.Summary:
+		row.Name = ""
+		lines, row.Err = summaryLines(value)
+	case keys.Days:
+		if len(value) > 0 {
+			lines, row.Err = postingsLines(value)
+		}
+	case keys.Names:
+		row.Name = string(k.Name)
+		lines, row.Err = postingsLines(value)
 	}
 	if content {
 		row.Content = lines
 	}
+}
+
+func postingsLines(value []byte) ([]string, error) {
+	b, err := decodePostings(value, math.MaxUint32)
+	if err != nil {
+		return nil, err
+	}
+	return []string{runsOf(b)}, nil
+}
+
+func summaryLines(value []byte) ([]string, error) {
+	s, err := decodeSummary(value)
+	if err != nil {
+		return nil, err
+	}
+	return []string{fmt.Sprintf("%d bytes of labels, %d days, %d days of series, %d names", s.labelBytes, s.days, s.seriesDays, s.names)}, nil
 }
 
 func symbolLines(value []byte, first uint32) (lines []string, err error) {

@@ -16,7 +16,7 @@ import (
 // found is the cached result of a search for series in a part. Parts are immutable, and dashboards select the same series
 // all day: finding them takes as long as reading and evaluating an hour of their samples.
 type found struct {
-	matchers       string
+	request        string
 	shards, hidden *series.ShardSet // of the selector, and of the part at that time
 	picks          []pick
 	result         []chunk.Series // without chunks
@@ -24,12 +24,12 @@ type found struct {
 }
 
 func (f *found) size() int64 {
-	return f.text + int64(len(f.matchers)) + int64(unsafe.Sizeof(found{})+unsafe.Sizeof(series.ShardSet{})) +
+	return f.text + int64(len(f.request)) + int64(unsafe.Sizeof(found{})+unsafe.Sizeof(series.ShardSet{})) +
 		int64(len(f.picks))*int64(unsafe.Sizeof(pick{})+unsafe.Sizeof(chunk.Series{}))
 }
 
 // foundSection is the section of these entries in the cache; the index has no such section. They are keyed by a hash of the
-// matchers.
+// request.
 const foundSection keys.Section = 0xfe
 
 // find returns the series from the cache, or searches for them.
@@ -40,10 +40,10 @@ func (s *selection) find() error {
 	if s.sel.SkipChunks && s.sel.Limit > 0 {
 		return s.search() // The search stops at the limit.
 	}
-	text, hidden := appendMatchers(nil, s.sel.Matchers), s.part.hidden.Load()
+	text, hidden := s.request(), s.part.hidden.Load()
 	key := cacheKey{part: s.part.meta.Part, section: foundSection, block: hashSelector(text, s.sel.Shards)}
 	if f, ok := s.part.cache.get(key).(*found); ok {
-		if f.matchers == string(text) && f.hidden == hidden && sameShards(f.shards, s.sel.Shards) {
+		if f.request == string(text) && f.hidden == hidden && sameShards(f.shards, s.sel.Shards) {
 			return s.use(f)
 		}
 		s.part.cache.forget(key)
@@ -51,7 +51,7 @@ func (s *selection) find() error {
 	if err := s.search(); err != nil {
 		return err
 	}
-	f := &found{matchers: string(text), shards: s.sel.Shards, hidden: hidden, picks: s.picks, result: s.result}
+	f := &found{request: string(text), shards: s.sel.Shards, hidden: hidden, picks: s.picks, result: s.result}
 	for i := range s.result {
 		f.text += int64(len(s.result[i].Labels))
 	}

@@ -33,12 +33,16 @@ func listBytes(list []string, text int64) int64 {
 // request.
 const labelListSection keys.Section = 0xfd
 
-// remembered returns a list from the cache, or computes and caches it. The list is read-only. Matchers and Take of the
-// selector are used; about has everything else that the list depends on.
+// remembered returns a list from the cache, or computes and caches it. The list is read-only. The source of find has only the
+// selected series; about has everything else that the list depends on.
 func (p *Part) remembered(
 	r pebble.Reader, about string, sel series.Selector, find func(*source) ([]string, error),
 ) ([]string, error) {
-	question := appendMatchers([]byte(about), sel.Matchers)
+	days, err := p.daysOf(r, sel)
+	if err != nil {
+		return nil, err
+	}
+	question := appendMatchers(days.appendTo([]byte(about)), sel.Matchers)
 	hidden := p.hidden.Load()
 	key := cacheKey{part: p.meta.Part, section: labelListSection, block: uint32(xxhash.Sum64(question))}
 	if a, ok := p.cache.get(key).(*labelList); ok {
@@ -50,7 +54,8 @@ func (p *Part) remembered(
 		}
 		p.cache.forget(key)
 	}
-	s, err := p.source(r)
+
+	s, err := p.selectedSource(r, sel, days)
 	if err != nil {
 		return nil, err
 	}
@@ -66,9 +71,28 @@ func (p *Part) remembered(
 	if !p.cache.fits(a.size()) {
 		return list, nil
 	}
-	for i, v := range list {
-		a.list[i] = unique.Make(v).Value() // The parts of a day mostly have the same values.
+
+	// The parts of a day mostly have the same values. Those of a year may not, and interning costs more than finding them.
+	if p.meta.MaxT-p.meta.MinT < dayMillis/2 {
+		for i, v := range list {
+			a.list[i] = unique.Make(v).Value()
+		}
 	}
 	p.cache.put(key, a)
 	return a.list, nil
+}
+
+// selectedSource returns a source with only the matching series of some days.
+func (p *Part) selectedSource(r pebble.Reader, sel series.Selector, days dayRange) (*source, error) {
+	s, err := p.source(r, sel.Take)
+	if err != nil || len(sel.Matchers) == 0 && days == (dayRange{}) {
+		return s, err
+	}
+
+	matching, err := p.matching(r, sel)
+	if err != nil {
+		return nil, err
+	}
+	s.only, err = p.liveOn(r, days, matching)
+	return s, err
 }

@@ -11,8 +11,8 @@ import (
 type labelReader struct {
 	part    *Part
 	reader  pebble.Reader
-	take    func(bytes int64) error // may be nil
-	symbols []*symbolBlock          // blocks read so far, or what a preloader has kept of them
+	symbols []*symbolBlock // blocks read so far, or what a preloader has kept of them
+	pinned  int64          // the memory of the blocks that it has read itself
 
 	rows  rowDecoder
 	block []byte // current block
@@ -89,11 +89,7 @@ func (l *labelReader) symbol(ref uint32) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if l.take != nil {
-			if err := l.take(b.size()); err != nil {
-				return "", err
-			}
-		}
+		l.pinned += b.size()
 		l.symbols[n] = b
 	}
 

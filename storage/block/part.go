@@ -21,6 +21,8 @@ type Part struct {
 	hidden atomic.Pointer[series.ShardSet]
 	// trimmed is the number of bytes freed by Trim.
 	trimmed atomic.Int64
+	// summaryCorrupt is set once the summary or its postings could not be decoded.
+	summaryCorrupt atomic.Bool
 }
 
 // Open returns the part that meta describes, which comes from List or Builder.Finish. It reads nothing.
@@ -33,11 +35,11 @@ func (p *Part) Meta() Meta {
 	return m
 }
 
-// LabelNames returns the sorted label names of the matching series; the list is read-only. Only the matchers and Take of the
-// selector are used.
+// LabelNames returns the sorted label names of the matching series; the list is read-only. The selector's shards and limit are not
+// used. Its time range only selects among the days of the part, and is ignored if it has none of them.
 func (p *Part) LabelNames(r pebble.Reader, sel series.Selector) ([]string, error) {
 	names, err := p.remembered(r, "names\x00", sel, func(s *source) ([]string, error) {
-		return index.LabelNames(s, sel.Take, sel.Matchers...)
+		return index.LabelNames(s, sel.Take)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("label names of part %s: %w", p.meta.Part, err)
@@ -48,7 +50,7 @@ func (p *Part) LabelNames(r pebble.Reader, sel series.Selector) ([]string, error
 // LabelValues is LabelNames for the values of a label.
 func (p *Part) LabelValues(r pebble.Reader, name string, sel series.Selector) ([]string, error) {
 	values, err := p.remembered(r, "values\x00"+name+"\x00", sel, func(s *source) ([]string, error) {
-		return index.LabelValues(s, sel.Take, name, sel.Matchers...)
+		return index.LabelValues(s, sel.Take, name)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("label values of part %s: %w", p.meta.Part, err)

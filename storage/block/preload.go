@@ -27,6 +27,8 @@ type preloader struct {
 	limit int64
 	// useCache makes it read blocks through the cache.
 	useCache bool
+	// take is called for the symbols that it keeps, unless it is nil.
+	take func(bytes int64) error
 
 	maxSymbols int   // of the next batch
 	bytes      int64 // of the current batch
@@ -136,6 +138,11 @@ func (l *preloader) read(batch *symbolBatch) error {
 
 		l.text.symbols[n] = whole.only(used)
 		l.bytes += l.text.symbols[n].size()
+		if l.take != nil {
+			if err := l.take(l.text.symbols[n].size()); err != nil {
+				return err
+			}
+		}
 		if l.bytes > l.limit && batch.series > 1 {
 			return errSymbolsTooLarge
 		}

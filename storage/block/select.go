@@ -3,27 +3,31 @@ package block
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"unsafe"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/barograph-db/barograph/storage/chunk"
-	"github.com/barograph-db/barograph/storage/index"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Select returns the matching series, sorted by series.Compare, with their chunks that overlap the time range; series
-// without such chunks are left out. With sel.SkipChunks no chunk is read, and the time range is compared only with that of
-// the whole part.
+// without such chunks are left out, and so may those be that have no sample on its days. With sel.SkipChunks no chunk is read, and
+// the time range is compared only with the days of each series or, without a summary, with the range of the whole part.
 func (p *Part) Select(r pebble.Reader, sel series.Selector) ([]chunk.Series, error) {
 	if !p.meta.overlaps(sel.Mint, sel.Maxt) {
 		return nil, nil
 	}
 	p.cache.metrics.selects.Inc()
-	s := selection{part: p, reader: r, sel: sel}
-	err := s.run()
+	days, err := p.daysOf(r, sel)
 	if err != nil {
+		return nil, err
+	}
+
+	s := selection{part: p, reader: r, sel: sel, days: days}
+	if err := s.run(); err != nil {
 		return nil, err
 	}
 	return s.result, nil
@@ -35,7 +39,10 @@ type selection struct {
 	part   *Part
 	reader pebble.Reader
 	sel    series.Selector
+	days   dayRange
 	header *header
+	// matching are the matching series of all days and shards. They are read-only.
+	matching *roaring.Bitmap
 
 	// picks are the series still selected, by ordinal.
 	picks  []pick
@@ -89,28 +96,38 @@ func (s *selection) limit() int {
 	return len(s.picks)
 }
 
-// match evaluates the matchers and keeps the ordinals in the requested shards.
-func (s *selection) match() error {
-	src, err := s.part.source(s.reader)
+// request describes what the series of the selection depend on, besides shards.
+func (s *selection) request() []byte {
+	text := s.days.appendTo(nil)
+	if s.days != (dayRange{}) {
+		text = strconv.AppendBool(text, s.sel.SkipChunks)
+	}
+	return appendMatchers(text, s.sel.Matchers)
+}
+
+// match evaluates the matchers and keeps the ordinals of the requested days and shards.
+func (s *selection) match() (err error) {
+	s.header, err = s.part.header(s.reader)
 	if err != nil {
 		return err
 	}
-	defer src.close()
-	s.header = src.header
 	var within *roaring.Bitmap
 	if s.sel.Shards != nil {
-		if within = s.header.within(s.sel.Shards); within.IsEmpty() {
+		within = s.header.within(s.sel.Shards)
+		if within.IsEmpty() {
 			return nil // An import leaves many parts with a few shards each.
 		}
 	}
-	guarded := index.Guard(src, func() error { return s.take(0) })
-	matching, err := index.Select(guarded, s.sel.Matchers)
+
+	s.matching, err = s.part.matching(s.reader, s.sel)
 	if err != nil {
-		return fmt.Errorf("select from part %s: %w", s.part.meta.Part, err)
+		return err
 	}
-	if within != nil {
-		matching.And(within)
+	matching, err := s.liveWithin(within)
+	if err != nil {
+		return err
 	}
+
 	n := int(matching.GetCardinality())
 	if err := s.take(int64(n) * int64(unsafe.Sizeof(pick{}))); err != nil {
 		return err
@@ -120,6 +137,19 @@ func (s *selection) match() error {
 		s.picks = append(s.picks, pick{ordinal: ordinals.Next()})
 	}
 	return nil
+}
+
+// liveWithin returns the matching series of the requested days among some ordinals, nil meaning all. The result is read-only unless
+// ordinals are given.
+func (s *selection) liveWithin(ordinals *roaring.Bitmap) (*roaring.Bitmap, error) {
+	matching := s.matching
+	if ordinals != nil {
+		matching = roaring.And(matching, ordinals)
+	}
+	if !s.sel.SkipChunks && s.part.areRare(s.matching) {
+		return matching, nil // Their chunks decide.
+	}
+	return s.part.liveOn(s.reader, s.days, matching)
 }
 
 // within returns the ordinals of all shards of the part that may have series of the set. The set may have another number of

@@ -2,7 +2,7 @@ package block
 
 import (
 	"bytes"
-	"errors"
+	"slices"
 	"strconv"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -18,24 +18,33 @@ type source struct {
 	part   *Part
 	reader pebble.Reader
 	header *header
-	// hidden are the ordinals that are skipped; nil means none.
-	hidden *roaring.Bitmap
+	take   func(bytes int64) error // may be nil
+	// only are the ordinals that the source has; nil means all. They are read-only.
+	only *roaring.Bitmap
 
 	lookup *pebble.Iterator // for Postings, opened at the first call
 	walk   *pebble.Iterator // for the innermost call of Values
 	key    []byte
 }
 
-func (p *Part) source(r pebble.Reader) (*source, error) {
+func (p *Part) source(r pebble.Reader, take func(bytes int64) error) (*source, error) {
 	h, err := p.header(r)
 	if err != nil {
 		return nil, err
 	}
-	s := &source{part: p, reader: r, header: h}
+	s := &source{part: p, reader: r, header: h, take: take}
 	if hidden := p.hidden.Load(); hidden != nil {
-		s.hidden = h.within(hidden)
+		s.only = roaring.AndNot(s.All(), h.within(hidden))
 	}
 	return s, nil
+}
+
+// check returns an error if the caller has ended the read.
+func (s *source) check() error {
+	if s.take == nil {
+		return nil
+	}
+	return s.take(0)
 }
 
 func (s *source) close() {
@@ -53,8 +62,8 @@ func (s *source) All() *roaring.Bitmap {
 
 // visible removes hidden ordinals from b.
 func (s *source) visible(b *roaring.Bitmap) *roaring.Bitmap {
-	if s.hidden != nil {
-		b.AndNot(s.hidden)
+	if s.only != nil {
+		b.And(s.only)
 	}
 	return b
 }
@@ -88,6 +97,19 @@ func (s *source) postings(name, value string) (*roaring.Bitmap, error) {
 	return b, nil
 }
 
+// WithName returns the series that have a label name; nil if the part has no postings for it.
+func (s *source) WithName(name string) (*roaring.Bitmap, error) {
+	sum, err := s.part.summary(s.reader)
+	if sum.names == 0 {
+		return nil, err
+	}
+	ordinals, found, err := s.part.withName(s.reader, name)
+	if !found {
+		return nil, s.part.unlessCorrupt(err)
+	}
+	return s.visible(ordinals), nil
+}
+
 // seek moves the lookup iterator to the row with the key; nil if there is none. Labels are mostly requested in order, which
 // makes seeks cheap.
 func (s *source) seek() (*pebble.Iterator, error) {
@@ -111,21 +133,10 @@ func (s *source) seek() (*pebble.Iterator, error) {
 // Values calls fn with the values of a label. It reads only keys, unless something is hidden. While fn runs, calling
 // Postings with its value needs no lookup.
 func (s *source) Values(name string, fn func(value string) bool) error {
-	if s.hidden == nil {
-		return s.values(name, fn)
+	if s.only != nil && s.only.IsEmpty() {
+		return nil
 	}
-	var failed error
-	err := s.values(name, func(value string) bool {
-		var b *roaring.Bitmap
-		if b, failed = s.Postings(name, value); failed != nil {
-			return false
-		}
-		return b == nil || fn(value)
-	})
-	return errors.Join(failed, err)
-}
 
-func (s *source) values(name string, fn func(value string) bool) error {
 	start, end := keys.PostingsSpan(s.part.meta.Part, name)
 	it, err := s.part.scan(s.reader, start, end)
 	if err != nil {
@@ -137,8 +148,17 @@ func (s *source) values(name string, fn func(value string) bool) error {
 		s.walk = outer
 		_ = it.Close() // Its error is checked below.
 	}()
-	for ok := it.First(); ok; ok = it.Next() {
-		if !fn(string(it.Key()[len(start):])) {
+	for n, ok := 1, it.First(); ok; n, ok = n+1, it.Next() {
+		if n%checkEvery == 0 {
+			if err := s.check(); err != nil {
+				return err
+			}
+		}
+		used, err := rowIntersects(it, s.header.count(), s.only)
+		if err != nil {
+			return s.part.readError("postings of "+clip(name), err)
+		}
+		if used && !fn(string(it.Key()[len(start):])) {
 			return nil
 		}
 	}
@@ -148,24 +168,29 @@ func (s *source) values(name string, fn func(value string) bool) error {
 	return nil
 }
 
-// Names calls fn with the label names. It reads only keys, unless something is hidden, and seeks once for each name.
+// Names calls fn with the label names.
 func (s *source) Names(fn func(name string) bool) error {
-	if s.hidden == nil {
-		return s.names(fn)
+	if s.only != nil && s.only.IsEmpty() {
+		return nil
 	}
-	var failed error
-	err := s.names(func(name string) bool {
-		found := false
-		failed = s.Values(name, func(string) bool {
-			found = true
-			return false
-		})
-		return failed == nil && (!found || fn(name))
-	})
-	return errors.Join(failed, err)
+	sum, err := s.part.summary(s.reader)
+	if err != nil {
+		return err
+	}
+	if sum.names == 0 {
+		return s.namesFromPostings(fn)
+	}
+
+	names, err := s.part.namesOf(s.reader, sum, s.only)
+	if err != nil && s.part.unlessCorrupt(err) == nil {
+		return s.namesFromPostings(fn)
+	}
+	slices.Values(names)(fn)
+	return err
 }
 
-func (s *source) names(fn func(name string) bool) error {
+// namesFromPostings is Names without a summary. It seeks once for each name, and goes through its values until one is not hidden.
+func (s *source) namesFromPostings(fn func(name string) bool) error {
 	start, end := keys.SectionSpan(s.part.meta.Part, keys.Postings)
 	it, err := s.part.scan(s.reader, start, end)
 	if err != nil {
@@ -177,8 +202,21 @@ func (s *source) names(fn func(name string) bool) error {
 		if err != nil {
 			return s.part.readError("label names", decodeErrorf("%v", err))
 		}
-		name := string(k.Name)
-		if !fn(name) {
+		if err := s.check(); err != nil {
+			return err
+		}
+
+		name, used := string(k.Name), s.only == nil
+		if !used {
+			err := s.Values(name, func(string) bool {
+				used = true
+				return false
+			})
+			if err != nil {
+				return err
+			}
+		}
+		if used && !fn(name) {
 			return nil
 		}
 		_, behind := keys.PostingsSpan(s.part.meta.Part, name)

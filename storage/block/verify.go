@@ -23,14 +23,17 @@ func (p *Part) Verify(r pebble.Reader) error {
 	if err != nil {
 		return err
 	}
-	v := verifier{part: p, reader: r, header: h}
+	v := verifier{part: p, reader: r, header: h, summary: newSummarizer()}
 	if err := v.readPostings(); err != nil {
 		return err
 	}
 	if err := v.readTimes(); err != nil {
 		return err
 	}
-	return v.readSeries()
+	if err := v.readSeries(); err != nil {
+		return err
+	}
+	return v.checkSummary()
 }
 
 type verifier struct {
@@ -38,6 +41,7 @@ type verifier struct {
 	reader   pebble.Reader
 	header   *header
 	postings map[string]map[string]*roaring.Bitmap // by name and value
+	summary  *summarizer
 
 	labels, samples, chunkBytes uint64
 	minT, maxT                  int64
@@ -127,6 +131,7 @@ func (v *verifier) readSeries() error {
 			return err
 		}
 		if hidden != nil && hidden.Has(at.Fingerprint) {
+			v.summary.add(uint32(i), at.Labels, nil)
 			continue
 		}
 		row, err := rows.at(uint32(i))
@@ -142,6 +147,7 @@ func (v *verifier) readSeries() error {
 		if err := v.checkChunks(uint32(i), chunks); err != nil {
 			return err
 		}
+		v.summary.add(uint32(i), at.Labels, chunks)
 	}
 	if hidden != nil && v.labels == h.labels {
 		return nil // The other figures include hidden shards.
@@ -150,6 +156,44 @@ func (v *verifier) readSeries() error {
 		v.minT != h.MinT || v.maxT != h.MaxT {
 		return v.fail("header says %d labels, %d samples, %d bytes, [%d, %d]; there are %d, %d, %d, [%d, %d]",
 			h.labels, h.Samples, h.ChunkBytes, h.MinT, h.MaxT, v.labels, v.samples, v.chunkBytes, v.minT, v.maxT)
+	}
+	return nil
+}
+
+// checkSummary compares the summary and its postings, if the part has them, with the series.
+func (v *verifier) checkSummary() error {
+	stored, err := v.part.readSummary(v.reader)
+	if err != nil || stored == (summary{}) {
+		return err
+	}
+
+	want, hidden := v.summary.summary(&v.header.Meta), roaring.New()
+	if shards := v.part.Hidden(); shards != nil {
+		hidden, want.seriesDays = v.header.within(shards), stored.seriesDays
+	}
+	if stored != want {
+		return v.fail("the summary is %+v, not %+v", stored, want)
+	}
+
+	for n := range int64(stored.days) {
+		got, err := v.part.day(v.reader, n)
+		if err != nil {
+			return err
+		}
+		live := cmp.Or(v.summary.days[chunk.Day(v.header.MinT)+n], roaring.New())
+		if !roaring.AndNot(got, hidden).Equals(live) {
+			return v.fail("the postings of day %d differ from the chunks", n)
+		}
+	}
+
+	for name, ordinals := range v.summary.names {
+		got, found, err := v.part.withName(v.reader, name)
+		if err != nil {
+			return err
+		}
+		if !found || !got.Equals(ordinals) {
+			return v.fail("the postings of the name %s differ from the labels", clip(name))
+		}
 	}
 	return nil
 }

@@ -15,10 +15,11 @@ import (
 func Select(src Source, ms []*labels.Matcher) (*roaring.Bitmap, error) {
 	s := selection{src: src}
 	if g, ok := src.(*guarded); ok {
-		s.mem, _ = g.Source.(*Mem)
-	} else {
-		s.mem, _ = src.(*Mem)
+		src = g.Source
 	}
+	s.mem, _ = src.(*Mem)
+	s.names, _ = src.(nameSource)
+
 	for _, m := range inOrder(ms) {
 		err := s.apply(m)
 		if err != nil {
@@ -74,9 +75,10 @@ func rank(m *labels.Matcher) int {
 
 // selection is an intermediate result: the series that the matchers so far have selected, nil before the first.
 type selection struct {
-	src  Source
-	mem  *Mem // the source, if it also knows the labels of each series
-	left *roaring.Bitmap
+	src   Source
+	mem   *Mem       // the source, if it also knows the labels of each series
+	names nameSource // the source, if it is one
+	left  *roaring.Bitmap
 }
 
 // fewSeries is the number of series up to which a regular expression is matched against their own values, rather than against
@@ -156,6 +158,20 @@ func (s *selection) drop(m *labels.Matcher) error {
 
 // each calls fn with the postings of each value that m matches or, if matching is false, does not match.
 func (s *selection) each(m *labels.Matcher, matching bool, fn func(p *roaring.Bitmap)) error {
+	if s.names != nil && treatsValuesAlike(m) {
+		if m.Matches("any") != matching {
+			return nil
+		}
+		p, err := s.names.WithName(m.Name)
+		if err != nil {
+			return err
+		}
+		if p != nil {
+			fn(p)
+			return nil
+		}
+	}
+
 	return eachValue(s.src, m, matching, func(value string) error {
 		p, err := s.src.Postings(m.Name, value)
 		if err == nil && p != nil {
@@ -163,6 +179,12 @@ func (s *selection) each(m *labels.Matcher, matching bool, fn func(p *roaring.Bi
 		}
 		return err
 	})
+}
+
+// treatsValuesAlike reports whether m gives the same result for all values that are not empty.
+func treatsValuesAlike(m *labels.Matcher) bool {
+	isRegexp := m.Type == labels.MatchRegexp || m.Type == labels.MatchNotRegexp
+	return m.Value == "" || isRegexp && (m.Value == ".+" || m.Value == ".*")
 }
 
 // eachValue calls fn with each value that m matches or, if matching is false, does not match. If m lists its values, it does

@@ -14,6 +14,12 @@ type Source interface {
 	Names(fn func(name string) bool) error
 }
 
+// nameSource is a Source that may know the series with a label name without going through its values.
+type nameSource interface {
+	// WithName returns the series that have the label with any value; nil if it does not know them.
+	WithName(name string) (*roaring.Bitmap, error)
+}
+
 // guardEvery is the number of values between two checks. A value costs at most one match of a regular expression or one
 // lookup, so that checks are a few milliseconds apart.
 const guardEvery = 128

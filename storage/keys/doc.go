@@ -11,6 +11,9 @@
 //	           section 2: label rows   | block u32                     15 bytes
 //	           section 3: postings     | name, escaped | 0x00 0x01 | value
 //	           section 4: times        | block u32                     15 bytes
+//	           section 5: summary                                      11 bytes
+//	           section 6: days         | day u32                       15 bytes
+//	           section 7: names        | name
 //	node   = 'm' | "format"                                            version and identity of the store
 //	         'm' | "tombstone/" | seq u64                              19 bytes: one tombstone
 //

@@ -16,14 +16,17 @@ const (
 	Labels   Section = 2
 	Postings Section = 3
 	Times    Section = 4
+	Summary  Section = 5
+	Days     Section = 6
+	Names    Section = 7
 )
 
 // IndexKey is a decoded index key.
 type IndexKey struct {
 	Part    Part
 	Section Section
-	Block   uint32 // for Symbols, Labels and Times
-	Name    []byte // for Postings
+	Block   uint32 // for Symbols, Labels, Times and Days
+	Name    []byte // for Postings and Names
 	Value   []byte // for Postings; refers to the key
 }
 
@@ -39,7 +42,17 @@ func AppendHeader(dst []byte, p Part) []byte {
 	return append(AppendPart(dst, Index, p), byte(Header))
 }
 
-// AppendBlock appends the key of a block of the sections Symbols, Labels and Times.
+// AppendSummary appends the key of a part's summary.
+func AppendSummary(dst []byte, p Part) []byte {
+	return append(AppendPart(dst, Index, p), byte(Summary))
+}
+
+// AppendName appends the key of the postings of a label name with any value.
+func AppendName(dst []byte, p Part, name string) []byte {
+	return append(append(AppendPart(dst, Index, p), byte(Names)), name...)
+}
+
+// AppendBlock appends the key of a block of the sections Symbols, Labels, Times and Days.
 func AppendBlock(dst []byte, p Part, s Section, block uint32) []byte {
 	dst = append(AppendPart(dst, Index, p), byte(s))
 	return binary.BigEndian.AppendUint32(dst, block)
@@ -89,15 +102,18 @@ func ParseIndex(key []byte) (IndexKey, error) {
 	k := IndexKey{Part: p, Section: Section(rest[0])}
 	rest = rest[1:]
 	switch k.Section {
-	case Header:
+	case Header, Summary:
 		if len(rest) == 0 {
 			return k, nil
 		}
-	case Symbols, Labels, Times:
+	case Symbols, Labels, Times, Days:
 		if len(rest) == 4 {
 			k.Block = binary.BigEndian.Uint32(rest)
 			return k, nil
 		}
+	case Names:
+		k.Name = rest
+		return k, nil
 	case Postings:
 		var ok bool
 		if k.Name, k.Value, ok = cutName(rest); ok {

@@ -114,6 +114,8 @@ type Selector struct {
 	// Bulk marks a selection of a copy, which is not repeated and passes chunks on as they are. Its series are not cached, and
 	// Take counts neither the index nor decoded timestamps.
 	Bulk bool
+	// ReadAhead is set if selections of the following fingerprints will come next. It is not sent to other nodes.
+	ReadAhead *ReadAhead
 	// SkipChunks returns only labels.
 	SkipChunks bool
 	// Limit is the maximum number of series; 0 means no limit. Which series are returned is unspecified.

@@ -185,6 +185,7 @@ func (n *Node) storageOptions() storage.Options {
 		MayFold:          n.gate(protocol.Downsampling),
 		MayPackStarts:    n.gate(protocol.Deltas),
 		DurableChanges:   n.gate(protocol.ChangeLog),
+		MaySummarize:     n.gate(protocol.PartSummaries),
 		MayDrop:          n.mayDrop,
 		OutOfOrderWindow: time.Duration(n.cfg.Storage.OutOfOrderWindow),
 		ClosedBytes:      n.cfg.ChunkMemory(n.memory),
