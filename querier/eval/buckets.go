@@ -38,7 +38,7 @@ const repairBytes = 64 // with room for its list to grow
 // bucketSeries is a bucket of a histogram.
 type bucketSeries struct {
 	upperBound float64
-	counts     []float64
+	counts     *partial.Values
 }
 
 // bucketBytes is the most memory that a series takes here, which it does as the only bucket of its histogram.
@@ -71,7 +71,7 @@ func (q bucketQuantile) open(r *run) (func() cursor, error) {
 	r.annotate = func(to *annotations.Annotations) { annotateRepairs(r, histograms, to) }
 	return sharedCursor(r, func(s *input, out []float64) error {
 		h := &histograms[s.from]
-		q.values(h, out)
+		q.values(h, s.span.From, out)
 		return r.params.Take(int64(len(h.repairs)) * repairBytes)
 	}), nil
 }
@@ -106,7 +106,8 @@ func addHistograms(r *run, buckets []Series) ([]classicHistogram, error) {
 			}
 		}
 		h := &histograms[number]
-		h.buckets = append(h.buckets, bucketSeries{upperBound: bound, counts: s.Floats})
+		h.buckets = append(h.buckets, bucketSeries{upperBound: bound, counts: &s.Values})
+		r.list[number].span = r.list[number].span.Union(s.Span())
 	}
 
 	for _, h := range histograms {
@@ -115,19 +116,20 @@ func addHistograms(r *run, buckets []Series) ([]classicHistogram, error) {
 	return histograms, nil
 }
 
-// values computes the quantile of one histogram at each step.
-func (q bucketQuantile) values(h *classicHistogram, out []float64) {
+// values computes the quantile of one histogram at each step from one on.
+func (q bucketQuantile) values(h *classicHistogram, from int, out []float64) {
 	h.repairs = h.repairs[:0]
 	buckets := make(promql.Buckets, 0, len(h.buckets))
-	for step := range out {
+	for i := range out {
+		step := from + i
 		buckets = buckets[:0]
 		for _, b := range h.buckets {
-			if count := b.counts[step]; !partial.IsAbsent(count) {
+			if count := b.counts.At(step); !partial.IsAbsent(count) {
 				buckets = append(buckets, promql.Bucket{UpperBound: b.upperBound, Count: count})
 			}
 		}
 		if len(buckets) == 0 {
-			out[step] = partial.Absent
+			out[i] = partial.Absent
 			continue
 		}
 
@@ -136,7 +138,7 @@ func (q bucketQuantile) values(h *classicHistogram, out []float64) {
 		if repaired {
 			h.repairs = append(h.repairs, repair{step, minBucket, maxBucket, maxDiff})
 		}
-		out[step] = value
+		out[i] = value
 	}
 }
 

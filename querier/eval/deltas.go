@@ -53,6 +53,8 @@ func (in *inputs) pairTwins() {
 	for i := range in.list {
 		if s := &in.list[i]; unmarked[string(s.labels)] != nil {
 			twin := unmarked[string(s.labels)]
+			s.span = s.span.Union(twin.span)
+			twin.span = s.span
 			s.paired, in.twins[string(s.labels)] = true, new(*twin)
 			twin.labels = nil
 		}
@@ -67,10 +69,10 @@ func (e *scanCursor) evalDeltas(s *input) (values partial.Values, err error) {
 		x := *e.scan
 		x.function, x.kernel = deltaFunctions[name], deltaFunctions[name].kernel
 		e.deltas = newScanCursor(e.run, &x, e.want)
-		e.deltas.floats = make([]float64, len(e.floats))
 		e.rangeCheck = &deltas.RangeCheck{Range: x.window, Mint: e.want.mint, Maxt: e.want.maxt}
 	}
 	d, own, perSecond := e.deltas, *s, deltas.PerSecond(name)
+	d.floats = resized(d.floats, len(e.floats))
 	if !perSecond {
 		e.rangeCheck.Add(s.chunks)
 	}

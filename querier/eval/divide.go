@@ -171,7 +171,7 @@ type Select func(Selection) (chunk.SeriesSet, error)
 
 // Part evaluates a divisible expression over some of its series.
 func (x *Expr) Part(ctx context.Context, sel Select, p Params) (*Part, error) {
-	p.Points = false
+	p.Points, p.Trimmed = false, true
 	d := &division{sel: sel}
 	place := d.place()
 	r, err := d.prepare(ctx, x, p)

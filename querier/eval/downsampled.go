@@ -106,8 +106,9 @@ func (f *downsampled) load(chunks []chunk.Chunk, ends, drops bool) (err error) {
 			f.width = c.Width()
 		}
 		if ends {
+			first, _ := slices.BinarySearchFunc(f.parts, c.MinT, func(r chunk.TimeRange, t int64) int { return cmp.Compare(r.End, t) })
 			spacing := 0.0
-			f.windows, spacing, err = chunk.AppendEnds(f.windows, c, f.parts)
+			f.windows, spacing, err = chunk.AppendEnds(f.windows, c, f.parts[first:])
 			closest = min(closest, spacing)
 		} else {
 			f.windows, err = chunk.AppendWindows(f.windows, c)
@@ -148,7 +149,7 @@ func (e *scanCursor) evalDownsampled(s *input) (partial.Values, error) {
 	}
 	f, ends := &e.downsampled, x.function.sees == seesEnds
 	if ends && f.parts == nil {
-		f.parts = stretches(w.ends, w.window)
+		f.parts = stretches(w.allEnds, w.window)
 	}
 	if err := f.load(s.chunks, ends, x.function.falls && x.function.sees != seesAll); err != nil {
 		return partial.Values{}, err
@@ -164,7 +165,7 @@ func (e *scanCursor) evalDownsampled(s *input) (partial.Values, error) {
 	}
 	seen := f.eval(x, w, e.floats)
 	if e.steps != nil {
-		e.steps.see(x, w, e.floats)
+		e.steps.within(s.span).see(x, w, e.floats)
 	}
 	s.points = present(e.floats)
 	s.floats = s.points > 0
@@ -187,7 +188,7 @@ func (e *scanCursor) currentOfDownsampled(s *input) (partial.Values, error) {
 		return partial.Values{}, err
 	}
 	if e.steps != nil {
-		e.steps.see(x, w, e.floats)
+		e.steps.within(s.span).see(x, w, e.floats)
 	}
 	return partial.Values{Floats: e.floats}, e.count(s, w, e.floats)
 }
@@ -195,7 +196,7 @@ func (e *scanCursor) currentOfDownsampled(s *input) (partial.Values, error) {
 // use returns how the expression reads series.
 func (e *scanCursor) use() estimate.Use {
 	w := e.work
-	u := estimate.Use{Need: estimate.Ends, Start: w.ends[0], Step: w.step, End: w.ends[len(w.ends)-1], Range: w.window}
+	u := estimate.Use{Need: estimate.Ends, Start: w.allEnds[0], Step: w.step, End: w.allEnds[len(w.allEnds)-1], Range: w.window}
 	if e.scan.function.current {
 		u.Need = estimate.Latest
 	}

@@ -57,24 +57,33 @@ func (r *run) linkDuplicates() error {
 	return nil
 }
 
-// addDuplicates adds the values of the duplicates of a series to its own.
-func (w *worker) addDuplicates(first *input, values []float64) error {
-	w.spare = resized(w.spare, len(values))
+// withDuplicates returns the values of a series together with those of its duplicates, in the worker's room.
+func (w *worker) withDuplicates(first *input, own []float64, remaining int) (partial.Values, error) {
+	// The values of the first series are in that room now, but may belong further on.
+	w.spare = append(w.spare[:0], own...)
+	steps := w.spanWithDuplicates(first)
+	all := partial.Values{From: steps.From, Floats: w.room(steps, remaining)}
+	for i := range all.Floats {
+		all.Floats[i] = partial.Absent
+	}
+	copy(all.Within(first.span), w.spare)
+
 	for next := first.next; next != 0; next = w.list[next].next {
 		if err := w.interrupted(); err != nil {
-			return err
+			return all, err
 		}
 		s := &w.list[next]
+		w.spare = resized(w.spare, s.span.Len())
 		more, err := w.cursor.values(s, w.spare)
 		if err != nil {
-			return err
+			return all, err
 		}
-		if overlay(values, more.Floats) {
-			return ErrFallback
+		if overlay(all.Within(s.span), more.Floats) {
+			return all, ErrFallback
 		}
 		first.points += s.points
 	}
-	return nil
+	return all, nil
 }
 
 // overlay copies the present values of src to dst, and reports whether dst already had one of these steps.

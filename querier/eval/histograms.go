@@ -90,6 +90,7 @@ func newMixed(x *scan, g Grid, lookback int64, w want) *mixed {
 
 // eval computes the values of a series; histograms stay valid until the next.
 func (m *mixed) eval(s *input, chunks []chunk.Chunk, out []float64, take func(int64) error) (partial.Values, error) {
+	m.out = m.out[:len(out)]
 	clear(m.out)
 	for i := range out {
 		out[i] = partial.Absent
@@ -103,7 +104,7 @@ func (m *mixed) eval(s *input, chunks []chunk.Chunk, out []float64, take func(in
 	}
 	var err error
 	if m.scan.function.current {
-		m.current(it, out)
+		m.current(s, it, out)
 		err = it.Err()
 	} else if err = m.read(it, take); err == nil {
 		m.apply(s, out)
@@ -123,10 +124,10 @@ func (m *mixed) eval(s *input, chunks []chunk.Chunk, out []float64, take func(in
 }
 
 // current returns the last sample at each step, unless it is a stale marker.
-func (m *mixed) current(it chunkenc.Iterator, out []float64) {
+func (m *mixed) current(s *input, it chunkenc.Iterator, out []float64) {
 	m.memo.Reset(it)
 	for i := range out {
-		at := m.grid.Start + int64(i)*m.grid.Step - m.scan.offset(m.grid)
+		at := m.grid.time(s.span.From+i) - m.scan.offset(m.grid)
 		var t int64
 		var v float64
 		var h *histogram.FloatHistogram
@@ -213,7 +214,7 @@ func (m *mixed) apply(s *input, out []float64) {
 	seen := m.want.mint - 1
 	nextF, nextH := 0, 0
 	for i := range out {
-		m.helper.Ts = m.grid.Start + int64(i)*m.grid.Step
+		m.helper.Ts = m.grid.time(s.span.From + i)
 		end := m.helper.Ts - m.scan.offset(m.grid)
 		begin := end - m.scan.window
 		for len(floats) > 0 && floats[0].T <= begin {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/barograph-db/barograph/querier/partial"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 )
@@ -12,6 +13,7 @@ import (
 type input struct {
 	labels series.Labels      // before relabels and before its name is dropped
 	origin series.Fingerprint // of the series that was read, which decides the order of results
+	span   partial.Span       // the steps at which it may have values
 
 	// from and with tell the operator what the values come from, such as two series of its operands.
 	from, with int32
@@ -62,7 +64,7 @@ type inputs struct {
 
 // inputBytes is the memory of an input, in addition to the selection's, and groupBytes that of a group.
 const (
-	inputBytes = 88
+	inputBytes = 104
 	groupBytes = 128
 )
 
@@ -107,7 +109,7 @@ func (r *run) addAll(operand *Result) error {
 	}
 	for i := range operand.Series {
 		s := &operand.Series[i]
-		if err := r.add(input{labels: s.Labels, origin: s.origin, from: int32(i)}); err != nil {
+		if err := r.add(input{labels: s.Labels, origin: s.origin, span: s.Span(), from: int32(i)}); err != nil {
 			return err
 		}
 	}

@@ -66,8 +66,8 @@ type pairing struct {
 	many, one []Series
 	index     *matchIndex
 
-	// partners has, for the keys with several series, the partner at each step that has one. Of those that give a
-	// result the same labels, the first stands for all.
+	// partners has, for the keys with several series, the partner at each step of the key's span. Of those that give
+	// a result the same labels, the first stands for all.
 	partners map[int32][]int32
 	// lastPair has the latest pair of each series of the "one" side: its place in the list, plus one.
 	lastPair []int32
@@ -127,9 +127,9 @@ func (p *pairing) findPartners() error {
 		if p.index.groups[key].size == 1 {
 			continue
 		}
-		s := &p.one[i]
+		s, steps := &p.one[i], p.index.groups[key].span
 		p.included = p.fromOne.appendTo(p.included[:0], s.Labels)
-		if err := p.run.params.Take(labelSetBytes + int64(len(p.included)+4*len(s.Floats))); err != nil {
+		if err := p.run.params.Take(labelSetBytes + int64(len(p.included))); err != nil {
 			return err
 		}
 
@@ -141,12 +141,15 @@ func (p *pairing) findPartners() error {
 		}
 		partners := p.partners[key]
 		if partners == nil {
-			partners = make([]int32, len(s.Floats))
+			if err := p.run.params.Take(4 * int64(steps.Len())); err != nil {
+				return err
+			}
+			partners = make([]int32, steps.Len())
 			p.partners[key] = partners
 		}
 		for step, value := range s.Floats {
 			if !partial.IsAbsent(value) {
-				partners[step] = first
+				partners[s.From-steps.From+step] = first
 			}
 		}
 	}
@@ -160,16 +163,22 @@ func (p *pairing) pair(many int32) error {
 		return p.run.interrupted()
 	}
 	group, partners := &p.index.groups[key], p.partners[key]
+	shared := p.many[many].Span().Intersect(group.span)
 	if partners == nil {
-		return p.add(many, group.first)
+		return p.add(many, group.first, shared)
 	}
 
+	// Each pair spans the steps from its first match to its last.
 	before := int32(len(p.run.list))
-	for step, value := range p.many[many].Floats {
-		if partial.IsAbsent(value) || partial.IsAbsent(group.values[step]) || p.lastPair[partners[step]] > before {
+	for i, value := range p.many[many].Within(shared) {
+		step := shared.From + i
+		if partial.IsAbsent(value) || partial.IsAbsent(group.values.At(step)) {
 			continue
 		}
-		if err := p.add(many, partners[step]); err != nil {
+		partner := partners[step-group.span.From]
+		if last := p.lastPair[partner]; last > before {
+			p.run.list[last-1].span.To = step + 1
+		} else if err := p.add(many, partner, partial.Span{From: step, To: step + 1}); err != nil {
 			return err
 		}
 	}
@@ -177,7 +186,7 @@ func (p *pairing) pair(many int32) error {
 }
 
 // add adds the result of a pair.
-func (p *pairing) add(many, one int32) error {
+func (p *pairing) add(many, one int32, steps partial.Span) error {
 	r := p.run
 	p.own = p.fromMany.appendTo(p.own[:0], p.many[many].Labels)
 	p.included = p.fromOne.appendTo(p.included[:0], p.one[one].Labels)
@@ -200,12 +209,12 @@ func (p *pairing) add(many, one int32) error {
 			return err
 		}
 	}
-	return r.add(input{labels: ls, origin: p.many[many].origin, from: many, with: one})
+	return r.add(input{labels: ls, origin: p.many[many].origin, span: steps, from: many, with: one})
 }
 
 // values computes the values of a pair.
 func (p *pairing) values(s *input, out []float64) error {
-	if p.filters && s.next != 0 && !s.duplicate && p.matchesTwice(s, out) {
+	if p.filters && s.next != 0 && !s.duplicate && p.matchesTwice(s) {
 		return ErrFallback
 	}
 	p.apply(p.do, s, out)
@@ -214,14 +223,17 @@ func (p *pairing) values(s *input, out []float64) error {
 
 // matchesTwice reports whether two duplicates of a pair have operands at the same step. That is an error even if the
 // comparison drops their values.
-func (p *pairing) matchesTwice(s *input, scratch []float64) bool {
+func (p *pairing) matchesTwice(s *input) bool {
 	mark := func(_, _ float64) float64 { return 1 }
-	matched := make([]float64, len(scratch))
-	p.apply(mark, s, matched)
+	matched := partial.AbsentValues(p.run.spanWithDuplicates(s))
+	p.apply(mark, s, matched.Within(s.span))
+
+	var scratch []float64
 	for s.next != 0 {
 		s = &p.run.list[s.next]
+		scratch = resized(scratch, s.span.Len())
 		p.apply(mark, s, scratch)
-		if overlay(matched, scratch) {
+		if overlay(matched.Within(s.span), scratch) {
 			return true
 		}
 	}
@@ -231,7 +243,8 @@ func (p *pairing) matchesTwice(s *input, scratch []float64) bool {
 // apply calls do at each step at which both series of a pair have a value.
 func (p *pairing) apply(do func(l, r float64) float64, s *input, out []float64) {
 	key := p.index.groupOf[s.with]
-	left, right := p.many[s.from].Floats, p.index.groups[key].values
+	group := &p.index.groups[key]
+	left, right := p.many[s.from].Within(s.span), group.values.Within(s.span)
 	if p.matching.Card == parser.CardOneToMany {
 		left, right = right, left
 	}
@@ -243,7 +256,12 @@ func (p *pairing) apply(do func(l, r float64) float64, s *input, out []float64) 
 			out[i] = do(l, r)
 		}
 	}
-	for i, partner := range p.partners[key] {
+
+	partners := p.partners[key]
+	if partners == nil {
+		return
+	}
+	for i, partner := range partners[s.span.From-group.span.From:][:len(out)] {
 		if partner != s.with {
 			out[i] = partial.Absent
 		}

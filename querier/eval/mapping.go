@@ -19,14 +19,14 @@ type mapping struct {
 }
 
 // apply changes the values in place. numbers has a number for each step, or is nil if it is constant.
-func (m *mapping) apply(vs, numbers []float64) {
-	do, n := m.do, m.number.value
+func (m *mapping) apply(values partial.Values, numbers []float64) {
+	vs, do, n := values.Floats, m.do, m.number.value
 	for i, v := range vs {
 		if partial.IsAbsent(v) {
 			continue
 		}
 		if numbers != nil {
-			n = numbers[i]
+			n = numbers[values.From+i]
 		}
 		vs[i] = do(v, n)
 	}
@@ -208,10 +208,10 @@ func constants(es []parser.Expr) ([]float64, bool) {
 }
 
 // applyMappings reports whether any value is left.
-func (w *worker) applyMappings(values []float64) bool {
+func (w *worker) applyMappings(values partial.Values) bool {
 	x := w.expr
 	for i := range x.mappings {
 		x.mappings[i].apply(values, w.numbers[i])
 	}
-	return len(x.mappings) == 0 || slices.ContainsFunc(values, func(v float64) bool { return !partial.IsAbsent(v) })
+	return len(x.mappings) == 0 || slices.ContainsFunc(values.Floats, func(v float64) bool { return !partial.IsAbsent(v) })
 }

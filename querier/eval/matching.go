@@ -1,10 +1,9 @@
 package eval
 
 import (
-	"slices"
-
 	"github.com/prometheus/prometheus/promql/parser"
 
+	"github.com/barograph-db/barograph/querier/partial"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -22,7 +21,8 @@ type matchIndex struct {
 // matchGroup stands for the series with one key.
 type matchGroup struct {
 	first, size int32
-	values      []float64 // at each step, the value of one of the series that have one
+	span        partial.Span
+	values      *partial.Values // at each step, the value of one of the series that have one
 }
 
 const matchGroupBytes = labelSetBytes + 40
@@ -53,23 +53,39 @@ func newMatchIndex(r *run, side []Series, m *parser.VectorMatching) (*matchIndex
 		}
 		x.groupOf[i] = number
 		if added {
-			x.groups = append(x.groups, matchGroup{first: int32(i), size: 1, values: s.Floats})
+			x.groups = append(x.groups, matchGroup{first: int32(i), size: 1, span: s.Span(), values: &s.Values})
 			continue
 		}
 
 		group := &x.groups[number]
-		if group.size == 1 { // So far it has shared the values of its only series.
-			if err := r.params.Take(floatBytes * int64(len(s.Floats))); err != nil {
-				return nil, err
-			}
-			group.values = slices.Clone(group.values)
-		}
 		group.size++
-		if overlay(group.values, s.Floats) {
+		group.span = group.span.Union(s.Span())
+	}
+	return x, x.combine(r, side)
+}
+
+// combine gives each group of several series values of its own. The others share those of their only series.
+func (x *matchIndex) combine(r *run, side []Series) error {
+	for i, number := range x.groupOf {
+		group, s := &x.groups[number], &side[i]
+		if group.size == 1 {
+			continue
+		}
+		if err := r.interrupted(); err != nil {
+			return err
+		}
+
+		if int(group.first) == i {
+			if err := r.params.Take(floatBytes * int64(group.span.Len())); err != nil {
+				return err
+			}
+			group.values = new(partial.AbsentValues(group.span))
+		}
+		if overlay(group.values.Within(s.Span()), s.Floats) {
 			x.collided = true
 		}
 	}
-	return x, nil
+	return nil
 }
 
 // find returns the number of the group that matches a series of the other side.

@@ -16,8 +16,8 @@ type operator interface {
 
 // cursor computes values for one worker.
 type cursor interface {
-	// values writes the floats of a series to out, one for each step, and sets input.points. Histograms stay valid
-	// until the next call.
+	// values writes the floats of a series to out, one for each step of its span, and sets input.points. Histograms
+	// stay valid until the next call. The caller sets Values.From.
 	values(s *input, out []float64) (partial.Values, error)
 	// close releases the cursor's memory, and adds its statistics and annotations to the worker's result.
 	close(to *piece)
@@ -91,5 +91,5 @@ func (v vector) open(r *run) (func() cursor, error) {
 		}
 		return nil
 	}
-	return sharedCursor(r, compute), r.add(input{})
+	return sharedCursor(r, compute), r.add(input{span: partial.Span{To: r.params.Grid.Steps}})
 }

@@ -64,8 +64,11 @@ func (x *Expr) Finish(params Params, parts ...*Part) (*Result, error) {
 	case all.Points > int64(params.MaxSamples) && !x.skipsConsumed(&params):
 		return nil, ErrTooManySamples
 	}
-	set, ok := mergeSets(parts)
-	if !ok || set.Op != x.operation() || set.Steps != params.Grid.Steps {
+	set, err := mergeSets(params.take, parts)
+	if err != nil {
+		return nil, err
+	}
+	if set.Op != x.operation() || set.Steps != params.Grid.Steps {
 		return nil, ErrFallback
 	}
 
@@ -76,6 +79,9 @@ func (x *Expr) Finish(params Params, parts ...*Part) (*Result, error) {
 	}
 	if res.count > int64(params.MaxSamples) {
 		return nil, ErrTooManySamples
+	}
+	if err := res.pad(&params); err != nil {
+		return nil, err
 	}
 	if params.Points {
 		res.draw()
@@ -98,7 +104,7 @@ func (x *Expr) finishGroups(set *partial.Set, p *Params, res *Result) (err error
 		if anyTied {
 			group.Column.AcceptTies()
 		}
-		results, notes, ok := group.Column.Finish()
+		results, notes, ok := group.Column.FinishTrimmed()
 		if !ok {
 			return ErrFallback
 		}
@@ -212,7 +218,7 @@ func (r *run) each(ctx context.Context) (*Part, error) {
 			continue
 		}
 		part.Set.Groups = append(part.Set.Groups, partial.GroupColumn{
-			Labels: r.groups.list[s.group], First: s.origin, Column: r.agg.Of(r.found[s.group].Floats),
+			Labels: r.groups.list[s.group], First: s.origin, Column: r.agg.OfValues(r.found[s.group].Values),
 		})
 	}
 	return part, nil

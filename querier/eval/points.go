@@ -30,6 +30,7 @@ type points struct {
 
 // draw converts the values of a series to points.
 func (p *points) draw(s *Series, g Grid) {
+	g.Start = g.time(s.From)
 	for i, h := range s.Histograms {
 		if h != nil {
 			s.HPoints = append(s.HPoints, promql.HPoint{T: g.Start + int64(i)*g.Step, H: h})

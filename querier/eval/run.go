@@ -33,8 +33,18 @@ type Params struct {
 	Take func(bytes int64) error
 	// Points asks for points instead of values.
 	Points bool
+	// Trimmed asks for values that span only the steps at which their series lives, instead of all steps.
+	Trimmed bool
 	// PerStep asks for the statistics of each step.
 	PerStep bool
+}
+
+// take calls Take, which the callers of Finish need not set.
+func (p *Params) take(bytes int64) error {
+	if p.Take == nil {
+		return nil
+	}
+	return p.Take(bytes)
 }
 
 // Run evaluates a node that scans over a set of series, whose chunks must stay valid until the run ends. The results
@@ -66,6 +76,8 @@ type run struct {
 	annotate    func(to *annotations.Annotations) // adds those of the operator after the evaluation; may be nil
 	agg         partial.Aggregate
 	order       []int32
+	shapes      []partial.Shape // with an aggregation: by group
+	spanned     int64           // the sum of the lengths of all spans
 
 	whole   bool     // No group is split between workers.
 	found   []Series // without an aggregation: the results by group, without labels
@@ -90,7 +102,11 @@ func (r *run) evaluate(ctx context.Context) (*Result, error) {
 		r.release()
 		return nil, err
 	}
-	return r.result(), nil
+	res := r.result()
+	if err := res.pad(&r.params); err != nil {
+		return nil, err
+	}
+	return res, nil
 }
 
 // open lists the series of the operator, and takes the memory for evaluating them.
@@ -120,6 +136,7 @@ func (r *run) open(ctx context.Context) (err error) {
 
 	r.inheritNames()
 	r.order = r.byGroup()
+	r.measureSpans()
 	return r.params.Take(r.resultBytes() + int64(r.workers())*r.workerBytes())
 }
 
@@ -127,20 +144,22 @@ const floatBytes = 8
 
 // resultBytes returns the memory for the groups and their values.
 func (r *run) resultBytes() int64 {
-	groups, members := len(r.groups.list), len(r.list)
-	steps, n := int64(r.params.Grid.Steps), int64(groups)*groupBytes
+	n := int64(len(r.groups.list)) * groupBytes
 	switch {
 	case r.expr.op == 0 && r.params.Points:
-		return n + int64(groups)*steps*pointBytes
+		return n + r.spanned*pointBytes
 	case r.expr.op == 0:
-		return n + int64(groups)*steps*floatBytes
-	case r.expr.keepsSeries() && !r.divided:
-		// A group of one series needs no heaps. At least so many groups are of that kind.
-		single := max(2*groups-members, 0)
-		n += int64(single) * steps * floatBytes
-		groups, members = groups-single, members-single
+		return n + r.spanned*floatBytes
 	}
-	return n + r.agg.Bytes(min(groups+r.workers(), members), members)
+
+	for _, shape := range r.shapes {
+		if shape.Series == 1 && r.expr.keepsSeries() && !r.divided {
+			n += shape.Values * floatBytes // A group of one series needs no heaps.
+		} else {
+			n += r.agg.ShapeBytes(shape)
+		}
+	}
+	return n
 }
 
 // workerBytes returns the memory for a worker's columns of samples and steps.
@@ -163,7 +182,7 @@ func (r *run) workers() int {
 	if r.scannedDuplicates {
 		return 1
 	}
-	values := len(r.list) * max(r.most, r.params.Grid.Steps)
+	values := max(len(r.list)*r.most, int(r.spanned))
 	return max(1, min(r.params.Workers, len(r.list)/seriesPerWorker, values/valuesPerWorker))
 }
 

@@ -105,6 +105,8 @@ func (x *scan) add(r *run, s chunk.Series, want *want) (err error) {
 		r.bytes += int64(len(c.Data))
 	}
 	r.most = max(r.most, samples)
+	mint, maxt := in.lifetime()
+	in.span = x.spanOf(&r.params, mint, maxt)
 
 	// If chunks overlap, the counter-reset hints of histograms depend on how the series is read: once, or step by step
 	// as the engine does.
@@ -177,6 +179,7 @@ func (e *scanCursor) close(to *piece) {
 
 // evalSamples returns the values of a series, without regard to deltas.
 func (e *scanCursor) evalSamples(s *input) (partial.Values, error) {
+	e.work.setSpan(s.span)
 	switch {
 	case s.mixed && e.steps != nil:
 		return partial.Values{}, ErrFallback
@@ -192,7 +195,7 @@ func (e *scanCursor) evalSamples(s *input) (partial.Values, error) {
 		return partial.Values{}, err
 	}
 	if e.steps != nil {
-		e.steps.see(e.scan, e.work, e.floats)
+		e.steps.within(s.span).see(e.scan, e.work, e.floats)
 	}
 	return partial.Values{Floats: e.floats}, e.count(s, e.work, e.floats)
 }

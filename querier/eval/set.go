@@ -62,10 +62,12 @@ func (o *setOperation) open(r *run) (func() cursor, error) {
 		case unmatched:
 			copy(out, filtered.Series[s.from].Floats)
 		default:
-			copy(out, filtered.Series[s.from].Floats)
-			for i, match := range index.groups[s.with].values {
+			copy(out, filtered.Series[s.from].Within(s.span))
+			matches := index.groups[s.with].values
+			shared := s.span.Intersect(matches.Span())
+			for i, match := range matches.Within(shared) {
 				if !o.keeps(match) {
-					out[i] = partial.Absent
+					out[shared.From-s.span.From+i] = partial.Absent
 				}
 			}
 		}
@@ -78,6 +80,18 @@ func (o *setOperation) keeps(match float64) bool {
 	return partial.IsAbsent(match) != (o.op == parser.LAND)
 }
 
+// keptSpan returns the part of a series' span in which it may keep values, given its matching series.
+func (o *setOperation) keptSpan(own partial.Span, matches *matchGroup) partial.Span {
+	shared := own.Intersect(matches.span)
+	if o.op != parser.LAND && shared != own {
+		return own
+	}
+	if slices.ContainsFunc(matches.values.Within(shared), o.keeps) {
+		return shared
+	}
+	return partial.Span{}
+}
+
 // addFiltered adds the series that may keep some of their values.
 func (o *setOperation) addFiltered(r *run, side []Series, index *matchIndex) error {
 	if err := r.expect(len(side)); err != nil {
@@ -88,17 +102,21 @@ func (o *setOperation) addFiltered(r *run, side []Series, index *matchIndex) err
 			return err
 		}
 		group, found := index.find(side[i].Labels)
+		kept := side[i].Span()
+		if found {
+			kept = o.keptSpan(kept, &index.groups[group])
+		}
 		switch {
 		case !found && o.op == parser.LAND:
 			continue
 		case !found:
 			group = unmatched
-		case !slices.ContainsFunc(index.groups[group].values, o.keeps):
+		case kept.Len() == 0:
 			continue
 		case o.op == parser.LOR:
 			r.mayRepeat = true // It fills the gaps of a series on the left, which may have the same labels.
 		}
-		if err := r.add(input{labels: side[i].Labels, from: int32(i), with: group}); err != nil {
+		if err := r.add(input{labels: side[i].Labels, span: kept, from: int32(i), with: group}); err != nil {
 			return err
 		}
 	}

@@ -28,6 +28,11 @@ func (s Statistics) sums() (samples, reads int64) {
 	return samples, reads
 }
 
+// within returns the statistics of some steps, without copying them.
+func (s Statistics) within(steps partial.Span) Statistics {
+	return Statistics{Samples: s.Samples[steps.From:steps.To], NewSamples: s.NewSamples[steps.From:steps.To]}
+}
+
 // see adds the samples of one series: those of each window, or one where the function uses only the current value.
 func (s Statistics) see(x *scan, w *work, values []float64) {
 	before := int32(0)

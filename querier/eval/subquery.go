@@ -46,12 +46,21 @@ func (s *subquery) innerGrid(g Grid) Grid {
 }
 
 func (s *subquery) open(r *run) (func() cursor, error) {
-	r.most = r.operands[0].Grid.Steps
+	inner := r.operands[0]
+	if err := r.addAll(inner); err != nil {
+		return nil, err
+	}
+	for i := range r.list {
+		samples := inner.Series[i].Span()
+		r.most = max(r.most, samples.Len())
+		r.list[i].span = s.spanOf(&r.params, inner.Grid.time(samples.From), inner.Grid.time(samples.To-1))
+	}
+
 	r.annotate = func(to *annotations.Annotations) { s.annotate(r, to) }
 	newCursor := func() cursor {
 		return &subqueryCursor{subquery: s, run: r, work: newWork(&s.windowFunction, r.params.Grid, r.params.Lookback)}
 	}
-	return newCursor, r.addAll(r.operands[0])
+	return newCursor, nil
 }
 
 type subqueryCursor struct {
@@ -63,9 +72,11 @@ type subqueryCursor struct {
 func (c *subqueryCursor) values(s *input, out []float64) (partial.Values, error) {
 	inner, w := c.run.operands[0], c.work
 	w.times, w.values, w.rhythm, w.spans = w.times[:0], w.values[:0], rhythm{}, w.spans[:0]
-	for i, v := range inner.Series[s.from].Floats {
+	w.setSpan(s.span)
+	samples := &inner.Series[s.from]
+	for i, v := range samples.Floats {
 		if !partial.IsAbsent(v) {
-			w.times = append(w.times, inner.Grid.Start+int64(i)*inner.Grid.Step)
+			w.times = append(w.times, inner.Grid.time(samples.From+i))
 			w.values = append(w.values, v)
 		}
 	}

@@ -16,6 +16,11 @@ func (x *Expr) By(labels []string) *Expr {
 // must come after those of the one before. It returns ErrFallback if they can't be merged. The parts may not be used
 // afterwards.
 func Together(parts ...*Part) (*Part, error) {
+	return TogetherLimited(func(int64) error { return nil }, parts...)
+}
+
+// TogetherLimited is Together with a limit on memory: see partial.MergeLimited.
+func TogetherLimited(take func(bytes int64) error, parts ...*Part) (*Part, error) {
 	if len(parts) == 1 {
 		return parts[0], nil
 	}
@@ -23,9 +28,11 @@ func Together(parts ...*Part) (*Part, error) {
 	if !ok {
 		return nil, ErrFallback
 	}
-	if all.Set, ok = mergeSets(parts); !ok {
-		return nil, ErrFallback
+	set, err := mergeSets(take, parts)
+	if err != nil {
+		return nil, err
 	}
+	all.Set = set
 	return &all, nil
 }
 
@@ -55,14 +62,18 @@ func sumStatistics(parts []*Part) (all Part, ok bool) {
 	return all, true
 }
 
-// mergeSets merges the sets of the parts. It returns false if they don't determine the result.
-func mergeSets(parts []*Part) (*partial.Set, bool) {
+// mergeSets merges the sets of the parts. It returns ErrFallback if they don't determine the result.
+func mergeSets(take func(bytes int64) error, parts []*Part) (*partial.Set, error) {
 	if mayBeTwins(parts) {
-		return nil, false
+		return nil, ErrFallback
 	}
 	sets := make([]*partial.Set, len(parts))
 	for i, p := range parts {
 		sets[i] = p.Set
 	}
-	return partial.Merge(sets...)
+	merged, ok, err := partial.MergeLimited(take, sets...)
+	if err == nil && !ok {
+		return nil, ErrFallback
+	}
+	return merged, err
 }

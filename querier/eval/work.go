@@ -5,15 +5,17 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/barograph-db/barograph/querier/partial"
 	"github.com/barograph-db/barograph/storage/chunk"
 )
 
 // work has the samples of one series, and the window of each step in them. Each worker has one, and reuses it for all
-// its series.
+// its series. Steps are numbered from the start of the series' span.
 type work struct {
 	columns
 	lo, hi    []int32 // the window of step i has the samples from lo[i] up to hi[i]
 	ends      []int64 // the end of each step's window
+	allEnds   []int64 // the same for the whole grid
 	step      int64
 	window    int64
 	offset    int64 // how long before its step a window ends
@@ -46,11 +48,16 @@ func newWork(f *windowFunction, g Grid, lookback int64) *work {
 	w, steps := works.Get().(*work), g.Steps
 	w.even = stepRange{}
 	w.step, w.window, w.offset, w.seconds = g.Step, f.reach(lookback), f.offset(g), f.seconds
-	w.lo, w.hi, w.ends = resized(w.lo, steps), resized(w.hi, steps), resized(w.ends, steps)
-	for i := range w.ends {
-		w.ends[i] = g.Start + int64(i)*g.Step - w.offset
+	w.lo, w.hi, w.allEnds = resized(w.lo, steps), resized(w.hi, steps), resized(w.allEnds, steps)
+	for i := range w.allEnds {
+		w.allEnds[i] = g.time(i) - w.offset
 	}
 	return w
+}
+
+// setSpan selects the steps of the next series.
+func (w *work) setSpan(s partial.Span) {
+	w.lo, w.hi, w.ends = w.lo[:s.Len()], w.hi[:s.Len()], w.allEnds[s.From:s.To]
 }
 
 // resized returns a slice of length n, with undefined elements, in the memory of s if that is large enough.
@@ -63,7 +70,7 @@ func resized[T any](s []T, n int) []T {
 
 // release keeps the memory for later queries, but nothing of this one's series.
 func (w *work) release() {
-	if cap(w.values) > keepValues || cap(w.times) > keepValues || cap(w.ends) > keepValues {
+	if cap(w.values) > keepValues || cap(w.times) > keepValues || cap(w.allEnds) > keepValues {
 		return
 	}
 	clear(w.spans[:cap(w.spans)])

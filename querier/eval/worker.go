@@ -56,7 +56,7 @@ func (r *run) piece(ctx context.Context, order []int32) (*piece, error) {
 			return nil, err
 		}
 		if s := &r.list[number]; !s.duplicate {
-			if err := w.process(s, w.room(len(order)-i)); err != nil {
+			if err := w.process(s, len(order)-i); err != nil {
 				return nil, err
 			}
 		}
@@ -66,36 +66,39 @@ func (r *run) piece(ctx context.Context, order []int32) (*piece, error) {
 
 // room returns memory for the values of the next series. If the result keeps them, it allocates for several of the
 // remaining series at once.
-func (w *worker) room(remaining int) []float64 {
+func (w *worker) room(s partial.Span, remaining int) []float64 {
 	const blockValues = 4 << 10
-	steps := w.params.Grid.Steps
+	steps := s.Len()
 	if len(w.free) < steps {
-		count := 1
+		size := w.params.Grid.Steps
 		if w.expr.op == 0 && !w.params.Points {
-			count = min(remaining, max(blockValues/steps, 1))
+			size = steps * min(remaining, max(blockValues/steps, 1))
 		}
-		w.free = make([]float64, count*steps)
+		w.free = make([]float64, size)
 	}
 	return w.free[:steps:steps]
 }
 
-// process computes the values of a series, and adds them to the worker's result.
-func (w *worker) process(s *input, room []float64) error {
-	values, err := w.cursor.values(s, room)
+// process computes the values of the first of the remaining series, and adds them to the worker's result.
+func (w *worker) process(s *input, remaining int) error {
+	values, err := w.cursor.values(s, w.room(s.span, remaining))
 	if err != nil {
 		return err
 	}
+	values.From = s.span.From
+
 	if s.next != 0 && s.points == 0 && w.scannedDuplicates {
 		w.list[s.next].duplicate = false
 		s.next = 0
 	}
 	if s.next != 0 {
-		if err := w.addDuplicates(s, values.Floats); err != nil {
+		values, err = w.withDuplicates(s, values.Floats, remaining)
+		if err != nil {
 			return err
 		}
 	}
 
-	s.kept = s.points > 0 && (s.mixed || w.applyMappings(values.Floats))
+	s.kept = s.points > 0 && (s.mixed || w.applyMappings(values))
 	if !s.kept {
 		return nil
 	}
@@ -106,7 +109,7 @@ func (w *worker) process(s *input, room []float64) error {
 	// The series of a group come one after the other.
 	groups := &w.result.groups
 	if n := len(*groups); n == 0 || (*groups)[n-1].group != s.group {
-		*groups = append(*groups, done{group: s.group, column: w.agg.New()})
+		*groups = append(*groups, done{group: s.group, column: w.agg.NewSpanning(w.shapes[s.group].Span)})
 	}
 	return w.aggregate((*groups)[len(*groups)-1].column, s, values)
 }

@@ -99,7 +99,7 @@ func (l *Leaf) OverBatches(ctx context.Context, read Select, sel series.Selector
 			b.advance(part.Read, limit.taken.Load())
 			if merged == nil {
 				merged = part.Part
-			} else if merged, err = eval.Together(merged, part.Part); err != nil {
+			} else if merged, err = eval.TogetherLimited(memory.add, merged, part.Part); err != nil {
 				return nil, err
 			}
 		}

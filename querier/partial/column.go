@@ -52,10 +52,12 @@ func (op Op) TakesParam() bool { return op == TopK || op == BottomK || op == Qua
 
 // Values are the values of a series or of a result.
 type Values struct {
-	// Floats has one for each step, or Absent.
+	// Floats has one for each step of the span, or Absent.
 	Floats []float64
-	// Histograms has one for each step, or nil. It is nil itself if there are none.
+	// Histograms has one for each step of the span, or nil. It is nil itself if there are none.
 	Histograms []*histogram.FloatHistogram
+	// From is the first step of the span. There are no values outside of it.
+	From int
 }
 
 // HistogramBytes returns the size of the histograms.
@@ -95,9 +97,10 @@ const (
 	allNotes = MismatchedBounds<<1 - 1
 )
 
-// Column is the state of an aggregation of one group at each step.
+// Column is the state of an aggregation of one group at each step of a span, which grows as needed.
 type Column struct {
 	*Aggregate
+	span   Span
 	values []float64 // Absent where nothing was added; Stddev and Stdvar: the sum of squares.
 	comp   []float64 // Sum and Avg: the rounding error of values; Stddev and Stdvar: the mean.
 	counts []float64 // Avg, Stddev and Stdvar.
@@ -105,7 +108,7 @@ type Column struct {
 	histograms []total         // Sum and Avg, once there was one.
 	tops       []top           // TopK and BottomK, for each step. nil while values has the only series.
 	members    []series.Labels // The series in tops, in the order of series.
-	rows       [][]float64     // Quantile: all series that were added.
+	rows       []Values        // Quantile: all series that were added, each with its own span.
 	counted    counted         // CountValues.
 
 	notes  Notes
@@ -115,89 +118,127 @@ type Column struct {
 	refused bool
 }
 
-// New returns an empty column.
-func (a *Aggregate) New() *Column {
-	c := &Column{Aggregate: a}
+// New returns an empty column for all steps.
+func (a *Aggregate) New() *Column { return a.NewSpanning(Span{To: a.Steps}) }
+
+// NewSpanning returns an empty column with room for the steps of a span.
+func (a *Aggregate) NewSpanning(s Span) *Column {
+	c := &Column{Aggregate: a, span: s}
 	switch a.Op {
 	case TopK, BottomK, Quantile, CountValues:
 		return c
 	case Sum:
-		c.comp = make([]float64, a.Steps)
+		c.comp = make([]float64, s.Len())
 	case Avg, Stddev, Stdvar:
-		c.comp, c.counts = make([]float64, a.Steps), make([]float64, a.Steps)
+		c.comp, c.counts = make([]float64, s.Len()), make([]float64, s.Len())
 	}
-	c.values = make([]float64, a.Steps)
-	for i := range c.values {
-		c.values[i] = Absent
-	}
+	c.values = absent(s.Len())
 	return c
 }
 
-// Of returns the column of a series with Each. It takes over the values.
-func (a *Aggregate) Of(values []float64) *Column { return &Column{Aggregate: a, values: values} }
+// Of is OfValues for floats that begin at the first step.
+func (a *Aggregate) Of(values []float64) *Column { return a.OfValues(Values{Floats: values}) }
 
-// Bytes returns the most memory that columns of this many groups and series take, with their results but without
-// histograms.
+// OfValues returns the column of a series with Each. It takes over the floats.
+func (a *Aggregate) OfValues(v Values) *Column {
+	return &Column{Aggregate: a, span: v.Span(), values: v.Floats}
+}
+
+// Shape describes columns with the same span, and the series that are divided between them.
+type Shape struct {
+	Span            Span
+	Columns, Series int
+	// Values is the sum of the lengths of the series' spans.
+	Values int64
+}
+
+// Bytes is ShapeBytes for groups and series that span all steps.
 func (a *Aggregate) Bytes(groups, series int) int64 {
-	n, steps, all := int64(groups), int64(a.Steps), int64(series)
+	return a.ShapeBytes(Shape{Span: Span{To: a.Steps}, Columns: groups, Series: series, Values: int64(series) * int64(a.Steps)})
+}
+
+// ShapeBytes returns the most memory that columns of a shape take, with their results but without histograms.
+func (a *Aggregate) ShapeBytes(s Shape) int64 {
+	columns, steps, all := int64(s.Columns), int64(s.Span.Len()), int64(s.Series)
+	n := columns * steps * a.stepBytes()
+	switch a.Op {
+	case TopK, BottomK:
+		entries := int64(0)
+		for step := s.Span.From; step < s.Span.To && entries < s.Values; step++ {
+			entries += min(int64(a.k(step))*columns, all)
+		}
+		results := min(entries, all)
+		n += 2*entries*entryBytes + 8*min(results*steps, s.Values) + results*valuesBytes
+	case Quantile:
+		n += 8*s.Values + all*valuesBytes
+	}
+	return n
+}
+
+// stepBytes returns the memory that a column takes for each step, whatever its series are.
+func (a *Aggregate) stepBytes() int64 {
 	switch a.Op {
 	case Sum:
-		return n * steps * 16
+		return 16
 	case Avg, Stddev, Stdvar:
-		return n * steps * 24
+		return 24
 	case TopK, BottomK:
-		kept, most := int64(0), int64(0)
-		for i := range a.Steps {
-			k := min(int64(a.k(i)), all)
-			kept, most = min(kept+min(k*n, all), all*steps), max(most, k)
-		}
-		return n*steps*topBytes + 2*kept*entryBytes + min(kept, all)*(steps*8+sliceBytes)
-	case Quantile:
-		return (n+all)*steps*8 + all*sliceBytes
+		return topBytes
 	case CountValues:
 		return 0 // It depends on the values: see Cells.
 	}
-	return n * steps * 8
+	return 8
 }
 
-const sliceBytes = 24
+const (
+	sliceBytes  = 24
+	valuesBytes = int64(unsafe.Sizeof(Values{}))
+	totalBytes  = int64(unsafe.Sizeof(total{}))
+)
 
 // Add adds the values of a series. The column refers to the labels until it is finished or encoded, but not to the
 // values.
 func (c *Column) Add(ls series.Labels, v Values) {
-	if v.Histograms != nil {
-		c.addHistograms(v.Histograms)
+	v.Floats = v.Floats[:min(len(v.Floats), c.Steps-v.From)]
+	if len(v.Floats) == 0 {
+		return
 	}
-	vs := v.Floats[:c.Steps]
+	c.widen(v.Span())
+
+	// The values begin at this element of the column.
+	at, vs := v.From-c.span.From, v.Floats
+	if v.Histograms != nil {
+		c.addHistograms(at, v.Histograms)
+	}
 	switch c.Op {
 	case Sum:
-		c.addSum(vs)
+		c.addSum(at, vs)
 	case Avg:
-		c.addAvg(vs)
+		c.addAvg(at, vs)
 	case Min, Max:
-		c.addExtreme(vs)
+		c.addExtreme(at, vs)
 	case Count:
 		for i, v := range vs {
 			if !IsAbsent(v) {
-				c.count(i, 1)
+				c.count(at+i, 1)
 			}
 		}
 	case Group:
 		for i, v := range vs {
 			if !IsAbsent(v) {
-				c.values[i] = 1
+				c.values[at+i] = 1
 			}
 		}
 	case Stddev, Stdvar:
-		c.addVariance(vs)
+		c.addVariance(at, vs)
 	case TopK, BottomK:
-		c.addTop(ls, vs)
+		c.addTop(ls, v)
 	case Quantile:
-		c.addRow(vs)
+		c.addRow(v)
 	case CountValues:
-		c.addCounts(vs, nil)
+		c.addCounts(at, vs, nil)
 	case Each:
-		copy(c.values, vs)
+		copy(c.values[at:], vs)
 	}
 }
 
@@ -208,8 +249,8 @@ func (c *Column) count(i int, n float64) {
 	c.values[i] += n
 }
 
-func (c *Column) addExtreme(vs []float64) {
-	values := c.values[:len(vs)]
+func (c *Column) addExtreme(at int, vs []float64) {
+	values := c.values[at:][:len(vs)]
 	if c.Op == Min {
 		for i, v := range vs {
 			if !IsAbsent(v) && (values[i] > v || math.IsNaN(values[i])) {
@@ -225,8 +266,8 @@ func (c *Column) addExtreme(vs []float64) {
 	}
 }
 
-func (c *Column) addSum(vs []float64) {
-	values, comp := c.values[:len(vs)], c.comp[:len(vs)]
+func (c *Column) addSum(at int, vs []float64) {
+	values, comp := c.values[at:][:len(vs)], c.comp[at:][:len(vs)]
 	for i, v := range vs {
 		switch {
 		case IsAbsent(v):
@@ -238,11 +279,12 @@ func (c *Column) addSum(vs []float64) {
 	}
 }
 
-func (c *Column) addAvg(vs []float64) {
+func (c *Column) addAvg(at int, vs []float64) {
 	for i, v := range vs {
 		if IsAbsent(v) {
 			continue
 		}
+		i += at
 		c.counts[i]++
 		if IsAbsent(c.values[i]) {
 			c.values[i] = v
@@ -260,6 +302,9 @@ func (c *Column) Merge(other *Column) bool {
 	c.notes |= other.notes
 	c.refused = c.refused || other.refused
 	c.merged = true
+
+	c.widen(other.span)
+	other.widen(c.span)
 	if !c.mergeHistograms(other) {
 		return false
 	}
@@ -267,7 +312,7 @@ func (c *Column) Merge(other *Column) bool {
 	case Sum, Avg:
 		return c.mergeSums(other)
 	case Min, Max:
-		c.addExtreme(other.values)
+		c.addExtreme(0, other.values)
 	case Count:
 		for i, v := range other.values {
 			if !IsAbsent(v) {
@@ -315,9 +360,18 @@ func (c *Column) mergeSums(other *Column) bool {
 	return true
 }
 
-// Finish returns the results and their notes, or false if the column can't tell them. The column may not be used
-// afterwards.
+// Finish is FinishTrimmed with results that span all steps.
 func (c *Column) Finish() ([]Result, Notes, bool) {
+	results, notes, ok := c.FinishTrimmed()
+	for i := range results {
+		results[i].Pad(c.Steps)
+	}
+	return results, notes, ok
+}
+
+// FinishTrimmed returns the results, each with its own span, and their notes. It returns false if the column can't tell
+// them. The column may not be used afterwards.
+func (c *Column) FinishTrimmed() ([]Result, Notes, bool) {
 	if !c.Settled() {
 		return nil, 0, false
 	}
@@ -348,7 +402,7 @@ func (c *Column) Finish() ([]Result, Notes, bool) {
 
 func (c *Column) one(values []float64) ([]Result, Notes, bool) {
 	histograms := c.finishHistograms()
-	return []Result{{Values: Values{Floats: values, Histograms: histograms}}}, c.notes, !c.refused
+	return []Result{{Values: Values{From: c.span.From, Floats: values, Histograms: histograms}}}, c.notes, !c.refused
 }
 
 // HasHistograms reports whether the column has summed histograms.
@@ -366,8 +420,11 @@ func (c *Column) AcceptTies() { c.merged = false }
 
 // bytes returns the memory that the column has now.
 func (c *Column) bytes() int64 {
-	floats := len(c.values) + len(c.comp) + len(c.counts) + len(c.rows)*c.Steps
+	floats := len(c.values) + len(c.comp) + len(c.counts)
 	n := int64(unsafe.Sizeof(*c)) + 8*(int64(floats)+c.Cells())
+	for _, row := range c.rows {
+		n += valuesBytes + 8*int64(len(row.Floats))
+	}
 	for i := range c.tops {
 		n += topBytes + int64(cap(c.tops[i].entries))*entryBytes
 	}

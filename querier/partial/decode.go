@@ -2,6 +2,7 @@ package partial
 
 import (
 	"math"
+	"slices"
 	"unsafe"
 
 	"github.com/prometheus/prometheus/model/histogram"
@@ -24,8 +25,12 @@ func Decode(b []byte, take func(bytes int64) error) (*Set, error) {
 
 type decoder struct {
 	fields.Reader
-	take     func(int64) error
-	ordinals []int64 // Scratch.
+	take func(int64) error
+
+	// These are scratch space.
+	ordinals []int64
+	runs     []Span
+	perStep  []float64
 }
 
 func (d *decoder) upTo(limit int) int { return int(d.UpTo(uint64(limit))) }
@@ -49,11 +54,17 @@ func (d *decoder) hold(n int, size int64) bool {
 }
 
 // floats reads n packed values.
-func (d *decoder) floats(n int) []float64 {
-	if !d.hold(n, 8) {
-		return nil
+func (d *decoder) floats(n int) []float64 { return d.floatsInto(nil, n) }
+
+// floatsInto reads n packed values, into the memory of out if that is large enough.
+func (d *decoder) floatsInto(out []float64, n int) []float64 {
+	if out == nil || cap(out) < n {
+		if !d.hold(n, 8) {
+			return nil
+		}
+		out = make([]float64, 0, n)
 	}
-	out := make([]float64, 0, n)
+	out = out[:0]
 	d.ordinals = d.ordinals[:0] // The decoder of chunks expects it to be as long as out.
 	for len(out) < n && d.Err() == nil {
 		part := min(n-len(out), chunk.MaxDecimalSamples)
@@ -76,9 +87,8 @@ func (d *decoder) floats(n int) []float64 {
 	return out
 }
 
-// integers reads n packed values that are integers from 0 up to a limit.
-func (d *decoder) integers(n, limit int) []float64 {
-	vs := d.floats(n)
+// integers returns the values if they are integers from 0 up to a limit.
+func (d *decoder) integers(vs []float64, limit int) []float64 {
 	for _, v := range vs {
 		if !(v >= 0 && v <= float64(limit)) || v != math.Trunc(v) {
 			d.Failf("%v instead of an integer up to %d", v, limit)
@@ -86,6 +96,29 @@ func (d *decoder) integers(n, limit int) []float64 {
 		}
 	}
 	return vs
+}
+
+// everyStep reads an integer up to a limit for each step, and extends the column to those that are not zero. They are
+// valid until the next call.
+func (d *decoder) everyStep(c *Column, limit int) Values {
+	d.perStep = d.floatsInto(d.perStep, c.Steps)
+	s := Span{To: len(d.perStep)}
+	for s.Len() > 0 && d.perStep[s.To-1] == 0 {
+		s.To--
+	}
+	for s.Len() > 0 && d.perStep[s.From] == 0 {
+		s.From++
+	}
+	d.integers(d.perStep[s.From:s.To], limit)
+	d.widen(c, s)
+	return Values{Floats: d.perStep}
+}
+
+// widen extends a column so that it includes a span, if that is allowed.
+func (d *decoder) widen(c *Column, s Span) {
+	if growth := c.widenBytes(s); growth == 0 || d.hold(1, growth) {
+		c.widen(s)
+	}
 }
 
 func (d *decoder) set() *Set {
@@ -130,20 +163,26 @@ func (d *decoder) column(a *Aggregate) *Column {
 		return c
 	case Quantile:
 		for range d.upTo(min(len(d.Rest), MaxRows)) {
-			if !d.hold(1, sliceBytes) {
+			if !d.hold(1, valuesBytes) {
 				break
 			}
-			c.rows = append(c.rows, d.present(a.Steps))
+			row := d.present(a.Steps)
+			d.widen(c, row.Span())
+			c.rows = append(c.rows, row)
 		}
 		return c
 	case CountValues:
 		d.counted(c)
 		return c
 	}
-	c.values = d.present(a.Steps)
+	values := d.present(a.Steps)
+	c.span, c.values = values.Span(), values.Floats
 	switch a.Op {
 	case Avg, Stddev, Stdvar:
-		c.counts = d.integers(a.Steps, 1<<53)
+		counts := d.everyStep(c, 1<<53)
+		if d.hold(c.span.Len(), 8) {
+			c.counts = append([]float64{}, counts.Within(c.span)...)
+		}
 	}
 	switch a.Op {
 	case Sum, Avg, Stddev, Stdvar:
@@ -155,27 +194,38 @@ func (d *decoder) column(a *Aggregate) *Column {
 	return c
 }
 
-// present reads runs of absent and present steps, and the values of the latter.
-func (d *decoder) present(steps int) []float64 {
-	if !d.hold(steps, 8) {
-		return nil
-	}
-	out := absent(steps)
-	n := 0
+// present reads runs of absent and present steps, and the values of the latter. The result spans the steps from the
+// first value to the last.
+func (d *decoder) present(steps int) Values {
+	d.runs = d.runs[:0]
+	all, n := Span{}, 0
 	for i, is := 0, false; i < steps && d.Err() == nil; is = !is {
-		run := d.upTo(steps - i)
-		if run == 0 && i > 0 {
+		run := Span{From: i, To: i + d.upTo(steps-i)}
+		if run.Len() == 0 && i > 0 {
 			d.Failf("empty run")
 		}
-		if is {
-			for j := range run {
-				out[i+j] = 0
-			}
-			n += run
+		if is && run.Len() > 0 {
+			d.runs = append(d.runs, run)
+			all, n = all.Union(run), n+run.Len()
 		}
-		i += run
+		i = run.To
 	}
-	return d.fill(out, out, n)
+
+	vs := d.floats(n)
+	if slices.ContainsFunc(vs, IsAbsent) {
+		d.Failf("absent value")
+	}
+	if len(d.runs) <= 1 {
+		return Values{From: all.From, Floats: vs}
+	}
+	if !d.hold(all.Len(), 8) {
+		return Values{}
+	}
+	out := AbsentValues(all)
+	for _, run := range d.runs {
+		vs = vs[copy(out.Within(run), vs):]
+	}
+	return out
 }
 
 // masked reads a value for each step that has one in the mask. The others are 0.
@@ -212,18 +262,27 @@ func (d *decoder) fill(out, mask []float64, n int) []float64 {
 }
 
 func (d *decoder) counted(c *Column) {
-	for _, v := range d.floats(d.upTo(min(len(d.Rest), max(MaxCells/c.Steps, 1)))) {
-		const valueBytes = 64
-		if !d.hold(c.Steps, 8) || !d.hold(1, valueBytes) {
-			return
-		}
-		n := len(c.counted.values)
-		row := c.row(v)
-		if len(c.counted.values) == n || IsAbsent(v) {
+	values := d.floats(d.upTo(min(len(d.Rest), max(MaxCells/c.Steps, 1))))
+	const valueBytes = 64
+	if !d.hold(len(values), valueBytes+valuesBytes) {
+		return
+	}
+	rows := make([]Values, len(values))
+	for i := range rows {
+		rows[i] = d.present(c.Steps)
+		c.widen(rows[i].Span())
+	}
+
+	if !d.hold(len(values)*c.span.Len(), 8) {
+		return
+	}
+	for i, v := range values {
+		row := c.spanning(c.row(v))
+		if len(c.counted.values) == i || IsAbsent(v) {
 			d.Failf("the value %v twice", v)
 			return
 		}
-		copy(row, d.present(c.Steps))
+		copy(row.Within(rows[i].Span()), rows[i].Floats)
 	}
 }
 
@@ -235,39 +294,44 @@ func (d *decoder) tops(c *Column) {
 		}
 		c.members = append(c.members, d.labels())
 	}
-	lens := d.integers(c.Steps, members)
+	lens := d.everyStep(c, members)
+	if d.Err() != nil {
+		return
+	}
 	all := 0
-	for i, n := range lens {
-		if n > float64(c.k(i)) {
-			d.Failf("%v of the first %d", n, c.k(i))
+	for i, n := range lens.Within(c.span) {
+		if k := c.k(c.span.From + i); n > float64(k) {
+			d.Failf("%v of the first %d", n, k)
 			return
 		}
 		all += int(n)
 	}
-	owners, values := d.integers(all, members-1), d.floats(all)
+
+	owners, values := d.integers(d.floats(all), members-1), d.floats(all)
 	left := d.present(c.Steps)
-	if !d.hold(all, entryBytes) || !d.hold(c.Steps, topBytes) {
+	d.widen(c, left.Span())
+	if !d.hold(all, entryBytes) {
 		return
 	}
-	c.tops = make([]top, c.Steps)
-	for i, n := range lens {
+	c.tops = make([]top, c.span.Len())
+	for i, n := range lens.Within(c.span) {
 		entries := make([]entry, int(n))
 		for j := range entries {
 			entries[j] = entry{values[j], int32(owners[j])}
 		}
 		values, owners = values[len(entries):], owners[len(entries):]
-		c.tops[i] = top{entries: entries, left: left[i], bottom: c.Op == BottomK}
+		c.tops[i] = top{entries: entries, left: left.At(c.span.From + i), bottom: c.Op == BottomK}
 	}
 }
 
 func (d *decoder) histograms(c *Column) {
-	states := d.integers(c.Steps, stateEnd-1)
-	if !d.hold(c.Steps, int64(unsafe.Sizeof(total{}))) {
+	states := d.everyStep(c, stateEnd-1)
+	if !d.hold(c.span.Len(), totalBytes) {
 		return
 	}
-	c.histograms = make([]total, c.Steps)
+	c.histograms = make([]total, c.span.Len())
 	var sums, comps []*histogram.FloatHistogram
-	for i, v := range states {
+	for i, v := range states.Within(c.span) {
 		state := int(v)
 		t := &c.histograms[i]
 		t.seen, t.reset, t.notReset = state&bitSeen != 0, state&bitReset != 0, state&bitNotReset != 0

@@ -1,6 +1,9 @@
 // Package partial computes aggregations in parts. A Column is the partial result of one group: it has one accumulator
 // for each step. Series are added to it, and columns from several nodes or cores are merged. The package does no I/O.
 //
+// Series come and go, so values and columns have elements only for a Span of the steps. A column spans the steps of all
+// its series. The encoding does not depend on spans: a decoded column spans the steps from its first value to its last.
+//
 // A column of values has Absent at each step without a value. Absent is the stale marker, which is never a value:
 // queries leave stale markers out, and no arithmetic results in one.
 //

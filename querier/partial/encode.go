@@ -30,7 +30,7 @@ const (
 	flagHistograms = 1 << 7
 )
 
-// Append appends the set's encoding. Decode returns exactly the same set.
+// Append appends the set's encoding. Decode returns a set with exactly the same results.
 func (s *Set) Append(dst []byte) []byte {
 	for part := range s.Pieces(math.MaxInt) {
 		dst = append(dst, part...)
@@ -42,7 +42,7 @@ func (s *Set) Append(dst []byte) []byte {
 // given size, or one group if that is larger. A piece is valid until the next.
 func (s *Set) Pieces(size int) iter.Seq2[[]byte, int] {
 	return func(yield func(piece []byte, groups int) bool) {
-		var e encoder
+		e := encoder{steps: s.Steps}
 		head := append([]byte(nil), version, byte(s.Op))
 		head = binary.AppendUvarint(head, uint64(s.Steps))
 		if s.Op.TakesParam() {
@@ -72,6 +72,8 @@ func appendBytes[B ~[]byte](dst []byte, b B) []byte {
 
 // encoder has buffers that are reused.
 type encoder struct {
+	steps    int
+	zeros    []float64 // one for each step
 	floats   []float64
 	lens     []float64
 	ordinals []int64 // 0, 1, 2 and so on.
@@ -120,20 +122,20 @@ func (e *encoder) column(dst []byte, c *Column) []byte {
 	case Quantile:
 		dst = binary.AppendUvarint(dst, uint64(len(c.rows)))
 		for _, row := range c.rows {
-			dst = e.present(dst, row, row)
+			dst = e.present(dst, row)
 		}
 		return dst
 	case CountValues:
 		dst = binary.AppendUvarint(dst, uint64(len(c.counted.values)))
 		dst = e.pack(dst, c.counted.values)
 		for _, row := range c.counted.rows {
-			dst = e.present(dst, row, row)
+			dst = e.present(dst, c.spanning(row))
 		}
 		return dst
 	}
-	dst = e.present(dst, c.values, c.values)
+	dst = e.present(dst, c.spanning(c.values))
 	if c.counts != nil {
-		dst = e.pack(dst, c.counts)
+		dst = e.everyStep(dst, c.spanning(c.counts))
 	}
 	if c.comp != nil {
 		dst = e.masked(dst, c.values, c.comp)
@@ -151,18 +153,34 @@ func bit(is bool, b int) int {
 	return 0
 }
 
-// present appends which steps have a value in the mask, as lengths of runs beginning with an absent one, and then the
-// values of these steps.
-func (e *encoder) present(dst []byte, mask, values []float64) []byte {
+// everyStep appends a number for each step, which is zero outside of the span.
+func (e *encoder) everyStep(dst []byte, v Values) []byte {
+	if len(v.Floats) == e.steps {
+		return e.pack(dst, v.Floats)
+	}
+	if e.zeros == nil {
+		e.zeros = make([]float64, e.steps)
+	}
+	own := e.zeros[v.From:][:len(v.Floats)]
+	copy(own, v.Floats)
+	defer clear(own)
+	return e.pack(dst, e.zeros)
+}
+
+// present appends which steps have a value, as lengths of runs beginning with an absent one, and then the values of
+// these steps.
+func (e *encoder) present(dst []byte, v Values) []byte {
 	absent, from := true, 0
-	for i, v := range mask {
-		if IsAbsent(v) != absent {
-			dst = binary.AppendUvarint(dst, uint64(i-from))
-			absent, from = !absent, i
+
+	// The step after the span ends a run of present ones.
+	for step, end := v.From, min(v.Span().To+1, e.steps); step < end; step++ {
+		if IsAbsent(v.At(step)) != absent {
+			dst = binary.AppendUvarint(dst, uint64(step-from))
+			absent, from = !absent, step
 		}
 	}
-	dst = binary.AppendUvarint(dst, uint64(len(mask)-from))
-	return e.masked(dst, mask, values)
+	dst = binary.AppendUvarint(dst, uint64(e.steps-from))
+	return e.masked(dst, v.Floats, v.Floats)
 }
 
 // masked appends the values of the steps that have one in the mask.
@@ -196,10 +214,10 @@ func (e *encoder) tops(dst []byte, c *Column) []byte {
 			e.floats = append(e.floats, x.value)
 		}
 	}
-	dst = e.pack(dst, e.lens)
+	dst = e.everyStep(dst, c.spanning(e.lens))
 	dst = e.pack(dst, owners)
 	dst = e.pack(dst, e.floats)
-	return e.present(dst, left, left)
+	return e.present(dst, c.spanning(left))
 }
 
 // living returns the members that still have an entry, and the new number of each.
@@ -251,7 +269,7 @@ func (e *encoder) histograms(dst []byte, c *Column) []byte {
 		}
 		states[i] = float64(state)
 	}
-	dst = e.pack(dst, states)
+	dst = e.everyStep(dst, c.spanning(states))
 	return e.layouts(e.layouts(dst, sums), comps)
 }
 

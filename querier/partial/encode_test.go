@@ -117,9 +117,12 @@ func TestGolden(t *testing.T) {
 
 func TestDecodeAsksBeforeItAllocates(t *testing.T) {
 	s := &Set{Aggregate: *aggregate(Sum, MaxSteps, 0)}
-	s.Groups = append(s.Groups, GroupColumn{Column: s.New()})
+	c := s.New()
+	c.Add(nil, Values{Floats: []float64{1}})
+	c.Add(nil, Values{Floats: []float64{1}, From: MaxSteps - 1})
+	s.Groups = append(s.Groups, GroupColumn{Column: c})
 	b := s.Append(nil)
-	require.Less(t, len(b), 32)
+	require.Less(t, len(b), 64)
 	errFull := errors.New("full")
 	_, err := Decode(b, func(n int64) error {
 		if n > 1<<20 {

@@ -11,14 +11,15 @@ type total struct {
 	reset, notReset bool
 }
 
-func (c *Column) addHistograms(hs []*histogram.FloatHistogram) {
+func (c *Column) addHistograms(at int, hs []*histogram.FloatHistogram) {
 	if c.histograms == nil && (c.Op == Sum || c.Op == Avg) {
-		c.histograms = make([]total, c.Steps)
+		c.histograms = make([]total, c.span.Len())
 	}
 	for i, h := range hs {
 		if h == nil {
 			continue
 		}
+		i += at
 		switch c.Op {
 		case Sum, Avg:
 			c.addHistogram(i, h)
@@ -29,7 +30,7 @@ func (c *Column) addHistograms(hs []*histogram.FloatHistogram) {
 		case CountValues:
 			c.refused = true // The engine counts them by their text.
 		case TopK, BottomK:
-			if c.k(i) > 0 {
+			if c.k(c.span.From+i) > 0 {
 				c.notes |= IgnoredHistograms
 			}
 		default:
@@ -83,7 +84,7 @@ func (c *Column) mergeHistograms(other *Column) bool {
 		return true
 	}
 	if c.histograms == nil {
-		c.histograms = make([]total, c.Steps)
+		c.histograms = make([]total, c.span.Len())
 	}
 	for i := range other.histograms {
 		t, o := &c.histograms[i], &other.histograms[i]
@@ -116,7 +117,7 @@ func (c *Column) finishHistograms() []*histogram.FloatHistogram {
 	if c.histograms == nil {
 		return nil
 	}
-	out := make([]*histogram.FloatHistogram, c.Steps)
+	out := make([]*histogram.FloatHistogram, c.span.Len())
 	for i := range c.histograms {
 		t := &c.histograms[i]
 		if !t.seen {

@@ -6,34 +6,65 @@ import (
 	"slices"
 )
 
-func (c *Column) addRow(vs []float64) { c.rows = append(c.rows, slices.Clone(vs)) }
+func (c *Column) addRow(v Values) {
+	c.rows = append(c.rows, Values{From: v.From, Floats: slices.Clone(v.Floats)})
+}
 
 // band is how many steps are converted from rows to columns at a time: as many as share a cache line.
 const band = 8
 
 // finishRows computes the quantile of all rows at each step.
 func (c *Column) finishRows() []float64 {
-	out := absent(c.Steps)
-	var columns [band][]float64
-	for from := 0; from < c.Steps; from += band {
-		to := min(from+band, c.Steps)
-		for i := range columns {
-			columns[i] = columns[i][:0]
+	// A band visits only the rows that reach into it.
+	starting := make([][]int32, (c.span.Len()+band-1)/band)
+	for i := range c.rows {
+		if row := &c.rows[i]; len(row.Floats) > 0 {
+			first := (row.From - c.span.From) / band
+			starting[first] = append(starting[first], int32(i))
 		}
-		for _, row := range c.rows {
-			for i, v := range row[from:to] {
-				if !IsAbsent(v) {
-					columns[i] = append(columns[i], v)
-				}
-			}
+	}
+
+	out := absent(c.span.Len())
+	var (
+		columns [band][]float64
+		active  []int32
+	)
+	for number, rows := range starting {
+		if len(rows) > 0 {
+			active = append(active, rows...)
+			slices.Sort(active) // The order of series decides between zeros of different signs.
 		}
-		for i := range to - from {
-			if len(columns[i]) > 0 {
-				out[from+i] = quantile(c.Params[from+i], columns[i])
+		from := c.span.From + number*band
+		active = c.transpose(&columns, from, active)
+		for i, vs := range columns {
+			if len(vs) > 0 {
+				out[number*band+i] = quantile(c.Params[from+i], vs)
 			}
 		}
 	}
 	return out
+}
+
+// transpose collects the values that some rows have in the band that begins at a step. It returns the rows that go on
+// after the band, in the memory of the given ones.
+func (c *Column) transpose(columns *[band][]float64, from int, rows []int32) []int32 {
+	for i := range columns {
+		columns[i] = columns[i][:0]
+	}
+	remaining := rows[:0]
+	for _, number := range rows {
+		row := &c.rows[number]
+		vs, into := row.Floats[max(from-row.From, 0):], columns[max(row.From-from, 0):]
+		if len(vs) > len(into) {
+			vs, remaining = vs[:len(into)], append(remaining, number)
+		}
+		for i, v := range vs {
+			if !IsAbsent(v) {
+				into[i] = append(into[i], v)
+			}
+		}
+	}
+	return remaining
 }
 
 // quantile interpolates between the two values next to rank q. It reorders the values.

@@ -45,9 +45,16 @@ func (s *Set) Size() int64 {
 // their first series. It returns false if a column can't be merged, or if the sets are of different aggregations. The
 // sets may not be used afterwards.
 func Merge(sets ...*Set) (*Set, bool) {
+	merged, ok, _ := MergeLimited(func(int64) error { return nil }, sets...) // Only take returns errors.
+	return merged, ok
+}
+
+// MergeLimited is Merge with a limit on memory. A merged column also spans the steps between those of its parts, so take
+// is called before a column grows, and its error ends the merge.
+func MergeLimited(take func(bytes int64) error, sets ...*Set) (*Set, bool, error) {
 	into := sets[0]
 	if len(sets) == 1 {
-		return into, true
+		return into, true, nil
 	}
 	index := make(map[string]int, len(into.Groups))
 	for i, g := range into.Groups {
@@ -55,7 +62,7 @@ func Merge(sets ...*Set) (*Set, bool) {
 	}
 	for _, s := range sets[1:] {
 		if s.Op != into.Op || s.Steps != into.Steps || !slices.EqualFunc(s.Params, into.Params, same) {
-			return nil, false
+			return nil, false, nil
 		}
 		for _, g := range s.Groups {
 			i, ok := index[string(g.Labels)]
@@ -65,13 +72,19 @@ func Merge(sets ...*Set) (*Set, bool) {
 				continue
 			}
 			has := &into.Groups[i]
-			if has.First = min(has.First, g.First); !has.Column.Merge(g.Column) {
-				return nil, false
+			if growth := has.Column.mergeBytes(g.Column); growth > 0 {
+				if err := take(growth); err != nil {
+					return nil, false, err
+				}
+			}
+			has.First = min(has.First, g.First)
+			if !has.Column.Merge(g.Column) {
+				return nil, false, nil
 			}
 		}
 	}
 	slices.SortStableFunc(into.Groups, func(a, b GroupColumn) int { return cmp.Compare(a.First, b.First) })
-	return into, true
+	return into, true, nil
 }
 
 // same reports whether a and b are the same number, or both none.

@@ -117,13 +117,13 @@ func (t *top) drawn() bool {
 
 // addTop adds a series. The first one needs no heaps, and is often the only one: topk by (pod) (1, ...) is the usual way
 // to guard a join against the rare duplicate.
-func (c *Column) addTop(ls series.Labels, vs []float64) {
+func (c *Column) addTop(ls series.Labels, v Values) {
 	if c.tops == nil && c.values == nil {
-		c.members, c.values = []series.Labels{ls}, slices.Clone(vs)
+		c.members, c.values = []series.Labels{ls}, widened(v.Floats, v.Span(), c.span, Absent)
 		return
 	}
 	c.buildHeaps()
-	c.addToHeaps(ls, vs)
+	c.addToHeaps(ls, v.From, v.Floats)
 }
 
 // buildHeaps creates the heaps unless they exist, and adds the series that has been waiting.
@@ -131,8 +131,8 @@ func (c *Column) buildHeaps() {
 	if c.tops != nil {
 		return
 	}
-	c.tops = make([]top, c.Steps)
-	firsts := make([]entry, c.Steps) // Each heap begins with room for one entry.
+	c.tops = make([]top, c.span.Len())
+	firsts := make([]entry, c.span.Len()) // Each heap begins with room for one entry.
 	for i := range c.tops {
 		c.tops[i] = top{entries: firsts[i : i : i+1], left: Absent, bottom: c.Op == BottomK}
 	}
@@ -140,20 +140,20 @@ func (c *Column) buildHeaps() {
 	if c.values != nil {
 		ls, vs := c.members[0], c.values
 		c.members, c.values = nil, nil
-		c.addToHeaps(ls, vs)
+		c.addToHeaps(ls, c.span.From, vs)
 	}
 }
 
-func (c *Column) addToHeaps(ls series.Labels, vs []float64) {
+func (c *Column) addToHeaps(ls series.Labels, from int, vs []float64) {
 	member, known := int32(len(c.members)), false
-	bottom := c.Op == BottomK
+	tops, bottom := c.tops[from-c.span.From:], c.Op == BottomK
 	for i, v := range vs {
-		t := &c.tops[i]
+		t := &tops[i]
 		switch { // Most values are not better than one that was left out.
 		case IsAbsent(v), v <= t.left && !bottom, v >= t.left && bottom:
 			continue
 		}
-		if k := c.k(i); k > 0 && t.add(entry{v, member}, k) {
+		if k := c.k(from + i); k > 0 && t.add(entry{v, member}, k) {
 			known = true
 		}
 	}
@@ -172,7 +172,7 @@ func (c *Column) mergeTops(other *Column) {
 		slices.SortFunc(t.entries, func(a, b entry) int { return int(a.member) - int(b.member) })
 		for _, e := range t.entries {
 			e.member += base
-			c.tops[i].add(e, c.k(i))
+			c.tops[i].add(e, c.k(c.span.From+i))
 		}
 		if !IsAbsent(t.left) {
 			c.tops[i].leave(t.left)
@@ -183,12 +183,12 @@ func (c *Column) mergeTops(other *Column) {
 // finishTops returns the series that are among the first k at some step. With a single step they are in the order of
 // their values, otherwise in the order of series.
 func (c *Column) finishTops() []Result {
-	if c.values != nil && !slices.ContainsFunc(c.Params, func(k float64) bool { return !(k >= 1) }) {
-		return []Result{{Labels: c.members[0], Values: Values{Floats: c.values}}}
+	if c.values != nil && !slices.ContainsFunc(c.Params[c.span.From:c.span.To], func(k float64) bool { return !(k >= 1) }) {
+		return []Result{{Labels: c.members[0], Values: c.spanning(c.values)}}
 	}
 
 	c.buildHeaps()
-	rows := make([][]float64, len(c.members))
+	spans := make([]Span, len(c.members))
 	var order []int32
 	for i := range c.tops {
 		t := &c.tops[i]
@@ -196,19 +196,28 @@ func (c *Column) finishTops() []Result {
 			sort.Sort(sort.Reverse(t))
 		}
 		for _, e := range t.entries {
-			if rows[e.member] == nil {
-				rows[e.member] = absent(c.Steps)
+			s := &spans[e.member]
+			if s.Len() == 0 {
+				s.From = c.span.From + i
 				order = append(order, e.member)
 			}
-			rows[e.member][i] = e.value
+			s.To = c.span.From + i + 1
 		}
 	}
 	if c.Steps > 1 {
 		slices.Sort(order)
 	}
-	results := make([]Result, len(order))
+
+	results, resultOf := make([]Result, len(order)), make([]*Result, len(c.members))
 	for i, member := range order {
-		results[i] = Result{Labels: c.members[member], Values: Values{Floats: rows[member]}}
+		results[i] = Result{Labels: c.members[member], Values: AbsentValues(spans[member])}
+		resultOf[member] = &results[i]
+	}
+	for i := range c.tops {
+		for _, e := range c.tops[i].entries {
+			r := resultOf[e.member]
+			r.Floats[c.span.From+i-r.From] = e.value
+		}
 	}
 	return results
 }

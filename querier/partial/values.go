@@ -37,14 +37,14 @@ func (c *Column) row(v float64) []float64 {
 			t.index = map[uint64]int{}
 		}
 		t.index[bits] = i
-		t.values, t.rows = append(t.values, math.Float64frombits(bits)), append(t.rows, absent(c.Steps))
+		t.values, t.rows = append(t.values, math.Float64frombits(bits)), append(t.rows, absent(c.span.Len()))
 	}
 	t.last = i
 	return t.rows[i]
 }
 
 // addCounts adds one for each value, or the numbers in counts.
-func (c *Column) addCounts(vs, counts []float64) {
+func (c *Column) addCounts(at int, vs, counts []float64) {
 	for i, v := range vs {
 		if IsAbsent(v) || c.refused {
 			continue
@@ -58,10 +58,10 @@ func (c *Column) addCounts(vs, counts []float64) {
 		if counts != nil {
 			n = counts[i]
 		}
-		if IsAbsent(row[i]) {
-			row[i] = 0
+		if IsAbsent(row[at+i]) {
+			row[at+i] = 0
 		}
-		row[i] += n
+		row[at+i] += n
 	}
 }
 
@@ -73,17 +73,17 @@ func (c *Column) mergeCounts(other *Column) {
 				vs[j] = other.counted.values[i]
 			}
 		}
-		c.addCounts(vs, counts)
+		c.addCounts(0, vs, counts)
 	}
 }
 
 // Cells returns how many counts the column has.
-func (c *Column) Cells() int64 { return int64(len(c.counted.values)) * int64(c.Steps) }
+func (c *Column) Cells() int64 { return int64(len(c.counted.values)) * int64(c.span.Len()) }
 
 func (c *Column) finishCounts() []Result {
 	all := make([]Result, len(c.counted.values))
 	for i, v := range c.counted.values {
-		all[i] = Result{Value: strconv.FormatFloat(v, 'f', -1, 64), Values: Values{Floats: c.counted.rows[i]}}
+		all[i] = Result{Value: strconv.FormatFloat(v, 'f', -1, 64), Values: c.spanning(c.counted.rows[i])}
 	}
 	return all
 }

@@ -3,11 +3,12 @@ package partial
 import "math"
 
 // addVariance uses Welford's method: it keeps the mean and the sum of squares of the differences to it.
-func (c *Column) addVariance(vs []float64) {
+func (c *Column) addVariance(at int, vs []float64) {
 	for i, v := range vs {
 		if IsAbsent(v) {
 			continue
 		}
+		i += at
 		c.counts[i]++
 		if c.counts[i] == 1 {
 			c.comp[i], c.values[i] = v, 0
