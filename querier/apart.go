@@ -32,6 +32,9 @@ func (e *Engine) Over(c Cluster) *Engine {
 // first query.
 func (e *Engine) OnRestart(f func()) { e.onRestart = f }
 
+// OnSlice sets a function that is called before each slice of a long range query. It must be set before the first query.
+func (e *Engine) OnSlice(f func()) { e.onSlice = f }
+
 // Timeout returns Options.Timeout.
 func (e *Engine) Timeout() time.Duration { return e.opts.Timeout }
 
@@ -39,7 +42,7 @@ func (e *Engine) share() *Engine {
 	return &Engine{
 		opts: e.opts, promql: e.promql, parser: e.parser, view: e.view, fanout: e.fanout, local: e.local, memory: e.memory, helpers: e.helpers,
 		gate: e.gate, lookups: e.lookups, served: e.served, merges: e.merges, watch: e.watch, running: e.running, metrics: e.metrics,
-		forks: e.forks, own: e.own, pager: e.pager,
+		forks: e.forks, own: e.own, pager: e.pager, sliceSizes: e.sliceSizes,
 		active: &activeFile{suspects: e.active.suspects}, // The slots of the file are for the queue of the first engine.
 	}
 }

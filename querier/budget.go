@@ -37,6 +37,10 @@ type Account struct {
 	consumer *consumer
 	// execution is nil unless the account belongs to a query that can start again.
 	execution *execution
+	// earlier holds the result of the earlier slices of the query, which counts towards max too. It may be nil.
+	earlier *Account
+	// tentative is set for a slice that is halved if it exceeds max, so the metrics don't count that as a failure.
+	tentative bool
 	// exceeded is set once a limit of the account was counted in the metrics.
 	exceeded atomic.Bool
 	max      int64
@@ -59,7 +63,7 @@ func (a *Account) Take(n int64, what string) error {
 	if a == nil {
 		return nil
 	}
-	if used := a.used.Add(n); used > a.max {
+	if used := a.used.Add(n); used+a.earlier.held() > a.max {
 		a.used.Add(-n)
 		return a.limited(limitQueryBytes, a.max, "the query exceeds its memory limit while reading %s", what)
 	}
@@ -89,6 +93,14 @@ func (a *Account) Take(n int64, what string) error {
 	return err
 }
 
+// held returns the bytes of the account and of earlier slices. The account may be nil.
+func (a *Account) held() int64 {
+	if a == nil {
+		return 0
+	}
+	return a.used.Load() + a.earlier.held()
+}
+
 // totals has the bytes that an account's node, consumer and execution hold.
 type totals struct{ node, consumer, query int64 }
 
@@ -106,7 +118,7 @@ func (a *Account) add(n int64) totals {
 
 // limited returns the error for a limit of the account. It is counted once, however many goroutines run into it.
 func (a *Account) limited(l limitName, value int64, format string, args ...any) error {
-	if a.exceeded.Swap(true) {
+	if a.tentative && l == limitQueryBytes || a.exceeded.Swap(true) {
 		return limitError(Execution, l, value, format, args...)
 	}
 	return a.pool.metrics.limited(Execution, l, value, format, args...)

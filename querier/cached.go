@@ -2,10 +2,8 @@ package querier
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/util/annotations"
@@ -54,31 +52,11 @@ func (a *cachedRange) count(outcome cache.Outcome) {
 	}
 }
 
-// place sets the key and the steps. Some functions depend on whether there is only one step, so such queries are not
-// cached.
-func (a *cachedRange) place(w Window, s *scope.Scope) bool {
-	if w.Step < time.Millisecond || w.Step%time.Millisecond != 0 || a.engine.checkWindow(w) != nil {
-		return false
-	}
-	step, start, end := w.Step.Milliseconds(), w.Start.UnixMilli(), w.End.UnixMilli()
-	const farthest = 1 << 53 // Later times are invalid.
-	if start < -farthest || end > farthest || end-start < step {
-		return false
-	}
-	o := &a.engine.opts
-	lookback := o.LookbackDelta
-	if a.opts.LookbackDelta > 0 {
-		lookback = a.opts.LookbackDelta
-	}
-	a.key = cache.Key{
-		Text: a.text, Scope: s.Key(), Step: step, Phase: (start%step + step) % step, Lookback: lookback.Milliseconds(),
-		SubqueryStep: a.engine.subqueryStep().Milliseconds(), StartTimes: o.has(featureStartTimes),
-	}
-	if a.opts.UseStartTimestamps != nil {
-		a.key.StartTimes = *a.opts.UseStartTimestamps
-	}
-	a.want = cache.Steps{First: a.key.Number(start), Last: a.key.Number(end)}
-	return true
+// place sets the key and the steps, and reports whether they can be cached.
+func (a *cachedRange) place(w Window, s *scope.Scope) (ok bool) {
+	a.key, a.want, ok = a.engine.numberSteps(w, a.opts)
+	a.key.Text, a.key.Scope = a.text, s.Key()
+	return ok
 }
 
 // open gets the cached entry, and reports whether the query can use the cache.
@@ -89,7 +67,7 @@ func (a *cachedRange) open(ctx context.Context) bool {
 	ctx, account := a.engine.Account(ctx) // The account of the request would still hold this while the query waits.
 	defer account.Close()
 	expr, err := a.engine.ParseExpr(ctx, a.text)
-	if err != nil || a.engine.opts.has(featureDelayedNames) && cache.MayMixNames(expr) {
+	if err != nil || a.engine.mayMixNames(expr) {
 		return false
 	}
 	reach, ok := cache.Analyse(expr, cache.Durations{Lookback: a.key.Lookback, SubqueryStep: a.key.SubqueryStep})
@@ -142,11 +120,7 @@ func (a *cachedRange) run(ctx context.Context) (*Result, error) {
 
 // compute evaluates some steps.
 func (a *cachedRange) compute(ctx context.Context, steps cache.Steps) (*Result, error) {
-	w := Window{
-		Start: time.UnixMilli(a.key.Time(steps.First)), End: time.UnixMilli(a.key.Time(steps.Last)),
-		Step: time.Duration(a.key.Step) * time.Millisecond,
-	}
-	return a.engine.compute(ctx, a.text, w, a.opts)
+	return a.engine.compute(ctx, a.text, windowOf(&a.key, steps), a.opts)
 }
 
 // first computes all steps, and caches a copy.
@@ -210,11 +184,11 @@ func (a *cachedRange) stamps(entry *cache.Entry, computed []cache.Computed) (_ c
 // have. It would be wrong for a result that has other steps, or is combined from parts.
 func describesAllSteps(notes annotations.Annotations) bool {
 	for _, n := range notes {
-		if errors.Is(n, annotations.HistogramQuantileForcedMonotonicityInfo) || deltas.IsRangeInfo(n.Error()) {
+		if deltas.IsRangeInfo(n.Error()) {
 			return true
 		}
 	}
-	return false
+	return countsSteps(notes)
 }
 
 // rest computes the missing steps, and combines the result.
@@ -241,13 +215,8 @@ func (a *cachedRange) rest(ctx context.Context, entry *cache.Entry, missing []ca
 		}
 	}
 	entry = a.keep(ctx, entry, computed)
-	matrix, notes, err := entry.Matrix(&a.key, a.want, func(n int64) error {
-		return account.Take(n, "its result")
-	})
+	matrix, notes, err := drawMatrix(account, entry, &a.key, a.want)
 	if err != nil {
-		return nil, err
-	}
-	if err := account.settle(resultBytes(matrix), "its result"); err != nil {
 		return nil, err
 	}
 	return &Result{Value: matrix, Warnings: notes, Stats: sumStats(parts), close: account.Close}, nil
@@ -261,10 +230,7 @@ func sumStats(parts []*Result) *stats.Statistics {
 			sum = p.Stats
 			continue
 		}
-		sum.Samples.TotalSamples += p.Stats.Samples.TotalSamples
-		sum.Samples.SamplesRead += p.Stats.Samples.SamplesRead
-		sum.Samples.TotalSeries += p.Stats.Samples.TotalSeries
-		sum.Samples.PeakSamples = max(sum.Samples.PeakSamples, p.Stats.Samples.PeakSamples)
+		addSamples(sum.Samples, p.Stats.Samples)
 	}
 	return sum
 }

@@ -172,6 +172,8 @@ type differential struct {
 	user    *scope.User          // who queries the engines in columns
 	// ownChunks says that columns has the samples in other chunks, and so may select other series without any in the range.
 	ownChunks bool
+	// slices is nil unless the engines in columns cut range queries into tiny slices.
+	slices *sliceCounter
 }
 
 func newDifferential(t *testing.T, seed uint64, clustered bool) *differential {
@@ -273,6 +275,7 @@ func errorText(err error) string {
 // request is a random query.
 type request struct {
 	expr, times string
+	window      querier.Window // zero if unknown, and for an instant query
 	ask         func(*querier.Engine, querier.QueryOptions) (*querier.Result, error)
 }
 
@@ -298,7 +301,7 @@ func (d *differential) atRandomTimes(expr string) request {
 	q := request{expr: expr}
 	align := d.pickGrid()
 	start := (d.rng.Int64N(4_000_000) - 200_000) / align * align
-	if d.rng.IntN(3) == 0 {
+	if d.slices == nil && d.rng.IntN(3) == 0 {
 		q.times = fmt.Sprintf("at %d", start)
 		q.ask = func(e *querier.Engine, opts querier.QueryOptions) (*querier.Result, error) {
 			return e.Instant(d.context(e), q.expr, time.UnixMilli(start), opts)
@@ -307,13 +310,16 @@ func (d *differential) atRandomTimes(expr string) request {
 	}
 	step := (1 + d.rng.Int64N(200_000/align)) * align
 	end := start + d.rng.Int64N(30)*step + d.rng.Int64N(step)
-	q.times = fmt.Sprintf("from %d to %d step %d", start, end, step)
-	q.ask = func(e *querier.Engine, opts querier.QueryOptions) (*querier.Result, error) {
-		return e.Range(d.context(e), q.expr, querier.Window{
-			Start: time.UnixMilli(start), End: time.UnixMilli(end), Step: time.Duration(step) * time.Millisecond,
-		}, opts)
+	return d.rangeQuery(expr, querier.Window{Start: time.UnixMilli(start), End: time.UnixMilli(end), Step: time.Duration(step) * time.Millisecond})
+}
+
+func (d *differential) rangeQuery(expr string, w querier.Window) request {
+	return request{
+		expr: expr, window: w, times: fmt.Sprintf("from %d to %d step %d", w.Start.UnixMilli(), w.End.UnixMilli(), w.Step.Milliseconds()),
+		ask: func(e *querier.Engine, opts querier.QueryOptions) (*querier.Result, error) {
+			return e.Range(d.context(e), expr, w, opts)
+		},
 	}
-	return q
 }
 
 // context returns the context for queries to an engine.
@@ -333,7 +339,10 @@ func (d *differential) compareWith(q request, cached bool) {
 	want, wantErr := ask(d.plain)
 	columns := d.columns[d.asked%len(d.columns)]
 	d.asked++
-	got, err := ask(columns)
+	got, sliced, err := d.askInSlices(columns, q)
+	if wantErr != nil && errorText(wantErr) != errorText(err) && d.isErrorOfFirstSteps(q, err) {
+		return
+	}
 	where := fmt.Sprintf("seed %d: %s %s", d.seed, expr, q.times)
 	for again := 0; errorText(wantErr) != errorText(err) && again < 50; again++ {
 		if want != nil {
@@ -383,6 +392,12 @@ func (d *differential) compareWith(q request, cached bool) {
 	}
 	require.Equal(d.t, said, own, where)
 	if cached {
+		return
+	}
+	if sliced { // Both slices read the samples at a border, and may both evaluate a step of a subquery.
+		if !hasSubquery.MatchString(expr) {
+			require.Equal(d.t, want.Stats.Samples.TotalSamples, got.Stats.Samples.TotalSamples, where)
+		}
 		return
 	}
 	require.Equal(d.t, want.Stats.Samples.TotalSamples, got.Stats.Samples.TotalSamples, where)

@@ -24,6 +24,13 @@
 // reads the others, merges their series and computes that part (replica.go). Operands that need other nodes are
 // evaluated concurrently (operands.go), and long ranges in batches of series (package leaf).
 //
+// # Slices
+//
+// A large range query runs in slices of time, one after the other, with one slot and one timeout (sliced.go). Each slice is an
+// ordinary range query, so other nodes and regions know nothing of slices. Package slicing chooses them from an estimate
+// (slicesize.go). Their results are joined like those of the cache, under the same conditions (joinedslices.go, steps.go). The
+// result so far counts towards the limits on bytes and samples.
+//
 // # Coverage
 //
 // A reader names its policy (package storage/coverage): in QueryOptions for Instant and Range, which return Result.Coverage, and

@@ -19,6 +19,7 @@ import (
 	"github.com/barograph-db/barograph/querier/eval"
 	"github.com/barograph-db/barograph/querier/explain"
 	"github.com/barograph-db/barograph/querier/fanout"
+	"github.com/barograph-db/barograph/querier/internal/slicing"
 	"github.com/barograph-db/barograph/querier/leaf"
 	"github.com/barograph-db/barograph/querier/plan"
 	"github.com/barograph-db/barograph/querier/selectors"
@@ -53,7 +54,9 @@ type Engine struct {
 	results *cache.Cache // nil if there is no cache
 	silence silence      // nodes that did not answer about changes
 
-	onRestart func() // may be nil
+	sliceSizes slicing.Sizes
+
+	onRestart, onSlice func() // may be nil
 }
 
 var _ promql.QueryEngine = (*Engine)(nil)
@@ -72,6 +75,7 @@ func New(store leaf.Store, opts Options) (*Engine, error) {
 		parser: NewParser(opts.Features),
 	}
 	e.local, e.forks = e.own, new(atomic.Int64)
+	e.sliceSizes = slicing.SizesWithin(opts.MaxQueryBytes)
 	e.pager = newPager(e.own, &opts)
 	e.metrics = newMetrics(opts.Registerer, e)
 	if opts.CacheBytes > 0 {
@@ -207,7 +211,11 @@ func (e *Engine) Instant(ctx context.Context, expr string, t time.Time, opts Que
 		return e.plan(ctx, opts, build)
 	}
 	res, err := e.execute(ctx, &subject{text: expr, start: t, end: t}, opts, func(ctx context.Context) (*Result, error) {
-		return e.run(ctx, opts, build)
+		q, err := e.begin(ctx, opts, build)
+		if err != nil {
+			return nil, err
+		}
+		return e.evaluate(ctx, q, opts)
 	})
 	return e.finish(ctx, instant, Finished{Query: expr, Start: t, End: t, Took: time.Since(begin), Err: err}, res)
 }
@@ -217,7 +225,7 @@ func (e *Engine) Instant(ctx context.Context, expr string, t time.Time, opts Que
 func (e *Engine) Range(ctx context.Context, expr string, w Window, opts QueryOptions) (res *Result, err error) {
 	begin := time.Now()
 	if opts.Plan {
-		return e.plan(ctx, opts, e.ranged(ctx, expr, w))
+		return e.planRange(ctx, expr, w, opts)
 	}
 	about := &subject{text: expr, start: w.Start, end: w.End, step: w.Step}
 	res, err = e.execute(ctx, about, opts, func(ctx context.Context) (*Result, error) {
@@ -229,9 +237,16 @@ func (e *Engine) Range(ctx context.Context, expr string, w Window, opts QueryOpt
 	return e.finish(ctx, ranged, Finished{Query: expr, Start: w.Start, End: w.End, Step: w.Step, Took: time.Since(begin), Err: err}, res)
 }
 
-// compute evaluates all steps of the window.
+// compute evaluates all steps of the window. The limits on their number apply to all slices together.
 func (e *Engine) compute(ctx context.Context, expr string, w Window, opts QueryOptions) (*Result, error) {
-	return e.run(ctx, opts, e.ranged(ctx, expr, w))
+	q, err := e.begin(ctx, opts, e.ranged(ctx, expr, w))
+	if err != nil {
+		return nil, err
+	}
+	if s := e.sliceable(ctx, q, w, opts); s != nil {
+		return s.run(ctx, q)
+	}
+	return e.evaluate(ctx, q, opts)
 }
 
 // builder creates a query over series that the engine reads.
@@ -269,12 +284,8 @@ func (e *Engine) begin(ctx context.Context, opts QueryOptions, build builder) (*
 	return q, nil
 }
 
-// run evaluates a query, or some of its steps, for the execution in ctx.
-func (e *Engine) run(ctx context.Context, opts QueryOptions, build builder) (*Result, error) {
-	q, err := e.begin(ctx, opts, build)
-	if err != nil {
-		return nil, err
-	}
+// evaluate evaluates a query, or some of its steps, for the execution in ctx. The query is closed with the result, or after an error.
+func (e *Engine) evaluate(ctx context.Context, q *query, opts QueryOptions) (*Result, error) {
 	x := e.executionOf(ctx)
 	x.current.Store(q.source.account)
 	if s, ok := q.Statement().(*parser.EvalStmt); ok && !leaf.IsForRule(ctx) && x.firstRead() {

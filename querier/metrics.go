@@ -23,6 +23,7 @@ type metrics struct {
 	bytes    prometheus.Counter
 	columnar *prometheus.CounterVec
 	pushed   *prometheus.CounterVec
+	slices   *prometheus.CounterVec
 	received prometheus.Counter
 
 	consumers *consumers
@@ -84,6 +85,10 @@ func newMetrics(reg prometheus.Registerer, e *Engine) *metrics {
 		pushed: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "barograph_querier_pushed_parts_total",
 			Help: "Parts of queries pushed down to the nodes that hold their series, by result: computed, left (all series had to be read instead), or failed.",
+		}, []string{"result"}),
+		slices: f.NewCounterVec(prometheus.CounterOpts{
+			Name: "barograph_querier_slices_total",
+			Help: "Slices of time in which large range queries ran, by result: computed, or halved because they exceeded a limit.",
 		}, []string{"result"}),
 		received: f.NewCounter(prometheus.CounterOpts{
 			Name: "barograph_querier_received_partial_bytes_total",

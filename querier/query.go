@@ -27,6 +27,8 @@ type query struct {
 	source  *queryable  // nil if the series come from another Queryable
 	owner   bool        // the query must close the source's account
 	columns *vectorizer // nil if promql evaluates everything
+	// admitted is set for a slice, which runs in the slot of the whole query.
+	admitted bool
 }
 
 // Exec waits for a slot and evaluates the query. The timeout includes the wait. The query is restricted to the scope for which
@@ -65,22 +67,37 @@ func (q *query) recorded() string {
 // exec waits for a slot and evaluates the query as part of a job, whose context it gets. Its errors have all details.
 func (q *query) exec(ctx context.Context, own *job) *promql.Result {
 	e := q.engine
-	own.turn.Store(false)
-	slot, err := e.gate.enter(ctx)
-	q.waited = time.Since(own.began)
-	if err != nil {
-		return &promql.Result{Err: e.explain(because(ctx, err))}
+	if !q.admitted {
+		leave, err := q.admit(ctx, own)
+		if err != nil {
+			return &promql.Result{Err: err}
+		}
+		defer leave()
 	}
-	own.turn.Store(true)
-	defer e.gate.leave(slot)
-	e.active.begin(slot, q.recorded(), time.Now())
-	defer e.active.end(slot)
 	if q.source != nil {
 		defer e.watch.enter(q.source.account, own.stop)()
 	}
 	res := q.evaluate(ctx)
 	res.Err = e.explain(because(ctx, res.Err))
 	return res
+}
+
+// admit waits for a slot, and records the query as active until leave is called.
+func (q *query) admit(ctx context.Context, own *job) (leave func(), err error) {
+	e := q.engine
+	own.turn.Store(false)
+	slot, err := e.gate.enter(ctx)
+	q.waited = time.Since(own.began)
+	if err != nil {
+		return nil, e.explain(because(ctx, err))
+	}
+
+	own.turn.Store(true)
+	e.active.begin(slot, q.recorded(), time.Now())
+	return func() {
+		e.active.end(slot)
+		e.gate.leave(slot)
+	}, nil
 }
 
 // because returns the cause if a context was cancelled, and otherwise err.

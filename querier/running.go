@@ -164,7 +164,7 @@ func (j *job) show() Running {
 	}
 	shown.Query = excerpt.Head(shown.Query, shownText, "...")
 	if a := j.currentAccount(); a != nil {
-		shown.Samples, shown.Bytes = a.samples.Load(), a.used.Load()
+		shown.Samples, shown.Bytes = a.samples.Load(), a.held()
 	}
 	return shown
 }
@@ -183,7 +183,7 @@ func (r *running) heldBytes() (bytes int64) {
 	defer r.mu.Unlock()
 	for _, j := range r.mu.all {
 		if a := j.currentAccount(); a != nil {
-			bytes += a.used.Load()
+			bytes += a.held()
 		}
 	}
 	return bytes

@@ -85,7 +85,7 @@ func (w *watch) endLargest() {
 	defer w.mu.Unlock()
 	var largest *Account
 	for a, runs := range w.mu.running {
-		if runs && (largest == nil || a.used.Load() > largest.used.Load()) {
+		if runs && (largest == nil || a.held() > largest.held()) {
 			largest = a
 		}
 	}

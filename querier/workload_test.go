@@ -25,17 +25,19 @@ import (
 	"github.com/barograph-db/barograph/storage/wal"
 )
 
+var workloadComparisons = map[string]func(*workloadDifferential){
+	"one node":    func(d *workloadDifferential) { d.compareOnNodes(1) },
+	"six nodes":   func(d *workloadDifferential) { d.compareOnNodes(6) },
+	"downsampled": (*workloadDifferential).compareDownsampled,
+	"regions":     (*workloadDifferential).compareAcrossRegions,
+}
+
 // TestWorkloadDifferential compares queries in the shapes of real ones with Prometheus' engine over a plain list of all
 // samples. One node and six have real storage, with late samples and a deletion.
 func TestWorkloadDifferential(t *testing.T) {
 	testenv.Slow(t)
 	testenv.NoRace(t)
-	for name, compare := range map[string]func(*workloadDifferential){
-		"one node":    func(d *workloadDifferential) { d.compareOnNodes(1) },
-		"six nodes":   func(d *workloadDifferential) { d.compareOnNodes(6) },
-		"downsampled": (*workloadDifferential).compareDownsampled,
-		"regions":     (*workloadDifferential).compareAcrossRegions,
-	} {
+	for name, compare := range workloadComparisons {
 		t.Run(name, func(t *testing.T) {
 			queries, computed, left := 0, 0, 0
 			for seed := range dataSets(t, *differentialTime/4, func() { require.Greater(t, computed, 2*left) }) {
@@ -105,12 +107,17 @@ const queriesPerWorkload = 150
 
 type workloadDifferential struct {
 	*differential
-	data *workload
+	data    *workload
+	queries int
 }
 
 func newWorkloadDifferential(t *testing.T, seed uint64) *workloadDifferential {
-	data := newWorkload(seed)
-	return &workloadDifferential{differential: &differential{t: t, seed: seed, rng: data.rng, metrics: prometheus.NewRegistry()}, data: data}
+	return newDifferentialOf(t, seed, newWorkload(seed, 2*workloadMillis))
+}
+
+func newDifferentialOf(t *testing.T, seed uint64, data *workload) *workloadDifferential {
+	d := &differential{t: t, seed: seed, rng: data.rng, metrics: prometheus.NewRegistry()}
+	return &workloadDifferential{differential: d, data: data, queries: queriesPerWorkload}
 }
 
 func (d *workloadDifferential) open(store leaf.Store, opts querier.Options) *querier.Engine {
@@ -143,6 +150,9 @@ func (d *workloadDifferential) compareOnNodes(nodes int) {
 	for i := range dbs {
 		dbs[i] = openMemoryDB(d.t)
 		stores[i] = oversized{dbs[i]}
+		if d.slices != nil {
+			stores[i] = dense{dbs[i]}
+		}
 	}
 
 	opts := querier.Options{Registerer: d.metrics}
@@ -161,7 +171,7 @@ func (d *workloadDifferential) compareOnNodes(nodes int) {
 	d.fill(dbs, holds)
 	d.ownChunks = true
 	d.openOracle()
-	for range queriesPerWorkload {
+	for range d.queries {
 		d.compareWith(d.atRandomTimes(shapes{differential: d.differential}.query()), false)
 	}
 }
@@ -210,17 +220,11 @@ func (d *workloadDifferential) compareDownsampled() {
 	d.openOracle()
 	d.columns = []*querier.Engine{d.open(d.listStore(foldedTo), querier.Options{Registerer: d.metrics})}
 
-	for range queriesPerWorkload {
+	for range d.queries {
 		start, step := d.rng.Int64N(10)*fiveMinutes, (1+d.rng.Int64N(3))*fiveMinutes
 		end := start + d.rng.Int64N(8)*step
 		w := querier.Window{Start: time.UnixMilli(start), End: time.UnixMilli(end), Step: time.Duration(step) * time.Millisecond}
-		q := request{
-			expr:  shapes{differential: d.differential, wholeWindows: true}.query(),
-			times: fmt.Sprintf("from %d to %d step %d", start, end, step),
-		}
-		q.ask = func(e *querier.Engine, opts querier.QueryOptions) (*querier.Result, error) {
-			return e.Range(d.t.Context(), q.expr, w, opts)
-		}
+		q := d.rangeQuery(shapes{differential: d.differential, wholeWindows: true}.query(), w)
 		d.compareWith(q, true) // The statistics count windows.
 	}
 }
@@ -230,7 +234,7 @@ func (d *workloadDifferential) compareAcrossRegions() {
 	d.columns = []*querier.Engine{d.open(d.store, querier.Options{Registerer: d.metrics})}
 	ask := d.openRegions("g", "a", "b", "c")
 
-	for range queriesPerWorkload {
+	for range d.queries {
 		q, err := ask("all", false)
 		require.NoError(d.t, err)
 		d.columns = []*querier.Engine{q.Engine}

@@ -33,13 +33,14 @@ type podLife struct {
 	labels   []string
 }
 
-func newWorkload(seed uint64) *workload {
+// newWorkload returns a workload whose pods stay on a node for up to about maxLife milliseconds.
+func newWorkload(seed uint64, maxLife int64) *workload {
 	w := &workload{rng: rand.New(rand.NewPCG(seed, 3))}
 	overlaps := seed%3 == 0
 	for pod := range 6 + w.rng.IntN(20) {
 		from := w.rng.Int64N(workloadInterval)
 		for life := 0; from < workloadMillis; life++ {
-			to := min(from+2*workloadInterval+w.rng.Int64N(2*workloadMillis), workloadMillis)
+			to := min(from+2*workloadInterval+w.rng.Int64N(maxLife), workloadMillis)
 			w.addPod(podLife{from: from, to: to, labels: []string{
 				"g", string(rune('a' + pod%3)), "namespace", fmt.Sprint("team-", pod%4), "pod", fmt.Sprint("web-", pod),
 				"uid", fmt.Sprint(pod, "-", life),

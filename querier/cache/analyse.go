@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql/parser"
 
 	"github.com/barograph-db/barograph/storage/changes"
@@ -37,6 +38,29 @@ func Analyse(expr parser.Expr, d Durations) (Reach, bool) {
 	return a.reach, a.ok && (a.reach.Moves || len(a.reach.Fixed) > 0)
 }
 
+// Selector is what one selector reads for a step: the samples after From and up to To, in milliseconds. These are relative to
+// the step unless they are Fixed.
+type Selector struct {
+	Matchers []*labels.Matcher
+	From, To int64
+	Fixed    bool
+}
+
+// Selectors returns the selectors of an expression, or false where Analyse does.
+func Selectors(expr parser.Expr, d Durations) ([]Selector, bool) {
+	a := analysis{durations: d, ok: true}
+	a.visit(expr, window{})
+	return a.selectors, a.ok && len(a.selectors) > 0
+}
+
+// Span returns the times that the selector reads for some steps.
+func (s Selector) Span(k *Key, steps Steps) series.Span {
+	if s.Fixed {
+		return series.Span{Mint: s.From + 1, Maxt: s.To}
+	}
+	return series.Span{Mint: k.Time(steps.First) + s.From + 1, Maxt: k.Time(steps.Last) + s.To}
+}
+
 // MayMixNames reports whether a series may be due to lose its name at some steps only, if names are removed late. The
 // engine then decides by the first step of the query, so that the steps are not independent.
 func MayMixNames(expr parser.Expr) (may bool) {
@@ -58,6 +82,7 @@ type window struct {
 type analysis struct {
 	durations Durations
 	reach     Reach
+	selectors []Selector
 	ok        bool
 }
 
@@ -111,6 +136,8 @@ func (a *analysis) selector(expr parser.Expr, w window, back int64) {
 		return
 	}
 	w = w.back(n.Timestamp, n.OriginalOffset, back)
+	a.selectors = append(a.selectors, Selector{Matchers: n.LabelMatchers, From: w.from, To: w.to, Fixed: w.fixed})
+
 	switch r := &a.reach; {
 	case max(w.from, -w.from, w.to, -w.to) > maxReach:
 		a.ok = false

@@ -188,7 +188,7 @@ func join(segments ...segment) segment {
 			s := segments[i].Steps
 			if first, floats := c.within(s); len(floats) > 0 {
 				if col.floats == nil {
-					col.first, col.floats = first, make([]float64, 0, segments[len(segments)-1].Last-first+1)
+					col.first, col.floats = first, make([]float64, 0, endOfFloats(segments, columns)-first)
 				}
 				col.floats = append(pad(col.floats, 0, first-col.first), floats...)
 			}
@@ -207,6 +207,19 @@ func join(segments ...segment) segment {
 	}
 	b.weigh()
 	return segment{b.steps, b}
+}
+
+// endOfFloats returns the step after the last float of a series, given its column in each segment.
+func endOfFloats(segments []segment, columns []*column) (end int64) {
+	for i, c := range columns {
+		if c == nil {
+			continue
+		}
+		if first, floats := c.within(segments[i].Steps); len(floats) > 0 {
+			end = first + int64(len(floats))
+		}
+	}
+	return end
 }
 
 // note adds a note. It is joined with the one before if both say the same, or if there are too many.

@@ -53,7 +53,7 @@ func (c *Cache) Get(k Key) *Entry {
 
 // Put stores an entry in place of the old one of its key. An entry that is too large is not stored.
 func (c *Cache) Put(k Key, e *Entry) {
-	bytes := e.bytes() + int64(len(k.Text)+len(k.Scope))
+	bytes := e.Bytes() + int64(len(k.Text)+len(k.Scope))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if old := c.mu.entries[k]; old != nil {

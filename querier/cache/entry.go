@@ -235,8 +235,8 @@ func (e *Entry) tidy() {
 	e.segments = out
 }
 
-// bytes is about what the entry takes in memory.
-func (e *Entry) bytes() int64 {
+// Bytes is about what the entry takes in memory.
+func (e *Entry) Bytes() int64 {
 	const header = 512
 	n := int64(header)
 	for _, r := range e.Reads {

@@ -103,7 +103,7 @@ func TestRefresh(t *testing.T) {
 	for n := int64(0); n < 900; n++ {
 		e = w.ask(t, e, Steps{n, n + 300}, nil)
 		require.LessOrEqual(t, len(e.segments), 24)
-		require.LessOrEqual(t, e.bytes(), int64(10*(2*300*16+600)+1<<16))
+		require.LessOrEqual(t, e.Bytes(), int64(10*(2*300*16+600)+1<<16))
 		n += n % 3
 	}
 }

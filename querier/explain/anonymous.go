@@ -13,9 +13,7 @@ func (x *Explanation) HideNodes() {
 	}
 	all := &Node{Name: allNodes}
 	for _, n := range x.Nodes {
-		all.Asked, all.Hedges, all.Instead, all.Failed = all.Asked+n.Asked, all.Hedges+n.Hedges, all.Instead+n.Instead, all.Failed+n.Failed
-		all.Took += n.Took
-		all.add(n.Work)
+		all.addRequests(n)
 	}
 	x.Node, x.Nodes, x.Reads, x.MoreAsks = thisNode, []*Node{all}, withoutNodes(x.Reads), 0
 }

@@ -16,6 +16,8 @@ type Explanation struct {
 	Waited Seconds `json:"waited"`
 	// NoPushDown says that the client asked for series in place of partial results.
 	NoPushDown bool `json:"noPushDown,omitempty"`
+	// Slices are set if a range query ran in slices of time. Tree and Reads are then those of the slice with the most series.
+	Slices []Slice `json:"slices,omitempty"`
 	// Tree is the expression with what evaluated each part.
 	Tree *Expr `json:"tree"`
 	// Reads are numbered from 1 in the order of their selectors: first those of columns and nodes, then the engine's.
@@ -167,6 +169,15 @@ type Node struct {
 	// Took is the sum over all requests, many of which run at the same time.
 	Took Seconds `json:"took"`
 	Work
+}
+
+func (n *Node) addRequests(o *Node) {
+	n.Asked += o.Asked
+	n.Hedges += o.Hedges
+	n.Instead += o.Instead
+	n.Failed += o.Failed
+	n.Took += o.Took
+	n.add(o.Work)
 }
 
 func (w *Work) add(o Work) {

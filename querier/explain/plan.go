@@ -37,6 +37,8 @@ type Plan struct {
 	Step Seconds `json:"step"`
 	// NoPushDown says that the client asked for series in place of partial results.
 	NoPushDown bool `json:"noPushDown,omitempty"`
+	// Slices are set if a range query is expected to run in slices of time. Tree and Reads are then those of the first.
+	Slices []Slice `json:"slices,omitempty"`
 	// Tree is the whole expression. Selectors that Prometheus' engine reads itself are not in it.
 	Tree *Task `json:"tree"`
 	// Reads are numbered from 1 in the order of their selectors.
@@ -105,6 +107,7 @@ func (x *Plan) String() string {
 	if x.NoPushDown {
 		b.WriteString(noPushDown)
 	}
+	printSlices(&b, x.Slices, "first")
 	b.WriteByte('\n')
 	if x.Tree != nil {
 		table(&b, func(row func(...any)) { x.Tree.print(row, 0) })

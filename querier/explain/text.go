@@ -15,6 +15,7 @@ func (x *Explanation) String() string {
 	if x.NoPushDown {
 		b.WriteString(noPushDown)
 	}
+	printSlices(&b, x.Slices, "largest")
 	b.WriteByte('\n')
 	if x.Tree != nil {
 		table(&b, func(row func(...any)) { x.Tree.print(row, 0) })

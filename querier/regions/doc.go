@@ -12,7 +12,7 @@
 //	                                                    └─► tagged ─► Engine.Whole
 //
 // What an engine can compute in parts in a cluster (see package eval) comes as one partial result of each region. All
-// else comes as series, up to maxSeriesBytes a query.
+// else comes as series, up to maxSeriesBytes for a query or each of its slices.
 //
 // # The label
 //

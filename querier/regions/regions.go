@@ -160,6 +160,7 @@ func (r *Regions) prepare(q *Request, e *querier.Engine, members []*member) {
 	}
 	q.Engine = e.Over(q.cluster(r.opts.Region, e.Whole()))
 	q.OnRestart(q.restart)
+	q.OnSlice(func() { q.received.Store(0) })
 }
 
 // namesOf lists the names of members.

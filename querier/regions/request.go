@@ -19,7 +19,7 @@ import (
 	"github.com/barograph-db/barograph/storage/scope"
 )
 
-// maxSeriesBytes is how much a request may receive from other regions.
+// maxSeriesBytes is how much a request, or each slice of a long range query, may receive from other regions.
 const maxSeriesBytes = 64 << 20
 
 // Request is a request to some regions. Its engine reads from these.

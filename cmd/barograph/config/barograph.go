@@ -178,7 +178,7 @@ type Query struct {
 	// --query.lookback-delta wins.
 	LookbackDelta Duration `yaml:"lookback_delta,omitempty"`
 	// MaxSeries is the most series a query's selectors may match together. The default is 1000000 on each
-	// node that reads or aggregates them.
+	// node that reads or aggregates them, and for each slice of a range query.
 	MaxSeries int `yaml:"max_series,omitempty"`
 	// MaxQueryBytes is the most memory a query may hold, or a request for series or labels; default
 	// half of max_bytes.

@@ -1,0 +1,236 @@
+package querier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/prometheus/prometheus/promql/parser"
+
+	"github.com/barograph-db/barograph/querier/cache"
+	"github.com/barograph-db/barograph/querier/explain"
+	"github.com/barograph-db/barograph/querier/internal/slicing"
+	"github.com/barograph-db/barograph/querier/leaf"
+)
+
+// slicedRange is a range query that runs in slices of time if it is large. Package slicing chooses them.
+type slicedRange struct {
+	slicing.Query
+	engine *Engine
+	text   string
+	window Window
+	opts   QueryOptions
+	cutter *slicing.Cutter
+	joined *joinedSlices // set while it runs
+}
+
+// sliceable returns nil if a prepared range query can only run whole.
+func (e *Engine) sliceable(ctx context.Context, whole *query, w Window, opts QueryOptions) *slicedRange {
+	if w.End.Sub(w.Start).Milliseconds() <= e.sliceSizes.Day || leaf.IsForRule(ctx) {
+		return nil
+	}
+	key, steps, ok := e.numberSteps(w, opts)
+	if !ok {
+		return nil
+	}
+
+	// In the prepared expression, promql has already replaced start() and the like by their values.
+	expr, err := e.parser.ParseExpr(whole.text)
+	if err != nil || e.mayMixNames(expr) {
+		return nil
+	}
+	analysis, ok := slicing.Analyse(expr, &key)
+	if !ok {
+		return nil
+	}
+
+	s := &slicedRange{Query: slicing.Query{Analysis: analysis, Key: &key, Steps: steps}, engine: e, text: whole.text, window: w, opts: opts}
+	s.cutter = slicing.NewCutter(s.Query, e.sliceSizes, s.estimator(ctx, whole))
+	return s
+}
+
+// run evaluates the query in place of the prepared one, which it closes.
+func (s *slicedRange) run(ctx context.Context, whole *query) (*Result, error) {
+	// All slices share one slot, so that a query does not wait in the queue with half of its result.
+	own := &s.engine.executionOf(ctx).job
+	leave, err := whole.admit(ctx, own)
+	whole.Close()
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+
+	s.joined = s.engine.newJoinedSlices(ctx, s.Query)
+	res, err := s.evaluateAll(ctx)
+	if err != nil {
+		s.joined.account.Close()
+		return nil, err
+	}
+	if x := res.Explanation; x != nil {
+		x.Took, x.Waited = explain.Seconds(time.Since(own.began)), explain.Seconds(whole.waited)
+	}
+	return res, nil
+}
+
+func (s *slicedRange) evaluateAll(ctx context.Context) (*Result, error) {
+	e := s.engine
+	seriesChecked := e.opts.seriesPerNode // The default limit applies to each slice.
+	triedWhole := false
+	for !s.cutter.Done() {
+		steps := s.cutter.Next()
+		triedWhole = triedWhole || steps == s.Steps
+		canHalve := s.cutter.CanHalve(steps)
+		part, err := s.evaluate(ctx, steps, canHalve)
+		if canHalve && e.fitsIfShorter(err) {
+			e.metrics.slices.WithLabelValues("halved").Inc()
+			s.cutter.Halve(steps)
+			continue
+		}
+		if err != nil || steps == s.Steps {
+			return part, err
+		}
+
+		e.metrics.slices.WithLabelValues("computed").Inc()
+		s.cutter.Advance(steps, selectedBytes(part))
+		if err := s.joined.add(ctx, steps, part); err != nil {
+			return nil, err
+		}
+
+		// Such annotations are only equal to Prometheus' if the query runs whole. If it can't, their counts are added up.
+		if !triedWhole && countsSteps(s.joined.notes) {
+			triedWhole = true
+			if res, err := s.evaluate(ctx, s.Steps, true); !e.fitsIfShorter(err) {
+				s.joined.account.Close()
+				return res, err
+			}
+		}
+
+		// The sum over the slices is an upper bound, since it counts a long-lived series in each of them.
+		if !seriesChecked && s.joined.stats.Samples.TotalSeries > int64(e.opts.MaxSeries) {
+			if err := s.checkSeries(ctx); err != nil {
+				return nil, err
+			}
+			seriesChecked = true
+		}
+	}
+	return s.joined.result()
+}
+
+// evaluate evaluates one slice.
+func (s *slicedRange) evaluate(ctx context.Context, steps cache.Steps, canHalve bool) (*Result, error) {
+	q, err := s.begin(ctx, s.opts, s.engine.ranged(ctx, s.text, s.windowOf(steps)))
+	if err != nil {
+		return nil, err
+	}
+	q.source.account.tentative = canHalve
+	return s.engine.evaluate(ctx, q, s.opts)
+}
+
+// begin prepares a query that continues the slices so far: in their slot, with their timers, and beside their result.
+func (s *slicedRange) begin(ctx context.Context, opts QueryOptions, build builder) (*query, error) {
+	e := s.engine
+	q, err := e.begin(ctx, opts, build)
+	if err != nil {
+		return nil, err
+	}
+	q.admitted = true
+	q.Stats().Timers.TimerGroup = s.joined.stats.Timers.TimerGroup
+
+	q.source.account.earlier = s.joined.account
+	q.source.account.samples.Store(s.joined.stats.Samples.SamplesRead)
+	if e.onSlice != nil {
+		e.onSlice()
+	}
+	return q, nil
+}
+
+// windowOf returns the times of a slice. The last one ends with the query, which may be after its last step.
+func (s *slicedRange) windowOf(steps cache.Steps) Window {
+	w := windowOf(s.Key, steps)
+	if steps.Last == s.Steps.Last {
+		w.End = s.window.End
+	}
+	return w
+}
+
+// regionBytesID is the ID of the error about too many bytes from other regions.
+const regionBytesID = "err-barograph-regions-bytes"
+
+// fitsIfShorter reports whether an error comes from a limit that a shorter slice may stay within.
+func (e *Engine) fitsIfShorter(err error) bool {
+	if short, ok := errors.AsType[*shortageError](err); ok {
+		return short.quota // Otherwise the query waits for memory.
+	}
+	if err == nil || KindOf(err) != Execution {
+		return false
+	}
+
+	// Only the text of another node's error is known.
+	exceeds := func(id string) bool { return strings.Contains(err.Error(), id) }
+	switch {
+	case exceeds(limitSeries.id()):
+		return e.opts.seriesPerNode
+	case exceeds(limitSamples.id()):
+		return e.opts.skipConsumed
+	}
+	return exceeds(limitQueryBytes.id()) || exceeds(regionBytesID)
+}
+
+// checkSeries returns an error if the selectors match more series over the whole range than Options.MaxSeries.
+//
+// Partial results do not say which series they come from. So each selector is aggregated once more, at two steps that are as far
+// apart as all that it reads. Nodes and regions of any release do that in batches, and report how many series they have selected.
+func (s *slicedRange) checkSeries(ctx context.Context) error {
+	e, opts := s.engine, QueryOptions{LookbackDelta: time.Millisecond}
+	for _, selector := range s.Selectors {
+		text := fmt.Sprintf("count(%s)", &parser.VectorSelector{LabelMatchers: selector.Matchers})
+		span := selector.Span(s.Key, s.Steps)
+		w := Window{Start: time.UnixMilli(span.Mint), End: time.UnixMilli(span.Maxt)}
+		w.Step = max(w.End.Sub(w.Start), time.Millisecond)
+
+		q, err := s.begin(ctx, opts, e.ranged(ctx, text, w))
+		if err != nil {
+			return err
+		}
+		res, err := e.evaluate(ctx, q, opts)
+		if err != nil {
+			return err
+		}
+		matched := res.Stats.Samples.TotalSeries
+		res.Close()
+
+		if err := s.joined.account.count(matched, e.opts.MaxSeries, selectorText(selector.Matchers)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// planRange returns the plan of a range query. If that would run in slices, it lists them and describes the first.
+func (e *Engine) planRange(ctx context.Context, text string, w Window, opts QueryOptions) (*Result, error) {
+	whole, err := e.begin(ctx, opts, e.ranged(ctx, text, w))
+	if err != nil {
+		return nil, err
+	}
+	s := e.sliceable(ctx, whole, w, opts)
+	whole.Close()
+
+	var slices []explain.Slice
+	for s != nil && !s.cutter.Done() {
+		steps := s.cutter.Next()
+		s.cutter.Advance(steps, 0)
+		slice := s.windowOf(steps)
+		if len(slices) == 0 {
+			w = slice
+		}
+		slices = append(slices, explain.Slice{Start: explain.Time(slice.Start.UnixMilli()), End: explain.Time(slice.End.UnixMilli())})
+	}
+
+	res, err := e.plan(ctx, opts, e.ranged(ctx, text, w))
+	if err == nil && len(slices) > 1 {
+		res.Plan.Slices, res.Plan.End = slices, slices[len(slices)-1].End
+	}
+	return res, err
+}
