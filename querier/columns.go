@@ -95,7 +95,7 @@ func (v *vectorizer) each(replace func(x *eval.Expr, at parser.Expr, p eval.Para
 		return replace(x, at, eval.Params{
 			Grid: g, Lookback: stmt.LookbackDelta.Milliseconds(),
 			Workers: runtime.GOMAXPROCS(0), Helpers: v.source.engine.helpers, MaxSamples: v.source.engine.opts.MaxSamples,
-			SkipConsumed: v.source.engine.opts.skipConsumed, Points: at == v.root,
+			SkipConsumed: v.source.engine.opts.skipConsumed, Points: at == v.root, Trimmed: true,
 		}, int64(grid.Steps/g.Steps))
 	})
 }

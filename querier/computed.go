@@ -9,6 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/querier/eval"
 	"github.com/barograph-db/barograph/querier/merge"
+	"github.com/barograph-db/barograph/querier/partial"
 )
 
 // computedSet passes computed series to promql.
@@ -35,9 +36,12 @@ func (s *computedSet) Next() bool {
 
 func (s *computedSet) At() promstorage.Series {
 	c := &s.result.Series[s.next-1]
-	return &computedSeries{
-		labels: merge.Labels(&s.builder, c.Labels), values: c.Floats, histograms: c.Histograms, grid: s.result.Grid,
-	}
+
+	// The step after the series' last one has a stale marker, or promql would look back from it.
+	g := s.result.Grid
+	g.Start += int64(c.From) * g.Step
+	g.Steps = min(len(c.Floats)+1, g.Steps-c.From)
+	return &computedSeries{labels: merge.Labels(&s.builder, c.Labels), values: c.Floats, histograms: c.Histograms, grid: g}
 }
 
 func (s *computedSet) Err() error                        { return s.err }
@@ -68,7 +72,7 @@ type computedIterator struct {
 }
 
 func (it *computedIterator) Next() chunkenc.ValueType {
-	it.i = min(it.i+1, len(it.series.values))
+	it.i = min(it.i+1, it.series.grid.Steps)
 	return it.typ()
 }
 
@@ -77,14 +81,14 @@ func (it *computedIterator) Seek(t int64) chunkenc.ValueType {
 	g := it.series.grid
 	if t > g.Start {
 		steps := (t - g.Start + g.Step - 1) / g.Step
-		it.i = max(it.i, int(min(steps, int64(len(it.series.values)))))
+		it.i = max(it.i, int(min(steps, int64(it.series.grid.Steps))))
 	}
 	it.i = max(it.i, 0)
 	return it.typ()
 }
 
 func (it *computedIterator) typ() chunkenc.ValueType {
-	if it.i >= len(it.series.values) {
+	if it.i >= it.series.grid.Steps {
 		return chunkenc.ValNone
 	}
 	if it.histogram() != nil {
@@ -94,13 +98,19 @@ func (it *computedIterator) typ() chunkenc.ValueType {
 }
 
 func (it *computedIterator) histogram() *histogram.FloatHistogram {
-	if it.series.histograms == nil {
+	if it.i >= len(it.series.histograms) {
 		return nil
 	}
 	return it.series.histograms[it.i]
 }
 
-func (it *computedIterator) At() (int64, float64) { return it.AtT(), it.series.values[it.i] }
+func (it *computedIterator) At() (int64, float64) {
+	if it.i >= len(it.series.values) {
+		return it.AtT(), partial.Absent
+	}
+	return it.AtT(), it.series.values[it.i]
+}
+
 func (it *computedIterator) AtT() int64 {
 	return it.series.grid.Start + int64(it.i)*it.series.grid.Step
 }

@@ -74,7 +74,7 @@ func (w whole) together(ctx context.Context, sel series.Selector, req leaf.Reque
 	if err != nil {
 		return nil, err
 	}
-	part, err := eval.Together(parts...)
+	part, err := eval.TogetherLimited(sel.Take, parts...)
 	if err != nil {
 		return nil, err
 	}
