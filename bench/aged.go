@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -29,6 +30,7 @@ type agedRun struct {
 	shards             int
 	memory, queryBytes string
 	timeout            time.Duration
+	queries            agedQueryRun
 }
 
 // agedStore is the data directory of a standalone node with a long history. Measurements run on copies of it.
@@ -51,14 +53,22 @@ var agedParts = map[string]func(*agedNodes, context.Context) error{
 // runAged builds a store, unless an earlier run has, and runs the measurements. It goes on after one has failed.
 func (c *config) runAged(ctx context.Context, out io.Writer, r agedRun) error {
 	r.history.End, r.history.Seed = time.Now().Truncate(oneDay).UnixMilli(), c.seed
+	if r.parts == "queries" {
+		return c.runAgedQueries(ctx, out, r)
+	}
+
+	r.memory = cmp.Or(r.memory, "1GiB")
 	parts := strings.FieldsFunc(r.parts, func(c rune) bool { return c == ',' })
 	if err := r.validate(parts); err != nil {
 		return err
 	}
 
-	store, err := c.openAgedStore(ctx, r)
+	store, err := c.openAgedStore(ctx, r, c.targets[0], "aged")
 	if err != nil {
-		return fmt.Errorf("build the store: %w", err)
+		return err
+	}
+	if err := store.withNodes(ctx, io.Discard, "describe", (*agedNodes).describe); err != nil {
+		return fmt.Errorf("describe the store: %w", err)
 	}
 	fmt.Fprintf(out, "barograph %s\n%d days with %d series, retention %s: %s MB in %.0f parts.\n\n",
 		version(ctx, store.target), r.history.Days, r.history.Series(), r.history.Retention(), figure(store.bytes/1e6), store.partCount)
@@ -82,7 +92,7 @@ func (c *config) runAged(ctx context.Context, out io.Writer, r agedRun) error {
 func (r agedRun) validate(parts []string) error {
 	for _, part := range parts {
 		if agedParts[part] == nil {
-			return fmt.Errorf("invalid part %q: must be move, repair, standby, active, backup, restore, export or drill", part)
+			return fmt.Errorf("invalid part %q: must be move, repair, standby, active, backup, restore, export or drill, or else queries alone", part)
 		}
 	}
 	if bits.OnesCount(uint(r.shards)) != 1 {
@@ -91,21 +101,26 @@ func (r agedRun) validate(parts []string) error {
 	return r.history.Validate()
 }
 
-func (c *config) openAgedStore(ctx context.Context, r agedRun) (*agedStore, error) {
+// openAgedStore returns the store of a target, which it builds unless an earlier run has. Its directory begins with name.
+func (c *config) openAgedStore(ctx context.Context, r agedRun, t target, name string) (*agedStore, error) {
 	key := sha256.Sum256(fmt.Append(nil, r.history))
-	dir, err := filepath.Abs(filepath.Join(c.dir, fmt.Sprintf("aged-%x", key[:4])))
+	dir, err := filepath.Abs(filepath.Join(c.dir, fmt.Sprintf("%s-%x", name, key[:4])))
 	if err != nil {
 		return nil, err
 	}
-	store := &agedStore{agedRun: r, target: c.targets[0], dir: dir}
+	store := &agedStore{agedRun: r, target: t, dir: dir}
 
+	build := (*agedNodes).build
+	if !t.isBarograph() {
+		build = (*agedNodes).buildVictoria
+	}
 	if _, err := os.Stat(dir); err != nil {
-		if err := store.withNodes(ctx, io.Discard, "build", (*agedNodes).build); err != nil {
-			return nil, err
+		if err := store.withNodes(ctx, io.Discard, "build", build); err != nil {
+			return nil, fmt.Errorf("build the store: %w", err)
 		}
 	}
 	progress("the store is in %s", dir)
-	return store, store.withNodes(ctx, io.Discard, "describe", (*agedNodes).describe)
+	return store, nil
 }
 
 // build imports the history into a new node, whose directory then becomes the store.

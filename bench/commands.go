@@ -131,7 +131,7 @@ var commands = []*command{
 		},
 	},
 	{
-		name: "aged", summary: "build a store with a long history, and measure moves, repair and other copies of it",
+		name: "aged", summary: "build a store with a long history, and measure moves, repair and other copies of it, or queries of a year",
 		shared: []string{"seed"},
 		own:    (*settings).agedFlags,
 		run:    func(s *settings, ctx context.Context, out io.Writer) error { return s.runAged(ctx, out, s.aged) },

@@ -99,6 +99,10 @@
 //	copies   [a node joins, a site follows, a backup is restored, ...] ──► [the receiver merges] ──► compare digests
 //	drill    three nodes ──► add one, kill a sender ──► replace one, kill its successor ──► drain one; digests after each step
 //
+// Its part "queries" keeps a store for each set of pods: with tiers, with only raw samples, and in VictoriaMetrics.
+//
+//	queries  for each store and query: a new process ──► [cold] ──► [warm]; then compare the answers of the stores
+//
 // A run also checks the results: each target must have all samples that it acknowledged, and its answers are compared
 // with Prometheus' answers.
 package main

@@ -133,7 +133,7 @@ func (s *settings) overloadFlags(fs *flag.FlagSet) {
 }
 
 func (s *settings) agedFlags(fs *flag.FlagSet) {
-	fs.StringVar(&s.aged.parts, "parts", "move,repair,standby,active,backup,restore,export", "copies to measure, or none to only build the store; there is also drill, which adds, replaces, drains and kills nodes")
+	fs.StringVar(&s.aged.parts, "parts", "move,repair,standby,active,backup,restore,export", "copies to measure, or none to only build the store; there is also drill, which adds, replaces, drains and kills nodes, and queries, which runs alone on the stores of -sets")
 	fs.IntVar(&s.aged.history.Days, "days", 399, "age of the store")
 	fs.IntVar(&s.aged.history.RawDays, "raw-days", 30, "retention of raw samples; older ones are downsampled to 5 minutes")
 	fs.IntVar(&s.aged.history.Lasting, "lasting", 200, "series that exist all the time")
@@ -141,7 +141,13 @@ func (s *settings) agedFlags(fs *flag.FlagSet) {
 	fs.DurationVar(&s.aged.history.PodLife, "pod-life", oneDay, "time for which a pod runs")
 	fs.DurationVar(&s.aged.history.Interval, "interval", time.Minute, "time between samples; above 75s they are too few to become windows")
 	fs.IntVar(&s.aged.shards, "shards", 256, "shards of the cluster; fewer move in less time")
-	fs.StringVar(&s.aged.memory, "memory", "1GiB", "GOMEMLIMIT of each node")
+	fs.StringVar(&s.aged.memory, "memory", "", "GOMEMLIMIT of each node; default 1GiB, and 4GiB for queries")
 	fs.StringVar(&s.aged.queryBytes, "max-query-bytes", "", "barograph.query.max_query_bytes of each node, such as 4MiB")
 	fs.DurationVar(&s.aged.timeout, "timeout", time.Hour, "time after which a part is given up")
+
+	q := &s.aged.queries
+	fs.StringVar(&q.sets, "sets", "deep,wide,sparse", "histories for queries: deep has 12 pods at 15s and wide 500 at 1m, for 400 days; sparse has 5,000 at 1h for 90 days")
+	fs.StringVar(&q.stores, "stores", "tiers,raw,victoria-metrics", "stores for queries: Barograph with and without downsampling, and the victoria-metrics in PATH")
+	fs.StringVar(&q.match, "match", "", "regular expression for the names of the queries to run; ^$ only builds the stores")
+	fs.DurationVar(&q.cpuLimit, "cpu-limit", 4*time.Minute, "CPU time after which a query is given up")
 }

@@ -149,7 +149,10 @@ func key(metric map[string]string) string {
 }
 
 // differ describes the difference of two answers. It returns "" if they agree to 1e-9.
-func differ(a, b queryResult) string {
+func differ(a, b queryResult) string { return differBy(a, b, close9) }
+
+// differBy is like differ, with another comparison of values.
+func differBy(a, b queryResult, agree func(x, y float64) bool) string {
 	if len(a) != len(b) {
 		return fmt.Sprintf("%d series against %d", len(a), len(b))
 	}
@@ -163,7 +166,7 @@ func differ(a, b queryResult) string {
 		}
 		for t, x := range pa {
 			y, ok := pb[t]
-			if !ok || !close9(x, y) {
+			if !ok || !agree(x, y) {
 				return fmt.Sprintf("{%s} at %d: %v against %v", k, t, x, y)
 			}
 		}

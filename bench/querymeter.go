@@ -108,6 +108,11 @@ func (m *queryMeter) send(ctx context.Context, q workload.Query, end time.Time) 
 		return nil, err
 	}
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	return sendQuery(req)
+}
+
+// sendQuery returns the body of the response.
+func sendQuery(req *http.Request) ([]byte, error) {
 	req.Header.Set("Accept-Encoding", "identity") // Compression is no part of evaluating a query.
 	req.Header["Idempotency-Key"] = nil           // Lets the client retry if the server has just closed an idle connection.
 	resp, err := client.Do(req)

@@ -16,7 +16,7 @@ const (
 	// victoriaFlushInterval is the age from which VictoriaMetrics writes an in-memory part to disk. It checks for such
 	// parts at the same interval.
 	victoriaFlushInterval = 5 * time.Second
-	victoriaTimeout       = 5 * time.Minute
+	victoriaTimeout       = 20 * time.Minute
 )
 
 // flushVictoria makes VictoriaMetrics flush its buffers, and waits until the data is in files.

@@ -57,7 +57,10 @@ func (h History) Series() int { return h.Lasting + h.Days*h.Pods*seriesPerPod }
 
 // Retention returns a value for --storage.retention that keeps all of the history on the day after its end.
 func (h History) Retention() string {
-	return fmt.Sprintf("%dd,5m:%dd", h.RawDays, max(h.Days, h.RawDays)+1)
+	if h.RawDays > h.Days {
+		return fmt.Sprintf("%dd", h.RawDays)
+	}
+	return fmt.Sprintf("%dd,5m:%dd", h.RawDays, h.Days+1)
 }
 
 // Periods returns the months and days in which a node stores the history, the oldest first.

@@ -58,3 +58,24 @@ func TestSeriesContinueAcrossPeriods(t *testing.T) {
 		require.Equal(t, chunk.Windows, downsampled[0].Enc, name)
 	}
 }
+
+func TestSamplesDoNotDependOnRetention(t *testing.T) {
+	valuesWith := func(rawDays int) map[string][]float64 {
+		h := History{
+			End:  time.Date(2026, time.March, 4, 0, 0, 0, 0, time.UTC).UnixMilli(),
+			Days: 6, RawDays: rawDays, Lasting: 2, Pods: 3, PodLife: day, Interval: time.Hour,
+		}
+		all := map[string][]float64{}
+		for _, period := range h.Periods() {
+			for _, s := range h.sources(period) {
+				h.samples(s, period, chunkSamples, func(_ []int64, values []float64) {
+					name := s.Labels.String()
+					all[name] = slices.DeleteFunc(append(all[name], values...), value.IsStaleNaN)
+				})
+			}
+		}
+		require.Len(t, all, h.Series())
+		return all
+	}
+	require.Equal(t, valuesWith(7), valuesWith(1))
+}

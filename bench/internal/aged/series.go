@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"github.com/prometheus/prometheus/model/value"
 
@@ -110,32 +111,48 @@ func (h History) podSources(pod int, life series.Span) []source {
 
 func hash(of ...any) string { return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendln(nil, of...))) }
 
-// chunks returns the samples that a series has in a period. The last one of its life is a stale marker.
-func (h History) chunks(s source, period series.Span) (chunks []chunk.Chunk) {
+// samples calls emit with the samples that a series has in a period, at most limit at a time. The last one of its life is a
+// stale marker. emit may not keep the slices.
+func (h History) samples(s source, period series.Span, limit int, emit func(times []int64, values []float64)) {
 	const phases = 50
 	interval := h.Interval.Milliseconds()
 	span := s.life.Intersect(period)
-	first := series.Aligned(span.Mint, interval).Mint + int64(1+s.machine%phases)*interval/(phases+1)
+
+	// Scrapes are spread over the last minute of each interval, so that selectors at whole intervals find sparse samples too.
+	spread := min(h.Interval, time.Minute).Milliseconds()
+	first := series.Aligned(span.Mint, interval).Mint + interval - spread + int64(1+s.machine%phases)*spread/(phases+1)
 	if first < span.Mint {
 		first += interval
 	}
 
-	random := rand.NewPCG(h.Seed^uint64(s.Fingerprint), uint64(period.Mint))
-	var times []int64
-	var values []float64
+	var random rand.PCG
+	size := min(int64(limit), (span.Maxt-span.Mint)/interval+1)
+	times, values := make([]int64, 0, size), make([]float64, 0, size)
 	for t := first; t <= span.Maxt; t += interval {
+		// Each day has its own seed, so that the values do not depend on the division into periods.
+		if t == first || t%dayMillis < interval {
+			random.Seed(h.Seed^uint64(s.Fingerprint), uint64(t))
+		}
+
 		v := s.valueAt(t, interval, random.Uint64())
 		if t+interval > s.life.Maxt {
 			v = math.Float64frombits(value.StaleNaN)
 		}
 		times, values = append(times, t), append(values, v)
 
-		if len(times) == chunkSamples || t+interval > span.Maxt {
-			c, _ := chunk.EncodeFloats(nil, times, values)
-			chunks = append(chunks, c)
+		if len(times) == limit || t+interval > span.Maxt {
+			emit(times, values)
 			times, values = times[:0], values[:0]
 		}
 	}
+}
+
+// chunks returns the samples that a series has in a period.
+func (h History) chunks(s source, period series.Span) (chunks []chunk.Chunk) {
+	h.samples(s, period, chunkSamples, func(times []int64, values []float64) {
+		c, _ := chunk.EncodeFloats(nil, times, values)
+		chunks = append(chunks, c)
+	})
 	return chunks
 }
 
