@@ -37,6 +37,7 @@ type rhythm struct {
 
 func (r *rhythm) see(c *chunk.Chunk) {
 	distance, ok := c.Regular()
+	ok = ok && c.Enc != chunk.Windows // Only some of their samples are read.
 	if r.broken = r.broken || !ok || r.distance != 0 && (distance != r.distance || c.MinT-r.end != distance); r.broken {
 		distance = 0
 	}
@@ -51,6 +52,16 @@ type want struct {
 	mint, maxt int64
 	stale      bool // Stale markers are kept.
 	histograms bool // Histograms can be read.
+
+	// ends are those of the windows in the span of the current series, and reach is their length.
+	ends  []int64
+	reach int64
+}
+
+// touches reports whether a window overlaps the chunk.
+func (w *want) touches(c *chunk.Chunk) bool {
+	i, _ := slices.BinarySearch(w.ends, c.MinT)
+	return i < len(w.ends) && w.ends[i]-w.reach < c.MaxT
 }
 
 // skips reports whether the chunk is outside of the times.
@@ -65,8 +76,8 @@ func (w *want) skips(c *chunk.Chunk) bool {
 // rawFloats reports whether the chunk's samples can be read into columns.
 func rawFloats(c *chunk.Chunk) bool { return c.Enc.Float() && c.Enc != chunk.Windows }
 
-// load reads the chunks that overlap the times. All of them must be rawFloats. Samples outside of the
-// times may be loaded as well.
+// load reads the chunks that overlap the times. All of them must be rawFloats or, for an instant selector, windows.
+// Samples outside of the times may be loaded as well.
 func (c *columns) load(chunks []chunk.Chunk, w *want) error {
 	c.times, c.values, c.spans = c.times[:0], c.values[:0], c.spans[:0]
 	c.rhythm = rhythm{}
@@ -85,18 +96,25 @@ func (c *columns) load(chunks []chunk.Chunk, w *want) error {
 		c.times = resized(c.times, c.rhythm.samples)[:0]
 	}
 	for i := range chunks {
-		if w.skips(&chunks[i]) {
+		// A chunk between two windows is left out, unless that would break the rhythm, with which it costs next to nothing.
+		if w.skips(&chunks[i]) || c.rhythm.distance == 0 && !w.touches(&chunks[i]) {
 			continue
 		}
-		if err := c.open(&chunks[i]); err != nil {
+		if err := c.open(&chunks[i], w); err != nil {
 			return err
 		}
 	}
 	if w.stale {
 		return nil
 	}
-	if found, err := c.findStale(); err != nil || !found {
+	first, err := c.findStale()
+	if err != nil || first == len(c.values) {
 		return err
+	}
+	if first == len(c.values)-1 { // The series has ended, and no other sample has to move.
+		c.times, c.values = c.times[:min(first, len(c.times))], c.values[:first]
+		c.spans[len(c.spans)-1].to = first
+		return nil
 	}
 
 	// Dropping a marker moves the samples after it, so no value can be read later.
@@ -107,8 +125,8 @@ func (c *columns) load(chunks []chunk.Chunk, w *want) error {
 	return nil
 }
 
-// findStale reports whether there is a stale marker. It reads the values of only those chunks that can have one.
-func (c *columns) findStale() (found bool, err error) {
+// findStale is firstStale for all samples. It reads the values of only those chunks that can have one.
+func (c *columns) findStale() (first int, err error) {
 	for i := range c.spans {
 		s := &c.spans[i]
 		if s.chunk != nil && s.chunk.HasNumbersOnly() {
@@ -117,15 +135,15 @@ func (c *columns) findStale() (found bool, err error) {
 		values := c.values[s.from:s.to]
 		if s.chunk != nil {
 			if s.rising, err = chunk.Values(values, *s.chunk, nil, 0); err != nil {
-				return false, err
+				return 0, err
 			}
 			s.chunk = nil
 		}
-		if firstStale(values) < len(values) {
-			return true, nil
+		if at := firstStale(values); at < len(values) {
+			return s.from + at, nil
 		}
 	}
-	return false, nil
+	return len(c.values), nil
 }
 
 // firstStale returns the position of the first stale marker, or the number of values if there is none.
@@ -143,15 +161,18 @@ func firstStale(v []float64) int {
 }
 
 // open reads a chunk, except values that can be read separately from the times.
-func (c *columns) open(ch *chunk.Chunk) (err error) {
+func (c *columns) open(ch *chunk.Chunk, w *want) (err error) {
 	s := span{from: len(c.values)}
-	if ch.Enc == chunk.Decimal {
+	switch ch.Enc {
+	case chunk.Decimal:
 		s.chunk = ch
 		c.values = c.values[:s.from+ch.Samples]
 		if c.rhythm.distance == 0 {
 			c.times, err = chunk.Timestamps(c.times, *ch)
 		}
-	} else {
+	case chunk.Windows:
+		c.times, c.values, err = chunk.AppendLatest(c.times, c.values, *ch, w.ends)
+	default:
 		c.times, c.values, err = chunk.Decode(c.times, c.values, *ch)
 	}
 	s.to = len(c.values)

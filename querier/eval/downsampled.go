@@ -87,14 +87,25 @@ func stretches(ends []int64, window int64) []chunk.TimeRange {
 	return parts
 }
 
-// load reads the windows, and leaves chunks with samples in f.samples. If only the ends of ranges matter, it joins the windows between
-// the borders of all ranges. With drops, it estimates the values before counter resets where they are missing.
-func (f *downsampled) load(chunks []chunk.Chunk, ends, drops bool) (err error) {
+// joinsWindows reports whether adjacent windows can be joined for the function while they are decoded.
+func (f *function) joinsWindows() bool { return f.sees == seesEnds || f.extremes }
+
+// load reads the windows, and leaves chunks with samples in f.samples. If only the ends or the extremes of ranges matter,
+// it joins the windows between the borders of all ranges. If the function needs the values before counter resets, it
+// estimates those that are missing.
+func (f *downsampled) load(chunks []chunk.Chunk, fn *function) (err error) {
 	if chunks, err = estimate.Settle(chunks); err != nil {
 		return err
 	}
 	f.windows, f.samples, f.guesses, f.width = f.windows[:0], f.samples[:0], f.guesses[:0], 0
-	ends = ends && (!drops || !slices.ContainsFunc(chunks, chunk.Chunk.LacksDrops))
+
+	drops := fn.falls && fn.sees != seesAll
+	lacksDrops := drops && slices.ContainsFunc(chunks, chunk.Chunk.LacksDrops)
+	joins, appendJoined := fn.joinsWindows() && !lacksDrops, chunk.AppendEnds
+	if fn.extremes {
+		appendJoined = chunk.AppendExtremes
+	}
+
 	closest := math.Inf(1)
 	for _, c := range chunks {
 		if c.Enc != chunk.Windows {
@@ -105,10 +116,10 @@ func (f *downsampled) load(chunks []chunk.Chunk, ends, drops bool) (err error) {
 		if f.width == 0 { // The oldest windows are the widest.
 			f.width = c.Width()
 		}
-		if ends {
+		if joins {
 			first, _ := slices.BinarySearchFunc(f.parts, c.MinT, func(r chunk.TimeRange, t int64) int { return cmp.Compare(r.End, t) })
 			spacing := 0.0
-			f.windows, spacing, err = chunk.AppendEnds(f.windows, c, f.parts[first:])
+			f.windows, spacing, err = appendJoined(f.windows, c, f.parts[first:])
 			closest = min(closest, spacing)
 		} else {
 			f.windows, err = chunk.AppendWindows(f.windows, c)
@@ -116,11 +127,12 @@ func (f *downsampled) load(chunks []chunk.Chunk, ends, drops bool) (err error) {
 		if err != nil {
 			return err
 		}
-		if own := f.windows[from:]; drops && !ends {
+		if own := f.windows[from:]; drops && !joins {
 			estimate.Drops(own, c.Width(), func(i int) { f.guesses = append(f.guesses, series.Span{Mint: own[i].FirstT, Maxt: own[i].LastT}) })
 		}
 	}
-	if f.spacing = min(float64(f.width), closest); ends {
+	f.spacing = min(float64(f.width), closest)
+	if joins {
 		return nil
 	}
 	kept := 0
@@ -147,11 +159,11 @@ func (e *scanCursor) evalDownsampled(s *input) (partial.Values, error) {
 	if x.function.current {
 		return e.currentOfDownsampled(s)
 	}
-	f, ends := &e.downsampled, x.function.sees == seesEnds
-	if ends && f.parts == nil {
+	f := &e.downsampled
+	if x.function.joinsWindows() && f.parts == nil {
 		f.parts = stretches(w.allEnds, w.window)
 	}
-	if err := f.load(s.chunks, ends, x.function.falls && x.function.sees != seesAll); err != nil {
+	if err := f.load(s.chunks, x.function); err != nil {
 		return partial.Values{}, err
 	}
 	if err := w.load(f.samples, &e.want); err != nil {
@@ -181,7 +193,7 @@ func (e *scanCursor) currentOfDownsampled(s *input) (partial.Values, error) {
 	if err != nil {
 		return partial.Values{}, err
 	}
-	if err := w.join(chunks, &e.want); err != nil {
+	if err := w.load(chunks, &e.want); err != nil {
 		return partial.Values{}, err
 	}
 	if err := w.eval(&x.windowFunction, e.floats); err != nil {

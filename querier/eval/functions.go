@@ -12,6 +12,8 @@ type function struct {
 	current   bool // It uses only the last sample within the lookback, unless that is a stale marker.
 	sees      sight
 	kernel    kernel
+	// extremes: it needs only the least or the greatest value of a range.
+	extremes bool
 	// thinned: it needs no other histograms than a folded day has.
 	thinned bool
 	// falls: it needs each fall of the values, which a folded day does not have of histograms that are gauges.
@@ -81,10 +83,10 @@ var rangeFunctions = map[string]*function{
 	"present_over_time": {thinned: true, sees: seesNone, kernel: (*work).present, windows: func(*view, float64) float64 { return 1 }},
 	"sum_over_time":     {kernel: (*work).sum, windows: func(v *view, _ float64) float64 { return v.sum() }},
 	"avg_over_time":     {kernel: (*work).avg, windows: func(v *view, _ float64) float64 { return v.sum() / float64(v.count) }},
-	"min_over_time": {kernel: func(w *work, out []float64) { w.extreme(out, 1) }, windows: func(v *view, _ float64) float64 {
+	"min_over_time": {extremes: true, kernel: func(w *work, out []float64) { w.extreme(out, 1) }, windows: func(v *view, _ float64) float64 {
 		return v.extreme(func(w *chunk.Window) float64 { return w.Least }, 1)
 	}},
-	"max_over_time": {kernel: func(w *work, out []float64) { w.extreme(out, -1) }, windows: func(v *view, _ float64) float64 {
+	"max_over_time": {extremes: true, kernel: func(w *work, out []float64) { w.extreme(out, -1) }, windows: func(v *view, _ float64) float64 {
 		return v.extreme(func(w *chunk.Window) float64 { return w.Most }, -1)
 	}},
 	"stdvar_over_time": {kernel: windowed(1, variance)},

@@ -67,6 +67,7 @@ func TestPicksAreEnough(t *testing.T) {
 		eval := func(chunks []chunk.Chunk) []float64 {
 			w := newTestWork(x, g)
 			want := want{mint: g.Start - x.window + 1, maxt: g.Start + g.Step*int64(g.Steps-1), stale: f.current}
+			want.ends, want.reach = w.ends, w.window
 			require.NoError(t, w.load(chunks, &want))
 			out := make([]float64, g.Steps)
 			require.NoError(t, w.eval(x, out))

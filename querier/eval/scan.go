@@ -180,6 +180,8 @@ func (e *scanCursor) close(to *piece) {
 // evalSamples returns the values of a series, without regard to deltas.
 func (e *scanCursor) evalSamples(s *input) (partial.Values, error) {
 	e.work.setSpan(s.span)
+	e.want.ends, e.want.reach = e.work.ends, e.work.window
+
 	switch {
 	case s.mixed && e.steps != nil:
 		return partial.Values{}, ErrFallback

@@ -98,6 +98,13 @@ func doubleSmoothing(numbers []float64) kernel {
 // extreme computes the least value of each window, or the greatest if sign is -1. w.marks has the candidates: the
 // positions of values that are less than all after them.
 func (w *work) extreme(out []float64, sign float64) {
+	if w.seen < int64(overlapPays*len(w.values)) {
+		for i, hi := range w.hi {
+			out[i] = extremeOf(w.values[w.lo[i]:hi], sign)
+		}
+		return
+	}
+
 	marks, from, next := w.marks[:0], 0, int32(0)
 	for i, hi := range w.hi {
 		lo := w.lo[i]
@@ -123,4 +130,22 @@ func (w *work) extreme(out []float64, sign float64) {
 		}
 	}
 	w.marks = marks
+}
+
+// extremeOf is extreme for a single window, which is faster unless windows overlap much.
+func extremeOf(vs []float64, sign float64) float64 {
+	if len(vs) == 0 {
+		return partial.Absent
+	}
+	for len(vs) > 1 && math.IsNaN(vs[0]) {
+		vs = vs[1:]
+	}
+
+	best, bound := vs[0], vs[0]*sign
+	for _, v := range vs[1:] {
+		if v*sign < bound {
+			best, bound = v, v*sign
+		}
+	}
+	return best
 }

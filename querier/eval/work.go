@@ -150,6 +150,13 @@ func upTo(times []int64, first, stride int, t int64) int {
 	if n := first + stride; n > 0 && n < len(times) && times[n-1] <= t && t < times[n] {
 		return n
 	}
+
+	// The steps of a long graph are thousands of samples apart.
+	const far = 32
+	if first+far < len(times) && times[first+far] <= t {
+		n, _ := slices.BinarySearch(times[first:], t+1)
+		return first + n
+	}
 	for first < len(times) && times[first] <= t {
 		first++
 	}

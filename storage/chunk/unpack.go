@@ -276,7 +276,8 @@ func unpackBits(xs []int64, b []byte, width uint, base int64) {
 		return
 	}
 	mask := uint64(1)<<(width&63) - 1
-	if width <= 8 {
+	switch {
+	case width <= 8:
 		for len(xs) >= 8 && len(b) >= 8 {
 			w, x := binary.LittleEndian.Uint64(b), xs[:8]
 			v := w >> (4 * width & 63)
@@ -289,7 +290,19 @@ func unpackBits(xs []int64, b []byte, width uint, base int64) {
 			x[3], x[7] = base+int64(w&mask), base+int64(v&mask)
 			xs, b = xs[8:], b[width:]
 		}
-	} else {
+	case width <= 16: // Four integers lie in a word.
+		for len(xs) >= 8 && uint(len(b)) >= width/2+8 {
+			w, v, x := binary.LittleEndian.Uint64(b), wordAt(b, 4*width), xs[:8]
+			x[0], x[4] = base+int64(w&mask), base+int64(v&mask)
+			w, v = w>>(width&63), v>>(width&63)
+			x[1], x[5] = base+int64(w&mask), base+int64(v&mask)
+			w, v = w>>(width&63), v>>(width&63)
+			x[2], x[6] = base+int64(w&mask), base+int64(v&mask)
+			w, v = w>>(width&63), v>>(width&63)
+			x[3], x[7] = base+int64(w&mask), base+int64(v&mask)
+			xs, b = xs[8:], b[width:]
+		}
+	default:
 		for len(xs) >= 8 && uint(len(b)) >= width+8 {
 			x := xs[:8]
 			x[0] = base + int64(wordAt(b, 0)&mask)
@@ -303,13 +316,15 @@ func unpackBits(xs []int64, b []byte, width uint, base int64) {
 			xs, b = xs[8:], b[width:]
 		}
 	}
-	bit := uint(0)
-	for i := range xs { // Near the end of the chunk.
-		var word [8]byte
-		copy(word[:], b[bit>>3:])
-		w := binary.LittleEndian.Uint64(word[:]) >> (bit & 7)
-		xs[i] = base + int64(w&mask)
-		bit += width
+	if len(xs) == 0 {
+		return
+	}
+
+	// The rest is fewer than eight integers, or near the end of the chunk, so it is read from a padded copy.
+	var rest [maxWidth + 16]byte
+	copy(rest[:], b)
+	for i := range xs {
+		xs[i] = base + int64(wordAt(rest[:], uint(i)*width)&mask)
 	}
 }
 

@@ -1,5 +1,7 @@
 package chunk
 
+import "slices"
+
 // TimeRange is a range of time (Begin, End] in milliseconds.
 type TimeRange struct{ Begin, End int64 }
 
@@ -8,15 +10,24 @@ type TimeRange struct{ Begin, End int64 }
 // stretches are sorted and don't overlap. It also returns the least mean distance of the samples in a window, infinite if none has
 // several.
 func AppendEnds(dst []Window, c Chunk, stretches []TimeRange) (_ []Window, spacing float64, err error) {
+	return appendStretches(dst, c, stretches, needEnds)
+}
+
+// AppendExtremes is AppendEnds with the least and the greatest value in place of the resets.
+func AppendExtremes(dst []Window, c Chunk, stretches []TimeRange) (_ []Window, spacing float64, err error) {
+	return appendStretches(dst, c, stretches, needExtremes)
+}
+
+func appendStretches(dst []Window, c Chunk, stretches []TimeRange, need need) (_ []Window, spacing float64, err error) {
 	f := downsamplers.Get().(*downsampler)
 	defer downsamplers.Put(f)
 	if c.Enc != Windows {
 		return dst, 0, corruptf("encoding %v in place of windows", c.Enc)
 	}
-	if err := f.unfold(c, needEnds); err != nil {
+	if err := f.unfold(c, need); err != nil {
 		return dst, 0, err
 	}
-	e := ends{windowColumns: &f.windowColumns, dst: dst}
+	e := ends{windowColumns: &f.windowColumns, need: need, dst: dst}
 	at := 0
 	for i := 0; i < len(f.places); {
 		first, last := f.bounds(i)
@@ -31,7 +42,7 @@ func AppendEnds(dst []Window, c Chunk, stretches []TimeRange) (_ []Window, spaci
 		if s := stretches[at]; s.Begin < from && to <= s.End {
 			n = f.upTo(i, s.End)
 		} else if to <= s.Begin {
-			i++
+			i += f.upTo(i, s.Begin)
 			continue
 		}
 		e.join(i, i+n)
@@ -43,6 +54,7 @@ func AppendEnds(dst []Window, c Chunk, stretches []TimeRange) (_ []Window, spaci
 // ends makes windows of folded ones.
 type ends struct {
 	*windowColumns
+	need   need
 	dst    []Window
 	drops  []float64 // of all windows made
 	passed int       // windows before the next one whose drops are looked for
@@ -56,10 +68,30 @@ func (e *ends) join(from, to int) {
 	w := Window{
 		FirstT: e.held[first], LastT: e.held[last], First: unscaled(e.first[from], e.scale), Last: unscaled(e.last[to-1], e.scale),
 	}
-	own, between := int64(0), int64(0)
 	for _, n := range e.counts[from:to] {
 		w.Count += int32(n)
 	}
+	if e.need == needExtremes {
+		e.joinExtremes(&w, from, to)
+	} else {
+		e.joinResets(&w, from, to)
+	}
+	e.dst = append(e.dst, w)
+}
+
+func (e *ends) joinExtremes(w *Window, from, to int) {
+	if e.scale != bitsScale {
+		w.Least, w.Most = unscaled(slices.Min(e.least[from:to]), e.scale), unscaled(slices.Max(e.most[from:to]), e.scale)
+		return
+	}
+	w.Least, w.Most = floatOf(e.least[from]), floatOf(e.most[from])
+	for i := from + 1; i < to; i++ {
+		w.Least, w.Most = least(w.Least, floatOf(e.least[i])), most(w.Most, floatOf(e.most[i]))
+	}
+}
+
+func (e *ends) joinResets(w *Window, from, to int) {
+	own, between := int64(0), int64(0)
 	if e.scale == bitsScale {
 		for i := from + 1; i < to; i++ {
 			if floatOf(e.first[i]) < floatOf(e.last[i-1]) {
@@ -79,7 +111,6 @@ func (e *ends) join(from, to int) {
 	if w.Resets = int32(own + between); own > 0 && e.dropped || own == 0 && between > 0 {
 		w.Drops = e.dropsOf(from, to)
 	}
-	e.dst = append(e.dst, w)
 }
 
 // dropsOf returns the values before each reset, in order.

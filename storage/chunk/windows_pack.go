@@ -173,34 +173,37 @@ func (s *spans) endOf(t int64) int64 {
 	return s.end
 }
 
-// locate finds the windows with samples.
+// locate finds the windows with samples. This is spans.next in one loop.
 func (f *windowColumns) locate() {
-	f.places = f.places[:0]
-	if len(f.marks) == 0 { // Mostly. This is spans.next in one loop.
-		places, n, end, midnight := grown(f.places, len(f.held)), 0, int64(math.MinInt64), int64(math.MinInt64)
-		for at := 0; at < len(f.held); n++ {
-			t := f.held[at]
-			if next := end + f.width; t > end && t <= next && next < midnight {
+	places, n, width := grown(f.places[:0], len(f.held)), 0, f.width
+	end, midnight := int64(math.MinInt64), int64(math.MinInt64)
+	for at, marks := 0, f.marks; at < len(f.held); at++ {
+		held := f.held // up to the next stale marker
+		if len(marks) > 0 {
+			held, marks = held[:marks[0]], marks[1:]
+		}
+
+		for ; at+1 < len(held); n++ {
+			t := held[at]
+			if next := end + width; t > end && t <= next && next < midnight {
 				end = next
 			} else {
-				end, midnight = WindowEnd(t, f.width), t-t%dayMillis+dayMillis
+				end, midnight = WindowEnd(t, width), t-t%dayMillis+dayMillis
 			}
-			places[n] = int32(at << 1)
-			if at++; at < len(f.held) && f.held[at] <= end {
-				places[n]++
+			if held[at+1] <= end {
+				places[n] = int32(at<<1 | 1)
+				at += 2
+			} else {
+				places[n] = int32(at << 1)
 				at++
 			}
 		}
-		f.places = places[:n]
-		return
-	}
-	for w := (spans{held: f.held, marks: f.marks, width: f.width}); ; {
-		first, last := w.next()
-		if first == len(f.held) {
-			return
+		if at < len(held) {
+			places[n] = int32(at << 1)
+			at, n = at+1, n+1
 		}
-		f.places = append(f.places, int32(first<<1|(last-first)))
 	}
+	f.places = places[:n]
 }
 
 // bounds returns the positions of a window's first and last sample in held.
@@ -242,8 +245,10 @@ func (c Chunk) LacksDrops() bool {
 type need uint8
 
 const (
-	needValues need = iota // those at the timestamps
-	needEnds               // the number of samples, resets and drops
+	needLasts    need = iota // the last value of each window
+	needValues               // those at the timestamps
+	needEnds                 // the number of samples, resets and drops
+	needExtremes             // the least and the greatest value
 	needAll
 )
 
@@ -279,7 +284,7 @@ func (f *windowColumns) unfold(c Chunk, need need) error {
 		}
 		return nil
 	}
-	if b, err = f.cutValues(b, num); err != nil || need == needValues {
+	if b, err = f.cutValues(b, num, need); err != nil || need <= needValues {
 		return err
 	}
 	return f.cutRest(b, flags, num, need)
@@ -303,16 +308,18 @@ func (f *windowColumns) cutMarks(b []byte) ([]byte, error) {
 }
 
 // cutValues reads the first and last values.
-func (f *windowColumns) cutValues(b []byte, n int) ([]byte, error) {
+func (f *windowColumns) cutValues(b []byte, n int, need need) ([]byte, error) {
 	if len(b) == 0 || !validScale(b[0]) {
 		return b, corruptf("windows cut short")
 	}
 	f.scale = b[0]
-	f.first, f.last = grown(f.first, n), grown(f.last, n)
+	f.last = grown(f.last, n)
 	b, err := decodeInts(f.last, b[1:])
-	if err != nil {
+	if err != nil || need == needLasts {
 		return b, err
 	}
+
+	f.first = grown(f.first, n)
 	step, ok := cutVarint(&b)
 	if !ok {
 		return b, corruptf("windows cut short")
@@ -385,12 +392,14 @@ func (f *windowColumns) cutRest(b []byte, flags byte, n int, need need) error {
 	if need == needEnds {
 		return err
 	}
-	if f.changes = column(f.changes, withChanges); flags&withChanges != 0 {
-		for i := range f.changes {
-			f.changes[i] = f.counts[i] - 1 - f.changes[i]
-		}
+
+	f.changes, f.least, f.most = column(f.changes, withChanges), column(f.least, withLeast), column(f.most, withMost)
+	f.restoreExtremes()
+	if need == needExtremes {
+		return err
 	}
-	f.least, f.most, f.sums = column(f.least, withLeast), column(f.most, withMost), column(f.sums, withSums)
+
+	f.sums = column(f.sums, withSums)
 	if err != nil {
 		return err
 	}
@@ -398,14 +407,30 @@ func (f *windowColumns) cutRest(b []byte, flags byte, n int, need need) error {
 		return corruptf("%d bytes too many", len(b))
 	}
 	for i := range n {
-		f.least[i] = f.lower(i) - f.least[i]
-		f.most[i] += f.upper(i)
+		if flags&withChanges != 0 {
+			f.changes[i] = f.counts[i] - 1 - f.changes[i]
+		}
 		f.sums[i] += f.level(i)
 		if f.changes[i] < f.resets[i] || f.changes[i] >= f.counts[i] {
 			return corruptf("%d changes of %d samples", f.changes[i], f.counts[i])
 		}
 	}
 	return nil
+}
+
+// restoreExtremes converts the stored distances from the ends of each window to its extremes.
+func (f *windowColumns) restoreExtremes() {
+	n := len(f.first)
+	lasts, leasts, mosts := f.last[:n], f.least[:n], f.most[:n]
+	if f.scale == bitsScale {
+		for i := range n {
+			leasts[i], mosts[i] = f.lower(i)-leasts[i], f.upper(i)+mosts[i]
+		}
+		return
+	}
+	for i, first := range f.first {
+		leasts[i], mosts[i] = min(first, lasts[i])-leasts[i], max(first, lasts[i])+mosts[i]
+	}
 }
 
 // AppendWindows appends the windows of a Windows chunk to dst, by time.
