@@ -5,12 +5,13 @@ import "unsafe"
 // arena allocates slices from larger slabs, and calls take before it allocates a slab. So a result of many series costs a
 // few allocations, all accounted for.
 type arena[T any] struct {
-	take func(bytes int64) error // may be nil
-	free []T
-	next int // size of the next slab
+	take  func(bytes int64) error // may be nil
+	free  []T
+	next  int // size of the next slab
+	total int // size of all slabs
 }
 
-// Sizes of slabs, in elements. The first is the expected size; each further slab is twice as large.
+// Sizes of slabs, in elements. The first is the expected size; each further slab adds a quarter, so that little is left unused.
 const (
 	minSlab = 64
 	maxSlab = 1 << 18
@@ -30,7 +31,8 @@ func (a *arena[T]) alloc(n int) ([]T, error) {
 			}
 		}
 		a.free = make([]T, size)
-		a.next = min(2*size, maxSlab)
+		a.total += size
+		a.next = min(a.total/4, maxSlab)
 	}
 	s := a.free[:0:n]
 	a.free = a.free[n:]

@@ -20,7 +20,7 @@ type found struct {
 	shards, hidden *series.ShardSet // of the selector, and of the part at that time
 	picks          []pick
 	result         []chunk.Series // without chunks
-	text           int64          // bytes of their labels
+	text           int64          // memory of their labels, which they share with the results
 }
 
 func (f *found) size() int64 {
@@ -32,9 +32,13 @@ func (f *found) size() int64 {
 // request.
 const foundSection keys.Section = 0xfe
 
+// isCached reports whether the series and rows of the selection are cached. Those of batches would only evict each other, and the
+// headers, matches and timestamps that every batch needs.
+func (s *selection) isCached() bool { return !s.isBulk() && s.sel.ReadAhead == nil }
+
 // find returns the series from the cache, or searches for them.
 func (s *selection) find() error {
-	if s.isBulk() {
+	if !s.isCached() {
 		return s.search()
 	}
 	if s.sel.SkipChunks && s.sel.Limit > 0 {
@@ -51,23 +55,14 @@ func (s *selection) find() error {
 	if err := s.search(); err != nil {
 		return err
 	}
-	f := &found{request: string(text), shards: s.sel.Shards, hidden: hidden, picks: s.picks, result: s.result}
-	for i := range s.result {
-		f.text += int64(len(s.result[i].Labels))
-	}
+	f := &found{request: string(text), shards: s.sel.Shards, hidden: hidden, picks: s.picks, result: s.result, text: s.labelBytes}
 	if !s.part.cache.fits(f.size()) {
 		return nil
 	}
-	if err := s.take(f.size()); err != nil {
+	if err := s.take(f.size() - f.text); err != nil {
 		return err
 	}
 	f.picks, f.result = slices.Clone(s.picks), slices.Clone(s.result)
-	kept := make(series.Labels, 0, f.text)
-	for i := range f.result {
-		from := len(kept)
-		kept = append(kept, f.result[i].Labels...)
-		f.result[i].Labels = kept[from:len(kept):len(kept)]
-	}
 	s.part.cache.put(key, f)
 	return nil
 }

@@ -1,7 +1,6 @@
 package block
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -106,7 +105,7 @@ func (p *Part) symbolBlock(r pebble.Reader, n uint32) (*symbolBlock, error) {
 	return cachedBlock(p, r, keys.Symbols, n, "symbols", decodeSymbols)
 }
 
-// cachedBlock reads a block of a section through the cache. The result of decode may keep its argument.
+// cachedBlock reads a block of a section through the cache. The result of decode must not keep its argument.
 func cachedBlock[T cached](
 	p *Part, r pebble.Reader, s keys.Section, n uint32, what string, decode func([]byte) (T, error),
 ) (T, error) {
@@ -129,7 +128,7 @@ func readBlock[T any](p *Part, r pebble.Reader, s keys.Section, n uint32, what s
 		return none, p.readError(fmt.Sprintf("%s %d", what, n), err)
 	}
 	defer closer.Close()
-	b, err := decode(bytes.Clone(value))
+	b, err := decode(value)
 	if err != nil {
 		return none, p.readError(fmt.Sprintf("%s %d", what, n), err)
 	}

@@ -36,7 +36,6 @@ func (s *selection) readLabels() error {
 	}
 	s.result = make([]chunk.Series, 0, limit)
 	kept := arena[byte]{take: s.take}
-	kept.expect(limit * 128)
 
 	shard := 0
 	err := s.eachLabels(s.picks, func(p pick, ls series.Labels) (bool, error) {
@@ -51,6 +50,9 @@ func (s *selection) readLabels() error {
 			return true, nil
 		}
 
+		if len(s.result) == 0 && shards == nil {
+			kept.expect(limit * len(ls) / 2) // Half, since the first series may have the longest labels.
+		}
 		own, err := kept.clone(ls)
 		if err != nil {
 			return false, err
@@ -59,7 +61,7 @@ func (s *selection) readLabels() error {
 		s.result = append(s.result, chunk.Series{Fingerprint: fingerprint, Labels: own})
 		return len(s.result) < limit, nil
 	})
-	s.picks = s.picks[:len(s.result)]
+	s.picks, s.labelBytes = s.picks[:len(s.result)], int64(kept.total)
 	return err
 }
 
@@ -89,8 +91,8 @@ func (s *selection) readChunks() error {
 		n      int
 		size   int
 	)
-	data.expect(limit * int(s.header.ChunkBytes/s.header.Series+1))
-	chunks.expect(limit * 2)
+	data.expect(limit * int(s.header.ChunkBytes/s.header.Series+1) / 4) // The series may be constant, or the range short.
+	chunks.expect(limit)
 	for i, end := 0, 0; i < len(s.picks) && n < limit; i++ {
 		if i%checkEvery == 0 {
 			if err := s.take(0); err != nil {
@@ -100,7 +102,7 @@ func (s *selection) readChunks() error {
 		p := s.picks[i]
 		if i == end {
 			end = s.near(i)
-			apart = end-i <= few && !s.isBulk()
+			apart = end-i <= few && s.isCached()
 		}
 		row, err := s.chunkRow(rows, p.ordinal, apart)
 		if err != nil {

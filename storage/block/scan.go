@@ -1,6 +1,7 @@
 package block
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -251,7 +252,7 @@ func (c *cursor) column(n uint32) (*chunk.Times, error) {
 	block, ok := c.times[n>>timesBits]
 	if !ok {
 		var err error
-		block, err = readBlock(c.part, c.scan.reader, keys.Times, n>>timesBits, "times", func(b []byte) ([]byte, error) { return b, nil })
+		block, err = readBlock(c.part, c.scan.reader, keys.Times, n>>timesBits, "times", func(b []byte) ([]byte, error) { return bytes.Clone(b), nil })
 		if err != nil {
 			return nil, err
 		}

@@ -21,12 +21,14 @@ func (p *Part) Select(r pebble.Reader, sel series.Selector) ([]chunk.Series, err
 		return nil, nil
 	}
 	p.cache.metrics.selects.Inc()
-	days, err := p.daysOf(r, sel)
+	seeker := &indexSeeker{Reader: r, part: p}
+	defer seeker.release()
+	days, err := p.daysOf(seeker, sel)
 	if err != nil {
 		return nil, err
 	}
 
-	s := selection{part: p, reader: r, sel: sel, days: days}
+	s := selection{part: p, reader: seeker, sel: sel, days: days}
 	if err := s.run(); err != nil {
 		return nil, err
 	}
@@ -45,8 +47,9 @@ type selection struct {
 	matching *roaring.Bitmap
 
 	// picks are the series still selected, by ordinal.
-	picks  []pick
-	result []chunk.Series // in the order of picks until order is called
+	picks      []pick
+	result     []chunk.Series // in the order of picks until order is called
+	labelBytes int64          // allocated for the result
 }
 
 // pick is a selected series: its ordinal and its index in the result.

@@ -151,7 +151,7 @@ func decodeDay(b []byte, count uint32) (dayPostings, error) {
 	if len(b) == 0 {
 		return dayPostings{roaring.New()}, nil
 	}
-	ordinals, err := decodePostings(b, count)
+	ordinals, err := decodePostings(bytes.Clone(b), count)
 	return dayPostings{ordinals}, err
 }
 

@@ -1,6 +1,7 @@
 package block
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -162,19 +163,23 @@ type timesBlock struct {
 
 func decodeTimesBlock(b []byte) (*timesBlock, error) {
 	t := &timesBlock{packed: int64(len(b)) + timesPerBlock*int64(unsafe.Sizeof(chunk.Times{}))}
+	t.columns = make([]*chunk.Times, 0, timesPerBlock)
+	slab := make([]chunk.Times, timesPerBlock)
+
 	c := fields.Reader{Rest: b}
 	for len(c.Rest) > 0 {
 		column := c.Bytes(c.Uvarint())
 		if c.Err() != nil || len(t.columns) == timesPerBlock {
 			return nil, decodeErrorf("times")
 		}
-		times, err := chunk.DecodeTimes(column)
-		if err != nil {
+		times := &slab[len(t.columns)]
+		if err := chunk.DecodeTimesInto(times, column); err != nil {
 			return nil, decodeErrorf("%v", err)
 		}
 		t.columns = append(t.columns, times)
 		t.bytes += times.Size()
 	}
+	t.bytes = max(t.bytes, t.packed)
 	return t, nil
 }
 
@@ -244,5 +249,5 @@ func (t *timesReader) open(n uint32) error {
 
 // timesBlock reads a block of timestamps through the cache.
 func (p *Part) timesBlock(r pebble.Reader, n uint32) (*timesBlock, error) {
-	return cachedBlock(p, r, keys.Times, n, "times", decodeTimesBlock)
+	return cachedBlock(p, r, keys.Times, n, "times", func(b []byte) (*timesBlock, error) { return decodeTimesBlock(bytes.Clone(b)) })
 }

@@ -23,26 +23,35 @@ type Times struct {
 // DecodeTimes reads a column written by AppendTimes. It keeps b, whose packed part is checked only when the timestamps are
 // needed.
 func DecodeTimes(b []byte) (*Times, error) {
+	t := &Times{}
+	if err := DecodeTimesInto(t, b); err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+// DecodeTimesInto is DecodeTimes for a caller that allocates many columns at once. t must be unused.
+func DecodeTimesInto(t *Times, b []byte) error {
 	size := len(b)
 	n, ok := cutUvarint(&b)
 	if !ok || n == 0 || n > MaxDecimalSamples {
-		return nil, corruptf("times of %d samples in %d bytes", n, size)
+		return corruptf("times of %d samples in %d bytes", n, size)
 	}
 	mint, k := binary.Varint(b)
 	if k <= 0 {
-		return nil, corruptf("times cut short")
+		return corruptf("times cut short")
 	}
 	b = b[k:]
 	span, ok := cutUvarint(&b)
-	t := &Times{samples: int(n), minT: mint, maxT: mint + int64(span)}
+	t.samples, t.minT, t.maxT = int(n), mint, mint+int64(span)
 	if !ok || int64(span) < int64(n)-1 || t.maxT < mint || len(b) == 0 {
-		return nil, corruptf("times of %d samples from %d on", n, mint)
+		return corruptf("times of %d samples from %d on", n, mint)
 	}
 	t.form, t.packed = b[0], b[1:]
 	if t.form > 15 || t.form == formShared {
-		return nil, corruptf("times of form %d", t.form)
+		return corruptf("times of form %d", t.form)
 	}
-	return t, nil
+	return nil
 }
 
 // Samples returns the number of timestamps.
@@ -55,7 +64,13 @@ func (t *Times) MinT() int64 { return t.minT }
 func (t *Times) MaxT() int64 { return t.maxT }
 
 // Size returns the memory of the column once it is decoded.
-func (t *Times) Size() int64 { return int64(len(t.packed)) + 8*int64(t.samples) + 128 }
+func (t *Times) Size() int64 {
+	size := int64(len(t.packed)) + 128
+	if t.form == formFlat {
+		return size // Regular timestamps are computed for each chunk, and not kept.
+	}
+	return size + 8*int64(t.samples)
+}
 
 // decoded returns the timestamps, which are read-only.
 func (t *Times) decoded() ([]int64, error) {
