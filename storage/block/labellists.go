@@ -93,6 +93,6 @@ func (p *Part) selectedSource(r pebble.Reader, sel series.Selector, days dayRang
 	if err != nil {
 		return nil, err
 	}
-	s.only, err = p.liveOn(r, days, matching)
+	s.only.ordinals, err = p.liveOn(r, days, matching)
 	return s, err
 }

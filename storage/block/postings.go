@@ -7,7 +7,6 @@ import (
 	"math/bits"
 
 	"github.com/RoaringBitmap/roaring/v2"
-	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/barograph-db/barograph/storage/fields"
 )
@@ -38,46 +37,6 @@ func decodePostings(b []byte, count uint32) (*roaring.Bitmap, error) {
 func bitmapSize(b *roaring.Bitmap) int64 {
 	const headerBytes, containerBytes = 128, 48
 	return headerBytes + containerBytes*int64(b.Stats().Containers) + int64(b.GetSizeInBytes())
-}
-
-// rowIntersects reports whether the postings at an iterator have any of the ordinals, nil meaning all.
-func rowIntersects(it *pebble.Iterator, count uint32, ordinals *roaring.Bitmap) (bool, error) {
-	if ordinals == nil {
-		return true, nil
-	}
-	row, err := it.ValueAndErr()
-	if err != nil {
-		return false, err
-	}
-	return postingsIntersect(row, count, ordinals)
-}
-
-// postingsIntersect reports whether encoded postings have any of the ordinals. Labels with many values have few series for each, and
-// looking those up is several times faster than making a bitmap of them.
-func postingsIntersect(b []byte, count uint32, ordinals *roaring.Bitmap) (bool, error) {
-	const shortBytes = 256
-	onlyArrays := len(b) >= 4 && len(b) <= shortBytes && binary.LittleEndian.Uint32(b) == cookieNoRuns
-	if !onlyArrays {
-		postings, err := decodePostings(bytes.Clone(b), count)
-		return err == nil && postings.Intersects(ordinals), err
-	}
-	if last, ok := checkPostings(b); !ok || last >= count {
-		return false, decodeErrorf("postings are not a bitmap of %d series", count)
-	}
-
-	// After the cookie and their number, all containers have a head of 4 bytes, then all have an offset of 4 bytes.
-	containers := binary.LittleEndian.Uint32(b[4:])
-	lows := b[8+8*containers:]
-	for heads := b[8 : 8+4*containers]; len(heads) > 0; heads = heads[4:] {
-		high := uint32(binary.LittleEndian.Uint16(heads)) << 16
-		for range int(binary.LittleEndian.Uint16(heads[2:])) + 1 {
-			if ordinals.Contains(high | uint32(binary.LittleEndian.Uint16(lows))) {
-				return true, nil
-			}
-			lows = lows[2:]
-		}
-	}
-	return false, nil
 }
 
 // The portable format: containers of up to 1<<16 numbers with equal high halves.

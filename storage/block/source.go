@@ -19,8 +19,8 @@ type source struct {
 	reader pebble.Reader
 	header *header
 	take   func(bytes int64) error // may be nil
-	// only are the ordinals that the source has; nil means all. They are read-only.
-	only *roaring.Bitmap
+	// only has the ordinals that the source shows. They are read-only.
+	only postingsFilter
 
 	lookup *pebble.Iterator // for Postings, opened at the first call
 	walk   *pebble.Iterator // for the innermost call of Values
@@ -32,9 +32,9 @@ func (p *Part) source(r pebble.Reader, take func(bytes int64) error) (*source, e
 	if err != nil {
 		return nil, err
 	}
-	s := &source{part: p, reader: r, header: h, take: take}
+	s := &source{part: p, reader: r, header: h, take: take, only: postingsFilter{count: h.count()}}
 	if hidden := p.hidden.Load(); hidden != nil {
-		s.only = roaring.AndNot(s.All(), h.within(hidden))
+		s.only.ordinals = roaring.AndNot(s.All(), h.within(hidden))
 	}
 	return s, nil
 }
@@ -53,6 +53,8 @@ func (s *source) close() {
 	}
 }
 
+func (s *source) isEmpty() bool { return s.only.ordinals != nil && s.only.ordinals.IsEmpty() }
+
 // All returns all ordinals of the part.
 func (s *source) All() *roaring.Bitmap {
 	b := roaring.New()
@@ -62,8 +64,8 @@ func (s *source) All() *roaring.Bitmap {
 
 // visible removes hidden ordinals from b.
 func (s *source) visible(b *roaring.Bitmap) *roaring.Bitmap {
-	if s.only != nil {
-		b.And(s.only)
+	if s.only.ordinals != nil {
+		b.And(s.only.ordinals)
 	}
 	return b
 }
@@ -133,7 +135,7 @@ func (s *source) seek() (*pebble.Iterator, error) {
 // Values calls fn with the values of a label. It reads only keys, unless something is hidden. While fn runs, calling
 // Postings with its value needs no lookup.
 func (s *source) Values(name string, fn func(value string) bool) error {
-	if s.only != nil && s.only.IsEmpty() {
+	if s.isEmpty() {
 		return nil
 	}
 
@@ -154,7 +156,7 @@ func (s *source) Values(name string, fn func(value string) bool) error {
 				return err
 			}
 		}
-		used, err := rowIntersects(it, s.header.count(), s.only)
+		used, err := s.only.accepts(it)
 		if err != nil {
 			return s.part.readError("postings of "+clip(name), err)
 		}
@@ -170,7 +172,7 @@ func (s *source) Values(name string, fn func(value string) bool) error {
 
 // Names calls fn with the label names.
 func (s *source) Names(fn func(name string) bool) error {
-	if s.only != nil && s.only.IsEmpty() {
+	if s.isEmpty() {
 		return nil
 	}
 	sum, err := s.part.summary(s.reader)
@@ -181,7 +183,7 @@ func (s *source) Names(fn func(name string) bool) error {
 		return s.namesFromPostings(fn)
 	}
 
-	names, err := s.part.namesOf(s.reader, sum, s.only)
+	names, err := s.part.namesOf(s.reader, sum, &s.only)
 	if err != nil && s.part.unlessCorrupt(err) == nil {
 		return s.namesFromPostings(fn)
 	}
@@ -206,7 +208,7 @@ func (s *source) namesFromPostings(fn func(name string) bool) error {
 			return err
 		}
 
-		name, used := string(k.Name), s.only == nil
+		name, used := string(k.Name), s.only.ordinals == nil
 		if !used {
 			err := s.Values(name, func(string) bool {
 				used = true

@@ -199,8 +199,8 @@ func (p *Part) withName(r pebble.Reader, name string) (_ *roaring.Bitmap, found 
 	return ordinals, true, nil
 }
 
-// namesOf returns the sorted label names of some series, nil meaning all, of a part whose summary has names.
-func (p *Part) namesOf(r pebble.Reader, s summary, ordinals *roaring.Bitmap) ([]string, error) {
+// namesOf returns the sorted label names of some series of a part whose summary has names.
+func (p *Part) namesOf(r pebble.Reader, s summary, filter *postingsFilter) ([]string, error) {
 	start, end := keys.SectionSpan(p.meta.Part, keys.Names)
 	it, err := p.scan(r, start, end)
 	if err != nil {
@@ -212,7 +212,7 @@ func (p *Part) namesOf(r pebble.Reader, s summary, ordinals *roaring.Bitmap) ([]
 	rows := uint32(0)
 	for ok := it.First(); ok; ok = it.Next() {
 		rows++
-		used, err := rowIntersects(it, uint32(p.meta.Series), ordinals)
+		used, err := filter.accepts(it)
 		if err != nil {
 			return nil, p.readError("label names", err)
 		}

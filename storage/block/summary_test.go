@@ -228,7 +228,9 @@ func FuzzSummary(f *testing.F) {
 			require.Equal(t, s, again)
 		}
 
-		got, gotErr := postingsIntersect(b, count, roaring.BitmapOf(ordinal))
+		ordinal %= count
+		filter := postingsFilter{ordinals: roaring.BitmapOf(ordinal), count: count}
+		got, gotErr := filter.intersects(b)
 		decoded, err := decodePostings(b, count)
 		require.Equal(t, err == nil, gotErr == nil)
 		require.Equal(t, err == nil && decoded.Contains(ordinal), got)

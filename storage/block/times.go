@@ -192,16 +192,19 @@ type timesReader struct {
 	seen      map[uint32]*openTimes
 	number    uint32 // of the last block
 	last      *openTimes
+	transient bool // The cache does not keep the part's columns unpacked.
 }
 
 // openTimes is a block used by a selection.
 type openTimes struct {
 	*timesBlock
 	taken uint32 // a bit for each column whose memory was accounted for
+	// shared are the columns that several of its chunks use; nil until there is one.
+	shared *[timesPerBlock]*chunk.Times
 }
 
 func newTimesReader(s *selection) *timesReader {
-	return &timesReader{selection: s, seen: map[uint32]*openTimes{}, number: math.MaxUint32}
+	return &timesReader{selection: s, seen: map[uint32]*openTimes{}, number: math.MaxUint32, transient: s.part.hasTransientTimes(s.header)}
 }
 
 // column is a chunk.Lookup. Only columns that the selection unpacks, because they are in its time range, count toward its
@@ -219,19 +222,33 @@ func (t *timesReader) column(n uint32) (*chunk.Times, error) {
 	}
 	c := t.last.columns[i]
 	willUnpack := !s.sel.Bulk && c.MinT() <= s.sel.Maxt && c.MaxT() >= s.sel.Mint
-	if willUnpack && t.last.taken&(1<<i) == 0 {
-		if err := s.take(c.Size()); err != nil {
-			return nil, err
-		}
-		t.last.taken |= 1 << i
+	if !willUnpack {
+		return c, nil
 	}
-	return c, nil
+	if t.last.taken&(1<<i) == 0 {
+		t.last.taken |= 1 << i
+		return c, s.take(c.Size())
+	}
+	if !t.transient {
+		return c, nil
+	}
+
+	// From its second use on, it pays to keep the column unpacked for this selection.
+	if t.last.shared == nil {
+		t.last.shared = new([timesPerBlock]*chunk.Times)
+	}
+	if kept := t.last.shared[i]; kept != nil {
+		return kept, nil
+	}
+	kept := c.Kept()
+	t.last.shared[i] = kept
+	return kept, s.take(kept.Size())
 }
 
 func (t *timesReader) open(n uint32) error {
 	o := t.seen[n]
 	if o == nil {
-		b, err := t.selection.part.timesBlock(t.selection.reader, n)
+		b, err := t.selection.part.timesBlock(t.selection.reader, n, t.transient)
 		if err != nil {
 			return err
 		}
@@ -247,7 +264,24 @@ func (t *timesReader) open(n uint32) error {
 	return nil
 }
 
+// hasTransientTimes reports whether the part's columns are too many to be cached unpacked. In a month of short-lived pods, each has a
+// column of its own, which a query uses once. Raw parts are exempt, since dashboards read the same few of their columns all day.
+func (p *Part) hasTransientTimes(h *header) bool {
+	const unpackedBytes = 8 * samplesPerChunk
+	return h.Part.Tier != keys.Raw && !p.cache.fits(int64(h.times)*unpackedBytes)
+}
+
 // timesBlock reads a block of timestamps through the cache.
-func (p *Part) timesBlock(r pebble.Reader, n uint32) (*timesBlock, error) {
-	return cachedBlock(p, r, keys.Times, n, "times", func(b []byte) (*timesBlock, error) { return decodeTimesBlock(bytes.Clone(b)) })
+func (p *Part) timesBlock(r pebble.Reader, n uint32, transient bool) (*timesBlock, error) {
+	return cachedBlock(p, r, keys.Times, n, "times", func(b []byte) (*timesBlock, error) {
+		block, err := decodeTimesBlock(bytes.Clone(b))
+		if err != nil || !transient {
+			return block, err
+		}
+		for _, c := range block.columns {
+			c.MakeTransient()
+		}
+		block.bytes = block.packed
+		return block, nil
+	})
 }

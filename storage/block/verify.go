@@ -90,7 +90,7 @@ func (v *verifier) readPostings() error {
 func (v *verifier) readTimes() error {
 	left := int(v.header.times)
 	for n := uint32(0); left > 0; n++ {
-		b, err := v.part.timesBlock(v.reader, n)
+		b, err := v.part.timesBlock(v.reader, n, v.part.hasTransientTimes(v.header))
 		if err != nil {
 			return err
 		}

@@ -109,7 +109,7 @@
 //
 // The series of a target are mostly scraped together and then have equal timestamps. Package block stores such columns of
 // timestamps once, and Decimal, Packed and Windows chunks can refer to them. Then Chunk.Times has the column, which is decoded once
-// for all chunks that share it. AppendRow writes such references, and DecodeRow resolves them.
+// for all chunks that share it, unless it is transient. AppendRow writes such references, and DecodeRow resolves them.
 //
 //	column     = uvarint samples | varint mint | uvarint maxt-mint | form u8 | times
 //

@@ -14,6 +14,7 @@ type Times struct {
 	minT, maxT int64
 	form       uint8
 	packed     []byte
+	transient  bool // It is decoded for each use, and not kept.
 
 	once sync.Once
 	ts   []int64
@@ -66,10 +67,24 @@ func (t *Times) MaxT() int64 { return t.maxT }
 // Size returns the memory of the column once it is decoded.
 func (t *Times) Size() int64 {
 	size := int64(len(t.packed)) + 128
-	if t.form == formFlat {
-		return size // Regular timestamps are computed for each chunk, and not kept.
+	if !t.isKept() {
+		return size
 	}
 	return size + 8*int64(t.samples)
+}
+
+// isKept reports whether decoded timestamps are kept. Regular ones are computed faster than they are copied.
+func (t *Times) isKept() bool { return t.form != formFlat && !t.transient }
+
+// MakeTransient makes the column decode its timestamps for each use, instead of keeping them. It must be called before any use.
+func (t *Times) MakeTransient() { t.transient = true }
+
+// Kept returns the column or, if it is transient, a copy that is not.
+func (t *Times) Kept() *Times {
+	if !t.transient || t.form == formFlat {
+		return t
+	}
+	return &Times{samples: t.samples, minT: t.minT, maxT: t.maxT, form: t.form, packed: t.packed}
 }
 
 // decoded returns the timestamps, which are read-only.
@@ -239,7 +254,7 @@ func (c Chunk) appendTimes(dst []int64) ([]int64, []byte, error) {
 	form, packed, rest, err := c.split()
 	switch {
 	case err != nil:
-	case c.shared() && form != formFlat:
+	case c.shared() && c.Times.isKept():
 		var ts []int64
 		ts, err = c.Times.decoded()
 		dst = append(dst, ts...)
