@@ -1,0 +1,107 @@
+//go:build !race
+
+package e2e
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	slicesTime = flag.Duration("slices.time", 0, "how long TestSlicesBesideRelease050 goes on comparing random queries")
+	slicesSeed = flag.Uint64("slices.seed", 1, "seed of its pods and queries; 0 picks one")
+)
+
+// slicedQueries only add up integers, so that the order of series does not matter. RANGE stands for a random duration.
+var slicedQueries = []string{
+	"sum by (node) (cpu_total * on (pod) group_left (node) topk by (pod) (1, max by (pod, node) (pod_info)))",
+	"sum by (node) (round(increase(cpu_total[RANGE]) + 0.013) * on (pod) group_left (node) last_over_time(pod_info[RANGE]))",
+	"sum by (slot) (count_over_time(cpu_total[RANGE]))",
+	"max by (slot) (rate(cpu_total[RANGE] offset 1d))",
+	`count(cpu_total unless on (pod) pod_info{node="n1"}) or vector(0)`,
+	"max_over_time(sum(cpu_total)[RANGE:3h])",
+	"sum(increase(pod_info[RANGE]))", // It has an info.
+}
+
+const churnedDays = 75 // enough for a merged month
+
+// TestSlicesBesideRelease050 compares long graphs of a half-upgraded cluster, and of a region that queries it, with those of a node of
+// release 0.5.0, which evaluates them whole. The nodes of this release have so little memory for a query that they need slices.
+func TestSlicesBesideRelease050(t *testing.T) {
+	previous := release05.build(t)
+	beside(t)
+	seed := *slicesSeed
+	if seed == 0 {
+		seed = rand.Uint64()
+	}
+	t.Logf("seed: %d", seed)
+	rng := rand.New(rand.NewPCG(seed, 1))
+
+	r := planRegion(t, 2, "--cluster.region=eu", "--cluster.replication-factor=1", "--cluster.shards=16", longBackupRetention())
+	r.program = previous
+	r.start()
+	old, upgraded := r.nodes[0], r.nodes[1]
+	today := time.Now().Truncate(day)
+	r.importText(old, churningPods(rng, today))
+	r.downsample()
+
+	const littleMemory = "query: {max_query_bytes: 2MiB}"
+	r.configure("barograph: {" + littleMemory + "}")
+	r.restartWith(upgraded, binary)
+	eventually(t, time.Minute, "all nodes have caught up", r.complete)
+
+	us := planRegion(t, 1, "--cluster.region=us")
+	us.configure("barograph: {" + littleMemory + ", regions: [{name: eu, urls: ['http://" + old.web + "']}]}")
+	us.start()
+
+	queries := 0
+	for begin := time.Now(); queries < len(slicedQueries) || time.Since(begin) < *slicesTime; queries++ {
+		expr := strings.ReplaceAll(slicedQueries[queries%len(slicedQueries)], "RANGE", []string{"7h", "12h1m", "1d", "2d"}[rng.IntN(4)])
+		step := []time.Duration{3 * time.Hour, 12 * time.Hour, day, 317 * time.Minute}[rng.IntN(4)]
+		start := today.Add(-churnedDays*day + time.Duration(rng.IntN(10))*step)
+		path := fmt.Sprintf("/api/v1/query_range?start=%d&end=%d&step=%g&lookback_delta=4h&query=%s",
+			start.Unix(), today.Unix(), step.Seconds(), url.QueryEscape(expr))
+
+		want := sortedAnswer(t, old.web, path)
+		require.Equal(t, want, sortedAnswer(t, upgraded.web, path), path)
+		require.Equal(t, want, sortedAnswer(t, us.nodes[0].web, path+"&region=all"), "from another region: %s", path)
+	}
+
+	const computed = `barograph_querier_slices_total{result="computed"}`
+	local, global := r.metric(upgraded, computed), us.metric(us.nodes[0], computed)
+	t.Logf("%d queries in %g slices, and in %g from another region", queries, local, global)
+	require.Greater(t, min(local, global), float64(queries))
+}
+
+// churningPods returns churnedDays of samples in the text format. Pods are replaced about daily, at any time of day. Those of the first
+// slot are also scraped in bursts, which are downsampled to windows.
+func churningPods(rng *rand.Rand, end time.Time) string {
+	const slots, interval, burst = 20, 3 * time.Hour, 20
+	var (
+		b             strings.Builder
+		pods, seconds [slots]int
+	)
+	for at := end.Add(-churnedDays * day); at.Before(end); at = at.Add(interval) {
+		for slot := range slots {
+			if rng.Int64N(int64(day/interval)) == 0 {
+				pods[slot]++
+				seconds[slot] = 0
+			}
+			pod := fmt.Sprintf(`pod="p%d-%d"`, slot, pods[slot])
+			fmt.Fprintf(&b, "pod_info{%s,node=\"n%d\"} 1 %d\n", pod, pods[slot]%3, at.UnixMilli())
+
+			for i := 0; i == 0 || slot == 0 && i < burst; i++ {
+				seconds[slot] += rng.IntN(100)
+				fmt.Fprintf(&b, "cpu_total{%s,slot=\"%d\"} %d %d\n", pod, slot, seconds[slot], at.Add(time.Duration(i)*15*time.Second).UnixMilli())
+			}
+		}
+	}
+	return b.String()
+}
