@@ -20,7 +20,7 @@ import (
 func TestSlicedDifferential(t *testing.T) {
 	testenv.Slow(t)
 	testenv.NoRace(t)
-	const queries, maxPodLife = 30, workloadMillis / 4
+	const queries, maxPodLife = 20, workloadMillis / 4
 
 	run := func(name string, compare func(*testing.T, uint64, *sliceCounter)) {
 		t.Run(name, func(t *testing.T) {

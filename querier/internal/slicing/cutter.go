@@ -16,12 +16,12 @@ type Sizes struct {
 	Bytes int64
 }
 
-// SizesWithin returns the sizes that suit the memory limit of a query. A slice is smaller than a batch of package leaf, so that
-// it is usually selected at once.
+// SizesWithin returns the sizes that suit the memory limit of a query. Smaller slices cost more CPU, since each of them
+// reads most blocks of its metrics in a monthly part, and save little memory beside the caches of a node.
 func SizesWithin(queryBytes int64) Sizes {
 	const (
-		maxBytes       = 24 << 20
-		slicesPerQuery = 10
+		maxBytes       = 64 << 20
+		slicesPerQuery = 8
 	)
 	return Sizes{Day: 24 * 3_600_000, Reaches: 4, Bytes: min(queryBytes/slicesPerQuery, maxBytes)}
 }
