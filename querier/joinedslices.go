@@ -67,6 +67,11 @@ func (j *joinedSlices) addStats(steps cache.Steps, part *stats.QuerySamples) {
 	}
 	offset := int(steps.First - j.steps.First)
 	for i := range part.TotalSamplesPerStep {
+		if repeated := int64(offset+i) < j.entry.Steps(); repeated { // Slices may overlap by a step.
+			sum.TotalSamples -= part.TotalSamplesPerStep[i]
+			sum.SamplesRead -= part.SamplesReadPerStep[i]
+			continue
+		}
 		sum.TotalSamplesPerStep[offset+i] += part.TotalSamplesPerStep[i]
 		sum.SamplesReadPerStep[offset+i] += part.SamplesReadPerStep[i]
 	}

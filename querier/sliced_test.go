@@ -204,16 +204,17 @@ func (s deadlineStore) Select(ctx context.Context, sel series.Selector) (chunk.S
 
 func TestSlicesShareTheTimeoutAndStatistics(t *testing.T) {
 	store, opts := newChurnStore(t), querier.Options{Features: []string{"promql-per-step-stats"}}
+	const expr = "max_over_time((" + churnJoin + ")[1h:1h])" // Its slices overlap.
 	perStep := querier.QueryOptions{PerStepStats: true}
-	want := churnGraph(t.Context(), t, openChurnEngine(t, store, opts), churnJoin, perStep).Stats.Samples
+	want := churnGraph(t.Context(), t, openChurnEngine(t, store, opts), expr, perStep).Stats.Samples
 
 	recorder := deadlineStore{store, map[time.Time]int{}}
 	opts.MaxQueryBytes = churnLimit
-	got := churnGraph(t.Context(), t, openChurnEngine(t, recorder, opts), churnJoin, perStep).Stats.Samples
+	got := churnGraph(t.Context(), t, openChurnEngine(t, recorder, opts), expr, perStep).Stats.Samples
 	require.Len(t, recorder.deadlines, 1)
 	require.Len(t, got.TotalSamplesPerStep, 4*churnDays)
 
-	got.PeakSamples = want.PeakSamples
+	got.PeakSamples, got.TotalSeries = want.PeakSamples, want.TotalSeries // These depend on the slices.
 	require.Equal(t, want, got)
 }
 
