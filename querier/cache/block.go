@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/prometheus/util/annotations"
 
 	"github.com/barograph-db/barograph/querier/estimate"
-	"github.com/barograph-db/barograph/querier/partial"
 )
 
 // block is the values of some steps.
@@ -24,9 +23,7 @@ type block struct {
 // column is the values of one series.
 type column struct {
 	labels labels.Labels
-	// floats are those of the steps from first on, partial.Absent where there is none.
-	first  int64
-	floats []float64
+	floats floats
 	// histograms are by step.
 	histograms []cell
 }
@@ -67,23 +64,13 @@ func (b *block) estimatesBefore(first int64) bool {
 // newBlock copies what was computed.
 func newBlock(k *Key, c Computed) *block {
 	b := &block{steps: c.Steps, series: make([]column, 0, len(c.Matrix))}
-	room := int64(0)
-	for _, s := range c.Matrix {
-		if n := len(s.Floats); n > 0 {
-			room += k.Number(s.Floats[n-1].T) - k.Number(s.Floats[0].T) + 1
-		}
-	}
-	slab := make([]float64, 0, room)
 	for _, s := range c.Matrix {
 		col := column{labels: s.Metric}
-		if len(s.Floats) > 0 {
-			from := len(slab)
-			col.first = k.Number(s.Floats[0].T)
+		if n := len(s.Floats); n > 0 {
+			col.floats = newFloats(Steps{First: k.Number(s.Floats[0].T), Last: k.Number(s.Floats[n-1].T)}, int64(n))
 			for _, p := range s.Floats {
-				slab = pad(slab, from, k.Number(p.T)-col.first)
-				slab = append(slab, p.F)
+				col.floats.add(k.Number(p.T), p.F)
 			}
-			col.floats = slab[from:len(slab):len(slab)]
 		}
 		for _, p := range s.Histograms {
 			col.histograms = append(col.histograms, cell{k.Number(p.T), p.H.Copy()})
@@ -97,21 +84,13 @@ func newBlock(k *Key, c Computed) *block {
 	return b
 }
 
-// pad adds steps without a value until there are n of them.
-func pad(slab []float64, from int, n int64) []float64 {
-	for int64(len(slab)-from) < n {
-		slab = append(slab, partial.Absent)
-	}
-	return slab
-}
-
 // weigh counts the bytes of the block.
 func (b *block) weigh() {
 	const header, columnBytes, cellBytes, noteBytes = 256, 96, 16, 256
 	b.bytes = header
 	for i := range b.series {
 		c := &b.series[i]
-		b.bytes += columnBytes + int64(c.labels.ByteSize()) + 8*int64(cap(c.floats))
+		b.bytes += columnBytes + int64(c.labels.ByteSize()) + c.floats.bytes()
 		for _, h := range c.histograms {
 			b.bytes += cellBytes + int64(h.h.Size())
 		}
@@ -119,13 +98,6 @@ func (b *block) weigh() {
 	for _, n := range b.notes {
 		b.bytes += int64(len(n.notes)) * noteBytes
 	}
-}
-
-// within returns the floats of these steps, and the number of the first one's step.
-func (c *column) within(s Steps) (first int64, floats []float64) {
-	from := min(max(s.First-c.first, 0), int64(len(c.floats)))
-	to := min(max(s.Last+1-c.first, from), int64(len(c.floats)))
-	return c.first + from, c.floats[from:to]
 }
 
 // cells returns the histograms of these steps.
@@ -179,22 +151,23 @@ func rows(segments []segment, do func(ls labels.Labels, columns []*column)) {
 // join returns neighbouring segments as one.
 func join(segments ...segment) segment {
 	b := &block{steps: Steps{segments[0].First, segments[len(segments)-1].Last}}
+	var parts []floats
 	rows(segments, func(ls labels.Labels, columns []*column) {
 		col := column{labels: ls}
+		parts = parts[:0]
 		for i, c := range columns {
 			if c == nil {
 				continue
 			}
 			s := segments[i].Steps
-			if first, floats := c.within(s); len(floats) > 0 {
-				if col.floats == nil {
-					col.first, col.floats = first, make([]float64, 0, endOfFloats(segments, columns)-first)
-				}
-				col.floats = append(pad(col.floats, 0, first-col.first), floats...)
+			if part := c.floats.within(s); len(part.values) > 0 {
+				parts = append(parts, part)
 			}
 			col.histograms = append(col.histograms, c.cells(s)...)
 		}
-		if len(col.floats)+len(col.histograms) > 0 {
+
+		col.floats = joinFloats(parts)
+		if len(col.floats.values)+len(col.histograms) > 0 {
 			b.series = append(b.series, col)
 		}
 	})
@@ -207,19 +180,6 @@ func join(segments ...segment) segment {
 	}
 	b.weigh()
 	return segment{b.steps, b}
-}
-
-// endOfFloats returns the step after the last float of a series, given its column in each segment.
-func endOfFloats(segments []segment, columns []*column) (end int64) {
-	for i, c := range columns {
-		if c == nil {
-			continue
-		}
-		if first, floats := c.within(segments[i].Steps); len(floats) > 0 {
-			end = first + int64(len(floats))
-		}
-	}
-	return end
 }
 
 // note adds a note. It is joined with the one before if both say the same, or if there are too many.
@@ -283,8 +243,8 @@ func (d *drawing) measure(_ labels.Labels, columns []*column) {
 	d.series++
 	for i, c := range columns {
 		if c != nil {
-			_, floats := c.within(d.parts[i].Steps)
-			d.floats += int64(len(floats))
+			part := c.floats.within(d.parts[i].Steps)
+			d.floats += part.count()
 			d.histograms += int64(len(c.cells(d.parts[i].Steps)))
 		}
 	}
@@ -297,13 +257,9 @@ func (d *drawing) draw(ls labels.Labels, columns []*column) {
 		if c == nil {
 			continue
 		}
-		first, floats := c.within(d.parts[i].Steps)
-		t := d.key.Time(first)
-		for _, v := range floats {
-			if !partial.IsAbsent(v) {
-				d.points = append(d.points, promql.FPoint{T: t, F: v})
-			}
-			t += d.key.Step
+		part := c.floats.within(d.parts[i].Steps)
+		for step, v := range part.all {
+			d.points = append(d.points, promql.FPoint{T: d.key.Time(step), F: v})
 		}
 		for _, h := range c.cells(d.parts[i].Steps) {
 			histograms = append(histograms, promql.HPoint{T: d.key.Time(h.step), H: h.h})

@@ -291,3 +291,31 @@ func TestExtremeSpans(t *testing.T) {
 		require.Zero(t, gone)
 	}
 }
+
+// In the result of topk, a series may have a value only now and then.
+func TestMemoryOfSparseSeries(t *testing.T) {
+	const parts, stepsPerPart, interval = 10, 1000, 100
+	key, all := &Key{Step: 1}, Steps{0, parts*stepsPerPart - 1}
+	compute := func(steps Steps) Computed {
+		s := promql.Series{Metric: labels.FromStrings("pod", "a")}
+		for step := steps.First; step <= steps.Last; step += interval {
+			s.Floats = append(s.Floats, promql.FPoint{T: step, F: float64(step)})
+		}
+		return Computed{Steps: steps, Matrix: promql.Matrix{s}}
+	}
+
+	e := &Entry{}
+	for first := all.First; first < all.Last; first += stepsPerPart {
+		e = e.With(key, all, compute(Steps{first, first + stepsPerPart - 1}))
+	}
+	require.Less(t, e.Bytes(), int64(4<<10))
+
+	for _, want := range []Steps{all, {300, 5200}} {
+		got, _, err := e.Matrix(key, want, func(bytes int64) error {
+			require.Less(t, bytes, int64(2<<10))
+			return nil
+		})
+		require.NoError(t, err)
+		require.Equal(t, compute(want).Matrix, got)
+	}
+}
