@@ -44,7 +44,7 @@ func (j *joinedSlices) add(ctx context.Context, steps cache.Steps, part *Result)
 	j.explanation = j.explanation.WithSlice(part.Explanation)
 	bridgeCoverage(ctx, j.key.Step)
 
-	j.samples += matrix.TotalSamples()
+	j.samples += samplesFrom(matrix, j.key.Time(j.steps.First+j.entry.Steps())) // Slices may overlap by a step.
 	if j.samples > j.engine.opts.MaxSamples {
 		return j.engine.explain(promql.ErrTooManySamples("query execution"))
 	}
@@ -54,6 +54,20 @@ func (j *joinedSlices) add(ctx context.Context, steps cache.Steps, part *Result)
 	}
 	j.entry = j.entry.With(j.key, j.steps, cache.Computed{Steps: steps, Matrix: matrix})
 	return j.account.settle(j.entry.Bytes(), "its result")
+}
+
+// samplesFrom counts the samples from a time on, as Options.MaxSamples does.
+func samplesFrom(matrix promql.Matrix, t int64) (n int) {
+	for _, s := range matrix {
+		for len(s.Floats) > 0 && s.Floats[0].T < t {
+			s.Floats = s.Floats[1:]
+		}
+		for len(s.Histograms) > 0 && s.Histograms[0].T < t {
+			s.Histograms = s.Histograms[1:]
+		}
+		n += promql.Matrix{s}.TotalSamples()
+	}
+	return n
 }
 
 func (j *joinedSlices) addStats(steps cache.Steps, part *stats.QuerySamples) {

@@ -46,6 +46,11 @@ func (e *Engine) sliceable(ctx context.Context, whole *query, w Window, opts Que
 		return nil
 	}
 
+	// An explicit limit also counts the series that live only between the steps of two slices.
+	if !e.opts.seriesPerNode && analysis.LeavesGaps(key.Step) {
+		analysis.Overlap = true
+	}
+
 	s := &slicedRange{Query: slicing.Query{Analysis: analysis, Key: &key, Steps: steps}, engine: e, text: whole.text, window: w, opts: opts}
 	s.cutter = slicing.NewCutter(s.Query, e.sliceSizes, s.estimator(ctx, whole))
 	return s

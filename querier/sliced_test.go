@@ -166,6 +166,8 @@ func TestLimitsOfSlices(t *testing.T) {
 		"series, one too many":   {opts: querier.Options{MaxSeries: allSeries - 1}, expr: both, exceeds: "max_series"},
 		"samples":                {opts: querier.Options{MaxSamples: allPoints}, expr: "memory"},
 		"samples, one too many":  {opts: querier.Options{MaxSamples: allPoints - 1}, expr: "memory", exceeds: "max_samples"},
+		"samples, with overlap":  {opts: querier.Options{MaxSamples: allPoints, MaxSeries: allSeries}, expr: "memory"},
+		"a long range with @":    {expr: churnJoin + " * on (node) max_over_time(node_info[30d] @ 2592000)"},
 		"bytes of the result":    {expr: longLabels, exceeds: "max_query_bytes"},
 		"steps of the subquery":  {opts: querier.Options{MaxSubquerySteps: 1000}, expr: "max_over_time(memory[6h:1h])", exceeds: "max_subquery_steps"},
 		"whole is preferred":     {expr: "topk(1 + time() % 2, " + churnJoin + ")"},
@@ -188,6 +190,22 @@ func TestLimitsOfSlices(t *testing.T) {
 			res.Close()
 		}
 	}
+}
+
+func TestSeriesBetweenSlicesCount(t *testing.T) {
+	const days, matched = 56, 57 * churnPods
+	w := querier.Window{Start: time.UnixMilli(0), End: time.UnixMilli(days * churnDay), Step: 8 * 24 * time.Hour}
+	store := newChurnStore(t)
+
+	e := openChurnEngine(t, store, querier.Options{MaxQueryBytes: churnLimit, MaxSeries: matched})
+	res, err := e.Range(t.Context(), "sum(memory)", w, querier.QueryOptions{})
+	require.NoError(t, err)
+	res.Close()
+	require.Positive(t, e.SliceCount("computed"))
+
+	e = openChurnEngine(t, store, querier.Options{MaxQueryBytes: churnLimit, MaxSeries: matched - 1})
+	_, err = e.Range(t.Context(), "sum(memory)", w, querier.QueryOptions{})
+	require.ErrorContains(t, err, "max_series")
 }
 
 // deadlineStore records the deadlines of its selections.

@@ -48,11 +48,19 @@ func looksAtAllSteps(n *parser.AggregateExpr) bool {
 	return true
 }
 
-// reach returns the longest time that one selector reads for one step, in milliseconds.
-func (a *Analysis) reach() int64 {
-	longest := int64(0)
+// LeavesGaps reports whether a selector skips some of the time between two steps.
+func (a *Analysis) LeavesGaps(step int64) bool {
+	return slices.ContainsFunc(a.Selectors, func(s cache.Selector) bool { return !s.Fixed && s.To-s.From < step })
+}
+
+// reach returns the longest time that one selector reads for one step, in milliseconds, of those without @ and those with it.
+func (a *Analysis) reach() (moving, fixed int64) {
 	for _, s := range a.Selectors {
-		longest = max(longest, s.To-s.From)
+		if s.Fixed {
+			fixed = max(fixed, s.To-s.From)
+		} else {
+			moving = max(moving, s.To-s.From)
+		}
 	}
-	return longest
+	return moving, fixed
 }

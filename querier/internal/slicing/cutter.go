@@ -53,6 +53,8 @@ type Cutter struct {
 	tryWhole bool
 	// shortest is the least length of any slice. longest is half the length of the last one that was too large.
 	shortest, longest int64
+	// efficient is the least length while slices of that length fit.
+	efficient int64
 	// bytesPerStep was measured in the previous slice.
 	bytesPerStep int64
 }
@@ -66,9 +68,11 @@ type Query struct {
 
 // NewCutter returns a Cutter. If estimate is nil, it expects each slice to be as dense as the one before.
 func NewCutter(q Query, sizes Sizes, estimate Estimate) *Cutter {
+	moving, fixed := q.reach()
+	shortest := max(q.Key.Step, sizes.Reaches*moving)
 	return &Cutter{
 		key: q.Key, sizes: sizes, estimate: estimate, all: q.Steps, rest: q.Steps, overlap: q.Overlap, tryWhole: q.PreferWhole,
-		shortest: max(q.Key.Step, sizes.Reaches*q.reach()), longest: math.MaxInt64,
+		shortest: shortest, efficient: max(shortest, sizes.Reaches*fixed, batchedDays*sizes.Day), longest: math.MaxInt64,
 	}
 }
 
@@ -77,7 +81,7 @@ func (c *Cutter) Done() bool { return c.rest.Len() == 0 }
 
 // Next returns the slice to evaluate. It may be the whole query.
 func (c *Cutter) Next() cache.Steps {
-	least, most := max(c.shortest, batchedDays*c.sizes.Day), c.maxLength()
+	least, most := c.efficient, c.maxLength()
 	if c.length(c.cut(least, least)) > c.longest {
 		least = c.shortest
 	}

@@ -98,6 +98,7 @@ func TestAnalyse(t *testing.T) {
 		expr, err := parser.NewParser(parser.Options{EnableExperimentalFunctions: true}).ParseExpr(text)
 		require.NoError(t, err)
 		a, ok := Analyse(expr, &cache.Key{Step: 12 * hour})
-		require.Equal(t, want, outcome{ok, a.Overlap, a.PreferWhole, a.reach()}, text)
+		moving, fixed := a.reach()
+		require.Equal(t, want, outcome{ok, a.Overlap, a.PreferWhole, max(moving, fixed)}, text)
 	}
 }
