@@ -20,7 +20,7 @@ const (
 	nativePrecisionBits               = 64
 )
 
-// Native returns the samples of a day as a body for /api/v1/import/native of VictoriaMetrics, its cheapest way of ingestion.
+// Native returns the samples of a day as a body for /api/v1/import/native of VictoriaMetrics.
 // The body has a time range, and then the labels and the samples of each block, both preceded by their lengths.
 func (h History) Native(period series.Span) []byte {
 	// The times are zigzag encoded.
