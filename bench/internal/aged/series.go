@@ -89,8 +89,11 @@ func (h History) podSources(pod int, life series.Span) []source {
 	uid := id[:8] + "-" + id[8:12] + "-" + id[12:16] + "-" + id[16:20] + "-" + id[20:32]
 	containerID := hash(id)
 
+	// A suffix that is all random would give some pods the same name, on which joins fail.
+	name := fmt.Sprintf("%s-%s%d", replicaSet, id[32:36], pod%podsPerService)
+
 	common := []string{
-		"namespace", fmt.Sprint("team-", pod/podsPerService%namespaces), "pod", replicaSet + "-" + id[32:37],
+		"namespace", fmt.Sprint("team-", pod/podsPerService%namespaces), "pod", name,
 		"node", fmt.Sprintf("worker-%d.compute.example", target.machine),
 	}
 	state := slices.Concat(common, []string{
