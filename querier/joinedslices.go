@@ -2,6 +2,7 @@ package querier
 
 import (
 	"context"
+	"errors"
 
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/util/annotations"
@@ -16,6 +17,7 @@ import (
 // joinedSlices is the result of the slices of a query so far. Its values are in an entry like those of the result cache.
 type joinedSlices struct {
 	engine  *Engine
+	text    string
 	key     *cache.Key
 	steps   cache.Steps // of the whole query
 	account *Account    // holds the entry
@@ -25,11 +27,13 @@ type joinedSlices struct {
 	notes       annotations.Annotations
 	stats       *stats.Statistics
 	explanation *explain.Explanation
+	// notesDiffer is set if a count or a position in the notes may not be that of the whole query.
+	notesDiffer bool
 }
 
-func (e *Engine) newJoinedSlices(ctx context.Context, q slicing.Query) *joinedSlices {
+func (e *Engine) newJoinedSlices(ctx context.Context, text string, q slicing.Query) *joinedSlices {
 	return &joinedSlices{
-		engine: e, key: q.Key, steps: q.Steps, account: e.account(ctx), entry: &cache.Entry{},
+		engine: e, text: text, key: q.Key, steps: q.Steps, account: e.account(ctx), entry: &cache.Entry{},
 		stats: &stats.Statistics{Timers: stats.NewQueryTimers(), Samples: stats.NewQuerySamples(false)},
 	}
 }
@@ -39,7 +43,7 @@ func (j *joinedSlices) add(ctx context.Context, steps cache.Steps, part *Result)
 	defer part.Close()
 	matrix, _ := part.Value.(promql.Matrix)
 
-	j.notes.Merge(part.Warnings)
+	j.addNotes(part.Warnings)
 	j.addStats(steps, part.Stats.Samples)
 	j.explanation = j.explanation.WithSlice(part.Explanation)
 	bridgeCoverage(ctx, j.key.Step)
@@ -68,6 +72,28 @@ func samplesFrom(matrix promql.Matrix, t int64) (n int) {
 		n += promql.Matrix{s}.TotalSamples()
 	}
 	return n
+}
+
+func (j *joinedSlices) addNotes(notes annotations.Annotations) {
+	j.notesDiffer = j.notesDiffer || countsSteps(notes)
+
+	// If several operators make the same annotation, promql keeps the position of the one that it evaluates last.
+	for key, note := range notes {
+		if earlier, ok := j.notes[key]; ok && withPosition(earlier, j.text) != withPosition(note, j.text) {
+			j.notesDiffer = true
+		}
+	}
+	j.notes.Merge(notes)
+}
+
+// withPosition returns the text of an annotation, with its position in the query if it has one.
+func withPosition(note error, query string) string {
+	var placed interface{ SetQuery(string) }
+	if errors.As(note, &placed) {
+		placed.SetQuery(query)
+		defer placed.SetQuery("")
+	}
+	return note.Error()
 }
 
 func (j *joinedSlices) addStats(steps cache.Steps, part *stats.QuerySamples) {

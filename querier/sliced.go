@@ -67,7 +67,7 @@ func (s *slicedRange) run(ctx context.Context, whole *query) (*Result, error) {
 	}
 	defer leave()
 
-	s.joined = s.engine.newJoinedSlices(ctx, s.Query)
+	s.joined = s.engine.newJoinedSlices(ctx, s.text, s.Query)
 	res, err := s.evaluateAll(ctx)
 	if err != nil {
 		s.joined.account.Close()
@@ -103,8 +103,8 @@ func (s *slicedRange) evaluateAll(ctx context.Context) (*Result, error) {
 			return nil, err
 		}
 
-		// Such annotations are only equal to Prometheus' if the query runs whole. If it can't, their counts are added up.
-		if !triedWhole && countsSteps(s.joined.notes) {
+		// Some annotations are only equal to Prometheus' if the query runs whole. If it can't, those of the slices are merged.
+		if !triedWhole && s.joined.notesDiffer {
 			triedWhole = true
 			if res, err := s.evaluate(ctx, s.Steps, true); !e.fitsIfShorter(err) {
 				s.joined.account.Close()

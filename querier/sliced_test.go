@@ -236,6 +236,18 @@ func TestSlicesShareTheTimeoutAndStatistics(t *testing.T) {
 	require.Equal(t, want, got)
 }
 
+// The last slices have the info only from the left operand, but promql keeps that of the right one.
+func TestPositionOfAnnotationsInSlices(t *testing.T) {
+	const expr = "sum(rate(memory[1d])) or sum(rate(memory[1d] offset -30d))"
+	e := openChurnEngine(t, newChurnStore(t), querier.Options{})
+	want := notes(churnGraph(t.Context(), t, e, expr, querier.QueryOptions{}), expr)
+	require.Len(t, want, 1)
+
+	e.SetSliceSizes(slicing.SizesWithin(churnLimit))
+	require.Equal(t, want, notes(churnGraph(t.Context(), t, e, expr, querier.QueryOptions{}), expr))
+	require.Positive(t, e.SliceCount("computed"))
+}
+
 func TestCoverageOfSlices(t *testing.T) {
 	store := newChurnStore(t)
 	c := queriertest.NewCluster(t, []leaf.Store{store, store}, 1, querier.Options{})
