@@ -215,8 +215,13 @@ func (a *cachedRange) rest(ctx context.Context, entry *cache.Entry, missing []ca
 		}
 	}
 	entry = a.keep(ctx, entry, computed)
-	matrix, notes, err := drawMatrix(account, entry, &a.key, a.want)
+	matrix, notes, err := entry.Matrix(&a.key, a.want, func(n int64) error {
+		return account.Take(n, "its result")
+	})
 	if err != nil {
+		return nil, err
+	}
+	if err := account.settle(resultBytes(matrix), "its result"); err != nil {
 		return nil, err
 	}
 	return &Result{Value: matrix, Warnings: notes, Stats: sumStats(parts), close: account.Close}, nil

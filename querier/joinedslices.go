@@ -138,8 +138,11 @@ func bridgeCoverage(ctx context.Context, step int64) {
 
 // result returns the result of all slices, which takes over the account.
 func (j *joinedSlices) result() (*Result, error) {
-	matrix, _, err := drawMatrix(j.account, j.entry, j.key, j.steps)
+	matrix, err := j.entry.Drain(j.key, func(n int64) error { return j.account.settle(max(n, j.entry.Bytes()), "its result") })
 	if err != nil {
+		return nil, err
+	}
+	if err := j.account.settle(resultBytes(matrix), "its result"); err != nil {
 		return nil, err
 	}
 	return &Result{Value: matrix, Warnings: j.notes, Stats: j.stats, Explanation: j.explanation, close: j.account.Close}, nil

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/prometheus/promql"
 	"github.com/stretchr/testify/require"
 
 	"github.com/barograph-db/barograph/cluster/placement"
@@ -190,6 +191,19 @@ func TestLimitsOfSlices(t *testing.T) {
 			res.Close()
 		}
 	}
+}
+
+func TestResultOfSlicesMayFillTheLimit(t *testing.T) {
+	const points, pointBytes = churnDays * 24 * 6 * churnPods, 16
+	w := churnWindow
+	w.Step = 10 * time.Minute
+	e := openChurnEngine(t, newChurnStore(t), querier.Options{MaxQueryBytes: points * pointBytes * 5 / 4})
+
+	res, err := e.Range(t.Context(), "sum by (node) (last_over_time(pod_info[6h]))", w, querier.QueryOptions{})
+	require.NoError(t, err)
+	defer res.Close()
+	require.Equal(t, points, res.Value.(promql.Matrix).TotalSamples())
+	require.Positive(t, e.SliceCount("computed"))
 }
 
 func TestSeriesBetweenSlicesCount(t *testing.T) {

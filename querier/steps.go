@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/util/annotations"
 	"github.com/prometheus/prometheus/util/stats"
@@ -60,15 +59,6 @@ func countsSteps(notes annotations.Annotations) bool {
 		}
 	}
 	return false
-}
-
-// drawMatrix returns some steps of an entry. Afterwards the account holds only the matrix.
-func drawMatrix(account *Account, entry *cache.Entry, key *cache.Key, steps cache.Steps) (promql.Matrix, annotations.Annotations, error) {
-	matrix, notes, err := entry.Matrix(key, steps, func(n int64) error { return account.Take(n, "its result") })
-	if err != nil {
-		return nil, nil, err
-	}
-	return matrix, notes, account.settle(resultBytes(matrix), "its result")
 }
 
 // addSamples adds the statistics of some steps to those of others.

@@ -45,5 +45,5 @@
 // A cache is limited in bytes, and evicts the least recently used entry first. One entry takes at most an eighth of it,
 // and has at most twice as many steps as the longest query of its key. Successive entries share blocks.
 //
-// A Cache may be used concurrently. Everything else never changes once it is made.
+// A Cache may be used concurrently. Everything else never changes once it is made, except by Entry.Drain.
 package cache
