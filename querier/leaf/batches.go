@@ -19,6 +19,8 @@ import (
 const (
 	// These bound the estimated size of a batch's labels and chunks. Each batch reads from every part again.
 	minBatchBytes, maxBatchBytes = 256 << 10, 32 << 20
+	// maxGraphBatchBytes applies to range queries instead. It is the size of a slice of time, which is then selected at once.
+	maxGraphBatchBytes = 64 << 20
 	// batchesPerQuery is how many batches fit into the memory of a query. That leaves room for concurrent operands, and
 	// for series that are larger than estimated.
 	batchesPerQuery = 8
@@ -39,9 +41,17 @@ type Estimator interface {
 func (l *Leaf) Within(queryBytes int64) *Leaf {
 	return &Leaf{
 		store:      l.store,
-		batchBytes: min(max(queryBytes/batchesPerQuery, minBatchBytes), maxBatchBytes),
+		batchBytes: min(max(queryBytes/batchesPerQuery, minBatchBytes), maxGraphBatchBytes),
 		aheadBytes: min(queryBytes/aheadPerQuery, maxAheadBytes),
 	}
+}
+
+// batchBytesFor returns the intended size of a query's batches.
+func (l *Leaf) batchBytesFor(p eval.Params) int64 {
+	if p.Grid.Steps > 1 {
+		return l.batchBytes
+	}
+	return min(l.batchBytes, maxBatchBytes)
 }
 
 // BatchBits returns the number of leading bits of a fingerprint by which the series of a divisible expression should be
@@ -60,7 +70,7 @@ func (l *Leaf) BatchBits(ctx context.Context, x *eval.Expr, p eval.Params) uint8
 		}
 		total += n
 	}
-	return uint8(min(bits.Len64(uint64(total/l.batchBytes)), maxBatchBits))
+	return uint8(min(bits.Len64(uint64(total/l.batchBytesFor(p))), maxBatchBits))
 }
 
 // OverBatches is Over, but splits a long range into batches by up to maxBits bits of the fingerprints. It takes the memory
@@ -77,7 +87,7 @@ func (l *Leaf) OverBatches(ctx context.Context, read Select, sel series.Selector
 	memory := &peakMemory{take: sel.Take}
 	sel.Take = memory.add
 	estimated := min(l.BatchBits(ctx, req.Expr, req.Params), maxBits)
-	for b := (batcher{bits: estimated, minBits: estimated, maxBits: maxBits, bytes: l.batchBytes}); !b.done(); {
+	for b := (batcher{bits: estimated, minBits: estimated, maxBits: maxBits, bytes: l.batchBytesFor(req.Params)}); !b.done(); {
 		batch := sel
 		batch.Shards = b.shards(sel.Shards)
 		if batch.Shards != nil && batch.Shards.Len() == 0 {
