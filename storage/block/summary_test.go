@@ -201,7 +201,7 @@ func TestGoldenSummary(t *testing.T) {
 	})
 	var b strings.Builder
 	for _, row := range allRows(t, db) {
-		if k, err := keys.ParseIndex([]byte(row.key)); err == nil && k.Section >= keys.Summary {
+		if k, err := keys.ParseIndex(row.key); err == nil && k.Section >= keys.Summary {
 			fmt.Fprintf(&b, "%q\n%s", row.key, hex.Dump(row.value))
 		}
 	}
