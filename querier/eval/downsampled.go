@@ -127,7 +127,8 @@ func (f *downsampled) load(chunks []chunk.Chunk, fn *function) (err error) {
 		if err != nil {
 			return err
 		}
-		if own := f.windows[from:]; drops && !joins {
+		if drops && !joins {
+			own := f.windows[from:]
 			estimate.Drops(own, c.Width(), func(i int) { f.guesses = append(f.guesses, series.Span{Mint: own[i].FirstT, Maxt: own[i].LastT}) })
 		}
 	}

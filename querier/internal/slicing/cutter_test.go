@@ -42,7 +42,8 @@ func TestSlicesKeepTheirBounds(t *testing.T) {
 			if slice != q.Steps {
 				require.GreaterOrEqual(t, c.length(slice), max(key.Step, 4*reach))
 			}
-			if days := (cache.Key{Step: day}); slice.Last != q.Steps.Last {
+			if slice.Last != q.Steps.Last {
+				days := cache.Key{Step: day}
 				require.Less(t, days.Number(key.Time(slice.Last)), days.Number(key.Time(slice.Last+1)))
 			}
 
