@@ -100,7 +100,13 @@ func (db *DB) allowed(parts []retained, expired []int) []int {
 
 // OldestRetained returns the time of the oldest sample that retention may drop some day, or math.MaxInt64 if there is none.
 func (db *DB) OldestRetained() int64 {
-	oldest, before := db.head.OldestSample(), db.expiry(db.opts.Clock.Now())
+	// Samples pass from the head through a flush into parts, so looking in that order misses none.
+	oldest := db.head.OldestSample()
+	if flushing := db.flushingFrom.Load(); flushing != nil {
+		oldest = min(oldest, *flushing)
+	}
+
+	before := db.expiry(db.opts.Clock.Now())
 	for _, p := range db.parts.snapshot() {
 		if m := p.Meta(); db.retention.Load().Bytes > 0 || before(widths[m.Part.Tier]) != math.MinInt64 {
 			oldest = min(oldest, m.MinT)

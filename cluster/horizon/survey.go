@@ -34,6 +34,8 @@ type survey struct {
 	retained int64
 	// unsureOfDate is set until other nodes have confirmed the time from which retained follows.
 	unsureOfDate bool
+	// settling is set while a holder is absent, and for settleTime afterwards.
+	settling bool
 }
 
 func holdersOf(p *placement.Placement) map[placement.NodeID]bool {
@@ -75,6 +77,10 @@ func (s *survey) next(r record) record {
 	skipped := min(floor(s.announced[s.self].Oldest, day), s.retained)
 	if s.holders[s.self] && oldest < skipped && !s.unsureOfDate {
 		r.Before = max(r.Before, skipped)
+	}
+
+	if s.settling {
+		return r
 	}
 
 	// A node that is still copying may be about to drop samples too.

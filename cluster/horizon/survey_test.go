@@ -54,6 +54,12 @@ func TestHorizonLastsWhileOlderSamplesMayExist(t *testing.T) {
 	}
 }
 
+func TestHorizonOutlastsTheFirstAnnouncement(t *testing.T) {
+	s := newSurvey(t, &announcement{record{Before: none}, days(20)}, true)
+	s.settling = true
+	require.Equal(t, days(20), s.next(s.announced[self].record).Before)
+}
+
 func TestLossesMerge(t *testing.T) {
 	first := loss{cut{bitmapOf(1), 100}, 7}
 	second := loss{cut{bitmapOf(9), 200}, 8}

@@ -27,6 +27,9 @@ const (
 	maxRecordBytes = 64 << 10
 	// notice is how long a horizon is published before samples are dropped. Gossip needs a fraction of that.
 	notice = 3 * time.Second
+	// settleTime is how long horizons are kept after a node has returned. A node of 0.5.0 does not announce the samples that it is
+	// flushing, and may start with a flush.
+	settleTime = 5 * time.Second
 )
 
 // Options of a Tracker. All but the flags and Clock are required.
@@ -69,6 +72,8 @@ type Tracker struct {
 		noticedAt time.Time
 		// last is the latest survey, if any.
 		last *survey
+		// absentAt is the time of the latest survey from which a holder was absent.
+		absentAt time.Time
 
 		// The remaining fields cache the costly parts of a survey.
 		placement *placement.Placement
@@ -176,6 +181,11 @@ func (t *Tracker) withSurvey(f func(*record, *survey)) {
 	}
 	t.mu.decoded = decoded
 	s.announced[s.self] = &announcement{t.mu.record, oldest}
+
+	if _, exact := s.oldest(); !exact {
+		t.mu.absentAt = time.Now()
+	}
+	s.settling = time.Since(t.mu.absentAt) < settleTime
 	t.mu.last = s
 	f(&t.mu.record, s)
 }
