@@ -50,6 +50,10 @@ const (
 	PartSummaries  = Release060 // postings by day and by label name
 	Witnesses      = Release060 // the methods repair.stamp and deletions.history, which only the called node must support
 
+	CompactReplication   = Release060 // Streams code floats with package delta.
+	CompressedForwarding = Release060
+	ZonalScraping        = Release060 // The label __zone__ chooses among the scrapers of a target.
+
 	// Recorded is the first version that is committed to Raft, and Inferred the last one that takes effect without that.
 	Recorded = Release050
 	Inferred = Recorded - 1
