@@ -34,6 +34,12 @@ func (db *DB) Find(dst []series.Ref, sets []series.Labels) []series.Ref {
 	return db.head.Find(dst, sets)
 }
 
+// AppendLabels appends the labels of a reference to dst. ok is false if the series has been removed from the head, which can
+// happen whenever it has no samples there. It never waits for the disk.
+func (db *DB) AppendLabels(dst series.Labels, ref series.Ref) (_ series.Labels, ok bool) {
+	return db.head.AppendLabels(dst, ref)
+}
+
 // Append stores the samples of f and returns when they are durable in the sense of Options.WALSync. Rejected samples are in
 // the result. An error concerns the whole frame, which may be retried: samples are idempotent. f may be reused afterwards.
 func (db *DB) Append(ctx context.Context, f *frame.Frame) ([]frame.Rejected, error) {

@@ -29,6 +29,22 @@ func (h *Head) Find(dst []series.Ref, sets []series.Labels) []series.Ref {
 	return dst
 }
 
+// AppendLabels appends the labels of a series to dst. ok is false if the head does not have the series any more, even if
+// another one has its index now.
+func (h *Head) AppendLabels(dst series.Labels, ref series.Ref) (_ series.Labels, ok bool) {
+	// A series is in the index for as long as its cell has its generation, which can't change under this lock.
+	h.directory.mu.RLock()
+	defer h.directory.mu.RUnlock()
+	p := h.page(ref.Index())
+	if p == nil || ref.Generation() == 0 || p.mu.cells[ref.Index()%pageSeries].gen != ref.Generation() {
+		return dst, false
+	}
+
+	labels := h.index.Read()
+	defer labels.Close()
+	return labels.AppendLabels(dst, ref.Index()), true
+}
+
 // Newest returns the timestamp of the newest sample of a series, even if that was flushed. ok is false if the head does not
 // have the series, or if the series has had no sample since it was created.
 func (h *Head) Newest(ls series.Labels) (t int64, ok bool) {
@@ -74,7 +90,6 @@ func (h *Head) findLocked(labels index.Reader, ls series.Labels, fp series.Finge
 
 // Refs appends to dst the reference of each label set, creating missing series. Before new series become visible, log is
 // called once with their definitions; if it fails, nothing is created and the error is returned. Nothing of sets is kept.
-// Callers that expect some of the series to exist should call Find first, which needs no exclusive lock.
 func (h *Head) Refs(dst []series.Ref, sets []series.Labels, log func([]frame.SeriesDef) error) ([]series.Ref, error) {
 	fps := make([]series.Fingerprint, len(sets))
 	for i, ls := range sets {
@@ -83,12 +98,20 @@ func (h *Head) Refs(dst []series.Ref, sets []series.Labels, log func([]frame.Ser
 	from := len(dst)
 	dst = append(dst, make([]series.Ref, len(sets))...)
 	refs := dst[from:]
+
+	// Each coordinator defines a series to its replicas, so most calls create nothing. They must not wait for one that logs.
+	if h.find(refs, sets, fps) == 0 {
+		return dst, nil
+	}
+
+	// Another call may have created the missing series while this one waited for the lock.
 	h.creation.Lock()
 	defer h.creation.Unlock()
 	missing := h.find(refs, sets, fps)
 	if missing == 0 {
 		return dst, nil
 	}
+
 	defs, prints, err := h.numberLocked(refs, sets, fps, missing)
 	if err == nil {
 		err = log(defs)
