@@ -173,7 +173,12 @@ func TestGreedyPeer(t *testing.T) {
 		p := newPipes()
 		a := pipeNode(t, p, 1)
 		c := caller(t, p)
-		sent := 0
+
+		// The first answer blocks the link's writer. If that started late, it would take a whole buffer out of the count.
+		sent, err := c.Write(appendFrame(nil, kindPing, 0, nil))
+		require.NoError(t, err)
+		synctest.Wait()
+
 		pings := bytes.Repeat(appendFrame(nil, kindPing, 0, nil), 1000)
 		for {
 			n, err := c.Write(pings)
