@@ -63,3 +63,21 @@ func TestDeadPeerAfterShortCall(t *testing.T) {
 		require.Equal(t, 1, value(a.metrics.lost[lostSilent]))
 	})
 }
+
+// A link is not idle while it carries calls, even if none of them is in progress when the link is checked.
+func TestShortCallsKeepLinkOpen(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newPipes()
+		a, b := pipeNode(t, p, 1), pipeNode(t, p, 2)
+		time.Sleep(100 * time.Millisecond) // Links are checked at multiples of 500 ms.
+		for range 20 {
+			_, err := a.Call(soon(t), b.peer, "echo", nil)
+			require.NoError(t, err)
+			time.Sleep(15 * time.Second)
+		}
+		require.Equal(t, 1, value(a.metrics.dials))
+
+		time.Sleep(a.opts.Idle)
+		require.Zero(t, value(a.metrics.links[dialling][Interactive]))
+	})
+}

@@ -367,7 +367,7 @@ func (l *link) keep() {
 	first := true
 	ticker := time.NewTicker(period - time.Duration(time.Now().UnixNano())%period)
 	defer ticker.Stop()
-	var rounds uint64
+	var rounds, previous uint64
 	var silent silence
 	var stalled, lingering int
 	var idle time.Duration
@@ -391,10 +391,13 @@ func (l *link) keep() {
 		} else {
 			stalled++
 		}
+
+		// Most calls begin and end between two ticks, and only the number of the latest stream shows them.
 		idle += period
-		if streams > 0 {
+		if streams > 0 || last != previous {
 			idle = 0
 		}
+		previous = last
 
 		// After a bye, the peer closes the link once it has all responses. A frozen peer never does.
 		lingering++
