@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/barograph-db/barograph/cmd/barograph/access"
+	"github.com/barograph-db/barograph/cmd/barograph/internal/contention"
 	"github.com/barograph-db/barograph/cmd/barograph/page"
 	"github.com/barograph-db/barograph/cmd/barograph/server"
 	"github.com/barograph-db/barograph/ingest"
@@ -44,7 +45,7 @@ func (n *Node) earlyRoutes() []route {
 		{"POST /-/quit", n.lifecycle(n.serveQuit)},
 		{"PUT /-/quit", n.lifecycle(n.serveQuit)},
 		{"GET /metrics", promhttp.HandlerFor(n.gatherer, promhttp.HandlerOpts{EnableOpenMetrics: true, MaxRequestsInFlight: 8})},
-		{"GET /debug/pprof/", f(pprof.Index)},
+		{"GET /debug/pprof/", contention.Record(pprof.Index)},
 		{"GET /debug/pprof/cmdline", f(pprof.Cmdline)},
 		{"GET /debug/pprof/profile", f(pprof.Profile)},
 		{"GET /debug/pprof/symbol", f(pprof.Symbol)},
