@@ -162,3 +162,31 @@ func TestDiscoverySubset(t *testing.T) {
 		w.stop()
 	})
 }
+
+// The owner in a target's new zone may discover the change later, so the former owner continues for a while.
+func TestTargetChangesZone(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, "[]", func(o *Options) { o.Mine = func(t *job.Target) bool { return t.Zone == "a" } })
+		w.target("x:1", exposes(func() string { return "x 1\n" }))
+		pods := newRegistry("pods")
+		w.Apply([]*job.Config{foundBy("j", pods)})
+		discoverIn := func(zone model.LabelValue) {
+			g := group("1", "x:1")
+			g.Labels = model.LabelSet{"__zone__": zone}
+			pods.updates <- []*targetgroup.Group{g}
+			time.Sleep(10 * time.Second)
+		}
+
+		discoverIn("a")
+		before := w.Jobs()
+		discoverIn("b")
+		discoverIn("b")
+		require.Equal(t, "1@0 1@1 1@2", w.store.of("x", "x:1"))
+		require.Equal(t, []string{`job "j" has the same targets on both, with different values of __zone__`},
+			share.Compare("one", before, "other", w.Jobs()))
+
+		time.Sleep(share.DifferFor)
+		require.Empty(t, w.Active())
+		w.stop()
+	})
+}

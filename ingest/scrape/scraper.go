@@ -138,7 +138,7 @@ func (s *Scraper) serve(ctx, late context.Context) {
 				if s.again(v); v.ends && len(live) > 0 {
 					scrapes.Go(func() { s.end(ctx, v, live) })
 				}
-			case s.opts.Mine(v.plan.target):
+			case s.isMine(v.plan):
 				scrapes.Go(func() {
 					s.scrape(late, v)
 					s.again(v)

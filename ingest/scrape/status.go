@@ -50,19 +50,19 @@ type Status struct {
 func (s *Scraper) Targets() []Status {
 	s.mu.Lock()
 	var loops []*loop
-	var targets []*job.Target
+	var plans []*plan
 	for _, p := range s.mu.pools {
 		for _, l := range p.loops {
 			if !l.gone {
-				loops, targets = append(loops, l), append(targets, l.plan.target)
+				loops, plans = append(loops, l), append(plans, l.plan)
 			}
 		}
 	}
 	s.mu.Unlock()
 	all := make([]Status, len(loops))
 	for i, l := range loops {
-		st := &all[i]
-		if s.opts.Mine(targets[i]) {
+		st, target := &all[i], plans[i].target
+		if s.isMine(plans[i]) {
 			if last := l.status.Load(); last != nil {
 				*st = *last
 			}
@@ -71,7 +71,7 @@ func (s *Scraper) Targets() []Status {
 			}
 			st.Mine = true
 		}
-		st.Target, st.GlobalURL, st.Health = targets[i], s.global(targets[i].URL), cmp.Or(st.Health, Unknown)
+		st.Target, st.GlobalURL, st.Health = target, s.global(target.URL), cmp.Or(st.Health, Unknown)
 	}
 	slices.SortStableFunc(all, func(a, b Status) int {
 		return cmp.Or(cmp.Compare(a.Target.Config.JobName, b.Target.Config.JobName), cmp.Compare(a.Target.URL, b.Target.URL))
@@ -155,6 +155,7 @@ func (s *Scraper) describe() (changed bool) {
 			if !l.gone && !l.plan.target.Own {
 				j.Targets++
 				j.Sum += l.plan.target.Hash()
+				j.Zones += zoneDigest(l.plan.target)
 			}
 		}
 		all = append(all, j)

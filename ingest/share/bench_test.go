@@ -16,7 +16,7 @@ func BenchmarkHas(b *testing.B) {
 				b.ReportAllocs()
 				var nodes []Node
 				for i := range n {
-					nodes = append(nodes, Node{id(i + 1), weight(i)})
+					nodes = append(nodes, Node{ID: id(i + 1), Weight: weight(i)})
 				}
 				now := time.Now()
 				s := New(nodes[0].ID).With(nodes, now)

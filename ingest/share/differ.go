@@ -27,6 +27,8 @@ type Job struct {
 	Sum     uint64 `json:"sum"`
 	// Discoveries has the state of each service discovery of the job, except for static targets.
 	Discoveries []Discovery `json:"-"`
+	// Zones is a digest of the zones that its targets name, or 0 if none names one.
+	Zones uint64 `json:"zones,omitempty"`
 }
 
 // Digest returns the digests of jobs and of their targets, independent of their order.
@@ -62,6 +64,8 @@ func Compare(a string, ofA []Job, b string, ofB []Job) (words []string) {
 			words = append(words, fmt.Sprintf("job %q has %d targets on %s and %d on %s", name, x.Targets, a, y.Targets, b))
 		case x.Sum != y.Sum:
 			words = append(words, fmt.Sprintf("job %q has %d targets on both, with different labels", name, x.Targets))
+		case x.Zones != y.Zones:
+			words = append(words, fmt.Sprintf("job %q has the same targets on both, with different values of __zone__", name))
 		}
 	}
 	return words

@@ -36,8 +36,20 @@ func TestWord(t *testing.T) {
 }
 
 func TestCompare(t *testing.T) {
-	a := []Job{{"node", 1, 3, 7, nil}, {"own", 1, 1, 1, nil}, {"db", 1, 2, 5, nil}, {"web", 1, 2, 5, nil}, {"same", 9, 9, 9, nil}}
-	b := []Job{{"same", 9, 9, 9, nil}, {"web", 1, 2, 6, nil}, {"db", 2, 2, 5, nil}, {"node", 1, 4, 8, nil}, {"new", 1, 1, 1, nil}}
+	a := []Job{
+		{Name: "node", Config: 1, Targets: 3, Sum: 7},
+		{Name: "own", Config: 1, Targets: 1, Sum: 1},
+		{Name: "db", Config: 1, Targets: 2, Sum: 5},
+		{Name: "web", Config: 1, Targets: 2, Sum: 5},
+		{Name: "same", Config: 9, Targets: 9, Sum: 9},
+	}
+	b := []Job{
+		{Name: "same", Config: 9, Targets: 9, Sum: 9},
+		{Name: "web", Config: 1, Targets: 2, Sum: 6},
+		{Name: "db", Config: 2, Targets: 2, Sum: 5},
+		{Name: "node", Config: 1, Targets: 4, Sum: 8},
+		{Name: "new", Config: 1, Targets: 1, Sum: 1},
+	}
 	require.Equal(t, []string{
 		`job "db" is configured differently`,
 		`a has no job "new"`,

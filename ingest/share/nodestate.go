@@ -21,6 +21,8 @@ type NodeState struct {
 	Jobs, Known uint64
 	// View is the digest of the nodes that keep groups, as seen by this node.
 	View uint64
+	// Zonal is set if the node assigns targets by their zones. It does so once it knows that the upgrade is finalized.
+	Zonal bool
 }
 
 const nodeStateVersion = 1
@@ -33,7 +35,7 @@ const maxDiscoveries = 3600
 // With Scrapes, | count u16 | 2 bits for each discovery, lowest bits first | follows. Later versions may add fields.
 func (w NodeState) Append(b []byte) []byte {
 	flags := byte(0)
-	for i, is := range []bool{w.Targets, w.Groups, w.Discovers, w.Scrapes} {
+	for i, is := range []bool{w.Targets, w.Groups, w.Discovers, w.Scrapes, w.Zonal} {
 		if is {
 			flags |= 1 << i
 		}
@@ -62,7 +64,7 @@ func DecodeNodeState(b []byte) (w NodeState, err error) {
 	if len(b) < 2+3*8 || b[0] != nodeStateVersion {
 		return w, errNodeState
 	}
-	for i, is := range []*bool{&w.Targets, &w.Groups, &w.Discovers, &w.Scrapes} {
+	for i, is := range []*bool{&w.Targets, &w.Groups, &w.Discovers, &w.Scrapes, &w.Zonal} {
 		*is = b[1]>>i&1 == 1
 	}
 	for i, digest := range []*uint64{&w.Jobs, &w.Known, &w.View} {
@@ -88,5 +90,5 @@ func DecodeNodeState(b []byte) (w NodeState, err error) {
 
 // SameTargets reports whether two statuses of a node give it the same share of the targets.
 func (w NodeState) SameTargets(o NodeState) bool {
-	return w.Scrapes == o.Scrapes && w.Targets == o.Targets && w.Jobs == o.Jobs && w.Discoveries == o.Discoveries
+	return w.Scrapes == o.Scrapes && w.Targets == o.Targets && w.Jobs == o.Jobs && w.Discoveries == o.Discoveries && w.Zonal == o.Zonal
 }

@@ -15,6 +15,8 @@ type Node struct {
 	ID placement.NodeID
 	// Weight is its share relative to the other nodes; 0 counts as 1.
 	Weight uint32
+	// Zone is its failure domain, and may be empty.
+	Zone string
 }
 
 // Owner returns the node that owns a key; ok is false if there are no nodes.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/peers"
 	"github.com/barograph-db/barograph/cluster/placement"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/cluster/rpc"
 	"github.com/barograph-db/barograph/ingest/scrape/job"
 )
@@ -75,7 +76,7 @@ func (s *Sharing) OwnsTarget(target *job.Target) bool {
 		return true
 	}
 	name := target.Config.JobName
-	mine := s.scraping.targets.Load().Has(name, target.Hash(), time.Now())
+	mine := s.scraping.targets.Load().hasInZone(name, target.Zone, target.Hash(), time.Now())
 	if mine && target.Loopback {
 		if _, logged := s.scraping.loopback.LoadOrStore(name, true); !logged {
 			s.opts.Logger.Warn("A localhost target sets the label instance, so its series would be the same on all nodes: only this node "+
@@ -97,8 +98,17 @@ func (s *Sharing) describeJobsLocked(own *NodeState, now time.Time) {
 	if t.jobs = t.scraper.Jobs(); t.jobs == nil {
 		return
 	}
+
+	own.Zonal = s.peers.AllSupport(protocol.ZonalScraping)
+	jobs, known := Digest(t.jobs)
+	if own.Zonal { // The digest of 0.5.0 has no zones.
+		for _, j := range t.jobs {
+			known += j.Zones
+		}
+	}
+
 	// Targets may change all the time, so their digest is not published at once.
-	if jobs, known := Digest(t.jobs); jobs != t.digests[0] || now.Sub(t.compared) >= compareInterval {
+	if jobs != t.digests[0] || now.Sub(t.compared) >= compareInterval {
 		t.digests = [2]uint64{jobs, known}
 	}
 	own.Describe(t.jobs)

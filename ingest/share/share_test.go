@@ -21,7 +21,7 @@ func id(n int) placement.NodeID {
 
 func nodesOf(weights ...uint32) (nodes []Node) {
 	for i, w := range weights {
-		nodes = append(nodes, Node{id(i + 1), w})
+		nodes = append(nodes, Node{ID: id(i + 1), Weight: w})
 	}
 	return nodes
 }

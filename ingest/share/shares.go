@@ -59,14 +59,26 @@ func (s *Shares) Owner(key uint64) (placement.NodeID, bool) { return Owner(key, 
 
 // Has reports whether this node does the work of a key: it is the owner, or was until recently and the new owner may not
 // know it yet. A new owner that was there before this node counts at once, one that was added later after Keep.
-func (s *Shares) Has(key uint64, now time.Time) bool {
+func (s *Shares) Has(key uint64, now time.Time) bool { return s.hasInZone("", key, now) }
+
+// hasInZone is like Has, but the nodes in the given zone outrank all others. An empty zone prefers no node.
+func (s *Shares) hasInZone(zone string, key uint64, now time.Time) bool {
 	if s.own == (Node{}) || !s.to.IsZero() && now.Sub(s.to) >= Keep {
 		return false
 	}
-	own := claimOf(key, s.own)
+
+	own, ownIsLocal := claimOf(key, s.own), s.own.Zone == zone
+	outranks := func(n Node) bool {
+		isLocal := n.Zone == zone
+		if zone != "" && isLocal != ownIsLocal {
+			return isLocal
+		}
+		return claimOf(key, n).before(own)
+	}
+
 	for i, n := range s.nodes {
 		counts := n.ID != s.self && (!s.since[i].After(s.from) || now.Sub(s.since[i]) >= Keep)
-		if counts && claimOf(key, n).before(own) {
+		if counts && outranks(n) {
 			return false
 		}
 	}

@@ -26,6 +26,7 @@ const (
 	nativeHistogramsLabel  = "__scrape_native_histograms__"
 	classicHistogramsLabel = "__always_scrape_classic_histograms__"
 	convertHistogramsLabel = "__convert_classic_histograms_to_nhcb__"
+	zoneLabel              = "__zone__"
 )
 
 // Target is an endpoint of a job. It is immutable.
@@ -50,6 +51,8 @@ type Target struct {
 	// Own is set if each node of a cluster has its own such target: it is Loopback, and neither the file nor discovery sets
 	// the label instance. The label is then the node's name, since localhost would be the same for all nodes.
 	Own bool
+	// Zone is the zone whose nodes should scrape the target. It is empty if any node will do.
+	Zone string
 
 	own, group model.LabelSet
 	hash       uint64
@@ -188,6 +191,7 @@ func (t *Target) settings(b *labels.Builder) (err error) {
 		return fmt.Errorf("the timeout of %s is longer than the interval of %s", t.Timeout, t.Interval)
 	}
 	t.UnixSocket = b.Get(unixSocketLabel)
+	t.Zone = b.Get(zoneLabel)
 	for _, f := range [...]struct {
 		label string
 		flag  *bool
