@@ -161,6 +161,8 @@ type nodeStatus struct {
 	stopped         []placement.NodeID
 	// hints is set in a message whose frames are hints.
 	hints bool
+	// format is that of the float samples in a message with frames.
+	format floatFormat
 }
 
 // join adds a stream. Call leave when it ends.

@@ -1,5 +1,5 @@
 // Package stream implements both ends of the protocol that sends frames of samples to a replica. Each frame is sent once and
-// answered once. Labels are sent once per stream; then a sample takes a few bytes.
+// answered once. Labels are sent once per stream; then a sample takes about a byte.
 //
 //	     node that takes the write                               replica
 //	Send ─► copy ─► queue ─► writer ══ frames, beats ══► decode ─► exchange ─► Store.Add
@@ -32,7 +32,7 @@
 //
 // The receiver has an array with its Store's references and the last values, by the sender's index, and keeps no labels.
 // Samples whose series the Store has removed or could not create are answered with frame.UnknownRef, and the sender repeats
-// only those, with labels. The sender has the labels in memory anyway. Here they would take some hundred bytes for each
+// only those, with labels. The sender's node has them in its head. Here they would take some hundred bytes for each
 // series of each sender, only to save a round trip for series without a sample for hours.
 //
 // # Order
@@ -58,50 +58,26 @@
 //
 // # Messages
 //
-//	message    = kind u8 | body
-//	hello      = kind 1 | version u8 (4)                         first, from the sender
-//	welcome    = kind 2 | version u8 (4) | uvarint references    first, from the receiver: how many
-//	             indexes it has room for
-//	frames     = kind 3 | word | n × (uvarint seq | length u32 | frame)
-//	             seq is 0 for a frame with definitions only, which is not answered
-//	word       = flags u8 | uvarint epoch | [uvarint n | n × node 16 bytes]
-//	             flags: 1 frames for the other node are in the outbox (ReceivedStatus.Behind), 2 goodbye, 4 the list of
-//	             stopped nodes follows, 8 the frames of this message are hints (frame.Frame.Hint). The last three are
-//	             sent only once all nodes support protocol version 7
-//	frame      = uvarint length | rest | uvarint n × 2 + starts | times | [starts]
-//	             | n × head u8 | n × ([index u32] | [value f64]) | 8 zeros
-//	             with n = 0 it ends there
-//	times,     = runs × (uvarint samples | varint: the time less the one before, from 0)
-//	starts
-//	             rest is empty, or all that is not a float sample, as package frame encodes it. The lowest bit of a
-//	             head says that the value is there; else it is the series' last one on the stream. The others are a
-//	             number: how far the index is from that of the sample before; -64 says that the index is there
-//	acks       = kind 4 | n × ack
-//	ack        = uvarint seq | 0                     taken
-//	           | uvarint seq | 1 | uvarint n | n × (uvarint index less the one before | reason u8)
-//	             taken but for these, counted as in frame.Rejected
-//	           | uvarint seq | 2 | code u8 | uvarint length | text
-//	             not taken
-//	beat       = kind 5 | word | uvarint ms          from the sender: when it was sent, by its own clock
-//	answer     = kind 6 | word | uvarint ms          as the beat says; there is none while the node that is asked has
-//	             frames under way to the one who asks, or no stream for them
+// docs/formats/stream.md defines the bytes. Acks may come in any order. A message that can't be decoded breaks the stream.
 //
-//	numbers are little endian
+// Float samples have two formats, and each message says which one it uses. So an open stream switches when an upgrade is
+// finalized (Options.Compact), without sending its labels again.
 //
-// Acks may come in any order. A message that can't be decoded breaks the stream.
+//	plain     a byte for the index, and 8 more for a value that has changed      hints, and clusters that may roll back to 0.5.0
+//	compact   runs of indexes and timestamps, and values as in package delta     everything else
+//
+// Unlike the WAL, a stream does not sort the samples of a frame, since acks refer to their positions.
 //
 // # Cost
 //
-// Between nodes CPU time matters more than bandwidth, so float samples are not compressed: see floats.go. Measured with
-// frames of 1000 samples from node exporters with some 20,000 series, scraped at regular intervals, with both ends in one
-// process and an in-memory connection (go test -run '^$' -bench Stream ./ingest/stream):
+// Traffic between zones costs far more than the CPU time that it takes to avoid it. These figures are for frames of 1000
+// samples from node exporters with some 20,000 series, with both ends in one process on a 2 GHz Xeon
+// (go test -run '^$' -bench Stream ./ingest/stream):
 //
-//	                  bytes/sample    processor, both ends
-//	in order              2.9               25 ns/sample
-//	in random order       6.8               33 ns/sample
+//	                   bytes/sample        CPU ns/sample, both ends
+//	                  plain  compact           plain  compact
+//	in order           2.8     0.5               65     110
+//	in random order    6.8     2.8              140     280
 //
-// The format of the log, without compressed columns, took 0.8 bytes and 55 ns, and 1.9 bytes and 78 ns. Writing only the
-// bytes in which a value differs from the last one took 2.7 bytes and 42 ns, and 6.7 bytes and 57 ns.
-//
-// A series takes 16 bytes at each end of every stream.
+// A series takes 16 bytes at the sender and 20 at the receiver of every stream.
 package stream

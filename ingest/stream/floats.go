@@ -4,18 +4,28 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/barograph-db/barograph/storage/delta"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Nearly all data of a stream are float samples. Their encoding minimizes the CPU time at both ends, not the size: one byte
-// has the distance of the index to the previous one, and whether the value equals the last one of the series on the stream;
-// another value is written unencoded.
+// A floatFormat is an encoding of float samples. Both formats keep the last value of each series, so a stream can alternate
+// between them.
+type floatFormat uint8
+
+const (
+	// plainFormat, in this file, is read by all releases. One byte has the distance of the index to the previous one, and
+	// whether the value equals the last one of the series on the stream; another value is written unencoded.
+	plainFormat floatFormat = iota
+	// compactFormat, in compact.go, needs protocol.CompactReplication.
+	compactFormat
+)
 
 // sentValue is what the peer knows of an index: the generation that was defined, 0 for none, and the bits of the last value.
 type sentValue struct {
 	value      uint64
 	generation uint32
+	mode       delta.Mode // of the compact format
 }
 
 // An entry maps a sender's index to the store's reference, 0 for none, and has the bits of the last value.
@@ -33,18 +43,31 @@ const (
 	wordSize = 8
 )
 
+// appendFloatCount appends the number of float samples, and whether they have start timestamps.
+func appendFloatCount(dst []byte, f *frame.Frame) []byte {
+	return binary.AppendUvarint(dst, uint64(len(f.Refs)<<1|btoi(len(f.Starts) > 0)))
+}
+
+// floatCount reads what appendFloatCount wrote. n is 0 after an error.
+func (c *cutter) floatCount() (n int, hasStarts bool) {
+	head := c.UpTo(maxFloats<<1 | 1)
+	n, hasStarts = int(head>>1), head&1 != 0
+	if n == 0 && hasStarts {
+		c.Invalid()
+	}
+	return n, hasStarts
+}
+
 // appendFloats appends the float samples of f. All their series must be defined.
 func appendFloats(dst []byte, f *frame.Frame, known *table[sentValue]) []byte {
 	n := len(f.Refs)
+	dst = appendFloatCount(dst, f)
 	if n == 0 {
-		return append(dst, 0)
+		return dst
 	}
-	if len(f.Starts) == 0 {
-		dst = appendTimes(binary.AppendUvarint(dst, uint64(n)<<1), f.Times)
-	} else {
-		dst = appendTimes(binary.AppendUvarint(dst, uint64(n)<<1|1), f.Times)
-		dst = appendTimes(dst, f.Starts)
-	}
+	dst = appendTimes(dst, f.Times)
+	dst = appendTimes(dst, f.Starts)
+
 	begin := len(dst)
 	dst = grown(dst, n*mostFloat+wordSize)
 	heads, rest := dst[begin:begin+n], dst[begin+n:]
@@ -98,17 +121,16 @@ func appendTimes(dst []byte, times []int64) []byte {
 
 // floats reads the float samples of a frame into f, translating the sender's references.
 func (c *cutter) floats(f *frame.Frame, known *table[entry]) {
-	head := c.Uvarint()
-	n := int(min(head>>1, maxFloats+1))
-	if head == 0 {
+	n, hasStarts := c.floatCount()
+	if n == 0 {
 		return
 	}
-	if n == 0 || n > maxFloats || n > len(c.Rest) {
+	if n > len(c.Rest) {
 		c.Invalid()
 		return
 	}
 	f.Times = c.times(f.Times, n)
-	if head&1 != 0 {
+	if hasStarts {
 		f.Starts = c.times(f.Starts, n)
 	}
 	if len(c.Rest) < n+wordSize {

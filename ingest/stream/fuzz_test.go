@@ -35,6 +35,7 @@ func FuzzReceiver(f *testing.F) {
 	for _, msg := range goldenMessages() {
 		f.Add(appendHello(nil), msg, first)
 	}
+	f.Add(appendHello(nil), compactMessage(f), second)
 	f.Fuzz(func(t *testing.T, hello, first, second []byte) {
 		store := newFakeStore(false)
 		r, err := NewReceiver(gathered(store), ReceiverOptions{MaxRefs: 1 << 12})

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/barograph-db/barograph/storage/delta"
 	"github.com/barograph-db/barograph/storage/fields"
 	"github.com/barograph-db/barograph/storage/frame"
 	"github.com/barograph-db/barograph/storage/series"
@@ -18,6 +19,7 @@ type incoming struct {
 	conn   Conn
 	line   *line
 	table  table[entry]
+	modes  table[delta.Mode] // has the same pages as table; within an entry, padding would double their size
 	flight *flight
 	acks   *ackQueue
 
@@ -39,6 +41,7 @@ func (r *Receiver) newIncoming(conn Conn, l *line) *incoming {
 	return &incoming{
 		Receiver: r, conn: conn, line: l,
 		table:  table[entry]{limit: uint32(r.opts.MaxRefs)},
+		modes:  table[delta.Mode]{limit: uint32(r.opts.MaxRefs)},
 		flight: newFlight(r.opts.InFlightBytes), acks: newAckQueue(conn, l),
 	}
 }
@@ -104,7 +107,7 @@ func (in *incoming) receive(ctx context.Context) error {
 func (in *incoming) take(ctx context.Context, n numbered, w nodeStatus) error {
 	f, epoch := &in.frame, w.epoch
 	defer in.empty()
-	refused, err := in.decode(ctx, f, n.body)
+	refused, err := in.decode(ctx, f, n.body, w.format)
 	if err != nil {
 		return fmt.Errorf("frame %d: %w", n.seq, err)
 	}
@@ -141,7 +144,7 @@ func (in *incoming) take(ctx context.Context, n numbered, w nodeStatus) error {
 
 // decode decodes a frame into f, with references of the store. refused is an error of the store; err means that the sender's
 // message is invalid.
-func (in *incoming) decode(ctx context.Context, f *frame.Frame, body []byte) (refused, err error) {
+func (in *incoming) decode(ctx context.Context, f *frame.Frame, body []byte, format floatFormat) (refused, err error) {
 	c := cutter{fields.Of(body, errMessage)}
 	if rest := c.Text(); len(rest) > 0 {
 		if err := frame.Decode(f, rest); err != nil {
@@ -160,7 +163,13 @@ func (in *incoming) decode(ctx context.Context, f *frame.Frame, body []byte) (re
 			f.Exemplars[i].Ref = in.own(f.Exemplars[i].Ref)
 		}
 	}
-	if c.floats(f, &in.table); c.Err() != nil || len(c.Rest) > 0 {
+
+	if format == compactFormat {
+		c.compactFloats(f, &in.table, &in.modes)
+	} else {
+		c.floats(f, &in.table)
+	}
+	if c.Err() != nil || len(c.Rest) > 0 {
 		return nil, protocolf("float samples are truncated, too long or refer to undefined series")
 	}
 	return refused, nil
@@ -192,6 +201,7 @@ func (in *incoming) define(ctx context.Context, defs []frame.SeriesDef) (refused
 	}
 	for i, d := range defs {
 		*in.table.need(d.Ref.Index()) = entry{own: in.owned[i]}
+		*in.modes.need(d.Ref.Index()) = 0
 	}
 	return refused, nil
 }

@@ -107,6 +107,9 @@ type numbered struct {
 // begin begins a message with a status.
 func begin(dst []byte, kind byte, w nodeStatus) []byte {
 	flags := btoi(w.behind)*flagBehind | btoi(w.goodbye)*flagGoodbye | btoi(len(w.stopped) > 0)*flagStopped | btoi(w.hints)*flagHints
+	if w.format == compactFormat {
+		flags |= flagCompact
+	}
 	dst = binary.AppendUvarint(append(dst, kind, byte(flags)), w.epoch)
 	if len(w.stopped) > 0 {
 		dst = binary.AppendUvarint(dst, uint64(len(w.stopped)))
@@ -117,12 +120,13 @@ func begin(dst []byte, kind byte, w nodeStatus) []byte {
 	return dst
 }
 
-// The flags of a status. Nodes before protocol version 7 know only the first one.
+// The flags of a status. Nodes before protocol version 7 know only the first one, and the last one needs version 10.
 const (
 	flagBehind = 1 << iota
 	flagGoodbye
 	flagStopped
 	flagHints
+	flagCompact
 )
 
 // appendBeat appends a heartbeat or the answer to one.
@@ -149,10 +153,13 @@ func readBeat(msg []byte, kind byte) (w nodeStatus, asked uint64, err error) {
 // status reads the status at the beginning of a message.
 func (c *cutter) status() nodeStatus {
 	flags := c.Byte()
-	if flags&^(flagBehind|flagGoodbye|flagStopped|flagHints) != 0 {
+	if flags&^(flagBehind|flagGoodbye|flagStopped|flagHints|flagCompact) != 0 {
 		c.Invalid()
 	}
 	w := nodeStatus{behind: flags&flagBehind != 0, goodbye: flags&flagGoodbye != 0, hints: flags&flagHints != 0, epoch: c.Uvarint()}
+	if flags&flagCompact != 0 {
+		w.format = compactFormat
+	}
 	if flags&flagStopped != 0 {
 		w.stopped = make([]placement.NodeID, c.UpTo(maxStopped))
 		for i := range w.stopped {
@@ -167,13 +174,17 @@ func (c *cutter) status() nodeStatus {
 
 // appendFrame appends a frame: rest, which is empty or has everything except float samples as encoded by package frame, then
 // the float samples.
-func appendFrame(dst []byte, seq uint64, rest []byte, f *frame.Frame, known *table[sentValue]) []byte {
+func (format floatFormat) appendFrame(dst []byte, seq uint64, rest []byte, f *frame.Frame, known *table[sentValue]) []byte {
 	dst = binary.AppendUvarint(dst, seq)
 	begin := len(dst)
 	dst = append(dst, 0, 0, 0, 0) // the length
 	dst = binary.AppendUvarint(dst, uint64(len(rest)))
 	dst = append(dst, rest...)
-	dst = appendFloats(dst, f, known)
+	if format == compactFormat {
+		dst = appendCompactFloats(dst, f, known)
+	} else {
+		dst = appendFloats(dst, f, known)
+	}
 	binary.LittleEndian.PutUint32(dst[begin:], uint32(len(dst)-begin-4))
 	return dst
 }

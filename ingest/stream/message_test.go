@@ -42,7 +42,7 @@ func goldenMessages() [][]byte {
 	}
 	rest := frame.AppendEncode(nil, defs)
 	for i, f := range goldenFrames() {
-		frames = appendFrame(frames, uint64(7+293*i), rest, f, &known)
+		frames = plainFormat.appendFrame(frames, uint64(7+293*i), rest, f, &known)
 		rest = nil
 	}
 	acks := []byte{kindAcks}

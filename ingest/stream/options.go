@@ -34,6 +34,9 @@ const maxRefs = 1 << 28
 type Options struct {
 	// Labels returns the labels of a reference. It must be safe for concurrent use.
 	Labels Labels
+	// Compact reports whether all peers support protocol.CompactReplication; by default they don't. It is called for each
+	// message, and must be safe for concurrent use.
+	Compact func() bool
 	// Beats is shared with the node's Receiver; the default is for tests without heartbeats.
 	Beats *Beats
 	// MaxRefs is the limit for indexes of references; by default the maximum. The peer may have a lower one.
@@ -60,6 +63,9 @@ func (o *Options) EnsureDefaults() {
 	setDefault(&o.MaxBytes, 64<<20)
 	setDefault(&o.Timeout, 10*time.Second)
 	setDefault(&o.OpenTimeout, 3*time.Second)
+	if o.Compact == nil {
+		o.Compact = func() bool { return false }
+	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}

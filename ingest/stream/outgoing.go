@@ -25,12 +25,14 @@ type outgoing struct {
 	conn    OutConn
 	queue   *queue
 	labels  Labels
+	compact func() bool
 	line    *line
 	metrics *peerMetrics
 
 	known   table[sentValue] // by the sender's index
 	msg     []byte           // the current message; empty if there is none
 	hints   bool             // whether the frames of the current message are hints
+	format  floatFormat      // of the current message
 	rest    []byte           // the current frame without float samples, encoded
 	defs    []frame.SeriesDef
 	defined int      // size of the label bytes in defs
@@ -38,7 +40,10 @@ type outgoing struct {
 }
 
 func newOutgoing(s *Sender, conn OutConn, l *line, refs uint32) *outgoing {
-	return &outgoing{conn: conn, queue: s.queue, labels: s.opts.Labels, line: l, metrics: s.metrics, known: table[sentValue]{limit: refs}}
+	return &outgoing{
+		conn: conn, queue: s.queue, labels: s.opts.Labels, compact: s.opts.Compact, line: l, metrics: s.metrics,
+		known: table[sentValue]{limit: refs},
+	}
 }
 
 // write sends waiting frames, and heartbeats when they are due, until ctx ends.
@@ -97,11 +102,19 @@ func (o *outgoing) batch() error {
 
 // begun begins a message if there is none.
 func (o *outgoing) begun() {
-	if len(o.msg) == 0 {
-		w := o.line.say()
-		w.hints = o.hints
-		o.msg = begin(o.msg, kindFrames, w)
+	if len(o.msg) > 0 {
+		return
 	}
+
+	// Hints are older than the samples around them, so they would spoil what the compact format has learnt about a series.
+	o.format = plainFormat
+	if !o.hints && o.compact() {
+		o.format = compactFormat
+	}
+
+	w := o.line.say()
+	w.hints, w.format = o.hints, o.format
+	o.msg = begin(o.msg, kindFrames, w)
 }
 
 func (o *outgoing) flush() error {
@@ -281,7 +294,7 @@ func (o *outgoing) append(seq uint64, f *frame.Frame) error {
 		}
 	}
 	o.begun()
-	o.msg = appendFrame(o.msg, seq, o.rest, f, &o.known)
+	o.msg = o.format.appendFrame(o.msg, seq, o.rest, f, &o.known)
 	o.metrics.definitions.Add(float64(len(o.defs)))
 	o.sentDefinitions()
 	return nil

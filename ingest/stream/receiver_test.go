@@ -167,7 +167,7 @@ func TestLargeRest(t *testing.T) {
 	peer := end{p, 0}
 	require.NoError(t, peer.Send(appendHello(nil)))
 	rest := frame.AppendEncode(nil, &frame.Frame{Metadata: []frame.Metadata{{Help: strings.Repeat("x", maxRest)}}})
-	require.NoError(t, peer.Send(appendFrame(begin(nil, kindFrames, nodeStatus{}), 1, rest, &frame.Frame{}, nil)))
+	require.NoError(t, peer.Send(plainFormat.appendFrame(begin(nil, kindFrames, nodeStatus{}), 1, rest, &frame.Frame{}, nil)))
 	require.ErrorIs(t, r.Serve(t.Context(), testNode, end{p, 1}), errProtocol)
 }
 
