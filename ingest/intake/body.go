@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/internal/buffers"
 	"github.com/barograph-db/barograph/ingest/limit"
 )
 
@@ -103,26 +104,45 @@ const firstBuffer = 64 << 10
 func (q *Request) lend(which int, size int64) (*[]byte, error) {
 	b := q.lent[which]
 	if b == nil {
-		b = q.in.buffers.Get().(*[]byte)
-		if most := q.in.limits.Options().RequestBytes / 16; most > 0 && int64(cap(*b)) > max(size, most) {
+		b = q.in.buffers[which].Get().(*[]byte)
+		if int64(cap(*b)) > size && !q.affords(cap(*b)) {
 			*b = nil // A request that has room should not fail for a buffer that it does not need.
 		}
 		*b = (*b)[:0]
 		if err := q.hold.Grow(int64(cap(*b))); err != nil {
-			q.in.buffers.Put(b)
+			q.in.buffers[which].Put(b)
 			return nil, err
 		}
 		q.lent[which] = b
 	}
-	if more := size - int64(cap(*b)); more > 0 {
-		if err := q.hold.Grow(more); err != nil {
-			return nil, err
-		}
-		grown := make([]byte, len(*b), size)
-		copy(grown, *b)
-		*b = grown
+	if size <= int64(cap(*b)) {
+		return b, nil
 	}
-	return b, nil
+
+	// A large buffer can only be reused if its size is rounded up, which must not take memory that other requests need.
+	capacity, large := int(size), size > maxPooled
+	if rounded := buffers.RoundUp(capacity); large && q.affords(rounded) && !q.in.limits.MemoryScarce() {
+		capacity = rounded
+	}
+	if err := q.hold.Grow(int64(capacity - cap(*b))); err != nil {
+		return nil, err
+	}
+	if !large {
+		*b = append(make([]byte, 0, capacity), *b...)
+		return b, nil
+	}
+
+	grown := buffers.Get(capacity)
+	*grown = append(*grown, *b...)
+	q.in.recycle(which, b)
+	q.lent[which] = grown
+	return grown, nil
+}
+
+// affords reports whether a buffer is such a small part of the request's memory limit that it may be larger than necessary.
+func (q *Request) affords(capacity int) bool {
+	share := q.in.limits.Options().RequestBytes / 16
+	return share <= 0 || int64(capacity) <= share
 }
 
 // giveBack ends the use of a buffer.
@@ -133,8 +153,15 @@ func (q *Request) giveBack(which int) {
 	}
 	q.lent[which] = nil
 	q.hold.Shrink(int64(cap(*b)))
+	q.in.recycle(which, b)
+}
+
+// recycle offers a buffer to later requests.
+func (in *Intake) recycle(which int, b *[]byte) {
 	if cap(*b) <= maxPooled {
-		q.in.buffers.Put(b)
+		in.buffers[which].Put(b)
+	} else {
+		buffers.Put(b)
 	}
 }
 

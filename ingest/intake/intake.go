@@ -22,7 +22,7 @@ import (
 type Intake struct {
 	limits  *limit.Limiter
 	metrics *metrics
-	buffers sync.Pool     // *[]byte
+	buffers [2]sync.Pool  // *[]byte, for bodies as sent and decompressed, which differ widely in size
 	zstds   sync.Pool     // *zstd.Decoder
 	gzips   sync.Pool     // *gzip.Reader
 	active  atomic.Int64  // requests in progress
@@ -32,7 +32,9 @@ type Intake struct {
 // New returns an Intake under the limits; reg takes its metrics and may be nil.
 func New(limits *limit.Limiter, reg prometheus.Registerer) *Intake {
 	in := &Intake{limits: limits, metrics: newMetrics(reg), turns: make(chan struct{}, turnsPerCore*runtime.GOMAXPROCS(0))}
-	in.buffers.New = func() any { return new([]byte) }
+	for which := range in.buffers {
+		in.buffers[which].New = func() any { return new([]byte) }
+	}
 	return in
 }
 
@@ -84,7 +86,8 @@ func (q *Request) awaitTurn() {
 	<-q.in.turns
 }
 
-// maxPooled is the largest buffer kept for later requests.
+// maxPooled is the largest buffer that is lent to any later request. Larger ones go to package buffers, so that only
+// requests that need them are charged for them.
 const maxPooled = 4 << 20
 
 // End gives back what the request used: no body that it returned may be looked at afterwards.

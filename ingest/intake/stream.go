@@ -87,7 +87,7 @@ func (q *Request) zstdBlock(raw []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	decoded, err := d.DecodeAll(raw, (*b)[:0])
+	decoded, err := d.DecodeAll(raw, (*b)[:0:min(int64(cap(*b)), most)]) // A reused buffer may be larger than the limit.
 	q.in.zstds.Put(d)
 	switch {
 	case errors.Is(err, zstd.ErrDecoderSizeExceeded): // There are more frames behind it.
@@ -191,7 +191,7 @@ func (q *Request) snappyStream(raw *source) (io.Reader, error) {
 	}
 	most := q.in.limits.Options().BodyBytes
 	block, err := q.readAll(0, br, 0, most+1)
-	if errors.Is(err, errTooMuch) {
+	if errors.Is(err, errTooMuch) || int64(len(block)) > most {
 		q.in.limits.Refused(limit.Body)
 		return nil, ingest.Errorf(ingest.BodyTooLarge, "a snappy block has %d bytes at most; use the framed format", most)
 	}

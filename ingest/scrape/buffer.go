@@ -5,17 +5,12 @@ import (
 	"errors"
 	"io"
 	"math/bits"
-	"sync"
+
+	"github.com/barograph-db/barograph/ingest/internal/buffers"
 )
 
-// Buffers of 2^minBufferBits to 2^maxBufferBits bytes are reused.
-const (
-	minBufferBits = 13
-	maxBufferBits = 24
-)
-
-// buffers has a pool of *[]byte for each power of two, so that a small response never holds a large buffer.
-var buffers [maxBufferBits + 1]sync.Pool
+// minBufferBits is the binary logarithm of the size of the smallest buffer.
+const minBufferBits = 13
 
 // buffer holds a response in memory that counts against a budget.
 type buffer struct {
@@ -39,9 +34,9 @@ func (b *buffer) readFrom(ctx context.Context, r io.Reader, expected int, limit 
 			if err := b.grow(ctx, size); err != nil {
 				return nil, err
 			}
-			next := newBuffer(int(size))
-			data = append((*next)[:0], data...)
-			recycle(b.data)
+			next := buffers.Get(int(size))
+			data = append(*next, data...)
+			buffers.Put(b.data)
 			b.data = next
 		}
 		n, err := r.Read(data[len(data):cap(data)])
@@ -57,33 +52,7 @@ func (b *buffer) readFrom(ctx context.Context, r io.Reader, expected int, limit 
 
 // free releases the memory.
 func (b *buffer) free() {
-	recycle(b.data)
+	buffers.Put(b.data)
 	b.data = nil
 	b.release()
-}
-
-// poolOf returns the pool for buffers of a size; nil if they are not reused.
-func poolOf(size int) *sync.Pool {
-	if i := bits.Len(uint(size)) - 1; i <= maxBufferBits && size == 1<<i {
-		return &buffers[i]
-	}
-	return nil
-}
-
-func newBuffer(size int) *[]byte {
-	if pool := poolOf(size); pool != nil {
-		if b, ok := pool.Get().(*[]byte); ok {
-			return b
-		}
-	}
-	return new(make([]byte, size))
-}
-
-func recycle(b *[]byte) {
-	if b == nil {
-		return
-	}
-	if pool := poolOf(len(*b)); pool != nil {
-		pool.Put(b)
-	}
 }
