@@ -13,6 +13,9 @@
 // coordinator hashes the labels and looks them up in its Writer's cache, as it does for a client. A fingerprint only
 // chooses the shard: it never identifies a series.
 //
+// The series of a request share most of their labels, so it is compressed as a whole, with S2, once all nodes can read that
+// (Options.Compress). Each request stands alone: a retry, a restart or a new placement has no dictionary to bring in step.
+//
 // The receiving node checks labels and deduplicates HA pairs. The coordinator checks timestamps and histograms, and applies
 // the limits on series against its own head, which also decides about samples that must be in order. Its rejections are
 // final, and are merged into the result of the request.
@@ -46,8 +49,10 @@
 //
 // # Limits
 //
-// A large batch is forwarded in rounds of about roundBytes, one after the other. A coordinator charges each request to
-// its limit on the memory of writes in progress. docs/formats/forward.md describes the messages.
+// A large batch is forwarded in rounds of about roundBytes, one after the other. A coordinator checks the decompressed
+// size of a request against MaxMessage, and charges it to its limit on the memory of writes in progress, before it decompresses
+// anything. It never waits for that memory, because two nodes that forward to each other could then wait forever. It refuses
+// the request, which goes to the next replica. docs/formats/forward.md describes the messages.
 //
 // All methods are safe for concurrent use.
 package forward

@@ -43,7 +43,8 @@ type testNode struct {
 }
 
 type testCluster struct {
-	nodes []*testNode
+	nodes     []*testNode
+	upgrading atomic.Bool // some nodes may not read compressed requests
 }
 
 // newTestCluster returns nodes in three zones, with three replicas of each shard.
@@ -60,7 +61,8 @@ func newTestCluster(t testing.TB, size int) *testCluster {
 		n.placement.Store(p)
 		n.forwarder, err = New(Options{
 			Self: n.id, Placements: n, Call: n.call,
-			Healthy: func(id placement.NodeID) bool { return !c.node(id).silent.Load() },
+			Compress: func() bool { return !c.upgrading.Load() },
+			Healthy:  func(id placement.NodeID) bool { return !c.node(id).silent.Load() },
 		})
 		require.NoError(t, err)
 		t.Cleanup(n.forwarder.Close)

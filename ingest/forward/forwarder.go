@@ -9,6 +9,7 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/internal/buffers"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
@@ -19,8 +20,6 @@ const (
 	hedgeBusyAfter = 6 * time.Second
 	// callTimeout is longer than a coordinator waits for its replicas, so that its own error is received.
 	callTimeout = 15 * time.Second
-	// maxPooledMessage is the size above which the memory of a message is not reused.
-	maxPooledMessage = 256 << 10
 )
 
 var errClosed = errors.New("this node is shutting down")
@@ -35,7 +34,6 @@ type Forwarder struct {
 	suspects suspects
 	gaps     recentGaps
 	items    sync.Pool // of *[]item
-	messages sync.Pool // of *[]byte
 
 	// Calls outlive the writes that started them, since their outcome says whether a coordinator has recovered.
 	life   context.Context
@@ -57,7 +55,6 @@ func New(opts Options) (*Forwarder, error) {
 	f.metrics = newMetrics(opts.Registerer, f.suspects.count)
 	f.life, f.cancel = context.WithCancel(context.Background())
 	f.items.New = func() any { return new([]item) }
-	f.messages.New = func() any { return new([]byte) }
 	return f, nil
 }
 
@@ -126,9 +123,13 @@ type reply struct {
 // call sends items to a coordinator in the background. The batch is not used after call has returned.
 func (f *Forwarder) call(to placement.NodeID, epoch uint64, b *ingest.Batch, items []*item) <-chan reply {
 	replied := make(chan reply, 1)
-	msg := f.messages.Get().(*[]byte)
-	*msg = appendRequest((*msg)[:0], epoch, b, items)
+	msg := buffers.Get(buffers.RoundUp(estimateRequest(b, items)))
+	*msg = appendRequest(*msg, epoch, b, items)
+	if f.opts.Compress != nil && f.opts.Compress() {
+		msg = compress(msg)
+	}
 	f.metrics.bytes.Add(float64(len(*msg)))
+
 	runs := countRuns(items)
 	f.closing.RLock()
 	defer f.closing.RUnlock()
@@ -142,12 +143,11 @@ func (f *Forwarder) call(to placement.NodeID, epoch uint64, b *ingest.Batch, ite
 		began := time.Now()
 		var r reply
 		response, err := f.opts.Call(ctx, to, *msg)
-		if r.err = err; err == nil {
+		r.err = err
+		if err == nil {
 			r.stored, r.err = decodeResponse(response, runs)
 		}
-		if cap(*msg) <= maxPooledMessage {
-			f.messages.Put(msg)
-		}
+		buffers.Put(msg)
 		f.record(to, &r, time.Since(began))
 		replied <- r
 	})

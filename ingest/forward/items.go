@@ -10,7 +10,8 @@ import (
 const (
 	// roundBytes is the size at which a round ends, for all coordinators together.
 	roundBytes = 2 << 20
-	// MaxMessage is the maximum size of a message. A round may exceed roundBytes by one series with one element.
+	// MaxMessage is the maximum size of a message, also when it is decompressed. A round may exceed roundBytes by one
+	// series with one element.
 	MaxMessage = 8 << 20
 
 	// runBytes and floatBytes are upper limits for the encoded size of a run without labels, and of a float sample.

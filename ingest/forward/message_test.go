@@ -13,7 +13,9 @@ import (
 )
 
 // wholeRequest encodes all of a batch.
-func wholeRequest(b *ingest.Batch) []byte {
+func wholeRequest(b *ingest.Batch) []byte { return appendRequest(nil, 41, b, allItems(b)) }
+
+func allItems(b *ingest.Batch) []*item {
 	var items []*item
 	for i, run := range b.Runs {
 		items = append(items, &item{
@@ -24,7 +26,7 @@ func wholeRequest(b *ingest.Batch) []byte {
 	for i := range b.Metadata {
 		items = append(items, &item{metadata: &b.Metadata[i]})
 	}
-	return appendRequest(nil, 41, b, items)
+	return items
 }
 
 func someResponse() stored {
@@ -72,10 +74,11 @@ func TestMalformedMessages(t *testing.T) {
 func FuzzServe(f *testing.F) {
 	f.Add(wholeRequest(plainBatch(3)))
 	f.Add(wholeRequest(randomBatch(2)))
+	f.Add(compressed(wholeRequest(randomBatch(2))))
 	node := newTestCluster(f, 3).nodes[0]
 	f.Fuzz(func(t *testing.T, msg []byte) {
 		if response, err := node.server.Serve(t.Context(), node.id, msg); err == nil {
-			_, err = decodeResponse(response, len(msg))
+			_, err = decodeResponse(response, MaxMessage)
 			require.NotErrorIs(t, err, errMessage)
 		}
 		node.cluster.take()

@@ -22,7 +22,7 @@ type Placements interface {
 	CatchUp(ctx context.Context, from placement.NodeID, epoch uint64) bool
 }
 
-// Options of a Forwarder. Only Allowance and Registerer are optional.
+// Options of a Forwarder. Only Compress, Allowance and Registerer are optional.
 type Options struct {
 	Self       placement.NodeID
 	Placements Placements
@@ -31,6 +31,8 @@ type Options struct {
 	Call func(ctx context.Context, to placement.NodeID, request []byte) ([]byte, error)
 	// Healthy reports whether a node is alive, sends heartbeats and can store samples.
 	Healthy func(placement.NodeID) bool
+	// Compress reports whether all nodes can read compressed requests. If it is nil, none is compressed.
+	Compress func() bool
 	// Allowance returns how much longer than usual a coordinator may take, because this node is slow too.
 	Allowance  func() time.Duration
 	Registerer prometheus.Registerer
@@ -49,7 +51,8 @@ type ServerOptions struct {
 	Placements Placements
 	// Coordinate writes a forwarded batch: see ingest.Writer.Coordinate.
 	Coordinate func(context.Context, *ingest.Batch) (ingest.Result, error)
-	// Reserve charges memory to the node's limit on writes in progress, until release is called.
+	// Reserve charges memory to the node's limit on writes in progress, until release is called. It must fail rather
+	// than wait: the memory may be held by writes that are waiting for the sender.
 	Reserve func(bytes int64) (release func(), err error)
 	// Gaps returns the gaps of the replicas for which this node has hints.
 	Gaps       func() []placement.Gap

@@ -12,7 +12,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// version of both messages; docs/formats/forward.md describes them.
+// version of responses and uncompressed requests; docs/formats/forward.md describes them.
 const version = 1
 
 // Minimum sizes of a run and of a float sample in a request, in bytes.
@@ -26,6 +26,24 @@ const (
 
 var errMessage = errors.New("decode a forwarded write")
 
+// estimateRequest returns a size that the request for some items of a batch is unlikely to exceed.
+func estimateRequest(b *ingest.Batch, items []*item) int {
+	size := runBytes
+	for _, it := range items {
+		size += runBytes + len(it.Labels) + it.floats.Len()*floatBytes
+		for i := it.histograms.From; i < it.histograms.To; i++ {
+			size += ingest.HistogramBytes(&b.Histograms[i])
+		}
+		for i := it.exemplars.From; i < it.exemplars.To; i++ {
+			size += ingest.ExemplarBytes(&b.Exemplars[i])
+		}
+		if it.metadata != nil {
+			size += ingest.MetadataBytes(it.metadata)
+		}
+	}
+	return size
+}
+
 // appendRequest appends the request for some items of a batch. Runs must come before metadata.
 func appendRequest(dst []byte, epoch uint64, b *ingest.Batch, items []*item) []byte {
 	var rest frame.Frame
@@ -33,7 +51,7 @@ func appendRequest(dst []byte, epoch uint64, b *ingest.Batch, items []*item) []b
 	for _, it := range items[runs:] {
 		rest.Metadata = append(rest.Metadata, *it.metadata)
 	}
-	size, flags := runBytes, byte(0)
+	var flags byte
 	if len(b.Starts) > 0 {
 		flags |= withStarts
 	}
@@ -41,9 +59,7 @@ func appendRequest(dst []byte, epoch uint64, b *ingest.Batch, items []*item) []b
 		if it.inOrderOnly {
 			flags |= withInOrder
 		}
-		size += runBytes + len(it.Labels) + it.floats.Len()*minFloat
 	}
-	dst = slices.Grow(dst, size)
 	dst = append(binary.AppendUvarint(append(dst, version), epoch), flags)
 	dst = binary.AppendUvarint(dst, uint64(runs))
 	var last int64

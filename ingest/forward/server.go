@@ -10,10 +10,11 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/ingest"
+	"github.com/barograph-db/barograph/ingest/internal/buffers"
 )
 
 const (
-	// memoryFactor estimates the memory of a request in progress, relative to its message.
+	// memoryFactor estimates the memory of a request in progress, relative to its decompressed size.
 	memoryFactor = 3
 	// maxPooled is the number of runs or samples above which the memory of a request is not reused.
 	maxPooled = 1 << 14
@@ -40,11 +41,31 @@ func NewServer(opts ServerOptions) *Server {
 
 // Serve writes a request of another node, and returns the response. An error means that the request is malformed.
 func (s *Server) Serve(ctx context.Context, from placement.NodeID, msg []byte) ([]byte, error) {
-	release, err := s.opts.Reserve(memoryFactor * int64(len(msg)))
+	size, err := decodedSize(msg)
+	if err != nil {
+		return nil, err
+	}
+
+	// The charge does not depend on compression, so finalizing an upgrade does not change which requests fit.
+	release, err := s.opts.Reserve(memoryFactor * int64(size))
 	if err != nil {
 		return appendFailed(nil, ingest.AsError(err)), nil
 	}
 	defer release()
+
+	if isCompressed(msg) {
+		buf := buffers.Get(buffers.RoundUp(size))
+		defer buffers.Put(buf)
+		msg, err = decompress(*buf, msg)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return s.coordinate(ctx, from, msg)
+}
+
+// coordinate is Serve for an uncompressed request whose memory is reserved.
+func (s *Server) coordinate(ctx context.Context, from placement.NodeID, msg []byte) ([]byte, error) {
 	q := s.requests.Get().(*request)
 	defer s.recycle(q)
 	for {
