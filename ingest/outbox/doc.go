@@ -44,7 +44,8 @@
 //
 // A buffered frame has the references of its segment. Run replaces them by the present ones, and sends the frame the same way
 // as a new one. Several frames are in flight, and a segment is deleted only when the peer has stored all of them. Run tries every
-// second while the peer is ready.
+// second while the peer is ready. A sample whose series is removed from a head on the way (frame.UnknownRef) is not stored, so
+// its segment is delivered again.
 //
 // All methods are safe for concurrent use, but there must be only one Run for the same peer at a time.
 package outbox

@@ -23,7 +23,7 @@ import (
 // ErrFull is returned if there is not enough disk space to buffer a frame.
 var ErrFull = errors.New("the outbox's disk is nearly full")
 
-// Labels returns the labels for a reference in a frame.
+// Labels returns the labels for a reference in a frame. If it returns nil, Put fails.
 type Labels func(series.Ref) series.Labels
 
 // Outbox buffers frames for peers.
@@ -253,7 +253,9 @@ func (o *Outbox) Put(peer placement.NodeID, f *frame.Frame, labels Labels) error
 		err = o.db.LogData(nil, pebble.Sync) // Concurrent calls share a sync.
 	}
 	if err != nil {
-		o.metrics.refused.Add(float64(f.Samples()))
+		if !errors.Is(err, errNoLabels) { // The write does not fail for that: its series is looked up again.
+			o.metrics.refused.Add(float64(f.Samples()))
+		}
 		return fmt.Errorf("buffer a frame for %s: %w", peer, err)
 	}
 	o.metrics.kept.Add(float64(f.Samples()))

@@ -3,7 +3,6 @@ package outbox
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 
@@ -11,7 +10,6 @@ import (
 
 	"github.com/barograph-db/barograph/cluster/placement"
 	"github.com/barograph-db/barograph/storage/frame"
-	"github.com/barograph-db/barograph/storage/series"
 )
 
 // queue has the buffered frames of one peer.
@@ -36,22 +34,6 @@ type segmentOf struct {
 	records uint32 // number of records added by this process
 }
 
-// openSegment is the last segment of a queue while frames are added to it. It ends with the process; the next one begins a
-// new segment.
-type openSegment struct {
-	encoder *frame.Encoder
-	// local has the segment's own reference for each series whose labels are in it. They are consecutive, since the state of
-	// an encoder, a decoder and a delivery is as large as the highest index.
-	local      map[series.Ref]series.Ref
-	labelBytes int64 // of those series
-	frame      frame.Frame
-	value      []byte
-}
-
-func newOpenSegment() *openSegment {
-	return &openSegment{encoder: frame.NewEncoder(), local: map[series.Ref]series.Ref{}}
-}
-
 // labelsPerByte limits the uncompressed labels of a segment, as a multiple of Options.SegmentBytes. Its delivery holds them
 // in memory, and they can be thirty times as large as on disk.
 const labelsPerByte = 4
@@ -62,8 +44,21 @@ func (q *queue) fullLocked() bool {
 	return q.mu.open == nil || q.mu.segments[len(q.mu.segments)-1].bytes >= most || q.mu.open.labelBytes >= labelsPerByte*most
 }
 
-// put writes a frame without syncing it.
+// put writes a frame without syncing it. After an error, a part of it may have been written.
 func (q *queue) put(f *frame.Frame, labels Labels) error {
+	if err := q.putRecord(f, labels); !errors.Is(err, errLabelsTooLarge) {
+		return err
+	}
+
+	first, second := halve(f)
+	if err := q.put(first, labels); err != nil {
+		return err
+	}
+	return q.put(second, labels)
+}
+
+// putRecord writes a frame as one record.
+func (q *queue) putRecord(f *frame.Frame, labels Labels) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.fullLocked() {
@@ -71,24 +66,38 @@ func (q *queue) put(f *frame.Frame, labels Labels) error {
 			return err
 		}
 	}
+
+	s := q.mu.open
+	err := s.localize(f, labels)
+	if err == nil {
+		err = q.writeLocked(&s.frame)
+	}
+	if err != nil {
+		s.undefine()
+	}
+	return err
+}
+
+// writeLocked appends a frame that has the references of the open segment.
+func (q *queue) writeLocked(f *frame.Frame) error {
 	seg, s := &q.mu.segments[len(q.mu.segments)-1], q.mu.open
 	next := extent{span: seg.with(spanOf(f)), bytes: seg.bytes}
 	if err := q.openGapLocked(next.from); err != nil {
 		return err
 	}
-	before := seg.bytes
-	err := s.encoder.Encode(s.localize(f, labels), func(record []byte) error {
+
+	err := s.encoder.Encode(f, func(record []byte) error {
 		next.bytes += int64(len(record))
 		s.value = append(next.append(s.value[:0]), record...)
 		return q.outbox.db.Set(key(q.peer, seg.number, seg.records), s.value, pebble.NoSync)
 	})
 	if err != nil {
-		s.undefine()
 		return err
 	}
+
+	q.outbox.metrics.bytes.Add(float64(next.bytes - seg.bytes))
 	seg.records++
 	seg.extent = next
-	q.outbox.metrics.bytes.Add(float64(next.bytes - before))
 	return nil
 }
 
@@ -130,41 +139,6 @@ func (q *queue) rollLocked() error {
 	q.mu.segments = append(q.mu.segments, segmentOf{number: number, extent: extent{span: nothing}})
 	q.mu.open = newOpenSegment()
 	return nil
-}
-
-// localize returns f with the segment's own references, and with the definitions that the segment lacks. The result is
-// valid until the next call.
-func (s *openSegment) localize(f *frame.Frame, labels Labels) *frame.Frame {
-	last := s.frame
-	own := &s.frame
-	*own = *f
-	own.Series, own.Refs = last.Series[:0], last.Refs[:0]
-	own.Histograms, own.Exemplars = slices.Clone(f.Histograms), slices.Clone(f.Exemplars)
-	local := func(ref series.Ref) series.Ref {
-		to, ok := s.local[ref]
-		if !ok {
-			def := frame.SeriesDef{Ref: series.MakeRef(uint32(len(s.local)), 1), Labels: labels(ref)}
-			to, s.local[ref] = def.Ref, def.Ref
-			own.Series, s.labelBytes = append(own.Series, def), s.labelBytes+int64(len(def.Labels))
-		}
-		return to
-	}
-	for _, ref := range f.Refs {
-		own.Refs = append(own.Refs, local(ref))
-	}
-	for i := range own.Histograms {
-		own.Histograms[i].Ref = local(own.Histograms[i].Ref)
-	}
-	for i := range own.Exemplars {
-		own.Exemplars[i].Ref = local(own.Exemplars[i].Ref)
-	}
-	return own
-}
-
-// undefine forgets the definitions of the last frame, which was not written.
-func (s *openSegment) undefine() {
-	kept := uint32(len(s.local) - len(s.frame.Series))
-	maps.DeleteFunc(s.local, func(_, to series.Ref) bool { return to.Index() >= kept })
 }
 
 // spanOf returns the time range of a frame.

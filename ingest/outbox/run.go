@@ -66,6 +66,17 @@ type pendingFrame struct {
 	stored  chan error
 }
 
+var errSeriesRemoved = errors.New("a series was removed while its samples were delivered; retrying")
+
+// done takes the result of the frame. Rejections are final, except for a reference that has become invalid since renumber:
+// the peer lacks that sample, and the next attempt gets a new reference.
+func (p pendingFrame) done(rejected []frame.Rejected, err error) {
+	if err == nil && slices.ContainsFunc(rejected, func(r frame.Rejected) bool { return r.Reason == frame.UnknownRef }) {
+		err = errSeriesRemoved
+	}
+	p.stored <- err
+}
+
 // send sends a buffered frame as soon as there is room for it. The error may be that of an earlier frame.
 func (w *window) send(ctx context.Context, f *frame.Frame, labels Labels) error {
 	for len(w.pending) >= maxFramesInFlight || len(w.pending) > 0 && w.samples+f.Samples() > maxSamplesInFlight {
@@ -77,7 +88,7 @@ func (w *window) send(ctx context.Context, f *frame.Frame, labels Labels) error 
 		return err
 	}
 	p := pendingFrame{f.Samples(), make(chan error, 1)}
-	if err := w.to.Send(f, func(_ []frame.Rejected, err error) { p.stored <- err }); err != nil {
+	if err := w.to.Send(f, p.done); err != nil {
 		return err
 	}
 	w.pending, w.samples = append(w.pending, p), w.samples+p.samples
