@@ -144,8 +144,8 @@ func (s *scratch) admitAll(b *Batch, run *Run, v *ballot) bool {
 	return run.Floats.From != run.Floats.To
 }
 
-// tell reports the outcomes to the elector.
-func (w *Writer) tell(ctx context.Context, s *scratch) {
+// reportOutcomes reports the outcomes to the elector.
+func (w *Writer) reportOutcomes(ctx context.Context, s *scratch) {
 	for i := range s.votes.list {
 		if v := &s.votes.list[i]; v.Known && v.Refused == nil {
 			w.opts.Elector.Took(ctx, v.origin, v.Outcome)

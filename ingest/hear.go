@@ -19,7 +19,7 @@ func (w *Writer) Hear(ctx context.Context, b *Batch) {
 	s := w.scratch.Get().(*scratch)
 	defer w.put(s)
 	s.forwarded = false
-	w.enter(&s.scoping, scope.Of(ctx))
+	w.setScope(&s.scoping, scope.Of(ctx))
 	w.begin(b, s)
 	lim := w.opts.Guard.LabelLimits()
 	for i := 0; i < len(b.Runs); i += 1 + len(b.Runs)/maxHeardRuns {

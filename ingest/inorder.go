@@ -16,7 +16,7 @@ func (w *Writer) dropSuperseded(b *Batch, s *scratch) {
 	f, o := &s.frame, &s.own
 	newest := w.newestStored(b, s)
 	// keeps reports whether the next element of the frame is stored.
-	keeps := func(from origin, t int64, marked bool) bool {
+	keeps := func(from runIndex, t int64, marked bool) bool {
 		ref := s.refs[from.run()]
 		last, ok := newest[ref]
 		switch {

@@ -327,12 +327,12 @@ func (w *Writer) send(ctx context.Context, b *Batch, s *scratch) (lost map[int]b
 			if lost == nil {
 				lost = make(map[int]bool)
 			}
-			lost[s.origin(b, r.Index).run()] = true
+			lost[s.runOfElement(b, r.Index).run()] = true
 		}
 	}
 	s.count(b, lost)
 	for _, r := range rejected {
-		o := s.origin(b, r.Index)
+		o := s.runOfElement(b, r.Index)
 		if lost[o.run()] || !o.counts() {
 			continue
 		}
@@ -343,8 +343,8 @@ func (w *Writer) send(ctx context.Context, b *Batch, s *scratch) (lost map[int]b
 	return lost, nil
 }
 
-// origin returns the origin of an element of the frame, numbered as by the storage: floats, histograms, exemplars.
-func (s *scratch) origin(b *Batch, index int) origin {
+// runOfElement returns the run of an element of the frame, numbered as by the storage: floats, histograms, exemplars.
+func (s *scratch) runOfElement(b *Batch, index int) runIndex {
 	if index < len(s.frame.Refs) {
 		return s.runOf(b, index)
 	}
@@ -352,7 +352,7 @@ func (s *scratch) origin(b *Batch, index int) origin {
 	if index < len(s.own.histograms) {
 		return s.own.histograms[index]
 	}
-	return origin(s.own.exemplars[index-len(s.own.histograms)])
+	return runIndex(s.own.exemplars[index-len(s.own.histograms)])
 }
 
 // one returns the counts and the timestamp of an element of the frame.
@@ -393,8 +393,8 @@ func (s *scratch) count(b *Batch, lost map[int]bool) {
 	}
 }
 
-// again looks up the lost runs again and writes them once more. If shards move meanwhile, it makes up to that many attempts.
-func (w *Writer) again(ctx context.Context, b *Batch, s *scratch, lost map[int]bool, age uint32, attempts int) error {
+// retryLost looks up the lost runs again and writes them once more. If shards move meanwhile, it makes up to that many attempts.
+func (w *Writer) retryLost(ctx context.Context, b *Batch, s *scratch, lost map[int]bool, age uint32, attempts int) error {
 	which := make([]uint32, 0, len(lost))
 	for i := range lost {
 		which = append(which, uint32(i))
@@ -418,7 +418,7 @@ func (w *Writer) again(ctx context.Context, b *Batch, s *scratch, lost map[int]b
 	switch {
 	case err != nil:
 	case s.moved && attempts > 1:
-		err = w.again(ctx, &rest, s, still, age, attempts-1)
+		err = w.retryLost(ctx, &rest, s, still, age, attempts-1)
 	case s.moved:
 		err = Errorf(StoreUnavailable, "the placement of shards changes too often")
 	case len(still) > 0:

@@ -52,9 +52,10 @@ type relabels struct {
 	dropped []int         // number of samples, by rule
 }
 
-// enterRules sets the rules of a batch, after its scope.
-func (w *Writer) enterRules(b *Batch, s *scratch) {
-	if s.rules = nil; b.Received {
+// setRelabeling sets the rules of a batch, after its scope.
+func (w *Writer) setRelabeling(b *Batch, s *scratch) {
+	s.rules = nil
+	if b.Received {
 		s.rules = w.relabeler.Load()
 	}
 	if s.rules != nil {

@@ -20,8 +20,8 @@ type scoping struct {
 	keyText []byte
 }
 
-// enter sets the scope of the next batch, which may be nil.
-func (w *Writer) enter(s *scoping, sc *scope.Scope) {
+// setScope sets the scope of the next batch, which may be nil.
+func (w *Writer) setScope(s *scoping, sc *scope.Scope) {
 	*s = scoping{scope: sc, refsOf: w.number, keyText: s.keyText}
 	if sc == nil {
 		return
