@@ -98,7 +98,7 @@ func BenchmarkWriter(b *testing.B) {
 	}
 }
 
-// BenchmarkTable measures the memory of a series and the time to add it.
+// BenchmarkTable measures the memory of a series that the local store has, and the time to add it.
 func BenchmarkTable(b *testing.B) {
 	const n = 1 << 18
 	all := make([]series.Labels, n)
@@ -113,9 +113,10 @@ func BenchmarkTable(b *testing.B) {
 		runtime.GC()
 		runtime.ReadMemStats(&before)
 		table := newTable(n, 60)
+		table.localLabels = newStore().AppendLabels
 		b.StartTimer()
-		for _, ls := range all {
-			table.create(ls.Fingerprint(), ls, 1)
+		for i, ls := range all {
+			table.create(ls.Fingerprint(), ls, series.MakeRef(uint32(i), 1), 1)
 		}
 		b.StopTimer()
 		runtime.GC()

@@ -140,7 +140,7 @@ func TestWriterAndDB(t *testing.T) {
 	defer func() { cancel(); <-ended }()
 
 	p := found(t, 2, 3, 3)
-	g := newRegion(t, p, func(o *Options) { o.Local = db })
+	g := newRegion(t, p, func(o *Options) { o.Local, o.LocalLabels = db, db.AppendLabels })
 	w, err := ingest.NewWriter(g, ingest.Options{})
 	require.NoError(t, err)
 	all := sets(300)
@@ -150,6 +150,7 @@ func TestWriterAndDB(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, 300, res.Written.Samples)
 		require.Empty(t, res.Rejections)
+		requireOnlyForeignCopies(t, g, all)
 		if round == 5 { // Far in the future all series are idle.
 			sweepAll(g.table, epochOf(time.Now())+1000, epochOf(time.Now())+1014)
 			require.Zero(t, g.table.len())

@@ -24,7 +24,7 @@
 // generation is never reused for an index, so that an outdated reference is rejected (UnknownRef) and never refers to
 // another series.
 //
-//	page of 256   lock, label bytes, where each series' lie | cell ×256, 24 bytes
+//	page of 256   lock, copies of labels (usually none)     | cell ×256, 24 bytes
 //	                                                          generation, last use (minutes),
 //	                                                          this node's own ref, fingerprint
 //	stripe of 64  lock, slots: low half of the fingerprint → index
@@ -36,8 +36,26 @@
 // generation to zero. So one of the two notices the other, and no series is evicted between a sample and a Sender's request
 // for its labels.
 //
-// Series that are unused for Options.Idle are evicted: the first frame of each minute checks a part of the table. The labels
-// of an evicted series are never overwritten, so callers may keep them.
+// Series that are unused for Options.Idle are evicted: the first frame of each minute checks a part of the table.
+//
+// # Labels
+//
+// A coordinator is a replica, so its head has the labels of its series. Lookups, definitions on streams and hints read them
+// from there (Options.LocalLabels). A series of the table is in one of three states:
+//
+//		copied ──first local append──► stored ──the head removes it──► orphan
+//
+//	  - Copied: the table has the labels. That lasts while the local store lacks the series: its disk is full, for example, or
+//	    the node delivers hints for a shard that it no longer holds.
+//	  - Stored: the table has only the head's reference. The head checks its generation, so it never yields the labels of another
+//	    series.
+//	  - Orphan: nobody has the labels. The head removes series without samples at any time, as after a flush or a deletion, and
+//	    the table finds out when it asks. The next lookup gives the series a new reference, and copies its labels again.
+//
+// Whoever passes an orphan's reference still has its labels. If the local store, a stream or a hint needs them, the write
+// withdraws the series: its samples are rejected with UnknownRef, and the Writer repeats them within the same request. So they are
+// never acknowledged without a complete hint. A hint has its own labels on disk, and the outbox repeats its delivery in the same
+// way. A frame that still waits in a Sender after the acknowledgement may lose its labels, but it has a hint.
 //
 // # Routing
 //
@@ -62,7 +80,7 @@
 // node.
 //
 // A sample is rejected if all whole replicas that have answered by then rejected it. The answer UnknownRef is no such
-// rejection: the node lacks the sample, which counts as a failure.
+// rejection: the node lacks the sample, which counts as a failure unless the series is an orphan.
 //
 // If a replica lacks a frame or has not answered in time, Options.Missed buffers the frame on disk before the write is
 // acknowledged. So for an acknowledged write each replica either has the frame, or it is durably recorded that it may lack
@@ -122,8 +140,8 @@
 //
 // Between a Writer and stores that do nothing (go test -run '^$' -bench . ./ingest/router), a sample
 // costs 20 to 30 ns more than without a Router with one replica on three nodes, or with three on
-// five, and 7 to 20 ns with three on three. A series takes 55 bytes beside its labels.
+// five, and 7 to 20 ns with three on three. A series takes 35 to 50 bytes.
 //
-// All methods are safe for concurrent use. Locks are taken in this order: stripe, free list, page. A write's lock is never
-// held together with another.
+// All methods are safe for concurrent use. Locks are taken in this order: a write's or a stripe's, free list, page, those
+// of the local store.
 package router

@@ -104,6 +104,13 @@ func (s *store) Refs(_ context.Context, dst []series.Ref, sets []series.Labels) 
 	return dst, nil
 }
 
+func (s *store) AppendLabels(dst series.Labels, ref series.Ref) (series.Labels, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ls, ok := s.labels[ref]
+	return append(dst, ls...), ok
+}
+
 func (s *store) Active() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,24 +13,23 @@ type verdict struct {
 	reason  frame.Reason
 }
 
-// rejected merges the rejections of all nodes with the elements of unknown series.
+// rejected merges the rejections of all nodes with the elements of unknown and withdrawn series.
 func (w *write) rejected() []frame.Rejected {
-	elements := w.frame.Samples() + len(w.frame.Exemplars)
 	var verdicts []verdict
 	for _, t := range w.targets {
 		if t.answered && t.err == nil && len(t.rejected) > 0 {
 			if verdicts == nil {
-				verdicts = make([]verdict, elements)
+				verdicts = make([]verdict, elements(w.frame))
 			}
-			w.judge(verdicts, t)
+			w.addRejections(verdicts, t)
 		}
 	}
-	if verdicts == nil && w.deal.stale == 0 {
+	if verdicts == nil && w.deal.stale == 0 && len(w.withdrawn) == 0 {
 		return nil
 	}
 	var all []frame.Rejected
-	for i, g := range w.deal.groups[:elements] {
-		if g == none {
+	for i, g := range w.deal.groups[:elements(w.frame)] {
+		if g == none || w.withdrawn[refAt(w.frame, i)] {
 			all = append(all, frame.Rejected{Index: i, Reason: frame.UnknownRef})
 		} else if verdicts != nil && verdicts[i].against > 0 && verdicts[i].against == w.mu.state.Acks(g) {
 			all = append(all, frame.Rejected{Index: i, Reason: verdicts[i].reason})
@@ -39,9 +38,9 @@ func (w *write) rejected() []frame.Rejected {
 	return all
 }
 
-// judge adds the rejections of a node, mapping its elements to those of the caller. Of different reasons the highest one
+// addRejections adds the rejections of a node, mapping its elements to those of the caller. Of different reasons the highest one
 // counts.
-func (w *write) judge(verdicts []verdict, t *target) {
+func (w *write) addRejections(verdicts []verdict, t *target) {
 	slices.SortFunc(t.rejected, func(a, b frame.Rejected) int { return cmp.Compare(a.Index, b.Index) })
 	rejected, k := t.rejected, 0
 	for i := range verdicts {

@@ -16,12 +16,13 @@ import (
 
 // Sender sends frames to one other node.
 type Sender interface {
-	// Send sends f, which has the Router's references; Router.Labels returns their labels at any time. It must not block. It
-	// may set Sender, Seq and Series of f, but must neither keep nor modify f and its columns.
+	// Send sends f, which has the Router's references; Router.Labels returns their labels. Samples that can't be sent
+	// because that returns nil are rejected with UnknownRef. Send must not block. It may set Sender, Seq and Series of f, but
+	// must neither keep nor modify f and its columns.
 	//
 	// An error means that f was not accepted. Otherwise done is called exactly once, from any goroutine, possibly before
 	// Send returns: with the samples that the node rejected, which done may keep, or with an error if the node may lack f.
-	// done does not block.
+	// done does not wait for I/O.
 	Send(f *frame.Frame, done func([]frame.Rejected, error)) error
 	// Down reports whether Send would fail because there is no connection to the node.
 	Down() bool
@@ -37,11 +38,16 @@ type Options struct {
 	Self placement.NodeID
 	// Local is the store of this node.
 	Local ingest.Store
+	// LocalLabels appends to dst the labels of a reference of Local; false if Local has removed the series. It must not wait
+	// for the disk. If it is nil, the Router keeps a copy of all labels.
+	LocalLabels func(dst series.Labels, ref series.Ref) (series.Labels, bool)
 	// Reach returns the Sender for another node, false if it is unreachable.
 	Reach func(placement.NodeID) (Sender, bool)
 	// Missed is called for each frame that other nodes have acknowledged and that the given node, which may be this one,
 	// lacks or may lack. Append returns only after it, and fails if it returns an error. It must not keep f. If it is nil,
 	// missed frames are only counted.
+	//
+	// If labels returns nil, Missed must not buffer the samples of that series. It is then called again without them.
 	Missed func(node placement.NodeID, f *frame.Frame, labels func(series.Ref) series.Labels) error
 	// Stale reports whether an error of a Sender means that its node rejects writes with a placement as old as the current
 	// one; nil means never.

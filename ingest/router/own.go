@@ -2,7 +2,6 @@ package router
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -10,13 +9,11 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// errForgotten is returned if a series was removed repeatedly while its samples were written.
-var errForgotten = errors.New("a series was removed twice while its samples were written")
-
 // own translates references of the router to those of this node's store.
 type own struct {
-	frame   frame.Frame // has local references; owns the memory of its Refs, Histograms and Exemplars
-	missing []series.Ref
+	frame   frame.Frame  // has local references; owns the memory of its Refs, Histograms and Exemplars
+	missing []series.Ref // series of the frame without a local reference
+	created []series.Ref // series that this write has created in the store
 }
 
 func (o *own) clear() {
@@ -25,53 +22,65 @@ func (o *own) clear() {
 	o.frame = frame.Frame{Refs: o.frame.Refs[:0], Histograms: o.frame.Histograms[:0], Exemplars: o.frame.Exemplars[:0]}
 }
 
-// append appends f, which has router references, to the local store. It first looks up series that the store does not know.
-// If the store removes some meanwhile, it tries once more.
+// append appends f, which has router references, to the local store, and first creates the series that the store lacks. If the
+// store removes a series meanwhile, it tries once more. The samples of orphans are rejected with UnknownRef.
 func (o *own) append(ctx context.Context, r *Router, f *frame.Frame) ([]frame.Rejected, error) {
+	// The store may remove a new series until it has a sample, so the copy of its labels is needed until then.
+	defer o.releaseCopies(r.table)
+
 	rejected, err := o.once(ctx, r, f)
-	if err != nil {
-		return nil, err
+	if err != nil || !slices.ContainsFunc(rejected, isUnknownRef) {
+		return rejected, err
 	}
-	var lost []int
+
+	var final []frame.Rejected
+	var retry []int
 	for _, x := range rejected {
-		if x.Reason == frame.UnknownRef {
-			lost = append(lost, x.Index)
+		if isUnknownRef(x) && r.Labels(refAt(f, x.Index)) != nil {
+			retry = append(retry, x.Index)
+		} else {
+			final = append(final, x)
 		}
 	}
-	if len(lost) == 0 {
-		return rejected, nil
+	if len(retry) == 0 {
+		return final, nil
 	}
-	slices.Sort(lost)
-	r.metrics.lost.Add(float64(len(lost)))
-	rest := subset(f, lost)
-	for _, ref := range refsOf(nil, rest) {
-		r.table.setLocal(ref, 0)
-	}
-	again, err := o.once(ctx, r, rest)
+
+	slices.Sort(retry)
+	rejected, err = o.once(ctx, r, subset(f, retry))
 	if err != nil {
 		return nil, err
 	}
-	all := slices.DeleteFunc(slices.Clone(rejected), func(x frame.Rejected) bool { return x.Reason == frame.UnknownRef })
-	for _, x := range again {
-		if x.Reason == frame.UnknownRef {
-			return nil, errForgotten
-		}
-		all = append(all, frame.Rejected{Index: lost[x.Index], Reason: x.Reason})
+	for _, x := range rejected {
+		final = append(final, frame.Rejected{Index: retry[x.Index], Reason: x.Reason})
 	}
-	return all, nil
+	return final, nil
 }
 
 // once translates the references and appends.
 func (o *own) once(ctx context.Context, r *Router, f *frame.Frame) ([]frame.Rejected, error) {
 	if !o.exchange(r.table, f) {
-		if err := o.learn(ctx, r, f); err != nil {
+		if err := o.createMissing(ctx, r); err != nil {
 			return nil, err
 		}
-		if !o.exchange(r.table, f) {
-			return nil, errForgotten
+		o.exchange(r.table, f) // What is still missing gets the reference zero, which the store rejects.
+	}
+
+	rejected, err := r.opts.Local.Append(ctx, &o.frame)
+	for _, x := range rejected {
+		if isUnknownRef(x) {
+			r.metrics.lost.Inc()
+			r.table.unsetLocal(refAt(f, x.Index), refAt(&o.frame, x.Index))
 		}
 	}
-	return r.opts.Local.Append(ctx, &o.frame)
+	return rejected, err
+}
+
+func (o *own) releaseCopies(t *table) {
+	for _, ref := range o.created {
+		t.releaseCopy(ref)
+	}
+	o.created = o.created[:0]
 }
 
 // exchange fills o.frame with the samples of f under local references. It returns false if some are unknown, which are then
@@ -110,64 +119,32 @@ func (o *own) local(pages []*page, ref series.Ref) series.Ref {
 	return local
 }
 
-// learnBytes is the approximate maximum size of labels requested from the local store at once, since their definitions are
+// maxCreateBytes is the approximate maximum size of labels passed to the local store at once, since their definitions are
 // one record of its log.
-const learnBytes = 16 << 20
+const maxCreateBytes = 16 << 20
 
-// learn gets the references of the missing series from the local store, which creates them.
-func (o *own) learn(ctx context.Context, r *Router, f *frame.Frame) error {
+// createMissing creates the missing series in the local store, except for orphans, and records their references.
+func (o *own) createMissing(ctx context.Context, r *Router) error {
 	slices.Sort(o.missing)
-	refs := slices.Compact(o.missing)
-	sets := make([]series.Labels, len(refs))
-	for i, ref := range refs {
-		if sets[i] = r.table.labels(ref); sets[i] == nil {
-			return errForgotten
+	for rest := slices.Compact(o.missing); len(rest) > 0; {
+		refs := make([]series.Ref, 0, len(rest))
+		sets := make([]series.Labels, 0, len(rest))
+		for bytes := 0; len(rest) > 0 && bytes < maxCreateBytes; rest = rest[1:] {
+			if ls := r.Labels(rest[0]); ls != nil {
+				refs = append(refs, rest[0])
+				sets = append(sets, ls)
+				bytes += len(ls)
+			}
 		}
-	}
-	locals := make([]series.Ref, 0, len(sets))
-	for len(sets) > 0 {
-		n, bytes := 1, len(sets[0])
-		for ; n < len(sets) && bytes < learnBytes; n++ {
-			bytes += len(sets[n])
-		}
-		var err error
-		if locals, err = r.opts.Local.Refs(ctx, locals, sets[:n]); err != nil {
+
+		locals, err := r.opts.Local.Refs(ctx, nil, sets)
+		if err != nil {
 			return fmt.Errorf("look up series: %w", err)
 		}
-		sets = sets[n:]
-	}
-	for i, ref := range refs {
-		r.table.setLocal(ref, locals[i])
+		for i, ref := range refs {
+			r.table.setLocal(ref, locals[i])
+		}
+		o.created = append(o.created, refs...)
 	}
 	return nil
-}
-
-// subset copies some elements of f, given by their positions as counted by Rejected.
-func subset(f *frame.Frame, places []int) *frame.Frame {
-	var s frame.Frame
-	for _, i := range places {
-		if i < len(f.Refs) {
-			s.Refs, s.Times, s.Values = append(s.Refs, f.Refs[i]), append(s.Times, f.Times[i]), append(s.Values, f.Values[i])
-			if len(f.Starts) > 0 {
-				s.Starts = append(s.Starts, f.Starts[i])
-			}
-		} else if i -= len(f.Refs); i < len(f.Histograms) {
-			s.Histograms = append(s.Histograms, f.Histograms[i])
-		} else {
-			s.Exemplars = append(s.Exemplars, f.Exemplars[i-len(f.Histograms)])
-		}
-	}
-	return &s
-}
-
-// refsOf appends the references in f to dst.
-func refsOf(dst []series.Ref, f *frame.Frame) []series.Ref {
-	dst = append(dst, f.Refs...)
-	for i := range f.Histograms {
-		dst = append(dst, f.Histograms[i].Ref)
-	}
-	for i := range f.Exemplars {
-		dst = append(dst, f.Exemplars[i].Ref)
-	}
-	return dst
 }

@@ -38,6 +38,7 @@ func New(opts Options) (*Router, error) {
 		return nil, err
 	}
 	r := &Router{opts: opts, table: newTable(opts.MaxSeries, uint32(opts.Idle/grain))}
+	r.table.localLabels = opts.LocalLabels
 	r.metrics = newMetrics(opts.Registerer, r.table)
 	r.batcher = gather.NewBatcher(r.replicate, r.unaffected, opts.Registerer)
 	r.writes.New = func() any { return newWrite(r) }
@@ -142,23 +143,25 @@ func (r *Router) Stale(epoch uint64) bool {
 	return now != nil && now.shutsOut(epoch)
 }
 
-// Labels returns the labels of a reference, nil if the series was evicted. They may be kept.
+// Labels returns the labels of a reference, which may be kept. It returns nil if the series was evicted, or if the local
+// store had the only copy and has removed it.
 func (r *Router) Labels(ref series.Ref) series.Labels { return r.table.labels(ref) }
 
 // Refs implements ingest.Store. It adds series to the table as long as there is room. The node's own store gets them with
 // their first samples.
 func (r *Router) Refs(_ context.Context, dst []series.Ref, sets []series.Labels) ([]series.Ref, error) {
+	from := len(dst)
+	dst = r.Find(dst, sets)
+	refs := dst[from:]
+
 	now := epochOf(time.Now())
-	for _, ls := range sets {
-		fp := ls.Fingerprint()
-		ref := r.table.find(fp, ls, now)
-		if ref == 0 {
-			ref = r.table.create(fp, ls, now)
+	for i, ls := range sets {
+		if refs[i] == 0 {
+			refs[i] = r.table.create(ls.Fingerprint(), ls, 0, now)
 		}
-		if ref == 0 {
+		if refs[i] == 0 {
 			r.metrics.refused.Inc()
 		}
-		dst = append(dst, ref)
 	}
 	return dst, nil
 }
@@ -167,27 +170,29 @@ func (r *Router) Refs(_ context.Context, dst []series.Ref, sets []series.Labels)
 // since they are not new. Series of other nodes are known only to them.
 func (r *Router) Find(dst []series.Ref, sets []series.Labels) []series.Ref {
 	now := epochOf(time.Now())
-	from, routes := len(dst), r.routes.Load()
+	routes := r.routes.Load()
 	var ask []series.Labels
 	var places []int
-	for i, ls := range sets {
+	for _, ls := range sets {
 		fp := ls.Fingerprint()
-		ref := r.table.find(fp, ls, now)
-		dst = append(dst, ref)
-		if ref == 0 && routes != nil && routes.mine[routes.group(fp)] {
-			ask, places = append(ask, ls), append(places, from+i)
+		ref, hasOrphan := r.table.find(fp, ls, now)
+		switch {
+		case ref != 0:
+		case hasOrphan: // The series is in use, so the limits on new series must not refuse it.
+			ref = r.table.create(fp, ls, 0, now)
+		case routes != nil && routes.mine[routes.group(fp)]:
+			ask = append(ask, ls)
+			places = append(places, len(dst))
 		}
+		dst = append(dst, ref)
 	}
 	if len(ask) == 0 {
 		return dst
 	}
+
 	for k, local := range r.opts.Local.Find(nil, ask) {
-		if local == 0 {
-			continue
-		}
-		if ref := r.table.create(ask[k].Fingerprint(), ask[k], now); ref != 0 {
-			r.table.setLocal(ref, local)
-			dst[places[k]] = ref
+		if local != 0 {
+			dst[places[k]] = r.table.create(ask[k].Fingerprint(), ask[k], local, now)
 		}
 	}
 	return dst
@@ -202,7 +207,7 @@ func (r *Router) Active() int {
 	return max(r.table.len(), r.opts.Local.Active())
 }
 
-// LabelBytes returns the size of the labels in the table, which has a complete copy for each series.
+// LabelBytes returns the size of the labels that the Router has copied because the local store lacks their series.
 func (r *Router) LabelBytes() int64 { return r.table.bytes.Load() }
 
 // Append implements ingest.Store. It returns ingest.ErrNotCoordinator if another node must write some of f.
@@ -224,30 +229,6 @@ func (r *Router) unaffected(f *frame.Frame, err error) bool {
 	w.begin(e.routes, f, epochOf(time.Now()))
 	w.split()
 	return !slices.ContainsFunc(w.mu.state.Used(), func(g uint16) bool { return slices.Contains(e.groups, g) })
-}
-
-// replicate writes a frame to its replicas.
-func (r *Router) replicate(ctx context.Context, f *frame.Frame) ([]frame.Rejected, error) {
-	routes := r.routes.Load()
-	if routes == nil {
-		return nil, ingest.Errorf(ingest.StoreUnavailable, "the placement of shards is not known yet")
-	}
-	now := epochOf(time.Now())
-	if gone := r.table.forget(now); gone > 0 {
-		r.metrics.forgotten.Add(float64(gone))
-	}
-	for range maxTries {
-		if routes.out {
-			return nil, ingest.Errorf(ingest.StoreUnavailable, "the cluster removed this node while it was down, and has not added it again yet")
-		}
-		rejected, next, err := r.try(ctx, routes, f, now)
-		if next == nil {
-			return rejected, err
-		}
-		routes = next
-		r.metrics.again.Inc()
-	}
-	return nil, ingest.Errorf(ingest.StoreUnavailable, "the placement of shards changes too often")
 }
 
 // Isolated reports whether this node's writes need other replicas, and none of them can be reached.
@@ -281,39 +262,6 @@ func (r *Router) Isolated() bool {
 		state.Use(group)
 	}
 	return !state.PossibleWithout(unreachable)
-}
-
-// maxTries is the maximum number of placements with which a write is attempted.
-const maxTries = 5
-
-// try writes with a placement. It returns the next one if the write must be repeated with it.
-func (r *Router) try(ctx context.Context, routes *routes, f *frame.Frame, now uint32) (_ []frame.Rejected, next *routes, _ error) {
-	w := r.writes.Get().(*write)
-	defer w.release()
-	w.begin(routes, f, now)
-	w.split()
-	if routes.foreign != nil && slices.ContainsFunc(w.mu.state.Used(), routes.isForeign) {
-		return nil, nil, ingest.ErrNotCoordinator
-	}
-	w.send()
-	w.sendOwn(ctx)
-	if w.wait(ctx, true); w.fenced() {
-		if next := r.newer(ctx, routes, routes.table.Placement().Nodes[w.outBy()].ID); next != nil {
-			w.close()
-			return nil, next, nil
-		}
-		w.wait(ctx, false)
-	}
-	rejected, err := w.finish(ctx)
-	// Frames for other nodes are buffered by now, so any node that learns of the newer placement after this also learns of
-	// them.
-	if next := r.routes.Load(); err == nil && next.shutsOut(routes.epoch()) {
-		return nil, next, nil
-	}
-	if err == nil && r.stopped.Load() {
-		return nil, nil, ingest.Errorf(ingest.StoreUnavailable, "the node is shutting down")
-	}
-	return rejected, nil, err
 }
 
 // CatchUp fetches a newer placement from a node that knows an epoch, and reports whether writes use that epoch now.

@@ -103,7 +103,7 @@ func (w *write) assign() {
 func (w *write) groupsOf(dst []uint16, refs []series.Ref) {
 	dst = dst[:len(refs)]
 	pages := *w.router.table.pages.Load()
-	epoch, shift, t := w.epoch, w.routes.shift, w.routes.table
+	epoch, shift, t := w.now, w.routes.shift, w.routes.table
 	for i, ref := range refs { // The hot loop: it uses all registers.
 		g, n := none, ref.Index()
 		if int(n/pageSeries) < len(pages) {

@@ -65,7 +65,7 @@ func (t *table) forget(now uint32) int {
 // forgetCell evicts the series at an index unless it was used meanwhile.
 func (t *table) forgetCell(index, oldest uint32) {
 	p, c := t.cell(series.Ref(index))
-	fp := series.Fingerprint(c.fp.Load()) // Only a sweep, of which there is one at a time, assigns the cell to another series.
+	fp := series.Fingerprint(c.fp.Load()) // Only a sweep, of which there is one at a time, frees the cell for another fingerprint.
 	s := t.stripeOf(fp)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,8 +77,7 @@ func (t *table) forgetCell(index, oldest uint32) {
 		c.gen.Store(gen) // Readers that saw the zero look up the series again and get the same reference.
 		return
 	}
-	t.bytes.Add(-int64(len(p.labelsLocked(index % pageSeries))))
-	p.dropLocked(index % pageSeries)
+	t.dropCopyLocked(p, index)
 	s.removeLocked(fp, index)
 	t.sweep.mu.gone = append(t.sweep.mu.gone, index)
 }

@@ -1,7 +1,6 @@
 package router
 
 import (
-	"bytes"
 	"sync"
 	"sync/atomic"
 
@@ -14,11 +13,14 @@ const pageSeries = 256
 type table struct {
 	max  int
 	idle uint32 // in epochs
+	// localLabels is Options.LocalLabels. If it is nil, every series keeps its copy.
+	localLabels func(series.Labels, series.Ref) (series.Labels, bool)
+	buffers     sync.Pool // of *series.Labels, for localLabels
 
 	// pages by number. A page is never moved or removed. The list is replaced only while holding free.
 	pages   atomic.Pointer[[]*page]
 	count   atomic.Int64
-	bytes   atomic.Int64 // of the labels of all series
+	bytes   atomic.Int64 // of all copies of labels
 	stripes [numStripes]stripe
 
 	free struct {
@@ -33,11 +35,9 @@ type table struct {
 type page struct {
 	mu struct {
 		sync.RWMutex
-		// text has label bytes. It is only appended to or replaced, since callers may keep references to it. An unused index
-		// has the span 0 to 0.
-		text []byte
-		lost int // unused bytes in text
-		at   [pageSeries]struct{ from, to uint32 }
+		// copies has the labels of series that the local store may lack. They are never modified, since callers keep them.
+		copies *[pageSeries]series.Labels // nil if there are none
+		copied int                        // number of copies
 	}
 	cells [pageSeries]cell
 }
@@ -54,6 +54,7 @@ func newTable(most int, idle uint32) *table {
 	t := &table{max: most, idle: idle}
 	t.pages.Store(&[]*page{})
 	t.free.generation = 1
+	t.buffers.New = func() any { return new(series.Labels) }
 	return t
 }
 
@@ -83,52 +84,80 @@ func (c *cell) use(epoch uint32) {
 	}
 }
 
-// find returns the reference of a label set, zero if it is unknown.
-func (t *table) find(fp series.Fingerprint, ls series.Labels, epoch uint32) series.Ref {
+// find returns the reference of a label set, zero if it is unknown. In that case hasOrphan reports whether an orphan has the
+// fingerprint.
+func (t *table) find(fp series.Fingerprint, ls series.Labels, epoch uint32) (ref series.Ref, hasOrphan bool) {
 	s := t.stripeOf(fp)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return t.findLocked(s, fp, ls, epoch)
+	ref, orphan := t.findLocked(s, fp, ls, epoch)
+	return ref, orphan != 0
 }
 
-func (t *table) findLocked(s *stripe, fp series.Fingerprint, ls series.Labels, epoch uint32) (ref series.Ref) {
+func (t *table) findLocked(s *stripe, fp series.Fingerprint, ls series.Labels, epoch uint32) (ref, orphan series.Ref) {
 	_, _ = s.findLocked(fp, func(index uint32) bool {
-		p, c := t.cell(series.Ref(index))
-		p.mu.RLock()
-		defer p.mu.RUnlock()
-		if c.fp.Load() != uint64(fp) || !bytes.Equal(p.labelsLocked(index%pageSeries), ls) {
+		_, c := t.cell(series.Ref(index)) // The stripe's lock keeps it assigned to its series.
+		if c.fp.Load() != uint64(fp) {
 			return false
 		}
-		c.use(epoch)
-		ref = series.MakeRef(index, c.gen.Load())
-		return true
+
+		candidate := series.MakeRef(index, c.gen.Load())
+		switch equal, known := t.hasLabels(candidate, ls); {
+		case !known:
+			orphan = candidate
+		case equal:
+			c.use(epoch)
+			ref = candidate
+		}
+		return ref != 0
 	})
-	return ref
+	return ref, orphan
 }
 
-// create is find, but adds a missing series. It returns zero if there is no room.
-func (t *table) create(fp series.Fingerprint, ls series.Labels, epoch uint32) series.Ref {
+// create is find, but adds a missing series. local is its reference in the local store, zero if that lacks it. It returns zero
+// if there is no room.
+func (t *table) create(fp series.Fingerprint, ls series.Labels, local series.Ref, epoch uint32) series.Ref {
 	s := t.stripeOf(fp)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if ref := t.findLocked(s, fp, ls, epoch); ref != 0 {
+	ref, orphan := t.findLocked(s, fp, ls, epoch)
+	switch {
+	case ref != 0:
 		return ref
+	case orphan != 0:
+		// It was most likely this series, but fingerprints can collide. So only its index is reused, not its reference.
+		ref = t.successor(orphan)
+	default:
+		ref = t.take()
+		if ref == 0 {
+			return 0
+		}
+		s.insertLocked(fp, ref.Index())
 	}
-	ref := t.take()
-	if ref == 0 {
-		return 0
-	}
+
 	p, c := t.cell(ref)
 	p.mu.Lock()
-	p.setLocked(ref.Index()%pageSeries, ls)
-	t.bytes.Add(int64(len(ls)))
+	defer p.mu.Unlock()
+	if local == 0 || t.localLabels == nil {
+		t.keepCopyLocked(p, ref.Index(), ls)
+	}
+
+	// Samples read the cell without a lock, and check the generation last.
+	c.gen.Store(0)
 	c.fp.Store(uint64(fp))
-	c.local.Store(0)
+	c.local.Store(uint64(local))
 	c.used.Store(epoch)
 	c.gen.Store(ref.Generation())
-	p.mu.Unlock()
-	s.insertLocked(fp, ref.Index())
 	return ref
+}
+
+// successor returns a new reference with the index of an old one.
+func (t *table) successor(old series.Ref) series.Ref {
+	f := &t.free
+	f.Lock()
+	defer f.Unlock()
+	f.generation = max(f.generation, old.Generation()+1)
+	return series.MakeRef(old.Index(), f.generation)
 }
 
 // take returns a new reference, zero if there is no room.
@@ -154,23 +183,6 @@ func (t *table) take() series.Ref {
 	return series.MakeRef(n, f.generation)
 }
 
-// labels returns the labels of a series, nil if it was evicted. They may be kept.
-func (t *table) labels(ref series.Ref) series.Labels {
-	p, c := t.cell(ref)
-	if p == nil {
-		return nil
-	}
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	if !c.is(ref) {
-		return nil
-	}
-	if ls := p.labelsLocked(ref.Index() % pageSeries); ls != nil {
-		return ls
-	}
-	return series.Labels{}
-}
-
 // setLocal records the reference of a series in this node's store, if the series still exists.
 func (t *table) setLocal(ref, local series.Ref) {
 	p, c := t.cell(ref)
@@ -184,43 +196,8 @@ func (t *table) setLocal(ref, local series.Ref) {
 	}
 }
 
-func (p *page) labelsLocked(j uint32) series.Labels {
-	at := p.mu.at[j]
-	return series.Labels(p.mu.text[at.from:at.to:at.to])
-}
-
-// setLocked sets the labels of a free index. It first compacts text if half of it is unused.
-func (p *page) setLocked(j uint32, ls series.Labels) {
-	if len(ls) == 0 {
-		return
-	}
-	if p.mu.lost > len(p.mu.text)/2 {
-		text := make([]byte, 0, len(p.mu.text)-p.mu.lost+len(ls))
-		for i := range p.mu.at {
-			at := &p.mu.at[i]
-			if at.from == at.to {
-				continue
-			}
-			from := len(text)
-			text = append(text, p.mu.text[at.from:at.to]...)
-			at.from, at.to = uint32(from), uint32(len(text))
-		}
-		p.mu.text, p.mu.lost = text, 0
-	}
-	from := len(p.mu.text)
-	p.mu.text = append(p.mu.text, ls...)
-	if j == pageSeries-1 { // Initially pages are filled in order.
-		p.mu.text = bytes.Clone(p.mu.text)
-	}
-	p.mu.at[j].from, p.mu.at[j].to = uint32(from), uint32(len(p.mu.text))
-}
-
-// dropLocked removes the labels of an index.
-func (p *page) dropLocked(j uint32) {
-	at := &p.mu.at[j]
-	p.mu.lost += int(at.to - at.from)
-	at.from, at.to = 0, 0
-	if p.mu.lost == len(p.mu.text) {
-		p.mu.text, p.mu.lost = nil, 0
-	}
+// unsetLocal records that the local store has removed a series, unless another write has created it there again.
+func (t *table) unsetLocal(ref, removed series.Ref) {
+	_, c := t.cell(ref)
+	c.local.CompareAndSwap(uint64(removed), 0)
 }

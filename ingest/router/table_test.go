@@ -3,7 +3,6 @@ package router
 import (
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -51,19 +50,24 @@ func TestStripeAgainstMap(t *testing.T) {
 
 func label(i int) series.Labels { return series.FromStrings("__name__", "m", "i", fmt.Sprint(i)) }
 
+func find(table *table, fp series.Fingerprint, ls series.Labels, now uint32) series.Ref {
+	ref, _ := table.find(fp, ls, now)
+	return ref
+}
+
 // Label sets of one fingerprint are different series.
 func TestCollidingFingerprints(t *testing.T) {
 	table := newTable(1000, 60)
 	refs := map[series.Ref]int{}
 	for i := range 50 {
-		require.Zero(t, table.find(7, label(i), 1))
-		ref := table.create(7, label(i), 1)
-		require.Equal(t, ref, table.create(7, label(i), 1))
+		require.Zero(t, find(table, 7, label(i), 1))
+		ref := table.create(7, label(i), 0, 1)
+		require.Equal(t, ref, table.create(7, label(i), 0, 1))
 		refs[ref] = i
 	}
 	require.Len(t, refs, 50)
 	for ref, i := range refs {
-		require.Equal(t, ref, table.find(7, label(i), 1))
+		require.Equal(t, ref, find(table, 7, label(i), 1))
 		require.Equal(t, label(i), table.labels(ref))
 	}
 }
@@ -72,7 +76,7 @@ func create(t testing.TB, table *table, now uint32, from, to int) []series.Ref {
 	t.Helper()
 	refs := make([]series.Ref, 0, to-from)
 	for i := from; i < to; i++ {
-		ref := table.create(label(i).Fingerprint(), label(i), now)
+		ref := table.create(label(i).Fingerprint(), label(i), 0, now)
 		require.NotZero(t, ref)
 		refs = append(refs, ref)
 	}
@@ -98,7 +102,7 @@ func TestGenerations(t *testing.T) {
 	require.Zero(t, table.forget(begin+idle))
 	require.Zero(t, table.forget(begin+idle), "a second call in an epoch does nothing")
 	for i := 0; i < 1000; i += 2 { // Half of them are used.
-		require.Equal(t, old[i], table.find(label(i).Fingerprint(), label(i), begin+idle))
+		require.Equal(t, old[i], find(table, label(i).Fingerprint(), label(i), begin+idle))
 	}
 	require.Equal(t, 500, sweepAll(table, begin+idle+1, begin+idle+15))
 	require.Equal(t, 500, table.len())
@@ -108,7 +112,7 @@ func TestGenerations(t *testing.T) {
 			require.Equal(t, label(i), table.labels(ref))
 		} else {
 			require.Nil(t, table.labels(ref))
-			require.Zero(t, table.find(label(i).Fingerprint(), label(i), begin+idle))
+			require.Zero(t, find(table, label(i).Fingerprint(), label(i), begin+idle))
 			table.setLocal(ref, 5)
 		}
 	}
@@ -133,57 +137,26 @@ func TestGenerations(t *testing.T) {
 		require.Len(t, table.stripes[i].mu.slots, firstSlots)
 	}
 	for _, p := range *table.pages.Load() {
-		require.Empty(t, p.mu.text)
+		require.Nil(t, p.mu.copies)
 	}
 }
 
 func TestRoomIsBounded(t *testing.T) {
 	table := newTable(300, 60)
 	create(t, table, 1000, 0, 300)
-	require.Zero(t, table.create(1, label(300), 1000))
-	require.NotZero(t, table.create(label(7).Fingerprint(), label(7), 1000))
+	require.Zero(t, table.create(1, label(300), 0, 1000))
+	require.NotZero(t, table.create(label(7).Fingerprint(), label(7), 0, 1000))
 	require.Equal(t, 300, sweepAll(table, 2000, 2015))
 	create(t, table, 2015, 300, 600)
 	require.Equal(t, 300, table.len())
 	require.Len(t, *table.pages.Load(), 2)
 }
 
-// A page's text does not grow without limit while series are added and evicted, in any order.
-func TestTextIsWrittenAnew(t *testing.T) {
-	rng := rand.New(rand.NewPCG(1, 2))
-	p := &page{}
-	want := map[uint32]series.Labels{}
-	most := 0
-	for n := range 50000 {
-		j := rng.Uint32N(pageSeries)
-		_, there := want[j]
-		switch {
-		case there && n%2000 > 1000: // The number of series falls, at times to none.
-			p.dropLocked(j)
-			delete(want, j)
-		case !there && n%2000 <= 1000:
-			ls := series.FromStrings("name", strings.Repeat("x", rng.IntN(200)))
-			if rng.IntN(10) == 0 {
-				ls = nil
-			}
-			p.setLocked(j, ls)
-			want[j] = ls
-		}
-		most = max(most, len(p.mu.text))
-		if n%100 == 0 {
-			for j, ls := range want {
-				require.Equal(t, string(ls), string(p.labelsLocked(j)))
-			}
-		}
-	}
-	require.Less(t, most, pageSeries*210*2)
-}
-
 // The empty label set is a series, too.
 func TestNoLabels(t *testing.T) {
 	table := newTable(10, 60)
-	ref := table.create(series.Labels(nil).Fingerprint(), nil, 1)
-	require.Equal(t, ref, table.find(series.Labels(nil).Fingerprint(), nil, 1))
+	ref := table.create(series.Labels(nil).Fingerprint(), nil, 0, 1)
+	require.Equal(t, ref, find(table, series.Labels(nil).Fingerprint(), nil, 1))
 	require.NotNil(t, table.labels(ref))
 }
 
@@ -216,7 +189,7 @@ func TestUsesAndSweepsAtOnce(t *testing.T) {
 						continue
 					}
 				}
-				if refs[i] = table.create(set.Fingerprint(), set, now); refs[i] == 0 {
+				if refs[i] = table.create(set.Fingerprint(), set, 0, now); refs[i] == 0 {
 					t.Error("no room")
 					return
 				}

@@ -166,6 +166,7 @@ func (n *Node) openMember(db *storage.DB, lastLoss *losses.Latest, id placement.
 	}, gather.Options{})
 	if r.router, err = router.New(router.Options{
 		Self: id, Local: own, Reach: r.reach, Missed: r.missed, Stale: isStale, CatchUp: r.catchUp, Registerer: n.registry,
+		LocalLabels:  db.AppendLabels,
 		Allowance:    n.admission.Allowance,
 		Unresponsive: func(id placement.NodeID, allowance time.Duration) bool { return r.beats.Unresponsive(id, allowance) },
 	}); err != nil {
