@@ -55,13 +55,10 @@ var commands = []*command{
 		},
 	},
 	{
-		name: "live", summary: "measure a million series that arrive in real time, every ten seconds",
-		shared: []string{"targets", "clusters", "runs", "series", "batch", "connections", "seed"},
+		name: "live", summary: "measure a million series that arrive in real time, or the CPU, memory and traffic of clusters in zones",
+		shared: []string{"targets", "baseline", "prometheus", "clusters", "runs", "series", "batch", "connections", "seed"},
 		own:    (*settings).liveFlags,
-		run: func(s *settings, ctx context.Context, out io.Writer) error {
-			s.live.series = cmp.Or(s.series, 1_000_000)
-			return s.runLive(ctx, out, s.clusters, s.live, s.runs)
-		},
+		run:    (*settings).compareLive,
 	},
 	{
 		name: "rules", summary: "measure rules on three nodes and on a Prometheus",
@@ -178,6 +175,25 @@ func (s *settings) override(sc *scenario) {
 	if s.clientsFor >= 0 && sc.clients > 0 {
 		sc.clients = s.clientsFor
 	}
+}
+
+// compareLive runs the command "live".
+func (s *settings) compareLive(ctx context.Context, out io.Writer) error {
+	s.live.series = cmp.Or(s.series, 1_000_000)
+	s.live.prometheus = s.prometheusPath
+	if err := s.live.validate(); err != nil {
+		return err
+	}
+	if !s.live.kubernetes {
+		return s.runLive(ctx, out, s.clusters, s.live, s.runs)
+	}
+
+	for range s.runs {
+		if err := s.runLiveKubernetes(ctx, out, s.clusters, s.live); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // compareSizes runs the command "scale".

@@ -73,6 +73,11 @@
 //
 //	scrapes, spread evenly over ten seconds ──► [series are created] ──► [measured] ──► check that all samples are stored
 //
+// With -kubernetes, all clusters run side by side, in zones. A Prometheus scrapes the targets of package kube, and a balancer
+// gives each cluster the same requests. Traffic between zones is what the kernel counts on the connections of the processes:
+//
+//	[idle] ──► series are created ──► memory settles ──► [five windows] ──► read samples back ──► [live heap]
+//
 // In "rules", three nodes and a Prometheus evaluate the same rules over the same data, which arrive in real time:
 //
 //	history, then scrapes as they are due ──► [idle] rules are loaded ──► [each group evaluated] ──► [measured]

@@ -73,6 +73,14 @@ func (s *settings) kubernetesFlags(fs *flag.FlagSet) {
 
 func (s *settings) liveFlags(fs *flag.FlagSet) {
 	fs.DurationVar(&s.live.span, "for", 2*time.Minute, "time for which the series are measured")
+	fs.BoolVar(&s.live.kubernetes, "kubernetes", false, "instead of -targets, run -clusters (default 1x0,3x3), -baseline and the VictoriaMetrics cluster in PATH side by side, while a Prometheus sends them the series of a Kubernetes cluster")
+	fs.BoolVar(&s.live.rules, "rules", false, "with -kubernetes, also evaluate the rules of a Kubernetes cluster every 30s")
+	fs.BoolVar(&s.live.scraping, "scraping", false, "with -kubernetes, add a copy of each Barograph cluster that scrapes the targets itself")
+	fs.BoolVar(&s.live.honorTimestamps, "honor-timestamps", true, "with -kubernetes, keep the irregular timestamps of cAdvisor's samples")
+	fs.IntVar(&s.live.pods, "pods", 600, "with -kubernetes, running pods, instead of -series: 600 have 100,000 series, and 7,600 a million")
+	fs.IntVar(&s.live.zones, "zones", 3, "with -kubernetes, zones to which the nodes are assigned in turn")
+	fs.DurationVar(&s.live.interval, "scrape-interval", 15*time.Second, "with -kubernetes, time between the samples of a series")
+	fs.DurationVar(&s.live.settle, "settle", 2*time.Minute, "with -kubernetes, time from the creation of the series to the measurement; VictoriaMetrics needs far more memory at first")
 }
 
 func (s *settings) ruleFlags(fs *flag.FlagSet) {

@@ -16,6 +16,14 @@ import (
 type liveRun struct {
 	series int
 	span   time.Duration
+
+	// The remaining settings apply only if kubernetes is set.
+	kubernetes       bool
+	rules, scraping  bool
+	honorTimestamps  bool
+	pods, zones      int
+	interval, settle time.Duration
+	prometheus       string
 }
 
 const (

@@ -54,7 +54,8 @@ func run(args []string, out io.Writer) error {
 // findBinaries sets the targets and the baseline.
 func (s *settings) findBinaries(cmd *command) error {
 	names := []string{"barograph"}
-	if slices.Contains(cmd.shared, "targets") && s.scenarioList != "long-windows" {
+	ignoresTargets := s.scenarioList == "long-windows" || s.live.kubernetes
+	if slices.Contains(cmd.shared, "targets") && !ignoresTargets {
 		names = strings.Split(s.targetList, ",")
 	}
 	binary, err := filepath.Abs(s.binaryPath)

@@ -1,5 +1,6 @@
-// Package kube generates the metrics of a Kubernetes cluster as remote-write requests. Metrics and labels have the names that
-// cAdvisor, kube-state-metrics, kubelets, node_exporter and API servers use, so that existing rules and dashboards find data.
+// Package kube generates the metrics of a Kubernetes cluster, as remote-write requests or as targets to scrape. Metrics and labels
+// have the names that cAdvisor, kube-state-metrics, kubelets, node_exporter and API servers use, so that existing rules and
+// dashboards find data.
 //
 //	Start                              Recent             End
 //	  ├── the series of the API's SLOs ──┼─────────────────┤
