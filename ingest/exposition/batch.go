@@ -258,6 +258,15 @@ func (b *Batch) AppendPairs(dst []series.Pair, run int) ([]series.Pair, error) {
 	return dst, nil
 }
 
+// AppendPlain implements ingest.PlainLabeler. The labels of a Series have the right encoding already.
+func (b *Batch) AppendPlain(dst []byte, run int) (_ []byte, ok bool) {
+	set := b.labels(run)
+	if len(set) > cap(dst)-len(dst) {
+		return dst, false
+	}
+	return append(dst, set...), true
+}
+
 // labels returns the labels of a run.
 func (b *Batch) labels(run int) series.Labels {
 	if floats := len(b.batch.Times); run >= floats {

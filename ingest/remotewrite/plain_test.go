@@ -146,6 +146,8 @@ func borderline(r *rand.Rand) (set [][2]string) {
 	odd := []string{
 		"", "\xff", "a\xc3", "\xa4", "\u20ac", "__replica__", "cluster",
 		strings.Repeat("x", 110), strings.Repeat("x", 127), strings.Repeat("x", 128), strings.Repeat("x", 300),
+		strings.Repeat("x", smallName-1), strings.Repeat("x", smallName), strings.Repeat("x", smallValue-1), strings.Repeat("x", smallValue),
+		strings.Repeat("x", 200) + "\xc3", "\xa4" + strings.Repeat("x", 200), strings.Repeat("\u20ac", 60),
 	}
 	for len(set) > 0 && r.IntN(3) == 0 {
 		switch i, j := r.IntN(len(set)), r.IntN(len(set)); r.IntN(4) {
@@ -184,13 +186,16 @@ func FuzzPlainLabels(f *testing.F) {
 	})
 }
 
-// What Prometheus sends takes the fast path, also from an HA pair.
+// What Prometheus sends takes the fast path, also from an HA pair and with a long value.
 func TestUsualLabelsArePlain(t *testing.T) {
 	for _, v := range []version{v1, v2} {
 		for setup := range uint8(2) {
 			sets := make([][][2]string, 200)
 			for i := range sets {
 				sets[i] = slices.Insert(labelsOf(i), 1, [2]string{"__replica__", "a"})
+				if i%10 == 0 {
+					sets[i] = append(sets[i], [2]string{"zz_cgroup", strings.Repeat("x", 200)})
+				}
 			}
 			source := &counted{}
 			o := writeBody(t, v, requestOf(t, v, sets), setup, func(d *decoder) ingest.Labeler {

@@ -99,13 +99,20 @@ func (d *decoder) plainSeries(i int) int {
 	return i
 }
 
-// shortLabels skips the labels at b[i:] that have a length of one byte and begin before end, which is within b. It returns the
-// position after them. Inlined in plainSeries, the loop would lack registers.
+// shortLabels skips the labels at b[i:] that have a length of one or two bytes and begin before end, which is within b. It
+// returns the position after them. Inlined in plainSeries, the loop would lack registers.
 //
 //go:noinline
 func shortLabels(b []byte, i, end int) int {
-	for i < end && b[i] == 1<<3|protobuf.BytesType && b[i+1] < 0x80 {
-		i += 2 + int(b[i+1])
+	for i < end && b[i] == 1<<3|protobuf.BytesType {
+		switch {
+		case b[i+1] < 0x80:
+			i += 2 + int(b[i+1])
+		case i+2 < len(b) && b[i+2] < 0x80:
+			i += 3 + int(b[i+1]&0x7f) + int(b[i+2])<<7
+		default:
+			return i
+		}
 	}
 	return i
 }
@@ -183,23 +190,8 @@ func pairs1(dst []series.Pair, b []byte) ([]series.Pair, error) {
 	return dst, nil
 }
 
-// plain1 is pairs1 for AppendPlain.
-func plain1(dst, b []byte) (_ []byte, ok bool) {
-	for n := 0; len(b) > 0; n++ {
-		p, size := shortLabel(b)
-		if size == 0 || n == maxPairs {
-			return dst, false
-		}
-		if dst, ok = ingest.AppendPlainPair(dst, p.Name, p.Value); !ok {
-			return dst, false
-		}
-		b = b[size:]
-	}
-	return dst, true
-}
-
 // shortLabel reads a Label field of less than 128 bytes that has a name and then a value, as nearly all do. The size is 0 for
-// any other field. A node reads the labels of every sample that it forwards, so this is a hot path.
+// any other field.
 func shortLabel(b []byte) (p series.Pair, size int) {
 	const nameTag, valueTag = 1<<3 | protobuf.BytesType, 2<<3 | protobuf.BytesType
 	if len(b) < 6 || b[0] != nameTag || b[1] >= 0x80 || b[2] != nameTag {
