@@ -5,28 +5,43 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
+	"github.com/barograph-db/barograph/ingest"
 	"github.com/barograph-db/barograph/ingest/internal/buffers"
 )
 
 // compressedVersion is the first byte of a compressed request. An S2 block with a request of version 1 follows it.
 const compressedVersion = 2
 
-// compress takes over the buffer of a request, and returns one with the message to send. That is the same buffer if
-// compression saves nothing, so a message is never larger than its request.
-func compress(request *[]byte) *[]byte {
-	scratch := buffers.Get(buffers.RoundUp(s2.MaxEncodedLen(len(*request))))
-	defer buffers.Put(scratch)
-	block := s2.Encode((*scratch)[:cap(*scratch)], *request)
-	size := 1 + len(block)
-	if size >= len(*request) {
-		return request
+// encode returns the message for some items of a batch, in a buffer that the caller must put back.
+func (f *Forwarder) encode(epoch uint64, b *ingest.Batch, items []*item) *[]byte {
+	request := buffers.Scratch(estimateRequest(b, items))
+	defer buffers.Put(request)
+	encoded := appendRequest(*request, epoch, b, items)
+
+	if f.opts.Compress != nil && f.opts.Compress() {
+		scratch := buffers.Scratch(maxCompressedSize(encoded))
+		defer buffers.Put(scratch)
+		encoded = compress(*scratch, encoded)
 	}
 
-	// A message is held until the coordinator answers. The copy frees both large buffers for other requests meanwhile.
-	buffers.Put(request)
-	msg := buffers.Get(buffers.RoundUp(size))
-	*msg = append(append(*msg, compressedVersion), block...)
+	// A message is held until the coordinator answers. The copy frees the large buffers for other requests meanwhile.
+	msg := buffers.Get(buffers.RoundUp(len(encoded)))
+	*msg = append(*msg, encoded...)
 	return msg
+}
+
+func maxCompressedSize(request []byte) int { return 1 + s2.MaxEncodedLen(len(request)) }
+
+// compress compresses a request into buf, whose capacity must be at least maxCompressedSize. If that saves nothing, it returns
+// the request itself, so a message is never larger than its request.
+func compress(buf, request []byte) []byte {
+	buf = buf[:maxCompressedSize(request)]
+	buf[0] = compressedVersion
+	size := 1 + len(s2.Encode(buf[1:], request))
+	if size >= len(request) {
+		return request
+	}
+	return buf[:size]
 }
 
 func isCompressed(msg []byte) bool { return len(msg) > 0 && msg[0] == compressedVersion }

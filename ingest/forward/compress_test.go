@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
-	"slices"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -20,7 +19,9 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
-func compressed(request []byte) []byte { return *compress(new(slices.Clone(request))) }
+func compressed(request []byte) []byte {
+	return compress(make([]byte, maxCompressedSize(request)), request)
+}
 
 // cadvisorBatch has one scrape of 50 metrics for each of 40 containers, ordered by metric as cAdvisor exposes them.
 func cadvisorBatch() *ingest.Batch {

@@ -123,11 +123,7 @@ type reply struct {
 // call sends items to a coordinator in the background. The batch is not used after call has returned.
 func (f *Forwarder) call(to placement.NodeID, epoch uint64, b *ingest.Batch, items []*item) <-chan reply {
 	replied := make(chan reply, 1)
-	msg := buffers.Get(buffers.RoundUp(estimateRequest(b, items)))
-	*msg = appendRequest(*msg, epoch, b, items)
-	if f.opts.Compress != nil && f.opts.Compress() {
-		msg = compress(msg)
-	}
+	msg := f.encode(epoch, b, items)
 	f.metrics.bytes.Add(float64(len(*msg)))
 
 	runs := countRuns(items)

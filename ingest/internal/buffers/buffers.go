@@ -32,6 +32,17 @@ func Get(capacity int) *[]byte {
 	return new(make([]byte, 0, capacity))
 }
 
+// Scratch returns an empty buffer with room for n bytes. It prefers a free buffer of any larger size to a new one, so it is only
+// for callers that put it back before they wait for anything.
+func Scratch(n int) *[]byte {
+	for capacity := RoundUp(max(n, 1)); capacity <= MaxSize; capacity *= 2 {
+		if b, ok := poolOf(capacity).Get().(*[]byte); ok {
+			return b
+		}
+	}
+	return new(make([]byte, 0, RoundUp(n)))
+}
+
 // Put offers a buffer for reuse, unless b is nil. Neither b nor its bytes may be used afterwards.
 func Put(b *[]byte) {
 	if b == nil {

@@ -1,9 +1,13 @@
 package buffers
 
 import (
+	"runtime"
+	"runtime/debug"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/barograph-db/barograph/storage/storagetest/testenv"
 )
 
 func TestRoundUp(t *testing.T) {
@@ -20,6 +24,20 @@ func TestBufferIsEmptyAndHasTheCapacity(t *testing.T) {
 		*b = (*b)[:capacity]
 		Put(b)
 	}
+}
+
+func TestOnlyScratchTakesLargerBuffer(t *testing.T) {
+	testenv.NoRace(t)
+	// A pool loses its buffers in a collection, and keeps one for each processor.
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+
+	const size = 1 << 20
+	b := Get(size)
+	Put(b)
+	require.NotSame(t, b, Get(size/4))
+	require.NotSame(t, b, Scratch(size+1))
+	require.Same(t, b, Scratch(size/4))
 }
 
 func TestHugeBufferIsNotKept(t *testing.T) {
