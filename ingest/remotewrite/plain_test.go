@@ -186,6 +186,34 @@ func FuzzPlainLabels(f *testing.F) {
 	})
 }
 
+// Whatever happens to one byte of a series' labels, the fast path gives up or reads the same labels as the general one.
+func TestDamagedPlainLabels(t *testing.T) {
+	s := prompb.TimeSeries{Labels: []prompb.Label{{Name: "a", Value: "bc"}, {Name: "id", Value: strings.Repeat("x", 130)}, {Name: "job", Value: "j"}}}
+	intact, err := s.Marshal()
+	require.NoError(t, err)
+
+	damaged, dst := make([]byte, len(intact), 1024), make([]byte, 0, 1024)
+	for at := range intact {
+		for value := range 256 {
+			copy(damaged, intact)
+			damaged[at] = byte(value)
+			got, ok := plain1(dst, damaged)
+			if !ok {
+				require.NotEqual(t, intact, damaged)
+				continue
+			}
+
+			pairs, err := pairs1(nil, damaged)
+			require.NoError(t, err)
+			var want []byte
+			for _, p := range pairs {
+				want = series.AppendPair(want, p.Name, p.Value)
+			}
+			require.Equal(t, want, got, "byte %d is %#x", at, value)
+		}
+	}
+}
+
 // What Prometheus sends takes the fast path, also from an HA pair and with a long value.
 func TestUsualLabelsArePlain(t *testing.T) {
 	for _, v := range []version{v1, v2} {
