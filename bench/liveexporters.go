@@ -76,6 +76,9 @@ func (e *kubeExporters) serve(scraped *inbound) (string, error) {
 
 		labels := maps.Clone(t.Labels)
 		labels["__metrics_path__"] = path
+		if labels["instance"] == "" { // Otherwise every node of a cluster would scrape it, because its address is a loopback one.
+			labels["instance"] = "target-" + strconv.Itoa(i)
+		}
 		groups = append(groups, map[string]any{"targets": []string{srv.Listener.Addr().String()}, "labels": labels})
 	}
 
