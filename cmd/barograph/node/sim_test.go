@@ -125,6 +125,8 @@ type simulation struct {
 	outdated *simNode // the last node of a rolling upgrade; nil if there is none
 	upgraded bool     // the rolling upgrade has ended
 	flood    *flood   // nil if overload is not among the faults
+
+	removesSeries bool // The heads keep removing series, and a node with hints is drained first.
 }
 
 func newSimulation(t *testing.T, seed uint64) *simulation {
@@ -207,6 +209,10 @@ func (m *simulation) run() {
 		for _, c := range []*orderlyClient{orderly, lagging} {
 			clients.Go(func() { c.run(ctx, m.fleet, func() []*simNode { return all }) })
 		}
+	}
+	if m.removesSeries {
+		clients.Go(func() { m.keepRemovingSeries(ctx, rand.New(rand.NewPCG(m.seed, 40))) })
+		m.drainWithHints()
 	}
 	m.disturb()
 	m.heal()
