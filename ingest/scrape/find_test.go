@@ -181,7 +181,9 @@ func TestTargetChangesZone(t *testing.T) {
 		before := w.Jobs()
 		discoverIn("b")
 		discoverIn("b")
-		require.Equal(t, "1@0 1@1 1@2", w.store.of("x", "x:1"))
+		discoverIn("c")
+		discoverIn("c")
+		require.Equal(t, "1@0 1@1 1@2 1@3 1@4", w.store.of("x", "x:1"))
 		require.Equal(t, []string{`job "j" has the same targets on both, with different values of __zone__`},
 			share.Compare("one", before, "other", w.Jobs()))
 

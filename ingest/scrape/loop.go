@@ -19,8 +19,8 @@ type plan struct {
 	rules   *exposition.Rules
 	// err is why the target can't be scraped; then it is down.
 	err error
-	// moved is set if discovery has changed the target's zone.
-	moved *zoneChange
+	// moves has the recent changes of the target's zone.
+	moves []zoneChange
 }
 
 // loop is the state of a target between scrapes.

@@ -152,7 +152,7 @@ func (s *Scraper) connect(p *pool) {
 
 // plan returns the plan for scraping t. before is its previous plan, if any.
 func (s *Scraper) plan(p *pool, t *job.Target, before *plan, targets int) *plan {
-	next := &plan{target: t, moved: s.lastZoneChange(before, t)}
+	next := &plan{target: t, moves: s.recentZoneChanges(before, t)}
 	if before != nil && before.target.Config == t.Config && before.target.Same(t) && before.client != nil {
 		next.client, next.request, next.rules = before.client, before.request, before.rules
 	} else {

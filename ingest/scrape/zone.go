@@ -1,6 +1,7 @@
 package scrape
 
 import (
+	"slices"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -15,26 +16,34 @@ type zoneChange struct {
 	at   time.Time
 }
 
-// lastZoneChange returns the latest change of a target's zone, or nil. before is its previous plan, if any.
-func (s *Scraper) lastZoneChange(before *plan, t *job.Target) *zoneChange {
-	switch {
-	case before == nil:
+// recentZoneChanges returns the changes of a target's zone that other nodes may not have discovered yet. before is its previous plan,
+// if any.
+func (s *Scraper) recentZoneChanges(before *plan, t *job.Target) []zoneChange {
+	if before == nil {
 		return nil
-	case before.target.Zone == t.Zone:
-		return before.moved
 	}
-	return &zoneChange{from: before.target, at: s.opts.Now()}
+
+	var changes []zoneChange
+	for _, change := range before.moves {
+		if s.isRecent(change) && change.from.Zone != t.Zone {
+			changes = append(changes, change)
+		}
+	}
+	if before.target.Zone != t.Zone {
+		changes = append(changes, zoneChange{from: before.target, at: s.opts.Now()})
+	}
+	return changes
 }
 
-// isMine reports whether this node scrapes the target of a plan.
-func (s *Scraper) isMine(p *plan) bool {
-	if s.opts.Mine(p.target) {
-		return true
-	}
+// isRecent reports whether the new owner may still be unaware of a change. A longer delay is reported as a difference between the nodes.
+func (s *Scraper) isRecent(change zoneChange) bool {
+	return s.opts.Now().Sub(change.at) < share.DifferFor
+}
 
-	// The new owner may discover the new zone later than this node. Continue until that difference would be reported.
-	movedRecently := p.moved != nil && s.opts.Now().Sub(p.moved.at) < share.DifferFor
-	return movedRecently && s.opts.Mine(p.moved.from)
+// isMine reports whether this node scrapes the target of a plan, as the owner in its zone or in a recent one.
+func (s *Scraper) isMine(p *plan) bool {
+	wasMine := func(change zoneChange) bool { return s.isRecent(change) && s.opts.Mine(change.from) }
+	return s.opts.Mine(p.target) || slices.ContainsFunc(p.moves, wasMine)
 }
 
 // zoneDigest returns a target's term in the sum share.Job.Zones.
