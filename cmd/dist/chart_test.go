@@ -49,6 +49,7 @@ func TestChartValues(t *testing.T) {
 		"Service/barograph.metadata.annotations": "{of: service}",
 		"Service/barograph.spec.ports":           "[{name: http, port: 11013}, {name: grpc-otlp, port: 4317}, {name: http-push, port: 9091}]",
 
+		"Service/barograph.spec.trafficDistribution":                    "PreferClose",
 		"PodDisruptionBudget/barograph.spec.unhealthyPodEvictionPolicy": "AlwaysAllow",
 	} {
 		got, err := yaml.Marshal(field(all, path))

@@ -113,6 +113,10 @@ securityContext: {}
 # Set this to HTTPS if a --web.config.file in extraArgs enables TLS.
 probeScheme: HTTP
 
+# PreferSameZone (PreferClose before Kubernetes 1.34) sends clients to the pods in their own zone. That saves traffic between zones,
+# but can skew the load.
+serviceTrafficDistribution: ""
+
 podAnnotations: {}
 serviceAnnotations: {}
 serviceAccountAnnotations: {}

@@ -32,6 +32,7 @@ securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
 probeScheme: HTTPS
 podAnnotations: {of: pod}
 serviceAnnotations: {of: service}
+serviceTrafficDistribution: PreferClose
 extraEnv: [{name: TMPDIR, value: /scratch}]
 extraEnvFrom: [{configMapRef: {name: proxy}}]
 extraVolumes: [{name: scratch, emptyDir: {}}]

@@ -8,6 +8,9 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
+  {{- with .Values.serviceTrafficDistribution }}
+  trafficDistribution: {{ . | quote }}
+  {{- end }}
   selector:
     {{ include "barograph.labels" . }}
   ports:
