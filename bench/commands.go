@@ -41,6 +41,14 @@ var commands = []*command{
 		run:    func(s *settings, ctx context.Context, out io.Writer) error { return s.compare(ctx, out, "kubernetes") },
 	},
 	{
+		name: "services", summary: "measure the dashboards and SLOs of services, with classic and native histograms",
+		shared: []string{"targets", "baseline", "clusters", "seed", "repeat"},
+		own:    (*settings).servicesFlags,
+		run: func(s *settings, ctx context.Context, out io.Writer) error {
+			return s.runServices(ctx, out, s.clusters, s.services)
+		},
+	},
+	{
 		name: "long-windows", summary: "measure rules that read a month of raw samples",
 		shared: []string{"baseline", "runs", "series", "span", "repeat"},
 		run: func(s *settings, ctx context.Context, out io.Writer) error {

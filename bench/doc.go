@@ -23,6 +23,8 @@
 //
 //	SLO series ──► compact ──► all series ──► wait until idle ──► compare answers ──► [rounds of all queries]
 //
+// The command "services" does the same with package services, and repeats the queries after a flush of Barograph's heads.
+//
 // The command "long-windows" writes a month of counters into a data directory once. Each query gets a node with a copy of it:
 //
 //	copy ──► today's samples ──► flush, restart ──► the last minutes ──► [query]

@@ -15,6 +15,7 @@ type settings struct {
 	runs, series, perSeries                  int
 	span, killAfter, clientsFor              time.Duration
 
+	services         servicesOptions
 	live             liveRun
 	rules            ruleRun
 	scrapes          scrapeRun
@@ -69,6 +70,11 @@ func (s *settings) kubernetesFlags(fs *flag.FlagSet) {
 	fs.UintVar(&s.kubernetes.days, "days", 3, "days of the series that SLO rules read")
 	fs.StringVar(&s.kubernetes.folders, "queries", "", "run the rule files and Grafana dashboards in these folders instead of the built-in queries: FOLDER,...")
 	fs.BoolVar(&s.kubernetes.details, "details", false, "also print the CPU time of each query")
+}
+
+func (s *settings) servicesFlags(fs *flag.FlagSet) {
+	fs.IntVar(&s.services.pods, "pods", 8, "pods of each of the six services; 8 have 576 histograms of each kind")
+	fs.BoolVar(&s.services.details, "details", false, "also print the CPU time of each query")
 }
 
 func (s *settings) liveFlags(fs *flag.FlagSet) {

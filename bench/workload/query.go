@@ -25,4 +25,6 @@ type Query struct {
 	Name string
 	Expr string
 	Step time.Duration // of a graph
+	// MetricsQL is what VictoriaMetrics gets in place of Expr, if that reads native histograms.
+	MetricsQL string
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // finishedRun has three rules, and a Barograph that is worst at the cheap one.
-func finishedRun() *kubernetesRun {
+func finishedRun() *comparison {
 	withMillis := func(name string, millis ...int) *database {
 		db := &database{target: target{name: name}, layout: standalone}
 		for _, n := range millis {
@@ -20,7 +20,7 @@ func finishedRun() *kubernetesRun {
 		}
 		return db
 	}
-	return &kubernetesRun{
+	return &comparison{
 		queries:   []workload.Query{{Kind: workload.Rule, Name: "cheap"}, {Kind: workload.Rule, Name: "join"}, {Kind: workload.Rule, Name: "burn"}},
 		databases: []*database{withMillis("barograph", 5, 30, 15), withMillis("prometheus", 1, 20, 179), withMillis("victoria-metrics", 1, 69, 30)},
 	}
@@ -29,7 +29,7 @@ func finishedRun() *kubernetesRun {
 func TestKubernetesRatios(t *testing.T) {
 	r := finishedRun()
 	table := figureTable{columns: []string{"barograph"}}
-	r.addCosts(&table, "rules", r.answered(workload.Rule))
+	r.addCosts(&table, "rules", "", r.answered(workload.Rule))
 	r.addWorst(&table)
 	var out strings.Builder
 	table.print(&out)
@@ -43,21 +43,20 @@ func TestKubernetesRatios(t *testing.T) {
 
 func TestKubernetesCheck(t *testing.T) {
 	r := finishedRun()
-	require.NoError(t, r.check())
+	require.NoError(t, r.check(true))
 	ours, theirs := &r.databases[0].queries[0], &r.databases[1].queries[0]
 
 	ours.empty = true
-	require.ErrorContains(t, r.check(), "the answer is empty")
-	r.options.folders = "rules"
-	require.NoError(t, r.check())
+	require.ErrorContains(t, r.check(true), "the answer is empty")
+	require.NoError(t, r.check(false))
 
 	*ours = queryRecord{difference: "1 series against 2"}
-	require.ErrorContains(t, r.check(), "1 series against 2")
+	require.ErrorContains(t, r.check(false), "1 series against 2")
 
 	*ours = queryRecord{failure: errQueryFailed}
-	require.ErrorContains(t, r.check(), "query failed")
+	require.ErrorContains(t, r.check(false), "query failed")
 	theirs.failure = errQueryFailed
-	require.NoError(t, r.check())
+	require.NoError(t, r.check(false))
 }
 
 func TestScalarAnswer(t *testing.T) {

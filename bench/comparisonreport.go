@@ -17,6 +17,9 @@ const slowMillis = 10
 
 func (db *database) String() string {
 	name := strings.TrimSpace(db.target.name + " " + db.version)
+	if db.feature != "" {
+		name += ", " + db.feature
+	}
 	if db.layout != standalone {
 		name += fmt.Sprintf(", %dx%d", db.layout.nodes, db.layout.factor)
 	}
@@ -34,7 +37,7 @@ func (db *database) count(matches func(queryRecord) bool) string {
 }
 
 // answered returns the indexes of the queries of some kinds that all databases have answered. Only those can be compared.
-func (r *kubernetesRun) answered(kinds ...workload.Kind) (indexes []int) {
+func (r *comparison) answered(kinds ...workload.Kind) (indexes []int) {
 	for i, q := range r.queries {
 		failed := slices.ContainsFunc(r.databases, func(db *database) bool { return db.queries[i].failure != nil })
 		if !failed && slices.Contains(kinds, q.Kind) {
@@ -53,7 +56,7 @@ func (db *database) millis(indexes ...int) (total float64) {
 }
 
 // worst returns the slow query of a database with the highest ratio to the better peer. The ratio is 0 if there is none.
-func (r *kubernetesRun) worst(db *database) (q workload.Query, highest float64) {
+func (r *comparison) worst(db *database) (q workload.Query, highest float64) {
 	for _, i := range r.answered(workload.Rule, workload.Table, workload.Graph) {
 		best := math.Inf(1)
 		for _, peer := range r.databases {
@@ -68,18 +71,17 @@ func (r *kubernetesRun) worst(db *database) (q workload.Query, highest float64) 
 	return q, highest
 }
 
-func (r *kubernetesRun) print(out io.Writer) {
-	size := r.data.Size()
-	fmt.Fprintf(out, "\nkubernetes: %d pods, %d series (%d active) with %d bytes of labels each, for %s until %s UTC; SLO series for %s.\n\n",
-		r.options.pods, size.Series, size.Active, size.LabelBytes, r.data.End.Sub(r.data.Recent), r.data.End.UTC().Format("15:04"), r.data.End.Sub(r.data.Start))
-
-	var table figureTable
+// newTable returns a table with a column for each database.
+func (r *comparison) newTable() *figureTable {
+	table := &figureTable{}
 	for _, db := range r.databases {
 		table.columns = append(table.columns, db.String())
 	}
-	r.addCosts(&table, "rules", r.answered(workload.Rule))
-	r.addCosts(&table, "dashboard queries", r.answered(workload.Table, workload.Graph))
-	r.addWorst(&table)
+	return table
+}
+
+// addOutcomes adds the peaks of memory, and the numbers of failed, empty and right answers.
+func (r *comparison) addOutcomes(table *figureTable) {
 	for _, db := range r.databases {
 		column := db.String()
 		table.set("peak RSS while loading, MiB", "", column, inMiB(db.loadPeak))
@@ -90,9 +92,10 @@ func (r *kubernetesRun) print(out io.Writer) {
 			table.set("answers that equal Prometheus' to 1e-9", strconv.Itoa(len(r.queries)), column, db.count(func(q queryRecord) bool { return q.difference == "" }))
 		}
 	}
-	table.print(out)
-	fmt.Fprintln(out)
+}
 
+func (r *comparison) printFailures(out io.Writer) {
+	fmt.Fprintln(out)
 	for _, db := range r.databases {
 		for i, q := range r.queries {
 			if err := db.queries[i].failure; err != nil {
@@ -100,13 +103,10 @@ func (r *kubernetesRun) print(out io.Writer) {
 			}
 		}
 	}
-	if r.options.details {
-		r.printDetails(out)
-	}
 }
 
 // addCosts adds the CPU time of some queries, and Barograph's ratios to the other targets.
-func (r *kubernetesRun) addCosts(table *figureTable, what string, indexes []int) {
+func (r *comparison) addCosts(table *figureTable, what, victoriaGoal string, indexes []int) {
 	for _, db := range r.databases {
 		table.set(fmt.Sprintf("all %d %s, CPU ms", len(indexes), what), "", db.String(), figure(db.millis(indexes...)))
 		compare := func(other *database, goal string) {
@@ -114,13 +114,13 @@ func (r *kubernetesRun) addCosts(table *figureTable, what string, indexes []int)
 				table.set(what+", ratio to "+other.target.name, goal, db.String(), figure(db.millis(indexes...)/other.millis(indexes...)))
 			}
 		}
-		compare(r.find("victoria-metrics", standalone), "≤ 0.6 on one node")
+		compare(r.find("victoria-metrics", standalone), victoriaGoal)
 		compare(r.find("prometheus", standalone), "")
 		compare(r.find(baselineName, db.layout), "")
 	}
 }
 
-func (r *kubernetesRun) addWorst(table *figureTable) {
+func (r *comparison) addWorst(table *figureTable) {
 	for _, db := range r.databases {
 		if q, highest := r.worst(db); db.target.isBarograph() && highest > 0 {
 			table.set(fmt.Sprintf("worst query of over %d ms, ratio to the better peer", slowMillis), "≤ 1.2 on one node",
@@ -129,7 +129,7 @@ func (r *kubernetesRun) addWorst(table *figureTable) {
 	}
 }
 
-func (r *kubernetesRun) printDetails(out io.Writer) {
+func (r *comparison) printDetails(out io.Writer) {
 	fmt.Fprint(out, "\n| CPU ms |")
 	for _, db := range r.databases {
 		fmt.Fprintf(out, " %s |", db)
@@ -152,8 +152,7 @@ func queryCell(q workload.Query) string {
 
 // check returns an error for each wrong answer of Barograph. A query from a file may be empty, and may fail if it also fails in
 // Prometheus.
-func (r *kubernetesRun) check() error {
-	builtin := r.options.folders == ""
+func (r *comparison) check(builtin bool) error {
 	reference := r.find("prometheus", standalone)
 	var errs []error
 	for _, db := range r.databases {
