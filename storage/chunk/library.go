@@ -117,50 +117,6 @@ func checkLayout(b []byte) error {
 	return nil
 }
 
-// bitReader reads single fields of bits where speed does not matter.
-type bitReader struct {
-	b      []byte
-	pos    int
-	acc    uint64
-	n      uint8
-	failed bool // Read past the end; everything is zero from there.
-}
-
-func (r *bitReader) read(width uint8) uint64 {
-	if width > 32 {
-		high := r.read(width - 32)
-		return high<<32 | r.read(32)
-	}
-	if r.n < width {
-		r.pos, r.acc, r.n = load(r.b, r.pos, r.acc, r.n)
-	}
-	if r.failed = r.failed || r.n < width; r.failed {
-		return 0
-	}
-	x := r.acc >> (64 - width)
-	r.acc <<= width
-	r.n -= width
-	return x
-}
-
-// varbit reads the library's variable-width number: a run of ones that selects the width, then the number.
-func (r *bitReader) varbit(signed bool) uint64 {
-	widths := [9]uint8{0, 3, 6, 9, 12, 18, 25, 56, 64}
-	ones := 0
-	for ones < 8 && r.read(1) == 1 {
-		ones++
-	}
-	width := widths[ones]
-	if width == 0 {
-		return 0
-	}
-	x := r.read(width)
-	if signed && width < 64 && x > 1<<(width-1) {
-		x -= 1 << width
-	}
-	return x
-}
-
 // guarded wraps an iterator of the library, and converts panics over corrupt data to errors.
 type guarded struct {
 	chunkenc.Iterator
