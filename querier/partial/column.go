@@ -111,6 +111,8 @@ type Column struct {
 	rows       []Values        // Quantile: all series that were added, each with its own span.
 	counted    counted         // CountValues.
 
+	histogramBytes int64 // see HistogramBytes
+
 	notes  Notes
 	merged bool // Some series were not added in their order.
 	// refused says that only the engine can compute the results: a sum of Avg exceeded the range of floats, or
@@ -408,6 +410,9 @@ func (c *Column) one(values []float64) ([]Result, Notes, bool) {
 // HasHistograms reports whether the column has summed histograms.
 func (c *Column) HasHistograms() bool { return c.histograms != nil }
 
+// HistogramBytes returns the memory of the histograms that Add has summed. A sum has every bucket that one of its series has.
+func (c *Column) HistogramBytes() int64 { return c.histogramBytes }
+
 // Settled reports whether the column can tell its results, as long as nothing more is merged with it. With a single
 // step, the order of the first k is a part of the result.
 func (c *Column) Settled() bool {
@@ -432,9 +437,7 @@ func (c *Column) bytes() int64 {
 		n += sliceBytes + int64(len(ls))
 	}
 	for i := range c.histograms {
-		if sum := c.histograms[i].sum; sum != nil {
-			n += 2 * int64(sum.Size()) // with its rounding error
-		}
+		n += c.histograms[i].bytes()
 	}
 	return n
 }

@@ -49,6 +49,7 @@ func (c *Column) addHistogram(i int, h *histogram.FloatHistogram) {
 	switch {
 	case first:
 		t.sum = h.Copy()
+		c.histogramBytes += t.bytes()
 		t.hint(h)
 	case t.sum != nil:
 		t.hint(h)
@@ -66,15 +67,27 @@ func (t *total) hint(h *histogram.FloatHistogram) {
 
 // addTo adds a histogram to the sum. It returns false if that is not possible, or overflows with Avg.
 func (c *Column) addTo(t *total, h *histogram.FloatHistogram) bool {
-	comp, _, reconciled, err := t.sum.KahanAdd(h, t.comp)
-	if err != nil {
-		return false
-	}
-	t.comp = comp
-	if reconciled {
-		c.notes |= MismatchedBounds
+	if !t.addInPlace(h) {
+		before := t.bytes()
+		comp, _, reconciled, err := t.sum.KahanAdd(h, t.comp)
+		if err != nil {
+			return false
+		}
+		t.comp = comp
+		c.histogramBytes += t.bytes() - before
+		if reconciled {
+			c.notes |= MismatchedBounds
+		}
 	}
 	return c.Op != Avg || !t.sum.HasOverflow()
+}
+
+// bytes returns the memory of the sum with its rounding error.
+func (t *total) bytes() int64 {
+	if t.sum == nil {
+		return 0
+	}
+	return 2 * int64(t.sum.Size())
 }
 
 // mergeHistograms returns false if the result depends on the order of series: which histograms are added, or how wide

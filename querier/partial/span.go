@@ -1,5 +1,7 @@
 package partial
 
+import "github.com/prometheus/prometheus/model/histogram"
+
 // Span is a range of steps, from From up to but excluding To.
 type Span struct{ From, To int }
 
@@ -35,6 +37,20 @@ func (v *Values) At(step int) float64 {
 		return v.Floats[i]
 	}
 	return Absent
+}
+
+// Has reports whether there is a float or a histogram at any step.
+func (v *Values) Has(step int) bool {
+	i := step - v.From
+	return !IsAbsent(v.At(step)) || i >= 0 && i < len(v.Histograms) && v.Histograms[i] != nil
+}
+
+// HistogramsWithin is Within for histograms. It returns nil if there are none.
+func (v *Values) HistogramsWithin(s Span) []*histogram.FloatHistogram {
+	if s.Len() == 0 || v.Histograms == nil {
+		return nil
+	}
+	return v.Histograms[s.From-v.From : s.To-v.From]
 }
 
 // Within returns the floats of a span, which must be empty or a part of v's. It does not copy them.
