@@ -26,6 +26,7 @@ type vectorizer struct {
 	mode   eval.Mode
 	query  promql.Query
 	root   parser.Expr  // the expression of the query
+	grid   eval.Grid    // its steps
 	answer *eval.Result // result of the whole query, if all of it was evaluated
 	// Corrections of promql's statistics, which count the replacement series.
 	samples, newSamples, series int64
@@ -64,14 +65,14 @@ func (e *Engine) mode(opts promql.QueryOpts, s *scope.Scope) eval.Mode {
 // rewrite evaluates the parts that it can, and replaces them in the expression of the query.
 func (v *vectorizer) rewrite(ctx context.Context) error {
 	defer v.source.trace.SortReads()
-	return v.each(func(x *eval.Expr, at parser.Expr, p eval.Params, repeat int64) (parser.Expr, error) {
-		return v.replace(ctx, x, at, p, repeat)
+	return v.each(func(x *eval.Expr, at parser.Expr, p eval.Params, nesting eval.Nesting) (parser.Expr, error) {
+		return v.replace(ctx, x, at, p, nesting)
 	})
 }
 
-// each calls replace for each part of the query that can be evaluated over columns, as eval.Rewrite does: the largest
-// part first, and its inner parts only if it was not replaced. repeat is how often the query evaluates the steps of x.
-func (v *vectorizer) each(replace func(x *eval.Expr, at parser.Expr, p eval.Params, repeat int64) (parser.Expr, error)) error {
+// each calls replace for each part of the query that can be evaluated over columns, as eval.RewriteNested does: the largest
+// part first, and its inner parts only if it was not replaced.
+func (v *vectorizer) each(replace func(x *eval.Expr, at parser.Expr, p eval.Params, nesting eval.Nesting) (parser.Expr, error)) error {
 	if v == nil {
 		return nil
 	}
@@ -83,20 +84,22 @@ func (v *vectorizer) each(replace func(x *eval.Expr, at parser.Expr, p eval.Para
 	if !ok {
 		return nil
 	}
-	v.root = stmt.Expr
+	v.root, v.grid = stmt.Expr, grid
 	for p, ok := v.root.(*parser.ParenExpr); ok; p, ok = v.root.(*parser.ParenExpr) {
 		v.root = p.Expr
 	}
-	return eval.Rewrite(&stmt.Expr, v.mode, func(x *eval.Expr, at parser.Expr, once bool) (parser.Expr, error) {
-		g := grid
-		if once {
-			g.Steps = 1
+	e := v.source.engine
+	params := eval.Params{
+		Grid: grid, Lookback: stmt.LookbackDelta.Milliseconds(), Workers: runtime.GOMAXPROCS(0), Helpers: e.helpers,
+		MaxSamples: e.opts.MaxSamples, SkipConsumed: e.opts.skipConsumed, Trimmed: true,
+	}
+	return eval.RewriteNested(&stmt.Expr, v.mode, func(x *eval.Expr, at parser.Expr, nesting eval.Nesting) (parser.Expr, error) {
+		p := nesting.Params(params)
+		if p.Grid.Steps == 0 { // promql evaluates nothing in a subquery without steps.
+			return nil, nil
 		}
-		return replace(x, at, eval.Params{
-			Grid: g, Lookback: stmt.LookbackDelta.Milliseconds(),
-			Workers: runtime.GOMAXPROCS(0), Helpers: v.source.engine.helpers, MaxSamples: v.source.engine.opts.MaxSamples,
-			SkipConsumed: v.source.engine.opts.skipConsumed, Points: at == v.root, Trimmed: true,
-		}, int64(grid.Steps/g.Steps))
+		p.Points = at == v.root
+		return replace(x, at, p, nesting)
 	})
 }
 
@@ -113,9 +116,8 @@ func gridOf(s *parser.EvalStmt) (eval.Grid, bool) {
 	return eval.Grid{Start: start, Step: step, Steps: int((end-start)/step) + 1}, true
 }
 
-// replace evaluates x and returns its replacement, or nil if promql must evaluate it. repeat is how often the query
-// evaluates the steps of x.
-func (v *vectorizer) replace(ctx context.Context, x *eval.Expr, at parser.Expr, p eval.Params, repeat int64) (parser.Expr, error) {
+// replace evaluates x and returns its replacement, or nil if promql must evaluate it.
+func (v *vectorizer) replace(ctx context.Context, x *eval.Expr, at parser.Expr, p eval.Params, nesting eval.Nesting) (parser.Expr, error) {
 	res, err := v.resultOf(ctx, x, p)
 	switch {
 	case errors.Is(err, eval.ErrFallback):
@@ -127,17 +129,16 @@ func (v *vectorizer) replace(ctx context.Context, x *eval.Expr, at parser.Expr, 
 		return nil, fmt.Errorf("expanding series: %w", err) // The same text as promql's.
 	}
 	v.source.engine.metrics.columnar.WithLabelValues("computed").Inc()
-	v.samples += res.Samples * repeat
-	v.newSamples += res.NewSamples
-	v.series += int64(res.Read)
 	if p.Points {
-		v.answer = res
+		v.answer, v.samples, v.newSamples, v.series = res, res.Samples, res.NewSamples, int64(res.Read)
 		return at, nil
 	}
-	points := res.Count() // promql counts these too.
-	v.samples -= points * repeat
-	v.newSamples -= points
-	v.series -= int64(len(res.Series))
+
+	// promql counts the series of the result instead of those behind it.
+	samples, reads := nesting.Uncounted(v.grid, res)
+	v.samples += samples
+	v.newSamples += reads
+	v.series += int64(res.Read - len(res.Series))
 
 	m := &labels.Matcher{Type: labels.MatchEqual, Name: model.MetricNameLabel, Value: "computed"}
 	v.source.selectors.of(m).computed = res

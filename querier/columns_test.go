@@ -23,7 +23,7 @@ func TestPartsOverColumns(t *testing.T) {
 		"topk(1, rate(up[1m]))":                         1,
 		"sum(rate(up[1m] @ 400))":                       1,
 		"max_over_time(sum(up)[2m:1m])":                 1,
-		"absent_over_time(sum(up)[2m:1m])":              0,
+		"absent_over_time(sum(up)[2m:1m])":              1,
 		"up":                                            1,
 		"absent(up)":                                    0, // Columns would gain nothing.
 		"sum(deriv(up[1m]))":                            1,

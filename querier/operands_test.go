@@ -26,7 +26,7 @@ func TestFallbackReusesOperands(t *testing.T) {
 		selectors  int
 		err        string
 	}{
-		"native histograms": {expr: "sum(rate(up[1m]) * on (i) group_left () count by (i) (up)) or sum(up)", histograms: true, selectors: 3},
+		"native histograms": {expr: "sum(rate(up[1m]) + on (i) group_left () sum by (i) (up)) or sum(up)", histograms: true, selectors: 3},
 		"no le label":       {expr: "max(histogram_quantile(0.9, rate(up[1m]))) or count(up)", selectors: 2},
 		"duplicate keys":    {expr: "sum(rate(up[1m]) * on () group_left () up)", selectors: 2, err: "found duplicate series for the match group {}"},
 	} {

@@ -47,7 +47,7 @@ type found struct {
 func (v *vectorizer) parts() []*found {
 	all := &found{}
 	around := []*found{all} // the enclosing parts, the largest first
-	_ = v.each(func(x *eval.Expr, at parser.Expr, p eval.Params, _ int64) (parser.Expr, error) {
+	_ = v.each(func(x *eval.Expr, at parser.Expr, p eval.Params, _ eval.Nesting) (parser.Expr, error) {
 		for len(around) > 1 && !within(at, around[len(around)-1].at) {
 			around = around[:len(around)-1]
 		}

@@ -67,7 +67,7 @@ func (e *Engine) ownShare() float64 {
 // dailySelectors says for the text of a selector whether windows of a day are enough wherever the query has it.
 func (v *vectorizer) dailySelectors() map[string]bool {
 	daily := map[string]bool{}
-	_ = v.each(func(x *eval.Expr, at parser.Expr, p eval.Params, _ int64) (parser.Expr, error) {
+	_ = v.each(func(x *eval.Expr, at parser.Expr, p eval.Params, _ eval.Nesting) (parser.Expr, error) {
 		for _, s := range x.Selections(p) {
 			text := plan.Selector(s.Matchers)
 			soFar, seen := daily[text]

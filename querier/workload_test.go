@@ -274,8 +274,8 @@ func appendSamples(t *testing.T, db *storage.DB, ls series.Labels, samples []ser
 
 		var f frame.Frame
 		for _, s := range samples {
-			if s.FH != nil {
-				f.Histograms = append(f.Histograms, frame.Histogram{Ref: refs[0], T: s.T, FH: s.FH})
+			if s.H != nil || s.FH != nil {
+				f.Histograms = append(f.Histograms, frame.Histogram{Ref: refs[0], T: s.T, ST: s.ST, H: s.H, FH: s.FH})
 				continue
 			}
 			f.Refs, f.Times = append(f.Refs, refs[0]), append(f.Times, s.T)

@@ -7,23 +7,33 @@ import (
 	"strconv"
 
 	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
+	"github.com/prometheus/prometheus/promql/parser/posrange"
 	"github.com/prometheus/prometheus/util/annotations"
 
 	"github.com/barograph-db/barograph/querier/partial"
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// bucketQuantile is the operator of histogram_quantile over classic histograms. It finds the buckets of each histogram
-// once, and calls Prometheus' own function at each step. An invalid quantile or le label is left to Prometheus'
-// engine, which warns of it.
-type bucketQuantile struct{ quantile float64 }
+// bucketFunction is the operator of histogram_quantile and histogram_fraction. Each series of native histograms is an input, and so are
+// the buckets of each classic histogram, which it finds once. It calls Prometheus' own functions at each step. An invalid quantile
+// or le label is left to Prometheus' engine, which warns of it.
+type bucketFunction struct {
+	// classic also returns whether it had to repair the counts, and how.
+	classic func(promql.Buckets) (float64, *repair)
+	native  func(*histogram.FloatHistogram, posrange.PositionRange) (float64, annotations.Annotations)
+}
 
-// classicHistogram is the series of one histogram.
-type classicHistogram struct {
-	buckets []bucketSeries // by upper bound
-	repairs []repair       // set by the evaluation
+// bucketInput is the series of one histogram.
+type bucketInput struct {
+	native  *partial.Values // nil for a classic histogram
+	buckets []bucketSeries  // by upper bound
+
+	// These are set by the evaluation.
+	repairs []repair
+	annos   annotations.Annotations
 }
 
 // repair is a step at which a count was less than that of the bucket below, and had to be raised. The rates of a target
@@ -42,53 +52,135 @@ type bucketSeries struct {
 }
 
 // bucketBytes is the most memory that a series takes here, which it does as the only bucket of its histogram.
-const bucketBytes = labelSetBytes + 96
+const bucketBytes = labelSetBytes + 112
 
 func (p planner) planBucketQuantile(n *parser.Call) *Expr {
 	numbers, constant := constants(n.Args[:1])
-	if !constant || p.mode.delaysNames() {
+	if !constant {
 		return nil
 	}
 	quantile := numbers[0]
 	if math.IsNaN(quantile) || quantile < 0 || quantile > 1 {
 		return nil
 	}
-	operand := p.operand(&n.Args[1])
+
+	return p.planBucketFunction(n, &bucketFunction{
+		classic: func(buckets promql.Buckets) (float64, *repair) {
+			value, repaired, _, minBucket, maxBucket, maxDiff := promql.BucketQuantile(quantile, buckets)
+			if !repaired {
+				return value, nil
+			}
+			return value, &repair{minBucket: minBucket, maxBucket: maxBucket, maxDiff: maxDiff}
+		},
+		native: func(h *histogram.FloatHistogram, at posrange.PositionRange) (float64, annotations.Annotations) {
+			return promql.HistogramQuantile(quantile, h, "", at) // The engine has dropped the name by then.
+		},
+	})
+}
+
+func (p planner) planBucketFraction(n *parser.Call) *Expr {
+	numbers, constant := constants(n.Args[:2])
+	if !constant {
+		return nil
+	}
+	lower, upper := numbers[0], numbers[1]
+
+	return p.planBucketFunction(n, &bucketFunction{
+		classic: func(buckets promql.Buckets) (float64, *repair) {
+			return promql.BucketFraction(lower, upper, buckets), nil
+		},
+		native: func(h *histogram.FloatHistogram, at posrange.PositionRange) (float64, annotations.Annotations) {
+			return promql.HistogramFraction(lower, upper, h, "", at)
+		},
+	})
+}
+
+// planBucketFunction plans a function whose last argument has the histograms.
+func (p planner) planBucketFunction(n *parser.Call, f *bucketFunction) *Expr {
+	if p.mode.delaysNames() {
+		return nil
+	}
+	histograms := &n.Args[len(n.Args)-1]
+	operand := p.operand(histograms)
 	if operand == nil {
 		return nil
 	}
 
-	x := newExpr(bucketQuantile{quantile}, p.mode, operand).named(n.Func.Name)
-	x.dropsName, x.position = true, n.Args[1].PositionRange()
+	x := newExpr(f, p.mode, operand).named(n.Func.Name)
+	x.dropsName, x.position = true, (*histograms).PositionRange()
 	return x
 }
 
-func (q bucketQuantile) open(r *run) (func() cursor, error) {
-	histograms, err := addHistograms(r, r.operands[0].Series)
+func (f *bucketFunction) open(r *run) (func() cursor, error) {
+	operand := r.operands[0].Series
+	if err := r.params.Take(int64(len(operand)) * bucketBytes); err != nil {
+		return nil, err
+	}
+
+	// As in the engine, native histograms come first.
+	inputs, err := addNativeHistograms(r, operand)
 	if err != nil {
 		return nil, err
 	}
-	r.annotate = func(to *annotations.Annotations) { annotateRepairs(r, histograms, to) }
+	if natives := len(inputs); natives < len(operand) {
+		if r.divided { // Other nodes may have further buckets.
+			return nil, ErrFallback
+		}
+		r.mayRepeat = natives > 0 // If a classic histogram has the labels of a native one, the engine warns of that.
+		if inputs, err = addClassicHistograms(r, operand, inputs); err != nil {
+			return nil, err
+		}
+	}
+
+	r.annotate = func(to *annotations.Annotations) {
+		for i := range inputs {
+			to.Merge(inputs[i].annos)
+		}
+		annotateRepairs(r, inputs, to)
+	}
 	return sharedCursor(r, func(s *input, out []float64) error {
-		h := &histograms[s.from]
-		q.values(h, s.span.From, out)
+		h := &inputs[s.from]
+		if h.native != nil {
+			f.nativeValues(h, r.expr.position, out)
+			return nil
+		}
+		f.classicValues(h, s.span.From, out)
 		return r.params.Take(int64(len(h.repairs)) * repairBytes)
 	}), nil
 }
 
-// addHistograms adds an input for each histogram, and returns them.
-func addHistograms(r *run, buckets []Series) ([]classicHistogram, error) {
-	if err := r.params.Take(int64(len(buckets)) * bucketBytes); err != nil {
-		return nil, err
+// addNativeHistograms adds an input for each series of native histograms, and returns them.
+func addNativeHistograms(r *run, operand []Series) ([]bucketInput, error) {
+	var inputs []bucketInput
+	for i := range operand {
+		s := &operand[i]
+		if s.Histograms == nil {
+			continue
+		}
+		if present(s.Floats) > 0 {
+			return nil, ErrFallback
+		}
+		if err := r.add(input{labels: s.Labels, origin: s.origin, span: s.Span(), from: int32(len(inputs))}); err != nil {
+			return nil, err
+		}
+		inputs = append(inputs, bucketInput{native: &s.Values})
 	}
+	return inputs, nil
+}
+
+// addClassicHistograms adds an input for each classic histogram, and appends them.
+func addClassicHistograms(r *run, operand []Series, inputs []bucketInput) ([]bucketInput, error) {
 	var (
-		histograms []classicHistogram
-		key        series.Labels
-		keys       = newLabelSets(&r.arena, 0)
-		withoutLe  = dropLabels([]string{model.BucketLabel})
+		first     = int32(len(inputs))
+		key       series.Labels
+		keys      = newLabelSets(&r.arena, 0)
+		withoutLe = dropLabels([]string{model.BucketLabel})
 	)
-	for i := range buckets {
-		s := &buckets[i]
+	for i := range operand {
+		s := &operand[i]
+		if s.Histograms != nil {
+			continue
+		}
 		bound, err := strconv.ParseFloat(string(s.Labels.Get(model.BucketLabel)), 64)
 		if err != nil || math.IsNaN(bound) {
 			return nil, ErrFallback
@@ -99,25 +191,38 @@ func addHistograms(r *run, buckets []Series) ([]classicHistogram, error) {
 		if err != nil {
 			return nil, err
 		}
+		at := first + number
 		if added {
-			histograms = append(histograms, classicHistogram{})
-			if err := r.add(input{labels: keys.list[number], from: number}); err != nil {
+			inputs = append(inputs, bucketInput{})
+			if err := r.add(input{labels: keys.list[number], from: at}); err != nil {
 				return nil, err
 			}
 		}
-		h := &histograms[number]
-		h.buckets = append(h.buckets, bucketSeries{upperBound: bound, counts: &s.Values})
-		r.list[number].span = r.list[number].span.Union(s.Span())
+		inputs[at].buckets = append(inputs[at].buckets, bucketSeries{upperBound: bound, counts: &s.Values})
+		r.list[at].span = r.list[at].span.Union(s.Span())
 	}
 
-	for _, h := range histograms {
+	for _, h := range inputs[first:] {
 		slices.SortStableFunc(h.buckets, func(a, b bucketSeries) int { return cmp.Compare(a.upperBound, b.upperBound) })
 	}
-	return histograms, nil
+	return inputs, nil
 }
 
-// values computes the quantile of one histogram at each step from one on.
-func (q bucketQuantile) values(h *classicHistogram, from int, out []float64) {
+// nativeValues computes the function of a series of native histograms at each step of its span.
+func (f *bucketFunction) nativeValues(h *bucketInput, at posrange.PositionRange, out []float64) {
+	for i, sample := range h.native.Histograms {
+		if sample == nil {
+			out[i] = partial.Absent
+			continue
+		}
+		var annos annotations.Annotations
+		out[i], annos = f.native(sample, at)
+		h.annos.Merge(annos)
+	}
+}
+
+// classicValues computes the function of a classic histogram at each step from one on.
+func (f *bucketFunction) classicValues(h *bucketInput, from int, out []float64) {
 	h.repairs = h.repairs[:0]
 	buckets := make(promql.Buckets, 0, len(h.buckets))
 	for i := range out {
@@ -134,16 +239,17 @@ func (q bucketQuantile) values(h *classicHistogram, from int, out []float64) {
 		}
 
 		// This also adds up buckets whose bounds are spelled differently, such as 1 and 1.0.
-		value, repaired, _, minBucket, maxBucket, maxDiff := promql.BucketQuantile(q.quantile, buckets)
-		if repaired {
-			h.repairs = append(h.repairs, repair{step, minBucket, maxBucket, maxDiff})
+		var repaired *repair
+		out[i], repaired = f.classic(buckets)
+		if repaired != nil {
+			repaired.step = step
+			h.repairs = append(h.repairs, *repaired)
 		}
-		out[i] = value
 	}
 }
 
 // annotateRepairs adds the info that sums up all repairs.
-func annotateRepairs(r *run, histograms []classicHistogram, to *annotations.Annotations) {
+func annotateRepairs(r *run, histograms []bucketInput, to *annotations.Annotations) {
 	g := r.params.Grid
 	byStep := map[int]annotations.Annotations{}
 	for _, h := range histograms {

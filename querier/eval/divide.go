@@ -3,6 +3,7 @@ package eval
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -59,6 +60,11 @@ func (x *Expr) origin() (origin, bool) {
 		return x.operands[0].single()
 	case *join:
 		return op.origin(x.operands)
+	case *bucketFunction:
+		if !x.operands[0].looksNative() {
+			return origin{}, false
+		}
+		return x.operands[0].single()
 	default:
 		return origin{}, false
 	}
@@ -78,6 +84,18 @@ func (x *Expr) single() (origin, bool) {
 		return origin{}, false
 	}
 	return x.origin()
+}
+
+// looksNative reports whether the expression is a rate of a metric that is not named like the buckets of a classic histogram. A
+// quantile of it is then taken for a function of single series. If it meets floats after all, the query reads all series instead.
+func (x *Expr) looksNative() bool {
+	s, scans := x.operator.(*scan)
+	if !scans || !s.function.falls {
+		return false
+	}
+	return slices.ContainsFunc(s.selector.LabelMatchers, func(m *labels.Matcher) bool {
+		return m.Name == model.MetricNameLabel && m.Type == labels.MatchEqual && !strings.HasSuffix(m.Value, "_bucket")
+	})
 }
 
 func (j *join) origin(operands []*Expr) (origin, bool) {
@@ -211,9 +229,8 @@ func (d *division) prepare(ctx context.Context, x *Expr, p Params) (r *run, err 
 	}
 
 	operands, inner := x.Operands(p)
-	_, joins := x.operator.(*join)
 	for _, operand := range operands {
-		res, err := d.evaluate(ctx, operand, inner, joins)
+		res, err := d.evaluate(ctx, operand, inner, x.operator)
 		if err != nil {
 			return nil, err
 		}
@@ -222,7 +239,7 @@ func (d *division) prepare(ctx context.Context, x *Expr, p Params) (r *run, err 
 	return r, nil
 }
 
-func (d *division) evaluate(ctx context.Context, x *Expr, p Params, joined bool) (*Result, error) {
+func (d *division) evaluate(ctx context.Context, x *Expr, p Params, consumer operator) (*Result, error) {
 	place := d.place()
 	if p.Grid.Steps == 0 {
 		d.places += x.Nodes() - 1
@@ -235,7 +252,7 @@ func (d *division) evaluate(ctx context.Context, x *Expr, p Params, joined bool)
 	if err != nil {
 		return nil, err
 	}
-	r.joined = joined
+	r.consumer = consumer
 	res, err := r.evaluate(ctx)
 	if err != nil {
 		return nil, err

@@ -14,9 +14,10 @@
 //	subquery        a function of a range of its operand's values                        subquery.go
 //	join            arithmetic or a comparison between two operands                      join.go
 //	setOperation    and, or, unless                                                      set.go
-//	bucketQuantile  histogram_quantile of classic histograms                             buckets.go
+//	bucketFunction  histogram_quantile and histogram_fraction                            buckets.go
 //	passThrough     the series of its operand, for whatever follows an aggregation       operator.go
-//	vector          the function vector                                                  operator.go
+//	vector          the function vector, and dates without an argument                   operator.go
+//	scalarOf        the function scalar                                                  scalar.go
 //
 // Stages that need only one series at a time are a part of the same node, so that their inputs are never stored:
 // functions of a value (mapping.go), label_replace and label_join (relabel.go), and finally an aggregation.
@@ -26,6 +27,8 @@
 // their groups and duplicates. Then it divides the series between all cores, those of a group together, so that few
 // groups have to be merged (worker.go). Each chunk is decoded once, into columns that the next series reuses. A series
 // is evaluated and stored only at the steps at which it lives (spans.go).
+//
+// A value is a float or a native histogram. Mappings, joins with floats, set operations, sums and the functions of histograms take both.
 //
 // # Computing on several nodes
 //
@@ -40,21 +43,21 @@
 // cores are added in another order. And sums over windows are the exact sum, rounded, where the engine may be off by a
 // last bit. If the order of adding would change more than that, one core evaluates each group.
 //
-// Series with native histograms are read sample by sample, as the engine does, and passed to the engine's own
-// functions. Only their sums are computed here.
+// Rates and increases of native histograms are computed from columns (histogramrates.go). For other functions, and for series
+// that change their kind or resolution, histograms are read sample by sample and passed to the engine's own functions.
 //
 // Functions of downsampled floats are computed from their windows (downsampled.go). Instant selectors and downsampled
 // histograms read the samples of package estimate. A result that may differ from that of raw samples gets an info.
 //
 // Deltas have functions of their own (deltas.go), which package deltas defines.
 //
-// The rest is left to the engine. Some expressions are never planned: sorting, scalar, absent and absent_over_time,
-// the functions of native histograms, @ on a subquery, and arguments that depend on series. Others end with ErrFallback,
-// depending on their series, and the engine then goes on from the results of their operands:
+// The rest is left to the engine. Some expressions are never planned: sorting, info, absent and absent_over_time, @ on a
+// subquery, and arguments that depend on series. The parts within them are, also in a subquery (nesting.go). Others end with
+// ErrFallback, depending on their series, and the engine then goes on from the results of their operands:
 //
 //   - start timestamps, where they matter;
 //   - with delayed name removal, no windows of old days, in everything but aggregations of a selector;
-//   - histograms in overlapping chunks, or in an expression that does more than aggregate them;
+//   - histograms in overlapping chunks, as the samples of a subquery, or in an operation other than scaling;
 //   - series with the same labels, or the same key in a join, at the same step, which is mostly an error;
 //   - buckets without a valid le label;
 //   - sums beyond the range of floats.

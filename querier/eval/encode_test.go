@@ -14,7 +14,7 @@ import (
 	"github.com/barograph-db/barograph/storage/storagetest/golden"
 )
 
-// aggregationOf returns the part of a text that Rewrite finds.
+// aggregationOf returns the largest divisible part of a text.
 func aggregationOf(t testing.TB, text string, mode Mode) *Expr {
 	t.Helper()
 	expr, err := parser.NewParser(parser.Options{EnableExperimentalFunctions: true}).ParseExpr(text)
@@ -22,12 +22,14 @@ func aggregationOf(t testing.TB, text string, mode Mode) *Expr {
 	expr, err = promql.PreprocessExpr(expr, time.UnixMilli(0), time.UnixMilli(60_000), 15*time.Second)
 	require.NoError(t, err)
 	var found *Expr
-	require.NoError(t, Rewrite(&expr, mode, func(x *Expr, at parser.Expr, _ bool) (parser.Expr, error) {
+	require.NoError(t, RewriteNested(&expr, mode, func(x *Expr, at parser.Expr, _ Nesting) (parser.Expr, error) {
+		if !x.Divisible() {
+			return nil, nil
+		}
 		found = x
 		return at, nil
 	}))
 	require.NotNil(t, found, text)
-	require.True(t, found.Divisible(), text)
 	return found
 }
 

@@ -108,15 +108,11 @@ func (x *Expr) Matchers() []*labels.Matcher {
 func (x *Expr) Operands(p Params) ([]*Expr, Params) {
 	p.Points = false
 	if s, ok := x.operator.(*subquery); ok {
-		p.PerStep = p.Grid.Steps > 1
-		p.Grid = s.innerGrid(p.Grid)
+		p = s.innerParams(p)
 	}
 	return x.operands, p
 }
 
 // SharesOperands reports whether Prometheus' engine can use the results of the operands if the node ends with
-// ErrFallback. It can't if they have other steps than the node, or have lost their names too early.
-func (x *Expr) SharesOperands() bool {
-	_, ownSteps := x.operator.(*subquery)
-	return !ownSteps && !x.mode.onlyDownsampled
-}
+// ErrFallback. It can't if they have lost their names too early.
+func (x *Expr) SharesOperands() bool { return !x.mode.onlyDownsampled }

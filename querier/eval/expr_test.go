@@ -18,7 +18,7 @@ func parts(t *testing.T, text string, mode Mode) []string {
 	expr, err = promql.PreprocessExpr(expr, time.UnixMilli(0), time.UnixMilli(60_000), 15*time.Second)
 	require.NoError(t, err)
 	var found []string
-	err = Rewrite(&expr, mode, func(_ *Expr, at parser.Expr, _ bool) (parser.Expr, error) {
+	err = RewriteNested(&expr, mode, func(_ *Expr, at parser.Expr, _ Nesting) (parser.Expr, error) {
 		found = append(found, at.String())
 		return at, nil
 	})
@@ -48,7 +48,7 @@ func TestRewriteFindsTheLargestParts(t *testing.T) {
 		"predict_linear(m[1h], time())":                 nil,
 		"quantile_over_time(2, m[5m])":                  nil,
 		"timestamp(m @ 30 offset 1m)":                   nil,
-		"rate(m[5m]) > scalar(sum(m))":                  {"rate(m[5m])", "sum(m)"},
+		"rate(m[5m]) > scalar(sum(m))":                  {"rate(m[5m]) > scalar(sum(m))"},
 		"rate(m[5m] @ 30)":                              {"rate(m[5m] @ 30.000)"},
 		"sum(m @ end() offset 1m) + n":                  {"sum(m @ 60.000 offset 1m)"},
 		"quantile(scalar(sum(m)), rate(n[5m]))":         {"sum(m)", "rate(n[5m])"},
@@ -60,9 +60,15 @@ func TestRewriteFindsTheLargestParts(t *testing.T) {
 		"sum(m) atan2 sum(n)":                           {"sum(m) atan2 sum(n)"},
 		"max_over_time(rate(m[5m])[10m:1m])":            {"max_over_time(rate(m[5m])[10m:1m])"},
 		"max_over_time((a / sum(b))[10m:1m] @ 5)":       nil,
-		"absent_over_time(rate(m[5m])[10m:1m])":         nil,
+		"absent_over_time(rate(m[5m])[10m:1m])":         {"rate(m[5m])"},
 		"sum(rate(m[5m] anchored))":                     nil,
-		"info(rate(m[5m]))":                             nil,
+		"info(rate(m[5m]))":                             {"rate(m[5m])"},
+		"info(rate(m[5m] offset 1m))":                   nil,
+		"((m))":                                         {"m"},
+		"sum(m)[1h:1m]":                                 {"sum(m)"},
+		"scalar(sum(m)) + 1":                            {"sum(m)"},
+		"m and on () hour() > 8":                        {"m and on () hour() > 8"},
+		"sum(histogram_count(rate(m[5m])))":             {"sum(histogram_count(rate(m[5m])))"},
 		"quantile_over_time(0.5, m[5m])":                {"quantile_over_time(0.5, m[5m])"},
 		"100 * (1 - a / (b + on (i) group_left (j) c))": {"100 * (1 - a / (b + on (i) group_left (j) c))"},
 		"a and b / c or d > bool e":                     {"a and b / c or d > bool e"},
@@ -93,11 +99,11 @@ func TestFeaturesNarrowWhatIsFound(t *testing.T) {
 		"rate(m[5m])":                 {"rate(m[5m])"},
 		"sum(rate(m[5m]))":            {"sum(rate(m[5m]))"},
 		"sum by (__name__) (m)":       nil,
+		"info(sum(m))":                nil,
 		"sum(m) * on (__type__) n":    nil,
 		`count_values("__unit__", m)`: nil,
 	} {
 		require.Equal(t, want, parts(t, text, Mode{DelayedNames: true}), text)
 	}
-	require.Nil(t, parts(t, "sum(rate(m[5m]))", Mode{TypeUnit: true}))
-	require.Len(t, parts(t, "sum(delta(m[5m]))", Mode{TypeUnit: true}), 1)
+	require.Len(t, parts(t, "sum(rate(m[5m]))", Mode{TypeUnit: true}), 1)
 }

@@ -26,14 +26,17 @@ func hasHistograms(c *chunk.Chunk) bool {
 	return false
 }
 
-// takesHistograms reports whether series with histograms can be evaluated here. The kernels are the engine's own
-// functions; mappings are for floats only. If the engine would skip buckets, the counter-reset hints depend on how it
-// reads, but rates don't use them.
+// takesHistograms reports whether series with histograms can be evaluated here. If the engine would skip buckets, the
+// counter-reset hints depend on how it reads, but rates don't use them.
 func (x *scan) takesHistograms(r *run) bool {
-	switch node := r.expr; {
-	case len(node.mappings) > 0 || node.mode.StartTimes || node.op == partial.CountValues:
+	node := r.expr
+	_, consumed := r.consumer.(*bucketFunction)
+	keepsHistograms := node.op == 0 && !node.yieldsFloats() && !consumed
+
+	switch {
+	case node.mode.StartTimes || node.op == partial.CountValues && !node.yieldsFloats():
 		return false
-	case r.divided && node.op == 0:
+	case r.divided && keepsHistograms:
 		return false // A part can have sums of histograms, but not those of single series.
 	case x.function.current:
 		return x.function == current
@@ -41,8 +44,8 @@ func (x *scan) takesHistograms(r *run) bool {
 	return len(x.call.Args) == 1 && (x.function.counter || !x.selector.SkipHistogramBuckets)
 }
 
-// mixed evaluates series with histograms, which may also have floats. It reads them sample by sample, and calls the
-// engine's functions, whose results are exact in all cases.
+// mixed evaluates the series with histograms that histogramRates can't, such as those that also have floats. It reads them sample by
+// sample, and calls the engine's functions, whose results are exact in all cases.
 type mixed struct {
 	scan     *scan
 	grid     Grid
@@ -63,11 +66,19 @@ type mixed struct {
 	held       int64 // size of the largest series
 
 	tally
+	steps Statistics // of the span of the current series; empty without Params.PerStep
 }
 
 // tally is what a series adds to the engine's statistics. A histogram counts as several samples, by its size.
 type tally struct {
 	points, samples, reads, widest int64
+}
+
+// addWindow adds the samples of a window, and those of them that no earlier one has.
+func (t *tally) addWindow(samples, reads int64) {
+	t.samples += samples
+	t.reads += reads
+	t.widest = max(t.widest, samples)
 }
 
 func sizeOf(h *histogram.FloatHistogram) int64 { return int64((h.Size() + 8) / 16) }
@@ -110,11 +121,16 @@ func (m *mixed) eval(s *input, chunks []chunk.Chunk, out []float64, take func(in
 		m.apply(s, out)
 	}
 	for i, h := range m.out {
+		points := int64(0)
 		if h != nil {
-			m.points += sizeOf(h)
+			points = sizeOf(h)
 		} else if !partial.IsAbsent(out[i]) {
-			m.points++
+			points = 1
 			s.floats = true
+		}
+		m.points += points
+		if m.scan.function.current {
+			m.steps.addStep(i, points, points)
 		}
 	}
 	if m.scan.function.current {
@@ -234,7 +250,7 @@ func (m *mixed) apply(s *input, out []float64) {
 			continue
 		}
 		matrix[0].Floats, matrix[0].Histograms = floats[:nextF:nextF], histograms[:nextH:nextH]
-		m.count(matrix[0], seen)
+		m.count(i, matrix[0], seen)
 		seen = end
 		vector, annos := m.call(nil, matrix, m.args, &m.helper)
 		m.annos.Merge(annos)
@@ -247,20 +263,21 @@ func (m *mixed) apply(s *input, out []float64) {
 	}
 }
 
-// count adds a window to the statistics. seen is the end of the window before.
-func (m *mixed) count(window promql.Series, seen int64) {
-	all := int64(len(window.Floats))
+// count adds the window of a step to the statistics. seen is the end of the window before.
+func (m *mixed) count(step int, window promql.Series, seen int64) {
+	samples, reads := int64(len(window.Floats)), int64(0)
 	for _, p := range window.Floats {
 		if p.T > seen {
-			m.reads++
+			reads++
 		}
 	}
 	for _, p := range window.Histograms {
 		n := sizeOf(p.H)
-		if all += n; p.T > seen {
-			m.reads += n
+		samples += n
+		if p.T > seen {
+			reads += n
 		}
 	}
-	m.samples += all
-	m.widest = max(m.widest, all)
+	m.addWindow(samples, reads)
+	m.steps.addStep(step, samples, reads)
 }

@@ -2,6 +2,7 @@ package eval
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"github.com/barograph-db/barograph/querier/partial"
@@ -28,13 +29,17 @@ type input struct {
 	floats bool  // Some of the steps have floats.
 	points int32 // how many steps had a value before mappings
 
+	mixed bool // It may have histograms.
+
 	// These are set by a scan.
-	mixed       bool // Some chunks have histograms.
 	downsampled bool // Some have windows in place of samples.
 	delta       bool // It has deltas, and the function a definition for them.
 	paired      bool // It has a twin in inputs.twins.
 	chunks      []chunk.Chunk
 }
+
+// setPoints records how many values the series has. Histograms count as several each, which could overflow.
+func (s *input) setPoints(n int64) { s.points = int32(min(n, math.MaxInt32)) }
 
 // inputs are the series of an operator with their groups. Without an aggregation, each series is a group.
 type inputs struct {
@@ -109,7 +114,7 @@ func (r *run) addAll(operand *Result) error {
 	}
 	for i := range operand.Series {
 		s := &operand.Series[i]
-		if err := r.add(input{labels: s.Labels, origin: s.origin, span: s.Span(), from: int32(i)}); err != nil {
+		if err := r.add(input{labels: s.Labels, origin: s.origin, span: s.Span(), from: int32(i), mixed: s.Histograms != nil}); err != nil {
 			return err
 		}
 	}
@@ -119,7 +124,8 @@ func (r *run) addAll(operand *Result) error {
 // noteName keeps track of whether all series have the same reserved labels. If so, dropping these makes no two equal.
 func (r *run) noteName(ls series.Labels) {
 	x := r.expr
-	if r.differ || x.mode.DelayedNames || !x.dropsName && !r.joined {
+	_, joined := r.consumer.(*join) // A divided join must know the names of the series: see Part.Dropped.
+	if r.differ || x.mode.DelayedNames || !x.dropsName && !joined {
 		return
 	}
 	r.scratch = onlyReserved.appendTo(r.scratch[:0], ls)

@@ -15,11 +15,12 @@ import (
 //
 // A key must be unique on that side only at each step. A pod that has moved has two series, one after the other, and
 // with group_left (node) these give two results. If a step has two partners, the join is left to Prometheus' engine,
-// which reports the error.
+// which reports the error. So is any operation on histograms but scaling those of the "many" side.
 type join struct {
 	matching *parser.VectorMatching
 	do       func(l, r float64) float64 // Absent drops the value.
 	filters  bool                       // It is a comparison without bool, which also keeps the metric name.
+	scale    scaling                    // for the histograms of the "many" side; nil if the operation has no result for them
 }
 
 func (p planner) planJoin(n *parser.BinaryExpr) *Expr {
@@ -27,7 +28,7 @@ func (p planner) planJoin(n *parser.BinaryExpr) *Expr {
 	if m == nil || m.FillValues.LHS != nil || m.FillValues.RHS != nil || p.mode.DelayedNames {
 		return nil
 	}
-	j := &join{matching: m, do: arithmetic[n.Op]}
+	j := &join{matching: m, do: arithmetic[n.Op], scale: scalingOf(n.Op, m.Card == parser.CardOneToMany)}
 	if holds := comparisons[n.Op]; holds != nil {
 		j.do, j.filters = comparison(holds, n.ReturnBool), !n.ReturnBool
 	}
@@ -77,12 +78,17 @@ type pairing struct {
 }
 
 func (j *join) open(r *run) (func() cursor, error) {
-	p := &pairing{join: j, run: r, many: r.operands[0].Series, one: r.operands[1].Series}
+	many, one := r.operands[0], r.operands[1]
 	if j.matching.Card == parser.CardOneToMany {
-		p.many, p.one = p.one, p.many
+		many, one = one, many
 	}
+	p := &pairing{join: j, run: r, many: many.Series, one: one.Series}
+	newCursor := mixedCursor(r, p.values, p.histograms)
 	if len(p.many) == 0 || len(p.one) == 0 {
-		return sharedCursor(r, p.values), nil
+		return newCursor, nil
+	}
+	if one.hasHistograms() || j.scale == nil && many.hasHistograms() {
+		return nil, ErrFallback
 	}
 	p.fromMany, p.fromOne = j.resultFilter(), keepLabels(j.matching.Include)
 	p.lastPair = make([]int32, len(p.one))
@@ -108,7 +114,7 @@ func (j *join) open(r *run) (func() cursor, error) {
 			return nil, err
 		}
 	}
-	return sharedCursor(r, p.values), nil
+	return newCursor, nil
 }
 
 // findPartners fills p.partners. Without included labels, it does not matter which series of a key has the value.
@@ -170,9 +176,8 @@ func (p *pairing) pair(many int32) error {
 
 	// Each pair spans the steps from its first match to its last.
 	before := int32(len(p.run.list))
-	for i, value := range p.many[many].Within(shared) {
-		step := shared.From + i
-		if partial.IsAbsent(value) || partial.IsAbsent(group.values.At(step)) {
+	for step := shared.From; step < shared.To; step++ {
+		if !p.many[many].Has(step) || partial.IsAbsent(group.values.At(step)) {
 			continue
 		}
 		partner := partners[step-group.span.From]
@@ -209,7 +214,7 @@ func (p *pairing) add(many, one int32, steps partial.Span) error {
 			return err
 		}
 	}
-	return r.add(input{labels: ls, origin: p.many[many].origin, span: steps, from: many, with: one})
+	return r.add(input{labels: ls, origin: p.many[many].origin, span: steps, from: many, with: one, mixed: p.many[many].Histograms != nil})
 }
 
 // values computes the values of a pair.
@@ -218,6 +223,24 @@ func (p *pairing) values(s *input, out []float64) error {
 		return ErrFallback
 	}
 	p.apply(p.do, s, out)
+	return nil
+}
+
+// histograms scales the histograms of a pair's series of the "many" side by the values of its partner.
+func (p *pairing) histograms(s *input, out *histogramColumn) error {
+	histograms := p.many[s.from].HistogramsWithin(s.span)
+	if err := out.reset(len(histograms), largestSize(histograms)); err != nil {
+		return err
+	}
+
+	key := p.index.groupOf[s.with]
+	group, partners := &p.index.groups[key], p.partners[key]
+	for i, number := range group.values.Within(s.span) {
+		isPartner := partners == nil || partners[s.span.From-group.span.From+i] == s.with
+		if histograms[i] != nil && isPartner && !partial.IsAbsent(number) {
+			out.scale(i, histograms[i], p.scale, number)
+		}
+	}
 	return nil
 }
 

@@ -16,33 +16,51 @@ type operator interface {
 
 // cursor computes values for one worker.
 type cursor interface {
-	// values writes the floats of a series to out, one for each step of its span, and sets input.points. Histograms
-	// stay valid until the next call. The caller sets Values.From.
+	// values writes the floats of a series to out, one for each step of its span, and sets input.points. The list of
+	// histograms stays valid until the next call. The caller may change the list, but not its elements, and sets Values.From.
 	values(s *input, out []float64) (partial.Values, error)
 	// close releases the cursor's memory, and adds its statistics and annotations to the worker's result.
 	close(to *piece)
 }
 
-// floatCursor is the cursor of operators that only compute floats from floats.
-type floatCursor struct {
-	run     *run
-	compute func(s *input, out []float64) error
+// computingCursor is the cursor of operators that compute each series from the results of their operands.
+type computingCursor struct {
+	run        *run
+	floats     func(s *input, out []float64) error
+	histograms func(s *input, out *histogramColumn) error // is called for series that are mixed, and must reset the column
+	column     histogramColumn
 }
 
-// sharedCursor returns the result of operator.open for a function that workers can share.
-func sharedCursor(r *run, compute func(s *input, out []float64) error) func() cursor {
-	return func() cursor { return floatCursor{run: r, compute: compute} }
+// sharedCursor returns the result of operator.open for a function that workers can share, if no series has histograms.
+func sharedCursor(r *run, floats func(s *input, out []float64) error) func() cursor {
+	return mixedCursor(r, floats, nil)
 }
 
-func (c floatCursor) values(s *input, out []float64) (partial.Values, error) {
-	if err := c.compute(s, out); err != nil {
+// mixedCursor is sharedCursor for series that may have histograms too.
+func mixedCursor(r *run, floats func(s *input, out []float64) error, histograms func(s *input, out *histogramColumn) error) func() cursor {
+	return func() cursor {
+		return &computingCursor{run: r, floats: floats, histograms: histograms, column: histogramColumn{take: r.params.Take}}
+	}
+}
+
+func (c *computingCursor) values(s *input, out []float64) (partial.Values, error) {
+	if err := c.floats(s, out); err != nil {
 		return partial.Values{}, err
 	}
-	s.points = present(out)
-	return partial.Values{Floats: out}, c.run.checkSamples(tally{points: int64(s.points)})
+	values := partial.Values{Floats: out}
+	if s.mixed {
+		if err := c.histograms(s, &c.column); err != nil {
+			return partial.Values{}, err
+		}
+		values.Histograms = c.column.steps
+	}
+
+	points := countValues(values)
+	s.setPoints(points)
+	return values, c.run.checkSamples(tally{points: points})
 }
 
-func (floatCursor) close(*piece) {}
+func (*computingCursor) close(*piece) {}
 
 // present returns how many steps have a value.
 func present(values []float64) int32 {
@@ -55,18 +73,19 @@ func present(values []float64) int32 {
 	return n
 }
 
-// passThrough is the operator that produces the series of its operand unchanged, for the stages that follow.
-type passThrough struct{}
+// passThrough is the operator that produces the series of an operand unchanged, for the stages that follow.
+type passThrough struct{ operand int }
 
-func (passThrough) open(r *run) (func() cursor, error) {
-	operand := r.operands[0]
+func (p passThrough) open(r *run) (func() cursor, error) {
+	operand := r.operands[p.operand]
 	r.params.MaxSamples += int(operand.Count()) // These are the same values, which count once.
 
-	compute := func(s *input, out []float64) error {
+	floats := func(s *input, out []float64) error {
 		copy(out, operand.Series[s.from].Floats)
 		return nil
 	}
-	return sharedCursor(r, compute), r.addAll(operand)
+	histograms := func(s *input, out *histogramColumn) error { return out.share(operand.Series[s.from].Histograms) }
+	return mixedCursor(r, floats, histograms), r.addAll(operand)
 }
 
 // vector is the operator of the function vector: one series without labels, as in "errors or vector(0)".
@@ -79,9 +98,18 @@ func (p planner) planVector(e parser.Expr) *Expr {
 	}
 	n, ok := matchNumber(call.Args[0])
 	if !ok {
-		return nil
+		return p.plan(call.Args[0])
 	}
 	return newExpr(vector{n}, p.mode).named("vector")
+}
+
+// planDate plans a function such as hour without an argument, which stands for vector(time()).
+func (p planner) planDate(n *parser.Call) *Expr {
+	f := valueFunctions[n.Func.Name]
+	if f == nil || p.mode.delaysNames() {
+		return nil
+	}
+	return newExpr(vector{number{at: f}}, p.mode).named(n.Func.Name)
 }
 
 func (v vector) open(r *run) (func() cursor, error) {

@@ -217,6 +217,9 @@ func (r *run) each(ctx context.Context) (*Part, error) {
 		if !s.kept {
 			continue
 		}
+		if r.found[s.group].Histograms != nil { // A part can have sums of histograms, but not those of single series.
+			return nil, ErrFallback
+		}
 		part.Set.Groups = append(part.Set.Groups, partial.GroupColumn{
 			Labels: r.groups.list[s.group], First: s.origin, Column: r.agg.OfValues(r.found[s.group].Values),
 		})

@@ -18,10 +18,13 @@ func (p planner) planPart(e parser.Expr) *Expr {
 	default:
 		return nil
 	}
+	if e.Type() != parser.ValueTypeVector { // The engine has little to do for a scalar, once its vectors are evaluated.
+		return nil
+	}
 	return p.plan(e)
 }
 
-// plan plans any expression that returns an instant vector.
+// plan plans any expression that returns an instant vector, or a scalar that depends on series.
 func (p planner) plan(e parser.Expr) *Expr {
 	if paren, ok := e.(*parser.ParenExpr); ok {
 		return p.plan(paren.Expr)
@@ -46,14 +49,21 @@ func (p planner) planNode(e parser.Expr) *Expr {
 	case *parser.StepInvariantExpr:
 		return p.planVector(n.Expr)
 	case *parser.BinaryExpr:
-		if n.Op.IsSetOperator() {
-			return p.planSet(n)
-		}
-		return p.planJoin(n)
+		return p.planBinary(n)
 	case *parser.Call:
 		return p.planCall(n)
 	}
 	return nil
+}
+
+func (p planner) planBinary(n *parser.BinaryExpr) *Expr {
+	switch {
+	case n.VectorMatching == nil:
+		return p.planScalarOperation(n)
+	case n.Op.IsSetOperator():
+		return p.planSet(n)
+	}
+	return p.planJoin(n)
 }
 
 func (p planner) planCall(n *parser.Call) *Expr {
@@ -62,10 +72,17 @@ func (p planner) planCall(n *parser.Call) *Expr {
 		return p.planRelabel(n)
 	case "histogram_quantile":
 		return p.planBucketQuantile(n)
+	case "histogram_fraction":
+		return p.planBucketFraction(n)
 	case "vector":
 		return p.planVector(n)
+	case "scalar":
+		return p.planScalar(n)
 	case "timestamp":
 		return p.planTimestamp(n)
+	}
+	if len(n.Args) == 0 {
+		return p.planDate(n)
 	}
 	return p.planRangeFunction(n)
 }

@@ -47,12 +47,12 @@ func (s *Series) Count() int64 {
 	for _, p := range s.HPoints {
 		n += sizeOf(p.H)
 	}
-	for _, v := range s.Floats {
-		if !partial.IsAbsent(v) {
-			n++
-		}
-	}
-	for _, h := range s.Histograms {
+	return n + countValues(s.Values)
+}
+
+func countValues(v partial.Values) int64 {
+	n := int64(present(v.Floats))
+	for _, h := range v.Histograms {
 		if h != nil {
 			n += sizeOf(h)
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"runtime/debug"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -67,7 +66,7 @@ type run struct {
 	set      chunk.SeriesSet // of a scan
 	operands []*Result       // of all other operators
 	divided  bool            // It has only some of the series, and computes a Part.
-	joined   bool            // Its result goes into a divided join, which must know the names of the series: see Part.Dropped.
+	consumer operator        // if it is divided: the operator that gets its result; nil for the last node
 
 	// These are set by open.
 	inputs
@@ -117,9 +116,6 @@ func (r *run) open(ctx context.Context) (err error) {
 		return ErrFallback
 	}
 	for _, operand := range r.operands {
-		if slices.ContainsFunc(operand.Series, func(s Series) bool { return s.Histograms != nil }) {
-			return ErrFallback
-		}
 		r.params.MaxSamples -= int(operand.Count())
 	}
 

@@ -134,7 +134,8 @@ type scanCursor struct {
 
 	deltas      *scanCursor        // set by the first series of deltas
 	rangeCheck  *deltas.RangeCheck // set with deltas
-	mixed       *mixed             // set by the first series with histograms
+	rates       *histogramRates    // set by the first series with histograms, if the function is rate or increase
+	mixed       *mixed             // set by the first series with histograms that rates can't evaluate
 	downsampled downsampled
 
 	samples, reads int64
@@ -159,6 +160,9 @@ func (e *scanCursor) values(s *input, out []float64) (partial.Values, error) {
 
 func (e *scanCursor) close(to *piece) {
 	e.work.release()
+	if e.rates != nil {
+		e.rates.release()
+	}
 	to.samples += e.samples
 	to.reads += e.reads
 	if e.steps != nil {
@@ -183,8 +187,8 @@ func (e *scanCursor) evalSamples(s *input) (partial.Values, error) {
 	e.want.ends, e.want.reach = e.work.ends, e.work.window
 
 	switch {
-	case s.mixed && e.steps != nil:
-		return partial.Values{}, ErrFallback
+	case s.mixed && e.scan.function.counter:
+		return e.evalRates(s)
 	case s.mixed:
 		return e.evalMixed(s)
 	case s.downsampled:
@@ -202,6 +206,38 @@ func (e *scanCursor) evalSamples(s *input) (partial.Values, error) {
 	return partial.Values{Floats: e.floats}, e.count(s, e.work, e.floats)
 }
 
+// evalRates computes rate or increase of a series with histograms.
+func (e *scanCursor) evalRates(s *input) (partial.Values, error) {
+	if e.rates == nil {
+		e.rates = newHistogramRates(e)
+	}
+	loaded, err := e.rates.load(s.chunks, &e.want)
+	if err != nil {
+		return partial.Values{}, err
+	}
+	if !loaded {
+		return e.evalMixed(s)
+	}
+
+	histograms, t, err := e.rates.eval(e.stepsOf(s))
+	if err != nil {
+		return partial.Values{}, err
+	}
+	for i := range e.floats {
+		e.floats[i] = partial.Absent
+	}
+	s.setPoints(t.points)
+	return partial.Values{Floats: e.floats, Histograms: histograms}, e.tally(t)
+}
+
+// stepsOf returns the statistics of the steps in the span of a series. They are empty without Params.PerStep.
+func (e *scanCursor) stepsOf(s *input) Statistics {
+	if e.steps == nil {
+		return Statistics{}
+	}
+	return e.steps.within(s.span)
+}
+
 func (e *scanCursor) evalMixed(s *input) (partial.Values, error) {
 	if e.mixed == nil {
 		e.mixed = newMixed(e.scan, e.params.Grid, e.params.Lookback, e.want)
@@ -213,9 +249,10 @@ func (e *scanCursor) evalMixed(s *input) (partial.Values, error) {
 			return partial.Values{}, err
 		}
 	}
+	e.mixed.steps = e.stepsOf(s)
 	values, err := e.mixed.eval(s, chunks, e.floats, e.params.Take)
 	if err == nil {
-		s.points = int32(e.mixed.points)
+		s.setPoints(e.mixed.points)
 		if thinned {
 			e.checkThinned(s, values)
 		}

@@ -44,35 +44,62 @@ func (o *setOperation) open(r *run) (func() cursor, error) {
 		}
 	}
 
-	var index *matchIndex
+	f := &filtering{setOperation: o, filtered: filtered.Series, indexed: indexed.Series}
 	if len(filtered.Series) > 0 {
-		var err error
-		if index, err = newMatchIndex(r, indexed.Series, o.matching); err != nil {
+		presence, err := indexed.presence(r.params.Take)
+		if err != nil {
 			return nil, err
 		}
-		if err := o.addFiltered(r, filtered.Series, index); err != nil {
+		if f.index, err = newMatchIndex(r, presence, o.matching); err != nil {
+			return nil, err
+		}
+		if err := o.addFiltered(r, filtered.Series, f.index); err != nil {
 			return nil, err
 		}
 	}
+	return mixedCursor(r, f.floats, f.histograms), nil
+}
 
-	return sharedCursor(r, func(s *input, out []float64) error {
-		switch s.with {
-		case leftOfOr:
-			copy(out, indexed.Series[s.from].Floats)
-		case unmatched:
-			copy(out, filtered.Series[s.from].Floats)
-		default:
-			copy(out, filtered.Series[s.from].Within(s.span))
-			matches := index.groups[s.with].values
-			shared := s.span.Intersect(matches.Span())
-			for i, match := range matches.Within(shared) {
-				if !o.keeps(match) {
-					out[shared.From-s.span.From+i] = partial.Absent
-				}
-			}
+// filtering is a set operation in progress.
+type filtering struct {
+	*setOperation
+	filtered, indexed []Series
+	index             *matchIndex
+}
+
+func (f *filtering) source(s *input) *Series {
+	if s.with == leftOfOr {
+		return &f.indexed[s.from]
+	}
+	return &f.filtered[s.from]
+}
+
+func (f *filtering) floats(s *input, out []float64) error {
+	copy(out, f.source(s).Within(s.span))
+	dropFiltered(f, s, out, partial.Absent)
+	return nil
+}
+
+func (f *filtering) histograms(s *input, out *histogramColumn) error {
+	if err := out.share(f.source(s).HistogramsWithin(s.span)); err != nil {
+		return err
+	}
+	dropFiltered(f, s, out.steps, nil)
+	return nil
+}
+
+// dropFiltered sets the values of a series to none at the steps that the operation does not keep.
+func dropFiltered[T any](f *filtering, s *input, values []T, none T) {
+	if s.with == leftOfOr || s.with == unmatched {
+		return
+	}
+	matches := f.index.groups[s.with].values
+	shared := s.span.Intersect(matches.Span())
+	for i, match := range matches.Within(shared) {
+		if !f.keeps(match) {
+			values[shared.From-s.span.From+i] = none
 		}
-		return nil
-	}), nil
+	}
 }
 
 // keeps reports whether a value stays, given the value of the other side's matching series at that step.
@@ -116,7 +143,7 @@ func (o *setOperation) addFiltered(r *run, side []Series, index *matchIndex) err
 		case o.op == parser.LOR:
 			r.mayRepeat = true // It fills the gaps of a series on the left, which may have the same labels.
 		}
-		if err := r.add(input{labels: side[i].Labels, span: kept, from: int32(i), with: group}); err != nil {
+		if err := r.add(input{labels: side[i].Labels, span: kept, from: int32(i), with: group, mixed: side[i].Histograms != nil}); err != nil {
 			return err
 		}
 	}

@@ -20,6 +20,38 @@ func (s Statistics) add(other Statistics) {
 	}
 }
 
+// totalStatistics returns statistics in which a single step stands for all.
+func totalStatistics(samples, reads int64) Statistics {
+	return Statistics{Samples: []int64{samples}, NewSamples: []int64{reads}}
+}
+
+// addStep adds to one step, unless the statistics are empty.
+func (s Statistics) addStep(step int, samples, reads int64) {
+	if s.Samples != nil {
+		s.Samples[step] += samples
+		s.NewSamples[step] += reads
+	}
+}
+
+// repeated returns the statistics of an expression that is evaluated once for a number of steps.
+func (s Statistics) repeated(steps int) Statistics {
+	samples, reads := s.sums()
+	all := newStatistics(steps)
+	for i := range all.Samples {
+		all.Samples[i] = samples
+	}
+	all.NewSamples[0] = reads
+	return all
+}
+
+// statistics returns the statistics of each step or, without Params.PerStep, the totals.
+func (r *Result) statistics() Statistics {
+	if r.steps.Samples == nil {
+		return totalStatistics(r.Samples, r.NewSamples)
+	}
+	return r.steps
+}
+
 func (s Statistics) sums() (samples, reads int64) {
 	for i, n := range s.Samples {
 		samples += n
@@ -77,7 +109,7 @@ func (r *run) summary() *Part {
 		part.Bytes += operand.bytes
 		part.Overlap += operand.overlap
 		if s, ok := r.expr.operator.(*subquery); ok {
-			steps := s.consume(r.params.Grid, operand)
+			steps := s.consume(r.params.Grid, operand.Grid, operand.statistics())
 			samples, reads := steps.sums()
 			addSamples(samples, reads, steps)
 		} else {

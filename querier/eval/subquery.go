@@ -16,22 +16,39 @@ type subquery struct {
 	step int64
 }
 
+// newSubquery returns a subquery without its function, or nil if only Prometheus' engine knows its steps.
+func newSubquery(n *parser.SubqueryExpr, mode Mode) *subquery {
+	step := cmp.Or(n.Step, mode.SubqueryStep).Milliseconds()
+	wholeMillis := n.Range%time.Millisecond == 0 && n.Step%time.Millisecond == 0 && n.OriginalOffset%time.Millisecond == 0
+	if n.Timestamp != nil || step <= 0 || !wholeMillis {
+		return nil
+	}
+	return &subquery{windowFunction: windowFunction{window: n.Range.Milliseconds(), shift: n.OriginalOffset.Milliseconds()}, step: step}
+}
+
 func (p planner) planSubquery(n *parser.SubqueryExpr, f windowFunction) *Expr {
-	step := cmp.Or(n.Step, p.mode.SubqueryStep).Milliseconds()
-	wholeMillis := n.Step%time.Millisecond == 0 && n.OriginalOffset%time.Millisecond == 0
-	if n.Timestamp != nil || p.mode.DelayedNames || step <= 0 || !wholeMillis {
+	s := newSubquery(n, p.mode)
+	if s == nil || p.mode.DelayedNames {
 		return nil
 	}
 	operand := planner{mode: p.mode}.operand(&n.Expr)
 	if operand == nil {
 		return nil
 	}
-	f.shift = n.OriginalOffset.Milliseconds()
+	f.shift = s.shift
+	s.windowFunction = f
 
 	// As in the engine, its annotations have no position.
-	x := newExpr(&subquery{windowFunction: f, step: step}, p.mode, operand).named("subquery")
+	x := newExpr(s, p.mode, operand).named("subquery")
 	x.dropsName = !f.function.keepsName
 	return x
+}
+
+// innerParams returns the parameters for the inside of the subquery. With several windows, consume needs the statistics of each step.
+func (s *subquery) innerParams(p Params) Params {
+	p.PerStep = p.Grid.Steps > 1
+	p.Grid = s.innerGrid(p.Grid)
+	return p
 }
 
 // innerGrid returns the steps at which the inside of the subquery is evaluated: multiples of its step. There may be
@@ -47,6 +64,9 @@ func (s *subquery) innerGrid(g Grid) Grid {
 
 func (s *subquery) open(r *run) (func() cursor, error) {
 	inner := r.operands[0]
+	if inner.hasHistograms() {
+		return nil, ErrFallback
+	}
 	if err := r.addAll(inner); err != nil {
 		return nil, err
 	}
@@ -93,23 +113,23 @@ func (c *subqueryCursor) close(*piece) { c.work.release() }
 
 // consume returns the statistics of a subquery: each step counts the samples that the inner steps in its window have
 // read.
-func (s *subquery) consume(g Grid, inner *Result) Statistics {
+func (s *subquery) consume(g, innerGrid Grid, inner Statistics) Statistics {
 	if g.Steps <= 1 {
-		return Statistics{Samples: []int64{inner.Samples}, NewSamples: []int64{inner.NewSamples}}
+		return totalStatistics(inner.sums())
 	}
 	out := newStatistics(g.Steps)
-	at := func(i int) int64 { return inner.Grid.Start + int64(i)*inner.Grid.Step + s.shift }
+	at := func(i int) int64 { return innerGrid.time(i) + s.shift }
 	lo, hi, sum := 0, 0, int64(0)
 	for i := range out.Samples {
 		end := g.Start + int64(i)*g.Step
-		for ; hi < len(inner.steps.Samples) && at(hi) <= end; hi++ {
-			sum += inner.steps.Samples[hi]
+		for ; hi < len(inner.Samples) && at(hi) <= end; hi++ {
+			sum += inner.Samples[hi]
 			if at(hi) > end-s.window {
-				out.NewSamples[i] += inner.steps.NewSamples[hi]
+				out.NewSamples[i] += inner.NewSamples[hi]
 			}
 		}
 		for ; lo < hi && at(lo) <= end-s.window; lo++ {
-			sum -= inner.steps.Samples[lo]
+			sum -= inner.Samples[lo]
 		}
 		out.Samples[i] = sum
 	}

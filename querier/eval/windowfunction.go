@@ -1,6 +1,7 @@
 package eval
 
 import (
+	"bytes"
 	"strings"
 	"time"
 
@@ -24,7 +25,7 @@ type windowFunction struct {
 // planRangeFunction plans a function of one range or subquery, and of constant numbers.
 func (p planner) planRangeFunction(n *parser.Call) *Expr {
 	f := rangeFunctions[n.Func.Name]
-	if f == nil || f.counter && p.mode.TypeUnit {
+	if f == nil {
 		return nil
 	}
 
@@ -96,25 +97,41 @@ func (f *windowFunction) annotate(r *run, to *annotations.Annotations) {
 	if !f.function.counter {
 		return
 	}
-	last := ""
+	var lastName, lastType []byte
 	for i := range r.list {
 		s := &r.list[i]
 		if !s.floats {
 			continue
 		}
 		name := s.labels.Get(model.MetricNameLabel)
-		if len(name) == 0 || string(name) == last {
+		var metricType []byte
+		if r.expr.mode.TypeUnit {
+			metricType = s.labels.Get(model.MetricTypeLabel)
+		}
+		if len(name) == 0 || bytes.Equal(name, lastName) && bytes.Equal(metricType, lastType) {
 			continue
 		}
 
-		last = string(name)
-		if !looksLikeCounter(last) {
-			to.Add(annotations.NewPossibleNonCounterInfo(last, r.expr.position))
+		lastName, lastType = name, metricType
+		if info := r.expr.nonCounterInfo(string(name), model.MetricType(metricType)); info != nil {
+			to.Add(info)
 		}
 		if r.named {
 			return
 		}
 	}
+}
+
+// nonCounterInfo returns the info for a metric that may be no counter, or nil. With type and unit labels, its type decides instead of
+// its name.
+func (x *Expr) nonCounterInfo(name string, metricType model.MetricType) error {
+	switch {
+	case x.mode.TypeUnit && metricType != model.MetricTypeCounter && metricType != model.MetricTypeHistogram:
+		return annotations.NewPossibleNonCounterLabelInfo(name, string(metricType), x.position)
+	case !x.mode.TypeUnit && !looksLikeCounter(name):
+		return annotations.NewPossibleNonCounterInfo(name, x.position)
+	}
+	return nil
 }
 
 func looksLikeCounter(name string) bool {

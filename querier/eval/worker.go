@@ -2,7 +2,6 @@ package eval
 
 import (
 	"context"
-	"slices"
 
 	"github.com/prometheus/prometheus/util/annotations"
 
@@ -17,6 +16,9 @@ type worker struct {
 	numbers [][]float64 // of each mapping: see mapping.apply
 	free    []float64   // begins with the room for the values of the next series
 	spare   []float64   // for the values of a duplicate
+
+	scaled      histogramColumn // for the results of mappings
+	summedBytes int64           // taken for the histograms of the current group
 }
 
 // piece is the result of one worker.
@@ -38,7 +40,7 @@ type done struct {
 
 // piece evaluates the series with these numbers.
 func (r *run) piece(ctx context.Context, order []int32) (*piece, error) {
-	w := worker{run: r, result: &piece{}}
+	w := worker{run: r, result: &piece{}, scaled: histogramColumn{take: r.params.Take}}
 	if len(order) == 0 {
 		return w.result, nil
 	}
@@ -46,7 +48,7 @@ func (r *run) piece(ctx context.Context, order []int32) (*piece, error) {
 		w.result.steps = newStatistics(r.params.Grid.Steps)
 	}
 	for _, m := range r.expr.mappings {
-		w.numbers = append(w.numbers, m.number.column(r.params.Grid))
+		w.numbers = append(w.numbers, m.numbers(r))
 	}
 	w.cursor = r.newCursor()
 	defer w.cursor.close(w.result)
@@ -98,9 +100,12 @@ func (w *worker) process(s *input, remaining int) error {
 		}
 	}
 
-	s.kept = s.points > 0 && (s.mixed || w.applyMappings(values))
-	if !s.kept {
-		return nil
+	s.kept = s.points > 0
+	if s.kept && len(w.expr.mappings) > 0 {
+		s.kept, err = w.applyMappings(&values)
+	}
+	if !s.kept || err != nil {
+		return err
 	}
 	if w.expr.op == 0 {
 		return w.keep(&w.found[s.group], values)
@@ -110,6 +115,7 @@ func (w *worker) process(s *input, remaining int) error {
 	groups := &w.result.groups
 	if n := len(*groups); n == 0 || (*groups)[n-1].group != s.group {
 		*groups = append(*groups, done{group: s.group, column: w.agg.NewSpanning(w.shapes[s.group].Span)})
+		w.summedBytes = 0
 	}
 	return w.aggregate((*groups)[len(*groups)-1].column, s, values)
 }
@@ -120,13 +126,13 @@ func (w *worker) keep(to *Series, values partial.Values) error {
 		if err := w.params.Take(values.HistogramBytes()); err != nil {
 			return err
 		}
+		values.Histograms = cloneHistograms(values.Histograms)
 	}
 
 	to.Values = values
 	if w.params.Points {
 		w.result.points.draw(to, w.params.Grid)
 	} else {
-		to.Histograms = slices.Clone(values.Histograms)
 		w.free = w.free[len(values.Floats):]
 	}
 	w.result.count += to.Count()
@@ -134,17 +140,28 @@ func (w *worker) keep(to *Series, values partial.Values) error {
 }
 
 // aggregate adds a series to a column. With the first histograms, the column takes about as much memory as these, and the
-// same for their rounding errors.
+// same for their rounding errors. Later ones add the steps and buckets that it lacks.
 func (w *worker) aggregate(c *partial.Column, s *input, values partial.Values) error {
 	if values.Histograms != nil && !c.HasHistograms() {
-		if err := w.params.Take(2 * values.HistogramBytes()); err != nil {
+		if err := w.takeSummed(2 * values.HistogramBytes()); err != nil {
 			return err
 		}
 	}
+
 	cells := c.Cells()
 	c.Add(s.labels, values)
 	if cells = c.Cells() - cells; cells > 0 {
 		return w.params.Take(2 * 8 * cells) // here, and where parts are merged
 	}
-	return nil
+	return w.takeSummed(c.HistogramBytes())
+}
+
+// takeSummed raises the memory that is taken for the histograms of the current group.
+func (w *worker) takeSummed(bytes int64) error {
+	growth := bytes - w.summedBytes
+	if growth <= 0 {
+		return nil
+	}
+	w.summedBytes = bytes
+	return w.params.Take(growth)
 }

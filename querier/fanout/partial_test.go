@@ -33,7 +33,7 @@ func (c *cluster) partials(ctx context.Context, t testing.TB, p plan.Plan) ([]*l
 	root, err := parser.NewParser(parser.Options{}).ParseExpr("count(m)")
 	require.NoError(t, err)
 	var x *eval.Expr
-	require.NoError(t, eval.Rewrite(&root, eval.Mode{}, func(found *eval.Expr, _ parser.Expr, _ bool) (parser.Expr, error) {
+	require.NoError(t, eval.RewriteNested(&root, eval.Mode{}, func(found *eval.Expr, _ parser.Expr, _ eval.Nesting) (parser.Expr, error) {
 		x = found
 		return nil, nil
 	}))

@@ -1,0 +1,323 @@
+package eval
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/prometheus/prometheus/model/histogram"
+
+	"github.com/barograph-db/barograph/querier/partial"
+	"github.com/barograph-db/barograph/storage/chunk"
+)
+
+// histogramRates computes rate and increase of native histograms.
+//
+// Prometheus' engine builds a histogram for each sample, and walks through all of them in each window. But the increase over a
+// window is only
+//
+//	last - first + the sample before each counter reset
+//
+// and a reset can only come at the start of a run (chunk.HistogramRun). So the times, counts and sums of a series are columns, like
+// those of floats, and histograms are built only for the ends of windows and of runs. If the query reads no buckets, as with
+// histogram_count, only those of runs are built.
+//
+// Series for which the engine would add an annotation or change a resolution are left to mixed: those with gauges, with floats, or
+// with several schemas, zero thresholds or sets of bounds.
+type histogramRates struct {
+	work        *work // has the times, the counts as its values, and the samples that follow a reset as its marks
+	take        func(bytes int64) error
+	seconds     float64 // the divisor; 0 for increase
+	withBuckets bool
+
+	*histogramSamples
+	nextBegin, nextEnd int // the first steps whose window may begin, and end, at a later sample
+	largest            int // size of the largest histogram of the series
+	bytes, taken       int64
+	results            histogramColumn
+}
+
+// histogramSamples has what work lacks of the samples of a series. Later queries reuse it.
+type histogramSamples struct {
+	chunk chunk.HistogramColumns
+	sums  []float64
+	// weights has, before each sample and after the last, how much all earlier ones count in the engine's statistics.
+	weights []int64
+	// built has the histogram of each sample that needs one, and nil for the others.
+	built []*histogram.FloatHistogram
+	// spare has the memory for those histograms, of which the series uses the first ones.
+	spare []*histogram.FloatHistogram
+	used  int
+}
+
+var histogramSamplePool = sync.Pool{New: func() any { return new(histogramSamples) }}
+
+// histogramSampleBytes is the memory of a sample in histogramSamples, whose slices grow to twice of what they need.
+const histogramSampleBytes = 2 * 3 * 8
+
+func newHistogramRates(e *scanCursor) *histogramRates {
+	r := &histogramRates{
+		work: e.work, take: e.params.Take, withBuckets: !e.scan.selector.SkipHistogramBuckets,
+		histogramSamples: histogramSamplePool.Get().(*histogramSamples), results: histogramColumn{take: e.params.Take},
+	}
+	if e.scan.call.Func.Name == "rate" {
+		r.seconds = e.scan.seconds
+	}
+	return r
+}
+
+// release keeps the memory of an ordinary series for later queries.
+func (r *histogramRates) release() {
+	const keepBytes = 4 << 20
+	if r.taken <= keepBytes {
+		histogramSamplePool.Put(r.histogramSamples)
+	}
+}
+
+// load reads the chunks of a series that its windows touch. It returns false if the series must be left to mixed.
+func (r *histogramRates) load(chunks []chunk.Chunk, want *want) (ok bool, err error) {
+	w := r.work
+	w.times, w.values, w.marks, w.spans, w.rhythm = w.times[:0], w.values[:0], w.marks[:0], w.spans[:0], rhythm{}
+	r.sums, r.built, r.weights = r.sums[:0], r.built[:0], append(r.weights[:0], 0)
+	r.used, r.nextBegin, r.nextEnd, r.largest, r.bytes = 0, 0, 0, 0, 0
+
+	for i := range chunks {
+		switch c := &chunks[i]; {
+		case want.skips(c):
+			continue
+		case c.Downsampled():
+			return false, nil
+		case !want.touches(c):
+			continue
+		case c.Enc.Float():
+			ok, err = hasOnlyMarkers(c)
+		default:
+			ok, err = r.addChunk(c)
+		}
+		if !ok || err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// hasOnlyMarkers reports whether all samples of a chunk of floats are stale markers. Scrapers end series of histograms that way.
+func hasOnlyMarkers(c *chunk.Chunk) (bool, error) {
+	_, values, err := chunk.Decode(nil, nil, *c)
+	return present(values) == 0, err
+}
+
+func (r *histogramRates) addChunk(c *chunk.Chunk) (ok bool, err error) {
+	if err := r.chunk.Decode(*c); err != nil {
+		return false, err
+	}
+	for i := range r.chunk.Runs {
+		if !r.addRun(&r.chunk.Runs[i]) {
+			return false, nil
+		}
+	}
+
+	// The memory of the largest series is taken once.
+	needed := r.bytes + int64(r.chunk.Size()) + int64(len(r.sums))*histogramSampleBytes
+	if growth := needed - r.taken; growth > 0 {
+		r.taken = needed
+		return true, r.take(growth)
+	}
+	return true, nil
+}
+
+// addRun adds the samples of a run. It returns false if they are no counters of the same kind as those before.
+func (r *histogramRates) addRun(run *chunk.HistogramRun) bool {
+	if run.Gauge {
+		return false
+	}
+	w, c := r.work, &r.chunk
+
+	first := r.build(run, run.From)
+	if n := len(r.built); n > 0 {
+		previous := r.built[n-1]
+		if !partial.SameBounds(first, previous) {
+			return false
+		}
+		if first.DetectReset(previous) {
+			w.marks = append(w.marks, int32(n))
+		}
+	}
+
+	r.built = append(r.built, first)
+	for i := run.From + 1; i < run.To; i++ {
+		var h *histogram.FloatHistogram
+		if i == run.To-1 || r.withBuckets && r.bordersWindow(c.Times[i], c.Times[i+1]) {
+			h = r.build(run, i)
+		}
+		r.built = append(r.built, h)
+	}
+	w.times = append(w.times, c.Times[run.From:run.To]...)
+	w.values = append(w.values, c.Counts[run.From:run.To]...)
+	r.sums = append(r.sums, c.Sums[run.From:run.To]...)
+
+	// The engine sees no buckets either if the query reads none.
+	seen := first
+	if !r.withBuckets {
+		seen = &histogram.FloatHistogram{}
+	}
+	r.largest = max(r.largest, seen.Size())
+	weight, total := sizeOf(seen), r.weights[len(r.weights)-1]
+	for range run.To - run.From {
+		total += weight
+		r.weights = append(r.weights, total)
+	}
+	return true
+}
+
+// bordersWindow reports whether a sample may be the first or the last of a window, given its time and that of the next one. It must be
+// called in the order of time, and is also true for a window that began or ended at a sample for which it was not called.
+func (r *histogramRates) bordersWindow(t, next int64) bool {
+	ends, borders := r.work.ends, false
+	for ; r.nextBegin < len(ends) && ends[r.nextBegin]-r.work.window < t; r.nextBegin++ {
+		borders = true
+	}
+	for ; r.nextEnd < len(ends) && ends[r.nextEnd] < next; r.nextEnd++ {
+		borders = true
+	}
+	return borders
+}
+
+// build returns the histogram of a sample in the current chunk. It stays valid until the next series is loaded.
+func (r *histogramRates) build(run *chunk.HistogramRun, i int) *histogram.FloatHistogram {
+	if r.used == len(r.spare) {
+		r.spare = append(r.spare, &histogram.FloatHistogram{})
+	}
+	h := r.spare[r.used]
+	r.used++
+	r.chunk.At(run, i, h)
+	r.bytes += int64(h.Size())
+	return h
+}
+
+// eval returns the result of each step for the loaded series, and adds to its statistics. steps may be empty.
+func (r *histogramRates) eval(steps Statistics) ([]*histogram.FloatHistogram, tally, error) {
+	w := r.work
+	w.place()
+	if err := r.results.reset(len(w.ends), r.largest); err != nil {
+		return nil, tally{}, err
+	}
+
+	var t tally
+	x := extrapolation{work: w, counter: true, seconds: r.seconds}
+	marks, seenUpTo := w.marks, int32(0)
+	for step, hi := range w.hi {
+		lo := w.lo[step]
+		samples, reads := r.weights[hi]-r.weights[lo], r.weights[hi]-r.weights[max(lo, seenUpTo)]
+		t.addWindow(samples, reads)
+		steps.addStep(step, samples, reads)
+		seenUpTo = hi
+		if hi-lo < 2 {
+			continue
+		}
+
+		// A reset counts if the sample before it is in the window too.
+		for len(marks) > 0 && marks[0] <= lo {
+			marks = marks[1:]
+		}
+		within, _ := slices.BinarySearch(marks, hi)
+		h := r.results.own(step)
+		if err := r.increase(h, lo, hi-1, marks[:within]); err != nil {
+			return nil, t, err
+		}
+
+		// As with floats, the count can't have been below zero before the first sample.
+		x.extendTo(step)
+		factor := x.factor
+		if first := w.values[lo]; h.Count > 0 && first >= 0 {
+			factor = x.clamped(first, h.Count)
+		}
+		t.points += sizeOf(h.Mul(factor))
+	}
+	return r.results.steps, t, nil
+}
+
+// increase sets h to the increase between two samples. resets has those samples in between that follow a counter reset.
+func (r *histogramRates) increase(h *histogram.FloatHistogram, first, last int32, resets []int32) error {
+	// If the second sample follows a reset, the engine neither subtracts the first one nor adds it again.
+	subtractsFirst := len(resets) == 0 || resets[0] > first+1
+	if !subtractsFirst {
+		resets = resets[1:]
+	}
+
+	if !r.withBuckets {
+		h.CounterResetHint, h.Schema = histogram.GaugeType, r.built[0].Schema
+		h.Count = increaseOf(r.work.values, first, last, subtractsFirst, resets)
+		h.Sum = increaseOf(r.sums, first, last, subtractsFirst, resets)
+		return nil
+	}
+	if subtractsFirst && len(resets) == 0 && subtractAlike(h, r.built[last], r.built[first]) {
+		return nil
+	}
+
+	r.built[last].CopyTo(h)
+	if subtractsFirst {
+		if _, _, _, err := h.Sub(r.built[first]); err != nil {
+			return ErrFallback
+		}
+	}
+	for _, reset := range resets {
+		if _, _, _, err := h.Add(r.built[reset-1]); err != nil {
+			return ErrFallback
+		}
+	}
+	h.CounterResetHint = histogram.GaugeType
+	h.Compact(0)
+	return nil
+}
+
+// increaseOf is histogramRates.increase for one column.
+func increaseOf(column []float64, first, last int32, subtractsFirst bool, resets []int32) float64 {
+	increase := column[last]
+	if subtractsFirst {
+		increase -= column[first]
+	}
+	for _, reset := range resets {
+		increase += column[reset-1]
+	}
+	return increase
+}
+
+// subtractAlike sets h to last - first, as a gauge without empty buckets. It returns false unless both have the same buckets, as
+// they do within a run.
+func subtractAlike(h, last, first *histogram.FloatHistogram) bool {
+	alike := slices.Equal(last.PositiveSpans, first.PositiveSpans) && slices.Equal(last.NegativeSpans, first.NegativeSpans)
+	if !alike || !partial.ClearOfZeroBucket(first) {
+		return false
+	}
+
+	h.CounterResetHint = histogram.GaugeType
+	h.Schema, h.ZeroThreshold, h.CustomValues = last.Schema, last.ZeroThreshold, last.CustomValues
+	h.Count, h.Sum, h.ZeroCount = last.Count-first.Count, last.Sum-first.Sum, last.ZeroCount-first.ZeroCount
+	h.PositiveSpans, h.PositiveBuckets = appendIncreases(h.PositiveSpans[:0], h.PositiveBuckets[:0], last.PositiveSpans, last.PositiveBuckets, first.PositiveBuckets)
+	h.NegativeSpans, h.NegativeBuckets = appendIncreases(h.NegativeSpans[:0], h.NegativeBuckets[:0], last.NegativeSpans, last.NegativeBuckets, first.NegativeBuckets)
+	return true
+}
+
+// appendIncreases appends the buckets in which last and first differ, and their spans. Both sides have the spans of layout.
+func appendIncreases(spans []histogram.Span, buckets []float64, layout []histogram.Span, last, first []float64) ([]histogram.Span, []float64) {
+	buckets = slices.Grow(buckets, len(last))
+	gap := int32(0) // the buckets since the last one that was appended
+	for _, span := range layout {
+		gap += span.Offset
+		for i, count := range last[:span.Length] {
+			increase := count - first[i]
+			if increase == 0 {
+				gap++
+				continue
+			}
+			if gap != 0 || len(spans) == 0 {
+				spans = append(spans, histogram.Span{Offset: gap})
+				gap = 0
+			}
+			spans[len(spans)-1].Length++
+			buckets = append(buckets, increase)
+		}
+		last, first = last[span.Length:], first[span.Length:]
+	}
+	return spans, buckets
+}
