@@ -30,7 +30,8 @@ func TestPartsOverColumns(t *testing.T) {
 		"rate(up[1m] smoothed)":                         0,
 		"histogram_quantile(.9, sum(rate(up[1m])))":     1,
 		"info(rate(up[1m]))":                            0,
-		"sum(rate(up[1m])) > scalar(sum(up offset 1h))": 2,
+		"sum(rate(up[1m])) > scalar(sum(up offset 1h))": 1,
+		"sort(sum(up)) > sort(sum(up offset 1h))":       2,
 	} {
 		before := testutil.ToFloat64(e.metrics.columnar.WithLabelValues("computed"))
 		r, err := e.Range(context.Background(), expr, w, QueryOptions{})
