@@ -1,6 +1,7 @@
 package eval
 
 import (
+	"math/bits"
 	"slices"
 	"sync"
 
@@ -300,24 +301,56 @@ func subtractAlike(h, last, first *histogram.FloatHistogram) bool {
 
 // appendIncreases appends the buckets in which last and first differ, and their spans. Both sides have the spans of layout.
 func appendIncreases(spans []histogram.Span, buckets []float64, layout []histogram.Span, last, first []float64) ([]histogram.Span, []float64) {
+	const maskBits = 64
 	buckets = slices.Grow(buckets, len(last))
-	gap := int32(0) // the buckets since the last one that was appended
+	var index, end int32 // of the next bucket of layout, and of the last span
 	for _, span := range layout {
-		gap += span.Offset
-		for i, count := range last[:span.Length] {
-			increase := count - first[i]
-			if increase == 0 {
-				gap++
-				continue
-			}
-			if gap != 0 || len(spans) == 0 {
-				spans = append(spans, histogram.Span{Offset: gap})
-				gap = 0
-			}
-			spans[len(spans)-1].Length++
-			buckets = append(buckets, increase)
+		index += span.Offset
+		for remaining := int(span.Length); remaining > 0; remaining -= maskBits {
+			n := min(remaining, maskBits)
+			var mask uint64
+			buckets, mask = appendDifferences(buckets, last[:n], first[:n])
+			spans, end = appendSpans(spans, end, index, mask)
+			last, first, index = last[n:], first[n:], index+int32(n)
 		}
-		last, first = last[span.Length:], first[span.Length:]
 	}
 	return spans, buckets
+}
+
+// appendDifferences appends those of up to 64 differences that are not zero, and returns a bit for each of them. The slice must have
+// room for all. Which buckets are empty is unpredictable, so the loop is written to compile without a branch. Inlined, it would run
+// out of registers.
+//
+//go:noinline
+func appendDifferences(buckets, last, first []float64) (_ []float64, mask uint64) {
+	room, kept := buckets[len(buckets):len(buckets)+len(last)], 0
+	for i, count := range last {
+		difference := count - first[i]
+		keep := 0
+		if difference != 0 {
+			keep = 1
+		}
+		room[kept] = difference
+		kept += keep
+		mask |= uint64(keep) << (i % 64)
+	}
+	return buckets[:len(buckets)+kept], mask
+}
+
+// appendSpans extends spans, which end before the index end, by the bucket index+i for each bit i of a mask. It returns their new end.
+func appendSpans(spans []histogram.Span, end, index int32, mask uint64) ([]histogram.Span, int32) {
+	for mask != 0 {
+		gap := bits.TrailingZeros64(mask)
+		length := bits.TrailingZeros64(^(mask >> gap))
+		mask >>= gap + length
+
+		index += int32(gap)
+		if index != end || len(spans) == 0 {
+			spans = append(spans, histogram.Span{Offset: index - end})
+		}
+		spans[len(spans)-1].Length += uint32(length)
+		index += int32(length)
+		end = index
+	}
+	return spans, end
 }
