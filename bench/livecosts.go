@@ -117,18 +117,31 @@ func (r *liveKubernetes) measure(ctx context.Context) error {
 // warmUp waits until all series exist, and then until the memory that their creation took has been released.
 func (r *liveKubernetes) warmUp(ctx context.Context) error {
 	progress("create %d series", r.exporters.series)
-	creating, cancel := context.WithTimeout(ctx, readyTimeout+2*r.interval)
-	defer cancel()
 	for _, d := range r.deployments {
-		for d.inbound.samples.Load() < r.primeSamples() {
-			if err := r.watch(creating, livePollInterval); err != nil {
-				return fmt.Errorf("wait for the series of %s: %w", d, err)
-			}
+		if err := r.awaitSeries(ctx, d); err != nil {
+			return fmt.Errorf("wait for the series of %s: %w", d, err)
 		}
 	}
 
 	progress("settle for %s", r.settle)
 	return r.watch(ctx, r.settle)
+}
+
+// awaitSeries waits for as long as a deployment keeps accepting samples. A million series take many minutes on a small machine.
+func (r *liveKubernetes) awaitSeries(ctx context.Context, d *deployment) error {
+	accepted, lastProgress := int64(0), time.Now()
+	for accepted < r.primeSamples() {
+		if err := r.watch(ctx, livePollInterval); err != nil {
+			return err
+		}
+		switch n := d.inbound.samples.Load(); {
+		case n > accepted:
+			accepted, lastProgress = n, time.Now()
+		case time.Since(lastProgress) > readyTimeout+r.interval:
+			return fmt.Errorf("it has accepted no more than %d of %d samples", accepted, r.primeSamples())
+		}
+	}
+	return nil
 }
 
 // measureWindow passes what each deployment uses during a span to save.
