@@ -244,7 +244,8 @@ func (s *Sharing) statusesLocked() (statuses map[placement.NodeID]NodeState, nod
 			continue
 		}
 		statuses[n.ID] = status
-		if one := (Node{ID: n.ID, Weight: n.Weight, Zone: n.Zone}); n.State == placement.Active {
+		one := Node{ID: n.ID, Weight: n.Weight, Zone: n.Zone}
+		if n.State == placement.Active {
 			nodes = append(nodes, one)
 		} else {
 			draining = append(draining, one)

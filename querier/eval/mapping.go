@@ -178,7 +178,8 @@ func newOperation(n *parser.BinaryExpr, numberIsLeft bool) *mapping {
 	if holds == nil {
 		return nil
 	}
-	if compare := holds; numberIsLeft {
+	if numberIsLeft {
+		compare := holds
 		holds = func(v, number float64) bool { return compare(number, v) }
 	}
 	m.do, m.keepsName = comparison(holds, n.ReturnBool), !n.ReturnBool

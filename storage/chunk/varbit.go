@@ -61,7 +61,8 @@ type shortVarbit struct {
 var shortVarbits = func() (table [1 << shortVarbitBits]shortVarbit) {
 	for i := range table {
 		r := bitReader{acc: uint64(i) << (64 - shortVarbitBits), n: shortVarbitBits}
-		if x := r.varbit(true); !r.failed {
+		x := r.varbit(true)
+		if !r.failed {
 			table[i].value, table[i].length = int8(x), shortVarbitBits-r.n
 		}
 	}
