@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 )
 
-// intHistogramDecoder decodes the encodings Histogram and HistogramST, in which the head keeps nearly all native histograms. It takes a
-// third of the time of the library's iterator, which the tests compare it with.
+// intHistogramDecoder decodes the encodings Histogram and HistogramST, in which the head keeps nearly all native histograms. It takes
+// less than half the time of the library's iterator, which the tests compare it with.
 //
 //	chunk  = header 3 bytes | layout | first | next...
 //	first  = time | count | zero count | sum 64 bits | bucket... | [start]
