@@ -103,7 +103,10 @@ func (d nativeDifferential) compareOnSameChunks() {
 
 	queries := nativecases.Queries{Rand: d.rng, Samples: true}
 	for range nativeQueries {
-		d.compareWith(d.atRandomTimes(queries.Next()), false)
+		// Both engines encode the rates of deltas in new chunks. Their empty buckets count in the statistics, and depend on the
+		// selected time, which Prometheus' engine does not narrow to the steps of a subquery.
+		expr := queries.Next()
+		d.compareWith(d.atRandomTimes(expr), strings.Contains(expr, "irate(deltas"))
 	}
 }
 
