@@ -157,6 +157,8 @@ func askNatives(t *testing.T, n *regionNode, expr string, over promv1.Range) (a 
 		return nativeAnswer{Texts: []string{text}}
 	}
 
+	// Prometheus adds this info if the buckets sum to less than the count. Rounding can decide that, and so can the order of nodes.
+	infos = slices.DeleteFunc(infos, func(info string) bool { return strings.Contains(info, "has NaN observations") })
 	a.Texts = slices.Sorted(slices.Values(slices.Concat([]string(warnings), []string(infos))))
 	for _, s := range result.(model.Matrix) {
 		a.Texts = append(a.Texts, s.Metric.String())

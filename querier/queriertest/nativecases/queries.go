@@ -10,8 +10,8 @@ type Queries struct {
 	Rand *rand.Rand
 	// WholeWindows makes all ranges, offsets and steps of subqueries multiples of five minutes.
 	WholeWindows bool
-	// Samples allows queries that return stored histograms, or sums of these. Their counter reset hints depend on how the samples lie
-	// in chunks.
+	// Samples allows queries that return stored histograms, or sums of these. Their counter reset hints and empty buckets depend
+	// on how the samples lie in chunks.
 	Samples bool
 }
 
@@ -58,8 +58,12 @@ func (q Queries) histograms() string {
 	if q.Samples && q.Rand.IntN(6) == 0 {
 		inner = q.metric()
 	}
+	count := "count(weight > 0)"
+	if !q.Samples {
+		count += " or vector(0)" // A factor of NaN would reveal the empty buckets.
+	}
 	return fmt.Sprintf(q.pick("%s", "%s", "%s", "%s", "%s", "%s", "%s",
-		"(%s * 8)", "(0.5 * %s / 4)", "(%s / 0)", "(%s > 0)", "(%s * scalar(count(weight > 0)))",
+		"(%s * 8)", "(0.5 * %s / 4)", "(%s / 0)", "(%s > 0)", "(%s * scalar("+count+"))",
 		"(%s * on (pod) group_left (node) pod_info)", "(pod_info * on (pod) group_right (node) %s)", "(%s / on (pod, g) abs(weight))",
 		"(%s and on (pod) weight > 0)", "(%s unless on (pod) weight > 0)", `label_replace(%s, "node", "$1", "g", "(.*)")`,
 		`(%s or on (pod) rate(steady{g="a"}[10m]))`,
