@@ -36,6 +36,8 @@ type survey struct {
 	unsureOfDate bool
 	// settling is set while a holder is absent, and for settleTime afterwards.
 	settling bool
+	// recentOldest is the earliest result of oldest within the last settleTime. It counts only while settling.
+	recentOldest int64
 }
 
 func holdersOf(p *placement.Placement) map[placement.NodeID]bool {
@@ -138,6 +140,10 @@ func (s *survey) bestHorizon(shard series.Shard) int64 {
 // gaps returns the times between the oldest sample in the cluster and each horizon.
 func (s *survey) gaps() (gaps []placement.Gap) {
 	oldest, _ := s.oldest()
+	if s.settling {
+		oldest = min(oldest, s.recentOldest)
+	}
+
 	add := func(id placement.NodeID, shards *series.ShardSet, before int64, kind placement.GapKind) {
 		gaps = append(gaps, placement.Gap{Node: id, Shards: shards, Span: series.Span{Mint: oldest, Maxt: before - 1}, Kind: kind})
 	}

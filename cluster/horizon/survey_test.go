@@ -56,8 +56,11 @@ func TestHorizonLastsWhileOlderSamplesMayExist(t *testing.T) {
 
 func TestHorizonOutlastsTheFirstAnnouncement(t *testing.T) {
 	s := newSurvey(t, &announcement{record{Before: none}, days(20)}, true)
-	s.settling = true
+	s.settling, s.recentOldest = true, days(10)
 	require.Equal(t, days(20), s.next(s.announced[self].record).Before)
+
+	gap := placement.Gap{Node: self, Span: series.Span{Mint: days(10), Maxt: days(20) - 1}, Kind: placement.Expired}
+	require.Equal(t, []placement.Gap{gap}, s.gaps(), "this node would be read as if it were whole")
 }
 
 func TestLossesMerge(t *testing.T) {

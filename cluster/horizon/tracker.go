@@ -27,7 +27,7 @@ const (
 	maxRecordBytes = 64 << 10
 	// notice is how long a horizon is published before samples are dropped. Gossip needs a fraction of that.
 	notice = 3 * time.Second
-	// settleTime is how long horizons are kept after a node has returned. A node of 0.5.0 does not announce the samples that it is
+	// settleTime is how long horizons and their gaps are kept after a node has returned. A node of 0.5.0 does not announce the samples that it is
 	// flushing, and may start with a flush.
 	settleTime = 5 * time.Second
 )
@@ -74,6 +74,9 @@ type Tracker struct {
 		last *survey
 		// absentAt is the time of the latest survey from which a holder was absent.
 		absentAt time.Time
+		// recentOldest is survey.recentOldest, which a survey has last found at recentAt.
+		recentOldest int64
+		recentAt     time.Time
 
 		// The remaining fields cache the costly parts of a survey.
 		placement *placement.Placement
@@ -182,10 +185,14 @@ func (t *Tracker) withSurvey(f func(*record, *survey)) {
 	t.mu.decoded = decoded
 	s.announced[s.self] = &announcement{t.mu.record, oldest}
 
-	if _, exact := s.oldest(); !exact {
+	expected, exact := s.oldest()
+	if !exact {
 		t.mu.absentAt = time.Now()
 	}
-	s.settling = time.Since(t.mu.absentAt) < settleTime
+	if expected <= t.mu.recentOldest || time.Since(t.mu.recentAt) >= settleTime {
+		t.mu.recentOldest, t.mu.recentAt = expected, time.Now()
+	}
+	s.settling, s.recentOldest = time.Since(t.mu.absentAt) < settleTime, t.mu.recentOldest
 	t.mu.last = s
 	f(&t.mu.record, s)
 }
