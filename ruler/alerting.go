@@ -15,6 +15,13 @@ type Alerting struct {
 	// to continue the alerts of a backup or of another cluster.
 	Undecided bool
 	Alerts    []*alert.Alert
+	// Seen has the firing ones, except for those of which the last evaluations could not tell whether they have ended. It is only
+	// set at an active site.
+	Seen []*alert.Alert
+	// EvaluatedAt is the time that the last evaluation has queried, in Unix milliseconds.
+	EvaluatedAt int64
+	// AllRegions is the argument for Link.
+	AllRegions bool
 }
 
 // Alerting returns the alerting rules of a group of the ledger.
@@ -38,9 +45,13 @@ func (r *Ruler) Alerting(g *ledger.Group) (all []Alerting) {
 		}
 		one := Alerting{
 			Name: rule.Name, Expr: rule.Query(), Undecided: justPromoted || g.At == 0 || g.Restored != 0 || !slices.ContainsFunc(g.Rules, decided),
+			EvaluatedAt: g.At - group.QueryOffset.Milliseconds(),
 		}
 		if !outdated {
 			one.Alerts = g.Alerts[rule.ID]
+		}
+		if len(one.Alerts) > 0 {
+			one.AllRegions, one.Seen = r.readsAllRegions(group, rule), r.seen(g, group.Interval, &one)
 		}
 		all = append(all, one)
 	}

@@ -272,7 +272,7 @@ func (e *evaluation) failed(ctx context.Context, rule int, err error) {
 		e.counts.failures.Inc()
 	}
 	report.Err += err.Error()
-	if ctx.Err() == nil {
+	if ctx.Err() == nil && !e.wasMissing(report, rule) {
 		e.opts.Logger.Warn("Rule evaluation failed", "group", e.group.Key.String(), "rule", e.group.Rules[rule].Name,
 			"at", time.UnixMilli(e.at).UTC(), "err", err)
 	}
@@ -383,7 +383,7 @@ func (e *evaluation) tell(r *rules.Rule, alerts []*alert.Alert, found []alert.Fo
 	} else {
 		alerts, due = alert.Due(e.sending(), alerts)
 	}
-	e.after.alerts[r.ID], e.due[r.ID] = alerts, notices(r, due)
+	e.after.alerts[r.ID], e.due[r.ID] = alerts, e.notices(e.group, r, due)
 }
 
 // ruleSeconds returns the total duration of the rules.
@@ -509,10 +509,11 @@ func (e *evaluation) sending() alert.Sending {
 }
 
 // notices converts alerts to messages.
-func notices(r *rules.Rule, alerts []*alert.Alert) []Notice {
+func (r *Ruler) notices(g *rules.Group, rule *rules.Rule, alerts []*alert.Alert) []Notice {
 	out := make([]Notice, len(alerts))
+	allRegions := len(alerts) > 0 && r.readsAllRegions(g, rule)
 	for i, a := range alerts {
-		out[i] = Notice{Labels: a.Labels, Annotations: a.Annotations, StartsAt: a.FiredAt, EndsAt: a.ValidUntil, Expr: r.Query()}
+		out[i] = Notice{Labels: a.Labels, Annotations: a.Annotations, StartsAt: a.FiredAt, EndsAt: a.ValidUntil, Expr: rule.Query(), AllRegions: allRegions}
 		if a.ResolvedAt != 0 {
 			out[i].EndsAt = a.ResolvedAt
 		}

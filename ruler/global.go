@@ -108,6 +108,17 @@ func (e *evaluation) blocked(ctx context.Context, index int) (ledger.Missing, er
 	return "", nil
 }
 
+// wasMissing reports whether a rule fails for lack of a region, as it did at its last evaluation. The log has that only once.
+func (e *evaluation) wasMissing(report *ledger.Report, index int) bool {
+	view, _ := e.opts.Ledger.View()
+	g := view.Group(e.group.Key)
+	if report.Missing == "" || g == nil {
+		return false
+	}
+	last := reportOf(g.Rules, index, report.ID)
+	return last != nil && last.Missing != ""
+}
+
 // continueLater is called for a rule without a result. If this was to be its first evaluation after a promotion or a restore, the
 // next one takes that place.
 func (e *evaluation) continueLater(report *ledger.Report) {

@@ -143,6 +143,28 @@ func TestChainResumesAtItsInputsTimestamp(t *testing.T) {
 }
 
 // While a region is being retried, the previous sample of a rule with a long interval has already left the lookback.
+func TestGlobalAlertsLinkToAllRegions(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var links sync.Map
+		w := newWorld(t, 1)
+		w.more = func(o *ruler.Options) {
+			o.Notify = func(notices []ruler.Notice) {
+				for _, n := range notices {
+					links.Store(n.Expr, ruler.Link(n.Expr, n.AllRegions))
+				}
+			}
+		}
+		w.add(rules.Global, groupOf("g", "10s", "{record: total, expr: remote}", "{alert: Direct, expr: remote}", "{alert: Chained, expr: total}"))
+		w.startAll()
+		time.Sleep(time.Minute)
+
+		direct, _ := links.Load("remote")
+		chained, _ := links.Load("total")
+		require.Equal(t, "/graph?g0.expr=remote&g0.tab=1&g0.region=all", direct)
+		require.Equal(t, "/graph?g0.expr=total&g0.tab=1", chained)
+	})
+}
+
 func TestChainWaitsForItsInput(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)

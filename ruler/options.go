@@ -37,6 +37,7 @@ type Notice struct {
 	Labels, Annotations labels.Labels
 	StartsAt, EndsAt    int64 // Unix milliseconds
 	Expr                string
+	AllRegions          bool // see Link
 }
 
 // Options of a Ruler. Self, Query, Append, Ledger, Propose, Members and Notify have no default.

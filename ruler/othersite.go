@@ -42,6 +42,8 @@ type OtherSite struct {
 	History *series.Span
 	// Filled is the end of the last outage whose hole is no longer waited for.
 	Filled int64
+	// Copied is the end of the last outage whose hole has been filled.
+	Copied int64
 	// Incomplete is the last period in which this site lacked samples. Its end is out of date while it still does.
 	Incomplete series.Span
 }
@@ -88,6 +90,11 @@ func (s OtherSite) missing(outages []ledger.Outage) []series.Span {
 // outlasted reports whether the other site is sending the alerts that it has evaluated through this site's last outage.
 func (s OtherSite) outlasted(outages []ledger.Outage) bool {
 	return s.Notifies && s.UpSince < lastEnd(outages)
+}
+
+// healed reports whether this site has the samples of an outage from the other one, which was up throughout.
+func (s OtherSite) healed(o ledger.Outage) bool {
+	return s.Notifies && s.UpSince < o.Begin && o.End <= s.Copied
 }
 
 // lastEnd returns the end of the last outage, or 0.
@@ -201,6 +208,22 @@ func withoutEarlier(found []alert.Found, alerts []*alert.Alert, t int64) []alert
 // unconfirmed reports whether a firing alert of an active site has not been found since the last outage.
 func unconfirmed(a *alert.Alert, outages []ledger.Outage) bool {
 	return a.State == alert.Firing && a.LastSentAt != 0 && a.LastSentAt <= lastEnd(outages)
+}
+
+// seen returns Alerting.Seen.
+func (r *Ruler) seen(g *ledger.Group, interval time.Duration, rule *Alerting) (seen []*alert.Alert) {
+	if r.opts.OtherSite == nil || rule.Undecided || g.Paused {
+		return nil
+	}
+
+	// An alert that evaluations find is marked again by the first one after the resend delay.
+	outages, oldest := r.outages(), g.At-(r.opts.Resend+interval).Milliseconds()
+	for _, a := range rule.Alerts {
+		if a.State == alert.Firing && !unconfirmed(a, outages) && a.LastSentAt >= oldest {
+			seen = append(seen, a)
+		}
+	}
+	return seen
 }
 
 // dueAtActiveSite is alert.Due for an active site. It repeats the alerts that are merely kept only if the other site is not sending

@@ -221,11 +221,12 @@ func (r *Ruler) AwaitsSamples(at int64) bool {
 	if !r.isCurrent(view, now) {
 		return true
 	}
-	if len(r.otherSite().missing(view.Outages)) > 0 {
+	other := r.otherSite()
+	if len(other.missing(view.Outages)) > 0 {
 		return true
 	}
 	latest := now + setBack.Milliseconds()
-	return slices.ContainsFunc(view.Outages, func(o ledger.Outage) bool { return o.End <= latest && lacksSamples(o, at) })
+	return slices.ContainsFunc(view.Outages, func(o ledger.Outage) bool { return o.End <= latest && lacksSamples(o, at) && !other.healed(o) })
 }
 
 // Outages returns the recent outages of this cluster, and whether they are known up to now.

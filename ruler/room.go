@@ -132,7 +132,7 @@ func (e *evaluation) send(r *rules.Rule, alerts []*alert.Alert) {
 		}
 	}
 	_, more := alert.Due(e.sending(), rest)
-	e.after.alerts[r.ID], e.due[r.ID] = alerts, notices(r, append(due, more...))
+	e.after.alerts[r.ID], e.due[r.ID] = alerts, e.notices(e.group, r, append(due, more...))
 }
 
 // toSend returns all alerts to be sent.

@@ -210,7 +210,7 @@ func (u *runner) tellAgain() {
 				told = append(told, &again)
 			}
 		}
-		all = append(all, notices(r, told)...)
+		all = append(all, u.notices(u.group, r, told)...)
 	}
 	u.notify(all)
 }

@@ -1,6 +1,7 @@
 package alertmanager
 
 import (
+	"slices"
 	"time"
 
 	"github.com/barograph-db/barograph/ruler/alertmanager/state"
@@ -15,6 +16,9 @@ import (
 // The mark "shared" tells an alert whose end the other site has sent from one that it has never known. It also keeps an alert from
 // being adopted twice, which would swallow the notification of its next occurrence.
 
+// fillTimeout is how long after a reconnection a disputed alert waits for the samples that this site has missed.
+const fillTimeout = 5 * time.Minute
+
 // adoption has what adopt needs beside the two entries.
 type adoption struct {
 	// own and other are the hashes of the cluster IDs.
@@ -23,6 +27,9 @@ type adoption struct {
 	firing state.Set
 	// current is set if the other site's entry is recent.
 	current bool
+	// endedThere has the firing alerts whose ends the other site has sent after this one's last notification, and endedHere those
+	// whose ends this site has sent after the other one's.
+	endedThere, endedHere state.Set
 }
 
 // adopt returns an entry with the notifications that the other site has sent. The entry keeps the disputed alerts, which still fire
@@ -30,14 +37,15 @@ type adoption struct {
 func (a adoption) adopt(own, theirs *state.Entry) (next *state.Entry, disputed state.Set) {
 	var announced state.Set
 	if a.current {
-		announced = without(within(theirs.Firing, a.firing), union(own.Firing, sharedWith(theirs, a.own)))
+		announced = without(within(theirs.Firing, a.firing), union(own.Firing, sharedWith(theirs, a.own), a.endedHere))
 	}
-	ended := without(sharedWith(own, a.other), union(theirs.Firing, theirs.Uncertain))
+	shared := union(sharedWith(own, a.other), within(a.endedThere, own.Firing))
+	ended := without(shared, union(theirs.Firing, theirs.Uncertain))
 	disputed = within(ended, a.firing)
 
 	next = &state.Entry{
 		Key: own.Key, At: own.At, Data: own.Data, SharedWith: a.other,
-		Firing: union(own.Firing, announced), Uncertain: without(own.Uncertain, announced), Shared: sharedWith(own, a.other),
+		Firing: union(own.Firing, announced), Uncertain: without(own.Uncertain, announced), Shared: shared,
 	}
 	if a.current {
 		next.Shared = union(next.Shared, within(theirs.Firing, union(next.Firing, next.Uncertain)))
@@ -80,15 +88,23 @@ func (d *dispatcher) adoptLog(l *lane, now time.Time) {
 		}
 	}
 	a.firing = state.NewSet(a.firing)
-	next, disputed := a.adopt(d.entry(l.key), log.entry(l.key))
 
-	// Usually this site is merely an evaluation behind. If an alert goes on firing, the receiver has to learn of it again.
+	own, theirs := d.entry(l.key), log.entry(l.key)
+	a.endedThere = l.endedAfter(log.ends[l.key], own.At)
+	if len(without(within(theirs.Firing, a.firing), own.Firing)) > 0 {
+		a.endedHere = l.endedAfter(d.ownEnds(now)[l.key], theirs.At)
+	}
+	next, disputed := a.adopt(own, theirs)
+
+	// Usually this site is merely an evaluation behind, or has missed a push. If an alert goes on firing, the receiver has to learn
+	// of it again.
+	filling := now.Sub(log.reconnected) < fillTimeout && d.cluster.Filling != nil && d.cluster.Filling()
 	before := l.disputed
 	l.disputed = make(map[state.Hash]time.Time, len(disputed))
 	var confirmed state.Set
 	for _, key := range disputed {
 		switch since := before[key]; {
-		case since.IsZero():
+		case since.IsZero() || filling:
 			l.disputed[key] = now
 		case now.Sub(since) < siteTimeout || confirmedAt[key] < since.UnixMilli():
 			l.disputed[key] = since
@@ -98,6 +114,14 @@ func (d *dispatcher) adoptLog(l *lane, now time.Time) {
 	}
 	forget(next, confirmed)
 	d.setEntry(next)
+}
+
+// ownEnds returns endsIn for this site. A round reads the history at most once, however many alerts it adopts.
+func (d *dispatcher) ownEnds(now time.Time) map[state.Hash]map[state.Hash]int64 {
+	if o := d.other; !o.endsAt.Equal(now) {
+		o.ends, o.endsAt = endsIn(slices.Concat(d.view.History, d.history), now), now
+	}
+	return d.other.ends
 }
 
 // confirmedAt returns when an alert was last known to fire, in milliseconds. It may merely be kept since, through an outage of this
@@ -110,20 +134,4 @@ func (d *dispatcher) confirmedAt(it *item, now time.Time) int64 {
 		return it.UpdatedAt
 	}
 	return now.UnixMilli()
-}
-
-// reconsider returns a member of a flush as the two sites see it together.
-func (o *otherSite) reconsider(l *lane, m member, now time.Time) member {
-	if _, disputed := l.disputed[m.key]; disputed && !m.Resolved {
-		m.muted = true
-	}
-
-	// The secondary leaves the end of an alert to the primary for as long as it fires there.
-	firesThere := o.log.current(now) && o.log.firing.Has(m.key) && knows(o.log.entry(l.key), m.key)
-	if m.Resolved && firesThere && !o.notifiesFirst() {
-		firing := *m.Alert
-		firing.Resolved, firing.EndsAt = false, 0
-		m.item, m.doubtful = &item{Alert: &firing, id: m.id, key: m.key}, true
-	}
-	return m
 }

@@ -19,7 +19,9 @@ func TestAdopt(t *testing.T) {
 	for name, c := range map[string]struct {
 		own, theirs     state.Entry
 		fires, outdated bool
-		known, disputed bool
+		// endedThere and endedHere say that a site has sent its end after the other one had announced it.
+		endedThere, endedHere bool
+		known, disputed       bool
 	}{
 		"the other site has sent it":       {theirs: sent, fires: true, known: true},
 		"this site has not seen it":        {theirs: sent},
@@ -30,10 +32,18 @@ func TestAdopt(t *testing.T) {
 		"it fires again after its end":     {theirs: shared(here), fires: true},
 		"the other site has lost its log":  {own: shared(rebuilt), known: true},
 		"this site has lost its log since": {theirs: shared(rebuilt), fires: true, known: true},
+		"the other site ended it early":    {own: sent, fires: true, endedThere: true, known: true, disputed: true},
+		"this site ended it early":         {theirs: sent, fires: true, endedHere: true},
 	} {
 		a := adoption{own: here, other: there, current: !c.outdated}
 		if c.fires {
 			a.firing = alert
+		}
+		if c.endedThere {
+			a.endedThere = alert
+		}
+		if c.endedHere {
+			a.endedHere = alert
 		}
 		next, disputed := a.adopt(&c.own, &c.theirs)
 		require.Equal(t, c.known, next.Firing.Has(1), name)

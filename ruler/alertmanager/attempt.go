@@ -32,12 +32,13 @@ func (d *dispatcher) begin(r *round, flushes ...*flush) {
 	out := d.outlet(first.to.address)
 	at := &attempt{flushes: flushes, config: d.board.config, to: first.to, outlet: out, message: merge(flushes), began: r.now}
 	at.via, _ = out.sender(first, d.senders()) // This node tries again if the remaining ones have died.
+	at.message.perishable = d.other.mayBeOutdated(first)
 	if !out.patientWith(first) {
 		at.message.timeout, at.message.impatient = min(at.message.timeout, firstTimeout), true
 	}
 	for _, f := range flushes {
 		d.setEntry(f.during)
-		f.lane.sending = true
+		f.lane.sending, f.lane.logRequested = true, time.Time{}
 	}
 	out.running++
 	d.running++
@@ -130,7 +131,7 @@ func (d *dispatcher) fail(at *attempt, now time.Time) {
 				"group", l.labels.String(), "node", peers.Name(d.cluster.Peers, at.via), "err", o.text)
 		}
 		l.failures++
-		l.dueSince = time.Time{}
+		l.dueSince, l.lastErr = time.Time{}, o.text
 		if !l.passes.probing() {
 			l.err = o.text
 		}

@@ -33,7 +33,8 @@
 //
 // Each site has its own dispatcher and log, and reads the other's log (othersite.go). It adopts the notifications that it finds
 // there, as if it had sent them (adopt.go). The secondary holds its own back until the primary has had the time to send them
-// (hold.go).
+// (hold.go). Either site withholds the end of an alert that the other one still sees, and after a reconnection the alerts that the lost
+// link may have caused (withhold.go). A receiver that has got an end too early learns of the alert again (ends.go).
 //
 // # Owners
 //

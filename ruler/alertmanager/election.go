@@ -62,7 +62,11 @@ func (a *Alertmanager) Run(ctx context.Context) error {
 		if cancel(); err != nil || r.Refusal != "" {
 			continue
 		}
-		a.opts.Logger.Info("This node sends notifications from now on")
+		if a.cluster.Pair != nil {
+			a.opts.Logger.Info("This node handles the notifications of this site from now on; the primary sends them first")
+		} else {
+			a.opts.Logger.Info("This node sends notifications from now on")
+		}
 		a.metrics.dispatching.Set(1)
 		err = a.dispatch(ctx, seen.Term+1)
 		a.metrics.dispatching.Set(0)

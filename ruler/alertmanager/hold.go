@@ -26,6 +26,25 @@ type heldChange struct {
 // notifiesFirst reports whether this site sends without waiting. After a promotion, that takes a log from after the switch.
 func (o *otherSite) notifiesFirst() bool { return o.log.wasFirst && o.pair.NotifiesFirst() }
 
+// awaitsLog reports whether a retry has to wait for a fresh log, and then schedules its lane again. The other site may have
+// delivered the notification since the last attempt.
+func (o *otherSite) awaitsLog(l *lane, now time.Time) bool {
+	if l.failures == 0 {
+		return false
+	}
+	if l.logRequested.IsZero() {
+		l.logRequested = now
+	}
+	deadline := l.logRequested.Add(logTimeout)
+	if !o.log.fetched.Before(l.logRequested) || !now.Before(deadline) {
+		return false
+	}
+
+	signal(o.wanted)
+	l.next, l.dueSince = earlier(deadline, now.Add(minLogInterval)), time.Time{}
+	return true
+}
+
 // postpone reports whether a flush has to wait for the other site, and then schedules its lane again.
 func (o *otherSite) postpone(f *flush, own *state.Entry, now time.Time) bool {
 	var until time.Time
@@ -33,7 +52,7 @@ func (o *otherSite) postpone(f *flush, own *state.Entry, now time.Time) bool {
 	case o.notifiesFirst():
 		return false
 	case !o.log.tried && o.pair.NotifiesFirst():
-		until = o.began.Add(firstLogTimeout)
+		until = o.began.Add(logTimeout)
 	default:
 		until = o.hold(f, own, now)
 	}
@@ -41,6 +60,7 @@ func (o *otherSite) postpone(f *flush, own *state.Entry, now time.Time) bool {
 		return false
 	}
 
+	f.lane.logRequested = time.Time{}
 	f.lane.next, f.lane.dueSince = earlier(until, now.Add(holdInterval)), time.Time{}
 	return true
 }

@@ -38,11 +38,16 @@ type lane struct {
 	failingSince time.Time
 	passes       passes
 	err          string
+	// lastErr is that of the last attempt, while err ignores probes.
+	lastErr string
 
 	// These concern the other one of two active sites. disputed has the time since when an alert has been firing here, although
 	// that site has sent its end.
 	disputed map[state.Hash]time.Time
 	held     map[change]heldChange
+	withheld map[state.Hash]withheld // by the ID of the member
+	// logRequested is when the next retry has asked for that site's log; zero if it has not.
+	logRequested time.Time
 }
 
 // laneKey returns the key of a lane, and of its entry in the log.
@@ -213,5 +218,5 @@ func (l *lane) remove(it *item) {
 // succeeded schedules the next regular flush.
 func (l *lane) succeeded(next time.Time) {
 	l.next, l.dueSince = next, time.Time{}
-	l.failures, l.passes, l.held = 0, passes{}, nil
+	l.failures, l.passes, l.held, l.logRequested = 0, passes{}, nil, time.Time{}
 }

@@ -77,9 +77,11 @@ type Settings struct {
 	Relabel func(labels.Labels) labels.Labels
 	// User returns the current user of an owner.
 	User func(owner string) (*scope.User, bool)
+	// ScrapeInterval is the longest one of all jobs.
+	ScrapeInterval time.Duration
 }
 
-// Cluster connects an Alertmanager with the rest of its node. All fields but Pair are required.
+// Cluster connects an Alertmanager with the rest of its node. All fields but Pair and Filling are required.
 type Cluster struct {
 	Peers  peers.Peers
 	State  *state.State
@@ -101,6 +103,8 @@ type Cluster struct {
 	Audit func(ctx context.Context, subject ...slog.Attr)
 	// Pair is nil unless the cluster is one of two active sites.
 	Pair Pair
+	// Filling reports whether such a site has gaps to fill from the other one. Optional.
+	Filling func() bool
 }
 
 // Pair is the other one of two active sites, which both have the alerts and the receivers.

@@ -2,6 +2,7 @@ package alertmanager
 
 import (
 	"context"
+	"encoding/json"
 	"sync/atomic"
 	"time"
 
@@ -11,14 +12,16 @@ import (
 )
 
 const (
-	// The other site's log is fetched every logInterval, and after a failure every logRetryInterval.
-	logInterval      = 10 * time.Second
-	logRetryInterval = 2 * time.Second
+	// The other site's log is fetched every logInterval. After a failure, or if a retry waits for it, that is minLogInterval.
+	logInterval    = 10 * time.Second
+	minLogInterval = time.Second
 	// siteTimeout is how long the other site gets to send a notification, and how long it may be silent before it counts as gone.
 	siteTimeout = time.Minute
-	// firstLogTimeout is how long a new dispatcher of the primary waits for the log. Without it, it would repeat the secondary's
-	// notifications.
-	firstLogTimeout = 5 * time.Second
+	// logTimeout is how long a retry, or a new dispatcher of the primary, waits for the log. Without it, they would repeat the other
+	// site's notifications.
+	logTimeout = 5 * time.Second
+	// disconnectedAfter is the time without a log after which the next one counts as a reconnection.
+	disconnectedAfter = 2 * logInterval
 )
 
 // otherSite is what a dispatcher knows about the other one of two active sites. Only watch runs in a goroutine of its own.
@@ -28,11 +31,17 @@ type otherSite struct {
 	began   time.Time
 	latest  atomic.Pointer[siteLog]
 	changed chan struct{} // capacity 1: latest has changed
+	wanted  chan struct{} // capacity 1: a retry is waiting for the log
 
 	// log is the one that the current round uses.
 	log *siteLog
 	// needsSilences is set if the other site may not know that some silences have ended.
 	needsSilences bool
+	// takenOver is set while this secondary notifies without waiting, because the primary is gone.
+	takenOver bool
+	// ends is the result of ownEnds for the round at endsAt.
+	ends   map[state.Hash]map[state.Hash]int64
+	endsAt time.Time
 }
 
 // siteLog is the state of the other site at one moment. It is immutable.
@@ -42,15 +51,20 @@ type siteLog struct {
 	entries    map[state.Hash]*state.Entry
 	firing     state.Set // keys of alerts
 	silences   []*state.Silence
+	ends       map[state.Hash]map[state.Hash]int64 // see endsIn
 
 	// fetched is when the last successful request began, or else the dispatcher.
 	fetched time.Time
-	// tried is set once a request has ended, and wasFirst if this site notified first when that one began.
-	tried, wasFirst bool
+	// reconnected is when the other site last responded after a failure of the link, or zero.
+	reconnected time.Time
+	// tried is set once a request has ended. wasFirst is set if this site notified first when the last one began, and failed if it failed.
+	tried, wasFirst, failed bool
 }
 
 func newOtherSite(pair Pair, clock *wallclock.Clock) *otherSite {
-	o := &otherSite{pair: pair, clock: clock, began: clock.Now(), changed: make(chan struct{}, 1), needsSilences: true}
+	o := &otherSite{
+		pair: pair, clock: clock, began: clock.Now(), changed: make(chan struct{}, 1), wanted: make(chan struct{}, 1), needsSilences: true,
+	}
 	o.log = &siteLog{fetched: o.began}
 	o.latest.Store(o.log)
 	return o
@@ -67,35 +81,64 @@ func (o *otherSite) changes() <-chan struct{} {
 // watch fetches the log until ctx ends. Its errors are those of the link, which the site reports.
 func (o *otherSite) watch(ctx context.Context) {
 	for {
-		began, first := o.clock.Now(), o.pair.NotifiesFirst()
-		next, wait := *o.latest.Load(), logRetryInterval
-
-		limited, cancel := context.WithTimeout(ctx, siteTimeout)
-		own, other, records, err := o.pair.Alerting(limited)
-		cancel()
-		if err == nil {
-			next, wait = decodeSiteLog(records), min(logInterval-o.clock.Since(began), logInterval)
-			next.own, next.other, next.fetched = state.HashOf(nil, own), state.HashOf(nil, other), began
+		began := o.clock.Now()
+		wait := time.Duration(0)
+		if o.fetch(ctx) {
+			wait = min(logInterval-o.clock.Since(began), logInterval)
 		}
+		signal(o.changed)
 
-		next.tried, next.wasFirst = true, first
-		o.latest.Store(&next)
+		if !backoff.Sleep(ctx, minLogInterval) {
+			return
+		}
 		select {
-		case o.changed <- struct{}{}:
-		default:
-		}
-		if !backoff.Sleep(ctx, max(wait, logRetryInterval)) {
+		case <-time.After(wait - minLogInterval):
+		case <-o.wanted:
+		case <-ctx.Done():
 			return
 		}
 	}
 }
 
+// fetch replaces latest, and reports whether the other site has responded.
+func (o *otherSite) fetch(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, siteTimeout)
+	defer cancel()
+
+	began, first, last := o.clock.Now(), o.pair.NotifiesFirst(), o.latest.Load()
+	own, other, records, err := o.pair.Alerting(ctx)
+
+	next := *last
+	if err == nil {
+		next = decodeSiteLog(records)
+		next.own, next.other, next.fetched, next.reconnected = state.HashOf(nil, own), state.HashOf(nil, other), began, last.reconnected
+		if last.failed && o.clock.Since(last.fetched) > disconnectedAfter {
+			next.reconnected = o.clock.Now()
+		}
+	}
+	next.tried, next.wasFirst, next.failed = true, first, err != nil
+	o.latest.Store(&next)
+	return err == nil
+}
+
+// signal sends on a channel with a capacity of 1, unless it is full.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
 // decodeSiteLog ignores the records that it cannot read, which may come from a later release.
 func decodeSiteLog(records map[string][]byte) siteLog {
-	log := siteLog{entries: map[state.Hash]*state.Entry{}}
+	log := siteLog{entries: map[state.Hash]*state.Entry{}, ends: map[state.Hash]map[state.Hash]int64{}}
 	for _, text := range records {
 		switch r, err := state.DecodeRecord(text); {
 		case err != nil:
+			var other endsRecord
+			if json.Unmarshal(text, &other) == nil && other.Ends != nil {
+				log.ends[other.Ends.Key] = other.Ends.Sent
+			}
 		case r.Alert != nil && !r.Alert.Resolved:
 			log.firing = append(log.firing, state.HashOf(r.Alert.Labels))
 		case r.Silence != nil:
@@ -121,14 +164,15 @@ func (l *siteLog) current(now time.Time) bool {
 	return l.other != 0 && now.Sub(l.fetched) < siteTimeout
 }
 
-// readOtherSite begins a round with the newest log of the other site.
-func (d *dispatcher) readOtherSite(now time.Time) {
+// readOtherSite begins a round with the newest log of the other site, and reports whether that is new.
+func (d *dispatcher) readOtherSite(now time.Time) bool {
 	o := d.other
 	latest := o.latest.Load()
 	if latest == o.log {
-		return
+		return false
 	}
 	o.log = latest
+	d.logTakeover(now)
 	for _, l := range d.lanes {
 		if !l.sending {
 			d.adoptLog(l, now)
@@ -141,5 +185,20 @@ func (d *dispatcher) readOtherSite(now time.Time) {
 		if ours := d.view.Silences[theirs.ID]; ours != nil && ours.UpdatedAt > theirs.UpdatedAt {
 			o.needsSilences = true
 		}
+	}
+	return true
+}
+
+// logTakeover logs when a secondary begins to notify in place of the primary, and when it stops.
+func (d *dispatcher) logTakeover(now time.Time) {
+	o := d.other
+	gone := now.Sub(o.log.fetched) >= siteTimeout
+	switch {
+	case gone && !o.takenOver && !o.log.wasFirst:
+		o.takenOver = true
+		d.opts.Logger.Warn("The primary does not respond, or evaluates no rules; this site sends all notifications from now on")
+	case !gone && o.takenOver:
+		o.takenOver = false
+		d.opts.Logger.Info("The other site sends notifications again")
 	}
 }

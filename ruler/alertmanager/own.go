@@ -7,7 +7,6 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
-	"github.com/prometheus/prometheus/util/strutil"
 
 	"github.com/barograph-db/barograph/ruler"
 	"github.com/barograph-db/barograph/ruler/alert"
@@ -42,6 +41,8 @@ type ownAlert struct {
 	phase alert.State
 	// sentAt is the timestamp of an evaluation that has found it, at most a resend delay before the last one.
 	sentAt int64
+	// evaluatedAt is the time that the last evaluation of its group has queried.
+	evaluatedAt int64
 }
 
 type ruleName struct{ owner, name string }
@@ -86,20 +87,27 @@ func (o *ownAlerts) convert(g *ledger.Group) *ownGroup {
 		if len(rule.Alerts) == 0 {
 			continue
 		}
-		link := o.config.templates.ExternalURL.String() + strutil.TableLinkForExpression(rule.Expr)
+		link := o.config.templates.ExternalURL.String() + ruler.Link(rule.Expr, rule.AllRegions)
 		for _, a := range rule.Alerts {
-			sent := o.Relabel(a.Labels)
-			if sent.IsEmpty() {
-				continue
+			if one := o.copyOf(g, &rule, a); one != nil {
+				one.GeneratorURL = link
+				out.alerts = append(out.alerts, ownAlert{Alert: one, id: one.ID(), phase: a.State, sentAt: a.LastSentAt, evaluatedAt: rule.EvaluatedAt})
 			}
-			one := &state.Alert{
-				Owner: g.Key.Owner, Rule: rule.Name, Labels: labelSet(sent), Annotations: labelSet(a.Annotations), GeneratorURL: link,
-				Before: changedLabels(a.Labels, sent), StartsAt: a.FiredAt, EndsAt: a.ResolvedAt,
-			}
-			out.alerts = append(out.alerts, ownAlert{one, one.ID(), a.State, a.LastSentAt})
 		}
 	}
 	return out
+}
+
+// copyOf returns the copy of an alert without its link, or nil if relabelling drops it.
+func (o *ownAlerts) copyOf(g *ledger.Group, rule *ruler.Alerting, a *alert.Alert) *state.Alert {
+	sent := o.Relabel(a.Labels)
+	if sent.IsEmpty() {
+		return nil
+	}
+	return &state.Alert{
+		Owner: g.Key.Owner, Rule: rule.Name, Labels: labelSet(sent), Annotations: labelSet(a.Annotations),
+		Before: changedLabels(a.Labels, sent), StartsAt: a.FiredAt, EndsAt: a.ResolvedAt,
+	}
 }
 
 // labelSet converts labels. It replaces invalid UTF-8 and drops an empty name, which the state could not store.

@@ -81,7 +81,7 @@ func (c *Config) addIntegration(receiver string, in notify.Integration) *integra
 
 func (c *Config) buildReceivers(opts *Options, lists []integrationList) error {
 	// The library can't close idle connections, which every reload would leave behind.
-	client := []commonconfig.HTTPClientOption{commonconfig.WithDialContextFunc(opts.Dial), commonconfig.WithKeepAlivesDisabled()}
+	client := []commonconfig.HTTPClientOption{commonconfig.WithDialContextFunc(dialUnlessOutdated(opts.Dial)), commonconfig.WithKeepAlivesDisabled()}
 	c.receivers, c.receiverLabels = map[string][]*integration{}, map[string]model.LabelSet{}
 	used := map[string]bool{}
 	c.root.Walk(func(r *dispatch.Route) { used[r.RouteOpts.Receiver] = true })
@@ -145,6 +145,8 @@ type message struct {
 	timeout time.Duration
 	// impatient is set if the attempt is abandoned after firstTimeout, even if it can't be interrupted.
 	impatient bool
+	// perishable is set if it is abandoned when its connection is slow.
+	perishable bool
 }
 
 // newMessage returns the message of a group, without alerts.

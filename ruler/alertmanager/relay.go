@@ -42,6 +42,7 @@ type relayRequest struct {
 	Added       state.Set           `json:"added,omitempty"`
 	Merged      []mergedGroup       `json:"merged,omitempty"`
 	Impatient   bool                `json:"impatient,omitempty"`
+	Perishable  bool                `json:"perishable,omitempty"`
 	Data        []byte              `json:"data,omitempty"`
 	Timeout     time.Duration       `json:"timeout"`
 }
@@ -78,6 +79,7 @@ func (a *Alertmanager) relay(ctx context.Context, at *attempt) outcome {
 		Receiver: at.to.receiver, Kind: at.to.Name(), Settings: at.to.settings,
 		GroupKey: m.groupKey, GroupLabels: m.groupLabels, RouteLabels: m.routeLabels,
 		Reason: m.reason, Alerts: m.alerts, Added: m.added, Merged: m.merged, Impatient: m.impatient, Data: m.data, Timeout: m.timeout,
+		Perishable: m.perishable,
 	}
 	var response relayResponse
 	if err := peers.CallJSON(ctx, a.cluster.Peers, at.via, relayMethod, request, &response); err != nil {
@@ -105,7 +107,7 @@ func (a *Alertmanager) serveRelay(ctx context.Context, r relayRequest) (relayRes
 
 	o := s.config.send(ctx, integrations[i], &message{
 		groupKey: r.GroupKey, groupLabels: r.GroupLabels, routeLabels: r.RouteLabels, reason: r.Reason, alerts: r.Alerts, added: r.Added,
-		merged: r.Merged, impatient: r.Impatient, data: r.Data, timeout: r.Timeout,
+		merged: r.Merged, impatient: r.Impatient, perishable: r.Perishable, data: r.Data, timeout: r.Timeout,
 	})
 	if limited, ok := errors.AsType[*robot.RateError](o.err); ok {
 		o.delay = limited.Wait

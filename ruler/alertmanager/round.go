@@ -50,7 +50,9 @@ func (d *dispatcher) read(now time.Time) (stateChanged, ledgerChanged <-chan str
 	}
 	d.board.setSilences(view.Silences, now.UnixMilli())
 	if d.other != nil {
-		d.readOtherSite(now)
+		if d.readOtherSite(now) || now.Sub(d.swept) >= sweepInterval {
+			d.releaseWithheld(now)
+		}
 	}
 	return stateChanged, ledgerChanged
 }
@@ -178,7 +180,13 @@ func (d *dispatcher) dueLanes(r *round) (due []*lane) {
 // prepare returns a flush if the lane has something to send. Otherwise it completes the flush, unless the round is out of time.
 func (d *dispatcher) prepare(l *lane, r *round) *flush {
 	if d.other != nil {
+		if d.other.awaitsLog(l, r.now) {
+			return nil
+		}
 		d.adoptLog(l, r.now)
+		if l.withheld == nil {
+			l.withheld = map[state.Hash]withheld{}
+		}
 	}
 	now, entry, off := r.now, d.entry(l.key), d.board.Off
 	route, routeMuted := l.active(now)
@@ -204,7 +212,7 @@ func (d *dispatcher) prepare(l *lane, r *round) *flush {
 		doubtful := !it.Resolved && (it.UpdatedAt == 0 || !d.rules.missing[it.id].IsZero())
 		m := member{it, routeMuted || parted || d.board.muted(it), doubtful}
 		if d.other != nil {
-			m = d.other.reconsider(l, m, now)
+			m = d.reconsider(l, m, now)
 		}
 		members = append(members, m)
 		if m.Resolved {

@@ -1,0 +1,164 @@
+package alertmanager
+
+import (
+	"context"
+	"errors"
+	"math"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/barograph-db/barograph/ruler/alertmanager/state"
+)
+
+// A site that has lost its route to a target, or its whole uplink, draws false conclusions. So either site withholds two kinds of changes:
+//
+//	the end of an alert   for as long as the other site responds, and sees the alert itself
+//	a new alert           after a reconnection, until it is confirmed by the other site, or by a fresh scrape and evaluation
+//
+// A withheld end stays resolved in the state, so two sites never wait for each other.
+
+// confirmTimeout is how long after a reconnection an alert may wait for its confirmation.
+const confirmTimeout = time.Minute
+
+// reconsider returns a member of a flush as the two sites see it together.
+func (d *dispatcher) reconsider(l *lane, m member, now time.Time) member {
+	if _, disputed := l.disputed[m.key]; disputed && !m.Resolved {
+		m.muted = true
+	}
+
+	switch lastWithheld := l.withheld[m.id]; {
+	case d.withholds(l, m.item, now):
+		l.withheld[m.id] = withheld{at: now, end: m.Resolved, pending: true}
+		m.doubtful = true
+		if m.Resolved {
+			m.item = m.endingAt(0)
+		}
+	case m.Resolved && lastWithheld.end: // It has lasted longer than this site has seen it.
+		l.withheld[m.id] = withheld{at: lastWithheld.at, end: true}
+		m.item = m.endingAt(max(m.EndsAt, lastWithheld.at.UnixMilli()))
+	default:
+		delete(l.withheld, m.id)
+	}
+	return m
+}
+
+// withheld is a change that a flush has left out.
+type withheld struct {
+	// at is when it was last found to need that.
+	at  time.Time
+	end bool
+	// pending is set until a flush has it.
+	pending bool
+}
+
+// endingAt returns a copy of an item with another end, in milliseconds. With 0, it fires.
+func (it *item) endingAt(end int64) *item {
+	alert := *it.Alert
+	alert.Resolved, alert.EndsAt = end != 0, end
+	return &item{Alert: &alert, id: it.id, key: it.key}
+}
+
+// withholds reports whether the receiver of a lane must not yet learn the state of a member.
+func (d *dispatcher) withholds(l *lane, it *item, now time.Time) bool {
+	log := d.other.log
+	firesThere := log.current(now) && log.firing.Has(it.key)
+	if it.Resolved {
+		return firesThere
+	}
+
+	justReconnected := now.Sub(log.reconnected) < confirmTimeout
+	if !justReconnected || firesThere || d.entry(l.key).Firing.Has(it.key) {
+		return false
+	}
+	seenAt := it.UpdatedAt
+	if it.Rule != "" {
+		seenAt = d.rules.alerts[it.id].evaluatedAt
+	}
+	return seenAt < log.reconnected.Add(d.board.ScrapeInterval).UnixMilli()
+}
+
+// releaseWithheld has the lanes flushed at once whose changes need not wait any longer. They have missed their regular flush.
+func (d *dispatcher) releaseWithheld(now time.Time) {
+	for _, l := range d.lanes {
+		for id, w := range l.withheld {
+			switch it := l.members[id]; {
+			case it == nil:
+				delete(l.withheld, id)
+			case !w.pending:
+			case d.withholds(l, it, now):
+				l.withheld[id] = withheld{at: now, end: it.Resolved, pending: true}
+			case !l.sending:
+				l.next = earlier(l.next, now)
+			}
+		}
+	}
+}
+
+// slowConnection is the time after which a connection is taken for the first one through a network that has just returned. A lost
+// SYN is repeated after a second.
+const slowConnection = 900 * time.Millisecond
+
+const outdatedText = "the connection took so long that the notification may be out of date"
+
+// mayBeOutdated reports whether the next attempt of a lane is given up if its connection is slow. That happens only while the
+// other site is unreachable, and never twice in a row, since connections may always be slow.
+func (o *otherSite) mayBeOutdated(l *lane) bool {
+	return o != nil && o.log.failed && l.failures > 0 && !strings.Contains(l.lastErr, outdatedText)
+}
+
+// dialUnlessOutdated returns a dial function that does that. Otherwise an attempt that hangs when the uplink returns would deliver what
+// this site has concluded while it was cut off.
+func dialUnlessOutdated(dial func(context.Context, string, string) (net.Conn, error)) func(context.Context, string, string) (net.Conn, error) {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		began := time.Now()
+		conn, err := dial(ctx, network, addr)
+		if m, ok := ctx.Value(messageKey{}).(*message); ok && m.perishable && err == nil && time.Since(began) > slowConnection {
+			_ = conn.Close() // Nothing has been sent.
+			return nil, errors.New(outdatedText)
+		}
+		return conn, err
+	}
+}
+
+// ForOtherSite changes this cluster's exported records into what the other active site needs. It adds the ends that were sent, and
+// removes the alerts that are merely kept, so that their ends are not withheld. The ledger decides on those, since the copies are out
+// of date while there is no dispatcher. a may be nil.
+func (a *Alertmanager) ForOtherSite(records map[string][]byte, from *state.State) {
+	view, _ := from.View()
+	seen, now := map[state.Hash]bool{}, int64(math.MaxInt64)
+	if a != nil {
+		seen, now = a.seenByRules(), a.opts.Clock.Now().UnixMilli()
+		exportEnds(records, view.History, time.UnixMilli(now))
+	}
+
+	for id, own := range view.Own {
+		if !seen[id] {
+			delete(records, state.Record{Alert: own}.Key())
+		}
+	}
+	for _, posted := range view.Posted {
+		if posted.EndsAt <= now {
+			delete(records, state.Record{Alert: posted}.Key())
+		}
+	}
+}
+
+// seenByRules returns the IDs of the firing alerts that evaluations still find.
+func (a *Alertmanager) seenByRules() map[state.Hash]bool {
+	own, seen := &ownAlerts{setup: a.setup.Load()}, map[state.Hash]bool{}
+	view, _ := a.cluster.Ledger.View()
+	for _, g := range view.Groups {
+		if len(g.Alerts) == 0 {
+			continue
+		}
+		for _, rule := range a.cluster.Alerting(g) {
+			for _, found := range rule.Seen {
+				if one := own.copyOf(g, &rule, found); one != nil {
+					seen[one.ID()] = true
+				}
+			}
+		}
+	}
+	return seen
+}
