@@ -36,7 +36,8 @@
 //
 // A region may have a copy (package standby of ingest), a cluster with the same samples and the same name. It answers in
 // the place of a region that is down, for the whole of a query: if the region fails in the middle, the request is
-// answered anew as well. The secondary of two active sites is a copy whose answers count as complete.
+// answered anew as well. The secondary of two active sites is a copy whose answers count as complete. It also answers if
+// only the primary lacks samples (complete.go).
 //
 // # Deadlines
 //

@@ -45,7 +45,8 @@ type exchange struct {
 	wireRequest
 	to       *region
 	rule     *rule                 // nil unless a global rule asks
-	refused  atomic.Pointer[error] // why the rule can't use a response that has arrived
+	needs    string                // see needsHeader
+	refused  atomic.Pointer[error] // why a response that has arrived can't be used
 	ctx      context.Context
 	watchdog *remote.Watchdog // runs while Recv waits for the region
 	answer   frames
@@ -164,6 +165,9 @@ func (x *exchange) post() (*remote.Response, error) {
 	if x.rule != nil {
 		header.Set(ruleHeader, strconv.FormatInt(x.rule.at, 10))
 	}
+	if x.needs != "" {
+		header.Set(needsHeader, x.needs)
+	}
 	resp, err := remote.Try(x.ctx, &g.failover, g.URLs, func(ctx context.Context, url string) (*remote.Response, error) {
 		resp, err := endpoint.Post(ctx, g.Client, remote.Request{URL: url, Header: header, Body: body, Progress: x.watchdog.Reset})
 		if err != nil {
@@ -174,6 +178,8 @@ func (x *exchange) post() (*remote.Response, error) {
 		switch {
 		case x.rule != nil && resp.Header.Get(waitingHeader) != "":
 			err = errWaiting
+		case x.needs != "" && resp.Header.Get(declinedHeader) != "":
+			err = errDeclined
 		case x.rule != nil && role.copy && !role.active && !x.incomplete:
 			err = errStandby
 		default:

@@ -39,14 +39,23 @@ type member struct {
 	used    bool               // Something was read from it.
 	absence []coverage.Missing // set once it is left out or replaced
 	waited  stopwatch          // for the answers of other
+	// diversions counts how often a site has declined.
+	diversions int
+}
+
+// demand is what a request reads.
+type demand struct {
+	// sets select the series that match any of them.
+	sets [][]*labels.Matcher
+	// span is nil if it reads no samples.
+	span *series.Span
 }
 
 // call sends one request to a node.
 type call[T any] func(context.Context, leaf.Node) (T, error)
 
-// ask sends a request for the series that match any of the sets to the region. If the region is left out, or the matchers exclude
-// it, the answer is nothing's.
-func ask[T any](ctx context.Context, m *member, sets [][]*labels.Matcher, do call[T], nothing func() (T, error)) (value T, err error) {
+// ask sends a request to the region. If the region is left out, or the matchers exclude it, the answer is nothing's.
+func ask[T any](ctx context.Context, m *member, what demand, do call[T], nothing func() (T, error)) (value T, err error) {
 	if m.own != nil && !m.waiting {
 		if value, err = do(ctx, m.own); err != nil {
 			return value, fanout.Final(&Error{m.name, err})
@@ -54,7 +63,7 @@ func ask[T any](ctx context.Context, m *member, sets [][]*labels.Matcher, do cal
 		return value, nil
 	}
 	tag := Tag{m.request.label, m.name}
-	if !slices.ContainsFunc(sets, func(ms []*labels.Matcher) bool { return !tag.selects(ms).none }) {
+	if !slices.ContainsFunc(what.sets, func(ms []*labels.Matcher) bool { return !tag.selects(ms).none }) {
 		return nothing()
 	}
 
@@ -66,7 +75,11 @@ func ask[T any](ctx context.Context, m *member, sets [][]*labels.Matcher, do cal
 		return nothing()
 	}
 	other := m.other.Load()
-	value, err = inTime(ctx, m, other, m.remote(other, sets[0]), do)
+	value, err = inTime(ctx, m, other, m.remote(other, what), do)
+	if errors.Is(err, errDeclined) {
+		m.divert(other)
+		return ask(ctx, m, what, do, nothing)
+	}
 	other.metrics.observe(other.title, err)
 	switch {
 	case err == nil:
@@ -79,7 +92,7 @@ func ask[T any](ctx context.Context, m *member, sets [][]*labels.Matcher, do cal
 		other.lose(err)
 	}
 	if m.replaced(other, err) {
-		return ask(ctx, m, sets, do, nothing)
+		return ask(ctx, m, what, do, nothing)
 	}
 	if err := m.leave(err); err != nil {
 		return value, fanout.Final(err)
@@ -173,12 +186,12 @@ func (m *member) answered(by *region) {
 	q.mu.again = q.mu.again || m.other.Load() != by || m.lost != nil
 }
 
-// remote returns the other region, or its copy, as a node. The matchers are for errors.
-func (m *member) remote(other *region, ms []*labels.Matcher) leaf.Node {
-	q := m.request
+// remote returns the other region, or its copy, as a node.
+func (m *member) remote(other *region, what demand) leaf.Node {
+	q, needs := m.request, m.needs(what.span)
 	return wire.NewRemote(func(ctx context.Context, method string) (wire.ClientConn, error) {
 		x := other.exchange(ctx, wireRequest{method: method, label: q.label, incomplete: q.incomplete})
-		x.rule = q.rule
+		x.rule, x.needs = q.rule, needs
 		x.warn = func(text string) { q.passOn(m.name, text) }
 		x.lacks = func(c coverage.Coverage) { m.adopt(ctx, c) }
 		x.count = func(bytes int) error {
@@ -188,7 +201,7 @@ func (m *member) remote(other *region, ms []*labels.Matcher) leaf.Node {
 			}
 			return &querier.Error{Kind: querier.Execution, Err: fmt.Errorf(
 				"the query needs more than %d MiB from other regions while reading %s; aggregate its series by fewer labels, or ask fewer regions (err-barograph-regions-bytes)",
-				maxSeriesBytes>>20, plan.Selector(ms))}
+				maxSeriesBytes>>20, plan.Selector(what.sets[0]))}
 		}
 		return x, nil
 	})
@@ -197,7 +210,7 @@ func (m *member) remote(other *region, ms []*labels.Matcher) leaf.Node {
 // Select reads all series of another region at once, so that it is in the answer with all of them or with none.
 func (m *member) Select(ctx context.Context, sel series.Selector) (chunk.SeriesSet, error) {
 	sel.Shards = nil
-	return ask(ctx, m, setsOf(sel), func(ctx context.Context, n leaf.Node) (chunk.SeriesSet, error) {
+	return ask(ctx, m, demandOf(sel), func(ctx context.Context, n leaf.Node) (chunk.SeriesSet, error) {
 		set, err := n.Select(ctx, sel)
 		if err != nil || m.own != nil {
 			return set, err
@@ -220,7 +233,7 @@ func (m *member) Partial(ctx context.Context, sel series.Selector, req leaf.Requ
 	for _, s := range req.Expr.Selections(req.Params) {
 		sets = append(sets, s.Matchers)
 	}
-	return ask(ctx, m, sets, func(ctx context.Context, n leaf.Node) (*leaf.Partial, error) {
+	return ask(ctx, m, demand{sets, &series.Span{Mint: sel.Mint, Maxt: sel.Maxt}}, func(ctx context.Context, n leaf.Node) (*leaf.Partial, error) {
 		return n.Partial(ctx, sel, req)
 	}, func() (*leaf.Partial, error) { return leaf.Over(ctx, selectNothing, sel, req) })
 }
@@ -228,26 +241,26 @@ func (m *member) Partial(ctx context.Context, sel series.Selector, req leaf.Requ
 // LabelNames returns the names of the labels of matching series.
 func (m *member) LabelNames(ctx context.Context, sel series.Selector) ([]string, error) {
 	sel.Shards = nil
-	return ask(ctx, m, setsOf(sel), func(ctx context.Context, n leaf.Node) ([]string, error) { return n.LabelNames(ctx, sel) }, none[string])
+	return ask(ctx, m, demandOf(sel), func(ctx context.Context, n leaf.Node) ([]string, error) { return n.LabelNames(ctx, sel) }, none[string])
 }
 
 // LabelValues returns the values of a label of matching series.
 func (m *member) LabelValues(ctx context.Context, name string, sel series.Selector) ([]string, error) {
 	sel.Shards = nil
-	return ask(ctx, m, setsOf(sel), func(ctx context.Context, n leaf.Node) ([]string, error) { return n.LabelValues(ctx, name, sel) }, none[string])
+	return ask(ctx, m, demandOf(sel), func(ctx context.Context, n leaf.Node) ([]string, error) { return n.LabelValues(ctx, name, sel) }, none[string])
 }
 
 // Exemplars returns the exemplars of series that match all matchers of any of the sets.
 func (m *member) Exemplars(ctx context.Context, sel series.Selector, ms ...[]*labels.Matcher) ([]frame.ExemplarSeries, error) {
 	sel.Shards = nil
-	return ask(ctx, m, ms, func(ctx context.Context, n leaf.Node) ([]frame.ExemplarSeries, error) {
+	return ask(ctx, m, demand{sets: ms}, func(ctx context.Context, n leaf.Node) ([]frame.ExemplarSeries, error) {
 		return n.Exemplars(ctx, sel, ms...)
 	}, none[frame.ExemplarSeries])
 }
 
 // Metadata returns the metadata of metric families.
 func (m *member) Metadata(ctx context.Context) ([]frame.Metadata, error) {
-	return ask(ctx, m, setsOf(series.Selector{}), func(ctx context.Context, n leaf.Node) ([]frame.Metadata, error) {
+	return ask(ctx, m, demand{sets: [][]*labels.Matcher{nil}}, func(ctx context.Context, n leaf.Node) ([]frame.Metadata, error) {
 		return n.Metadata(ctx)
 	}, none[frame.Metadata])
 }
@@ -255,12 +268,14 @@ func (m *member) Metadata(ctx context.Context) ([]frame.Metadata, error) {
 // Cardinality returns statistics of the selected series.
 func (m *member) Cardinality(ctx context.Context, sel series.Selector) (*cardinality.Counts, error) {
 	sel.Shards = nil
-	return ask(ctx, m, setsOf(sel), func(ctx context.Context, n leaf.Node) (*cardinality.Counts, error) {
+	return ask(ctx, m, demandOf(sel), func(ctx context.Context, n leaf.Node) (*cardinality.Counts, error) {
 		return n.Cardinality(ctx, sel)
 	}, func() (*cardinality.Counts, error) { return leaf.Count(ctx, selectNothing, sel) })
 }
 
-func setsOf(sel series.Selector) [][]*labels.Matcher { return [][]*labels.Matcher{sel.Matchers} }
+func demandOf(sel series.Selector) demand {
+	return demand{[][]*labels.Matcher{sel.Matchers}, &series.Span{Mint: sel.Mint, Maxt: sel.Maxt}}
+}
 
 func selectNothing(context.Context, series.Selector) (chunk.SeriesSet, error) { return &list{}, nil }
 

@@ -41,6 +41,7 @@ type region struct {
 	news     chan struct{}                 // An outage has begun.
 	title    string                        // for logs and metrics
 	copy     *region                       // nil if there is none
+	sibling  *region                       // the copy, or the region of a copy; nil if there is none
 	role     atomic.Pointer[role]          // nil before it has answered
 	latency  atomic.Pointer[time.Duration] // of the last successful probe; nil before the first
 }
@@ -67,6 +68,7 @@ func newRegion(r Region, opts *Options, m *metrics) *region {
 		g.copy = &region{
 			Region: Region{Name: r.Name, URLs: r.Standbys, Client: r.Client, Timeout: r.Timeout}, opts: opts, metrics: m, news: make(chan struct{}, 1), title: r.Name + " (copy)",
 		}
+		g.sibling, g.copy.sibling = g.copy, g
 		g.copy.failover.HedgeInterval = nextAfter
 		m.begin(g.copy.title)
 	}
@@ -79,11 +81,22 @@ func (g *region) lose(why error) {
 		return
 	}
 	g.metrics.up.WithLabelValues(g.title).Set(0)
-	g.opts.Logger.Warn("Another region does not respond; queries leave it out", "region", g.title, "err", why)
+	g.opts.Logger.Warn(g.lossMessage(), "region", g.title, "err", why)
 	select {
 	case g.news <- struct{}{}:
 	default:
 	}
+}
+
+// lossMessage says what happens to queries now that this cluster does not respond.
+func (g *region) lossMessage() string {
+	switch {
+	case g.sibling == nil || g.sibling.outage.Load() != nil:
+		return "Another region does not respond; queries leave it out"
+	case g.sibling.isActive():
+		return "A site of another region does not respond; queries read the other active site"
+	}
+	return "A site of another region does not respond; queries read the other site if they can"
 }
 
 // find notes that the region can be asked.

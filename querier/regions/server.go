@@ -49,6 +49,10 @@ func (r *Regions) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if engine == nil {
 		return
 	}
+	if r.declines(req.Header) {
+		w.Header().Set(declinedHeader, "true")
+		return
+	}
 	out := &reply{to: w, control: http.NewResponseController(w), asked: q.messages}
 	node := tagged{Node: engine.Counting(engine.Whole()), tag: Tag{q.label, r.opts.Region}, warn: out.warn, older: req.Header.Get(deltasHeader) == ""}
 	handle := engine.Serve(node).Handlers()[q.method]

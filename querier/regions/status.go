@@ -23,6 +23,8 @@ type Link struct {
 	URLs []string `json:"urls"`
 	// State is "up" or "down", or "unknown" until the first probe has ended.
 	State string `json:"state"`
+	// Active is set if it was one of two active sites when it last responded.
+	Active bool `json:"active,omitempty"`
 	// LatencySeconds is how long the last probe took. It is only set while the link is up.
 	LatencySeconds float64 `json:"latencySeconds,omitempty"`
 	// DownSince and LastError are only set while the link is down.
@@ -45,7 +47,7 @@ func (r *Regions) Status() []Status {
 }
 
 func (g *region) link() Link {
-	l := Link{URLs: []string{}, State: "unknown"}
+	l := Link{URLs: []string{}, State: "unknown", Active: g.isActive()}
 	for _, text := range g.URLs {
 		if u, err := url.Parse(text); err == nil {
 			l.URLs = append(l.URLs, u.Redacted())

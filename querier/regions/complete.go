@@ -1,0 +1,60 @@
+package regions
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/barograph-db/barograph/storage/series"
+)
+
+// Either of two active sites may lack samples that the other one has. So while there is a choice, a request names its time range, and
+// a site that lacks some of it declines:
+//
+//	primary, if complete ─► secondary, if complete ─► primary, with a warning
+
+const (
+	// needsHeader has the time range, in Unix milliseconds, without which a site is to decline. Release 0.5.0 ignores it.
+	needsHeader = "Barograph-Needs"
+	needsFormat = "%d,%d"
+	// declinedHeader marks the empty response of a site that lacks some of it.
+	declinedHeader = "Barograph-Declined"
+	// maxDiversions brings a request back to the primary.
+	maxDiversions = 2
+)
+
+var errDeclined = errors.New("it lacks samples that the other site may have")
+
+// declines reports whether this site lacks samples that a request needs.
+func (r *Regions) declines(h http.Header) bool {
+	var span series.Span
+	if _, err := fmt.Sscanf(h.Get(needsHeader), needsFormat, &span.Mint, &span.Maxt); err != nil || r.opts.Active == nil {
+		return false
+	}
+	return !r.opts.Engine.Coverage(span.Mint, span.Maxt).Complete()
+}
+
+// needs returns the value of needsHeader for a read, or "" if there is no other site to turn to. span is nil if it reads no samples.
+func (m *member) needs(span *series.Span) string {
+	m.request.mu.Lock()
+	defer m.request.mu.Unlock()
+	hasChoice := m.spare != nil && m.spare.isActive() && m.spare.outage.Load() == nil && m.diversions < maxDiversions
+	if span == nil || !hasChoice {
+		return ""
+	}
+	return fmt.Sprintf(needsFormat, span.Mint, span.Maxt)
+}
+
+// divert turns to the other site after one has declined. A query has either of them, never half of each.
+func (m *member) divert(declined *region) {
+	q := m.request
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if m.other.Load() != declined || m.spare == nil || m.diversions == maxDiversions { // Another part of the query was faster.
+		return
+	}
+	m.other.Store(m.spare)
+	m.spare = declined
+	m.diversions++
+	q.mu.again = q.mu.again || m.used
+}
