@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -55,7 +56,9 @@ func (r *Response) URL() string { return r.url.Redacted() }
 // StatusError is a response with another status than 200.
 type StatusError struct {
 	Code int
-	text string
+	// Rejected is set if Barograph itself has refused the credentials, and not a proxy before it.
+	Rejected bool
+	text     string
 }
 
 // Error implements error.
@@ -85,9 +88,18 @@ func (e Endpoint) Post(ctx context.Context, client *http.Client, r Request) (*Re
 		if resp.StatusCode == http.StatusTooManyRequests {
 			return nil, fmt.Errorf("%s answers %w: %s", req.URL.Redacted(), ErrBusy, e.explain(resp))
 		}
-		return nil, &StatusError{resp.StatusCode, fmt.Sprintf("%s answers %s: %s", req.URL.Redacted(), resp.Status, e.explain(resp))}
+		text := fmt.Sprintf("%s answers %s: %s", req.URL.Redacted(), resp.Status, e.explain(resp))
+		return nil, &StatusError{Code: resp.StatusCode, Rejected: isChallenge(resp.Header), text: text}
 	}
 	return &Response{ReadCloser: resp.Body, Header: resp.Header, url: req.URL}, nil
+}
+
+// isChallenge reports whether a response has Barograph's request for other credentials. The one for the users of --web.config.file
+// has no realm, unlike that of a proxy.
+func isChallenge(h http.Header) bool {
+	return slices.ContainsFunc(h.Values("WWW-Authenticate"), func(challenge string) bool {
+		return challenge == "Basic" || strings.HasPrefix(challenge, `Bearer realm="Barograph"`)
+	})
 }
 
 // explain returns the reason for an error status.

@@ -104,3 +104,15 @@ func TestNewClient(t *testing.T) {
 	require.ErrorContains(t, err, "; correct barograph.test and reload")
 	require.NotContains(t, err.Error(), ":secret@")
 }
+
+func TestChallengeOfAProxyIsNoRejection(t *testing.T) {
+	for challenge, want := range map[string]bool{
+		`Bearer realm="Barograph"`:                             true,
+		`Bearer realm="Barograph", error="insufficient_scope"`: true,
+		"Basic":                  true,
+		`Basic realm="Intranet"`: false,
+		"":                       false,
+	} {
+		require.Equal(t, want, isChallenge(http.Header{"Www-Authenticate": {challenge}}), challenge)
+	}
+}

@@ -33,6 +33,8 @@ type Report struct {
 	// Sites are the others that respond, and Error is what keeps this node from reading them.
 	Sites []OtherSite `json:"sites,omitempty"`
 	Error string      `json:"error,omitempty"`
+	// SilentStandbys is only set on a primary.
+	SilentStandbys []SilentStandby `json:"silentStandbys,omitempty"`
 	// Advice says what is outstanding or left to do after a promotion.
 	Advice []string `json:"advice,omitempty"`
 
@@ -75,6 +77,20 @@ type OtherSite struct {
 	Active  bool `json:"active,omitempty"`
 	Silent  bool `json:"silent,omitempty"`
 	Reaches bool `json:"reaches,omitempty"`
+	// LagSeconds is how far it is behind its primary, and EverySeconds how often it polls. They are 0 unless it is a standby that runs
+	// release 0.6.0 or later.
+	LagSeconds   int64 `json:"lagSeconds,omitempty"`
+	EverySeconds int64 `json:"everySeconds,omitempty"`
+}
+
+// SilentStandby is a standby that barograph.follow names, and that does not respond.
+type SilentStandby struct {
+	// Name is empty if it has not responded since this node started. URL is the first of its URLs.
+	Name  string `json:"name,omitempty"`
+	URL   string `json:"url"`
+	Error string `json:"error"`
+	// Rejects is set if it runs, but refuses the credentials of this site.
+	Rejects bool `json:"rejects,omitempty"`
 }
 
 // PrimaryFailure says why the primary of a standby, or the other active site, can't be relied on to send alerts.
@@ -83,13 +99,26 @@ type PrimaryFailure struct {
 	// Stalled is set if it responds, but has stopped evaluating rules. Otherwise Error says why it is unreachable.
 	Stalled bool   `json:"stalled,omitempty"`
 	Error   string `json:"error,omitempty"`
+	// Rejects is set if it runs, but refuses the credentials of this site.
+	Rejects bool `json:"rejects,omitempty"`
 }
 
-// Describe returns the failure as the predicate of a sentence.
+// Describe returns the failure and its cause as the predicate of a sentence.
 func (f *PrimaryFailure) Describe() string {
-	since := f.Since.Format(time.RFC3339)
 	if f.Stalled {
-		return "responds, but has not evaluated rules since at least " + since
+		return f.Summary()
 	}
-	return "has been unreachable since " + since + " (" + f.Error + ")"
+	return f.Summary() + " (" + f.Error + ")"
+}
+
+// Summary is Describe without the error.
+func (f *PrimaryFailure) Summary() string {
+	since := f.Since.Format(time.RFC3339)
+	switch {
+	case f.Stalled:
+		return "responds, but has not evaluated rules since at least " + since
+	case f.Rejects:
+		return "is running, but has rejected the credentials of this site since " + since
+	}
+	return "has been unreachable since " + since
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/push/groups"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -16,6 +17,9 @@ type class struct {
 	repeats grids // of a pushed series
 	rule    *rule
 	paired  bool
+
+	// ownGroup says that a pushed group of this site has the series, and expires that a group of it has a TTL.
+	ownGroup, expires bool
 
 	// restores says that an import may bring back samples of the series that were deleted here.
 	restores bool
@@ -31,7 +35,7 @@ type rule struct {
 
 // classifier finds the classes of series from the profiles and pushed groups of both sites.
 type classifier struct {
-	pushed          map[series.Fingerprint]grids
+	pushed          map[series.Fingerprint]class
 	records, alerts map[string]*rule
 	pairs           map[string]map[string]bool // by label name and value
 }
@@ -39,7 +43,7 @@ type classifier struct {
 // newClassifier returns a classifier for the series of some shards.
 func (m *Merger) newClassifier(f Fork, shards *series.ShardSet) *classifier {
 	c := &classifier{
-		pushed: map[series.Fingerprint]grids{}, records: map[string]*rule{}, alerts: map[string]*rule{}, pairs: map[string]map[string]bool{},
+		pushed: map[series.Fingerprint]class{}, records: map[string]*rule{}, alerts: map[string]*rule{}, pairs: map[string]map[string]bool{},
 	}
 	own := m.opts.Describe()
 	c.addProfile(own, f.Wins)
@@ -51,10 +55,10 @@ func (m *Merger) newClassifier(f Fork, shards *series.ShardSet) *classifier {
 		slices.Sort(intervals) // Both sites must try the grids in the same order.
 	}
 	for key, list := range m.opts.Lists.All() {
-		c.addGroup(key, list, intervals, shards)
+		c.addGroup(knownGroup{catalog.PushedGroup{Key: key, List: list}, true, m.expires(key)}, intervals, shards)
 	}
 	for _, g := range f.Groups {
-		c.addGroup(g.Key, g.List, intervals, shards)
+		c.addGroup(knownGroup{g, false, m.expires(g.Key)}, intervals, shards)
 	}
 	return c
 }
@@ -87,26 +91,40 @@ func addRules(rules map[string]*rule, names []string, g RuleGroup) {
 	}
 }
 
-func (c *classifier) addGroup(key groups.Group, encoded []byte, intervals []int64, shards *series.ShardSet) {
-	list, err := groups.DecodeList(encoded)
+// knownGroup is a pushed group of either site.
+type knownGroup struct {
+	catalog.PushedGroup
+	own, expires bool
+}
+
+func (m *Merger) expires(key groups.Group) bool {
+	return m.opts.Expires != nil && m.opts.Expires(key.Job())
+}
+
+func (c *classifier) addGroup(g knownGroup, intervals []int64, shards *series.ShardSet) {
+	list, err := groups.DecodeList(g.List)
 	if err != nil {
 		return // No gateway repeats it.
 	}
-	members := slices.Concat(list.Stay, list.Ends)
-	for _, interval := range intervals {
-		grid := Grid{Interval: interval, Phase: groups.Phase(key.Hash(), interval)}
-		for _, fp := range members {
-			if shards.Has(fp) && !slices.Contains(c.pushed[fp], grid) {
-				c.pushed[fp] = append(c.pushed[fp], grid)
+	for _, fp := range slices.Concat(list.Stay, list.Ends) {
+		if !shards.Has(fp) {
+			continue
+		}
+		member := c.pushed[fp]
+		member.ownGroup, member.expires = member.ownGroup || g.own, member.expires || g.expires
+		for _, interval := range intervals {
+			if grid := (Grid{Interval: interval, Phase: groups.Phase(g.Key.Hash(), interval)}); !slices.Contains(member.repeats, grid) {
+				member.repeats = append(member.repeats, grid)
 			}
 		}
+		c.pushed[fp] = member
 	}
 }
 
 func (c *classifier) classOf(s chunk.Series) class {
-	name := s.Labels.Get(model.MetricNameLabel)
-	result := class{repeats: c.pushed[s.Fingerprint], rule: c.records[string(name)]}
-	if string(name) == "ALERTS" || string(name) == "ALERTS_FOR_STATE" {
+	result := c.pushed[s.Fingerprint]
+	result.rule = c.records[string(s.Labels.Get(model.MetricNameLabel))]
+	if isAlert(s.Labels) {
 		result.rule = c.alerts[string(s.Labels.Get(model.AlertNameLabel))]
 	}
 	for label, values := range c.pairs {

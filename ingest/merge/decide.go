@@ -34,6 +34,10 @@ func (d decider) decide(c class, own, theirs history) *edit {
 	var merged history
 	switch {
 	case c.repeats != nil:
+		if d.hole != nil && d.hole.Running && c.expires {
+			e.tentative = slices.ContainsFunc(theirs, series.Sample.Stale) // The missed push may be long ago.
+			theirs = withoutExpiries(c.repeats, own, theirs, d.hole.Outage.Mint)
+		}
 		if d.hole != nil {
 			theirs = missedPushes(c.repeats, own, theirs)
 		}
@@ -41,7 +45,9 @@ func (d decider) decide(c class, own, theirs history) *edit {
 		r := d.newReplay(c, own, theirs)
 		merged = r.merge()
 		e.tail = d.tailAfter(cmp.Or(r.missedEnd, r.push), own)
-		e.tentative = r.inferred || len(own.before(d.span.Mint)) < 2 // A single sample may be a stale marker.
+		e.tentative = e.tentative || r.inferred || len(own.before(d.span.Mint)) < 2 // A single sample may be a stale marker.
+	case d.hole != nil && d.hole.Running:
+		merged = fillFailedScrapes(own, theirs)
 	case d.hole != nil:
 		merged = fillGaps(own, theirs)
 	default:
@@ -54,6 +60,8 @@ func (d decider) decide(c class, own, theirs history) *edit {
 			e.additions = append(e.additions, *want)
 		case sameValue(have, want):
 			e.keep(have.T)
+		case want != nil && have.Stale() && c.repeats == nil && d.hole != nil: // Storage prefers the value, so no pause is needed.
+			e.additions = append(e.additions, *want)
 		case want != nil && theirs.contains(want):
 			// One correction can erase a whole run, while each new value would need its own.
 			e.correct(have.T, nil)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
@@ -20,11 +21,19 @@ const leadIn = int64(2 * time.Minute / time.Millisecond)
 // results of the last ones were on their way.
 const unevaluated = int64(10 * time.Second / time.Millisecond)
 
+// senderBuffer is how long Prometheus keeps the samples that it could not send, in milliseconds.
+const senderBuffer = int64(2 * time.Hour / time.Millisecond)
+
 // Hole is a time range of at most a day, or a downsampled month, in which an active site may lack samples that the other one has.
 type Hole struct {
 	series.Span
 	// Outage is the time in which this site was down. It is zero if the hole lies before the site's existence.
 	Outage series.Span
+	// Running is set if the site ran during Outage, but may have been cut off. Its rules have been evaluated then, and its own samples
+	// are as good as the other site's.
+	Running bool
+	// Groups are the pushed groups of the other site, if they are known.
+	Groups []catalog.PushedGroup
 	// OnlyPushed leaves out all series but those of this site's pushed groups.
 	OnlyPushed bool
 	// PushInterval is that of the other site's Profile.
@@ -39,10 +48,15 @@ func (h *Hole) followsOutage() bool { return h.Outage != series.Span{} }
 // timestamps before an outage and on those after it, but alerting rules resume only when the targets have been scraped.
 func (h *Hole) skippedByRule(ls series.Labels) series.Span {
 	span := series.Span{Mint: h.Outage.Mint + 1, Maxt: h.Outage.Maxt}
-	if name := string(ls.Get(model.MetricNameLabel)); name == "ALERTS" || name == "ALERTS_FOR_STATE" {
+	if isAlert(ls) {
 		span = series.Span{Mint: span.Mint - unevaluated, Maxt: h.Maxt}
 	}
 	return span
+}
+
+func isAlert(ls series.Labels) bool {
+	name := string(ls.Get(model.MetricNameLabel))
+	return name == "ALERTS" || name == "ALERTS_FOR_STATE"
 }
 
 // Needed returns the time range of the other site's samples that Fill needs.
@@ -62,11 +76,14 @@ func (m *Merger) Fill(ctx context.Context, h Hole, batch []chunk.Series) error {
 		return err
 	}
 
-	fork := Fork{Since: h.Mint, Wins: true, Other: Profile{PushInterval: h.PushInterval}}
+	fork := Fork{Since: h.Mint, Wins: true, Other: Profile{PushInterval: h.PushInterval}, Groups: h.Groups}
 	classes := m.newClassifier(fork, shardsOf(batch))
 	var wanted []contested
 	for _, s := range batch {
 		c := classes.classOf(s)
+		if h.Running && isAlert(s.Labels) { // Each site has the alerts that it has seen.
+			continue
+		}
 		if c.repeats != nil || !h.OnlyPushed && !h.Local(s.Labels) {
 			wanted = append(wanted, contested{s, c})
 		}
@@ -87,14 +104,13 @@ func (p *plan) fillSeries(s *contested, own []chunk.Chunk) error {
 	nearby := p.nearby(s.class)
 	known := slices.ContainsFunc(own, func(c chunk.Chunk) bool { return nearby.Overlaps(series.Span{Mint: c.MinT, Maxt: c.MaxT}) })
 
-	// This site has not missed a series that it never got. It may have the same data under other labels, which would count twice.
-	if p.hole.followsOutage() && !known && s.class.repeats == nil && s.Chunks[0].MinT < p.span.Mint {
+	if !known && !p.mayHaveMissed(s) || p.awaitsSender(s.class, own) {
 		return nil
 	}
 
 	// Outside of its outage, this site evaluates the rules itself.
 	span := p.span
-	if s.class.rule != nil && p.hole.followsOutage() {
+	if s.class.rule != nil && p.hole.followsOutage() && !p.hole.Running {
 		skipped := p.hole.skippedByRule(s.Labels)
 		span = series.Span{Mint: max(span.Mint, skipped.Mint), Maxt: min(span.Maxt, skipped.Maxt)}
 	}
@@ -122,10 +138,64 @@ func (p *plan) fillSeries(s *contested, own []chunk.Chunk) error {
 	return nil
 }
 
+// mayHaveMissed reports whether a series is copied of which this site has no samples around the hole.
+func (p *plan) mayHaveMissed(s *contested) bool {
+	first := s.Chunks[0].MinT
+	switch {
+	case !p.hole.followsOutage() || s.class.ownGroup:
+		return true
+	case s.class.repeats.intervalAt(first) != 0: // It repeats a group that this site has deleted, or has never had.
+		return false
+	case s.class.rule != nil && p.hole.Running: // The other site may have been the blind one.
+		return false
+	}
+
+	// This site has not missed a series that it never got. It may have the same data under other labels, which would count twice.
+	return first >= p.span.Mint
+}
+
+// awaitsSender reports whether a replica of an HA pair may still deliver the samples of a gap. Those of the other site may come
+// from the other replica, and would double them. A sender that has delivered later samples has none of the gap.
+func (p *plan) awaitsSender(c class, own []chunk.Chunk) bool {
+	return p.mayBeBuffered(c) && !slices.ContainsFunc(own, func(one chunk.Chunk) bool { return one.MaxT > p.hole.Outage.Maxt })
+}
+
+// mayBeBuffered reports whether the span is a part of a gap that the sender of a series may still have.
+func (d decider) mayBeBuffered(c class) bool {
+	return d.hole != nil && d.hole.Running && c.paired && d.hole.Outage.Maxt-d.span.Maxt < senderBuffer
+}
+
 // fillGaps returns a history with those samples of another one that lie in its gaps.
 func fillGaps(own, theirs history) history {
 	spacing := commonSpacing(own, theirs)
 	return gapFill{winner: own, loser: theirs, known: series.Always(), spacing: func(int64) int64 { return spacing }}.merge()
+}
+
+// fillFailedScrapes is fillGaps for a site that was running. Its stale markers say only that its scrapes have failed, so they cover
+// nothing, and a value with the same timestamp replaces them.
+func fillFailedScrapes(own, theirs history) history {
+	values := slices.DeleteFunc(slices.Clone(own), series.Sample.Stale)
+	return union(own, fillGaps(values, theirs))
+}
+
+// withoutExpiries returns the other site's history of a pushed series without the stale markers that follow a push which it has
+// missed since a time. A group with a TTL expires at a site that its pushes don't reach.
+func withoutExpiries(repeats grids, own, theirs history, since int64) history {
+	isPush := func(s series.Sample) bool { return !s.Stale() && repeats.intervalAt(s.T) == 0 }
+	lastPush := func(h history, before int64) int64 {
+		for _, s := range slices.Backward(h.from(since).before(before)) {
+			if isPush(s) {
+				return s.T
+			}
+		}
+		return since
+	}
+
+	// Each site gives a push its own timestamp.
+	skew := repeats.longestInterval() / 2
+	return slices.DeleteFunc(slices.Clone(theirs), func(s series.Sample) bool {
+		return s.Stale() && lastPush(own, s.T) > lastPush(theirs, s.T)+skew
+	})
 }
 
 // missedPushes returns the other site's history of a pushed series without the pushes that this site has received too. Each site

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/storage/chunk"
 	"github.com/barograph-db/barograph/storage/series"
 	"github.com/barograph-db/barograph/storage/storagetest/bubble"
@@ -84,6 +85,54 @@ func TestFillOfTheLastEvaluationBeforeAnOutage(t *testing.T) {
 			other := newSite(t, true, c.series, parse(t, "0=2 1=2 2=2 3=2 4=2 5=2 6=2 7=2"))
 			require.NoError(t, own.Fill(t.Context(), hole, other.batch(hole.Needed())))
 			require.Equal(t, c.want, own.history().String())
+		})
+	}
+}
+
+// Both sites have run, but have been apart from the minute 0 to the minute 15.
+func TestFillOfARunningSite(t *testing.T) {
+	for name, c := range map[string]struct {
+		series            series.Labels
+		own, theirs, want string
+		// foreign says that only the other site has the group, and expires that it has a TTL.
+		foreign, expires bool
+	}{
+		"failed scrapes":          {series: ordinary, own: "0=1 2=stale 8=1 10=1", theirs: "0=1 2=2 4=2 6=2 8=1 10=1", want: "0=1 2=2 4=2 6=2 8=1 10=1"},
+		"those of the other site": {series: ordinary, own: "0=1 2=1 4=1 6=1", theirs: "0=1 2=stale 6=1", want: "0=1 2=1 4=1 6=1"},
+		"alerts":                  {series: alerts, own: "0=1 16=1", theirs: "0=1 4=1 8=1 12=1", want: "0=1 16=1"},
+		"rule results":            {series: recorded, own: "0=1 4=stale 16=1", theirs: "0=2 4=2 8=2 12=2 16=2", want: "0=1 4=2 8=2 12=2 16=1"},
+		"results of a blind site": {series: recorded, theirs: "4=1 8=1"},
+
+		"a replica that may still deliver": {series: paired, own: "-4=1 0=1", theirs: "-2=2 2=2 6=2 10=2", want: "-4=1 0=1"},
+		"a replica that has gone on":       {series: paired, own: "-4=1 0=1 16=1", theirs: "-2=2 2=2 6=2 10=2", want: "-4=1 0=1 6=2 10=2 16=1"},
+
+		"a missed push":         {series: pushed, own: "-4=0 0=0 4=0 8=0 12=0 16=0 20=0", theirs: "0=0 3=1 8=1 12=1 16=1", want: "-4=0 0=0 3=1 8=1 12=1 16=1 20=1"},
+		"a newer push":          {series: pushed, own: "-4=0 0=0 3=1 8=1 12=1 16=1", theirs: "0=0 4=0 8=0 12=0 16=0", want: "-4=0 0=0 3=1 8=1 12=1 16=1"},
+		"a missed deletion":     {series: pushed, own: "-4=0 0=0 4=0 8=0 12=0 16=0 20=0", theirs: "0=0 3=stale", want: "-4=0 0=0 3=stale"},
+		"a newer deletion":      {series: pushed, foreign: true, own: "-4=0 0=0 3=stale", theirs: "0=0 4=0 8=0 12=0", want: "-4=0 0=0 3=stale"},
+		"a deletion long ago":   {series: pushed, foreign: true, theirs: "0=0 4=0 8=0 12=0"},
+		"a new group":           {series: pushed, foreign: true, theirs: "3=1 8=1 12=1", want: "3=1 8=1 12=1"},
+		"an expiry":             {series: pushed, expires: true, own: "-4=0 0=0 3=1 8=1 12=1", theirs: "0=0 4=0 9=stale", want: "-4=0 0=0 3=1 8=1 12=1"},
+		"a deletion with a TTL": {series: pushed, expires: true, own: "-4=0 0=0 4=0 8=0", theirs: "0=0 3=stale", want: "-4=0 0=0 3=stale"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				own, other := newSite(t, true, c.series, parse(t, c.own)), newSite(t, true, c.series, parse(t, c.theirs))
+				own.opts.Expires = func(string) bool { return c.expires }
+				if c.foreign {
+					require.NoError(t, own.opts.Lists.Put(t.Context(), group, nil))
+				}
+				gap := holeAfter(15)
+				gap.Running, gap.Groups = true, []catalog.PushedGroup{{Key: group, List: listOf(pushed.Fingerprint())}}
+
+				for range 2 {
+					own.fill(other, gap)
+					require.Equal(t, c.want, own.history().String())
+				}
+				if c.series.Fingerprint() != pushed.Fingerprint() {
+					require.Zero(t, own.corrections, "rules would wait for a correction")
+				}
+			})
 		})
 	}
 }

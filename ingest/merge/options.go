@@ -11,7 +11,7 @@ import (
 	"github.com/barograph-db/barograph/storage/series"
 )
 
-// Options are the options of a Merger. All are required.
+// Options are the options of a Merger. All but Expires are required.
 type Options struct {
 	// Standby says that this site neither repeats pushed groups nor evaluates rules.
 	Standby bool
@@ -19,6 +19,8 @@ type Options struct {
 	Describe func() Profile
 	// Lists has the pushed groups of this site.
 	Lists groups.Lists
+	// Expires reports whether the groups of a job have a TTL.
+	Expires func(job string) bool
 	// Deletions returns what users have recently deleted at this site.
 	Deletions func() []catalog.Deletion
 

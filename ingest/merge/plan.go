@@ -76,7 +76,11 @@ func (p *plan) complete(ctx context.Context) error {
 
 // nearby returns the span of this site's samples that nearly always suffices to decide on a series.
 func (d decider) nearby(c class) series.Span {
-	return series.Span{Mint: d.span.Mint - margin - 2*c.repeats.longestInterval(), Maxt: d.span.Maxt + margin}
+	span := series.Span{Mint: d.span.Mint - margin - 2*c.repeats.longestInterval(), Maxt: d.span.Maxt + margin}
+	if d.mayBeBuffered(c) {
+		span.Maxt = max(span.Maxt, d.hole.Outage.Maxt+margin)
+	}
+	return span
 }
 
 // needed returns the span of this site's samples that the decision may depend on.
@@ -84,6 +88,9 @@ func (d decider) needed(c class) series.Span {
 	span := d.nearby(c)
 	if c.repeats != nil && !d.forkIsOld() {
 		span.Mint -= max(0, d.span.Mint-d.fork.Since)
+	}
+	if c.expires && d.hole != nil && d.hole.Running {
+		span.Mint = min(span.Mint, max(d.hole.Outage.Mint, d.span.Mint-maxForkAge))
 	}
 	return span
 }

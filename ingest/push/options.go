@@ -136,6 +136,9 @@ func (s *Settings) Validate() error {
 	return nil
 }
 
+// Expires reports whether the groups of a job have a TTL. The settings must have been validated.
+func (s *Settings) Expires(job string) bool { return s.ttl(job) > 0 }
+
 // ttl returns after how many milliseconds without a push a group of the job ends; 0: never.
 func (s *Settings) ttl(job string) int64 {
 	for _, t := range s.TTLs {

@@ -34,7 +34,7 @@ var endpoint = remote.Endpoint{
 func (o *Options) header() http.Header {
 	cursor := o.State.Cursor()
 	s := source.Standby{ID: o.ClusterID, Name: o.Name, BacklogSeconds: int64(cursor.BacklogLength().Seconds())}
-	s.Active = o.Active
+	s.Active, s.WantsPushed = o.Active, o.WantsPushed
 	s.TakesDeltas = o.TakesDeltas == nil || o.TakesDeltas()
 	if cursor.At != 0 {
 		s.Until = time.UnixMilli(cursor.Until())

@@ -24,6 +24,8 @@ type Options struct {
 	ClusterID, Name string
 	// Active is set for a Peer of one of two active sites.
 	Active bool
+	// WantsPushed makes the catalog of an active site include its pushed groups.
+	WantsPushed bool
 	// TakesDeltas reports whether all nodes of the standby know deltas and packed start timestamps; nil says that they do.
 	TakesDeltas func() bool
 	// State has the cursor, and Propose a command for it.

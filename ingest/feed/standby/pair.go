@@ -2,6 +2,7 @@ package standby
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/barograph-db/barograph/ingest/feed"
@@ -24,6 +25,13 @@ type Pair struct {
 	// Copied has the partitions that are done of the month with which History ends. It is zero until the upgrade to 0.6.0 is finalized.
 	Copied feed.TimeRange `json:"copied,omitzero"`
 
+	// Gaps are the times in which the site ran, but lacked the link or refused writes, and that are still to be filled. The slice is
+	// read-only. Apart is the last time without the link, and Refused the last refusal that was added. All three are zero until both
+	// sites have finalized the upgrade to 0.6.0.
+	Gaps    []Hole      `json:"gaps,omitempty"`
+	Apart   series.Span `json:"apart,omitzero"`
+	Refused int64       `json:"refused,omitempty"`
+
 	// These have the end of the last outage: that was added to Holes, after which the values of pushed groups were fetched, and
 	// for whose hole rules no longer wait.
 	Queued int64 `json:"queued,omitempty"`
@@ -44,10 +52,13 @@ type Hole struct {
 	Left   series.Span `json:"left"`
 }
 
+// Complete reports whether nothing is known to be still to be copied.
+func (p Pair) Complete() bool { return len(p.Holes) == 0 && len(p.Gaps) == 0 && p.History == nil }
+
 // Missing returns the length of the time that is known to be still to be copied.
 func (p Pair) Missing() time.Duration {
 	var length int64
-	for _, h := range p.Holes {
+	for _, h := range slices.Concat(p.Holes, p.Gaps) {
 		length += h.Left.Maxt - h.Left.Mint
 	}
 	switch h := p.History; {

@@ -169,6 +169,13 @@ func (p *Peer) Catalog(ctx context.Context) (*catalog.Catalog, error) {
 	return all, err
 }
 
+// WithPushed returns a Peer of an active site whose catalogs have the pushed groups too. Releases before 0.6.0 still omit them.
+func (p *Peer) WithPushed() *Peer {
+	opts := *p.opts
+	opts.WantsPushed = true
+	return NewPeer(opts, p.settings, p.takeover)
+}
+
 // UpdateCatalog is Catalog for a caller that has an earlier one. It also returns the ID of the cluster that has responded.
 func (p *Peer) UpdateCatalog(ctx context.Context, known *catalog.Catalog) (clusterID string, _ *catalog.Catalog, _ error) {
 	header, changed, err := p.catalogChanges(ctx, known)

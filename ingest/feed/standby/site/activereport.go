@@ -28,7 +28,7 @@ func (s *Site) reportActive(r *sitestatus.Report, m standby.Cursor, v view) {
 		Silent:       s.watcher.settings().Silent,
 		OtherDown:    s.health.current(),
 		Series:       s.opts.Active.Series(),
-		Unfilled:     len(pair.Holes) > 0 || pair.History != nil || s.unqueued(pair),
+		Unfilled:     !pair.Complete() || s.unqueued(pair),
 		Differences:  s.differences(v),
 		NotFinalized: !s.finalized(),
 	}

@@ -38,7 +38,7 @@ func (s *Site) Check(ctx context.Context) Readiness {
 	}
 	if s.active() {
 		r.Active, r.BacklogSeconds = true, int64(m.Site.Pair.Missing().Seconds())
-		if len(m.Site.Pair.Holes) > 0 || m.Site.Pair.History != nil {
+		if !m.Site.Pair.Complete() {
 			r.add("This site has yet to copy samples from the other one.")
 		}
 	} else {

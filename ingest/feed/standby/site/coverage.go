@@ -12,6 +12,7 @@ type Coverage struct {
 	LacksUntil       int64
 	History          *series.Span
 	Filled           int64
+	Copied           int64
 	Incomplete       series.Span
 }
 
@@ -25,6 +26,11 @@ func (s *Site) Coverage() Coverage {
 	m, v := s.cursor(), s.watcher.view()
 	pair := m.Site.Pair
 	c := Coverage{History: missingHistory(m), Filled: pair.Filled, Incomplete: series.Span{Mint: pair.Incomplete, Maxt: pair.FilledAt}}
+	c.Copied = pair.Queued
+	if len(pair.Holes) > 0 {
+		c.Copied = pair.Holes[0].Outage.Mint
+	}
+
 	switch other := v.partner(); {
 	case other != nil:
 		givenUp := len(pair.Holes) > 0 && pair.Filled >= pair.Queued
@@ -50,7 +56,16 @@ func (s *Site) Unfilled() []series.Span {
 	if !current {
 		return []series.Span{series.Always()}
 	}
-	return unfilledSpans(s.cursor().Site.Pair, outages)
+	pair := s.cursor().Site.Pair
+	spans := unfilledSpans(pair, outages)
+
+	// A gap is only a suspicion, and without the other site this one has the best answer there is.
+	if len(pair.Gaps) > 0 && s.watcher.view().partner() != nil {
+		for _, gap := range pair.Gaps {
+			spans = append(spans, gap.Left)
+		}
+	}
+	return spans
 }
 
 // uncopied is Unfilled for a standby or its primary.

@@ -2,7 +2,7 @@
 //
 // Every node asks the URLs of barograph.follow for the Status of their sites. The Raft leader compares these with its own
 // standby.Site, and commits one step at a time (decide.go). A site learns everything by asking, so no request can change its role.
-// Nodes restart when the role changes, which also stops all of their writes.
+// Nodes restart when the role changes, which also stops all of their writes. Duties says what a node does in each role.
 //
 // # Terms
 //
@@ -40,7 +40,8 @@
 //
 //	share.go   every ten seconds: the other site's silences and deletions, and on the secondary its rule groups
 //	fill.go    after an outage: the samples of that time (holes.go), beginning with the values of pushed groups (prime.go);
-//	           at a new site: the history, of which downsampled months come in pages (month.go)
+//	           at a new site: the history, of which downsampled months come in pages (month.go); after a time without the
+//	           link, or with refused writes: the gaps of its series (gaps.go, refusals.go)
 //
 // Nothing else crosses the link, and no write or query waits for it. Rules that read a hole are left to the other site only while
 // that has their time, evaluates rules and notifies (coverage.go).

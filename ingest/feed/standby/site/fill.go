@@ -1,12 +1,14 @@
 package site
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"time"
 
+	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/merge"
@@ -28,6 +30,8 @@ type filler struct {
 	// current is the piece in progress, and left are its partitions that have not been read.
 	current piece
 	left    feed.Partitions
+	// pushed is the last catalog of the other site with its pushed groups. It is nil between fills.
+	pushed *catalog.Catalog
 	// month is the progress in a month of the history. It survives the filling of an outage.
 	month   monthProgress
 	failing stopwatch
@@ -66,6 +70,10 @@ func (s *Site) runFills(ctx context.Context) {
 
 // fillNext copies the next piece, if one is due.
 func (f *filler) fillNext(ctx context.Context) error {
+	if tried, err := f.fillGap(ctx); tried {
+		return err
+	}
+
 	pair, now := f.cursor().Site.Pair, f.opts.Clock.Now()
 	if _, due := nextPiece(pair, now, math.MinInt64); !due {
 		return nil
@@ -79,7 +87,7 @@ func (f *filler) fillNext(ctx context.Context) error {
 		return f.findStart(ctx, peer)
 	}
 
-	raw := now.Add(-min(f.opts.Retention().Samples, other.RawRetention)).UnixMilli()
+	raw := f.rawFrom(other)
 	if month, ok := nextMonth(pair, raw); ok && f.opts.Store.IsPaged() {
 		paged, err := peer.ServesPages(ctx)
 		if err != nil {
@@ -94,18 +102,60 @@ func (f *filler) fillNext(ctx context.Context) error {
 	if !due {
 		return nil
 	}
+	return f.fillPiece(ctx, other, next)
+}
+
+// rawFrom returns the time from which both sites have raw samples.
+func (f *filler) rawFrom(other *Status) int64 {
+	return f.opts.Clock.Now().Add(-min(f.opts.Retention().Samples, other.RawRetention)).UnixMilli()
+}
+
+// fillPiece copies a piece, or what an earlier attempt has left of it.
+func (f *filler) fillPiece(ctx context.Context, other *Status, next piece) (err error) {
+	peer, hole := f.connect(other), f.hole(next, other)
 	if next != f.current {
 		if f.left, err = f.differing(ctx, peer, next); err != nil {
 			return err
 		}
 		f.current = next
 	}
-	if err := f.copy(ctx, peer, f.hole(next, other), &f.left); err != nil {
+
+	// Otherwise the repeats of a group that was deleted here would look like samples that this site has missed.
+	if hole.Outage != (series.Span{}) {
+		if hole.Groups, err = f.pushedGroups(ctx, peer); err != nil {
+			return err
+		}
+	}
+	if err := f.copy(ctx, peer, hole, &f.left); err != nil {
 		return fmt.Errorf("samples from %s on: %w", time.UnixMilli(next.Mint).UTC().Format(time.RFC3339), err)
+	}
+	if next.isNewest(f.cursor().Site.Pair) {
+		if err := f.adoptGroups(ctx, peer); err != nil {
+			return err
+		}
 	}
 
 	f.current = piece{}
 	return f.finish(ctx, peer, next)
+}
+
+// pushedGroups returns those of the other site. Only what has changed since the last piece crosses the link.
+func (f *filler) pushedGroups(ctx context.Context, peer *standby.Peer) ([]catalog.PushedGroup, error) {
+	_, current, err := peer.WithPushed().UpdateCatalog(ctx, cmp.Or(f.pushed, &catalog.Catalog{}))
+	if err != nil {
+		return nil, fmt.Errorf("read the pushed groups of the other site: %w", err)
+	}
+	f.pushed = current
+	return current.PushedGroups, nil
+}
+
+// adoptGroups has this site repeat the groups whose samples it has just copied.
+func (f *filler) adoptGroups(ctx context.Context, peer *standby.Peer) error {
+	groups, err := f.pushedGroups(ctx, peer)
+	if err != nil {
+		return err
+	}
+	return f.opts.Merger.AdoptGroups(ctx, groups)
 }
 
 // finish commits that a piece has been copied.
@@ -119,12 +169,13 @@ func (f *filler) finish(ctx context.Context, peer *standby.Peer, done piece) err
 		*m = m.WithLosses(lost, done.Span)
 		p := &m.Site.Pair
 		removePiece(p, done)
-		if len(p.Holes) == 0 && p.History == nil {
+		if len(p.Holes) == 0 && p.History == nil && !done.running {
 			p.FilledAt = f.opts.Clock.Now().UnixMilli()
 		}
 		return nil
 	})
-	if pair := f.cursor().Site.Pair; err == nil && len(pair.Holes) == 0 && pair.History == nil {
+	if err == nil && f.cursor().Site.Pair.Complete() {
+		f.pushed = nil
 		f.opts.Logger.Info("This site has copied all that it had missed from the other site")
 	}
 	return err
@@ -180,7 +231,7 @@ func (f *filler) compare(ctx context.Context, peer *standby.Peer, all feed.TimeR
 
 func (f *filler) hole(p piece, other *Status) merge.Hole {
 	local := localSeries(f.opts.Active.SelfJob, f.opts.Active.LoopbackTargets(), other.urls)
-	return merge.Hole{Span: p.Span, Outage: p.outage, PushInterval: other.Profile.PushInterval, Local: local}
+	return merge.Hole{Span: p.Span, Outage: p.outage, Running: p.running, PushInterval: other.Profile.PushInterval, Local: local}
 }
 
 // copy fills some partitions of a hole, and removes those that are done from left.

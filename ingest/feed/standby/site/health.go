@@ -23,14 +23,14 @@ type health struct {
 }
 
 func (h *health) observe(m standby.Cursor, v view, now time.Time) {
-	h.update(probed{needed: !m.IsPrimary() || m.Site.Drill, site: v.source(m), err: cmp.Or(v.err, errNoPrimary), lastRead: m.At}, now)
+	h.update(probed{needed: !m.IsPrimary() || m.Site.Drill, site: v.source(m), err: cmp.Or(v.err, errNoPrimary), rejected: v.rejected, lastRead: m.At}, now)
 }
 
 func (h *health) observeActive(m standby.Cursor, v view, now time.Time) {
 	// A site in another mode is a problem of its own.
 	other := cmp.Or(v.partner(), v.find(func(o *Status) bool { return o.Active || o.Primary || o.ID == m.Primary }))
 	needed := m.Primary != "" || !m.IsPrimary() || v.err != nil
-	h.update(probed{needed: needed, site: other, err: v.whyNoPartner(), lastRead: m.Site.Pair.Seen}, now)
+	h.update(probed{needed: needed, site: other, err: v.whyNoPartner(), rejected: v.rejected, lastRead: m.Site.Pair.Seen}, now)
 }
 
 // probed is what a node knows about the site that it watches.
@@ -39,6 +39,8 @@ type probed struct {
 	// site is nil if it does not respond, and err then says why.
 	site *Status
 	err  error
+	// rejected is set if it refuses this site's credentials.
+	rejected bool
 	// lastRead is when the leader has last read it, in ms.
 	lastRead int64
 }
@@ -54,7 +56,7 @@ func (h *health) update(p probed, now time.Time) {
 	polled := now.Sub(time.UnixMilli(p.lastRead)).Abs() < unreachableTimeout
 	switch {
 	case missingFor >= unreachableTimeout && !polled:
-		h.failure = &sitestatus.PrimaryFailure{Since: h.missing.since.UTC(), Error: p.err.Error()}
+		h.failure = &sitestatus.PrimaryFailure{Since: h.missing.since.UTC(), Error: p.err.Error(), Rejects: p.rejected}
 	case stalledFor >= stalledTimeout:
 		h.failure = &sitestatus.PrimaryFailure{Since: h.stalled.since.UTC(), Stalled: true}
 	default:

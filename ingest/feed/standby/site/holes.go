@@ -65,6 +65,8 @@ type piece struct {
 	series.Span
 	// outage is zero for the history.
 	outage series.Span
+	// running is set if that is a gap.
+	running bool
 }
 
 // nextPiece returns what is to be copied next: outages from their beginning, and then the history from its end. Times before raw may
@@ -80,7 +82,7 @@ func nextPiece(p standby.Pair, now time.Time, raw int64) (_ piece, due bool) {
 
 	if len(p.Holes) > 0 {
 		h := p.Holes[0]
-		next := piece{series.Span{Mint: h.Left.Mint, Maxt: min(h.Left.Maxt, slotOf(h.Left.Mint).Maxt)}, h.Outage}
+		next := piece{Span: series.Span{Mint: h.Left.Mint, Maxt: min(h.Left.Maxt, slotOf(h.Left.Mint).Maxt)}, outage: h.Outage}
 		return next, next.Maxt <= settled
 	}
 	if h := p.History; h != nil {
@@ -102,12 +104,30 @@ func removePiece(p *standby.Pair, done piece) {
 		return
 	}
 
-	if len(p.Holes) == 0 || p.Holes[0].Left.Mint != done.Mint {
-		return
+	if done.running {
+		p.Gaps = withoutPiece(p.Gaps, done)
+	} else {
+		p.Holes = withoutPiece(p.Holes, done)
 	}
-	p.Holes = slices.Clone(p.Holes)
-	p.Holes[0].Left.Mint = done.Maxt + 1
-	if done.Maxt >= p.Holes[0].Left.Maxt {
-		p.Holes = p.Holes[1:]
+}
+
+// withoutPiece returns holes or gaps without the beginning of the first one.
+func withoutPiece(holes []standby.Hole, done piece) []standby.Hole {
+	if len(holes) == 0 || holes[0].Left.Mint != done.Mint {
+		return holes
 	}
+	if done.Maxt >= holes[0].Left.Maxt {
+		return holes[1:]
+	}
+	holes = slices.Clone(holes)
+	holes[0].Left.Mint = done.Maxt + 1
+	return holes
+}
+
+// isNewest reports whether a piece ends its hole or gap, or is a part of the history that reaches the start of the site.
+func (p piece) isNewest(pair standby.Pair) bool {
+	if p.outage == (series.Span{}) {
+		return p.Maxt >= pair.Since
+	}
+	return p.Maxt >= Outage{Span: p.outage}.withMargins().Maxt
 }

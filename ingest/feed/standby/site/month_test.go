@@ -127,7 +127,7 @@ func newActiveSite(t *testing.T, own, other *listStore, history series.Span) *Si
 	*s.watcher.mu.probes[url] = probe{began: time.Now(), status: &Status{ID: "other", Active: true, Finalized: true, RawRetention: day}}
 
 	require.NoError(t, s.change(t.Context(), func(c *standby.Cursor) error {
-		c.Site.Pair = standby.Pair{Since: 1, History: &history}
+		c.Site.Pair = standby.Pair{Since: time.Now().UnixMilli(), History: &history}
 		return nil
 	}))
 	return s

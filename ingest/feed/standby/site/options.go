@@ -74,7 +74,7 @@ type Options struct {
 	Clock *wallclock.Clock
 }
 
-// ActiveOptions are what one of two active sites needs in addition. All are required.
+// ActiveOptions are what one of two active sites needs in addition. All but Refusals are required.
 type ActiveOptions struct {
 	// ShareSilences takes the silences from the other site's Catalog.Alerting.
 	ShareSilences func(context.Context, map[string][]byte) error
@@ -83,6 +83,8 @@ type ActiveOptions struct {
 
 	// Outages returns the recent outages of this site in order, and whether the list is known to be up to date.
 	Outages func() (_ []Outage, current bool)
+	// Refusals are those of this node.
+	Refusals *Refusals
 	// SelfJob is the job label of a node's own metrics. LoopbackTargets returns the labels of the scrape targets on localhost.
 	SelfJob         string
 	LoopbackTargets func() []labels.Labels

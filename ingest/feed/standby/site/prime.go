@@ -69,7 +69,7 @@ func (f *filler) prime(ctx context.Context, other *Status, o Outage) error {
 	defer cancel()
 
 	span := series.Span{Mint: max(o.Mint-holeMargin.Milliseconds(), o.Maxt-primeWindow.Milliseconds()), Maxt: f.opts.Clock.Now().UnixMilli()}
-	hole := f.hole(piece{span, o.Span}, other)
+	hole := f.hole(piece{Span: span, outage: o.Span}, other)
 	hole.OnlyPushed = true
 
 	// Like the polls of a standby, this is not limited by barograph.follow.rate.

@@ -28,8 +28,8 @@ type RefusedError struct{ error }
 
 // PromoteOptions are the flags of a promotion.
 type PromoteOptions struct {
-	// Force accepts a shorter retention than the primary's, or a standby without samples. At a primary, it outranks the sites that
-	// do not respond.
+	// Force accepts a shorter retention than the primary's, a primary that rejects this site's credentials, or a standby without
+	// samples. At a primary, it outranks the sites that do not respond.
 	Force bool
 	// Now skips catching up, as if the primary were down.
 	Now bool
@@ -52,22 +52,38 @@ func (s *Site) Promote(ctx context.Context, o PromoteOptions) error {
 	}
 
 	v := s.watcher.refresh(ctx, probeInterval, request{Details: true, Configuration: true})
+	drill := s.watcher.settings().Silent && !s.active()
+	if m := s.cursor(); !drill && !o.Force && !m.IsPrimary() && m.Site.Phase == "" {
+		if err := s.needsForce(v); err != nil {
+			return RefusedError{err}
+		}
+	}
 	if s.active() {
 		return s.promoteActive(ctx, v, o)
 	}
 	if primary := v.primary(); primary != nil && primary.PartlyFollows && !o.Now {
 		return RefusedError{errors.New("the primary cannot hand over, because " + s.obstacle(primary))}
 	}
-	drill := s.watcher.settings().Silent
 	if !drill && !o.Force && !s.cursor().IsPrimary() && v.hasActivePair(s.opts.ClusterID()) {
 		return RefusedError{errors.New("the region has two active sites, which would not yield to this standby; promote the secondary, or add --force")}
 	}
-	if primary := v.primary(); primary != nil && primary.switches() && !drill && !o.Force && s.cursor().Site.Phase == "" {
-		if shorter := s.shorterRetention(primary); shorter != "" {
-			return RefusedError{fmt.Errorf("this site %s, so queries would lose history; to switch all the same, add --force", shorter)}
-		}
-	}
 	return s.change(ctx, func(m *standby.Cursor) error { return s.begin(ctx, m, v, o, drill) })
+}
+
+// needsForce returns the harm that a promotion would do, or nil.
+func (s *Site) needsForce(v view) error {
+	primary := v.primary()
+	if primary == nil && v.rejected {
+		return fmt.Errorf("the other site is running, but rejects the credentials of this one, so both would be primaries; "+
+			"correct them under barograph.follow, or add --force: %w", v.err)
+	}
+	if primary == nil {
+		return nil
+	}
+	if shorter := s.shorterRetention(primary); shorter != "" {
+		return fmt.Errorf("this site %s, so queries would lose history; to switch all the same, add --force", shorter)
+	}
+	return nil
 }
 
 // begin takes the first step of a promotion.

@@ -27,7 +27,11 @@ func (s *Site) Report() *sitestatus.Report {
 		r.Sites = append(r.Sites, sitestatus.OtherSite{
 			Name: o.Name, URL: withoutCredentials(o.urls[0]), Primary: o.Primary, Term: o.Term, Drill: o.Primary && o.Drill,
 			Active: o.Active, Silent: o.Silent, Reaches: slices.Contains(o.Reaches, s.opts.ClusterID()),
+			LagSeconds: int64(o.Lag.Seconds()), EverySeconds: int64(o.Every.Seconds()),
 		})
+	}
+	if s.writes() && m.IsPrimary() && !m.Site.Drill {
+		r.SilentStandbys = s.watcher.silentStandbys(v, s.active())
 	}
 	if err := s.lastError(m, v); err != nil {
 		r.Error = err.Error()
@@ -142,8 +146,11 @@ func (s *Site) advice(m standby.Cursor, v view) (all []string) {
 		if backlog := m.BacklogLength().Round(time.Second); backlog > 0 {
 			text += fmt.Sprintf(", and %s of history that was still to be copied or compared", backlog)
 		}
-		all = append(all, text+". This site fetches that once the former primary runs with this site's URLs under barograph.follow. "+
-			"If its upgrade to 0.5.0 is not finalized, run barograph import with its data directories first.")
+		text += ". This site fetches that once the former primary runs with this site's URLs under barograph.follow."
+		if !m.Site.PrimaryFinalized {
+			text += " If its upgrade to 0.5.0 is not finalized, run barograph import with its data directories first."
+		}
+		all = append(all, text)
 	}
 	return all
 }

@@ -54,6 +54,9 @@ func (s *Site) readCatalog(ctx context.Context, other *Status) (*partnerCatalog,
 
 // Alerting implements alertmanager.Pair.
 func (s *Site) Alerting(ctx context.Context) (own, other string, records map[string][]byte, _ error) {
+	if s.finalized() && s.watcher.view().partner() == nil { // The link may just have come back, and the receivers with it.
+		s.watcher.recheck(ctx, request{Details: s.decides()})
+	}
 	partner, err := s.partner()
 	if err != nil {
 		return "", "", nil, err
@@ -70,9 +73,10 @@ func (s *Site) Alerting(ctx context.Context) (own, other string, records map[str
 
 // runSharing takes over what users change at the other active site while this node leads, until ctx ends.
 func (s *Site) runSharing(ctx context.Context) {
-	var next time.Time
+	var next, lost time.Time
 	for backoff.Sleep(ctx, tickInterval) {
 		other, err := s.partner()
+		s.logLink(&lost, other, err)
 		if err != nil || !s.decides() || !other.Detailed || s.cursor().Site.Pair.Since == 0 {
 			s.shareErr.Store(nil)
 			continue
@@ -94,6 +98,18 @@ func (s *Site) runSharing(ctx context.Context) {
 	}
 }
 
+// logLink logs when the other site stops responding, and when it is back. lost is zero while it responds.
+func (s *Site) logLink(lost *time.Time, other *Status, err error) {
+	switch {
+	case other == nil && lost.IsZero() && s.watcher.view().err != nil:
+		*lost = time.Now()
+		s.opts.Logger.Warn("The other site does not respond", "err", err)
+	case other != nil && !lost.IsZero():
+		s.opts.Logger.Info("The other site responds again", "site", other.Name, "after", time.Since(*lost).Round(time.Second))
+		*lost = time.Time{}
+	}
+}
+
 // share makes one round. A kind of change that fails does not hold up the others.
 func (s *Site) share(ctx context.Context, other *Status) error {
 	theirs, err := s.readCatalog(ctx, other)
@@ -111,11 +127,19 @@ func (s *Site) share(ctx context.Context, other *Status) error {
 	)
 }
 
-// recordPartner commits that the other site has been read.
+// recordPartner commits that the other site has been read, and any gap since the last time.
 func (s *Site) recordPartner(ctx context.Context, other *Status, recovered int64) error {
 	return s.change(ctx, func(m *standby.Cursor) error {
 		now := s.opts.Clock.Now()
-		if now.Sub(time.UnixMilli(m.Site.Pair.Seen)).Abs() >= seenInterval {
+		settled := true
+		if m.Primary == other.ID && s.fillsGaps(other) {
+			var c contact
+			c, settled = s.contactWith(other)
+			if settled {
+				queueLinkGaps(&m.Site.Pair, c)
+			}
+		}
+		if settled && now.Sub(time.UnixMilli(m.Site.Pair.Seen)).Abs() >= seenInterval {
 			m.Site.Pair.Seen = now.UnixMilli()
 		}
 		*m = m.WithRecovery(recovered, now)

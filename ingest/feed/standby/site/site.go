@@ -15,6 +15,7 @@ import (
 	"github.com/barograph-db/barograph/ingest/feed"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/storage/backoff"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 const (
@@ -50,6 +51,8 @@ func New(opts Options) *Site {
 	s.watcher.opts = &s.opts
 	if s.active() {
 		s.metrics = newMetrics(opts.Active.Registerer, s)
+		opts.Peers.Handle(rpc.Method{Name: refusalsMethod, Class: rpc.Interactive, MaxMessage: maxRequestBytes},
+			peers.ServeJSON(func(context.Context, struct{}) ([]series.Span, error) { return opts.Active.Refusals.Periods(), nil }))
 	}
 	if opts.Standalone {
 		s.watcher.instance = rand.Text()
@@ -125,6 +128,7 @@ func (s *Site) Run(ctx context.Context) error {
 	if s.active() {
 		running.Go(func() { s.runSharing(ctx) })
 		running.Go(func() { s.runFills(ctx) })
+		running.Go(func() { s.runRefusals(ctx) })
 	}
 
 	for {
@@ -190,6 +194,9 @@ func (s *Site) advance(ctx context.Context, now *situation) error {
 	err := s.change(ctx, func(m *standby.Cursor) error {
 		if m.Number == 0 && s.startedAsPrimary() { // start_as takes effect.
 			m.Site.First, m.Site.Term = s.opts.Role.First, 1
+		}
+		if s.opts.Peers.AllSupport(protocol.Release060) {
+			now.recordFollowed(m)
 		}
 		if s.active() {
 			next = now.decideActive(m)

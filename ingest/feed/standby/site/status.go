@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/barograph-db/barograph/cluster/peers"
+	"github.com/barograph-db/barograph/cluster/protocol"
 	"github.com/barograph-db/barograph/ingest/catalog"
 	"github.com/barograph-db/barograph/ingest/feed/standby"
 	"github.com/barograph-db/barograph/ingest/merge"
+	"github.com/barograph-db/barograph/storage/series"
 )
 
 // Path is where a node gives its Status to other sites.
@@ -86,6 +88,15 @@ type Status struct {
 	UpSince  int64 `json:"upSince,omitempty"`
 	// UnfilledUntil is the time after which such a site has all samples. It is 0 if it does not know, or runs release 0.5.0.
 	UnfilledUntil int64 `json:"unfilledUntil,omitempty"`
+	// FillsGaps is set if an active site has finalized the upgrade to 0.6.0. Apart is standby.Pair.Apart.
+	FillsGaps bool        `json:"fillsGaps,omitempty"`
+	Apart     series.Span `json:"apart,omitzero"`
+
+	// Lag is how far a standby is behind its primary, and Every its barograph.follow.every. Release 0.5.0 sends neither.
+	Lag   time.Duration `json:"lag,omitempty"`
+	Every time.Duration `json:"every,omitempty"`
+	// Followed is standby.Site.Followed.
+	Followed []string `json:"followed,omitempty"`
 
 	Details
 	Configuration map[string]string `json:"configuration,omitempty"`
@@ -148,6 +159,7 @@ func statusOf(id string, m standby.Cursor, now time.Time) Status {
 	status := Status{
 		ID: id, Number: m.Number, Primary: m.IsPrimary(), Term: m.Site.Term, Drill: m.Site.Drill && m.Site.Phase != standby.TakingOver,
 		Source: m.Primary, Phase: m.Site.Phase, Partner: m.Site.Partner, Resigned: m.Site.Resigned, Merged: m.Site.Merged,
+		Followed: m.Site.Followed,
 	}
 	if m.Site.Phase != "" {
 		status.PhaseAge = now.Sub(time.UnixMilli(m.Site.PhaseSince))
@@ -182,7 +194,11 @@ func (s *Site) status(ctx context.Context, q request) Status {
 	}
 	if s.active() {
 		status.Active, status.Series, status.Digests = true, s.opts.Active.Series(), s.opts.Active.Digests()
+		status.FillsGaps, status.Apart = s.opts.Peers.AllSupport(protocol.Release060), m.Site.Pair.Apart
 		s.describeCoverage(&status, m)
+	}
+	if !s.writes() {
+		status.Lag, status.Every = s.lag(m), s.watcher.settings().Every
 	}
 
 	if q.Details {

@@ -16,6 +16,8 @@ type view struct {
 	pending bool
 	// starting is set if one of them belongs to a node that is starting.
 	starting bool
+	// rejected is set if one of them belongs to a node that refuses this site's credentials.
+	rejected bool
 }
 
 // site returns the site with an ID, or nil.

@@ -1,6 +1,7 @@
 package site
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,8 +16,10 @@ import (
 )
 
 const (
-	probeInterval  = 5 * time.Second
-	probeTimeout   = 10 * time.Second
+	probeInterval = 5 * time.Second
+	probeTimeout  = 10 * time.Second
+	// recheckTimeout limits one attempt to find out whether a broken link is back. A dial that hangs would notice that late.
+	recheckTimeout = 2 * time.Second
 	maxStatusBytes = 16 << 20
 )
 
@@ -42,6 +45,10 @@ type probe struct {
 	began  time.Time
 	status *Status
 	err    error
+	// rejected is set if the node has refused this site's credentials.
+	rejected bool
+	// last is the last status, however old; nil if there was none.
+	last *Status
 }
 
 func (w *watcher) set(s Settings) {
@@ -98,20 +105,58 @@ func (w *watcher) refresh(ctx context.Context, timeout time.Duration, q request)
 	return w.combine(urls, results)
 }
 
-// probe asks one URL, and records the result unless a later request was faster.
+// recheck asks all URLs now, and records only responses, since a slow site may need longer.
+func (w *watcher) recheck(ctx context.Context, q request) {
+	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
+	defer cancel()
+
+	var running sync.WaitGroup
+	for _, url := range w.settings().URLs {
+		running.Go(func() {
+			result := probe{began: time.Now()}
+			result.status, result.err = w.ask(ctx, url, q)
+			if result.err == nil {
+				w.record(url, result)
+			}
+		})
+	}
+	running.Wait()
+}
+
+// probe asks one URL, and records the result.
 func (w *watcher) probe(ctx context.Context, url string, q request) probe {
 	result := probe{began: time.Now()}
 	result.status, result.err = w.ask(ctx, url, q)
+	if refusal, ok := errors.AsType[*remote.StatusError](result.err); ok {
+		result.rejected = refusal.Rejected
+	}
+	w.record(url, result)
+	return result
+}
 
+// record keeps the result of a probe, unless a later request was faster.
+func (w *watcher) record(url string, result probe) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if p := w.mu.probes[url]; p != nil && !result.began.Before(p.began) {
-		p.began, p.status, p.err = result.began, result.status, result.err
+		p.began, p.status, p.err, p.rejected = result.began, result.status, result.err, result.rejected
+		p.last = cmp.Or(result.status, p.last)
 	}
 	if s := result.status; s != nil && s.Detailed && s.ID == w.opts.State.Cursor().Primary {
 		w.mu.lastSeen = *s
 	}
-	return result
+}
+
+// lastPartner returns the last status of the other active site, however old. It is empty if there was none.
+func (w *watcher) lastPartner() *Status {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, p := range w.mu.probes {
+		if p.last != nil && p.last.Active && p.last.ID != w.opts.ClusterID() {
+			return p.last
+		}
+	}
+	return &Status{}
 }
 
 func (w *watcher) ask(ctx context.Context, url string, q request) (*Status, error) {
@@ -179,7 +224,7 @@ func (w *watcher) combine(urls []string, results []probe) (v view) {
 	for i, r := range results {
 		switch {
 		case r.err != nil:
-			errs = append(errs, r.err)
+			errs, v.rejected = append(errs, r.err), v.rejected || r.rejected
 			v.starting = v.starting || strings.Contains(r.err.Error(), "err-barograph-starting")
 		case r.status == nil:
 			v.pending = true

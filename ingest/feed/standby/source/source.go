@@ -33,7 +33,7 @@ const PagesHeader = "Barograph-Pages"
 // RecoveredHeader comes with the catalog of a site whose groups a recovery has emptied. It has feed.Deletions.Recovered.
 const RecoveredHeader = "Barograph-Recovered"
 
-// Options of a Source. All functions are needed.
+// Options of a Source. All functions but ForOtherSite are needed.
 type Options struct {
 	// Region is the name of this region.
 	Region   string
@@ -51,6 +51,8 @@ type Options struct {
 	Retention func() time.Duration
 	// OmittedDeltas is called for each series of deltas that is left out, because a standby runs an earlier release.
 	OmittedDeltas func()
+	// ForOtherSite adapts the alerting records of a catalog for the other active site. It is nil unless this one is active too.
+	ForOtherSite func(alerting map[string][]byte)
 
 	Logger *slog.Logger // nil discards logs
 }
@@ -151,8 +153,11 @@ func (s *Source) groups(ctx context.Context, w http.ResponseWriter, to Standby, 
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	if to.Active {
+	if to.Active && !to.WantsPushed {
 		c.PushedGroups, c.PushTarget = nil, nil
+	}
+	if to.Active && s.opts.ForOtherSite != nil {
+		s.opts.ForOtherSite(c.Alerting)
 	}
 	if at := s.opts.Reporter.Deletions.Recovered(); at != 0 {
 		w.Header().Set(RecoveredHeader, strconv.FormatInt(at, 10))

@@ -38,8 +38,9 @@ type Standby struct {
 	BacklogSeconds int64 `json:"backlogSeconds"`
 	// TakesDeltas says that all its nodes know deltas and packed start timestamps, which releases up to 0.3 do not.
 	TakesDeltas bool `json:"takesDeltas,omitempty"`
-	// Active is set for the other one of two active sites, which is not listed, and gets no pushed groups.
-	Active bool `json:"-"`
+	// Active is set for the other one of two active sites, which is not listed, and gets pushed groups only with WantsPushed.
+	Active      bool `json:"-"`
+	WantsPushed bool `json:"-"`
 	// LastSeen is set by the region.
 	LastSeen time.Time `json:"lastSeen"`
 }
@@ -52,6 +53,9 @@ func (s Standby) Header() http.Header {
 	}
 	if s.Active {
 		v.Set("active", "true")
+	}
+	if s.WantsPushed {
+		v.Set("pushed", "true")
 	}
 	if !s.Until.IsZero() {
 		v.Set("until", s.Until.UTC().Format(time.RFC3339Nano))
@@ -67,6 +71,7 @@ func standbyOf(h http.Header, host string) Standby {
 		return strings.Clone(strings.ToValidUTF8(excerpt.Head(s, maxNameBytes, ""), "?"))
 	}
 	s := Standby{ID: text("id"), Name: text("name"), TakesDeltas: v.Get("deltas") == "true", Active: v.Get("active") == "true"}
+	s.WantsPushed = v.Get("pushed") == "true"
 	if until, err := time.Parse(time.RFC3339, v.Get("until")); err == nil && until.Unix() > 0 && until.UTC().Year() <= 9999 { // JSON has no later times.
 		s.Until = until.UTC()
 	}
