@@ -67,8 +67,13 @@ func (c *backupList) run(ctx context.Context, s streams) error {
 			deletions = newest.Deletions
 			printLosses(s.err, newest.Losses)
 		}
+		successor := cluster.Successor(store.clusters)
 		if c.format == "json" {
-			listed = append(listed, newClusterJSON(cluster, history, deletions))
+			one := newClusterJSON(cluster, history, deletions)
+			if successor != nil {
+				one.Successor = successor.ID
+			}
+			listed = append(listed, one)
 			continue
 		}
 		if i > 0 {
@@ -76,6 +81,10 @@ func (c *backupList) run(ctx context.Context, s streams) error {
 		}
 		if err := printHistory(s.out, cluster, history); err != nil {
 			return err
+		}
+		if successor != nil {
+			fmt.Fprintf(s.out, "\nThis is a predecessor of the %s, which has newer backups. Nothing prunes these while it is not the primary.\n", clusterText(successor))
+			fmt.Fprintf(s.out, "When you no longer need them, remove the directory %s from %s.\n", escape(cluster.ID), store.location)
 		}
 		if len(deletions) > 0 {
 			fmt.Fprintln(s.out, "\nDeletions:")
@@ -145,6 +154,7 @@ type clusterJSON struct {
 	Name      string         `json:"name"`
 	Region    string         `json:"region,omitempty"`
 	Branch    string         `json:"branch,omitempty"`
+	Successor string         `json:"successor,omitempty"`
 	Backups   []backupJSON   `json:"backups"`
 	Deletions []deletionJSON `json:"deletions"`
 }

@@ -177,6 +177,8 @@ func clusterTable(clusters []*restore.Cluster, target string) string {
 		fmt.Fprintf(tw, "\n  %s\t%s\t%s", escape(c.ID), escape(cmp.Or(c.Name, "-")), backupTime(c.Newest()))
 		if c.ID == target {
 			fmt.Fprint(tw, "  (the target)")
+		} else if c.Successor(clusters) != nil {
+			fmt.Fprint(tw, "  (a predecessor)")
 		}
 	}
 	_ = tw.Flush() // A strings.Builder does not fail.

@@ -42,8 +42,8 @@ type restorer struct {
 func restoreCommand(app *kingpin.Application) command {
 	clause := app.Command("restore", "Restore a backup into a running node or cluster. A restore only adds data, so it is safe to repeat.")
 	c := &restorer{}
-	c.source.register(clause, "By default, the target's own backups are only used if there are no others. With --as-of, it is "+
-		"required if several clusters have a backup from before that time.")
+	c.source.register(clause, "By default, the target's own backups are only used if there are no others. It is required if the target has "+
+		"taken over from the other cluster, and with --as-of if several clusters have a backup from before that time.")
 	c.target.register(clause)
 	c.source.registerAsOf(clause)
 	clause.Flag("start", "Restore only the samples from this time on.").PlaceHolder("TIME").StringVar(&c.start)
@@ -110,6 +110,10 @@ func (c *restorer) cluster(s streams, store *backups, target string, asOf pointI
 		return nil, fmt.Errorf("%s has backups of several clusters; choose one with --cluster=ID:\n%s", store.location, clusterTable(store.clusters, target))
 	}
 	if c.source.cluster == "" && c.source.asOf == "" && len(store.clusters) > 1 {
+		if slices.ContainsFunc(store.clusters, func(own *restore.Cluster) bool { return own.ID == target && own.Succeeds(clusters[0]) }) {
+			return nil, fmt.Errorf("the target has taken over from another cluster, and has newer backups of its own; choose one with --cluster=ID:\n%s",
+				clusterTable(store.clusters, target))
+		}
 		fmt.Fprintf(s.out, "Ignoring the target's own backups. To restore those instead, add --cluster=%s.\n", escape(target))
 	}
 	return clusters[0], nil

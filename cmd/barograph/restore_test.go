@@ -236,6 +236,33 @@ func TestRestoreChoosesACluster(t *testing.T) {
 	require.Contains(t, r.restore(1, dir, "--cluster=stage"), `no backups of "stage"`)
 }
 
+func TestRestoreAfterASwitchOfSites(t *testing.T) {
+	dir, r := t.TempDir(), newRestoreTarget(t)
+	former, own := writeBackups(t, dir, "ab12", "east"), writeBackups(t, dir, "ef56", "west")
+	next := own.newest
+	next.Time, next.Followed = next.Time+60_000, []string{"ab12"}
+	own.put(t, next)
+
+	require.Contains(t, r.restore(1, dir), `choose one with --cluster=ID:
+  ID    NAME  NEWEST BACKUP
+  ab12  east  2026-01-02T12:01:00.000Z  (a predecessor)
+  ef56  west  2026-01-02T12:02:00.000Z  (the target)
+`)
+	require.Empty(t, r.samples)
+	require.Contains(t, r.restore(0, dir, "--cluster=east"), "Backup:   cluster east (ab12)")
+
+	_, out, _ := do("backup", "list", "--from="+dir)
+	require.Regexp(t, `(?s)cluster east.*This is a predecessor of the cluster west \(ef56\).*remove the directory ab12 .*The cluster west`, out)
+	_, out, _ = do("backup", "list", "--from="+dir, "--format=json")
+	require.Contains(t, out, `"successor": "ef56"`)
+
+	// After a switch back, the other site's backups are the newer ones again.
+	next = former.newest
+	next.Time += 120_000
+	former.put(t, next)
+	require.Contains(t, r.restore(0, dir), "Backup:   cluster east (ab12)")
+}
+
 func TestRestoreRejectsWrongFlags(t *testing.T) {
 	dir, r := t.TempDir(), newRestoreTarget(t)
 	writeBackups(t, dir, "ab12", "prod")

@@ -35,6 +35,8 @@ type Options struct {
 	// ClusterID returns the ID under which the cluster writes. Name and Region describe the cluster to its operators.
 	ClusterID    func() string
 	Name, Region string
+	// Followed returns archive.Manifest.Followed. It may be nil.
+	Followed func() []string
 
 	Changes *feed.Reporter
 	Store   feed.Store

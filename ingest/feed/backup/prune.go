@@ -44,6 +44,9 @@ func (p *pruner) start(ctx context.Context, s *session, keep time.Duration) {
 		defer cancel()
 		result, err := a.Prune(ctx, policy)
 		p.metrics.pruned.Add(float64(result.Manifests + result.Objects))
+		if result.Manifests+result.Objects > 0 {
+			p.logger.Info("Pruned old backups", "backups", result.Manifests, "objects", result.Objects)
+		}
 		if err != nil && ctx.Err() == nil {
 			p.metrics.pruneFailures.Inc()
 			p.logger.Warn("Could not prune all old backups; retrying in an hour", "err", err)

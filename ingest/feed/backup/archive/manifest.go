@@ -32,6 +32,8 @@ type Manifest struct {
 	Name     string `json:"name"`
 	Region   string `json:"region,omitempty"`
 	Software string `json:"software,omitempty"`
+	// Followed has the IDs of the clusters that this one has been a standby of, or active beside. Release 0.5.0 ignores it.
+	Followed []string `json:"followed,omitempty"`
 
 	// Number is higher than that of any manifest that the writer has seen. It is 0 in version 1, which lacks the next two
 	// fields too.

@@ -40,6 +40,8 @@ func NewSource(b bucket.Bucket, o Options) *Source {
 type Cluster struct {
 	// Name and Region are empty if none of its manifests can be read.
 	ID, Name, Region string
+	// Followed has the IDs of the clusters that it has followed, as its newest manifest names them.
+	Followed []string
 	// Entries are the manifests of one branch, the oldest first. There is at least one.
 	Entries archive.History
 	// Branches has all branches. If there are several, Entries are those of the last one, which may be any writer's.
@@ -53,6 +55,21 @@ type Cluster struct {
 
 // Newest returns the time of the newest backup.
 func (c *Cluster) Newest() int64 { return c.Entries[len(c.Entries)-1].Time }
+
+// Succeeds reports whether the cluster has followed another one, and has newer backups. The other one's are outdated then.
+func (c *Cluster) Succeeds(other *Cluster) bool {
+	return slices.Contains(c.Followed, other.ID) && c.Newest() > other.Newest()
+}
+
+// Successor returns the cluster with the newest backups among those that succeed this one, or nil. all is the result of Clusters.
+func (c *Cluster) Successor(all []*Cluster) *Cluster {
+	for _, other := range slices.Backward(all) {
+		if other.Succeeds(c) {
+			return other
+		}
+	}
+	return nil
+}
 
 // On returns the cluster with only one of its branches.
 func (c *Cluster) On(b archive.Branch) *Cluster {
@@ -80,7 +97,7 @@ func (s *Source) Clusters(ctx context.Context) ([]*Cluster, error) {
 		c.Branches = history.Branches()
 		c.Entries = c.Branches[len(c.Branches)-1].History
 		err = c.walk(ctx, len(c.Entries)-1, func(m *archive.Manifest) (bool, error) {
-			c.Name, c.Region = m.Name, m.Region
+			c.Name, c.Region, c.Followed = m.Name, m.Region, m.Followed
 			return true, nil
 		})
 		if err != nil && !errors.Is(err, archive.ErrNewer) { // That must not hide the other clusters.
