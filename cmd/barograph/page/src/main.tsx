@@ -22,7 +22,7 @@ function App() {
   }, [colours])
   useEffect(() => {
     const { site } = user
-    const name = site && `${site.cluster || site.node}${site.standby ? ' (standby)' : ''}`
+    const name = site && `${site.cluster || site.node}${site.standby ? ' (standby)' : ''}${site.secondary ? ' (secondary)' : ''}`
     document.title = [page?.title ?? 'Not found', name, 'Barograph'].filter(Boolean).join(' · ')
   }, [page])
   return (

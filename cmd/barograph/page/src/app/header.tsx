@@ -79,6 +79,7 @@ function SiteName({ site }: { site: Site }) {
         <b>{site.region}</b>
       </span>
       {site.standby && <strong class="site-standby">Standby</strong>}
+      {site.secondary && <strong class="site-standby">Secondary</strong>}
     </div>
   )
 }

@@ -28,9 +28,10 @@ export function ProblemLine() {
         <span>This node could not list its problems: {error}</span>
       </div>
     )
-  const worst = problems[0]
+  const unmuted = problems.filter((p) => !p.muted)
+  const worst = unmuted[0]
   if (!worst || page === 'problems') return null
-  const more = problems.length - 1
+  const more = unmuted.length - 1
   return (
     <div role="status">
       <a class={'problemline ' + worst.severity} href={hrefTo('problems')}>

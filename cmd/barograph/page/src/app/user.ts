@@ -7,6 +7,8 @@ export interface Site {
   node: string
   region: string
   standby?: boolean
+  /** It is set at the secondary of two active sites. */
+  secondary?: boolean
 }
 
 /** User is the caller, as api/v1/status/user describes it. The fields from name on are only set if access control is enabled. */

@@ -22,6 +22,8 @@ import { useTold } from './told'
 interface Link {
   urls: string[]
   state: 'up' | 'down' | 'unknown'
+  /** It is set for one of two active sites. */
+  active?: boolean
   latencySeconds?: number
   downSince?: string
   lastError?: string
@@ -193,7 +195,11 @@ function Regions({ regions }: { regions: Status['regions'] }) {
   )
   return (
     <Listing label="Regions" columns={['Region', 'State', 'Latency']}>
-      {regions.flatMap((r) => [row(r.name, r), r.standby && row(`Standby of ${r.name}`, r.standby)])}
+      {regions.flatMap((r) =>
+        r.standby?.active
+          ? [row(`${r.name}, first site`, r), row(`${r.name}, second site`, r.standby)]
+          : [row(r.name, r), r.standby && row(`Standby of ${r.name}`, r.standby)],
+      )}
     </Listing>
   )
 }

@@ -12,6 +12,7 @@ export interface Problem {
   text: string
   mend: string
   command: string
+  muted?: boolean
 }
 
 /** Told is what the page's node says is wrong, the gravest first. The last answer stays while it is silent. */

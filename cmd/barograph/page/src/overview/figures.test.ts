@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Alert } from '../rules/groups'
-import { groupFiring, healthOf, ownQueries, rangeFor, severities, showSeverities } from './figures'
+import { groupFiring, healthOf, noteOf, ownQueries, rangeFor, severities, showSeverities } from './figures'
 
 const alert = (alertname: string, severity: string, minute: number, state: Alert['state'] = 'firing'): Alert => ({
   labels: { alertname, severity },
@@ -34,6 +34,12 @@ test('firing alerts are grouped, the most severe first', () => {
   ])
   const bySeverity = { info: 1, '': 2, warning: 3, page: 4 }
   expect(severities({ firing: 10, pending: 0, bySeverity }).map(([name]) => name)).toEqual(['page', 'warning', '', 'info'])
+})
+
+test('muted alerts are marked', () => {
+  const alerts = [alert('Slow', 'warning', 1), alert('Slow', 'warning', 2), alert('Full', 'info', 2), alert('Note', 'none', 3)]
+  const groups = groupFiring(alerts, (a) => a.annotations.summary === 'at 2')
+  expect(groups.map(noteOf)).toEqual(['2 alerts, 1 muted', '', 'muted'])
 })
 
 test('the graphs grow with the age of the node', () => {

@@ -37,6 +37,8 @@ export function showSeverities(alerts: Figures['alerts']): string {
 
 /** FiringAlerts are those with the same name and severity. */
 export interface FiringAlerts {
+  /** How many of them are silenced, acknowledged or inhibited. */
+  silent: number
   name: string
   severity: string
   count: number
@@ -46,18 +48,25 @@ export interface FiringAlerts {
 const activeAt = (a: Alert) => Date.parse(a.activeAt ?? '') || 0
 
 /** groupFiring groups the firing alerts, so that one noisy rule does not hide the others. The most severe come first, then the newest. */
-export function groupFiring(alerts: Alert[]): FiringAlerts[] {
+export function groupFiring(alerts: Alert[], isSilent: (alert: Alert) => boolean = () => false): FiringAlerts[] {
   const groups = new Map<string, FiringAlerts>()
   for (const alert of alerts) {
     if (alert.state !== 'firing') continue
     const { alertname: name = '', severity = '' } = alert.labels
     const key = JSON.stringify([name, severity])
-    const group = groups.get(key) ?? { name, severity, count: 0, newest: alert }
+    const group = groups.get(key) ?? { name, severity, count: 0, silent: 0, newest: alert }
     group.count++
+    if (isSilent(alert)) group.silent++
     if (activeAt(alert) > activeAt(group.newest)) group.newest = alert
     groups.set(key, group)
   }
   return [...groups.values()].sort((a, b) => rank(a.severity) - rank(b.severity) || activeAt(b.newest) - activeAt(a.newest))
+}
+
+/** noteOf says how many alerts a line stands for, and of how many nobody is notified. */
+export function noteOf({ count: all, silent }: FiringAlerts): string {
+  if (all === 1) return silent ? 'muted' : ''
+  return `${count(all)} alerts${silent ? `, ${silent === all ? 'all' : count(silent)} muted` : ''}`
 }
 
 const minute = 60_000

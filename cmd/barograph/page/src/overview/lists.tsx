@@ -10,13 +10,15 @@ import { problemTones } from '../cluster/problems'
 import { useTold } from '../cluster/told'
 import { UsageBar } from '../cluster/usage'
 import { count } from '../explore/amounts'
+import { ruleKey } from '../notifications/api'
+import { useFiring } from '../notifications/parts'
 import type { Alert } from '../rules/groups'
 import { severityTone } from '../rules/marks'
 import { Facts } from '../status/facts'
 import type { Targets } from '../targets/list'
 import { Card, EmptyState, Loading } from '../ui/card'
 import { Badge, Meter } from '../ui/marks'
-import { type Figures, groupFiring } from './figures'
+import { type Figures, groupFiring, noteOf } from './figures'
 
 // A card lists this many items, and links to the rest.
 const maxItems = 5
@@ -86,7 +88,12 @@ function Item({ badge, href, name, note, detail, since }: ItemProps) {
 export function FiringAlerts({ figures }: { figures: Figures }) {
   const { firing } = figures.alerts
   const asked = useList<{ alerts: Alert[] }>('api/v1/alerts', {}, firing)
-  const groups = useMemo(() => groupFiring(asked.data?.alerts ?? []), [asked.data])
+  const notified = useFiring().alerts.data
+  const groups = useMemo(() => {
+    const muted = notified?.filter((a) => a.rule && a.status.silencedBy.length + a.status.inhibitedBy.length > 0)
+    const keys = new Set(muted?.map((a) => ruleKey(undefined, a.labels, a.labelsBefore)))
+    return groupFiring(asked.data?.alerts ?? [], (a) => keys.has(ruleKey(undefined, a.labels)))
+  }, [asked.data, notified])
   return (
     <ListCard title="Firing alerts" href={hrefTo('alerts')} class="overview-alerts">
       {firing === 0 ? (
@@ -98,15 +105,15 @@ export function FiringAlerts({ figures }: { figures: Figures }) {
         <Loaded asked={asked}>
           {() => (
             <ul class="overview-list">
-              {groups.slice(0, maxItems).map(({ name, severity, count: n, newest }) => (
+              {groups.slice(0, maxItems).map((g) => (
                 <Item
-                  key={`${name} ${severity}`}
-                  badge={<Badge tone={severityTone(severity)}>{severity || 'firing'}</Badge>}
-                  href={hrefTo('alerts', { search: `alertname=${JSON.stringify(name)}` })}
-                  name={name}
-                  note={n > 1 ? `${count(n)} alerts` : ''}
-                  detail={newest.annotations.summary ?? newest.annotations.description}
-                  since={newest.activeAt}
+                  key={`${g.name} ${g.severity}`}
+                  badge={<Badge tone={g.silent < g.count ? severityTone(g.severity) : undefined}>{g.severity || 'firing'}</Badge>}
+                  href={hrefTo('alerts', { search: `alertname=${JSON.stringify(g.name)}` })}
+                  name={g.name}
+                  note={noteOf(g)}
+                  detail={g.newest.annotations.summary ?? g.newest.annotations.description}
+                  since={g.newest.activeAt}
                 />
               ))}
             </ul>

@@ -74,7 +74,7 @@ export function rank(severity = ''): number {
 }
 
 /** severityName follows a count. A watchdog has the severity none, and "1 none" would be puzzling. */
-export const severityName = (severity: string): string => (severity === 'none' ? 'without severity' : severity)
+export const severityName = (severity: string): string => (severity === 'none' ? 'with severity none' : severity)
 
 /** alertRows lists what fires first, then rules that can't be evaluated, then the rest; of the same severity the newest first. */
 export function alertRows(groups: Group[]): { rows: AlertRow[]; common: Labels } {
